@@ -1,4 +1,4 @@
-// Package backups keeps an old copy of the folder, or of the state, from passing for a set of edits. It maintains the
+// Package backups keeps an old copy of the folder, or of the state, from looking like a set of edits. It maintains the
 // folder's generation, detects a restored backup at the start, and recognises the versions that come from one. The
 // rules are in package oldcopy.
 package backups
@@ -20,7 +20,7 @@ import (
 	"resonate/syncproto"
 )
 
-// Config is the surroundings of a Guard.
+// Config has the dependencies of a Guard.
 type Config struct {
 	OneWay   bool // the node only sends, or only receives
 	Folder   *folder.Folder
@@ -40,8 +40,8 @@ type Guard struct {
 
 	synced int64 // when a peer last had all changes of this node
 
-	// unsynced is the time of the last group with changes, while the folder's generation does not say that a peer has
-	// them; else 0. Whoever writes a group owns it.
+	// unsynced is the time of the last commit with changes, or 0 once the folder's generation says that a peer has
+	// them. The goroutine that commits owns it.
 	unsynced int64
 }
 
@@ -115,7 +115,7 @@ func (g *Guard) Save(meta *index.Meta) {
 }
 
 // Advance gives the folder and meta the next generation before a group is committed, if that has changes, or if a peer
-// has got those of earlier groups since. It runs beside the loop.
+// has got those of earlier groups since. It runs on a worker.
 func (g *Guard) Advance(meta *index.Meta, changes bool) {
 	if changes {
 		g.unsynced = meta.Written
@@ -162,8 +162,8 @@ func (g *Guard) IsOutdated(p *session.Peer, path string, mine *merkle.Entry) boo
 	return mine.Live() && !g.Sessions.LazyMembers()[p.ID] && !g.Lineage.Unsent(mine) && reconcile.Forgotten(path, mine, g.Catalog.Seen(), p.Seen, g.Catalog.Horizon())
 }
 
-// ResolvedBefore reports whether the conflict between mine and theirs, which some peers have announced, was resolved before this node was
-// restored. A conflict copy would bring back what a user has deleted since.
+// ResolvedBefore reports whether the conflict between mine and theirs, which some peers have announced, was resolved
+// before this node was restored. A conflict copy would bring back what a user has deleted since.
 func (g *Guard) ResolvedBefore(path string, mine, theirs *merkle.Entry, from []*session.Peer) bool {
 	vector := theirs.Version.Vector
 	hadTheirs := func(k syncproto.Known) bool {
@@ -174,7 +174,7 @@ func (g *Guard) ResolvedBefore(path string, mine, theirs *merkle.Entry, from []*
 	})
 }
 
-// Newer reports whether the agreed version of a path, or of one below it, came after the copy was made.
+// Newer reports whether the synced version of a path, or of one below it, came after the copy was made.
 func (g *Guard) Newer(path string) bool {
 	postdates := func(path string, e *merkle.Entry) bool {
 		return e.Live() && oldcopy.Postdates(g.Mismatch, e, g.Catalog.CurrentDisk(path))

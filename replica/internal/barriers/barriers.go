@@ -137,7 +137,7 @@ type Barrier struct {
 	// Peers also wait for versions that they are receiving in this scope, since this node may hear of those through
 	// them alone. Zero: no scope.
 	about locking.Scope
-	asked []merkle.NodeID // the nodes already asked, which peers skip; nil: peers do not ask on
+	asked []merkle.NodeID // the nodes already asked, which peers skip; nil: peers do not forward it
 	hasty bool            // a change waits for it, so it does not wait for absent peers
 
 	fence  bool         // the connections to peers that do not answer are closed: see syncproto.Barrier

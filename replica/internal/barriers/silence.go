@@ -16,7 +16,7 @@ const (
 // A Silence measures how long a peer has owed an answer and sent nothing at all. TCP may take half a minute to notice a
 // dead connection. Reset it to zero with each message from the peer.
 type Silence struct {
-	since  time.Time // zero: the peer has spoken since it was last asked
+	since  time.Time // zero: the peer has sent a message since it was last asked
 	shared bool      // the other peers were asked to probe it, too
 }
 
@@ -30,7 +30,7 @@ func (s *Silence) Asked(now time.Time) {
 // Waiting reports whether the peer owes an answer.
 func (s Silence) Waiting() bool { return !s.since.IsZero() }
 
-// Left returns after what time the peer counts as absent, if it stays silent.
+// Left returns the time left until the peer counts as absent, if it stays silent.
 func (s Silence) Left(now time.Time) time.Duration {
 	if s.since.IsZero() {
 		return SilentTime
@@ -41,8 +41,8 @@ func (s Silence) Left(now time.Time) time.Duration {
 // Absent reports whether the peer has been silent for so long that nothing waits for it any more.
 func (s Silence) Absent(now time.Time) bool { return s.Left(now) <= 0 }
 
-// watchSilence has the loop check again when p counts as absent. If p is late, the other peers are sent a barrier that
-// they ask on to p. So all nodes find out at the same time, and not one after the other.
+// watchSilence makes the loop check again when p counts as absent. If p is late, the other peers are sent a barrier
+// that they forward to p. So all nodes find out at the same time, and not one after the other.
 func (bs *Set) watchSilence(p Peer, now time.Time) {
 	s := p.Silence()
 	bs.loop.WakeIn(s.Left(now))

@@ -27,7 +27,7 @@ type List struct {
 // Load returns the batches that were open when the node with a state directory ended, together with more.
 func Load(state string, more map[locking.RequestID]locking.Scope, log *slog.Logger) *List {
 	l := &List{file: filepath.Join(state, fileName), log: log, open: make(map[locking.RequestID]locking.Scope)}
-	text, _ := os.ReadFile(l.file) // mostly there is none
+	text, _ := os.ReadFile(l.file) // usually there is none
 	for line := range strings.Lines(string(text)) {
 		var id []byte
 		var s locking.Scope

@@ -1,8 +1,8 @@
 // Package cache keeps the files of a lazy node within its cache size.
 //
-// A lazy node has room for so many bytes. Beyond that it evicts the least recently used files. It evicts a file only
-// when a peer that keeps everything has just proved that it has the content. The node saves a record of the file's
-// absence before it touches the disk. So a crash never makes an eviction look like a deletion.
+// Above that size, the node evicts the least recently used files. It evicts a file only when a peer that keeps
+// everything has just proved that it has the content. The node saves a record of the file's absence before it touches
+// the disk. So a crash never makes an eviction look like a deletion.
 package cache
 
 import (
@@ -29,7 +29,7 @@ import (
 
 const (
 	countRest  = time.Second / 10 // the least time between two counts
-	countShare = 20               // counts take at most one part in so many of the time
+	countShare = 20               // counting takes at most 1/countShare of the time
 	proofRest  = 10 * time.Second // the pause after a round in which no file could be evicted
 	proveMost  = 4096             // files evicted at a time
 	proofBytes = 64               // bytes of each file that a peer is asked for
@@ -48,15 +48,15 @@ type Host interface {
 	MayEvict(path string, e *merkle.Entry) bool
 	// Flush returns when the log of intents is on the disk.
 	Flush() error
-	// RecordChanged has the record of a path saved with the next commit.
+	// RecordChanged schedules the record of a path for the next commit.
 	RecordChanged(path string)
-	// Evict takes a file off the disk, unless a program uses it.
+	// Evict removes a file from the disk, unless a program uses it.
 	Evict(path string) error
 }
 
-// Config is the surroundings and the settings of a Cache.
+// Config has the dependencies and the settings of a Cache.
 type Config struct {
-	Lazy     bool  // without, nothing is ever evicted
+	Lazy     bool  // if false, nothing is ever evicted
 	Size     int64 // in bytes; 0: any
 	Root     *beneath.Root
 	Catalog  *catalog.Catalog
@@ -87,9 +87,9 @@ type Cache struct {
 	unchanged bool      // nothing was put here since the last count
 	counted   time.Time // the time of that count
 	took      time.Duration
-	after     time.Time // no file is evicted before; zero: at any time
+	after     time.Time // the earliest time of the next eviction; zero: any time
 	room      int64     // what that count has left for old versions
-	roomDue   bool      // the history has yet to be told
+	roomDue   bool      // the history has yet to get that limit
 	proving   bool      // peers are being asked to prove that they have the files to evict
 
 	mu   sync.Mutex
@@ -111,7 +111,7 @@ func (c *Cache) Used(path string) {
 	c.used[path] = time.Now()
 }
 
-// Recount has the next Tend count the files again.
+// Recount makes the next Tend count the files again.
 func (c *Cache) Recount() { c.unchanged = false }
 
 // Stalled reports whether the cache is too full, and the last round could evict nothing.
@@ -188,7 +188,7 @@ func (c *Cache) Tend(now time.Time) {
 	c.loop.Go(func() { c.makeRoom(keepers, list) })
 }
 
-// makeRoom evicts the files that a peer proves to have. It runs beside the loop, and hands the loop a few at a time.
+// makeRoom evicts the files that a peer proves to have. It runs on a worker, and hands the loop a few at a time.
 func (c *Cache) makeRoom(keepers []*session.Peer, list []candidate) {
 	for _, p := range keepers {
 		c.prove(p, list)
@@ -255,7 +255,7 @@ func (c *Cache) KeeperHasAll() bool {
 }
 
 // prove asks a peer for some bytes of each file that is not proved yet, and compares them with the local ones. It runs
-// beside the loop.
+// on a worker.
 func (c *Cache) prove(p *session.Peer, list []candidate) {
 	var wants []syncproto.Want
 	var whose []*candidate
@@ -285,7 +285,7 @@ func (c *Cache) prove(p *session.Peer, list []candidate) {
 	}
 }
 
-// sample makes a want of a few bytes, anywhere in a file that is here.
+// sample returns a request for a few bytes at a random offset of a local file.
 func (c *Cache) sample(file *candidate) (w syncproto.Want, err error) {
 	f, err := c.root.Open(file.path)
 	if err != nil {
@@ -308,7 +308,8 @@ func (c *Cache) evictAll(list []candidate) (gone int) {
 	if len(list) == 0 {
 		return 0
 	}
-	// After a crash, a file that is missing without such a record counts as deleted. Disk is for one that is still there.
+	// After a crash, a file that is missing without such a record counts as deleted. Disk is for one that is still
+	// there.
 	records := make([]index.Intent, len(list))
 	for i, file := range list {
 		absent := &index.Record{Entry: c.tree.Get(file.path), Before: c.catalog.Record(file.path).Before()}

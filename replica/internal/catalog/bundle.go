@@ -5,7 +5,7 @@ import (
 	"resonate/merkle"
 )
 
-// AddBundle has the bundle of a directory logged and committed with that directory, which the caller marks as changed.
+// AddBundle logs and commits the bundle of a directory with that directory, which the caller marks as changed.
 func (cat *Catalog) AddBundle(dir string, b *index.Bundle) {
 	cat.commit.unsaved[dir] = b
 	cat.commit.log.addBundle(dir, b)

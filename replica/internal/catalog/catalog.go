@@ -41,7 +41,7 @@ type Host interface {
 	Queued(path string) bool
 }
 
-// Options are the surroundings of a catalog.
+// Options are the dependencies of a catalog.
 type Options struct {
 	Self     merkle.NodeID
 	SendOnly bool          // the node takes no changes from peers

@@ -20,14 +20,14 @@ type commitState struct {
 	log      writeAheadLog
 }
 
-// MarkChanged has a path written to the write-ahead log before the next message, and committed with the next group.
+// MarkChanged schedules a path for the write-ahead log, before the next message, and for the next group commit.
 func (cat *Catalog) MarkChanged(path string) {
 	cat.dirty.Add(path)
 	cat.commit.log.add(path)
 	cat.CommitSoon()
 }
 
-// MarkDirty has a path committed with the next group. It neither schedules that group nor logs the path.
+// MarkDirty adds a path to the next group. It neither schedules that group nor logs the path.
 func (cat *Catalog) MarkDirty(path string) { cat.dirty.Add(path) }
 
 // IsDirty reports whether a path waits for the next group.

@@ -67,8 +67,8 @@ func (cat *Catalog) SeenOrMade() merkle.Vector {
 	return cat.seen.With(cat.o.Self, cat.highest[cat.o.Self])
 }
 
-// SeenDurably returns what this node tells its peers that it has seen. That leaves out a peer's deletion until it is
-// committed. Otherwise all would drop the tombstone, and a file that a loss of power brings back would count as new.
+// SeenDurably returns what this node announces as seen. That leaves out a peer's deletion until it is committed.
+// Otherwise all would drop the tombstone, and a file that a loss of power brings back would count as new.
 func (cat *Catalog) SeenDurably() merkle.Vector {
 	for !cat.safe.Equal(cat.seen) && !cat.deletionUnsaved(cat.saving) {
 		cat.safe, cat.saving = cat.saving, cat.seen

@@ -59,7 +59,7 @@ func (c *checker) openAlone() (readable bool, err error) {
 	return err == nil, err
 }
 
-// loadAlone takes over what is recorded, and reports what cannot be read of it.
+// loadAlone loads the records, and reports those that cannot be read.
 func (c *checker) loadAlone() error {
 	flaws, err := c.index.Verify(func(path string, rec index.Record, _ merkle.BlockList) error {
 		c.offline.Load(path, rec)

@@ -46,7 +46,7 @@ type Daemon interface {
 	Scanning() bool
 	// FlushEvents returns when the loop has been given the events of all changes so far.
 	FlushEvents(ctx context.Context) error
-	// RecordChanged has a path committed to the index again.
+	// RecordChanged schedules a path for the next commit to the index.
 	RecordChanged(path string)
 	// RepairContent fetches the synced content of a damaged file again.
 	RepairContent(it Item) (done string, repaired bool)

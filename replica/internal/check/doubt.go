@@ -9,10 +9,10 @@ import (
 	"resonate/transfer"
 )
 
-// A Doubt is a file that is read again after a failed write, and what came of that.
+// A Doubt is a file that is read again after a failed write, with the result.
 type Doubt struct {
 	Item
-	Data []byte // the synced content, from memory, where it is short
+	Data []byte // the synced content of a small file, from the page cache
 	Good bool   // the disk has the synced content
 }
 

@@ -234,7 +234,7 @@ func (c *checker) file(it Item) error {
 		}
 		f := &finding{"content", "content " + now.Entry.Content.String(),
 			"content " + now.Content.Root().String() + ", although size and modification time are unchanged"}
-		if c.host.Touched(now.Disk, now.Info) { // somebody has written to it, and put its time back
+		if c.host.Touched(now.Disk, now.Info) { // a program has written to it, and restored its mtime
 			f.what = "changed"
 		}
 		return c.found(now, f)

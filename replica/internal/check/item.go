@@ -19,7 +19,7 @@ type Item struct {
 	Entry    *merkle.Entry
 	Disk     index.Disk // as recorded
 	Suspect  bool
-	Ignored  bool             // or stored off the disk under another name
+	Ignored  bool             // or shelved
 	Left     bool             // a directory that stays although it was deleted elsewhere
 	HasBelow bool             // something may be recorded below it
 	Info     beneath.Info     // on disk; zero: nothing is there
@@ -86,7 +86,7 @@ func (c *checker) differs(it Item) *finding {
 	return nil
 }
 
-// explained reports whether a swap that is not in the index yet accounts for a path. The next start takes that swap in.
+// explained reports whether a swap that is not in the index yet accounts for a path. The next start recovers it.
 func (c *checker) explained(it Item) bool {
 	if folder.Below(c.moved...)(it.Path) {
 		return true

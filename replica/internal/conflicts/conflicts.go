@@ -34,7 +34,7 @@ type Host interface {
 	NodeName(short string) string
 	// Unpublished reports whether a path has a change that no peer knows yet.
 	Unpublished(path string) bool
-	// Decided has a path scanned that the user has just decided about. The change does not count towards a burst.
+	// Decided scans a path that the user has just decided about. The change does not count towards a burst.
 	Decided(path string)
 	// Archive moves the file at from to the history of path.
 	Archive(from, path string) error

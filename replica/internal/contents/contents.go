@@ -16,7 +16,7 @@ type Index struct {
 
 	paths map[merkle.Hash]string // a path for each content; nil: not built
 	sizes map[int64]bool         // of the long files
-	stale int                    // how many of paths may be of no use
+	stale int                    // how many of paths may be outdated
 }
 
 // New returns the Index of a catalog. HasSize knows the files of long bytes or more.

@@ -46,8 +46,8 @@ func (r *Recovery) Begin(last index.Meta, floor merkle.Stamp) {
 	r.crash = c
 }
 
-// Recovered notes that the interrupted work of the last run is finished. That has changed the ctimes of files, which still
-// count as left by the crash.
+// Recovered notes that the interrupted work of the last run is finished. That has changed the ctimes of files, which
+// still count as left by the crash.
 func (r *Recovery) Recovered() {
 	if r.crash != nil {
 		r.crash.Restarted = time.Now().Add(time.Microsecond).UnixNano() // ctimes that must differ may run ahead of the clock

@@ -5,9 +5,9 @@ package crash
 
 // Order of writes
 //
-// The folder is changed only after the new content and an intent are on disk (apply_durable.go, package flush). So a single
-// edit costs two syncs, which run in parallel. Merges, puts of scripts and evictions flush on the loop, because they
-// need the outcome in the same turn. A folder on tmpfs is not flushed.
+// The folder is changed only after the new content and an intent are on disk (apply_durable.go, package flush). So a
+// single edit costs two syncs, which run in parallel. Merges, puts of scripts and evictions flush on the loop, because
+// they need the outcome in the same turn. A folder on tmpfs is not flushed.
 //
 // The new state is committed in groups, 100 to 500 ms later: first the audit, then a syncfs of the folder's file
 // system, then one transaction of the index. Then the intents of that group are dropped. Until then, all that a message
@@ -18,9 +18,9 @@ package crash
 // The file system is intact, and the index is slightly out of date. The next start takes these steps:
 //
 //  1. It finishes each patch that has a note, so that the history has a complete version (folder/patchend.go).
-//  2. It completes or undoes an interrupted swap, where a swap takes three moves (leftswap.go).
-//  3. It compares each intent with the disk (recover.go). A swap that happened becomes the synced version, and one that
-//     did not is undone. A script's put is undone too, if neither the script nor a peer can know of it (writeahead.go).
+//  2. It completes or undoes an interrupted swap, where a swap takes three moves (package recovery).
+//  3. It compares each intent with the disk. A swap that happened becomes the synced version, and one that
+//     did not is undone. A script's put is undone too, if neither the script nor a peer can know of it.
 //  4. It moves complete temporary files whose content is not in the tree to lost+found in the history. It removes
 //     partial files, and directories that were never in place, since no user has written to them. Partial downloads of
 //     large files stay, and are resumed (transfer/parts.go).
@@ -39,8 +39,8 @@ package crash
 //     If the disk has no file there, the save gets its name back only if the directory has not changed since the last
 //     commit. Otherwise a user may have deleted the file, and the save becomes a conflict copy.
 //   - Debris is a file that is empty or all zeros, and not newer than the real version. If the real version is the
-//     synced one, it is fetched again (recover_damage.go). Otherwise the debris is published with a mark that makes it lose
-//     against the real version on every node.
+//     synced one, it is fetched again (recover_damage.go). Otherwise the debris is published with a mark that makes it
+//     lose against the real version on every node.
 
 // Other faults
 //
@@ -49,7 +49,8 @@ package crash
 // file on its disk, with a gap, and reports the loss.
 //
 // Failed write: after a failed sync, all files written since the last good sync are read back, bypassing the cache
-// (recover_writeerror.go). A file that differs is restored, not published. Until then the node does not report "in sync".
+// (recover_writeerror.go). A file that differs is restored, not published. Until then the node does not report "in
+// sync".
 //
 // Damaged index: every value has a checksum. Unreadable values are dropped, and a scan finds their paths again. An
 // index that cannot be read at all is set aside and rebuilt (state.go). The node also forgets which changes it has

@@ -1,6 +1,6 @@
-// Package delivery tells which peers have received the synced version of a path: one of them, all of them, or a majority
-// of the voters. Asking also sends a peer the announcements that were held back, so a caller that waits gets its answer
-// soon.
+// Package delivery reports which peers have received the synced version of a path: one of them, all of them, or a
+// majority of the voters. Asking also sends a peer the announcements that were held back, so a caller that waits gets
+// its answer soon.
 package delivery
 
 import (
@@ -34,8 +34,8 @@ func New(self merkle.NodeID, cat *catalog.Catalog, sessions *session.Manager) *T
 // UseDesk sets the lock service that knows the voters. The methods about a majority need it.
 func (t *Tracker) UseDesk(d *desk.Desk) { t.locks = d }
 
-// Has reports whether a peer has all that is synced at and below a path. For the whole folder, "", it is enough that the
-// peer has acknowledged all announcements at some time after since.
+// Has reports whether a peer has all that is synced at and below a path. For the whole folder, "", it is enough that
+// the peer has acknowledged all announcements at some time after since.
 func (t *Tracker) Has(p *session.Peer, path string, since time.Time) bool {
 	switch {
 	case p.Root == t.tree.Root().State:

@@ -1,7 +1,7 @@
 // Package evidence keeps what the watcher's events prove about files whose ctime has changed.
 //
 // Equal inode, size and mtime do not mean equal content. All three survive an archive with fixed dates unpacked over an
-// older one, a copy with its times, and a program that puts the date back. No program can put back the ctime, but each
+// older one, a copy with its times, and a program that restores the mtime. No program can restore the ctime, but each
 // chmod, rename and link changes it too. While the daemon runs, events tell these apart: without a write event there
 // was no write. After a start, and where events are lost or unavailable, the file is read again.
 package evidence
@@ -60,7 +60,7 @@ func (t *Tracker) UseOwn() (end func()) {
 	return t.Use(func(string) watcher.Change { return watcher.Attributes })
 }
 
-// MostAt returns what may have been done to what stands, or stood, at a path.
+// MostAt returns the largest change that may have happened to the file at a path.
 func (t *Tracker) MostAt(path string) watcher.Change {
 	if t.told == nil {
 		return watcher.Content
@@ -76,7 +76,7 @@ func (t *Tracker) MissingBelow(dir string) {
 	t.unseen[dir] = true
 }
 
-// EventsMissing reports whether a scan that makes up for lost events is still to end.
+// EventsMissing reports whether a scan that makes up for lost events is still running.
 func (t *Tracker) EventsMissing(scanning bool) bool {
 	return scanning && (len(t.unseen) > 0 || t.doubtful != nil)
 }
@@ -113,14 +113,14 @@ func TouchedSince(d index.Disk, info beneath.Info) bool {
 	return d.Kind != merkle.Dir && d.CTime != info.CTime && (d.CTime != 0 || !leftBefore(d, info))
 }
 
-// leftBefore reports whether a record without a ctime, from an earlier release, is younger than the inode's last change.
-// The record dates from when the file was read or put in place. A put renames the file, and the record has the time of
-// that rename.
+// leftBefore reports whether a record without a ctime, from an earlier release, is younger than the inode's last
+// change. The record dates from when the file was read or put in place. A put renames the file, and the record has the
+// time of that rename.
 func leftBefore(d index.Disk, info beneath.Info) bool {
 	after := d.Looked - info.CTime
 	return info.CTime <= d.Checked && d.Checked != d.MTime || after >= 0 && after <= int64(Racy/2)
 }
 
-// Racy is how close before being read a file's mtime may lie for a later write to leave it unchanged: kernels before
-// 6.13 count time in ticks of up to 10 ms.
+// Racy is how soon after a file's mtime a write may leave that mtime unchanged: kernels before 6.13 count time in ticks
+// of up to 10 ms.
 const Racy = 20 * time.Millisecond

@@ -1,7 +1,8 @@
 // Package fence keeps track of the paths that programs change while they hold a lock in the mount.
 //
-// These changes belong together, like a database and its journal. If the lock is lost before a peer has them, another node
-// may have gone on without them. They are then withheld until that is known. If it has, they become conflict copies.
+// These changes belong together, like a database and its journal. If the lock is lost before a peer has them, another
+// node may have continued without them. They are then withheld until that is known. If it has, they become conflict
+// copies.
 package fence
 
 import (
@@ -120,8 +121,8 @@ func (s *Section) check() State {
 	return s.state
 }
 
-// Add notes that paths are about to be changed under a hold of the lock of a file. When it returns, that survives a kill
-// of the daemon. It returns nil if the lock is lost.
+// Add notes that paths are about to be changed under a hold of the lock of a file. When it returns, that survives a
+// kill of the daemon. It returns nil if the lock is lost.
 func (t *Table) Add(h Hold, lock string, token merkle.Token, paths []string, now time.Time) (*Section, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -138,7 +139,7 @@ func (t *Table) Add(h Hold, lock string, token merkle.Token, paths []string, now
 	return s, t.log.append(lines, now)
 }
 
-// Sync has all that was added survive a loss of power.
+// Sync makes all that was added survive a loss of power.
 func (t *Table) Sync() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -213,7 +214,7 @@ func (t *Table) Release(s *Section, h Hold) {
 	}
 }
 
-// Overtake notes on the disk that another node has gone on without the changes of a section.
+// Overtake notes on the disk that another node has continued without the changes of a section.
 func (t *Table) Overtake(s *Section, now time.Time) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -241,8 +242,8 @@ func (t *Table) Resolve(s *Section, paths ...string) error {
 	return t.log.compact(t.lines())
 }
 
-// keepTime is how long a path stays in a held section after its last change, and an ended section in the file. A program
-// that locks again and again then causes no writes to the file.
+// keepTime is how long a path stays in a held section after its last change, and an ended section in the file. A
+// program that locks again and again then causes no writes to the file.
 const keepTime = 2 * time.Second
 
 // Tidy forgets the paths that were changed long ago and are delivered. It returns true while there is more to forget.
@@ -275,7 +276,7 @@ func (t *Table) Tidy(now time.Time, delivered func(path string) bool) (more bool
 	return more, t.log.tidy(t.lines(), now)
 }
 
-// lines returns what the file has to say.
+// lines returns the lines that the file must have.
 func (t *Table) lines() (lines []line) {
 	for _, s := range t.sections {
 		lines = append(lines, line{kind: tokenLine, lock: s.Lock, token: s.token})

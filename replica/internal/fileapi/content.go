@@ -19,8 +19,8 @@ import (
 // maxReceiving is how many contents are received at a time: each takes a buffer of some MiB.
 const maxReceiving = 16
 
-// TempSuffix ends the name of a script's temporary file, before folder.Partial. It shows that an intent is about a script's
-// content.
+// TempSuffix ends the name of a script's temporary file, before folder.Partial. It shows that an intent is about a
+// script's content.
 const TempSuffix = ".put"
 
 // A Content is a script's content that is to be put at some path: a temporary file on the folder's file system, with
@@ -36,8 +36,8 @@ type Content struct {
 	Disk  index.Disk
 }
 
-// Receive reads content to its end, into a file that is not kept open: it may wait for long, and there may be many. The
-// caller discards it in any case.
+// Receive reads all of content into a temporary file. It closes the file, because many may wait for long. The caller
+// must always discard the result.
 func (s *Server) Receive(ctx context.Context, content io.Reader) (*Content, error) {
 	select {
 	case s.receiving <- struct{}{}:
@@ -81,8 +81,8 @@ func (c *Content) open() (*os.File, error) {
 	return c.s.folder.Root.Reopen("put.open", c.Temp)
 }
 
-// Discard removes what was received. If it is in place, Discard logs that: from then on the script may be told so,
-// and the file stays after a kill.
+// Discard removes the temporary file. If the file is in place instead, Discard logs that: from then on the script may
+// get its answer, and the file survives a kill.
 func (c *Content) Discard() {
 	gone := func() {
 		if c.Temp == "" {
@@ -91,7 +91,7 @@ func (c *Content) Discard() {
 			}
 			return
 		}
-		if !c.s.temps.IsPending(c.Temp) { // else it is by now what was displaced
+		if !c.s.temps.IsPending(c.Temp) { // else it now holds the displaced file
 			c.s.temps.RemoveOrRetry("put.remove", c.Temp)
 		}
 	}

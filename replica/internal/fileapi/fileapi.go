@@ -10,7 +10,7 @@
 //
 // Third, a put succeeds only when a majority of the voters has it, and the lock was valid all the time. So the next
 // lock holder hears of the put from at least one voter, whichever nodes have left meanwhile. The node waits for the
-// same majority before it tells a script that came too late which version is there.
+// same majority before it reports the current version to a script that came too late.
 //
 // A put never overwrites a user's edit in the folder: the edit is published first.
 package fileapi
@@ -63,7 +63,7 @@ type Host interface {
 	Fetch(path string, e *merkle.Entry, done func(temp string, err error)) error
 }
 
-// Config is the surroundings of a Server.
+// Config has the dependencies of a Server.
 type Config struct {
 	Folder   *folder.Folder
 	Catalog  *catalog.Catalog

@@ -14,7 +14,7 @@ import (
 	"resonate/transfer"
 )
 
-// openTime bounds how long a script waits for a content to be here.
+// openTime bounds how long a script waits for a content to arrive.
 const openTime = 30 * time.Second
 
 // ErrNotHere reports that a content is not on this disk.

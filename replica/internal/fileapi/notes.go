@@ -11,7 +11,7 @@ import (
 	"resonate/folder"
 )
 
-// notesDir has a file for each request under way, in the node's state: a line HASH PATH for each content.
+// notesDir, in the state directory, has a file for each running request, with a line HASH PATH for each content.
 const notesDir = "puts"
 
 // note records that scripts are about to put contents. The function that it returns is called before they get
@@ -38,7 +38,7 @@ func (s *Server) note(changes ...*Change) (answered func()) {
 // the files that record them, which the caller removes when it has dealt with them.
 func (s *Server) Unanswered(found func(path, content string)) (files []string) {
 	dir := filepath.Join(s.folder.State, notesDir)
-	notes, _ := os.ReadDir(dir) // without its note, a put meets other versions as any change does
+	notes, _ := os.ReadDir(dir) // without its note, a put is reconciled like any change
 	for _, n := range notes {
 		name := filepath.Join(dir, n.Name())
 		files = append(files, name)

@@ -18,7 +18,7 @@ const (
 	putTime   = time.Minute     // for all that is done under the lock
 	askTime   = 5 * time.Second // of that, for learning the newest version
 	askAgain  = 50 * time.Millisecond
-	maxAsking = 32     // puts and gets that ask the peers at a time; a peer allows maxBarriers
+	maxAsking = 32     // puts and gets that ask the peers at a time; a peer limits its barriers
 	newMode   = 0o644  // of a new file
 	keptMode  = 0o1777 // the bits that a replaced file keeps: a write would clear the others
 )
@@ -57,7 +57,7 @@ func (s *Server) Put(ctx context.Context, changes []*Change, together bool) ([]c
 	return versions, nil
 }
 
-// putWhenFree makes all changes as soon as nothing stands against any of them. told are the peers that are told of them.
+// putWhenFree makes all changes as soon as none of them has to wait. told are the peers that they are announced to.
 func (s *Server) putWhenFree(ctx context.Context, changes []*Change, together bool) (versions []control.FileVersion, told delivery.Recipients, err error) {
 	err = retry(ctx, func() error {
 		err := s.loop.Try(ctx, func() error { return s.mayPutAll(changes, together) })
@@ -176,7 +176,7 @@ func (s *Server) hasLock(c *Change) bool {
 func (s *Server) versions(changes []*Change) (versions []control.FileVersion) {
 	for _, c := range changes {
 		v := s.host.Describe(s.tree.Get(c.Path))
-		if v == nil { // a deletion of what never was
+		if v == nil { // a deletion of a path that never existed
 			v = &control.FileVersion{Kind: merkle.Tombstone.String()}
 		}
 		versions = append(versions, *v)
@@ -184,8 +184,8 @@ func (s *Server) versions(changes []*Change) (versions []control.FileVersion) {
 	return versions
 }
 
-// askMajority asks every peer to announce all that it has. It fails unless a majority of the voters answers. A peer that
-// has just connected compares trees with this node first.
+// askMajority asks every peer to announce all that it has. It fails unless a majority of the voters answers. A peer
+// that has just connected compares trees with this node first.
 func (s *Server) askMajority(ctx context.Context) error {
 	for end := time.Now().Add(askTime); ; {
 		heard, err := s.askPeers(ctx)
@@ -203,8 +203,8 @@ func (s *Server) askMajority(ctx context.Context) error {
 	}
 }
 
-// awaitMajority waits until a majority of the voters has the agreed versions of the changes' paths. It fails if a lock is
-// lost first. told holds the peers to which those versions were announced.
+// awaitMajority waits until a majority of the voters has the synced versions of the changes' paths. It fails if a lock
+// is lost first. told holds the peers to which those versions were announced.
 func (s *Server) awaitMajority(ctx context.Context, told delivery.Recipients, changes ...*Change) error {
 	lost := false
 	err := s.loop.Await(ctx, func() bool {

@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	fewFiles   = 32      // a group of up to so many files is synced file by file
+	fewFiles   = 32      // a group of up to this many files is synced file by file
 	editFiles  = 2       // the same during a bulk transfer, where each sync of a file commits a busy journal
 	largeBytes = 8 << 20 // a request of more bytes must not delay a small edit
 	parallel   = 16      // syncs at a time; the file system joins them into one commit of its journal
 )
 
-// bulkPause is the time after a bulk flush for which a bulk transfer is taken to go on.
+// bulkPause is how long after a bulk flush a bulk transfer counts as still running.
 const bulkPause = 200 * time.Millisecond
 
 // A Disk is the file system of the folder.

@@ -1,4 +1,4 @@
-// Package fresh holds texts in memory from the moment in which they are agreed until the store of package bases has
+// Package fresh holds texts in memory from the moment in which they are synced until the store of package bases has
 // them, and decides when they are packed.
 package fresh
 
@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// Delay is how long a text stays in memory. So packing costs an edit no time, and a text that was replaced meanwhile
-	// need not be packed at all.
+	// Delay is how long a text stays in memory. So packing costs an edit no time, and a text that was replaced
+	// meanwhile need not be packed at all.
 	Delay = 500 * time.Millisecond
 
 	maxBytes = 32 << 20

@@ -66,5 +66,5 @@ func (t Tick) KeepsMTime(d index.Disk, e *merkle.Entry) bool {
 	return d.MTime == e.MTime || t.IsCoarse() && t.Within(d.MTime, e.MTime)
 }
 
-// Within reports whether two times may be one to the file system.
+// Within reports whether two times are less than a tick apart.
 func (t Tick) Within(a, b int64) bool { return max(a-b, b-a) < int64(t) }

@@ -1,9 +1,9 @@
 // Package hardlinks knows which paths are names of one file.
 //
-// All names of one file share an ID in their entries (merkle.Attributes.Link). The file gets it when a
-// second name is first seen. The kernel reports a change only under the name that was used, so the publishing node
-// looks at the other names, too. The applying node links to a name that it already has. On a file system without links,
-// each name is a file of its own, and keeps its ID.
+// All names of one file share an ID in their entries (merkle.Attributes.Link). The file gets it when a second name is
+// first seen. The kernel reports a change only under the name that was used, so the publishing node scans the other
+// names, too. The applying node links to a name that it already has. On a file system without links, each name is a
+// file of its own, and keeps its ID.
 package hardlinks
 
 import (
@@ -68,7 +68,7 @@ func (n Names) Remove(path string, e *merkle.Entry) {
 	}
 }
 
-// Siblings returns the other names that path shares an inode with here, by what is synced and recorded, in order.
+// Siblings returns, sorted, the other paths that have the link ID and the recorded inode of path.
 func (x *Index) Siblings(path string) (out []string) {
 	mine, inode := x.tree.Get(path), x.catalog.CurrentDisk(path).Inode
 	if mine == nil || mine.Link.IsZero() || inode == 0 {
@@ -88,7 +88,7 @@ func (x *Index) Siblings(path string) (out []string) {
 	return out
 }
 
-// NoteInode notes that path, of which e is synced, is recorded at an inode that other names may have, too.
+// NoteInode notes that path, whose entry is e, is recorded at an inode that other names may share.
 func (x *Index) NoteInode(inode uint64, path string, e *merkle.Entry) {
 	if e.Link.IsZero() {
 		return
@@ -99,7 +99,7 @@ func (x *Index) NoteInode(inode uint64, path string, e *merkle.Entry) {
 	x.inodes[inode][path] = true
 }
 
-// Strangers returns the names that share an inode with path here and are synced to be another file.
+// Strangers returns the paths that share an inode with path here, but have another link ID.
 func (x *Index) Strangers(path string) (out []string) {
 	inode := x.catalog.CurrentDisk(path).Inode
 	if x.inodes[inode] == nil {
@@ -124,8 +124,8 @@ func (x *Index) Strangers(path string) (out []string) {
 	return out
 }
 
-// MustLeave reports whether path must get an inode of its own, because it shares one with another file. The file with the
-// smaller ID keeps the inode.
+// MustLeave reports whether path must get an inode of its own, because it shares one with another file. The file with
+// the smaller ID keeps the inode.
 func (x *Index) MustLeave(path string) bool {
 	return slices.ContainsFunc(x.Strangers(path), func(q string) bool {
 		mine, other := x.tree.Get(path), x.tree.Get(q)
@@ -158,7 +158,7 @@ func SameFile(a, b *merkle.Entry) bool {
 		a.Owner == b.Owner && merkle.SameXattrs(a.Xattrs, b.Xattrs)
 }
 
-// PartsFrom reports whether a path is to become a file of its own that shares its inode with others here.
+// PartsFrom reports whether e makes path a separate file, although it shares its inode with others here.
 func (x *Index) PartsFrom(path string, e *merkle.Entry) bool {
 	return e.Kind == merkle.File && e.Link.IsZero() && len(x.Siblings(path)) > 0
 }

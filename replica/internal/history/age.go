@@ -9,16 +9,16 @@ import (
 	"resonate/durable"
 )
 
-// A version ages only by time that the daemon has seen pass. A long step between two looks at the clock may be a wrong
-// clock, and then all versions would seem expired at once. So such a gap does not count, even where the machine was
-// merely off.
+// A version ages only by time that the daemon has seen pass. A long step between two readings of the clock may be a
+// wrong clock, and then all versions would seem expired at once. So such a gap does not count, even where the machine
+// was merely off.
 
 const (
 	// gapPart says how long a step must be to be a gap: over 1/gapPart of the age at which versions expire.
 	gapPart = 4
-	// leastGap is well over the time between two looks.
+	// leastGap is well over the time between two readings.
 	leastGap = 3 * trimInterval
-	// savesPerGap says how often the time is written down while it passes without a gap.
+	// savesPerGap says how often the time is saved while it passes without a gap.
 	savesPerGap = 8
 )
 

@@ -36,7 +36,7 @@ type cached struct {
 	due   bool  // they are to be counted
 }
 
-// Replaced says that a synced version went to the history between two times.
+// Replaced notes that a synced version went to the history between two times.
 func (k *Keeper) Replaced(from, to time.Time) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -49,7 +49,7 @@ func (k *Keeper) Replaced(from, to time.Time) {
 	}
 }
 
-// LimitCached has the oldest of these versions removed, until the others take at most some bytes.
+// LimitCached removes the oldest of these versions in the background, until the others take at most bytes.
 func (k *Keeper) LimitCached(bytes int64) {
 	k.signal(func() { k.cached.limit = max(bytes, 0) })
 }

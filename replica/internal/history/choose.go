@@ -37,7 +37,7 @@ type wish struct {
 	since   time.Time         // when the version came to the path
 }
 
-// accepts tells whether a candidate with the given content is the wanted version. What was displaced here after that
+// accepts reports whether a candidate with the given content is the wanted version. What was displaced here after that
 // version came, and was never synced, counts as well: it is later work of the user.
 func (w *wish) accepts(v version, content audit.ContentHash) bool {
 	unknown := w.content == audit.ContentHash{}
@@ -132,7 +132,7 @@ func beginOfLastRun(all []wish) (begun time.Time) {
 	return begun
 }
 
-// datedBefore tells whether the mtime of the version is well before a time. Then it counts as existing by that time.
+// datedBefore reports whether the mtime of the version is well before a time. Then it counts as existing by that time.
 func (w *wish) datedBefore(when time.Time) bool {
 	return len(w.candidates) > 0 && w.kind != merkle.Dir && w.candidates[0].MTime.Before(when.Add(-mtimesDiffer))
 }

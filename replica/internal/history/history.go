@@ -2,8 +2,8 @@
 // history and from its peers', and serves them to peers. A [Keeper] holds the history within its bounds of age, size
 // and free space. A [Skew] follows a peer's clock, by which that peer dates its versions.
 //
-// How versions lie on disk is package folder's business. Which version a user means is read from the audit: what a user
-// deletes or overwrites is kept only by the peers, so the newest version at hand need not be the right one.
+// Package folder stores the versions. Which version a user means is read from the audit: what a user deletes or
+// overwrites is kept only by the peers, so the newest version at hand need not be the right one.
 package history
 
 import (

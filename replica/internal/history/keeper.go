@@ -19,7 +19,7 @@ import (
 const (
 	// trimInterval is how often the history is brought back within its bounds of age and size.
 	trimInterval = 10 * time.Minute
-	// spaceInterval is how often the free space is looked at.
+	// spaceInterval is how often the free space is checked.
 	spaceInterval = 4 * time.Second
 	// calendarFile is in the node's state directory.
 	calendarFile = "history-clock"
@@ -49,7 +49,7 @@ type Keeper struct {
 
 	// Of Run.
 	calendar calendar
-	enough   int64 // with so many free bytes, the history had no more to give
+	enough   int64 // at this many free bytes, the history had nothing more to remove
 }
 
 // A need is what a write that has failed needs.
@@ -69,7 +69,7 @@ func NewKeeper(fo *folder.Folder, b Bounds, log *slog.Logger) *Keeper {
 	return k
 }
 
-// Displaced says that a file of some size has gone to the history.
+// Displaced notes that a file of the given size has gone to the history.
 func (k *Keeper) Displaced(size int64) {
 	if size < folder.MinThinned {
 		return
@@ -81,7 +81,7 @@ func (k *Keeper) Displaced(size int64) {
 	})
 }
 
-// Failed says that a file of some size could not be written. If it lacked space, the history gives way.
+// Failed notes that a file of the given size could not be written. If it lacked space, the history frees some.
 func (k *Keeper) Failed(size int64, cause error) {
 	if quota := errors.Is(cause, syscall.EDQUOT); quota || errors.Is(cause, syscall.ENOSPC) {
 		k.signal(func() { k.need = need{max(k.need.bytes, size, 1), k.need.quota || quota} })
@@ -94,7 +94,7 @@ func (k *Keeper) signal(change func()) {
 	change()
 	select {
 	case k.wake <- struct{}{}:
-	default: // it will look
+	default: // Run will check anyway
 	}
 }
 
@@ -240,8 +240,8 @@ type measure struct {
 }
 
 const (
-	quickWalk = 50 * time.Millisecond // a caller of Size waits for a walk that is about so short
-	walkRest  = 50                    // times its duration: for so long its result is used
+	quickWalk = 50 * time.Millisecond // Size waits for a walk that takes about this long
+	walkRest  = 50                    // its result is used for this many times its duration
 )
 
 // Size returns how much the history holds, or nil if that is not known yet. A large history is measured in the

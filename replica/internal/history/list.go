@@ -81,7 +81,7 @@ func (r *Restorer) local(p string, past *past) (out []version, err error) {
 	return out, err
 }
 
-// noteName writes down a whole name that an earlier release has shortened, if the audit has it.
+// noteName saves the full name of a version that an earlier release has shortened, if the audit has it.
 func (r *Restorer) noteName(kept, short string, past *past) {
 	dir, base := merkle.SplitPath(short)
 	parent, _ := past.find(dir)

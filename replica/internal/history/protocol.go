@@ -13,7 +13,7 @@ import (
 	"resonate/wire"
 )
 
-// A history stream is opened as a block stream, and told from one by its first byte: see IsStream. The asker sends a
+// A history stream is opened as a block stream, and recognised by its first byte: see IsStream. The asker sends a
 // request and reads the answer, which ends with a message that has end or failure. docs/formats.md has the bytes.
 
 const (
@@ -34,7 +34,7 @@ type message struct {
 	attrs merkle.Attributes
 
 	data  []byte // the next bytes of a content; decoded, they are valid until the next message is read
-	zeros int64  // or so many zero bytes
+	zeros int64  // or this many zero bytes
 
 	end     bool
 	failure string
@@ -114,8 +114,8 @@ func (c *conn) read() (message, error) {
 	return decode(c.in)
 }
 
-// IsStream waits for the first byte of a block stream, and tells whether the peer uses it as a history stream. No frame
-// of the block protocol begins with 0.
+// IsStream waits for the first byte of a block stream, and reports whether the peer uses it as a history stream. No
+// frame of the block protocol begins with 0.
 func IsStream(r *bufio.Reader) bool {
 	first, err := r.Peek(1)
 	return err == nil && first[0] == 0

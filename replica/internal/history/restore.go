@@ -188,7 +188,7 @@ func (j *restoring) note(w wish, err error) {
 	}
 }
 
-// An unnamedError is about a version whose whole name is not known. It is where that version lies.
+// An unnamedError reports a version whose full name is unknown. Its value is where that version is stored.
 type unnamedError string
 
 func (e unnamedError) Error() string {
@@ -225,7 +225,7 @@ func (j *restoring) put(ctx context.Context, v version, temp string) error {
 	return err
 }
 
-// fetch copies a candidate to temp, and tells whether it is the wanted version.
+// fetch copies a candidate to temp, and reports whether it is the wanted version.
 func (j *restoring) fetch(ctx context.Context, w *wish, v version, temp string) (accepted bool, err error) {
 	if v.from == nil {
 		err = j.Folder.CopyKept(ctx, v.Kept, temp)

@@ -78,7 +78,7 @@ func (s *serving) list(p string) (err error) {
 	return nil
 }
 
-// shares tells whether a peer may know of a version. It may not if the path is private or ignored here, or was never
+// shares reports whether a peer may know of a version. It may not if the path is private or ignored here, or was never
 // synced. Before the audit begins, only what recovery has found counts as never synced.
 func (s *serving) shares(v version) bool {
 	if _, _, unnamed := s.Folder.Unnamed(v.Kept); unnamed || folder.IsOurs(v.Path) {

@@ -12,7 +12,7 @@ const (
 
 // A Skew follows how far a peer's clock is from this machine's. The zero value knows of no difference.
 type Skew struct {
-	theirs time.Time // as last told
+	theirs time.Time // as last received
 	heard  time.Time // when, with a reading of the monotonic clock
 	ahead  time.Duration
 	told   time.Duration // as last reported
@@ -46,7 +46,7 @@ func (s *Skew) Much(now time.Time) time.Duration {
 	return 0
 }
 
-// News is Much, and tells whether that has changed much since it last said so.
+// News is Much, and also reports whether that has changed significantly since it last reported a change.
 func (s *Skew) News(now time.Time) (ahead time.Duration, changed bool) {
 	if ahead = s.Much(now); (ahead - s.told).Abs() < muchSkew {
 		return ahead, false

@@ -181,7 +181,7 @@ func (t timeline) previous() int {
 	return -1
 }
 
-// had tells whether the path ever had a content.
+// had reports whether the path ever had a content.
 func (t timeline) had(content audit.ContentHash) bool {
 	for _, s := range t {
 		if s.kind == merkle.File && s.content == content {

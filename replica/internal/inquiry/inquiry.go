@@ -113,7 +113,7 @@ func (s *Sessions) State(q *Question, now time.Time) (state reconcile.Inquiry) {
 	return state
 }
 
-// Answered takes in an answer, if it is one to q.
+// Answered handles an answer, if it is one to q.
 func (q *Question) Answered(from merkle.NodeID, m *syncproto.MergeQuery) {
 	if q == nil || q.query.ID != m.ID {
 		return
@@ -129,7 +129,7 @@ func (q *Question) Answered(from merkle.NodeID, m *syncproto.MergeQuery) {
 // is asking itself, so no nodes wait for each other.
 func (q *Question) Delays(m *syncproto.MergeQuery) bool { return q.query.Author && !m.Author }
 
-// Asked takes in a peer's query.
+// Asked handles a peer's query.
 func (s *Sessions) Asked(from merkle.NodeID, m *syncproto.MergeQuery) {
 	switch peer := s.byNode[from]; {
 	case peer == nil || peer.send == nil:

@@ -7,19 +7,21 @@ package loop
 //
 // The loop owns the tree, the records, the queues and the peers, so no mutex guards them. The workers are:
 //
-//   - Hashers (scan_path.go): one for each processor, and at least two, for files that events report. As many again read the
-//     files that scans find, so that an edit does not wait behind a scan. One large file at a time is read on all
-//     processors (merkle.SplitAt).
+//   - Hashers (scan_path.go): one for each processor, and at least two, for files that events report. As many again
+//     read the files that scans find, so that an edit does not wait behind a scan. One large file at a time is read on
+//     all processors (merkle.SplitAt).
 //   - One scan at a time (scan_walk.go). On Linux, scans and their hashers have the lowest I/O priority
 //     (folder/iopriority_linux.go).
 //   - At most two flushes: one for small edits, and one for large or many files (package flush).
 //   - One commit at a time (package catalog), and one goroutine that thins and trims the history (package history).
-//   - For each peer (package session): a reader of messages, block servers, and a reader of the small files that are sent with
-//     announcements. Also four fetchers, or twelve if a round trip takes 20 ms or more. The fetchers of all peers share
-//     the state of a large file under its own mutex.
+//   - For each peer (package session): a reader of messages, block servers, and a reader of the small files that are
+//     sent with announcements. Also four fetchers, or twelve if a round trip takes 20 ms or more. The fetchers of all
+//     peers share the state of a large file under its own mutex.
 //   - Two writers of content that needs no fetch: empty files, and bytes that came with an announcement.
-//   - One writer for each new directory, of which two write at a time (apply_staged.go), and one for each patch (apply_patch.go).
-//   - Up to 64 text merges, of 8 MiB in total (publish_rebase.go), and one worker that stores merge bases (package mergebase).
+//   - One writer for each new directory, of which two write at a time (apply_staged.go), and one for each patch
+//     (apply_patch.go).
+//   - Up to 64 text merges, of 8 MiB in total (publish_rebase.go), and one worker that stores merge bases (package
+//     mergebase).
 //
 // The watcher, the SSH mesh and the control server have their own goroutines. They share only channels and calls with
 // the loop.

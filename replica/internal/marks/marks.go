@@ -115,7 +115,7 @@ func (mk *Marker) Load() error {
 // Close closes the mark file.
 func (mk *Marker) Close() { mk.file.Close() }
 
-// SetLocked has exactly the files in scopes marked. Other nodes hold the locks of these scopes.
+// SetLocked marks exactly the files in scopes, which other nodes have locked.
 func (mk *Marker) SetLocked(scopes []locking.Scope) {
 	before := mk.locked
 	mk.locked = make(map[locking.Scope]*lockedScope, len(scopes))
@@ -152,7 +152,7 @@ func (mk *Marker) queueAll(s *lockedScope) {
 	}
 }
 
-// giveUp has the marks in s undone, because it has too many files.
+// giveUp schedules the marks in s to be undone, because it has too many files.
 func (mk *Marker) giveUp(s *lockedScope) {
 	s.over = true
 	mk.log.Warn("too many files are under another node's lock to make them read-only", "scope", s.scope.String(), "most", mk.Limit)

@@ -41,7 +41,7 @@ type Host interface {
 	Changed(path string) bool
 	// Receiving reports whether a version of path with this content is on its way in.
 	Receiving(path string, content merkle.Hash) bool
-	// RecordChanged has the record of a path committed.
+	// RecordChanged schedules the record of a path for the next commit.
 	RecordChanged(path string)
 }
 
@@ -142,7 +142,7 @@ func (k *Keeper) Keep(path string, h merkle.Hash, data []byte) {
 // noteNoText remembers that a content is no text.
 func (k *Keeper) noteNoText(h merkle.Hash) {
 	if len(k.noTexts) >= bases.DefaultMaxTexts {
-		clear(k.noTexts) // a conflict may then ask in vain for a merge
+		clear(k.noTexts) // a conflict may then try a merge that fails
 	}
 	k.noTexts[h] = true
 }

@@ -62,8 +62,8 @@ func (k *Keeper) ReadText(path string, content merkle.Hash, size int64) ([]byte,
 	return data, textmerge.Check(data) // after the hash: the result is remembered for this content
 }
 
-// A Merged is what came of a merge: a temporary file, or nothing where it is what stands there already. The caller
-// removes the file, also after an error.
+// A Merged is the result of a merge: a temporary file, or none if the result equals the local file. The caller removes
+// the file, also after an error.
 type Merged struct {
 	Attrs  merkle.Attributes
 	Temp   string
@@ -73,8 +73,8 @@ type Merged struct {
 	Theirs []byte // what the peer's version holds
 }
 
-// Merge merges the file at a path, which attrs describes, with the peer's version v in the temporary file theirs. common
-// is their base, and fresh its text if that is in memory. Merge runs outside the loop.
+// Merge merges the file at a path, which attrs describes, with the peer's version v in the temporary file theirs.
+// common is their base, and fresh its text if that is in memory. Merge runs outside the loop.
 func (k *Keeper) Merge(path string, attrs *merkle.Attributes, v *merkle.Entry, theirs string, common *merkle.Entry, fresh []byte) (m Merged, err error) {
 	base, err := k.Text(path, common, fresh)
 	if err != nil {

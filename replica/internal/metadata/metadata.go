@@ -31,7 +31,7 @@ type Rules struct {
 
 // Matches reports whether a record has the metadata of an entry, as far as this node could set them.
 func (r *Rules) Matches(d index.Disk, e *merkle.Entry) bool {
-	const everywhere = 0o1777 // setuid and setgid go by themselves when others change
+	const everywhere = 0o1777 // the kernel clears setuid and setgid on other changes
 	switch {
 	case e.Kind != merkle.Symlink && (d.Mode^e.Mode)&everywhere != 0, e.Kind != merkle.Dir && !r.Tick.KeepsMTime(d, e):
 		return false
@@ -125,7 +125,7 @@ func Refused(d index.Disk) []string {
 // IsShelved reports whether a disk has refused the name of a path.
 func IsShelved(d index.Disk) bool { return slices.Contains(Refused(d), RefusedName) }
 
-// Problem explains what of a file does not reach this disk, or other machines. cause is "" if there is nothing.
+// Problem explains which metadata of a file this disk or other machines cannot store. cause is "" if there are none.
 func Problem(d index.Disk) (cause, remedy string) {
 	switch {
 	case d.Refused == "" && d.Kind != merkle.Dir && beneath.Far(d.MTime):

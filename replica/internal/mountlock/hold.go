@@ -15,10 +15,10 @@ import (
 	"resonate/replica/internal/permits"
 )
 
-// ErrHeld is what Hold ends with while another node holds the lock.
+// ErrHeld is the error of Hold while another node holds the lock.
 var ErrHeld = errors.New("another node holds the lock")
 
-// ErrCutOff is what Hold returns if no majority can be reached and the change must not be made without a lock.
+// ErrCutOff is the error of Hold if no majority is reachable, and the change must not be made without a lock.
 var ErrCutOff = errors.New("no majority of the voters is reachable")
 
 // A Hold is the right to change some paths, with the newest version of them in the folder.
@@ -29,9 +29,9 @@ type Hold struct {
 	scopes  []locking.Scope
 	sure    bool              // it needs a real lock, unless this node is alone
 	alone   bool              // the cluster has no other member
-	grant   *locking.Grant    // nil: no lock can be had, and changes are published without one
+	grant   *locking.Grant    // nil: locks are unavailable, and changes are published without one
 	tokens  []locking.Token   // of the locks that this node had before, if the hold uses several
-	barrier *barriers.Barrier // nil: all is here
+	barrier *barriers.Barrier // nil: the newest versions are here
 	until   time.Time         // when it ends at the latest, once it was released
 
 	reserved map[locking.Scope]locking.Token // see ReserveNewNames; guarded by mu
@@ -41,9 +41,9 @@ type Hold struct {
 	delivery deliveryWait                  // for the changes in section
 }
 
-// Options say how a Hold is asked for.
+// Options are the options of a request for a Hold.
 type Options struct {
-	Sure   bool          // it is for a program's lock: without a majority there is none, unless this node is alone
+	Sure   bool          // for a program's lock, which needs a majority unless this node is alone
 	Shared bool          // with Sure: without a majority it is granted on this node alone
 	Linked bool          // the other hard links of the file are held, too
 	Wait   time.Duration // how long to wait while another node uses the lock; 0: until the context ends
@@ -52,7 +52,7 @@ type Options struct {
 }
 
 const (
-	holdStep    = 20 * time.Millisecond // between looks at whether locks are to be had
+	holdStep    = 20 * time.Millisecond // the interval at which Hold checks whether locks are available
 	publishMost = 5 * time.Second       // how long the end of a hold waits for its changes to be published
 )
 
@@ -73,7 +73,8 @@ func (m *Manager) holdOn(path string) *Hold {
 
 func (h *Hold) ready() bool { return h.barrier.Passed() }
 
-// Hold is Hold with more options.
+// Hold returns when this node has the lock of all scopes, which are sorted, and the newest versions in them. If locks
+// are unavailable, or the lock holder has gone away, it returns a Hold without a lock where o and ReadOnly allow that.
 func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (*Hold, error) {
 	h := &Hold{m: m, o: o, path: scopes[0].Path, scopes: scopes, sure: o.Sure}
 	if !o.Linked && !o.resolves && h.useNow() {
@@ -116,8 +117,8 @@ func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (
 	}
 }
 
-// awaitRename has the lock of a file with an unknown name wait for the watcher. The file may just have been renamed in
-// the plain folder, and another node may have locked it under its old name.
+// awaitRename waits for the watcher before a file with an unknown name is locked. The file may just have been renamed
+// in the plain folder, and another node may have locked it under its old name.
 func (h *Hold) awaitRename(ctx context.Context) error {
 	if !h.sure || h.o.resolves {
 		return nil
@@ -132,8 +133,8 @@ func (h *Hold) awaitRename(ctx context.Context) error {
 	return nil
 }
 
-// addOtherNames has the hold of a file cover the names that other nodes may know it by: its hard links, and the name
-// that it had before a rename that is not published yet.
+// addOtherNames extends the hold of a file to the names that other nodes may know it by: its hard links, and its name
+// before an unpublished rename.
 func (h *Hold) addOtherNames() {
 	m := h.m
 	if !h.o.Linked && !h.sure || h.scopes[0].Kind != locking.OnePath {
@@ -149,12 +150,12 @@ func (h *Hold) addOtherNames() {
 	}
 }
 
-// covers tells whether path begins with a path of the hold: a journal belongs to the file that it is named after.
+// covers reports whether path begins with a path of the hold: a journal belongs to the file that it is named after.
 func (h *Hold) covers(path string) bool {
 	return slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return strings.HasPrefix(path, s.Path) })
 }
 
-// here tells whether the newest version is in the folder.
+// here reports whether the newest version is in the folder.
 func (h *Hold) here() bool {
 	if h.o.resolves {
 		return h.ready()
@@ -166,7 +167,7 @@ func (h *Hold) here() bool {
 	return h.ready() && !h.m.blocks(h) && (h.grant == nil || !h.m.host.AwaitsVersion(h.covers, h.sure, all))
 }
 
-// arrived returns when the newest version is here. A version that cannot come now is met later, as a conflict.
+// arrived returns when the newest version is here. A version that cannot arrive now becomes a conflict later.
 func (h *Hold) arrived(ctx context.Context) error {
 	err := h.m.loop.Await(ctx, h.here)
 	if err == nil {
@@ -179,7 +180,7 @@ func (h *Hold) arrived(ctx context.Context) error {
 	return err
 }
 
-// Valid tells whether the lock is still held.
+// Valid reports whether the lock is still held.
 func (h *Hold) Valid() bool {
 	s := h.section.Load()
 	return h.hasLock() && (s == nil || h.m.fences.State(s) == fence.Held)
@@ -189,11 +190,11 @@ func (h *Hold) hasLock() bool {
 	return h.grant == nil || !h.dropped.Load() && !slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return !h.check(s) })
 }
 
-// check tells whether one of the hold's locks is still held, and covers s.
+// check reports whether one of the hold's locks is still held, and covers s.
 func (h *Hold) check(s locking.Scope) bool {
 	holds := func(t locking.Token) bool { return h.m.locks.Check(s, t) }
 	return holds(h.grant.Token) || slices.ContainsFunc(h.tokens, holds)
 }
 
-// Sure tells whether nobody else may have the lock.
+// Sure reports whether no other node can have the lock.
 func (h *Hold) Sure() bool { return h.grant != nil || h.alone }

@@ -18,12 +18,12 @@ import (
 	"resonate/syncproto"
 )
 
-// This file resolves the sections of package fence whose lock was lost. Until then, nothing at their paths is published,
-// announced or put in place.
+// This file resolves the sections of package fence whose lock was lost. Until then, nothing at their paths is
+// published, announced or put in place.
 //
-// A section is overtaken as soon as a peer announces a later version of one of its paths. Each path then gets what the
-// peers have, and what no peer has got becomes a conflict copy. Otherwise this node takes the lock again, and asks the
-// peers for their versions. If none is later, the changes are sent like any others.
+// A section is overtaken as soon as a peer announces a later version of one of its paths. Each path then gets the
+// peers' version, and changes that no peer has received become conflict copies. Otherwise this node takes the lock
+// again, and asks the peers for their versions. If none is later, the changes are sent like any others.
 
 // fencesFile is in the state directory.
 const fencesFile = "fences"
@@ -36,7 +36,7 @@ type resolution struct {
 	locking bool              // the lock is being asked for
 	hold    *Hold             // nil: it is not held
 	asking  bool              // the peers were asked for their versions
-	asked   *barriers.Barrier // behind these; nil: there is no peer
+	asked   *barriers.Barrier // the barrier that follows those requests; nil: there is no peer
 	after   time.Time
 }
 
@@ -61,7 +61,7 @@ func (m *Manager) blocks(h *Hold) bool {
 	})
 }
 
-// Tend goes on with all lost sections, and tidies the table.
+// Tend continues to resolve the lost sections, and removes the finished ones from the table.
 func (m *Manager) Tend(now time.Time) {
 	for _, s := range m.fences.Unresolved() {
 		if m.lost[s.Section] == nil {
@@ -96,7 +96,7 @@ func (m *Manager) advance(s fence.Snapshot, o *resolution, now time.Time) {
 		}
 		s.State, o.asking, o.after = fence.Overtaken, false, now
 	}
-	if s.State == fence.Overtaken { // the peers go on meanwhile
+	if s.State == fence.Overtaken { // so that the peers need not wait
 		o.unlock()
 	}
 	switch {
@@ -138,7 +138,7 @@ func (m *Manager) isYielding(s fence.Snapshot) bool {
 	})
 }
 
-// lock asks for the lock of a section, beside the loop.
+// lock requests the lock of a section on a worker.
 func (m *Manager) lock(s fence.Snapshot, o *resolution) {
 	o.locking = true
 	m.loop.Go(func() {
@@ -177,7 +177,7 @@ func (m *Manager) HasLostLater(b *syncproto.Barrier) bool {
 	return s.State >= fence.Lost && s.Token.Compare(b.Lost) > 0
 }
 
-// answered goes on when the peers have announced their versions.
+// answered continues a resolution when the peers have announced their versions.
 func (m *Manager) answered(s fence.Snapshot, o *resolution) {
 	b, hold := o.asked, o.hold
 	defer o.unlock()
@@ -209,14 +209,14 @@ func (m *Manager) resolve(s *fence.Section, paths ...string) {
 	m.loop.WakeIn(0)
 }
 
-// yield has a path of an overtaken section get what the peers have announced.
+// yield replaces a path of an overtaken section by the version that the peers have announced.
 func (m *Manager) yield(s *fence.Section, path string) {
 	w, incoming, agreed := m.host.Work(path), m.files.Incoming(path), m.tree.Get(path)
 	known := func(e *merkle.Entry) bool { return e.Version.Vector.Covers(agreed.Version.Vector) }
 	delivered := agreed == nil || agreed.Version.Author != m.self || slices.ContainsFunc(incoming, known)
 	now := m.files.DiskNow(path)
 	switch {
-	case w.Reading: // at the next round
+	case w.Reading: // try again in the next round
 		return
 	case now.Kind == merkle.Dir, delivered && !w.Changed && m.isRecorded(path, now) && (now.Kind != 0 || !agreed.Live()):
 		m.resolve(s, path)
@@ -239,7 +239,7 @@ func (m *Manager) isRecorded(path string, now index.Disk) bool {
 	return now.Inode == d.Inode && now.Size == d.Size && now.MTime == d.MTime
 }
 
-// errUndelivered is what a change under a Hold ends with if the lock was lost, or may be before a peer has the change.
+// errUndelivered reports that the lock of a Hold was lost, or may be lost before a peer has the change.
 var errUndelivered = errors.New("the lock was lost before a peer had the changes")
 
 // Add notes that a program which has locked the file of h is about to change paths.
@@ -263,7 +263,8 @@ func (v validity) Valid() bool { return v.h.hasLock() }
 // confirmTime is how long a node that has reached no peer waits for the lock table to confirm that it is not cut off.
 const confirmTime = 2 * time.Second
 
-// Sync is AwaitReach for paths that were added. Without a peer it succeeds only if no other node can take the lock over.
+// Sync is AwaitReach for paths that were added. Without a peer it succeeds only if no other node can take the lock
+// over.
 func (h *Hold) Sync(ctx context.Context, paths []string, reach Reach) error {
 	m := h.m
 	if h.grant == nil {
@@ -290,10 +291,10 @@ func (h *Hold) Sync(ctx context.Context, paths []string, reach Reach) error {
 	return nil
 }
 
-// deliverMost is how long the end of a program's lock waits for peers that answer, and do not take the changes.
+// deliverMost is how long the release of a program's lock waits for peers that answer but do not apply the changes.
 const deliverMost = 10 * time.Second
 
-// mayEnd reports whether the peers have what was changed under a released hold, or waiting for that is of no use.
+// mayEnd reports whether the peers have the changes of a released hold, or waiting for that is useless.
 func (m *Manager) mayEnd(h *Hold, now time.Time) bool {
 	section := h.section.Load()
 	if section == nil {

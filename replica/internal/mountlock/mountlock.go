@@ -1,4 +1,5 @@
-// Package mountlock takes the lock of a path before a mount changes the path (see package fusefs). Such a lock is a Hold.
+// Package mountlock takes the lock of a path before a mount changes the path (see package fusefs). Such a lock is a
+// Hold.
 //
 // The replica finds the change on disk, like any program's, and publishes it under that same lock. A second request
 // would queue behind the nodes that wait for the first lock.
@@ -38,7 +39,7 @@ type Host interface {
 	SharesLocks() bool
 	// Watcher returns the folder's watcher. It exists once the loop runs.
 	Watcher() *watcher.Watcher
-	// Observe looks at paths as if the watcher had reported them.
+	// Observe scans paths as if the watcher had reported them.
 	Observe(paths ...string)
 	// Work returns what is unpublished at a path.
 	Work(path string) Work
@@ -51,8 +52,8 @@ type Host interface {
 	OtherNames(path string, linked bool) []string
 	// Hurry fetches the incoming versions of the covered paths first.
 	Hurry(covers func(string) bool)
-	// AwaitsVersion reports whether a version of a covered path is on its way in, and arrives by itself. With retried, one
-	// counts that has to be asked for again. With all, the versions of other paths count too.
+	// AwaitsVersion reports whether a version of a covered path is on its way in, and arrives by itself. With retried,
+	// one counts that has to be asked for again. With all, the versions of other paths count too.
 	AwaitsVersion(covers func(string) bool, retried, all bool) bool
 	// Resume continues the work that has waited at a path.
 	Resume(path string)
@@ -74,8 +75,8 @@ type Files interface {
 	DropChange(path string)
 	// MoveAside makes a conflict copy of the file at a path, and reports whether it could.
 	MoveAside(path string) bool
-	// Refetch forgets what is on disk at a path, and fetches the synced version. With unknown, no peer has heard of that
-	// version, and it is forgotten too.
+	// Refetch forgets what is on disk at a path, and fetches the synced version. With unknown, no peer has heard of
+	// that version, and it is forgotten too.
 	Refetch(path string, unknown bool)
 }
 
@@ -89,7 +90,7 @@ type Work struct {
 
 func (w Work) unsent() bool { return w.Changed || w.Reading }
 
-// Config is the surroundings of a Manager.
+// Config has the dependencies of a Manager.
 type Config struct {
 	Self     merkle.NodeID
 	ReadOnly bool // without a majority of the voters, no change is allowed
@@ -104,8 +105,8 @@ type Config struct {
 	Files    Files
 }
 
-// A Manager has the holds of one replica. Any goroutine but the loop may call the methods that take a context, and Wrote.
-// Only the loop may call the others.
+// A Manager has the holds of one replica. Any goroutine but the loop may call the methods that take a context, and
+// Wrote. Only the loop may call the others.
 type Manager struct {
 	self     merkle.NodeID
 	readOnly bool
@@ -128,7 +129,7 @@ type Manager struct {
 	released released
 
 	mu         sync.Mutex
-	byPath     map[string][]*Hold // by each path that they are about
+	byPath     map[string][]*Hold // by each of their paths
 	trees      []*Hold            // those that cover a whole directory
 	programs   []*Hold            // those of the locks that programs have now
 	locksAsked int                // requests whose answer has not been handled yet
@@ -151,7 +152,7 @@ func New(c Config) *Manager {
 	}
 }
 
-// Load takes over the locked sections of the last run.
+// Load loads the locked sections of the last run.
 func (m *Manager) Load() (err error) {
 	m.fences, err = fence.Open(filepath.Join(m.folder.State, fencesFile))
 	return err
@@ -242,7 +243,7 @@ func (m *Manager) Yielded(path string) { m.resolve(m.yielding[path], path) }
 
 func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.OnePath, Path: path} }
 
-// InScopes reports whether path lies in one of scopes.
+// InScopes reports whether path is in one of scopes.
 func InScopes(scopes []locking.Scope, path string) bool {
 	return slices.ContainsFunc(scopes, func(s locking.Scope) bool { return s.Covers(onePath(path)) })
 }

@@ -11,19 +11,19 @@ import (
 	"resonate/replica/internal/session"
 )
 
-// This file has fsync in a mount wait until peers have a file.
+// This file makes fsync in a mount wait until peers have a file.
 
-// Reach says how far what was written is to have come before fsync returns.
+// Reach says which nodes must have a write before fsync returns.
 type Reach int
 
 const (
 	ReachPeer  Reach = iota // a peer has it, if one is connected and answers
 	ReachLocal              // it is on this disk
-	ReachMost               // more than half of the nodes that vote on locks have it
+	ReachMost               // a majority of the voters has it
 )
 
-// AwaitReach returns when the version of a path has come as far as asked. With ReachPeer, a deadline ends the wait for a
-// slow peer without an error: the file is on this disk.
+// AwaitReach returns when the version of a path has reached the given nodes. With ReachPeer, a deadline ends the wait
+// for a slow peer without an error: the file is on this disk.
 func (m *Manager) AwaitReach(ctx context.Context, path string, reach Reach) error {
 	err := m.awaitReach(ctx, []string{path}, reach, nil)
 	if reach == ReachPeer && errors.Is(err, context.DeadlineExceeded) {
@@ -32,7 +32,8 @@ func (m *Manager) AwaitReach(ctx context.Context, path string, reach Reach) erro
 	return err
 }
 
-// awaitReach is AwaitReach for several paths. The loop calls stop, if that is not nil, with whether peers have them all.
+// awaitReach is AwaitReach for several paths. The loop calls stop, if that is not nil, with whether peers have them
+// all.
 func (m *Manager) awaitReach(ctx context.Context, paths []string, reach Reach, stop func(reached bool) bool) error {
 	if reach == ReachLocal {
 		return nil
@@ -63,7 +64,7 @@ func (m *Manager) awaitReach(ctx context.Context, paths []string, reach Reach, s
 	})
 }
 
-// A deliveryWait finds out whether the peers are absent for which something waits. The zero value has not begun.
+// A deliveryWait probes whether the peers that a delivery waits for are absent. The zero value has not begun.
 type deliveryWait struct{ since, probed time.Time }
 
 func (w *deliveryWait) probe(m *Manager, now time.Time) {

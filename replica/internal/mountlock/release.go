@@ -13,16 +13,16 @@ import (
 
 // This file ends a Hold when the changes that were made under it are published.
 
-// released are the holds that are to end, from whichever goroutine.
+// released is the queue of holds that are to end. Any goroutine may add to it.
 type released struct {
 	mu      sync.Mutex
 	list    []*Hold
 	more    chan struct{}
 	gathers bool // a timer will call wake
 
-	since   time.Time       // when the window began in which files are counted
+	since   time.Time       // the start of the window in which files are counted
 	files   map[string]bool // changed since
-	rushing bool            // there were many in the one before
+	rushing bool            // the previous window had many
 }
 
 // While a program changes many files at once, their changes gather and are published together. That takes a third less
@@ -33,7 +33,7 @@ const (
 	RushFiles = 16 // in that time
 )
 
-// rushes counts a file that was changed, and tells whether many are. The caller holds the mutex.
+// rushes counts a file that was changed, and reports whether many are. The caller holds the mutex.
 func (q *released) rushes(path string, now time.Time) bool {
 	if past := now.Sub(q.since); past > rushTime {
 		q.rushing = len(q.files) > RushFiles && past < 2*rushTime
@@ -86,8 +86,7 @@ func (m *Manager) EndHolds(ctx context.Context) {
 		m.released.mu.Unlock()
 		if len(fresh) > 0 {
 			short, cancel := context.WithTimeout(ctx, publishMost)
-			// If this fails, as on a full disk, the locks end before the changes are known. These then meet other
-			// versions as in any conflict.
+			// If this fails, as on a full disk, the locks end before the changes are known, which may then conflict.
 			_ = m.FlushWatcher(short)
 			cancel()
 			for _, h := range fresh {
@@ -105,7 +104,7 @@ func (m *Manager) EndHolds(ctx context.Context) {
 	}
 }
 
-// fewChanges are looked through after each turn of the loop, more of them at intervals.
+// Up to fewChanges changes are examined after each turn of the loop; more are examined at intervals.
 const fewChanges = 100
 
 // EndPublished ends the holds whose changes are all published. A change that is held back delays the end only until
@@ -133,14 +132,13 @@ func (m *Manager) EndPublished(now time.Time) {
 	m.loop.WakeIn(loop.PollInterval)
 }
 
-// Wrote has the loop look at a file that a mount has closed. The watcher reports it, too, but waits first, because it
-// saw the writes.
+// Wrote makes the loop scan a file that a mount has closed. The watcher reports it too, but only after a delay.
 func (m *Manager) Wrote(path string) {
 	m.released.mu.Lock()
 	many := m.released.rushes(path, time.Now())
 	m.released.mu.Unlock()
 	if many {
-		return // the watcher tells of all at once
+		return // the watcher reports them all at once
 	}
 	// If the queue is full, the loop has enough to do until the watcher reports the file.
 	m.loop.TryPost(func() { m.host.Observe(path) })

@@ -15,7 +15,7 @@ import (
 // This file asks the lock table for the lock of a Hold, and decides how long to wait for it.
 
 // ask asks for the lock. It returns false and no error if the caller is to ask again, as when too many requests wait.
-// If the leader or the lock holder has gone away, it returns true without a lock, unless the hold is to be sure.
+// If the leader or the lock holder has gone away, it returns true without a lock, unless the hold has Options.Sure.
 func (h *Hold) ask(ctx context.Context, begun time.Time) (had bool, err error) {
 	if (h.o.Shared || !h.sure && !h.m.readOnly) && h.m.permits.LeaderAbsent() {
 		return true, nil
@@ -33,7 +33,7 @@ func (h *Hold) ask(ctx context.Context, begun time.Time) (had bool, err error) {
 func (h *Hold) askFor(ctx context.Context, scopes []locking.Scope, begun time.Time) (had bool, err error) {
 	h.m.countLockRequests(1)
 	defer h.m.countLockRequests(-1)
-	told := make(chan desk.Asked, 1) // the latest word alone
+	told := make(chan desk.Asked, 1) // only the latest answer
 	id, err := h.m.locks.Ask(scopes, locking.MaxWait, func(a desk.Asked) {
 		select {
 		case <-told:
@@ -77,8 +77,8 @@ func (h *Hold) askFor(ctx context.Context, scopes []locking.Scope, begun time.Ti
 	}
 }
 
-// judgeWait tells whether a hold that waits for its lock goes on without it, or has waited long enough. The time counts
-// only while another node is known to use the lock: an absent one takes longer to find out.
+// judgeWait reports whether a hold that waits for its lock continues without it, or has waited long enough. The time
+// counts only while another node is known to use the lock: detecting an absent node takes longer.
 func (h *Hold) judgeWait(p *permits.Request, begun, now time.Time) (unlocked, busy bool) {
 	m := h.m
 	absent := m.permits.AwaitsAbsentNode(p, now)
@@ -111,7 +111,7 @@ func (h *Hold) takeBack(id locking.RequestID, told chan desk.Asked, err error, u
 	return false, err
 }
 
-// had takes in the last word about a request.
+// had handles the final answer to a request.
 func (h *Hold) had(a desk.Asked) (bool, error) {
 	if a.Grant == nil {
 		return false, nil // the caller asks again: there may be a new leader

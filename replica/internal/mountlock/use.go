@@ -11,7 +11,7 @@ import (
 	"resonate/replica/internal/permits"
 )
 
-// This file has a Hold use the locks that this node has already, and keeps the list of holds.
+// This file lets a Hold use the locks that this node already has, and keeps the list of holds.
 
 // useNow is the fast form of use, for when neither a version nor a lock is on its way to this node. It does not ask the
 // loop, which may be busy: a program that makes many files would wait for it each time.
@@ -25,7 +25,7 @@ func (h *Hold) useNow() bool {
 	return m.atRest && m.ctx.Err() == nil && m.locks.Sure() && h.useAll()
 }
 
-// allowFastHolds enables useNow if a hold was just had. It stays enabled until a lock is requested or a version comes.
+// allowFastHolds enables useNow if a hold has just succeeded, until a lock is requested or a version arrives.
 func (m *Manager) allowFastHolds(had bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -158,7 +158,7 @@ func (h *Hold) borrowAll() (borrowed, others []locking.Scope) {
 	return borrowed, others
 }
 
-// keep has changes published under g until the hold ends.
+// keep registers the hold, so that its changes are published under g until it ends.
 func (h *Hold) keep(g *locking.Grant) {
 	m := h.m
 	var about locking.Scope // this node may hear of the author only through other nodes
@@ -185,8 +185,8 @@ func (h *Hold) keepUnder(g *locking.Grant) {
 	}
 }
 
-// dropLostHolds drops the holds of programs that have lost their locks. They would keep a later lock of the same file in
-// use, and other nodes waiting, until the program ends.
+// dropLostHolds drops the holds of programs that have lost their locks. They would keep a later lock of the same file
+// in use, and other nodes waiting, until the program ends.
 func (m *Manager) dropLostHolds() {
 	m.mu.Lock()
 	held := slices.Clone(m.programs)

@@ -23,7 +23,7 @@ type Start struct {
 	Meta     index.Meta // as the last run left it
 	Unclean  bool       // the machine may have lost power
 	NewRoot  bool       // the root is another directory than the marker says
-	Files    int        // how many files are agreed
+	Files    int        // how many files are synced
 	Recorded iter.Seq2[string, index.Disk]
 }
 

@@ -1,5 +1,5 @@
 // Package oldcopy notices that the folder or the state was replaced by an older copy while the daemon was stopped, and
-// decides what the differences between the two then mean. Without it they would pass for a user's edits, and would
+// decides what the differences between the two then mean. Without it they would look like a user's edits, and would
 // roll back the newer work on all other nodes.
 //
 // The folder and the index both store a generation, which grows with each commit. A backup of either brings back an
@@ -29,7 +29,7 @@ type Generation struct {
 const generationFormat = "%020d %020d %020d %020d\n"
 
 // WriteNow is Write for a generation of this moment. It writes again if the machine has stalled meanwhile: a file that
-// is dated much later than its Time passes for a copy that has not kept its dates.
+// is dated much later than its Time looks like a copy that has not kept its dates.
 func WriteNow(root *beneath.Root, number uint64, synced int64) (err error) {
 	for range 4 {
 		now := time.Now()

@@ -13,7 +13,7 @@ type Verdict uint8
 // The verdicts.
 const (
 	Edit      Verdict = iota // a user has made it: it is published
-	Outdated                 // the copy predates the agreed version, which is restored
+	Outdated                 // the copy predates the synced version, which is restored
 	Refit                    // the same, and only the metadata differ
 	Unclear                  // the user decides
 	Forgotten                // it was synced, and the state has forgotten that: the peers' version counts
@@ -24,14 +24,14 @@ type Difference struct {
 	Agreed *merkle.Entry
 	Have   *merkle.Attributes // nil: nothing is there
 	Disk   index.Disk         // of Have
-	Own    bool               // this node made the agreed version
-	// Newer is true if the agreed version is newer than the copy: see Postdates. For a directory it is also true if
+	Own    bool               // this node made the synced version
+	// Newer is true if the synced version is newer than the copy: see Postdates. For a directory it is also true if
 	// something below it is.
 	Newer     bool
-	InUnclear bool // the directory that it is in is Unclear, and is not agreed
+	InUnclear bool // the directory that it is in is Unclear, and is not synced
 }
 
-// Postdates reports whether an agreed version, with its record, came after the copy was made.
+// Postdates reports whether a synced version, with its record, came after the copy was made.
 func Postdates(m index.Mismatch, e *merkle.Entry, recorded index.Disk) bool {
 	if m.Kind == index.OldFiles { // only the dates of the copy's files tell its age
 		return e.Kind != merkle.Dir && e.MTime > m.AsOf

@@ -18,7 +18,7 @@ import (
 	"resonate/transfer"
 )
 
-// comingFrom is the size in bytes from which on a program need not wait for all of a file to read some of it.
+// comingFrom is the size in bytes from which a program can read a file before all of it has arrived.
 const comingFrom = 1 << 20
 
 // A Host is what a Reader needs of its replica.
@@ -44,8 +44,8 @@ type Reader struct {
 	Log      *slog.Logger
 }
 
-// Open begins to download the synced content of a path, and returns as soon as it is known what is to come. It returns
-// nil if the file is here, is short, or cannot be had any more. The caller closes the Coming.
+// Open begins to download the synced content of a path, and returns as soon as it can be read. It returns nil if the
+// file is already here, is small, or can no longer be fetched. The caller closes the Coming.
 func (r *Reader) Open(ctx context.Context, path string) (*Coming, error) {
 	e := r.Host.Missing(path)
 	if e == nil {
@@ -79,13 +79,13 @@ type Coming struct {
 	over   chan struct{} // closed when it is not being fetched any more
 }
 
-// errNotComing tells that the rest of a file will not come: it was changed, renamed or deleted, or no peer has it.
+// errNotComing reports that the rest of a file will not come: it was changed, renamed or deleted, or no peer has it.
 var errNotComing = errors.New("the file is no longer being downloaded")
 
 // newComing returns a Coming that is not fetched.
 func (r *Reader) newComing(path string, e *merkle.Attributes, cancel func()) *Coming {
 	locate := func() (places []transfer.Location) {
-		_ = r.Loop.Do(r.Loop.Context(), func() { places = r.Host.Locations(path) }) // after the end there are none
+		_ = r.Loop.Do(r.Loop.Context(), func() { places = r.Host.Locations(path) }) // a stopped replica has none
 		return places
 	}
 	stream := r.Receiver.Stream(*e, locate)
@@ -103,7 +103,7 @@ func (r *Reader) fetchToRead(ctx context.Context, path string, e *merkle.Attribu
 	err := r.Loop.Do(ctx, func() {
 		r.Loop.Go(func() {
 			failed = r.Host.Fetch(fetching, path)
-			close(c.over) // from now on nobody asks
+			close(c.over) // no more blocks are requested
 			c.hangUp()
 		})
 	})
@@ -133,7 +133,7 @@ func (r *Reader) fetchToRead(ctx context.Context, path string, e *merkle.Attribu
 	}
 }
 
-// begin opens the file that is being put together, if somebody has begun with it.
+// begin opens the temporary file of the download, if that has started.
 func (c *Coming) begin(path string, content merkle.Hash) error {
 	var job *transfer.Job
 	err := c.r.Loop.Do(c.r.Loop.Context(), func() { job = c.r.Host.Job(path, content) })
@@ -150,7 +150,7 @@ func (c *Coming) begin(path string, content merkle.Hash) error {
 	return nil
 }
 
-// File is what is here of the file, open for reading until Close. It is nil if the file is not fetched.
+// File returns the partial file, open for reading until Close. It returns nil if the file is not being downloaded.
 func (c *Coming) File() *os.File {
 	if a := c.ahead.Load(); a != nil {
 		return a.File
@@ -163,10 +163,10 @@ func (c *Coming) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
 	return c.stream.ReadAt(ctx, p, off)
 }
 
-// Size is what the file will have.
+// Size returns the size of the complete file.
 func (c *Coming) Size() int64 { return c.size }
 
-// Over tells whether the file is not being fetched any more. If it has come, it is the one at its path.
+// Over reports whether the download has ended. If it succeeded, the file is now at its path.
 func (c *Coming) Over() bool {
 	select {
 	case <-c.over:
@@ -176,7 +176,7 @@ func (c *Coming) Over() bool {
 	}
 }
 
-// Await returns when so many bytes from an offset on are in the file, or cannot come any more.
+// Await returns when size bytes at offset are in the file, or can no longer arrive.
 func (c *Coming) Await(ctx context.Context, offset, size int64) error {
 	for c.job != nil {
 		over := c.Over() // first: the last block may come, and the fetch end, right after Want
@@ -213,7 +213,7 @@ func (c *Coming) begun(blocks []int) <-chan struct{} {
 		})
 	})
 	if err != nil {
-		close(done) // as all ends
+		close(done) // the replica is stopping
 	}
 	return done
 }
@@ -228,7 +228,7 @@ func (c *Coming) source() (nearest *transfer.Source) {
 	return nearest
 }
 
-// hangUp ends the stream over which blocks are asked for, if there is one.
+// hangUp closes the stream on which blocks are requested, if there is one.
 func (c *Coming) hangUp() {
 	if a := c.ahead.Load(); a != nil {
 		a.HangUp()

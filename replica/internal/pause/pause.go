@@ -1,7 +1,7 @@
 // Package pause keeps the pause of a node.
 //
-// A paused node has no peers: it ends its sessions and refuses new ones, with the pause as the reason. It still finds
-// and agrees changes in its folder, like a node alone. They are merged afterwards, as after any time apart. The user
+// A paused node has no peers: it ends its sessions and refuses new ones, with the pause as the reason. It still adds
+// local changes to its tree, like a node without peers. They are merged afterwards, as after any time apart. The user
 // asked for the pause, so it outlives the process. It ends with resume, or at the given time.
 package pause
 
@@ -26,7 +26,7 @@ import (
 // A Switch pauses and resumes one node. Set its exported fields, and call Load. It belongs to the replica's loop.
 type Switch struct {
 	State   string        // the node's state directory
-	Name    func() string // what the node calls itself
+	Name    func() string // returns the node's name
 	Loop    *loop.Loop
 	Journal *journal.Journal
 	Log     *slog.Logger
@@ -61,10 +61,10 @@ func (s *Switch) Err() error {
 
 // A period is a pause that has begun.
 type period struct {
-	since, until time.Time // until zero: it has no end of its own
+	since, until time.Time // until is zero if it lasts until resume
 }
 
-// File holds the pause of a node, in its state directory; it is not there while there is none.
+// File is the file in the state directory that exists while the node is paused.
 const File = "paused"
 
 func (p period) String() string {
@@ -75,7 +75,7 @@ func (p period) String() string {
 	return text
 }
 
-// parse reads what String wrote. What cannot be read is a pause without an end: somebody has asked for one.
+// parse reads what String wrote. Unreadable text is a pause without an end, since the user has asked for one.
 func parse(text string, written time.Time) period {
 	p := period{since: written}
 	for line := range strings.Lines(text) {
@@ -92,7 +92,7 @@ func parse(text string, written time.Time) period {
 	return p
 }
 
-// over tells whether the time of a pause has come.
+// over reports whether the pause has expired.
 func (p period) over(now time.Time) bool { return !p.until.IsZero() && !now.Before(p.until) }
 
 func (p period) forUser() *control.Paused {
@@ -113,7 +113,7 @@ func (e *pausedError) Error() string { return e.who + " is paused" + untilText(e
 
 func (e *pausedError) Is(target error) bool { return target == session.ErrPaused }
 
-// untilText tells when a pause ends, after a verb; nothing where it has no end.
+// untilText returns " until TIME", or "" for a pause without an end.
 func untilText(until time.Time) string {
 	if until.IsZero() {
 		return ""
@@ -123,7 +123,7 @@ func untilText(until time.Time) string {
 
 func (s *Switch) file() string { return filepath.Join(s.State, File) }
 
-// Load takes over the pause of an earlier run.
+// Load restores the pause of an earlier run.
 func (s *Switch) Load() error {
 	text, err := os.ReadFile(s.file())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -145,7 +145,7 @@ func (s *Switch) Load() error {
 	return nil
 }
 
-// Begin begins a pause, or gives the one that there is another end.
+// Begin begins a pause, or changes the end of the current one. A length of 0 lasts until End.
 func (s *Switch) Begin(length time.Duration, now time.Time) error {
 	p := period{since: now}
 	if s.paused != nil {
@@ -164,7 +164,7 @@ func (s *Switch) Begin(length time.Duration, now time.Time) error {
 	return nil
 }
 
-// End ends a pause: peers are let in again.
+// End ends a pause, so that peers are accepted again.
 func (s *Switch) End() error {
 	if err := os.Remove(s.file()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("clear the pause state: %w", err)
@@ -182,7 +182,7 @@ func (s *Switch) ended() {
 	}
 }
 
-// Tend ends a pause whose time has come.
+// Tend ends a pause that has expired.
 func (s *Switch) Tend(now time.Time) {
 	switch {
 	case s.paused == nil || s.paused.until.IsZero():

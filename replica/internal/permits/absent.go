@@ -13,7 +13,7 @@ import (
 // half a minute. Changes do not wait that long, for a holder or for a leader of the lock table: they are published
 // without a lock. What the absent node changes meanwhile is reconciled with them as after a partition.
 //
-// The leader and the holder are probed at the same time, and their silence is remembered until they speak again. So an
+// The leader and the holder are probed at the same time, and their silence is remembered until they answer again. So an
 // absent node costs one wait of ProbeAfter plus SilentTime, whatever its roles, and later changes none.
 
 // LeaderAbsent reports whether no leader of the lock table has answered for so long that changes do not wait for one.

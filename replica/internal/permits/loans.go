@@ -24,7 +24,7 @@ const (
 	loanLook     = 50 * time.Millisecond  // between checks of whether a loan has lapsed
 	maxLent      = 64                     // loans of one lender at a time
 
-	// After so many loans of paths that no other node has changed, a node asks the table. It works alone there, and
+	// After this many loans of paths that no other node has changed, a node asks the table. It works alone there, and
 	// under a delegation of its own it needs no message.
 	maxLoneLoans = 4
 )
@@ -111,7 +111,7 @@ func (pm *Manager) HandleLoan(p Peer, m *syncproto.Loan) {
 	}
 }
 
-// loanAnswered takes in what a node of the site has answered.
+// loanAnswered handles what a node of the site has answered.
 func (pm *Manager) loanAnswered(from Peer, m *syncproto.Loan) {
 	granted := m.Step == syncproto.LoanGranted
 	for _, p := range pm.permits {

@@ -119,7 +119,7 @@ func (pm *Manager) narrow(p *permit, now time.Time) bool {
 	return true
 }
 
-// park has p wait for the end of a lock, and shows that in the status.
+// park makes p wait for the end of a lock, and shows that in the status.
 func (pm *Manager) park(p *permit, b *locking.Claim) {
 	p.parked, p.Blocker = true, b
 	for path := range p.paths {

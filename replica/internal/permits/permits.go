@@ -1,10 +1,10 @@
 // Package permits gets the locks that a node's changes need before they are published.
 //
-// To publish is to lock, rebase and commit. Mostly the lock costs nothing, because an earlier delegation covers the
+// To publish is to lock, rebase and commit. Usually the lock costs nothing, because an earlier delegation covers the
 // path. Otherwise the changes wait, and one request asks for all their locks: that is a permit. A node that gets a lock
 // first gets the newest versions in its scope (package barriers). A change made here without having seen such a version
-// conflicts with it as any two versions do, and has the higher token. If no lock can be had, as when no majority can be
-// reached, the node publishes without a token.
+// conflicts with it as any two versions do, and has the higher token. If locks are unavailable, as when no majority can
+// be reached, the node publishes without a token.
 //
 // A permit may also be borrowed from another node of the site (loans.go), be given up because the lock's holder is
 // absent (absent.go), or wait for the end of another user's explicit lock (parked.go).
@@ -55,7 +55,7 @@ type Host interface {
 
 // Changes are the local changes and the incoming versions of a replica.
 type Changes interface {
-	// Resume has the next step of a path decided again.
+	// Resume makes the replica decide the next step of a path again.
 	Resume(path string)
 	// Busy reports whether the file at path is changing, under this name or another.
 	Busy(path string) bool
@@ -75,7 +75,7 @@ type Changes interface {
 	Refuse(paths map[string]bool, b *locking.Claim) (fresh []string, touched, undecided bool)
 }
 
-// Options are the surroundings of a Manager.
+// Options are the dependencies and settings of a Manager.
 type Options struct {
 	Self     merkle.NodeID
 	Started  time.Time // of the node
@@ -96,7 +96,7 @@ type Manager struct {
 
 	permits  []*permit
 	granting reconcile.Locks              // the last result of State
-	unsure   time.Time                    // since when no lock can be had; zero: locks work
+	unsure   time.Time                    // since when locks are unavailable; zero: they work
 	lockFree time.Time                    // until then changes need no locks, because no node has answered
 	asked    time.Time                    // when a lock was last requested
 	denied   bool                         // the last request was refused
@@ -128,7 +128,7 @@ const (
 	lockAgain    = 5 * time.Second
 	maxPermits   = 16   // requests under way
 	maxLockPaths = 1000 // in one request: beyond that, the tree around them is asked for
-	// After so many requests in a row, the node asks for the tree around the paths.
+	// After this many requests in a row, the node asks for the tree around the paths.
 	maxStreak  = 4
 	streakEnds = 500 * time.Millisecond
 	// After this, a request that waits for another node's use of a path delays no further requests. And a lock that was
@@ -136,7 +136,7 @@ const (
 	shrinkAfter = 100 * time.Millisecond
 )
 
-// State finds out whether changes need locks now, and whether these can be had.
+// State finds out whether changes need locks now, and whether these are available.
 func (pm *Manager) State(now time.Time) (state reconcile.Locks) {
 	defer func() { pm.granting = state }()
 	switch {
@@ -162,7 +162,7 @@ func (pm *Manager) State(now time.Time) (state reconcile.Locks) {
 	return reconcile.LocksSoon
 }
 
-// Warning returns the text that tells the user that no lock can be had, and what follows. It is "" if locks work.
+// Warning returns the status text that says that locks are unavailable, and what follows. It is "" if locks work.
 func (pm *Manager) Warning() string {
 	if pm.locks == nil || !pm.o.Host.SharesLocks() || pm.locks.Sure() {
 		return ""

@@ -1,4 +1,4 @@
-// Package pins keeps the paths that a lazy node always has on its disk, and has them follow renames.
+// Package pins keeps the paths that a lazy node always has on its disk, and follows their renames.
 package pins
 
 import (
@@ -104,8 +104,8 @@ func (s *Set) save() error {
 	return nil
 }
 
-// Move has the pins at and below from follow a rename. A file's old name stays pinned, too: editors save by renaming
-// the file away, and writing a new one.
+// Move renames the pins at and below from. A file's old name stays pinned, too: editors save by renaming the file away,
+// and writing a new one.
 func (s *Set) Move(from, to string, isDir bool) {
 	moved := slices.DeleteFunc(s.List(), func(path string) bool { return path != from && !strings.HasPrefix(path, from+"/") })
 	for _, path := range moved {

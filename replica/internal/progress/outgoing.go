@@ -13,7 +13,7 @@ type Outgoing struct {
 	since       time.Time // zero: nothing is under way
 	done, total Count
 	told        bool      // the peer was sent the total
-	recount     time.Time // the rest is not counted again before
+	recount     time.Time // the earliest time to count the rest again
 	active      time.Time // when the peer last acknowledged something, or the total changed
 	meter       meter
 

@@ -12,7 +12,7 @@ import (
 	"resonate/reconcile"
 )
 
-// whereNow returns where the thing that stood at path is now, after the moves among later.
+// whereNow returns the current name of path, after the moves among later.
 func (r *run) whereNow(path string, later []index.Intent) string {
 	for n, i := range later {
 		if i.From == "" || folder.Allowed(i.Path) != nil || !folder.Below(i.From)(path) {
@@ -26,7 +26,7 @@ func (r *run) whereNow(path string, later []index.Intent) string {
 	return path
 }
 
-// recoverIntent takes over what one intent tells; later are those that came after it.
+// recoverIntent completes or undoes one intent. later are the intents that follow it.
 func (r *run) recoverIntent(i index.Intent, later []index.Intent) error {
 	if folder.Allowed(i.Path) != nil {
 		return nil
@@ -37,12 +37,12 @@ func (r *run) recoverIntent(i index.Intent, later []index.Intent) error {
 			r.Host.SetDisk(i.Path, r.Folder.DiskAt(i.Path), nil)
 		}
 		evicted := i.Known != nil && i.Disk.Kind == merkle.File && merkle.SameEntry(r.tree.Get(i.Path), i.Known.Entry)
-		if evicted && r.Catalog.LastDisk(i.Path).Kind == 0 && r.Folder.DiskAt(i.Path).Kind != 0 { // the crash came first
+		if evicted && r.Catalog.LastDisk(i.Path).Kind == 0 && r.Folder.DiskAt(i.Path).Kind != 0 { // the crash came before the eviction
 			r.Host.SetDisk(i.Path, i.Disk, merkle.BlockList{})
 		}
 		return nil
 	}
-	if i.Batch { // a power cut may have taken the intent of its own swap
+	if i.Batch { // a power loss may have lost the intent of its own swap
 		if info, err := r.root.Lstat(i.Path); r.Unclean && i.Temp != "" && err == nil && r.wasPut(i, info) {
 			r.recoverEntry(i, info)
 		}
@@ -93,8 +93,8 @@ func (r *run) recoverIntent(i index.Intent, later []index.Intent) error {
 	switch {
 	case happened:
 		r.recoverEntry(i, info)
-	case info.Kind == 0 && before.Kind == merkle.Dir && i.Temp == "": // gone to make way for what did not come
-		if err := r.remakeDir(i.Path, before, mine); err != nil { // it is found to be gone, then
+	case info.Kind == 0 && before.Kind == merkle.Dir && i.Temp == "": // removed for a file that never arrived
+		if err := r.remakeDir(i.Path, before, mine); err != nil { // the scan then finds a deletion
 			r.Log.Debug("cannot recreate a directory", "path", i.Path, "cause", err)
 		}
 		return nil
@@ -113,14 +113,14 @@ func (r *run) recoverIntent(i index.Intent, later []index.Intent) error {
 	return nil
 }
 
-// wasPut tells whether info is of the file or symlink that an intent was to leave at its path. After an unclean boot
-// the content decides if the inode is another: a restored backup has other ones.
+// wasPut reports whether info describes the file or symlink that an intent was to put in place. After an unclean boot
+// the content decides if the inode differs: a restored backup has other inodes.
 func (r *run) wasPut(i index.Intent, info beneath.Info) bool {
 	sameInode := info.Inode == i.Disk.Inode
 	switch {
 	case folder.KindOf(info.Kind) != i.Entry.Kind, !sameInode && !r.Unclean:
 		return false
-	case i.Temp == "": // it was to get other metadata
+	case i.Temp == "": // only its metadata were to change
 		return info.Size == i.Disk.Size && r.Host.KeepsMTime(folder.DiskOf(info), i.Entry) && info.Mode == i.Disk.Mode
 	}
 	if !sameInode {
@@ -146,20 +146,19 @@ func (r *run) holdsEntry(path string, info beneath.Info, e *merkle.Entry) bool {
 	return e.IsDir()
 }
 
-// hasLeft tells whether a file is not at a temporary name any more: it was put in place, whatever a user has written to
-// it since.
+// hasLeft reports whether a file has left its temporary name. Then it was put in place, whatever was written since.
 func (r *run) hasLeft(temp string, inode uint64) bool {
 	info, err := r.root.Lstat(temp)
 	return folder.Absent(err) || err == nil && info.Inode != inode
 }
 
-// madeWay tells whether the file or symlink at the path of an intent was removed for a directory that the crash kept
-// from being made. If a user had removed it, it would not have been kept.
+// madeWay reports whether the file or symlink at an intent's path was removed for a directory that the crash prevented.
+// If a user had removed it, it would be neither in the history nor a conflict copy.
 func (r *run) madeWay(i index.Intent, info beneath.Info, before index.Disk) bool {
 	if info.Kind != 0 || i.Entry.Kind != merkle.Dir || (before.Kind != merkle.File && before.Kind != merkle.Symlink) {
 		return false
 	}
-	if i.Temp == "" { // that is written down when the way is free
+	if i.Temp == "" { // such an intent is logged after the removal
 		return true
 	}
 	found := false
@@ -175,8 +174,7 @@ func (r *run) madeWay(i index.Intent, info beneath.Info, before index.Disk) bool
 	return found && err == nil
 }
 
-// recoverMove makes a move agreed if it has happened. A move that peers were told of counts as having happened,
-// whatever was done since.
+// recoverMove applies a move to the tree if it has happened on disk, or was announced to peers.
 func (r *run) recoverMove(i index.Intent, info beneath.Info) {
 	if r.respelled(i) {
 		info, _ = r.root.Lstat(i.Path)
@@ -195,8 +193,7 @@ func (r *run) recoverMove(i index.Intent, info beneath.Info) {
 	r.Journal.Recovered(i.Path, i.From, i.Entry)
 }
 
-// recoverRemoval makes the deletion of a directory and all below it agreed that has happened. One that peers were
-// told of counts as having happened, whatever was done since.
+// recoverRemoval applies a recursive deletion to the tree if it has happened on disk, or was announced to peers.
 func (r *run) recoverRemoval(i index.Intent, info beneath.Info) {
 	away, err := r.root.Lstat(i.Temp)
 	kept := err == nil && strings.HasPrefix(i.Temp, folder.HistoryDir+"/") && away.Inode == i.Disk.Inode && info.Kind == 0
@@ -218,8 +215,7 @@ func (r *run) recoverLocked(i index.Intent, dir string, info beneath.Info) {
 	}
 }
 
-// recoverLockedOut goes on undoing a change that was set aside because of another node's lock. The empty path is not a
-// deletion.
+// recoverLockedOut continues to undo a change that another node's lock blocked. The empty path is not a deletion.
 func (r *run) recoverLockedOut(i index.Intent, info beneath.Info) {
 	kept, err := r.root.Lstat(i.Kept)
 	if info.Kind == 0 && err == nil && kept.Inode == i.Disk.Inode && r.tree.Get(i.Path).Live() {
@@ -232,8 +228,8 @@ func madeBy(v merkle.Version) reconcile.Author {
 	return reconcile.Author{Node: v.Author, Stamp: v.Stamp, Token: v.Token}
 }
 
-// recoverCopy makes the conflict copy that a swap has left beside the path agreed: found by a scan, it would pass for a
-// new file of this node's. loser is what was agreed at the path before.
+// recoverCopy adds the conflict copy that a swap has left to the tree. A scan would treat it as a new local file. loser
+// is the path's previous entry.
 func (r *run) recoverCopy(i index.Intent, loser *merkle.Entry, before index.Disk) {
 	if folder.Allowed(i.Kept) != nil || !loser.Live() || reconcile.ConflictPath(i.Path, loser) != i.Kept || r.tree.Get(i.Kept) != nil {
 		return
@@ -247,8 +243,8 @@ func (r *run) recoverCopy(i index.Intent, loser *merkle.Entry, before index.Disk
 	r.Host.SetDisk(i.Kept, before, nil)
 }
 
-// finishMetadata sets what an intent was to set of mode and mtime alone, where the crash came in between: it is not to
-// pass for a user's change. What a user has set since stays.
+// finishMetadata completes an interrupted change of mode and mtime, so that it does not look like a user's. What a user
+// has set since stays.
 func (r *run) finishMetadata(i index.Intent, info beneath.Info, before index.Disk) beneath.Info {
 	applied := r.Folder.AppliedMode()
 	mode := i.Entry.Mode & applied
@@ -258,11 +254,11 @@ func (r *run) finishMetadata(i index.Intent, info beneath.Info, before index.Dis
 		return info
 	case i.Entry.Kind != folder.KindOf(info.Kind):
 		return info
-	case i.Entry.Kind == merkle.Dir: // it is made in its place and gets its mode there, whatever has made way for it
+	case i.Entry.Kind == merkle.Dir: // it is created in place, and gets its mode afterwards
 		if info.Mode&applied == mode || (before.Kind == merkle.Dir && info.Mode != before.Mode) {
 			return info
 		}
-	case i.Temp != "" || i.Disk.Kind == 0: // it came in with all its metadata, or made way for what came next
+	case i.Temp != "" || i.Disk.Kind == 0: // it arrived with all its metadata, or was removed for the next version
 		return info
 	case info.Inode != before.Inode || info.Size != before.Size || (info.Mode != before.Mode && info.Mode|folder.Unlocked != i.Disk.Mode|folder.Unlocked) ||
 		(info.MTime != before.MTime && info.MTime != i.Disk.MTime):
@@ -281,7 +277,7 @@ func (r *run) finishMetadata(i index.Intent, info beneath.Info, before index.Dis
 	return info
 }
 
-// recoverEntry makes the outcome of a swap agreed, unless the index knows something newer.
+// recoverEntry adds the outcome of a swap to the tree, unless the index has something newer.
 func (r *run) recoverEntry(i index.Intent, info beneath.Info) {
 	mine := r.tree.Get(i.Path)
 	plan := reconcile.Merge(i.Path, mine, i.Entry)
@@ -317,7 +313,7 @@ func (r *run) recoverEntry(i index.Intent, info beneath.Info) {
 		r.recoverAttributes(i, mine, &disk)
 		r.Host.SetDisk(i.Path, disk, blocks)
 		if i.Temp == "" {
-			r.Host.RecordOtherNames(i.Path, before) // the scan looks at what it leaves
+			r.Host.RecordOtherNames(i.Path, before) // the scan checks the names that this skips
 		}
 		if r.Unclean {
 			r.Catalog.Record(i.Path).Inode = 0 // it is read again: earlier releases renamed it before it was on the disk
@@ -327,7 +323,7 @@ func (r *run) recoverEntry(i index.Intent, info beneath.Info) {
 	r.Host.RecordChanged(i.Path)
 }
 
-// respelled completes an interrupted move through a temporary name. It tells whether i is such a move.
+// respelled completes an interrupted move through a temporary name. It reports whether i is such a move.
 func (r *run) respelled(i index.Intent) bool {
 	if i.Temp == "" {
 		return false
@@ -343,12 +339,12 @@ func (r *run) respelled(i index.Intent) bool {
 var recoverLabels = folder.Labels{Owner: "recover.owner", Xattrs: "recover.xattrs", Chmod: "recover.chmod"}
 
 // recoverAttributes finishes setting the attributes of an intent that a crash interrupted, and notes the result in
-// disk. mine is the agreed entry in the index. Attributes that a user has set since stay, and are later found as a
+// disk. mine is the synced entry in the index. Attributes that a user has set since stay, and are later found as a
 // change.
 func (r *run) recoverAttributes(i index.Intent, mine *merkle.Entry, disk *index.Disk) {
 	before := r.Catalog.CurrentDisk(i.Path)
 	switch {
-	case i.Temp != "" && !i.Entry.IsDir() || i.Entry.Kind == merkle.Symlink: // it came in with them
+	case i.Temp != "" && !i.Entry.IsDir() || i.Entry.Kind == merkle.Symlink: // it arrived with them
 		return
 	case mine != nil && mine.Hash() == i.Entry.Hash(): // it was all done
 		*disk = folder.WithAttributes(*disk, before)
@@ -384,8 +380,8 @@ func (r *run) remakeDir(path string, before index.Disk, mine *merkle.Entry) erro
 	return err
 }
 
-// RemakeDir makes a directory again as it was synced: one with other attributes would pass for a user's. It returns what
-// to record, or zero.
+// RemakeDir makes a directory again as it was synced: one with other attributes would look like a user's. It returns
+// what to record, or zero.
 func RemakeDir(f *folder.Folder, path string, before index.Disk, mine *merkle.Entry) (disk index.Disk, err error) {
 	if err := f.Root.Mkdir("recover.mkdir", path, before.Mode); err != nil || !mine.IsDir() {
 		return disk, err

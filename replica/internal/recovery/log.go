@@ -19,13 +19,13 @@ func (r *run) replay(intents []index.Intent) map[string]int {
 	if seen == nil {
 		return told
 	}
-	for _, k := range seen.Members { // what others have seen is so, whatever this node has lost
+	for _, k := range seen.Members { // what others have seen holds, whatever this node has lost
 		if !r.Sessions.Members().Forgotten(members.ID(k.Node)) {
 			r.Sessions.SeenByMembers()[k.Node] = r.Sessions.SeenByMembers()[k.Node].Join(k.Seen)
 			r.Catalog.NoteStamps(k.Seen)
 		}
 	}
-	if r.Unclean || len(r.Catalog.Seen()) == 0 { // or the index was damaged: what is lost of it must not pass for deleted
+	if r.Unclean || len(r.Catalog.Seen()) == 0 { // or the index was damaged: what is lost of it must not look like deleted
 		r.Catalog.WriteAheadSeen(r.Sessions.Knowledge())
 	} else {
 		r.Catalog.AddSeen(seen.Seen)
@@ -34,7 +34,7 @@ func (r *run) replay(intents []index.Intent) map[string]int {
 	return told
 }
 
-// replayProved loads, after a loss of power, the newest logged state of each path that the disk bears out.
+// replayProved loads, after a loss of power, the newest logged state of each path that the disk confirms.
 func (r *run) replayProved(intents []index.Intent) {
 	done := make(map[string]bool)
 	for _, i := range slices.Backward(intents) {
@@ -72,9 +72,9 @@ func (r *run) loadLogged(i index.Intent) {
 	r.Host.RecordChanged(i.Path)
 }
 
-// recoverPublished handles the intent of a published change, as releases up to 291c22e4a154 wrote it. It makes the
-// entry agreed again if info shows that the file is unchanged. Otherwise the file counts as any change made while no
-// daemon ran. After a loss of power it does nothing, and the peers announce what they have.
+// recoverPublished handles the intent of a published change, as releases up to 291c22e4a154 wrote it. It restores the
+// entry if info shows that the file is unchanged. Otherwise the file counts as any change made while no daemon ran.
+// After a loss of power it does nothing, and the peers announce what they have.
 func (r *run) recoverPublished(i index.Intent, info beneath.Info) {
 	mine := r.tree.Get(i.Path)
 	if r.Unclean || !folder.SameDisk(i.Disk, info) || mine != nil && i.Entry.Version.Vector.Compare(mine.Version.Vector) != merkle.After {

@@ -15,9 +15,9 @@ import (
 
 var errChanged = errors.New("it was changed here since")
 
-// undoPuts takes back the puts that a kill has interrupted, if neither the script nor a peer can know of them. Another
-// node may have put something else there since, and the two would conflict. The old file returns to its path, and the
-// put goes to the history. undoPuts returns the remaining intents.
+// undoPuts undoes the puts that a kill has interrupted, if neither the script nor a peer can know of them. Another node
+// may have put something else there since, and the two would conflict. The old file returns to its path, and the put
+// goes to the history. undoPuts returns the remaining intents.
 func (r *run) undoPuts(intents []index.Intent) []index.Intent {
 	moved := slices.ContainsFunc(intents, func(i index.Intent) bool { return i.From != "" })
 	if r.Unclean || moved || !r.Folder.Marker.Folder.Shared {
@@ -38,8 +38,8 @@ func (r *run) undoPuts(intents []index.Intent) []index.Intent {
 	return left
 }
 
-// isUntoldPut tells whether i is a script's single put, over a file or nothing, and the last intent of its path. The
-// node would have logged a later intent before it told a peer or the script.
+// isUntoldPut reports whether i is a script's single put, over a file or nothing, and the last intent of its path. The
+// node would have logged a later intent before it announced the put or answered the script.
 func (r *run) isUntoldPut(i index.Intent, before, after []index.Intent) bool {
 	if i.Entry == nil || i.Batch || folder.Allowed(i.Path) != nil || !strings.HasPrefix(i.Temp, folder.TmpDir+"/") ||
 		!strings.HasSuffix(strings.TrimSuffix(i.Temp, folder.Partial), fileapi.TempSuffix) {
@@ -66,7 +66,7 @@ func (r *run) isUntoldPut(i index.Intent, before, after []index.Intent) bool {
 	return mine.Kind == merkle.File && mine.Content == i.Old
 }
 
-// undoPut undoes the swap of a file that an intent tells of, if it has happened and nobody has written there since.
+// undoPut undoes the swap of an intent, if it has happened and no program has written to the file since.
 func (r *run) undoPut(i index.Intent) error {
 	info, err := r.root.Lstat(i.Path)
 	if err != nil {

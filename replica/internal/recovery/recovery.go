@@ -1,9 +1,9 @@
-// Package recovery takes over, at the start, what an earlier run had begun and not committed to the index.
+// Package recovery finishes, at the start, what an earlier run had begun and not committed to the index.
 //
 // It compares each intent in the log with the disk, and completes or undoes the swap (intent.go, swap.go). It loads the
 // state that was logged before a message revealed it (log.go). It undoes the uploads that nobody can know of (puts.go).
-// Last it looks at every temporary file before that is removed (temporary.go). Package crash has the rules that apply
-// after a loss of power.
+// Last, it checks each temporary file before removing it (temporary.go). Package crash has the rules that apply after a
+// loss of power.
 package recovery
 
 import (
@@ -26,12 +26,12 @@ import (
 
 // A Host is what recovery needs of its replica.
 type Host interface {
-	// Load takes over the logged state of a path, in place of what the index had.
+	// Load replaces the indexed state of a path by the logged one.
 	Load(path string, rec index.Record)
 	// SetDisk records what is on disk at a path, and DropDisk that nothing is.
 	SetDisk(path string, d index.Disk, blocks merkle.BlockList)
 	DropDisk(path string)
-	// RecordChanged has the record of a path saved with the next commit.
+	// RecordChanged schedules the record of a path for the next commit.
 	RecordChanged(path string)
 	// RecordOtherNames copies the record of a path to its hard links. before is the record that it had.
 	RecordOtherNames(path string, before index.Disk)
@@ -49,7 +49,7 @@ type Host interface {
 	ResumeBatch(intents []index.Intent) map[string]bool
 }
 
-// Config is the surroundings of a recovery.
+// Config has the dependencies of a recovery.
 type Config struct {
 	Unclean  bool        // the machine has lost power, or has crashed
 	Deletion merkle.Hash // the fingerprint of a deletion in index.Record.Unwanted
@@ -78,8 +78,7 @@ func Run(c Config, intents []index.Intent) error {
 	return r.recover(r.undoPuts(intents))
 }
 
-// recover takes over what an earlier run had begun and not written to the index: swaps that happened become what they
-// were meant to be, and every temporary file is looked at before it goes.
+// recover adds the swaps that have happened to the tree, and checks each temporary file before removing it.
 func (r *run) recover(intents []index.Intent) error {
 	intents = r.withoutVoid(intents)
 	told := r.replay(intents)
@@ -96,7 +95,7 @@ func (r *run) recover(intents []index.Intent) error {
 			}
 			return r.recoverIntent(i, intents[n+1:])
 		}
-		if last, ok := told[i.Path]; ok && last > n && !i.Batch { // how that ended is known
+		if last, ok := told[i.Path]; ok && last > n && !i.Batch { // its outcome is logged
 			if lastWith[i.Temp] > n {
 				continue
 			}
@@ -113,7 +112,7 @@ func (r *run) recover(intents []index.Intent) error {
 	return r.clearTemporary(incoming)
 }
 
-// withoutVoid leaves out what belongs to changes of scripts that were taken back.
+// withoutVoid drops the intents of scripts' changes that were undone.
 func (r *run) withoutVoid(intents []index.Intent) []index.Intent {
 	void := make(map[merkle.Stamp]bool)
 	for _, i := range intents {

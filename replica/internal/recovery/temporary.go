@@ -13,9 +13,9 @@ import (
 	"resonate/reconcile"
 )
 
-// recoverTemp deals with the temporary file of a swap: the one that was to come in is superfluous; one that came out is
-// kept where it was meant to be. One that is not what was recorded is a person's own, made in that instant: it goes
-// back, or beside. Where the path was suspect, a file may be torn, and only a whole one becomes a conflict copy.
+// recoverTemp handles the temporary file of a swap. It removes an incoming file, and moves a displaced one to the
+// history or its conflict copy. A file that differs from the record was written by a user during the swap: it goes
+// back, or becomes a conflict copy. A suspect file may be torn, so it becomes a conflict copy only if it is intact.
 func (r *run) recoverTemp(i index.Intent, before index.Disk, suspect bool) error {
 	if !strings.HasPrefix(i.Temp, folder.TmpDir+"/") {
 		return nil
@@ -28,7 +28,7 @@ func (r *run) recoverTemp(i index.Intent, before index.Disk, suspect bool) error
 	case strings.HasSuffix(i.Temp, folder.Partial), // it was never at the path
 		r.Unclean && info.Inode == i.Disk.Inode && info.MTime == i.Disk.MTime, // its flush had not ended
 		r.Unclean && r.holdsEntry(i.Temp, info, i.Entry),                      // a restored backup has other inodes
-		i.Disk.Inode != 0 && !folder.ChangedSince(i.Disk, info):               // else somebody wrote to it while it was there
+		i.Disk.Inode != 0 && !folder.ChangedSince(i.Disk, info):               // else a program wrote to it while it was in place
 		return r.root.Remove("recover.remove", i.Temp)
 	case before.Kind != 0 && !folder.SameDisk(before, info) && !r.displaces(i):
 		if r.root.Move("recover.back", i.Temp, i.Path) == nil {
@@ -60,8 +60,9 @@ func (r *run) recoverLeft(i index.Intent) error {
 	return folder.IgnoreMissing(err)
 }
 
-// displaces tells whether the temporary file of an intent holds the content that was to be displaced. That is a change
-// which the index did not have yet, and from which the new version was made, or the agreed file in a restored backup.
+// displaces reports whether the temporary file of an intent holds the content that was to be displaced. That is a
+// change which the index did not have yet, and from which the new version was made, or the synced file in a restored
+// backup.
 func (r *run) displaces(i index.Intent) bool {
 	mine := r.tree.Get(i.Path)
 	if i.Old.IsZero() || !r.Unclean && mine.Live() && mine.Content == i.Old {
@@ -70,7 +71,7 @@ func (r *run) displaces(i index.Intent) bool {
 	return r.holdsOld(i, i.Temp)
 }
 
-// holdsOld tells whether a temporary file holds the content that was at the path of an intent before.
+// holdsOld reports whether a temporary file holds the content that was at the path of an intent before.
 func (r *run) holdsOld(i index.Intent, temp string) bool {
 	hash, _, err := r.Folder.ContentOf(temp, nil)
 	return err == nil && hash == i.Old
@@ -94,7 +95,7 @@ func (r *run) clearTemporary(incoming map[string]bool) error {
 		info, err := r.root.Lstat(name)
 		switch {
 		case err != nil:
-		case info.Kind == beneath.Dir && part: // a build that was never in place
+		case info.Kind == beneath.Dir && part: // a staged directory that was never committed
 			err = r.Folder.RemoveTree(name)
 		case info.Kind == beneath.Dir, !part && !stands(name):
 			err = r.Temps.Archive(name, kept)
@@ -109,8 +110,8 @@ func (r *run) clearTemporary(incoming map[string]bool) error {
 	return nil
 }
 
-// inFolder returns a function that tells whether the content of a temporary file is also in the folder. It says no for
-// an unreadable file, which may be a user's.
+// inFolder returns a function that reports whether the content of a temporary file is also in the folder. It says no
+// for an unreadable file, which may be a user's.
 func (r *run) inFolder() func(name string) bool {
 	var buf []byte
 	known := sync.OnceValue(r.contents)
@@ -124,7 +125,7 @@ func (r *run) inFolder() func(name string) bool {
 	}
 }
 
-// linkStands tells whether name is a symbolic link, and there is one like it in the folder.
+// linkStands reports whether name is a symbolic link, and there is one like it in the folder.
 func (r *run) linkStands(name string) bool {
 	target, err := r.root.Readlink(name)
 	if err != nil {
@@ -138,7 +139,7 @@ func (r *run) linkStands(name string) bool {
 	return false
 }
 
-// contents returns the paths of all files agreed, by content.
+// contents returns the paths of all synced files, by content.
 func (r *run) contents() map[merkle.Hash][]string {
 	known := make(map[merkle.Hash][]string)
 	for path, e := range r.tree.All("") {
@@ -149,7 +150,7 @@ func (r *run) contents() map[merkle.Hash][]string {
 	return known
 }
 
-// standsAt tells whether what is recorded of a file is still there.
+// standsAt reports whether the file at path still matches its record.
 func (r *run) standsAt(path string) bool {
 	info, err := r.root.Lstat(path)
 	return err == nil && folder.SameDisk(r.Catalog.CurrentDisk(path), info)

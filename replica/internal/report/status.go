@@ -1,5 +1,5 @@
-// Package report builds the answers to "resonate status" and "resonate why" from the catalog, the sessions and the work in
-// progress that the replica describes to it.
+// Package report builds the answers to "resonate status" and "resonate why" from the catalog, the sessions and the work
+// in progress that the replica describes to it.
 package report
 
 import (
@@ -163,8 +163,7 @@ func watchStatus(w watcher.Status) control.Watch {
 	return out
 }
 
-// addOwn adds to a status what lies in the folder and is resonate's own, and returns which directories are synced
-// folders of their own.
+// addOwn adds resonate's own files in the folder to a status. It returns a problem for each nested synced folder.
 func (r *Reporter) addOwn(s *control.Status) (problems []control.Problem) {
 	own, folders := r.folder.Rules.Apart()
 	for _, path := range own {
@@ -178,7 +177,7 @@ func (r *Reporter) addOwn(s *control.Status) (problems []control.Problem) {
 	return problems
 }
 
-// What the user is told of a synced folder in this one.
+// The cause and remedy for a nested synced folder.
 const (
 	ownFolder       = "a separate synced folder: its contents are not synced with this one"
 	ownFolderRemedy = "ignore it here; or, to sync it as part of this folder: resonate forget-folder "

@@ -27,8 +27,8 @@ type PathState struct {
 	Shelved  string // why this disk cannot store the name; "": it can
 
 	Scanned       bool // the first scan has ended
-	Unpublished   bool // something was found there that no peer knows
-	Unsent        bool // that is on its way out
+	Unpublished   bool // it has a local change that no peer knows
+	Unsent        bool // that change is being published
 	Arriving      bool // a peer's version is on its way in
 	NotDownloaded bool
 	DeletePending bool // a peer has deleted the directory, and it is not empty yet
@@ -74,7 +74,7 @@ func (r *Reporter) CountKept(w *control.Why) error {
 	})
 }
 
-// findNow takes a fresh look at what stands at path.
+// findNow stats path, and describes the result in w.
 func (r *Reporter) findNow(path string, w *control.Why) beneath.Info {
 	info, err := r.folder.Root.Lstat(path)
 	if err != nil {
@@ -131,7 +131,7 @@ func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found beneath.Info, s 
 	}
 }
 
-// judgeNothing is judge where nothing live is agreed.
+// judgeNothing is judge for a path without a live entry.
 func (r *Reporter) judgeNothing(w *control.Why, e *merkle.Entry, found beneath.Info, s *PathState, say func(state, cause, remedy string)) {
 	link := r.linkAbove(w.Path)
 	switch {
@@ -171,7 +171,7 @@ func (r *Reporter) linkAbove(path string) string {
 	return ""
 }
 
-// sameSeen tells whether what is found is what was recorded. A directory's size and mtime change with what lies in it.
+// sameSeen reports whether a file matches its record. A directory's size and mtime change with its contents.
 func sameSeen(recorded, found *control.Seen) bool {
 	if recorded == nil || found == nil {
 		return recorded == found
@@ -182,7 +182,7 @@ func sameSeen(recorded, found *control.Seen) bool {
 	return recorded.Mode == found.Mode && recorded.Inode == found.Inode && recorded.Size == found.Size && recorded.MTime.Equal(found.MTime)
 }
 
-// agreed describes an entry, nil where there is none.
+// agreed describes an entry, or returns nil for nil.
 func (r *Reporter) agreed(path string, e *merkle.Entry) *control.Agreed {
 	if e == nil {
 		return nil
@@ -215,7 +215,7 @@ func (r *Reporter) stampOf(n merkle.NodeID, s merkle.Stamp) control.StampOf {
 	return control.StampOf{Node: n.String(), Name: r.sessions.NameOf(n), Stamp: uint64(s), Time: time.UnixMicro(int64(s))}
 }
 
-// whoHas tells for each peer and each absent member whether it has exactly the version e of path.
+// whoHas reports for each peer and each absent member whether it has exactly the version e of path.
 func (r *Reporter) whoHas(path string, e *merkle.Entry, incoming []Incoming) []control.PeerHas {
 	out := []control.PeerHas{}
 	for _, n := range merkle.SortedNodes(r.sessions.Peers()) {

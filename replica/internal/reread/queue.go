@@ -87,7 +87,7 @@ func (q *Queue) Move(from, to string) {
 	}
 }
 
-// A batch has at most so many files. It ends with the file that reaches batchBytes.
+// A batch has at most batchFiles files. It ends with the file that reaches batchBytes.
 const (
 	batchFiles = 64
 	batchBytes = 8 << 20

@@ -27,9 +27,9 @@ type Reader struct {
 	Reread  func(path string) // hands a file to the ordinary readers
 
 	loaded  bool
-	wanted  bool         // at the start
-	upTo    int64        // then: files with a later mtime were done
-	reading bool         // a batch
+	wanted  bool         // files were still to be read at the start
+	upTo    int64        // of those, files with a later mtime were already read
+	reading bool         // a batch is being read
 	partial atomic.Int64 // how many bytes of it are read
 }
 
@@ -82,8 +82,7 @@ func (x *Reader) Tend(now time.Time) {
 	})
 }
 
-// read returns the hashes of files, zero for those that it cannot read. It runs beside the loop, and lets all other
-// users of the disk go first.
+// read returns the hashes of files, zero for those that it cannot read. It runs on a worker, at low I/O priority.
 func (x *Reader) read(paths []string) []merkle.Hash {
 	defer x.Folder.Turn.Last()()
 	hashes := make([]merkle.Hash, len(paths))
@@ -116,7 +115,7 @@ func (x *Reader) Report(now time.Time) *control.Progress {
 	return x.Progress(x.partial.Load(), now)
 }
 
-// compare takes in the hashes of a batch.
+// compare compares the hashes of a batch with the tree.
 func (x *Reader) compare(paths []string, found []merkle.Hash) {
 	x.partial.Store(0)
 	for i, path := range paths {

@@ -79,7 +79,7 @@ func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.One
 type command struct {
 	scope  locking.Scope
 	dir    string        // with the copies
-	stays  bool          // the command has ended well: what it did is not undone
+	stays  bool          // the command has succeeded, and is not undone
 	undone chan struct{} // closed when the undo has ended; nil: it has not begun
 	err    error         // what could not be put back; valid once undone is closed
 }
@@ -284,7 +284,7 @@ func (un *Undoer) drop(id locking.RequestID, u *command) {
 // copies that are no longer needed.
 func (un *Undoer) Load() map[locking.RequestID]locking.Scope {
 	scopes := make(map[locking.RequestID]locking.Scope)
-	entries, _ := un.root.ReadDir(beforeDir) // mostly there is none
+	entries, _ := un.root.ReadDir(beforeDir) // usually there is none
 	for _, e := range entries {
 		dir := path.Join(beforeDir, e.Name)
 		s, _, err := un.readList(path.Join(dir, beforeList))

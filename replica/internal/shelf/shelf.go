@@ -1,11 +1,11 @@
 // Package shelf finds the names that a disk cannot store, and keeps the contents of such files.
 //
-// This disk may be unable to store an agreed name. The file system either refuses the name, or treats it as another
-// that exists (FOO and foo, or the two forms of an accented letter). The node shelves such an entry. It agrees on the
-// entry like any other, so that all trees become equal. It does not create the file, notes that in the record, and
-// tells the user. The content lies on the shelf. From there the node serves it to peers, and puts it in place once the
-// name is free. Each node decides for itself which of two colliding names is on its disk. A node never publishes a
-// change of a shelved path, because a file that is not on disk cannot change.
+// This disk may be unable to store a synced name. The file system either refuses the name, or treats it as another that
+// exists (FOO and foo, or the two forms of an accented letter). The node shelves such an entry. It adds it to the tree
+// like any other, so that all trees become equal, but does not create the file. It notes that in the record, and
+// reports a problem. The content is stored on the shelf, a directory from which the node serves it to peers, and puts
+// it in place once the name is free. Each node decides for itself which of two clashing names is on its disk. It never
+// publishes a change of a shelved path, because a file that is not on disk cannot change.
 package shelf
 
 import (
@@ -35,7 +35,7 @@ type Shelf struct {
 	offDisk func(path string) bool
 	log     *slog.Logger
 
-	folds     bool                 // the file system takes different names for one
+	folds     bool                 // the file system treats different spellings as one name
 	refuses   bool                 // it refuses some names
 	doubted   map[string]bool      // names that it may refuse although they look plain
 	contents  map[merkle.Hash]bool // what is on the shelf
@@ -50,7 +50,7 @@ func New(f *folder.Folder, cat *catalog.Catalog, t *temps.Manager, offDisk func(
 	}
 }
 
-// Folds reports whether the file system takes different names for one.
+// Folds reports whether the file system treats different spellings as one name.
 func (s *Shelf) Folds() bool { return s.folds }
 
 // Refuses reports whether the file system refuses some names.
@@ -59,7 +59,7 @@ func (s *Shelf) Refuses() bool { return s.refuses }
 // Has reports whether a content is on the shelf.
 func (s *Shelf) Has(content merkle.Hash) bool { return s.contents[content] }
 
-// Changed notes that other paths are shelved than before, so that the next Clear looks for unneeded contents.
+// Changed notes that the set of shelved paths has changed, so that the next Clear looks for unneeded contents.
 func (s *Shelf) Changed() { s.cluttered = true }
 
 // Cause returns why a shelved path cannot be on this disk.
@@ -70,8 +70,8 @@ func (s *Shelf) Cause(path string) string {
 	return "this file system does not allow the name"
 }
 
-// Probe probes how the file system treats names, and whether it grants leases. If a probe fails, it assumes that
-// the file system behaves well.
+// Probe tests how the file system treats names, and whether it grants leases. If a probe fails, it assumes that the
+// file system behaves well.
 func (s *Shelf) Probe() {
 	if err := s.root.TryLeases("lease.probe", folder.TmpDir); err != nil {
 		s.log.Debug("cannot determine whether this file system supports leases", "dir", s.root.Name(), "cause", err)
@@ -89,8 +89,8 @@ func (s *Shelf) Probe() {
 	}
 }
 
-// ExactNames returns a function that tells whether the file at a path has exactly that spelling. Any goroutine may call
-// the function. It is nil if the file system never folds names.
+// ExactNames returns a function that reports whether the file at a path has exactly that spelling. Any goroutine may
+// call the function. It is nil if the file system never folds names.
 func (s *Shelf) ExactNames() func(path string) bool {
 	if !s.folds {
 		return nil
@@ -124,7 +124,7 @@ func (s *Shelf) Open(unclean bool) {
 	}
 }
 
-// MayBeName tells whether an error may be about a name.
+// MayBeName reports whether an error may mean that the file system refuses a name.
 func MayBeName(err error) bool {
 	return errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EILSEQ) || errors.Is(err, syscall.ENAMETOOLONG)
 }
@@ -150,7 +150,7 @@ func (s *Shelf) refusal(name string) error {
 	return err
 }
 
-// plainName tells whether every file system accepts the name.
+// plainName reports whether every file system accepts the name.
 func plainName(name string) bool {
 	plain := func(c rune) bool {
 		return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.ContainsRune("-_. ", c)
@@ -170,13 +170,13 @@ func (s *Shelf) Doubt(path string) (news bool) {
 	return news
 }
 
-// errOtherwise tells that a name is not kept as it was given.
+// errOtherwise reports that a name is not kept as it was given.
 var errOtherwise = errors.New("the file system would change its spelling")
 
 // An Obstacle is why a path cannot be on this disk.
 type Obstacle struct {
 	Path string // it, or a directory above it
-	Twin string // what stands in its way; "": the name is refused
+	Twin string // the name that it clashes with; "": the name is refused
 	Err  error  // why the name is refused
 }
 
@@ -231,7 +231,7 @@ func (s *Shelf) Put(temp string, content merkle.Hash) error {
 	return nil
 }
 
-// Path returns where a content lies on the shelf.
+// Path returns where a content is stored on the shelf.
 func Path(content merkle.Hash) string { return path.Join(folder.ShelfDir, content.String()) }
 
 // Clear removes the contents that this node no longer needs from the shelf. The node that wrote such a content has
@@ -258,7 +258,7 @@ func (s *Shelf) Clear() {
 	}
 }
 
-// ContentAt returns where the content agreed of a path is on this disk, and whether it is.
+// ContentAt returns where the synced content of a path is on this disk, and whether it is there.
 func (s *Shelf) ContentAt(path string, e *merkle.Entry) (string, bool) {
 	if s.contents[e.Content] && s.catalog.CurrentDisk(path).Kind == 0 {
 		return Path(e.Content), true
@@ -266,5 +266,5 @@ func (s *Shelf) ContentAt(path string, e *merkle.Entry) (string, bool) {
 	return path, s.catalog.CurrentDisk(path).Kind == merkle.File
 }
 
-// Remedy is what a user can do about what is shelved.
+// Remedy is the advice for a shelved path.
 const Remedy = "rename it, or leave it: peers still receive it"
