@@ -25,14 +25,14 @@ func (s *server) GetAttr(_ <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOu
 }
 
 func (n *node) getAttr(out *fuse.AttrOut) error {
-	kept := n.hears()
+	kept := n.isWatched()
 	var st unix.Statx_t
 	if err := n.stat(&st); err != nil {
 		return err
 	}
 	n.setAttr(&out.Attr, &st)
 	switch _, err := n.path(); {
-	case err != errNameless && kept && n.lasting(&st):
+	case err != errNameless && kept && n.cacheable(&st):
 		out.SetTimeout(keepTime)
 	case err == errNameless && n.isDir():
 		out.Nlink = 0
@@ -57,7 +57,7 @@ func (s *server) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.A
 	}
 	if n.paged.Load() && in.Valid&fuse.FATTR_SIZE == 0 {
 		// The file may have changed. The kernel drops its pages when it sees another mtime, but not in this answer.
-		s.ears.later(func() { n.invalidate(true) })
+		s.invalidator.later(func() { n.invalidate(true) })
 	}
 	return statusOf(n.getAttr(out))
 }

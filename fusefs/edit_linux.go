@@ -48,7 +48,7 @@ func (m *Mount) Edit(path, temp string) (done func(swapped bool)) {
 			ref.Close()
 		}
 		if swapped {
-			m.ears.later(func() { n.invalidate(open) })
+			m.invalidator.later(func() { n.invalidate(open) })
 		}
 		n.forget(1)
 	}

@@ -261,7 +261,7 @@ func (n *node) detach() {
 	t.unlist(n)
 	parent, name := n.parent, n.name
 	t.mu.Unlock()
-	n.m.ears.later(func() { n.invalidate(true) })
+	n.m.invalidator.later(func() { n.invalidate(true) })
 	if parent != nil {
 		parent.changes(name)
 	}

@@ -29,7 +29,7 @@ var modeOf = map[beneath.Kind]uint32{beneath.File: unix.S_IFREG, beneath.Dir: un
 // OpenDir implements fuse.RawFileSystem. If it is refused, the kernel opens directories by itself, and caches their
 // listings. That is right only where all changes are heard.
 func (s *server) OpenDir(<-chan struct{}, *fuse.OpenIn, *fuse.OpenOut) fuse.Status {
-	if s.ears.file != nil && s.o.Far == nil {
+	if s.invalidator.file != nil && s.o.Far == nil {
 		return fuse.ENOSYS
 	}
 	return fuse.OK

@@ -32,16 +32,16 @@ type Mount struct {
 
 	closing sync.RWMutex // guards root against the folder's calls, which may come after the end
 
-	nodes      table
-	handles    handles
-	listings   listings
-	stale      staleNames
-	steady     steady
-	lockers    lockers
-	following  atomic.Bool // followRenames is about to run
-	ears       *ears
-	pinned     atomic.Int64 // directories that have a descriptor
-	mostPinned int64
+	nodes       table
+	handles     handles
+	listings    listings
+	stale       staleNames
+	steady      steady
+	lockers     lockers
+	following   atomic.Bool // followRenames is about to run
+	invalidator *invalidator
+	pinned      atomic.Int64 // directories that have a descriptor
+	mostPinned  int64
 
 	mu      sync.Mutex
 	waiting waits // of locks
@@ -73,13 +73,13 @@ func New(o Options) (_ *Mount, err error) {
 	if o.Far != nil && o.Inodes != "" {
 		m.steady.table.Load(o.Inodes)
 	}
-	m.ears = listen(o.Store)
+	m.invalidator = newInvalidator(o.Store)
 	if m.server, err = fuse.NewServer(&server{fuse.NewDefaultRawFileSystem(), m}, o.Dir, mountOptions(o)); err != nil {
 		m.closeStore()
 		return nil, cannotMount(o.Dir, err)
 	}
 	roomForReaders()
-	m.ears.work.Go(m.hear)
+	m.invalidator.work.Go(m.readEvents)
 	o.Folder.Shown(m)
 	go func() {
 		defer close(m.closed)
@@ -133,7 +133,7 @@ func (m *Mount) openStore() (err error) {
 
 // closeStore closes all that is open in the store. The kernel does not release its handles when the mount ends.
 func (m *Mount) closeStore() {
-	m.ears.close()
+	m.invalidator.close()
 	for _, h := range m.handles.all() {
 		h.release()
 	}

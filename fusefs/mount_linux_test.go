@@ -141,10 +141,10 @@ func TestKernelForgets(t *testing.T) {
 			return nil
 		})
 	}
-	m.ears.mu.Lock()
-	defer m.ears.mu.Unlock()
-	if len(m.ears.dirs) != 2 {
-		t.Errorf("%d directories are watched, want 2", len(m.ears.dirs))
+	m.invalidator.mu.Lock()
+	defer m.invalidator.mu.Unlock()
+	if len(m.invalidator.dirs) != 2 {
+		t.Errorf("%d directories are watched, want 2", len(m.invalidator.dirs))
 	}
 }
 
@@ -342,18 +342,18 @@ func loseEvents(t *testing.T, asked bool) {
 	if fi, err := os.Stat(filepath.Join(dir, "f")); err != nil || fi.Size() != 3 { // to read it would have the kernel ask again
 		t.Fatal(fi, err)
 	}
-	hear := func(dirs map[int32]*node) map[int32]*node {
-		m.ears.mu.Lock()
-		defer m.ears.mu.Unlock()
-		dirs, m.ears.dirs = m.ears.dirs, dirs
+	swapDirs := func(dirs map[int32]*node) map[int32]*node {
+		m.invalidator.mu.Lock()
+		defer m.invalidator.mu.Unlock()
+		dirs, m.invalidator.dirs = m.invalidator.dirs, dirs
 		return dirs
 	}
-	dirs := hear(make(map[int32]*node))
+	dirs := swapDirs(make(map[int32]*node))
 	must(t, os.WriteFile(filepath.Join(store, "f"), []byte("longer"), 0o644))
 	must(t, os.WriteFile(filepath.Join(store, "new"), []byte("new"), 0o644))
 	m.Settle(t.Context())
-	hear(dirs)
-	m.heard(-1, unix.IN_Q_OVERFLOW, "")
+	swapDirs(dirs)
+	m.handleEvent(-1, unix.IN_Q_OVERFLOW, "")
 	m.Settle(t.Context())
 	for name, want := range map[string]int64{"f": 6, "new": 3} {
 		if fi, err := os.Stat(filepath.Join(dir, name)); err != nil || fi.Size() != want {

@@ -28,52 +28,52 @@ const (
 	mostAbsent = 1000                   // names of a directory that are kept as not being there
 	answerTime = time.Second            // after which the kernel knows what was made through it
 	answerStep = 500 * time.Microsecond // between looks whether it does
-	earsOf     = 4                      // the mount has this part of the watches that a user may have: the others are for the folder itself
-	earsMask   = unix.IN_CREATE | unix.IN_DELETE | unix.IN_MOVED_FROM | unix.IN_MOVED_TO | unix.IN_MODIFY | unix.IN_ATTRIB | unix.IN_CLOSE_WRITE |
+	watchShare = 4                      // the mount has this part of the watches that a user may have: the others are for the folder itself
+	watchMask  = unix.IN_CREATE | unix.IN_DELETE | unix.IN_MOVED_FROM | unix.IN_MOVED_TO | unix.IN_MODIFY | unix.IN_ATTRIB | unix.IN_CLOSE_WRITE |
 		unix.IN_ONLYDIR | unix.IN_EXCL_UNLINK
 	namesMask = unix.IN_CREATE | unix.IN_DELETE | unix.IN_MOVED_FROM | unix.IN_MOVED_TO
 )
 
 // ears hear what changes in the store.
-type ears struct {
+type invalidator struct {
 	file *os.File // of inotify
 	fd   int
 	most int
 
 	work    sync.WaitGroup
-	hearing sync.Mutex // held while events are read and dealt with
+	reading sync.Mutex // held while events are read and dealt with
 
-	mu      sync.Mutex
-	dirs    map[int32]*node
-	marks   map[int32]chan struct{} // closed when all is heard that came before
-	telling int                     // goroutines that tell the kernel of changes
-	quiet   chan struct{}           // closed when there is none; nil: nobody waits for that
-	closed  bool
+	mu        sync.Mutex
+	dirs      map[int32]*node
+	marks     map[int32]chan struct{} // closed when all is heard that came before
+	notifying int                     // goroutines that tell the kernel of changes
+	quiet     chan struct{}           // closed when there is none; nil: nobody waits for that
+	closed    bool
 }
 
 // A kept says what the kernel keeps of a directory. The mutex of the ears guards it.
 type kept struct {
-	watch   int32                // 0: it is not watched, and nothing is kept
-	absent  map[string]bool      // names that the kernel knows not to be there
-	made    map[string]time.Time // names that were made through the mount lately: the kernel may not have the answer yet
-	files   map[string]making    // those of them that are files
-	changed map[string]bool      // names that it is to be told of
-	telling bool
+	watch     int32                // 0: it is not watched, and nothing is kept
+	absent    map[string]bool      // names that the kernel knows not to be there
+	made      map[string]time.Time // names that were made through the mount lately: the kernel may not have the answer yet
+	files     map[string]making    // those of them that are files
+	changed   map[string]bool      // names that it is to be told of
+	notifying bool
 }
 
 // A making is a file that is made through the mount. The kernel learns of it by the answer, and need not be told of the
 // event, which is heard before the answer or after it.
-type making struct{ heard, answered bool }
+type making struct{ seen, answered bool }
 
 // heardOn are the file systems without a disk of their own of which all changes are heard. On others somebody else may change files.
-var heardOn = []int64{unix.TMPFS_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.OVERLAYFS_SUPER_MAGIC, unix.RAMFS_MAGIC, 0x2fc12fc1} // the last is zfs
+var fullyWatched = []int64{unix.TMPFS_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.OVERLAYFS_SUPER_MAGIC, unix.RAMFS_MAGIC, 0x2fc12fc1} // the last is zfs
 
 // listen begins to listen. Where that is not to be had, the kernel keeps nothing.
-func listen(store string) *ears {
-	e := &ears{dirs: make(map[int32]*node), marks: make(map[int32]chan struct{})}
+func newInvalidator(store string) *invalidator {
+	e := &invalidator{dirs: make(map[int32]*node), marks: make(map[int32]chan struct{})}
 	var st unix.Stat_t
 	var fs unix.Statfs_t
-	if unix.Stat(store, &st) != nil || unix.Statfs(store, &fs) != nil || unix.Major(st.Dev) == 0 && !slices.Contains(heardOn, int64(fs.Type)) {
+	if unix.Stat(store, &st) != nil || unix.Statfs(store, &fs) != nil || unix.Major(st.Dev) == 0 && !slices.Contains(fullyWatched, int64(fs.Type)) {
 		return e
 	}
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
@@ -83,12 +83,12 @@ func listen(store string) *ears {
 	e.file, e.fd = os.NewFile(uintptr(fd), "inotify"), fd
 	text, _ := os.ReadFile("/proc/sys/fs/inotify/max_user_watches")
 	limit, _ := strconv.Atoi(strings.TrimSpace(string(text)))
-	e.most = limit / earsOf
+	e.most = limit / watchShare
 	return e
 }
 
 // close returns when the store is looked at no more.
-func (e *ears) close() {
+func (e *invalidator) close() {
 	e.mu.Lock()
 	e.closed = true
 	e.mu.Unlock()
@@ -100,7 +100,7 @@ func (e *ears) close() {
 
 // watch has a directory be watched, and tells whether it is.
 func (d directory) watch() bool {
-	n, e := d.node, d.m.ears
+	n, e := d.node, d.m.invalidator
 	e.mu.Lock()
 	watched, full := n.kept.watch != 0, e.file == nil || len(e.dirs) >= e.most
 	e.mu.Unlock()
@@ -112,7 +112,7 @@ func (d directory) watch() bool {
 	if n.kept.watch != 0 {
 		return true
 	}
-	wd, err := unix.InotifyAddWatch(e.fd, d.ref.ProcPath(), earsMask)
+	wd, err := unix.InotifyAddWatch(e.fd, d.ref.ProcPath(), watchMask)
 	if err != nil {
 		return false
 	}
@@ -129,7 +129,7 @@ func (d directory) watch() bool {
 
 // unwatch is called when the kernel has forgotten the directory.
 func (n *node) unwatch() {
-	e := n.m.ears
+	e := n.m.invalidator
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if wd := n.kept.watch; wd != 0 && e.dirs[wd] == n {
@@ -141,7 +141,7 @@ func (n *node) unwatch() {
 
 // hears tells whether changes of the node's attributes are heard, which the kernel is about to have. Those of a
 // directory change with what is in it.
-func (n *node) hears() bool {
+func (n *node) isWatched() bool {
 	n.known.Store(true)
 	n.m.nodes.mu.RLock()
 	parent, linked := n.parent, n.isLinked()
@@ -152,14 +152,14 @@ func (n *node) hears() bool {
 	if !n.isDir() {
 		n = parent
 	}
-	n.m.ears.mu.Lock()
-	defer n.m.ears.mu.Unlock()
+	n.m.invalidator.mu.Lock()
+	defer n.m.invalidator.mu.Unlock()
 	return n.kept.watch != 0
 }
 
 // lasting tells whether attributes last until that is heard: a file with several names may change by one that is
 // elsewhere, and of one that is on other machines alone nothing is heard.
-func (n *node) lasting(st *unix.Statx_t) bool { return n.isDir() || st.Nlink == 1 && !isFar(st) }
+func (n *node) cacheable(st *unix.Statx_t) bool { return n.isDir() || st.Nlink == 1 && !isFar(st) }
 
 // keepEntry has the kernel keep the name of n in a watched directory, and what st tells of it.
 func (n *node) keepEntry(out *fuse.EntryOut, st *unix.Statx_t) {
@@ -167,7 +167,7 @@ func (n *node) keepEntry(out *fuse.EntryOut, st *unix.Statx_t) {
 		return
 	}
 	out.SetEntryTimeout(keepTime)
-	if (!n.isDir() || n.hears()) && n.lasting(st) {
+	if (!n.isDir() || n.isWatched()) && n.cacheable(st) {
 		out.SetAttrTimeout(keepTime)
 	}
 }
@@ -184,8 +184,8 @@ func (n *node) invalidate(content bool) bool {
 
 // absent notes that the kernel keeps a name as not being there, and tells whether it may.
 func (n *node) absent(name string) bool {
-	n.m.ears.mu.Lock()
-	defer n.m.ears.mu.Unlock()
+	n.m.invalidator.mu.Lock()
+	defer n.m.invalidator.mu.Unlock()
 	if n.kept.watch == 0 || len(n.kept.absent) >= mostAbsent || n.m.o.Far != nil { // a file may come to be elsewhere, unheard
 		return false
 	}
@@ -195,8 +195,8 @@ func (n *node) absent(name string) bool {
 
 // makes notes that a name is being made through the mount.
 func (n *node) makes(name string) {
-	n.m.ears.mu.Lock()
-	defer n.m.ears.mu.Unlock()
+	n.m.invalidator.mu.Lock()
+	defer n.m.invalidator.mu.Unlock()
 	if n.kept.watch != 0 {
 		n.kept.made[name] = time.Now()
 	}
@@ -205,8 +205,8 @@ func (n *node) makes(name string) {
 // makesFile is makes for a file.
 func (n *node) makesFile(name string) {
 	n.makes(name)
-	n.m.ears.mu.Lock()
-	defer n.m.ears.mu.Unlock()
+	n.m.invalidator.mu.Lock()
+	defer n.m.invalidator.mu.Unlock()
 	if n.kept.watch != 0 {
 		n.kept.files[name] = making{}
 	}
@@ -219,18 +219,18 @@ func (n *node) madeFile(name string, made bool) {
 		n.changes(name)
 		return
 	}
-	n.isOfMaking(name, making{answered: true})
+	n.noteCreating(name, making{answered: true})
 }
 
 // isOfMaking notes what has become of a file that is being made, and tells whether it is.
-func (n *node) isOfMaking(name string, now making) bool {
-	n.m.ears.mu.Lock()
-	defer n.m.ears.mu.Unlock()
+func (n *node) noteCreating(name string, now making) bool {
+	n.m.invalidator.mu.Lock()
+	defer n.m.invalidator.mu.Unlock()
 	before, is := n.kept.files[name]
 	switch {
 	case !is:
 		return false
-	case before.heard || before.answered:
+	case before.seen || before.answered:
 		n.kept.settled(name)
 	default:
 		n.kept.files[name] = now
@@ -239,17 +239,17 @@ func (n *node) isOfMaking(name string, now making) bool {
 }
 
 // hear tells the kernel of what changes, until the ears are closed.
-func (m *Mount) hear() {
-	if m.ears.file == nil {
+func (m *Mount) readEvents() {
+	if m.invalidator.file == nil {
 		return
 	}
-	queue, err := m.ears.file.SyscallConn()
+	queue, err := m.invalidator.file.SyscallConn()
 	buf := make([]byte, 64<<10)
 	for err == nil {
 		var failed error
 		err = queue.Read(func(fd uintptr) bool {
-			m.ears.hearing.Lock()
-			defer m.ears.hearing.Unlock()
+			m.invalidator.reading.Lock()
+			defer m.invalidator.reading.Unlock()
 			size, err := unix.Read(int(fd), buf)
 			if err == unix.EAGAIN {
 				return false
@@ -257,35 +257,35 @@ func (m *Mount) hear() {
 			if err != unix.EINTR {
 				failed = err
 			}
-			m.heardAll(buf[:max(size, 0)])
+			m.handleEvents(buf[:max(size, 0)])
 			return true
 		})
 		err = errors.Join(err, failed)
 	}
-	if _, closed := m.ears.file.Read(nil); !errors.Is(closed, os.ErrClosed) { // err is not to be told from others
+	if _, closed := m.invalidator.file.Read(nil); !errors.Is(closed, os.ErrClosed) { // err is not to be told from others
 		m.o.Log.Error("the mount no longer sees changes in the folder: restart the daemon", "cause", err)
 	}
 }
 
 // heardAll takes in events as inotify(7) has them.
-func (m *Mount) heardAll(events []byte) {
+func (m *Mount) handleEvents(events []byte) {
 	for len(events) >= unix.SizeofInotifyEvent {
 		field := func(at int) uint32 { return binary.NativeEndian.Uint32(events[at:]) }
 		end := unix.SizeofInotifyEvent + int(field(12))
 		name, _, _ := bytes.Cut(events[unix.SizeofInotifyEvent:end], []byte{0})
-		m.heard(int32(field(0)), field(4), string(name))
+		m.handleEvent(int32(field(0)), field(4), string(name))
 		events = events[end:]
 	}
 }
 
-func (m *Mount) heard(wd int32, mask uint32, name string) {
-	e := m.ears
+func (m *Mount) handleEvent(wd int32, mask uint32, name string) {
+	e := m.invalidator
 	e.mu.Lock()
 	n := e.dirs[wd]
 	switch {
 	case mask&unix.IN_Q_OVERFLOW != 0:
 		e.mu.Unlock()
-		m.heardNothing()
+		m.eventsLost()
 		return
 	case mask&unix.IN_IGNORED != 0:
 		if mark := e.marks[wd]; mark != nil {
@@ -305,7 +305,7 @@ func (m *Mount) heard(wd int32, mask uint32, name string) {
 	case name == "":
 		n.invalidate(false)
 	case mask&namesMask == 0 && n.attributesChanged(name):
-	case mask&namesMask == unix.IN_CREATE && n.isOfMaking(name, making{heard: true}):
+	case mask&namesMask == unix.IN_CREATE && n.noteCreating(name, making{seen: true}):
 	default:
 		n.changes(name)
 	}
@@ -334,8 +334,8 @@ func (n *node) attributesChanged(name string) bool {
 }
 
 // heardNothing is called when events were lost: anything may have changed.
-func (m *Mount) heardNothing() {
-	e := m.ears
+func (m *Mount) eventsLost() {
+	e := m.invalidator
 	e.mu.Lock()
 	names := make(map[*node][]string, len(e.dirs))
 	for _, n := range e.dirs {
@@ -357,7 +357,7 @@ func (m *Mount) heardNothing() {
 func (m *Mount) Settle(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	e := m.ears
+	e := m.invalidator
 	if e.idle() {
 		return
 	}
@@ -367,7 +367,7 @@ func (m *Mount) Settle(ctx context.Context) {
 		return
 	}
 	e.mu.Lock()
-	if e.telling > 0 && e.quiet == nil {
+	if e.notifying > 0 && e.quiet == nil {
 		e.quiet = make(chan struct{})
 	}
 	quiet := e.quiet
@@ -381,21 +381,21 @@ func (m *Mount) Settle(ctx context.Context) {
 }
 
 // idle tells whether the kernel knows all by now.
-func (e *ears) idle() bool {
+func (e *invalidator) idle() bool {
 	if e.file == nil {
 		return true
 	}
-	e.hearing.Lock()
-	defer e.hearing.Unlock()
+	e.reading.Lock()
+	defer e.reading.Unlock()
 	waiting, err := unix.IoctlGetInt(e.fd, unix.TIOCINQ)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return err == nil && waiting == 0 && e.telling == 0
+	return err == nil && waiting == 0 && e.notifying == 0
 }
 
 // mark returns a channel that is closed when all is heard that came before: the end of a watch is told in its turn.
-func (e *ears) mark() <-chan struct{} {
-	heard := make(chan struct{})
+func (e *invalidator) mark() <-chan struct{} {
+	seen := make(chan struct{})
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	wd, err := -1, error(nil)
@@ -403,17 +403,17 @@ func (e *ears) mark() <-chan struct{} {
 		wd, err = unix.InotifyAddWatch(e.fd, "/proc/self/exe", unix.IN_DELETE_SELF)
 	}
 	if wd < 0 || err != nil {
-		close(heard)
-		return heard
+		close(seen)
+		return seen
 	}
-	e.marks[int32(wd)] = heard
+	e.marks[int32(wd)] = seen
 	_, _ = unix.InotifyRmWatch(e.fd, uint32(wd))
-	return heard
+	return seen
 }
 
 // changes has the kernel be told of a name in the directory n.
 func (n *node) changes(name string) {
-	e := n.m.ears
+	e := n.m.invalidator
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if n.kept.watch == 0 {
@@ -421,30 +421,30 @@ func (n *node) changes(name string) {
 	}
 	delete(n.kept.files, name) // what is made now, another may have made
 	n.kept.changed[name] = true
-	if !n.kept.telling {
-		n.kept.telling = true
-		e.start(n.tell)
+	if !n.kept.notifying {
+		n.kept.notifying = true
+		e.start(n.notifyChanged)
 	}
 }
 
 // later runs f, which tells the kernel of a change, in a goroutine of its own. Settle waits for it.
-func (e *ears) later(f func()) {
+func (e *invalidator) later(f func()) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.start(f)
 }
 
 // start is later for a caller that holds the mutex.
-func (e *ears) start(f func()) {
+func (e *invalidator) start(f func()) {
 	if e.closed {
 		return
 	}
-	e.telling++
+	e.notifying++
 	e.work.Go(func() {
 		f()
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		if e.telling--; e.telling == 0 && e.quiet != nil {
+		if e.notifying--; e.notifying == 0 && e.quiet != nil {
 			close(e.quiet)
 			e.quiet = nil
 		}
@@ -452,13 +452,13 @@ func (e *ears) start(f func()) {
 }
 
 // tell tells the kernel of names in the directory n, until there are no more.
-func (n *node) tell() {
-	e := n.m.ears
+func (n *node) notifyChanged() {
+	e := n.m.invalidator
 	for {
 		e.mu.Lock()
 		names := n.kept.changed
 		if len(names) == 0 {
-			n.kept.telling = false
+			n.kept.notifying = false
 			e.mu.Unlock()
 			return
 		}
@@ -481,7 +481,7 @@ func (n *node) nameChanged(name string) {
 			n.settled(name)
 			return
 		}
-		if err != nil || !n.isMaking(name) {
+		if err != nil || !n.isCreating(name) {
 			break
 		}
 		time.Sleep(answerStep)
@@ -513,17 +513,17 @@ func (n *node) changesAll(names []string) {
 }
 
 // isMaking tells whether the answer may be on its way by which the kernel learns of a name that it has had made.
-func (n *node) isMaking(name string) bool {
-	n.m.ears.mu.Lock()
-	defer n.m.ears.mu.Unlock()
+func (n *node) isCreating(name string) bool {
+	n.m.invalidator.mu.Lock()
+	defer n.m.invalidator.mu.Unlock()
 	since, is := n.kept.made[name]
 	return is && time.Since(since) < answerTime
 }
 
 // settled forgets what was noted of a name.
 func (n *node) settled(name string) {
-	n.m.ears.mu.Lock()
-	defer n.m.ears.mu.Unlock()
+	n.m.invalidator.mu.Lock()
+	defer n.m.invalidator.mu.Unlock()
 	n.kept.settled(name)
 }
 
