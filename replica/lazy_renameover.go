@@ -100,7 +100,7 @@ func (t *renameOver) try() (bool, error) {
 	return t.replaceDir(by)
 }
 
-// isSynced reports whether the synced version of a path is what the mount shows. If not, it looks at the path.
+// isSynced reports whether the synced version of a path is what the mount shows. If not, it scans the path.
 func (t *renameOver) isSynced(path string) (bool, error) {
 	r := t.r
 	info, err := r.root.Lstat(path)

@@ -222,7 +222,7 @@ func (r *Replica) isAsFound(c *change, lost lostDirs, survey *beneath.Survey) bo
 	}
 	info, err := survey.Lstat(c.path)
 	switch {
-	case c.cause == reconcile.LockedMerge, c.cause == reconcile.Implied: // for a meeting, the rebase looks itself
+	case c.cause == reconcile.LockedMerge, c.cause == reconcile.Implied: // the rebase of a locked merge checks that itself
 		return true
 	case c.attrs == nil:
 		// Special files and ignored paths are not synced.

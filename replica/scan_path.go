@@ -97,7 +97,7 @@ func (r *Replica) observe(b watcher.Batch) {
 func (r *Replica) scanPath(path string, scan bool) {
 	if path == "" || path == "." || folder.IsOurs(path) {
 		if folder.IsOurs(path) {
-			r.nextMarker = time.Time{} // look at the marker now
+			r.nextMarker = time.Time{} // check the marker now
 		}
 		return
 	}

@@ -235,7 +235,7 @@ func (r *Replica) unknown(path string) bool {
 	return path != "" && r.catalog.Record(path) == nil && r.at(path).change == nil
 }
 
-// compareMissing looks at what was known in a directory and is not listed.
+// compareMissing scans the known paths of a directory that are not in its listing.
 func (r *Replica) compareMissing(l listing, seen map[string]bool) {
 	var missing []string
 	for name := range r.tree.Names(l.dir) {
