@@ -62,7 +62,7 @@ func (s *server) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.A
 	return statusOf(n.getAttr(out))
 }
 
-// resize truncates a file. One that is cut to nothing need not be downloaded.
+// resize truncates a file. Truncating it to zero needs no download.
 func (n *node) resize(ctx *fuse.Context, flags uint32, size int64) error {
 	if size == 0 {
 		if err := n.emptyFar(ctx, flags); err != nil {
@@ -94,7 +94,7 @@ func (n *node) changeAttributes(request *fuse.Context, in *fuse.SetAttrIn, do fu
 	return n.onDownloaded(request, do)
 }
 
-// setAttributes changes owner, mode and times, in that order: a new owner takes bits away.
+// setAttributes changes owner, mode and times, in that order: a new owner clears the setuid and setgid bits.
 func (n *node) setAttributes(f *file, in *fuse.SetAttrIn) error {
 	uid, gid := -1, -1
 	if id, ok := in.GetUID(); ok {

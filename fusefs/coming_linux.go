@@ -9,8 +9,8 @@ import (
 	"resonate/beneath"
 )
 
-// A long file is read while it is downloaded: the node has the very file that is put together, and each read waits for
-// its part.
+// A large file can be read while it is downloaded: the node opens the download's temporary file, and each read waits
+// for its part.
 
 // A download is a version of a file that is being fetched.
 type download struct {
@@ -24,7 +24,8 @@ func (d *download) became(st *unix.Statx_t) bool {
 	return st.Size == d.stat.Size && sameTime
 }
 
-// openComing opens a file that is not downloaded, before all of it is there. It returns nil if the file is in the store.
+// openComing opens a file that is not downloaded, before all of it is there. It returns nil if the file is in the
+// store.
 func (n *node) openComing(request *fuse.Context, flags uint32, out *fuse.OpenOut) (*handle, error) {
 	d := new(download)
 	p, err := n.path()
@@ -56,7 +57,7 @@ func (n *node) openComing(request *fuse.Context, flags uint32, out *fuse.OpenOut
 	return n.addHandle(request, flags, version{}, out), nil
 }
 
-// descriptor opens the file that is being put together. An empty one stands in for a file that is not stored.
+// descriptor opens the download's temporary file. An empty one stands in for a file that is not stored.
 func (d *download) descriptor() (int, error) {
 	if f := d.File(); f != nil {
 		return unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
@@ -99,7 +100,7 @@ func (d *download) read(request *fuse.Context, fd int, dest []byte, off int64) (
 	return 0, unix.EIO
 }
 
-// endDownload has the handles of a file that was being downloaded go on with the one in the store.
+// endDownload switches the handles of a file that was being downloaded to the file in the store.
 func (n *node) endDownload() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -116,7 +117,7 @@ func (n *node) endDownload() error {
 	return nil
 }
 
-// addHole adds to what was read of a download the zeros behind its last byte so far: a hole there is made at the end.
+// addHole pads a read of a download with zeros beyond the temporary file's end: a final hole is created last.
 func addHole(c Coming, dest []byte, off int64, done int) int {
 	end := int(min(int64(len(dest)), c.Size()-off))
 	if done >= end {

@@ -7,8 +7,8 @@ import (
 )
 
 // The folder puts every version from a peer in place by a rename. If the peer has replaced the file, that is all: open
-// handles keep the old inode, as on a disk. If the peer has edited it in place, the folder calls Edit, and the node goes
-// on with the new inode.
+// handles keep the old inode, as on a disk. If the peer has edited it in place, the folder calls Edit, and the node
+// switches to the new inode.
 
 var _ Editor = (*Mount)(nil)
 

@@ -8,7 +8,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// statusOf is the one place where errors become what programs see.
+// statusOf is the one place where errors become errnos.
 func statusOf(err error) fuse.Status {
 	var errno syscall.Errno
 	switch {

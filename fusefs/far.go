@@ -5,29 +5,28 @@ import (
 	"os"
 )
 
-// A Far is a Folder some of whose files are on other machines alone, until a program reads them. Its methods may be
-// called by any goroutine, at any time.
+// A Far is a Folder with files that are not downloaded until a program reads them. Any goroutine may call its methods.
 type Far interface {
-	// FarAt tells of a file that is not in the store; nil: it is there, or nothing is.
+	// FarAt describes a file that is not downloaded. It returns nil for any other path.
 	FarAt(path string) *FarFile
 	// FarIn returns the names of such files in a directory.
 	FarIn(dir string) []string
-	// State tells where the content of a path is, in a word: "here", "elsewhere" or "pinned".
+	// State returns where the content of a path is: "here", "elsewhere" or "pinned".
 	State(path string) string
-	// Used is told when a program opens a file, wherever it is.
+	// Used is called when a program opens a file, downloaded or not.
 	Used(path string)
 	// Fetch returns when the file is in the store, or nothing is at the path any more.
 	Fetch(ctx context.Context, path string) error
-	// FetchAhead begins to fetch a file that is to be read, and returns it before all of it is there; nil: it is in the
-	// store, or nothing is at the path any more.
+	// FetchAhead begins to fetch a file for reading, and returns it before it is complete. It returns nil if the file
+	// is in the store, or no longer exists.
 	FetchAhead(ctx context.Context, path string) (Coming, error)
-	// EmptyFar puts an empty file into the store where such a file is. It may leave that to who fetches it.
+	// EmptyFar replaces such a file by an empty one in the store. It may do nothing, and the caller then fetches it.
 	EmptyFar(path string) error
 	// RemoveFar deletes such a file.
 	RemoveFar(path string) error
-	// FarBelow tells whether any such file lies in a directory, or below.
+	// FarBelow reports whether any such file is in a directory, or below.
 	FarBelow(dir string) bool
-	// Move renames such a file, or a directory with such files in it. Nothing stands where it goes.
+	// Move renames such a file, or a directory with such files in it. The target must not exist.
 	Move(ctx context.Context, from, to string) error
 }
 
@@ -38,7 +37,7 @@ type Ignorer interface {
 }
 
 // A Replacer is a Far that can rename onto a name that is taken. A failure leaves both names as they were. The error
-// errors.ErrUnsupported asks for what is renamed to be downloaded first.
+// errors.ErrUnsupported asks the caller to download the source first.
 type Replacer interface {
 	// MoveOver is Move for a target that exists. It may also be the target alone that is not downloaded.
 	MoveOver(ctx context.Context, from, to string) error
@@ -56,8 +55,8 @@ type Setter interface {
 type Cache interface {
 	// Download is called before a file that is not downloaded is put into the store. done has to follow at once.
 	Download(path string) (done func(placed bool))
-	// Evict calls evict, which takes the file out of the store, unless a program needs the file. Both report whether it is
-	// gone.
+	// Evict calls evict, which takes the file out of the store, unless a program needs the file. Both report whether it
+	// is gone.
 	Evict(path string, evict func() bool) bool
 	// MovedFar is called when a file that is not downloaded has been renamed, here or by a peer.
 	MovedFar(from, to string, mode uint32, size, mtime int64)
@@ -73,14 +72,13 @@ type FarFile struct {
 
 // A Coming is a file that is read while it is being fetched.
 type Coming interface {
-	// File is what is there of it, open for reading until Close. Once all is there, it is the store's.
+	// File returns the partial file, open for reading until Close. Once complete, it is the file in the store.
 	File() *os.File
-	// Size is what it has in the end.
+	// Size returns the size of the complete file.
 	Size() int64
-	// Await returns when so many bytes from an offset on are there. The error is that of ctx, or tells that they do not
-	// come any more.
+	// Await returns when size bytes at offset have arrived. It fails if ctx ends, or if they can no longer arrive.
 	Await(ctx context.Context, offset, size int64) error
-	// Over tells whether it is not being fetched any more.
+	// Over reports whether the download has ended.
 	Over() bool
 	Close()
 }

@@ -14,8 +14,8 @@ import (
 	"resonate/beneath"
 )
 
-// With a Far, the mount shows files that are on other machines alone. A request that needs the content downloads it
-// first. The node of such a file stays the same when the file is downloaded or evicted.
+// With a Far, the mount shows files that are not downloaded. A request that needs the content downloads it first. The
+// node of such a file stays the same when the file is downloaded or evicted.
 
 const (
 	bringTime = time.Minute      // how long a change of metadata or names waits for a download
@@ -60,7 +60,7 @@ func (n *node) statFar(parent *node, name string, st *unix.Statx_t) bool {
 	return identityOf(st) == is || n.adopt(is, st)
 }
 
-// adopt has n go on with the file under its name, if that is the same file downloaded or evicted. The caller holds the
+// adopt switches n to the file under its name, if that is the same file downloaded or evicted. The caller holds the
 // mutex.
 func (n *node) adopt(is identity, st *unix.Statx_t) bool {
 	switch {
@@ -72,7 +72,7 @@ func (n *node) adopt(is identity, st *unix.Statx_t) bool {
 	return n.become(identityOf(st))
 }
 
-// bring downloads a file, if it is elsewhere.
+// bring downloads a file, unless it is in the store.
 func (m *Mount) bring(request context.Context, path string, most time.Duration) error {
 	if m.farAt(path) == nil {
 		return nil
@@ -112,7 +112,7 @@ func (n *node) downloaded(ctx context.Context, do func() error) error {
 	return n.m.stale.note(name)
 }
 
-// onDownloaded does something to the file of a node, which it downloads first.
+// onDownloaded downloads the file of a node, and calls do with it.
 func (n *node) onDownloaded(ctx context.Context, do func(*file) error) error {
 	return n.downloaded(ctx, func() error {
 		f, err := n.reach()
@@ -210,7 +210,7 @@ func (d directory) unlinkFar(name string) error {
 	return err
 }
 
-// stateXattr tells where the content of a file is. It is in no list, so that nobody copies it.
+// stateXattr reports where the content of a file is. It is not listed, so that no program copies it.
 const stateXattr = "user.resonate.state"
 
 func (n *node) farState(value []byte) (int, error) {
@@ -223,7 +223,7 @@ func (n *node) farState(value []byte) (int, error) {
 
 // readXattrs reads extended attributes from the store, or from what is known of a file that is not downloaded.
 func (n *node) readXattrs(here func(beneath.Ref) (int, error), far func(*FarFile) (int, error)) (int, error) {
-	for range 2 { // it may come in this moment
+	for range 2 { // it may be downloaded just now
 		f, err := n.reach()
 		if err != nil && err != errFar {
 			return 0, err
@@ -261,7 +261,7 @@ func (f *FarFile) listXattrs(list []byte) (int, error) {
 	return fill(list, names)
 }
 
-// fill answers as getxattr(2) does: with the size alone where nothing is to be filled.
+// fill answers as getxattr(2) does: if to is empty, it returns only the size.
 func fill(to, from []byte) (int, error) {
 	if len(to) > 0 && len(to) < len(from) {
 		return 0, unix.ERANGE

@@ -27,8 +27,8 @@ func (m *Mount) exchangeName(flags uint32) string {
 	return "resonate-exchange-" + rand.Text()
 }
 
-// renameFar renames what is not downloaded, or has such files in it, or replaces such a file. It leaves other renames to
-// the caller. target describes the new name, and is nil if that is free.
+// renameFar renames what is not downloaded, or has such files in it, or replaces such a file. It leaves other renames
+// to the caller. target describes the new name, and is nil if that is free.
 func (r renaming) renameFar(target *unix.Statx_t, flags uint) (done bool, err error) {
 	m := r.m
 	switch {
@@ -61,7 +61,7 @@ func (r renaming) renameFar(target *unix.Statx_t, flags uint) (done bool, err er
 	return done, err
 }
 
-// move has the folder do the rename, unless all that it concerns is in the store.
+// move lets the folder do the rename, unless all affected files are in the store.
 func (r renaming) move(taken bool) (done bool, err error) {
 	if !r.m.hasFar(r.from) && !r.m.hasFar(r.to) {
 		return false, nil

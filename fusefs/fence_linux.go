@@ -11,10 +11,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// While a program holds flock or fcntl on a file, all that it changes belongs to that lock, whichever file it is in, and
-// so does what its child processes change. The folder is told of each such path (see Section). If the cluster's lock is
-// lost, the locked file and the written ones are cut off from their names: their handles get EIO, and a new open gets a
-// new node. The program can change nothing else either, until it unlocks.
+// While a program holds flock or fcntl on a file, all that it changes belongs to that lock, whichever file it is in,
+// and so does what its child processes change. The mount reports each such path to the folder (see Section). If the
+// cluster's lock is lost, the locked file and the written ones are cut off from their names: their handles get EIO, and
+// a new open gets a new node. The program can change nothing else either, until it unlocks.
 
 // fenced is the part of a writing that is about a program's lock. The mutex of the writing guards it.
 type fenced struct {
@@ -95,8 +95,8 @@ func (l *lockers) of(thread uint32) (list []*writing) {
 	return list
 }
 
-// sections returns the locks that a thread's change of a file belongs to. n is nil for a name. The error is EIO if one of
-// them was lost.
+// sections returns the locks that a thread's change of a file belongs to. n is nil for a name. The error is EIO if one
+// of them was lost.
 func (m *Mount) sections(thread uint32, n *node) ([]*writing, error) {
 	list := m.lockers.of(thread)
 	if n != nil {
@@ -175,8 +175,8 @@ func (n *node) isOpen() bool {
 	return n.opened > 0
 }
 
-// sendNames returns when the names that were removed or renamed under the lock of n are where the folder wants them. It
-// comes before an unlock. Programs commit in this way, and cannot fsync a file that is gone.
+// sendNames returns when the names that were removed or renamed under the lock of n are as durable as Folder.Sync makes
+// them. It runs before an unlock. Programs commit in this way, and cannot fsync a file that is gone.
 func (n *node) sendNames(request *fuse.Context) error {
 	w := n.locks.claim.Load()
 	if w == nil {
@@ -247,14 +247,14 @@ func (w *writing) lose() {
 	}
 }
 
-// cutOff has all handles of n fail, and later lookups find a new node.
+// cutOff makes all handles of n fail, and later lookups find a new node.
 func (n *node) cutOff() {
 	if !n.lost.Swap(true) {
 		n.detach()
 	}
 }
 
-// detach has later lookups find another node than n.
+// detach makes later lookups find another node than n.
 func (n *node) detach() {
 	t := &n.m.nodes
 	t.mu.Lock()
@@ -268,7 +268,7 @@ func (n *node) detach() {
 }
 
 // followRenames moves the cluster's lock of each locked file to the path that it has now. renamed are nodes that are
-// known to have another name: their locks rest no longer.
+// known to have another name: their idle locks are released.
 func (m *Mount) followRenames(renamed ...*node) {
 	for _, n := range renamed {
 		if n != nil {
@@ -291,7 +291,7 @@ func (w *writing) follow() {
 	ctx, cancel, claim := waiting(context.Background(), n.m.o.NameWait)
 	defer cancel()
 	if n.asking.lock(ctx) != nil {
-		return // who holds it asks for the lock of the new path
+		return // its holder requests the lock of the new path
 	}
 	defer n.asking.unlock()
 	n.mu.Lock()

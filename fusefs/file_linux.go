@@ -75,7 +75,7 @@ func (f *file) reopen(flags int) (beneath.Ref, error) {
 	return ref, err
 }
 
-// makeReadable has ref be open for reading.
+// makeReadable ensures that ref is open for reading.
 func (f *file) makeReadable() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -1,13 +1,13 @@
 // Package fusefs is the mount: a folder as a file system whose writers hold the cluster's lock before the first byte is
 // changed.
 //
-// The plain folder stays the store. The mount keeps no content of its own: it reads and writes the store's files, and
-// asks a Folder for the right to change them. The kernel keeps names and attributes until it is told that they changed;
-// so what a peer has changed is seen at once.
+// The plain folder is the mount's backing store. The mount keeps no content of its own: it reads and writes the store's
+// files, and asks a Folder for the right to change them. The kernel caches names and attributes until the mount
+// invalidates them (invalidate_linux.go), so a peer's change is visible at once.
 //
-// A file is known by its identity, not by its path (nodes_linux.go, reach_linux.go). Paths are found when a lock is asked
-// for. Open files follow a peer's edits, and not its replacements (edit_linux.go). A lock that is lost takes with it all
-// that was written under it (fence_linux.go).
+// A file is known by its identity, not by its path (nodes_linux.go, reach_linux.go). Paths are found when a lock is
+// asked for. Open files follow a peer's edits, and not its replacements (edit_linux.go). If a lock is lost, the files
+// written under it are cut off from their handles (fence_linux.go).
 package fusefs
 
 import (
@@ -17,21 +17,19 @@ import (
 	"time"
 )
 
-// A Folder is what the mount asks of the folder. Its methods may be called by any goroutine, at any time, and end with
-// ctx.
+// A Folder is what the mount needs of the folder. Any goroutine may call its methods, which return when ctx ends.
 type Folder interface {
 	// Hold returns when this node alone may change what is claimed, and the newest version of it is in the folder. The
 	// error is one of those below, or that of ctx.
 	Hold(ctx context.Context, c Claim) (Hold, error)
-	// Opens tells that a file of the folder is about to be opened to be written to. The descriptor is open for reading.
+	// Opens is called before a file of the folder is opened for writing. file is a read-only descriptor.
 	Opens(file int)
-	// Written tells that what a file holds from start to end was changed, or may have been. It comes before that
-	// descriptor is closed. No content of a file in the folder is changed without.
+	// Written is called after the bytes from start to end may have changed, and before the descriptor is closed. The
+	// mount changes no content without calling it.
 	Written(file int, start, end int64)
-	// Wrote tells that a file was closed that had been written to. It does not wait, and nothing depends on it: it is seen
-	// sooner so.
+	// Wrote is called when a written file is closed. It must not block. It only lets the folder find the change sooner.
 	Wrote(path string)
-	// Sync returns when what was written at a path is where it is to be before fsync returns.
+	// Sync returns when the writes to a path have reached the nodes that fsync has to wait for.
 	Sync(ctx context.Context, path string) error
 	// Shown is called once, with the mount.
 	Shown(in View)
@@ -47,8 +45,8 @@ type View interface {
 
 // An Editor is a View in which open files follow edits in place.
 type Editor interface {
-	// Edit is called before the file at path goes, and the one at temp takes its part: that is its next content, or the
-	// same content under a new name. done has to follow at once, and says whether that has happened.
+	// Edit is called before the file at temp replaces the one at path. It holds the next content, or the same content
+	// under a new name. done must be called at once, with whether the swap has happened.
 	Edit(path, temp string) (done func(swapped bool))
 	// CutOff is called when the file at path has become the conflict copy of a lost lock. Programs that have it open
 	// would take it for the file that has its old name, so they get errors from now on.
@@ -66,7 +64,7 @@ type Locked struct {
 // A Claim says what is to be changed, and for whom.
 type Claim struct {
 	Paths []string
-	Below bool   // with all that lies below
+	Below bool   // include everything below them
 	Sure  bool   // never without a lock: where no majority can be reached, the error is ErrCutOff
 	PID   uint32 // of the program
 
@@ -77,16 +75,16 @@ type Claim struct {
 
 // A Hold is the right to change something.
 type Hold interface {
-	// Valid tells whether it still is: what is written without it may meet another's change.
+	// Valid reports whether the hold is still in force. Writes without it may conflict with another node's.
 	Valid() bool
-	// Sure tells whether it keeps everybody else off: without a lock it does not, unless there is nobody.
+	// Sure reports whether it excludes all other nodes. Without a lock it does so only if there are none.
 	Sure() bool
 	// Release ends it once all that was changed is sent to the peers. It does not wait for that.
 	Release()
 }
 
-// A Section is a Hold that fences the changes of a program which has locked a file. If the lock is lost and another node
-// goes on, those changes that no peer has become conflict copies.
+// A Section is a Hold that fences the changes of a program which has locked a file. If the lock is lost and another
+// node changes the files, the changes that no peer has received become conflict copies.
 type Section interface {
 	Hold
 	// Locked is called when a program has locked the file under the hold.
@@ -97,13 +95,13 @@ type Section interface {
 	Sync(ctx context.Context, paths []string) error
 }
 
-// Why a Hold is not to be had.
+// The errors of Folder.Hold.
 var (
 	ErrHeld   = errors.New("another node holds the lock")
 	ErrCutOff = errors.New("no majority of the voters is reachable, and -partition readonly forbids changes")
 )
 
-// Options say where the mount goes. Dir, Store, Folder and Log must be set.
+// Options configure a mount. Dir, Store, Folder and Log must be set.
 type Options struct {
 	Dir        string // the mountpoint
 	Store      string // the plain folder
@@ -113,6 +111,6 @@ type Options struct {
 	ReadOnly   bool
 	AllowOther bool
 	WriteWait  time.Duration // how long a write waits for another node's lock
-	NameWait   time.Duration // and the change of a name, which stops its directory meanwhile
+	NameWait   time.Duration // the same for a change of a name, which blocks its directory meanwhile
 	Log        *slog.Logger
 }

@@ -21,7 +21,7 @@ type handle struct {
 	writes bool
 }
 
-// handles are those that are open.
+// handles is the table of open handles.
 type handles struct {
 	mu   sync.RWMutex
 	last uint64
@@ -56,7 +56,7 @@ func (t *handles) remove(h *handle) {
 	delete(t.open, h.number)
 }
 
-// A version tells contents of a file apart. No program can set the ctime.
+// A version identifies one content of a file. No program can set the ctime.
 type version struct {
 	inode, size  uint64
 	mtime, ctime unix.StatxTimestamp
@@ -183,7 +183,7 @@ func (n *node) addHandle(ctx *fuse.Context, flags uint32, now version, out *fuse
 	if n.read == now && now != (version{}) {
 		out.OpenFlags |= fuse.FOPEN_KEEP_CACHE
 	}
-	if flags&unix.O_ACCMODE == unix.O_WRONLY { // nothing is read or mapped through it: no copy, and no look at attributes
+	if flags&unix.O_ACCMODE == unix.O_WRONLY { // nothing is read or mapped through it: no page cache, and no stat
 		out.OpenFlags |= fuse.FOPEN_DIRECT_IO
 	} else {
 		n.paged.Store(true)
@@ -201,7 +201,7 @@ func (h *handle) release() {
 	h.n.closed(h.writes)
 }
 
-// closed counts a handle less.
+// closed notes that a handle was closed.
 func (n *node) closed(writer bool) {
 	n.mu.Lock()
 	if n.opened--; writer {
@@ -279,8 +279,8 @@ func (s *server) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) 
 	return statusOf(err)
 }
 
-// Flush implements fuse.RawFileSystem. It comes with each close of a descriptor: what was written so far is complete, and
-// the fcntl locks of the process end.
+// Flush implements fuse.RawFileSystem. It comes with each close of a descriptor: what was written so far is complete,
+// and the fcntl locks of the process end.
 func (s *server) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	n := s.node(in.NodeId)
 	if n.closeWriter() {
@@ -296,7 +296,7 @@ func (s *server) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	return statusOf(n.sendNames(request(cancel, &in.InHeader)))
 }
 
-// Fsync implements fuse.RawFileSystem. It returns when what was written is on this disk, and where the folder wants it.
+// Fsync implements fuse.RawFileSystem. It returns when what was written is on this disk, and Folder.Sync has returned.
 func (s *server) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	return statusOf(s.node(in.NodeId).sync(request(cancel, &in.InHeader)))
 }
@@ -324,7 +324,7 @@ func (n *node) sync(request *fuse.Context) error {
 	return n.m.send(ctx, sections, p)
 }
 
-// send returns when a file is where the folder wants it.
+// send waits for Folder.Sync of a file, or for Section.Sync under a program's lock.
 func (m *Mount) send(ctx context.Context, sections []*writing, path string) error {
 	sent := false
 	for _, w := range sections {

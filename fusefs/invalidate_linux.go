@@ -17,58 +17,60 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The kernel keeps names and attributes of a directory for as long as the directory of the store is watched, and is told to forget what changes there: by
-// whomever, a peer's version as well as a program in the plain folder. The watch comes before the look, so that nothing changes unseen in between.
+// The kernel may cache a directory's entries and attributes while the mount watches its backing directory in the store.
+// Each event there invalidates one, whether a peer's version or a program in the plain folder caused it. The watch is
+// added before the lookup, so that no change in between is missed.
 //
-// It may be told to forget attributes at any time. To forget a name, it waits for whoever changes names in that directory; so that is done beside the
-// requests, for each directory by itself, or a slow lock of another node would hold up all.
+// Attributes can be invalidated at any time. Invalidating a name blocks while a request changes names in that
+// directory. So that runs in a separate goroutine for each directory, or a slow lock of another node would delay all.
 
 const (
-	keepTime   = time.Hour              // how long the kernel keeps what is watched
-	mostAbsent = 1000                   // names of a directory that are kept as not being there
-	answerTime = time.Second            // after which the kernel knows what was made through it
-	answerStep = 500 * time.Microsecond // between looks whether it does
-	watchShare = 4                      // the mount has this part of the watches that a user may have: the others are for the folder itself
+	keepTime   = time.Hour              // how long the kernel caches what is watched
+	mostAbsent = 1000                   // cached missing names per directory
+	answerTime = time.Second            // after this, the kernel has the answer to a creation
+	answerStep = 500 * time.Microsecond // the interval at which that is checked
+	watchShare = 4                      // the mount uses 1/watchShare of the user's inotify watches; the folder needs the rest
 	watchMask  = unix.IN_CREATE | unix.IN_DELETE | unix.IN_MOVED_FROM | unix.IN_MOVED_TO | unix.IN_MODIFY | unix.IN_ATTRIB | unix.IN_CLOSE_WRITE |
 		unix.IN_ONLYDIR | unix.IN_EXCL_UNLINK
 	namesMask = unix.IN_CREATE | unix.IN_DELETE | unix.IN_MOVED_FROM | unix.IN_MOVED_TO
 )
 
-// ears hear what changes in the store.
+// An invalidator watches the store, and invalidates the kernel's cache of what changes there.
 type invalidator struct {
 	file *os.File // of inotify
 	fd   int
 	most int
 
 	work    sync.WaitGroup
-	reading sync.Mutex // held while events are read and dealt with
+	reading sync.Mutex // held while events are read and handled
 
 	mu        sync.Mutex
 	dirs      map[int32]*node
-	marks     map[int32]chan struct{} // closed when all is heard that came before
-	notifying int                     // goroutines that tell the kernel of changes
+	marks     map[int32]chan struct{} // closed when all earlier events are handled
+	notifying int                     // goroutines that are sending invalidations
 	quiet     chan struct{}           // closed when there is none; nil: nobody waits for that
 	closed    bool
 }
 
-// A kept says what the kernel keeps of a directory. The mutex of the ears guards it.
+// A kept is what the kernel caches of a directory. The invalidator's mutex guards it.
 type kept struct {
-	watch     int32                // 0: it is not watched, and nothing is kept
-	absent    map[string]bool      // names that the kernel knows not to be there
+	watch     int32                // 0: it is not watched, and nothing is cached
+	absent    map[string]bool      // names that the kernel has cached as missing
 	made      map[string]time.Time // names that were made through the mount lately: the kernel may not have the answer yet
 	files     map[string]making    // those of them that are files
-	changed   map[string]bool      // names that it is to be told of
+	changed   map[string]bool      // names to invalidate
 	notifying bool
 }
 
-// A making is a file that is made through the mount. The kernel learns of it by the answer, and need not be told of the
-// event, which is heard before the answer or after it.
+// A making is a file that is being created through the mount. The kernel learns of it from the answer, so its event,
+// which may come before or after the answer, needs no invalidation.
 type making struct{ seen, answered bool }
 
-// heardOn are the file systems without a disk of their own of which all changes are heard. On others somebody else may change files.
+// fullyWatched lists the file systems without a device number of their own on which inotify sees every change. On
+// others of that kind, another machine may change files.
 var fullyWatched = []int64{unix.TMPFS_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.OVERLAYFS_SUPER_MAGIC, unix.RAMFS_MAGIC, 0x2fc12fc1} // the last is zfs
 
-// listen begins to listen. Where that is not to be had, the kernel keeps nothing.
+// newInvalidator starts inotify for the store. If that is unavailable, the kernel caches nothing.
 func newInvalidator(store string) *invalidator {
 	e := &invalidator{dirs: make(map[int32]*node), marks: make(map[int32]chan struct{})}
 	var st unix.Stat_t
@@ -87,7 +89,7 @@ func newInvalidator(store string) *invalidator {
 	return e
 }
 
-// close returns when the store is looked at no more.
+// close returns when the invalidator no longer accesses the store.
 func (e *invalidator) close() {
 	e.mu.Lock()
 	e.closed = true
@@ -98,7 +100,7 @@ func (e *invalidator) close() {
 	e.work.Wait()
 }
 
-// watch has a directory be watched, and tells whether it is.
+// watch starts to watch a directory if it can, and reports whether it is watched.
 func (d directory) watch() bool {
 	n, e := d.node, d.m.invalidator
 	e.mu.Lock()
@@ -139,8 +141,8 @@ func (n *node) unwatch() {
 	n.kept = kept{}
 }
 
-// hears tells whether changes of the node's attributes are heard, which the kernel is about to have. Those of a
-// directory change with what is in it.
+// isWatched is called before the kernel gets the node's attributes, and reports whether their changes raise events. A
+// directory's attributes change with its contents, so it needs its own watch.
 func (n *node) isWatched() bool {
 	n.known.Store(true)
 	n.m.nodes.mu.RLock()
@@ -157,11 +159,11 @@ func (n *node) isWatched() bool {
 	return n.kept.watch != 0
 }
 
-// lasting tells whether attributes last until that is heard: a file with several names may change by one that is
-// elsewhere, and of one that is on other machines alone nothing is heard.
+// cacheable reports whether attributes stay valid until an event. A file with hard links may change through an
+// unwatched name, and a file that is not downloaded raises no events.
 func (n *node) cacheable(st *unix.Statx_t) bool { return n.isDir() || st.Nlink == 1 && !isFar(st) }
 
-// keepEntry has the kernel keep the name of n in a watched directory, and what st tells of it.
+// keepEntry lets the kernel cache the name of n in a watched directory, and its attributes st.
 func (n *node) keepEntry(out *fuse.EntryOut, st *unix.Statx_t) {
 	if isFar(st) {
 		return
@@ -172,8 +174,8 @@ func (n *node) keepEntry(out *fuse.EntryOut, st *unix.Statx_t) {
 	}
 }
 
-// invalidate has the kernel forget the attributes of n, and with content its pages or its listing. It reports whether the
-// kernel knows n.
+// invalidate drops the kernel's cached attributes of n, and with content its pages or its listing. It reports whether
+// the kernel knows n.
 func (n *node) invalidate(content bool) bool {
 	from := int64(-1)
 	if content {
@@ -182,11 +184,11 @@ func (n *node) invalidate(content bool) bool {
 	return n.m.server.InodeNotify(n.id, from, 0).Ok()
 }
 
-// absent notes that the kernel keeps a name as not being there, and tells whether it may.
+// absent reports whether the kernel may cache a name as missing, and if so notes that.
 func (n *node) absent(name string) bool {
 	n.m.invalidator.mu.Lock()
 	defer n.m.invalidator.mu.Unlock()
-	if n.kept.watch == 0 || len(n.kept.absent) >= mostAbsent || n.m.o.Far != nil { // a file may come to be elsewhere, unheard
+	if n.kept.watch == 0 || len(n.kept.absent) >= mostAbsent || n.m.o.Far != nil { // a file that is not downloaded appears without an event
 		return false
 	}
 	n.kept.absent[name] = true
@@ -212,7 +214,7 @@ func (n *node) makesFile(name string) {
 	}
 }
 
-// madeFile tells that it was made, or not: then somebody else may have.
+// madeFile notes the outcome of a creation. If it failed, another program may have created the file.
 func (n *node) madeFile(name string, made bool) {
 	if !made {
 		n.settled(name)
@@ -222,7 +224,7 @@ func (n *node) madeFile(name string, made bool) {
 	n.noteCreating(name, making{answered: true})
 }
 
-// isOfMaking notes what has become of a file that is being made, and tells whether it is.
+// noteCreating notes the event or the answer of a file's creation, and reports whether the mount is creating it.
 func (n *node) noteCreating(name string, now making) bool {
 	n.m.invalidator.mu.Lock()
 	defer n.m.invalidator.mu.Unlock()
@@ -238,7 +240,7 @@ func (n *node) noteCreating(name string, now making) bool {
 	return true
 }
 
-// hear tells the kernel of what changes, until the ears are closed.
+// readEvents handles inotify events until the invalidator is closed.
 func (m *Mount) readEvents() {
 	if m.invalidator.file == nil {
 		return
@@ -262,12 +264,12 @@ func (m *Mount) readEvents() {
 		})
 		err = errors.Join(err, failed)
 	}
-	if _, closed := m.invalidator.file.Read(nil); !errors.Is(closed, os.ErrClosed) { // err is not to be told from others
+	if _, closed := m.invalidator.file.Read(nil); !errors.Is(closed, os.ErrClosed) { // err does not show whether the file was closed
 		m.o.Log.Error("the mount no longer sees changes in the folder: restart the daemon", "cause", err)
 	}
 }
 
-// heardAll takes in events as inotify(7) has them.
+// handleEvents handles a buffer of events in the format of inotify(7).
 func (m *Mount) handleEvents(events []byte) {
 	for len(events) >= unix.SizeofInotifyEvent {
 		field := func(at int) uint32 { return binary.NativeEndian.Uint32(events[at:]) }
@@ -317,14 +319,14 @@ func (m *Mount) handleEvent(wd int32, mask uint32, name string) {
 	}
 }
 
-// attributesChanged has the kernel forget the attributes of a name, and tells whether it knew any.
+// attributesChanged invalidates the attributes of a name, and reports whether the kernel knows the name.
 func (n *node) attributesChanged(name string) bool {
 	c := n.child(name)
 	if c == nil {
 		return false
 	}
 	if !c.known.Swap(false) {
-		return true // it has forgotten them, and has not asked since
+		return true // they are already invalid, and were not requested since
 	}
 	if c.invalidate(false) {
 		return true
@@ -333,7 +335,7 @@ func (n *node) attributesChanged(name string) bool {
 	return false
 }
 
-// heardNothing is called when events were lost: anything may have changed.
+// eventsLost invalidates everything, because the event queue has overflowed.
 func (m *Mount) eventsLost() {
 	e := m.invalidator
 	e.mu.Lock()
@@ -352,8 +354,8 @@ func (m *Mount) eventsLost() {
 	}
 }
 
-// Settle returns when the kernel has been told of all that has changed by now; not later than after a second, for who waits for another node's lock may
-// stop a directory.
+// Settle returns when all changes so far are invalidated in the kernel. It waits a second at most, because a request
+// that waits for another node's lock may block a directory.
 func (m *Mount) Settle(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -380,7 +382,7 @@ func (m *Mount) Settle(ctx context.Context) {
 	}
 }
 
-// idle tells whether the kernel knows all by now.
+// idle reports whether no event and no invalidation is pending.
 func (e *invalidator) idle() bool {
 	if e.file == nil {
 		return true
@@ -393,7 +395,8 @@ func (e *invalidator) idle() bool {
 	return err == nil && waiting == 0 && e.notifying == 0
 }
 
-// mark returns a channel that is closed when all is heard that came before: the end of a watch is told in its turn.
+// mark returns a channel that is closed when all earlier events are handled. It removes a dummy watch, whose IN_IGNORED
+// event is queued behind them.
 func (e *invalidator) mark() <-chan struct{} {
 	seen := make(chan struct{})
 	e.mu.Lock()
@@ -411,7 +414,7 @@ func (e *invalidator) mark() <-chan struct{} {
 	return seen
 }
 
-// changes has the kernel be told of a name in the directory n.
+// changes schedules the invalidation of a name in the directory n.
 func (n *node) changes(name string) {
 	e := n.m.invalidator
 	e.mu.Lock()
@@ -419,7 +422,7 @@ func (n *node) changes(name string) {
 	if n.kept.watch == 0 {
 		return
 	}
-	delete(n.kept.files, name) // what is made now, another may have made
+	delete(n.kept.files, name) // another program may have created the file that is there now
 	n.kept.changed[name] = true
 	if !n.kept.notifying {
 		n.kept.notifying = true
@@ -427,7 +430,7 @@ func (n *node) changes(name string) {
 	}
 }
 
-// later runs f, which tells the kernel of a change, in a goroutine of its own. Settle waits for it.
+// later runs f, which sends an invalidation, in its own goroutine. Settle waits for it.
 func (e *invalidator) later(f func()) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -451,7 +454,7 @@ func (e *invalidator) start(f func()) {
 	})
 }
 
-// tell tells the kernel of names in the directory n, until there are no more.
+// notifyChanged invalidates the changed names in the directory n, until none is left.
 func (n *node) notifyChanged() {
 	e := n.m.invalidator
 	for {
@@ -470,7 +473,7 @@ func (n *node) notifyChanged() {
 	}
 }
 
-// nameChanged has the kernel look at a name again, unless it knows what stands there.
+// nameChanged makes the kernel look a name up again, unless it already has the right node.
 func (n *node) nameChanged(name string) {
 	var child *node
 	for {
@@ -495,14 +498,14 @@ func (n *node) nameChanged(name string) {
 		child.invalidate(child.isDir())
 	}
 	if child != nil && child.isDir() {
-		if _, err := child.path(); err == errNameless { // it has gone to the history with all that is in it
+		if _, err := child.path(); err == errNameless { // it was moved to the history with its contents
 			child.changesAll(nil)
 		}
 	}
 	n.invalidate(true)
 }
 
-// changesAll is changes for all known names in the directory n, and for some more.
+// changesAll is changes for names, and for all known names in the directory n.
 func (n *node) changesAll(names []string) {
 	n.m.nodes.mu.RLock()
 	names = slices.AppendSeq(names, maps.Keys(n.children))
@@ -512,7 +515,7 @@ func (n *node) changesAll(names []string) {
 	}
 }
 
-// isMaking tells whether the answer may be on its way by which the kernel learns of a name that it has had made.
+// isCreating reports whether the kernel may still be waiting for the answer to its creation of a name.
 func (n *node) isCreating(name string) bool {
 	n.m.invalidator.mu.Lock()
 	defer n.m.invalidator.mu.Unlock()

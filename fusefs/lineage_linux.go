@@ -18,7 +18,8 @@ type lineages struct {
 	known map[uint32][]uint32
 }
 
-// of returns the process of a thread, its parent, and so on. It is empty for a thread that has ended, or cannot be seen.
+// of returns the process of a thread, its parent, and so on. It is empty for a thread that has ended, or cannot be
+// seen.
 func (l *lineages) of(thread uint32) []uint32 {
 	if thread <= 1 {
 		return nil

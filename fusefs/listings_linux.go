@@ -13,8 +13,8 @@ import (
 	"resonate/beneath"
 )
 
-// Each name has a fixed place in the listing of its directory, whatever comes and goes beside it. So a program that reads
-// on after a name misses nothing and gets nothing twice, and a listing needs no handle.
+// Each name has a fixed place in the listing of its directory, whatever comes and goes beside it. So a program that
+// reads on after a name misses nothing and gets nothing twice, and a listing needs no handle.
 
 // The places of the first two names.
 const dotPlace, dotDotPlace = 1, 2
@@ -23,11 +23,11 @@ func placeOf(name string) uint64 { return maphash.String(placeSeed, name)>>2 + d
 
 var placeSeed = maphash.MakeSeed()
 
-// modeOf is what a listing tells of each kind.
+// modeOf maps each kind to its type bits in a listing.
 var modeOf = map[beneath.Kind]uint32{beneath.File: unix.S_IFREG, beneath.Dir: unix.S_IFDIR, beneath.Symlink: unix.S_IFLNK}
 
 // OpenDir implements fuse.RawFileSystem. If it is refused, the kernel opens directories by itself, and caches their
-// listings. That is right only where all changes are heard.
+// listings. That is right only where all changes raise events.
 func (s *server) OpenDir(<-chan struct{}, *fuse.OpenIn, *fuse.OpenOut) fuse.Status {
 	if s.invalidator.file != nil && s.o.Far == nil {
 		return fuse.ENOSYS
@@ -98,7 +98,7 @@ func (s *server) readDir(in *fuse.ReadIn, add func(fuse.DirEntry, *fuse.EntryOut
 	}))
 }
 
-// list returns the names behind a place.
+// list returns the names after a place.
 func (d directory) list(after uint64) ([]fuse.DirEntry, error) {
 	d.watch()
 	entries, err := d.ref.List()
@@ -136,7 +136,7 @@ func (d directory) numberAbove() uint64 {
 	return st.Ino
 }
 
-// mostListings are kept between the requests for their parts.
+// mostListings is how many listings are cached between the requests for their parts.
 const mostListings = 32
 
 // listings are those that programs are reading.

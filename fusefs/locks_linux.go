@@ -19,8 +19,8 @@ const (
 	lockRest = time.Millisecond
 	lockTurn = 20 * time.Millisecond
 
-	// tryWait is how long a program that does not want to wait for a lock does so at most. Another node may have kept the
-	// lock, and gives it back when it is asked.
+	// tryWait is how long a program that does not want to wait for a lock does so at most. Another node may have kept
+	// the lock, and gives it back when it is asked.
 	tryWait = time.Second
 	// releaseWait is how long it waits for a flock of this machine. close does not wait until that has ended.
 	releaseWait = 25 * time.Millisecond
@@ -30,7 +30,7 @@ const (
 // cluster. Between machines every lock is exclusive: what relies on shared locks often relies on shared memory, too.
 type locks struct {
 	claim   atomic.Pointer[writing] // while something is held
-	showing sync.Mutex              // held while the kernel is told of a new lock
+	showing sync.Mutex              // held while the kernel's cache is invalidated for a new lock
 
 	mu      sync.Mutex
 	held    rangeLocks
@@ -105,8 +105,8 @@ func (m *Mount) trying(request *fuse.Context) (context.Context, func(), time.Dur
 	return ctx, cancel, wait
 }
 
-// confirmOtherLocks asks the cluster for the locks that a process was granted without a majority, before it locks n too.
-// Two locks may guard the same data, and a program must not write under one while another machine has the other.
+// confirmOtherLocks asks the cluster for the locks that a process was granted without a majority, before it locks n
+// too. Two locks may guard the same data, and a program must not write under one while another machine has the other.
 func (n *node) confirmOtherLocks(ctx context.Context, pid uint32, claim Claim) error {
 	for _, w := range n.m.lockers.of(pid) {
 		if hold, _ := w.held(); hold.Sure() || w.n == n {
@@ -184,8 +184,8 @@ func (n *node) beginLock(ctx context.Context, sure bool, c Claim) (*writing, err
 	return w, nil
 }
 
-// writeBackMaps has the kernel write what programs have stored in maps of a file that they had locked. It comes before
-// the cluster's lock ends, so that the next holder sees it.
+// writeBackMaps makes the kernel write back the memory maps of a locked file. It runs before the cluster's lock ends,
+// so that the next holder sees those writes.
 func (w *writing) writeBackMaps() {
 	w.mu.Lock()
 	locked := w.shown
@@ -300,7 +300,7 @@ func (m *Mount) Locks() (out []Locked) {
 	return out
 }
 
-// waits notes that one owner waits for another, unless each would wait for the other then.
+// waits notes that one owner waits for another, unless that would be a deadlock.
 func (m *Mount) waits(who, whom owner) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

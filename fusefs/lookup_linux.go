@@ -17,10 +17,10 @@ const marker = ".resonate"
 
 var markerShows = []string{"marker", "control"}
 
-// ours tells whether a path is resonate's own.
+// ours reports whether a path is resonate's own.
 func ours(p string) bool { return p == marker || strings.HasPrefix(p, marker+"/") }
 
-// hidden tells whether a path is not to be seen.
+// hidden reports whether the mount hides a path.
 func hidden(p string) bool {
 	rest, below := strings.CutPrefix(p, marker+"/")
 	return below && !slices.Contains(markerShows, rest)
@@ -38,7 +38,7 @@ type directory struct {
 	at  string // its path
 }
 
-// in does something in the directory n. One that was deleted has no names.
+// in calls do with the directory n. A deleted directory has no names.
 func (n *node) in(do func(d directory) error) error {
 	at, err := n.path()
 	if err != nil {
@@ -60,7 +60,7 @@ func (d directory) statName(name string, st *unix.Statx_t) error {
 		*st = describeFar(is, name, f)
 		return nil
 	}
-	return d.ref.StatName(name, st) // it may have come in this moment
+	return d.ref.StatName(name, st) // it may just have been downloaded
 }
 
 // Lookup implements fuse.RawFileSystem.
@@ -109,7 +109,7 @@ func (d directory) enter(name string, st *unix.Statx_t, kept bool, out *fuse.Ent
 		before.mu.Lock()
 		is, _, _ := before.lastSeen()
 		if f := before.file; !before.adopt(is, st) && f != nil && f.coming != nil && is == identityOf(st) {
-			d.m.nodes.detach(before) // its readers go on with the old version, and new ones get another node
+			d.m.nodes.detach(before) // its readers keep the old version, and new ones get another node
 		}
 		before.mu.Unlock()
 	}

@@ -23,8 +23,8 @@ func (r *rival) Hold(_ context.Context, c Claim) (Hold, error) {
 	return unshared{}, os.Symlink("theirs", filepath.Join(r.store.Load().(string), c.Paths[0]))
 }
 
-// TestRivalIsSeen has somebody else make a file in the folder just before the mount does. Of what that makes, the kernel
-// learns by the answer alone.
+// TestRivalIsSeen has somebody else make a file in the folder just before the mount does. Of what that makes, the
+// kernel learns by the answer alone.
 func TestRivalIsSeen(t *testing.T) {
 	level.E2E(t)
 	var r rival

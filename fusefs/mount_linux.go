@@ -28,7 +28,7 @@ type Mount struct {
 	root   *beneath.Root
 	prefix string // the kernel's path of the store, with a slash behind it
 	server *fuse.Server
-	closed chan struct{} // when nobody is served any more
+	closed chan struct{} // closed when no more requests are served
 
 	closing sync.RWMutex // guards root against the folder's calls, which may come after the end
 
@@ -84,7 +84,7 @@ func New(o Options) (_ *Mount, err error) {
 	go func() {
 		defer close(m.closed)
 		m.server.Serve()
-		m.closeStore() // not before: somebody may still be served when Close returns
+		m.closeStore() // not earlier: requests may still be served when Close returns
 	}()
 	if err := m.server.WaitMount(); err != nil {
 		return nil, cannotMount(o.Dir, errors.Join(err, m.Close()))
@@ -188,7 +188,7 @@ func unmountDead(dir string) error {
 	return nil
 }
 
-// cannotMount names what is lacking where a mount is refused.
+// cannotMount explains why a mount was refused.
 func cannotMount(dir string, err error) error {
 	remedy := "Start without -mount to use the plain folder"
 	if _, lacks := os.Stat("/dev/fuse"); lacks != nil {
@@ -210,8 +210,8 @@ func (m *Mount) Run(ctx context.Context) error {
 	return m.Close()
 }
 
-// unmountTime is how long nobody is to be served any more after the end of a mount. Who has a view of all mounts that
-// was made before, as a container has, keeps it.
+// unmountTime is how long Close waits for the server to stop. A mount namespace that was copied earlier, such as a
+// container's, keeps the mount alive.
 const unmountTime = 3 * time.Second
 
 // Close unmounts. Programs that still use the mount get errors from now on; they are named in the log.
@@ -242,7 +242,7 @@ func (m *Mount) Close() error {
 	return nil
 }
 
-// users names the processes that have something below dir open, or stand there.
+// users names the processes that have a file or their working directory below dir.
 func users(dir string) (out []string) {
 	links, _ := filepath.Glob("/proc/[0-9]*/fd/*")
 	cwds, _ := filepath.Glob("/proc/[0-9]*/cwd")
@@ -269,7 +269,7 @@ func within(dir, path string) bool {
 	return err == nil && filepath.IsLocal(rel)
 }
 
-// program names a process for people.
+// program returns the name of a process, for display.
 func program(pid string) string {
 	name, err := os.ReadFile("/proc/" + pid + "/comm")
 	if err != nil || len(name) == 0 {

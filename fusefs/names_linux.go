@@ -26,7 +26,7 @@ func (n *node) holdName(request *fuse.Context, name string) (Hold, string, error
 	return hold, paths[0], nil
 }
 
-// change does something to a name in the directory n, under its lock.
+// change calls do for a name in the directory n, under its lock.
 func (n *node) change(ctx *fuse.Context, name string, do func(d directory) error) error {
 	hold, _, err := n.holdName(ctx, name)
 	if err != nil {
@@ -197,7 +197,7 @@ func (d directory) openLocked(ctx *fuse.Context, flags uint32, name string, out 
 }
 
 // openArrived opens a file that has come while its lock was waited for. The kernel has not checked that the caller may
-// open it. Unless the daemon's own rights settle that, the kernel is told to begin again.
+// open it. Unless the daemon's own rights settle that, the kernel is made to repeat the request.
 func (d directory) openArrived(ctx *fuse.Context, flags uint32, name string, out *fuse.CreateOut) error {
 	n, err := d.lookup(name, &out.EntryOut)
 	if err != nil {

@@ -26,8 +26,8 @@ func identityOf(st *unix.Statx_t) identity {
 	return id
 }
 
-// A node is a file, a directory or a link as programs know it. It stays the same when it is renamed. Its identity in the
-// store changes only when a peer edits the file in place, when the file is downloaded, and when it is evicted.
+// A node is a file, a directory or a link as programs know it. It stays the same when it is renamed. Its identity in
+// the store changes only when a peer edits the file in place, when the file is downloaded, and when it is evicted.
 type node struct {
 	m          *Mount
 	id         uint64 // the kernel's name for it, which is never used again
@@ -131,7 +131,7 @@ func (t *table) add(m *Mount, is identity, wanted uint64) *node {
 	return n
 }
 
-// unlist has later lookups find another node than n.
+// unlist makes later lookups find another node than n.
 func (t *table) unlist(n *node) {
 	if t.byInode[n.is.inode] == n {
 		delete(t.byInode, n.is.inode)

@@ -21,5 +21,5 @@ func (*Mount) Run(context.Context) error { return nil }
 // Close is never called.
 func (*Mount) Close() error { return nil }
 
-// Holds tells whether a directory lies in a mount of resonate.
+// Holds reports whether a directory is in a mount of resonate.
 func Holds(string) bool { return false }

@@ -7,8 +7,8 @@ import (
 	"resonate/beneath"
 )
 
-// The kernel checks modes and ACLs before it asks the mount. The daemon then acts with its own rights, so this file gives
-// new files the owner, the group and the mode that they would get from the program itself.
+// The kernel checks modes and ACLs before it asks the mount. The daemon then acts with its own rights, so this file
+// gives new files the owner, the group and the mode that they would get from the program itself.
 
 const (
 	accessACL  = "system.posix_acl_access"
@@ -76,8 +76,8 @@ func (c creation) finish(ref beneath.Ref, st *unix.Statx_t) error {
 	return ref.Stat(st)
 }
 
-// losePrivileges takes the setuid and setgid bits from a file that a user has changed. The store does that by itself only
-// if the daemon is not root.
+// losePrivileges takes the setuid and setgid bits from a file that a user has changed. The store does that by itself
+// only if the daemon is not root.
 func (m *Mount) losePrivileges(caller *fuse.Context, fd int) error {
 	if caller.Uid == 0 || m.owner.Uid != 0 {
 		return nil

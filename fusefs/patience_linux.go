@@ -12,17 +12,17 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// A patience is a context for what programs do not expect to be interrupted, such as open and write: a signal ends it
-// only if it ends the program. Without that, a timer's signal would make a write fail, and Ctrl-C would leave a process
-// that nothing ends. Mostly nobody waits, and then it costs nothing.
+// A patience is a context for calls that programs do not expect to be interrupted, such as open and write: a signal
+// ends it only if it kills the program. Otherwise a timer's signal would make a write fail, or Ctrl-C would leave a
+// process that cannot be killed. It costs nothing unless a caller waits on it.
 type patience struct {
-	context.Context // of the request, as if nothing ended that
+	context.Context // that of the request, without its cancellation
 	request         context.Context
 	most            time.Duration
 
 	mu     sync.Mutex
 	over   bool
-	waited context.Context // since somebody waits; nil: nobody does
+	waited context.Context // created when a caller first waits
 	cancel func()
 }
 
@@ -41,7 +41,7 @@ func (p *patience) end() {
 	}
 }
 
-// current returns what the context comes to.
+// current returns the context that is in effect.
 func (p *patience) current(waits bool) context.Context {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -84,7 +84,7 @@ func waitFor(request context.Context, most time.Duration) (context.Context, cont
 	return long, func() { stop(); cancel() }
 }
 
-// killed tells whether a signal that ends a process is on its way to it, or it has ended.
+// killed reports whether a process has a fatal signal pending, or has exited.
 func killed(pid uint32) bool {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
@@ -93,7 +93,7 @@ func killed(pid uint32) bool {
 	for line := range strings.Lines(string(status)) {
 		if hex, ok := strings.CutPrefix(line, "SigPnd:"); ok {
 			pending, _ := strconv.ParseUint(strings.TrimSpace(hex), 16, 64)
-			return pending&(1<<8) != 0 // SIGKILL, which the kernel also notes for others that end it
+			return pending&(1<<8) != 0 // SIGKILL, which the kernel also sets for other fatal signals
 		}
 	}
 	return false

@@ -102,7 +102,8 @@ func TestListingHasDotsAndNumbers(t *testing.T) {
 	}
 }
 
-// TestSharedFlocksBecomeExclusive has two holders of a shared lock ask for the exclusive one. flock gives up the old one.
+// TestSharedFlocksBecomeExclusive has two holders of a shared lock ask for the exclusive one. flock gives up the old
+// one.
 func TestSharedFlocksBecomeExclusive(t *testing.T) {
 	level.E2E(t)
 	_, _, dir := mounted(t, shelf{})

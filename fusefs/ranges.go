@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// An owner is who has locked something: for flock an open file, for fcntl a process, or an open file that asked so.
+// An owner is the holder of a lock: for flock an open file, for fcntl a process, or an open file with an OFD lock.
 type owner struct {
 	whole bool // by flock, whose locks are apart from those of fcntl
 	id    uint64
 }
 
-// A rangeLock is a part of a file that somebody has locked, with both ends.
+// A rangeLock is a locked range of a file, including both ends.
 type rangeLock struct {
 	owner      owner
 	start, end uint64
@@ -24,15 +24,15 @@ type rangeLock struct {
 
 func (l rangeLock) overlaps(o rangeLock) bool { return l.start <= o.end && o.start <= l.end }
 
-// conflicts tells whether two locks cannot be had at once.
+// conflicts reports whether two locks exclude each other.
 func (l rangeLock) conflicts(o rangeLock) bool {
 	return l.owner != o.owner && l.owner.whole == o.owner.whole && (l.exclusive || o.exclusive) && l.overlaps(o)
 }
 
-// rangeLocks are those of one file.
+// rangeLocks are the locks of one file.
 type rangeLocks []rangeLock
 
-// blocker returns what keeps l from being had; nil: nothing.
+// blocker returns a lock that conflicts with l, or nil.
 func (r rangeLocks) blocker(l rangeLock) *rangeLock {
 	for i := range r {
 		if r[i].conflicts(l) {
@@ -64,13 +64,13 @@ func (r rangeLocks) without(l rangeLock) rangeLocks {
 	return out
 }
 
-// with returns the locks once l is had, which replaces what its owner had there.
+// with returns the locks with l, which replaces its owner's locks in that range.
 func (r rangeLocks) with(l rangeLock) rangeLocks { return append(r.without(l), l) }
 
-// drop takes all locks away for which f holds.
+// drop removes the locks for which f is true.
 func (r rangeLocks) drop(f func(rangeLock) bool) rangeLocks { return slices.DeleteFunc(r, f) }
 
-// processes returns those that hold the locks.
+// processes returns the processes that hold the locks.
 func (r rangeLocks) processes() (list []uint32) {
 	for _, l := range r {
 		for _, pid := range [...]uint32{l.pid, l.opener} {
@@ -82,10 +82,10 @@ func (r rangeLocks) processes() (list []uint32) {
 	return list
 }
 
-// waits says who waits for whom.
+// waits maps each waiting owner to the one that it waits for.
 type waits map[owner]owner
 
-// closes tells whether a circle would come of who waiting for whom: then nobody in it would ever go on.
+// closes reports whether who waiting for whom would close a cycle, which is a deadlock.
 func (w waits) closes(who, whom owner) bool {
 	for range len(w) + 1 {
 		if whom == who {

@@ -36,7 +36,7 @@ func (n *node) reach() (*file, error) {
 	return newFile(ref, false), nil
 }
 
-// on does something to the file of a node.
+// on calls do with the file of a node.
 func (n *node) on(do func(beneath.Ref) error) error {
 	f, err := n.reach()
 	if err != nil {
@@ -188,8 +188,8 @@ func mostPinned() int64 {
 // staleTime is how long a file keeps a descriptor that was looked up again after ESTALE.
 const staleTime = time.Second
 
-// staleNames are the names for which requests have lately failed with ESTALE. The kernel repeats such a request only once,
-// so the file that it then finds must not be lost again, however often it is replaced.
+// staleNames are the names for which requests have lately failed with ESTALE. The kernel repeats such a request only
+// once, so the file that it then finds must not be lost again, however often it is replaced.
 type staleNames struct {
 	mu    sync.Mutex
 	names map[string]time.Time

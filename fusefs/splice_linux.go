@@ -10,8 +10,8 @@ const (
 	minSplice = 128 << 10
 )
 
-// A spliced answer goes from the store's file to the kernel through a pipe, which spares a copy. It uses the file until it
-// is sent: the node may go on with a peer's version before.
+// A spliced answer goes from the store's file to the kernel through a pipe, which spares a copy. It uses the file until
+// it is sent: the node may switch to a peer's version meanwhile.
 type spliced struct {
 	fuse.ReadResult
 	f      *file

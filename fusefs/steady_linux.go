@@ -54,8 +54,8 @@ func asFar(dir identity, name string, st *unix.Statx_t) unix.Statx_t {
 
 func nanoseconds(t unix.StatxTimestamp) int64 { return t.Sec*1e9 + int64(t.Nsec) }
 
-// hashedNumber makes an inode number of a hash. It is above those of disks, and fits a float64, as scripts need. It also
-// leaves the highest bits to overlayfs.
+// hashedNumber makes an inode number of a hash. It is above those of disks, and fits a float64, as scripts need. It
+// also leaves the highest bits to overlayfs.
 func hashedNumber(hash uint64) uint64 { return hash>>12 | 1<<52 }
 
 // keyOf returns the key of a file in the table, and the attributes that it shows without an entry.
@@ -83,7 +83,7 @@ func (s *steady) get(st *unix.Statx_t) shown.Attrs {
 	return real // it may be another file of that name
 }
 
-// put has a file show the attributes a until it changes. The caller holds the mutex.
+// put makes a file show the attributes a until it changes. The caller holds the mutex.
 func (s *steady) put(st *unix.Statx_t, a shown.Attrs) {
 	key, real := keyOf(st)
 	if a.Mode = real.Mode; a == real {
@@ -211,7 +211,7 @@ func (s *steady) hideIn(dir beneath.Ref) (end func()) {
 	}
 }
 
-// carry has the file that is described by to show what from has shown. It returns the node of from, or nil. The caller
+// carry makes the file to show the attributes that from has shown. It returns the node of from, or nil. The caller
 // holds the mutex.
 func (m *Mount) carry(from, to *unix.Statx_t, renamed bool) *node {
 	a, n := m.steady.get(from), m.nodes.nodeOf(identityOf(from))

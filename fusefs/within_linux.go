@@ -6,15 +6,14 @@ import (
 	"strings"
 )
 
-// Holds tells whether a directory, an absolute path without links, lies in a mount of resonate: that is nothing to be
-// synced, or asked by the daemon that serves it.
+// Holds reports whether a directory, an absolute path without links, is in a mount of resonate. Such a directory must
+// not be synced, nor accessed by the daemon that serves it.
 func Holds(dir string) bool {
 	table, err := os.ReadFile("/proc/self/mountinfo")
 	return err == nil && kindAt(string(table), dir) == "fuse.resonate"
 }
 
-// kindAt returns the kind of file system that a directory lies on: that of the last mount at the deepest place above
-// it.
+// kindAt returns the file system type of a directory: that of the last mount at the deepest mountpoint above it.
 func kindAt(table, dir string) (kind string) {
 	deepest := -1
 	for line := range strings.Lines(table) {

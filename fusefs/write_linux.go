@@ -12,13 +12,14 @@ import (
 )
 
 const (
-	// restTime is how long a file stays locked after a write. Asking for the lock again costs little, and two nodes that
-	// write two files in turns do not wait for each other.
+	// restTime is how long a file stays locked after a write. Asking for the lock again costs little, and two nodes
+	// that write two files in turns do not wait for each other.
 	restTime = 100 * time.Millisecond
-	// hastyWait is how long a write with O_NONBLOCK waits: what it takes a node to give back a lock that it does not use.
+	// hastyWait is how long a write with O_NONBLOCK waits: what it takes a node to give back a lock that it does not
+	// use.
 	hastyWait = 200 * time.Millisecond
-	// absentWait is how long a change waits at least if no node is known to use its lock. The folder goes on without an
-	// absent node well before that.
+	// absentWait is how long a change waits at least if no node is known to use its lock. The folder continues without
+	// an absent node well before that.
 	absentWait = 10 * time.Second
 )
 
@@ -162,7 +163,7 @@ func (n *node) begin(ctx context.Context, sure bool, acquire func() (Hold, strin
 	return w, err
 }
 
-// replace goes on under another hold. With renamed, that is about the same version.
+// replace switches to another hold. renamed says that it is for the same version.
 func (w *writing) replace(hold Hold, path string, renamed bool) {
 	w.mu.Lock()
 	old := w.hold
@@ -171,7 +172,7 @@ func (w *writing) replace(hold Hold, path string, renamed bool) {
 	old.Release()
 }
 
-// writeUnder has a file that was just created be written under the hold that it was created under.
+// writeUnder lets a new file be written under the hold that it was created under.
 func (n *node) writeUnder(hold Hold, path string) {
 	if !n.asking.try() {
 		hold.Release()
@@ -188,7 +189,7 @@ func (n *node) writeUnder(hold Hold, path string) {
 	n.writes.rest.Reset(restTime)
 }
 
-// end removes a user. Other nodes may have the lock when the last one has been gone for a rest.
+// end removes a user. The lock is released when it has had no user for the time rest.
 func (w *writing) end(rest time.Duration) {
 	w.n.mu.Lock()
 	w.users--
@@ -234,12 +235,12 @@ func (n *node) closeWriter() bool {
 	return n.file != nil && n.file.closeWriter(n.writers > 0)
 }
 
-// A span is a part of a file, from start on, up to end.
+// A span is the bytes of a file from start up to end.
 type span struct{ start, end int64 }
 
 const toEnd = math.MaxInt64
 
-// An edit does something to the content of an open file, and returns to which part, also if it fails.
+// An edit changes the content of an open file. It returns the affected span, also if it fails.
 type edit func(fd int) (span, error)
 
 func truncate(size int64) edit {
@@ -345,7 +346,7 @@ func (s *server) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.St
 	}))
 }
 
-// A turn is a mutex for which one can cease to wait.
+// A turn is a mutex whose wait can be cancelled.
 type turn chan struct{}
 
 func (t turn) try() bool {

@@ -51,7 +51,7 @@ type Table struct {
 	young, old map[uint64]entry
 }
 
-// Put has Get return shown for as long as the file has the attributes real.
+// Put makes Get return shown for as long as the file has the attributes real.
 func (t *Table) Put(key uint64, real, shown Attrs) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -74,8 +74,8 @@ func (t *Table) Delete(key uint64) {
 	delete(t.old, key)
 }
 
-// Get returns the attributes to show for a file with the attributes real. Any change of the file reveals its real ctime.
-// A change of its size or mtime reveals all but its inode number, and edited reports that.
+// Get returns the attributes to show for a file with the attributes real. Any change of the file reveals its real
+// ctime. A change of its size or mtime reveals all but its inode number, and edited reports that.
 func (t *Table) Get(key uint64, real Attrs) (a Attrs, edited bool) {
 	t.mu.Lock()
 	e, ok := t.young[key]
