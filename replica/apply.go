@@ -60,12 +60,8 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 		r.markChanged(in.path)
 	}
 	if !in.own {
-		var from *peer
-		if len(in.from) > 0 && e == in.theirs && !in.isCopy {
-			from = in.from[len(in.from)-1]
-		}
 		r.auditIncoming(in, e)
-		r.agree(in.path, e, from)
+		r.agree(in.path, e, in.source(e))
 	}
 	if r.at(in.path).is(missed) {
 		r.endMisses(in.path, before, e)

@@ -53,7 +53,7 @@ func (h fileHost) Apply(changes []*fileapi.Change, by reconcile.Author, together
 		}
 	}
 	if together {
-		r.sessions.AnnounceBatch(by, len(work), publish)
+		r.sessions.AnnounceBatch(by, len(work), nil, publish)
 	} else {
 		publish()
 	}

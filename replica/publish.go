@@ -331,11 +331,7 @@ func (r *Replica) agree(path string, e *merkle.Entry, from *peer) {
 	if !e.Live() && r.at(path).is(deletePending) && r.hasLive(path) {
 		return
 	}
-	for _, p := range r.peers {
-		if p != from {
-			p.Announce(path, true)
-		}
-	}
+	r.sessions.Announce(path, from)
 }
 
 // agreeSilently is agree without the announcement, for a part of a larger operation.

@@ -105,7 +105,7 @@ func (r *Replica) publishBatch(out []*change, by reconcile.Author) {
 	for _, p := range r.peers {
 		queued[p] = p.Unqueue(paths)
 	}
-	r.sessions.AnnounceBatch(by, len(out), func() {
+	r.sessions.AnnounceBatch(by, len(out), nil, func() {
 		for p, paths := range queued {
 			for _, path := range paths {
 				p.Announce(path, false)

@@ -75,6 +75,14 @@ func (p *pathState) first() *incoming {
 	return p.incoming[0]
 }
 
+// source returns the peer that e came from, or nil if this node has made e out of the incoming version.
+func (in *incoming) source(e *merkle.Entry) *peer {
+	if len(in.from) == 0 || e != in.theirs || in.isCopy {
+		return nil
+	}
+	return in.from[len(in.from)-1]
+}
+
 // asCopy returns the conflict copy that a plan makes of a version.
 func (in *incoming) asCopy(plan reconcile.Plan) *incoming {
 	return &incoming{

@@ -254,7 +254,7 @@ func (r *Replica) agreeInTree(in *incoming, e *merkle.Entry) {
 	switch {
 	case e != nil:
 		r.auditIncoming(in, e)
-		r.agree(in.path, e, nil)
+		r.agree(in.path, e, in.source(e))
 	case in.dirMTime != 0 && r.tree.Get(in.path).IsDir():
 		r.noteDirMTime(in.path, in.dirMTime)
 	}

@@ -199,7 +199,8 @@ func (r *Replica) applyBatch(b *inBatch, now time.Time) {
 		in.alone = true // not staged, because its directory is applied now
 		r.resume(in.path)
 	}
-	r.sessions.AnnounceBatch(reconcile.Author{Node: b.id.author, Stamp: b.id.stamp}, len(parts), func() { r.advanceRunnable(now) })
+	by := reconcile.Author{Node: b.id.author, Stamp: b.id.stamp}
+	r.sessions.AnnounceBatch(by, len(parts), parts[0].source(parts[0].theirs), func() { r.advanceRunnable(now) })
 }
 
 // intendBatch logs the intents of a batch.

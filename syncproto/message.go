@@ -32,6 +32,7 @@ const (
 	KindLoan          Kind = 19
 	KindMergeQuery    Kind = 20
 	KindTotal         Kind = 21
+	KindAudience      Kind = 23
 
 	KindListRequest  Kind = 32
 	KindListReply    Kind = 33
@@ -45,7 +46,7 @@ var kindNames = map[Kind]string{
 	KindLevels: "levels", KindAskEntries: "ask entries", KindAskSubtrees: "ask subtrees", KindBye: "bye", KindOffer: "offer",
 	KindMembers: "members", KindBarrier: "barrier", KindBatch: "batch", KindSite: "site", KindLoan: "loan",
 	KindMergeQuery: "merge query", KindTotal: "total", KindListRequest: "list request", KindListReply: "list reply",
-	KindBlockRequest: "block request", KindBlockReply: "block reply",
+	KindBlockRequest: "block request", KindBlockReply: "block reply", KindAudience: "audience",
 }
 
 // String returns a readable name for k.
@@ -115,6 +116,8 @@ func newControl(k Kind) Message {
 		return new(MergeQuery)
 	case KindTotal:
 		return new(Total)
+	case KindAudience:
+		return new(Audience)
 	}
 	return &Unknown{k}
 }

@@ -138,6 +138,8 @@ func controlSamples() []sample {
 		{"hello-merge-queries", &Hello{Node: node(1), MergeQueries: true}},
 		{"merge-query", &MergeQuery{ID: 1, Path: "d/a", Author: true}},
 		{"merge-query-done", &MergeQuery{ID: 1, Path: "d/a", Done: true}},
+		{"audience", &Audience{Nodes: []merkle.NodeID{node(1), node(2)}}},
+		{"root-hub", &Root{Hub: node(1), Serial: 7, Agree: []RootID{{Instance: [16]byte{2}, Serial: 3}}, Ask: true}},
 		{"total", &Total{Files: 50003, Bytes: 1 << 33}},
 	}
 }

@@ -52,6 +52,13 @@ type Root struct {
 	Members        []Known
 	Horizon        merkle.Vector
 	Time           int64 // as in Hello
+
+	// In a large cluster, nodes report their roots to a hub instead of to each other. Hub is zero if the sender
+	// reports to all its peers, and the other fields are then unset.
+	Hub    merkle.NodeID // the sender's hub, which may be the sender itself
+	Serial uint64        // grows whenever State changes
+	Agree  []RootID      // from the receiver's hub: the roots reported to it that equal State; at most MaxAudience
+	Ask    bool          // the sender asks for the receiver's Root
 }
 
 // A Bye is the last message before a side disconnects. Reason is truncated to MaxReason bytes when sent.
@@ -161,9 +168,18 @@ func (m *Root) fields(c *wire.Codec) {
 	wire.CheckedList(c, rootMember, &m.Members, (*Known).fields, (*Known).check)
 	merkle.VectorField(c, 4, &m.Horizon)
 	wire.Fixed(c, 5, &m.Time)
+	wire.Array(c, 6, m.Hub[:])
+	wire.Uint(c, 7, &m.Serial)
+	wire.List(c, 8, &m.Agree, MaxAudience, (*RootID).fields)
+	wire.Bool(c, 9, &m.Ask)
 }
 
-func (m *Root) check() error { return checkKnown(m.Members) }
+func (m *Root) check() error {
+	if len(m.Agree) > MaxAudience {
+		return malformed("more than %d agreeing roots", MaxAudience)
+	}
+	return checkKnown(m.Members)
+}
 
 func (m *Bye) kind() Kind { return KindBye }
 

@@ -46,8 +46,13 @@ type outbox struct {
 	queuedPassed int                           // how many of its barriers are in out
 	inBatch      bool                          // a batch is being sent to it
 	batched      int                           // how many in unacked belong to batches
+	deferred     bool                          // all of out is deferred: see forward.go
+	deferredAt   time.Time                     // when the last of it was added
 	sent         progress.Outgoing
 }
+
+// push adds an item to the queue, which is then no longer deferred.
+func (a *outbox) push(o outgoing) { a.out, a.deferred = append(a.out, o), false }
 
 // outgoing is one item to be sent to a peer: the synced version of a path, a whole operation, the answer to a barrier,
 // the start or end of a batch, or another message that has to follow the announcements before it.
@@ -121,17 +126,17 @@ func (a *outbox) Announce(path string, inline bool) {
 		return
 	}
 	if before, ok := a.queued[path]; ok {
-		a.queued[path] = before || inline
+		a.queued[path], a.deferred = before || inline, false
 		return
 	}
 	a.queued[path] = inline
-	a.out = append(a.out, outgoing{path: path})
+	a.push(outgoing{path: path})
 }
 
 // announceOperation queues an operation to be announced as a whole.
 func (a *outbox) announceOperation(op *Operation) {
 	if !a.SendOnly {
-		a.out = append(a.out, outgoing{op: op})
+		a.push(outgoing{op: op})
 	}
 }
 
@@ -140,12 +145,12 @@ func (a *outbox) announceOperation(op *Operation) {
 func (a *outbox) QueuePassed(id uint64) {
 	if a.queuedPassed < barriers.MaxUnanswered {
 		a.queuedPassed++
-		a.out = append(a.out, outgoing{passed: &syncproto.Barrier{ID: id, Passed: true}})
+		a.push(outgoing{passed: &syncproto.Barrier{ID: id, Passed: true}})
 	}
 }
 
 // QueueMessage queues a message behind all that is queued now.
-func (a *outbox) QueueMessage(m syncproto.Message) { a.out = append(a.out, outgoing{other: m}) }
+func (a *outbox) QueueMessage(m syncproto.Message) { a.push(outgoing{other: m}) }
 
 // stuckTime is how long a peer may acknowledge nothing before it counts as stuck, as when its disk is full, or the
 // paths wait for a lock. This node then sends further announcements: other paths must not wait for those, and one of
@@ -213,6 +218,7 @@ func (s *Manager) Pump(p *Peer) {
 		return
 	}
 	for len(p.out) > 0 && p.loading < maxLoading && !p.Congested() {
+		s.sendAudience(p)
 		if ok, wait := p.admits(time.Now()); !ok {
 			s.loop.WakeIn(wait)
 			return
@@ -245,7 +251,7 @@ func (s *Manager) Pump(p *Peer) {
 		p.out = p.out[1:]
 	}
 	if len(p.out) == 0 {
-		p.out = nil
+		p.out, p.deferred = nil, false
 		if len(p.unacked) == 0 {
 			p.DrainedAt, p.stuck = time.Now(), 0
 			p.flushing, p.heldSince = false, time.Time{}

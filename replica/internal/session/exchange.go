@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"resonate/folder"
@@ -50,6 +49,7 @@ func (s *Manager) Handle(p *Peer, m syncproto.Message) error {
 		p.setRoot(m.State, m.Members)
 		p.RootSent = true
 		s.learn(m.Members, m.Horizon, p)
+		s.handleHub(p, m)
 		if !s.leavesToOthers(p) {
 			s.CompareRoots(p)
 		}
@@ -67,6 +67,8 @@ func (s *Manager) Handle(p *Peer, m syncproto.Message) error {
 		s.Pump(p)
 	case *syncproto.Expand:
 		s.expand(p, m.Seq)
+	case *syncproto.Audience:
+		p.handleAudience(m)
 	case *syncproto.Members:
 		err = s.handleMembers(p, m)
 	case *syncproto.Site:
@@ -184,7 +186,7 @@ func withoutTops(entries, subtrees []string) []string {
 // nothing else is left.
 func (s *Manager) EndTurn(now time.Time) {
 	s.spreadMembers(now)
-	knowledge := sync.OnceValue(s.Knowledge) // it grows with the members, and is the same for all peers
+	parts := s.newRootParts()
 	reading := s.work.Reading()
 	for _, p := range s.peers {
 		if m := p.sent.Update(now, p.Owes() || reading && !p.SendOnly, func() progress.Count { return s.leftFor(p) }); m != nil {
@@ -197,7 +199,7 @@ func (s *Manager) EndTurn(now time.Time) {
 			p.acks = p.acks[n:]
 		}
 		s.catchUp(p)
-		s.sendRoot(p, now, knowledge)
+		s.sendRoot(p, now, parts)
 	}
 }
 

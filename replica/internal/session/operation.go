@@ -18,11 +18,7 @@ type Operation struct {
 
 // AnnounceOperation queues an operation for all peers except the one that it came from.
 func (s *Manager) AnnounceOperation(op *Operation, from *Peer) {
-	for _, p := range s.peers {
-		if p != from {
-			p.announceOperation(op)
-		}
-	}
+	s.forward(from, func(p *Peer) { p.announceOperation(op) })
 }
 
 func (o *Operation) message(seq uint64) syncproto.Message {
@@ -55,17 +51,21 @@ func (s *Manager) expand(p *Peer, seq uint64) {
 	s.Pump(p)
 }
 
-// AnnounceBatch sends as one batch what announce queues: n changes at most.
-func (s *Manager) AnnounceBatch(by reconcile.Author, n int, announce func()) {
+// AnnounceBatch sends as one batch what announce queues: n changes at most. from is a peer that the batch came from, or
+// nil.
+func (s *Manager) AnnounceBatch(by reconcile.Author, n int, from *Peer, announce func()) {
 	if n < 2 {
 		announce()
 		return
 	}
 	mark := func(end bool) {
-		for _, p := range s.peers {
+		queue := func(p *Peer) {
 			if !p.SendOnly {
-				p.out = append(p.out, outgoing{batch: &syncproto.Batch{Author: by.Node, Stamp: by.Stamp, End: end}})
+				p.push(outgoing{batch: &syncproto.Batch{Author: by.Node, Stamp: by.Stamp, End: end}})
 			}
+		}
+		if s.forward(from, queue); from != nil {
+			queue(from) // it may be sent parts that came from other peers
 		}
 	}
 	mark(false)

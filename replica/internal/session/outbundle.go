@@ -21,14 +21,18 @@ func (a *outbox) announceWithFiles(dir string) {
 // AnnounceBundle queues a directory with its bundle for all peers but those that it came from. The contents stay in
 // memory for that.
 func (s *Manager) AnnounceBundle(dir string, paths []string, contents [][]byte, from []*Peer) {
-	told := false
-	for _, p := range s.peers {
+	var last *Peer
+	if len(from) > 0 {
+		last = from[len(from)-1]
+	}
+	queued := false
+	s.forward(last, func(p *Peer) {
 		if !slices.Contains(from, p) {
 			p.announceWithFiles(dir)
-			told = true
+			queued = true
 		}
-	}
-	for i := 0; told && i < len(paths); i++ {
+	})
+	for i := 0; queued && i < len(paths); i++ {
 		s.Inline.Put(paths[i], contents[i])
 	}
 }

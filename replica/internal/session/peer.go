@@ -78,6 +78,8 @@ type Peer struct {
 	seenAtDiff merkle.Vector  // what this node had seen when that began
 
 	oneWay
+	audiences
+	hubState
 }
 
 // isLocal reports whether the peer runs on this machine: then the processors are the limit, never the line. A local
@@ -268,15 +270,17 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 	s.log.Info("connected", "peer", p.ID.Short(), "name", h.Name, "address", p.Link.Addr())
 	p.checkClock(s.log, time.Now())
 	p.setRoot(h.Root, h.Members)
-	p.Site = h.Site
+	p.Site, p.rootID.Instance = h.Site, h.Instance
 	s.route(p)
+	s.updateAudience()
+	s.chooseHub()
 	s.admit(p)
 	s.sendMembers(p)
 	s.sendRank(p)
 	s.reelect()
 	// This peer has not heard of the changes since the hello, and it may be long until all is quiet here.
 	if p.helloCut || p.helloRoot != s.tree.Root().State {
-		s.Send(p, s.rootMessage())
+		s.Send(p, s.rootMessage(nil))
 	}
 	s.membersChanged()
 	s.learn(h.Members, h.Horizon, p)
@@ -317,6 +321,8 @@ func disconnectCause(l Link, err error) string {
 // Remove removes a session that has ended, or that the caller has closed.
 func (s *Manager) Remove(p *Peer) {
 	delete(s.peers, p.ID)
+	s.updateAudience()
+	s.chooseHub()
 	s.reelect()
 	s.host.Parted(p)
 }

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"sync"
 	"time"
 
 	"resonate/merkle"
@@ -17,7 +18,35 @@ const (
 )
 
 // A rootKey sums up a Root message, to detect whether the next one would be news.
-type rootKey struct{ state, knowledge merkle.Hash }
+type rootKey struct {
+	state, knowledge merkle.Hash
+	hub              merkle.NodeID
+	agreement        merkle.Hash
+}
+
+// rootParts computes, at most once in a turn, the parts of a Root that are the same for all peers. They grow with the
+// number of members.
+type rootParts struct {
+	knowledge func() merkle.Hash
+	agreement func() agreement
+}
+
+func (s *Manager) newRootParts() rootParts {
+	return rootParts{sync.OnceValue(s.Knowledge), sync.OnceValue(s.agreement)}
+}
+
+// rootKeyFor sums up the Root that a peer would be sent now.
+func (s *Manager) rootKeyFor(p *Peer, parts rootParts) (key rootKey, a agreement) {
+	key = rootKey{state: s.tree.Root().State, knowledge: merkle.Hash{1}, hub: s.hub} // an empty folder is reported, too
+	if !p.Indirect {                                                                 // what members have seen travels the same route as changes
+		key.knowledge = parts.knowledge()
+	}
+	if p.hub == s.self && p.Root == key.state {
+		a = parts.agreement()
+		key.agreement = a.hash
+	}
+	return key, a
+}
 
 // setRoot stores the peer's root, and the vector of what that tree has seen. The two belong together: what other nodes
 // know of the peer may be newer than its root.
@@ -31,7 +60,7 @@ func (p *Peer) setRoot(root merkle.Hash, known []syncproto.Known) {
 }
 
 // sendRoot sends a peer the root if that is news, once the peer has acknowledged all announcements.
-func (s *Manager) sendRoot(p *Peer, now time.Time, knowledge func() merkle.Hash) {
+func (s *Manager) sendRoot(p *Peer, now time.Time, parts rootParts) {
 	if s.work.Unsettled() || p.Owes() || p.diff != nil {
 		return
 	}
@@ -42,20 +71,31 @@ func (s *Manager) sendRoot(p *Peer, now time.Time, knowledge func() merkle.Hash)
 		return
 	}
 	s.changes = 0
-	key := rootKey{s.tree.Root().State, merkle.Hash{1}} // an empty folder is reported, too
-	if !p.Indirect {                                    // what members have seen travels the same route as changes
-		key.knowledge = knowledge()
+	ask := s.viaHub(p)
+	if ask && !s.unconfirmed(p, now) {
+		p.sentRootAt = time.Time{}
+		return
 	}
+	key, agreed := s.rootKeyFor(p, parts)
+	allEqual := agreed.complete && key.agreement != p.sentRoot.agreement
 	switch {
-	case key == p.sentRoot:
+	case ask:
+		p.directRoot = merkle.Hash{}
+	case key == p.sentRoot || s.hubKnows(p, key):
+		p.sentRoot, p.dueSince = key, time.Time{}
 		s.compareLate(p, now)
 		return
+	case p.hub == s.self:
+		if !allEqual && s.delays(p, gatherTime, now) {
+			return
+		}
 	case key.state == p.sentRoot.state && rests < knowledgeDelay:
 		s.loop.WakeIn(knowledgeDelay - rests)
 		return
 	}
-	p.sentRoot, p.sentRootAt = key, now
-	root := s.rootMessage()
+	p.sentRoot, p.sentRootAt, p.dueSince = key, now, time.Time{}
+	root := s.rootMessage(agreed.roots)
+	root.Ask = ask
 	if p.Indirect {
 		root.Members = root.Members[:1] // this node
 	}
@@ -70,11 +110,12 @@ func (s *Manager) rootRest() time.Duration {
 }
 
 // rootMessage returns a Root message with the tree's root, and what each member has seen.
-func (s *Manager) rootMessage() *syncproto.Root {
+func (s *Manager) rootMessage(agree []syncproto.RootID) *syncproto.Root {
 	s.catalog.WriteAheadSeen(s.Knowledge())
 	root := s.tree.Root()
 	m := &syncproto.Root{State: root.State, Content: root.Content, Members: s.known(), Horizon: s.catalog.Horizon()}
-	m.Time = time.Now().UnixMicro()
+	m.Time, m.Agree = time.Now().UnixMicro(), agree
+	s.describeHub(m)
 	m.Fit()
 	return m
 }
@@ -105,15 +146,21 @@ func (s *Manager) CompareRoots(p *Peer) {
 		}
 		return
 	}
-	p.WasEqual, p.Compared = true, true
-	p.untaken = untaken{}
-	clear(p.theirs)
-	p.dropHeld()
+	p.noteEqual()
 	s.work.RootsEqual()
 	s.noteCaughtUp(p)
 }
 
+// noteEqual notes that the peer has the same tree as this node.
+func (p *Peer) noteEqual() {
+	p.WasEqual, p.Compared = true, true
+	p.untaken = untaken{}
+	clear(p.theirs)
+	p.dropHeld()
+}
+
 // HasSentRoot reports whether the peer was sent the current root and knowledge, and no comparison is pending.
 func (s *Manager) HasSentRoot(p *Peer) bool {
-	return p.sentRootAt.IsZero() && p.sentRoot == rootKey{s.tree.Root().State, s.Knowledge()}
+	key, _ := s.rootKeyFor(p, s.newRootParts())
+	return p.sentRootAt.IsZero() && p.sentRoot == key
 }

@@ -12,6 +12,8 @@
 //     which tombstones are dropped (horizon.go).
 //   - Both sides merge their sets of members (members.go).
 //
+// In a large cluster, most changes need not be forwarded (forward.go), and roots travel through one node (hub.go).
+//
 // Some peers get fewer announcements, or none: those in other sites (sites.go), send-only nodes (sendonly.go) and
 // witnesses (witness.go).
 //
@@ -144,6 +146,11 @@ type Manager struct {
 	changes  int                             // of the tree, since the root was last sent
 	sites    siteState
 	membership
+
+	audience   *syncproto.Audience // this node's; nil: it has never had many peers
+	hub        merkle.NodeID       // zero: none
+	serial     uint64              // of the last root that was sent with a hub
+	serialRoot merkle.Hash         // that root
 
 	sentBytes atomic.Int64 // of blocks; any goroutine adds to it
 	past      traffic      // of sessions that have ended

@@ -187,6 +187,7 @@ func (s *Manager) route(p *Peer) {
 		return
 	}
 	p.Indirect = indirect
+	s.updateAudience()
 	s.log.Debug("the route for changes to a site has changed", "peer", p.ID.Short(), "site", p.Site, "through others", indirect)
 	if indirect {
 		return
@@ -199,44 +200,6 @@ func (s *Manager) route(p *Peer) {
 	s.work.RetryIncoming()
 }
 
-// heldBack reports whether the announcements for a peer wait, because other nodes should bring it the changes.
-func (s *Manager) heldBack(p *Peer, now time.Time) bool {
-	if !p.Indirect || len(p.out) == 0 {
-		return false
-	}
-	if p.heldSince.IsZero() {
-		p.heldSince = now
-	}
-	wait := announceAfter + s.Patience + time.Duration(len(p.out))*time.Millisecond - now.Sub(p.heldSince)
-	if p.flushing = p.flushing || p.queuedPassed > 0 || p.inBatch || wait <= 0; !p.flushing {
-		s.loop.WakeIn(wait)
-	}
-	return !p.flushing
-}
-
-// FlushHeld sends a peer the announcements that were held back.
-func (s *Manager) FlushHeld(p *Peer) {
-	if p.Indirect && !p.flushing && len(p.out) > 0 {
-		p.flushing = true
-		s.loop.WakeIn(0)
-	}
-}
-
-// dropHeld drops the held announcements for a peer that has all that this node has.
-func (p *Peer) dropHeld() {
-	if !p.Indirect || p.flushing || p.inBatch || len(p.out) == 0 {
-		return
-	}
-	p.out, p.heldSince, p.DrainedAt = nil, time.Time{}, time.Now()
-	clear(p.queued)
-	clear(p.withFiles)
-}
-
-// Owes reports whether announcements must still reach a peer before it is sent a root.
-func (p *Peer) Owes() bool {
-	return len(p.out) > 0 && (!p.Indirect || p.flushing) || len(p.unacked) > 0
-}
-
 // answerIn returns how much longer a peer with a different tree may take to catch up. After that this node asks it for
 // the difference.
 func (s *Manager) answerIn(p *Peer, now time.Time) time.Duration {
@@ -244,17 +207,6 @@ func (s *Manager) answerIn(p *Peer, now time.Time) time.Duration {
 		return s.AnswerWait - now.Sub(p.sentRootAt)
 	}
 	return askAfter + s.Patience - min(now.Sub(p.sentRootAt), now.Sub(s.LastChange))
-}
-
-// leavesToOthers reports whether this node still leaves it to other nodes to bring what differs in a peer's tree.
-func (s *Manager) leavesToOthers(p *Peer) bool {
-	if !p.Indirect || p.Root == s.tree.Root().State {
-		return false
-	}
-	if p.sentRootAt.IsZero() {
-		p.sentRootAt = time.Now()
-	}
-	return true
 }
 
 // Sites returns the sites that this node knows of, its own first.

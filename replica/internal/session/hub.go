@@ -1,0 +1,162 @@
+package session
+
+import (
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// After a change, each node needs to know that its peers have the same root again, and what they have seen. If each
+// node sent that to each other one, the messages would grow with the square of the nodes. So a node with more than
+// fewPeers peers chooses a hub: the node with the smallest ID among itself and the peers of its site that have a hub.
+// Two nodes with the same hub send their roots only to the hub. The hub answers all at once, and lists the nodes whose
+// roots equal its own. A node treats that list like an equal root from each of them.
+//
+// Convergence does not depend on the hub, or on nodes choosing the same one. Nodes with different hubs send each other
+// their roots. If a peer's root is not confirmed within confirmTime, a node asks the peer, and the two send each other
+// their roots until these are equal.
+
+const (
+	gatherTime  = 500 * time.Millisecond // a hub waits so long for further roots, unless all are equal
+	confirmTime = 3 * time.Second
+)
+
+// hubState is what this node knows of a peer's roots, for the exchange through a hub.
+type hubState struct {
+	hub        merkle.NodeID    // the peer's; zero: it has none
+	rootID     syncproto.RootID // of Peer.Root
+	directRoot merkle.Hash      // the last root that the peer has sent itself
+	horizon    merkle.Vector    // that came with it
+	dueSince   time.Time        // since when a Root for the peer is delayed; zero: none is
+}
+
+// chooseHub is called when the peers have changed, or whether one of them has a hub.
+func (s *Manager) chooseHub() {
+	s.hub = merkle.NodeID{}
+	if len(s.peers) <= fewPeers || s.o.SendOnly { // the tree of a send-only node may differ for good
+		return
+	}
+	s.hub = s.self
+	for id, p := range s.peers {
+		if !p.hub.IsZero() && p.Site == s.o.Site && compareIDs(id, s.hub) < 0 {
+			s.hub = id
+		}
+	}
+}
+
+// viaHub reports whether this node and a peer learn each other's roots from their hub. They do not while the last roots
+// that they have sent each other differ.
+func (s *Manager) viaHub(p *Peer) bool {
+	shared := !s.hub.IsZero() && p.hub == s.hub && p.sentRoot.hub == s.hub
+	return shared && s.hub != s.self && s.hub != p.ID && p.directRoot == p.sentRoot.state
+}
+
+// unconfirmed reports whether the hub has failed to confirm in time that a peer has this node's root.
+func (s *Manager) unconfirmed(p *Peer, now time.Time) bool {
+	if p.Root == s.tree.Root().State {
+		p.dueSince = time.Time{}
+		return false
+	}
+	if s.LastChange.After(p.dueSince) {
+		p.dueSince = time.Time{}
+	}
+	return !s.delays(p, confirmTime+s.Patience, now)
+}
+
+// delays reports whether the Root that is due for a peer has been so for less than d.
+func (s *Manager) delays(p *Peer, d time.Duration, now time.Time) bool {
+	if p.dueSince.IsZero() {
+		p.dueSince = now
+	}
+	wait := d - now.Sub(p.dueSince)
+	if wait > 0 {
+		s.loop.WakeIn(wait)
+	}
+	return wait > 0
+}
+
+// hubKnows reports whether p is this node's hub, and would learn nothing from the Root that key sums up.
+func (s *Manager) hubKnows(p *Peer, key rootKey) bool {
+	if p.ID != s.hub || key.hub != p.sentRoot.hub || key.state != p.sentRoot.state ||
+		!p.Seen.Covers(s.catalog.Seen()) || !p.horizon.Covers(s.catalog.Horizon()) {
+		return false
+	}
+	theirs := make(map[merkle.NodeID]merkle.Vector, len(p.Known))
+	for _, k := range p.Known {
+		theirs[k.Node] = k.Seen
+	}
+	return !slices.ContainsFunc(s.known(), func(k syncproto.Known) bool { return !theirs[k.Node].Covers(k.Seen) })
+}
+
+// An agreement lists the peers that have this node as their hub, and have reported the same root as it has.
+type agreement struct {
+	roots    []syncproto.RootID
+	hash     merkle.Hash // of roots
+	complete bool        // no such peer has reported another root
+}
+
+func (s *Manager) agreement() agreement {
+	a, state := agreement{complete: true}, s.tree.Root().State
+	var b []byte
+	for _, id := range sortedNodes(s.peers) {
+		switch p := s.peers[id]; {
+		case p.hub != s.self:
+		case p.Root != state:
+			a.complete = false
+		case len(a.roots) < syncproto.MaxAudience:
+			a.roots = append(a.roots, p.rootID)
+			b = binary.AppendUvarint(append(b, p.rootID.Instance[:]...), p.rootID.Serial)
+		}
+	}
+	a.hash = merkle.HashBlock(b)
+	return a
+}
+
+// describeHub sets the fields of a Root message that concern hubs, except for Agree and Ask.
+func (s *Manager) describeHub(m *syncproto.Root) {
+	if s.hub.IsZero() {
+		return
+	}
+	if m.State != s.serialRoot {
+		s.serial, s.serialRoot = s.serial+1, m.State
+	}
+	m.Hub, m.Serial = s.hub, s.serial
+}
+
+// handleHub handles the fields of a peer's Root that concern hubs. p.Root and p.Seen are set already.
+func (s *Manager) handleHub(p *Peer, m *syncproto.Root) {
+	changed := p.hub.IsZero() != m.Hub.IsZero()
+	p.hub, p.rootID.Serial, p.directRoot, p.horizon = m.Hub, m.Serial, m.State, m.Horizon
+	if changed {
+		s.chooseHub()
+	}
+	if m.Ask {
+		p.sentRoot = rootKey{}
+	}
+	if len(m.Agree) > 0 && m.State == s.tree.Root().State {
+		s.confirm(p, m)
+	}
+}
+
+// confirm notes that the peers that a hub has listed have the same root as this node.
+func (s *Manager) confirm(hub *Peer, m *syncproto.Root) {
+	serials := make(map[[16]byte]uint64, len(m.Agree))
+	for _, id := range m.Agree {
+		serials[id.Instance] = id.Serial
+	}
+	for _, k := range m.Members {
+		p := s.peers[k.Node]
+		if p == nil || p.hub.IsZero() || !p.Compared {
+			continue
+		}
+		// The peer may have sent a later root itself, which has overtaken this message.
+		if serial, listed := serials[p.rootID.Instance]; listed && serial >= p.rootID.Serial {
+			p.Root, p.rootID.Serial = m.State, serial
+			p.Seen = p.Seen.Join(k.Seen.Meet(hub.Seen)) // the hub may know of more than is in this tree
+			p.noteEqual()
+		}
+	}
+}
