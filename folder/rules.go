@@ -45,6 +45,7 @@ type Rules struct {
 	files   map[string]*ignore.File // by directory, where there is one
 	unread  map[string]bool         // directories that are fully ignored because their rule file was never readable
 	saves   map[string]ruleSave     // by directory: see unsettled
+	deepest map[string]bool         // directories at MaxDepth about whose contents a caller has asked
 	own     []string                // the lines of that file
 	unsure  error                   // why the meaning of own is uncertain, or nil
 }
@@ -58,6 +59,7 @@ func newRules(root *beneath.Root, state string, o Options) (*Rules, error) {
 	}
 	s := &Rules{root: root, device: info.Device, mounts: make(map[string]bool), path: filepath.Join(state, ownRules), files: make(map[string]*ignore.File)}
 	s.unread, s.saves = make(map[string]bool), make(map[string]ruleSave)
+	s.deepest = make(map[string]bool)
 	text, err := os.ReadFile(s.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read this machine's ignore patterns: %w", err)
@@ -70,7 +72,7 @@ func newRules(root *beneath.Root, state string, o Options) (*Rules, error) {
 	s.unsure = unsure
 	s.matcher = ignore.New(own, s.load)
 	s.ours = findOurs(root.Name(), o)
-	s.matcher.Reserve(s.ours.rule)
+	s.matcher.Reserve(s.reserved)
 	return s, nil
 }
 
@@ -78,7 +80,12 @@ func newRules(root *beneath.Root, state string, o Options) (*Rules, error) {
 func (s *Rules) Ignored(path string, isDir bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.mountAbove(path) || s.matcher.Ignored(path, isDir)
+	top, _ := cutAtDepth(path)
+	if s.mountAbove(top) {
+		return true
+	}
+	_, ignored := s.match(path, isDir)
+	return ignored
 }
 
 // mountAbove reports whether another file system is known to be mounted at path, or above it. The caller holds the
@@ -118,7 +125,7 @@ func (s *Rules) Mounted(dir string) bool {
 func (s *Rules) Match(path string, isDir bool) (ignore.Rule, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.matcher.Match(path, isDir)
+	return s.match(path, isDir)
 }
 
 // load reads the rules of a directory for the matcher. It leaves errors for Refresh to report. If the file is
@@ -236,7 +243,7 @@ func (s *Rules) Adopt(dir string) (changed bool, err error) { return s.refresh(d
 func (s *Rules) refresh(dir string, complete bool) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if dir != "" && s.matcher.Ignored(dir, true) {
+	if _, ignored := s.match(dir, true); dir != "" && ignored {
 		return false, nil
 	}
 	s.matcher.Ignored(merkle.Join(dir, ignore.Name), false) // loads the directory's rules
@@ -276,6 +283,7 @@ func (s *Rules) Forget(dir string) {
 	maps.DeleteFunc(s.unread, func(d string, _ bool) bool { return covers(d) })
 	maps.DeleteFunc(s.saves, func(d string, _ ruleSave) bool { return covers(d) })
 	maps.DeleteFunc(s.mounts, func(d string, _ bool) bool { return covers(d) })
+	maps.DeleteFunc(s.deepest, func(d string, _ bool) bool { return covers(d) })
 	s.matcher.Forget(dir)
 }
 

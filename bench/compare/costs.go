@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -106,17 +108,59 @@ func syncWithRules(ctx context.Context, s *series, p *pair, title string, rules 
 	return s.step(ctx, p, row, false, func() error { return p.begin(ctx) }, want...)
 }
 
-// reportPeak reports the highest resident set size that any of the tool's processes has had.
+// deepPath starts with a chain of directories that is far deeper than resonate syncs. It measures until the deepest
+// file within the limit has arrived, and counts the CPU time until both daemons are idle.
+func deepPath(ctx context.Context, s *series, p *pair) error {
+	if !p.isResonate() {
+		return nil
+	}
+	const depth, limit = 5000, 512
+	last := strings.Repeat("d/", limit-1) + "f"
+	if err := errors.Join(makeChain(p.a, depth), overwrite(filepath.Join(p.a, last), nil)); err != nil {
+		return err
+	}
+	begin := time.Now()
+	if err := p.begin(ctx); err != nil {
+		return err
+	}
+	if err := p.await(ctx, s.size.stepTimeout, pollSlow, exists(filepath.Join(p.b, last), 0)); err != nil {
+		return err
+	}
+	title := fmt.Sprintf("Path %d directories deep", depth)
+	s.report.add(fmt.Sprintf("%s, until %d levels have arrived, s", title, limit), p.tool.name, time.Since(begin).Seconds())
+	err := p.waitIdle(ctx)
+	s.report.add(title+", CPU s until idle", p.tool.name, p.procs.cpu().Seconds())
+	return err
+}
+
+// makeChain makes n directories below top, each in the one before. Their paths may be too long for the kernel.
+func makeChain(top string, n int) error {
+	dir, err := unix.Open(top, unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	for ; err == nil && n >= 0; n-- {
+		above := dir
+		if n > 0 {
+			err = unix.Mkdirat(above, "d", 0o755)
+		}
+		if n > 0 && err == nil {
+			dir, err = unix.Openat(above, "d", unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+		}
+		unix.Close(above)
+	}
+	return err
+}
+
+// reportPeak reports the highest resident set sizes that the tool's processes have had: the largest, and their sum.
 func reportPeak(s *series, p *pair, title string) {
-	var most int64
+	var most, sum int64
 	for _, process := range p.procs.family() {
 		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", process.pid)) // it may have ended
 		_, rest, _ := bytes.Cut(text, []byte("VmHWM:"))
 		var kib int64
 		_, _ = fmt.Sscan(string(rest), &kib)
-		most = max(most, kib)
+		most, sum = max(most, kib), sum+kib
 	}
 	if most > 0 {
 		s.report.add(title+", peak memory of the largest process (RSS), MiB", p.tool.name, float64(most)/(1<<10))
+		s.report.add(title+", peak memory of all processes (RSS), MiB", p.tool.name, float64(sum)/(1<<10))
 	}
 }

@@ -32,6 +32,7 @@ var workloads = []workload{
 	{flat, updates, oneDirectory},
 	{"sparse", keepsTwo, sparseFile},
 	{"patterns", keepsTwo, manyPatterns},
+	{"deep", keepsTwo, deepPath},
 	{"both", keepsTwo, bothSides},
 	{"conflicts", keepsTwo, conflicts},
 	{"nodes", keepsMany, manyNodes},

@@ -163,7 +163,8 @@ func watchStatus(w watcher.Status) control.Watch {
 	return out
 }
 
-// addOwn adds resonate's own files in the folder to a status. It returns a problem for each nested synced folder.
+// addOwn adds resonate's own files in the folder to a status. It returns a problem for each nested synced folder,
+// and for each directory whose contents are too deep.
 func (r *Reporter) addOwn(s *control.Status) (problems []control.Problem) {
 	own, folders := r.folder.Rules.Apart()
 	for _, path := range own {
@@ -173,6 +174,10 @@ func (r *Reporter) addOwn(s *control.Status) (problems []control.Problem) {
 	}
 	for _, dir := range folders {
 		problems = append(problems, control.Problem{Path: dir, Cause: ownFolder, Remedy: ownFolderRemedy + dir, Since: s.Started})
+	}
+	for _, p := range r.folder.Rules.TooDeep(&r.catalog.Tree) {
+		p.Since = s.Started
+		problems = append(problems, p)
 	}
 	return problems
 }

@@ -108,6 +108,8 @@ func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found beneath.Info, s 
 		say("own", "resonate's keys, state or settings, of this or another user: never synced", "")
 	case r.folder.Rules.Synced(w.Path) != "":
 		say("ignored", r.folder.Rules.Synced(w.Path)+" is "+ownFolder, ownFolderRemedy+r.folder.Rules.Synced(w.Path))
+	case r.folder.Rules.IsTooDeep(w.Path):
+		say("ignored", folder.TooDeepCause, folder.TooDeepRemedy)
 	case w.Ignored != "":
 		say("ignored", "ignored by the rule "+w.Ignored, "change the rule to sync it")
 	case w.Held != nil:
