@@ -25,7 +25,8 @@ type Tree struct {
 
 	// Lookup caches: callers ask for one path several times in a row, and then for its neighbours. So even reading a
 	// Tree modifies it.
-	lastPath, lastDir lookup
+	lastPath, lastDir lookup // lastPath may have no node: a new path is asked for many times before it is put
+	lastName          lookupKey
 	got               unpacked // by the last Get
 }
 
@@ -128,6 +129,14 @@ func (w *lookupKey) nibble(depth int) int {
 	return nibble(w.hash, depth)
 }
 
+// key returns the lookupKey of a name. It is valid until the next call, and keeps its hash if the name is the same.
+func (t *Tree) key(name string) *lookupKey {
+	if t.lastName.name != name {
+		t.lastName = lookupKey{name: name}
+	}
+	return &t.lastName
+}
+
 func (b *bucket) find(name string) *node { return b.findBy(&lookupKey{name: name}) }
 
 func (b *bucket) findBy(w *lookupKey) *node {
@@ -153,7 +162,7 @@ func (t *Tree) touch(n *node, name string) *node {
 	if n.below == nil {
 		n.below = new(bucket)
 	}
-	w := &lookupKey{name: name}
+	w := t.key(name)
 	if c := n.below.findBy(w); c != nil {
 		n.below.invalidate(w)
 		return c
@@ -360,24 +369,25 @@ func step(path string) (name, rest string) {
 
 // at returns the node at a path, nil if there is none.
 func (t *Tree) at(path string) *node {
-	dir, name := SplitPath(path)
-	switch {
-	case dir == "" || name == "":
-		return t.descend(path)
-	case path == t.lastPath.path:
+	if path == t.lastPath.path && path != "" {
 		return t.lastPath.node
-	case dir != t.lastDir.path:
-		n := t.descend(dir)
-		if n == nil {
+	}
+	dir, name := SplitPath(path)
+	above := &t.top
+	switch {
+	case name == "" || path[0] == '/':
+		return t.descend(path)
+	case dir == "":
+	case dir == t.lastDir.path:
+		above = t.lastDir.node
+	default:
+		if above = t.descend(dir); above == nil {
 			return nil
 		}
-		t.lastDir = lookup{dir, n}
+		t.lastDir = lookup{dir, above}
 	}
-	n := t.lastDir.node.children().find(name)
-	if n != nil {
-		t.lastPath = lookup{path, n}
-	}
-	return n
+	t.lastPath = lookup{path, above.children().findBy(t.key(name))}
+	return t.lastPath.node
 }
 
 // descend is at without the caches.

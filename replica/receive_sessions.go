@@ -181,8 +181,13 @@ func (h sessionHost) Reading() bool {
 func (h sessionHost) Unpublished() (c progress.Count) {
 	r := h.r
 	for path, h := range r.paths.hashings() {
-		for _, f := range append(h.unread(), statResult{path, h.info}) {
-			c = c.Plus(progress.OfFound(f.info, r.tree.Get(f.path)))
+		c = c.Plus(progress.OfFound(h.info, r.tree.Get(path)))
+		for _, f := range h.unread() {
+			var synced *merkle.Entry
+			if !h.dir.begun { // else it is large, and the lookups would take longer than the reading
+				synced = r.tree.Get(f.path)
+			}
+			c = c.Plus(progress.OfFound(f.info, synced))
 		}
 	}
 	for _, s := range r.paths.with(changedHere) {
