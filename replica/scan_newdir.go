@@ -179,13 +179,14 @@ func (l *lane) next() *subtree {
 		}
 		if n == 0 {
 			if t.take(l.dirs[0]) {
-				l.dirs = l.dirs[1:]
+				l.dirs[0], l.dirs = nil, l.dirs[1:]
 			}
 			break
 		}
 		for _, d := range l.dirs[:n] {
 			t.take(d)
 		}
+		clear(l.dirs[:n]) // or their listings would stay in memory until the last is read
 		l.dirs = l.dirs[n:]
 	}
 	if len(l.dirs) == 0 {

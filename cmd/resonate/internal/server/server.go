@@ -41,6 +41,9 @@ func Run(ctx context.Context, s *config.Settings, h config.Homes, manager *servi
 	r := n.Replica()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	if c.Env("GOGC") == "" {
+		paceHeap(ctx)
+	}
 	ln, err := listenControl(r.SocketPath())
 	if err != nil {
 		return errors.Join(err, n.Close())

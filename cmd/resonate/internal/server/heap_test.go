@@ -1,0 +1,22 @@
+package server
+
+import "testing"
+
+func TestHeapPacer(t *testing.T) {
+	var p heapPacer
+	check := func(what string, mib uint64, want int) {
+		t.Helper()
+		if got := p.percent(mib << 20); got != want {
+			t.Errorf("%s, %d MiB: got %d percent, want %d", what, mib, got, want)
+		}
+	}
+	check("before the first collection", 0, 100)
+	check("a small heap", 40, 100)
+	check("growing", 96, 50)
+	for range steadyAfter {
+		check("just grown", 400, leastPercent)
+	}
+	check("steady", 405, 100)
+	check("shrunk", 300, 100)
+	check("growing again", 500, leastPercent)
+}
