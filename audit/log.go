@@ -38,6 +38,8 @@ type Log struct {
 	pending []Record
 	lost    uint64 // records that did not fit in pending
 
+	emptied sync.Pool // of *[]Record that were written, for pending to use again
+
 	writing sync.Mutex // guards what follows
 	file    *os.File   // nil until it is opened
 	number  uint64     // of the segment
@@ -66,6 +68,11 @@ func (l *Log) Add(r Record) {
 		l.lost++
 		return
 	}
+	if l.pending == nil {
+		if empty, ok := l.emptied.Get().(*[]Record); ok {
+			l.pending = *empty
+		}
+	}
 	if n := len(l.pending); n == cap(l.pending) {
 		l.pending = slices.Grow(l.pending, 3*n) // thousands come at once; append would copy them a dozen times
 	}
@@ -89,7 +96,7 @@ func (l *Log) Flush() error {
 	if len(batch) == 0 {
 		return nil
 	}
-	err := l.open()
+	all, err := batch, l.open()
 	for len(batch) > 0 && err == nil {
 		var n int
 		n, err = l.write(batch)
@@ -99,6 +106,8 @@ func (l *Log) Flush() error {
 		l.giveBack(batch)
 		return fmt.Errorf("write the audit log in %s: %w", l.Dir, err)
 	}
+	clear(all)
+	l.emptied.Put(new(all[:0]))
 	return nil
 }
 

@@ -182,9 +182,10 @@ func (h sessionHost) Unpublished() (c progress.Count) {
 	r := h.r
 	for path, h := range r.paths.hashings() {
 		c = c.Plus(progress.OfFound(h.info, r.tree.Get(path)))
+		known := h.dir != nil && !h.dir.begun && r.tree.Get(path) != nil // else the lookups would find nothing
 		for _, f := range h.unread() {
 			var synced *merkle.Entry
-			if !h.dir.begun { // else it is large, and the lookups would take longer than the reading
+			if known {
 				synced = r.tree.Get(f.path)
 			}
 			c = c.Plus(progress.OfFound(f.info, synced))

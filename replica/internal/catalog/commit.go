@@ -3,6 +3,7 @@ package catalog
 import (
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"resonate/index"
@@ -145,6 +146,9 @@ func (cat *Catalog) writeGroup(changes []index.Change, meta *index.Meta, done fu
 	}
 	if err := cat.index.Commit(changes, meta); err != nil {
 		return fmt.Errorf("write index: %w", err)
+	}
+	if len(changes) >= largeGroup || slices.ContainsFunc(changes, func(c index.Change) bool { return c.Bundle != nil }) {
+		cat.index.Unmap() // in a first sync, the whole index would otherwise become resident
 	}
 	if err := cat.o.Root.At("commit.intents"); err != nil {
 		return err
