@@ -28,7 +28,9 @@ func smallFiles(ctx context.Context, s *series, p *pair) error {
 	if err != nil || p.tool.ability < keepsTwo {
 		return err
 	}
-	reportPeak(s, p, title)
+	if reportPeak(s, p, title); s.o.brief {
+		return nil
+	}
 	if memory, ok := p.procs.memory(); ok {
 		s.report.add(title+", memory of all processes (PSS), MiB", p.tool.name, float64(memory)/(1<<20))
 		before := p.procs.cpu()
@@ -88,7 +90,7 @@ func oneDirectory(ctx context.Context, s *series, p *pair) error {
 		return err
 	}
 	title := fmt.Sprintf("%d files in one directory", s.size.files)
-	if err := s.step(ctx, p, title+firstSync, false, func() error { return p.begin(ctx) }, want...); err != nil {
+	if err := s.step(ctx, p, title+firstSync, false, func() error { return p.begin(ctx) }, want...); err != nil || s.o.brief {
 		return err
 	}
 	return editAmong(ctx, s, p, title)
