@@ -123,10 +123,14 @@ func (cat *Catalog) PackRecord(path string, rec Record) {
 	cat.Tree.SetTag(path, cat.records.add(&rec))
 }
 
-// Pack moves all records and their extras into new arrays. It drops their block lists, which must be in the index.
+// Pack moves all records and their extras into arrays. It drops their block lists, which must be in the index. It keeps
+// the arrays of records if they have hardly any gaps, as after a first sync: a copy would raise the peak of memory.
 func (cat *Catalog) Pack() {
 	old := cat.records
-	cat.records = recordTable{}
+	keep := len(old.chunks)*chunkRecords-old.tagged <= old.tagged/64
+	if cat.records.loose = nil; !keep {
+		cat.records = recordTable{}
+	}
 	var extras []recordExtra
 	pack := func(rec *Record) *Record {
 		if rec.SetBlocks(nil); rec.extra != nil {
@@ -138,7 +142,12 @@ func (cat *Catalog) Pack() {
 		}
 		return rec
 	}
-	cat.Tree.Retag(func(tag merkle.Tag) merkle.Tag { return cat.records.add(pack(old.byTag(tag))) })
+	cat.Tree.Retag(func(tag merkle.Tag) merkle.Tag {
+		if rec := pack(old.byTag(tag)); !keep {
+			return cat.records.add(rec)
+		}
+		return tag
+	})
 	for path, rec := range old.loose {
 		cat.PackRecord(path, *pack(rec))
 	}

@@ -14,7 +14,7 @@ const (
 	defaultPercent = 100      // of the live heap, as GOGC
 	leastPercent   = 25       // the same
 	leastGarbage   = 48 << 20 // bytes that are allowed in any case
-	steadyAfter    = 8        // collections without growth
+	steadyAfter    = 32       // collections without growth
 )
 
 // A heapPacer chooses how much garbage is allowed until the next collection. The zero value is ready.
