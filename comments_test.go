@@ -13,7 +13,7 @@ import (
 const maxCommentColumns = 120
 
 // unwrapped lists the directories, with those below them, whose comments may still be longer.
-var unwrapped = []string{"fusefs", "replica"}
+var unwrapped = []string{"replica"}
 
 // TestCommentsAreWrapped checks lines that have only a comment, also in tests. A tab counts as four columns. Directives
 // and indented code are exempt.

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestVersionsMeetBeforeTheContentIsHere has a version come in that loses to what is agreed of a path, of which the content is not here yet, because it
-// was ignored until this moment.
+// TestVersionsMeetBeforeTheContentIsHere has a version come in that loses to what is agreed of a path, of which the
+// content is not here yet, because it was ignored until this moment.
 func TestVersionsMeetBeforeTheContentIsHere(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -60,7 +60,8 @@ func TestVersionsMeetBeforeTheContentIsHere(t *testing.T) {
 	}
 }
 
-// TestPeersChangeWhatIsNotIgnoredAnyMore has a peer change a file once more while the newer version of it is fetched that came while it was ignored.
+// TestPeersChangeWhatIsNotIgnoredAnyMore has a peer change a file once more while the newer version of it is fetched
+// that came while it was ignored.
 func TestPeersChangeWhatIsNotIgnoredAnyMore(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -101,8 +102,8 @@ func TestPeersChangeWhatIsNotIgnoredAnyMore(t *testing.T) {
 	}
 }
 
-// TestConflictByWayOfWhoLacksIt has two nodes change a file at once, of which both hear by way of a third that does not have it on its disk, and then from
-// each other: what one of them wrote is kept beside what the other did.
+// TestConflictByWayOfWhoLacksIt has two nodes change a file at once, of which both hear by way of a third that does not
+// have it on its disk, and then from each other: what one of them wrote is kept beside what the other did.
 func TestConflictByWayOfWhoLacksIt(t *testing.T) {
 	t.Parallel()
 	const name = "x:y"

@@ -15,7 +15,8 @@ import (
 	"resonate/syncproto"
 )
 
-// TestFarPeerGetsFewBytesAlong: a message to a peer over a slow line must not wait behind all small files that were just found.
+// TestFarPeerGetsFewBytesAlong: a message to a peer over a slow line must not wait behind all small files that were
+// just found.
 func TestFarPeerGetsFewBytesAlong(t *testing.T) {
 	t.Parallel()
 	const size, count = 8000, 60
@@ -41,8 +42,8 @@ func TestFarPeerGetsFewBytesAlong(t *testing.T) {
 	}
 }
 
-// TestSmallFilesKeepALimit: where what is sent is limited, small files go with their announcements only as far as there is room, just
-// written or long there; the announcements themselves go all the same.
+// TestSmallFilesKeepALimit: where what is sent is limited, small files go with their announcements only as far as there
+// is room, just written or long there; the announcements themselves go all the same.
 func TestSmallFilesKeepALimit(t *testing.T) {
 	const size = 8000
 	for _, row := range []struct {
@@ -111,7 +112,8 @@ func TestLazyPeerGetsWhatItUses(t *testing.T) {
 	}
 }
 
-// TestBytesStayUntilTold has a node come to rest with a small file still to be announced: it need not be read again for that.
+// TestBytesStayUntilTold has a node come to rest with a small file still to be announced: it need not be read again for
+// that.
 func TestBytesStayUntilTold(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "x"}), startNode(t, "b", nil)
@@ -136,7 +138,8 @@ func TestBytesStayUntilTold(t *testing.T) {
 	})
 }
 
-// TestFullDiskHearsOfDeletions has a node be told of more files than it has room for, and then of a deletion that makes some.
+// TestFullDiskHearsOfDeletions has a node be told of more files than it has room for, and then of a deletion that makes
+// some.
 func TestFullDiskHearsOfDeletions(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

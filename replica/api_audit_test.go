@@ -19,7 +19,8 @@ import (
 	"resonate/syncproto"
 )
 
-// audited returns what a node's audit holds about path, and sees to it that its chain is whole. The node may have ended.
+// audited returns what a node's audit holds about path, and sees to it that its chain is whole. The node may have
+// ended.
 func (n *node) audited(path string) (list []control.Audited) {
 	n.t.Helper()
 	state := n.replica().State()
@@ -86,8 +87,8 @@ func (n *node) wantAudit(path string, nodes map[string]string, want ...string) {
 	})
 }
 
-// TestAuditTellsWhoSaidIt has a member tell versions in the name of a third one, and of the node itself: the audit has them as its
-// word, and knows which of its own the node never made.
+// TestAuditTellsWhoSaidIt has a member tell versions in the name of a third one, and of the node itself: the audit has
+// them as its word, and knows which of its own the node never made.
 func TestAuditTellsWhoSaidIt(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"mine": "1", "other": "1"})

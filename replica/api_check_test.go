@@ -18,8 +18,8 @@ import (
 	"resonate/reconcile"
 )
 
-// TestCheckFindsDamage plants damage in a node that does not run; checks it, which changes nothing; mends it; and has the
-// daemon and its peer put right what takes them.
+// TestCheckFindsDamage plants damage in a node that does not run; checks it, which changes nothing; mends it; and has
+// the daemon and its peer put right what takes them.
 func TestCheckFindsDamage(t *testing.T) {
 	t.Parallel()
 	for _, row := range damages {
@@ -86,8 +86,8 @@ func TestCheckAloneLoadsEveryRecord(t *testing.T) {
 	a.sound()
 }
 
-// TestDaemonMendsItsIndex starts a daemon on a damaged index without any check: it mends what it cannot read, and does not
-// take for deleted what it lost.
+// TestDaemonMendsItsIndex starts a daemon on a damaged index without any check: it mends what it cannot read, and does
+// not take for deleted what it lost.
 func TestDaemonMendsItsIndex(t *testing.T) {
 	t.Parallel()
 	for _, row := range damages {
@@ -216,8 +216,8 @@ func TestRotBesideAWrongList(t *testing.T) {
 	a.sound()
 }
 
-// TestRotWithoutPeers has damaged content while nobody can be asked: it is held, over a restart too, and the user may take it
-// for good.
+// TestRotWithoutPeers has damaged content while nobody can be asked: it is held, over a restart too, and the user may
+// take it for good.
 func TestRotWithoutPeers(t *testing.T) {
 	a := startOld(t, "a", tree{"f": "content"})
 	settled(t, a)
@@ -247,8 +247,8 @@ func TestRotWithoutPeers(t *testing.T) {
 	}
 }
 
-// TestCheckOfALiveFolder checks a folder, again and again, in which files and directories come, change, move and go, at both
-// nodes: nothing that is only late is a difference.
+// TestCheckOfALiveFolder checks a folder, again and again, in which files and directories come, change, move and go, at
+// both nodes: nothing that is only late is a difference.
 func TestCheckOfALiveFolder(t *testing.T) {
 	a, b := newNode(t, "a", files(40, "start")), newNode(t, "b", nil)
 	for _, n := range []*node{a, b} {
@@ -300,7 +300,8 @@ func (n *node) churn(ctx context.Context) {
 	}
 }
 
-// TestCheckAfterAKill checks a folder whose daemon was killed before it wrote down what it had swapped in: that is no damage.
+// TestCheckAfterAKill checks a folder whose daemon was killed before it wrote down what it had swapped in: that is no
+// damage.
 func TestCheckAfterAKill(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {

@@ -9,8 +9,9 @@ import (
 	"resonate/syncproto"
 )
 
-// TestDirectoryIsGoneLast has a peer delete a directory before what lies in it, as it may where a file has gone elsewhere and is still on its way there:
-// another peer hears of the directory last, and does not take what is left in it for something that somebody keeps.
+// TestDirectoryIsGoneLast has a peer delete a directory before what lies in it, as it may where a file has gone
+// elsewhere and is still on its way there: another peer hears of the directory last, and does not take what is left in
+// it for something that somebody keeps.
 func TestDirectoryIsGoneLast(t *testing.T) {
 	goneLast(t, startNode(t, "a", tree{"stays": "s"}), "d")
 }

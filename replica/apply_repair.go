@@ -14,10 +14,10 @@ import (
 )
 
 // Each name of an inode has its own versions, and these arrive one by one. So metadata that were set through one name
-// may differ for a moment from what is agreed for another. A conflict copy, too, may use an inode whose metadata have
-// changed meanwhile. The loop therefore compares each new record with the synced entry. If they still differ when the
-// path is quiet, it applies the entry again. It sets the metadata in place, or gives the path its own file if other
-// names of the inode have other entries, or makes a hard link if the names are agreed to be one file.
+// may differ for a moment from the entry of another. A conflict copy, too, may use an inode whose metadata have changed
+// meanwhile. The loop therefore compares each new record with the synced entry. If they still differ when the path is
+// quiet, it applies the entry again. It sets the metadata in place, or gives the path its own file if other names of
+// the inode have other entries, or makes a hard link if the entries say that they are one file.
 
 // attempts counts the tries to make the disk match an entry.
 type attempts struct {
@@ -121,7 +121,7 @@ func (r *Replica) attemptsAt(path string, e *merkle.Entry) attempts {
 }
 
 // firstNames maps each name with the given link ID to the first name of the same file, whose inode it must share. It
-// leaves out names that are not on disk as agreed.
+// leaves out names that are not on disk as synced.
 func (r *Replica) firstNames(link merkle.Hash) map[string]string {
 	names := make(map[string]string)
 	var firsts []string // one for each file: names whose entries differ are different files
@@ -194,7 +194,7 @@ func (r *Replica) scanIfChanged(path string) {
 	}
 	info, err := r.root.Lstat(path)
 	ahead := info.CTime > time.Now().UnixNano() // the clock was set back: each scan would find a change
-	// Treat it like an event: the file may have changed in the same clock tick as the last look.
+	// Treat it like an event: the file may have changed in the same clock tick as the last scan.
 	if err != nil || !folder.SameDisk(disk, info) || !ahead && r.attributesStale(disk, info, true) {
 		r.scanPath(path, false)
 	}

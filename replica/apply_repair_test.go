@@ -14,8 +14,8 @@ import (
 	"resonate/transfer"
 )
 
-// TestWrittenUnderANameThatGoes has a file written through one of its names, which is removed before that is looked at: the kernel
-// tells of no change under the others.
+// TestWrittenUnderANameThatGoes has a file written through one of its names, which is removed before that is looked at:
+// the kernel tells of no change under the others.
 func TestWrittenUnderANameThatGoes(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -89,8 +89,8 @@ func recordAt(n *node, r *Replica, paths ...string) {
 	}
 }
 
-// TestWhatIsNotAsAgreedIsPutInAgain leaves at one of two nodes what is not agreed, recorded as if it was: as it happens where names
-// share an inode and their versions come in one by one.
+// TestWhatIsNotAsAgreedIsPutInAgain leaves at one of two nodes what is not agreed, recorded as if it was: as it happens
+// where names share an inode and their versions come in one by one.
 func TestWhatIsNotAsAgreedIsPutInAgain(t *testing.T) {
 	t.Parallel()
 	old := time.Unix(1e9, 0)
@@ -168,7 +168,8 @@ func TestWhatIsNotAsAgreedIsPutInAgain(t *testing.T) {
 	}
 }
 
-// TestStrangersPart leaves at one of two nodes an inode that names of different files share: they come apart, and the others' names stay.
+// TestStrangersPart leaves at one of two nodes an inode that names of different files share: they come apart, and the
+// others' names stay.
 func TestStrangersPart(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct{ name, keeps, comes string }{
@@ -226,8 +227,8 @@ func TestPartsOfNothing(t *testing.T) {
 	eventually(t, "no temporary files", func() string { return leftovers(a, b) })
 }
 
-// TestPartSurvivesALostSource has a fetch begin when the session with its only source is over already: what an earlier try has left
-// stays known.
+// TestPartSurvivesALostSource has a fetch begin when the session with its only source is over already: what an earlier
+// try has left stays known.
 func TestPartSurvivesALostSource(t *testing.T) {
 	a, b := startNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil)
 	connect(a, b)
@@ -247,8 +248,8 @@ func TestPartSurvivesALostSource(t *testing.T) {
 	})
 }
 
-// TestChangedUnderAnotherName has a file with two names changed by way of a third one, of which no event tells the node: it is seen when all is at
-// rest after the next change of one of the names.
+// TestChangedUnderAnotherName has a file with two names changed by way of a third one, of which no event tells the
+// node: it is seen when all is at rest after the next change of one of the names.
 func TestChangedUnderAnotherName(t *testing.T) {
 	n := startNode(t, "a", tree{"f": "base"})
 	n.hardLink("f", "g")

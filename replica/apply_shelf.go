@@ -28,7 +28,7 @@ func (r *Replica) isOffDisk(path string) bool {
 	return r.catalog.CurrentDisk(path).Kind == 0 || h != nil && h.reinstated && h.attrs == nil
 }
 
-// storeOffDisk makes e agreed, although this disk cannot store its name.
+// storeOffDisk shelves e: it adds it to the tree, although this disk cannot store its name.
 func (r *Replica) storeOffDisk(in *incoming, e *merkle.Entry) error {
 	o := r.shelf.Obstacle(in.path)
 	if o == nil { // it has just gone

@@ -17,7 +17,8 @@ import (
 	"resonate/internal/level"
 )
 
-// newFolding makes a node, not started, on a file system that takes FOO and foo for one, and refuses names with a colon.
+// newFolding makes a node, not started, on a file system that takes FOO and foo for one, and refuses names with a
+// colon.
 func newFolding(t testing.TB, name string, tr tree) *node {
 	t.Helper()
 	n := newNode(t, name, nil)
@@ -92,8 +93,8 @@ func passedOn(t testing.TB, want tree, a, middle, c *node) {
 	settledWith(t, []*node{a, middle, c}, func() string { return differing(want, []*node{a, c}) })
 }
 
-// TestTwinsOnAFoldingDisk has names that are one on the disk of the node in the middle go through it: it has one of them, tells the
-// other, and the third node gets both.
+// TestTwinsOnAFoldingDisk has names that are one on the disk of the node in the middle go through it: it has one of
+// them, tells the other, and the third node gets both.
 func TestTwinsOnAFoldingDisk(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -306,8 +307,8 @@ func TestRefusedDirectoryIsGoneLast(t *testing.T) {
 	goneLast(t, startFolding(t, "a", tree{"stays": "s"}), "d:")
 }
 
-// TestShelvedOverARestart has a folding node killed and started again: nothing is deleted or overwritten, all is told as before,
-// and what was on the shelf is put in place when it can be.
+// TestShelvedOverARestart has a folding node killed and started again: nothing is deleted or overwritten, all is told
+// as before, and what was on the shelf is put in place when it can be.
 func TestShelvedOverARestart(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -343,8 +344,8 @@ func TestShelvedOverARestart(t *testing.T) {
 	b.sound() // without a daemon
 }
 
-// TestTwinMadeHere has a user of a folding node make a name that a peer makes otherwise at the same time, and edit through the
-// spelling that is not here.
+// TestTwinMadeHere has a user of a folding node make a name that a peer makes otherwise at the same time, and edit
+// through the spelling that is not here.
 func TestTwinMadeHere(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -376,8 +377,8 @@ func TestTwinMadeHere(t *testing.T) {
 	b.sound()
 }
 
-// TestRandomTwins has names that fold written, renamed and removed at random on both sides of a folding node, and on it: the trees become
-// equal, the others hold all, and the folding node, which is killed once, one of each name.
+// TestRandomTwins has names that fold written, renamed and removed at random on both sides of a folding node, and on
+// it: the trees become equal, the others hold all, and the folding node, which is killed once, one of each name.
 func TestRandomTwins(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

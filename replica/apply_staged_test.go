@@ -71,7 +71,8 @@ func (n *node) wantNothingTemporary() {
 	}
 }
 
-// TestDirectoryAppearsWhole looks at the receiver's folder all the time: a new directory is never seen without all that is in it.
+// TestDirectoryAppearsWhole looks at the receiver's folder all the time: a new directory is never seen without all that
+// is in it.
 func TestDirectoryAppearsWhole(t *testing.T) {
 	t.Parallel()
 	tr := newDirectory(200)
@@ -252,8 +253,8 @@ func TestBuildDoesNotWaitForever(t *testing.T) {
 	until(t, "d/late is there", func() bool { return n.tree()["d/late"] == "y" })
 }
 
-// TestDirectoryChangesWhenItIsLetOut has a new directory change in the moment in which the lock comes for which it waits: what lies in it is not let
-// out before it.
+// TestDirectoryChangesWhenItIsLetOut has a new directory change in the moment in which the lock comes for which it
+// waits: what lies in it is not let out before it.
 func TestDirectoryChangesWhenItIsLetOut(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
@@ -315,8 +316,8 @@ func TestDirectoryInAFilesPlaceForAMoment(t *testing.T) {
 	holds(t, tree{"f": "text"}, n)
 }
 
-// TestWhatWaitedJoinsItsDirectories has a new directory come while the one that it is in is being written. When that is in place, all of it is put
-// together at once, and not when what waits is looked at again.
+// TestWhatWaitedJoinsItsDirectories has a new directory come while the one that it is in is being written. When that is
+// in place, all of it is put together at once, and not when what waits is looked at again.
 func TestWhatWaitedJoinsItsDirectories(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)

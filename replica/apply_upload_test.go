@@ -54,7 +54,8 @@ func (n *node) put(q control.FilePut, content string) (v control.FileVersion, cr
 	return n.replica().PutReceived(n.t.Context(), w, q, a.Grant.Token)
 }
 
-// A node is killed the moment that a put was answered: what was put is what is agreed after the restart, and no edit of somebody.
+// A node is killed the moment that a put was answered: what was put is what is agreed after the restart, and no edit of
+// somebody.
 func TestPutSurvivesAKill(t *testing.T) {
 	a := newNode(t, "a", tree{"f": "old"})
 	withLocks(a)

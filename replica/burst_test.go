@@ -252,8 +252,9 @@ func TestNoBurst(t *testing.T) {
 	}
 }
 
-// TestADirectoryInPlaceOfAFile has files replaced by directories, and another one deleted, which may be the begin of a burst: what is in the directories
-// must not be told before that is judged, for peers would keep the files as conflict copies, to make way.
+// TestADirectoryInPlaceOfAFile has files replaced by directories, and another one deleted, which may be the begin of a
+// burst: what is in the directories must not be told before that is judged, for peers would keep the files as conflict
+// copies, to make way.
 func TestADirectoryInPlaceOfAFile(t *testing.T) {
 	before, want := tree{"gone": "soon"}, tree{}
 	for i := range 20 {
@@ -285,8 +286,8 @@ func (w *wire) restarts(n *node) {
 	w.restore()
 }
 
-// TestHeldIsFewByNow has most of a burst approved, and the node start again: what is left is no burst by itself, and waits for the user's word all the
-// same.
+// TestHeldIsFewByNow has most of a burst approved, and the node start again: what is left is no burst by itself, and
+// waits for the user's word all the same.
 func TestHeldIsFewByNow(t *testing.T) {
 	t.Parallel()
 	base := files(150, "content")
@@ -346,7 +347,8 @@ func TestRevertGoesOnAfterARestart(t *testing.T) {
 	}
 }
 
-// TestHeldIsBackByItself has a user bring back what a burst has deleted, from a copy of his own: nothing of it is held any more.
+// TestHeldIsBackByItself has a user bring back what a burst has deleted, from a copy of his own: nothing of it is held
+// any more.
 func TestHeldIsBackByItself(t *testing.T) {
 	t.Parallel()
 	base := files(150, "content")
@@ -364,7 +366,8 @@ func TestHeldIsBackByItself(t *testing.T) {
 	until(t, "nothing is held", func() bool { return len(a.status().Held) == 0 })
 }
 
-// TestBurstBesideABatch has a command delete a file under its lock while a burst elsewhere is held: the command's changes go out when it has ended.
+// TestBurstBesideABatch has a command delete a file under its lock while a burst elsewhere is held: the command's
+// changes go out when it has ended.
 func TestBurstBesideABatch(t *testing.T) {
 	t.Parallel()
 	base := files(150, "content")
@@ -394,7 +397,8 @@ func TestBurstBesideABatch(t *testing.T) {
 	eventually(t, "the batch is out as a whole", func() string { return b.tree().diff(base) })
 }
 
-// TestEditAfterApproval has a user go on with his work as soon as he has approved a burst: what he does then is no part of it.
+// TestEditAfterApproval has a user go on with his work as soon as he has approved a burst: what he does then is no part
+// of it.
 func TestEditAfterApproval(t *testing.T) {
 	t.Parallel()
 	base := files(250, "content")

@@ -148,7 +148,8 @@ func TestChangesMadeApart(t *testing.T) {
 	}
 }
 
-// TestIgnoredCopiesAreKept has a node that ignores conflict copies find a conflict, and keep the other's version, before that one hears of it.
+// TestIgnoredCopiesAreKept has a node that ignores conflict copies find a conflict, and keep the other's version,
+// before that one hears of it.
 func TestIgnoredCopiesAreKept(t *testing.T) {
 	t.Parallel()
 	a, b, w := apart(t, tree{"f": "base"})

@@ -26,7 +26,8 @@ func (n *node) isSuspect(p string) bool {
 	return false
 }
 
-// crashed returns two nodes that have synced files. The machine of the first is down, and its next start is another boot.
+// crashed returns two nodes that have synced files. The machine of the first is down, and its next start is another
+// boot.
 func crashed(t *testing.T, files tree) (a, b *node, w *wire) {
 	a, b = startNode(t, "a", files), startNode(t, "b", nil)
 	w = connect(a, b)
@@ -200,8 +201,8 @@ func TestGroupThatFailsAtTheEnd(t *testing.T) {
 	}
 }
 
-// TestEndWhileCallsComeIn ends a node while goroutines of its own hand things to its loop: none of them holds up the end, after which what was
-// not written down would be taken for somebody's changes.
+// TestEndWhileCallsComeIn ends a node while goroutines of its own hand things to its loop: none of them holds up the
+// end, after which what was not written down would be taken for somebody's changes.
 func TestEndWhileCallsComeIn(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"f": "x"})

@@ -21,8 +21,8 @@ func farApart(a, b *node) *wire {
 	return w
 }
 
-// TestSmallEditNeedsNoAnswer has new and changed small files, and a small new directory, come in at a far peer without it
-// asking for anything: half a round trip is all that they take.
+// TestSmallEditNeedsNoAnswer has new and changed small files, and a small new directory, come in at a far peer without
+// it asking for anything: half a round trip is all that they take.
 func TestSmallEditNeedsNoAnswer(t *testing.T) {
 	t.Parallel()
 	tr := tree{"f": "before", "d/g": "g"}
@@ -43,7 +43,8 @@ func TestSmallEditNeedsNoAnswer(t *testing.T) {
 	}
 }
 
-// TestFarPeersAreAskedOverMoreStreams has all streams to a far peer opened before there is work for them, and much fetched over them.
+// TestFarPeersAreAskedOverMoreStreams has all streams to a far peer opened before there is work for them, and much
+// fetched over them.
 func TestFarPeersAreAskedOverMoreStreams(t *testing.T) {
 	t.Parallel()
 	tr := tree{"long": noise(1, 4<<20)}
@@ -91,8 +92,8 @@ func (v *versions) List(_ string, content merkle.Hash) (merkle.BlockList, error)
 	return list, err
 }
 
-// TestEditOfLongFileComesWithItsDifference has a long file changed. The block list, told as the difference to that of the version that the
-// node has, is not asked for; told as the difference to another one, or wrongly, it is.
+// TestEditOfLongFileComesWithItsDifference has a long file changed. The block list, told as the difference to that of
+// the version that the node has, is not asked for; told as the difference to another one, or wrongly, it is.
 func TestEditOfLongFileComesWithItsDifference(t *testing.T) {
 	t.Parallel()
 	first := noise(1, 14<<20)

@@ -210,8 +210,8 @@ func TestFetchFromTwo(t *testing.T) {
 	}
 }
 
-// waitsFor stops what comes over one wire after some of it, until as much came over the other: how the two share the work is else a
-// matter of who runs first.
+// waitsFor stops what comes over one wire after some of it, until as much came over the other: how the two share the
+// work is else a matter of who runs first.
 func waitsFor(other *wire) func(int64) {
 	return func(total int64) {
 		for end := time.Now().Add(10 * time.Second); total > 2<<20 && other.blocks.Load() < 1<<20 && time.Now().Before(end); {

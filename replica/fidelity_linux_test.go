@@ -16,8 +16,9 @@ import (
 	"resonate/internal/level"
 )
 
-// TestRsyncFindsNothingToDo has a tree as a system has it, with every oddity that is kept, travel; and asks rsync, which judges by rules of
-// its own, whether the two sides differ. RESONATE_SYSTEM_TREE names a tree to be copied in beside it, such as /usr/share.
+// TestRsyncFindsNothingToDo has a tree as a system has it, with every oddity that is kept, travel; and asks rsync,
+// which judges by rules of its own, whether the two sides differ. RESONATE_SYSTEM_TREE names a tree to be copied in
+// beside it, such as /usr/share.
 func TestRsyncFindsNothingToDo(t *testing.T) {
 	level.E2E(t)
 	needsRoot(t)

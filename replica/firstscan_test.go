@@ -21,7 +21,8 @@ func (n *node) lateScan() (begin func()) {
 	}
 }
 
-// TestPeersBeforeTheFirstScan has a peer's changes come in after a loss of power before the first scan has seen what that has left.
+// TestPeersBeforeTheFirstScan has a peer's changes come in after a loss of power before the first scan has seen what
+// that has left.
 func TestPeersBeforeTheFirstScan(t *testing.T) {
 	t.Parallel()
 	base := tree{"f": "agreed", "d/x": "x", "d/y": "y", "g": "stays"}
@@ -75,8 +76,8 @@ func TestPeersBeforeTheFirstScan(t *testing.T) {
 	}
 }
 
-// TestUserBeforeTheFirstScan has a user at work after a loss of power, before the first scan is over: that is a change, as is what was done before the
-// daemon started.
+// TestUserBeforeTheFirstScan has a user at work after a loss of power, before the first scan is over: that is a change,
+// as is what was done before the daemon started.
 func TestUserBeforeTheFirstScan(t *testing.T) {
 	t.Parallel()
 	base := tree{"f": "agreed", "d/x": "x", "d/y": "y"}

@@ -13,8 +13,8 @@ import (
 	"resonate/replica/internal/session"
 )
 
-// TestRestGivesMemoryBack has a replica come to rest after much work: block lists that lie in the index leave the memory, and are
-// still there when asked for.
+// TestRestGivesMemoryBack has a replica come to rest after much work: block lists that lie in the index leave the
+// memory, and are still there when asked for.
 func TestRestGivesMemoryBack(t *testing.T) {
 	n := startNode(t, "a", tree{"f": "content"})
 	known := func(r *Replica) bool { rec := r.catalog.Record("f"); return rec != nil && rec.Blocks() != nil }
@@ -49,7 +49,8 @@ func TestRestGivesMemoryBack(t *testing.T) {
 // maxFileMemory is how many bytes of memory a file may take, names included.
 const maxFileMemory = 200
 
-// fileMemory returns how many bytes of memory what is known of each of n files takes, once they are loaded: entry, record and name.
+// fileMemory returns how many bytes of memory what is known of each of n files takes, once they are loaded: entry,
+// record and name.
 func fileMemory(n int) float64 {
 	const each = 100 // files in a directory, and entries that one operation touched
 	r := &Replica{sessions: new(session.Manager)}

@@ -115,7 +115,8 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// A directory, and the folder, come back as they were: what was made and deleted in between, such as the lock of a program, does not.
+// A directory, and the folder, come back as they were: what was made and deleted in between, such as the lock of a
+// program, does not.
 func TestRestoreDirectory(t *testing.T) {
 	t.Parallel()
 	base := tree{"repo/index": "one", "repo/refs/main": "1", "f": "f", "g": "g"}
@@ -202,8 +203,8 @@ func TestTrimHistory(t *testing.T) {
 	}
 }
 
-// TestTrimWhatStoodBriefly has a log that was replaced each minute for two hours. Its versions do not drive out what was deleted before, nor the version of
-// it that had stood for long.
+// TestTrimWhatStoodBriefly has a log that was replaced each minute for two hours. Its versions do not drive out what
+// was deleted before, nor the version of it that had stood for long.
 func TestTrimWhatStoodBriefly(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n", nil)
@@ -239,7 +240,8 @@ func TestTrimWhatStoodBriefly(t *testing.T) {
 	}
 }
 
-// TestTrimEmptyDirectories has directories in the history that were deleted as a whole, in which there were others without any file.
+// TestTrimEmptyDirectories has directories in the history that were deleted as a whole, in which there were others
+// without any file.
 func TestTrimEmptyDirectories(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n", nil)
@@ -266,8 +268,9 @@ func TestTrimEmptyDirectories(t *testing.T) {
 	}
 }
 
-// TestTrimHistoryPastWhatStays has something in the history that cannot be removed, as the files of another user in a directory that was deleted as a
-// whole: the rest is brought within its bounds all the same, and nothing newer goes in place of it.
+// TestTrimHistoryPastWhatStays has something in the history that cannot be removed, as the files of another user in a
+// directory that was deleted as a whole: the rest is brought within its bounds all the same, and nothing newer goes in
+// place of it.
 func TestTrimHistoryPastWhatStays(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n", nil)

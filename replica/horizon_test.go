@@ -97,7 +97,8 @@ func TestMemberThatIsAwayKeepsTombstones(t *testing.T) {
 	forgotten(t, "f", a, b, c)
 }
 
-// TestWitnessKeepsNoTombstones has a deletion forgotten while a witness is away, and a witness with its empty tree delete nothing.
+// TestWitnessKeepsNoTombstones has a deletion forgotten while a witness is away, and a witness with its empty tree
+// delete nothing.
 func TestWitnessKeepsNoTombstones(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "f", "h": "h"}), startNode(t, "b", nil)
@@ -194,8 +195,8 @@ func TestRestoredIndexResurrectsNothing(t *testing.T) {
 	}
 }
 
-// TestWhatIsLostHereWasNotDeleted has a node lose what it once wrote, and its peer has. It lacks that when they meet again, and has changed something
-// else by then, so that its own stamps are above those of what it lacks.
+// TestWhatIsLostHereWasNotDeleted has a node lose what it once wrote, and its peer has. It lacks that when they meet
+// again, and has changed something else by then, so that its own stamps are above those of what it lacks.
 func TestWhatIsLostHereWasNotDeleted(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -244,7 +245,8 @@ func TestWhatIsLostHereWasNotDeleted(t *testing.T) {
 	}
 }
 
-// TestBackupOfBeforeTheFirstPeer takes a node back to when it knew of no other, and has it change something before it meets the others again.
+// TestBackupOfBeforeTheFirstPeer takes a node back to when it knew of no other, and has it change something before it
+// meets the others again.
 func TestBackupOfBeforeTheFirstPeer(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"stays": "s"}), startNode(t, "b", nil)

@@ -39,8 +39,8 @@ func (c *choices) below(n int) int {
 
 func one[T any](c *choices, list ...T) T { return list[c.below(len(list))] }
 
-// A hostile is a member that says whatever could lead out of a folder, or cost its node too much. Where a lie ends the session
-// it begins another one.
+// A hostile is a member that says whatever could lead out of a folder, or cost its node too much. Where a lie ends the
+// session it begins another one.
 type hostile struct {
 	t       testing.TB
 	n       *node
@@ -393,7 +393,8 @@ func (h *hostile) judge() {
 	h.told = h.told[max(0, len(h.told)-len(h.outside.secret)):]
 }
 
-// startVictim starts a node with links that lead out, and a user who swaps a directory and such a link, again and again.
+// startVictim starts a node with links that lead out, and a user who swaps a directory and such a link, again and
+// again.
 func startVictim(t testing.TB) *outside {
 	n := newNode(t, "n", tree{
 		"victim": "mine", "d/f": "f", "way/secret": "inside", "way/sub/deep": "inside", "way/empty/": "", "up": "-> ..",
@@ -437,8 +438,8 @@ func swap(t testing.TB, n *node) {
 	}()
 }
 
-// TestHostileMember has a member say what it likes, while a user swaps a directory and a link that leads out. No other test runs meanwhile: how much memory
-// is in use is looked at, too.
+// TestHostileMember has a member say what it likes, while a user swaps a directory and a link that leads out. No other
+// test runs meanwhile: how much memory is in use is looked at, too.
 func TestHostileMember(t *testing.T) {
 	rounds := 4
 	if testing.Short() {

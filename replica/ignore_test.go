@@ -291,7 +291,8 @@ func TestLeftDirectoryComesBack(t *testing.T) {
 	}
 }
 
-// TestRulesGoLast has a peer remove a directory bit by bit, its rule file early: what that has ignored is not to be sent.
+// TestRulesGoLast has a peer remove a directory bit by bit, its rule file early: what that has ignored is not to be
+// sent.
 func TestRulesGoLast(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"d/" + rule: "*.log\n"})
@@ -457,7 +458,8 @@ func TestMovedDirectoryWithIgnored(t *testing.T) {
 	}
 }
 
-// TestWhoIgnoresPassesNothingOn has a file come by way of a node that ignores it, and so has nothing of it but the word.
+// TestWhoIgnoresPassesNothingOn has a file come by way of a node that ignores it, and so has nothing of it but the
+// word.
 func TestWhoIgnoresPassesNothingOn(t *testing.T) {
 	t.Parallel()
 	a, between, b := startNode(t, "a", tree{"big/x": noise(1, 1<<20), "f": "f"}), startNode(t, "between", nil), startNode(t, "b", nil)
@@ -476,8 +478,8 @@ func TestWhoIgnoresPassesNothingOn(t *testing.T) {
 	}
 }
 
-// TestConflictOverWhoIgnores has two nodes change a file at once that see each other by way of one alone that ignores it: who lacks the other's version is told so, and
-// as long as that lasts nobody takes it for something that goes on.
+// TestConflictOverWhoIgnores has two nodes change a file at once that see each other by way of one alone that ignores
+// it: who lacks the other's version is told so, and as long as that lasts nobody takes it for something that goes on.
 func TestConflictOverWhoIgnores(t *testing.T) {
 	t.Parallel()
 	a, between, c := startNode(t, "a", tree{"f": "base"}), startNode(t, "between", nil), startNode(t, "c", nil)

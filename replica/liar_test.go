@@ -201,8 +201,8 @@ func TestLiesEndTheSession(t *testing.T) {
 	}
 }
 
-// TestAsksForOneSubtreeManyTimes has one message ask for the same directory as often as fits in: it costs no more than once.
-// It counts the allocations of the whole process, so it runs alone.
+// TestAsksForOneSubtreeManyTimes has one message ask for the same directory as often as fits in: it costs no more than
+// once. It counts the allocations of the whole process, so it runs alone.
 func TestAsksForOneSubtreeManyTimes(t *testing.T) {
 	files := make(tree)
 	for i := range 1000 {
@@ -223,8 +223,8 @@ func TestAsksForOneSubtreeManyTimes(t *testing.T) {
 	}
 }
 
-// TestTellsOfNodesThatAreNone has a member tell what nodes have seen that nobody ever met: nobody else is told of them, and tombstones do not wait
-// for them.
+// TestTellsOfNodesThatAreNone has a member tell what nodes have seen that nobody ever met: nobody else is told of them,
+// and tombstones do not wait for them.
 func TestTellsOfNodesThatAreNone(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "f", "g": "g"}), startNode(t, "b", nil)

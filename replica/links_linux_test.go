@@ -9,8 +9,8 @@ import (
 	"resonate/beneath"
 )
 
-// TestLinkThatWaitsIsMadeAnew has a file change through its first name while another name of it, made already, waits for who writes to what it
-// replaces. What is agreed of the two differs from then on, so they are two files.
+// TestLinkThatWaitsIsMadeAnew has a file change through its first name while another name of it, made already, waits
+// for who writes to what it replaces. What is agreed of the two differs from then on, so they are two files.
 func TestLinkThatWaitsIsMadeAnew(t *testing.T) {
 	needsLinux(t, "leases")
 	t.Parallel()
@@ -65,8 +65,8 @@ func TestLinkThatWaitsIsMadeAnew(t *testing.T) {
 	}
 }
 
-// TestAttributeSetByANameThatGoes sets an attribute of a file by a name that is taken from it here in the same instant, for a peer: no event
-// tells of its other name.
+// TestAttributeSetByANameThatGoes sets an attribute of a file by a name that is taken from it here in the same instant,
+// for a peer: no event tells of its other name.
 func TestAttributeSetByANameThatGoes(t *testing.T) {
 	t.Parallel()
 	withXattrs(t)
@@ -96,8 +96,8 @@ func TestAttributeSetByANameThatGoes(t *testing.T) {
 	}
 }
 
-// TestAttributeSetInTheSameTick has an attribute set just after the attributes were read, by a name that is gone before anybody looks: the time of the
-// change is that of the clock's last tick, before they were read.
+// TestAttributeSetInTheSameTick has an attribute set just after the attributes were read, by a name that is gone before
+// anybody looks: the time of the change is that of the clock's last tick, before they were read.
 func TestAttributeSetInTheSameTick(t *testing.T) {
 	t.Parallel()
 	withXattrs(t)

@@ -302,8 +302,8 @@ func (n *node) stays(p string) {
 	}
 }
 
-// TestLastNameIsKept has a user take away all names of a file of which another was just made here, and is not needed: nobody but that
-// name has the content any more.
+// TestLastNameIsKept has a user take away all names of a file of which another was just made here, and is not needed:
+// nobody but that name has the content any more.
 func TestLastNameIsKept(t *testing.T) {
 	for _, gone := range []bool{false, true} {
 		n := newNode(t, "a", tree{"f": "linked"})
@@ -328,7 +328,8 @@ func TestLastNameIsKept(t *testing.T) {
 	}
 }
 
-// TestLastNameIsKeptAfterAKill is the same, where the node is killed before it takes that name away: what is agreed of f was never here again.
+// TestLastNameIsKeptAfterAKill is the same, where the node is killed before it takes that name away: what is agreed of
+// f was never here again.
 func TestLastNameIsKeptAfterAKill(t *testing.T) {
 	for _, gone := range []bool{false, true} {
 		n := startNode(t, "a", tree{"f": "linked"})
@@ -353,8 +354,8 @@ func TestLastNameIsKeptAfterAKill(t *testing.T) {
 	}
 }
 
-// TestNameThatWaitsIsLookedBeyond has a user change a file through its first name, and take that away, while it waits for a lock to become one
-// of two names.
+// TestNameThatWaitsIsLookedBeyond has a user change a file through its first name, and take that away, while it waits
+// for a lock to become one of two names.
 func TestNameThatWaitsIsLookedBeyond(t *testing.T) {
 	n := startNode(t, "a", tree{"f": "base"})
 	until(t, "f is agreed", func() bool { return n.entry("f") != nil })
@@ -370,8 +371,8 @@ func TestNameThatWaitsIsLookedBeyond(t *testing.T) {
 	until(t, "g has changed", func() bool { return n.entry("g").Size == int64(len("changed through f")) })
 }
 
-// TestMetadataBesideAWrite has a peer change the metadata of one name of a file that a user has written to, while the other name waits for a lock to
-// be let out with that.
+// TestMetadataBesideAWrite has a peer change the metadata of one name of a file that a user has written to, while the
+// other name waits for a lock to be let out with that.
 func TestMetadataBesideAWrite(t *testing.T) {
 	a, b := newNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil)
 	a.hardLink("f", "g")

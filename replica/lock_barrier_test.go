@@ -32,8 +32,8 @@ func TestNewestIsAskedForOverAThird(t *testing.T) {
 	}
 }
 
-// TestManyBarriersAtATime has a peer ask far more often to be told all than can be answered by then, as one does on which scripts lock or look for files
-// while much is still to be told: the session lasts.
+// TestManyBarriersAtATime has a peer ask far more often to be told all than can be answered by then, as one does on
+// which scripts lock or look for files while much is still to be told: the session lasts.
 func TestManyBarriersAtATime(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "f"}), startNode(t, "b", nil)

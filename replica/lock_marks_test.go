@@ -27,8 +27,8 @@ func (n *node) hasModes(what string, want map[string]fs.FileMode) {
 
 func treeScope(path string) locking.Scope { return locking.Scope{Kind: locking.Tree, Path: path} }
 
-// TestMarksAreBounded marks nothing under a lock on more files than the bound, and what others hold beside it all the same; also where the
-// bound is passed by files that come later.
+// TestMarksAreBounded marks nothing under a lock on more files than the bound, and what others hold beside it all the
+// same; also where the bound is passed by files that come later.
 func TestMarksAreBounded(t *testing.T) {
 	t.Parallel()
 	const most = 2 * marks.PerTurn
@@ -52,8 +52,8 @@ func TestMarksAreBounded(t *testing.T) {
 	a.hasModes("one is marked", map[string]fs.FileMode{"small/f": 0o444, "big/0": 0o644})
 }
 
-// TestMarksAfterAKill kills a node whose files are marked: a check of the folder finds nothing, and the next start undoes the marks. A clean end
-// undoes them at once.
+// TestMarksAfterAKill kills a node whose files are marked: a check of the folder finds nothing, and the next start
+// undoes the marks. A clean end undoes them at once.
 func TestMarksAfterAKill(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "f", "dir/g": "g"})

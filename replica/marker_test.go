@@ -201,7 +201,8 @@ func TestRefusedFolders(t *testing.T) {
 	}
 }
 
-// TestPlaceIsWrittenOnce: what a node is known by after a change of device numbers is never truncated, and so never lost.
+// TestPlaceIsWrittenOnce: what a node is known by after a change of device numbers is never truncated, and so never
+// lost.
 func TestPlaceIsWrittenOnce(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"f": "f"})

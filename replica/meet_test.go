@@ -170,7 +170,8 @@ func leftovers(nodes ...*node) string {
 	return ""
 }
 
-// TestMeetsWithManyMembers has two nodes meet in a cluster of which there is more to tell than a first message may hold: who has seen what.
+// TestMeetsWithManyMembers has two nodes meet in a cluster of which there is more to tell than a first message may
+// hold: who has seen what.
 func TestMeetsWithManyMembers(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"a": "a"}), startNode(t, "b", tree{"b": "b"})
@@ -206,8 +207,8 @@ func TestMeetsWithManyMembers(t *testing.T) {
 	})
 }
 
-// TestMeetsWhereManyHaveWritten has two nodes meet after so many others have written that a hello has no room for what one node has seen, or a root for what all
-// have.
+// TestMeetsWhereManyHaveWritten has two nodes meet after so many others have written that a hello has no room for what
+// one node has seen, or a root for what all have.
 func TestMeetsWhereManyHaveWritten(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -248,7 +249,8 @@ func TestMeetsWhereManyHaveWritten(t *testing.T) {
 	}
 }
 
-// TestAgreedSinceTheHello has a file agreed on between the hello to a peer and the session, by a node that does not come to rest: the peer hears of it.
+// TestAgreedSinceTheHello has a file agreed on between the hello to a peer and the session, by a node that does not
+// come to rest: the peer hears of it.
 func TestAgreedSinceTheHello(t *testing.T) {
 	n := startNode(t, "a", tree{"f": "base"})
 	until(t, "f is agreed", func() bool { return n.entry("f") != nil })
@@ -267,8 +269,8 @@ func TestAgreedSinceTheHello(t *testing.T) {
 	n.inLoop(func(r *Replica) { r.scanned = true })
 }
 
-// TestAskedThoughItAcknowledgesNothing has a peer that cannot take what it is told tell another root: it is asked what it has, since that may be of
-// before the session.
+// TestAskedThoughItAcknowledgesNothing has a peer that cannot take what it is told tell another root: it is asked what
+// it has, since that may be of before the session.
 func TestAskedThoughItAcknowledgesNothing(t *testing.T) {
 	n := startNode(t, "a", tree{"f": "base"})
 	until(t, "f is agreed", func() bool { return n.entry("f") != nil })

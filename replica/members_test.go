@@ -12,7 +12,8 @@ import (
 	"resonate/members"
 )
 
-// TestForgottenBeforeAKill has a node forget the only other one and be killed: afterwards nobody waits for that any more.
+// TestForgottenBeforeAKill has a node forget the only other one and be killed: afterwards nobody waits for that any
+// more.
 func TestForgottenBeforeAKill(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "f", "g": "g"}), startNode(t, "b", nil)
@@ -39,7 +40,8 @@ func TestForgottenBeforeAKill(t *testing.T) {
 	forgotten(t, "f", a)
 }
 
-// TestForgottenOnAFullDisk has a node forget another while its state cannot be written: that is told, and made good as soon as it can be.
+// TestForgottenOnAFullDisk has a node forget another while its state cannot be written: that is told, and made good as
+// soon as it can be.
 func TestForgottenOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "f"}), startNode(t, "b", nil)

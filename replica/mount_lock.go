@@ -157,7 +157,7 @@ func (h mountLockHost) MoveAside(path string) bool {
 	return true
 }
 
-// lacksAgreed reports whether a version has ended without being agreed and in place.
+// lacksAgreed reports whether a version has ended without being in the tree and in place.
 func lacksAgreed(r *Replica, in *incoming) bool {
 	agreed := r.tree.Get(in.path)
 	if !in.theirs.Live() {

@@ -59,7 +59,7 @@ func noteArrived(r *Replica, path string, e *merkle.Entry) {
 	r.arrivals[arrival{e.Content, e.MTime}] = path
 }
 
-// beginRemoval tells the mount if the file that a put deletes has just arrived under another name.
+// beginRemoval notifies the mount if the file that a put deletes has just arrived under another name.
 func beginRemoval(r *Replica, p *putting) (done func(removed bool)) {
 	if edit, to := r.editor.Load(), arrivedAs(r, p.in.path, p.entry); edit != nil && to != "" {
 		return (*edit).Edit(p.in.path, to)
@@ -81,7 +81,7 @@ func arrivedAs(r *Replica, path string, deletion *merkle.Entry) string {
 	return to
 }
 
-// beginSwap tells the mount that the temporary file of a put is about to take the place of the synced one.
+// beginSwap notifies the mount that the temporary file of a put is about to replace the synced one.
 func beginSwap(r *Replica, p *putting, temp string) (done func(swapped bool)) {
 	edit, agreed := r.editor.Load(), r.tree.Get(p.in.path)
 	if edit == nil || p.copyPath != "" || !reconcile.EditsInPlace(agreed, p.entry) {

@@ -12,8 +12,8 @@ import (
 	"resonate/internal/level"
 )
 
-// TestOtherFileSystems has another file system mounted in the folder, before the start and later, and unmounted: what it shows is not synchronised, and
-// what it hides is not deleted.
+// TestOtherFileSystems has another file system mounted in the folder, before the start and later, and unmounted: what
+// it shows is not synchronised, and what it hides is not deleted.
 func TestOtherFileSystems(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

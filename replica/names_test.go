@@ -14,7 +14,8 @@ import (
 	"resonate/control"
 )
 
-// TestOddNames has files, directories and links with every kind of name travel, be edited, clash, be deleted, and come back.
+// TestOddNames has files, directories and links with every kind of name travel, be edited, clash, be deleted, and come
+// back.
 func TestOddNames(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -130,7 +131,8 @@ func TestPathsBeyondTheKernels(t *testing.T) {
 	})
 }
 
-// TestRefusedNames has a receiver whose file system refuses a name: the version waits, is told, and hinders nothing else.
+// TestRefusedNames has a receiver whose file system refuses a name: the version waits, is told, and hinders nothing
+// else.
 func TestRefusedNames(t *testing.T) {
 	t.Parallel()
 	for _, errno := range []error{syscall.EINVAL, syscall.EILSEQ, syscall.ENAMETOOLONG} {

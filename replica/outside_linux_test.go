@@ -19,8 +19,8 @@ import (
 	"resonate/folder"
 )
 
-// An outside is all that a peer has no right to, with what it was at the beginning: a directory beside the folder, what is fixed in
-// the folder's state, and what lies in the node's own.
+// An outside is all that a peer has no right to, with what it was at the beginning: a directory beside the folder, what
+// is fixed in the folder's state, and what lies in the node's own.
 type outside struct {
 	n      *node
 	canary string            // the directory beside the folder
@@ -80,8 +80,8 @@ func (o *outside) names(dir string) []string {
 	return names
 }
 
-// check fails the test where something outside is not as it was, where something is in the folder that no peer may have made, or
-// where the memory has grown too much.
+// check fails the test where something outside is not as it was, where something is in the folder that no peer may have
+// made, or where the memory has grown too much.
 func (o *outside) check(t testing.TB) {
 	t.Helper()
 	now := o.look()
@@ -112,8 +112,8 @@ func (o *outside) check(t testing.TB) {
 	}
 }
 
-// checkInside looks for what is not to be made from what a peer tells, in the folder, its history and its temporary files. The node
-// does not keep owners.
+// checkInside looks for what is not to be made from what a peer tells, in the folder, its history and its temporary
+// files. The node does not keep owners.
 func (o *outside) checkInside(t testing.TB) {
 	t.Helper()
 	_ = filepath.WalkDir(o.n.dir, func(full string, d fs.DirEntry, err error) error {

@@ -101,8 +101,8 @@ func TestOwnersTravel(t *testing.T) {
 	}
 }
 
-// TestOwnersThatCannotBeSet has a receiver that does not keep owners, or does not know the user: the owner stays agreed, whatever is
-// done there, and is told where it is kept at all.
+// TestOwnersThatCannotBeSet has a receiver that does not keep owners, or does not know the user: the owner stays
+// agreed, whatever is done there, and is told where it is kept at all.
 func TestOwnersThatCannotBeSet(t *testing.T) {
 	level.E2E(t)
 	needsRoot(t)
@@ -178,8 +178,8 @@ func TestOwnerIsReadWithAttributes(t *testing.T) {
 	})
 }
 
-// TestOwnerOfWhatMakesWay has a directory that is given away replaced by a file on one side and written to on the other: it stays, with
-// one owner everywhere.
+// TestOwnerOfWhatMakesWay has a directory that is given away replaced by a file on one side and written to on the
+// other: it stays, with one owner everywhere.
 func TestOwnerOfWhatMakesWay(t *testing.T) {
 	level.E2E(t)
 	needsRoot(t)
@@ -209,8 +209,8 @@ func TestOwnerOfWhatMakesWay(t *testing.T) {
 	})
 }
 
-// TestOwnerOfWhatIsGone has a directory moved away between the look at it and that at its attributes: an entry without an owner would be as
-// agreed with any, for good.
+// TestOwnerOfWhatIsGone has a directory moved away between the look at it and that at its attributes: an entry without
+// an owner would be as agreed with any, for good.
 func TestOwnerOfWhatIsGone(t *testing.T) {
 	level.E2E(t)
 	needsRoot(t)

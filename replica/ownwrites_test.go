@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestBackWhereAPeerPutIt has a user take a file back to the name under which a peer's version was once put in place, after the peer has moved or removed
-// it: that is no event of the node's own.
+// TestBackWhereAPeerPutIt has a user take a file back to the name under which a peer's version was once put in place,
+// after the peer has moved or removed it: that is no event of the node's own.
 func TestBackWhereAPeerPutIt(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {

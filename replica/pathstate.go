@@ -62,7 +62,7 @@ const (
 	approved     // the user has decided about the file while it was being read
 	onHold       // a change needs approval, or is being undone
 	onHoldBefore // the last run held a burst here, and this one has not scanned it yet
-	reverted     // it was held and is as agreed again, while others are still being undone
+	reverted     // it was held and is restored, while others are still being undone
 
 	// Incoming versions.
 	inbound  // versions are on their way in
@@ -85,7 +85,7 @@ const (
 	repairTried     // this node has tried to repair that
 
 	// Names that this disk cannot store.
-	shelvedName // it is agreed, and not on disk
+	shelvedName // it is in the tree, but not on disk
 	vacated     // a name is gone that may have clashed with a shelved one
 	unshelving  // its obstacle may be gone
 

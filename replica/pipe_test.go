@@ -205,8 +205,8 @@ func (w *wire) restore() {
 	w.a.t.Cleanup(w.cut)
 }
 
-// cutAfter has the wire cut in the middle of a transfer, when so many bytes went over block streams, and waits for that. restore ends
-// it.
+// cutAfter has the wire cut in the middle of a transfer, when so many bytes went over block streams, and waits for
+// that. restore ends it.
 func (w *wire) cutAfter(bytes int64, transfer func()) {
 	w.limit.Store(bytes)
 	transfer()

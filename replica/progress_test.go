@@ -61,7 +61,8 @@ func TestProgressOfOneFile(t *testing.T) {
 	}
 }
 
-// TestProgressOfManyFiles stops a transfer of many small files and a larger one. Both sides count all, and no directory.
+// TestProgressOfManyFiles stops a transfer of many small files and a larger one. Both sides count all, and no
+// directory.
 func TestProgressOfManyFiles(t *testing.T) {
 	t.Parallel()
 	const files = 1003

@@ -215,7 +215,7 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 }
 
 // isAsFound reports whether a path is still as it was found. A deleted directory raises only one event, which does not
-// lead to the new files in it that are not agreed yet.
+// lead to the new files in it that are not published yet.
 func (r *Replica) isAsFound(c *change, lost lostDirs, survey *beneath.Survey) bool {
 	if c.attrs == nil && lost.above(c.path) != "" {
 		return true

@@ -25,7 +25,8 @@ func (n *node) keptText(content string) bool {
 	return err == nil && string(text) == content
 }
 
-// TestOtherBytesAreNotJudged: that a content is no text is remembered, so a file must not be taken for it that was overwritten meanwhile.
+// TestOtherBytesAreNotJudged: that a content is no text is remembered, so a file must not be taken for it that was
+// overwritten meanwhile.
 func TestOtherBytesAreNotJudged(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"f": "no text\x00"})
@@ -38,7 +39,8 @@ func TestOtherBytesAreNotJudged(t *testing.T) {
 	}
 }
 
-// TestTextsAreKept has nodes keep what small texts they have, and what these were before; nothing else, and nothing when alone.
+// TestTextsAreKept has nodes keep what small texts they have, and what these were before; nothing else, and nothing
+// when alone.
 func TestTextsAreKept(t *testing.T) {
 	large := strings.Repeat("a line of text\n", bases.MaxText/15+1)
 	files := tree{"f": "first\n", "no text": "first\x00", "large": large, "empty": ""}
@@ -77,8 +79,8 @@ func TestTextsAreKept(t *testing.T) {
 	})
 }
 
-// TestEarlierVersionsAreRemembered has a node change a file while it is apart, and start again: it knows what others may have changed, and nothing
-// else, until all have seen what it has.
+// TestEarlierVersionsAreRemembered has a node change a file while it is apart, and start again: it knows what others
+// may have changed, and nothing else, until all have seen what it has.
 func TestEarlierVersionsAreRemembered(t *testing.T) {
 	a, b := startNode(t, "a", tree{"f": "base\n"}), startNode(t, "b", nil)
 	w := connect(a, b)

@@ -54,8 +54,8 @@ func some(dir string) tree {
 	return tr
 }
 
-// TestMoveWhileTheNewestVersionComes has a lock granted for something else, and what peers know still to come: a change waits for that, and a move is
-// let out as one all the same.
+// TestMoveWhileTheNewestVersionComes has a lock granted for something else, and what peers know still to come: a change
+// waits for that, and a move is let out as one all the same.
 func TestMoveWhileTheNewestVersionComes(t *testing.T) {
 	t.Parallel()
 	tr := some("d")
@@ -81,7 +81,8 @@ func TestMoveWhileTheNewestVersionComes(t *testing.T) {
 	holds(t, want, a, b)
 }
 
-// TestMoveIsOneRename moves directories and files, and sees the very same inodes under their new names on the other side.
+// TestMoveIsOneRename moves directories and files, and sees the very same inodes under their new names on the other
+// side.
 func TestMoveIsOneRename(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct{ name, from, to string }{
@@ -190,7 +191,8 @@ func TestRemovalSparesWhatIsNew(t *testing.T) {
 	}
 }
 
-// TestMovesMeet moves on both sides at once, or against other changes, while the two are cut off from each other or not.
+// TestMovesMeet moves on both sides at once, or against other changes, while the two are cut off from each other or
+// not.
 func TestMovesMeet(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -270,8 +272,8 @@ func TestMovesMeet(t *testing.T) {
 	}
 }
 
-// TestRenamedWhileSent renames a directory twice when some of what is in it is through: it must end under the last name, in one
-// piece, and little of it may be sent again.
+// TestRenamedWhileSent renames a directory twice when some of what is in it is through: it must end under the last
+// name, in one piece, and little of it may be sent again.
 func TestRenamedWhileSent(t *testing.T) {
 	t.Parallel()
 	long := noise(11, 8<<20)
@@ -310,7 +312,8 @@ func TestRenamedWhileSent(t *testing.T) {
 			if len(got) != len(want) {
 				t.Errorf("got %d names, want %d: %v", len(got), len(want), slices.Sorted(maps.Keys(got)))
 			}
-			// What is under way at a rename may be asked for again, under the other name: on a busy machine that is more.
+			// What is under way at a rename may be asked for again, under the other name: on a busy machine that is
+			// more.
 			if sent, most := w.blocks.Load(), int64(len(long)*2); sent >= most {
 				t.Errorf("%d bytes over block streams, want less than %d: it was sent again", sent, most)
 			}
@@ -318,7 +321,8 @@ func TestRenamedWhileSent(t *testing.T) {
 	}
 }
 
-// TestMoveSurvivesAKill ends a node right after it has renamed what a peer moved or deleted, before it was written down.
+// TestMoveSurvivesAKill ends a node right after it has renamed what a peer moved or deleted, before it was written
+// down.
 func TestMoveSurvivesAKill(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -363,7 +367,8 @@ func TestMoveSurvivesAKill(t *testing.T) {
 	}
 }
 
-// TestNeverNeitherName moves a file while the other side is away, and sees it there under one of its names at all times.
+// TestNeverNeitherName moves a file while the other side is away, and sees it there under one of its names at all
+// times.
 func TestNeverNeitherName(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("a long file ", 1<<16)
@@ -411,8 +416,8 @@ func TestNewDirectoryOfAnOldInode(t *testing.T) {
 	})
 }
 
-// TestMoveIsAllThatIsTold has the tombstones of a moved directory dropped by one node before the other: that does not make them compare their
-// trees, and tell all that lies in it.
+// TestMoveIsAllThatIsTold has the tombstones of a moved directory dropped by one node before the other: that does not
+// make them compare their trees, and tell all that lies in it.
 func TestMoveIsAllThatIsTold(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

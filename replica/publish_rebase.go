@@ -54,7 +54,7 @@ func (r *Replica) beginLockedMerge(path string) {
 	r.loop.WakeIn(0)
 }
 
-// conflictFacts finds out whether this node could merge a peer's version with what is agreed here.
+// conflictFacts finds out whether this node could merge a peer's version with the synced one.
 func (r *Replica) conflictFacts(in *incoming, mine *merkle.Entry) reconcile.Conflict {
 	c := reconcile.Conflict{StoreOpen: r.bases.Store.Opened()}
 	isAuthor := mine.Version.Author == r.self || in.theirs.Version.Author == r.self // else it cannot know whether it may
@@ -395,7 +395,7 @@ func (r *Replica) putTheirs(b *rebase, mine *merkle.Entry, by reconcile.Author) 
 	return dressed, nil
 }
 
-// agreeRebased makes the result of a rebase agreed, and announces it.
+// agreeRebased adds the result of a rebase to the tree, and announces it.
 func (r *Replica) agreeRebased(b *rebase, e, mine *merkle.Entry, by reconcile.Author) {
 	path := b.c.path
 	e = r.crash.Mark(e, mine, crash.Found{}, r.catalog.Horizon())

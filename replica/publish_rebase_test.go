@@ -10,8 +10,8 @@ import (
 	"resonate/reconcile"
 )
 
-// TestNobodyWaitsForABaseThatIsNoText has two changes meet of a file that was no text before: no node has kept what both were made of, so none
-// is waited for.
+// TestNobodyWaitsForABaseThatIsNoText has two changes meet of a file that was no text before: no node has kept what
+// both were made of, so none is waited for.
 func TestNobodyWaitsForABaseThatIsNoText(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -48,8 +48,9 @@ func TestNobodyWaitsForABaseThatIsNoText(t *testing.T) {
 	}
 }
 
-// TestBaseOfWhatWasSavedOften has two nodes change one text by turns, and then, apart, each of them more often than earlier versions are remembered,
-// while a third one is away: what both know last is still known. Of an older one a merge would bring back what either has taken out of that.
+// TestBaseOfWhatWasSavedOften has two nodes change one text by turns, and then, apart, each of them more often than
+// earlier versions are remembered, while a third one is away: what both know last is still known. Of an older one a
+// merge would bring back what either has taken out of that.
 func TestBaseOfWhatWasSavedOften(t *testing.T) {
 	t.Parallel()
 	a, b, c := startNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil), startNode(t, "c", nil)
@@ -82,8 +83,8 @@ func TestBaseOfWhatWasSavedOften(t *testing.T) {
 	}
 }
 
-// TestContentThatIsGoneIsNotWaitedFor has a change of a mode wait, under its lock, for a newer content that nobody has any more: who made it has
-// changed it again, and waits for that lock.
+// TestContentThatIsGoneIsNotWaitedFor has a change of a mode wait, under its lock, for a newer content that nobody has
+// any more: who made it has changed it again, and waits for that lock.
 func TestContentThatIsGoneIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "f"})
@@ -108,8 +109,8 @@ func TestContentThatIsGoneIsNotWaitedFor(t *testing.T) {
 	})
 }
 
-// TestContentUnderALockDoesNotWaitForAnotherPath has a change wait, under its lock, for a content that is on its way to another path, which waits for
-// a lock itself, perhaps: of one that waits for this.
+// TestContentUnderALockDoesNotWaitForAnotherPath has a change wait, under its lock, for a content that is on its way to
+// another path, which waits for a lock itself, perhaps: of one that waits for this.
 func TestContentUnderALockDoesNotWaitForAnotherPath(t *testing.T) {
 	t.Parallel()
 	content := noise(21, 3*merkle.MaxBlock)

@@ -192,7 +192,8 @@ func TestPeersVersionGoesInOverWhatIsHeld(t *testing.T) {
 	holds(t, want, a, b)
 }
 
-// TestPeersVersionOfAFileWithNamesThatAreHeld has two names of one file held here, and other metadata of it come in: neither waits for the other.
+// TestPeersVersionOfAFileWithNamesThatAreHeld has two names of one file held here, and other metadata of it come in:
+// neither waits for the other.
 func TestPeersVersionOfAFileWithNamesThatAreHeld(t *testing.T) {
 	t.Parallel()
 	a, b := newNode(t, "a", tree{"f": "base"}), startReceiver(t, "b", nil)
@@ -288,7 +289,8 @@ func TestHeldLocallyIsPublishedWithoutTheMode(t *testing.T) {
 	holds(t, tree{"f": "edited", "g": "g", "new": "new"}, a, b)
 }
 
-// drawAct draws what somebody does in a folder, with a few paths that meet again and again; content is what he writes, if he does.
+// drawAct draws what somebody does in a folder, with a few paths that meet again and again; content is what he writes,
+// if he does.
 func drawAct(rng *rand.Rand, content string) func(dir string) {
 	p := fmt.Sprintf("d%d", rng.IntN(3))
 	for rng.IntN(2) == 0 {
@@ -318,8 +320,9 @@ func drawAct(rng *rand.Rand, content string) func(dir string) {
 	}
 }
 
-// actAtRandom has somebody at work in three nodes, most of all in the special one, while connections come and go. In the end all are connected, and what
-// was done is seen. What is done in the special one is done in the directories also, too.
+// actAtRandom has somebody at work in three nodes, most of all in the special one, while connections come and go. In
+// the end all are connected, and what was done is seen. What is done in the special one is done in the directories
+// also, too.
 func actAtRandom(rng *rand.Rand, a, b, special *node, also ...string) {
 	nodes, wires := []*node{a, b, special}, []*wire{connect(a, b), connect(b, special), connect(special, a)}
 	reconnect := func() {
@@ -355,8 +358,8 @@ func actAtRandom(rng *rand.Rand, a, b, special *node, also ...string) {
 	flush()
 }
 
-// Two nodes edit and meet, while somebody works havoc in a third, which only receives: the others never see that, all bytes of it stay
-// somewhere in it, and once it is undone all are equal.
+// Two nodes edit and meet, while somebody works havoc in a third, which only receives: the others never see that, all
+// bytes of it stay somewhere in it, and once it is undone all are equal.
 func TestRandomHavocAtAReceiver(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(level.Seed(t), 0))
@@ -399,8 +402,8 @@ func TestHeldIsNotReadAgain(t *testing.T) {
 	})
 }
 
-// TestHeldDirectoryIsLookedThroughOnce: what is held is no change to be let out, so that its directory, asked about for each file that has gone
-// with it, seemed not to have been looked through.
+// TestHeldDirectoryIsLookedThroughOnce: what is held is no change to be let out, so that its directory, asked about for
+// each file that has gone with it, seemed not to have been looked through.
 func TestHeldDirectoryIsLookedThroughOnce(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"d/1": "1", "d/2": "2", "d/3": "3"})
@@ -426,8 +429,8 @@ func TestHeldDirectoryIsLookedThroughOnce(t *testing.T) {
 	})
 }
 
-// Two versions meet at a receiver, of which the one that loses has been overwritten there: its content is not what stands there, and so
-// it is those who have it who keep it beside the other.
+// Two versions meet at a receiver, of which the one that loses has been overwritten there: its content is not what
+// stands there, and so it is those who have it who keep it beside the other.
 func TestConflictOverWhatIsHeld(t *testing.T) {
 	t.Parallel()
 	a, b, r := startNode(t, "a", tree{"f": "a's"}), newNode(t, "b", nil), startReceiver(t, "r", nil)

@@ -52,8 +52,8 @@ func (n *node) upgrade() {
 	changed.write(n.t, n.dir)
 }
 
-// TestBatchGoesInWhole holds up one file of a batch at the peer, and sees that none of the others goes in before it. It goes on to a third node, which
-// knows only the second, in the same way.
+// TestBatchGoesInWhole holds up one file of a batch at the peer, and sees that none of the others goes in before it. It
+// goes on to a third node, which knows only the second, in the same way.
 func TestBatchGoesInWhole(t *testing.T) {
 	a := startNode(t, "a", installed)
 	b, c := startNode(t, "b", nil), startNode(t, "c", nil)
@@ -80,7 +80,8 @@ func TestBatchGoesInWhole(t *testing.T) {
 	}
 }
 
-// TestBatchesGoInInOrder holds up one file of a batch at the peer, while all of a later one is there: that does not go in before it.
+// TestBatchesGoInInOrder holds up one file of a batch at the peer, while all of a later one is there: that does not go
+// in before it.
 func TestBatchesGoInInOrder(t *testing.T) {
 	t.Parallel()
 	before := tree{"else": "untouched"}
@@ -125,8 +126,8 @@ func (n *node) awaitsOne() (so bool) {
 	return so
 }
 
-// TestBatchAwaitsWhatIsOnItsWay has a batch of which one file need not be fetched for it: the same comes under another name, or an earlier version still
-// does at the same.
+// TestBatchAwaitsWhatIsOnItsWay has a batch of which one file need not be fetched for it: the same comes under another
+// name, or an earlier version still does at the same.
 func TestBatchAwaitsWhatIsOnItsWay(t *testing.T) {
 	before := tree{"else": "untouched"}
 	long := noise(1, 3<<20)
@@ -172,7 +173,8 @@ func TestBatchAwaitsWhatIsOnItsWay(t *testing.T) {
 	}
 }
 
-// TestKilledInABatch kills a node at each step of putting a batch in place. It has all of it after its next start, though nobody is there to ask.
+// TestKilledInABatch kills a node at each step of putting a batch in place. It has all of it after its next start,
+// though nobody is there to ask.
 func TestKilledInABatch(t *testing.T) {
 	small := tree{"bin/tool": "version 2", "new/a": "a", "new/b": "b", "new/link": "-> a", "else": "untouched", "renamed": "the same"}
 	labels := []beneath.Label{"apply.new", "apply.swap", "apply.mkdir", "history.move"}
@@ -230,7 +232,8 @@ func TestKilledInABatch(t *testing.T) {
 	}
 }
 
-// TestTellerOfABatchDies has the node that tells of a batch die before it has told all: nothing of it is in place until it is back.
+// TestTellerOfABatchDies has the node that tells of a batch die before it has told all: nothing of it is in place until
+// it is back.
 func TestTellerOfABatchDies(t *testing.T) {
 	a, b := startNode(t, "a", installed), startNode(t, "b", nil)
 	connect(a, b)
@@ -265,7 +268,8 @@ func TestTellerOfABatchDies(t *testing.T) {
 	holds(t, upgraded, a, b)
 }
 
-// TestEndWhileABatchWaits ends a node that has all of a batch but one file. What it has fetched is nobody's: nothing of it is kept as lost.
+// TestEndWhileABatchWaits ends a node that has all of a batch but one file. What it has fetched is nobody's: nothing of
+// it is kept as lost.
 func TestEndWhileABatchWaits(t *testing.T) {
 	a, b := startNode(t, "a", installed), startNode(t, "b", nil)
 	connect(a, b)

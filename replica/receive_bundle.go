@@ -173,7 +173,7 @@ func (r *Replica) goesInWhole(in *incoming) bool {
 	return r.isNewHere(in)
 }
 
-// isNewHere reports whether nothing is agreed, recorded or changed at the paths of a bundle. A version that every
+// isNewHere reports whether nothing is synced, recorded or changed at the paths of a bundle. A version that every
 // member has seen is not new either: it may have been deleted long ago.
 func (r *Replica) isNewHere(in *incoming) bool {
 	b := in.bundle

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestReceivedIsNotKeptOpen has a script's content wait for its lock: a request may bring a thousand, and many may wait.
+// TestReceivedIsNotKeptOpen has a script's content wait for its lock: a request may bring a thousand, and many may
+// wait.
 func TestReceivedIsNotKeptOpen(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)

@@ -136,7 +136,8 @@ func TestHistoryThatFails(t *testing.T) {
 	}
 }
 
-// TestLinkThatTheHistoryNeverTook has a peer replace a link while the history cannot be written, and the node started anew: the link is kept then.
+// TestLinkThatTheHistoryNeverTook has a peer replace a link while the history cannot be written, and the node started
+// anew: the link is kept then.
 func TestLinkThatTheHistoryNeverTook(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", nil), startNode(t, "b", tree{"l": "-> old"})
@@ -159,8 +160,8 @@ func TestLinkThatTheHistoryNeverTook(t *testing.T) {
 	})
 }
 
-// TestBygoneTombstoneStaysDropped brings back a tombstone that all have seen and dropped, as a crash between two commits
-// can: it is dropped again, or the trees would differ for ever.
+// TestBygoneTombstoneStaysDropped brings back a tombstone that all have seen and dropped, as a crash between two
+// commits can: it is dropped again, or the trees would differ for ever.
 func TestBygoneTombstoneStaysDropped(t *testing.T) {
 	base := tree{"f": "content", "g": "content"}
 	a, b := startNode(t, "a", base), startNode(t, "b", nil)
@@ -184,7 +185,8 @@ func TestBygoneTombstoneStaysDropped(t *testing.T) {
 	}
 }
 
-// TestKilledBeforeADirectoryIsMade ends a node when a file was taken away for a directory that is not there yet: that is nobody's deletion.
+// TestKilledBeforeADirectoryIsMade ends a node when a file was taken away for a directory that is not there yet: that
+// is nobody's deletion.
 func TestKilledBeforeADirectoryIsMade(t *testing.T) {
 	t.Parallel()
 	for _, at := range []beneath.Label{"apply.mkdir", "apply.intent"} {
@@ -228,8 +230,8 @@ func TestKilledBeforeADirectoryIsMade(t *testing.T) {
 	}
 }
 
-// TestStartsWhateverIsTemporary has things lie among the temporary files that no run leaves there today, and then also a history that cannot take them at
-// first: the node starts, and keeps what may be a user's.
+// TestStartsWhateverIsTemporary has things lie among the temporary files that no run leaves there today, and then also
+// a history that cannot take them at first: the node starts, and keeps what may be a user's.
 func TestStartsWhateverIsTemporary(t *testing.T) {
 	t.Parallel()
 	for _, failing := range [][]beneath.Label{nil, {"history.move", "recover.remove", "build.remove"}} {
@@ -260,7 +262,8 @@ func TestStartsWhateverIsTemporary(t *testing.T) {
 	}
 }
 
-// TestKilledAfterSettingAside kills a node just after it has set a user's edit aside because of another node's lock: the file is not taken for deleted.
+// TestKilledAfterSettingAside kills a node just after it has set a user's edit aside because of another node's lock:
+// the file is not taken for deleted.
 func TestKilledAfterSettingAside(t *testing.T) {
 	t.Parallel()
 	base := tree{"f": "agreed", "g": "stays"}
@@ -296,8 +299,8 @@ func TestKilledAfterSettingAside(t *testing.T) {
 	}
 }
 
-// TestKilledWhileAFetchedFileWaits kills a node that has fetched a long file, and waits for who writes to what that replaces. It was never anybody's: it
-// does not go to the history, and is not fetched again.
+// TestKilledWhileAFetchedFileWaits kills a node that has fetched a long file, and waits for who writes to what that
+// replaces. It was never anybody's: it does not go to the history, and is not fetched again.
 func TestKilledWhileAFetchedFileWaits(t *testing.T) {
 	needsLinux(t, "leases")
 	t.Parallel()
@@ -336,7 +339,8 @@ func TestKilledWhileAFetchedFileWaits(t *testing.T) {
 	}
 }
 
-// TestKilledInAReadOnlyDirectory kills a node while a read-only directory is writable for a moment: its mode is no user's.
+// TestKilledInAReadOnlyDirectory kills a node while a read-only directory is writable for a moment: its mode is no
+// user's.
 func TestKilledInAReadOnlyDirectory(t *testing.T) {
 	t.Parallel()
 	base := tree{"d/f": "content"}

@@ -13,7 +13,8 @@ import (
 	"resonate/control"
 )
 
-// conflicted returns two nodes on which a file p has a conflict copy: what b wrote has the name, what a wrote is the copy.
+// conflicted returns two nodes on which a file p has a conflict copy: what b wrote has the name, what a wrote is the
+// copy.
 func conflicted(t *testing.T, p, of, bs string) (a, b *node, copied string) {
 	t.Helper()
 	a, b, w := apart(t, tree{p: "base\n", "other": "o"})

@@ -55,8 +55,8 @@ func TestRulesAsTheyAreSaved(t *testing.T) {
 	})
 }
 
-// TestRulesWhileTheyAreSaved stops in the middle of each way to save a rule file. Neither this node nor its peer may send
-// what the earlier rules ignore, and a new pattern applies at once.
+// TestRulesWhileTheyAreSaved stops in the middle of each way to save a rule file. Neither this node nor its peer may
+// send what the earlier rules ignore, and a new pattern applies at once.
 func TestRulesWhileTheyAreSaved(t *testing.T) {
 	t.Parallel()
 	for name, part := range map[string]string{"emptied": "", "cut short": "new\n", "removed": ""} {

@@ -21,8 +21,8 @@ import (
 	"resonate/merkle"
 )
 
-// acl returns a POSIX ACL as its attribute holds it: rw- for the owner, perm for user 1000 and the mask, r-- for the group, nothing
-// for others.
+// acl returns a POSIX ACL as its attribute holds it: rw- for the owner, perm for user 1000 and the mask, r-- for the
+// group, nothing for others.
 func acl(perm uint16) string {
 	b := binary.LittleEndian.AppendUint32(nil, 2)
 	for _, e := range [][3]uint32{{1, 6, 1<<32 - 1}, {2, uint32(perm), 1000}, {4, 4, 1<<32 - 1}, {16, uint32(perm), 1<<32 - 1}, {32, 0, 1<<32 - 1}} {
@@ -176,7 +176,8 @@ func TestInheritedACLsAreNotApplied(t *testing.T) {
 	}
 }
 
-// TestRefusedAttributes has a receiver that cannot set attributes: they stay agreed, whatever is done there, and are told.
+// TestRefusedAttributes has a receiver that cannot set attributes: they stay agreed, whatever is done there, and are
+// told.
 func TestRefusedAttributes(t *testing.T) {
 	t.Parallel()
 	withXattrs(t)
@@ -288,7 +289,8 @@ func TestScanSeesAttributes(t *testing.T) {
 	}
 }
 
-// TestAttributesAfterTheClockWasSetBack has a user set an attribute of a file that was last looked at when the clock was ahead.
+// TestAttributesAfterTheClockWasSetBack has a user set an attribute of a file that was last looked at when the clock
+// was ahead.
 func TestAttributesAfterTheClockWasSetBack(t *testing.T) {
 	withXattrs(t)
 	a, b := startNode(t, "a", tree{"file": "content"}), startNode(t, "b", nil)
@@ -316,8 +318,8 @@ func TestAttributesAtOnce(t *testing.T) {
 	holds(t, tree{"file": "content"}, a, b)
 }
 
-// TestAttributesAfterACrash kills the receiver before it sets an attribute, between it and the time, and once all is set but not
-// written down.
+// TestAttributesAfterACrash kills the receiver before it sets an attribute, between it and the time, and once all is
+// set but not written down.
 func TestAttributesAfterACrash(t *testing.T) {
 	t.Parallel()
 	withXattrs(t)
@@ -384,8 +386,8 @@ func TestRestoreKeepsAttributes(t *testing.T) {
 	}
 }
 
-// TestNewDirectoryKeepsAttributes has a new directory come in whole that nobody may write to, or that would hand an ACL on to what is in
-// it.
+// TestNewDirectoryKeepsAttributes has a new directory come in whole that nobody may write to, or that would hand an ACL
+// on to what is in it.
 func TestNewDirectoryKeepsAttributes(t *testing.T) {
 	withXattrs(t)
 	t.Parallel()

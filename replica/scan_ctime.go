@@ -126,8 +126,8 @@ func (r *Replica) detectMove(path string, info beneath.Info) {
 	}
 }
 
-// isMovedFile reports whether info, found at path, is the file that went missing at from. read tells that its content
-// is known to be the same. Otherwise the file is read after the move is announced.
+// isMovedFile reports whether info, found at path, is the file that went missing at from. read says that its content is
+// known to be the same. Otherwise the file is read after the move is announced.
 func (r *Replica) isMovedFile(from, path string, info beneath.Info) (same, read bool) {
 	d, e := r.catalog.CurrentDisk(from), r.tree.Get(from)
 	since := d.CTime

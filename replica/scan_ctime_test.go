@@ -63,8 +63,8 @@ func (n *node) dated(way, p, content string) {
 	}
 }
 
-// TestDateIsPutBackWhileRead has the event of a write come, and that of a date that is put back while the file is being read: it has changed
-// all the same.
+// TestDateIsPutBackWhileRead has the event of a write come, and that of a date that is put back while the file is being
+// read: it has changed all the same.
 func TestDateIsPutBackWhileRead(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n", tree{"f": "old"})

@@ -66,7 +66,7 @@ func (r *Replica) foundGoneIn(dir string) {
 	}
 }
 
-// lostDirs remembers which directories are gone, so that a removed tree costs one look, not one for each file.
+// lostDirs remembers which directories are gone, so that a removed tree costs one stat, not one for each file.
 type lostDirs struct {
 	r    *Replica
 	top  map[string]string // for each directory, the topmost missing one at or above it; "": it exists
@@ -101,7 +101,7 @@ func (l lostDirs) scanAbove(path string) bool {
 	if top == "" || folder.IsOurs(path) {
 		return false
 	}
-	// Only once: what this node removed itself, or holds, is no change on a second look either.
+	// Only once: what this node removed itself, or holds, is no change on a second scan either.
 	if !l.seen[top] && !l.r.foundGone(top) {
 		l.r.scanPath(top, false)
 	}

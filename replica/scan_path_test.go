@@ -9,7 +9,8 @@ import (
 	"resonate/merkle"
 )
 
-// TestReadAndGone has a file removed, or moved, after a scan has had it read: nothing is published under a name that is no more.
+// TestReadAndGone has a file removed, or moved, after a scan has had it read: nothing is published under a name that is
+// no more.
 func TestReadAndGone(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "a", tree{"f": "f", "was": "was"})

@@ -17,7 +17,7 @@ import (
 // for a file dated in this tick: a user's write would look the same.
 func (r *Replica) noteOwnWrite(path string, d index.Disk) {
 	if r.tick.IsCoarse() {
-		d.CTime = 0 // it tells nothing
+		d.CTime = 0 // it proves nothing
 	}
 	if now := time.Now().UnixNano(); !r.tick.IsCoarse() || !r.tick.Within(now, d.MTime) {
 		r.ownWrites.Add(path, d, r.tick.Within(now, d.CTime))

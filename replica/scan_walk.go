@@ -186,7 +186,7 @@ func (s *scan) send() {
 }
 
 // compare compares a listing with the records. It looks again at each path that differs, because the listing may be
-// stale. A new file needs no second look: it is opened in any case.
+// stale. A new file needs no second stat: it is opened in any case.
 func (r *Replica) compare(l listing) {
 	if r.unreadable(l.dir) {
 		r.problem(l.dir, "", "")

@@ -174,7 +174,8 @@ func TestPeersOfASenderDoNotWaitForIt(t *testing.T) {
 	}
 }
 
-// The peers of a node that only sends never have an equal tree, and drop the tombstones that everybody has seen all the same.
+// The peers of a node that only sends never have an equal tree, and drop the tombstones that everybody has seen all the
+// same.
 func TestTombstonesOfASenderAreDropped(t *testing.T) {
 	t.Parallel()
 	a, b := newSender(t, "a", files(20, "content")), startNode(t, "b", tree{"own": "o"})
@@ -197,7 +198,8 @@ func TestTombstonesOfASenderAreDropped(t *testing.T) {
 	})
 }
 
-// After some time of sending alone, a node that takes part again is merged with the others like any node after a time apart.
+// After some time of sending alone, a node that takes part again is merged with the others like any node after a time
+// apart.
 func TestSenderTakesAllWithoutTheMode(t *testing.T) {
 	t.Parallel()
 	a, b := newSender(t, "a", tree{"f": "f", "g": "g"}), startNode(t, "b", nil)
@@ -243,8 +245,8 @@ func TestSenderPassesNothingOn(t *testing.T) {
 	}
 }
 
-// Two nodes edit and meet, while a third one edits and only sends: nobody but its own user changes anything there, the talk comes to an
-// end, and once it takes part again all are equal, and what it had last is not lost.
+// Two nodes edit and meet, while a third one edits and only sends: nobody but its own user changes anything there, the
+// talk comes to an end, and once it takes part again all are equal, and what it had last is not lost.
 func TestRandomEditsAtASender(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

@@ -154,7 +154,8 @@ func TestNextSpeaks(t *testing.T) {
 	until(t, other.name+" has it", func() bool { return other.holds("g", "g") })
 }
 
-// TestNewestPastWhoSpeaks has the node fetch nothing that speaks for a site: who has a lock there gets the newest version all the same.
+// TestNewestPastWhoSpeaks has the node fetch nothing that speaks for a site: who has a lock there gets the newest
+// version all the same.
 func TestNewestPastWhoSpeaks(t *testing.T) {
 	t.Parallel()
 	b := twoSites(t)

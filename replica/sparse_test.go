@@ -108,8 +108,8 @@ func TestIsHole(t *testing.T) {
 	}
 }
 
-// TestSparseFile has a file of 8 MiB with 128 KiB of data travel: it takes no more on the other side's disk, and next to no more on the
-// way. So does what is restored from the history.
+// TestSparseFile has a file of 8 MiB with 128 KiB of data travel: it takes no more on the other side's disk, and next
+// to no more on the way. So does what is restored from the history.
 func TestSparseFile(t *testing.T) {
 	hasHoles(t)
 	a, b := newNode(t, "a", nil), startNode(t, "b", nil)

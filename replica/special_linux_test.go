@@ -14,7 +14,8 @@ import (
 	"resonate/internal/level"
 )
 
-// TestSpecialFiles has what cannot be synchronised in the folder: it is told, stays where it is, and hinders nothing else.
+// TestSpecialFiles has what cannot be synchronised in the folder: it is told, stays where it is, and hinders nothing
+// else.
 func TestSpecialFiles(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -101,7 +102,8 @@ func TestSpecialFiles(t *testing.T) {
 	}
 }
 
-// TestPipeWhereADirectoryWas has a peer bring back something in a directory that was deleted here, where a pipe stands now.
+// TestPipeWhereADirectoryWas has a peer bring back something in a directory that was deleted here, where a pipe stands
+// now.
 func TestPipeWhereADirectoryWas(t *testing.T) {
 	t.Parallel()
 	a, b, w := apart(t, tree{"d/f": "1"})

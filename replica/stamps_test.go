@@ -125,7 +125,8 @@ func TestStampsAfterStateWasRestored(t *testing.T) {
 	}
 }
 
-// TestStampsAfterACleanEnd has a node end and start again, and again: its stamps stay what the clock says, since people read them as times.
+// TestStampsAfterACleanEnd has a node end and start again, and again: its stamps stay what the clock says, since people
+// read them as times.
 func TestStampsAfterACleanEnd(t *testing.T) {
 	n := startNode(t, "a", nil)
 	for range 4 {

@@ -82,8 +82,8 @@ func TestUserWritesAtTheSwap(t *testing.T) {
 	}
 }
 
-// TestUserWritesInAReadOnlyDirectory has a user write to a file in the instant of a swap. The swap has to be undone in a
-// directory that the daemon may not write to.
+// TestUserWritesInAReadOnlyDirectory has a user write to a file in the instant of a swap. The swap has to be undone in
+// a directory that the daemon may not write to.
 func TestUserWritesInAReadOnlyDirectory(t *testing.T) {
 	t.Parallel()
 	for label, peer := range map[beneath.Label]func(a *node){
@@ -192,8 +192,8 @@ func TestWriterThatEndsLetsTheSwapGo(t *testing.T) {
 	}
 }
 
-// TestUserWritesWhileMetadataIsSet has a user write other bytes of the same number in the instant in which a peer's mode is put in
-// place: they are an edit.
+// TestUserWritesWhileMetadataIsSet has a user write other bytes of the same number in the instant in which a peer's
+// mode is put in place: they are an edit.
 func TestUserWritesWhileMetadataIsSet(t *testing.T) {
 	t.Parallel()
 	a, b := startOld(t, "a", tree{"f": "one"}), startNode(t, "b", nil)
@@ -213,8 +213,8 @@ func TestUserWritesWhileMetadataIsSet(t *testing.T) {
 	holds(t, tree{"f": "two"}, a, b)
 }
 
-// TestUserWritesAtTheSwapAndAfter has a user save a file in the instant in which a peer's version takes its place, and do something else to it in that in
-// which what he saved is put back.
+// TestUserWritesAtTheSwapAndAfter has a user save a file in the instant in which a peer's version takes its place, and
+// do something else to it in that in which what he saved is put back.
 func TestUserWritesAtTheSwapAndAfter(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -264,7 +264,8 @@ func TestUserWritesAtTheSwapAndAfter(t *testing.T) {
 	}
 }
 
-// TestKilledWhileASwapIsUndone has a user write to a peer's version in the instant in which it is taken out again, and the node be killed then.
+// TestKilledWhileASwapIsUndone has a user write to a peer's version in the instant in which it is taken out again, and
+// the node be killed then.
 func TestKilledWhileASwapIsUndone(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil)

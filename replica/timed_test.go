@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// TestBuiltDirectoryIsNotListed holds that a node knows a directory that is as it has built it: to look for what is gone
-// costs as much as there is in it.
+// TestBuiltDirectoryIsNotListed holds that a node knows a directory that is as it has built it: to look for what is
+// gone costs as much as there is in it.
 func TestBuiltDirectoryIsNotListed(t *testing.T) {
 	t.Parallel()
 	a, b := newNode(t, "a", tree{"d/f": "content"}), startNode(t, "b", nil)
@@ -58,7 +58,8 @@ func TestGoneBeforeItsDirectoryIsWatched(t *testing.T) {
 	holds(t, tree{"d/stays": "2"}, a, b)
 }
 
-// TestTimedAfterASwap has two directories change places just before the mtime of one is set here: what is gone from either is found all the same.
+// TestTimedAfterASwap has two directories change places just before the mtime of one is set here: what is gone from
+// either is found all the same.
 func TestTimedAfterASwap(t *testing.T) {
 	a, b := startNode(t, "a", tree{"d/one": "1", "f/two": "2"}), startNode(t, "b", nil)
 	connect(a, b)

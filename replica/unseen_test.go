@@ -45,8 +45,8 @@ func TestWhatComesBackIsLookedAt(t *testing.T) {
 	}
 }
 
-// TestAttributesAreLookedAtNoLaterThanRead sees that what is recorded of a file that came in does not claim to know what a user did
-// to it after that.
+// TestAttributesAreLookedAtNoLaterThanRead sees that what is recorded of a file that came in does not claim to know
+// what a user did to it after that.
 func TestAttributesAreLookedAtNoLaterThanRead(t *testing.T) {
 	needsLinux(t, "events that tell a rename into the folder from a write")
 	a, b := startNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil)

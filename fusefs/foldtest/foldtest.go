@@ -1,10 +1,10 @@
-// Package foldtest is for tests: it mounts a directory as a file system that takes names which differ in case, or in their
-// form of Unicode, for the same, and keeps each as it was first spelled, as those of other systems do; and that refuses the
-// names it is told to refuse. What it holds lies in a plain directory below it, so nothing of it is lost with the mount.
-// Each operation finds its path anew, name by name, in what that directory lists: it is made to be right, not fast.
+// Package foldtest mounts a file system for tests that behaves like those of other systems. It treats names that differ
+// in case or Unicode normalization as the same, keeps each as it was first spelled, and can refuse given names. Its
+// files are stored in a plain backing directory, so they outlast the mount. Each operation resolves its path again from
+// that directory's listings: it is made to be correct, not fast.
 //
-// It is served by a process of its own, the test binary executed again: a program that is at once the user and the server of
-// a file system can come to wait for itself.
+// The server is a separate process, the test binary executed again: a program that both uses and serves a file system
+// can deadlock.
 package foldtest
 
 import (

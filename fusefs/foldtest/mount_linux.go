@@ -35,8 +35,8 @@ func init() {
 	}
 }
 
-// Mount mounts dir, which must exist, over backing, and takes the mount away when the test ends, however it ends. The error says
-// why this machine cannot.
+// Mount mounts dir, which must exist, over backing, and unmounts it when the test ends. The error says why this machine
+// cannot mount it.
 func Mount(t testing.TB, backing, dir string, o Options) error {
 	if os.Geteuid() != 0 {
 		return syscall.EPERM // fusermount may be lacking, or let only its caller in
@@ -119,8 +119,8 @@ type volume struct {
 	o       Options
 }
 
-// spelled returns the path, in the backing directory, of a name in the directory at, as it is spelled there; and whether it
-// is there. Of one that is not, the path is that which it would get.
+// spelled returns the backing path of a name in the directory at, as it is spelled there, and whether it exists. For a
+// missing name it returns the path that it would get.
 func (v *volume) spelled(at, name string) (string, bool) {
 	full := filepath.Join(at, name)
 	entries, err := os.ReadDir(at)
@@ -154,7 +154,7 @@ type node struct {
 	v *volume
 }
 
-// path returns where the node lies in the backing directory.
+// path returns where the node is in the backing directory.
 func (n *node) path() string {
 	at := n.v.backing
 	for name := range strings.SplitSeq(n.Path(n.Root()), "/") {
@@ -234,7 +234,8 @@ func (n *node) Rmdir(_ context.Context, name string) syscall.Errno {
 	return fs.ToErrno(syscall.Rmdir(full))
 }
 
-// Rename implements rename(2) and renameat2(2). What replaces nothing takes the very file under another spelling for something.
+// Rename implements rename(2) and renameat2(2). What replaces nothing takes the very file under another spelling for
+// something.
 func (n *node) Rename(_ context.Context, name string, parent fs.InodeEmbedder, to string, flags uint32) syscall.Errno {
 	from, there := n.v.spelled(n.path(), name)
 	if !there {
