@@ -17,33 +17,35 @@ func TestWhatSomebodyLockedIsListed(t *testing.T) {
 	for what, row := range map[string]struct{ claims, paths int }{"many claims": {maxListed + 10, 1}, "many paths": {20, 1000}} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
-			a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())
-			connect(a, b)
-			leader := oneTable(t, a, b)
-			other := &locking.Open{Request: locking.RequestID{1}, Node: locking.NodeID{3}, Host: "c", Length: time.Minute}
-			propose(leader, other)
-			for i := range row.claims {
-				c := &locking.Acquire{Session: locking.Session{Node: other.Node, Epoch: 1}, Delegation: true}
-				binary.BigEndian.PutUint64(c.Request[8:], uint64(i+1))
-				for j := range row.paths {
-					c.Scopes = append(c.Scopes, path(fmt.Sprintf("%s/%05d/%05d", strings.Repeat("d", 80), i, j)))
+			inBubble(t, func(t *testing.T) {
+				a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())
+				connect(a, b)
+				leader := oneTable(t, a, b)
+				other := &locking.Open{Request: locking.RequestID{1}, Node: locking.NodeID{3}, Host: "c", Length: time.Minute}
+				propose(leader, other)
+				for i := range row.claims {
+					c := &locking.Acquire{Session: locking.Session{Node: other.Node, Epoch: 1}, Delegation: true}
+					binary.BigEndian.PutUint64(c.Request[8:], uint64(i+1))
+					for j := range row.paths {
+						c.Scopes = append(c.Scopes, path(fmt.Sprintf("%s/%05d/%05d", strings.Repeat("d", 80), i, j)))
+					}
+					propose(leader, c)
 				}
-				propose(leader, c)
-			}
-			a.mustLock(path("mine"), time.Minute)
-			for _, n := range []*node{a, b} {
-				claims, err := n.d.Claims(t.Context(), locking.Scope{Kind: locking.Tree})
-				if err != nil {
-					t.Fatal(err)
+				a.mustLock(path("mine"), time.Minute)
+				for _, n := range []*node{a, b} {
+					claims, err := n.d.Claims(t.Context(), locking.Scope{Kind: locking.Tree})
+					if err != nil {
+						t.Fatal(err)
+					}
+					found := false
+					for _, c := range claims {
+						found = found || c.Held && !c.Delegation && c.Scopes[0] == path("mine")
+					}
+					if !found {
+						t.Errorf("node %d: it is not among the %d that are listed", n.id[0], len(claims))
+					}
 				}
-				found := false
-				for _, c := range claims {
-					found = found || c.Held && !c.Delegation && c.Scopes[0] == path("mine")
-				}
-				if !found {
-					t.Errorf("node %d: it is not among the %d that are listed", n.id[0], len(claims))
-				}
-			}
+			})
 		})
 	}
 }

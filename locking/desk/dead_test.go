@@ -24,42 +24,44 @@ func TestDeadProcess(t *testing.T) {
 	}{{"one that leads", true, true}, {"another", false, true}, {"one that may be alive", false, false}} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			var nodes []*node
-			for i := range byte(3) {
-				n := &node{t: t, id: locking.NodeID{i + 1}, dir: t.TempDir(), long: locking.MaxLength}
-				n.run()
-				n.d.mu.Lock()
-				n.d.hasEnded = func(string) bool { return row.dead }
-				n.d.mu.Unlock()
-				for _, o := range nodes {
-					connect(o, n)
+			inBubble(t, func(t *testing.T) {
+				var nodes []*node
+				for i := range byte(3) {
+					n := &node{t: t, id: locking.NodeID{i + 1}, dir: t.TempDir(), long: locking.MaxLength}
+					n.run()
+					n.d.mu.Lock()
+					n.d.hasEnded = func(string) bool { return row.dead }
+					n.d.mu.Unlock()
+					for _, o := range nodes {
+						connect(o, n)
+					}
+					nodes = append(nodes, n)
 				}
-				nodes = append(nodes, n)
-			}
-			leader := allVote(t, nodes...)
-			var holder, other *node
-			for _, n := range nodes {
-				if (n == leader) == row.leads {
-					holder = n
-				} else {
-					other = n
+				leader := allVote(t, nodes...)
+				var holder, other *node
+				for _, n := range nodes {
+					if (n == leader) == row.leads {
+						holder = n
+					} else {
+						other = n
+					}
 				}
-			}
-			holder.mustLock(name("x"), 0)
-			until(t, "all know each other's process", func() bool {
-				other.d.mu.Lock()
-				defer other.d.mu.Unlock()
-				return len(other.d.processes) == 2
+				holder.mustLock(name("x"), 0)
+				until(t, "all know each other's process", func() bool {
+					other.d.mu.Lock()
+					defer other.d.mu.Unlock()
+					return len(other.d.processes) == 2
+				})
+				holder.kill()
+				if row.dead {
+					other.mustLock(name("x"), time.Minute)
+					return
+				}
+				var refused *RefusedError
+				if _, err := other.lock(name("x"), time.Second); !errors.As(err, &refused) {
+					t.Errorf("a lock of who may be alive: got %v, want that it is taken", err)
+				}
 			})
-			holder.kill()
-			if row.dead {
-				other.mustLock(name("x"), time.Minute)
-				return
-			}
-			var refused *RefusedError
-			if _, err := other.lock(name("x"), time.Second); !errors.As(err, &refused) {
-				t.Errorf("a lock of who may be alive: got %v, want that it is taken", err)
-			}
 		})
 	}
 }
@@ -67,22 +69,24 @@ func TestDeadProcess(t *testing.T) {
 // TestCrashedElsewhere kills a node with a delegation, which only the network reports.
 func TestCrashedElsewhere(t *testing.T) {
 	t.Parallel()
-	a := &node{t: t, id: locking.NodeID{1}, dir: t.TempDir(), long: locking.MaxLength}
-	b := &node{t: t, id: locking.NodeID{2}, dir: t.TempDir(), long: locking.MaxLength}
-	a.run()
-	b.run()
-	connect(a, b)
-	if oneTable(t, a, b) == b {
-		a, b = b, a
-	}
-	f := locking.Scope{Kind: locking.OnePath, Path: "f"}
-	if _, err := b.d.Ask([]locking.Scope{f}, time.Minute, func(Asked) {}); err != nil {
-		t.Fatal(err)
-	}
-	until(t, "the delegation is had", func() bool { _, ok := b.d.Use(f); return ok })
-	b.kill()
-	a.d.Crashed(b.id)
-	a.mustLock(f, time.Minute)
+	inBubble(t, func(t *testing.T) {
+		a := &node{t: t, id: locking.NodeID{1}, dir: t.TempDir(), long: locking.MaxLength}
+		b := &node{t: t, id: locking.NodeID{2}, dir: t.TempDir(), long: locking.MaxLength}
+		a.run()
+		b.run()
+		connect(a, b)
+		if oneTable(t, a, b) == b {
+			a, b = b, a
+		}
+		f := locking.Scope{Kind: locking.OnePath, Path: "f"}
+		if _, err := b.d.Ask([]locking.Scope{f}, time.Minute, func(Asked) {}); err != nil {
+			t.Fatal(err)
+		}
+		until(t, "the delegation is had", func() bool { _, ok := b.d.Use(f); return ok })
+		b.kill()
+		a.d.Crashed(b.id)
+		a.mustLock(f, time.Minute)
+	})
 }
 
 // TestDeadHolderBehindAnOpenLine has the process of a holder end, while the leader's line to it shows nothing. Only the
@@ -90,9 +94,8 @@ func TestCrashedElsewhere(t *testing.T) {
 func TestDeadHolderBehindAnOpenLine(t *testing.T) {
 	for _, sameSession := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			clock := func() (time.Duration, error) { return time.Duration(time.Now().UnixNano()), nil }
-			a := &node{t: t, id: locking.NodeID{1}, dir: t.TempDir(), long: usualSession, clock: clock}
-			b := &node{t: t, id: locking.NodeID{2}, dir: t.TempDir(), long: usualSession, clock: clock}
+			a := &node{t: t, id: locking.NodeID{1}, dir: t.TempDir(), long: usualSession}
+			b := &node{t: t, id: locking.NodeID{2}, dir: t.TempDir(), long: usualSession}
 			a.run()
 			b.run()
 			connect(a, b)

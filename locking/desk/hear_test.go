@@ -81,79 +81,85 @@ func trio(t *testing.T) (leader, b, c *node) {
 // TestAllHearOfLocks listens on three nodes. All get all lock events in the same order, and none about delegations.
 func TestAllHearOfLocks(t *testing.T) {
 	t.Parallel()
-	a, b, c := trio(t)
-	nodes := []*node{a, b, c}
-	a.mustLock(name("before"), 0)
-	for _, n := range nodes {
-		defer n.d.Listen(t.Context())()
-	}
-	a.ask(path("f"))
-	a.d.EndUse(path("f"))
-	l := a.mustLock(name("x"), 0)
-	got := make(chan *Lock, 1)
-	go func() { got <- b.mustLock(name("x"), time.Minute) }()
-	until(t, "b waits", func() bool {
+	inBubble(t, func(t *testing.T) {
+		a, b, c := trio(t)
+		nodes := []*node{a, b, c}
+		a.mustLock(name("before"), 0)
+		for _, n := range nodes {
+			defer n.d.Listen(t.Context())()
+		}
+		a.ask(path("f"))
+		a.d.EndUse(path("f"))
+		l := a.mustLock(name("x"), 0)
+		got := make(chan *Lock, 1)
+		go func() { got <- b.mustLock(name("x"), time.Minute) }()
+		until(t, "b waits", func() bool {
+			claims, err := c.d.Claims(t.Context(), name("x"))
+			return err == nil && len(claims) == 2
+		})
+		a.unlock(l, name("x"))
+		<-got
 		claims, err := c.d.Claims(t.Context(), name("x"))
-		return err == nil && len(claims) == 2
+		if err != nil || len(claims) != 1 {
+			t.Fatalf("got %v, %v", claims, err)
+		}
+		if err := c.d.Force(claims[0], " by c"); err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range nodes {
+			n.heard.want(t, a.host()+" x granted", a.host()+" x released", b.host()+" x granted", b.host()+" x forced by c")
+		}
 	})
-	a.unlock(l, name("x"))
-	<-got
-	claims, err := c.d.Claims(t.Context(), name("x"))
-	if err != nil || len(claims) != 1 {
-		t.Fatalf("got %v, %v", claims, err)
-	}
-	if err := c.d.Force(claims[0], " by c"); err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range nodes {
-		n.heard.want(t, a.host()+" x granted", a.host()+" x released", b.host()+" x granted", b.host()+" x forced by c")
-	}
 }
 
 // TestMissedNewsAreTold cuts off a node for a while, and stops the leader. The node gets all missed events in order
 // from the next leader.
 func TestMissedNewsAreTold(t *testing.T) {
 	t.Parallel()
-	leader, b, c := trio(t)
-	defer c.d.Listen(t.Context())()
-	b.unlock(b.mustLock(name("x"), 0), name("x"))
-	heard := []string{b.host() + " x granted", b.host() + " x released"}
-	c.heard.want(t, heard...)
-	for _, cut := range c.cuts {
-		cut()
-	}
-	b.unlock(b.mustLock(name("y"), 0), name("y"))
-	b.mustLock(name("y"), time.Minute)
-	until(t, "c has a line no more", func() bool { return c.d.Status().Leads == locking.NodeID{} })
-	connect(b, c)
-	leader.stop()
-	<-leader.done
-	c.mustLock(name("z"), time.Minute)
-	heard = append(heard, b.host()+" y granted", b.host()+" y released", b.host()+" y granted", c.host()+" z granted")
-	c.heard.want(t, heard...)
+	inBubble(t, func(t *testing.T) {
+		leader, b, c := trio(t)
+		defer c.d.Listen(t.Context())()
+		b.unlock(b.mustLock(name("x"), 0), name("x"))
+		heard := []string{b.host() + " x granted", b.host() + " x released"}
+		c.heard.want(t, heard...)
+		for _, cut := range c.cuts {
+			cut()
+		}
+		b.unlock(b.mustLock(name("y"), 0), name("y"))
+		b.mustLock(name("y"), time.Minute)
+		until(t, "c has a line no more", func() bool { return c.d.Status().Leads == locking.NodeID{} })
+		connect(b, c)
+		leader.stop()
+		<-leader.done
+		c.mustLock(name("z"), time.Minute)
+		heard = append(heard, b.host()+" y granted", b.host()+" y released", b.host()+" y granted", c.host()+" z granted")
+		c.heard.want(t, heard...)
+	})
 }
 
 // TestGapInNews listens on two nodes that then meet. The one that changes tables reports a gap, and the current locks.
 func TestGapInNews(t *testing.T) {
 	t.Parallel()
-	nodes := lasting(t, 2)
-	for _, n := range nodes {
-		oneTable(t, n)
-		defer n.d.Listen(t.Context())()
-		free := &locking.Acquire{Scopes: []locking.Scope{name("of " + n.host())}, TTL: time.Hour, Free: true}
-		if _, err := n.d.Lock(t.Context(), free); err != nil {
-			t.Fatal(err)
+	inBubble(t, func(t *testing.T) {
+		nodes := lasting(t, 2)
+		for _, n := range nodes {
+			oneTable(t, n)
+			defer n.d.Listen(t.Context())()
+			free := &locking.Acquire{Scopes: []locking.Scope{name("of " + n.host())}, TTL: time.Hour, Free: true}
+			if _, err := n.d.Lock(t.Context(), free); err != nil {
+				t.Fatal(err)
+			}
+			n.heard.want(t, n.host()+" of "+n.host()+" granted")
 		}
-		n.heard.want(t, n.host()+" of "+n.host()+" granted")
-	}
-	connect(nodes[0], nodes[1])
-	until(t, "one hears of a gap", func() bool { return len(nodes[0].heard.get())+len(nodes[1].heard.get()) == 4 })
-	came, stayed := nodes[0], nodes[1]
-	if len(stayed.heard.get()) > 1 {
-		came, stayed = stayed, came
-	}
-	a, b := came.host(), stayed.host()
-	came.heard.want(t, a+" of "+a+" granted", "gap, known: true", b+" of "+b+" held")
+		connect(nodes[0], nodes[1])
+		until(t, "one hears of a gap", func() bool { return len(nodes[0].heard.get())+len(nodes[1].heard.get()) == 4 })
+		came, stayed := nodes[0], nodes[1]
+		if len(stayed.heard.get()) > 1 {
+			came, stayed = stayed, came
+		}
+		a, b := came.host(), stayed.host()
+		came.heard.want(t, a+" of "+a+" granted", "gap, known: true", b+" of "+b+" held")
+	})
 }
 
 // TestListenWithoutALeader listens while locks are unavailable. The call soon continues, so other events still flow.

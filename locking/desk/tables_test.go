@@ -37,54 +37,58 @@ func TestLeadsWhateverTheOrder(t *testing.T) {
 // TestATableThatIsGivenUpGrantsNothing has a node meet two others, of which the table of one comes before its own.
 func TestATableThatIsGivenUpGrantsNothing(t *testing.T) {
 	t.Parallel()
-	n := start(t, 1, t.TempDir())
-	until(t, "the node has locks", func() bool { return n.d.Sure() })
-	own := n.d.quorum.Standing()
-	for _, row := range []struct {
-		name   string
-		theirs quorum.Standing
-		sure   bool
-	}{
-		{"later", quorum.Standing{Node: "x", Table: quorum.TableID{0xff}, Generation: own.Generation - 1}, true},
-		{"before", quorum.Standing{Node: "x", Table: quorum.TableID{0xff}, Generation: own.Generation + 1}, false},
-		{"the same", quorum.Standing{Node: "x", Table: own.Table, Generation: own.Generation + 1}, true},
-	} {
-		id := locking.NodeID{2}
-		n.d.mu.Lock()
-		n.d.lines[id] = &line{id: id, out: make(chan []byte, 16), announced: standing{Standing: row.theirs}}
-		n.d.mu.Unlock()
-		if got := n.d.Sure(); got != row.sure {
-			t.Errorf("the other's table comes %s: sure is %v, want %v", row.name, got, row.sure)
+	inBubble(t, func(t *testing.T) {
+		n := start(t, 1, t.TempDir())
+		until(t, "the node has locks", func() bool { return n.d.Sure() })
+		own := n.d.quorum.Standing()
+		for _, row := range []struct {
+			name   string
+			theirs quorum.Standing
+			sure   bool
+		}{
+			{"later", quorum.Standing{Node: "x", Table: quorum.TableID{0xff}, Generation: own.Generation - 1}, true},
+			{"before", quorum.Standing{Node: "x", Table: quorum.TableID{0xff}, Generation: own.Generation + 1}, false},
+			{"the same", quorum.Standing{Node: "x", Table: own.Table, Generation: own.Generation + 1}, true},
+		} {
+			id := locking.NodeID{2}
+			n.d.mu.Lock()
+			n.d.lines[id] = &line{id: id, out: make(chan []byte, 16), announced: standing{Standing: row.theirs}}
+			n.d.mu.Unlock()
+			if got := n.d.Sure(); got != row.sure {
+				t.Errorf("the other's table comes %s: sure is %v, want %v", row.name, got, row.sure)
+			}
+			n.d.mu.Lock()
+			delete(n.d.lines, id)
+			n.d.mu.Unlock()
 		}
-		n.d.mu.Lock()
-		delete(n.d.lines, id)
-		n.d.mu.Unlock()
-	}
+	})
 }
 
 // TestAStandingThatComesEarlyCounts delivers a member's standing before the line to it exists.
 func TestAStandingThatComesEarlyCounts(t *testing.T) {
 	t.Parallel()
-	n := start(t, 1, t.TempDir())
-	until(t, "the node has locks", func() bool { return n.d.Sure() })
-	theirs := n.d.quorum.Standing()
-	id := locking.NodeID{2}
-	theirs.Node, theirs.Table, theirs.Shared = nameOf(id), quorum.TableID{0xff}, true
-	if err := n.d.handleStanding(id, append([]byte{0}, theirs.Encode()...)); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer cancel()
-	wg.Go(func() {
-		n.d.Meet(ctx, id, func(context.Context, Kind) (io.ReadWriteCloser, error) { return nil, errors.New("not now") })
-	})
-	until(t, "the line to it knows", func() bool {
-		n.d.mu.Lock()
-		defer n.d.mu.Unlock()
-		l := n.d.lines[id]
-		return l != nil && l.announced.Table == theirs.Table
+	inBubble(t, func(t *testing.T) {
+		n := start(t, 1, t.TempDir())
+		until(t, "the node has locks", func() bool { return n.d.Sure() })
+		theirs := n.d.quorum.Standing()
+		id := locking.NodeID{2}
+		theirs.Node, theirs.Table, theirs.Shared = nameOf(id), quorum.TableID{0xff}, true
+		if err := n.d.handleStanding(id, append([]byte{0}, theirs.Encode()...)); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		defer cancel()
+		wg.Go(func() {
+			n.d.Meet(ctx, id, func(context.Context, Kind) (io.ReadWriteCloser, error) { return nil, errors.New("not now") })
+		})
+		until(t, "the line to it knows", func() bool {
+			n.d.mu.Lock()
+			defer n.d.mu.Unlock()
+			l := n.d.lines[id]
+			return l != nil && l.announced.Table == theirs.Table
+		})
 	})
 }
 
@@ -92,68 +96,72 @@ func TestAStandingThatComesEarlyCounts(t *testing.T) {
 // answered when it is written down that others use the table.
 func TestTheFirstLetterCounts(t *testing.T) {
 	t.Parallel()
-	n := start(t, 1, t.TempDir())
-	until(t, "the node has locks", func() bool { return n.d.Sure() })
-	id := locking.NodeID{2}
-	l := &line{id: id, out: make(chan []byte, maxOut)}
-	n.d.mu.Lock()
-	n.d.lines[id] = l
-	n.d.mu.Unlock()
-	command, err := locking.Encode(&locking.Open{Request: locking.RequestID{1}, Node: id, Host: "b", Length: time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
-	n.d.message(id, &locking.Request{Number: 1, Command: command})
-	deadline := time.After(time.Minute)
-	for {
-		select {
-		case f := <-l.out: // length and kind come first
-			if f[4] == frameMessage {
-				return
-			}
-		case <-deadline:
-			t.Fatal("no answer")
+	inBubble(t, func(t *testing.T) {
+		n := start(t, 1, t.TempDir())
+		until(t, "the node has locks", func() bool { return n.d.Sure() })
+		id := locking.NodeID{2}
+		l := &line{id: id, out: make(chan []byte, maxOut)}
+		n.d.mu.Lock()
+		n.d.lines[id] = l
+		n.d.mu.Unlock()
+		command, err := locking.Encode(&locking.Open{Request: locking.RequestID{1}, Node: id, Host: "b", Length: time.Minute})
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		n.d.message(id, &locking.Request{Number: 1, Command: command})
+		deadline := time.After(time.Minute)
+		for {
+			select {
+			case f := <-l.out: // length and kind come first
+				if f[4] == frameMessage {
+					return
+				}
+			case <-deadline:
+				t.Fatal("no answer")
+			}
+		}
+	})
 }
 
 // TestAVoterThatIsAwayForLongIsReplaced has a fourth node take the place of a voter that ended long ago, as the leader
 // remembers. When that one is back, it has locks without a vote.
 func TestAVoterThatIsAwayForLongIsReplaced(t *testing.T) {
 	t.Parallel()
-	var nodes []*node
-	for i := range 4 {
-		nodes = append(nodes, start(t, byte(i+1), t.TempDir()))
-	}
-	for i, n := range nodes {
-		for _, other := range nodes[:i] {
-			connect(n, other)
+	inBubble(t, func(t *testing.T) {
+		var nodes []*node
+		for i := range 4 {
+			nodes = append(nodes, start(t, byte(i+1), t.TempDir()))
 		}
-	}
-	var leader *node
-	until(t, "three of the four vote", func() bool {
-		leader = oneTable(t, nodes...)
-		return len(leader.d.Status().Voters) == 3
+		for i, n := range nodes {
+			for _, other := range nodes[:i] {
+				connect(n, other)
+			}
+		}
+		var leader *node
+		until(t, "three of the four vote", func() bool {
+			leader = oneTable(t, nodes...)
+			return len(leader.d.Status().Voters) == 3
+		})
+		votes := func(n *node) bool { return slices.Contains(leader.d.Status().Voters, nameOf(n.id)) }
+		away := nodes[slices.IndexFunc(nodes, func(n *node) bool { return n != leader && votes(n) })]
+		client := nodes[slices.IndexFunc(nodes, func(n *node) bool { return !votes(n) })]
+		away.kill()
+		rest := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == away })
+		long := absences{nameOf(away.id): time.Now().Add(-24 * time.Hour)}
+		until(t, "the fourth votes in its place", func() bool {
+			leader = oneTable(t, rest...)
+			leader.d.adjustVoters(leader.d.Status().Voters, maps.Clone(long))
+			return votes(client) && !votes(away) && len(leader.d.Status().Voters) == 3
+		})
+		table := leader.d.Status().Table
+		away.run()
+		for _, other := range rest {
+			connect(away, other)
+		}
+		until(t, "who is back has locks, without a vote", func() bool { s := away.d.Status(); return s.Role == quorum.Client && s.Sure })
+		if got := away.d.Status().Table; got != table {
+			t.Errorf("the table is %s, want %s as before", got, table)
+		}
+		away.unlock(away.mustLock(name("x"), time.Minute), name("x"))
 	})
-	votes := func(n *node) bool { return slices.Contains(leader.d.Status().Voters, nameOf(n.id)) }
-	away := nodes[slices.IndexFunc(nodes, func(n *node) bool { return n != leader && votes(n) })]
-	client := nodes[slices.IndexFunc(nodes, func(n *node) bool { return !votes(n) })]
-	away.kill()
-	rest := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == away })
-	long := absences{nameOf(away.id): time.Now().Add(-24 * time.Hour)}
-	until(t, "the fourth votes in its place", func() bool {
-		leader = oneTable(t, rest...)
-		leader.d.adjustVoters(leader.d.Status().Voters, maps.Clone(long))
-		return votes(client) && !votes(away) && len(leader.d.Status().Voters) == 3
-	})
-	table := leader.d.Status().Table
-	away.run()
-	for _, other := range rest {
-		connect(away, other)
-	}
-	until(t, "who is back has locks, without a vote", func() bool { s := away.d.Status(); return s.Role == quorum.Client && s.Sure })
-	if got := away.d.Status().Table; got != table {
-		t.Errorf("the table is %s, want %s as before", got, table)
-	}
-	away.unlock(away.mustLock(name("x"), time.Minute), name("x"))
 }

@@ -17,29 +17,31 @@ func TestADeadLeaderIsReplacedInTime(t *testing.T) {
 	}{{"killed in use", false, false}, {"killed when idle", true, false}, {"silent", true, true}} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			names := []NodeID{"a", "b", "c"}
-			n := newNet(t, names...)
-			n.pace = lan
-			if row.idle {
-				n.pace.calm = 100 * time.Millisecond
-			}
-			n.setIdle(time.Hour) // nobody would notice by himself
-			n.cluster(names...)
-			propose(t, n.nodes["a"], "one")
-			dead, others := n.rested(row.idle, names...)
+			inBubble(t, func(t *testing.T) {
+				names := []NodeID{"a", "b", "c"}
+				n := newNet(t, names...)
+				n.pace = lan
+				if row.idle {
+					n.pace.calm = 100 * time.Millisecond
+				}
+				n.setIdle(time.Hour) // nobody would notice by himself
+				n.cluster(names...)
+				propose(t, n.nodes["a"], "one")
+				dead, others := n.rested(row.idle, names...)
 
-			began := time.Now()
-			if row.silent {
-				n.mu.Lock()
-				n.mute[key(dead, others[0])], n.mute[key(dead, others[1])] = true, true
-				n.mu.Unlock()
-				pause(time.Second) // for which it owes an answer until it is suspected
-				n.nodes[others[0]].Suspect()
-			} else {
-				n.kill(dead)
-			}
-			propose(t, n.leader(others...), "two")
-			t.Logf("the next command was taken in after %v", time.Since(began))
+				began := time.Now()
+				if row.silent {
+					n.mu.Lock()
+					n.mute[key(dead, others[0])], n.mute[key(dead, others[1])] = true, true
+					n.mu.Unlock()
+					pause(time.Second) // for which it owes an answer until it is suspected
+					n.nodes[others[0]].Suspect()
+				} else {
+					n.kill(dead)
+				}
+				propose(t, n.leader(others...), "two")
+				t.Logf("the next command was taken in after %v", time.Since(began))
+			})
 		})
 	}
 }

@@ -30,123 +30,131 @@ func full(op string) func(string) error {
 
 func TestAnOnlyVoterWhoseDiskIsFullSaysSoAndRecovers(t *testing.T) {
 	t.Parallel()
-	n := newNet(t, "a")
-	a := n.cluster("a")
-	propose(t, a, "one")
-	n.setFault("a", full(""))
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	var disk *DiskError
-	if _, _, err := a.Propose(ctx, []byte("two")); !errors.Is(err, ErrUnknown) || !errors.As(err, &disk) || !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("proposing: got %v, want an unknown result with what the disk says", err)
-	}
-	wait(t, func() error {
-		if s := a.Status(); !errors.As(s.Problem, &disk) || s.Leading {
-			return fmt.Errorf("status is %+v, want the problem", s)
+	inBubble(t, func(t *testing.T) {
+		n := newNet(t, "a")
+		a := n.cluster("a")
+		propose(t, a, "one")
+		n.setFault("a", full(""))
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		defer cancel()
+		var disk *DiskError
+		if _, _, err := a.Propose(ctx, []byte("two")); !errors.Is(err, ErrUnknown) || !errors.As(err, &disk) || !errors.Is(err, syscall.ENOSPC) {
+			t.Errorf("proposing: got %v, want an unknown result with what the disk says", err)
 		}
-		return nil
-	})
-	if text := a.Status().Problem.Error(); !strings.Contains(text, a.dir) || !strings.Contains(text, "no space left") || !strings.Contains(text, "cannot vote") {
-		t.Errorf("the problem is told as %q", text)
-	}
-	if _, _, err := a.Propose(ctx, []byte("two")); !errors.As(err, &disk) {
-		t.Errorf("proposing later: got %v, want what the disk says", err)
-	}
-	n.setFault("a", nil)
-	n.leader("a")
-	if s := a.Status(); s.Problem != nil {
-		t.Errorf("the problem is still told: %v", s.Problem)
-	}
-	propose(t, a, "three")
-	wait(t, func() error {
-		all := strings.Join(a.machine.all(), " ")
-		if all != "1:one 1:three" && all != "1:one 1:two 1:three" {
-			return fmt.Errorf("applied is %s", all)
+		wait(t, func() error {
+			if s := a.Status(); !errors.As(s.Problem, &disk) || s.Leading {
+				return fmt.Errorf("status is %+v, want the problem", s)
+			}
+			return nil
+		})
+		if text := a.Status().Problem.Error(); !strings.Contains(text, a.dir) || !strings.Contains(text, "no space left") || !strings.Contains(text, "cannot vote") {
+			t.Errorf("the problem is told as %q", text)
 		}
-		return nil
+		if _, _, err := a.Propose(ctx, []byte("two")); !errors.As(err, &disk) {
+			t.Errorf("proposing later: got %v, want what the disk says", err)
+		}
+		n.setFault("a", nil)
+		n.leader("a")
+		if s := a.Status(); s.Problem != nil {
+			t.Errorf("the problem is still told: %v", s.Problem)
+		}
+		propose(t, a, "three")
+		wait(t, func() error {
+			all := strings.Join(a.machine.all(), " ")
+			if all != "1:one 1:three" && all != "1:one 1:two 1:three" {
+				return fmt.Errorf("applied is %s", all)
+			}
+			return nil
+		})
 	})
 }
 
 func TestAVoterWhoseDiskIsFullHasNoVote(t *testing.T) {
 	t.Parallel()
-	for _, op := range []string{"append entries", "write term", "write vote"} {
-		n := newNet(t, "a", "b", "c")
-		propose(t, n.cluster("a", "b", "c"), "one")
-		n.agree([]string{"1:one"}, "a", "b", "c")
-		lead := n.leader("a", "b", "c") // on a busy machine that is not always who founded the table
-		others := slices.DeleteFunc([]NodeID{"a", "b", "c"}, func(id NodeID) bool { return id == lead.id })
-		well, ill := n.nodes[others[0]], n.nodes[others[1]]
-		n.setFault(ill.id, full(op))
-		if op == "append entries" {
-			propose(t, lead, "two") // by the disk of the one that is well
-		} else {
-			n.kill(lead.id)            // nobody leads without the vote of the ill one, and there is none
-			n.talk(well.id, ill.id, 4) // one has asked the other
-			if s := well.Status(); s.Leading {
-				t.Errorf("%s fails: %s leads without a majority", op, well.id)
+	inBubble(t, func(t *testing.T) {
+		for _, op := range []string{"append entries", "write term", "write vote"} {
+			n := newNet(t, "a", "b", "c")
+			propose(t, n.cluster("a", "b", "c"), "one")
+			n.agree([]string{"1:one"}, "a", "b", "c")
+			lead := n.leader("a", "b", "c") // on a busy machine that is not always who founded the table
+			others := slices.DeleteFunc([]NodeID{"a", "b", "c"}, func(id NodeID) bool { return id == lead.id })
+			well, ill := n.nodes[others[0]], n.nodes[others[1]]
+			n.setFault(ill.id, full(op))
+			if op == "append entries" {
+				propose(t, lead, "two") // by the disk of the one that is well
+			} else {
+				n.kill(lead.id)            // nobody leads without the vote of the ill one, and there is none
+				n.talk(well.id, ill.id, 4) // one has asked the other
+				if s := well.Status(); s.Leading {
+					t.Errorf("%s fails: %s leads without a majority", op, well.id)
+				}
+			}
+			var disk *DiskError
+			wait(t, func() error {
+				if s := ill.Status(); !errors.As(s.Problem, &disk) {
+					return fmt.Errorf("%s fails: status is %+v", op, s)
+				}
+				return nil
+			})
+			n.setFault(ill.id, nil)
+			if op != "append entries" {
+				propose(t, n.leader(others...), "two")
+				n.open(lead.id)
+			}
+			n.agree([]string{"1:one", "1:two"}, "a", "b", "c")
+			if s := ill.Status(); s.Problem != nil {
+				t.Errorf("%s failed: the problem is still told: %v", op, s.Problem)
 			}
 		}
-		var disk *DiskError
-		wait(t, func() error {
-			if s := ill.Status(); !errors.As(s.Problem, &disk) {
-				return fmt.Errorf("%s fails: status is %+v", op, s)
-			}
-			return nil
-		})
-		n.setFault(ill.id, nil)
-		if op != "append entries" {
-			propose(t, n.leader(others...), "two")
-			n.open(lead.id)
-		}
-		n.agree([]string{"1:one", "1:two"}, "a", "b", "c")
-		if s := ill.Status(); s.Problem != nil {
-			t.Errorf("%s failed: the problem is still told: %v", op, s.Problem)
-		}
-	}
+	})
 }
 
 // A leader whose disk is full leaves that to another.
 func TestALeaderWhoseDiskIsFullIsReplaced(t *testing.T) {
 	t.Parallel()
-	n := newNet(t, "a", "b", "c")
-	a := n.cluster("a", "b", "c")
-	propose(t, a, "one")
-	n.setFault("a", full(""))
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	if _, _, err := a.Propose(ctx, []byte("lost")); !errors.Is(err, ErrUnknown) {
-		t.Errorf("proposing: got %v, want ErrUnknown", err)
-	}
-	l := n.leader("b", "c")
-	propose(t, l, "two")
-	n.setFault("a", nil)
-	n.agree([]string{"1:one", "1:two"}, "a", "b", "c")
+	inBubble(t, func(t *testing.T) {
+		n := newNet(t, "a", "b", "c")
+		a := n.cluster("a", "b", "c")
+		propose(t, a, "one")
+		n.setFault("a", full(""))
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		defer cancel()
+		if _, _, err := a.Propose(ctx, []byte("lost")); !errors.Is(err, ErrUnknown) {
+			t.Errorf("proposing: got %v, want ErrUnknown", err)
+		}
+		l := n.leader("b", "c")
+		propose(t, l, "two")
+		n.setFault("a", nil)
+		n.agree([]string{"1:one", "1:two"}, "a", "b", "c")
+	})
 }
 
 // An entry that cannot be read, or not be understood, ends the log's use, and not the program.
 func TestAnEntryThatCannotBeReadIsTold(t *testing.T) {
 	t.Parallel()
-	n := newNet(t, "a")
-	a := n.cluster("a")
-	propose(t, a, "one")
-	n.kill("a")
-	n.setFault("a", func(op string) error {
-		if op == "read entry" {
-			return syscall.EIO
-		}
-		return nil
+	inBubble(t, func(t *testing.T) {
+		n := newNet(t, "a")
+		a := n.cluster("a")
+		propose(t, a, "one")
+		n.kill("a")
+		n.setFault("a", func(op string) error {
+			if op == "read entry" {
+				return syscall.EIO
+			}
+			return nil
+		})
+		a = n.open("a")
+		wait(t, func() error {
+			var disk *DiskError
+			if s := a.Status(); !errors.As(s.Problem, &disk) || !errors.Is(disk, syscall.EIO) {
+				return fmt.Errorf("status is %+v, want that an entry cannot be read", s)
+			}
+			return nil
+		})
+		n.setFault("a", nil)
+		n.leader("a")
+		n.agree([]string{"1:one"}, "a")
 	})
-	a = n.open("a")
-	wait(t, func() error {
-		var disk *DiskError
-		if s := a.Status(); !errors.As(s.Problem, &disk) || !errors.Is(disk, syscall.EIO) {
-			return fmt.Errorf("status is %+v, want that an entry cannot be read", s)
-		}
-		return nil
-	})
-	n.setFault("a", nil)
-	n.leader("a")
-	n.agree([]string{"1:one"}, "a")
 }
 
 // The disk is really full, as only a file system of its own can be.

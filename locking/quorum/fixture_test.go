@@ -16,6 +16,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -27,6 +28,15 @@ func TestMain(m *testing.M) {
 	level.Parallel(6)
 	level.InMemory()
 	goleak.VerifyTestMain(m)
+}
+
+// inBubble runs a test in simulated time. That time stops with the test, so the last timers of Raft must run out first.
+func inBubble(t *testing.T, test func(*testing.T)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) })
+		test(t)
+	})
 }
 
 // quick is a pace at which tests do not take long.

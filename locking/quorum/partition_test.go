@@ -17,137 +17,145 @@ import (
 
 func TestALeaderThatIsCutOffTakesInNothing(t *testing.T) {
 	t.Parallel()
-	n := newNet(t, "a", "b", "c")
-	a := n.cluster("a", "b", "c")
-	propose(t, a, "one")
-	n.part([]NodeID{"a"}, []NodeID{"b", "c"})
+	inBubble(t, func(t *testing.T) {
+		n := newNet(t, "a", "b", "c")
+		a := n.cluster("a", "b", "c")
+		propose(t, a, "one")
+		n.part([]NodeID{"a"}, []NodeID{"b", "c"})
 
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	if err := a.Verify(ctx); err == nil {
-		t.Error("a leader that is cut off was confirmed")
-	}
-	if _, _, err := a.Propose(ctx, []byte("lost")); err == nil {
-		t.Error("a leader that is cut off took a command in")
-	} else if none := new(NotLeader); !errors.Is(err, ErrUnknown) && !errors.Is(err, ErrNoMajority) && !errors.As(err, &none) {
-		t.Errorf("proposing there: got %v", err)
-	}
-	l := n.leader("b", "c")
-	propose(t, l, "two")
-	wait(t, func() error {
-		if s := a.Status(); s.Leading || s.Leader != "" {
-			return fmt.Errorf("a still has the leader %q", s.Leader)
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		defer cancel()
+		if err := a.Verify(ctx); err == nil {
+			t.Error("a leader that is cut off was confirmed")
 		}
-		return nil
-	})
-	wait(t, func() error {
-		if _, _, err := a.Propose(ctx, []byte("lost")); !errors.Is(err, ErrNoMajority) {
-			return fmt.Errorf("proposing without a majority: got %w, want ErrNoMajority", err)
+		if _, _, err := a.Propose(ctx, []byte("lost")); err == nil {
+			t.Error("a leader that is cut off took a command in")
+		} else if none := new(NotLeader); !errors.Is(err, ErrUnknown) && !errors.Is(err, ErrNoMajority) && !errors.As(err, &none) {
+			t.Errorf("proposing there: got %v", err)
 		}
-		return nil
-	})
+		l := n.leader("b", "c")
+		propose(t, l, "two")
+		wait(t, func() error {
+			if s := a.Status(); s.Leading || s.Leader != "" {
+				return fmt.Errorf("a still has the leader %q", s.Leader)
+			}
+			return nil
+		})
+		wait(t, func() error {
+			if _, _, err := a.Propose(ctx, []byte("lost")); !errors.Is(err, ErrNoMajority) {
+				return fmt.Errorf("proposing without a majority: got %w, want ErrNoMajority", err)
+			}
+			return nil
+		})
 
-	n.part()
-	n.agree([]string{"1:one", "1:two"}, "a", "b", "c")
-	wait(t, func() error {
-		l, follower := n.leader("a", "b", "c"), a // on a busy machine any may lead by now
-		if l == a {
-			follower = n.nodes["b"]
-		}
-		_, _, err := follower.Propose(ctx, []byte("x"))
-		if leads := new(NotLeader); !errors.As(err, &leads) || leads.Leader != l.id {
-			return fmt.Errorf("at a follower: got %v, want that %s leads", err, l.id)
-		}
-		return l.Verify(ctx)
+		n.part()
+		n.agree([]string{"1:one", "1:two"}, "a", "b", "c")
+		wait(t, func() error {
+			l, follower := n.leader("a", "b", "c"), a // on a busy machine any may lead by now
+			if l == a {
+				follower = n.nodes["b"]
+			}
+			_, _, err := follower.Propose(ctx, []byte("x"))
+			if leads := new(NotLeader); !errors.As(err, &leads) || leads.Leader != l.id {
+				return fmt.Errorf("at a follower: got %v, want that %s leads", err, l.id)
+			}
+			return l.Verify(ctx)
+		})
 	})
 }
 
 // Who cannot reach the leader, while the others can, gets no vote.
 func TestALeaderStaysThatTheMajorityHears(t *testing.T) {
 	t.Parallel()
-	n := newNet(t, "a", "b", "c")
-	n.pace.raft = 2 * time.Second // for a busy machine
-	n.setIdle(time.Hour)
-	a := n.cluster("a", "b", "c")
-	propose(t, a, "one")
-	n.agree([]string{"1:one"}, "a", "b", "c")
-	term := a.Status().Term
-	n.mu.Lock()
-	n.cut[key("a", "b")] = true
-	n.mu.Unlock()
-	n.hangUp(func(ends [2]NodeID) bool { return ends == key("a", "b") })
-	wait(t, func() error { // so b has tried
-		if s := n.nodes["b"].Status(); s.Leader != "" {
-			return fmt.Errorf("b still has leader %s", s.Leader)
+	inBubble(t, func(t *testing.T) {
+		n := newNet(t, "a", "b", "c")
+		n.pace.raft = 2 * time.Second // for a busy machine
+		n.setIdle(time.Hour)
+		a := n.cluster("a", "b", "c")
+		propose(t, a, "one")
+		n.agree([]string{"1:one"}, "a", "b", "c")
+		term := a.Status().Term
+		n.mu.Lock()
+		n.cut[key("a", "b")] = true
+		n.mu.Unlock()
+		n.hangUp(func(ends [2]NodeID) bool { return ends == key("a", "b") })
+		wait(t, func() error { // so b has tried
+			if s := n.nodes["b"].Status(); s.Leader != "" {
+				return fmt.Errorf("b still has leader %s", s.Leader)
+			}
+			return nil
+		})
+		n.talk("b", "c", 4) // b tries to be elected, and again
+		if s := a.Status(); !s.Leading || s.Term != term {
+			t.Errorf("the leader was deposed: %+v", s)
 		}
-		return nil
 	})
-	n.talk("b", "c", 4) // b tries to be elected, and again
-	if s := a.Status(); !s.Leading || s.Term != term {
-		t.Errorf("the leader was deposed: %+v", s)
-	}
 }
 
 // A leader that falls silent, with its streams open.
 func TestASilentLeaderIsReplaced(t *testing.T) {
 	t.Parallel()
-	for _, suspected := range []bool{false, true} {
-		n := newNet(t, "a", "b", "c")
-		if suspected {
-			n.setIdle(time.Hour) // nobody would notice by himself
-		}
-		names := []NodeID{"a", "b", "c"}
-		a := n.cluster(names...)
-		propose(t, a, "one")
-		var others []NodeID
-		wait(t, func() error {
-			a = n.leader(names...)
-			others = slices.DeleteFunc(slices.Clone(names), func(name NodeID) bool { return name == a.id })
-			for _, name := range names {
-				t := n.nodes[name].current.Load().transport
-				if t.interval() != n.pace.idle || name != a.id && !t.credit.trusts() {
-					return fmt.Errorf("%s is not idle, or not on credit", name)
-				}
+	inBubble(t, func(t *testing.T) {
+		for _, suspected := range []bool{false, true} {
+			n := newNet(t, "a", "b", "c")
+			if suspected {
+				n.setIdle(time.Hour) // nobody would notice by himself
 			}
-			return nil
-		})
-		n.mu.Lock()
-		for _, name := range others {
-			n.mute[key(a.id, name)] = true
+			names := []NodeID{"a", "b", "c"}
+			a := n.cluster(names...)
+			propose(t, a, "one")
+			var others []NodeID
+			wait(t, func() error {
+				a = n.leader(names...)
+				others = slices.DeleteFunc(slices.Clone(names), func(name NodeID) bool { return name == a.id })
+				for _, name := range names {
+					t := n.nodes[name].current.Load().transport
+					if t.interval() != n.pace.idle || name != a.id && !t.credit.trusts() {
+						return fmt.Errorf("%s is not idle, or not on credit", name)
+					}
+				}
+				return nil
+			})
+			n.mu.Lock()
+			for _, name := range others {
+				n.mute[key(a.id, name)] = true
+			}
+			n.mu.Unlock()
+			began := time.Now()
+			if suspected {
+				n.nodes[others[0]].Suspect() // the other learns it from this candidate
+			}
+			l := n.leader(others...)
+			t.Logf("suspected %v: the new leader was there after %v", suspected, time.Since(began))
+			propose(t, l, "two")
+			n.mu.Lock()
+			clear(n.mute)
+			n.mu.Unlock()
+			n.agree([]string{"1:one", "1:two"}, "a", "b", "c")
 		}
-		n.mu.Unlock()
-		began := time.Now()
-		if suspected {
-			n.nodes[others[0]].Suspect() // the other learns it from this candidate
-		}
-		l := n.leader(others...)
-		t.Logf("suspected %v: the new leader was there after %v", suspected, time.Since(began))
-		propose(t, l, "two")
-		n.mu.Lock()
-		clear(n.mute)
-		n.mu.Unlock()
-		n.agree([]string{"1:one", "1:two"}, "a", "b", "c")
-	}
+	})
 }
 
 // A live leader that somebody suspects stays.
 func TestASuspectedLeaderThatLivesStays(t *testing.T) {
 	t.Parallel()
-	n := newNet(t, "a", "b", "c")
-	n.pace.raft = 2 * time.Second // for a busy machine
-	n.setIdle(2 * time.Second)
-	a := n.cluster("a", "b", "c")
-	propose(t, a, "one")
-	term := a.Status().Term
-	for range 10 {
-		n.nodes["b"].Suspect()
-		n.nodes["c"].Suspect()
-		n.talk("a", "b", 1)
-	}
-	propose(t, a, "two")
-	if s := a.Status(); s.Term != term {
-		t.Errorf("a suspicion cost an election: term %d, was %d", s.Term, term)
-	}
+	inBubble(t, func(t *testing.T) {
+		n := newNet(t, "a", "b", "c")
+		n.pace.raft = 2 * time.Second // for a busy machine
+		n.setIdle(2 * time.Second)
+		a := n.cluster("a", "b", "c")
+		propose(t, a, "one")
+		term := a.Status().Term
+		for range 10 {
+			n.nodes["b"].Suspect()
+			n.nodes["c"].Suspect()
+			n.talk("a", "b", 1)
+		}
+		propose(t, a, "two")
+		if s := a.Status(); s.Term != term {
+			t.Errorf("a suspicion cost an election: term %d, was %d", s.Term, term)
+		}
+	})
 }
 
 // setIdle sets the pace of nodes that are not in a table yet.
@@ -161,6 +169,8 @@ func (n *testNet) setIdle(d time.Duration) {
 
 // Nodes are randomly partitioned, killed and restarted while all propose commands. Each command that was reported as
 // committed is on all nodes, once, in the order of the reported indices.
+//
+// It runs in real time. In simulated time no node would die in the middle of a proposal.
 func TestWhatWasTakenInStays(t *testing.T) {
 	t.Parallel()
 	rounds, seed := 10, level.Seed(t)

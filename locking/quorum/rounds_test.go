@@ -9,27 +9,29 @@ import (
 // TestManyAskAtOnceWhoLeads has more ask at once than there may be streams between two nodes.
 func TestManyAskAtOnceWhoLeads(t *testing.T) {
 	t.Parallel()
-	n := newNet(t, "a", "b", "c")
-	a := n.cluster("a", "b", "c")
-	held := make(chan struct{})
-	n.mu.Lock()
-	n.most, n.held = 6, held
-	n.mu.Unlock()
-	var askers sync.WaitGroup
-	begun := make(chan struct{}, 64)
-	for range cap(begun) {
-		askers.Go(func() {
-			begun <- struct{}{}
-			if err := a.Verify(context.Background()); err != nil && n.tooMany.Load() { // else the machine is busy, and answers are late
-				t.Errorf("verify: %v", err)
-			}
-		})
-	}
-	for range cap(begun) {
-		<-begun
-	}
-	close(held)
-	askers.Wait()
+	inBubble(t, func(t *testing.T) {
+		n := newNet(t, "a", "b", "c")
+		a := n.cluster("a", "b", "c")
+		held := make(chan struct{})
+		n.mu.Lock()
+		n.most, n.held = 6, held
+		n.mu.Unlock()
+		var askers sync.WaitGroup
+		begun := make(chan struct{}, 64)
+		for range cap(begun) {
+			askers.Go(func() {
+				begun <- struct{}{}
+				if err := a.Verify(context.Background()); err != nil && n.tooMany.Load() { // else the machine is busy, and answers are late
+					t.Errorf("verify: %v", err)
+				}
+			})
+		}
+		for range cap(begun) {
+			<-begun
+		}
+		close(held)
+		askers.Wait()
+	})
 }
 
 func TestWhoComesWhileARoundRunsSharesTheNext(t *testing.T) {

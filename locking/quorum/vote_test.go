@@ -35,58 +35,62 @@ func TestMeetInOneTable(t *testing.T) {
 // TestVoteIsHandedOver takes the steps with a restart before each, and then adds two voters to the heir's log.
 func TestVoteIsHandedOver(t *testing.T) {
 	t.Parallel()
-	n := newNet(t, "a", "b", "c")
-	a := n.cluster("a")
-	for _, name := range []NodeID{"b", "c"} {
-		if err := n.nodes[name].Follow(a.Status().Table, 1); err != nil {
+	inBubble(t, func(t *testing.T) {
+		n := newNet(t, "a", "b", "c")
+		a := n.cluster("a")
+		for _, name := range []NodeID{"b", "c"} {
+			if err := n.nodes[name].Follow(a.Status().Table, 1); err != nil {
+				t.Fatal(err)
+			}
+		}
+		propose(t, a, "one")
+		offer, err := a.Seal()
+		if err == nil {
+			err = errors.Join(n.nodes["b"].Keep(offer), n.nodes["b"].Take(a.Standing()))
+		}
+		if got := n.nodes["b"].Status().Role; err != nil || got != Client {
+			t.Fatalf("before the vote is given, the heir is a %s: %v", got, err)
+		}
+		if err := a.Give("b", offer); err != nil {
 			t.Fatal(err)
 		}
-	}
-	propose(t, a, "one")
-	offer, err := a.Seal()
-	if err == nil {
-		err = errors.Join(n.nodes["b"].Keep(offer), n.nodes["b"].Take(a.Standing()))
-	}
-	if got := n.nodes["b"].Status().Role; err != nil || got != Client {
-		t.Fatalf("before the vote is given, the heir is a %s: %v", got, err)
-	}
-	if err := a.Give("b", offer); err != nil {
-		t.Fatal(err)
-	}
-	n.kill("a")
-	n.kill("b")
-	a, b := n.open("a"), n.open("b")
-	given := a.Standing()
-	if err := b.Take(given); err != nil || given.Voter {
-		t.Fatalf("got %v, and the giver is at %+v", err, given)
-	}
-	propose(t, n.leader("b"), "two")
-	if err := b.Take(given); !errors.Is(err, errNoOffer) {
-		t.Errorf("taking it again: got %v, want %v", err, errNoOffer)
-	}
-	if err := a.Note(b.Standing()); err != nil || a.Standing().Offer != (LogID{}) {
-		t.Errorf("got %v, and the giver is at %+v, want that its offer has ended", err, a.Standing())
-	}
-	n.vote(n.leader("b"), "a", "b", "c")
-	n.agree([]string{"1:one", "1:two"}, "a", "b", "c")
+		n.kill("a")
+		n.kill("b")
+		a, b := n.open("a"), n.open("b")
+		given := a.Standing()
+		if err := b.Take(given); err != nil || given.Voter {
+			t.Fatalf("got %v, and the giver is at %+v", err, given)
+		}
+		propose(t, n.leader("b"), "two")
+		if err := b.Take(given); !errors.Is(err, errNoOffer) {
+			t.Errorf("taking it again: got %v, want %v", err, errNoOffer)
+		}
+		if err := a.Note(b.Standing()); err != nil || a.Standing().Offer != (LogID{}) {
+			t.Errorf("got %v, and the giver is at %+v, want that its offer has ended", err, a.Standing())
+		}
+		n.vote(n.leader("b"), "a", "b", "c")
+		n.agree([]string{"1:one", "1:two"}, "a", "b", "c")
+	})
 }
 
 // TestBackupIsNoticedInPlace restores the files of an only voter over the present ones, which keep their inodes.
 func TestBackupIsNoticedInPlace(t *testing.T) {
 	t.Parallel()
-	n := newNet(t, "a")
-	propose(t, n.cluster("a"), "one")
-	backup := filepath.Join(t.TempDir(), "backup")
-	copyTree(t, n.nodes["a"].dir, backup)
-	n.kill("a")
-	if s := n.open("a").Status(); s.Restored {
-		t.Fatalf("after a restart: got %+v", s)
-	}
-	n.kill("a")
-	copyTree(t, backup, n.nodes["a"].dir)
-	if s := n.open("a").Status(); !s.Restored || s.Role != Client {
-		t.Errorf("got %+v, want a restored node without a log", s)
-	}
+	inBubble(t, func(t *testing.T) {
+		n := newNet(t, "a")
+		propose(t, n.cluster("a"), "one")
+		backup := filepath.Join(t.TempDir(), "backup")
+		copyTree(t, n.nodes["a"].dir, backup)
+		n.kill("a")
+		if s := n.open("a").Status(); s.Restored {
+			t.Fatalf("after a restart: got %+v", s)
+		}
+		n.kill("a")
+		copyTree(t, backup, n.nodes["a"].dir)
+		if s := n.open("a").Status(); !s.Restored || s.Role != Client {
+			t.Errorf("got %+v, want a restored node without a log", s)
+		}
+	})
 }
 
 func FuzzDecodeCopy(f *testing.F) {
