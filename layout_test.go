@@ -137,8 +137,9 @@ var imports = map[string][]string{
 		"replica/internal/barriers", "replica/internal/catalog", "replica/internal/delivery", "replica/internal/loop",
 		"replica/internal/session", "replica/internal/temps", "syncproto", "transfer",
 	},
+	"replica/internal/fixture/fakepeer": {"merkle", "replica/internal/fixture", "replica/internal/session", "syncproto", "transfer"},
 	"replica/internal/fixture": {
-		"folder", "merkle", "replica/internal/barriers", "replica/internal/catalog", "replica/internal/loop",
+		"beneath", "folder", "merkle", "replica/internal/barriers", "replica/internal/catalog", "replica/internal/loop",
 		"syncproto",
 	},
 	"replica/internal/flush":     {"beneath"},

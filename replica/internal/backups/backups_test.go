@@ -1,0 +1,75 @@
+package backups
+
+import (
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"resonate/folder"
+	"resonate/index"
+	"resonate/replica/internal/fixture"
+	"resonate/replica/internal/fixture/fakepeer"
+	"resonate/replica/internal/oldcopy"
+)
+
+func config(t *testing.T, f *fixture.Fixture) Config {
+	t.Helper()
+	x, err := index.Open(filepath.Join(t.TempDir(), "index"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { x.Close() })
+	return Config{Folder: f.Folder, Index: x, Catalog: f.Catalog, Sessions: fakepeer.Sessions(t, f), Idle: func() bool { return true }, Log: f.Log}
+}
+
+func TestDetectCommitsWhatItFinds(t *testing.T) {
+	for _, row := range []struct {
+		name          string
+		folder, state uint64 // their generations
+		alone, oneWay bool
+		want          index.Mismatch // only its kind
+	}{
+		{name: "an old folder", folder: 3, state: 7, want: index.Mismatch{Kind: index.OldFolder}},
+		{name: "an old folder without peers", folder: 3, state: 7, alone: true},
+		{name: "an old state", folder: 7, state: 3, want: index.Mismatch{Kind: index.OldState}},
+		{name: "an old state of a one-way node", folder: 7, state: 3, oneWay: true},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			f := fixture.New(t)
+			c, meta := config(t, f), index.Meta{Node: f.Folder.Marker.Node, Generation: row.state}
+			if c.OneWay = row.oneWay; !row.alone {
+				fakepeer.Add(c.Sessions, "peer", nil)
+			}
+			if err := oldcopy.WriteNow(f.Folder.Root, row.folder, 0); err != nil {
+				t.Fatal(err)
+			}
+			g := New(c, meta)
+			if err := g.Detect(meta, false, func() *index.Meta { now := meta; g.Save(&now); return &now }); err != nil {
+				t.Fatal(err)
+			}
+			if got := c.Index.Meta(); got.Mismatch.Kind != row.want.Kind || got.Generation != 7 {
+				t.Errorf("the index has the mismatch %v and generation %d, want %v and 7", got.Mismatch.Kind, got.Generation, row.want.Kind)
+			}
+		})
+	}
+}
+
+func TestGenerationAdvancesWithTheFolder(t *testing.T) {
+	f := fixture.New(t)
+	g, meta := New(config(t, f), index.Meta{}), &index.Meta{Written: 10}
+	advance := func(when string, changes bool, want uint64) {
+		t.Helper()
+		before, was := f.Read(folder.GenerationPath), meta.Generation
+		g.Advance(meta, changes)
+		if written := f.Read(folder.GenerationPath) != before; meta.Generation != want || written != (want != was) {
+			t.Errorf("%s: generation %d, written to the folder: %v; want %d", when, meta.Generation, written, want)
+		}
+	}
+	advance("with changes", true, 1)
+	advance("without", false, 1)
+	meta.Synced = 10
+	advance("when a peer has them", false, 2)
+	advance("after that", false, 2)
+	f.FailAt("commit.generation", syscall.EIO)
+	advance("when the folder cannot be written", true, 2)
+}

@@ -1,0 +1,55 @@
+package delivery
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"resonate/merkle"
+	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/fixture"
+	"resonate/replica/internal/fixture/fakepeer"
+)
+
+func TestOnlyAPresentPeerWithContentsStores(t *testing.T) {
+	f := fixture.New(t)
+	f.Sync("f", "content")
+	sessions := fakepeer.Sessions(t, f)
+	tr, p := New(f.Folder.Marker.Node, f.Catalog, sessions), fakepeer.Add(sessions, "peer", nil)
+	want := func(when string, want bool) {
+		t.Helper()
+		if got := tr.Stored("f"); got != want {
+			t.Errorf("%s: Stored = %v, want %v", when, got, want)
+		}
+	}
+	want("before the trees were compared", false)
+	p.Root = f.Catalog.Tree.Root().State
+	want("with equal trees", true)
+	sessions.LazyMembers()[p.ID] = true
+	want("at a lazy peer", false)
+	delete(sessions.LazyMembers(), p.ID)
+	p.Silence.Asked(time.Now().Add(-barriers.SilentTime))
+	want("at a silent peer", false)
+}
+
+func TestLacking(t *testing.T) {
+	f, since := fixture.New(t), time.Now()
+	f.Sync("f", "content")
+	sessions := fakepeer.Sessions(t, f)
+	tr := New(f.Folder.Marker.Node, f.Catalog, sessions)
+	want := func(when string, most bool, named string) {
+		t.Helper()
+		if err := tr.Lacking("", since, most); (err == nil) != (named == "") || err != nil && !strings.Contains(err.Error(), named) {
+			t.Errorf("%s: got %v, want %q", when, err, named)
+		}
+	}
+	quick, slow := fakepeer.Add(sessions, "quick", nil), fakepeer.Add(sessions, "slow", nil)
+	quick.WasEqual, quick.DrainedAt = true, since.Add(time.Second)
+	slow.WasEqual, slow.DrainedAt = true, since.Add(-time.Second)
+	want("all, with one behind", false, "slow")
+	want("two of three", true, "")
+	sessions.SeenByMembers()[merkle.NodeID{9}] = nil
+	want("two of four", true, "not connected")
+	slow.SendOnly = true
+	want("all that accept changes", false, "")
+}

@@ -1,0 +1,69 @@
+package evidence
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"resonate/beneath"
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/watcher"
+)
+
+func TestScanReadsWhereEventsWereLost(t *testing.T) {
+	var tr Tracker
+	want := func(when, path string, want watcher.Change) {
+		t.Helper()
+		if got := tr.MostAt(path); got != want {
+			t.Errorf("%s: MostAt(%q) = %v, want %v", when, path, got, want)
+		}
+	}
+	end := tr.UseScan(true)
+	want("in the first scan", "f", watcher.Content)
+	end()
+	tr.MissingBelow("lost")
+	tr.ScanBegins("")
+	end = tr.UseScan(false)
+	want("after lost events", "lost/f", watcher.Content)
+	want("after lost events", "f", watcher.Attributes)
+	tr.ScanBegins("")
+	want("in the next scan", "lost/f", watcher.Attributes)
+	end()
+	want("outside a scan", "f", watcher.Content)
+}
+
+func TestUnknownNameNeedsALaterFullScan(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var tr Tracker
+		recorded := time.Now().UnixNano()
+		tr.ScanBegins("")
+		tr.UnknownName()
+		if tr.FullScanEnded(); tr.Covers(recorded) || !tr.Covers(recorded+1) {
+			t.Errorf("after a scan that began earlier: Covers = %v for an old record, %v for a new one", tr.Covers(recorded), tr.Covers(recorded+1))
+		}
+		tr.ScanBegins("")
+		if tr.FullScanEnded(); !tr.Covers(recorded) {
+			t.Error("events prove nothing after a scan that began later")
+		}
+	})
+}
+
+func TestTouchedSince(t *testing.T) {
+	const ctime = int64(time.Hour)
+	for _, row := range []struct {
+		name string
+		disk index.Disk
+		want bool
+	}{
+		{"the same ctime", index.Disk{Kind: merkle.File, CTime: ctime}, false},
+		{"another ctime", index.Disk{Kind: merkle.File, CTime: ctime - 1, Checked: ctime + 1}, true},
+		{"a directory", index.Disk{Kind: merkle.Dir, CTime: 1}, false},
+		{"no ctime, read later", index.Disk{Kind: merkle.File, Checked: ctime + 1}, false},
+		{"no ctime, read earlier", index.Disk{Kind: merkle.File, Checked: ctime - 1}, true},
+	} {
+		if got := TouchedSince(row.disk, beneath.Info{CTime: ctime}); got != row.want {
+			t.Errorf("%s: got %v, want %v", row.name, got, row.want)
+		}
+	}
+}

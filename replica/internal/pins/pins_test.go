@@ -1,0 +1,70 @@
+package pins
+
+import (
+	"log/slog"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"resonate/merkle"
+	"resonate/replica/internal/fixture"
+)
+
+// pinned loads the set in a state directory, and pins more paths.
+func pinned(t *testing.T, state string, paths ...string) *Set {
+	t.Helper()
+	s, err := Load(state, slog.New(slog.DiscardHandler))
+	if err == nil {
+		_, err = s.Change(paths, true)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func TestPinsFollowMovesAndAreSaved(t *testing.T) {
+	state := t.TempDir()
+	s := pinned(t, state, "d/sub", "dd", "file\n")
+	s.Move("d", "e", true)
+	s.Move("file\n", "backup", false)
+	s = pinned(t, state)
+	if got, want := s.List(), []string{"backup", "dd", "e/sub", "file\n"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if !s.Covers("e/sub/x/y") || s.Covers("e") {
+		t.Errorf("Covers = %v below a pin, %v above it", s.Covers("e/sub/x/y"), s.Covers("e"))
+	}
+}
+
+func TestUnsavedChangeIsUndone(t *testing.T) {
+	state := t.TempDir()
+	s := pinned(t, state, "old")
+	if err := os.RemoveAll(state); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Change([]string{"new"}, true); err == nil || !slices.Equal(s.List(), []string{"old"}) {
+		t.Errorf("got %v and the pins %q, want an error and the old pin", err, s.List())
+	}
+}
+
+func TestFollowFindsAnOfflineRename(t *testing.T) {
+	for _, row := range []struct {
+		name  string
+		stamp merkle.Stamp // of the file under its new name
+		after time.Duration
+		want  string
+	}{{"renamed", 6, time.Second, "new"}, {"an older copy", 4, time.Second, "old"}, {"too late", 6, searchTime, "old"}} {
+		s, now := pinned(t, t.TempDir(), "old"), time.Now()
+		var before, after merkle.Tree
+		before.Put("old/f", fixture.File("content", merkle.NodeID{1}, 5))
+		s.Follow(&before, now)
+		s.Follow(&after, now)
+		after.Put("new/f", fixture.File("content", merkle.NodeID{1}, row.stamp))
+		s.Follow(&after, now.Add(row.after))
+		if got := s.List(); !slices.Equal(got, []string{row.want}) {
+			t.Errorf("%s: got %q, want %q", row.name, got, row.want)
+		}
+	}
+}
