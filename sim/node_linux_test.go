@@ -34,6 +34,11 @@ type node struct {
 	traps []*trap
 	calls int // of its daemons
 
+	// Scenarios may set these.
+	mode   replica.Mode              // of its next daemon
+	fault  func(beneath.Label) error // fails a file operation
+	onCall func(kernel.Call)         // runs before each system call
+
 	daemon      *daemon // the last one that was started
 	downUntil   time.Time
 	ailingUntil time.Time // its disk is full or fails, so its daemon may give up
@@ -131,6 +136,9 @@ const (
 // beforeCall is called before each system call of the daemon.
 func (n *node) beforeCall(call kernel.Call) syscall.Errno {
 	n.atCall()
+	if n.onCall != nil {
+		n.onCall(call)
+	}
 	switch n.calls++; {
 	case call.Kind == kernel.Syncs && n.slow > 0:
 		time.Sleep(upTo(n.slow))
@@ -165,10 +173,13 @@ func (n *node) run(d *daemon) (err error) {
 	log := n.log(d)
 	d.replica, err = replica.Open(replica.Options{
 		Dir: n.dir, StateHome: filepath.Join(n.disk.Path(), "state"), Site: n.site, Burst: reconcile.DefaultBurst,
-		Lazy: n.lazy, CacheSize: n.cache, Log: log, Met: d.met,
+		Mode: n.mode, Lazy: n.lazy, CacheSize: n.cache, Log: log, Met: d.met,
 		Fault: func(l beneath.Label) error {
 			if !d.killed {
 				n.beforeLabel(l)
+			}
+			if n.fault != nil {
+				return n.fault(l)
 			}
 			return nil
 		},
