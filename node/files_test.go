@@ -161,7 +161,7 @@ func TestCountingByCompareAndSwap(t *testing.T) {
 // and putting its content in place: the next one's turn comes when its session is over. Then another goes, and the last
 // one has no majority: it writes nothing.
 func TestPutOfANodeThatDies(t *testing.T) {
-	level.E2E(t)
+	level.Soak(t) // the gate has TestUploadOfANodeThatDies of package sim
 	t.Parallel()
 	died := make(chan struct{})
 	var stuck, dies atomic.Bool
@@ -238,7 +238,7 @@ func TestPutOfANodeThatDies(t *testing.T) {
 // TestTooLateForWhatStays fails a put that no other machine has yet. A retry does not see the file until a majority has
 // it, because it would be lost with this machine.
 func TestTooLateForWhatStays(t *testing.T) {
-	level.E2E(t)
+	level.Soak(t) // the gate has TestUploadIsTooLateOnlyForWhatStays of package sim
 	t.Parallel()
 	var stuck atomic.Bool
 	ms := trio(t, func(m *machine) {

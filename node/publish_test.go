@@ -137,7 +137,7 @@ func TestBothEditTheSameFiles(t *testing.T) {
 // TestACheckoutAsksSeldom has a machine make 10,000 files at once where another one had all the locks: that takes a
 // handful of requests. What it makes there afterwards takes none.
 func TestACheckoutAsksSeldom(t *testing.T) {
-	level.E2E(t)
+	level.Soak(t) // the gate has TestCheckoutAsksForFewLocks of package sim
 	if testing.Short() {
 		t.Skip("makes 10,000 files")
 	}
@@ -523,7 +523,7 @@ func TestBatchOfAKilledCommand(t *testing.T) {
 // TestManyWritersOnThreeMachines has programs on three machines write the same files again and again: all is equal in
 // the end, each file has what somebody wrote, and then nothing is said any more.
 func TestManyWritersOnThreeMachines(t *testing.T) {
-	level.E2E(t)
+	level.Soak(t) // the gate has TestRandomClusters of package sim
 	t.Parallel()
 	const files, writers, rounds = 10, 3, 15
 	content := make(map[string]string)

@@ -141,7 +141,7 @@ func TestBytesStayUntilTold(t *testing.T) {
 // TestFullDiskHearsOfDeletions has a node be told of more files than it has room for, and then of a deletion that makes
 // some.
 func TestFullDiskHearsOfDeletions(t *testing.T) {
-	level.E2E(t)
+	level.Soak(t) // the gate has TestFullDiskLearnsOfDeletions of package sim
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"old": "large"}), newNode(t, "b", nil)
 	b.on("fetch.create", func() error {

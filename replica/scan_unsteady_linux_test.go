@@ -5,11 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/level"
 	"resonate/locking"
 )
 
 // TestWhatIsAlwaysWrittenHoldsUpNothing has a long file written to all the time, and then left alone.
 func TestWhatIsAlwaysWrittenHoldsUpNothing(t *testing.T) {
+	level.Soak(t) // the gate has TestBusyFileDelaysNothing of package sim
 	needsLinux(t, "leases")
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"g": "g"}), startNode(t, "b", nil)

@@ -121,6 +121,7 @@ func TestSenderTakesNothing(t *testing.T) {
 
 // What is told with an edit is the edit, however much else differs.
 func TestSenderTellsNoMoreThanItsChange(t *testing.T) {
+	level.Soak(t) // the gate has TestSendOnlyNodeAnnouncesOnlyItsChange of package sim
 	t.Parallel()
 	a, b := newSender(t, "a", files(200, "content")), newNode(t, "b", nil)
 	b.o.Burst.Files = 1000

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/level"
 )
 
 func (n *node) wait(path string, timeout time.Duration) error {
@@ -69,6 +70,7 @@ func TestWaitAlone(t *testing.T) {
 }
 
 func TestWaitTimesOut(t *testing.T) {
+	level.Soak(t) // the gate has TestWaitNamesWhatHoldsItUp of package sim
 	t.Parallel()
 	base := files(150, "content")
 	a, b := startNode(t, "a", base), startNode(t, "b", nil)
