@@ -284,7 +284,7 @@ func (s *server) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) 
 func (s *server) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	n := s.node(in.NodeId)
 	if n.closeWriter() {
-		if p, err := n.path(); err == nil {
+		if p := n.writtenAt(); p != "" {
 			s.o.Folder.Wrote(p)
 		}
 	}

@@ -44,6 +44,11 @@ func (n *node) in(do func(d directory) error) error {
 	if err != nil {
 		return err
 	}
+	return n.inAt(at, do)
+}
+
+// inAt is in for a caller that has just found the directory's path. Asking the kernel again costs as much as an open.
+func (n *node) inAt(at string, do func(d directory) error) error {
 	return n.on(func(ref beneath.Ref) error { return do(directory{n, ref, at}) })
 }
 

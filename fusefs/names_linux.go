@@ -28,12 +28,12 @@ func (n *node) holdName(request *fuse.Context, name string) (Hold, string, error
 
 // change calls do for a name in the directory n, under its lock.
 func (n *node) change(ctx *fuse.Context, name string, do func(d directory) error) error {
-	hold, _, err := n.holdName(ctx, name)
+	hold, p, err := n.holdName(ctx, name)
 	if err != nil {
 		return err
 	}
 	defer hold.Release()
-	return n.in(do)
+	return n.inAt(path.Dir(p), do)
 }
 
 // admit is called before a name is created.
@@ -131,7 +131,7 @@ func (s *server) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, 
 		return statusOf(err)
 	}
 	var h *handle
-	err = n.in(func(d directory) (err error) {
+	err = n.inAt(path.Dir(p), func(d directory) (err error) {
 		h, err = d.create(ctx, in, name, out)
 		if err == unix.EEXIST && in.Flags&unix.O_EXCL == 0 {
 			err = d.openArrived(ctx, in.Flags, name, out)

@@ -53,6 +53,21 @@ func (w *writing) held() (Hold, string) {
 	return w.hold, w.path
 }
 
+// writtenAt returns the path under whose lock the file is written, or else its current path; "" if it has none.
+func (n *node) writtenAt() string {
+	n.mu.Lock()
+	w := n.writes
+	n.mu.Unlock()
+	if w != nil {
+		_, path := w.held()
+		return path
+	}
+	if path, err := n.path(); err == nil {
+		return path
+	}
+	return ""
+}
+
 // unshared is the right to change what no other machine knows of.
 type unshared struct{}
 
