@@ -93,7 +93,7 @@ func read(ctx context.Context, w work) (out []figure, err error) {
 		return nil, err
 	}
 	piece := make([]byte, 1<<20)
-	for _, when := range []string{"the first time", "again"} {
+	for _, when := range []string{"the first time", "again", "a third time"} {
 		begun := time.Now()
 		f, err := os.Open(filepath.Join(w.dir, "f"))
 		if err != nil {
