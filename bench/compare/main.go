@@ -5,7 +5,7 @@
 // Both are then compared byte by byte, outside the measured time. So no tool is asked whether it has finished, and none
 // is trusted. Each tool watches, connects and polls as installed. A tool that is not installed is skipped with a note.
 // Everything runs on one machine. As root, it runs in its own network namespace, so that all bytes on the loopback
-// interface are the tool's.
+// interface are the tool's. The workloads line-* put the second folder behind a rate-limited line.
 //
 //	go run ./bench/compare -work /dev/shm -runs 3
 package main
@@ -52,6 +52,7 @@ type options struct {
 	tools, workloads []string
 	runs             int
 	files, nodes     []int
+	rates            []int // Mbit/s
 	quick, brief     bool
 }
 
@@ -69,6 +70,7 @@ func parse(args []string, errors io.Writer) (options, error) {
 	cases := flags.String("cases", strings.Join(titles(workloads), ","), "the `WORKLOADS`, with commas between")
 	files := flags.String("files", "100000", "the `NUMBERS` of files of the workloads small and flat, with commas between")
 	nodes := flags.String("nodes", "3,10", "the `NUMBERS` of nodes of the workload nodes, with commas between")
+	rates := flags.String("rates", "100,1000", "the `RATES` of the workloads line-*, in Mbit/s, with commas between")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
@@ -78,6 +80,9 @@ func parse(args []string, errors io.Writer) (options, error) {
 	o.tools, o.workloads = strings.Split(*tools, ","), strings.Split(*cases, ",")
 	var err error
 	if o.files, err = numbers("-files", *files, filesPerDirectory); err != nil {
+		return o, err
+	}
+	if o.rates, err = numbers("-rates", *rates, 1); err != nil {
 		return o, err
 	}
 	o.nodes, err = numbers("-nodes", *nodes, 2)

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -16,23 +15,29 @@ func noTraffic() (int64, bool) { return 0, false }
 
 // privateTraffic reads the counter of the loopback interface, of which this program and its tools are the only users.
 func privateTraffic() (int64, bool) {
-	text, err := os.ReadFile("/proc/self/net/dev")
-	if err != nil {
-		return 0, false
-	}
-	sent, err := parseLoopback(text)
-	return sent, err == nil
+	received, _, err := readDevice("lo")
+	return received, err == nil
 }
 
-// parseLoopback finds the bytes received on lo in the text of /proc/net/dev: proc_pid_net(5).
-func parseLoopback(text []byte) (int64, error) {
+// readDevice returns the bytes that a network interface has received and sent.
+func readDevice(name string) (received, sent int64, err error) {
+	text, err := os.ReadFile("/proc/self/net/dev")
+	if err != nil {
+		return 0, 0, err
+	}
+	return parseDevice(text, name)
+}
+
+// parseDevice finds the bytes of an interface in the text of /proc/net/dev: proc_pid_net(5).
+func parseDevice(text []byte, name string) (received, sent int64, err error) {
 	for line := range bytes.Lines(text) {
-		name, counters, _ := bytes.Cut(line, []byte(":"))
-		if fields := bytes.Fields(counters); string(bytes.TrimSpace(name)) == "lo" && len(fields) > 0 {
-			return strconv.ParseInt(string(fields[0]), 10, 64)
+		device, counters, _ := bytes.Cut(line, []byte(":"))
+		if fields := bytes.Fields(counters); string(bytes.TrimSpace(device)) == name && len(fields) > 8 {
+			_, err = fmt.Sscan(string(fields[0])+" "+string(fields[8]), &received, &sent)
+			return received, sent, err
 		}
 	}
-	return 0, errors.New("no loopback interface in /proc/net/dev")
+	return 0, 0, fmt.Errorf("no interface %s in /proc/net/dev", name)
 }
 
 // freePorts returns n unused ports. It holds them all at once, so that they differ.
@@ -50,8 +55,8 @@ func freePorts(n int) ([]int, error) {
 }
 
 // listening reports whether something accepts connections on a port.
-func listening(port int) bool {
-	c, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
+func listening(host string, port int) bool {
+	c, err := net.Dial("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 	if err != nil {
 		return false
 	}

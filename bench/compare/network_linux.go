@@ -24,6 +24,13 @@ func inPrivateNetwork(ctx context.Context, args []string) *exec.Cmd {
 	return cmd
 }
 
+// inNewNetwork returns a command that runs in a new network namespace.
+func inNewNetwork(program string) *exec.Cmd {
+	cmd := exec.Command(program)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Setpgid: true}
+	return cmd
+}
+
 // raiseLoopback brings up the loopback interface, which is down in a new namespace: netdevice(7).
 func raiseLoopback() error {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)

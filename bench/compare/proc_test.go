@@ -40,8 +40,8 @@ func TestParseCounters(t *testing.T) {
 	if want := 1710 * time.Millisecond; err != nil || busy != want {
 		t.Errorf("busy: got %v, %v, want %v", busy, err, want)
 	}
-	lo, err := parseLoopback([]byte("Inter-| Receive\n face |bytes packets\n  eth0: 5 6\n    lo:1234 5 0 0\n"))
-	if err != nil || lo != 1234 {
+	lo, sent, err := parseDevice([]byte("Inter-| Receive\n face |bytes packets\n  eth0: 5 6\n    lo:1234 5 0 0 0 0 0 0 77 1\n"), "lo")
+	if err != nil || lo != 1234 || sent != 77 {
 		t.Errorf("loopback: got %d, %v, want 1234", lo, err)
 	}
 	if _, err := parsePSS([]byte("Rss: 1 kB\n")); err == nil {
@@ -50,8 +50,8 @@ func TestParseCounters(t *testing.T) {
 	if _, err := parseBusy([]byte("intr 1 2\n")); err == nil {
 		t.Error("parseBusy took a text without CPU times")
 	}
-	if _, err := parseLoopback([]byte("  eth0: 5 6\n")); err == nil {
-		t.Error("parseLoopback took a text without a loopback interface")
+	if _, _, err := parseDevice([]byte("  eth0: 5 6\n"), "lo"); err == nil {
+		t.Error("parseDevice took a text without a loopback interface")
 	}
 }
 

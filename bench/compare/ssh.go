@@ -27,7 +27,7 @@ func prepareSSHD(ctx context.Context, p *pair) error {
 		}
 	}
 	server := []string{
-		fmt.Sprintf("Port %d", p.ports[0]), "ListenAddress 127.0.0.1", "HostKey " + p.state("host-key"),
+		fmt.Sprintf("Port %d", p.ports[0]), "ListenAddress " + p.line.far(), "HostKey " + p.state("host-key"),
 		"AuthorizedKeysFile " + p.state("user-key.pub"), "StrictModes no", "UsePAM no", "PasswordAuthentication no",
 		"PidFile none", "UseDNS no",
 		fmt.Sprintf("SetEnv HOME=%s PATH=%s UNISON=%s", p.state("home"), os.Getenv("PATH"), p.state("unison-far")),
@@ -56,14 +56,17 @@ func startSSHD(ctx context.Context, p *pair) error {
 			return err
 		}
 	}
-	if err := p.procs.spawn(server, "-D", "-e", "-f", p.state("sshd_config")); err != nil {
+	if err := p.spawnFar(server, "-D", "-e", "-f", p.state("sshd_config")); err != nil {
 		return err
 	}
-	return p.await(ctx, startTime, pollFast, func() bool { return listening(p.ports[0]) })
+	return p.await(ctx, startTime, pollFast, func() bool { return listening(p.line.far(), p.ports[0]) })
 }
 
-func pushRsync(ctx context.Context, p *pair) error {
-	return p.procs.call(ctx, "rsync", "-a", "--delete", "-e", "ssh -F "+p.state("ssh_config"), p.a+"/", "127.0.0.1:"+p.b+"/")
+// pushRsync returns a push that runs rsync with these flags.
+func pushRsync(flags string) func(context.Context, *pair) error {
+	return func(ctx context.Context, p *pair) error {
+		return p.procs.call(ctx, "rsync", flags, "--delete", "-e", "ssh -F "+p.state("ssh_config"), p.a+"/", p.line.far()+":"+p.b+"/")
+	}
 }
 
 func prepareUnison(ctx context.Context, p *pair) error {
@@ -83,6 +86,6 @@ func startUnison(ctx context.Context, p *pair) error {
 	if _, err := exec.LookPath("unison-fsmonitor"); err == nil {
 		repeat = "watch"
 	}
-	return p.procs.spawn(program, p.a, "ssh://127.0.0.1/"+filepath.ToSlash(p.b), "-sshargs", "-F "+p.state("ssh_config"),
+	return p.procs.spawn(program, p.a, "ssh://"+p.line.far()+"/"+filepath.ToSlash(p.b), "-sshargs", "-F "+p.state("ssh_config"),
 		"-servercmd", program, "-ui", "text", "-batch", "-auto", "-confirmbigdel=false", "-repeat", repeat)
 }

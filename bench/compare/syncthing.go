@@ -29,6 +29,7 @@ var syncthingOptions = map[string]string{
 func prepareSyncthing(ctx context.Context, p *pair) error {
 	p.procs.env = append(p.procs.env, "STNOUPGRADE=1", "STNODEFAULTFOLDER=1")
 	sides := []string{p.state("near", "config.xml"), p.state("far", "config.xml")}
+	addresses := []string{fmt.Sprintf("tcp://%s:%d", p.line.near(), p.ports[0]), fmt.Sprintf("tcp://%s:%d", p.line.far(), p.ports[1])}
 	var texts, devices, ids []string
 	for i, config := range sides {
 		if err := p.procs.call(ctx, "syncthing", "generate", "--home="+filepath.Dir(config)); err != nil {
@@ -39,7 +40,7 @@ func prepareSyncthing(ctx context.Context, p *pair) error {
 		if err != nil || device == nil {
 			return cmp.Or(err, fmt.Errorf("no device in %s", config))
 		}
-		address := fmt.Sprintf("<address>tcp://127.0.0.1:%d</address>", p.ports[i])
+		address := "<address>" + addresses[i] + "</address>"
 		devices = append(devices, strings.Replace(device[0], "<address>dynamic</address>", address, 1))
 		texts, ids = append(texts, string(text)), append(ids, fmt.Sprintf(`<device id="%s"/>`, device[1]))
 	}
@@ -48,7 +49,7 @@ func prepareSyncthing(ctx context.Context, p *pair) error {
 		if err := os.Mkdir(filepath.Join(dir, ".stfolder"), 0o700); err != nil {
 			return err
 		}
-		text, err := configured(texts[i], dir, strings.Join(ids, ""), strings.Join(devices, ""), p.ports[i])
+		text, err := configured(texts[i], dir, strings.Join(ids, ""), strings.Join(devices, ""), addresses[i])
 		if err != nil {
 			return fmt.Errorf("change %s: %w", sides[i], err)
 		}
@@ -60,7 +61,7 @@ func prepareSyncthing(ctx context.Context, p *pair) error {
 }
 
 // configured makes the changes in the text of a configuration.
-func configured(text, dir, ids, devices string, port int) (string, error) {
+func configured(text, dir, ids, devices, address string) (string, error) {
 	folder := folderTemplate.FindString(text)
 	if !folderHead.MatchString(folder) {
 		return "", errors.New("it has no template for folders that is known here")
@@ -71,7 +72,7 @@ func configured(text, dir, ids, devices string, port int) (string, error) {
 	set := func(name, value string) {
 		text = regexp.MustCompile("<"+name+">[^<]*</"+name+">").ReplaceAllString(text, "<"+name+">"+value+"</"+name+">")
 	}
-	set("listenAddress", fmt.Sprintf("tcp://127.0.0.1:%d", port))
+	set("listenAddress", address)
 	for name, value := range syncthingOptions {
 		set(name, value)
 	}
@@ -81,14 +82,14 @@ func configured(text, dir, ids, devices string, port int) (string, error) {
 // startSyncthing starts the far side first and waits for it to listen: a near side that finds nobody tries again only
 // after seconds.
 func startSyncthing(ctx context.Context, p *pair) error {
-	serve := func(side string) error {
-		return p.procs.spawn("syncthing", "serve", "--home="+p.state(side), "--no-browser", "--no-restart")
+	serve := func(side string) []string {
+		return []string{"serve", "--home=" + p.state(side), "--no-browser", "--no-restart"}
 	}
-	if err := serve("far"); err != nil {
+	if err := p.spawnFar("syncthing", serve("far")...); err != nil {
 		return err
 	}
-	if err := p.await(ctx, startTime, pollFast, func() bool { return listening(p.ports[1]) }); err != nil {
+	if err := p.await(ctx, startTime, pollFast, func() bool { return listening(p.line.far(), p.ports[1]) }); err != nil {
 		return err
 	}
-	return serve("near")
+	return p.procs.spawn("syncthing", serve("near")...)
 }

@@ -20,12 +20,13 @@ const (
 
 // A tool is one of the compared programs. prepare does the one-time setup (keys, configuration), which is not timed.
 type tool struct {
-	name    string
-	program string // has to be on the PATH; empty for resonate, which is built
-	ability ability
-	prepare func(ctx context.Context, p *pair) error // may be nil
-	start   func(ctx context.Context, p *pair) error // starts what keeps running; may be nil
-	push    func(ctx context.Context, p *pair) error // copies from a to b now; nil if the tool does that by itself
+	name     string
+	program  string // has to be on the PATH; empty for resonate, which is built
+	ability  ability
+	lineOnly bool                                     // it runs only in the workloads with a line
+	prepare  func(ctx context.Context, p *pair) error // may be nil
+	start    func(ctx context.Context, p *pair) error // starts what keeps running; may be nil
+	push     func(ctx context.Context, p *pair) error // copies from a to b now; nil if the tool does that by itself
 }
 
 func (t tool) title() string { return t.name }
@@ -39,7 +40,11 @@ var toolbox = []tool{
 	{name: "cp", program: "cp", ability: copies, push: pushCp},
 	{
 		name: "rsync", program: "rsync", ability: updates,
-		prepare: prepareSSHD, start: startSSHD, push: pushRsync,
+		prepare: prepareSSHD, start: startSSHD, push: pushRsync("-a"),
+	},
+	{
+		name: "rsync-z", program: "rsync", ability: updates, lineOnly: true,
+		prepare: prepareSSHD, start: startSSHD, push: pushRsync("-az"),
 	},
 	{
 		name: "unison", program: "unison", ability: keepsTwo,
@@ -62,12 +67,13 @@ type pair struct {
 	root     string
 	a, b     string // the folders
 	ports    []int  // two, free when the pair was made
+	line     *line  // between the two sides
 	procs    processGroup
 	undo     func() // undoes changes outside of root; may be nil
 }
 
 // newPair makes two empty folders below work, ready for the tool to be started.
-func newPair(ctx context.Context, t tool, work, resonate string) (*pair, error) {
+func newPair(ctx context.Context, t tool, l *line, work, resonate string) (*pair, error) {
 	root, err := os.MkdirTemp(work, t.name+"-")
 	if err != nil {
 		return nil, fmt.Errorf("make a folder to work in: %w", err)
@@ -75,7 +81,7 @@ func newPair(ctx context.Context, t tool, work, resonate string) (*pair, error) 
 	if t.name == before {
 		resonate = t.program
 	}
-	p := &pair{tool: t, resonate: resonate, root: root, a: filepath.Join(root, "a"), b: filepath.Join(root, "b")}
+	p := &pair{tool: t, line: l, resonate: resonate, root: root, a: filepath.Join(root, "a"), b: filepath.Join(root, "b")}
 	home := p.state("home")
 	for _, dir := range []string{p.a, p.b, home} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -157,16 +163,20 @@ func startResonate(_ context.Context, p *pair) error { return startDaemons(p) }
 
 // startDaemons starts resonate in both folders, with more flags in the first.
 func startDaemons(p *pair, first ...string) error {
-	for i, dir := range []string{p.b, p.a} { // the daemons may start in any order
-		args := []string{"-dir", dir, "-port", fmt.Sprint(p.ports[i]), "-peer", fmt.Sprintf("127.0.0.1:%d", p.ports[1-i])}
-		if dir == p.a {
-			args = append(args, first...)
-		}
-		if err := p.procs.spawn(p.resonate, args...); err != nil {
-			return err
-		}
+	hosts := []string{p.line.far(), p.line.near()}
+	args := func(i int, dir string) []string {
+		return []string{"-dir", dir, "-listen", hosts[i], "-port", fmt.Sprint(p.ports[i]), "-peer", fmt.Sprintf("%s:%d", hosts[1-i], p.ports[1-i])}
 	}
-	return nil
+	if err := p.spawnFar(p.resonate, args(0, p.b)...); err != nil { // the daemons may start in any order
+		return err
+	}
+	return p.procs.spawn(p.resonate, append(args(1, p.a), first...)...)
+}
+
+// spawnFar starts a long-running process on the side of folder b.
+func (p *pair) spawnFar(program string, args ...string) error {
+	command := p.line.atFarEnd(append([]string{program}, args...)...)
+	return p.procs.spawn(command[0], command[1:]...)
 }
 
 func pushCp(ctx context.Context, p *pair) error {

@@ -114,7 +114,11 @@ type result struct {
 // timed runs act, and waits until all conditions have held. Then it compares the folders; as long as they differ, the
 // clock keeps running.
 func (s *series) timed(ctx context.Context, p *pair, limit time.Duration, act func() error, want ...condition) (result, error) {
-	before, wired := s.traffic()
+	traffic := s.traffic
+	if p.line != nil {
+		traffic = lineTraffic
+	}
+	before, wired := traffic()
 	cpu := p.procs.past + p.procs.cpu()
 	begin := time.Now()
 	if err := act(); err != nil {
@@ -148,6 +152,6 @@ func (s *series) timed(ctx context.Context, p *pair, limit time.Duration, act fu
 			return result{}, err
 		}
 	}
-	after, _ := s.traffic()
+	after, _ := traffic()
 	return result{seen.Sub(begin), cpu, after - before, wired}, nil
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -17,6 +18,7 @@ import (
 type workload struct {
 	name  string
 	needs ability // tools that can do less are left out
+	line  bool    // it runs over a line, once for each of -rates
 	run   func(ctx context.Context, s *series, p *pair) error
 }
 
@@ -24,18 +26,22 @@ func (w workload) title() string { return w.name }
 
 // workloads holds all of them, in the order in which they are run.
 var workloads = []workload{
-	{"first", updates, firstFile},
-	{"source", copies, sourceTree},
-	{"large", copies, largeFile},
-	{"directory", updates, wholeDirectory},
-	{small, copies, smallFiles},
-	{flat, updates, oneDirectory},
-	{"sparse", keepsTwo, sparseFile},
-	{"patterns", keepsTwo, manyPatterns},
-	{"deep", keepsTwo, deepPath},
-	{"both", keepsTwo, bothSides},
-	{"conflicts", keepsTwo, conflicts},
-	{"nodes", keepsMany, manyNodes},
+	{name: "first", needs: updates, run: firstFile},
+	{name: "source", needs: copies, run: sourceTree},
+	{name: "large", needs: copies, run: largeFile},
+	{name: "directory", needs: updates, run: wholeDirectory},
+	{name: small, needs: copies, run: smallFiles},
+	{name: flat, needs: updates, run: oneDirectory},
+	{name: "sparse", needs: keepsTwo, run: sparseFile},
+	{name: "patterns", needs: keepsTwo, run: manyPatterns},
+	{name: "deep", needs: keepsTwo, run: deepPath},
+	{name: "both", needs: keepsTwo, run: bothSides},
+	{name: "conflicts", needs: keepsTwo, run: conflicts},
+	{name: "nodes", needs: keepsMany, run: manyNodes},
+	overLine("line-source", "Sources of Go", copySources),
+	overLine("line-json", "JSON files", makeJSON),
+	overLine("line-log", "A log", makeLog),
+	overLine("line-noise", "Random bytes", makeNoise),
 }
 
 // small and flat are the workloads that are run once for each number of -files.
@@ -53,6 +59,7 @@ type sizes struct {
 	created         int // files on each side at once
 	conflicts       int
 	files           int           // number of small files; set by -files
+	rate            int           // of the line, in Mbit/s; set by -rates
 	shrink          int           // divides -files
 	idle            time.Duration // how long idle costs are measured
 	stepTimeout     time.Duration // time limit of one step
@@ -82,7 +89,7 @@ type series struct {
 
 // runAll has one tool do one workload, in all its sizes.
 func (s *series) runAll(ctx context.Context, w workload, t tool) error {
-	if t.ability < w.needs {
+	if t.ability < w.needs || t.lineOnly && !w.line {
 		return nil
 	}
 	if t.missing() {
@@ -92,13 +99,34 @@ func (s *series) runAll(ctx context.Context, w workload, t tool) error {
 		}
 		return nil
 	}
+	if w.line {
+		return s.runOverLines(ctx, w, t)
+	}
 	numbers := s.o.files
 	if w.name != small && w.name != flat {
 		numbers = numbers[:1]
 	}
 	for _, n := range numbers {
 		s.size.files = max(n/s.size.shrink, filesPerDirectory)
-		if err := s.run(ctx, w, t); err != nil {
+		if err := s.run(ctx, w, t, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// runOverLines has one tool do one workload at each rate, each time over a new line.
+func (s *series) runOverLines(ctx context.Context, w workload, t tool) error {
+	if _, private := s.traffic(); !private {
+		s.report.fail(t.name, w.name, errors.New("a line needs Linux and root"))
+		return nil
+	}
+	for _, s.size.rate = range s.o.rates {
+		l, err := newLine(ctx, s.size.rate)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(s.run(ctx, w, t, l), l.close()); err != nil {
 			return err
 		}
 	}
@@ -107,10 +135,10 @@ func (s *series) runAll(ctx context.Context, w workload, t tool) error {
 
 // run has one tool do one workload on folders of its own. It fails only if ctx is done or the folders cannot be
 // removed. A tool's failure goes into the report.
-func (s *series) run(ctx context.Context, w workload, t tool) error {
+func (s *series) run(ctx context.Context, w workload, t tool, l *line) error {
 	s.report.column(t.name)
 	fmt.Fprintf(s.notes, "%s %s: %s\n", time.Now().Format(time.TimeOnly), w.name, t.name)
-	p, err := newPair(ctx, t, s.o.work, s.o.resonate)
+	p, err := newPair(ctx, t, l, s.o.work, s.o.resonate)
 	if err != nil {
 		return err
 	}
@@ -168,8 +196,8 @@ func firstFile(ctx context.Context, s *series, p *pair) error {
 	}, reads(filepath.Join(p.b, "first"), 0, content))
 }
 
-// sourceTree starts with the sources of Go in one folder, and then edits files in it.
-func sourceTree(ctx context.Context, s *series, p *pair) error {
+// copySources copies the sources of Go into dir.
+func copySources(ctx context.Context, s *series, dir string) error {
 	goroot, err := exec.CommandContext(ctx, "go", "env", "GOROOT").Output()
 	if err != nil {
 		return fmt.Errorf("find the sources of Go: %w", err)
@@ -178,7 +206,12 @@ func sourceTree(ctx context.Context, s *series, p *pair) error {
 	if err != nil {
 		return fmt.Errorf("find the sources of Go: %w", err)
 	}
-	if err := os.CopyFS(p.a, os.DirFS(from)); err != nil {
+	return os.CopyFS(dir, os.DirFS(from))
+}
+
+// sourceTree starts with the sources of Go in one folder, and then edits files in it.
+func sourceTree(ctx context.Context, s *series, p *pair) error {
+	if err := copySources(ctx, s, p.a); err != nil {
 		return err
 	}
 	want, err := mirrored(p.a, p.b)

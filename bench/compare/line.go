@@ -1,0 +1,161 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+// A line joins this program's network namespace to a second one, at a limited rate in each direction. It adds no delay.
+// The tool runs for folder a at the near end, and for folder b at the far end. A nil line is the loopback interface.
+type line struct {
+	rate   int       // Mbit/s
+	keeper *exec.Cmd // keeps the far namespace alive until its input is closed
+	hangUp func() error
+}
+
+// The ends of a line. The addresses are reserved for benchmarks (RFC 2544), and exist only in the two namespaces.
+const (
+	lineDevice  = "line"
+	nearAddress = "198.18.0.1"
+	farAddress  = "198.18.0.2"
+)
+
+// newLine makes a line. This program must be in its private network namespace.
+func newLine(ctx context.Context, rate int) (*line, error) {
+	l := &line{rate: rate, keeper: inNewNetwork("cat")}
+	input, err := l.keeper.StdinPipe()
+	if err == nil {
+		l.hangUp, err = input.Close, l.keeper.Start()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("make a network namespace: %w", err)
+	}
+	commands := [][]string{strings.Fields(fmt.Sprintf("ip link add %[1]s type veth peer name %[1]s netns %d", lineDevice, l.keeper.Process.Pid))}
+	for _, setup := range []string{
+		"ip address add ADDRESS/24 dev " + lineDevice,
+		"ip link set " + lineDevice + " up",
+		"ip link set lo up",
+		fmt.Sprintf("tc qdisc add dev %s root tbf rate %dmbit burst 256k latency 20ms", lineDevice, rate),
+	} {
+		commands = append(commands, strings.Fields(strings.Replace(setup, "ADDRESS", nearAddress, 1)),
+			l.atFarEnd(strings.Fields(strings.Replace(setup, "ADDRESS", farAddress, 1))...))
+	}
+	for _, c := range commands {
+		if text, err := exec.CommandContext(ctx, c[0], c[1:]...).CombinedOutput(); err != nil {
+			return nil, errors.Join(fmt.Errorf("make a line, which needs iproute2 and nsenter: %s: %w: %s", c, err, text), l.close())
+		}
+	}
+	return l, nil
+}
+
+// close removes the line.
+func (l *line) close() error {
+	if l == nil {
+		return nil
+	}
+	// The kernel would remove the device with the namespace, but too late for the next line.
+	_ = exec.Command("ip", "link", "delete", lineDevice).Run() // it may not have been made
+	return errors.Join(l.hangUp(), l.keeper.Wait())
+}
+
+// near returns the address of the near end.
+func (l *line) near() string {
+	if l == nil {
+		return "127.0.0.1"
+	}
+	return nearAddress
+}
+
+// far returns the address of the far end.
+func (l *line) far() string {
+	if l == nil {
+		return "127.0.0.1"
+	}
+	return farAddress
+}
+
+// atFarEnd returns a command line that runs command at the far end.
+func (l *line) atFarEnd(command ...string) []string {
+	if l == nil {
+		return command
+	}
+	return append([]string{"nsenter", "--net", "--target", strconv.Itoa(l.keeper.Process.Pid)}, command...)
+}
+
+// lineTraffic returns the bytes that have crossed the line, in both directions.
+func lineTraffic() (int64, bool) {
+	received, sent, err := readDevice(lineDevice)
+	return received + sent, err == nil
+}
+
+// overLine returns a workload that fills one folder, and times the first sync over a line.
+func overLine(name, title string, fill func(ctx context.Context, s *series, dir string) error) workload {
+	return workload{name: name, needs: updates, line: true, run: func(ctx context.Context, s *series, p *pair) error {
+		if err := fill(ctx, s, p.a); err != nil {
+			return err
+		}
+		want, err := mirrored(p.a, p.b)
+		if err != nil {
+			return err
+		}
+		row := fmt.Sprintf("%s, %d Mbit/s%s", title, p.line.rate, firstSync)
+		return s.step(ctx, p, row, true, func() error { return p.begin(ctx) }, want...)
+	}}
+}
+
+// makeJSON writes 50,000 JSON files of 70 to 1,300 bytes that resemble each other.
+func makeJSON(_ context.Context, s *series, top string) error {
+	type item struct {
+		Name  string   `json:"name"`
+		Price int      `json:"price"`
+		Tags  []string `json:"tags"`
+	}
+	for i := range 50_000 / s.size.shrink {
+		dir := filepath.Join(top, strconv.Itoa(i/filesPerDirectory))
+		if i%filesPerDirectory == 0 {
+			if err := os.Mkdir(dir, 0o755); err != nil {
+				return err
+			}
+		}
+		items := make([]item, i%20+1)
+		for j := range items {
+			items[j] = item{fmt.Sprint("item ", i*j), j * 7 % 100, []string{"new", "sale"}}
+		}
+		text, err := json.Marshal(map[string]any{"id": i, "items": items})
+		if err == nil {
+			err = os.WriteFile(filepath.Join(dir, fmt.Sprintf("%d.json", i)), text, 0o644)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// makeLog writes a web server's log of three million lines, about 250 MiB.
+func makeLog(_ context.Context, s *series, dir string) error {
+	f, err := os.Create(filepath.Join(dir, "log"))
+	if err != nil {
+		return err
+	}
+	w, r := bufio.NewWriterSize(f, 1<<20), rand.New(noise(4))
+	for i := range 3_000_000 / s.size.shrink {
+		fmt.Fprintf(w, "10.0.%d.%d GET /item/%d?page=%d 200 %d Mozilla/5.0 (X11; Linux x86_64) t=%d\n",
+			r.IntN(256), r.IntN(256), r.IntN(100_000), r.IntN(20), r.IntN(90_000), i)
+	}
+	return errors.Join(w.Flush(), f.Close())
+}
+
+// makeNoise writes a file of random bytes that the line carries in about four seconds, at most 256 MiB.
+func makeNoise(_ context.Context, s *series, dir string) error {
+	return makeLarge(filepath.Join(dir, "noise"), min(int64(s.size.rate)<<19, 256<<20)/int64(s.size.shrink))
+}
