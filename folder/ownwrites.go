@@ -35,7 +35,7 @@ func (o *OwnWrites) Add(path string, disk index.Disk, racy bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.now == nil || len(o.now) >= maxOwn {
-		o.old, o.now = o.now, make(map[string]ownFile)
+		o.old, o.now = o.now, make(map[string]ownFile, len(o.now))
 	}
 	o.now[path] = ownFile{disk.Inode, disk.Size, disk.MTime, disk.CTime, disk.Mode, racy, 0}
 }
