@@ -138,16 +138,13 @@ func TestChains(t *testing.T) {
 
 func TestCutInTheMiddleOfATransfer(t *testing.T) {
 	t.Parallel()
-	var big strings.Builder
-	for i := range 1 << 18 {
-		fmt.Fprintf(&big, "line %d of a long file\n", i)
-	}
+	big := noise(1, 6<<20)
 	a, b := startNode(t, "a", tree{"x": "1", "y": "1"}), startNode(t, "b", nil)
 	w := newWire(a, b)
 	w.restore()
 	holds(t, tree{"x": "1", "y": "1"}, a, b)
-	w.cutAfter(1<<20, func() { a.write("big", big.String()) })
-	if b.tree()["big"] == big.String() { // it may have the beginning, if the writer has rested
+	w.cutAfter(1<<20, func() { a.write("big", big) })
+	if b.tree()["big"] == big { // it may have the beginning, if the writer has rested
 		t.Fatal("b has the file already: the cut was not in the middle")
 	}
 	a.write("x", "2 by a")
@@ -156,7 +153,7 @@ func TestCutInTheMiddleOfATransfer(t *testing.T) {
 	settled(t, a)
 	settled(t, b)
 	w.restore()
-	holds(t, tree{"x": "2 by a", "y": "2 by b", "new": "by b", "big": big.String()}, a, b)
+	holds(t, tree{"x": "2 by a", "y": "2 by b", "new": "by b", "big": big}, a, b)
 	eventually(t, "no temporary files", func() string { return leftovers(a, b) })
 }
 

@@ -166,7 +166,8 @@ func (h sessionHost) ServeStream(ctx context.Context, p *peer, stream io.ReadWri
 	both := struct {
 		io.Reader
 		io.Writer
-	}{in, stream}
+		syncproto.Line
+	}{in, stream, p}
 	if history.IsStream(in) {
 		return h.r.restorer.Serve(ctx, both)
 	}

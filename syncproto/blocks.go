@@ -54,6 +54,9 @@ type Edit struct {
 type BlockRequest struct {
 	Wants []Want
 	Codec uint32 // a codec that the replies may use, besides 0
+
+	Packed  bool // the replies may be in packed messages; that replaces Codec
+	Restart bool // the requester has no context, so the next packed message must begin one
 }
 
 // A Want names a block of a file.
@@ -118,6 +121,8 @@ func (m *BlockRequest) kind() Kind { return KindBlockRequest }
 func (m *BlockRequest) fields(c *wire.Codec) {
 	wire.List(c, 1, &m.Wants, MaxWants, (*Want).fields)
 	wire.Uint(c, 2, &m.Codec)
+	wire.Bool(c, 3, &m.Packed)
+	wire.Bool(c, 4, &m.Restart)
 }
 
 func (m *BlockRequest) check() error {

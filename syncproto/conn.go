@@ -23,9 +23,14 @@ const (
 // A Conn is one side of a control stream. Messages arrive in the order in which Send was called. Receive is for one
 // goroutine; everything else is safe for concurrent use. A Conn must be closed.
 type Conn struct {
+	// These may be nil. Set them before the first Send.
+	Plain func() bool // reports that compression is not worthwhile
+	Line  Line
+
 	stream  io.ReadWriteCloser
 	reader  *frameReader
-	greeted bool // the first frame was received; used only by Receive
+	greeted bool        // the first frame was received; used only by Receive
+	packs   atomic.Bool // the peer's Hello has Packed set
 
 	drained   chan struct{}
 	closing   chan struct{} // Close was called
@@ -40,6 +45,7 @@ type Conn struct {
 	chunks  [][]byte  // frames waiting to be written, concatenated
 	scratch []byte    // for encoding
 	queued  int       // bytes in chunks or being written
+	paused  bool      // the writer is to see whether its burst has ended
 	begun   bool      // something was sent
 	err     error     // why nothing more can be sent
 }
@@ -61,6 +67,17 @@ func NewConn(stream io.ReadWriteCloser) *Conn {
 	c.reader = newFrameReader(countingReader{stream, &c.bytesReceived})
 	c.running.Go(c.write)
 	return c
+}
+
+type countingWriter struct {
+	io.Writer
+	n *atomic.Uint64
+}
+
+func (w countingWriter) Write(b []byte) (int, error) {
+	n, err := w.Writer.Write(b)
+	w.n.Add(uint64(n))
+	return n, err
 }
 
 type countingReader struct {
@@ -124,35 +141,63 @@ func (c *Conn) enqueue(frame []byte) {
 func (c *Conn) write() {
 	defer close(c.done)
 	defer c.closeStream()
+	p := newPacker(countingWriter{c.stream, &c.bytesSent}, MaxFrame)
+	defer p.rest()
+	pause := time.AfterFunc(burstPause, c.pause)
+	defer pause.Stop()
 	for {
-		chunk := c.nextChunk()
-		if chunk == nil {
+		chunk, more := c.nextChunk()
+		if !more {
 			return
 		}
-		n, err := c.stream.Write(chunk)
-		c.bytesSent.Add(uint64(n))
+		var err error
+		switch {
+		case chunk != nil:
+			p.line = c.Line
+			err = p.write(chunk, len(chunk) >= minPacked && c.packs.Load() && (c.Plain == nil || !c.Plain()))
+		case p.open && time.Since(p.last) >= burstPause:
+			p.rest()
+			end, _ := appendFrame(nil, &packed{}, MaxFrame)
+			err = p.write(end, false)
+		}
 		if err != nil {
 			c.failed(err)
 			return
+		}
+		if p.open {
+			pause.Reset(burstPause - time.Since(p.last))
 		}
 		c.wrote(len(chunk))
 	}
 }
 
-// nextChunk waits for something to write; it returns nil when there will be nothing more.
-func (c *Conn) nextChunk() []byte {
+// pause wakes the writer.
+func (c *Conn) pause() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.paused = true
+	c.ready.Signal()
+}
+
+// nextChunk waits for something to write. It returns nil after a call of pause, and false when there will be nothing
+// more.
+func (c *Conn) nextChunk() (chunk []byte, more bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for len(c.chunks) == 0 {
 		if c.err != nil {
-			return nil
+			return nil, false
+		}
+		if c.paused {
+			c.paused = false
+			return nil, true
 		}
 		c.ready.Wait()
 	}
-	chunk := c.chunks[0]
+	chunk = c.chunks[0]
 	c.chunks[0] = nil
 	c.chunks = c.chunks[1:]
-	return chunk
+	return chunk, true
 }
 
 func (c *Conn) wrote(n int) {
@@ -207,17 +252,20 @@ func (c *Conn) Counts() Counts {
 // Receive returns the next message, which may be an *Unknown. The error is io.EOF if the peer closed the stream between
 // two messages. If this side closed it, the error is the one that Send would return. Close c after any error.
 func (c *Conn) Receive() (Message, error) {
-	limit := MaxFrame
+	next, limit := c.reader.nextUnpacked, MaxFrame
 	if !c.greeted {
-		limit = MaxHello
+		next, limit = c.reader.next, MaxHello
 	}
-	frame, err := c.reader.next(limit)
+	frame, err := next(limit)
 	if err != nil {
 		return nil, c.cause(err)
 	}
 	m, err := decode(frame, newControl)
 	if err != nil {
 		return nil, err
+	}
+	if hello, ok := m.(*Hello); ok && !c.greeted {
+		c.packs.Store(hello.Packed)
 	}
 	c.greeted = true
 	c.messagesReceived.Add(1)

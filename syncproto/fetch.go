@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"time"
 
 	"resonate/merkle"
 )
@@ -23,8 +24,10 @@ type Fetcher struct {
 	reader *frameReader
 	unpacker
 
-	mu  sync.Mutex
-	err error // why the stream is closed
+	mu    sync.Mutex
+	err   error       // why the stream is closed
+	kept  *inflater   // the reader's context between two calls, until a pause; nil: none
+	pause *time.Timer // drops kept
 }
 
 // NewFetcher returns a Fetcher that owns stream. Closing the stream must unblock its reads and writes.
@@ -54,7 +57,7 @@ func (f *Fetcher) start() error {
 	f.mu.Lock()
 	err := f.err
 	f.mu.Unlock()
-	if err == nil && f.reader.r.Buffered() > 0 {
+	if err == nil && f.reader.r.Buffered()+len(f.reader.unpacked) > 0 {
 		err = f.fail(malformed("unrequested reply"))
 	}
 	return err
@@ -72,7 +75,7 @@ func (f *Fetcher) send(m Message) error {
 
 // receive returns the next reply, which is valid until the next call.
 func (f *Fetcher) receive() (Message, error) {
-	frame, err := f.reader.next(maxBlockFrame)
+	frame, err := f.reader.nextUnpacked(maxBlockFrame)
 	if err == io.EOF {
 		err = fmt.Errorf("read reply: %w", io.ErrUnexpectedEOF)
 	}
@@ -162,11 +165,13 @@ func (f *Fetcher) Blocks(wants []Want, got func(i int, data []byte, err error) e
 	if err := f.start(); err != nil {
 		return fmt.Errorf("fetch blocks: %w", err)
 	}
+	restart := !f.resume()
+	defer f.suspend()
 	w := newWindow(maxOutstanding)
 	asked := make(chan struct{})
 	go func() {
 		defer close(asked)
-		if err := f.requestBlocks(wants, w); err != nil {
+		if err := f.requestBlocks(wants, w, restart); err != nil {
 			_ = f.fail(err) // also aborts the reading below
 		}
 	}()
@@ -182,21 +187,46 @@ func (f *Fetcher) Blocks(wants []Want, got func(i int, data []byte, err error) e
 	return nil
 }
 
+// resume gives the reader the context of the last call. It returns false if there is none.
+func (f *Fetcher) resume() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.reader.inflater, f.kept = f.kept, nil
+	return f.reader.inflater != nil
+}
+
+// suspend keeps the reader's context for a call that follows within burstPause.
+func (f *Fetcher) suspend() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.kept, f.reader.inflater = f.reader.inflater, nil; f.kept == nil {
+		return
+	}
+	if f.pause != nil {
+		f.pause.Stop()
+	}
+	f.pause = time.AfterFunc(burstPause, func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.kept = nil
+	})
+}
+
 // requestBlocks sends the requests for wants, waiting for room in w.
-func (f *Fetcher) requestBlocks(wants []Want, w *window) error {
+func (f *Fetcher) requestBlocks(wants []Want, w *window, restart bool) error {
 	for len(wants) > 0 {
 		n, size := request(wants)
 		if !w.acquire(size) {
 			return nil
 		}
-		m := &BlockRequest{Wants: wants[:n], Codec: codecZstd}
-		if f.Plain {
-			m.Codec = codecNone
+		m := &BlockRequest{Wants: wants[:n]}
+		if !f.Plain {
+			m.Codec, m.Packed, m.Restart = codecZstd, true, restart
 		}
 		if err := f.send(m); err != nil {
 			return err
 		}
-		wants = wants[n:]
+		wants, restart = wants[n:], false
 	}
 	return nil
 }

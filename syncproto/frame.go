@@ -17,6 +17,9 @@ const streamBuffer = 64 << 10
 type frameReader struct {
 	r   *bufio.Reader
 	buf []byte
+
+	inflater *inflater // nil: the stream has no context
+	unpacked []byte    // the frames of the last packed message that are not read yet
 }
 
 func newFrameReader(r io.Reader) *frameReader {
@@ -38,7 +41,7 @@ func (r *frameReader) next(limit int) ([]byte, error) {
 	if cap(r.buf) > maxBlockFrame {
 		r.buf = nil // do not retain an unusually large buffer
 	}
-	if err := r.fill(int(size)); err != nil {
+	if r.buf, err = fill(r.buf, r.r, int(size)); err != nil {
 		return nil, fmt.Errorf("read frame of %d bytes: %w", size, err)
 	}
 	return r.buf, nil
@@ -62,21 +65,21 @@ func (r *frameReader) length() (size uint64, err error) {
 	return 0, malformed("unterminated uvarint")
 }
 
-// fill reads size bytes into r.buf. The buffer at most doubles per step, so it grows only as data really arrives.
-func (r *frameReader) fill(size int) error {
-	r.buf = r.buf[:0]
-	for len(r.buf) < size {
-		have := len(r.buf)
-		n := min(size-have, max(streamBuffer, have, cap(r.buf)-have))
-		r.buf = slices.Grow(r.buf, n)[:have+n]
-		if _, err := io.ReadFull(r.r, r.buf[have:]); err != nil {
+// fill reads size bytes into buf. The buffer at most doubles per step, so it grows only as data really arrives.
+func fill(buf []byte, r io.Reader, size int) ([]byte, error) {
+	buf = buf[:0]
+	for len(buf) < size {
+		have := len(buf)
+		n := min(size-have, max(streamBuffer, have, cap(buf)-have))
+		buf = slices.Grow(buf, n)[:have+n]
+		if _, err := io.ReadFull(r, buf[have:]); err != nil {
 			if err == io.EOF {
 				err = io.ErrUnexpectedEOF
 			}
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return buf, nil
 }
 
 // peekKind returns the kind of the next frame, or 0 if it is not buffered yet.

@@ -32,6 +32,7 @@ const (
 	KindLoan          Kind = 19
 	KindMergeQuery    Kind = 20
 	KindTotal         Kind = 21
+	kindPacked        Kind = 22 // also on block streams; it never leaves this package
 	KindAudience      Kind = 23
 
 	KindListRequest  Kind = 32
@@ -46,7 +47,7 @@ var kindNames = map[Kind]string{
 	KindLevels: "levels", KindAskEntries: "ask entries", KindAskSubtrees: "ask subtrees", KindBye: "bye", KindOffer: "offer",
 	KindMembers: "members", KindBarrier: "barrier", KindBatch: "batch", KindSite: "site", KindLoan: "loan",
 	KindMergeQuery: "merge query", KindTotal: "total", KindListRequest: "list request", KindListReply: "list reply",
-	KindBlockRequest: "block request", KindBlockReply: "block reply", KindAudience: "audience",
+	KindBlockRequest: "block request", KindBlockReply: "block reply", KindAudience: "audience", kindPacked: "packed",
 }
 
 // String returns a readable name for k.

@@ -47,6 +47,9 @@ func TestEverySampleKind(t *testing.T) {
 		seen[s.m.kind()] = true
 	}
 	for k := range Kind(64) {
+		if k == kindPacked { // it is unpacked before frames are decoded
+			continue
+		}
 		_, control := newControl(k).(*Unknown)
 		_, block := newBlock(k).(*Unknown)
 		if known := !control || !block; known != seen[k] || known != (kindNames[k] != "") {

@@ -1,128 +1,205 @@
 package syncproto
 
 import (
+	"bytes"
 	"io"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
 
 	"resonate/merkle"
+	"resonate/wire"
 )
 
-// The codecs of blocks. Part of the format.
+// A packed message holds other frames, compressed. The packed messages of a stream continue one zstd frame, the
+// context, so that each file is compressed with the help of those before it. Plain frames may come in between.
+//
+// A context takes megabytes at both ends, so it exists only during a burst: a single edit is sent plain, and a stream
+// at rest keeps nothing.
+type packed struct {
+	size  uint64 // bytes of the frames; 0 ends the context
+	first bool   // data begins a new context
+	data  []byte // whole zstd blocks; aliases the frame
+}
+
+func (m *packed) kind() Kind { return kindPacked }
+
+func (m *packed) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.size)
+	wire.Bool(c, 2, &m.first)
+	wire.Alias(c, 3, &m.data)
+}
+
+func (m *packed) check() error { return nil }
+
 const (
-	codecNone = 0
-	codecZstd = 1
+	maxWindow  = 2 << 20  // bytes of history in a context; part of the format
+	packMargin = 1 << 10  // bytes by which packing can lengthen a frame of up to MaxFrame
+	minPacked  = 512      // shorter writes are sent plain, and do not prolong a burst
+	minBurst   = 64 << 10 // bytes that a burst must have before it is compressed
+
+	// burstPause is the silence that ends a burst. It is shorter than the time after which an idle replica returns its
+	// garbage to the system.
+	burstPause = 250 * time.Millisecond
+
+	// maxContexts is how many streams of this process keep an encoder between writes. Any others begin a context for
+	// each write. So the memory for encoders, up to 9 MB each, does not grow with the number of peers.
+	maxContexts = 12
 )
 
-// Blocks are compressed only on a slow stream, and only while that shrinks the file's blocks by an eighth. A stream is
-// slow if it carries less than 50 MB/s, and compression is at least twice as fast. On faster streams, four of which run
-// at once, the CPU would become the bottleneck.
-const (
-	slowStream = 20        // nanoseconds per byte
-	packGain   = 8         // a block must shrink by 1/packGain
-	packTries  = 2         // consecutive incompressible blocks after which a file is sent as it is
-	meterStart = 512 << 10 // too few bytes to judge by: they may only have filled buffers
-	meterSpan  = 4 << 20   // bytes over which speed is averaged
+// An encoder is a zstd context, with the buffer that it writes to.
+type encoder struct {
+	*zstd.Encoder
+	level level
+	out   bytes.Buffer
+}
+
+var (
+	encoders     [levelBetter + 1]sync.Pool // of idle encoders, by level
+	encodersUsed atomic.Int32
 )
 
-// A meter keeps a moving average of the time per byte.
-type meter struct {
-	bytes int64
-	took  time.Duration
-}
-
-func (m *meter) add(n int, d time.Duration) {
-	m.bytes += int64(n)
-	m.took += d
-	if m.bytes > meterSpan {
-		m.bytes /= 2
-		m.took /= 2
-	}
-}
-
-// perByte returns how many nanoseconds a byte takes.
-func (m *meter) perByte() float64 { return float64(m.took) / float64(max(m.bytes, 1)) }
-
-// slow reports whether the measurements show a slow stream.
-func (m *meter) slow() bool { return m.bytes >= meterStart && m.perByte() > slowStream }
-
-// A timedWriter measures the speed of writes.
-type timedWriter struct {
-	w     io.Writer
-	meter meter
-}
-
-func (t *timedWriter) Write(b []byte) (int, error) {
-	start := time.Now()
-	n, err := t.w.Write(b)
-	t.meter.add(n, time.Since(start))
-	return n, err
-}
-
-// A packer compresses the blocks of one file at a time, if that pays off. The zero value is ready to use.
-type packer struct {
-	enc            *zstd.Encoder
-	packing        meter
-	incompressible int // consecutive incompressible blocks of this file
-	out            []byte
-}
-
-// reset prepares p for the next file.
-func (p *packer) reset() { p.incompressible = 0 }
-
-// pack returns the bytes to send for data, and their codec. They are valid until the next call.
-func (p *packer) pack(data []byte, stream *meter) ([]byte, uint32) {
-	if !stream.slow() || stream.perByte() < 2*p.packing.perByte() || p.incompressible >= packTries {
-		return data, codecNone
-	}
-	if p.enc == nil {
-		p.enc = newEncoder()
-	}
-	start := time.Now()
-	p.out = p.enc.EncodeAll(data, p.out[:0])
-	p.packing.add(len(data), time.Since(start))
-	if len(p.out) > len(data)-len(data)/packGain {
-		p.incompressible++
-		return data, codecNone
-	}
-	p.incompressible = 0
-	return p.out, codecZstd
-}
-
-// newEncoder returns an encoder for whole blocks. It starts no goroutine, and allocates 1.3 MB on first use.
-func newEncoder() *zstd.Encoder {
-	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-		zstd.WithWindowSize(merkle.MaxBlock), zstd.WithEncoderCRC(false), zstd.WithLowerEncoderMem(true))
-	if err != nil {
-		panic(err) // impossible: the options are constant
-	}
-	return enc
-}
-
-// An unpacker decompresses blocks. Its zero value is ready.
-type unpacker struct {
-	dec *zstd.Decoder // starts no goroutine, because it decodes whole blocks
-	buf []byte
-}
-
-// unpack decompresses a block of exactly size bytes, or returns ErrWrongHash. The result is valid until the next call.
-// Memory use is limited to one block plus a window of the same size.
-func (u *unpacker) unpack(packed []byte, size int) ([]byte, error) {
-	if u.dec == nil {
-		dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
-			zstd.WithDecoderMaxMemory(merkle.MaxBlock), zstd.WithDecoderMaxWindow(merkle.MaxBlock), zstd.WithDecodeAllCapLimit(true))
+// takeEncoder returns an encoder at the start of a context. It starts no goroutine.
+func takeEncoder(l level) *encoder {
+	encodersUsed.Add(1)
+	e, ok := encoders[l].Get().(*encoder)
+	if !ok {
+		window := maxWindow
+		if l == levelFastest {
+			window = merkle.MaxBlock // the limit for a single block
+		}
+		speed := map[level]zstd.EncoderLevel{
+			levelFastest: zstd.SpeedFastest, levelDefault: zstd.SpeedDefault, levelBetter: zstd.SpeedBetterCompression,
+		}[l]
+		z, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(speed), zstd.WithWindowSize(window),
+			zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false))
 		if err != nil {
 			panic(err) // impossible: the options are constant
 		}
-		u.dec = dec
+		e = &encoder{Encoder: z, level: l}
 	}
-	if cap(u.buf) < size {
-		u.buf = make([]byte, size)
+	e.out.Reset()
+	e.Reset(&e.out)
+	return e
+}
+
+func (e *encoder) release() {
+	encodersUsed.Add(-1)
+	encoders[e.level].Put(e)
+}
+
+// A packer writes frames to a stream, and compresses them if that pays off. Its owner calls rest after burstPause
+// without a write, and at the end.
+type packer struct {
+	w      io.Writer
+	line   Line // may be nil
+	limit  int  // of a frame
+	effort effort
+	burst  int       // bytes since the last pause, up to minBurst
+	last   time.Time // when the last of them was written
+	counts bool      // the next write is part of the burst
+	enc    *encoder  // nil: the next packed message begins a context
+	open   bool      // the reader has a context
+	frame  []byte    // scratch
+}
+
+func newPacker(w io.Writer, limit int) *packer {
+	return &packer{w: w, limit: limit, effort: newEffort()}
+}
+
+// level returns the level for the next n bytes.
+func (p *packer) level(n int) level {
+	if time.Since(p.last) >= burstPause {
+		p.burst = 0
 	}
-	data, err := u.dec.DecodeAll(packed, u.buf[:0:size])
-	if err != nil || len(data) != size {
-		return nil, ErrWrongHash
+	p.last, p.counts = time.Now(), true
+	if p.burst = min(p.burst+n, minBurst); p.burst < minBurst {
+		return levelOff
 	}
-	return data, nil
+	return p.effort.next(n)
+}
+
+// write writes whole frames with one Write. With pack, it may compress them.
+func (p *packer) write(frames []byte, pack bool) (err error) {
+	if n := len(frames); pack && n >= minPacked && n <= p.limit-packMargin {
+		if l := p.level(n); l != levelOff {
+			if frames, err = p.pack(frames, l); err != nil {
+				return err
+			}
+			p.effort.packed(n, len(frames))
+		}
+	}
+	if !p.counts {
+		_, err = p.w.Write(frames)
+		return err
+	}
+	var backlog, rate int64
+	known := false
+	if p.line != nil {
+		backlog, rate, known = p.line.Backlog()
+	}
+	began := time.Now()
+	_, err = p.w.Write(frames)
+	p.last, p.counts = time.Now(), false
+	if took := p.last.Sub(began); !known && took > 0 {
+		// This is second best: buffers hide a slow line, and a busy processor looks like one.
+		backlog = int64(len(frames))
+		rate = backlog * int64(time.Second) / int64(took)
+	}
+	p.effort.waited(backlog, rate, p.last)
+	return err
+}
+
+// pack returns a frame that holds frames. It is valid until the next call.
+func (p *packer) pack(frames []byte, l level) (_ []byte, err error) {
+	m := &packed{size: uint64(len(frames)), first: p.enc == nil || p.enc.level != l}
+	if m.first {
+		p.restart()
+		p.enc, p.open = takeEncoder(l), true
+	}
+	p.enc.out.Reset()
+	if _, err = p.enc.Write(frames); err == nil {
+		err = p.enc.Flush()
+	}
+	if err == nil {
+		m.data = p.enc.out.Bytes()
+		p.frame, err = appendFrame(p.frame[:0], m, p.limit)
+	}
+	if encodersUsed.Load() > maxContexts {
+		p.restart()
+	}
+	return p.frame, err
+}
+
+// restart makes the next packed message begin a context.
+func (p *packer) restart() {
+	if p.enc != nil {
+		p.enc.release()
+		p.enc = nil
+	}
+}
+
+// rest frees the memory of a burst.
+func (p *packer) rest() {
+	p.restart()
+	p.open, p.frame = false, nil
+}
+
+// packBlock compresses one block by itself, for a peer that does not understand packed messages. It returns data if
+// that does not pay off. The result is valid until the next call.
+func (p *packer) packBlock(data []byte) (_ []byte, codec uint32) {
+	p.effort.level = min(p.effort.level, levelFastest)
+	l, out := p.level(len(data)), data
+	if l != levelOff {
+		e := takeEncoder(l)
+		defer e.release()
+		if _, err := e.Write(data); err == nil && e.Close() == nil && e.out.Len() < len(data) {
+			p.frame = append(p.frame[:0], e.out.Bytes()...)
+			out, codec = p.frame, codecZstd
+		}
+		p.effort.packed(len(data), len(out))
+	}
+	return out, codec
 }

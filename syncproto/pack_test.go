@@ -2,81 +2,100 @@ package syncproto
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"net"
-	"strings"
+	"reflect"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/klauspost/compress/zstd"
-
-	"resonate/merkle"
 )
-
-// zstdOf compresses data as whoever means harm may do it: with any window, whatever its size.
-func zstdOf(t testing.TB, data []byte) []byte {
-	t.Helper()
-	enc, err := zstd.NewWriter(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer enc.Close()
-	return enc.EncodeAll(data, nil)
-}
 
 // A slowConn takes its time for each byte that is written.
 type slowConn struct {
 	net.Conn
 	perByte time.Duration
-	written int
+	written atomic.Int64
 }
 
 func (c *slowConn) Write(b []byte) (int, error) {
 	time.Sleep(c.perByte * time.Duration(len(b)))
-	c.written += len(b)
+	c.written.Add(int64(len(b)))
 	return c.Conn.Write(b)
 }
 
-func TestBlocksArePackedWhereItPays(t *testing.T) {
-	var text strings.Builder
-	for i := 0; text.Len() < 6<<20; i++ {
-		fmt.Fprintf(&text, "line %d of a text that says the same again and again\n", i*i)
+// similarFile returns the i-th of some small files. None is compressible by itself, but they hardly differ.
+func similarFile(i int) []byte { return fmt.Append(randomData(1, 2000), i) }
+
+// An earlierConn removes from block requests what an earlier release does not know.
+type earlierConn struct{ net.Conn }
+
+func (c earlierConn) Write(b []byte) (int, error) {
+	frame, _ := newFrameReader(bytes.NewReader(b)).next(maxBlockFrame)
+	m, _ := decode(frame, newBlock)
+	request := m.(*BlockRequest)
+	_, err := c.Conn.Write(frames(&BlockRequest{Wants: request.Wants, Codec: request.Codec}))
+	return len(b), err
+}
+
+func TestBlocksAreCompressed(t *testing.T) {
+	var text []byte
+	for i := 0; len(text) < 2<<20; i++ {
+		text = fmt.Appendf(text, "line %d of a text that says the same again and again\n", i*i)
+	}
+	var similar [][]byte
+	for i := range 500 {
+		similar = append(similar, similarFile(i))
 	}
 	for _, row := range []struct {
-		name        string
-		data        []byte
-		perByte     time.Duration
-		plain       bool
-		least, most int // bytes sent, in percent
+		name           string
+		files          [][]byte
+		plain, earlier bool
+		least, most    int // bytes sent, in percent
 	}{
-		{"text over a slow stream", []byte(text.String()), 100 * time.Nanosecond, false, 5, 50},
-		{"text over a fast stream", []byte(text.String()), time.Nanosecond, false, 100, 101},
-		{"noise over a slow stream", randomData(1, 6<<20), 100 * time.Nanosecond, false, 100, 101},
-		{"text for a peer on a busy machine of its own", []byte(text.String()), 100 * time.Nanosecond, true, 100, 101},
+		{name: "text", files: [][]byte{text}, least: 1, most: 25},
+		{name: "text for an earlier release", files: [][]byte{text}, earlier: true, least: 1, most: 25},
+		{name: "text for a peer on this machine", files: [][]byte{text}, plain: true, least: 100, most: 101},
+		{name: "noise", files: [][]byte{randomData(1, 5<<20)}, least: 100, most: 101},
+		{name: "similar files", files: similar, least: 1, most: 10},
+		{name: "similar files for an earlier release", files: similar, earlier: true, least: 100, most: 101},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				src := newMemSource()
-				wants := src.add(t, "f", row.data)
+				src, all := newMemSource(), bytes.Join(row.files, nil)
+				var wants []Want
+				for i, data := range row.files {
+					wants = append(wants, src.add(t, fmt.Sprint(i), data)...)
+				}
 				a, b := net.Pipe()
-				conn := &slowConn{Conn: b, perByte: row.perByte}
+				if row.earlier {
+					a = earlierConn{a}
+				}
+				conn := &slowConn{Conn: b, perByte: 10 * time.Microsecond}
 				served := make(chan error, 1)
 				go func() { served <- Serve(conn, src) }()
 				f := NewFetcher(a)
 				f.Plain = row.plain
-				var got []byte
-				err := f.Blocks(wants, func(_ int, data []byte, err error) error {
-					got = append(got, data...)
-					return err
-				})
-				if err != nil || !bytes.Equal(got, row.data) {
-					t.Errorf("got %d of %d bytes, %v", len(got), len(row.data), err)
+				// The context continues, is dropped by the requester alone, and is dropped by both.
+				between := []func(){func() {}, func() { f.kept = nil }, func() { time.Sleep(2 * burstPause) }, func() {}}
+				for i, then := range between {
+					var got []byte
+					err := f.Blocks(wants, func(_ int, data []byte, err error) error {
+						got = append(got, data...)
+						return err
+					})
+					if err != nil || !bytes.Equal(got, all) {
+						t.Errorf("call %d: got %d of %d bytes, %v", i, len(got), len(all), err)
+					}
+					then()
+				}
+				time.Sleep(2 * burstPause)
+				if n := encodersUsed.Load(); n != 0 || f.resume() {
+					t.Errorf("at rest, the server keeps %d encoders, or the requester a context", n)
 				}
 				f.Close()
 				<-served
-				if p := conn.written * 100 / len(row.data); p < row.least || p > row.most {
+				if p := int(conn.written.Load()) * 100 / len(between) / len(all); p < row.least || p > row.most {
 					t.Errorf("%d%% of the bytes were sent, want %d to %d", p, row.least, row.most)
 				}
 			})
@@ -84,69 +103,145 @@ func TestBlocksArePackedWhereItPays(t *testing.T) {
 	}
 }
 
-// TestPackGivesUp sees no more blocks of a file compressed when that was of no use.
-func TestPackGivesUp(t *testing.T) {
-	var p packer
-	slow := &meter{bytes: 1 << 20, took: time.Hour} // far slower than any compressor, on however busy a machine
-	text, noise := bytes.Repeat([]byte("text"), 1000), randomData(1, 4000)
-	for i, step := range []struct {
-		data  []byte
-		codec uint32
-	}{{text, 1}, {noise, 0}, {text, 1}, {noise, 0}, {noise, 0}, {text, 0}, {text, 0}} {
-		if data, codec := p.pack(step.data, slow); codec != step.codec || (codec == 0) != bytes.Equal(data, step.data) {
-			t.Errorf("block %d: got %d of %d bytes with codec %d, want %d", i, len(data), len(step.data), codec, step.codec)
-		}
-	}
-	p.reset()
-	if _, codec := p.pack(text, slow); codec != codecZstd {
-		t.Error("the next file is not tried again")
-	}
-	if _, codec := p.pack(text, &meter{bytes: meterStart - 1, took: time.Second}); codec != codecNone {
-		t.Error("compressed before the speed is known")
-	}
-}
-
-func TestUnpackRefuses(t *testing.T) {
-	const size = 146_000
-	good := make([]byte, size)
-	bomb := zstdOf(t, make([]byte, 64<<20))
-	for name, packed := range map[string][]byte{
-		"bomb":         bomb,
-		"one too many": zstdOf(t, make([]byte, size+1)),
-		"too few":      zstdOf(t, make([]byte, size-1)),
-		"two frames":   append(zstdOf(t, good), zstdOf(t, good)...),
-		"cut off":      zstdOf(t, good)[:10],
-		"garbage":      []byte("garbage"),
-		"nothing":      nil,
+func TestAnnouncementsAreCompressed(t *testing.T) {
+	for _, row := range []struct {
+		name          string
+		files         int
+		packed, plain bool
+		least, most   int // bytes sent, in percent
+	}{
+		{name: "many files", files: 500, packed: true, least: 1, most: 15},
+		{name: "a few", files: 10, packed: true, least: 100, most: 110},
+		{name: "for an earlier release", files: 500, least: 100, most: 110},
+		{name: "for a peer on this machine", files: 500, packed: true, plain: true, least: 100, most: 110},
 	} {
-		var u unpacker
-		var err error
-		if n := allocatedBy(func() { _, err = u.unpack(packed, size) }); n > 2*merkle.MaxBlock {
-			t.Errorf("%s: %d bytes allocated", name, n)
-		}
-		if !errors.Is(err, ErrWrongHash) {
-			t.Errorf("%s: got %v, want ErrWrongHash", name, err)
-		}
-	}
-	if data, err := new(unpacker).unpack(zstdOf(t, good), size); err != nil || !bytes.Equal(data, good) {
-		t.Errorf("got %d bytes, %v", len(data), err)
+		t.Run(row.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				a, b := net.Pipe()
+				from, to := NewConn(&slowConn{Conn: a, perByte: 20 * time.Microsecond}), NewConn(b)
+				defer from.Close()
+				defer to.Close()
+				from.Plain = func() bool { return row.plain }
+				pass := func(from, to *Conn, m Message) {
+					t.Helper()
+					if err := from.Send(m); err != nil {
+						t.Fatal(err)
+					}
+					if got, err := to.Receive(); err != nil || !reflect.DeepEqual(got, m) {
+						t.Fatalf("got %.100v, %v; want %.100v", got, err, m)
+					}
+				}
+				pass(to, from, &Hello{Node: node(2), Packed: row.packed})
+				pass(from, to, &Hello{Node: node(1)})
+				size := 0
+				for range 2 { // bursts
+					for i := range row.files {
+						data := similarFile(i)
+						size += len(data)
+						entry := fileEntry(hash(1), int64(len(data)), 1)
+						pass(from, to, &Announcements{[]Announcement{{Path: fmt.Sprint(i), Entry: entry, Data: data}}})
+						pass(from, to, &Expand{Seq: 1}) // too short to be compressed
+					}
+					time.Sleep(2 * burstPause)
+					pass(from, to, &Expand{Seq: 1})
+					if n := encodersUsed.Load(); n != 0 || to.reader.inflater != nil {
+						t.Errorf("at rest, the sender keeps %d encoders, or the receiver a context", n)
+					}
+				}
+				synctest.Wait()
+				if p := int(from.Counts().BytesSent) * 100 / size; p < row.least || p > row.most {
+					t.Errorf("%d%% of the bytes were sent, want %d to %d", p, row.least, row.most)
+				}
+			})
+		})
 	}
 }
 
-// FuzzUnpack has a peer send anything for a block.
-func FuzzUnpack(f *testing.F) {
-	f.Add(zstdOf(f, []byte("some text, some text, some text")), uint32(31))
-	f.Add(zstdOf(f, make([]byte, 1<<20)), uint32(1<<19))
-	f.Add([]byte{0x28, 0xb5, 0x2f, 0xfd, 0xff}, uint32(5))
-	var u unpacker
-	f.Fuzz(func(t *testing.T, packed []byte, n uint32) {
-		size := int(n%merkle.MaxBlock) + 1
-		data, err := u.unpack(packed, size)
-		if err == nil && len(data) != size || err != nil && !errors.Is(err, ErrWrongHash) {
-			t.Errorf("got %d bytes of %d, %v", len(data), size, err)
+func TestEncodersAreLimited(t *testing.T) {
+	frame := frames(&BlockReply{Status: OK, Data: make([]byte, minBurst)})
+	for range maxContexts + 2 {
+		var stream bytes.Buffer
+		p := newPacker(&stream, maxBlockFrame)
+		defer p.rest()
+		p.effort.level = levelFastest
+		r := newFrameReader(&stream)
+		for range 2 {
+			if err := p.write(frame, true); err != nil {
+				t.Fatal(err)
+			}
+			if got, err := r.nextUnpacked(maxBlockFrame); err != nil || len(got) < minBurst || !bytes.HasSuffix(frame, got) {
+				t.Fatalf("got %d bytes, %v; want the frame", len(got), err)
+			}
 		}
-		if n := cap(u.buf); n > merkle.MaxBlock {
-			t.Errorf("buffer of %d bytes for %d", n, size)
+	}
+	if n := encodersUsed.Load(); n > maxContexts {
+		t.Errorf("%d encoders are kept, want at most %d", n, maxContexts)
+	}
+}
+
+// A bufferedLine accepts all writes at once, and carries them at a fixed speed.
+type bufferedLine struct {
+	perByte time.Duration
+	free    time.Time
+}
+
+func (l *bufferedLine) Backlog() (bytes, rate int64, known bool) {
+	return int64(max(0, time.Until(l.free)) / l.perByte), int64(time.Second / l.perByte), true
+}
+
+func (l *bufferedLine) Write(b []byte) (int, error) {
+	l.free = time.Now().Add(max(0, time.Until(l.free)) + time.Duration(len(b))*l.perByte)
+	return len(b), nil
+}
+
+func TestEffortFollowsWhatIsScarce(t *testing.T) {
+	for _, row := range []struct {
+		name    string
+		perByte time.Duration
+		making  time.Duration // a frame
+		want    level
+	}{
+		{"the processor", time.Nanosecond, time.Millisecond, levelOff},
+		{"the processor, but the line is slow", 80 * time.Nanosecond, 2 * time.Millisecond, levelDefault},
+		{"the line", time.Microsecond, time.Millisecond, levelBetter},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			line := &bufferedLine{perByte: row.perByte}
+			p := newPacker(line, maxBlockFrame)
+			defer p.rest()
+			p.line = line
+			for i := range 200 {
+				frame := frames(&BlockReply{Status: OK, Data: append(randomData(uint64(i), 16<<10), make([]byte, 48<<10)...)})
+				time.Sleep(row.making)
+				if err := p.write(frame, true); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if p.effort.level != row.want {
+				t.Errorf("scarcer is %s: got level %d, want %d", row.name, p.effort.level, row.want)
+			}
+		})
+	}
+}
+
+func TestEffortSamplesIncompressibleData(t *testing.T) {
+	const n = 128 << 10
+	e := newEffort()
+	compressed := func(size int) (percent int) {
+		for range 1000 {
+			l := e.next(n)
+			if l != levelOff {
+				percent++
+				e.packed(n, size)
+			}
+			e.waited(1e6, 1e8, time.Now())
 		}
-	})
+		return percent / 10
+	}
+	if got := compressed(n); got > 10 {
+		t.Errorf("%d%% of random data was compressed, want at most 10", got)
+	}
+	if got := compressed(n / 4); got < 95 {
+		t.Errorf("%d%% of the text after it was compressed, want at least 95", got)
+	}
 }

@@ -136,6 +136,7 @@ func controlSamples() []sample {
 		{"loan-granted", &Loan{ID: 1, Step: LoanGranted, Token: merkle.Token{Generation: 2, Index: 300}}},
 		{"loan-returned", &Loan{ID: 1, Step: LoanReturned, Stamp: 7}},
 		{"hello-merge-queries", &Hello{Node: node(1), MergeQueries: true}},
+		{"hello-packed", &Hello{Node: node(1), Packed: true}},
 		{"merge-query", &MergeQuery{ID: 1, Path: "d/a", Author: true}},
 		{"merge-query-done", &MergeQuery{ID: 1, Path: "d/a", Done: true}},
 		{"audience", &Audience{Nodes: []merkle.NodeID{node(1), node(2)}}},
@@ -184,6 +185,7 @@ func blockSamples() []sample {
 		{"blockrequest-codec", &BlockRequest{Wants: []Want{{Path: "a", Block: block}}, Codec: 1}},
 		{"blockreply", &BlockReply{Status: OK, Data: []byte("data")}},
 		{"blockreply-failed", &BlockReply{Status: Failed}},
+		{"blockrequest-packed", &BlockRequest{Wants: []Want{{Path: "a", Block: block}}, Codec: 1, Packed: true, Restart: true}},
 		{"blockreply-extreme", &BlockReply{Status: 255, Data: make([]byte, merkle.MaxBlock), Codec: math.MaxUint32}},
 	}
 }

@@ -1,7 +1,6 @@
 package syncproto
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -32,8 +31,6 @@ type Searcher interface {
 
 // A server answers one block stream.
 type server struct {
-	w   *bufio.Writer
-	out timedWriter // the writer underlying w
 	src Source
 
 	mu      sync.Mutex  // held while answering a request or closing the cached file
@@ -42,8 +39,11 @@ type server struct {
 	path    string
 	content merkle.Hash
 
-	packer      packer
-	data, frame []byte // scratch
+	packer  *packer
+	pause   *time.Timer // ends the packer's burst
+	packs   bool        // the current request allows packed messages
+	replies []byte      // frames that are not written yet
+	data    []byte      // scratch
 }
 
 // keepOpen is how long a file stays open after the last request. It is short, because a deleted file occupies disk
@@ -53,8 +53,15 @@ const keepOpen = 2 * time.Second
 // Serve answers the requests on stream from src. It returns nil when the peer closes the stream. It does not verify
 // data against its hash; the peer does. The caller must close the stream, which also stops Serve.
 func Serve(stream io.ReadWriter, src Source) error {
-	s := &server{out: timedWriter{w: stream}, src: src}
-	s.w = bufio.NewWriterSize(&s.out, streamBuffer)
+	s := &server{packer: newPacker(stream, maxBlockFrame), src: src}
+	s.packer.line, _ = stream.(Line)
+	s.pause = time.AfterFunc(burstPause, s.endBurst)
+	defer func() {
+		s.pause.Stop()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.packer.rest()
+	}()
 	s.idle = time.AfterFunc(keepOpen, s.closeIdle)
 	defer s.closeIdle()
 	defer s.idle.Stop()
@@ -77,7 +84,10 @@ func Serve(stream io.ReadWriter, src Source) error {
 func (s *server) answer(frame []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.idle.Stop()
 	defer s.idle.Reset(keepOpen)
+	defer s.pause.Reset(burstPause)
+	s.packs = false
 	m, err := decode(frame, newBlock)
 	if err != nil {
 		return err
@@ -93,7 +103,15 @@ func (s *server) answer(frame []byte) error {
 	if err != nil {
 		return err
 	}
-	return s.w.Flush()
+	return s.flush()
+}
+
+// endBurst frees the packer's memory when the stream is idle. The peer frees its own, and says so by Restart.
+func (s *server) endBurst() {
+	if s.mu.TryLock() { // otherwise a request is being answered, which sets the timer again
+		defer s.mu.Unlock()
+		s.packer.rest()
+	}
 }
 
 // closeIdle closes the cached file when the stream is idle.
@@ -110,12 +128,20 @@ func (s *server) close() {
 	}
 }
 
+// reply queues a reply. Small ones are written, and compressed, together.
 func (s *server) reply(m Message) (err error) {
-	if s.frame, err = appendFrame(s.frame[:0], m, maxBlockFrame); err != nil {
+	if s.replies, err = appendFrame(s.replies, m, maxBlockFrame); err != nil || len(s.replies) < streamBuffer {
 		return err
 	}
-	_, err = s.w.Write(s.frame)
-	return err
+	return s.flush()
+}
+
+func (s *server) flush() error {
+	frames := s.replies
+	if s.replies = s.replies[:0]; len(frames) == 0 {
+		return nil
+	}
+	return s.packer.write(frames, s.packs)
 }
 
 func statusOf(err error) Status {
@@ -129,11 +155,14 @@ func statusOf(err error) Status {
 }
 
 func (s *server) blocks(m *BlockRequest) error {
+	if s.packs = m.Packed; m.Restart {
+		s.packer.restart()
+	}
 	for i := range m.Wants {
 		data, err := s.read(&m.Wants[i])
 		reply := &BlockReply{Status: statusOf(err), Data: data}
-		if m.Codec == codecZstd && err == nil {
-			reply.Data, reply.Codec = s.packer.pack(data, &s.out.meter)
+		if m.Codec == codecZstd && !m.Packed && err == nil {
+			reply.Data, reply.Codec = s.packer.packBlock(data)
 		}
 		if err := s.reply(reply); err != nil {
 			return err
@@ -151,7 +180,6 @@ func (s *server) read(w *Want) ([]byte, error) {
 			return nil, err
 		}
 		s.open, s.path, s.content = open, w.Path, w.Content
-		s.packer.reset()
 	}
 	size := int(w.Block.Size)
 	if len(s.data) < size {

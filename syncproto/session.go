@@ -31,6 +31,7 @@ type Hello struct {
 	History   bool // the sender serves history streams
 
 	MergeQueries bool // the sender answers a MergeQuery
+	Packed       bool // the sender understands packed messages
 
 	Time int64 // the sender's clock, in microseconds since 1970; 0 if not sent
 
@@ -121,6 +122,7 @@ func (m *Hello) fields(c *wire.Codec) {
 	wire.Bool(c, 17, &m.History)
 	wire.Fixed(c, 18, &m.Time)
 	wire.Bool(c, 19, &m.MergeQueries)
+	wire.Bool(c, 20, &m.Packed)
 }
 
 func (m *Hello) check() error {

@@ -42,6 +42,7 @@ type Session struct {
 	rtt     atomic.Int64
 	sent    atomic.Uint64
 	extras  extras
+	drain   drainMeter
 
 	mu     sync.Mutex
 	blocks []*link // blocks[0] belongs to the pair; none is added once ctx is done

@@ -32,6 +32,16 @@ func minRTT(conn net.Conn) (rtt time.Duration) {
 	return rtt
 }
 
+// sendQueue returns the bytes of a TCP connection that are not sent yet, and those that are acknowledged so far.
+func sendQueue(conn net.Conn) (unsent, acked int64, known bool) {
+	onSocket(conn, func(fd int) {
+		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			unsent, acked, known = int64(info.Notsent_bytes), int64(info.Bytes_acked), true
+		}
+	})
+	return unsent, acked, known
+}
+
 // onSocket calls f with the descriptor of conn, if it is an open TCP connection.
 func onSocket(conn net.Conn, f func(fd int)) {
 	if tcp, ok := conn.(*net.TCPConn); ok {

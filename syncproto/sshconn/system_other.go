@@ -21,3 +21,6 @@ func uptime() (up, awake time.Duration) {
 
 // minRTT returns 0: the value is only available on Linux.
 func minRTT(net.Conn) time.Duration { return 0 }
+
+// sendQueue knows nothing: the values are only available on Linux.
+func sendQueue(net.Conn) (unsent, acked int64, known bool) { return 0, 0, false }

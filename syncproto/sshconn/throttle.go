@@ -76,6 +76,17 @@ func (t *throttle) room() int {
 	return max(0, int(t.limiter.Tokens()))
 }
 
+// backlog returns the limit, and by how many bytes recent writes have used up more than half of a burst.
+func (t *throttle) backlog() (bytes, limit int64) {
+	if t.limiter.Limit() == rate.Inf {
+		return 0, 0
+	}
+	if bytes = int64(t.limiter.Burst()/2) - int64(t.limiter.Tokens()); bytes <= 0 {
+		return 0, 0
+	}
+	return bytes, int64(t.limiter.Limit())
+}
+
 // SetRates changes Config.MaxSend and MaxRecv, for all sessions, at once.
 func (e *Endpoint) SetRates(send, recv int64) {
 	e.rates.send.set(send)

@@ -89,6 +89,14 @@ func (p *Peer) isLocal() bool {
 	return err == nil && at.Addr().Unmap().IsLoopback() && p.Link.RTT() < farRTT
 }
 
+// Backlog implements syncproto.Line, for a link that does.
+func (p *Peer) Backlog() (bytes, rate int64, known bool) {
+	if line, ok := p.Link.(syncproto.Line); ok {
+		return line.Backlog()
+	}
+	return 0, 0, false
+}
+
 // checkClock logs when the peer's clock has come to differ much from this machine's, or no longer does. The peer learns
 // of that from a root.
 func (p *Peer) checkClock(log *slog.Logger, now time.Time) {
@@ -122,6 +130,7 @@ func (s *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
 	p.Source = transfer.NewSource(transfer.Link{
 		Open: func() (io.ReadWriteCloser, error) { return link.OpenBlocks(ctx) }, RTT: link.RTT, Plain: p.isLocal, Cancel: cancel,
 	})
+	p.conn.Plain, p.conn.Line = p.isLocal, p
 	defer p.conn.Close()
 	hello, err := s.handshake(ctx, p)
 	if err != nil {

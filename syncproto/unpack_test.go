@@ -1,0 +1,139 @@
+package syncproto
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"testing"
+
+	"github.com/klauspost/compress/zstd"
+
+	"resonate/merkle"
+)
+
+// zstdOf compresses data as whoever means harm may do it: with any window, whatever its size.
+func zstdOf(t testing.TB, data []byte) []byte {
+	t.Helper()
+	enc, err := zstd.NewWriter(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer enc.Close()
+	return enc.EncodeAll(data, nil)
+}
+
+func TestUnpackRefuses(t *testing.T) {
+	const size = 146_000
+	good := make([]byte, size)
+	bomb := zstdOf(t, make([]byte, 64<<20))
+	for name, packed := range map[string][]byte{
+		"bomb":         bomb,
+		"one too many": zstdOf(t, make([]byte, size+1)),
+		"too few":      zstdOf(t, make([]byte, size-1)),
+		"two frames":   append(zstdOf(t, good), zstdOf(t, good)...),
+		"cut off":      zstdOf(t, good)[:10],
+		"garbage":      []byte("garbage"),
+		"nothing":      nil,
+	} {
+		var u unpacker
+		var err error
+		if n := allocatedBy(func() { _, err = u.unpack(packed, size) }); n > 2*merkle.MaxBlock {
+			t.Errorf("%s: %d bytes allocated", name, n)
+		}
+		if !errors.Is(err, ErrWrongHash) {
+			t.Errorf("%s: got %v, want ErrWrongHash", name, err)
+		}
+	}
+	if data, err := new(unpacker).unpack(zstdOf(t, good), size); err != nil || !bytes.Equal(data, good) {
+		t.Errorf("got %d bytes, %v", len(data), err)
+	}
+}
+
+// FuzzUnpack has a peer send anything for a block.
+func FuzzUnpack(f *testing.F) {
+	f.Add(zstdOf(f, []byte("some text, some text, some text")), uint32(31))
+	f.Add(zstdOf(f, make([]byte, 1<<20)), uint32(1<<19))
+	f.Add([]byte{0x28, 0xb5, 0x2f, 0xfd, 0xff}, uint32(5))
+	var u unpacker
+	f.Fuzz(func(t *testing.T, packed []byte, n uint32) {
+		size := int(n%merkle.MaxBlock) + 1
+		data, err := u.unpack(packed, size)
+		if err == nil && len(data) != size || err != nil && !errors.Is(err, ErrWrongHash) {
+			t.Errorf("got %d bytes of %d, %v", len(data), size, err)
+		}
+		if n := cap(u.buf); n > merkle.MaxBlock {
+			t.Errorf("buffer of %d bytes for %d", n, size)
+		}
+	})
+}
+
+// packedOf returns a packed message that begins a context, and holds data.
+func packedOf(t testing.TB, data []byte) *packed {
+	t.Helper()
+	e := takeEncoder(levelFastest)
+	defer e.release()
+	if _, err := e.Write(data); err != nil || e.Flush() != nil {
+		t.Fatal("cannot compress")
+	}
+	return &packed{size: uint64(len(data)), first: true, data: bytes.Clone(e.out.Bytes())}
+}
+
+// readAll reads frames until an error, which it returns.
+func readAll(t *testing.T, stream []byte) error {
+	for r := newFrameReader(bytes.NewReader(stream)); ; {
+		frame, err := r.nextUnpacked(maxBlockFrame)
+		if err != nil {
+			return err
+		}
+		if len(frame) > maxBlockFrame || r.inflater != nil && cap(r.inflater.buf) > 2*maxBlockFrame {
+			t.Errorf("a frame of %d bytes, or too large a buffer", len(frame))
+		}
+	}
+}
+
+func badPacked(t testing.TB) map[string][]byte {
+	ack := frames(&Ack{Seqs: []uint64{1, 2, 3}})
+	good, bomb := packedOf(t, ack), packedOf(t, make([]byte, 64<<20))
+	hugeWindow := bytes.Clone(good.data)
+	hugeWindow[5] = 12 << 3 // 4 MiB: RFC 8878, section 3.1.1.1.2
+	return map[string][]byte{
+		"bomb":              frames(bomb),
+		"understated bomb":  frames(&packed{size: 1000, first: true, data: bomb.data}),
+		"too few bytes":     frames(&packed{size: good.size + 1, first: true, data: good.data}),
+		"window too large":  frames(&packed{size: good.size, first: true, data: hugeWindow}),
+		"no context":        frames(&packed{size: good.size, data: good.data}),
+		"after the end":     frames(good, &packed{}, &packed{size: good.size, data: append([]byte{byte(len(ack) << 3), 0, 0}, ack...)}),
+		"garbage":           frames(&packed{size: 7, first: true, data: []byte("garbage")}),
+		"half a frame":      frames(packedOf(t, ack[:len(ack)-1])),
+		"overstated frame":  frames(packedOf(t, binary.AppendUvarint(nil, 1<<63))),
+		"packed once again": frames(packedOf(t, frames(good))),
+	}
+}
+
+func TestPackedIsRefused(t *testing.T) {
+	for name, stream := range badPacked(t) {
+		var err error
+		if n := allocatedBy(func() { err = readAll(t, stream) }); n > 2*maxWindow {
+			t.Errorf("%s: %d bytes allocated", name, n)
+		}
+		if !errors.Is(err, merkle.ErrFormat) && !errors.As(err, new(*TooLong)) {
+			t.Errorf("%s: got %v, want ErrFormat or TooLong", name, err)
+		}
+	}
+}
+
+// FuzzPacked takes bytes for a stream with packed messages.
+func FuzzPacked(f *testing.F) {
+	ack := frames(&Ack{Seqs: []uint64{1, 2, 3}})
+	f.Add(frames(packedOf(f, bytes.Repeat(ack, 100)), &Ack{}, &packed{}, packedOf(f, ack)))
+	for _, stream := range badPacked(f) {
+		f.Add(stream)
+	}
+	f.Fuzz(func(t *testing.T, stream []byte) {
+		err := readAll(t, stream)
+		if err != io.EOF && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, merkle.ErrFormat) && !errors.As(err, new(*TooLong)) {
+			t.Errorf("got %v, want the end of the stream, ErrFormat or TooLong", err)
+		}
+	})
+}
