@@ -121,17 +121,24 @@ func (s *Manager) Reannounce(p *Peer, path string, bare bool) {
 	s.LastChange = time.Now()
 }
 
-// StartDiff starts a comparison with the peer's tree, unless one is under way or was done for the same roots.
+// A diffKey is what the result of a comparison depends on. Besides the roots, the peer's vector and the horizon decide
+// whether an entry that the peer lacks counts as deleted.
+type diffKey struct {
+	mine, theirs  merkle.Hash
+	seen, horizon string // encoded vectors
+}
+
+// StartDiff starts a comparison with the peer's tree, unless one is under way or was done with the same diffKey.
 func (s *Manager) StartDiff(p *Peer) {
-	roots := [2]merkle.Hash{s.tree.Root().State, p.Root}
+	key := diffKey{s.tree.Root().State, p.Root, string(merkle.EncodeVector(p.Seen)), string(merkle.EncodeVector(s.catalog.Horizon()))}
 	if !s.Compares(p) {
 		p.caughtUp = p.Root
 		return
 	}
-	if p.diff != nil || p.diffed == roots || (p.SendOnly && p.caughtUp == p.Root) {
+	if p.diff != nil || p.diffed == key || (p.SendOnly && p.caughtUp == p.Root) {
 		return
 	}
-	p.diffed = roots
+	p.diffed = key
 	p.Diffs++
 	p.lacking, p.askedSubtrees = make(map[string]bool), false
 	p.diff, p.seenAtDiff = syncproto.NewDiff(), s.catalog.Seen()
@@ -215,7 +222,7 @@ func (p *Peer) Comparing() bool { return p.diff != nil }
 // AskAgain makes the next comparison with each peer find path again, even if no root has changed.
 func (s *Manager) AskAgain(path string) {
 	for _, p := range s.peers {
-		p.diffed = [2]merkle.Hash{}
+		p.diffed = diffKey{}
 		p.askAgain(path)
 	}
 }

@@ -74,8 +74,8 @@ type Peer struct {
 	sentRootAt time.Time // when; zero: the roots were compared since
 	Diffs      int       // how many comparisons this node has started
 	diff       *syncproto.Diff
-	diffed     [2]merkle.Hash // the roots between which a diff was last made
-	seenAtDiff merkle.Vector  // what this node had seen when that began
+	diffed     diffKey       // of the last comparison
+	seenAtDiff merkle.Vector // what this node had seen when that began
 
 	oneWay
 	audiences

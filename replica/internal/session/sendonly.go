@@ -117,7 +117,7 @@ func (s *Manager) catchUp(p *Peer) {
 	case p.caughtUp == p.Root && s.Compares(p): // its deletions count as seen once the index has them, which is later
 		s.AdvanceHorizon()
 		return
-	case p.caughtUp == p.Root || p.diff != nil || p.diffed[1] != p.Root || p.askedSubtrees || len(p.lacking) > 0:
+	case p.caughtUp == p.Root || p.diff != nil || p.diffed.theirs != p.Root || p.askedSubtrees || len(p.lacking) > 0:
 		return
 	}
 	if s.work.Receiving(p) {
