@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestVersionsMeetBeforeTheContentIsHere has a version come in that loses to what is agreed of a path, of which the
-// content is not here yet, because it was ignored until this moment.
+// TestVersionsMeetBeforeTheContentIsHere receives a version that loses to the synced one. The content of the synced
+// version is not on disk yet, because the path was ignored until now.
 func TestVersionsMeetBeforeTheContentIsHere(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {

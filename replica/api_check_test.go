@@ -18,8 +18,8 @@ import (
 	"resonate/reconcile"
 )
 
-// TestCheckFindsDamage plants damage in a node that does not run; checks it, which changes nothing; mends it; and has
-// the daemon and its peer put right what takes them.
+// TestCheckFindsDamage damages a stopped node. A check must change nothing. After a repair, the daemon and its peer
+// must fix the rest.
 func TestCheckFindsDamage(t *testing.T) {
 	t.Parallel()
 	for _, row := range damages {

@@ -54,7 +54,7 @@ func TestOnlyWhatIsKnownIsLeftOut(t *testing.T) {
 	}
 	p.met(LogID{1})
 	if p.onCredit(known, time.Hour) != 0 {
-		t.Error("a log that began anew is taken for the old one")
+		t.Error("a restarted log is taken for the old one")
 	}
 }
 

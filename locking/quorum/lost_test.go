@@ -98,7 +98,7 @@ func TestALostOrCopiedLogHasNoVote(t *testing.T) {
 			wait(t, func() error {
 				for _, name := range []NodeID{"b", "c"} {
 					if s := n.nodes[name].Status(); s.Leader != "" { // a may not be missed yet
-						return fmt.Errorf("copied %v: %s leads, by the vote of a log that began anew", copied, s.Leader)
+						return fmt.Errorf("copied %v: %s leads, by the vote of a restarted log", copied, s.Leader)
 					}
 				}
 				return nil
