@@ -22,7 +22,7 @@ var (
 	simWithout = flag.String("sim-without", "", "leave these verbs, options and plots out of scripts, with commas between them")
 	simShrink  = flag.Duration("sim-shrink", 5*time.Second, "look so long for a shorter script of each seed that fails")
 	simFaults  = flag.Int("sim-faults", 3, "stop when so many seeds have failed")
-	simScript  = flag.String("sim-script", "", "have TestScripts run this file alone, with its own seed alone")
+	simScript  = flag.String("sim-script", "", "have TestScripts run this file alone")
 	simLazy    = flag.Bool("sim-lazy", false, "draw clusters in which some nodes have files on demand")
 	simLogs    = flag.Bool("sim-logs", false, "print the steps of a run and the logs of its nodes")
 )

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"flag"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,13 +10,15 @@ import (
 	"resonate/internal/level"
 )
 
+var simScriptSeeds = flag.Int("sim-script-seeds", 1, "run the script of -sim-script with so many seeds, counted from its own")
+
 // scriptSeeds is how many seeds a script of testdata is run with. A change of the product changes the course of each.
 const scriptSeeds = 10
 
 // TestScripts runs the scripts in testdata.
 func TestScripts(t *testing.T) {
 	if *simScript != "" {
-		runScripts(t, *simScript, 0, 1)
+		eachScript(t, *simScript, countFailingSeeds)
 		return
 	}
 	runScripts(t, "testdata/*.txt", 0, firstSeeds)
@@ -39,6 +42,20 @@ func runScripts(t *testing.T, pattern string, from, to uint64) {
 			}
 		}
 	})
+}
+
+// countFailingSeeds runs a script with as many seeds as -sim-script-seeds says, and names each that fails.
+func countFailingSeeds(t *testing.T, s script) {
+	failed := 0
+	for range *simScriptSeeds {
+		out := order{s, *simLogs}.run(t)
+		if report(t, out); len(out.Faults) > 0 {
+			t.Logf("the seed %d fails", s.Seed)
+			failed++
+		}
+		s.Seed++
+	}
+	t.Logf("%d of %d seeds fail", failed, *simScriptSeeds)
 }
 
 // eachScript runs a subtest for each file that matches a pattern.
