@@ -160,7 +160,7 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 		in.pause(reconcile.ForSource, time.Now().Add(askAgainAfter(in.tries, time.Since(in.came))))
 		r.searchContent(in)
 		if in.tries > triesToReport && r.ctx.Err() == nil {
-			r.problem(in.path, "no connected peer has its content", "connect a peer that has it: a peer that ignores the path does not forward it")
+			r.problem(in.path, "no connected peer has its content", remedyNoContent)
 		}
 	case errors.Is(err, transfer.ErrOtherBytes): // it changed during the announcement: it is fetched, or announced again
 	case errors.Is(err, transfer.ErrNotBegun): // another peer is asked
@@ -174,6 +174,8 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 	}
 	r.resume(in.path)
 }
+
+const remedyNoContent = "connect a peer that has it and does not ignore it, or remove a member that is gone for good: resonate peers forget"
 
 // smallWriters is the number of workers that write files whose bytes came with their announcements.
 const smallWriters = 2

@@ -67,6 +67,9 @@ func (c *cluster) awaitRest() error {
 	var since time.Time // all are in sync, and have sent nothing
 	for begun := time.Now(); ; {
 		c.approveOwnWork()
+		if c.hasLazy() && time.Since(begun) > agreeWithin/2 {
+			c.forgetFormerNodes()
+		}
 		sent, err := c.inSync()
 		switch {
 		case err != nil:

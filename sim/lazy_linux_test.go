@@ -14,6 +14,7 @@ import (
 	"resonate/folder"
 	"resonate/internal/level"
 	"resonate/locking"
+	"resonate/members"
 	"resonate/merkle"
 	"resonate/replica"
 )
@@ -96,7 +97,8 @@ func (n *node) throughMount(v verb, s step) {
 	switch s.verb {
 	case "remove", "rm-r", "save":
 		far := n.notDownloaded(path)
-		refused = s.verb != "rm-r" && len(far) > 0 && far[path] == nil
+		refused = s.verb != "rm-r" && len(far) > 0 && far[path] == nil ||
+			s.verb == "save" && isFar(path+saveSuffix) // left by a power cut
 		for _, file := range slices.Sorted(maps.Keys(far)) {
 			if !refused {
 				n.removeFar(file)
@@ -235,6 +237,31 @@ func (n *node) checkPins() {
 		for path := range n.notDownloaded(pin) {
 			n.c.failAt("unpinned", path, "%s has pinned %s, and has not downloaded %s", n.name, pin, path)
 		}
+	}
+}
+
+// forgetFormerNodes is "resonate peers forget" for each member that a restore has replaced by a new node. Until then,
+// the nodes wait for it if it had the only copy of a content.
+func (c *cluster) forgetFormerNodes() {
+	var present []members.ID
+	for _, n := range c.nodes {
+		if !n.daemon.serving {
+			return
+		}
+		present = append(present, n.daemon.replica.Members().Key().ID())
+	}
+	first := c.nodes[0]
+	for _, m := range first.daemon.replica.Members().List() {
+		if m.Forgotten || slices.Contains(present, m.ID) {
+			continue
+		}
+		c.note("%s: peers forget %s", first.name, m.Name)
+		first.call(func(ctx context.Context, r *replica.Replica) error {
+			return r.ChangeMembers(ctx, func(s *members.Set) error {
+				_, err := s.Forget(m.ID, time.Now())
+				return err
+			})
+		})
 	}
 }
 
