@@ -66,7 +66,7 @@ func (n *node) adopt(is identity, st *unix.Statx_t) bool {
 	switch {
 	case is.number&farBit == 0 && !isFar(st), n.kind != unix.S_IFREG, st.Mode&unix.S_IFMT != unix.S_IFREG:
 		return false
-	case n.file != nil && (n.file.coming == nil || !n.file.coming.became(st)):
+	case n.file != nil && (n.file.download == nil || !n.file.download.became(st)):
 		return false
 	}
 	return n.become(identityOf(st))
@@ -120,7 +120,7 @@ func (n *node) onDownloaded(ctx context.Context, do func(*file) error) error {
 			return err
 		}
 		defer f.release()
-		if f.coming != nil {
+		if f.download != nil {
 			return errFar
 		}
 		return do(f)
@@ -137,7 +137,7 @@ func (n *node) openWhereItIs(ctx *fuse.Context, flags uint32, out *fuse.OpenOut)
 		if flags&unix.O_TRUNC != 0 {
 			err = n.emptyFar(ctx, flags)
 		} else if flags&unix.O_ACCMODE == unix.O_RDONLY {
-			h, err = n.openComing(ctx, flags, out)
+			h, err = n.openPartial(ctx, flags, out)
 		}
 		if h != nil || err != nil {
 			return h, err
@@ -231,7 +231,7 @@ func (n *node) readXattrs(here func(beneath.Ref) (int, error), far func(*FarFile
 		if err == nil {
 			defer f.release()
 		}
-		if err != nil || f.coming != nil {
+		if err != nil || f.download != nil {
 			if p, err := n.path(); err == nil {
 				if known := n.m.farAt(p); known != nil {
 					return far(known)

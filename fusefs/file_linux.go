@@ -14,9 +14,9 @@ import (
 // Its descriptor is not open for writing: the folder neither sends nor replaces a file that is. A second descriptor is
 // opened for writes, and closed when they pause.
 type file struct {
-	ref    beneath.Ref
-	users  atomic.Int32
-	coming *download // nil: all of the content is here
+	ref      beneath.Ref
+	users    atomic.Int32
+	download *download // nil: all of the content is here
 
 	mu       sync.Mutex
 	readable bool        // else ref is opened with O_PATH
@@ -46,14 +46,14 @@ func (f *file) release() {
 	if f.writer != beneath.NoRef {
 		f.writer.Close()
 	}
-	if f.coming != nil {
-		f.coming.Close()
+	if f.download != nil {
+		f.download.Close()
 	}
 }
 
 func (f *file) stat(st *unix.Statx_t) error {
-	if f.coming != nil {
-		*st = f.coming.stat
+	if f.download != nil {
+		*st = f.download.stat
 		return nil
 	}
 	return f.ref.Stat(st)

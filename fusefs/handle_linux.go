@@ -112,7 +112,7 @@ func (n *node) openHere(ctx *fuse.Context, flags uint32, out *fuse.OpenOut) (*ha
 		return nil, err
 	}
 	switch access := flags & unix.O_ACCMODE; {
-	case f.coming != nil && (access != unix.O_RDONLY || flags&unix.O_TRUNC != 0):
+	case f.download != nil && (access != unix.O_RDONLY || flags&unix.O_TRUNC != 0):
 		err = errFar
 	case access != unix.O_WRONLY:
 		err = f.makeReadable()
@@ -229,13 +229,13 @@ func (s *server) Read(cancel <-chan struct{}, in *fuse.ReadIn, dest []byte) (fus
 	if err != nil {
 		return nil, statusOf(err)
 	}
-	if f.coming == nil && len(dest) >= minSplice {
+	if f.download == nil && len(dest) >= minSplice {
 		return splice(f, off, len(dest)), fuse.OK
 	}
 	defer f.release()
 	var done int
-	if f.coming != nil {
-		done, err = f.coming.read(request(cancel, &in.InHeader), int(f.ref), dest, off)
+	if f.download != nil {
+		done, err = f.download.read(request(cancel, &in.InHeader), int(f.ref), dest, off)
 	} else {
 		done, err = readAt(int(f.ref), dest, off)
 	}
@@ -267,8 +267,8 @@ func (s *server) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) 
 		return statusOf(err)
 	}
 	defer f.release()
-	if f.coming != nil {
-		out.Offset, err = seekComing(f.coming, in.Offset, in.Whence)
+	if f.download != nil {
+		out.Offset, err = seekPartial(f.download, in.Offset, in.Whence)
 		return statusOf(err)
 	}
 	if err := f.makeReadable(); err != nil {
@@ -316,7 +316,7 @@ func (n *node) sync(request *fuse.Context) error {
 	}
 	n.closeWriter()
 	p, err := n.path()
-	if err != nil || f.coming != nil { // no peer is to have it
+	if err != nil || f.download != nil { // no peer is to have it
 		return nil
 	}
 	ctx, cancel := patient(request, max(n.m.o.WriteWait, absentWait))

@@ -113,7 +113,7 @@ func (d directory) enter(name string, st *unix.Statx_t, kept bool, out *fuse.Ent
 	if before := d.child(name); before != nil && d.m.o.Far != nil {
 		before.mu.Lock()
 		is, _, _ := before.lastSeen()
-		if f := before.file; !before.adopt(is, st) && f != nil && f.coming != nil && is == identityOf(st) {
+		if f := before.file; !before.adopt(is, st) && f != nil && f.download != nil && is == identityOf(st) {
 			d.m.nodes.detach(before) // its readers keep the old version, and new ones get another node
 		}
 		before.mu.Unlock()

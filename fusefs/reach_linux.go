@@ -108,7 +108,7 @@ func (n *node) path() (string, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	is, parent, name := n.lastSeen()
-	if f := n.file; f != nil && f.coming == nil {
+	if f := n.file; f != nil && f.download == nil {
 		if p, ok := n.m.pathOf(f.ref, is); ok {
 			return p, nil
 		}

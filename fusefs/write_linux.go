@@ -302,7 +302,7 @@ func (n *node) beginWrite(ctx context.Context) (f *file, fd int, err error) {
 		} else if f, err = n.openFile(&st); err != nil {
 			return err
 		}
-		if err = errFar; f.coming == nil {
+		if err = errFar; f.download == nil {
 			fd, err = f.beginWrite(n.m.o.Folder)
 		}
 		if err != nil {

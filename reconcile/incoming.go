@@ -54,11 +54,11 @@ func (f *Facts) receive() Step {
 		return do(DoDrop)
 	case t.Forgotten:
 		return do(DoDelete)
-	case t.Own && !f.lacksAgreed():
+	case t.Own && !f.lacksSynced():
 		return do(DoDrop)
 	case t.Own && t.Followed && t.Lost && f.Node.Complete && f.Held == NotHeld && f.Place.OnDisk == 0:
 		return do(DoDelete) // no node has it any more, so only the next queued version is left
-	case f.keepsAgreed(), t.Sourceless && f.Held == NotHeld:
+	case f.keepsSynced(), t.Sourceless && f.Held == NotHeld:
 		return do(DoKeep)
 	}
 	plan := f.Plan()
@@ -69,9 +69,9 @@ func (f *Facts) receive() Step {
 	return s
 }
 
-// keepsAgreed reports whether the path should stay as it is on the disk, although the announced version may be newer.
+// keepsSynced reports whether the path should stay as it is on the disk, although the announced version may be newer.
 // That version is then a save that the disk has lost, or crash debris.
-func (f *Facts) keepsAgreed() bool {
+func (f *Facts) keepsSynced() bool {
 	p, theirs := &f.Place, f.Told.Entry
 	if f.Told.Own || f.Held != NotHeld || p.Yields || p.Ignored || p.Agreed.Live() && p.OnDisk == 0 {
 		return false
@@ -89,8 +89,8 @@ func (f *Facts) ruleFileDelay() time.Duration {
 	return min(rulesLinger-min(t.Age, f.Node.Quiet), rulesWait-t.Age)
 }
 
-// lacksAgreed reports whether the disk lacks all or part of the synced version, and should have it.
-func (f *Facts) lacksAgreed() bool {
+// lacksSynced reports whether the disk lacks all or part of the synced version, and should have it.
+func (f *Facts) lacksSynced() bool {
 	switch p := &f.Place; {
 	case f.Held == Undoing:
 		return true
@@ -148,14 +148,14 @@ func (f *Facts) follow(plan Plan) Step {
 	case plan.Entry.Live() && p.Refused:
 		return f.storeOffDisk(plan)
 	// From here on, the disk changes. A conflict needs both contents, and may need a lock.
-	case f.needsAgreed(plan) && plan.Copy == p.Agreed && f.Told.Entry.Version.Vector.Covers(p.Agreed.Version.Vector):
+	case f.needsSynced(plan) && plan.Copy == p.Agreed && f.Told.Entry.Version.Vector.Covers(p.Agreed.Version.Vector):
 		plan = plan.LeftToOthers(f.Told.Entry) // the synced version cannot be restored: this one would overtake it
 		s := f.put(plan)
 		s.Plan = plan
 		return s
-	case f.needsAgreed(plan) && p.Replaced: // the conflict is with that later version, and peers may have no other
+	case f.needsSynced(plan) && p.Replaced: // the conflict is with that later version, and peers may have no other
 		return do(DoDefer)
-	case f.needsAgreed(plan):
+	case f.needsSynced(plan):
 		return do(DoRestore)
 	}
 	if s, waits := f.resolveConflict(plan); waits {
@@ -179,9 +179,9 @@ func (f *Facts) storeOffDisk(plan Plan) Step {
 	return Step{Do: DoShelve, Plan: plan}
 }
 
-// needsAgreed reports whether a plan needs the synced content, under its name or as a conflict copy, and the disk lacks
+// needsSynced reports whether a plan needs the synced content, under its name or as a conflict copy, and the disk lacks
 // it because it was ignored until just now.
-func (f *Facts) needsAgreed(plan Plan) bool {
+func (f *Facts) needsSynced(plan Plan) bool {
 	p, mine := &f.Place, f.Place.Agreed
 	if f.Told.Own || !mine.Live() || mine.IsDir() || p.OnDisk != 0 || f.Held != NotHeld || p.Unwanted {
 		return false

@@ -102,7 +102,7 @@ func (h fileHost) AskPeers() *barriers.Barrier {
 }
 
 func (h fileHost) Storable(path string) bool {
-	return h.r.catalog.CurrentDisk(path).Kind != 0 || h.r.shelf.Obstacle(path) == nil
+	return h.r.catalog.CurrentDisk(path).Kind != 0 || h.r.shelf.NameConflict(path) == nil
 }
 
 func (h fileHost) IgnoreRule(path string) string {

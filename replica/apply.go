@@ -40,7 +40,7 @@ func (r *Replica) apply(in *incoming, plan reconcile.Plan) error {
 // applyOwn is apply for a plan that this node has made under its own stamp. The path may be ignored here.
 func (r *Replica) applyOwn(in *incoming, plan reconcile.Plan, by reconcile.Author) error {
 	if r.ignoresIncoming(in) {
-		r.agreeUnseen(in, plan)
+		r.applyIgnored(in, plan)
 	} else if err := r.apply(in, plan); err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 	}
 	if !in.own {
 		r.auditIncoming(in, e)
-		r.agree(in.path, e, in.source(e))
+		r.setSynced(in.path, e, in.source(e))
 	}
 	if r.at(in.path).is(missed) {
 		r.endMisses(in.path, before, e)
@@ -106,7 +106,7 @@ func (r *Replica) applyCopyOfTheirs(in *incoming, plan reconcile.Plan) error {
 	}
 	mine := r.tree.Get(in.path)
 	if r.at(in.path).is(onHold) && plan.KeepsContent(mine) {
-		r.agreeInTree(in, plan.Entry)
+		r.applyInTree(in, plan.Entry)
 		return nil
 	}
 	if err := r.put(&putting{in: in, entry: plan.Entry, metadata: mine != nil && merkle.SameContent(mine, plan.Entry)}); err != nil {

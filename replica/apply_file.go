@@ -274,7 +274,7 @@ func (r *Replica) keepDisplaced(p *putting, temp string, displaced index.Disk) {
 	if r.tree.Get(p.copyPath) == nil {
 		r.recordPlaced(&displaced, now)
 		r.setDisk(p.copyPath, displaced, r.blocksBefore(p))
-		r.agree(p.copyPath, p.copy, nil)
+		r.setSynced(p.copyPath, p.copy, nil)
 	} else {
 		r.scanPath(p.copyPath, false)
 	}

@@ -43,7 +43,7 @@ func (r *Replica) scheduleRepairs(now time.Time) {
 	if r.paths.count(justRecorded) == 0 {
 		return
 	}
-	r.compareAgreed(slices.Values(r.paths.sorted(justRecorded)), now)
+	r.findMetadataDiffs(slices.Values(r.paths.sorted(justRecorded)), now)
 	if r.paths.count(metadataDiffers) > 0 {
 		r.loop.WakeIn(quietTime)
 	}
@@ -61,8 +61,8 @@ func (r *Replica) plainlyMatches(path string, disk index.Disk, e *merkle.Entry) 
 	return e.Link.IsZero() && !r.links.MayShare(disk.Inode) && !r.at(path).is(repairTried) && r.metadata.Matches(disk, e)
 }
 
-// compareAgreed marks those of paths whose record differs from the synced entry.
-func (r *Replica) compareAgreed(paths iter.Seq[string], now time.Time) {
+// findMetadataDiffs marks those of paths whose record differs from the synced entry.
+func (r *Replica) findMetadataDiffs(paths iter.Seq[string], now time.Time) {
 	links := make(map[merkle.Hash]bool)
 	for path := range paths {
 		e, disk, ok := r.entryAndRecord(path)

@@ -30,7 +30,7 @@ func (r *Replica) isOffDisk(path string) bool {
 
 // storeOffDisk shelves e: it adds it to the tree, although this disk cannot store its name.
 func (r *Replica) storeOffDisk(in *incoming, e *merkle.Entry) error {
-	o := r.shelf.Obstacle(in.path)
+	o := r.shelf.NameConflict(in.path)
 	if o == nil { // it has just gone
 		return errChangedHere
 	}
@@ -52,7 +52,7 @@ func (r *Replica) storeOffDisk(in *incoming, e *merkle.Entry) error {
 	rec.Acquit()
 	rec.Ignored, rec.Behind = false, false
 	r.markChanged(in.path)
-	r.paths.setShelved(in.path, o.Twin)
+	r.paths.setShelved(in.path, o.ClashesWith)
 	r.shelf.Changed()
 	r.reportShelved(in.path, o)
 	in.dirMTime = 0
@@ -61,12 +61,12 @@ func (r *Replica) storeOffDisk(in *incoming, e *merkle.Entry) error {
 }
 
 // reportShelved reports to the user the topmost path that this disk cannot store.
-func (r *Replica) reportShelved(at string, o *shelf.Obstacle) {
+func (r *Replica) reportShelved(at string, o *shelf.NameConflict) {
 	if at != o.Path {
 		r.paths.setRefusal(at, nil)
 	}
-	cause := fmt.Sprintf("not stored here: %s and %s are the same name on this file system", o.Path, o.Twin)
-	if o.Twin == "" {
+	cause := fmt.Sprintf("not stored here: %s and %s are the same name on this file system", o.Path, o.ClashesWith)
+	if o.ClashesWith == "" {
 		cause = "not stored here: this file system does not allow the name: " + o.Err.Error()
 	}
 	r.reportPartial(o.Path, cause, shelf.Remedy)
@@ -143,7 +143,7 @@ func (r *Replica) relocateShelved(path, there string) {
 	r.noteVacated(path)
 	if r.isShelved(path) {
 		r.dropDisk(path)
-		r.paths.mark(there, unshelving)
+		r.paths.mark(there, leavingShelf)
 		r.loop.WakeIn(0)
 	}
 }
@@ -153,14 +153,14 @@ func (r *Replica) retryShelved() {
 	if r.paths.count(vacated) > 0 {
 		for path, p := range r.paths.with(shelvedName) {
 			if dir, _ := merkle.SplitPath(path); r.at(p.clashesWith).is(vacated) || dir != "" && r.at(dir).is(vacated) {
-				r.paths.mark(path, unshelving)
+				r.paths.mark(path, leavingShelf)
 			}
 		}
 		r.paths.unmarkAll(vacated)
 	}
-	for _, path := range r.paths.sorted(unshelving) {
+	for _, path := range r.paths.sorted(leavingShelf) {
 		if len(r.at(path).incoming) == 0 { // else it waits for the queued versions, which may change nothing
-			r.paths.unmark(path, unshelving)
+			r.paths.unmark(path, leavingShelf)
 			r.fetchAbsent(path)
 		}
 	}

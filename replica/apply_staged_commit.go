@@ -61,7 +61,7 @@ func (r *Replica) commitStaged(b *stagedDir) {
 		return
 	}
 	r.forgetStaged(b)
-	r.agreeStaged(b)
+	r.enterStaged(b)
 }
 
 // checkStaged returns an error if the paths or rules of b have changed since it was planned.
@@ -122,8 +122,8 @@ func (r *Replica) putStaged(b *stagedDir) error {
 	return r.inWritable(b.top, func() error { return r.root.Move("build.land", b.temp, b.top) })
 }
 
-// agreeStaged adds the paths of b to the tree, now that it is in place. Those that failed continue alone.
-func (r *Replica) agreeStaged(b *stagedDir) {
+// enterStaged adds the paths of b to the tree, now that it is in place. Those that failed continue alone.
+func (r *Replica) enterStaged(b *stagedDir) {
 	now := time.Now()
 	for _, w := range b.paths {
 		if w.err == nil {

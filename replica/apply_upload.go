@@ -189,7 +189,7 @@ func (c *scriptPart) publish() {
 	if rec := r.catalog.EnsureRecord(path); rec.Before() != nil { // a put replaces one version whole, and is never merged
 		rec.SetBefore(nil)
 	}
-	r.agree(path, e, nil)
+	r.setSynced(path, e, nil)
 	r.journal.Published(path, e)
 	if c.File != nil {
 		r.sessions.Inline.Put(path, c.File.Data)

@@ -32,9 +32,9 @@ func (b *bundled) add(path string, f merkle.BundledFile, d index.Disk, blocks me
 	return true
 }
 
-// agreeBundle adds the files of a bundle to the tree and the records. Their paths must be new. It calls each before it
+// enterBundle adds the files of a bundle to the tree and the records. Their paths must be new. It calls each before it
 // adds a file; the next call overwrites the entry. how names the step in the log.
-func (r *Replica) agreeBundle(dir string, b *bundled, how string, each func(path string, e *merkle.Entry)) {
+func (r *Replica) enterBundle(dir string, b *bundled, how string, each func(path string, e *merkle.Entry)) {
 	logs := r.log.Enabled(r.ctx, slog.LevelDebug)
 	var e merkle.Entry
 	for i, path := range b.paths {

@@ -167,7 +167,7 @@ func (r *Replica) fetchAbsent(path string) {
 	if !e.Live() || len(r.at(path).incoming) > 0 || !r.wanted(path) || r.mayLack(path, e) && r.catalog.LastDisk(path).Kind == 0 && !r.isShelved(path) {
 		return
 	}
-	r.enqueue(r.agreedVersion(path))
+	r.enqueue(r.syncedVersion(path))
 }
 
 // wanted reports whether the synced version of a path belongs here. It does not if its directory was deleted. Such an
@@ -182,14 +182,14 @@ func (r *Replica) unseenHere(c *change) bool {
 	return reconcile.Unseen(r.tree.Get(c.path), r.catalog.CurrentDisk(c.path).Kind, c.attrs)
 }
 
-// agreeUnseen carries out a plan for an ignored path in the tree, and leaves the disk alone.
-func (r *Replica) agreeUnseen(in *incoming, plan reconcile.Plan) {
+// applyIgnored carries out a plan for an ignored path in the tree, and leaves the disk alone.
+func (r *Replica) applyIgnored(in *incoming, plan reconcile.Plan) {
 	mine, rec := r.tree.Get(in.path), r.catalog.Record(in.path)
 	switch {
 	case plan.Copy == nil || !merkle.SameEntry(plan.Copy, mine) || !r.isElsewhere(in.path):
 	case !reconcile.Concurrent(mine, in.theirs): // a save that a disk has lost: perhaps no other node knows of it
 		if r.tree.Get(plan.CopyPath) == nil {
-			r.agree(plan.CopyPath, plan.Copy, nil)
+			r.setSynced(plan.CopyPath, plan.Copy, nil)
 		}
 	case mine.Version.Author == r.self:
 		return // it may be a rename that no peer knows of yet

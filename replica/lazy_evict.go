@@ -53,8 +53,8 @@ func (h cacheHost) Evict(path string) error {
 	return err
 }
 
-// isAsAgreed reports whether the file that was moved from path to temp has no change that is still unreported.
-func (r *Replica) isAsAgreed(path, temp string, recorded index.Disk, info beneath.Info) bool {
+// isAsSynced reports whether the file that was moved from path to temp has no change that is still unreported.
+func (r *Replica) isAsSynced(path, temp string, recorded index.Disk, info beneath.Info) bool {
 	a, err := r.folder.AttributesAt(temp)
 	e := r.tree.Get(path)
 	sameXattrs := merkle.XattrHash(a.Xattrs) == recorded.XattrHash || merkle.SameXattrs(a.Xattrs, e.Xattrs)
@@ -87,7 +87,7 @@ func (r *Replica) evict(path string) error {
 	}
 	info, err := r.root.Lstat(temp)
 	// a program has just written to it or opened it
-	if err != nil || !r.isAsAgreed(path, temp, before.Disk(), info) || r.root.InUse(temp) {
+	if err != nil || !r.isAsSynced(path, temp, before.Disk(), info) || r.root.InUse(temp) {
 		if err := r.root.Move("evict.back", temp, path); err != nil {
 			r.temps.ArchiveOrRetry(temp, path)
 			return err

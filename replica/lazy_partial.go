@@ -10,7 +10,7 @@ import (
 )
 
 // A Coming is a file that is read while it is being fetched.
-type Coming = partial.Coming
+type Coming = partial.Download
 
 // FetchAhead begins to fetch the synced content of a path, and returns as soon as it can be read. It returns nil if the
 // file is already here, is small, or can no longer be fetched. The caller closes the Coming.

@@ -48,8 +48,8 @@ func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []st
 }
 
 // destroysContent reports whether the content of the synced file is no longer at the path of c.
-func (c *change) destroysContent(agreed *merkle.Entry) bool {
-	return agreed.Live() && agreed.Kind == merkle.File && agreed.Size > 0 && !c.sameContentAs(&change{attrs: &agreed.Attributes})
+func (c *change) destroysContent(synced *merkle.Entry) bool {
+	return synced.Live() && synced.Kind == merkle.File && synced.Size > 0 && !c.sameContentAs(&change{attrs: &synced.Attributes})
 }
 
 // undoesToo handles a path that has changed again while an earlier change is being undone. It returns false if c has

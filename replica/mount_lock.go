@@ -157,11 +157,11 @@ func (h mountLockHost) MoveAside(path string) bool {
 	return true
 }
 
-// lacksAgreed reports whether a version has ended without being in the tree and in place.
-func lacksAgreed(r *Replica, in *incoming) bool {
-	agreed := r.tree.Get(in.path)
+// lacksSynced reports whether a version has ended without being in the tree and in place.
+func lacksSynced(r *Replica, in *incoming) bool {
+	synced := r.tree.Get(in.path)
 	if !in.theirs.Live() {
-		return agreed.Live()
+		return synced.Live()
 	}
-	return !merkle.SameEntry(agreed, in.theirs) || r.catalog.CurrentDisk(in.path).Kind == 0 && !r.mayLack(in.path, agreed) && !r.ignoresIncoming(in)
+	return !merkle.SameEntry(synced, in.theirs) || r.catalog.CurrentDisk(in.path).Kind == 0 && !r.mayLack(in.path, synced) && !r.ignoresIncoming(in)
 }

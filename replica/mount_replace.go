@@ -12,14 +12,14 @@ import (
 // Otherwise they keep the old file. Versions from earlier releases have no such mark, and count as edits.
 
 // markReplaced marks e, the new version of c, if the file was replaced. agreed is the previous version, or nil.
-func markReplaced(r *Replica, c *change, e, agreed *merkle.Entry) *merkle.Entry {
+func markReplaced(r *Replica, c *change, e, synced *merkle.Entry) *merkle.Entry {
 	recorded := r.catalog.CurrentDisk(c.path)
 	other := recorded.Kind != merkle.File || recorded.Inode != c.disk.Inode
 	if !other && !c.keepBlocks && recorded.CTime > 0 { // a new file may have the number of a deleted one
 		born, err := r.root.Born(c.path)
 		other = err == nil && born > recorded.CTime
 	}
-	return reconcile.MarkReplaced(e, agreed, other, r.catalog.Horizon())
+	return reconcile.MarkReplaced(e, synced, other, r.catalog.Horizon())
 }
 
 // An Editor is a mount that is notified of changes to files which programs may have open: see fusefs.Editor.
@@ -69,13 +69,13 @@ func beginRemoval(r *Replica, p *putting) (done func(removed bool)) {
 
 // arrivedAs returns the name under which the file at path has just arrived from the author of its deletion, or "".
 func arrivedAs(r *Replica, path string, deletion *merkle.Entry) string {
-	agreed := r.tree.Get(path)
-	if !agreed.Live() {
+	synced := r.tree.Get(path)
+	if !synced.Live() {
 		return ""
 	}
-	to := r.arrivals[arrival{agreed.Content, agreed.MTime}]
+	to := r.arrivals[arrival{synced.Content, synced.MTime}]
 	there := r.tree.Get(to)
-	if to == "" || to == path || !there.Live() || there.Content != agreed.Content || there.Version.Author != deletion.Version.Author {
+	if to == "" || to == path || !there.Live() || there.Content != synced.Content || there.Version.Author != deletion.Version.Author {
 		return ""
 	}
 	return to
@@ -83,8 +83,8 @@ func arrivedAs(r *Replica, path string, deletion *merkle.Entry) string {
 
 // beginSwap notifies the mount that the temporary file of a put is about to replace the synced one.
 func beginSwap(r *Replica, p *putting, temp string) (done func(swapped bool)) {
-	edit, agreed := r.editor.Load(), r.tree.Get(p.in.path)
-	if edit == nil || p.copyPath != "" || !reconcile.EditsInPlace(agreed, p.entry) {
+	edit, synced := r.editor.Load(), r.tree.Get(p.in.path)
+	if edit == nil || p.copyPath != "" || !reconcile.EditsInPlace(synced, p.entry) {
 		return func(bool) {}
 	}
 	return (*edit).Edit(p.in.path, temp)
@@ -95,9 +95,9 @@ func replacesInMount(r *Replica, in *incoming) bool {
 	if r.editor.Load() == nil {
 		return false
 	}
-	agreed := r.tree.Get(in.path)
-	return agreed.Live() && in.theirs.Kind == merkle.File && !reconcile.EditsInPlace(agreed, in.theirs) &&
-		in.theirs.Version.Vector.Covers(agreed.Version.Vector)
+	synced := r.tree.Get(in.path)
+	return synced.Live() && in.theirs.Kind == merkle.File && !reconcile.EditsInPlace(synced, in.theirs) &&
+		in.theirs.Version.Vector.Covers(synced.Version.Vector)
 }
 
 // awaitedEmptyCopy is awaitedCopy for an empty file, which only a mount has to follow. Its mtime identifies it.

@@ -85,9 +85,9 @@ const (
 	repairTried     // this node has tried to repair that
 
 	// Names that this disk cannot store.
-	shelvedName // it is in the tree, but not on disk
-	vacated     // a name is gone that may have clashed with a shelved one
-	unshelving  // its obstacle may be gone
+	shelvedName  // it is in the tree, but not on disk
+	vacated      // a name is gone that may have clashed with a shelved one
+	leavingShelf // its obstacle may be gone
 
 	// Contents that are wanted.
 	demanded        // programs wait for it
@@ -193,8 +193,8 @@ func (t *pathTable) setPut(path string, v *merkle.Entry) {
 }
 
 // setShelved notes that this disk cannot store a name; unmark clears that.
-func (t *pathTable) setShelved(path, twin string) {
-	t.noteExtra(path, shelvedName, true).clashesWith = twin
+func (t *pathTable) setShelved(path, other string) {
+	t.noteExtra(path, shelvedName, true).clashesWith = other
 }
 
 // Each of these yields the paths that have a fact, with its value.

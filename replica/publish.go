@@ -154,9 +154,9 @@ func (c *change) sameContentAs(d *change) bool {
 }
 
 // replacesEqual reports whether c is a new inode with the synced content, whose origin no event has shown yet.
-func (c *change) replacesEqual(agreed *merkle.Entry, recorded index.Disk) bool {
-	return c.attrs != nil && !c.scan && !c.moved && agreed.Live() && recorded.Kind == merkle.File &&
-		c.disk.Inode != recorded.Inode && c.attrs.Content == agreed.Content
+func (c *change) replacesEqual(synced *merkle.Entry, recorded index.Disk) bool {
+	return c.attrs != nil && !c.scan && !c.moved && synced.Live() && recorded.Kind == merkle.File &&
+		c.disk.Inode != recorded.Inode && c.attrs.Content == synced.Content
 }
 
 // renamedOver reports whether a user may have renamed a synced file over the recorded one. That is new content even if
@@ -264,22 +264,22 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 		return
 	}
 	old := r.tree.Get(c.path)
-	agreed, unseen := old, r.unseenHere(c)
+	synced, unseen := old, r.unseenHere(c)
 	if unseen {
 		for _, in := range r.at(c.path).incoming {
 			in.own = false
 		}
-		r.enqueue(&incoming{path: c.path, theirs: agreed})
-		agreed = nil
+		r.enqueue(&incoming{path: c.path, theirs: synced})
+		synced = nil
 	}
-	e := reconcile.Publish(agreed, c.attrs, by)
-	if agreed.Live() && c.attrs != nil && c.renamedOver(r) {
-		e = reconcile.Moved(&merkle.Entry{Attributes: *c.attrs}, agreed, by)
+	e := reconcile.Publish(synced, c.attrs, by)
+	if synced.Live() && c.attrs != nil && c.renamedOver(r) {
+		e = reconcile.Moved(&merkle.Entry{Attributes: *c.attrs}, synced, by)
 	}
 	if c.attrs == nil {
 		r.dropDisk(c.path)
 	} else {
-		e = markReplaced(r, c, e, agreed)
+		e = markReplaced(r, c, e, synced)
 		blocks := c.blocks
 		if rec := r.catalog.Record(c.path); c.keepBlocks && rec != nil {
 			blocks = rec.Blocks()
@@ -295,7 +295,7 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 	} else {
 		e = r.backups.MarkPart(e, old)
 	}
-	r.bases.NoteReplaced(c.path, agreed, e)
+	r.bases.NoteReplaced(c.path, synced, e)
 	r.publishEntry(c.path, e, c.data, isPart)
 }
 
@@ -304,9 +304,9 @@ func (r *Replica) publishEntry(path string, e *merkle.Entry, data []byte, isPart
 	r.catalog.Stamped(reconcile.Author{Node: e.Version.Author, Stamp: e.Version.Stamp})
 	r.bases.Keep(path, e.Content, data)
 	if isPart {
-		r.agreeSilently(path, e)
+		r.setSyncedSilently(path, e)
 	} else {
-		r.agree(path, e, nil)
+		r.setSynced(path, e, nil)
 		r.journal.Published(path, e)
 	}
 	r.sessions.Inline.Put(path, data)
@@ -324,18 +324,18 @@ func (r *Replica) dropDisk(path string) {
 	}
 }
 
-// agree makes e the synced entry of path, and announces it to all peers but from. The deletion of a directory with live
-// entries is announced only when those are gone (see finishDelete), or a peer might think that a user keeps them.
-func (r *Replica) agree(path string, e *merkle.Entry, from *peer) {
-	r.agreeSilently(path, e)
+// setSynced makes e the synced entry of path, and announces it to all peers but from. The deletion of a directory with
+// live entries is announced only when those are gone (see finishDelete), or a peer might think that a user keeps them.
+func (r *Replica) setSynced(path string, e *merkle.Entry, from *peer) {
+	r.setSyncedSilently(path, e)
 	if !e.Live() && r.at(path).is(deletePending) && r.hasLive(path) {
 		return
 	}
 	r.sessions.Announce(path, from)
 }
 
-// agreeSilently is agree without the announcement, for a part of a larger operation.
-func (r *Replica) agreeSilently(path string, e *merkle.Entry) {
+// setSyncedSilently is setSynced without the announcement, for a part of a larger operation.
+func (r *Replica) setSyncedSilently(path string, e *merkle.Entry) {
 	old := r.tree.Get(path)
 	if old != nil && old.Link != e.Link {
 		r.links.Synced.Remove(path, old)

@@ -27,7 +27,7 @@ type treeOp struct {
 
 // announceTreeOp sends an operation to all peers but the one that it came from.
 func (r *Replica) announceTreeOp(op *treeOp, from *peer) {
-	r.sessions.AnnounceOperation(&session.Operation{From: op.from, To: op.to, State: op.state, Stood: op.stood, By: op.by}, from)
+	r.sessions.AnnounceOperation(&session.Operation{From: op.from, To: op.to, State: op.state, Replaced: op.stood, By: op.by}, from)
 }
 
 // movedTo publishes a move if the inode at path has gone from another path. What is below it is scanned separately.
@@ -197,8 +197,8 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 		}
 		if e.Live() {
 			stood := r.tree.Get(there)
-			r.agreeSilently(there, r.backups.MarkPart(reconcile.Moved(e, stood, by), stood))
-			r.agreeSilently(path, r.backups.MarkPart(reconcile.Publish(e, nil, by), e))
+			r.setSyncedSilently(there, r.backups.MarkPart(reconcile.Moved(e, stood, by), stood))
+			r.setSyncedSilently(path, r.backups.MarkPart(reconcile.Publish(e, nil, by), e))
 			n++
 		}
 		if rec != nil && rec.Disk().Kind != 0 {

@@ -150,7 +150,7 @@ func (r *Replica) graftDir(t *subtree, p portion, jobs []int, by reconcile.Autho
 	}
 	if len(b.Files) > 0 {
 		r.catalog.Stamped(by)
-		r.agreeBundle(dir, b, "published", r.journal.Published)
+		r.enterBundle(dir, b, "published", r.journal.Published)
 		r.sessions.AnnounceBundle(dir, b.paths, b.contents, nil)
 	}
 	return left

@@ -50,11 +50,11 @@ func (r *Replica) prune(dir string) {
 	}
 	r.catalog.Stamped(by)
 	for _, g := range gone {
-		tombstone := reconcile.Publish(g.agreed, nil, by)
+		tombstone := reconcile.Publish(g.synced, nil, by)
 		r.paths.setChange(g.path, nil)
 		r.dropDisk(g.path)
-		r.bases.NoteReplaced(g.path, g.agreed, tombstone)
-		r.agreeSilently(g.path, tombstone)
+		r.bases.NoteReplaced(g.path, g.synced, tombstone)
+		r.setSyncedSilently(g.path, tombstone)
 		r.paths.unmark(g.path, justRecorded) // nothing is left to compare
 	}
 	r.auditTreeOp(op, nil)
@@ -82,7 +82,7 @@ func (r *Replica) announcePruned(op *treeOp) bool {
 // A deleted is a deleted path with its synced entry.
 type deleted struct {
 	path   string
-	agreed *merkle.Entry
+	synced *merkle.Entry
 }
 
 // plainlyGone returns the live paths of a subtree if a user has deleted them all and nothing else is pending, or nil.
@@ -95,7 +95,7 @@ func (r *Replica) plainlyGone(dir string) []deleted {
 	}
 	for _, g := range gone {
 		if c := r.at(g.path).change; !r.isOnlyChanged(g.path) || c.attrs != nil || c.cause != reconcile.Edited || c.together ||
-			!g.agreed.Live() || !c.judged && !g.agreed.IsDir() {
+			!g.synced.Live() || !c.judged && !g.synced.IsDir() {
 			return nil
 		}
 	}

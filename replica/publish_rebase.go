@@ -347,7 +347,7 @@ func (r *Replica) putRebased(b *rebase, by reconcile.Author) error {
 			return err
 		}
 	}
-	r.agreeRebased(b, e, mine, by)
+	r.enterRebased(b, e, mine, by)
 	return nil
 }
 
@@ -387,16 +387,16 @@ func (r *Replica) putTheirs(b *rebase, mine *merkle.Entry, by reconcile.Author) 
 	if reconcile.SameMetadata(&attrs, &v.Attributes) {
 		return e, nil
 	}
-	dressed := reconcile.Rebase(mine, v, &attrs, by)
-	if err := r.put(&putting{in: &incoming{path: b.c.path, theirs: dressed}, entry: dressed, metadata: true}); err != nil {
+	withMetadata := reconcile.Rebase(mine, v, &attrs, by)
+	if err := r.put(&putting{in: &incoming{path: b.c.path, theirs: withMetadata}, entry: withMetadata, metadata: true}); err != nil {
 		r.log.Warn("cannot apply a metadata-only change: it is dropped", "path", b.c.path, "cause", err)
 		return e, nil
 	}
-	return dressed, nil
+	return withMetadata, nil
 }
 
-// agreeRebased adds the result of a rebase to the tree, and announces it.
-func (r *Replica) agreeRebased(b *rebase, e, mine *merkle.Entry, by reconcile.Author) {
+// enterRebased adds the result of a rebase to the tree, and announces it.
+func (r *Replica) enterRebased(b *rebase, e, mine *merkle.Entry, by reconcile.Author) {
 	path := b.c.path
 	e = r.crash.Mark(e, mine, crash.Found{}, r.catalog.Horizon())
 	r.catalog.Stamped(by)
@@ -404,7 +404,7 @@ func (r *Replica) agreeRebased(b *rebase, e, mine *merkle.Entry, by reconcile.Au
 	if b.outcome == reconcile.Merged {
 		r.bases.NoteReplaced(path, b.in.theirs, e)
 	}
-	r.agree(path, e, nil)
+	r.setSynced(path, e, nil)
 	r.journal.Published(path, e)
 	switch b.outcome {
 	case reconcile.Merged:

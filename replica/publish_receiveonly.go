@@ -31,11 +31,11 @@ func (r *Replica) holdLocal(c *change) bool {
 		return false
 	}
 	r.completeChange(c)
-	agreed := r.tree.Get(c.path)
+	synced := r.tree.Get(c.path)
 	if r.unseenHere(c) {
-		agreed = nil
+		synced = nil
 	}
-	if reconcile.Publish(agreed, c.attrs, reconcile.Author{}) == nil {
+	if reconcile.Publish(synced, c.attrs, reconcile.Author{}) == nil {
 		r.paths.setHeld(c.path, nil)
 		return false
 	}

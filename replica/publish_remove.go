@@ -142,7 +142,7 @@ func (r *Replica) removed(dir string, by reconcile.Author) (n int) {
 	}
 	for _, path := range doomed {
 		if e := r.tree.Get(path); e.Live() {
-			r.agreeSilently(path, reconcile.Publish(e, nil, by))
+			r.setSyncedSilently(path, reconcile.Publish(e, nil, by))
 			n++
 		}
 		r.dropDisk(path)

@@ -41,7 +41,7 @@ type incoming struct {
 	isCopy bool
 
 	// Its content.
-	detouring
+	relayWait
 	fetching   bool          // or being flushed, or gathered to be put in place with its directory
 	job        *transfer.Job // the last one that fetched it
 	temp       string        // whole and checked, once fetched
@@ -124,7 +124,7 @@ type applying struct {
 	bundlesIn       map[*incoming]bool       // the versions that have a bundle
 	bundledContents map[merkle.Hash]string   // their directories, by the contents of their files; nil: not built yet
 	received        progress.Incoming        // since nothing was last under way
-	lastDirect      time.Time                // when a direct peer last brought a version: see receive_detour.go
+	lastDirect      time.Time                // when a direct peer last brought a version: see receive_relay.go
 	openBatches     map[*peer]*inBatch       // the batch that each peer is announcing
 	prefetches      map[*peer]*prefetch      // of the file that each peer offers
 	flushedTreeOp   *index.Intent            // the flushed intent of the peer's operation that is being carried out, or nil
@@ -210,15 +210,15 @@ func (r *Replica) reinstate(path string) {
 
 // fetchFirst queues the synced version of a path ahead of all others. data is its content, or nil.
 func (r *Replica) fetchFirst(path string, data []byte) {
-	in := r.agreedVersion(path)
+	in := r.syncedVersion(path)
 	in.data = data
 	r.paths.setIncoming(path, append([]*incoming{in}, r.at(path).incoming...))
 	r.arrives(in, true)
 	r.resume(path)
 }
 
-// agreedVersion returns the synced version of a path as an incoming one, to be put on disk.
-func (r *Replica) agreedVersion(path string) *incoming {
+// syncedVersion returns the synced version of a path as an incoming one, to be put on disk.
+func (r *Replica) syncedVersion(path string) *incoming {
 	e := r.tree.Get(path)
 	blocks, err := r.catalog.BlockList(path)
 	// the list is damaged, or of an earlier version: a peer is asked for it
@@ -266,7 +266,7 @@ func (r *Replica) endIncoming(in *incoming) {
 	retryClashing(r, in)
 	in.acknowledge()
 	r.drop(in)
-	if r.mountLocks.Yields(in.path) && !lacksAgreed(r, in) {
+	if r.mountLocks.Yields(in.path) && !lacksSynced(r, in) {
 		r.mountLocks.Yielded(in.path)
 	}
 	dir, _ := merkle.SplitPath(in.path)

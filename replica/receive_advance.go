@@ -225,12 +225,12 @@ func (r *Replica) carryOut(in *incoming, s reconcile.Step) error {
 	case reconcile.DoDelete:
 		return r.deleteForgotten(in)
 	case reconcile.DoAgree:
-		r.agreeInTree(in, s.Plan.Entry)
+		r.applyInTree(in, s.Plan.Entry)
 	case reconcile.DoSkip:
 		if r.rules.Unread(in.path) { // the peer must not take it for delivered
 			return errRulesUnread
 		}
-		r.agreeUnseen(in, s.Plan)
+		r.applyIgnored(in, s.Plan)
 	case reconcile.DoShelve:
 		return r.storeOffDisk(in, s.Plan.Entry)
 	case reconcile.DoMeet:
@@ -244,17 +244,17 @@ func (r *Replica) carryOut(in *incoming, s reconcile.Step) error {
 	case reconcile.DoPut:
 		return r.putDurably(in, func() error { return r.apply(in, s.Plan) })
 	case reconcile.DoKeep:
-		return r.keepAgreed(in)
+		return r.republishLocal(in)
 	}
 	return nil
 }
 
-// agreeInTree makes e the synced entry without changing the disk. If e is nil, the old entry stays.
-func (r *Replica) agreeInTree(in *incoming, e *merkle.Entry) {
+// applyInTree makes e the synced entry without changing the disk. If e is nil, the old entry stays.
+func (r *Replica) applyInTree(in *incoming, e *merkle.Entry) {
 	switch {
 	case e != nil:
 		r.auditIncoming(in, e)
-		r.agree(in.path, e, in.source(e))
+		r.setSynced(in.path, e, in.source(e))
 	case in.dirMTime != 0 && r.tree.Get(in.path).IsDir():
 		r.noteDirMTime(in.path, in.dirMTime)
 	}
@@ -280,8 +280,8 @@ func (r *Replica) deleteForgotten(in *incoming) error {
 	return r.applyOwn(in, reconcile.Plan{Entry: reconcile.Publish(in.theirs, nil, by)}, by)
 }
 
-// keepAgreed replaces a lost save, debris or a version without content by a new version of what is on this disk.
-func (r *Replica) keepAgreed(in *incoming) error {
+// republishLocal replaces a lost save, debris or a version without content by a new version of what is on this disk.
+func (r *Replica) republishLocal(in *incoming) error {
 	if err := r.asRecorded(in); err != nil {
 		return err
 	}
@@ -303,7 +303,7 @@ func (r *Replica) keepAgreed(in *incoming) error {
 func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 	var wait waitError
 	switch {
-	case errors.Is(err, errDetour):
+	case errors.Is(err, errAwaitsRelay):
 		in.hinders = reconcile.ForNearer
 	case errors.As(err, &wait):
 		r.awaitPath(in, wait.path, now)

@@ -46,9 +46,9 @@ type inBatch struct {
 type part int
 
 const (
-	partOpen   part = iota
-	partComing      // what it needs is on its way to another path
-	partPacked      // it has all that it needs, and waits for the others
+	partOpen     part = iota
+	partExpected      // what it needs is on its way to another path
+	partPacked        // it has all that it needs, and waits for the others
 )
 
 // packed reports whether in waits for the rest of its batch.
@@ -103,7 +103,7 @@ func (r *Replica) fetchForBatch(in *incoming, plan reconcile.Plan) error {
 		in.pack()
 	default:
 		if err = r.fetch(in); errors.As(err, &wait) {
-			in.inBatch.parts[in] = partComing
+			in.inBatch.parts[in] = partExpected
 		}
 	}
 	return err
@@ -115,7 +115,7 @@ func (r *Replica) holdsUp(in *incoming, now time.Time) bool {
 	switch {
 	case !slices.Contains(queue, in) || in.packed():
 		return false
-	case queue[0].fetching || in.inBatch.parts[in] == partComing || r.rollback.Covers(in.path):
+	case queue[0].fetching || in.inBatch.parts[in] == partExpected || r.rollback.Covers(in.path):
 		return true
 	case queue[0] != in:
 		return false

@@ -231,7 +231,7 @@ func (r *Replica) commitBundle(w *stagedPath) {
 	if b == nil || len(done.Files) == 0 {
 		return
 	}
-	r.agreeBundle(in.path, done, "applied", func(path string, e *merkle.Entry) {
+	r.enterBundle(in.path, done, "applied", func(path string, e *merkle.Entry) {
 		r.inheritGroup(path, e)
 		noteArrived(r, path, e)
 		r.journal.Synced(path, nil, e, e, idOf(b.from[0]))

@@ -30,8 +30,8 @@ func (r *Replica) fetch(in *incoming) error {
 	if len(peers) == 0 {
 		return transfer.ErrNoSource
 	}
-	if r.takesDetour(in, peers, time.Now()) {
-		return errDetour
+	if r.awaitsRelay(in, peers, time.Now()) {
+		return errAwaitsRelay
 	}
 	if err := r.awaitPrefetch(in.path, e.Content); err != nil {
 		return err
@@ -47,7 +47,7 @@ func (r *Replica) fetch(in *incoming) error {
 		}
 		return transfer.ErrNoSource
 	}
-	in.fetching, in.job, in.detour = true, job, false
+	in.fetching, in.job, in.viaRelay = true, job, false
 	return nil
 }
 
@@ -61,20 +61,20 @@ func (r *Replica) newJob(in *incoming, temp string) *transfer.Job {
 // planFetch makes job a long one if it has several blocks, or they may be on this disk. It returns the job's source.
 func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*transfer.Source, error) {
 	e := in.theirs
-	twin := cmp.Or(r.sameContent(e), in.kept)
-	if twin != "" && job.Blocks == nil {
-		if list, err := r.catalog.BlockList(twin); err == nil && list.Root() == e.Content {
+	same := cmp.Or(r.sameContent(e), in.kept)
+	if same != "" && job.Blocks == nil {
+		if list, err := r.catalog.BlockList(same); err == nil && list.Root() == e.Content {
 			job.Blocks = list
 		}
 	}
-	if len(job.Blocks) == 1 && twin == "" {
+	if len(job.Blocks) == 1 && same == "" {
 		return peers[0].Source, nil
 	}
 	// Not in a batch or a rebase: the other path may wait for this one, or for a lock.
 	if path, ok := r.sameUnderway(in); ok && in.inBatch == nil && r.at(in.path).rebase == nil {
 		return nil, waitError{path}
 	}
-	own := transfer.Own{Twin: twin, Kept: r.parts.Take(in.path, e.Content), Old: r.knownAt(in.path), Patches: r.triesPatch(in)}
+	own := transfer.Own{Twin: same, Kept: r.parts.Take(in.path, e.Content), Old: r.knownAt(in.path), Patches: r.triesPatch(in)}
 	if rec := r.catalog.Record(in.path); rec != nil {
 		own.Base = rec.Blocks()
 	}

@@ -46,7 +46,7 @@ func (h recoveryHost) PutEntry(path string, e *merkle.Entry) {
 
 func (h recoveryHost) Published(path string, e *merkle.Entry) {
 	h.r.bases.NoteReplaced(path, h.r.tree.Get(path), e)
-	h.r.agreeSilently(path, e)
+	h.r.setSyncedSilently(path, e)
 }
 
 func (h recoveryHost) ResumeBatch(intents []index.Intent) map[string]bool {

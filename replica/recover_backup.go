@@ -48,7 +48,7 @@ func (g *backupGuard) takes(c *change) bool {
 	r.paths.unmark(c.path, onHoldBefore)
 	r.paths.setChange(c.path, nil)
 	switch verdict {
-	case oldcopy.Refit: // a record that differs from its entry gets the synced metadata again
+	case oldcopy.RepairMetadata: // a record that differs from its entry gets the synced metadata again
 		if c.keepBlocks {
 			c.blocks = r.catalog.EnsureRecord(c.path).Blocks()
 		}
@@ -68,27 +68,27 @@ func (g *backupGuard) takes(c *change) bool {
 
 func (g *backupGuard) judge(c *change) oldcopy.Verdict {
 	r, m := g.r, g.Mismatch
-	agreed := r.tree.Get(c.path)
+	synced := r.tree.Get(c.path)
 	switch {
 	case m.Kind == 0 || !c.scan || c.cause != reconcile.Edited:
 		return oldcopy.Edit
 	case m.Scanned && !r.at(c.path).is(onHoldBefore):
 		return oldcopy.Edit
-	case m.Scanned && agreed.Live() && r.catalog.EnsureRecord(c.path).Suspect && (c.attrs == nil || c.disk.MTime < m.Restored):
+	case m.Scanned && synced.Live() && r.catalog.EnsureRecord(c.path).Suspect && (c.attrs == nil || c.disk.MTime < m.Restored):
 		return oldcopy.Outdated // the last run had begun to restore it
-	case m.Scanned && (c.attrs == nil || !agreed.Live() || r.holdsNew(c)):
+	case m.Scanned && (c.attrs == nil || !synced.Live() || r.holdsNew(c)):
 		return oldcopy.Unclear
 	case m.Scanned:
 		return oldcopy.Edit
 	}
 	complete := *c
 	r.completeChange(&complete)
-	if reconcile.Publish(agreed, complete.attrs, reconcile.Author{}) == nil {
+	if reconcile.Publish(synced, complete.attrs, reconcile.Author{}) == nil {
 		return oldcopy.Edit // and changes nothing
 	}
 	dir, _ := merkle.SplitPath(c.path)
 	return oldcopy.Judge(m, oldcopy.Difference{
-		Agreed: agreed, Have: c.attrs, Disk: c.disk, Own: agreed != nil && agreed.Version.Author == r.self,
+		Synced: synced, Have: c.attrs, Disk: c.disk, Own: synced != nil && synced.Version.Author == r.self,
 		Newer: g.Newer(c.path), InUnclear: r.at(dir).held.ofCopy() && !r.tree.Get(dir).IsDir(),
 	})
 }

@@ -75,7 +75,7 @@ func (r *Replica) load() error {
 	r.catalog.DropTombstones(r.catalog.Horizon())
 	r.findLeft()
 	if len(left) > 0 || len(r.links.Synced) > 0 { // readIndex knows neither what was recovered nor which names are one file
-		r.compareAgreed(r.tree.Paths(), time.Now())
+		r.findMetadataDiffs(r.tree.Paths(), time.Now())
 	}
 	r.scheduleRepairs(time.Now())
 	for path := range r.paths.with(leftBehind) {

@@ -92,7 +92,7 @@ func TestDirectoryStaysDeleted(t *testing.T) {
 					for _, dir := range []string{"d/e", "d"} {
 						in := r.at(dir).incoming[0]
 						r.paths.mark(dir, deletePending)
-						r.agree(dir, in.theirs, nil)
+						r.setSynced(dir, in.theirs, nil)
 						r.endIncoming(in)
 					}
 				})
@@ -125,7 +125,7 @@ func TestDirectoryAwaitsItsDeleter(t *testing.T) {
 	b.inLoop(func(r *Replica) { // as if the file's deletion had not been told
 		in := r.at("d").incoming[0]
 		r.paths.mark("d", deletePending)
-		r.agree("d", in.theirs, nil)
+		r.setSynced("d", in.theirs, nil)
 		r.endIncoming(in)
 		r.endIncoming(r.at("d/f").incoming[0])
 	})

@@ -266,7 +266,7 @@ func (r *Receiver) listLong(f *syncproto.Fetcher, j *Job) (err error) {
 		j.Blocks = kept.list
 	}
 	if len(j.Blocks) == 0 {
-		j.Blocks = j.listTold()
+		j.Blocks = j.listFromDifference()
 	}
 	if len(j.Blocks) == 0 {
 		if j.Blocks, err = f.List(j.Named, j.Entry.Content, j.Entry.Size, own.Base); err != nil {
@@ -280,14 +280,14 @@ func (r *Receiver) listLong(f *syncproto.Fetcher, j *Job) (err error) {
 	return nil
 }
 
-// listTold builds the block list from the announced difference to the local file. It returns nil if no difference was
-// announced, or if its base is another file.
-func (j *Job) listTold() merkle.BlockList {
-	told, base := j.Difference, j.long.own.Base
-	if told == nil || base.Root() != told.Base {
+// listFromDifference builds the block list from the announced difference to the local file. It returns nil if no
+// difference was announced, or if its base is another file.
+func (j *Job) listFromDifference() merkle.BlockList {
+	diff, base := j.Difference, j.long.own.Base
+	if diff == nil || base.Root() != diff.Base {
 		return nil
 	}
-	list, err := told.List(base, j.Count, j.Entry.Size)
+	list, err := diff.List(base, j.Count, j.Entry.Size)
 	if err != nil || list.Root() != j.Entry.Content || list.Size() != j.Entry.Size {
 		return nil // listLong asks the peer
 	}

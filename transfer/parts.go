@@ -204,14 +204,14 @@ func (s *Parts) dropParts() {
 func (s *Parts) Recover(name string) bool {
 	tag := tagOf(name)
 	info, err := s.root.Lstat(name)
-	since, dressed := time.Unix(0, info.MTime), info.Mode != 0o600
-	if dressed { // the file is complete, and already has its final mode and mtime
+	since, hasMetadata := time.Unix(0, info.MTime), info.Mode != 0o600
+	if hasMetadata { // the file is complete, and already has its final mode and mtime
 		since = time.Unix(0, info.CTime)
 	}
 	if tag == "" || err != nil || info.Kind != beneath.File || time.Since(since) > partAge {
 		return false
 	}
-	if dressed && s.root.Chmod("recover.chmod", name, 0o600) != nil {
+	if hasMetadata && s.root.Chmod("recover.chmod", name, 0o600) != nil {
 		return false
 	}
 	s.addPart(tag, &Part{temp: strings.TrimSuffix(name, folder.Partial), since: since})

@@ -127,7 +127,7 @@ func Open(c Config) (*Desk, error) {
 	}
 	d := &Desk{
 		c: c, log: c.Log, turns: make(chan struct{}, 1), meetings: make(chan meeting, 64), verified: make(chan []pendingReply, 1),
-		taking: make(chan struct{}, 1), asking: make(chan struct{}, maxCarriedAsks), queries: make(map[uint64]chan answer),
+		taking: make(chan struct{}, 1), asking: make(chan struct{}, maxRelayedAsks), queries: make(map[uint64]chan answer),
 		// by node
 		lines: make(map[locking.NodeID]*line), early: make(map[locking.NodeID]standing), carries: make(map[locking.NodeID]*line),
 		gone: make(map[locking.NodeID]bool), missed: make(map[locking.NodeID]quorum.TableID),

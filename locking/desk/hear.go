@@ -232,7 +232,7 @@ func (d *Desk) wantsNews(id, by locking.NodeID, content []byte) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch l := d.leader(); {
-	case d.keeper != nil && (d.subscribers[id] != nil || len(d.subscribers) < maxCarried):
+	case d.keeper != nil && (d.subscribers[id] != nil || len(d.subscribers) < maxRelayed):
 		d.subscribers[id] = &subscriber{number: number, how: rest[0], at: at, due: true, by: by, until: now + hearPatience}
 		d.wake()
 	case d.keeper == nil && l != nil && id == by:

@@ -58,7 +58,7 @@ const (
 	frameAsk      byte = 3 // number (8 bytes); scope kind (1 byte) and path, or 0 and a request ID
 	frameClaims   byte = 4 // number (8 bytes), fate of the request (1 byte), then claims
 	frameCarry    byte = 5 // to a carrier: a message for the leader
-	frameCarried  byte = 6 // from a carrier: the sender (16 bytes), the message
+	frameRelayed  byte = 6 // from a carrier: the sender (16 bytes), the message
 	frameReturn   byte = 7 // to a carrier: the recipient (16 bytes), the leader's message
 	frameHandBack byte = 8 // a request ID: asks the holder to release that lock
 	frameHanding  byte = 9 // a request ID: the holder confirms that it is releasing it
@@ -249,8 +249,8 @@ func (d *Desk) frame(id locking.NodeID, kind byte, content []byte) error {
 		return d.handleClaims(id, content)
 	case frameCarry:
 		return d.carry(id, content)
-	case frameCarried:
-		return d.carried(id, content)
+	case frameRelayed:
+		return d.handleRelayed(id, content)
 	case frameReturn:
 		return d.returned(id, content)
 	case frameHandBack:

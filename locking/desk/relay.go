@@ -14,8 +14,8 @@ import (
 // the sender; any member can forcibly release a lock anyway.
 
 const (
-	maxCarried     = 1024 // nodes whose carrier is remembered
-	maxCarriedAsks = 16   // concurrent queries relayed to the leader
+	maxRelayed     = 1024 // nodes whose carrier is remembered
+	maxRelayedAsks = 16   // concurrent queries relayed to the leader
 )
 
 // carrier returns the line to a member that can relay to the leader. It returns nil if this node needs no carrier or
@@ -61,13 +61,13 @@ func (d *Desk) carry(id locking.NodeID, content []byte) error {
 		d.toKeeper(now, id, m)
 		d.wake()
 	} else if l := d.leader(); l != nil {
-		l.send(frameCarried, append(id[:], content...))
+		l.send(frameRelayed, append(id[:], content...))
 	}
 	return nil
 }
 
-// carried handles a message that a carrier has relayed to this node.
-func (d *Desk) carried(by locking.NodeID, content []byte) error {
+// handleRelayed handles a message that a carrier has relayed to this node.
+func (d *Desk) handleRelayed(by locking.NodeID, content []byte) error {
 	id, content, err := addressed(content)
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (d *Desk) carried(by locking.NodeID, content []byte) error {
 	if d.keeper == nil || d.gone[id] {
 		return nil
 	}
-	if d.carries[id] == nil && len(d.carries) >= maxCarried {
+	if d.carries[id] == nil && len(d.carries) >= maxRelayed {
 		clear(d.carries) // active nodes are added again by their next message
 	}
 	d.carries[id] = d.lines[by]

@@ -38,7 +38,7 @@ func (cat *Catalog) WriteAheadSeen(seen merkle.Hash) {
 // positions of those intents by path, and the last logged metadata or nil. After a loss of power (unclean) the folder
 // may be older than the log, so Replay loads no path.
 func (cat *Catalog) Replay(intents []index.Intent, unclean bool, load func(index.Intent)) (map[string]int, *index.Meta) {
-	l, told := &cat.commit.log, make(map[string]int)
+	l, announced := &cat.commit.log, make(map[string]int)
 	var seen *index.Meta
 	for n, i := range intents {
 		switch {
@@ -49,18 +49,18 @@ func (cat *Catalog) Replay(intents []index.Intent, unclean bool, load func(index
 		case unclean:
 			l.unlogged = append(l.unlogged, i.Path) // the next start must not trust it either
 		default:
-			told[i.Path] = n
+			announced[i.Path] = n
 		}
 		l.begun = true
 	}
 	unlogged := l.unlogged
 	for n, i := range intents {
-		if last, ok := told[i.Path]; ok && last == n {
+		if last, ok := announced[i.Path]; ok && last == n {
 			load(i)
 		}
 	}
 	l.unlogged = unlogged // logging these again would hide the later intents from the next start
-	return told, seen
+	return announced, seen
 }
 
 // logMany is how many records are written at a time.

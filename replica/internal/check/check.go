@@ -97,11 +97,11 @@ type checker struct {
 	moved []string                  // sources and targets of moves that are not in the index yet
 	fixes []index.Change            // what RunAlone commits at its end
 
-	sum   control.CheckSummary
-	total merkle.Summary
-	told  time.Time // when progress was last reported
-	begun time.Time
-	buf   []byte
+	sum      control.CheckSummary
+	total    merkle.Summary
+	reported time.Time // when progress was last reported
+	begun    time.Time
+	buf      []byte
 
 	broken error // the error of report while a file was being read
 }
@@ -173,10 +173,10 @@ const progressInterval = 200 * time.Millisecond
 
 func (c *checker) progress() error {
 	now := time.Now()
-	if now.Sub(c.told) < progressInterval {
+	if now.Sub(c.reported) < progressInterval {
 		return nil
 	}
-	c.told = now
+	c.reported = now
 	p := &control.Progress{What: "check", Files: c.sum.Files, FilesTotal: max(c.total.Files, c.sum.Files), SecondsLeft: -1}
 	if c.o.Read {
 		p.Bytes, p.BytesTotal = c.sum.BytesRead, max(c.total.Bytes, c.sum.BytesRead)

@@ -18,7 +18,7 @@ import (
 
 // A Tracker belongs to a replica's loop. The zero value knows of no events.
 type Tracker struct {
-	told     func(path string) watcher.Change // while a batch or a listing is handled; nil: nothing is known
+	changeAt func(path string) watcher.Change // while a batch or a listing is handled; nil: nothing is known
 	unseen   map[string]bool                  // directories to be scanned, below which events may be missing
 	doubtful func(path string) bool           // the part of them that the running scan covers
 	fleeting time.Time                        // see UnknownName; zero: never
@@ -26,7 +26,7 @@ type Tracker struct {
 }
 
 // InUse reports whether a batch of events or a listing is being handled.
-func (t *Tracker) InUse() bool { return t.told != nil }
+func (t *Tracker) InUse() bool { return t.changeAt != nil }
 
 // UseScan is Use for what a scan has listed. A file without an event counts as unwritten, unless events may be missing,
 // as in the first scan.
@@ -48,11 +48,11 @@ func (t *Tracker) Covers(ctime int64) bool {
 	return t.fleeting.IsZero() || ctime > t.fleeting.UnixNano()
 }
 
-// Use makes told the source of what changed at a path, until end is called.
-func (t *Tracker) Use(told func(path string) watcher.Change) (end func()) {
-	before := t.told
-	t.told = told
-	return func() { t.told = before }
+// Use makes changeAt the source of what changed at a path, until end is called.
+func (t *Tracker) Use(changeAt func(path string) watcher.Change) (end func()) {
+	before := t.changeAt
+	t.changeAt = changeAt
+	return func() { t.changeAt = before }
 }
 
 // UseOwn is Use for when this node itself has changed the inode of a file that was as recorded.
@@ -62,10 +62,10 @@ func (t *Tracker) UseOwn() (end func()) {
 
 // MostAt returns the largest change that may have happened to the file at a path.
 func (t *Tracker) MostAt(path string) watcher.Change {
-	if t.told == nil {
+	if t.changeAt == nil {
 		return watcher.Content
 	}
-	return t.told(path)
+	return t.changeAt(path)
 }
 
 // MissingBelow notes that a directory is about to be compared because events of it may be missing.

@@ -45,7 +45,7 @@ func (s *Server) tryOpen(ctx context.Context, path string) (*control.OpenFile, e
 	var f *os.File
 	var version control.FileVersion
 	err := s.loop.Try(ctx, func() (err error) {
-		if e, err = s.agreedFile(path); err == nil {
+		if e, err = s.syncedFile(path); err == nil {
 			version = *s.host.Describe(e)
 			f, err = s.host.Open(path, e)
 		}
@@ -60,8 +60,8 @@ func (s *Server) tryOpen(ctx context.Context, path string) (*control.OpenFile, e
 	return &control.OpenFile{FileVersion: version, Content: f}, nil
 }
 
-// agreedFile returns the file that is synced at path.
-func (s *Server) agreedFile(path string) (*merkle.Entry, error) {
+// syncedFile returns the file that is synced at path.
+func (s *Server) syncedFile(path string) (*merkle.Entry, error) {
 	if err := s.host.Readable(path); err != nil {
 		return nil, err
 	}

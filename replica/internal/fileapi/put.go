@@ -46,19 +46,20 @@ func (s *Server) Put(ctx context.Context, changes []*Change, together bool) ([]c
 		return nil, err
 	}
 	defer s.note(changes...)()
-	versions, told, err := s.putWhenFree(ctx, changes, together)
+	versions, recipients, err := s.putWhenFree(ctx, changes, together)
 	if err != nil {
 		return nil, s.tooLate(ctx, changes, err)
 	}
-	if err := s.awaitMajority(ctx, told, changes...); err != nil {
+	if err := s.awaitMajority(ctx, recipients, changes...); err != nil {
 		return nil, fmt.Errorf("%s: the change is stored on this node, but not yet on a majority of the voters, so it may be superseded: %w: %w",
 			changes[0].Path, control.ErrTimeout, err)
 	}
 	return versions, nil
 }
 
-// putWhenFree makes all changes as soon as none of them has to wait. told are the peers that they are announced to.
-func (s *Server) putWhenFree(ctx context.Context, changes []*Change, together bool) (versions []control.FileVersion, told delivery.Recipients, err error) {
+// putWhenFree makes all changes as soon as none of them has to wait.
+// recipients are the peers that they are announced to.
+func (s *Server) putWhenFree(ctx context.Context, changes []*Change, together bool) (versions []control.FileVersion, recipients delivery.Recipients, err error) {
 	err = retry(ctx, func() error {
 		err := s.loop.Try(ctx, func() error { return s.mayPutAll(changes, together) })
 		for _, c := range changes {
@@ -73,14 +74,14 @@ func (s *Server) putWhenFree(ctx context.Context, changes []*Change, together bo
 			if err := s.putNow(changes, together); err != nil {
 				return err
 			}
-			versions, told = s.versions(changes), s.delivery.Recipients()
+			versions, recipients = s.versions(changes), s.delivery.Recipients()
 			return nil
 		})
 	})
 	if errors.As(err, new(LaterError)) {
 		err = fmt.Errorf("nothing was written: %w", err)
 	}
-	return versions, told, err
+	return versions, recipients, err
 }
 
 // mayPutAll returns why a change cannot be made now, or at all. Otherwise it notes which entry each change replaces.
@@ -204,14 +205,14 @@ func (s *Server) askMajority(ctx context.Context) error {
 }
 
 // awaitMajority waits until a majority of the voters has the synced versions of the changes' paths. It fails if a lock
-// is lost first. told holds the peers to which those versions were announced.
-func (s *Server) awaitMajority(ctx context.Context, told delivery.Recipients, changes ...*Change) error {
+// is lost first. recipients holds the peers to which those versions were announced.
+func (s *Server) awaitMajority(ctx context.Context, recipients delivery.Recipients, changes ...*Change) error {
 	lost := false
 	err := s.loop.Await(ctx, func() bool {
 		all := true
 		for _, c := range changes {
 			lost = lost || !s.hasLock(c)
-			all = all && s.delivery.MajorityHas(c.Path, told)
+			all = all && s.delivery.MajorityHas(c.Path, recipients)
 		}
 		return lost || all
 	})
@@ -231,15 +232,15 @@ func (s *Server) tooLate(ctx context.Context, changes []*Change, err error) erro
 	}
 	c := changes[slices.IndexFunc(changes, func(c *Change) bool { return c.Path == changed.Path })]
 	path := c.Path
-	var told delivery.Recipients // nil: a majority has it
+	var recipients delivery.Recipients // nil: a majority has it
 	reachErr := s.loop.Do(ctx, func() {
 		if s.tree.Get(path) == nil || s.delivery.MajorityHas(path, nil) {
 			return
 		}
-		told = s.delivery.AnnounceToVoters(path)
+		recipients = s.delivery.AnnounceToVoters(path)
 	})
-	if reachErr == nil && told != nil {
-		reachErr = s.awaitMajority(ctx, told, c)
+	if reachErr == nil && recipients != nil {
+		reachErr = s.awaitMajority(ctx, recipients, c)
 	}
 	switch {
 	case reachErr == nil:

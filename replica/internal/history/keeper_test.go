@@ -122,15 +122,15 @@ func TestSkew(t *testing.T) {
 	var s Skew
 	now := time.Now()
 	for _, row := range []struct {
-		told, ahead time.Duration
-		news        bool
+		reported, ahead time.Duration
+		news            bool
 	}{
 		{time.Second, 0, false}, {30 * time.Second, 30 * time.Second, false}, {31 * time.Second, 30 * time.Second, false},
 		{365 * day, 365 * day, true}, {365 * day, 365 * day, false}, {0, 0, true},
 	} {
-		s.Heard(now.Add(row.told).UnixMicro(), now)
+		s.Heard(now.Add(row.reported).UnixMicro(), now)
 		if _, news := s.News(now); s.Ahead(now).Round(time.Second) != row.ahead || news != row.news {
-			t.Errorf("told %v: got %v and %t, want %v and %t", row.told, s.Ahead(now), news, row.ahead, row.news)
+			t.Errorf("told %v: got %v and %t, want %v and %t", row.reported, s.Ahead(now), news, row.ahead, row.news)
 		}
 	}
 }

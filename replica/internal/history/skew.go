@@ -12,10 +12,10 @@ const (
 
 // A Skew follows how far a peer's clock is from this machine's. The zero value knows of no difference.
 type Skew struct {
-	theirs time.Time // as last received
-	heard  time.Time // when, with a reading of the monotonic clock
-	ahead  time.Duration
-	told   time.Duration // as last reported
+	theirs   time.Time // as last received
+	heard    time.Time // when, with a reading of the monotonic clock
+	ahead    time.Duration
+	reported time.Duration // as last reported
 }
 
 // Heard notes the time that a peer's message has, in microseconds since 1970. 0 means that it has none.
@@ -48,9 +48,9 @@ func (s *Skew) Much(now time.Time) time.Duration {
 
 // News is Much, and also reports whether that has changed significantly since it last reported a change.
 func (s *Skew) News(now time.Time) (ahead time.Duration, changed bool) {
-	if ahead = s.Much(now); (ahead - s.told).Abs() < muchSkew {
+	if ahead = s.Much(now); (ahead - s.reported).Abs() < muchSkew {
 		return ahead, false
 	}
-	s.told = ahead
+	s.reported = ahead
 	return ahead, true
 }

@@ -121,10 +121,10 @@ func (m *Manager) advance(s fence.Snapshot, o *resolution, now time.Time) {
 // isOvertaken reports whether a peer has announced a version that was made after the lock was lost, or without a lock.
 func (m *Manager) isOvertaken(s fence.Snapshot) bool {
 	return slices.ContainsFunc(s.Paths, func(path string) bool {
-		agreed := m.tree.Get(path)
+		synced := m.tree.Get(path)
 		return slices.ContainsFunc(m.files.Incoming(path), func(e *merkle.Entry) bool {
 			v := e.Version
-			isNew := agreed == nil || agreed.Version.Vector.Of(v.Author) < v.Stamp
+			isNew := synced == nil || synced.Version.Vector.Of(v.Author) < v.Stamp
 			return isNew && v.Author != m.self && (v.Token == merkle.Token{} || v.Token.Compare(s.Token) > 0)
 		})
 	})
@@ -211,14 +211,14 @@ func (m *Manager) resolve(s *fence.Section, paths ...string) {
 
 // yield replaces a path of an overtaken section by the version that the peers have announced.
 func (m *Manager) yield(s *fence.Section, path string) {
-	w, incoming, agreed := m.host.Work(path), m.files.Incoming(path), m.tree.Get(path)
-	known := func(e *merkle.Entry) bool { return e.Version.Vector.Covers(agreed.Version.Vector) }
-	delivered := agreed == nil || agreed.Version.Author != m.self || slices.ContainsFunc(incoming, known)
+	w, incoming, synced := m.host.Work(path), m.files.Incoming(path), m.tree.Get(path)
+	known := func(e *merkle.Entry) bool { return e.Version.Vector.Covers(synced.Version.Vector) }
+	delivered := synced == nil || synced.Version.Author != m.self || slices.ContainsFunc(incoming, known)
 	now := m.files.DiskNow(path)
 	switch {
 	case w.Reading: // try again in the next round
 		return
-	case now.Kind == merkle.Dir, delivered && !w.Changed && m.isRecorded(path, now) && (now.Kind != 0 || !agreed.Live()):
+	case now.Kind == merkle.Dir, delivered && !w.Changed && m.isRecorded(path, now) && (now.Kind != 0 || !synced.Live()):
 		m.resolve(s, path)
 		return
 	case now.Kind != 0 && !m.files.MoveAside(path):

@@ -31,8 +31,8 @@ func TestRushOfFiles(t *testing.T) {
 	}
 }
 
-// TestLocksEndInRush releases what was changed, and at last a file that a program has locked, for which another node may
-// wait.
+// TestLocksEndInRush releases what was changed, and at last a file that a program has locked, for which another node
+// may wait.
 func TestLocksEndInRush(t *testing.T) {
 	m := &Manager{host: watchingHost{}, released: released{more: make(chan struct{}, 1)}}
 	end := func(path string, sure bool) {

@@ -12,16 +12,16 @@ type Verdict uint8
 
 // The verdicts.
 const (
-	Edit      Verdict = iota // a user has made it: it is published
-	Outdated                 // the copy predates the synced version, which is restored
-	Refit                    // the same, and only the metadata differ
-	Unclear                  // the user decides
-	Forgotten                // it was synced, and the state has forgotten that: the peers' version counts
+	Edit           Verdict = iota // a user has made it: it is published
+	Outdated                      // the copy predates the synced version, which is restored
+	RepairMetadata                // the same, and only the metadata differ
+	Unclear                       // the user decides
+	Forgotten                     // it was synced, and the state has forgotten that: the peers' version counts
 )
 
 // A Difference is what the first scan has found at a path.
 type Difference struct {
-	Agreed *merkle.Entry
+	Synced *merkle.Entry
 	Have   *merkle.Attributes // nil: nothing is there
 	Disk   index.Disk         // of Have
 	Own    bool               // this node made the synced version
@@ -42,13 +42,13 @@ func Postdates(m index.Mismatch, e *merkle.Entry, recorded index.Disk) bool {
 // Judge decides what a difference means. It restores only what is surely newer than the copy, and publishes only what
 // surely replaces nothing newer.
 func Judge(m index.Mismatch, d Difference) Verdict {
-	agreed, have := d.Agreed, d.Have
-	alike := have != nil && agreed.Live() && merkle.SameContent(agreed, &merkle.Entry{Attributes: *have})
+	synced, have := d.Synced, d.Have
+	alike := have != nil && synced.Live() && merkle.SameContent(synced, &merkle.Entry{Attributes: *have})
 	if m.Kind == index.Together {
 		return Edit
 	}
 	if m.Kind == index.NewDisk { // a file may have been copied before its last change, if the daemon ran meanwhile
-		return choose(false, have != nil && have.Kind == merkle.File && agreed.Live() && !alike && have.MTime < agreed.MTime)
+		return choose(false, have != nil && have.Kind == merkle.File && synced.Live() && !alike && have.MTime < synced.MTime)
 	}
 	if m.Kind == index.OldState {
 		changed := d.Disk.CTime
@@ -65,18 +65,18 @@ func Judge(m index.Mismatch, d Difference) Verdict {
 	sure := !guess || !d.Own && m.Restored != index.Undated
 	fromCopy := have != nil && (m.Restored == index.Undated || d.Disk.MTime < m.Restored)
 	switch {
-	case !agreed.Live():
+	case !synced.Live():
 		return choose(false, fromCopy || have != nil && d.InUnclear)
 	case have == nil:
 		return choose(d.Newer && sure, true)
 	case alike && (d.Newer || guess) && sure:
-		return Refit
+		return RepairMetadata
 	case alike:
 		return Edit
 	case have.Kind == merkle.Dir || m.Restored == index.Undated:
 		return Unclear
 	case guess:
-		older := fromCopy && have.MTime < agreed.MTime
+		older := fromCopy && have.MTime < synced.MTime
 		return choose(older && sure, older || d.Newer)
 	}
 	return choose(d.Newer && fromCopy, d.Newer || fromCopy)

@@ -31,7 +31,7 @@ func TestJudge(t *testing.T) {
 	for _, row := range []struct {
 		name         string
 		mismatch     index.Mismatch
-		agreed, have *merkle.Attributes
+		synced, have *merkle.Attributes
 		own          bool
 		want         Verdict
 	}{
@@ -42,7 +42,7 @@ func TestJudge(t *testing.T) {
 		{"made after restoring", folder, nil, edited, false, Edit},
 		{"edited after restoring", folder, old, edited, false, Edit},
 		{"edited on both sides", folder, current, edited, false, Unclear},
-		{"older metadata", folder, current, file("current", backup), false, Refit},
+		{"older metadata", folder, current, file("current", backup), false, RepairMetadata},
 		{"no dates: other content", undated, old, edited, false, Unclear},
 		{"no dates: unknown file", undated, nil, edited, false, Unclear},
 		{"files alone: a peer's newer version", files, current, old, false, Outdated},
@@ -54,8 +54,8 @@ func TestJudge(t *testing.T) {
 		{"new disk: older version", disk, current, old, false, Unclear},
 	} {
 		d := Difference{Have: row.have, Own: row.own}
-		if row.agreed != nil {
-			d.Agreed, d.Newer = &merkle.Entry{Attributes: *row.agreed}, row.agreed.MTime > backup
+		if row.synced != nil {
+			d.Synced, d.Newer = &merkle.Entry{Attributes: *row.synced}, row.synced.MTime > backup
 		}
 		if row.have != nil {
 			d.Disk = index.Disk{MTime: row.have.MTime, CTime: row.have.MTime}

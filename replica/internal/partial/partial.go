@@ -18,8 +18,8 @@ import (
 	"resonate/transfer"
 )
 
-// comingFrom is the size in bytes from which a program can read a file before all of it has arrived.
-const comingFrom = 1 << 20
+// minPartialSize is the size in bytes from which a program can read a file before all of it has arrived.
+const minPartialSize = 1 << 20
 
 // A Host is what a Reader needs of its replica.
 type Host interface {
@@ -45,8 +45,8 @@ type Reader struct {
 }
 
 // Open begins to download the synced content of a path, and returns as soon as it can be read. It returns nil if the
-// file is already here, is small, or can no longer be fetched. The caller closes the Coming.
-func (r *Reader) Open(ctx context.Context, path string) (*Coming, error) {
+// file is already here, is small, or can no longer be fetched. The caller closes the Download.
+func (r *Reader) Open(ctx context.Context, path string) (*Download, error) {
 	e := r.Host.Missing(path)
 	if e == nil {
 		return nil, r.Host.Fetch(ctx, path)
@@ -56,7 +56,7 @@ func (r *Reader) Open(ctx context.Context, path string) (*Coming, error) {
 			return c, err
 		}
 	}
-	c := r.newComing(path, e, func() {})
+	c := r.newDownload(path, e, func() {})
 	if err := c.stream.Open(ctx); err != nil {
 		c.Close()
 		if now := r.Host.Missing(path); ctx.Err() == nil && (now == nil || now.Content != e.Content) {
@@ -68,8 +68,8 @@ func (r *Reader) Open(ctx context.Context, path string) (*Coming, error) {
 	return c, nil
 }
 
-// A Coming is a file that is read while it is being downloaded.
-type Coming struct {
+// A Download is a file that is read while it is being downloaded.
+type Download struct {
 	r      *Reader
 	size   int64
 	stream *transfer.Stream
@@ -79,26 +79,27 @@ type Coming struct {
 	over   chan struct{} // closed when it is not being fetched any more
 }
 
-// errNotComing reports that the rest of a file will not come: it was changed, renamed or deleted, or no peer has it.
-var errNotComing = errors.New("the file is no longer being downloaded")
+// errNotDownloading reports that the rest of a file will not come: it was changed, renamed or deleted, or no peer has
+// it.
+var errNotDownloading = errors.New("the file is no longer being downloaded")
 
-// newComing returns a Coming that is not fetched.
-func (r *Reader) newComing(path string, e *merkle.Attributes, cancel func()) *Coming {
+// newDownload returns a Download that is not fetched.
+func (r *Reader) newDownload(path string, e *merkle.Attributes, cancel func()) *Download {
 	locate := func() (places []transfer.Location) {
 		_ = r.Loop.Do(r.Loop.Context(), func() { places = r.Host.Locations(path) }) // a stopped replica has none
 		return places
 	}
 	stream := r.Receiver.Stream(*e, locate)
-	return &Coming{r: r, size: e.Size, stream: stream, cancel: cancel, over: make(chan struct{})}
+	return &Download{r: r, size: e.Size, stream: stream, cancel: cancel, over: make(chan struct{})}
 }
 
 // fetchToRead is Open for a file that is to be stored.
-func (r *Reader) fetchToRead(ctx context.Context, path string, e *merkle.Attributes) (*Coming, error) {
-	if e.Size < comingFrom {
+func (r *Reader) fetchToRead(ctx context.Context, path string, e *merkle.Attributes) (*Download, error) {
+	if e.Size < minPartialSize {
 		return nil, r.Host.Fetch(ctx, path)
 	}
 	fetching, stop := context.WithCancel(r.Loop.Context())
-	c := r.newComing(path, e, stop)
+	c := r.newDownload(path, e, stop)
 	var failed error
 	err := r.Loop.Do(ctx, func() {
 		r.Loop.Go(func() {
@@ -134,7 +135,7 @@ func (r *Reader) fetchToRead(ctx context.Context, path string, e *merkle.Attribu
 }
 
 // begin opens the temporary file of the download, if that has started.
-func (c *Coming) begin(path string, content merkle.Hash) error {
+func (c *Download) begin(path string, content merkle.Hash) error {
 	var job *transfer.Job
 	err := c.r.Loop.Do(c.r.Loop.Context(), func() { job = c.r.Host.Job(path, content) })
 	if err != nil || !job.IsLong() {
@@ -151,7 +152,7 @@ func (c *Coming) begin(path string, content merkle.Hash) error {
 }
 
 // File returns the partial file, open for reading until Close. It returns nil if the file is not being downloaded.
-func (c *Coming) File() *os.File {
+func (c *Download) File() *os.File {
 	if a := c.ahead.Load(); a != nil {
 		return a.File
 	}
@@ -159,15 +160,15 @@ func (c *Coming) File() *os.File {
 }
 
 // ReadAt reads a part of the file from peers. It returns fewer bytes only at the end of the file, or with an error.
-func (c *Coming) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
+func (c *Download) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
 	return c.stream.ReadAt(ctx, p, off)
 }
 
 // Size returns the size of the complete file.
-func (c *Coming) Size() int64 { return c.size }
+func (c *Download) Size() int64 { return c.size }
 
 // Over reports whether the download has ended. If it succeeded, the file is now at its path.
-func (c *Coming) Over() bool {
+func (c *Download) Over() bool {
 	select {
 	case <-c.over:
 		return true
@@ -177,7 +178,7 @@ func (c *Coming) Over() bool {
 }
 
 // Await returns when size bytes at offset are in the file, or can no longer arrive.
-func (c *Coming) Await(ctx context.Context, offset, size int64) error {
+func (c *Download) Await(ctx context.Context, offset, size int64) error {
 	for c.job != nil {
 		over := c.Over() // first: the last block may come, and the fetch end, right after Want
 		blocks, lacks, came := c.ahead.Load().Want(offset, size)
@@ -185,7 +186,7 @@ func (c *Coming) Await(ctx context.Context, offset, size int64) error {
 		case !lacks:
 			return nil
 		case over:
-			return errNotComing
+			return errNotDownloading
 		case len(blocks) > 0:
 			came = c.begun(blocks)
 		}
@@ -196,11 +197,11 @@ func (c *Coming) Await(ctx context.Context, offset, size int64) error {
 			return context.Cause(ctx)
 		}
 	}
-	return errNotComing
+	return errNotDownloading
 }
 
 // begun fetches blocks that no other stream is fetching. It returns a channel that is closed when that has ended.
-func (c *Coming) begun(blocks []int) <-chan struct{} {
+func (c *Download) begun(blocks []int) <-chan struct{} {
 	done := make(chan struct{})
 	err := c.r.Loop.Do(c.r.Loop.Context(), func() {
 		p := c.source()
@@ -219,7 +220,7 @@ func (c *Coming) begun(blocks []int) <-chan struct{} {
 }
 
 // source returns the nearest peer that is asked for the file; nil: there is none.
-func (c *Coming) source() (nearest *transfer.Source) {
+func (c *Download) source() (nearest *transfer.Source) {
 	for _, p := range c.r.Sessions.Peers() {
 		if c.job.Asks(p.Source) && (nearest == nil || p.Link.RTT() < nearest.RTT()) {
 			nearest = p.Source
@@ -229,7 +230,7 @@ func (c *Coming) source() (nearest *transfer.Source) {
 }
 
 // hangUp closes the stream on which blocks are requested, if there is one.
-func (c *Coming) hangUp() {
+func (c *Download) hangUp() {
 	if a := c.ahead.Load(); a != nil {
 		a.HangUp()
 	}
@@ -237,7 +238,7 @@ func (c *Coming) hangUp() {
 
 // Close ends the reading, and the fetch that it has asked for. The goroutine that runs Fetch closes the stream, once
 // that is not in use.
-func (c *Coming) Close() {
+func (c *Download) Close() {
 	c.cancel()
 	c.stream.Close()
 	if f := c.File(); f != nil {

@@ -33,7 +33,7 @@ func (h fakeHost) Locations(path string) []transfer.Location {
 }
 
 func TestOpenStreamsWhatTheDiskCannotHold(t *testing.T) {
-	small, large := "a small file", strings.Repeat("-", comingFrom)+"a large file"
+	small, large := "a small file", strings.Repeat("-", minPartialSize)+"a large file"
 	for _, row := range []struct {
 		name     string
 		host     fakeHost

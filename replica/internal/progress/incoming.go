@@ -73,8 +73,8 @@ func (p *Partial) Offered(e *merkle.Entry, since time.Time, announced bool) {
 // Report describes the transfer, or returns nil if no long one is under way.
 func (in *Incoming) Report(p Partial, now time.Time) *control.Progress {
 	total := in.announced.Plus(p.offered)
-	for _, told := range in.totals { // several peers mostly send the same files
-		total = total.atLeast(told)
+	for _, announced := range in.totals { // several peers mostly send the same files
+		total = total.atLeast(announced)
 	}
 	since := in.since
 	if since.IsZero() || !p.since.IsZero() && p.since.Before(since) {

@@ -12,7 +12,7 @@ import (
 type Outgoing struct {
 	since       time.Time // zero: nothing is under way
 	done, total Count
-	told        bool      // the peer was sent the total
+	announced   bool      // the peer was sent the total
 	recount     time.Time // the earliest time to count the rest again
 	active      time.Time // when the peer last acknowledged something, or the total changed
 	meter       meter
@@ -55,7 +55,7 @@ func (o *Outgoing) Finish(path string, now time.Time) {
 // what is not announced yet. Update returns the message to send to the peer, or nil.
 func (o *Outgoing) Update(now time.Time, busy bool, rest func() Count) (m *syncproto.Total) {
 	if !busy {
-		if o.told {
+		if o.announced {
 			m = new(syncproto.Total)
 		}
 		*o = Outgoing{}
@@ -76,10 +76,10 @@ func (o *Outgoing) Update(now time.Time, busy bool, rest func() Count) (m *syncp
 	if total == o.total {
 		return nil
 	}
-	if o.total, o.active = total, now; total.Files < LongFiles && !o.told {
+	if o.total, o.active = total, now; total.Files < LongFiles && !o.announced {
 		return nil
 	}
-	o.told = true
+	o.announced = true
 	return &syncproto.Total{Files: uint64(total.Files), Bytes: uint64(total.Bytes)}
 }
 

@@ -176,17 +176,17 @@ func (r *run) madeWay(i index.Intent, info beneath.Info, before index.Disk) bool
 
 // recoverMove applies a move to the tree if it has happened on disk, or was announced to peers.
 func (r *run) recoverMove(i index.Intent, info beneath.Info) {
-	if r.respelled(i) {
+	if r.finishCaseRename(i) {
 		info, _ = r.root.Lstat(i.Path)
 	}
 	e := r.tree.Get(i.From)
-	told := i.LetOut && !r.Unclean
+	announced := i.LetOut && !r.Unclean
 	alike := info.Inode == i.Disk.Inode || r.Unclean && info.Size == i.Disk.Size && info.MTime == i.Disk.MTime // see wasPut
-	done := told || info.Kind != 0 && folder.KindOf(info.Kind) == i.Disk.Kind && alike
+	done := announced || info.Kind != 0 && folder.KindOf(info.Kind) == i.Disk.Kind && alike
 	if !done || folder.Allowed(i.From) != nil || !e.Live() || r.Catalog.CurrentDisk(i.From).Inode != i.Disk.Inode || r.tree.Get(i.Path).Live() {
 		return
 	}
-	if _, err := r.root.Lstat(i.From); !folder.Absent(err) && !told {
+	if _, err := r.root.Lstat(i.From); !folder.Absent(err) && !announced {
 		return
 	}
 	r.Host.Moved(i.From, i.Path, madeBy(i.Entry.Version))
@@ -197,8 +197,8 @@ func (r *run) recoverMove(i index.Intent, info beneath.Info) {
 func (r *run) recoverRemoval(i index.Intent, info beneath.Info) {
 	away, err := r.root.Lstat(i.Temp)
 	kept := err == nil && strings.HasPrefix(i.Temp, folder.HistoryDir+"/") && away.Inode == i.Disk.Inode && info.Kind == 0
-	told := i.LetOut && !r.Unclean
-	if !kept && !told || !r.tree.Get(i.Path).Live() || r.Catalog.CurrentDisk(i.Path).Inode != i.Disk.Inode {
+	announced := i.LetOut && !r.Unclean
+	if !kept && !announced || !r.tree.Get(i.Path).Live() || r.Catalog.CurrentDisk(i.Path).Inode != i.Disk.Inode {
 		return
 	}
 	r.Host.Removed(i.Path, madeBy(i.Entry.Version))
@@ -323,8 +323,8 @@ func (r *run) recoverEntry(i index.Intent, info beneath.Info) {
 	r.Host.RecordChanged(i.Path)
 }
 
-// respelled completes an interrupted move through a temporary name. It reports whether i is such a move.
-func (r *run) respelled(i index.Intent) bool {
+// finishCaseRename completes an interrupted move through a temporary name. It reports whether i is such a move.
+func (r *run) finishCaseRename(i index.Intent) bool {
 	if i.Temp == "" {
 		return false
 	}

@@ -15,9 +15,9 @@ import (
 // replay loads the logged state. It returns for each such path the index of its last intent. After a loss of power the
 // folder may be older than the log, so replay leaves the paths to replayProved.
 func (r *run) replay(intents []index.Intent) map[string]int {
-	told, seen := r.Catalog.Replay(intents, r.Unclean, r.loadLogged)
+	announced, seen := r.Catalog.Replay(intents, r.Unclean, r.loadLogged)
 	if seen == nil {
-		return told
+		return announced
 	}
 	for _, k := range seen.Members { // what others have seen holds, whatever this node has lost
 		if !r.Sessions.Members().Forgotten(members.ID(k.Node)) {
@@ -31,7 +31,7 @@ func (r *run) replay(intents []index.Intent) map[string]int {
 		r.Catalog.AddSeen(seen.Seen)
 		r.Catalog.SetHorizon(r.Catalog.Horizon().Join(seen.Horizon))
 	}
-	return told
+	return announced
 }
 
 // replayProved loads, after a loss of power, the newest logged state of each path that the disk confirms.

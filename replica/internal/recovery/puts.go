@@ -25,7 +25,7 @@ func (r *run) undoPuts(intents []index.Intent) []index.Intent {
 	}
 	var left []index.Intent
 	for n, i := range intents {
-		if r.isUntoldPut(i, intents[:n], intents[n+1:]) {
+		if r.isUnannouncedPut(i, intents[:n], intents[n+1:]) {
 			err := r.undoPut(i)
 			if err == nil {
 				r.Log.Info("undid an upload that no peer had received before this node was killed", "path", i.Path, "by", "a script")
@@ -38,9 +38,9 @@ func (r *run) undoPuts(intents []index.Intent) []index.Intent {
 	return left
 }
 
-// isUntoldPut reports whether i is a script's single put, over a file or nothing, and the last intent of its path. The
-// node would have logged a later intent before it announced the put or answered the script.
-func (r *run) isUntoldPut(i index.Intent, before, after []index.Intent) bool {
+// isUnannouncedPut reports whether i is a script's single put, over a file or nothing, and the last intent of its path.
+// The node would have logged a later intent before it announced the put or answered the script.
+func (r *run) isUnannouncedPut(i index.Intent, before, after []index.Intent) bool {
 	if i.Entry == nil || i.Batch || folder.Allowed(i.Path) != nil || !strings.HasPrefix(i.Temp, folder.TmpDir+"/") ||
 		!strings.HasSuffix(strings.TrimSuffix(i.Temp, folder.Partial), fileapi.TempSuffix) {
 		return false

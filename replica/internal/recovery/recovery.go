@@ -81,7 +81,7 @@ func Run(c Config, intents []index.Intent) error {
 // recover adds the swaps that have happened to the tree, and checks each temporary file before removing it.
 func (r *run) recover(intents []index.Intent) error {
 	intents = r.withoutVoid(intents)
-	told := r.replay(intents)
+	announced := r.replay(intents)
 	incoming := r.Host.ResumeBatch(intents)
 	held := heldFiles(r.root)
 	lastWith := make(map[string]int) // a swap that has waited for its flush has two intents with one temporary file
@@ -95,7 +95,7 @@ func (r *run) recover(intents []index.Intent) error {
 			}
 			return r.recoverIntent(i, intents[n+1:])
 		}
-		if last, ok := told[i.Path]; ok && last > n && !i.Batch { // its outcome is logged
+		if last, ok := announced[i.Path]; ok && last > n && !i.Batch { // its outcome is logged
 			if lastWith[i.Temp] > n {
 				continue
 			}

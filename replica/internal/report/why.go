@@ -46,7 +46,7 @@ type Incoming struct {
 func (r *Reporter) Why(path string, s *PathState) control.Why {
 	w := control.Why{Path: path, Ignored: r.IgnoreRule(path), Problem: s.Problem, Next: s.Next, Held: s.Held}
 	e, rec := r.catalog.Tree.Get(path), r.catalog.Record(path)
-	w.Agreed = r.agreed(path, e)
+	w.Agreed = r.synced(path, e)
 	if rec != nil && rec.Disk().Kind != 0 {
 		w.Recorded = seenOf(rec.Disk())
 		w.Recorded.Suspect = rec.Suspect
@@ -184,8 +184,8 @@ func sameSeen(recorded, found *control.Seen) bool {
 	return recorded.Mode == found.Mode && recorded.Inode == found.Inode && recorded.Size == found.Size && recorded.MTime.Equal(found.MTime)
 }
 
-// agreed describes an entry, or returns nil for nil.
-func (r *Reporter) agreed(path string, e *merkle.Entry) *control.Agreed {
+// synced describes an entry, or returns nil for nil.
+func (r *Reporter) synced(path string, e *merkle.Entry) *control.Agreed {
 	if e == nil {
 		return nil
 	}

@@ -300,7 +300,7 @@ func (s *Manager) sendRound(p *Peer) {
 func (o *round) addPath(path string, inline bool) *syncproto.Announcement {
 	s, p := o.s, o.p
 	e := s.tree.Get(path)
-	if told, ok := p.theirs[path]; e == nil || ok && told == e.Hash() || s.work.Withholds(path, e) {
+	if announced, ok := p.theirs[path]; e == nil || ok && announced == e.Hash() || s.work.Withholds(path, e) {
 		return nil
 	}
 	p.seq++

@@ -45,7 +45,7 @@ func (s *Manager) handshake(ctx context.Context, p *Peer) (_ *syncproto.Hello, e
 	if err := s.checkHello(p, theirs); err != nil {
 		return nil, err
 	}
-	return theirs, s.agreeOnFolder(ctx, p, mine, theirs)
+	return theirs, s.negotiateFolder(ctx, p, mine, theirs)
 }
 
 // handshakeError marks an error during the handshake as a protocol violation, if it is one.
@@ -96,9 +96,9 @@ func (s *Manager) checkHello(p *Peer, h *syncproto.Hello) error {
 	return s.Refuses(p.ID)
 }
 
-// agreeOnFolder settles under which ID the two folders are one. An ID is taken over only when both sides have said so,
-// and with one peer at a time, so that nodes that all meet at once end with one ID.
-func (s *Manager) agreeOnFolder(ctx context.Context, p *Peer, mine, theirs *syncproto.Hello) error {
+// negotiateFolder settles under which ID the two folders are one. An ID is taken over only when both sides have said
+// so, and with one peer at a time, so that nodes that all meet at once end with one ID.
+func (s *Manager) negotiateFolder(ctx context.Context, p *Peer, mine, theirs *syncproto.Hello) error {
 	id, err := loop.Call(ctx, s.loop, func() (reconcile.FolderID, error) { return s.proposeFolder(p, mine, theirs) })
 	if err != nil {
 		return err

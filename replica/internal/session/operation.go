@@ -11,9 +11,9 @@ import (
 
 // An Operation is a move, or a recursive deletion, of a path and everything below it. It is sent as one message.
 type Operation struct {
-	From, To     string      // To is empty for a deletion
-	State, Stood merkle.Hash // of the subtrees at From and To, before the operation
-	By           reconcile.Author
+	From, To        string      // To is empty for a deletion
+	State, Replaced merkle.Hash // of the subtrees at From and To, before the operation
+	By              reconcile.Author
 }
 
 // AnnounceOperation queues an operation for all peers except the one that it came from.
@@ -26,7 +26,7 @@ func (o *Operation) message(seq uint64) syncproto.Message {
 		return &syncproto.RemoveAll{Seq: seq, Path: o.From, State: o.State, Author: o.By.Node, Stamp: o.By.Stamp, Token: o.By.Token}
 	}
 	return &syncproto.Move{
-		Seq: seq, From: o.From, To: o.To, State: o.State, Stood: o.Stood, Author: o.By.Node, Stamp: o.By.Stamp, Token: o.By.Token,
+		Seq: seq, From: o.From, To: o.To, State: o.State, Stood: o.Replaced, Author: o.By.Node, Stamp: o.By.Stamp, Token: o.By.Token,
 	}
 }
 

@@ -76,8 +76,8 @@ func (s *Manager) sendRoot(p *Peer, now time.Time, parts rootParts) {
 		p.sentRootAt = time.Time{}
 		return
 	}
-	key, agreed := s.rootKeyFor(p, parts)
-	allEqual := agreed.complete && key.agreement != p.sentRoot.agreement
+	key, reports := s.rootKeyFor(p, parts)
+	allEqual := reports.complete && key.agreement != p.sentRoot.agreement
 	switch {
 	case ask:
 		p.directRoot = merkle.Hash{}
@@ -94,7 +94,7 @@ func (s *Manager) sendRoot(p *Peer, now time.Time, parts rootParts) {
 		return
 	}
 	p.sentRoot, p.sentRootAt, p.dueSince = key, now, time.Time{}
-	root := s.rootMessage(agreed.roots)
+	root := s.rootMessage(reports.roots)
 	root.Ask = ask
 	if p.Indirect {
 		root.Members = root.Members[:1] // this node
@@ -110,11 +110,11 @@ func (s *Manager) rootRest() time.Duration {
 }
 
 // rootMessage returns a Root message with the tree's root, and what each member has seen.
-func (s *Manager) rootMessage(agree []syncproto.RootID) *syncproto.Root {
+func (s *Manager) rootMessage(equal []syncproto.RootID) *syncproto.Root {
 	s.catalog.WriteAheadSeen(s.Knowledge())
 	root := s.tree.Root()
 	m := &syncproto.Root{State: root.State, Content: root.Content, Members: s.known(), Horizon: s.catalog.Horizon()}
-	m.Time, m.Agree = time.Now().UnixMicro(), agree
+	m.Time, m.Agree = time.Now().UnixMicro(), equal
 	s.describeHub(m)
 	m.Fit()
 	return m

@@ -94,7 +94,7 @@ func (p *Peer) toAsk(found syncproto.Found) []string {
 		return found.Entries
 	}
 	p.askedSubtrees = p.askedSubtrees || len(found.Subtrees) > 0
-	ask := slices.DeleteFunc(found.Entries, func(path string) bool { _, told := p.theirs[path]; return told })
+	ask := slices.DeleteFunc(found.Entries, func(path string) bool { _, announced := p.theirs[path]; return announced })
 	for _, path := range ask {
 		p.lacking[path] = true
 	}

@@ -148,10 +148,10 @@ func (s *Manager) OwesAt(p *Peer, covers func(string) bool) bool {
 func (s *Manager) PeerHas(p *Peer, path string, e *merkle.Entry) (has, cause string) {
 	about := func(o outgoing) bool { return o.path == path || o.op != nil && folder.Below(o.op.From, o.op.To)(path) }
 	dir, name := merkle.SplitPath(path)
-	told := false
+	announced := false
 	for _, u := range p.unacked {
 		_, bundled := u.files.Find(name)
-		told = told || about(u.outgoing) || bundled && u.path == dir
+		announced = announced || about(u.outgoing) || bundled && u.path == dir
 	}
 	switch {
 	case s.lazy[p.ID]:
@@ -168,7 +168,7 @@ func (s *Manager) PeerHas(p *Peer, path string, e *merkle.Entry) (has, cause str
 		return "not known", "it is send-only, and applies no changes"
 	case slices.ContainsFunc(p.out, about), p.withFiles[dir] && e.FitsBundle():
 		return "no", "the change has not been sent to it yet"
-	case told:
+	case announced:
 		return "not known", "the change was sent, and is not acknowledged yet"
 	case p.WasEqual:
 		return "yes", "it has acknowledged the change, or the trees were equal and this path has not changed since"

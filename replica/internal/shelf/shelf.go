@@ -64,8 +64,8 @@ func (s *Shelf) Changed() { s.cluttered = true }
 
 // Cause returns why a shelved path cannot be on this disk.
 func (s *Shelf) Cause(path string) string {
-	if o := s.Obstacle(path); o != nil && o.Twin != "" {
-		return fmt.Sprintf("%s and %s are the same name on this file system", o.Path, o.Twin)
+	if o := s.NameConflict(path); o != nil && o.ClashesWith != "" {
+		return fmt.Sprintf("%s and %s are the same name on this file system", o.Path, o.ClashesWith)
 	}
 	return "this file system does not allow the name"
 }
@@ -173,21 +173,21 @@ func (s *Shelf) Doubt(path string) (news bool) {
 // errOtherwise reports that a name is not kept as it was given.
 var errOtherwise = errors.New("the file system would change its spelling")
 
-// An Obstacle is why a path cannot be on this disk.
-type Obstacle struct {
-	Path string // it, or a directory above it
-	Twin string // the name that it clashes with; "": the name is refused
-	Err  error  // why the name is refused
+// A NameConflict is why a path cannot be on this disk.
+type NameConflict struct {
+	Path        string // it, or a directory above it
+	ClashesWith string // the name that it clashes with; "": the name is refused
+	Err         error  // why the name is refused
 }
 
-// Obstacle returns what keeps an absent path off this disk, or nil if it finds nothing.
-func (s *Shelf) Obstacle(path string) *Obstacle {
+// NameConflict returns what keeps an absent path off this disk, or nil if it finds nothing.
+func (s *Shelf) NameConflict(path string) *NameConflict {
 	if !s.folds && !s.refuses {
 		return nil
 	}
 	var other *beneath.OtherSpelling
 	if _, err := s.root.Lstat(path); errors.As(err, &other) && s.offDisk(other.Asked) {
-		return &Obstacle{Path: other.Asked, Twin: other.Found}
+		return &NameConflict{Path: other.Asked, ClashesWith: other.Found}
 	}
 	if !s.refuses {
 		return nil
@@ -208,7 +208,7 @@ func (s *Shelf) Obstacle(path string) *Obstacle {
 			continue
 		}
 		if err := s.refusal(name); err != nil {
-			return &Obstacle{Path: path[:end], Err: err}
+			return &NameConflict{Path: path[:end], Err: err}
 		}
 	}
 	return nil

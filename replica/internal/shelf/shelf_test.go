@@ -58,10 +58,10 @@ func TestObstacleIsTheRefusedDirectory(t *testing.T) {
 	if !s.Doubt("CON") || s.Doubt("CON") {
 		t.Error("Doubt does not report a path exactly once")
 	}
-	if o := s.Obstacle("d/CON/f"); o == nil || o.Path != "d/CON" || !MayBeName(o.Err) {
+	if o := s.NameConflict("d/CON/f"); o == nil || o.Path != "d/CON" || !MayBeName(o.Err) {
 		t.Errorf("below a refused name: got %+v", o)
 	}
-	if o := s.Obstacle("d/f"); o != nil {
+	if o := s.NameConflict("d/f"); o != nil {
 		t.Errorf("for an ordinary path: got %+v", o)
 	}
 }

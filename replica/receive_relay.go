@@ -10,26 +10,26 @@ import (
 
 const (
 	// A node fetches from an indirect peer when nearer peers have brought nothing for fetchAfter, plus the time that
-	// the file takes at slowLine bytes a second. However much else arrives, no file waits longer than maxDetour, unless
-	// it takes that long itself.
-	fetchAfter = time.Second
-	slowLine   = 128 << 10
-	maxDetour  = 30 * time.Minute
+	// the file takes at slowLine bytes a second. However much else arrives, no file waits longer than maxRelayWait,
+	// unless it takes that long itself.
+	fetchAfter   = time.Second
+	slowLine     = 128 << 10
+	maxRelayWait = 30 * time.Minute
 	// A node checks this often whether a nearer peer has a content, plus half a millisecond for each incoming file.
-	detourPoll = 50 * time.Millisecond
+	relayPoll = 50 * time.Millisecond
 )
 
-// detouring is the state of an incoming version that waits for a nearer peer.
-type detouring struct {
-	detour  bool // its content is to come from a nearer peer than those that have announced it
-	hurried bool // a caller waits for it, so any peer will do
+// relayWait is the state of an incoming version that waits for a nearer peer.
+type relayWait struct {
+	viaRelay bool // its content is to come from a nearer peer than those that have announced it
+	hurried  bool // a caller waits for it, so any peer will do
 }
 
-// errDetour reports that a content is to come from a nearer peer than those that have announced it.
-var errDetour = fmt.Errorf("waiting for a closer peer to get it first: %w", waitError{})
+// errAwaitsRelay reports that a content is to come from a nearer peer than those that have announced it.
+var errAwaitsRelay = fmt.Errorf("waiting for a closer peer to get it first: %w", waitError{})
 
-// takesDetour reports whether the fetch of in waits for a nearer peer, because only indirect peers have announced it.
-func (r *Replica) takesDetour(in *incoming, from []*peer, now time.Time) bool {
+// awaitsRelay reports whether the fetch of in waits for a nearer peer, because only indirect peers have announced it.
+func (r *Replica) awaitsRelay(in *incoming, from []*peer, now time.Time) bool {
 	if slices.ContainsFunc(from, func(p *peer) bool { return !p.Indirect }) {
 		return false
 	}
@@ -41,11 +41,11 @@ func (r *Replica) takesDetour(in *incoming, from []*peer, now time.Time) bool {
 		last = r.lastDirect
 	}
 	wait := fetchAfter + r.sessions.Patience + time.Duration(in.theirs.Size/slowLine)*time.Second
-	if now.Sub(last) >= wait || now.Sub(in.came) >= max(wait, maxDetour) {
+	if now.Sub(last) >= wait || now.Sub(in.came) >= max(wait, maxRelayWait) {
 		return false
 	}
-	in.detour = true
-	in.after = now.Add(detourPoll + time.Duration(r.paths.count(inbound))*time.Millisecond/2)
+	in.viaRelay = true
+	in.after = now.Add(relayPoll + time.Duration(r.paths.count(inbound))*time.Millisecond/2)
 	return true
 }
 
@@ -76,7 +76,7 @@ func (r *Replica) hurry(covers func(string) bool) {
 
 // hurry ends the wait for a nearer peer, and reports whether there was one.
 func (in *incoming) hurry() bool {
-	waits := in.detour && !in.hurried
+	waits := in.viaRelay && !in.hurried
 	if in.hurried = true; waits {
 		in.after = time.Time{}
 	}

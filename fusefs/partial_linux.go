@@ -24,9 +24,9 @@ func (d *download) became(st *unix.Statx_t) bool {
 	return st.Size == d.stat.Size && sameTime
 }
 
-// openComing opens a file that is not downloaded, before all of it is there. It returns nil if the file is in the
+// openPartial opens a file that is not downloaded, before all of it is there. It returns nil if the file is in the
 // store.
-func (n *node) openComing(request *fuse.Context, flags uint32, out *fuse.OpenOut) (*handle, error) {
+func (n *node) openPartial(request *fuse.Context, flags uint32, out *fuse.OpenOut) (*handle, error) {
 	d := new(download)
 	p, err := n.path()
 	if err != nil || !n.m.statFar(p, &d.stat) {
@@ -53,7 +53,7 @@ func (n *node) openComing(request *fuse.Context, flags uint32, out *fuse.OpenOut
 		return nil, err
 	}
 	n.file = newFile(beneath.Ref(fd), true)
-	n.file.coming = d
+	n.file.download = d
 	return n.addHandle(request, flags, version{}, out), nil
 }
 
@@ -71,7 +71,7 @@ func (n *node) reachToRead() (*file, error) {
 		return nil, unix.EIO
 	}
 	f, err := n.reach()
-	if err == nil && f.coming != nil && f.coming.Over() && n.endDownload() == nil {
+	if err == nil && f.download != nil && f.download.Over() && n.endDownload() == nil {
 		f.release()
 		return n.reach()
 	}
@@ -104,7 +104,7 @@ func (d *download) read(request *fuse.Context, fd int, dest []byte, off int64) (
 func (n *node) endDownload() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.file == nil || n.file.coming == nil {
+	if n.file == nil || n.file.download == nil {
 		return nil
 	}
 	var st unix.Statx_t
@@ -127,8 +127,8 @@ func addHole(c Coming, dest []byte, off int64, done int) int {
 	return end
 }
 
-// seekComing is Lseek for a download: which holes it has is not known yet.
-func seekComing(c Coming, off uint64, whence uint32) (uint64, error) {
+// seekPartial is Lseek for a download: which holes it has is not known yet.
+func seekPartial(c Coming, off uint64, whence uint32) (uint64, error) {
 	switch size := uint64(c.Size()); {
 	case off >= size:
 		return 0, unix.ENXIO
