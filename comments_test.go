@@ -4,16 +4,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
 )
 
 const maxCommentColumns = 120
-
-// unwrapped lists the directories, with those below them, whose comments may still be longer.
-var unwrapped = []string{"replica"}
 
 // TestCommentsAreWrapped checks lines that have only a comment, also in tests. A tab counts as four columns. Directives
 // and indented code are exempt.
@@ -23,8 +19,6 @@ func TestCommentsAreWrapped(t *testing.T) {
 		case err != nil:
 			return err
 		case d.IsDir() && name != "." && (strings.HasPrefix(d.Name(), ".") || d.Name() == "resonate-demo"):
-			return filepath.SkipDir
-		case d.IsDir() && slices.Contains(unwrapped, name):
 			return filepath.SkipDir
 		case d.IsDir() || !strings.HasSuffix(name, ".go"):
 			return nil
