@@ -3,6 +3,10 @@
 export RESONATE_CI=1 # tests that skip on a machine without root, FUSE and the like fail instead
 # As on a machine with Go alone, and as for the other systems: so nothing is compiled twice. The race detector needs cgo.
 export CGO_ENABLED=0
+export GORACE=atexit_sleep_ms=0 # else each process with the race detector sleeps for a second when it exits
+
+# This flag of go test, followed by e2e or soak, selects a level. Unlike the build tag, it has nothing compiled again.
+readonly AT_LEVEL=-ldflags=-X=resonate/internal/level.name=
 
 work=$(mktemp -d)
 trap 'jobs -p | xargs -r kill 2>/dev/null || true; rm -rf "$work"' EXIT
@@ -77,12 +81,13 @@ report() {
 
 # level LEVEL: runs the tests that are marked as e2e or soak, and no others. Their files are on a disk: see InMemory in
 # internal/level. The daemons of cmd/resonate fill the processors and would stall other tests, so it runs alone.
+# The slow packages are late in the alphabet. They start first, so that none runs alone at the end.
 level() {
 	local list names packages code=0
 	list=$(.ci/levels "$1") || return
 	names=$(cut -d' ' -f2 <<<"$list" | paste -sd'|')
-	for packages in ./cmd/resonate "$(cut -d' ' -f1 <<<"$list" | uniq | grep -vx ./cmd/resonate)"; do
-		TMPDIR=${TMPDIR:-/tmp} report go test -vet=off -tags "$1" -timeout 60m -run "^($names)\$" $packages || code=1
+	for packages in ./cmd/resonate "$(cut -d' ' -f1 <<<"$list" | sort -ru | grep -vx ./cmd/resonate)"; do
+		TMPDIR=${TMPDIR:-/tmp} report go test -vet=off "$AT_LEVEL$1" -timeout 60m -run "^($names)\$" $packages || code=1
 	done
 	return "$code"
 }

@@ -1,5 +1,5 @@
-//go:build e2e
+//go:build e2e && !soak
 
 package level
 
-func init() { e2e = true }
+func init() { name = "e2e" }

@@ -5,7 +5,8 @@
 //	go test -tags e2e ./...    also the end-to-end tests
 //	go test -tags soak ./...   also the searches; and seeds are new in each run
 //
-// All tests are compiled and vetted at every level.
+// All tests are compiled and vetted at every level. A tag makes go test compile them again. The scripts in .ci avoid
+// that with -ldflags=-X=resonate/internal/level.name=e2e, which has the same effect.
 package level
 
 import (
@@ -15,14 +16,14 @@ import (
 	"testing"
 )
 
-// Set by the files that have these build tags.
-var e2e, soak bool
+// name is "e2e", "soak", or "" for the first level. The files with these build tags set it, or the linker does.
+var name string
 
 // E2E marks an end-to-end test: one that needs root, a mount, a network namespace, a browser or several daemons, or
 // that takes seconds.
 func E2E(t testing.TB) {
 	t.Helper()
-	if !e2e && !soak {
+	if name == "" {
 		t.Skip("an end-to-end test: run it with -tags e2e")
 	}
 }
@@ -30,7 +31,7 @@ func E2E(t testing.TB) {
 // Soak marks a search: a long test that may find something new in each run.
 func Soak(t testing.TB) {
 	t.Helper()
-	if !soak {
+	if name != "soak" {
 		t.Skip("a search: run it with -tags soak")
 	}
 }
@@ -45,7 +46,7 @@ func Seed(t testing.TB) uint64 {
 		if seed, err = strconv.ParseUint(given, 10, 64); err != nil {
 			t.Fatalf("read RESONATE_TEST_SEED: %v", err)
 		}
-	} else if soak {
+	} else if name == "soak" {
 		seed = rand.Uint64()
 	}
 	t.Logf("RESONATE_TEST_SEED=%d", seed)

@@ -2,4 +2,4 @@
 
 package level
 
-func init() { soak = true }
+func init() { name = "soak" }

@@ -92,8 +92,8 @@ func Build(dir string, sources map[string]string) (binary string, err error) {
 		return "", err
 	}
 	binary = filepath.Join(dir, "lockstep.test")
-	tags := "-tags=lockstep," + buildSetting("-tags")
-	build := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-w", tags, "-overlay", overlay, "-o", binary)
+	tags, ldflags := "-tags=lockstep,"+buildSetting("-tags"), "-ldflags=-w "+buildSetting("-ldflags")
+	build := exec.Command("go", "test", "-c", "-vet=off", ldflags, tags, "-overlay", overlay, "-o", binary)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build in lockstep: %v: %s", err, out)
