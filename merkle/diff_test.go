@@ -134,6 +134,9 @@ func union(ms ...model) model {
 
 // TestDiffOfShapes has one side split into a trie where the other is a list, or nothing, or a deeper trie.
 func TestDiffOfShapes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for seconds in one goroutine")
+	}
 	shapes := map[string]model{
 		"nothing":            {},
 		"a file":             {"d": fileEntry(1, 1)},
@@ -167,6 +170,9 @@ func TestDiffOfShapes(t *testing.T) {
 
 // TestDiffAsksForFewLevels counts what one edit costs.
 func TestDiffAsksForFewLevels(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for seconds in one goroutine")
+	}
 	base := make(model)
 	for i := range 20 {
 		maps.Copy(base, names(fmt.Sprintf("d%d", i), 0, 400))

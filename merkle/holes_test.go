@@ -62,7 +62,11 @@ func randomHoley(rnd *rand.Rand) *holey {
 
 func TestHolesDoNotChangeBlocks(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(uint64(level.Seed(t)), 0))
-	for range 60 {
+	rounds := 60
+	if testing.Short() {
+		rounds = 6
+	}
+	for range rounds {
 		h := randomHoley(rnd)
 		size, want := int64(len(h.content)), plainSplit(h.content)
 		check := func(how string, got BlockList, err error) {

@@ -148,6 +148,9 @@ func sameEntries(a, b map[string]*Entry) bool {
 }
 
 func TestTreeAgainstModel(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for seconds in one goroutine")
+	}
 	r := rand.New(rand.NewPCG(7, 7))
 	tree, m := new(Tree), make(model)
 	for round := range 12 {
@@ -173,6 +176,9 @@ func TestTreeAgainstModel(t *testing.T) {
 
 // TestNestedTries passes every size around bucketSize up and down, and sizes at which a trie has a trie below it.
 func TestNestedTries(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for seconds in one goroutine")
+	}
 	var rising []Summary
 	tree := new(Tree)
 	const most = 3000
@@ -202,6 +208,9 @@ func TestNestedTries(t *testing.T) {
 }
 
 func TestOrderDoesNotMatter(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for seconds in one goroutine")
+	}
 	r := rand.New(rand.NewPCG(9, 9))
 	m := randomModel(r, 600)
 	want := m.tree().Root()

@@ -90,6 +90,9 @@ func randomVector(r *rand.Rand) (v Vector) {
 }
 
 func TestVectorLaws(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for seconds in one goroutine")
+	}
 	r := rand.New(rand.NewPCG(1, 2))
 	reverse := map[Order]Order{Same: Same, After: Before, Before: After, Concurrent: Concurrent}
 	for range 5000 {

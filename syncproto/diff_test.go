@@ -113,6 +113,9 @@ func runDiff(t *testing.T, mine, theirs *merkle.Tree, r *rand.Rand) (found Found
 }
 
 func TestDiffFindsEverythingOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for seconds in one goroutine")
+	}
 	rows := []struct{ size, changes int }{{0, 0}, {1, 0}, {100, 30}, {3000, 1}, {3000, 1500}}
 	for i, row := range rows {
 		r := rand.New(rand.NewPCG(1, uint64(i)))
@@ -171,6 +174,9 @@ func follow(t *testing.T, mine, theirs *merkle.Tree, found Found) {
 
 // One change among many costs a few levels, not all of them.
 func TestDiffIsSmall(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for seconds in one goroutine")
+	}
 	r := rand.New(rand.NewPCG(2, 2))
 	a := randomTree(r, 5000)
 	b := clone(a)
@@ -237,6 +243,9 @@ func TestDiffEndlessTrie(t *testing.T) {
 
 // Questions stay below the bound of a frame, however long the paths.
 func TestDiffLongPaths(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for seconds in one goroutine")
+	}
 	mine, theirs := new(merkle.Tree), new(merkle.Tree)
 	dir := strings.Repeat(strings.Repeat("d", 250)+"/", 80) // 20 KiB
 	for i := range 300 {
@@ -252,6 +261,9 @@ func TestDiffLongPaths(t *testing.T) {
 
 // However much differs, what is asked for at one time and told in one frame is bounded.
 func TestDiffIsBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for seconds in one goroutine")
+	}
 	mine, theirs := new(merkle.Tree), new(merkle.Tree)
 	long := strings.Repeat("n", 200)
 	for i := range 400 {

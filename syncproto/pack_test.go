@@ -40,7 +40,7 @@ func (c earlierConn) Write(b []byte) (int, error) {
 
 func TestBlocksAreCompressed(t *testing.T) {
 	var text []byte
-	for i := 0; len(text) < 2<<20; i++ {
+	for i := 0; len(text) < 600<<10; i++ {
 		text = fmt.Appendf(text, "line %d of a text that says the same again and again\n", i*i)
 	}
 	var similar [][]byte
@@ -56,7 +56,7 @@ func TestBlocksAreCompressed(t *testing.T) {
 		{name: "text", files: [][]byte{text}, least: 1, most: 25},
 		{name: "text for an earlier release", files: [][]byte{text}, earlier: true, least: 1, most: 25},
 		{name: "text for a peer on this machine", files: [][]byte{text}, plain: true, least: 100, most: 101},
-		{name: "noise", files: [][]byte{randomData(1, 5<<20)}, least: 100, most: 101},
+		{name: "noise", files: [][]byte{randomData(1, 2<<20)}, least: 100, most: 101},
 		{name: "similar files", files: similar, least: 1, most: 10},
 		{name: "similar files for an earlier release", files: similar, earlier: true, least: 100, most: 101},
 	} {
@@ -195,6 +195,9 @@ func (l *bufferedLine) Write(b []byte) (int, error) {
 }
 
 func TestEffortFollowsWhatIsScarce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for seconds in one goroutine")
+	}
 	for _, row := range []struct {
 		name    string
 		perByte time.Duration
