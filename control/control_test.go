@@ -18,10 +18,15 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/level"
+
 	"go.uber.org/goleak"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	level.Parallel(6)
+	goleak.VerifyTestMain(m)
+}
 
 // fake is a daemon that answers with what it holds and notes what it was asked.
 type fake struct {

@@ -58,6 +58,7 @@ func socketClient(t *testing.T, l control.Locker) (*control.Client, string) {
 
 // The table that other tests rely on keeps the contract, and so does a client of it.
 func TestLocker(t *testing.T) {
+	t.Parallel()
 	t.Run("table", func(t *testing.T) {
 		table := locktest.New("nas")
 		locktest.Test(t, func(*testing.T) control.Locker { return table })

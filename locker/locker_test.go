@@ -17,13 +17,17 @@ import (
 
 	"resonate/control"
 	"resonate/control/locktest"
+	"resonate/internal/level"
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/members"
 	"resonate/merkle"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	level.Parallel(6)
+	goleak.VerifyTestMain(m)
+}
 
 // newTestLocker runs a desk, and returns its locks.
 func newTestLocker(t *testing.T, number byte) *Locker {
@@ -90,24 +94,27 @@ func TestTimeOfALockThatWasWaitedFor(t *testing.T) {
 	t.Parallel()
 	leader, client := leaderAndClient(t)
 	for name, l := range map[string]*Locker{"leader": leader, "client": client} {
-		q := control.LockRequest{Resource: control.Resource{Name: name}, TTL: 2 * time.Second, Wait: time.Minute}
-		if _, err := leader.Lock(t.Context(), q); err != nil {
-			t.Fatal(err)
-		}
-		q.TTL = time.Second
-		lock, err := l.Lock(t.Context(), q)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if left := time.Until(*lock.Expires); left <= 0 {
-			t.Errorf("%s: granted now, it is said to have ended %v ago", name, -left)
-		}
-		if err := l.Watch(t.Context(), lock.ID); !errors.Is(err, control.ErrNotHeld) {
-			t.Errorf("%s: got %v, want its end", name, err)
-		}
-		if early := time.Until(*lock.Expires); early > 100*time.Millisecond {
-			t.Errorf("%s: it has ended %v before the time that was said", name, early)
-		}
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			q := control.LockRequest{Resource: control.Resource{Name: name}, TTL: 2 * time.Second, Wait: time.Minute}
+			if _, err := leader.Lock(t.Context(), q); err != nil {
+				t.Fatal(err)
+			}
+			q.TTL = time.Second
+			lock, err := l.Lock(t.Context(), q)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if left := time.Until(*lock.Expires); left <= 0 {
+				t.Errorf("%s: granted now, it is said to have ended %v ago", name, -left)
+			}
+			if err := l.Watch(t.Context(), lock.ID); !errors.Is(err, control.ErrNotHeld) {
+				t.Errorf("%s: got %v, want its end", name, err)
+			}
+			if early := time.Until(*lock.Expires); early > 100*time.Millisecond {
+				t.Errorf("%s: it has ended %v before the time that was said", name, early)
+			}
+		})
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 )
 
 func TestFlushUnderLoad(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, nil, nil).start()
 	const writers, files = 4, 1500
 	var wg sync.WaitGroup
@@ -113,6 +114,7 @@ func TestFlushFails(t *testing.T) {
 }
 
 func TestSentinelReplaced(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, nil, func(w *Watcher) { w.t.poll = 20 * time.Millisecond }).start()
 	do(t, r.root, "rm .resonate/watch\nmkdir .resonate/watch\nwrite f")
 	if got, want := strings.Join(r.reported(), " "), "f"; got != want {
@@ -121,6 +123,7 @@ func TestSentinelReplaced(t *testing.T) {
 }
 
 func TestSlowReaderGetsOneBatch(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, nil, nil)
 	r.launch()
 	<-r.Ready()

@@ -148,6 +148,7 @@ func churn(rnd *rand.Rand, root string) {
 
 // After any changes, even with lost events or too few watches, a reader that follows the reports has the true state.
 func TestModel(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name     string
 		overflow bool

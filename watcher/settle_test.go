@@ -9,6 +9,7 @@ import (
 )
 
 func TestBusyFile(t *testing.T) {
+	t.Parallel()
 	const never = time.Hour
 	tests := []struct {
 		name string
@@ -151,6 +152,7 @@ func writer(t *testing.T, name string) (stop func()) {
 }
 
 func TestEndlessWriter(t *testing.T) {
+	t.Parallel()
 	const bound = 200 * time.Millisecond
 	r := newRig(t, nil, func(w *Watcher) { w.t.settleMax, w.t.growing, w.t.settleBound = time.Hour, time.Hour, bound })
 	r.setBusy("log", true)
@@ -170,6 +172,7 @@ func TestEndlessWriter(t *testing.T) {
 // A large file that somebody writes to is not reported each time that it rests for a moment, unless somebody waits for
 // that.
 func TestLargeBusyFile(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, nil, func(w *Watcher) { w.t.settleBound, w.t.busyRate = time.Millisecond, 1 })
 	r.setBusy("download", true)
 	r.setBusy("empty", true)

@@ -16,13 +16,18 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/level"
+
 	"github.com/fsnotify/fsnotify"
 	"go.uber.org/goleak"
 )
 
 const patience = 2 * time.Minute // for conditions that come true in milliseconds
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	level.Parallel(6)
+	goleak.VerifyTestMain(m)
+}
 
 // rig is a running Watcher over a temporary folder, and a reader that keeps what it reports.
 type rig struct {

@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 	if addr := os.Getenv(pipeTo); addr != "" {
 		os.Exit(carry(addr))
 	}
-	level.Parallel(6)
+	level.Parallel(12)
 	if member := os.Getenv(besieged); member != "" {
 		if err := besiege(member); err != nil {
 			fmt.Fprintln(os.Stderr, "besieged:", err)

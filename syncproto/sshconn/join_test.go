@@ -293,6 +293,7 @@ func TestJoinsAreBounded(t *testing.T) {
 }
 
 func TestJoinEndsInTime(t *testing.T) {
+	t.Parallel()
 	t.Run("without a channel", func(t *testing.T) {
 		i := listenInviter(t, func(n *node) { n.timing.handshake = 300 * time.Millisecond })
 		i.run(t)

@@ -98,6 +98,7 @@ func TestRestartBehindDeadConnection(t *testing.T) {
 	small, big := orderedIdentities(t)
 	for name, ids := range map[string][2]*Identity{"greater returns": {small, big}, "smaller returns": {big, small}} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			a := listenTest(t, ids[0], "127.0.0.1:0", trustAll).run(t)
 			p := newProxy(t, a.addr())
 			listenTest(t, ids[1], "127.0.0.1:0", trustAll).run(t, p.addr())

@@ -97,6 +97,7 @@ func TestSessionThatNeededARelayProvesNoCrash(t *testing.T) {
 }
 
 func TestSilentAddressDoesNotHoldUpTheNext(t *testing.T) {
+	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

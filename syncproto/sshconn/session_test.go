@@ -156,6 +156,7 @@ func TestPeerIgnoresTheEnd(t *testing.T) {
 }
 
 func TestServeErrorIsTold(t *testing.T) {
+	t.Parallel()
 	t.Run("who fails with its stream", func(t *testing.T) { testServeErrorIsTold(t, io.EOF) })
 	t.Run("who ends with its stream", func(t *testing.T) { testServeErrorIsTold(t, nil) })
 }

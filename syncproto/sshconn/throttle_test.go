@@ -90,6 +90,7 @@ func TestThrottle(t *testing.T) {
 // TestRatesOfSessions: what is sent, and what is received, keeps to the limit of
 // either end; messages pass it by; and a limit that is lifted is felt at once.
 func TestRatesOfSessions(t *testing.T) {
+	t.Parallel()
 	const limit, size, all = 512 << 10, 256 << 10, 8 << 20
 	lift := func(n *node) { n.SetRates(0, 0) }
 	for name, set := range map[string]func(a, b *node){
@@ -149,6 +150,7 @@ func blockStream(t *testing.T, from, to *Session) (Stream, Stream) {
 
 // TestLimitedSessionEndsAtOnce: stop fails where Run does not return in a second.
 func TestLimitedSessionEndsAtOnce(t *testing.T) {
+	t.Parallel()
 	a, b, sa, sb := connected(t)
 	a.SetRates(1, 0)
 	b.SetRates(0, 1)
