@@ -14,6 +14,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/index"
+	"resonate/internal/level"
 	"resonate/merkle"
 )
 
@@ -228,6 +229,7 @@ func TestSpareThatIsOpenedUnderTheLease(t *testing.T) {
 // TestPatchThatIsCutShort has every file operation fail from the nth on, as after a kill: of a patch that is swapped
 // in, and of one that is refused and undone. The next start has to give all versions, whatever became of the file.
 func TestPatchThatIsCutShort(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("restores a large file many times")
 	}

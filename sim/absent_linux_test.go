@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/level"
 	"resonate/locking"
 	"resonate/locking/quorum"
 )
@@ -18,6 +19,7 @@ const (
 
 // TestAbsentNodeCostsOneWait has a node die or fall silent, while the others edit in turns until its session is over.
 func TestAbsentNodeCostsOneWait(t *testing.T) {
+	level.E2E(t)
 	for _, row := range []struct {
 		name         string
 		nodes        string

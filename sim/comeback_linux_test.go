@@ -17,9 +17,13 @@ import (
 const comeBack = 5 * time.Second
 
 // TestLocksComeBack kills nodes during elections and changes of the voters.
-func TestLocksComeBack(t *testing.T) { killRounds(t, level.Seed(t), 9) }
+func TestLocksComeBack(t *testing.T) {
+	level.E2E(t)
+	killRounds(t, level.Seed(t), 9)
+}
 
 func TestLocksComeBackInRoundsThatFailed(t *testing.T) {
+	level.E2E(t)
 	for _, seed := range []uint64{
 		8566459362563593850, 8566459362563594078, // a node had begun to replace a voter, and the voter came back
 		1659533514965842432, // a node was killed while it was sent the log

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/level"
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/locking/quorum"
@@ -175,6 +176,7 @@ func TestStopWithAFrozenPeer(t *testing.T) {
 // TestHandOverIsInterrupted has a mishap strike at the system calls of a hand-over, on either side. The two nodes then
 // run apart for a time. At most one of them grants locks, and when they meet, all locks are as they were.
 func TestHandOverIsInterrupted(t *testing.T) {
+	level.E2E(t)
 	outcomes := make(map[string]int)
 	for calls := 1; calls < 150 && !t.Failed(); calls += 3 {
 		for side := range 2 {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"resonate/folder"
+	"resonate/internal/level"
 )
 
 var patchSeeds = flag.Int("sim-patch-seeds", 1, "how many seeds TestMishapsInAPatch runs for each mishap and point")
@@ -34,6 +35,7 @@ var patchedText = sync.OnceValue(func() [3]string {
 // TestMishapsInAPatch takes the power away at each point of a patch, and of one that is undone. With -sim-patch-seeds
 // it also kills the daemon there, fills its disk, and has it fail.
 func TestMishapsInAPatch(t *testing.T) {
+	level.E2E(t)
 	patchedText()
 	mishaps := []string{"power", "kill", "full", "fail"}
 	if *patchSeeds == 1 {

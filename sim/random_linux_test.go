@@ -107,11 +107,11 @@ func TestRandomClusters(t *testing.T) {
 	}
 }
 
-// TestOneSeedOneRun runs 100 seeds in two processes, in opposite orders. So each seed follows other runs in each, and
-// the first and the last follow none in one of them.
+// TestOneSeedOneRun runs a third of -sim-runs seeds in two processes, in opposite orders. So each seed follows other
+// runs in each, and the first and the last follow none in one of them.
 func TestOneSeedOneRun(t *testing.T) {
 	level.E2E(t)
-	const seeds = 100
+	seeds := int(*simRuns / 3)
 	var forth, back worker
 	defer forth.stop()
 	defer back.stop()

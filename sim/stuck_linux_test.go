@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/internal/level"
 	"resonate/locking"
 	"resonate/sim/kernel"
 )
@@ -18,6 +19,7 @@ import (
 // A node has no room for more files than a peer announces without an acknowledgement. It still learns of the deletion
 // that makes room.
 func TestFullDiskLearnsOfDeletions(t *testing.T) {
+	level.E2E(t)
 	const files = 4096 + 100 // more than session.MaxUnacked
 	scenario(t, "node A\nnode B\nA: create old w\nagree", func(c *cluster) {
 		a, b := c.nodes[0], c.nodes[1]

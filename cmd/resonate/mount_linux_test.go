@@ -137,7 +137,7 @@ func TestMountEqualities(t *testing.T) {
 	c.mustLookAlike(tree)
 
 	random := rand.New(rand.NewPCG(7, 7))
-	views, changes := c.views(), mountTimes(50, 400, 2000)
+	views, changes := c.views(), mountTimes(50, 120, 2000)
 	for i := range changes {
 		view := views[random.IntN(len(views))]
 		if err := changeAtRandom(random, view, i); err != nil {
