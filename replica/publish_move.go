@@ -198,7 +198,7 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 		if e.Live() {
 			stood := r.tree.Get(there)
 			r.setSyncedSilently(there, r.backups.MarkPart(reconcile.Moved(e, stood, by), stood))
-			r.setSyncedSilently(path, r.backups.MarkPart(reconcile.Publish(e, nil, by), e))
+			r.setSyncedSilently(path, r.partDeleted(e, by))
 			n++
 		}
 		if rec != nil && rec.Disk().Kind != 0 {

@@ -87,11 +87,16 @@ func (r *Replica) handleRemoveAll(p *peer, m *syncproto.RemoveAll) error {
 	}
 	left = len(doomed)
 	for _, path := range doomed {
-		e := reconcile.Publish(r.tree.Get(path), nil, op.by)
+		e := r.partDeleted(r.tree.Get(path), op.by)
 		p.NoteVersion(path, e)
 		r.enqueue(&incoming{path: path, theirs: e, from: []*peer{p}, acks: shared})
 	}
 	return nil
+}
+
+// partDeleted returns the tombstone that a move or a recursive deletion leaves for e.
+func (r *Replica) partDeleted(e *merkle.Entry, by reconcile.Author) *merkle.Entry {
+	return r.backups.MarkPart(reconcile.Publish(e, nil, by), e)
 }
 
 // removeWhole moves a directory with all its contents to the history, if they are exactly as recorded.
@@ -142,7 +147,7 @@ func (r *Replica) removed(dir string, by reconcile.Author) (n int) {
 	}
 	for _, path := range doomed {
 		if e := r.tree.Get(path); e.Live() {
-			r.setSyncedSilently(path, reconcile.Publish(e, nil, by))
+			r.setSyncedSilently(path, r.partDeleted(e, by))
 			n++
 		}
 		r.dropDisk(path)

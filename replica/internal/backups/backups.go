@@ -137,11 +137,14 @@ func (g *Guard) write(number uint64, meta *index.Meta) bool {
 	return err == nil
 }
 
-// MarkPart is Lineage.Mark for a part of a move or of a recursive deletion. A connected peer derives the parts by
-// itself, so they are marked only while there is none.
+// MarkPart returns e, a part of a move or of a recursive deletion, with the gaps of old. A connected peer derives the
+// parts by itself, so Lineage.Mark adds to them only until this node has heard of all that such a peer has.
 func (g *Guard) MarkPart(e, old *merkle.Entry) *merkle.Entry {
-	if len(g.Sessions.Peers()) > 0 {
-		return e
+	e = reconcile.WithDoubt(e, merkle.Doubt{Gaps: crash.InheritedGaps(old, g.Catalog.Horizon())})
+	for _, p := range g.Sessions.Peers() {
+		if p.Compared {
+			return e
+		}
 	}
 	return g.Lineage.Mark(e, old, g.Catalog.Horizon())
 }

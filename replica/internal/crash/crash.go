@@ -90,12 +90,9 @@ type Found struct {
 // Mark returns the new version e, which replaces old, with all that it was made without. old may be nil.
 func (r *Recovery) Mark(e, old *merkle.Entry, found Found, horizon merkle.Vector) *merkle.Entry {
 	var seen merkle.Vector
-	var d merkle.Doubt
+	d := merkle.Doubt{Gaps: InheritedGaps(old, horizon)}
 	if old != nil {
 		seen = old.Version.Vector
-		if old.Version.Doubt != nil && !horizon.Covers(seen) { // a member may get e without getting old
-			d.Gaps = slices.Clone(old.Version.Doubt.Gaps)
-		}
 	}
 	if r.crash != nil && seen.Of(r.self) < r.crash.Floor {
 		d.Gaps = append(d.Gaps, merkle.Gap{Node: r.self, After: seen.Of(r.self), Last: r.crash.Floor})
@@ -107,6 +104,15 @@ func (r *Recovery) Mark(e, old *merkle.Entry, found Found, horizon merkle.Vector
 	}
 	d.Debris = r.IsDebris(found.Disk, found.Blocks)
 	return reconcile.WithDoubt(e, d)
+}
+
+// InheritedGaps returns the gaps of old that the next version must keep, because a member may get that version without
+// getting old. old may be nil.
+func InheritedGaps(old *merkle.Entry, horizon merkle.Vector) []merkle.Gap {
+	if old == nil || old.Version.Doubt == nil || horizon.Covers(old.Version.Vector) {
+		return nil
+	}
+	return slices.Clone(old.Version.Doubt.Gaps)
 }
 
 // wasLost reports whether the disk has lost the synced version of a file that it has with other content. That is so if
