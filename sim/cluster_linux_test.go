@@ -39,11 +39,13 @@ type cluster struct {
 	running sync.WaitGroup // nodes and cables
 	clients sync.WaitGroup // steps that are taken beside the script
 	log     *strings.Builder
+	feature *featureRun // nil: the script is one for the judge
 }
 
 // settings are what the step "cluster" says.
 type settings struct {
 	locks     bool
+	locker    bool          // with locks: the daemons run package locker, too
 	chain     bool          // each node is joined to the one before it alone
 	star      bool          // each node is joined to the first alone
 	lag       time.Duration // what a cable adds to its delay at most, as between busy machines
@@ -53,7 +55,7 @@ type settings struct {
 
 func (c *cluster) configure(s step) {
 	c.settings = settings{
-		locks: s.has("locks"), chain: s.has("chain"), star: s.has("star"),
+		locks: s.has("locks"), locker: s.has("locker"), chain: s.has("chain"), star: s.has("star"),
 		lag: duration(s.option("lag")), lateness: duration(s.option("events")), yieldEach: number(s.option("yield")),
 	}
 }

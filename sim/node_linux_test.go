@@ -1,7 +1,9 @@
 package sim
 
 import (
+	"cmp"
 	"context"
+	"encoding/hex"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -11,6 +13,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/locker"
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/reconcile"
@@ -36,6 +39,8 @@ type node struct {
 
 	// Scenarios may set these.
 	mode   replica.Mode              // of its next daemon
+	policy reconcile.Policy          // likewise
+	burst  reconcile.Burst           // likewise
 	fault  func(beneath.Label) error // fails a file operation
 	onCall func(kernel.Call)         // runs before each system call
 
@@ -52,6 +57,7 @@ type node struct {
 type daemon struct {
 	replica *replica.Replica // nil: it has not opened the folder
 	desk    *desk.Desk       // nil: the cluster has no locks
+	locker  *locker.Locker   // nil: the cluster has no option "locker"
 	process *kernel.Process
 	kernel  lockstep.Kernel
 	ctx     context.Context // ends when it is told to stop, or is killed
@@ -64,7 +70,7 @@ type daemon struct {
 func (c *cluster) addNode(s step) {
 	n := &node{c: c, name: s.arg(0), site: s.option("site"), folds: s.has("folds")}
 	n.tick, n.slow = duration(s.option("tick")), duration(s.option("slow"))
-	n.lazy, n.cache = s.has("lazy"), int64(number(s.option("cache")))
+	n.setFlags(s)
 	n.disk = c.kernel.Mount(n.name, kernel.DiskOptions{
 		Tick: n.tick, FoldsNames: n.folds, ReusesInodes: s.has("reuses"), MaxEvents: number(s.option("queue")),
 	})
@@ -81,6 +87,18 @@ func (c *cluster) addNode(s step) {
 	c.connect(n)
 	c.nodes = append(c.nodes, n)
 	c.running.Go(n.keepUp)
+}
+
+// setFlags sets the flags of the node's next daemon. Those that the step does not name get their defaults.
+func (n *node) setFlags(s step) {
+	n.lazy, n.cache, n.burst = s.has("lazy"), int64(number(s.option("cache"))), reconcile.DefaultBurst
+	if files := s.option("burst"); files == "off" {
+		n.burst = reconcile.Burst{}
+	} else if files != "" {
+		n.burst.Files = number(files)
+	}
+	n.c.must(n.mode.UnmarshalText([]byte(cmp.Or(s.option("mode"), "both"))))
+	n.c.must(n.policy.UnmarshalText([]byte(cmp.Or(s.option("conflict"), "merge"))))
 }
 
 func (c *cluster) copyTree(from, to string) {
@@ -172,8 +190,8 @@ func (d *daemon) kill() {
 func (n *node) run(d *daemon) (err error) {
 	log := n.log(d)
 	d.replica, err = replica.Open(replica.Options{
-		Dir: n.dir, StateHome: filepath.Join(n.disk.Path(), "state"), Site: n.site, Burst: reconcile.DefaultBurst,
-		Mode: n.mode, Lazy: n.lazy, CacheSize: n.cache, Log: log, Met: d.met,
+		Dir: n.dir, StateHome: filepath.Join(n.disk.Path(), "state"), Site: n.site, Burst: n.burst,
+		Mode: n.mode, Policy: n.policy, Lazy: n.lazy, CacheSize: n.cache, Log: log, Met: d.met,
 		Fault: func(l beneath.Label) error {
 			if !d.killed {
 				n.beforeLabel(l)
@@ -192,13 +210,18 @@ func (n *node) run(d *daemon) (err error) {
 		runs = append(runs, func(ctx context.Context) error { d.replica.EndHolds(ctx); return nil })
 	}
 	if n.c.locks {
-		if d.desk, err = n.openDesk(d.replica, log); err != nil {
+		if d.desk, err = n.openDesk(d, log); err != nil {
 			d.replica.Close()
 			return err
 		}
 		d.replica.UseLocks(d.desk)
 		runs = append(runs, d.desk.Run)
-		n.c.running.Go(d.dropBatches)
+		if n.c.locker {
+			d.locker = locker.New(locker.Config{Desk: d.desk, Replica: d.replica, Notes: locker.NewNotes(d.replica), Log: log})
+			runs = append(runs, d.locker.ResumeBatches)
+		} else {
+			n.c.running.Go(d.dropBatches)
+		}
 	}
 	d.serving = !d.killed
 	ctx, end := context.WithCancelCause(d.ctx)
@@ -211,10 +234,18 @@ func (n *node) run(d *daemon) (err error) {
 	return context.Cause(ctx)
 }
 
-func (n *node) openDesk(r *replica.Replica, log *slog.Logger) (*desk.Desk, error) {
+func (n *node) openDesk(d *daemon, log *slog.Logger) (*desk.Desk, error) {
+	r := d.replica
+	var handBack func(context.Context, locking.RequestID)
+	if n.c.locker {
+		handBack = func(ctx context.Context, id locking.RequestID) {
+			_ = d.locker.Unlock(ctx, hex.EncodeToString(id[:])) // else the lock has ended
+		}
+	}
 	return desk.Open(replica.ForDesk(r, desk.Config{
 		Dir: filepath.Join(r.State(), "locks"), Node: locking.NodeID(r.Node()), Host: n.name, Log: log,
 		Lends: n.site != "", Clock: func() (time.Duration, error) { return time.Hour + time.Since(n.c.begun), nil },
+		HandBack: handBack,
 	}))
 }
 

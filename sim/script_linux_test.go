@@ -148,6 +148,9 @@ func (c *cluster) do(s step) {
 
 // do takes a step at one node.
 func (n *node) do(s step) {
+	if n.c.feature != nil && n.featureStep(s) {
+		return
+	}
 	if v, ok := verbs[s.verb]; ok && n.lazy {
 		n.throughMount(v, s)
 		return

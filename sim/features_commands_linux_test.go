@@ -1,0 +1,217 @@
+package sim
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"resonate/beneath"
+	"resonate/control"
+	"resonate/replica"
+	"resonate/sim/kernel"
+)
+
+var errNoCommand = errors.New("no such command")
+
+// command takes a step of a feature script, and returns its result. The judge does not learn of it.
+func (n *node) command(s step) (result any, err error) {
+	if v, ok := verbs[s.verb]; ok {
+		return nil, v.doIn(n.dir, s)
+	}
+	if result, err = n.machineStep(s); err != errNoCommand {
+		return result, err
+	}
+	if mishaps[s.verb] != nil && s.verb != "pause" || s.verb == "sleep" {
+		return nil, errNoCommand
+	}
+	n.awaitDaemon()
+	ctx, cancel := context.WithTimeout(n.c.ctx, cmp.Or(duration(s.option("timeout")), 2*time.Minute))
+	defer cancel()
+	if d := n.daemon; d.serving {
+		d.on(func() {
+			if result, err = n.replicaCommand(ctx, s); err == errNoCommand && d.locker != nil {
+				result, err = n.lockerCommand(ctx, s)
+			}
+		})
+	}
+	return result, err
+}
+
+func (n *node) awaitDaemon() {
+	n.c.await(n.name+" runs", func() bool { return n.daemon.serving && n.daemon.ctx.Err() == nil })
+}
+
+// machineStep takes the steps that need no daemon.
+func (n *node) machineStep(s step) (result any, err error) {
+	f := n.c.feature
+	switch s.verb {
+	case "write":
+		for _, word := range s.args {
+			err = errors.Join(err, n.writeEntry(word))
+		}
+	case "rm":
+		for _, path := range s.args {
+			err = errors.Join(err, removeAll(n.abs(path), s))
+		}
+	case "open":
+		f.open[n], err = os.OpenFile(n.abs(s.arg(0)), os.O_WRONLY, 0)
+	case "close": // after writing a content, if one is given
+		if len(s.args) > 0 {
+			size, writeErr := f.open[n].WriteString(f.content(s.arg(0)))
+			err = errors.Join(writeErr, f.open[n].Truncate(int64(size)))
+		}
+		err = errors.Join(err, f.open[n].Close())
+	case "inode":
+		f.inode, err = os.Lstat(n.abs(s.arg(0)))
+	case "same-inode":
+		info, err := os.Lstat(n.abs(s.arg(0)))
+		return err == nil && os.SameFile(info, f.inode), err
+	case "logged":
+		return strings.Contains(n.c.log.String(), strings.Join(s.args, " ")), nil
+	case "flags":
+		n.setFlags(s)
+	case "restart":
+		n.awaitDaemon()
+		old := n.daemon
+		n.stop(0)
+		n.c.await(n.name+" runs again", func() bool { return n.daemon != old && n.daemon.serving })
+	case "refuse":
+		end := time.Now().Add(duration(s.arg(1)))
+		n.fault = func(l beneath.Label) error {
+			if string(l) == s.arg(0) && time.Now().Before(end) {
+				return syscall.ENOSPC
+			}
+			return nil
+		}
+	case "slow-read":
+		n.onCall = func(call kernel.Call) {
+			if strings.Contains(call.Name, "read") && call.Path() == n.abs(s.arg(0)) {
+				n.onCall = nil
+				time.Sleep(duration(s.arg(1)))
+			}
+		}
+	default:
+		err = errNoCommand
+	}
+	return nil, err
+}
+
+// writeEntry creates what a word of the view "files" describes, with its directories.
+func (n *node) writeEntry(word string) error {
+	path, content, isFile := strings.Cut(word, "=")
+	if !isFile {
+		return os.MkdirAll(n.abs(path), 0o755)
+	}
+	if err := os.MkdirAll(filepath.Dir(n.abs(path)), 0o755); err != nil {
+		return err
+	}
+	if target, ok := strings.CutPrefix(content, "@"); ok {
+		return os.Symlink(target, n.abs(path))
+	}
+	return os.WriteFile(n.abs(path), []byte(n.c.feature.content(content)), 0o644)
+}
+
+func (n *node) replicaCommand(ctx context.Context, s step) (result any, err error) {
+	r, path := n.daemon.replica, ""
+	if len(s.args) > 0 && !strings.Contains(s.args[0], "=") {
+		path = s.args[0]
+	}
+	ofList := map[string]func(context.Context, []string) (int, error){
+		"approve": r.Approve, "revert": r.Revert, "ignore": r.Ignore, "unignore": r.Unignore, "pin": r.Pin, "unpin": r.Unpin,
+	}
+	if do := ofList[s.verb]; do != nil {
+		return do(ctx, s.args)
+	}
+	switch s.verb {
+	case "ignored":
+		list, err := r.Ignored(ctx)
+		return wordsOf(list, func(p control.Pattern) string { return p.Pattern }), err
+	case "pause":
+		return r.Pause(ctx, duration(path))
+	case "resume":
+		return r.Resume(ctx)
+	case "wait":
+		return nil, r.Wait(ctx, path)
+	case "check":
+		return nil, r.Check(ctx, control.CheckOptions{Read: true}, func(report control.CheckReport) error {
+			if d := report.Difference; d != nil {
+				return fmt.Errorf("%s: %s", d.Path, d.What)
+			}
+			return nil
+		})
+	case "read":
+		for _, path := range s.args {
+			err = errors.Join(err, r.Fetch(ctx, path))
+			r.Used(path)
+		}
+		return nil, err
+	case "reach": // as fsync in the mount waits for a peer that keeps the content
+		return nil, r.AwaitReach(ctx, path, replica.ReachPeer)
+	case "far-rm":
+		return r.RemoveElsewhere(path)
+	case "far-truncate":
+		return r.EmptyElsewhere(path)
+	case "far-move":
+		return nil, r.Rename(ctx, path, s.arg(1))
+	case "base": // of the first conflict copy
+		copies, _ := filepath.Glob(n.abs(path) + ".conflict-*") // without one the daemon answers
+		var base strings.Builder
+		err = r.ConflictBase(ctx, filepath.Base(append(copies, path)[0]), &base)
+		return n.c.feature.spell(base.String()), err
+	case "stamps": // how many operations have made the synced versions of the paths
+		stamps := make(map[control.StampOf]bool)
+		for _, path := range s.args {
+			stamps[cmp.Or(n.why(path).Agreed, new(control.Agreed)).Author] = true
+		}
+		return len(stamps), nil
+	}
+	return nil, errNoCommand
+}
+
+// lockerCommand takes the steps of package locker. "DIR/" means a directory and all below it. The commands after "lock"
+// use the last lock that any node got for the path.
+func (n *node) lockerCommand(ctx context.Context, s step) (result any, err error) {
+	l, f := n.daemon.locker, n.c.feature
+	path, below := strings.CutSuffix(s.arg(0), "/")
+	ttl := cmp.Or(duration(s.option("ttl")), time.Hour)
+	switch s.verb {
+	case "lock":
+		lock, err := l.Lock(ctx, control.LockRequest{
+			Resource: control.Resource{Path: path, Below: below}, TTL: ttl, Wait: duration(s.option("wait")),
+			Batch: s.has("batch"), RequestID: s.option("id"), Why: "test",
+		})
+		if err != nil {
+			return nil, err
+		}
+		again := lock.Token == f.locks[path].Token
+		f.locks[path] = lock
+		return map[bool]string{false: "new", true: "same"}[again], nil
+	case "unlock":
+		return nil, l.Unlock(ctx, f.locks[path].ID)
+	case "renew":
+		return l.Renew(ctx, f.locks[path].ID, ttl)
+	case "watch":
+		return nil, l.Watch(ctx, f.locks[path].ID)
+	case "put":
+		path, word, _ := strings.Cut(s.arg(0), "=")
+		q := control.FilePut{Path: path, Absent: s.has("absent"), Wait: time.Minute}
+		_, created, err := l.Files().Put(ctx, q, strings.NewReader(f.content(word)))
+		return created, err
+	case "get":
+		file, err := l.Files().Open(ctx, path)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Content.Close()
+		content, err := io.ReadAll(file.Content)
+		return f.spell(string(content)), err
+	}
+	return nil, errNoCommand
+}
