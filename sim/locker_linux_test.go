@@ -40,7 +40,7 @@ func TestOneUploadCreates(t *testing.T) {
 		for i, err := range errs {
 			changed, ok := errors.AsType[*control.ChangedError](err)
 			if i != won && (!ok || changed.Current == nil || changed.Current.Hash != versions[won].Hash ||
-				changed.Current.Node != c.nodes[won%3].status().Node || changed.Current.Name == "") {
+				changed.Current.Node != c.nodes[won%3].status().NodeID || changed.Current.Name == "") {
 				t.Errorf("upload %d: got %v, want that %+v is there", i, err, versions[won])
 			}
 		}
