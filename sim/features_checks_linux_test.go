@@ -69,8 +69,8 @@ func (n *node) check(s step, patient bool) {
 	}
 }
 
-// mismatch returns how a list differs from patterns, or "". Each pattern takes one word. "!PATTERN" must match none, and
-// "..." allows more words.
+// mismatch returns how a list differs from patterns, or "". Each pattern takes one word. "!PATTERN" must match none,
+// and "..." allows more words.
 func mismatch(got, want []string) string {
 	for i, word := range got {
 		got[i] = strings.ReplaceAll(conflictCopy(word), " ", "_")

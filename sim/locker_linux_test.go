@@ -92,7 +92,7 @@ func TestCountingByCompareAndSwap(t *testing.T) {
 	}
 }
 
-// New files keep coming in a directory that another node has locked. They wait together, and all go out after the unlock.
+// New files keep coming in a directory that another node has locked. They wait together until the unlock.
 func TestManyChangesWaitForOneLock(t *testing.T) {
 	const last = locking.MaxWaiters + 10
 	scenario(t, "cluster locks locker\nnode A\nnode B\nagree", func(c *cluster) {
