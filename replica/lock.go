@@ -172,8 +172,6 @@ func (h permitsHost) Granted(g *locking.Grant) *barriers.Barrier {
 	return h.r.mountLocks.StartBarrier(g, locking.Scope{})
 }
 
-func (h permitsHost) MountRequests() int { return h.r.mountLocks.Requests() }
-
 func (h permitsHost) Rebasing(covers func(string) bool) (paths []string) {
 	for path, s := range h.r.paths.with(beingRebased) {
 		if covers(path) && s.change == s.rebase.c {

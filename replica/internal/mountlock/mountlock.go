@@ -128,12 +128,11 @@ type Manager struct {
 	settle   atomic.Pointer[func(context.Context)] // see ShowIn; nil: there is no mount
 	released released
 
-	mu         sync.Mutex
-	byPath     map[string][]*Hold // by each of their paths
-	trees      []*Hold            // those that cover a whole directory
-	programs   []*Hold            // those of the locks that programs have now
-	locksAsked int                // requests whose answer has not been handled yet
-	atRest     bool               // see useNow
+	mu       sync.Mutex
+	byPath   map[string][]*Hold // by each of their paths
+	trees    []*Hold            // those that cover a whole directory
+	programs []*Hold            // those of the locks that programs have now
+	atRest   bool               // see useNow
 
 	// The loop owns the rest.
 	ending    []*Hold // they end when their changes are published
@@ -214,16 +213,6 @@ func (m *Manager) TokenFor(s locking.Scope, path string) (token merkle.Token, he
 	}
 	return token, false, false
 }
-
-// Requests returns how many requests for locks wait for an answer.
-func (m *Manager) Requests() int {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.locksAsked
-}
-
-// ExpectVersions makes the next hold ask the loop, because a lock may soon bring versions.
-func (m *Manager) ExpectVersions() { m.countLockRequests(0) }
 
 // Drop ends a hold at once. Its changes must be published already.
 func (m *Manager) Drop(h *Hold) {

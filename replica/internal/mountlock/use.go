@@ -29,15 +29,13 @@ func (h *Hold) useNow() bool {
 func (m *Manager) allowFastHolds(had bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.atRest = (had || m.atRest) && m.locksAsked+m.permits.Len()+m.barriers.Len()+m.host.CountIncoming() == 0
+	m.atRest = (had || m.atRest) && m.permits.Len()+m.barriers.Len()+m.host.CountIncoming() == 0
 }
 
-// countLockRequests adds n to the number of requests that wait for an answer. Even with 0, it makes the next hold ask
-// the loop: the versions that a lock brings may soon be on their way.
-func (m *Manager) countLockRequests(n int) {
+// ExpectVersions makes the next hold ask the loop, because a lock may soon bring versions.
+func (m *Manager) ExpectVersions() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.locksAsked += n
 	m.atRest = false
 }
 

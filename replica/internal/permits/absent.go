@@ -22,14 +22,14 @@ func (pm *Manager) LeaderAbsent() bool { return pm.locks.Unheard() >= barriers.S
 
 const (
 	ProbeAgain   = 500 * time.Millisecond // between the probes of one request
-	AbsentStep   = 100 * time.Millisecond // between checks of whether they have answered
+	absentStep   = 100 * time.Millisecond // between checks of whether they have answered
 	awayPatience = 2 * time.Second        // the wait for an unconnected lock holder, which others may still reach
 )
 
-// AwaitsAbsentNode reports whether p waits for a leader that has gone away, or for the delegation of such a node. It
+// awaitsAbsentNode reports whether p waits for a leader that has gone away, or for the delegation of such a node. It
 // probes both.
-func (pm *Manager) AwaitsAbsentNode(p *Request, now time.Time) bool {
-	b := p.Blocker
+func (pm *Manager) awaitsAbsentNode(p *permit, now time.Time) bool {
+	b := p.blocker
 	if b != nil && b.Held && !b.Delegation || pm.o.ReadOnly {
 		return false
 	}
@@ -40,9 +40,9 @@ func (pm *Manager) AwaitsAbsentNode(p *Request, now time.Time) bool {
 	if b != nil && b.Held && b.Session.Node != locking.NodeID(pm.o.Self) {
 		holder = b.Session.Node
 	}
-	if early := barriers.ProbeAfter - now.Sub(p.Since); early > 0 {
+	if early := barriers.ProbeAfter - now.Sub(p.since); early > 0 {
 		pm.o.Loop.WakeIn(early)
-	} else if pm.o.Loop.WakeIn(AbsentStep); now.Sub(p.probed) >= ProbeAgain {
+	} else if pm.o.Loop.WakeIn(absentStep); now.Sub(p.probed) >= ProbeAgain {
 		p.probed = now
 		pm.locks.Refresh(p.id) // a user may have locked the path meanwhile
 		for _, id := range []locking.NodeID{pm.locks.Probe(), holder} {
@@ -51,7 +51,7 @@ func (pm *Manager) AwaitsAbsentNode(p *Request, now time.Time) bool {
 			}
 		}
 	}
-	return holder != (locking.NodeID{}) && pm.holderAbsent(holder, p.Since, now)
+	return holder != (locking.NodeID{}) && pm.holderAbsent(holder, p.since, now)
 }
 
 // holderAbsent reports whether a node has gone away. A change has waited for its delegation since the given time.

@@ -66,7 +66,7 @@ func (pm *Manager) borrow(p *permit, now time.Time) bool {
 	}
 	pm.lastLoan++
 	p.loan = &borrowing{id: pm.lastLoan, valid: pm.locks.Borrow(), silent: near}
-	p.Since, pm.asked = now, now
+	p.since, pm.asked = now, now
 	pm.permits = append(pm.permits, p)
 	ask := &syncproto.Loan{ID: p.loan.id, Step: syncproto.LoanAsked, Paths: slices.Sorted(maps.Keys(p.paths))}
 	for other := range near {
@@ -85,7 +85,7 @@ func (pm *Manager) changedByOther(path string) bool {
 
 // awaitLoan asks the table for p if no node of the site has lent its paths in time.
 func (pm *Manager) awaitLoan(p *permit, now time.Time) {
-	if wait := loanPatience - now.Sub(p.Since); wait > 0 && len(p.loan.silent) > 0 {
+	if wait := loanPatience - now.Sub(p.since); wait > 0 && len(p.loan.silent) > 0 {
 		pm.o.Loop.WakeIn(wait)
 		return
 	}
@@ -156,7 +156,7 @@ func (pm *Manager) lend(p Peer, m *syncproto.Loan) {
 // hasNewest reports whether this node has the newest versions of paths, given that it has their lock. That is so if it
 // waits neither for a lock nor for the versions that a lock brings.
 func (pm *Manager) hasNewest(paths []string) bool {
-	awaited := pm.o.Host.MountRequests() + len(pm.permits) + pm.o.Barriers.Len()
+	awaited := len(pm.permits) + pm.o.Barriers.Len()
 	return awaited == 0 && pm.State(time.Now()) == reconcile.LocksGranted && !slices.ContainsFunc(paths, pm.o.Changes.Busy)
 }
 

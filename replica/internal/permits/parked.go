@@ -26,7 +26,7 @@ func LockedBy(b *locking.Claim) string {
 // refusesUnder handles the changes of p that another node's explicit lock blocks. It returns true if p needs nothing
 // more now: p was replaced, or p is parked and the lock table can report the end of the lock.
 func (pm *Manager) refusesUnder(p *permit, now time.Time) bool {
-	b := p.Blocker
+	b := p.blocker
 	if b == nil || p.parked || b.Delegation || !b.Held || len(b.Scopes) == 0 || b.Session.Node == locking.NodeID(pm.o.Self) {
 		return p.parked && pm.locks.Sure()
 	}
@@ -58,7 +58,7 @@ const maxParked = 4
 func (pm *Manager) parkedFor(b *locking.Claim) (last *permit) {
 	n := 0
 	for _, p := range pm.permits {
-		if p.parked && p.grant == nil && p.Blocker != nil && p.Blocker.Request == b.Request {
+		if p.parked && p.grant == nil && p.blocker != nil && p.blocker.Request == b.Request {
 			last = p
 			n++
 		}
@@ -121,7 +121,7 @@ func (pm *Manager) narrow(p *permit, now time.Time) bool {
 
 // park makes p wait for the end of a lock, and shows that in the status.
 func (pm *Manager) park(p *permit, b *locking.Claim) {
-	p.parked, p.Blocker = true, b
+	p.parked, p.blocker = true, b
 	for path := range p.paths {
 		pm.reportParked(path, b)
 	}

@@ -10,18 +10,13 @@ import (
 	"resonate/replica/internal/barriers"
 )
 
-// A Request is a lock request that is not granted yet.
-type Request struct {
-	Since   time.Time      // when it was sent
-	Blocker *locking.Claim // what the lock table has last said that it waits for
-
-	id     locking.RequestID
-	probed time.Time // when the nodes that it waits for were last probed
-}
-
-// A permit is a lock that changes wait for.
+// A permit is a lock that changes wait for, or that a caller of Await waits for.
 type permit struct {
-	Request
+	id       locking.RequestID
+	since    time.Time      // when the request was sent
+	probed   time.Time      // when the nodes that it waits for were last probed
+	blocker  *locking.Claim // what the lock table has last said that it waits for
+	caller   *caller        // nil: it is for changes
 	scopes   []locking.Scope
 	paths    map[string]bool // of the changes
 	queued   bool            // the lock table has the request
@@ -64,13 +59,13 @@ func GrantedScopes(g *locking.Grant, asked []locking.Scope) []locking.Scope {
 
 // blocked reports whether p waits for a lock that another node does not give up at once.
 func (p *permit) blocked(now time.Time) bool {
-	return p.parked || p.grant == nil && p.Blocker != nil && now.Sub(p.Since) >= shrinkAfter
+	return p.parked || p.grant == nil && p.blocker != nil && now.Sub(p.since) >= shrinkAfter
 }
 
 // isNeedless reports whether this node has come to hold the lock of a path of p, as when its user has locked it. The
 // request may then be queued behind one that waits for that very lock. A move that waits for a holder is not given up.
 func (p *permit) isNeedless(locks *desk.Desk) bool {
-	return !(p.moves() && p.Blocker.Held) && anyPath(p.paths, func(path string) bool {
+	return !(p.moves() && p.blocker.Held) && anyPath(p.paths, func(path string) bool {
 		_, ok := locks.Use(onePath(path))
 		if ok {
 			locks.EndUse(onePath(path))

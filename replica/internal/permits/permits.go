@@ -7,7 +7,8 @@
 // be reached, the node publishes without a token.
 //
 // A permit may also be borrowed from another node of the site (loans.go), be given up because the lock's holder is
-// absent (absent.go), or wait for the end of another user's explicit lock (parked.go).
+// absent (absent.go), or wait for the end of another user's explicit lock (parked.go). The mount asks for its
+// locks before it changes anything (await.go).
 package permits
 
 import (
@@ -47,8 +48,6 @@ type Host interface {
 	Requested()
 	// Granted is called with each grant, and returns the barrier that brings the newest versions, or nil.
 	Granted(g *locking.Grant) *barriers.Barrier
-	// MountRequests returns how many lock requests of a mount await their answer.
-	MountRequests() int
 	// Problem shows a problem in the status. An empty cause clears it.
 	Problem(path, cause, remedy string)
 }

@@ -59,13 +59,13 @@ func (pm *Manager) AwaitsNewestIn(s locking.Scope) bool {
 // AwaitsHolder reports whether the change of a path waits for the end of an explicit lock.
 func (pm *Manager) AwaitsHolder(path string) bool {
 	return slices.ContainsFunc(pm.permits, func(p *permit) bool {
-		return p.covers(path) && (p.parked || p.grant == nil && p.Blocker != nil && p.Blocker.Held && !p.Blocker.Delegation)
+		return p.covers(path) && (p.parked || p.grant == nil && p.blocker != nil && p.blocker.Held && !p.blocker.Delegation)
 	})
 }
 
 // Queued reports whether the request for a path has been waiting for some time behind another request.
 func (pm *Manager) Queued(path string, now time.Time) bool {
-	return slices.ContainsFunc(pm.permits, func(p *permit) bool { return p.covers(path) && p.blocked(now) && !p.Blocker.Held })
+	return slices.ContainsFunc(pm.permits, func(p *permit) bool { return p.covers(path) && p.blocked(now) && !p.blocker.Held })
 }
 
 // Use returns the token under which s may be changed, for the change of path. ok is false if this node lacks the lock.

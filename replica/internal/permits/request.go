@@ -46,7 +46,7 @@ func (pm *Manager) AskMove(from, to string, scopes []locking.Scope, now time.Tim
 // unanswered returns how many recent requests are not granted yet. Blocked requests do not count.
 func (pm *Manager) unanswered(now time.Time) (n int) {
 	for _, p := range pm.permits {
-		if p.grant == nil && !p.blocked(now) && now.Sub(p.Since) < lockPatience {
+		if p.caller == nil && p.grant == nil && !p.blocked(now) && now.Sub(p.since) < lockPatience {
 			n++
 		}
 	}
@@ -57,7 +57,7 @@ func (pm *Manager) unanswered(now time.Time) (n int) {
 func (pm *Manager) crowded() bool {
 	n := 0
 	for _, p := range pm.permits {
-		if !p.parked {
+		if !p.parked && p.caller == nil {
 			n++
 		}
 	}
@@ -79,46 +79,60 @@ func (pm *Manager) askSorted(p *permit, wide bool, now time.Time) {
 	pm.ask(p, now)
 }
 
-// ask sends the request for p.
+// ask sends the request for changes. If that fails, they need no locks for a while.
 func (pm *Manager) ask(p *permit, now time.Time) {
-	p.Since, pm.asked = now, now
+	pm.asked = now
+	if err := pm.send(p, now); err != nil {
+		pm.o.Log.Debug("cannot request a lock: changes are sent without one", "cause", err)
+		pm.lockFree = now.Add(lockPatience)
+		pm.o.Loop.WakeIn(0)
+	}
+}
+
+// send sends the request for p.
+func (pm *Manager) send(p *permit, now time.Time) (err error) {
+	p.since = now
 	pm.o.Host.Requested()
-	var err error
 	p.id, err = pm.locks.Ask(p.scopes, locking.MaxWait, func(a desk.Asked) {
 		f := func() { pm.answered(p, a) }
 		if !pm.o.Loop.TryPost(f) { // the loop is busy, and the desk does not wait for it
 			go pm.o.Loop.Post(f)
 		}
 	})
-	if err != nil {
-		pm.o.Log.Debug("cannot request a lock: changes are sent without one", "cause", err)
-		pm.lockFree = now.Add(lockPatience)
-		pm.o.Loop.WakeIn(0)
-		return
+	if err == nil {
+		pm.permits = append(pm.permits, p)
+		pm.o.Loop.WakeIn(barriers.ProbeAfter)
 	}
-	pm.permits = append(pm.permits, p)
-	pm.o.Loop.WakeIn(barriers.ProbeAfter)
+	return err
 }
 
 // answered handles the desk's news about a request.
 func (pm *Manager) answered(p *permit, a desk.Asked) {
 	p.queued = true
-	pm.denied = a.Err != nil
+	if p.caller == nil {
+		pm.denied = a.Err != nil
+	}
 	switch {
+	case p.caller != nil && a.Over():
+		if a.Grant != nil {
+			p.caller.keep(a.Grant)
+		}
+		pm.drop(p)
+		p.caller.done <- nil
 	case p.over && a.Grant != nil:
 		pm.EndUses(p.scopes)
 	case p.over:
 	case a.Grant != nil:
 		p.grant, p.barrier = a.Grant, pm.o.Host.Granted(a.Grant)
-		if p.Blocker != nil {
-			delete(pm.away, p.Blocker.Session.Node)
+		if p.blocker != nil {
+			delete(pm.away, p.blocker.Session.Node)
 		}
-		pm.o.Log.Debug("locked", "scope", p.scopes[0].String(), "paths", len(p.paths), "granted", a.Grant.Scopes, "wait", time.Since(p.Since).Round(time.Microsecond))
+		pm.o.Log.Debug("locked", "scope", p.scopes[0].String(), "paths", len(p.paths), "granted", a.Grant.Scopes, "wait", time.Since(p.since).Round(time.Microsecond))
 	case a.Err != nil:
 		pm.o.Log.Debug("a lock was not granted", "scope", p.scopes[0].String(), "cause", a.Err)
 		pm.drop(p)
 	default:
-		p.Blocker = a.Blocker
+		p.blocker = a.Blocker
 	}
 	pm.o.Loop.WakeIn(0)
 }
@@ -126,19 +140,21 @@ func (pm *Manager) answered(p *permit, a desk.Asked) {
 // Tend advances the permits. It runs before changes are published.
 func (pm *Manager) Tend(now time.Time) {
 	for _, p := range slices.Clone(pm.permits) {
-		switch waited := now.Sub(p.Since); {
+		switch waited := now.Sub(p.since); {
+		case p.caller != nil:
+			pm.tendCaller(p, now)
 		case p.loan != nil && p.grant == nil:
 			pm.awaitLoan(p, now)
-		case p.moves() && p.grant == nil && p.Blocker != nil && p.Blocker.Held && !p.Blocker.Delegation:
-			pm.o.Changes.UndoMove(p.from, p.to, p.Blocker) // otherwise some of its parts may still be published
+		case p.moves() && p.grant == nil && p.blocker != nil && p.blocker.Held && !p.blocker.Delegation:
+			pm.o.Changes.UndoMove(p.from, p.to, p.blocker) // otherwise some of its parts may still be published
 			pm.cancel(p)
 		case p.grant != nil, p.queued && pm.refusesUnder(p, now):
 		case p.blocked(now) && !p.parked && p.isNeedless(pm.locks):
 			pm.cancel(p)
-		case pm.AwaitsAbsentNode(&p.Request, now):
+		case pm.awaitsAbsentNode(p, now):
 			pm.waive(p)
 		case p.queued && waited >= lockAgain, !pm.locks.Sure() && waited >= lockPatience:
-			pm.o.Log.Debug("requesting a lock again", "scope", p.scopes[0].String(), "paths", len(p.paths), "behind", p.Blocker)
+			pm.o.Log.Debug("requesting a lock again", "scope", p.scopes[0].String(), "paths", len(p.paths), "behind", p.blocker)
 			pm.cancel(p)
 		case !p.queued && waited >= lockPatience:
 			pm.lockFree = now.Add(lockPatience)
