@@ -8,14 +8,14 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"resonate/locking"
+	"resonate/replica/internal/pathlist"
 )
 
 // fileName, in the state directory, lists the locks for which changes gather. Each has a line "ID KIND PATH", with
 // PATH quoted as in Go. The file need not survive a loss of power, which ends the commands, too.
-const fileName = "batches"
+const fileName, lineFormat = "batches", "%x %d %q\n"
 
 // A List belongs to a replica's loop.
 type List struct {
@@ -27,14 +27,13 @@ type List struct {
 // Load returns the batches that were open when the node with a state directory ended, together with more.
 func Load(state string, more map[locking.RequestID]locking.Scope, log *slog.Logger) *List {
 	l := &List{file: filepath.Join(state, fileName), log: log, open: make(map[locking.RequestID]locking.Scope)}
-	text, _ := os.ReadFile(l.file) // usually there is none
-	for line := range strings.Lines(string(text)) {
-		var id []byte
-		var s locking.Scope
-		if _, err := fmt.Sscanf(line, "%x %d %q\n", &id, &s.Kind, &s.Path); err == nil && len(id) == len(locking.RequestID{}) {
+	var id []byte
+	var s locking.Scope
+	_ = pathlist.Read(l.file, lineFormat, func() { // without the list, changes are published one by one
+		if len(id) == len(locking.RequestID{}) {
 			l.open[locking.RequestID(id)] = s
 		}
-	}
+	}, &id, &s.Kind, &s.Path)
 	maps.Copy(l.open, more)
 	return l
 }
@@ -72,7 +71,7 @@ func (l *List) Covers(path string) bool {
 func (l *List) save() {
 	var text []byte
 	for id, s := range l.open {
-		text = fmt.Appendf(text, "%x %d %q\n", id, s.Kind, s.Path)
+		text = fmt.Appendf(text, lineFormat, id, s.Kind, s.Path)
 	}
 	if err := os.WriteFile(l.file, text, 0o600); err != nil {
 		l.log.Debug("cannot save the list of changes made under locks", "cause", err)

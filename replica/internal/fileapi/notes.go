@@ -1,7 +1,6 @@
 package fileapi
 
 import (
-	"bytes"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -9,10 +8,11 @@ import (
 	"path/filepath"
 
 	"resonate/folder"
+	"resonate/replica/internal/pathlist"
 )
 
 // notesDir, in the state directory, has a file for each running request, with a line HASH PATH for each content.
-const notesDir = "puts"
+const notesDir, noteFormat = "puts", "%s %q\n"
 
 // note records that scripts are about to put contents. The function that it returns is called before they get
 // their answer.
@@ -20,7 +20,7 @@ func (s *Server) note(changes ...*Change) (answered func()) {
 	var text []byte
 	for _, c := range changes {
 		if c.File != nil {
-			text = fmt.Appendf(text, "%s %q\n", c.File.Blocks.Root(), c.Path)
+			text = fmt.Appendf(text, noteFormat, c.File.Blocks.Root(), c.Path)
 		}
 	}
 	name := filepath.Join(s.folder.State, notesDir, rand.Text())
@@ -42,13 +42,12 @@ func (s *Server) Unanswered(found func(path, content string)) (files []string) {
 	for _, n := range notes {
 		name := filepath.Join(dir, n.Name())
 		files = append(files, name)
-		text, _ := os.ReadFile(name)
-		for line := range bytes.Lines(text) {
-			var content, path string
-			if _, err := fmt.Sscanf(string(line), "%s %q", &content, &path); err == nil && folder.Allowed(path) == nil {
+		var content, path string
+		_ = pathlist.Read(name, noteFormat, func() {
+			if folder.Allowed(path) == nil {
 				found(path, content)
 			}
-		}
+		}, &content, &path)
 	}
 	return files
 }

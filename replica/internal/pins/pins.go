@@ -2,24 +2,21 @@
 package pins
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"resonate/durable"
 	"resonate/merkle"
+	"resonate/replica/internal/pathlist"
 )
 
 // fileName, in the node's state directory, has a line for each pinned path, quoted as in Go.
-const fileName = "pinned"
+const fileName, lineFormat = "pinned", "%q\n"
 
 // A Set is the pinned paths. A pin covers everything below its path. It is not safe for concurrent use.
 type Set struct {
@@ -47,14 +44,9 @@ const (
 // Load reads the pins from a state directory. It returns an empty Set with any error.
 func Load(state string, log *slog.Logger) (*Set, error) {
 	s := &Set{file: filepath.Join(state, fileName), log: log, pins: make(map[string]*pin)}
-	text, err := os.ReadFile(s.file)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	var path string
+	if err := pathlist.Read(s.file, lineFormat, func() { s.pins[path] = new(pin) }, &path); err != nil {
 		return s, fmt.Errorf("read the pins: %w", err)
-	}
-	for line := range strings.Lines(string(text)) {
-		if path, err := strconv.Unquote(strings.TrimSuffix(line, "\n")); err == nil {
-			s.pins[path] = new(pin)
-		}
 	}
 	return s, nil
 }
@@ -94,11 +86,11 @@ func (s *Set) Change(paths []string, pinned bool) (int, error) {
 }
 
 func (s *Set) save() error {
-	var text strings.Builder
+	var text []byte
 	for _, path := range s.List() {
-		text.WriteString(strconv.Quote(path) + "\n")
+		text = fmt.Appendf(text, lineFormat, path)
 	}
-	if err := durable.ReplaceFile(s.file, []byte(text.String())); err != nil {
+	if err := durable.ReplaceFile(s.file, text); err != nil {
 		return fmt.Errorf("save the pins: %w", err)
 	}
 	return nil

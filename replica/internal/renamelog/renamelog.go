@@ -9,10 +9,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 
 	"resonate/folder"
+	"resonate/replica/internal/pathlist"
 )
 
 // A Log belongs to a replica's loop. The zero value is empty; call Load before Add.
@@ -32,27 +31,13 @@ func (l *Log) Clear() {
 }
 
 // fileName has a line for each rename: both names, quoted as in Go, with a space between.
-const fileName = "renamed"
+const fileName, lineFormat = "renamed", "%q %q\n"
 
 // Load reads the renames of an earlier run.
 func (l *Log) Load(state string) error {
 	l.file = filepath.Join(state, fileName)
-	text, err := os.ReadFile(l.file)
-	if err != nil {
-		return folder.IgnoreMissing(err)
-	}
-	for line := range strings.Lines(string(text)) {
-		from, err := strconv.QuotedPrefix(line)
-		if err != nil {
-			continue
-		}
-		to := strings.TrimSpace(line[len(from):])
-		from, _ = strconv.Unquote(from)
-		if to, err := strconv.Unquote(to); err == nil { // else it was being written
-			l.renames = append(l.renames, [2]string{from, to})
-		}
-	}
-	return nil
+	var names [2]string
+	return pathlist.Read(l.file, lineFormat, func() { l.renames = append(l.renames, names) }, &names[0], &names[1])
 }
 
 // Add remembers a rename that is about to happen.
@@ -62,7 +47,7 @@ func (l *Log) Add(from, to string) error {
 		return err
 	}
 	defer f.Close()
-	if _, err := fmt.Fprintf(f, "%q %q\n", from, to); err != nil {
+	if _, err := fmt.Fprintf(f, lineFormat, from, to); err != nil {
 		return err
 	}
 	l.renames = append(l.renames, [2]string{from, to})
