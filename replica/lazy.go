@@ -10,12 +10,12 @@ import (
 	"syscall"
 	"time"
 
-	"resonate/replica/internal/cache"
-
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/cache"
+	"resonate/replica/internal/loop"
 	"resonate/replica/internal/pins"
 )
 
@@ -252,30 +252,30 @@ func (r *Replica) elsewhereBelow(dir string) bool {
 // RemoveElsewhere deletes a file whose content is not here. It returns false if there is none. It records the file as
 // being here, so that its absence is an ordinary deletion, also after a kill.
 func (r *Replica) RemoveElsewhere(path string) (was bool, err error) {
-	doErr := r.loop.Do(r.ctx, func() {
-		if was = r.isElsewhere(path); !was {
-			return
+	return loop.Call(r.ctx, r.loop, func() (bool, error) {
+		if !r.isElsewhere(path) {
+			return false, nil
 		}
 		e := r.tree.Get(path)
 		r.setDisk(path, index.Disk{Kind: merkle.File, Mode: e.Mode & r.folder.AppliedMode(), Size: e.Size, MTime: e.MTime}, nil)
-		if err = r.catalog.WriteAhead(); err != nil {
+		if err := r.catalog.WriteAhead(); err != nil {
 			r.dropDisk(path)
-			return
+			return true, err
 		}
 		r.scanPath(path, false)
+		return true, nil
 	})
-	return was, errors.Join(doErr, err)
 }
 
 // EmptyElsewhere replaces a file that is not downloaded by an empty one, which counts as a user's edit. It returns
 // false if there is no such file, or if its content is on its way.
 func (r *Replica) EmptyElsewhere(path string) (was bool, err error) {
-	doErr := r.loop.Do(r.ctx, func() {
-		if was = r.isElsewhere(path) && len(r.at(path).incoming) == 0 && r.at(path).demand == nil; was {
-			err = r.putEmpty(path, r.tree.Get(path))
+	return loop.Call(r.ctx, r.loop, func() (bool, error) {
+		if !r.isElsewhere(path) || len(r.at(path).incoming) > 0 || r.at(path).demand != nil {
+			return false, nil
 		}
+		return true, r.putEmpty(path, r.tree.Get(path))
 	})
-	return was, errors.Join(doErr, err)
 }
 
 // putEmpty creates an empty file for e, which is not downloaded. It records the size and mtime of e, so that the scan

@@ -2,11 +2,11 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"resonate/control"
+	"resonate/replica/internal/loop"
 )
 
 // Pinned implements control.Pinner.
@@ -36,25 +36,24 @@ func (r *Replica) Unpin(ctx context.Context, paths []string) (int, error) {
 }
 
 // changePins pins or unpins paths if all pass a check, and returns how many have changed.
-func (r *Replica) changePins(ctx context.Context, paths []string, pinned bool, check func(string) error) (n int, err error) {
-	doErr := r.loop.Do(ctx, func() {
+func (r *Replica) changePins(ctx context.Context, paths []string, pinned bool, check func(string) error) (int, error) {
+	return loop.Call(ctx, r.loop, func() (int, error) {
 		if !r.o.Lazy {
-			err = fmt.Errorf("all files are already on this disk, because the daemon runs without -lazy: %w", control.ErrBadArgument)
-			return
+			return 0, fmt.Errorf("all files are already on this disk, because the daemon runs without -lazy: %w", control.ErrBadArgument)
 		}
 		for _, path := range paths {
-			if err = check(path); err != nil {
-				return
+			if err := check(path); err != nil {
+				return 0, err
 			}
 		}
-		n, err = r.pins.Change(paths, pinned)
+		n, err := r.pins.Change(paths, pinned)
 		r.pins.Follow(r.tree, time.Now())
 		r.cache.Recount()
 		for _, path := range paths {
 			r.fetchPinned(path)
 		}
+		return n, err
 	})
-	return n, errors.Join(doErr, err)
 }
 
 // Whereabouts returns where the content of a path is: "here", "elsewhere" or "pinned".

@@ -29,23 +29,21 @@ func (r *Resolver) Resolve(ctx context.Context, path string, keep control.Keep) 
 	if err != nil {
 		return done, err
 	}
-	doErr := r.loop.Do(ctx, func() {
+	err = r.loop.Try(ctx, func() error {
 		for _, v := range c.Copies {
-			now := ""
-			if err = r.copyThere(v.Path); err == nil {
+			now, err := "", r.copyThere(v.Path)
+			if err == nil {
 				now, err = r.resolve(c.Path, v, keep)
 			}
 			if err != nil {
-				err = fmt.Errorf("resolve %s: %w", v.Path, err)
-				return
+				return fmt.Errorf("resolve %s: %w", v.Path, err)
 			}
 			done.Copies = append(done.Copies, control.ResolvedCopy{Path: v.Path, Now: now})
 		}
-	})
-	if doErr == nil && err == nil {
 		r.log.Info("conflict resolved", "path", c.Path, "keep", string(keep))
-	}
-	return done, errors.Join(doErr, err)
+		return nil
+	})
+	return done, err
 }
 
 // copyThere fails unless the conflict copy at path is on disk.
@@ -131,21 +129,22 @@ func (r *Resolver) ResolveMerged(ctx context.Context, c control.Conflict, merged
 	if err := r.writeMerged(temp, c.Path, merged); err != nil {
 		return done, fmt.Errorf("merge %s: %w", c.Path, err)
 	}
-	doErr := r.loop.Do(ctx, func() {
+	err = r.loop.Try(ctx, func() (err error) {
 		if err = errors.Join(r.stillIs(c.Path, c.Mine.Hash), r.stillIs(theirs.Path, theirs.Hash)); err != nil {
 			r.host.RemoveTemp("resolve.unneeded", temp)
-			return
+			return err
 		}
 		if err = r.host.Replace(temp, c.Path); err == nil {
 			err = r.host.Archive(theirs.Path, theirs.Path)
 		}
 		r.host.Decided(theirs.Path)
 		r.host.Decided(c.Path)
+		return err
 	})
-	if doErr == nil && err == nil {
+	if err == nil {
 		r.log.Info("conflict resolved", "path", c.Path, "keep", "merged")
 	}
-	return done, errors.Join(doErr, err)
+	return done, err
 }
 
 // stillIs checks that a file is as it was when its content was read.

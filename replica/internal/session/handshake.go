@@ -26,9 +26,8 @@ func (s *Manager) handshake(ctx context.Context, p *Peer) (_ *syncproto.Hello, e
 			err = fmt.Errorf("peer %s sent no greeting within %v: %w", p.ID.Short(), handshakeTime, err)
 		}
 	}()
-	var mine *syncproto.Hello
-	doErr := s.loop.Do(ctx, func() { mine, err = s.hello(p), s.host.Paused() })
-	if err = errors.Join(doErr, err); err != nil {
+	mine, err := loop.Call(ctx, s.loop, func() (*syncproto.Hello, error) { return s.hello(p), s.host.Paused() })
+	if err != nil {
 		return nil, err
 	}
 	if err := p.conn.Send(mine); err != nil {
