@@ -42,7 +42,7 @@ func (r *Replica) recorded(path string) check.Item {
 	if rec := r.catalog.Record(path); rec != nil {
 		it.Disk, it.Suspect = rec.Disk(), rec.Suspect
 	}
-	it.Ignored, it.Left = r.ignoresKnown(path) || r.isShelved(path), r.at(path).is(leftBehind)
+	it.Ignored, it.Left = r.catalog.IgnoresKnown(path) || r.isShelved(path), r.at(path).is(leftBehind)
 	it.HasBelow = it.Entry.IsDir() || it.Disk.Kind == merkle.Dir || r.tree.HasLive(path)
 	return it
 }

@@ -52,7 +52,7 @@ func (r *Replica) stuck() bool {
 	}
 	left := r.paths.count(inbound)
 	for _, p := range r.peers {
-		if left += p.Unacked(); p.Queued() > 0 || !p.AllUnacked(r.ignoresKnown) {
+		if left += p.Unacked(); p.Queued() > 0 || !p.AllUnacked(r.catalog.IgnoresKnown) {
 			return false
 		}
 	}

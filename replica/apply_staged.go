@@ -8,6 +8,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
 )
 
 // A peer's new directory is staged: this node gathers all that is announced below it, a worker writes it as a temporary
@@ -76,7 +77,7 @@ func (r *Replica) stagedParent(in *incoming) *stagedDir {
 // bypassStaged notes that in is applied apart from its stagedDir. After a rule file, all other paths are too.
 func (r *Replica) bypassStaged(in *incoming) {
 	b := r.stagedParent(in)
-	if isRuleFile(in.path) {
+	if catalog.IsRuleFile(in.path) {
 		r.dissolveStaged(b)
 		return
 	}

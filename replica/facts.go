@@ -9,6 +9,7 @@ import (
 	"resonate/beneath"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
 )
 
 // This file gathers the facts from which reconcile.Next decides the next step of a path. It changes nothing.
@@ -57,7 +58,7 @@ func (r *Replica) incomingFacts(p *pathState, in *incoming, now time.Time) recon
 	// A peer with the same tree as this node no longer has the version.
 	connected := func(from *peer) bool { return r.peers[from.ID] == from && !(lost && from.Root == r.tree.Root().State) }
 	t := reconcile.Told{
-		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: isRuleFile(in.path), Age: now.Sub(in.came),
+		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: catalog.IsRuleFile(in.path), Age: now.Sub(in.came),
 		Followed: len(p.incoming) > 1, Orphaned: in.temp == "" && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
 		Untold: len(in.from) == 0, Lost: lost, Sourceless: lost && r.hasNoSource(in),
 		Fetching: in.fetching, Fetched: in.temp != "", Along: int64(len(in.data)) == in.theirs.Size,

@@ -30,46 +30,14 @@ func (r *Replica) ignoredBy(path string, isDir bool) (ignore.Rule, bool) {
 	return r.rules.Match(path, isDir)
 }
 
-// ignores reports whether a path is ignored here. Either a rule matches it, or it is a rule file that stayed behind,
-// with the files it ignores, in a directory that was deleted elsewhere.
-func (r *Replica) ignores(path string, isDir bool) bool {
-	return r.rules.Ignored(path, isDir) || (isRuleFile(path) && r.staysBehind(path))
-}
-
-func isRuleFile(path string) bool {
-	return path == ignore.Name || strings.HasSuffix(path, "/"+ignore.Name)
-}
-
-// staysBehind reports whether the directory of path is still on disk, although it is deleted in the tree.
-func (r *Replica) staysBehind(path string) bool {
-	dir, _ := merkle.SplitPath(path)
-	if dir == "" || r.catalog.CurrentDisk(dir).Kind != merkle.Dir {
-		return false
-	}
-	e := r.tree.Get(dir)
-	return !e.Live() && (e != nil || r.at(dir).is(leftBehind))
-}
-
-// ignoresKnown reports whether a path is ignored. It takes the kind from the record, or else from the entry.
-func (r *Replica) ignoresKnown(path string) bool {
-	kind := merkle.Kind(0)
-	if rec := r.catalog.Record(path); rec != nil {
-		kind = rec.Disk().Kind
-	}
-	if kind == 0 {
-		if e := r.tree.Get(path); e != nil {
-			kind = e.Kind
-		}
-	}
-	return r.ignores(path, kind == merkle.Dir)
-}
+func (r *Replica) ignores(path string, isDir bool) bool { return r.catalog.Ignores(path, isDir) }
 
 // ignoresIncoming reports whether the path of a peer's version is ignored here.
 func (r *Replica) ignoresIncoming(in *incoming) bool {
 	if in.theirs.Live() {
 		return r.rules.Ignored(in.path, in.theirs.IsDir())
 	}
-	return r.ignoresKnown(in.path)
+	return r.catalog.IgnoresKnown(in.path)
 }
 
 // foundIgnored handles an ignored path that exists on disk.
@@ -79,7 +47,7 @@ func (r *Replica) foundIgnored(path string, info beneath.Info, scan bool) {
 	} else if len(r.at(path).incoming) == 0 {
 		r.problem(path, "", "")
 	}
-	if have := r.catalog.CurrentDisk(path).Kind; have != 0 && (have == merkle.Dir) != (info.Kind == beneath.Dir) && !r.ignoresKnown(path) {
+	if have := r.catalog.CurrentDisk(path).Kind; have != 0 && (have == merkle.Dir) != (info.Kind == beneath.Dir) && !r.catalog.IgnoresKnown(path) {
 		r.foundMissing(path, scan) // an ignored file of another kind has replaced the synced one
 		return
 	}
@@ -113,7 +81,7 @@ func (r *Replica) markIgnored(path string) {
 func (r *Replica) missingIgnored(path string) bool {
 	r.noteLeftShrank(path)
 	rec := r.catalog.Record(path)
-	if r.ignoresKnown(path) {
+	if r.catalog.IgnoresKnown(path) {
 		r.markIgnored(path)
 		r.resume(path)
 		return true
@@ -295,14 +263,14 @@ func (r *Replica) ignoresChange(c *change) bool {
 	if c.attrs != nil {
 		return r.ignores(c.path, c.attrs.Kind == merkle.Dir)
 	}
-	return r.ignoresKnown(c.path)
+	return r.catalog.IgnoresKnown(c.path)
 }
 
 // ignoresPart reports whether a path at or below from is ignored here, or would be after a move to to ("": no move). An
 // operation on the whole subtree is then applied, or announced, path by path.
 func (r *Replica) ignoresPart(from, to string) bool {
 	is := func(path string, isDir bool) bool {
-		return r.ignoresKnown(path) || (to != "" && r.rules.Ignored(to+path[len(from):], isDir))
+		return r.catalog.IgnoresKnown(path) || (to != "" && r.rules.Ignored(to+path[len(from):], isDir))
 	}
 	found := is(from, r.tree.Get(from).IsDir())
 	for path, e := range r.tree.All(from) {

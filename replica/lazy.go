@@ -313,7 +313,7 @@ func (r *Replica) WouldIgnore(from, to string) (would bool) {
 		_, name := merkle.SplitPath(to)
 		would = r.rules.Ignored(to, r.tree.Get(from).IsDir()) || folder.RulesDependOn(name) // rules must be on the disk, too
 		for path, e := range r.tree.All(from) {
-			would = would || e.Live() && !r.ignoresKnown(path) && r.rules.Ignored(to+path[len(from):], e.IsDir())
+			would = would || e.Live() && !r.catalog.IgnoresKnown(path) && r.rules.Ignored(to+path[len(from):], e.IsDir())
 		}
 	})
 	return would || err != nil

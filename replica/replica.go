@@ -281,7 +281,8 @@ func Open(o Options) (*Replica, error) {
 // initState makes the catalog, the features and the empty tables of the loop's state.
 func (r *Replica) initState() {
 	r.catalog = catalog.New(catalog.Options{
-		Self: r.self, SendOnly: r.o.Mode == Send, Root: r.root, Loop: r.loop, Host: catalogHost{r}, Log: r.log,
+		Self: r.self, SendOnly: r.o.Mode == Send, Root: r.root, Rules: r.rules, Loop: r.loop, Host: catalogHost{r}, Log: r.log,
+		LeftBehind: func(dir string) bool { return r.at(dir).is(leftBehind) },
 	})
 	r.tree = &r.catalog.Tree
 	r.marks = marks.New(r.folder, r.catalog, r.loop, marksHost{r}, r.log)

@@ -8,6 +8,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/replica/internal/catalog"
 )
 
 // An event of a path, an event of a directory above it, or a scan shows that a known path is gone.
@@ -28,7 +29,7 @@ func (r *Replica) foundMissingBelow(path string, scan bool) {
 }
 
 func (r *Replica) missing(path string, scan bool) {
-	if dir, _ := merkle.SplitPath(path); isRuleFile(path) && r.refreshRules(dir) {
+	if dir, _ := merkle.SplitPath(path); catalog.IsRuleFile(path) && r.refreshRules(dir) {
 		return
 	}
 	r.endRest(path)

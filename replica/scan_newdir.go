@@ -9,6 +9,7 @@ import (
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/session"
 )
 
@@ -64,7 +65,7 @@ func (r *Replica) mayReadWhole(dir string) bool {
 
 // add adds a path that is not a directory.
 func (d *newDir) add(r *Replica, s statResult) {
-	if s.info.Kind != beneath.File || s.info.Size > maxStagedFile || s.info.Links > 1 || isRuleFile(s.path) || r.ignores(s.path, false) {
+	if s.info.Kind != beneath.File || s.info.Size > maxStagedFile || s.info.Links > 1 || catalog.IsRuleFile(s.path) || r.ignores(s.path, false) {
 		d.others = append(d.others, s)
 		return
 	}

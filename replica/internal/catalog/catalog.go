@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/loop"
@@ -46,9 +47,12 @@ type Options struct {
 	Self     merkle.NodeID
 	SendOnly bool          // the node takes no changes from peers
 	Root     *beneath.Root // for the labels at which tests inject faults
+	Rules    *folder.Rules
 	Loop     *loop.Loop
 	Host     Host
 	Log      *slog.Logger
+
+	LeftBehind func(dir string) bool // whether a directory stays on disk, although a peer has deleted it
 }
 
 // A Catalog is the tree and the records of one folder. The zero value is an empty catalog that cannot commit.

@@ -1,0 +1,43 @@
+package catalog
+
+import (
+	"strings"
+
+	"resonate/ignore"
+	"resonate/merkle"
+)
+
+// Ignores reports whether a path is ignored here. Either a rule matches it, or it is a rule file that stayed behind,
+// with the files it ignores, in a directory that was deleted elsewhere.
+func (cat *Catalog) Ignores(path string, isDir bool) bool {
+	return cat.o.Rules.Ignored(path, isDir) || (IsRuleFile(path) && cat.staysBehind(path))
+}
+
+// IsRuleFile reports whether a path is a file of ignore rules.
+func IsRuleFile(path string) bool {
+	return path == ignore.Name || strings.HasSuffix(path, "/"+ignore.Name)
+}
+
+// staysBehind reports whether the directory of path is still on disk, although it is deleted in the tree.
+func (cat *Catalog) staysBehind(path string) bool {
+	dir, _ := merkle.SplitPath(path)
+	if dir == "" || cat.CurrentDisk(dir).Kind != merkle.Dir {
+		return false
+	}
+	e := cat.Tree.Get(dir)
+	return !e.Live() && (e != nil || cat.o.LeftBehind(dir))
+}
+
+// IgnoresKnown reports whether a path is ignored. It takes the kind from the record, or else from the entry.
+func (cat *Catalog) IgnoresKnown(path string) bool {
+	kind := merkle.Kind(0)
+	if rec := cat.Record(path); rec != nil {
+		kind = rec.Disk().Kind
+	}
+	if kind == 0 {
+		if e := cat.Tree.Get(path); e != nil {
+			kind = e.Kind
+		}
+	}
+	return cat.Ignores(path, kind == merkle.Dir)
+}
