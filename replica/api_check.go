@@ -4,13 +4,10 @@ import (
 	"context"
 	"time"
 
-	"resonate/beneath"
 	"resonate/control"
 	"resonate/folder"
-	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/check"
-	"resonate/replica/internal/evidence"
 )
 
 // Check implements control.Daemon.
@@ -27,40 +24,16 @@ func CheckAlone(ctx context.Context, o Options, how control.CheckOptions, report
 		return err
 	}
 	defer p.Close()
-	r := &Replica{o: o, log: o.Log, folder: p, root: p.Root, rules: p.Rules, self: p.Marker.Node}
-	r.initState()
-	if err := r.marks.Load(); err != nil {
-		return err
-	}
-	defer r.marks.Close()
-	return check.RunAlone(ctx, check.Request{Folder: p, Catalog: r.catalog, Log: r.log, Options: how, Report: report}, checkHost{r})
-}
-
-// recorded returns what is known of a path.
-func (r *Replica) recorded(path string) check.Item {
-	it := check.Item{Path: path, Entry: r.tree.Get(path)}
-	if rec := r.catalog.Record(path); rec != nil {
-		it.Disk, it.Suspect = rec.Disk(), rec.Suspect
-	}
-	it.Ignored, it.Left = r.catalog.IgnoresKnown(path) || r.isShelved(path), r.at(path).is(leftBehind)
-	it.HasBelow = it.Entry.IsDir() || it.Disk.Kind == merkle.Dir || r.tree.HasLive(path)
-	return it
+	return check.RunAlone(ctx, check.Request{Folder: p, Log: o.Log, Options: how, Report: report})
 }
 
 // A checkHost is a replica as package check needs it.
 type checkHost struct{ r *Replica }
 
-func (h checkHost) Recorded(path string) check.Item             { return h.r.recorded(path) }
-func (h checkHost) Ignores(path string, isDir bool) bool        { return h.r.ignores(path, isDir) }
-func (h checkHost) BusyWriting(path string) bool                { return h.r.busyWriting(path) }
-func (h checkHost) Touched(d index.Disk, now beneath.Info) bool { return evidence.TouchedSince(d, now) }
-func (h checkHost) Scanned() bool                               { return h.r.scanned }
-func (h checkHost) Scanning() bool                              { return h.r.scans > 0 || len(h.r.rescan) > 0 }
-func (h checkHost) FlushEvents(ctx context.Context) error       { return h.r.watcher.Flush(ctx) }
-func (h checkHost) RecordChanged(path string)                   { h.r.markChanged(path) }
-func (h checkHost) Load(path string, rec index.Record)          { h.r.loadPath(path, rec) }
-func (h checkHost) Loaded()                                     { h.r.findLeft() }
-func (h checkHost) Save(path string) index.Change               { return h.r.savePath(path) }
+func (h checkHost) Scanned() bool                         { return h.r.scanned }
+func (h checkHost) Scanning() bool                        { return h.r.scans > 0 || len(h.r.rescan) > 0 }
+func (h checkHost) FlushEvents(ctx context.Context) error { return h.r.watcher.Flush(ctx) }
+func (h checkHost) RecordChanged(path string)             { h.r.markChanged(path) }
 
 func (h checkHost) Settled(path string) bool {
 	p := h.r.at(path)

@@ -77,7 +77,7 @@ func (r *Replica) readDoubted() {
 	}
 	list := make([]*check.Doubt, 0, r.paths.count(inDoubt))
 	for path := range r.paths.with(inDoubt) {
-		it := &check.Doubt{Item: r.recorded(path)}
+		it := &check.Doubt{Item: check.Recorded(r.catalog, path)}
 		if it.Ignored || r.at(path).held != nil || !it.Entry.Live() || it.Entry.Kind != merkle.File || it.Disk.Kind != merkle.File {
 			r.trust(path)
 			continue

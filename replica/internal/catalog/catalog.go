@@ -52,7 +52,7 @@ type Options struct {
 	Host     Host
 	Log      *slog.Logger
 
-	LeftBehind func(dir string) bool // whether a directory stays on disk, although a peer has deleted it
+	LeftBehind func(dir string) bool // see IsLeftBehind
 }
 
 // A Catalog is the tree and the records of one folder. The zero value is an empty catalog that cannot commit.

@@ -28,6 +28,9 @@ func (cat *Catalog) staysBehind(path string) bool {
 	return !e.Live() && (e != nil || cat.o.LeftBehind(dir))
 }
 
+// IsLeftBehind reports whether a directory stays on disk, although a peer has deleted it.
+func (cat *Catalog) IsLeftBehind(dir string) bool { return cat.o.LeftBehind(dir) }
+
 // IgnoresKnown reports whether a path is ignored. It takes the kind from the record, or else from the entry.
 func (cat *Catalog) IgnoresKnown(path string) bool {
 	kind := merkle.Kind(0)

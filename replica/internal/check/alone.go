@@ -12,12 +12,19 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/marks"
 )
 
 // RunAlone opens the index of a folder on which no daemon runs, and checks both. The caller has claimed the folder.
-func RunAlone(ctx context.Context, q Request, r Offline) (err error) {
-	c := newChecker(ctx, q, r)
-	c.offline, c.left = r, make(map[string][]index.Intent)
+func RunAlone(ctx context.Context, q Request) (err error) {
+	if err := marks.New(q.Folder, nil, nil, nil, q.Log).Load(); err != nil { // so that marked files show their own modes
+		return err
+	}
+	q.Catalog = catalog.New(catalog.Options{Rules: q.Folder.Rules, LeftBehind: func(dir string) bool {
+		return q.Catalog.LastDisk(dir).Kind == merkle.Dir && !q.Catalog.Tree.Get(dir).Live()
+	}})
+	c := newChecker(ctx, q)
+	c.left, c.held = make(map[string][]index.Intent), make(map[string]bool)
 	c.loop = func(f func()) error { f(); return context.Cause(ctx) }
 	readable, err := c.openAlone()
 	if c.index != nil {
@@ -62,13 +69,14 @@ func (c *checker) openAlone() (readable bool, err error) {
 // loadAlone loads the records, and reports those that cannot be read.
 func (c *checker) loadAlone() error {
 	flaws, err := c.index.Verify(func(path string, rec index.Record, _ merkle.BlockList) error {
-		c.offline.Load(path, rec)
+		if c.catalog.Load(path, rec); rec.Held {
+			c.held[path] = true
+		}
 		return context.Cause(c.ctx)
 	})
 	if err != nil {
 		return err
 	}
-	c.offline.Loaded()
 	intents, err := index.ReadIntents(filepath.Join(c.folder.State, "intents"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -22,24 +22,11 @@ import (
 // MakeReadable is the remedy for a file or directory that cannot be read.
 const MakeReadable = "make it readable for this user"
 
-// A Host is what every check needs of a replica. Its methods are called on the loop, if there is one.
-type Host interface {
-	// Recorded returns what is known of a path.
-	Recorded(path string) Item
-	// Ignores reports whether a path is ignored.
-	Ignores(path string, isDir bool) bool
-	// BusyWriting reports whether a program has a file open for writing.
-	BusyWriting(path string) bool
-	// Settled reports whether no change and no peer's version is under way at a path.
-	Settled(path string) bool
-	// Touched reports whether a file's ctime shows a change since it was recorded. Any goroutine may call it.
-	Touched(recorded index.Disk, now beneath.Info) bool
-}
-
 // A Daemon is a running replica. All methods but FlushEvents are called on its loop. Each Repair method returns what
 // it has done, in words, and whether that repairs the difference.
 type Daemon interface {
-	Host
+	// Settled reports whether no change and no peer's version is under way at a path.
+	Settled(path string) bool
 	// Scanned reports whether the first scan of the folder has ended.
 	Scanned() bool
 	// Scanning reports whether a scan is running or due.
@@ -56,21 +43,10 @@ type Daemon interface {
 	RepairChange(it Item) (done string, repaired bool)
 }
 
-// An Offline is a replica that does not run, and whose catalog is empty at first.
-type Offline interface {
-	Host
-	// Load puts a record of the index into the catalog.
-	Load(path string, rec index.Record)
-	// Loaded is called after the last Load.
-	Loaded()
-	// Save returns what the index is to store for a path.
-	Save(path string) index.Change
-}
-
 // A Request is a check of one folder.
 type Request struct {
 	Folder  *folder.Folder
-	Catalog *catalog.Catalog
+	Catalog *catalog.Catalog // nil for RunAlone
 	Log     *slog.Logger
 	Options control.CheckOptions
 	Report  func(control.CheckReport) error // gets the differences, the progress, and at last the summary
@@ -88,12 +64,11 @@ type checker struct {
 	o       control.CheckOptions
 	report  func(control.CheckReport) error
 
-	host    Host
-	daemon  Daemon               // nil in RunAlone
-	offline Offline              // nil in Run
-	loop    func(f func()) error // runs f where the replica's state may be used
+	daemon Daemon               // nil in RunAlone
+	loop   func(f func()) error // runs f where the replica's state may be used
 
 	left  map[string][]index.Intent // by path: the intents that are not in the index yet
+	held  map[string]bool           // in RunAlone: the paths whose changes the daemon holds
 	moved []string                  // sources and targets of moves that are not in the index yet
 	fixes []index.Change            // what RunAlone commits at its end
 
@@ -106,16 +81,16 @@ type checker struct {
 	broken error // the error of report while a file was being read
 }
 
-func newChecker(ctx context.Context, q Request, host Host) *checker {
+func newChecker(ctx context.Context, q Request) *checker {
 	return &checker{
 		ctx: ctx, folder: q.Folder, root: q.Folder.Root, catalog: q.Catalog, tree: &q.Catalog.Tree, log: q.Log,
-		o: q.Options, report: q.Report, host: host, begun: time.Now(),
+		o: q.Options, report: q.Report, begun: time.Now(),
 	}
 }
 
 // Run checks the index x and the folder of a running replica, whose loop is l.
 func Run(ctx context.Context, q Request, x *index.Index, l *loop.Loop, d Daemon) error {
-	c := newChecker(ctx, q, d)
+	c := newChecker(ctx, q)
 	c.index, c.daemon, c.loop = x, d, func(f func()) error { return l.Do(ctx, f) }
 	if err := c.until(d.Scanned); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/replica/internal/evidence"
 )
 
 // checkPage is how many names of a directory are compared at a time.
@@ -104,7 +105,7 @@ func (c *checker) page(dir string, names []string) (dirs []string, err error) {
 		items := make([]Item, 0, len(part))
 		if err := c.loop(func() {
 			for _, name := range part {
-				items = append(items, c.host.Recorded(merkle.Join(dir, name)))
+				items = append(items, Recorded(c.catalog, merkle.Join(dir, name)))
 			}
 		}); err != nil {
 			return nil, err
@@ -197,11 +198,11 @@ func (c *checker) catchUp() error {
 // a writer first, so that what it sees afterwards is finished.
 func (c *checker) lookAgain(path string) (it Item, settled bool, err error) {
 	err = c.loop(func() {
-		busy := c.host.BusyWriting(path)
-		it = c.host.Recorded(path)
+		busy, failed := c.root.BusyWriting(path)
+		it = Recorded(c.catalog, path)
 		it.stat(c.root)
-		it.Ignored = it.Ignored || c.host.Ignores(path, it.Info.Kind == beneath.Dir)
-		settled = !busy && c.host.Settled(path)
+		it.Ignored = it.Ignored || c.catalog.Ignores(path, it.Info.Kind == beneath.Dir)
+		settled = (!busy || failed != nil) && (c.daemon == nil || c.daemon.Settled(path))
 	})
 	return it, settled, err
 }
@@ -234,7 +235,7 @@ func (c *checker) file(it Item) error {
 		}
 		f := &finding{"content", "content " + now.Entry.Content.String(),
 			"content " + now.Content.Root().String() + ", although size and modification time are unchanged"}
-		if c.host.Touched(now.Disk, now.Info) { // a program has written to it, and restored its mtime
+		if evidence.TouchedSince(now.Disk, now.Info) { // a program has written to it, and restored its mtime
 			f.what = "changed"
 		}
 		return c.found(now, f)

@@ -11,7 +11,19 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/metadata"
 )
+
+// Recorded returns what a catalog has of a path.
+func Recorded(cat *catalog.Catalog, path string) Item {
+	it := Item{Path: path, Entry: cat.Tree.Get(path), Left: cat.IsLeftBehind(path)}
+	if rec := cat.Record(path); rec != nil {
+		it.Disk, it.Suspect = rec.Disk(), rec.Suspect
+	}
+	it.Ignored = cat.IgnoresKnown(path) || it.Disk.Kind == 0 && metadata.IsShelved(it.Disk)
+	it.HasBelow = it.Entry.IsDir() || it.Disk.Kind == merkle.Dir || cat.Tree.HasLive(path)
+	return it
+}
 
 // An Item is one path as it is recorded and as it is on disk.
 type Item struct {

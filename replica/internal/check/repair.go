@@ -55,7 +55,7 @@ func (c *checker) repairList(it Item, d *control.Difference) error {
 		if c.daemon != nil {
 			c.daemon.RecordChanged(it.Path)
 		} else {
-			c.fixes = append(c.fixes, c.offline.Save(it.Path))
+			c.fixes = append(c.fixes, c.catalog.Stored(it.Path, c.held[it.Path]))
 		}
 		d.Repair, d.Mended = "rebuilt from the file", true
 	})
@@ -81,6 +81,6 @@ func (c *checker) repairAlone(it Item, d *control.Difference) {
 		d.Repair, d.Mended = "sent as a change when the daemon starts", true
 		return
 	}
-	c.fixes = append(c.fixes, c.offline.Save(it.Path))
+	c.fixes = append(c.fixes, c.catalog.Stored(it.Path, c.held[it.Path]))
 	d.Mended = true
 }
