@@ -54,7 +54,7 @@ func (h conflictsHost) Replace(temp, path string) error         { return h.r.put
 func (h conflictsHost) RemoveTemp(l beneath.Label, temp string) { h.r.temps.RemoveOrRetry(l, temp) }
 
 func (h conflictsHost) NodeName(short string) string {
-	for _, m := range h.r.cluster.List() {
+	for _, m := range h.r.Members().List() {
 		if n := merkle.NodeID(m.ID); n.Short() == short {
 			return cmp.Or(m.Name, h.r.sessions.NameOf(n))
 		}

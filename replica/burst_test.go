@@ -32,7 +32,7 @@ const escapes = 101
 func (n *node) atOnce(do func()) {
 	n.t.Helper()
 	n.inLoop(func(r *Replica) {
-		r.drainWait = patience
+		r.guard.drainWait = patience
 		do()
 	})
 }

@@ -31,8 +31,8 @@ func (r *Replica) freeMemory(now time.Time) {
 	r.bases.Shrink()
 	r.sessions.Shrink()
 	r.arriving = shrunk(r.arriving)
-	if len(r.hashQueue)+len(r.scanQueue) == 0 {
-		r.hashQueue, r.scanQueue = nil, nil
+	if len(r.eventLane.jobs)+len(r.scanLane.jobs) == 0 {
+		r.eventLane.jobs, r.scanLane.jobs = nil, nil
 	}
 	r.loop.Go(func() {
 		r.index.Unmap()

@@ -23,11 +23,6 @@ import (
 // but not on this disk, like an ignored file. Its absence is not a deletion. Its record says only that nothing is
 // there, so a run without -lazy, or an earlier release, fetches it like any missing file.
 
-// demanding is the loop's state of files that programs wait for.
-type demanding struct {
-	pins *pins.Set
-}
-
 // A demand is a file whose content programs wait for.
 type demand struct {
 	users int

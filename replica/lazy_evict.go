@@ -41,7 +41,7 @@ func (h cacheHost) MayEvict(path string, e *merkle.Entry) bool {
 
 func (h cacheHost) Evict(path string) error {
 	r := h.r
-	c := r.cacheMount.Load()
+	c := r.mount.cache.Load()
 	if c == nil {
 		return r.evict(path)
 	}
@@ -96,7 +96,7 @@ func (r *Replica) evict(path string) error {
 		return errInUse
 	}
 	r.temps.RemoveOrRetry("evict.remove", temp)
-	if dir, _ := merkle.SplitPath(path); r.catalog.Record(dir) != nil && r.catalog.Record(dir).DirMTime() != 0 && r.cacheMount.Load() == nil {
+	if dir, _ := merkle.SplitPath(path); r.catalog.Record(dir) != nil && r.catalog.Record(dir).DirMTime() != 0 && r.mount.cache.Load() == nil {
 		r.paths.mark(dir, mtimeDue)
 	}
 	return nil

@@ -19,18 +19,18 @@ type Cache interface {
 // CacheIn registers the Cache that a lazy node notifies.
 func (r *Replica) CacheIn(c Cache) {
 	if r.o.Lazy {
-		r.cacheMount.Store(&c)
+		r.mount.cache.Store(&c)
 	}
 }
 
 // isHiddenDownload reports whether in fetches the synced version of a file, and a mount hides that.
 func isHiddenDownload(r *Replica, in *incoming) bool {
-	return r.cacheMount.Load() != nil && in.own && in.theirs.Kind == merkle.File
+	return r.mount.cache.Load() != nil && in.own && in.theirs.Kind == merkle.File
 }
 
 // beginDownload notifies the mount that a file which is not downloaded is about to be put on the disk.
 func beginDownload(r *Replica, path string) (done func(placed bool)) {
-	if c := r.cacheMount.Load(); c != nil && r.catalog.LastDisk(path).Kind == 0 && r.at(path).held == nil {
+	if c := r.mount.cache.Load(); c != nil && r.catalog.LastDisk(path).Kind == 0 && r.at(path).held == nil {
 		return (*c).Download(path)
 	}
 	return func(bool) {}
@@ -38,14 +38,14 @@ func beginDownload(r *Replica, path string) (done func(placed bool)) {
 
 // noteMovedFar notifies the mount if a renamed file is not downloaded. The tree already has the new name.
 func noteMovedFar(r *Replica, from, to string) {
-	if r.cacheMount.Load() != nil && to != "" && r.catalog.LastDisk(from).Kind == 0 && r.isElsewhere(to) {
+	if r.mount.cache.Load() != nil && to != "" && r.catalog.LastDisk(from).Kind == 0 && r.isElsewhere(to) {
 		notifyMovedFar(r, from, to, r.tree.Get(to))
 	}
 }
 
 // notifyMovedFar notifies the mount that the file e, which is not downloaded, has been renamed.
 func notifyMovedFar(r *Replica, from, to string, e *merkle.Entry) {
-	if c := r.cacheMount.Load(); c != nil {
+	if c := r.mount.cache.Load(); c != nil {
 		(*c).MovedFar(from, to, e.Mode&r.folder.AppliedMode(), e.Size, e.MTime)
 	}
 }

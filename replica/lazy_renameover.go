@@ -54,8 +54,8 @@ func (t *renameOver) run(ctx context.Context) (err error) {
 // asMount lets changes be published without a lock until end is called. The mount has a Hold for them, which has no
 // lock if the leader or the lock holder has gone away.
 func (r *Replica) asMount() (end func()) {
-	r.forMount = r.o.Partition != ReadOnly
-	return func() { r.forMount = false }
+	r.mount.unlocked = r.o.Partition != ReadOnly
+	return func() { r.mount.unlocked = false }
 }
 
 // try does the rename, unless something must be published or locked first.

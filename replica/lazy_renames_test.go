@@ -23,7 +23,7 @@ func TestRenamedElsewhere(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			a, b := newNode(t, "a", tree{"f": "one", "d/x": "two", "d/y/long": long, "stays": "three"}), startLazy(t, "b")
-			a.tune = func(r *Replica) { r.noSearch = row.old }
+			a.tune = func(r *Replica) { r.search.noSearch = row.old }
 			a.start()
 			w := connect(a, b)
 			until(t, "b knows all names", func() bool {

@@ -15,18 +15,18 @@ import (
 // the content by its hash: in its own folder and history, and then in those of its peers. It gives the version up when
 // every member that can have the content has answered that it has not.
 
-// searching is the loop's state of these searches.
-type searching struct {
+// searchState is the loop's state of these searches.
+type searchState struct {
 	sought   map[merkle.Hash]string // the files in the folder whose contents are on their way to other paths
 	listAt   time.Time              // the earliest time to rebuild sought
 	searched map[merkle.Hash]string // the files that searches of peers have found
-	search   folder.HistorySearch
+	history  folder.HistorySearch
 	noSearch bool // for tests: behave like a release that does not search
 }
 
 const (
 	searchTries = 4    // after this many failed fetches, peers are asked to search
-	maxSearched = 1024 // entries of searching.searched
+	maxSearched = 1024 // entries of searchState.searched
 )
 
 // onlyLazyAnnounced reports whether no node that keeps all contents has announced a version.
@@ -36,7 +36,7 @@ func (r *Replica) onlyLazyAnnounced(in *incoming) bool {
 
 // searchContent is called when a fetch has found no source. The version waits until the search has ended.
 func (r *Replica) searchContent(in *incoming) {
-	if r.noSearch || !r.onlyLazyAnnounced(in) || len(in.from) == 0 && !r.o.Lazy {
+	if r.search.noSearch || !r.onlyLazyAnnounced(in) || len(in.from) == 0 && !r.o.Lazy {
 		return
 	}
 	e, failed := in.theirs, in.kept
@@ -53,7 +53,7 @@ func (r *Replica) searchContent(in *incoming) {
 	in.kept, in.fetching = "", true
 	r.loop.Go(func() {
 		var lacking []merkle.NodeID
-		file, blocks := r.search.Find(r.ctx, r.folder, e.Size, e.Content)
+		file, blocks := r.search.history.Find(r.ctx, r.folder, e.Size, e.Content)
 		for i := 0; i < len(ask) && blocks == nil; i++ {
 			var err error
 			if blocks, err = r.receiver.Search(ask[i].Source, in.path, e.Attributes); errors.Is(err, syncproto.ErrGone) {
@@ -75,16 +75,16 @@ func (r *Replica) searchContent(in *incoming) {
 
 // soughtFile returns a file in the folder that has a content which is on its way in, or "".
 func (r *Replica) soughtFile(content merkle.Hash) string {
-	if now := time.Now(); now.After(r.listAt) { // one walk serves all the files of a renamed directory
-		r.sought = make(map[merkle.Hash]string)
+	if now := time.Now(); now.After(r.search.listAt) { // one walk serves all the files of a renamed directory
+		r.search.sought = make(map[merkle.Hash]string)
 		for path, e := range r.tree.All("") {
 			if e.Kind == merkle.File && len(r.arriving[e.Content]) > 0 && r.catalog.CurrentDisk(path).Kind == merkle.File {
-				r.sought[e.Content] = path
+				r.search.sought[e.Content] = path
 			}
 		}
-		r.listAt = time.Now().Add(max(50*time.Millisecond, scanRest*time.Since(now)))
+		r.search.listAt = time.Now().Add(max(50*time.Millisecond, scanRest*time.Since(now)))
 	}
-	path := r.sought[content]
+	path := r.search.sought[content]
 	if e := r.tree.Get(path); path == "" || !e.Live() || e.Content != content {
 		return ""
 	}
@@ -109,7 +109,7 @@ var errChanging = errors.New("the file is being changed")
 // Search implements blockserver.Host.
 func (h blocksHost) Search(content merkle.Hash, size int64) error {
 	r, file, outcome := h.r, "", syncproto.ErrGone
-	if r.noSearch {
+	if r.search.noSearch {
 		return nil
 	}
 	err := r.loop.Do(r.ctx, func() {
@@ -129,15 +129,15 @@ func (h blocksHost) Search(content merkle.Hash, size int64) error {
 		}
 	})
 	if err == nil && file == "" {
-		file, _ = r.search.Find(r.ctx, r.folder, size, content)
+		file, _ = r.search.history.Find(r.ctx, r.folder, size, content)
 	}
 	if err = errors.Join(err, r.ctx.Err()); err != nil || file == "" {
 		return cmp.Or(err, outcome)
 	}
 	return r.loop.Do(r.ctx, func() {
-		if r.searched == nil || len(r.searched) >= maxSearched {
-			r.searched = make(map[merkle.Hash]string)
+		if r.search.searched == nil || len(r.search.searched) >= maxSearched {
+			r.search.searched = make(map[merkle.Hash]string)
 		}
-		r.searched[content] = file
+		r.search.searched[content] = file
 	})
 }

@@ -29,7 +29,7 @@ func (r *Replica) UseLocks(d *desk.Desk) {
 
 // sharesLocks reports whether the cluster has another member, which locks must keep out.
 func (r *Replica) sharesLocks() bool {
-	return slices.ContainsFunc(r.cluster.List(), func(m members.Member) bool { return m.ID != members.ID(r.self) && !m.Forgotten })
+	return slices.ContainsFunc(r.Members().List(), func(m members.Member) bool { return m.ID != members.ID(r.self) && !m.Forgotten })
 }
 
 // lockAwaited returns why locks delay the change of a path, or zero.
@@ -96,7 +96,7 @@ func (r *Replica) admitMove(from, to string, now time.Time) (token merkle.Token,
 	}
 	for _, s := range r.movedScopes(from, to) {
 		t, used, ok := r.lockOf(s, from)
-		if !ok && !r.forMount {
+		if !ok && !r.mount.unlocked {
 			r.permits.EndUses(uses)
 			return token, nil, false
 		}

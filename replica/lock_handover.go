@@ -13,7 +13,7 @@ import (
 func ForDesk(r *Replica, c desk.Config) desk.Config {
 	c.Leave = r.Left
 	c.Members = func() (ids []locking.NodeID) {
-		for _, m := range r.cluster.List() {
+		for _, m := range r.Members().List() {
 			if !m.Forgotten {
 				ids = append(ids, locking.NodeID(m.ID))
 			}

@@ -177,7 +177,7 @@ func TestMeetsWithManyMembers(t *testing.T) {
 		var all merkle.Vector
 		for i := range many {
 			key := members.New(ed25519.NewKeyFromSeed(bytes.Repeat([]byte{byte(i + 1)}, ed25519.SeedSize))).Key()
-			if _, err := r.cluster.Admit(key, "", time.Now()); err != nil {
+			if _, err := r.Members().Admit(key, "", time.Now()); err != nil {
 				t.Error(err)
 			}
 			all = all.With(merkle.NodeID(key.ID()), merkle.Stamp(time.Now().UnixMicro()))

@@ -28,16 +28,16 @@ type Editor interface {
 	CutOff(path string)
 }
 
-// mounting is what a mount has registered, and the loop's state for it.
-type mounting struct {
-	editor     atomic.Pointer[Editor] // see EditIn
-	cacheMount atomic.Pointer[Cache]  // see CacheIn
-	forMount   bool                   // see asMount
-	arrivals   map[arrival]string
+// mountState is what a mount has registered, and the loop's state for it.
+type mountState struct {
+	editor   atomic.Pointer[Editor] // see EditIn
+	cache    atomic.Pointer[Cache]  // see CacheIn
+	unlocked bool                   // see asMount
+	arrivals map[arrival]string
 }
 
 // EditIn registers the Editor that the node notifies.
-func (r *Replica) EditIn(e Editor) { r.editor.Store(&e) }
+func (r *Replica) EditIn(e Editor) { r.mount.editor.Store(&e) }
 
 // An arrival identifies a received file across a rename, which keeps both values.
 type arrival struct {
@@ -50,18 +50,18 @@ const maxArrivals = 4096
 
 // noteArrived remembers a file that was put in place. A rename over another file comes as that and a deletion.
 func noteArrived(r *Replica, path string, e *merkle.Entry) {
-	if r.editor.Load() == nil || e.Kind != merkle.File {
+	if r.mount.editor.Load() == nil || e.Kind != merkle.File {
 		return
 	}
-	if r.arrivals == nil || len(r.arrivals) >= maxArrivals {
-		r.arrivals = make(map[arrival]string)
+	if r.mount.arrivals == nil || len(r.mount.arrivals) >= maxArrivals {
+		r.mount.arrivals = make(map[arrival]string)
 	}
-	r.arrivals[arrival{e.Content, e.MTime}] = path
+	r.mount.arrivals[arrival{e.Content, e.MTime}] = path
 }
 
 // beginRemoval notifies the mount if the file that a put deletes has just arrived under another name.
 func beginRemoval(r *Replica, p *putting) (done func(removed bool)) {
-	if edit, to := r.editor.Load(), arrivedAs(r, p.in.path, p.entry); edit != nil && to != "" {
+	if edit, to := r.mount.editor.Load(), arrivedAs(r, p.in.path, p.entry); edit != nil && to != "" {
 		return (*edit).Edit(p.in.path, to)
 	}
 	return func(bool) {}
@@ -73,7 +73,7 @@ func arrivedAs(r *Replica, path string, deletion *merkle.Entry) string {
 	if !synced.Live() {
 		return ""
 	}
-	to := r.arrivals[arrival{synced.Content, synced.MTime}]
+	to := r.mount.arrivals[arrival{synced.Content, synced.MTime}]
 	there := r.tree.Get(to)
 	if to == "" || to == path || !there.Live() || there.Content != synced.Content || there.Version.Author != deletion.Version.Author {
 		return ""
@@ -83,7 +83,7 @@ func arrivedAs(r *Replica, path string, deletion *merkle.Entry) string {
 
 // beginSwap notifies the mount that the temporary file of a put is about to replace the synced one.
 func beginSwap(r *Replica, p *putting, temp string) (done func(swapped bool)) {
-	edit, synced := r.editor.Load(), r.tree.Get(p.in.path)
+	edit, synced := r.mount.editor.Load(), r.tree.Get(p.in.path)
 	if edit == nil || p.copyPath != "" || !reconcile.EditsInPlace(synced, p.entry) {
 		return func(bool) {}
 	}
@@ -92,7 +92,7 @@ func beginSwap(r *Replica, p *putting, temp string) (done func(swapped bool)) {
 
 // replacesInMount reports whether a version is of another file than the synced one, and a mount may have that open.
 func replacesInMount(r *Replica, in *incoming) bool {
-	if r.editor.Load() == nil {
+	if r.mount.editor.Load() == nil {
 		return false
 	}
 	synced := r.tree.Get(in.path)
@@ -102,7 +102,7 @@ func replacesInMount(r *Replica, in *incoming) bool {
 
 // awaitedEmptyCopy is awaitedCopy for an empty file, which only a mount has to follow. Its mtime identifies it.
 func awaitedEmptyCopy(r *Replica, in *incoming, mine *merkle.Entry) string {
-	if r.editor.Load() == nil || r.paths.count(inbound) > fewChanges {
+	if r.mount.editor.Load() == nil || r.paths.count(inbound) > fewChanges {
 		return ""
 	}
 	for path, queue := range r.paths.queues() {

@@ -59,34 +59,38 @@ type hashState struct {
 type publishing struct {
 	tick          fsclock.Tick // of the clock of the folder's file system
 	evidence      evidence.Tracker
-	filesRead     int       // how many times files were read, for tests
-	reports       int       // how often the watcher has reported something
-	hashQueue     []hashJob // of events
-	scanQueue     []hashJob
+	filesRead     int // how many times files were read, for tests
+	reports       int // how often the watcher has reported something
 	eventLane     lane
 	scanLane      lane
-	guard         reconcile.Guard
-	guarded       time.Time     // when the last deletion or rewrite was found
-	judgeAt       time.Time     // when to ask the guard again about waiting changes; zero: none waits
-	draining      bool          // a flush of the watcher is running
-	drainedUpTo   time.Time     // all events up to then have been seen
-	drainWait     time.Duration // maxDrain; longer in tests
-	scans         int           // under way
-	scanned       bool          // the first scan has seen the whole folder
-	interrupted   bool          // the last run did not exit cleanly
-	lastScan      time.Time     // when the whole folder was last seen
-	unclean       bool          // after an unclean boot, until the first scan has ended
-	before        string        // the ID of that boot
+	guard         burstGuard
+	scans         int       // under way
+	scanned       bool      // the first scan has seen the whole folder
+	interrupted   bool      // the last run did not exit cleanly
+	lastScan      time.Time // when the whole folder was last seen
+	unclean       bool      // after an unclean boot, until the first scan has ended
+	before        string    // the ID of that boot
 	rescan        map[string]bool
 	replacedAt    time.Time         // when a file was found replaced by an equal one; zero: all events since are seen
 	missingInodes map[uint64]string // the paths of pending deletions, by inode; may be stale
 }
 
+// A burstGuard decides whether deletions and rewrites are held, once it has seen all their events.
+type burstGuard struct {
+	reconcile.Guard
+	lastFound   time.Time     // when the last deletion or rewrite was found
+	judgeAt     time.Time     // when to ask the guard again about waiting changes; zero: none waits
+	draining    bool          // a flush of the watcher is running
+	drainedUpTo time.Time     // all events up to then have been seen
+	drainWait   time.Duration // maxDrain; longer in tests
+}
+
 func (p *publishing) init(b reconcile.Burst) {
 	p.rescan = make(map[string]bool)
 	p.missingInodes = make(map[uint64]string)
-	p.guard.Burst, p.drainWait = b, maxDrain
-	p.scanLane.scan = true
+	p.guard.Burst, p.guard.drainWait = b, maxDrain
+	p.eventLane = lane{readers: make(chan []hashJob, 64)}
+	p.scanLane = lane{scan: true, readers: make(chan []hashJob, hashers())} // one slot for each, so that the rest gathers
 }
 
 // changed notes a change, to be published at the end of the turn.
@@ -129,7 +133,7 @@ func (r *Replica) changed(c *change) {
 		return
 	}
 	if r.isDestructive(c) {
-		r.guarded = time.Now()
+		r.guard.lastFound = time.Now()
 	}
 	if r.replacedAt.IsZero() && c.replacesEqual(r.tree.Get(c.path), r.catalog.CurrentDisk(c.path)) {
 		r.replacedAt = time.Now()

@@ -57,7 +57,7 @@ func (r *Replica) flush(now time.Time) {
 // awaitsVerdict reports whether all changes are deletions that still wait for the guard. Computing the steps of
 // thousands in each turn would take longer than deleting them.
 func (r *Replica) awaitsVerdict(now time.Time) bool {
-	if r.judgeAt.IsZero() {
+	if r.guard.judgeAt.IsZero() {
 		return false
 	}
 	for _, c := range r.paths.changes() {
@@ -65,11 +65,11 @@ func (r *Replica) awaitsVerdict(now time.Time) bool {
 			return false
 		}
 	}
-	if wait := r.judgeAt.Sub(now); wait > 0 {
+	if wait := r.guard.judgeAt.Sub(now); wait > 0 {
 		r.loop.WakeIn(wait)
 		return true
 	}
-	return r.paths.count(changedHere) > fewChanges && !r.drained(r.judgeAt)
+	return r.paths.count(changedHere) > fewChanges && !r.drained(r.guard.judgeAt)
 }
 
 // changesToDo returns the changes whose next step is an action, given a verdict.
@@ -93,14 +93,14 @@ func (r *Replica) judgeBurst(guarded []*change, now time.Time) (_ reconcile.Verd
 		waiting = r.toJudge(counted, now)
 		verdict, again = r.guard.Judge(waiting, now)
 	}
-	if r.judgeAt = (time.Time{}); verdict == reconcile.Wait {
-		r.judgeAt = now.Add(again)
+	if r.guard.judgeAt = (time.Time{}); verdict == reconcile.Wait {
+		r.guard.judgeAt = now.Add(again)
 	}
 	switch {
 	case r.guard.Burst == reconcile.Burst{}:
 	case !r.scanned && slices.ContainsFunc(guarded, r.awaitsScan): // judged together after the first scan
 		verdict, again = reconcile.Wait, time.Second
-	case verdict == reconcile.Go && waiting.Deletions > waiting.Fleeting && !r.drained(r.guarded):
+	case verdict == reconcile.Go && waiting.Deletions > waiting.Fleeting && !r.drained(r.guard.lastFound):
 		verdict, again = reconcile.Wait, maxDrain
 	}
 	if verdict == reconcile.Wait {
@@ -119,7 +119,7 @@ func (r *Replica) toJudge(guarded []*change, now time.Time) reconcile.Waiting {
 		return reconcile.Waiting{} // not worth counting the folder's files
 	}
 	root := r.tree.Root()
-	w := reconcile.Waiting{Last: r.guarded, Total: root.Files + root.Symlinks, Held: r.heldWith(guarded, now)}
+	w := reconcile.Waiting{Last: r.guard.lastFound, Total: root.Files + root.Symlinks, Held: r.heldWith(guarded, now)}
 	for _, c := range guarded {
 		if c.attrs == nil {
 			w.Deletions++

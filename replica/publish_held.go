@@ -150,21 +150,21 @@ const maxDrain = 100 * time.Millisecond
 
 // drained reports whether the loop has seen all events up to a time. If not, it flushes the watcher, which may lag.
 func (r *Replica) drained(upTo time.Time) bool {
-	if r.drainedUpTo.After(upTo) {
+	if r.guard.drainedUpTo.After(upTo) {
 		return true
 	}
-	if r.draining {
+	if r.guard.draining {
 		return false
 	}
-	r.draining = true
-	begun, most := time.Now(), r.drainWait
+	r.guard.draining = true
+	begun, most := time.Now(), r.guard.drainWait
 	r.loop.Go(func() {
 		ctx, cancel := context.WithTimeout(r.ctx, most)
 		defer cancel()
 		if err := r.watcher.Flush(ctx); err != nil {
 			r.log.Debug("evaluating deletions before all events have arrived", "cause", err)
 		}
-		r.loop.Post(func() { r.draining, r.drainedUpTo = false, begun })
+		r.loop.Post(func() { r.guard.draining, r.guard.drainedUpTo = false, begun })
 	})
 	return false
 }

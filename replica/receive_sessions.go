@@ -46,7 +46,7 @@ func (r *Replica) Serve(ctx context.Context, link Link) error {
 }
 
 // Members returns the set of members. Only ChangeMembers may change it.
-func (r *Replica) Members() *members.Set { return r.cluster }
+func (r *Replica) Members() *members.Set { return r.sessions.Members() }
 
 // ChangeMembers runs change, which may change the set of members. It then saves the set, sends it to all peers, and
 // ends the sessions with forgotten nodes.
@@ -80,12 +80,6 @@ func (r *Replica) initSessions() {
 		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, OldLists: &r.oldLists,
 		Host: blocksHost{r},
 	})
-}
-
-func (r *Replica) loadMembers() error {
-	err := r.sessions.LoadMembers()
-	r.cluster = r.sessions.Members()
-	return err
 }
 
 // A sessionHost is a replica as package session needs it.
@@ -275,7 +269,7 @@ func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at strin
 	if !has {
 		r.noteMiss(path)
 	}
-	if file := r.searched[content]; !has && file != "" {
+	if file := r.search.searched[content]; !has && file != "" {
 		now := r.tree.Get(file)
 		at, has = file, folder.IsOurs(file) || now.Live() && now.Content == content
 	}

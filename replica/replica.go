@@ -32,46 +32,44 @@ import (
 	"sync/atomic"
 	"time"
 
-	"resonate/replica/internal/batches"
-	"resonate/replica/internal/contents"
-	"resonate/replica/internal/fsclock"
-	"resonate/replica/internal/hardlinks"
-	"resonate/replica/internal/metadata"
-	"resonate/replica/internal/pause"
-	"resonate/replica/internal/renamelog"
-	"resonate/replica/internal/report"
-	"resonate/replica/internal/reread"
-	"resonate/replica/internal/shelf"
-
-	"resonate/replica/internal/cache"
-
 	"resonate/beneath"
 	"resonate/control"
 	"resonate/folder"
 	"resonate/index"
 	"resonate/locking/desk"
-	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/batches"
 	"resonate/replica/internal/blockserver"
 	"resonate/replica/internal/boot"
+	"resonate/replica/internal/cache"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/conflicts"
+	"resonate/replica/internal/contents"
 	"resonate/replica/internal/crash"
 	"resonate/replica/internal/delivery"
 	"resonate/replica/internal/fileapi"
 	"resonate/replica/internal/flush"
+	"resonate/replica/internal/fsclock"
+	"resonate/replica/internal/hardlinks"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/inquiry"
 	"resonate/replica/internal/journal"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/marks"
 	"resonate/replica/internal/mergebase"
+	"resonate/replica/internal/metadata"
 	"resonate/replica/internal/mountlock"
+	"resonate/replica/internal/pause"
 	"resonate/replica/internal/permits"
+	"resonate/replica/internal/pins"
+	"resonate/replica/internal/renamelog"
+	"resonate/replica/internal/report"
+	"resonate/replica/internal/reread"
 	"resonate/replica/internal/rollback"
 	"resonate/replica/internal/session"
+	"resonate/replica/internal/shelf"
 	"resonate/replica/internal/spans"
 	"resonate/replica/internal/temps"
 	"resonate/syncproto/sshconn"
@@ -154,8 +152,6 @@ type Replica struct {
 
 	rules     *folder.Rules
 	ownWrites folder.OwnWrites
-	hashJobs  chan []hashJob // of events
-	scanJobs  chan []hashJob // of scans: one slot for each reader, so that the rest gathers
 	keeper    *history.Keeper
 	restorer  *history.Restorer
 	stagers   chan struct{} // a token for each new directory that is being written
@@ -202,15 +198,14 @@ type state struct {
 	peers   map[merkle.NodeID]*peer
 	members map[merkle.NodeID]merkle.Vector // what each member says it has seen
 	lazy    map[merkle.NodeID]bool          // the members that fetch files on demand
-	cluster *members.Set                    // any goroutine may read it
 
 	publishing
-	mounting
+	mount mountState
 	applying
 	puts openPuts
 	ownContent
-	demanding
-	searching
+	pins   *pins.Set
+	search searchState
 
 	merging    int64                // the sum of the sizes of the texts that are being merged
 	relinked   map[merkle.Hash]bool // IDs of hard links of which a name was recorded again since all was at rest
@@ -237,7 +232,6 @@ func Open(o Options) (*Replica, error) {
 	}
 	r := &Replica{
 		o: o, log: o.Log, folder: p, root: p.Root, rules: p.Rules, self: p.Marker.Node, started: time.Now(),
-		hashJobs: make(chan []hashJob, 64), scanJobs: make(chan []hashJob, hashers()),
 		stagers: make(chan struct{}, maxStagers),
 	}
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
@@ -269,7 +263,7 @@ func Open(o Options) (*Replica, error) {
 	r.tick = fsclock.Measure(p, r.temps, r.log)
 	r.rollback = rollback.New(p, time.Duration(r.tick), r.loop, rollbackHost{r}, rollbackHost{r}, r.log)
 	r.batches = batches.Load(p.State, r.rollback.Load(), r.log)
-	if err := errors.Join(r.mountLocks.Load(), r.loadMembers(), r.marks.Load(), r.openCache(), r.load(), r.pause.Load(), r.renames.Load(p.State)); err != nil {
+	if err := errors.Join(r.mountLocks.Load(), r.sessions.LoadMembers(), r.marks.Load(), r.openCache(), r.load(), r.pause.Load(), r.renames.Load(p.State)); err != nil {
 		r.closeFiles()
 		return nil, err
 	}

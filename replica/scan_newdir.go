@@ -49,9 +49,11 @@ type portion struct {
 	first bool // none came before
 }
 
-// A lane has the new directories that wait to be read. Events have a lane of their own, and do not wait behind a scan.
+// A lane has the files and new directories that wait to be read. Events have their own, and do not wait behind a scan.
 type lane struct {
 	scan    bool
+	jobs    []hashJob
+	readers chan []hashJob
 	dirs    []*newDir
 	files   int // in dirs, and being read
 	reading bool

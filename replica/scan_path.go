@@ -271,9 +271,9 @@ func (r *Replica) hash(path string, info beneath.Info, scan bool) {
 func (r *Replica) queueJobs(jobs ...hashJob) {
 	for _, job := range jobs {
 		if job.scan {
-			r.scanQueue = append(r.scanQueue, job)
+			r.scanLane.jobs = append(r.scanLane.jobs, job)
 		} else {
-			r.hashQueue = append(r.hashQueue, job)
+			r.eventLane.jobs = append(r.eventLane.jobs, job)
 		}
 	}
 	r.feedHashers()
@@ -287,25 +287,24 @@ const (
 
 // feedHashers hands queued jobs to idle readers. Jobs from events are spread evenly over them.
 func (r *Replica) feedHashers() {
-	r.hashQueue = feed(r.hashQueue, r.hashJobs, min(1+len(r.hashQueue)/(2*hashers()), readFiles))
-	r.scanQueue = feed(r.scanQueue, r.scanJobs, readFiles)
+	r.eventLane.feed(min(1+len(r.eventLane.jobs)/(2*hashers()), readFiles))
+	r.scanLane.feed(readFiles)
 }
 
-// feed hands over a queue, at most so many jobs at a time, and returns what is left of it.
-func feed(queue []hashJob, to chan<- []hashJob, most int) []hashJob {
-	for len(queue) > 0 {
+// feed hands jobs to the readers while they take them, at most so many at a time.
+func (l *lane) feed(most int) {
+	for len(l.jobs) > 0 {
 		n := 1
-		for size := queue[0].size; n < min(len(queue), most) && size+queue[n].size <= readBytes; n++ {
-			size += queue[n].size
+		for size := l.jobs[0].size; n < min(len(l.jobs), most) && size+l.jobs[n].size <= readBytes; n++ {
+			size += l.jobs[n].size
 		}
 		select {
-		case to <- queue[:n:n]:
-			queue = queue[n:]
+		case l.readers <- l.jobs[:n:n]:
+			l.jobs = l.jobs[n:]
 		default:
-			return queue
+			return
 		}
 	}
-	return queue
 }
 
 // hashers is how many goroutines read the files that events report. As many again read the files that scans find.
@@ -314,8 +313,8 @@ func hashers() int { return max(2, runtime.NumCPU()) }
 // startHashers starts the readers. Scans have their own, so that a file from an event does not wait behind a scan.
 func (r *Replica) startHashers() {
 	for range hashers() {
-		r.loop.Go(func() { r.hashFrom(r.hashJobs) })
-		r.loop.Go(func() { r.hashFrom(r.scanJobs) })
+		r.loop.Go(func() { r.hashFrom(r.eventLane.readers) })
+		r.loop.Go(func() { r.hashFrom(r.scanLane.readers) })
 	}
 }
 

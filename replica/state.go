@@ -24,7 +24,7 @@ func (r *Replica) load() error {
 	meta := r.index.Meta()
 	r.catalog.UseIndex(r.index, filepath.Join(r.folder.State, "stamp"), meta.Boot == r.o.BootID)
 	for _, k := range meta.Members {
-		if !r.cluster.Forgotten(members.ID(k.Node)) { // since it was written
+		if !r.Members().Forgotten(members.ID(k.Node)) { // since it was written
 			r.members[k.Node] = k.Seen
 		}
 		r.catalog.NoteStamps(k.Seen)
