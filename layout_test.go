@@ -12,6 +12,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -501,7 +502,7 @@ func TestFilesAndFunctionsCanBeReadInOneSitting(t *testing.T) {
 const (
 	maxReplicaLines   = 16000 // without tests
 	maxReplicaMethods = 650
-	maxReplicaFields  = 116 // with those of embedded structs
+	maxReplicaFields  = 100 // with those of embedded structs
 )
 
 func TestReplicaDoesNotGrow(t *testing.T) {
@@ -542,6 +543,53 @@ func countFields(structs map[string]*ast.StructType, name string) (n int) {
 		if n += len(f.Names); len(f.Names) == 0 {
 			n += countFields(structs, types.ExprString(f.Type))
 		}
+	}
+	return n
+}
+
+// A feature's package needs little of its replica, and leaves the catalog's fields to the catalog.
+func TestPackagesBelowReplicaStayApart(t *testing.T) {
+	interfaces := make(map[string]*ast.InterfaceType) // by package and name
+	for _, s := range sources(t) {
+		for n := range ast.Preorder(s.file) {
+			switch n := n.(type) {
+			case *ast.TypeSpec:
+				if i, ok := n.Type.(*ast.InterfaceType); ok && within(s.pkg, "replica/internal") {
+					interfaces[path.Base(s.pkg)+"."+n.Name.Name] = i
+				}
+			case *ast.AssignStmt:
+				for _, to := range n.Lhs {
+					if name := types.ExprString(to); catalogField.MatchString(name) {
+						t.Errorf("%s: writes %s: give the catalog a method", s.path, name)
+					}
+				}
+			}
+		}
+	}
+	for name := range interfaces {
+		most := 8
+		if pkg, _, _ := strings.Cut(name, "."); pkg == "permits" || pkg == "session" || pkg == "check" {
+			most = 15
+		}
+		if n := countMethods(interfaces, name); n > most {
+			t.Errorf("%s has %d methods, want at most %d", name, n, most)
+		}
+	}
+}
+
+var catalogField = regexp.MustCompile(`\.[cC]atalog\.[A-Z][\w.]*$`)
+
+// countMethods returns how many methods an interface has. An embedded one counts with its own methods.
+func countMethods(interfaces map[string]*ast.InterfaceType, name string) (n int) {
+	if interfaces[name] == nil {
+		return 1
+	}
+	for _, m := range interfaces[name].Methods.List {
+		inner := types.ExprString(m.Type)
+		if _, local := m.Type.(*ast.Ident); local {
+			inner = strings.TrimSuffix(name, path.Ext(name)) + "." + inner
+		}
+		n += countMethods(interfaces, inner)
 	}
 	return n
 }

@@ -28,7 +28,7 @@ type scriptPart struct {
 	was index.Disk // the file that it replaces
 }
 
-// Apply implements fileapi.Host.
+// Apply implements fileapi.Writer.
 func (h fileHost) Apply(changes []*fileapi.Change, by reconcile.Author, together bool) (err error) {
 	r := h.r
 	work := make([]*scriptPart, len(changes))

@@ -11,7 +11,7 @@ import (
 func recoverFrom(r *Replica, intents []index.Intent) error {
 	return recovery.Run(recovery.Config{
 		Unclean: r.unclean, Deletion: new(change).fingerprint(), Folder: r.folder, Catalog: r.catalog, Journal: r.journal,
-		Temps: r.temps, Parts: r.parts, Sessions: r.sessions, Crash: r.crash, Host: recoveryHost{r}, Log: r.log,
+		Temps: r.temps, Parts: r.parts, Sessions: r.sessions, Crash: r.crash, Host: recoveryHost{r}, Records: recoveryHost{r}, Log: r.log,
 	}, intents)
 }
 

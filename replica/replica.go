@@ -244,10 +244,11 @@ func Open(o Options) (*Replica, error) {
 	r.initSessions()
 	r.mountLocks = mountlock.New(mountlock.Config{
 		Self: r.self, ReadOnly: o.Partition == ReadOnly, Folder: p, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions,
-		Delivery: r.delivery, Barriers: r.barriers, Permits: r.permits, Host: mountLockHost{r}, Files: mountLockHost{r},
+		Delivery: r.delivery, Barriers: r.barriers, Permits: r.permits, Host: mountLockHost{r}, Local: mountLockHost{r}, Files: mountLockHost{r},
 	})
 	r.files = fileapi.New(fileapi.Config{
-		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Sessions: r.sessions, Delivery: r.delivery, Host: fileHost{r}, Log: r.log,
+		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Sessions: r.sessions, Delivery: r.delivery,
+		Host: fileHost{r}, Writer: fileHost{r}, Log: r.log,
 	})
 	r.pause = pause.Switch{State: p.State, Name: r.Name, Loop: r.loop, Journal: r.journal, Log: r.log, Resumed: o.Resumed}
 	r.reread = reread.Reader{Folder: p, Catalog: r.catalog, Loop: r.loop, Log: r.log, Reread: func(path string) {

@@ -43,6 +43,18 @@ type Host interface {
 	AskPeers() *barriers.Barrier
 	// Describe returns an entry as scripts see it, or nil for nil.
 	Describe(e *merkle.Entry) *control.FileVersion
+	// Readable fails while the synced version of a path is about to change.
+	Readable(path string) error
+	// IgnoreRule returns the rule that ignores a file here, or "".
+	IgnoreRule(path string) string
+	// Open opens the content of e, the synced version of a path. It returns ErrNotHere if this disk lacks the content.
+	Open(path string, e *merkle.Entry) (*os.File, error)
+	// Fetch begins to fetch that content into a temporary file. Unless it fails, the loop later calls done.
+	Fetch(path string, e *merkle.Entry, done func(temp string, err error)) error
+}
+
+// A Writer is what a Server needs of its replica to change files. The loop calls it.
+type Writer interface {
 	// Writable fails if this node cannot change a path, or does not know its synced version for sure.
 	Writable(path string, together bool) error
 	// Storable reports whether the file system allows a name.
@@ -52,15 +64,6 @@ type Host interface {
 	// Apply puts all changes in place and publishes them, or none. With together, peers receive them as one batch.
 	// Without, there is one change at most.
 	Apply(changes []*Change, by reconcile.Author, together bool) error
-
-	// Readable fails while the synced version of a path is about to change.
-	Readable(path string) error
-	// IgnoreRule returns the rule that ignores a file here, or "".
-	IgnoreRule(path string) string
-	// Open opens the content of e, the synced version of a path. It returns ErrNotHere if this disk lacks the content.
-	Open(path string, e *merkle.Entry) (*os.File, error)
-	// Fetch begins to fetch that content into a temporary file. Unless it fails, the loop later calls done.
-	Fetch(path string, e *merkle.Entry, done func(temp string, err error)) error
 }
 
 // Config has the dependencies of a Server.
@@ -72,6 +75,7 @@ type Config struct {
 	Sessions *session.Manager
 	Delivery *delivery.Tracker
 	Host     Host
+	Writer   Writer
 	Log      *slog.Logger
 }
 
@@ -86,6 +90,7 @@ type Server struct {
 	delivery *delivery.Tracker
 	locks    *desk.Desk
 	host     Host
+	writer   Writer
 	log      *slog.Logger
 
 	receiving chan struct{} // a token for each content in transit
@@ -96,7 +101,7 @@ type Server struct {
 func New(c Config) *Server {
 	return &Server{
 		folder: c.Folder, catalog: c.Catalog, tree: &c.Catalog.Tree, loop: c.Loop, temps: c.Temps, sessions: c.Sessions,
-		delivery: c.Delivery, host: c.Host, log: c.Log,
+		delivery: c.Delivery, host: c.Host, writer: c.Writer, log: c.Log,
 		receiving: make(chan struct{}, maxReceiving), questions: make(chan struct{}, maxAsking),
 	}
 }

@@ -101,7 +101,7 @@ func (s *Server) mayPutAll(changes []*Change, together bool) (later error) {
 
 // mayPut returns the entry that q replaces, or why q cannot be put now, or at all.
 func (s *Server) mayPut(q control.FilePut, together bool) (*merkle.Entry, error) {
-	if err := s.host.Writable(q.Path, together); err != nil {
+	if err := s.writer.Writable(q.Path, together); err != nil {
 		return nil, err
 	}
 	// What a voter has announced is forgotten when its session ends, and the newest version may have been among that.
@@ -123,7 +123,7 @@ func (s *Server) mayPut(q control.FilePut, together bool) (*merkle.Entry, error)
 	if mine.IsDir() || s.tree.HasLive(q.Path) {
 		return nil, fmt.Errorf("%s is a directory: %w", q.Path, control.ErrNotAFile)
 	}
-	if !s.host.Storable(q.Path) {
+	if !s.writer.Storable(q.Path) {
 		return nil, fmt.Errorf("this file system does not allow the name %s: %w", q.Path, control.ErrNotSynced)
 	}
 	if now := s.host.Describe(mine); !q.Wants(now) {
@@ -134,7 +134,7 @@ func (s *Server) mayPut(q control.FilePut, together bool) (*merkle.Entry, error)
 
 // putNow checks the changes again and makes them. It does both in one turn of the loop, so nothing comes in between.
 func (s *Server) putNow(changes []*Change, together bool) error {
-	by, err := s.host.Author()
+	by, err := s.writer.Author()
 	if err != nil {
 		return DiskError(err)
 	}
@@ -147,7 +147,7 @@ func (s *Server) putNow(changes []*Change, together bool) error {
 			work = append(work, c)
 		}
 	}
-	return s.host.Apply(work, by, together)
+	return s.writer.Apply(work, by, together)
 }
 
 // plan computes the new entry of a change. That is nil if nothing changes.

@@ -141,7 +141,7 @@ func (h *Hold) addOtherNames() {
 		return
 	}
 	scopes := slices.Clone(h.scopes)
-	for _, name := range m.host.OtherNames(h.path, h.o.Linked) {
+	for _, name := range m.local.OtherNames(h.path, h.o.Linked) {
 		scopes = append(scopes, onePath(name))
 	}
 	slices.SortFunc(scopes, locking.Scope.Compare)

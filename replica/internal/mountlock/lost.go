@@ -72,7 +72,7 @@ func (m *Manager) Tend(now time.Time) {
 		}
 	}
 	more, err := m.fences.Tidy(now, func(path string) bool {
-		if m.host.Work(path).unsent() {
+		if m.local.Work(path).unsent() {
 			return false
 		}
 		return m.delivery.Stored(path) || len(m.peers) == 0 && m.locks.Status().Leading
@@ -111,7 +111,7 @@ func (m *Manager) advance(s fence.Snapshot, o *resolution, now time.Time) {
 		m.lock(s, o)
 	}
 	for _, path := range s.Paths {
-		if m.host.Work(path).Deleted && m.yielding[path] != nil { // it was moved aside
+		if m.local.Work(path).Deleted && m.yielding[path] != nil { // it was moved aside
 			m.files.DropChange(path)
 			m.host.Resume(path)
 		}
@@ -133,7 +133,7 @@ func (m *Manager) isOvertaken(s fence.Snapshot) bool {
 // isYielding reports whether a peer's version is on its way to each path.
 func (m *Manager) isYielding(s fence.Snapshot) bool {
 	return !slices.ContainsFunc(s.Paths, func(path string) bool {
-		w := m.host.Work(path)
+		w := m.local.Work(path)
 		return m.yielding[path] == nil || len(m.files.Incoming(path)) == 0 || w.Changed && !w.Deleted
 	})
 }
@@ -211,7 +211,7 @@ func (m *Manager) resolve(s *fence.Section, paths ...string) {
 
 // yield replaces a path of an overtaken section by the version that the peers have announced.
 func (m *Manager) yield(s *fence.Section, path string) {
-	w, incoming, synced := m.host.Work(path), m.files.Incoming(path), m.tree.Get(path)
+	w, incoming, synced := m.local.Work(path), m.files.Incoming(path), m.tree.Get(path)
 	known := func(e *merkle.Entry) bool { return e.Version.Vector.Covers(synced.Version.Vector) }
 	delivered := synced == nil || synced.Version.Author != m.self || slices.ContainsFunc(incoming, known)
 	now := m.files.DiskNow(path)
@@ -315,7 +315,7 @@ func (m *Manager) mayEnd(h *Hold, now time.Time) bool {
 // isDelivered reports whether the next holder of a lock finds a path that was changed under it. It waits by itself only
 // for the paths that its hold covers. A peer with -lazy has to know of the version, and fetches it when it is read.
 func (m *Manager) isDelivered(h *Hold, path string, now time.Time) bool {
-	if m.host.Work(path).unsent() {
+	if m.local.Work(path).unsent() {
 		return false
 	}
 	peers := m.delivery.Present(now)

@@ -33,23 +33,12 @@ import (
 	"resonate/watcher"
 )
 
-// A Host is what a Manager needs of its replica. The loop calls all methods except Watcher.
+// A Host is what a Manager needs of its replica. The loop calls it.
 type Host interface {
 	// SharesLocks reports whether the cluster has another member, which locks must keep out.
 	SharesLocks() bool
-	// Watcher returns the folder's watcher. It exists once the loop runs.
-	Watcher() *watcher.Watcher
-	// Observe scans paths as if the watcher had reported them.
-	Observe(paths ...string)
-	// Work returns what is unpublished at a path.
-	Work(path string) Work
-	// Unsent returns a new list of the paths that are changed or being read, and CountUnsent its length.
-	Unsent() []string
-	CountUnsent() int
 	// CountIncoming returns how many paths have a peer's version waiting.
 	CountIncoming() int
-	// OtherNames returns the name that a file had before an unpublished rename, and with linked its hard links.
-	OtherNames(path string, linked bool) []string
 	// Hurry fetches the incoming versions of the covered paths first.
 	Hurry(covers func(string) bool)
 	// AwaitsVersion reports whether a version of a covered path is on its way in, and arrives by itself. With retried,
@@ -59,6 +48,21 @@ type Host interface {
 	Resume(path string)
 	// BarrierPeers converts sessions for package barriers.
 	BarrierPeers(peers []*session.Peer) []barriers.Peer
+}
+
+// Local is what a Manager needs to know of unpublished changes. The loop calls all methods except Watcher.
+type Local interface {
+	// Watcher returns the folder's watcher. It exists once the loop runs.
+	Watcher() *watcher.Watcher
+	// Observe scans paths as if the watcher had reported them.
+	Observe(paths ...string)
+	// Work returns what is unpublished at a path.
+	Work(path string) Work
+	// Unsent returns a new list of the paths that are changed or being read, and CountUnsent its length.
+	Unsent() []string
+	CountUnsent() int
+	// OtherNames returns the name that a file had before an unpublished rename, and with linked its hard links.
+	OtherNames(path string, linked bool) []string
 }
 
 // Files is what a Manager needs of its replica to resolve a lost lock. The loop calls it.
@@ -102,6 +106,7 @@ type Config struct {
 	Barriers *barriers.Set
 	Permits  *permits.Manager
 	Host     Host
+	Local    Local
 	Files    Files
 }
 
@@ -122,6 +127,7 @@ type Manager struct {
 	permits  *permits.Manager
 	locks    *desk.Desk // nil: no change needs a lock
 	host     Host
+	local    Local
 	files    Files
 	fences   *fence.Table
 
@@ -146,7 +152,7 @@ func New(c Config) *Manager {
 	return &Manager{
 		self: c.Self, readOnly: c.ReadOnly, ctx: c.Loop.Context(), folder: c.Folder, catalog: c.Catalog, tree: &c.Catalog.Tree,
 		loop: c.Loop, sessions: c.Sessions, peers: c.Sessions.Peers(), delivery: c.Delivery, barriers: c.Barriers,
-		permits: c.Permits, host: c.Host, files: c.Files, released: released{more: make(chan struct{}, 1)},
+		permits: c.Permits, host: c.Host, local: c.Local, files: c.Files, released: released{more: make(chan struct{}, 1)},
 		lost: make(map[*fence.Section]*resolution), yielding: make(map[string]*fence.Section),
 	}
 }
@@ -180,7 +186,7 @@ func (m *Manager) Settle(ctx context.Context) {
 // FlushWatcher returns when the loop knows of all that was changed so far.
 func (m *Manager) FlushWatcher(ctx context.Context) error {
 	var w *watcher.Watcher
-	if err := m.loop.Do(ctx, func() { w = m.host.Watcher() }); err != nil {
+	if err := m.loop.Do(ctx, func() { w = m.local.Watcher() }); err != nil {
 		return err
 	}
 	return w.Flush(ctx)

@@ -34,7 +34,7 @@ func TestRushOfFiles(t *testing.T) {
 // TestLocksEndInRush releases what was changed, and at last a file that a program has locked, for which another node
 // may wait.
 func TestLocksEndInRush(t *testing.T) {
-	m := &Manager{host: watchingHost{}, released: released{more: make(chan struct{}, 1)}}
+	m := &Manager{local: watchingHost{}, released: released{more: make(chan struct{}, 1)}}
 	end := func(path string, sure bool) {
 		h := &Hold{m: m, sure: sure, grant: &locking.Grant{}}
 		h.scopes = []locking.Scope{{Kind: locking.OnePath, Path: path}}
@@ -77,6 +77,6 @@ func TestLockIsUsedWhenItsNewestIsHere(t *testing.T) {
 }
 
 // A watchingHost has nothing but a watcher.
-type watchingHost struct{ Host }
+type watchingHost struct{ Local }
 
 func (watchingHost) Watcher() *watcher.Watcher { return new(watcher.Watcher) }

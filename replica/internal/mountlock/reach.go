@@ -39,14 +39,14 @@ func (m *Manager) awaitReach(ctx context.Context, paths []string, reach Reach, s
 		return nil
 	}
 	// The watcher would wait before it reports the files.
-	if err := m.loop.Do(ctx, func() { m.host.Observe(paths...) }); err != nil {
+	if err := m.loop.Do(ctx, func() { m.local.Observe(paths...) }); err != nil {
 		return err
 	}
 	var w deliveryWait
 	return m.loop.Await(ctx, func() bool {
 		now := time.Now()
 		reached := !slices.ContainsFunc(paths, func(path string) bool {
-			if m.host.Work(path) != (Work{}) {
+			if m.local.Work(path) != (Work{}) {
 				return true
 			}
 			if reach == ReachMost {
@@ -58,8 +58,8 @@ func (m *Manager) awaitReach(ctx context.Context, paths []string, reach Reach, s
 			return reached || stop != nil && stop(false)
 		}
 		w.probe(m, now)
-		pending := func(path string) bool { return m.host.Work(path).unsent() && !m.Withholds(path) }
-		kept := func(path string) bool { return m.host.Work(path).Held || m.Withholds(path) }
+		pending := func(path string) bool { return m.local.Work(path).unsent() && !m.Withholds(path) }
+		kept := func(path string) bool { return m.local.Work(path).Held || m.Withholds(path) }
 		return !slices.ContainsFunc(paths, pending) && (len(m.delivery.Storing(now)) == 0 || slices.ContainsFunc(paths, kept))
 	})
 }

@@ -15,6 +15,7 @@ import (
 // A workHost reports the same work for ever. It ends a wait that has asked for that many times.
 type workHost struct {
 	Host
+	Local
 	work   Work
 	asked  int
 	giveUp context.CancelFunc
@@ -56,7 +57,8 @@ func TestFsyncWaitsOnlyForWhatCanArrive(t *testing.T) {
 			set, _, _ := fixture.OpenBarrier(t)
 			m := New(Config{
 				Folder: f.Folder, Catalog: f.Catalog, Loop: f.Loop, Sessions: sessions, Barriers: set,
-				Delivery: delivery.New(f.Folder.Marker.Node, f.Catalog, sessions), Host: &workHost{work: row.work, giveUp: cancel},
+				Delivery: delivery.New(f.Folder.Marker.Node, f.Catalog, sessions), Host: new(workHost),
+				Local: &workHost{work: row.work, giveUp: cancel},
 			})
 			if err := m.Load(); err != nil {
 				t.Fatal(err)

@@ -72,7 +72,7 @@ func (h *Hold) End() {
 	if !later {
 		q.wake()
 	} else if !gathers {
-		h.m.host.Watcher().Gather(RushPause)
+		h.m.local.Watcher().Gather(RushPause)
 		time.AfterFunc(RushPause, q.wake)
 	}
 }
@@ -111,11 +111,11 @@ const fewChanges = 100
 // Hold.until.
 func (m *Manager) EndPublished(now time.Time) {
 	m.allowFastHolds(false)
-	if len(m.ending) == 0 || m.host.CountUnsent() > fewChanges && now.Sub(m.endedLast) < loop.PollInterval {
+	if len(m.ending) == 0 || m.local.CountUnsent() > fewChanges && now.Sub(m.endedLast) < loop.PollInterval {
 		return
 	}
 	m.endedLast = now
-	under := slices.DeleteFunc(m.host.Unsent(), m.Withholds)
+	under := slices.DeleteFunc(m.local.Unsent(), m.Withholds)
 	slices.Sort(under)
 	m.ending = slices.DeleteFunc(m.ending, func(h *Hold) bool {
 		waits := slices.ContainsFunc(h.scopes, func(s locking.Scope) bool {
@@ -141,5 +141,5 @@ func (m *Manager) Wrote(path string) {
 		return // the watcher reports them all at once
 	}
 	// If the queue is full, the loop has enough to do until the watcher reports the file.
-	m.loop.TryPost(func() { m.host.Observe(path) })
+	m.loop.TryPost(func() { m.local.Observe(path) })
 }

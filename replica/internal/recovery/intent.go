@@ -34,11 +34,11 @@ func (r *run) recoverIntent(i index.Intent, later []index.Intent) error {
 	if i.Entry == nil {
 		implied := i.Disk.Kind == merkle.Dir && r.Catalog.LastDisk(i.Path).Kind == 0 && !r.tree.Get(i.Path).Live()
 		if implied && r.Folder.DiskAt(i.Path).Kind == merkle.Dir {
-			r.Host.SetDisk(i.Path, r.Folder.DiskAt(i.Path), nil)
+			r.Records.SetDisk(i.Path, r.Folder.DiskAt(i.Path), nil)
 		}
 		evicted := i.Known != nil && i.Disk.Kind == merkle.File && merkle.SameEntry(r.tree.Get(i.Path), i.Known.Entry)
 		if evicted && r.Catalog.LastDisk(i.Path).Kind == 0 && r.Folder.DiskAt(i.Path).Kind != 0 { // the crash came before the eviction
-			r.Host.SetDisk(i.Path, i.Disk, merkle.BlockList{})
+			r.Records.SetDisk(i.Path, i.Disk, merkle.BlockList{})
 		}
 		return nil
 	}
@@ -220,7 +220,7 @@ func (r *run) recoverLockedOut(i index.Intent, info beneath.Info) {
 	kept, err := r.root.Lstat(i.Kept)
 	if info.Kind == 0 && err == nil && kept.Inode == i.Disk.Inode && r.tree.Get(i.Path).Live() {
 		r.Catalog.EnsureRecord(i.Path).Condemn(r.Deletion)
-		r.Host.RecordChanged(i.Path)
+		r.Records.RecordChanged(i.Path)
 	}
 }
 
@@ -239,8 +239,8 @@ func (r *run) recoverCopy(i index.Intent, loser *merkle.Entry, before index.Disk
 		return
 	}
 	r.Journal.Recovered(i.Kept, "", loser)
-	r.Host.PutEntry(i.Kept, loser)
-	r.Host.SetDisk(i.Kept, before, nil)
+	r.Records.PutEntry(i.Kept, loser)
+	r.Records.SetDisk(i.Kept, before, nil)
 }
 
 // finishMetadata completes an interrupted change of mode and mtime, so that it does not look like a user's. What a user
@@ -286,19 +286,19 @@ func (r *run) recoverEntry(i index.Intent, info beneath.Info) {
 	}
 	if plan.Entry != nil {
 		r.Journal.Recovered(i.Path, "", i.Entry)
-		r.Host.PutEntry(i.Path, i.Entry)
+		r.Records.PutEntry(i.Path, i.Entry)
 		r.Catalog.NoteStamps(i.Entry.Version.Vector)
 	}
 	switch i.Entry.Kind {
 	case merkle.Tombstone:
-		r.Host.DropDisk(i.Path)
+		r.Records.DropDisk(i.Path)
 	case merkle.Dir:
 		disk := folder.DiskOf(info)
 		if mode := i.Entry.Mode & r.Folder.AppliedMode(); disk.Mode&r.Folder.AppliedMode() != mode {
 			disk.Mode = mode // a user has changed it since
 		}
 		r.recoverAttributes(i, mine, &disk)
-		r.Host.SetDisk(i.Path, disk, nil)
+		r.Records.SetDisk(i.Path, disk, nil)
 	default:
 		disk, blocks, before := i.Disk, i.Blocks, r.Catalog.CurrentDisk(i.Path)
 		if i.Temp == "" {
@@ -311,16 +311,16 @@ func (r *run) recoverEntry(i index.Intent, info beneath.Info) {
 			blocks = merkle.BlockList{}
 		}
 		r.recoverAttributes(i, mine, &disk)
-		r.Host.SetDisk(i.Path, disk, blocks)
+		r.Records.SetDisk(i.Path, disk, blocks)
 		if i.Temp == "" {
-			r.Host.RecordOtherNames(i.Path, before) // the scan checks the names that this skips
+			r.Records.RecordOtherNames(i.Path, before) // the scan checks the names that this skips
 		}
 		if r.Unclean {
 			r.Catalog.Record(i.Path).Inode = 0 // it is read again: earlier releases renamed it before it was on the disk
 		}
 	}
 	r.Catalog.EnsureRecord(i.Path).SetDirMTime(i.Hint)
-	r.Host.RecordChanged(i.Path)
+	r.Records.RecordChanged(i.Path)
 }
 
 // finishCaseRename completes an interrupted move through a temporary name. It reports whether i is such a move.
@@ -375,7 +375,7 @@ func (r *run) recoverAttributes(i index.Intent, mine *merkle.Entry, disk *index.
 func (r *run) remakeDir(path string, before index.Disk, mine *merkle.Entry) error {
 	disk, err := RemakeDir(r.Folder, path, before, mine)
 	if disk.Kind != 0 {
-		r.Host.SetDisk(path, disk, nil)
+		r.Records.SetDisk(path, disk, nil)
 	}
 	return err
 }

@@ -61,7 +61,7 @@ func (r *run) loadLogged(i index.Intent) {
 	if now != nil && (before == nil || before.Hash() != now.Hash()) {
 		r.Journal.Recovered(i.Path, "", now)
 	}
-	r.Host.Load(i.Path, *i.Known)
+	r.Records.Load(i.Path, *i.Known)
 	switch {
 	case i.KeepBlocks:
 	case i.Blocks == nil && now.Live() && now.Kind == merkle.File:
@@ -69,7 +69,7 @@ func (r *run) loadLogged(i index.Intent) {
 	default:
 		r.Catalog.Record(i.Path).SetBlocks(i.Blocks)
 	}
-	r.Host.RecordChanged(i.Path)
+	r.Records.RecordChanged(i.Path)
 }
 
 // recoverPublished handles the intent of a published change, as releases up to 291c22e4a154 wrote it. It restores the
@@ -80,8 +80,8 @@ func (r *run) recoverPublished(i index.Intent, info beneath.Info) {
 	if r.Unclean || !folder.SameDisk(i.Disk, info) || mine != nil && i.Entry.Version.Vector.Compare(mine.Version.Vector) != merkle.After {
 		return
 	}
-	r.Host.SetDisk(i.Path, i.Disk, i.Blocks)
+	r.Records.SetDisk(i.Path, i.Disk, i.Blocks)
 	r.Catalog.EnsureRecord(i.Path).SetDirMTime(i.Hint)
-	r.Host.Published(i.Path, i.Entry)
+	r.Records.Published(i.Path, i.Entry)
 	r.Journal.Recovered(i.Path, "", i.Entry)
 }

@@ -26,6 +26,19 @@ import (
 
 // A Host is what recovery needs of its replica.
 type Host interface {
+	// Moved and Removed change the tree as a move or a recursive deletion has changed the disk.
+	Moved(from, to string, by reconcile.Author)
+	Removed(path string, by reconcile.Author)
+	// KeepsMTime reports whether d has the mtime of e, as far as this disk can store it.
+	KeepsMTime(d index.Disk, e *merkle.Entry) bool
+	// InWritable runs change while the directory of a path is writable.
+	InWritable(path string, change func() error) error
+	// ResumeBatch queues the parts of a batch that are not applied yet. It returns the temporary files that they use.
+	ResumeBatch(intents []index.Intent) map[string]bool
+}
+
+// Records changes the record and the entry of one path, with all that the replica derives from them.
+type Records interface {
 	// Load replaces the indexed state of a path by the logged one.
 	Load(path string, rec index.Record)
 	// SetDisk records what is on disk at a path, and DropDisk that nothing is.
@@ -38,15 +51,6 @@ type Host interface {
 	// PutEntry puts an entry into the tree. Published does that for a change that this node has published.
 	PutEntry(path string, e *merkle.Entry)
 	Published(path string, e *merkle.Entry)
-	// Moved and Removed change the tree as a move or a recursive deletion has changed the disk.
-	Moved(from, to string, by reconcile.Author)
-	Removed(path string, by reconcile.Author)
-	// KeepsMTime reports whether d has the mtime of e, as far as this disk can store it.
-	KeepsMTime(d index.Disk, e *merkle.Entry) bool
-	// InWritable runs change while the directory of a path is writable.
-	InWritable(path string, change func() error) error
-	// ResumeBatch queues the parts of a batch that are not applied yet. It returns the temporary files that they use.
-	ResumeBatch(intents []index.Intent) map[string]bool
 }
 
 // Config has the dependencies of a recovery.
@@ -61,6 +65,7 @@ type Config struct {
 	Sessions *session.Manager
 	Crash    *crash.Recovery
 	Host     Host
+	Records  Records
 	Log      *slog.Logger
 }
 

@@ -19,6 +19,7 @@ import (
 // A fakeHost changes the catalog, and nothing else.
 type fakeHost struct {
 	Host
+	Records
 	f *fixture.Fixture
 }
 
@@ -42,7 +43,7 @@ func restart(t *testing.T, f *fixture.Fixture, intents ...index.Intent) (kept []
 	j.Open("test")
 	err := Run(Config{
 		Folder: f.Folder, Catalog: f.Catalog, Journal: j, Temps: temps.New(f.Folder, f.Loop, tempsHost{}),
-		Parts: transfer.NewParts(f.Folder.Root, nil), Host: fakeHost{f: f}, Log: f.Log,
+		Parts: transfer.NewParts(f.Folder.Root, nil), Host: fakeHost{f: f}, Records: fakeHost{f: f}, Log: f.Log,
 	}, intents)
 	if err == nil {
 		err = f.Folder.Kept("", func(k control.Kept) error { kept = append(kept, f.Read(k.File)); return nil })
