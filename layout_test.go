@@ -43,6 +43,7 @@ var imports = map[string][]string{
 	cli + "farside":   {"node"},
 	cli + "onepass": {
 		cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "server", cli + "terminal", "control", "node",
+		"internal/sleep",
 	},
 	cli + "preview": {
 		cli + "config", cli + "display", cli + "failure", cli + "farside", cli + "locate", cli + "terminal", "control",
@@ -56,9 +57,9 @@ var imports = map[string][]string{
 	cli + "conflicts":  {cli + "display", cli + "failure", "control", "reconcile"},
 	cli + "display":    {"control"},
 	cli + "failure":    nil,
-	cli + "localnodes": {cli + "config", cli + "display", cli + "failure", cli + "locate", "control"},
+	cli + "localnodes": {cli + "config", cli + "display", cli + "failure", cli + "locate", "control", "internal/sleep"},
 	cli + "locate":     {cli + "display", cli + "failure", "control", "folder"},
-	cli + "lockrun":    {cli + "child", cli + "display", cli + "failure", cli + "terminal", "control"},
+	cli + "lockrun":    {cli + "child", cli + "display", cli + "failure", cli + "terminal", "control", "internal/sleep"},
 	cli + "patterns":   {cli + "display", cli + "failure", cli + "locate", "control", "folder", "ignore"},
 	cli + "server": {
 		cli + "buildinfo", cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns",
@@ -77,7 +78,7 @@ var imports = map[string][]string{
 	"bench/far":          nil,
 	"bench/mount":        nil,
 	"bench/relay":        {"internal/relay", "syncproto/sshconn"},
-	"node/internal/pass": {"control"},
+	"node/internal/pass": {"control", "internal/sleep"},
 	"internal/survey":    {"beneath", "control", "folder", "index", "merkle"},
 	"node": {
 		"folder", "internal/survey", "node/internal/pass",
@@ -85,8 +86,8 @@ var imports = map[string][]string{
 		"internal/offers", "internal/relay", "replica", "syncproto/sshconn",
 	},
 	"internal/offers": {"control", "durable", "members", "merkle", "syncproto/sshconn"},
-	"internal/relay":  {"chores", "durable", "syncproto/sshconn"},
-	"locker":          {"audit", "control", "fusefs", "locking", "locking/desk", "members", "merkle", "replica"},
+	"internal/relay":  {"chores", "durable", "syncproto/sshconn", "internal/sleep"},
+	"locker":          {"audit", "control", "fusefs", "locking", "locking/desk", "members", "merkle", "replica", "internal/sleep"},
 	"replica": {
 		"audit", "bases", "beneath", "chores", "control", "folder", "ignore", "index", "locking", "locking/desk",
 		"members", "merkle", "reconcile", "replica/internal/backups", "replica/internal/barriers",
@@ -116,11 +117,11 @@ var imports = map[string][]string{
 	},
 	"replica/internal/catalog": {
 		"beneath", "control", "folder", "index", "merkle", "reconcile", "replica/internal/loop",
-		"replica/internal/pathset",
+		"replica/internal/pathset", "ignore",
 	},
 	"replica/internal/check": {
 		"beneath", "control", "folder", "index", "merkle", "replica/internal/catalog", "replica/internal/loop",
-		"transfer",
+		"transfer", "replica/internal/evidence", "replica/internal/marks", "replica/internal/metadata",
 	},
 	"replica/internal/conflicts": {
 		"beneath", "control", "folder", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/loop",
@@ -136,7 +137,8 @@ var imports = map[string][]string{
 	"replica/internal/fileapi": {
 		"beneath", "control", "folder", "index", "locking", "locking/desk", "merkle", "reconcile",
 		"replica/internal/barriers", "replica/internal/catalog", "replica/internal/delivery", "replica/internal/loop",
-		"replica/internal/session", "replica/internal/temps", "syncproto", "transfer",
+		"replica/internal/session", "replica/internal/temps", "syncproto", "transfer", "internal/sleep",
+		"replica/internal/pathlist",
 	},
 	"replica/internal/fixture/fakepeer": {"merkle", "replica/internal/fixture", "replica/internal/session", "syncproto", "transfer"},
 	"replica/internal/fixture": {
@@ -171,13 +173,14 @@ var imports = map[string][]string{
 	"replica/internal/mountlock": {
 		"folder", "index", "locking", "locking/desk", "merkle", "reconcile", "replica/internal/barriers",
 		"replica/internal/catalog", "replica/internal/delivery", "replica/internal/fence", "replica/internal/loop",
-		"replica/internal/permits", "replica/internal/session", "syncproto", "watcher",
+		"replica/internal/permits", "replica/internal/session", "syncproto", "watcher", "internal/sleep",
 	},
 	"replica/internal/oldcopy": {"beneath", "folder", "index", "merkle", "reconcile"},
 	"replica/internal/partial": {
 		"folder", "merkle", "replica/internal/loop", "replica/internal/session", "transfer",
 	},
-	"replica/internal/pathset": nil,
+	"replica/internal/pathlist": {"folder"},
+	"replica/internal/pathset":  nil,
 	"replica/internal/pause": {
 		"control", "durable", "replica/internal/journal", "replica/internal/loop", "replica/internal/session",
 	},
@@ -185,13 +188,13 @@ var imports = map[string][]string{
 		"folder", "locking", "locking/desk", "merkle", "reconcile", "replica/internal/barriers",
 		"replica/internal/catalog", "replica/internal/loop", "syncproto",
 	},
-	"replica/internal/pins": {"durable", "merkle"},
+	"replica/internal/pins": {"durable", "merkle", "replica/internal/pathlist"},
 	"replica/internal/recovery": {
 		"beneath", "control", "folder", "index", "members", "merkle", "reconcile", "replica/internal/catalog",
 		"replica/internal/crash", "replica/internal/fileapi", "replica/internal/journal", "replica/internal/session",
 		"replica/internal/temps", "transfer",
 	},
-	"replica/internal/renamelog": {"folder"},
+	"replica/internal/renamelog": {"folder", "replica/internal/pathlist"},
 	"replica/internal/report": {
 		"beneath", "control", "folder", "index", "members", "merkle", "replica/internal/catalog",
 		"replica/internal/check", "replica/internal/session", "replica/internal/shelf", "watcher",
@@ -200,7 +203,7 @@ var imports = map[string][]string{
 		"control", "folder", "index", "merkle", "replica/internal/catalog", "replica/internal/loop",
 	},
 	"replica/internal/progress": {"beneath", "control", "merkle", "syncproto", "transfer"},
-	"replica/internal/rollback": {"beneath", "folder", "locking", "merkle", "replica/internal/loop"},
+	"replica/internal/rollback": {"beneath", "folder", "locking", "merkle", "replica/internal/loop", "internal/sleep"},
 	"replica/internal/shelf": {
 		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/temps",
 	},
@@ -210,7 +213,7 @@ var imports = map[string][]string{
 		"replica/internal/history", "replica/internal/journal", "replica/internal/loop", "replica/internal/progress",
 		"syncproto", "syncproto/sshconn", "transfer",
 	},
-	"replica/internal/batches": {"locking"},
+	"replica/internal/batches": {"locking", "replica/internal/pathlist"},
 	"replica/internal/blockserver": {
 		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop",
 		"replica/internal/session", "syncproto", "transfer",
@@ -219,15 +222,15 @@ var imports = map[string][]string{
 		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop",
 	},
 
-	"web":                {"beneath", "control", "textmerge", "web/internal/rules"},
+	"web":                {"beneath", "control", "textmerge", "web/internal/rules", "internal/sleep"},
 	"web/internal/rules": {"beneath", "folder", "ignore"},
 
 	"folder":            {"beneath", "control", "durable", "ignore", "index", "merkle", "reconcile", "syncproto/sshconn"},
-	"transfer":          {"beneath", "folder", "index", "merkle", "syncproto"},
+	"transfer":          {"beneath", "folder", "index", "merkle", "syncproto", "internal/sleep"},
 	"reconcile":         {"merkle", "textmerge"},
 	"index":             {"durable", "merkle", "wire"},
 	"syncproto":         {"merkle", "wire"},
-	"syncproto/sshconn": {"chores", "durable"},
+	"syncproto/sshconn": {"chores", "durable", "internal/sleep"},
 	"beneath":           nil,
 	"fusefs":            {"beneath", "fusefs/internal/shown"},
 	"fusefs/foldtest":   nil, // for tests alone: no other package may import it
@@ -239,14 +242,15 @@ var imports = map[string][]string{
 	"durable":           nil,
 	"control/locktest":  {"control"}, // for tests alone, as foldtest
 	"examples/payment":  nil,
-	"internal/level":    nil,         // for tests alone
+	"internal/level":    nil, // for tests alone
+	"internal/sleep":    nil,
 	"internal/settle":   {"control"}, // for tests alone
 	"locking":           {"wire"},
-	"locking/desk":      {"chores", "locking", "locking/quorum"},
+	"locking/desk":      {"chores", "locking", "locking/quorum", "internal/sleep"},
 	"locking/quorum":    {"chores", "durable", "wire"},
 	"members":           {"durable", "wire"},
 	"merkle":            {"wire"},
-	"selftest":          {"control"},
+	"selftest":          {"control", "internal/sleep"},
 	"service":           {"durable"},
 	"textmerge":         nil,
 	"watcher":           {"watcher/internal/kqueue"},

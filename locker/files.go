@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/sleep"
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/replica"
@@ -109,7 +110,7 @@ func (f *Files) hold(ctx context.Context, scopes []locking.Scope, wait time.Dura
 		}
 		var refused *desk.RefusedError
 		if errors.As(a.Err, &refused) && endedEarly(refused) && time.Now().Before(end) {
-			if err := pauseFor(ctx, sureStep); err != nil {
+			if err := sleep.For(ctx, sureStep); err != nil {
 				return nil, nil, err
 			}
 			continue
@@ -183,13 +184,4 @@ func (f *Files) ask(ctx context.Context, scopes []locking.Scope, wait time.Durat
 		}
 	}
 	return desk.Asked{Err: err}
-}
-
-func pauseFor(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

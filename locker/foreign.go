@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/sleep"
 	"resonate/locking"
 	"resonate/locking/desk"
 )
@@ -31,10 +32,8 @@ func (l *Locker) elsewhere(ctx context.Context, id locking.RequestID, q control.
 		case c.Held:
 			return l.lockOf(*c), false, nil
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return lock, false, context.Cause(ctx)
+		if err := sleep.For(ctx, pause); err != nil {
+			return lock, false, err
 		}
 	}
 }
@@ -131,10 +130,8 @@ func (l *Locker) watchForeign(ctx context.Context, key locking.RequestID, notFou
 		default:
 			return notFound
 		}
-		select {
-		case <-time.After(watchInterval):
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := sleep.For(ctx, watchInterval); err != nil {
+			return err
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/sleep"
 	"resonate/locking"
 	"resonate/merkle"
 )
@@ -93,10 +94,7 @@ func (l *Locker) TakeOver(ctx context.Context) (control.Quorum, error) {
 		return control.Quorum{}, err
 	}
 	for end := time.Now().Add(takeOverTime); !l.desk.Sure() && time.Now().Before(end) && ctx.Err() == nil; {
-		select {
-		case <-ctx.Done():
-		case <-time.After(10 * time.Millisecond):
-		}
+		sleep.For(ctx, 10*time.Millisecond)
 	}
 	return l.Quorum(ctx)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/sleep"
 	"resonate/locking"
 	"resonate/locking/desk"
 )
@@ -72,10 +73,8 @@ func (l *Locker) awaitGone(ctx context.Context, key locking.RequestID) error {
 		case c == nil:
 			return nil
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", control.ErrTimeout, context.Cause(ctx))
+		if err := sleep.For(ctx, pause); err != nil {
+			return fmt.Errorf("%w: %w", control.ErrTimeout, err)
 		}
 	}
 }

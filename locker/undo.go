@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/sleep"
 	"resonate/locking"
 	"resonate/locking/desk"
 )
@@ -91,7 +92,7 @@ func (l *Locker) undoLater(id locking.RequestID, after time.Duration) {
 func (l *Locker) endInterrupted(ctx context.Context, id locking.RequestID, s locking.Scope) {
 	err := l.free(ctx, id, []locking.Scope{s})
 	for end := time.Now().Add(resumePatience); err != nil && !errors.Is(err, control.ErrNotHeld) && time.Now().Before(end) && ctx.Err() == nil; {
-		_ = pauseFor(ctx, undoStep)
+		_ = sleep.For(ctx, undoStep)
 		err = l.free(ctx, id, []locking.Scope{s})
 	}
 	l.undoLater(id, undoGrace)

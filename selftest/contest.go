@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/sleep"
 )
 
 // 14 workers compete for 10 names, so that some always wait.
@@ -106,7 +107,7 @@ func (t *Tester) compete(ctx context.Context, worker int, p *prize) error {
 	case broken != 0:
 		t.found(broken, "%s was granted with token %v, which is not higher than an earlier one", p.on, l.Token)
 	}
-	err = pause(ctx, contestHold)
+	err = sleep.For(ctx, contestHold)
 	p.leave(worker, time.Now())
 	t.unlock(ctx, l)
 	return err

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/sleep"
 )
 
 const (
@@ -94,7 +95,7 @@ func (t *Tester) edits(ctx context.Context, end time.Time) (Latency, error) {
 			return latencyOf(took), nil // one is enough to know that something is wrong
 		}
 		took = append(took, time.Since(began))
-		if err := pause(ctx, editPause); err != nil {
+		if err := sleep.For(ctx, editPause); err != nil {
 			return Latency{}, err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/sleep"
 )
 
 const (
@@ -119,7 +120,7 @@ func (t *Tester) compareRoots(ctx context.Context) (equal, peers int, err error)
 		case now.Sub(begun) >= rootsPatience:
 			return equal, peers, nil
 		}
-		if err := pause(ctx, rootsPoll); err != nil {
+		if err := sleep.For(ctx, rootsPoll); err != nil {
 			return 0, 0, err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/sleep"
 )
 
 const (
@@ -75,7 +76,7 @@ func (t *Tester) lock(ctx context.Context, q control.LockRequest) (taken, error)
 	default:
 		t.found(Hindered, "lock %s: %v", q.Resource, err)
 	}
-	if err := pause(ctx, afterFailure); err != nil {
+	if err := sleep.For(ctx, afterFailure); err != nil {
 		return l, err
 	}
 	return l, errSkipped
@@ -214,7 +215,7 @@ func (t *Tester) releaseAll(ctx context.Context) error {
 		if left == "" {
 			return nil
 		}
-		if err := pause(ctx, gonePoll); err != nil {
+		if err := sleep.For(ctx, gonePoll); err != nil {
 			return fmt.Errorf("%s is still there", left)
 		}
 	}

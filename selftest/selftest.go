@@ -193,15 +193,3 @@ func (t *Tester) cleanUp(ctx context.Context) {
 		t.found(LeftOver, "the test's locks remain for at most %v: %v", lockTTL, err)
 	}
 }
-
-// pause sleeps for d. If ctx ends first, it returns the cause.
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-timer.C:
-		return nil
-	}
-}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"resonate/internal/sleep"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -169,10 +170,8 @@ func (s *Stream) ask(fetch func(path string) error) error {
 		if waited >= streamPatience {
 			return err
 		}
-		select {
-		case <-time.After(streamRetry):
-		case <-s.ctx.Done():
-			return context.Cause(s.ctx)
+		if err := sleep.For(s.ctx, streamRetry); err != nil {
+			return err
 		}
 	}
 }

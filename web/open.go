@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"time"
+
+	"resonate/internal/sleep"
 )
 
 // idleExit is how long ServeInBrowser keeps serving while no page is open. It covers a reload and a browser's start.
@@ -61,10 +63,8 @@ func browserDir() string {
 func (s *Server) awaitIdle(ctx context.Context) {
 	const step = 10 * time.Second
 	for idle := time.Duration(0); idle < idleExit; idle += step {
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, step) != nil {
 			return
-		case <-time.After(step):
 		}
 		if s.pages.Load() > 0 {
 			idle = -step

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"resonate/internal/sleep"
 	"resonate/syncproto/sshconn"
 )
 
@@ -118,7 +119,7 @@ func (s side) synchronize(ctx context.Context, pair io.ReadWriter) error {
 		}
 	}
 	if s.calls {
-		pause(ctx, time.Since(began)/2)
+		sleep.For(ctx, time.Since(began)/2)
 	}
 	return nil
 }
@@ -127,7 +128,7 @@ func (s side) synchronize(ctx context.Context, pair io.ReadWriter) error {
 func punch(ctx context.Context, from *net.TCPAddr, ours, theirs offer) net.Conn {
 	ctx, cancel := context.WithTimeout(ctx, punchTime)
 	defer cancel()
-	for ; ctx.Err() == nil; pause(ctx, punchPause) {
+	for ; ctx.Err() == nil; sleep.For(ctx, punchPause) {
 		conn, err := dial(ctx, theirs.addr.String(), from)
 		if err != nil {
 			continue

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"resonate/internal/sleep"
 	"resonate/syncproto/sshconn"
 )
 
@@ -85,7 +86,7 @@ func (s *Server) Run(ctx context.Context, ln net.Listener) error {
 			return fmt.Errorf("accept connections: %w", err)
 		default: // temporary, such as too many open files
 			logged.Do(func() { s.log.Warn("cannot accept a connection", "err", err) })
-			pause(ctx, acceptPause)
+			sleep.For(ctx, acceptPause)
 		}
 	}
 }
@@ -108,15 +109,5 @@ func (s *Server) serve(ctx context.Context, conn net.Conn) {
 		conn.Close()
 		s.refusedConns.Add(1)
 		s.log.Debug("refused a connection", "remote", conn.RemoteAddr().String(), "err", err)
-	}
-}
-
-// pause waits for d, or less if ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
 	}
 }

@@ -3,6 +3,7 @@ package desk
 import (
 	"time"
 
+	"resonate/internal/sleep"
 	"resonate/locking"
 	"resonate/locking/quorum"
 )
@@ -92,10 +93,7 @@ func (d *Desk) storeExtracts() {
 			d.storeExtract()
 		case <-d.ctx.Done():
 		}
-		select {
-		case <-time.After(storePause):
-		case <-d.ctx.Done():
-		}
+		sleep.For(d.ctx, storePause)
 	}
 	d.storeExtract()
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"time"
 
+	"resonate/internal/sleep"
 	"resonate/locking"
 	"resonate/locking/quorum"
 )
@@ -126,10 +127,7 @@ func (d *Desk) Meet(ctx context.Context, id locking.NodeID, open Opener) {
 		if err := d.writeFrames(ctx, l); err != nil && ctx.Err() == nil {
 			d.log.Debug("cannot send a lock message to a member", "peer", nameOf(id), "cause", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(retry):
-		}
+		sleep.For(ctx, retry)
 	}
 }
 

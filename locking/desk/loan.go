@@ -1,8 +1,7 @@
 package desk
 
 import (
-	"time"
-
+	"resonate/internal/sleep"
 	"resonate/locking"
 )
 
@@ -47,8 +46,5 @@ func (d *Desk) outwaitLoans() {
 	if !d.c.Lends {
 		return
 	}
-	select {
-	case <-time.After(locking.LoanLength):
-	case <-d.ctx.Done():
-	}
+	sleep.For(d.ctx, locking.LoanLength)
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"resonate/internal/sleep"
 )
 
 // rejectDuplicate is from the range that RFC 4254 section 5.1 leaves for private use.
@@ -24,7 +26,7 @@ func (m *Mesh) admit(ctx context.Context, conn net.Conn, source netip.Prefix) {
 	g := &pendingConn{wire: newWire(conn, &e.rates), source: source, evict: cancel}
 	a := e.handshakes.enter(g, time.Now())
 	for a.wait > 0 && ctx.Err() == nil {
-		pause(ctx, a.wait)
+		sleep.For(ctx, a.wait)
 		a = e.handshakes.enter(g, time.Now())
 	}
 	if a.crowded && e.notices.due("listener", "crowded", time.Now()) {
@@ -208,16 +210,6 @@ func (m *Mesh) acceptPair(l *link, payload []byte) ([]byte, bool) {
 	close(c.control.joined)
 	close(l.joined)
 	return m.endpoint.instance[:], true
-}
-
-// pause waits for d, or less if ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }
 
 func newToken() token {

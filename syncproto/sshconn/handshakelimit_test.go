@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"resonate/internal/level"
+	"resonate/internal/sleep"
 )
 
 // crowd counts the connections in their handshake.
@@ -188,7 +189,7 @@ func flood(t *testing.T, addr string, connections int, say string) {
 	})
 	for range connections {
 		wg.Go(func() {
-			for ; ctx.Err() == nil; pause(ctx, 10*time.Millisecond) {
+			for ; ctx.Err() == nil; sleep.For(ctx, 10*time.Millisecond) {
 				var d net.Dialer
 				c, err := d.DialContext(ctx, "tcp", addr)
 				if err != nil {

@@ -24,6 +24,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"resonate/internal/level"
+	"resonate/internal/sleep"
 )
 
 // besieged is set for a process of this test that runs two nodes, which exchange
@@ -76,7 +77,7 @@ func (x *exchanges) serve(ctx context.Context, s *Session) error {
 		x.report.Messages++
 		x.report.Worst = max(x.report.Worst, time.Since(began))
 		x.mu.Unlock()
-		pause(ctx, 5*time.Millisecond)
+		sleep.For(ctx, 5*time.Millisecond)
 	}
 	return nil
 }
@@ -336,7 +337,7 @@ func slowBytes(c net.Conn) {
 		if _, err := c.Write([]byte{b}); err != nil {
 			return
 		}
-		pause(context.Background(), 50*time.Millisecond)
+		sleep.For(context.Background(), 50*time.Millisecond)
 	}
 }
 
@@ -453,7 +454,7 @@ func (o *openSSH) freePort(t *testing.T) string {
 func (o *openSSH) connects(t *testing.T, port, say string) {
 	var all sync.WaitGroup
 	all.Go(func() {
-		for deadline := time.Now().Add(patience); time.Now().Before(deadline); pause(context.Background(), 5*time.Millisecond) {
+		for deadline := time.Now().Add(patience); time.Now().Before(deadline); sleep.For(context.Background(), 5*time.Millisecond) {
 			c, err := net.Dial("tcp", "127.0.0.1:"+port)
 			if err != nil {
 				continue

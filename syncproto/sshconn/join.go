@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"resonate/internal/sleep"
 )
 
 // ErrMember is wrapped by the error for a joining node that is already a member, and can simply connect.
@@ -91,7 +93,7 @@ func (v *serverAuth) checkSecret(key ssh.PublicKey, meta ssh.ConnMetadata, secre
 	}
 	var guess *GuessError
 	if errors.As(err, &guess) {
-		pause(v.ctx, min(guess.Pause, maxGuessPause))
+		sleep.For(v.ctx, min(guess.Pause, maxGuessPause))
 	}
 	return nil, &ssh.BannerError{Err: err, Message: guessRefusal}
 }
@@ -143,11 +145,11 @@ func keepAlive(ctx context.Context, conn ssh.Conn, w *wire, every time.Duration)
 	asking.Go(func() {
 		for ctx.Err() == nil {
 			conn.SendRequest(keepaliveRequest, true, nil) // usually refused, which also shows life
-			pause(ctx, every)
+			sleep.For(ctx, every)
 		}
 	})
 	for ctx.Err() == nil && w.silence() < 2*every {
-		pause(ctx, 2*every-w.silence())
+		sleep.For(ctx, 2*every-w.silence())
 	}
 	conn.Close()
 	asking.Wait()
@@ -159,5 +161,5 @@ func (e *Endpoint) serveJoinStream(ctx context.Context, a *acceptedConn, s *stre
 		e.log.Warn("the new machine did not join", "remote", a.conn.RemoteAddr().String(), "key", ssh.FingerprintSHA256(a.key), "err", err)
 	}
 	s.Close()
-	pause(ctx, partingTime)
+	sleep.For(ctx, partingTime)
 }

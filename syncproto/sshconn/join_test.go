@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"resonate/internal/sleep"
 )
 
 // inviter is a node that trusts nobody, and has an invitation with the secret
@@ -355,7 +357,7 @@ func TestJoinOverALineThatBreaksUnseen(t *testing.T) {
 	}
 	defer s.Close()
 	exchange(t, s, s, "hello")
-	pause(t.Context(), 5*keepalive)
+	sleep.For(t.Context(), 5*keepalive)
 	exchange(t, s, s, "still there, though nothing was said for a while")
 	p.silent.Store(true)
 	heard := make(chan error, 1)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"resonate/internal/sleep"
 )
 
 // A Relay makes connections to nodes that cannot be dialled, through a host that both sides can reach.
@@ -196,7 +198,7 @@ func (s *Session) awaitIdle(ctx context.Context, within span) {
 	defer cancel()
 	for ctx.Err() == nil {
 		before := s.traffic()
-		if pause(ctx, within.least); s.traffic()-before <= idleBytes {
+		if sleep.For(ctx, within.least); s.traffic()-before <= idleBytes {
 			return
 		}
 	}

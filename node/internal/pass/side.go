@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/sleep"
 )
 
 // A Folder is the local replica.
@@ -141,10 +142,5 @@ func newPacer() pacer { return pacer{time.Now()} }
 
 // wait sleeps until the next request is due. It returns false if ctx is done.
 func (p pacer) wait(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(min(10*time.Millisecond+time.Since(p.begun)/20, time.Second/2)):
-		return true
-	}
+	return sleep.For(ctx, min(10*time.Millisecond+time.Since(p.begun)/20, time.Second/2)) == nil
 }

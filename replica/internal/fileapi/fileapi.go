@@ -22,10 +22,10 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"time"
 
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/sleep"
 	"resonate/locking/desk"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -129,10 +129,8 @@ func retry(ctx context.Context, try func() error) error {
 		if err := try(); !errors.As(err, &later) {
 			return err
 		}
-		select {
-		case <-time.After(loop.PollInterval):
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %w: %w", later, control.ErrTimeout, context.Cause(ctx))
+		if err := sleep.For(ctx, loop.PollInterval); err != nil {
+			return fmt.Errorf("%w: %w: %w", later, control.ErrTimeout, err)
 		}
 	}
 }

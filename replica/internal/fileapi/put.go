@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/sleep"
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -196,9 +197,7 @@ func (s *Server) askMajority(ctx context.Context) error {
 		if err = s.delivery.NeedMajority(heard); err == nil || time.Now().After(end) {
 			return err
 		}
-		select {
-		case <-time.After(askAgain):
-		case <-ctx.Done():
+		if sleep.For(ctx, askAgain) != nil {
 			return err
 		}
 	}

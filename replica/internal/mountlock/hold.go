@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"resonate/internal/sleep"
 	"resonate/locking"
 	"resonate/reconcile"
 	"resonate/replica/internal/barriers"
@@ -109,10 +110,8 @@ func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (
 		case cutOff, state == reconcile.NoLocks:
 			return h, h.arrived(ctx)
 		}
-		select {
-		case <-time.After(holdStep):
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
+		if err := sleep.For(ctx, holdStep); err != nil {
+			return nil, err
 		}
 	}
 }

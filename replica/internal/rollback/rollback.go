@@ -17,6 +17,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/internal/sleep"
 	"resonate/locking"
 	"resonate/replica/internal/loop"
 )
@@ -263,9 +264,7 @@ func (un *Undoer) undoCommand(id locking.RequestID, u *command) error {
 	}
 	for err := un.markOver(u); err != nil; err = un.markOver(u) {
 		un.log.Warn("cannot save that a command was rolled back: changes at that path are not sent until this succeeds", "scope", u.scope.String(), "cause", err)
-		select {
-		case <-time.After(time.Second):
-		case <-un.ctx.Done():
+		if sleep.For(un.ctx, time.Second) != nil {
 			return err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/internal/sleep"
 	"resonate/locking"
 	"resonate/merkle"
 )
@@ -72,10 +73,8 @@ func (un *Undoer) save(ctx context.Context, s locking.Scope, dir string) error {
 		return err
 	}
 	if wait := time.Until(time.Unix(0, v.latest).Add(un.tick)); wait > 0 { // else a change in this tick would not show
-		select {
-		case <-time.After(min(wait, un.tick)):
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := sleep.For(ctx, min(wait, un.tick)); err != nil {
+			return err
 		}
 	}
 	if err := v.write(s); err != nil {

@@ -20,6 +20,7 @@ import (
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
+	"resonate/internal/sleep"
 )
 
 const (
@@ -191,10 +192,8 @@ func (d *group) supervise(ctx context.Context) error {
 				case <-n.ended:
 				}
 				d.printf("node %s has exited; restarting it", n.name)
-				select {
-				case <-ctx.Done():
+				if sleep.For(ctx, clusterPause) != nil {
 					return nil
-				case <-time.After(clusterPause):
 				}
 				n.client.Close()
 				if err := n.start(peers, d.environment()); err != nil {

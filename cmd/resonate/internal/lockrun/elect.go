@@ -7,6 +7,7 @@ import (
 
 	"resonate/cmd/resonate/internal/display"
 	"resonate/control"
+	"resonate/internal/sleep"
 )
 
 // electWait limits one lock request. The pause between failed requests grows from electPause to electMaxPause.
@@ -58,21 +59,9 @@ func awaitTurn(ctx context.Context, g *Guard, q control.LockRequest) (held heldL
 			told = text
 			g.warnf("%s: waiting: %v", display.Resource(q.Resource), err)
 		}
-		if err := sleep(ctx, pause); err != nil {
-			return held, err
+		if sleep.For(ctx, pause) != nil {
+			return held, ctx.Err()
 		}
-	}
-}
-
-// sleep waits for d, or returns the error of ctx.
-func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-t.C:
-		return nil
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/sleep"
 )
 
 // errNotRenewed means that renewals failed for so long that another node may soon get the lock.
@@ -79,7 +80,7 @@ func watchLock(ctx context.Context, locker control.Locker, id string) error {
 		case isLost(err):
 			return err
 		}
-		if sleep(ctx, time.Second) != nil { // the daemon may be down; failing renewals report that
+		if sleep.For(ctx, time.Second) != nil { // the daemon may be down; failing renewals report that
 			return nil
 		}
 	}

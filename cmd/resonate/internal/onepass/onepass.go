@@ -15,6 +15,7 @@ import (
 	"resonate/cmd/resonate/internal/server"
 	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
+	"resonate/internal/sleep"
 	"resonate/node"
 )
 
@@ -60,10 +61,8 @@ func (p Pass) Run(ctx context.Context) (r Result, err error) {
 // moment for that.
 func (p Pass) daemonChanges(ctx context.Context, was bool) bool {
 	for range 10 {
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, 100*time.Millisecond) != nil {
 			return false
-		case <-time.After(100 * time.Millisecond):
 		}
 		client, err := locate.Dial(ctx, p.Settings.Dir)
 		if err == nil {
