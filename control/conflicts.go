@@ -91,22 +91,22 @@ const (
 
 // ConflictDiff implements [Resolver].
 func (c *Client) ConflictDiff(ctx context.Context, path string, w io.Writer) error {
-	return c.copyFrom(ctx, routeConflictDiff, path, w)
+	return c.copyFrom(ctx, routeConflictDiff, url.Values{"path": {path}}, w)
 }
 
 // ConflictText implements [Resolver].
 func (c *Client) ConflictText(ctx context.Context, path string, w io.Writer) error {
-	return c.copyFrom(ctx, routeConflictText, path, w)
+	return c.copyFrom(ctx, routeConflictText, url.Values{"path": {path}}, w)
 }
 
 // ConflictBase implements [Resolver].
 func (c *Client) ConflictBase(ctx context.Context, path string, w io.Writer) error {
-	return c.copyFrom(ctx, routeConflictBase, path, w)
+	return c.copyFrom(ctx, routeConflictBase, url.Values{"path": {path}}, w)
 }
 
 // copyFrom makes a call, and copies the response body to w.
-func (c *Client) copyFrom(ctx context.Context, route, path string, w io.Writer) error {
-	resp, err := c.send(ctx, http.MethodGet, route, url.Values{"path": {path}})
+func (c *Client) copyFrom(ctx context.Context, route string, form url.Values, w io.Writer) error {
+	resp, err := c.send(ctx, http.MethodGet, route, form)
 	if err != nil {
 		return err
 	}

@@ -25,18 +25,11 @@ type VersionReader interface {
 // ReadVersion implements [VersionReader].
 func (c *Client) ReadVersion(ctx context.Context, v Version, w io.Writer) error {
 	form := url.Values{"path": {v.Path}, "at": {v.Time.Format(time.RFC3339Nano)}, "peer": {v.Peer}}
-	resp, err := c.send(ctx, http.MethodGet, routeVersionContent, form)
+	err := c.copyFrom(ctx, routeVersionContent, form, w)
 	if errors.Is(err, errNoCall) {
 		return errors.New("the running daemon is too old to show earlier versions: restart it")
 	}
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if _, err := io.Copy(w, resp.Body); err != nil {
-		return c.transportError(err)
-	}
-	return nil
+	return err
 }
 
 func versionRoute(s *server, mux *http.ServeMux, d VersionReader) {

@@ -24,12 +24,6 @@ import (
 // errIgnoredInTheWay reports that an ignored file is at the path of a peer's version.
 var errIgnoredInTheWay = errors.New("an ignored file is in the way, and is never replaced")
 
-// ignoredBy returns the rule that matches a path, or the zero Rule, and whether the path is ignored. The rule names its
-// file by the path in the folder, or by the absolute path for the machine's own rules.
-func (r *Replica) ignoredBy(path string, isDir bool) (ignore.Rule, bool) {
-	return r.rules.Match(path, isDir)
-}
-
 func (r *Replica) ignores(path string, isDir bool) bool { return r.catalog.Ignores(path, isDir) }
 
 // ignoresIncoming reports whether the path of a peer's version is ignored here.

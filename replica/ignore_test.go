@@ -385,7 +385,7 @@ func TestIgnoredByNamesTheRule(t *testing.T) {
 		{"d/x.tmp", ignore.Rule{Source: filepath.Join(a.replica().State(), "ignore"), Line: 1, Pattern: "*.tmp"}, true},
 	} {
 		a.inLoop(func(r *Replica) {
-			if by, ignored := r.ignoredBy(row.path, false); by != row.by || ignored != row.ignored {
+			if by, ignored := r.rules.Match(row.path, false); by != row.by || ignored != row.ignored {
 				t.Errorf("%s: got %+v, %v, want %+v, %v", row.path, by, ignored, row.by, row.ignored)
 			}
 		})

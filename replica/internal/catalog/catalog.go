@@ -10,6 +10,7 @@
 package catalog
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"os"
@@ -104,6 +105,21 @@ func (cat *Catalog) UseIntents(log *index.Intents) { cat.intents = log }
 
 // Clear drops all entries and records, so that they can be loaded again.
 func (cat *Catalog) Clear() { cat.Tree, cat.records = merkle.Tree{}, recordTable{} }
+
+// ListPage calls each, on the loop, for the next n paths of part, and advances part. more is false at its end. Any
+// goroutine but the loop may call it.
+func (cat *Catalog) ListPage(ctx context.Context, part *merkle.Listing, n int, each func(string, *merkle.Entry)) (more bool, err error) {
+	return loop.Call(ctx, cat.o.Loop, func() (bool, error) {
+		for path, e := range cat.Tree.List(*part) {
+			if n--; n < 0 {
+				return true, nil
+			}
+			part.After = path
+			each(path, e)
+		}
+		return false, nil
+	})
+}
 
 // SetAside renames a damaged index, so that a new one can be built.
 func SetAside(path string, cause error, log *slog.Logger) error {

@@ -103,21 +103,15 @@ func (c *checker) rewriteAll() {
 
 // knownNotIndexed finds synced entries that are missing or different in the index.
 func (c *checker) knownNotIndexed(x *merkle.Tree) error {
-	for after, more := "", true; more; {
+	for part, more := (merkle.Listing{Deleted: true}), true; more; {
 		var differ []string
-		more = false
-		if err := c.loop(func() {
-			n := 0
-			for path, e := range c.tree.List(merkle.Listing{After: after, Deleted: true}) {
-				if n++; n > checkPage {
-					more = true
-					return
-				}
-				if after = path; e != nil && !merkle.SameEntry(e, x.Get(path)) {
-					differ = append(differ, path)
-				}
+		var err error
+		more, err = c.catalog.ListPage(c.ctx, &part, checkPage, func(path string, e *merkle.Entry) {
+			if e != nil && !merkle.SameEntry(e, x.Get(path)) {
+				differ = append(differ, path)
 			}
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
 		if err := c.indexDiffers(differ); err != nil {

@@ -146,28 +146,16 @@ func (r *Resolver) Note(path string, e *merkle.Entry) {
 const listStep = 4096
 
 // findCopies adds the conflict copies in a part of the tree to found.
-func (r *Resolver) findCopies(ctx context.Context, part merkle.Listing, found map[string][]string) error {
-	for more := true; more; {
-		err := r.loop.Do(ctx, func() {
-			n := 0
-			more = false
-			for path, e := range r.tree.List(part) {
-				if n++; n > listStep {
-					more = true
-					break
-				}
-				part.After = path
-				if c, ok := reconcile.ParseCopy(path); ok && e.Live() && !e.IsDir() {
-					of := r.copyOf(c)
-					found[of] = append(found[of], path)
-				}
+func (r *Resolver) findCopies(ctx context.Context, part merkle.Listing, found map[string][]string) (err error) {
+	for more := true; more && err == nil; {
+		more, err = r.catalog.ListPage(ctx, &part, listStep, func(path string, e *merkle.Entry) {
+			if c, ok := reconcile.ParseCopy(path); ok && e.Live() && !e.IsDir() {
+				of := r.copyOf(c)
+				found[of] = append(found[of], path)
 			}
 		})
-		if err != nil {
-			return err
-		}
 	}
-	return nil
+	return err
 }
 
 // copyOf returns the path that a conflict copy belongs to. If the name was cut, it looks for a live neighbour that

@@ -329,18 +329,10 @@ func (k *Keeper) list() {
 	}
 	part := merkle.Listing{}
 	for more := true; more; {
-		err := k.loop.Do(k.loop.Context(), func() {
-			n := 0
-			more = false
-			for path, e := range k.tree.List(part) {
-				if n++; n > listStep {
-					more = true
-					break
-				}
-				part.After = path
-				if mayBeBase(e) && !k.Store.Has(e.Content) {
-					found = append(found, candidate{file{path, e.Content, e.Size}, e.Version.Origin().Stamp})
-				}
+		var err error
+		more, err = k.catalog.ListPage(k.loop.Context(), &part, listStep, func(path string, e *merkle.Entry) {
+			if mayBeBase(e) && !k.Store.Has(e.Content) {
+				found = append(found, candidate{file{path, e.Content, e.Size}, e.Version.Origin().Stamp})
 			}
 		})
 		if err != nil {
