@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"resonate/beneath"
-	"resonate/internal/level"
 	"resonate/locking"
 	"resonate/replica/internal/fixture"
 )
@@ -414,41 +413,4 @@ func TestNewDirectoryOfAnOldInode(t *testing.T) {
 			t.Error("d, which was removed, passes for moved to e")
 		}
 	})
-}
-
-// TestMoveIsAllThatIsTold has the tombstones of a moved directory dropped by one node before the other: that does not
-// make them compare their trees, and tell all that lies in it.
-func TestMoveIsAllThatIsTold(t *testing.T) {
-	level.E2E(t)
-	t.Parallel()
-	a, b := newNode(t, "a", newDirectory(100)), newNode(t, "b", nil)
-	for _, n := range []*node{a, b} {
-		n.tune = func(r *Replica) { r.sessions.AnswerWait = time.Hour } // however busy the machine is
-		n.start()
-	}
-	connect(a, b)
-	sameFolders(t, a, b)
-	compared := func() (n int) {
-		for _, node := range []*node{a, b} {
-			node.inLoop(func(r *Replica) {
-				for _, p := range r.peers {
-					n, p.Diffs = n+p.Diffs, 0
-				}
-			})
-		}
-		return n
-	}
-	compared()
-	times := 0
-	for i, from := 0, "d"; i < 8; i++ {
-		to := fmt.Sprintf("d%d", i)
-		a.rename(from, to)
-		until(t, "b has it", func() bool { return b.entry(to+"/sub/deep/g99") != nil })
-		forgotten(t, from, a, b)
-		from = to
-		times += min(compared(), 1)
-	}
-	if times > 3 { // a root that is late by half a second makes them compare, too
-		t.Errorf("nodes have compared their trees after %d of 8 moves", times)
-	}
 }

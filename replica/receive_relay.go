@@ -40,7 +40,7 @@ func (r *Replica) awaitsRelay(in *incoming, from []*peer, now time.Time) bool {
 	if r.lastDirect.After(last) {
 		last = r.lastDirect
 	}
-	wait := fetchAfter + r.sessions.Patience + time.Duration(in.theirs.Size/slowLine)*time.Second
+	wait := fetchAfter + time.Duration(in.theirs.Size/slowLine)*time.Second
 	if now.Sub(last) >= wait || now.Sub(in.came) >= max(wait, maxRelayWait) {
 		return false
 	}

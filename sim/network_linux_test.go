@@ -21,6 +21,7 @@ type cable struct {
 	delay        time.Duration // one way
 	cutUntil     time.Time
 	stalledUntil time.Time
+	sent         int                // bytes, both ways
 	end          context.CancelFunc // of the last session; nil: there was none
 }
 
@@ -201,6 +202,7 @@ func (s *stream) Write(p []byte) (int, error) {
 	}
 	select {
 	case s.other.in <- packet{time.Now(), slices.Clone(p)}:
+		s.link.cable.sent += len(p)
 		return len(p), nil
 	case <-s.closed:
 		return 0, io.ErrClosedPipe

@@ -139,7 +139,6 @@ func (s *Manager) StartDiff(p *Peer) {
 		return
 	}
 	p.diffed = key
-	p.Diffs++
 	p.lacking, p.askedSubtrees = make(map[string]bool), false
 	p.diff, p.seenAtDiff = syncproto.NewDiff(), s.catalog.Seen()
 	s.Send(p, p.diff.Start())

@@ -16,9 +16,9 @@ func (s *Manager) heldBack(p *Peer, now time.Time) bool {
 	if p.heldSince.IsZero() {
 		p.heldSince = now
 	}
-	wait := announceAfter + s.Patience + time.Duration(len(p.out))*time.Millisecond - now.Sub(p.heldSince)
+	wait := announceAfter + time.Duration(len(p.out))*time.Millisecond - now.Sub(p.heldSince)
 	if !p.Indirect {
-		wait = p.deferredFor(now) + s.Patience
+		wait = p.deferredFor(now)
 	}
 	if p.flushing = p.flushing || p.queuedPassed > 0 || p.inBatch || wait <= 0; !p.flushing {
 		s.loop.WakeIn(wait)

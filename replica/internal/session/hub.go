@@ -63,7 +63,7 @@ func (s *Manager) unconfirmed(p *Peer, now time.Time) bool {
 	if s.LastChange.After(p.dueSince) {
 		p.dueSince = time.Time{}
 	}
-	return !s.delays(p, confirmTime+s.Patience, now)
+	return !s.delays(p, confirmTime, now)
 }
 
 // delays reports whether the Root that is due for a peer has been so for less than d.

@@ -72,7 +72,6 @@ type Peer struct {
 	RootSent   bool      // the peer has sent a Root
 	sentRoot   rootKey   // the last Root that it was sent
 	sentRootAt time.Time // when; zero: the roots were compared since
-	Diffs      int       // how many comparisons this node has started
 	diff       *syncproto.Diff
 	diffed     diffKey       // of the last comparison
 	seenAtDiff merkle.Vector // what this node had seen when that began

@@ -123,10 +123,6 @@ type Manager struct {
 	Inline     InlineCache // the contents of small files that are about to be announced
 	LastChange time.Time   // when the tree last changed, or a peer last asked for a part of it
 
-	// Tests may change these before the replica runs.
-	AnswerWait time.Duration // see answerDelay
-	Patience   time.Duration // extra time to wait for a change to arrive through other nodes
-
 	o       Options
 	folder  *folder.Folder
 	catalog *catalog.Catalog
@@ -160,7 +156,7 @@ type Manager struct {
 func New(o Options) *Manager {
 	s := &Manager{
 		o: o, folder: o.Folder, catalog: o.Catalog, tree: &o.Catalog.Tree, loop: o.Loop, host: o.Host, work: o.Work, log: o.Log,
-		self: o.Folder.Marker.Node, started: time.Now(), AnswerWait: answerDelay,
+		self: o.Folder.Marker.Node, started: time.Now(),
 		peers: make(map[merkle.NodeID]*Peer), members: make(map[merkle.NodeID]merkle.Vector), lazy: make(map[merkle.NodeID]bool),
 	}
 	rand.Read(s.boot[:])

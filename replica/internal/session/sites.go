@@ -204,9 +204,9 @@ func (s *Manager) route(p *Peer) {
 // the difference.
 func (s *Manager) answerIn(p *Peer, now time.Time) time.Duration {
 	if !p.Indirect {
-		return s.AnswerWait - now.Sub(p.sentRootAt)
+		return answerDelay - now.Sub(p.sentRootAt)
 	}
-	return askAfter + s.Patience - min(now.Sub(p.sentRootAt), now.Sub(s.LastChange))
+	return askAfter - min(now.Sub(p.sentRootAt), now.Sub(s.LastChange))
 }
 
 // Sites returns the sites that this node knows of, its own first.
