@@ -5,7 +5,7 @@ import "time"
 // A Line is the network beneath a stream. Serve uses a stream that implements it, and a Conn its field Line.
 type Line interface {
 	// Backlog returns how many written bytes wait for the network, and the bytes a second at which they leave. The rate
-	// is 0 if none wait, or while it is not measured yet.
+	// is 0 unless it was measured lately, perhaps during the writes of another stream.
 	Backlog() (bytes, rate int64, known bool)
 }
 
@@ -36,7 +36,10 @@ const (
 	slowRate = 25e6
 	slowTime = 30 * time.Second
 
-	firstBytes = 4 << 20 // that a stream compresses in any case, because buffers hide a slow line at first
+	firstBytes = 4 << 20 // that a stream compresses while the rate is unknown: buffers hide a slow line
+
+	// Data that shrinks to 1/richGain is always compressed. That is fast, and leaves little to encrypt and send.
+	richGain = 8
 
 	packGain  = 16      // data counts as incompressible unless it shrinks by 1/packGain
 	skipAfter = 1 << 20 // bytes of incompressible data in a row, after which only samples are compressed
@@ -51,6 +54,8 @@ type effort struct {
 
 	rate     int64     // of the line while it was full
 	measured time.Time // when that last was
+
+	in, out int // bytes before and after compression; older ones count less
 
 	tried          int // bytes compressed, up to firstBytes
 	incompressible int // bytes in a row
@@ -71,6 +76,7 @@ func (e *effort) next(n int) level {
 // packed notes that compression has turned n bytes into size bytes.
 func (e *effort) packed(n, size int) {
 	e.tried = min(e.tried+n, firstBytes)
+	e.in, e.out = e.in-e.in/waitWrites+n, e.out-e.out/waitWrites+size
 	if size <= n-n/packGain {
 		e.incompressible = 0
 	} else if e.incompressible += n; e.incompressible >= skipAfter {
@@ -84,10 +90,13 @@ func (e *effort) waited(backlog, rate int64, now time.Time) {
 	switch {
 	case rate > 0:
 		d = time.Duration(backlog) * time.Second / time.Duration(rate)
-	case backlog >= minBurst: // do not fill the buffers with plain data while the rate is being measured
-		e.level, e.wait = max(e.level, levelFastest), max(e.wait, waits[levelOff].most)
+	case backlog >= minBurst:
+		// Do not fill the buffers with plain data while the rate is being measured. This ends with the backlog, or a
+		// fast line would never be full for long enough.
+		d = waits[levelFastest].least
+		e.level, e.wait = max(e.level, levelFastest), max(e.wait, d)
 	}
-	if d > waits[levelOff].most {
+	if d > waits[levelOff].most || backlog == 0 && rate > 0 {
 		e.rate, e.measured = rate, now
 	}
 	e.wait += (min(d, waits[levelBetter].most) - e.wait) / waitWrites
@@ -97,8 +106,11 @@ func (e *effort) waited(backlog, rate int64, now time.Time) {
 	case e.wait > w.most:
 		e.level++
 	}
-	if e.tried < firstBytes || e.rate < slowRate && now.Sub(e.measured) < slowTime {
+	if known := now.Sub(e.measured) < slowTime; known && e.rate < slowRate || !known && e.tried < firstBytes {
 		e.level = max(e.level, levelDefault)
+	}
+	if e.in > richGain*e.out {
+		e.level = max(e.level, levelFastest)
 	}
 	if e.incompressible >= skipAfter { // samples need no more
 		e.level = min(e.level, levelFastest)

@@ -248,3 +248,42 @@ func TestEffortSamplesIncompressibleData(t *testing.T) {
 		t.Errorf("%d%% of the text after it was compressed, want at least 95", got)
 	}
 }
+
+func TestEffortWhileNothingWaits(t *testing.T) {
+	const n = 128 << 10
+	for _, row := range []struct {
+		name         string
+		rate         int64 // as other streams have measured it
+		writes, gain int
+		want         level
+	}{
+		{"the first bytes", 0, 10, 4, levelDefault},
+		{"the first bytes on a fast line", 100e6, 10, 4, levelOff},
+		{"later bytes", 0, 100, 4, levelOff},
+		{"later bytes on a slow line", 10e6, 100, 4, levelDefault},
+		{"very repetitive data", 0, 100, 10, levelFastest},
+	} {
+		e := newEffort()
+		for range row.writes {
+			if e.next(n) != levelOff {
+				e.packed(n, n/row.gain)
+			}
+			e.waited(0, row.rate, time.Now())
+		}
+		if e.level != row.want {
+			t.Errorf("%s: got level %d, want %d", row.name, e.level, row.want)
+		}
+	}
+}
+
+func TestEffortCompressesOnlyDuringAnUnmeasuredBacklog(t *testing.T) {
+	e := effort{tried: firstBytes}
+	for i, step := range []struct {
+		backlog int64
+		want    level
+	}{{0, levelOff}, {minBurst, levelFastest}, {minBurst, levelFastest}, {0, levelOff}} {
+		if e.waited(step.backlog, 0, time.Now()); e.level != step.want {
+			t.Errorf("write %d: got level %d, want %d", i, e.level, step.want)
+		}
+	}
+}

@@ -6,54 +6,92 @@ import (
 )
 
 // Backlog returns how many written bytes wait in the kernel or for Config.MaxSend, and the bytes a second at which they
-// leave. The rate is 0 if none wait, or while it is not measured yet. known is false if the system does not say, or the
-// session does not run over TCP.
+// leave. The rate is 0 unless it was measured lately. known is false if the system does not say, or the session does
+// not run over TCP.
 func (s *Session) Backlog() (bytes, rate int64, known bool) {
 	if bytes, rate = s.control.wire.rates.send.backlog(); bytes > 0 {
 		return bytes, rate, true
 	}
-	var acked int64
+	var all queueState
 	for _, l := range s.links() {
-		n, a, ok := sendQueue(l.wire.Conn)
+		q, ok := sendQueue(l.wire.Conn)
 		if !ok {
 			return 0, 0, false
 		}
-		bytes, acked = bytes+n, acked+a
+		all = queueState{all.unsent + q.unsent, all.acked + q.acked, all.stalled + q.stalled}
 	}
-	return bytes, s.drain.sample(bytes > 0, acked, time.Now()), true
+	return all.unsent, s.drain.sample(all, time.Now()), true
+}
+
+// A queueState describes the send queues of TCP connections.
+type queueState struct {
+	unsent, acked int64 // bytes; acked is a total
+	stalled       int64 // total microseconds for which the receiver's window was full
 }
 
 const (
 	leastDrain = 10 * time.Millisecond // of measurements, for a rate
+	leastBytes = 512 << 10             // or so many bytes
 	drainSpan  = time.Second / 4       // over which the rate is averaged
+	drainValid = 5 * time.Second       // how long a measurement counts
+	peakBytes  = 1 << 20               // over which the peak rate is measured; more than a line passes as a burst
 )
 
 // A drainMeter measures the rate of a line while bytes wait for it. The kernel's own estimate covers one round trip,
 // and a burst makes it a hundred times too high.
+//
+// Bytes also wait while the processors are busy, and a fast line then looks slow. So time in which the receiver did not
+// read is left out, and the rate is never less than what the line has lately carried.
 type drainMeter struct {
-	mu      sync.Mutex
-	waiting bool // at the last sample
-	acked   int64
-	at      time.Time
+	mu   sync.Mutex
+	last queueState
+	at   time.Time // of last
 
-	bytes int64 // acknowledged between samples at which bytes were waiting
-	took  time.Duration
+	bytes    int64 // acknowledged between samples at which bytes were waiting for the line
+	took     time.Duration
+	measured time.Time // when that last grew
+
+	mark   int64 // the acknowledged bytes at markAt, from which the next peak is measured
+	markAt time.Time
+	peak   int64 // the highest rate, measured at peakAt
+	peakAt time.Time
 }
 
-// sample takes the bytes that are acknowledged so far. It returns the rate in bytes a second, or 0 if that is not known
-// yet or nothing waits.
-func (m *drainMeter) sample(waiting bool, acked int64, now time.Time) int64 {
+// sample returns the rate in bytes a second, or 0 if that was not measured lately.
+func (m *drainMeter) sample(q queueState, now time.Time) int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if waiting && m.waiting && acked >= m.acked { // less: a connection has gone
-		m.bytes += acked - m.acked
+	if now.Sub(m.measured) > drainValid {
+		m.bytes, m.took = 0, 0
+	}
+	switch {
+	case m.at.IsZero() || q.acked < m.last.acked: // a connection has gone
+		m.mark, m.markAt = q.acked, now
+	case q.unsent > 0 && m.last.unsent > 0 && q.stalled == m.last.stalled:
+		m.bytes, m.measured = m.bytes+q.acked-m.last.acked, now
 		if m.took += now.Sub(m.at); m.took > drainSpan {
 			m.bytes, m.took = m.bytes/2, m.took/2
 		}
 	}
-	m.waiting, m.acked, m.at = waiting, acked, now
-	if !waiting || m.took < leastDrain {
+	m.last, m.at = q, now
+	m.samplePeak(q.acked, now)
+	if m.took < leastDrain && (m.bytes < leastBytes || m.took <= 0) {
 		return 0
 	}
-	return max(1, int64(float64(m.bytes)/m.took.Seconds()))
+	return max(1, m.peak, perSecond(m.bytes, m.took))
 }
+
+func (m *drainMeter) samplePeak(acked int64, now time.Time) {
+	if now.Sub(m.peakAt) > drainValid {
+		m.peak = 0
+	}
+	if acked-m.mark < peakBytes || !now.After(m.markAt) {
+		return
+	}
+	if rate := perSecond(acked-m.mark, now.Sub(m.markAt)); rate > m.peak {
+		m.peak, m.peakAt = rate, now
+	}
+	m.mark, m.markAt = acked, now
+}
+
+func perSecond(bytes int64, d time.Duration) int64 { return int64(float64(bytes) / d.Seconds()) }

@@ -5,25 +5,46 @@ import (
 	"time"
 )
 
-func TestDrainMeterCountsOnlyAFullLine(t *testing.T) {
-	var m drainMeter
-	start := time.Now()
-	for _, step := range []struct {
-		ms          time.Duration
-		waiting     bool
-		acked, want int64
-	}{
-		{0, false, 0, 0},
-		{1, true, 500_000, 0}, // a burst
-		{2, true, 501_000, 0}, // too short to judge by
-		{101, true, 600_000, 1e6},
-		{900, false, 700_000, 0},
-		{5000, true, 700_000, 1e6}, // the pause does not count
-		{5100, true, 1_000_000, 2e6},
-		{5101, true, 1000, 2e6}, // a connection has gone
+func TestDrainMeter(t *testing.T) {
+	type step struct {
+		ms                           time.Duration
+		unsent, acked, stalled, want int64
+	}
+	for name, steps := range map[string][]step{
+		"only a full line counts": {
+			{0, 0, 0, 0, 0},
+			{1, 1, 500_000, 0, 0}, // a burst
+			{2, 1, 501_000, 0, 0}, // too short to judge by
+			{101, 1, 600_000, 0, 1e6},
+			{900, 0, 700_000, 0, 1e6},
+			{4000, 1, 700_000, 0, 1e6}, // the pause does not count
+			{4100, 1, 1_000_000, 0, 2e6},
+			{4101, 1, 1000, 0, 2e6}, // a connection has gone
+			{10_000, 0, 1000, 0, 0}, // too long ago
+		},
+		"a receiver that does not read is no slow line": {
+			{0, 1, 0, 0, 0},
+			{100, 1, 100_000, 90_000, 0},
+			{110, 1, 600_000, 90_000, 50e6},
+		},
+		"a fast line is measured sooner": {
+			{0, 1, 0, 0, 0},
+			{5, 1, 600_000, 0, 120e6},
+		},
+		"a line is as fast as it has lately been": {
+			{0, 0, 0, 0, 0},
+			{20, 1, 2_000_000, 0, 0},
+			{120, 1, 2_100_000, 0, 100e6},
+			{3000, 0, 2_100_000, 0, 100e6},
+			{5100, 0, 2_100_000, 0, 1e6},
+		},
 	} {
-		if got := m.sample(step.waiting, step.acked, start.Add(step.ms*time.Millisecond)); got != step.want {
-			t.Errorf("at %d ms: got %d bytes a second, want %d", step.ms, got, step.want)
+		var m drainMeter
+		start := time.Now()
+		for _, s := range steps {
+			if got := m.sample(queueState{s.unsent, s.acked, s.stalled}, start.Add(s.ms*time.Millisecond)); got != s.want {
+				t.Errorf("%s: at %d ms: got %d bytes a second, want %d", name, s.ms, got, s.want)
+			}
 		}
 	}
 }

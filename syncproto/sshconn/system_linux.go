@@ -32,14 +32,14 @@ func minRTT(conn net.Conn) (rtt time.Duration) {
 	return rtt
 }
 
-// sendQueue returns the bytes of a TCP connection that are not sent yet, and those that are acknowledged so far.
-func sendQueue(conn net.Conn) (unsent, acked int64, known bool) {
+// sendQueue returns the state of a TCP connection's send queue.
+func sendQueue(conn net.Conn) (q queueState, known bool) {
 	onSocket(conn, func(fd int) {
 		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-			unsent, acked, known = int64(info.Notsent_bytes), int64(info.Bytes_acked), true
+			q, known = queueState{int64(info.Notsent_bytes), int64(info.Bytes_acked), int64(info.Rwnd_limited)}, true
 		}
 	})
-	return unsent, acked, known
+	return q, known
 }
 
 // onSocket calls f with the descriptor of conn, if it is an open TCP connection.

@@ -23,4 +23,4 @@ func uptime() (up, awake time.Duration) {
 func minRTT(net.Conn) time.Duration { return 0 }
 
 // sendQueue knows nothing: the values are only available on Linux.
-func sendQueue(net.Conn) (unsent, acked int64, known bool) { return 0, 0, false }
+func sendQueue(net.Conn) (q queueState, known bool) { return q, false }
