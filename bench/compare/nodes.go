@@ -78,12 +78,14 @@ func startNodes(ctx context.Context, s *series, p *pair, n int) (dirs []string, 
 	return dirs, nil
 }
 
-// atRest reports what each of n idle nodes uses.
+// atRest reports what each of n idle nodes uses. It measures for a whole minute: all block connections send their
+// keep-alives at the same second of each minute, and a shorter time would count all of them or none.
 func atRest(ctx context.Context, s *series, p *pair, n int, add func(string, float64)) error {
-	each := float64(n) * s.size.idle.Minutes()
+	span := 2 * s.size.idle
+	each := float64(n) * span.Minutes()
 	cpu := p.procs.cpu()
 	sent, wired := s.traffic()
-	if err := pauseFor(ctx, s.size.idle); err != nil {
+	if err := pauseFor(ctx, span); err != nil {
 		return err
 	}
 	if after, _ := s.traffic(); wired {
