@@ -18,27 +18,39 @@ const (
 // A condition is something that is waited for; it need not stay true.
 type condition func() bool
 
-// await waits until all conditions have held, one after the other. It fails on timeout, or if the tool exits.
+// await waits until all conditions have held. It fails on timeout, or if the tool exits.
+//
+// It checks them from both ends of the list. A tool that follows the order of a tmpfs directory delivers the first name
+// last, and the time to check all others after that would count as the tool's.
 func (p *pair) await(ctx context.Context, limit, each time.Duration, want ...condition) error {
 	deadline := time.Now().Add(limit)
 	pause := time.NewTicker(each)
 	defer pause.Stop()
-	for i, holds := range want {
-		for !holds() {
-			if err := p.procs.alive(); err != nil {
-				return err
-			}
-			if time.Now().After(deadline) {
-				return fmt.Errorf("not there after %v: %d of %d parts; %s", limit, len(want)-i, len(want), p.procs.logTail())
-			}
-			select {
-			case <-ctx.Done():
-				return context.Cause(ctx)
-			case <-pause.C:
-			}
+	for left := pending(want); len(left) > 0; left = pending(left) {
+		if err := p.procs.alive(); err != nil {
+			return err
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("not there after %v: %d of %d parts; %s", limit, len(left), len(want), p.procs.logTail())
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-pause.C:
 		}
 	}
 	return nil
+}
+
+// pending removes the conditions that hold from both ends of a list.
+func pending(want []condition) []condition {
+	for len(want) > 0 && want[0]() {
+		want = want[1:]
+	}
+	for len(want) > 1 && want[len(want)-1]() {
+		want = want[:len(want)-1]
+	}
+	return want
 }
 
 // waitIdle waits, for a minute at most, until the tool has used less than 3% of a CPU for a second, so that one step's
