@@ -100,12 +100,7 @@ func syncWithRules(ctx context.Context, s *series, p *pair, title string, rules 
 	if err := errors.Join(makeFiles(p.a, s.size.files), overwrite(filepath.Join(p.a, ".resonateignore"), rules)); err != nil {
 		return err
 	}
-	want, err := mirrored(p.a, p.b)
-	if err != nil {
-		return err
-	}
-	row := fmt.Sprintf("%d small files, %s%s", s.size.files, title, firstSync)
-	return s.step(ctx, p, row, false, func() error { return p.begin(ctx) }, want...)
+	return s.syncOnce(ctx, p, fmt.Sprintf("%d small files, %s", s.size.files, title), false)
 }
 
 // deepPath starts with a chain of directories that is far deeper than resonate syncs. It measures until the deepest

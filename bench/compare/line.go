@@ -103,12 +103,7 @@ func overLine(name, title string, fill func(ctx context.Context, s *series, dir 
 		if err := fill(ctx, s, p.a); err != nil {
 			return err
 		}
-		want, err := mirrored(p.a, p.b)
-		if err != nil {
-			return err
-		}
-		row := fmt.Sprintf("%s, %d Mbit/s%s", title, p.line.rate, firstSync)
-		return s.step(ctx, p, row, true, func() error { return p.begin(ctx) }, want...)
+		return s.syncOnce(ctx, p, fmt.Sprintf("%s, %d Mbit/s", title, p.line.rate), true)
 	}}
 }
 

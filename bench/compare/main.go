@@ -65,7 +65,7 @@ func parse(args []string, errors io.Writer) (options, error) {
 	flags.StringVar(&o.before, "before", "", "measure this earlier `BINARY` too, and tell which CPU times have grown")
 	flags.IntVar(&o.runs, "runs", 1, "run everything so many times, and print medians")
 	flags.BoolVar(&o.quick, "quick", false, "a fraction of every size, to see that all of it works")
-	flags.BoolVar(&o.brief, "brief", false, "end the workloads small and flat after the first sync")
+	flags.BoolVar(&o.brief, "brief", false, "end the workloads source, small and flat after the first sync")
 	tools := flags.String("tools", strings.Join(titles(toolbox), ","), "the `TOOLS`, with commas between")
 	cases := flags.String("cases", strings.Join(titles(workloads), ","), "the `WORKLOADS`, with commas between")
 	files := flags.String("files", "100000", "the `NUMBERS` of files of the workloads small and flat, with commas between")

@@ -85,12 +85,11 @@ func oneDirectory(ctx context.Context, s *series, p *pair) error {
 			return err
 		}
 	}
-	want, err := mirrored(p.a, p.b)
-	if err != nil {
+	title := fmt.Sprintf("%d files in one directory", s.size.files)
+	if err := s.syncOnce(ctx, p, title, false); err != nil || s.o.brief {
 		return err
 	}
-	title := fmt.Sprintf("%d files in one directory", s.size.files)
-	if err := s.step(ctx, p, title+firstSync, false, func() error { return p.begin(ctx) }, want...); err != nil || s.o.brief {
+	if err := p.waitIdle(ctx); err != nil {
 		return err
 	}
 	return editAmong(ctx, s, p, title)

@@ -167,6 +167,24 @@ func (s *series) step(ctx context.Context, p *pair, row string, bytes bool, act 
 
 // stepResult is like step, and also returns the result.
 func (s *series) stepResult(ctx context.Context, p *pair, row string, bytes bool, act func() error, want ...condition) (result, error) {
+	r, err := s.measure(ctx, p, row, bytes, act, want...)
+	if err != nil {
+		return r, err
+	}
+	return r, p.waitIdle(ctx)
+}
+
+// syncOnce measures the first sync of folder a. It does not wait until the tool is idle.
+func (s *series) syncOnce(ctx context.Context, p *pair, title string, bytes bool) error {
+	want, err := mirrored(p.a, p.b)
+	if err == nil {
+		_, err = s.measure(ctx, p, title+firstSync, bytes, func() error { return p.begin(ctx) }, want...)
+	}
+	return err
+}
+
+// measure is like stepResult, but does not wait until the tool is idle.
+func (s *series) measure(ctx context.Context, p *pair, row string, bytes bool, act func() error, want ...condition) (result, error) {
 	syscall.Sync() // a tool that syncs the file system must not pay for what was written in preparation
 	if err := warm(); err != nil {
 		return result{}, err
@@ -182,7 +200,7 @@ func (s *series) stepResult(ctx context.Context, p *pair, row string, bytes bool
 	if bytes && r.wired && p.tool.ability > copies {
 		s.report.add(row+", MiB sent", p.tool.name, float64(r.sent)/(1<<20))
 	}
-	return r, p.waitIdle(ctx)
+	return r, nil
 }
 
 // firstFile starts on empty folders.
@@ -214,12 +232,10 @@ func sourceTree(ctx context.Context, s *series, p *pair) error {
 	if err := copySources(ctx, s, p.a); err != nil {
 		return err
 	}
-	want, err := mirrored(p.a, p.b)
-	if err != nil {
+	if err := s.syncOnce(ctx, p, "Sources of Go", true); err != nil || p.tool.ability < updates || s.o.brief {
 		return err
 	}
-	err = s.step(ctx, p, "Sources of Go"+firstSync, true, func() error { return p.begin(ctx) }, want...)
-	if err != nil || p.tool.ability < updates {
+	if err := p.waitIdle(ctx); err != nil {
 		return err
 	}
 	return edits(ctx, s, p)
