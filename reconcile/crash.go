@@ -35,6 +35,23 @@ func WithDoubt(e *merkle.Entry, d merkle.Doubt) *merkle.Entry {
 	return e.WithVersion(v)
 }
 
+// joinDoubts returns the doubt of a joined version: the winner's, and what the winner has not seen of the loser's gaps.
+// Without those, the joined vector would claim operations that neither version includes.
+func joinDoubts(winner, loser merkle.Version) (d merkle.Doubt) {
+	if winner.Doubt != nil {
+		d = *winner.Doubt
+	}
+	if loser.Doubt == nil {
+		return d
+	}
+	for _, g := range loser.Doubt.Gaps {
+		if g.After = max(g.After, winner.Vector.Of(g.Node)); g.After < g.Last {
+			d.Gaps = append(slices.Clip(d.Gaps), g)
+		}
+	}
+	return d
+}
+
 // Keep returns a version that leaves the path as mine has it, and replaces theirs. mine may be nil.
 func Keep(mine, theirs *merkle.Entry, by Author) *merkle.Entry {
 	e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}}

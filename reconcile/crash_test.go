@@ -28,6 +28,18 @@ func TestGapKeepsALostSave(t *testing.T) {
 	}
 }
 
+// TestJoinKeepsTheLosersGap has A delete a file after it lost its stamps 2 to 5. The deletion loses against B's edit,
+// and the joined version then meets one of the lost saves.
+func TestJoinKeepsTheLosersGap(t *testing.T) {
+	deleted := WithDoubt(entry(t, "gone A6"), merkle.Doubt{Gaps: []merkle.Gap{{Node: node('A'), After: 1, Last: 5}}})
+	for edited, copied := range map[string]bool{"c B1": true, "c B1 A2": true, "c B1 A3": false} {
+		joined := Merge(path, deleted, entry(t, edited)).Entry
+		if plan := Merge(path, entry(t, "b A3"), joined); (plan.Copy != nil) != copied {
+			t.Errorf("joined with %q: got %+v, want a copy: %v", edited, plan, copied)
+		}
+	}
+}
+
 func TestDebrisNeverTakesTheName(t *testing.T) {
 	file := entry(t, "b A3")
 	debris := func(version string, later int64) *merkle.Entry {

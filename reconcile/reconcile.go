@@ -133,7 +133,7 @@ func join(winner, loser *merkle.Entry) *merkle.Entry {
 	if v.Vector.Equal(winner.Version.Vector) {
 		return winner
 	}
-	return winner.WithVersion(v)
+	return WithDoubt(winner.WithVersion(v), joinDoubts(winner.Version, loser.Version))
 }
 
 // needsCopy reports whether the loser has content that the winner neither has nor has seen. Equal content or a metadata
