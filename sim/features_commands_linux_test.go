@@ -98,7 +98,7 @@ func (n *node) machineStep(s step) (result any, err error) {
 			}
 		}
 	default:
-		err = errNoCommand
+		return n.diskStep(s)
 	}
 	return nil, err
 }
@@ -172,7 +172,7 @@ func (n *node) replicaCommand(ctx context.Context, s step) (result any, err erro
 		}
 		return len(stamps), nil
 	}
-	return nil, errNoCommand
+	return n.historyCommand(ctx, s, path)
 }
 
 // lockerCommand takes the steps of package locker. "DIR/" means a directory and all below it. The commands after "lock"

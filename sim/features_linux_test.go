@@ -12,6 +12,7 @@ import (
 
 	"resonate/control"
 	"resonate/internal/level"
+	"resonate/merkle"
 )
 
 // A feature script tests what the judge does not know: modes, ignore rules, bursts, and the results of commands. It
@@ -23,6 +24,8 @@ type featureRun struct {
 	locks     map[string]control.Lock // the last one of each path
 	open      map[*node]*os.File
 	inode     os.FileInfo
+	node      merkle.NodeID
+	bytesSent uint64
 }
 
 func TestFeatures(t *testing.T) { runFeatures(t, 0, 1) }
@@ -62,7 +65,7 @@ func (c *cluster) playFeature(text string) {
 	if c.feature == nil {
 		c.feature = &featureRun{spellings: map[string]string{}, locks: map[string]control.Lock{}, open: map[*node]*os.File{}}
 	}
-	if c.log == nil && strings.Contains(text, ": logged ") {
+	if c.log == nil && (strings.Contains(text, ": logged ") || strings.Contains(text, ": published ")) {
 		c.log = new(strings.Builder)
 	}
 	for line := range strings.SplitSeq(strings.TrimSpace(text), "\n") {
@@ -100,11 +103,7 @@ func (c *cluster) playFeatureLine(line string) {
 // featureStep takes a step of a feature script. It returns false for one that any script can take, such as a mishap.
 func (n *node) featureStep(s step) bool {
 	if s.verb == "meanwhile" {
-		n.c.clients.Go(func() {
-			for text := range strings.SplitSeq(strings.Join(s.args, " "), ";") {
-				n.c.play(n.name + ":" + text)
-			}
-		})
+		n.c.clients.Go(func() { n.playAll(s) })
 		return true
 	}
 	if s.verb == "now" {
