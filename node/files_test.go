@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -15,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"resonate/beneath"
 	"resonate/control"
 	"resonate/internal/level"
 	"resonate/locking"
@@ -155,121 +153,6 @@ func TestCountingByCompareAndSwap(t *testing.T) {
 	}
 	settled(t, ms...)
 	t.Logf("%d were too late, and tried again", lost.Load())
-}
-
-// TestPutOfANodeThatDies has a put fail that the others do not have yet. Then a machine ends between having the lock
-// and putting its content in place: the next one's turn comes when its session is over. Then another goes, and the last
-// one has no majority: it writes nothing.
-func TestPutOfANodeThatDies(t *testing.T) {
-	level.Soak(t) // the gate has TestUploadOfANodeThatDies of package sim
-	t.Parallel()
-	died := make(chan struct{})
-	var stuck, dies atomic.Bool
-	ms := trio(t, func(m *machine) {
-		m.session = 3 * time.Second
-		m.fault = func(l beneath.Label) error {
-			switch {
-			case l != "apply.new":
-			case m.name != "c" && stuck.Load():
-				return errors.New("it is stuck")
-			case m.name == "c" && dies.CompareAndSwap(true, false):
-				go func() { m.end(); close(died) }()
-				return errors.New("it dies")
-			}
-			return nil
-		}
-	})
-	a, b, c := ms[0], ms[1], ms[2]
-	stuck.Store(true)
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
-	if v, _, err := c.Files().Put(ctx, control.FilePut{Path: "alone", Absent: true, Wait: time.Minute}, strings.NewReader("c's")); !errors.Is(err, control.ErrTimeout) {
-		t.Errorf("a put that nobody else has: got %+v, %v", v, err)
-	}
-	stuck.Store(false)
-	a.comes("alone", "c's")
-	b.comes("alone", "c's")
-
-	if _, err := c.Replica().Pause(t.Context(), 0); err != nil {
-		t.Fatal(err)
-	}
-	if _, created, err := b.put(control.FilePut{Path: "meanwhile", Absent: true}, "b's"); err != nil || !created {
-		t.Fatalf("while one is paused: %v, %v", created, err)
-	}
-	if v, _, err := c.put(control.FilePut{Path: "meanwhile", Absent: true, Wait: time.Second}, "c's"); err == nil {
-		t.Errorf("on the one that is paused: got %+v", v)
-	}
-	if _, err := c.Replica().Resume(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	var changed *control.ChangedError
-	eventually(t, "when it was resumed", func() string { // its session may have to come back first
-		if v, _, err := c.put(control.FilePut{Path: "meanwhile", Absent: true}, "c's"); !errors.As(err, &changed) {
-			return fmt.Sprintf("got %+v, %v", v, err)
-		}
-		return ""
-	})
-
-	dies.Store(true)
-	if v, _, err := c.put(control.FilePut{Path: "f", Absent: true}, "c's"); err == nil {
-		t.Fatalf("the put of the one that died: got %+v", v)
-	}
-	begun := time.Now()
-	if _, created, err := b.put(control.FilePut{Path: "f", Absent: true}, "b's"); err != nil || !created {
-		t.Fatalf("the next one: %v, %v", created, err)
-	}
-	if took := time.Since(begun); took > 15*time.Second {
-		t.Errorf("the next one waited for %v", took)
-	}
-	<-died
-	a.comes("f", "b's")
-	if _, _, err := a.put(control.FilePut{Path: "f", Absent: true}, "a's"); !errors.As(err, &changed) {
-		t.Errorf("once more: got %v", err)
-	}
-	b.end()
-	if v, _, err := a.put(control.FilePut{Path: "g", Absent: true, Wait: time.Second}, "a's"); !errors.Is(err, control.ErrNoMajority) {
-		t.Errorf("without a majority: got %+v, %v", v, err)
-	}
-	if got := a.names(); !slices.Equal(got, []string{"alone", "f", "meanwhile"}) {
-		t.Errorf("there are %q", got)
-	}
-}
-
-// TestTooLateForWhatStays fails a put that no other machine has yet. A retry does not see the file until a majority has
-// it, because it would be lost with this machine.
-func TestTooLateForWhatStays(t *testing.T) {
-	level.Soak(t) // the gate has TestUploadIsTooLateOnlyForWhatStays of package sim
-	t.Parallel()
-	var stuck atomic.Bool
-	ms := trio(t, func(m *machine) {
-		m.fault = func(l beneath.Label) error {
-			if l == "apply.new" && m.name != "c" && stuck.Load() {
-				return errors.New("it is stuck")
-			}
-			return nil
-		}
-	})
-	a, b, c := ms[0], ms[1], ms[2]
-	stuck.Store(true)
-	q := control.FilePut{Path: "f", Absent: true, Wait: time.Minute}
-	for _, content := range []string{"first", "second"} {
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-		defer cancel()
-		if v, _, err := c.Files().Put(ctx, q, strings.NewReader(content)); !errors.Is(err, control.ErrTimeout) {
-			t.Errorf("the %s one, while no other machine has any: got %+v, %v", content, v, err)
-		}
-	}
-	time.AfterFunc(200*time.Millisecond, func() { stuck.Store(false) })
-	var changed *control.ChangedError
-	if v, _, err := c.put(q, "third"); !errors.As(err, &changed) || changed.Current.Size != int64(len("first")) {
-		t.Fatalf("the third one: got %+v, %v; want that the first is there", v, err)
-	}
-	c.end()
-	if v, _, err := a.put(q, "fourth"); !errors.As(err, &changed) || changed.Current.Size != int64(len("first")) {
-		t.Errorf("the fourth one, without the machine of the first: got %+v, %v; want that it is there", v, err)
-	}
-	a.comes("f", "first")
-	b.comes("f", "first")
 }
 
 // TestPutAsksAgain has a put's lock request end early, as when its turn comes while its machine is silent.

@@ -134,39 +134,6 @@ func TestBothEditTheSameFiles(t *testing.T) {
 	}
 }
 
-// TestACheckoutAsksSeldom has a machine make 10,000 files at once where another one had all the locks: that takes a
-// handful of requests. What it makes there afterwards takes none.
-func TestACheckoutAsksSeldom(t *testing.T) {
-	level.Soak(t) // the gate has TestCheckoutAsksForFewLocks of package sim
-	if testing.Short() {
-		t.Skip("makes 10,000 files")
-	}
-	t.Parallel()
-	a, b := pairOf(t, map[string]string{"f": "base"})
-	a.letsOut("f", "a's") // and has the delegation of all
-	checkout := func(name string, files int) (requests int) {
-		before := strings.Count(b.log.String(), "msg=locked ")
-		for i := range files {
-			if dir := fmt.Sprint("d", i%100); i < 100 {
-				if err := os.MkdirAll(filepath.Join(b.dir, dir), 0o755); err != nil {
-					t.Fatal(err)
-				}
-			}
-			b.write(fmt.Sprintf("d%d/%s%d", i%100, name, i), fmt.Sprint(name, i))
-		}
-		last := fmt.Sprintf("d%d/%s%d", (files-1)%100, name, files-1)
-		a.comes(last, fmt.Sprint(name, files-1))
-		settled(t, a, b)
-		return strings.Count(b.log.String(), "msg=locked ") - before
-	}
-	if n := checkout("new", 10_000); n == 0 || n > 8 {
-		t.Errorf("10,000 new files: got %d requests, want a handful", n)
-	}
-	if n := checkout("more", 1000); n > 0 {
-		t.Errorf("1,000 more, under the delegation: got %d requests, want none", n)
-	}
-}
-
 // TestAFirstSyncAsksSeldom runs a first sync of many files. Files that are found while the first lock is being granted
 // are sent under that same lock.
 func TestAFirstSyncAsksSeldom(t *testing.T) {

@@ -3,14 +3,11 @@ package replica
 import (
 	"fmt"
 	"math"
-	"os"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
-	"resonate/internal/level"
 	"resonate/replica/internal/session"
 	"resonate/syncproto"
 )
@@ -136,34 +133,4 @@ func TestBytesStayUntilTold(t *testing.T) {
 		a.inLoop(func(r *Replica) { gone = r.sessions.Inline.Get("f") == nil })
 		return gone
 	})
-}
-
-// TestFullDiskHearsOfDeletions has a node be told of more files than it has room for, and then of a deletion that makes
-// some.
-func TestFullDiskHearsOfDeletions(t *testing.T) {
-	level.Soak(t) // the gate has TestFullDiskLearnsOfDeletions of package sim
-	t.Parallel()
-	a, b := startNode(t, "a", tree{"old": "large"}), newNode(t, "b", nil)
-	b.on("fetch.create", func() error {
-		if _, err := os.Stat(b.path("old")); err == nil {
-			return syscall.ENOSPC
-		}
-		return nil
-	})
-	b.start()
-	connect(a, b)
-	until(t, "old at b", func() bool { return b.tree()["old"] != "" })
-	for i := range session.MaxUnacked + 100 {
-		writeFile(t, a.path(fmt.Sprint(i)), "new")
-	}
-	until(t, "b is told of what it has no room for", func() (full bool) {
-		a.inLoop(func(r *Replica) {
-			for _, p := range r.peers {
-				full = p.Unacked() >= session.MaxUnacked
-			}
-		})
-		return full
-	})
-	a.remove("old")
-	until(t, "b has all", func() bool { return len(b.tree()) == session.MaxUnacked+100 })
 }

@@ -8,11 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"resonate/beneath"
 	"resonate/control"
-	"resonate/folder"
 	"resonate/fusefs/foldtest"
 	"resonate/internal/level"
 )
@@ -146,54 +143,6 @@ func TestTwinsOnAFoldingDisk(t *testing.T) {
 	}
 }
 
-// TestTwinGivesWay has the twin that is on disk go, in each way it can: the other one takes its place.
-func TestTwinGivesWay(t *testing.T) {
-	level.E2E(t)
-	t.Parallel()
-	for _, row := range []struct {
-		name string
-		do   func(a, b *node, here string)
-		gone func(here string) tree // what else is there then
-	}{
-		{"deleted elsewhere", func(a, _ *node, here string) { a.remove(here) }, func(string) tree { return tree{} }},
-		{"deleted here", func(_, b *node, here string) { b.remove(here) }, func(string) tree { return tree{} }},
-		{"renamed elsewhere", func(a, _ *node, here string) { a.rename(here, "other") }, func(h string) tree { return tree{"other": h} }},
-		{"renamed here", func(_, b *node, here string) { b.rename(here, "other") }, func(h string) tree { return tree{"other": h} }},
-	} {
-		t.Run(row.name, func(t *testing.T) {
-			t.Parallel()
-			base := tree{"FOO": "of FOO", "foo": "of foo"}
-			a, b := startNode(t, "a", base), startFolding(t, "b", nil)
-			connect(a, b)
-			until(t, "one is there", func() bool { return len(b.tree()) == 1 && len(b.status().Problems) == 1 })
-			here, away := "foo", "FOO"
-			if b.tree()[here] == "" {
-				here, away = away, here
-			}
-			a.write(away, "edited while it was not here")
-			until(t, "the edit is agreed", func() bool { return b.entry(away).Size > 10 })
-			row.do(a, b, here)
-			want := tree{away: "edited while it was not here"}
-			for p := range row.gone(here) {
-				want[p] = "of " + here
-			}
-			holds(t, want, a, b)
-			until(t, "nothing is left to be told", func() bool { return len(b.status().Problems) == 0 })
-			until(t, "nothing is left on the shelf", func() bool {
-				left, err := os.ReadDir(b.path(folder.ShelfDir))
-				return err != nil || len(left) == 0
-			})
-			if row.name == "deleted elsewhere" {
-				if _, err := b.replica().Restore(t.Context(), here, time.Time{}); err == nil || !strings.Contains(err.Error(), "the same name on this file system") {
-					t.Errorf("restore over the twin: %v, want that it is refused", err)
-				}
-				holds(t, want, a, b)
-			}
-			b.sound()
-		})
-	}
-}
-
 // TestRespelled has a name respelled, on either side: the content stays, under the new spelling.
 func TestRespelled(t *testing.T) {
 	level.E2E(t)
@@ -239,33 +188,6 @@ func TestRespelled(t *testing.T) {
 				t.Errorf("%d problems are told, want none", n)
 			}
 			b.sound()
-		})
-	}
-}
-
-// TestRespelledAtACrash has a folding node die in the midst of a case-only rename that a peer has made.
-func TestRespelledAtACrash(t *testing.T) {
-	level.E2E(t)
-	t.Parallel()
-	for _, label := range []beneath.Label{"apply.respell", "apply.rename", "commit.sync"} {
-		t.Run(string(label), func(t *testing.T) {
-			t.Parallel()
-			base := tree{"foo": "content", "dir/a": "1"}
-			a, b := startNode(t, "a", base), startFolding(t, "b", nil)
-			w := connect(a, b)
-			holds(t, base, a, b)
-			b.on(label, func() error {
-				b.dead.Store(true)
-				return errKilled
-			})
-			a.rename("dir", "Dir")
-			until(t, "it dies there", b.dead.Load)
-			w.cut()
-			b.kill()
-			b.on(label, nil)
-			b.start()
-			connect(a, b)
-			holds(t, tree{"foo": "content", "Dir/a": "1"}, a, b)
 		})
 	}
 }

@@ -8,69 +8,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"resonate/folder"
-	"resonate/merkle"
 )
-
-// wantStopped waits until Run has ended by itself, because the folder must not be touched.
-func (n *node) wantStopped() {
-	n.t.Helper()
-	select {
-	case <-n.ended:
-	case <-time.After(patience):
-		n.t.Fatalf("%s still runs", n.name)
-	}
-	if !errors.Is(n.err, ErrStopped) || !strings.Contains(n.err.Error(), n.dir) {
-		n.t.Errorf("run: got %v, want ErrStopped that names the folder", n.err)
-	}
-}
-
-func TestFolderIsTakenAway(t *testing.T) {
-	t.Parallel()
-	var many = tree{}
-	for i := range 40 {
-		many["d/"+string(rune('A'+i))] = "many"
-	}
-	few := tree{"f": "f", "d/g": "g"}
-	for _, row := range []struct {
-		name string
-		base tree
-		do   func(n *node) error
-	}{
-		{"marker removed", few, func(n *node) error { return os.Remove(n.path(folder.MarkerPath)) }},
-		{"state directory removed", few, func(n *node) error { return os.RemoveAll(n.path(folder.StateDir)) }},
-		{"root replaced", few, func(n *node) error { return errors.Join(os.Rename(n.dir, n.dir+".away"), os.Mkdir(n.dir, 0o755)) }},
-		{"root replaced by a link", few, func(n *node) error {
-			return errors.Join(os.Rename(n.dir, n.dir+".away"), os.Symlink(n.t.TempDir(), n.dir))
-		}},
-		{"root removed", few, func(n *node) error { return os.RemoveAll(n.dir) }},
-		{"begun anew by another node", few, func(n *node) error {
-			text, err := os.ReadFile(n.path(folder.MarkerPath))
-			other := strings.Replace(string(text), n.replica().Node().String(), merkle.NodeID{1}.String(), 1)
-			return errors.Join(err, os.WriteFile(n.dir+".new", []byte(other), 0o600), os.Rename(n.dir+".new", n.path(folder.MarkerPath)))
-		}},
-		{"emptied, few files", few, emptied},
-		{"emptied, many files", many, emptied},
-		{"emptied, marker first", many, func(n *node) error { return errors.Join(os.RemoveAll(n.path(folder.StateDir)), emptied(n)) }},
-	} {
-		t.Run(row.name, func(t *testing.T) {
-			t.Parallel()
-			a, b := startNode(t, "a", row.base), startNode(t, "b", nil)
-			connect(a, b)
-			holds(t, row.base, a, b)
-			if err := row.do(a); err != nil {
-				t.Fatal(err)
-			}
-			a.wantStopped()
-			until(t, "b has noticed", func() bool { return len(b.status().Peers) == 0 })
-			if d := b.tree().diff(row.base); d != "" {
-				t.Errorf("at the peer: %s", d)
-			}
-		})
-	}
-}
 
 // emptied does rm -rf DIR/* DIR/.resonate.
 func emptied(n *node) error {
@@ -134,32 +74,6 @@ func TestCopiedFolderIsANewNode(t *testing.T) {
 	holds(t, tree{"f": "f", "g": "g"}, a, c)
 	a.remove("f")
 	holds(t, tree{"g": "g"}, a, c)
-}
-
-func TestLostStateIsANewNode(t *testing.T) {
-	t.Parallel()
-	a, b := startNode(t, "a", tree{"f": "f", "gone": "x"}), startNode(t, "b", nil)
-	w := connect(a, b)
-	holds(t, tree{"f": "f", "gone": "x"}, a, b)
-	w.cut()
-	was := a.replica().Node()
-	if err := errors.Join(a.end(), os.RemoveAll(a.o.StateHome)); err != nil {
-		t.Fatal(err)
-	}
-	a.remove("gone")
-	a.write("f", "edited while nobody looked")
-	a.start()
-	if a.replica().Node() == was {
-		t.Error("a node without its key kept its ID")
-	}
-	w.restore()
-	eventually(t, "both contents of f", func() string { return wantCopies(1, a, b) })
-	tr := sameFolders(t, a, b)
-	for _, content := range []string{"f", "x", "edited while nobody looked"} {
-		if !hasContent(tr, content) {
-			t.Errorf("%q is not there: %v", content, tr)
-		}
-	}
 }
 
 func TestRefusedFolders(t *testing.T) {

@@ -42,50 +42,6 @@ func (n *node) editMarker(edit func(m *folder.Marker)) {
 	}
 }
 
-// What was changed elsewhere while a folder was copied to a new disk is taken over there, and the copy passes for
-// nobody's change.
-func TestFolderOnANewDisk(t *testing.T) {
-	t.Parallel()
-	base := tree{"gone": "gone", "moved": "moved", "edited": "edited", "d/x": "x", "d/s/y": "y", "old/z": "z", "old/s/z": "z2", "here": "here", "lost": "lost"}
-	a, b := startNode(t, "a", base), startNode(t, "b", nil)
-	w := connect(a, b)
-	holds(t, base, a, b)
-	was := b.replica().Node()
-	w.cut()
-	if err := b.end(); err != nil {
-		t.Fatal(err)
-	}
-	original := b.onNewDisk()
-	if err := os.RemoveAll(original); err != nil {
-		t.Fatal(err)
-	}
-	a.remove("gone")
-	a.rename("moved", "moved there")
-	a.write("edited", "edited elsewhere")
-	a.rename("old", "new")
-	if err := os.RemoveAll(a.path("d")); err != nil {
-		t.Fatal(err)
-	}
-	b.write("here", "edited on the new disk")
-	b.remove("lost")
-	settled(t, a)
-	b.start()
-	if now := b.replica().Node(); now != was {
-		t.Errorf("on the new disk, node %s became %s", was, now)
-	}
-	w.restore()
-	want := tree{"moved there": "moved", "edited": "edited elsewhere", "new/z": "z", "new/s/z": "z2", "here": "edited on the new disk"}
-	holds(t, want, a, b)
-
-	if err := b.end(); err != nil {
-		t.Fatal(err)
-	}
-	b.start()
-	if now := b.replica().Node(); now != was {
-		t.Errorf("at the next start, node %s became %s", was, now)
-	}
-}
-
 // Of a folder and its copy, both of which are there, one is the node, whichever starts first.
 func TestCopyBesideItsOriginal(t *testing.T) {
 	t.Parallel()

@@ -119,42 +119,6 @@ func TestSenderTakesNothing(t *testing.T) {
 	}
 }
 
-// What is told with an edit is the edit, however much else differs.
-func TestSenderTellsNoMoreThanItsChange(t *testing.T) {
-	level.Soak(t) // the gate has TestSendOnlyNodeAnnouncesOnlyItsChange of package sim
-	t.Parallel()
-	a, b := newSender(t, "a", files(200, "content")), newNode(t, "b", nil)
-	b.o.Burst.Files = 1000
-	a.start()
-	b.start()
-	connect(a, b)
-	eventually(t, "all is at the peer", func() string { return b.tree().diff(files(200, "content")) })
-	files(200, "by b").write(t, b.dir)
-	settled(t, b)
-	until(t, "the sender knows", func() bool { return len(a.untaken()) == 200 })
-	standStill(t, a, b)
-	announced := func() (n uint64) {
-		a.inLoop(func(r *Replica) { n = r.peers[b.replica().Node()].Announced() })
-		return n
-	}
-	edit := func(content string) {
-		a.write("d0/f000", content)
-		if err := a.wait("", patience); err != nil {
-			t.Fatal(err)
-		}
-		standStill(t, a, b)
-	}
-	edit("by a") // with it the peer asks, once, for what it has changed since the trees were equal
-	before := announced()
-	edit("by a again")
-	if got := announced() - before; got != 1 {
-		t.Errorf("announced with an edit of one of 200 files that differ: got %d, want it alone", got)
-	}
-	if got := a.status().Files; got != 200 {
-		t.Errorf("files agreed at the sender: got %d, want 200", got)
-	}
-}
-
 func TestPeersOfASenderDoNotWaitForIt(t *testing.T) {
 	t.Parallel()
 	a, b, c := newSender(t, "a", tree{"f": "f"}), startNode(t, "b", tree{"g": "g"}), startNode(t, "c", nil)
