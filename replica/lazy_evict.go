@@ -88,7 +88,7 @@ func (r *Replica) evict(path string) error {
 	info, err := r.root.Lstat(temp)
 	// a program has just written to it or opened it
 	if err != nil || !r.isAsSynced(path, temp, before.Disk(), info) || r.root.InUse(temp) {
-		if err := r.root.Move("evict.back", temp, path); err != nil {
+		if err := r.inWritable(path, func() error { return r.root.Move("evict.back", temp, path) }); err != nil {
 			r.temps.ArchiveOrRetry(temp, path)
 			return err
 		}
