@@ -30,11 +30,17 @@ type queueState struct {
 }
 
 const (
-	leastDrain = 10 * time.Millisecond // of measurements, for a rate
-	leastBytes = 512 << 10             // or so many bytes
-	drainSpan  = time.Second / 4       // over which the rate is averaged
-	drainValid = 5 * time.Second       // how long a measurement counts
-	peakBytes  = 1 << 20               // over which the peak rate is measured; more than a line passes as a burst
+	// A rate needs a full line for leastDrain, or for leastBytes. A busy kernel can stall a line for over 10 ms.
+	leastDrain = 100 * time.Millisecond
+	leastBytes = 512 << 10
+
+	drainSpan  = time.Second / 4 // over which the rate is averaged
+	drainValid = 5 * time.Second // how long a measurement counts
+
+	// A peak is measured over peakBytes, which is more than a line passes as a burst. The count restarts after
+	// peakSpan, so that it does not include a pause.
+	peakBytes = 1 << 20
+	peakSpan  = 40 * time.Millisecond
 )
 
 // A drainMeter measures the rate of a line while bytes wait for it. The kernel's own estimate covers one round trip,
@@ -85,11 +91,13 @@ func (m *drainMeter) samplePeak(acked int64, now time.Time) {
 	if now.Sub(m.peakAt) > drainValid {
 		m.peak = 0
 	}
-	if acked-m.mark < peakBytes || !now.After(m.markAt) {
+	switch bytes, took := acked-m.mark, now.Sub(m.markAt); {
+	case bytes >= peakBytes && took > 0:
+		if rate := perSecond(bytes, took); rate > m.peak {
+			m.peak, m.peakAt = rate, now
+		}
+	case took < peakSpan:
 		return
-	}
-	if rate := perSecond(acked-m.mark, now.Sub(m.markAt)); rate > m.peak {
-		m.peak, m.peakAt = rate, now
 	}
 	m.mark, m.markAt = acked, now
 }

@@ -13,8 +13,8 @@ func TestDrainMeter(t *testing.T) {
 	for name, steps := range map[string][]step{
 		"only a full line counts": {
 			{0, 0, 0, 0, 0},
-			{1, 1, 500_000, 0, 0}, // a burst
-			{2, 1, 501_000, 0, 0}, // too short to judge by
+			{1, 1, 500_000, 0, 0},  // a burst
+			{15, 1, 501_000, 0, 0}, // too short to judge by
 			{101, 1, 600_000, 0, 1e6},
 			{900, 0, 700_000, 0, 1e6},
 			{4000, 1, 700_000, 0, 1e6}, // the pause does not count
@@ -25,7 +25,7 @@ func TestDrainMeter(t *testing.T) {
 		"a receiver that does not read is no slow line": {
 			{0, 1, 0, 0, 0},
 			{100, 1, 100_000, 90_000, 0},
-			{110, 1, 600_000, 90_000, 50e6},
+			{112, 1, 700_000, 90_000, 50e6},
 		},
 		"a fast line is measured sooner": {
 			{0, 1, 0, 0, 0},
@@ -33,10 +33,11 @@ func TestDrainMeter(t *testing.T) {
 		},
 		"a line is as fast as it has lately been": {
 			{0, 0, 0, 0, 0},
-			{20, 1, 2_000_000, 0, 0},
-			{120, 1, 2_100_000, 0, 100e6},
-			{3000, 0, 2_100_000, 0, 100e6},
-			{5100, 0, 2_100_000, 0, 1e6},
+			{1000, 0, 0, 0, 0}, // a pause
+			{1020, 1, 2_000_000, 0, 0},
+			{1120, 1, 2_100_000, 0, 100e6},
+			{4000, 0, 2_100_000, 0, 100e6},
+			{6100, 0, 2_100_000, 0, 1e6},
 		},
 	} {
 		var m drainMeter
