@@ -36,7 +36,7 @@ const (
 	slowRate = 25e6
 	slowTime = 30 * time.Second
 
-	firstBytes = 4 << 20 // that a stream compresses while the rate is unknown: buffers hide a slow line
+	firstBytes = 2 << 20 // that a stream compresses while the rate is unknown: buffers hide a slow line
 
 	// Data that shrinks to 1/richGain is always compressed. That is fast, and leaves little to encrypt and send.
 	richGain = 8
