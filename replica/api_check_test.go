@@ -15,6 +15,7 @@ import (
 	"resonate/beneath"
 	"resonate/control"
 	"resonate/index"
+	"resonate/internal/level"
 	"resonate/reconcile"
 )
 
@@ -250,6 +251,7 @@ func TestRotWithoutPeers(t *testing.T) {
 // TestCheckOfALiveFolder checks a folder, again and again, in which files and directories come, change, move and go, at
 // both nodes: nothing that is only late is a difference.
 func TestCheckOfALiveFolder(t *testing.T) {
+	level.E2E(t)
 	a, b := newNode(t, "a", files(40, "start")), newNode(t, "b", nil)
 	for _, n := range []*node{a, b} {
 		n.o.Burst = reconcile.Burst{} // what is held would never be settled

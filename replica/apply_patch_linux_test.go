@@ -158,6 +158,7 @@ func TestPatchedImage(t *testing.T) {
 
 // TestPatchedLog appends to a log. A reader at the receiver has to find a version that was written, each time.
 func TestPatchedLog(t *testing.T) {
+	level.E2E(t)
 	skipLongPatches(t)
 	p := newPatchPair(t)
 	begin := p.read(p.a)
@@ -191,6 +192,7 @@ func TestPatchedLog(t *testing.T) {
 
 // TestPatchesBesideAMap keeps a version mapped at the receiver, as a reader of LMDB does.
 func TestPatchesBesideAMap(t *testing.T) {
+	level.E2E(t)
 	skipLongPatches(t)
 	p := newPatchPair(t)
 	f, err := os.Open(p.b.path("f"))
@@ -235,6 +237,7 @@ func TestPatchAfterARestart(t *testing.T) {
 
 // TestUserMeetsAPatch writes to the file while the patch is made, and in the instant of its swap.
 func TestUserMeetsAPatch(t *testing.T) {
+	level.E2E(t)
 	for _, label := range []beneath.Label{"patch.write", "apply.swap"} {
 		p := newPatchPair(t)
 		p.b.once(label, func() { p.writeAt(p.b, 5<<20, "of b") })

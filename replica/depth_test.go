@@ -8,6 +8,7 @@ import (
 
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/level"
 )
 
 // deepest is a directory whose contents are too deep.
@@ -53,6 +54,7 @@ func TestTooDeepIsReportedAndLeftAlone(t *testing.T) {
 
 // Node a has synced the deep paths under an earlier release, b still runs that, and c is new.
 func TestTooDeepWasSyncedBefore(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	below := deepest + "/e/f"
 	a, b, c := newNode(t, "a", tree{below: "old"}), newNode(t, "b", nil), newNode(t, "c", nil)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/level"
 	"resonate/merkle"
 	"resonate/replica/internal/session"
 	"resonate/syncproto"
@@ -95,6 +96,7 @@ func (v *versions) List(_ string, content merkle.Hash) (merkle.BlockList, error)
 // TestEditOfLongFileComesWithItsDifference has a long file changed. The block list, told as the difference to that of
 // the version that the node has, is not asked for; told as the difference to another one, or wrongly, it is.
 func TestEditOfLongFileComesWithItsDifference(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	first := noise(1, 14<<20)
 	second := changed(first)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"resonate/folder"
+	"resonate/internal/level"
 	"resonate/merkle"
 	"resonate/syncproto"
 	"resonate/transfer"
@@ -117,6 +118,7 @@ func TestOnlyWhatIsNewIsSent(t *testing.T) {
 
 // TestBlocksFromHistory has content come back that stood there before.
 func TestBlocksFromHistory(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	old, other := noise(21, 4<<20), noise(22, 4<<20)
 	for _, row := range []struct {
@@ -149,6 +151,7 @@ func TestBlocksFromHistory(t *testing.T) {
 
 // TestResume cuts a session when half of a long file is through.
 func TestResume(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	content := noise(3, 10<<20) // at the cut, each of four streams loses up to a block
 	for _, row := range []struct {

@@ -30,7 +30,7 @@ func TestScriptsWithMoreSeeds(t *testing.T) {
 }
 
 // firstSeeds is how many of a script's seeds the first level of tests runs.
-const firstSeeds = 3
+const firstSeeds = 1
 
 // runScripts runs each script with a range of seeds, counted from its own.
 func runScripts(t *testing.T, pattern string, from, to uint64) {
