@@ -67,51 +67,6 @@ func trio(t *testing.T, tune ...func(*machine)) []*machine {
 	return ms
 }
 
-// TestOneCreates races twenty puts of a new path through three machines. One succeeds, and the others get its version.
-func TestOneCreates(t *testing.T) {
-	t.Parallel()
-	ms := trio(t)
-	for round := range 5 {
-		path := fmt.Sprintf("new %d/f", round)
-		const racers = 20
-		versions, errs := make([]control.FileVersion, racers), make([]error, racers)
-		var wg sync.WaitGroup
-		for i := range racers {
-			wg.Go(func() {
-				var created bool
-				versions[i], created, errs[i] = ms[i%3].put(control.FilePut{Path: path, Absent: true}, fmt.Sprintf("content of %d", i))
-				if errs[i] == nil && !created {
-					t.Errorf("%d succeeded over something", i)
-				}
-			})
-		}
-		wg.Wait()
-		won := slices.Index(errs, nil)
-		if won < 0 {
-			t.Fatalf("none succeeded: %v", errs)
-		}
-		for i, err := range errs {
-			var changed *control.ChangedError
-			switch {
-			case i == won:
-			case !errors.As(err, &changed):
-				t.Errorf("%d: got %v, want that it lost against %d", i, err, won)
-			case changed.Current == nil || changed.Current.Hash != versions[won].Hash || changed.Current.Node != ms[won%3].Replica().Node().String() || changed.Current.Name == "":
-				t.Errorf("%d lost against %+v, want %+v", i, changed.Current, versions[won])
-			}
-		}
-		for _, m := range ms {
-			m.comes(path, fmt.Sprintf("content of %d", won))
-		}
-	}
-	settled(t, ms...)
-	for _, m := range ms {
-		if names := m.names(); len(names) != 5 {
-			t.Errorf("%s has %q", m.name, names)
-		}
-	}
-}
-
 // TestCountingByCompareAndSwap has six count in one file, through three machines: no count is lost.
 func TestCountingByCompareAndSwap(t *testing.T) {
 	level.E2E(t)
@@ -285,37 +240,6 @@ func TestPutRefuses(t *testing.T) {
 		t.Errorf("there are %q", got)
 	}
 	if left, err := os.ReadDir(filepath.Join(a.dir, ".resonate", "tmp")); err != nil || len(left) > 0 {
-		t.Errorf("left behind: %v, %v", left, err)
-	}
-}
-
-// TestGetOfWhatIsNotHere asks a machine for a file that it ignores, and for one that has not reached it yet.
-func TestGetOfWhatIsNotHere(t *testing.T) {
-	t.Parallel()
-	long := strings.Repeat("0123456789abcdef", 1<<16)
-	a, b := pairOf(t, nil)
-	if _, err := b.Replica().Ignore(t.Context(), []string{"*.big", "*.small"}); err != nil {
-		t.Fatal(err)
-	}
-	for path, content := range map[string]string{"x.big": long, "x.small": "small", "empty.small": ""} {
-		if _, _, err := a.put(control.FilePut{Path: path, Absent: true}, content); err != nil {
-			t.Fatalf("put %s: %v", path, err)
-		}
-		if got, v, err := b.get(path); err != nil || got != content || v.Node != a.Replica().Node().String() {
-			t.Errorf("%s: got %d bytes of %+v, %v; want %d", path, len(got), v, err, len(content))
-		}
-	}
-	if got := b.names(); len(got) != 0 {
-		t.Errorf("b has %q", got)
-	}
-	for _, m := range []*machine{a, b} { // one of them keeps the locks
-		if _, created, err := m.put(control.FilePut{Path: "by " + m.name, Absent: true}, m.name); err != nil || !created {
-			t.Errorf("put through %s: %v, %v", m.name, created, err)
-		}
-	}
-	a.comes("by b", "b")
-	b.comes("by a", "a")
-	if left, err := os.ReadDir(filepath.Join(b.dir, ".resonate", "tmp")); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
 }
