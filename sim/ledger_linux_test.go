@@ -318,13 +318,15 @@ func (n *node) onDisk() listing {
 // folder has it. Nor is it if the user had rewritten its file in place: that destroys it without a daemon, too.
 func (l *ledger) forgive(n *node, before listing) {
 	after, elsewhere := list(n.dir), make(map[string]bool)
+	restored := slices.Contains(l.restored, n)
 	for _, other := range l.c.nodes {
-		if other != n {
+		// A lazy node may have heard already that the disk has a file for good, and evict its own copy.
+		if other != n && !(restored && other.lazy) {
 			maps.Copy(elsewhere, list(other.dir).lines())
 		}
 	}
 	left, kept := after.lines(), l.keptLines()
-	if slices.Contains(l.restored, n) && l.c.hasLazy() { // a lazy node may know of a later move, without its content
+	if restored && l.c.hasLazy() { // a lazy node may know of a later move, without its content
 		left = nil
 	}
 	for path, f := range before {
