@@ -54,8 +54,6 @@ func (s *Manager) leavesToOthers(p *Peer) bool {
 	if !p.mayHold() || p.Root == s.tree.Root().State {
 		return false
 	}
-	if p.sentRootAt.IsZero() {
-		p.sentRootAt = time.Now()
-	}
+	p.compareLater()
 	return true
 }

@@ -143,6 +143,8 @@ func (s *Manager) CompareRoots(p *Peer) {
 		// A peer that cannot apply announcements may still have versions from before the session.
 		if !p.Compared || !s.work.Changing() && !p.Owes() {
 			s.StartDiff(p)
+		} else {
+			p.compareLater() // neither root need change again
 		}
 		return
 	}
@@ -151,16 +153,17 @@ func (s *Manager) CompareRoots(p *Peer) {
 	s.noteCaughtUp(p)
 }
 
+// compareLater has compareLate compare the roots, as if this node had just sent its own.
+func (p *Peer) compareLater() {
+	if p.sentRootAt.IsZero() {
+		p.sentRootAt = time.Now()
+	}
+}
+
 // noteEqual notes that the peer has the same tree as this node.
 func (p *Peer) noteEqual() {
 	p.WasEqual, p.Compared = true, true
 	p.untaken = untaken{}
 	clear(p.theirs)
 	p.dropHeld()
-}
-
-// HasSentRoot reports whether the peer was sent the current root and knowledge, and no comparison is pending.
-func (s *Manager) HasSentRoot(p *Peer) bool {
-	key, _ := s.rootKeyFor(p, s.newRootParts())
-	return p.sentRootAt.IsZero() && p.sentRoot == key
 }
