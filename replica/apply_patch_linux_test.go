@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -242,7 +243,10 @@ func TestUserMeetsAPatch(t *testing.T) {
 		p := newPatchPair(t)
 		p.b.once(label, func() { p.writeAt(p.b, 5<<20, "of b") })
 		p.writeAt(p.a, 3<<20, "of a")
-		until(t, "a conflict copy", func() bool { return len(p.b.tree().copies()) == 1 })
+		until(t, "a conflict copy", func() bool { // without opening f: a patch that has a reader is not undone
+			copies, _ := filepath.Glob(p.b.path("f.conflict-*"))
+			return len(copies) == 1
+		})
 		var found string
 		for _, content := range sameFolders(t, p.a, p.b) {
 			found += content[3<<20:][:4] + content[5<<20:][:4]
