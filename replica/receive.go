@@ -124,7 +124,7 @@ type applying struct {
 	bundlesIn       map[*incoming]bool       // the versions that have a bundle
 	bundledContents map[merkle.Hash]string   // their directories, by the contents of their files; nil: not built yet
 	received        progress.Incoming        // since nothing was last under way
-	lastDirect      time.Time                // when a direct peer last brought a version: see receive_relay.go
+	lastDirect      time.Time                // when a direct peer last brought a version: see awaitsRelay
 	openBatches     map[*peer]*inBatch       // the batch that each peer is announcing
 	prefetches      map[*peer]*prefetch      // of the file that each peer offers
 	flushedTreeOp   *index.Intent            // the flushed intent of the peer's operation that is being carried out, or nil

@@ -4,12 +4,16 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/contents"
+	"resonate/replica/internal/hardlinks"
+	"resonate/replica/internal/shelf"
 	"resonate/syncproto"
 	"resonate/transfer"
 )
@@ -198,4 +202,203 @@ func (r *Replica) equalToAny() bool {
 		}
 	}
 	return false
+}
+
+// ownContent is the loop's state of the contents on this disk that may spare a fetch.
+type ownContent struct {
+	parts    *transfer.Parts
+	contents *contents.Index
+
+	underway map[merkle.Hash]string // by content: the path of a long file that is being fetched, or waits
+
+	oldLists transfer.OldLists
+}
+
+// sameContent returns a path that holds the content of e on disk; "" if none is known.
+func (r *Replica) sameContent(e *merkle.Entry) string {
+	if r.shelf.Has(e.Content) {
+		return shelf.Path(e.Content)
+	}
+	return r.contents.Find(e)
+}
+
+// maxArrival is how long a deletion waits for the same content to have come under another name.
+const maxArrival = 30 * time.Second
+
+// awaitedCopy returns the path that a deletion waits for, or "". That path is about to get the content of the deleted
+// file, and can take it from there without a fetch.
+func (r *Replica) awaitedCopy(in *incoming, mine *merkle.Entry) string {
+	if in.theirs.Live() || !mine.Live() || mine.Kind != merkle.File || time.Since(in.came) > maxArrival || r.isAwaitedAbove(in.path) {
+		return ""
+	}
+	if mine.Size == 0 {
+		return awaitedEmptyCopy(r, in, mine)
+	}
+	if path, ok := r.arrivesElsewhere(in.path, mine.Content); ok {
+		return path
+	}
+	return r.bundledElsewhere(mine.Content)
+}
+
+// isAwaitedAbove reports whether a version that replaces a directory above path is ready, and waits for the directory
+// to be empty. The deletion of path must not wait then. The two would wait for each other if the content of path goes
+// there, or to the place of another such directory.
+func (r *Replica) isAwaitedAbove(path string) bool {
+	for dir, _ := merkle.SplitPath(path); dir != ""; dir, _ = merkle.SplitPath(dir) {
+		queue := r.at(dir).incoming
+		if len(queue) > 0 && queue[0].theirs.Live() && !queue[0].theirs.IsDir() && (queue[0].theirs.Kind != merkle.File || queue[0].temp != "") {
+			return true
+		}
+	}
+	return false
+}
+
+// arrivesElsewhere returns another path under which a content is on its way in.
+func (a *applying) arrivesElsewhere(path string, content merkle.Hash) (string, bool) {
+	paths := a.arriving[content]
+	i := slices.IndexFunc(paths, func(p string) bool { return p != path })
+	if i < 0 {
+		return "", false
+	}
+	return paths[i], true
+}
+
+// sameUnderway returns another path whose running fetch brings the content of in. in waits for it up to maxArrival.
+func (r *Replica) sameUnderway(in *incoming) (string, bool) {
+	path, ok := r.underway[in.theirs.Content]
+	return path, ok && path != in.path && time.Since(in.came) < maxArrival
+}
+
+// forgetUnderway forgets the fetch for in: the content has arrived, or will not come.
+func (o *ownContent) forgetUnderway(in *incoming) {
+	if c := in.theirs.Content; o.underway[c] == in.path {
+		delete(o.underway, c)
+	}
+}
+
+// handOver passes the fetched file that in no longer needs to a version that differs only in its path. That happens
+// when a file is renamed while it is being sent.
+func (r *Replica) handOver(in *incoming) bool {
+	if in.theirs.Kind != merkle.File || in.theirs.Size == 0 || !in.theirs.Link.IsZero() {
+		return false
+	}
+	for _, path := range r.arriving[in.theirs.Content] {
+		queue := r.at(path).incoming
+		heir := queue[len(queue)-1]
+		if heir == in || heir.fetching || heir.temp != "" || !hardlinks.SameFile(heir.theirs, in.theirs) {
+			continue
+		}
+		heir.temp, heir.disk, heir.fetched, in.temp = in.temp, in.disk, in.fetched, ""
+		r.resume(path)
+		return true
+	}
+	return false
+}
+
+// rememberList remembers the block list of the synced file at path, which is about to be replaced.
+func (r *Replica) rememberList(path string) {
+	e := r.tree.Get(path)
+	if !e.Live() || e.Kind != merkle.File || e.Size < transfer.MinOldList*merkle.MinBlock {
+		return
+	}
+	if list, err := r.catalog.BlockList(path); err == nil && list.Size() == e.Size {
+		r.oldLists.Add(path, e.Content, list, time.Now())
+	}
+}
+
+// With sites, a node prefers to fetch from a peer that it exchanges changes with directly. See package session.
+
+const (
+	// A node fetches from an indirect peer when nearer peers have brought nothing for fetchAfter, plus the time that
+	// the file takes at slowLine bytes a second. However much else arrives, no file waits longer than maxRelayWait,
+	// unless it takes that long itself.
+	fetchAfter   = time.Second
+	slowLine     = 128 << 10
+	maxRelayWait = 30 * time.Minute
+	// A node checks this often whether a nearer peer has a content, plus half a millisecond for each incoming file.
+	relayPoll = 50 * time.Millisecond
+)
+
+// relayWait is the state of an incoming version that waits for a nearer peer.
+type relayWait struct {
+	viaRelay bool // its content is to come from a nearer peer than those that have announced it
+	hurried  bool // a caller waits for it, so any peer will do
+}
+
+// errAwaitsRelay reports that a content is to come from a nearer peer than those that have announced it.
+var errAwaitsRelay = fmt.Errorf("waiting for a closer peer to get it first: %w", waitError{})
+
+// awaitsRelay reports whether the fetch of in waits for a nearer peer, because only indirect peers have announced it.
+func (r *Replica) awaitsRelay(in *incoming, from []*peer, now time.Time) bool {
+	if slices.ContainsFunc(from, func(p *peer) bool { return !p.Indirect }) {
+		return false
+	}
+	if in.hurried || in.onFetch != nil || in.tries > 0 || len(in.from) == 0 || r.at(in.path).is(unpublished) {
+		return false
+	}
+	last := in.came
+	if r.lastDirect.After(last) {
+		last = r.lastDirect
+	}
+	wait := fetchAfter + time.Duration(in.theirs.Size/slowLine)*time.Second
+	if now.Sub(last) >= wait || now.Sub(in.came) >= max(wait, maxRelayWait) {
+		return false
+	}
+	in.viaRelay = true
+	in.after = now.Add(relayPoll + time.Duration(r.paths.count(inbound))*time.Millisecond/2)
+	return true
+}
+
+// noteDirectArrival notes the time if a direct peer has announced in.
+func (r *Replica) noteDirectArrival(in *incoming) {
+	if r.o.Site != "" && slices.ContainsFunc(in.from, func(p *peer) bool { return !p.Indirect }) {
+		r.lastDirect = time.Now()
+	}
+}
+
+// hurry lets the incoming versions at the covered paths be fetched from any peer, because a caller waits for them.
+func (r *Replica) hurry(covers func(string) bool) {
+	if r.o.Site == "" {
+		return
+	}
+	for path, queue := range r.paths.queues() {
+		if !covers(path) {
+			continue
+		}
+		for _, in := range queue {
+			if in.hurry() {
+				r.resume(path)
+				r.loop.WakeIn(0)
+			}
+		}
+	}
+}
+
+// hurry ends the wait for a nearer peer, and reports whether there was one.
+func (in *incoming) hurry() bool {
+	waits := in.viaRelay && !in.hurried
+	if in.hurried = true; waits {
+		in.after = time.Time{}
+	}
+	return waits
+}
+
+// nearFirst returns the direct peers in from, or all of from if there are none.
+func nearFirst(from []*peer) []*peer {
+	near := slices.DeleteFunc(slices.Clone(from), func(p *peer) bool { return p.Indirect })
+	if len(near) == 0 {
+		return from
+	}
+	return near
+}
+
+// indirectLast orders direct peers before indirect ones.
+func indirectLast(p, q *peer) int {
+	switch {
+	case p.Indirect == q.Indirect:
+		return 0
+	case p.Indirect:
+		return 1
+	}
+	return -1
 }

@@ -24,7 +24,7 @@ import (
 	"resonate/syncproto"
 )
 
-// This file connects packages session and blockserver to the replica.
+// This file connects packages session, blockserver and inquiry to the replica.
 
 // A Link is an open session with another node: one control stream, and as many block streams as either side opens for
 // its own fetching. *sshconn.Session is one; tests use pipes.
@@ -274,4 +274,69 @@ func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at strin
 		at, has = file, folder.IsOurs(file) || now.Live() && now.Content == content
 	}
 	return at, has, evicts
+}
+
+// maxBeforeQuery is the length of the queue to a peer above which merge queries and their answers are dropped. The
+// asker would give up before they arrive.
+const maxBeforeQuery = 1 << 16
+
+// querySender returns the function that queues merge queries and answers for a peer; nil if it does not know them.
+func querySender(r *Replica, p *peer, h *syncproto.Hello) func(*syncproto.MergeQuery) {
+	if !h.MergeQueries {
+		return nil
+	}
+	return func(m *syncproto.MergeQuery) {
+		if p.Queued() >= maxBeforeQuery {
+			return
+		}
+		if !m.Done { // in a new session the peer may not have asked for this node's version yet
+			p.Announce(m.Path, true)
+		}
+		p.QueueMessage(m)
+		r.sessions.FlushHeld(p)
+	}
+}
+
+// askAuthors asks the authors of two conflicting versions whether they merge them.
+func askAuthors(r *Replica, in *incoming, f *reconcile.Facts) {
+	now := time.Now()
+	if in.question == nil {
+		r.log.Debug("cannot merge here: asking the nodes that changed the file", "path", in.path)
+		in.question = r.inquiries.Begin(in.path, f.Place.Agreed, in.theirs, now)
+	}
+	r.inquiries.Ask(in.question)
+	f.Place.Conflict.Authors = r.inquiries.State(in.question, now)
+}
+
+// handleMergeQuery handles a peer's query, or its answer to one.
+func handleMergeQuery(r *Replica, p *peer, m *syncproto.MergeQuery) error {
+	if err := folder.Allowed(m.Path); err != nil {
+		return err
+	}
+	if !m.Done {
+		r.inquiries.Asked(p.ID, m)
+		return nil
+	}
+	for _, in := range r.at(m.Path).incoming {
+		in.question.Answered(p.ID, m)
+	}
+	r.resume(m.Path)
+	return nil
+}
+
+// mayResolve reports whether this node is about to resolve a conflict at a query's path, without waiting for a user.
+func mayResolve(r *Replica, m *syncproto.MergeQuery, now time.Time) bool {
+	p := r.at(m.Path)
+	switch in := p.first(); {
+	case in == nil:
+		return false
+	case p.is(changedHere | beingRead):
+		return !p.is(unsteady) && !r.permits.AwaitsHolder(m.Path) && r.lockAwaited(m.Path) != reconcile.ForCommand
+	case in.fetching:
+		return true
+	case in.question != nil:
+		return in.question.Delays(m) && r.inquiries.State(in.question, now).Wait > 0
+	}
+	waits := r.next(m.Path, now).For
+	return waits == reconcile.ForMajority || waits == reconcile.ForMerge
 }

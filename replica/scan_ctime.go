@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
@@ -11,7 +13,8 @@ import (
 	"resonate/watcher"
 )
 
-// This file decides whether a file with another ctime has to be read again: see package evidence.
+// This file decides whether the content or the attributes of a file with another ctime have to be read again: see
+// package evidence.
 
 // noteUnknownName notes when an event may be about another name of a known file.
 func (r *Replica) noteUnknownName(path string, info beneath.Info, gone bool) {
@@ -164,4 +167,102 @@ func (r *Replica) noteOwnCtime(path string, had beneath.Info) {
 		r.catalog.MarkDirty(path)
 		r.catalog.CommitLater()
 	}
+}
+
+// attributesStale reports whether the attributes of an otherwise unchanged file may have changed since they were read.
+// A change in the same clock tick counts after an event, on a coarse clock, and in the first scan after a kill.
+func (r *Replica) attributesStale(d index.Disk, info beneath.Info, event bool) bool {
+	since := d.Looked
+	if event || r.tick.IsCoarse() || r.interrupted && !r.scanned {
+		since -= int64(max(evidence.Racy, time.Duration(r.tick)))
+	}
+	setBack := d.Looked > time.Now().UnixNano() // if the clock was set back, times do not show the order
+	return info.CTime > since || setBack || (r.o.KeepOwner && d.Owner == "")
+}
+
+// lookedAfter returns when the attributes count as read, for a file that was put in place since then. If the put was
+// quick, that is in the clock tick of the file's ctime. A user may have changed them since.
+func lookedAfter(then time.Time) int64 {
+	return min(time.Now().UnixNano(), then.Add(evidence.Racy/2).UnixNano())
+}
+
+// attributesDiffer reports whether an otherwise unchanged path has other attributes than its record. It updates attrs
+// and disk, which begin as the synced and the recorded values. Attributes that this user may not read count as
+// unchanged.
+func (r *Replica) attributesDiffer(path string, info beneath.Info, event bool, attrs *merkle.Attributes, disk *index.Disk) bool {
+	if !r.attributesStale(*disk, info, event) {
+		return false
+	}
+	a, err := r.folder.AttributesAt(path)
+	if err != nil {
+		r.log.Debug("attributes cannot be read", "path", path, "cause", err)
+		// an entry without an owner would match any owner
+		attrs.Owner, disk.Owner = r.folder.OwnerName(info), r.folder.OwnerOnDisk(info)
+		if mine := r.tree.Get(path); mine.Live() && mine.Kind == attrs.Kind {
+			attrs.Xattrs, attrs.Owner = mine.Xattrs, mine.Owner
+			*disk = folder.WithAttributes(*disk, r.catalog.CurrentDisk(path))
+		}
+		return false
+	}
+	before := *disk
+	r.reportLargeXattrs(path, a.Over)
+	a.On(disk)
+	attrs.Xattrs, attrs.Owner = a.Xattrs, a.Name
+	return disk.XattrHash != before.XattrHash || disk.Owner != before.Owner
+}
+
+// noteScanned notes that path was found as recorded. It saves the record after a scan, or the next start would read the
+// attributes again. It also saves a file's new ctime, or the next start would read the content again.
+func (r *Replica) noteScanned(path string, disk index.Disk, scan bool) {
+	rec := r.catalog.Record(path)
+	if rec == nil || rec.Looked == disk.Looked && rec.CTime == disk.CTime {
+		return
+	}
+	write := scan || rec.CTime != disk.CTime && rec.Kind != merkle.Dir
+	rec.Looked, rec.CTime = disk.Looked, disk.CTime
+	if write {
+		r.catalog.MarkDirty(path)
+		r.catalog.CommitLater()
+	}
+}
+
+// attributesAsRecorded reports whether the attributes at path are as recorded, mode and times aside.
+func (r *Replica) attributesAsRecorded(path string, info beneath.Info) bool {
+	disk := r.catalog.CurrentDisk(path)
+	var attrs merkle.Attributes
+	return disk.Kind == 0 || !r.attributesDiffer(path, info, false, &attrs, &disk)
+}
+
+// scanAttributes finds a change of the attributes of a file that this node has just renamed. The event of that change
+// names the old path.
+func (r *Replica) scanAttributes(path string) {
+	if info, err := r.root.Lstat(path); err == nil && !r.attributesAsRecorded(path, info) {
+		r.scanPath(path, false)
+	}
+}
+
+// completeChange adds to a local change the synced attributes that this disk cannot store.
+func (r *Replica) completeChange(c *change) { c.attrs = r.metadata.Complete(c.path, c.attrs, &c.disk) }
+
+// leftHalfway records a path whose attributes were only partly set, so that this does not look like a user's change.
+func (r *Replica) leftHalfway(path string) {
+	rec, now := r.catalog.EnsureRecord(path), r.folder.DiskAt(path)
+	if now.Kind == rec.Disk().Kind && now.Inode == rec.Disk().Inode {
+		rec.SetDisk(folder.WithAttributes(rec.Disk(), now))
+		rec.Mode = now.Mode
+	}
+}
+
+// dirAttributes returns the attributes with which an implied directory is published.
+func (r *Replica) dirAttributes(dir string, disk *index.Disk) *merkle.Attributes {
+	attrs := &merkle.Attributes{Kind: merkle.Dir, Mode: disk.Mode, Owner: r.folder.OwnOwner()}
+	info, err := r.root.Lstat(dir)
+	if err != nil || info.Kind != beneath.Dir {
+		return attrs
+	}
+	if a, err := r.folder.AttributesAt(dir); err == nil {
+		a.On(disk)
+		attrs.Xattrs, attrs.Owner = a.Xattrs, a.Name
+	}
+	return attrs
 }

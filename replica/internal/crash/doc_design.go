@@ -49,7 +49,7 @@ package crash
 // file on its disk, with a gap, and reports the loss.
 //
 // Failed write: after a failed sync, all files written since the last good sync are read back, bypassing the cache
-// (recover_writeerror.go). A file that differs is restored, not published. Until then the node does not report "in
+// (recover_damage.go). A file that differs is restored, not published. Until then the node does not report "in
 // sync".
 //
 // Damaged index: every value has a checksum. Unreadable values are dropped, and a scan finds their paths again. An

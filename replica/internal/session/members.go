@@ -220,3 +220,39 @@ func (s *Manager) admit(p *Peer) {
 		s.log.Warn("cannot add the peer as a member", "peer", p.ID.Short(), "cause", err)
 	}
 }
+
+// NameOf returns what a connected node, or this one, calls itself. It returns "" for others.
+func (m *Manager) NameOf(n merkle.NodeID) string {
+	if p := m.peers[n]; p != nil {
+		return p.Name
+	}
+	if n == m.self {
+		return Name(m.o.Folder)
+	}
+	return ""
+}
+
+// MemberName is NameOf that also knows the names of members that are not connected.
+func (m *Manager) MemberName(n merkle.NodeID) string {
+	if name := m.NameOf(n); name != "" {
+		return name
+	}
+	member, _ := m.Members().Member(members.ID(n))
+	return member.Name
+}
+
+// A witness is a member without files, which votes on locks. Its peers treat it as a send-only node (sendonly.go) that
+// has nothing to send. They announce no change to it, never wait for it, and do not compare trees with it. Tombstones
+// are dropped whatever it has seen. A witness declares itself in the set of members.
+
+// IsWitness reports whether a node has no files.
+func (s *Manager) IsWitness(id merkle.NodeID) bool {
+	if id == s.self {
+		return s.o.Witness
+	}
+	m, _ := s.cluster.Member(members.ID(id))
+	return m.Witness
+}
+
+// Compares reports whether this node's tree and a peer's should become equal.
+func (s *Manager) Compares(p *Peer) bool { return !s.o.Witness && !s.IsWitness(p.ID) }

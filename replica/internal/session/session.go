@@ -15,7 +15,7 @@
 // In a large cluster, most changes need not be forwarded (forward.go), and roots travel through one node (hub.go).
 //
 // Some peers get fewer announcements, or none: those in other sites (sites.go), send-only nodes (sendonly.go) and
-// witnesses (witness.go).
+// witnesses (members.go).
 //
 // All state belongs to the replica's loop. A session's own goroutines only read and write its streams (peer.go).
 package session

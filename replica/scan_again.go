@@ -1,0 +1,248 @@
+package replica
+
+import (
+	"time"
+
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/ignore"
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/evidence"
+	"resonate/replica/internal/fsclock"
+	"resonate/watcher"
+)
+
+// Some writes raise no event: those through a memory map, into a mounted image, through a hard link outside the folder,
+// or by another client of a network file system. The first two raise one when the file is closed. To catch the others,
+// and writes before the close, a wait first compares the disk by stat.
+//
+// Stat misses some writes through a memory map. The kernel sets the times when a page is first written to, and not
+// again until it has written that page to disk. So a file that was read while open for writing is read again when it is
+// closed.
+
+// scanForWaiter compares a waiter's file or directory with the disk.
+func (r *Replica) scanForWaiter(w *waiter) {
+	covers := folder.Below(w.path)
+	for path := range r.paths.with(openForWriting) {
+		if covers(path) {
+			r.readIfClosed(path)
+		}
+	}
+	if w.path != "" {
+		for _, path := range r.reread.Below(w.path) {
+			r.reread.ReadNow(path)
+		}
+		info, err := r.root.Lstat(w.path)
+		if err == nil || folder.Absent(err) { // other errors are reported when they block a change
+			r.scanPath(w.path, true)
+		}
+		if w.scanned = err != nil || info.Kind != beneath.Dir; w.scanned {
+			return
+		}
+	}
+	r.startScan(w.path, false) // one queued scan serves all waiters that ask meanwhile
+}
+
+// scanClosed checks the files that writers have closed. Other events have caused most of them to be read already.
+func (r *Replica) scanClosed() {
+	survey := r.root.Survey()
+	defer survey.Close()
+	for _, path := range r.watcher.Closed() {
+		info, err := survey.Lstat(path)
+		switch {
+		case err != nil || info.Kind != beneath.File: // events report these
+		case r.asFound(path, info):
+			r.readIfClosed(path)
+		default:
+			r.scanWritten(path)
+		}
+	}
+}
+
+// scanWritten scans a path that may have been written to. Coarse times do not show a write. The file is read like any
+// other change, unless it is damaged: a program that closes a file need not have written to it.
+func (r *Replica) scanWritten(path string) {
+	if r.tick.IsCoarse() {
+		defer r.evidence.Use(func(string) watcher.Change { return watcher.Content })()
+	}
+	rec := r.catalog.Record(path)
+	doubted := rec != nil && rec.Suspect
+	r.scanPath(path, doubted && !r.tick.IsCoarse())
+}
+
+// beingRead reports whether a file is queued or being read, and unchanged since. With coarse times it returns false.
+func (r *Replica) beingRead(path string, info beneath.Info) bool {
+	h := r.at(path).hashing
+	return h != nil && h.info == info && !r.tick.IsCoarse()
+}
+
+// asFound reports whether a file is unchanged since it was found. It may still be being read, or wait to be published.
+func (r *Replica) asFound(path string, info beneath.Info) bool {
+	c, rec := r.at(path).change, r.catalog.Record(path)
+	var d index.Disk
+	switch {
+	case r.at(path).hashing != nil:
+		return r.beingRead(path, info)
+	case c != nil && c.attrs != nil:
+		d = c.disk
+	case c == nil && rec != nil && !rec.Behind:
+		d = rec.Disk()
+	}
+	return folder.SameDisk(d, info) && !evidence.TouchedSince(d, info) && (!r.tick.IsCoarse() || !r.tick.ReadInTick(d))
+}
+
+// noteOpen notes whether somebody had a file open for writing when it was read.
+func (r *Replica) noteOpen(path string, open bool) {
+	r.paths.note(path, openForWriting, open)
+	if dir, name := merkle.SplitPath(path); name == ignore.Name {
+		r.refreshRules(dir)
+	}
+}
+
+// readIfClosed reads a file again if it was read while open for writing, and is closed now.
+func (r *Replica) readIfClosed(path string) {
+	if !r.at(path).is(openForWriting) || r.at(path).hashing != nil || r.busyWriting(path) {
+		return // a file that is being read is checked afterwards
+	}
+	r.paths.unmark(path, openForWriting)
+	if info, err := r.root.Lstat(path); err == nil && info.Kind == beneath.File && !r.ignores(path, false) {
+		r.hash(path, info, false)
+	}
+}
+
+// A file whose times may hide a write is read again: see package fsclock.
+
+// noteOwnWrite makes the watcher skip the events of a file that the node puts in place. On a coarse clock it does not
+// for a file dated in this tick: a user's write would look the same.
+func (r *Replica) noteOwnWrite(path string, d index.Disk) {
+	if r.tick.IsCoarse() {
+		d.CTime = 0 // it proves nothing
+	}
+	if now := time.Now().UnixNano(); !r.tick.IsCoarse() || !r.tick.Within(now, d.MTime) {
+		r.ownWrites.Add(path, d, r.tick.Within(now, d.CTime))
+	}
+}
+
+// readOnceMore schedules another read of a file that was read in the tick of a coarse clock in which it changed.
+func (r *Replica) readOnceMore(path string, d index.Disk) {
+	if !r.tick.IsCoarse() || !r.tick.ReadInTick(d) {
+		return
+	}
+	r.paths.setRereadAt(path, time.Unix(0, max(d.CTime, d.Checked)).Add(time.Duration(r.tick)))
+}
+
+// rereadStaged schedules a read of a file that has just come with its directory, if it is dated in this tick. Until
+// the directory is watched, a write raises no event, and would leave the times as they are.
+func rereadStaged(r *Replica, path string, now time.Time) {
+	if d := r.catalog.CurrentDisk(path); d.Kind == merkle.File && r.tick.Within(now.UnixNano(), d.MTime) {
+		r.paths.setRereadAt(path, now.Add(time.Duration(r.tick)))
+	}
+}
+
+// readAgain reads what readOnceMore has noted, when nothing else is to be done.
+func (r *Replica) readAgain(now time.Time) {
+	for path, p := range r.paths.with(rereadDue) {
+		if wait := p.rereadAt.Sub(now); wait > 0 {
+			r.loop.WakeIn(wait)
+			continue
+		}
+		if r.busy(reconcile.Hashing | reconcile.Receiving) {
+			r.loop.WakeIn(quietTime)
+			return
+		}
+		r.paths.setRereadAt(path, time.Time{})
+		if info, err := r.root.Lstat(path); err == nil && r.catalog.CurrentDisk(path).Kind == merkle.File && folder.SameDisk(r.catalog.CurrentDisk(path), info) {
+			r.hash(path, info, true)
+		}
+	}
+}
+
+// readAgainNow reads at once the covered files that readOnceMore has noted, for a caller that needs all changes.
+func (r *Replica) readAgainNow(covers func(path string) bool) {
+	for path := range r.paths.with(rereadDue) {
+		if info, err := r.root.Lstat(path); err == nil && info.Kind == beneath.File && covers(path) {
+			r.hash(path, info, false)
+		}
+	}
+}
+
+// recordPlaced updates disk, the record of a temporary file, from info, its stat after it was put in place. A program
+// may have written to it before that stat and reset its mtime, so the record makes the write's event cause a read. A
+// large file is exempt: no program does that so quickly, and a needless read is slow.
+func (r *Replica) recordPlaced(disk *index.Disk, info beneath.Info) {
+	if info.Inode != disk.Inode || info.Size != disk.Size || info.MTime != disk.MTime {
+		disk.CTime = written // a program has written to it since: the event is on its way
+		return
+	}
+	disk.CTime = info.CTime
+	if disk.Checked = info.CTime - 1; !r.tick.IsCoarse() && info.Size >= longFile {
+		disk.Checked = info.CTime + int64(fsclock.Coarse) // beyond any fine tick: each run measures another
+	}
+}
+
+// A file that a program writes all the time, such as a download or the disk of a virtual machine, changes during every
+// read. After a long read such a file rests, and keeps its hashState. The node reads it again later, or as soon as an
+// event finds it without a writer. All other work goes on meanwhile.
+
+const (
+	shortRead     = 50 * time.Millisecond // after which a file is read again at once
+	restFor       = 3                     // times as long as the read took
+	longestRest   = 30 * time.Second
+	ruleRest      = 100 * time.Millisecond // of a rule file that may not be completely saved
+	restsToReport = 3                      // after this many, the status shows a problem
+)
+
+// letRest lets a file rest that changed during a read of length took, if that was long. It reports whether it did.
+func (r *Replica) letRest(job hashJob, h *hashState, took time.Duration) bool {
+	if took < shortRead || !r.busyWriting(job.path) {
+		return false
+	}
+	rest(r, job.path, &hashState{info: h.info, rests: h.rests + 1}, min(restFor*took, longestRest))
+	if h.rests+1 >= restsToReport {
+		r.problem(job.path, "it is written continuously, and changes while it is read", "no action is needed: it is sent as soon as it can be read completely")
+	}
+	return true
+}
+
+// rest schedules another read of a file after wait. h becomes its state.
+func rest(r *Replica, path string, h *hashState, wait time.Duration) {
+	h.until = time.Now().Add(wait)
+	r.paths.setHashing(path, h)
+	r.paths.mark(path, unsteady)
+	r.loop.WakeIn(wait)
+}
+
+// endRest ends the rest of a file, so that it is read in this turn.
+func (r *Replica) endRest(path string) {
+	if h := r.at(path).hashing; h.resting() {
+		h.until = time.Now()
+		r.loop.WakeIn(0)
+	}
+}
+
+// readUnsteady reads the files again whose rest is over.
+func (r *Replica) readUnsteady(now time.Time) {
+	r.readAgain(now)
+	for path, p := range r.paths.with(unsteady) {
+		h := p.hashing
+		if h.until.After(now) {
+			r.loop.WakeIn(h.until.Sub(now))
+			continue
+		}
+		r.dropHashing(path)
+		r.hash(path, h.info, false)
+		r.at(path).hashing.rests = h.rests
+	}
+}
+
+// dropHashing forgets that a file is read, or rests. Versions that have waited for that go on.
+func (r *Replica) dropHashing(path string) {
+	r.paths.setHashing(path, nil)
+	r.paths.unmark(path, unsteady)
+	r.resume(path)
+}
+
+// resting reports whether a file is left alone for a time.
+func (h *hashState) resting() bool { return h != nil && !h.until.IsZero() }
