@@ -1,11 +1,8 @@
 package locking
 
-import (
-	"cmp"
-	"slices"
-)
+import "slices"
 
-func (t *Table) acquire(c *Acquire) Result {
+func (c *Acquire) apply(t *Table) Result {
 	if k := t.claims[c.Request]; k != nil {
 		if k.owner.node != c.Session.Node {
 			return deny(Elsewhere)
@@ -41,7 +38,6 @@ func (t *Table) acquire(c *Acquire) Result {
 	t.resize(k, len(k.Scopes))
 	if blocker != nil {
 		t.waiting++
-		o.pending++
 		t.places.insert(k)
 		t.notify(ClaimQueued, k, 0, "")
 		return t.answer(k)
@@ -79,12 +75,10 @@ func (t *Table) refuse(k *claim, r Reason, blocker *claim) Result {
 
 // crowded reports whether the wait queue of one of k's scopes is full.
 func (t *Table) crowded(k *claim) bool {
-	for _, s := range k.Scopes {
-		if at := t.places.find(s); at != nil && len(at.waits) >= MaxWaiters {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(k.Scopes, func(s Scope) bool {
+		at := t.places.find(s)
+		return at != nil && len(at.waits) >= MaxWaiters
+	})
 }
 
 // answer returns the current state of k: granted or queued.
@@ -129,11 +123,8 @@ func (t *Table) position(k *claim) int {
 func (c *claim) show(scopes []Scope) *Claim {
 	out := c.Claim
 	out.Scopes, out.Except = nil, nil
-	for _, s := range c.Scopes {
-		if slices.ContainsFunc(scopes, s.Overlaps) {
-			out.Scopes = []Scope{s}
-			break
-		}
+	if i := slices.IndexFunc(c.Scopes, func(s Scope) bool { return slices.ContainsFunc(scopes, s.Overlaps) }); i >= 0 {
+		out.Scopes = []Scope{c.Scopes[i]}
 	}
 	return &out
 }
@@ -195,7 +186,6 @@ func (t *Table) grant(k *claim) {
 	if k.places != nil { // it was queued
 		t.places.remove(k)
 		t.waiting--
-		k.owner.pending--
 	}
 	if wide, ok := t.widest(k); ok {
 		t.resize(k, 1-len(k.Scopes))
@@ -213,30 +203,8 @@ func (t *Table) widest(k *claim) (Scope, bool) {
 	if !ok || k.desired.Kind != Tree || !k.desired.Covers(common) {
 		return Scope{}, false
 	}
-	for at := k.desired.Path; ; at = step(at, common.Path) {
-		if s := (Scope{Tree, at}); t.alone(k, s) {
-			return s, true
-		}
-		if at == common.Path {
-			return Scope{}, false
-		}
-	}
-}
-
-// step returns the child of at that leads to path, which must be below at.
-func step(at, path string) string {
-	begin := len(at)
-	if begin > 0 {
-		begin++
-	}
-	name, _ := cutName(path[begin:])
-	return path[:begin+len(name)]
-}
-
-// alone reports whether no node other than k's holds or waits for anything in s.
-func (t *Table) alone(k *claim, s Scope) bool {
-	return t.places.overlapping(s, allOnes, func(o *claim) bool {
-		return o.owner == k.owner || o.excludes(s)
+	return widestTree(k.desired.Path, common.Path, func(s Scope) bool {
+		return t.places.overlapping(s, allOnes, func(o *claim) bool { return o.owner == k.owner || o.excludes(s) })
 	})
 }
 
@@ -256,7 +224,7 @@ func (t *Table) promote(freed []Scope) {
 			return true
 		})
 	}
-	slices.SortFunc(waits, func(a, b *claim) int { return cmp.Compare(a.seq, b.seq) })
+	slices.SortFunc(waits, bySeq)
 	for _, k := range waits {
 		if t.blocker(k) == nil {
 			t.grant(k)
@@ -264,7 +232,7 @@ func (t *Table) promote(freed []Scope) {
 	}
 }
 
-func (t *Table) narrow(c *Narrow) Result {
+func (c *Narrow) apply(t *Table) Result {
 	k := t.claims[c.Request]
 	if k == nil || !k.Held || k.Session.Epoch != 0 && k.Session != c.Session || k.Session.Node != c.Session.Node {
 		return deny(NotHeld)
@@ -273,9 +241,7 @@ func (t *Table) narrow(c *Narrow) Result {
 	if !ok || len(except) > 0 && !k.Delegation {
 		return deny(NoRoom)
 	}
-	t.leave(k, slices.DeleteFunc(c.Left, func(l Left) bool {
-		return !slices.ContainsFunc(c.Except, func(e Scope) bool { return e.Covers(l.Scope) })
-	}), c.Seen)
+	t.leave(k, slices.DeleteFunc(c.Left, func(l Left) bool { return !anyCovers(c.Except, l.Scope) }), c.Seen)
 	t.places.remove(k)
 	t.resize(k, len(scopes)-len(k.Scopes))
 	k.Scopes, k.Except, k.changed = scopes, except, true
@@ -294,7 +260,7 @@ func (t *Table) narrow(c *Narrow) Result {
 // false if that would need more than MaxExcept exclusions.
 func without(scopes, except, out []Scope) (remain, excepted []Scope, ok bool) {
 	for _, s := range scopes {
-		if !slices.ContainsFunc(out, func(o Scope) bool { return o.Covers(s) }) {
+		if !anyCovers(out, s) {
 			remain = append(remain, s)
 		}
 	}

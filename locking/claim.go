@@ -1,6 +1,7 @@
 package locking
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -48,15 +49,16 @@ type claim struct {
 	marked  uint64   // the last search that visited it
 }
 
+func bySeq(a, b *claim) int { return cmp.Compare(a.seq, b.seq) }
+
 // An owner is a node that has a session or claims.
 type owner struct {
-	node    NodeID
-	host    string
-	epoch   uint64 // of the session; 0 if there is none
-	length  time.Duration
-	claims  []*claim // sorted by seq
-	scopes  int
-	pending int // number of queued claims
+	node   NodeID
+	host   string
+	epoch  uint64 // of the session; 0 if there is none
+	length time.Duration
+	claims []*claim // sorted by seq
+	scopes int
 }
 
 func (o *owner) session() Session { return Session{o.node, o.epoch} }
@@ -68,14 +70,7 @@ func (c *claim) passes(o *claim) bool {
 }
 
 // excludes reports whether s is within one of c's exclusions.
-func (c *claim) excludes(s Scope) bool {
-	for _, e := range c.Except {
-		if e.Covers(s) {
-			return true
-		}
-	}
-	return false
-}
+func (c *claim) excludes(s Scope) bool { return anyCovers(c.Except, s) }
 
 // fields defines the wire format of a claim. Field numbers 13 to 16 and 23 are reserved for claims in snapshots.
 func (c *Claim) fields(w *wire.Codec) {
@@ -94,4 +89,30 @@ func (c *Claim) fields(w *wire.Codec) {
 	wire.String(w, 12, &c.Owner)
 	scopesField(w, 17, &c.Scopes, MaxScopes)
 	scopesField(w, 20, &c.Except, MaxExcept)
+}
+
+// A claimList is a message that contains only claims.
+type claimList []Claim
+
+func (l *claimList) fields(c *wire.Codec) { wire.List(c, 1, (*[]Claim)(l), maxClaims, (*Claim).fields) }
+
+// EncodeClaims encodes as many of claims as fit in one message.
+func EncodeClaims(claims []Claim) []byte {
+	var out []byte
+	for i := range claims {
+		one := claimList(claims[i : i+1])
+		b := wire.Append(out, one.fields)
+		if len(b) > MaxMessage-64 {
+			break
+		}
+		out = b
+	}
+	return out
+}
+
+// DecodeClaims reads what EncodeClaims wrote.
+func DecodeClaims(b []byte) ([]Claim, error) {
+	var list claimList
+	err := decode(b, MaxMessage, list.fields)
+	return list, err
 }

@@ -1,6 +1,7 @@
 package locking
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -13,6 +14,7 @@ type Command interface {
 	kind() commandKind
 	fields(w *wire.Codec)
 	check() error // called before encoding and after decoding
+	apply(t *Table) Result
 }
 
 type commandKind wire.Number
@@ -99,6 +101,12 @@ type Remaining struct {
 // generation is above the table's.
 type Raise struct{ Generation uint64 }
 
+// An Extend sets a new TTL for a claim and restarts it.
+type Extend struct {
+	Request RequestID
+	TTL     time.Duration
+}
+
 // A Left is the version that a holder left in a scope. The next holder must have that version before it proceeds.
 type Left struct {
 	Scope   Scope
@@ -121,33 +129,17 @@ const (
 
 var causeNames = [...]string{"released", "forced", "expired", "timed out", "closed", "abandoned"}
 
-func (c Cause) String() string {
-	if int(c) < len(causeNames) {
-		return causeNames[c]
-	}
-	return fmt.Sprintf("cause %d", uint8(c))
-}
+func (c Cause) String() string { return nameIn(causeNames[:], "cause", uint8(c)) }
 
-func newCommand(k commandKind) Command {
-	switch k {
-	case kindOpen:
-		return new(Open)
-	case kindClose:
-		return new(Close)
-	case kindAcquire:
-		return new(Acquire)
-	case kindEnd:
-		return new(End)
-	case kindNarrow:
-		return new(Narrow)
-	case kindAge:
-		return new(Age)
-	case kindRaise:
-		return new(Raise)
-	case kindExtend:
-		return new(Extend)
-	}
-	return nil
+var newCommand = map[commandKind]func() Command{
+	kindOpen:    func() Command { return new(Open) },
+	kindClose:   func() Command { return new(Close) },
+	kindAcquire: func() Command { return new(Acquire) },
+	kindEnd:     func() Command { return new(End) },
+	kindNarrow:  func() Command { return new(Narrow) },
+	kindAge:     func() Command { return new(Age) },
+	kindRaise:   func() Command { return new(Raise) },
+	kindExtend:  func() Command { return new(Extend) },
 }
 
 // Encode encodes c for the log in at most MaxCommand bytes. It returns an error if c is invalid.
@@ -165,8 +157,9 @@ func Encode(c Command) ([]byte, error) {
 // DecodeCommand reads what Encode wrote.
 func DecodeCommand(b []byte) (Command, error) {
 	f, err := openEnvelope(b, MaxCommand)
-	c := newCommand(commandKind(f.Number))
-	if c != nil {
+	var c Command
+	if create := newCommand[commandKind(f.Number)]; create != nil {
+		c = create()
 		err = decodeContent(f, c.fields)
 	} else if err == nil {
 		err = malformed("command of kind %d", f.Number)
@@ -216,20 +209,14 @@ func (c *Acquire) check() error {
 	case c.Delegation && (c.Mode != Exclusive || c.Free || c.TTL != 0):
 		return malformed("delegation that is %v, free or with a TTL", c.Mode)
 	}
-	if c.Desired != (Scope{}) {
-		if err := c.checkDesired(); err != nil {
-			return err
-		}
-	}
-	for _, err := range []error{checkSession(c.Session), checkText(c.Why), checkText(c.Owner)} {
-		if err != nil {
-			return err
-		}
-	}
-	return checkScopes(c.Scopes, MaxScopes)
+	err := cmp.Or(c.checkDesired(), checkSession(c.Session), checkText(c.Why), checkText(c.Owner))
+	return cmp.Or(err, checkScopes(c.Scopes, MaxScopes))
 }
 
 func (c *Acquire) checkDesired() error {
+	if c.Desired == (Scope{}) {
+		return nil
+	}
 	if !c.Delegation || c.Desired.Kind != Tree {
 		return malformed("desired %v", c.Desired)
 	}
@@ -260,13 +247,7 @@ func (c *Narrow) check() error {
 	if c.Request == (RequestID{}) || len(c.Except) == 0 {
 		return malformed("narrow without request or scope")
 	}
-	if err := checkScopes(c.Except, MaxScopes); err != nil {
-		return err
-	}
-	if err := checkLeft(c.Left); err != nil {
-		return err
-	}
-	return checkSession(c.Session)
+	return cmp.Or(checkScopes(c.Except, MaxScopes), checkLeft(c.Left), checkSession(c.Session))
 }
 
 func (c *Age) check() error {
@@ -279,6 +260,13 @@ func (c *Age) check() error {
 }
 
 func (c *Raise) check() error { return nil }
+
+func (c *Extend) check() error {
+	if c.Request == (RequestID{}) || c.TTL < MinTTL || c.TTL > MaxOffline {
+		return malformed("extend to %v", c.TTL)
+	}
+	return nil
+}
 
 func checkSession(s Session) error {
 	if s.Node == (NodeID{}) || s.Epoch == 0 {

@@ -9,6 +9,7 @@ func (c *End) kind() commandKind     { return kindEnd }
 func (c *Narrow) kind() commandKind  { return kindNarrow }
 func (c *Age) kind() commandKind     { return kindAge }
 func (c *Raise) kind() commandKind   { return kindRaise }
+func (c *Extend) kind() commandKind  { return kindExtend }
 
 func (c *Open) fields(w *wire.Codec) {
 	wire.Array(w, 1, c.Request[:])
@@ -68,3 +69,8 @@ func (r *Remaining) fields(c *wire.Codec) {
 }
 
 func (c *Raise) fields(w *wire.Codec) { wire.Uint(w, 1, &c.Generation) }
+
+func (c *Extend) fields(w *wire.Codec) {
+	wire.Array(w, 1, c.Request[:])
+	durationField(w, 2, &c.TTL)
+}

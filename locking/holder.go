@@ -1,7 +1,10 @@
 package locking
 
 import (
+	"cmp"
+	"encoding/binary"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 )
@@ -121,16 +124,12 @@ const (
 // NewHolder returns a holder without a session. newID must return globally unique IDs.
 func NewHolder(node NodeID, host string, length time.Duration, now time.Duration, newID func() RequestID) *Holder {
 	first := newID()
-	h := &Holder{
+	return &Holder{
 		node: node, host: host, length: length, newID: newID, now: now, ticked: now,
 		requests: make(map[uint64]*outgoing), claims: make(map[RequestID]*holding), at: make(map[Scope]*holding), uses: make(map[Scope]int),
+		// Start at a random number, so that answers to an earlier process are not mistaken for answers to this one.
+		number: uint64(binary.BigEndian.Uint32(first[:])) << 31,
 	}
-	for _, b := range first[:4] {
-		h.number = h.number<<8 | uint64(b)
-	}
-	// Start at a random number, so that answers to an earlier process are not mistaken for answers to this one.
-	h.number <<= 31
-	return h
 }
 
 // Sure reports whether the session's lease is valid now.
@@ -188,26 +187,14 @@ func (h *Holder) usable(now time.Duration, s Scope) *holding {
 }
 
 func (h *Holder) allows(now time.Duration, k *holding, s Scope) bool {
-	if !h.valid(k, now) || k.Mode != Exclusive || h.lent(s) {
-		return false
-	}
-	for _, e := range k.except {
-		if e.Overlaps(s) {
-			return false
-		}
-	}
-	for _, n := range k.needed {
-		if n.Overlaps(s) {
-			return false
-		}
-	}
-	return true
+	return h.valid(k, now) && k.Mode == Exclusive && !h.lent(s) &&
+		!slices.ContainsFunc(k.except, s.Overlaps) && !slices.ContainsFunc(k.needed, s.Overlaps)
 }
 
 // Check reports whether token, under which a use of s began, still covers s, so that the change is not fenced yet.
 func (h *Holder) Check(now time.Duration, s Scope, token Token) bool {
 	for _, k := range h.claims {
-		if (k.token == token || slices.Contains(k.absorbed, token)) && h.valid(k, now) && slices.ContainsFunc(k.scopes, func(o Scope) bool { return o.Covers(s) }) &&
+		if (k.token == token || slices.Contains(k.absorbed, token)) && h.valid(k, now) && anyCovers(k.scopes, s) &&
 			!slices.ContainsFunc(k.except, s.Overlaps) {
 			return true
 		}
@@ -259,15 +246,10 @@ func (h *Holder) desired(now time.Duration, scopes []Scope) Scope {
 		return Scope{}
 	}
 	h.recent = slices.DeleteFunc(h.recent, func(r recalled) bool { return now >= r.until })
-	for at := ""; ; at = step(at, common.Path) {
-		s := Scope{Tree, at}
-		if !slices.ContainsFunc(h.recent, func(r recalled) bool { return r.scope.Overlaps(s) }) {
-			return s
-		}
-		if at == common.Path {
-			return Scope{}
-		}
-	}
+	widest, _ := widestTree("", common.Path, func(s Scope) bool {
+		return !slices.ContainsFunc(h.recent, func(r recalled) bool { return r.scope.Overlaps(s) })
+	})
+	return widest
 }
 
 // Lock requests c, and reports the outcome by events. It fills in c.Session, and c.Request if that is zero. A caller
@@ -357,6 +339,12 @@ func (h *Holder) Renew(now time.Duration, id RequestID, ttl time.Duration) {
 
 // Doubt drops the lease and sends a KeepAlive at the next Tick. Call it when this node changes to another table.
 func (h *Holder) Doubt() { h.until, h.alive, h.unheard = 0, 0, 0 }
+
+// Resumed is Doubt for a suspend that the clock has not counted. Answers to earlier KeepAlives no longer give a lease.
+func (h *Holder) Resumed(now time.Duration) {
+	h.Doubt()
+	h.resumed = now
+}
 
 // Repeat makes the next Tick send a KeepAlive and all unanswered requests. Call it when a leader becomes reachable.
 func (h *Holder) Repeat() {
@@ -478,15 +466,10 @@ func (h *Holder) mustWait(r *outgoing) bool {
 	if c, ok := r.command.(*Acquire); ok {
 		return slices.ContainsFunc(c.Scopes, h.lent)
 	}
-	if len(r.left) == 0 {
-		return false
-	}
-	for _, o := range h.requests {
-		if o.number >= r.number {
-			continue
-		}
-		for _, l := range o.left {
-			if slices.ContainsFunc(r.left, func(own Left) bool { return own.Scope.Overlaps(l.Scope) }) {
+	for _, own := range r.left {
+		overlaps := func(l Left) bool { return own.Scope.Overlaps(l.Scope) }
+		for _, o := range h.requests {
+			if o.number < r.number && slices.ContainsFunc(o.left, overlaps) {
 				return true
 			}
 		}
@@ -548,11 +531,8 @@ func (h *Holder) pause() time.Duration {
 }
 
 func (h *Holder) sorted() []*outgoing {
-	out := make([]*outgoing, 0, len(h.requests))
-	for _, r := range h.requests {
-		out = append(out, r)
-	}
-	slices.SortFunc(out, func(a, b *outgoing) int { return int(a.number) - int(b.number) })
+	out := slices.AppendSeq(make([]*outgoing, 0, len(h.requests)), maps.Values(h.requests))
+	slices.SortFunc(out, func(a, b *outgoing) int { return cmp.Compare(a.number, b.number) })
 	return out
 }
 

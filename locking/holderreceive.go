@@ -1,6 +1,7 @@
 package locking
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
@@ -80,10 +81,7 @@ func (h *Holder) opened(c *Open, number uint64, res *Result) {
 }
 
 func (h *Holder) sortedClaims() []RequestID {
-	out := make([]RequestID, 0, len(h.claims))
-	for id := range h.claims {
-		out = append(out, id)
-	}
+	out := slices.AppendSeq(make([]RequestID, 0, len(h.claims)), maps.Keys(h.claims))
 	slices.SortFunc(out, compareIDs)
 	return out
 }
@@ -242,28 +240,20 @@ func (h *Holder) renewed(m *Renewed) {
 	k := h.claims[m.Request]
 	at, ok := h.sentAt(m.Number)
 	switch {
-	case !ok:
-		return
+	case !ok, k != nil && k.token == (Token{}):
 	case k == nil && m.TTL == 0:
 		h.emit(Event{What: Lost, Request: m.Request, Cause: Expired})
-		return
 	case k == nil:
 		h.emit(Event{What: Extended, Request: m.Request})
-		return
-	case k.token == (Token{}):
-		return
-	}
-	if m.TTL == 0 {
+	case m.TTL == 0:
 		h.lose(k, Expired)
-		return
+	default:
+		if m.TTL != k.TTL { // the new TTL may be shorter
+			k.deadline, k.TTL = 0, m.TTL
+		}
+		k.deadline, k.free = max(k.deadline, at+m.TTL), k.Free
+		h.emit(Event{What: Extended, Request: k.Request})
 	}
-	if m.TTL == k.TTL {
-		k.deadline = max(k.deadline, at+m.TTL)
-	} else { // the new TTL may be shorter
-		k.deadline, k.TTL = at+m.TTL, m.TTL
-	}
-	k.free = k.Free
-	h.emit(Event{What: Extended, Request: k.Request})
 }
 
 func (h *Holder) lose(k *holding, cause Cause) {
@@ -342,15 +332,11 @@ func (h *Holder) Waits(id RequestID) bool {
 // asking reports whether an Acquire or End for the claim is unanswered.
 func (h *Holder) asking(id RequestID) bool {
 	for _, r := range h.requests {
-		switch c := r.command.(type) {
-		case *Acquire:
-			if c.Request == id {
-				return true
-			}
-		case *End:
-			if c.Endings[0].Request == id {
-				return true
-			}
+		if c, ok := r.command.(*Acquire); ok && c.Request == id {
+			return true
+		}
+		if c, ok := r.command.(*End); ok && c.Endings[0].Request == id {
+			return true
 		}
 	}
 	return false

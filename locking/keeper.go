@@ -148,10 +148,8 @@ func (k *Keeper) arm(c *Claim) {
 
 // recall marks c as a candidate for recall if it is a held delegation. Tick checks whether it blocks another claim.
 func (k *Keeper) recall(c *claim) {
-	if c.Held && c.Delegation {
-		if _, ok := k.recalls[c.Request]; !ok {
-			k.recalls[c.Request] = recalling{at: k.now}
-		}
+	if _, marked := k.recalls[c.Request]; c.Held && c.Delegation && !marked {
+		k.recalls[c.Request] = recalling{at: k.now}
 	}
 }
 
@@ -432,7 +430,7 @@ func (k *Keeper) Crashed(now time.Duration, node NodeID) {
 }
 
 func (k *Keeper) endSessions() {
-	for _, node := range slices.SortedFunc(maps.Keys(k.sessions), func(a, b NodeID) int { return bytes.Compare(a[:], b[:]) }) {
+	for _, node := range slices.SortedFunc(maps.Keys(k.sessions), compareIDs) {
 		s := k.sessions[node]
 		if k.now < s.last+grace(s.length) || s.closing != 0 && k.now < s.closing+resendInterval {
 			continue
@@ -442,7 +440,7 @@ func (k *Keeper) endSessions() {
 	}
 }
 
-func compareIDs(a, b RequestID) int { return bytes.Compare(a[:], b[:]) }
+func compareIDs[ID NodeID | RequestID](a, b ID) int { return bytes.Compare(a[:], b[:]) }
 
 func (k *Keeper) endClaims() {
 	age := new(Age)

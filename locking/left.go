@@ -3,6 +3,7 @@ package locking
 import (
 	"container/list"
 	"slices"
+	"strings"
 )
 
 // A left records the version that a holder left in a scope. An empty version means that it was lost: nobody knows it.
@@ -37,10 +38,9 @@ func slot(k ScopeKind) int {
 
 // lostSince reports whether the version of a scope that covers s was lost after the given log index.
 func (ls *lefts) lostSince(s Scope, index uint64) (lost bool) {
-	consider := func(l *left) {
+	ls.above(s, func(l *left) {
 		lost = lost || l != nil && l.Version == "" && l.index > index && l.covers(s)
-	}
-	ls.above(s, consider)
+	})
 	return lost
 }
 
@@ -58,7 +58,7 @@ func (ls *lefts) note(l Left, except []Scope, index, seen uint64) {
 	}
 	at := ls.places.make(l.Scope) // only now, because forget drops places
 	// Copy the strings, so that they do not keep the whole command in memory.
-	l.Scope.Path, l.Version = clone(l.Scope.Path), clone(l.Version)
+	l.Scope.Path, l.Version = strings.Clone(l.Scope.Path), strings.Clone(l.Version)
 	n := &left{Left: l, except: except, place: at, index: index}
 	n.item = ls.order.PushBack(n)
 	at.left[slot(l.Scope.Kind)] = n
@@ -72,11 +72,7 @@ func (ls *lefts) note(l Left, except []Scope, index, seen uint64) {
 }
 
 // covers reports whether l applies to s, apart from exclusions inside s.
-func (l *left) covers(s Scope) bool {
-	return l.Scope.Covers(s) && !slices.ContainsFunc(l.except, func(e Scope) bool { return e.Covers(s) })
-}
-
-func clone(s string) string { return string([]byte(s)) }
+func (l *left) covers(s Scope) bool { return l.Scope.Covers(s) && !anyCovers(l.except, s) }
 
 func (ls *lefts) forget(l *left) {
 	ls.order.Remove(l.item)
@@ -92,12 +88,8 @@ func (ls *lefts) forgetBelow(at *place, except []Scope, seen uint64) (lost []*le
 	var all []*left
 	at.lefts(func(l *left) { all = append(all, l) })
 	for _, l := range all {
-		kept := false
-		for _, e := range except {
-			kept = kept || e.Overlaps(l.Scope)
-		}
 		switch {
-		case kept:
+		case slices.ContainsFunc(except, l.Scope.Overlaps):
 		case l.Version == "" && l.index > seen:
 			lost = append(lost, l)
 		default:
@@ -107,9 +99,9 @@ func (ls *lefts) forgetBelow(at *place, except []Scope, seen uint64) (lost []*le
 	return lost
 }
 
-// lefts calls each for the records at and below this place, wider scopes first.
+// lefts calls each for the records at and below this place, which may be nil, wider scopes first.
 func (at *place) lefts(each func(*left)) {
-	if at.leftBelow == 0 {
+	if at == nil || at.leftBelow == 0 {
 		return
 	}
 	for k := len(at.left) - 1; k >= 0; k-- {
@@ -131,17 +123,10 @@ func (ls *lefts) fillGrant(g *Grant, scopes, except []Scope) {
 		if s.Kind != Tree {
 			continue
 		}
-		at := ls.places.find(s)
-		if at == nil {
-			continue
-		}
-		at.lefts(func(l *left) {
-			for _, e := range except {
-				if e.Covers(l.Scope) {
-					return
-				}
+		ls.places.find(s).lefts(func(l *left) {
+			if !anyCovers(except, l.Scope) {
+				t.add(l)
 			}
-			t.add(l)
 		})
 	}
 }
@@ -163,12 +148,11 @@ func (ls *lefts) addCover(t *grantBuilder, s Scope) {
 
 // cover returns the newest record that covers s, or nil.
 func (ls *lefts) cover(s Scope) (found *left) {
-	consider := func(l *left) {
+	ls.above(s, func(l *left) {
 		if l != nil && l.covers(s) {
 			found = l // deeper records are newer
 		}
-	}
-	ls.above(s, consider)
+	})
 	return found
 }
 

@@ -58,11 +58,14 @@ const (
 
 var modeNames = [...]string{"exclusive", "shared", "permits"}
 
-func (m Mode) String() string {
-	if int(m) < len(modeNames) {
-		return modeNames[m]
+func (m Mode) String() string { return nameIn(modeNames[:], "mode", uint8(m)) }
+
+// nameIn returns the name of the value n, or what it is and its number if it has no name.
+func nameIn(names []string, what string, n uint8) string {
+	if int(n) < len(names) {
+		return names[n]
 	}
-	return fmt.Sprintf("mode %d", uint8(m))
+	return fmt.Sprintf("%s %d", what, n)
 }
 
 // Limits on commands, messages, claims and the table. A larger request must be split, or it is refused.

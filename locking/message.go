@@ -1,7 +1,9 @@
 package locking
 
 import (
+	"encoding/binary"
 	"fmt"
+	"hash/fnv"
 	"time"
 
 	"resonate/wire"
@@ -120,30 +122,17 @@ const (
 	maxStateBytes = 256 << 10 // limit for the scopes of free claims in a State
 )
 
-func newMessage(k messageKind) Message {
-	switch k {
-	case kindRequest:
-		return new(Request)
-	case kindKeepAlive:
-		return new(KeepAlive)
-	case kindRenew:
-		return new(Renew)
-	case kindAnswer:
-		return new(Answer)
-	case kindAlive:
-		return new(Alive)
-	case kindRenewed:
-		return new(Renewed)
-	case kindTold:
-		return new(Told)
-	case kindGone:
-		return new(Gone)
-	case kindRecall:
-		return new(Recall)
-	case kindState:
-		return new(State)
-	}
-	return nil
+var newMessage = map[messageKind]func() Message{
+	kindRequest:   func() Message { return new(Request) },
+	kindKeepAlive: func() Message { return new(KeepAlive) },
+	kindRenew:     func() Message { return new(Renew) },
+	kindAnswer:    func() Message { return new(Answer) },
+	kindAlive:     func() Message { return new(Alive) },
+	kindRenewed:   func() Message { return new(Renewed) },
+	kindTold:      func() Message { return new(Told) },
+	kindGone:      func() Message { return new(Gone) },
+	kindRecall:    func() Message { return new(Recall) },
+	kindState:     func() Message { return new(State) },
 }
 
 // EncodeMessage encodes m, without a length prefix.
@@ -154,8 +143,9 @@ func EncodeMessage(m Message) []byte {
 // DecodeMessage reads what EncodeMessage wrote. For an unknown kind it returns nil and no error.
 func DecodeMessage(b []byte) (Message, error) {
 	f, err := openEnvelope(b, MaxMessage)
-	m := newMessage(messageKind(f.Number))
-	if m != nil {
+	var m Message
+	if create := newMessage[messageKind(f.Number)]; create != nil {
+		m = create()
 		err = decodeContent(f, m.fields)
 	}
 	if err != nil {
@@ -204,11 +194,7 @@ func (m *Renew) fields(c *wire.Codec) {
 	durationField(c, 3, &m.TTL)
 }
 
-func (m *Renewed) fields(c *wire.Codec) {
-	wire.Uint(c, 1, &m.Number)
-	wire.Array(c, 2, m.Request[:])
-	durationField(c, 3, &m.TTL)
-}
+func (m *Renewed) fields(c *wire.Codec) { (*Renew)(m).fields(c) }
 
 func (m *Told) fields(c *wire.Codec) {
 	wire.Uint(c, 1, &m.Number)
@@ -250,17 +236,8 @@ func (s *ClaimState) fields(c *wire.Codec) {
 
 // digest hashes one claim. The digest of a node's claims is the XOR of these hashes.
 func digest(id RequestID, t Token) uint64 {
-	h := uint64(14695981039346656037) // FNV-1a
-	mix := func(v uint64) {
-		for range 8 {
-			h = (h ^ v&0xff) * 1099511628211
-			v >>= 8
-		}
-	}
-	for _, b := range id {
-		h = (h ^ uint64(b)) * 1099511628211
-	}
-	mix(t.Generation)
-	mix(t.Index)
-	return h
+	h := fnv.New64a()
+	b := append(make([]byte, 0, 32), id[:]...)
+	h.Write(binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, t.Generation), t.Index))
+	return h.Sum64()
 }

@@ -75,10 +75,8 @@ func (p *places) make(s Scope) *place {
 
 // cutName splits the first element off a path.
 func cutName(path string) (name, rest string) {
-	if i := strings.IndexByte(path, '/'); i >= 0 {
-		return path[:i], path[i+1:]
-	}
-	return path, ""
+	name, rest, _ = strings.Cut(path, "/")
+	return name, rest
 }
 
 func (at *place) search(name string) (int, bool) {

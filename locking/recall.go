@@ -13,7 +13,7 @@ func (h *Holder) recall(m *Recall) {
 	}
 	var needed []Scope
 	for _, n := range m.Needed {
-		if covers := func(e Scope) bool { return e.Covers(n) }; !slices.ContainsFunc(k.except, covers) && !slices.ContainsFunc(k.give, covers) {
+		if !anyCovers(k.except, n) && !anyCovers(k.give, n) {
 			needed = append(needed, n)
 		}
 	}
@@ -115,9 +115,7 @@ func (h *Holder) Give(now time.Duration, id RequestID, left []Left, seen uint64)
 		given := k.give
 		k.scopes, k.except, _ = without(k.scopes, k.except, given)
 		k.give = nil
-		k.needed = slices.DeleteFunc(slices.Clone(k.needed), func(n Scope) bool {
-			return slices.ContainsFunc(given, func(g Scope) bool { return g.Covers(n) })
-		})
+		k.needed = slices.DeleteFunc(slices.Clone(k.needed), func(n Scope) bool { return anyCovers(given, n) })
 		if len(k.needed) == 0 {
 			h.clearRecall(k)
 		}
@@ -134,9 +132,8 @@ func (h *Holder) narrowed(c *Narrow, res *Result) {
 	case k == nil || res.Status == Done:
 	case res.Reason == NoRoom:
 		// The table counts more exclusions than this node does. Release the whole claim.
-		h.drop(k)
+		h.lose(k, Released)
 		h.abandon(c.Request, k.token)
-		h.emit(Event{What: Lost, Request: c.Request, Cause: Released, Holding: k.holding()})
 	default:
 		h.lose(k, Expired)
 	}

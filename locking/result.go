@@ -53,12 +53,7 @@ var reasonNames = [...]string{
 	"requested through another node", "it was released",
 }
 
-func (r Reason) String() string {
-	if int(r) < len(reasonNames) {
-		return reasonNames[r]
-	}
-	return fmt.Sprintf("reason %d", uint8(r))
-}
+func (r Reason) String() string { return nameIn(reasonNames[:], "reason", uint8(r)) }
 
 // A Grant describes a granted claim. While the claim is held, repeating the request returns the grant again.
 type Grant struct {

@@ -2,6 +2,7 @@ package locking
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 )
 
@@ -42,13 +43,15 @@ func below(path, dir string) bool {
 
 // Covers reports whether s contains all of o.
 func (s Scope) Covers(o Scope) bool {
-	switch {
-	case s.Kind == Name || o.Kind == Name:
-		return s == o
-	case s.Kind == OnePath:
+	if s.Kind == Name || o.Kind == Name || s.Kind == OnePath {
 		return s == o
 	}
 	return s.Path == o.Path || below(o.Path, s.Path)
+}
+
+// anyCovers reports whether one of scopes contains all of s.
+func anyCovers(scopes []Scope, s Scope) bool {
+	return slices.ContainsFunc(scopes, func(o Scope) bool { return o.Covers(s) })
 }
 
 // Overlaps reports whether s and o have anything in common.
@@ -75,10 +78,9 @@ func comparePaths(a, b string) int {
 	for i < n && a[i] == b[i] {
 		i++
 	}
-	if i == n {
-		return cmp.Compare(len(a), len(b))
-	}
 	switch {
+	case i == n:
+		return cmp.Compare(len(a), len(b))
 	case a[i] == '/':
 		return -1
 	case b[i] == '/':
@@ -158,6 +160,28 @@ func commonTree(scopes []Scope) (Scope, bool) {
 		}
 	}
 	return Scope{Tree, dir}, true
+}
+
+// widestTree returns the first tree that fits on the way down from the path top to the path bottom.
+func widestTree(top, bottom string, fits func(Scope) bool) (Scope, bool) {
+	for at := top; ; at = step(at, bottom) {
+		if s := (Scope{Tree, at}); fits(s) {
+			return s, true
+		}
+		if at == bottom {
+			return Scope{}, false
+		}
+	}
+}
+
+// step returns the child of at that leads to path, which must be below at.
+func step(at, path string) string {
+	begin := len(at)
+	if begin > 0 {
+		begin++
+	}
+	name, _ := cutName(path[begin:])
+	return path[:begin+len(name)]
 }
 
 // Around returns the narrowest tree that covers all of scopes, which must be sorted, not empty, and contain no name.

@@ -168,10 +168,7 @@ func (s *snapshot) build() error {
 		case len(s.claims) >= maxClaims || s.scopes+len(c.Scopes) > maxTableScopes:
 			return malformed("too many claims")
 		}
-		if err := checkScopes(c.Scopes, MaxScopes); err != nil {
-			return err
-		}
-		if err := checkScopes(c.Except, MaxExcept); err != nil {
+		if err := cmp.Or(checkScopes(c.Scopes, MaxScopes), checkScopes(c.Except, MaxExcept)); err != nil {
 			return err
 		}
 		s.claims[c.Request] = c
@@ -179,7 +176,6 @@ func (s *snapshot) build() error {
 		s.resize(c, len(c.Scopes))
 		if !c.Held {
 			s.waiting++
-			c.owner.pending++
 		}
 		s.places.insert(c)
 	}

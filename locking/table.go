@@ -2,6 +2,7 @@ package locking
 
 import (
 	"container/list"
+	"encoding/binary"
 	"slices"
 	"strings"
 	"time"
@@ -57,19 +58,11 @@ const (
 // NewTable returns an empty table. If watch is not nil, Apply and Restore call it for each change. It may read the
 // table, which is consistent during the call for the last change of a command.
 func NewTable(watch func(Change)) *Table {
-	t := &Table{watch: watch}
-	t.clear()
-	return t
-}
-
-func (t *Table) clear() {
-	t.owners = make(map[NodeID]*owner)
-	t.claims = make(map[RequestID]*claim)
-	t.places = &places{names: make(map[string]*place)}
-	t.lefts = &lefts{places: t.places, order: list.New()}
-	t.finished = &finished{reasons: make(map[RequestID]Reason)}
-	t.generation, t.index, t.last, t.seq = 0, 0, 0, 0
-	t.waiting, t.scopes, t.searches = 0, 0, 0
+	at := &places{names: make(map[string]*place)}
+	return &Table{
+		watch: watch, owners: make(map[NodeID]*owner), claims: make(map[RequestID]*claim), places: at,
+		lefts: &lefts{places: at, order: list.New()}, finished: &finished{reasons: make(map[RequestID]Reason)},
+	}
 }
 
 // Index returns the index of the last command.
@@ -94,30 +87,16 @@ func (t *Table) apply(index uint64, command []byte) Result {
 	if err != nil {
 		return deny(Invalid)
 	}
-	switch c := c.(type) {
-	case *Open:
-		return t.open(c)
-	case *Close:
-		return t.close(c)
-	case *Acquire:
-		return t.acquire(c)
-	case *End:
-		return t.end(c)
-	case *Narrow:
-		return t.narrow(c)
-	case *Age:
-		return t.age(c)
-	case *Raise:
-		return t.raise(c)
-	case *Extend:
-		return t.extend(c)
-	}
-	return deny(Invalid)
+	return c.apply(t)
 }
 
-// raise starts a new generation. A recovered table may be older than what its nodes have seen, so all sessions end and
+// Raise starts a new token generation, like the Raise command. It is for callers that record generations in their own
+// log, and must be called in log order.
+func (t *Table) Raise(generation uint64) { (&Raise{generation}).apply(t) }
+
+// apply starts a new generation. A recovered table may be older than what its nodes have seen, so all sessions end and
 // all left records are dropped. Free claims stay, with their old tokens.
-func (t *Table) raise(c *Raise) Result {
+func (c *Raise) apply(t *Table) Result {
 	if c.Generation <= t.generation {
 		return Result{Status: Done}
 	}
@@ -153,7 +132,7 @@ func (t *Table) notifySession(what ChangeKind, o *owner, cause Cause) {
 	}
 }
 
-func (t *Table) open(c *Open) Result {
+func (c *Open) apply(t *Table) Result {
 	// The epoch derives from the random request ID, so it is unique even in a table that replaces this one.
 	epoch := c.epoch()
 	o := t.owners[c.Node]
@@ -180,15 +159,9 @@ func (t *Table) open(c *Open) Result {
 }
 
 // epoch returns the epoch of the session that c opens. It is the same in every table.
-func (c *Open) epoch() uint64 {
-	epoch := uint64(1)
-	for i, b := range c.Request[:8] {
-		epoch |= uint64(b) << (8 * i)
-	}
-	return epoch
-}
+func (c *Open) epoch() uint64 { return binary.LittleEndian.Uint64(c.Request[:]) | 1 }
 
-func (t *Table) close(c *Close) Result {
+func (c *Close) apply(t *Table) Result {
 	o := t.owners[c.Session.Node]
 	if o == nil || o.epoch != c.Session.Epoch {
 		return deny(NoSession)
@@ -220,7 +193,7 @@ func (t *Table) dropOwner(o *owner) {
 	}
 }
 
-func (t *Table) end(c *End) Result {
+func (c *End) apply(t *Table) Result {
 	var freed []Scope
 	r := Result{Status: Done}
 	for _, e := range c.Endings {
@@ -249,7 +222,7 @@ func (t *Table) leave(c *claim, left []Left, seen uint64) {
 		return
 	}
 	for _, l := range left {
-		if !c.covers(l.Scope) {
+		if c.excludes(l.Scope) || !anyCovers(c.Scopes, l.Scope) {
 			continue
 		}
 		l.Token = c.Token
@@ -258,19 +231,6 @@ func (t *Table) leave(c *claim, left []Left, seen uint64) {
 		}
 		t.lefts.note(l, within(c.Except, l.Scope), t.index, seen)
 	}
-}
-
-// covers reports whether c covers s, apart from exclusions inside s.
-func (c *claim) covers(s Scope) bool {
-	if c.excludes(s) {
-		return false
-	}
-	for _, own := range c.Scopes {
-		if own.Covers(s) {
-			return true
-		}
-	}
-	return false
 }
 
 // within returns those of scopes that overlap s.
@@ -292,11 +252,9 @@ func (t *Table) finish(c *claim, cause Cause, by string) {
 	if i := slices.Index(o.claims, c); i >= 0 {
 		o.claims = slices.Delete(o.claims, i, i+1)
 	}
-	o.scopes -= len(c.Scopes)
-	t.scopes -= len(c.Scopes)
+	t.resize(c, -len(c.Scopes))
 	if !c.Held {
 		t.waiting--
-		o.pending--
 	}
 	if c.Held && c.Mode == Exclusive && cause != Released {
 		for _, s := range c.Scopes {
@@ -314,7 +272,7 @@ func (t *Table) finish(c *claim, cause Cause, by string) {
 	t.notify(ClaimEnded, c, cause, by)
 }
 
-func (t *Table) age(c *Age) Result {
+func (c *Age) apply(t *Table) Result {
 	for _, r := range c.Remaining {
 		k := t.claims[r.Request]
 		if k != nil && k.Held && k.TTL > 0 {
@@ -322,5 +280,16 @@ func (t *Table) age(c *Age) Result {
 			t.notify(ClaimAged, k, 0, "")
 		}
 	}
+	return Result{Status: Done}
+}
+
+// apply changes the TTL of a held claim that has one.
+func (c *Extend) apply(t *Table) Result {
+	k := t.claims[c.Request]
+	if k == nil || !k.Held || k.TTL == 0 {
+		return deny(NotHeld)
+	}
+	k.TTL, k.Remaining = c.TTL, c.TTL
+	t.notify(ClaimAged, k, 0, "")
 	return Result{Status: Done}
 }

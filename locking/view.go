@@ -1,8 +1,7 @@
 package locking
 
 import (
-	"bytes"
-	"cmp"
+	"maps"
 	"slices"
 )
 
@@ -25,7 +24,7 @@ func (t *Table) Claims(s Scope) []Claim {
 	} else {
 		t.places.overlapping(s, allOnes, add)
 	}
-	slices.SortFunc(found, func(a, b *claim) int { return cmp.Compare(a.seq, b.seq) })
+	slices.SortFunc(found, bySeq)
 	out := make([]Claim, len(found))
 	for i, c := range found {
 		out[i] = c.Claim
@@ -46,19 +45,7 @@ func (t *Table) Claim(id RequestID) (Claim, bool) {
 func (t *Table) Fate(id RequestID) Reason { return t.finished.reasons[id] }
 
 func (t *Table) sortedOwners() []*owner {
-	out := make([]*owner, 0, len(t.owners))
-	for _, o := range t.owners {
-		out = append(out, o)
-	}
-	slices.SortFunc(out, func(a, b *owner) int { return bytes.Compare(a.node[:], b.node[:]) })
-	return out
+	return slices.SortedFunc(maps.Values(t.owners), func(a, b *owner) int { return compareIDs(a.node, b.node) })
 }
 
-func (t *Table) sortedClaims() []*claim {
-	out := make([]*claim, 0, len(t.claims))
-	for _, c := range t.claims {
-		out = append(out, c)
-	}
-	slices.SortFunc(out, func(a, b *claim) int { return cmp.Compare(a.seq, b.seq) })
-	return out
-}
+func (t *Table) sortedClaims() []*claim { return slices.SortedFunc(maps.Values(t.claims), bySeq) }
