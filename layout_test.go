@@ -247,7 +247,7 @@ var imports = map[string][]string{
 	"internal/settle":   {"control"}, // for tests alone
 	"locking":           {"wire"},
 	"locking/desk":      {"chores", "locking", "locking/quorum", "internal/sleep"},
-	"locking/quorum":    {"chores", "durable", "wire"},
+	"locking/quorum":    {"chores", "durable", "wire", "internal/sleep"},
 	"members":           {"durable", "wire"},
 	"merkle":            {"wire"},
 	"selftest":          {"control", "internal/sleep"},

@@ -85,9 +85,7 @@ func (q *Quorum) change(f func(*record) error, then func() error) error {
 		return errStopped
 	}
 	if i := q.current.Load(); i != nil {
-		q.record.marks = i.transport.marks()
-		q.current.Store(nil)
-		if err := i.stop(); err != nil {
+		if err := q.halt(i); err != nil {
 			q.log.Warn("the lock log was not closed cleanly", "cause", err)
 		}
 	}
@@ -130,9 +128,7 @@ func (q *Quorum) share() error {
 	if q.record.shared {
 		return nil
 	}
-	q.record.shared = true
-	if err := q.save(); err != nil {
-		q.record.shared = false
+	if err := update(q, &q.record.shared, true); err != nil {
 		return err
 	}
 	q.wake()
@@ -150,30 +146,32 @@ func (q *Quorum) Note(theirs Standing) error {
 	defer q.mu.Unlock()
 	r := q.record
 	if theirs.Table != r.table || r.table == (TableID{}) {
-		return q.raise(&r.seen, max(theirs.Generation, theirs.Seen))
+		return update(q, &r.seen, max(r.seen, theirs.Generation, theirs.Seen))
 	}
-	if err := errors.Join(q.raise(&r.generation, theirs.Generation), q.noteHandOvers(theirs)); err != nil {
+	err := update(q, &r.generation, max(r.generation, theirs.Generation))
+	if err = errors.Join(err, update(q, &r.handOvers, r.after(theirs))); err != nil {
 		return err
 	}
-	if err := q.raise(&r.seen, theirs.Seen); err != nil || r.shared || !theirs.Shared {
+	if err := update(q, &r.seen, max(r.seen, theirs.Seen)); err != nil || !theirs.Shared {
 		return err
 	}
 	return q.share() // otherwise the table's nodes would rank tables differently
 }
 
-// raise increases a number in the record and saves it. The caller holds the mutex.
-func (q *Quorum) raise(number *uint64, to uint64) error {
-	before := *number
-	if to <= before {
+// update sets a field of q's record, and saves the record if that is a change. If saving fails, the field keeps its old
+// value. The caller holds the mutex.
+func update[T comparable](q *Quorum, field *T, to T) error {
+	before := *field
+	if to == before {
 		return nil
 	}
-	*number = to
-	if err := q.save(); err != nil {
-		*number = before
+	*field = to
+	err := q.save()
+	if err != nil {
+		*field = before
 		q.raisedTo.Store(q.record.generation)
-		return err
 	}
-	return nil
+	return err
 }
 
 // Accept serves a stream that a peer opened with its Dial, and eventually closes it. The caller must have checked that

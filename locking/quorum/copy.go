@@ -135,9 +135,8 @@ func (q *Quorum) seed(log LogID, c Copy) error {
 		return err
 	}
 	t := &transport{log: log} // for its address
-	alone := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: raft.ServerID(q.config.Node), Address: t.LocalAddr()}}}
 	index := max(c.Index, 1)
-	sink, err := snaps.Create(raft.SnapshotVersionMax, index, 1, alone, index, t)
+	sink, err := snaps.Create(raft.SnapshotVersionMax, index, 1, q.soleVoter(log), index, t)
 	if err == nil {
 		err = snapshotOf(c.Generation, c.State).Persist(sink)
 	}

@@ -9,24 +9,16 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"resonate/internal/sleep"
 )
 
-// mayStand returns an error unless the configuration lists this log as a voter. A log that replaces a lost one has no
-// vote until the leader adds it again, because the node may have voted before. It cannot vote for itself, and other
-// candidates count only the votes of logs that they know.
-func (t *transport) mayStand() error {
-	for _, s := range t.host.configuration().Servers {
-		if s.ID == raft.ServerID(t.node) && s.Suffrage == raft.Voter && s.Address == t.LocalAddr() {
-			return nil
-		}
-	}
-	return errors.New("this node is not a voter yet")
-}
-
-// poll requests a vote from the log at address.
+// poll requests a vote from the log at address. It fails unless the configuration lists this log as a voter. A log that
+// replaces a lost one has no vote until the leader adds it again, because the node may have voted before. It cannot
+// vote for itself, and other candidates count only the votes of logs that they know.
 func (t *transport) poll(id raft.ServerID, address raft.ServerAddress, q *request) (answer, error) {
-	if err := t.mayStand(); err != nil {
-		return answer{}, err
+	if !t.host.votes(t.node, t.LocalAddr()) {
+		return answer{}, errors.New("this node is not a voter yet")
 	}
 	p := t.peer(NodeID(id))
 	a, err := t.call(p, q, nil, t.pace.short)
@@ -54,7 +46,7 @@ func (t *transport) RequestPreVote(id raft.ServerID, address raft.ServerAddress,
 	began, step := time.Now(), t.pace.raft/10
 	var err error
 	for pause := time.Duration(t.place()) * step; time.Since(began)+pause < t.pace.raft; pause = step + rand.N(2*step) {
-		if !t.sleep(pause) {
+		if sleep.For(t.ctx, pause) != nil {
 			return raft.ErrTransportShutdown
 		}
 		if t.credit.heardSince(began) {
@@ -77,23 +69,10 @@ func (t *transport) RequestPreVote(id raft.ServerID, address raft.ServerAddress,
 	return err
 }
 
-// sleep waits for d. It returns false if the transport is closed.
-func (t *transport) sleep(d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-t.ctx.Done():
-		return false
-	}
-}
-
 // place returns this node's turn in requesting votes: its rank by name among the voters, without the lost leader.
 func (t *transport) place() int {
 	gone := t.credit.leader()
-	voters := slices.DeleteFunc(votersOf(t.host.configuration()), func(id NodeID) bool { return id == gone })
-	return max(0, slices.Index(voters, t.node))
+	return max(0, slices.Index(without(t.host.voters(), gone), t.node))
 }
 
 // consider answers a pre-vote. It refuses while this node is supporting another candidate.
@@ -121,7 +100,7 @@ func (t *transport) consider(c *caller, q *request) (answer, error) {
 // win, and with its old term it would first lose an election. Raft refuses the vote, because of the log.
 func (t *transport) adoptTerm(c *caller, q *request) {
 	own := t.host.position()
-	if q.term > own.term+1 && (mark{own.term, q.logTerm, q.index}).behind(own) && !t.host.led() {
+	if q.term > own.term+1 && (mark{own.term, q.logTerm, q.index}).behind(own) && t.host.leader() == "" {
 		_, _ = t.vote(c, &request{term: q.term - 1, index: q.index, logTerm: q.logTerm})
 	}
 }
@@ -129,7 +108,7 @@ func (t *transport) adoptTerm(c *caller, q *request) {
 // preVote answers a pre-vote. That changes no state and promises nothing, so the transport may answer in Raft's place.
 func (t *transport) preVote(c *caller, q *request) (answer, error) {
 	if t.isNewVoter(c, q) {
-		return answer{term: q.term, granted: !t.host.led()}, nil
+		return answer{term: q.term, granted: t.host.leader() == ""}, nil
 	}
 	r, err := t.submit(&raft.RequestPreVoteRequest{
 		RPCHeader: t.header(c.id, c.log), Term: q.term, LastLogIndex: q.index, LastLogTerm: q.logTerm,
@@ -166,7 +145,7 @@ func (t *transport) vote(c *caller, q *request) (answer, error) {
 func (t *transport) isNewVoter(c *caller, q *request) bool {
 	own := t.host.position()
 	ahead := q.term >= own.term && own.behind(mark{logTerm: q.logTerm, index: q.index})
-	return ahead && !slices.Contains(votersOf(t.host.configuration()), c.id)
+	return ahead && !slices.Contains(t.host.voters(), c.id)
 }
 
 // ballot records which candidate this node supports, possibly itself. It supports no other during a pre-vote or, after

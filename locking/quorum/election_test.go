@@ -37,7 +37,7 @@ func TestLongerLogAdoptsTheTerm(t *testing.T) {
 		n.kill("a")
 		n.kill("c")
 		wait(t, func() error {
-			if b.led() {
+			if b.leader() != "" {
 				return errors.New("b has a leader")
 			}
 			return nil

@@ -7,9 +7,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"time"
 
 	"github.com/hashicorp/raft"
+
+	"resonate/internal/sleep"
 )
 
 // Raft adds one voter at a time. Going from one voter to three thus passes through two, when the death of either stops
@@ -22,14 +23,12 @@ import (
 //     its disk has the new configuration before any other node learns of it.
 
 // votesAlone reports whether this node is the only voter.
-func (i *instance) votesAlone() bool {
-	return slices.Equal(votersOf(i.configuration()), []NodeID{i.transport.node})
-}
+func (i *instance) votesAlone() bool { return slices.Equal(i.voters(), []NodeID{i.transport.node}) }
 
 // expand gives a vote to all wanted nodes at once, if this node votes alone and two or more are to join it. It returns
 // the instance that leads then.
 func (q *Quorum) expand(ctx context.Context, i *instance, want []NodeID) (*instance, error) {
-	joining := slices.DeleteFunc(slices.Clone(want), func(id NodeID) bool { return id == q.config.Node })
+	joining := without(want, q.config.Node)
 	if len(joining) < 2 || !i.votesAlone() {
 		return i, nil
 	}
@@ -45,17 +44,13 @@ func (q *Quorum) expand(ctx context.Context, i *instance, want []NodeID) (*insta
 	if err := q.restartWith(i, joining); err != nil {
 		return nil, err
 	}
-	tick := time.NewTicker(catchUp)
-	defer tick.Stop()
 	for {
 		var other *NotLeader
 		if next, err := q.leader(); err == nil || errors.As(err, &other) && other.Leader != "" {
 			return next, err
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return nil, fmt.Errorf("wait for the election: %w", context.Cause(ctx))
+		if err := sleep.For(ctx, catchUp); err != nil {
+			return nil, fmt.Errorf("wait for the election: %w", err)
 		}
 	}
 }
@@ -68,9 +63,7 @@ func (q *Quorum) restartWith(i *instance, joining []NodeID) error {
 		return errStopped
 	}
 	defer q.wake() // after a failure, step restarts the log from disk
-	q.record.marks = i.transport.marks()
-	q.current.Store(nil)
-	if err := errors.Join(i.stop(), i.store.problem()); err != nil {
+	if err := errors.Join(q.halt(i), i.store.problem()); err != nil {
 		return err
 	}
 	if !i.votesAlone() {
@@ -106,7 +99,7 @@ func (r resumed) Apply(l *raft.Log) any {
 // announceVoters appends the configuration to the log if this leader has it only from a snapshot, because up-to-date
 // followers are not sent snapshots. Adding an existing voter has exactly that effect.
 func (i *instance) announceVoters() error {
-	if c := i.drive.committed.Load(); c != nil && slices.Equal(votersOf(*c), votersOf(i.configuration())) {
+	if c := i.drive.committed.Load(); c != nil && slices.Equal(votersOf(*c), i.voters()) {
 		return nil
 	}
 	return i.raft.AddVoter(raft.ServerID(i.transport.node), i.transport.LocalAddr(), 0, 0).Error()
@@ -118,9 +111,7 @@ func (q *Quorum) recover() error {
 	if err := d.reset(); err != nil {
 		return err
 	}
-	address := raft.ServerAddress(q.record.log.String())
-	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(q.config.Node), Address: address}
-	return q.force(d, raft.Configuration{Servers: []raft.Server{self}})
+	return q.force(d, q.soleVoter(q.record.log))
 }
 
 // force replaces the log by a snapshot of all its entries, with another configuration. Raft must not be running.

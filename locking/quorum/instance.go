@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
 	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
@@ -65,16 +68,7 @@ func (q *Quorum) start(kept *drive) (_ *instance, err error) {
 		return nil, err
 	}
 	i.transport = newTransport(&q.config, q.pace, r, i)
-	i.drive = &drive{
-		machine: q.config.Machine,
-		full: func() {
-			select {
-			case i.full <- struct{}{}:
-			default:
-			}
-		},
-		configured: q.wake,
-	}
+	i.drive = &drive{machine: q.config.Machine, full: func() { signal(i.full) }, configured: q.wake}
 	if kept == nil {
 		err = i.drive.reset()
 	} else {
@@ -115,8 +109,7 @@ func (i *instance) run(q *Quorum, dir string, resumes bool) error {
 	}
 	old, err := raft.HasExistingState(i.store, i.store, snaps)
 	if err == nil && !old && q.record.founded && q.record.place == (place{}) {
-		alone := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: conf.LocalID, Address: i.transport.LocalAddr()}}}
-		err = raft.BootstrapCluster(conf, i.store, i.store, snaps, i.transport, alone)
+		err = raft.BootstrapCluster(conf, i.store, i.store, snaps, i.transport, q.soleVoter(i.log))
 	}
 	if err != nil {
 		return err
@@ -156,6 +149,12 @@ func (q *Quorum) raftConfig() *raft.Config {
 	return c
 }
 
+// soleVoter returns the configuration in which only this node votes, with the given log.
+func (q *Quorum) soleVoter(log LogID) raft.Configuration {
+	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(q.config.Node), Address: raft.ServerAddress(log.String())}
+	return raft.Configuration{Servers: []raft.Server{self}}
+}
+
 // finish records why the instance has to stop. The Quorum then stops it.
 func (i *instance) finish(why end) {
 	if i.ended.CompareAndSwap(0, int32(why)) {
@@ -192,7 +191,7 @@ func (i *instance) watch(q *Quorum, events <-chan raft.Observation) {
 	begun := time.Now()
 	for {
 		if term := i.term(); i.raft.State() == raft.Leader && i.leadTerm.Load() != term {
-			if i.takeLead(q.generation()) == nil && i.term() == term {
+			if i.takeLead(q.raisedTo.Load()) == nil && i.term() == term {
 				i.leadTerm.Store(term)
 			}
 		}
@@ -229,28 +228,19 @@ func (i *instance) watch(q *Quorum, events <-chan raft.Observation) {
 // left reports whether this log's configuration omits this node, and it has no leader. The node may have been removed,
 // or be about to be added.
 func (i *instance) left() bool {
-	_, leader := i.raft.LeaderWithID()
-	c := i.configuration()
+	leader, c := i.leader(), i.configuration()
 	return leader == "" && len(c.Servers) > 0 && !lists(c, i.transport.node)
 }
 
 // unfilled reports whether this log is still empty and has no leader: it was started for a peer that opened a stream
 // but was not the leader.
-func (i *instance) unfilled() bool {
-	_, leader := i.raft.LeaderWithID()
-	return leader == "" && len(i.configuration().Servers) == 0
-}
+func (i *instance) unfilled() bool { return i.leader() == "" && len(i.configuration().Servers) == 0 }
 
 // inquire contacts the nodes in the configuration, so that the leader can confirm whether this node was removed. The
 // local configuration may be uncommitted, and then the cluster still relies on this log.
 func (i *instance) inquire() {
 	for _, s := range i.configuration().Servers {
-		ctx, cancel := context.WithTimeout(i.ctx, i.transport.pace.short)
-		p := i.transport.peer(NodeID(s.ID))
-		if l, err := i.transport.open(ctx, p); err == nil {
-			p.put(i.transport, l)
-		}
-		cancel()
+		_, _ = i.reach(i.ctx, NodeID(s.ID)) // a refusal has already taken effect
 	}
 }
 
@@ -330,12 +320,14 @@ func (i *instance) replicates(to NodeID, term uint64) bool {
 	return i.raft.State() == raft.Leader && i.term() == term && lists(i.configuration(), to)
 }
 
-func (i *instance) led() bool {
+// leader returns the leader that Raft knows of, or "".
+func (i *instance) leader() NodeID {
 	<-i.ready
-	_, leader := i.raft.LeaderWithID()
-	return leader != ""
+	_, id := i.raft.LeaderWithID()
+	return NodeID(id)
 }
 
+// mark returns the furthest position that the log has ever had.
 func (i *instance) mark() mark { return i.position().join(i.store.furthest()) }
 
 func (i *instance) position() mark {
@@ -370,7 +362,28 @@ func lists(c raft.Configuration, id NodeID) bool {
 	return slices.ContainsFunc(c.Servers, func(s raft.Server) bool { return s.ID == raft.ServerID(id) })
 }
 
-func (i *instance) forgot(NodeID)  { i.finish(endForgotten) }
-func (i *instance) removed(NodeID) { i.finish(endRemoved) }
+func (i *instance) voters() []NodeID { return votersOf(i.configuration()) }
 
-var _ host = (*instance)(nil)
+// without returns a copy of nodes that lacks one of them.
+func without(nodes []NodeID, one NodeID) []NodeID {
+	return slices.DeleteFunc(slices.Clone(nodes), func(id NodeID) bool { return id == one })
+}
+
+// logger adapts our logger for the Raft libraries. Their output is logged at debug level; Status reports what users
+// need to know.
+func logger(to *slog.Logger) hclog.Logger {
+	if !to.Enabled(context.Background(), slog.LevelDebug) {
+		return hclog.NewNullLogger()
+	}
+	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Output: io.Discard, Level: hclog.Off})
+	l.RegisterSink(sink{to})
+	return l
+}
+
+type sink struct{ to *slog.Logger }
+
+func (s sink) Accept(_ string, level hclog.Level, message string, args ...any) {
+	if level >= hclog.Info {
+		s.to.Debug("raft: "+message, args...)
+	}
+}

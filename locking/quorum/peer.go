@@ -91,18 +91,10 @@ func (p *peer) note(m mark) {
 // because their term has not begun yet.
 func (p *peer) noteAnswer(q *request, a answer) {
 	switch {
-	case q.kind == kindVote:
+	case a.granted && (q.kind == kindAppend || q.kind == kindSnapshot):
+		p.note(q.end(a.term))
+	case q.kind == kindAppend, q.kind == kindVote:
 		p.note(mark{term: a.term})
-	case q.kind == kindSnapshot && a.granted:
-		p.note(mark{term: a.term, logTerm: q.logTerm, index: q.index})
-	case q.kind == kindAppend:
-		m := mark{term: a.term}
-		if n := len(q.entries); a.granted && n > 0 {
-			m.logTerm, m.index = q.entries[n-1].Term, q.entries[n-1].Index
-		} else if a.granted {
-			m.logTerm, m.index = q.logTerm, q.index
-		}
-		p.note(m)
 	}
 }
 
@@ -112,12 +104,16 @@ func (p *peer) noteRequest(q *request) {
 	case kindVote:
 		p.note(mark{q.term, q.logTerm, q.index})
 	case kindAppend:
-		m := mark{q.term, q.logTerm, q.index}
-		if n := len(q.entries); n > 0 {
-			m.logTerm, m.index = q.entries[n-1].Term, q.entries[n-1].Index
-		}
-		p.note(m)
+		p.note(q.end(q.term))
 	}
+}
+
+// end returns the mark of a log in term that ends with the last entry that q carries or cites.
+func (q *request) end(term uint64) mark {
+	if n := len(q.entries); n > 0 {
+		return mark{term, q.entries[n-1].Term, q.entries[n-1].Index}
+	}
+	return mark{term, q.logTerm, q.index}
 }
 
 // heard records that the peer, as a follower, answered a request that was sent at began.
@@ -140,10 +136,7 @@ func (p *peer) doubt() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.beat = time.Time{}
-	select {
-	case p.hurry <- struct{}{}:
-	default:
-	}
+	signal(p.hurry)
 }
 
 // onCredit returns for how long a request without entries can be skipped, because the peer has recently answered in

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"resonate/internal/sleep"
 )
 
 // begin registers an operation that waits for Raft, so that stop waits for it. It returns false if the instance is
@@ -71,43 +73,30 @@ func (q *Quorum) leader() (*instance, error) {
 
 // notLeaderError returns the error that says who leads instead of this node.
 func (i *instance) notLeaderError() error {
-	_, id := i.raft.LeaderWithID()
-	switch {
-	case id == raft.ServerID(i.transport.node):
+	switch id := i.leader(); {
+	case id == i.transport.node:
 		return &NotLeader{} // not ready yet, or no longer the leader
-	case id != "":
-		return &NotLeader{NodeID(id)}
-	case i.raft.State() == raft.Candidate:
+	case id == "" && i.raft.State() == raft.Candidate:
 		return ErrNoMajority
+	default:
+		return &NotLeader{id}
 	}
-	return &NotLeader{}
 }
 
 func (i *instance) propose(ctx context.Context, entry []byte) (index uint64, reply []byte, err error) {
-	if !i.begin() {
-		return 0, nil, errStopped
+	var f raft.ApplyFuture
+	err = i.await(ctx, func() raft.Future {
+		f = i.raft.Apply(entry, 0)
+		return f
+	})
+	if err == nil {
+		reply, _ = f.Response().([]byte)
+		return f.Index(), reply, nil
 	}
-	type result struct {
-		index uint64
-		reply []byte
-		err   error
+	if errors.Is(err, context.Cause(ctx)) { // Raft still has the entry
+		err = fmt.Errorf("%w: %w", ErrUnknown, err)
 	}
-	done := make(chan result, 1)
-	go func() { // ends at the latest when this node loses the leadership: see stop
-		defer i.pending.Done()
-		f := i.raft.Apply(entry, 0)
-		r := result{err: f.Error(), index: f.Index()}
-		if r.err == nil {
-			r.reply, _ = f.Response().([]byte)
-		}
-		done <- r
-	}()
-	select {
-	case r := <-done:
-		return r.index, r.reply, i.explain(r.err)
-	case <-ctx.Done():
-		return 0, nil, fmt.Errorf("%w: %w", ErrUnknown, context.Cause(ctx))
-	}
+	return 0, nil, err
 }
 
 // explain converts a Raft error into one of this package.
@@ -163,29 +152,22 @@ func (q *Quorum) SetVoters(ctx context.Context, want []NodeID) error {
 			return fmt.Errorf("make node %s a voter of the lock table: %w", id, err)
 		}
 	}
-	var out []raft.Server
+	var out []NodeID
 	for _, s := range i.configuration().Servers {
 		if !slices.Contains(want, NodeID(s.ID)) {
-			out = append(out, s)
+			out = append(out, NodeID(s.ID))
 		}
 	}
-	slices.SortFunc(out, func(a, b raft.Server) int { // the leader last
-		return boolInt(a.ID == raft.ServerID(q.config.Node)) - boolInt(b.ID == raft.ServerID(q.config.Node))
-	})
-	for _, s := range out {
-		if err := i.await(ctx, func() raft.Future { return i.raft.RemoveServer(s.ID, 0, 0) }); err != nil {
-			return fmt.Errorf("remove node %s from the voters: %w", s.ID, err)
+	if slices.Contains(out, q.config.Node) { // the leader last
+		out = append(without(out, q.config.Node), q.config.Node)
+	}
+	for _, id := range out {
+		if err := i.await(ctx, func() raft.Future { return i.raft.RemoveServer(raft.ServerID(id), 0, 0) }); err != nil {
+			return fmt.Errorf("remove node %s from the voters: %w", id, err)
 		}
 	}
 	q.wake()
 	return nil
-}
-
-func boolInt(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }
 
 // addVoter makes a node, one of want, a voter with its current log.
@@ -223,13 +205,9 @@ func (i *instance) stage(ctx context.Context, id NodeID, address raft.ServerAddr
 	if err := i.await(ctx, func() raft.Future { return i.raft.AddNonvoter(raft.ServerID(id), address, 0, 0) }); err != nil {
 		return err
 	}
-	tick := time.NewTicker(catchUp)
-	defer tick.Stop()
 	for target := i.raft.LastIndex(); !i.transport.peer(id).has(address, target); {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fmt.Errorf("wait until it has the log: %w", context.Cause(ctx))
+		if err := sleep.For(ctx, catchUp); err != nil {
+			return fmt.Errorf("wait until it has the log: %w", err)
 		}
 		if !i.leads() {
 			return i.notLeaderError()
@@ -284,7 +262,7 @@ func (i *instance) reach(ctx context.Context, id NodeID) (raft.ServerAddress, er
 // that the others need not detect the loss first.
 func (q *Quorum) HandOver(ctx context.Context) error {
 	i := q.current.Load()
-	if i == nil || !i.leads() || len(votersOf(i.configuration())) < 2 {
+	if i == nil || !i.leads() || len(i.voters()) < 2 {
 		return nil
 	}
 	if err := i.await(ctx, func() raft.Future { return i.raft.LeadershipTransfer() }); err != nil {
@@ -306,7 +284,7 @@ func (i *instance) await(ctx context.Context, begun func() raft.Future) error {
 		return errStopped
 	}
 	done := make(chan error, 1)
-	go func() { // ends as in propose
+	go func() { // ends at the latest when this node loses the leadership: see stop
 		defer i.pending.Done()
 		done <- begun().Error()
 	}()

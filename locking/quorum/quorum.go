@@ -195,8 +195,6 @@ func (q *Quorum) save() error {
 	return err
 }
 
-func (q *Quorum) generation() uint64 { return q.raisedTo.Load() }
-
 // Close shuts the Quorum down and waits for its goroutines.
 func (q *Quorum) Close() error {
 	q.mu.Lock()
@@ -217,9 +215,12 @@ func (q *Quorum) Close() error {
 }
 
 // wake wakes run. It does not block.
-func (q *Quorum) wake() {
+func (q *Quorum) wake() { signal(q.wakeup) }
+
+// signal fills a channel of capacity 1, unless it is full.
+func signal(c chan<- struct{}) {
 	select {
-	case q.wakeup <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
@@ -259,10 +260,7 @@ func (q *Quorum) step() (wait time.Duration) {
 	q.follow()
 	if s := q.status(); !s.equal(q.last) {
 		q.last = s
-		select {
-		case q.changes <- struct{}{}:
-		default:
-		}
+		signal(q.changes)
 	}
 	return wait
 }
@@ -294,12 +292,17 @@ func (q *Quorum) backOff(err error) time.Duration {
 	return q.pause
 }
 
+// halt stops the current instance, and keeps what it has seen of the other nodes' logs. The caller holds the mutex.
+func (q *Quorum) halt(i *instance) error {
+	q.record.marks = i.transport.marks()
+	q.current.Store(nil)
+	return i.stop()
+}
+
 // stopEnded stops an instance that cannot continue, and acts on the reason.
 func (q *Quorum) stopEnded(i *instance) {
 	why := i.store.problem()
-	q.current.Store(nil)
-	q.record.marks = i.transport.marks()
-	i.stop()
+	q.halt(i)
 	switch end(i.ended.Load()) {
 	case endDisk:
 		q.pause = q.pace.retry / 2
@@ -328,7 +331,7 @@ func (q *Quorum) follow() {
 	r := q.record
 	before := *r
 	r.generation = max(r.generation, i.drive.generation.Load())
-	if voters := votersOf(i.configuration()); len(voters) > 0 {
+	if voters := i.voters(); len(voters) > 0 {
 		r.alone = slices.Equal(voters, []NodeID{q.config.Node})
 		r.shared = r.shared || len(voters) > 1
 	}

@@ -34,11 +34,8 @@ func (q *Quorum) Rejoin() error {
 	if !q.record.restored {
 		return nil
 	}
-	q.record.restored = false
-	err := q.save()
-	q.record.restored = err != nil
-	q.wake()
-	return err
+	defer q.wake()
+	return update(q, &q.record.restored, false)
 }
 
 // Awaits reports whether the restored node in state mine must not recover its table because of the node in state

@@ -134,8 +134,7 @@ func (t *transport) answer(c *caller, q *request) (answer, error) {
 		return t.vote(c, q)
 	case kindSnapshot:
 		return t.install(c, q)
-	}
-	if q.kind == kindAlive {
+	case kindAlive:
 		t.forceHeartbeats()
 		t.distrust()
 		return answer{}, nil
@@ -189,17 +188,8 @@ func (t *transport) submit(command any, data io.Reader) (any, error) {
 // confirm returns nil if a majority of the voters follows this leader in term, at some moment after the call began. If
 // a concurrent caller asks for a later term, the result may be for that term.
 func (t *transport) confirm(ctx context.Context, term uint64) error {
-	var others []NodeID
-	voters := 0
-	for _, s := range t.host.configuration().Servers {
-		if s.Suffrage != raft.Voter {
-			continue
-		}
-		voters++
-		if s.ID != raft.ServerID(t.node) {
-			others = append(others, NodeID(s.ID))
-		}
-	}
+	voters := t.host.voters()
+	others := without(voters, t.node)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	follows := make(chan bool, len(others))
@@ -219,7 +209,7 @@ func (t *transport) confirm(ctx context.Context, term uint64) error {
 			return errStopped
 		}
 	}
-	need, left := voters/2, len(others) // not counting this node
+	need, left := len(voters)/2, len(others) // not counting this node
 	for need > 0 && left >= need {
 		select {
 		case ok := <-follows:

@@ -48,12 +48,13 @@ func (t *transport) install(c *caller, q *request) (answer, error) {
 		return answer{}, err
 	}
 	if done.Success && a.lastIndex >= q.index {
-		t.host.replaced()
+		t.host.finish(endReplaced)                               // Raft restarts, and so forgets the deleted entries
 		return answer{}, errors.New("the log is being reopened") // the leader repeats the request
 	}
 	return answer{term: done.Term, granted: done.Success}, err
 }
 
+// compacted returns the last index that a snapshot has replaced.
 func (i *instance) compacted() uint64 {
 	switch first, err := i.store.FirstIndex(); {
 	case err != nil:
@@ -63,9 +64,6 @@ func (i *instance) compacted() uint64 {
 	}
 	return i.position().index
 }
-
-// replaced restarts Raft, so that it forgets the deleted entries.
-func (i *instance) replaced() { i.finish(endReplaced) }
 
 // joinLog deletes entries that end before the latest snapshot. They remain after a crash between writing a leader's
 // snapshot and deleting the older entries, and no new entry could be appended to them.

@@ -47,9 +47,8 @@ func (q *Quorum) status() Status {
 		s.Role = Client
 	}
 	if i := q.current.Load(); i != nil {
-		_, leader := i.raft.LeaderWithID()
-		s.Leader, s.Term, s.Leading = NodeID(leader), i.term(), i.leads()
-		s.Voters = votersOf(i.configuration())
+		s.Leader, s.Term, s.Leading = i.leader(), i.term(), i.leads()
+		s.Voters = i.voters()
 	}
 	return s
 }
@@ -67,8 +66,7 @@ func (q *Quorum) Standing() Standing {
 		Voter: r.log != LogID{}, Alone: r.alone, Turn: r.turn, Heir: r.heir, Offer: r.offer, Restored: r.restored,
 	}
 	if i := q.current.Load(); i != nil {
-		_, leader := i.raft.LeaderWithID()
-		s.Index, s.Led, s.Voters = i.raft.LastIndex(), leader != "", uint64(len(votersOf(i.configuration())))
+		s.Led, s.Index, s.Voters = i.leader() != "", i.raft.LastIndex(), uint64(len(i.voters()))
 	} else {
 		s.Alone = false // the log's length is unknown, so it cannot be compared with what others have seen
 	}

@@ -6,12 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"resonate/internal/sleep"
 )
 
 // pace holds the timeouts and intervals.
@@ -42,7 +43,7 @@ type transport struct {
 	log   LogID
 	pace  pace
 	dial  func(context.Context, NodeID) (io.ReadWriteCloser, error)
-	host  host
+	host  *instance
 
 	requests chan raft.RPC
 	credit   credit
@@ -60,30 +61,13 @@ type transport struct {
 	streams map[io.Closer]struct{} // all open streams
 }
 
-// A host is the Raft instance that a transport serves.
-type host interface {
-	position() mark                    // the log's current position
-	mark() mark                        // the furthest position that it has ever had
-	configuration() raft.Configuration // the latest
-	compacted() uint64                 // the last index that a snapshot has replaced
-	replaced()                         // a snapshot has replaced entries beyond its own index
-	expelled(NodeID) bool
-	replicates(to NodeID, term uint64) bool
-	led() bool                // a leader is known
-	leading() (term uint64)   // 0 unless this node leads
-	forgot(by NodeID)         // a peer has seen more of this log than it contains: it is an old copy
-	removed(by NodeID)        // the leader says that this node is not a voter
-	setTimeout(time.Duration) // sets Raft's timeout, and makes Raft check it at once
-	press()                   // makes a leading Raft send heartbeats at once
-}
-
 var (
 	_ raft.Transport   = (*transport)(nil)
 	_ raft.WithPreVote = (*transport)(nil)
 	_ raft.WithClose   = (*transport)(nil)
 )
 
-func newTransport(c *Config, p pace, r *record, h host) *transport {
+func newTransport(c *Config, p pace, r *record, h *instance) *transport {
 	t := &transport{
 		node: c.Node, table: r.table, log: r.log, pace: p, dial: c.Dial, host: h,
 		requests: make(chan raft.RPC), credit: credit{usual: p.raft, clock: h.setTimeout}, pulse: pulse{every: p.raft / 2, press: h.press},
@@ -115,11 +99,9 @@ func (t *transport) Close() error {
 		t.wg.Wait()
 		close(gone)
 	}()
-	timer := time.NewTimer(closing)
-	defer timer.Stop()
 	select {
 	case <-gone:
-	case <-timer.C:
+	case <-time.After(closing):
 	}
 	return nil
 }
@@ -201,7 +183,7 @@ func (t *transport) distrust() {
 func (t *transport) suspect() {
 	t.touch()
 	if t.credit.cut(t.pace.raft/2) != nil {
-		t.ask(slices.DeleteFunc(votersOf(t.host.configuration()), func(id NodeID) bool { return id == t.node })...)
+		t.ask(without(t.host.voters(), t.node)...)
 	}
 }
 
@@ -345,7 +327,7 @@ func (t *transport) deliver(p *peer, q *request, data []byte, patience time.Dura
 			return a, nil
 		}
 		p.doubt()
-		if !t.sleep(t.pace.raft/2) || !t.host.replicates(p.id, q.term) {
+		if sleep.For(t.ctx, t.pace.raft/2) != nil || !t.host.replicates(p.id, q.term) {
 			return answer{}, err
 		}
 	}
@@ -356,44 +338,36 @@ func (t *transport) deliver(p *peer, q *request, data []byte, patience time.Dura
 func (t *transport) call(p *peer, q *request, data []byte, patience time.Duration) (answer, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, patience)
 	defer cancel()
-	type result struct {
-		answer
-		err error
-	}
-	done := make(chan result, 1)
+	var a answer // valid when done has its value
 	var current atomic.Pointer[line]
-	work := func() {
-		l, old := p.take(), true
-		for {
-			if l == nil {
-				old = false
-				var err error
-				if l, err = t.open(ctx, p); err != nil {
-					done <- result{err: err}
-					return
-				}
-			}
-			current.Store(l)
-			a, err := l.exchange(q, data)
-			if err == nil {
-				p.put(t, l)
-				done <- result{a, nil}
-				return
-			}
+	use := func(l *line) (err error) {
+		current.Store(l)
+		if a, err = l.exchange(q, data); err != nil {
 			t.drop(l)
-			if !old || ctx.Err() != nil {
-				done <- result{err: err}
-				return
-			}
-			l = nil
+		} else {
+			p.put(t, l)
 		}
+		return err
 	}
-	if !t.spawn(work) {
+	work := func() error {
+		if l := p.take(); l != nil {
+			if err := use(l); err == nil || ctx.Err() != nil {
+				return err
+			}
+		}
+		l, err := t.open(ctx, p)
+		if err != nil {
+			return err
+		}
+		return use(l)
+	}
+	done := make(chan error, 1)
+	if !t.spawn(func() { done <- work() }) {
 		return answer{}, raft.ErrTransportShutdown
 	}
 	select {
-	case r := <-done:
-		return t.checkAnswer(p, q, r.answer, r.err)
+	case err := <-done:
+		return t.checkAnswer(p, q, a, err)
 	case <-ctx.Done():
 		if l := current.Load(); l != nil {
 			l.Close()
@@ -447,8 +421,7 @@ func (t *transport) open(ctx context.Context, p *peer) (*line, error) {
 	if !t.track(l) {
 		return nil, raft.ErrTransportShutdown
 	}
-	stop := context.AfterFunc(ctx, func() { l.Close() })
-	defer stop()
+	defer context.AfterFunc(ctx, func() { l.Close() })()
 	if err := t.greet(p, l); err != nil {
 		t.drop(l)
 		return nil, err
@@ -471,7 +444,7 @@ func (t *transport) greet(p *peer, l *line) error {
 	case err != nil:
 		return err
 	case g.removed:
-		t.host.removed(p.id)
+		t.host.finish(endRemoved)
 		return errors.New(g.refusal)
 	case g.refusal != "":
 		return errors.New(g.refusal)
@@ -485,7 +458,7 @@ func (t *transport) compare(p *peer, g *greeting) error {
 		return fmt.Errorf("its table is %s, this node's is %s", g.table, t.table)
 	}
 	if g.seenLog == t.log && t.host.mark().behind(g.seen) {
-		t.host.forgot(p.id)
+		t.host.finish(endForgotten)
 		return errors.New("this node's lock log is an old copy")
 	}
 	p.met(g.log)

@@ -3,7 +3,6 @@ package quorum
 import (
 	"errors"
 	"fmt"
-	"slices"
 )
 
 // The only voter of a table hands its vote to another node, the heir, in four steps:
@@ -32,20 +31,17 @@ func (q *Quorum) Seal() (Copy, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	i := q.current.Load()
-	sole := func() bool { return slices.Equal(votersOf(i.configuration()), []NodeID{q.config.Node}) }
-	if i == nil || !i.leads() || !sole() {
+	if i == nil || !i.leads() || !i.votesAlone() {
 		return Copy{}, errNotSole
 	}
 	defer q.wake()
-	q.record.marks = i.transport.marks()
-	q.current.Store(nil)
-	if err := errors.Join(i.stop(), i.store.problem()); err != nil {
+	if err := errors.Join(q.halt(i), i.store.problem()); err != nil {
 		return Copy{}, err
 	}
 	// The machine has applied every command that was answered. The index has never been used for an entry.
 	c := Copy{q.record.table, i.drive.generation.Load(), i.raft.LastIndex() + 1, newID(), q.config.Machine.Snapshot()}
 	switch {
-	case !sole(): // a change of the voters was under way
+	case !i.votesAlone(): // a change of the voters was under way
 		return Copy{}, errNotSole
 	case len(c.State) > MaxCopy-1<<10:
 		return Copy{}, errTooLarge
@@ -113,18 +109,4 @@ func (h handOvers) after(theirs Standing) handOvers {
 		h.offer = LogID{}
 	}
 	return h
-}
-
-// noteHandOvers records what a node of the same table knows of hand-overs. The caller holds the mutex.
-func (q *Quorum) noteHandOvers(theirs Standing) error {
-	r := q.record
-	before := r.handOvers
-	if r.handOvers = before.after(theirs); r.handOvers == before {
-		return nil
-	}
-	err := q.save()
-	if err != nil {
-		r.handOvers = before
-	}
-	return err
 }
