@@ -46,7 +46,7 @@ func (d *Desk) ask(ctx context.Context, question []byte) (answer, error) {
 	defer cancel()
 	for {
 		a, err := d.askOnce(ctx, question)
-		if !errors.Is(err, ErrNoLeader) || !d.pause(ctx) {
+		if !errors.Is(err, ErrNoLeader) || !d.pause(ctx, retryPause) {
 			return a, err
 		}
 	}
@@ -177,11 +177,11 @@ func (d *Desk) handleQuery(id locking.NodeID, content []byte) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(d.ctx, maxProposing)
-	defer cancel()
 	if d.carriesQuestion(id, number, rest) {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(d.ctx, maxProposing)
+	defer cancel()
 	if a, err := d.ownClaims(ctx, rest); err == nil { // otherwise the member gives up, or asks another leader
 		d.answerTo(id, number, a)
 	}
@@ -190,9 +190,7 @@ func (d *Desk) handleQuery(id locking.NodeID, content []byte) error {
 
 // answerTo sends an answer.
 func (d *Desk) answerTo(id locking.NodeID, number uint64, a answer) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if l := d.lines[id]; l != nil {
+	if l := d.lineTo(id); l != nil {
 		head := append(binary.BigEndian.AppendUint64(nil, number), byte(a.fate))
 		l.send(frameClaims, append(head, locking.EncodeClaims(a.claims)...))
 	}
@@ -213,14 +211,8 @@ func (d *Desk) handleClaims(id locking.NodeID, content []byte) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !d.speaksFor(id) {
-		return nil
-	}
-	if came := d.queries[number]; came != nil {
-		select {
-		case came <- answer{claims, locking.Reason(rest[0])}:
-		default:
-		}
+	if came := d.queries[number]; came != nil && d.speaksFor(id) {
+		trySend(came, answer{claims, locking.Reason(rest[0])})
 	}
 	return nil
 }

@@ -3,9 +3,7 @@
 package desk
 
 import (
-	"fmt"
 	"runtime"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -14,11 +12,5 @@ import (
 // says the same, but its kernel gives that clock the value of CLOCK_UPTIME.
 const clockMayStop = runtime.GOOS != "darwin"
 
-// bootTime returns the time since boot.
-func bootTime() (time.Duration, error) {
-	var t unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &t); err != nil {
-		return 0, fmt.Errorf("read the clock: %w", err)
-	}
-	return time.Duration(t.Nano()), nil
-}
+// bootClock is the clock that bootTime reads.
+const bootClock = unix.CLOCK_MONOTONIC

@@ -77,10 +77,7 @@ func (d *Desk) handleCopy(id locking.NodeID, content []byte) error {
 	defer d.mu.Unlock()
 	if c.After(d.copies.received) {
 		d.copies.received = c
-		select {
-		case d.copies.arrived <- struct{}{}:
-		default:
-		}
+		trySend(d.copies.arrived, struct{}{})
 	}
 	return nil
 }

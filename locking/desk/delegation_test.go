@@ -10,20 +10,20 @@ import (
 // ask asks for a delegation, and waits for it.
 func (n *node) ask(s locking.Scope) *locking.Grant {
 	n.t.Helper()
-	got := make(chan outcome, 1)
+	got := make(chan Asked, 1)
 	told := func(a Asked) {
 		if a.Over() {
-			got <- outcome{a.Grant, a.Err}
+			got <- a
 		}
 	}
 	if _, err := n.d.Ask([]locking.Scope{s}, 10*time.Second, told); err != nil {
 		n.t.Fatal(err)
 	}
 	o := <-got
-	if o.err != nil {
-		n.t.Fatalf("ask for %v: %v", s, o.err)
+	if o.Err != nil {
+		n.t.Fatalf("ask for %v: %v", s, o.Err)
 	}
-	return o.grant
+	return o.Grant
 }
 
 // TestDelegationIsRecalled has one node work alone in the folder, until another asks for a part. The grant carries the

@@ -9,6 +9,7 @@
 package desk
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -21,6 +22,7 @@ import (
 	"time"
 
 	"resonate/chores"
+	"resonate/internal/sleep"
 	"resonate/locking"
 	"resonate/locking/quorum"
 )
@@ -119,9 +121,7 @@ type Desk struct {
 
 // Open loads the stored lock table and returns a Desk for it.
 func Open(c Config) (*Desk, error) {
-	if c.Session == 0 {
-		c.Session = usualSession
-	}
+	c.Session = cmp.Or(c.Session, usualSession)
 	if c.Clock == nil {
 		c.Clock = bootTime
 	}
@@ -169,32 +169,14 @@ func newRequest() (id locking.RequestID) {
 	return id
 }
 
-// now returns the time since boot, including suspend.
-func (d *Desk) now() time.Duration {
-	now, err := d.c.Clock()
-	if err != nil { // it worked in Open
-		d.log.Error("cannot read the clock: all locks are treated as lost", "cause", err)
-		d.end()
-	}
-	return now
-}
-
-// useTime is a cheaper now for uses of held claims. They are frequent, and a lease tolerates an error of a millisecond.
-func (d *Desk) useTime() time.Duration {
-	now, err := d.quick.now(d.c.Clock)
-	if err != nil {
-		return d.now()
-	}
-	return now
-}
-
 // Run runs the lock service until ctx ends. A node without a table creates one, which is merged into the table of other
 // nodes when it meets them.
 func (d *Desk) Run(ctx context.Context) error {
 	defer d.end()
-	stop := context.AfterFunc(ctx, d.end)
-	defer stop()
-	d.outwaitLoans()
+	defer context.AfterFunc(ctx, d.end)()
+	if d.c.Lends { // the loans of the previous run have to expire: the new session releases what the old one held
+		sleep.For(d.ctx, locking.LoanLength)
+	}
 	d.wg.Go(d.manageTables)
 	d.wg.Go(d.verify)
 	d.wg.Go(d.storeExtracts)
@@ -211,11 +193,6 @@ func (d *Desk) Run(ctx context.Context) error {
 		}
 		timer.Reset(d.turn())
 	}
-	return d.finish()
-}
-
-// finish stops all goroutines and closes the log.
-func (d *Desk) finish() error {
 	d.refuse()
 	d.wg.Wait()
 	return d.quorum.Close()
@@ -228,10 +205,15 @@ func (d *Desk) Close() error {
 }
 
 // wake wakes the loop. It does not block.
-func (d *Desk) wake() {
+func (d *Desk) wake() { trySend(d.turns, struct{}{}) }
+
+// trySend sends v unless that would block, and reports whether it did.
+func trySend[T any](c chan<- T, v T) bool {
 	select {
-	case d.turns <- struct{}{}:
+	case c <- v:
+		return true
 	default:
+		return false
 	}
 }
 
@@ -318,12 +300,8 @@ func (d *Desk) post(now time.Duration, messages []locking.Letter) (own bool) {
 		}
 		own = d.deliver(now, l) || own
 	}
-	if len(d.unverified) > 0 {
-		select {
-		case d.verified <- d.unverified:
-			d.unverified = nil
-		default: // a check is in progress; they go with the next one
-		}
+	if len(d.unverified) > 0 && trySend(d.verified, d.unverified) { // otherwise they go with the next check
+		d.unverified = nil
 	}
 	return own
 }
@@ -449,9 +427,7 @@ func (m *machine) Restore(snapshot []byte) error {
 
 // dial opens a Raft stream to another voter.
 func (d *Desk) dial(ctx context.Context, peer quorum.NodeID) (io.ReadWriteCloser, error) {
-	d.mu.Lock()
-	l := d.lines[nodeOf(peer)]
-	d.mu.Unlock()
+	l := d.lineTo(nodeOf(peer))
 	if l == nil {
 		return nil, fmt.Errorf("node %s: %w", peer, errNotConnected)
 	}
@@ -459,3 +435,29 @@ func (d *Desk) dial(ctx context.Context, peer quorum.NodeID) (io.ReadWriteCloser
 }
 
 var errNotConnected = errors.New("not connected")
+
+// A Note reports an event of one of this node's locks or delegations, for the audit log.
+type Note struct {
+	locking.Holding
+	What  NoteKind
+	Given []locking.Scope // for NoteRecalled: the scopes being released
+	Cause locking.Cause   // for NoteEnded; Closed means that this node is shutting down
+	By    string          // for NoteEnded: who forced it, and why
+}
+
+// A NoteKind is the type of a Note.
+type NoteKind uint8
+
+// The kinds of notes.
+const (
+	NoteGranted  NoteKind = iota
+	NoteRecalled          // another node asked for part of a delegation, or this node had too many
+	NoteEnded
+)
+
+// note passes n to Config.Note, if that is set.
+func (d *Desk) note(n Note) {
+	if d.c.Note != nil {
+		d.c.Note(n)
+	}
+}

@@ -44,11 +44,7 @@ func (d *Desk) HandBack(ctx context.Context, c *locking.Claim) bool {
 		if patience = backPatience; !direct && last.IsZero() {
 			patience = passPatience
 		}
-		select {
-		case <-time.After(step):
-		case <-ctx.Done():
-			return false
-		case <-d.ctx.Done():
+		if !d.pause(ctx, step) {
 			return false
 		}
 		if now, _, err := d.Claim(ctx, c.Request); err == nil && now == nil {
@@ -101,9 +97,7 @@ func (d *Desk) pass(from locking.NodeID, content []byte) error {
 	if err != nil {
 		return err
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if l := d.lines[to]; l != nil {
+	if l := d.lineTo(to); l != nil {
 		l.send(framePassed, append(from[:], frame...))
 	}
 	return nil
@@ -118,7 +112,7 @@ func (d *Desk) passed(by locking.NodeID, content []byte) error {
 	case len(frame) > 0 && frame[0] == frameHandBack:
 		return d.handleHandBack(from, frame[1:])
 	case len(frame) > 0 && frame[0] == frameHanding:
-		return d.handedBack(frame[1:])
+		return d.handedBack(from, frame[1:])
 	case len(frame) > 0 && frame[0] == frameHear:
 		return d.wantsNews(from, by, frame[1:])
 	case len(frame) > 0 && frame[0] == frameNews:
@@ -128,7 +122,7 @@ func (d *Desk) passed(by locking.NodeID, content []byte) error {
 }
 
 // handedBack records a member's confirmation that it is releasing a lock.
-func (d *Desk) handedBack(content []byte) error {
+func (d *Desk) handedBack(_ locking.NodeID, content []byte) error {
 	id, err := requestIn(content)
 	if err != nil {
 		return err

@@ -174,9 +174,7 @@ func (d *Desk) offered(id locking.NodeID, offer quorum.Copy) {
 	if err := d.quorum.Keep(offer); err != nil {
 		d.log.Warn("this node cannot take over the vote on locks", "peer", nameOf(id), "cause", err)
 	}
-	d.mu.Lock()
-	l := d.lines[id]
-	d.mu.Unlock()
+	l := d.lineTo(id)
 	if l == nil || d.quorum.Kept().Offer != offer.Offer {
 		return
 	}
@@ -206,9 +204,7 @@ func (d *Desk) offerStored(id locking.NodeID, content []byte) error {
 // repeatOffer sends the offer again to an heir that has not taken the vote, in case it has lost its copy.
 func (d *Desk) repeatOffer() {
 	own := d.quorum.Standing()
-	d.mu.Lock()
-	heir := d.lines[nodeOf(own.Heir)]
-	d.mu.Unlock()
+	heir := d.lineTo(nodeOf(own.Heir))
 	if own.Offer == (quorum.LogID{}) || heir == nil {
 		return
 	}

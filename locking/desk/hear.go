@@ -79,13 +79,11 @@ func (d *Desk) Listen(ctx context.Context) (stop func()) {
 	}
 	d.mu.Unlock()
 	d.wake()
-	limit := time.NewTimer(wait)
-	defer limit.Stop()
 	select {
 	case <-ready:
 	case <-ctx.Done():
 	case <-d.ctx.Done():
-	case <-limit.C:
+	case <-time.After(wait):
 		d.mu.Lock()
 		if !h.begun && !h.late {
 			h.late, h.last = true, time.Now()

@@ -52,6 +52,11 @@ type standing struct {
 	leaving  bool // it is about to stop or pause
 }
 
+// flags returns the fields in the first byte of a frameStanding, lowest bit first.
+func (s *standing) flags() []*bool {
+	return []*bool{&s.leads, &s.mobile, &s.witness, &s.inherits, &s.leaving}
+}
+
 // A frame is the length of the rest (4 bytes, big-endian), a kind (1 byte) and the content. Unknown kinds are skipped.
 const (
 	frameStanding byte = 1 // flags (1 byte), then the standing
@@ -78,24 +83,18 @@ const (
 
 	frameOwner byte = 18 // the node's session epoch (8 bytes), the identity of the process that owns it
 
-	flagLeads    = 1
-	flagMobile   = 2
-	flagWitness  = 4
-	flagInherits = 8
-	flagLeaving  = 16
-
 	maxFrame = locking.MaxMessage + 1 + uint32(len(locking.NodeID{}))
 	maxOut   = 256 // length of the send queue; further frames are dropped, and resent later
 )
 
 // send queues a frame. If the queue is full, it drops the frame and returns false.
-func (l *line) send(kind byte, content []byte) bool {
-	select {
-	case l.out <- frameOf(kind, content):
-		return true
-	default:
-		return false
-	}
+func (l *line) send(kind byte, content []byte) bool { return trySend(l.out, frameOf(kind, content)) }
+
+// lineTo returns the line to a member, or nil. The caller does not hold the mutex.
+func (d *Desk) lineTo(id locking.NodeID) *line {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.lines[id]
 }
 
 func frameOf(kind byte, content []byte) []byte {
@@ -139,7 +138,7 @@ func (d *Desk) removeLine(l *line) {
 		if delete(d.missed, l.id); l.announced.Voter {
 			d.missed[l.id] = l.announced.Table
 		}
-		d.markSilent(l.id)
+		d.silent[l.id] = &silent{process: d.processes[l.id], since: d.now()}
 	}
 	delete(d.early, l.id)
 	d.mu.Unlock()
@@ -154,7 +153,7 @@ func (d *Desk) writeFrames(ctx context.Context, l *line) error {
 	}
 	defer context.AfterFunc(ctx, func() { s.Close() })()
 	defer s.Close()
-	if _, err := s.Write(processFrame()); err != nil {
+	if _, err := s.Write(frameOf(frameProcess, []byte(ownProcess()))); err != nil {
 		return err
 	}
 	d.announceTo(l)
@@ -185,7 +184,8 @@ func (d *Desk) Accept(ctx context.Context, id locking.NodeID, kind Kind, s io.Re
 	defer context.AfterFunc(ctx, func() { s.Close() })()
 	defer context.AfterFunc(d.ctx, func() { s.Close() })()
 	d.mu.Lock()
-	d.markAlive(id)
+	delete(d.silent, id) // the node is alive, and may be another process now
+	delete(d.processes, id)
 	d.mu.Unlock()
 	return d.readFrames(id, s)
 }
@@ -206,8 +206,10 @@ func (d *Desk) readFrames(id locking.NodeID, s io.Reader) error {
 		if err != nil {
 			return ended(err)
 		}
-		if err := d.frame(id, head[4], content); err != nil {
-			return fmt.Errorf("peer %s: %w", nameOf(id), err)
+		if handle := handlers[head[4]]; handle != nil {
+			if err := handle(d, id, content); err != nil {
+				return fmt.Errorf("peer %s: %w", nameOf(id), err)
+			}
 		}
 	}
 }
@@ -230,55 +232,34 @@ func ended(err error) error {
 	return err
 }
 
-// frame handles one frame.
-func (d *Desk) frame(id locking.NodeID, kind byte, content []byte) error {
-	switch kind {
-	case frameStanding:
-		return d.handleStanding(id, content)
-	case frameMessage:
-		m, err := locking.DecodeMessage(content)
-		if err != nil {
-			return err
-		}
-		d.message(id, m)
-	case frameAsk:
-		return d.handleQuery(id, content)
-	case frameClaims:
-		return d.handleClaims(id, content)
-	case frameCarry:
-		return d.carry(id, content)
-	case frameRelayed:
-		return d.handleRelayed(id, content)
-	case frameReturn:
-		return d.returned(id, content)
-	case frameHandBack:
-		return d.handleHandBack(id, content)
-	case frameHanding:
-		return d.handedBack(content)
-	case framePass:
-		return d.pass(id, content)
-	case framePassed:
-		return d.passed(id, content)
-	case frameProcess:
-		d.setProcess(id, content)
-	case frameOwner:
-		return d.handleOwner(id, content)
-	case frameHear:
-		return d.wantsNews(id, id, content)
-	case frameNews:
-		return d.handleNews(id, content)
-	case frameCopy:
-		return d.handleCopy(id, content)
-	case frameStored:
-		return d.offerStored(id, content)
-	case frameVouch:
-		return d.handleVouch(id, content)
-	}
-	return nil
+// handlers has the method that handles each kind of frame from a member.
+var handlers = map[byte]func(*Desk, locking.NodeID, []byte) error{
+	frameStanding: (*Desk).handleStanding,
+	frameMessage:  (*Desk).handleMessage,
+	frameAsk:      (*Desk).handleQuery,
+	frameClaims:   (*Desk).handleClaims,
+	frameCarry:    (*Desk).carry,
+	frameRelayed:  (*Desk).handleRelayed,
+	frameReturn:   (*Desk).returned,
+	frameHandBack: (*Desk).handleHandBack,
+	frameHanding:  (*Desk).handedBack,
+	framePass:     (*Desk).pass,
+	framePassed:   (*Desk).passed,
+	frameProcess:  (*Desk).setProcess,
+	frameOwner:    (*Desk).handleOwner,
+	frameHear:     func(d *Desk, id locking.NodeID, content []byte) error { return d.wantsNews(id, id, content) },
+	frameNews:     (*Desk).handleNews,
+	frameCopy:     (*Desk).handleCopy,
+	frameStored:   (*Desk).offerStored,
+	frameVouch:    (*Desk).handleVouch,
 }
 
-// message handles a holder's message if this node is the leader, and otherwise a message from the leader.
-func (d *Desk) message(id locking.NodeID, m locking.Message) {
+// handleMessage handles a holder's message if this node is the leader, and otherwise a message from the leader.
+func (d *Desk) handleMessage(id locking.NodeID, content []byte) error {
+	m, err := locking.DecodeMessage(content)
+	if err != nil {
+		return err
+	}
 	now := d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -292,6 +273,7 @@ func (d *Desk) message(id locking.NodeID, m locking.Message) {
 		}
 		d.holder.Receive(now, m)
 	} // otherwise the sender is mistaken about who leads
+	return nil
 }
 
 // toKeeper passes a holder's message to this node's keeper. The caller holds the mutex.

@@ -1,9 +1,6 @@
 package desk
 
-import (
-	"resonate/internal/sleep"
-	"resonate/locking"
-)
+import "resonate/locking"
 
 // Lend lends scopes of this node's delegations to a nearby node. It returns nil if they are not available here.
 func (d *Desk) Lend(scopes []locking.Scope) *locking.Loan {
@@ -38,13 +35,4 @@ func (d *Desk) EndLoan(l *locking.Loan) {
 func (d *Desk) Borrow() (valid func() bool) {
 	until, lead := d.now()+locking.LoanLength, wallLead()
 	return func() bool { return d.now() < until && wallLead()-lead < minSuspend }
-}
-
-// outwaitLoans waits until the loans of this node's previous run have expired, because its new session releases what
-// the old one held.
-func (d *Desk) outwaitLoans() {
-	if !d.c.Lends {
-		return
-	}
-	sleep.For(d.ctx, locking.LoanLength)
 }

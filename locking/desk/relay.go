@@ -121,8 +121,7 @@ func addressed(content []byte) (id locking.NodeID, message []byte, err error) {
 	if len(content) < len(id) {
 		return id, nil, fmt.Errorf("carried message of %d bytes: %w", len(content), locking.ErrFormat)
 	}
-	n := copy(id[:], content)
-	return id, content[n:], nil
+	return locking.NodeID(content), content[len(id):], nil
 }
 
 // carriesQuestion relays a member's query to the leader. It returns false if this node leads, has no line to the
@@ -134,9 +133,7 @@ func (d *Desk) carriesQuestion(id locking.NodeID, number uint64, question []byte
 	if d.keeper != nil || l == nil || d.closed {
 		return false
 	}
-	select {
-	case d.asking <- struct{}{}:
-	default:
+	if !trySend(d.asking, struct{}{}) {
 		return true // the member will retry
 	}
 	d.wg.Go(func() {

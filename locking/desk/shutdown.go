@@ -64,7 +64,7 @@ func (d *Desk) refuse() {
 	d.mu.Unlock()
 	d.wake()
 	for _, w := range ended {
-		w.end(outcome{err: ErrEnded})
+		w.end(Asked{Err: ErrEnded})
 		if w.over != nil {
 			w.over.Cause = locking.Closed
 			close(w.over.Done)

@@ -85,18 +85,11 @@ func (d *Desk) ownStanding() standing {
 
 func (d *Desk) announceTo(l *line) {
 	s := d.ownStanding()
-	flags := byte(flagInherits)
-	if s.leaving {
-		flags |= flagLeaving
-	}
-	if s.leads {
-		flags |= flagLeads
-	}
-	if s.mobile {
-		flags |= flagMobile
-	}
-	if s.witness {
-		flags |= flagWitness
+	var flags byte
+	for bit, set := range s.flags() {
+		if *set {
+			flags |= 1 << bit
+		}
 	}
 	l.send(frameStanding, append([]byte{flags}, s.Encode()...))
 }
@@ -113,8 +106,10 @@ func (d *Desk) handleStanding(id locking.NodeID, content []byte) error {
 	if s.Node != nameOf(id) {
 		return fmt.Errorf("invalid lock table status from another node: %w", locking.ErrFormat)
 	}
-	flag := func(f byte) bool { return content[0]&f != 0 }
-	theirs := standing{s, flag(flagLeads), flag(flagMobile), flag(flagWitness), flag(flagInherits), flag(flagLeaving)}
+	theirs := standing{Standing: s}
+	for bit, set := range theirs.flags() {
+		*set = content[0]&(1<<bit) != 0
+	}
 	d.mu.Lock()
 	reached := false
 	if l := d.lines[id]; l != nil {
@@ -192,28 +187,17 @@ func (d *Desk) handleMeeting(m meeting) {
 	switch v.Do {
 	case quorum.Found:
 		err = d.quorum.Found()
-		if err == nil && m.theirs.Table != (quorum.TableID{}) {
-			err = d.quorum.Share() // it replaces a shared table, so it has to rank above that
-		}
-	case quorum.Follow:
+	case quorum.Follow, quorum.Take, quorum.Withdraw:
 		if d.cannotFollow {
 			return
 		}
-		if err = d.quorum.Follow(m.theirs.Table, m.theirs.Generation); errors.Is(err, quorum.ErrRaise) {
-			err = nil // its leader raises it once it learns of this node's table (see review), and announces that
-		}
+		err = d.changeLog(v, m.theirs.Standing)
 		// A failed attempt restarts this node's own table and announces it. The member would answer at once, and the
 		// two would loop.
 		d.cannotFollow = err != nil
-	case quorum.Take, quorum.Withdraw:
-		if d.cannotFollow {
-			return
-		}
-		err = d.changeVote(v, m.theirs.Standing)
-		d.cannotFollow = err != nil
 	case quorum.Stay:
 		// If this node is not the leader, the leader learns the generation and raises it.
-		if err = d.quorum.Note(m.theirs.Standing); err == nil && mine.leads && v.Raise > 0 {
+		if err = d.quorum.Note(m.theirs.Standing); err == nil && mine.leads {
 			err = d.raise(v.Raise)
 		}
 	}
@@ -225,26 +209,26 @@ func (d *Desk) handleMeeting(m meeting) {
 	}
 }
 
-// changeVote takes a vote that a member has handed over, or withdraws this node's outdated vote.
-func (d *Desk) changeVote(v quorum.Verdict, theirs quorum.Standing) error {
-	if v.Do == quorum.Take {
+// changeLog follows a member's table, takes a vote that it has handed over, or withdraws this node's outdated vote.
+func (d *Desk) changeLog(v quorum.Verdict, theirs quorum.Standing) error {
+	switch v.Do {
+	case quorum.Take:
 		return d.quorum.Take(theirs)
+	case quorum.Withdraw:
+		d.log.Warn("this node's lock state is an older copy, and is discarded", "because", v.Why)
+		return d.quorum.Withdraw(theirs)
 	}
-	d.log.Warn("this node's lock state is an older copy, and is discarded", "because", v.Why)
-	return d.quorum.Withdraw(theirs)
+	if err := d.quorum.Follow(theirs.Table, theirs.Generation); !errors.Is(err, quorum.ErrRaise) {
+		return err
+	}
+	return nil // its leader raises it once it learns of this node's table (see review), and announces that
 }
 
-// raiseAbove raises the generation above those of the other tables that this node has seen, possibly before it became
-// the leader.
-func (d *Desk) raiseAbove() error {
-	own := d.quorum.Standing()
-	if v := quorum.Meet(own, own); v.Raise > 0 {
-		return d.raise(v.Raise)
-	}
-	return nil
-}
-
+// raise raises the table's generation, unless generation is 0.
 func (d *Desk) raise(generation uint64) error {
+	if generation == 0 {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(d.ctx, maxProposing)
 	defer cancel()
 	return d.quorum.Raise(ctx, generation)
@@ -281,7 +265,8 @@ func (d *Desk) review(away absences) {
 		d.greetNewLeader(s)
 		return
 	}
-	if err := d.raiseAbove(); err != nil {
+	own := d.quorum.Standing() // it may have seen other tables before it became the leader
+	if err := d.raise(quorum.Meet(own, own).Raise); err != nil {
 		d.log.Debug("cannot start a new generation of the lock table yet", "cause", err)
 		return
 	}

@@ -108,7 +108,9 @@ func TestTheFirstLetterCounts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n.d.message(id, &locking.Request{Number: 1, Command: command})
+		if err := n.d.handleMessage(id, locking.EncodeMessage(&locking.Request{Number: 1, Command: command})); err != nil {
+			t.Fatal(err)
+		}
 		deadline := time.After(time.Minute)
 		for {
 			select {

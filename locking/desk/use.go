@@ -119,7 +119,7 @@ func (d *Desk) Cancel(id locking.RequestID) bool {
 // A waiter waits for the outcome of a claim.
 type waiter struct {
 	notify  func(Asked)     // for Ask
-	got     chan outcome    // for Lock; capacity 1
+	got     chan Asked      // for Lock; capacity 1
 	over    *Ended          // for Lock
 	named   bool            // for Lock: the caller chose the request ID
 	blocker *locking.Claim  // for Lock: the last reported blocker, or nil
@@ -133,22 +133,13 @@ type Ended struct {
 	By    string        // for a forced release: who did it, and why
 }
 
-// An outcome is the grant or the failure of a claim.
-type outcome struct {
-	grant *locking.Grant
-	err   error
-}
-
 // end delivers an outcome, once.
-func (w *waiter) end(o outcome) {
+func (w *waiter) end(o Asked) {
 	if w.notify != nil {
-		w.notify(Asked{Grant: o.grant, Err: o.err})
+		w.notify(o)
 		return
 	}
-	select {
-	case w.got <- o:
-	default:
-	}
+	trySend(w.got, o)
 }
 
 // A RefusedError says why a lock was refused.
@@ -175,16 +166,17 @@ type Lock struct {
 	Ended *Ended
 }
 
-// patience is how long a request waits for a leader, even one that must not queue for its lock.
-const patience = 5 * time.Second
+const (
+	patience   = 5 * time.Second       // how long a request waits for a leader, even one that must not queue
+	retryPause = 50 * time.Millisecond // between its attempts
+)
 
 // Lock requests c, and waits for the grant until c.Wait has passed or ctx ends. It fills in c.Session, and c.Request if
 // that is zero. When it gives up, it cancels the request, unless the caller set c.Request: a client that knows the ID
 // may have repeated the request through another node. Repeating the Request of a held lock returns the same lock. The
 // error is a *RefusedError, ErrNoLeader, the error of ctx, or says why c is invalid.
 func (d *Desk) Lock(ctx context.Context, c *locking.Acquire) (*Lock, error) {
-	limit := time.NewTimer(c.Wait + patience)
-	defer limit.Stop()
+	limit := time.After(c.Wait + patience)
 	named := c.Request != locking.RequestID{}
 	for {
 		id, w, err := d.begin(c, named)
@@ -195,15 +187,15 @@ func (d *Desk) Lock(ctx context.Context, c *locking.Acquire) (*Lock, error) {
 		case o := <-w.got:
 			var refused *RefusedError
 			switch {
-			case errors.As(o.err, &refused) && refused.Reason == locking.NoSession && d.pause(ctx):
+			case errors.As(o.Err, &refused) && refused.Reason == locking.NoSession && d.pause(ctx, retryPause):
 				continue // the table has changed; this node will open a new session soon
-			case o.err != nil:
-				return nil, o.err
+			case o.Err != nil:
+				return nil, o.Err
 			}
-			return &Lock{ID: id, Grant: o.grant, Ended: w.over}, nil
+			return &Lock{ID: id, Grant: o.Grant, Ended: w.over}, nil
 		case <-ctx.Done():
 			err = context.Cause(ctx)
-		case <-limit.C:
+		case <-limit:
 			err = d.timeoutError(w)
 		}
 		d.giveUp(id, named)
@@ -223,10 +215,10 @@ func (d *Desk) timeoutError(w *waiter) error {
 	return &RefusedError{Reason: locking.Over, Cause: locking.TimedOut, Blocker: w.blocker}
 }
 
-// pause sleeps briefly. It returns false if ctx or the desk has ended.
-func (d *Desk) pause(ctx context.Context) bool {
+// pause sleeps for a time. It returns false if ctx or the desk has ended.
+func (d *Desk) pause(ctx context.Context, length time.Duration) bool {
 	select {
-	case <-time.After(50 * time.Millisecond):
+	case <-time.After(length):
 		return true
 	case <-ctx.Done():
 	case <-d.ctx.Done():
@@ -248,14 +240,14 @@ func (d *Desk) begin(c *locking.Acquire, named bool) (locking.RequestID, *waiter
 		return id, nil, err
 	}
 	before := d.waiters[id]
-	w := &waiter{got: make(chan outcome, 1), over: &Ended{Done: make(chan struct{})}, named: named}
+	w := &waiter{got: make(chan Asked, 1), over: &Ended{Done: make(chan struct{})}, named: named}
 	if before != nil && before.over != nil { // an earlier request may hold the lock, and waits for its end
 		w.over = before.over
 	}
 	if token, held := d.holder.Valid(now, id); held {
-		w.got <- outcome{grant: &locking.Grant{Token: token, Again: true}}
+		w.got <- Asked{Grant: &locking.Grant{Token: token, Again: true}}
 	} else if before != nil && before.notify == nil {
-		before.end(outcome{err: errors.New("another client used the same request ID")})
+		before.end(Asked{Err: errors.New("another client used the same request ID")})
 	}
 	d.waiters[id] = w
 	d.wake()
@@ -301,6 +293,29 @@ func (d *Desk) Unlock(id locking.RequestID, scopes []locking.Scope) error {
 	delete(d.waiters, id)
 	d.mu.Unlock()
 	return d.release(id, left, seen, locking.Released)
+}
+
+// Free is like Unlock, but waits until the table has no claim for the request. If the claim had already ended, it
+// returns Freed or Over, and otherwise NoReason. If no answer arrives in time, the error is ErrNoLeader, and the claim
+// is ended once a leader is reachable.
+func (d *Desk) Free(ctx context.Context, id locking.RequestID, scopes []locking.Scope) (locking.Reason, error) {
+	ctx, cancel := context.WithTimeout(ctx, maxProposing)
+	defer cancel()
+	over := make(chan locking.Reason, 1)
+	d.mu.Lock()
+	d.ends[id] = append(d.ends[id], over)
+	d.mu.Unlock()
+	if err := d.Unlock(id, scopes); err != nil {
+		return locking.NoReason, err
+	}
+	select {
+	case fate := <-over:
+		return fate, nil
+	case <-d.ctx.Done():
+		return locking.NoReason, ErrEnded
+	case <-ctx.Done():
+		return locking.NoReason, ErrNoLeader
+	}
 }
 
 // unknown returns empty versions for scopes that another node held. Only that node knows what it changed, so the next
@@ -392,11 +407,7 @@ func (d *Desk) handleEvent(e locking.Event) {
 	case locking.Got:
 		d.granted(e)
 	case locking.Refusal:
-		err := &RefusedError{Cause: e.Cause}
-		if e.Result != nil {
-			err.Reason, err.Blocker = e.Result.Reason, e.Result.Blocker
-		}
-		d.answered(e.Request, outcome{err: err}, false)
+		d.answered(e.Request, Asked{Err: &RefusedError{e.Result.Reason, e.Cause, e.Result.Blocker}})
 	case locking.Waiting:
 		d.waits(e)
 	case locking.Lost:
@@ -420,14 +431,14 @@ func (d *Desk) granted(e locking.Event) {
 	if known {
 		d.note(Note{Holding: e.Holding, What: NoteGranted})
 	}
-	d.answered(e.Request, outcome{grant: e.Result.Grant}, true)
+	d.answered(e.Request, Asked{Grant: e.Result.Grant})
 }
 
 // answered delivers the outcome of a claim to its waiter.
-func (d *Desk) answered(id locking.RequestID, o outcome, stays bool) {
+func (d *Desk) answered(id locking.RequestID, o Asked) {
 	d.mu.Lock()
 	w := d.waiters[id]
-	if w != nil && (w.notify != nil || !stays) {
+	if w != nil && (w.notify != nil || o.Err != nil) {
 		delete(d.waiters, id)
 	}
 	d.mu.Unlock()
@@ -505,4 +516,14 @@ func (d *Desk) give(e locking.Event) {
 		d.log.Warn("cannot release a recalled delegation", "cause", err)
 	}
 	d.wake()
+}
+
+// freed notifies the callers of Free that a claim has left the table.
+func (d *Desk) freed(e locking.Event) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, over := range d.ends[e.Request] {
+		over <- e.Result.Reason
+	}
+	delete(d.ends, e.Request)
 }
