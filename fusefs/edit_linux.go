@@ -20,7 +20,7 @@ func (m *Mount) Edit(path, temp string) (done func(swapped bool)) {
 		return func(bool) {}
 	}
 	old.Close()
-	ref, after, ok := m.identify(temp)
+	ref, after, ok := m.identify(temp, unix.S_IFREG)
 	if !ok {
 		return func(bool) {}
 	}
@@ -56,7 +56,7 @@ func (m *Mount) Edit(path, temp string) (done func(swapped bool)) {
 
 // CutOff implements Editor.
 func (m *Mount) CutOff(path string) {
-	ref, is, ok := m.identify(path)
+	ref, is, ok := m.identify(path, unix.S_IFREG)
 	if !ok {
 		return
 	}
@@ -67,10 +67,10 @@ func (m *Mount) CutOff(path string) {
 	}
 }
 
-// identify opens the regular file at a path.
-func (m *Mount) identify(path string) (beneath.Ref, identity, bool) {
+// identify is openKind for a caller that needs only the identity.
+func (m *Mount) identify(path string, kind uint16) (beneath.Ref, identity, bool) {
 	var st unix.Statx_t
-	ref, ok := m.openKind(path, unix.S_IFREG, &st)
+	ref, ok := m.openKind(path, kind, &st)
 	return ref, identityOf(&st), ok
 }
 
@@ -97,9 +97,7 @@ func (t *table) alias(n *node, is identity) bool {
 	if t.find(is) != nil {
 		return false
 	}
-	if deleted := t.byInode[is.inode]; deleted != nil {
-		t.unlist(deleted)
-	}
+	t.vacate(is, nil)
 	t.byInode[is.inode] = n
 	return true
 }
@@ -116,9 +114,7 @@ func (n *node) goOnWith(ref beneath.Ref, is identity) bool {
 	if n.file == nil {
 		return false
 	}
-	n.file.mu.Lock()
-	readable := n.file.readable
-	n.file.mu.Unlock()
+	readable := n.file.isReadable()
 	n.file.release()
 	if n.file = newFile(ref, false); readable {
 		_ = n.file.makeReadable() // else reads fail with EBADF

@@ -110,12 +110,6 @@ func (m *Mount) sections(thread uint32, n *node) ([]*writing, error) {
 	return list, nil
 }
 
-func (n *node) sections(thread uint32) ([]*writing, error) { return n.m.sections(thread, n) }
-
-func (n *node) addToSections(thread uint32, path string) error {
-	return n.m.addToSections(thread, n, path)
-}
-
 // addToSections is called before a thread creates the file at a path, or writes to n there.
 func (m *Mount) addToSections(thread uint32, n *node, path string) error {
 	list, err := m.sections(thread, n)
@@ -256,11 +250,7 @@ func (n *node) cutOff() {
 
 // detach makes later lookups find another node than n.
 func (n *node) detach() {
-	t := &n.m.nodes
-	t.mu.Lock()
-	t.unlist(n)
-	parent, name := n.parent, n.name
-	t.mu.Unlock()
+	parent, name := n.m.nodes.detach(n)
 	n.m.invalidator.later(func() { n.invalidate(true) })
 	if parent != nil {
 		parent.changes(name)

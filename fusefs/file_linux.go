@@ -75,6 +75,12 @@ func (f *file) reopen(flags int) (beneath.Ref, error) {
 	return ref, err
 }
 
+func (f *file) isReadable() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.readable
+}
+
 // makeReadable ensures that ref is open for reading.
 func (f *file) makeReadable() error {
 	f.mu.Lock()
@@ -141,10 +147,7 @@ func (f *file) chmod(perm uint32, written bool) error {
 
 // sync flushes the file to the disk.
 func (f *file) sync(folder Folder) error {
-	f.mu.Lock()
-	readable := f.readable
-	f.mu.Unlock()
-	if readable {
+	if f.isReadable() {
 		return unix.Fsync(int(f.ref))
 	}
 	fd, err := f.beginWrite(folder)

@@ -104,15 +104,9 @@ func (e *invalidator) close() {
 func (d directory) watch() bool {
 	n, e := d.node, d.m.invalidator
 	e.mu.Lock()
-	watched, full := n.kept.watch != 0, e.file == nil || len(e.dirs) >= e.most
-	e.mu.Unlock()
-	if watched || full || d.at == marker {
-		return watched
-	}
-	e.mu.Lock()
 	defer e.mu.Unlock()
-	if n.kept.watch != 0 {
-		return true
+	if watched := n.kept.watch != 0; watched || e.file == nil || len(e.dirs) >= e.most || d.at == marker {
+		return watched
 	}
 	wd, err := unix.InotifyAddWatch(e.fd, d.ref.ProcPath(), watchMask)
 	if err != nil {
@@ -281,15 +275,14 @@ func (m *Mount) handleEvents(events []byte) {
 }
 
 func (m *Mount) handleEvent(wd int32, mask uint32, name string) {
+	if mask&unix.IN_Q_OVERFLOW != 0 {
+		m.eventsLost()
+		return
+	}
 	e := m.invalidator
 	e.mu.Lock()
 	n := e.dirs[wd]
-	switch {
-	case mask&unix.IN_Q_OVERFLOW != 0:
-		e.mu.Unlock()
-		m.eventsLost()
-		return
-	case mask&unix.IN_IGNORED != 0:
+	if mask&unix.IN_IGNORED != 0 {
 		if mark := e.marks[wd]; mark != nil {
 			close(mark)
 			delete(e.marks, wd)
@@ -396,16 +389,13 @@ func (e *invalidator) idle() bool {
 }
 
 // mark returns a channel that is closed when all earlier events are handled. It removes a dummy watch, whose IN_IGNORED
-// event is queued behind them.
+// event is queued behind them. It needs inotify; without that, the invalidator is always idle.
 func (e *invalidator) mark() <-chan struct{} {
 	seen := make(chan struct{})
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	wd, err := -1, error(nil)
-	if e.file != nil {
-		wd, err = unix.InotifyAddWatch(e.fd, "/proc/self/exe", unix.IN_DELETE_SELF)
-	}
-	if wd < 0 || err != nil {
+	wd, err := unix.InotifyAddWatch(e.fd, "/proc/self/exe", unix.IN_DELETE_SELF)
+	if err != nil {
 		close(seen)
 		return seen
 	}

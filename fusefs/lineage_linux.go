@@ -2,6 +2,7 @@ package fusefs
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"strconv"
 	"sync"
@@ -33,8 +34,8 @@ func (l *lineages) of(thread uint32) []uint32 {
 	if ok {
 		return list
 	}
-	if status, err := os.ReadFile("/proc/" + strconv.Itoa(int(thread)) + "/status"); err == nil {
-		list = append([]uint32{statusField(status, "Tgid")}, l.of(statusField(status, "PPid"))...)
+	if status, err := readStatus(thread); err == nil {
+		list = append([]uint32{uint32(statusField(status, "Tgid", 10))}, l.of(uint32(statusField(status, "PPid", 10)))...)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -51,9 +52,11 @@ func (l *lineages) processOf(thread uint32) uint32 {
 }
 
 // statusField returns a number from /proc/PID/status; 0 if it is missing.
-func statusField(status []byte, name string) uint32 {
+func statusField(status []byte, name string, base int) uint64 {
 	_, rest, _ := bytes.Cut(status, []byte("\n"+name+":"))
 	line, _, _ := bytes.Cut(rest, []byte("\n"))
-	n, _ := strconv.ParseUint(string(bytes.TrimSpace(line)), 10, 32)
-	return uint32(n)
+	n, _ := strconv.ParseUint(string(bytes.TrimSpace(line)), base, 64)
+	return n
 }
+
+func readStatus(pid uint32) ([]byte, error) { return os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) }

@@ -190,10 +190,7 @@ func (w *writing) writeBackMaps() {
 	w.mu.Lock()
 	locked := w.shown
 	w.mu.Unlock()
-	w.n.mu.Lock()
-	mappable := w.n.writers > 0
-	w.n.mu.Unlock()
-	if locked && mappable {
+	if w.n.hasWriters() && locked {
 		w.n.invalidate(true)
 	}
 }
@@ -265,7 +262,7 @@ func (n *node) hasLock(f func(rangeLock) bool) bool {
 
 func (n *node) unlockAll(f func(rangeLock) bool) {
 	if n.hasLock(f) {
-		n.unlock(func(r rangeLocks) rangeLocks { return r.drop(f) })
+		n.unlock(func(r rangeLocks) rangeLocks { return slices.DeleteFunc(r, f) })
 	}
 }
 

@@ -252,11 +252,7 @@ func users(dir string) (out []string) {
 		if err != nil || target != dir && !within(dir, target) {
 			continue
 		}
-		pid := filepath.Base(filepath.Dir(link))
-		if pid == "fd" {
-			pid = filepath.Base(filepath.Dir(filepath.Dir(link)))
-		}
-		if !seen[pid] {
+		if pid := strings.Split(link, "/")[2]; !seen[pid] {
 			seen[pid] = true
 			out = append(out, program(pid))
 		}

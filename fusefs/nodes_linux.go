@@ -93,9 +93,7 @@ func (t *table) refer(m *Mount, is identity, number uint64, parent *node, name s
 	defer t.mu.Unlock()
 	n := t.find(is)
 	if n == nil {
-		if deleted := t.byInode[is.inode]; deleted != nil {
-			t.unlist(deleted)
-		}
+		t.vacate(is, nil)
 		n = t.add(m, is, number)
 	}
 	n.lookups++
@@ -141,11 +139,19 @@ func (t *table) unlist(n *node) {
 	}
 }
 
-// detach is unlist for a caller that does not hold the mutex.
-func (t *table) detach(n *node) {
+// vacate unlists the node of a deleted file that had the inode of is, unless that node is n.
+func (t *table) vacate(is identity, n *node) {
+	if deleted := t.byInode[is.inode]; deleted != nil && deleted != n {
+		t.unlist(deleted)
+	}
+}
+
+// detach is unlist for a caller that does not hold the mutex. It returns where n was last seen.
+func (t *table) detach(n *node) (parent *node, name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.unlist(n)
+	return n.parent, n.name
 }
 
 // link notes that n was seen under a name.
@@ -222,9 +228,7 @@ func (n *node) become(is identity) bool {
 	if other := t.find(is); other != nil && other != n {
 		return false
 	}
-	if deleted := t.byInode[is.inode]; deleted != nil && deleted != n {
-		t.unlist(deleted)
-	}
+	t.vacate(is, n)
 	if t.byInode[n.is.inode] == n {
 		delete(t.byInode, n.is.inode)
 	}

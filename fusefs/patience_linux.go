@@ -2,10 +2,6 @@ package fusefs
 
 import (
 	"context"
-	"fmt"
-	"os"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -86,15 +82,6 @@ func waitFor(request context.Context, most time.Duration) (context.Context, cont
 
 // killed reports whether a process has a fatal signal pending, or has exited.
 func killed(pid uint32) bool {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return true
-	}
-	for line := range strings.Lines(string(status)) {
-		if hex, ok := strings.CutPrefix(line, "SigPnd:"); ok {
-			pending, _ := strconv.ParseUint(strings.TrimSpace(hex), 16, 64)
-			return pending&(1<<8) != 0 // SIGKILL, which the kernel also sets for other fatal signals
-		}
-	}
-	return false
+	status, err := readStatus(pid)
+	return err != nil || statusField(status, "SigPnd", 16)&(1<<8) != 0 // SIGKILL, which other fatal signals set, too
 }

@@ -67,9 +67,6 @@ func (r rangeLocks) without(l rangeLock) rangeLocks {
 // with returns the locks with l, which replaces its owner's locks in that range.
 func (r rangeLocks) with(l rangeLock) rangeLocks { return append(r.without(l), l) }
 
-// drop removes the locks for which f is true.
-func (r rangeLocks) drop(f func(rangeLock) bool) rangeLocks { return slices.DeleteFunc(r, f) }
-
 // processes returns the processes that hold the locks.
 func (r rangeLocks) processes() (list []uint32) {
 	for _, l := range r {

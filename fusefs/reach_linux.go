@@ -219,15 +219,13 @@ func (n *node) keepOpen(ref beneath.Ref) {
 	defer n.mu.Unlock()
 	var st unix.Statx_t
 	is, _, _ := n.lastSeen()
-	switch {
-	case n.file == nil && ref.Stat(&st) == nil && identityOf(&st) == is:
+	if n.file == nil && ref.Stat(&st) == nil && identityOf(&st) == is {
 		n.file = newFile(ref, false)
-	case n.file == nil:
-		ref.Close()
-		return
-	default:
+	} else {
 		ref.Close()
 	}
-	n.opened++
-	time.AfterFunc(staleTime, func() { n.closed(false) })
+	if n.file != nil {
+		n.opened++
+		time.AfterFunc(staleTime, func() { n.closed(false) })
+	}
 }

@@ -176,16 +176,9 @@ func (m *Mount) keepHere(paths ...string) (end func()) {
 	}
 }
 
-// openAbove opens the directory of a path.
-func (m *Mount) openAbove(p string) (beneath.Ref, identity, bool) {
-	var st unix.Statx_t
-	ref, ok := m.openKind(path.Dir(p), unix.S_IFDIR, &st)
-	return ref, identityOf(&st), ok
-}
-
 // identityAbove returns the identity of the directory of a path.
 func (m *Mount) identityAbove(p string) (identity, bool) {
-	ref, is, ok := m.openAbove(p)
+	ref, is, ok := m.identify(path.Dir(p), unix.S_IFDIR)
 	if ok {
 		ref.Close()
 	}
@@ -227,7 +220,7 @@ func (m *Mount) carry(from, to *unix.Statx_t, renamed bool) *node {
 
 // Download implements Cache.
 func (m *Mount) Download(p string) (done func(placed bool)) {
-	dir, above, ok := m.openAbove(p)
+	dir, above, ok := m.identify(path.Dir(p), unix.S_IFDIR)
 	if !ok {
 		return func(bool) {}
 	}
@@ -251,7 +244,7 @@ func (m *Mount) Download(p string) (done func(placed bool)) {
 
 // Evict implements Cache.
 func (m *Mount) Evict(p string, evict func() bool) bool {
-	dir, above, ok := m.openAbove(p)
+	dir, above, ok := m.identify(path.Dir(p), unix.S_IFDIR)
 	if !ok {
 		return evict()
 	}

@@ -2,7 +2,6 @@ package fusefs
 
 import (
 	"os"
-	"strconv"
 	"strings"
 )
 
@@ -30,18 +29,5 @@ func kindAt(table, dir string) (kind string) {
 	return kind
 }
 
-// unescape turns \040 and the like back into what they stand for.
-func unescape(text string) string {
-	var b strings.Builder
-	for i := 0; i < len(text); i++ {
-		if text[i] == '\\' && i+3 < len(text) {
-			if n, err := strconv.ParseUint(text[i+1:i+4], 8, 8); err == nil {
-				b.WriteByte(byte(n))
-				i += 3
-				continue
-			}
-		}
-		b.WriteByte(text[i])
-	}
-	return b.String()
-}
+// unescape undoes the kernel's escapes in a mountpoint.
+var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace

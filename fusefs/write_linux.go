@@ -272,7 +272,7 @@ func (n *node) write(request *fuse.Context, flags uint32, do edit) error {
 	}
 	defer w.end(restTime)
 	if _, path := w.held(); path != "" {
-		if err := n.addToSections(request.Pid, path); err != nil {
+		if err := n.m.addToSections(request.Pid, n, path); err != nil {
 			return err
 		}
 	}
