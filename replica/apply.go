@@ -14,6 +14,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/crash"
+	"resonate/replica/internal/shelf"
 )
 
 // apply carries out a plan on disk, in the records and in the tree. If the path does not match its record, it changes
@@ -229,14 +230,10 @@ func (r *Replica) replace(p *putting) error {
 		}
 		r.finishDeletesBelow(path)
 		r.dismissBelow(path)
-		temp, disk, err := r.tempFor(p)
-		if err == nil {
-			err = r.intend(p, temp, disk)
+		if err := r.intendTemp(p); err != nil {
+			return err
 		}
-		if err == nil {
-			err = r.intend(p, "", index.Disk{})
-		}
-		if err != nil {
+		if err := r.intend(p, "", index.Disk{}); err != nil {
 			return err
 		}
 		if err := r.removeDir(path); err != nil {
@@ -329,7 +326,7 @@ func remedyFor(err error) string {
 		return "make the directory writable for this user; resonate retries automatically"
 	case errors.Is(err, syscall.EROFS):
 		return "mount the file system writable; resonate retries automatically"
-	case errors.Is(err, syscall.ENAMETOOLONG), errors.Is(err, syscall.EINVAL), errors.Is(err, syscall.EILSEQ):
+	case shelf.MayBeName(err):
 		return "this file system does not allow the name: rename it on the machine that created it"
 	}
 	return "resonate retries automatically"

@@ -63,18 +63,10 @@ func (r *Replica) putDir(p *putting, have index.Disk) error {
 	if err := r.intend(p, "", index.Disk{Kind: merkle.Dir}); err != nil {
 		return err
 	}
-	err := r.inWritable(path, func() error { return r.root.Mkdir("apply.mkdir", path, p.entry.Mode&r.folder.AppliedMode()) })
-	if err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	info, err := r.root.Lstat(path)
+	disk, err := r.mkdir(path, p.entry.Mode&r.folder.AppliedMode())
 	if err != nil {
 		return err
 	}
-	if info.Kind != beneath.Dir {
-		return r.whyNotRecorded(path)
-	}
-	disk := folder.DiskOf(info)
 	r.setDisk(path, disk, nil) // so that a later failure does not look like a user's change
 	if err := r.folder.PutAttributes(folder.ApplyLabels, path, p.entry, &disk); err != nil {
 		return err
@@ -83,24 +75,29 @@ func (r *Replica) putDir(p *putting, have index.Disk) error {
 	return nil
 }
 
+// mkdir creates a directory unless there is one, and returns what to record of it.
+func (r *Replica) mkdir(path string, mode uint32) (index.Disk, error) {
+	err := r.inWritable(path, func() error { return r.root.Mkdir("apply.mkdir", path, mode) })
+	if err != nil && !errors.Is(err, fs.ErrExist) {
+		return index.Disk{}, err
+	}
+	info, err := r.root.Lstat(path)
+	if err == nil && info.Kind != beneath.Dir {
+		err = r.whyNotRecorded(path)
+	}
+	return folder.DiskOf(info), err
+}
+
 // implyDir creates a directory that has no entry, because a path in it has one.
 func (r *Replica) implyDir(dir string) error {
 	// After a kill it must not look like a user's: it would be published, and overwrite the real one's attributes.
 	if err := r.appendIntent(index.Intent{Path: dir, Disk: index.Disk{Kind: merkle.Dir}}); err != nil {
 		return err
 	}
-	err := r.inWritable(dir, func() error { return r.root.Mkdir("apply.mkdir", dir, defaultDirMode) })
-	if err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	info, err := r.root.Lstat(dir)
+	disk, err := r.mkdir(dir, defaultDirMode)
 	if err != nil {
 		return err
 	}
-	if info.Kind != beneath.Dir {
-		return r.whyNotRecorded(dir)
-	}
-	disk := folder.DiskOf(info)
 	implied := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir, Mode: defaultDirMode}}
 	// It may have inherited an ACL.
 	if err := r.folder.PutAttributes(folder.ApplyLabels, dir, implied, &disk); err != nil {
@@ -239,10 +236,8 @@ func (r *Replica) makeWay(in *incoming) error {
 		}
 		return r.implyDir(dir)
 	}
-	if r.moreToCome(in, time.Now()) { // usually the directory's version is on its way
-		return waitError{dir}
-	}
-	if r.isElsewhere(dir) { // only a node that has its content can make the conflict copy
+	// Usually the directory's version is on its way. And only a node that has the content can make the conflict copy.
+	if r.moreToCome(in, time.Now()) || r.isElsewhere(dir) {
 		return waitError{dir}
 	}
 	by, err := r.author()

@@ -14,25 +14,22 @@ import (
 	"resonate/reconcile"
 )
 
-// tempFor returns the complete temporary file for a put: the fetched one, or a new symlink.
-func (r *Replica) tempFor(p *putting) (string, index.Disk, error) {
-	if p.entry.Kind == merkle.File {
-		if p.in.temp == "" {
-			return "", index.Disk{}, fmt.Errorf("%s: content is missing", p.in.path)
+// intendTemp is intend for the complete temporary file of a put: the fetched one, or a new symlink.
+func (r *Replica) intendTemp(p *putting) error {
+	switch {
+	case p.in.temp != "": // fetched, or made at an earlier try
+	case p.entry.Kind == merkle.File:
+		return fmt.Errorf("%s: content is missing", p.in.path)
+	default:
+		temp := r.folder.TempName()
+		disk, err := r.folder.WriteLink(temp, p.entry)
+		if err != nil {
+			r.temps.RemoveOrRetry("apply.unneeded", temp)
+			return err
 		}
-		return p.in.temp, p.in.disk, nil
+		p.in.temp, p.in.disk = temp, disk
 	}
-	if p.in.temp != "" { // made at an earlier try
-		return p.in.temp, p.in.disk, nil
-	}
-	temp := r.folder.TempName()
-	disk, err := r.folder.WriteLink(temp, p.entry)
-	if err != nil {
-		r.temps.RemoveOrRetry("apply.unneeded", temp)
-		return "", index.Disk{}, err
-	}
-	p.in.temp, p.in.disk = temp, disk
-	return temp, disk, nil
+	return r.intend(p, p.in.temp, p.in.disk)
 }
 
 // dropPartialSuffix renames in.temp before a swap, so that the displaced file does not look like a partial download.
@@ -50,17 +47,14 @@ func (r *Replica) dropPartialSuffix(in *incoming) error {
 
 // putNew puts a file or symlink at a free path.
 func (r *Replica) putNew(p *putting) error {
-	temp, disk, err := r.tempFor(p)
-	if err != nil {
+	if err := r.intendTemp(p); err != nil {
 		return err
 	}
-	if err := r.intend(p, temp, disk); err != nil {
-		return err
-	}
+	temp, disk := p.in.temp, p.in.disk
 	before := time.Now()
 	r.noteOwnWrite(p.in.path, disk)
 	var now beneath.Info
-	err = r.inWritable(p.in.path, func() (err error) {
+	err := r.inWritable(p.in.path, func() (err error) {
 		now, err = r.root.MoveTold("apply.new", temp, p.in.path)
 		return err
 	})
@@ -88,13 +82,10 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 	if err := r.dropPartialSuffix(p.in); err != nil {
 		return err
 	}
-	temp, disk, err := r.tempFor(p)
-	if err != nil {
+	if err := r.intendTemp(p); err != nil {
 		return err
 	}
-	if err := r.intend(p, temp, disk); err != nil {
-		return err
-	}
+	temp, disk := p.in.temp, p.in.disk
 	p.spare = r.spareBlocks(p, have)
 	var now beneath.Info
 	swap := func() (err error) {
@@ -238,10 +229,7 @@ func (r *Replica) rewrittenUnseen(p *putting, temp string, have index.Disk) bool
 
 // notBusy returns errBusy while a program has path open for writing, for maxBusy at most.
 func (r *Replica) notBusy(in *incoming, path string) error {
-	if !in.busy.IsZero() && time.Since(in.busy) > maxBusy {
-		return nil
-	}
-	if r.busyWriting(path) {
+	if (in.busy.IsZero() || time.Since(in.busy) <= maxBusy) && r.busyWriting(path) {
 		return errBusy
 	}
 	return nil

@@ -96,9 +96,5 @@ func (r *Replica) spareBlocks(p *putting, have index.Disk) merkle.BlockList {
 	if err != nil || known == nil || !known.Is(info) {
 		return nil
 	}
-	list, err := r.catalog.BlockList(path)
-	if err != nil || list.Root() != known.Content {
-		return nil
-	}
-	return list
+	return r.catalog.BlocksOf(path, known.Content)
 }

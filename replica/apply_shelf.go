@@ -127,17 +127,7 @@ func (r *Replica) scanGoneNames(dir string) {
 	if err != nil {
 		return // another scan reports the error
 	}
-	there := make(map[string]bool, len(entries))
-	for _, e := range entries {
-		there[e.Name] = true
-	}
-	var gone []string
-	for name := range r.tree.Children(dir) {
-		if path := merkle.Join(dir, name); !there[name] && r.catalog.CurrentDisk(path).Kind != 0 {
-			gone = append(gone, path)
-		}
-	}
-	for _, path := range gone {
+	for _, path := range unlisted(r, dir, entries) {
 		r.scanPath(path, false)
 	}
 }

@@ -133,15 +133,7 @@ func (r *Replica) endDemand(path string, err error) {
 }
 
 // lazyLast sorts lazy nodes last: a lazy node may have announced a file that it does not have.
-func (r *Replica) lazyLast(a, b merkle.NodeID) int {
-	switch {
-	case r.lazy[a] == r.lazy[b]:
-		return 0
-	case r.lazy[a]:
-		return 1
-	}
-	return -1
-}
+func (r *Replica) lazyLast(a, b merkle.NodeID) int { return trueLast(r.lazy[a], r.lazy[b]) }
 
 // missesToFetch is how often a peer must ask for a file that is elsewhere before this node fetches it for the peer.
 const missesToFetch = 3
@@ -317,16 +309,19 @@ func (r *Replica) WouldIgnore(from, to string) (would bool) {
 
 // Rename renames a path with all below it, downloaded or not. The target must not exist. The caller has the locks.
 func (r *Replica) Rename(ctx context.Context, from, to string) error {
-	var done bool
-	err := r.loop.Do(ctx, func() { r.scanPath(to, false) }) // the caller may just have removed it
-	if err != nil {
+	return awaitRename(ctx, r, to, func() (bool, error) { return r.renameNow(from, to) })
+}
+
+// awaitRename calls try on the loop until that has done a rename to the path to, or fails.
+func awaitRename(ctx context.Context, r *Replica, to string, try func() (done bool, err error)) (err error) {
+	if err := r.loop.Do(ctx, func() { r.scanPath(to, false) }); err != nil { // it may just have been created or removed
 		return err
 	}
-	wait := r.loop.Await(ctx, func() bool {
-		done, err = r.renameNow(from, to)
+	wait := r.loop.Await(ctx, func() (done bool) {
+		done, err = try()
 		return done || err != nil
 	})
-	if wait != nil && errors.Is(wait, context.DeadlineExceeded) {
+	if errors.Is(wait, context.DeadlineExceeded) {
 		wait = ErrHeld
 	}
 	return cmp.Or(err, wait)
@@ -344,11 +339,10 @@ func (r *Replica) renameNow(from, to string) (bool, error) {
 		return false, syscall.EEXIST
 	}
 	_, uses, admitted := r.admitMove(from, to, time.Now())
+	defer r.permits.EndUses(uses)
 	if !admitted || r.belowFile(to) { // an undone rename would wake the loop, and be retried at once
-		r.permits.EndUses(uses)
 		return false, nil
 	}
-	defer r.permits.EndUses(uses)
 	here := !r.isElsewhere(from)
 	if here {
 		by, err := r.author()

@@ -21,12 +21,12 @@ import (
 // RenameOver is Rename for a caller with a Hold. The target may exist. It returns errors.ErrUnsupported if the source
 // has to be downloaded and renamed on the disk.
 func (r *Replica) RenameOver(ctx context.Context, from, to string) error {
-	return (&renameOver{r: r, from: from, to: to}).run(ctx)
+	return awaitRename(ctx, r, to, (&renameOver{r: r, from: from, to: to}).try)
 }
 
 // Exchange swaps two paths, like RenameOver. via is a free name, which directories pass through. The caller locks it.
 func (r *Replica) Exchange(ctx context.Context, a, b, via string) error {
-	return (&renameOver{r: r, from: a, to: b, via: via}).run(ctx)
+	return awaitRename(ctx, r, b, (&renameOver{r: r, from: a, to: b, via: via}).try)
 }
 
 // A renameOver is a rename onto an existing name.
@@ -34,21 +34,6 @@ type renameOver struct {
 	r        *Replica
 	from, to string
 	via      string // "": the target is replaced, not exchanged
-}
-
-func (t *renameOver) run(ctx context.Context) (err error) {
-	if err := t.r.loop.Do(ctx, func() { t.r.scanPath(t.to, false) }); err != nil { // it may just have been created or removed
-		return err
-	}
-	wait := t.r.loop.Await(ctx, func() (done bool) {
-		defer t.r.asMount()()
-		done, err = t.try()
-		return done || err != nil
-	})
-	if errors.Is(wait, context.DeadlineExceeded) {
-		wait = ErrHeld
-	}
-	return cmp.Or(err, wait)
 }
 
 // asMount lets changes be published without a lock until end is called. The mount has a Hold for them, which has no
@@ -61,6 +46,7 @@ func (r *Replica) asMount() (end func()) {
 // try does the rename, unless something must be published or locked first.
 func (t *renameOver) try() (bool, error) {
 	r := t.r
+	defer r.asMount()()
 	if _, err := r.root.Lstat(t.to); folder.Absent(err) && !r.isElsewhere(t.to) && t.via == "" {
 		return r.renameNow(t.from, t.to)
 	}

@@ -130,7 +130,7 @@ func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 	for path := range r.links.Incoming[e.Link] {
 		queue := r.at(path).incoming
 		if len(queue) == 0 || queue[0].theirs.Link != e.Link {
-			delete(r.links.Incoming[e.Link], path)
+			r.links.Incoming.Remove(path, e)
 			continue
 		}
 		mine := r.tree.Get(path)
@@ -138,9 +138,6 @@ func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 		if first := queue[0]; path != in.path && first.theirs.Content == e.Content && (first.fetching || first.temp != "" || here) {
 			return false, waitError{path}
 		}
-	}
-	if len(r.links.Incoming[e.Link]) == 0 {
-		delete(r.links.Incoming, e.Link)
 	}
 	return false, nil
 }
@@ -199,11 +196,7 @@ func (r *Replica) linkIsStale(in *incoming, plan reconcile.Plan) bool {
 		return false
 	}
 	info, err := r.root.Lstat(in.temp)
-	if err != nil || plan.Copy == in.theirs || !folder.SameDisk(in.disk, info) {
-		return true
-	}
-	a, err := r.folder.AttributesAt(in.temp)
-	return err != nil || merkle.XattrHash(a.Xattrs) != in.disk.XattrHash || a.Owner != in.disk.Owner
+	return err != nil || plan.Copy == in.theirs || !folder.SameDisk(in.disk, info) || r.metadataChangedSince(in.temp, in.disk, info)
 }
 
 // blocksFor returns the blocks of e, which is to become a link to the file at from. A conflict copy may have no list

@@ -284,11 +284,7 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 		r.dropDisk(c.path)
 	} else {
 		e = markReplaced(r, c, e, synced)
-		blocks := c.blocks
-		if rec := r.catalog.Record(c.path); c.keepBlocks && rec != nil {
-			blocks = rec.Blocks()
-		}
-		r.setDisk(c.path, c.disk, blocks)
+		r.recordAsFound(c)
 	}
 	if e == nil {
 		return

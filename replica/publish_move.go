@@ -12,7 +12,6 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/session"
-	"resonate/syncproto"
 )
 
 // A treeOp is a move or a recursive deletion of a subtree. It is sent as one message. A peer with the same subtree
@@ -22,6 +21,7 @@ type treeOp struct {
 	state, stood merkle.Hash // of the subtrees at from and to, before it
 	by           reconcile.Author
 	entries      int           // the number of live entries that it affected, once it is done
+	seq          uint64        // of a peer's operation: the number to acknowledge
 	flushed      *index.Intent // of a peer's operation: its intent, if that is durable already
 }
 
@@ -222,36 +222,13 @@ func (r *Replica) relocateMarks(path, there string) {
 	r.problem(path, "", "")
 	r.relocateShelved(path, there)
 	r.reread.Move(path, there)
-	if r.at(path).is(deletePending) {
-		r.paths.unmark(path, deletePending)
-		r.paths.mark(there, deletePending)
-	}
-	if r.at(path).is(mtimeDue) {
-		r.paths.unmark(path, mtimeDue)
-		r.paths.mark(there, mtimeDue)
-	}
-	if r.at(path).is(leftBehind) {
-		r.paths.unmark(path, leftBehind)
-		r.paths.mark(there, leftBehind)
+	for _, f := range [...]fact{deletePending, mtimeDue, leftBehind} {
+		if r.at(path).is(f) {
+			r.paths.unmark(path, f)
+			r.paths.mark(there, f)
+		}
 	}
 	r.bases.Moved(path, there)
-}
-
-// handleMove applies a peer's move with one rename(2).
-func (r *Replica) handleMove(p *peer, m *syncproto.Move) error {
-	if err := errors.Join(folder.Allowed(m.From), folder.Allowed(m.To)); err != nil {
-		return err
-	}
-	op := treeOpOf(p, m)
-	op.flushed = r.flushedTreeOp
-	if !r.derivable(op) || !r.move(op) {
-		r.sessions.Send(p, &syncproto.Expand{Seq: m.Seq})
-		return nil
-	}
-	r.auditTreeOp(op, p)
-	r.announceTreeOp(op, p)
-	p.Ack(m.Seq)
-	return nil
 }
 
 // author returns the author of an operation that p has sent.

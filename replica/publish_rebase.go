@@ -270,44 +270,35 @@ func (r *Replica) tendRebases() {
 
 // publishRebased publishes the result of a change's rebase. It returns false if the change is to be published as it is.
 func (r *Replica) publishRebased(c *change, by reconcile.Author) bool {
-	b := r.at(c.path).rebase
-	if b != nil && b.c != c {
-		b = nil
-	}
-	if b == nil && c.cause != reconcile.LockedMerge {
+	b, lockedMerge := r.at(c.path).rebase, c.cause == reconcile.LockedMerge
+	rebased := b != nil && b.c == c
+	if !rebased && !lockedMerge {
 		return false
 	}
-	if b == nil || b.outcome == reconcile.AsFound || by.Token == (merkle.Token{}) {
-		r.endRebase(c.path)
-		if c.cause == reconcile.LockedMerge {
-			r.endLockedMerge(c)
+	if rebased && b.outcome != reconcile.AsFound && by.Token != (merkle.Token{}) {
+		err := r.putRebased(b, by)
+		switch {
+		case errors.Is(err, errBusy):
+			if b.in.busy.IsZero() {
+				b.in.busy = time.Now()
+			}
+			if b.made != nil {
+				b.made.busy = b.in.busy
+			}
+			r.paths.setChange(c.path, c)
+			r.loop.WakeIn(rebaseAgain)
+			return true
+		case err == nil, errors.Is(err, errChangedHere): // a new state becomes a separate change
+			r.endRebase(c.path)
+			return true
 		}
-		return c.cause == reconcile.LockedMerge
-	}
-	err := r.putRebased(b, by)
-	switch {
-	case err == nil:
-		r.endRebase(c.path)
-	case errors.Is(err, errBusy):
-		if b.in.busy.IsZero() {
-			b.in.busy = time.Now()
-		}
-		if b.made != nil {
-			b.made.busy = b.in.busy
-		}
-		r.paths.setChange(c.path, c)
-		r.loop.WakeIn(rebaseAgain)
-	case errors.Is(err, errChangedHere): // the new state becomes a separate change
-		r.endRebase(c.path)
-	default:
 		r.log.Warn("cannot write the merged file: both versions are kept", "path", c.path, "cause", err)
-		r.endRebase(c.path)
-		if c.cause == reconcile.LockedMerge {
-			r.endLockedMerge(c)
-		}
-		return c.cause == reconcile.LockedMerge
 	}
-	return true
+	r.endRebase(c.path)
+	if lockedMerge {
+		r.endLockedMerge(c)
+	}
+	return lockedMerge
 }
 
 // putRebased writes the outcome of a rebase to the disk and the tree.
@@ -325,30 +316,24 @@ func (r *Replica) putRebased(b *rebase, by reconcile.Author) error {
 	if b.outcome != reconcile.Merged {
 		e = markReplaced(r, c, e, mine)
 	}
+	var err error
 	switch b.outcome {
 	case reconcile.Beside:
-		plan := reconcile.Plan{Copy: in.theirs, CopyPath: b.plan.CopyPath}
-		if err := r.applyCopyOfTheirs(in, plan); err != nil {
-			return err
+		if err = r.applyCopyOfTheirs(in, reconcile.Plan{Copy: in.theirs, CopyPath: b.plan.CopyPath}); err == nil {
+			r.recordAsFound(c)
 		}
-		r.recordAsFound(c)
 	case reconcile.OnTop, reconcile.Redressed:
-		if err := r.putMetadataOver(b, e); err != nil {
-			return err
-		}
+		err = r.putMetadataOver(b, e)
 	case reconcile.Merged:
 		b.made.theirs = e
-		if err := r.put(&putting{in: b.made, entry: e, over: c}); err != nil {
-			return err
-		}
+		err = r.put(&putting{in: b.made, entry: e, over: c})
 	case reconcile.Theirs, reconcile.TheirContent:
-		var err error
-		if e, err = r.putTheirs(b, mine, by); err != nil {
-			return err
-		}
+		e, err = r.putTheirs(b, mine, by)
 	}
-	r.enterRebased(b, e, mine, by)
-	return nil
+	if err == nil {
+		r.enterRebased(b, e, mine, by)
+	}
+	return err
 }
 
 // recordAsFound records the file of a change as it was found.

@@ -10,7 +10,6 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/syncproto"
 )
 
 // minRemoval is the least number of deletions that are announced as one operation.
@@ -63,38 +62,15 @@ func (r *Replica) deletionsBelow(dir string, gone map[string]*change) []*change 
 	return parts
 }
 
-// handleRemoveAll applies a peer's recursive deletion in one step, or else queues a deletion for each path.
-func (r *Replica) handleRemoveAll(p *peer, m *syncproto.RemoveAll) error {
-	if err := folder.Allowed(m.Path); err != nil {
-		return err
+// enqueueDeletions queues a deletion for each path of a peer's recursive deletion.
+func (r *Replica) enqueueDeletions(p *peer, op *treeOp) {
+	doomed := livePaths(r.tree, op.from)
+	shared := []ack{{to: p, seq: op.seq, left: new(len(doomed))}}
+	for _, d := range doomed {
+		e := r.partDeleted(d.synced, op.by)
+		p.NoteVersion(d.path, e)
+		r.enqueue(&incoming{path: d.path, theirs: e, from: []*peer{p}, acks: shared})
 	}
-	op := treeOpOf(p, m)
-	op.flushed = r.flushedTreeOp
-	if !r.derivable(op) {
-		r.sessions.Send(p, &syncproto.Expand{Seq: m.Seq})
-		return nil
-	}
-	if r.removeWhole(op) {
-		r.auditTreeOp(op, p)
-		r.announceTreeOp(op, p)
-		p.Ack(m.Seq)
-		return nil
-	}
-	left := 0
-	shared := []ack{{to: p, seq: m.Seq, left: &left}}
-	doomed := []string{op.from}
-	for path, e := range r.tree.All(op.from) {
-		if e.Live() {
-			doomed = append(doomed, path)
-		}
-	}
-	left = len(doomed)
-	for _, path := range doomed {
-		e := r.partDeleted(r.tree.Get(path), op.by)
-		p.NoteVersion(path, e)
-		r.enqueue(&incoming{path: path, theirs: e, from: []*peer{p}, acks: shared})
-	}
-	return nil
 }
 
 // partDeleted returns the tombstone that a move or a recursive deletion leaves for e.
@@ -262,14 +238,20 @@ type deleted struct {
 	synced *merkle.Entry
 }
 
-// plainlyGone returns the live paths of a subtree if a user has deleted them all and nothing else is pending, or nil.
-func (r *Replica) plainlyGone(dir string) []deleted {
-	gone := []deleted{{dir, r.tree.Get(dir)}}
-	for path, e := range r.tree.All(dir) {
+// livePaths returns what the deletion of a directory deletes: itself, and the live paths below it.
+func livePaths(tree *merkle.Tree, dir string) []deleted {
+	all := []deleted{{dir, tree.Get(dir)}}
+	for path, e := range tree.All(dir) {
 		if e.Live() {
-			gone = append(gone, deleted{path, e})
+			all = append(all, deleted{path, e})
 		}
 	}
+	return all
+}
+
+// plainlyGone returns the live paths of a subtree if a user has deleted them all and nothing else is pending, or nil.
+func (r *Replica) plainlyGone(dir string) []deleted {
+	gone := livePaths(r.tree, dir)
 	for _, g := range gone {
 		if c := r.at(g.path).change; !r.isOnlyChanged(g.path) || c.attrs != nil || c.cause != reconcile.Edited || c.together ||
 			!g.synced.Live() || !c.judged && !g.synced.IsDir() {

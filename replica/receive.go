@@ -220,12 +220,7 @@ func (r *Replica) fetchFirst(path string, data []byte) {
 // syncedVersion returns the synced version of a path as an incoming one, to be put on disk.
 func (r *Replica) syncedVersion(path string) *incoming {
 	e := r.tree.Get(path)
-	blocks, err := r.catalog.BlockList(path)
-	// the list is damaged, or of an earlier version: a peer is asked for it
-	if err != nil || blocks.Root() != e.Content {
-		blocks = nil
-	}
-	return &incoming{path: path, theirs: e, blocks: blocks, own: true, came: time.Now()}
+	return &incoming{path: path, theirs: e, blocks: r.catalog.BlocksOf(path, e.Content), own: true, came: time.Now()}
 }
 
 // withdraw cancels putting the synced version of a path on disk.

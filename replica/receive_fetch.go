@@ -67,9 +67,7 @@ func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*tr
 	e := in.theirs
 	same := cmp.Or(r.sameContent(e), in.kept)
 	if same != "" && job.Blocks == nil {
-		if list, err := r.catalog.BlockList(same); err == nil && list.Root() == e.Content {
-			job.Blocks = list
-		}
+		job.Blocks = r.catalog.BlocksOf(same, e.Content)
 	}
 	if len(job.Blocks) == 1 && same == "" {
 		return peers[0].Source, nil
@@ -120,7 +118,7 @@ func (r *Replica) sources(in *incoming) []*peer {
 	}
 	nodes := merkle.SortedNodes(r.peers) // another may have it by now; a different one at each try
 	slices.SortStableFunc(nodes, func(a, b merkle.NodeID) int {
-		return cmp.Or(r.lazyLast(a, b), indirectLast(r.peers[a], r.peers[b]))
+		return cmp.Or(r.lazyLast(a, b), trueLast(r.peers[a].Indirect, r.peers[b].Indirect))
 	})
 	return []*peer{r.peers[nodes[in.tries%len(nodes)]]}
 }
@@ -392,12 +390,12 @@ func nearFirst(from []*peer) []*peer {
 	return near
 }
 
-// indirectLast orders direct peers before indirect ones.
-func indirectLast(p, q *peer) int {
+// trueLast orders false before true.
+func trueLast(a, b bool) int {
 	switch {
-	case p.Indirect == q.Indirect:
+	case a == b:
 		return 0
-	case p.Indirect:
+	case a:
 		return 1
 	}
 	return -1

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"resonate/folder"
@@ -34,7 +35,7 @@ type queuedTreeOp struct {
 
 // deliver hands a message to the loop. It returns when that is taken in, or queued as an operation.
 func (q *treeOpQueue) deliver(ctx context.Context, r *Replica, p *peer, m syncproto.Message) (err error) {
-	op := treeOpOf(p, m)
+	op, _ := treeOpOf(p, m) // handleTreeOp reports an invalid one
 	if q.last != nil && (op == nil || q.unawaited == maxTreeOps) {
 		select {
 		case <-q.last:
@@ -59,16 +60,36 @@ func (q *treeOpQueue) deliver(ctx context.Context, r *Replica, p *peer, m syncpr
 }
 
 // treeOpOf returns the operation in a message, or nil if it has no valid one.
-func treeOpOf(p *peer, m syncproto.Message) *treeOp {
+func treeOpOf(p *peer, m syncproto.Message) (op *treeOp, err error) {
 	switch m := m.(type) {
 	case *syncproto.Move:
-		if folder.Allowed(m.From) == nil && folder.Allowed(m.To) == nil {
-			return &treeOp{from: m.From, to: m.To, state: m.State, stood: m.Stood, by: author(p, m.Author, m.Stamp, m.Token)}
+		if err = errors.Join(folder.Allowed(m.From), folder.Allowed(m.To)); err == nil {
+			op = &treeOp{seq: m.Seq, from: m.From, to: m.To, state: m.State, stood: m.Stood, by: author(p, m.Author, m.Stamp, m.Token)}
 		}
 	case *syncproto.RemoveAll:
-		if folder.Allowed(m.Path) == nil {
-			return &treeOp{from: m.Path, state: m.State, by: author(p, m.Author, m.Stamp, m.Token)}
+		if err = folder.Allowed(m.Path); err == nil {
+			op = &treeOp{seq: m.Seq, from: m.Path, state: m.State, by: author(p, m.Author, m.Stamp, m.Token)}
 		}
+	}
+	return op, err
+}
+
+// handleTreeOp applies a peer's move or recursive deletion with one rename(2), or else path by path.
+func (r *Replica) handleTreeOp(p *peer, m syncproto.Message) error {
+	op, err := treeOpOf(p, m)
+	if err != nil {
+		return err
+	}
+	op.flushed = r.flushedTreeOp
+	switch {
+	case !r.derivable(op), op.to != "" && !r.move(op):
+		r.sessions.Send(p, &syncproto.Expand{Seq: op.seq})
+	case op.to == "" && !r.removeWhole(op):
+		r.enqueueDeletions(p, op)
+	default:
+		r.auditTreeOp(op, p)
+		r.announceTreeOp(op, p)
+		p.Ack(op.seq)
 	}
 	return nil
 }

@@ -133,10 +133,8 @@ func (h sessionHost) Handle(p *peer, m syncproto.Message) error {
 	switch m := m.(type) {
 	case *syncproto.Announcements:
 		return r.handleAnnouncements(p, m)
-	case *syncproto.Move:
-		return r.handleMove(p, m)
-	case *syncproto.RemoveAll:
-		return r.handleRemoveAll(p, m)
+	case *syncproto.Move, *syncproto.RemoveAll:
+		return r.handleTreeOp(p, m)
 	case *syncproto.Offer:
 		return r.handleOffer(p, m)
 	case *syncproto.Batch:

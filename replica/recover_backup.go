@@ -49,10 +49,7 @@ func (g *backupGuard) takes(c *change) bool {
 	r.paths.setChange(c.path, nil)
 	switch verdict {
 	case oldcopy.RepairMetadata: // a record that differs from its entry gets the synced metadata again
-		if c.keepBlocks {
-			c.blocks = r.catalog.EnsureRecord(c.path).Blocks()
-		}
-		r.setDisk(c.path, c.disk, c.blocks)
+		r.recordAsFound(c)
 	case oldcopy.Forgotten:
 		r.holdChange(c, heldLocal, time.Now()).cause = oldStateCause
 	default:

@@ -50,21 +50,26 @@ func (r *Replica) missing(path string, scan bool) {
 
 // foundGoneIn finds the known paths in a directory that are gone. New ones have their own events.
 func (r *Replica) foundGoneIn(dir string) {
-	there := make(map[string]bool) // a stat of each name would cost three system calls
-	if entries, err := r.root.ReadDir(cmp.Or(dir, ".")); err == nil {
-		for _, e := range entries {
-			there[e.Name] = true
-		}
-	}
-	for name := range r.tree.Children(dir) {
-		path := merkle.Join(dir, name)
-		if there[name] || r.catalog.CurrentDisk(path).Kind == 0 {
-			continue
-		}
+	entries, _ := r.root.ReadDir(cmp.Or(dir, ".")) // a stat of each name would cost three system calls
+	for _, path := range unlisted(r, dir, entries) {
 		if _, err := r.root.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 			r.foundMissing(path, false)
 		}
 	}
+}
+
+// unlisted returns the recorded paths in a directory that are not among its entries.
+func unlisted(r *Replica, dir string, entries []beneath.Entry) (paths []string) {
+	there := make(map[string]bool, len(entries))
+	for _, e := range entries {
+		there[e.Name] = true
+	}
+	for name := range r.tree.Children(dir) {
+		if path := merkle.Join(dir, name); !there[name] && r.catalog.CurrentDisk(path).Kind != 0 {
+			paths = append(paths, path)
+		}
+	}
+	return paths
 }
 
 // lostDirs remembers which directories are gone, so that a removed tree costs one stat, not one for each file.

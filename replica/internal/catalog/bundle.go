@@ -47,3 +47,11 @@ func (cat *Catalog) BlockList(path string) (merkle.BlockList, error) {
 	}
 	return cat.index.Blocks(path)
 }
+
+// BlocksOf is BlockList for a given content. It returns nil if the list is damaged, or that of another content.
+func (cat *Catalog) BlocksOf(path string, content merkle.Hash) merkle.BlockList {
+	if list, err := cat.BlockList(path); err == nil && list.Root() == content {
+		return list
+	}
+	return nil
+}

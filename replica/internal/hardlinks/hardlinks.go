@@ -48,23 +48,29 @@ func (x *Index) OtherNames(path string) []string {
 
 // Add notes that e, of path, is one name of a file that has several.
 func (n Names) Add(path string, e *merkle.Entry) {
-	if e == nil || e.Link.IsZero() {
-		return
+	if e != nil && !e.Link.IsZero() {
+		add(n, e.Link, path)
 	}
-	if n[e.Link] == nil {
-		n[e.Link] = make(map[string]bool)
-	}
-	n[e.Link][path] = true
 }
 
 // Remove is the reverse of Add.
 func (n Names) Remove(path string, e *merkle.Entry) {
-	if e == nil || e.Link.IsZero() {
-		return
+	if e != nil {
+		remove(n, e.Link, path)
 	}
-	delete(n[e.Link], path)
-	if len(n[e.Link]) == 0 {
-		delete(n, e.Link)
+}
+
+func add[K comparable](sets map[K]map[string]bool, key K, path string) {
+	if sets[key] == nil {
+		sets[key] = make(map[string]bool)
+	}
+	sets[key][path] = true
+}
+
+// remove leaves no empty set behind.
+func remove[K comparable](sets map[K]map[string]bool, key K, path string) {
+	if delete(sets[key], path); len(sets[key]) == 0 {
+		delete(sets, key)
 	}
 }
 
@@ -76,13 +82,10 @@ func (x *Index) Siblings(path string) (out []string) {
 	}
 	for q := range x.Synced[mine.Link] {
 		if e := x.tree.Get(q); e == nil || e.Link != mine.Link {
-			delete(x.Synced[mine.Link], q)
+			x.Synced.Remove(q, mine)
 		} else if d := x.catalog.CurrentDisk(q); q != path && d.Kind == merkle.File && d.Inode == inode {
 			out = append(out, q)
 		}
-	}
-	if len(x.Synced[mine.Link]) == 0 {
-		delete(x.Synced, mine.Link)
 	}
 	slices.Sort(out)
 	return out
@@ -90,13 +93,9 @@ func (x *Index) Siblings(path string) (out []string) {
 
 // NoteInode notes that path, whose entry is e, is recorded at an inode that other names may share.
 func (x *Index) NoteInode(inode uint64, path string, e *merkle.Entry) {
-	if e.Link.IsZero() {
-		return
+	if !e.Link.IsZero() {
+		add(x.inodes, inode, path)
 	}
-	if x.inodes[inode] == nil {
-		x.inodes[inode] = make(map[string]bool)
-	}
-	x.inodes[inode][path] = true
 }
 
 // Strangers returns the paths that share an inode with path here, but have another link ID.
@@ -113,13 +112,10 @@ func (x *Index) Strangers(path string) (out []string) {
 		e, d := x.tree.Get(q), x.catalog.CurrentDisk(q)
 		switch {
 		case d.Kind != merkle.File || d.Inode != inode:
-			delete(x.inodes[inode], q)
+			remove(x.inodes, inode, q)
 		case q != path && e.Live() && e.Link != mine.Link:
 			out = append(out, q)
 		}
-	}
-	if len(x.inodes[inode]) == 0 {
-		delete(x.inodes, inode)
 	}
 	return out
 }
