@@ -133,13 +133,6 @@ func (a *outbox) Announce(path string, inline bool) {
 	a.push(outgoing{path: path})
 }
 
-// announceOperation queues an operation to be announced as a whole.
-func (a *outbox) announceOperation(op *Operation) {
-	if !a.SendOnly {
-		a.push(outgoing{op: op})
-	}
-}
-
 // QueuePassed queues the answer to a peer's barrier, behind all that is queued now. It drops the answer if very many
 // are queued already: the peer would give up long before it arrives.
 func (a *outbox) QueuePassed(id uint64) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"resonate/folder"
@@ -63,16 +64,17 @@ func (s *Manager) Handle(p *Peer, m syncproto.Message) error {
 		err = s.handleAskEntries(p, m.Paths)
 	case *syncproto.AskSubtrees:
 		// so that one message costs no more than one walk through the tree
-		err = s.eachAllowed(folder.Outermost(m.Paths), func(top string) { s.announceSubtree(p, top) })
+		err = eachAllowed(folder.Outermost(m.Paths), func(top string) { s.announceSubtree(p, top) })
 		s.Pump(p)
 	case *syncproto.Expand:
 		s.expand(p, m.Seq)
 	case *syncproto.Audience:
-		p.handleAudience(m)
+		p.audience = slices.SortedFunc(slices.Values(m.Nodes), compareIDs)
 	case *syncproto.Members:
 		err = s.handleMembers(p, m)
 	case *syncproto.Site:
-		s.handleSite(p, m)
+		p.Rank = *m
+		s.reelect()
 	case *syncproto.Bye:
 		return &ByeError{m.Reason}
 	case *syncproto.Unknown:
@@ -86,7 +88,7 @@ func (s *Manager) Handle(p *Peer, m syncproto.Message) error {
 	return nil
 }
 
-func (s *Manager) eachAllowed(paths []string, do func(string)) error {
+func eachAllowed(paths []string, do func(string)) error {
 	for _, path := range paths {
 		if err := folder.Allowed(path); err != nil {
 			return err
@@ -100,7 +102,7 @@ func (s *Manager) eachAllowed(paths []string, do func(string)) error {
 // file.
 func (s *Manager) handleAskEntries(p *Peer, paths []string) error {
 	var gone []string
-	err := s.eachAllowed(paths, func(path string) {
+	err := eachAllowed(paths, func(path string) {
 		if s.tree.Get(path).Live() {
 			s.Reannounce(p, path, false)
 		} else {
@@ -192,7 +194,7 @@ func withoutTops(entries, subtrees []string) []string {
 // nothing else is left.
 func (s *Manager) EndTurn(now time.Time) {
 	s.spreadMembers(now)
-	parts := s.newRootParts()
+	parts := rootParts{sync.OnceValue(s.Knowledge), sync.OnceValue(s.agreement)}
 	reading := s.work.Reading()
 	for _, p := range s.peers {
 		if m := p.sent.Update(now, p.Owes() || reading && !p.SendOnly, func() progress.Count { return s.leftFor(p) }); m != nil {

@@ -35,7 +35,7 @@ func (s *Manager) updateAudience() {
 	if len(s.peers) <= fewPeers && s.audience == nil {
 		return
 	}
-	nodes := slices.DeleteFunc(sortedNodes(s.peers), func(id merkle.NodeID) bool {
+	nodes := slices.DeleteFunc(merkle.SortedNodes(s.peers), func(id merkle.NodeID) bool {
 		return s.peers[id].Indirect || s.peers[id].SendOnly
 	})
 	nodes = nodes[:min(len(nodes), syncproto.MaxAudience)]
@@ -51,10 +51,6 @@ func (s *Manager) sendAudience(p *Peer) {
 		p.sentAudience = s.audience
 		p.transmit(s.audience)
 	}
-}
-
-func (p *Peer) handleAudience(m *syncproto.Audience) {
-	p.audience = slices.SortedFunc(slices.Values(m.Nodes), compareIDs)
 }
 
 // reaches reports whether p announces its changes to another peer. p may be nil.
@@ -85,11 +81,6 @@ func (s *Manager) Announce(path string, from *Peer) {
 	s.forward(from, func(p *Peer) { p.Announce(path, true) })
 }
 
-// deferredFor returns how much longer the deferred announcements for a peer wait.
-func (p *Peer) deferredFor(now time.Time) time.Duration {
-	return min(deferFor-now.Sub(p.deferredAt), deferMost-now.Sub(p.heldSince))
-}
-
 // Announcements are held back while other nodes are expected to bring a peer the same changes: all announcements for an
 // indirect peer (sites.go), and deferred ones for any peer.
 
@@ -106,7 +97,7 @@ func (s *Manager) heldBack(p *Peer, now time.Time) bool {
 	}
 	wait := announceAfter + time.Duration(len(p.out))*time.Millisecond - now.Sub(p.heldSince)
 	if !p.Indirect {
-		wait = p.deferredFor(now)
+		wait = min(deferFor-now.Sub(p.deferredAt), deferMost-now.Sub(p.heldSince))
 	}
 	if p.flushing = p.flushing || p.queuedPassed > 0 || p.inBatch || wait <= 0; !p.flushing {
 		s.loop.WakeIn(wait)

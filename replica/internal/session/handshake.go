@@ -30,16 +30,9 @@ func (s *Manager) handshake(ctx context.Context, p *Peer) (_ *syncproto.Hello, e
 	if err != nil {
 		return nil, err
 	}
-	if err := p.conn.Send(mine); err != nil {
-		return nil, err
-	}
-	m, err := p.conn.Receive()
+	theirs, err := exchange(p, mine, "hello")
 	if err != nil {
-		return nil, p.handshakeError(err)
-	}
-	theirs, ok := m.(*syncproto.Hello)
-	if !ok {
-		return nil, p.handshakeError(unexpected(m, "hello"))
+		return nil, err
 	}
 	if err := s.checkHello(p, theirs); err != nil {
 		return nil, err
@@ -47,19 +40,22 @@ func (s *Manager) handshake(ctx context.Context, p *Peer) (_ *syncproto.Hello, e
 	return theirs, s.negotiateFolder(ctx, p, mine, theirs)
 }
 
-// handshakeError marks an error during the handshake as a protocol violation, if it is one.
-func (p *Peer) handshakeError(err error) error {
-	if malformed(err) {
-		return &protocolError{p.ID.Short(), err}
+// exchange sends a message of the handshake, and returns the peer's, which must be of the same kind.
+func exchange[M syncproto.Message](p *Peer, mine M, kind string) (none M, _ error) {
+	if err := p.conn.Send(mine); err != nil {
+		return none, err
 	}
-	return err
-}
-
-func unexpected(m syncproto.Message, wanted string) error {
-	if bye, ok := m.(*syncproto.Bye); ok {
-		return &ByeError{bye.Reason}
+	m, err := p.receive()
+	if err != nil {
+		return none, err
 	}
-	return fmt.Errorf("%T instead of %s: %w", m, wanted, merkle.ErrFormat)
+	switch m := m.(type) {
+	case M:
+		return m, nil
+	case *syncproto.Bye:
+		return none, &ByeError{m.Reason}
+	}
+	return none, &protocolError{p.ID.Short(), fmt.Errorf("%T instead of %s: %w", m, kind, merkle.ErrFormat)}
 }
 
 func (s *Manager) hello(p *Peer) *syncproto.Hello {
@@ -107,16 +103,9 @@ func (s *Manager) negotiateFolder(ctx context.Context, p *Peer, mine, theirs *sy
 			s.adopting = nil
 		}
 	})
-	if err := p.conn.Send(&syncproto.Accept{Folder: syncproto.FolderID(id)}); err != nil {
-		return err
-	}
-	m, err := p.conn.Receive()
+	accept, err := exchange(p, &syncproto.Accept{Folder: syncproto.FolderID(id)}, "accept")
 	if err != nil {
-		return p.handshakeError(err)
-	}
-	accept, ok := m.(*syncproto.Accept)
-	if !ok {
-		return p.handshakeError(unexpected(m, "accept"))
+		return err
 	}
 	if reconcile.FolderID(accept.Folder) != id {
 		return errRetry

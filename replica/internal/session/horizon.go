@@ -31,7 +31,7 @@ func (s *Manager) HasAllOfMembers() bool {
 // known returns what every member is known to have seen.
 func (s *Manager) known() []syncproto.Known {
 	out := []syncproto.Known{{Node: s.self, Seen: s.catalog.SeenDurably()}}
-	for _, n := range sortedNodes(s.members) {
+	for _, n := range merkle.SortedNodes(s.members) {
 		if n != s.self {
 			out = append(out, syncproto.Known{Node: n, Seen: s.members[n]})
 		}

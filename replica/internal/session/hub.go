@@ -101,7 +101,7 @@ type agreement struct {
 func (s *Manager) agreement() agreement {
 	a, state := agreement{complete: true}, s.tree.Root().State
 	var b []byte
-	for _, id := range sortedNodes(s.peers) {
+	for _, id := range merkle.SortedNodes(s.peers) {
 		switch p := s.peers[id]; {
 		case p.hub != s.self:
 		case p.Root != state:

@@ -2,6 +2,7 @@ package session
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -134,8 +135,7 @@ func (s *Manager) saveMembers() {
 
 // reportForgotten reports a problem if this node is forgotten.
 func (s *Manager) reportForgotten() {
-	var e *ForgottenError
-	if errors.As(forgottenIn(s.cluster, members.ID(s.self)), &e) {
+	if e, ok := errors.AsType[*ForgottenError](forgottenIn(s.cluster, members.ID(s.self))); ok {
 		s.host.Problem(folder.StateDir, "this node was forgotten by "+e.By+": local changes are no longer synced", "to rejoin, stop the daemon and join again with -fresh")
 	}
 }
@@ -160,12 +160,7 @@ func (s *Manager) closeForgotten() {
 
 // Refuses returns why a node gets no session: it is forgotten, or this node is. Any goroutine may call it.
 func (s *Manager) Refuses(id merkle.NodeID) error {
-	for _, who := range []merkle.NodeID{s.self, id} {
-		if err := forgottenIn(s.cluster, members.ID(who)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(forgottenIn(s.cluster, members.ID(s.self)), forgottenIn(s.cluster, members.ID(id)))
 }
 
 func forgottenIn(set *members.Set, id members.ID) error {
@@ -178,17 +173,7 @@ func forgottenIn(set *members.Set, id members.ID) error {
 }
 
 // nameOf returns a member's name, or else its short ID.
-func nameOf(m members.Member) string {
-	if m.Name != "" {
-		return m.Name
-	}
-	return merkle.NodeID(m.ID).Short()
-}
-
-// sendMembers sends a peer the set of members.
-func (s *Manager) sendMembers(p *Peer) {
-	s.Send(p, &syncproto.Members{Set: s.cluster.Encode()})
-}
+func nameOf(m members.Member) string { return cmp.Or(m.Name, merkle.NodeID(m.ID).Short()) }
 
 // handleMembers merges a peer's set of members into this node's.
 func (s *Manager) handleMembers(p *Peer, m *syncproto.Members) error {
@@ -222,23 +207,20 @@ func (s *Manager) admit(p *Peer) {
 }
 
 // NameOf returns what a connected node, or this one, calls itself. It returns "" for others.
-func (m *Manager) NameOf(n merkle.NodeID) string {
-	if p := m.peers[n]; p != nil {
+func (s *Manager) NameOf(n merkle.NodeID) string {
+	if p := s.peers[n]; p != nil {
 		return p.Name
 	}
-	if n == m.self {
-		return Name(m.o.Folder)
+	if n == s.self {
+		return Name(s.folder)
 	}
 	return ""
 }
 
 // MemberName is NameOf that also knows the names of members that are not connected.
-func (m *Manager) MemberName(n merkle.NodeID) string {
-	if name := m.NameOf(n); name != "" {
-		return name
-	}
-	member, _ := m.Members().Member(members.ID(n))
-	return member.Name
+func (s *Manager) MemberName(n merkle.NodeID) string {
+	member, _ := s.cluster.Member(members.ID(n))
+	return cmp.Or(s.NameOf(n), member.Name)
 }
 
 // A witness is a member without files, which votes on locks. Its peers treat it as a send-only node (sendonly.go) that

@@ -18,7 +18,11 @@ type Operation struct {
 
 // AnnounceOperation queues an operation for all peers except the one that it came from.
 func (s *Manager) AnnounceOperation(op *Operation, from *Peer) {
-	s.forward(from, func(p *Peer) { p.announceOperation(op) })
+	s.forward(from, func(p *Peer) {
+		if !p.SendOnly {
+			p.push(outgoing{op: op})
+		}
+	})
 }
 
 func (o *Operation) message(seq uint64) syncproto.Message {

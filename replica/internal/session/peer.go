@@ -169,17 +169,21 @@ func (s *Manager) serve(ctx context.Context, p *Peer, hello *syncproto.Hello, de
 	stop := make(chan struct{})
 	// The loop starts them: once it has ended, Run waits for the workers and none may be added.
 	_ = s.loop.Do(context.WithoutCancel(ctx), func() { s.startPeerWorkers(ctx, p, stop) })
-	err := s.receive(ctx, p, deliver)
+	var err error
+	for err == nil { // deliver waits until a message is handled, so that a peer cannot fill the memory
+		var m syncproto.Message
+		if m, err = p.receive(); err == nil {
+			err = deliver(ctx, p, m)
+		}
+	}
 	close(stop)
 	left := p.Source.Close()
 	s.loop.Post(func() { s.leave(p, left, err) })
-	var lied *protocolError
-	if errors.As(err, &lied) {
+	if errors.As(err, new(*protocolError)) {
 		p.conn.Send(&syncproto.Bye{Reason: err.Error()})
 		return err
 	}
-	var forgotten *ForgottenError
-	if cause := context.Cause(ctx); errors.Is(cause, errRetry) || errors.As(cause, &forgotten) || errors.Is(cause, ErrPaused) {
+	if cause := context.Cause(ctx); errors.Is(cause, errRetry) || errors.As(cause, new(*ForgottenError)) || errors.Is(cause, ErrPaused) {
 		return cause
 	}
 	return nil
@@ -196,20 +200,13 @@ func (e *protocolError) Error() string {
 }
 func (e *protocolError) Unwrap() error { return e.err }
 
-// receive hands each message to the loop, and waits until it is handled, so that a peer cannot fill the memory.
-func (s *Manager) receive(ctx context.Context, p *Peer, deliver Deliver) error {
-	for {
-		m, err := p.conn.Receive()
-		if err != nil {
-			if malformed(err) {
-				err = &protocolError{p.ID.Short(), err}
-			}
-			return err
-		}
-		if err := deliver(ctx, p, m); err != nil {
-			return err
-		}
+// receive returns the peer's next message. A malformed one is a protocolError.
+func (p *Peer) receive() (syncproto.Message, error) {
+	m, err := p.conn.Receive()
+	if err != nil && (errors.Is(err, merkle.ErrFormat) || errors.As(err, new(*syncproto.TooLong))) {
+		err = &protocolError{p.ID.Short(), err}
 	}
+	return m, err
 }
 
 func (s *Manager) acceptStreams(ctx context.Context, p *Peer) {
@@ -240,12 +237,6 @@ func (c countingStream) Write(b []byte) (int, error) {
 	n, err := c.ReadWriter.Write(b)
 	c.sent.Add(int64(n))
 	return n, err
-}
-
-// malformed reports whether an error of a stream means that the peer has violated the protocol.
-func malformed(err error) bool {
-	var long *syncproto.TooLong
-	return errors.Is(err, merkle.ErrFormat) || errors.As(err, &long)
 }
 
 // A ByeError is what a peer said when it left.
@@ -283,7 +274,7 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 	s.updateAudience()
 	s.chooseHub()
 	s.admit(p)
-	s.sendMembers(p)
+	s.Send(p, &syncproto.Members{Set: s.cluster.Encode()})
 	s.sendRank(p)
 	s.reelect()
 	// This peer has not heard of the changes since the hello, and it may be long until all is quiet here.

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"sync"
 	"time"
 
 	"resonate/merkle"
@@ -29,10 +28,6 @@ type rootKey struct {
 type rootParts struct {
 	knowledge func() merkle.Hash
 	agreement func() agreement
-}
-
-func (s *Manager) newRootParts() rootParts {
-	return rootParts{sync.OnceValue(s.Knowledge), sync.OnceValue(s.agreement)}
 }
 
 // rootKeyFor sums up the Root that a peer would be sent now.
@@ -66,7 +61,7 @@ func (s *Manager) sendRoot(p *Peer, now time.Time, parts rootParts) {
 	}
 	rests := now.Sub(s.LastChange)
 	// more may come, and a root costs the hashes of all directories on the way
-	if wait := s.rootRest() - rests; wait > 0 {
+	if wait := max(rootDelay, s.work.BurstPause(s.changes)) - rests; wait > 0 {
 		s.loop.WakeIn(wait)
 		return
 	}
@@ -101,12 +96,6 @@ func (s *Manager) sendRoot(p *Peer, now time.Time, parts rootParts) {
 	}
 	s.Send(p, root)
 	s.compareLate(p, now)
-}
-
-// rootRest returns how long nothing must have changed before the root is sent. After many changes that is longer than a
-// mount gathers files, unless there is a waiter.
-func (s *Manager) rootRest() time.Duration {
-	return max(rootDelay, s.work.BurstPause(s.changes))
 }
 
 // rootMessage returns a Root message with the tree's root, and what each member has seen.

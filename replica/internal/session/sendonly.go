@@ -72,7 +72,7 @@ func (s *Manager) noteUntaken(p *Peer, found syncproto.Found) {
 // for the paths left out, since several peers may have the same ones.
 func (s *Manager) Untaken() (out []control.Untaken, more int) {
 	all, listed := 0, make(map[string]bool)
-	for _, id := range sortedNodes(s.peers) {
+	for _, id := range merkle.SortedNodes(s.peers) {
 		p := s.peers[id]
 		all = max(all, p.untaken.count)
 		for _, path := range p.untaken.paths {
@@ -119,8 +119,7 @@ func (s *Manager) catchUp(p *Peer) {
 		return
 	case p.caughtUp == p.Root || p.diff != nil || p.diffed.theirs != p.Root || p.askedSubtrees || len(p.lacking) > 0:
 		return
-	}
-	if s.work.Receiving(p) {
+	case s.work.Receiving(p):
 		return
 	}
 	p.caughtUp = p.Root

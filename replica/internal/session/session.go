@@ -26,8 +26,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"maps"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -188,8 +186,4 @@ func (s *Manager) Tend(now time.Time) {
 	for _, p := range s.peers {
 		p.checkClock(s.log, now)
 	}
-}
-
-func sortedNodes[V any](m map[merkle.NodeID]V) []merkle.NodeID {
-	return slices.SortedFunc(maps.Keys(m), func(a, b merkle.NodeID) int { return slices.Compare(a[:], b[:]) })
 }

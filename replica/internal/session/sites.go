@@ -52,7 +52,7 @@ type route struct {
 
 // outranks reports whether node a is a better speaker for a site than b.
 func outranks(a merkle.NodeID, s syncproto.Site, b merkle.NodeID, t syncproto.Site) bool {
-	return cmp.Or(better(s, t), slices.Compare(a[:], b[:])) > 0
+	return cmp.Or(better(s, t), compareIDs(a, b)) > 0
 }
 
 // better compares two nodes of a site by how well they are connected with the others.
@@ -94,12 +94,6 @@ func (s *Manager) sendRank(p *Peer) {
 		own := s.sites.rank
 		s.Send(p, &own)
 	}
-}
-
-// handleSite stores a peer's rank.
-func (s *Manager) handleSite(p *Peer, site *syncproto.Site) {
-	p.Rank = *site
-	s.reelect()
 }
 
 // rankNow finds out how well this node is connected with other sites.
@@ -225,7 +219,7 @@ func (s *Manager) Sites() []control.Site {
 		}
 	}
 	add(s.o.Site, s.self, s.sites.rank.Speaks)
-	for _, id := range sortedNodes(s.peers) {
+	for _, id := range merkle.SortedNodes(s.peers) {
 		if p := s.peers[id]; p.Site != "" {
 			add(p.Site, id, p.Rank.Speaks)
 		}

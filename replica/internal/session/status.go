@@ -115,7 +115,7 @@ func (s *Manager) leftFor(p *Peer) (c progress.Count) {
 
 // Progress returns the progress of what is sent to each peer, in the order of their IDs.
 func (s *Manager) Progress() (peers []*progress.Outgoing) {
-	for _, id := range sortedNodes(s.peers) {
+	for _, id := range merkle.SortedNodes(s.peers) {
 		peers = append(peers, &s.peers[id].sent)
 	}
 	return peers
