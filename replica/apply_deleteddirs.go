@@ -63,20 +63,12 @@ type deleteBarrier struct {
 // directory may take a while to announce what became of its contents.
 func (r *Replica) passedBarrier(now time.Time) bool {
 	s := &r.dirBarrier
-	if s.barrier.Passed() && !(s.asked.After(r.sessions.LastChange) && r.allAnswered(s.barrier)) {
+	// Passed is not enough: it is also true after a timeout.
+	silent := func(id merkle.NodeID) bool { return s.barrier == nil || !slices.Contains(s.barrier.Answered(), id) }
+	if s.barrier.Passed() && (!s.asked.After(r.sessions.LastChange) || anyKey(r.peers, silent)) {
 		s.asked, s.barrier = now, r.barriers.AskAll(locking.Scope{})
 	}
 	return s.barrier.Passed()
-}
-
-// allAnswered reports whether all peers have answered b. Passed is not enough: it is also true after a timeout.
-func (r *Replica) allAnswered(b *barriers.Barrier) bool {
-	for id := range r.peers {
-		if b == nil || !slices.Contains(b.Answered(), id) {
-			return false
-		}
-	}
-	return true
 }
 
 // moreToCome reports whether peers may still announce something that clears the way for a version. What one peer did in
@@ -174,7 +166,7 @@ func (r *Replica) announceDeletedDir(dir string) {
 // removeEmptied removes directories that a peer deleted as soon as their last live entry is gone. It runs before the
 // acknowledgement: a user who waits for the deletion looks then, and under load finishDirs runs late.
 func (r *Replica) removeEmptied(dir string) {
-	for (r.at(dir).is(deletePending) || r.at(dir).is(deleterAway)) && !r.tree.Get(dir).Live() && !r.at(dir).is(unpublished) && !r.hasLive(dir) {
+	for r.at(dir).is(deletePending|deleterAway) && !r.tree.Get(dir).Live() && !r.at(dir).is(unpublished) && !r.hasLive(dir) {
 		switch {
 		case r.catalog.CurrentDisk(dir).Kind == merkle.Dir:
 			if r.removeDir(dir) != nil {
@@ -196,15 +188,10 @@ func (r *Replica) removeEmptied(dir string) {
 
 // finishDeletesBelow finishes the pending deletions below dir, so that dir itself can be removed.
 func (r *Replica) finishDeletesBelow(dir string) {
-	var below []string
-	for path := range r.paths.with(deletePending) {
+	for _, path := range slices.Backward(r.paths.sorted(deletePending)) {
 		if strings.HasPrefix(path, dir+"/") {
-			below = append(below, path)
+			r.finishDelete(path)
 		}
-	}
-	slices.Sort(below)
-	for _, path := range slices.Backward(below) {
-		r.finishDelete(path)
 	}
 }
 

@@ -76,14 +76,6 @@ func (r *Replica) reportShelved(at string, o *shelf.NameConflict) {
 	r.reportPartial(o.Path, cause, shelf.Remedy)
 }
 
-// clearShelved notes that a path is not shelved any more: it is on disk now, or deleted.
-func (r *Replica) clearShelved(path string) {
-	if r.at(path).is(shelvedName) {
-		r.paths.unmark(path, shelvedName)
-		r.shelf.Changed()
-	}
-}
-
 // noteVacated notes that a path is free, or is now a synced directory. Shelved entries that it blocked are retried.
 func (r *Replica) noteVacated(path string) {
 	if r.paths.count(shelvedName) > 0 {
@@ -132,16 +124,6 @@ func (r *Replica) scanGoneNames(dir string) {
 	}
 }
 
-// relocateShelved follows a move. It retries a shelved entry that has moved, and those that clashed with path.
-func (r *Replica) relocateShelved(path, there string) {
-	r.noteVacated(path)
-	if r.isShelved(path) {
-		r.dropDisk(path)
-		r.paths.mark(there, leavingShelf)
-		r.loop.WakeIn(0)
-	}
-}
-
 // retryShelved queues the shelved entries whose obstacle may be gone.
 func (r *Replica) retryShelved() {
 	if r.paths.count(vacated) > 0 {
@@ -177,10 +159,12 @@ func retryClashing(r *Replica, in *incoming) {
 
 // reportRefused reports once which attributes of a path this disk cannot store, or clears that report.
 func (r *Replica) reportRefused(path string, d index.Disk) {
-	if !metadata.IsShelved(d) {
-		r.clearShelved(path)
-	} else if d.Kind == 0 {
+	switch shelved := metadata.IsShelved(d); {
+	case shelved && d.Kind == 0:
 		return // reportShelved reports it, with the cause
+	case !shelved && r.at(path).is(shelvedName): // it is on disk now, or deleted
+		r.paths.unmark(path, shelvedName)
+		r.shelf.Changed()
 	}
 	if cause, remedy := metadata.Problem(d); cause != "" {
 		r.reportPartial(path, cause, remedy)

@@ -50,12 +50,11 @@ func (b *stagedDir) toFlush() (paths []string) {
 
 // commitStaged renames b into place and adds it to the tree. If anything has interfered, it dissolves b.
 func (r *Replica) commitStaged(b *stagedDir) {
-	err := b.err
-	if err == nil {
-		err = r.putStaged(b)
+	if b.err == nil {
+		b.err = r.putStaged(b)
 	}
-	if err != nil {
-		r.log.Debug("cannot apply the directory in one step", "path", b.top, "cause", err)
+	if b.err != nil {
+		r.log.Debug("cannot apply the directory in one step", "path", b.top, "cause", b.err)
 		r.dismantleStaged(b)
 		r.dissolveStaged(b)
 		return
@@ -222,7 +221,7 @@ func (r *Replica) dismantleStaged(b *stagedDir) {
 		err := r.inWritable(w.temp, func() error { return r.root.Move("build.apart", w.temp, temp) })
 		if err == nil {
 			w.in.temp, w.in.disk, w.in.fetched = temp, w.disk, w.blocks
-		} else if w.in.temp != "" {
+		} else {
 			w.in.temp = "" // it was moved into b, and is fetched again
 		}
 	}

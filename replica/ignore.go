@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -204,14 +205,8 @@ func followRules(r *Replica, dir string, read func(dir string) (bool, error)) (u
 	return unsettled
 }
 
-// noteMount follows a change of the mounts in the folder. Files that a mount hides were not deleted, and files that it
-// shows belong to the other file system.
-func (r *Replica) noteMount(dir string, device uint64) {
-	if r.rules.NoteMount(dir, device) {
-		r.mountChanged(dir)
-	}
-}
-
+// mountChanged follows a change of the mounts in the folder. Files that a mount hides were not deleted, and files that
+// it shows belong to the other file system.
 func (r *Replica) mountChanged(dir string) {
 	r.problem(dir, "", "")
 	above, _ := merkle.SplitPath(dir)
@@ -246,10 +241,7 @@ func (r *Replica) rulesChanged(dir string) {
 			r.resume(path)
 		}
 	}
-	if dir == "" {
-		dir = "."
-	}
-	r.watcher.Recheck(dir)
+	r.watcher.Recheck(cmp.Or(dir, "."))
 }
 
 // ignoresChange reports whether what was found at a path is ignored.
@@ -292,15 +284,11 @@ func (r *Replica) hasLive(dir string) bool {
 	return false
 }
 
-// rulesAlone reports whether a directory holds nothing but a rule file.
-func (r *Replica) rulesAlone(dir string) bool {
-	entries, err := r.root.ReadDir(dir)
-	return err == nil && len(entries) == 1 && entries[0].Name == ignore.Name
-}
-
 // removeLeft removes a directory that is deleted in the tree, if it is empty or holds only its old rule file.
 func (r *Replica) removeLeft(dir string) error {
-	if file := merkle.Join(dir, ignore.Name); r.rulesAlone(dir) && !r.tree.Get(file).Live() {
+	file := merkle.Join(dir, ignore.Name)
+	entries, err := r.root.ReadDir(dir)
+	if err == nil && len(entries) == 1 && entries[0].Name == ignore.Name && !r.tree.Get(file).Live() {
 		if err := r.temps.Archive(file, file); err != nil {
 			return err
 		}

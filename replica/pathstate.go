@@ -2,6 +2,7 @@ package replica
 
 import (
 	"iter"
+	"maps"
 	"math/bits"
 	"slices"
 	"time"
@@ -356,9 +357,7 @@ func (t *pathTable) sorted(f fact) []string {
 // shrink frees the memory of removed paths: a map never shrinks by itself.
 func (t *pathTable) shrink() {
 	states := make(map[string]*pathState, len(t.states))
-	for path, p := range t.states {
-		states[path] = p
-	}
+	maps.Copy(states, t.states)
 	t.states = states
 }
 

@@ -146,8 +146,7 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 		return false
 	case r.catalog.CurrentDisk(to).Kind != 0 || r.tree.Get(to).Live() || r.tree.HasLive(to):
 		return false
-	}
-	if r.ignoresPart(from, to) {
+	case r.ignoresPart(from, to):
 		return false
 	}
 	covers := folder.Below(from, to)
@@ -220,7 +219,12 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 // relocateMarks moves the state of a path that is not in its record.
 func (r *Replica) relocateMarks(path, there string) {
 	r.problem(path, "", "")
-	r.relocateShelved(path, there)
+	r.noteVacated(path)
+	if r.isShelved(path) { // its new name is tried
+		r.dropDisk(path)
+		r.paths.mark(there, leavingShelf)
+		r.loop.WakeIn(0)
+	}
 	r.reread.Move(path, there)
 	for _, f := range [...]fact{deletePending, mtimeDue, leftBehind} {
 		if r.at(path).is(f) {
@@ -273,7 +277,9 @@ func (r *Replica) move(op *treeOp) bool {
 	if err != nil {
 		return r.notDoneAsOne(op, err)
 	}
-	r.forgetOwnWrites(op.from)
+	if r.ownWrites.Drop(op.from); r.tree.HasLive(op.from) { // a user may undo the move: those events must count
+		r.ownWrites.DropBelow(op.from)
+	}
 	if rec.Disk().Kind != merkle.Dir {
 		r.noteOwnWrite(op.to, rec.Disk())
 	}
@@ -292,17 +298,13 @@ func (r *Replica) move(op *treeOp) bool {
 		}
 	}
 	r.scanMoved(op)
-	r.scanAttributes(op.to)
+	// The event of a change of its attributes names the old path.
+	if info, err := r.root.Lstat(op.to); err == nil && !r.attributesAsRecorded(op.to, info) {
+		r.scanPath(op.to, false)
+	}
 	r.resume(op.from)
 	r.resume(op.to)
 	return true
-}
-
-// forgetOwnWrites stops suppressing the events at and below a path. Call it before a move, which a user may undo.
-func (r *Replica) forgetOwnWrites(path string) {
-	if r.ownWrites.Drop(path); r.tree.HasLive(path) {
-		r.ownWrites.DropBelow(path)
-	}
 }
 
 // notDoneAsOne logs why an operation is applied in parts, and returns false. The parts report their own problems.

@@ -72,8 +72,10 @@ func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*tr
 	if len(job.Blocks) == 1 && same == "" {
 		return peers[0].Source, nil
 	}
-	// Not in a batch or a rebase: the other path may wait for this one, or for a lock.
-	if path, ok := r.sameUnderway(in); ok && in.inBatch == nil && r.at(in.path).rebase == nil {
+	// It waits for a running fetch of the same content. Not in a batch or a rebase: the other path may wait for this
+	// one, or for a lock.
+	path, underway := r.underway[e.Content]
+	if underway && path != in.path && time.Since(in.came) < maxArrival && in.inBatch == nil && r.at(in.path).rebase == nil {
 		return nil, waitError{path}
 	}
 	own := transfer.Own{Twin: same, Kept: r.parts.Take(in.path, e.Content), Old: r.knownAt(in.path), Patches: r.triesPatch(in)}
@@ -194,12 +196,7 @@ func (r *Replica) dropOldParts(now time.Time) {
 // equalToAny reports whether a connected peer has the same tree.
 func (r *Replica) equalToAny() bool {
 	root := r.tree.Root().State
-	for _, p := range r.peers {
-		if p.Root == root {
-			return true
-		}
-	}
-	return false
+	return anyKey(r.peers, func(id merkle.NodeID) bool { return r.peers[id].Root == root })
 }
 
 // ownContent is the loop's state of the contents on this disk that may spare a fetch.
@@ -232,8 +229,10 @@ func (r *Replica) awaitedCopy(in *incoming, mine *merkle.Entry) string {
 	if mine.Size == 0 {
 		return awaitedEmptyCopy(r, in, mine)
 	}
-	if path, ok := r.arrivesElsewhere(in.path, mine.Content); ok {
-		return path
+	for _, path := range r.arriving[mine.Content] {
+		if path != in.path {
+			return path
+		}
 	}
 	return r.bundledElsewhere(mine.Content)
 }
@@ -249,22 +248,6 @@ func (r *Replica) isAwaitedAbove(path string) bool {
 		}
 	}
 	return false
-}
-
-// arrivesElsewhere returns another path under which a content is on its way in.
-func (a *applying) arrivesElsewhere(path string, content merkle.Hash) (string, bool) {
-	paths := a.arriving[content]
-	i := slices.IndexFunc(paths, func(p string) bool { return p != path })
-	if i < 0 {
-		return "", false
-	}
-	return paths[i], true
-}
-
-// sameUnderway returns another path whose running fetch brings the content of in. in waits for it up to maxArrival.
-func (r *Replica) sameUnderway(in *incoming) (string, bool) {
-	path, ok := r.underway[in.theirs.Content]
-	return path, ok && path != in.path && time.Since(in.came) < maxArrival
 }
 
 // forgetUnderway forgets the fetch for in: the content has arrived, or will not come.

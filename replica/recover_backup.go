@@ -105,7 +105,7 @@ func (g *backupGuard) tend() {
 	case !m.Scanned:
 		m.Scanned = true
 		g.report()
-	case g.anyHeld():
+	case r.paths.any(onHold, func(path string) bool { return r.at(path).held.ofCopy() }):
 		return
 	default:
 		*m = index.Mismatch{}
@@ -121,15 +121,6 @@ func (g *backupGuard) publishForgotten() {
 			g.r.release(path).old = true
 		}
 	}
-}
-
-func (g *backupGuard) anyHeld() bool {
-	for _, h := range g.r.paths.holds() {
-		if h.ofCopy() {
-			return true
-		}
-	}
-	return false
 }
 
 // report logs how many changes need a decision.

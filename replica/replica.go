@@ -266,7 +266,7 @@ func Open(o Options) (*Replica, error) {
 	r.rollback = rollback.New(p, time.Duration(r.tick), r.loop, rollbackHost{r}, rollbackHost{r}, r.log)
 	r.batches = batches.Load(p.State, r.rollback.Load(), r.log)
 	if err := errors.Join(r.mountLocks.Load(), r.sessions.LoadMembers(), r.marks.Load(), r.openCache(), r.load(), r.pause.Load(), r.renames.Load(p.State)); err != nil {
-		r.closeFiles()
+		r.Close()
 		return nil, err
 	}
 	r.shelf.Open(r.unclean)
@@ -317,7 +317,7 @@ func (r *Replica) SocketPath() string { return r.folder.SocketPath() }
 func (r *Replica) Run(ctx context.Context) error {
 	defer r.stop(nil)
 	defer context.AfterFunc(ctx, func() { r.stop(context.Cause(ctx)) })()
-	defer r.closeFiles()
+	defer r.Close()
 	defer r.loop.End()
 	if err := r.folder.NoteSocket(); err != nil {
 		return err
@@ -336,7 +336,10 @@ func (r *Replica) Run(ctx context.Context) error {
 			r.stop(&stopError{fmt.Sprintf("watch %s: %v", r.root.Name(), err), err})
 		}
 	})
-	r.startHashers()
+	for range hashers() {
+		r.loop.Go(func() { r.hashFrom(r.eventLane.readers) })
+		r.loop.Go(func() { r.hashFrom(r.scanLane.readers) })
+	}
 	for range smallWriters {
 		r.loop.Go(r.receiver.WriteSmall)
 	}
@@ -384,13 +387,10 @@ func (r *Replica) end(clean bool) error {
 }
 
 // Close releases the folder. Use it only if Run is never called.
-func (r *Replica) Close() { r.closeFiles() }
-
-func (r *Replica) closeFiles() {
-	if r.abandoned {
-		return // still in use: end releases it when the disk has done its work
+func (r *Replica) Close() {
+	if !r.abandoned { // else it is still in use: end releases it when the disk has done its work
+		r.releaseFolder()
 	}
-	r.releaseFolder()
 }
 
 // releaseFolder closes all files, and releases the claim on the folder.

@@ -233,14 +233,6 @@ func (r *Replica) attributesAsRecorded(path string, info beneath.Info) bool {
 	return disk.Kind == 0 || !r.attributesDiffer(path, info, false, &attrs, &disk)
 }
 
-// scanAttributes finds a change of the attributes of a file that this node has just renamed. The event of that change
-// names the old path.
-func (r *Replica) scanAttributes(path string) {
-	if info, err := r.root.Lstat(path); err == nil && !r.attributesAsRecorded(path, info) {
-		r.scanPath(path, false)
-	}
-}
-
 // completeChange adds to a local change the synced attributes that this disk cannot store.
 func (r *Replica) completeChange(c *change) { c.attrs = r.metadata.Complete(c.path, c.attrs, &c.disk) }
 

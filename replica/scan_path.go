@@ -120,8 +120,8 @@ func (r *Replica) scanPath(path string, scan bool) {
 func (r *Replica) found(path string, info beneath.Info, scan bool) {
 	r.ownWrites.Drop(path)
 	r.marks.Found(path, info)
-	if info.Kind == beneath.Dir {
-		r.noteMount(path, info.Device)
+	if info.Kind == beneath.Dir && r.rules.NoteMount(path, info.Device) {
+		r.mountChanged(path)
 	}
 	if r.ignores(path, info.Kind == beneath.Dir) {
 		r.foundIgnored(path, info, scan)
@@ -310,14 +310,7 @@ func (l *lane) feed(most int) {
 // hashers is how many goroutines read the files that events report. As many again read the files that scans find.
 func hashers() int { return max(2, runtime.NumCPU()) }
 
-// startHashers starts the readers. Scans have their own, so that a file from an event does not wait behind a scan.
-func (r *Replica) startHashers() {
-	for range hashers() {
-		r.loop.Go(func() { r.hashFrom(r.eventLane.readers) })
-		r.loop.Go(func() { r.hashFrom(r.scanLane.readers) })
-	}
-}
-
+// hashFrom is one reader of a lane.
 func (r *Replica) hashFrom(jobs <-chan []hashJob) {
 	var buf []byte
 	for {

@@ -1,11 +1,11 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"resonate/beneath"
@@ -80,9 +80,8 @@ func (r *Replica) scanEnded(dir string, first bool, begun time.Time) {
 	}
 	if len(r.rescan) > 0 {
 		next := slices.Sorted(maps.Keys(r.rescan))[0]
-		if r.rescan[""] {
+		if next == "" { // it covers the others
 			clear(r.rescan)
-			next = ""
 		}
 		delete(r.rescan, next)
 		r.startScan(next, false)
@@ -102,11 +101,7 @@ func (s *scan) dir(dir string) {
 	if s.r.ctx.Err() != nil || (dir != "" && s.r.rules.Ignored(dir, true)) {
 		return
 	}
-	at := dir
-	if at == "" {
-		at = "."
-	}
-	names, err := s.statDir(at)
+	names, err := s.statDir(cmp.Or(dir, "."))
 	if err != nil {
 		s.failed(dir, err)
 		return
@@ -243,7 +238,7 @@ func (r *Replica) compareMissing(l listing, seen map[string]bool) {
 			missing = append(missing, merkle.Join(l.dir, name))
 		}
 	}
-	slices.SortFunc(missing, strings.Compare)
+	slices.Sort(missing)
 	for _, path := range missing {
 		r.scanPath(path, true)
 	}

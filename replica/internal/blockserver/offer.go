@@ -44,12 +44,12 @@ type offers struct {
 	open, earlier *offer
 }
 
-// begin opens an offer. It returns nil if another is open, or if the file was offered already. A file is read twice if
-// it was renamed, or if an event came while it was read.
+// begin opens an offer. It returns nil if another is open, if the file has several names, or if it was offered already.
+// A file is read twice if it was renamed, or if an event came while it was read.
 func (o *offers) begin(path string, info beneath.Info) *offer {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.open != nil || o.earlier != nil && o.earlier.info.Inode == info.Inode && o.earlier.info.MTime == info.MTime {
+	if o.open != nil || info.Links > 1 || o.earlier != nil && o.earlier.info.Inode == info.Inode && o.earlier.info.MTime == info.MTime {
 		return nil
 	}
 	o.open = &offer{path: path, info: info, sent: make(map[*session.Peer]int), last: time.Now()}
@@ -71,19 +71,12 @@ func (o *offers) end() {
 func (o *offers) has(path string, name merkle.Hash) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for _, offer := range []*offer{o.open, o.earlier} {
-		if offer != nil && offer.path == path && offer.name == name {
-			return true
-		}
-	}
-	return false
+	is := func(x *offer) bool { return x != nil && x.path == path && x.name == name }
+	return is(o.open) || is(o.earlier)
 }
 
 // SplitLong reads a large file into blocks, and offers it meanwhile.
 func (s *Server) SplitLong(path string, source io.ReaderAt, info beneath.Info) (merkle.BlockList, error) {
-	if info.Links > 1 {
-		return s.o.Folder.SplitLong(source, info.Size, nil)
-	}
 	o := s.offers.begin(path, info)
 	if o == nil {
 		return s.o.Folder.SplitLong(source, info.Size, nil)

@@ -52,10 +52,7 @@ func (cat *Catalog) DescribeFor(q control.TreeQuery, path string, e *merkle.Entr
 }
 
 // TimeOf converts nanoseconds since 1970 to a time.
-func TimeOf(nanoseconds int64) *time.Time {
-	t := time.Unix(0, nanoseconds)
-	return &t
-}
+func TimeOf(nanoseconds int64) *time.Time { return new(time.Unix(0, nanoseconds)) }
 
 // Octal formats a file mode.
 func Octal(mode uint32) string { return fmt.Sprintf("%04o", mode) }

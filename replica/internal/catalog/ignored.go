@@ -33,14 +33,6 @@ func (cat *Catalog) IsLeftBehind(dir string) bool { return cat.o.LeftBehind(dir)
 
 // IgnoresKnown reports whether a path is ignored. It takes the kind from the record, or else from the entry.
 func (cat *Catalog) IgnoresKnown(path string) bool {
-	kind := merkle.Kind(0)
-	if rec := cat.Record(path); rec != nil {
-		kind = rec.Disk().Kind
-	}
-	if kind == 0 {
-		if e := cat.Tree.Get(path); e != nil {
-			kind = e.Kind
-		}
-	}
-	return cat.Ignores(path, kind == merkle.Dir)
+	kind := cat.LastDisk(path).Kind
+	return cat.Ignores(path, kind == merkle.Dir || kind == 0 && cat.Tree.Get(path).IsDir())
 }

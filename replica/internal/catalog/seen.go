@@ -37,9 +37,7 @@ func (cat *Catalog) NoteStamps(v merkle.Vector) {
 			cat.highest[c.Node] = c.Stamp
 		}
 	}
-	if s := cat.highest[cat.o.Self]; s > cat.Stamps.last {
-		cat.Stamps.Above(s)
-	}
+	cat.Stamps.Above(cat.highest[cat.o.Self])
 }
 
 // Stamped notes that this node's changes up to a stamp are in the tree. Call it in the turn in which they enter the

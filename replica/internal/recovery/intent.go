@@ -94,7 +94,11 @@ func (r *run) recoverIntent(i index.Intent, later []index.Intent) error {
 	case happened:
 		r.recoverEntry(i, info)
 	case info.Kind == 0 && before.Kind == merkle.Dir && i.Temp == "": // removed for a file that never arrived
-		if err := r.remakeDir(i.Path, before, mine); err != nil { // the scan then finds a deletion
+		disk, err := RemakeDir(r.Folder, i.Path, before, mine)
+		if disk.Kind != 0 {
+			r.Records.SetDisk(i.Path, disk, nil)
+		}
+		if err != nil { // the scan then finds a deletion
 			r.Log.Debug("cannot recreate a directory", "path", i.Path, "cause", err)
 		}
 		return nil
@@ -369,15 +373,6 @@ func (r *run) recoverAttributes(i index.Intent, mine *merkle.Entry, disk *index.
 		r.Log.Debug("attributes cannot be set", "path", i.Path, "cause", err)
 	}
 	disk.Mode = mode
-}
-
-// remakeDir makes a directory again, and records it.
-func (r *run) remakeDir(path string, before index.Disk, mine *merkle.Entry) error {
-	disk, err := RemakeDir(r.Folder, path, before, mine)
-	if disk.Kind != 0 {
-		r.Records.SetDisk(path, disk, nil)
-	}
-	return err
 }
 
 // RemakeDir makes a directory again as it was synced: one with other attributes would look like a user's. It returns

@@ -94,19 +94,17 @@ func (r *run) recover(intents []index.Intent) error {
 		lastWith[i.Temp] = n
 	}
 	for n, i := range intents {
-		recover := func() error {
-			if err := r.endSwap(i, held); err != nil {
-				return fmt.Errorf("finish the swap of %s: %w", i.Path, err)
-			}
-			return r.recoverIntent(i, intents[n+1:])
-		}
+		var err error
 		if last, ok := announced[i.Path]; ok && last > n && !i.Batch { // its outcome is logged
-			if lastWith[i.Temp] > n {
-				continue
+			if lastWith[i.Temp] == n {
+				err = r.recoverLeft(i)
 			}
-			recover = func() error { return r.recoverLeft(i) }
+		} else if err = r.endSwap(i, held); err != nil {
+			err = fmt.Errorf("finish the swap of %s: %w", i.Path, err)
+		} else {
+			err = r.recoverIntent(i, intents[n+1:])
 		}
-		if err := recover(); err != nil {
+		if err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/folder"
 )
 
 // A File is a file as it was recorded.
@@ -47,10 +48,11 @@ func (q *Queue) Len() int { return len(q.pending) }
 // Has reports whether the file at path is still to be read.
 func (q *Queue) Has(path string) bool { return q.pending[path] != nil }
 
-// Matching returns the sorted paths that are still to be read and for which match is true.
-func (q *Queue) Matching(match func(path string) bool) (paths []string) {
+// Below returns, sorted, the queued files at and below a path.
+func (q *Queue) Below(top string) (paths []string) {
+	covers := folder.Below(top)
 	for path := range q.pending {
-		if match(path) {
+		if covers(path) {
 			paths = append(paths, path)
 		}
 	}

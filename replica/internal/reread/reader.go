@@ -142,6 +142,3 @@ func (x *Reader) ReadNow(path string) bool {
 	}
 	return true
 }
-
-// Below returns the queued files at and below a path.
-func (x *Reader) Below(path string) []string { return x.Matching(folder.Below(path)) }

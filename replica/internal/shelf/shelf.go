@@ -96,9 +96,8 @@ func (s *Shelf) ExactNames() func(path string) bool {
 		return nil
 	}
 	return func(path string) bool {
-		var other *beneath.OtherSpelling
 		_, err := s.root.Lstat(path)
-		return !errors.As(err, &other)
+		return !errors.As(err, new(*beneath.OtherSpelling))
 	}
 }
 
@@ -133,10 +132,10 @@ func MayBeName(err error) bool {
 func (s *Shelf) refusal(name string) error {
 	at := folder.TmpDir + "/" + name
 	f, err := s.root.Create("shelf.probe", at, 0o600)
+	if MayBeName(err) {
+		return err
+	}
 	if err != nil {
-		if MayBeName(err) {
-			return err
-		}
 		return nil // the name need not be the cause
 	}
 	_ = f.Close() // nothing was written
@@ -192,19 +191,10 @@ func (s *Shelf) NameConflict(path string) *NameConflict {
 	if !s.refuses {
 		return nil
 	}
-	for end := 0; end < len(path); {
-		start := end
-		if end = len(path); start > 0 {
-			start++
-		}
-		if i := strings.IndexByte(path[start:], '/'); i >= 0 {
-			end = start + i
-		}
-		if s.catalog.CurrentDisk(path[:end]).Kind != 0 {
-			continue
-		}
-		name := path[start:end]
-		if plainName(name) && !s.doubted[name] {
+	end := -1
+	for name := range strings.SplitSeq(path, "/") {
+		end += 1 + len(name)
+		if s.catalog.CurrentDisk(path[:end]).Kind != 0 || plainName(name) && !s.doubted[name] {
 			continue
 		}
 		if err := s.refusal(name); err != nil {
@@ -222,9 +212,7 @@ func (s *Shelf) Put(temp string, content merkle.Hash) error {
 	}
 	if errors.Is(err, fs.ErrExist) {
 		s.temps.RemoveOrRetry("apply.unneeded", temp)
-		err = nil
-	}
-	if err != nil {
+	} else if err != nil {
 		return err
 	}
 	s.contents[content] = true
