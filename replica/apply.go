@@ -82,8 +82,8 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 		r.bases.NoteConflict(in.path, c.Path, e)
 	}
 	r.log.Debug("applied", "path", in.path, "kind", e.Kind.String())
-	if dir, _ := merkle.SplitPath(in.path); r.catalog.Record(dir) != nil && r.catalog.Record(dir).DirMTime() != 0 && !isHiddenDownload(r, in) {
-		r.paths.mark(dir, mtimeDue)
+	if !isHiddenDownload(r, in) {
+		r.noteNameChanged(in.path)
 	}
 }
 

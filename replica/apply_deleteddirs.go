@@ -149,8 +149,7 @@ func (r *Replica) finishDelete(dir string) {
 	r.endLeft(dir)
 	r.noteLeftShrank(dir)
 	r.resume(dir)
-	above, _ := merkle.SplitPath(dir)
-	r.removeEmptied(above)
+	r.removeEmptied(dirOf(dir))
 }
 
 // announceDeletedDir announces a directory's deletion, which was withheld while it was pending.
@@ -182,7 +181,7 @@ func (r *Replica) removeEmptied(dir string) {
 		r.paths.unmark(dir, deleterAway)
 		r.announceDeletedDir(dir)
 		r.resume(dir)
-		dir, _ = merkle.SplitPath(dir)
+		dir = dirOf(dir)
 	}
 }
 
@@ -202,6 +201,13 @@ func (r *Replica) noteDirMTime(dir string, mtime int64) {
 		r.markChanged(dir)
 	}
 	r.paths.mark(dir, mtimeDue)
+}
+
+// noteNameChanged notes that this node has put or removed path. Its directory is to get the announced mtime again.
+func (r *Replica) noteNameChanged(path string) {
+	if rec := r.catalog.Record(dirOf(path)); rec != nil && rec.DirMTime() != 0 {
+		r.paths.mark(dirOf(path), mtimeDue)
+	}
 }
 
 func (r *Replica) applyDirMTime(dir string) {

@@ -209,7 +209,7 @@ func (r *Replica) putMode(p *putting, have index.Disk) error {
 
 // makeWay ensures that the directory of a live version exists. A synced file in its place becomes a conflict copy.
 func (r *Replica) makeWay(in *incoming) error {
-	dir, _ := merkle.SplitPath(in.path)
+	dir := dirOf(in.path)
 	if dir == "" || !in.theirs.Live() {
 		return nil
 	}
@@ -254,7 +254,7 @@ const defaultDirMode = 0o755
 // inheritGroup gives path the group and setgid bit that new files in its directory get. A rename does not set them, and
 // a chmod clears the bit. With KeepOwner, the owner in e wins. e is the entry that was put at path, or nil.
 func (r *Replica) inheritGroup(path string, e *merkle.Entry) {
-	dir, _ := merkle.SplitPath(path)
+	dir := dirOf(path)
 	if r.o.KeepOwner && (e == nil || e.Owner != "") || dir != "" && r.catalog.Record(dir) != nil && r.catalog.Record(dir).Mode&folder.SetGroup == 0 {
 		return
 	}

@@ -47,8 +47,7 @@ func (in *incoming) toFlush() []string {
 	case in.temp == "":
 		return nil
 	case in.disk.Kind == merkle.Symlink:
-		dir, _ := merkle.SplitPath(in.temp)
-		return []string{dir}
+		return []string{dirOf(in.temp)}
 	}
 	return []string{in.temp}
 }

@@ -22,9 +22,8 @@ func (r *Replica) triesPatch(in *incoming) bool {
 // mayPatch reports whether a version simply replaces the synced file, which then goes to the history.
 func (r *Replica) mayPatch(in *incoming) bool {
 	p, e, mine := r.at(in.path), in.theirs, r.tree.Get(in.path)
-	dir, _ := merkle.SplitPath(in.path)
 	switch {
-	case p.first() != in || in.own || in.inBatch != nil || r.o.Lazy || r.at(dir).is(noRenames):
+	case p.first() != in || in.own || in.inBatch != nil || r.o.Lazy || r.at(dirOf(in.path)).is(noRenames):
 	case p.is(unpublished|beingRebased) || r.uncertain() || r.knownAt(in.path) == nil:
 	case e.Version.Vector.Compare(mine.Version.Vector) != merkle.After:
 	case !e.Link.IsZero() || !mine.Link.IsZero() || e.Mode&folder.Unlocked != folder.Unlocked:

@@ -94,8 +94,7 @@ func (r *Replica) scanOtherSpelling(path string, err error, scan bool) {
 	case errors.As(err, &other):
 		r.scanPath(other.Respelled(path), false)
 	case r.catalog.CurrentDisk(path).Kind == 0:
-		dir, _ := merkle.SplitPath(path)
-		r.scanGoneNames(dir)
+		r.scanGoneNames(dirOf(path))
 	}
 }
 
@@ -106,7 +105,7 @@ func (r *Replica) foundOtherSpellingsGone(paths []string) {
 	}
 	listed := make(map[string]bool)
 	for _, path := range paths {
-		if dir, _ := merkle.SplitPath(path); !listed[dir] && !folder.IsOurs(path) && r.catalog.CurrentDisk(path).Kind == 0 {
+		if dir := dirOf(path); !listed[dir] && !folder.IsOurs(path) && r.catalog.CurrentDisk(path).Kind == 0 {
 			listed[dir] = true
 			r.scanGoneNames(dir)
 		}
@@ -128,7 +127,7 @@ func (r *Replica) scanGoneNames(dir string) {
 func (r *Replica) retryShelved() {
 	if r.paths.count(vacated) > 0 {
 		for path, p := range r.paths.with(shelvedName) {
-			if dir, _ := merkle.SplitPath(path); r.at(p.clashesWith).is(vacated) || dir != "" && r.at(dir).is(vacated) {
+			if dir := dirOf(path); r.at(p.clashesWith).is(vacated) || dir != "" && r.at(dir).is(vacated) {
 				r.paths.mark(path, leavingShelf)
 			}
 		}

@@ -72,8 +72,7 @@ func (r *Replica) openStaged(dir string) *stagedDir {
 
 // stagedParent returns the stagedDir of the directory that contains in.
 func (r *Replica) stagedParent(in *incoming) *stagedDir {
-	dir, _ := merkle.SplitPath(in.path)
-	return r.at(dir).staged
+	return r.at(dirOf(in.path)).staged
 }
 
 // bypassStaged notes that in is applied apart from its stagedDir. After a rule file, all other paths are too.
@@ -156,7 +155,7 @@ func (r *Replica) noteBypassed(in *incoming) {
 	if r.paths.count(beingStaged) == 0 || !in.theirs.Live() {
 		return
 	}
-	for dir, _ := merkle.SplitPath(in.path); dir != ""; dir, _ = merkle.SplitPath(dir) {
+	for dir := dirOf(in.path); dir != ""; dir = dirOf(dir) {
 		if b := r.openStaged(dir); b != nil {
 			b.arrived[in.path] = true
 			r.noteArrival(b)
@@ -300,7 +299,7 @@ func (r *Replica) writeStagedPath(w *stagedPath, dir *openDir) (err error) {
 
 // writeSmall creates a staged file from its bytes.
 func (r *Replica) writeSmall(dir *openDir, temp string, e *merkle.Entry, data []byte) (index.Disk, error) {
-	if above, _ := merkle.SplitPath(temp); r.folder.IsPlain(e, data) && dir.enter(above) == nil {
+	if above := dirOf(temp); r.folder.IsPlain(e, data) && dir.enter(above) == nil {
 		return r.folder.WritePlainIn(dir.OwnDir, temp, e, data)
 	}
 	disk, _, err := r.folder.WriteWhole(temp, e, data)

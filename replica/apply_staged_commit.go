@@ -65,7 +65,7 @@ func (r *Replica) commitStaged(b *stagedDir) {
 
 // checkStaged returns an error if the paths or rules of b have changed since it was planned.
 func (r *Replica) checkStaged(b *stagedDir) error {
-	dir, _ := merkle.SplitPath(b.top)
+	dir := dirOf(b.top)
 	if b.spoiled || (dir != "" && r.catalog.CurrentDisk(dir).Kind != merkle.Dir) {
 		return errChangedHere
 	}

@@ -6,7 +6,6 @@ import (
 	"syscall"
 
 	"resonate/folder"
-	"resonate/merkle"
 	"resonate/transfer"
 )
 
@@ -55,7 +54,7 @@ func (h tempsHost) Failed(cause error) {
 
 // tempAt returns a temporary name to which the file at path can be renamed.
 func (r *Replica) tempAt(path string) string {
-	if dir, _ := merkle.SplitPath(path); r.at(dir).is(noRenames) {
+	if dir := dirOf(path); r.at(dir).is(noRenames) {
 		return r.folder.TempIn(dir)
 	}
 	return r.folder.TempName()
@@ -63,7 +62,7 @@ func (r *Replica) tempAt(path string) string {
 
 // putAcrossDevices retries a put whose rename failed with cause, by way of a temporary file beside the path.
 func (r *Replica) putAcrossDevices(p *putting, cause error) error {
-	dir, _ := merkle.SplitPath(p.in.path)
+	dir := dirOf(p.in.path)
 	if r.at(dir).is(noRenames) && !r.tempInOtherDir(p.in) {
 		return cause
 	}
@@ -85,9 +84,7 @@ func (r *Replica) putAcrossDevices(p *putting, cause error) error {
 
 // tempInOtherDir reports whether the temporary file of in is outside the directory of its path.
 func (r *Replica) tempInOtherDir(in *incoming) bool {
-	dir, _ := merkle.SplitPath(in.path)
-	at, _ := merkle.SplitPath(in.temp)
-	return in.temp != "" && at != dir
+	return in.temp != "" && dirOf(in.temp) != dirOf(in.path)
 }
 
 // bringBeside starts a worker that copies the large temporary file of in beside its path, if that would fix cause.

@@ -110,7 +110,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 		return
 	}
 	p.LostSave = r.crash.LostSave(path, mine, in.theirs)
-	dir, _ := merkle.SplitPath(path)
+	dir := dirOf(path)
 	p.MayLack, p.Shelved = r.mayLack(path, cmp.Or(plan.Entry, mine)), r.isShelved(path)
 	p.Refused, p.OnShelf = plan.Entry.Live() && r.isOffDisk(path) && r.shelf.NameConflict(path) != nil, r.shelf.Has(in.theirs.Content)
 	p.StaleLink, p.Content = r.linkIsStale(in, plan), !r.needsContent(in, mine, plan)

@@ -98,7 +98,7 @@ func (r *Replica) missingIgnored(path string) bool {
 
 // noteLeftShrank notes that path is gone. If its directory was left behind, that may be removable now.
 func (r *Replica) noteLeftShrank(path string) {
-	if dir, _ := merkle.SplitPath(path); r.at(dir).is(leftBehind) {
+	if dir := dirOf(path); r.at(dir).is(leftBehind) {
 		r.paths.mark(dir, deletePending)
 		r.loop.WakeIn(0)
 	}
@@ -136,7 +136,7 @@ func (r *Replica) fetchAbsent(path string) {
 // wanted reports whether the synced version of a path belongs here. It does not if its directory was deleted. Such an
 // entry stays live only because the node that deleted the directory ignored it.
 func (r *Replica) wanted(path string) bool {
-	dir, _ := merkle.SplitPath(path)
+	dir := dirOf(path)
 	return dir == "" || r.tree.Get(dir).Live()
 }
 
@@ -209,8 +209,7 @@ func followRules(r *Replica, dir string, read func(dir string) (bool, error)) (u
 // it shows belong to the other file system.
 func (r *Replica) mountChanged(dir string) {
 	r.problem(dir, "", "")
-	above, _ := merkle.SplitPath(dir)
-	r.rulesChanged(above)
+	r.rulesChanged(dirOf(dir))
 }
 
 // skipsWatch reports whether the watcher should skip a directory's contents. Any goroutine may call it.
@@ -310,6 +309,7 @@ func (r *Replica) findLeft() {
 	for path := range r.catalog.RecordsWhere(func(rec *catalog.Record) bool { return rec.Kind == merkle.Dir }) {
 		if !r.tree.Get(path).Live() {
 			r.paths.mark(path, leftBehind)
+			r.paths.mark(path, deletePending)
 		}
 	}
 }

@@ -112,6 +112,12 @@ func (r *Replica) isIdle(path string, except fact) bool {
 	return r.at(path).facts&^except == 0 && !r.catalog.IsDirty(path) && !r.marks.IsDue(path) && !r.bases.IsQueued(path)
 }
 
+// dirOf returns the directory that contains path, or "" for the top of the folder.
+func dirOf(path string) string {
+	dir, _ := merkle.SplitPath(path)
+	return dir
+}
+
 // coveredBy reports whether covers matches the path, or a file without its own state that is read or received with it.
 func (p *pathState) coveredBy(covers func(string) bool) bool {
 	if in := p.first(); in != nil && in.bundle != nil && slices.ContainsFunc(in.bundle.paths, covers) {

@@ -138,7 +138,7 @@ func (r *Replica) changed(c *change) {
 	if r.replacedAt.IsZero() && c.replacesEqual(r.tree.Get(c.path), r.catalog.CurrentDisk(c.path)) {
 		r.replacedAt = time.Now()
 	}
-	dir, _ := merkle.SplitPath(c.path)
+	dir := dirOf(c.path)
 	if c.attrs != nil && r.at(dir).hashing != nil && r.unknown(dir) { // the directory waits for its files, but must be published first
 		r.scanPath(dir, c.scan)
 	}

@@ -177,10 +177,10 @@ func (r *Replica) hasChildOf(from, to string, kind merkle.Kind) bool {
 func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 	paths := []string{from}
 	for path := range r.tree.All(from) {
-		dir, _ := merkle.SplitPath(path)
+		dir := dirOf(path)
 		for dir != from && r.tree.Get(dir) == nil && !slices.Contains(paths[max(0, len(paths)-64):], dir) { // implied
 			paths = append(paths, dir)
-			dir, _ = merkle.SplitPath(dir)
+			dir = dirOf(dir)
 		}
 		paths = append(paths, path)
 	}
@@ -260,7 +260,7 @@ func (r *Replica) derivable(op *treeOp) bool {
 // move renames op.from to op.to if that is free. Unpublished changes below it are published under their new names.
 func (r *Replica) move(op *treeOp) bool {
 	rec := r.catalog.Record(op.from)
-	dir, _ := merkle.SplitPath(op.to)
+	dir := dirOf(op.to)
 	switch {
 	case folder.Below(op.from)(op.to), folder.Below(op.to)(op.from), r.tree.State(op.to) != op.stood:
 		return false
@@ -292,11 +292,8 @@ func (r *Replica) move(op *treeOp) bool {
 	op.entries = r.relocate(op.from, op.to, op.by)
 	r.noteOwnCtime(op.to, info)
 	r.catalog.NoteStamps(intent.Entry.Version.Vector)
-	for _, d := range []string{op.from, op.to} {
-		if dir, _ := merkle.SplitPath(d); r.catalog.Record(dir) != nil && r.catalog.Record(dir).DirMTime() != 0 {
-			r.paths.mark(dir, mtimeDue)
-		}
-	}
+	r.noteNameChanged(op.from)
+	r.noteNameChanged(op.to)
 	r.scanMoved(op)
 	// The event of a change of its attributes names the old path.
 	if info, err := r.root.Lstat(op.to); err == nil && !r.attributesAsRecorded(op.to, info) {

@@ -63,7 +63,7 @@ func (r *Replica) aboveDeletions() map[string]bool {
 		if c.attrs != nil || !r.tree.Get(path).Live() {
 			continue
 		}
-		for dir, _ := merkle.SplitPath(path); dir != "" && !above[dir]; dir, _ = merkle.SplitPath(dir) {
+		for dir := dirOf(path); dir != "" && !above[dir]; dir = dirOf(dir) {
 			above[dir] = true
 		}
 	}
@@ -73,7 +73,7 @@ func (r *Replica) aboveDeletions() map[string]bool {
 // precedingDir returns a new directory above path whose change still waits, or "". A peer that received the path first
 // would have to create the directory, and make way for it.
 func (r *Replica) precedingDir(path string) string {
-	for dir, _ := merkle.SplitPath(path); dir != "" && !r.tree.Get(dir).IsDir(); dir, _ = merkle.SplitPath(dir) {
+	for dir := dirOf(path); dir != "" && !r.tree.Get(dir).IsDir(); dir = dirOf(dir) {
 		// The directory has replaced a synced file, and no scan has found that yet.
 		if r.at(dir).change == nil && r.tree.Get(dir).Live() {
 			r.scanPath(dir, false)
@@ -88,7 +88,7 @@ func (r *Replica) precedingDir(path string) string {
 // belowFile reports whether a parent of path is recorded as a file or symlink. The path was then in a directory that
 // existed briefly, and whose removal may raise no event.
 func (r *Replica) belowFile(path string) bool {
-	for dir, _ := merkle.SplitPath(path); dir != "" && !r.tree.Get(dir).IsDir(); dir, _ = merkle.SplitPath(dir) {
+	for dir := dirOf(path); dir != "" && !r.tree.Get(dir).IsDir(); dir = dirOf(dir) {
 		if kind := r.catalog.CurrentDisk(dir).Kind; kind != 0 && kind != merkle.Dir && r.at(dir).held == nil {
 			return true
 		}
@@ -104,7 +104,7 @@ func (r *Replica) waitsForReading(path string, size int64) (waiting []*change) {
 	if size > maxStagedFile {
 		return nil
 	}
-	for dir, _ := merkle.SplitPath(path); dir != ""; dir, _ = merkle.SplitPath(dir) {
+	for dir := dirOf(path); dir != ""; dir = dirOf(dir) {
 		c := r.at(dir).change
 		if c == nil || c.attrs == nil || c.attrs.Kind != merkle.Dir || r.tree.Get(dir).Live() {
 			break

@@ -106,12 +106,9 @@ func (r *Replica) removeWhole(op *treeOp) bool {
 		r.keeper.Replaced(at, at)
 	}
 	op.entries = r.removed(dir, op.by)
-	parent, _ := merkle.SplitPath(dir)
-	if r.catalog.Record(parent) != nil && r.catalog.Record(parent).DirMTime() != 0 {
-		r.paths.mark(parent, mtimeDue)
-	}
+	r.noteNameChanged(dir)
 	r.resume(dir)
-	r.resume(parent)
+	r.resume(dirOf(dir))
 	return true
 }
 
@@ -172,7 +169,7 @@ func (r *Replica) pruneDirs() {
 	}
 	var tops []string
 	for path := range r.paths.with(changedHere) {
-		if above, _ := merkle.SplitPath(path); !r.foundGone(above) && r.foundGone(path) && r.tree.Below(path).Files > fewChanges {
+		if above := dirOf(path); !r.foundGone(above) && r.foundGone(path) && r.tree.Below(path).Files > fewChanges {
 			tops = append(tops, path)
 		}
 	}

@@ -264,7 +264,7 @@ func (r *Replica) endIncoming(in *incoming) {
 	if r.mountLocks.Yields(in.path) && !lacksSynced(r, in) {
 		r.mountLocks.Yielded(in.path)
 	}
-	dir, _ := merkle.SplitPath(in.path)
+	dir := dirOf(in.path)
 	r.noteBypassed(in)
 	r.resume(in.path)
 	r.resume(dir)

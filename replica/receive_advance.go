@@ -309,8 +309,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 		r.awaitPath(in, wait.path, now)
 		return
 	case folder.Absent(err), errors.Is(err, beneath.ErrOtherInode): // a user has moved it, its directory, or its temporary file
-		dir, _ := merkle.SplitPath(in.path)
-		r.scanPath(dir, false)
+		r.scanPath(dirOf(in.path), false)
 		r.scanPath(in.path, false)
 		if _, gone := r.root.Lstat(in.temp); in.temp != "" && folder.Absent(gone) {
 			in.temp, in.linked = "", false
@@ -370,7 +369,7 @@ func (r *Replica) yieldToUser(in *incoming, now time.Time) {
 
 // heldAbove reports whether the deletion of a directory above path needs approval.
 func (r *Replica) heldAbove(path string) bool {
-	for above, _ := merkle.SplitPath(path); above != ""; above, _ = merkle.SplitPath(above) {
+	for above := dirOf(path); above != ""; above = dirOf(above) {
 		if h := r.at(above).held; h.ofBurst() && h.attrs == nil {
 			return true
 		}

@@ -241,7 +241,7 @@ func (r *Replica) awaitedCopy(in *incoming, mine *merkle.Entry) string {
 // to be empty. The deletion of path must not wait then. The two would wait for each other if the content of path goes
 // there, or to the place of another such directory.
 func (r *Replica) isAwaitedAbove(path string) bool {
-	for dir, _ := merkle.SplitPath(path); dir != ""; dir, _ = merkle.SplitPath(dir) {
+	for dir := dirOf(path); dir != ""; dir = dirOf(dir) {
 		queue := r.at(dir).incoming
 		if len(queue) > 0 && queue[0].theirs.Live() && !queue[0].theirs.IsDir() && (queue[0].theirs.Kind != merkle.File || queue[0].temp != "") {
 			return true

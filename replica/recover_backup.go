@@ -5,7 +5,6 @@ import (
 
 	"resonate/control"
 	"resonate/index"
-	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/backups"
 	"resonate/replica/internal/oldcopy"
@@ -83,7 +82,7 @@ func (g *backupGuard) judge(c *change) oldcopy.Verdict {
 	if reconcile.Publish(synced, complete.attrs, reconcile.Author{}) == nil {
 		return oldcopy.Edit // and changes nothing
 	}
-	dir, _ := merkle.SplitPath(c.path)
+	dir := dirOf(c.path)
 	return oldcopy.Judge(m, oldcopy.Difference{
 		Synced: synced, Have: c.attrs, Disk: c.disk, Own: synced != nil && synced.Version.Author == r.self,
 		Newer: g.Newer(c.path), InUnclear: r.at(dir).held.ofCopy() && !r.tree.Get(dir).IsDir(),

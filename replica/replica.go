@@ -386,7 +386,7 @@ func (r *Replica) end(clean bool) error {
 	}
 }
 
-// Close releases the folder. Use it only if Run is never called.
+// Close releases the folder. Run does that itself, so use it only if Run is never called.
 func (r *Replica) Close() {
 	if !r.abandoned { // else it is still in use: end releases it when the disk has done its work
 		r.releaseFolder()

@@ -29,7 +29,7 @@ func (r *Replica) foundMissingBelow(path string, scan bool) {
 }
 
 func (r *Replica) missing(path string, scan bool) {
-	if dir, _ := merkle.SplitPath(path); catalog.IsRuleFile(path) && r.refreshRules(dir) {
+	if dir := dirOf(path); catalog.IsRuleFile(path) && r.refreshRules(dir) {
 		return
 	}
 	r.endRest(path)
@@ -85,7 +85,7 @@ func (r *Replica) lostDirs() lostDirs {
 
 // above returns the top-most directory above a path that is gone; "": all are there, or it is not known.
 func (l lostDirs) above(path string) string {
-	dir, _ := merkle.SplitPath(path)
+	dir := dirOf(path)
 	if dir == "" || l.r.shelf.Folds() {
 		return ""
 	}

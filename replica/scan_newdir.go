@@ -116,7 +116,7 @@ func (r *Replica) reportedNew(there []statResult) (left []statResult) {
 	var found []*newDir
 	byPath := make(map[string]*newDir)
 	for _, s := range there {
-		above, _ := merkle.SplitPath(s.path)
+		above := dirOf(s.path)
 		switch {
 		case s.info.Kind == beneath.Dir && r.mayReadWhole(s.path):
 			byPath[s.path] = &newDir{path: s.path}
@@ -245,8 +245,7 @@ func (h *hashState) unread() []statResult {
 
 // inUnreadDir reports whether a path is in a new directory that waits for the readers. It may have no state of its own.
 func (r *Replica) inUnreadDir(path string) bool {
-	dir, _ := merkle.SplitPath(path)
-	h := r.at(dir).hashing
+	h := r.at(dirOf(path)).hashing
 	return h != nil && h.dir != nil
 }
 

@@ -79,9 +79,6 @@ func (r *Replica) load() error {
 		r.findMetadataDiffs(r.tree.Paths(), time.Now())
 	}
 	r.scheduleRepairs(time.Now())
-	for path := range r.paths.with(leftBehind) {
-		r.paths.mark(path, deletePending)
-	}
 	r.tree.Root() // the first hello needs it, and would share the processors with the first scan
 	return nil
 }

@@ -55,7 +55,7 @@ func (n Names) Add(path string, e *merkle.Entry) {
 
 // Remove is the reverse of Add.
 func (n Names) Remove(path string, e *merkle.Entry) {
-	if e != nil {
+	if e != nil && !e.Link.IsZero() {
 		remove(n, e.Link, path)
 	}
 }

@@ -219,8 +219,11 @@ func (s *Manager) NameOf(n merkle.NodeID) string {
 
 // MemberName is NameOf that also knows the names of members that are not connected.
 func (s *Manager) MemberName(n merkle.NodeID) string {
+	if name := s.NameOf(n); name != "" {
+		return name
+	}
 	member, _ := s.cluster.Member(members.ID(n))
-	return cmp.Or(s.NameOf(n), member.Name)
+	return member.Name
 }
 
 // A witness is a member without files, which votes on locks. Its peers treat it as a send-only node (sendonly.go) that
