@@ -1,6 +1,6 @@
 // Package recovery finishes, at the start, what an earlier run had begun and not committed to the index.
 //
-// It compares each intent in the log with the disk, and completes or undoes the swap (intent.go, swap.go). It loads the
+// It compares each intent in the log with the disk, and completes or undoes the swap (intent.go). It loads the
 // state that was logged before a message revealed it (log.go). It undoes the uploads that nobody can know of (puts.go).
 // Last, it checks each temporary file before removing it (temporary.go). Package crash has the rules that apply after a
 // loss of power.
