@@ -28,9 +28,7 @@ func JoinFolders(a, b Folder, now time.Time) (id FolderID, ok bool) {
 		smaller = b.ID
 	}
 	switch {
-	case a.ID == b.ID:
-		return a.ID, true
-	case a.Shared && !b.Shared:
+	case a.ID == b.ID, a.Shared && !b.Shared:
 		return a.ID, true
 	case b.Shared && !a.Shared:
 		return b.ID, true

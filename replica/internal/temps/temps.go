@@ -125,15 +125,10 @@ func (m *Manager) Recover(path string) {
 // Archive moves the file at from to the history of the path p. Any goroutine may call it.
 func (m *Manager) Archive(from, p string) error {
 	err := m.folder.Keep(from, p)
-	if errors.Is(err, syscall.EXDEV) && !strings.HasPrefix(from, folder.TmpDir+"/") {
-		return m.archiveAcrossDevices(from, p)
+	if !errors.Is(err, syscall.EXDEV) || strings.HasPrefix(from, folder.TmpDir+"/") {
+		return err
 	}
-	return err
-}
-
-// archiveAcrossDevices is Archive for a file that cannot be renamed into the history.
-func (m *Manager) archiveAcrossDevices(from, p string) error {
-	info, err := m.root.Lstat(from)
+	info, err := m.root.Lstat(from) // it cannot be renamed into the history, so it is copied
 	if err != nil {
 		return err
 	}
