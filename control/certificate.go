@@ -13,7 +13,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -80,13 +79,9 @@ func newCertificate(now time.Time) (certificate, key []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return nil, nil, err
-	}
 	names, addresses := ownNames()
-	sheet := &x509.Certificate{
-		SerialNumber: serial, Subject: pkix.Name{CommonName: "resonate on " + names[len(names)-1]}, DNSNames: names, IPAddresses: addresses,
+	sheet := &x509.Certificate{ // CreateCertificate picks a random serial number
+		Subject: pkix.Name{CommonName: "resonate on " + names[len(names)-1]}, DNSNames: names, IPAddresses: addresses,
 		NotBefore: now.Add(-24 * time.Hour), NotAfter: now.AddDate(certificateYears, 0, 0), // a client's clock may be behind
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, BasicConstraintsValid: true,
 	}

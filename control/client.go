@@ -58,9 +58,7 @@ func (c *Client) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // Status implements [Daemon].
 func (c *Client) Status(ctx context.Context) (Status, error) {
-	var s Status
-	err := c.call(ctx, http.MethodGet, routeStatus, nil, &s)
-	return s, err
+	return get[Status](ctx, c, routeStatus, nil)
 }
 
 // Wait implements [Daemon].
@@ -74,93 +72,104 @@ func (c *Client) WaitMajority(ctx context.Context, path string) error {
 }
 
 func (c *Client) wait(ctx context.Context, form url.Values) error {
+	ctx, cancel := passDeadline(ctx, form, waitGrace)
+	defer cancel()
+	return c.call(ctx, http.MethodPost, routeWait, form, nil)
+}
+
+// passDeadline leaves the deadline of ctx to the daemon, as "timeout" in the form. It returns a context that lasts for
+// grace beyond it, unless ctx is cancelled.
+func passDeadline(ctx context.Context, form url.Values, grace time.Duration) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
-		return c.call(ctx, http.MethodPost, routeWait, form, nil)
+		return ctx, func() {}
 	}
 	form.Set("timeout", time.Until(deadline).String())
-	later, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline.Add(waitGrace))
-	defer cancel()
+	later, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline.Add(grace))
 	stop := context.AfterFunc(ctx, func() {
 		if errors.Is(ctx.Err(), context.Canceled) {
 			cancel()
 		}
 	})
-	defer stop()
-	return c.call(later, http.MethodPost, routeWait, form, nil)
+	return later, func() {
+		stop()
+		cancel()
+	}
 }
 
 // History implements [Daemon].
 func (c *Client) History(ctx context.Context, path string) ([]Kept, error) {
-	var kept []Kept
-	err := c.call(ctx, http.MethodGet, routeHistory, url.Values{"path": {path}}, &kept)
-	return kept, err
+	return get[[]Kept](ctx, c, routeHistory, url.Values{"path": {path}})
 }
 
 // Restore implements [Daemon].
 func (c *Client) Restore(ctx context.Context, path string, at time.Time) (Kept, error) {
+	return post[Kept](ctx, c, routeRestore, restoreForm(path, at))
+}
+
+func restoreForm(path string, at time.Time) url.Values {
 	form := url.Values{"path": {path}}
 	if !at.IsZero() {
 		form.Set("at", at.Format(time.RFC3339Nano))
 	}
-	var kept Kept
-	err := c.call(ctx, http.MethodPost, routeRestore, form, &kept)
-	return kept, err
+	return form
 }
 
 // Held implements [Daemon].
 func (c *Client) Held(ctx context.Context) ([]Held, error) {
-	var held []Held
-	err := c.call(ctx, http.MethodGet, routeHeld, nil, &held)
-	return held, err
+	return get[[]Held](ctx, c, routeHeld, nil)
 }
 
 // Approve implements [Daemon].
 func (c *Client) Approve(ctx context.Context, paths []string) (int, error) {
-	var n counted
-	err := c.call(ctx, http.MethodPost, routeApprove, url.Values{"path": paths}, &n)
-	return n.Paths, err
+	return c.count(ctx, routeApprove, url.Values{"path": paths})
 }
 
 // Revert implements [Daemon].
 func (c *Client) Revert(ctx context.Context, paths []string) (int, error) {
-	var n counted
-	err := c.call(ctx, http.MethodPost, routeRevert, url.Values{"path": paths}, &n)
-	return n.Paths, err
+	return c.count(ctx, routeRevert, url.Values{"path": paths})
 }
 
 // Pause implements [Daemon].
 func (c *Client) Pause(ctx context.Context, length time.Duration) (Paused, error) {
-	var p Paused
-	err := c.call(ctx, http.MethodPost, routePause, url.Values{"for": {length.String()}}, &p)
-	return p, err
+	return post[Paused](ctx, c, routePause, url.Values{"for": {length.String()}})
 }
 
 // Resume implements [Daemon].
 func (c *Client) Resume(ctx context.Context) (bool, error) {
-	var was resumed
-	err := c.call(ctx, http.MethodPost, routeResume, nil, &was)
+	was, err := post[resumed](ctx, c, routeResume, nil)
 	return was.Paused, err
 }
 
 // Ignored implements [Daemon].
 func (c *Client) Ignored(ctx context.Context) ([]Pattern, error) {
-	var patterns []Pattern
-	err := c.call(ctx, http.MethodGet, routeIgnored, nil, &patterns)
-	return patterns, err
+	return get[[]Pattern](ctx, c, routeIgnored, nil)
 }
 
 // Ignore implements [Daemon].
 func (c *Client) Ignore(ctx context.Context, patterns []string) (int, error) {
-	var n counted
-	err := c.call(ctx, http.MethodPost, routeIgnore, url.Values{"pattern": patterns}, &n)
-	return n.Paths, err
+	return c.count(ctx, routeIgnore, url.Values{"pattern": patterns})
 }
 
 // Unignore implements [Daemon].
 func (c *Client) Unignore(ctx context.Context, patterns []string) (int, error) {
-	var n counted
-	err := c.call(ctx, http.MethodPost, routeUnignore, url.Values{"pattern": patterns}, &n)
+	return c.count(ctx, routeUnignore, url.Values{"pattern": patterns})
+}
+
+// get and post make a call whose answer is a T.
+func get[T any](ctx context.Context, c *Client, route string, form url.Values) (answer T, err error) {
+	err = c.call(ctx, http.MethodGet, route, form, &answer)
+	return answer, err
+}
+
+func post[T any](ctx context.Context, c *Client, route string, form url.Values) (answer T, err error) {
+	err = c.call(ctx, http.MethodPost, route, form, &answer)
+	return answer, err
+}
+
+// count makes a call whose answer is the number of paths or patterns that it changed.
+func (c *Client) count(ctx context.Context, route string, form url.Values) (int, error) {
+	n, err := post[counted](ctx, c, route, form)
 	return n.Paths, err
 }
 
@@ -170,6 +179,11 @@ func (c *Client) call(ctx context.Context, method, route string, form url.Values
 	if err != nil {
 		return err
 	}
+	return c.decode(resp, out)
+}
+
+// decode reads a response into out, which may be nil, and closes it.
+func (c *Client) decode(resp *http.Response, out any) error {
 	defer resp.Body.Close()
 	if out == nil {
 		return nil
@@ -219,8 +233,7 @@ func (c *Client) do(ctx context.Context, method, target, contentType string, bod
 
 // transportError describes an error of the connection to the daemon.
 func (c *Client) transportError(err error) error {
-	var ue *url.Error // its text repeats the made-up URL
-	if errors.As(err, &ue) {
+	if ue, ok := errors.AsType[*url.Error](err); ok { // its text repeats the made-up URL
 		err = ue.Err
 	}
 	switch {
@@ -239,8 +252,7 @@ func dial(ctx context.Context, socket string) (net.Conn, error) {
 		return nil, absent(socket, err)
 	}
 	defer release()
-	var d net.Dialer
-	conn, err := d.DialContext(ctx, "unix", near)
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", near)
 	if err != nil {
 		return nil, absent(socket, err)
 	}

@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -91,22 +90,22 @@ const (
 
 // ConflictDiff implements [Resolver].
 func (c *Client) ConflictDiff(ctx context.Context, path string, w io.Writer) error {
-	return c.copyFrom(ctx, routeConflictDiff, url.Values{"path": {path}}, w)
+	return c.copyFrom(ctx, http.MethodGet, routeConflictDiff, url.Values{"path": {path}}, w)
 }
 
 // ConflictText implements [Resolver].
 func (c *Client) ConflictText(ctx context.Context, path string, w io.Writer) error {
-	return c.copyFrom(ctx, routeConflictText, url.Values{"path": {path}}, w)
+	return c.copyFrom(ctx, http.MethodGet, routeConflictText, url.Values{"path": {path}}, w)
 }
 
 // ConflictBase implements [Resolver].
 func (c *Client) ConflictBase(ctx context.Context, path string, w io.Writer) error {
-	return c.copyFrom(ctx, routeConflictBase, url.Values{"path": {path}}, w)
+	return c.copyFrom(ctx, http.MethodGet, routeConflictBase, url.Values{"path": {path}}, w)
 }
 
 // copyFrom makes a call, and copies the response body to w.
-func (c *Client) copyFrom(ctx context.Context, route string, form url.Values, w io.Writer) error {
-	resp, err := c.send(ctx, http.MethodGet, route, form)
+func (c *Client) copyFrom(ctx context.Context, method, route string, form url.Values, w io.Writer) error {
+	resp, err := c.send(ctx, method, route, form)
 	if err != nil {
 		return err
 	}
@@ -125,20 +124,15 @@ func (c *Client) ResolveMerged(ctx context.Context, of Conflict, r io.Reader) (d
 	theirs := of.Copies[0]
 	q := url.Values{"path": {of.Path}, "mine": {of.Mine.Hash}, "copy": {theirs.Path}, "theirs": {theirs.Hash}}
 	resp, err := c.do(ctx, http.MethodPost, routeResolveMerged+"?"+q.Encode(), "application/octet-stream", r)
-	if err != nil {
-		return done, err
+	if err == nil {
+		err = c.decode(resp, &done)
 	}
-	defer resp.Body.Close()
-	if err := json.NewDecoder(resp.Body).Decode(&done); err != nil {
-		return done, c.transportError(err)
-	}
-	return done, nil
+	return done, err
 }
 
 // Conflicts implements [Resolver].
-func (c *Client) Conflicts(ctx context.Context, path string) (list []Conflict, err error) {
-	err = c.call(ctx, http.MethodGet, routeConflicts, url.Values{"path": {path}}, &list)
-	return list, err
+func (c *Client) Conflicts(ctx context.Context, path string) ([]Conflict, error) {
+	return get[[]Conflict](ctx, c, routeConflicts, url.Values{"path": {path}})
 }
 
 // CountConflicts implements [Resolver].
@@ -148,43 +142,36 @@ func (c *Client) CountConflicts(ctx context.Context) (int, error) {
 }
 
 // Conflict implements [Resolver].
-func (c *Client) Conflict(ctx context.Context, path string) (one Conflict, err error) {
-	err = c.call(ctx, http.MethodGet, routeConflict, url.Values{"path": {path}}, &one)
-	return one, err
+func (c *Client) Conflict(ctx context.Context, path string) (Conflict, error) {
+	return get[Conflict](ctx, c, routeConflict, url.Values{"path": {path}})
 }
 
 // Resolve implements [Resolver].
-func (c *Client) Resolve(ctx context.Context, path string, keep Keep) (done Resolved, err error) {
-	err = c.call(ctx, http.MethodPost, routeResolve, url.Values{"path": {path}, "keep": {string(keep)}}, &done)
-	return done, err
+func (c *Client) Resolve(ctx context.Context, path string, keep Keep) (Resolved, error) {
+	return post[Resolved](ctx, c, routeResolve, url.Values{"path": {path}, "keep": {string(keep)}})
 }
 
 // resolverRoutes adds the calls of a Resolver.
-func resolverRoutes(s *server, mux *http.ServeMux, d Resolver) {
-	mux.HandleFunc("GET "+routeConflicts, s.answer(func(r *http.Request) (any, error) {
-		list, err := d.Conflicts(r.Context(), r.Form.Get("path"))
-		return notNil(list), err
-	}))
-	mux.HandleFunc("GET "+routeConflict, s.answer(func(r *http.Request) (any, error) {
-		return orError(d.Conflict(r.Context(), r.Form.Get("path")))
-	}))
-	mux.HandleFunc("POST "+routeResolve, s.answer(func(r *http.Request) (any, error) {
+func (s *server) resolverRoutes(d Resolver) {
+	s.get(routeConflicts, with("path", d.Conflicts))
+	s.get(routeConflict, with("path", d.Conflict))
+	s.post(routeResolve, func(r *http.Request) (any, error) {
 		switch keep := Keep(r.Form.Get("keep")); keep {
 		case KeepMine, KeepTheirs, KeepBoth:
-			return orError(d.Resolve(r.Context(), r.Form.Get("path"), keep))
+			return d.Resolve(r.Context(), r.Form.Get("path"), keep)
 		default:
 			return nil, fmt.Errorf("read keep %q: want mine, theirs or both: %w", keep, ErrBadArgument)
 		}
-	}))
-	mux.HandleFunc("GET "+routeConflictDiff, s.bytes(d.ConflictDiff))
-	mux.HandleFunc("GET "+routeConflictText, s.bytes(d.ConflictText))
-	mux.HandleFunc("GET "+routeConflictBase, s.bytes(d.ConflictBase))
-	mux.HandleFunc("POST "+routeResolveMerged, func(w http.ResponseWriter, r *http.Request) {
+	})
+	s.mux.HandleFunc("GET "+routeConflictDiff, s.bytes(d.ConflictDiff))
+	s.mux.HandleFunc("GET "+routeConflictText, s.bytes(d.ConflictText))
+	s.mux.HandleFunc("GET "+routeConflictBase, s.bytes(d.ConflictBase))
+	s.mux.HandleFunc("POST "+routeResolveMerged, func(w http.ResponseWriter, r *http.Request) {
 		body := r.Body // taken before answer limits its size: it is streamed to the disk
 		s.answer(func(r *http.Request) (any, error) {
 			of := Conflict{Path: r.Form.Get("path"), Mine: &ConflictVersion{Path: r.Form.Get("path"), Hash: r.Form.Get("mine")}}
 			of.Copies = []ConflictVersion{{Path: r.Form.Get("copy"), Hash: r.Form.Get("theirs")}}
-			return orError(d.ResolveMerged(r.Context(), of, body))
+			return d.ResolveMerged(r.Context(), of, body)
 		})(w, r)
 	})
 }

@@ -102,9 +102,7 @@ func ServeREST(ctx context.Context, door *Door, d Daemon, l Locker, f Files, log
 		l = noLocks{}
 	}
 	s := &rest{d: d, l: ownedLocks{l}, f: f, log: log}
-	mux := http.NewServeMux()
-	restRoutes(s, mux)
-	calls := s.plainPaths(mux)
+	calls := s.handler(http.NewServeMux())
 	guarded := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		admitted, err := door.admit(r)
 		if err != nil {
@@ -112,8 +110,7 @@ func ServeREST(ctx context.Context, door *Door, d Daemon, l Locker, f Files, log
 				w.Header().Set("WWW-Authenticate", "Bearer")
 			}
 			w.Header().Set("Connection", "close") // its body is not read
-			f, status := restFailureOf(err)
-			s.write(w, r, status, f)
+			s.fail(w, r, err)
 			return
 		}
 		calls.ServeHTTP(w, admitted)

@@ -74,9 +74,8 @@ type AuditPlace struct {
 }
 
 // Audit implements [Daemon].
-func (c *Client) Audit(ctx context.Context) (p AuditPlace, err error) {
-	err = c.call(ctx, http.MethodPost, routeAudit, nil, &p)
-	return p, err
+func (c *Client) Audit(ctx context.Context) (AuditPlace, error) {
+	return post[AuditPlace](ctx, c, routeAudit, nil)
 }
 
 // Events implements [Daemon]. It returns ErrNoDaemon when the daemon stops.
@@ -107,9 +106,9 @@ func (c *Client) Events(ctx context.Context, report func(Event) error) error {
 func (s *server) events(w http.ResponseWriter, r *http.Request) {
 	lines, flusher := json.NewEncoder(w), http.NewResponseController(w)
 	lines.SetEscapeHTML(false)
-	before, after, kind := "", "", "application/x-ndjson"
-	if strings.Contains(r.Header.Get("Accept"), "text/event-stream") {
-		before, after, kind = "data: ", "\n", "text/event-stream"
+	kind, sse := "application/x-ndjson", strings.Contains(r.Header.Get("Accept"), "text/event-stream")
+	if sse {
+		kind = "text/event-stream"
 	}
 	begun := false
 	err := s.d.Events(r.Context(), func(e Event) error {
@@ -118,16 +117,12 @@ func (s *server) events(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", kind)
 			w.Header().Set("Cache-Control", "no-store")
 		}
-		prefix := before
-		if prefix != "" {
-			prefix = "event: " + e.Kind + "\n" + prefix
+		if sse {
+			_, _ = io.WriteString(w, "event: "+e.Kind+"\ndata: ") // Flush reports a failed write
 		}
-		_, err := io.WriteString(w, prefix)
-		if err == nil {
-			err = lines.Encode(e)
-		}
-		if err == nil {
-			_, err = io.WriteString(w, after)
+		err := lines.Encode(e)
+		if sse {
+			_, _ = io.WriteString(w, "\n")
 		}
 		return errors.Join(err, flusher.Flush())
 	})

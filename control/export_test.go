@@ -8,10 +8,8 @@ import (
 
 // RESTHandler answers scripts without a network.
 func RESTHandler(d Daemon, l Locker, f Files, log *slog.Logger) http.Handler {
-	mux := http.NewServeMux()
 	s := &rest{d: d, l: l, f: f, log: log}
-	restRoutes(s, mux)
-	return s.plainPaths(mux)
+	return s.handler(http.NewServeMux())
 }
 
 // Bounded limits the concurrent connections of a listener.

@@ -68,13 +68,11 @@ func (f *Feed) Listen(ctx context.Context, report func(Event) error) error {
 			return context.Cause(ctx)
 		}
 		events, lost := f.take(l)
+		if lost > 0 {
+			events = append(events, Event{Kind: EventLost, Time: time.Now(), Count: uint64(lost)})
+		}
 		for _, e := range events {
 			if err := report(e); err != nil {
-				return err
-			}
-		}
-		if lost > 0 {
-			if err := report(Event{Kind: EventLost, Time: time.Now(), Count: uint64(lost)}); err != nil {
 				return err
 			}
 		}

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -124,19 +125,13 @@ var errChanged = errors.New("changed")
 func (e *ChangedError) Is(target error) bool { return target == errChanged }
 
 func (e *ChangedError) Error() string {
-	switch c := e.Current; {
-	case c == nil:
+	c := e.Current
+	if c == nil {
 		return e.Path + ": it does not exist"
-	case c.Kind == deletedKind:
-		return fmt.Sprintf("%s: it does not exist: it was deleted on %s at %s", e.Path, e.author(), c.Time.UTC().Format(time.RFC3339))
-	default:
-		return fmt.Sprintf("%s: a %s exists, written on %s at %s", e.Path, c.Kind, e.author(), c.Time.UTC().Format(time.RFC3339))
 	}
-}
-
-func (e *ChangedError) author() string {
-	if e.Current.Name != "" {
-		return e.Current.Name
+	origin := fmt.Sprintf("on %s at %s", cmp.Or(c.Name, c.Node), c.Time.UTC().Format(time.RFC3339))
+	if c.Kind == deletedKind {
+		return fmt.Sprintf("%s: it does not exist: it was deleted %s", e.Path, origin)
 	}
-	return e.Current.Node
+	return fmt.Sprintf("%s: a %s exists, written %s", e.Path, c.Kind, origin)
 }

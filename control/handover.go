@@ -38,21 +38,24 @@ type client struct {
 
 type clientKey struct{}
 
-// withClient adds a connection to the context of its calls, and makes served wait until it is closed. Wrappers such as
-// TLS are unwrapped with NetConn.
+// withClient adds a connection to the context of its calls, and makes served wait until it is closed.
 func withClient(ctx context.Context, conn net.Conn, served *sync.WaitGroup) context.Context {
-	for {
-		switch c := conn.(type) {
-		case *client:
-			served.Add(1)
-			c.served = served
-			return context.WithValue(ctx, clientKey{}, c)
-		case interface{ NetConn() net.Conn }:
-			conn = c.NetConn()
-		default:
-			return ctx
-		}
+	c, ok := unwrap[*client](conn)
+	if !ok {
+		return ctx
 	}
+	served.Add(1)
+	c.served = served
+	return context.WithValue(ctx, clientKey{}, c)
+}
+
+// unwrap returns the first T among a connection and those that it wraps, as TLS does.
+func unwrap[T any](conn net.Conn) (T, bool) {
+	found, ok := conn.(T)
+	if wrapper, wraps := conn.(interface{ NetConn() net.Conn }); wraps && !ok {
+		return unwrap[T](wrapper.NetConn())
+	}
+	return found, ok
 }
 
 func clientOf(ctx context.Context) *client {
@@ -139,15 +142,7 @@ func (c *client) revokeIfLost() {
 
 // wasReset reports whether the response reached a closed socket. Over TCP, the reset arrives after the client's EOF.
 func (c *client) wasReset() bool {
-	conn := c.Conn
-	for {
-		inner, ok := conn.(interface{ NetConn() net.Conn })
-		if !ok {
-			break
-		}
-		conn = inner.NetConn()
-	}
-	s, ok := conn.(syscall.Conn)
+	s, ok := unwrap[syscall.Conn](c.Conn)
 	if !ok {
 		return false
 	}

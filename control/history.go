@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -106,11 +107,7 @@ func (c *Client) OwnHistory(ctx context.Context, path string) (own AllHistory, e
 
 // RestoreVersion implements [HistoryAsker].
 func (c *Client) RestoreVersion(ctx context.Context, path string, at time.Time) (v Version, err error) {
-	form := url.Values{"path": {path}}
-	if !at.IsZero() {
-		form.Set("at", at.Format(time.RFC3339Nano))
-	}
-	err = c.call(ctx, http.MethodPost, routeRestoreVersion, form, &v)
+	v, err = post[Version](ctx, c, routeRestoreVersion, restoreForm(path, at))
 	if errors.Is(err, errNoCall) {
 		v.Note = tooOld
 		v.Kept, err = c.Restore(ctx, path, at)
@@ -118,11 +115,46 @@ func (c *Client) RestoreVersion(ctx context.Context, path string, at time.Time) 
 	return v, err
 }
 
-func historyRoutes(s *server, mux *http.ServeMux, d HistoryAsker) {
-	mux.HandleFunc("POST "+routeRestoreVersion, s.answer(restoring(d.RestoreVersion)))
-	mux.HandleFunc("GET "+routeAllHistory, s.answer(func(r *http.Request) (any, error) {
+func (s *server) historyRoutes(d HistoryAsker) {
+	s.post(routeRestoreVersion, restoring(d.RestoreVersion))
+	s.get(routeAllHistory, func(r *http.Request) (any, error) {
 		all, err := d.AllHistory(r.Context(), r.Form.Get("path"))
 		all.Versions = notNil(all.Versions)
 		return all, err
-	}))
+	})
+}
+
+const routeVersionContent = "/v1/history/content"
+
+// MaxVersionRead is the size in bytes of the largest version that a [VersionReader] reads.
+const MaxVersionRead = 32 << 20
+
+// A VersionReader is a [Daemon] that can show an earlier version without restoring it.
+type VersionReader interface {
+	// ReadVersion writes the content of a file that AllHistory has listed to w. The version is identified by its Path,
+	// Time and Peer. The error wraps ErrNotFound if it is no longer kept.
+	ReadVersion(ctx context.Context, v Version, w io.Writer) error
+}
+
+// ReadVersion implements [VersionReader].
+func (c *Client) ReadVersion(ctx context.Context, v Version, w io.Writer) error {
+	form := url.Values{"path": {v.Path}, "at": {v.Time.Format(time.RFC3339Nano)}, "peer": {v.Peer}}
+	err := c.copyFrom(ctx, http.MethodGet, routeVersionContent, form, w)
+	if errors.Is(err, errNoCall) {
+		return errors.New("the running daemon is too old to show earlier versions: restart it")
+	}
+	return err
+}
+
+func (s *server) versionRoute(d VersionReader) {
+	s.mux.HandleFunc("GET "+routeVersionContent, func(w http.ResponseWriter, r *http.Request) {
+		s.bytes(func(ctx context.Context, path string, w io.Writer) error {
+			q := r.URL.Query()
+			at, err := time.Parse(time.RFC3339Nano, q.Get("at"))
+			if err != nil {
+				return fmt.Errorf("read time: %w: %w", err, ErrBadArgument)
+			}
+			return d.ReadVersion(ctx, Version{Kept: Kept{Path: path, Time: at}, Peer: q.Get("peer")}, w)
+		})(w, r)
+	})
 }

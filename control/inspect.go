@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -165,16 +164,12 @@ type CheckSummary struct {
 func (c *Client) Tree(ctx context.Context, q TreeQuery) (TreePage, error) {
 	form := url.Values{"path": {q.Path}, "after": {q.After}, "depth": {strconv.Itoa(q.Depth)}, "limit": {strconv.Itoa(q.Limit)},
 		"deleted": {strconv.FormatBool(q.Deleted)}, "versions": {strconv.FormatBool(q.Versions)}}
-	var page TreePage
-	err := c.call(ctx, http.MethodGet, routeTree, form, &page)
-	return page, err
+	return get[TreePage](ctx, c, routeTree, form)
 }
 
 // Why implements [Daemon].
 func (c *Client) Why(ctx context.Context, path string) (Why, error) {
-	var w Why
-	err := c.call(ctx, http.MethodGet, routeWhy, url.Values{"path": {path}}, &w)
-	return w, err
+	return get[Why](ctx, c, routeWhy, url.Values{"path": {path}})
 }
 
 // checkLine is one line of the response to check: a report, or the error that stopped it.
@@ -215,16 +210,12 @@ func (c *Client) Check(ctx context.Context, o CheckOptions, report func(CheckRep
 func (s *server) tree(r *http.Request) (any, error) {
 	q := TreeQuery{Path: r.Form.Get("path"), After: r.Form.Get("after"), Deleted: r.Form.Get("deleted") == "true"}
 	q.Versions = r.Form.Get("versions") == "true"
-	for name, into := range map[string]*int{"depth": &q.Depth, "limit": &q.Limit} {
-		text := r.Form.Get(name)
-		if text == "" {
-			continue
-		}
-		n, err := strconv.Atoi(text)
-		if err != nil || n < 0 {
-			return nil, fmt.Errorf("read %s %q: want a number: %w", name, text, ErrBadArgument)
-		}
-		*into = n
+	var err error
+	if q.Depth, err = formNumber(r.Form, "depth", 0); err != nil {
+		return nil, err
+	}
+	if q.Limit, err = formNumber(r.Form, "limit", 0); err != nil {
+		return nil, err
 	}
 	page, err := s.d.Tree(r.Context(), q)
 	page.Entries = notNil(page.Entries)

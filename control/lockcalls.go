@@ -16,27 +16,28 @@ const (
 	routeSettle   = "/v1/locks/settle"
 	routeForce    = "/v1/locks/force"
 	routeWatch    = "/v1/locks/watch"
+	routeCached   = "/v1/locks/cached"
 	routeLocks    = "/v1/locks"
 	routeQuorum   = "/v1/quorum"
 	routeTakeOver = "/v1/quorum/take-over"
 )
 
 // lockRoutes adds the calls of a Locker.
-func lockRoutes(s *server, mux *http.ServeMux, l Locker) {
-	mux.HandleFunc("POST "+routeLock, s.answer(func(r *http.Request) (any, error) {
+func (s *server) lockRoutes(l Locker) {
+	s.post(routeLock, func(r *http.Request) (any, error) {
 		q, err := readLockRequest(r.Form)
 		if err != nil {
 			return nil, err
 		}
-		return orError(grant(r.Context(), l, q, r.Form.Get("confirm") == "true"))
-	}))
-	mux.HandleFunc("POST "+routeTaken, s.answer(func(r *http.Request) (any, error) {
+		return grant(r.Context(), l, q, r.Form.Get("confirm") == "true")
+	})
+	s.post(routeTaken, func(r *http.Request) (any, error) {
 		if !clientOf(r.Context()).taken() {
 			return nil, fmt.Errorf("the connection was lost, and the lock was released: %w", ErrNotHeld)
 		}
 		return struct{}{}, nil
-	}))
-	mux.HandleFunc("POST "+routeRenew, s.answer(func(r *http.Request) (any, error) {
+	})
+	s.post(routeRenew, func(r *http.Request) (any, error) {
 		ttl, err := formDuration(r.Form, "ttl")
 		if err == nil {
 			err = checkTTL(ttl, MaxTTL)
@@ -44,47 +45,40 @@ func lockRoutes(s *server, mux *http.ServeMux, l Locker) {
 		if err != nil {
 			return nil, err
 		}
-		return orError(l.Renew(r.Context(), r.Form.Get("id"), ttl))
-	}))
-	mux.HandleFunc("POST "+routeUnlock, s.answer(func(r *http.Request) (any, error) {
-		return struct{}{}, l.Unlock(r.Context(), r.Form.Get("id"))
-	}))
-	mux.HandleFunc("POST "+routeSettle, s.answer(func(r *http.Request) (any, error) {
+		return l.Renew(r.Context(), r.Form.Get("id"), ttl)
+	})
+	s.post(routeUnlock, acting("id", l.Unlock))
+	s.post(routeSettle, func(r *http.Request) (any, error) {
 		return struct{}{}, l.Settle(r.Context(), r.Form.Get("id"), r.Form.Get("stays") == "true")
-	}))
-	mux.HandleFunc("POST "+routeForce, s.answer(func(r *http.Request) (any, error) {
+	})
+	s.post(routeForce, func(r *http.Request) (any, error) {
 		on, err := ParseResource(r.Form.Get("resource"))
 		if err != nil {
 			return nil, err
 		}
-		list, err := l.Force(r.Context(), on, r.Form.Get("why"))
-		return notNil(list), err
-	}))
-	mux.HandleFunc("POST "+routeWatch, s.answer(func(r *http.Request) (any, error) {
-		return struct{}{}, l.Watch(r.Context(), r.Form.Get("id"))
-	}))
-	mux.HandleFunc("GET "+routeLocks, s.answer(func(r *http.Request) (any, error) {
+		return l.Force(r.Context(), on, r.Form.Get("why"))
+	})
+	s.post(routeWatch, acting("id", l.Watch))
+	s.get(routeLocks, func(r *http.Request) (any, error) {
 		var on Resource
 		if err := on.UnmarshalText([]byte(r.Form.Get("resource"))); err != nil {
 			return nil, err
 		}
-		list, err := l.Locks(r.Context(), on)
-		return notNil(list), err
-	}))
-	mux.HandleFunc("POST "+routeCached, s.answer(func(r *http.Request) (any, error) {
-		path, times, err := readCached(r.Form)
-		if err != nil {
+		return l.Locks(r.Context(), on)
+	})
+	s.post(routeCached, func(r *http.Request) (any, error) {
+		path := r.Form.Get("path")
+		if err := (Resource{Path: path}).Check(); err != nil {
 			return nil, err
 		}
-		took, err := l.Cached(r.Context(), path, times)
-		return notNil(took), err
-	}))
-	mux.HandleFunc("GET "+routeQuorum, s.answer(func(r *http.Request) (any, error) {
-		return orError(l.Quorum(r.Context()))
-	}))
-	mux.HandleFunc("POST "+routeTakeOver, s.answer(func(r *http.Request) (any, error) {
-		return orError(l.TakeOver(r.Context()))
-	}))
+		times, err := strconv.Atoi(r.Form.Get("times"))
+		if err != nil || times < 1 || times > MaxCached {
+			return nil, fmt.Errorf("times %q: want 1 to %d: %w", r.Form.Get("times"), MaxCached, ErrBadArgument)
+		}
+		return l.Cached(r.Context(), path, times)
+	})
+	s.get(routeQuorum, without(l.Quorum))
+	s.post(routeTakeOver, without(l.TakeOver))
 }
 
 // form encodes a request for readLockRequest.
@@ -133,9 +127,8 @@ func (c *Client) Lock(ctx context.Context, q LockRequest) (l Lock, err error) {
 }
 
 // Renew implements [Locker].
-func (c *Client) Renew(ctx context.Context, id string, ttl time.Duration) (l Lock, err error) {
-	err = c.call(ctx, http.MethodPost, routeRenew, url.Values{"id": {id}, "ttl": {ttl.String()}}, &l)
-	return l, err
+func (c *Client) Renew(ctx context.Context, id string, ttl time.Duration) (Lock, error) {
+	return post[Lock](ctx, c, routeRenew, url.Values{"id": {id}, "ttl": {ttl.String()}})
 }
 
 // Unlock implements [Locker].
@@ -149,9 +142,8 @@ func (c *Client) Settle(ctx context.Context, id string, stays bool) error {
 }
 
 // Force implements [Locker].
-func (c *Client) Force(ctx context.Context, r Resource, why string) (list []Lock, err error) {
-	err = c.call(ctx, http.MethodPost, routeForce, url.Values{"resource": {r.String()}, "why": {why}}, &list)
-	return list, err
+func (c *Client) Force(ctx context.Context, r Resource, why string) ([]Lock, error) {
+	return post[[]Lock](ctx, c, routeForce, url.Values{"resource": {r.String()}, "why": {why}})
 }
 
 // Watch implements [Locker].
@@ -160,19 +152,21 @@ func (c *Client) Watch(ctx context.Context, id string) error {
 }
 
 // Locks implements [Locker].
-func (c *Client) Locks(ctx context.Context, r Resource) (list []Lock, err error) {
-	err = c.call(ctx, http.MethodGet, routeLocks, url.Values{"resource": {r.String()}}, &list)
-	return list, err
+func (c *Client) Locks(ctx context.Context, r Resource) ([]Lock, error) {
+	return get[[]Lock](ctx, c, routeLocks, url.Values{"resource": {r.String()}})
 }
 
 // Quorum implements [Locker].
-func (c *Client) Quorum(ctx context.Context) (q Quorum, err error) {
-	err = c.call(ctx, http.MethodGet, routeQuorum, nil, &q)
-	return q, err
+func (c *Client) Quorum(ctx context.Context) (Quorum, error) {
+	return get[Quorum](ctx, c, routeQuorum, nil)
 }
 
 // TakeOver implements [Locker].
-func (c *Client) TakeOver(ctx context.Context) (q Quorum, err error) {
-	err = c.call(ctx, http.MethodPost, routeTakeOver, nil, &q)
-	return q, err
+func (c *Client) TakeOver(ctx context.Context) (Quorum, error) {
+	return post[Quorum](ctx, c, routeTakeOver, nil)
+}
+
+// Cached implements [Locker].
+func (c *Client) Cached(ctx context.Context, path string, times int) ([]time.Duration, error) {
+	return post[[]time.Duration](ctx, c, routeCached, url.Values{"path": {path}, "times": {strconv.Itoa(times)}})
 }

@@ -32,6 +32,8 @@ const (
 	MaxWait = 24 * time.Hour
 	// MaxPermits is the greatest number of permits.
 	MaxPermits = 1024
+	// MaxCached is the most repetitions that one call of Cached makes.
+	MaxCached = 10_000
 
 	minRequestID = 16 // characters; shorter IDs would collide
 	maxRequestID = 128
@@ -122,11 +124,7 @@ func (e *HeldError) Error() string {
 		return fmt.Sprintf("%s is held", e.Resource)
 	}
 	h := e.Holders[0]
-	by := h.Owner
-	if by == "" {
-		by = h.Node
-	}
-	text := fmt.Sprintf("%s is held by %s on %s", e.Resource, by, h.Host)
+	text := fmt.Sprintf("%s is held by %s on %s", e.Resource, cmp.Or(h.Owner, h.Node), h.Host)
 	if !h.Since.IsZero() {
 		text += " since " + h.Since.UTC().Format(time.RFC3339)
 	}

@@ -74,74 +74,60 @@ type cancelled struct {
 }
 
 // clusterRoutes adds the calls of a Cluster.
-func clusterRoutes(s *server, mux *http.ServeMux, c Cluster) {
-	mux.HandleFunc("GET "+routeMembers, s.answer(func(r *http.Request) (any, error) {
-		list, err := c.Members(r.Context())
-		return notNil(list), err
-	}))
-	mux.HandleFunc("POST "+routeInvite, s.answer(func(r *http.Request) (any, error) {
+func (s *server) clusterRoutes(c Cluster) {
+	s.get(routeMembers, without(c.Members))
+	s.post(routeInvite, func(r *http.Request) (any, error) {
 		ttl, err := time.ParseDuration(r.Form.Get("ttl"))
 		if err != nil || ttl <= 0 {
 			return nil, fmt.Errorf("read ttl %q: want a time above 0: %w", r.Form.Get("ttl"), ErrBadArgument)
 		}
-		return orError(c.Invite(r.Context(), ttl))
-	}))
-	mux.HandleFunc("POST "+routeCancel, s.answer(func(r *http.Request) (any, error) {
+		return c.Invite(r.Context(), ttl)
+	})
+	s.post(routeCancel, func(r *http.Request) (any, error) {
 		there, err := c.CancelInvitation(r.Context())
 		return cancelled{there}, err
-	}))
-	mux.HandleFunc("POST "+routeForget, s.answer(func(r *http.Request) (any, error) {
-		return orError(c.Forget(r.Context(), r.Form.Get("node")))
-	}))
-	mux.HandleFunc("POST "+routeRename, s.answer(func(r *http.Request) (any, error) {
-		return orError(c.Rename(r.Context(), r.Form.Get("node"), r.Form.Get("name")))
-	}))
-	mux.HandleFunc("POST "+routeTrust, s.answer(func(r *http.Request) (any, error) {
-		list, err := c.Trust(r.Context(), r.Form.Get("keys"))
-		return notNil(list), err
-	}))
-	mux.HandleFunc("POST "+routeLeave, s.answer(func(r *http.Request) (any, error) {
+	})
+	s.post(routeForget, with("node", c.Forget))
+	s.post(routeRename, func(r *http.Request) (any, error) {
+		return c.Rename(r.Context(), r.Form.Get("node"), r.Form.Get("name"))
+	})
+	s.post(routeTrust, with("keys", c.Trust))
+	s.post(routeLeave, func(r *http.Request) (any, error) {
 		return struct{}{}, c.Leave(r.Context())
-	}))
+	})
 }
 
 var _ Cluster = (*Client)(nil)
 
 // Members implements [Cluster].
-func (c *Client) Members(ctx context.Context) (list []Member, err error) {
-	err = c.call(ctx, http.MethodGet, routeMembers, nil, &list)
-	return list, err
+func (c *Client) Members(ctx context.Context) ([]Member, error) {
+	return get[[]Member](ctx, c, routeMembers, nil)
 }
 
 // Invite implements [Cluster].
-func (c *Client) Invite(ctx context.Context, ttl time.Duration) (i Invitation, err error) {
-	err = c.call(ctx, http.MethodPost, routeInvite, url.Values{"ttl": {ttl.String()}}, &i)
-	return i, err
+func (c *Client) Invite(ctx context.Context, ttl time.Duration) (Invitation, error) {
+	return post[Invitation](ctx, c, routeInvite, url.Values{"ttl": {ttl.String()}})
 }
 
 // CancelInvitation implements [Cluster].
 func (c *Client) CancelInvitation(ctx context.Context) (bool, error) {
-	var a cancelled
-	err := c.call(ctx, http.MethodPost, routeCancel, nil, &a)
+	a, err := post[cancelled](ctx, c, routeCancel, nil)
 	return a.Cancelled, err
 }
 
 // Forget implements [Cluster].
-func (c *Client) Forget(ctx context.Context, node string) (m Member, err error) {
-	err = c.call(ctx, http.MethodPost, routeForget, url.Values{"node": {node}}, &m)
-	return m, err
+func (c *Client) Forget(ctx context.Context, node string) (Member, error) {
+	return post[Member](ctx, c, routeForget, url.Values{"node": {node}})
 }
 
 // Rename implements [Cluster].
-func (c *Client) Rename(ctx context.Context, node, name string) (m Member, err error) {
-	err = c.call(ctx, http.MethodPost, routeRename, url.Values{"node": {node}, "name": {name}}, &m)
-	return m, err
+func (c *Client) Rename(ctx context.Context, node, name string) (Member, error) {
+	return post[Member](ctx, c, routeRename, url.Values{"node": {node}, "name": {name}})
 }
 
 // Trust implements [Cluster].
-func (c *Client) Trust(ctx context.Context, keys string) (list []Member, err error) {
-	err = c.call(ctx, http.MethodPost, routeTrust, url.Values{"keys": {keys}}, &list)
-	return list, err
+func (c *Client) Trust(ctx context.Context, keys string) ([]Member, error) {
+	return post[[]Member](ctx, c, routeTrust, url.Values{"keys": {keys}})
 }
 
 // Leave implements [Cluster].

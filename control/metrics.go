@@ -12,19 +12,16 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 )
 
-// metricsRoute adds GET /metrics, in Prometheus's text format. docs/monitoring.md lists the metrics.
-func metricsRoute(s *rest, mux *http.ServeMux) {
-	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
-		var out exposition
-		if err := s.measure(r, &out); err != nil {
-			f, status := restFailureOf(err)
-			s.write(w, r, status, f)
-			return
-		}
-		out.addProcess()
-		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-		_, _ = io.WriteString(w, out.String()) // fails only if the client has gone
-	})
+// metrics responds in Prometheus's text format. docs/monitoring.md lists the metrics.
+func (s *rest) metrics(w http.ResponseWriter, r *http.Request) {
+	out := exposition{text: map[string]string{}}
+	if err := s.measure(r, &out); err != nil {
+		s.fail(w, r, err)
+		return
+	}
+	out.addProcess()
+	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+	_, _ = io.WriteString(w, out.String()) // fails only if the client has gone
 }
 
 // An exposition collects metrics. The text format wants all lines of a metric together, after its HELP and TYPE.
@@ -35,9 +32,6 @@ type exposition struct {
 
 // add appends a sample, which is the rest of the line after the name. A name that ends in _total is a counter.
 func (e *exposition) add(name, help, sample string) {
-	if e.text == nil {
-		e.text = map[string]string{}
-	}
 	if e.text[name] == "" {
 		kind := "gauge"
 		if strings.HasSuffix(name, "_total") {

@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"net/http"
 	"net/url"
 )
 
@@ -32,34 +31,23 @@ type OnDemand struct {
 	HistoryBytes int64 `json:"history_bytes"` // of the versions in the history that count as cache
 }
 
-func pinRoutes(s *server, mux *http.ServeMux, p Pinner) {
-	mux.HandleFunc("GET "+routePinned, s.answer(func(r *http.Request) (any, error) {
-		paths, err := p.Pinned(r.Context())
-		return notNil(paths), err
-	}))
-	mux.HandleFunc("POST "+routePin, s.answer(s.onPaths(p.Pin)))
-	mux.HandleFunc("POST "+routeUnpin, s.answer(s.onPaths(p.Unpin)))
+func (s *server) pinRoutes(p Pinner) {
+	s.get(routePinned, without(p.Pinned))
+	s.post(routePin, counting("path", p.Pin))
+	s.post(routeUnpin, counting("path", p.Unpin))
 }
 
 // Pinned implements [Pinner].
 func (c *Client) Pinned(ctx context.Context) ([]string, error) {
-	var paths []string
-	err := c.call(ctx, http.MethodGet, routePinned, nil, &paths)
-	return paths, err
+	return get[[]string](ctx, c, routePinned, nil)
 }
 
 // Pin implements [Pinner].
 func (c *Client) Pin(ctx context.Context, paths []string) (int, error) {
-	return c.countPins(ctx, routePin, paths)
+	return c.count(ctx, routePin, url.Values{"path": paths})
 }
 
 // Unpin implements [Pinner].
 func (c *Client) Unpin(ctx context.Context, paths []string) (int, error) {
-	return c.countPins(ctx, routeUnpin, paths)
-}
-
-func (c *Client) countPins(ctx context.Context, route string, paths []string) (int, error) {
-	var n counted
-	err := c.call(ctx, http.MethodPost, route, url.Values{"path": paths}, &n)
-	return n.Paths, err
+	return c.count(ctx, routeUnpin, url.Values{"path": paths})
 }

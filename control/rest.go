@@ -2,13 +2,13 @@ package control
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"path"
 	"strconv"
 	"strings"
@@ -35,8 +35,8 @@ type rest struct {
 	log *slog.Logger
 }
 
-// restRoutes adds the calls for scripts.
-func restRoutes(s *rest, mux *http.ServeMux) {
+// handler adds the calls for scripts to mux, and returns the handler for all its calls.
+func (s *rest) handler(mux *http.ServeMux) http.Handler {
 	s.handle(mux, http.MethodPost, "/lock", s.lock)
 	s.handle(mux, http.MethodPost, "/unlock", s.unlock)
 	s.handle(mux, http.MethodPost, "/renew", s.renew)
@@ -44,7 +44,7 @@ func restRoutes(s *rest, mux *http.ServeMux) {
 	s.handle(mux, http.MethodGet, "/locks/{resource...}", s.locks)
 	s.handle(mux, http.MethodGet, "/status", s.status)
 	s.handle(mux, http.MethodGet, "/health", s.health)
-	metricsRoute(s, mux)
+	mux.HandleFunc("GET /metrics", s.metrics)
 	if s.f != nil {
 		fileRoutes(s, mux)
 	}
@@ -52,6 +52,7 @@ func restRoutes(s *rest, mux *http.ServeMux) {
 		f, _ := restFailureOf(fmt.Errorf("%s %s: unknown API call: %w", r.Method, r.URL.Path, ErrBadArgument))
 		s.write(w, r, http.StatusNotFound, f)
 	})
+	return s.plainPaths(mux)
 }
 
 // plainPaths refuses writes to a path that is not clean, such as a//b. http.ServeMux would redirect them, and many
@@ -72,14 +73,13 @@ func (s *rest) plainPaths(next http.Handler) http.Handler {
 			}
 			http.Redirect(w, r, plain, http.StatusTemporaryRedirect)
 		default:
-			f, status := restFailureOf(fmt.Errorf("%s %.200s: a part of the path is empty, . or ..: want %.200s: %w", r.Method, given, plain, ErrBadArgument))
-			s.write(w, r, status, f)
+			s.fail(w, r, fmt.Errorf("%s %.200s: a part of the path is empty, . or ..: want %.200s: %w", r.Method, given, plain, ErrBadArgument))
 		}
 	})
 }
 
 // handle registers answer for one method of a path, and refuses other methods with a JSON error.
-func (s *rest) handle(mux *http.ServeMux, method, path string, answer func(*http.Request) (any, error)) {
+func (s *rest) handle(mux *http.ServeMux, method, path string, answer func(r *http.Request, body []byte) (any, error)) {
 	mux.HandleFunc(method+" "+path, func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, maxRESTBody)
 		// The server's ReadTimeout and WriteTimeout would also interrupt a long wait.
@@ -91,7 +91,7 @@ func (s *rest) handle(mux *http.ServeMux, method, path string, answer func(*http
 		if err != nil {
 			err = fmt.Errorf("read the body, of at most %d bytes: %w: %w", maxRESTBody, err, ErrBadArgument)
 		} else {
-			v, err = answer(r.WithContext(context.WithValue(r.Context(), bodyKey{}, body)))
+			v, err = answer(r, body)
 		}
 		status := http.StatusOK
 		if err != nil {
@@ -104,6 +104,12 @@ func (s *rest) handle(mux *http.ServeMux, method, path string, answer func(*http
 		f, _ := restFailureOf(fmt.Errorf("%s %s: want %s: %w", r.Method, path, method, ErrBadArgument))
 		s.write(w, r, http.StatusMethodNotAllowed, f)
 	})
+}
+
+// fail sends the response for an error.
+func (s *rest) fail(w http.ResponseWriter, r *http.Request, err error) {
+	f, status := restFailureOf(err)
+	s.write(w, r, status, f)
 }
 
 // write sends a response, with a deadline.
@@ -138,11 +144,8 @@ func (b lockBody) request() (LockRequest, error) {
 		return LockRequest{}, err
 	}
 	q := LockRequest{
-		RequestID: b.RequestID, Resource: on, Shared: b.Shared, Permits: b.Permits, TTL: restTTL, Wait: time.Duration(b.Wait),
+		RequestID: b.RequestID, Resource: on, Shared: b.Shared, Permits: b.Permits, TTL: b.TTL.or(restTTL), Wait: time.Duration(b.Wait),
 		Owner: b.Owner, Why: b.Why,
-	}
-	if b.TTL != nil {
-		q.TTL = time.Duration(*b.TTL)
 	}
 	if q.Wait > restMaxWait {
 		return q, fmt.Errorf("wait of %v: want at most %v: %w", q.Wait, restMaxWait, ErrBadArgument)
@@ -150,9 +153,9 @@ func (b lockBody) request() (LockRequest, error) {
 	return q, cmp.Or(checkTTL(q.TTL, restMaxTTL), q.Check())
 }
 
-func (s *rest) lock(r *http.Request) (any, error) {
+func (s *rest) lock(r *http.Request, body []byte) (any, error) {
 	var b lockBody
-	if err := decodeBody(bodyOf(r), &b); err != nil {
+	if err := decodeBody(body, &b); err != nil {
 		return nil, err
 	}
 	q, err := b.request()
@@ -169,15 +172,12 @@ type renewBody struct {
 	TTL    *seconds `json:"ttl"`
 }
 
-func (s *rest) renew(r *http.Request) (any, error) {
+func (s *rest) renew(r *http.Request, body []byte) (any, error) {
 	var b renewBody
-	if err := decodeBody(bodyOf(r), &b); err != nil {
+	if err := decodeBody(body, &b); err != nil {
 		return nil, err
 	}
-	ttl := restTTL
-	if b.TTL != nil {
-		ttl = time.Duration(*b.TTL)
-	}
+	ttl := b.TTL.or(restTTL)
 	if err := errors.Join(checkTTL(ttl, restMaxTTL), checkLockID(b.LockID)); err != nil {
 		return nil, err
 	}
@@ -190,9 +190,9 @@ type unlockBody struct {
 	LockID string `json:"lock_id"`
 }
 
-func (s *rest) unlock(r *http.Request) (any, error) {
+func (s *rest) unlock(r *http.Request, body []byte) (any, error) {
 	var b unlockBody
-	if err := decodeBody(bodyOf(r), &b); err != nil {
+	if err := decodeBody(body, &b); err != nil {
 		return nil, err
 	}
 	if err := checkLockID(b.LockID); err != nil {
@@ -209,16 +209,16 @@ type restLocks struct {
 }
 
 // locks lists the locks that overlap the resource in the path, or all.
-func (s *rest) locks(r *http.Request) (any, error) {
+func (s *rest) locks(r *http.Request, _ []byte) (any, error) {
 	var on Resource
 	if err := on.UnmarshalText([]byte(r.PathValue("resource"))); err != nil {
 		return nil, err
 	}
-	limit, err := queryNumber(r, "limit", restPage)
+	limit, err := formNumber(r.URL.Query(), "limit", restPage)
 	if err != nil {
 		return nil, err
 	}
-	offset, err := queryNumber(r, "offset", 0)
+	offset, err := formNumber(r.URL.Query(), "offset", 0)
 	if err != nil {
 		return nil, err
 	}
@@ -236,8 +236,8 @@ func (s *rest) locks(r *http.Request) (any, error) {
 	return page, nil
 }
 
-func queryNumber(r *http.Request, name string, otherwise int) (int, error) {
-	text := r.URL.Query().Get(name)
+func formNumber(form url.Values, name string, otherwise int) (int, error) {
+	text := form.Get(name)
 	if text == "" {
 		return otherwise, nil
 	}
@@ -256,7 +256,7 @@ type restStatus struct {
 	Locks   Quorum `json:"locks"`
 }
 
-func (s *rest) status(r *http.Request) (any, error) {
+func (s *rest) status(r *http.Request, _ []byte) (any, error) {
 	st, err := s.d.Status(r.Context())
 	if err != nil {
 		return nil, err
@@ -267,7 +267,7 @@ func (s *rest) status(r *http.Request) (any, error) {
 }
 
 // health succeeds if locks are available.
-func (s *rest) health(r *http.Request) (any, error) {
+func (s *rest) health(r *http.Request, _ []byte) (any, error) {
 	q, err := s.l.Quorum(r.Context())
 	if err == nil && !q.Majority {
 		err = ErrNoMajority

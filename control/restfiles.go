@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -26,8 +27,7 @@ func fileRoutes(s *rest, mux *http.ServeMux) {
 	mux.HandleFunc("GET "+filesPath, s.getFile)
 	mux.HandleFunc("POST /files", s.putFiles(make(chan struct{}, maxFilesAtOnce)))
 	mux.HandleFunc("/files", func(w http.ResponseWriter, r *http.Request) {
-		f, status := restFailureOf(fmt.Errorf("%s /files: want /files/PATH, or POST for several: %w", r.Method, ErrBadArgument))
-		s.write(w, r, status, f)
+		s.fail(w, r, fmt.Errorf("%s /files: want /files/PATH, or POST for several: %w", r.Method, ErrBadArgument))
 	})
 	mux.HandleFunc(filesPath, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Allow", methodsOfFile)
@@ -46,8 +46,7 @@ func (s *rest) putFile(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case err != nil:
-		f, status := restFailureOf(err)
-		s.write(w, r, status, f)
+		s.fail(w, r, err)
 	case created:
 		v.header(w.Header())
 		s.write(w, r, http.StatusCreated, v)
@@ -59,14 +58,14 @@ func (s *rest) putFile(w http.ResponseWriter, r *http.Request) {
 
 // getFile responds with a file's content, or the requested range.
 func (s *rest) getFile(w http.ResponseWriter, r *http.Request) {
-	path, err := filePath(r)
+	path := r.PathValue("path")
+	err := checkFilePath(path)
 	var f *OpenFile
 	if err == nil {
 		f, err = s.f.Open(r.Context(), path)
 	}
 	if err != nil {
-		f, status := restFailureOf(err)
-		s.write(w, r, status, f)
+		s.fail(w, r, err)
 		return
 	}
 	defer f.Content.Close()
@@ -97,10 +96,8 @@ func (v *FileVersion) header(h http.Header) {
 
 // readPut parses a PUT, except for its body.
 func readPut(r *http.Request) (q FilePut, err error) {
-	if q.Path, err = filePath(r); err != nil {
-		return q, err
-	}
-	if err := readConditions(r.Header, &q); err != nil {
+	q.Path = r.PathValue("path")
+	if err := cmp.Or(checkFilePath(q.Path), readConditions(r.Header, &q)); err != nil {
 		return q, err
 	}
 	if r.Header.Get("Content-Range") != "" {
@@ -118,12 +115,7 @@ func readPut(r *http.Request) (q FilePut, err error) {
 	return q, nil
 }
 
-// filePath returns the path of a file call. The node validates it further.
-func filePath(r *http.Request) (string, error) {
-	path := r.PathValue("path")
-	return path, checkFilePath(path)
-}
-
+// checkFilePath checks the path of a file call. The node validates it further.
 func checkFilePath(path string) error {
 	if err := (Resource{Path: path}).Check(); err != nil {
 		return fmt.Errorf("file %.200q: want a path relative to the folder, such as docs/a.txt: %w", path, ErrBadArgument)
@@ -160,9 +152,8 @@ func (b *deadlineBody) Read(p []byte) (int, error) {
 	if err != nil {
 		_ = b.rc.SetReadDeadline(time.Time{}) // the server's next read only detects a disconnect
 	}
-	var over *http.MaxBytesError
-	switch {
-	case errors.As(err, &over):
+	switch _, over := errors.AsType[*http.MaxBytesError](err); {
+	case over:
 		err = ErrTooLarge
 	case err != nil && err != io.EOF:
 		err = fmt.Errorf("read the body: %w: %w", err, ErrBadArgument)

@@ -88,10 +88,7 @@ func (b fileBody) change() (c FileChange, err error) {
 
 // changes returns the body's changes, and how long to wait for their locks.
 func (b filesBody) changes() (list []FileChange, wait time.Duration, err error) {
-	wait = restFileWait
-	if b.Wait != nil {
-		wait = time.Duration(*b.Wait)
-	}
+	wait = b.Wait.or(restFileWait)
 	switch {
 	case len(b.Files) == 0:
 		return nil, 0, fmt.Errorf("no files: %w", ErrBadArgument)

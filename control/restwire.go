@@ -2,6 +2,7 @@ package control
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,14 +13,6 @@ import (
 	"time"
 	"unicode/utf8"
 )
-
-// bodyKey is the context key for a request's body, once it is read.
-type bodyKey struct{}
-
-func bodyOf(r *http.Request) []byte {
-	body, _ := r.Context().Value(bodyKey{}).([]byte)
-	return body
-}
 
 // decodeBody decodes one JSON object into out. It refuses unknown fields, so that a misspelt "ttl" does not select the
 // default.
@@ -41,6 +34,11 @@ func decodeBody(body []byte, out any) error {
 
 // seconds is a duration in JSON: a number of seconds, or text such as "90s" or "2h30m".
 type seconds time.Duration
+
+// or returns s, or otherwise if it is missing.
+func (s *seconds) or(otherwise time.Duration) time.Duration {
+	return time.Duration(*cmp.Or(s, new(seconds(otherwise))))
+}
 
 func (s *seconds) UnmarshalJSON(data []byte) error {
 	var text string

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"reflect"
 	"sync"
 	"time"
 )
@@ -27,14 +28,13 @@ func Serve(ctx context.Context, ln net.Listener, d Daemon, c Cluster, l Locker, 
 	if l == nil {
 		l = noLocks{}
 	}
-	s := &server{d: d, c: c, log: log}
-	own := s.routes()
-	lockRoutes(s, own, l)
+	s := &server{d: d, c: c, log: log, mux: http.NewServeMux()}
+	s.routes()
+	s.lockRoutes(l)
 	mux := http.NewServeMux()
-	mux.Handle("/v1/", own)
+	mux.Handle("/v1/", s.mux)
 	scripts := &rest{d: d, l: l, f: f, log: log}
-	restRoutes(scripts, mux)
-	if err := serve(ctx, ln, scripts.plainPaths(mux), log); err != nil {
+	if err := serve(ctx, ln, scripts.handler(mux), log); err != nil {
 		return fmt.Errorf("serve the control socket: %w", err)
 	}
 	return nil
@@ -75,57 +75,59 @@ type server struct {
 	d   Daemon
 	c   Cluster // nil: none
 	log *slog.Logger
+	mux *http.ServeMux
 }
 
 // call is one call of the API. It reads its parameters from r.Form, and returns the response.
 type call func(r *http.Request) (any, error)
 
-func (s *server) routes() *http.ServeMux {
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET "+routeStatus, s.answer(s.status))
-	mux.HandleFunc("POST "+routeWait, s.answer(s.wait))
-	mux.HandleFunc("GET "+routeHistory, s.answer(s.history))
-	mux.HandleFunc("POST "+routeRestore, s.answer(restoring(s.d.Restore)))
-	mux.HandleFunc("GET "+routeHeld, s.answer(s.held))
-	mux.HandleFunc("POST "+routeApprove, s.answer(s.onPaths(s.d.Approve)))
-	mux.HandleFunc("POST "+routeRevert, s.answer(s.onPaths(s.d.Revert)))
-	mux.HandleFunc("POST "+routePause, s.answer(s.pause))
-	mux.HandleFunc("POST "+routeResume, s.answer(s.resume))
-	mux.HandleFunc("GET "+routeTree, s.answer(s.tree))
-	mux.HandleFunc("GET "+routeWhy, s.answer(s.why))
-	mux.HandleFunc("POST "+routeCheck, s.check)
-	mux.HandleFunc("GET "+routeEvents, s.events)
-	mux.HandleFunc("POST "+routeAudit, s.answer(func(r *http.Request) (any, error) { return orError(s.d.Audit(r.Context())) }))
-	mux.HandleFunc("GET "+routeIgnored, s.answer(s.ignored))
-	mux.HandleFunc("POST "+routeIgnore, s.answer(onPatterns(s.d.Ignore)))
-	mux.HandleFunc("POST "+routeUnignore, s.answer(onPatterns(s.d.Unignore)))
-	resolverRoutes(s, mux, s.d)
-	pinRoutes(s, mux, s.d)
+func (s *server) get(route string, c call)  { s.mux.HandleFunc("GET "+route, s.answer(c)) }
+func (s *server) post(route string, c call) { s.mux.HandleFunc("POST "+route, s.answer(c)) }
+
+func (s *server) routes() {
+	s.get(routeStatus, s.status)
+	s.post(routeWait, s.wait)
+	s.get(routeHistory, with("path", s.d.History))
+	s.post(routeRestore, restoring(s.d.Restore))
+	s.get(routeHeld, without(s.d.Held))
+	s.post(routeApprove, counting("path", s.d.Approve))
+	s.post(routeRevert, counting("path", s.d.Revert))
+	s.post(routePause, s.pause)
+	s.post(routeResume, s.resume)
+	s.get(routeTree, s.tree)
+	s.get(routeWhy, s.why)
+	s.mux.HandleFunc("POST "+routeCheck, s.check)
+	s.mux.HandleFunc("GET "+routeEvents, s.events)
+	s.post(routeAudit, without(s.d.Audit))
+	s.get(routeIgnored, without(s.d.Ignored))
+	s.post(routeIgnore, counting("pattern", s.d.Ignore))
+	s.post(routeUnignore, counting("pattern", s.d.Unignore))
+	s.resolverRoutes(s.d)
+	s.pinRoutes(s.d)
 	if d, ok := s.d.(HistoryAsker); ok {
-		historyRoutes(s, mux, d)
+		s.historyRoutes(d)
 	}
 	if d, ok := s.d.(VersionReader); ok {
-		versionRoute(s, mux, d)
+		s.versionRoute(d)
 	}
 	if s.c != nil {
-		clusterRoutes(s, mux, s.c)
+		s.clusterRoutes(s.c)
 	}
 	if u, ok := s.c.(RelayUser); ok {
-		relayRoute(s, mux, u)
+		s.post(routeRelay, acting("address", u.UseRelay))
 	}
 	if stopper, ok := s.c.(Stopper); ok {
-		stopRoute(mux, stopper)
+		s.stopRoute(stopper)
 	}
 	if configurer, ok := s.c.(Configurer); ok {
-		settingsRoute(s, mux, configurer)
+		s.settingsRoute(configurer)
 	}
 	if offerer, ok := s.c.(Offerer); ok {
-		offersRoute(s, mux, offerer)
+		s.post(routeRefreshOffers, func(*http.Request) (any, error) { return struct{}{}, offerer.RefreshOffers() })
 	}
 	if syncer, ok := s.c.(Syncer); ok {
-		syncRoute(s, mux, syncer)
+		s.syncRoute(syncer)
 	}
-	return mux
 }
 
 // answer returns the handler of a call. It limits and parses the request, and writes the result or the error.
@@ -146,6 +148,8 @@ func (s *server) answer(c call) http.HandlerFunc {
 		status := http.StatusOK
 		if err != nil {
 			v, status = encodeError(err)
+		} else if list := reflect.ValueOf(v); list.Kind() == reflect.Slice && list.IsNil() {
+			v = []any{} // an empty list is [], never null
 		}
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(status)
@@ -191,15 +195,9 @@ func (s *server) wait(r *http.Request) (any, error) {
 	return struct{}{}, wait(ctx, r.Form.Get("path"))
 }
 
-func (s *server) history(r *http.Request) (any, error) {
-	kept, err := s.d.History(r.Context(), r.Form.Get("path"))
-	return notNil(kept), err
-}
-
 // restoring makes a call that takes "path" (empty: the whole folder) and "at" (RFC 3339, or absent).
 func restoring[T any](do func(context.Context, string, time.Time) (T, error)) call {
 	return func(r *http.Request) (any, error) {
-		path := r.Form.Get("path")
 		if !r.Form.Has("path") {
 			return nil, fmt.Errorf("restore needs a path: %w", ErrBadArgument)
 		}
@@ -210,20 +208,7 @@ func restoring[T any](do func(context.Context, string, time.Time) (T, error)) ca
 				return nil, fmt.Errorf("read time: %w: %w", err, ErrBadArgument)
 			}
 		}
-		return orError(do(r.Context(), path, at))
-	}
-}
-
-func (s *server) held(r *http.Request) (any, error) {
-	held, err := s.d.Held(r.Context())
-	return notNil(held), err
-}
-
-// onPaths makes a call of Approve or Revert, whose paths come as any number of "path" values.
-func (s *server) onPaths(do func(context.Context, []string) (int, error)) call {
-	return func(r *http.Request) (any, error) {
-		n, err := do(r.Context(), r.Form["path"])
-		return counted{n}, err
+		return do(r.Context(), r.Form.Get("path"), at)
 	}
 }
 
@@ -233,7 +218,7 @@ func (s *server) pause(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read for %q: %w: %w", r.Form.Get("for"), err, ErrBadArgument)
 	}
-	return orError(s.d.Pause(r.Context(), length))
+	return s.d.Pause(r.Context(), length)
 }
 
 func (s *server) resume(r *http.Request) (any, error) {
@@ -241,15 +226,25 @@ func (s *server) resume(r *http.Request) (any, error) {
 	return resumed{was}, err
 }
 
-func (s *server) ignored(r *http.Request) (any, error) {
-	patterns, err := s.d.Ignored(r.Context())
-	return notNil(patterns), err
+// without makes a call that has no parameters.
+func without[T any](do func(context.Context) (T, error)) call {
+	return func(r *http.Request) (any, error) { return do(r.Context()) }
 }
 
-// onPatterns makes a call of Ignore or Unignore, whose patterns come as any number of "pattern" values.
-func onPatterns(do func(context.Context, []string) (int, error)) call {
+// with makes a call that has one parameter.
+func with[T any](name string, do func(context.Context, string) (T, error)) call {
+	return func(r *http.Request) (any, error) { return do(r.Context(), r.Form.Get(name)) }
+}
+
+// acting makes a call that has one parameter and no result.
+func acting(name string, do func(context.Context, string) error) call {
+	return func(r *http.Request) (any, error) { return struct{}{}, do(r.Context(), r.Form.Get(name)) }
+}
+
+// counting makes a call that takes any number of values for a parameter, and returns how many things it changed.
+func counting(name string, do func(context.Context, []string) (int, error)) call {
 	return func(r *http.Request) (any, error) {
-		n, err := do(r.Context(), r.Form["pattern"])
+		n, err := do(r.Context(), r.Form[name])
 		return counted{n}, err
 	}
 }
@@ -260,5 +255,3 @@ func notNil[T any](list []T) []T {
 	}
 	return list
 }
-
-func orError[T any](v T, err error) (any, error) { return v, err }

@@ -50,13 +50,12 @@ func refuseLive(path string) error {
 	switch {
 	case err == nil:
 		conn.Close()
-		return fmt.Errorf("create control socket %s: %w", path, ErrInUse)
 	case errors.Is(err, ErrNoDaemon):
 		return nil
-	case errors.Is(err, context.DeadlineExceeded): // the backlog is full, so the daemon is alive
-		return fmt.Errorf("create control socket %s: %w", path, ErrInUse)
+	case !errors.Is(err, context.DeadlineExceeded): // after a timeout, the backlog is full, so the daemon is alive
+		return err
 	}
-	return err
+	return fmt.Errorf("create control socket %s: %w", path, ErrInUse)
 }
 
 // settle sets the new socket's mode, and renames it into place.
@@ -123,11 +122,9 @@ const checkInterval = 4 * time.Second
 // watch recreates the socket if it is removed. A logout removes the user's runtime directory, and commands could then
 // no longer reach the daemon.
 func (l *socketListener) watch() {
-	timer := time.NewTimer(checkInterval)
-	defer timer.Stop()
-	for {
+	for pause := checkInterval; ; pause = chores.Next(checkInterval) {
 		select {
-		case <-timer.C:
+		case <-time.After(pause):
 		case <-l.ended:
 			return
 		}
@@ -136,7 +133,6 @@ func (l *socketListener) watch() {
 			_ = l.bind() // may fail until the user logs in again
 		}
 		l.mu.Unlock()
-		timer.Reset(chores.Next(checkInterval))
 	}
 }
 
