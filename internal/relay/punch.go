@@ -75,7 +75,10 @@ func (s side) negotiate(ctx context.Context, pair net.Conn) (direct net.Conn, tr
 		ours.addr = s.public
 		rand.Read(ours.nonce[:]) // documented never to fail
 	}
-	theirs, err := exchangeOffers(pair, ours)
+	var theirs offer
+	if _, err = pair.Write(ours.bytes()); err == nil {
+		theirs, err = readOffer(pair)
+	}
 	if err != nil || !mayDial(ours.addr, theirs.addr) {
 		return nil, s.calls && s.willing, err
 	}
@@ -96,13 +99,6 @@ func (s side) negotiate(ctx context.Context, pair net.Conn) (direct net.Conn, tr
 		direct = nil
 	}
 	return direct, true, err
-}
-
-func exchangeOffers(pair io.ReadWriter, ours offer) (offer, error) {
-	if _, err := pair.Write(ours.bytes()); err != nil {
-		return offer{}, err
-	}
-	return readOffer(pair)
 }
 
 // synchronize returns at about the same moment on both sides. The caller times a round trip of one byte, sends a second

@@ -40,10 +40,7 @@ func (m *Mesh) admit(ctx context.Context, conn net.Conn, source netip.Prefix) {
 		conn.Close()
 		return
 	}
-	m.wg.Go(func() {
-		defer cancel()
-		m.receive(ctx, g)
-	})
+	m.wg.Go(func() { m.receive(ctx, g) })
 }
 
 // Accept takes ownership of a connection that did not arrive through a listener, such as the standard input and output
@@ -58,45 +55,36 @@ func (m *Mesh) Accept(conn net.Conn) error {
 	}
 	ctx, cancel := context.WithCancel(m.ctx)
 	g := &pendingConn{wire: newWire(conn, &m.endpoint.rates), uncounted: true, evict: cancel}
-	m.wg.Go(func() {
-		defer cancel()
-		m.receive(ctx, g)
-	})
+	m.wg.Go(func() { m.receive(ctx, g) })
 	return nil
 }
 
 // receive handles an incoming connection until it becomes part of a session or times out. It serves the connection of
 // an invited stranger until that closes.
 func (m *Mesh) receive(ctx context.Context, g *pendingConn) {
-	a, err := m.endpoint.accept(ctx, g)
-	if err != nil {
+	defer g.evict() // releases ctx
+	l, joins, err := m.endpoint.accept(ctx, g)
+	switch {
+	case err != nil:
 		m.endpoint.log.Debug("handshake failed", "err", err)
 		return
-	}
-	if a.joins {
-		m.endpoint.serveJoin(ctx, a)
+	case joins:
+		m.endpoint.serveJoin(ctx, l)
+		return
+	case l.conn.User() == listUser && m.endpoint.list != nil:
+		m.endpoint.serveList(ctx, l)
 		return
 	}
-	if a.conn.User() == listUser && m.endpoint.list != nil {
-		m.endpoint.serveList(ctx, a)
-		return
-	}
-	l := newLink(a.conn, a.wire, a.key, a.channels, a.requests)
 	if m.countUnpaired(l, 1) > maxUnpaired {
 		l.close()
 	}
 	defer m.countUnpaired(l, -1)
-	l.start(&pairing{
-		control: m.acceptControl,
-		blocks:  m.acceptPair,
-	})
-	timer := time.NewTimer(m.endpoint.timing.handshake)
-	defer timer.Stop()
+	l.start(m)
 	select {
 	case <-l.joined:
 		return
 	case <-l.gone:
-	case <-timer.C:
+	case <-time.After(m.endpoint.timing.handshake):
 	case <-ctx.Done():
 	}
 	if c, ok := m.abandon(l); ok {

@@ -171,11 +171,8 @@ type hello struct {
 func (h hello) bytes() []byte { return append(bytes.Clone(h.token[:]), h.instance[:]...) }
 
 func parseHello(data []byte) (hello, bool) {
-	var h hello
 	if len(data) < tokenSize+instanceSize {
-		return h, false
+		return hello{}, false
 	}
-	copy(h.token[:], data)
-	copy(h.instance[:], data[tokenSize:])
-	return h, true
+	return hello{token(data), instance(data[tokenSize:])}, true
 }

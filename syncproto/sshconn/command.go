@@ -102,11 +102,9 @@ func (c *commandConn) Write(p []byte) (int, error) {
 
 // exitError returns the reason why the output ended, waiting briefly for the command to exit.
 func (c *commandConn) exitError() error {
-	timer := time.NewTimer(commandReaped)
-	defer timer.Stop()
 	select {
 	case <-c.reaped:
-	case <-timer.C:
+	case <-time.After(commandReaped):
 		return io.EOF
 	}
 	words := c.stderr.lastLine()
@@ -123,19 +121,17 @@ func (c *commandConn) Close() error {
 	c.closing.Do(func() {
 		c.in.Close()
 		c.out.Close()
-		for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+		for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 			select {
 			case <-c.reaped:
 				return // its PID may have been reused
 			default:
-				syscall.Kill(-c.cmd.Process.Pid, signal) // the process group of its session
+				syscall.Kill(-c.cmd.Process.Pid, sig) // the process group of its session
 			}
-			timer := time.NewTimer(commandGrace)
 			select {
 			case <-c.reaped:
-			case <-timer.C:
+			case <-time.After(commandGrace):
 			}
-			timer.Stop()
 		}
 	})
 	<-c.reaped

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -21,8 +22,8 @@ type dialler struct {
 
 	// Used only by keepDialling.
 	pause  backoff
-	moved  bool     // the last session was ended in order to leave the relay
-	direct *reached // the first connection of the next session, if this side ended it
+	moved  bool  // the last session was ended in order to leave the relay
+	direct *link // the first connection of the next session, if this side ended it
 
 	// Guarded by the mesh's mutex.
 	cancel context.CancelFunc // nil until it is launched
@@ -45,17 +46,12 @@ func (d *dialler) stop() {
 }
 
 // hurry cuts the current pause short.
-func (d *dialler) hurry() {
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
-}
+func (d *dialler) hurry() { signal(d.wake) }
 
 // discardDirect closes the connection that was kept for the next session, if any.
 func (d *dialler) discardDirect() {
 	if d.direct != nil {
-		d.direct.discard()
+		d.direct.dismiss()
 		d.direct = nil
 	}
 }
@@ -174,9 +170,7 @@ func (m *Mesh) waitToRedial(ctx context.Context, d *dialler, err error) {
 	if !errors.Is(err, errNoAddress) {
 		wait := d.pause.next(within)
 		p.NextTry = time.Now().Add(wait)
-		timer := time.NewTimer(wait)
-		defer timer.Stop()
-		over = timer.C
+		over = time.After(wait)
 	}
 	m.setState(d, p)
 	select {
@@ -307,9 +301,8 @@ func (m *Mesh) prefer(d *dialler, addr Address) {
 }
 
 // setUp makes a session of a first connection, and dials the second one at the same address.
-func (m *Mesh) setUp(ctx context.Context, d *dialler, first *reached) (*claim, error) {
-	l, addr := first.link, first.addr
-	soon, cancel := context.WithTimeout(ctx, m.endpoint.timeLimit(addr))
+func (m *Mesh) setUp(ctx context.Context, d *dialler, l *link) (*claim, error) {
+	soon, cancel := context.WithTimeout(ctx, m.endpoint.timeLimit(l.addr))
 	defer cancel()
 	l.start(nil)
 	c := newClaim(l, true)
@@ -324,7 +317,7 @@ func (m *Mesh) setUp(ctx context.Context, d *dialler, first *reached) (*claim, e
 		return nil, err
 	}
 	if err = m.endpoint.permit(l.key); err == nil { // check again: see Drop
-		err = m.pair(soon, c, addr)
+		err = m.pair(soon, c, l.addr)
 	}
 	if err != nil {
 		l.shut()
@@ -406,14 +399,26 @@ func (m *Mesh) whyRefused(c *claim, err error) error {
 	m.mu.Lock()
 	replaced := m.claims[c.id] != c
 	m.mu.Unlock()
-	var rejected *ssh.OpenChannelError
-	switch {
-	case replaced:
+	switch rejected, ok := errors.AsType[*ssh.OpenChannelError](err); {
+	case replaced, ok && rejected.Reason == rejectDuplicate:
 		return errDuplicate
-	case errors.As(err, &rejected) && rejected.Reason == rejectDuplicate:
-		return errDuplicate
-	case errors.As(err, &rejected):
+	case ok:
 		return fmt.Errorf("%w: %s", ErrRefused, printable(rejected.Message, maxReasonSize))
 	}
 	return fmt.Errorf("set up session: %w", err)
 }
+
+// backoff computes growing delays between attempts. The zero value is ready to use.
+type backoff struct{ last time.Duration }
+
+// span is the range of a backoff's delays.
+type span struct{ least, most time.Duration }
+
+// next returns the delay before the next attempt: 1.6 times the last one, clamped to within. It adds up to 20% of
+// jitter either way, so that nodes that were disconnected at the same instant do not retry in step.
+func (b *backoff) next(within span) time.Duration {
+	b.last = min(max(b.last*8/5, within.least), within.most)
+	return b.last*4/5 + rand.N(b.last*2/5+1)
+}
+
+func (b *backoff) reset() { b.last = 0 }

@@ -18,6 +18,7 @@
 package sshconn
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -133,6 +134,8 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+	c.Keepalive = cmp.Or(max(c.Keepalive, 0), defaultKeepalive)
 	e := &Endpoint{
 		identity: c.Identity, trusted: c.Trusted, joining: c.Joining, list: c.List, log: c.Log, keepalive: c.Keepalive,
 		listeners: listeners, readNetState: readNetState,
@@ -155,12 +158,6 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 	}
 	e.SetRates(c.MaxSend, c.MaxRecv)
 	rand.Read(e.instance[:]) // documented never to fail
-	if e.log == nil {
-		e.log = slog.New(slog.DiscardHandler)
-	}
-	if e.keepalive <= 0 {
-		e.keepalive = defaultKeepalive
-	}
 	return e, nil
 }
 

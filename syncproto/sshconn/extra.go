@@ -39,9 +39,6 @@ type extras struct {
 func (s *Session) Handle(kind Kind, h Handler) {
 	s.extras.mu.Lock()
 	defer s.extras.mu.Unlock()
-	if s.extras.handlers == nil {
-		s.extras.handlers, s.extras.open = make(map[Kind]Handler), make(map[Kind]int)
-	}
 	s.extras.handlers[kind] = h
 }
 

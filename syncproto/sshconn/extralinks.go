@@ -1,6 +1,7 @@
 package sshconn
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -54,8 +55,7 @@ func (f *extraLinks) close() {
 	f.dialling.Wait()
 	for _, l := range f.links {
 		if l != nil {
-			l.start(nil)
-			l.shut()
+			l.dismiss()
 		}
 	}
 }
@@ -112,12 +112,7 @@ func (s *Session) links() []*link {
 func (s *Session) leastUsed() *link {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	least := s.blocks[0]
-	for _, l := range s.blocks {
-		if l.opened.Load() < least.opened.Load() {
-			least = l
-		}
-	}
+	least := slices.MinFunc(s.blocks, func(a, b *link) int { return cmp.Compare(a.opened.Load(), b.opened.Load()) })
 	least.opened.Add(1)
 	return least
 }

@@ -65,7 +65,9 @@ func (v *serverAuth) verified(_ ssh.ConnMetadata, key ssh.PublicKey, p *ssh.Perm
 // reveals nothing about this node.
 func (v *serverAuth) refuse(meta ssh.ConnMetadata, key ssh.PublicKey, err error) error {
 	v.refused = true
-	v.endpoint.refuse(meta.RemoteAddr(), key, err)
+	if remote, fingerprint := meta.RemoteAddr(), ssh.FingerprintSHA256(key); v.endpoint.notices.dueFor(remote, fingerprint) {
+		v.endpoint.log.Warn("refused a connection", "remote", remote.String(), "key", fingerprint, "err", err)
+	}
 	message := trustRefusal
 	if errors.Is(err, ErrForgotten) {
 		message = forgottenRefusal
@@ -73,41 +75,12 @@ func (v *serverAuth) refuse(meta ssh.ConnMetadata, key ssh.PublicKey, err error)
 	return &ssh.BannerError{Err: err, Message: message}
 }
 
-// refuse logs that a key was rejected, since the user may have to act.
-func (e *Endpoint) refuse(remote net.Addr, key ssh.PublicKey, err error) {
-	host, _, _ := net.SplitHostPort(remote.String())
-	fingerprint := ssh.FingerprintSHA256(key)
-	if e.notices.due(host, fingerprint, time.Now()) {
-		e.log.Warn("refused a connection", "remote", remote.String(), "key", fingerprint, "err", err)
-	}
-}
-
-// unauthenticated logs a connection that closed during the handshake. That is no warning: a daemon that does not know
-// our key hangs up in the same way as a paired one that is stopping.
-func (e *Endpoint) unauthenticated(remote net.Addr, err error) {
-	host, _, _ := net.SplitHostPort(remote.String())
-	if e.notices.due(host, "", time.Now()) {
-		e.log.Info("a connection closed before it authenticated: the other side is stopping, or is not paired with this node",
-			"remote", remote.String(), "err", err)
-	}
-}
-
-// acceptedConn is an authenticated incoming connection.
-type acceptedConn struct {
-	conn     ssh.Conn
-	wire     *wire
-	key      ssh.PublicKey
-	joins    bool // an invited stranger, holding a slot of Endpoint.joins, rather than a member
-	channels <-chan ssh.NewChannel
-	requests <-chan *ssh.Request
-}
-
 // accept does the server's half of the handshake, until ctx ends and within the
-// deadline. On error the connection is closed.
-func (e *Endpoint) accept(ctx context.Context, g *pendingConn) (*acceptedConn, error) {
+// deadline. On error the connection is closed. The link is not started. joins is set for an invited stranger, who
+// holds a slot of Endpoint.joins.
+func (e *Endpoint) accept(ctx context.Context, g *pendingConn) (l *link, joins bool, err error) {
 	w := g.wire
-	stop := context.AfterFunc(ctx, func() { w.Close() })
-	defer stop()
+	defer context.AfterFunc(ctx, func() { w.Close() })()
 	if w.SetDeadline(time.Now().Add(e.timing.handshake)) != nil { // the connection does not support deadlines
 		late := time.AfterFunc(e.timing.handshake, func() { w.Close() })
 		defer late.Stop()
@@ -122,19 +95,19 @@ func (e *Endpoint) accept(ctx context.Context, g *pendingConn) (*acceptedConn, e
 			<-e.joins
 		}
 		w.Close()
-		if ctx.Err() == nil && !v.refused {
-			e.unauthenticated(w.RemoteAddr(), err)
+		// No warning: a daemon that does not know our key hangs up in the same way as a paired one that is stopping.
+		if ctx.Err() == nil && !v.refused && e.notices.dueFor(w.RemoteAddr(), "") {
+			e.log.Info("a connection closed before it authenticated: the other side is stopping, or is not paired with this node",
+				"remote", w.RemoteAddr().String(), "err", err)
 		}
-		return nil, fmt.Errorf("accept %s: %w", w.RemoteAddr(), err)
+		return nil, false, fmt.Errorf("accept %s: %w", w.RemoteAddr(), err)
 	}
 	w.SetDeadline(time.Time{})
-	a := &acceptedConn{conn: c, wire: w, joins: v.joins, channels: channels, requests: requests}
-	if a.joins {
-		a.key = c.Permissions.ExtraData[joinerKey{}].(ssh.PublicKey)
-	} else {
-		a.key = c.Permissions.ExtraData[peerKey{}].(ssh.PublicKey)
+	key := c.Permissions.ExtraData[peerKey{}]
+	if v.joins {
+		key = c.Permissions.ExtraData[joinerKey{}]
 	}
-	return a, nil
+	return newLink(c, w, key.(ssh.PublicKey), channels, requests), v.joins, nil
 }
 
 // hostCheck is the client's check of the host key, and what it found.
@@ -181,24 +154,25 @@ func (e *Endpoint) dial(ctx context.Context, addr Address, want *NodeID) (*link,
 func (e *Endpoint) handshake(ctx context.Context, conn net.Conn, addr Address, want *NodeID) (*link, error) {
 	host := hostCheck{want: want, permit: e.permit}
 	l, err := clientHandshake(ctx, newWire(conn, &e.rates), addr.Name, &host, clientConfig(e.identity, memberUser, &host))
-	if err != nil && host.err == nil && host.banner == forgottenRefusal {
+	switch {
+	case err == nil:
+		l.addr = addr
+		return l, nil
+	case host.err != nil || host.banner == "":
+		err = explain(ctx, &host, err)
+	case host.banner == forgottenRefusal:
 		err = fmt.Errorf("%w: node %s reports that this %w: to rejoin, stop this daemon and join again with -fresh", ErrRefused, idOf(host.got), ErrForgotten)
-	} else if err != nil && host.err == nil && host.banner != "" {
+	default:
 		err = fmt.Errorf("%w: node %s says of this node's key %s: %s: pair the two, with resonate invite there and resonate join here, or have the key trusted there: %s",
 			ErrRefused, idOf(host.got), e.identity.id, host.banner, e.identity.AuthorizedKey())
 		if host.banner == trustRefusal {
 			err = unpairedError{err}
 		}
-	} else if err != nil {
-		err = explain(ctx, &host, err)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("connect to %s: %w", addr.Name, err)
-	}
-	return l, nil
+	return nil, fmt.Errorf("connect to %s: %w", addr.Name, err)
 }
 
-// open connects to a. limit applies to a TCP aess.
+// open connects to a. limit applies to a TCP address.
 func (a Address) open(ctx context.Context, limit time.Duration) (net.Conn, error) {
 	if a.Dial == nil {
 		return dialTCP(ctx, a.Name, limit)
@@ -216,8 +190,7 @@ func dialTCP(ctx context.Context, addr string, limit time.Duration) (net.Conn, e
 	dialer := net.Dialer{KeepAlive: networkKeepaliveNone, Timeout: limit}
 	conn, err := dialer.DialContext(ctx, "tcp", addr)
 	if err != nil {
-		var op *net.OpError
-		if errors.As(err, &op) {
+		if op, ok := errors.AsType[*net.OpError](err); ok {
 			err = op.Err // avoid repeating the address
 		}
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
@@ -243,8 +216,7 @@ func clientConfig(id *Identity, user string, host *hostCheck) *ssh.ClientConfig 
 // clientHandshake does the client's half of the handshake, until ctx ends. The link is not
 // started. On error the connection is closed.
 func clientHandshake(ctx context.Context, w *wire, addr string, host *hostCheck, config *ssh.ClientConfig) (*link, error) {
-	stop := context.AfterFunc(ctx, func() { w.Close() })
-	defer stop()
+	defer context.AfterFunc(ctx, func() { w.Close() })()
 	if deadline, ok := ctx.Deadline(); ok {
 		w.SetDeadline(deadline)
 	}

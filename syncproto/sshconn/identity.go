@@ -17,6 +17,7 @@ import (
 	"strings"
 
 	"golang.org/x/crypto/ssh"
+	"golang.org/x/sys/unix"
 
 	"resonate/durable"
 )
@@ -100,21 +101,12 @@ func createIdentity(path string) (*Identity, error) {
 }
 
 func loadIdentity(path string) (*Identity, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("open key: %w", err)
+	data, mode, err := readKeyFile("key", path, maxKeyFileSize)
+	if mode&0o077 != 0 {
+		return nil, fmt.Errorf("open key %s: mode %04o lets others use it: run chmod 600 %[1]s", path, mode)
 	}
-	defer f.Close()
-	info, err := f.Stat()
 	if err != nil {
-		return nil, fmt.Errorf("stat key %s: %w", path, err)
-	}
-	if info.Mode().Perm()&0o077 != 0 {
-		return nil, fmt.Errorf("open key %s: mode %04o lets others use it: run chmod 600 %[1]s", path, info.Mode().Perm())
-	}
-	data, err := io.ReadAll(io.LimitReader(f, maxKeyFileSize))
-	if err != nil {
-		return nil, fmt.Errorf("read key %s: %w", path, err)
+		return nil, err
 	}
 	raw, err := ssh.ParseRawPrivateKey(data)
 	if err != nil {
@@ -148,4 +140,43 @@ func (i *Identity) PublicKey() ssh.PublicKey { return i.signer.PublicKey() }
 // AUTHORIZED_KEYS FILE FORMAT).
 func (i *Identity) AuthorizedKey() string {
 	return strings.TrimSuffix(string(ssh.MarshalAuthorizedKey(i.signer.PublicKey())), "\n")
+}
+
+// lockFolder takes the exclusive flock(2) of a folder, which serialises the
+// processes that replace files in it, and returns its unlock. The folder and
+// not the file is locked, because replacing gives the file a new inode.
+func lockFolder(dir string) (unlock func(), err error) {
+	f, err := os.Open(dir)
+	if err != nil {
+		return nil, fmt.Errorf("open folder: %w", err)
+	}
+	for {
+		err = unix.Flock(int(f.Fd()), unix.LOCK_EX)
+		if !errors.Is(err, unix.EINTR) {
+			break
+		}
+	}
+	if err != nil {
+		f.Close()
+		return nil, fmt.Errorf("lock folder %s: %w", dir, err)
+	}
+	return func() { f.Close() }, nil
+}
+
+// readKeyFile returns up to limit bytes of a file, and its permissions. what names the file in errors.
+func readKeyFile(what, path string, limit int64) ([]byte, fs.FileMode, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, 0, fmt.Errorf("open %s: %w", what, err)
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, 0, fmt.Errorf("stat %s %s: %w", what, path, err)
+	}
+	data, err := io.ReadAll(io.LimitReader(f, limit))
+	if err != nil {
+		err = fmt.Errorf("read %s %s: %w", what, path, err)
+	}
+	return data, info.Mode().Perm(), err
 }

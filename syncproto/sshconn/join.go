@@ -87,38 +87,48 @@ func (v *serverAuth) checkSecret(key ssh.PublicKey, meta ssh.ConnMetadata, secre
 	}
 	<-e.joins
 	v.refused = true
-	host, _, _ := net.SplitHostPort(meta.RemoteAddr().String())
-	if e.notices.due(host, "guess", time.Now()) {
+	if e.notices.dueFor(meta.RemoteAddr(), "guess") {
 		e.log.Warn("refused a machine that tried to join", "remote", meta.RemoteAddr().String(), "key", ssh.FingerprintSHA256(key), "err", err)
 	}
-	var guess *GuessError
-	if errors.As(err, &guess) {
+	if guess, ok := errors.AsType[*GuessError](err); ok {
 		sleep.For(v.ctx, min(guess.Pause, maxGuessPause))
 	}
 	return nil, &ssh.BannerError{Err: err, Message: guessRefusal}
 }
 
 // serveJoin serves the connection of an invited stranger, until it ends.
-func (e *Endpoint) serveJoin(ctx context.Context, a *acceptedConn) {
+func (e *Endpoint) serveJoin(ctx context.Context, l *link) {
 	defer func() { <-e.joins }()
 	ctx, cancel := context.WithTimeout(ctx, e.timing.join)
 	defer cancel()
-	stop := context.AfterFunc(ctx, func() { a.conn.Close() })
-	defer stop()
-	late := time.AfterFunc(e.timing.handshake, cancel) // if no channel is opened
-	defer late.Stop()
-	e.log.Info("a new machine is joining with an invitation code", "remote", a.conn.RemoteAddr().String(), "key", ssh.FingerprintSHA256(a.key))
-	var wg sync.WaitGroup
-	wg.Go(func() { ssh.DiscardRequests(a.requests) })
-	wg.Go(func() {
-		a.conn.Wait()
+	remote, fingerprint := l.conn.RemoteAddr(), ssh.FingerprintSHA256(l.key)
+	e.log.Info("a new machine is joining with an invitation code", "remote", remote.String(), "key", fingerprint)
+	wanted := func(kind string) bool { return kind == joinChannel }
+	e.serveOne(ctx, l, wanted, "a joining machine may open only one channel", func(ctx context.Context, s *stream) {
+		if err := e.joining.Serve(ctx, l.key, remote, s); err != nil && ctx.Err() == nil {
+			e.log.Warn("the new machine did not join", "remote", remote.String(), "key", fingerprint, "err", err)
+		}
+		s.Close()
+		sleep.For(ctx, partingTime) // so that the stranger can read to the end
 		cancel()
 	})
-	wg.Go(func() { keepAlive(ctx, a.conn, a.wire, e.keepalive) })
+}
+
+// serveOne serves a connection that is no part of a session, until it or ctx ends. It passes the first wanted channel
+// to serve, and rejects all others with refusal. l is never started.
+func (e *Endpoint) serveOne(ctx context.Context, l *link, wanted func(kind string) bool, refusal string, serve func(context.Context, *stream)) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer l.wg.Wait()
+	defer cancel()
+	context.AfterFunc(ctx, l.close)
+	late := time.AfterFunc(e.timing.handshake, cancel) // if no channel is opened
+	defer late.Stop()
+	l.discard(l.requests)
+	l.wg.Go(func() { keepAlive(ctx, l.conn, l.wire, e.keepalive) })
 	opened := false
-	for c := range a.channels {
-		if opened || c.ChannelType() != joinChannel {
-			c.Reject(ssh.Prohibited, "a joining machine may open only one channel")
+	for c := range l.channels { // closed when the connection ends
+		if opened || !wanted(c.ChannelType()) {
+			c.Reject(ssh.Prohibited, refusal)
 			continue
 		}
 		opened = true
@@ -128,18 +138,14 @@ func (e *Endpoint) serveJoin(ctx context.Context, a *acceptedConn) {
 			cancel()
 			continue
 		}
-		wg.Go(func() { ssh.DiscardRequests(requests) })
-		wg.Go(func() {
-			e.serveJoinStream(ctx, a, &stream{Channel: channel})
-			cancel()
-		})
+		l.discard(requests)
+		l.wg.Go(func() { serve(ctx, &stream{Channel: channel}) })
 	}
-	wg.Wait()
 }
 
 // keepAlive sends keep-alives on a join connection, and closes it after two intervals of silence. So a vanished joiner
 // frees its slot, and a joiner does not wait forever for a vanished inviter. ctx must be done when the connection
-// closes; heed then returns.
+// closes; keepAlive then returns.
 func keepAlive(ctx context.Context, conn ssh.Conn, w *wire, every time.Duration) {
 	var asking sync.WaitGroup
 	asking.Go(func() {
@@ -153,13 +159,4 @@ func keepAlive(ctx context.Context, conn ssh.Conn, w *wire, every time.Duration)
 	}
 	conn.Close()
 	asking.Wait()
-}
-
-// serveJoinStream runs Joining.Serve on the stream, and then gives the stranger time to read to the end.
-func (e *Endpoint) serveJoinStream(ctx context.Context, a *acceptedConn, s *stream) {
-	if err := e.joining.Serve(ctx, a.key, a.conn.RemoteAddr(), s); err != nil && ctx.Err() == nil {
-		e.log.Warn("the new machine did not join", "remote", a.conn.RemoteAddr().String(), "key", ssh.FingerprintSHA256(a.key), "err", err)
-	}
-	s.Close()
-	sleep.For(ctx, partingTime)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/crypto/ssh"
 )
@@ -25,6 +26,7 @@ type link struct {
 	wire     *wire
 	key      ssh.PublicKey // of the peer
 	peer     NodeID        // its ID
+	addr     Address       // at which it was dialled; zero for an accepted link
 	channels <-chan ssh.NewChannel
 	requests <-chan *ssh.Request
 
@@ -44,13 +46,6 @@ type link struct {
 	claim     *claim
 }
 
-// pairing holds the handlers for session requests on an accepted link. A dialled link has none, because the peer makes
-// no such requests there.
-type pairing struct {
-	control func(*link, ssh.NewChannel)
-	blocks  func(*link, []byte) ([]byte, bool)
-}
-
 func newLink(conn ssh.Conn, w *wire, key ssh.PublicKey, channels <-chan ssh.NewChannel, requests <-chan *ssh.Request) *link {
 	return &link{
 		conn: conn, wire: w, key: key, peer: idOf(key), channels: channels, requests: requests,
@@ -58,11 +53,12 @@ func newLink(conn ssh.Conn, w *wire, key ssh.PublicKey, channels <-chan ssh.NewC
 	}
 }
 
-// start serves the link until it is closed by either side.
-func (l *link) start(p *pairing) {
+// start serves the link until it is closed by either side. m handles the requests for a session. It is nil for a
+// dialled link, because the peer makes no such requests there.
+func (l *link) start(m *Mesh) {
 	served := make(chan struct{})
-	l.wg.Go(func() { l.serveChannels(p) })
-	l.wg.Go(func() { defer close(served); l.serveRequests(p) })
+	l.wg.Go(func() { l.serveChannels(m) })
+	l.wg.Go(func() { defer close(served); l.serveRequests(m) })
 	l.wg.Go(func() {
 		cause := l.conn.Wait()
 		<-served // a farewell may be the last request
@@ -79,22 +75,22 @@ func (l *link) shut() {
 	l.wg.Wait()
 }
 
-func (l *link) serveChannels(p *pairing) {
+// dismiss shuts a link that was never started.
+func (l *link) dismiss() {
+	l.start(nil)
+	l.shut()
+}
+
+func (l *link) serveChannels(m *Mesh) {
 	for c := range l.channels {
-		switch kind := c.ChannelType(); {
-		case kind == controlChannel && p != nil:
-			p.control(l, c)
-		case kind == blockChannel:
-			if s := l.session.Load(); s != nil && s.control != l {
-				s.acceptBlocks(l, c)
-				continue
-			}
-			c.Reject(ssh.Prohibited, "not here")
-		case maxInbound[Kind(kind)] > 0:
-			if s := l.session.Load(); s != nil && s.control == l {
-				s.offer(Kind(kind), c)
-				continue
-			}
+		switch kind, s := c.ChannelType(), l.session.Load(); {
+		case kind == controlChannel && m != nil:
+			m.acceptControl(l, c)
+		case kind == blockChannel && s != nil && s.control != l:
+			s.acceptBlocks(l, c)
+		case maxInbound[Kind(kind)] > 0 && s != nil && s.control == l:
+			s.offer(Kind(kind), c)
+		case kind == blockChannel, maxInbound[Kind(kind)] > 0:
 			c.Reject(ssh.Prohibited, "not here")
 		default:
 			c.Reject(ssh.UnknownChannelType, "this is a resonate node: it offers no shell, commands or forwarding")
@@ -102,29 +98,24 @@ func (l *link) serveChannels(p *pairing) {
 	}
 }
 
-func (l *link) serveRequests(p *pairing) {
+func (l *link) serveRequests(m *Mesh) {
 	for r := range l.requests {
 		switch {
 		case r.Type == keepaliveRequest:
 			l.heard.Add(1)
 			r.Reply(true, []byte(l.conn.RemoteAddr().String())) // see roundTrip
 		case r.Type == byeRequest:
-			l.handleFarewell(r.Payload)
-		case r.Type == blocksRequest && p != nil:
-			answer, ok := p.blocks(l, r.Payload)
+			if s := l.session.Load(); s != nil {
+				s.end(parseFarewell(r.Payload))
+			}
+			l.close()
+		case r.Type == blocksRequest && m != nil:
+			answer, ok := m.acceptPair(l, r.Payload)
 			r.Reply(ok, answer)
 		default:
 			r.Reply(false, nil)
 		}
 	}
-}
-
-// handleFarewell handles the peer's farewell.
-func (l *link) handleFarewell(payload []byte) {
-	if s := l.session.Load(); s != nil {
-		s.end(parseFarewell(payload))
-	}
-	l.close()
 }
 
 // discard refuses all requests on an open channel.
@@ -171,10 +162,38 @@ func (l *link) open(ctx context.Context, kind string, extra []byte) (ssh.Channel
 // the connection is soon closed.
 func (l *link) probe() {
 	l.wire.ask() // the reply to an outstanding earlier request counts too
-	for _, c := range []chan struct{}{l.kick, l.probed} {
-		select {
-		case c <- struct{}{}:
-		default:
-		}
+	signal(l.kick)
+	signal(l.probed)
+}
+
+// signal wakes the receiver of c, which has room for one value.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
+}
+
+// A busy peer answers late, however near it is. The kernel knows the network's own round trip, but only to the other
+// end of the TCP connection, which may be a tunnel. So the reply to a keep-alive carries the address that the request
+// came from. If that is the requester's own address, the connection is direct and the kernel's value can be used.
+
+// roundTrip sends a keep-alive, and returns the round-trip time to the peer.
+func (l *link) roundTrip() (time.Duration, error) {
+	began := time.Now()
+	_, seenAs, err := l.conn.SendRequest(keepaliveRequest, true, nil)
+	if line := minRTT(l.wire.Conn); line > 0 && string(seenAs) == l.conn.LocalAddr().String() {
+		return line, err
+	}
+	return time.Since(began), err
+}
+
+// isFar reports whether a peer that answered late has a round trip of at least far, and is not merely busy.
+func (l *link) isFar(ctx context.Context, far time.Duration) bool {
+	if minRTT(l.wire.Conn) >= far {
+		return true
+	}
+	defer context.AfterFunc(ctx, l.close)()
+	rtt, err := l.roundTrip()
+	return err == nil && rtt >= far
 }

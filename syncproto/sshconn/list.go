@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"sync"
-	"time"
 
 	"golang.org/x/crypto/ssh"
 )
@@ -20,36 +18,14 @@ const (
 )
 
 // serveList serves a connection of listUser, until it ends.
-func (e *Endpoint) serveList(ctx context.Context, a *acceptedConn) {
-	ctx, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer cancel()
-	context.AfterFunc(ctx, func() { a.conn.Close() })
-	late := time.AfterFunc(e.timing.handshake, cancel) // if no channel is opened
-	defer late.Stop()
-	wg.Go(func() { ssh.DiscardRequests(a.requests) })
-	wg.Go(func() { keepAlive(ctx, a.conn, a.wire, e.keepalive) })
+func (e *Endpoint) serveList(ctx context.Context, l *link) {
 	defer e.lists.Add(-1)
 	allowed := e.lists.Add(1) <= maxLists
-	for c := range a.channels {
-		if !allowed || c.ChannelType() != listChannel {
-			c.Reject(ssh.Prohibited, "too many lists are requested at once")
-			continue
-		}
-		allowed = false
-		channel, requests, err := c.Accept()
-		if err != nil {
-			cancel()
-			continue
-		}
-		late.Stop()
-		wg.Go(func() { ssh.DiscardRequests(requests) })
-		wg.Go(func() {
-			e.list(ctx, &stream{Channel: channel})
-			channel.Close()
-		})
-	}
+	wanted := func(kind string) bool { return allowed && kind == listChannel }
+	e.serveOne(ctx, l, wanted, "too many lists are requested at once", func(ctx context.Context, s *stream) {
+		e.list(ctx, s)
+		s.Close()
+	})
 }
 
 // DialList connects to the node at addr, if permit accepts its key, and returns the stream on which it lists its files.

@@ -69,8 +69,7 @@ func (p listenAddr) bind() (*listener, error) {
 	if errors.Is(err, syscall.EADDRINUSE) {
 		err = portInUse(p.port)
 	}
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		err = op.Err // avoid repeating the address
 	}
 	if err != nil {
@@ -90,15 +89,13 @@ func (p portInUse) Unwrap() error { return syscall.EADDRINUSE }
 func bindAll(at []listenAddr) ([]*listener, error) {
 	for try := 1; ; try++ {
 		bound, err := bindOnce(at)
-		chosen := len(bound) > 0 && at[0].port == "0"
-		if err == nil || !chosen || !errors.Is(err, syscall.EADDRINUSE) || try == portTries {
-			if err != nil {
-				closeAll(bound)
-				return nil, err
-			}
+		if err == nil {
 			return bound, nil
 		}
 		closeAll(bound)
+		if chosen := len(bound) > 0 && at[0].port == "0"; !chosen || !errors.Is(err, syscall.EADDRINUSE) || try == portTries {
+			return nil, err
+		}
 	}
 }
 
@@ -223,12 +220,10 @@ func (e *Endpoint) acceptOn(l *listener) {
 			if e.notices.due("listener", "accept", time.Now()) {
 				e.log.Warn("cannot accept a connection", "err", err)
 			}
-			timer := time.NewTimer(acceptErrorPause)
 			select {
-			case <-timer.C:
+			case <-time.After(acceptErrorPause):
 			case <-e.closed:
 			}
-			timer.Stop()
 		}
 	}
 }

@@ -109,11 +109,9 @@ func (m *Mesh) endServed(s *Session, err error) {
 	if err == nil || errors.Is(err, io.EOF) {
 		wait = 2 * lossNoticeTime
 	}
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
 	select {
 	case <-s.Done():
-	case <-timer.C:
+	case <-time.After(wait):
 		s.end(cause)
 	}
 }

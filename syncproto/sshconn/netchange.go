@@ -63,13 +63,10 @@ func (now netState) lost(addr net.Addr) bool {
 // session whose local address has gone is ended at once.
 func (m *Mesh) watchNetwork(ctx context.Context) {
 	e := m.endpoint
-	timer := time.NewTimer(e.timing.netPoll)
-	defer timer.Stop()
 	then := e.readNetState()
 	for {
-		timer.Reset(chores.Next(e.timing.netPoll))
 		select {
-		case <-timer.C:
+		case <-time.After(chores.Next(e.timing.netPoll)):
 		case <-ctx.Done():
 			return
 		}

@@ -1,6 +1,8 @@
 package sshconn
 
 import (
+	"maps"
+	"net"
 	"sync"
 	"time"
 )
@@ -36,7 +38,8 @@ func (n *notices) due(who, what string, now time.Time) bool {
 		return false
 	}
 	if !ok && len(n.seen) >= maxNotices {
-		n.sweep(now)
+		// Forget events that have not recurred for one more pause after they became due.
+		maps.DeleteFunc(n.seen, func(_ noticeKey, old notice) bool { return now.After(old.next.Add(old.pause)) })
 		if len(n.seen) >= maxNotices {
 			return false
 		}
@@ -49,22 +52,15 @@ func (n *notices) due(who, what string, now time.Time) bool {
 	return true
 }
 
-// sweep forgets events that have not recurred for one more pause after they became due.
-func (n *notices) sweep(now time.Time) {
-	for key, have := range n.seen {
-		if now.After(have.next.Add(have.pause)) {
-			delete(n.seen, key)
-		}
-	}
+// dueFor is due for the host of a remote address, now.
+func (n *notices) dueFor(remote net.Addr, what string) bool {
+	host, _, _ := net.SplitHostPort(remote.String())
+	return n.due(host, what, time.Now())
 }
 
 // forget resets the limits for a party after a success, so that its next event is logged.
 func (n *notices) forget(who string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for key := range n.seen {
-		if key.who == who {
-			delete(n.seen, key)
-		}
-	}
+	maps.DeleteFunc(n.seen, func(key noticeKey, _ notice) bool { return key.who == who })
 }

@@ -23,17 +23,6 @@ type race struct {
 	needless  func() bool   // if set, it is asked before each address whether the peer has connected meanwhile
 }
 
-// reached is an authenticated connection that is not started yet, and the address at which it was made.
-type reached struct {
-	link *link
-	addr Address
-}
-
-func (r *reached) discard() {
-	r.link.start(nil)
-	r.link.shut()
-}
-
 // raceResult is the outcome for one address.
 type raceResult struct {
 	index int
@@ -41,9 +30,9 @@ type raceResult struct {
 	err   error
 }
 
-// race returns the first connection that reaches the peer, or else an error for each address. An error that makes
-// further tries pointless is returned alone.
-func (m *Mesh) race(ctx context.Context, r race) (*reached, attempts) {
+// race returns the first link that reaches the peer, not started yet, or else an error for each address. An error that
+// makes further tries pointless is returned alone.
+func (m *Mesh) race(ctx context.Context, r race) (*link, attempts) {
 	racing, stop := context.WithCancel(ctx)
 	defer stop()
 	began, next := time.Now(), time.NewTimer(0)
@@ -74,7 +63,7 @@ func (m *Mesh) race(ctx context.Context, r race) (*reached, attempts) {
 		case result := <-results:
 			switch {
 			case result.err == nil:
-				return &reached{result.link, r.addrs[result.index]}, nil
+				return result.link, nil
 			case errors.Is(result.err, ErrRefused): // the peer itself has answered
 				return nil, attempts{result.err}
 			}
@@ -107,7 +96,7 @@ func (m *Mesh) runRacer(racing context.Context, r race, i int, opened chan<- str
 	case results <- result:
 	case <-racing.Done():
 		if result.link != nil {
-			(&reached{link: result.link}).discard()
+			result.link.dismiss()
 		}
 	}
 }

@@ -124,13 +124,11 @@ func isMove(err error) bool {
 
 // leaveRelay looks for a direct way to the peer for as long as c's session is relayed. When there is one, it ends the
 // session and returns the first connection for the next one. It returns nil once the session is direct or has ended.
-func (m *Mesh) leaveRelay(ctx context.Context, d *dialler, c *claim) *reached {
+func (m *Mesh) leaveRelay(ctx context.Context, d *dialler, c *claim) *link {
 	t := m.endpoint.timing
-	timer := time.NewTimer(t.direct.least) // soon, since the relay may only have been faster
-	defer timer.Stop()
-	for {
+	for pause := t.direct.least; ; { // soon, since the relay may only have been faster
 		select {
-		case <-timer.C:
+		case <-time.After(pause):
 		case <-d.wake:
 		case <-c.gone:
 			return nil
@@ -141,51 +139,51 @@ func (m *Mesh) leaveRelay(ctx context.Context, d *dialler, c *claim) *reached {
 		s, usesRelay := c.session, m.relay != nil
 		m.mu.Unlock()
 		if s == nil && usesRelay {
-			timer.Reset(t.direct.least)
+			pause = t.direct.least
 			continue
 		}
 		if s == nil || s.Route() != Relayed {
 			return nil
 		}
-		if r := m.moveSession(ctx, d, s); r != nil {
-			return r
+		if l := m.moveSession(ctx, d, s); l != nil {
+			return l
 		}
-		timer.Reset(t.direct.most)
+		pause = t.direct.most
 	}
 }
 
 // moveSession ends s, once it is idle, if the peer can be reached directly. It returns the direct connection, or nil.
-func (m *Mesh) moveSession(ctx context.Context, d *dialler, s *Session) *reached {
+func (m *Mesh) moveSession(ctx context.Context, d *dialler, s *Session) *link {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
-	r := m.reachDirectly(ctx, d, s.peer)
-	if r == nil {
+	l := m.reachDirectly(ctx, d, s.peer)
+	if l == nil {
 		return nil
 	}
-	r.discard() // the peer would not keep it for as long as s may be busy
+	l.dismiss() // the peer would not keep it for as long as s may be busy
 	s.awaitIdle(ctx, m.endpoint.timing.idle)
-	if r = m.reachDirectly(ctx, d, s.peer); r != nil {
+	if l = m.reachDirectly(ctx, d, s.peer); l != nil {
 		s.end(errMoving)
 	}
-	return r
+	return l
 }
 
 // reachDirectly returns a connection to the peer that does not pass the relay, or nil.
-func (m *Mesh) reachDirectly(ctx context.Context, d *dialler, id NodeID) *reached {
+func (m *Mesh) reachDirectly(ctx context.Context, d *dialler, id NodeID) *link {
 	m.mu.Lock()
 	addrs := slices.DeleteFunc(slices.Clone(d.addrs), func(a Address) bool { return a.Dial != nil })
 	relay := m.relay
 	m.mu.Unlock()
-	r, _ := m.race(ctx, race{addrs: addrs, want: &id})
-	if r == nil && d.member && relay != nil && relay.MayPunch(id) {
-		r, _ = m.race(ctx, race{addrs: []Address{relayAddress(relay, id)}, want: &id})
+	l, _ := m.race(ctx, race{addrs: addrs, want: &id})
+	if l == nil && d.member && relay != nil && relay.MayPunch(id) {
+		l, _ = m.race(ctx, race{addrs: []Address{relayAddress(relay, id)}, want: &id})
 	}
-	if r != nil && r.link.route() == Relayed {
-		r.discard()
+	if l != nil && l.route() == Relayed {
+		l.dismiss()
 		return nil
 	}
-	return r
+	return l
 }
 
 // idleBytes is the traffic up to which a session counts as idle: keep-alives and the heartbeats of the lock service.
@@ -211,7 +209,3 @@ func (s *Session) traffic() (n int64) {
 	}
 	return n
 }
-
-// LimitUnacked makes a TCP connection fail when sent data is not acknowledged for ten seconds, on systems that can. A
-// relay's connections need it to notice a vanished machine as soon as a direct one does.
-func LimitUnacked(conn net.Conn) { limitUnacked(conn) }

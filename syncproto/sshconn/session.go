@@ -61,6 +61,7 @@ func (m *Mesh) newSession(ctx context.Context, c *claim, blocks *link) *Session 
 		inbound: make(chan *stream, maxInboundBlocks),
 		slots:   make(chan struct{}, maxInboundBlocks),
 		closed:  make(chan struct{}),
+		extras:  extras{handlers: make(map[Kind]Handler), open: make(map[Kind]int)},
 	}
 	s.ctx, s.cancel = context.WithCancelCause(ctx)
 	c.stream.release = s.finishSoon
@@ -203,8 +204,6 @@ func (s *Session) ping(l *link) {
 	if !s.dialled {
 		turn, silent = every/4, every*3/4
 	}
-	timer := time.NewTimer(every)
-	defer timer.Stop()
 	first := time.Now()
 	for {
 		began := time.Now()
@@ -218,9 +217,8 @@ func (s *Session) ping(l *link) {
 			s.rtt.Store(int64(rtt))
 		}
 		for asked := false; !asked; {
-			timer.Reset(chores.Next(every) + turn)
 			select {
-			case <-timer.C:
+			case <-time.After(chores.Next(every) + turn):
 				asked = l.wire.silence() > silent || time.Since(began) > min(began.Sub(first), 4*every)
 			case <-l.kick:
 				asked = true
@@ -306,11 +304,9 @@ func (s *Session) finish() {
 func (s *Session) sayGoodbye(reason []byte) {
 	s.control.wire.SetWriteDeadline(time.Now().Add(goodbyeTime))
 	s.wg.Go(func() { s.control.conn.SendRequest(byeRequest, false, reason) })
-	timer := time.NewTimer(goodbyeTime)
-	defer timer.Stop()
 	select {
 	case <-s.control.gone:
-	case <-timer.C:
+	case <-time.After(goodbyeTime):
 	}
 }
 

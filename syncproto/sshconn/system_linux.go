@@ -14,9 +14,9 @@ import (
 // default, Linux retries for a quarter of an hour.
 const unackedLimit = 10 * time.Second
 
-// limitUnacked bounds how long a TCP connection waits for acknowledgements (RFC 5482). The kernel also applies the
-// limit while the peer's receive window is zero.
-func limitUnacked(conn net.Conn) {
+// LimitUnacked makes a TCP connection fail when sent data is not acknowledged for ten seconds (RFC 5482). The kernel
+// also applies the limit while the peer's receive window is zero.
+func LimitUnacked(conn net.Conn) {
 	onSocket(conn, func(fd int) {
 		unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(unackedLimit.Milliseconds()))
 	})

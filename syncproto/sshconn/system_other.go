@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// limitUnacked does nothing on systems without such a limit. Keep-alives detect a broken connection, though later.
-func limitUnacked(net.Conn) {}
+// LimitUnacked does nothing on systems without such a limit. Keep-alives detect a broken connection, though later.
+func LimitUnacked(net.Conn) {}
 
 var started = time.Now()
 

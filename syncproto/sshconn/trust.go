@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -46,11 +45,8 @@ func (t TrustFile) Add(key ssh.PublicKey, comment string) error {
 	}
 	defer unlock()
 	data, err := t.read()
-	if err != nil {
+	if err != nil || trusts(data, key) {
 		return err
-	}
-	if trusts(data, key) {
-		return nil
 	}
 	if len(data) > 0 && data[len(data)-1] != '\n' {
 		data = append(data, '\n')
@@ -71,40 +67,24 @@ func (t TrustFile) Add(key ssh.PublicKey, comment string) error {
 // once.
 func (t TrustFile) Check(key ssh.PublicKey) error {
 	data, err := t.read()
-	if err != nil {
+	if err != nil || trusts(data, key) {
 		return err
-	}
-	if trusts(data, key) {
-		return nil
 	}
 	return fmt.Errorf("%w: %s is not in %s: pair the two: resonate invite on one, resonate join on the other", ErrUntrusted, idOf(key), t.Path)
 }
 
 func (t TrustFile) read() ([]byte, error) {
-	f, err := os.Open(t.Path)
-	if errors.Is(err, fs.ErrNotExist) {
+	data, mode, err := readKeyFile("trusted keys", t.Path, maxTrustFileSize+1)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("open trusted keys: %w", err)
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return nil, fmt.Errorf("stat trusted keys %s: %w", t.Path, err)
-	}
-	if info.Mode().Perm()&0o022 != 0 {
+	case mode&0o022 != 0:
 		return nil, fmt.Errorf("use trusted keys %s: mode %04o lets other users add keys: review the file, then run chmod 600 %[1]s",
-			t.Path, info.Mode().Perm())
-	}
-	data, err := io.ReadAll(io.LimitReader(f, maxTrustFileSize+1))
-	if err != nil {
-		return nil, fmt.Errorf("read trusted keys %s: %w", t.Path, err)
-	}
-	if len(data) > maxTrustFileSize {
+			t.Path, mode)
+	case len(data) > maxTrustFileSize:
 		return nil, fmt.Errorf("read trusted keys %s: over %d bytes: remove lines that are not needed", t.Path, maxTrustFileSize)
 	}
-	return data, nil
+	return data, err
 }
 
 // A NamedKey is a key with its comment.
@@ -168,14 +148,11 @@ func trusts(text []byte, key ssh.PublicKey) bool {
 // printable makes untrusted text safe for one line of a log or file. It truncates it to limit bytes, and replaces
 // non-printable characters with spaces.
 func printable(s string, limit int) string {
-	if len(s) > limit {
-		s = s[:limit]
-	}
 	s = strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
 			return ' '
 		}
 		return r
-	}, strings.ToValidUTF8(s, ""))
+	}, strings.ToValidUTF8(s[:min(len(s), limit)], ""))
 	return strings.TrimSpace(s)
 }

@@ -29,7 +29,7 @@ type wire struct {
 const versionBuffer = 256
 
 func newWire(conn net.Conn, r *rates) *wire {
-	limitUnacked(conn)
+	LimitUnacked(conn)
 	w := &wire{Conn: conn, reader: bufio.NewReaderSize(conn, versionBuffer), rates: r, began: time.Now()}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	return w
