@@ -1,9 +1,8 @@
 package node
 
 import (
-	"strings"
-
 	"resonate/control"
+	"resonate/internal/survey"
 )
 
 // maxExamples is how many paths of each kind a comparison names.
@@ -39,12 +38,12 @@ func compareTrees(here, there func() (control.TreePage, error)) (c Comparison, e
 		if err := b.fill(); err != nil {
 			return c, err
 		}
-		switch order := a.compare(b); {
-		case a.done && b.done:
+		switch x, y := a.entries, b.entries; {
+		case len(x) == 0 && len(y) == 0:
 			return c, nil
-		case order < 0:
+		case len(y) == 0 || len(x) > 0 && survey.ComparePaths(x[0].Path, y[0].Path) < 0:
 			c.only(&c.OnlyHere, a.take())
-		case order > 0:
+		case len(x) == 0 || x[0].Path != y[0].Path:
 			c.only(&c.OnlyThere, b.take())
 		default:
 			c.both(a.take(), b.take())
@@ -73,60 +72,20 @@ type walk struct {
 	next    func() (control.TreePage, error)
 	entries []control.TreeEntry // the rest of the current page
 	last    bool                // there is no further page
-	done    bool
 }
 
-// fill loads the next entry, unless the walk is done.
+// fill loads the next page if it is needed. Afterwards there are no entries only at the end of the tree.
 func (w *walk) fill() error {
-	for len(w.entries) == 0 && !w.done {
-		if w.last {
-			w.done = true
-			return nil
-		}
-		page, err := w.next()
-		if err != nil {
-			return err
-		}
-		w.entries, w.last = page.Entries, !page.More || len(page.Entries) == 0
+	if len(w.entries) > 0 || w.last {
+		return nil
 	}
-	return nil
+	page, err := w.next()
+	w.entries, w.last = page.Entries, !page.More || len(page.Entries) == 0
+	return err
 }
 
 func (w *walk) take() control.TreeEntry {
 	e := w.entries[0]
 	w.entries = w.entries[1:]
 	return e
-}
-
-// compare orders two walks by their next entries. A finished walk sorts last.
-func (w *walk) compare(o *walk) int {
-	switch {
-	case w.done && o.done:
-		return 0
-	case w.done:
-		return 1
-	case o.done:
-		return -1
-	}
-	return comparePaths(w.entries[0].Path, o.entries[0].Path)
-}
-
-// comparePaths orders paths as a tree lists them: by name, with each directory before its contents.
-func comparePaths(a, b string) int {
-	for {
-		x, restA, moreA := strings.Cut(a, "/")
-		y, restB, moreB := strings.Cut(b, "/")
-		if order := strings.Compare(x, y); order != 0 {
-			return order
-		}
-		switch {
-		case !moreA && !moreB:
-			return 0
-		case !moreA:
-			return -1
-		case !moreB:
-			return 1
-		}
-		a, b = restA, restB
-	}
 }

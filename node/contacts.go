@@ -70,7 +70,7 @@ func (c *Contacts) List(configured []string) (list []Contact) {
 			continue
 		}
 		met := slices.DeleteFunc(slices.Clone(remembered), func(addr string) bool { return c.Met(addr) != m.ID.String() })
-		near := neighbourIn(c.state, m.ID, thisMachine())
+		near := neighbourAt(c.state, m.ID, thisMachine())
 		addresses := slices.DeleteFunc(slices.Concat(met, near, m.Addresses), relay.IsAddress)
 		if relay.IsAddress(c.Relay) {
 			addresses = append(addresses, sshconn.RelayPrefix)

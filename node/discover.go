@@ -28,13 +28,6 @@ func (n *Node) discover(ctx context.Context) error {
 	})
 }
 
-// foundAt returns where a member may be on the local network.
-func (n *Node) foundAt(key discover.Key) []string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.found[key]
-}
-
 func (n *Node) listening() []netip.AddrPort {
 	var out []netip.AddrPort
 	for _, a := range n.endpoint.Addrs() {

@@ -28,7 +28,13 @@ func (n *Node) Invite(ctx context.Context, ttl time.Duration) (control.Invitatio
 	code := n.invitation.New(set.Key(), ttl, now)
 	n.o.Folder.Log.Info("invitation created: one machine can join", "until", now.Add(ttl).Format(time.DateTime))
 	made := control.Invitation{Code: code.String(), Until: now.Add(ttl), Addresses: n.namedAddresses()}
-	n.addRelay(ctx, &made)
+	if c := n.relay.client.Load(); c != nil {
+		if err := c.Await(ctx); err != nil {
+			made.RelayError = err.Error()
+		} else { // the relay comes first, since it works from anywhere
+			made.Addresses = slices.Insert(made.Addresses, 0, c.Address().Text())
+		}
+	}
 	return made, nil
 }
 

@@ -96,18 +96,14 @@ func (t *joinConn) receive(v any) error {
 }
 
 // sendTree sends a tree, page by page.
-func (t *joinConn) sendTree(next func(after string) (control.TreePage, error)) error {
-	for after := ""; ; {
-		page, err := next(after)
-		if err != nil {
+func (t *joinConn) sendTree(next func() (control.TreePage, error)) error {
+	for {
+		page, err := next()
+		if err == nil {
+			err = t.send(page)
+		}
+		if err != nil || !page.More || len(page.Entries) == 0 {
 			return err
 		}
-		if err := t.send(page); err != nil {
-			return err
-		}
-		if !page.More || len(page.Entries) == 0 {
-			return nil
-		}
-		after = page.Entries[len(page.Entries)-1].Path
 	}
 }

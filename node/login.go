@@ -9,10 +9,13 @@ import (
 	"io"
 	"net"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
+	"resonate/control"
 	"resonate/members"
 	"resonate/syncproto/sshconn"
 )
@@ -112,7 +115,7 @@ func (n *Node) dialLogin(ctx context.Context, addr string) (net.Conn, error) {
 		conn.Close()
 		return nil, l.explain(err)
 	}
-	return loginConn{&greetedConn{Conn: conn, rest: rest}, loginAddr(addr)}, nil
+	return &greetedConn{conn, rest, namedAddr{"ssh", addr}}, nil
 }
 
 // explain adds a remedy if ssh has failed for lack of an answer from the user, whom it cannot ask.
@@ -131,25 +134,11 @@ func (l login) explain(err error) error {
 	return fmt.Errorf("%w Run \"ssh %s\" once: it must log in without a prompt", cmp.Or(errors.Unwrap(err), err), target)
 }
 
-// loginConn is a connection through ssh(1). Its address is the one that the user gave, not ssh's command line.
-type loginConn struct {
-	net.Conn
-	addr loginAddr
-}
-
-func (c loginConn) RemoteAddr() net.Addr { return c.addr }
-
-type loginAddr string
-
-func (loginAddr) Network() string  { return "ssh" }
-func (a loginAddr) String() string { return string(a) }
-
 // greet exchanges node keys. The returned reader has any data that was read beyond the greeting.
 func (n *Node) greet(ctx context.Context, conn io.ReadWriteCloser) (members.Key, *bufio.Reader, error) {
 	ctx, cancel := context.WithTimeout(ctx, greetingTime)
 	defer cancel()
-	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	defer stop()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	if _, err := io.WriteString(conn, greeting(n.replica.Identity().AuthorizedKey())); err != nil {
 		return members.Key{}, nil, err
 	}
@@ -213,11 +202,7 @@ func (n *Node) meet(ctx context.Context, addr string, key members.Key) error {
 			return nil
 		}
 	case "":
-		err := n.replica.ChangeMembers(ctx, func(set *members.Set) error {
-			_, err := set.Admit(key, "", time.Now())
-			return err
-		})
-		if err != nil {
+		if err := n.admit(ctx, key, ""); err != nil {
 			return err
 		}
 	default:
@@ -235,7 +220,100 @@ func (n *Node) meet(ctx context.Context, addr string, key members.Key) error {
 // greetedConn is a connection with buffered data that followed the greeting.
 type greetedConn struct {
 	net.Conn
-	rest *bufio.Reader
+	rest   *bufio.Reader
+	remote net.Addr // for a login, the address that the user gave, not ssh's command line
 }
 
 func (c *greetedConn) Read(p []byte) (int, error) { return c.rest.Read(p) }
+func (c *greetedConn) RemoteAddr() net.Addr       { return c.remote }
+
+// A namedAddr describes a connection that has no network address.
+type namedAddr struct{ network, name string }
+
+func (a namedAddr) Network() string { return a.network }
+func (a namedAddr) String() string  { return a.name }
+
+// ServeStdio serves the connection of an ssh login on in and out, until it closes. It admits the peer as a member,
+// since anyone who can log in as this user controls the folder anyway.
+func (n *Node) ServeStdio(ctx context.Context, in, out *os.File) error {
+	conn := &stdioConn{in: in, out: out, closed: make(chan struct{})}
+	key, rest, err := n.greet(ctx, conn)
+	if err != nil {
+		return err
+	}
+	if err := n.admit(ctx, key, ""); err != nil {
+		return err
+	}
+	if err := n.mesh.Load().Accept(&greetedConn{conn, rest, stdioAddr}); err != nil {
+		return err
+	}
+	select {
+	case <-conn.closed:
+	case <-ctx.Done():
+	}
+	return nil
+}
+
+// ProxyStdio is ServeStdio for a folder with a running daemon. It passes the key and the connection to that daemon.
+func ProxyStdio(ctx context.Context, cluster control.Cluster, listen string, in io.Reader, out io.Writer) error {
+	list, err := cluster.Members(ctx)
+	if err != nil {
+		return err
+	}
+	if len(list) == 0 || !list[0].Self {
+		return errors.New("the daemon did not report its key")
+	}
+	if _, err := io.WriteString(out, greeting(list[0].Key)); err != nil {
+		return err
+	}
+	key, rest, err := readGreeting(in)
+	if err != nil {
+		return err
+	}
+	if _, err := cluster.Trust(ctx, sshconn.AuthorizedKey(key)); err != nil {
+		return err
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", listen)
+	if err != nil {
+		return fmt.Errorf("reach the daemon: %w", err)
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	go func() { // ends with the process: standard input cannot be closed during a read
+		_, _ = io.Copy(conn, rest)
+		if tcp, ok := conn.(*net.TCPConn); ok {
+			_ = tcp.CloseWrite()
+		}
+	}()
+	_, err = io.Copy(out, conn)
+	return err
+}
+
+// stdioConn is a connection over two files.
+type stdioConn struct {
+	in, out *os.File
+	once    sync.Once
+	closed  chan struct{}
+}
+
+func (c *stdioConn) Read(p []byte) (int, error)  { return c.in.Read(p) }
+func (c *stdioConn) Write(p []byte) (int, error) { return c.out.Write(p) }
+
+func (c *stdioConn) Close() (err error) {
+	c.once.Do(func() {
+		err = errors.Join(c.in.Close(), c.out.Close())
+		close(c.closed)
+	})
+	return err
+}
+
+func (c *stdioConn) LocalAddr() net.Addr  { return stdioAddr }
+func (c *stdioConn) RemoteAddr() net.Addr { return stdioAddr }
+
+func (c *stdioConn) SetDeadline(t time.Time) error {
+	return errors.Join(c.in.SetReadDeadline(t), c.out.SetWriteDeadline(t))
+}
+func (c *stdioConn) SetReadDeadline(t time.Time) error  { return c.in.SetReadDeadline(t) }
+func (c *stdioConn) SetWriteDeadline(t time.Time) error { return c.out.SetWriteDeadline(t) }
+
+var stdioAddr = namedAddr{"stdio", "standard input"}

@@ -12,6 +12,7 @@ import (
 	"testing/iotest"
 
 	"resonate/members"
+	"resonate/syncproto/sshconn"
 )
 
 func TestParseLogin(t *testing.T) {
@@ -119,8 +120,8 @@ func TestMeet(t *testing.T) {
 // FuzzGreeting parses any bytes as the start of a connection.
 func FuzzGreeting(f *testing.F) {
 	key := members.Key{1, 2, 3}
-	f.Add(greeting(authorized(key)))
-	f.Add("Welcome to host\n" + greeting(authorized(key)))
+	f.Add(greeting(sshconn.AuthorizedKey(key)))
+	f.Add("Welcome to host\n" + greeting(sshconn.AuthorizedKey(key)))
 	f.Add(greetingWord + strings.Repeat("x", 2*maxGreeting) + "\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		key, rest, err := readGreeting(strings.NewReader(text))
@@ -173,7 +174,7 @@ func TestLoginIsRemembered(t *testing.T) {
 
 func TestGreetingFollowsLoginOutput(t *testing.T) {
 	key := members.Key{1, 2, 3}
-	hello := greeting(authorized(key))
+	hello := greeting(sshconn.AuthorizedKey(key))
 	got, rest, err := readGreeting(strings.NewReader("Welcome\n" + strings.Repeat("=", 3*maxGreeting) + "\n" + hello + "data"))
 	if err != nil || got != key {
 		t.Fatalf("got %v, %v; want %v", got, err, key)
@@ -198,7 +199,7 @@ func TestLoginFailureHasARemedy(t *testing.T) {
 
 func TestTrustWithCarriageReturns(t *testing.T) {
 	a, b, c := newMachine(t, "a", nil), newMachine(t, "b", nil), newMachine(t, "c", nil)
-	keys := authorized(b.replica.Members().Key()) + " b\r" + authorized(c.replica.Members().Key()) + " c\r"
+	keys := sshconn.AuthorizedKey(b.replica.Members().Key()) + " b\r" + sshconn.AuthorizedKey(c.replica.Members().Key()) + " c\r"
 	if got, err := a.Trust(t.Context(), keys); err != nil || len(got) != 2 || got[0].Name != "b" {
 		t.Errorf("got %+v, %v; want the members b and c", got, err)
 	}

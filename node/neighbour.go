@@ -51,13 +51,9 @@ func (n *Node) publishLoopbacks(addresses []string) error {
 	return nil
 }
 
-// neighbourAt returns a member's loopback addresses, if it is a daemon of the same user on this machine.
-func (n *Node) neighbourAt(id members.ID, machine string) []string {
-	return neighbourIn(n.replica.State(), id, machine)
-}
-
-// neighbourIn is neighbourAt for the node with that state directory.
-func neighbourIn(state string, id members.ID, machine string) []string {
+// neighbourAt returns a member's loopback addresses, if it is a daemon of the same user on this machine. state is this
+// node's state directory.
+func neighbourAt(state string, id members.ID, machine string) []string {
 	text, err := os.ReadFile(filepath.Join(filepath.Dir(state), id.String(), neighbourFile))
 	if err != nil {
 		return nil

@@ -20,13 +20,8 @@ func (n *Node) network() (string, []control.Peer) {
 	if addr := n.endpoint.Addr(); addr != nil {
 		listen = addr.String()
 	}
-	return listen, n.controlPeers(mesh.Peers())
-}
-
-// controlPeers converts the mesh's peer states for the status.
-func (n *Node) controlPeers(states []sshconn.PeerState) []control.Peer {
-	out := make([]control.Peer, 0, len(states))
-	for _, s := range states {
+	out := []control.Peer{}
+	for _, s := range mesh.Peers() {
 		p := control.Peer{Address: s.Address, State: string(s.State), Since: s.Since}
 		if s.ID != (sshconn.NodeID{}) {
 			p.ID = shortID(s.ID).String()
@@ -47,5 +42,5 @@ func (n *Node) controlPeers(states []sshconn.PeerState) []control.Peer {
 		}
 		out = append(out, p)
 	}
-	return out
+	return listen, out
 }

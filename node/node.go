@@ -93,10 +93,10 @@ func Open(o Options) (_ *Node, err error) {
 		return nil, err
 	}
 	n.openOffers()
-	if err := n.openDesk(); err != nil {
-		return nil, errors.Join(err, n.Close())
+	if err = n.openDesk(); err == nil {
+		err = n.connect()
 	}
-	if err := n.connect(); err != nil {
+	if err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
 	return n, nil
@@ -111,7 +111,7 @@ func (n *Node) connect() (err error) {
 	if n.reach, err = loadReach(n.reachPath()); err != nil {
 		return err
 	}
-	if n.seen, err = loadSeen(n.seenPath()); err != nil {
+	if n.seen, err = loadSeen(filepath.Join(n.replica.State(), "seen")); err != nil {
 		return err
 	}
 	n.endpoint, err = n.listen(sshconn.Config{
@@ -279,8 +279,6 @@ func (n *Node) resumed() {
 
 // maintain updates the addresses to dial from the member set, and announces this node's addresses.
 func (n *Node) maintain(ctx context.Context) error {
-	timer := time.NewTimer(addressInterval)
-	defer timer.Stop()
 	var announced, announcedLocal []string
 	first := true
 	for {
@@ -300,14 +298,13 @@ func (n *Node) maintain(ctx context.Context) error {
 		if err := n.RefreshOffers(); err != nil {
 			n.o.Folder.Log.Debug("cannot refresh the offers", "err", err) // resonate offers reports it
 		}
-		timer.Reset(chores.Next(addressInterval))
 		select {
 		case <-ctx.Done():
 			n.noteSeen(true)
 			_ = n.publishLoopbacks(nil) // a stale address only causes a failed dial
 			return nil
 		case <-n.changed:
-		case <-timer.C:
+		case <-time.After(chores.Next(addressInterval)):
 		}
 	}
 }
@@ -321,9 +318,8 @@ func (n *Node) noteSeen(end bool) {
 
 // announceProfile announces this node's name and addresses to the members.
 func (n *Node) announceProfile(ctx context.Context, addresses []string) error {
-	err := n.replica.ChangeMembers(ctx, func(set *members.Set) error {
-		_, err := set.Profile(members.FitName(n.replica.Name()), addresses, n.o.Folder.Witness, time.Now())
-		return err
+	err := n.sign(ctx, func(set *members.Set) (bool, error) {
+		return set.Profile(members.FitName(n.replica.Name()), addresses, n.o.Folder.Witness, time.Now())
 	})
 	if err != nil && !errors.Is(err, members.ErrForgotten) && ctx.Err() == nil {
 		n.o.Folder.Log.Warn("cannot announce this node's address to the members", "cause", err)
@@ -339,6 +335,9 @@ func (n *Node) dialMembers() {
 	for _, a := range n.listensAt() {
 		here = append(here, a.String())
 	}
+	n.mu.Lock()
+	found := n.found // it is only ever replaced
+	n.mu.Unlock()
 	var targets []sshconn.Target
 	for _, m := range set.List() {
 		switch {
@@ -348,7 +347,7 @@ func (n *Node) dialMembers() {
 			n.desk.Forget(locking.NodeID(m.ID))
 		default:
 			// Recently discovered addresses come before announced ones.
-			near := slices.Concat(n.neighbourAt(m.ID, machine), n.foundAt(discover.Key(m.Key)))
+			near := slices.Concat(neighbourAt(n.replica.State(), m.ID, machine), found[discover.Key(m.Key)])
 			there := slices.DeleteFunc(slices.Concat(near, m.Addresses), func(addr string) bool { return slices.Contains(here, addr) })
 			targets = append(targets, sshconn.Target{ID: meshID(m.Key), Addresses: there})
 		}

@@ -47,16 +47,11 @@ func (n *Node) memberName(node string) (string, bool) {
 	if i < 0 { // a daemon of this user that has not become a member yet
 		return node, true
 	}
-	return nameOf(list[i]), !list[i].Forgotten && !set.Forgotten(set.Key().ID()) && !n.forgottenBy(node)
-}
-
-// forgottenBy reports whether a peer refuses this node as forgotten. A node that was offline at the time learns of it
-// only that way.
-func (n *Node) forgottenBy(node string) bool {
-	mesh := n.mesh.Load()
-	return mesh != nil && slices.ContainsFunc(mesh.Peers(), func(p sshconn.PeerState) bool {
+	mesh := n.mesh.Load() // a node that was offline when it was forgotten learns of it only when a peer refuses it
+	refused := mesh != nil && slices.ContainsFunc(mesh.Peers(), func(p sshconn.PeerState) bool {
 		return errors.Is(p.Err, sshconn.ErrForgotten) && shortID(p.ID).String() == node
 	})
+	return nameOf(list[i]), !list[i].Forgotten && !set.Forgotten(set.Key().ID()) && !refused
 }
 
 // listenForOffers does for an offer what Invite does for a code, and returns the addresses for it. A node without

@@ -87,7 +87,7 @@ func (n *Node) keptPorts() map[int]bool {
 	states, _ := os.ReadDir(home) // at worst a stopped folder has to take another port
 	kept := map[int]bool{}
 	for _, state := range states {
-		if r, err := loadReach(filepath.Join(home, state.Name(), filepath.Base(n.reachPath()))); err == nil {
+		if r, err := loadReach(filepath.Join(home, state.Name(), reachFile)); err == nil {
 			kept[r.port] = true
 		}
 	}

@@ -41,21 +41,9 @@ func RememberedRelay(state string) string {
 	return r.relay
 }
 
-const (
-	reachOpen   = "open"
-	reachPort   = "port "
-	reachJoined = "joined "
-	reachLogin  = "login "
-	reachRelay  = "relay "
-	reachMet    = "met "
-)
-
 func loadReach(path string) (reach, error) {
 	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return reach{met: map[string]string{}}, nil
-	}
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return reach{}, fmt.Errorf("read this node's saved addresses: %w", err)
 	}
 	return parseReach(text)
@@ -66,33 +54,28 @@ func parseReach(text []byte) (r reach, err error) {
 	r.met = map[string]string{}
 	lines := bufio.NewScanner(bytes.NewReader(text))
 	for lines.Scan() {
-		addr, joined := strings.CutPrefix(lines.Text(), reachJoined)
-		met, isMet := strings.CutPrefix(lines.Text(), reachMet)
-		login, isLogin := strings.CutPrefix(lines.Text(), reachLogin)
-		port, isPort := strings.CutPrefix(lines.Text(), reachPort)
-		via, isRelay := strings.CutPrefix(lines.Text(), reachRelay)
-		switch {
-		case isRelay:
-			if _, err := relay.ParseAddress(via); err == nil {
-				r.relay = via
-			}
-		case lines.Text() == reachOpen:
-			r.open = true
-		case isPort:
-			if p, err := strconv.ParseUint(port, 10, 16); err == nil {
+		switch word, rest, hasRest := strings.Cut(lines.Text(), " "); word {
+		case "open":
+			r.open = r.open || !hasRest
+		case "port":
+			if p, err := strconv.ParseUint(rest, 10, 16); err == nil {
 				r.port = int(p)
 			}
-		case isLogin:
-			if IsLogin(login) && CheckLogin(login) == nil && !slices.Contains(r.logins, login) {
-				r.logins = append(r.logins, login)
+		case "relay":
+			if _, err := relay.ParseAddress(rest); err == nil {
+				r.relay = rest
 			}
-		case isMet:
-			if id, addr, ok := strings.Cut(met, " "); ok {
+		case "joined":
+			if _, _, err := net.SplitHostPort(rest); err == nil && !slices.Contains(r.joined, rest) {
+				r.joined = append(r.joined, rest)
+			}
+		case "login":
+			if IsLogin(rest) && CheckLogin(rest) == nil && !slices.Contains(r.logins, rest) {
+				r.logins = append(r.logins, rest)
+			}
+		case "met":
+			if id, addr, ok := strings.Cut(rest, " "); ok {
 				r.met[addr] = id
-			}
-		case joined && !slices.Contains(r.joined, addr):
-			if _, _, err := net.SplitHostPort(addr); err == nil {
-				r.joined = append(r.joined, addr)
 			}
 		}
 	}
@@ -102,22 +85,22 @@ func parseReach(text []byte) (r reach, err error) {
 func (r reach) text() []byte {
 	var b bytes.Buffer
 	if r.open {
-		fmt.Fprintln(&b, reachOpen)
+		fmt.Fprintln(&b, "open")
 	}
 	if r.port != 0 {
-		fmt.Fprintln(&b, reachPort+strconv.Itoa(r.port))
+		fmt.Fprintln(&b, "port", r.port)
 	}
 	if r.relay != "" {
-		fmt.Fprintln(&b, reachRelay+r.relay)
+		fmt.Fprintln(&b, "relay", r.relay)
 	}
 	for _, addr := range r.joined {
-		fmt.Fprintln(&b, reachJoined+addr)
+		fmt.Fprintln(&b, "joined", addr)
 	}
 	for _, addr := range r.logins {
-		fmt.Fprintln(&b, reachLogin+addr)
+		fmt.Fprintln(&b, "login", addr)
 	}
 	for _, addr := range slices.Sorted(maps.Keys(r.met)) {
-		fmt.Fprintln(&b, reachMet+r.met[addr]+" "+addr)
+		fmt.Fprintln(&b, "met", r.met[addr], addr)
 	}
 	return b.Bytes()
 }
@@ -206,10 +189,7 @@ func (n *Node) listensAt() []*net.TCPAddr {
 
 // machineAddresses returns this machine's addresses, except link-local ones.
 func machineAddresses() []net.IP {
-	all, err := net.InterfaceAddrs()
-	if err != nil {
-		return nil
-	}
+	all, _ := net.InterfaceAddrs() // on failure, none is announced
 	var out []net.IP
 	for _, a := range all {
 		if ip, ok := a.(*net.IPNet); ok && (ip.IP.IsGlobalUnicast() || ip.IP.IsLoopback()) {

@@ -177,19 +177,6 @@ func (n *Node) announcedAddresses() []string {
 	return own
 }
 
-// addRelay puts the relay first among an invitation's addresses, since it works from anywhere.
-func (n *Node) addRelay(ctx context.Context, i *control.Invitation) {
-	c := n.relay.client.Load()
-	if c == nil {
-		return
-	}
-	if err := c.Await(ctx); err != nil {
-		i.RelayError = err.Error()
-		return
-	}
-	i.Addresses = slices.Insert(i.Addresses, 0, c.Address().Text())
-}
-
 // joinByRelay joins through the relay at address, and keeps using it unless the join fails.
 func (n *Node) joinByRelay(ctx context.Context, address string, code members.Code, decide func(Preview) (bool, error)) (string, error) {
 	undo, err := n.tryRelay(ctx, address)

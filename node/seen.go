@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -24,9 +23,8 @@ type seen struct {
 
 	mu      sync.Mutex
 	last    map[string]time.Time // by the node's ID
-	now     []string             // the connected nodes, sorted
 	written time.Time
-	wrote   []string // the connected nodes at that time
+	wrote   []string // the connected nodes at that time, sorted
 	news    bool     // a node has been connected since
 }
 
@@ -36,8 +34,6 @@ const (
 	seenLatest  = time.Hour
 	maxSeen     = 1024 // only the most recent nodes are kept
 )
-
-func (n *Node) seenPath() string { return filepath.Join(n.replica.State(), "seen") }
 
 // loadSeen reads the file of an earlier run. It ignores a missing or unreadable file.
 func loadSeen(path string) (*seen, error) {
@@ -74,20 +70,20 @@ func (s *seen) text() []byte {
 func (s *seen) note(peers []sshconn.PeerState, now time.Time, end bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.now = nil
+	var connected []string
 	for _, p := range peers {
 		if p.Session != nil {
 			id := shortID(p.ID).String()
-			s.last[id], s.now = now, append(s.now, id)
+			s.last[id], connected = now, append(connected, id)
 		}
 	}
-	slices.Sort(s.now)
-	s.news = s.news || len(s.now) > 0
-	passed, changed := now.Sub(s.written), !slices.Equal(s.now, s.wrote)
+	slices.Sort(connected)
+	s.news = s.news || len(connected) > 0
+	passed, changed := now.Sub(s.written), !slices.Equal(connected, s.wrote)
 	if due := end || changed && passed >= seenSoonest || passed >= seenLatest; !due || !s.news {
 		return nil
 	}
-	s.written, s.wrote, s.news = now, slices.Clone(s.now), false
+	s.written, s.wrote, s.news = now, connected, false
 	return durable.ReplaceFile(s.path, s.text())
 }
 

@@ -29,9 +29,6 @@ func keyOf(key sshconn.PublicKey) members.Key {
 	return k
 }
 
-// authorized formats a key as a line of authorized_keys(5).
-func authorized(key members.Key) string { return sshconn.AuthorizedKey(key) }
-
 // meshID returns a key's ID in the mesh: its whole fingerprint.
 func meshID(key members.Key) sshconn.NodeID { return sha256.Sum256(key.Wire()) }
 

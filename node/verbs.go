@@ -21,9 +21,8 @@ func (n *Node) Members(ctx context.Context) ([]control.Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	set := n.replica.Members()
 	var out []control.Member
-	for _, m := range set.List() {
+	for _, m := range n.replica.Members().List() {
 		out = append(out, n.describe(m, status.Peers))
 	}
 	slices.SortStableFunc(out, func(a, b control.Member) int { return cmp.Compare(rank(a), rank(b)) })
@@ -44,7 +43,7 @@ func rank(m control.Member) int {
 func (n *Node) describe(m members.Member, peers []control.Peer) control.Member {
 	set := n.replica.Members()
 	out := control.Member{
-		ID: m.ID.String(), Short: merkle.NodeID(m.ID).Short(), Name: m.Name, Key: authorized(m.Key), Addresses: m.Addresses,
+		ID: m.ID.String(), Short: merkle.NodeID(m.ID).Short(), Name: m.Name, Key: sshconn.AuthorizedKey(m.Key), Addresses: m.Addresses,
 		Self: m.ID == set.Key().ID(), Witness: m.Witness,
 	}
 	if out.Addresses == nil {
@@ -79,9 +78,7 @@ func (n *Node) find(node string) (members.Member, error) {
 	var found []members.Member
 	for _, m := range n.replica.Members().List() {
 		id := m.ID.String()
-		if id == node || m.Name == node {
-			found = append(found, m)
-		} else if len(node) >= minPrefix && strings.HasPrefix(id, strings.ToLower(node)) {
+		if id == node || m.Name == node || len(node) >= minPrefix && strings.HasPrefix(id, strings.ToLower(node)) {
 			found = append(found, m)
 		}
 	}
@@ -97,6 +94,22 @@ func (n *Node) find(node string) (members.Member, error) {
 	return members.Member{}, fmt.Errorf("node %q matches %d members: use its ID: %w", node, len(found), control.ErrBadArgument)
 }
 
+// sign adds one statement to the members.
+func (n *Node) sign(ctx context.Context, statement func(*members.Set) (changed bool, err error)) error {
+	return n.replica.ChangeMembers(ctx, func(set *members.Set) error {
+		_, err := statement(set)
+		return err
+	})
+}
+
+func (n *Node) admit(ctx context.Context, key members.Key, name string) error {
+	return n.sign(ctx, func(set *members.Set) (bool, error) { return set.Admit(key, name, time.Now()) })
+}
+
+func (n *Node) forget(ctx context.Context, id members.ID) error {
+	return n.sign(ctx, func(set *members.Set) (bool, error) { return set.Forget(id, time.Now()) })
+}
+
 // Forget implements control.Cluster.
 func (n *Node) Forget(ctx context.Context, node string) (control.Member, error) {
 	m, err := n.find(node)
@@ -106,11 +119,7 @@ func (n *Node) Forget(ctx context.Context, node string) (control.Member, error) 
 	if m.ID == n.replica.Members().Key().ID() {
 		return control.Member{}, fmt.Errorf("%s is this node: to remove it, use resonate leave: %w", nameOf(m), control.ErrBadArgument)
 	}
-	err = n.replica.ChangeMembers(ctx, func(set *members.Set) error {
-		_, err := set.Forget(m.ID, time.Now())
-		return err
-	})
-	if err != nil {
+	if err := n.forget(ctx, m.ID); err != nil {
 		return control.Member{}, fmt.Errorf("forget %s: %w", nameOf(m), err)
 	}
 	return n.now(ctx, m.ID)
@@ -122,10 +131,7 @@ func (n *Node) Rename(ctx context.Context, node, name string) (control.Member, e
 	if err != nil {
 		return control.Member{}, err
 	}
-	err = n.replica.ChangeMembers(ctx, func(set *members.Set) error {
-		_, err := set.Rename(m.ID, name, time.Now())
-		return err
-	})
+	err = n.sign(ctx, func(set *members.Set) (bool, error) { return set.Rename(m.ID, name, time.Now()) })
 	if errors.Is(err, members.ErrFormat) {
 		err = fmt.Errorf("%w: %w", err, control.ErrBadArgument)
 	}
@@ -185,11 +191,7 @@ const leaveTime = 2 * time.Second
 
 // Leave implements control.Cluster. Each peer closes its session when it learns of it.
 func (n *Node) Leave(ctx context.Context) error {
-	err := n.replica.ChangeMembers(ctx, func(set *members.Set) error {
-		_, err := set.Forget(set.Key().ID(), time.Now())
-		return err
-	})
-	if err != nil {
+	if err := n.forget(ctx, n.replica.Members().Key().ID()); err != nil {
 		return fmt.Errorf("leave: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaveTime)

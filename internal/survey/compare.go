@@ -49,29 +49,28 @@ func Compare(here, there Listing, each func(Change) error) error {
 		return each(c)
 	}
 	a, err, more := next()
+	advance := func(b Item) { // past a, whose path has b in the other folder
+		if err = visit(a.Path, a, b); err == nil {
+			a, err, more = next()
+		}
+	}
 	for b, farErr := range there.Items {
-		for err = errors.Join(err, farErr); err == nil && more && comparePaths(a.Path, b.Path) < 0; {
-			if err = visit(a.Path, a, Item{}); err == nil {
-				a, err, more = next()
-			}
+		for err = errors.Join(err, farErr); err == nil && more && ComparePaths(a.Path, b.Path) < 0; {
+			advance(Item{})
 		}
 		switch {
 		case err != nil:
 		case !more || a.Path != b.Path:
 			err = visit(b.Path, Item{}, b)
 		default:
-			if err = visit(b.Path, a, b); err == nil {
-				a, err, more = next()
-			}
+			advance(b)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	for err == nil && more {
-		if err = visit(a.Path, a, Item{}); err == nil {
-			a, err, more = next()
-		}
+		advance(Item{})
 	}
 	return err
 }

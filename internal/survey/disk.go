@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -33,10 +34,10 @@ func Of(ctx context.Context, fo *folder.Folder, d Daemon, name string) (l Listin
 	} else {
 		err = w.load()
 	}
-	if err != nil {
-		return Listing{}, err
+	if err == nil {
+		err = w.directory("")
 	}
-	if err := w.directory(""); err != nil {
+	if err != nil {
 		return Listing{}, err
 	}
 	for path, k := range w.known { // not found on disk
@@ -48,7 +49,7 @@ func Of(ctx context.Context, fo *folder.Folder, d Daemon, name string) (l Listin
 	if fo.Marker.Folder.Shared {
 		l.Folder = fmt.Sprintf("%x", fo.Marker.Folder.ID)
 	}
-	paths := slices.SortedFunc(maps.Keys(w.items), comparePaths)
+	paths := slices.SortedFunc(maps.Keys(w.items), ComparePaths)
 	l.Items = func(yield func(Item, error) bool) {
 		for _, path := range paths {
 			if err := ctx.Err(); !yield(w.items[path], err) || err != nil {
@@ -140,11 +141,7 @@ func octal(mode uint32) string { return fmt.Sprintf("%04o", mode) }
 
 // directory adds the contents of a directory.
 func (w *walk) directory(dir string) error {
-	at := dir
-	if at == "" {
-		at = "."
-	}
-	list, err := w.fo.Root.StatDir(at)
+	list, err := w.fo.Root.StatDir(cmp.Or(dir, "."))
 	if err != nil {
 		return fmt.Errorf("list %s: %w", filepath.Join(w.fo.Root.Name(), dir), err)
 	}
@@ -158,12 +155,10 @@ func (w *walk) directory(dir string) error {
 		}
 		w.add(path, e.Info)
 		if isDir {
-			err = w.directory(path)
+			if err := w.directory(path); err != nil && path != "lost+found" {
+				return err
+			}
 		}
-		if err != nil && path != "lost+found" {
-			return err
-		}
-		err = nil
 	}
 	return w.ctx.Err()
 }

@@ -43,7 +43,7 @@ func (it *Item) content() string {
 	return it.Content
 }
 
-// A Listing is a folder's paths, in the order of comparePaths.
+// A Listing is a folder's paths, in the order of ComparePaths.
 type Listing struct {
 	Header
 	Items iter.Seq2[Item, error] // an error ends it
@@ -51,8 +51,8 @@ type Listing struct {
 	Ignores func(path string) bool
 }
 
-// comparePaths orders paths as a tree lists them: names in ascending order, a directory before its contents.
-func comparePaths(a, b string) int {
+// ComparePaths orders paths as a tree lists them: names in ascending order, a directory before its contents.
+func ComparePaths(a, b string) int {
 	rank := func(c byte) int {
 		if c == '/' {
 			return -1

@@ -101,7 +101,7 @@ func Read(r io.ReadCloser) (Listing, error) {
 			if err == nil && l.End {
 				return
 			}
-			if err == nil && comparePaths(last, string(l.Path)) >= 0 {
+			if err == nil && ComparePaths(last, string(l.Path)) >= 0 {
 				err = errors.New("the list of files is not sorted")
 			}
 			last = string(l.Path)

@@ -38,7 +38,7 @@ func Run(ctx context.Context, f Folder, open Opener, addresses []string) ([]cont
 	defer r.wg.Wait()
 	defer cancel()
 	r.wg.Go(func() { r.side.follow(ctx, f) })
-	for pace := newPacer(); pace.wait(ctx); {
+	for begun := time.Now(); pace(ctx, begun); {
 		now, err := r.side.snapshot(ctx, f)
 		switch {
 		case ctx.Err() != nil:

@@ -106,7 +106,7 @@ func Serve(ctx context.Context, f Folder, id string, stream io.ReadWriteCloser) 
 		cancel()
 	})
 	var last report
-	for pace := newPacer(); !last.Synced && pace.wait(ctx); {
+	for begun := time.Now(); !last.Synced && pace(ctx, begun); {
 		now, err := s.snapshot(ctx, f)
 		if err != nil {
 			return
@@ -135,12 +135,8 @@ func readReports(stream io.Reader, each func(report)) {
 	}
 }
 
-// A pacer spaces the status requests of a pass: closely at first, and less so in a long one, where they cost more.
-type pacer struct{ begun time.Time }
-
-func newPacer() pacer { return pacer{time.Now()} }
-
-// wait sleeps until the next request is due. It returns false if ctx is done.
-func (p pacer) wait(ctx context.Context) bool {
-	return sleep.For(ctx, min(10*time.Millisecond+time.Since(p.begun)/20, time.Second/2)) == nil
+// pace sleeps until the next status request of a pass is due: soon at first, and later in a long pass, where requests
+// cost more. It returns false if ctx is done.
+func pace(ctx context.Context, begun time.Time) bool {
+	return sleep.For(ctx, min(10*time.Millisecond+time.Since(begun)/20, time.Second/2)) == nil
 }
