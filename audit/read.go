@@ -101,7 +101,7 @@ func (w *walk) file(path string, each func(Item) error) error {
 func (w *walk) segment(r io.ReaderAt, size int64, each func(Item) error) (good int64, begun time.Time, err error) {
 	s, h, err := readSegment(r, size)
 	if errors.Is(err, errTorn) {
-		w.tear(size, err)
+		w.tear(size)
 		return 0, begun, nil
 	}
 	if err != nil {
@@ -112,19 +112,15 @@ func (w *walk) segment(r io.ReaderAt, size int64, each func(Item) error) (good i
 	good = int64(headSize)
 	for {
 		f, err := s.next()
+		whole := err == nil && f.hash == w.head.next(f.message)
 		switch {
 		case errors.Is(err, io.EOF):
 			return good, begun, nil
-		case errors.Is(err, errTorn):
-			w.tear(size-good, err)
+		case errors.Is(err, errTorn), err == nil && !whole && f.hash[len(f.hash)-1] == 0 && s.tail():
+			w.tear(size - good)
 			return good, begun, nil
 		case err != nil:
 			w.breaks(w.last+1, err.Error()+"; the rest of this file cannot be read")
-			return good, begun, nil
-		}
-		whole := f.hash == w.head.next(f.message)
-		if !whole && f.hash[len(f.hash)-1] == 0 && s.tail() {
-			w.tear(size-good, errTorn)
 			return good, begun, nil
 		}
 		item := w.take(f, whole)
@@ -139,10 +135,10 @@ func (w *walk) segment(r io.ReaderAt, size int64, each func(Item) error) (good i
 }
 
 // tear records that a segment ends in an incomplete record. That is normal after a crash, but only in the last segment.
-func (w *walk) tear(bytes int64, cause error) {
+func (w *walk) tear(bytes int64) {
 	w.torn = bytes
 	if w.name != "" && !w.final {
-		w.breaks(w.last+1, cause.Error()+", although another file follows")
+		w.breaks(w.last+1, errTorn.Error()+", although another file follows")
 	}
 }
 

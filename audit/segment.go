@@ -146,10 +146,7 @@ func (s *segmentReader) next() (f frame, err error) {
 	if n+int64(len(f.hash)) > s.left {
 		return f, errTorn
 	}
-	if int64(cap(s.buf)) < n {
-		s.buf = make([]byte, n, max(n, 1<<10))
-	}
-	s.buf = s.buf[:n]
+	s.buf = slices.Grow(s.buf[:0], int(n))[:n]
 	if err := s.read(s.buf); err != nil {
 		return f, err
 	}
@@ -161,9 +158,7 @@ func (s *segmentReader) next() (f frame, err error) {
 }
 
 func (s *segmentReader) read(b []byte) error {
-	if _, err := io.ReadFull(s.in, b); err != nil {
-		return err
-	}
-	s.left -= int64(len(b))
-	return nil
+	n, err := io.ReadFull(s.in, b)
+	s.left -= int64(n)
+	return err
 }

@@ -12,7 +12,6 @@ package discover
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net/netip"
 	"slices"
@@ -53,11 +52,9 @@ func Run(ctx context.Context, c Config) error {
 		}
 		s.seen.expire(time.Now())
 		c.Found(s.seen.addresses())
-		timer := time.NewTimer(interval)
 		select {
-		case <-timer.C:
+		case <-time.After(interval):
 		case <-ctx.Done():
-			timer.Stop()
 			return nil
 		}
 	}
@@ -141,26 +138,4 @@ func (s *searcher) hear(e mdns.ServiceEvent, wanted []Key, now time.Time) {
 		s.Log.Debug("found a possible member on the local network", "addr", at.String())
 		s.Found(s.seen.addresses())
 	}
-}
-
-// open opens the multicast DNS sockets on all links of the place, and announces the tag if there is an address.
-func (p place) open(tag string) (*mdns.Conn, error) {
-	v4, v6, err := multicastSockets()
-	if err != nil {
-		return nil, err
-	}
-	options := []mdns.ServerOption{mdns.WithInterfaces(p.interfaces()...), mdns.WithLoggerFactory(silence), mdns.WithCacheRefresh(false)}
-	if p.port != 0 {
-		options = append(options, mdns.WithLocalNames(tag+".local"), mdns.WithService(mdns.ServiceInstance{Instance: tag, Service: service, Port: p.port}))
-	}
-	if p.only.IsValid() {
-		options = append(options, mdns.WithLocalAddress(p.only.AsSlice()))
-	}
-	conn, err := mdns.NewServer(v4.packets4(), v6.packets6(), options...)
-	if err != nil {
-		v4.close()
-		v6.close()
-		return nil, fmt.Errorf("use multicast DNS: %w", err)
-	}
-	return conn, nil
 }

@@ -30,10 +30,7 @@ func findPlace(at []netip.AddrPort) place {
 			}
 		}
 	}
-	devices, err := net.Interfaces()
-	if err != nil {
-		return p
-	}
+	devices, _ := net.Interfaces() // on failure, there are no links
 	for _, dev := range devices {
 		const need, never = net.FlagUp | net.FlagMulticast, net.FlagLoopback | net.FlagPointToPoint
 		if dev.Flags&need != need || dev.Flags&never != 0 {
@@ -48,10 +45,7 @@ func findPlace(at []netip.AddrPort) place {
 }
 
 func prefixes(dev net.Interface) []netip.Prefix {
-	addrs, err := dev.Addrs()
-	if err != nil {
-		return nil // the interface was removed
-	}
+	addrs, _ := dev.Addrs() // fails if the interface was removed
 	var out []netip.Prefix
 	for _, a := range addrs {
 		if prefix, err := netip.ParsePrefix(a.String()); err == nil {

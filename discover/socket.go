@@ -18,46 +18,46 @@ var silence = &logging.DefaultLoggerFactory{Writer: io.Discard, DefaultLogLevel:
 // errNoSocket means that neither IPv4 nor IPv6 is available.
 var errNoSocket = errors.New("cannot open UDP port 5353 for multicast DNS: another program may be using it exclusively")
 
-// A socket receives multicast DNS. It is nil if the machine lacks that IP version.
-type socket struct{ conn *net.UDPConn }
-
-// multicastSockets opens a socket for each available IP version. Other programs can share the port.
-func multicastSockets() (v4, v6 *socket, err error) {
-	open := func(network, addr string) (*socket, error) {
-		at, err := net.ResolveUDPAddr(network, addr)
-		if err != nil {
-			return nil, err
-		}
-		conn, err := net.ListenUDP(network, at) // a multicast address makes the port shared
-		if err != nil {
-			return nil, err
-		}
-		return &socket{conn}, nil
+// listenMulticast opens a socket whose port other programs can share.
+func listenMulticast(network, addr string) (*net.UDPConn, error) {
+	at, err := net.ResolveUDPAddr(network, addr)
+	if err != nil {
+		return nil, err
 	}
-	v4, err4 := open("udp4", mdns.DefaultAddressIPv4)
-	v6, err6 := open("udp6", mdns.DefaultAddressIPv6)
+	return net.ListenUDP(network, at) // a multicast address makes the port shared
+}
+
+// open opens the multicast DNS sockets on all links of the place, and announces the tag if there is an address.
+func (p place) open(tag string) (*mdns.Conn, error) {
+	var v4 *ipv4.PacketConn // nil if the machine lacks that IP version
+	var v6 *ipv6.PacketConn
+	udp4, err4 := listenMulticast("udp4", mdns.DefaultAddressIPv4)
+	if err4 == nil {
+		v4 = ipv4.NewPacketConn(udp4)
+	}
+	udp6, err6 := listenMulticast("udp6", mdns.DefaultAddressIPv6)
+	if err6 == nil {
+		v6 = ipv6.NewPacketConn(udp6)
+	}
 	if v4 == nil && v6 == nil {
-		return nil, nil, fmt.Errorf("%w: %w; %w", errNoSocket, err4, err6)
+		return nil, fmt.Errorf("%w: %w; %w", errNoSocket, err4, err6)
 	}
-	return v4, v6, nil
-}
-
-func (s *socket) packets4() *ipv4.PacketConn {
-	if s == nil {
-		return nil
+	options := []mdns.ServerOption{mdns.WithInterfaces(p.interfaces()...), mdns.WithLoggerFactory(silence), mdns.WithCacheRefresh(false)}
+	if p.port != 0 {
+		options = append(options, mdns.WithLocalNames(tag+".local"), mdns.WithService(mdns.ServiceInstance{Instance: tag, Service: service, Port: p.port}))
 	}
-	return ipv4.NewPacketConn(s.conn)
-}
-
-func (s *socket) packets6() *ipv6.PacketConn {
-	if s == nil {
-		return nil
+	if p.only.IsValid() {
+		options = append(options, mdns.WithLocalAddress(p.only.AsSlice()))
 	}
-	return ipv6.NewPacketConn(s.conn)
-}
-
-func (s *socket) close() {
-	if s != nil {
-		s.conn.Close()
+	conn, err := mdns.NewServer(v4, v6, options...)
+	if err != nil {
+		if v4 != nil {
+			v4.Close()
+		}
+		if v6 != nil {
+			v6.Close()
+		}
+		return nil, fmt.Errorf("use multicast DNS: %w", err)
 	}
+	return conn, nil
 }

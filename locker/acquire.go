@@ -45,28 +45,33 @@ func (l *Locker) take(ctx context.Context, q control.LockRequest) (control.Lock,
 	} else if known {
 		return l.stillHeld(ctx, id)
 	}
-	type answer struct {
-		lock control.Lock
-		err  error
+	var lock control.Lock
+	err := detached(ctx, func(ctx context.Context) (err error) { // ends with the wait at the latest
+		lock, err = l.acquire(ctx, id, q)
+		return err
+	})
+	if err != nil {
+		return control.Lock{}, err
 	}
-	got := make(chan answer, 1)
-	go func() { // ends with the wait at the latest; it outlives the caller, who may retry
-		lock, err := l.acquire(context.WithoutCancel(ctx), id, q)
-		got <- answer{lock, err}
-	}()
+	return lock, nil
+}
+
+// detached calls do, and returns its error. If ctx ends first, do continues, since the caller may retry.
+func detached(ctx context.Context, do func(context.Context) error) error {
+	done := make(chan error, 1)
+	go func() { done <- do(context.WithoutCancel(ctx)) }()
 	select {
-	case a := <-got:
-		return a.lock, a.err
+	case err := <-done:
+		return err
 	case <-ctx.Done():
-		return control.Lock{}, context.Cause(ctx)
+		return context.Cause(ctx)
 	}
 }
 
 // requestOf derives a request ID from a client's text. The same text gives the same ID on every node.
-func requestOf(text string) (id locking.RequestID) {
+func requestOf(text string) locking.RequestID {
 	sum := sha256.Sum256([]byte("resonate lock request\n" + text))
-	copy(id[:], sum[:])
-	return id
+	return locking.RequestID(sum[:])
 }
 
 // alreadyHeld reports whether this node holds the lock of that request. The error is ErrNotHeld if the lock has ended.
@@ -79,13 +84,10 @@ func (l *Locker) alreadyHeld(id locking.RequestID, q control.LockRequest) (bool,
 		return false, nil
 	case o.lock.Resource != q.Resource || o.lock.Mode != modeOf(q) || o.lock.Permits != q.Permits:
 		return false, fmt.Errorf("request ID %q was already used for %s: %w", q.RequestID, o.lock.Resource, control.ErrBadArgument)
-	}
-	select {
-	case <-o.done:
+	case o.err != nil:
 		return false, fmt.Errorf("the lock of request ID %q was released or has expired: %w", q.RequestID, control.ErrNotHeld)
-	default:
-		return true, nil
 	}
+	return true, nil
 }
 
 func modeOf(q control.LockRequest) string {
@@ -139,24 +141,19 @@ func (l *Locker) acquire(ctx context.Context, id locking.RequestID, q control.Lo
 			}
 			return l.keep(q, held, begun, granted), nil
 		}
-		var refused *desk.RefusedError
-		if errors.As(err, &refused) && refused.Reason == locking.Elsewhere {
-			lock, over, err := l.elsewhere(ctx, id, q, asked)
-			if over {
-				continue
+		switch refused, ok := errors.AsType[*desk.RefusedError](err); {
+		case ok && refused.Reason == locking.Elsewhere:
+			if lock, over, err := l.elsewhere(ctx, id, q, asked); !over {
+				return lock, err
 			}
-			return lock, err
-		}
-		if errors.As(err, &refused) && refused.Reason == locking.Taken && refused.Blocker != nil && refused.Blocker.Delegation && q.Wait < recallWait {
+		case ok && refused.Reason == locking.Taken && refused.Blocker != nil && refused.Blocker.Delegation && q.Wait < recallWait:
 			q.Wait = time.Since(begun) + recallWait // only a delegation blocks it, and waiting recalls that
 			c.Request = locking.RequestID{}
-			continue
-		}
-		if errors.As(err, &refused) && refused.Cause == locking.TimedOut && left > locking.MaxWait && q.RequestID == "" {
+		case ok && refused.Cause == locking.TimedOut && left > locking.MaxWait && q.RequestID == "":
 			c.Request = locking.RequestID{}
-			continue
+		default:
+			return control.Lock{}, l.explain(ctx, q, err)
 		}
-		return control.Lock{}, l.explain(ctx, q, err)
 	}
 }
 
@@ -247,4 +244,27 @@ func (l *Locker) heldError(ctx context.Context, r control.Resource, blocker *loc
 		e.Holders = append(e.Holders, l.lockOf(*blocker))
 	}
 	return e
+}
+
+// Cached implements control.Locker. It measures how long it takes to lock a path under a delegation.
+func (l *Locker) Cached(ctx context.Context, path string, times int) ([]time.Duration, error) {
+	r := control.Resource{Path: path}
+	if err := r.Check(); err != nil {
+		return nil, err
+	}
+	s := scopeOf(r)
+	var took []time.Duration
+	for range min(times, control.MaxCached) {
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		begun := time.Now()
+		_, held := l.desk.Use(s)
+		took = append(took, time.Since(begun))
+		if !held {
+			return took[:len(took)-1], nil
+		}
+		l.desk.EndUse(s)
+	}
+	return took, nil
 }

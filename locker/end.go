@@ -38,13 +38,8 @@ func (l *Locker) end(id locking.RequestID, freed bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	o := l.own[id]
-	if o == nil {
+	if o == nil || o.err != nil {
 		return
-	}
-	select {
-	case <-o.done:
-		return
-	default:
 	}
 	o.err, o.freed = err, freed
 	close(o.done)

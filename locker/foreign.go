@@ -107,9 +107,8 @@ func (l *Locker) renewForeign(ctx context.Context, key locking.RequestID, ttl ti
 	case err != nil:
 		return control.Lock{}, control.ErrNoMajority
 	}
-	expires := begun.Add(ttl)
 	lock := l.lockOf(*c)
-	lock.Expires = &expires
+	lock.Expires = new(begun.Add(ttl))
 	return lock, nil
 }
 

@@ -55,7 +55,7 @@ type ownLock struct {
 	lock  control.Lock
 	ended *desk.Ended
 	done  chan struct{} // closed when the lock ends
-	err   error         // why it ended; wraps ErrNotHeld; valid after done is closed
+	err   error         // why it ended; wraps ErrNotHeld; nil until done is closed
 	freed bool          // its holder released it
 	heard time.Time     // when a client last referred to it
 
@@ -130,10 +130,5 @@ func (l *Locker) find(id string) (key locking.RequestID, o *ownLock, err error) 
 		return key, nil, fmt.Errorf("lock %s: %w", id, control.ErrNotFound)
 	}
 	o.heard = time.Now()
-	select {
-	case <-o.done:
-		return key, o, o.err
-	default:
-		return key, o, nil
-	}
+	return key, o, o.err
 }

@@ -176,18 +176,15 @@ func lockRecord(scopes []locking.Scope, mode locking.Mode, token locking.Token) 
 	if len(scopes) == 0 {
 		return rec
 	}
-	first := scopes[0]
-	switch {
+	switch first := scopes[0]; {
 	case first.Kind == locking.Name:
 		rec.Name = first.Path
-		return rec
-	case len(scopes) == 1:
-		rec.Path = first.Path
-	default:
+	case len(scopes) > 1:
 		rec.Path, rec.Count = around(scopes), uint64(len(scopes))
-	}
-	if first.Kind == locking.Tree && len(scopes) == 1 {
-		rec.What = merkle.Dir
+	case first.Kind == locking.Tree:
+		rec.Path, rec.What = first.Path, merkle.Dir
+	default:
+		rec.Path = first.Path
 	}
 	return rec
 }

@@ -15,22 +15,13 @@ import (
 
 // Unlock implements control.Locker. It releases a lock.
 func (l *Locker) Unlock(ctx context.Context, id string) error {
-	done := make(chan error, 1)
-	go func() { done <- l.unlock(context.WithoutCancel(ctx), id) }() // ends with the node at the latest
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return detached(ctx, func(ctx context.Context) error { return l.unlock(ctx, id) }) // ends with the node at the latest
 }
 
 func (l *Locker) unlock(ctx context.Context, id string) error {
 	key, o, err := l.find(id)
 	if l.files != nil && (o == nil || o.lock.Undo) { // only the replica knows locks of an earlier run
-		if undoErr := l.files.UndoBatch(ctx, key); undoErr != nil { // a no-op if Settle kept the changes
-			l.log.Warn("a command's changes were only partly rolled back", "cause", undoErr)
-		}
+		l.undo(ctx, key) // a no-op if Settle kept the changes
 	}
 	switch {
 	case o != nil && err != nil && o.freed:

@@ -1,8 +1,11 @@
 package members
 
 import (
+	"bytes"
 	"crypto/rand"
+	"encoding/base32"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 )
@@ -49,20 +52,12 @@ func (c Code) Fingerprint() [10]byte { return c.fingerprint }
 
 const crockford = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 
+var codeAlphabet = base32.NewEncoding(crockford)
+
 // String returns the code as it is read out: 8 groups of 4, joined by '-'.
 func (c Code) String() string {
-	var b strings.Builder
-	bits, n, letters := uint(0), 0, 0
-	for _, octet := range append(c.fingerprint[:], c.Secret[:]...) {
-		bits, n = bits<<8|uint(octet), n+8
-		for ; n >= 5; n, letters = n-5, letters+1 {
-			if letters > 0 && letters%codeGroup == 0 {
-				b.WriteByte('-')
-			}
-			b.WriteByte(crockford[bits>>(n-5)&31])
-		}
-	}
-	return b.String()
+	letters := codeAlphabet.AppendEncode(nil, append(c.fingerprint[:], c.Secret[:]...))
+	return string(bytes.Join(slices.Collect(slices.Chunk(letters, codeGroup)), []byte("-")))
 }
 
 // ParseCode parses a code as people type it: in either case, with or without spaces and dashes, with O for 0, and I or
@@ -71,25 +66,20 @@ func ParseCode(text string) (c Code, err error) {
 	if len(text) > maxCodeText {
 		return Code{}, fmt.Errorf("code of %d bytes, want %d letters and digits", len(text), codeLetters)
 	}
-	var raw []byte
-	bits, n, letters := uint(0), 0, 0
+	var letters []byte
 	for _, r := range text {
 		if unicode.IsSpace(r) || unicode.Is(unicode.Dash, r) {
 			continue
 		}
-		letters++
-		value := strings.IndexRune(crockford, digitOf(r))
-		if value < 0 {
-			return Code{}, fmt.Errorf("invalid code: character %d is %q: compare it with the code on the inviting machine", letters, r)
-		}
-		bits, n = bits<<5|uint(value), n+5
-		if n >= 8 {
-			raw, n = append(raw, byte(bits>>(n-8))), n-8
+		letters = append(letters, byte(digitOf(r)))
+		if !strings.ContainsRune(crockford, digitOf(r)) {
+			return Code{}, fmt.Errorf("invalid code: character %d is %q: compare it with the code on the inviting machine", len(letters), r)
 		}
 	}
-	if letters != codeLetters {
-		return Code{}, fmt.Errorf("the code has %d letters and digits, want %d: compare it with the code on the inviting machine", letters, codeLetters)
+	if len(letters) != codeLetters {
+		return Code{}, fmt.Errorf("the code has %d letters and digits, want %d: compare it with the code on the inviting machine", len(letters), codeLetters)
 	}
+	raw, _ := codeAlphabet.AppendDecode(nil, letters) // the letters are valid
 	copy(c.fingerprint[:], raw)
 	copy(c.Secret[:], raw[fingerprintSize:])
 	return c, nil

@@ -88,11 +88,7 @@ func pauseAfter(wrong int) time.Duration {
 	if wrong == 0 {
 		return 0
 	}
-	pause := firstPause
-	for ; wrong > 1 && pause < lastPause; wrong-- {
-		pause *= 2
-	}
-	return min(pause, lastPause)
+	return min(firstPause<<min(wrong-1, 16), lastPause) // a greater shift could overflow
 }
 
 // Cancel cancels the invitation, and reports whether there was one.

@@ -1,6 +1,8 @@
 package members
 
 import (
+	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"errors"
@@ -99,5 +101,12 @@ func (s *Set) Member(id ID) (m Member, ok bool) {
 // List returns the members, including this node, and the forgotten nodes (see Member.Forgotten), in order of admission.
 func (s *Set) List() []Member {
 	v := s.current.Load()
-	return v.list(func(id ID) bool { return v.isMember(id) || v.forgotten[id] != nil })
+	var out []Member
+	for id := range v.known {
+		if v.isMember(id) || v.forgotten[id] != nil {
+			out = append(out, v.member(id))
+		}
+	}
+	slices.SortFunc(out, func(a, b Member) int { return cmp.Or(a.Since.Compare(b.Since), bytes.Compare(a.ID[:], b.ID[:])) })
+	return out
 }

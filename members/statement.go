@@ -152,12 +152,7 @@ func appendAbout(b []byte, k kind, a about) []byte {
 	return wire.Append(b, func(c *wire.Codec) { a.fields(c, k) })
 }
 
-func hashOf(body []byte) hash {
-	h := sha256.New()
-	h.Write([]byte(statementDomain))
-	h.Write(body)
-	return hash(h.Sum(nil))
-}
+func hashOf(body []byte) hash { return sha256.Sum256(append([]byte(statementDomain), body...)) }
 
 // Decode reads the statements of an encoded set of at most MaxMessage bytes. It does not retain b. It checks their
 // form, but not their signatures.

@@ -140,18 +140,4 @@ func (v *view) member(id ID) Member {
 	return m
 }
 
-// list returns the known nodes that choose selects, in order of admission and then of ID.
-func (v *view) list(choose func(ID) bool) []Member {
-	var out []Member
-	for id := range v.known {
-		if choose(id) {
-			out = append(out, v.member(id))
-		}
-	}
-	slices.SortFunc(out, func(a, b Member) int {
-		return cmp.Or(a.Since.Compare(b.Since), bytes.Compare(a.ID[:], b.ID[:]))
-	})
-	return out
-}
-
 func timeOf(s *Statement) time.Time { return time.UnixMicro(int64(s.time)) }
