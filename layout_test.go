@@ -108,7 +108,8 @@ var imports = map[string][]string{
 		"replica/internal/oldcopy", "replica/internal/session", "syncproto",
 	},
 	"replica/internal/barriers": {
-		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "syncproto",
+		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "replica/internal/session",
+		"syncproto",
 	},
 	"replica/internal/boot": nil,
 	"replica/internal/cache": {
@@ -140,11 +141,11 @@ var imports = map[string][]string{
 		"replica/internal/session", "replica/internal/temps", "syncproto", "transfer", "internal/sleep",
 		"replica/internal/pathlist",
 	},
-	"replica/internal/fixture/fakepeer": {"merkle", "replica/internal/fixture", "replica/internal/session", "syncproto", "transfer"},
-	"replica/internal/fixture": {
-		"beneath", "folder", "merkle", "replica/internal/barriers", "replica/internal/catalog", "replica/internal/loop",
-		"syncproto",
+	"replica/internal/fixture/fakepeer": {
+		"merkle", "replica/internal/barriers", "replica/internal/fixture", "replica/internal/loop",
+		"replica/internal/session", "syncproto", "transfer",
 	},
+	"replica/internal/fixture":   {"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop"},
 	"replica/internal/flush":     {"beneath"},
 	"replica/internal/fresh":     {"bases", "merkle"},
 	"replica/internal/fsclock":   {"beneath", "folder", "index", "merkle", "replica/internal/temps"},
@@ -186,7 +187,7 @@ var imports = map[string][]string{
 	},
 	"replica/internal/permits": {
 		"folder", "locking", "locking/desk", "merkle", "reconcile", "replica/internal/barriers",
-		"replica/internal/catalog", "replica/internal/loop", "syncproto",
+		"replica/internal/catalog", "replica/internal/loop", "replica/internal/session", "syncproto",
 	},
 	"replica/internal/pins": {"durable", "merkle", "replica/internal/pathlist"},
 	"replica/internal/recovery": {
@@ -209,9 +210,9 @@ var imports = map[string][]string{
 	},
 	"replica/internal/spans": {"beneath", "merkle"},
 	"replica/internal/session": {
-		"control", "folder", "members", "merkle", "reconcile", "replica/internal/barriers", "replica/internal/catalog",
-		"replica/internal/history", "replica/internal/journal", "replica/internal/loop", "replica/internal/progress",
-		"syncproto", "syncproto/sshconn", "transfer",
+		"control", "folder", "members", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/history",
+		"replica/internal/journal", "replica/internal/loop", "replica/internal/progress", "syncproto",
+		"syncproto/sshconn", "transfer",
 	},
 	"replica/internal/batches": {"locking", "replica/internal/pathlist"},
 	"replica/internal/blockserver": {

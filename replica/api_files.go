@@ -9,6 +9,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"time"
 
 	"resonate/beneath"
@@ -98,7 +99,7 @@ func (h fileHost) AskPeers() *barriers.Barrier {
 			r.sessions.StartDiff(p)
 		}
 	}
-	return r.barriers.Probe(lockPeers(r, maps.Values(r.peers))...)
+	return r.barriers.Probe(slices.Collect(maps.Values(r.peers))...)
 }
 
 func (h fileHost) Storable(path string) bool {

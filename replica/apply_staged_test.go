@@ -14,7 +14,7 @@ import (
 	"resonate/folder"
 	"resonate/locking"
 	"resonate/merkle"
-	"resonate/replica/internal/fixture"
+	"resonate/replica/internal/fixture/fakepeer"
 	"resonate/syncproto"
 )
 
@@ -258,7 +258,7 @@ func TestBuildDoesNotWaitForever(t *testing.T) {
 func TestDirectoryChangesWhenItIsLetOut(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
-	_, open, pass := fixture.OpenBarrier(t)
+	_, open, pass := fakepeer.OpenBarrier(t)
 	whole := &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree}}}
 	n.inLoop(func(r *Replica) { r.permits.AddGranted(whole, open) })
 	n.write("d/f", "x")

@@ -10,6 +10,7 @@ import (
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/session"
 )
 
 // withLocks gives n a lock table of its own at each start.
@@ -99,7 +100,7 @@ func TestPutAsksThePeers(t *testing.T) {
 	var asked *barriers.Barrier
 	a.inLoop(func(r *Replica) {
 		for _, p := range r.peers {
-			p.Compared, p.Silence = false, barriers.Silence{}
+			p.Compared, p.Silence = false, session.Silence{}
 		}
 		asked = r.barriers.AskAll(locking.Scope{})
 		for _, p := range r.peers {

@@ -171,9 +171,9 @@ func TestWaitersSeeABundledFile(t *testing.T) {
 	l.tells(l.directoryOf(tree{"a": "one"}, 0))
 	n.gathersBundle()
 	n.inLoop(func(r *Replica) {
-		asker := lockPeer{r, &peer{}}
+		asker := &peer{}
 		dir := r.at("d").first()
-		dir.from = append(dir.from, asker.p) // which has told of the directory alone
+		dir.from = append(dir.from, asker) // which has told of the directory alone
 		defer func() { dir.from = dir.from[:1] }()
 		gone := &incoming{path: "old", theirs: l.entry(merkle.Attributes{Kind: merkle.Tombstone}), came: r.sessions.LastChange}
 		receive := r.toReceive(r.peers[l.id])

@@ -11,8 +11,6 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/mountlock"
-	"resonate/replica/internal/permits"
-	"resonate/syncproto"
 )
 
 // This file connects package permits to the changes. A change may also have its lock from a Hold of the mount, or wait
@@ -24,7 +22,7 @@ func (r *Replica) UseLocks(d *desk.Desk) {
 	r.permits.UseDesk(d)
 	r.delivery.UseDesk(d)
 	r.files.UseDesk(d)
-	r.mountLocks.UseDesk(d)
+	r.mountLocks.Locks = d
 }
 
 // sharesLocks reports whether the cluster has another member, which locks must keep out.
@@ -134,15 +132,6 @@ func (r *Replica) askMove(from, to string, now time.Time) {
 	}
 }
 
-// SharesLoans implements permits.Peer, as do the next two methods.
-func (l lockPeer) SharesLoans() bool {
-	o, p := &l.r.o, l.p
-	return o.Site != "" && p.Site == o.Site && o.Mode == Both && p.Compared && !p.SendOnly
-}
-
-func (l lockPeer) Backlogged() bool                { return l.p.Backlogged() }
-func (l lockPeer) SendInOrder(m syncproto.Message) { l.p.QueueMessage(m) }
-
 // A permitsHost is a replica as package permits needs it. Its methods Refuse and UndoMove are in lock_refused.go.
 type permitsHost struct{ r *Replica }
 
@@ -153,20 +142,6 @@ func (h permitsHost) Resume(path string)                 { h.r.resume(path) }
 func (h permitsHost) Busy(path string) bool              { return h.r.anyNameChanges(path) }
 func (h permitsHost) Arriving(path string) bool          { return h.r.comesNow(path) }
 func (h permitsHost) PublishMove(from, to string)        { h.r.publishLateMove(from, to) }
-
-func (h permitsHost) Peer(id merkle.NodeID) permits.Peer {
-	if p := h.r.peers[id]; p != nil {
-		return lockPeer{h.r, p}
-	}
-	return nil
-}
-
-func (h permitsHost) Peers() (list []permits.Peer) {
-	for _, p := range h.r.peers {
-		list = append(list, lockPeer{h.r, p})
-	}
-	return list
-}
 
 func (h permitsHost) Granted(g *locking.Grant) *barriers.Barrier {
 	return h.r.mountLocks.StartBarrier(g, locking.Scope{})

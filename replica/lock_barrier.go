@@ -2,10 +2,7 @@ package replica
 
 import (
 	"context"
-	"iter"
-	"maps"
 	"slices"
-	"time"
 
 	"resonate/folder"
 	"resonate/locking"
@@ -16,7 +13,7 @@ import (
 	"resonate/syncproto"
 )
 
-// This file connects package barriers to the sessions and to the incoming versions.
+// This file connects package barriers to the incoming versions.
 
 // awaitStep is the interval at which a waiting step is tried again.
 const awaitStep = loop.PollInterval
@@ -24,7 +21,7 @@ const awaitStep = loop.PollInterval
 // handleBarrier answers a peer's barrier, or handles the peer's answer to one.
 func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {
 	if m.Passed || m.Comes {
-		r.barriers.TakeAnswer(lockPeer{r, p}, m)
+		r.barriers.TakeAnswer(p, m)
 		return
 	}
 	r.announcePuts() // the peer relies on having heard of all versions
@@ -32,57 +29,23 @@ func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {
 		r.sessions.Send(p, &syncproto.Barrier{ID: m.ID, Passed: true, Later: true})
 		return
 	}
-	r.barriers.Answer(lockPeer{r, p}, m)
-}
-
-// A lockPeer is a session as barriers and lock requests need it.
-type lockPeer struct {
-	r *Replica
-	p *peer
-}
-
-func (l lockPeer) ID() merkle.NodeID          { return l.p.ID }
-func (l lockPeer) RTT() time.Duration         { return l.p.Link.RTT() }
-func (l lockPeer) Silence() *barriers.Silence { return &l.p.Silence }
-func (l lockPeer) Compared() bool             { return l.p.Compared }
-func (l lockPeer) Send(m syncproto.Message)   { l.r.sessions.Send(l.p, m) }
-func (l lockPeer) SendPassed(id uint64)       { l.p.QueuePassed(id) }
-func (l lockPeer) Close(cause error)          { l.p.Close(cause) }
-
-func (l lockPeer) Compare() bool {
-	if l.p.Indirect && !l.p.Compared {
-		l.r.sessions.StartDiff(l.p)
-	}
-	return l.p.Comparing()
-}
-
-// lockPeers converts sessions for package barriers.
-func lockPeers(r *Replica, peers iter.Seq[*peer]) (list []barriers.Peer) {
-	for p := range peers {
-		list = append(list, lockPeer{r, p})
-	}
-	return list
+	r.barriers.Answer(p, m)
 }
 
 // A barriersHost is a replica as package barriers needs it.
 type barriersHost struct{ r *Replica }
 
-func (h barriersHost) Peers() []barriers.Peer { return lockPeers(h.r, maps.Values(h.r.peers)) }
-func (h barriersHost) Expect()                { h.r.mountLocks.ExpectVersions() }
+func (h barriersHost) Send(to *peer, m syncproto.Message) { h.r.sessions.Send(to, m) }
+func (h barriersHost) SendPassed(to *peer, id uint64)     { to.QueuePassed(id) }
+func (h barriersHost) StartDiff(p *peer)                  { h.r.sessions.StartDiff(p) }
+func (h barriersHost) Expect()                            { h.r.mountLocks.ExpectVersions() }
 
-func (h barriersHost) Peer(id merkle.NodeID) barriers.Peer {
-	if p := h.r.peers[id]; p != nil {
-		return lockPeer{h.r, p}
-	}
-	return nil
+func (h barriersHost) Relays(to *peer, path string) bool {
+	return h.r.announcedByOthers(to, path) && h.r.comesNow(path)
 }
 
-func (h barriersHost) Relays(to barriers.Peer, path string) bool {
-	return h.r.announcedByOthers(to.(lockPeer).p, path) && h.r.comesNow(path)
-}
-
-func (h barriersHost) ToRelay(to barriers.Peer, m *syncproto.Barrier) (paths []string) {
-	r, p := h.r, to.(lockPeer).p
+func (h barriersHost) ToRelay(p *peer, m *syncproto.Barrier) (paths []string) {
+	r := h.r
 	if in := r.carrier(m.Path); in != nil && r.announcedByOthers(p, in.path) {
 		paths = []string{in.path}
 	}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"resonate/locking"
-	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/session"
 	"resonate/syncproto"
 )
 
@@ -41,13 +41,13 @@ func TestManyBarriersAtATime(t *testing.T) {
 	holds(t, a.tree(), a, b)
 	a.inLoop(func(r *Replica) {
 		p := r.peers[b.replica().Node()]
-		for i := range uint64(2 * barriers.MaxUnanswered) { // all of them in one turn
+		for i := range uint64(2 * session.MaxUnanswered) { // all of them in one turn
 			if err := r.sessions.Handle(p, &syncproto.Barrier{ID: 1000 + i}); err != nil {
 				t.Errorf("after %d: %v", i, err)
 				break
 			}
 		}
-		if p.Queued() > barriers.MaxUnanswered {
+		if p.Queued() > session.MaxUnanswered {
 			t.Errorf("%d answers wait to be sent", p.Queued())
 		}
 	})

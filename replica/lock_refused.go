@@ -23,7 +23,7 @@ import (
 // back. Then the change waits until the holder has acknowledged that version, or has failed to fetch it. In the second
 // case the change is published, and is the newest version that the lock brings.
 
-// Refuse implements permits.Changes.
+// Refuse implements permits.Host.
 func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []string, touched, undecided bool) {
 	r := h.r
 	unconfirmed := r.peers[merkle.NodeID(b.Session.Node)].Unconfirmed()

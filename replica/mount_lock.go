@@ -6,11 +6,9 @@ import (
 	"slices"
 
 	"resonate/audit"
-	"resonate/index"
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/mountlock"
 	"resonate/watcher"
 )
@@ -77,12 +75,7 @@ func (h mountLockHost) CountIncoming() int                 { return h.r.paths.co
 func (h mountLockHost) Hurry(covers func(string) bool)     { h.r.hurry(covers) }
 func (h mountLockHost) Resume(path string)                 { h.r.resume(path) }
 func (h mountLockHost) Problem(path, cause, remedy string) { h.r.problem(path, cause, remedy) }
-func (h mountLockHost) DiskNow(path string) index.Disk     { return h.r.folder.DiskAt(path) }
 func (h mountLockHost) DropChange(path string)             { h.r.paths.setChange(path, nil) }
-
-func (h mountLockHost) BarrierPeers(peers []*peer) []barriers.Peer {
-	return lockPeers(h.r, slices.Values(peers))
-}
 
 func (h mountLockHost) CountUnsent() int {
 	return h.r.paths.count(changedHere) + h.r.paths.count(beingRead)

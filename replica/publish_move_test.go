@@ -10,7 +10,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/locking"
-	"resonate/replica/internal/fixture"
+	"resonate/replica/internal/fixture/fakepeer"
 )
 
 // rename renames behind the back of the replica.
@@ -48,7 +48,7 @@ func TestMoveWhileTheNewestVersionComes(t *testing.T) {
 	a, b := startNode(t, "a", tr), startNode(t, "b", nil)
 	connect(a, b)
 	holds(t, tr, a, b)
-	_, open, pass := fixture.OpenBarrier(t)
+	_, open, pass := fakepeer.OpenBarrier(t)
 	whole := &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree}}}
 	a.inLoop(func(r *Replica) { r.permits.AddGranted(whole, open) })
 	a.write("new", "new")

@@ -144,7 +144,7 @@ func (h sessionHost) Handle(p *peer, m syncproto.Message) error {
 	case *syncproto.Barrier:
 		r.handleBarrier(p, m)
 	case *syncproto.Loan:
-		r.permits.HandleLoan(lockPeer{r, p}, m)
+		r.permits.HandleLoan(p, m)
 	case *syncproto.Total:
 		r.received.Expect(p.ID, m)
 	default:

@@ -243,6 +243,11 @@ func Open(o Options) (*Replica, error) {
 		Blocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 	})
 	r.initSessions()
+	r.barriers = barriers.New(r.self, r.catalog, r.loop, r.peers, barriersHost{r})
+	r.permits = permits.New(permits.Options{
+		Self: r.self, Started: r.started, ReadOnly: o.Partition == ReadOnly, Site: o.Site, TwoWay: o.Mode == Both,
+		Catalog: r.catalog, Barriers: r.barriers, Loop: r.loop, Sessions: r.sessions, Host: permitsHost{r}, Log: r.log,
+	})
 	r.mountLocks = mountlock.New(mountlock.Config{
 		Self: r.self, ReadOnly: o.Partition == ReadOnly, Folder: p, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions,
 		Delivery: r.delivery, Barriers: r.barriers, Permits: r.permits, Host: mountLockHost{r}, Local: mountLockHost{r}, Files: mountLockHost{r},
@@ -285,11 +290,6 @@ func (r *Replica) initState() {
 	r.temps = temps.New(r.folder, r.loop, tempsHost{r})
 	r.conflicts = conflicts.New(r.folder, r.catalog, r.loop, conflictsHost{r}, r.log)
 	r.journal = journal.New(r.folder, r.catalog, r.loop, journalHost{r}, r.log)
-	r.barriers = barriers.New(r.self, r.catalog, r.loop, barriersHost{r})
-	r.permits = permits.New(permits.Options{
-		Self: r.self, Started: r.started, ReadOnly: r.o.Partition == ReadOnly, Catalog: r.catalog, Barriers: r.barriers,
-		Loop: r.loop, Host: permitsHost{r}, Changes: permitsHost{r}, Log: r.log,
-	})
 	r.publishing.init(r.o.Burst)
 	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
 	r.bases = mergebase.New(merges, r.folder, r.catalog, r.loop, basesHost{r}, r.log)

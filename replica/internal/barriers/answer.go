@@ -4,13 +4,14 @@ import (
 	"slices"
 
 	"resonate/locking"
+	"resonate/replica/internal/session"
 	"resonate/syncproto"
 )
 
 // A reply is a peer's barrier that awaits its answer. This node answers when its other peers have announced everything,
 // and their versions of paths have arrived.
 type reply struct {
-	to    Peer
+	to    *session.Peer
 	asks  *syncproto.Barrier
 	on    *Barrier // the barrier for the other peers; nil: it has passed
 	fence *Barrier // the one that finds the absent peers
@@ -18,13 +19,12 @@ type reply struct {
 }
 
 // Answer answers p's barrier: at once, or when the versions that other peers announced are in place here.
-func (bs *Set) Answer(p Peer, m *syncproto.Barrier) {
+func (bs *Set) Answer(p *session.Peer, m *syncproto.Barrier) {
 	a := &reply{to: p, asks: m}
-	if m.Fence && len(bs.replies) < MaxUnanswered {
-		others := slices.DeleteFunc(bs.host.Peers(), func(o Peer) bool { return o == p })
-		a.fence = bs.begin(Barrier{hasty: true, fence: true}, others...)
+	if m.Fence && len(bs.replies) < session.MaxUnanswered {
+		a.fence = bs.begin(Barrier{hasty: true, fence: true}, bs.except(p.ID)...)
 	}
-	if len(m.Asked) > 0 && len(bs.replies) < MaxUnanswered {
+	if len(m.Asked) > 0 && len(bs.replies) < session.MaxUnanswered {
 		about := locking.Scope{Kind: locking.OnePath, Path: m.Path}
 		if m.Below {
 			about.Kind = locking.Tree
@@ -37,19 +37,19 @@ func (bs *Set) Answer(p Peer, m *syncproto.Barrier) {
 	if a.on == nil {
 		a.paths = bs.host.ToRelay(a.to, a.asks)
 	}
-	if a.on == nil && len(a.paths) == 0 || len(bs.replies) >= MaxUnanswered {
-		p.SendPassed(m.ID)
+	if a.on == nil && len(a.paths) == 0 || len(bs.replies) >= session.MaxUnanswered {
+		bs.host.SendPassed(p, m.ID)
 		return
 	}
 	bs.replies = append(bs.replies, a)
-	p.Send(&syncproto.Barrier{ID: m.ID, Comes: true})
+	bs.host.Send(p, &syncproto.Barrier{ID: m.ID, Comes: true})
 }
 
 // SendReplies answers the peers' barriers that wait for nothing any more. It runs at the end of a turn.
 func (bs *Set) SendReplies() {
 	bs.replies = slices.DeleteFunc(bs.replies, func(a *reply) bool {
 		if !a.on.Passed() || !a.fence.Passed() {
-			return bs.host.Peer(a.to.ID()) != a.to
+			return bs.peers[a.to.ID] != a.to
 		}
 		if a.on != nil {
 			a.on, a.paths = nil, bs.host.ToRelay(a.to, a.asks)
@@ -58,8 +58,8 @@ func (bs *Set) SendReplies() {
 			a.paths = a.paths[1:]
 		}
 		if len(a.paths) == 0 {
-			a.to.SendPassed(a.asks.ID)
+			bs.host.SendPassed(a.to, a.asks.ID)
 		}
-		return len(a.paths) == 0 || bs.host.Peer(a.to.ID()) != a.to
+		return len(a.paths) == 0 || bs.peers[a.to.ID] != a.to
 	})
 }

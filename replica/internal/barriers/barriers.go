@@ -5,11 +5,12 @@
 // the new holder then knows every version that the peer had. It does not wait long for a silent peer: that peer's
 // versions are reconciled later, like any others.
 //
-// A barrier also serves to find out whether a peer still answers (silence.go).
+// A barrier also serves to find out whether a peer still answers.
 package barriers
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -17,45 +18,30 @@ import (
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/loop"
+	"resonate/replica/internal/session"
 	"resonate/syncproto"
 )
 
 const (
-	AnswerTime    = 3 * time.Second // how long a barrier waits for peers
-	ContentTime   = time.Minute     // how long a new lock holder waits for their versions to arrive
-	MaxUnanswered = 256             // barriers per peer
+	AnswerTime  = 3 * time.Second // how long a barrier waits for peers
+	ContentTime = time.Minute     // how long a new lock holder waits for their versions to arrive
 )
-
-// A Peer is a session with another node. Two values are equal if they are the same session.
-type Peer interface {
-	ID() merkle.NodeID
-	RTT() time.Duration
-	Silence() *Silence
-	// Compared reports whether the peer's tree has been compared with this node's.
-	Compared() bool
-	// Compare starts that comparison if it does not start by itself, and reports whether one is running.
-	Compare() bool
-	// Send sends a message at once.
-	Send(m syncproto.Message)
-	// SendPassed answers the peer's barrier, behind all announcements that are queued now.
-	SendPassed(id uint64)
-	// Close ends the session.
-	Close(cause error)
-}
 
 // A Host is what a Set needs of its replica.
 type Host interface {
-	// Peer returns the current session with a node, or nil.
-	Peer(id merkle.NodeID) Peer
-	// Peers returns a new slice of all sessions.
-	Peers() []Peer
+	// Send sends a message at once.
+	Send(to *session.Peer, m syncproto.Message)
+	// SendPassed answers a peer's barrier, behind all announcements that are queued now.
+	SendPassed(to *session.Peer, id uint64)
+	// StartDiff starts to compare a peer's tree with this node's.
+	StartDiff(p *session.Peer)
 	// Expect is called when a barrier begins: versions may arrive soon.
 	Expect()
 	// ToRelay returns the paths in the scope of a peer's barrier whose incoming versions that peer may hear of only
 	// through this node.
-	ToRelay(to Peer, m *syncproto.Barrier) []string
+	ToRelay(to *session.Peer, m *syncproto.Barrier) []string
 	// Relays reports whether such a version is still on its way in, and arrives by itself.
-	Relays(to Peer, path string) bool
+	Relays(to *session.Peer, path string) bool
 }
 
 // A Set has the open barriers of one replica, and those of its peers that it has yet to answer. It belongs to the
@@ -64,6 +50,7 @@ type Set struct {
 	self    merkle.NodeID
 	catalog *catalog.Catalog
 	loop    *loop.Loop
+	peers   map[merkle.NodeID]*session.Peer
 	host    Host
 
 	open    map[uint64]*Barrier // by ID
@@ -72,9 +59,14 @@ type Set struct {
 	owed    merkle.Vector // what earlier lock holders left: a node with the newest versions has seen it
 }
 
-// New returns an empty Set.
-func New(self merkle.NodeID, cat *catalog.Catalog, l *loop.Loop, host Host) *Set {
-	return &Set{self: self, catalog: cat, loop: l, host: host}
+// New returns an empty Set. peers are the current sessions, and stay up to date.
+func New(self merkle.NodeID, cat *catalog.Catalog, l *loop.Loop, peers map[merkle.NodeID]*session.Peer, host Host) *Set {
+	return &Set{self: self, catalog: cat, loop: l, peers: peers, host: host, open: make(map[uint64]*Barrier)}
+}
+
+// except returns the sessions with all nodes but some.
+func (bs *Set) except(nodes ...merkle.NodeID) []*session.Peer {
+	return slices.DeleteFunc(slices.Collect(maps.Values(bs.peers)), func(p *session.Peer) bool { return slices.Contains(nodes, p.ID) })
 }
 
 // Len returns how many barriers of this node are open.
@@ -87,10 +79,12 @@ func (bs *Set) Owed() merkle.Vector { return bs.owed }
 func (bs *Set) Owe(v merkle.Vector) { bs.owed = bs.owed.Join(v) }
 
 // Probe begins a barrier that does not wait for absent peers. It returns nil if there is nobody to wait for.
-func (bs *Set) Probe(peers ...Peer) *Barrier { return bs.begin(Barrier{hasty: true}, peers...) }
+func (bs *Set) Probe(peers ...*session.Peer) *Barrier {
+	return bs.begin(Barrier{hasty: true}, peers...)
+}
 
 // AskLost begins a barrier for a node that has lost the lock of a scope, which it held with token.
-func (bs *Set) AskLost(about locking.Scope, token merkle.Token, peers ...Peer) *Barrier {
+func (bs *Set) AskLost(about locking.Scope, token merkle.Token, peers ...*session.Peer) *Barrier {
 	return bs.begin(Barrier{about: about, lost: token}, peers...)
 }
 
@@ -115,14 +109,14 @@ func (b *Barrier) FencedWithin(d time.Duration) bool {
 }
 
 // TakeAnswer handles a peer's answer to a barrier of this node.
-func (bs *Set) TakeAnswer(p Peer, m *syncproto.Barrier) {
+func (bs *Set) TakeAnswer(p *session.Peer, m *syncproto.Barrier) {
 	b := bs.open[m.ID]
 	switch {
 	case b == nil || !b.silent[p]:
 	case m.Comes:
 		b.until = b.since.Add(ContentTime)
 	default:
-		b.answered, b.later = append(b.answered, p.ID()), b.later || m.Later
+		b.answered, b.later = append(b.answered, p.ID), b.later || m.Later
 		delete(b.silent, p)
 	}
 }
@@ -130,8 +124,8 @@ func (bs *Set) TakeAnswer(p Peer, m *syncproto.Barrier) {
 // A Barrier has passed when every peer has said that it has announced all that it knew when the barrier began.
 type Barrier struct {
 	id       uint64
-	silent   map[Peer]bool   // the peers that have not answered; true: it was asked
-	answered []merkle.NodeID // the peers that have answered
+	silent   map[*session.Peer]bool // the peers that have not answered; true: it was asked
+	answered []merkle.NodeID        // the peers that have answered
 	since    time.Time
 	until    time.Time
 	// Peers also wait for versions that they are receiving in this scope, since this node may hear of those through
@@ -170,14 +164,9 @@ func (bs *Set) AfterGrant(g *locking.Grant, about locking.Scope, mounted bool) *
 // connected to only one of them.
 func (bs *Set) askOn(b Barrier, asked []merkle.NodeID) *Barrier {
 	asked = append(slices.Clone(asked), bs.self)
-	var peers []Peer
-	for _, p := range bs.host.Peers() {
-		if !slices.Contains(asked, p.ID()) {
-			peers = append(peers, p)
-		}
-	}
+	peers := bs.except(asked...)
 	for _, p := range peers {
-		asked = append(asked, p.ID())
+		asked = append(asked, p.ID)
 	}
 	if len(asked) > syncproto.MaxAsked {
 		asked = nil
@@ -189,26 +178,26 @@ func (bs *Set) askOn(b Barrier, asked []merkle.NodeID) *Barrier {
 // AskAll asks every peer to announce all that it has, and what it is receiving in about. It returns nil if there are no
 // peers.
 func (bs *Set) AskAll(about locking.Scope) *Barrier {
-	return bs.begin(Barrier{about: about}, bs.host.Peers()...)
+	return bs.begin(Barrier{about: about}, bs.except()...)
 }
 
 // begin starts the barrier b with the given peers.
-func (bs *Set) begin(b Barrier, peers ...Peer) *Barrier {
+func (bs *Set) begin(b Barrier, peers ...*session.Peer) *Barrier {
 	now := time.Now()
-	peers = slices.DeleteFunc(peers, func(p Peer) bool { return b.hasty && p.Silence().Absent(now) && b.giveUp(bs, p, now) })
+	peers = slices.DeleteFunc(peers, func(p *session.Peer) bool { return b.hasty && p.Silence.Absent(now) && b.giveUp(bs, p, now) })
 	if len(peers) == 0 {
 		return nil
 	}
 	bs.host.Expect()
 	bs.lastID++
-	b.id, b.silent, b.since, b.until = bs.lastID, make(map[Peer]bool), now, now.Add(AnswerTime)
-	if bs.open == nil {
-		bs.open = make(map[uint64]*Barrier)
-	}
+	b.id, b.silent, b.since, b.until = bs.lastID, make(map[*session.Peer]bool), now, now.Add(AnswerTime)
 	bs.open[b.id] = &b
 	for _, p := range peers {
-		if b.silent[p] = false; p.Compare() {
-			p.Silence().Asked(now)
+		if p.Indirect && !p.Compared { // the comparison does not start by itself
+			bs.host.StartDiff(p)
+		}
+		if b.silent[p] = false; p.Comparing() {
+			p.Silence.Asked(now)
 		}
 	}
 	bs.askCompared(&b)
@@ -220,8 +209,8 @@ func (bs *Set) begin(b Barrier, peers ...Peer) *Barrier {
 var errSilent = errors.New("it does not respond, and may have lost a lock")
 
 // giveUp notes that b does not wait for a peer any more. It returns true.
-func (b *Barrier) giveUp(bs *Set, p Peer, now time.Time) bool {
-	if b.fence && p.Silence().Absent(now) && bs.host.Peer(p.ID()) == p {
+func (b *Barrier) giveUp(bs *Set, p *session.Peer, now time.Time) bool {
+	if b.fence && p.Silence.Absent(now) && bs.peers[p.ID] == p {
 		p.Close(errSilent)
 	}
 	return true
@@ -231,10 +220,10 @@ func (b *Barrier) giveUp(bs *Set, p Peer, now time.Time) bool {
 // peer does not announce by itself what it had before the session.
 func (bs *Set) askCompared(b *Barrier) {
 	for p, asked := range b.silent {
-		if !asked && p.Compared() {
+		if !asked && p.Compared {
 			b.silent[p] = true
-			p.Silence().Asked(time.Now())
-			p.Send(&syncproto.Barrier{
+			p.Silence.Asked(time.Now())
+			bs.host.Send(p, &syncproto.Barrier{
 				ID: b.id, Path: b.about.Path, Below: b.about.Kind == locking.Tree, Asked: b.asked, Fence: b.passOn, Lost: b.lost,
 			})
 		}
@@ -245,7 +234,7 @@ func (bs *Set) askCompared(b *Barrier) {
 func (bs *Set) Tend(now time.Time) {
 	for id, b := range bs.open {
 		for p := range b.silent {
-			if bs.host.Peer(p.ID()) != p || !now.Before(b.until) || b.hasty && p.Silence().Absent(now) {
+			if bs.peers[p.ID] != p || !now.Before(b.until) || b.hasty && p.Silence.Absent(now) {
 				b.giveUp(bs, p, now)
 				delete(b.silent, p)
 			} else if b.hasty {
@@ -258,5 +247,29 @@ func (bs *Set) Tend(now time.Time) {
 		} else {
 			bs.loop.WakeIn(b.until.Sub(now))
 		}
+	}
+}
+
+// ProbeAfter is how long a request may take until the nodes that it waits for are probed.
+const ProbeAfter = 200 * time.Millisecond
+
+// watchSilence makes the loop check again when p counts as absent. If p is late, the other peers are sent a barrier
+// that they forward to p. So all nodes find out at the same time, and not one after the other.
+func (bs *Set) watchSilence(p *session.Peer, now time.Time) {
+	s := &p.Silence
+	bs.loop.WakeIn(s.Left(now))
+	if !s.Waiting() || s.Shared || len(bs.peers) > syncproto.MaxAsked {
+		return
+	}
+	if early := ProbeAfter + 2*p.Link.RTT() - (session.SilentTime - s.Left(now)); early > 0 {
+		bs.loop.WakeIn(early)
+		return
+	}
+	s.Shared = true
+	others := slices.DeleteFunc(slices.Collect(maps.Keys(bs.peers)), func(id merkle.NodeID) bool { return id == p.ID })
+	bs.lastID++
+	ask := &syncproto.Barrier{ID: bs.lastID, Asked: append(slices.Clone(others), bs.self)}
+	for _, id := range others {
+		bs.host.Send(bs.peers[id], ask)
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"resonate/merkle"
-	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/fixture"
 	"resonate/replica/internal/fixture/fakepeer"
+	"resonate/replica/internal/session"
 )
 
 func TestOnlyAPresentPeerWithContentsStores(t *testing.T) {
@@ -28,7 +28,7 @@ func TestOnlyAPresentPeerWithContentsStores(t *testing.T) {
 	sessions.LazyMembers()[p.ID] = true
 	want("at a lazy peer", false)
 	delete(sessions.LazyMembers(), p.ID)
-	p.Silence.Asked(time.Now().Add(-barriers.SilentTime))
+	p.Silence.Asked(time.Now().Add(-session.SilentTime))
 	want("at a silent peer", false)
 }
 

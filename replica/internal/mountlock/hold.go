@@ -10,10 +10,12 @@ import (
 
 	"resonate/internal/sleep"
 	"resonate/locking"
+	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/fence"
 	"resonate/replica/internal/permits"
+	"resonate/replica/internal/session"
 )
 
 // ErrHeld is the error of Hold while another node holds the lock.
@@ -28,7 +30,6 @@ type Hold struct {
 	o       Options
 	path    string // of the first scope that was asked for
 	scopes  []locking.Scope
-	sure    bool              // it needs a real lock, unless this node is alone
 	alone   bool              // the cluster has no other member
 	grant   *locking.Grant    // nil: locks are unavailable, and changes are published without one
 	tokens  []locking.Token   // of the locks that this node had before, if the hold uses several
@@ -77,7 +78,7 @@ func (h *Hold) ready() bool { return h.barrier.Passed() }
 // Hold returns when this node has the lock of all scopes, which are sorted, and the newest versions in them. If locks
 // are unavailable, or the lock holder has gone away, it returns a Hold without a lock where o and ReadOnly allow that.
 func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (*Hold, error) {
-	h := &Hold{m: m, o: o, path: scopes[0].Path, scopes: scopes, sure: o.Sure}
+	h := &Hold{m: m, o: o, path: scopes[0].Path, scopes: scopes}
 	if !o.Linked && !o.resolves && h.useNow() {
 		return h, nil
 	}
@@ -87,9 +88,9 @@ func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (
 	for begun := time.Now(); ; {
 		var state reconcile.Locks
 		var had, here bool
-		err := m.loop.Do(ctx, func() {
-			state = m.permits.State(time.Now())
-			h.alone = m.locks == nil || !m.host.SharesLocks()
+		err := m.Loop.Do(ctx, func() {
+			state = m.Permits.State(time.Now())
+			h.alone = m.Locks == nil || !m.Host.SharesLocks()
 			h.addOtherNames()
 			had = state == reconcile.LocksGranted && h.use()
 			here = had && h.here()
@@ -119,11 +120,11 @@ func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (
 // awaitRename waits for the watcher before a file with an unknown name is locked. The file may just have been renamed
 // in the plain folder, and another node may have locked it under its old name.
 func (h *Hold) awaitRename(ctx context.Context) error {
-	if !h.sure || h.o.resolves {
+	if !h.o.Sure || h.o.resolves {
 		return nil
 	}
 	var unknown bool
-	if err := h.m.loop.Do(ctx, func() { unknown = h.m.catalog.CurrentDisk(h.path).Kind == 0 }); err != nil || !unknown {
+	if err := h.m.Loop.Do(ctx, func() { unknown = h.m.Catalog.CurrentDisk(h.path).Kind == 0 }); err != nil || !unknown {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
@@ -136,11 +137,11 @@ func (h *Hold) awaitRename(ctx context.Context) error {
 // before an unpublished rename.
 func (h *Hold) addOtherNames() {
 	m := h.m
-	if !h.o.Linked && !h.sure || h.scopes[0].Kind != locking.OnePath {
+	if !h.o.Linked && !h.o.Sure || h.scopes[0].Kind != locking.OnePath {
 		return
 	}
 	scopes := slices.Clone(h.scopes)
-	for _, name := range m.local.OtherNames(h.path, h.o.Linked) {
+	for _, name := range m.Local.OtherNames(h.path, h.o.Linked) {
 		scopes = append(scopes, onePath(name))
 	}
 	slices.SortFunc(scopes, locking.Scope.Compare)
@@ -159,16 +160,16 @@ func (h *Hold) here() bool {
 	if h.o.resolves {
 		return h.ready()
 	}
-	h.m.host.Hurry(h.covers)
+	h.m.Host.Hurry(h.covers)
 	// If the last holder has gone without releasing the lock, nothing says which files it has changed. So a program's
 	// lock then waits some seconds for all.
-	all := h.sure && h.barrier.FencedWithin(2*barriers.AnswerTime)
-	return h.ready() && !h.m.blocks(h) && (h.grant == nil || !h.m.host.AwaitsVersion(h.covers, h.sure, all))
+	all := h.o.Sure && h.barrier.FencedWithin(2*barriers.AnswerTime)
+	return h.ready() && !h.m.blocks(h) && (h.grant == nil || !h.m.Host.AwaitsVersion(h.covers, h.o.Sure, all))
 }
 
 // arrived returns when the newest version is here. A version that cannot arrive now becomes a conflict later.
 func (h *Hold) arrived(ctx context.Context) error {
-	err := h.m.loop.Await(ctx, h.here)
+	err := h.m.Loop.Await(ctx, h.here)
 	if err == nil {
 		return nil
 	}
@@ -191,9 +192,57 @@ func (h *Hold) hasLock() bool {
 
 // check reports whether one of the hold's locks is still held, and covers s.
 func (h *Hold) check(s locking.Scope) bool {
-	holds := func(t locking.Token) bool { return h.m.locks.Check(s, t) }
+	holds := func(t locking.Token) bool { return h.m.Locks.Check(s, t) }
 	return holds(h.grant.Token) || slices.ContainsFunc(h.tokens, holds)
 }
 
 // Sure reports whether no other node can have the lock.
 func (h *Hold) Sure() bool { return h.grant != nil || h.alone }
+
+// errUnlocked ends the wait of a hold that continues without its lock.
+var errUnlocked = errors.New("the lock is not needed")
+
+// ask asks for the lock. It returns false and no error if the caller is to ask again, as when too many requests wait.
+// If the leader or the lock holder has gone away, it returns true without a lock, unless the hold has Options.Sure.
+func (h *Hold) ask(ctx context.Context, begun time.Time) (had bool, err error) {
+	if (h.o.Shared || !h.o.Sure && !h.m.ReadOnly) && h.m.Permits.LeaderAbsent() {
+		return true, nil
+	}
+	borrowed, others := h.borrowAll()
+	if len(others) > 0 {
+		err = h.m.Permits.Await(ctx, others, h.keep, func(b *locking.Claim, absent bool) error { return h.judgeWait(b, absent, begun) })
+	}
+	if h.grant == nil {
+		h.m.Permits.EndUses(borrowed)
+	}
+	switch {
+	case err == errUnlocked:
+		return true, nil
+	case errors.Is(err, context.DeadlineExceeded):
+		return false, ErrHeld
+	}
+	return h.grant != nil, err // without a grant the caller asks again: there may be a new leader
+}
+
+// judgeWait returns an error if a hold that waits behind b continues without its lock, or has waited long enough. The
+// time counts only while another node is known to use the lock: detecting an absent node takes longer.
+func (h *Hold) judgeWait(b *locking.Claim, absent bool, begun time.Time) error {
+	m, now := h.m, time.Now()
+	cutOff := m.Permits.LeaderAbsent()
+	if h.o.Shared && cutOff || absent && !h.o.Sure {
+		return errUnlocked
+	}
+	busy := cutOff || !h.o.Sure && m.ReadOnly
+	if b != nil && m.Locks.Unheard() <= barriers.ProbeAfter {
+		holder := m.Sessions.Peers()[merkle.NodeID(b.Session.Node)]
+		answers := holder != nil && holder.Silence.Left(now) > session.SilentTime-barriers.ProbeAfter
+		busy = h.o.Sure || answers || !b.Delegation || m.ReadOnly
+	}
+	switch {
+	case !busy || h.o.Wait == 0 || now.Sub(begun) < h.o.Wait:
+		return nil
+	case h.o.Sure && cutOff:
+		return ErrCutOff
+	}
+	return ErrHeld
+}

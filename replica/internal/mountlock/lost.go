@@ -57,7 +57,7 @@ func (m *Manager) Defers(path string) bool { return m.Withholds(path) && m.yield
 func (m *Manager) blocks(h *Hold) bool {
 	return slices.ContainsFunc(h.scopes, func(s locking.Scope) bool {
 		state := m.fences.StateOf(s.Path)
-		return state == fence.Overtaken || state == fence.Lost && h.sure && h.Sure()
+		return state == fence.Overtaken || state == fence.Lost && h.o.Sure && h.Sure()
 	})
 }
 
@@ -67,24 +67,24 @@ func (m *Manager) Tend(now time.Time) {
 		if m.lost[s.Section] == nil {
 			m.lost[s.Section] = new(resolution)
 		}
-		if m.loop.WakeIn(askAgainTime); m.files.Scanned() {
+		if m.Loop.WakeIn(askAgainTime); m.Files.Scanned() {
 			m.advance(s, m.lost[s.Section], now)
 		}
 	}
 	more, err := m.fences.Tidy(now, func(path string) bool {
-		if m.local.Work(path).unsent() {
+		if m.Local.Work(path).unsent() {
 			return false
 		}
-		return m.delivery.Stored(path) || len(m.peers) == 0 && m.locks.Status().Leading
+		return m.Delivery.Stored(path) || len(m.Sessions.Peers()) == 0 && m.Locks.Status().Leading
 	})
 	if m.failed(err); more {
-		m.loop.WakeIn(time.Second)
+		m.Loop.WakeIn(time.Second)
 	}
 }
 
 func (m *Manager) failed(err error) bool {
 	if err != nil {
-		m.files.Problem(folder.StateDir, "state cannot be written: "+err.Error(), "free space on the disk of "+m.folder.State)
+		m.Files.Problem(folder.StateDir, "state cannot be written: "+err.Error(), "free space on the disk of "+m.Folder.State)
 	}
 	return err != nil
 }
@@ -111,9 +111,9 @@ func (m *Manager) advance(s fence.Snapshot, o *resolution, now time.Time) {
 		m.lock(s, o)
 	}
 	for _, path := range s.Paths {
-		if m.local.Work(path).Deleted && m.yielding[path] != nil { // it was moved aside
-			m.files.DropChange(path)
-			m.host.Resume(path)
+		if m.Local.Work(path).Deleted && m.yielding[path] != nil { // it was moved aside
+			m.Files.DropChange(path)
+			m.Host.Resume(path)
 		}
 	}
 }
@@ -121,11 +121,11 @@ func (m *Manager) advance(s fence.Snapshot, o *resolution, now time.Time) {
 // isOvertaken reports whether a peer has announced a version that was made after the lock was lost, or without a lock.
 func (m *Manager) isOvertaken(s fence.Snapshot) bool {
 	return slices.ContainsFunc(s.Paths, func(path string) bool {
-		synced := m.tree.Get(path)
-		return slices.ContainsFunc(m.files.Incoming(path), func(e *merkle.Entry) bool {
+		synced := m.Catalog.Tree.Get(path)
+		return slices.ContainsFunc(m.Files.Incoming(path), func(e *merkle.Entry) bool {
 			v := e.Version
 			isNew := synced == nil || synced.Version.Vector.Of(v.Author) < v.Stamp
-			return isNew && v.Author != m.self && (v.Token == merkle.Token{} || v.Token.Compare(s.Token) > 0)
+			return isNew && v.Author != m.Self && (v.Token == merkle.Token{} || v.Token.Compare(s.Token) > 0)
 		})
 	})
 }
@@ -133,24 +133,24 @@ func (m *Manager) isOvertaken(s fence.Snapshot) bool {
 // isYielding reports whether a peer's version is on its way to each path.
 func (m *Manager) isYielding(s fence.Snapshot) bool {
 	return !slices.ContainsFunc(s.Paths, func(path string) bool {
-		w := m.local.Work(path)
-		return m.yielding[path] == nil || len(m.files.Incoming(path)) == 0 || w.Changed && !w.Deleted
+		w := m.Local.Work(path)
+		return m.yielding[path] == nil || len(m.Files.Incoming(path)) == 0 || w.Changed && !w.Deleted
 	})
 }
 
 // lock requests the lock of a section on a worker.
 func (m *Manager) lock(s fence.Snapshot, o *resolution) {
 	o.locking = true
-	m.loop.Go(func() {
-		h, err := m.Hold(m.ctx, []locking.Scope{onePath(s.Lock)}, Options{Sure: true, Wait: time.Second, resolves: true})
-		m.loop.Post(func() {
+	m.Loop.Go(func() {
+		h, err := m.Hold(m.Loop.Context(), []locking.Scope{onePath(s.Lock)}, Options{Sure: true, Wait: time.Second, resolves: true})
+		m.Loop.Post(func() {
 			switch o.locking = false; {
 			case err != nil:
 				o.after = time.Now().Add(askAgainTime)
 			case m.lost[s.Section] == o:
 				o.hold = h
 			default:
-				(&resolution{hold: h}).unlock()
+				m.Drop(h)
 			}
 		})
 	})
@@ -158,14 +158,14 @@ func (m *Manager) lock(s fence.Snapshot, o *resolution) {
 
 // ask asks the peers for their versions of the paths.
 func (m *Manager) ask(s fence.Snapshot, o *resolution) {
-	peers := slices.DeleteFunc(slices.Collect(maps.Values(m.peers)), func(p *session.Peer) bool { return p.SendOnly })
+	peers := slices.DeleteFunc(slices.Collect(maps.Values(m.Sessions.Peers())), func(p *session.Peer) bool { return p.SendOnly })
 	for _, p := range peers {
 		for _, ask := range syncproto.Ask(s.Paths, nil) {
-			m.sessions.Send(p, ask)
+			m.Sessions.Send(p, ask)
 		}
 	}
-	o.asking, o.asked = true, m.barriers.AskLost(onePath(s.Lock), s.Token, m.host.BarrierPeers(peers)...)
-	m.loop.WakeIn(0)
+	o.asking, o.asked = true, m.Barriers.AskLost(onePath(s.Lock), s.Token, peers...)
+	m.Loop.WakeIn(0)
 }
 
 // HasLostLater reports whether this node Withholds changes that it has made under a later lock than a peer's lost one.
@@ -201,41 +201,41 @@ func (m *Manager) resolve(s *fence.Section, paths ...string) {
 	}
 	for _, path := range paths {
 		delete(m.yielding, path)
-		for _, p := range m.peers {
+		for _, p := range m.Sessions.Peers() {
 			p.Announce(path, false)
 		}
-		m.host.Resume(path)
+		m.Host.Resume(path)
 	}
-	m.loop.WakeIn(0)
+	m.Loop.WakeIn(0)
 }
 
 // yield replaces a path of an overtaken section by the version that the peers have announced.
 func (m *Manager) yield(s *fence.Section, path string) {
-	w, incoming, synced := m.local.Work(path), m.files.Incoming(path), m.tree.Get(path)
+	w, incoming, synced := m.Local.Work(path), m.Files.Incoming(path), m.Catalog.Tree.Get(path)
 	known := func(e *merkle.Entry) bool { return e.Version.Vector.Covers(synced.Version.Vector) }
-	delivered := synced == nil || synced.Version.Author != m.self || slices.ContainsFunc(incoming, known)
-	now := m.files.DiskNow(path)
+	delivered := synced == nil || synced.Version.Author != m.Self || slices.ContainsFunc(incoming, known)
+	now := m.Folder.DiskAt(path)
 	switch {
 	case w.Reading: // try again in the next round
 		return
 	case now.Kind == merkle.Dir, delivered && !w.Changed && m.isRecorded(path, now) && (now.Kind != 0 || !synced.Live()):
 		m.resolve(s, path)
 		return
-	case now.Kind != 0 && !m.files.MoveAside(path):
+	case now.Kind != 0 && !m.Files.MoveAside(path):
 		return
 	}
-	if m.files.Refetch(path, !delivered && len(incoming) == 0); len(m.files.Incoming(path)) == 0 {
+	if m.Files.Refetch(path, !delivered && len(incoming) == 0); len(m.Files.Incoming(path)) == 0 {
 		m.resolve(s, path)
 		return
 	}
 	m.yielding[path] = s
-	m.host.Resume(path)
+	m.Host.Resume(path)
 }
 
 // isRecorded reports whether the file at a path is the one that was last read there. The watcher may not have reported
 // the last write before the machine slept.
 func (m *Manager) isRecorded(path string, now index.Disk) bool {
-	d := m.catalog.CurrentDisk(path)
+	d := m.Catalog.CurrentDisk(path)
 	return now.Inode == d.Inode && now.Size == d.Size && now.MTime == d.MTime
 }
 
@@ -282,10 +282,10 @@ func (h *Hold) Sync(ctx context.Context, paths []string, reach Reach) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, confirmTime)
 	defer cancel()
-	if m.permits.LeaderAbsent() {
+	if m.Permits.LeaderAbsent() {
 		return errUndelivered
 	}
-	if _, err := m.locks.Claims(ctx, onePath(h.path)); err != nil {
+	if _, err := m.Locks.Claims(ctx, onePath(h.path)); err != nil {
 		return errUndelivered
 	}
 	return nil
@@ -309,16 +309,16 @@ func (m *Manager) mayEnd(h *Hold, now time.Time) bool {
 	}
 	h.delivery.probe(m, now)
 	waited := now.Sub(h.delivery.since)
-	return (waited > deliverMost || waited > barriers.SilentTime && len(m.delivery.Storing(now)) == 0) && m.locks.Unheard() < permits.ProbeAgain
+	return (waited > deliverMost || waited > session.SilentTime && len(m.Delivery.Storing(now)) == 0) && m.Locks.Unheard() < permits.ProbeAgain
 }
 
 // isDelivered reports whether the next holder of a lock finds a path that was changed under it. It waits by itself only
 // for the paths that its hold covers. A peer with -lazy has to know of the version, and fetches it when it is read.
 func (m *Manager) isDelivered(h *Hold, path string, now time.Time) bool {
-	if m.local.Work(path).unsent() {
+	if m.Local.Work(path).unsent() {
 		return false
 	}
-	peers := m.delivery.Present(now)
-	_, all := m.delivery.Among(peers, path)
-	return all && len(peers) > 0 || h.covers(path) && m.delivery.Stored(path)
+	peers := m.Delivery.Present(now)
+	_, all := m.Delivery.Among(peers, path)
+	return all && len(peers) > 0 || h.covers(path) && m.Delivery.Stored(path)
 }

@@ -4,7 +4,7 @@
 // The replica finds the change on disk, like any program's, and publishes it under that same lock. A second request
 // would queue behind the nodes that wait for the first lock.
 //
-// A Hold uses a delegation that this node already has (use.go), or asks the lock table (request.go). It ends when the
+// A Hold uses a delegation that this node already has (use.go), or asks the lock table (hold.go). It ends when the
 // changes made under it are published (release.go). A program's own lock, from flock or fcntl, also waits until peers
 // have the changes (reach.go). If such a lock is lost, its changes are withheld until it is known whether another node
 // has changed the same files (lost.go).
@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"resonate/folder"
-	"resonate/index"
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/merkle"
@@ -46,8 +45,6 @@ type Host interface {
 	AwaitsVersion(covers func(string) bool, retried, all bool) bool
 	// Resume continues the work that has waited at a path.
 	Resume(path string)
-	// BarrierPeers converts sessions for package barriers.
-	BarrierPeers(peers []*session.Peer) []barriers.Peer
 }
 
 // Local is what a Manager needs to know of unpublished changes. The loop calls all methods except Watcher.
@@ -73,8 +70,6 @@ type Files interface {
 	Problem(path, cause, remedy string)
 	// Incoming returns the peers' versions that wait at a path.
 	Incoming(path string) []*merkle.Entry
-	// DiskNow describes the file that is at a path now.
-	DiskNow(path string) index.Disk
 	// DropChange forgets the unpublished change of a path.
 	DropChange(path string)
 	// MoveAside makes a conflict copy of the file at a path, and reports whether it could.
@@ -105,6 +100,7 @@ type Config struct {
 	Delivery *delivery.Tracker
 	Barriers *barriers.Set
 	Permits  *permits.Manager
+	Locks    *desk.Desk // nil: no change needs a lock. It may be set until the loop runs
 	Host     Host
 	Local    Local
 	Files    Files
@@ -113,23 +109,8 @@ type Config struct {
 // A Manager has the holds of one replica. Any goroutine but the loop may call the methods that take a context, and
 // Wrote. Only the loop may call the others.
 type Manager struct {
-	self     merkle.NodeID
-	readOnly bool
-	ctx      context.Context
-	folder   *folder.Folder
-	catalog  *catalog.Catalog
-	tree     *merkle.Tree
-	loop     *loop.Loop
-	sessions *session.Manager
-	peers    map[merkle.NodeID]*session.Peer
-	delivery *delivery.Tracker
-	barriers *barriers.Set
-	permits  *permits.Manager
-	locks    *desk.Desk // nil: no change needs a lock
-	host     Host
-	local    Local
-	files    Files
-	fences   *fence.Table
+	Config
+	fences *fence.Table
 
 	settle   atomic.Pointer[func(context.Context)] // see ShowIn; nil: there is no mount
 	released released
@@ -150,16 +131,14 @@ type Manager struct {
 // New returns a Manager without holds. Call Load next.
 func New(c Config) *Manager {
 	return &Manager{
-		self: c.Self, readOnly: c.ReadOnly, ctx: c.Loop.Context(), folder: c.Folder, catalog: c.Catalog, tree: &c.Catalog.Tree,
-		loop: c.Loop, sessions: c.Sessions, peers: c.Sessions.Peers(), delivery: c.Delivery, barriers: c.Barriers,
-		permits: c.Permits, host: c.Host, local: c.Local, files: c.Files, released: released{more: make(chan struct{}, 1)},
+		Config: c, released: released{more: make(chan struct{}, 1)}, byPath: make(map[string][]*Hold),
 		lost: make(map[*fence.Section]*resolution), yielding: make(map[string]*fence.Section),
 	}
 }
 
 // Load loads the locked sections of the last run.
 func (m *Manager) Load() (err error) {
-	m.fences, err = fence.Open(filepath.Join(m.folder.State, fencesFile))
+	m.fences, err = fence.Open(filepath.Join(m.Folder.State, fencesFile))
 	return err
 }
 
@@ -169,9 +148,6 @@ func (m *Manager) Close() {
 		_ = m.fences.Close() // else the next run resolves more sections than it has to
 	}
 }
-
-// UseDesk sets the lock service. Call it before the loop runs.
-func (m *Manager) UseDesk(d *desk.Desk) { m.locks = d }
 
 // ShowIn registers a mount. settle returns when the mount shows all that is in the folder.
 func (m *Manager) ShowIn(settle func(context.Context)) { m.settle.Store(&settle) }
@@ -186,7 +162,7 @@ func (m *Manager) Settle(ctx context.Context) {
 // FlushWatcher returns when the loop knows of all that was changed so far.
 func (m *Manager) FlushWatcher(ctx context.Context) error {
 	var w *watcher.Watcher
-	if err := m.loop.Do(ctx, func() { w = m.local.Watcher() }); err != nil {
+	if err := m.Loop.Do(ctx, func() { w = m.Local.Watcher() }); err != nil {
 		return err
 	}
 	return w.Flush(ctx)
@@ -195,7 +171,7 @@ func (m *Manager) FlushWatcher(ctx context.Context) error {
 // StartBarrier is called with each new grant of a lock. See barriers.Set.AfterGrant.
 func (m *Manager) StartBarrier(g *locking.Grant, about locking.Scope) *barriers.Barrier {
 	m.dropLostHolds()
-	return m.barriers.AfterGrant(g, about, m.settle.Load() != nil)
+	return m.Barriers.AfterGrant(g, about, m.settle.Load() != nil)
 }
 
 // Any reports whether there is a hold.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"resonate/locking"
-	"resonate/replica/internal/fixture"
+	"resonate/replica/internal/fixture/fakepeer"
 	"resonate/watcher"
 )
 
@@ -34,9 +34,9 @@ func TestRushOfFiles(t *testing.T) {
 // TestLocksEndInRush releases what was changed, and at last a file that a program has locked, for which another node
 // may wait.
 func TestLocksEndInRush(t *testing.T) {
-	m := &Manager{local: watchingHost{}, released: released{more: make(chan struct{}, 1)}}
+	m := &Manager{Config: Config{Local: watchingHost{}}, released: released{more: make(chan struct{}, 1)}}
 	end := func(path string, sure bool) {
-		h := &Hold{m: m, sure: sure, grant: &locking.Grant{}}
+		h := &Hold{m: m, o: Options{Sure: sure}, grant: &locking.Grant{}}
 		h.scopes = []locking.Scope{{Kind: locking.OnePath, Path: path}}
 		h.End()
 	}
@@ -58,12 +58,12 @@ func TestLocksEndInRush(t *testing.T) {
 // TestLockIsUsedWhenItsNewestIsHere has a second file be changed under a lock on a directory that was granted for a
 // first one, of which the newest version is still asked for.
 func TestLockIsUsedWhenItsNewestIsHere(t *testing.T) {
-	set, open, pass := fixture.OpenBarrier(t)
+	set, open, pass := fakepeer.OpenBarrier(t)
 	first := &Hold{scopes: []locking.Scope{onePath("d/a")}, barrier: open}
 	first.grant = &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree, Path: "d"}}}
 	m := &Manager{}
 	m.byPath = map[string][]*Hold{"d/a": {first}}
-	m.barriers = set
+	m.Barriers = set
 	if got := m.pendingBarrier([]locking.Scope{onePath("d/b")}); got != first.barrier {
 		t.Errorf("below the directory: got %v, want to wait", got)
 	}

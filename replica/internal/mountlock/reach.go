@@ -39,28 +39,28 @@ func (m *Manager) awaitReach(ctx context.Context, paths []string, reach Reach, s
 		return nil
 	}
 	// The watcher would wait before it reports the files.
-	if err := m.loop.Do(ctx, func() { m.local.Observe(paths...) }); err != nil {
+	if err := m.Loop.Do(ctx, func() { m.Local.Observe(paths...) }); err != nil {
 		return err
 	}
 	var w deliveryWait
-	return m.loop.Await(ctx, func() bool {
+	return m.Loop.Await(ctx, func() bool {
 		now := time.Now()
 		reached := !slices.ContainsFunc(paths, func(path string) bool {
-			if m.local.Work(path) != (Work{}) {
+			if m.Local.Work(path) != (Work{}) {
 				return true
 			}
 			if reach == ReachMost {
-				return !m.host.SharesLocks() || !m.delivery.MajorityHas(path, nil)
+				return !m.Host.SharesLocks() || !m.Delivery.MajorityHas(path, nil)
 			}
-			return !m.delivery.Stored(path)
+			return !m.Delivery.Stored(path)
 		})
 		if stop != nil && stop(reached) || reached || reach == ReachMost {
 			return reached || stop != nil && stop(false)
 		}
 		w.probe(m, now)
-		pending := func(path string) bool { return m.local.Work(path).unsent() && !m.Withholds(path) }
-		kept := func(path string) bool { return m.local.Work(path).Held || m.Withholds(path) }
-		return !slices.ContainsFunc(paths, pending) && (len(m.delivery.Storing(now)) == 0 || slices.ContainsFunc(paths, kept))
+		pending := func(path string) bool { return m.Local.Work(path).unsent() && !m.Withholds(path) }
+		kept := func(path string) bool { return m.Local.Work(path).Held || m.Withholds(path) }
+		return !slices.ContainsFunc(paths, pending) && (len(m.Delivery.Storing(now)) == 0 || slices.ContainsFunc(paths, kept))
 	})
 }
 
@@ -75,9 +75,9 @@ func (w *deliveryWait) probe(m *Manager, now time.Time) {
 		return
 	}
 	w.probed = now
-	if m.locks != nil {
-		m.locks.Probe()
+	if m.Locks != nil {
+		m.Locks.Probe()
 	}
-	unasked := slices.DeleteFunc(m.delivery.Present(now), func(p *session.Peer) bool { return p.Silence.Waiting() })
-	m.barriers.Probe(m.host.BarrierPeers(unasked)...)
+	unasked := slices.DeleteFunc(m.Delivery.Present(now), func(p *session.Peer) bool { return p.Silence.Waiting() })
+	m.Barriers.Probe(unasked...)
 }

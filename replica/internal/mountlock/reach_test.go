@@ -5,11 +5,9 @@ import (
 	"errors"
 	"testing"
 
-	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/delivery"
 	"resonate/replica/internal/fixture"
 	"resonate/replica/internal/fixture/fakepeer"
-	"resonate/replica/internal/session"
 )
 
 // A workHost reports the same work for ever. It ends a wait that has asked for that many times.
@@ -21,8 +19,7 @@ type workHost struct {
 	giveUp context.CancelFunc
 }
 
-func (*workHost) Observe(...string)                            {}
-func (*workHost) BarrierPeers([]*session.Peer) []barriers.Peer { return nil }
+func (*workHost) Observe(...string) {}
 
 func (h *workHost) Work(string) Work {
 	if h.asked++; h.asked == 20 {
@@ -54,7 +51,7 @@ func TestFsyncWaitsOnlyForWhatCanArrive(t *testing.T) {
 			}
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			set, _, _ := fixture.OpenBarrier(t)
+			set, _, _ := fakepeer.OpenBarrier(t)
 			m := New(Config{
 				Folder: f.Folder, Catalog: f.Catalog, Loop: f.Loop, Sessions: sessions, Barriers: set,
 				Delivery: delivery.New(f.Folder.Marker.Node, f.Catalog, sessions), Host: new(workHost),

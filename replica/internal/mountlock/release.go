@@ -65,14 +65,14 @@ func (h *Hold) End() {
 	q := &h.m.released
 	q.mu.Lock()
 	q.list = append(q.list, h)
-	later := q.rushes(h.path, time.Now()) && !h.sure && h.section.Load() == nil // another node may wait for what a program has locked
+	later := q.rushes(h.path, time.Now()) && !h.o.Sure && h.section.Load() == nil // another node may wait for what a program has locked
 	gathers := q.gathers
 	q.gathers = gathers || later
 	q.mu.Unlock()
 	if !later {
 		q.wake()
 	} else if !gathers {
-		h.m.local.Watcher().Gather(RushPause)
+		h.m.Local.Watcher().Gather(RushPause)
 		time.AfterFunc(RushPause, q.wake)
 	}
 }
@@ -92,7 +92,7 @@ func (m *Manager) EndHolds(ctx context.Context) {
 			for _, h := range fresh {
 				h.until = time.Now().Add(publishMost)
 			}
-			if m.loop.Do(ctx, func() { m.ending = append(m.ending, fresh...) }) != nil {
+			if m.Loop.Do(ctx, func() { m.ending = append(m.ending, fresh...) }) != nil {
 				return // the loop has ended, or is about to
 			}
 		}
@@ -111,11 +111,11 @@ const fewChanges = 100
 // Hold.until.
 func (m *Manager) EndPublished(now time.Time) {
 	m.allowFastHolds(false)
-	if len(m.ending) == 0 || m.local.CountUnsent() > fewChanges && now.Sub(m.endedLast) < loop.PollInterval {
+	if len(m.ending) == 0 || m.Local.CountUnsent() > fewChanges && now.Sub(m.endedLast) < loop.PollInterval {
 		return
 	}
 	m.endedLast = now
-	under := slices.DeleteFunc(m.local.Unsent(), m.Withholds)
+	under := slices.DeleteFunc(m.Local.Unsent(), m.Withholds)
 	slices.Sort(under)
 	m.ending = slices.DeleteFunc(m.ending, func(h *Hold) bool {
 		waits := slices.ContainsFunc(h.scopes, func(s locking.Scope) bool {
@@ -126,10 +126,10 @@ func (m *Manager) EndPublished(now time.Time) {
 			return false
 		}
 		h.drop()
-		m.loop.WakeIn(0)
+		m.Loop.WakeIn(0)
 		return true
 	})
-	m.loop.WakeIn(loop.PollInterval)
+	m.Loop.WakeIn(loop.PollInterval)
 }
 
 // Wrote makes the loop scan a file that a mount has closed. The watcher reports it too, but only after a delay.
@@ -141,5 +141,5 @@ func (m *Manager) Wrote(path string) {
 		return // the watcher reports them all at once
 	}
 	// If the queue is full, the loop has enough to do until the watcher reports the file.
-	m.loop.TryPost(func() { m.local.Observe(path) })
+	m.Loop.TryPost(func() { m.Local.Observe(path) })
 }

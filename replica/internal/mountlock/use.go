@@ -22,14 +22,14 @@ func (h *Hold) useNow() bool {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.atRest && m.ctx.Err() == nil && m.locks.Sure() && h.useAll()
+	return m.atRest && m.Loop.Context().Err() == nil && m.Locks.Sure() && h.useAll()
 }
 
 // allowFastHolds enables useNow if a hold has just succeeded, until a lock is requested or a version arrives.
 func (m *Manager) allowFastHolds(had bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.atRest = (had || m.atRest) && m.permits.Len()+m.barriers.Len()+m.host.CountIncoming() == 0
+	m.atRest = (had || m.atRest) && m.Permits.Len()+m.Barriers.Len()+m.Host.CountIncoming() == 0
 }
 
 // ExpectVersions makes the next hold ask the loop, because a lock may soon bring versions.
@@ -43,7 +43,7 @@ func (m *Manager) ExpectVersions() {
 func (h *Hold) use() bool {
 	m := h.m
 	for _, s := range h.scopes {
-		if m.permits.AwaitsNewestIn(s) {
+		if m.Permits.AwaitsNewestIn(s) {
 			return false // the newest version may not be here yet
 		}
 	}
@@ -56,7 +56,7 @@ func (h *Hold) use() bool {
 // pendingBarrier returns the latest open barrier of a hold whose grant overlaps scopes. A hold that uses a lock before
 // its newest versions are here must wait for them, too. The caller is the loop, and holds the mutex.
 func (m *Manager) pendingBarrier(scopes []locking.Scope) (last *barriers.Barrier) {
-	if m.barriers.Len() == 0 {
+	if m.Barriers.Len() == 0 {
 		return nil
 	}
 	for _, holds := range m.byPath {
@@ -78,12 +78,12 @@ func (h *Hold) useAll() bool {
 	m := h.m
 	var token merkle.Token
 	for i, s := range h.scopes {
-		t, ok := m.locks.Use(s)
+		t, ok := m.Locks.Use(s)
 		if !ok {
 			t, ok = h.borrow(s)
 		}
 		if !ok {
-			m.permits.EndUses(h.scopes[:i])
+			m.Permits.EndUses(h.scopes[:i])
 			return false
 		}
 		if token = Higher(token, merkle.Token(t)); len(h.scopes) > 1 {
@@ -108,12 +108,12 @@ func (h *Hold) Locked() {
 // node waits for the program, and the program may have to rename or delete the file first. The caller holds the mutex.
 func (h *Hold) borrow(s locking.Scope) (locking.Token, bool) {
 	for _, lender := range h.m.programs {
-		if t, ok := lender.reserved[s]; ok && h.m.locks.Check(s, t) {
-			h.m.locks.NarrowUse(nil, []locking.Scope{s})
+		if t, ok := lender.reserved[s]; ok && h.m.Locks.Check(s, t) {
+			h.m.Locks.NarrowUse(nil, []locking.Scope{s})
 			return t, true
 		}
-		if !h.sure && slices.Contains(lender.scopes, s) && lender.Valid() {
-			h.m.locks.NarrowUse(nil, []locking.Scope{s})
+		if !h.o.Sure && slices.Contains(lender.scopes, s) && lender.Valid() {
+			h.m.Locks.NarrowUse(nil, []locking.Scope{s})
 			return lender.grant.Token, true
 		}
 	}
@@ -133,7 +133,7 @@ func (m *Manager) ReserveNewNames(from, to string) {
 		if _, has := h.reserved[s]; has {
 			continue
 		}
-		if t, ok := m.locks.Use(s); ok {
+		if t, ok := m.Locks.Use(s); ok {
 			if h.reserved == nil {
 				h.reserved = make(map[locking.Scope]locking.Token)
 			}
@@ -172,9 +172,6 @@ func (h *Hold) keep(g *locking.Grant) {
 func (h *Hold) keepUnder(g *locking.Grant) {
 	m := h.m
 	h.grant = g
-	if m.byPath == nil {
-		m.byPath = make(map[string][]*Hold)
-	}
 	for _, s := range h.scopes {
 		m.byPath[s.Path] = append(m.byPath[s.Path], h)
 	}
@@ -206,9 +203,9 @@ func (h *Hold) drop() {
 		m.fences.Release(s, validity{h})
 	}
 	h.dropped.Store(true)
-	m.permits.EndUses(h.scopes)
+	m.Permits.EndUses(h.scopes)
 	m.mu.Lock()
-	m.permits.EndUses(slices.Collect(maps.Keys(h.reserved)))
+	m.Permits.EndUses(slices.Collect(maps.Keys(h.reserved)))
 	m.programs = slices.DeleteFunc(m.programs, same)
 	m.trees = slices.DeleteFunc(m.trees, same)
 	for _, s := range h.scopes {
@@ -218,6 +215,6 @@ func (h *Hold) drop() {
 	}
 	m.mu.Unlock()
 	for _, s := range h.scopes {
-		m.host.Resume(s.Path)
+		m.Host.Resume(s.Path)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/session"
 )
 
 // A node keeps the lock for its changes after use (a delegation), and returns it within milliseconds when another node
@@ -18,7 +19,7 @@ import (
 
 // LeaderAbsent reports whether no leader of the lock table has answered for so long that changes do not wait for one.
 // Any goroutine may call it.
-func (pm *Manager) LeaderAbsent() bool { return pm.locks.Unheard() >= barriers.SilentTime }
+func (pm *Manager) LeaderAbsent() bool { return pm.locks.Unheard() >= session.SilentTime }
 
 const (
 	ProbeAgain   = 500 * time.Millisecond // between the probes of one request
@@ -46,7 +47,7 @@ func (pm *Manager) awaitsAbsentNode(p *permit, now time.Time) bool {
 		p.probed = now
 		pm.locks.Refresh(p.id) // a user may have locked the path meanwhile
 		for _, id := range []locking.NodeID{pm.locks.Probe(), holder} {
-			if peer := pm.o.Host.Peer(merkle.NodeID(id)); peer != nil && !peer.Silence().Waiting() {
+			if peer := pm.o.Sessions.Peers()[merkle.NodeID(id)]; peer != nil && !peer.Silence.Waiting() {
 				pm.o.Barriers.Probe(peer)
 			}
 		}
@@ -56,19 +57,16 @@ func (pm *Manager) awaitsAbsentNode(p *permit, now time.Time) bool {
 
 // holderAbsent reports whether a node has gone away. A change has waited for its delegation since the given time.
 func (pm *Manager) holderAbsent(id locking.NodeID, since, now time.Time) bool {
-	peer := pm.o.Host.Peer(merkle.NodeID(id))
-	if peer != nil && !peer.Silence().Waiting() {
+	peer := pm.o.Sessions.Peers()[merkle.NodeID(id)]
+	if peer != nil && !peer.Silence.Waiting() {
 		delete(pm.away, id)
 		return false
-	}
-	if pm.away == nil {
-		pm.away = make(map[locking.NodeID]time.Time)
 	}
 	if pm.away[id].IsZero() {
 		pm.away[id] = since
 	}
 	if peer != nil {
-		return peer.Silence().Absent(now)
+		return peer.Silence.Absent(now)
 	}
 	return now.Sub(pm.away[id]) >= awayPatience
 }
@@ -76,6 +74,6 @@ func (pm *Manager) holderAbsent(id locking.NodeID, since, now time.Time) bool {
 // waive lets the changes that wait for p be published without a lock. None of them is known to be under an explicit
 // lock, or p would be waiting for that one. A move is published in parts.
 func (pm *Manager) waive(p *permit) {
-	pm.o.Changes.Waive(p.covers)
+	pm.o.Host.Waive(p.covers)
 	pm.cancel(p)
 }

@@ -8,6 +8,7 @@ import (
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/session"
 	"resonate/syncproto"
 )
 
@@ -32,7 +33,7 @@ const (
 // lentPaths are a loan as its lender knows it.
 type lentPaths struct {
 	*locking.Loan
-	to       Peer
+	to       *session.Peer
 	id       uint64
 	paths    []string
 	returned bool // it ends when the borrower's versions are in
@@ -42,15 +43,15 @@ type lentPaths struct {
 type borrowing struct {
 	id     uint64
 	valid  func() bool
-	silent map[Peer]bool // peers that have not answered
-	lender Peer          // nil: none yet
+	silent map[*session.Peer]bool // peers that have not answered
+	lender *session.Peer          // nil: none yet
 }
 
 // borrow asks the nodes of this site for the paths of p. It returns false if the table is to be asked instead.
 func (pm *Manager) borrow(p *permit, now time.Time) bool {
-	near := make(map[Peer]bool)
-	for _, other := range pm.o.Host.Peers() {
-		if other.SharesLoans() && !other.Silence().Absent(now) {
+	near := make(map[*session.Peer]bool)
+	for _, other := range pm.o.Sessions.Peers() {
+		if pm.sharesLoans(other) && !other.Silence.Absent(now) {
 			near[other] = true
 		}
 	}
@@ -70,11 +71,16 @@ func (pm *Manager) borrow(p *permit, now time.Time) bool {
 	pm.permits = append(pm.permits, p)
 	ask := &syncproto.Loan{ID: p.loan.id, Step: syncproto.LoanAsked, Paths: slices.Sorted(maps.Keys(p.paths))}
 	for other := range near {
-		other.Send(ask)
-		other.Silence().Asked(now)
+		pm.o.Sessions.Send(other, ask)
+		other.Silence.Asked(now)
 	}
 	pm.o.Loop.WakeIn(loanPatience)
 	return true
+}
+
+// sharesLoans reports whether a peer is of this node's site, and each of the two gets all changes of the other.
+func (pm *Manager) sharesLoans(p *session.Peer) bool {
+	return pm.o.Site != "" && p.Site == pm.o.Site && pm.o.TwoWay && p.Compared && !p.SendOnly
 }
 
 // changedByOther reports whether another node has made the version that is synced at a path.
@@ -91,11 +97,11 @@ func (pm *Manager) awaitLoan(p *permit, now time.Time) {
 	}
 	pm.drop(p)
 	p.loan = nil
-	pm.askSorted(p, pm.streak >= maxStreak, now)
+	pm.askTable(p, now)
 }
 
 // HandleLoan handles a peer's message about a loan.
-func (pm *Manager) HandleLoan(p Peer, m *syncproto.Loan) {
+func (pm *Manager) HandleLoan(p *session.Peer, m *syncproto.Loan) {
 	switch m.Step {
 	case syncproto.LoanAsked:
 		pm.lend(p, m)
@@ -105,14 +111,14 @@ func (pm *Manager) HandleLoan(p Peer, m *syncproto.Loan) {
 		for _, l := range pm.lent {
 			if l.to == p && l.id == m.ID {
 				l.returned = true
-				pm.o.Barriers.Owe(merkle.Vector{}.With(p.ID(), m.Stamp))
+				pm.o.Barriers.Owe(merkle.Vector{}.With(p.ID, m.Stamp))
 			}
 		}
 	}
 }
 
 // loanAnswered handles what a node of the site has answered.
-func (pm *Manager) loanAnswered(from Peer, m *syncproto.Loan) {
+func (pm *Manager) loanAnswered(from *session.Peer, m *syncproto.Loan) {
 	granted := m.Step == syncproto.LoanGranted
 	for _, p := range pm.permits {
 		if p.loan == nil || p.loan.id != m.ID || !p.loan.silent[from] {
@@ -121,24 +127,24 @@ func (pm *Manager) loanAnswered(from Peer, m *syncproto.Loan) {
 		if delete(p.loan.silent, from); granted {
 			clear(p.loan.silent)
 			p.loan.lender, p.grant = from, &locking.Grant{Token: locking.Token(m.Token)}
-			pm.o.Log.Debug("borrowed", "scope", p.scopes[0].String(), "paths", len(p.paths), "from", from.ID().Short())
+			pm.o.Log.Debug("borrowed", "scope", p.scopes[0].String(), "paths", len(p.paths), "from", from.ID.Short())
 		}
 		return
 	}
 	if granted { // too late: nothing was changed under it, so its return waits for nothing
-		from.Send(&syncproto.Loan{ID: m.ID, Step: syncproto.LoanReturned})
+		pm.o.Sessions.Send(from, &syncproto.Loan{ID: m.ID, Step: syncproto.LoanReturned})
 	}
 }
 
 // returnLoan gives a loan back, behind the changes that were made under it.
 func (pm *Manager) returnLoan(b *borrowing) {
-	b.lender.SendInOrder(&syncproto.Loan{ID: b.id, Step: syncproto.LoanReturned, Stamp: pm.o.Catalog.Highest(pm.o.Self)})
+	b.lender.QueueMessage(&syncproto.Loan{ID: b.id, Step: syncproto.LoanReturned, Stamp: pm.o.Catalog.Highest(pm.o.Self)})
 }
 
 // lend answers a node that asks for a loan.
-func (pm *Manager) lend(p Peer, m *syncproto.Loan) {
+func (pm *Manager) lend(p *session.Peer, m *syncproto.Loan) {
 	var loan *locking.Loan
-	if p.SharesLoans() && len(pm.lent) < maxLent && !p.Backlogged() && pm.hasNewest(m.Paths) {
+	if pm.sharesLoans(p) && len(pm.lent) < maxLent && !p.Backlogged() && pm.hasNewest(m.Paths) {
 		scopes := make([]locking.Scope, len(m.Paths))
 		for i, path := range m.Paths {
 			scopes[i] = onePath(path)
@@ -146,18 +152,18 @@ func (pm *Manager) lend(p Peer, m *syncproto.Loan) {
 		loan = pm.locks.Lend(scopes)
 	}
 	if loan == nil {
-		p.Send(&syncproto.Loan{ID: m.ID, Step: syncproto.LoanRefused})
+		pm.o.Sessions.Send(p, &syncproto.Loan{ID: m.ID, Step: syncproto.LoanRefused})
 		return
 	}
 	pm.lent = append(pm.lent, &lentPaths{Loan: loan, to: p, id: m.ID, paths: m.Paths})
-	p.SendInOrder(&syncproto.Loan{ID: m.ID, Step: syncproto.LoanGranted, Token: merkle.Token(loan.Token)})
+	p.QueueMessage(&syncproto.Loan{ID: m.ID, Step: syncproto.LoanGranted, Token: merkle.Token(loan.Token)})
 }
 
 // hasNewest reports whether this node has the newest versions of paths, given that it has their lock. That is so if it
 // waits neither for a lock nor for the versions that a lock brings.
 func (pm *Manager) hasNewest(paths []string) bool {
 	awaited := len(pm.permits) + pm.o.Barriers.Len()
-	return awaited == 0 && pm.State(time.Now()) == reconcile.LocksGranted && !slices.ContainsFunc(paths, pm.o.Changes.Busy)
+	return awaited == 0 && pm.State(time.Now()) == reconcile.LocksGranted && !slices.ContainsFunc(paths, pm.o.Host.Busy)
 }
 
 // IsLent reports whether another node has borrowed the lock of a path from this one.
@@ -168,7 +174,7 @@ func (pm *Manager) IsLent(path string) bool {
 // TendLoans ends the loans that have come back with their versions, and forgets those that have lapsed.
 func (pm *Manager) TendLoans() {
 	pm.lent = slices.DeleteFunc(pm.lent, func(l *lentPaths) bool {
-		if l.returned && !slices.ContainsFunc(l.paths, pm.o.Changes.Arriving) {
+		if l.returned && !slices.ContainsFunc(l.paths, pm.o.Host.Arriving) {
 			pm.locks.EndLoan(l.Loan)
 		}
 		if pm.locks.Lends(l.Loan) {

@@ -2,6 +2,7 @@ package permits
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -9,7 +10,7 @@ import (
 )
 
 // A new path under another node's explicit lock waits until that lock ends. Its permit is then parked: it stays in the
-// lock table, and does not delay other requests. The replica undoes other changes under the lock (Changes.Refuse).
+// lock table, and does not delay other requests. The replica undoes other changes under the lock (Host.Refuse).
 
 // Remedy is what a user can do about somebody else's lock.
 const Remedy = "wait, or ask its holder; resonate locks shows details, and resonate unlock -force breaks the lock"
@@ -30,7 +31,7 @@ func (pm *Manager) refusesUnder(p *permit, now time.Time) bool {
 	if b == nil || p.parked || b.Delegation || !b.Held || len(b.Scopes) == 0 || b.Session.Node == locking.NodeID(pm.o.Self) {
 		return p.parked && pm.locks.Sure()
 	}
-	fresh, touched, undecided := pm.o.Changes.Refuse(p.paths, b)
+	fresh, touched, undecided := pm.o.Host.Refuse(p.paths, b)
 	if undecided && !touched {
 		return false
 	}
@@ -85,12 +86,7 @@ func (pm *Manager) askParked(fresh []string, b *locking.Claim, now time.Time) {
 		}
 		return
 	}
-	p := &permit{paths: make(map[string]bool, len(fresh))}
-	for _, path := range fresh {
-		p.paths[path] = true
-		p.scopes = append(p.scopes, onePath(path))
-	}
-	slices.SortFunc(p.scopes, locking.Scope.Compare)
+	p := permitFor(fresh)
 	if TooMany(p.scopes) {
 		p.scopes = []locking.Scope{b.Scopes[0]}
 	}
@@ -104,11 +100,7 @@ func (pm *Manager) narrow(p *permit, now time.Time) bool {
 		return false
 	}
 	pm.cancel(p)
-	scopes := make([]locking.Scope, 0, len(p.paths))
-	for path := range p.paths {
-		scopes = append(scopes, onePath(path))
-	}
-	slices.SortFunc(scopes, locking.Scope.Compare)
+	scopes := permitFor(slices.Collect(maps.Keys(p.paths))).scopes
 	for _, some := range locking.SplitScopes(scopes) {
 		part := &permit{scopes: some, paths: make(map[string]bool, len(some))}
 		for _, s := range some {

@@ -30,6 +30,17 @@ type permit struct {
 	shrunk  time.Time         // when it last released what no rebase needs
 }
 
+// permitFor returns a permit for the changes at paths, with a scope for each. The scopes are sorted.
+func permitFor(paths []string) *permit {
+	p := &permit{paths: make(map[string]bool, len(paths))}
+	for _, path := range paths {
+		p.paths[path] = true
+		p.scopes = append(p.scopes, onePath(path))
+	}
+	slices.SortFunc(p.scopes, locking.Scope.Compare)
+	return p
+}
+
 // ready reports whether the lock is granted and the newest versions are here.
 func (p *permit) ready() bool { return p.grant != nil && p.barrier.Passed() }
 

@@ -22,38 +22,19 @@ import (
 	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/loop"
-	"resonate/syncproto"
+	"resonate/replica/internal/session"
 )
 
-// A Peer is a session with another node.
-type Peer interface {
-	barriers.Peer
-	// SharesLoans reports whether the peer is of this node's site, and each of the two gets all changes of the other.
-	SharesLoans() bool
-	// Backlogged reports whether many announcements are queued for the peer.
-	Backlogged() bool
-	// SendInOrder queues a message behind those announcements.
-	SendInOrder(m syncproto.Message)
-}
-
-// A Host is what a Manager needs to know of its replica, apart from the changes.
+// A Host is what a Manager needs of its replica.
 type Host interface {
 	// SharesLocks reports whether the cluster has another member, which locks must keep out.
 	SharesLocks() bool
-	// Peer returns the current session with a node, or nil.
-	Peer(id merkle.NodeID) Peer
-	// Peers returns all sessions.
-	Peers() []Peer
 	// Requested is called when a lock is requested.
 	Requested()
 	// Granted is called with each grant, and returns the barrier that brings the newest versions, or nil.
 	Granted(g *locking.Grant) *barriers.Barrier
 	// Problem shows a problem in the status. An empty cause clears it.
 	Problem(path, cause, remedy string)
-}
-
-// Changes are the local changes and the incoming versions of a replica.
-type Changes interface {
 	// Resume makes the replica decide the next step of a path again.
 	Resume(path string)
 	// Busy reports whether the file at path is changing, under this name or another.
@@ -79,11 +60,13 @@ type Options struct {
 	Self     merkle.NodeID
 	Started  time.Time // of the node
 	ReadOnly bool      // without a majority, changes wait rather than being published without a lock
+	Site     string    // "": none
+	TwoWay   bool      // the node both sends and receives changes
 	Catalog  *catalog.Catalog
 	Barriers *barriers.Set
 	Loop     *loop.Loop
+	Sessions *session.Manager
 	Host     Host
-	Changes  Changes
 	Log      *slog.Logger
 }
 
@@ -108,7 +91,7 @@ type Manager struct {
 }
 
 // New returns a Manager that needs no locks until UseDesk is called.
-func New(o Options) *Manager { return &Manager{o: o} }
+func New(o Options) *Manager { return &Manager{o: o, away: make(map[locking.NodeID]time.Time)} }
 
 // UseDesk makes changes wait for locks, which are requested from d.
 func (pm *Manager) UseDesk(d *desk.Desk) { pm.locks = d }
@@ -147,7 +130,7 @@ func (pm *Manager) State(now time.Time) (state reconcile.Locks) {
 	case pm.unsure.IsZero():
 		pm.unsure = now
 	}
-	alone := len(pm.o.Host.Peers()) == 0 && now.Sub(pm.o.Started) > connectPatience
+	alone := len(pm.o.Sessions.Peers()) == 0 && now.Sub(pm.o.Started) > connectPatience
 	// No peer would hear of a change now, or no node grants locks.
 	over := alone || pm.LeaderAbsent() || now.Sub(pm.unsure) >= lockPatience || pm.lockFree.After(now)
 	switch {

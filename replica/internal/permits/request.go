@@ -18,16 +18,12 @@ func (pm *Manager) Ask(paths []string, now time.Time) {
 		pm.o.Loop.WakeIn(max(wait, time.Millisecond))
 		return
 	}
-	p := &permit{paths: make(map[string]bool, len(paths))}
-	for _, path := range paths {
-		p.paths[path] = true
-		p.scopes = append(p.scopes, onePath(path))
-	}
+	p := permitFor(paths)
 	if pm.streak++; now.Sub(pm.asked) > streakEnds {
 		pm.streak = 0
 	}
 	if !pm.borrow(p, now) {
-		pm.askSorted(p, pm.streak >= maxStreak, now)
+		pm.askTable(p, now)
 	}
 }
 
@@ -69,11 +65,9 @@ func TooMany(scopes []locking.Scope) bool {
 	return len(scopes) > maxLockPaths || len(locking.SplitScopes(scopes)) > 1
 }
 
-// askSorted asks for the scopes of p. It asks for the tree around them if they are too many, or if wide says that more
-// changes are expected.
-func (pm *Manager) askSorted(p *permit, wide bool, now time.Time) {
-	slices.SortFunc(p.scopes, locking.Scope.Compare)
-	if TooMany(p.scopes) || wide && len(p.scopes) > 1 {
+// askTable asks for the scopes of p, or for the tree around them if they are too many or more changes are expected.
+func (pm *Manager) askTable(p *permit, now time.Time) {
+	if TooMany(p.scopes) || pm.streak >= maxStreak && len(p.scopes) > 1 {
 		p.scopes = []locking.Scope{locking.Around(p.scopes)}
 	}
 	pm.ask(p, now)
@@ -146,7 +140,7 @@ func (pm *Manager) Tend(now time.Time) {
 		case p.loan != nil && p.grant == nil:
 			pm.awaitLoan(p, now)
 		case p.moves() && p.grant == nil && p.blocker != nil && p.blocker.Held && !p.blocker.Delegation:
-			pm.o.Changes.UndoMove(p.from, p.to, p.blocker) // otherwise some of its parts may still be published
+			pm.o.Host.UndoMove(p.from, p.to, p.blocker) // otherwise some of its parts may still be published
 			pm.cancel(p)
 		case p.grant != nil, p.queued && pm.refusesUnder(p, now):
 		case p.blocked(now) && !p.parked && p.isNeedless(pm.locks):
@@ -169,7 +163,7 @@ func (pm *Manager) Tend(now time.Time) {
 func (pm *Manager) PublishMoves() {
 	for _, p := range pm.permits {
 		if p.moves() && p.ready() {
-			pm.o.Changes.PublishMove(p.from, p.to)
+			pm.o.Host.PublishMove(p.from, p.to)
 		}
 	}
 }
@@ -180,7 +174,7 @@ func (pm *Manager) ReleaseDone(now time.Time) {
 		if !p.ready() {
 			continue
 		}
-		if paths := pm.o.Changes.Rebasing(p.covers); len(paths) > 0 {
+		if paths := pm.o.Host.Rebasing(p.covers); len(paths) > 0 {
 			pm.o.Loop.WakeIn(p.shrink(pm.locks, paths, now))
 			continue
 		}
@@ -196,10 +190,9 @@ func (pm *Manager) ReleaseDone(now time.Time) {
 // cancel gives up waiting for p.
 func (pm *Manager) cancel(p *permit) {
 	pm.drop(p)
-	if pm.locks.Cancel(p.id) {
-		return
+	if !pm.locks.Cancel(p.id) {
+		p.over = true
 	}
-	p.over = true
 }
 
 // drop forgets p. Its changes ask again, if they are still there.
@@ -209,7 +202,7 @@ func (pm *Manager) drop(p *permit) {
 		if p.parked {
 			pm.o.Host.Problem(path, "", "")
 		}
-		pm.o.Changes.Resume(path)
+		pm.o.Host.Resume(path)
 	}
 	pm.o.Loop.WakeIn(0)
 }

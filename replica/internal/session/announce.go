@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"resonate/merkle"
-	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/progress"
 	"resonate/syncproto"
 )
@@ -133,10 +132,13 @@ func (a *outbox) Announce(path string, inline bool) {
 	a.push(outgoing{path: path})
 }
 
+// MaxUnanswered is how many barriers of a peer may wait for their answers.
+const MaxUnanswered = 256
+
 // QueuePassed queues the answer to a peer's barrier, behind all that is queued now. It drops the answer if very many
 // are queued already: the peer would give up long before it arrives.
 func (a *outbox) QueuePassed(id uint64) {
-	if a.queuedPassed < barriers.MaxUnanswered {
+	if a.queuedPassed < MaxUnanswered {
 		a.queuedPassed++
 		a.push(outgoing{passed: &syncproto.Barrier{ID: id, Passed: true}})
 	}

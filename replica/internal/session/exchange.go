@@ -10,7 +10,6 @@ import (
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/progress"
 	"resonate/syncproto"
 )
@@ -33,7 +32,7 @@ func (s *Manager) Handle(p *Peer, m syncproto.Message) error {
 	if s.peers[p.ID] != p {
 		return errors.New("session is closed")
 	}
-	p.Silence = barriers.Silence{}
+	p.Silence = Silence{}
 	if s.o.SendOnly && s.discardChange(p, m) {
 		return nil
 	}

@@ -13,7 +13,6 @@ import (
 	"resonate/control"
 	"resonate/members"
 	"resonate/merkle"
-	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/loop"
 	"resonate/syncproto"
@@ -56,7 +55,7 @@ type Peer struct {
 
 	ServesHistory bool // it serves history streams
 	Skew          history.Skew
-	Silence       barriers.Silence
+	Silence       Silence
 
 	outbox
 	DrainedAt time.Time              // when it had last acknowledged everything, with nothing queued
