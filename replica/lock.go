@@ -21,7 +21,7 @@ func (r *Replica) UseLocks(d *desk.Desk) {
 	r.locks = d
 	r.permits.UseDesk(d)
 	r.delivery.UseDesk(d)
-	r.files.UseDesk(d)
+	r.files.Locks = d
 	r.mountLocks.Locks = d
 }
 

@@ -71,18 +71,7 @@ type Config struct {
 
 // A Cache decides which files to evict. It belongs to the replica's loop, except for Used.
 type Cache struct {
-	lazy     bool
-	size     int64
-	root     *beneath.Root
-	catalog  *catalog.Catalog
-	tree     *merkle.Tree
-	loop     *loop.Loop
-	sessions *session.Manager
-	pins     *pins.Set
-	parts    *transfer.Parts
-	history  *history.Keeper
-	host     Host
-	log      *slog.Logger
+	Config
 
 	unchanged bool      // nothing was put here since the last count
 	counted   time.Time // the time of that count
@@ -97,12 +86,7 @@ type Cache struct {
 }
 
 // New returns a Cache that counts the files at its first Tend.
-func New(c Config) *Cache {
-	return &Cache{
-		lazy: c.Lazy, size: c.Size, root: c.Root, catalog: c.Catalog, tree: &c.Catalog.Tree, loop: c.Loop, sessions: c.Sessions,
-		pins: c.Pins, parts: c.Parts, history: c.History, host: c.Host, log: c.Log, used: make(map[string]time.Time),
-	}
-}
+func New(c Config) *Cache { return &Cache{Config: c, used: make(map[string]time.Time)} }
 
 // Used notes that a program opens a file.
 func (c *Cache) Used(path string) {
@@ -119,9 +103,9 @@ func (c *Cache) Stalled() bool { return !c.after.IsZero() && !c.proving }
 
 // Usage describes the cache for the status. It leaves out the downloads that are under way.
 func (c *Cache) Usage() *control.OnDemand {
-	out := &control.OnDemand{CacheSize: c.size, Pinned: c.pins.Len()}
-	out.PartialBytes, out.HistoryBytes = c.parts.Bytes(), c.history.CachedBytes()
-	for _, rec := range c.catalog.AllRecords() {
+	out := &control.OnDemand{CacheSize: c.Size, Pinned: c.Pins.Len()}
+	out.PartialBytes, out.HistoryBytes = c.Parts.Bytes(), c.History.CachedBytes()
+	for _, rec := range c.Catalog.AllRecords() {
 		if rec.Kind == merkle.File && !rec.Ignored {
 			out.Here++
 			out.HereBytes += rec.Size
@@ -141,42 +125,42 @@ type candidate struct {
 
 // Tend downloads pinned files, and evicts others when they exceed the cache size.
 func (c *Cache) Tend(now time.Time) {
-	c.unchanged = c.unchanged && c.catalog.DirtyCount() == 0
+	c.unchanged = c.unchanged && c.Catalog.DirtyCount() == 0
 	if !c.after.IsZero() && !now.Before(c.after) {
 		c.unchanged, c.after = false, time.Time{}
 	} else if !c.after.IsZero() {
-		c.loop.WakeIn(c.after.Sub(now))
+		c.Loop.WakeIn(c.after.Sub(now))
 	}
 	if c.unchanged && c.roomDue && c.KeeperHasAll() { // so no peer needs this history
-		c.history.LimitCached(c.room)
+		c.History.LimitCached(c.room)
 		c.roomDue = false
 	}
-	if !c.lazy || c.size == 0 && c.pins.Len() == 0 || c.unchanged || c.proving || !c.host.Scanned() {
+	if !c.Lazy || c.Size == 0 && c.Pins.Len() == 0 || c.unchanged || c.proving || !c.Host.Scanned() {
 		return
 	}
 	keepers := c.Keepers()
 	if len(keepers) == 0 {
-		c.parts.Limit(cmp.Or(c.size, math.MaxInt64))
+		c.Parts.Limit(cmp.Or(c.Size, math.MaxInt64))
 		return // until one connects
 	}
 	if wait := max(countRest, countShare*c.took) - now.Sub(c.counted); wait > 0 {
-		c.loop.WakeIn(wait)
+		c.Loop.WakeIn(wait)
 		return
 	}
 	c.unchanged, c.counted = true, now
-	c.pins.Follow(c.tree, now)
-	for _, pin := range c.pins.List() { // a rename may have brought files there
-		c.host.FetchPinned(pin)
+	c.Pins.Follow(&c.Catalog.Tree, now)
+	for _, pin := range c.Pins.List() { // a rename may have brought files there
+		c.Host.FetchPinned(pin)
 	}
 	list, here := c.evictable()
-	if c.took = time.Since(now); c.size == 0 {
+	if c.took = time.Since(now); c.Size == 0 {
 		return
 	}
-	most := min(c.size, here+c.history.Spare())
-	here += c.host.Downloading()
-	here += c.parts.Limit(max(most-here, most/4, 0))
+	most := min(c.Size, here+c.History.Spare())
+	here += c.Host.Downloading()
+	here += c.Parts.Limit(max(most-here, most/4, 0))
 	c.room, c.roomDue = most-here, true
-	c.loop.WakeIn(0)
+	c.Loop.WakeIn(0)
 	if here <= most || !c.after.IsZero() {
 		return
 	}
@@ -185,7 +169,7 @@ func (c *Cache) Tend(now time.Time) {
 		return // until something changes
 	}
 	c.proving = true
-	c.loop.Go(func() { c.makeRoom(keepers, list) })
+	c.Loop.Go(func() { c.makeRoom(keepers, list) })
 }
 
 // makeRoom evicts the files that a peer proves to have. It runs on a worker, and hands the loop a few at a time.
@@ -195,12 +179,12 @@ func (c *Cache) makeRoom(keepers []*session.Peer, list []candidate) {
 	}
 	gone := 0
 	for some := range slices.Chunk(list, 32) {
-		if c.loop.Do(c.loop.Context(), func() { gone += c.evictAll(some) }) != nil {
+		if c.Loop.Do(c.Loop.Context(), func() { gone += c.evictAll(some) }) != nil {
 			return
 		}
 	}
-	c.log.Debug("evicted files from the cache", "files", gone, "of", len(list))
-	c.loop.Post(func() {
+	c.Log.Debug("evicted files from the cache", "files", gone, "of", len(list))
+	c.Loop.Post(func() {
 		c.proving, c.unchanged = false, false // there may be more
 		if gone == 0 {
 			c.after = time.Now().Add(proofRest)
@@ -212,12 +196,12 @@ func (c *Cache) makeRoom(keepers []*session.Peer, list []candidate) {
 func (c *Cache) evictable() (list []candidate, here int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for path, rec := range c.catalog.AllRecords() {
+	for path, rec := range c.Catalog.AllRecords() {
 		if rec.Kind != merkle.File || rec.Ignored {
 			continue
 		}
 		here += rec.Size
-		if e := c.tree.Get(path); c.host.MayEvict(path, e) {
+		if e := c.Catalog.Tree.Get(path); c.Host.MayEvict(path, e) {
 			file := candidate{path: path, size: rec.Size, content: e.Content, used: rec.CTime}
 			if at, ok := c.used[path]; ok {
 				file.used = max(file.used, at.UnixNano())
@@ -240,8 +224,8 @@ func oldest(list []candidate, bytes int64) []candidate {
 
 // Keepers returns the connected peers that keep everything, the nearest first.
 func (c *Cache) Keepers() (out []*session.Peer) {
-	for id, p := range c.sessions.Peers() {
-		if !c.sessions.LazyMembers()[id] && !c.sessions.IsWitness(id) {
+	for id, p := range c.Sessions.Peers() {
+		if !c.Sessions.LazyMembers()[id] && !c.Sessions.IsWitness(id) {
 			out = append(out, p)
 		}
 	}
@@ -251,7 +235,7 @@ func (c *Cache) Keepers() (out []*session.Peer) {
 
 // KeeperHasAll reports whether a peer that keeps everything has the same tree.
 func (c *Cache) KeeperHasAll() bool {
-	return slices.ContainsFunc(c.Keepers(), func(p *session.Peer) bool { return p.Root == c.tree.Root().State })
+	return slices.ContainsFunc(c.Keepers(), func(p *session.Peer) bool { return p.Root == c.Catalog.Tree.Root().State })
 }
 
 // prove asks a peer for some bytes of each file that is not proved yet, and compares them with the local ones. It runs
@@ -281,13 +265,13 @@ func (c *Cache) prove(p *session.Peer, list []candidate) {
 		return nil
 	})
 	if err != nil {
-		c.log.Debug("a peer did not confirm that it has the file", "peer", p.ID.Short(), "cause", err)
+		c.Log.Debug("a peer did not confirm that it has the file", "peer", p.ID.Short(), "cause", err)
 	}
 }
 
 // sample returns a request for a few bytes at a random offset of a local file.
 func (c *Cache) sample(file *candidate) (w syncproto.Want, err error) {
-	f, err := c.root.Open(file.path)
+	f, err := c.Root.Open(file.path)
 	if err != nil {
 		return w, err
 	}
@@ -302,8 +286,8 @@ func (c *Cache) sample(file *candidate) (w syncproto.Want, err error) {
 // evictAll evicts the proved files that have not changed since, and returns how many it evicted.
 func (c *Cache) evictAll(list []candidate) (gone int) {
 	list = slices.DeleteFunc(slices.Clone(list), func(file candidate) bool {
-		e := c.tree.Get(file.path)
-		return !file.proved || !c.host.MayEvict(file.path, e) || e.Content != file.content
+		e := c.Catalog.Tree.Get(file.path)
+		return !file.proved || !c.Host.MayEvict(file.path, e) || e.Content != file.content
 	})
 	if len(list) == 0 {
 		return 0
@@ -312,16 +296,16 @@ func (c *Cache) evictAll(list []candidate) (gone int) {
 	// there.
 	records := make([]index.Intent, len(list))
 	for i, file := range list {
-		absent := &index.Record{Entry: c.tree.Get(file.path), Before: c.catalog.Record(file.path).Before()}
-		records[i] = index.Intent{Path: file.path, Known: absent, KeepBlocks: true, Disk: c.catalog.CurrentDisk(file.path)}
+		absent := &index.Record{Entry: c.Catalog.Tree.Get(file.path), Before: c.Catalog.Record(file.path).Before()}
+		records[i] = index.Intent{Path: file.path, Known: absent, KeepBlocks: true, Disk: c.Catalog.CurrentDisk(file.path)}
 	}
-	err := cmp.Or(c.root.At("evict.intent"), c.catalog.WriteAhead(records...), c.host.Flush())
+	err := cmp.Or(c.Root.At("evict.intent"), c.Catalog.WriteAhead(records...), c.Host.Flush())
 	for _, file := range list {
-		if c.host.RecordChanged(file.path); err != nil {
+		if c.Host.RecordChanged(file.path); err != nil {
 			continue
 		}
-		if err := c.host.Evict(file.path); err != nil {
-			c.log.Debug("cannot evict a file, although the cache is full", "path", file.path, "cause", err)
+		if err := c.Host.Evict(file.path); err != nil {
+			c.Log.Debug("cannot evict a file, although the cache is full", "path", file.path, "cause", err)
 			continue
 		}
 		c.mu.Lock()

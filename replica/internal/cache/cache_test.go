@@ -56,7 +56,7 @@ func TestEviction(t *testing.T) {
 			}
 			host := &fakeHost{Fixture: f, flushErr: row.flushErr}
 			c := newCache(t, host, 250)
-			fakepeer.Add(c.sessions, "keeper", row.atPeer)
+			fakepeer.Add(c.Sessions, "keeper", row.atPeer)
 			c.Used("a")
 			f.EachTurn(c.Tend)
 			f.Until(func() bool { return c.Stalled() || len(host.evicted) > 0 })
@@ -71,8 +71,8 @@ func TestEviction(t *testing.T) {
 
 func TestLazyPeerIsNoKeeper(t *testing.T) {
 	c := newCache(t, &fakeHost{Fixture: fixture.New(t)}, 1)
-	keeper, lazy := fakepeer.Add(c.sessions, "keeper", nil), fakepeer.Add(c.sessions, "lazy", nil)
-	c.sessions.LazyMembers()[lazy.ID] = true
+	keeper, lazy := fakepeer.Add(c.Sessions, "keeper", nil), fakepeer.Add(c.Sessions, "lazy", nil)
+	c.Sessions.LazyMembers()[lazy.ID] = true
 	if got := c.Keepers(); len(got) != 1 || got[0] != keeper {
 		t.Errorf("got %d keepers, want only the peer that is not lazy", len(got))
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"resonate/control"
 	"resonate/index"
@@ -23,7 +24,7 @@ func RunAlone(ctx context.Context, q Request) (err error) {
 	q.Catalog = catalog.New(catalog.Options{Rules: q.Folder.Rules, LeftBehind: func(dir string) bool {
 		return q.Catalog.LastDisk(dir).Kind == merkle.Dir && !q.Catalog.Tree.Get(dir).Live()
 	}})
-	c := newChecker(ctx, q)
+	c := &checker{Request: q, ctx: ctx, begun: time.Now()}
 	c.left, c.held = make(map[string][]index.Intent), make(map[string]bool)
 	c.loop = func(f func()) error { f(); return context.Cause(ctx) }
 	readable, err := c.openAlone()
@@ -34,7 +35,7 @@ func RunAlone(ctx context.Context, q Request) (err error) {
 		return err
 	}
 	if !readable {
-		return c.report(control.CheckReport{Summary: &c.sum})
+		return c.Report(control.CheckReport{Summary: &c.sum})
 	}
 	if err := c.checkFolder(); err != nil {
 		return err
@@ -45,9 +46,9 @@ func RunAlone(ctx context.Context, q Request) (err error) {
 // openAlone reads the index and the log of swaps. readable reports whether there is anything to compare the folder
 // with.
 func (c *checker) openAlone() (readable bool, err error) {
-	name := filepath.Join(c.folder.State, "index.db")
+	name := filepath.Join(c.Folder.State, "index.db")
 	open := index.OpenReadOnly
-	if _, err := os.Stat(name); err == nil && c.o.Repair {
+	if _, err := os.Stat(name); err == nil && c.Options.Repair {
 		open = index.Open
 	}
 	x, err := open(name)
@@ -59,9 +60,9 @@ func (c *checker) openAlone() (readable bool, err error) {
 	case errors.Is(err, index.ErrDamaged):
 		return false, c.indexLost(name, err)
 	case errors.Is(err, fs.ErrNotExist):
-		return false, fmt.Errorf("%s has no index: start the daemon on it first: %w", c.root.Name(), err)
+		return false, fmt.Errorf("%s has no index: start the daemon on it first: %w", c.Folder.Root.Name(), err)
 	case errors.Is(err, index.ErrInUse):
-		return false, fmt.Errorf("folder %s is in use by another resonate: %w", c.root.Name(), err)
+		return false, fmt.Errorf("folder %s is in use by another resonate: %w", c.Folder.Root.Name(), err)
 	}
 	return err == nil, err
 }
@@ -69,7 +70,7 @@ func (c *checker) openAlone() (readable bool, err error) {
 // loadAlone loads the records, and reports those that cannot be read.
 func (c *checker) loadAlone() error {
 	flaws, err := c.index.Verify(func(path string, rec index.Record, _ merkle.BlockList) error {
-		if c.catalog.Load(path, rec); rec.Held {
+		if c.Catalog.Load(path, rec); rec.Held {
 			c.held[path] = true
 		}
 		return context.Cause(c.ctx)
@@ -77,7 +78,7 @@ func (c *checker) loadAlone() error {
 	if err != nil {
 		return err
 	}
-	intents, err := index.ReadIntents(filepath.Join(c.folder.State, "intents"))
+	intents, err := index.ReadIntents(filepath.Join(c.Folder.State, "intents"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -96,11 +97,11 @@ func (c *checker) loadAlone() error {
 // indexLost reports an index of which nothing can be read, and sets it aside.
 func (c *checker) indexLost(name string, cause error) error {
 	d := &control.Difference{What: "index", Expected: "a readable index", Found: cause.Error()}
-	if c.o.Repair {
+	if c.Options.Repair {
 		if c.index != nil {
 			c.index.Close()
 		}
-		if err := catalog.SetAside(name, cause, c.log); err != nil {
+		if err := catalog.SetAside(name, cause, c.Log); err != nil {
 			return err
 		}
 		d.Repair, d.Mended = "set aside: the next start rebuilds it by a scan, and merges with the peers; no files are deleted", true

@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"time"
 
-	"resonate/beneath"
 	"resonate/control"
 	"resonate/folder"
 	"resonate/index"
@@ -54,15 +53,9 @@ type Request struct {
 
 // A checker is the state of one check.
 type checker struct {
-	ctx     context.Context
-	folder  *folder.Folder
-	root    *beneath.Root
-	catalog *catalog.Catalog
-	tree    *merkle.Tree
-	index   *index.Index
-	log     *slog.Logger
-	o       control.CheckOptions
-	report  func(control.CheckReport) error
+	Request
+	ctx   context.Context
+	index *index.Index
 
 	daemon Daemon               // nil in RunAlone
 	loop   func(f func()) error // runs f where the replica's state may be used
@@ -81,17 +74,10 @@ type checker struct {
 	broken error // the error of report while a file was being read
 }
 
-func newChecker(ctx context.Context, q Request) *checker {
-	return &checker{
-		ctx: ctx, folder: q.Folder, root: q.Folder.Root, catalog: q.Catalog, tree: &q.Catalog.Tree, log: q.Log,
-		o: q.Options, report: q.Report, begun: time.Now(),
-	}
-}
-
 // Run checks the index x and the folder of a running replica, whose loop is l.
 func Run(ctx context.Context, q Request, x *index.Index, l *loop.Loop, d Daemon) error {
-	c := newChecker(ctx, q)
-	c.index, c.daemon, c.loop = x, d, func(f func()) error { return l.Do(ctx, f) }
+	c := &checker{Request: q, ctx: ctx, index: x, daemon: d, begun: time.Now()}
+	c.loop = func(f func()) error { return l.Do(ctx, f) }
 	if err := c.until(d.Scanned); err != nil {
 		return err
 	}
@@ -127,7 +113,7 @@ func (c *checker) until(cond func() bool) error {
 // found reports a difference, and repairs it if asked to.
 func (c *checker) found(it Item, f *finding) error {
 	d := &control.Difference{Path: it.Path, What: f.what, Expected: f.expected, Found: f.found}
-	if c.o.Repair {
+	if c.Options.Repair {
 		if err := c.repair(it, d); err != nil {
 			return err
 		}
@@ -140,7 +126,7 @@ func (c *checker) reportDifference(d *control.Difference) error {
 	if d.Mended {
 		c.sum.Mended++
 	}
-	return c.report(control.CheckReport{Difference: d})
+	return c.Report(control.CheckReport{Difference: d})
 }
 
 // progressInterval is how often a check reports its progress.
@@ -153,12 +139,12 @@ func (c *checker) progress() error {
 	}
 	c.reported = now
 	p := &control.Progress{What: "check", Files: c.sum.Files, FilesTotal: max(c.total.Files, c.sum.Files), SecondsLeft: -1}
-	if c.o.Read {
+	if c.Options.Read {
 		p.Bytes, p.BytesTotal = c.sum.BytesRead, max(c.total.Bytes, c.sum.BytesRead)
 		if took := now.Sub(c.begun).Seconds(); took > 0.5 && p.Bytes > 0 {
 			p.BytesPerSecond = float64(p.Bytes) / took
 			p.SecondsLeft = float64(p.BytesTotal-p.Bytes) / p.BytesPerSecond
 		}
 	}
-	return c.report(control.CheckReport{Progress: p})
+	return c.Report(control.CheckReport{Progress: p})
 }

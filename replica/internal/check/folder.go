@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -16,13 +17,13 @@ const checkPage = 512
 
 // checkFolder compares the whole folder with what is known, and ends with the summary.
 func (c *checker) checkFolder() error {
-	if err := c.loop(func() { c.total = c.tree.Root() }); err != nil {
+	if err := c.loop(func() { c.total = c.Catalog.Tree.Root() }); err != nil {
 		return err
 	}
 	if err := c.dir(""); err != nil {
 		return err
 	}
-	return c.report(control.CheckReport{Summary: &c.sum})
+	return c.Report(control.CheckReport{Summary: &c.sum})
 }
 
 // dir compares a directory with the tree, name by name, and then its subdirectories.
@@ -42,7 +43,7 @@ func (c *checker) dir(dir string) error {
 		if more {
 			n, _ = slices.BinarySearch(names, last+"\x00")
 		}
-		page := slices.Compact(sorted(append(known, names[:n]...)))
+		page := slices.Compact(slices.Sorted(slices.Values(append(known, names[:n]...))))
 		names, after = names[n:], last
 		below, err := c.page(dir, page)
 		if err != nil {
@@ -58,18 +59,9 @@ func (c *checker) dir(dir string) error {
 	return nil
 }
 
-func sorted(names []string) []string {
-	slices.Sort(names)
-	return names
-}
-
 // list returns the sorted names in a directory, or none if it does not exist.
 func (c *checker) list(dir string) ([]string, error) {
-	at := dir
-	if at == "" {
-		at = "."
-	}
-	entries, err := c.root.ReadDir(at)
+	entries, err := c.Folder.Root.ReadDir(cmp.Or(dir, "."))
 	if folder.Absent(err) && dir != "" {
 		return nil, nil
 	}
@@ -79,7 +71,8 @@ func (c *checker) list(dir string) ([]string, error) {
 			names = append(names, e.Name)
 		}
 	}
-	return sorted(names), err
+	slices.Sort(names)
+	return names, err
 }
 
 // knownIn returns a page of the names that are known in a directory: those after a name, up to last.
@@ -88,7 +81,7 @@ func (c *checker) knownIn(dir, after string) (known []string, last string, more 
 	if after != "" {
 		l.After = merkle.Join(dir, after)
 	}
-	for path := range c.tree.List(l) {
+	for path := range c.Catalog.Tree.List(l) {
 		if len(known) == checkPage {
 			return known, last, true
 		}
@@ -105,18 +98,15 @@ func (c *checker) page(dir string, names []string) (dirs []string, err error) {
 		items := make([]Item, 0, len(part))
 		if err := c.loop(func() {
 			for _, name := range part {
-				items = append(items, Recorded(c.catalog, merkle.Join(dir, name)))
+				items = append(items, Recorded(c.Catalog, merkle.Join(dir, name)))
 			}
 		}); err != nil {
 			return nil, err
 		}
 		for i := range items {
 			it := &items[i]
-			it.stat(c.root)
-			if !it.Ignored && c.folder.Rules.Ignored(it.Path, it.Info.Kind == beneath.Dir) {
-				it.Ignored = true
-			}
-			if it.Ignored {
+			it.stat(c.Folder.Root)
+			if it.Ignored || c.Folder.Rules.Ignored(it.Path, it.Info.Kind == beneath.Dir) {
 				continue
 			}
 			c.count(it)
@@ -198,10 +188,10 @@ func (c *checker) catchUp() error {
 // a writer first, so that what it sees afterwards is finished.
 func (c *checker) lookAgain(path string) (it Item, settled bool, err error) {
 	err = c.loop(func() {
-		busy, failed := c.root.BusyWriting(path)
-		it = Recorded(c.catalog, path)
-		it.stat(c.root)
-		it.Ignored = it.Ignored || c.catalog.Ignores(path, it.Info.Kind == beneath.Dir)
+		busy, failed := c.Folder.Root.BusyWriting(path)
+		it = Recorded(c.Catalog, path)
+		it.stat(c.Folder.Root)
+		it.Ignored = it.Ignored || c.Catalog.Ignores(path, it.Info.Kind == beneath.Dir)
 		settled = (!busy || failed != nil) && (c.daemon == nil || c.daemon.Settled(path))
 	})
 	return it, settled, err
@@ -209,7 +199,7 @@ func (c *checker) lookAgain(path string) (it Item, settled bool, err error) {
 
 // file checks the block list of a file that is as recorded and, if asked to, its content.
 func (c *checker) file(it Item) error {
-	if err := c.checkList(it); err != nil || !c.o.Read {
+	if err := c.checkList(it); err != nil || !c.Options.Read {
 		return err
 	}
 	for range maxRounds {
@@ -261,14 +251,14 @@ func (c *checker) contentDiffers(it *Item) (bool, error) {
 
 // read reads a file into blocks.
 func (c *checker) read(path string) (info beneath.Info, list merkle.BlockList, err error) {
-	f, err := c.root.OpenFile(path)
+	f, err := c.Folder.Root.OpenFile(path)
 	if err != nil {
 		return info, nil, err
 	}
 	defer f.Close()
-	list, c.buf, err = merkle.SplitFile(c.folder.Reader(c.ctx, f, false).Counting(c.countRead), c.buf)
+	list, c.buf, err = merkle.SplitFile(c.Folder.Reader(c.ctx, f, false).Counting(c.countRead), c.buf)
 	if err == nil {
-		info, err = c.folder.Fstat(f)
+		info, err = c.Folder.Fstat(f)
 	}
 	return info, list, err
 }

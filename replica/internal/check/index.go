@@ -54,8 +54,8 @@ func (c *checker) checkIndex() error {
 // rootAtRest returns the state root, or zero if a part of the state is not written to the index yet.
 func (c *checker) rootAtRest() (root merkle.Hash, err error) {
 	err = c.loop(func() {
-		if c.catalog.DirtyCount() == 0 && !c.catalog.Committing() {
-			root = c.tree.Root().State
+		if c.Catalog.DirtyCount() == 0 && !c.Catalog.Committing() {
+			root = c.Catalog.Tree.Root().State
 		}
 	})
 	return root, err
@@ -67,7 +67,7 @@ func (c *checker) flaws(flaws []index.Flaw) error {
 		return nil
 	}
 	done, mended := "", false
-	if c.o.Repair {
+	if c.Options.Repair {
 		if _, err := c.index.Mend(); err != nil {
 			return err
 		}
@@ -93,10 +93,10 @@ func (c *checker) flaws(flaws []index.Flaw) error {
 
 // rewriteAll marks every known path to be written to the index again.
 func (c *checker) rewriteAll() {
-	for path := range c.catalog.AllRecords() {
+	for path := range c.Catalog.AllRecords() {
 		c.daemon.RecordChanged(path)
 	}
-	for path := range c.tree.All("") {
+	for path := range c.Catalog.Tree.All("") {
 		c.daemon.RecordChanged(path)
 	}
 }
@@ -106,15 +106,15 @@ func (c *checker) knownNotIndexed(x *merkle.Tree) error {
 	for part, more := (merkle.Listing{Deleted: true}), true; more; {
 		var differ []string
 		var err error
-		more, err = c.catalog.ListPage(c.ctx, &part, checkPage, func(path string, e *merkle.Entry) {
+		more, err = c.Catalog.ListPage(c.ctx, &part, checkPage, func(path string, e *merkle.Entry) {
 			if e != nil && !merkle.SameEntry(e, x.Get(path)) {
 				differ = append(differ, path)
 			}
 		})
-		if err != nil {
-			return err
+		if err == nil {
+			err = c.indexDiffers(differ)
 		}
-		if err := c.indexDiffers(differ); err != nil {
+		if err != nil {
 			return err
 		}
 	}
@@ -137,7 +137,7 @@ func (c *checker) indexedNotKnown(x *merkle.Tree) error {
 		}
 		if err := c.loop(func() {
 			for _, path := range page {
-				if c.tree.Get(path) == nil {
+				if c.Catalog.Tree.Get(path) == nil {
 					differ = append(differ, path)
 				}
 			}
@@ -156,22 +156,19 @@ func (c *checker) indexedNotKnown(x *merkle.Tree) error {
 func (c *checker) indexDiffers(paths []string) error {
 	for _, path := range paths {
 		var known *merkle.Entry
-		rec, _, ok, err := c.written(path, func() { known = c.tree.Get(path) })
+		rec, _, ok, err := c.written(path, func() { known = c.Catalog.Tree.Get(path) })
 		if err != nil {
 			return err
-		}
-		if !ok {
-			continue
 		}
 		var stored *merkle.Entry
 		if rec != nil {
 			stored = rec.Entry
 		}
-		if merkle.SameEntry(known, stored) {
+		if !ok || merkle.SameEntry(known, stored) {
 			continue
 		}
 		d := &control.Difference{Path: path, What: "index", Expected: describeVersion(known), Found: describeVersion(stored)}
-		if c.o.Repair {
+		if c.Options.Repair {
 			if err := c.loop(func() { c.daemon.RecordChanged(path) }); err != nil {
 				return err
 			}
@@ -196,11 +193,11 @@ func describeVersion(e *merkle.Entry) string {
 // absent.
 func (c *checker) written(path string, also func()) (rec *index.Record, list merkle.BlockList, ok bool, err error) {
 	err = c.until(func() bool {
-		unsaved, _ := c.catalog.UnsavedBundle(path)
-		if ok = !c.catalog.IsDirty(path) && unsaved == nil; !ok {
+		unsaved, _ := c.Catalog.UnsavedBundle(path)
+		if ok = !c.Catalog.IsDirty(path) && unsaved == nil; !ok {
 			return true
 		}
-		if c.catalog.Committing() {
+		if c.Catalog.Committing() {
 			return false
 		}
 		rec, list, _ = c.index.Read(path)
@@ -220,7 +217,7 @@ func (c *checker) checkList(it Item) error {
 		return nil
 	}
 	same := true
-	_, list, ok, err := c.written(it.Path, func() { same = merkle.SameEntry(c.tree.Get(it.Path), it.Entry) })
+	_, list, ok, err := c.written(it.Path, func() { same = merkle.SameEntry(c.Catalog.Tree.Get(it.Path), it.Entry) })
 	if err != nil || !ok || !same || sound(list) {
 		return err
 	}

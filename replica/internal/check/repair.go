@@ -9,18 +9,16 @@ import (
 
 // repair repairs a difference, or starts its repair, and says so in d.
 func (c *checker) repair(it Item, d *control.Difference) error {
-	if d.What == "blocks" {
+	switch {
+	case d.What == "blocks":
 		return c.repairList(it, d)
-	}
-	if d.What == "unreadable" {
+	case d.What == "unreadable":
 		d.Repair = MakeReadable
 		return nil
-	}
-	if c.daemon == nil {
+	case c.daemon == nil:
 		c.repairAlone(it, d)
 		return nil
-	}
-	if d.What == "content" && it.Content == nil { // found earlier
+	case d.What == "content" && it.Content == nil: // found earlier
 		var err error
 		if _, it.Content, err = c.read(it.Path); err != nil {
 			d.Repair = MakeReadable
@@ -47,15 +45,15 @@ func (c *checker) repairList(it Item, d *control.Difference) error {
 		return c.broken
 	}
 	return c.loop(func() {
-		rec := c.catalog.Record(it.Path)
-		if !merkle.SameEntry(c.tree.Get(it.Path), it.Entry) || rec == nil || rec.Disk() != it.Disk {
+		rec := c.Catalog.Record(it.Path)
+		if !merkle.SameEntry(c.Catalog.Tree.Get(it.Path), it.Entry) || rec == nil || rec.Disk() != it.Disk {
 			return
 		}
 		rec.SetBlocks(list)
 		if c.daemon != nil {
 			c.daemon.RecordChanged(it.Path)
 		} else {
-			c.fixes = append(c.fixes, c.catalog.Stored(it.Path, c.held[it.Path]))
+			c.fixes = append(c.fixes, c.Catalog.Stored(it.Path, c.held[it.Path]))
 		}
 		d.Repair, d.Mended = "rebuilt from the file", true
 	})
@@ -63,7 +61,7 @@ func (c *checker) repairList(it Item, d *control.Difference) error {
 
 // repairAlone notes in the index what the daemon is to repair when it starts and scans the folder.
 func (c *checker) repairAlone(it Item, d *control.Difference) {
-	rec := c.catalog.Record(it.Path)
+	rec := c.Catalog.Record(it.Path)
 	switch d.What {
 	case "content":
 		rec.Distrust()
@@ -81,6 +79,6 @@ func (c *checker) repairAlone(it Item, d *control.Difference) {
 		d.Repair, d.Mended = "sent as a change when the daemon starts", true
 		return
 	}
-	c.fixes = append(c.fixes, c.catalog.Stored(it.Path, c.held[it.Path]))
+	c.fixes = append(c.fixes, c.Catalog.Stored(it.Path, c.held[it.Path]))
 	d.Mended = true
 }

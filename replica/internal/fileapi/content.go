@@ -45,8 +45,8 @@ func (s *Server) Receive(ctx context.Context, content io.Reader) (*Content, erro
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	c := &Content{s: s, Temp: s.folder.TempName() + TempSuffix + folder.Partial}
-	f, err := s.folder.Root.Create("put.create", c.Temp, 0o600)
+	c := &Content{s: s, Temp: s.Folder.TempName() + TempSuffix + folder.Partial}
+	f, err := s.Folder.Root.Create("put.create", c.Temp, 0o600)
 	if err != nil {
 		return nil, DiskError(err)
 	}
@@ -77,27 +77,21 @@ func (c *Content) open() (*os.File, error) {
 	if c.Temp == "" {
 		return nil, errors.New("the file was changed locally right after it was written: upload it again")
 	}
-	_ = c.s.folder.Root.Chmod("put.open", c.Temp, 0o600) // an earlier attempt may have set a mode that forbids opening
-	return c.s.folder.Root.Reopen("put.open", c.Temp)
+	_ = c.s.Folder.Root.Chmod("put.open", c.Temp, 0o600) // an earlier attempt may have set a mode that forbids opening
+	return c.s.Folder.Root.Reopen("put.open", c.Temp)
 }
 
 // Discard removes the temporary file. If the file is in place instead, Discard logs that: from then on the script may
 // get its answer, and the file survives a kill.
 func (c *Content) Discard() {
-	gone := func() {
-		if c.Temp == "" {
-			if c.s.folder.Marker.Folder.Shared {
-				_ = c.s.catalog.WriteAhead()
-			}
-			return
+	_ = c.s.Loop.Do(context.Background(), func() { // else it is removed at the next start
+		switch {
+		case c.Temp == "" && c.s.Folder.Marker.Folder.Shared:
+			_ = c.s.Catalog.WriteAhead()
+		case c.Temp != "" && !c.s.Temps.IsPending(c.Temp): // else it now holds the displaced file
+			c.s.Temps.RemoveOrRetry("put.remove", c.Temp)
 		}
-		if !c.s.temps.IsPending(c.Temp) { // else it now holds the displaced file
-			c.s.temps.RemoveOrRetry("put.remove", c.Temp)
-		}
-	}
-	if c.s.loop.Do(context.Background(), gone) != nil {
-		return // it is removed at the next start
-	}
+	})
 }
 
 // DiskError marks an error of the file system, so that scripts can recognise a full disk.
@@ -111,7 +105,7 @@ func DiskError(err error) error {
 // prepare gives the temporary file the attributes that it needs to replace mine, and syncs it to disk.
 func (c *Content) prepare(mine *merkle.Entry) (err error) {
 	c.Attrs = merkle.Attributes{
-		Kind: merkle.File, Mode: newMode, Size: c.Blocks.Size(), MTime: time.Now().UnixNano(), Content: c.Blocks.Root(), Owner: c.s.folder.OwnOwner(),
+		Kind: merkle.File, Mode: newMode, Size: c.Blocks.Size(), MTime: time.Now().UnixNano(), Content: c.Blocks.Root(), Owner: c.s.Folder.OwnOwner(),
 	}
 	if mine.Live() && mine.Kind == merkle.File {
 		c.Attrs.Mode, c.Attrs.Owner = mine.Mode&keptMode, mine.Owner
@@ -125,7 +119,7 @@ func (c *Content) prepare(mine *merkle.Entry) (err error) {
 	if err != nil {
 		return DiskError(err)
 	}
-	if c.Disk, err = c.s.folder.SetMetadata(f, &merkle.Entry{Attributes: c.Attrs}); err == nil {
+	if c.Disk, err = c.s.Folder.SetMetadata(f, &merkle.Entry{Attributes: c.Attrs}); err == nil {
 		err = f.Sync()
 	}
 	return DiskError(errors.Join(err, f.Close()))

@@ -16,7 +16,6 @@
 package fileapi
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,6 +73,7 @@ type Config struct {
 	Temps    *temps.Manager
 	Sessions *session.Manager
 	Delivery *delivery.Tracker
+	Locks    *desk.Desk // only puts need it. It may be set until the loop runs
 	Host     Host
 	Writer   Writer
 	Log      *slog.Logger
@@ -81,33 +81,16 @@ type Config struct {
 
 // A Server handles the requests of scripts for one replica. Any goroutine but the loop may call its methods.
 type Server struct {
-	folder   *folder.Folder
-	catalog  *catalog.Catalog
-	tree     *merkle.Tree
-	loop     *loop.Loop
-	temps    *temps.Manager
-	sessions *session.Manager
-	delivery *delivery.Tracker
-	locks    *desk.Desk
-	host     Host
-	writer   Writer
-	log      *slog.Logger
+	Config
 
 	receiving chan struct{} // a token for each content in transit
 	questions chan struct{} // a token for each request that is asking the peers
 }
 
-// New returns a Server. Puts need UseDesk too.
+// New returns a Server.
 func New(c Config) *Server {
-	return &Server{
-		folder: c.Folder, catalog: c.Catalog, tree: &c.Catalog.Tree, loop: c.Loop, temps: c.Temps, sessions: c.Sessions,
-		delivery: c.Delivery, host: c.Host, writer: c.Writer, log: c.Log,
-		receiving: make(chan struct{}, maxReceiving), questions: make(chan struct{}, maxAsking),
-	}
+	return &Server{Config: c, receiving: make(chan struct{}, maxReceiving), questions: make(chan struct{}, maxAsking)}
 }
-
-// UseDesk sets the lock service. Call it before the loop runs.
-func (s *Server) UseDesk(d *desk.Desk) { s.locks = d }
 
 // A LaterError says why a request has to wait. The Server then tries again.
 type LaterError struct{ Why string }
@@ -140,14 +123,10 @@ func CheckPath(path string) error {
 	if folder.IsOurs(path) {
 		return fmt.Errorf("%s is reserved for resonate: %w", path, control.ErrBadArgument)
 	}
-	return cmp.Or(catalog.CheckPath(path), noFolder(path))
-}
-
-func noFolder(path string) error {
 	if path == "" {
 		return fmt.Errorf("want a path inside the folder: %w", control.ErrBadArgument)
 	}
-	return nil
+	return catalog.CheckPath(path)
 }
 
 // askPeers asks every peer to announce all that it has. It returns the peers that have answered.
@@ -159,14 +138,12 @@ func (s *Server) askPeers(ctx context.Context) ([]merkle.NodeID, error) {
 		return nil, context.Cause(ctx)
 	}
 	var b *barriers.Barrier
-	if err := s.loop.Do(ctx, func() { b = s.host.AskPeers() }); err != nil {
+	if err := s.Loop.Do(ctx, func() { b = s.Host.AskPeers() }); err != nil {
 		return nil, err
 	}
 	var heard []merkle.NodeID
-	err := s.loop.Await(ctx, func() bool {
-		if b != nil {
-			heard = b.Answered()
-		}
+	err := s.Loop.Await(ctx, func() bool {
+		heard = b.Answered()
 		return b.Passed()
 	})
 	return heard, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/sleep"
 	"resonate/merkle"
 	"resonate/replica/internal/loop"
 	"resonate/transfer"
@@ -44,10 +45,10 @@ func (s *Server) tryOpen(ctx context.Context, path string) (*control.OpenFile, e
 	var e *merkle.Entry
 	var f *os.File
 	var version control.FileVersion
-	err := s.loop.Try(ctx, func() (err error) {
+	err := s.Loop.Try(ctx, func() (err error) {
 		if e, err = s.syncedFile(path); err == nil {
-			version = *s.host.Describe(e)
-			f, err = s.host.Open(path, e)
+			version = *s.Host.Describe(e)
+			f, err = s.Host.Open(path, e)
 		}
 		return err
 	})
@@ -62,15 +63,15 @@ func (s *Server) tryOpen(ctx context.Context, path string) (*control.OpenFile, e
 
 // syncedFile returns the file that is synced at path.
 func (s *Server) syncedFile(path string) (*merkle.Entry, error) {
-	if err := s.host.Readable(path); err != nil {
+	if err := s.Host.Readable(path); err != nil {
 		return nil, err
 	}
-	e := s.tree.Get(path)
+	e := s.Catalog.Tree.Get(path)
 	switch {
-	case e.IsDir() || s.tree.HasLive(path):
+	case e.IsDir() || s.Catalog.Tree.HasLive(path):
 		return nil, fmt.Errorf("%s is a directory: %w", path, control.ErrNotAFile)
-	case !e.Live() && s.host.IgnoreRule(path) != "":
-		return nil, fmt.Errorf("%s: it is not synced, and is ignored here by the rule %s: %w", path, s.host.IgnoreRule(path), control.ErrNoFile)
+	case !e.Live() && s.Host.IgnoreRule(path) != "":
+		return nil, fmt.Errorf("%s: it is not synced, and is ignored here by the rule %s: %w", path, s.Host.IgnoreRule(path), control.ErrNoFile)
 	case !e.Live():
 		return nil, fmt.Errorf("%s: %w", path, control.ErrNoFile)
 	case e.Kind != merkle.File:
@@ -93,13 +94,13 @@ func (s *Server) fetchUnnamed(ctx context.Context, path string, e *merkle.Entry)
 	var f *os.File
 	var failed error
 	ended, abandoned := make(chan struct{}), false // the loop owns abandoned
-	err := s.loop.Try(ctx, func() error {
-		return s.host.Fetch(path, e, func(temp string, err error) {
+	err := s.Loop.Try(ctx, func() error {
+		return s.Host.Fetch(path, e, func(temp string, err error) {
 			if failed = err; err == nil && !abandoned {
-				f, failed = s.folder.Root.OpenFile(temp)
+				f, failed = s.Folder.Root.OpenFile(temp)
 			}
 			if err == nil {
-				s.temps.RemoveOrRetry("get.remove", temp)
+				s.Temps.RemoveOrRetry("get.remove", temp)
 			}
 			close(ended)
 		})
@@ -115,15 +116,12 @@ func (s *Server) fetchUnnamed(ctx context.Context, path string, e *merkle.Entry)
 		if failed == nil {
 			return f, nil
 		}
-		select {
-		case <-time.After(unnamedAgain):
-		case <-ctx.Done():
-		}
+		_ = sleep.For(ctx, unnamedAgain) // the caller notices the end of ctx
 		return nil, LaterError{"it is not on this disk, and a peer did not send it: " + failed.Error()}
 	case <-ctx.Done():
-	case <-s.loop.Ended():
+	case <-s.Loop.Ended():
 	}
-	_ = s.loop.Do(context.WithoutCancel(ctx), func() { abandoned = true }) // when the loop has ended, nothing more comes
+	_ = s.Loop.Do(context.WithoutCancel(ctx), func() { abandoned = true }) // when the loop has ended, nothing more comes
 	select {
 	case <-ended:
 		if f != nil { // it has just arrived

@@ -23,12 +23,12 @@ func (s *Server) note(changes ...*Change) (answered func()) {
 			text = fmt.Appendf(text, noteFormat, c.File.Blocks.Root(), c.Path)
 		}
 	}
-	name := filepath.Join(s.folder.State, notesDir, rand.Text())
+	name := filepath.Join(s.Folder.State, notesDir, rand.Text())
 	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, text, 0o600)); err != nil {
-		s.log.Debug("cannot log an upload: after a crash it may reappear as a conflict copy", "cause", err)
+		s.Log.Debug("cannot log an upload: after a crash it may reappear as a conflict copy", "cause", err)
 	}
 	return func() {
-		if s.loop.Context().Err() == nil { // else the end of this node has cut the request short
+		if s.Loop.Context().Err() == nil { // else the end of this node has cut the request short
 			_ = os.Remove(name)
 		}
 	}
@@ -37,7 +37,7 @@ func (s *Server) note(changes ...*Change) (answered func()) {
 // Unanswered calls found for each content that an earlier run was putting when it ended. content is a hash. It returns
 // the files that record them, which the caller removes when it has dealt with them.
 func (s *Server) Unanswered(found func(path, content string)) (files []string) {
-	dir := filepath.Join(s.folder.State, notesDir)
+	dir := filepath.Join(s.Folder.State, notesDir)
 	notes, _ := os.ReadDir(dir) // without its note, a put is reconciled like any change
 	for _, n := range notes {
 		name := filepath.Join(dir, n.Name())
@@ -55,6 +55,6 @@ func (s *Server) Unanswered(found func(path, content string)) (files []string) {
 // EverUsed reports whether a script has ever put a file through this node. A put is confirmed when most voters have it,
 // and the next conditional put relies on that. So a node must not become the only voter while it may lack one.
 func (s *Server) EverUsed() bool {
-	_, err := os.Stat(filepath.Join(s.folder.State, notesDir))
+	_, err := os.Stat(filepath.Join(s.Folder.State, notesDir))
 	return !os.IsNotExist(err)
 }

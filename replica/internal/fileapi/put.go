@@ -62,7 +62,7 @@ func (s *Server) Put(ctx context.Context, changes []*Change, together bool) ([]c
 // recipients are the peers that they are announced to.
 func (s *Server) putWhenFree(ctx context.Context, changes []*Change, together bool) (versions []control.FileVersion, recipients delivery.Recipients, err error) {
 	err = retry(ctx, func() error {
-		err := s.loop.Try(ctx, func() error { return s.mayPutAll(changes, together) })
+		err := s.Loop.Try(ctx, func() error { return s.mayPutAll(changes, together) })
 		for _, c := range changes {
 			if err == nil && c.File != nil {
 				err = c.File.prepare(c.Old)
@@ -71,11 +71,11 @@ func (s *Server) putWhenFree(ctx context.Context, changes []*Change, together bo
 		if err != nil {
 			return err
 		}
-		return s.loop.Try(ctx, func() error {
+		return s.Loop.Try(ctx, func() error {
 			if err := s.putNow(changes, together); err != nil {
 				return err
 			}
-			versions, recipients = s.versions(changes), s.delivery.Recipients()
+			versions, recipients = s.versions(changes), s.Delivery.Recipients()
 			return nil
 		})
 	})
@@ -102,32 +102,32 @@ func (s *Server) mayPutAll(changes []*Change, together bool) (later error) {
 
 // mayPut returns the entry that q replaces, or why q cannot be put now, or at all.
 func (s *Server) mayPut(q control.FilePut, together bool) (*merkle.Entry, error) {
-	if err := s.writer.Writable(q.Path, together); err != nil {
+	if err := s.Writer.Writable(q.Path, together); err != nil {
 		return nil, err
 	}
 	// What a voter has announced is forgotten when its session ends, and the newest version may have been among that.
 	var compared []merkle.NodeID
-	for id, p := range s.sessions.Peers() {
+	for id, p := range s.Sessions.Peers() {
 		if p.Compared {
 			compared = append(compared, id)
 		}
 	}
-	if err := s.delivery.NeedMajority(compared); err != nil {
+	if err := s.Delivery.NeedMajority(compared); err != nil {
 		return nil, err
 	}
 	for dir, _ := merkle.SplitPath(q.Path); dir != ""; dir, _ = merkle.SplitPath(dir) {
-		if e := s.tree.Get(dir); e.Live() && !e.IsDir() {
+		if e := s.Catalog.Tree.Get(dir); e.Live() && !e.IsDir() {
 			return nil, fmt.Errorf("%s is a %s, not a directory: %w", dir, e.Kind, control.ErrNotAFile)
 		}
 	}
-	mine := s.tree.Get(q.Path)
-	if mine.IsDir() || s.tree.HasLive(q.Path) {
+	mine := s.Catalog.Tree.Get(q.Path)
+	if mine.IsDir() || s.Catalog.Tree.HasLive(q.Path) {
 		return nil, fmt.Errorf("%s is a directory: %w", q.Path, control.ErrNotAFile)
 	}
-	if !s.writer.Storable(q.Path) {
+	if !s.Writer.Storable(q.Path) {
 		return nil, fmt.Errorf("this file system does not allow the name %s: %w", q.Path, control.ErrNotSynced)
 	}
-	if now := s.host.Describe(mine); !q.Wants(now) {
+	if now := s.Host.Describe(mine); !q.Wants(now) {
 		return nil, &control.ChangedError{Path: q.Path, Current: now}
 	}
 	return mine, nil
@@ -135,7 +135,7 @@ func (s *Server) mayPut(q control.FilePut, together bool) (*merkle.Entry, error)
 
 // putNow checks the changes again and makes them. It does both in one turn of the loop, so nothing comes in between.
 func (s *Server) putNow(changes []*Change, together bool) error {
-	by, err := s.writer.Author()
+	by, err := s.Writer.Author()
 	if err != nil {
 		return DiskError(err)
 	}
@@ -148,7 +148,7 @@ func (s *Server) putNow(changes []*Change, together bool) error {
 			work = append(work, c)
 		}
 	}
-	return s.writer.Apply(work, by, together)
+	return s.Writer.Apply(work, by, together)
 }
 
 // plan computes the new entry of a change. That is nil if nothing changes.
@@ -171,13 +171,13 @@ func (s *Server) plan(c *Change, by reconcile.Author, together bool) error {
 }
 
 func (s *Server) hasLock(c *Change) bool {
-	return s.locks.Check(locking.Scope{Kind: locking.OnePath, Path: c.Path}, c.Token)
+	return s.Locks.Check(locking.Scope{Kind: locking.OnePath, Path: c.Path}, c.Token)
 }
 
 // versions returns the synced versions of the changes' paths.
 func (s *Server) versions(changes []*Change) (versions []control.FileVersion) {
 	for _, c := range changes {
-		v := s.host.Describe(s.tree.Get(c.Path))
+		v := s.Host.Describe(s.Catalog.Tree.Get(c.Path))
 		if v == nil { // a deletion of a path that never existed
 			v = &control.FileVersion{Kind: merkle.Tombstone.String()}
 		}
@@ -194,7 +194,7 @@ func (s *Server) askMajority(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err = s.delivery.NeedMajority(heard); err == nil || time.Now().After(end) {
+		if err = s.Delivery.NeedMajority(heard); err == nil || time.Now().After(end) {
 			return err
 		}
 		if sleep.For(ctx, askAgain) != nil {
@@ -207,11 +207,11 @@ func (s *Server) askMajority(ctx context.Context) error {
 // is lost first. recipients holds the peers to which those versions were announced.
 func (s *Server) awaitMajority(ctx context.Context, recipients delivery.Recipients, changes ...*Change) error {
 	lost := false
-	err := s.loop.Await(ctx, func() bool {
+	err := s.Loop.Await(ctx, func() bool {
 		all := true
 		for _, c := range changes {
 			lost = lost || !s.hasLock(c)
-			all = all && s.delivery.MajorityHas(c.Path, recipients)
+			all = all && s.Delivery.MajorityHas(c.Path, recipients)
 		}
 		return lost || all
 	})
@@ -232,11 +232,10 @@ func (s *Server) tooLate(ctx context.Context, changes []*Change, err error) erro
 	c := changes[slices.IndexFunc(changes, func(c *Change) bool { return c.Path == changed.Path })]
 	path := c.Path
 	var recipients delivery.Recipients // nil: a majority has it
-	reachErr := s.loop.Do(ctx, func() {
-		if s.tree.Get(path) == nil || s.delivery.MajorityHas(path, nil) {
-			return
+	reachErr := s.Loop.Do(ctx, func() {
+		if s.Catalog.Tree.Get(path) != nil && !s.Delivery.MajorityHas(path, nil) {
+			recipients = s.Delivery.AnnounceToVoters(path)
 		}
-		recipients = s.delivery.AnnounceToVoters(path)
 	})
 	if reachErr == nil && recipients != nil {
 		reachErr = s.awaitMajority(ctx, recipients, c)
