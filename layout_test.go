@@ -125,8 +125,8 @@ var imports = map[string][]string{
 		"transfer", "replica/internal/evidence", "replica/internal/marks", "replica/internal/metadata",
 	},
 	"replica/internal/conflicts": {
-		"beneath", "control", "folder", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/loop",
-		"textmerge",
+		"bases", "beneath", "control", "folder", "merkle", "reconcile", "replica/internal/catalog",
+		"replica/internal/loop", "replica/internal/mergebase", "replica/internal/temps", "textmerge",
 	},
 	"replica/internal/contents": {"merkle", "replica/internal/catalog"},
 	"replica/internal/crash":    {"beneath", "control", "folder", "index", "merkle", "reconcile"},
@@ -152,7 +152,7 @@ var imports = map[string][]string{
 	"replica/internal/hardlinks": {"merkle", "replica/internal/catalog"},
 	"replica/internal/history": {
 		"audit", "beneath", "chores", "control", "durable", "folder", "index", "merkle", "replica/internal/catalog",
-		"replica/internal/temps", "wire",
+		"replica/internal/pathlist", "replica/internal/temps", "wire",
 	},
 	"replica/internal/inquiry": {"merkle", "reconcile", "syncproto"},
 	"replica/internal/journal": {
@@ -204,7 +204,9 @@ var imports = map[string][]string{
 		"control", "folder", "index", "merkle", "replica/internal/catalog", "replica/internal/loop",
 	},
 	"replica/internal/progress": {"beneath", "control", "merkle", "syncproto", "transfer"},
-	"replica/internal/rollback": {"beneath", "folder", "locking", "merkle", "replica/internal/loop", "internal/sleep"},
+	"replica/internal/rollback": {
+		"beneath", "folder", "internal/sleep", "locking", "merkle", "replica/internal/loop", "replica/internal/temps",
+	},
 	"replica/internal/shelf": {
 		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/temps",
 	},

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"time"
 
 	"resonate/audit"
 	"resonate/control"
@@ -53,11 +54,8 @@ func (r *Replica) auditTreeOp(op *treeOp, from *peer) {
 // noteConflict records that a peer's version conflicted with this node's, and that loser is kept at copyPath.
 func (r *Replica) noteConflict(in *incoming, copyPath string, loser *merkle.Entry) {
 	r.bases.NoteConflict(copyPath, in.path, loser)
-	rec := journal.RecordOf(in.path, loser)
-	rec.Kind, rec.Other = audit.Conflict, copyPath
-	if from := in.announcer(); from != nil {
-		rec.Peer = from.ID
-	}
+	rec := journal.RecordOf(audit.Conflict, in.path, loser)
+	rec.Other, rec.Peer = copyPath, idOf(in.announcer())
 	r.log.Info("conflict: both versions are kept", "path", in.path, "copy", copyPath)
 	r.journal.Add(rec)
 }
@@ -83,3 +81,18 @@ type journalHost struct{ r *Replica }
 
 func (h journalHost) NodeName(n merkle.NodeID) string    { return h.r.sessions.MemberName(n) }
 func (h journalHost) Problem(path, cause, remedy string) { h.r.problem(path, cause, remedy) }
+
+// An AuditQuery selects audit records.
+type AuditQuery struct {
+	Path  string    // records of this path, of paths below it, and of whole directories above it; "": all
+	Since time.Time // zero: from the beginning
+}
+
+// An AuditVerdict is the result of verifying the audit's hash chain.
+type AuditVerdict = audit.Verdict
+
+// ReadAudit calls each with the audit records in a node's state directory, in order, and verifies their chain. The node
+// may be running. ReadAudit notes a break in the verdict, and goes on.
+func ReadAudit(state string, q AuditQuery, each func(control.Audited) error) (AuditVerdict, error) {
+	return journal.Read(state, q.Path, q.Since, each)
+}

@@ -20,7 +20,7 @@ import (
 
 // Restore implements control.Daemon.
 func (r *Replica) Restore(ctx context.Context, p string, at time.Time) (control.Kept, error) {
-	v, err := r.restorer.Calls().RestoreVersion(ctx, p, at)
+	v, err := r.restorer.RestoreVersion(ctx, p, at)
 	return v.Kept, err
 }
 
@@ -113,10 +113,7 @@ func (h historyHost) Mkdir(ctx context.Context, path string, mode uint32) error 
 
 // putBack moves temp to p, and the old file at p to the history. If that fails, it removes temp.
 func (r *Replica) putBack(temp, p string) error {
-	swap := func() error {
-		return history.SwapIn(r.root, r.temps, temp, p, func(path string) { r.inheritGroup(path, nil) })
-	}
-	err := r.inWritable(p, swap)
+	err := r.inWritable(p, func() error { return r.swapIn(temp, p) })
 	if errors.Is(err, syscall.EXDEV) {
 		dir, _ := merkle.SplitPath(p)
 		r.paths.mark(dir, noRenames)
@@ -136,11 +133,12 @@ func (r *Replica) putBack(temp, p string) error {
 // served adds the history's methods to a replica.
 type served struct {
 	*Replica
-	history.Calls
+	control.HistoryAsker
+	control.VersionReader
 }
 
 // Served returns the handler of the user's commands.
-func (r *Replica) Served() control.Daemon { return served{r, r.restorer.Calls()} }
+func (r *Replica) Served() control.Daemon { return served{r, r.restorer, r.restorer} }
 
 func (r *Replica) swapIn(temp, p string) error {
 	return history.SwapIn(r.root, r.temps, temp, p, func(path string) { r.inheritGroup(path, nil) })

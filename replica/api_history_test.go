@@ -29,7 +29,7 @@ func sharing(t *testing.T, base tree) (a, b *node, w *wire) {
 
 func (n *node) restores(p string, at time.Time) control.Version {
 	n.t.Helper()
-	k, err := n.replica().restorer.Calls().RestoreVersion(n.t.Context(), p, at)
+	k, err := n.replica().restorer.RestoreVersion(n.t.Context(), p, at)
 	if err != nil {
 		n.t.Fatalf("restore %.30q at %s: %v", p, n.name, err)
 	}
@@ -55,7 +55,7 @@ func (n *node) cannotRestore(p, text string, missing ...string) {
 
 func (n *node) allHistory(p string) control.AllHistory {
 	n.t.Helper()
-	all, err := n.replica().restorer.Calls().AllHistory(n.t.Context(), p)
+	all, err := n.replica().restorer.AllHistory(n.t.Context(), p)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func TestRestoreOwnChanges(t *testing.T) {
 	}
 	for v, want := range map[control.Version]string{versions[i]: "v1", versions[i-1]: "v2", {Kept: control.Kept{Path: "f"}}: ""} {
 		var got strings.Builder
-		if err := b.replica().restorer.Calls().ReadVersion(t.Context(), v, &got); got.String() != want || (err == nil) != (want != "") {
+		if err := b.replica().restorer.ReadVersion(t.Context(), v, &got); got.String() != want || (err == nil) != (want != "") {
 			t.Errorf("read %+v: got %q, %v; want %q", v, &got, err, want)
 		}
 	}

@@ -110,8 +110,8 @@ func (h permitsHost) UndoMove(from, to string, b *locking.Claim) {
 		return
 	}
 	r.log.Warn("renamed here while another node holds a lock on it: undone", "path", from, "name", to, "cause", permits.LockedBy(b), "remedy", permits.Remedy)
-	rec := journal.RecordOf(from, mine)
-	rec.Kind, rec.Peer, rec.Cause = audit.Conflict, merkle.NodeID{}, permits.LockedBy(b)
+	rec := journal.RecordOf(audit.Conflict, from, mine)
+	rec.Cause = permits.LockedBy(b)
 	r.journal.Add(rec)
 	for _, path := range slices.Sorted(maps.Keys(r.takeChanges(from))) {
 		r.scanPath(path, false)
@@ -124,8 +124,8 @@ func (h permitsHost) UndoMove(from, to string, b *locking.Claim) {
 // setAside undoes c, which another node's lock blocks, and keeps new content as a conflict copy. It reports success.
 func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 	mine, now := r.tree.Get(c.path), time.Now()
-	rec := journal.RecordOf(c.path, mine)
-	rec.Kind, rec.Peer, rec.Cause = audit.Conflict, merkle.NodeID{}, permits.LockedBy(b)
+	rec := journal.RecordOf(audit.Conflict, c.path, mine)
+	rec.Cause = permits.LockedBy(b)
 	if r.holdsNew(c) {
 		by, err := r.author()
 		if err != nil {

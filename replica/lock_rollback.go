@@ -49,7 +49,6 @@ type rollbackHost struct{ r *Replica }
 func (h rollbackHost) Scanned() bool                                 { return h.r.scanned }
 func (h rollbackHost) Ignores(path string) bool                      { return h.r.ignores(path, false) }
 func (h rollbackHost) DropBatch(id locking.RequestID)                { h.r.batches.Drop(id) }
-func (h rollbackHost) Archive(from, path string) error               { return h.r.temps.Archive(from, path) }
 func (h rollbackHost) InWritable(path string, do func() error) error { return h.r.inWritable(path, do) }
 
 func (h rollbackHost) Fetching(s locking.Scope) bool {

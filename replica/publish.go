@@ -11,6 +11,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/conflicts"
 	"resonate/replica/internal/crash"
 	"resonate/replica/internal/evidence"
 	"resonate/replica/internal/fsclock"
@@ -357,7 +358,7 @@ func (r *Replica) enter(path string, e *merkle.Entry) {
 	}
 	r.catalog.NoteStamps(e.Version.Vector)
 	r.sessions.NoteChange(path)
-	r.conflicts.Note(path, e)
+	conflicts.Note(r.resolver, path, e)
 	r.contents.Note(path, e)
 	r.bases.KeepLater(path, e)
 }

@@ -1,53 +1,12 @@
 package replica
 
 import (
-	"context"
-	"errors"
-	"fmt"
-	"io"
 	"slices"
 	"time"
 
-	"resonate/bases"
-	"resonate/control"
 	"resonate/merkle"
-	"resonate/replica/internal/conflicts"
 	"resonate/replica/internal/fresh"
 )
-
-// This file connects package mergebase to the replica.
-
-// ConflictBase implements control.Resolver.
-func (r *Replica) ConflictBase(ctx context.Context, path string, w io.Writer) error {
-	c, err := r.conflicts.Find(ctx, path)
-	if err == nil {
-		err = conflicts.OneCopy(c)
-	}
-	if err != nil {
-		return err
-	}
-	var base *merkle.Entry
-	var inMemory []byte
-	if err := r.loop.Do(ctx, func() {
-		if rec := r.catalog.Record(c.Copies[0].Path); rec != nil && len(rec.Before()) > 0 {
-			base = rec.Before()[0]
-			inMemory = r.bases.InMemory(base.Content)
-		}
-	}); err != nil {
-		return err
-	}
-	if base == nil {
-		return fmt.Errorf("the merge base of %s is unknown: %w", path, control.ErrNotFound)
-	}
-	text, err := r.bases.Text(c.Path, base, inMemory)
-	if errors.Is(err, bases.ErrAbsent) {
-		return fmt.Errorf("%s: %w: %w", path, err, control.ErrNotFound)
-	}
-	if err == nil {
-		_, err = w.Write(text)
-	}
-	return err
-}
 
 // A basesHost is a replica as package mergebase needs it.
 type basesHost struct{ r *Replica }

@@ -163,7 +163,6 @@ type Replica struct {
 	barriers   *barriers.Set
 	bases      *mergebase.Keeper
 	blocks     *blockserver.Server
-	conflicts  *conflicts.Resolver
 	inquiries  *inquiry.Sessions
 	delivery   *delivery.Tracker
 	mountLocks *mountlock.Manager
@@ -185,6 +184,7 @@ type Replica struct {
 	spans      spans.Tracker
 	temps      *temps.Manager
 
+	*resolver
 	state // owned by the loop
 }
 
@@ -248,6 +248,9 @@ func Open(o Options) (*Replica, error) {
 		Self: r.self, Started: r.started, ReadOnly: o.Partition == ReadOnly, Site: o.Site, TwoWay: o.Mode == Both,
 		Catalog: r.catalog, Barriers: r.barriers, Loop: r.loop, Sessions: r.sessions, Host: permitsHost{r}, Log: r.log,
 	})
+	r.resolver = conflicts.New(conflicts.Config{
+		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Bases: r.bases, Host: conflictsHost{r}, Log: r.log,
+	})
 	r.mountLocks = mountlock.New(mountlock.Config{
 		Self: r.self, ReadOnly: o.Partition == ReadOnly, Folder: p, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions,
 		Delivery: r.delivery, Barriers: r.barriers, Permits: r.permits, Host: mountLockHost{r}, Local: mountLockHost{r}, Files: mountLockHost{r},
@@ -268,7 +271,7 @@ func Open(o Options) (*Replica, error) {
 	r.underway = make(map[merkle.Hash]string)
 	r.shelf.Probe()
 	r.tick = fsclock.Measure(p, r.temps, r.log)
-	r.rollback = rollback.New(p, time.Duration(r.tick), r.loop, rollbackHost{r}, rollbackHost{r}, r.log)
+	r.rollback = rollback.New(p, time.Duration(r.tick), r.loop, r.temps, rollbackHost{r}, r.log)
 	r.batches = batches.Load(p.State, r.rollback.Load(), r.log)
 	if err := errors.Join(r.mountLocks.Load(), r.sessions.LoadMembers(), r.marks.Load(), r.openCache(), r.load(), r.pause.Load(), r.renames.Load(p.State)); err != nil {
 		r.Close()
@@ -288,7 +291,6 @@ func (r *Replica) initState() {
 	r.tree = &r.catalog.Tree
 	r.marks = marks.New(r.folder, r.catalog, r.loop, marksHost{r}, r.log)
 	r.temps = temps.New(r.folder, r.loop, tempsHost{r})
-	r.conflicts = conflicts.New(r.folder, r.catalog, r.loop, conflictsHost{r}, r.log)
 	r.journal = journal.New(r.folder, r.catalog, r.loop, journalHost{r}, r.log)
 	r.publishing.init(r.o.Burst)
 	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both

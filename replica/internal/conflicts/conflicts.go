@@ -18,13 +18,15 @@ import (
 	"strings"
 	"time"
 
-	"resonate/beneath"
+	"resonate/bases"
 	"resonate/control"
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/loop"
+	"resonate/replica/internal/mergebase"
+	"resonate/replica/internal/temps"
 	"resonate/textmerge"
 )
 
@@ -36,36 +38,33 @@ type Host interface {
 	Unpublished(path string) bool
 	// Decided scans a path that the user has just decided about. The change does not count towards a burst.
 	Decided(path string)
-	// Archive moves the file at from to the history of path.
-	Archive(from, path string) error
 	// Replace moves temp to path, and the old file there to the history. If that fails, it removes temp.
 	Replace(temp, path string) error
-	// RemoveTemp removes a temporary file, now or later.
-	RemoveTemp(l beneath.Label, temp string)
 }
 
-// A Resolver serves the conflict commands of one folder. Its exported methods, except Note, wait for the replica's
-// loop, which therefore must not call them.
-type Resolver struct {
-	self    merkle.NodeID
-	folder  *folder.Folder
-	root    *beneath.Root
-	catalog *catalog.Catalog
-	tree    *merkle.Tree
-	loop    *loop.Loop
-	host    Host
-	log     *slog.Logger
+// Config has the dependencies of a Resolver.
+type Config struct {
+	Folder  *folder.Folder
+	Catalog *catalog.Catalog
+	Loop    *loop.Loop
+	Temps   *temps.Manager
+	Bases   *mergebase.Keeper
+	Host    Host
+	Log     *slog.Logger
+}
 
+// A Resolver implements control.Resolver for one folder. Its exported methods wait for the replica's loop, which
+// therefore must not call them.
+type Resolver struct {
+	o      Config
 	copies map[string]bool // the paths of all conflict copies; nil until they are first counted
 }
 
 // New returns the Resolver of a folder.
-func New(f *folder.Folder, cat *catalog.Catalog, l *loop.Loop, host Host, log *slog.Logger) *Resolver {
-	return &Resolver{self: f.Marker.Node, folder: f, root: f.Root, catalog: cat, tree: &cat.Tree, loop: l, host: host, log: log}
-}
+func New(o Config) *Resolver { return &Resolver{o: o} }
 
-// List returns the conflicts at or below path, sorted. path may also be a conflict copy.
-func (r *Resolver) List(ctx context.Context, path string) ([]control.Conflict, error) {
+// Conflicts returns the conflicts at or below path, sorted. path may also be a conflict copy.
+func (r *Resolver) Conflicts(ctx context.Context, path string) ([]control.Conflict, error) {
 	if err := catalog.CheckPath(path); err != nil {
 		return nil, err
 	}
@@ -81,7 +80,7 @@ func (r *Resolver) List(ctx context.Context, path string) ([]control.Conflict, e
 	}
 	covers := folder.Below(path)
 	var list []control.Conflict
-	err := r.loop.Do(ctx, func() {
+	err := r.o.Loop.Do(ctx, func() {
 		for of, paths := range copies {
 			if covers(of) || slices.ContainsFunc(paths, covers) {
 				if c := r.describe(of, paths); len(c.Copies) > 0 {
@@ -94,11 +93,11 @@ func (r *Resolver) List(ctx context.Context, path string) ([]control.Conflict, e
 	return list, err
 }
 
-// Count returns how many paths have conflict copies. The first call searches the tree. From then on, Note keeps the
-// list current.
-func (r *Resolver) Count(ctx context.Context) (n int, err error) {
+// CountConflicts returns how many paths have conflict copies. The first call searches the tree. From then on, Note
+// keeps the list current.
+func (r *Resolver) CountConflicts(ctx context.Context) (n int, err error) {
 	known := false
-	if err := r.loop.Do(ctx, func() {
+	if err := r.o.Loop.Do(ctx, func() {
 		if known = r.copies != nil; !known {
 			r.copies = make(map[string]bool) // Note fills it from now on
 		}
@@ -109,14 +108,14 @@ func (r *Resolver) Count(ctx context.Context) (n int, err error) {
 	if !known {
 		err = r.findCopies(ctx, merkle.Listing{}, found)
 	}
-	doErr := r.loop.Do(context.WithoutCancel(ctx), func() {
+	doErr := r.o.Loop.Do(context.WithoutCancel(ctx), func() {
 		if err != nil {
 			r.copies = nil
 			return
 		}
 		for _, paths := range found {
 			for _, path := range paths {
-				r.Note(path, r.tree.Get(path))
+				Note(r, path, r.o.Catalog.Tree.Get(path))
 			}
 		}
 		of := make(map[string]bool)
@@ -130,8 +129,8 @@ func (r *Resolver) Count(ctx context.Context) (n int, err error) {
 	return n, errors.Join(err, doErr)
 }
 
-// Note is called on the loop with each entry that enters the tree.
-func (r *Resolver) Note(path string, e *merkle.Entry) {
+// Note is called on the loop with each entry that enters the tree. It is no method, because a Replica exports those.
+func Note(r *Resolver, path string, e *merkle.Entry) {
 	if r.copies == nil {
 		return
 	}
@@ -148,7 +147,7 @@ const listStep = 4096
 // findCopies adds the conflict copies in a part of the tree to found.
 func (r *Resolver) findCopies(ctx context.Context, part merkle.Listing, found map[string][]string) (err error) {
 	for more := true; more && err == nil; {
-		more, err = r.catalog.ListPage(ctx, &part, listStep, func(path string, e *merkle.Entry) {
+		more, err = r.o.Catalog.ListPage(ctx, &part, listStep, func(path string, e *merkle.Entry) {
 			if c, ok := reconcile.ParseCopy(path); ok && e.Live() && !e.IsDir() {
 				of := r.copyOf(c)
 				found[of] = append(found[of], path)
@@ -161,11 +160,11 @@ func (r *Resolver) findCopies(ctx context.Context, part merkle.Listing, found ma
 // copyOf returns the path that a conflict copy belongs to. If the name was cut, it looks for a live neighbour that
 // fits.
 func (r *Resolver) copyOf(c reconcile.CopyName) string {
-	if !c.Cut || r.tree.Get(c.Path).Live() {
+	if !c.Cut || r.o.Catalog.Tree.Get(c.Path).Live() {
 		return c.Path
 	}
 	dir, _ := merkle.SplitPath(c.Path)
-	for name, e := range r.tree.Children(dir) {
+	for name, e := range r.o.Catalog.Tree.Children(dir) {
 		if path := merkle.Join(dir, name); e.Live() && c.Of(path) {
 			return path
 		}
@@ -176,7 +175,7 @@ func (r *Resolver) copyOf(c reconcile.CopyName) string {
 // describe describes the file at path and those of its copies that still exist.
 func (r *Resolver) describe(path string, copies []string) control.Conflict {
 	out := control.Conflict{Path: path, Copies: []control.ConflictVersion{}}
-	if e := r.tree.Get(path); e.Live() {
+	if e := r.o.Catalog.Tree.Get(path); e.Live() {
 		made := e.Version.Origin()
 		mine := r.describeVersion(path, e, made.Node.Short(), made.Stamp)
 		out.Mine = &mine
@@ -184,7 +183,7 @@ func (r *Resolver) describe(path string, copies []string) control.Conflict {
 	slices.Sort(copies)
 	for _, p := range slices.Compact(copies) {
 		c, ok := reconcile.ParseCopy(p)
-		if e := r.tree.Get(p); ok && e.Live() {
+		if e := r.o.Catalog.Tree.Get(p); ok && e.Live() {
 			out.Copies = append(out.Copies, r.describeVersion(p, e, c.Node, c.Stamp))
 		}
 	}
@@ -193,19 +192,19 @@ func (r *Resolver) describe(path string, copies []string) control.Conflict {
 }
 
 func (r *Resolver) describeVersion(path string, e *merkle.Entry, node string, stamp merkle.Stamp) control.ConflictVersion {
-	t := r.catalog.Describe(path, e)
+	t := r.o.Catalog.Describe(path, e)
 	return control.ConflictVersion{
-		Path: path, Node: node, Here: node == r.self.Short(), Name: r.host.NodeName(node), Time: time.UnixMicro(int64(stamp)), Kind: t.Kind, Size: t.Size, MTime: t.MTime,
+		Path: path, Node: node, Here: node == r.o.Folder.Marker.Node.Short(), Name: r.o.Host.NodeName(node), Time: time.UnixMicro(int64(stamp)), Kind: t.Kind, Size: t.Size, MTime: t.MTime,
 		Hash: t.Hash, Target: t.Target,
 	}
 }
 
-// Find returns the conflict that path belongs to. If path is a copy, the result lists only that copy.
-func (r *Resolver) Find(ctx context.Context, path string) (control.Conflict, error) {
+// find returns the conflict that path belongs to. If path is a copy, the result lists only that copy.
+func (r *Resolver) find(ctx context.Context, path string) (control.Conflict, error) {
 	if name, ok := reconcile.ParseCopy(path); ok { // no search: thousands of them may be resolved in a row
 		var c control.Conflict
-		err := r.loop.Do(ctx, func() {
-			if e := r.tree.Get(path); e.Live() && !e.IsDir() {
+		err := r.o.Loop.Do(ctx, func() {
+			if e := r.o.Catalog.Tree.Get(path); e.Live() && !e.IsDir() {
 				c = r.describe(r.copyOf(name), []string{path})
 			}
 		})
@@ -213,7 +212,7 @@ func (r *Resolver) Find(ctx context.Context, path string) (control.Conflict, err
 			return c, err
 		}
 	}
-	list, err := r.List(ctx, path)
+	list, err := r.Conflicts(ctx, path)
 	if err != nil {
 		return control.Conflict{}, err
 	}
@@ -225,8 +224,8 @@ func (r *Resolver) Find(ctx context.Context, path string) (control.Conflict, err
 	return control.Conflict{}, fmt.Errorf("%s has no conflict copy; list the conflicts with resonate conflicts: %w", path, control.ErrNotFound)
 }
 
-// OneCopy returns an error if a conflict has several copies.
-func OneCopy(c control.Conflict) error {
+// oneCopy returns an error if a conflict has several copies.
+func oneCopy(c control.Conflict) error {
 	if len(c.Copies) == 1 {
 		return nil
 	}
@@ -237,9 +236,9 @@ func OneCopy(c control.Conflict) error {
 	return fmt.Errorf("%s has %d conflict copies; name one of them: %s: %w", c.Path, len(names), strings.Join(names, ", "), control.ErrBadArgument)
 }
 
-// Show is Find, and also reports for each version whether it is a text that can be compared.
-func (r *Resolver) Show(ctx context.Context, path string) (control.Conflict, error) {
-	c, err := r.Find(ctx, path)
+// Conflict is find, and also reports for each version whether it is a text that can be compared.
+func (r *Resolver) Conflict(ctx context.Context, path string) (control.Conflict, error) {
+	c, err := r.find(ctx, path)
 	if err != nil {
 		return c, err
 	}
@@ -268,7 +267,7 @@ func (r *Resolver) textOf(v *control.ConflictVersion) ([]byte, error) {
 	if v.Kind != merkle.File.String() {
 		return nil, fmt.Errorf("%s is a %s: only files can be compared: %w", v.Path, v.Kind, control.ErrBadArgument)
 	}
-	f, err := r.root.OpenFile(v.Path)
+	f, err := r.o.Folder.Root.OpenFile(v.Path)
 	if err != nil {
 		return nil, err
 	}
@@ -280,9 +279,9 @@ func (r *Resolver) textOf(v *control.ConflictVersion) ([]byte, error) {
 	return text, textmerge.Check(text)
 }
 
-// Diff writes the differences between the file and each of its copies to w, in unified format.
-func (r *Resolver) Diff(ctx context.Context, path string, w io.Writer) error {
-	c, err := r.Find(ctx, path)
+// ConflictDiff writes the differences between the file and each of its copies to w, in unified format.
+func (r *Resolver) ConflictDiff(ctx context.Context, path string, w io.Writer) error {
+	c, err := r.find(ctx, path)
 	if err != nil {
 		return err
 	}
@@ -309,20 +308,52 @@ func (r *Resolver) Diff(ctx context.Context, path string, w io.Writer) error {
 	return nil
 }
 
-// Text writes the content of one version of a conflict to w.
-func (r *Resolver) Text(ctx context.Context, path string, w io.Writer) error {
-	c, err := r.Find(ctx, path)
+// ConflictText writes the content of one version of a conflict to w.
+func (r *Resolver) ConflictText(ctx context.Context, path string, w io.Writer) error {
+	c, err := r.find(ctx, path)
 	if err != nil {
 		return err
 	}
 	if c.Path == path && c.Mine == nil {
 		return fmt.Errorf("%s: the file no longer exists: %w", path, control.ErrNotFound)
 	}
-	f, err := r.root.OpenFile(path)
+	f, err := r.o.Folder.Root.OpenFile(path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
 	_, err = io.Copy(w, f)
+	return err
+}
+
+// ConflictBase writes the common ancestor of a conflict copy and its file to w.
+func (r *Resolver) ConflictBase(ctx context.Context, path string, w io.Writer) error {
+	c, err := r.find(ctx, path)
+	if err == nil {
+		err = oneCopy(c)
+	}
+	if err != nil {
+		return err
+	}
+	var base *merkle.Entry
+	var inMemory []byte
+	if err := r.o.Loop.Do(ctx, func() {
+		if rec := r.o.Catalog.Record(c.Copies[0].Path); rec != nil && len(rec.Before()) > 0 {
+			base = rec.Before()[0]
+			inMemory = r.o.Bases.InMemory(base.Content)
+		}
+	}); err != nil {
+		return err
+	}
+	if base == nil {
+		return fmt.Errorf("the merge base of %s is unknown: %w", path, control.ErrNotFound)
+	}
+	text, err := r.o.Bases.Text(c.Path, base, inMemory)
+	if errors.Is(err, bases.ErrAbsent) {
+		return fmt.Errorf("%s: %w: %w", path, err, control.ErrNotFound)
+	}
+	if err == nil {
+		_, err = w.Write(text)
+	}
 	return err
 }

@@ -5,30 +5,28 @@ import (
 	"testing"
 
 	"resonate/control"
-	"resonate/folder"
 	"resonate/reconcile"
 	"resonate/replica/internal/fixture"
+	"resonate/replica/internal/temps"
 )
 
-// A fakeHost archives files, and notes which paths it is to scan.
+// A fakeHost notes which paths it is to scan.
 type fakeHost struct {
 	Host
-	folder  *folder.Folder
 	decided []string
 }
 
-func (*fakeHost) NodeName(string) string            { return "other" }
-func (h *fakeHost) Decided(path string)             { h.decided = append(h.decided, path) }
-func (h *fakeHost) Archive(from, path string) error { return h.folder.Keep(from, path) }
+func (*fakeHost) NodeName(string) string { return "other" }
+func (h *fakeHost) Decided(path string)  { h.decided = append(h.decided, path) }
 
 func TestKeepTheirs(t *testing.T) {
 	f := fixture.New(t)
-	host := &fakeHost{folder: f.Folder}
-	r := New(f.Folder, f.Catalog, f.Loop, host, f.Log)
+	host := new(fakeHost)
+	r := New(Config{Folder: f.Folder, Catalog: f.Catalog, Loop: f.Loop, Temps: temps.New(f.Folder, f.Loop, nil), Host: host, Log: f.Log})
 	copyPath := reconcile.ConflictPath("f", f.Sync("f", "mine"))
 	f.Sync(copyPath, "theirs")
-	if n, err := r.Count(t.Context()); n != 1 || err != nil {
-		t.Errorf("Count = %d, %v, want 1", n, err)
+	if n, err := r.CountConflicts(t.Context()); n != 1 || err != nil {
+		t.Errorf("CountConflicts = %d, %v, want 1", n, err)
 	}
 	if _, err := r.Resolve(t.Context(), "f", control.KeepTheirs); err != nil {
 		t.Fatal(err)

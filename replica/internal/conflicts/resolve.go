@@ -21,15 +21,15 @@ const maxPlainNames = 1000
 
 // Resolve resolves the conflict that path belongs to, by keeping one version or both.
 func (r *Resolver) Resolve(ctx context.Context, path string, keep control.Keep) (control.Resolved, error) {
-	c, err := r.Find(ctx, path)
+	c, err := r.find(ctx, path)
 	if err == nil && keep == control.KeepTheirs {
-		err = OneCopy(c)
+		err = oneCopy(c)
 	}
 	done := control.Resolved{Path: c.Path, Keep: string(keep), Copies: []control.ResolvedCopy{}}
 	if err != nil {
 		return done, err
 	}
-	err = r.loop.Try(ctx, func() error {
+	err = r.o.Loop.Try(ctx, func() error {
 		for _, v := range c.Copies {
 			now, err := "", r.copyThere(v.Path)
 			if err == nil {
@@ -40,7 +40,7 @@ func (r *Resolver) Resolve(ctx context.Context, path string, keep control.Keep) 
 			}
 			done.Copies = append(done.Copies, control.ResolvedCopy{Path: v.Path, Now: now})
 		}
-		r.log.Info("conflict resolved", "path", c.Path, "keep", string(keep))
+		r.o.Log.Info("conflict resolved", "path", c.Path, "keep", string(keep))
 		return nil
 	})
 	return done, err
@@ -48,7 +48,7 @@ func (r *Resolver) Resolve(ctx context.Context, path string, keep control.Keep) 
 
 // copyThere fails unless the conflict copy at path is on disk.
 func (r *Resolver) copyThere(path string) error {
-	info, err := r.root.Lstat(path)
+	info, err := r.o.Folder.Root.Lstat(path)
 	switch {
 	case folder.Absent(err):
 		return errors.New("it is not on this disk: resonate why shows the cause")
@@ -62,15 +62,15 @@ func (r *Resolver) copyThere(path string) error {
 func (r *Resolver) resolve(path string, v control.ConflictVersion, keep control.Keep) (now string, err error) {
 	switch keep {
 	case control.KeepMine:
-		err = r.host.Archive(v.Path, v.Path)
+		err = r.o.Temps.Archive(v.Path, v.Path)
 	case control.KeepTheirs:
 		now, err = path, r.putCopy(v.Path, path)
 	case control.KeepBoth:
 		now, err = r.makePlain(path, v)
 	}
-	r.host.Decided(v.Path) // even after an error, and the old name first
+	r.o.Host.Decided(v.Path) // even after an error, and the old name first
 	if now != "" {
-		r.host.Decided(now)
+		r.o.Host.Decided(now)
 	}
 	return now, err
 }
@@ -78,20 +78,20 @@ func (r *Resolver) resolve(path string, v control.ConflictVersion, keep control.
 // putCopy renames the conflict copy file to path, and moves the old file to the history. It swaps the two first, so a
 // crash half-way loses neither.
 func (r *Resolver) putCopy(file, path string) error {
-	info, err := r.root.Lstat(path)
+	info, err := r.o.Folder.Root.Lstat(path)
 	switch {
 	case folder.Absent(err):
-		return r.root.Move("resolve.move", file, path)
+		return r.o.Folder.Root.Move("resolve.move", file, path)
 	case err != nil:
 		return err
 	case info.Kind == beneath.Dir:
 		return fmt.Errorf("%s is a directory now: move it away first, or keep both", path)
 	}
-	if err := r.root.Exchange("resolve.exchange", file, path); err != nil {
+	if err := r.o.Folder.Root.Exchange("resolve.exchange", file, path); err != nil {
 		return err
 	}
-	if err := r.host.Archive(file, path); err != nil {
-		return errors.Join(err, r.root.Exchange("resolve.back", file, path))
+	if err := r.o.Temps.Archive(file, path); err != nil {
+		return errors.Join(err, r.o.Folder.Root.Exchange("resolve.back", file, path))
 	}
 	return nil
 }
@@ -100,10 +100,10 @@ func (r *Resolver) putCopy(file, path string) error {
 func (r *Resolver) makePlain(path string, v control.ConflictVersion) (string, error) {
 	for n := range maxPlainNames {
 		to := reconcile.PlainPath(path, cmp.Or(v.Name, v.Node), n+1)
-		if r.tree.Get(to).Live() {
+		if r.o.Catalog.Tree.Get(to).Live() {
 			continue
 		}
-		if err := r.root.Move("resolve.plain", v.Path, to); !errors.Is(err, fs.ErrExist) {
+		if err := r.o.Folder.Root.Move("resolve.plain", v.Path, to); !errors.Is(err, fs.ErrExist) {
 			return to, err
 		}
 	}
@@ -117,7 +117,7 @@ func (r *Resolver) ResolveMerged(ctx context.Context, c control.Conflict, merged
 		return control.Resolved{}, fmt.Errorf("merge %s: want the file and one conflict copy: %w", c.Path, control.ErrBadArgument)
 	}
 	theirs := c.Copies[0]
-	known, err := r.Find(ctx, theirs.Path)
+	known, err := r.find(ctx, theirs.Path)
 	if err == nil && known.Path != c.Path {
 		err = fmt.Errorf("%s is not a conflict copy of %s: %w", theirs.Path, c.Path, control.ErrBadArgument)
 	}
@@ -125,33 +125,33 @@ func (r *Resolver) ResolveMerged(ctx context.Context, c control.Conflict, merged
 	if err != nil {
 		return done, err
 	}
-	temp := r.folder.TempName()
+	temp := r.o.Folder.TempName()
 	if err := r.writeMerged(temp, c.Path, merged); err != nil {
 		return done, fmt.Errorf("merge %s: %w", c.Path, err)
 	}
-	err = r.loop.Try(ctx, func() (err error) {
+	err = r.o.Loop.Try(ctx, func() (err error) {
 		if err = errors.Join(r.stillIs(c.Path, c.Mine.Hash), r.stillIs(theirs.Path, theirs.Hash)); err != nil {
-			r.host.RemoveTemp("resolve.unneeded", temp)
+			r.o.Temps.RemoveOrRetry("resolve.unneeded", temp)
 			return err
 		}
-		if err = r.host.Replace(temp, c.Path); err == nil {
-			err = r.host.Archive(theirs.Path, theirs.Path)
+		if err = r.o.Host.Replace(temp, c.Path); err == nil {
+			err = r.o.Temps.Archive(theirs.Path, theirs.Path)
 		}
-		r.host.Decided(theirs.Path)
-		r.host.Decided(c.Path)
+		r.o.Host.Decided(theirs.Path)
+		r.o.Host.Decided(c.Path)
 		return err
 	})
 	if err == nil {
-		r.log.Info("conflict resolved", "path", c.Path, "keep", "merged")
+		r.o.Log.Info("conflict resolved", "path", c.Path, "keep", "merged")
 	}
 	return done, err
 }
 
 // stillIs checks that a file is as it was when its content was read.
 func (r *Resolver) stillIs(path, hash string) error {
-	e := r.tree.Get(path)
-	info, err := r.root.Lstat(path)
-	if err != nil || !e.Live() || e.Kind != merkle.File || e.Content.String() != hash || r.host.Unpublished(path) || !folder.SameDisk(r.catalog.CurrentDisk(path), info) {
+	e := r.o.Catalog.Tree.Get(path)
+	info, err := r.o.Folder.Root.Lstat(path)
+	if err != nil || !e.Live() || e.Kind != merkle.File || e.Content.String() != hash || r.o.Host.Unpublished(path) || !folder.SameDisk(r.o.Catalog.CurrentDisk(path), info) {
 		return fmt.Errorf("%s has changed in the meantime, so nothing was done: review it again", path)
 	}
 	return nil
@@ -159,26 +159,26 @@ func (r *Resolver) stillIs(path, hash string) error {
 
 // writeMerged writes the merged text to a temporary file, with the attributes of the file at path.
 func (r *Resolver) writeMerged(temp, path string, merged io.Reader) error {
-	from, err := r.root.OpenFile(path)
+	from, err := r.o.Folder.Root.OpenFile(path)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
-	info, err := r.folder.Fstat(from)
+	info, err := r.o.Folder.Fstat(from)
 	if err != nil {
 		return err
 	}
-	to, err := r.root.Create("resolve.create", temp+folder.Partial, 0o600)
+	to, err := r.o.Folder.Root.Create("resolve.create", temp+folder.Partial, 0o600)
 	if err != nil {
 		return err
 	}
 	_, err = io.Copy(to, merged)
-	err = errors.Join(err, r.folder.CopyAttributes(to, from, info), beneath.FchmodMTime(to, info.Mode, time.Now().UnixNano()), to.Close())
+	err = errors.Join(err, r.o.Folder.CopyAttributes(to, from, info), beneath.FchmodMTime(to, info.Mode, time.Now().UnixNano()), to.Close())
 	if err == nil {
-		err = r.root.Move("resolve.whole", temp+folder.Partial, temp)
+		err = r.o.Folder.Root.Move("resolve.whole", temp+folder.Partial, temp)
 	}
 	if err != nil {
-		_ = r.root.Remove("resolve.remove", temp+folder.Partial)
+		_ = r.o.Folder.Root.Remove("resolve.remove", temp+folder.Partial)
 	}
 	return err
 }

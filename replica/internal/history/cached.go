@@ -1,7 +1,6 @@
 package history
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 
 	"resonate/control"
 	"resonate/durable"
+	"resonate/replica/internal/pathlist"
 )
 
 // On a node with a cache size, the synced versions that peers have replaced or deleted count as cache. All others, such
@@ -74,17 +74,12 @@ func (k *Keeper) cachedName() string { return filepath.Join(k.folder.State, cach
 
 func (k *Keeper) loadCached() {
 	k.cached.limit = -1
-	f, err := os.Open(k.cachedName())
-	if err != nil {
-		return
-	}
-	defer f.Close()
-	for lines := bufio.NewScanner(f); lines.Scan(); {
-		var s span
-		if _, err := fmt.Sscan(lines.Text(), &s.from, &s.to); err == nil && s.to-s.from < time.Minute.Microseconds() {
+	var s span
+	_ = pathlist.Read(k.cachedName(), "%d %d\n", func() {
+		if s.to-s.from < time.Minute.Microseconds() {
 			k.cached.spans, k.cached.due = append(k.cached.spans, s), true
 		}
-	}
+	}, &s.from, &s.to)
 }
 
 // trimCached applies the last limit. It reports whether some versions are too young to be removed yet.

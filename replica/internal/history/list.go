@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/replica/internal/catalog"
 )
 
 // listPatience is how long a list waits for peers to take what was just changed here.
@@ -26,8 +28,11 @@ func (r *Restorer) Local(p string) (out []control.Kept, err error) {
 	return out, err
 }
 
-// All is Local with the versions that the peers keep.
-func (r *Restorer) All(ctx context.Context, p string) (control.AllHistory, error) {
+// AllHistory is Local with the versions that the peers keep.
+func (r *Restorer) AllHistory(ctx context.Context, p string) (control.AllHistory, error) {
+	if err := catalog.CheckPath(p); err != nil {
+		return control.AllHistory{}, err
+	}
 	settled, err := r.Host.Settle(ctx, p, listPatience)
 	if err != nil {
 		return control.AllHistory{}, err
@@ -144,4 +149,55 @@ func (s *survey) close() {
 			c.close()
 		}
 	}
+}
+
+// ReadVersion implements control.VersionReader.
+func (r *Restorer) ReadVersion(ctx context.Context, want control.Version, w io.Writer) error {
+	if err := catalog.CheckPath(want.Path); err != nil {
+		return err
+	}
+	settled, err := r.Host.Settle(ctx, want.Path, 0)
+	if err != nil {
+		return err
+	}
+	keepers := slices.DeleteFunc(settled.Peers, func(p Peer) bool { return p.Name != want.Peer })
+	s, err := r.survey(ctx, want.Path, keepers, nil)
+	defer s.close()
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(s.versions, func(v version) bool {
+		return v.Path == want.Path && v.Peer == want.Peer && v.Time.Equal(want.Time) && v.kind == merkle.File
+	})
+	if i < 0 {
+		cause := cmp.Or(append(s.unasked, "this version is no longer kept")...)
+		return fmt.Errorf("read %s: %s: %w", want.Path, cause, control.ErrNotFound)
+	}
+	v := s.versions[i]
+	switch {
+	case v.Size > control.MaxVersionRead:
+		return fmt.Errorf("%s is larger than %d MiB: restore it to see it: %w",
+			v.Path, control.MaxVersionRead>>20, control.ErrBadArgument)
+	case v.from != nil:
+		_, err = v.from.get(v, w)
+		return err
+	}
+	return r.copyLocal(ctx, v, w)
+}
+
+// copyLocal writes a version of this node to w. It goes through a temporary file, because the version may be stored as
+// a difference.
+func (r *Restorer) copyLocal(ctx context.Context, v version, w io.Writer) error {
+	temp := r.Folder.TempName()
+	if err := r.Folder.CopyKept(ctx, v.Kept, temp); err != nil {
+		return err
+	}
+	defer func() { _ = r.Folder.Root.Remove("restore.remove", temp) }() // else the next start does
+	f, err := r.Folder.Root.OpenFile(temp)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	_, err = io.Copy(w, f)
+	return err
 }

@@ -14,6 +14,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/catalog"
 )
 
 // restorePatience is how long a restore waits for peers to take what was just changed here. A change may wait five
@@ -41,9 +42,12 @@ type madeDir struct {
 	attrs merkle.Attributes
 }
 
-// Restore implements the method of control.Daemon. It copies versions, so the histories keep them, too. What it puts in
+// RestoreVersion implements control.HistoryAsker. It copies versions, so the histories keep them, too. What it puts in
 // place is published like any edit.
-func (r *Restorer) Restore(ctx context.Context, p string, at time.Time) (control.Version, error) {
+func (r *Restorer) RestoreVersion(ctx context.Context, p string, at time.Time) (control.Version, error) {
+	if err := catalog.CheckPath(p); err != nil {
+		return control.Version{}, err
+	}
 	settled, err := r.Host.Settle(ctx, p, restorePatience)
 	if err == nil && at.IsZero() {
 		err = refuseUnsent(p, settled.Unsent)
@@ -250,10 +254,9 @@ func (r *Restorer) contentOf(ctx context.Context, file string) (content audit.Co
 	return auditHash(list), err
 }
 
-func auditHash(list merkle.BlockList) (content audit.ContentHash) {
+func auditHash(list merkle.BlockList) audit.ContentHash {
 	root := list.Root()
-	copy(content[:], root[:])
-	return content
+	return audit.ContentHash(root[:])
 }
 
 // makeDir makes a directory and those above it, as far as they are missing.

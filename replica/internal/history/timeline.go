@@ -3,6 +3,7 @@ package history
 import (
 	"errors"
 	"io/fs"
+	"slices"
 	"strings"
 	"time"
 
@@ -183,10 +184,5 @@ func (t timeline) previous() int {
 
 // had reports whether the path ever had a content.
 func (t timeline) had(content audit.ContentHash) bool {
-	for _, s := range t {
-		if s.kind == merkle.File && s.content == content {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(t, func(s state) bool { return s.kind == merkle.File && s.content == content })
 }

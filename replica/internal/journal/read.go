@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -75,15 +76,8 @@ func eventOf(rec audit.Record, self merkle.NodeID, name func(merkle.NodeID) stri
 	if !rec.Peer.IsZero() {
 		e.Peer = node(rec.Peer)
 	}
-	switch author := rec.Author; {
-	case rec.Kind.Lock():
-		e.Author = node(holderOf(&rec, self))
-	case !author.IsZero():
-		e.Author = node(author)
-	case rec.Stamp != 0 && !rec.Peer.IsZero():
-		e.Author = node(rec.Peer)
-	case rec.Stamp != 0:
-		e.Author = node(self)
+	if rec.Kind.Lock() || !rec.Author.IsZero() || rec.Stamp != 0 {
+		e.Author = node(cmp.Or(rec.Author, rec.Peer, self))
 	}
 	switch {
 	case rec.Kind == audit.Conflict:
@@ -94,17 +88,6 @@ func eventOf(rec audit.Record, self merkle.NodeID, name func(merkle.NodeID) stri
 		e.From = rec.Other
 	}
 	return e
-}
-
-// holderOf returns the node whose lock a record is about.
-func holderOf(rec *audit.Record, self merkle.NodeID) merkle.NodeID {
-	switch {
-	case !rec.Author.IsZero():
-		return rec.Author
-	case !rec.Peer.IsZero():
-		return rec.Peer
-	}
-	return self
 }
 
 // lockMode names the mode of a lock.

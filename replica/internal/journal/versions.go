@@ -6,19 +6,17 @@ import (
 	"resonate/reconcile"
 )
 
-// RecordOf returns the audit record of a version, without its Kind.
-func RecordOf(path string, e *merkle.Entry) audit.Record {
+// RecordOf returns the audit record of a version.
+func RecordOf(kind audit.Kind, path string, e *merkle.Entry) audit.Record {
 	return audit.Record{
-		Path: path, What: e.Kind, Content: audit.ContentHash(e.Content[:len(audit.ContentHash{})]),
+		Kind: kind, Path: path, What: e.Kind, Content: audit.ContentHash(e.Content[:len(audit.ContentHash{})]),
 		Author: e.Version.Author, Stamp: e.Version.Stamp, Token: e.Version.Token,
 	}
 }
 
 // Published records that a change of this node became the synced version of path.
 func (j *Journal) Published(path string, e *merkle.Entry) {
-	rec := RecordOf(path, e)
-	rec.Kind = audit.Published
-	j.Add(rec)
+	j.Add(RecordOf(audit.Published, path, e))
 }
 
 // Synced records that e became the synced version of path. It follows from the earlier version mine, which may be nil,
@@ -27,8 +25,7 @@ func (j *Journal) Synced(path string, mine, theirs, e *merkle.Entry, from merkle
 	if j.audit == nil {
 		return
 	}
-	rec := RecordOf(path, e)
-	rec.Kind = audit.Applied
+	rec := RecordOf(audit.Applied, path, e)
 	rec.Peer = from
 	switch made := !sameOperation(e, theirs) && !sameOperation(e, mine); {
 	case made || from.IsZero() && e.Version.Author == j.self: // this node made e in response
@@ -82,8 +79,8 @@ func (j *Journal) claim(path string, mine, e *merkle.Entry) audit.Claim {
 
 // Recovered records a change that was in place before a crash. from is the old path of a move, or "".
 func (j *Journal) Recovered(path, from string, e *merkle.Entry) {
-	rec := RecordOf(path, e)
-	rec.Kind, rec.Other = audit.Recovered, from
+	rec := RecordOf(audit.Recovered, path, e)
+	rec.Other = from
 	j.Add(rec)
 }
 

@@ -182,9 +182,7 @@ func (k *Keeper) Tend(now time.Time) {
 	case rush > 0:
 		k.loop.WakeIn(rush)
 	case k.fresh.Len() > 0 && young <= 0:
-		k.pack(k.fresh.Take(FilesPerStep, keepBytes, now, func(path string, h merkle.Hash) bool {
-			return k.mayNeedBase(path, h)
-		}), nil)
+		k.pack(k.fresh.Take(FilesPerStep, keepBytes, now, k.mayNeedBase), nil)
 	case !unlisted || !k.host.Scanned() || k.host.Serving(now): // do not slow a first sync down
 		k.loop.WakeIn(cmp.Or(young, fresh.Delay))
 	case !k.listing:

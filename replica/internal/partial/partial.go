@@ -108,30 +108,24 @@ func (r *Reader) fetchToRead(ctx context.Context, path string, e *merkle.Attribu
 			c.hangUp()
 		})
 	})
-	if err != nil {
-		c.Close()
-		return nil, err
-	}
 	tick := time.NewTicker(loop.PollInterval)
 	defer tick.Stop()
-	for {
+	for err == nil && c.job == nil {
 		select {
 		case <-c.over:
 			c.Close()
 			return nil, failed
 		case <-ctx.Done():
-			c.Close()
-			return nil, context.Cause(ctx)
+			err = context.Cause(ctx)
 		case <-tick.C:
-			if err := c.begin(path, e.Content); err != nil {
-				c.Close()
-				return nil, err
-			}
-			if c.job != nil {
-				return c, nil
-			}
+			err = c.begin(path, e.Content)
 		}
 	}
+	if err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
 }
 
 // begin opens the temporary file of the download, if that has started.

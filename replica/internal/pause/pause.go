@@ -46,12 +46,12 @@ func (s *Switch) Status() *control.Paused {
 	return s.paused.forUser()
 }
 
-// Refusal returns why the node has no sessions, or nil if it is not paused.
+// Refusal returns why the node has no sessions, or nil if it is not paused. The peers read it, too.
 func (s *Switch) Refusal() error {
 	if s.paused == nil {
 		return nil
 	}
-	return &pausedError{s.Name(), s.paused.until}
+	return fmt.Errorf("%s is %w%s", s.Name(), session.ErrPaused, untilText(s.paused.until))
 }
 
 // Err returns the error for a caller that waits for peers during the pause.
@@ -102,16 +102,6 @@ func (p period) forUser() *control.Paused {
 	}
 	return out
 }
-
-// A pausedError is why a node has no session with another. Both sides read it.
-type pausedError struct {
-	who   string
-	until time.Time
-}
-
-func (e *pausedError) Error() string { return e.who + " is paused" + untilText(e.until) }
-
-func (e *pausedError) Is(target error) bool { return target == session.ErrPaused }
 
 // untilText returns " until TIME", or "" for a pause without an end.
 func untilText(until time.Time) string {

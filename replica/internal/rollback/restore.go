@@ -1,8 +1,8 @@
 package rollback
 
 import (
+	"cmp"
 	"fmt"
-	"iter"
 	"path"
 	"slices"
 	"strconv"
@@ -30,34 +30,23 @@ func (b *restorer) all(scope string, list []savedPath) {
 		b.was[string(list[i].Path)] = &list[i]
 	}
 	b.clear(scope)
-	b.each(slices.All(list), b.put)
-	b.each(slices.Backward(list), func(one *savedPath) error {
-		if one.Copy != 0 {
-			return nil
-		}
-		return b.finishDir(one)
-	})
+	b.each(list, b.put)
+	dirs := slices.DeleteFunc(slices.Clone(list), func(one savedPath) bool { return one.Copy != 0 })
+	slices.Reverse(dirs)
+	b.each(dirs, b.finishDir)
 }
 
 // undoTurn limits how long one turn of the loop restores files.
 const undoTurn = 5 * time.Millisecond
 
 // each calls do in the loop for every saved path, for many paths in each turn.
-func (b *restorer) each(list iter.Seq2[int, savedPath], do func(one *savedPath) error) {
-	next, stop := iter.Pull2(list)
-	defer stop()
-	for more := true; more; {
-		stopped := b.un.loop.Do(b.un.ctx, func() {
-			for end := time.Now().Add(undoTurn); more && time.Now().Before(end); {
-				var one savedPath
-				if _, one, more = next(); more {
-					b.failedAt(string(one.Path), do(&one))
-				}
+func (b *restorer) each(list []savedPath, do func(one *savedPath) error) {
+	for stopped := error(nil); stopped == nil && len(list) > 0; {
+		stopped = b.un.loop.Do(b.un.ctx, func() {
+			for end := time.Now().Add(undoTurn); len(list) > 0 && time.Now().Before(end); list = list[1:] {
+				b.failedAt(string(list[0].Path), do(&list[0]))
 			}
 		})
-		if stopped != nil {
-			return
-		}
 	}
 }
 
@@ -96,7 +85,7 @@ func (b *restorer) clear(p string) {
 			return
 		case was == nil, (was.Info.Kind == beneath.Dir) != (info.Kind == beneath.Dir):
 			b.changed++
-			b.try(p, func() error { return un.files.InWritable(p, func() error { return un.files.Archive(p, p) }) })
+			b.try(p, func() error { return un.host.InWritable(p, func() error { return un.temps.Archive(p, p) }) })
 			return
 		case info.Kind != beneath.Dir:
 			return
@@ -104,7 +93,7 @@ func (b *restorer) clear(p string) {
 			b.try(p, func() error { return un.root.Chmod("undo.chmod", p, info.Mode|0o700) })
 		}
 	}
-	entries, err := un.root.ReadDir(dirPath(p))
+	entries, err := un.root.ReadDir(cmp.Or(p, "."))
 	if err != nil {
 		b.try(p, func() error { return err })
 	}
@@ -124,7 +113,7 @@ func (b *restorer) put(one *savedPath) error {
 			return nil
 		}
 		b.changed++
-		return un.files.InWritable(p, func() error { return un.root.Mkdir("undo.mkdir", p, 0o700) })
+		return un.host.InWritable(p, func() error { return un.root.Mkdir("undo.mkdir", p, 0o700) })
 	}
 	first, linked := b.first[one.Copy]
 	if !linked {
@@ -147,7 +136,7 @@ func (b *restorer) put(one *savedPath) error {
 		return nil // it went there in an earlier run
 	}
 	b.changed++
-	return un.files.Swap(temp, p)
+	return un.host.Swap(temp, p)
 }
 
 // finishDir restores the attributes of a directory, after its contents are back.

@@ -20,9 +20,10 @@ import (
 	"resonate/internal/sleep"
 	"resonate/locking"
 	"resonate/replica/internal/loop"
+	"resonate/replica/internal/temps"
 )
 
-// A Host is what an Undoer needs to know of its replica. All methods but Rescan are called on the loop.
+// A Host is what an Undoer needs of its replica. All methods but Rescan are called on the loop.
 type Host interface {
 	// Scanned reports whether the first scan of the folder has ended.
 	Scanned() bool
@@ -36,12 +37,6 @@ type Host interface {
 	Resume(s locking.Scope)
 	// DropBatch stops holding back the changes made under a lock.
 	DropBatch(id locking.RequestID)
-}
-
-// Files are the changes of the folder that an Undoer leaves to its replica.
-type Files interface {
-	// Archive moves the file at from to the history of path. Any goroutine may call it.
-	Archive(from, path string) error
 	// Swap moves temp to path, and the old file there to the history. If that fails, temp goes to the history.
 	Swap(temp, path string) error
 	// InWritable runs do while the directory of path is writable.
@@ -57,24 +52,22 @@ type Undoer struct {
 	loop   *loop.Loop
 	ctx    context.Context // the loop's
 	host   Host
-	files  Files
+	temps  *temps.Manager
 	log    *slog.Logger
 
 	commands map[locking.RequestID]*command // by their locks
 }
 
 // New returns the Undoer of a folder, whose file times have the resolution tick. Call Load next.
-func New(f *folder.Folder, tick time.Duration, l *loop.Loop, host Host, files Files, log *slog.Logger) *Undoer {
+func New(f *folder.Folder, tick time.Duration, l *loop.Loop, t *temps.Manager, host Host, log *slog.Logger) *Undoer {
 	return &Undoer{
-		folder: f, root: f.Root, tick: tick, loop: l, ctx: l.Context(), host: host, files: files, log: log,
+		folder: f, root: f.Root, tick: tick, loop: l, ctx: l.Context(), host: host, temps: t, log: log,
 		commands: make(map[locking.RequestID]*command),
 	}
 }
 
 // Len returns how many commands may still be undone.
 func (un *Undoer) Len() int { return len(un.commands) }
-
-func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.OnePath, Path: path} }
 
 // A command is the scope of a running command that may have to be undone.
 type command struct {
@@ -111,9 +104,8 @@ func (un *Undoer) Begin(ctx context.Context, id locking.RequestID, s locking.Sco
 	}
 	if err != nil {
 		un.loop.Post(func() { un.end(id, u) })
-		return err
 	}
-	return nil
+	return err
 }
 
 // saveOrDiscard is save, but removes the copies if it fails.
@@ -142,7 +134,7 @@ func (un *Undoer) mayBegin(s locking.Scope) bool {
 // neither applies nor publishes anything there.
 func (un *Undoer) Covers(path string) bool {
 	for _, u := range un.commands {
-		if u.scope.Covers(onePath(path)) {
+		if u.scope.Covers(locking.Scope{Kind: locking.OnePath, Path: path}) {
 			return true
 		}
 	}
@@ -249,7 +241,7 @@ func (un *Undoer) Undo(ctx context.Context, id locking.RequestID) error {
 // undoCommand restores the scope of a command. The waiting changes go on only after the restored files were read.
 // Otherwise the command's changes would be sent.
 func (un *Undoer) undoCommand(id locking.RequestID, u *command) error {
-	if err := un.loop.Await(un.ctx, func() bool { return un.host.Scanned() }); err != nil {
+	if err := un.loop.Await(un.ctx, un.host.Scanned); err != nil {
 		return err
 	}
 	_, list, err := un.readList(path.Join(u.dir, beforeList))

@@ -7,6 +7,7 @@ import (
 	"resonate/folder"
 	"resonate/locking"
 	"resonate/replica/internal/fixture"
+	"resonate/replica/internal/temps"
 )
 
 // A fakeHost is a replica in which nothing else happens.
@@ -18,7 +19,6 @@ func (fakeHost) Ignores(string) bool                        { return false }
 func (fakeHost) Rescan(locking.Scope) error                 { return nil }
 func (fakeHost) Resume(locking.Scope)                       {}
 func (fakeHost) DropBatch(locking.RequestID)                {}
-func (h fakeHost) Archive(from, path string) error          { return h.Keep(from, path) }
 func (fakeHost) InWritable(_ string, do func() error) error { return do() }
 
 func (h fakeHost) Swap(temp, path string) error {
@@ -27,7 +27,9 @@ func (h fakeHost) Swap(temp, path string) error {
 
 func TestNextRunUndoesACommand(t *testing.T) {
 	f, id, all := fixture.New(t), locking.RequestID{1}, locking.Scope{Kind: locking.Tree}
-	start := func() *Undoer { return New(f.Folder, 0, f.Loop, fakeHost{f.Folder}, fakeHost{f.Folder}, f.Log) }
+	start := func() *Undoer {
+		return New(f.Folder, 0, f.Loop, temps.New(f.Folder, f.Loop, nil), fakeHost{f.Folder}, f.Log)
+	}
 	f.Write("edited", "before")
 	if err := start().Begin(t.Context(), id, all); err != nil {
 		t.Fatal(err)

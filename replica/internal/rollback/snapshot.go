@@ -1,6 +1,7 @@
 package rollback
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -110,14 +111,11 @@ func (v *snapshot) addTree(p string) error {
 		if err == nil {
 			err = v.add(p, info)
 		}
-		if err != nil {
+		if err != nil || info.Kind != beneath.Dir {
 			return err
 		}
-		if info.Kind != beneath.Dir {
-			return nil
-		}
 	}
-	entries, err := v.un.root.ReadDir(dirPath(p))
+	entries, err := v.un.root.ReadDir(cmp.Or(p, "."))
 	if err != nil {
 		return err
 	}
@@ -134,14 +132,6 @@ func (v *snapshot) addTree(p string) error {
 		}
 	}
 	return nil
-}
-
-// dirPath is the path of a directory, or of the root.
-func dirPath(p string) string {
-	if p == "" {
-		return "."
-	}
-	return p
 }
 
 // add saves one path, whose stat is info. A file with several hard links is copied once.
@@ -310,7 +300,7 @@ func (un *Undoer) discardCopies(dir string) error {
 		case err == nil && info.Inode == one.Inode:
 			err = un.root.Remove("before.remove", name)
 		case err == nil:
-			err = un.files.Archive(name, string(one.Path))
+			err = un.temps.Archive(name, string(one.Path))
 		}
 		if err != nil {
 			return err
