@@ -56,12 +56,13 @@ func joinDoubts(winner, loser merkle.Version) (d merkle.Doubt) {
 func Keep(mine, theirs *merkle.Entry, by Author) *merkle.Entry {
 	e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}}
 	e.Version = merkle.Version{Vector: theirs.Version.Vector, Author: by.Node, Stamp: by.Stamp, Token: theirs.Version.Token}
+	var seen merkle.Vector
 	if mine != nil {
-		e.Attributes, e.Version.Vector = mine.Attributes, e.Version.Vector.Join(mine.Version.Vector)
+		e.Attributes, seen = mine.Attributes, mine.Version.Vector
 	}
 	if mine.Live() {
 		e.Version.Content = mine.Version.Origin()
 	}
-	e.Version.Vector = e.Version.Vector.With(by.Node, by.Stamp)
-	return e
+	e.Version.Vector = e.Version.Vector.Join(seen).With(by.Node, by.Stamp)
+	return WithDoubt(e, joinDoubts(merkle.Version{Vector: seen}, theirs.Version))
 }

@@ -40,6 +40,22 @@ func TestJoinKeepsTheLosersGap(t *testing.T) {
 	}
 }
 
+// TestOwnVersionKeepsThePeersGap has O make a version on top of one from A, which had lost its stamps 2 to 5.
+func TestOwnVersionKeepsThePeersGap(t *testing.T) {
+	theirs := WithDoubt(entry(t, "c A6"), merkle.Doubt{Gaps: []merkle.Gap{{Node: node('A'), After: 1, Last: 5}}})
+	by := Author{Node: node('O'), Stamp: 7}
+	for synced, copied := range map[string]bool{"a A1": true, "b A3": false} {
+		mine := entry(t, synced)
+		for name, e := range map[string]*merkle.Entry{
+			"Rebase": Rebase(mine, theirs, &theirs.Attributes, by), "Keep": Keep(mine, theirs, by),
+		} {
+			if plan := Merge(path, entry(t, "b A3"), e); (plan.Copy != nil) != copied {
+				t.Errorf("%s from %q: got %+v, want a copy: %v", name, synced, plan, copied)
+			}
+		}
+	}
+}
+
 func TestDebrisNeverTakesTheName(t *testing.T) {
 	file := entry(t, "b A3")
 	debris := func(version string, later int64) *merkle.Entry {

@@ -69,7 +69,7 @@ func Before(before []*merkle.Entry, changed *merkle.Entry, horizon merkle.Vector
 }
 
 // Rebase returns a new version with the attributes have, which has seen both the synced version mine and the peer's
-// version theirs.
+// version theirs. It keeps what mine has not seen of the gaps of theirs.
 func Rebase(mine, theirs *merkle.Entry, have *merkle.Attributes, by Author) *merkle.Entry {
 	e := &merkle.Entry{Attributes: *have}
 	seen := mine.Version.Vector.Join(theirs.Version.Vector)
@@ -80,7 +80,7 @@ func Rebase(mine, theirs *merkle.Entry, have *merkle.Attributes, by Author) *mer
 	case merkle.SameContent(mine, e):
 		e.Version.Content = mine.Version.Origin()
 	}
-	return e
+	return WithDoubt(e, joinDoubts(merkle.Version{Vector: mine.Version.Vector}, theirs.Version))
 }
 
 // MergeMetadata returns mine, but takes the mode, owner and extended attributes from theirs where mine has not changed

@@ -11,6 +11,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/crash"
 	"resonate/replica/internal/recovery"
 )
 
@@ -174,7 +175,7 @@ func (t *renameOver) publish(path string, file *merkle.Entry, by reconcile.Autho
 	if file != nil {
 		e = reconcile.MarkReplaced(reconcile.MovedOver(file, old, by), old, true, r.catalog.Horizon())
 	}
-	r.publishEntry(path, r.backups.Lineage.Mark(e, old, r.catalog.Horizon()), nil, false)
+	r.publishEntry(path, r.backups.Mark(e, old, crash.Found{}), nil, false)
 }
 
 // replaceDir renames a directory onto an empty one.

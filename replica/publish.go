@@ -291,8 +291,7 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 		return
 	}
 	if !isPart { // peers derive the parts of an operation
-		e = r.crash.Mark(e, old, crash.Found{Disk: c.disk, Blocks: c.blocks, Unseen: unseen || c.unseen}, r.catalog.Horizon())
-		e = r.backups.Lineage.Mark(e, old, r.catalog.Horizon())
+		e = r.backups.Mark(e, old, crash.Found{Disk: c.disk, Blocks: c.blocks, Unseen: unseen || c.unseen})
 	} else {
 		e = r.backups.MarkPart(e, old)
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -158,6 +159,11 @@ func (n *node) replicaCommand(ctx context.Context, s step) (result any, err erro
 		return r.RemoveElsewhere(path)
 	case "far-truncate":
 		return r.EmptyElsewhere(path)
+	case "far-chmod":
+		mode, err := strconv.ParseUint(s.arg(1), 8, 32)
+		return r.SetElsewhere(path, new(uint32(mode)), nil), err
+	case "far-move-over":
+		return nil, r.RenameOver(ctx, path, s.arg(1))
 	case "far-move":
 		return nil, r.Rename(ctx, path, s.arg(1))
 	case "base": // of the first conflict copy

@@ -137,6 +137,12 @@ func (g *Guard) write(number uint64, meta *index.Meta) bool {
 	return err == nil
 }
 
+// Mark returns e, this node's new version after old, with the gaps that a crash or a restored backup may have left, and
+// with those of old. found is the file that e was made from, if any.
+func (g *Guard) Mark(e, old *merkle.Entry, found crash.Found) *merkle.Entry {
+	return g.Lineage.Mark(g.Crash.Mark(e, old, found, g.Catalog.Horizon()), old, g.Catalog.Horizon())
+}
+
 // MarkPart returns e, a part of a move or of a recursive deletion, with the gaps of old. A connected peer derives the
 // parts by itself, so Lineage.Mark adds to them only until this node has heard of all that such a peer has.
 func (g *Guard) MarkPart(e, old *merkle.Entry) *merkle.Entry {

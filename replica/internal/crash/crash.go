@@ -91,6 +91,9 @@ type Found struct {
 func (r *Recovery) Mark(e, old *merkle.Entry, found Found, horizon merkle.Vector) *merkle.Entry {
 	var seen merkle.Vector
 	d := merkle.Doubt{Gaps: InheritedGaps(old, horizon)}
+	if own := e.Version.Doubt; own != nil { // from a peer's version that e replaces too
+		d.Gaps = append(d.Gaps, own.Gaps...)
+	}
 	if old != nil {
 		seen = old.Version.Vector
 	}
