@@ -62,10 +62,10 @@ type Keeper struct {
 	working bool        // a worker is opening, listing, reading or packing
 	fresh   fresh.Texts // in memory, and not in the store yet
 	rush    fresh.Rush
-	queue   pathset.Set          // paths whose contents may have to be read and kept
-	listing bool                 // list runs, or has run
-	listed  []string             // the paths that list has found, in the order to keep them
-	noTexts map[merkle.Hash]bool // contents that are not text, which no node keeps
+	queue   pathset.Set      // paths whose contents may have to be read and kept
+	listing bool             // list runs, or has run
+	listed  []string         // the paths that list has found, in the order to keep them
+	noTexts map[[8]byte]bool // contents that are not text, which no node keeps, by the start of their hashes
 
 	branched   map[string]bool // paths whose records list earlier versions
 	othersKnow merkle.Stamp    // peers may know this node's versions up to here; none was connected since
@@ -76,7 +76,7 @@ func New(enabled bool, f *folder.Folder, cat *catalog.Catalog, l *loop.Loop, hos
 	return &Keeper{
 		Store: &bases.Store{Dir: filepath.Join(f.State, "bases")}, enabled: enabled,
 		self: f.Marker.Node, folder: f, catalog: cat, tree: &cat.Tree, loop: l, host: host, log: log,
-		noTexts: make(map[merkle.Hash]bool), branched: make(map[string]bool),
+		noTexts: make(map[[8]byte]bool), branched: make(map[string]bool),
 	}
 }
 
@@ -87,7 +87,7 @@ func (k *Keeper) Enabled() bool { return k.enabled && k.host.HasMembers() }
 func (k *Keeper) IsQueued(path string) bool { return k.queue.Has(path) }
 
 // IsBinary reports whether a content was found not to be text.
-func (k *Keeper) IsBinary(content merkle.Hash) bool { return k.noTexts[content] }
+func (k *Keeper) IsBinary(content merkle.Hash) bool { return k.noTexts[[8]byte(content[:])] }
 
 // InMemory returns a text that is not in the store yet, or nil.
 func (k *Keeper) InMemory(content merkle.Hash) []byte { return k.fresh.Get(content) }
@@ -144,14 +144,14 @@ func (k *Keeper) noteNoText(h merkle.Hash) {
 	if len(k.noTexts) >= bases.DefaultMaxTexts {
 		clear(k.noTexts) // a conflict may then try a merge that fails
 	}
-	k.noTexts[h] = true
+	k.noTexts[[8]byte(h[:])] = true
 }
 
 // KeepLater queues the synced content of a path to be read and kept.
 func (k *Keeper) KeepLater(path string, e *merkle.Entry) {
 	switch {
 	case !mayBeBase(e):
-	case k.fresh.Use(path, e.Content) || k.noTexts[e.Content]: // it was in memory
+	case k.fresh.Use(path, e.Content) || k.IsBinary(e.Content): // it was in memory
 	case !k.listing && (!k.Enabled() || k.queue.Len() > FilesPerStep): // list will find it
 	case k.queue.Len() >= keptListing || k.fresh.Full():
 		k.queue.Clear()
