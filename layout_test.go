@@ -121,8 +121,9 @@ var imports = map[string][]string{
 		"replica/internal/pathset", "ignore",
 	},
 	"replica/internal/check": {
-		"beneath", "control", "folder", "index", "merkle", "replica/internal/catalog", "replica/internal/loop",
-		"transfer", "replica/internal/evidence", "replica/internal/marks", "replica/internal/metadata",
+		"beneath", "control", "folder", "index", "internal/sleep", "merkle", "replica/internal/catalog",
+		"replica/internal/evidence", "replica/internal/loop", "replica/internal/marks", "replica/internal/metadata",
+		"transfer",
 	},
 	"replica/internal/conflicts": {
 		"bases", "beneath", "control", "folder", "merkle", "reconcile", "replica/internal/catalog",

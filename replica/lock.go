@@ -19,8 +19,8 @@ import (
 // UseLocks makes changes wait for the locks of their paths. Call it before Run.
 func (r *Replica) UseLocks(d *desk.Desk) {
 	r.locks = d
-	r.permits.UseDesk(d)
-	r.delivery.UseDesk(d)
+	r.permits.Locks = d
+	r.delivery.Locks = d
 	r.files.Locks = d
 	r.mountLocks.Locks = d
 }

@@ -8,15 +8,11 @@ import (
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/replica/internal/barriers"
-	"resonate/replica/internal/loop"
 	"resonate/replica/internal/mountlock"
 	"resonate/syncproto"
 )
 
 // This file connects package barriers to the incoming versions.
-
-// awaitStep is the interval at which a waiting step is tried again.
-const awaitStep = loop.PollInterval
 
 // handleBarrier answers a peer's barrier, or handles the peer's answer to one.
 func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {

@@ -7,6 +7,7 @@ import (
 
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/loop"
 )
 
 // A peer creates the parents of each live path, and moves files out of their way. So changes are published in tree
@@ -24,7 +25,7 @@ func (r *Replica) inOrder(list []cleared, now time.Time) []*change {
 			out = append(out, c)
 		case reconcile.DoLook:
 			r.rescanStale(c)
-			r.loop.WakeIn(awaitStep)
+			r.loop.WakeIn(loop.PollInterval)
 		default:
 			r.paths.setChange(c.path, c)
 			if s.Delay > 0 {

@@ -13,6 +13,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/sleep"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/loop"
@@ -92,17 +93,13 @@ const maxRounds = 10
 
 // until waits until cond holds. It calls cond in the loop.
 func (c *checker) until(cond func() bool) error {
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
 	for {
 		var done bool
 		if err := c.loop(func() { done = cond() }); err != nil || done {
 			return err
 		}
-		select {
-		case <-tick.C:
-		case <-c.ctx.Done():
-			return context.Cause(c.ctx)
+		if err := sleep.For(c.ctx, 10*time.Millisecond); err != nil {
+			return err
 		}
 		if err := c.progress(); err != nil {
 			return err

@@ -19,20 +19,18 @@ import (
 
 // A Tracker answers from the state of the sessions. It belongs to the replica's loop.
 type Tracker struct {
+	Locks *desk.Desk // knows the voters; the methods about a majority need it
+
 	self     merkle.NodeID
 	tree     *merkle.Tree
 	sessions *session.Manager
 	peers    map[merkle.NodeID]*session.Peer
-	locks    *desk.Desk
 }
 
 // New returns the Tracker of a node.
 func New(self merkle.NodeID, cat *catalog.Catalog, sessions *session.Manager) *Tracker {
 	return &Tracker{self: self, tree: &cat.Tree, sessions: sessions, peers: sessions.Peers()}
 }
-
-// UseDesk sets the lock service that knows the voters. The methods about a majority need it.
-func (t *Tracker) UseDesk(d *desk.Desk) { t.locks = d }
 
 // Has reports whether a peer has all that is synced at and below a path. For the whole folder, "", it is enough that
 // the peer has acknowledged all announcements at some time after since.
@@ -98,7 +96,7 @@ func (t *Tracker) Recipients() Recipients {
 // AnnounceToVoters announces the synced version of a path to the voters again.
 func (t *Tracker) AnnounceToVoters(path string) Recipients {
 	to := make(Recipients)
-	voters, _ := t.locks.Voters()
+	voters, _ := t.Locks.Voters()
 	for _, v := range voters {
 		if p := t.peers[merkle.NodeID(v)]; p != nil {
 			p.Announce(path, true)
@@ -110,7 +108,7 @@ func (t *Tracker) AnnounceToVoters(path string) Recipients {
 
 // MajorityHas reports whether a majority of the voters has the synced version of a path. to may be nil.
 func (t *Tracker) MajorityHas(path string, to Recipients) bool {
-	voters, all := t.locks.Voters()
+	voters, all := t.Locks.Voters()
 	n := 0
 	for _, v := range voters {
 		p := t.peers[merkle.NodeID(v)]
@@ -128,7 +126,7 @@ func (t *Tracker) MajorityHas(path string, to Recipients) bool {
 
 // NeedMajority fails unless this node and the nodes in heard are a majority of the voters. Any goroutine may call it.
 func (t *Tracker) NeedMajority(heard []merkle.NodeID) error {
-	voters, all := t.locks.Voters()
+	voters, all := t.Locks.Voters()
 	n := 0
 	for _, v := range voters {
 		if id := merkle.NodeID(v); id == t.self || slices.Contains(heard, id) {

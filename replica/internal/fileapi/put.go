@@ -230,11 +230,10 @@ func (s *Server) tooLate(ctx context.Context, changes []*Change, err error) erro
 		return err
 	}
 	c := changes[slices.IndexFunc(changes, func(c *Change) bool { return c.Path == changed.Path })]
-	path := c.Path
 	var recipients delivery.Recipients // nil: a majority has it
 	reachErr := s.Loop.Do(ctx, func() {
-		if s.Catalog.Tree.Get(path) != nil && !s.Delivery.MajorityHas(path, nil) {
-			recipients = s.Delivery.AnnounceToVoters(path)
+		if s.Catalog.Tree.Get(c.Path) != nil && !s.Delivery.MajorityHas(c.Path, nil) {
+			recipients = s.Delivery.AnnounceToVoters(c.Path)
 		}
 	})
 	if reachErr == nil && recipients != nil {
@@ -247,5 +246,5 @@ func (s *Server) tooLate(ctx context.Context, changes []*Change, err error) erro
 		return reachErr
 	}
 	return fmt.Errorf("%s: nothing was written: the current version is not yet on a majority of the voters, so it may be superseded: %w: %w",
-		path, control.ErrTimeout, reachErr)
+		c.Path, control.ErrTimeout, reachErr)
 }

@@ -101,8 +101,6 @@ func (k *Keeper) signal(change func()) {
 // Run does the work until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
 	k.calendar = loadCalendar(filepath.Join(k.folder.State, calendarFile))
-	timer := time.NewTimer(trimInterval)
-	defer timer.Stop()
 	for trimAt := time.Now(); ; {
 		now := time.Now()
 		k.mu.Lock()
@@ -130,9 +128,8 @@ func (k *Keeper) Run(ctx context.Context) {
 			k.giveWay(ctx, need)
 			wait = min(wait, chores.Next(spaceInterval))
 		}
-		timer.Reset(wait)
 		select {
-		case <-timer.C:
+		case <-time.After(wait):
 		case <-k.wake:
 		case <-ctx.Done():
 			return

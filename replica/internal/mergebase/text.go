@@ -28,13 +28,12 @@ func (k *Keeper) Text(path string, base *merkle.Entry, inMemory []byte) ([]byte,
 	if text, err := k.Store.Get(base.Content); err == nil {
 		return text, nil
 	}
-	err := fmt.Errorf("the merge base is no longer available: %w", bases.ErrAbsent)
 	for _, kept := range k.folder.KeptVersions(path, keptBases) {
-		if text, readErr := k.ReadText(kept.File, base.Content, base.Size); readErr == nil {
+		if text, err := k.ReadText(kept.File, base.Content, base.Size); err == nil {
 			return text, nil
 		}
 	}
-	return nil, err
+	return nil, fmt.Errorf("the merge base is no longer available: %w", bases.ErrAbsent)
 }
 
 // ReadText reads a file in the folder. It fails unless the file has this content and is text. Any goroutine may call

@@ -42,10 +42,8 @@ func (m *Manager) ExpectVersions() {
 // use takes the lock under a delegation that this node has, and the newest version with it.
 func (h *Hold) use() bool {
 	m := h.m
-	for _, s := range h.scopes {
-		if m.Permits.AwaitsNewestIn(s) {
-			return false // the newest version may not be here yet
-		}
+	if slices.ContainsFunc(h.scopes, m.Permits.AwaitsNewestIn) {
+		return false // the newest version may not be here yet
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -108,8 +108,6 @@ func (r *Reader) fetchToRead(ctx context.Context, path string, e *merkle.Attribu
 			c.hangUp()
 		})
 	})
-	tick := time.NewTicker(loop.PollInterval)
-	defer tick.Stop()
 	for err == nil && c.job == nil {
 		select {
 		case <-c.over:
@@ -117,7 +115,7 @@ func (r *Reader) fetchToRead(ctx context.Context, path string, e *merkle.Attribu
 			return nil, failed
 		case <-ctx.Done():
 			err = context.Cause(ctx)
-		case <-tick.C:
+		case <-time.After(loop.PollInterval):
 			err = c.begin(path, e.Content)
 		}
 	}

@@ -19,7 +19,7 @@ import (
 
 // LeaderAbsent reports whether no leader of the lock table has answered for so long that changes do not wait for one.
 // Any goroutine may call it.
-func (pm *Manager) LeaderAbsent() bool { return pm.locks.Unheard() >= session.SilentTime }
+func (pm *Manager) LeaderAbsent() bool { return pm.Locks.Unheard() >= session.SilentTime }
 
 const (
 	ProbeAgain   = 500 * time.Millisecond // between the probes of one request
@@ -45,8 +45,8 @@ func (pm *Manager) awaitsAbsentNode(p *permit, now time.Time) bool {
 		pm.o.Loop.WakeIn(early)
 	} else if pm.o.Loop.WakeIn(absentStep); now.Sub(p.probed) >= ProbeAgain {
 		p.probed = now
-		pm.locks.Refresh(p.id) // a user may have locked the path meanwhile
-		for _, id := range []locking.NodeID{pm.locks.Probe(), holder} {
+		pm.Locks.Refresh(p.id) // a user may have locked the path meanwhile
+		for _, id := range []locking.NodeID{pm.Locks.Probe(), holder} {
 			if peer := pm.o.Sessions.Peers()[merkle.NodeID(id)]; peer != nil && !peer.Silence.Waiting() {
 				pm.o.Barriers.Probe(peer)
 			}

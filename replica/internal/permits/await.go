@@ -41,7 +41,7 @@ func (pm *Manager) tendCaller(p *permit, now time.Time) {
 
 // giveUp ends a caller's wait with err, unless that is nil. If the answer is on its way, the caller gets that instead.
 func (pm *Manager) giveUp(p *permit, err error) {
-	if err != nil && pm.locks.Cancel(p.id) {
+	if err != nil && pm.Locks.Cancel(p.id) {
 		pm.drop(p)
 		p.caller.done <- err
 	}

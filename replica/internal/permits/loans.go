@@ -66,7 +66,7 @@ func (pm *Manager) borrow(p *permit, now time.Time) bool {
 		return false
 	}
 	pm.lastLoan++
-	p.loan = &borrowing{id: pm.lastLoan, valid: pm.locks.Borrow(), silent: near}
+	p.loan = &borrowing{id: pm.lastLoan, valid: pm.Locks.Borrow(), silent: near}
 	p.since, pm.asked = now, now
 	pm.permits = append(pm.permits, p)
 	ask := &syncproto.Loan{ID: p.loan.id, Step: syncproto.LoanAsked, Paths: slices.Sorted(maps.Keys(p.paths))}
@@ -149,7 +149,7 @@ func (pm *Manager) lend(p *session.Peer, m *syncproto.Loan) {
 		for i, path := range m.Paths {
 			scopes[i] = onePath(path)
 		}
-		loan = pm.locks.Lend(scopes)
+		loan = pm.Locks.Lend(scopes)
 	}
 	if loan == nil {
 		pm.o.Sessions.Send(p, &syncproto.Loan{ID: m.ID, Step: syncproto.LoanRefused})
@@ -175,9 +175,9 @@ func (pm *Manager) IsLent(path string) bool {
 func (pm *Manager) TendLoans() {
 	pm.lent = slices.DeleteFunc(pm.lent, func(l *lentPaths) bool {
 		if l.returned && !slices.ContainsFunc(l.paths, pm.o.Host.Arriving) {
-			pm.locks.EndLoan(l.Loan)
+			pm.Locks.EndLoan(l.Loan)
 		}
-		if pm.locks.Lends(l.Loan) {
+		if pm.Locks.Lends(l.Loan) {
 			pm.o.Loop.WakeIn(loanLook)
 			return false
 		}

@@ -29,7 +29,7 @@ func LockedBy(b *locking.Claim) string {
 func (pm *Manager) refusesUnder(p *permit, now time.Time) bool {
 	b := p.blocker
 	if b == nil || p.parked || b.Delegation || !b.Held || len(b.Scopes) == 0 || b.Session.Node == locking.NodeID(pm.o.Self) {
-		return p.parked && pm.locks.Sure()
+		return p.parked && pm.Locks.Sure()
 	}
 	fresh, touched, undecided := pm.o.Host.Refuse(p.paths, b)
 	if undecided && !touched {

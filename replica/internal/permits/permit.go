@@ -98,13 +98,9 @@ func (p *permit) shrink(locks *desk.Desk, paths []string, now time.Time) time.Du
 	if p.loan != nil { // it lapses soon
 		return shrinkAfter
 	}
-	scopes := make([]locking.Scope, len(paths))
-	clear(p.paths)
-	for i, path := range paths {
-		scopes[i], p.paths[path] = onePath(path), true
-	}
-	locks.NarrowUse(p.scopes, scopes)
-	p.scopes, p.from, p.to = scopes, "", ""
+	rest := permitFor(paths)
+	locks.NarrowUse(p.scopes, rest.scopes)
+	p.paths, p.scopes, p.from, p.to = rest.paths, rest.scopes, "", ""
 	return shrinkAfter
 }
 

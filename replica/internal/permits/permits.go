@@ -73,9 +73,9 @@ type Options struct {
 // A Manager has the permits of one replica, and the loans that it has given. It belongs to the replica's loop, except
 // where a method says otherwise.
 type Manager struct {
-	o     Options
-	locks *desk.Desk // nil: no change needs a lock
+	Locks *desk.Desk // nil: no change needs a lock. It may be set until the loop runs
 
+	o        Options
 	permits  []*permit
 	granting reconcile.Locks              // the last result of State
 	unsure   time.Time                    // since when locks are unavailable; zero: they work
@@ -90,11 +90,8 @@ type Manager struct {
 	loneLoans int    // in a row: see maxLoneLoans
 }
 
-// New returns a Manager that needs no locks until UseDesk is called.
+// New returns a Manager that needs no locks until Locks is set.
 func New(o Options) *Manager { return &Manager{o: o, away: make(map[locking.NodeID]time.Time)} }
-
-// UseDesk makes changes wait for locks, which are requested from d.
-func (pm *Manager) UseDesk(d *desk.Desk) { pm.locks = d }
 
 func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.OnePath, Path: path} }
 
@@ -122,9 +119,9 @@ const (
 func (pm *Manager) State(now time.Time) (state reconcile.Locks) {
 	defer func() { pm.granting = state }()
 	switch {
-	case pm.locks == nil, !pm.o.Host.SharesLocks():
+	case pm.Locks == nil, !pm.o.Host.SharesLocks():
 		return reconcile.NoLocks
-	case pm.locks.Sure() && !pm.lockFree.After(now):
+	case pm.Locks.Sure() && !pm.lockFree.After(now):
 		pm.unsure = time.Time{}
 		return reconcile.LocksGranted
 	case pm.unsure.IsZero():
@@ -146,7 +143,7 @@ func (pm *Manager) State(now time.Time) (state reconcile.Locks) {
 
 // Warning returns the status text that says that locks are unavailable, and what follows. It is "" if locks work.
 func (pm *Manager) Warning() string {
-	if pm.locks == nil || !pm.o.Host.SharesLocks() || pm.locks.Sure() {
+	if pm.Locks == nil || !pm.o.Host.SharesLocks() || pm.Locks.Sure() {
 		return ""
 	}
 	text := "unavailable: no majority of the voters is reachable; "
@@ -159,6 +156,6 @@ func (pm *Manager) Warning() string {
 // EndUses tells the desk that the changes under these scopes are published. Any goroutine may call it.
 func (pm *Manager) EndUses(uses []locking.Scope) {
 	if len(uses) > 0 {
-		pm.locks.EndUse(uses...)
+		pm.Locks.EndUse(uses...)
 	}
 }

@@ -76,12 +76,12 @@ func (pm *Manager) Use(s locking.Scope, path string) (token merkle.Token, used, 
 		case p.ready() && p.covers(path) && p.loan != nil:
 			return merkle.Token(p.grant.Token), false, slices.Contains(p.scopes, s) && p.loan.valid()
 		case p.ready() && p.covers(path):
-			return merkle.Token(p.grant.Token), false, pm.locks.Check(s, p.grant.Token)
+			return merkle.Token(p.grant.Token), false, pm.Locks.Check(s, p.grant.Token)
 		case p.grant != nil && !p.ready() && p.granted(s):
 			return token, false, false // the newest version of it may not be here yet
 		}
 	}
-	t, ok := pm.locks.Use(s)
+	t, ok := pm.Locks.Use(s)
 	return merkle.Token(t), ok, ok
 }
 

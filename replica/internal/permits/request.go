@@ -87,7 +87,7 @@ func (pm *Manager) ask(p *permit, now time.Time) {
 func (pm *Manager) send(p *permit, now time.Time) (err error) {
 	p.since = now
 	pm.o.Host.Requested()
-	p.id, err = pm.locks.Ask(p.scopes, locking.MaxWait, func(a desk.Asked) {
+	p.id, err = pm.Locks.Ask(p.scopes, locking.MaxWait, func(a desk.Asked) {
 		f := func() { pm.answered(p, a) }
 		if !pm.o.Loop.TryPost(f) { // the loop is busy, and the desk does not wait for it
 			go pm.o.Loop.Post(f)
@@ -143,11 +143,11 @@ func (pm *Manager) Tend(now time.Time) {
 			pm.o.Host.UndoMove(p.from, p.to, p.blocker) // otherwise some of its parts may still be published
 			pm.cancel(p)
 		case p.grant != nil, p.queued && pm.refusesUnder(p, now):
-		case p.blocked(now) && !p.parked && p.isNeedless(pm.locks):
+		case p.blocked(now) && !p.parked && p.isNeedless(pm.Locks):
 			pm.cancel(p)
 		case pm.awaitsAbsentNode(p, now):
 			pm.waive(p)
-		case p.queued && waited >= lockAgain, !pm.locks.Sure() && waited >= lockPatience:
+		case p.queued && waited >= lockAgain, !pm.Locks.Sure() && waited >= lockPatience:
 			pm.o.Log.Debug("requesting a lock again", "scope", p.scopes[0].String(), "paths", len(p.paths), "behind", p.blocker)
 			pm.cancel(p)
 		case !p.queued && waited >= lockPatience:
@@ -175,7 +175,7 @@ func (pm *Manager) ReleaseDone(now time.Time) {
 			continue
 		}
 		if paths := pm.o.Host.Rebasing(p.covers); len(paths) > 0 {
-			pm.o.Loop.WakeIn(p.shrink(pm.locks, paths, now))
+			pm.o.Loop.WakeIn(p.shrink(pm.Locks, paths, now))
 			continue
 		}
 		if p.loan != nil {
@@ -190,7 +190,7 @@ func (pm *Manager) ReleaseDone(now time.Time) {
 // cancel gives up waiting for p.
 func (pm *Manager) cancel(p *permit) {
 	pm.drop(p)
-	if !pm.locks.Cancel(p.id) {
+	if !pm.Locks.Cancel(p.id) {
 		p.over = true
 	}
 }

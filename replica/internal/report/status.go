@@ -82,13 +82,10 @@ func (r *Reporter) stateOf(s *control.Status, w Work) string {
 	connected, away := 0, 0
 	inSync := true
 	for _, p := range s.Peers {
-		if p.State == "self" {
-			continue
-		}
 		if p.State == "connected" {
 			connected++
 			inSync = inSync && p.InSync
-		} else {
+		} else if p.State != "self" {
 			away++
 		}
 	}
