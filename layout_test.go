@@ -33,7 +33,7 @@ const cli = "cmd/resonate/internal/"
 var imports = map[string][]string{
 	// The command line.
 	"cmd/resonate": {
-		cli + "onepass", cli + "preview", "internal/survey",
+		cli + "onepass", cli + "preview", "internal/sleep", "internal/survey",
 		cli + "buildinfo", cli + "child", cli + "config", cli + "conflicts", cli + "display", cli + "failure",
 		cli + "localnodes", cli + "locate", cli + "lockrun", cli + "patterns", cli + "server", cli + "terminal",
 		cli + "manage",
@@ -70,7 +70,7 @@ var imports = map[string][]string{
 		cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns", cli + "server",
 		cli + "terminal", "control", "folder", "internal/offers", "members", "node", "service", "web",
 	},
-	cli + "terminal": {cli + "display", "control"},
+	cli + "terminal": {cli + "display", "control", "internal/sleep"},
 
 	"audit":              {"merkle"},
 	"bases":              {"merkle"},

@@ -25,8 +25,8 @@ func appOf(table []command, operands []string, c console) *cli.App {
 	for _, cmd := range table {
 		set, do := cmd.prepare(c)
 		app.Commands = append(app.Commands, cmd.forCLI(set, c.Env, func(ctx context.Context) error {
-			if cmd.paths {
-				if err := dirFromPaths(set, operands); err != nil {
+			if cmd.takes != nil {
+				if err := cmd.takes(set, operands); err != nil {
 					return err
 				}
 			}
@@ -59,15 +59,15 @@ func (cmd command) forCLI(set *flag.FlagSet, env func(string) string, do func(co
 	return out
 }
 
-// passedFlag adapts one of our flags to urfave/cli. It passes values to our set, so that the set knows which flags were
-// given.
+// passedFlag adapts one of our flags to urfave/cli, and is its own flag.Value there. It passes values to our set, so
+// that the set knows which flags were given.
 type passedFlag struct {
 	*flag.Flag
 	set *flag.FlagSet
 }
 
 func (f passedFlag) Apply(set *flag.FlagSet) error {
-	set.Var(passedValue{f}, f.Name, f.Usage)
+	set.Var(f, f.Name, f.Usage)
 	return nil
 }
 
@@ -77,14 +77,9 @@ func (f passedFlag) IsSet() bool { return false } // never called by us
 
 func (f passedFlag) String() string { return "-" + f.Name }
 
-// passedValue is the value of a passedFlag.
-type passedValue struct{ flag passedFlag }
+func (f passedFlag) Set(s string) error { return f.set.Set(f.Name, s) }
 
-func (v passedValue) Set(s string) error { return v.flag.set.Set(v.flag.Name, s) }
-
-func (v passedValue) String() string { return "" }
-
-func (v passedValue) IsBoolFlag() bool { return config.IsSwitch(v.flag.Flag) }
+func (f passedFlag) IsBoolFlag() bool { return config.IsSwitch(f.Flag) }
 
 // nearestFlag returns the known flag that a mistyped one probably means, with its dash, or "" if none is similar.
 func nearestFlag(typed string, known map[string]bool) string {

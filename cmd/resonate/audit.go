@@ -2,11 +2,13 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"resonate/cmd/resonate/internal/config"
@@ -32,62 +34,50 @@ the peer reported them. Versions are not signed, so a peer can name any member a
 "list" prints the log, or the records about PATH, newest last. "verify" checks the log's hash chain, and reports the
 first record that was changed or removed. Both work without a daemon. For a file named list or verify, use "resonate
 audit list verify".`,
-		paths: true,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		takes: dirFromPaths,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			since := set.String("since", "", "list records newer than this `time`: 2026-01-02T15:04:05Z, \"2026-01-02 15:04\" in local time, or 2h for two hours ago")
 			return func(ctx context.Context, operands []string) error {
-				a := auditCall{console: c, asJSON: *asJSON}
-				verb := "list"
-				if len(operands) > 0 && (operands[0] == "list" || operands[0] == "verify") {
-					verb, operands = operands[0], operands[1:]
-				}
-				var err error
-				if a.query.Since, err = config.ParseTime(*since, time.Now()); err != nil {
-					return failure.Usage{Command: "audit", Cause: fmt.Sprintf("invalid value %q for -since: %v", *since, err)}
-				}
+				verb, operands := c.verb(operands)
+				from, err := c.parseTime("since", *since)
 				switch {
+				case err != nil:
+					return err
 				case verb == "verify" && (len(operands) > 0 || *since != ""):
-					return failure.Usage{Command: "audit", Cause: "verify checks the whole log: it takes no path and no -since"}
+					return c.usage("verify checks the whole log: it takes no path and no -since")
 				case len(operands) > 1:
-					return failure.Usage{Command: "audit", Cause: "one path at most"}
+					return c.usage("one path at most")
 				}
-				top, err := locate.Folder(*dir)
+				q := replica.AuditQuery{Since: from}
+				if err = c.findFolder(); err == nil && len(operands) == 1 {
+					q.Path, err = locate.Path(c.dir, operands[0])
+				}
 				if err != nil {
 					return err
 				}
-				if a.query.Path, err = optionalPath(top, operands); err != nil {
-					return err
-				}
-				if a.state, err = a.findState(ctx, top); err != nil {
+				state, err := findState(ctx, c)
+				if err != nil {
 					return err
 				}
 				if verb == "verify" {
-					return a.verify()
+					return verifyAudit(c, state)
 				}
-				return a.list()
+				return listAudit(c, state, q)
 			}
 		},
 	}
 }
 
-// auditCall is one call of audit.
-type auditCall struct {
-	console
-	asJSON bool
-	query  replica.AuditQuery
-	state  string // the node's state directory
-}
-
 // findState returns the state directory of the folder's node. It asks a running daemon, which also flushes its log.
-func (a *auditCall) findState(ctx context.Context, top string) (string, error) {
-	client, err := locate.Dial(ctx, top)
-	if errors.Is(err, control.ErrNoDaemon) && locate.HasMarker(top) {
-		h, err := config.FindHomes(a.Env)
+func findState(ctx context.Context, c *call) (string, error) {
+	client, err := locate.Dial(ctx, c.dir)
+	if errors.Is(err, control.ErrNoDaemon) && locate.HasMarker(c.dir) {
+		h, err := config.FindHomes(c.Env)
 		if err != nil {
 			return "", err
 		}
-		return folder.StateOf(top, h.State)
+		return folder.StateOf(c.dir, h.State)
 	}
 	if err != nil {
 		return "", err
@@ -95,30 +85,28 @@ func (a *auditCall) findState(ctx context.Context, top string) (string, error) {
 	defer client.Close()
 	p, err := client.Audit(ctx)
 	if err == nil && p.Unwritten > 0 {
-		fmt.Fprintf(a.Err, "resonate: %s could not be written yet: %s\n", display.Count(p.Unwritten, "record", "records"), display.Text(p.Cause))
+		fmt.Fprintf(c.Err, "resonate: %s could not be written yet: %s\n", display.Count(p.Unwritten, "record", "records"), display.Text(p.Cause))
 	}
 	return p.State, err
 }
 
-// list prints records. It reports a broken chain as an error after the last one.
-func (a *auditCall) list() error {
-	out := bufio.NewWriter(a.Out)
+// listAudit prints records. It reports a broken chain as an error after the last one.
+func listAudit(c *call, state string, q replica.AuditQuery) error {
+	out := bufio.NewWriter(c.Out)
 	list := jsonList{w: out}
-	count, self := 0, filepath.Base(a.state)
-	v, err := replica.ReadAudit(a.state, a.query, func(rec control.Audited) error {
+	count, self := 0, filepath.Base(state)
+	v, err := replica.ReadAudit(state, q, func(rec control.Audited) error {
 		count++
-		if a.asJSON {
+		if c.asJSON {
 			return list.add(rec)
 		}
 		_, err := out.WriteString(renderAudited(rec, self, time.Local))
 		return err
 	})
 	switch {
-	case errors.Is(err, control.ErrNotFound):
-		return failure.New("", err, "")
 	case err != nil:
 		return errors.Join(out.Flush(), err)
-	case a.asJSON:
+	case c.asJSON:
 		err = list.end()
 	case count == 0:
 		_, err = out.WriteString("no audit records\n")
@@ -126,7 +114,7 @@ func (a *auditCall) list() error {
 	if err = errors.Join(err, out.Flush()); err != nil {
 		return err
 	}
-	return brokenError(a.state, v)
+	return brokenError(state, v)
 }
 
 // verdict is what "resonate audit verify -json" prints.
@@ -144,30 +132,17 @@ type brokenLink struct {
 	Cause  string `json:"cause"`
 }
 
-func (a *auditCall) verify() error {
-	v, err := replica.ReadAudit(a.state, replica.AuditQuery{}, func(control.Audited) error { return nil })
-	if errors.Is(err, control.ErrNotFound) {
-		return failure.New("", err, "")
-	}
+func verifyAudit(c *call, state string) error {
+	v, err := replica.ReadAudit(state, replica.AuditQuery{}, func(control.Audited) error { return nil })
 	if err != nil {
 		return err
 	}
-	if a.asJSON {
-		j := verdict{First: v.First, Last: v.Last, Head: v.Head.String(), Torn: v.Torn}
-		if b := v.Broken; b != nil {
-			j.Broken = &brokenLink{b.File, b.Record, b.Cause}
-		}
-		if err := printJSON(a.Out, j); err != nil {
-			return err
-		}
-		return brokenError(a.state, v)
+	j := verdict{First: v.First, Last: v.Last, Head: v.Head.String(), Torn: v.Torn}
+	if b := v.Broken; b != nil {
+		j.Broken = &brokenLink{b.File, b.Record, b.Cause}
+		return cmp.Or(c.print(j, ""), brokenError(state, v))
 	}
-	if v.Broken == nil {
-		if _, err := fmt.Fprint(a.Out, renderVerdict(v)); err != nil {
-			return err
-		}
-	}
-	return brokenError(a.state, v)
+	return c.print(j, renderVerdict(v))
 }
 
 // renderVerdict formats the result for an intact log.
@@ -189,4 +164,97 @@ func brokenError(state string, v replica.AuditVerdict) error {
 	}
 	return failure.New("audit", v.Broken, "later records cannot be trusted: keep a copy of "+display.ShellWord(filepath.Join(state, "audit"))+
 		" for investigation, and compare it with the audit logs of other members")
+}
+
+// renderAudited formats an audit record as one line, with times in the given zone. self is the full ID of the log's
+// node.
+func renderAudited(a control.Audited, self string, zone *time.Location) string {
+	parts := []string{}
+	add := func(format string, args ...any) { parts = append(parts, display.Text(fmt.Sprintf(format, args...))) }
+	if a.Broken {
+		add("NOT AS IT WAS WRITTEN")
+	}
+	if a.From != "" {
+		add("moved from %s", display.Name(a.From))
+	}
+	if a.Count > 0 && a.Path != "" {
+		add("including its contents, %s", display.Count(a.Count, "entry", "entries"))
+	}
+	switch {
+	case strings.HasPrefix(a.Kind, "lock-"):
+		add("%s", describeLock(a))
+	case a.Copy != "":
+		add("the version by %s is kept as %s", nodeShown(a.Author, self), display.Name(a.Copy))
+		if a.Peer != nil {
+			add("the conflicting version came from %s", nodeShown(a.Peer, self))
+		}
+	case a.Kind == "published" && a.Peer != nil:
+		add("caused by an update from %s", nodeShown(a.Peer, self))
+	case a.Kind == "applied" || a.Kind == "recovered":
+		add("%s", describeOrigin(a, self))
+	case a.Kind == "behind":
+		add("%s has seen a change by this node from %s, later than any that this node remembers",
+			nodeShown(a.Peer, self), time.UnixMicro(int64(a.Stamp)).In(zone).Format(keptTime))
+	case a.Kind == "dropped":
+		add("all records up to %s, because of the age or size limit", display.Number(a.Count))
+	case a.Kind == "lost":
+		add("%s", display.Count(a.Count, "record", "records"))
+	}
+	if a.Cause != "" {
+		add("%s", a.Cause)
+	}
+	name := cmp.Or(a.Name, a.Path)
+	if name != "" {
+		name = display.Name(name)
+	}
+	line := fmt.Sprintf("%s  %-13s  %-9s  %s", a.Time.In(zone).Format(keptTime), a.Kind, a.What, name)
+	if len(parts) > 0 {
+		line = strings.TrimRight(line, " ") + "  (" + strings.Join(parts, "; ") + ")"
+	}
+	return strings.TrimRight(line, " ") + "\n"
+}
+
+// describeOrigin names the sender and the author of a version, if they are known.
+func describeOrigin(a control.Audited, self string) string {
+	author := nodeShown(a.Author, self)
+	switch {
+	case a.Kind == "recovered":
+		return "found after a crash; made by " + author + ", as reported"
+	case a.Peer == nil:
+		return "made by " + author + ", as reported"
+	case a.Author == nil || a.Author.ID == a.Peer.ID:
+		return "from " + nodeShown(a.Peer, self) + ", its author"
+	}
+	from := "from " + nodeShown(a.Peer, self) + ", who says that " + author + " made it"
+	switch a.Claim {
+	case "never made":
+		return from + ": IT DID NOT"
+	case "not known":
+		return from + ", possibly before its last restart"
+	}
+	return from
+}
+
+// describeLock names the holder of a lock.
+func describeLock(a control.Audited) string {
+	text := a.Mode + ", held by " + nodeShown(a.Author, "")
+	if a.Peer != nil {
+		text += ", because of " + nodeShown(a.Peer, "")
+	}
+	return text
+}
+
+// nodeShown formats a node's name.
+func nodeShown(n *control.NodeName, self string) string {
+	switch {
+	case n == nil:
+		return "an unknown node"
+	case n.ID == self:
+		return "this node"
+	}
+	short := n.ID[:min(len(n.ID), 7)]
+	if n.Name == "" {
+		return short
+	}
+	return display.Text(n.Name) + " (" + short + ")"
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"strings"
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
@@ -29,50 +29,41 @@ func checkCommand() command {
 syncing during the check, and changes in transit do not count as differences. If no daemon is running,
 none can start until the check is done. Nothing is changed without -repair. Exits with 1 if there are
 differences.`,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		takes: folderOperand,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			var o control.CheckOptions
 			set.BoolVar(&o.Read, "read", false, "read every file, and compare its content with the synced version")
 			set.BoolVar(&o.Repair, "repair", false, "repair the differences; no user data is lost")
 			return func(ctx context.Context, operands []string) error {
-				if err := folderOperand("check", dir, operands); err != nil {
-					return err
+				p := &checkPrinter{out: c.Out}
+				_, p.screen = terminal.LogOutput(c.Err)
+				if c.asJSON {
+					p.list = &jsonList{w: c.Out, prefix: "  ", before: "{\n  \"differences\": "}
 				}
-				folder, err := locate.Folder(*dir)
+				err := checkFolder(ctx, c, o, p.report)
+				p.clear()
 				if err != nil {
 					return err
 				}
-				return checkFolder(ctx, c, folder, o, *asJSON)
+				return p.end(o)
 			}
 		},
 	}
 }
 
 // checkFolder has the daemon check the folder, or checks it in this process if none runs.
-func checkFolder(ctx context.Context, c console, folder string, o control.CheckOptions, asJSON bool) error {
-	p := newCheckPrinter(c, asJSON)
-	client, err := locate.Dial(ctx, folder)
-	switch {
-	case err == nil:
-		defer client.Close()
-		err = client.Check(ctx, o, p.report)
-	case errors.Is(err, control.ErrNoDaemon) && locate.HasMarker(folder):
-		err = checkAlone(ctx, c, folder, o, p)
-	}
-	p.clear()
-	if err != nil {
+func checkFolder(ctx context.Context, c *call, o control.CheckOptions, report func(control.CheckReport) error) error {
+	err := c.withDaemon(ctx, func(client *control.Client) error { return client.Check(ctx, o, report) })
+	if !locate.IsStopped(err) || !locate.HasMarker(c.dir) {
 		return err
 	}
-	return p.end(o)
-}
-
-func checkAlone(ctx context.Context, c console, folder string, o control.CheckOptions, p *checkPrinter) error {
 	h, err := config.FindHomes(c.Env)
 	if err != nil {
 		return err
 	}
 	log := slog.New(terminal.NewHandler(c.Err, slog.LevelWarn))
-	return replica.CheckAlone(ctx, replica.Options{Dir: folder, StateHome: h.State, Log: log}, o, p.report)
+	return replica.CheckAlone(ctx, replica.Options{Dir: c.dir, StateHome: h.State, Log: log}, o, report)
 }
 
 // A checkPrinter prints differences as they are found, and the progress on a terminal.
@@ -81,15 +72,6 @@ type checkPrinter struct {
 	screen *terminal.Screen // nil: no terminal
 	list   *jsonList        // nil for text output
 	sum    control.CheckSummary
-}
-
-func newCheckPrinter(c console, asJSON bool) *checkPrinter {
-	p := &checkPrinter{out: c.Out}
-	_, p.screen = terminal.LogOutput(c.Err)
-	if asJSON {
-		p.list = &jsonList{w: c.Out, prefix: "  ", before: "{\n  \"differences\": "}
-	}
-	return p
 }
 
 func (p *checkPrinter) report(r control.CheckReport) error {
@@ -145,10 +127,9 @@ func (p *checkPrinter) printSummary() error {
 	if s.BytesRead > 0 {
 		text += ", read " + display.Bytes(s.BytesRead)
 	}
-	switch {
-	case s.Differences == 0:
+	if s.Differences == 0 {
 		text += ": no differences"
-	default:
+	} else {
 		text += ": " + display.Count(s.Differences, "difference", "differences")
 	}
 	if s.Mended > 0 {
@@ -172,14 +153,10 @@ func (p *checkPrinter) endJSON() error {
 
 // renderDifference formats a difference.
 func renderDifference(d control.Difference) string {
-	var b strings.Builder
-	name := "index"
-	if d.Path != "" {
-		name = display.Name(d.Path)
-	}
-	fmt.Fprintf(&b, "%s: %s\n    expected: %s\n    found:    %s\n", name, d.What, display.Text(d.Expected), display.Text(d.Found))
+	text := fmt.Sprintf("%s: %s\n    expected: %s\n    found:    %s\n",
+		display.Name(cmp.Or(d.Path, "index")), d.What, display.Text(d.Expected), display.Text(d.Found))
 	if d.Repair != "" {
-		fmt.Fprintf(&b, "    repair:   %s\n", display.Text(d.Repair))
+		text += "    repair:   " + display.Text(d.Repair) + "\n"
 	}
-	return b.String()
+	return text
 }

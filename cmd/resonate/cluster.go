@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -35,36 +36,29 @@ sides would grant locks. It asks for confirmation unless -yes is given.
 "run" starts a cluster on this machine, in ./resonate-cluster or -dir, until Ctrl-C. Use it for scripts and
 experiments. Each node has a folder (1, 2 and so on) and serves the HTTP API. Files and tokens are kept for the next
 run.`,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			yes := set.Bool("yes", false, "take over without asking")
 			nodes := set.Int("nodes", localnodes.DefaultCount, "with run: the `number` of nodes")
 			http := config.HTTPAddress(localnodes.DefaultHTTP)
 			set.Var(&http, "http", "with run: the first node's HTTP address, `host:port` or https://ADDRESS:PORT; the others use the following ports. Port 0: any free port")
 			return func(ctx context.Context, operands []string) error {
-				verb := "status"
-				if len(operands) > 0 {
-					verb = operands[0]
-				}
-				if len(operands) > 1 || verb != "status" && verb != "take-over" && verb != "run" {
-					return failure.Usage{Command: "cluster", Cause: "want status, take-over or run"}
+				verb, rest := c.verb(operands)
+				if len(rest) > 0 {
+					return c.usage("want status, take-over or run")
 				}
 				if verb == "run" {
-					return localnodes.RunCluster(ctx, c.Out, *dir, *nodes, http)
+					return localnodes.RunCluster(ctx, c.Out, c.dir, *nodes, http)
 				}
-				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error {
+				return c.withDaemon(ctx, func(client *control.Client) error {
 					q, err := client.Quorum(ctx)
 					if err == nil && verb == "take-over" {
-						q, err = takeOver(ctx, c, client, q, *yes)
+						q, err = takeOver(ctx, c.console, client, q, *yes)
 					}
 					if err != nil {
 						return err
 					}
-					if *asJSON {
-						return printJSON(c.Out, q)
-					}
-					_, err = io.WriteString(c.Out, renderQuorum(q))
-					return err
+					return c.print(q, renderQuorum(q))
 				})
 			}
 		},
@@ -99,10 +93,7 @@ func renderQuorum(q control.Quorum) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n", display.Text(q.Line))
 	for _, v := range q.Voters {
-		name, state := display.Text(v.Name), "not connected"
-		if name == "" {
-			name = display.Text(v.ID)
-		}
+		name, state := display.Text(cmp.Or(v.Name, v.ID)), "not connected"
 		switch {
 		case v.Self:
 			state = "this machine"

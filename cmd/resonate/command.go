@@ -24,10 +24,11 @@ type command struct {
 	example  string   // one command line per line
 	long     string   // for help: paragraphs are wrapped, and indented lines are kept
 	settings bool     // it takes the daemon's flags, too, which help does not list again
-	paths    bool     // its operands are paths in a folder, which they can name instead of -dir
 	runs     bool     // it runs a command that follows "--"; the "--" stays among its operands
+	// takes checks the operands before the action runs, and may set -dir from them. It is optional.
+	takes func(set *flag.FlagSet, operands []string) error
 	// define adds the command's flags to the set and returns what it does once they are parsed.
-	define func(set *flag.FlagSet, c console) action
+	define func(set *flag.FlagSet, c *call) action
 }
 
 // action runs a command.
@@ -37,7 +38,7 @@ type action func(ctx context.Context, operands []string) error
 func (cmd command) prepare(c console) (*flag.FlagSet, action) {
 	set := flag.NewFlagSet(cmd.name, flag.ContinueOnError)
 	set.SetOutput(io.Discard) // errors are printed in one place, and so is help
-	return set, cmd.define(set, c)
+	return set, cmd.define(set, &call{console: c, cmd: cmd})
 }
 
 // flags returns the command's flags, to be listed.
@@ -138,35 +139,25 @@ func find(table []command, name string) (command, bool) {
 	return command{}, false
 }
 
-// dirFlag adds -dir, the folder that a command acts on.
-func dirFlag(set *flag.FlagSet) *string {
-	return set.String("dir", "", "the synced `folder`; by default the one that contains the working directory")
-}
-
-// jsonFlag adds -json.
-func jsonFlag(set *flag.FlagSet) *bool {
-	return set.Bool("json", false, "print JSON")
-}
-
 // noOperands refuses operands for a command that takes none.
-func noOperands(command string, operands []string) error {
+func noOperands(set *flag.FlagSet, operands []string) error {
 	if len(operands) > 0 {
-		return failure.Usage{Command: command, Cause: "unexpected operand " + display.Name(operands[0])}
+		return failure.Usage{Command: set.Name(), Cause: "unexpected operand " + display.Name(operands[0])}
 	}
 	return nil
 }
 
 // folderOperand lets a command without other operands take a directory in place of -dir.
-func folderOperand(command string, dir *string, operands []string) error {
-	if len(operands) != 1 || *dir != "" {
-		return noOperands(command, operands)
+func folderOperand(set *flag.FlagSet, operands []string) error {
+	dir := set.Lookup("dir").Value
+	if len(operands) != 1 || dir.String() != "" {
+		return noOperands(set, operands)
 	}
 	if locate.CheckDirectory(operands[0]) != nil {
 		cause := "unexpected operand " + display.Name(operands[0]) + ": it is not a readable directory"
-		return failure.Usage{Command: command, Cause: cause}
+		return failure.Usage{Command: set.Name(), Cause: cause}
 	}
-	*dir = operands[0]
-	return nil
+	return dir.Set(operands[0])
 }
 
 // dirFromPaths sets -dir to the folder that an operand is in, if neither -dir nor the working directory names one.

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/failure"
 )
 
 func completionCommand() command {
@@ -20,11 +19,11 @@ func completionCommand() command {
 		example: `source <(resonate completion bash)
 source <(resonate completion zsh)
 resonate completion fish | source`,
-		define: func(set *flag.FlagSet, c console) action {
+		define: func(set *flag.FlagSet, c *call) action {
 			return func(_ context.Context, operands []string) error {
 				shells := map[string]func([]command) string{"bash": bashCompletion, "zsh": zshCompletion, "fish": fishCompletion}
 				if len(operands) != 1 || shells[operands[0]] == nil {
-					return failure.Usage{Command: "completion", Cause: "want bash, zsh or fish"}
+					return c.usage("want bash, zsh or fish")
 				}
 				_, err := io.WriteString(c.Out, shells[operands[0]](commands()))
 				return err

@@ -1,10 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
-	"io"
 	"strings"
 
 	"resonate/cmd/resonate/internal/config"
@@ -24,14 +24,12 @@ override the file. "show" prints the settings that a daemon started now would us
 "check" lists all errors, and exits with 2 if there are any. Both use all configuration files, unless you
 give names or paths.`,
 		settings: true,
-		define: func(set *flag.FlagSet, c console) action {
-			s, asJSON := config.Define(set), jsonFlag(set)
+		define: func(set *flag.FlagSet, c *call) action {
+			s := config.Define(set)
+			c.jsonFlag(set)
 			set.Lookup("dir").Usage = "the `folder`, instead of the one in the file"
 			return func(_ context.Context, operands []string) error {
-				verb := "show"
-				if len(operands) > 0 && (operands[0] == "show" || operands[0] == "check") {
-					verb, operands = operands[0], operands[1:]
-				}
+				verb, operands := c.verb(operands)
 				h, err := config.FindHomes(c.Env)
 				if err != nil {
 					return err
@@ -42,39 +40,26 @@ give names or paths.`,
 				}
 				s.NoteOrigins(c.Env)
 				if verb == "check" {
-					return checkConfigs(c, s, files, *asJSON)
+					return checkConfigs(c, s, files)
 				}
-				return showConfigs(c, s, h, files, *asJSON)
+				return showConfigs(c, s, h, files)
 			}
 		},
 	}
 }
 
 // showConfigs prints the settings that daemons would get from these files, and the flags and variables in s.
-func showConfigs(c console, s *config.Settings, h config.Homes, files []config.File, asJSON bool) error {
-	list := []config.Listing{}
+func showConfigs(c *call, s *config.Settings, h config.Homes, files []config.File) error {
+	list, texts := []config.Listing{}, []string(nil)
 	for _, f := range files {
 		one := s.Clone()
 		if err := config.ProblemsError(one.Fill(f, c.Env("HOME"))); err != nil {
 			return err
 		}
-		list = append(list, config.Listing{Name: f.Name, File: f.Path, Settings: one.Describe()})
+		listing := config.Listing{Name: f.Name, File: f.Path, Settings: one.Describe()}
+		list, texts = append(list, listing), append(texts, config.Render(listing))
 	}
-	if asJSON {
-		return printJSON(c.Out, list)
-	}
-	var b strings.Builder
-	for i, one := range list {
-		if i > 0 {
-			b.WriteByte('\n')
-		}
-		b.WriteString(config.Render(one))
-	}
-	if len(list) == 0 {
-		fmt.Fprintf(&b, "there is no configuration in %s\n", display.Name(h.Dir()))
-	}
-	_, err := io.WriteString(c.Out, b.String())
-	return err
+	return c.print(list, cmp.Or(strings.Join(texts, "\n"), "there is no configuration in "+display.Name(h.Dir())+"\n"))
 }
 
 // checkedConfig is the verdict on a file, as "resonate config check -json" prints it.
@@ -85,7 +70,7 @@ type checkedConfig struct {
 }
 
 // checkConfigs reports the errors in each file, and the clashes between them.
-func checkConfigs(c console, s *config.Settings, files []config.File, asJSON bool) error {
+func checkConfigs(c *call, s *config.Settings, files []config.File) error {
 	var all []*config.Settings
 	var problems []config.Problem
 	list := []checkedConfig{}
@@ -101,22 +86,17 @@ func checkConfigs(c console, s *config.Settings, files []config.File, asJSON boo
 			verdict.Problems = append(verdict.Problems, p.Error())
 		}
 		problems, list = append(problems, found...), append(list, verdict)
-		if len(found) == 0 && !asJSON {
+		if len(found) == 0 && !c.asJSON {
 			if _, err := fmt.Fprintf(c.Out, "%s: ok\n", display.Name(f.Path)); err != nil {
 				return err
 			}
 		}
 	}
-	if len(problems) > 0 && !asJSON { // lists all, where other commands report the first
+	if len(problems) > 0 && !c.asJSON { // lists all, where other commands report the first
 		for _, p := range problems {
 			fmt.Fprintf(c.Err, "resonate: %s\n", p)
 		}
 		return failure.Exit{Code: exitUsage}
 	}
-	if asJSON {
-		if err := printJSON(c.Out, list); err != nil {
-			return err
-		}
-	}
-	return config.ProblemsError(problems)
+	return cmp.Or(c.print(list, ""), config.ProblemsError(problems))
 }

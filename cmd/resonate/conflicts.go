@@ -7,11 +7,11 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
+	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/conflicts"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
@@ -20,11 +20,10 @@ import (
 )
 
 func conflictsCommand() command {
-	verbs := []string{"list", "show", "diff", "resolve"}
 	return command{
 		name:     "conflicts",
 		operands: "[list|show|diff|resolve] [PATH] [-keep mine|theirs|newer|both] [-merge-cmd CMD] [-json]",
-		verbs:    verbs,
+		verbs:    []string{"list", "show", "diff", "resolve"},
 		short:    "list and resolve conflicts",
 		example: `resonate conflicts diff report.txt
 resonate conflicts resolve report.txt -keep both
@@ -46,25 +45,18 @@ saved beside it as a conflict copy, NAME.conflict-NODE-TIME.EXT. PATH is the fil
 With -keep, PATH may be a directory, or . for the whole folder: every conflict in it is resolved.
 Versions that are not kept go to the history, where "resonate restore" finds them. If this machine wrote neither
 version, mine is the current file and theirs is the copy. With several copies, "theirs" and CMD need a copy's path.`,
-		paths: true,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		takes: dirFromPaths,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			keep := set.String("keep", "", "`which` to keep: mine (this machine's version), theirs, newer or both")
 			tool := set.String("merge-cmd", "", "a shell `command` that merges the two versions")
 			return func(ctx context.Context, operands []string) error {
-				verb := "list"
-				if len(operands) > 0 && slices.Contains(verbs, operands[0]) {
-					verb, operands = operands[0], operands[1:]
-				}
-				if err := checkConflictFlags(verb, operands, givenFlags(set), *keep, *tool); err != nil {
+				verb, operands := c.verb(operands)
+				if err := checkConflictFlags(c, verb, operands, config.GivenFlags(set), *keep, *tool); err != nil {
 					return err
 				}
-				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
-					path, err := optionalPath(folder, operands)
-					if err != nil {
-						return err
-					}
-					q := conflictCall{c, client, *asJSON, path}
+				return c.withPath(ctx, operands, func(path string, client *control.Client) (err error) {
+					q := conflictCall{c, client, path}
 					switch {
 					case verb == "list":
 						return q.list(ctx)
@@ -75,7 +67,7 @@ version, mine is the current file and theirs is the copy. With several copies, "
 					case *keep != "":
 						err = q.resolve(ctx, control.Keep(*keep))
 					default:
-						err = q.merge(ctx, folder, *tool)
+						err = q.merge(ctx, *tool)
 					}
 					if errors.Is(err, control.ErrNotFound) {
 						return failure.New(display.Name(operands[0]), errors.New("it has no conflict copy"), "list the conflicts with: resonate conflicts")
@@ -87,41 +79,32 @@ version, mine is the current file and theirs is the copy. With several copies, "
 	}
 }
 
-// givenFlags are the flags that were set on the command line.
-func givenFlags(set *flag.FlagSet) map[string]bool {
-	given := map[string]bool{}
-	set.Visit(func(f *flag.Flag) { given[f.Name] = true })
-	return given
-}
-
 // checkConflictFlags rejects invalid combinations of flags. It ignores an unused flag that comes from a variable.
-func checkConflictFlags(verb string, operands []string, given map[string]bool, keep, tool string) error {
-	wrong := func(cause string) error { return failure.Usage{Command: "conflicts", Cause: cause} }
+func checkConflictFlags(c *call, verb string, operands []string, given map[string]bool, keep, tool string) error {
 	switch {
 	case verb == "list" && len(operands) > 1:
-		return wrong("one path at most")
+		return c.usage("one path at most")
 	case verb != "list" && len(operands) != 1:
-		return wrong(verb + " needs one path")
+		return c.usage(verb + " needs one path")
 	case verb != "resolve" && (given["keep"] || given["merge-cmd"]):
-		return wrong("-keep and -merge-cmd can only be used with resolve")
+		return c.usage("-keep and -merge-cmd can only be used with resolve")
 	case verb == "diff" && given["json"]:
-		return wrong("diff does not support -json")
+		return c.usage("diff does not support -json")
 	case verb != "resolve":
 	case keep == "" && tool == "":
-		return wrong("resolve needs -keep mine, theirs, newer or both, or -merge-cmd")
+		return c.usage("resolve needs -keep mine, theirs, newer or both, or -merge-cmd")
 	case given["keep"] && given["merge-cmd"]:
-		return wrong("want either -keep or -merge-cmd")
+		return c.usage("want either -keep or -merge-cmd")
 	case !slices.Contains([]string{"", "mine", "theirs", "newer", "both"}, keep):
-		return wrong(fmt.Sprintf("invalid value %q for -keep: want mine, theirs, newer or both", keep))
+		return c.usage(fmt.Sprintf("invalid value %q for -keep: want mine, theirs, newer or both", keep))
 	}
 	return nil
 }
 
 // A conflictCall holds the state that all verbs need.
 type conflictCall struct {
-	c      console
+	*call
 	client *control.Client
-	json   bool
 	path   string
 }
 
@@ -130,11 +113,7 @@ func (q conflictCall) list(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if q.json {
-		return printJSON(q.c.Out, list)
-	}
-	_, err = io.WriteString(q.c.Out, renderConflicts(list, time.Local))
-	return err
+	return q.print(list, renderConflicts(list, time.Local))
 }
 
 func (q conflictCall) show(ctx context.Context) error {
@@ -142,21 +121,17 @@ func (q conflictCall) show(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if q.json {
-		return printJSON(q.c.Out, one)
-	}
-	_, err = io.WriteString(q.c.Out, renderConflict(one, time.Local))
-	return err
+	return q.print(one, renderConflict(one, time.Local))
 }
 
 // diff prints the exact bytes to a file or a pipe, as patch needs them, and escapes control characters for a terminal.
 func (q conflictCall) diff(ctx context.Context) error {
-	if out, ok := q.c.Out.(*os.File); !ok || !terminal.Is(out) {
-		return q.client.ConflictDiff(ctx, q.path, q.c.Out)
+	if !terminal.Is(q.Out) {
+		return q.client.ConflictDiff(ctx, q.path, q.Out)
 	}
 	var diff strings.Builder
 	err := q.client.ConflictDiff(ctx, q.path, &diff)
-	_, writeErr := io.WriteString(q.c.Out, display.Lines(diff.String()))
+	_, writeErr := io.WriteString(q.Out, display.Lines(diff.String()))
 	return cmp.Or(err, writeErr)
 }
 
@@ -173,11 +148,11 @@ func (q conflictCall) resolve(ctx context.Context, keep control.Keep) error {
 	if err != nil {
 		return err
 	}
-	if err := q.resolved(done); err != nil || q.json || keep == control.KeepBoth {
-		return err
+	text := renderResolved(done)
+	if keep != control.KeepBoth {
+		text += renderKept(one, done, time.Local)
 	}
-	_, err = io.WriteString(q.c.Out, renderKept(one, done, time.Local))
-	return err
+	return q.print(done, text)
 }
 
 // resolveAll resolves every conflict below a directory. It reports those that it cannot resolve, and continues.
@@ -192,20 +167,16 @@ func (q conflictCall) resolveAll(ctx context.Context, keep control.Keep) error {
 		switch {
 		case err == nil:
 			all = append(all, done)
-			if !q.json {
-				fmt.Fprint(q.c.Out, renderResolved(done))
+			if !q.asJSON {
+				fmt.Fprint(q.Out, renderResolved(done))
 			}
 		case ctx.Err() != nil || errors.Is(err, control.ErrNoDaemon):
 			return err
 		default:
-			printError(q.c.Err, err)
+			printError(q.Err, err)
 		}
 	}
-	if q.json {
-		err = printJSON(q.c.Out, all)
-	} else {
-		_, err = fmt.Fprintf(q.c.Out, "resolved %s\n", display.Count(len(all), "conflict", "conflicts"))
-	}
+	err = q.print(all, "resolved "+display.Count(len(all), "conflict", "conflicts")+"\n")
 	if left := len(list) - len(all); err == nil && left > 0 {
 		cause := errors.New(display.Count(left, "conflict", "conflicts") + " could not be resolved")
 		return failure.New("", cause, "list them with: resonate conflicts")
@@ -247,15 +218,6 @@ func renderKept(c control.Conflict, done control.Resolved, zone *time.Location) 
 		}
 	}
 	return b.String()
-}
-
-// resolved prints the result of resolving a conflict.
-func (q conflictCall) resolved(done control.Resolved) error {
-	if q.json {
-		return printJSON(q.c.Out, done)
-	}
-	_, err := io.WriteString(q.c.Out, renderResolved(done))
-	return err
 }
 
 // renderConflicts formats each conflict's path and versions, with times in the given zone.
@@ -330,8 +292,7 @@ func renderResolved(done control.Resolved) string {
 	var b strings.Builder
 	path := display.Name(done.Path)
 	if done.Keep == "merged" {
-		fmt.Fprintf(&b, "merged %s: both versions are in the history\n", path)
-		return b.String()
+		return "merged " + path + ": both versions are in the history\n"
 	}
 	for _, c := range done.Copies {
 		switch c.Now {

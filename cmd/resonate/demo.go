@@ -25,13 +25,11 @@ they are installed). It edits files on all three, and shows how long each edit t
 keeps running until Ctrl-C, so that you can experiment. With -for it edits for that long, and exits with 0
 only if the three folders are equal. State and keys are stored in ./resonate-demo/state; your own are not
 used. The files remain afterwards, until the next run deletes them.`,
-		define: func(set *flag.FlagSet, c console) action {
+		takes: noOperands,
+		define: func(set *flag.FlagSet, c *call) action {
 			var length config.Duration
 			set.Var(&length, "for", "edit for this `time`, compare the folders, and exit; 0: run until Ctrl-C")
 			return func(ctx context.Context, operands []string) error {
-				if err := noOperands("demo", operands); err != nil {
-					return err
-				}
 				root, err := filepath.Abs(demoRoot)
 				if err != nil {
 					return fmt.Errorf("find %s: %w", demoRoot, err)

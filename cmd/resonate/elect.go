@@ -1,13 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"time"
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/lockrun"
 	"resonate/control"
 )
@@ -27,32 +27,22 @@ CMD stops here before it starts elsewhere, with two exceptions: after unlock -fo
 immediately, and a suspended machine notices the loss only when it wakes. So the resource that CMD uses should check
 the fencing token in RESONATE_LOCK_TOKEN, which increases with each grant.`,
 		runs: true,
-		define: func(set *flag.FlagSet, c console) action {
-			dir := dirFlag(set)
+		define: func(set *flag.FlagSet, c *call) action {
+			c.dirFlag(set)
 			ttl := config.Duration(lockrun.TTL)
 			set.Var(&ttl, "ttl", "fail over when this machine has been unreachable for this `time`")
 			why := set.String("why", "", "show this `text` in resonate locks")
 			return func(ctx context.Context, operands []string) error {
-				name, argv, err := nameAndCommand("elect", operands)
+				name, argv, err := nameAndCommand(c, operands)
 				if err != nil {
 					return err
 				}
-				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error {
-					g, err := lockrun.New(c, client, argv)
-					if err != nil {
-						return err
-					}
-					defer g.Close()
-					q := control.LockRequest{
-						Resource: control.Resource{Name: name}, TTL: time.Duration(ttl), Wait: lockrun.ElectWait, Owner: userName(c.Env), Why: *why,
-					}
-					if q.Why == "" {
-						q.Why = "elected to run " + display.CommandLine(argv)
-					}
-					if err := q.Check(); err != nil {
-						return err
-					}
-					return lockrun.Elect(ctx, g, q)
+				q := control.LockRequest{
+					Resource: name, TTL: time.Duration(ttl), Wait: lockrun.ElectWait, Owner: userName(c.Env),
+					Why: cmp.Or(*why, "elected to run "+display.CommandLine(argv)),
+				}
+				return c.withDaemon(ctx, func(client *control.Client) error {
+					return lockrun.With(c.console, client, argv, func(g *lockrun.Guard) error { return g.Elect(ctx, q) })
 				})
 			}
 		},
@@ -60,14 +50,14 @@ the fencing token in RESONATE_LOCK_TOKEN, which increases with each grant.`,
 }
 
 // nameAndCommand reads the operands NAME -- CMD.
-func nameAndCommand(command string, operands []string) (name string, argv []string, err error) {
-	operands, argv, err = splitRun(command, operands)
+func nameAndCommand(c *call, operands []string) (name control.Resource, argv []string, err error) {
+	operands, argv, err = splitRun(c, operands)
 	switch {
 	case err != nil:
-		return "", nil, err
+		return name, nil, err
 	case len(operands) != 1 || argv == nil:
-		return "", nil, failure.Usage{Command: command, Cause: "want NAME -- CMD"}
+		return name, nil, c.usage("want NAME -- CMD")
 	}
-	r := control.Resource{Name: operands[0]}
-	return operands[0], argv, r.Check()
+	name.Name = operands[0]
+	return name, argv, name.Check()
 }

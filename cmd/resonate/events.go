@@ -8,9 +8,8 @@ import (
 	"fmt"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
+	"resonate/replica"
 )
 
 func eventsCommand() command {
@@ -23,25 +22,23 @@ func eventsCommand() command {
 changes and pauses. The first line is the event "listening". It runs until a signal (exit code 0) or until
 the daemon stops (5). A slow reader loses events, and gets an event with their number. docs/events.md
 lists the kinds and their fields.`,
-		define: func(set *flag.FlagSet, c console) action {
-			dir := dirFlag(set)
+		takes: folderOperand,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.dirFlag(set)
 			since := set.String("since", "", "first print the events since this `time`: the time of the last event you read, or 2h for two hours ago")
 			return func(ctx context.Context, operands []string) error {
-				if err := folderOperand("events", dir, operands); err != nil {
+				from, err := c.parseTime("since", *since)
+				if err != nil {
 					return err
 				}
-				from, err := config.ParseTime(*since, time.Now())
-				if err != nil {
-					return failure.Usage{Command: "events", Cause: fmt.Sprintf("invalid value %q for -since: %v", *since, err)}
-				}
-				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error { return printEvents(ctx, c, client, from) })
+				return c.withDaemon(ctx, func(client *control.Client) error { return printEvents(ctx, c, client, from) })
 			}
 		},
 	}
 }
 
 // printEvents prints events until ctx is done. Given a time, it first prints those missed since then.
-func printEvents(ctx context.Context, c console, client *control.Client, since time.Time) error {
+func printEvents(ctx context.Context, c *call, client *control.Client, since time.Time) error {
 	out := json.NewEncoder(c.Out)
 	out.SetEscapeHTML(false)
 	report := func(e control.Event) error {
@@ -62,4 +59,56 @@ func printEvents(ctx context.Context, c console, client *control.Client, since t
 		return nil
 	}
 	return err
+}
+
+// reportMissed reports the events between two times from the audit log. It adds the current locks, because the log has
+// only those of its own node.
+func reportMissed(ctx context.Context, client *control.Client, since, until time.Time, report func(control.Event) error) error {
+	place, err := client.Audit(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = replica.ReadAudit(place.State, replica.AuditQuery{Since: since}, func(rec control.Audited) error {
+		if !rec.Time.Before(until) {
+			return nil
+		}
+		return report(rec.Event)
+	})
+	if err != nil {
+		return err
+	}
+	events := []control.Event{{
+		Time: until, Kind: "missed", Since: &since,
+		Cause: "missed lock events of other nodes cannot be replayed: the locks that are held now follow",
+	}}
+	locks, err := client.Locks(ctx, control.Resource{})
+	if err != nil {
+		events[0].Cause = "cannot list the current locks: " + err.Error()
+	}
+	for _, l := range locks {
+		if l.State == "held" && !l.Delegated {
+			events = append(events, heldEvent(l, until))
+			events[0].Count++
+		}
+	}
+	for _, e := range events {
+		if err := report(e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func heldEvent(l control.Lock, at time.Time) control.Event {
+	e := control.Event{
+		Time: at, Kind: "lock-held", Path: l.Resource.Path, Name: l.Resource.Name, Mode: l.Mode, Cause: l.Why,
+		Author: &control.NodeName{ID: l.Node, Name: l.Host}, Token: fmt.Sprintf("%d.%d", l.Token.Generation, l.Token.Index),
+	}
+	if l.Resource.Below {
+		e.What = "directory"
+	}
+	if l.Permits > 0 {
+		e.Mode = "permits"
+	}
+	return e
 }

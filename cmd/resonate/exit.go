@@ -8,8 +8,10 @@ import (
 	"strings"
 
 	"resonate/cmd/resonate/internal/child"
+	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 )
 
@@ -25,8 +27,7 @@ const (
 
 // withChildExitCode sets the exit code for an error of a command that runs another one.
 func withChildExitCode(err error) error {
-	var end failure.Exit
-	if err == nil || errors.As(err, &end) {
+	if err == nil || errors.As(err, new(failure.Exit)) {
 		return err
 	}
 	for _, notHad := range []error{control.ErrHeldElsewhere, control.ErrNoMajority, control.ErrQueueFull, control.ErrTimeout, context.Canceled} {
@@ -39,12 +40,11 @@ func withChildExitCode(err error) error {
 
 // exitCode maps an error to the process's exit code.
 func exitCode(err error) int {
-	var usage failure.Usage
 	var end failure.Exit
 	switch {
 	case errors.As(err, &end):
 		return end.Code
-	case errors.As(err, &usage), errors.Is(err, control.ErrBadArgument):
+	case errors.As(err, new(failure.Usage)), errors.Is(err, control.ErrBadArgument):
 		return exitUsage
 	case errors.Is(err, control.ErrTimeout), errors.Is(err, control.ErrPaused):
 		return exitTimeout
@@ -75,4 +75,44 @@ func adviceOf(err error) string {
 		return a.Advice()
 	}
 	return ""
+}
+
+// withHints extends the advice of an error with what is known of the user's folders: how to start a stopped one, or
+// which ones exist.
+func withHints(err error, env func(string) string) error {
+	if stopped, ok := errors.AsType[locate.StoppedError](err); ok {
+		return failure.New("", err, "start it with: "+startCommand(stopped.Folder, env))
+	}
+	if !errors.Is(err, locate.ErrMissing) && !errors.As(err, new(locate.OutsideError)) {
+		return err
+	}
+	h, homesErr := config.FindHomes(env)
+	if homesErr != nil {
+		return err
+	}
+	var names []string
+	for _, top := range locate.Folders(h.State) {
+		names = append(names, display.Name(top))
+	}
+	if len(names) == 0 {
+		return err
+	}
+	return failure.New("", err, adviceOf(err)+"\n  your synced folders: "+strings.Join(names, ", "))
+}
+
+// withoutMkdir replaces the advice to create a missing folder, for a command that needs a synced one.
+func withoutMkdir(err error) error {
+	if errors.Is(err, locate.ErrMissing) {
+		return failure.New("", err, "check the path")
+	}
+	return err
+}
+
+// startCommand returns the command that starts the daemon of a folder.
+func startCommand(top string, env func(string) string) string {
+	h, err := config.FindHomes(env)
+	if err != nil {
+		return "resonate -dir " + display.ShellWord(top)
+	}
+	return h.StartCommand(top, env("HOME"))
 }

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"flag"
+	"slices"
 	"strings"
 
 	"resonate/cmd/resonate/internal/config"
@@ -51,17 +53,28 @@ func takesValue(set *flag.FlagSet) func(name string) bool {
 // splitCommand removes the command's name, the first operand, from args. A test ensures that a flag takes a value in
 // all commands or in none, so this works before the command is known.
 func splitCommand(args []string, table []command) (name string, rest []string) {
-	valued := flagsOf(table)
-	for i := 0; i < len(args) && args[i] != endOfFlags; i++ {
-		flag, isFlag := flagName(args[i])
+	i, _ := scanFlags(args, table)
+	if i >= len(args) || args[i] == endOfFlags {
+		return "", args
+	}
+	return args[i], slices.Concat(args[:i], args[i+1:])
+}
+
+// scanFlags reads the flags with which args begin. It returns where they end, and the first one that no command has.
+func scanFlags(args []string, table []command) (end int, unknown string) {
+	known := flagsOf(table)
+	for ; end < len(args) && args[end] != endOfFlags; end++ {
+		name, isFlag := flagName(args[end])
 		if !isFlag {
-			return args[i], append(append(rest, args[:i]...), args[i+1:]...)
+			break
 		}
-		if valued[flag] && !strings.Contains(args[i], "=") {
-			i++
+		if valued, ok := known[name]; !ok {
+			unknown = cmp.Or(unknown, args[end])
+		} else if valued && !strings.Contains(args[end], "=") {
+			end++
 		}
 	}
-	return "", args
+	return end, unknown
 }
 
 // flagsOf returns the flags of all commands, and whether each takes a value.
@@ -71,25 +84,6 @@ func flagsOf(table []command) map[string]bool {
 		cmd.flags().VisitAll(func(f *flag.Flag) { valued[f.Name] = !config.IsSwitch(f) })
 	}
 	return valued
-}
-
-// unknownFlag returns the first flag in args, up to the command, that no command has; "" if there is none.
-func unknownFlag(args []string, table []command) string {
-	known := flagsOf(table)
-	for i := 0; i < len(args) && args[i] != endOfFlags; i++ {
-		name, isFlag := flagName(args[i])
-		if !isFlag {
-			return ""
-		}
-		valued, ok := known[name]
-		if !ok {
-			return args[i]
-		}
-		if valued && !strings.Contains(args[i], "=") {
-			i++
-		}
-	}
-	return ""
 }
 
 // asksForHelp reports whether -h or -help is among the flags.

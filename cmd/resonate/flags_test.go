@@ -42,14 +42,15 @@ func TestParse(t *testing.T) {
 	}
 	for _, row := range rows {
 		set := flag.NewFlagSet("x", flag.ContinueOnError)
-		dir, asJSON := dirFlag(set), jsonFlag(set)
+		var c call
+		c.folderFlags(set)
 		operands, err := parse(set, strings.Fields(row.args), func(name string) string { return row.env[name] })
 		if err != nil {
 			t.Errorf("%s: %v", row.name, err)
 			continue
 		}
-		if !reflect.DeepEqual(operands, row.operands) || *dir != row.dir || *asJSON != row.json {
-			t.Errorf("%s: got operands %q, dir %q, json %v; want %q, %q, %v", row.name, operands, *dir, *asJSON, row.operands, row.dir, row.json)
+		if !reflect.DeepEqual(operands, row.operands) || c.dir != row.dir || c.asJSON != row.json {
+			t.Errorf("%s: got operands %q, dir %q, json %v; want %q, %q, %v", row.name, operands, c.dir, c.asJSON, row.operands, row.dir, row.json)
 		}
 	}
 }
@@ -59,7 +60,7 @@ func TestUnknownFlag(t *testing.T) {
 		"-dir d -peers a:1": "-peers", "--prot=1 x": "--prot=1", "-dir -peers": "", "-json status -nope": "", "-- -nope": "", "-h x": "",
 	}
 	for args, want := range rows {
-		if got := unknownFlag(strings.Fields(args), commands()); got != want {
+		if _, got := scanFlags(strings.Fields(args), commands()); got != want {
 			t.Errorf("%q: got %q, want %q", args, got, want)
 		}
 	}

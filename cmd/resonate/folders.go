@@ -24,7 +24,7 @@ type folderStatus struct {
 }
 
 // showFolders prints a line for each folder of the user.
-func showFolders(ctx context.Context, asJSON bool, c console) error {
+func showFolders(ctx context.Context, c *call) error {
 	h, err := config.FindHomes(c.Env)
 	if err != nil {
 		return err
@@ -37,29 +37,19 @@ func showFolders(ctx context.Context, asJSON bool, c console) error {
 		all = append(all, f)
 		width = max(width, len(display.Name(top)))
 	}
-	if asJSON {
-		return printJSON(c.Out, all)
-	}
-	if len(all) == 0 {
-		_, err := fmt.Fprintln(c.Out, "no synced folders yet; start one with: resonate -dir DIR")
-		return err
-	}
-	for _, f := range all {
-		if _, err := fmt.Fprintf(c.Out, "%-*s  %s\n", width, display.Name(f.Folder), f.line(c.Env)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return printList(c, all, "no synced folders yet; start one with: resonate -dir DIR\n", func(f folderStatus) string {
+		return fmt.Sprintf("%-*s  %s", width, display.Name(f.Folder), f.line(c.Env))
+	})
 }
 
 // showFoldersInstead lists the user's folders for a status that names none. That remains wrong usage, because scripts
 // use the exit code to find out whether they are in a folder.
-func showFoldersInstead(ctx context.Context, c console) error {
+func showFoldersInstead(ctx context.Context, c *call) error {
 	_, outside := locate.Folder("")
 	if h, err := config.FindHomes(c.Env); err != nil || len(locate.Folders(h.State)) == 0 {
 		return outside
 	}
-	if err := showFolders(ctx, false, c); err != nil {
+	if err := showFolders(ctx, c); err != nil {
 		return err
 	}
 	return failure.Usage{Cause: fmt.Sprint(outside), Remedy: "for the details of one: resonate status FOLDER"}

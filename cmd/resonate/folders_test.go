@@ -27,7 +27,7 @@ func TestStatusOfAllFolders(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	err := showFolders(t.Context(), false, console{Out: &out, Env: env})
+	err := showFolders(t.Context(), &call{console: console{Out: &out, Env: env}})
 	if want := home + "/photos  no daemon; start it with: resonate -dir " + home + "/photos\n"; err != nil || out.String() != want {
 		t.Errorf("got %q, %v, want %q", out.String(), err, want)
 	}

@@ -7,7 +7,6 @@ import (
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/folder"
 )
@@ -21,39 +20,36 @@ func forgetFolderCommand() command {
 		long: `Removes the folder's marker, and this node's key and state. All files stay, and so does the history in
 FOLDER/.resonate. The folder can then be inside another synced folder, or contain one. Stop its daemon
 first, and remove its service (resonate service uninstall), which would otherwise start syncing it again.`,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			return func(_ context.Context, operands []string) error {
-				if len(operands) > 1 || len(operands) == 1 && *dir != "" {
-					return failure.Usage{Command: "forget-folder", Cause: "want one folder"}
+				if len(operands) > 1 || len(operands) == 1 && c.dir != "" {
+					return c.usage("want one folder")
 				}
 				if len(operands) == 1 {
-					*dir = operands[0]
+					c.dir = operands[0]
 				}
 				h, err := config.FindHomes(c.Env)
 				if err != nil {
 					return err
 				}
-				was, err := locate.Forget(*dir, h.State)
+				was, err := locate.Forget(c.dir, h.State)
 				if err != nil {
 					return err
 				}
-				if *asJSON {
-					return printJSON(c.Out, was)
-				}
-				return printForgotten(c, was)
+				return c.print(was, renderForgotten(was))
 			}
 		},
 	}
 }
 
-func printForgotten(c console, was folder.Forgotten) error {
-	_, err := fmt.Fprintf(c.Out, "%s is no longer synced; all files are kept\n", display.Name(was.Path))
-	if err == nil && was.Kept != "" {
-		_, err = fmt.Fprintf(c.Out, "deleted and replaced files are still in %s: remove it when you no longer need them\n", display.Name(was.Kept))
+func renderForgotten(was folder.Forgotten) string {
+	text := display.Name(was.Path) + " is no longer synced; all files are kept\n"
+	if was.Kept != "" {
+		text += fmt.Sprintf("deleted and replaced files are still in %s: remove it when you no longer need them\n", display.Name(was.Kept))
 	}
-	if err == nil && was.Shared {
-		_, err = fmt.Fprintf(c.Out, "to remove this node from the members, run on another one: resonate peers forget %s\n", was.Node)
+	if was.Shared {
+		text += fmt.Sprintf("to remove this node from the members, run on another one: resonate peers forget %s\n", was.Node)
 	}
-	return err
+	return text
 }

@@ -5,13 +5,12 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 )
 
@@ -30,76 +29,44 @@ changes.
 
 On a receive-only node all local changes are held, and cannot be approved. "revert" undoes them, and moves new files
 to the history.`,
-		paths: true,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		takes: dirFromPaths,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			return func(ctx context.Context, operands []string) error {
-				verb := "list"
-				if len(operands) > 0 {
-					verb, operands = operands[0], operands[1:]
+				verb, rest := c.verb(operands)
+				if len(operands) > 0 && operands[0] != verb {
+					return c.usage("want list, approve or revert, not " + display.Name(operands[0]))
 				}
-				if verb != "list" && verb != "approve" && verb != "revert" {
-					return failure.Usage{Command: "held", Cause: "want list, approve or revert, not " + display.Name(verb)}
-				}
-				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
-					paths, err := allInFolder(folder, operands)
+				return c.withPaths(ctx, rest, func(paths []string, client *control.Client) error {
+					settle, done := client.Approve, "approved"
+					switch verb {
+					case "list":
+						return listHeld(ctx, c, client, paths)
+					case "revert":
+						settle, done = client.Revert, "reverting"
+					}
+					n, err := settle(ctx, paths)
 					if err != nil {
 						return err
 					}
-					switch verb {
-					case "approve":
-						n, err := client.Approve(ctx, paths)
-						return settled(c, *asJSON, "approved", operands, n, err)
-					case "revert":
-						n, err := client.Revert(ctx, paths)
-						return settled(c, *asJSON, "reverting", operands, n, err)
+					if n == 0 && len(rest) > 0 {
+						return failure.New(display.Name(strings.Join(rest, " ")), errors.New("no changes are held at that path"), "list the held changes with: resonate held")
 					}
-					return listHeld(ctx, c, client, paths, *asJSON)
+					return c.printCount(done, n, "change")
 				})
 			}
 		},
 	}
 }
 
-func allInFolder(folder string, operands []string) ([]string, error) {
-	var paths []string
-	for _, operand := range operands {
-		path, err := locate.Path(folder, operand)
-		if err != nil {
-			return nil, err
-		}
-		paths = append(paths, path)
-	}
-	return paths, nil
-}
-
-// settled prints how many changes were approved or reverted. It fails if the operands match none.
-func settled(c console, asJSON bool, done string, operands []string, n int, err error) error {
-	if err != nil {
-		return err
-	}
-	if n == 0 && len(operands) > 0 {
-		return failure.New(display.Name(strings.Join(operands, " ")), errors.New("no changes are held at that path"), "list the held changes with: resonate held")
-	}
-	if asJSON {
-		return printJSON(c.Out, map[string]int{done: n})
-	}
-	_, err = fmt.Fprintf(c.Out, "%s %s\n", done, display.Count(n, "change", "changes"))
-	return err
-}
-
 // listHeld prints the held changes at and below the given paths, or all.
-func listHeld(ctx context.Context, c console, client *control.Client, paths []string, asJSON bool) error {
+func listHeld(ctx context.Context, c *call, client *control.Client, paths []string) error {
 	all, err := client.Held(ctx)
 	if err != nil {
 		return err
 	}
 	held := heldBelow(all, paths)
-	if asJSON {
-		return printJSON(c.Out, held)
-	}
-	_, err = io.WriteString(c.Out, renderHeldList(held, time.Local))
-	return err
+	return c.print(held, renderHeldList(held, time.Local))
 }
 
 // heldBelow returns the held changes at or below one of paths, or all if there is no path.
@@ -109,11 +76,8 @@ func heldBelow(held []control.Held, paths []string) []control.Held {
 	}
 	some := []control.Held{}
 	for _, h := range held {
-		for _, p := range paths {
-			if p == "" || h.Path == p || strings.HasPrefix(h.Path, p+"/") {
-				some = append(some, h)
-				break
-			}
+		if slices.ContainsFunc(paths, func(p string) bool { return covers(p, h.Path) }) {
+			some = append(some, h)
 		}
 	}
 	return some
@@ -150,4 +114,9 @@ func byCause(held []control.Held) [][]control.Held {
 		groups[i] = append(groups[i], h)
 	}
 	return groups
+}
+
+// covers reports whether path is at or below dir. "" is the whole folder.
+func covers(dir, path string) bool {
+	return dir == "" || path == dir || strings.HasPrefix(path, dir+"/")
 }

@@ -39,7 +39,7 @@ func helpCommand() command {
 		operands: "[COMMAND]",
 		short:    "explain a command",
 		example:  "resonate help restore",
-		define: func(set *flag.FlagSet, c console) action {
+		define: func(set *flag.FlagSet, c *call) action {
 			return func(_ context.Context, operands []string) error {
 				if len(operands) == 0 {
 					return printOverview(c.Out)
@@ -66,7 +66,7 @@ func printOverview(w io.Writer) error {
 		}
 		b.WriteString(fill(cmd.short, fmt.Sprintf("    %-13s ", cmd.name), strings.Repeat(" ", 18)))
 	}
-	b.WriteString("\n" + flow(conventions, ""))
+	b.WriteString("\n" + flow(conventions))
 	_, err := io.WriteString(w, b.String())
 	return err
 }
@@ -76,7 +76,7 @@ func printCommand(w io.Writer, cmd command) error {
 	var b strings.Builder
 	b.WriteString(fill("Usage: "+usageOf(cmd), "", "           ") + "\n" + fill(sentence(cmd.short), "", ""))
 	if cmd.long != "" {
-		b.WriteString("\n" + flow(cmd.long, ""))
+		b.WriteString("\n" + flow(cmd.long))
 	}
 	b.WriteString("\nExamples:\n")
 	for line := range strings.Lines(cmd.example) {
@@ -99,10 +99,10 @@ func printCommand(w io.Writer, cmd command) error {
 const helpWidth = 80
 
 // flow wraps the paragraphs of a text, and keeps indented lines.
-func flow(text, indent string) string {
+func flow(text string) string {
 	var b, paragraph strings.Builder
 	end := func() {
-		b.WriteString(fill(paragraph.String(), indent, indent))
+		b.WriteString(fill(paragraph.String(), "", ""))
 		paragraph.Reset()
 	}
 	for line := range strings.Lines(strings.TrimSpace(text) + "\n") {
@@ -155,8 +155,7 @@ func writeFlag(b *strings.Builder, f *flag.Flag) {
 	argument, text := flag.UnquoteUsage(f)
 	if config.IsSwitch(f) {
 		argument = ""
-	}
-	if f.DefValue != "" && !config.IsSwitch(f) {
+	} else if f.DefValue != "" {
 		text += fmt.Sprintf(" (default%c%s)", unbroken, f.DefValue)
 	}
 	fmt.Fprintf(b, "    %s\n%s", strings.TrimSpace("-"+f.Name+" "+strings.ToUpper(argument)), fill(text, "        ", "        "))

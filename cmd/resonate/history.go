@@ -4,13 +4,11 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
 	"resonate/cmd/resonate/internal/conflicts"
 	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
 )
 
@@ -25,22 +23,13 @@ func historyCommand() command {
 daemon's limits -history-age and -history-size. Files that you changed here yourself are in the peers'
 histories, and are listed with the peer's name. To bring a version back, run "resonate restore PATH -at
 TIME" with the time in its line. For a file named list, use "resonate history list list".`,
-		paths: true,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		takes: dirFromPaths,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			local := set.Bool("local", false, "list only this folder's history, without asking the peers")
 			return func(ctx context.Context, operands []string) error {
-				if len(operands) > 0 && operands[0] == "list" {
-					operands = operands[1:]
-				}
-				if len(operands) > 1 {
-					return failure.Usage{Command: "history", Cause: "one path at most"}
-				}
-				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
-					path, err := optionalPath(folder, operands)
-					if err != nil {
-						return err
-					}
+				_, operands = c.verb(operands)
+				return c.withPath(ctx, operands, func(path string, client *control.Client) error {
 					list := client.AllHistory
 					if *local {
 						list = client.OwnHistory
@@ -59,11 +48,7 @@ TIME" with the time in its line. For a file named list, use "resonate history li
 					for _, why := range all.Unasked {
 						fmt.Fprintf(c.Err, "resonate: the list may be incomplete: %s\n", display.Text(why))
 					}
-					if *asJSON {
-						return printJSON(c.Out, all.Versions)
-					}
-					_, err = io.WriteString(c.Out, renderHistory(all.Versions, time.Local))
-					return err
+					return c.print(all.Versions, renderHistory(all.Versions, time.Local))
 				})
 			}
 		},

@@ -2,13 +2,10 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"log/slog"
 	"slices"
-	"strings"
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
@@ -33,71 +30,57 @@ Quote them for the shell, and put one that begins with a dash after --.
 
 A path such as ./private, src/out or ~/shared/secret means that one path, seen from the working directory.
 The daemon need not be running, so you can add patterns before the first start.`,
-		paths: true,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		takes: dirFromPaths,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			remove := set.Bool("remove", false, "remove the given patterns")
 			return func(ctx context.Context, operands []string) error {
-				verb, operands, err := ignoreVerb(operands, *remove)
+				verb, operands, err := ignoreVerb(c, operands, *remove)
 				if err != nil {
 					return err
 				}
-				top, err := locate.Folder(*dir)
+				do := func(list patterns.List) error {
+					if verb == "list" {
+						return listPatterns(ctx, c, list)
+					}
+					return changePatterns(ctx, c, list, verb, operands)
+				}
+				err = c.withDaemon(ctx, func(client *control.Client) error { return do(client) })
+				if !locate.IsStopped(err) || verb != "add" && !locate.HasMarker(c.dir) {
+					return err
+				}
+				h, err := config.FindHomes(c.Env)
 				if err != nil {
 					return err
 				}
-				var list patterns.List
-				client, err := locate.Dial(ctx, top)
-				if err == nil {
-					defer client.Close()
-					list = client
-				} else if errors.Is(err, control.ErrNoDaemon) && (verb == "add" || locate.HasMarker(top)) {
-					list, err = stoppedPatterns(c, top)
-				}
-				switch {
-				case err != nil:
-					return err
-				case verb == "list":
-					return listPatterns(ctx, c, list, *asJSON)
-				}
-				return changePatterns(ctx, c, list, top, verb, operands, *asJSON)
+				log := slog.New(terminal.NewHandler(c.Err, slog.LevelWarn))
+				return do(patterns.Stopped{Dir: c.dir, StateHome: h.State, ConfigHome: h.Config, RuntimeDir: h.Runtime, Log: log})
 			}
 		},
 	}
 }
 
 // ignoreVerb splits the verb from the patterns. Without a verb, patterns are added, or removed with -remove.
-func ignoreVerb(operands []string, remove bool) (verb string, rest []string, err error) {
-	verb, rest = "add", operands
-	switch {
+func ignoreVerb(c *call, operands []string, remove bool) (verb string, rest []string, err error) {
+	switch verb, rest = c.verb(operands); {
 	case remove:
-		verb = "remove"
-	case len(operands) == 0:
-		verb = "list"
-	case slices.Contains([]string{"list", "add", "remove"}, operands[0]):
-		verb, rest = operands[0], operands[1:]
+		verb, rest = "remove", operands
+	case len(operands) > 0 && operands[0] != verb:
+		verb = "add"
 	}
 	switch {
 	case verb == "list" && len(rest) > 0:
 		err = failure.Usage{Cause: "list takes no pattern", Remedy: "to ignore the name list: resonate ignore add list"}
 	case verb != "list" && len(rest) == 0:
-		err = failure.Usage{Command: "ignore", Cause: "name the pattern to be " + pastTense[verb]}
+		err = c.usage("name the pattern to be " + pastTense[verb])
 	}
 	return verb, rest, err
 }
 
 var pastTense = map[string]string{"add": "added", "remove": "removed"}
 
-func stoppedPatterns(c console, top string) (patterns.List, error) {
-	h, err := config.FindHomes(c.Env)
-	log := slog.New(terminal.NewHandler(c.Err, slog.LevelWarn))
-	return patterns.Stopped{Dir: top, StateHome: h.State, ConfigHome: h.Config, RuntimeDir: h.Runtime, Log: log}, err
-}
-
 // changePatterns adds or removes the patterns that the operands stand for, and prints how many.
-func changePatterns(
-	ctx context.Context, c console, list patterns.List, top, verb string, operands []string, asJSON bool,
-) (err error) {
+func changePatterns(ctx context.Context, c *call, list patterns.List, verb string, operands []string) (err error) {
 	change, stored := list.Ignore, []control.Pattern(nil)
 	if verb == "remove" {
 		change = list.Unignore
@@ -110,42 +93,29 @@ func changePatterns(
 		if slices.Contains(stored, control.Pattern{Pattern: operand}) {
 			continue // remove it as it is listed
 		}
-		if all[i], err = patterns.FromOperand(top, operand); err != nil {
+		if all[i], err = patterns.FromOperand(c.dir, operand); err != nil {
 			return err
 		}
 		if all[i] != operand {
 			converted += fmt.Sprintf("    %s is the pattern %s\n", display.Name(operand), display.Name(all[i]))
-		} else if verb == "add" && patterns.Outside(top, operand) {
+		} else if verb == "add" && patterns.Outside(c.dir, operand) {
 			fmt.Fprintf(c.Err, "resonate: %s is outside the folder; as a pattern it means %s\n",
-				display.Name(operand), display.Name(top+operand))
+				display.Name(operand), display.Name(c.dir+operand))
 		}
 	}
 	n, err := change(ctx, all)
 	if err != nil {
 		return err
 	}
-	if asJSON {
-		return printJSON(c.Out, map[string]int{pastTense[verb]: n})
-	}
-	_, err = fmt.Fprintf(c.Out, "%s %s\n%s", pastTense[verb], display.Count(n, "pattern", "patterns"), converted)
-	return err
+	done := pastTense[verb]
+	return c.print(map[string]int{done: n}, done+" "+display.Count(n, "pattern", "patterns")+"\n"+converted)
 }
 
-func listPatterns(ctx context.Context, c console, list patterns.List, asJSON bool) error {
+func listPatterns(ctx context.Context, c *call, list patterns.List) error {
 	all, err := list.Ignored(ctx)
 	if err != nil {
 		return err
 	}
-	if asJSON {
-		return printJSON(c.Out, all)
-	}
-	var b strings.Builder
-	for _, p := range all {
-		fmt.Fprintln(&b, display.Name(p.Pattern))
-	}
-	if len(all) == 0 {
-		b.WriteString("this machine has no ignore patterns of its own\n")
-	}
-	_, err = io.WriteString(c.Out, b.String())
-	return err
+	const none = "this machine has no ignore patterns of its own\n"
+	return printList(c, all, none, func(p control.Pattern) string { return display.Name(p.Pattern) })
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"time"
@@ -11,11 +10,9 @@ import (
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/server"
 	"resonate/control"
 	"resonate/members"
 	"resonate/node"
-	"resonate/service"
 )
 
 func inviteCommand() command {
@@ -32,42 +29,37 @@ replaces the previous one; -cancel revokes it.
 After the first invitation the daemon listens on all addresses of this machine, unless you set -listen. If the
 folder has no daemon, one is started in the foreground, with the daemon's flags. With -relay, the other machine
 joins through that relay, and both keep using it.`,
-		define: func(set *flag.FlagSet, c console) action {
+		takes: folderOperand,
+		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
-			asJSON := jsonFlag(set)
+			c.jsonFlag(set)
 			ttl := config.Duration(members.DefaultTTL)
 			set.Var(&ttl, "ttl", "the code is valid for this `time`")
 			cancel := set.Bool("cancel", false, "cancel the open invitation")
 			return func(ctx context.Context, operands []string) error {
-				if err := folderOperand("invite", &s.Dir, operands); err != nil {
-					return err
-				}
 				if ttl <= 0 {
-					return failure.Usage{Command: "invite", Cause: "-ttl must be above 0"}
+					return c.usage("-ttl must be above 0")
 				}
-				folder, err := locate.Folder(s.Dir)
-				if err != nil {
-					return err
-				}
-				i := &inviting{console: c, asJSON: *asJSON, ttl: time.Duration(ttl), folder: folder, relay: string(s.Relay)}
-				client, err := locate.Dial(ctx, folder)
-				switch {
-				case errors.Is(err, control.ErrNoDaemon) && !*cancel:
-					return i.withOwnDaemon(ctx, s)
-				case err != nil:
-					return err
-				}
-				defer client.Close()
-				if len(s.Exclude) > 0 && !*cancel { // the new machine would get the files that the user meant to exclude
-					return failure.Usage{
-						Cause:  "-exclude has no effect on a daemon that is already running",
-						Remedy: "add the patterns with resonate ignore, then invite without -exclude",
+				c.dir = s.Dir
+				i := inviting{c, time.Duration(ttl), string(s.Relay)}
+				err := c.withDaemon(ctx, func(client *control.Client) error {
+					if *cancel {
+						return i.cancel(ctx, client)
 					}
+					if len(s.Exclude) > 0 { // the new machine would get the files that the user meant to exclude
+						return failure.Usage{
+							Cause:  "-exclude has no effect on a daemon that is already running",
+							Remedy: "add the patterns with resonate ignore, then invite without -exclude",
+						}
+					}
+					return i.invite(ctx, client)
+				})
+				if !locate.IsStopped(err) || *cancel {
+					return err
 				}
-				if *cancel {
-					return i.cancel(ctx, client)
-				}
-				return i.invite(ctx, client)
+				s.Dir, s.Inviting = c.dir, true
+				s.Relay = "" // invite sets it, so that one that does not work is not remembered
+				return runDaemon(ctx, c, s, func(ctx context.Context, n *node.Node) error { return i.invite(ctx, n) })
 			}
 		},
 	}
@@ -75,11 +67,9 @@ joins through that relay, and both keep using it.`,
 
 // inviting is one call of invite.
 type inviting struct {
-	console
-	asJSON bool
-	ttl    time.Duration
-	folder string
-	relay  string // the address of -relay, or ""
+	*call
+	ttl   time.Duration
+	relay string // the address of -relay, or ""
 }
 
 // inviter is a node, or a client of its daemon.
@@ -88,20 +78,7 @@ type inviter interface {
 	UseRelay(ctx context.Context, address string) error
 }
 
-func (i *inviting) withOwnDaemon(ctx context.Context, s *config.Settings) error {
-	s.Dir, s.Inviting = i.folder, true
-	s.Relay = "" // invite sets it, so that one that does not work is not remembered
-	if err := s.Check(nil); err != nil {
-		return err
-	}
-	h, err := config.FindHomes(i.Env)
-	if err != nil {
-		return err
-	}
-	return server.Run(ctx, s, h, service.FromEnvironment(), i.console, func(ctx context.Context, n *node.Node) error { return i.invite(ctx, n) })
-}
-
-func (i *inviting) invite(ctx context.Context, cluster inviter) error {
+func (i inviting) invite(ctx context.Context, cluster inviter) error {
 	if i.relay != "" {
 		if err := cluster.UseRelay(ctx, i.relay); err != nil {
 			return failure.New("", err, "check the address, that resonate relay is running there, and that its port is open")
@@ -112,7 +89,7 @@ func (i *inviting) invite(ctx context.Context, cluster inviter) error {
 		return err
 	}
 	if i.asJSON {
-		return printJSON(i.Out, made)
+		return printJSON(i.Out, "", made)
 	}
 	if made.RelayError != "" {
 		fmt.Fprintf(i.Err, "resonate: inviting without the %s\n", display.Text(made.RelayError))
@@ -123,7 +100,7 @@ func (i *inviting) invite(ctx context.Context, cluster inviter) error {
 			fmt.Fprintf(i.Out, "or, if that address is unreachable, with another address of this machine:\n")
 		}
 		if at == 0 {
-			fmt.Fprintf(i.Out, "\n  resonate join %s %s -dir %s\n\n", addressWord(addr), made.Code, fromHome(i.folder, i.Env("HOME")))
+			fmt.Fprintf(i.Out, "\n  resonate join %s %s -dir %s\n\n", addressWord(addr), made.Code, fromHome(i.dir, i.Env("HOME")))
 		} else {
 			fmt.Fprintf(i.Out, "  %s\n", addr)
 		}
@@ -139,17 +116,14 @@ func fromHome(folder, home string) string {
 	return display.ShellWord(folder)
 }
 
-func (i *inviting) cancel(ctx context.Context, cluster control.Cluster) error {
+func (i inviting) cancel(ctx context.Context, cluster control.Cluster) error {
 	there, err := cluster.CancelInvitation(ctx)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case i.asJSON:
-		return printJSON(i.Out, map[string]bool{"cancelled": there})
-	case !there:
-		_, err = fmt.Fprintln(i.Out, "there was no open invitation")
-	default:
-		_, err = fmt.Fprintln(i.Out, "cancelled: the code is no longer valid")
 	}
-	return err
+	text := "cancelled: the code is no longer valid\n"
+	if !there {
+		text = "there was no open invitation\n"
+	}
+	return i.print(map[string]bool{"cancelled": there}, text)
 }

@@ -36,23 +36,19 @@ with all members, not only the inviter.
 
 After joining, the command runs as the folder's daemon, like resonate -dir DIR and with the same flags. With
 -no-daemon it exits instead.`,
-		define: func(set *flag.FlagSet, c console) action {
+		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
-			yes := set.Bool("yes", false, "join without asking")
-			once := set.Bool("no-daemon", false, "exit after joining, instead of running the daemon")
+			j := &joining{call: c}
+			set.BoolVar(&j.yes, "yes", false, "join without asking")
+			set.BoolVar(&j.once, "no-daemon", false, "exit after joining, instead of running the daemon")
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) != 2 {
-					return failure.Usage{Command: "join", Cause: "want an address and a code, as resonate invite prints them"}
+					return c.usage("want an address and a code, as resonate invite prints them")
 				}
-				if err := config.CheckJoinAddress(operands[0]); err != nil {
-					return failure.Usage{Command: "join", Cause: fmt.Sprintf("address %s: %v", display.Name(operands[0]), err)}
-				}
-				code, err := members.ParseCode(operands[1])
-				if err != nil {
-					return failure.Usage{Command: "join", Cause: err.Error(), Remedy: "to get a new code, run there: resonate invite"}
+				if err := j.parse(operands[0], operands[1]); err != nil {
+					return err
 				}
 				s.NoteOrigins(c.Env)
-				j := &joining{console: c, address: operands[0], code: code, yes: *yes, once: *once}
 				return j.run(ctx, s)
 			}
 		},
@@ -61,12 +57,23 @@ After joining, the command runs as the folder's daemon, like resonate -dir DIR a
 
 // joining is one call of join.
 type joining struct {
-	console
+	*call
 	address   string
 	code      members.Code
-	dir       string
 	yes, once bool
 	admitted  bool // the inviter may have admitted this node, so its key must be kept
+}
+
+// parse checks the address and the code that resonate invite has printed, and keeps them.
+func (j *joining) parse(address, code string) (err error) {
+	if err := config.CheckJoinAddress(address); err != nil {
+		return j.usage(fmt.Sprintf("address %s: %v", display.Name(address), err))
+	}
+	if j.code, err = members.ParseCode(code); err != nil {
+		return failure.Usage{Command: j.cmd.name, Cause: err.Error(), Remedy: "to get a new code, run there: resonate invite"}
+	}
+	j.address = address
+	return nil
 }
 
 func (j *joining) run(ctx context.Context, s *config.Settings) (err error) {
@@ -83,12 +90,11 @@ func (j *joining) run(ctx context.Context, s *config.Settings) (err error) {
 			err = errors.Join(err, undo())
 		}
 	}()
-	if err := s.Check(nil); err != nil {
+	if err := s.Check(); err != nil {
 		return err
 	}
 	j.dir = s.Dir
-	if client, err := locate.Dial(ctx, s.Dir); err == nil {
-		client.Close()
+	if locate.Running(ctx, s.Dir) {
 		return failure.New("join with folder "+display.Name(s.Dir), errors.New("its daemon is running"),
 			"stop it first, with: resonate stop "+display.ShellWord(s.Dir))
 	}
@@ -112,8 +118,7 @@ func (j *joining) join(ctx context.Context, n *node.Node) error {
 	if errors.Is(err, node.ErrDeclined) {
 		return failure.New("", node.ErrDeclined, "the code is still valid until it expires")
 	}
-	var failed *node.JoinError
-	if errors.As(err, &failed) && failed.Remedy != "" {
+	if failed, ok := errors.AsType[*node.JoinError](err); ok && failed.Remedy != "" {
 		return failure.New("", failed, failed.Remedy)
 	}
 	if err != nil {

@@ -18,13 +18,11 @@ func leaveCommand() command {
 		long: `The files stay, but changes are no longer synced. Members that are offline learn of it from the others. If
 no member is connected, run "resonate peers forget" on another node instead. To rejoin, stop the daemon,
 and join again with -fresh.`,
-		define: func(set *flag.FlagSet, c console) action {
-			dir := dirFlag(set)
+		takes: noOperands,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.dirFlag(set)
 			return func(ctx context.Context, operands []string) error {
-				if err := noOperands("leave", operands); err != nil {
-					return err
-				}
-				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error {
+				return c.withDaemon(ctx, func(client *control.Client) error {
 					err := client.Leave(ctx)
 					if errors.Is(err, control.ErrTimeout) {
 						return failure.New("leave", errors.New("this node has left, but not all connected members have answered"),

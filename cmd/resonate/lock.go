@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -9,11 +10,11 @@ import (
 	"os"
 	account "os/user"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/lockrun"
 	"resonate/control"
@@ -37,26 +38,28 @@ the history. CMD gets the fencing token in RESONATE_LOCK_TOKEN. If the lock is l
 third of -ttl later (10 seconds at most). The exit code is then CMD's, or 124 (lock not acquired), 125 (lock lost,
 or another failure), 126 (CMD cannot be run) or 127 (CMD not found).`,
 		runs:  true,
-		paths: true,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
-			l := &lockCall{console: c, ttl: config.Duration(time.Hour)}
-			l.resourceFlags(set)
+		takes: dirFromPaths,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
+			l := &lockCall{call: c, ttl: config.Duration(time.Hour)}
+			set.StringVar(&l.name, "name", "", "lock this `name` instead of a path")
+			set.BoolVar(&l.shared, "shared", false, "take a shared lock, which others can hold at the same time")
+			set.IntVar(&l.permits, "permits", 0, "take one of `n` permits, so that up to n holders run at a time; 0: an exclusive lock")
+			set.StringVar(&l.why, "why", "", "show this `text` to anyone whom the lock blocks")
 			set.Var(&l.ttl, "ttl", "hold the lock for this `time`; with CMD: renew it for this long each time, 30s at most")
 			set.Var(&l.wait, "wait", "wait up to this `time` for the lock; 0: do not wait")
 			set.Var(&l.offline, "offline", "keep the lock for this `time`, even if this machine is off or disconnected; 0: do not")
 			set.BoolVar(&l.undo, "rollback", false, "undo CMD's changes in PATH unless it exits with 0")
 			return func(ctx context.Context, operands []string) error {
-				operands, argv, err := splitRun("lock", operands)
+				operands, argv, err := splitRun(c, operands)
 				if err != nil {
 					return err
 				}
-				l.asJSON = *asJSON
 				if err := l.check(operands, argv); err != nil {
 					return err
 				}
-				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
-					on, err := l.resource(folder, operands)
+				return c.withDaemon(ctx, func(client *control.Client) error {
+					on, err := l.resource(operands)
 					if err != nil {
 						return err
 					}
@@ -71,23 +74,20 @@ or another failure), 126 (CMD cannot be run) or 127 (CMD not found).`,
 }
 
 // splitRun splits operands at "--". argv is nil where there is none.
-func splitRun(name string, operands []string) (before, argv []string, err error) {
-	for i, o := range operands {
-		if o != endOfFlags {
-			continue
-		}
-		if i+1 == len(operands) {
-			return nil, nil, failure.Usage{Command: name, Cause: "no command follows --"}
-		}
-		return operands[:i], operands[i+1:], nil
+func splitRun(c *call, operands []string) (before, argv []string, err error) {
+	i := slices.Index(operands, endOfFlags)
+	switch {
+	case i < 0:
+		return operands, nil, nil
+	case i+1 == len(operands):
+		return nil, nil, c.usage("no command follows --")
 	}
-	return operands, nil, nil
+	return operands[:i], operands[i+1:], nil
 }
 
 // lockCall is one call of lock.
 type lockCall struct {
-	console
-	asJSON  bool
+	*call
 	name    string
 	ttl     config.Duration
 	wait    config.Duration
@@ -99,52 +99,44 @@ type lockCall struct {
 	missing bool // the path does not exist
 }
 
-// resourceFlags adds the flags that say what is locked, and how.
-func (l *lockCall) resourceFlags(set *flag.FlagSet) {
-	set.StringVar(&l.name, "name", "", "lock this `name` instead of a path")
-	set.BoolVar(&l.shared, "shared", false, "take a shared lock, which others can hold at the same time")
-	set.IntVar(&l.permits, "permits", 0, "take one of `n` permits, so that up to n holders run at a time; 0: an exclusive lock")
-	set.StringVar(&l.why, "why", "", "show this `text` to anyone whom the lock blocks")
-}
-
 // check validates the command line.
 func (l *lockCall) check(operands, argv []string) error {
-	if err := checkResource("lock", l.name, operands); err != nil {
+	if err := checkResource(l.call, l.name, operands); err != nil {
 		return err
 	}
 	switch {
 	case argv != nil && l.offline != 0:
-		return failure.Usage{Command: "lock", Cause: "-offline cannot be used with a command"}
+		return l.usage("-offline cannot be used with a command")
 	case l.undo && (argv == nil || l.name != "" || l.shared || l.permits > 0):
-		return failure.Usage{Command: "lock", Cause: "-rollback needs a command and an exclusive lock on a path"}
+		return l.usage("-rollback needs a command and an exclusive lock on a path")
 	case l.offline != 0 && time.Duration(l.offline) < time.Minute:
-		return failure.Usage{Command: "lock", Cause: "-offline must be at least one minute"}
+		return l.usage("-offline must be at least one minute")
 	}
 	return nil
 }
 
 // checkResource requires exactly one path or name.
-func checkResource(command, name string, operands []string) error {
+func checkResource(c *call, name string, operands []string) error {
 	switch {
 	case name == "" && len(operands) != 1:
-		return failure.Usage{Command: command, Cause: "want one path, or -name NAME"}
+		return c.usage("want one path, or -name NAME")
 	case name != "" && len(operands) > 0:
-		return failure.Usage{Command: command, Cause: "want a path or -name, not both"}
+		return c.usage("want a path or -name, not both")
 	}
 	return nil
 }
 
 // resource returns the subject of the lock: a name, a path, or a directory with its contents.
-func (l *lockCall) resource(folder string, operands []string) (control.Resource, error) {
+func (l *lockCall) resource(operands []string) (control.Resource, error) {
 	if l.name != "" {
 		r := control.Resource{Name: l.name}
 		return r, r.Check()
 	}
-	rel, err := locate.Path(folder, operands[0])
+	rel, err := locate.Path(l.dir, operands[0])
 	if err != nil {
 		return control.Resource{}, err
 	}
-	st, err := os.Lstat(filepath.Join(folder, filepath.FromSlash(rel)))
+	st, err := os.Lstat(filepath.Join(l.dir, filepath.FromSlash(rel)))
 	l.missing = errors.Is(err, fs.ErrNotExist)
 	return control.Resource{Path: rel, Below: l.missing || err == nil && st.IsDir()}, nil // it may become a directory
 }
@@ -171,13 +163,6 @@ func (l *lockCall) request(on control.Resource) control.LockRequest {
 	return q
 }
 
-// command builds the description of the locked command from the flags.
-func (l *lockCall) command(on control.Resource) control.LockRequest {
-	q := l.request(on)
-	q.Batch, q.Undo = on.Name == "" && !q.Shared && q.Permits == 0, l.undo
-	return q
-}
-
 // userName returns the name of the current user.
 func userName(env func(string) string) string {
 	if u, err := account.Current(); err == nil && u.Username != "" {
@@ -190,29 +175,18 @@ func userName(env func(string) string) string {
 func (l *lockCall) lock(ctx context.Context, client *control.Client, on control.Resource) error {
 	_, err := client.LockFor(ctx, l.request(on), func(got control.Lock) error {
 		l.warn(on, got)
-		if l.asJSON {
-			return printJSON(l.Out, got)
-		}
-		_, err := fmt.Fprintf(l.Out, "locked %s%s\n", display.Resource(on), display.Until(got, time.Local))
-		return err
+		return l.print(got, "locked "+display.Resource(on)+display.Until(got, time.Local)+"\n")
 	})
-	if err != nil {
-		return lockrun.Explain(on, err, time.Now())
-	}
-	return nil
+	return lockrun.Explain(on, err)
 }
 
 // run runs a command under the lock.
 func (l *lockCall) run(ctx context.Context, locker control.Locker, on control.Resource, argv []string) error {
-	q := l.command(on)
+	q := l.request(on)
+	q.Batch, q.Undo = on.Name == "" && !q.Shared && q.Permits == 0, l.undo
 	q.TTL, q.Session = min(q.TTL, lockrun.TTL), false
-	if q.Why == "" {
-		q.Why = "runs " + display.CommandLine(argv)
-	}
-	g, err := lockrun.New(l.console, locker, argv)
-	if err != nil {
-		return err
-	}
-	defer g.Close()
-	return lockrun.Run(ctx, g, q, func(got control.Lock) { l.warn(on, got) })
+	q.Why = cmp.Or(q.Why, "runs "+display.CommandLine(argv))
+	return lockrun.With(l.console, locker, argv, func(g *lockrun.Guard) error {
+		return g.Run(ctx, q, func(got control.Lock) { l.warn(on, got) })
+	})
 }

@@ -4,13 +4,10 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
 	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 )
 
@@ -23,34 +20,17 @@ func locksCommand() command {
 		example:  "resonate locks",
 		long: `Lists all locks in the cluster, or those that cover PATH or are below it. Nodes cache locks after use, and
 release them on request. Cached locks are only counted; -json lists them, marked "delegated".`,
-		paths: true,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		takes: dirFromPaths,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			return func(ctx context.Context, operands []string) error {
-				if len(operands) > 0 && operands[0] == "list" {
-					operands = operands[1:]
-				}
-				if len(operands) > 1 {
-					return failure.Usage{Command: "locks", Cause: "one path at most"}
-				}
-				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
-					var on control.Resource
-					if len(operands) == 1 {
-						rel, err := locate.Path(folder, operands[0])
-						if err != nil {
-							return err
-						}
-						on = control.Resource{Path: rel, Below: true}
-					}
-					list, err := client.Locks(ctx, on)
+				_, operands = c.verb(operands)
+				return c.withPath(ctx, operands, func(path string, client *control.Client) error {
+					list, err := client.Locks(ctx, control.Resource{Path: path, Below: len(operands) == 1})
 					if err != nil {
 						return err
 					}
-					if *asJSON {
-						return printJSON(c.Out, list)
-					}
-					_, err = io.WriteString(c.Out, renderLocks(list, time.Now(), time.Local))
-					return err
+					return c.print(list, renderLocks(list, time.Now(), time.Local))
 				})
 			}
 		},

@@ -59,7 +59,7 @@ func dispatch(ctx context.Context, args []string, c console) error {
 	}
 	cmd, ok := find(table, name)
 	if !ok {
-		if unknown := unknownFlag(args, table); unknown != "" { // its value was taken for the command
+		if _, unknown := scanFlags(args, table); unknown != "" { // its value was taken for the command
 			return failure.Usage{Command: daemonName, Cause: "unknown flag " + display.Name(unknown), Suggestion: nearestFlag(unknown, flagsOf(table))}
 		}
 		return unknownCommand(name)

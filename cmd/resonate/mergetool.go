@@ -17,7 +17,7 @@ import (
 )
 
 // merge runs the user's merge tool on temporary copies of both versions, and submits the result.
-func (q conflictCall) merge(ctx context.Context, folder, tool string) error {
+func (q conflictCall) merge(ctx context.Context, tool string) error {
 	one, err := q.client.Conflict(ctx, q.path)
 	if err != nil {
 		return err
@@ -31,7 +31,7 @@ func (q conflictCall) merge(ctx context.Context, folder, tool string) error {
 	case one.Mine.Kind != "file" || one.Copies[0].Kind != "file":
 		return failure.New("merge "+display.Name(one.Path), errors.New("only regular files can be merged"), "resolve it with -keep")
 	}
-	dir, err := mergeDir(folder)
+	dir, err := mergeDir(q.dir)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (q conflictCall) merge(ctx context.Context, folder, tool string) error {
 	if err != nil {
 		return err
 	}
-	return q.resolved(done)
+	return q.print(done, renderResolved(done))
 }
 
 // mergeDir creates a temporary directory outside the folder, so that it is not synced.
@@ -114,9 +114,9 @@ func (q conflictCall) run(ctx context.Context, tool string, files mergeFiles) er
 	cmd := exec.CommandContext(ctx, "sh", "-c", tool)
 	cmd.Env = append(os.Environ(), "BASE="+files.base, "MINE="+files.mine, "LOCAL="+files.mine, "THEIRS="+files.theirs,
 		"REMOTE="+files.theirs, "MERGED="+files.merged)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = q.c.In, q.c.Out, q.c.Err
-	if q.json {
-		cmd.Stdout = q.c.Err
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = q.In, q.Out, q.Err
+	if q.asJSON {
+		cmd.Stdout = q.Err
 	}
 	return cmd.Run()
 }

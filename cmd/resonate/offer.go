@@ -6,7 +6,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"path/filepath"
 
 	"resonate/cmd/resonate/internal/config"
@@ -27,13 +26,13 @@ func offerCommand() command {
 		long: `MACHINE is a peer of another running folder of yours: its host, its name or its ID, as resonate peers shows them.
 No code is needed. Nothing is shared until the offer is accepted there, with resonate offers accept. An offer is valid for
 30 days, and is delivered when the machine is next connected. The daemon of the offered folder must be running.`,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) != 1 {
-					return failure.Usage{Command: "offer", Cause: "want the name of one machine"}
+					return c.usage("want the name of one machine")
 				}
-				top, err := locate.Folder(*dir)
+				top, err := locate.Folder(c.dir)
 				h, homesErr := config.FindHomes(c.Env)
 				if err := cmp.Or(err, homesErr); err != nil {
 					return err
@@ -42,12 +41,8 @@ No code is needed. Nothing is shared until the offer is accepted there, with res
 				if err != nil {
 					return err
 				}
-				if *asJSON {
-					return printJSON(c.Out, made)
-				}
-				_, err = fmt.Fprintf(c.Out, "offered %s to %s: %s\nTo accept it there:\n\n  resonate offers accept %s -dir %s\n\n",
-					display.Name(top), display.Name(made.Peer), display.OfferState(made), made.ID, fromHome(top, c.Env("HOME")))
-				return err
+				return c.print(made, fmt.Sprintf("offered %s to %s: %s\nTo accept it there:\n\n  resonate offers accept %s -dir %s\n\n",
+					display.Name(top), display.Name(made.Peer), display.OfferState(made), made.ID, fromHome(top, c.Env("HOME"))))
 			}
 		},
 	}
@@ -64,8 +59,8 @@ resonate offers accept photos -dir ~/photos`,
 		long: `Lists the offers that you have received and made. OFFER is an ID from the list, or the folder's name. "accept" joins
 the folder as resonate join does, with a preview if DIR is not empty. It then starts the daemon in the background, as a
 service if there is systemd. "withdraw" cancels an offer of yours.`,
-		define: func(set *flag.FlagSet, c console) action {
-			o := offersOptions{console: c}
+		define: func(set *flag.FlagSet, c *call) action {
+			o := &offersOptions{call: c}
 			set.StringVar(&o.dir, "dir", "", "with accept: the `folder` on this machine; it is created if it is missing")
 			set.Func("exclude", "with accept: ignore this `pattern` on this machine; may be repeated", func(p string) error {
 				o.exclude = append(o.exclude, p)
@@ -73,20 +68,19 @@ service if there is systemd. "withdraw" cancels an offer of yours.`,
 			})
 			set.BoolVar(&o.yes, "yes", false, "with accept: merge a folder that is not empty without asking")
 			set.BoolVar(&o.asJSON, "json", false, "with list: print JSON")
-			return func(ctx context.Context, operands []string) error { return o.run(ctx, operands) }
+			return o.run
 		},
 	}
 }
 
 // offersOptions are the flags of the offers command.
 type offersOptions struct {
-	console
-	dir         string
-	exclude     []string
-	yes, asJSON bool
+	*call
+	exclude []string
+	yes     bool
 }
 
-func (o offersOptions) run(ctx context.Context, operands []string) error {
+func (o *offersOptions) run(ctx context.Context, operands []string) error {
 	h, err := config.FindHomes(o.Env)
 	if err != nil {
 		return err
@@ -102,7 +96,7 @@ func (o offersOptions) run(ctx context.Context, operands []string) error {
 	case n == 2 && operands[0] == "withdraw":
 		done, err = "withdrew", m.Withdraw(ctx, operands[1])
 	default:
-		return failure.Usage{Command: "offers", Cause: "want list, or one of accept, decline and withdraw with an offer"}
+		return o.usage("want list, or one of accept, decline and withdraw with an offer")
 	}
 	if err == nil {
 		_, err = fmt.Fprintf(o.Out, "%s the offer %s\n", done, display.Name(operands[1]))
@@ -110,19 +104,15 @@ func (o offersOptions) run(ctx context.Context, operands []string) error {
 	return err
 }
 
-func (o offersOptions) list(ctx context.Context, m *manage.Manager) error {
+func (o *offersOptions) list(ctx context.Context, m *manage.Manager) error {
 	list, err := m.Offers(ctx)
 	if err != nil {
 		return err
 	}
-	if o.asJSON {
-		return printJSON(o.Out, list)
-	}
-	_, err = io.WriteString(o.Out, cmp.Or(display.Offers(list), "no offers\n"))
-	return err
+	return o.print(list, cmp.Or(display.Offers(list), "no offers\n"))
 }
 
-func (o offersOptions) accept(ctx context.Context, m *manage.Manager, offer string) error {
+func (o *offersOptions) accept(ctx context.Context, m *manage.Manager, offer string) error {
 	if o.dir == "" {
 		return failure.Usage{Command: "offers", Cause: "no folder is named", Remedy: "choose where it goes on this machine with -dir DIR"}
 	}
@@ -135,7 +125,7 @@ func (o offersOptions) accept(ctx context.Context, m *manage.Manager, offer stri
 			return err
 		}
 	}
-	asker := &joining{console: o.console, yes: o.yes}
+	asker := &joining{call: o.call, yes: o.yes}
 	peer, err := m.AcceptAsking(ctx, top, o.exclude, offer, func(p node.Preview) (bool, error) { return asker.decide(ctx, p) })
 	if errors.Is(err, node.ErrDeclined) {
 		return failure.New("", node.ErrDeclined, "the offer is still valid")

@@ -4,12 +4,10 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"strings"
 	"time"
 
 	"resonate/cmd/resonate/internal/child"
 	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
 )
 
@@ -28,30 +26,24 @@ PATH. Local changes do not count. CMD never runs twice at once: changes that arr
 more run. If CMD fails, the error is printed, and the next change runs it again. on-change continues until
 the daemon stops, or until a signal, which also stops CMD.`,
 		runs:  true,
-		paths: true,
-		define: func(set *flag.FlagSet, c console) action {
-			dir := dirFlag(set)
+		takes: dirFromPaths,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.dirFlag(set)
 			return func(ctx context.Context, operands []string) error {
-				before, argv, err := splitRun("on-change", operands)
+				before, argv, err := splitRun(c, operands)
 				switch {
 				case err != nil:
 					return err
 				case argv == nil:
-					return failure.Usage{Command: "on-change", Cause: "want a command after --"}
-				case len(before) > 1:
-					return failure.Usage{Command: "on-change", Cause: "one path at most"}
+					return c.usage("want a command after --")
 				}
-				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
-					path, err := optionalPath(folder, before)
-					if err != nil {
-						return err
-					}
+				return c.withPath(ctx, before, func(path string, client *control.Client) error {
 					p, err := child.Find(argv)
 					if err != nil {
 						return err
 					}
 					c.In = nil // the command runs unattended
-					o := onChange{console: c, program: p, path: path, quiet: quietPeriod}
+					o := onChange{console: c.console, program: p, path: path, quiet: quietPeriod}
 					return o.follow(ctx, client.Events)
 				})
 			}
@@ -110,7 +102,6 @@ func (o *onChange) follow(ctx context.Context, events func(context.Context, func
 
 // counts reports whether an event may be an incoming change at or below the path, or of a whole parent directory.
 func (o *onChange) counts(e control.Event) bool {
-	covers := func(dir, path string) bool { return dir == "" || path == dir || strings.HasPrefix(path, dir+"/") }
 	switch e.Kind {
 	case "applied", "conflict":
 		about := func(path string) bool { return covers(o.path, path) || covers(path, o.path) }
@@ -132,10 +123,9 @@ func (o *onChange) run(ctx context.Context) error {
 		if code != exitDone {
 			fmt.Fprintf(o.Err, "resonate: %s exited with code %d\n", display.Name(o.program.Name), code)
 		}
-		return nil
 	case <-ctx.Done():
 		r.Terminate()
 		<-r.Exited
-		return nil
 	}
+	return nil
 }

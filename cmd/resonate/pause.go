@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"flag"
-	"fmt"
 	"time"
 
 	"resonate/cmd/resonate/internal/config"
@@ -18,24 +17,18 @@ func pauseCommand() command {
 		example:  "resonate pause -for 2h",
 		long: `Disconnects this folder's daemon from its peers, and refuses new connections. Local changes are still
 detected, and are merged with the peers' changes when syncing resumes. A pause persists across restarts.`,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		takes: folderOperand,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			var length config.Duration
 			set.Var(&length, "for", "resume automatically after this `time`; 0: stay paused until resonate resume")
 			return func(ctx context.Context, operands []string) error {
-				if err := folderOperand("pause", dir, operands); err != nil {
-					return err
-				}
-				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error {
+				return c.withDaemon(ctx, func(client *control.Client) error {
 					p, err := client.Pause(ctx, time.Duration(length))
 					if err != nil {
 						return err
 					}
-					if *asJSON {
-						return printJSON(c.Out, p)
-					}
-					_, err = fmt.Fprintf(c.Out, "paused%s\n", untilWords(p, time.Local))
-					return err
+					return c.print(p, "paused"+untilWords(p, time.Local)+"\n")
 				})
 			}
 		},
@@ -57,26 +50,20 @@ func resumeCommand() command {
 		short:    "resume syncing after a pause",
 		example:  "resonate resume",
 		long:     `Reconnects to the peers, within half a minute. Changes made on either side during the pause are merged.`,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		takes:    folderOperand,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			return func(ctx context.Context, operands []string) error {
-				if err := folderOperand("resume", dir, operands); err != nil {
-					return err
-				}
-				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error {
+				return c.withDaemon(ctx, func(client *control.Client) error {
 					was, err := client.Resume(ctx)
 					if err != nil {
 						return err
 					}
-					if *asJSON {
-						return printJSON(c.Out, map[string]bool{"was_paused": was})
-					}
-					text := "resumed"
+					text := "resumed\n"
 					if !was {
-						text = "it was not paused"
+						text = "it was not paused\n"
 					}
-					_, err = fmt.Fprintln(c.Out, text)
-					return err
+					return c.print(map[string]bool{"was_paused": was}, text)
 				})
 			}
 		},

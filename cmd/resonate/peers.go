@@ -32,76 +32,65 @@ It keeps its files, but no longer syncs. To come back, it must join again with -
 "rename" changes a node's name on all nodes. "id" prints this node's public key in OpenSSH format. "trust" adds the
 keys in KEYFILE ("-" for standard input) as members. To pair two nodes that way, run it on both, and give one of
 them a -peer.`,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			return func(ctx context.Context, operands []string) error {
-				p := &peersCall{console: c, asJSON: *asJSON}
-				do, err := p.verb(operands)
-				if err != nil {
-					return err
+				verb, rest := c.verb(operands)
+				if len(operands) > 0 && operands[0] != verb {
+					return c.usage("want list, forget, rename, id or trust, not " + display.Name(operands[0]))
 				}
-				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error { return do(ctx, client) })
+				if n := map[string]int{"forget": 1, "rename": 2, "trust": 1}[verb]; len(rest) != n {
+					return c.usage(verb + " takes " + display.Count(n, "operand", "operands"))
+				}
+				return c.withDaemon(ctx, func(client *control.Client) error { return runPeers(ctx, c, client, verb, rest) })
 			}
 		},
 	}
 }
 
-// peersCall is one call of peers.
-type peersCall struct {
-	console
-	asJSON bool
-}
-
-// verb returns what the operands ask for.
-func (p *peersCall) verb(operands []string) (func(context.Context, control.Cluster) error, error) {
-	verb, rest := "list", []string(nil)
-	if len(operands) > 0 {
-		verb, rest = operands[0], operands[1:]
+// runPeers runs a verb with the right number of operands.
+func runPeers(ctx context.Context, c *call, cluster control.Cluster, verb string, operands []string) error {
+	switch verb {
+	case "forget":
+		m, err := cluster.Forget(ctx, operands[0])
+		return printChanged(c, "forgotten", m, err)
+	case "rename":
+		m, err := cluster.Rename(ctx, operands[0], operands[1])
+		return printChanged(c, "renamed", m, err)
+	case "trust":
+		return trustKeys(ctx, c, cluster, operands[0])
 	}
-	want := map[string]int{"list": 0, "forget": 1, "rename": 2, "id": 0, "trust": 1}
-	n, known := want[verb]
-	switch {
-	case !known:
-		return nil, failure.Usage{Command: "peers", Cause: "want list, forget, rename, id or trust, not " + display.Name(verb)}
-	case len(rest) != n:
-		return nil, failure.Usage{Command: "peers", Cause: fmt.Sprintf("%s takes %s", verb, display.Count(n, "operand", "operands"))}
+	list, err := cluster.Members(ctx)
+	if err != nil {
+		return err
 	}
-	return func(ctx context.Context, cluster control.Cluster) error {
-		switch verb {
-		case "forget":
-			m, err := cluster.Forget(ctx, rest[0])
-			return p.done(m, "forgotten: %s\n", err)
-		case "rename":
-			m, err := cluster.Rename(ctx, rest[0], rest[1])
-			return p.done(m, "renamed: %s\n", err)
-		case "trust":
-			return p.trust(ctx, cluster, rest[0])
-		case "id":
-			return p.id(ctx, cluster)
+	if verb == "list" {
+		return c.print(list, renderMembers(list, time.Now()))
+	}
+	for _, m := range list {
+		if m.Self {
+			return c.print(m, m.Key+" "+display.Text(m.Name)+"\n")
 		}
-		return p.list(ctx, cluster)
-	}, nil
+	}
+	return errors.New("this node is missing from its own list of members: please report this bug")
 }
 
-// done prints the result of a change of a member.
-func (p *peersCall) done(m control.Member, format string, err error) error {
+// printChanged prints the result of a change of a member.
+func printChanged(c *call, done string, m control.Member, err error) error {
 	switch {
 	case errors.Is(err, control.ErrNotFound):
 		return failure.New("", err, "list the members with: resonate peers")
 	case err != nil:
 		return err
-	case p.asJSON:
-		return printJSON(p.Out, m)
 	}
-	_, err = fmt.Fprintf(p.Out, format, memberName(m))
-	return err
+	return c.print(m, done+": "+memberName(m)+"\n")
 }
 
-func (p *peersCall) trust(ctx context.Context, cluster control.Cluster, file string) error {
+func trustKeys(ctx context.Context, c *call, cluster control.Cluster, file string) error {
 	var text []byte
 	var err error
 	if file == "-" {
-		text, err = io.ReadAll(io.LimitReader(p.In, maxKeyFile))
+		text, err = io.ReadAll(io.LimitReader(c.In, maxKeyFile))
 	} else {
 		text, err = os.ReadFile(file)
 	}
@@ -112,47 +101,17 @@ func (p *peersCall) trust(ctx context.Context, cluster control.Cluster, file str
 	if err != nil {
 		return err
 	}
-	if p.asJSON {
-		return printJSON(p.Out, list)
+	if c.asJSON {
+		return printJSON(c.Out, "", list)
 	}
 	for _, m := range list {
-		fmt.Fprintf(p.Out, "trusted: %s\n", memberName(m))
+		fmt.Fprintf(c.Out, "trusted: %s\n", memberName(m))
 	}
 	return nil
 }
 
 // maxKeyFile bounds the keys that are read from standard input.
 const maxKeyFile = 1 << 20
-
-func (p *peersCall) id(ctx context.Context, cluster control.Cluster) error {
-	list, err := cluster.Members(ctx)
-	if err != nil {
-		return err
-	}
-	for _, m := range list {
-		if !m.Self {
-			continue
-		}
-		if p.asJSON {
-			return printJSON(p.Out, m)
-		}
-		_, err := fmt.Fprintf(p.Out, "%s %s\n", m.Key, display.Text(m.Name))
-		return err
-	}
-	return errors.New("this node is missing from its own list of members: please report this bug")
-}
-
-func (p *peersCall) list(ctx context.Context, cluster control.Cluster) error {
-	list, err := cluster.Members(ctx)
-	if err != nil {
-		return err
-	}
-	if p.asJSON {
-		return printJSON(p.Out, list)
-	}
-	_, err = io.WriteString(p.Out, renderMembers(list, time.Now()))
-	return err
-}
 
 // memberName formats a member's name.
 func memberName(m control.Member) string {

@@ -1,11 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
-	"io"
-	"strings"
 
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
@@ -20,20 +19,19 @@ func pinCommand() command {
 		example:  "resonate pin music/favourites",
 		long: `Downloads PATH and everything in it now, and never evicts it from the cache. Without a path, lists the
 pinned paths. This applies only to a daemon that runs with -lazy; any other keeps all files.`,
-		paths: true,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		takes: dirFromPaths,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			return func(ctx context.Context, operands []string) error {
-				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
-					paths, err := allInFolder(folder, operands)
+				return c.withPaths(ctx, operands, func(paths []string, client *control.Client) error {
+					if len(paths) == 0 {
+						return listPins(ctx, c, client)
+					}
+					n, err := client.Pin(ctx, paths)
 					if err != nil {
 						return err
 					}
-					if len(paths) == 0 {
-						return listPins(ctx, c, client, *asJSON)
-					}
-					n, err := client.Pin(ctx, paths)
-					return changedPins(c, *asJSON, "pinned", n, err)
+					return c.printCount("pinned", n, "path")
 				})
 			}
 		},
@@ -47,63 +45,31 @@ func unpinCommand() command {
 		short:    "remove a pin",
 		example:  "resonate unpin music/favourites",
 		long:     `Unpinned files stay on this disk until the cache needs the space.`,
-		paths:    true,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		takes:    dirFromPaths,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) == 0 {
 					return failure.Usage{Command: "unpin", Cause: "name the path to unpin", Remedy: "list the pinned paths with: resonate pin"}
 				}
-				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
-					paths, err := allInFolder(folder, operands)
+				return c.withPaths(ctx, operands, func(paths []string, client *control.Client) error {
+					n, err := client.Unpin(ctx, paths)
 					if err != nil {
 						return err
 					}
-					n, err := client.Unpin(ctx, paths)
-					return changedPins(c, *asJSON, "unpinned", n, err)
+					return c.printCount("unpinned", n, "path")
 				})
 			}
 		},
 	}
 }
 
-// changedPins prints how many paths were pinned or unpinned.
-func changedPins(c console, asJSON bool, done string, n int, err error) error {
-	if err != nil {
-		return err
-	}
-	if asJSON {
-		return printJSON(c.Out, map[string]int{done: n})
-	}
-	_, err = fmt.Fprintf(c.Out, "%s %s\n", done, display.Count(n, "path", "paths"))
-	return err
-}
-
-func listPins(ctx context.Context, c console, client *control.Client, asJSON bool) error {
+func listPins(ctx context.Context, c *call, client *control.Client) error {
 	paths, err := client.Pinned(ctx)
 	if err != nil {
 		return err
 	}
-	if asJSON {
-		return printJSON(c.Out, paths)
-	}
-	var b strings.Builder
-	for _, p := range paths {
-		fmt.Fprintln(&b, shownPath(p))
-	}
-	if len(paths) == 0 {
-		b.WriteString("nothing is pinned\n")
-	}
-	_, err = io.WriteString(c.Out, b.String())
-	return err
-}
-
-// shownPath shows a path in the folder, which may be the folder itself.
-func shownPath(p string) string {
-	if p == "" {
-		return "."
-	}
-	return display.Name(p)
+	return printList(c, paths, "nothing is pinned\n", func(p string) string { return display.Name(cmp.Or(p, ".")) })
 }
 
 // onDemandLine describes how much of the folder is downloaded.

@@ -9,7 +9,6 @@ import (
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/server"
 	"resonate/control"
 	"resonate/internal/relay"
@@ -25,7 +24,8 @@ func relayCommand() command {
 		long: `Run it on a host that all machines can reach, and give the address that it prints to resonate invite -relay. The address
 contains a secret: whoever has it can use the relay, for any number of folders. The relay stores no files, and sees only encrypted
 data. Machines connect directly where their routers allow it.`,
-		define: func(set *flag.FlagSet, c console) action {
+		takes: noOperands,
+		define: func(set *flag.FlagSet, c *call) action {
 			var s server.RelaySettings
 			set.StringVar(&s.Listen, "listen", ":7300", "listen on this `address`, as HOST:PORT or :PORT")
 			set.StringVar(&s.Host, "host", "", "the `name` or IP address by which nodes reach this host, with :PORT if that differs; by default an address of this machine")
@@ -37,18 +37,15 @@ data. Machines connect directly where their routers allow it.`,
 			set.TextVar(&s.LogLevel, "log-level", slog.LevelInfo, "the minimum log `level`: debug, info, warn or error")
 			set.BoolVar(&s.LogJSON, "log-json", false, "log as JSON lines")
 			return func(ctx context.Context, operands []string) error {
-				if err := noOperands("relay", operands); err != nil {
-					return err
-				}
 				return runRelay(ctx, s, c)
 			}
 		},
 	}
 }
 
-func runRelay(ctx context.Context, s server.RelaySettings, c console) error {
+func runRelay(ctx context.Context, s server.RelaySettings, c *call) error {
 	if s.Limits.Nodes < 2 || s.Limits.Pairs < 2 {
-		return failure.Usage{Command: "relay", Cause: "-max-nodes and -max-connections must be at least 2"}
+		return c.usage("-max-nodes and -max-connections must be at least 2")
 	}
 	if s.State == "" {
 		h, err := config.FindHomes(c.Env)
@@ -57,7 +54,7 @@ func runRelay(ctx context.Context, s server.RelaySettings, c console) error {
 		}
 		s.State = filepath.Join(h.State, "resonate", "relay")
 	}
-	return server.RunRelay(ctx, s, service.FromEnvironment(), c, func(address string) {
+	return server.RunRelay(ctx, s, service.FromEnvironment(), c.console, func(address string) {
 		fmt.Fprintf(c.Out, "On a machine that has a folder to share:\n\n  resonate invite -relay %s\n\n", addressWord(address))
 	})
 }

@@ -1,19 +1,17 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 )
 
@@ -32,25 +30,21 @@ an older one.
 For a directory, restore undoes the latest deletion in it; run it again to undo the one before. With -at it restores
 everything that the directory contained at that time, including earlier versions of existing files. Use "." at the
 top of the folder for the whole folder. If anything cannot be restored, it is listed, and the exit code is 1.`,
-		paths: true,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		takes: dirFromPaths,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			at := set.String("at", "", "the `time`: 2026-01-02T15:04:05Z, \"2026-01-02 15:04\" in local time, or 2h for two hours ago")
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) != 1 {
-					return failure.Usage{Command: "restore", Cause: "want one path"}
+					return c.usage("want one path")
 				}
-				when, err := config.ParseTime(*at, time.Now())
+				when, err := c.parseTime("at", *at)
 				if err != nil {
-					return failure.Usage{Command: "restore", Cause: fmt.Sprintf("invalid value %q for -at: %v", *at, err)}
+					return err
 				}
-				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
-					path, err := locate.Path(folder, operands[0])
-					if err != nil {
-						return err
-					}
+				return c.withPath(ctx, operands, func(path string, client *control.Client) error {
 					kept, err := client.RestoreVersion(ctx, path, when)
-					if failed := (*control.RestoreError)(nil); errors.As(err, &failed) {
+					if failed, ok := errors.AsType[*control.RestoreError](err); ok {
 						return explainRestore(failed)
 					}
 					if err != nil {
@@ -59,11 +53,7 @@ top of the folder for the whole folder. If anything cannot be restored, it is li
 					if kept.Note != "" {
 						fmt.Fprintf(c.Err, "resonate: some peers could not be reached: %s\n", display.Text(kept.Note))
 					}
-					if *asJSON {
-						return printJSON(c.Out, kept)
-					}
-					_, err = io.WriteString(c.Out, renderRestored(kept))
-					return err
+					return c.print(kept, renderRestored(kept))
 				})
 			}
 		},
@@ -71,11 +61,7 @@ top of the folder for the whole folder. If anything cannot be restored, it is li
 }
 
 func renderRestored(k control.Version) string {
-	name := "the whole folder"
-	if k.Path != "" {
-		name = display.Name(k.Path)
-	}
-	text := fmt.Sprintf("restored %s: %s", name, display.Bytes(k.Size))
+	text := fmt.Sprintf("restored %s: %s", display.Name(cmp.Or(k.Path, "the whole folder")), display.Bytes(k.Size))
 	if !k.MTime.IsZero() { // otherwise only directories were restored
 		text += ", last changed " + k.MTime.Local().Format(time.DateTime)
 	}

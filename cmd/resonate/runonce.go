@@ -1,13 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"time"
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/lockrun"
 	"resonate/control"
 )
@@ -29,33 +29,28 @@ difference between the machines' clocks, and below the interval between runs.
 If CMD fails or its machine dies, the run does not count: a machine that is waiting with -wait runs CMD, or else the
 next one that calls run-once. The machine that runs CMD exits with CMD's exit code.`,
 		runs: true,
-		define: func(set *flag.FlagSet, c console) action {
-			dir := dirFlag(set)
+		define: func(set *flag.FlagSet, c *call) action {
+			c.dirFlag(set)
 			length, wait := config.Duration(runOnceFor), config.Duration(0)
 			set.Var(&length, "for", "a successful run counts for this `time` from its start")
 			set.Var(&wait, "wait", "wait up to this `time` to take over if the other machine's run fails; less than -for; 0: do not wait")
 			why := set.String("why", "", "show this `text` in resonate locks")
 			return func(ctx context.Context, operands []string) error {
-				name, argv, err := nameAndCommand("run-once", operands)
+				name, argv, err := nameAndCommand(c, operands)
 				if err != nil {
 					return err
 				}
 				if wait > 0 && wait >= length { // the command would run again once the first run expires
-					return failure.Usage{Command: "run-once", Cause: "-wait must be less than -for"}
+					return c.usage("-wait must be less than -for")
 				}
-				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error {
-					g, err := lockrun.New(c, client, argv)
-					if err != nil {
-						return err
-					}
-					defer g.Close()
-					q := control.LockRequest{
-						Resource: control.Resource{Name: name}, TTL: lockrun.TTL, Wait: time.Duration(wait), Owner: userName(c.Env), Why: *why,
-					}
-					if q.Why == "" {
-						q.Why = "runs once " + display.CommandLine(argv)
-					}
-					return lockrun.Once(ctx, g, q, time.Duration(length))
+				q := control.LockRequest{
+					Resource: name, TTL: lockrun.TTL, Wait: time.Duration(wait), Owner: userName(c.Env),
+					Why: cmp.Or(*why, "runs once "+display.CommandLine(argv)),
+				}
+				return c.withDaemon(ctx, func(client *control.Client) error {
+					return lockrun.With(c.console, client, argv, func(g *lockrun.Guard) error {
+						return g.Once(ctx, q, time.Duration(length))
+					})
 				})
 			}
 		},

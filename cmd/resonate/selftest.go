@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -32,33 +31,29 @@ Versions of its files remain in the peers' histories. It can run on several node
 
 error_flags=0x000000 means success. The low byte reports lock errors, the middle byte errors of the test itself, and
 the high byte sync errors; docs/commands.md lists the bits. If any bit is set, the exit code is 1.`,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		takes: noOperands,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			length := config.Duration(20 * time.Second)
 			set.Var(&length, "for", "test for this `time`, plus the time to create and compare the files")
 			return func(ctx context.Context, operands []string) error {
-				if err := noOperands("selftest", operands); err != nil {
-					return err
-				}
 				if time.Duration(length) < minSelftest {
-					return failure.Usage{Command: "selftest", Cause: fmt.Sprintf("-for must be at least %s", display.Duration(minSelftest))}
+					return c.usage(fmt.Sprintf("-for must be at least %s", display.Duration(minSelftest)))
 				}
-				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
-					return runSelftest(ctx, c, folder, client, time.Duration(length), *asJSON)
-				})
+				return c.withDaemon(ctx, func(client *control.Client) error { return runSelftest(ctx, c, client, time.Duration(length)) })
 			}
 		},
 	}
 }
 
 // runSelftest runs the test, and prints its report.
-func runSelftest(ctx context.Context, c console, folder string, client *control.Client, length time.Duration, asJSON bool) error {
-	t, err := selftest.Open(ctx, selftest.Config{Folder: folder, Daemon: client, Locker: client, Owner: userName(c.Env), Length: length})
+func runSelftest(ctx context.Context, c *call, client *control.Client, length time.Duration) error {
+	t, err := selftest.Open(ctx, selftest.Config{Folder: c.dir, Daemon: client, Locker: client, Owner: userName(c.Env), Length: length})
 	if err != nil {
 		return selftestFailed(err)
 	}
-	if !asJSON {
-		_, err := fmt.Fprintf(c.Out, "selftest of %s with %s, for %s\n", display.Name(folder), display.Count(t.Peers, "peer", "peers"), display.Duration(length))
+	if !c.asJSON {
+		_, err := fmt.Fprintf(c.Out, "selftest of %s with %s, for %s\n", display.Name(c.dir), display.Count(t.Peers, "peer", "peers"), display.Duration(length))
 		if err != nil {
 			return err
 		}
@@ -70,12 +65,7 @@ func runSelftest(ctx context.Context, c console, folder string, client *control.
 		}
 		return selftestFailed(err)
 	}
-	if asJSON {
-		err = printJSON(c.Out, r)
-	} else {
-		_, err = io.WriteString(c.Out, renderSelftest(r))
-	}
-	if err == nil && r.Flags != 0 {
+	if err = c.print(r, renderSelftest(r)); err == nil && r.Flags != 0 {
 		err = failure.New("selftest", fmt.Errorf("the test found errors: error_flags=%v", r.Flags), "see the details above")
 	}
 	return err

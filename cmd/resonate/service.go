@@ -5,13 +5,16 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
 	"os/exec"
 	"strings"
 	"syscall"
 
 	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
+	"resonate/control"
 	"resonate/service"
 )
 
@@ -32,8 +35,8 @@ service takes over from a daemon that is running in a terminal.
 "status" shows the state of the service and the daemon. "logs" runs journalctl. NAME defaults to the name of the
 folder's configuration, or else the name of the folder.`,
 		settings: true,
-		define: func(set *flag.FlagSet, c console) action {
-			o := serviceOptions{settings: config.Define(set), console: c}
+		define: func(set *flag.FlagSet, c *call) action {
+			o := serviceOptions{settings: config.Define(set), call: c}
 			set.Lookup("dir").Usage = "the `folder`; by default the one that contains the working directory"
 			set.StringVar(&o.name, "name", "", "`name` of the service and of its configuration")
 			set.BoolVar(&o.follow, "follow", false, "with logs: keep printing new lines")
@@ -43,7 +46,7 @@ folder's configuration, or else the name of the folder.`,
 					"install": o.install, "uninstall": o.uninstall, "status": o.status, "logs": o.logs,
 				}
 				if len(operands) != 1 || verbs[operands[0]] == nil {
-					return failure.Usage{Command: "service", Cause: "want one of install, uninstall, status and logs"}
+					return c.usage("want one of install, uninstall, status and logs")
 				}
 				return verbs[operands[0]](ctx)
 			}
@@ -53,11 +56,10 @@ folder's configuration, or else the name of the folder.`,
 
 // serviceOptions are the flags of the service command.
 type serviceOptions struct {
-	console
+	*call
 	settings *config.Settings
 	name     string
 	follow   bool
-	asJSON   bool
 }
 
 // A served is a folder with its configuration and its unit.
@@ -96,7 +98,7 @@ func (o serviceOptions) findConfig() (served, error) {
 	}
 	if o.name != "" {
 		if err := service.CheckName(o.name); err != nil {
-			return served{}, failure.Usage{Command: "service", Cause: fmt.Sprintf("invalid value %q for -name: %v", o.name, err)}
+			return served{}, o.usage(fmt.Sprintf("invalid value %q for -name: %v", o.name, err))
 		}
 		v := served{homes: h, config: config.File{Name: o.name, Path: h.Path(o.name)}}
 		if v.folder = v.config.Folder(o.Env("HOME")); v.folder == "" || o.settings.Dir != "" {
@@ -127,4 +129,135 @@ func (o serviceOptions) logs(context.Context) error {
 		return fmt.Errorf("show the log: %w", err)
 	}
 	return fmt.Errorf("run %s: %w", strings.Join(args, " "), syscall.Exec(path, args, syscall.Environ()))
+}
+
+// uninstall stops the service, and removes the files that install created.
+func (o serviceOptions) uninstall(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, serviceDeadline)
+	defer cancel()
+	v, err := o.find()
+	if err != nil {
+		return err
+	}
+	systemd, err := v.homes.Systemd(ctx)
+	if err != nil {
+		return err
+	}
+	st, err := systemd.State(ctx, v.unit())
+	if err != nil {
+		return err
+	}
+	if st.File == "" && st.Active == "inactive" {
+		return failure.New(v.unit(), errors.New("there is no such service"), "list the configurations with: resonate config")
+	}
+	if err := systemd.Stop(ctx, v.unit()); err != nil {
+		return fmt.Errorf("stop the service: %w", err)
+	}
+	fmt.Fprintf(o.Out, "%s is stopped and disabled\n", v.unit())
+	path, err := systemd.Withdraw(ctx, v.template())
+	if err != nil {
+		return err
+	}
+	if path != "" {
+		fmt.Fprintf(o.Out, "removed %s\n", display.Name(path))
+	}
+	removed, err := v.config.RemoveUnchanged()
+	switch _, missing := os.Lstat(v.config.Path); {
+	case err != nil:
+		return err
+	case removed:
+		fmt.Fprintf(o.Out, "removed %s\n", display.Name(v.config.Path))
+	case missing == nil:
+		fmt.Fprintf(o.Out, "kept %s: it was not written by install, or was edited\n", display.Name(v.config.Path))
+	}
+	_, err = fmt.Fprintf(o.Out, "kept %s, with its history and state\n", display.Name(v.folder))
+	return err
+}
+
+// serviceStatus is what "resonate service status -json" prints.
+type serviceStatus struct {
+	Unit    string          `json:"unit"`
+	Config  string          `json:"config"`
+	Folder  string          `json:"folder"`
+	System  service.State   `json:"systemd"`
+	Lingers bool            `json:"lingers"`
+	Daemon  *control.Status `json:"daemon,omitempty"` // nil: none answers
+}
+
+// status prints the state of the service and of its daemon.
+func (o serviceOptions) status(ctx context.Context) error {
+	v, err := o.find()
+	if err != nil {
+		return err
+	}
+	systemd, err := v.homes.Systemd(ctx)
+	if err != nil {
+		return err
+	}
+	st := serviceStatus{Unit: v.unit(), Config: v.config.Path, Folder: v.folder, Lingers: service.Lingers()}
+	if st.System, err = systemd.State(ctx, v.unit()); err != nil {
+		return err
+	}
+	if st.Daemon, err = v.askDaemon(ctx); err != nil {
+		return err
+	}
+	if err = o.print(st, renderService(st)); err == nil && st.Daemon == nil {
+		err = failure.New(v.unit(), fmt.Errorf("%w on %s", control.ErrNoDaemon, display.Name(v.folder)), st.remedy(v))
+	}
+	return err
+}
+
+// askDaemon returns the status of the folder's daemon, or nil if none runs.
+func (v served) askDaemon(ctx context.Context) (*control.Status, error) {
+	st, err := locate.Status(ctx, v.folder)
+	if locate.IsStopped(err) {
+		return nil, nil
+	}
+	return st, err
+}
+
+// remedy explains how to start the daemon.
+func (s serviceStatus) remedy(v served) string {
+	if s.System.File == "" {
+		return "make it a service with: resonate service install -dir " + display.ShellWord(v.folder)
+	}
+	return fmt.Sprintf("see: resonate service logs -name %s; start it with: systemctl --user start %s", v.config.Name, v.unit())
+}
+
+// renderService formats a service's status.
+func renderService(s serviceStatus) string {
+	var b strings.Builder
+	line := func(label, format string, args ...any) {
+		fmt.Fprintf(&b, "%-10s %s\n", label, display.Text(fmt.Sprintf(format, args...)))
+	}
+	parts := []string{"not installed"}
+	if y := s.System; y.File != "" {
+		parts = []string{fmt.Sprintf("%s (%s)", y.Active, y.Sub), "not enabled"}
+		if y.Enabled {
+			parts[1] = "enabled"
+		}
+		if y.Result != "success" {
+			parts = append(parts, "last failure: "+y.Result)
+		}
+		if y.Restarts > 0 {
+			parts = append(parts, "restarted "+display.Count(y.Restarts, "time", "times"))
+		}
+	}
+	line("service", "%s: %s", s.Unit, strings.Join(parts, ", "))
+	line("config", "%s", display.Name(s.Config))
+	line("folder", "%s", display.Name(s.Folder))
+	switch d := s.Daemon; {
+	case d == nil && s.System.Said != "":
+		line("daemon", "not running; its last status: %s", s.System.Said)
+	case d == nil:
+		line("daemon", "none")
+	case d.PID != s.System.PID:
+		line("daemon", "%s; not started by the service: pid %d", display.Summary(*d), d.PID)
+	default:
+		line("daemon", "%s", display.Summary(*d))
+	}
+	if s.System.Enabled && !s.Lingers {
+		line("logout", "stops the service; loginctl enable-linger keeps it running")
+	}
+	return b.String()
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +22,7 @@ func (o serviceOptions) install(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, serviceDeadline)
 	defer cancel()
 	if o.settings.Fresh {
-		return failure.Usage{Command: "service", Cause: "-fresh would reset the node at every start: run resonate -dir DIR -fresh once by hand, then install the service"}
+		return o.usage("-fresh would reset the node at every start: run resonate -dir DIR -fresh once by hand, then install the service")
 	}
 	v, err := o.find()
 	if err != nil {
@@ -70,10 +71,7 @@ func (o serviceOptions) install(ctx context.Context) error {
 func (o serviceOptions) start(ctx context.Context, v served, systemd *service.Systemd) error {
 	err := systemd.Start(ctx, v.unit())
 	st, stateErr := systemd.State(ctx, v.unit())
-	if err == nil {
-		err = stateErr
-	}
-	if err != nil {
+	if err = cmp.Or(err, stateErr); err != nil {
 		if st.Said != "" {
 			err = errors.New(display.Text(st.Said))
 		}
@@ -117,7 +115,7 @@ func (o serviceOptions) configText(v served) (string, error) {
 		return "", err
 	}
 	there.File = v.config
-	if err := there.Check(nil); err != nil {
+	if err := there.Check(); err != nil {
 		return "", err
 	}
 	return text, v.clash(there, o.Env("HOME"))

@@ -14,6 +14,7 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/internal/sleep"
 	"resonate/service"
 )
 
@@ -88,13 +89,9 @@ func stopDaemon(ctx context.Context, pid int) error {
 	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return fmt.Errorf("stop the daemon with pid %d: %w", pid, err)
 	}
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
 	for commandLine(pid) != nil {
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, 20*time.Millisecond) != nil {
 			return fmt.Errorf("wait for the daemon with pid %d to exit: %w", pid, ctx.Err())
-		case <-tick.C:
 		}
 	}
 	return nil

@@ -1,10 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -24,32 +24,26 @@ resonate status -all`,
 changes still to send and receive, the traffic, and how the folder is watched. It lists every held change
 and every path that cannot be synced, with the cause and a remedy. With -all it prints one line for each
 of your folders; so it does outside a folder, but then exits with 2.`,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		takes: folderOperand,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			all := set.Bool("all", false, "show all your folders, one per line")
 			return func(ctx context.Context, operands []string) error {
-				if err := folderOperand("status", dir, operands); err != nil {
-					return err
-				}
-				if top, ok := locate.Enclosing(*dir); ok && len(operands) == 1 {
-					*dir = top
+				if top, ok := locate.Enclosing(c.dir); ok && len(operands) == 1 {
+					c.dir = top
 				}
 				if *all {
-					return showFolders(ctx, *asJSON, c)
+					return showFolders(ctx, c)
 				}
-				if _, inside := locate.Enclosing("."); !inside && *dir == "" && !*asJSON {
+				if _, inside := locate.Enclosing("."); !inside && c.dir == "" && !c.asJSON {
 					return showFoldersInstead(ctx, c)
 				}
-				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error {
+				return c.withDaemon(ctx, func(client *control.Client) error {
 					st, err := client.Status(ctx)
 					if err != nil {
 						return err
 					}
-					if *asJSON {
-						return printJSON(c.Out, st)
-					}
-					_, err = io.WriteString(c.Out, renderStatus(st, time.Now()))
-					return err
+					return c.print(st, renderStatus(st, time.Now()))
 				})
 			}
 		},
@@ -74,7 +68,7 @@ func renderStatus(s control.Status, now time.Time) string {
 	if s.Blocked != "" {
 		line("blocked", "%s", display.Text(s.Blocked))
 	}
-	if way := modeWord(s.Mode); way != "" {
+	if way := modeWords[s.Mode]; way != "" {
 		line("mode", "%s", way)
 	}
 	if s.Locks != "" {
@@ -107,11 +101,7 @@ func renderStatus(s control.Status, now time.Time) string {
 		line("own", "%s: resonate's own files, never synced", firstPaths(s.Own))
 	}
 	if s.Conflicts > 0 {
-		verb := "have"
-		if s.Conflicts == 1 {
-			verb = "has"
-		}
-		line("conflicts", "%s %s conflict copies; list and resolve them with: resonate conflicts", display.Count(s.Conflicts, "file", "files"), verb)
+		line("conflicts", "%s conflict copies; list and resolve them with: resonate conflicts", display.Count(s.Conflicts, "file has", "files have"))
 	}
 	renderWatch(&b, s.Watch)
 	renderPeers(&b, s.Peers, s.Relay, s.Blocked != "", now)
@@ -140,17 +130,11 @@ func firstPaths(paths []string) string {
 	return text
 }
 
-// modeWord describes a mode other than "both".
-func modeWord(mode string) string {
-	switch mode {
-	case "send":
-		return "send-only: changes from peers are not applied"
-	case "receive":
-		return "receive-only: local changes are held"
-	case "witness":
-		return "witness: this node has no files, and only votes on locks"
-	}
-	return ""
+// modeWords describe the modes other than "both".
+var modeWords = map[string]string{
+	"send":    "send-only: changes from peers are not applied",
+	"receive": "receive-only: local changes are held",
+	"witness": "witness: this node has no files, and only votes on locks",
 }
 
 func renderWatch(b *strings.Builder, w control.Watch) {
@@ -267,11 +251,8 @@ func renderUntaken(b *strings.Builder, untaken []control.Untaken, more int) {
 	}
 	all := len(untaken) + more
 	fmt.Fprintf(b, "\nnot applied (%s)\n", display.Number(all))
-	verb := "are"
-	if all == 1 {
-		verb = "is"
-	}
-	fmt.Fprintf(b, "  %s from peers %s not applied: this node is send-only; run it without -mode send to apply them\n", display.Count(all, "change", "changes"), verb)
+	fmt.Fprintf(b, "  %s not applied: this node is send-only; run it without -mode send to apply them\n",
+		display.Count(all, "change from peers is", "changes from peers are"))
 	more += max(0, len(untaken)-heldShown)
 	for _, u := range untaken[:min(len(untaken), heldShown)] {
 		fmt.Fprintf(b, "      %s  (%s)\n", display.Name(u.Path), display.Name(u.Peer))
@@ -295,4 +276,30 @@ func renderMore(b *strings.Builder, more int, where string) {
 	if more > 0 {
 		fmt.Fprintf(b, "  and %s more (see: %s)\n", display.Number(more), where)
 	}
+}
+
+// siteLines lists the sites and their representatives.
+func siteLines(s control.Status) (lines []string) {
+	for _, site := range s.Sites {
+		var names []string
+		for _, id := range site.By {
+			names = append(names, representative(s, id))
+		}
+		by := cmp.Or(strings.Join(names, ", "), "nobody yet")
+		lines = append(lines, fmt.Sprintf("%s (%s), represented by %s", display.Text(site.Name), display.Count(site.Nodes, "node", "nodes"), by))
+	}
+	return lines
+}
+
+// representative formats the name of a site's representative.
+func representative(s control.Status, id string) string {
+	if id == s.NodeID {
+		return "this node"
+	}
+	for _, p := range s.Peers {
+		if p.ID == id && p.Name != "" {
+			return display.Text(p.Name)
+		}
+	}
+	return display.Text(id)
 }

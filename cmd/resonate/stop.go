@@ -19,17 +19,15 @@ func stopCommand() command {
 		long: `Stops the daemon cleanly, as Ctrl-C does, and waits until it has released the folder. Changes that are not sent
 yet are sent after the next start. A service stays stopped until you start it or log in again; to remove it, use
 resonate service uninstall.`,
-		define: func(set *flag.FlagSet, c console) action {
-			dir := dirFlag(set)
+		takes: folderOperand,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.dirFlag(set)
 			return func(ctx context.Context, operands []string) error {
-				if err := folderOperand("stop", dir, operands); err != nil {
-					return err
-				}
-				return withDaemon(ctx, *dir, func(top string, client *control.Client) error {
+				return c.withDaemon(ctx, func(client *control.Client) error {
 					if err := client.Stop(ctx); err != nil {
 						return failure.New("stop the daemon", err, "send it SIGTERM instead; resonate status shows its pid")
 					}
-					_, err := fmt.Fprintf(c.Out, "stopped %s; start it with: %s\n", display.Name(top), startCommand(top, c.Env))
+					_, err := fmt.Fprintf(c.Out, "stopped %s; start it with: %s\n", display.Name(c.dir), startCommand(c.dir, c.Env))
 					return err
 				})
 			}

@@ -31,7 +31,7 @@ resonate sync ~/shared -dry-run`,
 		long: `Syncs with the peers that -peer names, or else with all that the folder remembers. If the folder's daemon is running,
 it does the work. Otherwise the folder's configuration file applies, if it has one. At a terminal, sync shows a preview and asks
 before it merges two folders that both have files. It exits with 3 if a peer cannot be reached or is not in sync, as when changes are held.`,
-		define: func(set *flag.FlagSet, c console) action {
+		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
 			s.LogLevel = slog.LevelWarn
 			set.Lookup("dir").Usage = "the `folder` to sync; by default the one around the working directory"
@@ -43,7 +43,7 @@ before it merges two folders that both have files. It exits with 3 if a peer can
 				if len(operands) == 1 && s.Dir == "" {
 					s.Dir, operands = operands[0], nil
 				}
-				if err := noOperands("sync", operands); err != nil {
+				if err := noOperands(set, operands); err != nil {
 					return err
 				}
 				if timeout > 0 {
@@ -51,7 +51,7 @@ before it merges two folders that both have files. It exits with 3 if a peer can
 					ctx, cancel = context.WithTimeoutCause(ctx, time.Duration(timeout), timedOut(control.ErrTimeout, timeout))
 					defer cancel()
 				}
-				p, err := passOf(s, c)
+				p, err := passOf(s, c.console)
 				if err != nil {
 					return err
 				}
@@ -91,7 +91,7 @@ func passOf(s *config.Settings, c console) (p onepass.Pass, err error) {
 		return p, err
 	}
 	s.Dir = dir
-	if err := s.Check(nil); !errors.Is(err, locate.ErrMissing) {
+	if err := s.Check(); !errors.Is(err, locate.ErrMissing) {
 		return p, err
 	}
 	return p, nil

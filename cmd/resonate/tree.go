@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -24,22 +25,15 @@ func treeCommand() command {
 that of its content. A directory has two hashes over everything in it: equal "content" means the same
 files, and equal "state" means that nothing is left to sync. Changes made during the listing may not
 appear.`,
-		paths: true,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		takes: dirFromPaths,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			deleted := set.Bool("deleted", false, "also list deleted paths that are still in the index")
 			depth := set.Uint("depth", 0, "list `n` levels below PATH; 0: all")
 			return func(ctx context.Context, operands []string) error {
-				if len(operands) > 1 {
-					return failure.Usage{Command: "tree", Cause: "one path at most"}
-				}
-				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
-					path, err := optionalPath(folder, operands)
-					if err != nil {
-						return err
-					}
+				return c.withPath(ctx, operands, func(path string, client *control.Client) error {
 					q := control.TreeQuery{Path: path, Depth: int(min(*depth, 1<<20)), Deleted: *deleted}
-					err = printTree(ctx, c, client, q, *asJSON)
+					err := printTree(ctx, c, client, q)
 					if errors.Is(err, control.ErrNotFound) {
 						return failure.New(display.Name(operands[0]), errors.New("nothing is synced at that path"), "for details: resonate why "+display.ShellWord(operands[0]))
 					}
@@ -51,7 +45,7 @@ appear.`,
 }
 
 // printTree prints a tree page by page.
-func printTree(ctx context.Context, c console, client *control.Client, q control.TreeQuery, asJSON bool) error {
+func printTree(ctx context.Context, c *call, client *control.Client, q control.TreeQuery) error {
 	out := bufio.NewWriter(c.Out)
 	list := jsonList{w: out}
 	for more := true; more; {
@@ -60,7 +54,7 @@ func printTree(ctx context.Context, c console, client *control.Client, q control
 			return err
 		}
 		for _, e := range page.Entries {
-			if asJSON {
+			if c.asJSON {
 				err = list.add(e)
 			} else {
 				_, err = out.WriteString(renderTreeEntry(e, time.Local))
@@ -74,7 +68,7 @@ func printTree(ctx context.Context, c console, client *control.Client, q control
 		}
 		more = page.More
 	}
-	if asJSON {
+	if c.asJSON {
 		if err := list.end(); err != nil {
 			return err
 		}
@@ -87,10 +81,7 @@ const shortHash = 12
 
 // renderTreeEntry writes one line, with times in the given zone.
 func renderTreeEntry(e control.TreeEntry, zone *time.Location) string {
-	mode, size, mtime, hash, name := "-", "-", "-", "-", display.Name(e.Path)
-	if e.Mode != "" {
-		mode = e.Mode
-	}
+	mode, size, mtime, hash, name := cmp.Or(e.Mode, "-"), "-", "-", "-", display.Name(e.Path)
 	if e.MTime != nil {
 		mtime = e.MTime.In(zone).Format(time.DateTime)
 	}

@@ -1,15 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"time"
 
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/lockrun"
 	"resonate/control"
 )
@@ -23,52 +22,36 @@ func unlockCommand() command {
 		long: `Releases a lock that you took on this machine. With -force it breaks every lock that overlaps PATH or
 holds NAME, whoever holds it. The former holder is notified. Its later changes under the old lock do not
 overwrite other nodes' changes, but are kept as conflict copies.`,
-		paths: true,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
-			u := &unlockCall{console: c}
-			set.StringVar(&u.name, "name", "", "unlock this `name` instead of a path")
+		takes: dirFromPaths,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
+			name := set.String("name", "", "unlock this `name` instead of a path")
 			force := set.Bool("force", false, "also break locks held by others")
-			set.StringVar(&u.why, "why", "", "with -force: show this `text` to the lock's holder")
+			why := set.String("why", "", "with -force: show this `text` to the lock's holder")
 			return func(ctx context.Context, operands []string) error {
-				if err := checkResource("unlock", u.name, operands); err != nil {
+				if err := checkResource(c, *name, operands); err != nil {
 					return err
 				}
-				u.asJSON = *asJSON
-				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
-					on := control.Resource{Name: u.name}
-					if u.name == "" {
-						rel, err := locate.Path(folder, operands[0])
-						if err != nil {
-							return err
-						}
-						on = control.Resource{Path: rel, Below: true} // whichever of the two was locked
-					}
+				return c.withPath(ctx, operands, func(path string, client *control.Client) error {
+					on := control.Resource{Name: *name, Path: path, Below: *name == ""} // the path or its tree, whichever was locked
 					if *force {
-						return u.force(ctx, client, on)
+						return breakLocks(ctx, c, client, on, cmp.Or(*why, "unlocked by "+userName(c.Env)))
 					}
-					return u.unlock(ctx, client, on)
+					return releaseLocks(ctx, c, client, on)
 				})
 			}
 		},
 	}
 }
 
-// unlockCall is one call of unlock.
-type unlockCall struct {
-	console
-	asJSON    bool
-	name, why string
-}
-
-// unlock releases the locks that this user took on this machine.
-func (u *unlockCall) unlock(ctx context.Context, locker control.Locker, on control.Resource) error {
+// releaseLocks releases the locks that this user took on this machine.
+func releaseLocks(ctx context.Context, c *call, locker control.Locker, on control.Resource) error {
 	all, err := locker.Locks(ctx, on)
 	if err != nil {
 		return err
 	}
 	var mine, others []control.Lock
-	owner := userName(u.Env)
+	owner := userName(c.Env)
 	for _, l := range all {
 		switch {
 		case l.State != "held" || l.Delegated || l.Resource.Name != on.Name || l.Resource.Path != on.Path:
@@ -93,39 +76,20 @@ func (u *unlockCall) unlock(ctx context.Context, locker control.Locker, on contr
 			return failure.New(what, err, "")
 		}
 	}
-	if u.asJSON {
-		return printJSON(u.Out, mine)
-	}
-	for _, l := range mine {
-		if _, err := fmt.Fprintf(u.Out, "unlocked %s\n", display.Resource(l.Resource)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return printList(c, mine, "", func(l control.Lock) string { return "unlocked " + display.Resource(l.Resource) })
 }
 
-// force breaks all locks that overlap on.
-func (u *unlockCall) force(ctx context.Context, locker control.Locker, on control.Resource) error {
-	why := u.why
-	if why == "" {
-		why = "unlocked by " + userName(u.Env)
-	}
+// breakLocks breaks all locks that overlap on.
+func breakLocks(ctx context.Context, c *call, locker control.Locker, on control.Resource, why string) error {
 	list, err := locker.Force(ctx, on, why)
 	on.Below = false
 	switch {
 	case err != nil:
-		return lockrun.Explain(on, err, time.Now())
+		return lockrun.Explain(on, err)
 	case len(list) == 0:
 		return failure.New("unlock "+display.Resource(on), errors.New("it is not locked"), "list the locks with: resonate locks")
 	}
-	now := time.Now()
-	if u.asJSON {
-		return printJSON(u.Out, list)
-	}
-	for _, l := range list {
-		if _, err := fmt.Fprintf(u.Out, "unlocked %s, which was locked by %s\n", display.Resource(l.Resource), display.Holder(l, now, time.Local)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return printList(c, list, "", func(l control.Lock) string {
+		return "unlocked " + display.Resource(l.Resource) + ", which was locked by " + display.Holder(l, time.Now(), time.Local)
+	})
 }

@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
 	"resonate/cmd/resonate/internal/config"
@@ -29,21 +28,14 @@ nodes, including this one, have it.
 
 On timeout it lists the missing changes and peers, and exits with 3; on a paused node it does so immediately. If
 PATH is unknown or not synced, it exits with 1.`,
-		paths: true,
-		define: func(set *flag.FlagSet, c console) action {
-			dir := dirFlag(set)
+		takes: dirFromPaths,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.dirFlag(set)
 			majority := set.Bool("majority", false, "wait for more than half of all nodes, instead of all connected peers")
 			timeout := config.Duration(time.Minute)
 			set.Var(&timeout, "timeout", "give up after this `time`; 0: never")
 			return func(ctx context.Context, operands []string) error {
-				if len(operands) > 1 {
-					return failure.Usage{Command: "wait", Cause: "one path at most"}
-				}
-				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
-					path, err := optionalPath(folder, operands)
-					if err != nil {
-						return err
-					}
+				return c.withPath(ctx, operands, func(path string, client *control.Client) error {
 					within := ctx
 					if timeout > 0 {
 						var cancel context.CancelFunc
@@ -54,7 +46,9 @@ PATH is unknown or not synced, it exits with 1.`,
 					if *majority {
 						wait = client.WaitMajority
 					}
-					err = waitShown(within, client, c, func(ctx context.Context) error { return wait(ctx, path) })
+					hide := terminal.ShowProgress(within, c.Err, client)
+					err := wait(within, path)
+					hide()
 					switch {
 					case err == nil && path != "":
 						return checkSynced(ctx, client, path)
@@ -68,20 +62,6 @@ PATH is unknown or not synced, it exits with 1.`,
 			}
 		},
 	}
-}
-
-// waitShown waits, and shows the progress on a terminal.
-func waitShown(ctx context.Context, client *control.Client, c console, wait func(context.Context) error) error {
-	_, screen := terminal.LogOutput(c.Err)
-	if screen == nil {
-		return wait(ctx)
-	}
-	shown, end := context.WithCancel(ctx)
-	var line sync.WaitGroup
-	line.Go(func() { _ = terminal.ShowStatus(shown, screen, client) }) // a closed terminal must not stop the wait
-	defer line.Wait()
-	defer end()
-	return wait(ctx)
 }
 
 // checkSynced returns an error if path is not synced, or never existed, as after a typo. A deleted path is no error.

@@ -18,18 +18,15 @@ import (
 
 func webCommand() command {
 	return command{
-		name:     "web",
-		operands: "",
-		short:    "show all your folders on a page in the browser",
-		example:  "resonate web",
+		name:    "web",
+		short:   "show all your folders on a page in the browser",
+		example: "resonate web",
 		long: `Prints a link, which opens the page once, in one browser on this machine. The page shows all your synced folders,
 stopped ones too, and works until this command exits.`,
-		define: func(fs *flag.FlagSet, c console) action {
-			open := fs.Bool("open", false, "open the page in the browser, and exit two minutes after it is closed")
+		takes: noOperands,
+		define: func(set *flag.FlagSet, c *call) action {
+			open := set.Bool("open", false, "open the page in the browser, and exit two minutes after it is closed")
 			return func(ctx context.Context, operands []string) error {
-				if err := noOperands("web", operands); err != nil {
-					return err
-				}
 				h, err := config.FindHomes(c.Env)
 				if err != nil {
 					return err
@@ -61,9 +58,7 @@ func webFolders(ctx context.Context, h config.Homes, env func(string) string) []
 	for _, top := range locate.Folders(h.State) {
 		f := web.Folder{Path: top}
 		f.Socket, _ = folder.ControlSocket(top) // there is none before the first start
-		if client, err := locate.Dial(ctx, top); err == nil {
-			client.Close()
-		} else {
+		if !locate.Running(ctx, top) {
 			f.Start = startCommand(top, env)
 		}
 		all = append(all, f)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -11,7 +12,6 @@ import (
 
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 )
 
@@ -24,18 +24,14 @@ func whyCommand() command {
 		long: `Shows the synced version of PATH and its author, the recorded and the current state on disk, incoming
 changes, the node's next step, whether the path is held, and which peers have this version. If the path is
 not synced, it shows the reason. Exits with 1 if the path is unknown.`,
-		paths: true,
-		define: func(set *flag.FlagSet, c console) action {
-			dir, asJSON := dirFlag(set), jsonFlag(set)
+		takes: dirFromPaths,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) != 1 {
-					return failure.Usage{Command: "why", Cause: "want one path"}
+					return c.usage("want one path")
 				}
-				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
-					path, err := locate.Path(folder, operands[0])
-					if err != nil {
-						return err
-					}
+				return c.withPath(ctx, operands, func(path string, client *control.Client) error {
 					if path == "" {
 						return failure.Usage{Command: "why", Cause: "want a path in the folder", Remedy: "for the whole folder, use: resonate status"}
 					}
@@ -43,7 +39,7 @@ not synced, it shows the reason. Exits with 1 if the path is unknown.`,
 					if err != nil {
 						return err
 					}
-					if err := printWhy(c.Out, w, *asJSON); err != nil || *asJSON {
+					if err := printWhy(c, w); err != nil || c.asJSON {
 						return err
 					}
 					list, err := client.Conflicts(ctx, path)
@@ -58,19 +54,12 @@ not synced, it shows the reason. Exits with 1 if the path is unknown.`,
 }
 
 // printWhy prints the state of a path. It returns an error if the path is unknown and not ignored.
-func printWhy(out io.Writer, w control.Why, asJSON bool) error {
-	unknown := !w.Known && w.Ignored == ""
-	var err error
-	switch {
-	case asJSON:
-		err = printJSON(out, w)
-	case !unknown:
-		_, err = io.WriteString(out, renderWhy(w, time.Local))
+func printWhy(c *call, w control.Why) error {
+	if w.Known || w.Ignored != "" {
+		return c.print(w, renderWhy(w, time.Local))
 	}
-	if err == nil && unknown {
-		err = failure.New(display.Name(w.Path), errors.New("it is not synced: "+display.Text(w.Cause)), display.Text(w.Remedy))
-	}
-	return err
+	unknown := failure.New(display.Name(w.Path), errors.New("it is not synced: "+display.Text(w.Cause)), display.Text(w.Remedy))
+	return cmp.Or(c.print(w, ""), unknown)
 }
 
 // renderWhy formats the state of a path, with times in the given zone.
@@ -111,7 +100,8 @@ func renderWhy(w control.Why, zone *time.Location) string {
 		line("problem", "since %s: %s; %s", w.Problem.Since.In(zone).Format(time.DateTime), w.Problem.Cause, w.Problem.Remedy)
 	}
 	for _, p := range w.Peers {
-		line("peer", "%s: %s (%s)", strings.TrimSpace(p.ID+" "+p.Name), has(p.Has), p.Cause)
+		has := cmp.Or(hasWords[p.Has], "unknown whether it has this version")
+		line("peer", "%s: %s (%s)", strings.TrimSpace(p.ID+" "+p.Name), has, p.Cause)
 	}
 	if w.Kept > 0 {
 		line("history", "%s kept (see: resonate history %s)", display.Count(w.Kept, "earlier version", "earlier versions"), display.ShellWord(w.Path))
@@ -135,15 +125,7 @@ func renderWhyConflicts(path, operand string, list []control.Conflict) string {
 	return fmt.Sprintf("%-10s %s (see: resonate conflicts %s %s)\n", "conflict", text, verb, display.ShellWord(operand))
 }
 
-func has(word string) string {
-	switch word {
-	case "yes":
-		return "has this version"
-	case "no":
-		return "does not have this version"
-	}
-	return "unknown whether it has this version"
-}
+var hasWords = map[string]string{"yes": "has this version", "no": "does not have this version"}
 
 // renderAgreed formats the synced version of a path.
 func renderAgreed(line func(label, format string, args ...any), a control.Agreed, zone *time.Location) {

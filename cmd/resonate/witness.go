@@ -8,12 +8,7 @@ import (
 	"path/filepath"
 
 	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/members"
 	"resonate/node"
-	"resonate/service"
 )
 
 func witnessCommand() command {
@@ -25,7 +20,7 @@ func witnessCommand() command {
 		long: `With two machines and a witness, locks stay available when any one of the three is offline. A witness
 stores no files, only a little state in the user's state directory. On a separate machine, start it once
 with the address and code that resonate invite prints; later starts need neither.`,
-		define: func(set *flag.FlagSet, c console) action {
+		define: func(set *flag.FlagSet, c *call) action {
 			s := config.New()
 			for _, name := range []string{"port", "listen", "peer", "relay", "discover", "session", "fresh", "log-level", "log-json"} {
 				f := s.Flags.Lookup(name)
@@ -39,10 +34,16 @@ with the address and code that resonate invite prints; later starts need neither
 	}
 }
 
-func runWitness(ctx context.Context, s *config.Settings, operands []string, c console) error {
-	begin, err := witnessBegin(operands, c)
-	if err != nil {
-		return err
+func runWitness(ctx context.Context, s *config.Settings, operands []string, c *call) error {
+	var begin func(context.Context, *node.Node) error
+	if len(operands) == 2 {
+		j := &joining{call: c, yes: true}
+		if err := j.parse(operands[0], operands[1]); err != nil {
+			return err
+		}
+		begin = j.join
+	} else if len(operands) > 0 {
+		return c.usage("want an address and a code, as resonate invite prints them, or neither")
 	}
 	h, err := config.FindHomes(c.Env)
 	if err != nil {
@@ -52,28 +53,5 @@ func runWitness(ctx context.Context, s *config.Settings, operands []string, c co
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
 		return fmt.Errorf("create the witness's state: %w", err)
 	}
-	if err := s.Check(nil); err != nil {
-		return err
-	}
-	return server.Run(ctx, s, h, service.FromEnvironment(), c, begin)
-}
-
-// witnessBegin returns the function that joins the witness to a cluster, or nil without a code.
-func witnessBegin(operands []string, c console) (func(context.Context, *node.Node) error, error) {
-	switch len(operands) {
-	case 0:
-		return nil, nil
-	case 2:
-	default:
-		return nil, failure.Usage{Command: "witness", Cause: "want an address and a code, as resonate invite prints them, or neither"}
-	}
-	if err := config.CheckJoinAddress(operands[0]); err != nil {
-		return nil, failure.Usage{Command: "witness", Cause: fmt.Sprintf("address %s: %v", display.Name(operands[0]), err)}
-	}
-	code, err := members.ParseCode(operands[1])
-	if err != nil {
-		return nil, failure.Usage{Command: "witness", Cause: err.Error(), Remedy: "to get a new code, run there: resonate invite"}
-	}
-	j := &joining{console: c, address: operands[0], code: code, yes: true}
-	return j.join, nil
+	return runDaemon(ctx, c, s, begin)
 }

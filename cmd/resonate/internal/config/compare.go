@@ -72,7 +72,7 @@ func Render(one Listing) string {
 
 // Problems returns the error of Check as a problem of the file.
 func (s *Settings) Problems() []Problem {
-	err := s.Check(nil)
+	err := s.Check()
 	if err == nil {
 		return nil
 	}
@@ -115,5 +115,5 @@ func (s *Settings) SameAs(given *Settings) error {
 		return failure.New(display.Name(s.File.Path), fmt.Errorf("the file exists, and does not have %s", strings.Join(differ, ", ")),
 			"edit the file and run this again, or omit those flags")
 	}
-	return s.Check(nil)
+	return s.Check()
 }

@@ -137,7 +137,7 @@ func (s *Settings) Reread(env func(string) string) (*Settings, error) {
 	if err := ProblemsError(next.Fill(s.File, env("HOME"))); err != nil {
 		return nil, err
 	}
-	return next, next.Check(nil)
+	return next, next.Check()
 }
 
 // Fill reads the settings that no flag or variable has set from f. It returns all problems; if there are any, s may be

@@ -57,11 +57,17 @@ func (s *Settings) NoteOrigins(env func(string) string) {
 // sourceOf names the source of a setting, for a message.
 func (s *Settings) sourceOf(flag string) string { return s.from[flag].name(flag) }
 
+// GivenFlags returns the names of the flags that were set on the command line.
+func GivenFlags(set *flag.FlagSet) map[string]bool {
+	given := map[string]bool{}
+	set.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	return given
+}
+
 // FromVariables sets each flag that is not on the command line from its RESONATE_ variable. Afterwards set.Visit still
 // visits only the flags of the command line.
 func FromVariables(set *flag.FlagSet, env func(string) string) error {
-	given := map[string]bool{}
-	set.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	given := GivenFlags(set)
 	var problems []error
 	set.VisitAll(func(f *flag.Flag) {
 		value := env(Variable(f.Name))

@@ -122,10 +122,7 @@ func (s *Settings) AnyPort() bool {
 }
 
 // Check validates the settings and the folder, and makes their paths absolute.
-func (s *Settings) Check(operands []string) error {
-	if len(operands) > 0 {
-		return failure.Usage{Command: "daemon", Cause: "unexpected operand " + display.Name(operands[0])}
-	}
+func (s *Settings) Check() error {
 	if s.Dir == "" {
 		remedy := "specify it with -dir: resonate -dir DIR"
 		if s.File.Path != "" {

@@ -102,6 +102,9 @@ func (e StoppedError) Error() string {
 
 func (e StoppedError) Unwrap() error { return control.ErrNoDaemon }
 
+// IsStopped reports whether no daemon could be dialled. It is false for a daemon that went away during a request.
+func IsStopped(err error) bool { return errors.As(err, new(StoppedError)) }
+
 // Dial connects to the daemon of the folder top. If none runs, the error is a StoppedError.
 func Dial(ctx context.Context, top string) (*control.Client, error) {
 	none := StoppedError{top}
@@ -184,16 +187,29 @@ func RealPath(path string) string {
 	return filepath.Join(RealPath(parent), filepath.Base(path))
 }
 
-// Status returns the status of the daemon of the folder top.
-func Status(ctx context.Context, top string) (*control.Status, error) {
+// WithDaemon calls do with a client from Dial, and closes that afterwards.
+func WithDaemon(ctx context.Context, top string, do func(*control.Client) error) error {
 	client, err := Dial(ctx, top)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer client.Close()
-	st, err := client.Status(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &st, nil
+	return do(client)
+}
+
+// Running reports whether the folder top has a daemon.
+func Running(ctx context.Context, top string) bool {
+	return WithDaemon(ctx, top, func(*control.Client) error { return nil }) == nil
+}
+
+// Status returns the status of the daemon of the folder top.
+func Status(ctx context.Context, top string) (status *control.Status, err error) {
+	err = WithDaemon(ctx, top, func(client *control.Client) error {
+		st, err := client.Status(ctx)
+		if err == nil {
+			status = &st
+		}
+		return err
+	})
+	return status, err
 }

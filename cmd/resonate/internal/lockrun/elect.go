@@ -18,11 +18,14 @@ const (
 )
 
 // Elect runs the command whenever this machine holds the lock, until the command exits by itself.
-func Elect(ctx context.Context, g *Guard, q control.LockRequest) error {
+func (g *Guard) Elect(ctx context.Context, q control.LockRequest) error {
+	if err := q.Check(); err != nil {
+		return err
+	}
 	for {
 		held, err := awaitTurn(ctx, g, q)
 		if err != nil {
-			return Explain(q.Resource, err, time.Now())
+			return Explain(q.Resource, err)
 		}
 		end, err := g.run(ctx, held)
 		if err != nil {
@@ -67,13 +70,13 @@ func awaitTurn(ctx context.Context, g *Guard, q control.LockRequest) (held heldL
 
 // Once runs the command unless another machine holds the lock. After a success, the lock stays held until length has
 // passed since the start.
-func Once(ctx context.Context, g *Guard, q control.LockRequest, length time.Duration) error {
+func (g *Guard) Once(ctx context.Context, q control.LockRequest, length time.Duration) error {
 	held, err := g.acquire(ctx, q)
 	if errors.Is(err, control.ErrHeldElsewhere) {
 		return nil
 	}
 	if err != nil {
-		return Explain(q.Resource, err, time.Now())
+		return Explain(q.Resource, err)
 	}
 	start := time.Now()
 	end, err := g.run(ctx, held)

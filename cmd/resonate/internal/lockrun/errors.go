@@ -13,13 +13,13 @@ import (
 const noMajorityRemedy = "see which voters are offline: resonate cluster; if they are permanently lost: resonate " +
 	"cluster take-over; with a third voter, locks survive the loss of one machine: resonate witness"
 
-// Explain adds the holders and a remedy to the error of a lock request.
-func Explain(on control.Resource, err error, now time.Time) error {
+// Explain adds the holders and a remedy to the error of a lock request. It returns nil for nil.
+func Explain(on control.Resource, err error) error {
 	what := "lock " + display.Resource(on)
 	held := (*control.HeldError)(nil)
 	switch {
 	case errors.As(err, &held):
-		return failure.New(what, failure.Reworded{Text: display.LockedBy(held, now), Err: err},
+		return failure.New(what, failure.Reworded{Text: display.LockedBy(held, time.Now()), Err: err},
 			"wait for it with -wait 10m; see details with: resonate locks; break it with: resonate unlock -force "+display.ResourceOperand(on))
 	case errors.Is(err, control.ErrNoMajority):
 		return failure.New(what, err, noMajorityRemedy)

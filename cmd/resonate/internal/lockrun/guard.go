@@ -35,18 +35,18 @@ type heldLock struct {
 	commit bool      // with -rollback: the command succeeded, and its changes stay
 }
 
-// New looks the program up before anything is locked, and starts catching the signals that are meant for it.
-func New(c terminal.Console, locker control.Locker, argv []string) (*Guard, error) {
+// With calls do with a Guard for the command argv. It looks the program up before anything is locked, and catches the
+// signals that are meant for it until do returns.
+func With(c terminal.Console, locker control.Locker, argv []string, do func(*Guard) error) error {
 	p, err := child.Find(argv)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	p.Shared = terminal.Is(c.In) || child.InForeground() // decided now: we may move to the background while we wait
-	return &Guard{Console: c, locker: locker, program: p, signals: child.TakeSignals(p.Shared)}, nil
+	signals := child.TakeSignals(p.Shared)
+	defer signals.Restore()
+	return do(&Guard{Console: c, locker: locker, program: p, signals: signals})
 }
-
-// Close stops catching signals.
-func (g *Guard) Close() { g.signals.Restore() }
 
 // warnf writes a line to stderr.
 func (g *Guard) warnf(format string, args ...any) {
@@ -168,9 +168,7 @@ func (g *Guard) run(ctx context.Context, h heldLock) (result, error) {
 		case end.lost = <-over:
 			over = nil
 			p.Terminate()
-			grace := time.NewTimer(h.grace())
-			defer grace.Stop()
-			kill = grace.C
+			kill = time.After(h.grace())
 		case <-kill:
 			p.Kill()
 		}
@@ -189,11 +187,11 @@ func (h heldLock) grace() time.Duration { return h.ttl / 3 }
 const TTL = 30 * time.Second
 
 // Run takes the lock q, calls granted, runs the command, and releases the lock.
-func Run(ctx context.Context, g *Guard, q control.LockRequest, granted func(control.Lock)) error {
+func (g *Guard) Run(ctx context.Context, q control.LockRequest, granted func(control.Lock)) error {
 	on := q.Resource
 	held, err := g.acquire(ctx, q)
 	if err != nil {
-		return Explain(on, err, time.Now())
+		return Explain(on, err)
 	}
 	granted(held.Lock)
 	if q.Undo && !held.Undo {
@@ -208,6 +206,26 @@ func Run(ctx context.Context, g *Guard, q control.LockRequest, granted func(cont
 	}
 	if end.lost == nil {
 		end.lost = g.release(held)
+	}
+	return end.error(on)
+}
+
+// commitOrUndo releases the lock of a command that ran with -rollback. Its changes stay if it succeeded, and are undone
+// otherwise.
+func (g *Guard) commitOrUndo(h heldLock, end result, on control.Resource) error {
+	h.commit = end.lost == nil && end.code == 0
+	err := g.release(h)
+	if isLost(err) && end.lost == nil {
+		end.lost, h.commit = err, false
+	}
+	switch {
+	case h.commit && err != nil:
+		end.lost = fmt.Errorf("cannot confirm that the command's changes were kept; if not, all of them are undone: %w", err)
+	case h.commit:
+	case err == nil || isLost(err):
+		g.warnf("rolled back %s; the command's files are in the history: resonate history %s", display.Name(on.Path), display.ResourceOperand(on))
+	default:
+		end.lost = fmt.Errorf("roll back the command's changes: %w", err)
 	}
 	return end.error(on)
 }

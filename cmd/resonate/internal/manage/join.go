@@ -81,7 +81,7 @@ func (m *Manager) join(ctx context.Context, top string, exclude []string, join j
 			return err
 		}
 		s := draft.Settings()
-		if err := s.Check(nil); err != nil {
+		if err := s.Check(); err != nil {
 			return err
 		}
 		joined := false

@@ -64,11 +64,7 @@ func (p Pass) daemonChanges(ctx context.Context, was bool) bool {
 		if sleep.For(ctx, 100*time.Millisecond) != nil {
 			return false
 		}
-		client, err := locate.Dial(ctx, p.Settings.Dir)
-		if err == nil {
-			client.Close()
-		}
-		if was != (err == nil) {
+		if was != locate.Running(ctx, p.Settings.Dir) {
 			return true
 		}
 	}
@@ -82,13 +78,7 @@ func (p Pass) inDaemon(ctx context.Context, client *control.Client) (r Result, e
 	if err := p.adjust(ctx, client); err != nil {
 		return r, err
 	}
-	if _, screen := terminal.LogOutput(p.Console.Err); screen != nil {
-		shown, end := context.WithCancel(ctx)
-		var line sync.WaitGroup
-		line.Go(func() { _ = terminal.ShowStatus(shown, screen, client) }) // it has no errors
-		defer line.Wait()
-		defer end()
-	}
+	defer terminal.ShowProgress(ctx, p.Console.Err, client)()
 	r, err = p.sync(ctx, client, client)
 	if errors.Is(err, errors.ErrUnsupported) {
 		err = failure.New("", errors.New("the folder's daemon is of an earlier release"), "restart it, or use: resonate wait")

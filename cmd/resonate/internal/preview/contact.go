@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 
@@ -76,20 +75,15 @@ func (c Contact) BeforeSync(ctx context.Context, named []string) error {
 }
 
 // attended reports whether a person can see a question and answer it.
-func (c Contact) attended() bool { return terminal.Is(c.Console.In) && isTerminal(c.screen().Out) }
+func (c Contact) attended() bool { return terminal.Is(c.Console.In) && terminal.Is(c.screen().Out) }
 
 // screen returns the console on which to ask. Questions go to standard error if the output is redirected.
 func (c Contact) screen() terminal.Console {
 	screen := c.Console
-	if !isTerminal(screen.Out) {
+	if !terminal.Is(screen.Out) {
 		screen.Out = screen.Err
 	}
 	return screen
-}
-
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && terminal.Is(f)
 }
 
 // mustAsk reports whether a sync with peer needs approval, if that has files of its own.

@@ -95,11 +95,11 @@ func Run(ctx context.Context, s *config.Settings, h config.Homes, manager *servi
 				log.Warn("cannot store the flags; the web page would start this folder without them", "err", err)
 			}
 		}
-		if screen == nil {
-			<-ctx.Done()
-			return nil
+		if screen != nil {
+			terminal.ShowStatus(ctx, screen, r)
 		}
-		return terminal.ShowStatus(ctx, screen, r)
+		<-ctx.Done()
+		return nil
 	})
 	if manager != nil {
 		part(func() error { return told.run(ctx, r) })

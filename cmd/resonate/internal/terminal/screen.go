@@ -12,6 +12,7 @@ import (
 
 	"resonate/cmd/resonate/internal/display"
 	"resonate/control"
+	"resonate/internal/sleep"
 )
 
 // eraseLine goes to the start of the line and clears it (ECMA-48: CR, EL 2).
@@ -81,18 +82,24 @@ func LogOutput(stderr io.Writer) (io.Writer, *Screen) {
 }
 
 // ShowStatus updates the status line until ctx is done, and then erases it.
-func ShowStatus(ctx context.Context, s *Screen, d control.Daemon) error {
+func ShowStatus(ctx context.Context, s *Screen, d control.Daemon) {
 	defer s.Draw("")
-	tick := time.NewTicker(redraw)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for sleep.For(ctx, redraw) == nil {
 		if st, err := d.Status(ctx); err == nil {
 			s.Draw(display.StatusLine(st, s.Width()))
 		}
+	}
+}
+
+// ShowProgress runs ShowStatus in the background if stderr is a terminal. hide returns when the line is erased.
+func ShowProgress(ctx context.Context, stderr io.Writer, d control.Daemon) (hide func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var line sync.WaitGroup
+	if _, screen := LogOutput(stderr); screen != nil {
+		line.Go(func() { ShowStatus(ctx, screen, d) })
+	}
+	return func() {
+		cancel()
+		line.Wait()
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"golang.org/x/term"
 )
 
-// Is reports whether in is a terminal.
-func Is(in io.Reader) bool {
-	f, ok := in.(*os.File)
+// Is reports whether a reader or a writer is a terminal.
+func Is(stream any) bool {
+	f, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 

@@ -1,0 +1,98 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+	"time"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/lockrun"
+	"resonate/control"
+)
+
+// A call is one run of a command, with the values of the flags that many commands have.
+type call struct {
+	console
+	cmd    command
+	dir    string
+	asJSON bool
+}
+
+// dirFlag adds -dir, the folder that a command acts on.
+func (c *call) dirFlag(set *flag.FlagSet) {
+	set.StringVar(&c.dir, "dir", "", "the synced `folder`; by default the one that contains the working directory")
+}
+
+func (c *call) jsonFlag(set *flag.FlagSet) { set.BoolVar(&c.asJSON, "json", false, "print JSON") }
+
+// folderFlags adds -dir and -json.
+func (c *call) folderFlags(set *flag.FlagSet) {
+	c.dirFlag(set)
+	c.jsonFlag(set)
+}
+
+// usage returns the error for a wrong command line.
+func (c *call) usage(cause string) error { return failure.Usage{Command: c.cmd.name, Cause: cause} }
+
+// verb splits one of the command's verbs from the operands. If they begin with none, the first verb applies.
+func (c *call) verb(operands []string) (verb string, rest []string) {
+	if len(operands) > 0 && slices.Contains(c.cmd.verbs, operands[0]) {
+		return operands[0], operands[1:]
+	}
+	return c.cmd.verbs[0], operands
+}
+
+// parseTime parses the value of the flag with that name.
+func (c *call) parseTime(name, value string) (time.Time, error) {
+	t, err := config.ParseTime(value, time.Now())
+	if err != nil {
+		return t, c.usage(fmt.Sprintf("invalid value %q for -%s: %v", value, name, err))
+	}
+	return t, nil
+}
+
+// findFolder replaces c.dir with the absolute path of the folder that the command acts on.
+func (c *call) findFolder() (err error) {
+	c.dir, err = locate.Folder(c.dir)
+	return err
+}
+
+// withDaemon calls findFolder, and hands the folder's daemon to do.
+func (c *call) withDaemon(ctx context.Context, do func(*control.Client) error) error {
+	if err := c.findFolder(); err != nil {
+		return err
+	}
+	return locate.WithDaemon(ctx, c.dir, func(client *control.Client) error {
+		return lockrun.ExplainPause(ctx, client, do(client))
+	})
+}
+
+// withPaths is withDaemon for operands that are paths in the folder.
+func (c *call) withPaths(ctx context.Context, operands []string, do func([]string, *control.Client) error) error {
+	return c.withDaemon(ctx, func(client *control.Client) error {
+		var paths []string
+		for _, operand := range operands {
+			path, err := locate.Path(c.dir, operand)
+			if err != nil {
+				return err
+			}
+			paths = append(paths, path)
+		}
+		return do(paths, client)
+	})
+}
+
+// withPath is withPaths for at most one operand. Without one, the path is "", the whole folder.
+func (c *call) withPath(ctx context.Context, operands []string, do func(string, *control.Client) error) error {
+	if len(operands) > 1 {
+		return c.usage("one path at most")
+	}
+	return c.withPaths(ctx, operands, func(paths []string, client *control.Client) error {
+		return do(cmp.Or(paths...), client)
+	})
+}
