@@ -68,7 +68,7 @@ var imports = map[string][]string{
 	},
 	cli + "manage": {
 		cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns", cli + "server",
-		cli + "terminal", "control", "folder", "internal/offers", "members", "node", "service", "web",
+		cli + "terminal", "control", "folder", "internal/offers", "internal/sleep", "members", "node", "service", "web",
 	},
 	cli + "terminal": {cli + "display", "control", "internal/sleep"},
 

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"strings"
@@ -38,11 +39,7 @@ func (s *Settings) Describe() []Entry {
 		if err != nil {
 			text = display.Name(f.Value.String()) // a folder that a file cannot name
 		}
-		one := Entry{Key: f.Name, Value: f.Value.String(), From: o.from, Line: o.line, literal: text}
-		if one.From == "" {
-			one.From = fromDefault
-		}
-		all = append(all, one)
+		all = append(all, Entry{Key: f.Name, Value: f.Value.String(), From: cmp.Or(o.from, fromDefault), Line: o.line, literal: text})
 	})
 	return all
 }

@@ -169,14 +169,12 @@ func (s *Settings) Parse(path, text, home string) []Problem {
 		k := &configKey{set: scratch.Flags, name: key[0], home: home}
 		line := lineOf(&meta, values, key, k)
 		err := k.problem
-		switch _, given := s.from[k.name]; {
-		case err != nil:
-			problems = append(problems, Problem{path, line, k.name, err.Error()})
-		case !given:
+		if _, given := s.from[k.name]; err == nil && !given {
 			s.from[k.name] = origin{from: fromFile, file: path, line: line}
-			if err := k.into(s.Flags); err != nil { // cannot happen: scratch accepted the value
-				problems = append(problems, Problem{path, line, k.name, err.Error()})
-			}
+			err = k.into(s.Flags)
+		}
+		if err != nil {
+			problems = append(problems, Problem{path, line, k.name, err.Error()})
 		}
 	}
 	slices.SortStableFunc(problems, func(a, b Problem) int { return a.line - b.line })
@@ -198,8 +196,7 @@ func lineOf(meta *toml.MetaData, table map[string]toml.Primitive, key toml.Key, 
 
 // syntaxProblem describes a TOML syntax error.
 func syntaxProblem(path string, err error) Problem {
-	var at toml.ParseError
-	if errors.As(err, &at) {
+	if at, ok := errors.AsType[toml.ParseError](err); ok {
 		cause := strings.TrimSuffix(display.Text(at.Message), ".")
 		return Problem{path, at.Position.Line, at.LastKey, cause + `; fix the line: valid lines look like port = 7373 or dir = "~/shared"`}
 	}

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"reflect"
@@ -13,14 +12,14 @@ import (
 	"resonate/cmd/resonate/internal/display"
 )
 
-// valueKind is the TOML type of a key.
-type valueKind int
+// valueKind is the TOML type of a key, as an error message describes it.
+type valueKind string
 
 const (
-	kindText   valueKind = iota // a string; a duration or a size may also be an integer
-	kindSwitch                  // true or false
-	kindNumber
-	kindList // a list of strings, or a single string
+	kindText   valueKind = "a quoted string" // a duration or a size may also be an integer
+	kindSwitch valueKind = "true or false, without quotes"
+	kindNumber valueKind = "a number, without quotes"
+	kindList   valueKind = `a list of quoted strings, such as ["a", "b"]` // or a single string
 )
 
 // kindOf derives the kind from the flag's Go type, so that every new flag is also a key.
@@ -35,19 +34,6 @@ func kindOf(f *flag.Flag) valueKind {
 		return kindNumber
 	}
 	return kindText
-}
-
-// wanted describes the values of this kind, for an error message.
-func (k valueKind) wanted() string {
-	switch k {
-	case kindSwitch:
-		return "want true or false, without quotes"
-	case kindNumber:
-		return "want a number, without quotes"
-	case kindList:
-		return `want a list of quoted strings, such as ["a", "b"]`
-	}
-	return "want a quoted string"
 }
 
 // flagTexts converts a TOML value to arguments of the flag's Set method: one, or several for a list.
@@ -76,7 +62,7 @@ func flagTexts(f *flag.Flag, v any) ([]string, error) {
 			return textsOf(v)
 		}
 	}
-	return nil, errors.New(kind.wanted())
+	return nil, fmt.Errorf("want %s", kind)
 }
 
 func textsOf(list []any) ([]string, error) {
@@ -84,7 +70,7 @@ func textsOf(list []any) ([]string, error) {
 	for _, v := range list {
 		text, ok := v.(string)
 		if !ok {
-			return nil, errors.New(kindList.wanted())
+			return nil, fmt.Errorf("want %s", kindList)
 		}
 		texts = append(texts, text)
 	}

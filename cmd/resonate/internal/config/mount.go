@@ -1,10 +1,10 @@
 package config
 
 import (
-	"encoding"
 	"flag"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -43,23 +43,17 @@ func (m *mountSettings) define(set *flag.FlagSet) {
 // publishLevel is a flag value: where a file must be before fsync returns.
 type publishLevel replica.Reach
 
-var (
-	_ encoding.TextMarshaler   = publishLevel(0)
-	_ encoding.TextUnmarshaler = (*publishLevel)(nil)
-)
-
 var reachNames = []string{replica.ReachPeer: "peer", replica.ReachLocal: "local", replica.ReachMost: "majority"}
 
 func (p publishLevel) MarshalText() ([]byte, error) { return []byte(reachNames[p]), nil }
 
 func (p *publishLevel) UnmarshalText(text []byte) error {
-	for i, name := range reachNames {
-		if name == string(text) {
-			*p = publishLevel(i)
-			return nil
-		}
+	i := slices.Index(reachNames, string(text))
+	if i < 0 {
+		return fmt.Errorf("want %s", strings.Join(reachNames, ", "))
 	}
-	return fmt.Errorf("want %s", strings.Join(reachNames, ", "))
+	*p = publishLevel(i)
+	return nil
 }
 
 // Mountpoint returns the mountpoint of a folder.

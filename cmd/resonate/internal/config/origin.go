@@ -24,17 +24,6 @@ const (
 	fromDefault  = "default"
 )
 
-// name names the flag, the variable or the line of the file, for a message.
-func (o origin) name(flag string) string {
-	switch o.from {
-	case fromVariable:
-		return Variable(flag)
-	case fromFile:
-		return fmt.Sprintf("%s in %s", flag, position(o.file, o.line))
-	}
-	return "-" + flag
-}
-
 // position formats FILE:LINE.
 func position(file string, line int) string {
 	if line == 0 {
@@ -54,8 +43,16 @@ func (s *Settings) NoteOrigins(env func(string) string) {
 	s.Flags.Visit(func(f *flag.Flag) { s.from[f.Name] = origin{from: fromFlag} })
 }
 
-// sourceOf names the source of a setting, for a message.
-func (s *Settings) sourceOf(flag string) string { return s.from[flag].name(flag) }
+// sourceOf names the flag, the variable or the line of the file that a setting comes from, for a message.
+func (s *Settings) sourceOf(flag string) string {
+	switch o := s.from[flag]; o.from {
+	case fromVariable:
+		return Variable(flag)
+	case fromFile:
+		return fmt.Sprintf("%s in %s", flag, position(o.file, o.line))
+	}
+	return "-" + flag
+}
 
 // GivenFlags returns the names of the flags that were set on the command line.
 func GivenFlags(set *flag.FlagSet) map[string]bool {

@@ -3,10 +3,12 @@
 package conflicts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"time"
 
 	"resonate/cmd/resonate/internal/display"
@@ -24,12 +26,7 @@ type Resolver interface {
 }
 
 // Edited returns when a version was last modified. Its Time is when it was synced, which may be much later.
-func Edited(v control.ConflictVersion) time.Time {
-	if v.MTime != nil {
-		return *v.MTime
-	}
-	return v.Time
-}
+func Edited(v control.ConflictVersion) time.Time { return *cmp.Or(v.MTime, &v.Time) }
 
 // OwnCopies returns the conflict copies that this machine wrote, unless it also wrote the current version.
 func OwnCopies(c control.Conflict) (own []control.ConflictVersion) {
@@ -85,12 +82,8 @@ func newestOf(c control.Conflict) (string, error) {
 		return "", failure.New(display.Name(c.Path), errors.New("the file does not exist, so the copy cannot be compared with it"),
 			"resolve it with -keep mine, theirs or both")
 	}
-	newest := *c.Mine
-	for _, v := range c.Copies {
-		if Edited(v).After(Edited(newest)) {
-			newest = v
-		}
-	}
+	versions := append([]control.ConflictVersion{*c.Mine}, c.Copies...)
+	newest := slices.MaxFunc(versions, func(a, b control.ConflictVersion) int { return Edited(a).Compare(Edited(b)) })
 	return newest.Path, nil
 }
 

@@ -150,9 +150,4 @@ func escape(text string, keep func(rune) bool) string {
 }
 
 // Hash shortens a hash to the part that people compare.
-func Hash(hash string) string {
-	if len(hash) > 16 {
-		return hash[:16]
-	}
-	return hash
-}
+func Hash(hash string) string { return hash[:min(len(hash), 16)] }

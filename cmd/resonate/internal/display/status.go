@@ -1,6 +1,7 @@
 package display
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -40,12 +41,7 @@ func Summary(s control.Status) string {
 	if s.Progress != nil {
 		return renderProgress(*s.Progress, 0)
 	}
-	return strings.Join(append([]string{Text(s.State)}, summaryParts(s)...), ", ")
-}
-
-// summaryParts returns what follows the state in a summary.
-func summaryParts(s control.Status) []string {
-	parts := []string{Count(s.Files, "file", "files"), Bytes(s.Bytes)}
+	parts := []string{Text(s.State), Count(s.Files, "file", "files"), Bytes(s.Bytes)}
 	if len(s.Peers) > 0 {
 		connected, all := 0, 0
 		for _, p := range s.Peers {
@@ -70,13 +66,13 @@ func summaryParts(s control.Status) []string {
 	if n := len(s.Offers); n > 0 {
 		parts = append(parts, Count(n, "offer", "offers")+" (see: resonate offers)")
 	}
-	return parts
+	return strings.Join(parts, ", ")
 }
 
 // renderProgress formats files, bytes, rate and time left, as far as they are known, after a bar of the given width. A
 // width of 0 omits the bar.
 func renderProgress(p control.Progress, bar int) string {
-	parts := []string{activity(p.What)}
+	parts := []string{cmp.Or(activities[p.What], Text(p.What))}
 	if done, known := fraction(p); known {
 		if full := int(done * float64(bar)); bar > 0 {
 			parts = append(parts, "["+strings.Repeat("#", full)+strings.Repeat("-", bar-full)+"]")
@@ -98,20 +94,9 @@ func renderProgress(p control.Progress, bar int) string {
 	return strings.Join(parts, "  ")
 }
 
-func activity(what string) string {
-	switch what {
-	case "scan":
-		return "scanning"
-	case "receive":
-		return "receiving"
-	case "send":
-		return "sending"
-	case "reread":
-		return "re-reading"
-	case "check":
-		return "checking"
-	}
-	return Text(what)
+// activities are the words for the values of control.Progress.What.
+var activities = map[string]string{
+	"scan": "scanning", "receive": "receiving", "send": "sending", "reread": "re-reading", "check": "checking",
 }
 
 // fraction returns the share of the work that is done, from 0 to 1. It counts files and bytes, as far as their totals
@@ -135,4 +120,35 @@ func ofTotal(done, total string, known bool) string {
 		return done
 	}
 	return done + " of " + total
+}
+
+// Offers formats offers with the commands that answer them, under a heading. It returns "" for none.
+func Offers(list []control.Offer) string {
+	if len(list) == 0 {
+		return ""
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "offers (%d)\n", len(list))
+	for _, o := range list {
+		if !o.Received {
+			fmt.Fprintf(&b, "  %s  %s to %s: %s\n", o.ID, Name(o.Path), Name(o.Peer), OfferState(o))
+			continue
+		}
+		fmt.Fprintf(&b, "  %s  %s offers the folder %s\n", o.ID, Name(o.Peer), Name(o.Folder))
+		fmt.Fprintf(&b, "      accept:  resonate offers accept %s -dir DIR\n      decline: resonate offers decline %[1]s\n", o.ID)
+	}
+	return b.String()
+}
+
+// OfferState explains the state of an offer that this machine has made.
+func OfferState(o control.Offer) string {
+	switch o.State {
+	case "queued":
+		return "will be delivered when the machine is connected"
+	case "pending":
+		return "delivered, waiting for an answer"
+	case "unsupported":
+		return "not delivered: resonate is too old there; upgrade it, or use resonate invite"
+	}
+	return Text(o.State)
 }

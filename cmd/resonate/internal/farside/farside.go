@@ -4,6 +4,7 @@ package farside
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -73,19 +74,11 @@ func parseProbe(out string) (Facts, error) {
 
 // architecture converts the output of uname -m to a GOARCH.
 func architecture(machine string) string {
-	switch {
-	case machine == "x86_64":
-		return "amd64"
-	case machine == "aarch64", machine == "arm64":
-		return "arm64"
-	case machine == "loongarch64":
-		return "loong64"
-	case machine == "i386", machine == "i686":
-		return "386"
-	case strings.HasPrefix(machine, "arm"):
+	if machine != "arm64" && strings.HasPrefix(machine, "arm") {
 		return "arm"
 	}
-	return machine
+	renamed := map[string]string{"x86_64": "amd64", "aarch64": "arm64", "loongarch64": "loong64", "i386": "386", "i686": "386"}
+	return cmp.Or(renamed[machine], machine)
 }
 
 // MakeFolder creates the folder. Its parent must exist.

@@ -1,6 +1,7 @@
 package localnodes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,10 +38,7 @@ func RunCluster(ctx context.Context, out io.Writer, root string, count int, firs
 	if count < 1 || count > maxNodes {
 		return failure.Usage{Command: "cluster", Cause: fmt.Sprintf("-nodes %d: want 1 to %d", count, maxNodes)}
 	}
-	if root == "" {
-		root = clusterRoot
-	}
-	root, err := filepath.Abs(root)
+	root, err := filepath.Abs(cmp.Or(root, clusterRoot))
 	if err != nil {
 		return fmt.Errorf("find %s: %w", display.Name(root), err)
 	}
@@ -49,12 +47,11 @@ func RunCluster(ctx context.Context, out io.Writer, root string, count int, firs
 		return err
 	}
 	defer l.stop()
-	err = l.start(ctx)
+	if err = l.start(ctx); err == nil {
+		err = l.printEndpoints(ctx)
+	}
 	if err == nil {
-		if err = l.printEndpoints(ctx); err == nil {
-			err = l.supervise(ctx)
-		}
-		err = l.withLogTail(err)
+		err = l.supervise(ctx)
 	}
 	if ctx.Err() != nil {
 		return nil
@@ -72,25 +69,20 @@ func (d *group) plan(ctx context.Context, count int, first config.HTTPAddress) e
 	if ours := isDirectory(filepath.Join(d.root, "1")) && isDirectory(filepath.Join(d.root, "state")); !ours && len(names) > 0 {
 		return failure.New("use "+display.Name(d.root), errors.New("it was not created by resonate cluster run"), "choose another directory with -dir")
 	}
+	var dirs []string
 	for i := 1; i <= count || isDirectory(filepath.Join(d.root, strconv.Itoa(i))); i++ {
 		name := strconv.Itoa(i)
 		n := &node{name: name, dir: filepath.Join(d.root, name), log: filepath.Join(d.root, "state", name+".log")}
-		if client, err := locate.Dial(ctx, n.dir); err == nil {
-			client.Close()
+		if locate.Running(ctx, n.dir) {
 			return failure.New("start the cluster in "+display.Name(d.root), errors.New("it is already running"), "stop that one first, or name another directory with -dir")
 		}
 		address, free := first.AddToPort(i - 1)
 		if n.args = []string{"-http", address, "-http-keys", d.root}; free {
 			n.args = append(n.args, "-port", "0")
 		}
-		d.nodes = append(d.nodes, n)
+		d.nodes, dirs = append(d.nodes, n), append(dirs, name)
 	}
-	for _, n := range d.nodes {
-		if err := os.MkdirAll(n.dir, 0o700); err != nil {
-			return fmt.Errorf("create the cluster's folders: %w", err)
-		}
-	}
-	for _, name := range []string{"state/state", "state/config", "state/run"} {
+	for _, name := range append(dirs, "state/state", "state/config", "state/run") {
 		if err := os.MkdirAll(filepath.Join(d.root, name), 0o700); err != nil {
 			return fmt.Errorf("create the cluster's folders: %w", err)
 		}
@@ -107,16 +99,12 @@ func isDirectory(path string) bool {
 func (d *group) printEndpoints(ctx context.Context) error {
 	wait, cancel := context.WithTimeoutCause(ctx, syncTimeout, errors.New("timed out waiting for the lock service to start"))
 	defer cancel()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
 	for !d.shareLeader(wait) {
 		if _, err := d.statuses(ctx); err != nil { // one may have ended
 			return err
 		}
-		select {
-		case <-wait.Done():
-			return context.Cause(wait)
-		case <-tick.C:
+		if err := sleep.For(wait, agreePoll); err != nil {
+			return err
 		}
 	}
 	for _, n := range d.nodes {
@@ -196,10 +184,7 @@ func (d *group) supervise(ctx context.Context) error {
 					return nil
 				}
 				n.client.Close()
-				if err := n.start(peers, d.environment()); err != nil {
-					return err
-				}
-				if err := n.awaitStart(ctx); err != nil {
+				if err := n.start(ctx, peers, d.environment()); err != nil {
 					return err
 				}
 			}

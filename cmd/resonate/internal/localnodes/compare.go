@@ -1,6 +1,7 @@
 package localnodes
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -64,35 +65,38 @@ func CompareFolders(ctx context.Context, dirs []string) (entries int, difference
 // ReadTree describes all entries of a folder.
 func ReadTree(ctx context.Context, dir string) (map[string]EntryInfo, error) {
 	seen := map[string]EntryInfo{}
-	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
-		if err != nil {
-			return err
+	return seen, walk(ctx, dir, func(path, rel string, info fs.FileInfo) (err error) {
+		if rel == locate.MarkerDir {
+			return fs.SkipDir
 		}
-		if ctx.Err() != nil {
-			return ctx.Err()
+		seen[rel], err = readEntry(path, info)
+		return err
+	})
+}
+
+// walk visits everything below dir, until an error or until ctx is done. rel is the path relative to dir.
+func walk(ctx context.Context, dir string, visit func(path, rel string, info fs.FileInfo) error) error {
+	return filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return err
 		}
 		rel, err := filepath.Rel(dir, path)
 		if err != nil || rel == "." {
 			return err
 		}
-		if rel == locate.MarkerDir {
-			return fs.SkipDir
+		info, err := e.Info()
+		if err != nil {
+			return err
 		}
-		seen[rel], err = readEntry(path, e)
-		return err
+		return visit(path, rel, info)
 	})
-	return seen, err
 }
 
-func readEntry(path string, e fs.DirEntry) (EntryInfo, error) {
-	info, err := e.Info()
-	if err != nil {
-		return EntryInfo{}, err
-	}
+func readEntry(path string, info fs.FileInfo) (s EntryInfo, err error) {
 	if info.IsDir() {
 		return EntryInfo{mode: info.Mode()}, nil
 	}
-	s := EntryInfo{mode: info.Mode(), Mtime: info.ModTime().UTC()}
+	s = EntryInfo{mode: info.Mode(), Mtime: info.ModTime().UTC()}
 	switch {
 	case info.Mode().Type() == fs.ModeSymlink:
 		s.target, err = os.Readlink(path)

@@ -1,6 +1,7 @@
 package localnodes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
+	"resonate/internal/sleep"
 )
 
 const (
@@ -40,28 +42,7 @@ func RunDemo(ctx context.Context, root string, out io.Writer, length time.Durati
 		return err
 	}
 	defer d.stop()
-	if err := d.start(ctx); err != nil {
-		return d.interrupted(ctx, err, length)
-	}
-	if err := d.fill(ctx); err != nil {
-		return d.interrupted(ctx, err, length)
-	}
-	if length > 0 {
-		if err := d.editFor(ctx, length); err != nil {
-			return d.interrupted(ctx, err, length)
-		}
-		return d.interrupted(ctx, d.verify(ctx), length)
-	}
-	if err := d.editFor(ctx, demoEdits); err != nil {
-		return d.interrupted(ctx, err, length)
-	}
-	d.printHints()
-	return d.interrupted(ctx, d.watch(ctx), length)
-}
-
-// interrupted treats Ctrl-C as success for an open-ended demo, and as an error for a timed one.
-func (d *demo) interrupted(ctx context.Context, err error, length time.Duration) error {
-	switch {
+	switch err := d.play(ctx, length); { // Ctrl-C is success for an open-ended demo, and an error for a timed one
 	case err == nil || ctx.Err() == nil:
 		return err
 	case length > 0:
@@ -69,6 +50,24 @@ func (d *demo) interrupted(ctx context.Context, err error, length time.Duration)
 	}
 	d.printf("ending")
 	return nil
+}
+
+// play starts the nodes, and runs the parts of the demo.
+func (d *demo) play(ctx context.Context, length time.Duration) error {
+	if err := d.start(ctx); err != nil {
+		return err
+	}
+	if err := d.fill(ctx); err != nil {
+		return err
+	}
+	if err := d.editFor(ctx, cmp.Or(length, demoEdits)); err != nil {
+		return err
+	}
+	if length > 0 {
+		return d.verify(ctx)
+	}
+	d.printHints()
+	return d.watch(ctx)
 }
 
 // prepare empties the demo's directory, unless another demo is using it.
@@ -79,8 +78,7 @@ func (d *demo) prepare(ctx context.Context) error {
 	state := filepath.Join(d.root, "state")
 	for _, name := range []string{"a", "b", "c"} {
 		n := &node{name: name, dir: filepath.Join(d.root, name), log: filepath.Join(state, name+".log"), args: []string{"-port", "0"}}
-		if client, err := locate.Dial(ctx, n.dir); err == nil {
-			client.Close()
+		if locate.Running(ctx, n.dir) {
 			return failure.New("start the demo in "+display.Name(d.root), errors.New("another demo is running there"), "stop that one first")
 		}
 		d.nodes = append(d.nodes, n)
@@ -126,18 +124,21 @@ func (d *demo) fill(ctx context.Context) error {
 	defer cancel()
 	work, ctx := errgroup.WithContext(ctx)
 	copied := make(chan struct{})
-	work.Go(func() error {
+	work.Go(func() (err error) {
 		defer close(copied)
-		var err error
-		d.tree, err = fillTree(ctx, d.nodes[0].dir, source)
+		if source == "" {
+			d.tree, err = generateTree(ctx, d.nodes[0].dir)
+		} else {
+			d.tree, err = copyTree(ctx, d.nodes[0].dir, source)
+		}
 		if err == nil {
-			d.printf("copied %s into a in %s", source.title, display.Span(time.Since(began)))
+			d.printf("copied %s into a in %s", cmp.Or(source, "a generated tree"), display.Span(time.Since(began)))
 		}
 		return err
 	})
 	work.Go(func() error { return d.follow(ctx, copied) })
 	if err := work.Wait(); err != nil {
-		return d.withLogTail(err)
+		return err
 	}
 	d.printf("all nodes had the whole tree %s after the copy started", display.Span(time.Since(began)))
 	return nil
@@ -145,7 +146,7 @@ func (d *demo) fill(ctx context.Context) error {
 
 // follow prints progress until the tree is copied and all nodes agree.
 func (d *demo) follow(ctx context.Context, copied <-chan struct{}) error {
-	quick, slow := time.NewTicker(20*time.Millisecond), time.NewTicker(time.Second)
+	quick, slow := time.NewTicker(agreePoll), time.NewTicker(time.Second)
 	defer quick.Stop()
 	defer slow.Stop()
 	for {
@@ -205,18 +206,11 @@ func programName() string {
 
 // watch prints a line whenever the nodes agree on a new state, until ctx is done or a node exits.
 func (d *demo) watch(ctx context.Context) error {
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
 	last, apart := "", false
-	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
-		}
+	for sleep.For(ctx, 50*time.Millisecond) == nil {
 		all, err := d.statuses(ctx)
 		if err != nil {
-			return d.withLogTail(err)
+			return err
 		}
 		switch now := all[0].Roots.Content; {
 		case !agree(all):
@@ -231,6 +225,7 @@ func (d *demo) watch(ctx context.Context) error {
 			apart = false
 		}
 	}
+	return ctx.Err()
 }
 
 // verify waits until the nodes agree, and then compares the folders on disk.
@@ -238,7 +233,7 @@ func (d *demo) verify(ctx context.Context) error {
 	wait, cancel := context.WithTimeoutCause(ctx, syncTimeout, errors.New("timed out waiting for the nodes to sync"))
 	defer cancel()
 	if err := d.converge(wait); err != nil {
-		return d.withLogTail(err)
+		return err
 	}
 	dirs := make([]string, len(d.nodes))
 	for i, n := range d.nodes {
@@ -253,12 +248,11 @@ func (d *demo) verify(ctx context.Context) error {
 		return nil
 	}
 	const most = 20
-	for i, difference := range differences {
-		if i == most {
-			d.printf("  and %d more", len(differences)-most)
-			break
-		}
+	for _, difference := range differences[:min(len(differences), most)] {
 		d.printf("  %s", difference)
+	}
+	if len(differences) > most {
+		d.printf("  and %d more", len(differences)-most)
 	}
 	return fmt.Errorf("the folders differ in %s", display.Count(len(differences), "entry", "entries"))
 }

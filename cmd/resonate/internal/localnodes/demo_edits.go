@@ -53,7 +53,7 @@ func (d *demo) editFor(ctx context.Context, length time.Duration) error {
 		case err == nil:
 			took = append(took, slowest)
 		case !errors.Is(err, fs.ErrNotExist): // the user may have deleted the file
-			return d.withLogTail(err)
+			return err
 		}
 		select {
 		case <-ctx.Done():
@@ -151,10 +151,8 @@ func hasContent(path string, content []byte) bool {
 // firstDead returns the error of a node that has exited, or nil.
 func (d *demo) firstDead() error {
 	for _, n := range d.nodes {
-		select {
-		case <-n.ended:
+		if n.exited() {
 			return n.dead()
-		default:
 		}
 	}
 	return nil

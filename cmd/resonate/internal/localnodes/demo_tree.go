@@ -1,6 +1,7 @@
 package localnodes
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -20,27 +21,16 @@ const generatedFiles = 3000
 // editable bounds the size of the files that the demo edits.
 const editable = 256 << 10
 
-// treeSource is where the demo's tree comes from.
-type treeSource struct {
-	dir   string // "" for a generated one
-	title string
-}
-
-// goSources returns the sources of the installed Go, about ten thousand real files, or else the generated tree.
-func goSources(ctx context.Context) treeSource {
-	generated := treeSource{title: "a generated tree"}
+// goSources returns the sources of the installed Go, about ten thousand real files, or else "".
+func goSources(ctx context.Context) string {
 	cmd := exec.CommandContext(ctx, "go", "env", "GOROOT")
 	cmd.Dir = os.TempDir()                              // not the go.mod of whoever runs the demo
 	cmd.Env = append(os.Environ(), "GOTOOLCHAIN=local") // nothing to be fetched
 	out, err := cmd.Output()
-	if err != nil {
-		return generated
+	if dir := filepath.Join(strings.TrimSpace(string(out)), "src"); err == nil && isDirectory(dir) {
+		return dir
 	}
-	dir := filepath.Join(strings.TrimSpace(string(out)), "src")
-	if st, err := os.Stat(dir); err != nil || !st.IsDir() {
-		return generated
-	}
-	return treeSource{dir: dir, title: dir}
+	return ""
 }
 
 // demoTree describes the files that were put into a folder.
@@ -49,35 +39,13 @@ type demoTree struct {
 	editable []string // files small enough to edit, relative to the folder
 }
 
-// fillTree copies or generates the tree in dir.
-func fillTree(ctx context.Context, dir string, source treeSource) (demoTree, error) {
-	if source.dir == "" {
-		return generateTree(ctx, dir)
-	}
-	return copyTree(ctx, dir, source.dir)
-}
-
 // copyTree copies a tree with modes and times, all of it made writable for its owner.
 func copyTree(ctx context.Context, dst, src string) (demoTree, error) {
 	var p demoTree
-	err := filepath.WalkDir(src, func(path string, e fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		rel, err := filepath.Rel(src, path)
-		if err != nil || rel == "." {
-			return err
-		}
-		info, err := e.Info()
-		if err != nil {
-			return err
-		}
+	err := walk(ctx, src, func(path, rel string, info fs.FileInfo) error {
 		to := filepath.Join(dst, rel)
 		switch {
-		case e.IsDir():
+		case info.IsDir():
 			return os.Mkdir(to, info.Mode().Perm()|0o700)
 		case info.Mode().Type() == fs.ModeSymlink:
 			target, err := os.Readlink(path)
@@ -100,7 +68,7 @@ func copyTree(ctx context.Context, dst, src string) (demoTree, error) {
 	return p, nil
 }
 
-func copyFile(dst, src string, info fs.FileInfo) (err error) {
+func copyFile(dst, src string, info fs.FileInfo) error {
 	in, err := os.Open(src)
 	if err != nil {
 		return err
@@ -110,16 +78,11 @@ func copyFile(dst, src string, info fs.FileInfo) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if closeErr := out.Close(); err == nil {
-			err = closeErr
-		}
-		if err == nil {
-			err = os.Chtimes(dst, info.ModTime(), info.ModTime())
-		}
-	}()
 	_, err = io.Copy(out, in)
-	return err
+	if err := cmp.Or(err, out.Close()); err != nil {
+		return err
+	}
+	return os.Chtimes(dst, info.ModTime(), info.ModTime())
 }
 
 // generateTree writes a tree that resembles source code: many small files, some large ones, a few levels deep.

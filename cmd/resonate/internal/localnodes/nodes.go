@@ -5,7 +5,6 @@ package localnodes
 import (
 	"bytes"
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -22,6 +21,7 @@ import (
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
+	"resonate/internal/sleep"
 )
 
 const (
@@ -29,6 +29,8 @@ const (
 	startTimeout = time.Minute
 	// stopTimeout is the time between SIGTERM and SIGKILL.
 	stopTimeout = 10 * time.Second
+	// agreePoll is how often the nodes are asked while they are expected to agree.
+	agreePoll = 20 * time.Millisecond
 )
 
 // group is a set of child daemons whose folders and state are in one directory.
@@ -62,11 +64,8 @@ func (d *group) printf(format string, args ...any) {
 func (d *group) start(ctx context.Context) error {
 	var peers []string
 	for _, n := range d.nodes {
-		if err := n.start(peers, d.environment()); err != nil {
+		if err := n.start(ctx, peers, d.environment()); err != nil {
 			return err
-		}
-		if err := n.awaitStart(ctx); err != nil {
-			return d.withLogTail(err)
 		}
 		peers = append(peers, n.listen)
 		d.printf("%s: %s, listening on %s", n.name, display.Name(n.dir), n.listen)
@@ -74,8 +73,8 @@ func (d *group) start(ctx context.Context) error {
 	return nil
 }
 
-// start starts the node's daemon, with its log in a file.
-func (n *node) start(peers, environment []string) error {
+// start starts the node's daemon, with its log in a file, and waits until it answers.
+func (n *node) start(ctx context.Context, peers, environment []string) error {
 	exe, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("find the program: %w", err)
@@ -101,7 +100,7 @@ func (n *node) start(peers, environment []string) error {
 		_ = n.cmd.Wait()
 		close(n.ended)
 	}()
-	return nil
+	return n.awaitStart(ctx)
 }
 
 // environment returns this process's environment with the group's own state directories. It drops the RESONATE_
@@ -122,15 +121,9 @@ func (d *group) environment() []string {
 func (n *node) awaitStart(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("node %s did not answer in %v", n.name, startTimeout))
 	defer cancel()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-n.ended:
+	for sleep.For(ctx, 10*time.Millisecond) == nil {
+		if n.exited() {
 			return n.dead()
-		case <-tick.C:
 		}
 		client, err := locate.Dial(ctx, n.dir)
 		if err != nil {
@@ -143,28 +136,28 @@ func (n *node) awaitStart(ctx context.Context) error {
 		}
 		client.Close()
 	}
+	return context.Cause(ctx)
 }
 
-// deadNode reports that a daemon exited unexpectedly.
-type deadNode struct{ node *node }
-
-func (e deadNode) Error() string { return fmt.Sprintf("node %s exited unexpectedly", e.node.name) }
-
-func (n *node) dead() error { return deadNode{n} }
-
-// withLogTail adds the last lines of the node's log to a deadNode error.
-func (d *group) withLogTail(err error) error {
-	var dead deadNode
-	if !errors.As(err, &dead) {
-		return err
-	}
-	log, readErr := os.ReadFile(dead.node.log)
-	if readErr != nil {
-		return err
+// dead returns the error for a daemon that has exited unexpectedly, with the last lines of its log.
+func (n *node) dead() error {
+	log, err := os.ReadFile(n.log)
+	if err != nil {
+		return fmt.Errorf("node %s exited unexpectedly", n.name)
 	}
 	lines := bytes.Split(bytes.TrimSpace(log), []byte("\n"))
 	last := bytes.Join(lines[max(0, len(lines)-5):], []byte("\n    "))
-	return fmt.Errorf("%w; the end of its log, %s:\n    %s", err, display.Name(dead.node.log), last)
+	return fmt.Errorf("node %s exited unexpectedly; the end of its log, %s:\n    %s", n.name, display.Name(n.log), last)
+}
+
+// exited reports whether the daemon has exited.
+func (n *node) exited() bool {
+	select {
+	case <-n.ended:
+		return true
+	default:
+		return false
+	}
 }
 
 // statuses returns the status of every node.
@@ -175,24 +168,17 @@ func (d *group) statuses(ctx context.Context) ([]control.Status, error) {
 		if all[i], err = n.client.Status(ctx); err == nil {
 			continue
 		}
-		select {
-		case <-n.ended:
+		if n.exited() {
 			return nil, n.dead()
-		default:
-			return nil, fmt.Errorf("ask node %s: %w", n.name, err)
 		}
+		return nil, fmt.Errorf("ask node %s: %w", n.name, err)
 	}
 	return all, nil
 }
 
 // agree reports whether all nodes have the same root hashes.
 func agree(all []control.Status) bool {
-	for _, s := range all {
-		if s.Roots != all[0].Roots {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(all, func(s control.Status) bool { return s.Roots != all[0].Roots })
 }
 
 // sizesLine formats the number and size of each node's files.
@@ -211,17 +197,13 @@ func (d *group) converge(ctx context.Context) error {
 			return fmt.Errorf("wait for node %s: %w", n.name, err)
 		}
 	}
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
 	for {
 		all, err := d.statuses(ctx)
 		if err != nil || agree(all) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %s", context.Cause(ctx), sizesLine(d.nodes, all))
-		case <-tick.C:
+		if err := sleep.For(ctx, agreePoll); err != nil {
+			return fmt.Errorf("%w: %s", err, sizesLine(d.nodes, all))
 		}
 	}
 }

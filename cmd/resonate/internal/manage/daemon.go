@@ -27,36 +27,19 @@ const (
 
 // Start implements web.Manager.
 func (m *Manager) Start(ctx context.Context, path string) error {
-	top, err := m.known(path)
-	if err != nil {
-		return err
-	}
-	return m.act(top, func(steps *rollback) error { return m.start(ctx, top, steps) })
+	return m.actOnKnown(path, func(top string, steps *rollback) error { return m.start(ctx, top, steps) })
 }
 
 // Stop implements web.Manager.
 func (m *Manager) Stop(ctx context.Context, path string) error {
-	top, err := m.known(path)
-	if err != nil {
-		return err
-	}
-	return m.act(top, func(*rollback) error { return stop(ctx, top) })
-}
-
-// running reports whether the folder top has a daemon.
-func running(ctx context.Context, top string) bool {
-	client, err := locate.Dial(ctx, top)
-	if err == nil {
-		client.Close()
-	}
-	return err == nil
+	return m.actOnKnown(path, func(top string, _ *rollback) error { return stop(ctx, top) })
 }
 
 // start writes the configuration of the folder top, and starts its daemon unless one runs.
 func (m *Manager) start(ctx context.Context, top string, steps *rollback) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), startTimeout) // the page may be closed meanwhile
 	defer cancel()
-	if running(ctx, top) {
+	if locate.Running(ctx, top) {
 		return nil
 	}
 	draft, err := m.homes.Draft(top, m.env("HOME"))

@@ -11,6 +11,7 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/server"
 	"resonate/cmd/resonate/internal/terminal"
 	"resonate/members"
@@ -70,7 +71,7 @@ func previewOf(p node.Preview) *web.Preview {
 // join runs the node of the folder top in this process until it has joined, and then starts its daemon.
 func (m *Manager) join(ctx context.Context, top string, exclude []string, join joiner, decide decider) (peer string, err error) {
 	err = m.act(top, func(steps *rollback) error {
-		if running(ctx, top) {
+		if locate.Running(ctx, top) {
 			return failure.New("join with folder "+display.Name(top), errors.New("its daemon is running"), "stop the folder first, or choose another")
 		}
 		if err := m.create(top, exclude, steps); err != nil {

@@ -58,6 +58,15 @@ func (m *Manager) act(top string, action func(*rollback) error) error {
 	return err
 }
 
+// actOnKnown is act for the synced folder that path names.
+func (m *Manager) actOnKnown(path string, action func(top string, steps *rollback) error) error {
+	top, err := m.known(path)
+	if err != nil {
+		return err
+	}
+	return m.act(top, func(steps *rollback) error { return action(top, steps) })
+}
+
 // absolute resolves a path that the user has typed. A page has no working directory, so the home directory is used.
 func (m *Manager) absolute(path string) (string, error) {
 	home := m.env("HOME")
@@ -148,12 +157,8 @@ func patternsOf(top string, typed []string) ([]string, error) {
 
 // Remove implements web.Manager.
 func (m *Manager) Remove(ctx context.Context, path string) (removed web.Removed, err error) {
-	top, err := m.known(path)
-	if err != nil {
-		return removed, err
-	}
 	ctx = context.WithoutCancel(ctx) // a closed page must not leave the folder half removed
-	err = m.act(top, func(*rollback) error {
+	err = m.actOnKnown(path, func(top string, _ *rollback) error {
 		file, configured, err := m.homes.FileOf(top, m.env("HOME"))
 		if err != nil {
 			return err

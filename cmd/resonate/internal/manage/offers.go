@@ -19,6 +19,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/internal/offers"
+	"resonate/internal/sleep"
 	"resonate/members"
 	"resonate/node"
 	"resonate/web"
@@ -82,13 +83,11 @@ func (m *Manager) pairedPeers(ctx context.Context, path string) ([]web.Machine, 
 }
 
 // membersOf returns the members of the folder top, or none if its daemon does not answer.
-func membersOf(ctx context.Context, top string) []control.Member {
-	client, err := locate.Dial(ctx, top)
-	if err != nil {
-		return nil
-	}
-	defer client.Close()
-	list, _ := client.Members(ctx)
+func membersOf(ctx context.Context, top string) (list []control.Member) {
+	_ = locate.WithDaemon(ctx, top, func(client *control.Client) (err error) {
+		list, err = client.Members(ctx)
+		return err
+	})
 	return list
 }
 
@@ -132,7 +131,7 @@ func (m *Manager) Offer(ctx context.Context, path, machine string) (made control
 	if err != nil {
 		return made, err
 	}
-	if !running(ctx, top) {
+	if !locate.Running(ctx, top) {
 		return made, locate.StoppedError{Folder: top}
 	}
 	machines, err := m.pairedPeers(ctx, top)
@@ -196,28 +195,19 @@ func (m *Manager) record(o *offers.Offer, steps *rollback) error {
 func (m *Manager) awaitDelivery(ctx context.Context, id string) string {
 	ctx, cancel := context.WithTimeout(ctx, deliveryWait)
 	defer cancel()
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
 	for {
 		if o, err := m.find(id, false); err == nil && o.State != offers.Queued {
 			return o.State
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, pollInterval) != nil {
 			return offers.Queued
-		case <-tick.C:
 		}
 	}
 }
 
 // refresh has the daemon of the folder top act on the stored offers.
 func refresh(ctx context.Context, top string) error {
-	client, err := locate.Dial(ctx, top)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	return client.RefreshOffers(ctx)
+	return locate.WithDaemon(ctx, top, func(client *control.Client) error { return client.RefreshOffers(ctx) })
 }
 
 // Offers implements web.Manager.

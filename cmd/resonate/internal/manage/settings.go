@@ -55,13 +55,9 @@ func (m *Manager) rememberedRelay(top string) string {
 
 // Configure implements web.Manager.
 func (m *Manager) Configure(ctx context.Context, path string, changes web.Settings) (now web.Settings, err error) {
-	top, err := m.known(path)
-	if err != nil {
-		return nil, err
-	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
-	err = m.act(top, func(steps *rollback) error {
+	err = m.actOnKnown(path, func(top string, steps *rollback) error {
 		draft, err := m.homes.Draft(top, m.env("HOME"))
 		if err != nil {
 			return err

@@ -57,9 +57,8 @@ func listenHTTP(s *config.Settings, state string, log *slog.Logger) (*control.Do
 		}
 	}
 	door, err := control.OpenDoor(string(s.HTTP), keys)
-	var network *net.OpError
 	switch {
-	case errors.As(err, &network):
+	case errors.As(err, new(*net.OpError)):
 		return nil, failure.New("", err, "choose another address or port with -http")
 	case err != nil:
 		return nil, err

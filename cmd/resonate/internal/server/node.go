@@ -12,6 +12,7 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/patterns"
+	"resonate/control"
 	"resonate/folder"
 	"resonate/fusefs"
 	"resonate/node"
@@ -70,16 +71,14 @@ func openNode(s *config.Settings, h config.Homes, version string, log *slog.Logg
 		return nil, err
 	}
 	n, err := openExcluding(o, s.Exclude)
-	var port *node.ListenError
-	if errors.As(err, &port) {
+	if errors.As(err, new(*node.ListenError)) {
 		remedy := "choose an address of this machine with -listen, and a port with -port"
 		if errors.Is(err, syscall.EADDRINUSE) {
 			remedy = "stop the program that uses it, or choose another with -port"
 		}
 		return nil, failure.New("", err, remedy)
 	}
-	var nested *folder.NestedError
-	if errors.As(err, &nested) {
+	if nested, ok := errors.AsType[*folder.NestedError](err); ok {
 		return nil, failure.New("", errors.New(nested.Cause), nested.Remedy)
 	}
 	return n, err
@@ -99,3 +98,13 @@ func openExcluding(o node.Options, exclude []string) (*node.Node, error) {
 	}
 	return node.Open(o)
 }
+
+// Instrument lets the test binary, running as a daemon, inject faults into file operations.
+var Instrument = func(*replica.Options) error { return nil }
+
+// NameWait is how long a rename, creation or removal in the mount waits for another machine's lock. The kernel blocks
+// the directory meanwhile. Tests raise it, because their machine may stall.
+var NameWait = time.Second
+
+// LockerOf returns the node's lock service. Tests replace it with a table in memory.
+var LockerOf = func(n *node.Node) control.Locker { return n.Locks() }

@@ -18,50 +18,46 @@ import (
 // eraseLine goes to the start of the line and clears it (ECMA-48: CR, EL 2).
 const eraseLine = "\r\x1b[2K"
 
-// footer keeps a status line below scrolling log lines. Each Write erases the line, writes, and draws the line again.
-// It is safe for concurrent use.
-type footer struct {
+// A Screen is a terminal that keeps a status line below scrolling log lines. Each Write erases the line, writes, and
+// draws the line again. It is safe for concurrent use.
+type Screen struct {
+	FD int
+
 	mu   sync.Mutex
 	out  io.Writer
 	line string // the current status line, or ""
 }
 
 // Write writes complete log lines above the status line.
-func (f *footer) Write(p []byte) (int, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (s *Screen) Write(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	var b bytes.Buffer
-	if f.line != "" {
+	if s.line != "" {
 		b.WriteString(eraseLine)
 	}
 	b.Write(p)
-	b.WriteString(f.line)
-	if _, err := f.out.Write(b.Bytes()); err != nil {
+	b.WriteString(s.line)
+	if _, err := s.out.Write(b.Bytes()); err != nil {
 		return 0, err
 	}
 	return len(p), nil
 }
 
 // Draw replaces the status line; "" erases it. An unchanged line is not written again.
-func (f *footer) Draw(line string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if line == f.line {
+func (s *Screen) Draw(line string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if line == s.line {
 		return
 	}
-	f.line = line
+	s.line = line
 	// A terminal that is gone is no reason to stop synchronising.
-	_, _ = io.WriteString(f.out, eraseLine+line)
+	_, _ = io.WriteString(s.out, eraseLine+line)
 }
 
 // redraw is the interval at which the status line is updated.
 const redraw = 200 * time.Millisecond
-
-// Screen is a terminal with a status line.
-type Screen struct {
-	footer
-	FD int
-}
 
 // Width returns the number of columns.
 func (s *Screen) Width() int {
@@ -77,7 +73,7 @@ func LogOutput(stderr io.Writer) (io.Writer, *Screen) {
 	if !ok || !term.IsTerminal(int(f.Fd())) {
 		return stderr, nil
 	}
-	s := &Screen{footer: footer{out: f}, FD: int(f.Fd())}
+	s := &Screen{out: f, FD: int(f.Fd())}
 	return s, s
 }
 

@@ -8,7 +8,7 @@ import (
 
 func TestFooterKeepsLogLinesApart(t *testing.T) {
 	var out bytes.Buffer
-	f := &footer{out: &out}
+	f := &Screen{out: &out}
 	fmt.Fprint(f, "first\n")
 	f.Draw("in sync")
 	f.Draw("in sync")
