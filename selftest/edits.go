@@ -57,8 +57,10 @@ func (t *Tester) makeFiles(ctx context.Context) error {
 			return fmt.Errorf("create a test file: %w", err)
 		}
 	}
-	if err := t.ignored(ctx); err != nil {
+	if w, err := t.c.Daemon.Why(ctx, t.name); err != nil {
 		return err
+	} else if w.State == "ignored" {
+		return fmt.Errorf("the test directory %s is ignored by the rule %s: add the rule !%s*/", t.name, w.Ignored, DirPrefix)
 	}
 	for i := range editedFiles {
 		if arrived, err := t.arrives(ctx, fileName(i)); err != nil || !arrived {
@@ -66,15 +68,6 @@ func (t *Tester) makeFiles(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// ignored returns an error if an ignore rule excludes the test directory.
-func (t *Tester) ignored(ctx context.Context) error {
-	w, err := t.c.Daemon.Why(ctx, t.name)
-	if err == nil && w.State == "ignored" {
-		err = fmt.Errorf("the test directory %s is ignored by the rule %s: add the rule !%s*/", t.name, w.Ignored, DirPrefix)
-	}
-	return err
 }
 
 // edits edits the files in turn until end. It measures the time until this node knows that every connected peer has the

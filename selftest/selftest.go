@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -125,40 +126,26 @@ func (t *Tester) Run(ctx context.Context) (r Report, err error) {
 }
 
 // measure runs the parts of the test.
-func (t *Tester) measure(ctx context.Context, r *Report) error {
+func (t *Tester) measure(ctx context.Context, r *Report) (err error) {
+	end := func(share float64) time.Time { return time.Now().Add(time.Duration(share * float64(t.c.Length))) }
 	if err := t.makeFiles(ctx); err != nil {
 		return err
 	}
-	for _, part := range []struct {
-		share float64
-		run   func(context.Context, time.Time) error
-	}{
-		{editShare, func(ctx context.Context, end time.Time) (err error) {
-			r.Edit, err = t.edits(ctx, end)
-			return err
-		}},
-		{cachedShare, func(ctx context.Context, end time.Time) (err error) {
-			r.Cached, err = t.cached(ctx, end)
-			return err
-		}},
-		{uncachedShare, func(ctx context.Context, end time.Time) (err error) {
-			r.Uncached, err = t.uncached(ctx, end)
-			return err
-		}},
-		{contestShare, func(ctx context.Context, end time.Time) (err error) {
-			r.Contest, r.HandOver, err = t.contest(ctx, end)
-			return err
-		}},
-		{rateShare, func(ctx context.Context, end time.Time) (err error) {
-			r.Rate, err = t.rate(ctx, end)
-			return err
-		}},
-	} {
-		if err := part.run(ctx, time.Now().Add(time.Duration(part.share*float64(t.c.Length)))); err != nil {
-			return err
-		}
+	if r.Edit, err = t.edits(ctx, end(editShare)); err != nil {
+		return err
 	}
-	var err error
+	if r.Cached, err = t.cached(ctx, end(cachedShare)); err != nil {
+		return err
+	}
+	if r.Uncached, err = t.uncached(ctx, end(uncachedShare)); err != nil {
+		return err
+	}
+	if r.Contest, r.HandOver, err = t.contest(ctx, end(contestShare)); err != nil {
+		return err
+	}
+	if r.Rate, err = t.rate(ctx, end(rateShare)); err != nil {
+		return err
+	}
 	r.Folders, err = t.compare(ctx)
 	return err
 }
@@ -193,3 +180,27 @@ func (t *Tester) cleanUp(ctx context.Context) {
 		t.found(LeftOver, "the test's locks remain for at most %v: %v", lockTTL, err)
 	}
 }
+
+// Latency summarizes the durations of a repeated operation, in milliseconds.
+type Latency struct {
+	Count int     `json:"count"`
+	P50   float64 `json:"p50_ms"`
+	P95   float64 `json:"p95_ms"`
+	P99   float64 `json:"p99_ms"`
+}
+
+// latencyOf summarizes took, which it sorts.
+func latencyOf(took []time.Duration) Latency {
+	if len(took) == 0 {
+		return Latency{}
+	}
+	slices.Sort(took)
+	return Latency{Count: len(took), P50: millis(percentile(took, 50)), P95: millis(percentile(took, 95)), P99: millis(percentile(took, 99))}
+}
+
+// percentile returns the smallest duration that at least p percent do not exceed. sorted must not be empty.
+func percentile(sorted []time.Duration, p int) time.Duration {
+	return sorted[(len(sorted)*p+99)/100-1]
+}
+
+func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

@@ -2,6 +2,7 @@ package service
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,10 +49,7 @@ func (s *Systemd) run(ctx context.Context, args ...string) (string, error) {
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if err := cmd.Run(); err != nil {
-		said := strings.Join(strings.Fields(stderr.String()), " ")
-		if said == "" {
-			said = err.Error()
-		}
+		said := cmp.Or(strings.Join(strings.Fields(stderr.String()), " "), err.Error())
 		return stdout.String(), fmt.Errorf("systemctl --user %s: %s", args[0], said)
 	}
 	return stdout.String(), nil

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"embed"
 	"errors"
 	"fmt"
@@ -88,10 +89,7 @@ func FitName(folder string) string {
 	}
 	name := strings.TrimLeft(b.String(), "-.")
 	name = strings.TrimRight(name[:min(len(name), MaxName)], "-.")
-	if name == "" {
-		return "folder"
-	}
-	return name
+	return cmp.Or(name, "folder")
 }
 
 // write installs a template in dir atomically, unless it is up to date. It does not replace a file that resonate did

@@ -78,7 +78,7 @@ func (s *Server) ask(do call) http.HandlerFunc {
 			w.Header().Set("Content-Type", "application/octet-stream")
 			_, _ = w.Write(data) // fails only if the browser has gone
 		} else {
-			answer(w, v)
+			answer(w, http.StatusOK, v)
 		}
 	})
 }

@@ -2,10 +2,8 @@ package web
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -141,44 +139,7 @@ const (
 // A manageCall answers one route, given its form values.
 type manageCall func(context.Context, url.Values) (any, error)
 
-// manageRoutes adds the routes of Options.Manager, if there is one.
-func (s *Server) manageRoutes(mux *http.ServeMux) {
-	if s.o.Manager == nil {
-		return
-	}
-	for route, call := range manageCalls(s.o.Manager) {
-		mux.HandleFunc(route, s.known(call.serve))
-	}
-}
-
 func manageCalls(m Manager) map[string]manageCall {
-	calls := folderCalls(m)
-	maps.Copy(calls, offerCalls(m))
-	return calls
-}
-
-func offerCalls(m Manager) map[string]manageCall {
-	return map[string]manageCall{
-		"GET /manage/machines": func(ctx context.Context, form url.Values) (any, error) {
-			return m.Machines(ctx, form.Get("path"))
-		},
-		"POST /manage/offer": func(ctx context.Context, form url.Values) (any, error) {
-			return m.Offer(ctx, form.Get("path"), form.Get("machine"))
-		},
-		"GET /manage/offers": func(ctx context.Context, _ url.Values) (any, error) { return m.Offers(ctx) },
-		"POST /manage/accept": func(ctx context.Context, form url.Values) (any, error) {
-			return m.Accept(ctx, newFolderOf(form), form.Get("offer"))
-		},
-		"POST /manage/decline": func(ctx context.Context, form url.Values) (any, error) {
-			return struct{}{}, m.Decline(ctx, form.Get("offer"))
-		},
-		"POST /manage/withdraw": func(ctx context.Context, form url.Values) (any, error) {
-			return struct{}{}, m.Withdraw(ctx, form.Get("offer"))
-		},
-	}
-}
-
-func folderCalls(m Manager) map[string]manageCall {
 	return map[string]manageCall{
 		"POST /manage/add": func(ctx context.Context, form url.Values) (any, error) {
 			path, err := m.Add(ctx, newFolderOf(form))
@@ -214,6 +175,22 @@ func folderCalls(m Manager) map[string]manageCall {
 			}
 			return m.Log(ctx, form.Get("path"), min(lines, maxLogLines))
 		},
+		"GET /manage/machines": func(ctx context.Context, form url.Values) (any, error) {
+			return m.Machines(ctx, form.Get("path"))
+		},
+		"POST /manage/offer": func(ctx context.Context, form url.Values) (any, error) {
+			return m.Offer(ctx, form.Get("path"), form.Get("machine"))
+		},
+		"GET /manage/offers": func(ctx context.Context, _ url.Values) (any, error) { return m.Offers(ctx) },
+		"POST /manage/accept": func(ctx context.Context, form url.Values) (any, error) {
+			return m.Accept(ctx, newFolderOf(form), form.Get("offer"))
+		},
+		"POST /manage/decline": func(ctx context.Context, form url.Values) (any, error) {
+			return struct{}{}, m.Decline(ctx, form.Get("offer"))
+		},
+		"POST /manage/withdraw": func(ctx context.Context, form url.Values) (any, error) {
+			return struct{}{}, m.Withdraw(ctx, form.Get("offer"))
+		},
 	}
 }
 
@@ -229,7 +206,7 @@ func (call manageCall) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	v, err := call(r.Context(), r.Form)
 	if err == nil {
-		answer(w, v)
+		answer(w, http.StatusOK, v)
 		return
 	}
 	body := map[string]string{"message": control.Words(err)}
@@ -237,7 +214,5 @@ func (call manageCall) serve(w http.ResponseWriter, r *http.Request) {
 	if errors.As(err, &advised) && advised.Advice() != "" {
 		body["remedy"] = advised.Advice()
 	}
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(http.StatusInternalServerError)
-	_ = json.NewEncoder(w).Encode(body) // fails only if the browser has gone
+	answer(w, http.StatusInternalServerError, body)
 }

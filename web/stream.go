@@ -53,18 +53,6 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	brief := r.FormValue("brief") == "true"
 	told := make(chan []byte)
-	tell := func(f folder) error {
-		data, err := json.Marshal(f)
-		if err != nil {
-			return err
-		}
-		select {
-		case told <- data:
-			return nil
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
 	ended := make(chan string)
 	watched := map[string]bool{}
 	look := func() {
@@ -72,11 +60,8 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 			if !watched[socket] {
 				watched[socket] = true
 				watchers.Go(func() {
-					s.watch(ctx, socket, brief, tell)
-					select {
-					case ended <- socket:
-					case <-ctx.Done():
-					}
+					s.watch(ctx, socket, brief, told)
+					_ = send(ctx, ended, socket) // fails only if the page is closed
 				})
 			}
 		}
@@ -132,8 +117,8 @@ func (s *Server) folderList(ctx context.Context) []byte {
 	return data
 }
 
-// watch sends the state of one folder until its daemon stops, or ctx is done.
-func (s *Server) watch(ctx context.Context, socket string, brief bool, tell func(folder) error) {
+// watch sends the state of one folder to told, as JSON, until its daemon stops, or ctx is done.
+func (s *Server) watch(ctx context.Context, socket string, brief bool, told chan<- []byte) {
 	client, err := control.Dial(ctx, socket)
 	if err != nil {
 		return // the daemon is not running
@@ -149,14 +134,8 @@ func (s *Server) watch(ctx context.Context, socket string, brief bool, tell func
 		past <- list
 	})
 	readers.Go(func() {
-		_ = client.Events(ctx, func(e control.Event) error { // without events, polling updates the page
-			select {
-			case events <- e:
-				return nil
-			case <-ctx.Done():
-				return context.Cause(ctx)
-			}
-		})
+		// Without events, polling updates the page.
+		_ = client.Events(ctx, func(e control.Event) error { return send(ctx, events, e) })
 	})
 	var recent changes
 	var traffic rates
@@ -167,14 +146,15 @@ func (s *Server) watch(ctx context.Context, socket string, brief bool, tell func
 		f, err := look(ctx, client, brief, &recent)
 		f.Key = keyOf(socket)
 		if errors.Is(err, control.ErrNoDaemon) {
-			_ = tell(folder{Key: f.Key, Ended: true})
+			data, _ := json.Marshal(folder{Key: f.Key, Ended: true})
+			_ = send(ctx, told, data)
 			return
 		}
 		if err == nil {
 			f.Rates = traffic.add(time.Now(), f.Status.BytesSent, f.Status.BytesReceived)
 		}
 		if data, _ := json.Marshal(f); err == nil && !bytes.Equal(data, last) {
-			if last = data; tell(f) != nil {
+			if last = data; send(ctx, told, data) != nil {
 				return
 			}
 		}
@@ -188,6 +168,16 @@ func (s *Server) watch(ctx context.Context, socket string, brief bool, tell func
 			recent.add(e)
 			gather(events, &recent)
 		}
+	}
+}
+
+// send sends v, unless ctx is done first.
+func send[T any](ctx context.Context, to chan<- T, v T) error {
+	select {
+	case to <- v:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
 }
 

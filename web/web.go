@@ -111,7 +111,11 @@ func (s *Server) handler() http.Handler {
 	mux.HandleFunc("POST /enter", s.enter)
 	mux.HandleFunc("GET /folders", s.known(s.stream))
 	s.folderRoutes(mux)
-	s.manageRoutes(mux)
+	if s.o.Manager != nil {
+		for route, call := range manageCalls(s.o.Manager) {
+			mux.HandleFunc(route, s.known(call.serve))
+		}
+	}
 	return guarded(mux)
 }
 
@@ -125,18 +129,17 @@ func (s *Server) enter(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.secret = ""
-	answer(w, map[string]string{"token": s.token})
+	answer(w, http.StatusOK, map[string]string{"token": s.token})
 }
 
 // answer sends JSON.
-func answer(w http.ResponseWriter, v any) {
+func answer(w http.ResponseWriter, status int, v any) {
 	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(v) // fails only if the browser has gone
 }
 
 // refuse sends an error, in the same form as the daemons.
 func refuse(w http.ResponseWriter, status int, err error) {
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(map[string]string{"message": control.Words(err)})
+	answer(w, status, map[string]string{"message": control.Words(err)})
 }
