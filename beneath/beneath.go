@@ -21,6 +21,7 @@
 package beneath
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -44,19 +45,9 @@ const (
 	Other
 )
 
-func (k Kind) String() string {
-	switch k {
-	case File:
-		return "file"
-	case Dir:
-		return "directory"
-	case Symlink:
-		return "symbolic link"
-	case Other:
-		return "special file"
-	}
-	return "unknown"
-}
+var kindNames = map[Kind]string{File: "file", Dir: "directory", Symlink: "symbolic link", Other: "special file"}
+
+func (k Kind) String() string { return cmp.Or(kindNames[k], "unknown") }
 
 // Info holds the relevant results of lstat(2).
 type Info struct {
@@ -157,12 +148,8 @@ func (r *Root) Close() error {
 func (r *Root) Name() string { return r.name }
 
 // Info describes the root directory.
-func (r *Root) Info() (Info, error) {
-	info, err := r.info()
-	return info, pathError("stat", r.name, err)
-}
-
-func (r *Root) info() (Info, error) {
+func (r *Root) Info() (_ Info, err error) {
+	defer wrapError(&err, "stat", r.name)
 	if r.fd < 0 {
 		return Info{}, fs.ErrClosed
 	}
@@ -172,9 +159,9 @@ func (r *Root) info() (Info, error) {
 // InPlace checks that the path given to Open still leads to the same directory, by device and inode. If it leads
 // elsewhere or nowhere, the error is ErrReplaced.
 func (r *Root) InPlace() error {
-	here, err := r.info()
+	here, err := r.Info()
 	if err != nil {
-		return pathError("stat", r.name, err)
+		return err
 	}
 	var st unix.Stat_t
 	err = retryEINTR(func() error { return unix.Stat(r.abs, &st) })
@@ -210,12 +197,12 @@ func (r *Root) beforeOp(l Label, path string) error {
 	return r.At(l)
 }
 
-// beforeOp2 is beforeOp for an operation on two paths.
-func (r *Root) beforeOp2(l Label, a, b string) error {
-	if err := Valid(a); err != nil {
-		return err
+// openIn opens a valid path below the directory dir, unless the root is closed.
+func (r *Root) openIn(dir int, path string, flags int, perm uint32) (int, error) {
+	if r.fd < 0 {
+		return -1, fs.ErrClosed
 	}
-	return r.beforeOp(l, b)
+	return r.open(dir, path, flags, perm)
 }
 
 // file wraps an open descriptor; its name, for messages, is the whole path.

@@ -101,10 +101,7 @@ func appendEntries(entries []Entry, b []byte) []Entry {
 	for len(b) > nameAt {
 		record := b[:binary.NativeEndian.Uint16(b[16:])]
 		b = b[len(record):]
-		name := record[nameAt:]
-		if i := bytes.IndexByte(name, 0); i >= 0 {
-			name = name[:i]
-		}
+		name, _, _ := bytes.Cut(record[nameAt:], []byte{0})
 		if s := string(name); s != "." && s != ".." {
 			entries = append(entries, Entry{Name: s, Kind: kindOfDirent(record[18])})
 		}
@@ -165,12 +162,8 @@ func (p place) chmodByProc(perm uint32) error {
 // (F_SETLEASE of fcntl(2)) and releases it at once. An error means that the check was impossible: the file does not
 // exist, the caller does not own it (EACCES), or the file system has no usable leases (see TryLeases). On other systems
 // than Linux it guesses.
-func (r *Root) BusyWriting(path string) (bool, error) {
-	busy, err := r.busyWriting(path)
-	return busy, pathError("lease", path, err)
-}
-
-func (r *Root) busyWriting(path string) (bool, error) {
+func (r *Root) BusyWriting(path string) (_ bool, err error) {
+	defer wrapError(&err, "lease", path)
 	if err := Valid(path); err != nil {
 		return false, err
 	}
@@ -194,12 +187,6 @@ func (r *Root) openForWriting(fd int) (bool, error) {
 	default: // EINVAL: not a regular file
 		return false, err
 	}
-}
-
-// BusyWritingTo is BusyWriting for an open file. It returns false if the check is impossible.
-func (r *Root) BusyWritingTo(f *Reader) bool {
-	busy, err := r.openForWriting(f.fd)
-	return busy && err == nil
 }
 
 // Writers is BusyWritingTo, and also reports whether the answer is certain.

@@ -54,14 +54,11 @@ func (r *Root) BusyWriting(path string) (bool, error) {
 	return err == nil && justEmptied(info), err
 }
 
-// BusyWritingTo is BusyWriting for an open file.
-func (r *Root) BusyWritingTo(f *Reader) bool {
-	info, err := fstat(f.fd)
-	return err == nil && justEmptied(info)
-}
-
 // Writers is BusyWritingTo, and also reports whether the answer is certain. On this system it never is.
-func (r *Root) Writers(f *Reader) (busy, sure bool) { return r.BusyWritingTo(f), false }
+func (r *Root) Writers(f *Reader) (busy, sure bool) {
+	info, err := fstat(f.fd)
+	return err == nil && justEmptied(info), false
+}
 
 // justEmptied reports whether a file was created or truncated within the last second, and is still empty. A program is
 // probably about to fill it, as an editor does that saves in place.

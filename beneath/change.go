@@ -1,7 +1,6 @@
 package beneath
 
 import (
-	"io/fs"
 	"os"
 	"strings"
 
@@ -11,54 +10,30 @@ import (
 // Create creates a new file, open for reading and writing, with exactly the permission bits perm (07777) regardless of
 // the umask. If the file system cannot store these bits (FAT), Fstat shows what the file got. After any other error an
 // empty file may be left behind.
-func (r *Root) Create(l Label, path string, perm uint32) (*os.File, error) {
-	fd, err := r.create(l, path, perm)
+func (r *Root) Create(l Label, path string, perm uint32) (_ *os.File, err error) {
+	defer wrapError(&err, "create", path)
+	if err := r.beforeOp(l, path); err != nil {
+		return nil, err
+	}
+	// Keep the file private until its mode is set.
+	fd, err := r.openIn(r.fd, path, unix.O_CREAT|unix.O_EXCL|unix.O_RDWR|unix.O_NOFOLLOW, perm&0o600)
 	if err != nil {
-		return nil, pathError("create", path, err)
+		return nil, err
+	}
+	if perm != 0o600 { // otherwise the umask may have removed bits, which is harmless
+		err = retryEINTR(func() error { return unix.Fchmod(fd, perm) })
+	}
+	// The file is ours: EPERM can only mean that its file system has no such bits.
+	if err != nil && err != unix.EPERM {
+		unix.Close(fd)
+		return nil, err
 	}
 	return r.file(fd, path), nil
 }
 
-func (r *Root) create(l Label, path string, perm uint32) (int, error) {
-	if err := r.beforeOp(l, path); err != nil {
-		return -1, err
-	}
-	if r.fd < 0 {
-		return -1, fs.ErrClosed
-	}
-	// Keep the file private until its mode is set.
-	fd, err := r.open(r.fd, path, unix.O_CREAT|unix.O_EXCL|unix.O_RDWR|unix.O_NOFOLLOW, perm&0o600)
-	if err != nil {
-		return -1, err
-	}
-	if perm == 0o600 { // the umask may have removed bits, which is harmless
-		return fd, nil
-	}
-	err = retryEINTR(func() error { return unix.Fchmod(fd, perm) })
-	// The file is ours: EPERM can only mean that its file system has no such bits.
-	if err != nil && err != unix.EPERM {
-		unix.Close(fd)
-		return -1, err
-	}
-	return fd, nil
-}
-
 // Mkdir creates a new directory with exactly the permission bits perm (07777), as Create does.
 func (r *Root) Mkdir(l Label, path string, perm uint32) error {
-	err := r.beforeOp(l, path)
-	if err == nil {
-		err = r.mkdir(path, perm)
-	}
-	return pathError("mkdir", path, err)
-}
-
-func (r *Root) mkdir(path string, perm uint32) error {
-	p, err := r.place(path)
-	if err != nil {
-		return err
-	}
-	defer p.close()
-	return p.mkdir(perm)
+	return pathError("mkdir", path, r.on(l, path, func(p place) error { return p.mkdir(perm) }))
 }
 
 // mkdir passes the full mode to the system call, so that a crash leaves no other mode, unless the umask removes bits.
@@ -66,19 +41,13 @@ func (p place) mkdir(perm uint32) error {
 	if err := unix.Mkdirat(p.fd, p.name, perm&0o777); err != nil {
 		return err
 	}
-	if err := p.chmod(perm); err != nil && err != unix.EPERM {
-		return err
-	}
-	return nil
+	return ignoring(unix.EPERM, p.chmod(perm))
 }
 
 // MkdirAll creates the directory path and any missing parents, with the permission bits perm. Existing directories are
 // not changed.
-func (r *Root) MkdirAll(l Label, path string, perm uint32) error {
-	return pathError("mkdir", path, r.mkdirAll(l, path, perm))
-}
-
-func (r *Root) mkdirAll(l Label, path string, perm uint32) error {
+func (r *Root) MkdirAll(l Label, path string, perm uint32) (err error) {
+	defer wrapError(&err, "mkdir", path)
 	if err := validDir(path); err != nil {
 		return err
 	}
@@ -108,15 +77,11 @@ func (r *Root) mkdirAll(l Label, path string, perm uint32) error {
 }
 
 func (r *Root) isDir(path string) error {
-	if r.fd < 0 {
-		return fs.ErrClosed
+	fd, err := r.openIn(r.fd, path, dirFlags, 0)
+	if err == nil {
+		unix.Close(fd)
 	}
-	fd, err := r.open(r.fd, path, dirFlags, 0)
-	if err != nil {
-		return err
-	}
-	unix.Close(fd)
-	return nil
+	return err
 }
 
 // Symlink creates a symbolic link at path, which must not exist. target may be anything: no Root ever follows it.
@@ -187,12 +152,7 @@ func (r *Root) on(l Label, path string, do func(place) error) error {
 	if err := r.beforeOp(l, path); err != nil {
 		return err
 	}
-	p, err := r.place(path)
-	if err != nil {
-		return err
-	}
-	defer p.close()
-	return do(p)
+	return r.at(path, do)
 }
 
 // onExact is on2, but first checks that the path exact is spelled as on disk.
@@ -207,15 +167,16 @@ func (r *Root) onExact(l Label, a, b, exact string, do func(a, b place) error) e
 
 // on2 is on for two paths.
 func (r *Root) on2(l Label, a, b string, do func(a, b place) error) error {
-	if err := r.beforeOp2(l, a, b); err != nil {
+	if err := Valid(a); err != nil {
 		return err
 	}
-	pa, pb, err := r.places(a, b)
-	if err != nil {
+	if err := r.beforeOp(l, b); err != nil {
 		return err
 	}
-	defer pa.close()
-	defer pb.close()
-	defer r.unsynced.add(a, b)
-	return do(pa, pb)
+	return r.at(a, func(pa place) error {
+		return r.at(b, func(pb place) error {
+			defer r.unsynced.add(a, b)
+			return do(pa, pb)
+		})
+	})
 }

@@ -38,12 +38,23 @@ func retryEINTRInt(call func() (int, error)) (int, error) {
 	}
 }
 
+// ignoring returns err, or nil if it is what.
+func ignoring(what, err error) error {
+	if err == what {
+		return nil
+	}
+	return err
+}
+
 func pathError(op, path string, err error) error {
 	if err == nil {
 		return nil
 	}
 	return &fs.PathError{Op: op, Path: clip(path), Err: err}
 }
+
+// wrapError is pathError for a function that defers it.
+func wrapError(err *error, op, path string) { *err = pathError(op, path, *err) }
 
 func linkError(op, from, to string, err error) error {
 	if err == nil {

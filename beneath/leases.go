@@ -35,3 +35,9 @@ func (f Leased) Close() error {
 	endLease(f.File)
 	return f.File.Close()
 }
+
+// BusyWritingTo is BusyWriting for an open file. It returns false if the check is impossible.
+func (r *Root) BusyWritingTo(f *Reader) bool {
+	busy, _ := r.Writers(f)
+	return busy
+}

@@ -41,7 +41,7 @@ func (r *Root) tryLease(path string) error {
 	}
 	if err = r.At("lease"); err == nil {
 		var busy bool
-		if busy, err = r.busyWriting(path); busy {
+		if busy, err = r.BusyWriting(path); busy {
 			err = unix.EAGAIN
 		}
 	}

@@ -42,11 +42,7 @@ func (r *Root) onDir(l Label, path string, do func(place) error) error {
 	if err := r.At(l); err != nil {
 		return err
 	}
-	p, err := r.place(path)
-	if err != nil {
-		return err
-	}
-	return do(p)
+	return r.at(path, do)
 }
 
 // FchmodMTime sets the permission bits (07777) and then the mtime (nanoseconds since 1970) of an open file, so that a
@@ -58,10 +54,7 @@ func FchmodMTime(f *os.File, perm uint32, mtime int64) error {
 	if err := retryEINTR(func() error { return unix.Fchmod(fd, perm) }); err != nil {
 		return pathError("chmod", f.Name(), err)
 	}
-	if err := retryEINTR(func() error { return futimens(fd, mtime) }); err != nil {
-		return pathError("set the time of", f.Name(), err)
-	}
-	return nil
+	return pathError("set the time of", f.Name(), retryEINTR(func() error { return futimens(fd, mtime) }))
 }
 
 // mtimeOnly is the argument of utimensat(2) that leaves the time of last access alone.

@@ -35,12 +35,10 @@ func (r *Root) infoAfterRename(p place) Info {
 
 // Born returns the creation time of the inode at path in nanoseconds since 1970, or 0 if the file system does not
 // report it, or if it can be set, as outside Linux. So it distinguishes two files that had the same inode number.
-func (r *Root) Born(path string) (int64, error) {
-	p, err := r.place(path)
-	if err != nil {
-		return 0, pathError("stat", path, err)
-	}
-	defer p.close()
-	born, err := p.born()
+func (r *Root) Born(path string) (born int64, err error) {
+	err = r.at(path, func(p place) (err error) {
+		born, err = p.born()
+		return err
+	})
 	return max(born, 0), pathError("stat", path, err)
 }

@@ -25,24 +25,22 @@ func (r *Root) OpenOwnDir(path string) (*OwnDir, error) {
 func (d *OwnDir) Path() string { return d.path }
 
 // WriteFile is Root.WriteFile for a path directly in the directory.
-func (d *OwnDir) WriteFile(l Label, path string, data []byte, perm uint32, mtime int64) (Info, error) {
-	err := d.root.beforeOp(l, path)
-	if err != nil {
-		return Info{}, pathError("write", path, err)
+func (d *OwnDir) WriteFile(l Label, path string, data []byte, perm uint32, mtime int64) (_ Info, err error) {
+	defer wrapError(&err, "write", path)
+	if err := d.root.beforeOp(l, path); err != nil {
+		return Info{}, err
 	}
-	info, err := d.root.writeFileIn(l, d.fd, path[len(d.path)+1:], plainFile{data, perm, mtime, d.bare})
-	return info, pathError("write", path, err)
+	return d.root.writeFileIn(l, d.fd, path[len(d.path)+1:], plainFile{data, perm, mtime, d.bare})
 }
 
 // Finish sets the directory's permission bits to exactly perm, sets its mtime, removes its extended attributes, and
 // returns its Info.
-func (d *OwnDir) Finish(l Label, perm uint32, mtime int64) (Info, error) {
-	err := d.root.At(l)
-	if err != nil {
-		return Info{}, pathError("finish", d.path, err)
+func (d *OwnDir) Finish(l Label, perm uint32, mtime int64) (_ Info, err error) {
+	defer wrapError(&err, "finish", d.path)
+	if err := d.root.At(l); err != nil {
+		return Info{}, err
 	}
-	info, err := d.root.fill(l, d.fd, plainFile{nil, perm, mtime, d.bare})
-	return info, pathError("finish", d.path, err)
+	return d.root.fill(l, d.fd, plainFile{nil, perm, mtime, d.bare})
 }
 
 // Close closes the directory.

@@ -35,9 +35,7 @@ func Valid(path string) error {
 	case strings.IndexByte(path, 0) >= 0:
 		return invalid("it contains a NUL byte")
 	}
-	for more := true; more; {
-		var element string
-		element, path, more = strings.Cut(path, "/")
+	for element := range strings.SplitSeq(path, "/") {
 		switch {
 		case element == "":
 			return invalid("it has an empty element")

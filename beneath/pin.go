@@ -21,14 +21,6 @@ type pins struct {
 	used []int // descriptors that an operation may still be using; closed with the root
 }
 
-// get returns the descriptor of dir, if that is pinned.
-func (p *pins) get(dir string) (int, bool) {
-	if now := p.now.Load(); now != nil && now.dir == dir {
-		return now.fd, true
-	}
-	return -1, false
-}
-
 func (p *pins) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

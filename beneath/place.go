@@ -24,8 +24,8 @@ func (r *Root) place(path string) (place, error) {
 	if i < 0 {
 		return place{fd: r.fd, name: path}, nil
 	}
-	if fd, ok := r.pins.get(path[:i]); ok {
-		return place{fd: fd, name: path[i+1:]}, nil
+	if pinned := r.pins.now.Load(); pinned != nil && pinned.dir == path[:i] {
+		return place{fd: pinned.fd, name: path[i+1:]}, nil
 	}
 	fd, err := r.open(r.fd, path[:i], dirFlags, 0)
 	if err != nil {
@@ -34,15 +34,14 @@ func (r *Root) place(path string) (place, error) {
 	return place{fd: fd, name: path[i+1:], owned: true}, nil
 }
 
-// places is place for an operation on two paths.
-func (r *Root) places(a, b string) (pa, pb place, err error) {
-	if pa, err = r.place(a); err != nil {
-		return pa, pb, err
+// at calls do with the place of a path, which is valid or ".".
+func (r *Root) at(path string, do func(place) error) error {
+	p, err := r.place(path)
+	if err != nil {
+		return err
 	}
-	if pb, err = r.place(b); err != nil {
-		pa.close()
-	}
-	return pa, pb, err
+	defer p.close()
+	return do(p)
 }
 
 func (p place) close() {

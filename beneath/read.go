@@ -1,7 +1,6 @@
 package beneath
 
 import (
-	"io/fs"
 	"os"
 	"runtime"
 
@@ -9,22 +8,8 @@ import (
 )
 
 // Lstat describes the file at path, without following a symbolic link.
-func (r *Root) Lstat(path string) (Info, error) {
-	info, err := r.lstat(path)
-	if err != nil {
-		return Info{}, pathError("lstat", path, err)
-	}
-	return r.seen(info), nil
-}
-
-func (r *Root) seen(info Info) Info {
-	if r.Seen == nil {
-		return info
-	}
-	return r.Seen(info)
-}
-
-func (r *Root) lstat(path string) (Info, error) {
+func (r *Root) Lstat(path string) (_ Info, err error) {
+	defer wrapError(&err, "lstat", path)
 	if err := validDir(path); err != nil {
 		return Info{}, err
 	}
@@ -36,25 +21,28 @@ func (r *Root) lstat(path string) (Info, error) {
 	return r.lstatAt(p, path)
 }
 
+func (r *Root) seen(info Info) Info {
+	if r.Seen == nil {
+		return info
+	}
+	return r.Seen(info)
+}
+
 // lstatAt describes the file at p, which is the place of path.
 func (r *Root) lstatAt(p place, path string) (Info, error) {
 	info, err := p.lstat()
 	if err == nil {
 		err = r.exact(path)
 	}
-	return info, err
+	if err != nil {
+		return Info{}, err
+	}
+	return r.seen(info), nil
 }
 
 // ReadDir lists a directory in no order, without "." and "..". Outside Linux the kinds are unknown.
-func (r *Root) ReadDir(path string) ([]Entry, error) {
-	entries, err := r.readDir(path)
-	if err != nil {
-		return nil, pathError("readdir", path, err)
-	}
-	return entries, nil
-}
-
-func (r *Root) readDir(path string) ([]Entry, error) {
+func (r *Root) ReadDir(path string) (_ []Entry, err error) {
+	defer wrapError(&err, "readdir", path)
 	fd, err := r.openDir(path)
 	if err != nil {
 		return nil, err
@@ -67,20 +55,7 @@ func (r *Root) openDir(path string) (int, error) {
 	if err := validDir(path); err != nil {
 		return -1, err
 	}
-	if r.fd < 0 {
-		return -1, fs.ErrClosed
-	}
-	return r.open(r.fd, path, unix.O_RDONLY|unix.O_DIRECTORY, 0)
-}
-
-// StatDir lists a directory in no order, with the lstat(2) result of each name. A name that vanishes meanwhile is left
-// out. Any other failure is in that name's Err.
-func (r *Root) StatDir(path string) ([]Stat, error) {
-	stats, err := r.statDir(path)
-	if err != nil {
-		return nil, pathError("readdir", path, err)
-	}
-	return stats, nil
+	return r.openIn(r.fd, path, unix.O_RDONLY|unix.O_DIRECTORY, 0)
 }
 
 // A Stat is a name in a directory, with its Info or the error of lstat(2).
@@ -90,7 +65,10 @@ type Stat struct {
 	Err  error
 }
 
-func (r *Root) statDir(path string) ([]Stat, error) {
+// StatDir lists a directory in no order, with the lstat(2) result of each name. A name that vanishes meanwhile is left
+// out. Any other failure is in that name's Err.
+func (r *Root) StatDir(path string) (_ []Stat, err error) {
+	defer wrapError(&err, "readdir", path)
 	fd, err := r.openDir(path)
 	if err != nil {
 		return nil, err
@@ -117,15 +95,8 @@ func (r *Root) statDir(path string) ([]Stat, error) {
 }
 
 // Readlink returns the target of a symbolic link; for anything else the error is EINVAL.
-func (r *Root) Readlink(path string) (string, error) {
-	target, err := r.readlink(path)
-	if err != nil {
-		return "", pathError("readlink", path, err)
-	}
-	return target, nil
-}
-
-func (r *Root) readlink(path string) (string, error) {
+func (r *Root) Readlink(path string) (_ string, err error) {
+	defer wrapError(&err, "readlink", path)
 	if err := Valid(path); err != nil {
 		return "", err
 	}
@@ -160,8 +131,5 @@ func (r *Root) OpenFile(path string) (*os.File, error) {
 func Fstat(f *os.File) (Info, error) {
 	defer runtime.KeepAlive(f)
 	info, err := fstat(int(f.Fd()))
-	if err != nil {
-		return Info{}, pathError("stat", f.Name(), err)
-	}
-	return info, nil
+	return info, pathError("stat", f.Name(), err)
 }

@@ -17,7 +17,7 @@ type Reader struct {
 
 // Open is like OpenFile, but returns the cheaper Reader.
 func (r *Root) Open(path string) (*Reader, error) {
-	fd, info, err := r.openRegular(path, unix.O_RDONLY)
+	fd, info, err := r.openRegular(r.fd, path, unix.O_RDONLY)
 	if err != nil {
 		return nil, pathError("open", path, err)
 	}

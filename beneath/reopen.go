@@ -1,7 +1,6 @@
 package beneath
 
 import (
-	"io/fs"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -9,28 +8,20 @@ import (
 
 // Reopen opens an existing regular file for reading and writing, to continue work on one of our own files. It never
 // blocks. A link gives ErrOutside, and any other non-regular file ErrNotRegular.
-func (r *Root) Reopen(l Label, path string) (*os.File, error) {
-	fd, err := r.reopen(l, path)
+func (r *Root) Reopen(l Label, path string) (_ *os.File, err error) {
+	defer wrapError(&err, "open", path)
+	if err := r.beforeOp(l, path); err != nil {
+		return nil, err
+	}
+	fd, err := r.openBlocking(path, unix.O_RDWR)
 	if err != nil {
-		return nil, pathError("open", path, err)
+		return nil, err
 	}
 	return r.file(fd, path), nil
 }
 
-func (r *Root) reopen(l Label, path string) (int, error) {
-	if err := r.beforeOp(l, path); err != nil {
-		return -1, err
-	}
-	return r.openBlocking(path, unix.O_RDWR)
-}
-
-// openRegular opens path with an access mode (O_RDONLY or O_RDWR), and fails unless it is a regular file.
-func (r *Root) openRegular(path string, mode int) (fd int, info Info, err error) {
-	return r.openRegularIn(r.fd, path, mode)
-}
-
-// openRegularIn is openRegular for a path below an open directory.
-func (r *Root) openRegularIn(dir int, path string, mode int) (fd int, info Info, err error) {
+// openRegular opens a path below dir with an access mode (O_RDONLY or O_RDWR), and fails unless it is a regular file.
+func (r *Root) openRegular(dir int, path string, mode int) (fd int, info Info, err error) {
 	if err := Valid(path); err != nil {
 		return -1, info, err
 	}
@@ -54,10 +45,7 @@ func (r *Root) openRegularIn(dir int, path string, mode int) (fd int, info Info,
 
 // openUnknown opens the valid path, which may be of any type except a link or a socket.
 func (r *Root) openUnknown(dir int, path string, mode int) (int, error) {
-	if r.fd < 0 {
-		return -1, fs.ErrClosed
-	}
-	fd, err := r.open(dir, path, mode|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_NOCTTY, 0)
+	fd, err := r.openIn(dir, path, mode|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_NOCTTY, 0)
 	if err == unix.ENXIO || err == unix.EOPNOTSUPP { // a socket
 		return -1, ErrNotRegular
 	}
@@ -66,7 +54,7 @@ func (r *Root) openUnknown(dir int, path string, mode int) (int, error) {
 
 // openBlocking is openRegular with a blocking descriptor, for an os.File, which would poll a non-blocking one.
 func (r *Root) openBlocking(path string, mode int) (int, error) {
-	fd, _, err := r.openRegular(path, mode)
+	fd, _, err := r.openRegular(r.fd, path, mode)
 	if err != nil {
 		return -1, err
 	}

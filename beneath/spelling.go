@@ -1,6 +1,7 @@
 package beneath
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -87,22 +88,15 @@ func (r *Root) exact(path string) error {
 	if s == nil || path == "" || path == "." || path == s.except || strings.HasPrefix(path, s.except+"/") {
 		return nil
 	}
-	dir := "."
-	for end := 0; end < len(path); {
-		start := end
-		if start > 0 {
-			start++
-		}
-		end = len(path)
-		if i := strings.IndexByte(path[start:], '/'); i >= 0 {
-			end = start + i
-		}
-		there, err := r.listed(dir, path[start:end])
+	dir, end := ".", -1
+	for name := range strings.SplitSeq(path, "/") {
+		end += 1 + len(name)
+		there, err := r.listed(dir, name)
 		if err != nil {
 			return nil // the caller's own operation will hit and report the same error
 		}
 		if !there {
-			return r.findSpelling(dir, path[:end], path[start:end])
+			return r.findSpelling(dir, path[:end], name)
 		}
 		dir = path[:end]
 	}
@@ -205,10 +199,7 @@ func (r *Root) findSpelling(dir, path, name string) error {
 			alike = e.Name
 		}
 	}
-	if found == "" {
-		found = alike
-	}
-	if found == "" {
+	if found = cmp.Or(found, alike); found == "" {
 		return nil
 	}
 	return &OtherSpelling{Asked: path, Found: path[:len(path)-len(name)] + found}
@@ -240,10 +231,7 @@ func (r *Root) FoldsNames(l Label, dir string) (bool, error) {
 			folds = folds || err == nil
 		}
 		entries, err := r.ReadDir(dir)
-		exact := false
-		for _, e := range entries {
-			exact = exact || e.Name == names[0]
-		}
+		exact := slices.ContainsFunc(entries, func(e Entry) bool { return e.Name == names[0] })
 		if err = errors.Join(err, r.Remove(l, made)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return false, err
 		}

@@ -20,15 +20,8 @@ type Survey struct {
 func (r *Root) Survey() *Survey { return &Survey{root: r, dirs: make(map[string]place)} }
 
 // Lstat is Root.Lstat.
-func (s *Survey) Lstat(path string) (Info, error) {
-	info, err := s.lstat(path)
-	if err != nil {
-		return Info{}, pathError("lstat", path, err)
-	}
-	return s.root.seen(info), nil
-}
-
-func (s *Survey) lstat(path string) (Info, error) {
+func (s *Survey) Lstat(path string) (_ Info, err error) {
+	defer wrapError(&err, "lstat", path)
 	p, err := s.place(path)
 	if err != nil {
 		return Info{}, err
@@ -45,14 +38,13 @@ func (s *Survey) Open(path string) (*Reader, error) {
 		return s.root.Open(path)
 	}
 	defer p.close()
-	fd, info, err := s.root.openRegularIn(p.fd, p.name, unix.O_RDONLY)
+	fd, info, err := s.root.openRegular(p.fd, p.name, unix.O_RDONLY)
 	if err != nil {
 		return nil, pathError("open", path, err)
 	}
 	return &Reader{fd, path, info}, nil
 }
 
-// place is Root.place.
 func (s *Survey) place(path string) (place, error) {
 	if err := validDir(path); err != nil {
 		return place{}, err

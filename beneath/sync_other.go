@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"iter"
 	"path"
+	"slices"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -110,12 +111,7 @@ var fsync = unix.Fsync
 
 // hasNothingToSync reports whether an error means that a path is neither a file nor a directory, or is impossible here.
 func hasNothingToSync(err error) bool {
-	for _, e := range []error{
+	return slices.ContainsFunc([]error{
 		fs.ErrNotExist, unix.ENOTDIR, unix.ENAMETOOLONG, unix.EILSEQ, unix.EINVAL, ErrOutside, ErrNotRegular,
-	} {
-		if errors.Is(err, e) {
-			return true
-		}
-	}
-	return false
+	}, func(e error) bool { return errors.Is(err, e) })
 }

@@ -3,7 +3,6 @@ package beneath
 import (
 	"errors"
 	"io/fs"
-	"strconv"
 	"strings"
 	"time"
 
@@ -23,28 +22,22 @@ func (r *Root) User() User { return User{r} }
 
 // at calls f with the place of path. "." is the root.
 func (u User) at(path string, f func(place) error) error {
-	p := place{fd: u.r.fd, name: "."}
-	if path != "." {
-		if err := Valid(path); err != nil {
-			return unix.ENAMETOOLONG
-		}
-		var err error
-		if p, err = u.r.place(path); err != nil {
-			return errnoOf(err)
-		}
-		defer p.close()
+	if path == "." {
+		return errnoOf(f(place{fd: u.r.fd, name: "."}))
 	}
-	return errnoOf(f(p))
+	if Valid(path) != nil {
+		return unix.ENAMETOOLONG
+	}
+	return errnoOf(u.r.at(path, f))
 }
 
 // errnoOf turns this package's own errors into those of system calls.
 func errnoOf(err error) error {
 	var errno unix.Errno
 	switch {
-	case err == nil, errors.As(err, &errno):
-		if err == nil {
-			return nil
-		}
+	case err == nil:
+		return nil
+	case errors.As(err, &errno):
 		return errno
 	case errors.Is(err, ErrOutside):
 		return unix.ELOOP
@@ -78,9 +71,6 @@ func (u User) Open(path string, flags int, perm uint32) (int, error) {
 	if Valid(path) != nil {
 		return -1, unix.ENAMETOOLONG
 	}
-	if u.r.fd < 0 {
-		return -1, unix.ESTALE
-	}
 	flags |= unix.O_NOFOLLOW
 	if flags&unix.O_PATH == 0 { // some kernels reject O_PATH with these flags
 		flags |= unix.O_NOCTTY | unix.O_NONBLOCK
@@ -88,7 +78,7 @@ func (u User) Open(path string, flags int, perm uint32) (int, error) {
 	var fd int
 	var err error
 	for begun := time.Now(); ; time.Sleep(time.Millisecond) {
-		fd, err = u.r.open(u.r.fd, path, flags, perm)
+		fd, err = u.r.openIn(u.r.fd, path, flags, perm)
 		if err != unix.EAGAIN || time.Since(begun) > leaseWait {
 			break
 		}
@@ -99,10 +89,8 @@ func (u User) Open(path string, flags int, perm uint32) (int, error) {
 		if err = retryEINTR(func() error { return unix.Fstat(fd, &st) }); err == nil && st.Mode&0o7777 != perm {
 			err = retryEINTR(func() error { return unix.Fchmod(fd, perm) })
 		}
-		if err != nil && err != unix.EPERM { // FAT has no such bits
+		if err = ignoring(unix.EPERM, err); err != nil { // FAT has no such bits
 			unix.Close(fd)
-		} else {
-			err = nil
 		}
 	}
 	if err != nil {
@@ -133,13 +121,6 @@ func (u User) Mknod(path string, mode uint32) error {
 		}
 		return ignoring(unix.EPERM, p.chmod(mode&0o7777))
 	})
-}
-
-func ignoring(what, err error) error {
-	if err == what {
-		return nil
-	}
-	return err
 }
 
 // Unlink removes a name that is not a directory.
@@ -188,44 +169,38 @@ func (u User) SetTimes(path string, times [2]unix.Timespec) error {
 	})
 }
 
-// handle calls f with a /proc path to the file at p, for system calls that take no directory descriptor.
-func (p place) handle(f func(path string) error) error {
-	fd, err := unix.Openat(p.fd, p.name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return err
-	}
-	defer unix.Close(fd)
-	return f("/proc/self/fd/" + strconv.Itoa(fd))
+// byProc calls f with a /proc path to the file at path, for system calls that take no directory descriptor.
+func (u User) byProc(path string, f func(file string) error) error {
+	return u.at(path, func(p place) error {
+		fd, err := unix.Openat(p.fd, p.name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+		if err != nil {
+			return err
+		}
+		defer unix.Close(fd)
+		return f(Ref(fd).ProcPath())
+	})
 }
 
 // GetXattr reads an extended attribute into value, and returns its length.
 func (u User) GetXattr(path, name string, value []byte) (n int, err error) {
-	err = u.at(path, func(p place) error {
-		return p.handle(func(file string) error { n, err = unix.Getxattr(file, name, value); return err })
-	})
+	err = u.byProc(path, func(file string) error { n, err = unix.Getxattr(file, name, value); return err })
 	return n, err
 }
 
 // ListXattrs reads the names of the extended attributes, each followed by a NUL.
 func (u User) ListXattrs(path string, list []byte) (n int, err error) {
-	err = u.at(path, func(p place) error {
-		return p.handle(func(file string) error { n, err = unix.Listxattr(file, list); return err })
-	})
+	err = u.byProc(path, func(file string) error { n, err = unix.Listxattr(file, list); return err })
 	return n, err
 }
 
 // SetXattr sets an extended attribute, with the flags of setxattr(2).
 func (u User) SetXattr(path, name string, value []byte, flags int) error {
-	return u.at(path, func(p place) error {
-		return p.handle(func(file string) error { return unix.Setxattr(file, name, value, flags) })
-	})
+	return u.byProc(path, func(file string) error { return unix.Setxattr(file, name, value, flags) })
 }
 
 // RemoveXattr removes an extended attribute.
 func (u User) RemoveXattr(path, name string) error {
-	return u.at(path, func(p place) error {
-		return p.handle(func(file string) error { return unix.Removexattr(file, name) })
-	})
+	return u.byProc(path, func(file string) error { return unix.Removexattr(file, name) })
 }
 
 // StatFS describes the root's file system.

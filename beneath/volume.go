@@ -1,6 +1,7 @@
 package beneath
 
 import (
+	"cmp"
 	"io/fs"
 	"iter"
 	"strings"
@@ -20,44 +21,33 @@ func (r *Root) SyncFS() error {
 // Free returns how many bytes an unprivileged user may still write to the root's file system.
 func (r *Root) Free() (bytes uint64, err error) {
 	st, err := r.statfs()
-	if err != nil {
-		return 0, pathError("statfs", r.name, err)
-	}
-	return freeBytes(&st), nil
+	return freeBytes(&st), pathError("statfs", r.name, err)
 }
 
 // Capacity returns the size in bytes of the root's file system.
 func (r *Root) Capacity() (bytes uint64, err error) {
 	st, err := r.statfs()
-	if err != nil {
-		return 0, pathError("statfs", r.name, err)
-	}
-	return uint64(st.Blocks) * blockSize(&st), nil
+	return uint64(st.Blocks) * blockSize(&st), pathError("statfs", r.name, err)
 }
 
 // ReadOnly reports whether the root's file system, or its mount, is read-only.
 func (r *Root) ReadOnly() (bool, error) {
 	st, err := r.statfs()
-	if err != nil {
-		return false, pathError("statfs", r.name, err)
-	}
-	return uint64(st.Flags)&mountReadOnly != 0, nil
+	return uint64(st.Flags)&mountReadOnly != 0, pathError("statfs", r.name, err)
 }
 
-func (r *Root) statfs() (unix.Statfs_t, error) {
-	var st unix.Statfs_t
+// statfs describes the root's file system. After an error, st is zero.
+func (r *Root) statfs() (st unix.Statfs_t, err error) {
 	if r.fd < 0 {
 		return st, fs.ErrClosed
 	}
-	err := retryEINTR(func() error { return unix.Fstatfs(r.fd, &st) })
+	err = retryEINTR(func() error { return unix.Fstatfs(r.fd, &st) })
 	return st, err
 }
 
 // Sync puts a file or a directory on stable storage. It does nothing if the file system has no such call for it.
 func (r *Root) Sync(path string) error {
-	if path == "" {
-		path = "."
-	}
+	path = cmp.Or(path, ".")
 	if err := r.At("flush"); err != nil {
 		return pathError("sync", path, err)
 	}
@@ -98,7 +88,7 @@ func (r *Root) walkNames(path string, yield func(string) bool) bool {
 	if !yield(path) {
 		return false
 	}
-	entries, _ := r.readDir(path) // syncing the directory meets the same error
+	entries, _ := r.ReadDir(path) // syncing the directory meets the same error
 	for _, e := range entries {
 		if !r.walkNames(strings.TrimPrefix(path+"/"+e.Name, "./"), yield) {
 			return false

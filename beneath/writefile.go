@@ -1,7 +1,7 @@
 package beneath
 
 import (
-	"io/fs"
+	"cmp"
 
 	"golang.org/x/sys/unix"
 )
@@ -10,17 +10,10 @@ import (
 // since 1970), and returns its Info. The file has no extended attributes (see OwnXattr), not even inherited ones. For a
 // small file, where system calls dominate, it costs half as much as Create and separate calls. After an error other
 // than fs.ErrExist the file may be left behind.
-func (r *Root) WriteFile(l Label, path string, data []byte, perm uint32, mtime int64) (Info, error) {
-	info, err := r.writeFile(l, path, data, perm, mtime)
-	return info, pathError("write", path, err)
-}
-
-func (r *Root) writeFile(l Label, path string, data []byte, perm uint32, mtime int64) (Info, error) {
+func (r *Root) WriteFile(l Label, path string, data []byte, perm uint32, mtime int64) (_ Info, err error) {
+	defer wrapError(&err, "write", path)
 	if err := r.beforeOp(l, path); err != nil {
 		return Info{}, err
-	}
-	if r.fd < 0 {
-		return Info{}, fs.ErrClosed
 	}
 	return r.writeFileIn(l, r.fd, path, plainFile{data: data, perm: perm, mtime: mtime})
 }
@@ -35,15 +28,12 @@ type plainFile struct {
 
 // writeFileIn makes a file below an open directory.
 func (r *Root) writeFileIn(l Label, dir int, path string, f plainFile) (Info, error) {
-	fd, err := r.open(dir, path, unix.O_CREAT|unix.O_EXCL|unix.O_RDWR|unix.O_NOFOLLOW, f.perm)
+	fd, err := r.openIn(dir, path, unix.O_CREAT|unix.O_EXCL|unix.O_RDWR|unix.O_NOFOLLOW, f.perm)
 	if err != nil {
 		return Info{}, err
 	}
 	info, err := r.fill(l, fd, f)
-	if closed := unix.Close(fd); err == nil {
-		err = closed
-	}
-	return info, err
+	return info, cmp.Or(err, unix.Close(fd))
 }
 
 // fill writes the data and metadata of a new file, as described at WriteFile.

@@ -136,11 +136,8 @@ func (r *Root) writeXattrs(l Label, fd int, want []Xattr) (refused []RefusedXatt
 	if err != nil {
 		return nil, err
 	}
-	wanted := func(name string) bool {
-		return slices.ContainsFunc(want, func(x Xattr) bool { return x.Name == name })
-	}
 	for _, x := range have {
-		if wanted(x.Name) {
+		if slices.ContainsFunc(want, func(w Xattr) bool { return w.Name == x.Name }) {
 			continue
 		}
 		err := r.At(l)

@@ -2,6 +2,9 @@
 
 package beneath
 
+// IsMount always returns true: on this system, any change of device number counts as a mount.
+func (r *Root) IsMount(string) (bool, error) { return true, nil }
+
 // born reports no time. On FreeBSD and macOS, setting an mtime that is older than the creation time also sets the
 // creation time back, so a new file could pass for an old one that had its inode number.
 func (p place) born() (int64, error) {

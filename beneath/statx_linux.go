@@ -22,3 +22,5 @@ func (r *Root) IsMount(path string) (bool, error) {
 	known := st.Attributes_mask&unix.STATX_ATTR_MOUNT_ROOT != 0
 	return !known || st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0, pathError("statx", path, err)
 }
+
+func (p place) born() (int64, error) { return birthAt(p.fd, p.name, unix.AT_SYMLINK_NOFOLLOW) }
