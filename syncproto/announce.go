@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"iter"
+	"math"
 	"slices"
 
 	"resonate/merkle"
@@ -97,14 +98,7 @@ func (m *Announcements) fields(c *wire.Codec) {
 	wire.CheckedList(c, 1, &m.List, (*Announcement).fields, (*Announcement).check)
 }
 
-func (m *Announcements) check() error {
-	for i := range m.List {
-		if err := m.List[i].check(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+func (m *Announcements) check() error { return checkEach(m.List, (*Announcement).check) }
 
 func (a *Announcement) fields(c *wire.Codec) {
 	wire.Uint(c, 1, &a.Seq)
@@ -291,3 +285,108 @@ func (m *Ack) check() error {
 	}
 	return nil
 }
+
+// Batch marks the start or end of announcements that were published as one operation. The receiver must apply none of
+// them until it has all. Unrelated announcements between the two marks are applied with the batch.
+type Batch struct {
+	Author merkle.NodeID // who made the operation; zero means the sender
+	Stamp  merkle.Stamp
+	End    bool
+}
+
+func (m *Batch) kind() Kind { return KindBatch }
+
+func (m *Batch) fields(c *wire.Codec) {
+	wire.Array(c, 1, m.Author[:])
+	wire.Uint(c, 2, &m.Stamp)
+	wire.Bool(c, 3, &m.End)
+}
+
+func (m *Batch) check() error {
+	if m.Stamp == 0 {
+		return malformed("batch without stamp")
+	}
+	return nil
+}
+
+// A Total is the size of a long transfer from the sender, including what is already acknowledged, and without
+// directories. It is only for showing progress. It is sent again when it changes, and as zero when the transfer is
+// over.
+type Total struct{ Files, Bytes uint64 }
+
+func (m *Total) kind() Kind { return KindTotal }
+
+func (m *Total) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.Files)
+	wire.Uint(c, 2, &m.Bytes)
+}
+
+func (m *Total) check() error {
+	if m.Files > math.MaxInt32 || m.Bytes > math.MaxInt64 {
+		return malformed("total of %d files and %d bytes", m.Files, m.Bytes)
+	}
+	return nil
+}
+
+// An Offer lists blocks of a large file that the sender is still hashing, so that the peer can fetch them before the
+// file is announced. It is only a hint and may be ignored: the file may change first, or never be announced.
+type Offer struct {
+	Path   string
+	Name   merkle.Hash // random ID of this pass over the file; replaces the file hash in a Want
+	Size   int64       // file size in bytes when hashing began
+	From   uint64      // the index of the first of Blocks in the file
+	Blocks merkle.BlockList
+}
+
+// MaxOffered is the most blocks in one Offer.
+const MaxOffered = 1024
+
+func (m *Offer) kind() Kind { return KindOffer }
+
+func (m *Offer) fields(c *wire.Codec) {
+	wire.String(c, 1, &m.Path)
+	wire.Array(c, 2, m.Name[:])
+	wire.Uint(c, 3, &m.Size)
+	wire.Uint(c, 4, &m.From)
+	merkle.BlocksField(c, 5, &m.Blocks)
+}
+
+func (m *Offer) check() error {
+	if err := checkPath(m.Path); err != nil {
+		return err
+	}
+	switch {
+	case m.Name.IsZero():
+		return malformed("offer of %.200q without name", m.Path)
+	case m.Size < 0:
+		return malformed("offer of %.200q of %d bytes", m.Path, m.Size)
+	case len(m.Blocks) > MaxOffered:
+		return malformed("%d blocks in an offer of %.200q", len(m.Blocks), m.Path)
+	case m.From > uint64(m.Size)/merkle.MinBlock+1:
+		return malformed("offer of block %d of %.200q, of %d bytes", m.From, m.Path, m.Size)
+	}
+	return nil
+}
+
+// A MergeQuery asks the author of one of two conflicting versions to merge them. The sender cannot merge them, and has
+// already announced its own version. The reply is the same message with Done set. It follows the announcement of the
+// merged version, if there is one. Only peers whose Hello has MergeQueries are asked.
+type MergeQuery struct {
+	ID   uint64 // chosen by the requester
+	Path string
+	// Author is set if the requester made one of the two versions. The peer may be asking it in turn, and so answers
+	// without waiting for answers of its own.
+	Author bool
+	Done   bool
+}
+
+func (m *MergeQuery) kind() Kind { return KindMergeQuery }
+
+func (m *MergeQuery) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.ID)
+	wire.String(c, 2, &m.Path)
+	wire.Bool(c, 3, &m.Author)
+	wire.Bool(c, 4, &m.Done)
+}
+
+func (m *MergeQuery) check() error { return checkPath(m.Path) }

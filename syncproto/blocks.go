@@ -15,7 +15,6 @@ const (
 	Failed Status = 3
 )
 
-// err returns the error that corresponds to s.
 func (s Status) err() error {
 	switch s {
 	case OK:
@@ -129,12 +128,7 @@ func (m *BlockRequest) check() error {
 	if len(m.Wants) > MaxWants {
 		return malformed("more than %d requested blocks", MaxWants)
 	}
-	for i := range m.Wants {
-		if err := m.Wants[i].check(); err != nil {
-			return err
-		}
-	}
-	return nil
+	return checkEach(m.Wants, (*Want).check)
 }
 
 func (w *Want) fields(c *wire.Codec) {

@@ -1,6 +1,7 @@
 package syncproto
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -217,9 +218,7 @@ func (c *Conn) wrote(n int) {
 // failed records a write error. It keeps the stream open briefly, because a peer that hung up may have sent a reason.
 func (c *Conn) failed(err error) {
 	c.mu.Lock()
-	if c.err == nil {
-		c.err = fmt.Errorf("write to peer: %w", err)
-	}
+	c.err = cmp.Or(c.err, fmt.Errorf("write to peer: %w", err))
 	c.mu.Unlock()
 	select {
 	case <-c.closing:
@@ -274,8 +273,7 @@ func (c *Conn) Receive() (Message, error) {
 
 // cause returns the underlying reason for the read error err: this side may have closed the stream itself.
 func (c *Conn) cause(err error) error {
-	var long *TooLong
-	if errors.As(err, &long) || errors.Is(err, merkle.ErrFormat) {
+	if _, long := errors.AsType[*TooLong](err); long || errors.Is(err, merkle.ErrFormat) {
 		return err
 	}
 	c.mu.Lock()
@@ -291,9 +289,7 @@ func (c *Conn) cause(err error) error {
 // a final Bye, to be written. It always returns nil, and may be called more than once.
 func (c *Conn) Close() error {
 	c.mu.Lock()
-	if c.err == nil {
-		c.err = ErrClosed
-	}
+	c.err = cmp.Or(c.err, ErrClosed)
 	select {
 	case <-c.closing:
 	default:
@@ -302,11 +298,9 @@ func (c *Conn) Close() error {
 	c.ready.Signal()
 	c.mu.Unlock()
 
-	timer := time.NewTimer(closeWait)
-	defer timer.Stop()
 	select {
 	case <-c.done:
-	case <-timer.C:
+	case <-time.After(closeWait):
 		c.closeStream()
 	}
 	c.running.Wait()

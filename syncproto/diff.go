@@ -42,7 +42,7 @@ func (d *Diff) Take(t *merkle.Tree, levels *Levels) (Found, error) {
 		if !d.asked[l.Place] {
 			return Found{}, malformed("unrequested level of %.200q %q", l.Dir, l.Prefix)
 		}
-		if err := checkLevel(l); err != nil {
+		if err := checkLevel(&l); err != nil {
 			return Found{}, err
 		}
 		delete(d.asked, l.Place)

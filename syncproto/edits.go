@@ -2,6 +2,7 @@ package syncproto
 
 import (
 	"iter"
+	"slices"
 
 	"resonate/merkle"
 	"resonate/wire"
@@ -87,14 +88,11 @@ func sameBlocks(a, b merkle.BlockList) int {
 
 // newBlocks counts the leading blocks of list that are not in the base, up to MaxBlocks. The first block must be new.
 func newBlocks(at map[merkle.Hash]int, list merkle.BlockList) int {
-	n := 1
-	for n < len(list) && n < MaxBlocks {
-		if _, ok := at[list[n].Hash]; ok {
-			break
-		}
-		n++
+	list = list[:min(len(list), MaxBlocks)]
+	if n := slices.IndexFunc(list, func(b merkle.Block) bool { _, old := at[b.Hash]; return old }); n >= 0 {
+		return n
 	}
-	return n
+	return len(list)
 }
 
 // extend appends the piece r to list, which holds the earlier pieces. The total must not exceed most blocks.

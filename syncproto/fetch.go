@@ -154,10 +154,8 @@ func (f *Fetcher) list(request *ListRequest, size int64, base merkle.BlockList) 
 // An error from got or from the stream aborts the call and closes f. Malformed wants are rejected before anything is
 // sent.
 func (f *Fetcher) Blocks(wants []Want, got func(i int, data []byte, err error) error) error {
-	for i := range wants {
-		if err := wants[i].check(); err != nil {
-			return fmt.Errorf("fetch blocks: %w", err)
-		}
+	if err := checkEach(wants, (*Want).check); err != nil {
+		return fmt.Errorf("fetch blocks: %w", err)
 	}
 	if len(wants) == 0 {
 		return nil
@@ -167,20 +165,19 @@ func (f *Fetcher) Blocks(wants []Want, got func(i int, data []byte, err error) e
 	}
 	restart := !f.resume()
 	defer f.suspend()
-	w := newWindow(maxOutstanding)
-	asked := make(chan struct{})
-	go func() {
-		defer close(asked)
+	w := newWindow()
+	var asking sync.WaitGroup
+	asking.Go(func() {
 		if err := f.requestBlocks(wants, w, restart); err != nil {
 			_ = f.fail(err) // also aborts the reading below
 		}
-	}()
+	})
 	err := f.receiveBlocks(wants, w, got)
 	if err != nil {
 		err = f.fail(err)
 	}
 	w.close()
-	<-asked
+	asking.Wait()
 	if err != nil {
 		return fmt.Errorf("fetch blocks: %w", err)
 	}
@@ -284,17 +281,16 @@ func (f *Fetcher) verify(r *BlockReply, w *Want) ([]byte, error) {
 	return nil, fmt.Errorf("fetch block at %d of %.200q: %w", w.Offset, w.Path, err)
 }
 
-// A window limits the bytes that are requested and not yet received.
+// A window limits the bytes that are requested and not yet received to maxOutstanding.
 type window struct {
 	mu     sync.Mutex
 	cond   sync.Cond
 	used   int
-	size   int
 	closed bool
 }
 
-func newWindow(size int) *window {
-	w := &window{size: size}
+func newWindow() *window {
+	w := new(window)
 	w.cond.L = &w.mu
 	return w
 }
@@ -303,7 +299,7 @@ func newWindow(size int) *window {
 func (w *window) acquire(n int) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for !w.closed && w.used > 0 && w.used+n > w.size {
+	for !w.closed && w.used > 0 && w.used+n > maxOutstanding {
 		w.cond.Wait()
 	}
 	w.used += n

@@ -13,7 +13,6 @@ import (
 // streamBuffer is the size of read and write buffers, in bytes: two SSH packets.
 const streamBuffer = 64 << 10
 
-// A frameReader reads frames.
 type frameReader struct {
 	r   *bufio.Reader
 	buf []byte

@@ -26,12 +26,7 @@ func (m *AskLevels) check() error {
 	if len(m.Places) > MaxPlaces {
 		return malformed("more than %d places", MaxPlaces)
 	}
-	for _, p := range m.Places {
-		if err := checkLevel(merkle.Level{Place: p}); err != nil {
-			return err
-		}
-	}
-	return nil
+	return checkEach(m.Places, func(p *merkle.Place) error { return checkLevel(&merkle.Level{Place: *p}) })
 }
 
 func placeFields(p *merkle.Place, c *wire.Codec) {
@@ -77,17 +72,12 @@ func (m *Levels) check() error {
 	if len(m.List) > MaxPlaces {
 		return malformed("more than %d levels", MaxPlaces)
 	}
-	for _, l := range m.List {
-		if err := checkLevel(l); err != nil {
-			return err
-		}
-	}
-	return nil
+	return checkEach(m.List, checkLevel)
 }
 
 // checkLevel adds the protocol's limits to merkle's own check: each item's full path must fit MaxPath, and the trie
 // must not be deeper than a name's hash is long.
-func checkLevel(l merkle.Level) error {
+func checkLevel(l *merkle.Level) error {
 	if err := l.Check(); err != nil {
 		return err
 	}
@@ -123,10 +113,5 @@ func checkPaths(paths []string) error {
 	if len(paths) > MaxPaths {
 		return malformed("more than %d paths", MaxPaths)
 	}
-	for _, p := range paths {
-		if err := checkPath(p); err != nil {
-			return err
-		}
-	}
-	return nil
+	return checkEach(paths, func(p *string) error { return checkPath(*p) })
 }

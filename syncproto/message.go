@@ -1,8 +1,12 @@
 package syncproto
 
 import (
+	"encoding/binary"
 	"fmt"
+	"slices"
+	"strings"
 
+	"resonate/merkle"
 	"resonate/wire"
 )
 
@@ -73,68 +77,30 @@ func (m *Unknown) kind() Kind         { return m.Kind }
 func (m *Unknown) fields(*wire.Codec) {}
 func (m *Unknown) check() error       { return nil }
 
-func newControl(k Kind) Message {
-	switch k {
-	case KindHello:
-		return new(Hello)
-	case KindAccept:
-		return new(Accept)
-	case KindAnnouncements:
-		return new(Announcements)
-	case KindMove:
-		return new(Move)
-	case KindRemoveAll:
-		return new(RemoveAll)
-	case KindExpand:
-		return new(Expand)
-	case KindAck:
-		return new(Ack)
-	case KindRoot:
-		return new(Root)
-	case KindAskLevels:
-		return new(AskLevels)
-	case KindLevels:
-		return new(Levels)
-	case KindAskEntries:
-		return new(AskEntries)
-	case KindAskSubtrees:
-		return new(AskSubtrees)
-	case KindBye:
-		return new(Bye)
-	case KindOffer:
-		return new(Offer)
-	case KindMembers:
-		return new(Members)
-	case KindBarrier:
-		return new(Barrier)
-	case KindBatch:
-		return new(Batch)
-	case KindSite:
-		return new(Site)
-	case KindLoan:
-		return new(Loan)
-	case KindMergeQuery:
-		return new(MergeQuery)
-	case KindTotal:
-		return new(Total)
-	case KindAudience:
-		return new(Audience)
-	}
-	return &Unknown{k}
-}
+// These return an empty message of a kind, or an Unknown if the kind does not belong on that type of stream.
+var (
+	newControl = byKind(
+		empty[Hello], empty[Accept], empty[Announcements], empty[Move], empty[RemoveAll], empty[Expand], empty[Ack],
+		empty[Root], empty[AskLevels], empty[Levels], empty[AskEntries], empty[AskSubtrees], empty[Bye], empty[Offer],
+		empty[Members], empty[Barrier], empty[Batch], empty[Site], empty[Loan], empty[MergeQuery], empty[Total],
+		empty[Audience],
+	)
+	newBlock = byKind(empty[ListRequest], empty[ListReply], empty[BlockRequest], empty[BlockReply])
+)
 
-func newBlock(k Kind) Message {
-	switch k {
-	case KindListRequest:
-		return new(ListRequest)
-	case KindListReply:
-		return new(ListReply)
-	case KindBlockRequest:
-		return new(BlockRequest)
-	case KindBlockReply:
-		return new(BlockReply)
+func empty[T any]() Message { return any(new(T)).(Message) }
+
+func byKind(makers ...func() Message) func(Kind) Message {
+	table := make(map[Kind]func() Message)
+	for _, fresh := range makers {
+		table[fresh().kind()] = fresh
 	}
-	return &Unknown{k}
+	return func(k Kind) Message {
+		if fresh := table[k]; fresh != nil {
+			return fresh()
+		}
+		return &Unknown{k}
+	}
 }
 
 // appendFrame appends m as a frame of at most limit bytes, not counting the length prefix.
@@ -144,10 +110,12 @@ func appendFrame(b []byte, m Message, limit int) ([]byte, error) {
 	}
 	start := len(b)
 	b = wire.AppendEnvelope(b, wire.Number(m.kind()), m.fields)
-	if size := len(b) - start; size > limit {
-		return b[:start], &TooLong{m.kind(), uint64(size), uint64(limit)}
+	size := uint64(len(b) - start)
+	if size > uint64(limit) {
+		return b[:start], &TooLong{m.kind(), size, uint64(limit)}
 	}
-	return insertUvarint(b, start), nil
+	var prefix [binary.MaxVarintLen64]byte
+	return slices.Insert(b, start, binary.AppendUvarint(prefix[:0], size)...), nil
 }
 
 // decode decodes the message in a frame. fresh returns an empty message of a kind.
@@ -163,11 +131,35 @@ func decode(frame []byte, fresh func(Kind) Message) (Message, error) {
 	if _, unknown := m.(*Unknown); unknown {
 		return m, nil
 	}
-	if err := format.Decode(f.Bytes, m.fields); err != nil {
-		return nil, fmt.Errorf("decode %v: %w", m.kind(), err)
+	if err = format.Decode(f.Bytes, m.fields); err == nil {
+		err = m.check()
 	}
-	if err := m.check(); err != nil {
+	if err != nil {
 		return nil, fmt.Errorf("decode %v: %w", m.kind(), err)
 	}
 	return m, nil
+}
+
+var format = wire.Format{Err: merkle.ErrFormat}
+
+func checkPath(path string) error {
+	switch {
+	case path == "":
+		return malformed("empty path")
+	case len(path) > MaxPath:
+		return malformed("path of %d bytes", len(path))
+	case strings.IndexByte(path, 0) >= 0:
+		return malformed("path %.200q with a NUL", path)
+	}
+	return nil
+}
+
+// checkEach returns the first error that check returns for an item of list.
+func checkEach[T any](list []T, check func(*T) error) error {
+	for i := range list {
+		if err := check(&list[i]); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -132,7 +132,7 @@ func (m *Hello) check() error {
 	case max(len(m.Name), len(m.Software), len(m.Site)) > MaxText:
 		return malformed("name, software or site of more than %d bytes", MaxText)
 	}
-	return checkKnown(m.Members)
+	return checkEach(m.Members, (*Known).check)
 }
 
 func (k *Known) fields(c *wire.Codec) {
@@ -143,15 +143,6 @@ func (k *Known) fields(c *wire.Codec) {
 func (k *Known) check() error {
 	if k.Node.IsZero() {
 		return malformed("member without ID")
-	}
-	return nil
-}
-
-func checkKnown(members []Known) error {
-	for i := range members {
-		if err := members[i].check(); err != nil {
-			return err
-		}
 	}
 	return nil
 }
@@ -180,7 +171,7 @@ func (m *Root) check() error {
 	if len(m.Agree) > MaxAudience {
 		return malformed("more than %d agreeing roots", MaxAudience)
 	}
-	return checkKnown(m.Members)
+	return checkEach(m.Members, (*Known).check)
 }
 
 func (m *Bye) kind() Kind { return KindBye }

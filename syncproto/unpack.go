@@ -23,14 +23,14 @@ type inflater struct {
 	buf    []byte        // its frames
 }
 
-// newInflater returns an inflater that takes maxWindow and some 500 KB, whatever it reads.
-func newInflater() *inflater {
+// newDecoder returns a decoder that takes window bytes and some 500 KB, whatever it reads.
+func newDecoder(window uint64, capLimit bool) *zstd.Decoder {
 	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
-		zstd.WithDecoderMaxMemory(maxWindow), zstd.WithDecoderMaxWindow(maxWindow))
+		zstd.WithDecoderMaxMemory(window), zstd.WithDecoderMaxWindow(window), zstd.WithDecodeAllCapLimit(capLimit))
 	if err != nil {
 		panic(err) // impossible: the options are constant
 	}
-	return &inflater{dec: dec}
+	return dec
 }
 
 // inflate returns the frames in m, which may have up to limit bytes. They are valid until the next call.
@@ -92,7 +92,7 @@ func (r *frameReader) unpack(frame []byte, limit int) error {
 	case r.inflater == nil && !m.first:
 		return malformed("packed message without a context")
 	case r.inflater == nil:
-		r.inflater = newInflater()
+		r.inflater = &inflater{dec: newDecoder(maxWindow, false)}
 	}
 	var err error
 	r.unpacked, err = r.inflater.inflate(m, limit)
@@ -109,12 +109,7 @@ type unpacker struct {
 // Memory use is limited to one block plus a window of the same size.
 func (u *unpacker) unpack(packed []byte, size int) ([]byte, error) {
 	if u.dec == nil {
-		dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
-			zstd.WithDecoderMaxMemory(merkle.MaxBlock), zstd.WithDecoderMaxWindow(merkle.MaxBlock), zstd.WithDecodeAllCapLimit(true))
-		if err != nil {
-			panic(err) // impossible: the options are constant
-		}
-		u.dec = dec
+		u.dec = newDecoder(merkle.MaxBlock, true)
 	}
 	if cap(u.buf) < size {
 		u.buf = make([]byte, size)
