@@ -64,7 +64,6 @@ func (b *Bundle) Blocks(i int) merkle.BlockList {
 	return merkle.BlockList{{Hash: b.disks[i].block, Size: uint32(b.Files[i].Size)}}
 }
 
-// record returns the ith file as a Record.
 func (b *Bundle) record(i int) *Record {
 	return &Record{Entry: new(b.Files[i].Entry()), Disk: b.Disk(i)}
 }
@@ -129,12 +128,3 @@ func (b *Bundle) check() error {
 
 // size returns about how many bytes the encoded bundle has.
 func (b *Bundle) size() int { return 128 + len(b.Files)*(bundledDiskSize+64) }
-
-// decodeBundle reads a bundle. It keeps no reference to message.
-func decodeBundle(message []byte) (*Bundle, error) {
-	b := new(Bundle)
-	if err := strict.Decode(message, b.fields); err != nil {
-		return nil, err
-	}
-	return b, b.check()
-}

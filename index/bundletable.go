@@ -2,6 +2,7 @@ package index
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -42,8 +43,8 @@ func (t *table) storedBundle(dir uint64) (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, err := decodeBundle(message)
-	if err != nil {
+	b := new(Bundle)
+	if err := cmp.Or(strict.Decode(message, b.fields), b.check()); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	return b, nil

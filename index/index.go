@@ -141,12 +141,10 @@ func (x *Index) open() error {
 
 // openError maps an error of bbolt.Open to the errors of this package.
 func openError(err error) error {
-	var errno syscall.Errno
-	var pathErr *fs.PathError
 	switch {
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return ErrInUse
-	case errors.As(err, &errno), errors.As(err, &pathErr):
+	case errors.As(err, new(syscall.Errno)), errors.As(err, new(*fs.PathError)):
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
@@ -186,10 +184,7 @@ func (x *Index) create() error {
 		}
 		t := attach(tx)
 		t.counters = counters{last: rootID}
-		if err := t.writeMeta(&x.meta); err != nil {
-			return err
-		}
-		return t.writeCounters()
+		return errors.Join(t.writeMeta(&x.meta), t.writeCounters())
 	})
 	if err != nil {
 		return err
@@ -255,3 +250,10 @@ func (x *Index) guard(f func() error) (err error) {
 
 // A callbackPanic wraps a panic in the caller's callback, which does not indicate damage.
 type callbackPanic struct{ value any }
+
+// markCallbackPanic must be deferred around a call of the caller's callback.
+func markCallbackPanic() {
+	if p := recover(); p != nil {
+		panic(callbackPanic{p})
+	}
+}

@@ -26,17 +26,16 @@ type Intents struct {
 	mu         sync.Mutex
 	file       *os.File
 	generation uint64
-	kept       *keptFile // the newest of the earlier generations whose intents are still to be synced
-	size       int64     // of file, bytes
-	dirSynced  bool      // the directory entry of file is on stable storage
-	torn       error     // set if file ends in a torn record that could not be truncated
+	kept       []keptFile // the earlier generations whose intents are still to be synced, oldest first
+	size       int64      // of file, bytes
+	dirSynced  bool       // the directory entry of file is on stable storage
+	torn       error      // set if file ends in a torn record that could not be truncated
 }
 
-// A keptFile is an open generation of the log, in a list from the newest to the oldest.
+// A keptFile is an open generation of the log.
 type keptFile struct {
 	*os.File
 	generation uint64
-	older      *keptFile
 }
 
 // intentsName is the file name prefix of a generation.
@@ -46,24 +45,12 @@ const intentsName = "intents."
 // runs, in order. It omits, without error, a tail torn by a crash, and any damaged record with what follows it. The old
 // generations stay on disk until the first Rotate is done.
 func OpenIntents(dir string) (*Intents, []Intent, error) {
-	generations, err := listGenerations(dir)
-	if err != nil {
-		return nil, nil, fmt.Errorf("open intents: %w", err)
-	}
 	l := &Intents{dir: dir}
-	var left []Intent
-	for _, g := range generations {
-		found, empty, err := readGeneration(l.name(g))
-		if err == nil && empty {
-			err = os.Remove(l.name(g))
-		}
-		if err != nil {
-			return nil, nil, fmt.Errorf("open intents: %w", err)
-		}
-		left = append(left, found...)
-		l.generation = g
+	left, err := l.readEarlier(os.Remove)
+	if err == nil {
+		err = l.begin()
 	}
-	if err := l.begin(); err != nil {
+	if err != nil {
 		return nil, nil, fmt.Errorf("open intents: %w", err)
 	}
 	return l, left, nil
@@ -72,20 +59,27 @@ func OpenIntents(dir string) (*Intents, []Intent, error) {
 // ReadIntents returns the intents of earlier runs in dir, as OpenIntents does, without modifying the log. A missing log
 // has no intents.
 func ReadIntents(dir string) ([]Intent, error) {
-	l := &Intents{dir: dir}
-	generations, err := listGenerations(dir)
+	left, err := (&Intents{dir: dir}).readEarlier(func(string) error { return nil })
 	if err != nil {
 		return nil, fmt.Errorf("read intents: %w", err)
 	}
-	var left []Intent
-	for _, g := range generations {
-		found, _, err := readGeneration(l.name(g))
-		if err != nil {
-			return nil, fmt.Errorf("read intents: %w", err)
-		}
-		left = append(left, found...)
-	}
 	return left, nil
+}
+
+// readEarlier reads all generations on disk, and sets l.generation to the last. It passes the empty files to drop.
+func (l *Intents) readEarlier(drop func(name string) error) (left []Intent, _ error) {
+	generations, err := listGenerations(l.dir)
+	for _, g := range generations {
+		found, empty, err := readGeneration(l.name(g))
+		if err == nil && empty {
+			err = drop(l.name(g))
+		}
+		if err != nil {
+			return nil, err
+		}
+		left, l.generation = append(left, found...), g
+	}
+	return left, err
 }
 
 // listGenerations returns the generation numbers in dir, in ascending order. It ignores other files.
@@ -176,11 +170,11 @@ func (l *Intents) Rotate() (done func() error, err error) { return l.RotateKeepi
 func (l *Intents) RotateKeeping(oldest uint64) (done func() error, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	old := &keptFile{l.file, l.generation, l.kept}
+	old := keptFile{l.file, l.generation}
 	if err := l.begin(); err != nil {
 		return nil, fmt.Errorf("rotate intents: %w", err)
 	}
-	l.kept = old
+	l.kept = append(l.kept, old)
 	oldest = min(oldest, l.generation)
 	if err := l.closeBefore(oldest); err != nil {
 		return nil, fmt.Errorf("rotate intents: %w", err)
@@ -202,12 +196,8 @@ func (l *Intents) Generation() uint64 {
 
 // closeBefore closes the kept generations before oldest. The caller holds the mutex.
 func (l *Intents) closeBefore(oldest uint64) (err error) {
-	link := &l.kept
-	for *link != nil && (*link).generation >= oldest {
-		link = &(*link).older
-	}
-	for ; *link != nil; *link = (*link).older {
-		err = errors.Join(err, (*link).Close())
+	for ; len(l.kept) > 0 && l.kept[0].generation < oldest; l.kept = l.kept[1:] {
+		err = errors.Join(err, l.kept[0].Close())
 	}
 	return err
 }
@@ -232,11 +222,7 @@ func (l *Intents) removeBefore(current uint64) error {
 // Sync puts what was appended to the current and the kept generations on stable storage. It does not block Append.
 func (l *Intents) Sync() error {
 	l.mu.Lock()
-	var files []keptFile
-	for f := (&keptFile{l.file, l.generation, l.kept}); f != nil; f = f.older {
-		files = append(files, *f)
-	}
-	slices.Reverse(files)
+	files := append(slices.Clone(l.kept), keptFile{l.file, l.generation})
 	l.mu.Unlock()
 	for _, f := range files {
 		// A generation that was closed meanwhile has no intent that is still needed.

@@ -13,18 +13,11 @@ import (
 // snapshot: concurrent commits are not visible, and may be blocked. So each must not call Commit or Close. The record's
 // entry is overwritten after each returns; copy it to keep it.
 func (x *Index) Load(each func(path string, r Record) error) error {
-	calling := func(path string, r Record) error {
-		defer func() {
-			if p := recover(); p != nil {
-				panic(callbackPanic{p})
-			}
-		}()
-		return each(path, r)
-	}
 	var failed error // from each; returned unwrapped
 	err := x.view(func(t *table) error {
 		return t.load(func(path string, r Record) error {
-			failed = calling(path, r)
+			defer markCallbackPanic()
+			failed = each(path, r)
 			return failed
 		})
 	})
@@ -138,31 +131,8 @@ func (l *listing) join(dir string, name []byte) string {
 }
 
 // Read returns the record of path, or nil, and its block list.
-func (x *Index) Read(path string) (r *Record, list merkle.BlockList, err error) {
-	err = x.view(func(t *table) error {
-		key, err := t.find(path)
-		if key == nil || err != nil {
-			return err
-		}
-		message, p, err := t.get(key)
-		if message == nil && err == nil {
-			b, i, err := x.bundled(t, key)
-			if b != nil {
-				r, list = b.record(i), b.Blocks(i)
-			}
-			return err
-		}
-		if err != nil || !p.record {
-			return err
-		}
-		found, err := decodeRecord(message)
-		if err != nil {
-			return fmt.Errorf("%w: record: %w", ErrDamaged, err)
-		}
-		r = &found
-		list, err = t.listOf(key, p)
-		return err
-	})
+func (x *Index) Read(path string) (*Record, merkle.BlockList, error) {
+	r, list, err := x.lookUp(path, true)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read %q from index %s: %w", path, x.path, err)
 	}
@@ -171,34 +141,45 @@ func (x *Index) Read(path string) (r *Record, list merkle.BlockList, err error) 
 
 // Blocks returns the block list that is kept for path, nil if there is none (an empty file has none).
 func (x *Index) Blocks(path string) (merkle.BlockList, error) {
-	var list merkle.BlockList
-	err := x.view(func(t *table) (err error) {
-		list, err = x.readBlocks(t, path)
-		return err
-	})
+	_, list, err := x.lookUp(path, false)
 	if err != nil {
 		return nil, fmt.Errorf("read blocks of %q from index %s: %w", path, x.path, err)
 	}
 	return list, nil
 }
 
-func (x *Index) readBlocks(t *table, path string) (merkle.BlockList, error) {
-	key, err := t.find(path)
-	if key == nil || err != nil {
-		return nil, err
-	}
-	message, p, err := t.get(key)
-	if err != nil {
-		return nil, err
-	}
-	if message != nil {
-		return t.listOf(key, p)
-	}
-	b, i, err := x.bundled(t, key)
-	if b == nil {
-		return nil, err
-	}
-	return b.Blocks(i), nil
+// lookUp returns the block list of path. It decodes the record only if withRecord is set.
+func (x *Index) lookUp(path string, withRecord bool) (r *Record, list merkle.BlockList, err error) {
+	err = x.view(func(t *table) error {
+		key, err := t.find(path)
+		if key == nil || err != nil {
+			return err
+		}
+		message, p, err := t.get(key)
+		if message == nil && err == nil {
+			b, i, err := x.bundled(t, key)
+			if b == nil {
+				return err
+			}
+			if list = b.Blocks(i); withRecord {
+				r = b.record(i)
+			}
+			return nil
+		}
+		if err != nil || withRecord && !p.record {
+			return err
+		}
+		if withRecord {
+			found, err := decodeRecord(message)
+			if err != nil {
+				return fmt.Errorf("%w: record: %w", ErrDamaged, err)
+			}
+			r = &found
+		}
+		list, err = t.listOf(key, p)
+		return err
+	})
+	return r, list, err
 }
 
 // listOf returns the block list of the record under key, which holds p.

@@ -45,7 +45,6 @@ type Record struct {
 	Unwanted merkle.Hash
 }
 
-// zero reports whether r is the zero Record.
 func (r *Record) zero() bool {
 	return r.Entry == nil && r.Disk == (Disk{}) && r.Hint == 0 && !r.Suspect && !r.Ignored && !r.Behind && !r.Held &&
 		len(r.Before) == 0

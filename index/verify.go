@@ -1,6 +1,7 @@
 package index
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -22,14 +23,10 @@ type Flaw struct {
 // call the index, or wait for a goroutine that does.
 func (x *Index) Verify(each func(path string, r Record, list merkle.BlockList) error) ([]Flaw, error) {
 	v := verification{each: func(path string, r Record, list merkle.BlockList) error {
-		defer func() {
-			if p := recover(); p != nil {
-				panic(callbackPanic{p})
-			}
-		}()
+		defer markCallbackPanic()
 		return each(path, r, list)
 	}}
-	if err := x.view(func(t *table) error { return v.all(t) }); err != nil {
+	if err := x.view(v.all); err != nil {
 		return nil, fmt.Errorf("verify index %s: %w", x.path, err)
 	}
 	return v.flaws, nil
@@ -75,7 +72,6 @@ type verification struct {
 
 	todo    []directory
 	ids     map[uint64]bool // directory IDs seen
-	reached uint64          // records reachable by a path, including flawed ones
 	total   uint64          // records
 	highest uint64          // directory ID
 	bad     [][]byte        // keys of records to be dropped
@@ -103,7 +99,6 @@ func (v *verification) all(t *table) error {
 		v.todo = v.todo[:last]
 		prefix := makeKey(dir.id, "")
 		for key, value := c.Seek(prefix); len(key) >= 8 && string(key[:8]) == string(prefix); key, value = c.Next() {
-			v.reached++
 			if err := v.record(merkle.Join(dir.path, string(key[8:])), key, value); err != nil {
 				return err
 			}
@@ -140,7 +135,7 @@ func (v *verification) record(path string, key, value []byte) error {
 	}
 	if err != nil {
 		v.flaw(path, "record: %w", err)
-		v.bad = append(v.bad, key)
+		v.bad = append(v.bad, bytes.Clone(key))
 		return nil
 	}
 	if p.dir != 0 {
@@ -151,7 +146,7 @@ func (v *verification) record(path string, key, value []byte) error {
 	list, err := v.listOf(key, p)
 	if err != nil {
 		v.flaw(path, "%w", err)
-		v.lists = append(v.lists, key)
+		v.lists = append(v.lists, bytes.Clone(key))
 		list = nil
 	}
 	if !p.record {
@@ -186,7 +181,7 @@ func (v *verification) unreachedBundles() {
 		for key, _ := c.First(); key != nil; key, _ = c.Next() {
 			if len(key) != 8 || !v.ids[binary.BigEndian.Uint64(key)] {
 				v.flaw("", "bundle of records: no directory has its ID")
-				v.badBundles = append(v.badBundles, key)
+				v.badBundles = append(v.badBundles, bytes.Clone(key))
 			}
 		}
 	}
@@ -202,7 +197,7 @@ func (v *verification) unreached() {
 		v.total++
 		if len(key) <= 8 || !v.ids[binary.BigEndian.Uint64(key)] {
 			v.flaw("", "record of a name %q: no directory has its ID", key[min(len(key), 8):])
-			v.bad = append(v.bad, key)
+			v.bad = append(v.bad, bytes.Clone(key))
 		}
 	}
 }
@@ -213,40 +208,38 @@ func (v *verification) strayLists() {
 	for key, _ := c.First(); key != nil; key, _ = c.Next() {
 		if stored, p, err := v.get(key); err == nil && (stored == nil || p.separateBlocks == 0) {
 			v.flaw("", "block list of a name %q without a record", key[min(len(key), 8):])
-			v.strays = append(v.strays, key)
+			v.strays = append(v.strays, bytes.Clone(key))
 		}
 	}
 }
 
-// drop removes what was found to be flawed. Keys are copied first: they point into pages that change.
+// drop removes what was found to be flawed. Its keys are copies, because the pages change.
 func (v *verification) drop() error {
-	bad, lists, strays, bundles := copies(v.bad), copies(v.lists), copies(v.strays), copies(v.badBundles)
-	for _, key := range strays {
+	for _, key := range v.strays {
 		if err := v.blocks.Delete(key); err != nil {
 			return err
 		}
 	}
-	for _, key := range lists {
+	for _, key := range v.lists {
 		if err := v.dropList(key); err != nil {
 			return err
 		}
 	}
-	for _, key := range bad {
+	for _, key := range v.bad {
 		if err := errors.Join(v.records.Delete(key), v.blocks.Delete(key)); err != nil {
 			return err
 		}
 	}
-	for _, key := range bundles {
+	for _, key := range v.badBundles {
 		if err := v.bundles.Delete(key); err != nil {
 			return err
 		}
 	}
-	v.count, v.bundleCount = v.total-uint64(len(bad)), v.validBundles
+	v.count, v.bundleCount = v.total-uint64(len(v.bad)), v.validBundles
 	v.last = max(v.last, v.highest)
 	return v.writeCounters()
 }
 
-// dropList removes the block list from a record.
 func (v *verification) dropList(key []byte) error {
 	message, p, err := v.get(key)
 	if err != nil {
@@ -258,12 +251,4 @@ func (v *verification) dropList(key []byte) error {
 	}
 	p.block, p.separateBlocks = nil, 0
 	return errors.Join(v.records.Put(key, seal(key, appendRecord(unsealed(256), r, p))), v.blocks.Delete(key))
-}
-
-func copies(keys [][]byte) [][]byte {
-	out := make([][]byte, len(keys))
-	for i, k := range keys {
-		out[i] = append([]byte(nil), k...)
-	}
-	return out
 }
