@@ -25,7 +25,6 @@ type chain struct {
 	name string   // its name
 }
 
-// A blockLocation is the location of a block.
 type blockLocation struct {
 	file string
 	at   int64

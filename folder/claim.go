@@ -1,7 +1,6 @@
 package folder
 
 import (
-	"bytes"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -9,51 +8,53 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"resonate/beneath"
 	"resonate/durable"
+	"resonate/ignore"
 	"resonate/merkle"
 	"resonate/syncproto/sshconn"
 )
 
 // Claim opens and locks the folder at o.Dir. It finds the folder's node, or makes a new one.
-func Claim(o Options) (_ *Folder, err error) {
-	fo, err := open(o)
+func Claim(o Options) (*Folder, error) { return open(o, (*Folder).claim) }
+
+func (fo *Folder) claim(dir string) error {
+	known, err := fo.admit(dir, !fo.o.Witness)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	dir := fo.Root.Name()
-	defer func() {
-		if err != nil {
-			fo.Close()
-		}
-	}()
-	known, err := fo.readMarker()
-	if err == nil && !known && !o.Fresh {
-		err = missingMarker(o, dir)
+	if err := fo.prepare(); err != nil {
+		return fmt.Errorf("folder %s cannot be written: %w; make it writable for this user", dir, err)
 	}
-	if err == nil && !known && !o.Witness {
-		err = errors.Join(refuseOurs(o, dir), refuseNested(o, dir))
+	if err := fo.lockFolder(dir); err != nil {
+		return err
 	}
-	if err != nil {
-		return nil, err
-	}
-	if err := fo.prepare(dir); err != nil {
-		return nil, err
-	}
-	if err := fo.loadIdentity(o, known); err != nil {
-		return nil, err
+	if err := fo.loadIdentity(known); err != nil {
+		return err
 	}
 	if err := fo.recordPlace(); err != nil {
-		return nil, err
+		return err
 	}
 	if err := fo.recoverPatches(); err != nil {
-		return nil, err
+		return err
 	}
 	fo.notifyOuter()
-	fo.Rules, err = newRules(fo.Root, fo.State, o)
-	return fo, err
+	return nil
+}
+
+// admit reads the marker, and reports whether there is one. If not, it fails unless dir may become a new folder.
+func (fo *Folder) admit(dir string, userFiles bool) (known bool, err error) {
+	known, err = fo.readMarker()
+	if err == nil && !known && !fo.o.Fresh {
+		err = missingMarker(fo.o, dir)
+	}
+	if err == nil && !known && userFiles {
+		err = errors.Join(refuseOurs(fo.o, dir), refuseNested(fo.o, dir))
+	}
+	return known, err
 }
 
 // enclosing returns the nearest synced folder at or above dir, "" if there is none.
@@ -112,32 +113,28 @@ func (fo *Folder) recordPlace() error {
 // recordedPlace returns the folder path stored in a state directory. The path identifies a folder better than the
 // device number, which may change at each boot.
 func recordedPlace(state string) string {
-	text, err := os.ReadFile(filepath.Join(state, placeFile))
-	if err != nil {
-		return ""
-	}
+	text, _ := os.ReadFile(filepath.Join(state, placeFile)) // an unreadable one records nothing
 	return strings.TrimSuffix(string(text), "\n")
 }
 
-// prepare creates resonate's own directories and files in the folder, and locks it.
-func (fo *Folder) prepare(dir string) error {
+// prepare creates resonate's own directories and files in the folder.
+func (fo *Folder) prepare() error {
 	for _, d := range []string{TmpDir, HistoryDir, WatchDir} {
 		if err := fo.Root.MkdirAll("place.mkdir", d, 0o700); err != nil {
-			return fmt.Errorf("folder %s cannot be written: %w; make it writable for this user", dir, err)
+			return err
 		}
 	}
 	if err := fo.hideFromGit(); err != nil {
-		return fmt.Errorf("folder %s cannot be written: %w; make it writable for this user", dir, err)
+		return err
 	}
 	if f, err := fo.Root.Create("place.lock", lockPath, 0o600); err == nil {
 		f.Close()
 	} else if !errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("folder %s cannot be written: %w; make it writable for this user", dir, err)
+		return err
 	}
-	return fo.lockFolder(dir)
+	return nil
 }
 
-// lockFolder takes the lock on the folder.
 func (fo *Folder) lockFolder(dir string) (err error) {
 	fo.lock, err = fo.Root.Lock("place.flock", lockPath)
 	if errors.Is(err, beneath.ErrLocked) {
@@ -163,15 +160,15 @@ func (fo *Folder) hideFromGit() error {
 }
 
 // loadIdentity finds this node's key and state. A folder that was copied, or whose state is gone, becomes a new node.
-func (fo *Folder) loadIdentity(o Options, known bool) error {
+func (fo *Folder) loadIdentity(known bool) error {
 	info, err := fo.Root.Info()
 	if err != nil {
 		return err
 	}
 	birth := beneath.Birth(fo.Root.Name())
-	home := filepath.Join(o.StateHome, programDir)
+	home := filepath.Join(fo.o.StateHome, programDir)
 	state := filepath.Join(home, fo.Marker.Node.String())
-	if known && !o.Fresh && fo.belongsTo(state, info, birth) {
+	if known && !fo.o.Fresh && fo.belongsTo(state, info, birth) {
 		if _, err := os.Stat(filepath.Join(state, "key")); err == nil {
 			fo.State = state
 			fo.Identity, err = sshconn.LoadOrCreateIdentity(filepath.Join(state, "key"))
@@ -186,8 +183,8 @@ func (fo *Folder) loadIdentity(o Options, known bool) error {
 			return fo.WriteMarker()
 		}
 	}
-	if known && !o.Fresh {
-		o.Log.Warn("this folder was copied, moved to another disk, or lost its state: it becomes a new node; nothing is deleted", "dir", o.Dir)
+	if known && !fo.o.Fresh {
+		fo.o.Log.Warn("this folder was copied, moved to another disk, or lost its state: it becomes a new node; nothing is deleted", "dir", fo.o.Dir)
 	}
 	if !known {
 		rand.Read(fo.Marker.Folder.ID[:])
@@ -208,8 +205,7 @@ func (fo *Folder) belongsTo(state string, info beneath.Info, birth int64) bool {
 	if before == resolved(fo.Root.Name()) {
 		return true
 	}
-	there, err := os.Stat(before)
-	if text, readErr := os.ReadFile(filepath.Join(before, MarkerPath)); err == nil && readErr == nil && isMarkerOf(string(text), fo.Marker.Node.String()) {
+	if there, err := os.Stat(before); err == nil && hasMarkerOf(before, fo.Marker.Node.String()) {
 		here, err := os.Stat(fo.Root.Name())
 		return err == nil && os.SameFile(here, there) // the same directory under another name
 	}
@@ -242,7 +238,7 @@ func (fo *Folder) replaceSmall(path, text string) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(f, bytes.NewReader([]byte(text)))
+	_, err = f.WriteString(text)
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
 		err = fo.Root.Move("place.move", tmp, path)
 	}
@@ -269,36 +265,52 @@ func (fo *Folder) Close() {
 func nodeID(id sshconn.NodeID) merkle.NodeID { return merkle.NodeID(id[:merkle.NodeIDSize]) }
 
 // Visit opens and locks a folder that belongs to a node already. It changes nothing.
-func Visit(o Options) (_ *Folder, err error) {
-	fo, err := open(o)
-	if err != nil {
-		return nil, err
-	}
-	dir := fo.Root.Name()
-	defer func() {
-		if err != nil {
-			fo.Close()
-		}
-	}()
+func Visit(o Options) (*Folder, error) { return open(o, (*Folder).visit) }
+
+func (fo *Folder) visit(dir string) error {
 	known, err := fo.readMarker()
-	if err != nil {
-		return nil, err
+	if err == nil {
+		known, err = fo.findState(known)
 	}
-	info, err := fo.Root.Info()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	fo.State = filepath.Join(o.StateHome, programDir, fo.Marker.Node.String())
-	if !known || !fo.belongsTo(fo.State, info, beneath.Birth(fo.Root.Name())) {
-		return nil, fmt.Errorf("folder %s was never synced here, so it has no index to check; start the daemon on it first", dir)
+	if !known {
+		return fmt.Errorf("folder %s was never synced here, so it has no index to check; start the daemon on it first", dir)
 	}
 	fo.lock, err = fo.Root.Lock("place.flock", lockPath)
 	if errors.Is(err, beneath.ErrLocked) {
-		return nil, fmt.Errorf("folder %s is in use by another resonate, which does not respond: stop that one first, or try again", dir)
+		return fmt.Errorf("folder %s is in use by another resonate, which does not respond: stop that one first, or try again", dir)
 	}
-	if err = cannotLock(dir, err); err != nil {
-		return nil, err
+	return cannotLock(dir, err)
+}
+
+// findState sets State to that of the marker's node. It reports whether the folder is known, and belongs to that node.
+func (fo *Folder) findState(known bool) (bool, error) {
+	info, err := fo.Root.Info()
+	fo.State = filepath.Join(fo.o.StateHome, programDir, fo.Marker.Node.String())
+	return err == nil && known && fo.belongsTo(fo.State, info, beneath.Birth(fo.Root.Name())), err
+}
+
+// Peek opens a folder for reading, without locking or changing it. It refuses the folders that Claim refuses. NewNode
+// is set if Claim would make a new node; State then names no directory. Identity is always nil. The rules have the
+// patterns in exclude after the machine's own.
+func Peek(o Options, exclude []string) (*Folder, error) {
+	fo, err := open(o, (*Folder).peek)
+	if err == nil && len(exclude) > 0 {
+		own, _ := ignore.Read(fo.Rules.path, []byte(strings.Join(slices.Concat(fo.Rules.own, exclude), "\n")))
+		fo.Rules.matcher.SetOwn(own)
 	}
-	fo.Rules, err = newRules(fo.Root, fo.State, o)
 	return fo, err
+}
+
+func (fo *Folder) peek(dir string) error {
+	known, err := fo.admit(dir, true)
+	if err == nil {
+		known, err = fo.findState(known && !fo.o.Fresh)
+	}
+	if fo.NewNode = !known; fo.NewNode {
+		fo.State = filepath.Join(fo.o.StateHome, programDir, "none")
+	}
+	return err
 }

@@ -92,16 +92,18 @@ func readDifference(f io.ReaderAt, length int64) (blockIndex, error) {
 }
 
 // missingBlocks returns which blocks of list a difference must contain if the next newer version has the blocks newer,
-// and their total size.
-func missingBlocks(list, newer merkle.BlockList) (held []bool, bytes int64) {
+// and their total size. If stays is not nil, they include all blocks that it does not mark.
+func missingBlocks(list, newer merkle.BlockList, stays []bool) (held []bool, bytes int64) {
 	there := make(map[merkle.Hash]bool, len(newer))
 	for _, b := range newer {
 		there[b.Hash] = true
 	}
+	holds := make(map[merkle.Hash]bool)
 	held = make([]bool, len(list))
 	for i, b := range list {
-		if held[i] = !there[b.Hash] && !IsHole(b); held[i] {
-			there[b.Hash] = true
+		lost := !there[b.Hash] || stays != nil && !stays[i]
+		if held[i] = lost && !holds[b.Hash] && !IsHole(b); held[i] {
+			holds[b.Hash] = true
 			bytes += int64(b.Size)
 		}
 	}

@@ -14,33 +14,25 @@ const controlSocket = "control.sock"
 // ControlSocket returns where the daemon of the folder dir listens for commands, whether it still runs or not.
 func ControlSocket(dir string) (string, error) {
 	text, err := os.ReadFile(filepath.Join(dir, controlPath))
-	if err != nil {
-		return "", err
-	}
-	return strings.TrimSuffix(string(text), "\n"), nil
+	return strings.TrimSuffix(string(text), "\n"), err
 }
 
 // ControlSockets returns the command sockets of all of a user's daemons, whether these still run or not. runtimeDir may
 // be "".
 func ControlSockets(stateHome, runtimeDir string) []string {
-	patterns := []string{filepath.Join(stateHome, programDir, "*", controlSocket)}
+	all, _ := filepath.Glob(filepath.Join(stateHome, programDir, "*", controlSocket)) // fails only for a bad pattern
 	if runtimeDir != "" {
-		patterns = append(patterns, filepath.Join(runtimeDir, programDir, "*.sock"))
-	}
-	var all []string
-	for _, p := range patterns {
-		found, _ := filepath.Glob(p) // fails only for a bad pattern
-		all = append(all, found...)
+		more, _ := filepath.Glob(filepath.Join(runtimeDir, programDir, "*.sock"))
+		all = append(all, more...)
 	}
 	return all
 }
 
 // Folders returns the folder paths of the user's nodes, whether these still exist or not.
 func Folders(stateHome string) []string {
-	states, _ := filepath.Glob(filepath.Join(stateHome, programDir, "*", placeFile)) // fails only for a bad pattern
 	var all []string
-	for _, path := range states {
-		if folder := recordedPlace(filepath.Dir(path)); folder != "" {
+	for _, state := range statesIn(filepath.Join(stateHome, programDir)) {
+		if folder := recordedPlace(state); folder != "" {
 			all = append(all, folder)
 		}
 	}

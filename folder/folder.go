@@ -72,8 +72,8 @@ type Folder struct {
 	splitting sync.Mutex      // held while a large file is hashed on all CPUs
 }
 
-// open opens the directory of a folder, which is not claimed yet.
-func open(o Options) (*Folder, error) {
+// open opens the directory of a folder, and calls enter, which finds its State. It then reads the rules.
+func open(o Options, enter func(fo *Folder, dir string) error) (*Folder, error) {
 	dir, err := filepath.Abs(o.Dir)
 	if err != nil {
 		return nil, err
@@ -86,5 +86,12 @@ func open(o Options) (*Folder, error) {
 	fo.Root.SetFault(o.Fault)
 	fo.Root.Capabilities = o.KeepOwner // like setuid bits
 	fo.Root.Seen = fo.Shown.Of
+	if err = enter(fo, dir); err == nil {
+		fo.Rules, err = newRules(fo.Root, fo.State, o)
+	}
+	if err != nil {
+		fo.Close()
+		return nil, err
+	}
 	return fo, nil
 }

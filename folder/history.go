@@ -95,7 +95,6 @@ func (fo *Folder) KeepMode(p string, mode uint32) error {
 	return fo.Root.Mkdir("history.mode", kept, mode&0o1777|0o500) // the history must stay readable
 }
 
-// A keptWalk is a walk through the history.
 type keptWalk struct {
 	*Folder
 	each func(control.Kept) error
@@ -114,11 +113,8 @@ func (fo *Folder) KeptTree(p string, each func(control.Kept) error) error {
 
 // KeptIn yields the archived versions of names directly in dir.
 func (fo *Folder) KeptIn(dir string, each func(control.Kept) error) error {
-	entries, err := fo.Root.ReadDir(path.Join(HistoryDir, dir))
-	if err != nil {
-		return IgnoreMissing(err)
-	}
-	return keptWalk{fo, each, false}.keptAmong(dir, entries)
+	_, err := keptWalk{fo, each, false}.keptAmong(dir)
+	return err
 }
 
 // keptAt yields everything that was archived from p or below, by itself or as part of a parent directory.
@@ -203,32 +199,27 @@ func (fo *Folder) versionSize(difference string) int64 {
 	return size
 }
 
-// keptAmong yields the archived versions of names in dir. entries lists dir's directory in the history.
-func (w keptWalk) keptAmong(dir string, entries []beneath.Entry) error {
+// keptAmong yields the archived versions of names in dir. It returns the other names in dir's directory in the history.
+func (w keptWalk) keptAmong(dir string) (others []string, _ error) {
+	entries, err := w.Root.ReadDir(path.Join(HistoryDir, dir))
 	for _, e := range entries {
-		if base, at, ok := parseKept(e.Name); ok {
-			file := path.Join(HistoryDir, dir, e.Name)
-			if err := w.keptWhole(file, merkle.Join(dir, w.wholeName(file, base)), at); err != nil {
-				return err
-			}
+		base, at, ok := parseKept(e.Name)
+		if !ok {
+			others = append(others, e.Name)
+			continue
+		}
+		file := path.Join(HistoryDir, dir, e.Name)
+		if err := w.keptWhole(file, merkle.Join(dir, w.wholeName(file, base)), at); err != nil {
+			return nil, err
 		}
 	}
-	return nil
+	return others, IgnoreMissing(err)
 }
 
 func (w keptWalk) keptBelow(dir string) error {
-	entries, err := w.Root.ReadDir(path.Join(HistoryDir, dir))
-	if err != nil {
-		return IgnoreMissing(err)
-	}
-	if err := w.keptAmong(dir, entries); err != nil {
-		return err
-	}
-	for _, e := range entries {
-		sub := merkle.Join(dir, e.Name)
-		if _, _, whole := parseKept(e.Name); whole {
-			continue
-		}
+	others, err := w.keptAmong(dir)
+	for _, name := range others {
+		sub := merkle.Join(dir, name)
 		if info, err := w.Root.Lstat(path.Join(HistoryDir, sub)); err != nil || info.Kind != beneath.Dir {
 			continue
 		}
@@ -236,7 +227,7 @@ func (w keptWalk) keptBelow(dir string) error {
 			return err
 		}
 	}
-	return nil
+	return err
 }
 
 // KeptVersions returns up to most whole versions of path from the history, newest first.

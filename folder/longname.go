@@ -1,6 +1,7 @@
 package folder
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"path"
@@ -63,9 +64,7 @@ func (fo *Folder) notedName(kept, base string) string {
 // wholeName returns the name that a kept file had in the folder, or base if that is not known.
 func (fo *Folder) wholeName(kept, base string) string {
 	if shortened.MatchString(base) {
-		if name := fo.notedName(kept, base); name != "" {
-			return name
-		}
+		return cmp.Or(fo.notedName(kept, base), base)
 	}
 	return base
 }

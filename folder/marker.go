@@ -47,53 +47,44 @@ func (m Marker) madeFor(info beneath.Info, birth int64) bool {
 
 // ParseMarker parses the text of a marker file.
 func ParseMarker(text string) (m Marker, err error) {
-	bad := func(line string) error { return fmt.Errorf("invalid marker line %q", line) }
 	for line := range strings.Lines(text) {
 		f := strings.Fields(line)
-		if len(f) < 2 {
-			return m, bad(line)
+		if len(f) < 2 || !m.parseLine(f[0], f[1:]) {
+			return m, fmt.Errorf("invalid marker line %q", line)
 		}
-		switch f[0] {
-		case "resonate":
-			if f[1] != "1" {
-				return m, fmt.Errorf("marker of format %s: written by a newer resonate", f[1])
-			}
-		case "folder":
-			b, err := hex.DecodeString(f[1])
-			if err != nil || len(b) != len(m.Folder.ID) {
-				return m, bad(line)
-			}
-			m.Folder.ID = reconcile.FolderID(b)
-		case "shared":
-			since, err := strconv.ParseInt(f[1], 10, 64)
-			if err != nil {
-				return m, bad(line)
-			}
-			m.Folder.Shared, m.Folder.Since = since != 0, time.Unix(since, 0)
-		case "node":
-			if m.Node, err = merkle.ParseNodeID(f[1]); err != nil {
-				return m, bad(line)
-			}
-		case "root":
-			if len(f) != 3 {
-				return m, bad(line)
-			}
-			var err1, err2 error
-			m.Device, err1 = strconv.ParseUint(f[1], 10, 64)
-			m.Inode, err2 = strconv.ParseUint(f[2], 10, 64)
-			if err1 != nil || err2 != nil {
-				return m, bad(line)
-			}
-		case "born":
-			if m.Birth, err = strconv.ParseInt(f[1], 10, 64); err != nil {
-				return m, bad(line)
-			}
+		if f[0] == "resonate" && f[1] != "1" {
+			return m, fmt.Errorf("marker of format %s: written by a newer resonate", f[1])
 		}
 	}
 	if m.Node.IsZero() || m.Folder.ID == (reconcile.FolderID{}) {
 		return m, errors.New("marker without node or folder")
 	}
 	return m, nil
+}
+
+// parseLine sets the fields that a line names, and reports whether its values are valid.
+func (m *Marker) parseLine(key string, values []string) bool {
+	var err error
+	switch key {
+	case "folder":
+		id, err := hex.DecodeString(values[0])
+		copy(m.Folder.ID[:], id)
+		return err == nil && len(id) == len(m.Folder.ID)
+	case "shared":
+		since, err := strconv.ParseInt(values[0], 10, 64)
+		m.Folder.Shared, m.Folder.Since = since != 0, time.Unix(since, 0)
+		return err == nil
+	case "node":
+		m.Node, err = merkle.ParseNodeID(values[0])
+	case "root":
+		if m.Device, err = strconv.ParseUint(values[0], 10, 64); err != nil || len(values) != 2 {
+			return false
+		}
+		m.Inode, err = strconv.ParseUint(values[1], 10, 64)
+	case "born":
+		m.Birth, err = strconv.ParseInt(values[0], 10, 64)
+	}
+	return err == nil
 }
 
 func (fo *Folder) readMarker() (known bool, err error) {

@@ -26,7 +26,7 @@ func refuseNested(o Options, dir string) error {
 	for _, state := range statesIn(home) {
 		other := recordedPlace(state)
 		there := resolved(other)
-		if text, err := os.ReadFile(filepath.Join(there, MarkerPath)); err != nil || !isMarkerOf(string(text), filepath.Base(state)) {
+		if !hasMarkerOf(there, filepath.Base(state)) {
 			continue // that folder is no longer there
 		}
 		switch {
@@ -57,9 +57,10 @@ func statesIn(home string) []string {
 	return places
 }
 
-func isMarkerOf(text, node string) bool {
-	m, err := ParseMarker(text)
-	return err == nil && m.Node.String() == node
+func hasMarkerOf(dir, node string) bool {
+	text, readErr := os.ReadFile(filepath.Join(dir, MarkerPath))
+	m, err := ParseMarker(string(text))
+	return readErr == nil && err == nil && m.Node.String() == node
 }
 
 // ignoresInner reports whether the folder at outer ignores the directory inner. state is its node's state directory.

@@ -64,24 +64,10 @@ func (o *Owners) IDs(name string) (uid, gid uint32, err error) {
 	if !ok {
 		return 0, 0, fmt.Errorf("owner %q is not user:group", name)
 	}
-	uid, err = number(userName, func() (string, error) {
-		u, err := user.Lookup(userName)
-		if err != nil {
-			return "", err
-		}
-		return u.Uid, nil
-	})
-	if err != nil {
+	if uid, err = number(userName, user.Lookup, func(u *user.User) string { return u.Uid }); err != nil {
 		return 0, 0, err
 	}
-	gid, err = number(groupName, func() (string, error) {
-		g, err := user.LookupGroup(groupName)
-		if err != nil {
-			return "", err
-		}
-		return g.Gid, nil
-	})
-	if err != nil {
+	if gid, err = number(groupName, user.LookupGroup, func(g *user.Group) string { return g.Gid }); err != nil {
 		return 0, 0, err
 	}
 	if o.byName == nil {
@@ -93,11 +79,12 @@ func (o *Owners) IDs(name string) (uid, gid uint32, err error) {
 
 // number returns the ID for a name. It calls lookup unless the name is a number. It refuses the highest number, which
 // means "no change" to chown(2).
-func number(name string, lookup func() (string, error)) (uint32, error) {
+func number[T any](name string, lookup func(string) (T, error), id func(T) string) (uint32, error) {
 	n, err := strconv.ParseUint(name, 10, 32)
 	if err != nil {
-		if name, err = lookup(); err == nil {
-			n, err = strconv.ParseUint(name, 10, 32)
+		var found T
+		if found, err = lookup(name); err == nil {
+			n, err = strconv.ParseUint(id(found), 10, 32)
 		}
 	}
 	if err == nil && n == 1<<32-1 {
@@ -116,10 +103,7 @@ func (fo *Folder) OwnerName(info beneath.Info) string {
 
 // OwnOwner returns the owner of files that this process creates, for an entry, or "" if ownership is not synced.
 func (fo *Folder) OwnOwner() string {
-	if !fo.o.KeepOwner {
-		return ""
-	}
-	return fo.Owners.Name(uint32(os.Geteuid()), uint32(os.Getegid()))
+	return fo.OwnerName(beneath.Info{UID: uint32(os.Geteuid()), GID: uint32(os.Getegid())})
 }
 
 // OwnerOnDisk returns the owner for a record, or "" if ownership is not synced.

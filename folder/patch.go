@@ -57,7 +57,9 @@ func (fo *Folder) PlanPatch(ctx context.Context, p string, old index.Disk, base,
 		return nil
 	}
 	inSpare, written := inPlace(list, s.list)
-	held, replaced := displaced(s.list, base, list)
+	// The spare's difference also gets the blocks that the patch overwrites. So base or list can be its newer version.
+	stays, _ := inPlace(s.list, list)
+	held, replaced := missingBlocks(s.list, base, stays)
 	if max(written, replaced) > size/patchedPart {
 		return nil
 	}
@@ -87,25 +89,6 @@ func BlocksWithin(list merkle.BlockList, spans []merkle.Span) []bool {
 		at = end
 	}
 	return within
-}
-
-// displaced returns which blocks of a spare its difference must contain, and their total size: those that a patch to
-// next overwrites, and those that base lacks. So either of the two can act as the newer version.
-func displaced(spare, base, next merkle.BlockList) (held []bool, bytes int64) {
-	there := make(map[merkle.Hash]bool, len(base))
-	for _, b := range base {
-		there[b.Hash] = true
-	}
-	stays, _ := inPlace(spare, next)
-	holds := make(map[merkle.Hash]bool)
-	held = make([]bool, len(spare))
-	for i, b := range spare {
-		if held[i] = !(stays[i] && there[b.Hash]) && !holds[b.Hash] && !IsHole(b); held[i] {
-			holds[b.Hash] = true
-			bytes += int64(b.Size)
-		}
-	}
-	return held, bytes
 }
 
 // Follows reports whether info describes the file that the patch was planned for, unchanged and without hard links.

@@ -100,7 +100,6 @@ func (s *ownPaths) rule(path, name string) *ignore.Rule {
 	return &ignore.Rule{Source: oursSource, Pattern: "/" + path}
 }
 
-// endsWith reports whether a path ends with these names.
 func endsWith(path, names string) bool {
 	rest, is := strings.CutSuffix(path, names)
 	return is && (rest == "" || strings.HasSuffix(rest, "/"))
@@ -129,12 +128,9 @@ func (s *ownPaths) wholeDirRule(root *beneath.Root, dir string) *ignore.File {
 
 // synced reports whether the marker in a directory was made for it. A copy of a synced folder does not count.
 func (s *ownPaths) synced(root *beneath.Root, dir string) bool {
-	text, err := readSmall(root, dir+"/"+MarkerPath)
-	if err != nil {
-		return false
-	}
+	text, readErr := readSmall(root, dir+"/"+MarkerPath)
 	m, err := ParseMarker(text)
-	if err != nil {
+	if readErr != nil || err != nil {
 		return false
 	}
 	info, err := root.Lstat(dir)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"runtime"
 
 	"resonate/beneath"
@@ -96,3 +97,7 @@ func (c countingReader) ReadAt(p []byte, at int64) (int, error) {
 	n, err := c.Reader.ReadAt(p, at)
 	return n, cmp.Or(c.count(n), err)
 }
+
+// PastCache returns a reader of f that bypasses the page cache, on Linux. If the file system has no direct I/O,
+// PastCache drops the file's clean pages from the cache instead.
+func PastCache(f *os.File) io.Reader { return pastCache(f) }

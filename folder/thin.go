@@ -68,7 +68,7 @@ func (fo *Folder) thinPath(ctx context.Context, file string, now time.Time) erro
 			return err
 		}
 		newer = x.list
-		if _, bytes := missingBlocks(x.list, known); bytes > x.list.Size()/2 {
+		if _, bytes := missingBlocks(x.list, known, nil); bytes > x.list.Size()/2 {
 			fo.unlike[files[i]] = true
 			continue
 		}
@@ -99,7 +99,7 @@ func (fo *Folder) rebase(ctx context.Context, files []string, x blockIndex, newe
 	err := fo.lockHistory()
 	defer fo.thinning.Unlock()
 	if err == nil {
-		held, _ := missingBlocks(x.list, newer)
+		held, _ := missingBlocks(x.list, newer, nil)
 		err = fo.putDifference(ctx, "history.thin", files, x, held)
 	}
 	if err == nil {

@@ -45,14 +45,14 @@ func (fo *Folder) TrimHistory(ctx context.Context, now time.Time, maxAge time.Du
 		}
 	}
 	// The oldest go first: a difference that goes, too, need not be made independent of a newer version.
-	slices.SortStableFunc(old, func(a, b control.Kept) int { return a.Time.Compare(b.Time) })
+	slices.SortStableFunc(old, byTime)
 	for _, k := range old {
-		if err := fo.trim(ctx, k); err != nil && failed == nil {
-			failed = err
-		}
+		failed = cmp.Or(failed, fo.trim(ctx, k))
 	}
 	return failed
 }
+
+func byTime(a, b control.Kept) int { return a.Time.Compare(b.Time) }
 
 // JustKept is how long a version stays whatever the space: the step that has displaced it may still take it back.
 const JustKept = time.Second
@@ -69,7 +69,7 @@ func (fo *Folder) FreeHistory(ctx context.Context, now time.Time, bytes int64) (
 	}); err != nil {
 		return 0, err
 	}
-	slices.SortStableFunc(all, func(a, b control.Kept) int { return a.Time.Compare(b.Time) })
+	slices.SortStableFunc(all, byTime)
 	for _, k := range all {
 		if freed >= bytes || ctx.Err() != nil {
 			break
@@ -98,7 +98,7 @@ func (fo *Folder) LimitHistory(ctx context.Context, now time.Time, most int64, c
 		}
 		return nil
 	})
-	slices.SortStableFunc(all, func(a, b control.Kept) int { return a.Time.Compare(b.Time) })
+	slices.SortStableFunc(all, byTime)
 	for _, k := range all {
 		if bytes <= most || err != nil || now.Sub(k.Time).Abs() < JustKept {
 			break
@@ -153,7 +153,7 @@ func spared(all []control.Kept, now time.Time) []control.Kept {
 		}
 	}
 	slices.SortStableFunc(first, func(a, b brief) int { return cmp.Compare(a.stood, b.stood) })
-	slices.SortStableFunc(rest, func(a, b control.Kept) int { return a.Time.Compare(b.Time) })
+	slices.SortStableFunc(rest, byTime)
 	out := make([]control.Kept, 0, len(all))
 	for _, b := range first {
 		out = append(out, b.Kept)

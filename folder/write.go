@@ -21,10 +21,7 @@ func (fo *Folder) WriteWhole(temp string, e *merkle.Entry, data []byte) (disk in
 	if err != nil {
 		return disk, false, err
 	}
-	if len(data) > 0 {
-		err = WriteSparse(f, data, 0)
-	}
-	if err == nil {
+	if err = WriteSparse(f, data, 0); err == nil {
 		disk, err = fo.SetMetadata(f, e)
 	}
 	return disk, true, errors.Join(err, f.Close())

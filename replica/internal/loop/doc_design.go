@@ -11,7 +11,7 @@ package loop
 //     read the files that scans find, so that an edit does not wait behind a scan. One large file at a time is read on
 //     all processors (merkle.SplitAt).
 //   - One scan at a time (scan_walk.go). On Linux, scans and their hashers have the lowest I/O priority
-//     (folder/iopriority_linux.go).
+//     (folder/read_linux.go).
 //   - At most two flushes: one for small edits, and one for large or many files (package flush).
 //   - One commit at a time (package catalog), and one goroutine that thins and trims the history (package history).
 //   - For each peer (package session): a reader of messages, block servers, and a reader of the small files that are

@@ -2,6 +2,8 @@
 
 package folder
 
+import "os"
+
 // An IOPriority does nothing on this system: only Linux can set a thread's I/O priority.
 type IOPriority struct{}
 
@@ -10,3 +12,6 @@ func CurrentIOPriority() IOPriority { return IOPriority{} }
 
 // Last does nothing.
 func (IOPriority) Last() (end func()) { return func() {} }
+
+// pastCache returns f: this system cannot bypass the page cache.
+func pastCache(f *os.File) File { return f }
