@@ -66,10 +66,7 @@ func (r *Receiver) adoptPart(j *Job, p *Part, file *os.File, have []bool) bool {
 
 // checkInPlace marks the blocks of list that file has at the right offset.
 func (r *Receiver) checkInPlace(list merkle.BlockList, file *os.File, have []bool) {
-	offsets := make([]int64, len(list))
-	for i := range list[:max(len(list)-1, 0)] {
-		offsets[i+1] = offsets[i] + int64(list[i].Size)
-	}
+	offsets := offsetsOf(list)
 	copy(have, folder.HolesOf(file, list))
 	inParallel(len(list), func(buf []byte, i int) bool {
 		if have[i] {

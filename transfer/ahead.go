@@ -20,43 +20,6 @@ func (l *longFetch) enter() bool {
 	return true
 }
 
-// want claims the missing blocks in a range of bytes that no stream is fetching. The caller must call release for them.
-// lacks reports whether any block of the range is missing. If streams are fetching all the missing ones, came is closed
-// when a block arrives.
-func (l *longFetch) want(offset, size int64) (taken []int, lacks bool, came <-chan struct{}) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	first, _ := slices.BinarySearch(l.offsets, offset+1)
-	end, _ := slices.BinarySearch(l.offsets, offset+size)
-	wanted := func(i int) bool { return i >= first-1 && i < end && !l.have[i] }
-	for i := max(first-1, 0); i < end; i++ {
-		lacks = lacks || wanted(i)
-	}
-	if !lacks || l.ended {
-		return nil, lacks, nil
-	}
-	for _, i := range l.todo {
-		if wanted(i) {
-			taken = append(taken, i)
-		}
-	}
-	for _, c := range l.repeats { // these would be copied only at the end
-		if wanted(c.block) {
-			taken = append(taken, c.block)
-		}
-	}
-	if len(taken) > 0 {
-		l.todo = slices.DeleteFunc(slices.Clone(l.todo), wanted)
-		l.repeats = slices.DeleteFunc(slices.Clone(l.repeats), func(c blockCopy) bool { return wanted(c.block) })
-		l.active++
-		return taken, true, nil
-	}
-	if l.came == nil {
-		l.came = make(chan struct{})
-	}
-	return nil, true, l.came
-}
-
 // wake notifies waiting readers that blocks have arrived, or can be claimed. The caller holds the mutex.
 func (l *longFetch) wake() {
 	if l.came != nil {
@@ -96,7 +59,38 @@ func (r *Receiver) ReadAhead(j *Job) *Ahead {
 // lacks reports whether any block of the range is missing. If streams are fetching all the missing ones, came is closed
 // when a block arrives.
 func (a *Ahead) Want(offset, size int64) (taken []int, lacks bool, came <-chan struct{}) {
-	return a.job.long.want(offset, size)
+	l := a.job.long
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	first, _ := slices.BinarySearch(l.offsets, offset+1)
+	end, _ := slices.BinarySearch(l.offsets, offset+size)
+	wanted := func(i int) bool { return i >= first-1 && i < end && !l.have[i] }
+	for i := max(first-1, 0); i < end; i++ {
+		lacks = lacks || wanted(i)
+	}
+	if !lacks || l.ended {
+		return nil, lacks, nil
+	}
+	for _, i := range l.todo {
+		if wanted(i) {
+			taken = append(taken, i)
+		}
+	}
+	for _, c := range l.repeats { // these would be copied only at the end
+		if wanted(c.block) {
+			taken = append(taken, c.block)
+		}
+	}
+	if len(taken) > 0 {
+		l.todo = slices.DeleteFunc(slices.Clone(l.todo), wanted)
+		l.repeats = slices.DeleteFunc(slices.Clone(l.repeats), func(c blockCopy) bool { return wanted(c.block) })
+		l.active++
+		return taken, true, nil
+	}
+	if l.came == nil {
+		l.came = make(chan struct{})
+	}
+	return nil, true, l.came
 }
 
 // Ask fetches blocks from a source. If p is nil, or after HangUp, it leaves the blocks to the other streams.

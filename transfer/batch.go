@@ -12,49 +12,48 @@ import (
 // fetchBatch fetches a batch, and posts the outcome of each job to the owner. It returns the stream's error.
 func (r *Receiver) fetchBatch(f *syncproto.Fetcher, batch []*Job) error {
 	var wants []syncproto.Want
-	var whose []*Job
-	failed := make(map[*Job]error)
-	for _, j := range batch {
-		if err := r.beginFile(j); err != nil {
-			failed[j] = err
+	var whose []int // for each want, the index of its job
+	failed := make([]error, len(batch))
+	for n, j := range batch {
+		if failed[n] = r.beginFile(j); failed[n] != nil {
 			continue
 		}
 		offset := int64(0)
 		for _, b := range j.Blocks {
 			if !folder.IsHole(b) {
 				wants = append(wants, syncproto.Want{Path: j.Named, Content: j.Entry.Content, Offset: offset, Block: b})
-				whose = append(whose, j)
+				whose = append(whose, n)
 			}
 			offset += int64(b.Size)
 		}
 	}
-	var err error
-	if len(wants) > 0 {
-		err = f.Blocks(wants, func(i int, data []byte, err error) error {
-			j := whose[i]
-			if err == nil && failed[j] == nil {
-				err = j.write(data, wants[i].Offset)
-				r.Received.Add(int64(len(data)))
-				if int64(len(data)) == j.Entry.Size && len(data) <= syncproto.MaxInline {
-					j.Data = bytes.Clone(data)
-				}
+	err := f.Blocks(wants, func(i int, data []byte, err error) error {
+		n, j := whose[i], batch[whose[i]]
+		if err == nil && failed[n] == nil {
+			err = j.write(data, wants[i].Offset)
+			r.Received.Add(int64(len(data)))
+			if int64(len(data)) == j.Entry.Size && len(data) <= syncproto.MaxInline {
+				j.Data = bytes.Clone(data)
 			}
-			if err != nil && failed[j] == nil {
-				failed[j] = err
-			}
-			return nil
-		})
-	}
-	disks := make([]index.Disk, len(batch))
-	for i, j := range batch {
-		disks[i], failed[j] = r.endFile(j, cmp.Or(failed[j], err))
+		}
+		failed[n] = cmp.Or(failed[n], err)
+		return nil
+	})
+	r.endBatch(batch, func(n int) (index.Disk, error) { return r.endFile(batch[n], cmp.Or(failed[n], err)) })
+	return err
+}
+
+// endBatch calls finish for each job of a batch, and then posts all outcomes to the owner.
+func (r *Receiver) endBatch(batch []*Job, finish func(n int) (index.Disk, error)) {
+	disks, errs := make([]index.Disk, len(batch)), make([]error, len(batch))
+	for n := range batch {
+		disks[n], errs[n] = finish(n)
 	}
 	r.o.Post(func() {
-		for i, j := range batch {
-			j.Ended(disks[i], failed[j])
+		for n, j := range batch {
+			j.Ended(disks[n], errs[n])
 		}
 	})
-	return err
 }
 
 // beginFile opens the temporary file of one job in a batch.

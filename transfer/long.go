@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"resonate/index"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -139,9 +140,7 @@ func (r *Receiver) release(q *jobQueue, j *Job, left []int, err error) {
 func (l *longFetch) drop(q *jobQueue, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.err == nil {
-		l.err = err
-	}
+	l.err = cmp.Or(l.err, err)
 	if q == nil {
 		l.ruined = true
 	}
@@ -170,23 +169,22 @@ func (r *Receiver) goOnLong(j *Job) {
 	if idle && whole && len(repeats) > 0 && !l.ruined {
 		l.repeats, l.active = nil, 1
 		l.mu.Unlock()
-		r.repeatBlocks(j, repeats)
+		r.copyAndRelease(j, repeats)
 		return
 	}
 	end := idle && (whole || len(l.sources) == 0)
 	if end {
 		l.ended = true
 	}
-	err := l.err
+	err := cmp.Or(l.err, ErrNoSource)
 	if whole && !l.ruined {
 		err = nil
-	} else if err == nil {
-		err = ErrNoSource
 	}
 	l.mu.Unlock()
 	switch {
-	case end && l.seen != nil:
-		r.closePrefetch(j, err)
+	case end && l.seen != nil: // a prefetch
+		err := errors.Join(err, j.file.Close())
+		r.o.Post(func() { j.Ended(index.Disk{}, err) })
 	case end:
 		disk, err := r.endFile(j, err)
 		l.own.close()
@@ -194,9 +192,9 @@ func (r *Receiver) goOnLong(j *Job) {
 	}
 }
 
-// repeatBlocks copies the blocks that occur more than once in a file, and continues the job.
-func (r *Receiver) repeatBlocks(j *Job, repeats []blockCopy) {
-	missed, err := r.copyOwn(j, repeats)
+// copyAndRelease copies blocks from the local disk, and continues the job, which fetches those that were missed.
+func (r *Receiver) copyAndRelease(j *Job, copies []blockCopy) {
+	missed, err := r.copyOwn(j, copies)
 	if err != nil {
 		j.long.drop(nil, err)
 	}
@@ -233,20 +231,14 @@ func (r *Receiver) prepareLong(q *jobQueue, f *syncproto.Fetcher, j *Job) error 
 	if len(copies) > 0 {
 		r.goOnLong(j)
 	}
-	missed, err := r.copyOwn(j, copies)
-	if err != nil {
-		l.drop(nil, err)
-	}
-	r.release(q, j, missed, nil)
+	r.copyAndRelease(j, copies)
 	return nil
 }
 
 // streamError returns err if the stream has failed, and nil if the peer has only refused one file.
 func streamError(err error) error {
-	for _, e := range []error{syncproto.ErrGone, syncproto.ErrFailed, syncproto.ErrWrongHash} {
-		if errors.Is(err, e) {
-			return nil
-		}
+	if errors.Is(err, syncproto.ErrGone) || errors.Is(err, syncproto.ErrFailed) || errors.Is(err, syncproto.ErrWrongHash) {
+		return nil
 	}
 	return err
 }
@@ -325,10 +317,7 @@ func (r *Receiver) fetchPart(q *jobQueue, f *syncproto.Fetcher, j *Job, blocks [
 	if own != nil {
 		l.drop(nil, own)
 	}
-	if refused == nil {
-		refused = err
-	}
-	r.release(q, j, left, refused)
+	r.release(q, j, left, cmp.Or(refused, err))
 	return err
 }
 
@@ -358,15 +347,11 @@ func (j *Job) There() (all, fetched int64) {
 // hasSome reports whether the temporary file has any block that is worth keeping.
 func (j *Job) hasSome() bool { return j.long != nil && slices.Contains(j.long.have, true) }
 
-// begin sets the offsets of the blocks and which of them are present, before any is fetched.
-func (j *Job) begin(have []bool) {
-	l := j.long
-	offset := int64(0)
-	for _, b := range j.Blocks {
-		l.offsets = append(l.offsets, offset)
-		offset += int64(b.Size)
+// offsetsOf returns where each block of list begins.
+func offsetsOf(list merkle.BlockList) []int64 {
+	offsets := make([]int64, len(list))
+	for i := 1; i < len(list); i++ {
+		offsets[i] = offsets[i-1] + int64(list[i-1].Size)
 	}
-	l.mu.Lock()
-	l.have = have
-	l.mu.Unlock()
+	return offsets
 }

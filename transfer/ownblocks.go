@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"os"
 	"runtime"
 	"sync"
@@ -46,7 +47,10 @@ func (r *Receiver) matchOwn(j *Job) (copies, repeats []blockCopy, todo []int, er
 	for i, b := range j.Blocks {
 		have[i] = have[i] || (!j.dense && folder.IsHole(b))
 	}
-	j.begin(have)
+	j.long.offsets = offsetsOf(j.Blocks)
+	j.long.mu.Lock()
+	j.long.have = have
+	j.long.mu.Unlock()
 	places := j.ownBlocks(r)
 	r.addKept(j, places, have)
 	for i, b := range j.Blocks {
@@ -94,37 +98,28 @@ func (j *Job) ownBlocks(r *Receiver) map[merkle.Hash]blockCopy {
 // add adds to places the blocks of f for which has is true. list holds all blocks of f. o.close closes f.
 func (o *ownPlaces) add(f *os.File, list merkle.BlockList, places map[merkle.Hash]blockCopy, has func(int) bool) {
 	o.files = append(o.files, f)
-	at := int64(0)
-	for i, b := range list {
-		if _, ok := places[b.Hash]; !ok && has(i) {
-			places[b.Hash] = blockCopy{from: f, at: at}
+	for i, at := range offsetsOf(list) {
+		if _, ok := places[list[i].Hash]; !ok && has(i) {
+			places[list[i].Hash] = blockCopy{from: f, at: at}
 		}
-		at += int64(b.Size)
 	}
 }
 
 // copyOwn copies blocks from the local disk. It returns those that are no longer there.
 func (r *Receiver) copyOwn(j *Job, copies []blockCopy) (missed []int, err error) {
-	var mu sync.Mutex
-	done := make([]bool, len(copies))
+	done, errs := make([]bool, len(copies)), make([]error, len(copies))
 	inParallel(len(copies), func(buf []byte, i int) bool {
-		failed := r.ctx.Err()
-		if failed == nil {
-			done[i], failed = j.copyBlock(copies[i], buf[:j.Blocks[copies[i].block].Size])
+		if errs[i] = r.ctx.Err(); errs[i] == nil {
+			done[i], errs[i] = j.copyBlock(copies[i], buf[:j.Blocks[copies[i].block].Size])
 		}
-		if failed != nil {
-			mu.Lock()
-			err = failed
-			mu.Unlock()
-		}
-		return failed == nil
+		return errs[i] == nil
 	})
 	for i, c := range copies {
 		if !done[i] {
 			missed = append(missed, c.block)
 		}
 	}
-	return missed, err
+	return missed, cmp.Or(errs...)
 }
 
 // copyBlock copies one block if its hash matches. It returns only write errors.
@@ -148,21 +143,18 @@ var blockBuffers = sync.Pool{New: func() any { return new([merkle.MaxBlock]byte)
 // inParallel calls do for each of n blocks, on all processors, until do returns false. buf has room for one block.
 func inParallel(n int, do func(buf []byte, i int) bool) {
 	var next atomic.Int64
+	take := func() int { return int(next.Add(inRow)) - inRow }
 	var wg sync.WaitGroup
 	for range min(runtime.NumCPU(), (n+inRow-1)/inRow) {
 		wg.Go(func() {
 			buf := blockBuffers.Get().(*[merkle.MaxBlock]byte)
 			defer blockBuffers.Put(buf)
-			for {
-				start := int(next.Add(inRow)) - inRow
+			for start := take(); start < n; start = take() {
 				for i := start; i < min(start+inRow, n); i++ {
 					if !do(buf[:], i) {
 						next.Store(int64(n))
 						return
 					}
-				}
-				if start >= n {
-					return
 				}
 			}
 		})

@@ -88,7 +88,7 @@ func (s *Parts) Take(path string, content merkle.Hash) *Part {
 // may still fit.
 func (s *Parts) Keep(j *Job, err error) {
 	if folder.NoRoom(err) {
-		defer s.dropParts()
+		defer s.dropIf(func(*Part) bool { return true })
 	}
 	tag, kept := partTag(j.Path), j.long.own.Kept
 	switch {
@@ -143,20 +143,12 @@ func (s *Parts) dropPart(tag string) {
 // DropSettled drops the parts once this node has caught up with its peers. It keeps recent prefetched parts, which may
 // still be announced.
 func (s *Parts) DropSettled(now time.Time) {
-	for tag, p := range s.byTag {
-		if !p.offered || now.Sub(p.since) > offeredAge {
-			s.dropPart(tag)
-		}
-	}
+	s.dropIf(func(p *Part) bool { return !p.offered || now.Sub(p.since) > offeredAge })
 }
 
 // DropOld drops the parts that are older than partAge.
 func (s *Parts) DropOld(now time.Time) {
-	for tag, p := range s.byTag {
-		if now.Sub(p.since) > partAge {
-			s.dropPart(tag)
-		}
-	}
+	s.dropIf(func(p *Part) bool { return now.Sub(p.since) > partAge })
 }
 
 // Bytes returns the disk space that the parts use.
@@ -193,10 +185,11 @@ func (s *Parts) Limit(most int64) int64 {
 	return bytes
 }
 
-// dropParts drops all parts.
-func (s *Parts) dropParts() {
-	for tag := range s.byTag {
-		s.dropPart(tag)
+func (s *Parts) dropIf(drop func(*Part) bool) {
+	for tag, p := range s.byTag {
+		if drop(p) {
+			s.dropPart(tag)
+		}
 	}
 }
 

@@ -1,10 +1,7 @@
 package transfer
 
 import (
-	"errors"
-
 	"resonate/folder"
-	"resonate/index"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -67,10 +64,4 @@ func (j *Job) Extend(list merkle.BlockList) bool {
 		l.content = j.Blocks.Root()
 	}
 	return true
-}
-
-// closePrefetch ends a prefetch.
-func (r *Receiver) closePrefetch(j *Job, err error) {
-	err = errors.Join(err, j.file.Close())
-	r.o.Post(func() { j.Ended(index.Disk{}, err) })
 }

@@ -16,12 +16,6 @@ const listSpeed = 10 << 20
 
 var errSilent = errors.New("the peer is connected, but sends no content: its disk may be hanging")
 
-// A hearing records when a peer last sent data. All block streams to that peer share it.
-type hearing struct {
-	heard atomic.Pointer[time.Time] // when content last arrived; nil: never
-	mute  atomic.Int32              // 1: a read has timed out, and nothing has arrived since
-}
-
 // A patientStream is a block stream whose reads fail when the peer is silent for too long. The stream is read only
 // while an answer is due.
 type patientStream struct {

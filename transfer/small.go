@@ -17,22 +17,8 @@ func (r *Receiver) PutSmall(j *Job) bool { return r.local.put(j) }
 
 // WriteSmall writes the jobs of PutSmall until the Receiver is closed.
 func (r *Receiver) WriteSmall() {
-	for {
-		w := r.local.take(true)
-		if w == nil {
-			return
-		}
-		batch := w.batch
-		disks := make([]index.Disk, len(batch))
-		errs := make([]error, len(batch))
-		for i, j := range batch {
-			disks[i], errs[i] = r.writeSmall(j)
-		}
-		r.o.Post(func() {
-			for i, j := range batch {
-				j.Ended(disks[i], errs[i])
-			}
-		})
+	for w := r.local.take(true); w != nil; w = r.local.take(true) {
+		r.endBatch(w.batch, func(n int) (index.Disk, error) { return r.writeSmall(w.batch[n]) })
 	}
 }
 

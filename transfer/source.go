@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"resonate/index"
@@ -22,9 +23,12 @@ type Link struct {
 // A Source is a connected peer from which contents are fetched.
 type Source struct {
 	Link
-	jobs *jobQueue
-	hearing
+	jobs      *jobQueue
 	searching sync.Mutex
+
+	// All block streams to the peer share these.
+	heard atomic.Pointer[time.Time] // when content last arrived; nil: never
+	mute  atomic.Int32              // 1: a read has timed out, and nothing has arrived since
 }
 
 // NewSource returns a source with an empty queue.
@@ -67,11 +71,7 @@ func (r *Receiver) FetchFrom(p *Source) {
 	var f *syncproto.Fetcher
 	var s *patientStream // the stream that f uses
 	tried := false       // whether opening a stream was attempted
-	for {
-		w := q.take(tried)
-		if w == nil {
-			break
-		}
+	for w := q.take(tried); w != nil; w = q.take(tried) {
 		if f == nil {
 			tried = true
 			var err error
@@ -112,11 +112,7 @@ func (r *Receiver) fetchedNothing(q *jobQueue, w *work, err error) {
 		r.release(q, w.long, w.blocks, err)
 		return
 	}
-	r.o.Post(func() {
-		for _, j := range w.batch {
-			j.Ended(index.Disk{}, err)
-		}
-	})
+	r.endBatch(w.batch, func(int) (index.Disk, error) { return index.Disk{}, err })
 }
 
 // Search asks a source to look for a content in its whole folder and history: see syncproto.Fetcher.Search. One search
