@@ -9,7 +9,7 @@ import (
 
 // collectCloses collects the files that writers have closed so far, to be reported with the next batch.
 func (w *Watcher) collectCloses() {
-	names, lost := w.feed.fsw.closes.take()
+	names, lost := w.feed.closes.take()
 	if lost || len(w.closed) > pendingMax {
 		w.closed = make(map[string]bool)
 		w.rescanAfterWalk(".")

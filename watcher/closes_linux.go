@@ -123,12 +123,8 @@ func (c *closes) read() {
 
 // signal puts a token into ready if take has something to return.
 func (c *closes) signal() {
-	if len(c.found) == 0 && !c.lost {
-		return
-	}
-	select {
-	case c.ready <- struct{}{}:
-	default:
+	if len(c.found) > 0 || c.lost {
+		signal(c.ready)
 	}
 }
 

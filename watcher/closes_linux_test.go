@@ -45,7 +45,7 @@ func TestClosed(t *testing.T) {
 	r.until("told by itself", func() bool { return slices.Equal(r.Closed(), []string{"g"}) })
 
 	// Other watches come first.
-	if !r.feed.fsw.closes.yield() || r.feed.fsw.closes.yield() {
+	if !r.feed.closes.yield() || r.feed.closes.yield() {
 		t.Error("the watches were not given back once")
 	}
 	closeAll()

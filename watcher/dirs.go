@@ -42,12 +42,6 @@ func (d *dirs) is(rel string, id identity) bool {
 	return e != nil && e.id == id
 }
 
-// at returns the path under which a directory is watched.
-func (d *dirs) at(id identity) (rel string, ok bool) {
-	rel, ok = d.byID[id]
-	return rel, ok
-}
-
 func (d *dirs) put(rel string, id identity) {
 	d.byPath[rel] = &dir{id: id}
 	d.byID[id] = rel

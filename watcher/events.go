@@ -17,7 +17,7 @@ func (w *Watcher) drain(ev fsnotify.Event, ok bool) error {
 		more := n < drainMax
 		if more {
 			select {
-			case next, ok = <-w.feed.fsw.Events:
+			case next, ok = <-w.feed.events:
 			default:
 				more = false
 			}
@@ -103,7 +103,7 @@ func (w *Watcher) changed(rel string, op fsnotify.Op, away bool) {
 		w.pending.add(rel, Names) // from kqueue: a name that the reader has seen there may be gone without an event
 	case fi.IsDir():
 		w.pushMoved(rel, identify(fi))
-	case !op.Has(fsnotify.Write) && !op.Has(fsnotify.Chmod) && w.own(rel, fi):
+	case !op.Has(fsnotify.Write) && !op.Has(fsnotify.Chmod) && w.o.Own(rel, identify(fi).ino, fi):
 		// Any further change raises another event.
 	case op&^(fsnotify.Write|fsnotify.Chmod) == 0 && w.settling.has(rel):
 		w.settling.files[rel].change = max(w.settling.files[rel].change, c) // the next check sees the rest
@@ -125,11 +125,6 @@ func links(fi fs.FileInfo) uint64 {
 	return 1
 }
 
-// own reports whether the reader itself put this file at the path.
-func (w *Watcher) own(rel string, fi fs.FileInfo) bool {
-	return w.o.Own(rel, identify(fi).ino, fi)
-}
-
 // file reports a non-directory, or lets it settle if it is a file that is still being written. A file that has been
 // unchanged long enough is reported without that check. c is the known change.
 func (w *Watcher) file(rel string, fi fs.FileInfo, c Change) {
@@ -147,9 +142,8 @@ func (w *Watcher) report(rel string) { w.reportAs(rel, Content) }
 func (w *Watcher) reportAs(rel string, c Change) {
 	if f := w.settling.files[rel]; f != nil {
 		c = max(c, f.change, Content)
+		delete(w.settling.files, rel)
+		w.epochs.end(f.epoch)
 	}
 	w.pending.add(rel, c)
-	if epoch, ok := w.settling.stop(rel); ok {
-		w.epochs.end(epoch)
-	}
 }

@@ -10,23 +10,12 @@ import (
 // A feed is one fsnotify instance with its errors read at all times. fsnotify sends some errors with its mutex held, so
 // a goroutine that calls Add or Remove and also reads errors would wait for itself.
 type feed struct {
-	fsw     instance
-	openErr error         // set if the user's limit of inotify instances is reached; fsw is then silent
+	library *library
+	events  <-chan fsnotify.Event
+	closes  *closes       // the events that fsnotify omits
+	openErr error         // set if the user's limit of inotify instances is reached; the feed is then silent
 	idle    chan struct{} // can be received from when all errors so far are handled
 	done    chan struct{}
-}
-
-// An instance is an fsnotify watcher, plus the close events that fsnotify omits.
-type instance struct {
-	library *library
-	Events  <-chan fsnotify.Event
-	closes  *closes
-}
-
-// Remove ends the watch of a directory.
-func (i instance) Remove(name string) error {
-	i.closes.remove(name)
-	return i.library.Remove(name)
 }
 
 func (w *Watcher) openFeed() (*feed, error) {
@@ -39,13 +28,13 @@ func (w *Watcher) openFeed() (*feed, error) {
 	w.library.Store(fsw)
 	switch {
 	case limited(err):
-		f.fsw, f.openErr = instance{closes: new(closes)}, errInstances{err}
+		f.closes, f.openErr = new(closes), errInstances{err}
 		close(f.done)
 		return f, nil
 	case err != nil:
 		return nil, err
 	}
-	f.fsw = instance{fsw, fsw.Events, openCloses()}
+	f.library, f.events, f.closes = fsw, fsw.Events, openCloses()
 	go f.errors(fsw.Errors, w.overflow, w.o.Log)
 	return f, nil
 }
@@ -59,13 +48,10 @@ func (f *feed) errors(errs <-chan error, overflow chan<- struct{}, log *slog.Log
 			if !ok {
 				return
 			}
-			if !errors.Is(err, fsnotify.ErrEventOverflow) {
+			if errors.Is(err, fsnotify.ErrEventOverflow) {
+				signal(overflow)
+			} else {
 				log.Debug("fsnotify", "err", err)
-				continue
-			}
-			select {
-			case overflow <- struct{}{}:
-			default:
 			}
 		}
 	}
@@ -83,13 +69,18 @@ func (f *feed) add(name string) error {
 	if f.openErr != nil {
 		return f.openErr
 	}
-	return f.fsw.library.Add(name)
+	return f.library.Add(name)
+}
+
+func (f *feed) remove(name string) error {
+	f.closes.remove(name)
+	return f.library.Remove(name)
 }
 
 func (f *feed) close() {
 	if f.openErr == nil {
-		f.fsw.library.Close()
-		f.fsw.closes.close()
+		f.library.Close()
+		f.closes.close()
 	}
 	<-f.done
 }

@@ -51,7 +51,7 @@ func (w *Watcher) Flush(ctx context.Context) error {
 	again := time.NewTicker(touchAgain)
 	defer again.Stop()
 	for {
-		w.ask()
+		signal(w.asked)
 		select {
 		case <-f.doneCh:
 			return nil
@@ -135,12 +135,11 @@ func (w *Watcher) gather(ctx context.Context) {
 	select {
 	case <-time.After(wait):
 	case <-w.asked:
-		w.ask() // pass the signal on to Run
+		signal(w.asked) // pass the signal on to Run
 	case <-ctx.Done():
 	}
 }
 
-// anyFlush reports whether a Flush call is in progress.
 func (w *Watcher) anyFlush() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -200,8 +199,6 @@ type epochs struct {
 	now   uint64
 	count map[uint64]int // never zero
 }
-
-func newEpochs() epochs { return epochs{count: make(map[uint64]int)} }
 
 func (e *epochs) start() uint64 {
 	e.count[e.now]++

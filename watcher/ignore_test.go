@@ -17,7 +17,7 @@ func TestIgnore(t *testing.T) {
 	r := newRig(t, prepare, func(w *Watcher) { w.o.Ignore = ignore }).start()
 	watched := func() []string {
 		var list []string
-		for _, full := range r.feed.fsw.library.WatchList() {
+		for _, full := range r.feed.library.WatchList() {
 			if full != r.root && full != r.abs(".resonate/watch") {
 				list = append(list, full[len(r.prefix):])
 			}

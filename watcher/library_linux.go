@@ -3,10 +3,13 @@
 package watcher
 
 import (
+	"io/fs"
+	"os"
 	"strconv"
 	"syscall"
 
 	"github.com/fsnotify/fsnotify"
+	"golang.org/x/sys/unix"
 )
 
 // Mechanism names the kernel's interface for change events.
@@ -25,13 +28,21 @@ func polledFiles(*library) int { return 0 }
 
 // raiseFileLimit returns the command that lets the process open more files.
 func raiseFileLimit(missing int) string {
-	return "ulimit -n " + strconv.Itoa(roomFor(fileLimit(), missing))
+	var r syscall.Rlimit
+	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r) // an unknown limit counts as 0
+	return "ulimit -n " + strconv.Itoa(roomFor(int(min(uint64(r.Cur), 1<<30)), missing))
 }
 
-func fileLimit() int {
-	var r syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {
-		return 0
+// isLeaf reports whether an open directory certainly has no subdirectories. On ext4, XFS and tmpfs, a directory's link
+// count is 2 plus the number of its subdirectories. Other file systems may report any number.
+func isLeaf(dir *os.File, fi fs.FileInfo) bool {
+	if st, ok := fi.Sys().(*syscall.Stat_t); !ok || st.Nlink != 2 {
+		return false
 	}
-	return int(min(uint64(r.Cur), 1<<30))
+	var st unix.Statfs_t
+	if unix.Fstatfs(int(dir.Fd()), &st) != nil {
+		return false
+	}
+	kind := uint32(st.Type)
+	return kind == unix.EXT4_SUPER_MAGIC || kind == unix.XFS_SUPER_MAGIC || kind == unix.TMPFS_MAGIC
 }

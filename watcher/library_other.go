@@ -4,6 +4,8 @@ package watcher
 
 import (
 	"fmt"
+	"io/fs"
+	"os"
 
 	"resonate/watcher/internal/kqueue"
 )
@@ -28,3 +30,6 @@ func raiseFileLimit(missing int) string {
 	n := roomFor(kqueue.FileLimit(), 2*missing)
 	return fmt.Sprintf("sysctl kern.maxfiles=%d kern.maxfilesperproc=%d", 2*n, n)
 }
+
+// isLeaf always returns false: on this system only a listing shows whether there are subdirectories.
+func isLeaf(*os.File, fs.FileInfo) bool { return false }

@@ -63,8 +63,7 @@ func newPending() pending {
 func (p *pending) empty() bool { return p.n == 0 && len(p.rescan) == 0 }
 
 func (p *pending) add(rel string, c Change) {
-	if dir, ok := p.covering(rel); ok {
-		p.rescan[dir] = max(p.rescan[dir], c)
+	if p.absorb(rel, c) {
 		return
 	}
 	dir, name := path.Dir(rel), path.Base(rel)
@@ -90,7 +89,6 @@ func (p *pending) add(rel string, c Change) {
 // at returns the pending change of the path itself, or 0.
 func (p *pending) at(rel string) Change { return p.dirs[path.Dir(rel)][path.Base(rel)] }
 
-// maxChange returns the greatest of some changes.
 func maxChange(changes map[string]Change) (c Change) {
 	for _, other := range changes {
 		c = max(c, other)
@@ -104,8 +102,7 @@ func (p *pending) addRescan(dir string, c Change) {
 		p.rescan[dir] = max(p.rescan[dir], c)
 		return
 	}
-	if above, ok := p.covering(dir); ok {
-		p.rescan[above] = max(p.rescan[above], c)
+	if p.absorb(dir, c) {
 		return
 	}
 	if len(p.rescan) >= rescanMax {
@@ -135,18 +132,16 @@ func (p *pending) collapse() {
 	}
 }
 
-// covering returns a directory above the path that is to be rescanned, if there is one.
-func (p *pending) covering(rel string) (string, bool) {
-	if len(p.rescan) == 0 {
-		return "", false
-	}
-	for rel != "." {
+// absorb adds a change to the rescan of a directory above the path. It returns false if there is no such rescan.
+func (p *pending) absorb(rel string, c Change) bool {
+	for len(p.rescan) > 0 && rel != "." {
 		rel = path.Dir(rel)
-		if _, ok := p.rescan[rel]; ok {
-			return rel, true
+		if before, ok := p.rescan[rel]; ok {
+			p.rescan[rel] = max(before, c)
+			return true
 		}
 	}
-	return "", false
+	return false
 }
 
 // take empties p into a batch. Sorted by bytes, a directory comes before what is in it.
@@ -155,8 +150,7 @@ func (p *pending) take() Batch {
 	for dir, names := range p.dirs {
 		for name, c := range names {
 			rel := path.Join(dir, name)
-			if above, ok := p.covering(rel); ok {
-				p.rescan[above] = max(p.rescan[above], c)
+			if p.absorb(rel, c) {
 				continue
 			}
 			if b.Paths = append(b.Paths, rel); c != Content {
@@ -166,8 +160,7 @@ func (p *pending) take() Batch {
 	}
 	slices.Sort(b.Paths)
 	for _, dir := range slices.Backward(slices.Sorted(maps.Keys(p.rescan))) { // children first
-		if above, ok := p.covering(dir); ok {
-			p.rescan[above] = max(p.rescan[above], p.rescan[dir])
+		if p.absorb(dir, p.rescan[dir]) {
 			continue
 		}
 		if b.Rescan = append(b.Rescan, dir); p.rescan[dir] != Content {

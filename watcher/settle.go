@@ -26,8 +26,6 @@ type settler struct {
 	epoch          uint64
 }
 
-func newSettling() settling { return settling{files: make(map[string]*settler)} }
-
 func (s *settling) has(rel string) bool { return s.files[rel] != nil }
 
 func (s *settling) start(rel string, delay time.Duration, fi fs.FileInfo, epoch uint64, c Change) {
@@ -39,18 +37,6 @@ func (s *settling) start(rel string, delay time.Duration, fi fs.FileInfo, epoch 
 	}
 	s.files[rel] = f
 }
-
-// stop returns the epoch in which the file began to settle, if it did.
-func (s *settling) stop(rel string) (epoch uint64, ok bool) {
-	f := s.files[rel]
-	if f == nil {
-		return 0, false
-	}
-	delete(s.files, rel)
-	return f.epoch, true
-}
-
-func (s *settling) next() (time.Time, bool) { return s.due, len(s.files) > 0 }
 
 // checkSettling checks the files that are due.
 func (w *Watcher) checkSettling(now time.Time) {

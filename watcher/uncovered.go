@@ -127,7 +127,9 @@ func (w *Watcher) poll() error {
 		return err
 	}
 	if w.feed.openErr != nil {
-		w.reopen()
+		if feed, err := w.openFeed(); err == nil {
+			w.feed = feed
+		}
 	}
 	if w.o.Sentinel != "" && w.sentinel != nil {
 		w.sentinelLost()
@@ -141,13 +143,6 @@ func (w *Watcher) poll() error {
 		}
 	}
 	return nil
-}
-
-// reopen tries again to create an fsnotify instance.
-func (w *Watcher) reopen() {
-	if feed, err := w.openFeed(); err == nil {
-		w.feed = feed
-	}
 }
 
 // rescanUncovered rescans the unwatched directories, unless the rescans of an earlier call are still to be reported.
@@ -230,15 +225,10 @@ func roomFor(limit, missing int) int {
 	return (n + unit - 1) / unit * unit
 }
 
+// readLimit returns the number in a file, or 0 if it cannot be read.
 func readLimit(file string) int {
-	b, err := os.ReadFile(file)
-	if err != nil {
-		return 0
-	}
-	n, err := strconv.Atoi(strings.TrimSpace(string(b)))
-	if err != nil {
-		return 0
-	}
+	b, _ := os.ReadFile(file)
+	n, _ := strconv.Atoi(strings.TrimSpace(string(b)))
 	return n
 }
 

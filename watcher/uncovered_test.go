@@ -252,9 +252,9 @@ func TestUnreadableDirectory(t *testing.T) {
 
 func TestOverflow(t *testing.T) {
 	r := newRig(t, func(root string) { do(t, root, "mkdir a/b") }, nil)
-	fsw := r.feed.fsw
+	library := r.feed.library
 	r.start()
-	fsw.library.Errors <- fsnotify.ErrEventOverflow
+	library.Errors <- fsnotify.ErrEventOverflow
 	r.wait("rescan of the whole folder", func() bool { return r.rescan["."] })
 	if got := r.Status().Overflows; got != 1 {
 		t.Errorf("%d overflows, want 1", got)
@@ -288,7 +288,7 @@ func TestOverflowBeforeFlush(t *testing.T) {
 	r := newRig(t, nil, nil)
 	f := &flush{doneCh: make(chan struct{})}
 	r.flushes["late"] = f
-	r.feed.fsw.library.Errors <- fsnotify.ErrEventOverflow
+	r.feed.library.Errors <- fsnotify.ErrEventOverflow
 	r.reached("late")
 	if f.seen {
 		t.Error("flush does not wait for the rescan")

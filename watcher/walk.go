@@ -119,7 +119,7 @@ func (w *Watcher) cover(j job) {
 		return
 	}
 	w.unwatchAll(j.path)
-	if other, ok := w.dirs.at(id); ok && !w.movedFrom(other, id) {
+	if other, ok := w.dirs.byID[id]; ok && !w.movedFrom(other, id) {
 		w.uncover(j, errTwice{other})
 		return
 	}
@@ -242,7 +242,7 @@ func (w *Watcher) unwatchAll(rel string) {
 
 func (w *Watcher) unwatch(rel string) {
 	// An error means that the watch has already gone with its directory.
-	_ = w.feed.fsw.Remove(w.abs(rel))
+	_ = w.feed.remove(w.abs(rel))
 }
 
 // Recheck re-evaluates Ignore below dir ("." is the root), and then requests a rescan of dir. Directories that were
@@ -251,10 +251,7 @@ func (w *Watcher) Recheck(dir string) {
 	w.mu.Lock()
 	w.recheck[dir] = struct{}{}
 	w.mu.Unlock()
-	select {
-	case w.asked <- struct{}{}:
-	default:
-	}
+	signal(w.asked)
 }
 
 // rechecks walks the directories passed to Recheck again. Replacing all watches below is cheaper than finding out which

@@ -39,7 +39,7 @@ func TestMoveSeenBeforeItsEvents(t *testing.T) {
 	if got, want := pendingPaths(r), []string{"b", "b/s"}; !slices.Equal(got, want) {
 		t.Errorf("reported %q, want %q", got, want)
 	}
-	list := r.feed.fsw.library.WatchList()
+	list := r.feed.library.WatchList()
 	for name, want := range map[string]bool{"a": false, "a/s": false, "b": true, "b/s": true} {
 		if got := slices.Contains(list, r.abs(name)); got != want {
 			t.Errorf("%s watched: %v, want %v", name, got, want)

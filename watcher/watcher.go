@@ -170,8 +170,8 @@ func New(o Options) (*Watcher, error) {
 		flushes:   make(map[string]*flush),
 		uncovered: make(map[string]*gap),
 		dirs:      newDirs(),
-		settling:  newSettling(),
-		epochs:    newEpochs(),
+		settling:  settling{files: make(map[string]*settler)},
+		epochs:    epochs{count: make(map[uint64]int)},
 		pending:   newPending(),
 		closed:    make(map[string]bool),
 		closedOut: make(map[string]bool),
@@ -231,16 +231,16 @@ func (w *Watcher) Run(ctx context.Context) error {
 		if len(w.todo)+len(w.tally) == 0 {
 			more = nil
 		}
-		if next, ok := w.settling.next(); ok {
-			settle.Reset(time.Until(next))
+		if len(w.settling.files) > 0 {
+			settle.Reset(time.Until(w.settling.due))
 			look = settle.C
 		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case ev, ok := <-w.feed.fsw.Events:
+		case ev, ok := <-w.feed.events:
 			err = w.drain(ev, ok)
-		case <-w.feed.fsw.closes.ready:
+		case <-w.feed.closes.ready:
 			w.collectCloses()
 		case <-w.overflow:
 			err = w.overflowed()
@@ -359,19 +359,19 @@ func (w *Watcher) watch(name string) error {
 		return w.sentinel
 	}
 	err := w.feed.add(name)
-	if limited(err) && w.feed.fsw.closes.yield() {
+	if limited(err) && w.feed.closes.yield() {
 		err = w.feed.add(name)
 	}
 	if err == nil && !sentinel {
-		w.feed.fsw.closes.add(name)
+		w.feed.closes.add(name)
 	}
 	return err
 }
 
-// ask wakes Run to handle a Recheck or Flush.
-func (w *Watcher) ask() {
+// signal puts a token into c, unless it holds one already.
+func signal(c chan<- struct{}) {
 	select {
-	case w.asked <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }

@@ -366,8 +366,8 @@ func everyDirectoryIsWatched(t *testing.T, r *rig) {
 	if got := r.Status().Watched; got != dirs {
 		t.Errorf("watched %d directories, want %d", got, dirs)
 	}
-	if got := len(r.feed.fsw.library.WatchList()); got != dirs+1 {
-		t.Errorf("fsnotify watches %d directories, want %d and the sentinel: %q", got, dirs, r.feed.fsw.library.WatchList())
+	if got := len(r.feed.library.WatchList()); got != dirs+1 {
+		t.Errorf("fsnotify watches %d directories, want %d and the sentinel: %q", got, dirs, r.feed.library.WatchList())
 	}
 }
 
@@ -449,7 +449,7 @@ func TestRootGone(t *testing.T) {
 // An unmounted root raises no event that fsnotify passes on; a poll finds it. Here the event is lost by other means.
 func TestRootGoneFoundByPoll(t *testing.T) {
 	r := newRig(t, nil, func(w *Watcher) { w.t.poll = 20 * time.Millisecond }).start()
-	if err := r.feed.fsw.Remove(r.root); err != nil {
+	if err := r.feed.remove(r.root); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Rename(r.root, r.root+"2"); err != nil {

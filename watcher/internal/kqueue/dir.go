@@ -28,7 +28,6 @@ type entry struct {
 
 func (e *entry) path() string { return filepath.Join(e.dir.path, e.name) }
 
-// An identity is the device and inode of a file.
 type identity struct{ dev, ino uint64 }
 
 // A state is the part of a file's metadata that shows changes.
@@ -157,7 +156,6 @@ func (w *Watcher) dropEntry(e *entry) {
 	}
 }
 
-// dirChanged handles a note of a directory.
 func (w *Watcher) dirChanged(d *dir, flags uint32) {
 	switch {
 	case flags&noteDelete != 0:

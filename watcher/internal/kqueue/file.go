@@ -102,7 +102,6 @@ func (w *Watcher) closeUnlinked() {
 	w.unlinked = nil
 }
 
-// fileChanged handles a note of a file.
 func (w *Watcher) fileChanged(f *file, flags uint32) {
 	var op fsnotify.Op
 	now, err := fstat(f.fd)
