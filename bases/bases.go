@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -65,11 +66,9 @@ type key [8]byte
 
 func keyOf(h merkle.Hash) key { return key(h[:len(key{})]) }
 
-// A location is the location of a text on disk.
 type location struct {
 	segment uint32
 	offset  uint32 // of the text's header
-	packed  uint32 // compressed size in bytes
 }
 
 // A segment is one file of the store.
@@ -93,7 +92,7 @@ func (s *Store) Open() error {
 	var segments []segment
 	for _, n := range numbers {
 		size, err := scan(segmentPath(s.Dir, n), func(h header) {
-			at[keyOf(h.hash)] = location{segment: n, offset: uint32(h.offset), packed: h.packed}
+			at[keyOf(h.hash)] = location{segment: n, offset: uint32(h.offset)}
 		})
 		if err != nil {
 			return err
@@ -218,13 +217,12 @@ func (s *Store) append(out []byte, heads []header) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, h := range heads {
-		s.at[keyOf(h.hash)] = location{segment: last.number, offset: uint32(last.size + h.offset), packed: h.packed}
+		s.at[keyOf(h.hash)] = location{segment: last.number, offset: uint32(last.size + h.offset)}
 	}
 	s.segments[len(s.segments)-1].size += int64(len(out))
 	return s.evict()
 }
 
-// newSegment creates a new segment.
 func (s *Store) newSegment(number uint32) (segment, error) {
 	f, err := os.OpenFile(segmentPath(s.Dir, number), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -256,11 +254,7 @@ func (s *Store) evict() error {
 		}
 		oldest := s.segments[0]
 		s.segments = s.segments[1:]
-		for k, p := range s.at {
-			if p.segment == oldest.number {
-				delete(s.at, k)
-			}
-		}
+		maps.DeleteFunc(s.at, func(_ key, p location) bool { return p.segment == oldest.number })
 		if err := os.Remove(segmentPath(s.Dir, oldest.number)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

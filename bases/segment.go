@@ -24,7 +24,6 @@ const (
 	namePrefix = "texts."
 )
 
-// A header is the header of a record.
 type header struct {
 	packed uint32 // compressed size
 	size   uint32 // uncompressed size
@@ -66,10 +65,10 @@ func segmentsIn(dir string) (numbers []uint32, err error) {
 // at the first invalid record, since a crash may have truncated the last one. A file without the magic string is empty.
 func scan(name string, each func(header)) (size int64, err error) {
 	f, err := os.Open(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
 	if err != nil {
-		if errors.Is(err, fs.ErrNotExist) {
-			err = nil
-		}
 		return 0, err
 	}
 	defer f.Close()

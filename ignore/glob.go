@@ -72,11 +72,8 @@ func (g *glob) literal(text string) {
 
 // stars adds the step for a run of asterisks at text[i], and returns the index after it.
 func (g *glob) stars(text string, i int, paths bool) int {
-	end := i
-	for end < len(text) && text[end] == '*' {
-		end++
-	}
-	rest := text[end:]
+	rest := strings.TrimLeft(text[i:], "*")
+	end := len(text) - len(rest)
 	alone := paths && end-i > 1 && (i == 0 || text[i-1] == '/')
 	kind := star
 	switch {

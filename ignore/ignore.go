@@ -9,6 +9,7 @@ package ignore
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -68,11 +69,14 @@ func Parse(source string, data []byte) *File {
 }
 
 // Len returns the number of rules.
-func (f *File) Len() int {
+func (f *File) Len() int { return len(f.all()) }
+
+// all returns the rules of f, which may be nil.
+func (f *File) all() []rule {
 	if f == nil {
-		return 0
+		return nil
 	}
-	return len(f.rules)
+	return f.rules
 }
 
 // Source returns the name that was passed to Parse, or "" if the file has no rules.
@@ -85,27 +89,13 @@ func (f *File) Source() string {
 
 // Equal reports whether two files hold the same rules at the same lines. Nil holds none.
 func (f *File) Equal(g *File) bool {
-	if f.Len() != g.Len() {
-		return false
-	}
-	for i := range f.Len() {
-		if f.rules[i].Rule != g.rules[i].Rule {
-			return false
-		}
-	}
-	return true
+	return slices.EqualFunc(f.all(), g.all(), func(a, b rule) bool { return a.Rule == b.Rule })
 }
 
 // trimSpaces removes trailing spaces, but stops at an escaped one.
 func trimSpaces(line string) string {
-	end := len(line)
-	for end > 0 && line[end-1] == ' ' {
-		end--
-	}
-	backslashes := 0
-	for end-backslashes > 0 && line[end-backslashes-1] == '\\' {
-		backslashes++
-	}
+	end := len(strings.TrimRight(line, " "))
+	backslashes := end - len(strings.TrimRight(line[:end], `\`))
 	if end < len(line) && backslashes%2 == 1 {
 		end++
 	}

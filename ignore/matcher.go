@@ -1,6 +1,9 @@
 package ignore
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // A Matcher holds the rules of a folder. It loads a directory's rules when a path in it is first matched, and never for
 // an ignored directory. It is not safe for concurrent use.
@@ -85,17 +88,9 @@ func (m *Matcher) decides(d *directory, path, name string, isDir bool) *Rule {
 			return r
 		}
 	}
-	if r := d.find(path, name, isDir); r != nil {
-		return &r.Rule
-	}
-	return nil
-}
-
-// find is like decides, but ignores reserved paths.
-func (d *directory) find(path, name string, isDir bool) *rule {
-	for i := len(d.lists) - 1; i >= 0; i-- {
-		if r := d.lists[i].file.find(path[d.lists[i].skip:], name, isDir); r != nil {
-			return r
+	for _, l := range slices.Backward(d.lists) {
+		if r := l.file.find(path[l.skip:], name, isDir); r != nil {
+			return &r.Rule
 		}
 	}
 	return nil

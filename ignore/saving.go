@@ -19,10 +19,7 @@ func (f *File) Keeps(old *File) bool {
 // Plus returns f's rules, followed by the new patterns of g that are not negated. The result ignores everything that f
 // does.
 func (f *File) Plus(g *File) *File {
-	var rules []rule
-	if f != nil {
-		rules = slices.Clone(f.rules)
-	}
+	rules := slices.Clone(f.all())
 	known := make(map[string]bool, len(rules))
 	for _, r := range rules {
 		known[r.Pattern] = true

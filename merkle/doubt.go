@@ -2,6 +2,7 @@ package merkle
 
 import (
 	"fmt"
+	"slices"
 
 	"resonate/wire"
 )
@@ -25,15 +26,9 @@ const MaxGaps = 8
 
 // Missed reports whether the operation op is in one of the gaps of v.
 func (v Version) Missed(op Component) bool {
-	if v.Doubt == nil {
-		return false
-	}
-	for _, g := range v.Doubt.Gaps {
-		if g.Node == op.Node && g.After < op.Stamp && op.Stamp <= g.Last {
-			return true
-		}
-	}
-	return false
+	return v.Doubt != nil && slices.ContainsFunc(v.Doubt.Gaps, func(g Gap) bool {
+		return g.Node == op.Node && g.After < op.Stamp && op.Stamp <= g.Last
+	})
 }
 
 // Field numbers of a doubt and of a gap. They are part of the format.
@@ -80,10 +75,7 @@ func decodeGap(b []byte) (g Gap, err error) {
 	err = Fields(b, func(f Field) error {
 		switch f.Number {
 		case gapNode:
-			if len(f.Bytes) != NodeIDSize {
-				return fmt.Errorf("node ID of %d bytes: %w", len(f.Bytes), ErrFormat)
-			}
-			g.Node = NodeID(f.Bytes)
+			return setArray(g.Node[:], f.Bytes, "node ID")
 		case gapAfter:
 			g.After = Stamp(f.Uint)
 		case gapLast:

@@ -20,17 +20,12 @@ const (
 	Tombstone Kind = 4 // something was there and was deleted
 )
 
+var kindNames = map[Kind]string{File: "file", Dir: "directory", Symlink: "symlink", Tombstone: "deleted"}
+
 // String returns a readable name for k.
 func (k Kind) String() string {
-	switch k {
-	case File:
-		return "file"
-	case Dir:
-		return "directory"
-	case Symlink:
-		return "symlink"
-	case Tombstone:
-		return "deleted"
+	if name, ok := kindNames[k]; ok {
+		return name
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
 }
@@ -204,7 +199,7 @@ func decodeAttributes(b []byte) (a Attributes, err error) {
 		case attrTarget:
 			a.Target = string(f.Bytes)
 		case attrContent:
-			return setHash(&a.Content, f.Bytes)
+			return setArray(a.Content[:], f.Bytes, "hash")
 		case attrXattr:
 			var err error
 			a.Xattrs, err = addXattr(a.Xattrs, f.Bytes)
@@ -212,7 +207,7 @@ func decodeAttributes(b []byte) (a Attributes, err error) {
 		case attrOwner:
 			a.Owner = string(f.Bytes)
 		case attrLink:
-			return setHash(&a.Link, f.Bytes)
+			return setArray(a.Link[:], f.Bytes, "hash")
 		}
 		return nil
 	})
@@ -254,11 +249,12 @@ func addXattr(list []Xattr, b []byte) ([]Xattr, error) {
 	return append(list, x), err
 }
 
-func setHash(h *Hash, b []byte) error {
-	if len(b) != HashSize {
-		return fmt.Errorf("hash of %d bytes: %w", len(b), ErrFormat)
+// setArray copies b into to, which must be of the same length. what names it in the error.
+func setArray(to, b []byte, what string) error {
+	if len(b) != len(to) {
+		return fmt.Errorf("%s of %d bytes: %w", what, len(b), ErrFormat)
 	}
-	*h = Hash(b)
+	copy(to, b)
 	return nil
 }
 

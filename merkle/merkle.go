@@ -11,6 +11,8 @@ import (
 	"encoding/base32"
 	"encoding/hex"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/zeebo/blake3"
@@ -93,4 +95,9 @@ func (d *domain) end(hasher *blake3.Hasher) (h Hash) {
 	hasher.Reset()
 	d.pool.Put(hasher)
 	return h
+}
+
+// SortedNodes returns the keys of m in order.
+func SortedNodes[V any](m map[NodeID]V) []NodeID {
+	return slices.SortedFunc(maps.Keys(m), func(a, b NodeID) int { return slices.Compare(a[:], b[:]) })
 }

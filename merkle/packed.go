@@ -52,8 +52,7 @@ func (p *packed) entry() *Entry {
 	if p.shared.whole != nil {
 		return p.shared.whole
 	}
-	e := p.value()
-	return &e
+	return new(p.value())
 }
 
 // hash returns the hash of the entry, zero if there is none.

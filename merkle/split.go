@@ -1,6 +1,7 @@
 package merkle
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math"
@@ -97,10 +98,7 @@ func SplitAt(r io.ReaderAt, size int64, workers int, grown func(BlockList)) (Blo
 		if err == nil && failed == nil {
 			err = s.add(i, list)
 		}
-		if failed == nil {
-			failed = err
-		}
-		if failed == nil && grown != nil && len(s.list) > before {
+		if failed = cmp.Or(failed, err); failed == nil && grown != nil && len(s.list) > before {
 			grown(s.list[before:len(s.list):len(s.list)])
 		}
 	}

@@ -177,7 +177,6 @@ func (t *Tree) touch(n *node, name string) *node {
 	return c
 }
 
-// invalidate invalidates the cached sums that lead to a name.
 func (b *bucket) invalidate(w *lookupKey) {
 	b.sums = nil
 	for depth := 0; b.split != nil; depth++ {

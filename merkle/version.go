@@ -213,10 +213,7 @@ func AddComponent(v Vector, b []byte) (Vector, error) {
 	err := Fields(b, func(f Field) error {
 		switch f.Number {
 		case componentNode:
-			if len(f.Bytes) != NodeIDSize {
-				return fmt.Errorf("node ID of %d bytes: %w", len(f.Bytes), ErrFormat)
-			}
-			c.Node = NodeID(f.Bytes)
+			return setArray(c.Node[:], f.Bytes, "node ID")
 		case componentStamp:
 			c.Stamp = Stamp(f.Uint)
 		}
@@ -265,10 +262,7 @@ func decodeVersion(b []byte) (v Version, err error) {
 		case versionVector:
 			v.Vector, err = AddComponent(v.Vector, f.Bytes)
 		case versionAuthor:
-			if len(f.Bytes) != NodeIDSize {
-				return fmt.Errorf("author of %d bytes: %w", len(f.Bytes), ErrFormat)
-			}
-			v.Author = NodeID(f.Bytes)
+			return setArray(v.Author[:], f.Bytes, "author")
 		case versionStamp:
 			v.Stamp = Stamp(f.Uint)
 		case versionGeneration:

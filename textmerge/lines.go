@@ -19,22 +19,18 @@ type text struct {
 	ends  []int // where each line ends in all
 }
 
-// split splits all into numbered lines.
 func (n numbering) split(all []byte) text {
 	count := bytes.Count(all, []byte{'\n'}) + 1
 	t := text{all: all, lines: make([]line, 0, count), ends: make([]int, 0, count)}
-	for at := 0; at < len(all); {
-		end := len(all)
-		if i := bytes.IndexByte(all[at:], '\n'); i >= 0 {
-			end = at + i + 1
-		}
-		number, known := n[string(all[at:end])]
+	end := 0
+	for l := range bytes.Lines(all) {
+		number, known := n[string(l)]
 		if !known {
 			number = line(len(n))
-			n[string(all[at:end])] = number
+			n[string(l)] = number
 		}
+		end += len(l)
 		t.lines, t.ends = append(t.lines, number), append(t.ends, end)
-		at = end
 	}
 	return t
 }

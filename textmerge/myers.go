@@ -67,7 +67,6 @@ func (s *searcher) walk(in box, exact bool) {
 	}
 }
 
-// mark marks lines as changed.
 func (t thinnedText) mark(lines span) {
 	for _, at := range t.at[lines.start:lines.end] {
 		t.changed[at] = true

@@ -1,5 +1,7 @@
 package textmerge
 
+import "cmp"
+
 // A Part is a section of two texts, for a person who merges them by hand.
 type Part struct {
 	Mine, Theirs []byte // equal in an unchanged part
@@ -10,10 +12,8 @@ type Part struct {
 // Sides aligns two texts. Concatenating one side of the parts gives that text. If base is nil, every difference counts
 // as changed by both sides. It fails with ErrBinary or ErrTooLarge.
 func Sides(base, mine, theirs []byte) ([]Part, error) {
-	for _, text := range [][]byte{base, mine, theirs} {
-		if err := Check(text); err != nil {
-			return nil, err
-		}
+	if err := cmp.Or(Check(base), Check(mine), Check(theirs)); err != nil {
+		return nil, err
 	}
 	n := make(numbering)
 	b, m, t := n.split(base), n.split(mine), n.split(theirs)

@@ -9,6 +9,7 @@ package textmerge
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 )
@@ -47,10 +48,8 @@ func Check(text []byte) error {
 // have changed in the same way counts once. It fails with ErrConflict, ErrBinary or ErrTooLarge. Swapping the sides
 // gives the same result. The result may alias an argument.
 func Merge(base, mine, theirs []byte) ([]byte, error) {
-	for _, text := range [][]byte{base, mine, theirs} {
-		if err := Check(text); err != nil {
-			return nil, err
-		}
+	if err := cmp.Or(Check(base), Check(mine), Check(theirs)); err != nil {
+		return nil, err
 	}
 	switch {
 	case bytes.Equal(mine, theirs), bytes.Equal(base, theirs):
