@@ -72,8 +72,8 @@ var imports = map[string][]string{
 	},
 	cli + "terminal": {cli + "display", "control", "internal/sleep"},
 
-	"audit":              {"merkle"},
-	"bases":              {"merkle"},
+	"audit":              {"durable", "merkle"},
+	"bases":              {"durable", "merkle"},
 	"bench/compare":      nil,
 	"bench/far":          nil,
 	"bench/mount":        nil,

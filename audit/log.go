@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"resonate/durable"
 )
 
 // The default limits of a Log.
@@ -191,7 +193,7 @@ func (l *Log) open() error {
 	if err := os.MkdirAll(l.Dir, 0o700); err != nil {
 		return err
 	}
-	segments, err := listSegments(l.Dir)
+	segments, err := durable.Numbered[uint64](l.Dir, segmentName)
 	if err != nil {
 		return err
 	}
@@ -284,7 +286,7 @@ func (l *Log) begin() error {
 // drop removes the oldest segments if they exceed the size or age limit. It first writes and syncs a Dropped record, or
 // their removal would look like tampering.
 func (l *Log) drop() error {
-	segments, err := listSegments(l.Dir)
+	segments, err := durable.Numbered[uint64](l.Dir, segmentName)
 	if err != nil {
 		return err
 	}

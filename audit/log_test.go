@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/durable"
 	"resonate/merkle"
 )
 
@@ -74,7 +75,7 @@ func paths(prefix string, n int) (out []string) {
 // files returns the segments in dir with their contents.
 func files(t *testing.T, dir string) (names []string, contents map[string][]byte) {
 	t.Helper()
-	segments, err := listSegments(dir)
+	segments, err := durable.Numbered[uint64](dir, segmentName)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"time"
+
+	"resonate/durable"
 )
 
 // An Item is a record as read from the files.
@@ -37,7 +39,7 @@ func (b *Break) Error() string { return fmt.Sprintf("%s: record %d: %s", b.File,
 // Read calls each for every record in dir, oldest first. After a break it continues with what is still readable.
 // Another process may write meanwhile. Errors come from reading or from each; a missing directory is fs.ErrNotExist.
 func Read(dir string, each func(Item) error) (Verdict, error) {
-	segments, err := listSegments(dir)
+	segments, err := durable.Numbered[uint64](dir, segmentName)
 	if err != nil {
 		return Verdict{}, fmt.Errorf("read the audit log: %w", err)
 	}

@@ -7,11 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 )
 
 // The log is split into segments: files named audit.1, audit.2 and so on. Only the newest is written to, and the oldest
@@ -56,24 +54,6 @@ func appendFrame(b, message []byte, before Hash) ([]byte, Hash) {
 	hash := before.next(message)
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(message)))
 	return append(append(b, message...), hash[:]...), hash
-}
-
-// listSegments returns the numbers of the segments in dir, in ascending order. It ignores other files.
-func listSegments(dir string) ([]uint64, error) {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, err
-	}
-	var found []uint64
-	for _, e := range entries {
-		number, ok := strings.CutPrefix(e.Name(), segmentName)
-		n, err := strconv.ParseUint(number, 10, 63)
-		if ok && err == nil && strconv.FormatUint(n, 10) == number && e.Type().IsRegular() {
-			found = append(found, n)
-		}
-	}
-	slices.Sort(found)
-	return found, nil
 }
 
 func segmentPath(dir string, n uint64) string {

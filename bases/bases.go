@@ -21,6 +21,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"resonate/durable"
 	"resonate/merkle"
 )
 
@@ -84,7 +85,7 @@ func (s *Store) Open() error {
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
 		return err
 	}
-	numbers, err := segmentsIn(s.Dir)
+	numbers, err := durable.Numbered[uint32](s.Dir, namePrefix)
 	if err != nil {
 		return err
 	}

@@ -7,9 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -45,20 +43,6 @@ func parseHeader(b []byte) (h header, ok bool) {
 
 func segmentPath(dir string, number uint32) string {
 	return filepath.Join(dir, namePrefix+strconv.FormatUint(uint64(number), 10))
-}
-
-// segmentsIn returns the numbers of the segments in dir, in order.
-func segmentsIn(dir string) (numbers []uint32, err error) {
-	entries, err := os.ReadDir(dir)
-	for _, e := range entries {
-		text, ok := strings.CutPrefix(e.Name(), namePrefix)
-		n, err := strconv.ParseUint(text, 10, 31)
-		if ok && err == nil && strconv.FormatUint(n, 10) == text {
-			numbers = append(numbers, uint32(n))
-		}
-	}
-	slices.Sort(numbers)
-	return numbers, err
 }
 
 // scan calls each for every record header in a segment, and returns the offset at which the valid records end. It stops

@@ -1,10 +1,15 @@
 // Package durable replaces small files atomically: after a power loss, a file has either its old or its new contents.
+// It also lists the numbered files of a log.
 package durable
 
 import (
 	"errors"
+	"math/bits"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 )
 
 // ReplaceFile creates or replaces a file, with mode 0600. The file is on disk when ReplaceFile returns.
@@ -35,4 +40,19 @@ func SyncDir(dir string) error {
 		return err
 	}
 	return errors.Join(d.Sync(), d.Close())
+}
+
+// Numbered returns, in ascending order, the numbers of the regular files in dir whose names are prefix and a decimal
+// number. It ignores numbers with the highest bit set, so that counting on cannot overflow.
+func Numbered[N uint32 | uint64](dir, prefix string) (numbers []N, err error) {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		text, ok := strings.CutPrefix(e.Name(), prefix)
+		n, err := strconv.ParseUint(text, 10, bits.Len64(uint64(^N(0)))-1)
+		if ok && err == nil && strconv.FormatUint(n, 10) == text && e.Type().IsRegular() {
+			numbers = append(numbers, N(n))
+		}
+	}
+	slices.Sort(numbers)
+	return numbers, err
 }

@@ -3,6 +3,7 @@ package durable
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 )
 
@@ -31,5 +32,23 @@ func TestReplaceFile(t *testing.T) {
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 2 {
 		t.Errorf("got %v, %v, want f and d alone", left, err)
+	}
+}
+
+func TestNumbered(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"log.10", "log.9", "log.09", "log.", "log.1x", "log.-1", "other.3", "7", "log.2147483648"} {
+		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Mkdir(filepath.Join(dir, "log.5"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := Numbered[uint32](dir, "log."); err != nil || !slices.Equal(got, []uint32{9, 10}) {
+		t.Errorf("32 bits: got %v, %v, want 9 and 10", got, err)
+	}
+	if got, err := Numbered[uint64](dir, "log."); err != nil || !slices.Equal(got, []uint64{9, 10, 1 << 31}) {
+		t.Errorf("64 bits: got %v, %v, want 9, 10 and 2147483648", got, err)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 
 	"resonate/durable"
@@ -68,7 +67,7 @@ func ReadIntents(dir string) ([]Intent, error) {
 
 // readEarlier reads all generations on disk, and sets l.generation to the last. It passes the empty files to drop.
 func (l *Intents) readEarlier(drop func(name string) error) (left []Intent, _ error) {
-	generations, err := listGenerations(l.dir)
+	generations, err := durable.Numbered[uint64](l.dir, intentsName)
 	for _, g := range generations {
 		found, empty, err := readGeneration(l.name(g))
 		if err == nil && empty {
@@ -80,24 +79,6 @@ func (l *Intents) readEarlier(drop func(name string) error) (left []Intent, _ er
 		left, l.generation = append(left, found...), g
 	}
 	return left, err
-}
-
-// listGenerations returns the generation numbers in dir, in ascending order. It ignores other files.
-func listGenerations(dir string) ([]uint64, error) {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, err
-	}
-	var found []uint64
-	for _, e := range entries {
-		number, ok := strings.CutPrefix(e.Name(), intentsName)
-		g, err := strconv.ParseUint(number, 10, 63)
-		if ok && err == nil && strconv.FormatUint(g, 10) == number && e.Type().IsRegular() {
-			found = append(found, g)
-		}
-	}
-	slices.Sort(found)
-	return found, nil
 }
 
 func readGeneration(name string) (found []Intent, empty bool, err error) {
@@ -204,7 +185,7 @@ func (l *Intents) closeBefore(oldest uint64) (err error) {
 
 // removeBefore removes the generations before current, oldest first, so that a crash leaves only the newest of them.
 func (l *Intents) removeBefore(current uint64) error {
-	generations, err := listGenerations(l.dir)
+	generations, err := durable.Numbered[uint64](l.dir, intentsName)
 	if err != nil {
 		return fmt.Errorf("remove old intents: %w", err)
 	}
