@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"slices"
 
 	"resonate/wire"
 )
@@ -28,7 +27,7 @@ func newFrameReader(r io.Reader) *frameReader {
 // next returns the next frame without its length. It is valid until the next call. At the end of the stream between
 // two frames the error is io.EOF.
 func (r *frameReader) next(limit int) ([]byte, error) {
-	size, err := r.length()
+	size, err := format.ReadLength(r.r, binary.MaxVarintLen64)
 	switch {
 	case err == io.EOF:
 		return nil, err
@@ -40,45 +39,10 @@ func (r *frameReader) next(limit int) ([]byte, error) {
 	if cap(r.buf) > maxBlockFrame {
 		r.buf = nil // do not retain an unusually large buffer
 	}
-	if r.buf, err = fill(r.buf, r.r, int(size)); err != nil {
+	if r.buf, err = wire.Fill(r.buf, r.r, int(size), streamBuffer); err != nil {
 		return nil, fmt.Errorf("read frame of %d bytes: %w", size, err)
 	}
 	return r.buf, nil
-}
-
-// length reads a uvarint.
-func (r *frameReader) length() (size uint64, err error) {
-	for shift := 0; shift < 64; shift += 7 {
-		c, err := r.r.ReadByte()
-		if err == io.EOF && shift > 0 {
-			err = io.ErrUnexpectedEOF
-		}
-		if err != nil {
-			return 0, err
-		}
-		size |= uint64(c&0x7f) << shift
-		if c < 0x80 {
-			return size, nil
-		}
-	}
-	return 0, malformed("unterminated uvarint")
-}
-
-// fill reads size bytes into buf. The buffer at most doubles per step, so it grows only as data really arrives.
-func fill(buf []byte, r io.Reader, size int) ([]byte, error) {
-	buf = buf[:0]
-	for len(buf) < size {
-		have := len(buf)
-		n := min(size-have, max(streamBuffer, have, cap(buf)-have))
-		buf = slices.Grow(buf, n)[:have+n]
-		if _, err := io.ReadFull(r, buf[have:]); err != nil {
-			if err == io.EOF {
-				err = io.ErrUnexpectedEOF
-			}
-			return nil, err
-		}
-	}
-	return buf, nil
 }
 
 // peekKind returns the kind of the next frame, or 0 if it is not buffered yet.

@@ -43,7 +43,7 @@ func (f *inflater) inflate(m *packed, limit int) (_ []byte, err error) {
 			return nil, malformed("begin to decompress: %v", err)
 		}
 	}
-	f.buf, err = fill(f.buf, f.dec, int(m.size))
+	f.buf, err = wire.Fill(f.buf, f.dec, int(m.size), streamBuffer)
 	switch {
 	case err != nil:
 		return nil, malformed("decompress %d bytes: %v", m.size, err)

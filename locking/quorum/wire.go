@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"resonate/wire"
 )
@@ -44,41 +43,12 @@ const growth = 16 << 10
 // readFrame reads a message of at most limit bytes. Its buffer grows with the data that has arrived, at most doubling
 // each time. The error is io.EOF if the stream ends before the first byte.
 func readFrame(r *bufio.Reader, limit int) ([]byte, error) {
-	size, err := readLength(r)
+	size, err := format.ReadLength(r, binary.MaxVarintLen32)
 	if err != nil {
 		return nil, err
 	}
 	if size > uint64(limit) {
 		return nil, malformed("a message of %d bytes, the limit is %d", size, limit)
 	}
-	var b []byte
-	for len(b) < int(size) {
-		have := len(b)
-		n := min(int(size)-have, max(growth, have))
-		b = slices.Grow(b, n)[:have+n]
-		if _, err := io.ReadFull(r, b[have:]); err != nil {
-			if err == io.EOF {
-				err = io.ErrUnexpectedEOF
-			}
-			return nil, err
-		}
-	}
-	return b, nil
-}
-
-func readLength(r *bufio.Reader) (size uint64, err error) {
-	for shift := 0; shift < 35; shift += 7 {
-		c, err := r.ReadByte()
-		if err == io.EOF && shift > 0 {
-			err = io.ErrUnexpectedEOF
-		}
-		if err != nil {
-			return 0, err
-		}
-		size |= uint64(c&0x7f) << shift
-		if c < 0x80 {
-			return size, nil
-		}
-	}
-	return 0, malformed("unterminated length")
+	return wire.Fill(nil, r, int(size), growth)
 }
