@@ -44,15 +44,17 @@ func Serve(ctx context.Context, ln net.Listener, d Daemon, c Cluster, l Locker, 
 func serve(ctx context.Context, ln net.Listener, h http.Handler, log *slog.Logger) error {
 	var clients sync.WaitGroup
 	defer clients.Wait()
-	hs := &http.Server{
-		Handler:           trackClients(h),
-		ConnContext:       func(ctx context.Context, conn net.Conn) context.Context { return withClient(ctx, conn, &clients) },
-		MaxHeaderBytes:    maxHeaderBytes,
-		ReadHeaderTimeout: headerTimeout,
-		IdleTimeout:       idleTimeout,
-		BaseContext:       func(net.Listener) context.Context { return ctx },
-		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelWarn),
-	}
+	return RunServer(ctx, ln, &http.Server{
+		Handler:     trackClients(h),
+		ConnContext: func(ctx context.Context, conn net.Conn) context.Context { return withClient(ctx, conn, &clients) },
+		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelWarn),
+	})
+}
+
+// RunServer sets the limits of hs and runs it on ln. It returns nil when ctx is done, or the error that stopped it.
+func RunServer(ctx context.Context, ln net.Listener, hs *http.Server) error {
+	hs.MaxHeaderBytes, hs.ReadHeaderTimeout, hs.IdleTimeout = maxHeaderBytes, headerTimeout, idleTimeout
+	hs.BaseContext = func(net.Listener) context.Context { return ctx }
 	ended := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		defer close(ended)

@@ -17,7 +17,6 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"resonate/control"
 )
@@ -71,33 +70,11 @@ func Listen(o Options) (*Server, error) {
 // Link returns the one-time URL of the page. The secret is in the fragment, which browsers do not send.
 func (s *Server) Link() string { return fmt.Sprintf("http://%s/#%s", s.ln.Addr(), s.secret) }
 
-// endTimeout is how long requests in progress may take at shutdown.
-const endTimeout = 300 * time.Millisecond
-
 // Serve serves the page until ctx is done, which is no error.
 func (s *Server) Serve(ctx context.Context) error {
-	hs := &http.Server{
-		Handler:           s.handler(),
-		ReadHeaderTimeout: 5 * time.Second,
-		IdleTimeout:       2 * time.Minute,
-		MaxHeaderBytes:    16 << 10,
-		BaseContext:       func(net.Listener) context.Context { return ctx },
-	}
-	ended := make(chan struct{})
-	stop := context.AfterFunc(ctx, func() {
-		defer close(ended)
-		grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTimeout)
-		defer cancel()
-		if hs.Shutdown(grace) != nil {
-			hs.Close()
-		}
-	})
-	err := hs.Serve(s.ln)
-	if stop() {
-		hs.Close()
+	if err := control.RunServer(ctx, s.ln, &http.Server{Handler: s.handler()}); err != nil {
 		return fmt.Errorf("show the page: %w", err)
 	}
-	<-ended
 	return nil
 }
 
