@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/audit"
+	"resonate/beneath"
 	"resonate/control"
 	"resonate/folder"
 	"resonate/merkle"
@@ -113,21 +114,27 @@ func (h historyHost) Mkdir(ctx context.Context, path string, mode uint32) error 
 
 // putBack moves temp to p, and the old file at p to the history. If that fails, it removes temp.
 func (r *Replica) putBack(temp, p string) error {
-	err := r.inWritable(p, func() error { return r.swapIn(temp, p) })
-	if errors.Is(err, syscall.EXDEV) {
-		dir, _ := merkle.SplitPath(p)
-		r.paths.mark(dir, noRenames)
-		beside := r.tempAt(p)
-		if _, err = r.folder.CopyFile(temp, beside); err == nil {
-			r.temps.RemoveOrRetry("restore.remove", temp)
-			temp = beside
-			err = r.swapIn(temp, p)
-		}
-	}
-	if err != nil {
+	copied, err := r.swapInOrCopy("restore.remove", temp, p)
+	if copied || err != nil {
 		r.temps.RemoveOrRetry("restore.remove", temp)
 	}
 	return err
+}
+
+// swapInOrCopy is swapIn, but if p is on another file system, it swaps in a copy and leaves temp where it is.
+func (r *Replica) swapInOrCopy(remove beneath.Label, temp, p string) (copied bool, err error) {
+	if err = r.inWritable(p, func() error { return r.swapIn(temp, p) }); !errors.Is(err, syscall.EXDEV) {
+		return false, err
+	}
+	r.paths.mark(dirOf(p), noRenames)
+	beside := r.tempAt(p)
+	if _, err = r.folder.CopyFile(temp, beside); err == nil {
+		err = r.swapIn(beside, p)
+	}
+	if err != nil {
+		r.temps.RemoveOrRetry(remove, beside)
+	}
+	return true, err
 }
 
 // served adds the history's methods to a replica.

@@ -3,10 +3,8 @@ package replica
 import (
 	"context"
 	"errors"
-	"syscall"
 
 	"resonate/locking"
-	"resonate/merkle"
 )
 
 // HoldUndoable is HoldBatch for a command that can be undone. It returns when a copy of all in s is on the disk. If a
@@ -89,21 +87,8 @@ func (h rollbackHost) Rescan(s locking.Scope) error {
 }
 
 func (h rollbackHost) Swap(temp, p string) error {
-	r := h.r
-	err := r.inWritable(p, func() error { return r.swapIn(temp, p) })
-	if errors.Is(err, syscall.EXDEV) {
-		dir, _ := merkle.SplitPath(p)
-		r.paths.mark(dir, noRenames)
-		beside := r.tempAt(p)
-		if _, err = r.folder.CopyFile(temp, beside); err == nil {
-			err = r.swapIn(beside, p)
-		}
-		if err != nil {
-			r.temps.RemoveOrRetry("undo.remove", beside)
-		}
+	if _, err := h.r.swapInOrCopy("undo.remove", temp, p); err != nil {
+		return errors.Join(err, h.r.temps.Archive(temp, p))
 	}
-	if err != nil {
-		err = errors.Join(err, r.temps.Archive(temp, p))
-	}
-	return err
+	return nil
 }
