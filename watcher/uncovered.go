@@ -113,11 +113,7 @@ func (w *Watcher) uncover(j job, err error) {
 func (w *Watcher) forget(rel string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for u := range w.uncovered {
-		if u == rel || rel == "." || strings.HasPrefix(u, rel+"/") {
-			delete(w.uncovered, u)
-		}
-	}
+	maps.DeleteFunc(w.uncovered, func(u string, _ *gap) bool { return u == rel || rel == "." || strings.HasPrefix(u, rel+"/") })
 }
 
 // poll rescans the unwatched directories and tries to watch them again. It also checks for an unmounted root, which

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"time"
 
 	"resonate/folder"
@@ -150,11 +151,7 @@ func (s *Manager) closeForgotten() {
 			p.Close(err)
 		}
 	}
-	for id := range s.members {
-		if s.cluster.Forgotten(members.ID(id)) {
-			delete(s.members, id)
-		}
-	}
+	maps.DeleteFunc(s.members, func(id merkle.NodeID, _ merkle.Vector) bool { return s.cluster.Forgotten(members.ID(id)) })
 	s.AdvanceHorizon()
 }
 
