@@ -25,16 +25,18 @@ type Intents struct {
 	mu         sync.Mutex
 	file       *os.File
 	generation uint64
-	kept       []keptFile // the earlier generations whose intents are still to be synced, oldest first
-	size       int64      // of file, bytes
-	dirSynced  bool       // the directory entry of file is on stable storage
-	torn       error      // set if file ends in a torn record that could not be truncated
+	kept       *keptFile // the newest of the earlier generations whose intents are still to be synced
+	size       int64     // of file, bytes
+	dirSynced  bool      // the directory entry of file is on stable storage
+	torn       error     // set if file ends in a torn record that could not be truncated
 }
 
-// A keptFile is an open generation of the log.
+// A keptFile is an open generation of the log, in a list from the newest to the oldest. With a slice instead,
+// Intents would not be comparable, as it is in the releases.
 type keptFile struct {
 	*os.File
 	generation uint64
+	older      *keptFile
 }
 
 // intentsName is the file name prefix of a generation.
@@ -151,11 +153,11 @@ func (l *Intents) Rotate() (done func() error, err error) { return l.RotateKeepi
 func (l *Intents) RotateKeeping(oldest uint64) (done func() error, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	old := keptFile{l.file, l.generation}
+	old := &keptFile{l.file, l.generation, l.kept}
 	if err := l.begin(); err != nil {
 		return nil, fmt.Errorf("rotate intents: %w", err)
 	}
-	l.kept = append(l.kept, old)
+	l.kept = old
 	oldest = min(oldest, l.generation)
 	if err := l.closeBefore(oldest); err != nil {
 		return nil, fmt.Errorf("rotate intents: %w", err)
@@ -177,8 +179,12 @@ func (l *Intents) Generation() uint64 {
 
 // closeBefore closes the kept generations before oldest. The caller holds the mutex.
 func (l *Intents) closeBefore(oldest uint64) (err error) {
-	for ; len(l.kept) > 0 && l.kept[0].generation < oldest; l.kept = l.kept[1:] {
-		err = errors.Join(err, l.kept[0].Close())
+	link := &l.kept
+	for *link != nil && (*link).generation >= oldest {
+		link = &(*link).older
+	}
+	for ; *link != nil; *link = (*link).older {
+		err = errors.Join(err, (*link).Close())
 	}
 	return err
 }
@@ -203,7 +209,11 @@ func (l *Intents) removeBefore(current uint64) error {
 // Sync puts what was appended to the current and the kept generations on stable storage. It does not block Append.
 func (l *Intents) Sync() error {
 	l.mu.Lock()
-	files := append(slices.Clone(l.kept), keptFile{l.file, l.generation})
+	var files []keptFile
+	for f := (&keptFile{l.file, l.generation, l.kept}); f != nil; f = f.older {
+		files = append(files, *f)
+	}
+	slices.Reverse(files)
 	l.mu.Unlock()
 	for _, f := range files {
 		// A generation that was closed meanwhile has no intent that is still needed.
