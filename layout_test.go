@@ -241,7 +241,7 @@ var imports = map[string][]string{
 	"ignore":            nil,
 	"chores":            nil,
 	"control":           {"chores", "durable"},
-	"desktop":           {"chores", "control"},
+	"desktop":           {"chores", "control", "internal/sleep"},
 	"discover":          nil,
 	"durable":           nil,
 	"control/locktest":  {"control"}, // for tests alone, as foldtest

@@ -14,6 +14,7 @@ import (
 
 	"resonate/chores"
 	"resonate/control"
+	"resonate/internal/sleep"
 )
 
 const (
@@ -31,14 +32,7 @@ type Source interface {
 // session bus.
 func Watch(ctx context.Context, bus, name string, d Source, log *slog.Logger) {
 	var before *state
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
+	for err := ctx.Err(); err == nil; err = sleep.For(ctx, chores.Next(pollInterval)) {
 		if now, err := poll(ctx, d); err == nil {
 			if before != nil { // problems present at startup were reported earlier
 				for _, n := range news(*before, now) {
@@ -49,7 +43,6 @@ func Watch(ctx context.Context, bus, name string, d Source, log *slog.Logger) {
 			}
 			before = &now
 		}
-		timer.Reset(chores.Next(pollInterval))
 	}
 }
 

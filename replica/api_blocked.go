@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"resonate/folder"
-	"resonate/merkle"
 )
 
 // Equal trees do not prove equal folders. What cannot be read is in no tree, a rule file that cannot be used leaves out
@@ -51,8 +50,7 @@ func blocks(r *Replica, path, at string) bool {
 	case filepath.IsAbs(path): // this machine's own patterns
 		return true
 	case p.is(badRules):
-		dir, _ := merkle.SplitPath(path)
-		return overlaps(dir)
+		return overlaps(dirOf(path))
 	case p.is(inbound):
 		return overlaps(path)
 	case !r.unreadable(path) || !overlaps(path):
@@ -72,8 +70,7 @@ func blocks(r *Replica, path, at string) bool {
 func retryBlocked(r *Replica, now time.Time) {
 	for _, path := range r.paths.sorted(troubled) {
 		if r.at(path).is(badRules) {
-			dir, _ := merkle.SplitPath(path)
-			r.refreshRules(dir)
+			r.refreshRules(dirOf(path))
 		} else if r.unreadable(path) {
 			if n := now.Sub(r.at(path).problem.Since) / markerInterval; n > 0 && n&(n-1) == 0 {
 				r.scanPath(path, true)

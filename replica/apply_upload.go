@@ -220,8 +220,7 @@ func (c *scriptPart) failed(err error) error {
 	case errors.Is(err, errIgnoredInTheWay):
 		return fmt.Errorf("%s: an ignored file is in the way: %w", in.path, control.ErrNotSynced)
 	case folder.Absent(err): // a parent directory was removed
-		dir, _ := merkle.SplitPath(in.path)
-		r.scanPath(dir, false)
+		r.scanPath(dirOf(in.path), false)
 		return fileapi.LaterError{Why: "its directory was just removed"}
 	case errors.Is(err, fs.ErrExist):
 		return fileapi.LaterError{Why: "a file was just created there"}

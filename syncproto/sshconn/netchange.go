@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/chores"
+	"resonate/internal/sleep"
 )
 
 const (
@@ -65,9 +66,7 @@ func (m *Mesh) watchNetwork(ctx context.Context) {
 	e := m.endpoint
 	then := e.readNetState()
 	for {
-		select {
-		case <-time.After(chores.Next(e.timing.netPoll)):
-		case <-ctx.Done():
+		if sleep.For(ctx, chores.Next(e.timing.netPoll)) != nil {
 			return
 		}
 		now := e.readNetState()
