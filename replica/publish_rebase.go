@@ -288,7 +288,10 @@ func (r *Replica) publishRebased(c *change, by reconcile.Author) bool {
 			r.paths.setChange(c.path, c)
 			r.loop.WakeIn(rebaseAgain)
 			return true
-		case err == nil, errors.Is(err, errChangedHere): // a new state becomes a separate change
+		case errors.Is(err, errChangedHere): // the new state becomes a separate change
+			r.yieldToUser(b.in, time.Now())
+			fallthrough
+		case err == nil:
 			r.endRebase(c.path)
 			return true
 		}
