@@ -508,8 +508,8 @@ func TestFilesAndFunctionsCanBeReadInOneSitting(t *testing.T) {
 // The size of package replica and of its main type. These limits may only be lowered: a new feature gets a package of
 // its own below replica/internal.
 const (
-	maxReplicaLines   = 16000 // without tests
-	maxReplicaMethods = 650
+	maxReplicaLines   = 15500 // without tests
+	maxReplicaMethods = 620
 	maxReplicaFields  = 100 // with those of embedded structs
 )
 
@@ -540,6 +540,22 @@ func TestReplicaDoesNotGrow(t *testing.T) {
 	check("lines in package replica", lines, maxReplicaLines)
 	check("methods of Replica", methods, maxReplicaMethods)
 	check("fields of Replica", countFields(structs, "Replica"), maxReplicaFields)
+}
+
+// maxProductLines limits the Go code of the product. A new feature may raise it, with the reason in its commit. A
+// refactoring may not.
+const maxProductLines = 119500
+
+func TestProductDoesNotGrowUnnoticed(t *testing.T) {
+	lines := 0
+	for _, s := range sources(t) {
+		if !within(s.pkg, simulator) && !within(s.pkg, "bench") && !within(s.pkg, "examples") {
+			lines += s.set.File(s.file.Pos()).LineCount()
+		}
+	}
+	if lines > maxProductLines {
+		t.Errorf("%d lines in the product, want at most %d: remove code, or raise maxProductLines for a feature", lines, maxProductLines)
+	}
 }
 
 // countFields returns how many fields a struct has. An embedded struct counts with its own fields.
