@@ -81,8 +81,10 @@ down() {
 }
 idle() { [ -z "$(ip netns pids "$tag-$1")" ]; }
 
-cut_off() { ip netns exec "$tag-$1" bash -c 'iptables -A INPUT -i eth0 -j DROP; iptables -A OUTPUT -o eth0 -j DROP'; }
-heal() { ip netns exec "$tag-$1" iptables -F; }
+# firewall NAME ARGUMENT...: runs iptables on a machine, for IPv4 and for IPv6.
+firewall() { ip netns exec "$tag-$1" iptables "${@:2}" && ip netns exec "$tag-$1" ip6tables "${@:2}"; }
+cut_off() { firewall "$1" -A INPUT -i eth0 -j DROP && firewall "$1" -A OUTPUT -o eth0 -j DROP; }
+heal() { firewall "$1" -F; }
 
 until_true() {
 	local most=$1 what=$2 end

@@ -52,7 +52,7 @@ up laptop
 goes_on "after a machine died"
 
 down desktop TERM
-ip netns exec "$tag-desktop" iptables -A INPUT -i eth0 -p tcp --dport 7373 -j DROP
+firewall desktop -A INPUT -i eth0 -p tcp --dport 7373 -j DROP
 down laptop TERM
 up laptop
 up desktop
