@@ -72,7 +72,8 @@ func (c *cluster) addNode(s step) {
 	n.tick, n.slow = duration(s.option("tick")), duration(s.option("slow"))
 	n.setFlags(s)
 	n.disk = c.kernel.Mount(n.name, kernel.DiskOptions{
-		Tick: n.tick, FoldsNames: n.folds, ReusesInodes: s.has("reuses"), MaxEvents: number(s.option("queue")),
+		Tick: n.tick, FoldsNames: n.folds, RefusesColon: s.has("refuses"), ReusesInodes: s.has("reuses"),
+		MaxEvents: number(s.option("queue")),
 	})
 	n.dir = filepath.Join(n.disk.Path(), "folder")
 	if from := s.option("copy"); from != "" {

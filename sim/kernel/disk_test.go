@@ -105,6 +105,16 @@ func TestFoldedNames(t *testing.T) {
 	expect(t, "names after a rename", s.names("."), "äpfel")
 }
 
+func TestRefusedNames(t *testing.T) {
+	_, s := mount(t, 1, DiskOptions{RefusesColon: true})
+	s.write("f", "one")
+	s.fails(unix.EINVAL, unix.SYS_OPENAT, s.dirfd, "a:b", unix.O_CREAT, 0o644)
+	s.fails(unix.EINVAL, unix.SYS_MKDIRAT, s.dirfd, "a:b", 0o755)
+	s.fails(unix.EINVAL, unix.SYS_LINKAT, s.dirfd, "f", s.dirfd, "a:b", 0)
+	s.fails(unix.EINVAL, unix.SYS_RENAMEAT, s.dirfd, "f", s.dirfd, "a:b")
+	expect(t, "names", s.names("."), "f")
+}
+
 func TestInodeNumbers(t *testing.T) {
 	for _, reuses := range []bool{false, true} {
 		_, s := mount(t, 1, DiskOptions{ReusesInodes: reuses})

@@ -133,6 +133,10 @@ func (d *Disk) key(name string) string {
 	return name
 }
 
+func (d *Disk) refuses(name string) bool {
+	return d.options.RefusesColon && strings.Contains(name, ":")
+}
+
 func (n *inode) search(key string) (int, bool) {
 	return slices.BinarySearchFunc(n.entries, key, func(l *link, key string) int { return strings.Compare(l.key, key) })
 }

@@ -23,6 +23,8 @@ func (k *Kernel) vacancy(dirfd int, path string, forDir bool) (place, errno) {
 		return p, unix.EEXIST
 	case p.slash && !forDir:
 		return p, unix.ENOENT
+	case p.dir.disk.refuses(p.name):
+		return p, unix.EINVAL
 	}
 	return p, 0
 }
@@ -31,6 +33,9 @@ func (k *Kernel) vacancy(dirfd int, path string, forDir bool) (place, errno) {
 func (n *inode) create(name string, mode uint32) (*link, errno) {
 	if err := n.permit(unix.W_OK); err != 0 {
 		return nil, err
+	}
+	if n.disk.refuses(name) {
+		return nil, unix.EINVAL
 	}
 	if mode&unix.S_IFMT == unix.S_IFDIR && !n.disk.hasRoom(1) {
 		return nil, unix.ENOSPC
@@ -260,7 +265,7 @@ func checkRenamePaths(from, to place, flags int) errno {
 		return unix.ENOENT
 	case flags == unix.RENAME_NOREPLACE && to.link != nil:
 		return unix.EEXIST
-	case from.link.node.isAbove(to.dir), exchange && to.link.node.isAbove(from.dir):
+	case from.link.node.isAbove(to.dir), exchange && to.link.node.isAbove(from.dir), to.dir.disk.refuses(to.name):
 		return unix.EINVAL
 	case to.link != nil && to.link.node.isAbove(from.dir):
 		return unix.ENOTEMPTY
