@@ -354,7 +354,7 @@ func TestHeldIsAnEvent(t *testing.T) {
 	for i := range 6 {
 		base[fmt.Sprint("f", i)] = fmt.Sprint(i)
 	}
-	n := newNode(t, "n", base)
+	n := newNode(t, "n", base.below("all"))
 	n.o.Burst.Files, n.o.Burst.Share = 2, 0.1
 	n.start()
 	settled(t, n)
@@ -364,11 +364,7 @@ func TestHeldIsAnEvent(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- n.replica().Events(ctx, func(e control.Event) error { events <- e; return nil }) }()
 	<-events
-	n.atOnce(func() {
-		for p := range base {
-			n.remove(p)
-		}
-	})
+	n.moveOut("all")
 	select {
 	case e := <-events:
 		if e.Kind != control.EventHeld || e.Count == 0 || e.Cause == "" {

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"syscall"
@@ -210,13 +209,9 @@ func TestWhyOfWhatIsOnItsWay(t *testing.T) {
 }
 
 func TestWhyOfWhatIsHeld(t *testing.T) {
-	a := startNode(t, "a", files(300, "x"))
+	a := startNode(t, "a", files(300, "x").below("all"))
 	settled(t, a)
-	a.atOnce(func() {
-		for i := range 5 {
-			a.remove(fmt.Sprint("d", i))
-		}
-	})
+	a.moveOut("all")
 	until(t, "deletions are held", func() bool { return len(a.status().Held) > 0 })
 	p := a.status().Held[0].Path
 	w := a.wantWhy(p, "held", "many files", true)

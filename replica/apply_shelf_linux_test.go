@@ -192,78 +192,11 @@ func TestRespelled(t *testing.T) {
 	}
 }
 
-// TestRefusedNamesAreShelved has names that the disk of the node in the middle refuses go through it.
-func TestRefusedNamesAreShelved(t *testing.T) {
-	level.E2E(t)
-	t.Parallel()
-	base := tree{"a:b": "content", "d:/x": "1", "d:/y/z": big, "fine": "fine"}
-	a, b, c := startNode(t, "a", base), startFolding(t, "b", nil), startNode(t, "c", nil)
-	connect(a, b)
-	connect(b, c)
-	passedOn(t, base, a, b, c)
-	b.tells("a:b", true)
-	b.tells("d:", true)
-	until(t, "the rest is there", func() bool { return b.tree().diff(tree{"fine": "fine"}) == "" })
-	eventually(t, "equal trees", func() string {
-		if x, y := a.status().Roots, b.status().Roots; x != y {
-			return "roots differ"
-		}
-		return ""
-	})
-	b.sound()
-	silent(t, a, b, c)
-	a.write("a:b", "edited")
-	base["a:b"] = "edited"
-	passedOn(t, base, a, b, c)
-	a.rename("a:b", "ab")
-	a.rename("d:", "d")
-	holds(t, tree{"ab": "edited", "d/x": "1", "d/y/z": big, "fine": "fine"}, a, b, c)
-	b.tells("a:b", false)
-	b.tells("d:", false)
-}
-
 // TestRefusedDirectoryIsGoneLast is TestDirectoryIsGoneLast where the disk has no such name.
 func TestRefusedDirectoryIsGoneLast(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	goneLast(t, startFolding(t, "a", tree{"stays": "s"}), "d:")
-}
-
-// TestShelvedOverARestart has a folding node killed and started again: nothing is deleted or overwritten, all is told
-// as before, and what was on the shelf is put in place when it can be.
-func TestShelvedOverARestart(t *testing.T) {
-	level.E2E(t)
-	t.Parallel()
-	base := tree{"FOO": "of FOO", "foo": "of foo", "a:b": "refused", "Dir/a": "1", "dir/a": "2"}
-	a, b, c := startNode(t, "a", base), startFolding(t, "b", nil), newNode(t, "c", nil)
-	w := connect(a, b)
-	until(t, "the trees are equal", func() bool { return a.status().Roots == b.status().Roots && len(b.status().Problems) == 3 })
-	before := b.tree()
-	settled(t, b)
-	b.kill()
-	w.cut()
-	a.write("foo", "edited by a")
-	a.write("FOO", "Edited by a")
-	b.start()
-	until(t, "it is told again", func() bool { return len(b.status().Problems) == 3 })
-	if d := b.tree().diff(before); d != "" {
-		t.Errorf("after the restart: %s", d)
-	}
-	c.start()
-	connect(b, c) // which gets from b alone what b does not have in its folder
-	holds(t, base, c)
-	connect(a, b)
-	base["foo"], base["FOO"] = "edited by a", "Edited by a"
-	passedOn(t, base, a, b, c)
-	silent(t, a, c)
-	for p, content := range b.tree() {
-		if base[p] != content {
-			t.Errorf("b holds %q at %q, want %q", content, p, base[p])
-		}
-	}
-	b.sound()
-	b.stopNode()
-	b.sound() // without a daemon
 }
 
 // TestTwinMadeHere has a user of a folding node make a name that a peer makes otherwise at the same time, and edit

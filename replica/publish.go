@@ -79,17 +79,16 @@ type publishing struct {
 // A burstGuard decides whether deletions and rewrites are held, once it has seen all their events.
 type burstGuard struct {
 	reconcile.Guard
-	lastFound   time.Time     // when the last deletion or rewrite was found
-	judgeAt     time.Time     // when to ask the guard again about waiting changes; zero: none waits
-	draining    bool          // a flush of the watcher is running
-	drainedUpTo time.Time     // all events up to then have been seen
-	drainWait   time.Duration // maxDrain; longer in tests
+	lastFound   time.Time // when the last deletion or rewrite was found
+	judgeAt     time.Time // when to ask the guard again about waiting changes; zero: none waits
+	draining    bool      // a flush of the watcher is running
+	drainedUpTo time.Time // all events up to then have been seen
 }
 
 func (p *publishing) init(b reconcile.Burst) {
 	p.rescan = make(map[string]bool)
 	p.missingInodes = make(map[uint64]string)
-	p.guard.Burst, p.guard.drainWait = b, maxDrain
+	p.guard.Burst = b
 	p.eventLane = lane{readers: make(chan []hashJob, 64)}
 	p.scanLane = lane{scan: true, readers: make(chan []hashJob, hashers())} // one slot for each, so that the rest gathers
 }

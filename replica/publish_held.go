@@ -160,9 +160,9 @@ func (r *Replica) drained(upTo time.Time) bool {
 		return false
 	}
 	r.guard.draining = true
-	begun, most := time.Now(), r.guard.drainWait
+	begun := time.Now()
 	r.loop.Go(func() {
-		ctx, cancel := context.WithTimeout(r.ctx, most)
+		ctx, cancel := context.WithTimeout(r.ctx, maxDrain)
 		defer cancel()
 		if err := r.watcher.Flush(ctx); err != nil {
 			r.log.Debug("evaluating deletions before all events have arrived", "cause", err)

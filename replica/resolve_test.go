@@ -3,7 +3,6 @@ package replica
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"os"
 	"strings"
 	"syscall"
@@ -238,19 +237,13 @@ func TestResolveBesideABurst(t *testing.T) {
 		t.Run(string(keep), func(t *testing.T) {
 			t.Parallel()
 			a, b, copied := conflicted(t, "f", "of a", "of b")
-			for path, content := range files(200, "content") {
+			for path, content := range files(200, "content").below("all") {
 				a.write(path, content)
 			}
 			settled(t, a)
 			settled(t, a, b)
-			a.atOnce(func() {
-				for i := range 4 {
-					if err := os.RemoveAll(a.path(fmt.Sprintf("d%d", i))); err != nil {
-						t.Fatal(err)
-					}
-				}
-			})
-			a.wantHeld(heldDeleted, 1) // some may be out before it is known for a burst
+			a.moveOut("all")
+			a.wantHeld(heldDeleted, 200)
 			if _, err := a.replica().Resolve(t.Context(), "f", keep); err != nil {
 				t.Fatal(err)
 			}

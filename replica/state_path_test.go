@@ -45,13 +45,9 @@ func TestLoadUndoesSave(t *testing.T) {
 // same of it at its next start: how it stands, and what comes next.
 func TestRestartChangesNoAnswer(t *testing.T) {
 	t.Parallel()
-	const path = "d1/f001"
+	const path = "all/d1/f001"
 	burst := func(_, b *node) {
-		b.atOnce(func() {
-			for i := range 5 {
-				b.remove(fmt.Sprint("d", i))
-			}
-		})
+		b.moveOut("all")
 		b.wantHeld(heldDeleted, 200)
 	}
 	for _, row := range []struct {
@@ -74,7 +70,7 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			a, b := startNode(t, "a", files(200, "content")), newNode(t, "b", nil)
+			a, b := startNode(t, "a", files(200, "content").below("all")), newNode(t, "b", nil)
 			if row.options != nil {
 				row.options(&b.o)
 			}

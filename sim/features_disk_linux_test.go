@@ -157,9 +157,9 @@ func (n *node) faultStep(s step) (result any, err error) {
 		}
 		return sent, nil
 	default:
-		err = errNoCommand
+		return n.scanStep(s)
 	}
-	return nil, err
+	return nil, nil
 }
 
 // historyCommand takes the steps of the history, and of batches without a lock service.

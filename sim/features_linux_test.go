@@ -23,6 +23,7 @@ type featureRun struct {
 	spellings map[string]string       // how the script has written each content
 	locks     map[string]control.Lock // the last one of each path
 	open      map[*node]*os.File
+	read      []string // the files that daemons have read since the step "note-reads"
 	inode     os.FileInfo
 	node      merkle.NodeID
 	bytesSent uint64
