@@ -88,7 +88,7 @@ func sourcesWith(t *testing.T, defects []*defect) map[string]string {
 }
 
 // TestDefects checks that each defect still fits the product's code. With -sim-defects it has the simulator look for
-// each, for a minute of a processor or for -sim-time, and prints after how many runs and seconds it was found.
+// each, for a minute of a processor or for -sim-time, and then in the written scripts. It prints what has found it.
 func TestDefects(t *testing.T) {
 	defects := readDefects(t)
 	sources := sourcesWith(t, defects)
@@ -102,6 +102,9 @@ func TestDefects(t *testing.T) {
 	binary, err := lockstep.Build(t.TempDir(), sources)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if script := failingScript(t, binary, "none"); script != "" {
+		t.Fatalf("%s fails without a defect", script)
 	}
 	for _, d := range defects {
 		if chosen.MatchString(d.name) {
@@ -124,11 +127,27 @@ func lookFor(t *testing.T, d *defect, binary string) {
 			t.Logf("%s: seed %d: %s", d.name, drawn.Seed, firstLines(f.String(), 1))
 		}
 	})
-	verdict := "not found"
+	var verdict string
 	if found != nil {
 		verdict = found.Kind
-	} else if !d.survives {
+	} else if verdict = failingScript(t, binary, d.name); verdict == "" && !d.survives {
 		t.Fail()
 	}
-	fmt.Printf("| %s | %s | %d | %.1f |\n", d.name, verdict, s.runs, flawed.spent.Seconds())
+	fmt.Printf("| %s | %s | %d | %.1f |\n", d.name, cmp.Or(verdict, "not found"), s.runs, flawed.spent.Seconds())
+}
+
+var failedScript = regexp.MustCompile(`--- FAIL: \w+/(\S+)`)
+
+// failingScript runs the written scripts with a defect in force, and returns the name of the first that fails, or "".
+func failingScript(t *testing.T, binary, defect string) string {
+	cmd := lockstep.Command(binary, "-test.run=^Test(Scripts|Features)", "-test.failfast", "-test.timeout=5m")
+	cmd.Env = append(cmd.Env, defectVariable+"="+defect)
+	out, err := cmd.CombinedOutput()
+	if failed := failedScript.FindSubmatch(out); failed != nil {
+		return "script " + string(failed[1])
+	}
+	if err != nil {
+		t.Fatalf("the scripts with the defect %s: %v: %.2000s", defect, err, out)
+	}
+	return ""
 }
