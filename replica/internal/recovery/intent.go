@@ -368,11 +368,22 @@ func (r *run) recoverAttributes(i index.Intent, mine *merkle.Entry, disk *index.
 		disk.XattrHash = merkle.XattrHash(i.Entry.Xattrs)
 		return
 	}
-	mode := disk.Mode
-	if err := r.Folder.PutAttributes(recoverLabels, i.Path, i.Entry, disk); err != nil {
+	mode, goal := disk.Mode, &merkle.Entry{Attributes: i.Entry.Attributes}
+	now := r.Folder.DiskAt(i.Path).Mode
+	if before.Kind == goal.Kind && !isModeOrWritable(now, before.Mode) && !isModeOrWritable(now, goal.Mode) {
+		goal.Mode = now // a user has set it
+	}
+	if err := r.Folder.PutAttributes(recoverLabels, i.Path, goal, disk); err != nil {
 		r.Log.Debug("attributes cannot be set", "path", i.Path, "cause", err)
 	}
 	disk.Mode = mode
+}
+
+// isModeOrWritable reports whether got has the permissions of mode, or those that a node sets temporarily to write to a
+// file or a directory with that mode.
+func isModeOrWritable(got, mode uint32) bool {
+	got, mode = got&0o777, mode&0o777
+	return got == mode || got == mode|folder.Unlocked || got == mode|0o300
 }
 
 // RemakeDir makes a directory again as it was synced: one with other attributes would look like a user's. It returns
