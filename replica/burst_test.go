@@ -22,8 +22,8 @@ func (n *node) atOnce(do func()) {
 	n.inLoop(func(*Replica) { do() })
 }
 
-// moveOut moves a directory out of the folder. That is one event, so the node sees all of the deletions at once, however
-// busy the machine is.
+// moveOut moves a directory out of the folder. That is one event, so the node sees all of the deletions at once,
+// however busy the machine is.
 func (n *node) moveOut(dir string) {
 	n.t.Helper()
 	if err := os.Rename(n.path(dir), filepath.Join(n.t.TempDir(), "moved")); err != nil {
