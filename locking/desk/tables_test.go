@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"maps"
 	"slices"
 	"sync"
 	"testing"
@@ -125,8 +124,8 @@ func TestTheFirstLetterCounts(t *testing.T) {
 	})
 }
 
-// TestAVoterThatIsAwayForLongIsReplaced has a fourth node take the place of a voter that ended long ago, as the leader
-// remembers. When that one is back, it has locks without a vote.
+// TestAVoterThatIsAwayForLongIsReplaced has a fourth node take the place of a voter that ended long ago. When that one
+// is back, it has locks without a vote.
 func TestAVoterThatIsAwayForLongIsReplaced(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
@@ -149,10 +148,9 @@ func TestAVoterThatIsAwayForLongIsReplaced(t *testing.T) {
 		client := nodes[slices.IndexFunc(nodes, func(n *node) bool { return !votes(n) })]
 		away.kill()
 		rest := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == away })
-		long := absences{nameOf(away.id): time.Now().Add(-24 * time.Hour)}
+		time.Sleep(90 * time.Second) // how long the leader waits for a voter
 		until(t, "the fourth votes in its place", func() bool {
 			leader = oneTable(t, rest...)
-			leader.d.adjustVoters(leader.d.Status().Voters, maps.Clone(long))
 			return votes(client) && !votes(away) && len(leader.d.Status().Voters) == 3
 		})
 		table := leader.d.Status().Table
