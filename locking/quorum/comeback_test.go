@@ -124,9 +124,9 @@ func TestALogThatDroppedEntriesIsNoOldCopy(t *testing.T) {
 // The leader dies when only one of the others has the entry that gives the third its vote.
 func TestANewVoterThatOneKnowsOf(t *testing.T) {
 	for _, row := range []struct {
-		name   string
-		misses NodeID
-	}{{"unknown to the old voter", "b"}, {"unknown to itself", "c"}} {
+		name          string
+		misses, knows NodeID
+	}{{"unknown to the old voter", "b", "c"}, {"unknown to itself", "c", "b"}} {
 		t.Run(row.name, func(t *testing.T) {
 			simulated(t, []NodeID{"a", "b", "c"}, func(t *testing.T, n *testNet) {
 				a := n.cluster("a", "b")
@@ -135,9 +135,15 @@ func TestANewVoterThatOneKnowsOf(t *testing.T) {
 					t.Fatal(err)
 				}
 				n.part([]NodeID{row.misses})
-				if err := i.raft.AddVoter("c", address, 0, 0).Error(); err != nil {
-					t.Fatal(err)
-				}
+				// Do not wait for the commit: Raft drops an answer of c that comes before it counts c as a voter, and
+				// then commits only with the next entry.
+				i.raft.AddVoter("c", address, 0, 0)
+				wait(t, func() error {
+					if got := n.nodes[row.knows].Status().Voters; len(got) != 3 {
+						return fmt.Errorf("%s knows the voters %v, want three", row.knows, got)
+					}
+					return nil
+				})
 				n.kill("a")
 				n.part()
 				n.comesBack("b", "c")
