@@ -49,10 +49,10 @@ func (r *run) recoverIntent(i index.Intent, later []index.Intent) error {
 		return nil
 	}
 	now := r.whereNow(i.Path, later)
-	if now != i.Path && r.tree.Get(now).Live() {
+	info, err := r.root.Lstat(now)
+	if now != i.Path && r.tree.Get(now).Live() && !r.replacedByMove(now, info, later) {
 		return nil // the move is in the index already, and so is what came before
 	}
-	info, err := r.root.Lstat(now)
 	if err = folder.IgnoreMissing(err); err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (r *run) recoverIntent(i index.Intent, later []index.Intent) error {
 	happened := false
 	switch i.Entry.Kind {
 	case merkle.Tombstone:
-		happened = info.Kind == 0
+		happened = info.Kind == 0 || r.replacedByMove(i.Path, info, later)
 	case merkle.Dir:
 		happened = info.Kind == beneath.Dir
 	default:
@@ -115,6 +115,14 @@ func (r *run) recoverIntent(i index.Intent, later []index.Intent) error {
 		r.recoverCopy(i, mine, before)
 	}
 	return nil
+}
+
+// replacedByMove reports whether one of the intents has renamed what info describes to path, where the index still has
+// something else. A move needs a free path, so that was deleted.
+func (r *run) replacedByMove(path string, info beneath.Info, intents []index.Intent) bool {
+	return r.Catalog.CurrentDisk(path).Inode != info.Inode && slices.ContainsFunc(intents, func(i index.Intent) bool {
+		return i.From != "" && i.Path == path && i.Disk.Inode == info.Inode && i.Disk.Kind == folder.KindOf(info.Kind)
+	})
 }
 
 // wasPut reports whether info describes the file or symlink that an intent was to put in place. After an unclean boot
@@ -187,7 +195,10 @@ func (r *run) recoverMove(i index.Intent, info beneath.Info) {
 	announced := i.LetOut && !r.Unclean
 	alike := info.Inode == i.Disk.Inode || r.Unclean && info.Size == i.Disk.Size && info.MTime == i.Disk.MTime // see wasPut
 	done := announced || info.Kind != 0 && folder.KindOf(info.Kind) == i.Disk.Kind && alike
-	if !done || folder.Allowed(i.From) != nil || !e.Live() || r.Catalog.CurrentDisk(i.From).Inode != i.Disk.Inode || r.tree.Get(i.Path).Live() {
+	from := r.Catalog.CurrentDisk(i.From)
+	recorded := from.Inode == i.Disk.Inode || // recoverEntry leaves no inode after a power loss
+		from.Kind == merkle.File && from.Inode == 0 && from.Size == i.Disk.Size && from.MTime == i.Disk.MTime
+	if !done || folder.Allowed(i.From) != nil || !e.Live() || !recorded || r.tree.Get(i.Path).Live() {
 		return
 	}
 	if _, err := r.root.Lstat(i.From); !folder.Absent(err) && !announced {
