@@ -197,7 +197,12 @@ func (i *instance) addVoter(ctx context.Context, id NodeID, want []NodeID) error
 	if err := i.makeRoom(ctx, want); err != nil {
 		return err
 	}
-	return i.await(ctx, func() raft.Future { return i.raft.AddVoter(sid, address, 0, 0) })
+	return i.await(ctx, func() raft.Future {
+		// Raft sends the entry before it counts the new voter, and drops an answer that comes in between. If the
+		// majority needs that answer, the entry commits only with a further one.
+		defer i.raft.Barrier(0)
+		return i.raft.AddVoter(sid, address, 0, 0)
+	})
 }
 
 // stage adds a node as a non-voter, and waits until its log at address has all entries.
