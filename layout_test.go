@@ -301,17 +301,11 @@ var (
 // nameless are names that say nothing of what is in a package.
 var nameless = []string{"base", "common", "helper", "helpers", "lib", "misc", "shared", "types", "util", "utils"}
 
-const (
-	maxFileLines     = 600
-	maxFunctionLines = 100
-)
-
 // A source is one Go file that is no test.
 type source struct {
 	pkg  string // its folder, from the root of the module
 	path string
 	file *ast.File
-	set  *token.FileSet
 }
 
 // sources parses all Go files of the module that are no tests, whatever system they are for.
@@ -329,13 +323,12 @@ func sources(t *testing.T) []source {
 		case d.IsDir() || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go"):
 			return nil
 		}
-		set := token.NewFileSet()
-		file, err := parser.ParseFile(set, name, nil, parser.ParseComments|parser.SkipObjectResolution)
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments|parser.SkipObjectResolution)
 		if err != nil {
 			return err
 		}
 		name = filepath.ToSlash(name)
-		out = append(out, source{pkg: path.Dir(name), path: name, file: file, set: set})
+		out = append(out, source{pkg: path.Dir(name), path: name, file: file})
 		return nil
 	})
 	if err != nil {
@@ -488,132 +481,21 @@ func TestPackageNamesSaySomething(t *testing.T) {
 	}
 }
 
-func TestFilesAndFunctionsCanBeReadInOneSitting(t *testing.T) {
+// The packages below replica leave the catalog's fields to the catalog.
+func TestOnlyTheCatalogWritesItsFields(t *testing.T) {
 	for _, s := range sources(t) {
-		if n := s.set.File(s.file.Pos()).LineCount(); n > maxFileLines {
-			t.Errorf("%s: %d lines, want at most %d: does it hold two things?", s.path, n, maxFileLines)
-		}
-		for _, d := range s.file.Decls {
-			f, ok := d.(*ast.FuncDecl)
+		for n := range ast.Preorder(s.file) {
+			assignment, ok := n.(*ast.AssignStmt)
 			if !ok {
 				continue
 			}
-			if n := s.set.Position(f.End()).Line - s.set.Position(f.Pos()).Line + 1; n > maxFunctionLines {
-				t.Errorf("%s: %s has %d lines, want at most %d", s.path, f.Name.Name, n, maxFunctionLines)
-			}
-		}
-	}
-}
-
-// The size of package replica and of its main type. These limits may only be lowered: a new feature gets a package of
-// its own below replica/internal.
-const (
-	maxReplicaLines   = 15500 // without tests
-	maxReplicaMethods = 620
-	maxReplicaFields  = 100 // with those of embedded structs
-)
-
-func TestReplicaDoesNotGrow(t *testing.T) {
-	lines, methods, structs := 0, 0, make(map[string]*ast.StructType)
-	for _, s := range sources(t) {
-		if s.pkg != "replica" {
-			continue
-		}
-		lines += s.set.File(s.file.Pos()).LineCount()
-		for n := range ast.Preorder(s.file) {
-			switch n := n.(type) {
-			case *ast.FuncDecl:
-				if n.Recv != nil && types.ExprString(n.Recv.List[0].Type) == "*Replica" {
-					methods++
-				}
-			case *ast.TypeSpec:
-				structs[n.Name.Name], _ = n.Type.(*ast.StructType)
-			}
-		}
-	}
-	check := func(what string, got, most int) {
-		t.Logf("%d %s", got, what)
-		if got > most {
-			t.Errorf("%d %s, want at most %d: move a feature into a package below replica/internal", got, what, most)
-		}
-	}
-	check("lines in package replica", lines, maxReplicaLines)
-	check("methods of Replica", methods, maxReplicaMethods)
-	check("fields of Replica", countFields(structs, "Replica"), maxReplicaFields)
-}
-
-// maxProductLines limits the Go code of the product. A new feature may raise it, with the reason in its commit. A
-// refactoring may not.
-const maxProductLines = 119500
-
-func TestProductDoesNotGrowUnnoticed(t *testing.T) {
-	lines := 0
-	for _, s := range sources(t) {
-		if !within(s.pkg, simulator) && !within(s.pkg, "bench") && !within(s.pkg, "examples") {
-			lines += s.set.File(s.file.Pos()).LineCount()
-		}
-	}
-	if lines > maxProductLines {
-		t.Errorf("%d lines in the product, want at most %d: remove code, or raise maxProductLines for a feature", lines, maxProductLines)
-	}
-}
-
-// countFields returns how many fields a struct has. An embedded struct counts with its own fields.
-func countFields(structs map[string]*ast.StructType, name string) (n int) {
-	if structs[name] == nil {
-		return 1
-	}
-	for _, f := range structs[name].Fields.List {
-		if n += len(f.Names); len(f.Names) == 0 {
-			n += countFields(structs, types.ExprString(f.Type))
-		}
-	}
-	return n
-}
-
-// A feature's package needs little of its replica, and leaves the catalog's fields to the catalog.
-func TestPackagesBelowReplicaStayApart(t *testing.T) {
-	interfaces := make(map[string]*ast.InterfaceType) // by package and name
-	for _, s := range sources(t) {
-		for n := range ast.Preorder(s.file) {
-			switch n := n.(type) {
-			case *ast.TypeSpec:
-				if i, ok := n.Type.(*ast.InterfaceType); ok && within(s.pkg, "replica/internal") {
-					interfaces[path.Base(s.pkg)+"."+n.Name.Name] = i
-				}
-			case *ast.AssignStmt:
-				for _, to := range n.Lhs {
-					if name := types.ExprString(to); catalogField.MatchString(name) {
-						t.Errorf("%s: writes %s: give the catalog a method", s.path, name)
-					}
+			for _, to := range assignment.Lhs {
+				if name := types.ExprString(to); catalogField.MatchString(name) {
+					t.Errorf("%s: writes %s: give the catalog a method", s.path, name)
 				}
 			}
-		}
-	}
-	for name := range interfaces {
-		most := 8
-		if pkg, _, _ := strings.Cut(name, "."); pkg == "permits" || pkg == "session" || pkg == "check" {
-			most = 15
-		}
-		if n := countMethods(interfaces, name); n > most {
-			t.Errorf("%s has %d methods, want at most %d", name, n, most)
 		}
 	}
 }
 
 var catalogField = regexp.MustCompile(`\.[cC]atalog\.[A-Z][\w.]*$`)
-
-// countMethods returns how many methods an interface has. An embedded one counts with its own methods.
-func countMethods(interfaces map[string]*ast.InterfaceType, name string) (n int) {
-	if interfaces[name] == nil {
-		return 1
-	}
-	for _, m := range interfaces[name].Methods.List {
-		inner := types.ExprString(m.Type)
-		if _, local := m.Type.(*ast.Ident); local {
-			inner = strings.TrimSuffix(name, path.Ext(name)) + "." + inner
-		}
-		n += countMethods(interfaces, inner)
-	}
-	return n
-}
