@@ -20,6 +20,10 @@ type Status struct {
 	Locks  string  `json:"locks,omitempty"` // why locks are unavailable, and the effect; "" if they are available
 	// Blocked is the first of the Problems that block syncing, or "".
 	Blocked string `json:"blocked,omitempty"`
+	// Temporary is set for a node that runs only for a pass, a login or one command. A daemon that starts replaces it.
+	Temporary bool `json:"temporary,omitempty"`
+	// Restart lists the settings, by key, whose new values in the configuration apply only after a restart.
+	Restart []string `json:"restart,omitempty"`
 
 	Roots       Roots `json:"roots"`
 	Files       int   `json:"files"`
