@@ -56,6 +56,7 @@ func renderStatus(s control.Status, now time.Time) string {
 	line := func(label, format string, args ...any) {
 		fmt.Fprintf(&b, "%-10s %s\n", label, fmt.Sprintf(format, args...))
 	}
+	start := "resonate start " + display.ShellWord(s.Folder.Path)
 	shared := "not yet shared"
 	if s.Folder.Shared {
 		shared = "shared"
@@ -64,6 +65,12 @@ func renderStatus(s control.Status, now time.Time) string {
 	line("state", "%s", display.Text(s.State))
 	if s.Paused != nil {
 		line("", "for %s%s", display.Span(now.Sub(s.Paused.Since)), untilWords(*s.Paused, now.Location()))
+	}
+	if s.Temporary {
+		line("daemon", "temporary: it runs only for a pass, a login or a command; to keep syncing: %s", start)
+	}
+	if len(s.Restart) > 0 {
+		line("restart", "needed to apply %s: %s", display.Text(strings.Join(s.Restart, ", ")), start)
 	}
 	if s.Blocked != "" {
 		line("blocked", "%s", display.Text(s.Blocked))

@@ -18,3 +18,13 @@ func TestStatusTellsOnceWhatIsOwn(t *testing.T) {
 		t.Errorf("got %s\nwant nothing of what is resonate's own", got)
 	}
 }
+
+func TestStatusShowsTemporaryNodesAndPendingRestarts(t *testing.T) {
+	s := control.Status{Folder: control.Folder{Path: "/my docs"}, Temporary: true, Restart: []string{"mode", "port"}}
+	got := renderStatus(s, time.Now())
+	for _, want := range []string{"daemon     temporary: ", "restart    needed to apply mode, port: resonate start '/my docs'\n"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %s\nwant %s", got, want)
+		}
+	}
+}
