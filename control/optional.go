@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"net/url"
@@ -166,8 +165,6 @@ func (c *Client) Sync(ctx context.Context, addresses []string) (list []PeerSync,
 	form := url.Values{"peer": addresses}
 	ctx, cancel := passDeadline(ctx, form, syncGrace)
 	defer cancel()
-	if err = c.call(ctx, http.MethodPost, routeSync, form, &list); errors.Is(err, errNoCall) {
-		return nil, errors.ErrUnsupported
-	}
-	return list, err
+	err = c.call(ctx, http.MethodPost, routeSync, form, &list)
+	return list, unsupportedIfUnknown(err)
 }

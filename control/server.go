@@ -130,6 +130,7 @@ func (s *server) routes() {
 	if syncer, ok := s.c.(Syncer); ok {
 		s.syncRoute(syncer)
 	}
+	s.lifecycleRoutes()
 }
 
 // answer returns the handler of a call. It limits and parses the request, and writes the result or the error.
@@ -172,6 +173,7 @@ func (s *server) status(r *http.Request) (any, error) {
 	if offerer, ok := s.c.(Offerer); ok {
 		st.Offers = offerer.Offers()
 	}
+	s.addLifecycle(&st)
 	// Scripts iterate over these: an empty list is [], never null.
 	st.Peers, st.Held, st.Problems, st.Untaken = notNil(st.Peers), notNil(st.Held), notNil(st.Problems), notNil(st.Untaken)
 	return st, err

@@ -135,10 +135,13 @@ func (fo *Folder) prepare() error {
 	return nil
 }
 
+// ErrInUse means that another process has locked the folder.
+var ErrInUse = errors.New("in use by another resonate")
+
 func (fo *Folder) lockFolder(dir string) (err error) {
 	fo.lock, err = fo.Root.Lock("place.flock", lockPath)
 	if errors.Is(err, beneath.ErrLocked) {
-		return fmt.Errorf("folder %s is in use by another resonate: stop that one first (resonate stop %s)", dir, dir)
+		return fmt.Errorf("folder %s is %w: stop that one first (resonate stop %s)", dir, ErrInUse, dir)
 	}
 	return cannotLock(dir, err)
 }
@@ -280,7 +283,7 @@ func (fo *Folder) visit(dir string) error {
 	}
 	fo.lock, err = fo.Root.Lock("place.flock", lockPath)
 	if errors.Is(err, beneath.ErrLocked) {
-		return fmt.Errorf("folder %s is in use by another resonate, which does not respond: stop that one first, or try again", dir)
+		return fmt.Errorf("folder %s is %w, which does not respond: stop that one first, or try again", dir, ErrInUse)
 	}
 	return cannotLock(dir, err)
 }

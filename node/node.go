@@ -52,6 +52,9 @@ type Options struct {
 	// OverSSH marks a node that runs only for one incoming ssh login. It does not dial remembered ssh:// addresses:
 	// two such nodes could start each other.
 	OverSSH bool
+	// Passive marks a node that runs only to answer a login or a command. It dials nobody and uses no relay, except for
+	// Sync. It keeps announcing the addresses at which the folder's daemon is reached.
+	Passive bool
 	// Inviting marks a node that is started to invite another machine. It listens on all addresses from the start.
 	Inviting bool
 }
@@ -79,6 +82,9 @@ type Node struct {
 	reach reach
 	peers []string                  // as configured
 	found map[discover.Key][]string // addresses found on the local network; not stored
+	syncs int                       // the calls of Sync in progress
+
+	relayForSync func() error // opens the relay of a passive node, once
 }
 
 var _ control.Cluster = (*Node)(nil)
@@ -126,6 +132,10 @@ func (n *Node) connect() (err error) {
 		return err
 	}
 	n.mesh.Store(mesh)
+	if n.o.Passive {
+		n.relayForSync = sync.OnceValue(n.openRelay)
+		return nil
+	}
 	return n.openRelay()
 }
 
@@ -216,9 +226,15 @@ func (n *Node) dialled() []sshconn.Address {
 	return n.dialledLocked()
 }
 
+// dials reports whether the node dials its peers now. The caller holds the mutex.
+func (n *Node) dials() bool { return !n.o.Passive || n.syncs > 0 }
+
 func (n *Node) dialledLocked() []sshconn.Address {
+	if !n.dials() {
+		return nil
+	}
 	all := slices.Concat(n.peers, n.reach.joined)
-	if !n.o.OverSSH {
+	if !n.o.OverSSH || n.syncs > 0 {
 		all = append(all, n.reach.logins...)
 	}
 	var out []sshconn.Address
@@ -319,6 +335,9 @@ func (n *Node) noteSeen(end bool) {
 // announceProfile announces this node's name and addresses to the members.
 func (n *Node) announceProfile(ctx context.Context, addresses []string) error {
 	err := n.sign(ctx, func(set *members.Set) (bool, error) {
+		if self, ok := set.Member(set.Key().ID()); ok && n.o.Passive {
+			addresses = self.Addresses
+		}
 		return set.Profile(members.FitName(n.replica.Name()), addresses, n.o.Folder.Witness, time.Now())
 	})
 	if err != nil && !errors.Is(err, members.ErrForgotten) && ctx.Err() == nil {
@@ -336,7 +355,7 @@ func (n *Node) dialMembers() {
 		here = append(here, a.String())
 	}
 	n.mu.Lock()
-	found := n.found // it is only ever replaced
+	found, dials := n.found, n.dials() // found is only ever replaced
 	n.mu.Unlock()
 	var targets []sshconn.Target
 	for _, m := range set.List() {
@@ -345,6 +364,8 @@ func (n *Node) dialMembers() {
 		case m.Forgotten:
 			mesh.Drop(meshID(m.Key), n.replica.Refuses(m.ID))
 			n.desk.Forget(locking.NodeID(m.ID))
+		case !dials:
+			targets = append(targets, sshconn.Target{ID: meshID(m.Key)})
 		default:
 			// Recently discovered addresses come before announced ones.
 			near := slices.Concat(neighbourAt(n.replica.State(), m.ID, machine), found[discover.Key(m.Key)])

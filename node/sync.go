@@ -18,6 +18,11 @@ var _ control.Syncer = (*Node)(nil)
 
 // Sync implements control.Syncer. Run must be running.
 func (n *Node) Sync(ctx context.Context, addresses []string) ([]control.PeerSync, error) {
+	if n.o.Passive {
+		if err := n.relayForSync(); err != nil {
+			return nil, err
+		}
+	}
 	remove, err := n.addPeers(addresses)
 	defer remove()
 	if err != nil {
@@ -35,9 +40,12 @@ func (n *Node) addPeers(addresses []string) (remove func(), err error) {
 	defer n.mu.Unlock()
 	added := slices.DeleteFunc(slices.Clone(addresses), func(addr string) bool { return slices.Contains(n.peers, addr) })
 	n.peers = slices.Concat(added, n.peers) // first, so that the status lists their nodes by these addresses
+	n.syncs++
 	return func() {
+		defer n.wake() // a passive node stops dialling the members
 		n.mu.Lock()
 		defer n.mu.Unlock()
+		n.syncs--
 		n.peers = slices.DeleteFunc(slices.Clone(n.peers), func(addr string) bool { return slices.Contains(added, addr) })
 		_ = n.mesh.Load().SetPeers(n.dialledLocked()) // these were checked before
 	}, n.mesh.Load().SetPeers(n.dialledLocked())
