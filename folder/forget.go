@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"resonate/beneath"
 	"resonate/merkle"
@@ -30,15 +31,8 @@ func ForgetFolder(dir, stateHome string) (f Forgotten, err error) {
 	defer fo.Close()
 	known, err := fo.readMarker()
 	f.Path = root.Name()
-	home := filepath.Join(stateHome, programDir)
-	var states []string
-	for _, state := range statesIn(home) {
-		if resolved(recordedPlace(state)) == resolved(root.Name()) {
-			states = append(states, state)
-		}
-	}
 	switch {
-	case !known && len(states) == 0 && err == nil:
+	case !known && err == nil && len(statesAt(root.Name(), stateHome)) == 0:
 		return f, fmt.Errorf("folder %s is not a synced folder", root.Name())
 	case known:
 		f.Node, f.Shared = fo.Marker.Node.String(), fo.Marker.Folder.Shared
@@ -49,14 +43,28 @@ func ForgetFolder(dir, stateHome string) (f Forgotten, err error) {
 	if f.Kept, err = fo.removeOurs(); err != nil {
 		return f, err
 	}
-	for _, state := range states {
+	return f, ForgetPath(root.Name(), stateHome)
+}
+
+// ForgetPath removes the key and state of each node that was synced at the absolute path dir. ForgetFolder is for a
+// directory that exists.
+func ForgetPath(dir, stateHome string) error {
+	for _, state := range statesAt(dir, stateHome) {
 		if _, err := merkle.ParseNodeID(filepath.Base(state)); err == nil {
 			if err := os.RemoveAll(state); err != nil {
-				return f, fmt.Errorf("remove the state of folder %s: %w", root.Name(), err)
+				return fmt.Errorf("remove the state of folder %s: %w", dir, err)
 			}
 		}
 	}
-	return f, nil
+	return nil
+}
+
+// statesAt returns the state directories of the nodes that were last synced at dir.
+func statesAt(dir, stateHome string) []string {
+	at := resolved(dir)
+	return slices.DeleteFunc(statesIn(filepath.Join(stateHome, programDir)), func(state string) bool {
+		return resolved(recordedPlace(state)) != at
+	})
 }
 
 // removeOurs removes the files that make the folder a synced one. It removes StateDir too, unless that holds user

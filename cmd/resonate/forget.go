@@ -7,7 +7,6 @@ import (
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/locate"
 	"resonate/folder"
 )
 
@@ -19,7 +18,8 @@ func forgetFolderCommand() command {
 		example:  "resonate forget-folder ~/shared",
 		long: `Removes the folder's marker, and this node's key and state. All files stay, and so does the history in
 FOLDER/.resonate. The folder can then be inside another synced folder, or contain one. Stop its daemon
-first, and remove its service (resonate service uninstall), which would otherwise start syncing it again.`,
+first, and remove its service (resonate service uninstall), which would otherwise start syncing it again.
+FOLDER need not exist any more. Its configuration file stays, but resonate status -all no longer lists it.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			return func(_ context.Context, operands []string) error {
@@ -33,7 +33,7 @@ first, and remove its service (resonate service uninstall), which would otherwis
 				if err != nil {
 					return err
 				}
-				was, err := locate.Forget(c.dir, h.State)
+				was, err := h.Forget(c.dir, c.Env("HOME"))
 				if err != nil {
 					return err
 				}

@@ -49,7 +49,7 @@ func runWitness(ctx context.Context, s *config.Settings, operands []string, c *c
 	if err != nil {
 		return err
 	}
-	s.Witness, s.Dir = true, filepath.Join(h.State, "resonate", "witness", s.Port.String())
+	s.Witness, s.Dir = true, filepath.Join(h.WitnessDir(), s.Port.String())
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
 		return fmt.Errorf("create the witness's state: %w", err)
 	}

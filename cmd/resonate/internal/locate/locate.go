@@ -251,13 +251,12 @@ func Remember(dir, stateHome string) (undo func() error) {
 	}
 }
 
-// Forget is folder.ForgetFolder for the folder that Folder(dir) finds. It also forgets a synced folder that was
-// deleted, as long as its parent directory exists.
+// Forget is folder.ForgetFolder for the folder that Folder(dir) finds. It also forgets a synced folder that no longer
+// exists.
 func Forget(dir, stateHome string) (folder.Forgotten, error) {
 	top, err := Folder(dir)
-	if errors.Is(err, ErrMissing) && WasSynced(top, stateHome) && os.Mkdir(top, 0o700) == nil {
-		defer os.Remove(top) // ForgetFolder needs a directory to lock
-		err = nil
+	if errors.Is(err, ErrMissing) && WasSynced(top, stateHome) {
+		return folder.Forgotten{Path: top}, folder.ForgetPath(top, stateHome)
 	}
 	if err != nil {
 		return folder.Forgotten{}, err
