@@ -369,10 +369,14 @@ const endTime = 800 * time.Millisecond
 func (r *Replica) end(clean bool) error {
 	r.sessions.CloseAll()
 	r.receiver.Close()
-	done := make(chan error, 1)
+	done, half := make(chan error, 1), time.Now().Add(cmp.Or(r.o.EndTime, endTime)/2)
 	go func() {
 		r.loop.Drain()
-		done <- r.finalCommit(clean)
+		err := r.finalCommit(clean)
+		if clean {
+			r.bases.Finish(half)
+		}
+		done <- err
 	}()
 	select {
 	case err := <-done:

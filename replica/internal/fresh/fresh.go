@@ -93,6 +93,14 @@ func (t *Texts) Take(number, size int, now time.Time, needs func(string, merkle.
 	return taken
 }
 
+// All returns all texts in no order, also those that were taken.
+func (t *Texts) All() (all []bases.Text) {
+	for _, x := range t.byHash {
+		all = append(all, x.Text)
+	}
+	return all
+}
+
 // Drop forgets texts that Take has returned.
 func (t *Texts) Drop(texts []bases.Text) {
 	for _, x := range texts {

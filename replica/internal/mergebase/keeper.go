@@ -4,7 +4,7 @@
 // file from the moment in which it is synced. Most contents pass through memory anyway, and the others are read at
 // once. They are packed into the store (package bases) a moment later. After the start, the node reads those that the
 // store lacks, the most recently changed last. Only a rush of new files, such as a first sync, makes packing and
-// reading wait.
+// reading wait. A node that runs only for a moment stores the rest before it exits (finish.go).
 //
 // A path's record lists its earlier versions, among which the base of a change is found (versions.go).
 package mergebase
@@ -60,6 +60,7 @@ type Keeper struct {
 
 	opening bool        // the store is about to be opened, or was
 	working bool        // a worker is opening, listing, reading or packing
+	awaited int         // callers of Await: nothing is postponed for them
 	fresh   fresh.Texts // in memory, and not in the store yet
 	rush    fresh.Rush
 	queue   pathset.Set      // paths whose contents may have to be read and kept
@@ -118,8 +119,6 @@ const (
 	FilesPerStep = 64      // files read or packed at a time
 	keepBytes    = 1 << 20 // bytes read or packed at a time
 	keptBases    = 2       // how many of the newest versions in the history are searched for a base
-	listStep     = 4096    // paths that are listed in one turn of the loop
-	keptListing  = 2 * bases.DefaultMaxTexts
 )
 
 // mayBeBase reports, from an entry alone, whether its content may be worth keeping.
@@ -175,6 +174,9 @@ func (k *Keeper) Tend(now time.Time) {
 	if unkept+k.fresh.Len() == 0 && !unlisted || !k.Store.Opened() {
 		return
 	}
+	if k.awaited > 0 {
+		now = now.Add(fresh.Delay) // by then all texts are due, and a rush is over
+	}
 	rush, young := k.rush.Lasts(now), k.fresh.Due(now)
 	switch {
 	case unkept > 0 && rush <= 0 && !k.fresh.Crowded():
@@ -183,7 +185,7 @@ func (k *Keeper) Tend(now time.Time) {
 		k.loop.WakeIn(rush)
 	case k.fresh.Len() > 0 && young <= 0:
 		k.pack(k.fresh.Take(FilesPerStep, keepBytes, now, k.mayNeedBase), nil)
-	case !unlisted || !k.host.Scanned() || k.host.Serving(now): // do not slow a first sync down
+	case !unlisted || !k.host.Scanned() || k.awaited == 0 && k.host.Serving(now): // do not slow a first sync down
 		k.loop.WakeIn(cmp.Or(young, fresh.Delay))
 	case !k.listing:
 		k.listing, k.working = true, true
@@ -311,44 +313,4 @@ func (k *Keeper) readTexts(files []file) [][]byte {
 		}
 	}
 	return texts
-}
-
-// list finds the files whose contents are to be kept, as many as the store has room for. It lists the most
-// recently changed last.
-func (k *Keeper) list() {
-	type candidate struct {
-		file
-		stamp merkle.Stamp
-	}
-	var found []candidate
-	newest := func() {
-		slices.SortFunc(found, func(a, b candidate) int { return cmp.Compare(b.stamp, a.stamp) })
-		found = found[:min(len(found), bases.DefaultMaxTexts)]
-	}
-	part := merkle.Listing{}
-	for more := true; more; {
-		var err error
-		more, err = k.catalog.ListPage(k.loop.Context(), &part, listStep, func(path string, e *merkle.Entry) {
-			if mayBeBase(e) && !k.Store.Has(e.Content) {
-				found = append(found, candidate{file{path, e.Content, e.Size}, e.Version.Origin().Stamp})
-			}
-		})
-		if err != nil {
-			return
-		}
-		if len(found) > keptListing {
-			newest()
-		}
-	}
-	newest()
-	var listed []string
-	for size := int64(0); len(listed) < len(found) && size+found[len(listed)].size <= bases.DefaultMaxSize; {
-		size += found[len(listed)].size
-		listed = append(listed, found[len(listed)].path)
-	}
-	slices.Reverse(listed)
-	k.loop.Post(func() {
-		k.listed, k.working = listed, false
-		k.loop.WakeIn(0)
-	})
 }

@@ -1,11 +1,14 @@
 package mergebase
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
 	"resonate/bases"
+	"resonate/merkle"
 	"resonate/replica/internal/fixture"
 )
 
@@ -30,5 +33,78 @@ func TestTextsOfTheFolderAreKept(t *testing.T) {
 	}
 	if _, err := k.Text("binary", binary, nil); !errors.Is(err, bases.ErrAbsent) {
 		t.Errorf("the base of the binary file: got %v, want %v", err, bases.ErrAbsent)
+	}
+}
+
+// manyTexts syncs more texts than one step stores.
+func manyTexts(f *fixture.Fixture) map[string]*merkle.Entry {
+	texts := make(map[string]*merkle.Entry)
+	for i := range 3 * FilesPerStep {
+		path := fmt.Sprint("text", i)
+		texts[path] = f.Sync(path, path+"\n")
+	}
+	return texts
+}
+
+func wantStored(t *testing.T, k *Keeper, texts map[string]*merkle.Entry) {
+	t.Helper()
+	for path, e := range texts {
+		if !k.Store.Has(e.Content) {
+			t.Fatalf("the base of %s is not stored", path)
+		}
+	}
+}
+
+func TestFinishStoresFreshQueuedAndUnlistedTexts(t *testing.T) {
+	f := fixture.New(t)
+	texts := manyTexts(f)
+	k := New(true, f.Folder, f.Catalog, f.Loop, fakeHost{}, f.Log)
+	defer k.Close()
+	k.Keep("text0", texts["text0"].Content, []byte("text0\n"))
+	f.Write("text0", "only the memory has its base\n")
+	k.KeepLater("text1", texts["text1"])
+	k.Finish(time.Now().Add(time.Hour))
+	wantStored(t, k, texts)
+}
+
+// A servingHost is sending files to a peer all the time.
+type servingHost struct{ fakeHost }
+
+func (servingHost) Serving(time.Time) bool { return true }
+
+func TestAwaitPostponesNothing(t *testing.T) {
+	f := fixture.New(t)
+	texts := manyTexts(f)
+	k := New(true, f.Folder, f.Catalog, f.Loop, servingHost{}, f.Log)
+	defer k.Close()
+	f.EachTurn(func(now time.Time) {
+		k.CountNew(1000, now)
+		k.Tend(now)
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	if err := k.Await(ctx); err != nil {
+		t.Fatal(err)
+	}
+	wantStored(t, k, texts)
+}
+
+func TestOlderTextsDoNotDisplaceStoredOnes(t *testing.T) {
+	store := &bases.Store{Dir: t.TempDir()}
+	if err := store.Open(); err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	var found listing
+	found.add("old", fixture.File("old", merkle.NodeID{1}, 1))
+	e := fixture.File("new", merkle.NodeID{1}, 2)
+	if err := store.Put([]bases.Text{{Hash: e.Content, Data: []byte("new")}}); err != nil {
+		t.Fatal(err)
+	}
+	for i := range bases.DefaultMaxTexts {
+		found.add(fmt.Sprint(i), e)
+	}
+	if got := found.missingIn(store); len(got) > 0 {
+		t.Errorf("got %v to store, want none", got)
 	}
 }
