@@ -33,17 +33,16 @@ const cli = "cmd/resonate/internal/"
 var imports = map[string][]string{
 	// The command line.
 	"cmd/resonate": {
-		cli + "onepass", cli + "preview", "internal/sleep", "internal/survey",
 		cli + "buildinfo", cli + "child", cli + "config", cli + "conflicts", cli + "display", cli + "failure",
-		cli + "localnodes", cli + "locate", cli + "lockrun", cli + "patterns", cli + "server", cli + "terminal",
-		cli + "manage",
-		"control", "folder", "internal/relay", "members", "node", "replica", "selftest", "service", "web",
+		cli + "localnodes", cli + "locate", cli + "lockrun", cli + "manage", cli + "onepass", cli + "patterns",
+		cli + "preview", cli + "server", cli + "terminal", "control", "folder", "internal/relay", "internal/survey",
+		"members", "node", "replica", "selftest", "service", "web",
 	},
 	cli + "buildinfo": nil,
 	cli + "farside":   {"node"},
 	cli + "onepass": {
-		cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "server", cli + "terminal", "control", "node",
-		"internal/sleep",
+		cli + "display", cli + "failure", cli + "locate", cli + "server", cli + "terminal", "control",
+		"internal/sleep", "node",
 	},
 	cli + "preview": {
 		cli + "config", cli + "display", cli + "failure", cli + "farside", cli + "locate", cli + "terminal", "control",
@@ -63,8 +62,8 @@ var imports = map[string][]string{
 	cli + "patterns":   {cli + "display", cli + "failure", cli + "locate", "control", "folder", "ignore"},
 	cli + "server": {
 		cli + "buildinfo", cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns",
-		cli + "terminal", "control", "desktop", "durable", "folder", "fusefs", "node", "reconcile", "replica",
-		"internal/relay", "service",
+		cli + "terminal", "control", "desktop", "durable", "folder", "fusefs", "internal/relay", "internal/sleep",
+		"locking", "node", "reconcile", "replica", "service",
 	},
 	cli + "manage": {
 		cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns", cli + "server",
@@ -285,7 +284,7 @@ var libraries = map[string][]string{
 	"golang.org/x/crypto/ssh":                       {"internal/relay", "syncproto/sshconn"},
 	"golang.org/x/net":                              {"discover"},
 	"golang.org/x/sync/errgroup":                    {cli + "localnodes", cli + "server", "node"},
-	"golang.org/x/sys/unix":                         {"beneath", "bench/compare", "bench/far", "bench/mount", "control", "folder", "fusefs", "fusefs/foldtest", "internal/relay", "locking/desk", "locking/quorum", "service", "syncproto/sshconn", "watcher", "watcher/internal/kqueue", "watcher/internal/kqueue/standin"},
+	"golang.org/x/sys/unix":                         {cli + "terminal", "beneath", "bench/compare", "bench/far", "bench/mount", "control", "folder", "fusefs", "fusefs/foldtest", "internal/relay", "locking/desk", "locking/quorum", "service", "syncproto/sshconn", "watcher", "watcher/internal/kqueue", "watcher/internal/kqueue/standin"},
 	"golang.org/x/term":                             {cli + "server", cli + "terminal"},
 	"golang.org/x/text":                             {"fusefs/foldtest"},
 	"golang.org/x/time/rate":                        {"internal/relay", "syncproto/sshconn"},

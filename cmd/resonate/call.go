@@ -12,6 +12,7 @@ import (
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/lockrun"
+	"resonate/cmd/resonate/internal/server"
 	"resonate/control"
 )
 
@@ -38,6 +39,15 @@ func (c *call) folderFlags(set *flag.FlagSet) {
 
 // usage returns the error for a wrong command line.
 func (c *call) usage(cause string) error { return failure.Usage{Command: c.cmd.name, Cause: cause} }
+
+// warn prints the warnings that are not empty.
+func (c *call) warn(warnings ...string) {
+	for _, warning := range warnings {
+		if warning != "" {
+			fmt.Fprintf(c.Err, "resonate: %s\n", warning)
+		}
+	}
+}
 
 // verb splits one of the command's verbs from the operands. If they begin with none, the first verb applies.
 func (c *call) verb(operands []string) (verb string, rest []string) {
@@ -67,9 +77,22 @@ func (c *call) withDaemon(ctx context.Context, do func(*control.Client) error) e
 	if err := c.findFolder(); err != nil {
 		return err
 	}
-	return locate.WithDaemon(ctx, c.dir, func(client *control.Client) error {
-		return lockrun.ExplainPause(ctx, client, do(client))
-	})
+	explained := func(client *control.Client) error { return lockrun.ExplainPause(ctx, client, do(client)) }
+	err := locate.WithDaemon(ctx, c.dir, explained)
+	if !locate.IsStopped(err) || !c.cmd.alone || !c.usedByPasses() {
+		return err
+	}
+	f, err := server.Open(c.dir, nil, server.Command, c.Env)
+	if err != nil {
+		return err
+	}
+	return f.WithNode(ctx, c.console, explained)
+}
+
+// usedByPasses reports whether the folder has no daemon of its own, because passes and logins sync it.
+func (c *call) usedByPasses() bool {
+	h, err := config.FindHomes(c.Env)
+	return err == nil && h.UsedByPasses(c.dir, c.Env("HOME"))
 }
 
 // withPaths is withDaemon for operands that are paths in the folder.

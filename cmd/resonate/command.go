@@ -24,6 +24,7 @@ type command struct {
 	example  string   // one command line per line
 	long     string   // for help: paragraphs are wrapped, and indented lines are kept
 	settings bool     // it takes the daemon's flags, too, which help does not list again
+	alone    bool     // without a daemon it runs a temporary node, in a folder that passes and logins use
 	runs     bool     // it runs a command that follows "--"; the "--" stays among its operands
 	// takes checks the operands before the action runs, and may set -dir from them. It is optional.
 	takes func(set *flag.FlagSet, operands []string) error
@@ -70,6 +71,7 @@ func commands() []command {
 	}
 	group("Start",
 		daemonCommand(),
+		startCommand(),
 		inviteCommand(),
 		joinCommand(),
 		syncCommand(),

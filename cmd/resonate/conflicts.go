@@ -24,6 +24,7 @@ func conflictsCommand() command {
 		name:     "conflicts",
 		operands: "[list|show|diff|resolve] [PATH] [-keep mine|theirs|newer|both] [-merge-cmd CMD] [-json]",
 		verbs:    []string{"list", "show", "diff", "resolve"},
+		alone:    true,
 		short:    "list and resolve conflicts",
 		example: `resonate conflicts diff report.txt
 resonate conflicts resolve report.txt -keep both

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -9,7 +8,6 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/server"
-	"resonate/node"
 	"resonate/service"
 )
 
@@ -27,11 +25,11 @@ automatically; all others must be paired first (resonate invite). SIGINT or SIGT
 cleanly; a second signal kills it.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
-			file := set.String("config", "", "read settings from this `file`: NAME for ~/.config/resonate/NAME.toml, or a path. Flags and environment variables override it")
+			set.StringVar(&s.Config, "config", "", "read settings from this `file`: NAME for ~/.config/resonate/NAME.toml, or a path. Flags and environment variables override it")
 			yes := yesFlag(set)
 			return func(ctx context.Context, operands []string) error {
 				manager := service.FromEnvironment()
-				err := startDaemon(ctx, s, *file, *yes, operands, manager, c.console)
+				err := startDaemon(ctx, s, *yes, operands, manager, c.console)
 				if err != nil {
 					_ = manager.Status("failed: " + err.Error()) // the error itself goes to the log
 				}
@@ -41,36 +39,48 @@ cleanly; a second signal kills it.`,
 	}
 }
 
-// startDaemon completes and checks the settings, and runs the daemon with them.
-func startDaemon(ctx context.Context, s *config.Settings, file string, yes bool, operands []string, manager *service.Manager, c console) error {
-	if err := s.Load(file, c.Env); err != nil {
+func startDaemon(ctx context.Context, flags *config.Settings, yes bool, operands []string, manager *service.Manager, c console) error {
+	if err := noOperands(flags.Flags, operands); err != nil {
 		return err
 	}
-	if err := noOperands(s.Flags, operands); err != nil {
-		return err
-	}
-	h, err := config.FindHomes(c.Env)
+	f, err := server.Open("", flags, server.Daemon, c.Env)
 	if err != nil {
-		return cmp.Or(s.Check(), err)
-	}
-	undo := locate.Remember(s.Dir, h.State)
-	if err := makeFirst(s, h); err != nil {
 		return err
 	}
-	if err := s.Check(); err != nil {
-		return err
-	}
-	if err := firstContact(s, h, yes, c).BeforeDaemon(ctx); err != nil {
+	undo := locate.Remember(f.Settings.Dir, f.Homes.State)
+	if err := prepareDaemon(ctx, f, yes, c); err != nil {
 		return errors.Join(err, undo())
 	}
-	return server.Run(ctx, s, h, manager, c, nil)
+	f.Manager = manager
+	return f.Run(ctx, c, nil)
 }
 
-// runDaemon checks the settings, and runs the daemon for another command. begin is that of server.Run.
-func runDaemon(ctx context.Context, c *call, s *config.Settings, begin func(context.Context, *node.Node) error) error {
-	h, err := config.FindHomes(c.Env)
-	if err := cmp.Or(s.Check(), err); err != nil {
+// prepareDaemon asks what has to be asked before a daemon starts. It creates a new folder that an ssh peer will fill.
+func prepareDaemon(ctx context.Context, f *server.Folder, yes bool, c console) error {
+	if err := makeFirst(f.Settings, f.Homes); err != nil {
 		return err
 	}
-	return server.Run(ctx, s, h, service.FromEnvironment(), c.console, begin)
+	if err := locate.CheckDirectory(f.Settings.Dir); err != nil {
+		return err
+	}
+	if !yes {
+		if err := f.ConfirmDropped(ctx, c); err != nil {
+			return err
+		}
+	}
+	return firstContact(f.Settings, f.Homes, yes, c).BeforeDaemon(ctx)
+}
+
+// openNamed opens the folder dir, or else the one that contains the working directory. It may be missing only if
+// makeFirst would create it.
+func openNamed(dir string, flags *config.Settings, role server.Role, env func(string) string) (*server.Folder, error) {
+	top, notFound := locate.Folder(dir)
+	if notFound != nil && !errors.Is(notFound, locate.ErrMissing) {
+		return nil, notFound
+	}
+	f, err := server.Open(top, flags, role, env)
+	if notFound != nil && (err != nil || !isFirst(f.Settings, f.Homes)) {
+		return nil, notFound
+	}
+	return f, err
 }

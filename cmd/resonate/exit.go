@@ -81,7 +81,7 @@ func adviceOf(err error) string {
 // which ones exist.
 func withHints(err error, env func(string) string) error {
 	if stopped, ok := errors.AsType[locate.StoppedError](err); ok {
-		return failure.New("", err, "start it with: "+startCommand(stopped.Folder, env))
+		return failure.New("", err, "start it with: "+startAdvice(stopped.Folder))
 	}
 	if !errors.Is(err, locate.ErrMissing) && !errors.As(err, new(locate.OutsideError)) {
 		return err
@@ -106,13 +106,4 @@ func withoutMkdir(err error) error {
 		return failure.New("", err, "check the path")
 	}
 	return err
-}
-
-// startCommand returns the command that starts the daemon of a folder.
-func startCommand(top string, env func(string) string) string {
-	h, err := config.FindHomes(env)
-	if err != nil {
-		return "resonate -dir " + display.ShellWord(top)
-	}
-	return h.StartCommand(top, env("HOME"))
 }

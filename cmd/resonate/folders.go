@@ -58,7 +58,7 @@ func showFoldersInstead(ctx context.Context, c *call) error {
 func (f folderStatus) line(env func(string) string) string {
 	switch {
 	case errors.Is(f.cause, control.ErrNoDaemon):
-		return "no daemon; start it with: " + startCommand(f.Folder, env)
+		return "no daemon; start it with: " + startAdvice(f.Folder)
 	case f.cause != nil:
 		return display.Text(f.cause.Error())
 	}

@@ -28,22 +28,8 @@ func TestStatusOfAllFolders(t *testing.T) {
 	}
 	var out strings.Builder
 	err := showFolders(t.Context(), &call{console: console{Out: &out, Env: env}})
-	if want := home + "/photos  no daemon; start it with: resonate -dir " + home + "/photos\n"; err != nil || out.String() != want {
+	if want := home + "/photos  no daemon; start it with: resonate start " + home + "/photos\n"; err != nil || out.String() != want {
 		t.Errorf("got %q, %v, want %q", out.String(), err, want)
-	}
-}
-
-func TestAdoptedSettings(t *testing.T) {
-	s := config.New()
-	if err := s.Flags.Set("history-age", "5d"); err != nil {
-		t.Fatal(err)
-	}
-	line := "join desktop:7373 CODE -dir shared -yes -port 7402 --peer=a:1 -discover -history-age 9d -mount there -fresh"
-	if err := adoptFlags(s, strings.Fields(line), "/home/u"); err != nil {
-		t.Fatal(err)
-	}
-	if s.Port != 7402 || s.Peers.String() != "a:1" || !s.Discover || s.HistoryAge.String() != "5d" || s.Mount.Path != "/home/u/there" || s.Fresh || s.Dir != "" {
-		t.Errorf("got %+v", s)
 	}
 }
 

@@ -19,6 +19,7 @@ func heldCommand() command {
 		name:     "held",
 		operands: "[list|approve|revert] [PATH...] [-json]",
 		verbs:    []string{"list", "approve", "revert"},
+		alone:    true,
 		short:    "list, approve or revert changes that need approval",
 		example: `resonate held
 resonate held revert photos`,
@@ -51,6 +52,9 @@ to the history.`,
 					}
 					if n == 0 && len(rest) > 0 {
 						return failure.New(display.Name(strings.Join(rest, " ")), errors.New("no changes are held at that path"), "list the held changes with: resonate held")
+					}
+					if st, err := client.Status(ctx); err == nil && st.Temporary && n > 0 && !c.asJSON {
+						defer fmt.Fprintf(c.Out, "the next pass completes that: resonate sync %s\n", display.ShellWord(c.dir))
 					}
 					return c.printCount(done, n, "change")
 				})

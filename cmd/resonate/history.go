@@ -17,6 +17,7 @@ func historyCommand() command {
 		name:     "history",
 		operands: "[list] [PATH] [-local] [-json]",
 		verbs:    []string{"list"},
+		alone:    true,
 		short:    "list earlier versions of all files, or of PATH",
 		example:  "resonate history report.txt",
 		long: `Files that resonate replaced or deleted in this folder are kept in its .resonate directory, within the

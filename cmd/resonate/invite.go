@@ -10,9 +10,11 @@ import (
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/server"
 	"resonate/control"
 	"resonate/members"
 	"resonate/node"
+	"resonate/service"
 )
 
 func inviteCommand() command {
@@ -27,7 +29,7 @@ contains a secret, and this node's fingerprint, by which the other machine verif
 replaces the previous one; -cancel revokes it.
 
 After the first invitation the daemon listens on all addresses of this machine, unless you set -listen. If the
-folder has no daemon, one is started in the foreground, with the daemon's flags. With -relay, the other machine
+folder has no daemon, one is started in the foreground, with the folder's settings and the daemon's flags. With -relay, the other machine
 joins through that relay, and both keep using it.`,
 		takes: folderOperand,
 		define: func(set *flag.FlagSet, c *call) action {
@@ -42,24 +44,22 @@ joins through that relay, and both keep using it.`,
 				}
 				c.dir = s.Dir
 				i := inviting{c, time.Duration(ttl), string(s.Relay)}
-				err := c.withDaemon(ctx, func(client *control.Client) error {
-					if *cancel {
-						return i.cancel(ctx, client)
-					}
-					if len(s.Exclude) > 0 { // the new machine would get the files that the user meant to exclude
-						return failure.Usage{
-							Cause:  "-exclude has no effect on a daemon that is already running",
-							Remedy: "add the patterns with resonate ignore, then invite without -exclude",
-						}
-					}
-					return i.invite(ctx, client)
-				})
-				if !locate.IsStopped(err) || *cancel {
+				if *cancel {
+					return c.withDaemon(ctx, func(client *control.Client) error { return i.cancel(ctx, client) })
+				}
+				if err := c.findFolder(); err != nil {
 					return err
 				}
-				s.Dir, s.Inviting = c.dir, true
-				s.Relay = "" // invite sets it, so that one that does not work is not remembered
-				return runDaemon(ctx, c, s, func(ctx context.Context, n *node.Node) error { return i.invite(ctx, n) })
+				if !locate.HasDaemon(ctx, c.dir) {
+					return i.startDaemon(ctx, s)
+				}
+				if len(s.Exclude) > 0 { // the new machine would get the files that the user meant to exclude
+					return failure.Usage{
+						Cause:  "-exclude has no effect on a daemon that is already running",
+						Remedy: "add the patterns with resonate ignore, then invite without -exclude",
+					}
+				}
+				return c.withDaemon(ctx, func(client *control.Client) error { return i.invite(ctx, client) })
 			}
 		},
 	}
@@ -76,6 +76,18 @@ type inviting struct {
 type inviter interface {
 	Invite(ctx context.Context, ttl time.Duration) (control.Invitation, error)
 	UseRelay(ctx context.Context, address string) error
+}
+
+// startDaemon runs the folder's daemon, and invites with it.
+func (i inviting) startDaemon(ctx context.Context, flags *config.Settings) error {
+	flags.Inviting = true
+	flags.Relay = "" // invite sets it, so that one that does not work is not remembered
+	f, err := server.Open(i.dir, flags, server.Pairing, i.Env)
+	if err != nil {
+		return err
+	}
+	f.Manager = service.FromEnvironment()
+	return f.Run(ctx, i.console, func(ctx context.Context, n *node.Node) error { return i.invite(ctx, n) })
 }
 
 func (i inviting) invite(ctx context.Context, cluster inviter) error {

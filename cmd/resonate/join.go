@@ -48,7 +48,6 @@ After joining, the command runs as the folder's daemon, like resonate -dir DIR a
 				if err := j.parse(operands[0], operands[1]); err != nil {
 					return err
 				}
-				s.NoteOrigins(c.Env)
 				return j.run(ctx, s)
 			}
 		},
@@ -90,15 +89,17 @@ func (j *joining) run(ctx context.Context, s *config.Settings) (err error) {
 			err = errors.Join(err, undo())
 		}
 	}()
-	if err := s.Check(); err != nil {
+	f, err := server.Open("", s, server.Pairing, j.Env)
+	if err != nil {
 		return err
 	}
-	j.dir = s.Dir
-	if locate.Running(ctx, s.Dir) {
-		return failure.New("join with folder "+display.Name(s.Dir), errors.New("its daemon is running"),
-			"stop it first, with: resonate stop "+display.ShellWord(s.Dir))
+	j.dir = f.Settings.Dir
+	if locate.HasDaemon(ctx, j.dir) {
+		return failure.New("join with folder "+display.Name(j.dir), errors.New("its daemon is running"),
+			"stop it first, with: resonate stop "+display.ShellWord(j.dir))
 	}
-	return server.Run(ctx, s, h, service.FromEnvironment(), j.console, j.join)
+	f.Manager = service.FromEnvironment()
+	return f.Run(ctx, j.console, j.join)
 }
 
 // makeMissing makes a folder that does not exist.
@@ -129,7 +130,7 @@ func (j *joining) join(ctx context.Context, n *node.Node) error {
 		return server.ErrDone
 	}
 	if runtime.GOOS == "linux" && terminal.Is(j.In) { // the service is systemd's
-		fmt.Fprintf(j.Out, "Ctrl-C stops syncing. To keep syncing in the background, run in another terminal:\n  resonate service install -dir %s\n", display.ShellWord(j.dir))
+		fmt.Fprintf(j.Out, "Ctrl-C stops syncing. To keep syncing in the background, run in another terminal:\n  %s\n", startAdvice(j.dir))
 	}
 	return nil
 }

@@ -84,14 +84,8 @@ func dispatch(ctx context.Context, args []string, c console) error {
 
 // unknownCommand returns the error for an unknown command. Users often put a folder there.
 func unknownCommand(name string) error {
-	if name == "start" {
-		return failure.Usage{
-			Cause:  "unknown command start",
-			Remedy: "to start syncing: resonate -dir DIR; in the background: resonate service install -dir DIR",
-		}
-	}
 	if st, err := os.Stat(name); err == nil && st.IsDir() {
-		return failure.Usage{Cause: "unknown command " + display.Name(name), Remedy: "to sync that folder: resonate -dir " + display.ShellWord(name)}
+		return failure.Usage{Cause: "unknown command " + display.Name(name), Remedy: "to sync that folder: " + startAdvice(name)}
 	}
 	return failure.Usage{Cause: "unknown command " + display.Name(name), Suggestion: nearest(name, commandNames(commands()))}
 }

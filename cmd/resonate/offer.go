@@ -14,6 +14,7 @@ import (
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/manage"
 	"resonate/cmd/resonate/internal/patterns"
+	"resonate/cmd/resonate/internal/server"
 	"resonate/node"
 )
 
@@ -125,6 +126,7 @@ func (o *offersOptions) accept(ctx context.Context, m *manage.Manager, offer str
 			return err
 		}
 	}
+	o.warn(server.FirstWarning(top))
 	asker := &joining{call: o.call, yes: o.yes}
 	peer, err := m.AcceptAsking(ctx, top, o.exclude, offer, func(p node.Preview) (bool, error) { return asker.decide(ctx, p) })
 	if errors.Is(err, node.ErrDeclined) {

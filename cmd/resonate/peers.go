@@ -20,6 +20,7 @@ func peersCommand() command {
 		name:     "peers",
 		operands: "[list|forget NODE|rename NODE NAME|id|trust KEYFILE] [-json]",
 		verbs:    []string{"list", "forget", "rename", "id", "trust"},
+		alone:    true,
 		short:    "list, remove or rename the folder's members",
 		example: `resonate peers
 resonate peers rename laptop-2 travel`,

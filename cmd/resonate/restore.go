@@ -19,6 +19,7 @@ func restoreCommand() command {
 	return command{
 		name:     "restore",
 		operands: "PATH [-at TIME] [-json]",
+		alone:    true,
 		short:    "restore an earlier version of PATH",
 		example: `resonate restore report.txt
 resonate restore . -at "2026-12-21 18:00"`,
@@ -43,6 +44,7 @@ top of the folder for the whole folder. If anything cannot be restored, it is li
 					return err
 				}
 				return c.withPath(ctx, operands, func(path string, client *control.Client) error {
+					connectTemporary(ctx, client)
 					kept, err := client.RestoreVersion(ctx, path, when)
 					if failed, ok := errors.AsType[*control.RestoreError](err); ok {
 						return explainRestore(failed)
@@ -57,6 +59,14 @@ top of the folder for the whole folder. If anything cannot be restored, it is li
 				})
 			}
 		},
+	}
+}
+
+// connectTemporary has a temporary node make a pass, since it dials no peer otherwise. The restore reports the peers
+// that cannot be reached.
+func connectTemporary(ctx context.Context, client *control.Client) {
+	if st, err := client.Status(ctx); err == nil && st.Temporary {
+		_, _ = client.Sync(ctx, nil)
 	}
 }
 

@@ -1,13 +1,11 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"os"
 
-	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/preview"
 	"resonate/cmd/resonate/internal/server"
@@ -21,8 +19,8 @@ func serveCommand() command {
 		operands: "-stdio -dir DIR",
 		short:    "serve a connection from an ssh:// peer (started by ssh)",
 		example:  "resonate -dir ~/shared -peer ssh://you@desktop/~/shared",
-		long: `Connects standard input and output to the daemon of DIR. If no daemon is running, serve acts as one until
-the connection closes. The SSH login replaces an invitation: the connecting node becomes a member.`,
+		long: `Connects standard input and output to the daemon of DIR. If no daemon is running, serve runs a temporary node
+with the folder's settings, until the connection closes or a daemon starts. The SSH login replaces an invitation: the connecting node becomes a member.`,
 		takes: noOperands,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.dirFlag(set)
@@ -42,14 +40,14 @@ the connection closes. The SSH login replaces an invitation: the connecting node
 }
 
 func serveStdio(ctx context.Context, c *call) error {
-	err := c.withDaemon(ctx, func(client *control.Client) error {
+	proxy := func(client *control.Client) error {
 		st, err := client.Status(ctx)
 		if err != nil {
 			return err
 		}
 		return node.ProxyStdio(ctx, client, st.Listen, c.In, c.Out)
-	})
-	if !locate.IsStopped(err) {
+	}
+	if err := c.withDaemon(ctx, proxy); !locate.IsStopped(err) {
 		return err
 	}
 	in, isFile := c.In.(*os.File)
@@ -57,9 +55,14 @@ func serveStdio(ctx context.Context, c *call) error {
 	if !isFile || !alsoFile {
 		return errors.New("serve: standard input and output are not files")
 	}
-	s := config.New()
-	s.Dir, s.Port, s.Listen, s.OverSSH = c.dir, 0, "127.0.0.1", true
-	return runDaemon(ctx, c, s, func(ctx context.Context, n *node.Node) error {
-		return cmp.Or(n.ServeStdio(ctx, in, out), server.ErrDone)
+	f, err := server.Open(c.dir, nil, server.Temporary, c.Env)
+	if err != nil {
+		return err
+	}
+	return f.Use(ctx, c.console, proxy, func(up context.Context, n *node.Node) error {
+		up, cancel := context.WithCancel(up)
+		defer cancel()
+		defer context.AfterFunc(ctx, cancel)()
+		return n.ServeStdio(up, in, out)
 	})
 }

@@ -27,7 +27,7 @@ func serviceCommand() command {
 		example: `resonate service install -dir ~/shared
 resonate service logs -dir ~/shared`,
 		long: `"install" creates a systemd user service for the folder, and starts it now and at every login. If the
-folder has no configuration file, it writes NAME.toml from the flags and environment variables. The
+folder has no configuration file, it writes NAME.toml from the flags of its last daemon, and those given here. The
 service takes over from a daemon that is running in a terminal.
 
 "uninstall" stops the service, and removes only the files that install created. The folder and its state stay.
@@ -110,8 +110,8 @@ func (o serviceOptions) findConfig() (served, error) {
 	if err != nil {
 		return served{}, err
 	}
-	f, _, err := h.FileOf(folder, o.Env("HOME"))
-	return served{folder: folder, config: f, homes: h}, err
+	f, _ := h.FileOf(folder, o.Env("HOME"))
+	return served{folder: folder, config: f, homes: h}, nil
 }
 
 // logs replaces this process with journalctl.
@@ -161,7 +161,7 @@ func (o serviceOptions) uninstall(ctx context.Context) error {
 	if path != "" {
 		fmt.Fprintf(o.Out, "removed %s\n", display.Name(path))
 	}
-	removed, err := v.config.RemoveUnchanged()
+	removed, err := v.homes.Unconfigure(v.config, v.folder, o.Env("HOME"))
 	switch _, missing := os.Lstat(v.config.Path); {
 	case err != nil:
 		return err
@@ -219,9 +219,9 @@ func (v served) askDaemon(ctx context.Context) (*control.Status, error) {
 // remedy explains how to start the daemon.
 func (s serviceStatus) remedy(v served) string {
 	if s.System.File == "" {
-		return "make it a service with: resonate service install -dir " + display.ShellWord(v.folder)
+		return "make it a service with: " + startAdvice(v.folder)
 	}
-	return fmt.Sprintf("see: resonate service logs -name %s; start it with: systemctl --user start %s", v.config.Name, v.unit())
+	return fmt.Sprintf("see: resonate service logs -name %s; start it with: %s", v.config.Name, startAdvice(v.folder))
 }
 
 // renderService formats a service's status.

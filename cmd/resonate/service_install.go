@@ -11,6 +11,10 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/manage"
+	"resonate/cmd/resonate/internal/server"
+	"resonate/control"
 	"resonate/service"
 )
 
@@ -22,7 +26,7 @@ func (o serviceOptions) install(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, serviceDeadline)
 	defer cancel()
 	if o.settings.Fresh {
-		return o.usage("-fresh would reset the node at every start: run resonate -dir DIR -fresh once by hand, then install the service")
+		return o.usage(freshOnce)
 	}
 	v, err := o.find()
 	if err != nil {
@@ -36,21 +40,22 @@ func (o serviceOptions) install(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	other, err := o.takeFrom(ctx, v, systemd)
+	draft, isNew, err := o.draft(v)
 	if err != nil {
 		return err
 	}
-	v.mounts = v.mounts || o.settings.Mount.Path != ""
-	text, err := o.configText(v)
-	if err != nil {
+	v.mounts = draft.Settings().Mount.Path != ""
+	other, err := v.otherDaemon(ctx, systemd)
+	if err := cmp.Or(err, manage.CheckTakeOver(other, draft.Settings(), o.settings)); err != nil {
 		return err
 	}
-	if text != "" {
-		if err := v.config.Create(text); err != nil {
-			return err
-		}
+	if _, err := draft.Save(); err != nil {
+		return err
+	}
+	if printChanges(o.call, manage.Saved{Taken: draft.Taken}); isNew {
 		fmt.Fprintf(o.Out, "wrote %s\n", display.Name(v.config.Path))
 	}
+	o.warn(server.FirstWarning(v.folder), manage.New(v.homes, o.Env).AgentWarning(ctx, systemd, draft.Settings()))
 	path, err := systemd.Provide(ctx, v.template(), v.config.Name, program)
 	if err != nil {
 		return err
@@ -58,11 +63,11 @@ func (o serviceOptions) install(ctx context.Context) error {
 	if path != "" {
 		fmt.Fprintf(o.Out, "wrote %s\n", display.Name(path))
 	}
-	if other != 0 {
-		if err := stopDaemon(ctx, other); err != nil {
+	if other != nil {
+		if err := manage.Stop(ctx, v.folder); err != nil {
 			return err
 		}
-		fmt.Fprintf(o.Out, "stopped the daemon with pid %d: the service takes over\n", other)
+		fmt.Fprintf(o.Out, "stopped the daemon with pid %d: the service takes over\n", other.PID)
 	}
 	return o.start(ctx, v, systemd)
 }
@@ -80,7 +85,7 @@ func (o serviceOptions) start(ctx context.Context, v served, systemd *service.Sy
 	fmt.Fprintf(o.Out, "%s is enabled and %s: %s\n", v.unit(), st.Active, display.Text(st.Said))
 	fmt.Fprintf(o.Out, "    status:   resonate service status -name %s\n", v.config.Name)
 	fmt.Fprintf(o.Out, "    log:      resonate service logs -name %s\n", v.config.Name)
-	fmt.Fprintf(o.Out, "    settings: %s; after editing, run: systemctl --user reload %s\n", display.Name(v.config.Path), v.unit())
+	fmt.Fprintf(o.Out, "    settings: %s; after editing, run: %s\n", display.Name(v.config.Path), startAdvice(v.folder))
 	if !service.Lingers() {
 		fmt.Fprintf(o.Out, "The service starts when you log in, and stops when you log "+
 			"out. To run it from boot, without a login:\nloginctl enable-linger\n")
@@ -88,57 +93,42 @@ func (o serviceOptions) start(ctx context.Context, v served, systemd *service.Sy
 	return nil
 }
 
-// configText returns the configuration to write, or "" if one exists. An existing one must be valid, belong to this
-// folder, and agree with the flags.
-func (o serviceOptions) configText(v served) (string, error) {
-	given := o.settings
+// draft returns the configuration of the service. An existing one must be valid, belong to this folder, and agree with
+// the flags.
+func (o serviceOptions) draft(v served) (d *config.Draft, isNew bool, err error) {
+	home := o.Env("HOME")
+	o.settings.NoteOrigins(o.Env)
+	given := o.settings.Clone()
 	given.Dir = v.folder
-	given.NoteOrigins(o.Env)
-	if err := given.ResolveExclude(); err != nil {
-		return "", err
+	if err := cmp.Or(v.config.CheckServiceName(), given.Resolve(), v.homes.FollowMove(v.folder, home)); err != nil {
+		return nil, false, err
 	}
-	there := config.New()
 	switch _, err := os.Lstat(v.config.Path); {
 	case err == nil:
-		if err := config.ProblemsError(there.Fill(v.config, o.Env("HOME"))); err != nil {
-			return "", err
+		if d, err = v.homes.DraftOf(v.config, home); err != nil {
+			return nil, false, err
 		}
-		return "", there.SameAs(given)
+		return d, false, d.Settings().SameAs(given)
 	case !errors.Is(err, os.ErrNotExist):
-		return "", fmt.Errorf("look for the configuration: %w", err)
+		return nil, false, fmt.Errorf("look for the configuration: %w", err)
 	}
-	text, err := given.Text()
+	if d, err = v.homes.NewDraft(v.config, v.folder, home); err == nil {
+		err = d.Take(o.settings)
+	}
 	if err != nil {
-		return "", err
+		return nil, false, err
 	}
-	if err := config.ProblemsError(there.Parse(v.config.Path, text, o.Env("HOME"))); err != nil {
-		return "", err
-	}
-	there.File = v.config
-	if err := there.Check(); err != nil {
-		return "", err
-	}
-	return text, v.clash(there, o.Env("HOME"))
+	return d, true, d.Check()
 }
 
-// clash checks whether another configuration has the same port.
-func (v served) clash(mine *config.Settings, home string) error {
-	files, err := v.homes.Files()
-	if err != nil {
-		return err
+// otherDaemon returns the status of a daemon that runs on the folder, but not as its service; or nil.
+func (v served) otherDaemon(ctx context.Context, systemd *service.Systemd) (*control.Status, error) {
+	running := locate.Daemon(ctx, v.folder)
+	if running == nil {
+		return nil, nil
 	}
-	for _, f := range files {
-		s := config.New()
-		if len(s.Fill(f, home)) > 0 {
-			continue // its daemon does not start
-		}
-		for _, p := range mine.Clashes([]*config.Settings{s}) {
-			remedy := "choose another with -port"
-			if p.Key == "dir" {
-				remedy = "its service is installed with: resonate service install -name " + f.Name
-			}
-			return failure.New("install a service for "+display.Name(v.folder), errors.New(p.Key+": "+p.Cause), remedy)
-		}
+	if st, err := systemd.State(ctx, v.unit()); err != nil || st.PID == running.PID {
+		return nil, err
 	}
-	return nil
+	return running, nil
 }

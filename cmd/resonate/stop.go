@@ -17,7 +17,7 @@ func stopCommand() command {
 		short:    "stop the daemon of a folder",
 		example:  "resonate stop ~/shared",
 		long: `Stops the daemon cleanly, as Ctrl-C does, and waits until it has released the folder. Changes that are not sent
-yet are sent after the next start. A service stays stopped until you start it or log in again; to remove it, use
+yet are sent after the next start. A service stays stopped until resonate start, or until you log in again; to remove it, use
 resonate service uninstall.`,
 		takes: folderOperand,
 		define: func(set *flag.FlagSet, c *call) action {
@@ -27,7 +27,7 @@ resonate service uninstall.`,
 					if err := client.Stop(ctx); err != nil {
 						return failure.New("stop the daemon", err, "send it SIGTERM instead; resonate status shows its pid")
 					}
-					_, err := fmt.Fprintf(c.Out, "stopped %s; start it with: %s\n", display.Name(c.dir), startCommand(c.dir, c.Env))
+					_, err := fmt.Fprintf(c.Out, "stopped %s; start it with: %s\n", display.Name(c.dir), startAdvice(c.dir))
 					return err
 				})
 			}

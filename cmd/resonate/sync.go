@@ -14,6 +14,7 @@ import (
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/onepass"
 	"resonate/cmd/resonate/internal/preview"
+	"resonate/cmd/resonate/internal/server"
 	"resonate/control"
 )
 
@@ -26,7 +27,7 @@ func syncCommand() command {
 		example: `resonate sync ~/shared -peer you@desktop:shared
 resonate sync ~/shared -dry-run`,
 		long: `Syncs with the peers that -peer names, or else with all that the folder remembers. If the folder's daemon is running,
-it does the work. Otherwise the folder's configuration file applies, if it has one. At a terminal, sync shows a preview and asks
+it does the work. Otherwise the folder's settings apply, and flags only to this pass. At a terminal, sync shows a preview and asks
 before it merges two folders that both have files. It exits with 3 if a peer cannot be reached or is not in sync, as when changes are held.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
@@ -49,10 +50,11 @@ before it merges two folders that both have files. It exits with 3 if a peer can
 					ctx, cancel = context.WithTimeoutCause(ctx, time.Duration(timeout), timedOut(control.ErrTimeout, timeout))
 					defer cancel()
 				}
-				p, err := passOf(s, c.console)
+				f, err := openNamed(s.Dir, s, server.Pass, c.Env)
 				if err != nil {
 					return err
 				}
+				p := onepass.Pass{Folder: f, Console: c.console, Named: s.Peers}
 				if *dry {
 					return dryRun(ctx, c, p)
 				}
@@ -69,30 +71,6 @@ func yesFlag(set *flag.FlagSet) *bool {
 
 func firstContact(s *config.Settings, h config.Homes, yes bool, c console) preview.Contact {
 	return preview.Contact{Settings: s, Homes: h, Console: c, Yes: yes, Render: renderPreview}
-}
-
-// passOf finds the folder, and completes the settings from its configuration file.
-func passOf(s *config.Settings, c console) (p onepass.Pass, err error) {
-	p = onepass.Pass{Settings: s, Console: c, Named: s.Peers}
-	if p.Homes, err = config.FindHomes(c.Env); err != nil {
-		return p, err
-	}
-	dir, err := locate.Folder(s.Dir)
-	if errors.Is(err, locate.ErrMissing) && isFirst(s, p.Homes) {
-		err = nil
-	}
-	if err != nil {
-		return p, err
-	}
-	file, _ := p.Homes.FileFor(dir, c.Env("HOME"))
-	if err := s.Load(file.Path, c.Env); err != nil {
-		return p, err
-	}
-	s.Dir = dir
-	if err := s.Check(); !errors.Is(err, locate.ErrMissing) {
-		return p, err
-	}
-	return p, nil
 }
 
 var errNoPeers = failure.Usage{Cause: "the folder has no peer to sync with", Remedy: "name one: resonate sync -peer USER@HOST:PATH"}

@@ -211,15 +211,32 @@ func TestServiceUnderSystemd(t *testing.T) {
 	}
 
 	// A stopped service stays stopped, and the advice starts it as a service.
-	u.want(0, "resonate stop my+notes", "start it with: systemctl --user start "+unit+"$")
+	u.want(0, "resonate stop my+notes", "start it with: resonate start .*my[+]notes'?$")
 	u.becomes(unit, "ActiveState", "^inactive$")
-	u.want(5, "resonate status my+notes", "start it with: systemctl --user start "+unit+"$")
-	u.want(0, "systemctl --user start "+unit)
+	u.want(5, "resonate status my+notes", "start it with: resonate start .*my[+]notes'?$")
+	u.want(0, "resonate start my+notes", "syncs as the service "+unit)
+	u.changesSettings(unit, config, good)
 
 	u.restarts(unit)
 	u.ends(unit, config, good)
 	u.mounts(config, good)
 	u.takesOver()
+}
+
+// changesSettings sets the direction of a running service. systemd does not take the new node for a restart.
+func (u *userSession) changesSettings(unit, config, text string) {
+	u.t.Helper()
+	pid := u.property(unit, "MainPID")
+	u.want(0, "resonate config set -dir my+notes mode=receive")
+	u.want(0, "resonate status my+notes", "^mode +receive-only")
+	u.put(config, text)
+	u.want(0, "resonate status my+notes -json", `"restart": \[\s+"mode"`)
+	u.want(0, "resonate start my+notes")
+	u.want(0, "resonate status my+notes -json", `"mode": "both"`)
+	u.becomes(unit, "SubState", "^running$")
+	if now := u.property(unit, "MainPID"); now != pid {
+		u.t.Errorf("after changes of the mode the daemon is %s, want %s still", now, pid)
+	}
 }
 
 // takesOver installs a service on the folder of a running daemon. The service continues with that daemon's flags.

@@ -59,7 +59,7 @@ func webFolders(ctx context.Context, h config.Homes, env func(string) string) []
 		f := web.Folder{Path: top}
 		f.Socket, _ = folder.ControlSocket(top) // there is none before the first start
 		if !locate.Running(ctx, top) {
-			f.Start = startCommand(top, env)
+			f.Start = startAdvice(top)
 		}
 		all = append(all, f)
 	}

@@ -19,6 +19,7 @@ func whyCommand() command {
 	return command{
 		name:     "why",
 		operands: "PATH [-json]",
+		alone:    true,
 		short:    "explain the sync state of a path",
 		example:  "resonate why report.txt",
 		long: `Shows the synced version of PATH and its author, the recorded and the current state on disk, incoming

@@ -8,7 +8,9 @@ import (
 	"path/filepath"
 
 	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/server"
 	"resonate/node"
+	"resonate/service"
 )
 
 func witnessCommand() command {
@@ -53,5 +55,10 @@ func runWitness(ctx context.Context, s *config.Settings, operands []string, c *c
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
 		return fmt.Errorf("create the witness's state: %w", err)
 	}
-	return runDaemon(ctx, c, s, begin)
+	f, err := server.Open("", s, server.Daemon, c.Env)
+	if err != nil {
+		return err
+	}
+	f.Manager = service.FromEnvironment()
+	return f.Run(ctx, c.console, begin)
 }

@@ -110,7 +110,7 @@ func (s *Settings) SameAs(given *Settings) error {
 	})
 	if len(differ) > 0 {
 		return failure.New(display.Name(s.File.Path), fmt.Errorf("the file exists, and does not have %s", strings.Join(differ, ", ")),
-			"edit the file and run this again, or omit those flags")
+			"omit those flags, or store them with resonate start")
 	}
 	return s.Check()
 }

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,51 +13,90 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/durable"
 	"resonate/folder"
 )
 
 // A Draft is the text of a configuration file that is being edited. Edits keep the user's comments and other lines.
 type Draft struct {
-	File File
-	home string
-	old  string // "": the file does not exist
-	text string
+	File  File
+	Taken []string // what a new file has from the folder's last daemon, as KEY = VALUE
+
+	homes Homes
+	home  string
+	old   string // "": the file does not exist
+	text  string
 }
 
-// Draft reads the configuration of the folder top, or begins one. If the folder's daemon last ran with flags instead,
-// the draft has those too, unless the user has edited the file.
+// Draft reads the configuration of the folder top. If it has none, Draft begins one with the flags of its last daemon.
 func (h Homes) Draft(top, home string) (*Draft, error) {
-	f, found, err := h.FileOf(top, home)
+	f, found := h.FileOf(top, home)
+	if !found {
+		return h.NewDraft(h.unused(f.Name), top, home)
+	}
+	d, err := h.DraftOf(f, home)
 	if err != nil {
 		return nil, err
 	}
-	d := &Draft{File: f, home: home}
-	if found {
-		var problems []Problem
-		if d.old, problems = f.read(); problems == nil {
-			problems = New().Parse(f.Path, d.old, home)
-		}
-		d.text, err = d.old, ProblemsError(problems)
-	} else {
-		d.File = h.unused(f.Name)
-		s := New()
+	if s := d.Settings(); locate.RealPath(s.Dir) != locate.RealPath(top) { // the folder was moved
 		s.Dir = top
-		d.text, err = s.Text()
+		return d, d.put(s.Flags.Lookup("dir"))
 	}
-	if err != nil || !unchanged(d.text) {
-		return d, err
+	return d, nil
+}
+
+// DraftOf reads a configuration file.
+func (h Homes) DraftOf(f File, home string) (*Draft, error) {
+	text, problems := f.read()
+	if problems == nil {
+		problems = New().Parse(f.Path, text, home)
 	}
-	last := New()
-	if last.Fill(h.lastFlags(top), home) != nil {
-		return d, nil
+	if problems != nil {
+		return nil, ProblemsError(problems)
 	}
-	for _, key := range slices.Sorted(maps.Keys(last.from)) {
-		if key != "dir" { // the folder may have been moved since
-			err = errors.Join(err, d.put(last.Flags.Lookup(key)))
+	return &Draft{File: f, homes: h, home: home, old: text, text: text}, nil
+}
+
+// NewDraft begins the configuration f of the folder top, with the flags of its last daemon.
+func (h Homes) NewDraft(f File, top, home string) (d *Draft, err error) {
+	s := New()
+	s.Dir = top
+	last, ok := h.stateFile(top, daemonFlags)
+	if !ok {
+		last, ok = h.stateFile(top, oldFlags)
+	}
+	if ok {
+		if err := s.Inherit(last, home, anyKey); err != nil {
+			return nil, err
 		}
 	}
+	d = &Draft{File: f, homes: h, home: home}
+	taken, _ := s.lines(func(key string) bool { return key != "dir" }) // Text has the same error
+	d.Taken = strings.FieldsFunc(taken, func(r rune) bool { return r == '\n' })
+	d.text, err = s.Text()
 	return d, err
+}
+
+// FollowMove writes the new path of a folder that was moved to its configuration. Once the folder is claimed there,
+// nothing else would link the two.
+func (h Homes) FollowMove(top, home string) error {
+	if folder.MovedFrom(top, h.State) == "" {
+		return nil
+	}
+	f, ok := h.FileFor(top, home)
+	if !ok {
+		return nil
+	}
+	d, err := h.Draft(top, home)
+	if err == nil {
+		_, err = d.Save()
+	}
+	if err != nil {
+		return failure.New("the folder was moved to "+display.Name(top), err, "set dir in "+display.Name(f.Path)+" to that path")
+	}
+	return nil
 }
 
 // unused returns a file that does not exist, called name or name with a number.
@@ -76,32 +113,86 @@ func (h Homes) unused(name string) File {
 // Settings returns the settings that the draft has now.
 func (d *Draft) Settings() *Settings {
 	s := New()
+	s.File = d.File
 	s.Parse(d.File.Path, d.text, d.home) // a draft is always valid
 	return s
 }
 
-// Set gives a key a value in the syntax of its flag. An empty value restores the default.
-func (d *Draft) Set(key, value string) error {
-	f, err := Value(key, value)
-	if err != nil {
+// Check returns an error if a daemon would refuse the draft, or if it has taken the port of another configuration.
+func (d *Draft) Check() error {
+	s, before := d.Settings(), New()
+	if err := s.Check(); err != nil {
 		return err
 	}
-	return d.put(f)
+	if before.Parse(d.File.Path, d.old, d.home); d.old != "" && before.Port == s.Port {
+		return nil
+	}
+	files, err := d.homes.Files()
+	for _, f := range files {
+		other := New()
+		if f.Path == d.File.Path || other.Fill(f, d.home) != nil { // its daemon does not start
+			continue
+		}
+		for _, p := range s.Clashes([]*Settings{other}) {
+			remedy := "choose another with -port"
+			if p.Key == "dir" {
+				remedy = "its service is installed with: resonate service install -name " + f.Name
+			}
+			return failure.New("configure "+display.Name(s.Dir), errors.New(p.Key+": "+p.Cause), remedy)
+		}
+	}
+	return err
 }
 
-// Value returns the flag of a key, set to value. An empty value is the default.
-func Value(key, value string) (*flag.Flag, error) {
-	f := New().Flags.Lookup(key)
-	if f == nil || flagOnly[key] != "" {
-		return nil, fmt.Errorf("there is no setting %s", display.Name(key))
+// Take writes the settings that come from flags and variables to the draft. Ignore patterns are added to its own.
+func (d *Draft) Take(flags *Settings) error {
+	s, own := flags.Clone(), d.Settings()
+	s.Dir = own.Dir
+	if err := s.Resolve(); err != nil {
+		return err
 	}
-	if value == "" {
-		return f, nil
+	s.Exclude = addPatterns(own.Exclude, s.Exclude)
+	for _, key := range s.GivenKeys() {
+		if err := d.put(s.Flags.Lookup(key)); err != nil {
+			return err
+		}
 	}
-	if err := f.Value.Set(value); err != nil {
-		return nil, fmt.Errorf("invalid value %q for %s: %w", value, key, err)
+	return nil
+}
+
+// Set gives a key a value in the syntax of its flag, or several if the flag may be repeated. An empty value restores
+// the default.
+func (d *Draft) Set(key string, values ...string) error {
+	s := New()
+	s.Dir = d.Settings().Dir
+	if key == "dir" {
+		return errors.New("dir cannot be set: move the folder, and run resonate start with its new path")
 	}
-	return f, nil
+	for _, value := range values {
+		if err := s.Set(key, value); err != nil {
+			return err
+		}
+	}
+	if err := s.Resolve(); err != nil {
+		return err
+	}
+	return d.put(s.Flags.Lookup(key))
+}
+
+// Set sets a key of a configuration file as its flag does. An empty value restores the default.
+func (s *Settings) Set(key, value string) error {
+	f := s.Flags.Lookup(key)
+	switch {
+	case f == nil || flagOnly[key] != "":
+		return fmt.Errorf("there is no setting %s", display.Name(key))
+	case value == "":
+		s.Reset(key)
+	default:
+		if err := f.Value.Set(value); err != nil {
+			return fmt.Errorf("invalid value %q for %s: %w", value, key, err)
+		}
+	}
+	return nil
 }
 
 // put replaces the lines of a flag's key, or appends one. It removes a key whose value is empty.
@@ -125,6 +216,7 @@ func (d *Draft) put(f *flag.Flag) error {
 		return err
 	}
 	d.text = text
+	d.Taken = slices.DeleteFunc(d.Taken, func(line string) bool { return strings.HasPrefix(line, f.Name+" = ") })
 	return nil
 }
 
@@ -161,46 +253,6 @@ func (d *Draft) Save() (undo func() error, err error) {
 	return func() error { return durable.ReplaceFile(path, []byte(d.old)) }, nil
 }
 
-// RecordFlags stores the settings of a daemon that runs without a named configuration, for Draft.
-func (h Homes) RecordFlags(s *Settings) error {
-	if s.File.Name != "" {
-		_, err := h.DropFlags(s.Dir)
-		return err
-	}
-	lasting := s.Clone()
-	delete(lasting.from, "exclude") // the patterns are stored already, and the user may remove them
-	if !s.RelayInFile() {           // likewise
-		delete(lasting.from, "relay")
-	}
-	text, err := lasting.Text()
-	if err != nil {
-		return err
-	}
-	return durable.ReplaceFile(h.lastFlags(s.Dir).Path, []byte(text))
-}
-
-// DropFlags removes what RecordFlags stored for the folder top. The returned function restores it.
-func (h Homes) DropFlags(top string) (undo func() error, err error) {
-	path := h.lastFlags(top).Path
-	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return func() error { return nil }, nil
-	}
-	if err == nil {
-		err = os.Remove(path)
-	}
-	return func() error { return durable.ReplaceFile(path, text) }, err
-}
-
-// lastFlags returns the file of RecordFlags. Its path is empty if the folder has no node.
-func (h Homes) lastFlags(top string) File {
-	state, err := folder.StateOf(top, h.State)
-	if err != nil {
-		return File{}
-	}
-	return File{Path: filepath.Join(state, "flags.toml")}
-}
-
 // configHead is the first line of a generated configuration. Its checksum covers the rest, and shows whether the user
 // has edited the file.
 const configHead = "# Written by resonate service install, and removed by uninstall as long as nobody has changed it (%x).\n"
@@ -210,23 +262,28 @@ func configSum(rest string) []byte {
 	return sum[:4]
 }
 
-// Text formats the folder and the settings from flags and variables as a configuration file.
+// Text formats the folder and the settings that have a source as a configuration file.
 func (s *Settings) Text() (string, error) {
+	lines, err := s.lines(anyKey)
+	rest := "# Its keys are the flags of the daemon: see resonate help daemon.\n\n" + lines
+	return fmt.Sprintf(configHead, configSum(rest)) + rest, err
+}
+
+// lines formats those of the folder and of the settings with a source that are wanted, one a line.
+func (s *Settings) lines(wanted func(key string) bool) (string, error) {
 	var b strings.Builder
 	var problems []error
-	b.WriteString("# Its keys are the flags of the daemon: see resonate help daemon.\n\n")
-	s.Flags.VisitAll(func(f *flag.Flag) {
-		known := New().Flags.Lookup(f.Name) != nil && flagOnly[f.Name] == ""
-		if !known || f.Name != "dir" && s.from[f.Name].from == "" {
-			return
+	for _, key := range Keys() {
+		if _, has := s.from[key]; !has && key != "dir" || !wanted(key) {
+			continue
 		}
-		text, err := literal(f)
+		text, err := literal(s.Flags.Lookup(key))
 		if err != nil {
-			problems = append(problems, fmt.Errorf("write %s to a configuration: %w", f.Name, err))
+			problems = append(problems, fmt.Errorf("write %s to a configuration: %w", key, err))
 		}
-		fmt.Fprintf(&b, "%s = %s\n", f.Name, text)
-	})
-	return fmt.Sprintf(configHead, configSum(b.String())) + b.String(), errors.Join(problems...)
+		fmt.Fprintf(&b, "%s = %s\n", key, text)
+	}
+	return b.String(), errors.Join(problems...)
 }
 
 // unchanged reports whether a generated configuration is unedited.

@@ -25,6 +25,8 @@ import (
 type File struct {
 	Name string // the name for -config; "" if the file is in another directory
 	Path string
+
+	inState bool // resonate has written it to a node's state directory
 }
 
 const (
@@ -63,6 +65,14 @@ func ProblemsError(problems []Problem) error {
 	return failure.Usage{Cause: fmt.Sprintf("%s (and %d more)", problems[0], len(problems)-1), Remedy: "see all: resonate config check"}
 }
 
+// problemsError is ProblemsError for the problems of this file.
+func (f File) problemsError(problems []Problem) error {
+	if f.inState && len(problems) > 0 {
+		return failure.Usage{Cause: problems[0].Error(), Remedy: "correct or remove that file, which has the flags of an earlier run"}
+	}
+	return ProblemsError(problems)
+}
+
 // read returns the text of the file. It refuses a file that another user can write, because the file controls what
 // happens to a folder.
 func (f File) read() (string, []Problem) {
@@ -77,6 +87,7 @@ func (f File) read() (string, []Problem) {
 		return "", wrong("%v", errors.Unwrap(err))
 	case !st.Mode().IsRegular():
 		return "", wrong("it is not a regular file: replace it with one")
+	case f.inState: // it is as safe as the node's key, and its disk may have no modes
 	case st.Mode().Perm()&0o022 != 0:
 		return "", wrong("mode %04o lets other users write it: review it, then run chmod go-w %s", st.Mode().Perm(), display.ShellWord(f.Path))
 	case !ownerTrusted(st):
@@ -112,32 +123,16 @@ func (f File) decode(saved []byte) (string, []Problem) {
 	return string(text), nil
 }
 
-// Load records which settings come from flags and variables. If config names a file, it reads the others from there.
-func (s *Settings) Load(config string, env func(string) string) error {
-	s.NoteOrigins(env)
-	if config == "" {
+// Load reads the settings that no flag or variable has set from the file that -config names, if any.
+func (s *Settings) Load(h Homes, home string) error {
+	if s.Config == "" {
 		return nil
 	}
-	h, err := FindHomes(env)
+	file, err := h.File(s.Config)
 	if err != nil {
 		return err
 	}
-	file, err := h.File(config)
-	if err != nil {
-		return err
-	}
-	s.before = s.Clone()
-	return ProblemsError(s.Fill(file, env("HOME")))
-}
-
-// Reread reads the file again and returns new settings, with the same flags and variables.
-func (s *Settings) Reread(env func(string) string) (*Settings, error) {
-	next := s.before.Clone()
-	next.before = s.before
-	if err := ProblemsError(next.Fill(s.File, env("HOME"))); err != nil {
-		return nil, err
-	}
-	return next, next.Check()
+	return ProblemsError(s.Fill(file, home))
 }
 
 // Fill reads the settings that no flag or variable has set from f. It returns all problems; if there are any, s may be
@@ -253,6 +248,14 @@ func (k *configKey) into(set *flag.FlagSet) error {
 	return nil
 }
 
+// Keys lists the keys of a configuration file.
+func Keys() []string { return keysOf(New().Flags) }
+
+// InFile reports whether a setting comes from the file that -config names.
+func (s *Settings) InFile(key string) bool {
+	return s.from[key].from == fromFile && !s.from[key].inherited
+}
+
 // keysOf lists the keys that a file may set.
 func keysOf(set *flag.FlagSet) []string {
 	var keys []string
@@ -288,9 +291,22 @@ func ownerTrusted(st fs.FileInfo) bool {
 	return !ok || sys.Uid == 0 || int(sys.Uid) == os.Geteuid()
 }
 
-// Folder returns the folder that the file names, even if the file has problems. It returns "" if it names none.
+// Folder returns the folder that the file names, or "" if it names none. It does so even if the file has problems:
+// the folder must not be opened as if it had no configuration.
 func (f File) Folder(home string) string {
 	s := New()
-	s.Fill(f, home)
-	return s.Dir
+	if s.Fill(f, home) == nil || s.Dir != "" {
+		return s.Dir
+	}
+	if st, err := os.Stat(f.Path); err != nil || !st.Mode().IsRegular() || st.Size() > maxConfigSize {
+		return ""
+	}
+	saved, _ := os.ReadFile(f.Path) // an unreadable file names none
+	text, _ := folder.DecodeText(saved)
+	for line := range strings.Lines(string(text)) {
+		if s = New(); strings.Contains(line, "dir") && s.Parse(f.Path, line, home) == nil && s.Dir != "" {
+			return s.Dir
+		}
+	}
+	return ""
 }

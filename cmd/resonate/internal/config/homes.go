@@ -7,11 +7,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
+	"resonate/folder"
 	"resonate/service"
 )
 
@@ -100,43 +102,46 @@ func (h Homes) Select(names []string) ([]File, error) {
 	return files, nil
 }
 
-// StartCommand returns the command that starts the daemon of a folder with its usual settings: its service, its
-// configuration file, or else the plain daemon. home replaces ~ in paths.
-func (h Homes) StartCommand(top, home string) string {
-	if f, ok := h.FileFor(top, home); ok {
-		if unit, ok := service.Installed(h.Config, f.Name); ok {
-			return "systemctl --user start " + display.ShellWord(unit)
-		}
-		return "resonate -config " + display.ShellWord(f.Name)
-	}
-	return "resonate -dir " + display.ShellWord(top)
-}
-
-// FileFor returns the configuration file that names the folder top, whatever its name, if there is one.
+// FileFor returns the configuration file of the folder top, if it has one: that which names it, or its path before it
+// was moved. It prefers one whose name suits a service.
 func (h Homes) FileFor(top, home string) (File, bool) {
 	files, _ := h.Files() // a daemon runs without them, too
-	for _, f := range files {
-		if dir := f.Folder(home); dir != "" && locate.RealPath(dir) == locate.RealPath(top) {
-			return f, true
+	naming := func(dir string) []File {
+		return slices.DeleteFunc(slices.Clone(files), func(f File) bool {
+			named := f.Folder(home)
+			return named == "" || locate.RealPath(named) != locate.RealPath(dir)
+		})
+	}
+	found := naming(top)
+	if len(found) == 0 && len(files) > 0 {
+		if before := folder.MovedFrom(top, h.State); before != "" && !locate.HasMarker(before) {
+			found = naming(before)
 		}
 	}
-	return File{}, false
+	if len(found) == 0 {
+		return File{}, false
+	}
+	return found[max(0, slices.IndexFunc(found, func(f File) bool { return service.CheckName(f.Name) == nil }))], true
 }
 
-// FileOf returns the configuration of the folder top whose name suits a service. If there is none, it returns the file
-// that is named after the folder.
-func (h Homes) FileOf(top, home string) (_ File, found bool, _ error) {
-	files, err := h.Files()
-	if err != nil {
-		return File{}, false, err
-	}
-	for _, f := range files {
-		if dir := f.Folder(home); dir != "" && locate.RealPath(dir) == locate.RealPath(top) && service.CheckName(f.Name) == nil {
-			return f, true, nil
-		}
+// FileOf is FileFor, but if there is no configuration it returns the file that is named after the folder.
+func (h Homes) FileOf(top, home string) (_ File, found bool) {
+	if f, ok := h.FileFor(top, home); ok {
+		return f, true
 	}
 	name := service.FitName(top)
-	return File{Name: name, Path: h.Path(name)}, false, nil
+	if base, ok := strings.CutSuffix(name, configExt); ok { // -config would take it for a path
+		name = base + "-toml"
+	}
+	return File{Name: name, Path: h.Path(name)}, false
+}
+
+// CheckServiceName returns an error unless a unit can be named after the file.
+func (f File) CheckServiceName() error {
+	if err := service.CheckName(f.Name); err != nil {
+		return failure.New("name a service after "+display.Name(f.Path), err, "rename that file")
+	}
+	return nil
 }
 
 // Systemd returns the user's systemd, if its services would find what this shell finds.

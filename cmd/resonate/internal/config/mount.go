@@ -78,7 +78,7 @@ func (s *Settings) checkMount() error {
 	if real, err := filepath.EvalSymlinks(s.Dir); err == nil && fusefs.Holds(real) {
 		return failure.Usage{Command: "daemon", Cause: display.Name(s.Dir) + " is inside the mount of a synced folder", Remedy: "specify the folder itself with -dir"}
 	}
-	if s.Mount.Path == "" && s.Mount.Lazy {
+	if s.Mount.Path == "" && s.Mount.Lazy && !s.from["lazy"].inherited { // the folder stays lazy, whoever opens it
 		return failure.Usage{Command: "daemon", Cause: s.sourceOf("lazy") + " needs a mount: reads cannot be detected in the plain folder", Remedy: "add -mount auto"}
 	}
 	if s.Mount.Path == "" {

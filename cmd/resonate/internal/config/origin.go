@@ -14,6 +14,8 @@ type origin struct {
 	from string // fromFlag, fromVariable or fromFile
 	file string // fromFile: its path
 	line int    // fromFile; 0 if it is not known
+
+	inherited bool // the file is the folder's record, which the user has not named
 }
 
 // The sources of a value, in order of precedence.

@@ -31,8 +31,8 @@ type Settings struct {
 	Flags *flag.FlagSet     // the flags that hold these settings
 	from  map[string]origin // the source of each setting that is not at its default
 
-	File   File      // the file that was read; its path is empty if none was
-	before *Settings // the settings before the file was read
+	Config string // the value of -config
+	File   File   // the file that it names, once that is read
 
 	Dir         string
 	Port        Port
@@ -58,7 +58,6 @@ type Settings struct {
 	HTTPKeys    string
 	Mount       mountSettings
 	Witness     bool // set by "resonate witness", which also chooses the directory
-	OverSSH     bool // set by "resonate serve"
 	Inviting    bool // set by "resonate invite"
 	LogLevel    slog.Level
 	LogJSON     bool
@@ -123,6 +122,17 @@ func (s *Settings) AnyPort() bool {
 
 // Check validates the settings and the folder, and makes their paths absolute.
 func (s *Settings) Check() error {
+	if err := s.Resolve(); err != nil {
+		return err
+	}
+	return cmp.Or(s.checkOwner(os.Geteuid()), locate.CheckDirectory(s.Dir), s.checkMount())
+}
+
+// Validate checks the settings, but not whether the folder exists. Call it after Resolve.
+func (s *Settings) Validate() error { return cmp.Or(s.checkOwner(os.Geteuid()), s.checkMount()) }
+
+// Resolve makes the settings independent of the working directory.
+func (s *Settings) Resolve() error {
 	if s.Dir == "" {
 		remedy := "specify it with -dir: resonate -dir DIR"
 		if s.File.Path != "" {
@@ -130,20 +140,21 @@ func (s *Settings) Check() error {
 		}
 		return failure.Usage{Cause: "no folder was given", Remedy: remedy}
 	}
-	if err := s.checkOwner(os.Geteuid()); err != nil {
-		return err
+	paths := []*string{&s.Dir, &s.HTTPKeys}
+	if s.Mount.Path != MountAuto {
+		paths = append(paths, &s.Mount.Path)
 	}
-	abs, err := filepath.Abs(s.Dir)
-	if err != nil {
-		return fmt.Errorf("find folder %s: %w", display.Name(s.Dir), err)
-	}
-	s.Dir = abs
-	if s.HTTPKeys != "" {
-		if s.HTTPKeys, err = filepath.Abs(s.HTTPKeys); err != nil {
-			return fmt.Errorf("find folder %s: %w", display.Name(s.HTTPKeys), err)
+	for _, path := range paths {
+		if *path == "" {
+			continue
 		}
+		abs, err := filepath.Abs(*path)
+		if err != nil {
+			return fmt.Errorf("find folder %s: %w", display.Name(*path), err)
+		}
+		*path = abs
 	}
-	return cmp.Or(locate.CheckDirectory(abs), s.checkMount(), s.ResolveExclude())
+	return s.ResolveExclude()
 }
 
 // ResolveExclude converts the paths that -exclude has on a command line to patterns. A configuration file has no

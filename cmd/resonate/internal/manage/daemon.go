@@ -32,14 +32,14 @@ func (m *Manager) Start(ctx context.Context, path string) error {
 
 // Stop implements web.Manager.
 func (m *Manager) Stop(ctx context.Context, path string) error {
-	return m.actOnKnown(path, func(top string, _ *rollback) error { return stop(ctx, top) })
+	return m.actOnKnown(path, func(top string, _ *rollback) error { return Stop(ctx, top) })
 }
 
 // start writes the configuration of the folder top, and starts its daemon unless one runs.
 func (m *Manager) start(ctx context.Context, top string, steps *rollback) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), startTimeout) // the page may be closed meanwhile
 	defer cancel()
-	if locate.Running(ctx, top) {
+	if locate.HasDaemon(ctx, top) {
 		return nil
 	}
 	draft, err := m.homes.Draft(top, m.env("HOME"))
@@ -49,9 +49,7 @@ func (m *Manager) start(ctx context.Context, top string, steps *rollback) error 
 	if err := save(draft, steps); err != nil {
 		return err
 	}
-	systemd, err := m.homes.Systemd(ctx)
-	program, programErr := config.Installable()
-	if err == nil && programErr == nil {
+	if systemd, program := m.systemd(ctx); systemd != nil {
 		err = m.startService(ctx, systemd, draft, program)
 	} else {
 		err = m.startDetached(ctx, top, draft.File)
@@ -60,6 +58,16 @@ func (m *Manager) start(ctx context.Context, top string, steps *rollback) error 
 		return fmt.Errorf("start %s: %w", display.Name(top), err)
 	}
 	return nil
+}
+
+// systemd returns the user's systemd and the path of this program, or nil if daemons cannot run as services.
+func (m *Manager) systemd(ctx context.Context) (*service.Systemd, string) {
+	systemd, err := m.homes.Systemd(ctx)
+	program, programErr := config.Installable()
+	if err != nil || programErr != nil {
+		return nil, ""
+	}
+	return systemd, program
 }
 
 func save(draft *config.Draft, steps *rollback) error {
@@ -76,7 +84,15 @@ func (m *Manager) startService(ctx context.Context, systemd *service.Systemd, dr
 	if draft.Settings().Mount.Path != "" {
 		template = service.Mount
 	}
-	_, installed := service.Installed(m.homes.Config, name)
+	if err := draft.File.CheckServiceName(); err != nil {
+		return err
+	}
+	unit, installed := service.Installed(m.homes.Config, name)
+	if installed && unit != template.Unit(name) { // a mount was added or removed
+		if err := uninstall(ctx, systemd, templateOf(unit), name); err != nil {
+			return err
+		}
+	}
 	_, err := systemd.Provide(ctx, template, name, program)
 	if err == nil {
 		err = systemd.Start(ctx, template.Unit(name))
@@ -113,8 +129,12 @@ func (m *Manager) uninstaller(ctx context.Context, file config.File, exists bool
 	if err != nil {
 		return nil, fmt.Errorf("remove the service %s: %w", unit, err)
 	}
+	return func() error { return uninstall(ctx, systemd, templateOf(unit), file.Name) }, nil
+}
+
+func templateOf(unit string) service.Template {
 	template, _, _ := strings.Cut(unit, "@")
-	return func() error { return uninstall(ctx, systemd, service.Template(template), file.Name) }, nil
+	return service.Template(template)
 }
 
 // startDetached starts a daemon in a session of its own, and waits until it accepts commands.
@@ -128,7 +148,7 @@ func (m *Manager) startDetached(ctx context.Context, top string, file config.Fil
 		return err
 	}
 	defer log.Close()
-	cmd := exec.Command(program, "-config", file.Name)
+	cmd := exec.Command(program, "-config", file.Path)
 	cmd.Args[0], cmd.Dir, cmd.Env = "resonate", "/", slices.DeleteFunc(os.Environ(), notInherited)
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, &syscall.SysProcAttr{Setsid: true}
 	if err = cmd.Start(); err == nil {
@@ -156,7 +176,7 @@ func awaitStart(ctx context.Context, top string, cmd *exec.Cmd, log string) erro
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
-		if _, err := locate.Status(ctx, top); err == nil {
+		if locate.HasDaemon(ctx, top) {
 			return nil
 		}
 		select {
@@ -182,8 +202,8 @@ func loggedFailure(log string, fallback error) error {
 	return fallback
 }
 
-// stop stops the daemon of the folder top, if there is one, and waits until it has released the folder.
-func stop(ctx context.Context, top string) error {
+// Stop stops the daemon of the folder top, if there is one, and waits until it has released the folder.
+func Stop(ctx context.Context, top string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
 	client, err := locate.Dial(ctx, top)

@@ -71,23 +71,19 @@ func previewOf(p node.Preview) *web.Preview {
 // join runs the node of the folder top in this process until it has joined, and then starts its daemon.
 func (m *Manager) join(ctx context.Context, top string, exclude []string, join joiner, decide decider) (peer string, err error) {
 	err = m.act(top, func(steps *rollback) error {
-		if locate.Running(ctx, top) {
+		if locate.HasDaemon(ctx, top) {
 			return failure.New("join with folder "+display.Name(top), errors.New("its daemon is running"), "stop the folder first, or choose another")
 		}
 		if err := m.create(top, exclude, steps); err != nil {
 			return err
 		}
-		draft, err := m.homes.Draft(top, m.env("HOME"))
+		f, err := server.Open(top, nil, server.Pairing, m.env)
 		if err != nil {
-			return err
-		}
-		s := draft.Settings()
-		if err := s.Check(); err != nil {
 			return err
 		}
 		joined := false
 		quiet := terminal.Console{Out: io.Discard, Err: io.Discard, Env: func(string) string { return "" }}
-		err = server.Run(ctx, s, m.homes, nil, quiet, func(ctx context.Context, n *node.Node) (err error) {
+		err = f.Run(ctx, quiet, func(ctx context.Context, n *node.Node) (err error) {
 			peer, err = join(ctx, n, decide)
 			if n.MayHaveJoined() {
 				*steps = nil // the peer may have admitted this node, so its key must be kept

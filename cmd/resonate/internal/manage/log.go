@@ -57,10 +57,7 @@ func (m *Manager) Log(ctx context.Context, path string, lines int) (web.Log, err
 	if err != nil {
 		return web.Log{}, err
 	}
-	file, configured, err := m.homes.FileOf(top, m.env("HOME"))
-	if err != nil {
-		return web.Log{}, err
-	}
+	file, configured := m.homes.FileOf(top, m.env("HOME"))
 	elsewhere := web.Log{Lines: []string{}, Note: "This folder was started by a command, and its log goes to that command's " +
 		"output. To see the log here, stop the folder and start it on this page."}
 	if !configured {

@@ -94,6 +94,9 @@ func (m *Manager) known(path string) (string, error) {
 			return top, nil
 		}
 	}
+	if _, configured := m.homes.FileFor(abs, m.env("HOME")); configured || folder.MovedFrom(abs, m.homes.State) != "" {
+		return abs, nil
+	}
 	return "", fmt.Errorf("%s is not a synced folder", display.Name(abs))
 }
 
@@ -159,19 +162,16 @@ func patternsOf(top string, typed []string) ([]string, error) {
 func (m *Manager) Remove(ctx context.Context, path string) (removed web.Removed, err error) {
 	ctx = context.WithoutCancel(ctx) // a closed page must not leave the folder half removed
 	err = m.actOnKnown(path, func(top string, _ *rollback) error {
-		file, configured, err := m.homes.FileOf(top, m.env("HOME"))
-		if err != nil {
-			return err
-		}
+		file, configured := m.homes.FileOf(top, m.env("HOME"))
 		uninstall, err := m.uninstaller(ctx, file, configured)
 		if err != nil {
 			return err
 		}
 		left := leave(ctx, top)
-		if err := errors.Join(uninstall(), stop(ctx, top)); err != nil {
+		if err := errors.Join(uninstall(), Stop(ctx, top)); err != nil {
 			return err
 		}
-		was, err := locate.Forget(top, m.homes.State)
+		was, err := m.homes.Forget(top, m.env("HOME"))
 		if err != nil {
 			return err
 		}

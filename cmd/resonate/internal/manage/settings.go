@@ -10,7 +10,6 @@ import (
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/locate"
 	"resonate/folder"
 	"resonate/node"
 	"resonate/web"
@@ -67,35 +66,13 @@ func (m *Manager) Configure(ctx context.Context, path string, changes web.Settin
 			return err
 		}
 		now = m.editableOf(top, draft)
-		restart := false
-		steps.add(func() error { // runs after the previous configuration is back
-			if !restart {
-				return nil
-			}
-			return m.start(ctx, top, new(rollback))
-		})
-		if err := save(draft, steps); err != nil {
-			return err
-		}
-		undo, err := m.homes.DropFlags(top) // the file has them now, and they would override the changes
-		if err != nil {
-			return err
-		}
-		steps.add(undo)
-		if restart = needsRestart(ctx, top, changed); !restart {
-			return nil
-		}
-		if err := stop(ctx, top); err != nil {
-			return err
-		}
-		return m.start(ctx, top, steps)
+		return m.change(ctx, top, draft, changed, steps)
 	})
 	return now, err
 }
 
-// edit puts changes into a draft whose settings are shown as before, and returns the values that it has set.
-func edit(draft *config.Draft, before, changes web.Settings) (web.Settings, error) {
-	changed := web.Settings{}
+// edit puts changes into a draft whose settings are shown as before, and returns the keys that it has set.
+func edit(draft *config.Draft, before, changes web.Settings) (changed []string, _ error) {
 	for _, key := range slices.Sorted(maps.Keys(changes)) {
 		value := strings.TrimSpace(changes[key])
 		switch {
@@ -109,18 +86,7 @@ func edit(draft *config.Draft, before, changes web.Settings) (web.Settings, erro
 		if err := draft.Set(key, value); err != nil {
 			return nil, err
 		}
-		changed[key] = value
+		changed = append(changed, key)
 	}
 	return changed, nil
-}
-
-// needsRestart applies settings to the folder's daemon, and reports whether one runs that could not apply them all.
-func needsRestart(ctx context.Context, top string, settings web.Settings) bool {
-	client, err := locate.Dial(ctx, top)
-	if err != nil {
-		return false
-	}
-	defer client.Close()
-	restart, err := client.Configure(ctx, settings)
-	return err != nil || len(restart) > 0
 }

@@ -2,13 +2,11 @@
 package onepass
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"sync"
+	"fmt"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
@@ -21,10 +19,9 @@ import (
 
 // A Pass is one pass over a folder.
 type Pass struct {
-	Settings *config.Settings // checked
-	Homes    config.Homes
-	Console  terminal.Console
-	Named    []string // the addresses to wait for; none: all peers
+	*server.Folder
+	Console terminal.Console
+	Named   []string // the addresses to wait for; none: all peers
 }
 
 // A Result is the outcome of a pass, with the folder's status after it.
@@ -33,49 +30,96 @@ type Result struct {
 	Status control.Status
 }
 
-// turns limits how often Run starts over. Passes that overlap, as from cron, use each other as the daemon, and the
-// other one may start or exit at any moment.
+// turns limits how often Run starts over after its node has gone. Passes that overlap, as from cron, use each other's
+// node, and that may exit at any moment.
 const turns = 4
 
 // Run makes the pass. At the deadline of ctx it returns the result so far.
 func (p Pass) Run(ctx context.Context) (r Result, err error) {
-	for range turns {
-		client, dialErr := locate.Dial(ctx, p.Settings.Dir)
+	for failures := 0; failures < turns; {
+		var other *control.Status // nil: the pass has had its own node
+		err = p.Use(ctx, p.Console, func(client *control.Client) (err error) {
+			other = new(control.Status)
+			r, err = p.inOther(ctx, client, other)
+			return err
+		}, func(up context.Context, n *node.Node) (err error) {
+			r, err = p.inOwn(ctx, up, n)
+			return err
+		})
 		switch {
-		case dialErr == nil:
-			r, err = p.inDaemon(ctx, client)
-			client.Close()
-		case errors.Is(dialErr, control.ErrNoDaemon):
-			r, err = p.alone(ctx)
+		case errors.Is(err, server.ErrYielded):
+		case errors.Is(err, errUnsuitable):
+			if err := p.awaitExit(ctx, *other); err != nil {
+				return r, err
+			}
+		case errors.Is(err, context.Canceled) && ctx.Err() != nil:
+			return r, errStopped
+		case err == nil || other == nil || errors.Is(err, errStopped) || errors.Is(err, control.ErrPaused) || !p.exits(ctx, *other):
+			return r, err
 		default:
-			return r, dialErr
-		}
-		if err == nil || errors.Is(err, errStopped) || errors.Is(err, control.ErrPaused) || !p.daemonChanges(ctx, dialErr == nil) {
-			break
+			failures++
 		}
 	}
 	return r, err
 }
 
-// daemonChanges reports whether a daemon that was running has exited, or one that was not has started. It waits a
-// moment for that.
-func (p Pass) daemonChanges(ctx context.Context, was bool) bool {
+// current returns the status of the node that had the status was, or nil if that node has gone.
+func (p Pass) current(ctx context.Context, was control.Status) *control.Status {
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	now, err := locate.Status(ctx, p.Settings.Dir)
+	if err != nil || !now.Started.Equal(was.Started) {
+		return nil
+	}
+	return now
+}
+
+// exits reports whether a node has gone. It waits a moment for that.
+func (p Pass) exits(ctx context.Context, was control.Status) bool {
 	for range 10 {
 		if sleep.For(ctx, 100*time.Millisecond) != nil {
 			return false
 		}
-		if was != locate.Running(ctx, p.Settings.Dir) {
+		if p.current(ctx, was) == nil {
 			return true
 		}
 	}
 	return false
 }
 
+// idleTime is how long a pass waits for a temporary node that does nothing. That may serve a login which stays for days.
+const idleTime = 2 * time.Minute
+
+// awaitExit waits until a temporary node that cannot make this pass has gone.
+func (p Pass) awaitExit(ctx context.Context, other control.Status) error {
+	busy := fmt.Sprintf("another pass or a login (pid %d) is using %s with -mode %s", other.PID, display.Name(p.Settings.Dir), display.Text(other.Mode))
+	if terminal.Is(p.Console.Err) {
+		fmt.Fprintf(p.Console.Err, "waiting: %s\n", busy)
+	}
+	var last string
+	for active := time.Now(); time.Since(active) < idleTime && ctx.Err() == nil; _ = sleep.For(ctx, 100*time.Millisecond) {
+		now := p.current(ctx, other)
+		if now == nil && ctx.Err() == nil {
+			return nil
+		}
+		if now != nil {
+			if activity := fmt.Sprint(now.BytesSent, now.BytesReceived, now.Progress); activity != last {
+				last, active = activity, time.Now()
+			}
+		}
+	}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return errStopped
+	}
+	return failure.New("", fmt.Errorf("%w: %s", control.ErrTimeout, busy), "try again when it has finished, or stop it: resonate stop "+display.ShellWord(p.Settings.Dir))
+}
+
 // answerTime is how long a daemon may take to report its status.
 const answerTime = 30 * time.Second
 
-func (p Pass) inDaemon(ctx context.Context, client *control.Client) (r Result, err error) {
-	if err := p.adjust(ctx, client); err != nil {
+// inOther makes the pass in another process's node, and stores that node's first status.
+func (p Pass) inOther(ctx context.Context, client *control.Client, status *control.Status) (r Result, err error) {
+	if err := p.adjust(ctx, client, status); err != nil {
 		return r, err
 	}
 	defer terminal.ShowProgress(ctx, p.Console.Err, client)()
@@ -86,15 +130,20 @@ func (p Pass) inDaemon(ctx context.Context, client *control.Client) (r Result, e
 	return r, err
 }
 
+// errUnsuitable means that the folder has a temporary node that would not do what this pass is to do.
+var errUnsuitable = errors.New("the folder's temporary node has other settings")
+
 // adjust handles the settings that decide which files are synced. A running daemon keeps all its other settings.
-func (p Pass) adjust(ctx context.Context, client *control.Client) error {
+func (p Pass) adjust(ctx context.Context, client *control.Client, status *control.Status) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	s := p.Settings
-	status, err := client.Status(ctx)
+	*status, err = client.Status(ctx)
 	switch {
 	case err != nil:
 		return err
+	case status.Temporary && (s.Fresh || s.Mode.String() != status.Mode):
+		return errUnsuitable
 	case s.Fresh || s.Given("mode") && s.Mode.String() != status.Mode:
 		return failure.New("", errors.New("-fresh and -mode cannot be applied to the running daemon"), "stop it first: resonate stop "+display.ShellWord(s.Dir))
 	case len(s.Exclude) > 0:
@@ -106,28 +155,15 @@ func (p Pass) adjust(ctx context.Context, client *control.Client) error {
 // errStopped means that the pass was cut short from outside.
 var errStopped = errors.New("stopped before the folder was in sync")
 
-func (p Pass) alone(ctx context.Context) (r Result, err error) {
-	s := p.Settings.Clone()
-	s.Mount.Path, s.HTTP, s.File = "", "", config.File{} // no mount, no scripts, no reload
-
-	// The node outlives ctx, so that the result can be read from it.
-	running, stop := context.WithCancel(context.WithoutCancel(ctx))
-	defer stop()
-	var pass sync.WaitGroup
-	runErr := server.Run(running, s, p.Homes, nil, p.Console, func(up context.Context, n *node.Node) error {
-		pass.Go(func() {
-			defer stop()
-			ctx, cancel := context.WithCancel(ctx)
-			defer cancel()
-			defer context.AfterFunc(up, cancel)()
-			if r, err = p.sync(ctx, n, n.Replica().Served()); err != nil && up.Err() != nil {
-				err = errStopped
-			}
-		})
-		return nil
-	})
-	pass.Wait()
-	return r, cmp.Or(runErr, err)
+// inOwn makes the pass in this process's node, which runs until up is done.
+func (p Pass) inOwn(ctx, up context.Context, n *node.Node) (r Result, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(up, cancel)()
+	if r, err = p.sync(ctx, n, n.Replica().Served()); err != nil && up.Err() != nil {
+		err = errStopped
+	}
+	return r, err
 }
 
 func (p Pass) sync(ctx context.Context, y control.Syncer, d control.Daemon) (r Result, err error) {

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"runtime/debug"
 	"sync"
 	"syscall"
 	"time"
 
+	"resonate/cmd/resonate/internal/buildinfo"
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/patterns"
@@ -50,7 +52,10 @@ func serveMount(ctx context.Context, s *config.Settings, n *node.Node, log *slog
 const diskReserve = 1 << 30
 
 // openNode opens the node that the settings describe.
-func openNode(s *config.Settings, h config.Homes, version string, log *slog.Logger) (*node.Node, error) {
+func (f *Folder) openNode(log *slog.Logger) (*node.Node, error) {
+	s, h := f.Settings, f.Homes
+	info, _ := debug.ReadBuildInfo()
+	version := buildinfo.Describe(info).Version
 	o := node.Options{
 		Folder: replica.Options{
 			Dir: s.Dir, Mode: s.Mode, Partition: s.Partition, Policy: s.Conflict, KeepOwner: s.KeepOwner, Lazy: s.Mount.Lazy, CacheSize: int64(s.Mount.Cache), Fresh: s.Fresh, Witness: s.Witness, Version: version,
@@ -62,7 +67,7 @@ func openNode(s *config.Settings, h config.Homes, version string, log *slog.Logg
 		ConfigHome: h.Config, Listen: s.Listen.Host(), Port: int(s.Port), AnyPort: s.AnyPort(), Peers: s.Peers,
 		MaxSend: int64(s.MaxSend), MaxRecv: int64(s.MaxRecv), Discover: s.Discover, MarkLocked: s.MarkLocked, Session: time.Duration(s.Session),
 	}
-	o.OverSSH, o.Inviting = s.OverSSH, s.Inviting
+	o.OverSSH, o.Passive, o.Inviting = f.role == Temporary, f.role.passive(), s.Inviting
 	o.Relay, o.RelayConfigured = string(s.Relay), s.RelayInFile()
 	if s.Hold.Off {
 		o.Folder.Burst = reconcile.Burst{}
@@ -71,6 +76,11 @@ func openNode(s *config.Settings, h config.Homes, version string, log *slog.Logg
 		return nil, err
 	}
 	n, err := openExcluding(o, s.Exclude)
+	if errors.As(err, new(*node.ListenError)) && f.role == Pass && !s.Given("port") && !s.Given("listen") {
+		// A pass dials its peers, so it can do without the daemon's address.
+		o.Listen, o.Port, o.AnyPort, o.Folder.Fresh = "", 0, false, false
+		n, err = node.Open(o)
+	}
 	if errors.As(err, new(*node.ListenError)) {
 		remedy := "choose an address of this machine with -listen, and a port with -port"
 		if errors.Is(err, syscall.EADDRINUSE) {

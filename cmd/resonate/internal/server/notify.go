@@ -72,7 +72,11 @@ func (t *notifier) run(ctx context.Context, d control.Daemon) error {
 				t.status("no answer for more than " + display.Duration(within))
 			}
 		case <-ctx.Done():
-			t.logOnce(t.manager.Stopping())
+			if context.Cause(ctx) == errReopen {
+				t.logOnce(t.manager.Reloading())
+			} else {
+				t.logOnce(t.manager.Stopping())
+			}
 			if !asked.IsZero() {
 				<-answers
 			}

@@ -9,9 +9,12 @@ import (
 	"maps"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
+	"time"
 
 	"golang.org/x/term"
 
@@ -22,25 +25,34 @@ import (
 	"resonate/node"
 )
 
-// reloader applies a changed configuration file to a running daemon.
+// reloader applies a changed configuration to a running daemon. It lives as long as one node.
 type reloader struct {
-	settings *config.Settings
-	env      func(string) string
+	process  *process
 	log      *slog.Logger
 	notifier *notifier
 	setters  map[string]func(*config.Settings) error // by flag
+	remember func()                                  // records the daemon's flags
+	reopen   func()                                  // stops the node, so that it is opened with next
+	next     atomic.Pointer[change]
+	begun    time.Time
 
-	mu      sync.Mutex
+	mu      sync.Mutex        // also guards the source and the settings of the process
 	current map[string]string // the value in effect, by flag
 }
 
-// newReloader defines which settings can change at run time, and how. All others need a restart. Setters receive
+// A change is the settings with which a node is opened again.
+type change struct {
+	settings *config.Settings
+	source   source
+}
+
+// newReloader defines which settings can change at run time, and how. All others need a new node. Setters receive
 // validated settings.
-func newReloader(s *config.Settings, env func(string) string, log *slog.Logger, level *slog.LevelVar, t *notifier, n *node.Node) *reloader {
-	r := &reloader{settings: s, env: env, log: log, notifier: t, current: map[string]string{}}
-	s.Flags.VisitAll(func(f *flag.Flag) { r.current[f.Name] = f.Value.String() })
+func newReloader(p *process, n *node.Node, t *notifier, reopen func()) *reloader {
+	r := &reloader{process: p, log: p.log, notifier: t, remember: func() { p.rememberOrWarn(n) }, reopen: reopen, begun: time.Now(), current: map[string]string{}}
+	p.Settings.Flags.VisitAll(func(f *flag.Flag) { r.current[f.Name] = f.Value.String() })
 	r.setters = map[string]func(*config.Settings) error{
-		"log-level": func(s *config.Settings) error { level.Set(s.LogLevel); return nil },
+		"log-level": func(s *config.Settings) error { p.level.Set(s.LogLevel); return nil },
 		"peer":      func(s *config.Settings) error { return n.SetPeers(s.Peers) },
 		"relay":     func(s *config.Settings) error { return n.ConfigureRelay(string(s.Relay)) },
 		"max-send":  func(s *config.Settings) error { n.SetRates(int64(s.MaxSend), int64(s.MaxRecv)); return nil },
@@ -69,23 +81,76 @@ func (r *reloader) run(ctx context.Context, hangups <-chan os.Signal, s *termina
 
 // reload reads the file and applies what it can. An invalid file changes nothing.
 func (r *reloader) reload() error {
-	path := r.settings.File.Path
-	next, err := r.settings.Reread(r.env)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	path := r.process.Settings.File.Path
+	next, _, err := r.process.resolve(r.process.source)
 	if err != nil {
 		r.log.Error("invalid configuration; keeping the previous settings", "file", path, "err", err)
 		return err
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	applied, later, err := r.apply(next, everyKey)
 	if err != nil {
 		r.log.Error("some settings could not be applied", "file", path, "err", err)
 	}
 	r.log.Info("configuration reloaded", "file", path, "changed", strings.Join(applied, " "))
 	if len(later) > 0 {
-		r.log.Warn("some changed settings need a restart of the daemon", "file", path, "settings", strings.Join(later, " "))
+		r.log.Warn("some changed settings need a restart of the daemon", "file", path, "settings", strings.Join(later, " "),
+			"remedy", "resonate start "+display.ShellWord(next.Dir))
 	}
 	return err
+}
+
+// Reload implements control.Reloader.
+func (r *reloader) Reload(_ context.Context, keys []string) (reopens bool, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	p := r.process
+	from := source{flags: p.source.flags.Clone(), follow: slices.Concat(p.source.follow, keys)}
+	for _, key := range keys {
+		from.flags.Reset(key)
+	}
+	next, _, err := p.resolve(from)
+	if err != nil {
+		return false, err
+	}
+	for _, key := range keys {
+		if next.File.Name == "" && next.InFile(key) {
+			return false, fmt.Errorf("the daemon reads %s from %s: change it there", key, display.Name(next.File.Path))
+		}
+	}
+	if changed := r.differing(next); slices.ContainsFunc(changed, func(key string) bool { return r.setters[key] == nil }) {
+		r.log.Info("settings changed; restarting the node", "changed", strings.Join(changed, " "))
+		r.next.Store(&change{next, from})
+		r.reopen()
+		return true, nil
+	}
+	applied, _, err := r.apply(next, everyKey)
+	if len(applied) > 0 {
+		r.log.Info("settings changed", "changed", strings.Join(applied, " "))
+	}
+	p.Settings, p.source = next, from
+	r.remember()
+	return false, err
+}
+
+// Pending implements control.Reloader.
+func (r *reloader) Pending() (keys []string, problem *control.Problem) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	next, _, err := r.process.resolve(r.process.source)
+	if err != nil {
+		return nil, &control.Problem{Cause: "invalid configuration: " + err.Error(), Remedy: "correct it; the daemon keeps its settings, but would not start again", Since: r.begun}
+	}
+	if keys = r.differing(next); len(keys) > 0 && r.process.refused != nil {
+		problem = &control.Problem{Cause: r.process.refused.Error(), Remedy: "change the configuration; the daemon keeps its previous settings", Since: r.begun}
+	}
+	return keys, problem
+}
+
+// differing returns the keys whose values in next are not in effect. The caller holds the mutex.
+func (r *reloader) differing(next *config.Settings) []string {
+	return slices.DeleteFunc(config.Keys(), func(key string) bool { return next.Value(key) == r.current[key] })
 }
 
 func everyKey(string) bool { return true }
@@ -99,11 +164,8 @@ func (r *reloader) Configure(_ context.Context, changes map[string]string) (rest
 	maps.Copy(values, changes)
 	next := config.New()
 	for key, value := range values {
-		if _, err := config.Value(key, value); err != nil {
+		if err := next.Set(key, value); err != nil {
 			return nil, fmt.Errorf("%w: %w", err, control.ErrBadArgument)
-		}
-		if value != "" {
-			_ = next.Flags.Set(key, value) // config.Value has accepted it
 		}
 	}
 	applied, restart, err := r.apply(next, func(key string) bool { _, ok := changes[key]; return ok })
@@ -117,23 +179,21 @@ func (r *reloader) Configure(_ context.Context, changes map[string]string) (rest
 // restart. The caller holds the mutex.
 func (r *reloader) apply(next *config.Settings, wanted func(key string) bool) (applied, later []string, err error) {
 	var problems []error
-	next.Flags.VisitAll(func(f *flag.Flag) {
-		value := f.Value.String()
-		if value == r.current[f.Name] || !wanted(f.Name) {
-			return
+	for _, key := range r.differing(next) {
+		set := r.setters[key]
+		switch {
+		case !wanted(key):
+		case set == nil:
+			later = append(later, key)
+		default:
+			if err := set(next); err != nil {
+				problems = append(problems, fmt.Errorf("set %s to %s: %w", key, display.Name(next.Value(key)), err))
+				continue
+			}
+			r.current[key] = next.Value(key)
+			applied = append(applied, key)
 		}
-		way := r.setters[f.Name]
-		if way == nil {
-			later = append(later, f.Name)
-			return
-		}
-		if err := way(next); err != nil {
-			problems = append(problems, fmt.Errorf("set %s to %s: %w", f.Name, display.Name(value), err))
-			return
-		}
-		r.current[f.Name] = value
-		applied = append(applied, f.Name)
-	})
+	}
 	return applied, later, errors.Join(problems...)
 }
 

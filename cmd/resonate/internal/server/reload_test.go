@@ -10,7 +10,7 @@ import (
 
 // A setting that cannot be applied is reported, and tried again at the next reload.
 func TestSettingThatCannotBeApplied(t *testing.T) {
-	r := newReloader(config.New(), nil, nil, nil, nil, nil)
+	r := newReloader(&process{Folder: &Folder{Settings: config.New()}}, nil, nil, nil)
 	refuse, calls := true, 0
 	r.setters = map[string]func(*config.Settings) error{"hold": func(*config.Settings) error {
 		if calls++; refuse {

@@ -1,138 +1,239 @@
-// Package server runs the daemon: it opens the node, and serves the control socket, the HTTP API and the mount. It also
-// notifies the service manager and reloads the configuration.
+// Package server opens a folder: it finds the settings that apply to it, and runs its node. It serves the control socket,
+// the HTTP API and the mount, notifies the service manager, and applies changes of the configuration.
 package server
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
-	"runtime/debug"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
-	"resonate/cmd/resonate/internal/buildinfo"
-	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
 	"resonate/desktop"
 	"resonate/node"
-	"resonate/service"
 )
 
 // ErrDone is returned by the begin function of Run to stop the daemon without an error.
 var ErrDone = errors.New("done")
 
+// errReopen is the cause with which a node is stopped in order to be opened with new settings.
+var errReopen = errors.New("the settings have changed")
+
+// A process is one call of Run. It has one node at a time.
+type process struct {
+	*Folder
+	log     *slog.Logger
+	level   *slog.LevelVar
+	output  io.Writer
+	screen  *terminal.Screen // nil: no terminal
+	hangups <-chan os.Signal // nil: SIGHUP does not reload
+	refused error            // why the node could not be opened with the configured settings
+}
+
 // Run syncs the folder until ctx is done, which is not an error. If begin is not nil, Run calls it once the control
 // socket is open; an error from it stops the daemon.
-func Run(ctx context.Context, s *config.Settings, h config.Homes, manager *service.Manager, c terminal.Console, begin func(context.Context, *node.Node) error) error {
-	out, screen := terminal.LogOutput(c.Err)
-	level := new(slog.LevelVar)
-	level.Set(s.LogLevel)
-	log := terminal.NewLogger(out, level, s.LogJSON, screen != nil)
-	info, _ := debug.ReadBuildInfo()
-	n, err := openNode(s, h, buildinfo.Describe(info).Version, log)
-	if err != nil {
+func (f *Folder) Run(ctx context.Context, c terminal.Console, begin func(context.Context, *node.Node) error) error {
+	if err := locate.CheckDirectory(f.Settings.Dir); err != nil {
 		return err
 	}
-	r := n.Replica()
+	p := &process{Folder: f, level: new(slog.LevelVar)}
+	p.output, p.screen = terminal.LogOutput(c.Err)
+	p.openLog()
+	f.announce(p.log)
+	if err := f.Homes.FollowMove(f.Settings.Dir, f.env("HOME")); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if c.Env("GOGC") == "" {
 		paceHeap(ctx)
 	}
-	ln, err := listenControl(r.SocketPath())
-	if err != nil {
-		return errors.Join(err, n.Close())
-	}
-	scripts, err := listenHTTP(s, r.State(), log)
-	if err != nil {
-		return errors.Join(err, ln.Close(), n.Close())
-	}
-	// The socket is open by now, so a reader of this line can connect.
-	log.Info(fmt.Sprintf("Listening on %s", n.Addr()), "dir", s.Dir)
-
-	told := &notifier{manager: manager, log: log}
-	var hangups <-chan os.Signal
-	if s.File.Path != "" { // catch SIGHUP before the daemon reports that it is ready
+	o, err := p.open(ctx)
+	if err == nil && f.Settings.Config != "" { // catch SIGHUP before the daemon reports that it is ready
 		var restore func()
-		hangups, restore = takeHangups()
+		p.hangups, restore = takeHangups()
 		defer restore()
 	}
-
-	// The first part that returns stops the others, so a stopped replica closes its socket.
-	var parts errgroup.Group
-	part := func(f func() error) {
-		parts.Go(func() error {
-			defer cancel()
-			return f()
-		})
-	}
-	part(func() error { return n.Run(ctx) })
-	locker := LockerOf(n)
-	stopped := make(chan struct{})
-	defer close(stopped)
-	reload := newReloader(s, c.Env, log, level, told, n)
-	cluster := controlled{n, reload, cancel, stopped}
-	part(func() error { return control.Serve(ctx, ln, r.Served(), cluster, locker, n.Files(), log) })
-	if s.Mount.Path != "" {
-		part(func() error { return serveMount(ctx, s, n, log) })
-	}
-	if scripts != nil {
-		part(func() error { return control.ServeREST(ctx, scripts, r.Served(), locker, n.Files(), log) })
-	}
-	part(func() error {
-		if begin != nil { // before the status line, because it may ask a question
-			if err := begin(ctx, n); err != nil {
-				return err
-			}
+	for err == nil {
+		var next *change
+		if next, err = p.serve(ctx, o, c, begin); err != nil || next == nil || ctx.Err() != nil {
+			break
 		}
-		if !s.OverSSH && !s.Witness {
-			if err := h.RecordFlags(s); err != nil {
-				log.Warn("cannot store the flags; the web page would start this folder without them", "err", err)
-			}
-		}
-		if screen != nil {
-			terminal.ShowStatus(ctx, screen, r)
-		}
-		<-ctx.Done()
+		begin = nil
+		o, err = p.reopen(ctx, next)
+	}
+	if err == nil || errors.Is(err, ErrDone) || err == ctx.Err() {
+		p.log.Info("stopped")
 		return nil
-	})
-	if manager != nil {
-		part(func() error { return told.run(ctx, r) })
-	}
-	if bus := c.Env("DBUS_SESSION_BUS_ADDRESS"); bus != "" && !s.Witness { // there may be a desktop
-		part(func() error {
-			desktop.Watch(ctx, bus, filepath.Base(s.Dir), r, log)
-			return nil
-		})
-	}
-	if hangups != nil {
-		part(func() error { return reload.run(ctx, hangups, screen) })
-	}
-	err = parts.Wait()
-	if errors.Is(err, ErrDone) {
-		err = nil
-	}
-	if err == nil {
-		log.Info("stopped")
 	}
 	return err
 }
 
-// controlled adds control.Stopper and control.Configurer to a node.
-type controlled struct {
-	*node.Node
-	control.Configurer
-	cancel  context.CancelFunc
-	stopped <-chan struct{}
+func (p *process) openLog() {
+	p.level.Set(p.Settings.LogLevel)
+	p.log = terminal.NewLogger(p.output, p.level, p.Settings.LogJSON, p.screen != nil)
 }
 
-func (s controlled) Stop() <-chan struct{} {
-	s.cancel()
+// An opened is a node that has not run yet, with its sockets.
+type opened struct {
+	node    *node.Node
+	control net.Listener
+	scripts *control.Door // nil: none
+}
+
+// open claims the folder, and opens its node and its sockets.
+func (p *process) open(ctx context.Context) (o opened, err error) {
+	if o.node, err = p.claim(ctx, p.log); err != nil {
+		return o, err
+	}
+	p.source.flags.Fresh = false // a node that is opened again stays the same
+	r := o.node.Replica()
+	if o.control, err = listenControl(r.SocketPath()); err != nil {
+		return o, errors.Join(err, o.node.Close())
+	}
+	if o.scripts, err = listenHTTP(p.Settings, r.State(), p.log); err != nil {
+		return o, errors.Join(err, o.control.Close(), o.node.Close())
+	}
+	if p.role != Pairing { // a join that fails must leave the record as it was
+		p.rememberOrWarn(o.node)
+	}
+	// The socket is open by now, so a reader of this line can connect.
+	p.log.Info(fmt.Sprintf("Listening on %s", o.node.Addr()), "dir", p.Settings.Dir)
+	return o, nil
+}
+
+func (p *process) rememberOrWarn(n *node.Node) {
+	if err := p.remember(n.Replica().State()); err != nil {
+		p.log.Warn("cannot store the flags; other commands would open this folder without them", "err", err)
+	}
+}
+
+// reopen opens the node with new settings, or else with the previous ones.
+func (p *process) reopen(ctx context.Context, next *change) (o opened, err error) {
+	previous := p.Settings
+	p.Settings, p.source = next.settings, next.source
+	p.openLog()
+	if o, p.refused = p.open(ctx); p.refused == nil || ctx.Err() != nil {
+		return o, p.refused
+	}
+	p.Settings = previous
+	p.openLog()
+	p.log.Error("cannot apply the new settings; keeping the previous ones", "err", p.refused)
+	return p.open(ctx)
+}
+
+// serve runs an opened node until it stops. It returns the new settings if the node is to be opened again.
+func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin func(context.Context, *node.Node) error) (*change, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	s, n, r := p.Settings, o.node, o.node.Replica()
+	// The first part that returns stops the others, so a stopped replica closes its socket.
+	var parts errgroup.Group
+	part := func(f func() error) {
+		parts.Go(func() error {
+			defer cancel(nil)
+			return f()
+		})
+	}
+	notify := &notifier{manager: p.Manager, log: p.log}
+	reload := newReloader(p, n, notify, func() { cancel(errReopen) })
+	stopped := make(chan struct{})
+	defer close(stopped)
+	stop := &stopper{cancel: cancel, stopped: stopped}
+	var cluster control.Cluster = daemonNode{n, stop, reload}
+	if p.role.temporary() {
+		cluster = temporaryNode{n, stop}
+	}
+	locker := LockerOf(n)
+	part(func() error { return n.Run(ctx) })
+	part(func() error { return control.Serve(ctx, o.control, r.Served(), cluster, locker, n.Files(), p.log) })
+	if s.Mount.Path != "" {
+		part(func() error { return serveMount(ctx, s, n, p.log) })
+	}
+	if o.scripts != nil {
+		part(func() error { return control.ServeREST(ctx, o.scripts, r.Served(), locker, n.Files(), p.log) })
+	}
+	part(func() error { return p.attend(ctx, n, begin) })
+	if p.Manager != nil {
+		part(func() error { return notify.run(ctx, r) })
+	}
+	if bus := c.Env("DBUS_SESSION_BUS_ADDRESS"); bus != "" && !s.Witness && p.role != Command { // there may be a desktop
+		part(func() error {
+			desktop.Watch(ctx, bus, filepath.Base(s.Dir), r, p.log)
+			return nil
+		})
+	}
+	if p.hangups != nil {
+		part(func() error { return reload.run(ctx, p.hangups, p.screen) })
+	}
+	err := parts.Wait()
+	switch cause := context.Cause(ctx); {
+	case err == nil && cause == errReopen && !stop.asked.Load():
+		return reload.next.Load(), nil
+	case err == nil && cause == ErrYielded:
+		return nil, ErrYielded
+	}
+	return nil, err
+}
+
+// attend calls begin, and then shows the status line until ctx is done.
+func (p *process) attend(ctx context.Context, n *node.Node, begin func(context.Context, *node.Node) error) (err error) {
+	if begin != nil { // before the status line, because it may ask a question
+		err = begin(ctx, n)
+	}
+	if p.role == Pairing && (err == nil || errors.Is(err, ErrDone)) {
+		p.rememberOrWarn(n)
+	}
+	if err != nil {
+		return err
+	}
+	if p.screen != nil && !p.role.passive() {
+		terminal.ShowStatus(ctx, p.screen, n.Replica())
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// daemonNode is the control.Cluster of a daemon.
+type daemonNode struct {
+	*node.Node
+	control.Stopper
+	*reloader
+}
+
+// temporaryNode is the control.Cluster of a pass, a login or a command.
+type temporaryNode struct {
+	*node.Node
+	*stopper
+}
+
+var (
+	_ control.Configurer = daemonNode{}
+	_ control.Reloader   = daemonNode{}
+	_ control.Yielder    = temporaryNode{}
+)
+
+func (t temporaryNode) Yield() { t.cancel(ErrYielded) }
+
+// A stopper is the control.Stopper of one node.
+type stopper struct {
+	cancel  context.CancelCauseFunc
+	stopped <-chan struct{}
+	asked   atomic.Bool // Stop was called
+}
+
+func (s *stopper) Stop() <-chan struct{} {
+	s.asked.Store(true)
+	s.cancel(nil)
 	return s.stopped
 }
 

@@ -9,7 +9,9 @@ import (
 	"io"
 	"os"
 	"strings"
+	"syscall"
 
+	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 )
 
@@ -55,4 +57,14 @@ type Console struct {
 	Out io.Writer
 	Err io.Writer
 	Env func(name string) string
+}
+
+// Attended reports whether a person can answer a question on standard error. A job in the background of a shell would
+// be stopped for reading the answer.
+func Attended(c Console) bool {
+	if !Is(c.In) || !Is(c.Err) {
+		return false
+	}
+	foreground, err := unix.IoctlGetInt(int(c.In.(*os.File).Fd()), unix.TIOCGPGRP)
+	return err == nil && foreground == syscall.Getpgrp()
 }

@@ -1,0 +1,18 @@
+package locate
+
+import (
+	"context"
+
+	"resonate/control"
+)
+
+// Daemon returns the status of the daemon of the folder top. It returns nil if none answers, or only a temporary node.
+func Daemon(ctx context.Context, top string) *control.Status {
+	if status, err := Status(ctx, top); err == nil && !status.Temporary {
+		return status
+	}
+	return nil
+}
+
+// HasDaemon reports whether the folder top has a node that is not temporary.
+func HasDaemon(ctx context.Context, top string) bool { return Daemon(ctx, top) != nil }

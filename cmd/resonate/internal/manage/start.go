@@ -1,0 +1,125 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/control"
+	"resonate/folder"
+	"resonate/node"
+	"resonate/service"
+)
+
+// Saved describes the configuration file that an action has written.
+type Saved struct {
+	File  string
+	Taken []string // the settings of the folder's last daemon that a new file has, as KEY = VALUE
+}
+
+// Started is the result of StartWith.
+type Started struct {
+	Saved
+	Unit       string // "": the daemon is no service
+	WasRunning bool
+	Warnings   []string
+}
+
+// StartWith writes flags to the configuration of the folder top, and has a daemon in the background run with it.
+func (m *Manager) StartWith(ctx context.Context, top string, flags *config.Settings) (started Started, err error) {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	err = m.act(top, func(steps *rollback) error {
+		draft, err := m.homes.Draft(top, m.env("HOME"))
+		if err == nil {
+			err = draft.Take(flags)
+		}
+		if err != nil {
+			return err
+		}
+		started.Saved = Saved{draft.File.Path, draft.Taken}
+		for _, flag := range m.homes.Dropped(draft.Settings()) {
+			started.Warnings = append(started.Warnings, "the folder's last daemon had "+flag+", which its configuration does not have")
+		}
+		running := locate.Daemon(ctx, top)
+		started.WasRunning = running != nil
+		systemd, _ := m.systemd(ctx)
+		if running != nil && (systemd == nil || m.isService(ctx, systemd, draft.File, running.PID)) {
+			err = m.change(ctx, top, draft, flags.GivenKeys(), steps)
+		} else {
+			err = m.takeOver(ctx, top, draft, running, flags, steps)
+		}
+		if err == nil && systemd != nil {
+			started.Unit, _ = service.Installed(m.homes.Config, draft.File.Name)
+			started.Warnings = append(started.Warnings, m.AgentWarning(ctx, systemd, draft.Settings()))
+		}
+		return err
+	})
+	return started, err
+}
+
+// takeOver saves a draft, and starts a daemon with it in place of the running one, which may be nil.
+func (m *Manager) takeOver(ctx context.Context, top string, draft *config.Draft, running *control.Status, flags *config.Settings, steps *rollback) error {
+	if err := cmp.Or(draft.Check(), CheckTakeOver(running, draft.Settings(), flags)); err != nil {
+		return err
+	}
+	if running != nil {
+		m.restartOnFailure(ctx, top, steps)
+	}
+	if err := save(draft, steps); err != nil {
+		return err
+	}
+	if running != nil {
+		if err := Stop(ctx, top); err != nil {
+			return err
+		}
+	}
+	return m.start(ctx, top, steps)
+}
+
+// CheckTakeOver refuses to replace a running daemon, which may be nil, by one of another direction, unless flags asks
+// for that.
+func CheckTakeOver(running *control.Status, next, flags *config.Settings) error {
+	if running == nil || running.Mode == next.Mode.String() || flags.Given("mode") || slices.Contains(running.Restart, "mode") {
+		return nil
+	}
+	cause := fmt.Errorf("its daemon (pid %d) runs with -mode %s, but its settings say %s", running.PID, display.Text(running.Mode), next.Mode)
+	return failure.New(display.Name(next.Dir), cause, "choose the direction with -mode")
+}
+
+// isService reports whether the unit of a configuration runs the process with that ID.
+func (m *Manager) isService(ctx context.Context, systemd *service.Systemd, file config.File, pid int) bool {
+	unit, installed := service.Installed(m.homes.Config, file.Name)
+	if !installed {
+		return false
+	}
+	st, err := systemd.State(ctx, unit)
+	return err == nil && st.PID == pid
+}
+
+// AgentWarning returns a warning if a folder has a peer that is reached by ssh, and services lack this shell's agent.
+func (m *Manager) AgentWarning(ctx context.Context, systemd *service.Systemd, s *config.Settings) string {
+	addresses := slices.Clone(s.Peers)
+	if state, err := folder.StateOf(s.Dir, m.homes.State); err == nil {
+		if contacts, err := node.ReadContacts(state, m.homes.Config); err == nil {
+			for _, peer := range contacts.List(nil) {
+				addresses = append(addresses, peer.Addresses...)
+			}
+		}
+	}
+	agent := m.env("SSH_AUTH_SOCK")
+	if agent == "" || !slices.ContainsFunc(addresses, func(addr string) bool { return strings.HasPrefix(addr, "ssh://") }) {
+		return ""
+	}
+	if env, err := systemd.Environment(ctx); err != nil || env["SSH_AUTH_SOCK"] == agent {
+		return ""
+	}
+	return "the service cannot use this shell's SSH agent, which the folder's ssh peer may need. Give ssh a key without " +
+		"a passphrase in ~/.ssh/config, or run systemctl --user import-environment SSH_AUTH_SOCK and restart the service"
+}

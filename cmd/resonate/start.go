@@ -1,0 +1,130 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strings"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/manage"
+	"resonate/cmd/resonate/internal/server"
+)
+
+func startCommand() command {
+	return command{
+		name:     "start",
+		operands: "[FOLDER] [-all] [-yes]",
+		settings: true,
+		short:    "sync a folder in the background, and keep its settings",
+		example: `resonate start ~/shared
+resonate start ~/backup -mode receive -history-age 365d`,
+		long: `Starts the folder's daemon with the settings that it had before, and the flags that you add. These are written to
+the folder's configuration file, so they also apply to later starts, to passes and to SSH logins. With systemd the daemon
+runs as a user service, and otherwise until the machine restarts. If the daemon is running, start applies changed
+settings to it.`,
+		define: func(set *flag.FlagSet, c *call) action {
+			s := config.Define(set)
+			set.Lookup("dir").Usage = "the `folder` to sync; by default the one that contains the working directory"
+			all := set.Bool("all", false, "start all your folders, except those that only passes and logins use")
+			yes := yesFlag(set)
+			return func(ctx context.Context, operands []string) error {
+				if len(operands) == 1 && s.Dir == "" {
+					s.Dir, operands = operands[0], nil
+				}
+				s.NoteOrigins(c.Env)
+				switch err := noOperands(set, operands); {
+				case err != nil:
+					return err
+				case s.Fresh:
+					return c.usage(freshOnce)
+				case *all && (s.Dir != "" || len(s.GivenKeys()) > 0):
+					return c.usage("-all takes neither a folder nor settings")
+				case *all:
+					return startAll(ctx, c, s)
+				}
+				return startFolder(ctx, c, s.Dir, s, *yes)
+			}
+		},
+	}
+}
+
+// freshOnce is why a command that stores settings refuses -fresh.
+const freshOnce = "-fresh would reset the node at every start: run resonate -dir DIR -fresh once by hand first"
+
+func startFolder(ctx context.Context, c *call, dir string, flags *config.Settings, yes bool) error {
+	f, err := openNamed(dir, flags, server.Pairing, c.Env)
+	if err != nil {
+		return err
+	}
+	top := f.Settings.Dir
+	undo := locate.Remember(top, f.Homes.State)
+	if err := prepareDaemon(ctx, f, yes, c.console); err != nil {
+		return errors.Join(err, undo())
+	}
+	c.warn(server.FirstWarning(top))
+	started, err := manage.New(f.Homes, c.Env).StartWith(ctx, top, flags)
+	if err != nil {
+		return errors.Join(err, undo())
+	}
+	printChanges(c, started.Saved)
+	c.warn(started.Warnings...)
+	how := "in the background, until this machine restarts"
+	switch {
+	case started.Unit != "":
+		how = "as the service " + started.Unit
+	case started.WasRunning:
+		how = "in the daemon that was running"
+	}
+	_, err = fmt.Fprintf(c.Out, "%s syncs %s; settings: %s\n", display.Name(top), how, display.Name(started.File))
+	return err
+}
+
+// printChanges shows what a new configuration file has taken from the folder's last daemon.
+func printChanges(c *call, saved manage.Saved) {
+	if len(saved.Taken) > 0 {
+		fmt.Fprintf(c.Out, "kept from the folder's last run: %s\n", display.Text(strings.Join(saved.Taken, ", ")))
+	}
+}
+
+// startAll starts each of the user's folders. It continues after a failure.
+func startAll(ctx context.Context, c *call, flags *config.Settings) error {
+	h, err := config.FindHomes(c.Env)
+	if err != nil {
+		return err
+	}
+	tried, failed := 0, 0
+	for _, f := range h.Lister(c.Env("HOME")).List(ctx) {
+		switch {
+		case f.Witness:
+			continue
+		case f.Err != nil:
+			err = fmt.Errorf("start %s: %w", display.Name(f.Path), f.Err)
+		case h.UsedByPasses(f.Path, c.Env("HOME")):
+			fmt.Fprintf(c.Out, "%s is left to its passes and logins\n", display.Name(f.Path))
+			continue
+		case f.Missing:
+			err = failure.New("start "+display.Name(f.Path), errors.New("the folder is missing"), "see: resonate status -all")
+		default:
+			err = startFolder(ctx, c, f.Path, flags, false)
+		}
+		if tried++; err != nil {
+			failed++
+			printError(c.Err, err)
+		}
+	}
+	if failed > 0 {
+		return fmt.Errorf("%d of %s could not be started", failed, display.Count(tried, "folder", "folders"))
+	}
+	if tried == 0 {
+		fmt.Fprintln(c.Out, "no folder to start; add one with: resonate start DIR")
+	}
+	return nil
+}
+
+// startAdvice returns the command that starts the daemon of a folder with its settings.
+func startAdvice(top string) string { return "resonate start " + display.ShellWord(top) }
