@@ -52,7 +52,7 @@ func (n *Node) addPeers(addresses []string) (remove func(), err error) {
 }
 
 // openPass is a pass.Opener.
-func (n *Node) openPass(ctx context.Context, id string) (io.ReadCloser, error) {
+func (n *Node) openPass(ctx context.Context, id string) (io.ReadWriteCloser, error) {
 	for _, p := range n.mesh.Load().Peers() {
 		if p.Session != nil && shortID(p.ID).String() == id {
 			return p.Session.Open(ctx, sshconn.PassStream)

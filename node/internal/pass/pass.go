@@ -29,7 +29,7 @@ const (
 
 // An Opener opens the stream of reports from the connected peer with that ID. The error is errors.ErrUnsupported if the
 // peer is of an earlier release.
-type Opener func(ctx context.Context, id string) (io.ReadCloser, error)
+type Opener func(ctx context.Context, id string) (io.ReadWriteCloser, error)
 
 // Run makes a pass: see control.Syncer. The caller has the addresses dialled.
 func Run(ctx context.Context, f Folder, open Opener, addresses []string) ([]control.PeerSync, error) {

@@ -111,7 +111,7 @@ func TestRun(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				begun := time.Now()
-				open := func(context.Context, string) (io.ReadCloser, error) {
+				open := func(context.Context, string) (io.ReadWriteCloser, error) {
 					if row.old {
 						return nil, errors.ErrUnsupported
 					}
