@@ -45,7 +45,8 @@ type Daemon interface {
 	// Wait returns when all connected peers have the current state of path and everything below it. It returns
 	// ErrTimeout at ctx's deadline, and ErrPaused if the node is paused.
 	Wait(ctx context.Context, path string) error
-	// WaitMajority is like Wait, but waits for any majority of the folder's nodes, including this one.
+	// WaitMajority is like Wait, but waits until any majority of the folder's nodes, including this one, stores the
+	// files. A node that ignores one, cannot store it or has not downloaded it does not count.
 	WaitMajority(ctx context.Context, path string) error
 	// History lists the earlier versions at and below path, sorted by path and then newest first.
 	History(ctx context.Context, path string) ([]Kept, error)

@@ -56,6 +56,8 @@ type Why struct {
 	Remedy  string `json:"remedy,omitempty"`
 	Next    string `json:"next"`              // what the node does next for the path, or waits for
 	Ignored string `json:"ignored,omitempty"` // the rule that ignores the path, and its source
+	// NotStored says why this node is no copy of the synced version, or of all that is in a directory; "" if it is one.
+	NotStored string `json:"not_stored,omitempty"`
 
 	Agreed    *Agreed   `json:"agreed,omitempty"`
 	Recorded  *Seen     `json:"recorded,omitempty"` // the state when it was last written or read
@@ -118,13 +120,15 @@ type Pending struct {
 	Waits  string    `json:"waits"` // what it waits for
 }
 
-// PeerHas reports whether a peer has exactly this node's synced version.
+// PeerHas reports whether a peer stores exactly this node's synced version.
 type PeerHas struct {
 	ID        string `json:"id"`
 	Name      string `json:"name,omitempty"`
 	Connected bool   `json:"connected"`
 	Has       string `json:"has"` // "yes", "no", "not known"
 	Cause     string `json:"cause"`
+	// Knows is set if the version has reached the peer, even if it ignores the path, cannot store it or has not downloaded it.
+	Knows bool `json:"knows,omitempty"`
 }
 
 // CheckOptions select how thorough a check is, and whether it repairs.
@@ -170,6 +174,25 @@ func (c *Client) Tree(ctx context.Context, q TreeQuery) (TreePage, error) {
 // Why implements [Daemon].
 func (c *Client) Why(ctx context.Context, path string) (Why, error) {
 	return get[Why](ctx, c, routeWhy, url.Values{"path": {path}})
+}
+
+// A LocalExplainer is a Daemon that can explain a path without asking its peers.
+type LocalExplainer interface {
+	// WhyLocal is like Why, but does not find out which nodes store the path. PeerHas.Knows is still set.
+	WhyLocal(ctx context.Context, path string) (Why, error)
+}
+
+// WhyLocal calls [LocalExplainer.WhyLocal] if d has it, and otherwise Why.
+func WhyLocal(ctx context.Context, d Daemon, path string) (Why, error) {
+	if local, ok := d.(LocalExplainer); ok {
+		return local.WhyLocal(ctx, path)
+	}
+	return d.Why(ctx, path)
+}
+
+// WhyLocal implements [LocalExplainer].
+func (c *Client) WhyLocal(ctx context.Context, path string) (Why, error) {
+	return get[Why](ctx, c, routeWhy, url.Values{"path": {path}, "local": {"true"}})
 }
 
 // checkLine is one line of the response to check: a report, or the error that stopped it.
@@ -222,8 +245,13 @@ func (s *server) tree(r *http.Request) (any, error) {
 	return page, err
 }
 
+// why takes "path" and "local".
 func (s *server) why(r *http.Request) (any, error) {
-	w, err := s.d.Why(r.Context(), r.Form.Get("path"))
+	explain := s.d.Why
+	if local, ok := s.d.(LocalExplainer); ok && r.Form.Get("local") == "true" {
+		explain = local.WhyLocal
+	}
+	w, err := explain(r.Context(), r.Form.Get("path"))
 	w.Incoming, w.Peers = notNil(w.Incoming), notNil(w.Peers)
 	return w, err
 }

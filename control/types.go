@@ -30,6 +30,8 @@ type Status struct {
 	Directories int   `json:"directories"`
 	Symlinks    int   `json:"symlinks"`
 	Bytes       int64 `json:"bytes"` // of all files
+	// NotStored is how many of the Files this node ignores, cannot store or has not downloaded.
+	NotStored int `json:"not_stored,omitempty"`
 
 	Peers []Peer `json:"peers"`
 	Relay *Relay `json:"relay,omitempty"` // nil if the node has none

@@ -10,6 +10,7 @@ import (
 	"resonate/control"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/copies"
 	"resonate/replica/internal/progress"
 	"resonate/replica/internal/report"
 	"resonate/replica/internal/session"
@@ -33,6 +34,7 @@ func (r *Replica) Status(ctx context.Context) (s control.Status, err error) {
 func (r *Replica) status(s *control.Status) {
 	s.Locks, s.Paused, s.Held, s.Recovered = r.permits.Warning(), r.pause.Status(), r.heldList(), r.crash.Notices()
 	s.Progress, s.OnDemand = r.progress(), r.onDemand()
+	s.NotStored = r.copies.NotStored()
 	s.Problems = make([]control.Problem, 0, r.paths.count(troubled)+r.paths.count(partlyRefused))
 	for _, path := range r.paths.sorted(troubled) {
 		s.Problems = append(s.Problems, *r.at(path).problem)
@@ -120,18 +122,40 @@ func anyKey[K comparable, V any](m map[K]V, covers func(K) bool) bool {
 }
 
 // Why implements control.Daemon.
-func (r *Replica) Why(ctx context.Context, path string) (w control.Why, err error) {
+func (r *Replica) Why(ctx context.Context, path string) (control.Why, error) {
+	w, ask, err := r.explain(ctx, path)
+	if err != nil {
+		return w, err
+	}
+	if v := r.copies.CheckSelf(ctx, path); v.Has == copies.No {
+		w.NotStored = v.Cause
+	}
+	for i, v := range r.copies.Check(ctx, ask, path) {
+		at := slices.IndexFunc(w.Peers, func(h control.PeerHas) bool { return h.ID == ask[i].ID.String() })
+		w.Peers[at].Has, w.Peers[at].Cause = v.Has, v.Cause
+	}
+	return w, nil
+}
+
+// WhyLocal implements control.LocalExplainer.
+func (r *Replica) WhyLocal(ctx context.Context, path string) (control.Why, error) {
+	w, _, err := r.explain(ctx, path)
+	return w, err
+}
+
+// explain returns what this node knows of a path, and the peers that may store it.
+func (r *Replica) explain(ctx context.Context, path string) (w control.Why, ask []*peer, err error) {
 	if path == "" {
-		return w, fmt.Errorf("want a path inside the folder: %w", control.ErrBadArgument)
+		return w, nil, fmt.Errorf("want a path inside the folder: %w", control.ErrBadArgument)
 	}
 	if err := catalog.CheckPath(path); err != nil {
-		return w, err
+		return w, nil, err
 	}
-	if err := r.loop.Do(ctx, func() { w = r.reporter.Why(path, stateAt(r, path)) }); err != nil {
-		return w, err
+	if err := r.loop.Do(ctx, func() { w, ask = r.reporter.Why(path, stateAt(r, path)) }); err != nil {
+		return w, nil, err
 	}
 	err = r.reporter.CountKept(&w)
-	return w, err
+	return w, ask, err
 }
 
 // stateAt gathers the work in progress at a path.

@@ -9,14 +9,15 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/reconcile"
+	"resonate/replica/internal/copies"
 )
 
 // A waiter is a call that waits until the connected peers have a path.
 type waiter struct {
 	path     string
-	majority bool      // more than half of the nodes are enough
-	scanned  bool      // the path was compared with the disk
-	since    time.Time // when all its changes were published here; zero: not yet
+	majority *copies.Poll // if not nil, it waits until more than half of the nodes store the path instead
+	scanned  bool         // the path was compared with the disk
+	since    time.Time    // when all its changes were published here; zero: not yet
 }
 
 // Wait implements control.Daemon.
@@ -26,7 +27,9 @@ func (r *Replica) Wait(ctx context.Context, path string) error {
 
 // WaitMajority implements control.Daemon.
 func (r *Replica) WaitMajority(ctx context.Context, path string) error {
-	return r.wait(ctx, &waiter{path: path, majority: true})
+	asking, cancel := context.WithCancel(ctx)
+	defer cancel()
+	return r.wait(ctx, &waiter{path: path, majority: r.copies.Poll(asking, path)})
 }
 
 func (r *Replica) wait(ctx context.Context, w *waiter) error {
@@ -100,7 +103,10 @@ func (r *Replica) missingFor(w *waiter) error {
 	if err := blockedAt(r, w.path); err != nil {
 		return fmt.Errorf("sync is blocked: %w", err)
 	}
-	return r.delivery.Lacking(w.path, w.since, w.majority)
+	if w.majority != nil {
+		return r.delivery.LackingCopies(w.path, w.since, w.majority.Lacks)
+	}
+	return r.delivery.Lacking(w.path, w.since)
 }
 
 // whyUnsent returns why the covered changes are not sent yet. It names one, preferably one with a problem.

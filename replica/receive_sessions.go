@@ -14,6 +14,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/blockserver"
+	"resonate/replica/internal/copies"
 	"resonate/replica/internal/delivery"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/inquiry"
@@ -74,6 +75,7 @@ func (r *Replica) initSessions() {
 	})
 	r.peers, r.members, r.lazy = r.sessions.Peers(), r.sessions.SeenByMembers(), r.sessions.LazyMembers()
 	r.delivery = delivery.New(r.self, r.catalog, r.sessions)
+	r.copies = copies.New(r.catalog, r.loop, r.sessions, copiesHost{r})
 	r.reporter = report.New(r.folder, r.catalog, r.sessions)
 	r.inquiries = inquiry.New(r.self)
 	r.blocks = blockserver.New(blockserver.Options{
@@ -123,6 +125,7 @@ func (h sessionHost) Parted(p *peer) {
 
 func (h sessionHost) Closed(p *peer) {
 	delete(h.r.openBatches, p)
+	h.r.copies.Closed(p)
 	if j := h.r.prefetches[p]; j != nil {
 		h.r.endPrefetch(j)
 	}
@@ -141,6 +144,8 @@ func (h sessionHost) Handle(p *peer, m syncproto.Message) error {
 		return r.handleBatch(p, m)
 	case *syncproto.MergeQuery:
 		return handleMergeQuery(r, p, m)
+	case *syncproto.CopyQuery, *syncproto.EntryQuery, *syncproto.CopyAnswer:
+		return r.copies.Handle(p, m)
 	case *syncproto.Barrier:
 		r.handleBarrier(p, m)
 	case *syncproto.Loan:

@@ -48,6 +48,7 @@ import (
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/conflicts"
 	"resonate/replica/internal/contents"
+	"resonate/replica/internal/copies"
 	"resonate/replica/internal/crash"
 	"resonate/replica/internal/delivery"
 	"resonate/replica/internal/fileapi"
@@ -165,6 +166,7 @@ type Replica struct {
 	blocks     *blockserver.Server
 	inquiries  *inquiry.Sessions
 	delivery   *delivery.Tracker
+	copies     *copies.Checker
 	mountLocks *mountlock.Manager
 	files      *fileapi.Server
 	cache      *cache.Cache

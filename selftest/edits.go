@@ -124,7 +124,7 @@ func (t *Tester) arrives(ctx context.Context, name string) (bool, error) {
 	tick := time.NewTicker(editPoll)
 	defer tick.Stop()
 	for {
-		w, err := t.c.Daemon.Why(ctx, t.path(name))
+		w, err := control.WhyLocal(ctx, t.c.Daemon, t.path(name))
 		if err != nil {
 			return false, err
 		}
@@ -153,7 +153,7 @@ func (t *Tester) lacking(w control.Why, size int64) string {
 	for _, p := range w.Peers {
 		switch {
 		case !p.Connected || t.sendOnly[p.ID]:
-		case p.Has != "yes":
+		case p.Has != "yes" && !p.Knows:
 			return fmt.Sprintf("peer %s (%.7s): %s", p.Name, p.ID, p.Cause)
 		default:
 			count++

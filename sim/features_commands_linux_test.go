@@ -140,6 +140,8 @@ func (n *node) replicaCommand(ctx context.Context, s step) (result any, err erro
 		return r.Resume(ctx)
 	case "wait":
 		return nil, r.Wait(ctx, path)
+	case "wait-majority":
+		return nil, r.WaitMajority(ctx, path)
 	case "check":
 		return nil, r.Check(ctx, control.CheckOptions{Read: true}, func(report control.CheckReport) error {
 			if d := report.Difference; d != nil {

@@ -38,6 +38,9 @@ const (
 	KindTotal         Kind = 21
 	kindPacked        Kind = 22 // also on block streams; it never leaves this package
 	KindAudience      Kind = 23
+	KindCopyQuery     Kind = 24
+	KindEntryQuery    Kind = 25
+	KindCopyAnswer    Kind = 26
 
 	KindListRequest  Kind = 32
 	KindListReply    Kind = 33
@@ -52,6 +55,7 @@ var kindNames = map[Kind]string{
 	KindMembers: "members", KindBarrier: "barrier", KindBatch: "batch", KindSite: "site", KindLoan: "loan",
 	KindMergeQuery: "merge query", KindTotal: "total", KindListRequest: "list request", KindListReply: "list reply",
 	KindBlockRequest: "block request", KindBlockReply: "block reply", KindAudience: "audience", kindPacked: "packed",
+	KindCopyQuery: "copy query", KindEntryQuery: "entry query", KindCopyAnswer: "copy answer",
 }
 
 // String returns a readable name for k.
@@ -83,7 +87,7 @@ var (
 		empty[Hello], empty[Accept], empty[Announcements], empty[Move], empty[RemoveAll], empty[Expand], empty[Ack],
 		empty[Root], empty[AskLevels], empty[Levels], empty[AskEntries], empty[AskSubtrees], empty[Bye], empty[Offer],
 		empty[Members], empty[Barrier], empty[Batch], empty[Site], empty[Loan], empty[MergeQuery], empty[Total],
-		empty[Audience],
+		empty[Audience], empty[CopyQuery], empty[EntryQuery], empty[CopyAnswer],
 	)
 	newBlock = byKind(empty[ListRequest], empty[ListReply], empty[BlockRequest], empty[BlockReply])
 )

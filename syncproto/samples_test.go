@@ -142,6 +142,12 @@ func controlSamples() []sample {
 		{"audience", &Audience{Nodes: []merkle.NodeID{node(1), node(2)}}},
 		{"root-hub", &Root{Hub: node(1), Serial: 7, Agree: []RootID{{Instance: [16]byte{2}, Serial: 3}}, Ask: true}},
 		{"total", &Total{Files: 50003, Bytes: 1 << 33}},
+		{"hello-copy-queries", &Hello{Node: node(1), CopyQueries: true}},
+		{"copy-query", &CopyQuery{ID: 1, Path: "d", After: "d/a"}},
+		{"entry-query", &EntryQuery{ID: 1, Paths: []string{"a", "d/b"}}},
+		{"copy-answer", &CopyAnswer{ID: 1, Lacking: []Lacking{{"d/b", LackIgnored}}, Next: "d/c"}},
+		{"copy-answer-scanning", &CopyAnswer{ID: 1, Scanning: true}},
+		{"copy-answer-entries", &CopyAnswer{ID: 1, Entries: []Queried{{}, {hash(1)}}}},
 	}
 }
 

@@ -32,6 +32,7 @@ type Hello struct {
 
 	MergeQueries bool // the sender answers a MergeQuery
 	Packed       bool // the sender understands packed messages
+	CopyQueries  bool // the sender answers a CopyQuery and an EntryQuery
 
 	Time int64 // the sender's clock, in microseconds since 1970; 0 if not sent
 
@@ -123,6 +124,7 @@ func (m *Hello) fields(c *wire.Codec) {
 	wire.Fixed(c, 18, &m.Time)
 	wire.Bool(c, 19, &m.MergeQueries)
 	wire.Bool(c, 20, &m.Packed)
+	wire.Bool(c, 21, &m.CopyQueries)
 }
 
 func (m *Hello) check() error {

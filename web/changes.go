@@ -15,7 +15,9 @@ const maxChanges = 30
 type change struct {
 	Event control.Event     `json:"event"`
 	Has   []control.PeerHas `json:"has"`
-	All   bool              `json:"all"` // all members have it
+	All   bool              `json:"all"` // all members store it
+	// NotHere is set if this machine ignores the path, cannot store it or has not downloaded it.
+	NotHere bool `json:"not_here,omitempty"`
 }
 
 // changes holds the most recent changes.
@@ -56,8 +58,8 @@ func (c *changes) ask(ctx context.Context, client *control.Client) {
 			return
 		}
 		if err == nil {
-			it.Has = why.Peers
-			missing := slices.ContainsFunc(it.Has, func(p control.PeerHas) bool { return p.Has != "yes" })
+			it.Has, it.NotHere = why.Peers, why.NotStored != ""
+			missing := it.NotHere || slices.ContainsFunc(it.Has, func(p control.PeerHas) bool { return p.Has != "yes" })
 			// A deletion is forgotten once all have seen it.
 			it.All = len(it.Has) > 0 && !missing || it.Event.What == "deleted" && !why.Known
 		}

@@ -24,7 +24,8 @@ func waitCommand() command {
 		example:  "resonate wait report.txt -timeout 30s && ssh desktop make",
 		long: `Returns when all connected peers have the current state of the folder, or of PATH and everything in it. If
 the node has peers, at least one must be connected. With -majority, it returns when more than half of all
-nodes, including this one, have it.
+nodes, including this one, store it: a node that ignores a file, cannot store its name or has not downloaded it
+does not count.
 
 On timeout it lists the missing changes and peers, and exits with 3; on a paused node it does so immediately. If
 PATH is unknown or not synced, it exits with 1.`,
@@ -66,7 +67,7 @@ PATH is unknown or not synced, it exits with 1.`,
 
 // checkSynced returns an error if path is not synced, or never existed, as after a typo. A deleted path is no error.
 func checkSynced(ctx context.Context, client *control.Client, path string) error {
-	w, err := client.Why(ctx, path)
+	w, err := client.WhyLocal(ctx, path)
 	if err != nil {
 		return err
 	}

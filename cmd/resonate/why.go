@@ -23,7 +23,7 @@ func whyCommand() command {
 		short:    "explain the sync state of a path",
 		example:  "resonate why report.txt",
 		long: `Shows the synced version of PATH and its author, the recorded and the current state on disk, incoming
-changes, the node's next step, whether the path is held, and which peers have this version. If the path is
+changes, the node's next step, whether the path is held, and which peers store this version. If the path is
 not synced, it shows the reason. Exits with 1 if the path is unknown.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
@@ -99,6 +99,9 @@ func renderWhy(w control.Why, zone *time.Location) string {
 	}
 	if w.Problem != nil {
 		line("problem", "since %s: %s; %s", w.Problem.Since.In(zone).Format(time.DateTime), w.Problem.Cause, w.Problem.Remedy)
+	}
+	if w.NotStored != "" {
+		line("this node", "%s (%s)", hasWords["no"], w.NotStored)
 	}
 	for _, p := range w.Peers {
 		has := cmp.Or(hasWords[p.Has], "unknown whether it has this version")

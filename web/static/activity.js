@@ -10,9 +10,13 @@ function machine(folder, node) {
   return member?.self ? 'this machine' : host(node.name || member?.name || node.id)
 }
 
-function delivery(folder, { all, has }) {
-  const names = got => (has || []).filter(p => (p.has === 'yes') === got).map(p => machine(folder, p)).join(', ')
-  return all ? 'on all machines' : [names(true) && 'received by ' + names(true), names(false) && 'not confirmed by ' + names(false)].filter(Boolean).join(', ')
+function delivery(folder, { all, has, not_here }) {
+  const words = p => p.has === 'yes' ? 'received by' : p.has === 'no' && p.knows ? 'not stored on' : 'not confirmed by'
+  const part = label => {
+    const names = (has || []).filter(p => words(p) === label).map(p => machine(folder, p)).join(', ')
+    return names && `${label} ${names}`
+  }
+  return all ? 'on all machines' : [not_here && 'not stored on this machine', ...['received by', 'not stored on', 'not confirmed by'].map(part)].filter(Boolean).join(', ')
 }
 
 function Change({ folder, change }) {

@@ -177,6 +177,25 @@ func (cat *Catalog) AllRecords() iter.Seq2[string, *Record] {
 	return cat.RecordsWhere(func(*Record) bool { return true })
 }
 
+// FilesNotHeld counts the files in the tree for which HoldsSyncedFile is false.
+func (cat *Catalog) FilesNotHeld() int {
+	n := cat.Tree.Root().Files
+	for path, rec := range cat.records.loose {
+		if e := cat.Tree.Get(path); rec.HoldsSyncedFile() && e.Live() && e.Kind == merkle.File {
+			n--
+		}
+	}
+	count := func(tag merkle.Tag) bool {
+		if cat.records.byTag(tag).HoldsSyncedFile() {
+			n--
+		}
+		return false // so that no path is built
+	}
+	for range cat.Tree.Tagged(count) {
+	}
+	return max(n, 0)
+}
+
 // RecordCount returns the number of records.
 func (cat *Catalog) RecordCount() int { return len(cat.records.loose) + cat.records.tagged }
 

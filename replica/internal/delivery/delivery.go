@@ -1,6 +1,6 @@
 // Package delivery reports which peers have received the synced version of a path: one of them, all of them, or a
 // majority of the voters. Asking also sends a peer the announcements that were held back, so a caller that waits gets
-// its answer soon.
+// its answer soon. A peer has received a version when its tree has it; package copies tells whether it stores the file.
 package delivery
 
 import (
@@ -142,32 +142,53 @@ func (t *Tracker) NeedMajority(heard []merkle.NodeID) error {
 // IsMajority reports whether n is more than half of all. If all is 0, the total is unknown.
 func IsMajority(n, all int) bool { return all > 0 && 2*n > all }
 
-// Lacking names the peers for which Has is false, or returns nil. With most, a majority of all members is enough.
-func (t *Tracker) Lacking(path string, since time.Time, most bool) error {
-	var lack, away []string
-	have := 1 // this node
+// Lacking names the peers for which Has is false, or returns nil.
+func (t *Tracker) Lacking(path string, since time.Time) error {
+	var lack []string
 	for _, id := range merkle.SortedNodes(t.peers) {
-		switch p := t.peers[id]; {
-		case p.SendOnly || most && t.sessions.IsWitness(id):
-		case t.Has(p, path, since):
-			have++
-		default:
+		if p := t.peers[id]; !p.SendOnly && !t.Has(p, path, since) {
 			lack = append(lack, fmt.Sprintf("%s (%s)", p.Name, id.Short()))
+		}
+	}
+	switch len(lack) {
+	case 0:
+		return nil
+	case 1:
+		return fmt.Errorf("peer %s is not up to date yet", lack[0])
+	}
+	return fmt.Errorf("peers %s are not up to date yet", strings.Join(lack, ", "))
+}
+
+// LackingCopies returns nil if a majority of all members stores what is synced at and below a path, and otherwise names
+// the others. lacks returns why a node that knows those versions is no copy, or "". It gets nil for this node.
+func (t *Tracker) LackingCopies(path string, since time.Time, lacks func(*session.Peer) string) error {
+	var others []string
+	have := 0
+	count := func(name, why string) {
+		if why == "" {
+			have++
+		} else {
+			others = append(others, name+": "+why)
+		}
+	}
+	count("this node", lacks(nil))
+	for _, id := range merkle.SortedNodes(t.peers) {
+		p := t.peers[id]
+		switch name := fmt.Sprintf("%s (%s)", p.Name, id.Short()); {
+		case p.SendOnly || t.sessions.IsWitness(id):
+		case t.Has(p, path, since):
+			count(name, lacks(p))
+		default:
+			count(name, "not up to date yet")
 		}
 	}
 	for _, id := range merkle.SortedNodes(t.sessions.SeenByMembers()) {
 		if t.peers[id] == nil && id != t.self && !t.sessions.IsWitness(id) {
-			away = append(away, fmt.Sprintf("%s (%s, not connected)", t.sessions.MemberName(id), id.Short()))
+			count(fmt.Sprintf("%s (%s)", t.sessions.MemberName(id), id.Short()), "not connected")
 		}
 	}
-	all := have + len(lack) + len(away)
-	switch {
-	case most && IsMajority(have, all), !most && len(lack) == 0:
-		return nil
-	case most:
-		return fmt.Errorf("%d of %d nodes are up to date; still waiting for: %s", have, all, strings.Join(append(lack, away...), ", "))
-	case len(lack) == 1:
-		return fmt.Errorf("peer %s is not up to date yet", lack[0])
+	if all := have + len(others); !IsMajority(have, all) {
+		return fmt.Errorf("%d of %d nodes are up to date; still waiting for: %s", have, all, strings.Join(others, "; "))
 	}
-	return fmt.Errorf("peers %s are not up to date yet", strings.Join(lack, ", "))
+	return nil
 }

@@ -37,9 +37,14 @@ func TestLacking(t *testing.T) {
 	f.Sync("f", "content")
 	sessions := fakepeer.Sessions(t, f)
 	tr := New(f.Folder.Marker.Node, f.Catalog, sessions)
+	lacks := make(map[*session.Peer]string)
 	want := func(when string, most bool, named string) {
 		t.Helper()
-		if err := tr.Lacking("", since, most); (err == nil) != (named == "") || err != nil && !strings.Contains(err.Error(), named) {
+		err := tr.Lacking("", since)
+		if most {
+			err = tr.LackingCopies("", since, func(p *session.Peer) string { return lacks[p] })
+		}
+		if (err == nil) != (named == "") || err != nil && !strings.Contains(err.Error(), named) {
 			t.Errorf("%s: got %v, want %q", when, err, named)
 		}
 	}
@@ -48,6 +53,11 @@ func TestLacking(t *testing.T) {
 	slow.WasEqual, slow.DrainedAt = true, since.Add(-time.Second)
 	want("all, with one behind", false, "slow")
 	want("two of three", true, "")
+	for _, p := range []*session.Peer{nil, quick} {
+		lacks[p] = "it ignores f"
+		want("one of the two is no copy", true, "it ignores f")
+		clear(lacks)
+	}
 	sessions.SeenByMembers()[merkle.NodeID{9}] = nil
 	want("two of four", true, "not connected")
 	slow.SendOnly = true

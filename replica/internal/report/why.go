@@ -42,9 +42,10 @@ type Incoming struct {
 	Waits string // for what
 }
 
-// Why explains the state of a path. It leaves out the count of kept versions, which CountKept adds.
-func (r *Reporter) Why(path string, s *PathState) control.Why {
-	w := control.Why{Path: path, Ignored: r.IgnoreRule(path), Problem: s.Problem, Next: s.Next, Held: s.Held}
+// Why explains the state of a path. It leaves out the count of kept versions, which CountKept adds. The peers in ask
+// know the synced version, and only they can tell whether they store it.
+func (r *Reporter) Why(path string, s *PathState) (w control.Why, ask []*session.Peer) {
+	w = control.Why{Path: path, Ignored: r.IgnoreRule(path), Problem: s.Problem, Next: s.Next, Held: s.Held}
 	e, rec := r.catalog.Tree.Get(path), r.catalog.Record(path)
 	w.Agreed = r.synced(path, e)
 	if rec != nil && rec.Disk().Kind != 0 {
@@ -56,11 +57,11 @@ func (r *Reporter) Why(path string, s *PathState) control.Why {
 		w.Incoming = append(w.Incoming, r.pendingOf(in))
 	}
 	if e != nil {
-		w.Peers = r.whoHas(path, e, s.Incoming)
+		w.Peers, ask = r.whoHas(path, e, s.Incoming)
 	}
 	w.Known = e != nil || len(w.Incoming) > 0 || s.Unpublished
 	r.judge(&w, e, found, s)
-	return w
+	return w, ask
 }
 
 // CountKept counts the versions of the path of w in the history. Any goroutine may call it.
@@ -217,16 +218,20 @@ func (r *Reporter) stampOf(n merkle.NodeID, s merkle.Stamp) control.StampOf {
 	return control.StampOf{Node: n.String(), Name: r.sessions.NameOf(n), Stamp: uint64(s), Time: time.UnixMicro(int64(s))}
 }
 
-// whoHas reports for each peer and each absent member whether it has exactly the version e of path.
-func (r *Reporter) whoHas(path string, e *merkle.Entry, incoming []Incoming) []control.PeerHas {
-	out := []control.PeerHas{}
+// whoHas reports for each peer and each absent member whether its tree has exactly the version e of path.
+func (r *Reporter) whoHas(path string, e *merkle.Entry, incoming []Incoming) (out []control.PeerHas, ask []*session.Peer) {
+	out = []control.PeerHas{}
 	for _, n := range merkle.SortedNodes(r.sessions.Peers()) {
 		p := r.sessions.Peers()[n]
 		has, cause := r.sessions.PeerHas(p, path, e)
 		if slices.ContainsFunc(incoming, func(in Incoming) bool { return slices.Contains(in.From, p) }) {
 			has, cause = "no", "it has another version, which is being received"
 		}
-		out = append(out, control.PeerHas{ID: n.String(), Name: p.Name, Connected: true, Has: has, Cause: cause})
+		knows := has == "yes"
+		if knows && e.Live() {
+			ask, has, cause = append(ask, p), "not known", "it knows this version, and was not asked whether it stores it"
+		}
+		out = append(out, control.PeerHas{ID: n.String(), Name: p.Name, Connected: true, Has: has, Cause: cause, Knows: knows})
 	}
 	for _, n := range merkle.SortedNodes(r.sessions.SeenByMembers()) {
 		if r.sessions.Peers()[n] != nil || n == r.folder.Marker.Node {
@@ -238,7 +243,7 @@ func (r *Reporter) whoHas(path string, e *merkle.Entry, incoming []Incoming) []c
 		}
 		out = append(out, h)
 	}
-	return out
+	return out, ask
 }
 
 // pendingOf describes a version on its way in.

@@ -66,7 +66,7 @@ func (s *Manager) hello(p *Peer) *syncproto.Hello {
 		Protocol: syncproto.Protocol, Node: s.self, Instance: s.boot, Name: name[:min(len(name), syncproto.MaxText)], Software: "resonate " + s.o.Version,
 		Folder: syncproto.FolderID(m.ID), Shared: m.Shared, Highest: s.catalog.Highest(p.ID),
 		Members: s.known(), Horizon: s.catalog.Horizon(), Root: s.tree.Root().State, SendsOnly: s.o.SendOnly, Lazy: s.o.Lazy, Site: s.o.Site,
-		Bundles: true, History: true, MergeQueries: true, Packed: true, Time: time.Now().UnixMicro(),
+		Bundles: true, History: true, MergeQueries: true, Packed: true, CopyQueries: true, Time: time.Now().UnixMicro(),
 	}
 	if m.Shared {
 		h.SharedAt = m.Since.Unix()
@@ -86,7 +86,7 @@ func (s *Manager) checkHello(p *Peer, h *syncproto.Hello) error {
 	case h.Node == s.self:
 		return errors.New("another running instance has this node's key: a node's state was copied; start one of them with -fresh")
 	}
-	p.Name = h.Name
+	p.Name, p.AnswersCopyQueries = h.Name, h.CopyQueries
 	p.Skew.Heard(h.Time, time.Now())
 	return s.Refuses(p.ID)
 }

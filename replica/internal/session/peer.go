@@ -53,6 +53,8 @@ type Peer struct {
 	helloRoot merkle.Hash // the root in that hello
 	route
 
+	AnswersCopyQueries bool // it never changes, so any goroutine may read it
+
 	ServesHistory bool // it serves history streams
 	Skew          history.Skew
 	Silence       Silence
@@ -278,7 +280,7 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 	s.reelect()
 	// This peer has not heard of the changes since the hello, and it may be long until all is quiet here.
 	if p.helloCut || p.helloRoot != s.tree.Root().State {
-		s.Send(p, s.rootMessage(nil))
+		s.SendRoot(p)
 	}
 	s.membersChanged()
 	s.learn(h.Members, h.Horizon, p)

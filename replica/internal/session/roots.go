@@ -98,6 +98,9 @@ func (s *Manager) sendRoot(p *Peer, now time.Time, parts rootParts) {
 	s.compareLate(p, now)
 }
 
+// SendRoot sends a peer the root at once, even if it is about to change.
+func (s *Manager) SendRoot(p *Peer) { s.Send(p, s.rootMessage(nil)) }
+
 // rootMessage returns a Root message with the tree's root, and what each member has seen.
 func (s *Manager) rootMessage(equal []syncproto.RootID) *syncproto.Root {
 	s.catalog.WriteAheadSeen(s.Knowledge())

@@ -144,7 +144,8 @@ func (s *Manager) OwesAt(p *Peer, covers func(string) bool) bool {
 		slices.ContainsFunc(s.filesOwed(p), covers)
 }
 
-// PeerHas reports whether a connected peer has the version e of path, and how this node knows.
+// PeerHas reports whether the tree of a connected peer has the version e of path, and how this node knows. Whether the
+// peer stores the file is a question for package copies.
 func (s *Manager) PeerHas(p *Peer, path string, e *merkle.Entry) (has, cause string) {
 	about := func(o outgoing) bool { return o.path == path || o.op != nil && folder.Below(o.op.From, o.op.To)(path) }
 	dir, name := merkle.SplitPath(path)
@@ -154,14 +155,14 @@ func (s *Manager) PeerHas(p *Peer, path string, e *merkle.Entry) (has, cause str
 		announced = announced || about(u.outgoing) || bundled && u.path == dir
 	}
 	switch {
-	case s.lazy[p.ID]:
-		return "not known", "it runs with -lazy, and has only the files that were read there"
 	case !s.Compares(p):
 		return "no", "one of the two is a witness, which has no files"
 	case p.Root == s.tree.Root().State:
 		return "yes", "its tree equals this node's"
 	case slices.Contains(p.untaken.paths, path):
 		return "no", "it has another version, which is not applied: this node is send-only"
+	case e.IsDir() && s.tree.HasLive(path) && (!p.WasEqual || s.OwesAt(p, folder.Below(path))):
+		return "not known", "it has not acknowledged all that is in the directory"
 	case p.theirs[path] == e.Hash():
 		return "yes", "it has reported this version"
 	case p.SendOnly:

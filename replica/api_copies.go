@@ -1,0 +1,15 @@
+package replica
+
+import "resonate/merkle"
+
+// A copiesHost is a replica as package copies needs it.
+type copiesHost struct{ r *Replica }
+
+func (h copiesHost) Scanned() bool              { return h.r.scanned }
+func (h copiesHost) Shelved(path string) bool   { return h.r.isShelved(path) }
+func (h copiesHost) Elsewhere(path string) bool { return h.r.isElsewhere(path) }
+
+func (h copiesHost) Replaced(path string, e *merkle.Entry) bool {
+	held := h.r.at(path).held
+	return held != nil && !held.sameContentAs(&change{attrs: &e.Attributes})
+}

@@ -1,0 +1,121 @@
+package syncproto
+
+import (
+	"resonate/merkle"
+	"resonate/wire"
+)
+
+// A tree also has the paths that its node ignores, cannot store or has not downloaded. So equal trees do not show that
+// a peer has a file. These messages ask it. They are sent only to a peer whose Hello has CopyQueries set.
+
+// A CopyQuery asks which synced paths a peer does not store. The peer examines a limited number of paths, and sends a
+// CopyAnswer at once.
+type CopyQuery struct {
+	ID    uint64 // chosen by the asker
+	Path  string // this path, and all below it; "": the whole folder
+	After string // the Next of the previous answer; "": begin with Path
+}
+
+// An EntryQuery asks what a peer's tree has at some paths. The peer sends its Root, and then a CopyAnswer with Entries.
+type EntryQuery struct {
+	ID    uint64   // chosen by the asker
+	Paths []string // at most MaxQueried
+}
+
+// A CopyAnswer answers a CopyQuery or an EntryQuery.
+type CopyAnswer struct {
+	ID       uint64
+	Scanning bool      // the sender does not know its disk yet, and lists nothing
+	Lacking  []Lacking // at most MaxLacking; a directory stands for its contents
+	Next     string    // the last path that was examined; "": none is left
+	Entries  []Queried // for each path of an EntryQuery
+}
+
+// A Lacking is a synced path that a node does not store.
+type Lacking struct {
+	Path string
+	Why  Lack
+}
+
+// A Lack says why a node does not store a synced path. The numbers are part of the format. An unknown one counts as
+// LackMissing.
+type Lack uint8
+
+// The values of Lack.
+const (
+	LackNone          Lack = 0
+	LackMissing       Lack = 1 // it is about to be fetched
+	LackIgnored       Lack = 2
+	LackName          Lack = 3 // the disk refuses the name, or treats it as another
+	LackLink          Lack = 4 // the disk has no symbolic links
+	LackNotDownloaded Lack = 5
+	LackChanged       Lack = 6 // the file on disk is damaged, or has a change that is held
+)
+
+// A Queried describes the entry of a path.
+type Queried struct {
+	Attributes merkle.Hash // its merkle.Entry.ContentHash; zero if the path has no live entry
+}
+
+// Limits of the lists in these messages.
+const (
+	MaxLacking = 32
+	MaxQueried = 1024
+)
+
+func (m *CopyQuery) kind() Kind { return KindCopyQuery }
+
+func (m *CopyQuery) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.ID)
+	wire.String(c, 2, &m.Path)
+	wire.String(c, 3, &m.After)
+}
+
+func (m *CopyQuery) check() error { return checkOptionalPaths(m.Path, m.After) }
+
+func (m *EntryQuery) kind() Kind { return KindEntryQuery }
+
+func (m *EntryQuery) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.ID)
+	wire.Strings(c, 2, &m.Paths, MaxQueried)
+}
+
+func (m *EntryQuery) check() error {
+	if len(m.Paths) > MaxQueried {
+		return malformed("query for more than %d paths", MaxQueried)
+	}
+	return checkPaths(m.Paths)
+}
+
+func (m *CopyAnswer) kind() Kind { return KindCopyAnswer }
+
+func (m *CopyAnswer) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.ID)
+	wire.Bool(c, 2, &m.Scanning)
+	wire.List(c, 3, &m.Lacking, MaxLacking, func(l *Lacking, c *wire.Codec) {
+		wire.String(c, 1, &l.Path)
+		wire.Uint(c, 2, &l.Why)
+	})
+	wire.String(c, 4, &m.Next)
+	wire.List(c, 5, &m.Entries, MaxQueried, func(q *Queried, c *wire.Codec) { wire.Array(c, 1, q.Attributes[:]) })
+}
+
+func (m *CopyAnswer) check() error {
+	if len(m.Lacking) > MaxLacking || len(m.Entries) > MaxQueried {
+		return malformed("answer with more than %d lacking paths or %d entries", MaxLacking, MaxQueried)
+	}
+	if err := checkEach(m.Lacking, func(l *Lacking) error { return checkPath(l.Path) }); err != nil {
+		return err
+	}
+	return checkOptionalPaths(m.Next)
+}
+
+// checkOptionalPaths checks the paths that are not empty.
+func checkOptionalPaths(paths ...string) error {
+	return checkEach(paths, func(path *string) error {
+		if *path == "" {
+			return nil
+		}
+		return checkPath(*path)
+	})
+}
