@@ -113,11 +113,22 @@ func (c *Client) answer(ctx context.Context, r ring) {
 	})
 }
 
+// issuer returns where to claim a ticket: at the IP address that has issued it. A slow look-up of the relay's name would
+// outlast the ticket.
+func (c *Client) issuer() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.conn == nil {
+		return c.c.Address.HostPort
+	}
+	return c.conn.RemoteAddr().String()
+}
+
 // connect claims a ticket, and returns a punched connection to the peer if possible, or else the relayed one.
 func (c *Client) connect(ctx context.Context, t ticket, s side) (sshconn.RoutedConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
-	pair, err := dial(ctx, c.c.Address.HostPort, &net.TCPAddr{})
+	pair, err := dial(ctx, c.issuer(), &net.TCPAddr{})
 	if err != nil {
 		return nil, err
 	}
@@ -160,10 +171,7 @@ func dial(ctx context.Context, to string, from *net.TCPAddr) (net.Conn, error) {
 	if from != nil {
 		dialer.LocalAddr, dialer.Control = from, sharePort
 	}
-	conn, err := dialer.DialContext(ctx, "tcp", to)
-	if op, ok := errors.AsType[*net.OpError](err); ok {
-		err = op.Err // callers name the address
-	}
+	conn, err := sshconn.DialTCP(ctx, dialer, to)
 	if err != nil {
 		return nil, err
 	}

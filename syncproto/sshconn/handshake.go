@@ -184,20 +184,6 @@ func (a Address) open(ctx context.Context, limit time.Duration) (net.Conn, error
 	return conn, nil
 }
 
-// dialTCP connects to addr. It gives up when ctx is done or after limit, so that another address can be tried. The
-// addresses of one name are raced (RFC 8305).
-func dialTCP(ctx context.Context, addr string, limit time.Duration) (net.Conn, error) {
-	dialer := net.Dialer{KeepAlive: networkKeepaliveNone, Timeout: limit}
-	conn, err := dialer.DialContext(ctx, "tcp", addr)
-	if err != nil {
-		if op, ok := errors.AsType[*net.OpError](err); ok {
-			err = op.Err // avoid repeating the address
-		}
-		return nil, fmt.Errorf("dial %s: %w", addr, err)
-	}
-	return conn, nil
-}
-
 func clientConfig(id *Identity, user string, host *hostCheck) *ssh.ClientConfig {
 	return &ssh.ClientConfig{
 		Config:            algorithms(),

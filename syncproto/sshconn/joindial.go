@@ -27,13 +27,15 @@ func DialJoinAt(ctx context.Context, at Address, id *Identity, check func(host s
 }
 
 func dialJoin(ctx context.Context, at Address, id *Identity, check func(host ssh.PublicKey) error, secret []byte, keepalive time.Duration) (Stream, ssh.PublicKey, error) {
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout+maxGuessPause+goodbyeTime)
+	opening, cancel := context.WithTimeout(ctx, lookupTimeout+handshakeTimeout)
 	defer cancel()
 	addr := at.Name
-	conn, err := at.open(ctx, connectTimeout)
+	conn, err := at.open(opening, connectTimeout)
 	if err != nil {
 		return nil, nil, err
 	}
+	ctx, cancel = context.WithTimeout(ctx, handshakeTimeout+maxGuessPause+goodbyeTime)
+	defer cancel()
 	host := hostCheck{permit: check}
 	config := clientConfig(id, joinUser, &host)
 	config.Auth = append(config.Auth, ssh.Password(string(secret)))

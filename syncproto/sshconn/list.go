@@ -31,16 +31,18 @@ func (e *Endpoint) serveList(ctx context.Context, l *link) {
 // DialList connects to the node at addr, if permit accepts its key, and returns the stream on which it lists its files.
 // Closing the stream closes the connection. The error wraps errors.ErrUnsupported if the node is of an earlier release.
 func DialList(ctx context.Context, addr Address, id *Identity, permit func(ssh.PublicKey) error) (Stream, error) {
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout+handshakeTimeout)
+	opening, cancel := context.WithTimeout(ctx, lookupTimeout+handshakeTimeout)
 	defer cancel()
 	dial := addr.Dial
 	if dial == nil {
 		dial = func(ctx context.Context) (net.Conn, error) { return dialTCP(ctx, addr.Name, connectTimeout) }
 	}
-	conn, err := dial(ctx)
+	conn, err := dial(opening)
 	if err != nil {
 		return nil, err
 	}
+	ctx, cancel = context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
 	host := hostCheck{permit: permit}
 	l, err := clientHandshake(ctx, newWire(conn, nil), addr.Name, &host, clientConfig(id, listUser, &host))
 	if err != nil && host.err == nil && host.banner != "" {

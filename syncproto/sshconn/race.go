@@ -82,13 +82,12 @@ func (m *Mesh) race(ctx context.Context, r race) (*link, attempts) {
 // so that the peer does not log a stranger.
 func (m *Mesh) runRacer(racing context.Context, r race, i int, opened chan<- struct{}, results chan<- raceResult) {
 	e, addr, result := m.endpoint, r.addrs[i], raceResult{index: i}
-	deadline := time.Now().Add(e.timeLimit(addr))
-	opening, cancel := context.WithDeadline(racing, deadline)
+	opening, cancel := context.WithTimeout(racing, lookupTimeout+e.timeLimit(addr))
 	defer cancel()
 	conn, err := addr.open(opening, e.timing.connect)
 	if result.err = err; err == nil {
 		opened <- struct{}{}
-		ctx, cancel := context.WithDeadline(m.ctx, deadline)
+		ctx, cancel := context.WithTimeout(m.ctx, e.timeLimit(addr))
 		defer cancel()
 		result.link, result.err = e.handshake(ctx, conn, addr, r.want)
 	}
