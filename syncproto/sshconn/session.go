@@ -187,12 +187,20 @@ func (s *Session) watch(l *link) {
 }
 
 // interval returns the keep-alive interval of a link. The control connection detects a dead peer; the others need only
-// enough traffic to keep routers from dropping them.
+// enough traffic for routers, some of which forget a connection after 30 seconds.
 func (s *Session) interval(l *link) time.Duration {
 	if l == s.control {
 		return s.keepalive
 	}
-	return 4 * s.keepalive
+	return s.keepalive * 3 / 2
+}
+
+// silenceLimit returns for how long a link may be silent. On a link for blocks, an answer may wait behind much data.
+func (s *Session) silenceLimit(l *link) time.Duration {
+	if l == s.control {
+		return 2 * s.keepalive
+	}
+	return 8 * s.keepalive
 }
 
 // ping sends a keep-alive at once, and then periodically unless data has arrived anyway. The dialling side sends first,
@@ -200,7 +208,7 @@ func (s *Session) interval(l *link) time.Duration {
 // trip. An unanswered request returns when watchSilence closes the link.
 func (s *Session) ping(l *link) {
 	every := s.interval(l)
-	turn, silent := every/8, every/2 // turn: run after other periodic traffic on the same tick
+	turn, silent := every/8, every/4 // turn: run after other periodic traffic on the same tick
 	if !s.dialled {
 		turn, silent = every/4, every*3/4
 	}
@@ -229,10 +237,10 @@ func (s *Session) ping(l *link) {
 	}
 }
 
-// watchSilence ends the session, or closes an extra link, after two intervals of silence, in which the peer had at
+// watchSilence ends the session, or closes an extra link, after a silence in which the peer had at
 // least one keep-alive to answer. After a probe, the shorter timeout s.answer applies.
 func (s *Session) watchSilence(l *link) {
-	limit := 2 * s.interval(l)
+	limit := s.silenceLimit(l)
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	probed := false

@@ -197,7 +197,7 @@ func TestIdleTraffic(t *testing.T) {
 	p := newProxy(t, a.addr())
 	b := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll, keepaliveOf(interval)).run(t, p.addr())
 	sa, sb := a.next(t), b.next(t)
-	const each = 5 // in four intervals: four on the control connection, one on the other
+	const each = 5 // in three intervals: three on the control connection, two on the other
 	rounds := func() uint64 {
 		na, _ := sa.Keepalives()
 		nb, _ := sb.Keepalives()
@@ -209,7 +209,7 @@ func TestIdleTraffic(t *testing.T) {
 	n := float64(rounds() - before)
 	// Each packet has 66 bytes of headers and costs an acknowledgement of 66.
 	traffic := float64(p.bytes.Load()-bytes) + 2*66*float64(p.packets.Load()-packets)
-	perSecond := traffic / n / (4 * defaultKeepalive).Seconds()
+	perSecond := traffic / n / (3 * defaultKeepalive).Seconds()
 	t.Logf("idle traffic: %.0f B/s at the default interval", perSecond)
 	if perSecond < 10 || perSecond > 50 {
 		t.Errorf("idle traffic: got %.0f B/s, want 10 to 50", perSecond)
