@@ -46,10 +46,16 @@ func parseLogin(addr string) (l login, err error) {
 		err = errors.New("no host")
 	case password:
 		err = errors.New("a password is not supported: use an SSH key or agent")
-	case u.RawQuery != "" || u.Fragment != "" || strings.ContainsRune(l.path, 0):
-		err = errors.New("only a path may follow the host")
-	case strings.Trim(l.path, "/") == "":
+	case strings.ContainsAny(addr, "#?"):
+		err = errors.New("# and ? end the path of a URL; in a name, write them as %23 and %3F")
+	case strings.ContainsRune(l.path, 0):
+		err = errors.New("the path has a NUL")
+	case strings.Trim(l.path, "/") == "" || l.path == "/~" || l.path == "/~/":
 		err = errors.New("no path")
+	case strings.HasPrefix(l.path, "/~//"):
+		err = errors.New("a path that starts with ~// may be in the home directory or absolute")
+	case strings.HasPrefix(l.path, "/~") && !strings.HasPrefix(l.path, "/~/"):
+		err = errors.New("~NAME may be a user's home directory or a name; give the absolute path")
 	}
 	if err != nil {
 		return l, fmt.Errorf("peer address %q: %w: want ssh://USER@HOST/PATH, such as ssh://me@example.net/~/shared", addr, err)
@@ -79,10 +85,21 @@ const (
 // command returns the command line that connects to the node there.
 func (l login) command() []string { return l.script(farServe + `-stdio -dir "$1"`) }
 
-// script returns the command line that runs a script there. It clears the forwardings that the user has set up for
-// other logins: ssh would fail on a port that is already forwarded.
+// sshOptions override what the user has configured for interactive logins, as scp does.
+var sshOptions = []string{
+	"BatchMode=yes",
+	"ClearAllForwardings=yes", // ssh would fail on a port that is already forwarded
+	"ControlMaster=no",        // the user's later logins would share this connection, and end with it
+	"PermitLocalCommand=no",
+	"RemoteCommand=none",
+}
+
+// script returns the command line that runs a script there.
 func (l login) script(script string) []string {
-	argv := []string{"ssh", "-T", "-a", "-x", "-e", "none", "-o", "BatchMode=yes", "-o", "ClearAllForwardings=yes"}
+	argv := []string{"ssh", "-T", "-a", "-x", "-e", "none"}
+	for _, option := range sshOptions {
+		argv = append(argv, "-o", option)
+	}
 	if l.port != "" {
 		argv = append(argv, "-p", l.port)
 	}

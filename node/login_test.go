@@ -28,6 +28,7 @@ func TestParseLogin(t *testing.T) {
 	for _, addr := range []string{
 		"ssh://", "ssh://host", "ssh://host/", "ssh:///dir", "ssh://-oProxyCommand=x/dir", "ssh://-x@host/dir", "ssh://me:secret@host/dir",
 		"ssh://host/dir?x", "ssh://host/dir#x", "ssh://host/%00", "ssh://ho st/dir", "ssh://host:port/dir",
+		"ssh://host/~/C#", "ssh://host/why?", "ssh://host/~", "ssh://host/~/", "ssh://host/~//etc", "ssh://host/~you/dir",
 	} {
 		if got, err := parseLogin(addr); err == nil || !strings.Contains(err.Error(), "peer address") {
 			t.Errorf("%s: got %+v, %v, want an error that names it", addr, got, err)
@@ -44,8 +45,10 @@ func TestLoginCommand(t *testing.T) {
 	if want := []string{"-p", "222", "-l", "me", "--", "host"}; !slices.Equal(argv[len(argv)-len(want)-1:len(argv)-1], want) {
 		t.Errorf("got %q, want %q before the last", argv, want)
 	}
-	if !slices.Contains(argv, "ClearAllForwardings=yes") {
-		t.Errorf("got %q, want the forwardings of ssh_config cleared", argv)
+	for _, option := range []string{"ClearAllForwardings=yes", "ControlMaster=no", "RemoteCommand=none", "PermitLocalCommand=no"} {
+		if !slices.Contains(argv, option) {
+			t.Errorf("got %q, want %s to override ssh_config", argv, option)
+		}
 	}
 }
 

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"math"
 	"net"
-	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -50,7 +48,7 @@ func parseDuration(s string) (time.Duration, error) {
 		days, rest = "0", s
 	}
 	n, err := strconv.ParseFloat(days, 64)
-	if err != nil || n < 0 || n > math.MaxInt64/float64(display.Day)/2 {
+	if err != nil || !(n >= 0 && n <= math.MaxInt64/float64(display.Day)/2) {
 		return 0, errors.New("want a duration such as 90s, 2h30m or 7d")
 	}
 	total := time.Duration(n * float64(display.Day))
@@ -115,7 +113,7 @@ func (s *size) Set(text string) error {
 			continue
 		}
 		n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-		if err != nil || n < 0 || n*u.bytes >= math.MaxInt64 {
+		if err != nil || !(n >= 0 && n*u.bytes < math.MaxInt64) {
 			break
 		}
 		*s = size(n * u.bytes)
@@ -205,81 +203,6 @@ func (a *HTTPAddress) String() string { return string(*a) }
 func (a *HTTPAddress) Set(s string) error {
 	*a = HTTPAddress(s)
 	return control.CheckDoor(s)
-}
-
-// peerList is a flag value that may be repeated, or hold several addresses separated by commas.
-type peerList []string
-
-func (a *peerList) String() string { return strings.Join(*a, ",") }
-
-func (a *peerList) Set(s string) error {
-	for _, one := range splitPeers(s) {
-		one = sshURL(one)
-		check := CheckAddress
-		if node.IsLogin(one) {
-			check = node.CheckLogin
-		}
-		if err := check(one); err != nil {
-			return err
-		}
-		*a = append(*a, one)
-	}
-	return nil
-}
-
-// splitPeers splits a list of addresses at commas and spaces. After an ssh address, a word without a colon cannot be
-// another address, so it continues the path.
-func splitPeers(list string) []string {
-	var peers []string
-	for part := range strings.SplitSeq(list, ",") {
-		inPath := false
-		for word := range strings.SplitSeq(strings.Trim(part, " "), " ") {
-			switch {
-			case inPath && !strings.Contains(word, ":"):
-				peers[len(peers)-1] += " " + word
-			case word != "":
-				if inPath {
-					peers[len(peers)-1] = strings.TrimRight(peers[len(peers)-1], " ")
-				}
-				peers, inPath = append(peers, word), node.IsLogin(sshURL(word))
-			}
-		}
-	}
-	return peers
-}
-
-// scpAddress matches [USER@]HOST:PATH. An IPv6 host is in brackets.
-var scpAddress = regexp.MustCompile(`^(?:([^/:]+)@)?(\[[^]]+\]|[^@/:[]+):(.+)$`)
-
-// sshURL converts an address in scp's syntax to an ssh:// URL, and escapes the spaces in such a URL. It returns any
-// other address unchanged. Without a user the path must start with / or ~/, so that a mistyped port is still an error.
-func sshURL(addr string) string {
-	if node.IsLogin(addr) {
-		return strings.ReplaceAll(addr, " ", "%20")
-	}
-	m := scpAddress.FindStringSubmatch(addr)
-	if m == nil {
-		return addr
-	}
-	user, u := m[1], url.URL{Scheme: "ssh", Host: m[2], Path: m[3]}
-	switch {
-	case strings.HasPrefix(u.Path, "//"): // a URL of another scheme
-		return addr
-	case u.Path[0] == '/':
-	case strings.HasPrefix(u.Path, "~/"):
-		u.Path = "/" + u.Path
-	case user == "" || u.Path[0] == '~' || strings.Trim(u.Path, "0123456789") == "":
-		return addr
-	default:
-		u.Path = "/~/" + u.Path
-	}
-	if strings.Trim(u.Path, "/~.") == "" { // never the whole home directory by a slip
-		return addr
-	}
-	if user != "" {
-		u.User = url.User(user)
-	}
-	return u.String()
 }
 
 // CheckAddress validates a peer's HOST:PORT.

@@ -14,7 +14,7 @@ func TestParseDuration(t *testing.T) {
 		ok   bool
 	}{
 		{"90s", 90 * time.Second, true}, {"7d", 7 * display.Day, true}, {"1.5d", 36 * time.Hour, true}, {"1d12h", 36 * time.Hour, true},
-		{"0", 0, true}, {"2h30m", 150 * time.Minute, true}, {"d", 0, false}, {"7", 0, false}, {"", 0, false}, {"1e300d", 0, false}, {"-1d", 0, false},
+		{"0", 0, true}, {"2h30m", 150 * time.Minute, true}, {"d", 0, false}, {"7", 0, false}, {"", 0, false}, {"1e300d", 0, false}, {"-1d", 0, false}, {"NaNd", 0, false},
 	}
 	for _, row := range rows {
 		got, err := parseDuration(row.in)
@@ -44,7 +44,7 @@ func TestFormatDurationIsReadBack(t *testing.T) {
 }
 
 func TestSize(t *testing.T) {
-	rows := map[string]size{"10GiB": 10 << 30, "500MB": 500e6, "1.5 KiB": 1536, "0": 0, "7": 7, "2k": -1, "-1": -1, "9000000TiB": -1, "": -1, "GiB": -1}
+	rows := map[string]size{"10GiB": 10 << 30, "500MB": 500e6, "1.5 KiB": 1536, "0": 0, "7": 7, "2k": -1, "-1": -1, "9000000TiB": -1, "": -1, "GiB": -1, "NaN": -1}
 	for in, want := range rows {
 		var got size
 		if err := got.Set(in); err != nil {
@@ -118,41 +118,6 @@ func TestSiteName(t *testing.T) {
 	for name, ok := range map[string]bool{"berlin": true, "Büro-2": true, "": false, "two words": false, "a\x1b[2J": false, string(make([]byte, maxSite+1)): false} {
 		if err := new(siteName).Set(name); (err == nil) != ok {
 			t.Errorf("%q: %v", name, err)
-		}
-	}
-}
-
-func TestPeerList(t *testing.T) {
-	const refused = "refused"
-	for in, want := range map[string]string{
-		"a:1, b:2 c:3":                   "a:1,b:2,c:3",
-		"me@desktop:code":                "ssh://me@desktop/~/code",
-		"me@desktop:~/code":              "ssh://me@desktop/~/code",
-		"desktop:/srv/a#b%":              "ssh://desktop/srv/a%23b%25",
-		"me@[::1]:my docs":               "ssh://me@[::1]/~/my%20docs",
-		"ssh://me@desktop/~/my  docs":    "ssh://me@desktop/~/my%20%20docs",
-		"ssh://me@desktop/a  nas:7373":   "ssh://me@desktop/a,nas:7373",
-		"ssh://me@desktop/a%20b, nas:1 ": "ssh://me@desktop/a%20b,nas:1",
-		"me@desktop:7373":                refused,
-		"desktop:http":                   refused,
-		"me@desktop:":                    refused,
-		"me@desktop:~/":                  refused,
-		"me@desktop:.":                   refused,
-		"me@desktop:~other/x":            refused,
-		"-oProxyCommand=x:/dir":          refused,
-		"tcp://desktop:7373":             refused,
-		"a:1 b":                          refused,
-	} {
-		var list, again peerList
-		got := refused
-		if list.Set(in) == nil {
-			got = list.String()
-		}
-		if got != want {
-			t.Errorf("%q: got %s, want %s", in, got, want)
-		}
-		if err := again.Set(got); got != refused && (err != nil || again.String() != got) {
-			t.Errorf("%s is read back as %s, %v", got, again.String(), err)
 		}
 	}
 }
