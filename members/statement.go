@@ -253,13 +253,19 @@ func idsField(c *wire.Codec, n wire.Number, ids *[]ID) {
 	}
 }
 
+// A nameError is an ErrFormat without that error's text, because a user may have typed the name.
+type nameError string
+
+func (e nameError) Error() string { return string(e) }
+func (nameError) Unwrap() error   { return ErrFormat }
+
 // checkName validates a name.
 func checkName(name string) error {
 	switch {
 	case len(name) > MaxName:
-		return fmt.Errorf("name of %d bytes, want at most %d: %w", len(name), MaxName, ErrFormat)
+		return nameError(fmt.Sprintf("the name has %d bytes, and may have at most %d", len(name), MaxName))
 	case !utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }):
-		return fmt.Errorf("name %q has unprintable characters: %w", name, ErrFormat)
+		return nameError(fmt.Sprintf("the name %q has unprintable characters", name))
 	}
 	return nil
 }

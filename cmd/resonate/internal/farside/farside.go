@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -87,6 +88,8 @@ func MakeFolder(ctx context.Context, addr string) error {
 	return err
 }
 
+const doesNotRun = "the copy does not run there"
+
 // copyScript writes its input to a temporary directory beside Target. It renames the file only if it has the SHA-256 in
 // $sum, and runs. It never replaces a file.
 const copyScript = `fail() { echo "$*" >&2; exit 1; }; d=$HOME/.local/bin; mkdir -p "$d" || exit; ` +
@@ -97,7 +100,7 @@ const copyScript = `fail() { echo "$*" >&2; exit 1; }; d=$HOME/.local/bin; mkdir
 	`s=$({ sha256sum <"$t" || shasum -a 256 <"$t" || sha256 <"$t" || openssl dgst -sha256 <"$t"; } 2>/dev/null) || ` +
 	`fail "the copy cannot be verified: there is no sha256sum, shasum, sha256 or openssl"; ` +
 	`case $s in *$sum*) ;; *) fail "the copy is damaged: its SHA-256 differs"; esac; ` +
-	`chmod 755 "$t" || exit; v=$("$t" version 2>&1) || fail "the copy does not run there:" $v; ` +
+	`chmod 755 "$t" || exit; v=$("$t" version 2>&1) || fail "` + doesNotRun + `:" $v; ` +
 	`sync "$t" 2>/dev/null; mv "$t" "$d/resonate"`
 
 // Copy copies the program file to Target.
@@ -108,6 +111,19 @@ func Copy(ctx context.Context, addr, program string) error {
 	}
 	_, err = run(ctx, addr, fmt.Sprintf("sum=%x; %s", sha256.Sum256(data), copyScript), bytes.NewReader(data))
 	return err
+}
+
+// CopyRemedy returns what to do after an error of Copy.
+func CopyRemedy(err error) string {
+	info, ok := debug.ReadBuildInfo()
+	return copyRemedy(err, ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "1"}))
+}
+
+func copyRemedy(err error, cgo bool) string {
+	if cgo && strings.Contains(err.Error(), doesNotRun) {
+		return "this program needs this machine's C library: build it with CGO_ENABLED=0 and try again, or install a release there"
+	}
+	return "install it there by hand"
 }
 
 // run runs a script there, and returns the end of its output. With input it has no time limit, but ssh gives up on a

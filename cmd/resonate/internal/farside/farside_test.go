@@ -1,6 +1,7 @@
 package farside
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -83,4 +84,16 @@ func FuzzParseProbe(f *testing.F) {
 			t.Errorf("%q: got %+v", out, facts)
 		}
 	})
+}
+
+func TestCopyRemedyNamesCgo(t *testing.T) {
+	noLoader, fullDisk := errors.New(doesNotRun+": resonate: not found"), errors.New("cat: No space left on device")
+	for _, row := range []struct {
+		err       error
+		cgo, want bool
+	}{{noLoader, true, true}, {noLoader, false, false}, {fullDisk, true, false}} {
+		if got := copyRemedy(row.err, row.cgo); strings.Contains(got, "CGO_ENABLED=0") != row.want {
+			t.Errorf("%v, with cgo %v: got %q", row.err, row.cgo, got)
+		}
+	}
 }

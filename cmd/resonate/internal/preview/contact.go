@@ -142,7 +142,7 @@ func (c Contact) copyProgram(ctx context.Context, addr string, facts farside.Fac
 		err = farside.Copy(ctx, addr, program)
 	}
 	if err != nil {
-		return failure.New("copy resonate to the machine of "+display.Name(addr), err, "install it there by hand")
+		return failure.New("copy resonate to the machine of "+display.Name(addr), err, farside.CopyRemedy(err))
 	}
 	return nil
 }

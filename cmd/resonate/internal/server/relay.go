@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -89,7 +90,7 @@ func publicAddress(host string, listen netip.AddrPort, log *slog.Logger) string 
 			log.Warn("the relay's address is a private one; if nodes reach this machine by another name or address, give it with -host", "addr", host)
 		}
 	}
-	return net.JoinHostPort(host, strconv.Itoa(int(listen.Port())))
+	return net.JoinHostPort(strings.TrimSuffix(strings.TrimPrefix(host, "["), "]"), strconv.Itoa(int(listen.Port())))
 }
 
 // likeliestAddress returns the address of this machine that most nodes can reach. IPv4 comes first, even if it is
