@@ -21,7 +21,7 @@ var passed = []string{
 
 // dial returns a client of the daemon of the folder that a request names. Close it after use.
 func (s *Server) dial(r *http.Request) (*control.Client, error) {
-	for _, socket := range s.o.Sockets() {
+	for _, socket := range s.sockets() {
 		if keyOf(socket) == r.PathValue("folder") {
 			return control.Dial(r.Context(), socket)
 		}

@@ -36,7 +36,7 @@ func TestJourneys(t *testing.T) {
 	program := build(t)
 	t.Run("mouse", func(t *testing.T) {
 		j := begin(t, program, false)
-		j.run(j.addAndShare, j.ignore, j.conflicts, j.undoDeletion, j.stopAndStart, j.versions, j.burstAndLock, j.pause, j.offer, j.settings, j.relay, j.remove)
+		j.run(j.addAndShare, j.ignore, j.conflicts, j.undoDeletion, j.stopAndStart, j.versions, j.burstAndLock, j.pause, j.offer, j.cutOff, j.unplug, j.syncthing, j.settings, j.relay, j.remove)
 	})
 	if os.Getenv("RESONATE_PICTURES") == "" {
 		t.Run("keyboard", func(t *testing.T) {
@@ -280,8 +280,9 @@ func (j *journey) pause() {
 	j.here.press("Pause Documents")
 	for _, p := range []*page{j.here, j.there} {
 		p.sees("#machines", "Paused")
-		p.sees("h1", "Nothing needs your attention")
 	}
+	j.here.sees("h1", "1 folder is paused")
+	j.there.sees("h1", "Paused on desktop")
 	j.here.look("paused")
 	j.here.press("Resume Documents")
 	j.here.sees("h1", "Everything is in sync")
@@ -308,6 +309,62 @@ func (j *journey) offer() {
 	j.laptop.has("Photos/first.jpg", "picture")
 }
 
+func (j *journey) cutOff() {
+	j.t.Log("a machine that gets one of its two folders is not green")
+	j.here.sees("h1", "Everything is in sync")
+	j.there.press("Stop Photos")
+	j.here.sees("#problems", "Cannot reach laptop in Photos")
+	j.here.sees("#machines li:nth-child(2) .pill.warn", "Partly connected")
+	j.here.look("cut-off")
+	j.there.press("Start Photos")
+	j.here.sees("h1", "Everything is in sync")
+}
+
+func (j *journey) unplug() {
+	j.t.Log("a folder loses its disk, and comes back under another name")
+	home, p := j.laptop.home, j.there
+	must(j.t, os.Rename(home+"/Photos", home+"/../Photos"))
+	p.sees("#problems", "A folder is missing: Photos")
+	p.sees("#machines .pill.bad", "Missing")
+	j.here.sees("#problems", "Cannot reach laptop") // its daemon has stopped
+	p.look("missing")
+	must(j.t, os.Rename(home+"/../Photos", home+"/Pictures"))
+	p.sees("#problems", "it is now at "+home+"/Pictures")
+	p.look("moved")
+	p.press("Continue there")
+	p.sees("h1", "Everything is in sync")
+	j.desktop.write("Photos/second.jpg", "picture")
+	j.laptop.has("Pictures/second.jpg", "picture")
+}
+
+func (j *journey) syncthing() {
+	j.t.Log("a former Syncthing folder gets a warning first; it is removed once it is gone")
+	p := j.here
+	j.desktop.write("Sync/.stignore", "private\n")
+	for _, action := range []string{"Join", "Add"} {
+		p.press(action + " a folder")
+		if action == "Join" {
+			p.enter("Address", "127.0.0.1:1")
+			p.enter("Code", "none")
+		}
+		p.enter("Directory", "~/Sync")
+		p.press(action + " the folder")
+		p.sees("#warning", "does not read .stignore")
+		if j.desktop.read("Sync/.resonate/marker") != "" {
+			j.t.Errorf("%s: the folder was started before the warning", action)
+		}
+		if action == "Join" {
+			p.press("Cancel")
+		}
+	}
+	p.look("syncthing")
+	p.press("Add the folder anyway", "Stop Sync")
+	p.sees("#problems", "1 folder is stopped")
+	must(j.t, os.RemoveAll(j.desktop.home+"/Sync"))
+	p.press("Remove…", "Remove the folder")
+	p.sees("h1", "Everything is in sync")
+}
+
 func (j *journey) settings() {
 	j.t.Log("limit the bandwidth, and read the log")
 	p := j.here
@@ -320,7 +377,7 @@ func (j *journey) settings() {
 	p.sees("#tab .log", "Photos")
 	p.look("log")
 	p.press("Machines")
-	p.sees("#tab", "laptop:Photos")
+	p.sees("#tab", "laptop:P")
 	p.look("machines")
 	if os.Getenv("RESONATE_PICTURES") != "" {
 		j.pose()

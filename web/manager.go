@@ -16,9 +16,11 @@ import (
 // to the home directory.
 //
 //	route                  arguments                                 answer
+//	GET  /manage/warning   path, of a new folder                     {"warning"}, which may be ""
 //	POST /manage/add       path, exclude (any number)                {"path"}
 //	POST /manage/join      path, address, code, exclude, merge=true  Joined
 //	POST /manage/start     path                                      {}
+//	POST /manage/restart   path                                      {}
 //	POST /manage/stop      path                                      {}
 //	POST /manage/remove    path                                      Removed
 //	GET  /manage/settings  path                                      Settings
@@ -69,6 +71,18 @@ type Manager interface {
 	Decline(ctx context.Context, offer string) error
 	// Withdraw cancels an offer that the user has made, or removes a declined one from the list.
 	Withdraw(ctx context.Context, offer string) error
+}
+
+// A Warner is a Manager that examines a directory before it is added or joined.
+type Warner interface {
+	// Warning returns what the user should know before the files in the directory are sent, or "".
+	Warning(path string) (string, error)
+}
+
+// A Restarter is a Manager that can apply the settings that wait for a restart.
+type Restarter interface {
+	// Restart has the daemon of a folder run with its stored settings.
+	Restart(ctx context.Context, path string) error
 }
 
 // A Machine is a peer of one of the user's folders. Peers that an offer has linked are listed once.
@@ -141,6 +155,13 @@ type manageCall func(context.Context, url.Values) (any, error)
 
 func manageCalls(m Manager) map[string]manageCall {
 	return map[string]manageCall{
+		"GET /manage/warning": func(_ context.Context, form url.Values) (_ any, err error) {
+			var warning string
+			if w, ok := m.(Warner); ok {
+				warning, err = w.Warning(form.Get("path"))
+			}
+			return map[string]string{"warning": warning}, err
+		},
 		"POST /manage/add": func(ctx context.Context, form url.Values) (any, error) {
 			path, err := m.Add(ctx, newFolderOf(form))
 			return map[string]string{"path": path}, err
@@ -150,6 +171,12 @@ func manageCalls(m Manager) map[string]manageCall {
 		},
 		"POST /manage/start": func(ctx context.Context, form url.Values) (any, error) {
 			return struct{}{}, m.Start(ctx, form.Get("path"))
+		},
+		"POST /manage/restart": func(ctx context.Context, form url.Values) (any, error) {
+			if r, ok := m.(Restarter); ok {
+				return struct{}{}, r.Restart(ctx, form.Get("path"))
+			}
+			return nil, errors.ErrUnsupported
 		},
 		"POST /manage/stop": func(ctx context.Context, form url.Values) (any, error) {
 			return struct{}{}, m.Stop(ctx, form.Get("path"))

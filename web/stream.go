@@ -2,11 +2,11 @@ package web
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -20,6 +20,7 @@ import (
 const (
 	lookInterval = 2 * time.Second        // how often idle folders are polled, and new ones are looked for
 	calm         = 150 * time.Millisecond // events within this time are sent together
+	answerTime   = 10 * time.Second       // after this, a daemon counts as not responding
 )
 
 // A folder is the state that the page shows for one folder.
@@ -42,8 +43,9 @@ func keyOf(socket string) string {
 	return filepath.Base(filepath.Dir(socket))
 }
 
-// stream sends the state of all folders as server-sent events, at first and after each change. It queries the daemons
-// while the page is open. With "brief=true" it omits the lists of conflicts.
+// stream sends server-sent events, at first and after each change: the state of one running folder, the list of "all"
+// folders, and the "report" with the verdicts. It queries the daemons while the page is open. With "brief=true" it omits
+// the lists of conflicts.
 func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 	s.pages.Add(1)
 	defer s.pages.Add(-1)
@@ -52,15 +54,14 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	brief := r.FormValue("brief") == "true"
-	told := make(chan []byte)
-	ended := make(chan string)
-	watched := map[string]bool{}
+	sightings, ended, watched := make(chan sighting), make(chan string), map[string]bool{}
+	b := board{listed: s.list(ctx), daemons: map[string]sighting{}}
 	look := func() {
-		for _, socket := range s.o.Sockets() {
+		for _, socket := range s.sockets() {
 			if !watched[socket] {
 				watched[socket] = true
 				watchers.Go(func() {
-					s.watch(ctx, socket, brief, told)
+					s.watch(ctx, socket, brief, sightings)
 					_ = send(ctx, ended, socket) // fails only if the page is closed
 				})
 			}
@@ -69,56 +70,82 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	tick := time.NewTicker(lookInterval)
 	defer tick.Stop()
-	out := http.NewResponseController(w)
-	var listed []byte
-	list := func() error { // sends the list of all folders, if it has changed
-		data := s.folderList(ctx)
-		if bytes.Equal(data, listed) {
-			return nil
+	out := eventWriter{w: w, sent: map[string][]byte{}}
+	for look(); ; {
+		if s.o.Folders != nil {
+			out.update("all", b.listed)
 		}
-		listed = data
-		_, err := fmt.Fprintf(w, "data: %s\n\n", data)
-		return cmp.Or(err, out.Flush())
-	}
-	look()
-	for err := list(); err == nil; {
-		line := []byte(": still here\n\n") // a keep-alive for the page
+		if s.o.Folders != nil || len(b.daemons) > 0 {
+			out.update("report", b.report(time.Now()))
+		}
+		if http.NewResponseController(w).Flush() != nil {
+			return
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case socket := <-ended:
 			delete(watched, socket)
-			err = list()
-			continue
 		case <-tick.C:
+			b.listed = s.list(ctx)
 			look()
-			err = list()
-		case data := <-told:
-			line = append(append([]byte("data: "), data...), "\n\n"...)
-		}
-		if _, err := w.Write(line); err != nil || out.Flush() != nil {
-			return
+			fmt.Fprint(w, ": still here\n\n") // a keep-alive for the page
+		case seen := <-sightings:
+			if b.note(seen); seen.status == nil {
+				b.listed = s.list(ctx) // it may have stopped, or lost its disk
+			}
+			out.write(seen.data)
 		}
 	}
 }
 
-// folderList returns the event that lists the stopped folders, and the running ones that the page will hear of.
-func (s *Server) folderList(ctx context.Context) []byte {
-	if s.o.Folders == nil {
-		return nil
-	}
-	sockets, all := s.o.Sockets(), []Folder{}
-	for _, f := range s.o.Folders(ctx) {
-		if f.Start != "" || slices.Contains(sockets, f.Socket) {
-			all = append(all, f)
-		}
-	}
-	data, _ := json.Marshal(map[string][]Folder{"all": all}) // strings always encode
-	return data
+// An eventWriter writes server-sent events. It ignores errors, because the next flush fails too.
+type eventWriter struct {
+	w    io.Writer
+	sent map[string][]byte // the last event, by its key
 }
 
-// watch sends the state of one folder to told, as JSON, until its daemon stops, or ctx is done.
-func (s *Server) watch(ctx context.Context, socket string, brief bool, told chan<- []byte) {
+func (e eventWriter) write(data []byte) {
+	if data != nil {
+		fmt.Fprintf(e.w, "data: %s\n\n", data)
+	}
+}
+
+// update writes the event {key: v}, unless it equals the last one with that key.
+func (e eventWriter) update(key string, v any) {
+	if data, err := json.Marshal(map[string]any{key: v}); err == nil && !bytes.Equal(data, e.sent[key]) {
+		e.sent[key] = data
+		e.write(data)
+	}
+}
+
+// list returns the user's folders, and remembers the sockets of the running ones.
+func (s *Server) list(ctx context.Context) []Folder {
+	all := []Folder{}
+	if s.o.Folders != nil {
+		all = append(all, s.o.Folders(ctx)...)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.listed = nil
+	for _, f := range all {
+		if f.Start == "" && f.Socket != "" {
+			s.listed = append(s.listed, f.Socket)
+		}
+	}
+	return all
+}
+
+// sockets returns the sockets of the user's daemons, including those that were started with another runtime directory.
+func (s *Server) sockets() []string {
+	own := s.o.Sockets()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Concat(s.listed, own)
+}
+
+// watch sends the sightings of one daemon until it stops, or ctx is done.
+func (s *Server) watch(ctx context.Context, socket string, brief bool, sightings chan<- sighting) {
 	client, err := control.Dial(ctx, socket)
 	if err != nil {
 		return // the daemon is not running
@@ -145,18 +172,22 @@ func (s *Server) watch(ctx context.Context, socket string, brief bool, told chan
 	for {
 		f, err := look(ctx, client, brief, &recent)
 		f.Key = keyOf(socket)
-		if errors.Is(err, control.ErrNoDaemon) {
-			data, _ := json.Marshal(folder{Key: f.Key, Ended: true})
-			_ = send(ctx, told, data)
+		seen := sighting{socket: socket, status: f.Status}
+		switch {
+		case errors.Is(err, control.ErrNoDaemon):
+			seen.data, _ = json.Marshal(folder{Key: f.Key, Ended: true})
+			_ = send(ctx, sightings, seen)
 			return
-		}
-		if err == nil {
+		case err != nil:
+			seen.failure = "its daemon does not respond: " + control.Words(err)
+		default:
 			f.Rates = traffic.add(time.Now(), f.Status.BytesSent, f.Status.BytesReceived)
-		}
-		if data, _ := json.Marshal(f); err == nil && !bytes.Equal(data, last) {
-			if last = data; send(ctx, told, data) != nil {
-				return
+			if data, _ := json.Marshal(f); !bytes.Equal(data, last) {
+				seen.data, last = data, data
 			}
+		}
+		if send(ctx, sightings, seen) != nil {
+			return
 		}
 		select {
 		case <-ctx.Done():
@@ -196,7 +227,9 @@ func gather(events <-chan control.Event, recent *changes) {
 // look queries a daemon for the state of its folder. A stopped daemon, or one without locks, leaves some fields empty.
 func look(ctx context.Context, client *control.Client, brief bool, recent *changes) (folder, error) {
 	f := folder{Conflicts: []control.Conflict{}, Locks: []control.Lock{}, Members: []control.Member{}, Changes: append([]*change{}, recent.list...)}
-	st, err := client.Status(ctx)
+	soon, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	st, err := client.Status(soon)
 	if err != nil {
 		return f, err
 	}

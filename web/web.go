@@ -41,6 +41,13 @@ type Folder struct {
 	Path   string `json:"path"`
 	Socket string `json:"-"`               // of its daemon
 	Start  string `json:"start,omitempty"` // the command that starts its daemon; "" if the daemon runs
+
+	Missing bool   `json:"missing,omitempty"`  // it was synced here, but its marker is gone
+	MovedTo string `json:"moved_to,omitempty"` // where a missing folder is now; Start then continues there
+	Witness bool   `json:"witness,omitempty"`  // it has no files, and only votes on locks
+	Failure string `json:"failure,omitempty"`  // why it could not be examined
+	Restart string `json:"-"`                  // the command that restarts its running daemon
+	Forget  string `json:"-"`                  // the command that gives it up
 }
 
 // A Server serves the page on a loopback address. It admits only the first browser that opens its link.
@@ -54,8 +61,9 @@ type Server struct {
 	history   snapshot[control.AllHistory]
 
 	mu     sync.Mutex
-	secret string // of the link; "" once it is used
-	token  string // authenticates the page's requests
+	secret string   // of the link; "" once it is used
+	token  string   // authenticates the page's requests
+	listed []string // the sockets of the folders that were last listed as running
 }
 
 // Listen returns a server on a free loopback port.

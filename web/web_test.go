@@ -182,7 +182,7 @@ func TestStoppedFoldersAreListed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	want := `data: {"all":[{"path":"/up"},{"path":"/down","start":"resonate -dir /down"}]}` + "\n"
+	want := `data: {"all":[{"path":"/up"},{"path":"/down","start":"resonate -dir /down"},{"path":"/in another session"}]}` + "\n"
 	if got, err := bufio.NewReader(resp.Body).ReadString('\n'); err != nil || got != want {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}

@@ -1,12 +1,16 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"time"
+	"unicode/utf8"
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
@@ -14,31 +18,94 @@ import (
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/health"
 )
 
 // A folderStatus is one of the user's folders, with its status if its daemon runs.
 type folderStatus struct {
-	Folder string          `json:"folder"`
-	Status *control.Status `json:"status,omitempty"`
-	cause  error           // why there is no status
+	Folder  string          `json:"folder"`
+	Status  *control.Status `json:"status,omitempty"`
+	Verdict health.Verdict  `json:"verdict"`
+	MovedTo string          `json:"moved_to,omitempty"`
+}
+
+// answerTimeout is how long a list of folders waits for a daemon.
+const answerTimeout = 10 * time.Second
+
+// userFolders asks the daemons of all the user's folders, at the same time.
+func userFolders(ctx context.Context, env func(string) string) ([]folderStatus, error) {
+	h, err := config.FindHomes(env)
+	if err != nil {
+		return nil, err
+	}
+	found := h.Lister(env("HOME")).List(ctx)
+	all := make([]folderStatus, len(found))
+	var asking sync.WaitGroup
+	for i, f := range found {
+		asking.Go(func() {
+			facts := factsOf(f)
+			if st, err := statusOf(ctx, f); err == nil {
+				facts.Status = &st
+			} else if !errors.Is(err, control.ErrNoDaemon) {
+				facts.Failure = "its daemon does not respond: " + err.Error()
+			}
+			all[i] = folderStatus{f.Path, facts.Status, health.Of(facts).Verdict, f.MovedTo}
+		})
+	}
+	asking.Wait()
+	return all, ctx.Err()
+}
+
+// factsOf returns what is known of a folder without its daemon.
+func factsOf(f config.Folder) health.Facts {
+	facts := health.Facts{
+		Path: f.Path, Missing: f.Missing, MovedTo: f.MovedTo, Witness: f.Witness,
+		Start: startAdvice(cmp.Or(f.MovedTo, f.Path)), Forget: "resonate forget-folder " + display.ShellWord(f.Path),
+	}
+	if f.Witness {
+		facts.Start = "resonate witness -port " + display.ShellWord(filepath.Base(f.Path))
+	}
+	if f.Err != nil {
+		facts.Failure = f.Err.Error()
+	}
+	return facts
+}
+
+// dialFolder connects to the daemon of a listed folder, without touching the folder's disk.
+func dialFolder(ctx context.Context, f config.Folder) (*control.Client, error) {
+	if f.Socket == "" {
+		return nil, control.ErrNoDaemon
+	}
+	return control.Dial(ctx, f.Socket)
+}
+
+func statusOf(ctx context.Context, f config.Folder) (control.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	client, err := dialFolder(ctx, f)
+	if err != nil {
+		return control.Status{}, err
+	}
+	defer client.Close()
+	return client.Status(ctx)
 }
 
 // showFolders prints a line for each folder of the user.
 func showFolders(ctx context.Context, c *call) error {
-	h, err := config.FindHomes(c.Env)
+	all, err := userFolders(ctx, c.Env)
 	if err != nil {
 		return err
 	}
-	all := []folderStatus{}
+	return printFolders(c, all)
+}
+
+func printFolders(c *call, all []folderStatus) error {
 	width := 0
-	for _, top := range locate.Folders(h.State) {
-		f := folderStatus{Folder: top}
-		f.Status, f.cause = locate.Status(ctx, top)
-		all = append(all, f)
-		width = max(width, len(display.Name(top)))
+	for _, f := range all {
+		width = max(width, utf8.RuneCountInString(display.Name(f.Folder)))
 	}
-	return printList(c, all, "no synced folders yet; start one with: resonate -dir DIR\n", func(f folderStatus) string {
-		return fmt.Sprintf("%-*s  %s", width, display.Name(f.Folder), f.line(c.Env))
+	return printList(c, all, "no synced folders yet; start one with: resonate start DIR\n", func(f folderStatus) string {
+		return fmt.Sprintf("%-*s  %s", width, display.Name(f.Folder), f.line())
 	})
 }
 
@@ -46,21 +113,19 @@ func showFolders(ctx context.Context, c *call) error {
 // use the exit code to find out whether they are in a folder.
 func showFoldersInstead(ctx context.Context, c *call) error {
 	_, outside := locate.Folder("")
-	if h, err := config.FindHomes(c.Env); err != nil || len(locate.Folders(h.State)) == 0 {
+	all, err := userFolders(ctx, c.Env)
+	if err != nil || len(all) == 0 {
 		return outside
 	}
-	if err := showFolders(ctx, c); err != nil {
+	if err := printFolders(c, all); err != nil {
 		return err
 	}
 	return failure.Usage{Cause: fmt.Sprint(outside), Remedy: "for the details of one: resonate status FOLDER"}
 }
 
-func (f folderStatus) line(env func(string) string) string {
-	switch {
-	case errors.Is(f.cause, control.ErrNoDaemon):
-		return "no daemon; start it with: " + startAdvice(f.Folder)
-	case f.cause != nil:
-		return display.Text(f.cause.Error())
+func (f folderStatus) line() string {
+	if f.Status == nil {
+		return display.Text(f.Verdict.State + "; " + f.Verdict.Detail)
 	}
 	return display.Summary(*f.Status)
 }

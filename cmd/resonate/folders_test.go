@@ -11,7 +11,7 @@ import (
 	"resonate/cmd/resonate/internal/locate"
 )
 
-// TestStatusOfAllFolders lists the folders of the user that are synced ones, whether a daemon runs or not.
+// TestStatusOfAllFolders lists the folders of the user whether a daemon runs or not.
 func TestStatusOfAllFolders(t *testing.T) {
 	home := t.TempDir()
 	env := func(name string) string { return map[string]string{"HOME": home}[name] }
@@ -28,7 +28,9 @@ func TestStatusOfAllFolders(t *testing.T) {
 	}
 	var out strings.Builder
 	err := showFolders(t.Context(), &call{console: console{Out: &out, Env: env}})
-	if want := home + "/photos  no daemon; start it with: resonate start " + home + "/photos\n"; err != nil || out.String() != want {
+	want := home + "/gone    missing; its disk is not mounted, or it was moved or emptied; if it is gone for good: resonate forget-folder " + home + "/gone\n" +
+		home + "/photos  no daemon; start it with: resonate start " + home + "/photos\n"
+	if err != nil || out.String() != want {
 		t.Errorf("got %q, %v, want %q", out.String(), err, want)
 	}
 }

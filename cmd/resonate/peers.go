@@ -13,6 +13,7 @@ import (
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
+	"resonate/internal/health"
 )
 
 func peersCommand() command {
@@ -50,7 +51,7 @@ them a -peer.`,
 }
 
 // runPeers runs a verb with the right number of operands.
-func runPeers(ctx context.Context, c *call, cluster control.Cluster, verb string, operands []string) error {
+func runPeers(ctx context.Context, c *call, cluster *control.Client, verb string, operands []string) error {
 	switch verb {
 	case "forget":
 		m, err := cluster.Forget(ctx, operands[0])
@@ -66,7 +67,11 @@ func runPeers(ctx context.Context, c *call, cluster control.Cluster, verb string
 		return err
 	}
 	if verb == "list" {
-		return c.print(list, renderMembers(list, time.Now()))
+		st, err := cluster.Status(ctx)
+		if err != nil {
+			return err
+		}
+		return c.print(list, renderMembers(list, st, time.Now()))
 	}
 	for _, m := range list {
 		if m.Self {
@@ -123,10 +128,10 @@ func memberName(m control.Member) string {
 }
 
 // renderMembers formats the members.
-func renderMembers(list []control.Member, now time.Time) string {
+func renderMembers(list []control.Member, st control.Status, now time.Time) string {
 	var b strings.Builder
 	for _, m := range list {
-		state := memberState(m, now)
+		state := memberState(m, st, now)
 		if m.Witness {
 			state = "witness, " + state
 		}
@@ -146,23 +151,23 @@ func renderMembers(list []control.Member, now time.Time) string {
 	return b.String()
 }
 
-func memberState(m control.Member, now time.Time) string {
+func memberState(m control.Member, st control.Status, now time.Time) string {
 	switch {
 	case m.Forgotten != nil:
 		return fmt.Sprintf("forgotten since %s by %s", m.Forgotten.Local().Format(time.DateTime), display.Text(m.ForgottenBy))
 	case m.State == "":
 		return "not connected since this daemon started"
-	case m.State == "connected":
-		state := "connected for " + display.Span(now.Sub(*m.Since))
-		switch {
-		case m.Lacks.Files > 0:
-			return fmt.Sprintf("%s, missing %s, %s", state, display.Count(m.Lacks.Files, "change", "changes"), display.Bytes(m.Lacks.Bytes))
-		case m.InSync:
-			return state + ", in sync"
-		}
-		return state
 	case m.Since == nil || m.Self:
-		return m.State
+		return display.Text(m.State)
 	}
-	return fmt.Sprintf("%s for %s", display.Text(m.State), display.Span(now.Sub(*m.Since)))
+	state := stateSince(m.State, *m.Since, now)
+	if m.Lacks.Files > 0 {
+		return fmt.Sprintf("%s, missing %s, %s", state, display.Count(m.Lacks.Files, "change", "changes"), display.Bytes(m.Lacks.Bytes))
+	}
+	for _, v := range health.OfStatus(st).Peers {
+		if v.Peer.ID == m.ID && v.Connected && !v.Transferring() {
+			return state + ", " + peerWork(v)
+		}
+	}
+	return state
 }

@@ -115,7 +115,7 @@ func TestRenderModes(t *testing.T) {
 	text := renderStatus(s, noon)
 	for _, want := range []string{
 		"mode       send-only", "not applied (12)", "12 changes from peers are not applied: this node is send-only", "\"a\\x1b\"  (nas)",
-		"and 2 more (see: resonate status -json)", "in sync, send-only",
+		"and 2 more (see: resonate status -json)", "differs: its changes are not applied here, send-only",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)
@@ -125,7 +125,7 @@ func TestRenderModes(t *testing.T) {
 	if text := renderStatus(s, noon); !strings.Contains(text, "witness: this node has no files") || !strings.Contains(text, "in sync, witness") || strings.Contains(text, "send-only") {
 		t.Errorf("of a witness among witnesses:\n%s", text)
 	}
-	list := renderMembers([]control.Member{{Name: "nas", Short: "abc", State: "away", Witness: true}}, noon)
+	list := renderMembers([]control.Member{{Name: "nas", Short: "abc", State: "away", Witness: true}}, control.Status{}, noon)
 	if want := "nas (abc)                         witness, away\n"; !strings.HasPrefix(list, want) {
 		t.Errorf("got %q, want it to begin %q", list, want)
 	}

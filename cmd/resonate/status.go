@@ -11,6 +11,7 @@ import (
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
+	"resonate/internal/health"
 )
 
 func statusCommand() command {
@@ -23,7 +24,7 @@ resonate status -all`,
 		long: `Shows the folder, its root hashes (folders with the same content hash are equal), the peers with the
 changes still to send and receive, the traffic, and how the folder is watched. It lists every held change
 and every path that cannot be synced, with the cause and a remedy. With -all it prints one line for each
-of your folders; so it does outside a folder, but then exits with 2.`,
+of your folders, stopped and missing ones too; so it does outside a folder, but then exits with 2.`,
 		takes: folderOperand,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
@@ -43,11 +44,17 @@ of your folders; so it does outside a folder, but then exits with 2.`,
 					if err != nil {
 						return err
 					}
-					return c.print(st, renderStatus(st, time.Now()))
+					return c.print(judgedStatus{st, health.OfStatus(st).Verdict}, renderStatus(st, time.Now()))
 				})
 			}
 		},
 	}
+}
+
+// A judgedStatus is a status with its verdict.
+type judgedStatus struct {
+	control.Status
+	Verdict health.Verdict `json:"verdict"`
 }
 
 // renderStatus formats a status.
@@ -56,13 +63,17 @@ func renderStatus(s control.Status, now time.Time) string {
 	line := func(label, format string, args ...any) {
 		fmt.Fprintf(&b, "%-10s %s\n", label, fmt.Sprintf(format, args...))
 	}
-	start := "resonate start " + display.ShellWord(s.Folder.Path)
+	start := startAdvice(s.Folder.Path)
 	shared := "not yet shared"
 	if s.Folder.Shared {
 		shared = "shared"
 	}
 	line("folder", "%s  (id %s, %s)", display.Name(s.Folder.Path), s.Folder.ID, shared)
-	line("state", "%s", display.Text(s.State))
+	v := health.OfStatus(s)
+	line("state", "%s", display.Text(v.State))
+	if v.State != s.State {
+		line("", "%s", display.Text(v.Detail))
+	}
 	if s.Paused != nil {
 		line("", "for %s%s", display.Span(now.Sub(s.Paused.Since)), untilWords(*s.Paused, now.Location()))
 	}
@@ -111,7 +122,7 @@ func renderStatus(s control.Status, now time.Time) string {
 		line("conflicts", "%s conflict copies; list and resolve them with: resonate conflicts", display.Count(s.Conflicts, "file has", "files have"))
 	}
 	renderWatch(&b, s.Watch)
-	renderPeers(&b, s.Peers, s.Relay, s.Blocked != "", now)
+	renderPeers(&b, s, now)
 	if len(s.Offers) > 0 {
 		b.WriteString("\n" + display.Offers(s.Offers))
 	}
@@ -158,20 +169,17 @@ func renderWatch(b *strings.Builder, w control.Watch) {
 	}
 }
 
-func renderPeers(b *strings.Builder, peers []control.Peer, relay *control.Relay, blocked bool, now time.Time) {
+func renderPeers(b *strings.Builder, s control.Status, now time.Time) {
+	peers, relay := s.Peers, s.Relay
 	if len(peers) == 0 {
 		fmt.Fprintf(b, "%-10s none\n", "peers")
 		return
 	}
 	fmt.Fprintf(b, "\npeers (%d)\n", len(peers))
 	for _, p := range peers {
-		parts := []string{fmt.Sprintf("%s for %s", display.Text(p.State), display.Span(now.Sub(p.Since)))}
-		switch {
-		case p.State != "connected":
-		case blocked && p.ToSend.Files+p.ToReceive.Files == 0:
-			parts = append(parts, "sync is blocked here")
-		default:
-			parts = append(parts, peerWork(p))
+		parts := []string{stateSince(p.State, p.Since, now)}
+		if v := health.OfPeer(s, p); v.Connected {
+			parts = append(parts, peerWork(v))
 		}
 		switch {
 		case p.Witness:
@@ -213,11 +221,24 @@ func peerName(p control.Peer) string {
 	return strings.Join(known, " ")
 }
 
-// peerWork describes the pending transfers with a peer.
-func peerWork(p control.Peer) string {
-	if p.InSync {
-		return "in sync"
+// stateSince formats the state of a peer. If that is not connected, since is when it last was, or zero if unknown.
+func stateSince(state string, since, now time.Time) string {
+	switch span := display.Span(now.Sub(since)); {
+	case since.IsZero():
+		return display.Text(state)
+	case state == "connected" || state == "away":
+		return state + " for " + span
+	default:
+		return display.Text(state) + ", last seen " + span + " ago"
 	}
+}
+
+// peerWork describes the verdict on a connected peer, or the pending transfers with it.
+func peerWork(v health.Peer) string {
+	if !v.Transferring() {
+		return display.Text(strings.TrimSuffix(v.State+": "+v.Detail, ": "))
+	}
+	p := v.Peer
 	var parts []string
 	if w := p.ToSend; w != (control.Work{}) {
 		parts = append(parts, fmt.Sprintf("to send %s (%s)", display.Count(w.Files, "file", "files"), display.Bytes(w.Bytes)))

@@ -2,13 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"strings"
 	"time"
 
 	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/manage"
 	"resonate/control"
 	"resonate/folder"
@@ -22,7 +22,7 @@ func webCommand() command {
 		short:   "show all your folders on a page in the browser",
 		example: "resonate web",
 		long: `Prints a link, which opens the page once, in one browser on this machine. The page shows all your synced folders,
-stopped ones too, and works until this command exits.`,
+stopped and missing ones too, and works until this command exits.`,
 		takes: noOperands,
 		define: func(set *flag.FlagSet, c *call) action {
 			open := set.Bool("open", false, "open the page in the browser, and exit two minutes after it is closed")
@@ -31,10 +31,11 @@ stopped ones too, and works until this command exits.`,
 				if err != nil {
 					return err
 				}
+				lister := h.Lister(c.Env("HOME"))
 				s, err := web.Listen(web.Options{
 					Sockets: func() []string { return folder.ControlSockets(h.State, h.Runtime) },
 					Past:    pastChanges,
-					Folders: func(ctx context.Context) []web.Folder { return webFolders(ctx, h, c.Env) },
+					Folders: func(ctx context.Context) []web.Folder { return webFolders(ctx, lister) },
 					Manager: manage.New(h, c.Env),
 				})
 				if err != nil {
@@ -53,13 +54,19 @@ stopped ones too, and works until this command exits.`,
 }
 
 // webFolders returns the user's folders, with the start command of those that have no daemon.
-func webFolders(ctx context.Context, h config.Homes, env func(string) string) []web.Folder {
+func webFolders(ctx context.Context, lister *config.Lister) []web.Folder {
 	var all []web.Folder
-	for _, top := range locate.Folders(h.State) {
-		f := web.Folder{Path: top}
-		f.Socket, _ = folder.ControlSocket(top) // there is none before the first start
-		if !locate.Running(ctx, top) {
-			f.Start = startAdvice(top)
+	for _, found := range lister.List(ctx) {
+		facts := factsOf(found)
+		f := web.Folder{
+			Path: facts.Path, Socket: found.Socket, Start: facts.Start, Missing: facts.Missing, MovedTo: facts.MovedTo,
+			Witness: facts.Witness, Failure: facts.Failure, Forget: facts.Forget,
+		}
+		if client, err := dialFolder(ctx, found); err == nil {
+			client.Close()
+			f.Start, f.Restart = "", facts.Start
+		} else if !errors.Is(err, control.ErrNoDaemon) {
+			f.Failure = err.Error()
 		}
 		all = append(all, f)
 	}

@@ -1,22 +1,35 @@
 // Adding a folder, and joining one that another machine shares.
 import { useState } from './vendor/hooks.mjs'
-import { manage, post } from './api.js'
-import { html, open, Field, Form, Path } from './parts.js'
-import { count, host, lines, size, visible } from './words.js'
+import { get, manage, post } from './api.js'
+import { html, open, Field, Form, Icon, Path } from './parts.js'
+import { count, host, lines, sentence, size, visible } from './words.js'
 
 const Place = ({ suggested }) => html`<${Field} label="Directory on this machine" name="path" required placeholder="~/Documents" defaultValue=${suggested}
     hint="It is created if it does not exist." />
   <details><summary>Ignore some files from the start</summary>
     <${Field} label="Patterns to ignore on this machine" name="exclude" rows="3" placeholder=${'node_modules/\n*.log'} hint="One per line, as in .gitignore." /></details>`
 
+// useWarning returns the warning about a directory, and a function that is true if the user has yet to see it.
+function useWarning() {
+  const [shown, show] = useState('')
+  const isNew = async path => {
+    const { warning } = await get(manage, 'warning', { path: path.trim() })
+    show(warning)
+    return warning && warning !== shown
+  }
+  return [shown && html`<p id="warning" class="note warn" role="alert"><${Icon} name="warn" /><span>${sentence(visible(shown))}</span></p>`, isNew]
+}
+
 function Add({ close }) {
+  const [warning, warns] = useWarning()
   const act = async ({ path, exclude }) => {
+    if (await warns(path)) return
     const added = await post(manage, 'add', { path: path.trim(), exclude: lines(exclude) })
     close()
     return `Added ${visible(added.path)}. Share it to sync it with another machine.`
   }
-  return html`<${Form} title="Add a folder" submit="Add the folder" act=${act} close=${close}>
-    <p class="quiet">Nothing leaves this machine until you share the folder.</p><${Place} /><//>`
+  return html`<${Form} title="Add a folder" submit=${warning ? 'Add the folder anyway' : 'Add the folder'} act=${act} close=${close}>
+    <p class="quiet">Nothing leaves this machine until you share the folder.</p><${Place} />${warning}<//>`
 }
 
 const Examples = ({ paths, text }) => paths.count > 0 && html`<li><b>${count(paths.count, 'file')}</b> ${text}<br />
@@ -31,15 +44,17 @@ const Preview = ({ joined: { peer, preview: p } }) => html`<div class="stack" ro
 // Join asks before it merges two folders that both have files. The approval is void once the user edits a field.
 function Join({ title, call, submit, fixed, suggested, close, children }) {
   const [previewed, setPreviewed] = useState()
+  const [warning, warns] = useWarning()
   const act = async ({ exclude, ...values }) => {
+    if (await warns(values.path)) return
     const trimmed = Object.fromEntries(Object.entries(values).map(([name, value]) => [name, value.trim()]))
     const joined = await post(manage, call, { ...trimmed, ...fixed, exclude: lines(exclude), merge: !!previewed })
     if (joined.preview) return setPreviewed(joined)
     close()
     return `${visible(joined.path)} now syncs with ${visible(joined.peer)}.`
   }
-  return html`<div onInput=${() => setPreviewed()}><${Form} title=${title} submit=${previewed ? 'Merge the folders' : submit} act=${act} close=${close}>
-    ${children}<${Place} suggested=${suggested} />${previewed && html`<${Preview} joined=${previewed} />`}<//></div>`
+  return html`<div onInput=${() => setPreviewed()}><${Form} title=${title} submit=${previewed ? 'Merge the folders' : warning ? submit + ' anyway' : submit} act=${act} close=${close}>
+    ${children}<${Place} suggested=${suggested} />${warning}${previewed && html`<${Preview} joined=${previewed} />`}<//></div>`
 }
 
 export const addFolder = () => open(Add)

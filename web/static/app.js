@@ -3,7 +3,7 @@ import { render } from './vendor/preact.mjs'
 import { useEffect, useLayoutEffect, useState } from './vendor/hooks.mjs'
 import { enter, events, route } from './api.js'
 import { html, sleep, Button, Empty, Overlays } from './parts.js'
-import { merge, problems } from './state.js'
+import { merge } from './state.js'
 import { sentence } from './words.js'
 import { addFolder, joinFolder } from './add.js'
 import { Overview } from './overview.js'
@@ -13,14 +13,15 @@ import { Folder } from './folder.js'
 async function follow(show) {
   for (;; await sleep(1000)) {
     const running = new Map()
-    let all = []
+    let all = [], report
     try {
       await enter()
       for await (const e of events()) {
         if (e.all) all = e.all
+        else if (e.report) report = e.report
         else if (e.ended) running.delete(e.key)
         else if (e.status) running.set(e.key, e)
-        show({ folders: merge(all, [...running.values()]) })
+        if (report) show({ report: merge(report, all, [...running.values()]) })
       }
     } catch (e) {
       if (e.refused) return show({ closed: sentence(e.message) })
@@ -38,10 +39,10 @@ function useRoute() {
 }
 
 function Page() {
-  const [{ folders, closed }, show] = useState({})
+  const [{ report, closed }, show] = useState({})
   const { path, tab, name } = useRoute()
   useEffect(() => { follow(show) }, [])
-  const wrong = problems(folders || []).length
+  const folders = report?.folders, wrong = report?.attention
   const folder = folders?.find(f => f.path === path)
   useEffect(() => { document.title = `${wrong ? `(${wrong}) ` : ''}${folder ? folder.name + ' – ' : ''}resonate` }, [wrong, folder?.name])
   return html`<header><div><a class="brand" href="#/"><img src="icon.svg" alt="" />resonate</a>
@@ -49,7 +50,7 @@ function Page() {
         <${Button} icon="plus" class="primary" act=${addFolder}><span>Add<span class="wide"> a folder</span></span><//></div>`}</div></header>
     <main>${closed ? html`<div role="alert"><${Empty} icon="info" title="This page is disconnected"><p>${closed}</p><//></div>`
       : !folders ? html`<p class="loading" role="status">Loading…</p>`
-      : folder ? html`<${Folder} key=${path} folder=${folder} tab=${tab} name=${name} />` : html`<${Overview} folders=${folders} />`}</main>
+      : folder ? html`<${Folder} key=${path} folder=${folder} tab=${tab} name=${name} />` : html`<${Overview} report=${report} />`}</main>
     <${Overlays} />`
 }
 

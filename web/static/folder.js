@@ -1,7 +1,7 @@
 // One folder, with its tabs.
 import { link } from './api.js'
 import { html, Empty, Icon, Path, Pill } from './parts.js'
-import { folderState, offers, problems } from './state.js'
+import { folderNote, offers } from './state.js'
 import { Controls, Progress, facts } from './overview.js'
 import { Offers } from './offers.js'
 import { Problems } from './problems.js'
@@ -19,18 +19,19 @@ const tabs = {
 }
 
 export function Folder({ folder, tab, name }) {
-  const state = folderState(folder)
+  const { verdict } = folder
   const [title, Tab] = Object.hasOwn(tabs, tab) ? tabs[tab] : tabs.files
   const conflicts = folder.status?.conflicts
   return html`<a class="back" href="#/"><${Icon} name="left" />All folders</a>
-    <div class="title"><div><div class="line"><h1 tabindex="-1"><bdi>${folder.name}</bdi></h1><${Pill} state=${state} /></div>
+    <div class="title"><div><div class="line"><h1 tabindex="-1"><bdi>${folder.name}</bdi></h1><${Pill} verdict=${verdict} /></div>
       <p class="quiet"><${Path} text=${folder.path} />${folder.status && ' · ' + facts(folder)}</p></div><${Controls} folder=${folder} /></div>
     <${Progress} folder=${folder} />
-    <${Problems} list=${problems([folder]).filter(p => p.kind !== 'conflicts' && p.kind !== 'stopped')} />
+    <${Problems} list=${folder.problems.filter(p => p.kind !== 'conflicts' && p.kind !== 'stopped')} />
     <${Offers} list=${offers([folder]).filter(o => !o.received)} />
     <nav class="tabs" aria-label="Sections">${Object.entries(tabs).map(([id, [title]]) => html`<a key=${id} href=${link(folder, id)} aria-current=${id === tab && 'page'}>
       ${title}${id === 'conflicts' && conflicts > 0 && html` <span class="badge">${conflicts.toLocaleString()}</span>`}</a>`)}</nav>
     <section id="tab" aria-label=${title}>${folder.status || Tab === Settings || Tab === Log ? html`<${Tab} key=${tab + name.encoded} folder=${folder} name=${name} />`
-      : folder.stopped ? html`<div class="card"><${Empty} icon="stop" title="This folder is stopped"><p>${state.detail}</p><//></div>`
+      : folder.stopped ? html`<div class="card"><${Empty} icon="stop" title="This folder is stopped"><p>${folderNote(folder)}</p><//></div>`
+      : verdict.level === 'bad' ? html`<div class="card"><${Empty} icon="warn" title="This folder cannot be shown"><p>${folderNote(folder)}</p><//></div>`
       : html`<p class="loading" role="status">Loading…</p>`}</section>`
 }

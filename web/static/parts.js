@@ -92,7 +92,7 @@ export const Empty = ({ icon, title, children }) => html`<div class="empty"><${I
 
 export const Path = ({ text }) => html`<bdi class="path">${visible(text)}</bdi>`
 
-export const Pill = ({ state }) => html`<span class=${'pill ' + state.tone}>${state.word}</span>`
+export const Pill = ({ verdict }) => html`<span class=${'pill ' + verdict.level}>${verdict.label}</span>`
 
 // useLoad returns {data} or {error} from load, and {} until then. It loads again when a value in inputs changes, which the
 // user has chosen, or when version does, which follows the folder. Loads never overlap, and those for a new version

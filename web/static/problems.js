@@ -2,7 +2,8 @@
 import { useState } from './vendor/hooks.mjs'
 import { get, link, manage, post, Name } from './api.js'
 import { html, Button, Icon, Path } from './parts.js'
-import { pattern, sentence } from './words.js'
+import { Remove } from './settings.js'
+import { pattern, sentence, visible } from './words.js'
 
 // settle approves or reverts the changes that are held for one cause. The status lists only the first of them.
 async function settle(folder, call, cause) {
@@ -16,36 +17,36 @@ async function startAll(folders) {
   if (failed) throw failed.reason
 }
 
-function Fix({ problem: { kind, title, folders, cause, paths } }) {
+function Fix({ problem: { kind, title, folders, cause, moved_to } }) {
   const [folder] = folders
   if (kind === 'stopped') return html`<${Button} act=${() => startAll(folders)}>${folders.length > 1 ? 'Start all' : 'Start'}<//>`
   if (kind === 'conflicts') return html`<a class="button" href=${link(folder, 'conflicts')}>Resolve</a>`
-  if (kind !== 'held') return null
+  if (kind === 'restart') return html`<${Button} act=${() => post(manage, 'restart', { path: folder.path })}>Restart<//>`
+  if (kind === 'moved') return html`<${Button} act=${() => startAll([{ path: moved_to }])}>Continue there<//>`
+  if (kind === 'missing') return html`<${Remove} folder=${folder} />`
+  if (kind !== 'held' && kind !== 'local') return null
   return html`<${Button} act=${() => settle(folder, 'v1/held/revert', cause)}>Undo<//>
-    ${paths[0].kind !== 'local' && html`<${Button} act=${() => settle(folder, 'v1/held/approve', cause)}
+    ${kind === 'held' && html`<${Button} act=${() => settle(folder, 'v1/held/approve', cause)}
       confirm=${{ title, text: 'If you approve, all machines apply the changes. They keep the old versions in their history.', yes: 'Approve and sync' }}>Approve<//>`}`
 }
 
-const listed = 10
-
-function Details({ problem: { kind, folders, remedy, paths = [], more = 0 } }) {
-  const rest = Math.max(0, paths.length - listed) + more
+function Details({ problem: { folders, remedy, paths = [], more = 0 } }) {
   return html`<div class="details">${remedy && html`<p>${sentence(remedy)}</p>`}
-    <ul>${paths.slice(0, listed).map(p => html`<li key=${p.path}><${Path} text=${p.path || 'The whole folder'} />
-      ${kind === 'paths' && /^[^/]/.test(p.path) && !p.path_base64 && html`<${Button} class="plain" aria-label=${`Ignore ${p.path} on this machine`}
+    <ul>${paths.map(p => html`<li key=${p.path}><${Path} text=${p.path || 'The whole folder'} />
+      ${p.ignorable && html`<${Button} class="plain" aria-label=${`Ignore ${p.path} on this machine`}
         act=${() => post(folders[0], 'v1/ignore/add', { pattern: pattern(p.path) })}>Ignore on this machine<//>`}</li>`)}
-      ${rest > 0 && html`<li class="quiet">and ${rest.toLocaleString()} more</li>`}</ul></div>`
+      ${more > 0 && html`<li class="quiet">and ${more.toLocaleString()} more</li>`}</ul></div>`
 }
 
 function Problem({ problem, named }) {
   const [open, setOpen] = useState(false)
-  return html`<li><span class=${problem.tone}><${Icon} name=${{ conflicts: 'conflict', stopped: 'stop' }[problem.kind] || 'warn'} /></span>
-    <p class=${open ? 'text' : 'text short'}><b>${problem.title}</b>${named && html`${problem.kind === 'stopped' ? ': ' : ' in '}<bdi>${problem.folders.map(f => f.name).join(', ')}</bdi>`}
-      ${problem.cause && html` <span class="quiet">– ${problem.cause}</span>`}</p>
+  return html`<li><span class=${problem.level}><${Icon} name=${{ conflicts: 'conflict', stopped: 'stop' }[problem.kind] || 'warn'} /></span>
+    <p class=${open ? 'text' : 'text short'}><b>${visible(problem.title)}</b>${named && html`${['stopped', 'missing', 'moved'].includes(problem.kind) ? ': ' : ' in '}<bdi>${problem.folders.map(f => f.name).join(', ')}</bdi>`}
+      ${problem.cause && html` <span class="quiet">– ${visible(problem.cause)}</span>`}</p>
     <div class="actions">${problem.cause && html`<button class="plain" aria-expanded=${open} onClick=${() => setOpen(!open)}>Details</button>`}<${Fix} problem=${problem} /></div>
     ${open && html`<${Details} problem=${problem} />`}</li>`
 }
 
-// Problems lists the result of problems(). With named, each line names its folders.
+// Problems lists the server's problems. With named, each line names its folders.
 export const Problems = ({ list, named }) => list.length > 0 && html`<ul id="problems" class="card rows" aria-label="Problems">
   ${list.map(p => html`<${Problem} key=${p.key} problem=${p} named=${named} />`)}</ul>`

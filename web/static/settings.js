@@ -14,8 +14,13 @@ const fields = {
 async function remove(folder) {
   const left = await post(manage, 'remove', { path: folder.path })
   location.hash = '#/'
-  return [`Removed ${folder.name}. Its files are still in ${left.path}.`, left.history && `Earlier versions are in ${left.history}.`,
+  return [`Removed ${folder.name}.`, folder.verdict.state !== 'missing' && `Its files are still in ${left.path}.`, left.history && `Earlier versions are in ${left.history}.`,
     left.config && `Your settings are still in ${left.config}.`, left.forget && 'The other machines could not be notified: remove this machine there.'].filter(Boolean).join(' ')
+}
+
+export function Remove({ folder }) {
+  const confirm = { title: `Remove ${folder.name}?`, text: 'This machine stops syncing the folder. No files are deleted, here or elsewhere. To sync it again, you have to join it again.', yes: 'Remove the folder', danger: true }
+  return html`<${Button} class="danger" confirm=${confirm} act=${() => remove(folder)}>Remove…<//>`
 }
 
 export function Settings({ folder }) {
@@ -29,13 +34,12 @@ export function Settings({ folder }) {
     setSaves(saves + 1)
     return 'Saved the settings.'
   }
-  const confirm = { title: `Remove ${folder.name}?`, text: 'This machine stops syncing the folder. No files are deleted, here or elsewhere. To sync it again, you have to join it again.', yes: 'Remove the folder', danger: true }
   return html`<div class="columns even"><div class="card"><${Pending} of=${settings} />
       ${settings.data && html`<${Form} title="Network" submit="Save the settings" act=${save}>
         ${Object.entries(fields).filter(([key]) => key in settings.data).map(([key, field]) => html`<${Field} key=${key} name=${key} defaultValue=${shown(key)} ...${field} />`)}
         ${relay?.connected && html`<p class="good"><${Icon} name="ok" /> Connected to the relay ${relay.address}.</p>`}<//>`}</div>
     <div class="card"><h2>Remove this folder</h2><p class="quiet">Stops syncing it on this machine for good. Your files stay where they are.</p>
-      <div class="actions"><${Button} class="danger" confirm=${confirm} act=${() => remove(folder)}>Remove…<//></div></div></div>`
+      <div class="actions"><${Remove} folder=${folder} /></div></div></div>`
 }
 
 export function Log({ folder }) {

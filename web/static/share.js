@@ -2,7 +2,7 @@
 import { useState } from './vendor/hooks.mjs'
 import { get, manage, post } from './api.js'
 import { html, open, useLoad, Button, Form, Icon, Pill } from './parts.js'
-import { peerState, route } from './state.js'
+import { peerNote, route } from './state.js'
 import { host, visible, when } from './words.js'
 
 const quoted = word => /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
@@ -54,12 +54,11 @@ export const share = folder => open(Share, { folder })
 
 function Member({ folder, member }) {
   const name = visible(member.name || member.short)
-  const peer = folder.status.peers.find(p => p.id === member.id)
-  const state = member.self ? { word: 'This machine', tone: 'busy' } : peerState(folder, peer || { state: 'away', since: member.since || folder.status.started })
+  const verdict = folder.verdict.peers.find(p => p.peer.id === member.id), peer = verdict?.peer
   const confirm = { title: `Remove ${name}?`, text: 'No machine will sync this folder with it again. It keeps the files that it has.', yes: 'Remove the machine', danger: true }
   return html`<li><span class="quiet"><${Icon} name="machine" /></span>
-    <span class="text"><b><bdi>${name}</bdi></b> <span class="quiet">${[member.witness && 'Witness', peer?.address, route(peer), state.detail, state.word === 'Offline' && peer?.error].filter(Boolean).join(' · ')}</span></span>
-    <${Pill} state=${state} /><div class="actions fixed">${!member.self && html`<${Button} class="plain danger" aria-label=${'Remove ' + name} confirm=${confirm}
+    <span class="text"><b><bdi>${name}</bdi></b> <span class="quiet">${[member.witness && 'Witness', peer?.address, route(peer), verdict && peerNote(verdict), !verdict?.detail && peer?.error].filter(Boolean).join(' · ')}</span></span>
+    ${member.self ? html`<span class="pill busy">This machine</span>` : verdict && html`<${Pill} verdict=${verdict} />`}<div class="actions fixed">${!member.self && html`<${Button} class="plain danger" aria-label=${'Remove ' + name} confirm=${confirm}
       act=${() => post(folder, 'v1/members/forget', { node: member.id })}>Remove<//>`}</div></li>`
 }
 

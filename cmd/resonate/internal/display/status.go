@@ -3,10 +3,12 @@ package display
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"resonate/control"
+	"resonate/internal/health"
 )
 
 // barWidth is the number of cells in a progress bar where there is room.
@@ -41,18 +43,20 @@ func Summary(s control.Status) string {
 	if s.Progress != nil {
 		return renderProgress(*s.Progress, 0)
 	}
-	parts := []string{Text(s.State), Count(s.Files, "file", "files"), Bytes(s.Bytes)}
-	if len(s.Peers) > 0 {
-		connected, all := 0, 0
-		for _, p := range s.Peers {
-			if p.State != "self" {
-				all++
-			}
-			if p.State == "connected" {
-				connected++
-			}
-		}
-		parts = append(parts, fmt.Sprintf("%d of %s", connected, Count(all, "peer", "peers")))
+	v := health.OfStatus(s)
+	parts := []string{Text(v.State), Count(s.Files, "file", "files"), Bytes(s.Bytes)}
+	if len(v.Peers) > 0 && !strings.HasSuffix(v.State, " peers") {
+		connected := slices.DeleteFunc(slices.Clone(v.Peers), func(p health.Peer) bool { return !p.Connected })
+		parts = append(parts, fmt.Sprintf("%d of %s", len(connected), Count(len(v.Peers), "peer", "peers")))
+	}
+	if s.Temporary {
+		parts = append(parts, "temporary")
+	}
+	if len(s.Restart) > 0 {
+		parts = append(parts, "restart needed to apply "+Text(strings.Join(s.Restart, " and "))+" (see: resonate status)")
+	}
+	if n := len(s.Untaken) + s.UntakenMore; n > 0 {
+		parts = append(parts, Number(n)+" not applied (see: resonate status)")
 	}
 	if s.Conflicts > 0 {
 		parts = append(parts, Count(s.Conflicts, "conflict", "conflicts")+" (see: resonate conflicts)")

@@ -7,16 +7,18 @@ import (
 )
 
 func TestStatusLine(t *testing.T) {
-	quiet := control.Status{State: "in sync", Files: 1234, Bytes: 5 << 20, Peers: []control.Peer{{State: "connected"}, {State: "away"}}}
+	quiet := control.Status{State: "in sync", Files: 1234, Bytes: 5 << 20, Peers: []control.Peer{{State: "connected", InSync: true}, {State: "away"}}}
 	rows := []struct {
 		name   string
 		status control.Status
 		width  int
 		want   string
 	}{
-		{"quiet", quiet, 80, "in sync, 1,234 files, 5 MiB, 1 of 2 peers"},
+		{"quiet", quiet, 80, "in sync with 1 of 2 peers, 1,234 files, 5 MiB"},
 		{"alone", control.Status{State: "alone", Files: 1}, 80, "alone, 1 file, 0 B"},
-		{"narrow", quiet, 20, "in sync, 1,234 fi.."},
+		{"temporary", control.Status{State: "alone", Temporary: true, Restart: []string{"mode"}}, 120,
+			"alone, 0 files, 0 B, temporary, restart needed to apply mode (see: resonate status)"},
+		{"narrow", quiet, 20, "in sync with 1 of.."},
 		{"very narrow", quiet, 3, "in"},
 		{"no width at all", quiet, 0, ""},
 		{"progress", receiving(), 120, "receiving  [#####---------------]  25%  300 of 1,200 files  1 MiB of 4 MiB  512 KiB/s  6 s left"},

@@ -1,0 +1,117 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"resonate/control"
+)
+
+// A Folder is the verdict on one folder.
+type Folder struct {
+	Path string `json:"path"`
+	Verdict
+	Running  bool      `json:"running"` // its daemon has answered
+	Peers    []Peer    `json:"peers"`
+	Problems []Problem `json:"problems"` // only in a Report
+}
+
+var (
+	inSync     = Verdict{Good, "in sync", "In sync", ""}
+	syncing    = Verdict{Busy, "syncing", "Syncing", ""}
+	asking     = Verdict{Busy, "loading", "Loading…", ""}
+	paused     = Verdict{Idle, "paused", "Paused", ""}
+	alone      = Verdict{Idle, "alone", "Not shared", "no other machine has this folder yet"}
+	stopped    = Verdict{Warn, "no daemon", "Stopped", ""}
+	held       = Verdict{Warn, "held", "Needs approval", ""}
+	waiting    = Verdict{Warn, "waiting", "Waiting", "some changes are waiting for a lock"}
+	blocked    = Verdict{Bad, "waiting", "Blocked", ""}
+	incomplete = Verdict{Warn, "incomplete", "Incomplete", ""}
+	differs    = Verdict{Warn, "differs", "Differs", ""}
+	missing    = Verdict{Bad, "missing", "Missing", ""}
+	moved      = Verdict{Bad, "moved", "Moved", ""}
+	failed     = Verdict{Bad, "failed", "Failed", ""}
+	forgotten  = Verdict{Bad, "forgotten", "Removed", ""}
+)
+
+// byState has the verdicts that follow from control.Status.State alone.
+var byState = map[string]Verdict{
+	"syncing":           syncing,
+	"scanning":          {Busy, "scanning", "Scanning", ""},
+	"paused":            paused,
+	"alone":             alone,
+	"no peer connected": {Idle, "no peer connected", "Not connected", "it syncs when another machine connects"},
+	"held":              held,
+	"waiting":           waiting,
+	"forgotten":         forgotten,
+}
+
+// OfStatus returns the verdict on a folder whose daemon has answered.
+func OfStatus(st control.Status) Folder { return Of(Facts{Path: st.Folder.Path, Status: &st}) }
+
+// Of returns the verdict on a folder.
+func Of(facts Facts) Folder {
+	f := Folder{Path: facts.Path, Peers: []Peer{}}
+	switch {
+	case facts.Failure != "":
+		f.Verdict = failed.because(facts.Failure)
+	case facts.MovedTo != "":
+		f.Verdict = moved.because("it is now at " + facts.MovedTo + "; continue there with: " + facts.Start)
+	case facts.Missing:
+		f.Verdict = missing.because("its disk is not mounted, or it was moved or emptied; if it is gone for good: " + facts.Forget)
+	case facts.Status != nil:
+		f.Running, f.Peers = true, peersOf(*facts.Status)
+		f.Verdict = running(*facts.Status, f.Peers)
+	case facts.Asking:
+		f.Verdict = asking
+	default:
+		f.Verdict = stopped.because("start it with: " + facts.Start)
+	}
+	return f
+}
+
+// running judges a folder by its daemon's status. The daemon's "in sync" means that no work is left with the connected
+// peers, which is less than that the files are everywhere.
+func running(st control.Status, peers []Peer) Verdict {
+	if v, ok := byState[st.State]; ok {
+		if v == waiting && st.Blocked != "" {
+			return blocked
+		}
+		return v
+	}
+	if st.State != inSync.State {
+		return Verdict{Bad, st.State, failed.Label, ""}
+	}
+	if n := len(st.Problems) + st.ProblemsMore; n > 0 {
+		return incomplete.because(count(n, "path", "paths") + " cannot be synced")
+	}
+	if n := len(st.Held) + st.HeldMore; n > 0 {
+		return differs.because(count(n, "local change is", "local changes are") + " not sent")
+	}
+	if n := len(st.Untaken) + st.UntakenMore; n > 0 {
+		return differs.because(count(n, "change from peers is", "changes from peers are") + " not applied")
+	}
+	if i := slices.IndexFunc(peers, func(p Peer) bool { return p.Connected && p.Level != Good }); i >= 0 {
+		return peers[i].because(peers[i].Machine + ": " + peers[i].Detail)
+	}
+	if away := slices.DeleteFunc(slices.Clone(peers), func(p Peer) bool { return p.Connected }); len(away) > 0 {
+		return partly(away, len(peers))
+	}
+	if st.Temporary {
+		return Verdict{Idle, inSync.State, "In sync for now", ""}
+	}
+	return inSync
+}
+
+// partly judges a folder that is in sync with the peers that are connected.
+func partly(away []Peer, all int) Verdict {
+	level, names := Idle, []string{}
+	for _, p := range away {
+		if names = append(names, p.Machine); p.Level.worse(level) {
+			level = Warn
+		}
+	}
+	share := fmt.Sprintf(" with %d of %d", all-len(away), all)
+	return Verdict{level, inSync.State + share + " peers", inSync.Label + share, "not connected to " + strings.Join(slices.Compact(names), ", ")}
+}
