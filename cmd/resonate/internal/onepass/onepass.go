@@ -87,7 +87,8 @@ func (p Pass) exits(ctx context.Context, was control.Status) bool {
 	return false
 }
 
-// idleTime is how long a pass waits for a temporary node that does nothing. That may serve a login which stays for days.
+// idleTime is how long a pass waits for a temporary node that does nothing. That may serve a login which stays for
+// days.
 const idleTime = 2 * time.Minute
 
 // awaitExit waits until a temporary node that cannot make this pass has gone.

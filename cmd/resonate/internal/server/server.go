@@ -1,5 +1,5 @@
-// Package server opens a folder: it finds the settings that apply to it, and runs its node. It serves the control socket,
-// the HTTP API and the mount, notifies the service manager, and applies changes of the configuration.
+// Package server opens a folder: it finds the settings that apply to it, and runs its node. It serves the control
+// socket, the HTTP API and the mount, notifies the service manager, and applies changes of the configuration.
 package server
 
 import (
