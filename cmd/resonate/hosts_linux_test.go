@@ -34,6 +34,12 @@ func TestLogin(t *testing.T) {
 	runHosts(t, "login.sh", "sshd", "ssh", "ssh-keygen", "ss", "pgrep")
 }
 
+// TestBackupServer stops, kills and restarts a receive-only daemon while two machines log in.
+func TestBackupServer(t *testing.T) {
+	level.E2E(t)
+	runHosts(t, "backup-server.sh", "sshd", "ssh", "ssh-keygen")
+}
+
 // TestFirstContact starts from a machine that has nothing but a real sshd.
 func TestFirstContact(t *testing.T) {
 	level.E2E(t)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,9 +21,24 @@ const (
 	envBoot   = "RESONATE_TEST_BOOT"   // the boot ID
 )
 
+// optionsFile, if it exists in the home directory, gets the options with which the last node was opened.
+const optionsFile = "node-options"
+
+func writeOptions(o *replica.Options) error {
+	path := filepath.Join(os.Getenv("HOME"), optionsFile)
+	if _, err := os.Stat(path); err != nil {
+		return nil
+	}
+	return os.WriteFile(path, fmt.Appendf(nil, "Mode=%v HistoryAge=%v HistorySize=%d Burst=%d/%v Policy=%v KeepOwner=%v Lazy=%v CacheSize=%d",
+		o.Mode, o.HistoryAge, o.HistorySize, o.Burst.Files, o.Burst.Share, o.Policy, o.KeepOwner, o.Lazy, o.CacheSize), 0o600)
+}
+
 // instrumentFromEnv makes a daemon fail, or die, where the test that started it wants it to.
 func instrumentFromEnv(o *replica.Options) error {
 	o.BootID = os.Getenv(envBoot)
+	if err := writeOptions(o); err != nil {
+		return err
+	}
 	spec, list := os.Getenv(envFault), os.Getenv(envLabels)
 	if spec == "" && list == "" {
 		return nil

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,7 +14,9 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"go.uber.org/goleak"
 
+	"resonate/cmd/resonate/internal/manage"
 	"resonate/cmd/resonate/internal/server"
+	"resonate/folder"
 	"resonate/internal/level"
 )
 
@@ -56,11 +59,19 @@ func TestScripts(t *testing.T) {
 			}
 			e.Setenv("BIN", filepath.Dir(program)) // for scripts that want nothing else in PATH
 			e.Setenv("HOME", e.WorkDir+"/home")
+			e.Defer(func() { stopFolders(e.WorkDir + "/home/.local/state") })
 			e.Setenv("GORACE", "atexit_sleep_ms=0") // a second for each command otherwise
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "waitfor": waitFor},
 	})
+}
+
+// stopFolders stops the daemons that a failed script has left in the background.
+func stopFolders(stateHome string) {
+	for _, top := range folder.Folders(stateHome) {
+		_ = manage.Stop(context.Background(), top) // the script may have removed the folder
+	}
 }
 
 // exits runs args[1:] and checks that it ends with the code args[0].

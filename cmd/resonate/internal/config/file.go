@@ -82,7 +82,7 @@ func (f File) read() (string, []Problem) {
 	st, err := os.Stat(f.Path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return "", wrong("it does not exist: create it with resonate service install, or by hand (docs/service.md)")
+		return "", wrong("it does not exist: create it with resonate start, or by hand (docs/settings.md)")
 	case err != nil:
 		return "", wrong("%v", errors.Unwrap(err))
 	case !st.Mode().IsRegular():
