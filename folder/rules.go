@@ -9,12 +9,9 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"sync"
 
 	"resonate/beneath"
-	"resonate/durable"
 	"resonate/ignore"
 	"resonate/merkle"
 	"resonate/syncproto/sshconn"
@@ -285,62 +282,6 @@ func (s *Rules) Forget(dir string) {
 	maps.DeleteFunc(s.mounts, func(d string, _ bool) bool { return covers(d) })
 	maps.DeleteFunc(s.deepest, func(d string, _ bool) bool { return covers(d) })
 	s.matcher.Forget(dir)
-}
-
-// OwnPatterns returns the machine's own patterns, without comments and empty lines.
-func (s *Rules) OwnPatterns() []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var out []string
-	for _, line := range s.own {
-		if line = strings.TrimSuffix(line, "\r"); line != "" && line[0] != '#' {
-			out = append(out, line)
-		}
-	}
-	return out
-}
-
-// AddOwn adds patterns to the machine's own, and returns how many were new.
-func (s *Rules) AddOwn(patterns []string) (int, error) {
-	return s.changeOwn(func(lines []string) []string {
-		for _, p := range patterns {
-			if !slices.Contains(lines, p) {
-				lines = append(lines, p)
-			}
-		}
-		return lines
-	})
-}
-
-// RemoveOwn removes patterns from the machine's own, and returns how many were removed.
-func (s *Rules) RemoveOwn(patterns []string) (int, error) {
-	return s.changeOwn(func(lines []string) []string {
-		return slices.DeleteFunc(lines, func(line string) bool { return slices.Contains(patterns, strings.TrimSuffix(line, "\r")) })
-	})
-}
-
-// changeOwn replaces the file of the machine's own patterns, and then puts them into effect. It returns the number of
-// lines added or removed.
-func (s *Rules) changeOwn(change func(lines []string) []string) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	lines := change(slices.Clone(s.own))
-	n := max(len(lines)-len(s.own), len(s.own)-len(lines))
-	if n == 0 {
-		return 0, nil
-	}
-	text := []byte(strings.Join(append(slices.Clone(lines), ""), "\n"))
-	if len(text) > ignore.MaxSize {
-		return 0, fmt.Errorf("%s would be %w", s.path, errTooLong)
-	}
-	if err := durable.ReplaceFile(s.path, text); err != nil {
-		return 0, fmt.Errorf("write this machine's ignore patterns: %w", err)
-	}
-	s.own = lines
-	own, unsure := ignore.Read(s.path, text)
-	s.unsure = unsure
-	s.matcher.SetOwn(own)
-	return n, nil
 }
 
 // DecodeText is ignore.Decode, for other files that people write.

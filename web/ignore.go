@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -9,7 +10,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
-	"resonate/web/internal/rules"
+	"resonate/internal/rules"
 )
 
 // previewTime bounds the walk through the folder for a preview of ignore rules.
@@ -30,13 +31,9 @@ func withRules(do func(*http.Request, ruleEditor) (any, error)) call {
 		if err != nil {
 			return nil, err
 		}
-		patterns, err := client.Ignored(r.Context())
-		if err != nil {
+		e := ruleEditor{client: client, skip: st.Own}
+		if e.now.Own, err = ownPatterns(r.Context(), client); err != nil {
 			return nil, err
-		}
-		e := ruleEditor{client: client, skip: st.Own, now: rules.Set{Own: []string{}}}
-		for _, p := range patterns {
-			e.now.Own = append(e.now.Own, p.Pattern)
 		}
 		if e.root, err = beneath.Open(st.Folder.Path); err != nil {
 			return nil, err
@@ -49,24 +46,30 @@ func withRules(do func(*http.Request, ruleEditor) (any, error)) call {
 	}
 }
 
-// edited returns the rules in the fields "shared" and "own". The daemon appends new own patterns, so they come last.
-// "own_was" has the own patterns that the user started from: one that was added elsewhere since then stays.
-func (e ruleEditor) edited(r *http.Request) (next rules.Set, added, removed []string) {
+// edited returns the rules in the fields "shared" and "own", and the own patterns that they drop. "own_was" has the own
+// patterns that the user started from: what was added or removed elsewhere since then stays so.
+func (e ruleEditor) edited(r *http.Request) (next rules.Set, removed []string) {
 	typed, was := patternLines(r.FormValue("own")), patternLines(r.FormValue("own_was"))
-	for _, p := range e.now.Own {
-		if slices.Contains(was, p) && !slices.Contains(typed, p) {
-			removed = append(removed, p)
-		} else {
+	if next.Shared = r.FormValue("shared"); slices.Equal(typed, was) {
+		next.Own = e.now.Own
+		return next, nil
+	}
+	for i, p := range typed {
+		gone := slices.Contains(was, p) && !slices.Contains(e.now.Own, p)
+		if !gone && !slices.Contains(typed[i+1:], p) { // of equal lines, the last one counts
 			next.Own = append(next.Own, p)
 		}
 	}
-	for _, p := range typed {
-		if !slices.Contains(next.Own, p) && !slices.Contains(was, p) {
-			next.Own, added = append(next.Own, p), append(added, p)
+	for _, p := range e.now.Own {
+		switch {
+		case slices.Contains(next.Own, p):
+		case slices.Contains(was, p):
+			removed = append(removed, p)
+		default:
+			next.Own = append(next.Own, p)
 		}
 	}
-	next.Shared = r.FormValue("shared")
-	return next, added, removed
+	return next, removed
 }
 
 func patternLines(text string) []string {
@@ -78,20 +81,54 @@ func currentRules(_ *http.Request, e ruleEditor) (any, error) { return e.now, ni
 func previewRules(r *http.Request, e ruleEditor) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), previewTime)
 	defer cancel()
-	next, _, _ := e.edited(r)
+	next, _ := e.edited(r)
 	return rules.Compare(ctx, e.root, e.now, next, e.skip), nil
 }
 
 // saveRules also takes "shared_was". It adds patterns before it removes any, so that a path which both the old and the
-// new rules ignore is never sent in between.
+// new rules ignore is never sent in between. It answers with the rules that override a new own pattern.
 func saveRules(r *http.Request, e ruleEditor) (any, error) {
-	next, added, removed := e.edited(r)
-	if _, err := e.client.Ignore(r.Context(), added); err != nil {
+	ctx := r.Context()
+	next, removed := e.edited(r)
+	if _, err := e.client.Ignore(ctx, next.Own); err != nil {
 		return nil, err
 	}
 	if err := rules.WriteShared(e.root, r.FormValue("shared_was"), next.Shared); err != nil {
 		return nil, err
 	}
-	_, err := e.client.Unignore(r.Context(), removed)
-	return struct{}{}, err
+	if _, err := e.client.Unignore(ctx, removed); err != nil {
+		return nil, err
+	}
+	saved, err := ownPatterns(ctx, e.client)
+	if err != nil {
+		return nil, err
+	}
+	if len(saved) == len(next.Own) && !slices.Equal(saved, next.Own) {
+		return nil, errors.New("the folder's daemon is too old to change the order of patterns: restart it, and save again")
+	}
+	return map[string][]string{"overridden": e.overridden(ctx, next)}, nil
+}
+
+// overridden describes the rules that override the own patterns which are new in next. An exception in a later own line
+// is intended, and does not count.
+func (e ruleEditor) overridden(ctx context.Context, next rules.Set) []string {
+	ctx, cancel := context.WithTimeout(ctx, previewTime)
+	defer cancel()
+	added := slices.DeleteFunc(slices.Clone(next.Own), func(p string) bool { return slices.Contains(e.now.Own, p) })
+	causes := []string{}
+	for _, o := range rules.Overrides(ctx, e.root, next, rules.Adding(added)) {
+		if o.File != "" || o.Ignored {
+			causes = append(causes, o.Cause(func(name string) string { return name }))
+		}
+	}
+	return causes
+}
+
+func ownPatterns(ctx context.Context, client *control.Client) ([]string, error) {
+	patterns, err := client.Ignored(ctx)
+	lines := []string{}
+	for _, p := range patterns {
+		lines = append(lines, p.Pattern)
+	}
+	return lines, err
 }

@@ -36,7 +36,7 @@ func TestJourneys(t *testing.T) {
 	program := build(t)
 	t.Run("mouse", func(t *testing.T) {
 		j := begin(t, program, false)
-		j.run(j.addAndShare, j.ignore, j.conflicts, j.undoDeletion, j.stopAndStart, j.versions, j.burstAndLock, j.pause, j.offer, j.cutOff, j.unplug, j.syncthing, j.settings, j.relay, j.remove)
+		j.run(j.addAndShare, j.ignore, j.override, j.conflicts, j.undoDeletion, j.stopAndStart, j.versions, j.burstAndLock, j.pause, j.offer, j.cutOff, j.unplug, j.syncthing, j.settings, j.relay, j.remove)
 	})
 	if os.Getenv("RESONATE_PICTURES") == "" {
 		t.Run("keyboard", func(t *testing.T) {
@@ -141,6 +141,31 @@ func (j *journey) ignore() {
 	if got := j.laptop.read("Documents/build/new.o") + j.laptop.read("Documents/report.bak"); got != "" {
 		j.t.Errorf("an ignored file was sent: %q", got)
 	}
+}
+
+func (j *journey) override() {
+	j.t.Log("reorder the patterns, and add one that the shared rules override")
+	p := j.here
+	p.press("Documents", "Ignore rules")
+	save := func(own string) {
+		p.enter("On this machine only", "")
+		evaluate[bool](p, "document.activeElement.select(), true")
+		p.do(chromedp.KeyEvent(own))
+		p.press("Save the rules")
+	}
+	for _, own := range []string{"*.bak\r!none.bak", "!none.bak\r*.bak"} {
+		save(own)
+		until(j.t, "the patterns are "+own, func() error {
+			list, err := j.desktop.daemon("Documents").Ignored(j.t.Context())
+			if err == nil && (len(list) != 2 || list[0].Pattern+"\r"+list[1].Pattern != own) {
+				err = fmt.Errorf("they are %v", list)
+			}
+			return err
+		})
+		p.press("Files", "Ignore rules") // loads them again
+	}
+	save("*.bak\r!build/")
+	p.sees("#tab [role=alert]", "build is still ignored, because of the rule build/ in line 1 of .resonateignore")
 }
 
 // approve waits until the desktop has all conflicts. Rewriting most files at once needs approval, on either page.

@@ -12,8 +12,10 @@ import (
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/patterns"
+	"resonate/cmd/resonate/internal/server"
 	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
+	"resonate/internal/rules"
 )
 
 func ignoreCommand() command {
@@ -29,7 +31,10 @@ have gitignore's syntax, take effect at once, and are not synced; for all machin
 Quote them for the shell, and put one that begins with a dash after --.
 
 A path such as ./private, src/out or ~/shared/secret means that one path, seen from the working directory.
-The daemon need not be running, so you can add patterns before the first start.`,
+The daemon need not be running, so you can add patterns before the first start.
+
+Of this machine's patterns the later one wins, so adding one again moves it to the end. A .resonateignore wins over
+them all. If a rule overrides a pattern, the command names that rule, and exits with 1.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
@@ -79,11 +84,11 @@ func ignoreVerb(c *call, operands []string, remove bool) (verb string, rest []st
 
 var pastTense = map[string]string{"add": "added", "remove": "removed"}
 
-// changePatterns adds or removes the patterns that the operands stand for, and prints how many.
+// changePatterns adds or removes the patterns that the operands stand for, prints how many, and checks the effect.
 func changePatterns(ctx context.Context, c *call, list patterns.List, verb string, operands []string) (err error) {
-	change, stored := list.Ignore, []control.Pattern(nil)
+	change, wishes, stored := list.Ignore, rules.Adding, []control.Pattern(nil)
 	if verb == "remove" {
-		change = list.Unignore
+		change, wishes = list.Unignore, rules.Removing
 		if stored, err = list.Ignored(ctx); err != nil {
 			return err
 		}
@@ -107,8 +112,47 @@ func changePatterns(ctx context.Context, c *call, list patterns.List, verb strin
 	if err != nil {
 		return err
 	}
+	if verb == "remove" {
+		c.warn(comebacks(c, all)...)
+	}
+	overrides, err := patterns.Overrides(ctx, c.dir, list, wishes(all))
+	if err != nil {
+		return err
+	}
+	return printChange(c, verb, n, converted, overrides)
+}
+
+// printChange prints how many patterns have changed. It fails if they are overridden, unless the user has only removed
+// one of several rules that ignore a path.
+func printChange(c *call, verb string, n int, converted string, overrides []rules.Override) error {
 	done := pastTense[verb]
-	return c.print(map[string]int{done: n}, done+" "+display.Count(n, "pattern", "patterns")+"\n"+converted)
+	result, text := map[string]any{done: n}, done+" "+display.Count(n, "pattern", "patterns")
+	if len(overrides) > 0 {
+		result["overridden"], text = overrides, text+", but another rule takes precedence"
+	}
+	if err := c.print(result, text+"\n"+converted); err != nil {
+		return err
+	}
+	err := patterns.Explain(c.dir, overrides)
+	if err != nil && verb == "remove" && !slices.ContainsFunc(overrides, func(o rules.Override) bool { return !o.Ignored }) {
+		c.warn(err.Error() + "\n  " + adviceOf(err))
+		return nil
+	}
+	return err
+}
+
+// comebacks returns a warning for each removed pattern that the folder's settings add again.
+func comebacks(c *call, removed []string) (warnings []string) {
+	f, err := server.Open(c.dir, nil, server.Command, c.Env)
+	if err != nil {
+		return nil // the next start reports it
+	}
+	for _, p := range removed {
+		if slices.Contains(f.Settings.Exclude, p) {
+			warnings = append(warnings, display.Name(p)+" comes back at the next start, unless you also remove it from the folder's setting exclude")
+		}
+	}
+	return warnings
 }
 
 func listPatterns(ctx context.Context, c *call, list patterns.List) error {

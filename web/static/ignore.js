@@ -2,7 +2,7 @@
 import { useState } from './vendor/hooks.mjs'
 import { get, post } from './api.js'
 import { html, useLoad, Field, Form, Icon, Note, Path, Pending } from './parts.js'
-import { count } from './words.js'
+import { count, visible } from './words.js'
 
 const Group = ({ title, tone, group }) => group.count > 0 && html`<h3 class=${tone}>${title}: ${group.count.toLocaleString()}</h3>
   <ul class="matches">${group.first.map(m => html`<li key=${m.path}><${Icon} name=${m.dir ? 'folder' : 'file'} /><${Path} text=${m.path + (m.dir ? '/' : '')} /><code>${m.pattern}</code></li>`)}
@@ -28,11 +28,16 @@ export function Ignore({ folder }) {
   const edits = draft.of === rules.data ? draft.edits : {}
   const fields = { ...was, ...edits, shared_was: was.shared, own_was: was.own }
   const edit = name => e => setDraft({ of: rules.data, edits: { ...edits, [name]: e.target.value } })
-  const save = async () => { await post(folder, 'rules', fields); setSaves(saves + 1); return 'Saved the ignore rules.' }
+  const save = async () => {
+    const { overridden } = await post(folder, 'rules', fields)
+    setSaves(saves + 1)
+    if (overridden.length) throw new Error(`The rules are saved, but ${visible(overridden.join('; '))}. Change that rule.`)
+    return 'Saved the ignore rules.'
+  }
   return html`<div class="columns even"><div class="card"><${Form} title="Rules" submit="Save the rules" act=${save}>
       <p class="quiet">One pattern per line, as in .gitignore: <code>*.log</code> at any depth, <code>build/</code> for directories,${' '}
         <code>/notes.txt</code> only at the top, <code>!keep.log</code> for an exception.</p>
       <${Field} label="On all machines" rows="7" value=${fields.shared} onInput=${edit('shared')} hint="Saved as .resonateignore in the folder, and synced." />
-      <${Field} label="On this machine only" rows="4" value=${fields.own} onInput=${edit('own')} hint="New lines are added at the end. The rules for all machines take precedence." /><//></div>
+      <${Field} label="On this machine only" rows="4" value=${fields.own} onInput=${edit('own')} hint="The later line wins. The rules for all machines take precedence." /><//></div>
     <${Preview} folder=${folder} fields=${fields} /></div>`
 }

@@ -49,33 +49,35 @@ func (s Stopped) Ignore(_ context.Context, patterns []string) (int, error) {
 			return 0, err
 		}
 	}
+	add := func(rules *folder.Rules) (int, error) { return rules.AddOwn(patterns) }
 	if !locate.HasMarker(s.Dir) {
-		return s.claim(patterns)
+		return s.claim(add)
 	}
-	return s.visit(func(rules *folder.Rules) (int, error) { return rules.AddOwn(patterns) })
+	return s.visit(add)
 }
 
-// BeforeStart adds valid patterns for a daemon that is about to start. Unlike Ignore, it also creates the new node of a
-// copied folder, or of -fresh. It does not claim a folder that keeps its node: that would update the marker, from which
-// the daemon detects a restored backup.
+// BeforeStart adds the valid patterns that are missing, for a daemon that is about to start. Unlike Ignore, it moves
+// none, and it also creates the new node of a copied folder, or of -fresh. It does not claim a folder that keeps its
+// node: that would update the marker, from which the daemon detects a restored backup.
 func (s Stopped) BeforeStart(patterns []string) error {
+	ensure := func(rules *folder.Rules) (int, error) { return rules.EnsureOwn(patterns) }
 	if locate.HasMarker(s.Dir) && !s.Fresh {
-		if _, err := s.Ignore(context.Background(), patterns); err == nil {
+		if _, err := s.visit(ensure); err == nil {
 			return nil
 		}
 	}
-	_, err := s.claim(patterns)
+	_, err := s.claim(ensure)
 	return err
 }
 
-// claim opens the folder as a daemon does, which may create a new node, and adds patterns.
-func (s Stopped) claim(patterns []string) (int, error) {
+// claim opens the folder as a daemon does, which may create a new node, and calls do.
+func (s Stopped) claim(do func(*folder.Rules) (int, error)) (int, error) {
 	fo, err := folder.Claim(folder.Options(s))
 	if err != nil {
 		return 0, err
 	}
 	defer fo.Close()
-	return fo.Rules.AddOwn(patterns)
+	return do(fo.Rules)
 }
 
 // Unignore implements List.

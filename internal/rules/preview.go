@@ -42,33 +42,36 @@ func (g *Group) add(path string, dir bool, by ignore.Rule) {
 	}
 }
 
-// Compare walks the folder level by level until ctx ends, and matches each path against both sets and the ignore files
-// in subdirectories. It leaves out the paths in skip, which no rule affects, and directories that it cannot read.
+// Compare matches each path on the disk against both sets and the ignore files in subdirectories, until ctx ends. It
+// leaves out the paths in skip, which no rule affects.
 func Compare(ctx context.Context, root *beneath.Root, now, next Set, skip []string) Preview {
 	var p Preview
-	nested := map[string]*ignore.File{} // by directory; filled before a path in it is matched
-	before, after := now.matcher(nested), next.matcher(nested)
+	before, after := now.matcher(root), next.matcher(root)
+	complete := walk(ctx, root, skip, func(name string, dir bool) bool { return !p.note(before, after, name, dir) })
+	p.Partial = !complete
+	return p
+}
+
+// walk visits the paths in a folder level by level, and returns false if ctx ends first. It enters a directory if visit
+// returns true for it, and it can be read.
+func walk(ctx context.Context, root *beneath.Root, skip []string, visit func(name string, dir bool) bool) bool {
 	for dirs := []string{"."}; len(dirs) > 0; dirs = dirs[1:] {
 		entries, _ := root.ReadDir(dirs[0])
 		slices.SortFunc(entries, func(a, b beneath.Entry) int { return strings.Compare(a.Name, b.Name) })
-		if slices.ContainsFunc(entries, func(e beneath.Entry) bool { return e.Name == ignore.Name }) {
-			data, _ := read(root, path.Join(dirs[0], ignore.Name)) // the status reports an unreadable one
-			nested[dirs[0]], _ = ignore.Read(dirs[0], data)
-		}
 		for _, e := range entries {
-			if p.Partial = ctx.Err() != nil; p.Partial {
-				return p
+			if ctx.Err() != nil {
+				return false
 			}
 			name := path.Join(dirs[0], e.Name)
 			if e.Name == folder.StateDir || slices.Contains(skip, name) {
 				continue
 			}
-			if dir := isDir(root, name, e); !p.note(before, after, name, dir) && dir {
+			if dir := isDir(root, name, e); visit(name, dir) && dir {
 				dirs = append(dirs, name)
 			}
 		}
 	}
-	return p
+	return true
 }
 
 // note adds a path to its group, and reports whether it has one.
@@ -95,11 +98,15 @@ func isDir(root *beneath.Root, name string, e beneath.Entry) bool {
 	return e.Kind == beneath.Dir
 }
 
-func (s Set) matcher(nested map[string]*ignore.File) *ignore.Matcher {
-	return ignore.New(ignore.Parse("own", []byte(strings.Join(s.Own, "\n"))), func(dir string) *ignore.File {
+// matcher returns the rules of a set and of the ignore files in subdirectories. The own patterns have no Source.
+func (s Set) matcher(root *beneath.Root) *ignore.Matcher {
+	return ignore.New(ignore.Parse("", []byte(strings.Join(s.Own, "\n"))), func(dir string) *ignore.File {
 		if dir == "" {
 			return ignore.Parse(ignore.Name, []byte(s.Shared))
 		}
-		return nested[dir]
+		name := path.Join(dir, ignore.Name)
+		data, _ := read(root, name) // the status reports an unreadable one
+		file, _ := ignore.Read(name, data)
+		return file
 	})
 }

@@ -1,5 +1,5 @@
-// Package rules edits the ignore file at the top of a folder, and previews which paths on the disk a set of ignore
-// rules matches.
+// Package rules edits the ignore file at the top of a folder, previews which paths on the disk a set of ignore
+// rules matches, and finds the rules that override a pattern.
 package rules
 
 import (
@@ -18,7 +18,7 @@ import (
 	"resonate/ignore"
 )
 
-// A Set is the ignore rules that the page edits.
+// A Set is the ignore rules that a user edits.
 type Set struct {
 	Shared string   `json:"shared"` // the text of the ignore file at the top of the folder
 	Own    []string `json:"own"`    // this machine's own patterns, in order

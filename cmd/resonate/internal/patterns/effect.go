@@ -1,0 +1,59 @@
+package patterns
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"resonate/beneath"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/internal/rules"
+)
+
+// checkTime bounds the walk through the folder that checks the effect of a change.
+const checkTime = 5 * time.Second
+
+// Overrides returns the rules in the folder top that defeat the wishes. list has its own patterns.
+func Overrides(ctx context.Context, top string, list List, wishes []rules.Wish) ([]rules.Override, error) {
+	own, err := list.Ignored(ctx)
+	if err != nil {
+		return nil, err
+	}
+	root, err := beneath.Open(top)
+	if err != nil {
+		return nil, fmt.Errorf("check the effect of the patterns: %w", err)
+	}
+	defer root.Close()
+	var set rules.Set
+	set.Shared, _ = rules.ReadShared(root) // the status reports a file that cannot be used
+	for _, p := range own {
+		set.Own = append(set.Own, p.Pattern)
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkTime)
+	defer cancel()
+	return rules.Overrides(ctx, root, set, wishes), nil
+}
+
+// Explain returns an error that names overrides in the folder top, and what to do. It returns nil for none.
+func Explain(top string, overrides []rules.Override) error {
+	if len(overrides) == 0 {
+		return nil
+	}
+	var causes []string
+	for _, o := range overrides {
+		causes = append(causes, o.Cause(display.Name))
+	}
+	o := overrides[0]
+	remedy := "remove that rule with: resonate ignore -dir " + display.ShellWord(top) + " remove -- " + display.ShellWord(o.Rule)
+	if o.File != "" {
+		remedy = "change that rule in " + display.Name(filepath.Join(top, o.File)) + ", which applies to all machines and overrides this machine's patterns"
+	}
+	if o.Ignored && strings.Contains(o.Path, "/") {
+		remedy += "\n  nothing in an ignored directory can be included: to include a part of DIR, ignore DIR/* instead of DIR"
+	}
+	return failure.New("", errors.New(strings.Join(causes, "\n  ")), remedy)
+}
