@@ -36,7 +36,7 @@ func (n *Node) network() (string, []control.Peer) {
 		if !s.NextTry.IsZero() && s.Session == nil {
 			p.NextTry = &s.NextTry
 		}
-		if s.Err != nil && s.Session == nil {
+		if s.Err != nil && s.Session == nil && n.dials() { // a passive node only seems to lack addresses
 			p.Error = s.Err.Error()
 			p.Paused = pausedReason.MatchString(p.Error)
 		}

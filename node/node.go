@@ -82,8 +82,8 @@ type Node struct {
 	reach reach
 	peers []string                  // as configured
 	found map[discover.Key][]string // addresses found on the local network; not stored
-	syncs int                       // the calls of Sync in progress
 
+	syncs        atomic.Int32 // the calls of Sync in progress
 	relayForSync func() error // opens the relay of a passive node, once
 }
 
@@ -226,15 +226,15 @@ func (n *Node) dialled() []sshconn.Address {
 	return n.dialledLocked()
 }
 
-// dials reports whether the node dials its peers now. The caller holds the mutex.
-func (n *Node) dials() bool { return !n.o.Passive || n.syncs > 0 }
+// dials reports whether the node dials its peers now.
+func (n *Node) dials() bool { return !n.o.Passive || n.syncs.Load() > 0 }
 
 func (n *Node) dialledLocked() []sshconn.Address {
 	if !n.dials() {
 		return nil
 	}
 	all := slices.Concat(n.peers, n.reach.joined)
-	if !n.o.OverSSH || n.syncs > 0 {
+	if !n.o.OverSSH || n.syncs.Load() > 0 {
 		all = append(all, n.reach.logins...)
 	}
 	var out []sshconn.Address

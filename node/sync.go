@@ -40,12 +40,12 @@ func (n *Node) addPeers(addresses []string) (remove func(), err error) {
 	defer n.mu.Unlock()
 	added := slices.DeleteFunc(slices.Clone(addresses), func(addr string) bool { return slices.Contains(n.peers, addr) })
 	n.peers = slices.Concat(added, n.peers) // first, so that the status lists their nodes by these addresses
-	n.syncs++
+	n.syncs.Add(1)
 	return func() {
 		defer n.wake() // a passive node stops dialling the members
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		n.syncs--
+		n.syncs.Add(-1)
 		n.peers = slices.DeleteFunc(slices.Clone(n.peers), func(addr string) bool { return slices.Contains(added, addr) })
 		_ = n.mesh.Load().SetPeers(n.dialledLocked()) // these were checked before
 	}, n.mesh.Load().SetPeers(n.dialledLocked())
