@@ -308,8 +308,8 @@ func (f File) Create(text string) error {
 	return nil
 }
 
-// RemoveUnchanged removes the file if it is generated and unedited, and reports whether it did.
-func (f File) RemoveUnchanged() (bool, error) {
+// removeUnchanged removes the file if it is generated and unedited, and reports whether it did.
+func (f File) removeUnchanged() (bool, error) {
 	text, err := os.ReadFile(f.Path)
 	if errors.Is(err, os.ErrNotExist) || err == nil && !unchanged(string(text)) {
 		return false, nil

@@ -196,7 +196,7 @@ func (h Homes) Unconfigure(f File, top, home string) (bool, error) {
 			return false, fmt.Errorf("keep the settings of %s: %w", display.Name(top), err)
 		}
 	}
-	return f.RemoveUnchanged()
+	return f.removeUnchanged()
 }
 
 func anyKey(string) bool { return true }

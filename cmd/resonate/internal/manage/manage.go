@@ -171,21 +171,23 @@ func (m *Manager) Remove(ctx context.Context, path string) (removed web.Removed,
 		if err := errors.Join(uninstall(), Stop(ctx, top)); err != nil {
 			return err
 		}
+		removed = web.Removed{Path: top}
+		if configured {
+			m.removeLogs(file)
+			gone, err := m.homes.Unconfigure(file, top, m.env("HOME"))
+			if err != nil {
+				return err
+			}
+			if !gone {
+				removed.Config = file.Path
+			}
+		}
+		if removed.Config == "" && !locate.HasMarker(top) && !locate.WasSynced(top, m.homes.State) {
+			return nil // it was only configured
+		}
 		was, err := m.homes.Forget(top, m.env("HOME"))
-		if err != nil {
-			return err
-		}
-		removed = web.Removed{Path: top, History: was.Kept}
-		if was.Shared && !left {
+		if removed.History = was.Kept; was.Shared && !left {
 			removed.Forget = was.Node
-		}
-		if !configured {
-			return nil
-		}
-		m.removeLogs(file)
-		gone, err := file.RemoveUnchanged()
-		if !gone {
-			removed.Config = file.Path
 		}
 		return err
 	})
