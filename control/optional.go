@@ -142,6 +142,9 @@ type PeerSync struct {
 	Cause   string `json:"cause,omitempty"` // why it is not in sync
 	// Optional is set for a peer that is not connected and that this node cannot dial.
 	Optional bool `json:"optional,omitempty"`
+	// Details is nil if the peer was never reached, or the daemon is of an earlier release. Files can differ although
+	// InSync is set: what the modes, the rules and the disks leave out is no failure.
+	Details *PassDetails `json:"details,omitempty"`
 }
 
 // syncRoute adds the call of a Syncer. It takes "peer", any number of times, and "timeout" (a Go duration).

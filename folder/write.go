@@ -77,10 +77,15 @@ func (fo *Folder) SetMetadata(f *os.File, e *merkle.Entry) (index.Disk, error) {
 // ErrNoSymlinks means that the file system has no symbolic links, like FAT.
 var ErrNoSymlinks = errors.New("this file system does not support symbolic links")
 
+// LacksSymlinks reports whether the error of creating a symlink means that the file system has none.
+func LacksSymlinks(err error) bool {
+	return errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.ENOSYS) || errors.Is(err, syscall.EOPNOTSUPP)
+}
+
 // WriteLink creates the symlink temp with the target and metadata of an entry. It may exist even after an error.
 func (fo *Folder) WriteLink(temp string, e *merkle.Entry) (index.Disk, error) {
 	if err := fo.Root.Symlink("apply.symlink", e.Target, temp); err != nil {
-		if errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.ENOSYS) || errors.Is(err, syscall.EOPNOTSUPP) {
+		if LacksSymlinks(err) {
 			err = ErrNoSymlinks
 		}
 		return index.Disk{}, err

@@ -16,6 +16,9 @@ import (
 // errRulesUnread is the error of a peer's version that has to wait for a rule file.
 var errRulesUnread = errors.New("its ignore rules cannot be read")
 
+// lostAndFound is at the root of a file system. Only root can read it, and no user owns it.
+const lostAndFound = "lost+found"
+
 // blockedAt returns the first problem that blocks the sync at or below at, or nil.
 func blockedAt(r *Replica, at string) error {
 	var first string
@@ -55,7 +58,7 @@ func blocks(r *Replica, path, at string) bool {
 		return overlaps(path)
 	case !r.unreadable(path) || !overlaps(path):
 		return false
-	case path == "lost+found": // at the root of a file system: only root can read it, and no user owns it
+	case path == lostAndFound:
 		return false
 	case path == at && !r.tree.Get(path).Live(): // the wait command reports at once that this path is not synced
 		return false

@@ -166,7 +166,7 @@ func stateAt(r *Replica, path string) *report.PathState {
 		Arriving: next.Left&arriving != 0, NotDownloaded: r.isElsewhere(path), DeletePending: p.is(deletePending),
 	}
 	if r.isShelved(path) {
-		s.Shelved = r.shelf.Cause(path)
+		s.Shelved = r.shelf.Explain(path)
 	}
 	if p.held != nil {
 		item := p.held.item(path)

@@ -137,7 +137,7 @@ func (r *Replica) asRecorded(in *incoming) error {
 	}
 	info, err := r.root.Lstat(in.path)
 	switch {
-	case folder.Absent(err):
+	case r.isAbsent(in.path, err):
 		if have.Kind == 0 {
 			return nil
 		}

@@ -26,6 +26,12 @@ func (r *Replica) isShelved(path string) bool {
 	return rec != nil && rec.Disk().Kind == 0 && metadata.IsShelved(rec.Disk())
 }
 
+// isAbsent reports whether the error of looking a path up means that nothing is there. A disk may refuse even to look
+// up a name that it cannot store.
+func (r *Replica) isAbsent(path string, err error) bool {
+	return folder.Absent(err) || shelf.MayBeName(err) && r.isShelved(path)
+}
+
 // isOffDisk reports whether nothing is on disk at a path: nothing is recorded, or its deletion is being undone.
 func (r *Replica) isOffDisk(path string) bool {
 	h := r.at(path).held
@@ -34,7 +40,7 @@ func (r *Replica) isOffDisk(path string) bool {
 
 // storeOffDisk shelves e: it adds it to the tree, although this disk cannot store its name.
 func (r *Replica) storeOffDisk(in *incoming, e *merkle.Entry) error {
-	o := r.shelf.NameConflict(in.path)
+	o := r.shelf.Obstacle(in.path, e)
 	if o == nil { // it has just gone
 		return errChangedHere
 	}
@@ -69,11 +75,7 @@ func (r *Replica) reportShelved(at string, o *shelf.NameConflict) {
 	if at != o.Path {
 		r.paths.setRefusal(at, nil)
 	}
-	cause := fmt.Sprintf("not stored here: %s and %s are the same name on this file system", o.Path, o.ClashesWith)
-	if o.ClashesWith == "" {
-		cause = "not stored here: this file system does not allow the name: " + o.Err.Error()
-	}
-	r.reportPartial(o.Path, cause, shelf.Remedy)
+	r.reportPartial(o.Path, "not stored here: "+o.Cause(), o.Remedy())
 }
 
 // noteVacated notes that a path is free, or is now a synced directory. Shelved entries that it blocked are retried.
@@ -160,7 +162,8 @@ func retryClashing(r *Replica, in *incoming) {
 func (r *Replica) reportRefused(path string, d index.Disk) {
 	switch shelved := metadata.IsShelved(d); {
 	case shelved && d.Kind == 0:
-		return // reportShelved reports it, with the cause
+		r.shelf.Doubt(path) // an earlier run may have found that the disk refuses a name that looks plain
+		return              // reportShelved reports it, with the cause
 	case !shelved && r.at(path).is(shelvedName): // it is on disk now, or deleted
 		r.paths.unmark(path, shelvedName)
 		r.shelf.Changed()

@@ -393,12 +393,13 @@ func (r *Replica) enterRebased(b *rebase, e, mine *merkle.Entry, by reconcile.Au
 		r.bases.NoteReplaced(path, b.in.theirs, e)
 	}
 	r.setSynced(path, e, nil)
-	r.journal.Published(path, e)
-	switch b.outcome {
-	case reconcile.Merged:
+	if b.outcome == reconcile.Merged {
+		r.journal.Merged(path, e, b.in.theirs)
 		r.log.Info("merged with a peer's change", "path", path)
-	case reconcile.Beside: // noteConflict has logged it
-	default:
+		return
+	}
+	r.journal.Published(path, e)
+	if b.outcome != reconcile.Beside { // else noteConflict has logged it
 		r.log.Info("handled a peer's concurrent change", "path", path, "policy", r.o.Policy.String())
 	}
 }

@@ -106,7 +106,7 @@ func (r *Replica) scanPath(path string, scan bool) {
 	}
 	info, err := r.root.Lstat(path)
 	switch {
-	case folder.Absent(err):
+	case r.isAbsent(path, err):
 		r.foundMissing(path, scan)
 		r.scanOtherSpelling(path, err, scan)
 	case err != nil:

@@ -3,7 +3,7 @@
 // Equal trees do not show that two folders are in sync: a node that has just started may not have scanned its folder
 // yet. So the node that makes the pass opens a stream to each peer. The peer scans, and reports there when this node
 // has everything, or what prevents that. A peer is given up if it cannot be reached, or if nothing happens for too
-// long.
+// long. In the end both sides sum up what still differs (finish.go).
 package pass
 
 import (
@@ -34,11 +34,11 @@ type Opener func(ctx context.Context, id string) (io.ReadWriteCloser, error)
 // Run makes a pass: see control.Syncer. The caller has the addresses dialled.
 func Run(ctx context.Context, f Folder, open Opener, addresses []string) ([]control.PeerSync, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	r := &run{open: open, addresses: addresses}
+	r := &run{open: open, addresses: addresses, begun: time.Now()}
 	defer r.wg.Wait()
 	defer cancel()
 	r.wg.Go(func() { r.side.follow(ctx, f) })
-	for begun := time.Now(); pace(ctx, begun); {
+	for pace(ctx, r.begun) {
 		now, err := r.side.snapshot(ctx, f)
 		switch {
 		case ctx.Err() != nil:
@@ -47,7 +47,7 @@ func Run(ctx context.Context, f Folder, open Opener, addresses []string) ([]cont
 		case now.Paused != nil:
 			return nil, control.ErrPaused
 		case r.step(ctx, now):
-			return r.results(), nil
+			return r.results(ctx, f), nil
 		}
 	}
 	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
@@ -56,13 +56,14 @@ func Run(ctx context.Context, f Folder, open Opener, addresses []string) ([]cont
 	if len(r.peers) == 0 {
 		return nil, control.ErrTimeout
 	}
-	return r.results(), nil
+	return r.results(ctx, f), nil
 }
 
 // A run is one pass.
 type run struct {
 	open      Opener
 	addresses []string
+	begun     time.Time
 	side      side
 	peers     []*peer
 	wg        sync.WaitGroup
@@ -71,8 +72,9 @@ type run struct {
 // A peer is the state of the pass with one other node.
 type peer struct {
 	control.Peer
-	over  bool   // it is in sync, or was given up
-	cause string // why it is not in sync yet
+	over    bool                 // it is in sync, or was given up
+	cause   string               // why it is not in sync yet
+	details *control.PassDetails // at the end
 
 	here      report
 	there     atomic.Pointer[report]
@@ -143,7 +145,11 @@ func (r *run) listen(ctx context.Context, p *peer, id string) {
 	}
 	defer stream.Close()
 	defer context.AfterFunc(ctx, func() { stream.Close() })()
-	readReports(stream, func(there report) { p.there.Store(&there) })
+	readReports(stream, func(there report) {
+		if p.there.Store(&there); there.Synced {
+			stream.Close()
+		}
+	})
 }
 
 // far returns the peer's last report. Without one, the peer is not taken to be scanning, which may take any time.
@@ -204,10 +210,13 @@ func (p *peer) guess(now time.Time) report {
 	return report{Scanned: true, Synced: !p.settled.IsZero() && now.Sub(p.settled) >= oldPeerTime}
 }
 
-func (r *run) results() (list []control.PeerSync) {
+// results finishes the pass.
+func (r *run) results(ctx context.Context, f Folder) (list []control.PeerSync) {
+	r.finish(ctx, f)
 	for _, p := range r.peers {
 		list = append(list, control.PeerSync{
 			Name: p.Name, Address: p.Address, InSync: p.cause == "", Cause: p.cause, Optional: p.cause != "" && p.optional(),
+			Details: p.details,
 		})
 	}
 	return list

@@ -1,8 +1,10 @@
 package pass
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -11,6 +13,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/sleep"
 )
 
 // A fake is a folder whose status is a function of the time since the test began.
@@ -38,6 +41,15 @@ func (f fake) Scan(ctx context.Context) error {
 }
 
 func (fake) Publish(context.Context) error { return nil }
+
+func (f fake) AfterPass(_ context.Context, _ string, since time.Time) (control.PassSide, error) {
+	if off := since.Sub(f.begun).Abs(); off > 10*time.Millisecond {
+		return control.PassSide{}, fmt.Errorf("the start of the pass is off by %v", off)
+	}
+	return control.PassSide{Ignored: 1}, nil
+}
+
+func (fake) AwaitBases(context.Context) error { return nil }
 
 func (fake) Wait(ctx context.Context, _ string) error {
 	<-ctx.Done()
@@ -127,6 +139,9 @@ func TestRun(t *testing.T) {
 				if got.InSync != (row.cause == "") || !strings.Contains(got.Cause, row.cause) {
 					t.Errorf("got %+v, want the cause %q", got, row.cause)
 				}
+				if d := got.Details; got.InSync && (d.Here == nil || (d.There == nil) != row.old) {
+					t.Errorf("got the details %+v, want those of each side that can report", d)
+				}
 				if took < row.took-time.Second || took > row.took+2*time.Second {
 					t.Errorf("took %v, want %v", took, row.took)
 				}
@@ -137,11 +152,72 @@ func TestRun(t *testing.T) {
 
 func FuzzReadReports(f *testing.F) {
 	f.Add(`{"scanned":true,"synced":false,"problem":"x"}` + "\n")
+	f.Add(`{"side":{"differences":[{"path":"a","path_base64":"/w=="}],"merged":[{"path":"b"}]}}` + "\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		readReports(strings.NewReader(text), func(r report) {
 			if len(r.Problem) > 3*maxReport { // JSON replaces an invalid byte by three
 				t.Errorf("got a problem of %d bytes", len(r.Problem))
 			}
 		})
+	})
+}
+
+// A slowBases is a folder that takes a while to store its bases.
+type slowBases struct {
+	fake
+	takes time.Duration
+}
+
+func (f slowBases) AwaitBases(ctx context.Context) error { return sleep.For(ctx, f.takes) }
+
+func TestPassWaitsForTheBasesOfBothSides(t *testing.T) {
+	for _, row := range []struct{ here, there, timeout, took time.Duration }{
+		{here: 9 * time.Second, timeout: time.Hour, took: 9 * time.Second},
+		{there: 9 * time.Second, timeout: time.Hour, took: 9 * time.Second},
+		{there: time.Hour, timeout: time.Hour, took: basesTime},
+		{there: time.Hour, timeout: 5 * time.Second, took: 5*time.Second + lateTime},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := fake{begun: time.Now()}
+			open := func(context.Context, string) (io.ReadWriteCloser, error) {
+				near, far := net.Pipe()
+				go Serve(t.Context(), slowBases{f, row.there}, "id", far)
+				return near, nil
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), row.timeout)
+			defer cancel()
+			list, err := Run(ctx, slowBases{f, row.here}, open, nil)
+			if took := time.Since(f.begun); err != nil || !list[0].InSync || list[0].Details.There == nil || (took-row.took).Abs() > time.Second {
+				t.Errorf("%+v: got %+v, %v after %v", row, list, err, took)
+			}
+		})
+	}
+}
+
+func TestLongListsFitALine(t *testing.T) {
+	for _, length := range []int{10, 2000, 64 << 10} {
+		side := control.PassSide{DifferencesMore: 7}
+		for range control.MaxPassList {
+			path := strings.Repeat("\xff", length)
+			side.Differences = append(side.Differences, control.PassDifference{Path: path})
+			side.Merged = append(side.Merged, control.PassMerge{Path: path})
+		}
+		var got control.PassSide
+		readReports(bytes.NewReader(sideLine(side)), func(r report) { got = *r.Side })
+		if d, m := len(got.Differences)+got.DifferencesMore, len(got.Merged)+got.MergedMore; d != control.MaxPassList+7 || m != control.MaxPassList {
+			t.Errorf("paths of %d bytes: got %d differences and %d merges", length, d, m)
+		}
+		if length < 10000 && got.Differences[0] != side.Differences[0] {
+			t.Errorf("paths of %d bytes: the first one has changed", length)
+		}
+	}
+}
+
+func FuzzReadRequest(f *testing.F) {
+	f.Add(`{"millis":5}` + "\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		if _, err := readRequest(strings.NewReader(text)); err == nil && strings.IndexByte(text, '\n') >= maxRequest {
+			t.Error("a request over the limit was read")
+		}
 	})
 }

@@ -24,15 +24,21 @@ type Folder interface {
 	Scan(ctx context.Context) error
 	// Publish returns when those changes are in the tree.
 	Publish(ctx context.Context) error
+	// AfterPass reports what differs from the peer with that ID because of this side, and the merges since a time.
+	AfterPass(ctx context.Context, id string, since time.Time) (control.PassSide, error)
+	// AwaitBases returns when the bases for later merges are stored.
+	AwaitBases(ctx context.Context) error
 }
 
-// A report is how far one node is with a peer. It is sent as a line of JSON: see docs/formats.md.
+// A report is how far one node is with a peer. It is sent as a line of JSON: see docs/protocol.md.
 type report struct {
 	Scanned  bool   `json:"scanned"`
 	Synced   bool   `json:"synced"`            // the peer has had all that was in the folder when the pass began
 	Queued   bool   `json:"queued"`            // files are still to be sent to the peer, or received from it
 	Problem  string `json:"problem,omitempty"` // what keeps the folder from being in sync until a user acts
 	Activity string `json:"activity"`          // changes whenever work is done
+
+	Side *control.PassSide `json:"side,omitempty"` // only in the answer to a request, which has nothing else
 }
 
 // maxReport limits the line of a report, in bytes.
@@ -91,36 +97,59 @@ func (s snapshot) reportOn(p control.Peer, last report) report {
 	return r
 }
 
-// Serve reports on a stream that the peer with that ID has opened for its pass, until the stream or ctx ends. It closes
-// the stream.
+// Serve reports on a stream that the peer with that ID has opened for its pass, until the stream or ctx ends, or the
+// peer's request is answered. It closes the stream.
 func Serve(ctx context.Context, f Folder, id string, stream io.ReadWriteCloser) {
 	ctx, cancel := context.WithCancel(ctx)
-	var s side
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer stream.Close()
 	defer cancel()
-	wg.Go(func() { s.follow(ctx, f) })
+	defer context.AfterFunc(ctx, func() { stream.Close() })()
+
+	reporting, stopReports := context.WithCancel(ctx)
+	defer stopReports()
+	var s side
+	reported := make(chan struct{})
+	wg.Go(func() { s.follow(reporting, f) })
 	wg.Go(func() {
-		_, _ = stream.Read(make([]byte, 1)) // the peer sends nothing but the end
+		defer close(reported)
+		if !s.report(reporting, f, id, stream) && reporting.Err() == nil {
+			cancel()
+		}
+	})
+	begun, err := readRequest(stream)
+	if err != nil {
+		return
+	}
+	wg.Go(func() {
+		_, _ = stream.Read(make([]byte, 1)) // the peer sends nothing more but the end
 		cancel()
 	})
+	stopReports()
+	<-reported
+	finishHere(ctx, f, id, begun, stream)
+}
+
+// report writes a line whenever the state with a peer changes. It returns true once that is synced.
+func (s *side) report(ctx context.Context, f Folder, id string, stream io.Writer) (synced bool) {
 	var last report
 	for begun := time.Now(); !last.Synced && pace(ctx, begun); {
 		now, err := s.snapshot(ctx, f)
 		if err != nil {
-			return
+			return false
 		}
 		i := slices.IndexFunc(now.Peers, func(p control.Peer) bool { return p.ID == id })
 		if i < 0 {
-			return
+			return false
 		}
 		if r := now.reportOn(now.Peers[i], last); r != last {
 			if last = r; json.NewEncoder(stream).Encode(r) != nil {
-				return
+				return false
 			}
 		}
 	}
+	return last.Synced
 }
 
 // readReports calls each with the reports on a stream, until it ends or has an invalid line.

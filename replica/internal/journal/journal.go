@@ -44,6 +44,7 @@ type Journal struct {
 	feed    control.Feed
 	due     time.Time // when the audit is written at the latest; zero: no record waits
 	writing bool      // a worker is writing it
+	merges  []merge   // the latest, oldest first
 }
 
 // New returns the Journal of a folder.

@@ -63,7 +63,7 @@ func TestStateOfAPath(t *testing.T) {
 		{"deleted", PathState{}, "deleted"},
 		{folder.TmpDir, PathState{}, "own"},
 	} {
-		if got := r.Why(row.path, &row.state); got.State != row.want {
+		if got, _ := r.Why(row.path, &row.state); got.State != row.want {
 			t.Errorf("%s with %+v: got %q (%s), want %q", row.path, row.state, got.State, got.Cause, row.want)
 		}
 	}

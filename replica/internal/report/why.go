@@ -24,7 +24,7 @@ type PathState struct {
 	Problem  *control.Problem
 	Held     *control.Held
 	Incoming []Incoming
-	Shelved  string // why this disk cannot store the name; "": it can
+	Shelved  *shelf.NameConflict // why this disk cannot store it; nil: it can
 
 	Scanned       bool // the first scan has ended
 	Unpublished   bool // it has a local change that no peer knows
@@ -115,8 +115,8 @@ func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found beneath.Info, s 
 		say("ignored", "ignored by the rule "+w.Ignored, "change the rule to sync it")
 	case w.Held != nil:
 		say("held", w.Held.Cause, w.Held.Remedy)
-	case s.Shelved != "":
-		say("not here", s.Shelved, shelf.Remedy)
+	case s.Shelved != nil:
+		say("not here", s.Shelved.Cause(), s.Shelved.Remedy())
 	case w.Problem != nil:
 		say("not synced", w.Problem.Cause, w.Problem.Remedy)
 	case s.Unsent:

@@ -87,6 +87,21 @@ func (s *Manager) Untaken() (out []control.Untaken, more int) {
 	return out, all - len(out)
 }
 
+// Untaken returns the paths at which the peer had another version in the last comparison, and how many more there were.
+func (p *Peer) Untaken() (paths []string, more int) {
+	return p.untaken.paths, p.untaken.count - len(p.untaken.paths)
+}
+
+// CompareNow reports whether this node's tree was compared with the peer's last root. If not, it starts that.
+func (s *Manager) CompareNow(p *Peer) bool {
+	if p.Root == s.tree.Root().State {
+		p.untaken = untaken{}
+		return true
+	}
+	s.StartDiff(p)
+	return p.diff == nil
+}
+
 // toAsk returns the paths to ask a peer for. It skips those that a send-only peer has announced already, because the
 // trees stay different.
 func (p *Peer) toAsk(found syncproto.Found) []string {

@@ -3,12 +3,13 @@
 // This disk may be unable to store a synced name. The file system either refuses the name, or treats it as another that
 // exists (FOO and foo, or the two forms of an accented letter). The node shelves such an entry. It adds it to the tree
 // like any other, so that all trees become equal, but does not create the file. It notes that in the record, and
-// reports a problem. The content is stored on the shelf, a directory from which the node serves it to peers, and puts
+// reports a problem. A symbolic link on a disk without such links is shelved too. The content is stored on the shelf, a directory from which the node serves it to peers, and puts
 // it in place once the name is free. Each node decides for itself which of two clashing names is on its disk. It never
 // publishes a change of a shelved path, because a file that is not on disk cannot change.
 package shelf
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -37,6 +38,7 @@ type Shelf struct {
 
 	folds     bool                 // the file system treats different spellings as one name
 	refuses   bool                 // it refuses some names
+	noLinks   bool                 // it has no symbolic links
 	doubted   map[string]bool      // names that it may refuse although they look plain
 	contents  map[merkle.Hash]bool // what is on the shelf
 	cluttered bool                 // some of that may not be needed any more
@@ -62,16 +64,27 @@ func (s *Shelf) Has(content merkle.Hash) bool { return s.contents[content] }
 // Changed notes that the set of shelved paths has changed, so that the next Clear looks for unneeded contents.
 func (s *Shelf) Changed() { s.cluttered = true }
 
-// Cause returns why a shelved path cannot be on this disk.
-func (s *Shelf) Cause(path string) string {
-	if o := s.NameConflict(path); o != nil && o.ClashesWith != "" {
-		return fmt.Sprintf("%s and %s are the same name on this file system", o.Path, o.ClashesWith)
-	}
-	return "this file system does not allow the name"
+// Explain returns why a shelved path cannot be on this disk.
+func (s *Shelf) Explain(path string) *NameConflict {
+	return cmp.Or(s.Obstacle(path, s.catalog.Tree.Get(path)), &NameConflict{Path: path, Err: errRefused})
 }
 
-// Probe tests how the file system treats names, and whether it grants leases. If a probe fails, it assumes that the
-// file system behaves well.
+// RefusesKind reports whether e is a symbolic link, and the file system has none.
+func (s *Shelf) RefusesKind(e *merkle.Entry) bool {
+	return s.noLinks && e.Live() && e.Kind == merkle.Symlink
+}
+
+// Obstacle returns what keeps the entry e of an absent path off this disk, or nil if it finds nothing.
+func (s *Shelf) Obstacle(path string, e *merkle.Entry) *NameConflict {
+	o := s.NameConflict(path)
+	if o == nil && s.RefusesKind(e) {
+		return &NameConflict{Path: path, Err: folder.ErrNoSymlinks}
+	}
+	return o
+}
+
+// Probe tests how the file system treats names, and whether it has leases and symbolic links. If a probe fails, it
+// assumes that the file system behaves well.
 func (s *Shelf) Probe() {
 	if err := s.root.TryLeases("lease.probe", folder.TmpDir); err != nil {
 		s.log.Debug("cannot determine whether this file system supports leases", "dir", s.root.Name(), "cause", err)
@@ -86,6 +99,11 @@ func (s *Shelf) Probe() {
 	}
 	for _, name := range []string{"a:b", "a\x01", "a.", "\u00e9", "\xff", strings.Repeat("n", 255)} {
 		s.refuses = s.refuses || s.refusal(name) != nil
+	}
+	link := s.folder.TempName() + folder.Partial
+	err = s.root.Symlink("shelf.probe", "probe", link)
+	if s.noLinks = folder.LacksSymlinks(err); err == nil {
+		s.temps.RemoveOrRetry("shelf.probe", link)
 	}
 }
 
@@ -135,6 +153,11 @@ func (s *Shelf) refusal(name string) error {
 	if MayBeName(err) {
 		return err
 	}
+	if errors.Is(err, fs.ErrNotExist) { // as exFAT's FUSE driver refuses a name
+		if _, err := s.root.Lstat(folder.TmpDir); err == nil {
+			return errRefused
+		}
+	}
 	if err != nil {
 		return nil // the name need not be the cause
 	}
@@ -169,6 +192,9 @@ func (s *Shelf) Doubt(path string) (news bool) {
 	return news
 }
 
+// errRefused reports that a name cannot be created.
+var errRefused = errors.New("this file system does not allow the name")
+
 // errOtherwise reports that a name is not kept as it was given.
 var errOtherwise = errors.New("the file system would change its spelling")
 
@@ -177,6 +203,29 @@ type NameConflict struct {
 	Path        string // it, or a directory above it
 	ClashesWith string // the name that it clashes with; "": the name is refused
 	Err         error  // why the name is refused
+}
+
+// Cause describes o for the user.
+func (o *NameConflict) Cause() string {
+	switch {
+	case o.ClashesWith != "":
+		return fmt.Sprintf("%s and %s are the same name on this file system", o.Path, o.ClashesWith)
+	case errors.Is(o.Err, folder.ErrNoSymlinks):
+		return o.Err.Error()
+	case errors.Is(o.Err, errOtherwise):
+		return errRefused.Error() + ": " + o.Err.Error()
+	case errors.Is(o.Err, syscall.ENAMETOOLONG):
+		return errRefused.Error() + ": it is too long"
+	}
+	return errRefused.Error()
+}
+
+// Remedy returns the advice for the user.
+func (o *NameConflict) Remedy() string {
+	if errors.Is(o.Err, folder.ErrNoSymlinks) {
+		return "replace the link with a copy of its target, or leave it: peers still receive it"
+	}
+	return "rename it, or leave it: peers still receive it"
 }
 
 // NameConflict returns what keeps an absent path off this disk, or nil if it finds nothing.
@@ -253,6 +302,3 @@ func (s *Shelf) ContentAt(path string, e *merkle.Entry) (string, bool) {
 	}
 	return path, s.catalog.CurrentDisk(path).Kind == merkle.File
 }
-
-// Remedy is the advice for a shelved path.
-const Remedy = "rename it, or leave it: peers still receive it"

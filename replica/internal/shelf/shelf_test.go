@@ -65,3 +65,13 @@ func TestObstacleIsTheRefusedDirectory(t *testing.T) {
 		t.Errorf("for an ordinary path: got %+v", o)
 	}
 }
+
+func TestNameRefusedAsIfItDidNotExist(t *testing.T) {
+	f := fixture.New(t)
+	s := newShelf(f)
+	f.FailAt("shelf.probe", syscall.ENOENT)
+	s.Doubt("why?.md")
+	if o := s.NameConflict("why?.md"); o == nil || o.Cause() != errRefused.Error() {
+		t.Errorf("got %+v, want a refused name", o)
+	}
+}

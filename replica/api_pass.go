@@ -1,0 +1,89 @@
+package replica
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/control"
+	"resonate/folder"
+	"resonate/merkle"
+	"resonate/replica/internal/copies"
+	"resonate/replica/internal/loop"
+)
+
+// AwaitBases returns when the bases for later merges are stored. A node that is about to exit has little time for that.
+func (r *Replica) AwaitBases(ctx context.Context) error { return r.bases.Await(ctx) }
+
+// AfterPass reports what differs from the peer with that ID because of this side, and what was merged here since a time.
+func (r *Replica) AfterPass(ctx context.Context, id string, since time.Time) (side control.PassSide, err error) {
+	census, err := r.copies.Census(ctx)
+	if err != nil {
+		return side, err
+	}
+	side.Ignored, side.NotDownloaded = census.Ignored, census.NotDownloaded
+	if side.Differences, side.DifferencesMore, err = notApplied(ctx, r, id); err != nil {
+		return side, err
+	}
+	err = r.loop.Do(ctx, func() {
+		for _, path := range census.Refused {
+			side.Differences = append(side.Differences, control.PassDifference{Path: path, Kind: "refused", Cause: r.shelf.Explain(path).Cause()})
+		}
+		side.Differences = append(side.Differences, notSent(r)...)
+		for _, path := range r.journal.MergedSince(since) {
+			side.Merged = append(side.Merged, control.PassMerge{Path: path})
+		}
+	})
+	slices.SortStableFunc(side.Differences, func(a, b control.PassDifference) int { return strings.Compare(a.Path, b.Path) })
+	side.Differences = slices.CompactFunc(side.Differences, func(a, b control.PassDifference) bool { return a.Path == b.Path })
+	side.Shorten(control.MaxPassList)
+	return side, err
+}
+
+// notApplied lists, on a send-only node, the changes of the peer with that ID.
+func notApplied(ctx context.Context, r *Replica, id string) (list []control.PassDifference, more int, err error) {
+	node, err := merkle.ParseNodeID(id)
+	if err != nil || r.o.Mode != Send {
+		return nil, 0, nil
+	}
+	p, err := loop.Call(ctx, r.loop, func() (*peer, error) { return r.peers[node], nil })
+	var untaken []copies.Untaken
+	if p != nil {
+		untaken, more, err = r.copies.Untaken(ctx, p)
+	}
+	for _, u := range untaken {
+		cause := changeWord(u.Here, u.There) + " by the peer, and this node is send-only"
+		list = append(list, control.PassDifference{Path: u.Path, Kind: "not applied", Cause: cause})
+	}
+	return list, more, err
+}
+
+// notSent lists the held changes, and the user's paths that have a problem.
+func notSent(r *Replica) (list []control.PassDifference) {
+	for path, h := range r.paths.holds() {
+		cause := h.item(path).Cause
+		if h.local() && r.o.Mode == Receive && !h.reinstated {
+			cause = changeWord(r.tree.Get(path).Live(), h.attrs != nil) + " locally, and this node is receive-only"
+		}
+		list = append(list, control.PassDifference{Path: path, Kind: "held", Cause: cause})
+	}
+	for path, p := range r.paths.with(troubled) {
+		if !filepath.IsAbs(path) && !folder.IsOurs(path) && path != lostAndFound {
+			list = append(list, control.PassDifference{Path: path, Kind: "problem", Cause: p.problem.Cause})
+		}
+	}
+	return list
+}
+
+// changeWord names a change by whether the path existed before it, and exists after it.
+func changeWord(before, after bool) string {
+	switch {
+	case !before:
+		return "created"
+	case !after:
+		return "deleted"
+	}
+	return "changed"
+}
