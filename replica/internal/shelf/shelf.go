@@ -3,9 +3,10 @@
 // This disk may be unable to store a synced name. The file system either refuses the name, or treats it as another that
 // exists (FOO and foo, or the two forms of an accented letter). The node shelves such an entry. It adds it to the tree
 // like any other, so that all trees become equal, but does not create the file. It notes that in the record, and
-// reports a problem. A symbolic link on a disk without such links is shelved too. The content is stored on the shelf, a directory from which the node serves it to peers, and puts
-// it in place once the name is free. Each node decides for itself which of two clashing names is on its disk. It never
-// publishes a change of a shelved path, because a file that is not on disk cannot change.
+// reports a problem. A symbolic link on a disk without such links is shelved too. The content is stored on the shelf, a
+// directory from which the node serves it to peers, and puts it in place once the name is free. Each node decides for
+// itself which of two clashing names is on its disk. It never publishes a change of a shelved path, because a file that
+// is not on disk cannot change.
 package shelf
 
 import (
