@@ -92,6 +92,7 @@ var imports = map[string][]string{
 		"members", "merkle", "reconcile", "replica/internal/backups", "replica/internal/barriers",
 		"replica/internal/batches", "replica/internal/blockserver", "replica/internal/boot", "replica/internal/cache",
 		"replica/internal/catalog", "replica/internal/check", "replica/internal/conflicts", "replica/internal/contents",
+		"replica/internal/copies",
 		"replica/internal/crash", "replica/internal/delivery", "replica/internal/evidence", "replica/internal/fileapi",
 		"replica/internal/flush", "replica/internal/fresh", "replica/internal/fsclock", "replica/internal/hardlinks",
 		"replica/internal/history", "replica/internal/inquiry", "replica/internal/journal", "replica/internal/loop",
@@ -129,7 +130,10 @@ var imports = map[string][]string{
 		"replica/internal/loop", "replica/internal/mergebase", "replica/internal/temps", "textmerge",
 	},
 	"replica/internal/contents": {"merkle", "replica/internal/catalog"},
-	"replica/internal/crash":    {"beneath", "control", "folder", "index", "merkle", "reconcile"},
+	"replica/internal/copies": {
+		"folder", "merkle", "replica/internal/catalog", "replica/internal/loop", "replica/internal/session", "syncproto",
+	},
+	"replica/internal/crash": {"beneath", "control", "folder", "index", "merkle", "reconcile"},
 	"replica/internal/delivery": {
 		"control", "folder", "locking/desk", "merkle", "replica/internal/catalog", "replica/internal/session",
 	},
