@@ -85,20 +85,9 @@ func (s *Store) Open() error {
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
 		return err
 	}
-	numbers, err := durable.Numbered[uint32](s.Dir, namePrefix)
+	at, segments, err := s.index()
 	if err != nil {
 		return err
-	}
-	at := make(map[key]location)
-	var segments []segment
-	for _, n := range numbers {
-		size, err := scan(segmentPath(s.Dir, n), func(h header) {
-			at[keyOf(h.hash)] = location{segment: n, offset: uint32(h.offset)}
-		})
-		if err != nil {
-			return err
-		}
-		segments = append(segments, segment{n, size})
 	}
 	if n := len(segments); n > 0 && segments[n-1].size > 0 {
 		last := segments[n-1]
@@ -113,6 +102,34 @@ func (s *Store) Open() error {
 	defer s.mu.Unlock()
 	s.opened, s.at, s.segments = true, at, segments
 	return nil
+}
+
+// OpenReadOnly indexes the existing segments without changing any file. Get and Has then work, and Put fails.
+func (s *Store) OpenReadOnly() error {
+	at, _, err := s.index()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.at = at
+	return err
+}
+
+// index reads the headers of all segments.
+func (s *Store) index() (at map[key]location, segments []segment, err error) {
+	numbers, err := durable.Numbered[uint32](s.Dir, namePrefix)
+	if err != nil {
+		return nil, nil, err
+	}
+	at = make(map[key]location)
+	for _, n := range numbers {
+		size, err := scan(segmentPath(s.Dir, n), func(h header) {
+			at[keyOf(h.hash)] = location{segment: n, offset: uint32(h.offset)}
+		})
+		if err != nil {
+			return nil, nil, err
+		}
+		segments = append(segments, segment{n, size})
+	}
+	return at, segments, nil
 }
 
 // Opened reports whether Open has succeeded and the store is not closed.

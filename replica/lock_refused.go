@@ -13,6 +13,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/journal"
 	"resonate/replica/internal/permits"
+	"resonate/replica/internal/triage"
 )
 
 // This node does not publish a change while another node holds an explicit lock on its path. It sets an edit aside as a
@@ -69,8 +70,7 @@ func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 
 // holdsNew reports whether a change has replaced the synced version by another content or kind.
 func (r *Replica) holdsNew(c *change) bool {
-	mine := r.tree.Get(c.path)
-	return c.attrs != nil && mine.Live() && (c.attrs.Kind != mine.Kind || r.isDestructive(c))
+	return triage.Replaces(r.tree.Get(c.path), c.attrs)
 }
 
 // asUndone checks that nothing new was written at a path whose change is being undone.

@@ -126,10 +126,7 @@ func (r *Replica) changed(c *change) {
 		c.moved, c.renamedTo = c.moved || before.moved, before.renamedTo
 		c.judged = c.judged || before.judged && before.sameContentAs(c)
 	}
-	if r.backups.takes(c) || r.holdAgain(c) {
-		return
-	}
-	if r.holdDamaged(c) || r.holdLocal(c) {
+	if r.withhold(c) {
 		return
 	}
 	if r.isDestructive(c) {

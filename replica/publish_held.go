@@ -14,6 +14,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/evidence"
 	"resonate/replica/internal/loop"
+	"resonate/replica/internal/triage"
 )
 
 // A burst of deletions and rewrites is held for approval. A change that is being undone is held until it is replaced.
@@ -88,17 +89,49 @@ func (r *Replica) isBack(h *heldChange, c *change) bool {
 	return (h.ofBurst() || h.ofCopy()) && c.attrs != nil && mine.Live() && c.attrs.Kind == mine.Kind && !r.isDestructive(c)
 }
 
-// holdAgain holds a change that the last run held. By now such changes may be too few for a burst.
-func (r *Replica) holdAgain(c *change) bool {
-	if !r.at(c.path).is(onHoldBefore) {
+// withhold acts on the verdict of package triage, and reports whether that keeps a change from being published.
+func (r *Replica) withhold(c *change) bool {
+	rules := triage.Rules{
+		Self: r.self, ReceiveOnly: r.o.Mode == Receive, Burst: r.guard.Burst,
+		Catalog: r.catalog, Metadata: &r.metadata, Crash: r.crash, Backups: r.backups.Guard,
+	}
+	before := r.at(c.path).is(onHoldBefore)
+	verdict := rules.Judge(triage.Change{
+		Path: c.path, Attrs: c.attrs, Disk: c.disk, Blocks: c.blocks, Cause: c.cause, Scan: c.scan, Judged: c.judged,
+		HeldBefore: before, DirUnclear: r.at(dirOf(c.path)).held.ofCopy(),
+	})
+	if r.at(c.path).held.awaitsPeer() {
+		r.paths.setHeld(c.path, nil)
+	}
+	if before {
+		r.paths.unmark(c.path, onHoldBefore)
+	}
+	switch verdict {
+	case triage.Repair, triage.Outdated, triage.Unclear, triage.OldState:
+		r.backups.take(c, verdict)
+	case triage.Again:
+		r.holdChange(c, burstKind(c), time.Now())
+	case triage.Damaged, triage.Debris:
+		r.holdDamaged(c, verdict == triage.Debris)
+	case triage.Local:
+		r.acquit(c.path)
+		r.holdLocal(c)
+	case triage.Nothing:
+		r.paths.setHeld(c.path, nil)
+		fallthrough
+	case triage.Publish:
+		r.acquit(c.path)
 		return false
 	}
-	r.paths.unmark(c.path, onHoldBefore)
-	if r.o.Mode == Receive || r.guard.Burst == (reconcile.Burst{}) || c.attrs != nil && !r.isDestructive(c) {
-		return false
-	}
-	r.holdChange(c, burstKind(c), time.Now())
 	return true
+}
+
+// acquit notes that the file at a path is a user's work after all.
+func (r *Replica) acquit(path string) {
+	if rec := r.catalog.Record(path); rec != nil && rec.Suspect {
+		rec.Acquit()
+		r.markChanged(path)
+	}
 }
 
 // holdBurst holds a burst until the user decides. files counts its files, without the directories.
@@ -174,29 +207,25 @@ func (r *Replica) drained(upTo time.Time) bool {
 
 // notMoved returns guarded without the deletions of files that are there under another name.
 func (r *Replica) notMoved(guarded []*change) (out []*change) {
-	type file struct {
-		inode       uint64
-		size, mtime int64
-	}
-	there := make(map[file]bool)
+	there := make(map[triage.File]bool)
 	for path, rec := range r.catalog.AllRecords() {
 		if c := r.at(path).change; rec.Disk().Kind != merkle.Dir && (c == nil || c.attrs != nil) {
-			there[file{rec.Disk().Inode, rec.Disk().Size, rec.Disk().MTime}] = true
+			there[triage.FileOf(rec.Disk())] = true
 		}
 	}
 	for _, c := range r.paths.changes() {
 		if c.attrs != nil {
-			there[file{c.disk.Inode, c.disk.Size, c.disk.MTime}] = true
+			there[triage.FileOf(c.disk)] = true
 		}
 	}
 	for _, h := range r.paths.hashings() {
-		there[file{h.info.Inode, h.info.Size, h.info.MTime}] = true
+		there[triage.FileOf(folder.DiskOf(h.info))] = true
 		for _, s := range h.unread() {
-			there[file{s.info.Inode, s.info.Size, s.info.MTime}] = true
+			there[triage.FileOf(folder.DiskOf(s.info))] = true
 		}
 	}
 	for _, c := range guarded {
-		if d := r.catalog.CurrentDisk(c.path); c.attrs != nil || !there[file{d.Inode, d.Size, d.MTime}] {
+		if c.attrs != nil || !there[triage.FileOf(r.catalog.CurrentDisk(c.path))] {
 			out = append(out, c)
 		}
 	}
@@ -334,20 +363,9 @@ func (h *heldChange) staysHeld() bool { return h != nil && h.kind == heldLocal &
 // local reports whether a held change is one that was made on a node that only receives.
 func (h *heldChange) local() bool { return h != nil && h.kind == heldLocal }
 
-// holdLocal holds a change on a receive-only node, unless it is implied or changes nothing. It reports whether it did.
-func (r *Replica) holdLocal(c *change) bool {
-	if r.o.Mode != Receive || c.cause == reconcile.Implied {
-		return false
-	}
+// holdLocal holds a change on a receive-only node.
+func (r *Replica) holdLocal(c *change) {
 	r.completeChange(c)
-	synced := r.tree.Get(c.path)
-	if r.unseenHere(c) {
-		synced = nil
-	}
-	if reconcile.Publish(synced, c.attrs, reconcile.Author{}) == nil {
-		r.paths.setHeld(c.path, nil)
-		return false
-	}
 	h := r.at(c.path).held
 	if h == nil {
 		h = r.holdChange(c, heldLocal, time.Now())
@@ -356,7 +374,6 @@ func (r *Replica) holdLocal(c *change) bool {
 	}
 	h.note(c)
 	r.resume(c.path) // a waiting version of a peer replaces it
-	return true
 }
 
 // holdsAsFound reports whether a file is as it was when its change was held. Then it need not be read again.

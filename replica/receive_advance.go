@@ -391,20 +391,13 @@ func (r *Replica) enqueueForgotten(p *peer, path string, theirs *merkle.Entry) {
 	}
 }
 
-// isObsolete reports whether an incoming version was deleted so long ago that every member knows. mine, the synced
-// version, may have been made since.
+// isObsolete reports whether an incoming version was deleted so long ago that every member knows.
 func (r *Replica) isObsolete(in *incoming, mine *merkle.Entry) bool {
-	if mine == nil {
-		return r.catalog.Expired(in.theirs) || r.wasForgotten(in)
-	}
-	return len(in.from) > 0 && reconcile.Concurrent(mine, in.theirs) && r.wasForgotten(in)
-}
-
-// wasForgotten reports whether an incoming version was deleted here so long ago that its tombstone is dropped, and
-// every peer that announces it has missed the deletion.
-func (r *Replica) wasForgotten(in *incoming) bool {
-	missed := func(holder merkle.Vector) bool {
-		return reconcile.Forgotten(in.path, in.theirs, holder, r.catalog.Seen(), r.catalog.Horizon())
-	}
-	return missed(nil) && !slices.ContainsFunc(in.from, func(p *peer) bool { return !missed(p.Seen) })
+	return reconcile.Obsolete(in.path, mine, in.theirs, r.catalog.Seen(), r.catalog.Horizon(), func(yield func(merkle.Vector) bool) {
+		for _, p := range in.from {
+			if !yield(p.Seen) {
+				return
+			}
+		}
+	})
 }

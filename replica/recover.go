@@ -5,12 +5,13 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/recovery"
+	"resonate/replica/internal/triage"
 )
 
 // recoverFrom processes the intents that the last run has left: see package recovery.
 func recoverFrom(r *Replica, intents []index.Intent) error {
 	return recovery.Run(recovery.Config{
-		Unclean: r.unclean, Deletion: new(change).fingerprint(), Folder: r.folder, Catalog: r.catalog, Journal: r.journal,
+		Unclean: r.unclean, Deletion: triage.Fingerprint(nil), Folder: r.folder, Catalog: r.catalog, Journal: r.journal,
 		Temps: r.temps, Parts: r.parts, Sessions: r.sessions, Crash: r.crash, Host: recoveryHost{r}, Records: recoveryHost{r}, Log: r.log,
 	}, intents)
 }

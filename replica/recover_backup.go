@@ -7,7 +7,7 @@ import (
 	"resonate/index"
 	"resonate/reconcile"
 	"resonate/replica/internal/backups"
-	"resonate/replica/internal/oldcopy"
+	"resonate/replica/internal/triage"
 )
 
 // The causes shown for changes that are held after a backup was restored.
@@ -34,59 +34,23 @@ func (g *backupGuard) judging() bool {
 	return g.Mismatch.Kind != 0 && !(g.Mismatch.Scanned && g.r.scanned)
 }
 
-// takes judges a change, and reports whether it has handled it. Otherwise the change is a user's.
-func (g *backupGuard) takes(c *change) bool {
+// take acts on a change that does not come from a user, or may not.
+func (g *backupGuard) take(c *change, verdict triage.Verdict) {
 	r := g.r
-	verdict := g.judge(c)
-	if r.at(c.path).held.awaitsPeer() {
-		r.paths.setHeld(c.path, nil)
-	}
-	if verdict == oldcopy.Edit || verdict == oldcopy.Unclear && r.o.Mode == Receive {
-		return false
-	}
-	r.paths.unmark(c.path, onHoldBefore)
 	r.paths.setChange(c.path, nil)
 	switch verdict {
-	case oldcopy.RepairMetadata: // a record that differs from its entry gets the synced metadata again
+	case triage.Repair: // a record that differs from its entry gets the synced metadata again
 		r.recordAsFound(c)
-	case oldcopy.Forgotten:
+	case triage.OldState:
 		r.holdChange(c, heldLocal, time.Now()).cause = oldStateCause
 	default:
 		r.holdChange(c, heldCopy, time.Now())
 		r.markChanged(c.path)
-		if verdict == oldcopy.Outdated {
+		if verdict == triage.Outdated {
 			r.reinstate(c.path)
 		}
 	}
 	r.resume(c.path)
-	return true
-}
-
-func (g *backupGuard) judge(c *change) oldcopy.Verdict {
-	r, m := g.r, g.Mismatch
-	synced := r.tree.Get(c.path)
-	switch {
-	case m.Kind == 0 || !c.scan || c.cause != reconcile.Edited:
-		return oldcopy.Edit
-	case m.Scanned && !r.at(c.path).is(onHoldBefore):
-		return oldcopy.Edit
-	case m.Scanned && synced.Live() && r.catalog.EnsureRecord(c.path).Suspect && (c.attrs == nil || c.disk.MTime < m.Restored):
-		return oldcopy.Outdated // the last run had begun to restore it
-	case m.Scanned && (c.attrs == nil || !synced.Live() || r.holdsNew(c)):
-		return oldcopy.Unclear
-	case m.Scanned:
-		return oldcopy.Edit
-	}
-	complete := *c
-	r.completeChange(&complete)
-	if reconcile.Publish(synced, complete.attrs, reconcile.Author{}) == nil {
-		return oldcopy.Edit // and changes nothing
-	}
-	dir := dirOf(c.path)
-	return oldcopy.Judge(m, oldcopy.Difference{
-		Synced: synced, Have: c.attrs, Disk: c.disk, Own: synced != nil && synced.Version.Author == r.self,
-		Newer: g.Newer(c.path), InUnclear: r.at(dir).held.ofCopy() && !r.tree.Get(dir).IsDir(),
-	})
 }
 
 // tend ends the judging when the first scan has read all files, and the mismatch when nothing of it is held any more.

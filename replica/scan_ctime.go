@@ -42,8 +42,7 @@ func (r *Replica) inodeChanged(rec *catalog.Record, info beneath.Info) bool {
 	if rec.CTime == 0 {
 		rec.CTime = info.CTime
 	}
-	read := rec.Kind == merkle.File && rec.Checked >= rec.CTime // and not only put in place
-	return !r.scanned && r.tick.IsCoarse() && (read && r.tick.ReadInTick(rec.Disk()) || r.tick.Racy(rec.Disk()))
+	return !r.scanned && r.tick.MayHideWrite(rec.Disk())
 }
 
 // unwritten reports whether a file still holds its recorded content, as far as that is known without reading it. It

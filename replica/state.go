@@ -15,6 +15,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/crash"
+	"resonate/replica/internal/triage"
 )
 
 // load opens the index and the intents, and restores the state from them.
@@ -255,7 +256,7 @@ func (r *Replica) savePath(path string) index.Change {
 	if to := c.Record; to != nil {
 		to.Held, to.Suspect = to.Held || p.held.ofBurst(), to.Suspect || p.is(inDoubt)
 		if p.held.fact() == reconcile.Undoing {
-			to.Suspect, to.Unwanted = true, p.held.fingerprint()
+			to.Suspect, to.Unwanted = true, triage.Fingerprint(p.held.attrs)
 		}
 	}
 	return c

@@ -17,7 +17,6 @@ import (
 	"resonate/replica/internal/crash"
 	"resonate/replica/internal/oldcopy"
 	"resonate/replica/internal/session"
-	"resonate/syncproto"
 )
 
 // Config has the dependencies of a Guard.
@@ -53,8 +52,26 @@ func New(c Config, meta index.Meta) *Guard {
 // Detect compares the folder with the recovered records. It commits the result before it overwrites the evidence.
 // meta is what the last run has saved, and current returns what this one would save.
 func (g *Guard) Detect(meta index.Meta, unclean bool, current func() *index.Meta) error {
+	number := g.Assess(meta, unclean, g.Sessions.SeenByMembers())
+	if g.Mismatch == meta.Mismatch && number == meta.Generation && number != 0 {
+		return nil
+	}
+	now := current()
+	now.Generation = max(number, meta.Generation, 1) // so that the earliest backup has one, too
+	if err := g.Index.Commit(nil, now); err != nil {
+		return err
+	}
+	if number < now.Generation {
+		g.write(now.Generation, now)
+	}
+	return nil
+}
+
+// Assess is the part of Detect that only reads: it sets Mismatch and Lineage, and returns the folder's generation.
+// members has what each other member has seen. It uses neither Index nor Sessions.
+func (g *Guard) Assess(meta index.Meta, unclean bool, members map[merkle.NodeID]merkle.Vector) (generation uint64) {
 	g.Lineage = oldcopy.Lineage{Self: g.Folder.Marker.Node, Started: g.Catalog.Stamps.Last(), Merged: g.Folder.NewNode}
-	for _, seen := range g.Sessions.SeenByMembers() {
+	for _, seen := range members {
 		g.Lineage.Sent = max(g.Lineage.Sent, seen.Of(g.Folder.Marker.Node))
 	}
 	found, number := oldcopy.Detect(oldcopy.Start{
@@ -70,7 +87,7 @@ func (g *Guard) Detect(meta index.Meta, unclean bool, current func() *index.Meta
 	unfinished := g.Mismatch.Kind != 0 && !g.Mismatch.Scanned
 	switch {
 	case found.Kind == 0:
-	case len(g.Sessions.SeenByMembers()) == 0 && found.Kind != index.Together: // without peers, nobody has anything newer
+	case len(members) == 0 && found.Kind != index.Together: // without peers, nobody has anything newer
 	case found.Kind == index.OldState && g.OneWay:
 	case unfinished && found.Kind == index.OldFiles: // the last run knew more
 	case found.Kind == index.NewDisk, found.Kind == index.Together:
@@ -82,18 +99,7 @@ func (g *Guard) Detect(meta index.Meta, unclean bool, current func() *index.Meta
 		g.Mismatch = found
 		g.Log.Warn("the folder is older than its state: was it restored from a backup? Newer versions are fetched, and unclear differences are held")
 	}
-	if g.Mismatch == meta.Mismatch && number == meta.Generation && number != 0 {
-		return nil
-	}
-	now := current()
-	now.Generation = max(number, meta.Generation, 1) // so that the earliest backup has one, too
-	if err := g.Index.Commit(nil, now); err != nil {
-		return err
-	}
-	if number < now.Generation {
-		g.write(now.Generation, now)
-	}
-	return nil
+	return number
 }
 
 // NoteSynced records the time if a peer has all changes of this node.
@@ -157,30 +163,38 @@ func (g *Guard) MarkPart(e, old *merkle.Entry) *merkle.Entry {
 
 // Forked reports whether theirs comes from a clone of this node, and was made without mine.
 func (g *Guard) Forked(mine, theirs *merkle.Entry) bool {
-	var lost merkle.Stamp
-	if c := g.Crash.Saved(); c != nil {
-		lost = c.Reserved
-	}
-	return g.Lineage.Forked(mine, theirs, lost)
+	return g.Lineage.Forked(mine, theirs, g.Lost())
 }
 
-// IsOutdated reports whether mine comes from an old copy of this node, and every member has long had it. What p has at
-// the path is then all that is left of it. That does not hold for a peer with -lazy, which passes on the winner of a
-// conflict as it is.
+// Lost returns the greatest stamp that this node may have issued and lost in a crash, or 0.
+func (g *Guard) Lost() merkle.Stamp {
+	if c := g.Crash.Saved(); c != nil {
+		return c.Reserved
+	}
+	return 0
+}
+
+// views returns what this node and p have seen.
+func (g *Guard) views(p *session.Peer) reconcile.Views {
+	m := reconcile.Views{Seen: g.Catalog.Seen(), PeerSeen: p.Seen, Horizon: g.Catalog.Horizon(), PeerLazy: g.Sessions.LazyMembers()[p.ID]}
+	for _, k := range p.Known {
+		if k.Node == g.Folder.Marker.Node {
+			m.Reported = k.Seen
+		}
+	}
+	return m
+}
+
+// IsOutdated reports whether mine comes from an old copy of this node: see reconcile.Views.Outdated.
 func (g *Guard) IsOutdated(p *session.Peer, path string, mine *merkle.Entry) bool {
-	return mine.Live() && !g.Sessions.LazyMembers()[p.ID] && !g.Lineage.Unsent(mine) && reconcile.Forgotten(path, mine, g.Catalog.Seen(), p.Seen, g.Catalog.Horizon())
+	return !g.Lineage.Unsent(mine) && g.views(p).Outdated(path, mine)
 }
 
 // ResolvedBefore reports whether the conflict between mine and theirs, which some peers have announced, was resolved
-// before this node was restored. A conflict copy would bring back what a user has deleted since.
+// before this node was restored.
 func (g *Guard) ResolvedBefore(path string, mine, theirs *merkle.Entry, from []*session.Peer) bool {
-	vector := theirs.Version.Vector
-	hadTheirs := func(k syncproto.Known) bool {
-		return k.Node == g.Folder.Marker.Node && k.Seen.Covers(vector) && g.Catalog.Horizon().Covers(vector)
-	}
-	return slices.ContainsFunc(from, func(p *session.Peer) bool {
-		return g.IsOutdated(p, path, mine) && (reconcile.Concurrent(mine, theirs) || slices.ContainsFunc(p.Known, hadTheirs))
-	})
+	return mine.Live() && !g.Lineage.Unsent(mine) &&
+		slices.ContainsFunc(from, func(p *session.Peer) bool { return g.views(p).Resolved(path, mine, theirs) })
 }
 
 // Newer reports whether the synced version of a path, or of one below it, came after the copy was made.

@@ -52,6 +52,14 @@ func Measure(f *folder.Folder, temps *temps.Manager, log *slog.Logger) Tick {
 	return Tick(tick)
 }
 
+// Guess is Measure for a caller that must not write. It judges by the ctime of any file on the disk.
+func Guess(ctime int64) Tick {
+	if ctime%int64(time.Second) == 0 {
+		return Tick(longestTick)
+	}
+	return Tick(probing)
+}
+
 // ReadInTick reports whether a file may have been written again in the tick in which it was read.
 func (t Tick) ReadInTick(d index.Disk) bool { return d.Checked-d.CTime < int64(t) }
 
@@ -59,6 +67,12 @@ func (t Tick) ReadInTick(d index.Disk) bool { return d.Checked-d.CTime < int64(t
 // one with its inode, and have the same times.
 func (t Tick) Racy(d index.Disk) bool {
 	return d.Kind == merkle.File && t.ReadInTick(d) && t.Within(d.Checked, d.MTime)
+}
+
+// MayHideWrite reports whether a coarse clock may hide a write that followed the last read of a file.
+func (t Tick) MayHideWrite(d index.Disk) bool {
+	read := d.Kind == merkle.File && d.Checked >= d.CTime // and not only put in place
+	return t.IsCoarse() && (read && t.ReadInTick(d) || t.Racy(d))
 }
 
 // KeepsMTime reports whether a record has the mtime of an entry. A disk with a coarse clock rounds it.

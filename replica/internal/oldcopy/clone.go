@@ -62,7 +62,7 @@ func (l *Lineage) Mark(e, old *merkle.Entry, horizon merkle.Vector) *merkle.Entr
 // Forked reports whether theirs builds on a clone's version, and no peer is known to have got the content of mine.
 // lost is the greatest stamp that this very node may have issued and lost in a crash.
 func (l *Lineage) Forked(mine, theirs *merkle.Entry, lost merkle.Stamp) bool {
-	return l.Unsent(mine) && theirs.Version.Vector.Of(l.Self) > max(mine.Version.Vector.Of(l.Self), lost)
+	return l.Unsent(mine) && reconcile.Forked(l.Self, mine, theirs, lost)
 }
 
 // Unsent reports whether this node has made the content of e, and no peer is known to have got it. A vector that covers
