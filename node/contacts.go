@@ -14,7 +14,6 @@ import (
 
 	"resonate/folder"
 	"resonate/internal/relay"
-	"resonate/internal/survey"
 	"resonate/members"
 	"resonate/syncproto/sshconn"
 )
@@ -138,19 +137,7 @@ func (c *Contacts) call(ctx context.Context, id string) (net.Conn, error) {
 
 // list answers OpenList.
 func (n *Node) list(ctx context.Context, w io.Writer) {
-	o := n.o.Folder
-	fo, err := folder.Peek(folder.Options{
-		Dir: o.Dir, StateHome: o.StateHome, ConfigHome: o.ConfigHome, RuntimeDir: o.RuntimeDir, KeepOwner: o.KeepOwner, Log: o.Log,
-	}, nil)
-	if err == nil {
-		defer fo.Close()
-	}
-	_ = survey.Write(w, func() (survey.Listing, error) { // fails only if the peer has gone
-		if err != nil {
-			return survey.Listing{}, err
-		}
-		return survey.Of(ctx, fo, n.replica, n.replica.Name())
-	})
+	_ = n.replica.WriteListing(ctx, w, nil) // fails only if the peer has gone
 }
 
 // LoginCommand returns the ssh command line that runs a script for sh on the machine at an ssh:// address. The script

@@ -35,7 +35,7 @@ func TestListingIsForMembersOnly(t *testing.T) {
 		}
 		got = append(got, it)
 	}
-	if len(got) != 1 || got[0].Path != "f" || got[0].Edited || got[0].Version == nil {
+	if len(got) != 1 || got[0].Path != "f" || got[0].Edited || got[0].Entry == nil {
 		t.Errorf("got %+v, want the synced file f", got)
 	}
 

@@ -171,12 +171,11 @@ func (r *Replica) noteOwnCtime(path string, had beneath.Info) {
 // attributesStale reports whether the attributes of an otherwise unchanged file may have changed since they were read.
 // A change in the same clock tick counts after an event, on a coarse clock, and in the first scan after a kill.
 func (r *Replica) attributesStale(d index.Disk, info beneath.Info, event bool) bool {
-	since := d.Looked
+	var slack time.Duration
 	if event || r.tick.IsCoarse() || r.interrupted && !r.scanned {
-		since -= int64(max(evidence.Racy, time.Duration(r.tick)))
+		slack = max(evidence.Racy, time.Duration(r.tick))
 	}
-	setBack := d.Looked > time.Now().UnixNano() // if the clock was set back, times do not show the order
-	return info.CTime > since || setBack || (r.o.KeepOwner && d.Owner == "")
+	return evidence.AttributesStale(d, info, slack, r.o.KeepOwner)
 }
 
 // lookedAfter returns when the attributes count as read, for a file that was put in place since then. If the put was

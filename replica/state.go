@@ -34,7 +34,7 @@ func (r *Replica) load() error {
 	r.catalog.NoteStamps(nil) // the records may know higher ones of this node's own
 	r.bases.SetKnownToPeers()
 	r.interrupted = !meta.Clean
-	r.unclean = !meta.Clean && !meta.Node.IsZero() && meta.Boot != r.o.BootID
+	r.unclean = crash.Unclean(meta, r.o.BootID)
 	r.before = meta.Boot
 	if r.unclean {
 		r.catalog.Stamps.AbovePowerLoss()

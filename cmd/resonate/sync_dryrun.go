@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"unicode/utf8"
 
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/onepass"
@@ -12,29 +13,100 @@ import (
 	"resonate/internal/survey"
 )
 
-func dryRun(ctx context.Context, c *call, p onepass.Pass) error {
-	out := c.Out
-	var t tally
-	err := preview.DryRun(ctx, p.Settings, p.Homes, p.Named, func(c survey.Change) error {
-		_, err := fmt.Fprintf(out, "%-12s  %s\n", c.Action, display.Name(c.Path))
-		return err
-	}, func(o preview.Outcome) {
-		if t.add(o.Err == nil, o.Optional, fmt.Sprintf("compare with %s: %v", display.Text(o.Peer), o.Err)) {
-			fmt.Fprintf(out, "dry run with %s: %s\n", display.Text(o.Peer), renderOutcome(o))
-		}
-	})
-	return cmp.Or(err, t.err())
+// A dryRunReport is the JSON of a dry run.
+type dryRunReport struct {
+	Peers []dryRunPeer `json:"peers"`
 }
 
-func renderOutcome(o preview.Outcome) string {
-	var parts []string
-	for _, a := range []survey.Action{survey.Send, survey.Receive, survey.DeleteHere, survey.DeleteThere} {
-		if n := o.Counts[a]; n > 0 {
-			parts = append(parts, fmt.Sprintf("%s to %s", display.Number(n), a))
+type dryRunPeer struct {
+	Name      string                `json:"name"`
+	Changes   []dryRunChange        `json:"changes"`
+	Counts    map[survey.Action]int `json:"counts"`
+	Notes     []string              `json:"notes"`
+	Connected bool                  `json:"connected,omitempty"` // it sent no list: Counts has what the daemon has left to do
+	Optional  bool                  `json:"optional,omitempty"`
+	Error     string                `json:"error,omitempty"`
+}
+
+type dryRunChange struct {
+	Path      string        `json:"path"`
+	PathBytes []byte        `json:"path_base64,omitempty"` // if the path is not UTF-8
+	Directory bool          `json:"directory,omitempty"`
+	Action    survey.Action `json:"action"`
+	Side      string        `json:"side,omitempty"`
+	Reason    string        `json:"reason,omitempty"`
+}
+
+func dryRun(ctx context.Context, c *call, p onepass.Pass) error {
+	var t tally
+	var printErr error
+	report := dryRunReport{Peers: []dryRunPeer{}}
+	err := preview.DryRun(ctx, p.Folder, c.Env, p.Named, func(o preview.Outcome) {
+		compared := t.add(o.Err == nil, o.Optional, fmt.Sprintf("compare with %s: %v", display.Text(o.Peer), o.Err))
+		if c.asJSON {
+			report.Peers = append(report.Peers, dryRunPeerOf(o))
+		} else if compared {
+			printErr = cmp.Or(printErr, c.print(nil, renderOutcome(o)))
 		}
+	})
+	if err == nil && len(report.Peers) > 0 {
+		printErr = c.print(report, "")
 	}
-	if n := o.Counts[survey.Conflict]; n > 0 {
-		parts = append(parts, display.Number(n)+" changed on both sides")
+	return cmp.Or(err, printErr, t.err())
+}
+
+func dryRunPeerOf(o preview.Outcome) dryRunPeer {
+	peer := dryRunPeer{Name: o.Peer, Changes: []dryRunChange{}, Counts: o.Counts, Notes: append([]string{}, o.Notes...), Connected: o.Live}
+	if o.Err != nil {
+		peer.Error, peer.Optional, peer.Counts = o.Err.Error(), o.Optional, map[survey.Action]int{}
+	}
+	for _, c := range o.Changes {
+		change := dryRunChange{Path: c.Path, Directory: c.Dir, Action: c.Action, Side: c.Side, Reason: c.Reason}
+		if !utf8.ValidString(c.Path) {
+			change.PathBytes = []byte(c.Path)
+		}
+		peer.Changes = append(peer.Changes, change)
+	}
+	return peer
+}
+
+// renderOutcome returns a line for each change, the totals, and the notes.
+func renderOutcome(o preview.Outcome) string {
+	var b strings.Builder
+	for _, c := range o.Changes {
+		if c.Dir {
+			c.Path += "/"
+		}
+		fmt.Fprintf(&b, "%-12s  %s", c.Action, display.Name(c.Path))
+		if c.Reason != "" {
+			fmt.Fprintf(&b, "  (%s)", display.Text(strings.TrimPrefix(c.Side+": "+c.Reason, ": ")))
+		}
+		b.WriteByte('\n')
+	}
+	fmt.Fprintf(&b, "dry run with %s: %s\n", display.Text(o.Peer), renderTotals(o))
+	for _, note := range o.Notes {
+		fmt.Fprintf(&b, "note: %s\n", display.Text(note))
+	}
+	return b.String()
+}
+
+// totals has the words that follow the count of each action.
+var totals = []struct {
+	action survey.Action
+	words  string
+}{
+	{survey.Send, "to send"}, {survey.Receive, "to receive"}, {survey.DeleteHere, "to delete here"}, {survey.DeleteThere, "to delete there"},
+	{survey.Merge, "to merge"}, {survey.Conflict, "changed on both sides"}, {survey.Overwrite, "with local changes to overwrite"},
+	{survey.Held, "held"}, {survey.Differs, "left different"}, {survey.Refused, "refused"}, {survey.Unreadable, "unreadable"},
+	{survey.Blocked, "blocked"}, {survey.Unknown, "unknown"},
+}
+
+func renderTotals(o preview.Outcome) string {
+	var parts []string
+	for _, t := range totals {
+		if n := o.Counts[t.action]; n > 0 {
+			parts = append(parts, display.Number(n)+" "+t.words)
+		}
 	}
 	text := cmp.Or(strings.Join(parts, ", "), "nothing to do")
 	if o.Live {

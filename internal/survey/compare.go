@@ -1,67 +1,61 @@
 package survey
 
 import (
+	"cmp"
 	"errors"
 	"iter"
 
+	"resonate/ignore"
 	"resonate/merkle"
+	"resonate/reconcile"
 )
-
-// An Action is what a sync would do with a file or a symbolic link.
-type Action string
-
-// The actions. Here is the first folder of a comparison.
-const (
-	Same        Action = "same"
-	Send        Action = "send"
-	Receive     Action = "receive"
-	DeleteHere  Action = "delete here"
-	DeleteThere Action = "delete there"
-	Conflict    Action = "conflict" // changed on both sides
-)
-
-// A Change is the action for one path.
-type Change struct {
-	Path   string
-	Action Action
-	There  *Item // nil if the other folder has no file or link there
-}
 
 // ErrOtherFolder means that two folders cannot be synced with each other.
 var ErrOtherFolder = errors.New("each folder is already shared with other machines, and two such folders are never merged")
 
-// Compare calls each for the paths at which either folder has a file or a symbolic link, unless the mode or the ignore
-// rules of a folder leave them out.
+// Compare calls each with what a pass between two folders would do. Files that are the same come in any order. All
+// other changes come in the order of their paths, and a path may have several.
 func Compare(here, there Listing, each func(Change) error) error {
 	if here.Folder != "" && there.Folder != "" && here.Folder != there.Folder {
 		return ErrOtherFolder
 	}
-	next, stop := iter.Pull2(here.Items)
-	defer stop()
-	visit := func(path string, a, b Item) error {
-		c := Change{Path: path, Action: decide(&a, &b)}
-		if b.isFile() {
-			c.There = &b
+	p := newPass(here.Header, there.Header)
+	err := join(here.Items, there.Items, func(a, b Item) error {
+		if !p.add(a, b) {
+			return each(Change{Path: a.Path, Action: Same, Here: a.Found, There: b.Found})
 		}
-		if c.Action == "" || !allowed(c, here, there) {
-			return nil
-		}
-		return each(c)
+		return nil
+	})
+	if err != nil {
+		return err
 	}
+	p.play()
+	for _, c := range p.changes() {
+		if err := each(c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// join calls each with the items that two listings have for a path. A listing that lacks the path gives an empty one.
+func join(here, there iter.Seq2[Item, error], each func(a, b Item) error) error {
+	next, stop := iter.Pull2(here)
+	defer stop()
 	a, err, more := next()
 	advance := func(b Item) { // past a, whose path has b in the other folder
-		if err = visit(a.Path, a, b); err == nil {
+		if err = each(a, b); err == nil {
 			a, err, more = next()
 		}
 	}
-	for b, farErr := range there.Items {
+	for b, farErr := range there {
 		for err = errors.Join(err, farErr); err == nil && more && ComparePaths(a.Path, b.Path) < 0; {
-			advance(Item{})
+			advance(Item{Path: a.Path})
 		}
 		switch {
 		case err != nil:
 		case !more || a.Path != b.Path:
-			err = visit(b.Path, Item{}, b)
+			err = each(Item{Path: b.Path}, b)
 		default:
 			advance(b)
 		}
@@ -70,58 +64,147 @@ func Compare(here, there Listing, each func(Change) error) error {
 		}
 	}
 	for err == nil && more {
-		advance(Item{})
+		advance(Item{Path: a.Path})
 	}
 	return err
 }
 
-// allowed reports whether the modes and the ignore rules permit a change.
-func allowed(c Change, here, there Listing) bool {
-	if here.Ignores != nil && here.Ignores(c.Path) || there.Ignores != nil && there.Ignores(c.Path) {
+// A pass is the state of two folders while a pass between them is played through.
+type pass struct {
+	sides  [2]*side
+	rows   []*row // in the order of their paths
+	byPath map[string]*row
+	moved  bool // an entry has changed in this sweep over the rows
+}
+
+// A side is one of the two folders.
+type side struct {
+	Header
+	index int  // in pass.sides and row.at
+	old   bool // an earlier release has listed it
+	peer  *side
+	views reconcile.Views
+	rules *ignore.Matcher   // as they change in the pass
+	first *ignore.Matcher   // as they were before it
+	names map[string]string // on a disk that folds names: the paths that it keeps, by their folded forms
+}
+
+// A row is one path. Files that both folders have as synced get none.
+type row struct {
+	path   string
+	parent *row
+	at     [2]place
+
+	keeps    bool   // it is a directory with a file that has no row
+	conflict bool   // a conflict copy is made
+	merged   bool   // two texts are merged
+	unknown  string // why the outcome is not known
+}
+
+// A place is a path in one folder. Its Item changes as the pass goes on.
+type place struct {
+	Item
+	before    *merkle.Attributes // what was on disk
+	oldRules  []byte             // Rules before the pass
+	reserved  bool               // it is ignored, but not by a pattern
+	discarded bool               // a held change was replaced
+	blocked   string             // why a version cannot be applied
+}
+
+func newPass(here, there Header) *pass {
+	p := &pass{byPath: make(map[string]*row)}
+	for i, h := range []Header{here, there} {
+		s := &side{Header: h, index: i, old: h.Node == nil, names: make(map[string]string)}
+		s.Node = cmp.Or(h.Node, &Node{ID: unknownNode, Stamp: 1})
+		own, _ := ignore.Read("", s.Node.Patterns) // an uncertain line ignores all that it may mean
+		s.rules = ignore.New(own, func(dir string) *ignore.File { return p.rulesIn(s, dir, false) })
+		s.first = ignore.New(own, func(dir string) *ignore.File { return p.rulesIn(s, dir, true) })
+		p.sides[i] = s
+	}
+	for i, s := range p.sides {
+		s.peer = p.sides[1-i]
+		mine, theirs := s.Node, s.peer.Node
+		s.views = reconcile.Views{
+			Seen: merkle.Vector(mine.Seen), PeerSeen: merkle.Vector(theirs.Seen), PeerLazy: theirs.Lazy,
+			Horizon:  merkle.Vector(mine.Horizon).Join(merkle.Vector(theirs.Horizon)),
+			Reported: merkle.Vector(theirs.Members[mine.ID.String()]),
+		}
+	}
+	return p
+}
+
+// author returns the node with a stamp that is later than those of its scan.
+func (s *side) author() reconcile.Author {
+	return reconcile.Author{Node: s.Node.ID, Stamp: s.Node.Stamp + 1}
+}
+
+// add makes a row of two items. It returns false for a file that needs none.
+func (p *pass) add(a, b Item) bool {
+	if isFile(a.Found) && b.Entry.Live() || isFile(b.Found) && a.Entry.Live() || isFile(a.Found) && isFile(b.Found) {
+		a.complete()
+		b.complete()
+	}
+	if p.sides[1].old && isDir(a.Found) && isDir(b.Found) && b.Held == "" { // it does not list the modes of directories
+		b.Found = a.Found
+		b.Entry = EntryOf(a.Found, b.Synced)
+	}
+	dir, name := merkle.SplitPath(a.Path)
+	if a.isPlainFile() && b.isPlainFile() && a.Entry.Version.Vector.Equal(b.Entry.Version.Vector) && alike(a.Found, b.Found) && name != ignore.Name {
+		if parent := p.row(dir); parent != nil {
+			parent.keeps = true
+		}
+		for _, s := range p.sides {
+			s.takeName(a.Path)
+		}
 		return false
 	}
-	out := here.Mode != "receive" && there.Mode != "send"
-	in := here.Mode != "send" && there.Mode != "receive"
-	switch c.Action {
-	case Send, DeleteThere:
-		return out
-	case Receive, DeleteHere:
-		return in
+	r := p.row(a.Path)
+	for i, it := range []Item{a, b} {
+		if e := it.Entry; e != nil && !e.Live() && p.sides[i].views.Horizon.Covers(e.Version.Vector) {
+			it.Entry = nil // the peer's horizon drops it
+		}
+		r.at[i] = place{Item: it, before: it.Found, oldRules: it.Rules}
 	}
 	return true
 }
 
-// isFile reports whether it is a file or a symbolic link.
-func (it *Item) isFile() bool { return it.Kind == kindFile || it.Kind == kindLink }
-
-// hasNews reports whether it has a change that other has not seen.
-func (it *Item) hasNews(other *Item) bool {
-	mine, err := merkle.DecodeVector(it.Version)
-	theirs, otherErr := merkle.DecodeVector(other.Version)
-	return it.Edited || err != nil || otherErr != nil || !theirs.Covers(mine)
+// isPlainFile reports whether it is a file or a link that is on disk as its entry has it.
+func (it *Item) isPlainFile() bool {
+	return isFile(it.Found) && it.Entry.Live() && it.Held == "" && it.Problem == "" && !it.Ignored && !it.Lacking
 }
 
-// decide returns the action for a path, or "" if neither side has a file there. The zero Item is an unknown path.
-func decide(a, b *Item) Action {
-	if !a.isFile() && !b.isFile() {
-		return ""
+// row returns the row of a path, which it adds if need be. That of the folder itself is nil.
+func (p *pass) row(path string) *row {
+	r := p.byPath[path]
+	if r == nil && path != "" {
+		dir, _ := merkle.SplitPath(path)
+		r = &row{path: path, parent: p.row(dir)}
+		p.byPath[path], p.rows = r, append(p.rows, r)
 	}
-	newHere, newThere := a.hasNews(b), b.hasNews(a)
-	switch equal := a.Kind == b.Kind && a.Size == b.Size && a.content() == b.content(); {
-	case equal && (a.Mode == b.Mode || newHere == newThere):
-		return Same
-	case newHere && !newThere && a.isFile():
-		return Send
-	case newHere && !newThere:
-		return DeleteThere
-	case newThere && !newHere && b.isFile():
-		return Receive
-	case newThere && !newHere:
-		return DeleteHere
-	case b.Kind == "" || b.Kind == kindDeleted: // an edit wins over a deletion
-		return Send
-	case a.Kind == "" || a.Kind == kindDeleted:
-		return Receive
+	return r
+}
+
+// maxSweeps limits how often play goes over the rows. A sweep answers what the one before has published, such as a
+// directory that stays for its contents.
+const maxSweeps = 4
+
+// play takes all steps of the pass.
+func (p *pass) play() {
+	p.findReserved()
+	p.moved = true
+	for sweep := 0; sweep < maxSweeps && p.moved; sweep++ {
+		p.moved = sweep == 0 // some changes are published only once the trees have been compared
+		for _, r := range p.rows {
+			if sweep > 0 {
+				p.publishLate(r)
+			}
+			p.exchange(r)
+		}
+		for _, s := range p.sides {
+			p.finishDirs(s)
+		}
 	}
-	return Conflict
+	for _, s := range p.sides {
+		p.findClashes(s)
+	}
 }

@@ -2,6 +2,8 @@ package survey
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/json"
 	"errors"
 	"io"
 	"slices"
@@ -11,72 +13,83 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/reconcile"
 )
 
-// version returns a vector that has seen these stamps of two nodes.
-func version(here, there merkle.Stamp) []byte {
-	var v merkle.Vector
-	for i, s := range []merkle.Stamp{here, there} {
-		if s > 0 {
-			v = v.With(merkle.NodeID{byte(i + 1)}, s)
+// synced is the version that both folders had after their last pass.
+var synced = version(nil, file("1\n2\n3\n4\n5\n"), 1, 1)
+
+func file(text string) *merkle.Attributes {
+	return &merkle.Attributes{Kind: merkle.File, Mode: 0o644, Size: int64(len(text)), Content: hashOf([]byte(text))}
+}
+
+func version(old *merkle.Entry, a *merkle.Attributes, node byte, stamp merkle.Stamp) *merkle.Entry {
+	return reconcile.Publish(old, a, reconcile.Author{Node: merkle.NodeID{node}, Stamp: stamp})
+}
+
+func unchanged(path string) Item {
+	return Item{Path: path, Entry: synced, Found: &synced.Attributes, Synced: synced.Version.Vector}
+}
+
+// edited returns the item of a text that a node has changed.
+func edited(path string, node byte, text string) Item {
+	it := unchanged(path)
+	it.Edited, it.Found, it.Bases = true, file(text), []*merkle.Entry{synced}
+	it.Entry = version(synced, it.Found, node, 2)
+	it.Text = func(e *merkle.Entry) []byte {
+		if e.Content == synced.Content {
+			return []byte("1\n2\n3\n4\n5\n")
 		}
+		return []byte(text)
 	}
-	return merkle.EncodeVector(v)
+	return it
 }
 
-func file(content string, version []byte, edited bool) Item {
-	return Item{Kind: kindFile, Mode: "0644", Size: int64(len(content)), Content: content, Version: version, Edited: edited}
+func deleted(path string, node byte) Item {
+	return Item{Path: path, Entry: version(synced, nil, node, 2), Synced: synced.Version.Vector, Edited: true}
 }
 
-func TestDecide(t *testing.T) {
-	synced := file("a", version(1, 0), false)
-	executable := file("a", version(1, 0), true)
-	executable.Mode = "0755"
-	deleted := Item{Kind: kindDeleted, Version: version(1, 0), Edited: true}
-	mirror := map[Action]Action{Send: Receive, DeleteThere: DeleteHere, Same: Same, Conflict: Conflict}
-	for name, row := range map[string]struct {
-		here, there Item
-		want        Action
-	}{
-		"synced":                   {synced, synced, Same},
-		"new":                      {file("a", nil, true), Item{}, Send},
-		"published but never sent": {synced, Item{}, Send},
-		"new and equal":            {file("a", nil, true), file("a", nil, true), Same},
-		"new and different":        {file("a", nil, true), file("b", nil, true), Conflict},
-		"edited":                   {file("b", version(1, 0), true), synced, Send},
-		"newer version":            {file("b", version(2, 0), false), synced, Send},
-		"mode":                     {executable, synced, Send},
-		"edited on an old version": {file("b", version(1, 0), true), file("c", version(1, 1), false), Conflict},
-		"deleted":                  {deleted, synced, DeleteThere},
-		"deleted on both sides":    {deleted, deleted, ""},
-		"an edit beats a deletion": {file("b", version(1, 0), true), deleted, Send},
-		"a directory":              {Item{Kind: kindDir, Edited: true}, Item{}, ""},
-		"a directory and a file":   {Item{Kind: kindDir, Edited: true}, file("a", nil, true), Conflict},
-	} {
-		if got := decide(&row.here, &row.there); got != row.want {
-			t.Errorf("%s: got %q, want %q", name, got, row.want)
-		}
-		if got := decide(&row.there, &row.here); got != mirror[row.want] {
-			t.Errorf("%s, from the other side: got %q, want %q", name, got, mirror[row.want])
-		}
-	}
+func created(path string, node byte, a *merkle.Attributes) Item {
+	return Item{Path: path, Entry: version(nil, a, node, 2), Found: a, Edited: true}
 }
 
-// listing returns new files at the paths.
-func listing(h Header, paths ...string) Listing {
+func held(it Item, h Hold) Item {
+	it.Entry, it.Held, it.Bases = synced, h, nil
+	return it
+}
+
+func listingOf(h Header, node byte, items ...Item) Listing {
+	h.Node = cmp.Or(h.Node, new(Node))
+	h.Node.ID, h.Node.Stamp = merkle.NodeID{node}, 2
 	return Listing{Header: h, Items: func(yield func(Item, error) bool) {
-		for _, path := range paths {
-			it := file("x", nil, true)
-			if it.Path = path; !yield(it, nil) {
+		for _, it := range items {
+			if !yield(it, nil) {
 				return
 			}
 		}
 	}}
 }
 
+// listing returns new files at the paths.
+func listing(h Header, paths ...string) Listing {
+	var items []Item
+	for _, path := range paths {
+		items = append(items, created(path, 1, file("x")))
+	}
+	return listingOf(h, 1, items...)
+}
+
+func received(t *testing.T, text string) Listing {
+	l, err := Read(io.NopCloser(strings.NewReader(text)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
 func changes(here, there Listing) (list []string, err error) {
 	err = Compare(here, there, func(c Change) error {
-		list = append(list, string(c.Action)+" "+c.Path)
+		list = append(list, strings.TrimSpace(string(c.Action)+" "+c.Path+" "+c.Side))
 		return nil
 	})
 	return list, err
@@ -91,23 +104,83 @@ func sent(t testing.TB, l Listing) string {
 }
 
 func TestCompare(t *testing.T) {
-	for mode, want := range map[string][]string{
-		"both":    {"send a/b", "same a.b", "receive c\xff", "send z"},
-		"send":    {"same a.b", "receive c\xff"},
-		"receive": {"send a/b", "same a.b", "send z"},
+	dir := &merkle.Attributes{Kind: merkle.Dir, Mode: 0o755}
+	refused := Item{Path: "f", Entry: synced, Refused: true}
+	unlisted := created("d", 2, dir)
+	unlisted.Problem = "permission denied"
+	seen := Vector(synced.Version.Vector.With(merkle.NodeID{2}, 5))
+	large := strings.Repeat("line\n", maxLineTexts/5+1)
+	for name, row := range map[string]struct {
+		here, there []Item
+		far         Header
+		want        string
+	}{
+		"same":     {[]Item{unchanged("f")}, []Item{unchanged("f")}, Header{}, "same f"},
+		"edited":   {[]Item{edited("f", 1, "a")}, []Item{unchanged("f")}, Header{}, "send f"},
+		"deleted":  {[]Item{unchanged("f")}, []Item{deleted("f", 2)}, Header{}, "delete here f"},
+		"both new": {[]Item{created("f", 1, file("a"))}, []Item{created("f", 2, file("b"))}, Header{}, "conflict f"},
+		"merge": {
+			[]Item{edited("f", 1, "a\n2\n3\n4\n5\n")}, []Item{edited("f", 2, "1\n2\n3\n4\nb\n")}, Header{}, "merge f",
+		},
+		"the same line": {
+			[]Item{edited("f", 1, "a\n2\n3\n4\n5\n")}, []Item{edited("f", 2, "b\n2\n3\n4\n5\n")}, Header{}, "conflict f",
+		},
+		"a text that is too large to list": {
+			[]Item{edited("f", 1, "a\n2\n3\n4\n5\n")}, []Item{edited("f", 2, large)}, Header{}, "conflict f, unknown f",
+		},
+		"a receive-only peer loses its edit": {
+			[]Item{deleted("f", 1)}, []Item{held(edited("f", 2, "b"), HeldLocal)}, Header{Mode: "receive"}, "delete there f, overwrite f there",
+		},
+		"a send-only peer": {[]Item{edited("f", 1, "a")}, []Item{unchanged("f")}, Header{Mode: "send"}, "differs f there"},
+		"a burst":          {[]Item{edited("f", 1, "a")}, []Item{held(deleted("f", 2), HeldBurst)}, Header{}, "held f there"},
+		"an old copy":      {[]Item{unchanged("f")}, []Item{held(deleted("f", 2), HeldUndo)}, Header{}, "send f"},
+		"deleted long ago": {[]Item{unchanged("f")}, nil, Header{Node: &Node{Seen: seen, Horizon: seen}}, "delete here f"},
+		"ignored there":    {[]Item{created("f", 1, file("a"))}, nil, Header{Node: &Node{Patterns: []byte("f")}}, ""},
+		"a refused name":   {[]Item{edited("f", 1, "a")}, []Item{refused}, Header{}, "refused f there"},
+		"names that clash": {
+			[]Item{created("F", 1, file("a")), unchanged("f")}, []Item{unchanged("f")}, Header{Node: &Node{Folds: true}}, "same f, refused F there",
+		},
+		"only an empty directory is named": {
+			[]Item{created("d", 1, dir), created("d/f", 1, file("a")), created("e", 1, dir)}, nil, Header{}, "send d/f, send e",
+		},
+		"an unreadable directory": {
+			[]Item{created("d", 1, dir), created("d/f", 1, file("a")), created("g", 1, file("a"))}, []Item{unlisted}, Header{},
+			"unreadable d there, blocked d/f there, send g",
+		},
 	} {
-		there, err := Read(io.NopCloser(strings.NewReader(sent(t, listing(Header{Mode: mode}, "a.b", "c\xff", "ignored")))))
-		if err != nil {
-			t.Fatal(err)
-		}
-		here := listing(Header{}, "a/b", "a.b", "z")
-		here.Ignores = func(path string) bool { return path == "ignored" }
-		if got, err := changes(here, there); err != nil || !slices.Equal(got, want) {
-			t.Errorf("with a peer in mode %s: got %q, %v, want %q", mode, got, err, want)
+		got, err := changes(listingOf(Header{}, 1, row.here...), received(t, sent(t, listingOf(row.far, 2, row.there...))))
+		if err != nil || strings.Join(got, ", ") != row.want {
+			t.Errorf("%s: got %q, %v, want %q", name, got, err, row.want)
 		}
 	}
 	if _, err := changes(listing(Header{Folder: "1"}), listing(Header{Folder: "2"})); !errors.Is(err, ErrOtherFolder) {
 		t.Errorf("two shared folders: got %v, want %v", err, ErrOtherFolder)
+	}
+}
+
+// An oldLine has the fields of a listing that earlier releases send and read.
+type oldLine struct {
+	Header *struct{ Name, Folder, Mode string } `json:"listing,omitempty"`
+
+	Path, Content, Version []byte `json:",omitempty"`
+	Kind, Mode             string `json:",omitempty"`
+	Size                   int64  `json:",omitempty"`
+	Edited, End            bool   `json:",omitempty"`
+}
+
+func TestListingOfAnEarlierRelease(t *testing.T) {
+	there := listingOf(Header{Name: "b"}, 2, edited("both", 2, "b"), deleted("gone", 2), unchanged("mine"), created("new", 2, file("n")), unchanged("same"))
+	var old bytes.Buffer
+	for text := range strings.Lines(sent(t, there)) {
+		var l oldLine
+		if err := errors.Join(json.Unmarshal([]byte(text), &l), json.NewEncoder(&old).Encode(&l)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	here := listingOf(Header{}, 1, edited("both", 1, "a"), unchanged("gone"), edited("mine", 1, "a"), unchanged("same"))
+	want := []string{"same same", "conflict both", "unknown both", "delete here gone", "send mine", "receive new"}
+	if got, err := changes(here, received(t, old.String())); err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q, %v, want %q", got, err, want)
 	}
 }
 
@@ -169,10 +242,11 @@ func TestSlowAndSilentSenders(t *testing.T) {
 
 func FuzzRead(f *testing.F) {
 	f.Add(sent(f, listing(Header{Name: "a"}, "a", "a/b")))
+	f.Add(sent(f, listingOf(Header{}, 2, edited("a", 2, "b"), held(deleted("b", 2), HeldUndo))))
 	f.Add("Welcome\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		if there, err := Read(io.NopCloser(strings.NewReader(text))); err == nil {
-			_, _ = changes(listing(Header{}, "a"), there)
+			_, _ = changes(listingOf(Header{}, 1, edited("a", 1, "a"), unchanged("b")), there)
 		}
 	})
 }

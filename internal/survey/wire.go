@@ -11,28 +11,13 @@ import (
 	"time"
 )
 
-// A line is one line of JSON in a listing that is sent: see docs/formats.md. It has the header, an item, the end, an
-// error, or nothing as a sign of life.
-type line struct {
-	Header *Header `json:"listing,omitempty"`
-
-	Path    []byte `json:"path,omitempty"`
-	Kind    string `json:"kind,omitempty"`
-	Mode    string `json:"mode,omitempty"`
-	Size    int64  `json:"size,omitempty"`
-	Content []byte `json:"content,omitempty"`
-	Version []byte `json:"version,omitempty"`
-	Edited  bool   `json:"edited,omitempty"`
-
-	End   bool   `json:"end,omitempty"`
-	Error string `json:"error,omitempty"`
-}
-
 const (
-	maxLine     = 1 << 20
-	maxSkipped  = 64 << 10         // how many bytes login scripts may print before a listing
-	aliveTime   = 2 * time.Second  // between signs of life
-	silenceTime = 30 * time.Second // after which a reader gives up
+	maxLine      = 1 << 20
+	maxLineTexts = maxLine / 2      // how many bytes of texts and earlier versions a line has, before base64
+	maxTexts     = 16 << 20         // how many bytes of texts a listing has
+	maxSkipped   = 64 << 10         // how many bytes login scripts may print before a listing
+	aliveTime    = 2 * time.Second  // between signs of life
+	silenceTime  = 30 * time.Second // after which a reader gives up
 )
 
 // Write sends the listing that list makes, or its error. It returns an error only if w fails.
@@ -68,14 +53,12 @@ func Write(w io.Writer, list func() (Listing, error)) error {
 	if err := send(line{Header: &l.Header}, true); err != nil {
 		return err
 	}
+	budget := maxTexts
 	for it, err := range l.Items {
 		if err != nil {
 			return send(line{Error: err.Error()}, true)
 		}
-		err = send(line{
-			Path: []byte(it.Path), Kind: it.Kind, Mode: it.Mode, Size: it.Size, Content: []byte(it.content()), Version: it.Version, Edited: it.Edited,
-		}, false)
-		if err != nil {
+		if err := send(lineOf(it, &budget), false); err != nil {
 			return err
 		}
 	}
@@ -96,17 +79,24 @@ func Read(r io.ReadCloser) (Listing, error) {
 	}
 	in.skippable = 0
 	return Listing{Header: *first.Header, Items: func(yield func(Item, error) bool) {
-		for last := ""; ; {
+		for last, budget := "", maxTexts; ; {
 			l, err := in.next()
-			if err == nil && l.End {
+			if err != nil {
+				yield(Item{}, err)
+			}
+			if err != nil || l.End {
 				return
 			}
-			if err == nil && ComparePaths(last, string(l.Path)) >= 0 {
+			it, err := l.item(&budget)
+			switch {
+			case err != nil:
+				err = fmt.Errorf("the list of files has an invalid line: %w", err)
+			case ComparePaths(last, it.Path) >= 0:
 				err = errors.New("the list of files is not sorted")
+			case first.Header.Node == nil:
+				it.completeOld(first.Header.Mode)
 			}
-			last = string(l.Path)
-			it := Item{Path: last, Kind: l.Kind, Mode: l.Mode, Size: l.Size, Content: string(l.Content), Version: l.Version, Edited: l.Edited}
-			if !yield(it, err) || err != nil {
+			if last = it.Path; !yield(it, err) || err != nil {
 				return
 			}
 		}

@@ -32,6 +32,11 @@ func New(self merkle.NodeID, root *beneath.Root, log *slog.Logger, saved *index.
 	return &Recovery{self: self, root: root, log: log, crash: saved, untouched: make(map[string]bool)}
 }
 
+// Unclean reports whether the machine may have lost power since the run that wrote last. boot identifies this boot.
+func Unclean(last index.Meta, boot string) bool {
+	return !last.Clean && !last.Node.IsZero() && last.Boot != boot
+}
+
 // Begin notes a crash of the run that wrote last. No stamp above floor was ever issued, and the next one must be.
 func (r *Recovery) Begin(last index.Meta, floor merkle.Stamp) {
 	c := &index.Crash{Committed: last.Written, Restarted: time.Now().UnixNano(), Reserved: last.Reserved, Floor: floor}

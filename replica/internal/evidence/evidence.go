@@ -113,6 +113,13 @@ func TouchedSince(d index.Disk, info beneath.Info) bool {
 	return d.Kind != merkle.Dir && d.CTime != info.CTime && (d.CTime != 0 || !leftBefore(d, info))
 }
 
+// AttributesStale reports whether the owner or the extended attributes of a path may have changed since they were
+// recorded as d. A change up to slack before that counts too.
+func AttributesStale(d index.Disk, info beneath.Info, slack time.Duration, keepOwner bool) bool {
+	setBack := d.Looked > time.Now().UnixNano() // if the clock was set back, times do not show the order
+	return info.CTime > d.Looked-int64(slack) || setBack || keepOwner && d.Owner == ""
+}
+
 // leftBefore reports whether a record without a ctime, from an earlier release, is younger than the inode's last
 // change. The record dates from when the file was read or put in place. A put renames the file, and the record has the
 // time of that rename.

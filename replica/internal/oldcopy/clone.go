@@ -2,6 +2,7 @@ package oldcopy
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"resonate/merkle"
@@ -18,6 +19,13 @@ type Lineage struct {
 	Merged  bool         // all members have had the same tree as this node since the start
 
 	announced map[merkle.Stamp]bool // until then: this node's stamps of the contents that peers have announced
+}
+
+// Clone returns a copy that shares no memory with l.
+func (l *Lineage) Clone() Lineage {
+	c := *l
+	c.announced = maps.Clone(l.announced)
+	return c
 }
 
 // Announced notes that a peer has e.

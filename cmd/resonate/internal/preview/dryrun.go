@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/farside"
+	"resonate/cmd/resonate/internal/server"
 	"resonate/control"
 	"resonate/internal/survey"
 	"resonate/node"
@@ -15,24 +15,22 @@ import (
 // An Outcome is what a sync with one peer would do.
 type Outcome struct {
 	Peer     string
+	Changes  []survey.Change // without the files that are the same
 	Counts   map[survey.Action]int
-	Live     bool  // the daemon is syncing with the peer now; Counts has what is left, and no change was listed
-	Err      error // why the peer could not be compared
-	Optional bool  // it is not connected, and this node cannot dial it
+	Notes    []string // what the lists leave unknown
+	Live     bool     // the daemon is syncing with the peer now; Counts has what is left, and no change was listed
+	Err      error    // why the peer could not be compared
+	Optional bool     // it is not connected, and this node cannot dial it
 }
 
-// DryRun compares the folder with each of its peers, or with those at the named addresses. It calls change for each
-// file that differs, and done after each peer.
-func DryRun(ctx context.Context, s *config.Settings, h config.Homes, named []string, change func(survey.Change) error, done func(Outcome)) error {
-	l, err := open(ctx, s, h)
+// DryRun calls done with the outcome for each peer of the folder, or for those at the named addresses.
+func DryRun(ctx context.Context, f *server.Folder, env func(string) string, named []string, done func(Outcome)) error {
+	l, err := open(ctx, f.Settings, f.Homes)
 	if err != nil {
 		return err
 	}
 	defer l.close()
-	here, err := l.list(ctx)
-	if err != nil {
-		return err
-	}
+	l.env = env
 	var status control.Status
 	if l.daemon != nil {
 		if status, err = l.daemon.Status(ctx); err != nil {
@@ -40,16 +38,15 @@ func DryRun(ctx context.Context, s *config.Settings, h config.Homes, named []str
 		}
 	}
 	for _, peer := range l.peers(named) {
-		o := Outcome{Peer: peer.Name, Counts: map[survey.Action]int{}, Optional: len(peer.Addresses) == 0}
-		compare := func(there survey.Listing) error {
-			o.Peer = there.Name
-			return survey.Compare(here, there, func(c survey.Change) error {
-				if o.Counts[c.Action]++; c.Action == survey.Same {
-					return nil
-				}
-				return change(c)
-			})
+		here, err := l.list(ctx)
+		if err != nil {
+			return err
 		}
+		o := Outcome{Peer: peer.Name, Counts: map[survey.Action]int{}, Optional: len(peer.Addresses) == 0}
+		if s := f.Settings; s.Given("mode") && s.Mode.String() != here.Mode {
+			o.Notes = append(o.Notes, "here: the running node has the mode "+here.Mode+", and so has this list")
+		}
+		compare := func(there survey.Listing) error { return o.compare(here, there) }
 		o.Err = l.withRemote(ctx, peer, compare)
 		if errors.As(o.Err, new(unreachable)) {
 			o.fallBack(ctx, peer, status, compare)
@@ -60,6 +57,29 @@ func DryRun(ctx context.Context, s *config.Settings, h config.Homes, named []str
 		done(o)
 	}
 	return nil
+}
+
+// oldPeer is the note on a listing of an earlier release.
+const oldPeer = "resonate is of an earlier release; its list does not show what it holds, ignores or can merge, nor whether it was restored from a backup"
+
+// compare fills in the outcome from two listings.
+func (o *Outcome) compare(here, there survey.Listing) error {
+	o.Peer = there.Name
+	if there.Node == nil {
+		there.Notes = []string{oldPeer}
+	}
+	for _, note := range here.Notes {
+		o.Notes = append(o.Notes, "here: "+note)
+	}
+	for _, note := range there.Notes {
+		o.Notes = append(o.Notes, "there: "+note)
+	}
+	return survey.Compare(here, there, func(c survey.Change) error {
+		if o.Counts[c.Action]++; c.Action != survey.Same {
+			o.Changes = append(o.Changes, c)
+		}
+		return nil
+	})
 }
 
 // fallBack handles a peer that has sent no listing. The daemon may be connected to it, or it may be a machine with

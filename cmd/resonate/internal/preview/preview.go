@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -18,26 +19,31 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/server"
 	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
 	"resonate/folder"
 	"resonate/internal/survey"
 	"resonate/node"
+	"resonate/reconcile"
+	"resonate/replica"
 )
 
 // A local is a folder on this machine, opened for reading.
 type local struct {
 	settings *config.Settings
 	homes    config.Homes
+	env      func(string) string
 	folder   *folder.Folder  // nil: the directory does not exist yet
 	daemon   *control.Client // nil: none runs
 	contacts *node.Contacts
-	listing  *survey.Listing // nil until it is needed
+	listing  *survey.Listing // nil until it is needed, and always if the daemon lists the folder
+	streams  []io.Closer     // of the daemon's listings
 }
 
 // open opens the folder that checked settings name. The caller closes it.
 func open(ctx context.Context, s *config.Settings, h config.Homes) (l *local, err error) {
-	l = &local{settings: s, homes: h, contacts: new(node.Contacts)}
+	l = &local{settings: s, homes: h, env: os.Getenv, contacts: new(node.Contacts)}
 	if errors.Is(locate.CheckDirectory(s.Dir), locate.ErrMissing) {
 		return l, nil
 	}
@@ -62,6 +68,9 @@ func open(ctx context.Context, s *config.Settings, h config.Homes) (l *local, er
 }
 
 func (l *local) close() {
+	for _, stream := range l.streams {
+		stream.Close()
+	}
 	if l.folder != nil {
 		l.folder.Close()
 	}
@@ -82,44 +91,70 @@ func (l *local) full() bool {
 	return err != nil || len(list) > 1 || len(list) == 1 && list[0].Name != folder.StateDir
 }
 
-// list returns the folder's listing.
+// list returns the folder's listing. Its items can be read once.
 func (l *local) list(ctx context.Context) (list survey.Listing, err error) {
 	host, _ := os.Hostname()
-	name := host + ":" + filepath.Base(l.settings.Dir)
+	s := l.settings
+	o := replica.ListOptions{Folder: l.folder, Exclude: s.Exclude, Name: host + ":" + filepath.Base(s.Dir), Options: replica.Options{
+		Mode: s.Mode, Policy: s.Conflict, KeepOwner: s.KeepOwner, Lazy: s.Mount.Lazy,
+	}}
+	if !s.Hold.Off {
+		o.Burst = reconcile.Burst{Files: s.Hold.Files, Share: s.Hold.Share}
+	}
 	switch {
 	case l.listing != nil:
 		return *l.listing, nil
 	case l.folder == nil:
-		list = survey.Empty(name)
+		list = survey.Empty(o.Name)
+		list.Mode, list.Node.Patterns = s.Mode.String(), []byte(strings.Join(s.Exclude, "\n"))
+		return list, nil
 	case l.daemon != nil:
-		list, err = survey.Of(ctx, l.folder, l.daemon, name)
-	default:
-		list, err = survey.Of(ctx, l.folder, nil, name)
-		list.Mode = l.settings.Mode.String()
+		if list, err = l.listByDaemon(ctx); !errors.Is(err, errors.ErrUnsupported) {
+			return list, err
+		}
+		status, err := l.daemon.Status(ctx)
+		if err = cmp.Or(err, o.Mode.UnmarshalText([]byte(status.Mode))); err != nil {
+			return list, err
+		}
+		o.OldDaemon, o.Lazy = l.daemon, status.OnDemand != nil
 	}
-	if err == nil {
+	if list, err = replica.List(ctx, o); err == nil {
 		l.listing = &list
 	}
 	return list, err
 }
 
+// listByDaemon returns the listing of the running daemon, which has its own settings.
+func (l *local) listByDaemon(ctx context.Context) (survey.Listing, error) {
+	stream, err := l.daemon.OpenListing(ctx, l.settings.Exclude)
+	if err != nil {
+		return survey.Listing{}, err
+	}
+	l.streams = append(l.streams, stream)
+	return survey.Read(stream)
+}
+
+// openOther opens a folder with its recorded settings, as a login to it would.
+func openOther(ctx context.Context, dir string, env func(string) string) (*local, error) {
+	f, err := server.Open(dir, nil, server.Temporary, env)
+	if err != nil {
+		return nil, err
+	}
+	return open(ctx, f.Settings, f.Homes)
+}
+
 // Serve prints the listing of the folder dir, for a preview on another machine.
 func Serve(ctx context.Context, dir string, c terminal.Console) (err error) {
-	s := config.New()
-	if s.Dir, err = locate.Folder(dir); err != nil && !errors.Is(err, locate.ErrMissing) {
+	if dir, err = locate.Folder(dir); err != nil && !errors.Is(err, locate.ErrMissing) {
 		return err
 	}
-	h, err := config.FindHomes(c.Env)
-	if err != nil {
-		return err
-	}
-	l, err := open(ctx, s, h)
+	l, err := openOther(ctx, dir, c.Env)
 	if err != nil {
 		return err
 	}
 	defer l.close()
-	if l.folder == nil && slices.Contains(folder.Folders(h.State), s.Dir) {
-		return fmt.Errorf("folder %s was synced before, but is missing now", display.Name(s.Dir))
+	if l.folder == nil && slices.Contains(folder.Folders(l.homes.State), dir) {
+		return fmt.Errorf("folder %s was synced before, but is missing now", display.Name(dir))
 	}
 	return survey.Write(c.Out, func() (survey.Listing, error) { return l.list(ctx) })
 }
@@ -178,9 +213,7 @@ func (l *local) neighbour(ctx context.Context, addr, id string) string {
 }
 
 func (l *local) withNeighbour(ctx context.Context, dir string, use func(survey.Listing) error) error {
-	s := config.New()
-	s.Dir = dir
-	other, err := open(ctx, s, l.homes)
+	other, err := openOther(ctx, dir, l.env)
 	if err != nil {
 		return err
 	}
