@@ -88,17 +88,17 @@ func syncOnce(ctx context.Context, c *call, p onepass.Pass, yes bool) (err error
 	}()
 	err = cmp.Or(makeFirst(s, p.Homes), firstContact(s, p.Homes, yes, c.console).BeforeSync(ctx, p.Named))
 	if errors.Is(err, preview.ErrUnreachable) {
-		return failure.Exit{Code: exitTimeout, Err: err}
+		return reportNoPass(c, failure.Exit{Code: exitTimeout, Err: err})
 	}
 	if err != nil {
 		return err
 	}
 	r, err := p.Run(ctx)
 	if errors.Is(err, control.ErrPaused) {
-		return failure.New("sync "+display.Name(s.Dir), err, "resume it with: resonate resume")
+		err = failure.New("sync "+display.Name(s.Dir), err, "resume it with: resonate resume")
 	}
 	if err != nil {
-		return err
+		return reportNoPass(c, err)
 	}
 	return reportPass(ctx, c, r)
 }
