@@ -102,6 +102,8 @@ func renderStatus(s control.Status, now time.Time) string {
 		display.Count(s.Symlinks, "symlink", "symlinks"), display.Bytes(s.Bytes))
 	if s.OnDemand != nil {
 		line("here", "%s", onDemandLine(*s.OnDemand, s.Files, s.Bytes))
+	} else if s.NotStored > 0 {
+		line("", "%s not stored here: ignored, refused by this disk, or not received yet", display.Count(s.NotStored, "of the files is", "of the files are"))
 	}
 	if h := s.History; h != nil {
 		line("history", "%s, %s", display.Count(h.Versions, "version", "versions"), display.Bytes(h.Bytes))
