@@ -30,7 +30,7 @@ export function Progress({ folder }) {
 export function facts(folder) {
   const st = folder.status, names = [...new Set(folder.verdict.peers.map(p => visible(p.machine)))]
   const mode = { send: 'send only', receive: 'receive only' }[st?.mode]
-  return st ? [count(st.files, 'file'), size(st.bytes), mode, st.temporary && 'temporary: runs only for a pass, a login or a command', names.length > 0 && 'shared with ' + names.join(', ')].filter(Boolean).join(' · ') : ''
+  return st ? [count(st.files, 'file'), size(st.bytes), st.not_stored > 0 && `${st.not_stored.toLocaleString()} not stored here`, mode, st.temporary && 'temporary: runs only for a pass, a login or a command', names.length > 0 && 'shared with ' + names.join(', ')].filter(Boolean).join(' · ') : ''
 }
 
 function FolderCard({ folder }) {
