@@ -131,6 +131,7 @@ func (s *server) routes() {
 		s.syncRoute(syncer)
 	}
 	s.lifecycleRoutes()
+	s.listingRoute()
 }
 
 // answer returns the handler of a call. It limits and parses the request, and writes the result or the error.

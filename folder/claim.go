@@ -314,6 +314,8 @@ func (fo *Folder) peek(dir string) error {
 	}
 	if fo.NewNode = !known; fo.NewNode {
 		fo.State = filepath.Join(fo.o.StateHome, programDir, "none")
+	} else if info, err := fo.Root.Info(); err == nil {
+		fo.NewRoot = !fo.Marker.madeFor(info, beneath.Birth(fo.Root.Name()))
 	}
 	return err
 }

@@ -35,7 +35,7 @@ func (c Contact) BeforeDaemon(ctx context.Context) error {
 	if len(logins) == 0 || !c.attended() && !c.Yes {
 		return nil
 	}
-	l, err := open(ctx, c.Settings, c.Homes)
+	l, err := open(ctx, c.Settings, c.Homes, c.Console.Env)
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func (c Contact) BeforeDaemon(ctx context.Context) error {
 
 // BeforeSync prepares the peers of one pass: those at the named addresses, or else all.
 func (c Contact) BeforeSync(ctx context.Context, named []string) error {
-	l, err := open(ctx, c.Settings, c.Homes)
+	l, err := open(ctx, c.Settings, c.Homes, c.Console.Env)
 	if err != nil {
 		return err
 	}
@@ -183,24 +183,27 @@ func (c Contact) confirmMerge(ctx context.Context, l *local, peer node.Contact) 
 // maxExamples is how many paths of each kind a preview names.
 const maxExamples = 10
 
-// count adds a file to a preview.
+// count adds a file to a preview, if the pass would sync it.
 func count(p *node.Preview, c survey.Change) {
+	if c.Dir || c.Reason != "" {
+		return
+	}
 	if c.There != nil {
 		p.Files++
 		p.Bytes += c.There.Size
 	}
-	if c.Action != survey.Receive {
+	if c.Here != nil {
 		p.Here++
 	}
 	paths := &p.Compared.Differing
-	switch c.Action {
-	case survey.Same:
+	switch {
+	case c.Here == nil && c.Action != survey.Conflict:
+		paths = &p.Compared.OnlyThere
+	case c.There == nil && c.Action != survey.Conflict:
+		paths = &p.Compared.OnlyHere
+	case c.SameContent():
 		p.Compared.Same++
 		return
-	case survey.Send:
-		paths = &p.Compared.OnlyHere
-	case survey.Receive:
-		paths = &p.Compared.OnlyThere
 	}
 	if paths.Count++; paths.Count <= maxExamples {
 		paths.Examples = append(paths.Examples, c.Path)

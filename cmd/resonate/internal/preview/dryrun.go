@@ -25,12 +25,11 @@ type Outcome struct {
 
 // DryRun calls done with the outcome for each peer of the folder, or for those at the named addresses.
 func DryRun(ctx context.Context, f *server.Folder, env func(string) string, named []string, done func(Outcome)) error {
-	l, err := open(ctx, f.Settings, f.Homes)
+	l, err := open(ctx, f.Settings, f.Homes, env)
 	if err != nil {
 		return err
 	}
 	defer l.close()
-	l.env = env
 	var status control.Status
 	if l.daemon != nil {
 		if status, err = l.daemon.Status(ctx); err != nil {

@@ -25,7 +25,6 @@ import (
 	"resonate/folder"
 	"resonate/internal/survey"
 	"resonate/node"
-	"resonate/reconcile"
 	"resonate/replica"
 )
 
@@ -42,8 +41,8 @@ type local struct {
 }
 
 // open opens the folder that checked settings name. The caller closes it.
-func open(ctx context.Context, s *config.Settings, h config.Homes) (l *local, err error) {
-	l = &local{settings: s, homes: h, env: os.Getenv, contacts: new(node.Contacts)}
+func open(ctx context.Context, s *config.Settings, h config.Homes, env func(string) string) (l *local, err error) {
+	l = &local{settings: s, homes: h, env: env, contacts: new(node.Contacts)}
 	if errors.Is(locate.CheckDirectory(s.Dir), locate.ErrMissing) {
 		return l, nil
 	}
@@ -96,11 +95,8 @@ func (l *local) list(ctx context.Context) (list survey.Listing, err error) {
 	host, _ := os.Hostname()
 	s := l.settings
 	o := replica.ListOptions{Folder: l.folder, Exclude: s.Exclude, Name: host + ":" + filepath.Base(s.Dir), Options: replica.Options{
-		Mode: s.Mode, Policy: s.Conflict, KeepOwner: s.KeepOwner, Lazy: s.Mount.Lazy,
+		Mode: s.Mode, Policy: s.Conflict, KeepOwner: s.KeepOwner, Lazy: s.Mount.Lazy, Burst: server.Burst(s),
 	}}
-	if !s.Hold.Off {
-		o.Burst = reconcile.Burst{Files: s.Hold.Files, Share: s.Hold.Share}
-	}
 	switch {
 	case l.listing != nil:
 		return *l.listing, nil
@@ -140,7 +136,7 @@ func openOther(ctx context.Context, dir string, env func(string) string) (*local
 	if err != nil {
 		return nil, err
 	}
-	return open(ctx, f.Settings, f.Homes)
+	return open(ctx, f.Settings, f.Homes, env)
 }
 
 // Serve prints the listing of the folder dir, for a preview on another machine.

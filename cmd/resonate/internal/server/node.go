@@ -51,6 +51,14 @@ func serveMount(ctx context.Context, s *config.Settings, n *node.Node, log *slog
 // diskReserve is the disk space, in bytes, that the history leaves free.
 const diskReserve = 1 << 30
 
+// Burst returns how many deletions and rewrites a node with the settings holds.
+func Burst(s *config.Settings) reconcile.Burst {
+	if s.Hold.Off {
+		return reconcile.Burst{}
+	}
+	return reconcile.Burst{Files: s.Hold.Files, Share: s.Hold.Share}
+}
+
 // openNode opens the node that the settings describe.
 func (f *Folder) openNode(log *slog.Logger) (*node.Node, error) {
 	s, h := f.Settings, f.Homes
@@ -60,7 +68,7 @@ func (f *Folder) openNode(log *slog.Logger) (*node.Node, error) {
 		Folder: replica.Options{
 			Dir: s.Dir, Mode: s.Mode, Partition: s.Partition, Policy: s.Conflict, KeepOwner: s.KeepOwner, Lazy: s.Mount.Lazy, CacheSize: int64(s.Mount.Cache), Fresh: s.Fresh, Witness: s.Witness, Version: version,
 			Site:       string(s.Site),
-			Burst:      reconcile.Burst{Files: s.Hold.Files, Share: s.Hold.Share},
+			Burst:      Burst(s),
 			HistoryAge: time.Duration(s.HistoryAge), HistorySize: int64(s.HistorySize), DiskReserve: diskReserve,
 			StateHome: h.State, RuntimeDir: h.Runtime, Log: log,
 		},
@@ -69,9 +77,6 @@ func (f *Folder) openNode(log *slog.Logger) (*node.Node, error) {
 	}
 	o.OverSSH, o.Passive, o.Inviting = f.role == Temporary, f.role.passive(), s.Inviting
 	o.Relay, o.RelayConfigured = string(s.Relay), s.RelayInFile()
-	if s.Hold.Off {
-		o.Folder.Burst = reconcile.Burst{}
-	}
 	if err := Instrument(&o.Folder); err != nil {
 		return nil, err
 	}
