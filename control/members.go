@@ -37,7 +37,7 @@ type Member struct {
 	Witness   bool       `json:"witness,omitempty"` // it has no files, and only votes on locks
 	Addresses []string   `json:"addresses"`         // HOST:PORT, as the node announces them
 	State     string     `json:"state"`             // as Peer.State; "this node", "forgotten", or "" if it was never reached
-	Since     *time.Time `json:"since,omitempty"`   // of State
+	Since     *time.Time `json:"since,omitempty"`   // as Peer.Since; nil if that is unknown
 	Lacks     Work       `json:"lacks"`             // still to send to it
 	Gives     Work       `json:"gives"`             // still to receive from it
 	InSync    bool       `json:"in_sync"`

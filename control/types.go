@@ -93,7 +93,7 @@ type Peer struct {
 	Address   string     `json:"address"`
 	State     string     `json:"state"`           // "connected", "connecting", "away", "refused"
 	Route     string     `json:"route,omitempty"` // while connected: "direct", "punched" (direct through NAT) or "relay"
-	Since     time.Time  `json:"since"`           // of State
+	Since     time.Time  `json:"since"`           // when it connected, or else when it last was connected; zero if that is unknown
 	NextTry   *time.Time `json:"next_try,omitempty"`
 	RTTMillis float64    `json:"rtt_millis"` // the last round trip; 0: not measured
 	InSync    bool       `json:"in_sync"`

@@ -8,12 +8,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"resonate/beneath"
 	"resonate/durable"
-	"resonate/ignore"
 	"resonate/merkle"
 	"resonate/syncproto/sshconn"
 )
@@ -297,12 +295,11 @@ func (fo *Folder) findState(known bool) (bool, error) {
 
 // Peek opens a folder for reading, without locking or changing it. It refuses the folders that Claim refuses. NewNode
 // is set if Claim would make a new node; State then names no directory. Identity is always nil. The rules have the
-// patterns in exclude after the machine's own.
+// patterns in exclude too, as EnsureOwn adds them.
 func Peek(o Options, exclude []string) (*Folder, error) {
 	fo, err := open(o, (*Folder).peek)
 	if err == nil && len(exclude) > 0 {
-		own, _ := ignore.Read(fo.Rules.path, []byte(strings.Join(slices.Concat(fo.Rules.own, exclude), "\n")))
-		fo.Rules.matcher.SetOwn(own)
+		fo.Rules.assumeOwn(exclude)
 	}
 	return fo, err
 }

@@ -30,7 +30,7 @@ package folder
 //	                it met there and through SSH logins
 //	loopback        the machine (name, boot, network) and addresses by which the user's other daemons there find this
 //	                one; exists only while the daemon runs
-//	seen            when each member was last connected
+//	seen            when each member, and each dialled address, was last connected
 //	index.db        entries, records, block lists, and what each node is known to have seen
 //	intents/        the log of swaps that are about to happen
 //	stamp           the last stamp issued; written without a sync

@@ -25,11 +25,10 @@ func (n *Node) network() (string, []control.Peer) {
 		p := control.Peer{Address: s.Address, State: string(s.State), Since: s.Since}
 		if s.ID != (sshconn.NodeID{}) {
 			p.ID = shortID(s.ID).String()
-			if s.Session == nil {
-				p.Since = n.seen.at(p.ID, s.Since)
-			}
 		}
-		if s.Session != nil {
+		if s.Session == nil {
+			p.Since = n.seen.at(s)
+		} else {
 			// The replica reports the peer as connected once the two have exchanged hellos. A paused peer never does.
 			p.State, p.Route = string(sshconn.Connecting), string(s.Session.Route())
 		}

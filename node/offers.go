@@ -89,5 +89,6 @@ func (n *Node) serve(ctx context.Context, s *sshconn.Session) error {
 	offersCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	beside.Go(func() { n.offers.agent.Serve(offersCtx, s, shortID(s.Peer()).String()) })
+	defer n.noteSeen(false) // a pass is over before the next periodic note
 	return n.replica.Serve(ctx, link{s})
 }

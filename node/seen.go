@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -22,7 +23,7 @@ type seen struct {
 	path string
 
 	mu      sync.Mutex
-	last    map[string]time.Time // by the node's ID
+	last    map[string]time.Time // by the node's ID, and by the addressKey at which it was dialled
 	written time.Time
 	wrote   []string // the connected nodes at that time, sorted
 	news    bool     // a node has been connected since
@@ -75,6 +76,9 @@ func (s *seen) note(peers []sshconn.PeerState, now time.Time, end bool) error {
 		if p.Session != nil {
 			id := shortID(p.ID).String()
 			s.last[id], connected = now, append(connected, id)
+			if slices.Contains(p.Addresses, p.Address) {
+				s.last[addressKey(p.Address)] = now
+			}
 		}
 	}
 	slices.Sort(connected)
@@ -87,12 +91,15 @@ func (s *seen) note(peers []sshconn.PeerState, now time.Time, end bool) error {
 	return durable.ReplaceFile(s.path, s.text())
 }
 
-// at returns when a disconnected node was last seen, or the caller's time if that is unknown.
-func (s *seen) at(id string, known time.Time) time.Time {
+// addressKey returns the key of an address. After a restart, it is unknown which node is there until it answers.
+func addressKey(address string) string { return "@" + url.PathEscape(address) }
+
+// at returns when a peer was last connected, or zero if that is unknown.
+func (s *seen) at(p sshconn.PeerState) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if last, ok := s.last[id]; ok {
-		return last
+	if p.ID == (sshconn.NodeID{}) {
+		return s.last[addressKey(p.Address)]
 	}
-	return known
+	return s.last[shortID(p.ID).String()]
 }

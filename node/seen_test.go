@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,7 +20,7 @@ func TestSeen(t *testing.T) {
 		t.Fatal(err)
 	}
 	a, b := sshconn.NodeID{1}, sshconn.NodeID{2}
-	idA, idB := shortID(a).String(), shortID(b).String()
+	idA := shortID(a).String()
 	begin := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
 	at := func(minute float64) time.Time { return begin.Add(time.Duration(minute * float64(time.Minute))) }
 	for _, step := range []struct {
@@ -45,7 +46,7 @@ func TestSeen(t *testing.T) {
 		os.Remove(path)
 		var peers []sshconn.PeerState
 		for _, id := range step.connected {
-			peers = append(peers, sshconn.PeerState{ID: id, Session: new(sshconn.Session)})
+			peers = append(peers, sshconn.PeerState{ID: id, Address: "ssh://" + id.String() + "/my docs", Addresses: []string{"ssh://" + id.String() + "/my docs"}, Session: new(sshconn.Session)})
 		}
 		if err := s.note(peers, at(step.minute), step.end); err != nil {
 			t.Fatal(err)
@@ -60,15 +61,14 @@ func TestSeen(t *testing.T) {
 			}
 		}
 	}
-	other := time.Unix(1, 0)
-	if got := s.at(idA, other); !got.Equal(at(131.5)) {
+	if got := s.at(sshconn.PeerState{ID: a}); !got.Equal(at(131.5)) {
 		t.Errorf("a after a restart: seen at %v, want %v", got, at(131.5))
 	}
-	if got := s.at(idB, other); !got.Equal(at(0.5)) {
-		t.Errorf("b after a restart: seen at %v, want %v", got, at(0.5))
+	if got := s.at(sshconn.PeerState{Address: "ssh://" + b.String() + "/my docs"}); !got.Equal(at(0.5)) {
+		t.Errorf("the address of b after a restart: seen at %v, want %v", got, at(0.5))
 	}
-	if got := s.at("nobody", other); !got.Equal(other) {
-		t.Errorf("a stranger: seen at %v, want %v", got, other)
+	if got := s.at(sshconn.PeerState{Address: "nobody:1", Since: begin}); !got.IsZero() {
+		t.Errorf("a stranger: seen at %v, want never", got)
 	}
 }
 
@@ -86,14 +86,7 @@ func TestSinceWhenOutlivesTheProcess(t *testing.T) {
 	}
 	eventually(t, "b to be connected", func() string {
 		if m := connected(); m.State != "connected" {
-			return m.State
-		}
-		return ""
-	})
-	a.wake() // it checks which nodes are connected
-	eventually(t, "b to be seen", func() string {
-		if a.seen.at(connected().ID, time.Time{}).IsZero() {
-			return "not seen"
+			return "it is " + m.State
 		}
 		return ""
 	})
@@ -103,11 +96,32 @@ func TestSinceWhenOutlivesTheProcess(t *testing.T) {
 	a.start()
 	eventually(t, "b to be away", func() string {
 		m := connected()
-		if m.Since == nil || m.State == "connected" {
+		if m.State == "" || m.State == "connected" {
 			return "it is " + m.State
 		}
-		if !m.Since.Before(again) {
+		if m.Since == nil || !m.Since.Before(again) {
 			t.Fatalf("after a restart: %s since %v, want it so since before %v", m.State, m.Since, again)
+		}
+		return ""
+	})
+}
+
+// A session that ends between two periodic notes, as that of a pass does, still counts.
+func TestShortSessionIsSeen(t *testing.T) {
+	a, b := newMachine(t, "a", nil), newMachine(t, "b", nil)
+	b.joins(a)
+	allKnow(t, "a b", a, b)
+	eventually(t, "b to be connected", func() string {
+		if _, peers := a.network(); len(peers) != 1 || peers[0].Route == "" {
+			return fmt.Sprint(peers)
+		}
+		return ""
+	})
+	ending := time.Now()
+	b.end()
+	eventually(t, "b to be last seen at its end", func() string {
+		if _, peers := a.network(); peers[0].Route != "" || peers[0].Since.Before(ending) {
+			return fmt.Sprint(peers)
 		}
 		return ""
 	})

@@ -63,7 +63,10 @@ func (n *Node) describe(m members.Member, peers []control.Peer) control.Member {
 	}
 	if i := slices.IndexFunc(peers, func(p control.Peer) bool { return p.ID == out.ID }); i >= 0 {
 		p := peers[i]
-		out.State, out.Since, out.Lacks, out.Gives, out.InSync, out.Error = p.State, &p.Since, p.ToSend, p.ToReceive, p.InSync, p.Error
+		out.State, out.Lacks, out.Gives, out.InSync, out.Error = p.State, p.ToSend, p.ToReceive, p.InSync, p.Error
+		if !p.Since.IsZero() {
+			out.Since = &p.Since
+		}
 	}
 	return out
 }
