@@ -105,6 +105,8 @@ type Peer struct {
 
 	// ClockAheadSeconds is how far its clock is ahead of this machine's, or behind if negative. It is 0 below a minute.
 	ClockAheadSeconds int64 `json:"clock_ahead_seconds,omitempty"`
+	// Differs is set if the peer is InSync, but lacks changes of this node because it is send-only.
+	Differs bool `json:"differs,omitempty"`
 	// Paused is set if the peer refuses this node because the peer is paused.
 	Paused bool `json:"paused,omitempty"`
 	// RootSent is set once the peer has sent its root after the hello. It is known only inside the daemon.

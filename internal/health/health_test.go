@@ -55,6 +55,7 @@ func TestOneFolderSpoilsEverything(t *testing.T) {
 		{"refused by one", func(_ *Facts, s *s) { s.Peers[1].State = "refused" }, Warn, "in sync with 1 of 2 peers", "1 thing needs your attention"},
 		{"send-only", func(_ *Facts, s *s) { s.Untaken = []control.Untaken{{Path: "f", Peer: server.Name}} }, Warn, "differs", "1 thing needs your attention"},
 		{"receive-only", func(_ *Facts, s *s) { s.Held = []control.Held{{Kind: "local"}} }, Warn, "differs", "1 thing needs your attention"},
+		{"a send-only peer", func(_ *Facts, s *s) { s.Peers[1].Differs = true }, Warn, "differs", "1 thing needs your attention"},
 		{"a refused name", func(_ *Facts, s *s) { s.Problems = []control.Problem{{Path: "a:b"}} }, Warn, "incomplete", "1 thing needs your attention"},
 		{"temporary", func(_ *Facts, s *s) { s.Temporary = true }, Idle, "in sync", "Not everything is in sync"},
 		{"waits for a restart", func(_ *Facts, s *s) { s.Restart = []string{"mode"} }, Good, "in sync", "1 thing needs your attention"},

@@ -72,6 +72,8 @@ func connected(st control.Status, p control.Peer) Verdict {
 		return differs.because("changes are held here")
 	case st.UntakenMore > 0 || slices.ContainsFunc(st.Untaken, func(u control.Untaken) bool { return u.Peer == p.Name }):
 		return differs.because("its changes are not applied here")
+	case p.Differs:
+		return differs.because("it does not apply the changes made here")
 	case len(st.Problems) > 0:
 		return incomplete.because("some paths cannot be synced here")
 	}

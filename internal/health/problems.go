@@ -148,6 +148,11 @@ func ofDifferences(st control.Status, peers []Peer) (list []Problem) {
 		p.Title = count(len(p.Paths)+p.More, "change from other machines is", "changes from other machines are") + " not applied"
 		list = append(list, p)
 	}
+	for _, p := range peers {
+		if p.Peer.Differs {
+			list = append(list, other(Warn, "Changes do not reach "+p.Machine, "it is send-only", "undo them, or set the folder's mode to both on that machine"))
+		}
+	}
 	return list
 }
 

@@ -140,6 +140,7 @@ func (r *Reporter) peerList(network []control.Peer, toReceive func(*session.Peer
 		c.ToSend, c.ToReceive = r.sessions.ToSend(p), toReceive(p)
 		c.SendsOnly, c.Witness, c.RootSent = p.SendOnly, r.sessions.IsWitness(p.ID), p.RootSent
 		c.InSync = r.sessions.InSync(p) && c.ToSend.Files == 0 && c.ToReceive.Files == 0
+		c.Differs = c.InSync && p.SendOnly && r.sessions.Compares(p) && !r.sessions.SameFiles(p)
 	}
 	return out
 }

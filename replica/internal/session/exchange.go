@@ -47,7 +47,7 @@ func (s *Manager) Handle(p *Peer, m syncproto.Message) error {
 	case *syncproto.Root:
 		p.Skew.Heard(m.Time, time.Now())
 		p.setRoot(m.State, m.Members)
-		p.RootSent = true
+		p.RootSent, p.contentOf = true, rootPair{m.State, m.Content}
 		s.learn(m.Members, m.Horizon, p)
 		s.handleHub(p, m)
 		if !s.leavesToOthers(p) {

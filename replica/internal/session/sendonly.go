@@ -18,6 +18,8 @@ import (
 
 // oneWay is the state of a session in which one side is send-only.
 type oneWay struct {
+	contentOf rootPair // from the peer's last Root
+
 	// Of a peer that only sends.
 	lacking       map[string]bool // paths that it was asked for, and has not announced yet
 	askedSubtrees bool            // it was asked for whole directories: the trees must be compared again
@@ -25,6 +27,16 @@ type oneWay struct {
 
 	// Where this node only sends.
 	finding, untaken untaken // of the diff under way, and of the last one that has ended
+}
+
+// A rootPair is the two hashes of a tree.
+type rootPair struct{ state, content merkle.Hash }
+
+// SameFiles reports whether the peer is known to have the same files. The trees may still differ: a send-only node never
+// takes the tombstone of a file that a peer has created and deleted.
+func (s *Manager) SameFiles(p *Peer) bool {
+	root := s.tree.Root()
+	return p.Root == root.State || p.contentOf == rootPair{p.Root, root.Content}
 }
 
 // maxListed is how many paths the status lists.
@@ -74,6 +86,9 @@ func (s *Manager) Untaken() (out []control.Untaken, more int) {
 	all, listed := 0, make(map[string]bool)
 	for _, id := range merkle.SortedNodes(s.peers) {
 		p := s.peers[id]
+		if s.SameFiles(p) {
+			continue
+		}
 		all = max(all, p.untaken.count)
 		for _, path := range p.untaken.paths {
 			if !listed[path] {

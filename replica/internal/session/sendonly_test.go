@@ -11,10 +11,10 @@ import (
 
 // TestUntakenIsListedOnce has two peers tell of the same file, and of more than is listed.
 func TestUntakenIsListedOnce(t *testing.T) {
-	s := new(Manager)
+	s := &Manager{tree: new(merkle.Tree)}
 	s.peers = make(map[merkle.NodeID]*Peer)
 	for id, of := range map[byte]untaken{1: {[]string{"a", "b"}, 2}, 2: {[]string{"b", "c"}, 7}} {
-		p := &Peer{Name: fmt.Sprint("peer ", id)}
+		p := &Peer{Name: fmt.Sprint("peer ", id), Root: merkle.Hash{id}}
 		p.untaken = of
 		s.peers[merkle.NodeID{id}] = p
 	}
