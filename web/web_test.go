@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"resonate/control"
 )
@@ -185,5 +186,34 @@ func TestStoppedFoldersAreListed(t *testing.T) {
 	want := `data: {"all":[{"path":"/up"},{"path":"/down","start":"resonate -dir /down"},{"path":"/in another session"}]}` + "\n"
 	if got, err := bufio.NewReader(resp.Body).ReadString('\n'); err != nil || got != want {
 		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}
+
+// The stream's report has the verdict on the listed folders, also on one whose daemon still answers.
+func TestReportJudgesListedFolders(t *testing.T) {
+	s, _, _ := open(t)
+	var gone atomic.Bool
+	s.o.Folders = func(context.Context) []Folder {
+		return []Folder{{Path: "/home/<b>ann</b>", Socket: s.o.Sockets()[0], Missing: gone.Load()}}
+	}
+	page := httptest.NewServer(http.HandlerFunc(s.stream))
+	defer page.Close()
+	page.Client().Timeout = time.Minute
+	resp, err := page.Client().Get(page.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	events := bufio.NewScanner(resp.Body)
+	for _, want := range []string{`"label":"Everything is in sync"`, `"state":"missing"`} {
+		for !strings.Contains(events.Text(), want) {
+			if !events.Scan() {
+				t.Fatalf("no report with %s: %v", want, events.Err())
+			}
+		}
+		gone.Store(true)
+	}
+	if strings.Contains(events.Text(), `"good"`) {
+		t.Errorf("with a missing folder, something is green: %s", events.Text())
 	}
 }

@@ -71,6 +71,20 @@ func factsOf(f config.Folder) health.Facts {
 	return facts
 }
 
+// missingNote returns the verdict on the folder c.dir if that is missing, and otherwise "".
+func missingNote(ctx context.Context, c *call) string {
+	h, err := config.FindHomes(c.Env)
+	if err != nil {
+		return ""
+	}
+	for _, f := range h.Lister(c.Env("HOME")).List(ctx) {
+		if f.Missing && f.Path == c.dir {
+			return display.Name(f.Path) + ": " + folderStatus{Verdict: health.Of(factsOf(f)).Verdict}.line()
+		}
+	}
+	return ""
+}
+
 // dialFolder connects to the daemon of a listed folder, without touching the folder's disk.
 func dialFolder(ctx context.Context, f config.Folder) (*control.Client, error) {
 	if f.Socket == "" {

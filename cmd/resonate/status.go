@@ -39,13 +39,17 @@ of your folders, stopped and missing ones too; so it does outside a folder, but 
 				if _, inside := locate.Enclosing("."); !inside && c.dir == "" && !c.asJSON {
 					return showFoldersInstead(ctx, c)
 				}
-				return c.withDaemon(ctx, func(client *control.Client) error {
+				err := c.withDaemon(ctx, func(client *control.Client) error {
 					st, err := client.Status(ctx)
 					if err != nil {
 						return err
 					}
 					return c.print(judgedStatus{st, health.OfStatus(st).Verdict}, renderStatus(st, time.Now()))
 				})
+				if err != nil && !locate.HasMarker(c.dir) {
+					c.warn(missingNote(ctx, c))
+				}
+				return err
 			}
 		},
 	}

@@ -45,6 +45,9 @@ func Summary(s control.Status) string {
 	}
 	v := health.OfStatus(s)
 	parts := []string{Text(v.State), Count(s.Files, "file", "files"), Bytes(s.Bytes)}
+	if s.NotStored > 0 {
+		parts[1] += " (" + Number(s.NotStored) + " not stored here)"
+	}
 	if len(v.Peers) > 0 && !strings.HasSuffix(v.State, " peers") {
 		connected := slices.DeleteFunc(slices.Clone(v.Peers), func(p health.Peer) bool { return !p.Connected })
 		parts = append(parts, fmt.Sprintf("%d of %s", len(connected), Count(len(v.Peers), "peer", "peers")))

@@ -18,6 +18,7 @@ func TestStatusLine(t *testing.T) {
 		{"alone", control.Status{State: "alone", Files: 1}, 80, "alone, 1 file, 0 B"},
 		{"temporary", control.Status{State: "alone", Temporary: true, Restart: []string{"mode"}}, 120,
 			"alone, 0 files, 0 B, temporary, restart needed to apply mode (see: resonate status)"},
+		{"ignored here", control.Status{State: "alone", Files: 16, NotStored: 10}, 80, "alone, 16 files (10 not stored here), 0 B"},
 		{"narrow", quiet, 20, "in sync with 1 of.."},
 		{"very narrow", quiet, 3, "in"},
 		{"no width at all", quiet, 0, ""},
