@@ -21,7 +21,7 @@ const threeVoters = "cluster locks\nnode A\nnode B\nnode C\nsleep 30s\nagree"
 // five seconds longer.
 func (n *node) upload(path, content string, wait time.Duration) (err error) {
 	d := n.daemon
-	ctx, cancel := context.WithTimeout(n.c.ctx, wait+5*time.Second)
+	ctx, cancel := context.WithTimeout(n.c.ctx, wait+10*time.Second) // the lock service gets 8 s beyond the wait
 	defer cancel()
 	d.on(func() {
 		l := locker.New(locker.Config{Desk: d.desk, Replica: d.replica, Notes: locker.NewNotes(d.replica), Log: slog.New(slog.DiscardHandler)})
