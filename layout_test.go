@@ -36,7 +36,7 @@ var imports = map[string][]string{
 		cli + "buildinfo", cli + "child", cli + "config", cli + "conflicts", cli + "display", cli + "failure",
 		cli + "localnodes", cli + "locate", cli + "lockrun", cli + "manage", cli + "onepass", cli + "patterns",
 		cli + "preview", cli + "server", cli + "terminal", "control", "folder", "internal/relay", "internal/survey",
-		"members", "node", "replica", "selftest", "service", "web",
+		"internal/health", "internal/rules", "members", "node", "replica", "selftest", "service", "web",
 	},
 	cli + "buildinfo": nil,
 	cli + "farside":   {"node"},
@@ -54,12 +54,12 @@ var imports = map[string][]string{
 		"durable", "internal/relay", "reconcile", "replica", "service",
 	},
 	cli + "conflicts":  {cli + "display", cli + "failure", "control", "reconcile"},
-	cli + "display":    {"control"},
+	cli + "display":    {"control", "internal/health"},
 	cli + "failure":    nil,
 	cli + "localnodes": {cli + "config", cli + "display", cli + "failure", cli + "locate", "control", "internal/sleep"},
 	cli + "locate":     {cli + "display", cli + "failure", "control", "folder"},
 	cli + "lockrun":    {cli + "child", cli + "display", cli + "failure", cli + "terminal", "control", "internal/sleep"},
-	cli + "patterns":   {cli + "display", cli + "failure", cli + "locate", "control", "folder", "ignore"},
+	cli + "patterns":   {cli + "display", cli + "failure", cli + "locate", "control", "folder", "ignore", "beneath", "internal/rules"},
 	cli + "server": {
 		cli + "buildinfo", cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns",
 		cli + "terminal", "control", "desktop", "durable", "folder", "fusefs", "internal/relay", "internal/sleep",
@@ -229,8 +229,9 @@ var imports = map[string][]string{
 		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop",
 	},
 
-	"web":                {"beneath", "control", "textmerge", "web/internal/rules", "internal/sleep"},
-	"web/internal/rules": {"beneath", "folder", "ignore"},
+	"web":             {"beneath", "control", "textmerge", "internal/health", "internal/rules", "internal/sleep"},
+	"internal/health": {"control"},
+	"internal/rules":  {"beneath", "folder", "ignore"},
 
 	"folder":            {"beneath", "control", "durable", "ignore", "index", "merkle", "reconcile", "syncproto/sshconn"},
 	"transfer":          {"beneath", "folder", "index", "merkle", "syncproto", "internal/sleep"},
@@ -297,7 +298,7 @@ var libraries = map[string][]string{
 
 // pure are the packages that decide and do not act; impure is what they therefore cannot need.
 var (
-	pure   = []string{"ignore", "locking", "merkle", "reconcile", "textmerge", "wire"}
+	pure   = []string{"ignore", "internal/health", "locking", "merkle", "reconcile", "textmerge", "wire"}
 	impure = []string{"context", "io/fs", "log", "log/slog", "math/rand", "math/rand/v2", "net", "os", "path/filepath", "syscall"}
 )
 

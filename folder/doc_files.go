@@ -74,6 +74,7 @@ package folder
 //	CONFIG/resonate/trusted_keys           keys that may connect, in OpenSSH's authorized_keys format
 //	CONFIG/systemd/user/resonate@.service  written by "resonate service install"
 //	RUNTIME/resonate/NODE.sock             the control socket; recreated if it is removed, as after a logout
+//	STATE/resonate/forgotten/NAME          NAME.toml's mtime and folder when that was forgotten; it is then not listed
 //	STATE/resonate/offers.json             folders offered to and by paired machines; exists only while there are some
 //	STATE/resonate/NODE/origins            which peers were paired by an offer, and through whom
 //	STATE/resonate/logs/NAME.log           the log of a daemon that the web page started without systemd

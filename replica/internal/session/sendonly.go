@@ -32,8 +32,8 @@ type oneWay struct {
 // A rootPair is the two hashes of a tree.
 type rootPair struct{ state, content merkle.Hash }
 
-// SameFiles reports whether the peer is known to have the same files. The trees may still differ: a send-only node never
-// takes the tombstone of a file that a peer has created and deleted.
+// SameFiles reports whether the peer is known to have the same files. The trees may still differ: a send-only node
+// never takes the tombstone of a file that a peer has created and deleted.
 func (s *Manager) SameFiles(p *Peer) bool {
 	root := s.tree.Root()
 	return p.Root == root.State || p.contentOf == rootPair{p.Root, root.Content}
