@@ -99,6 +99,12 @@ func MergeMetadata(base, mine, theirs *merkle.Attributes) merkle.Attributes {
 	return out
 }
 
+// ChangesOnlyMetadata reports whether e is the file base with another mode, owner or extended attributes. An edit of
+// base must keep that change.
+func ChangesOnlyMetadata(base, e *merkle.Entry) bool {
+	return base != nil && e.Kind == merkle.File && base.Content == e.Content && !SameMetadata(&base.Attributes, &e.Attributes)
+}
+
 // SameMetadata reports whether two files have the same mode, owner and extended attributes.
 func SameMetadata(a, b *merkle.Attributes) bool {
 	return a.Mode == b.Mode && a.Owner == b.Owner && merkle.SameXattrs(a.Xattrs, b.Xattrs)

@@ -153,11 +153,7 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 
 // onlyMetadataChanged reports whether a peer's version differs from its base only in metadata, which an edit must keep.
 func (r *Replica) onlyMetadataChanged(path string, theirs *merkle.Entry) bool {
-	if theirs.Kind != merkle.File {
-		return false
-	}
-	base := r.bases.Common(path, theirs)
-	return base != nil && base.Content == theirs.Content && !reconcile.SameMetadata(&base.Attributes, &theirs.Attributes)
+	return theirs.Kind == merkle.File && reconcile.ChangesOnlyMetadata(r.bases.Common(path, theirs), theirs)
 }
 
 // rival returns the facts of a rebase.

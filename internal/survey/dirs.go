@@ -83,6 +83,16 @@ func (p *pass) contents(dir *row, s *side) (live, occupied bool) {
 	return live, live || occupied
 }
 
+// holdsBelow reports whether the change of a live entry below a directory is held.
+func (p *pass) holdsBelow(dir *row, s *side) bool {
+	for r := range p.below(dir) {
+		if me := &r.at[s.index]; me.Held != "" && me.Entry.Live() {
+			return true
+		}
+	}
+	return false
+}
+
 // finishDirs handles the directories on disk whose entries are deletions or files, children first.
 func (p *pass) finishDirs(s *side) {
 	for _, r := range slices.Backward(p.rows) {
@@ -96,6 +106,8 @@ func (p *pass) finishDirs(s *side) {
 			_, occupied = p.contents(r, s)
 		}
 		switch {
+		case live && me.Entry.Live() && p.holdsBelow(r, s):
+			me.blocked = "a change in the directory that it replaces is held"
 		case live && me.Entry.Live():
 			r.conflict = true
 			p.enter(me, reconcile.MakeWay(r.path, me.Entry, me.Found, s.author()).Entry)

@@ -50,7 +50,19 @@ func (p *pass) receive(r *row, s *side, asks bool) {
 	}
 	f := p.facts(r, s, told)
 	f.Place.Conflict.Authors.Due = asks
-	p.advance(r, s, f)
+	if !rebasesMetadata(r, s, f) || !p.rebase(r, s, f, f.Plan()) {
+		p.advance(r, s, f)
+	}
+}
+
+// rebasesMetadata reports whether a local change meets a peer's version under its lock, and one of the two changes only
+// metadata. The result then has both changes.
+func rebasesMetadata(r *row, s *side, f reconcile.Facts) bool {
+	me, theirs, base := &r.at[s.index], f.Told.Entry, f.Place.Conflict.Base
+	if !me.Edited || me.Held != "" || base == nil || !f.Place.Merges || f.Place.Ignored || !reconcile.Concurrent(me.Entry, theirs) {
+		return false
+	}
+	return reconcile.ChangesOnlyMetadata(base, theirs) || reconcile.ChangesOnlyMetadata(base, me.Entry) && s.canGet(r, theirs)
 }
 
 // facts returns the facts of a path with an incoming version. All that takes only time has happened: contents are
@@ -257,10 +269,16 @@ func (p *pass) rebase(r *row, s *side, f reconcile.Facts, plan reconcile.Plan) (
 	default:
 		return false
 	}
+	if s.isRestored() || s.peer.isRestored() {
+		r.unknown = "a node was restored from a backup; if locks are not available yet, both versions are kept instead"
+	}
 	p.write(r, s, &attrs, text)
 	p.enter(me, reconcile.Rebase(me.Entry, theirs, &attrs, s.author()))
 	return true
 }
+
+// isRestored reports whether the state of a node is older than what its peer knows of it.
+func (s *side) isRestored() bool { return !s.old && !s.views.Seen.Covers(s.views.Reported) }
 
 // mergeTexts merges the two versions of a path, if s has their base.
 func (s *side) mergeTexts(r *row, base *merkle.Entry) ([]byte, reconcile.Text) {

@@ -106,6 +106,9 @@ func sent(t testing.TB, l Listing) string {
 func TestCompare(t *testing.T) {
 	dir := &merkle.Attributes{Kind: merkle.Dir, Mode: 0o755}
 	refused := Item{Path: "f", Entry: synced, Refused: true}
+	executable := edited("f", 2, "1\n2\n3\n4\n5\n")
+	executable.Found.Mode = 0o755
+	executable.Entry = version(synced, executable.Found, 2, 2)
 	unlisted := created("d", 2, dir)
 	unlisted.Problem = "permission denied"
 	seen := Vector(synced.Version.Vector.With(merkle.NodeID{2}, 5))
@@ -121,6 +124,9 @@ func TestCompare(t *testing.T) {
 		"both new": {[]Item{created("f", 1, file("a"))}, []Item{created("f", 2, file("b"))}, Header{}, "conflict f"},
 		"merge": {
 			[]Item{edited("f", 1, "a\n2\n3\n4\n5\n")}, []Item{edited("f", 2, "1\n2\n3\n4\nb\n")}, Header{}, "merge f",
+		},
+		"an edit keeps a change of the mode": {
+			[]Item{edited("f", 1, "a")}, []Item{executable}, Header{}, "receive f, send f",
 		},
 		"the same line": {
 			[]Item{edited("f", 1, "a\n2\n3\n4\n5\n")}, []Item{edited("f", 2, "b\n2\n3\n4\n5\n")}, Header{}, "conflict f",
