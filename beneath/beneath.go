@@ -89,8 +89,8 @@ type Root struct {
 
 	noLeases bool // a refused lease means nothing on this file system
 
-	// Seen, if not nil, may modify each Info that Lstat and StatDir return. It must be safe for concurrent use. Set it
-	// before using the Root.
+	// Seen, if not nil, may modify each Info that Lstat, StatDir and WriteFile return. It must be safe for concurrent
+	// use. Set it before using the Root.
 	Seen func(Info) Info
 
 	// Capabilities allows setting XattrCapability, which is otherwise refused with ErrPrivilege. Set it before using

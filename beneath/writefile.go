@@ -33,7 +33,7 @@ func (r *Root) writeFileIn(l Label, dir int, path string, f plainFile) (Info, er
 		return Info{}, err
 	}
 	info, err := r.fill(l, fd, f)
-	return info, cmp.Or(err, unix.Close(fd))
+	return r.seen(info), cmp.Or(err, unix.Close(fd))
 }
 
 // fill writes the data and metadata of a new file, as described at WriteFile.

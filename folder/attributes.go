@@ -79,7 +79,7 @@ func (fo *Folder) finishFile(f *os.File, e *merkle.Entry) (index.Disk, error) {
 	if err := beneath.FchmodMTime(f, e.Mode&fo.AppliedMode(), e.MTime); err != nil {
 		return index.Disk{}, err
 	}
-	if info, err = beneath.Fstat(f); err != nil {
+	if info, err = fo.Fstat(f); err != nil {
 		return index.Disk{}, err
 	}
 	a := Attributes{Xattrs: e.Xattrs, Owner: fo.OwnerOnDisk(info), Looked: time.Now().UnixNano()}

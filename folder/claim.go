@@ -33,7 +33,7 @@ func (fo *Folder) claim(dir string) error {
 	if err := fo.loadIdentity(known); err != nil {
 		return err
 	}
-	if err := fo.recordPlace(); err != nil {
+	if err := errors.Join(fo.recordPlace(), fo.noteCarried()); err != nil {
 		return err
 	}
 	if err := fo.recoverPatches(); err != nil {
@@ -82,11 +82,9 @@ func readSmall(root *beneath.Root, path string) (string, error) {
 // missingMarker refuses a folder that has no marker but was synced at this path before. That is what an unmounted disk
 // or an emptied folder looks like, and neither must be mistaken for deletions.
 func missingMarker(o Options, dir string) error {
-	for _, state := range statesIn(filepath.Join(o.StateHome, programDir)) {
-		if recordedPlace(state) == dir {
-			return fmt.Errorf("folder %s was synced here before, but its marker %s is gone: is a disk not mounted, or was the "+
-				"folder emptied? Restore it, or start with -fresh to sync its current contents as a new node (nothing is deleted)", dir, MarkerPath)
-		}
+	if WasHere(dir, o.StateHome) {
+		return fmt.Errorf("folder %s was synced here before, but its marker %s is gone: is a disk not mounted, or was the "+
+			"folder emptied? Restore it, or start with -fresh to sync its current contents as a new node (nothing is deleted)", dir, MarkerPath)
 	}
 	return nil
 }
@@ -102,7 +100,7 @@ const (
 
 // recordPlace stores the folder's path in the state directory, in case its marker is lost.
 func (fo *Folder) recordPlace() error {
-	if recordedPlace(fo.State) == fo.Root.Name() {
+	if fo.Carried || recordedPlace(fo.State) == fo.Root.Name() {
 		return nil
 	}
 	return durable.ReplaceFile(filepath.Join(fo.State, placeFile), []byte(fo.Root.Name()+"\n"))
@@ -167,7 +165,12 @@ func (fo *Folder) loadIdentity(known bool) error {
 		return err
 	}
 	birth := beneath.Birth(fo.Root.Name())
-	home := filepath.Join(fo.o.StateHome, programDir)
+	if fo.o.Fresh {
+		if err := fo.renewCarried(); err != nil {
+			return err
+		}
+	}
+	home := statesHome(fo.Root.Name(), fo.o.StateHome)
 	state := filepath.Join(home, fo.Marker.Node.String())
 	if known && !fo.o.Fresh && fo.belongsTo(state, info, birth) {
 		if _, err := os.Stat(filepath.Join(state, "key")); err == nil {
@@ -176,7 +179,7 @@ func (fo *Folder) loadIdentity(known bool) error {
 			if err == nil && nodeID(fo.Identity.ID()) != fo.Marker.Node {
 				err = fmt.Errorf("key %s/key does not belong to the node that its directory is named after; start with -fresh to become a new node", state)
 			}
-			if err != nil || fo.Marker.madeFor(info, birth) && fo.Marker.Birth == birth {
+			if err != nil || fo.Carried || fo.Marker.madeFor(info, birth) && fo.Marker.Birth == birth {
 				return err
 			}
 			fo.NewRoot = !fo.Marker.madeFor(info, birth)
@@ -200,8 +203,11 @@ func (fo *Folder) loadIdentity(known bool) error {
 
 // belongsTo reports whether the folder belongs to the node that its marker names, whose state directory is state. It
 // does if it is at that node's recorded path, even on another disk, or if it was moved. A copy does not, as long as the
-// original exists.
+// original exists. A carried folder always does: its copy has the state too, like the clone of a machine.
 func (fo *Folder) belongsTo(state string, info beneath.Info, birth int64) bool {
+	if fo.Carried {
+		return true
+	}
 	before := resolved(recordedPlace(state))
 	if before == resolved(fo.Root.Name()) {
 		return true
@@ -289,7 +295,7 @@ func (fo *Folder) visit(dir string) error {
 // findState sets State to that of the marker's node. It reports whether the folder is known, and belongs to that node.
 func (fo *Folder) findState(known bool) (bool, error) {
 	info, err := fo.Root.Info()
-	fo.State = filepath.Join(fo.o.StateHome, programDir, fo.Marker.Node.String())
+	fo.State = filepath.Join(statesHome(fo.Root.Name(), fo.o.StateHome), fo.Marker.Node.String())
 	return err == nil && known && fo.belongsTo(fo.State, info, beneath.Birth(fo.Root.Name())), err
 }
 

@@ -18,6 +18,7 @@ package folder
 //	            once the command is kept or undone
 //	shelf/      synced contents whose names this disk cannot store, each named by its hash
 //	marked      the files that -mark-locked has made read-only: see MarksPath
+//	carried/    only in a carried folder: NODE/, its node's state directory
 //	watch/      where the watcher raises its own events, to learn that all earlier ones have arrived
 
 // In the node's state directory (Folder.State), STATE/resonate/NODE:
@@ -28,6 +29,7 @@ package folder
 //	members         the signed statements that define the cluster's members
 //	reach           whether to listen beyond this machine, the addresses by which this node joined, and the nodes that
 //	                it met there and through SSH logins
+//	accepted        the new nodes that the user has accepted at known addresses; exists until the node has read it
 //	loopback        the machine (name, boot, network) and addresses by which the user's other daemons there find this
 //	                one; exists only while the daemon runs
 //	seen            when each member, and each dialled address, was last connected
@@ -75,6 +77,8 @@ package folder
 //	CONFIG/systemd/user/resonate@.service  written by "resonate service install"
 //	RUNTIME/resonate/NODE.sock             the control socket; recreated if it is removed, as after a logout
 //	STATE/resonate/forgotten/NAME          NAME.toml's mtime and folder when that was forgotten; it is then not listed
+//	RUNTIME/resonate/carried/HASH.sock     the same for a carried folder; below STATE if there is no runtime directory
+//	STATE/resonate/carried/HASH            a path at which a carried folder was, so that a missing disk is noticed
 //	STATE/resonate/offers.json             folders offered to and by paired machines; exists only while there are some
 //	STATE/resonate/NODE/origins            which peers were paired by an offer, and through whom
 //	STATE/resonate/logs/NAME.log           the log of a daemon that the web page started without systemd

@@ -1,6 +1,7 @@
 package folder
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,7 +15,11 @@ const controlSocket = "control.sock"
 // ControlSocket returns where the daemon of the folder dir listens for commands, whether it still runs or not.
 func ControlSocket(dir string) (string, error) {
 	text, err := os.ReadFile(filepath.Join(dir, controlPath))
-	return strings.TrimSuffix(string(text), "\n"), err
+	socket := strings.TrimSuffix(string(text), "\n")
+	if err == nil && IsCarried(dir) {
+		err = checkCarriedSocket(dir, socket)
+	}
+	return socket, err
 }
 
 // ControlSockets returns the command sockets of all of a user's daemons, whether these still run or not. runtimeDir may
@@ -40,6 +45,11 @@ func Folders(stateHome string) []string {
 	return slices.Compact(all)
 }
 
+// WasHere reports whether the user has had a synced folder at the absolute path dir, even if only a carried one.
+func WasHere(dir, stateHome string) bool {
+	return slices.Contains(Folders(stateHome), dir) || WasCarried(dir, stateHome)
+}
+
 // StateOf returns the state directory of the node that has the folder dir, whether it runs or not.
 func StateOf(dir, stateHome string) (string, error) {
 	text, err := os.ReadFile(filepath.Join(dir, MarkerPath))
@@ -50,11 +60,14 @@ func StateOf(dir, stateHome string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%s/%s: %w", dir, MarkerPath, err)
 	}
-	return filepath.Join(stateHome, "resonate", m.Node.String()), nil
+	return filepath.Join(statesHome(dir, stateHome), m.Node.String()), nil
 }
 
 // SocketPath returns where the daemon of this folder should listen for commands.
 func (fo *Folder) SocketPath() string {
+	if fo.Carried { // its disk may not have sockets
+		return filepath.Join(cmp.Or(fo.o.RuntimeDir, fo.o.StateHome), programDir, "carried", carriedSocket(fo.Root.Name()))
+	}
 	if fo.o.RuntimeDir != "" {
 		return filepath.Join(fo.o.RuntimeDir, programDir, fo.Marker.Node.String()+".sock")
 	}

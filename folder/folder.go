@@ -60,6 +60,7 @@ type Folder struct {
 	Turn     IOPriority
 	NewRoot  bool // the root is a different directory than at the last start
 	NewNode  bool // the identity was made at this start
+	Carried  bool // State is in the folder: see IsCarried
 
 	o         Options
 	lock      *os.File     // held
@@ -78,7 +79,7 @@ func open(o Options, enter func(fo *Folder, dir string) error) (*Folder, error) 
 	if err != nil {
 		return nil, err
 	}
-	fo := &Folder{o: o, Turn: CurrentIOPriority(), unlike: make(map[string]bool)}
+	fo := &Folder{o: o, Turn: CurrentIOPriority(), unlike: make(map[string]bool), Carried: IsCarried(dir) && !o.Fresh}
 	if fo.Root, err = beneath.Open(dir); err != nil {
 		return nil, err
 	}
@@ -87,6 +88,7 @@ func open(o Options, enter func(fo *Folder, dir string) error) (*Folder, error) 
 	fo.Root.Capabilities = o.KeepOwner // like setuid bits
 	fo.Root.Seen = fo.Shown.Of
 	if err = enter(fo, dir); err == nil {
+		fo.findModeless()
 		fo.Rules, err = newRules(fo.Root, fo.State, o)
 	}
 	if err != nil {

@@ -31,11 +31,16 @@ type ShownModes struct {
 	count  atomic.Int64
 	mu     sync.RWMutex
 	bits   map[uint64]uint32 // by inode
+
+	modeless bool // the disk stores no modes; set when the folder is opened
 }
 
 // Of returns info with the mode that the file has without its mark. A file with any write bit keeps its mode: a user
 // has made it writable since.
 func (s *ShownModes) Of(info beneath.Info) beneath.Info {
+	if s.modeless {
+		return withPlainMode(info)
+	}
 	if info.Kind == beneath.File && info.Mode&WriteBits == 0 && s.count.Load() > 0 {
 		s.mu.RLock()
 		info.Mode |= s.bits[info.Inode]

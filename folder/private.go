@@ -133,6 +133,9 @@ func (s *ownPaths) synced(root *beneath.Root, dir string) bool {
 	if readErr != nil || err != nil {
 		return false
 	}
+	if IsCarried(filepath.Join(root.Name(), dir)) {
+		return true
+	}
 	info, err := root.Lstat(dir)
 	return err == nil && m.madeFor(info, beneath.Birth(filepath.Join(root.Name(), dir))) || recordedPlace(filepath.Join(s.state, m.Node.String())) == filepath.Join(root.Name(), dir)
 }

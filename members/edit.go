@@ -106,14 +106,23 @@ func (s *Set) Rename(id ID, name string, now time.Time) (changed bool, err error
 // Profile states this node's name, the addresses (HOST:PORT) at which it can be dialed, if any, and whether it is a
 // witness, which has no folder. It reports whether the set changed.
 func (s *Set) Profile(name string, addresses []string, witness bool, now time.Time) (changed bool, err error) {
+	return s.profile(about{name: name, addresses: addresses, witness: witness}, now)
+}
+
+// CarriedProfile is Profile for a folder on a removable disk, which has no address.
+func (s *Set) CarriedProfile(name string, now time.Time) (changed bool, err error) {
+	return s.profile(about{name: name, carried: true}, now)
+}
+
+func (s *Set) profile(a about, now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := s.current.Load()
 	old := v.profiles[v.self.ID()]
-	if old != nil && old.name == name && slices.Equal(old.addresses, addresses) && old.witness == witness {
+	if old != nil && old.name == a.name && slices.Equal(old.addresses, a.addresses) && old.witness == a.witness && old.carried == a.carried {
 		return false, nil
 	}
-	return s.addStatement(kindProfile, about{name: name, addresses: addresses, witness: witness}, now)
+	return s.addStatement(kindProfile, a, now)
 }
 
 // addStatement signs a statement and adds it to the set, which always changes unless there is an error. The caller

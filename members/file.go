@@ -68,7 +68,7 @@ func (f *File) read() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("stat members %s: %w", f.Path, err)
 	}
-	if info.Mode().Perm()&0o022 != 0 {
+	if info.Mode().Perm()&0o022 != 0 && !durable.IsCarried(f.Path) {
 		return nil, fmt.Errorf("use members %s: mode %04o lets others change it: restore it from a backup, or run chmod 600 %[1]s",
 			f.Path, info.Mode().Perm())
 	}

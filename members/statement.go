@@ -38,6 +38,9 @@ const (
 	aboutWhom, aboutName, aboutAddress, aboutBrought, aboutWitness = 1, 2, 3, 4, 5
 )
 
+// The values of the field aboutWitness. Any other means an ordinary node.
+const roleWitness, roleCarried = 1, 2
+
 // aboutFields has a bit mask of the fields that each kind may have.
 var aboutFields = map[kind]uint64{
 	kindAdmit:   1<<aboutWhom | 1<<aboutName,
@@ -80,6 +83,7 @@ type about struct {
 	name      string
 	addresses []string
 	witness   bool // the signer has no folder
+	carried   bool // its folder is on a removable disk
 	brought   []ID // the nodes that the forgotten node had admitted, as far as the signer knew
 }
 
@@ -122,12 +126,14 @@ func (a *about) fields(c *wire.Codec, k kind) {
 	wire.String(c, aboutName, &a.name)
 	wire.Strings(c, aboutAddress, &a.addresses, MaxAddresses)
 	idsField(c, aboutBrought, &a.brought)
-	var witness uint64
+	var role uint64
 	if a.witness {
-		witness = 1
+		role = roleWitness
+	} else if a.carried {
+		role = roleCarried
 	}
-	if u, read := c.Varint(aboutWitness, witness); read {
-		a.witness = u == 1
+	if u, read := c.Varint(aboutWitness, role); read {
+		a.witness, a.carried = u == roleWitness, u == roleCarried
 	}
 }
 

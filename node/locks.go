@@ -22,7 +22,7 @@ func (n *Node) openDesk() (err error) {
 		Session: n.o.Session, Mobile: hasBattery(), Witness: n.o.Folder.Witness, HandBack: n.handBack,
 		Lends: n.o.Folder.Site != "", Note: n.notes.Note, Hear: n.notes.Hear, Log: n.o.Folder.Log,
 	}))
-	if err == nil {
+	if err == nil && !n.carried {
 		n.replica.UseLocks(n.desk)
 	}
 	n.locks = locker.New(locker.Config{
@@ -30,6 +30,16 @@ func (n *Node) openDesk() (err error) {
 		ReadOnly: n.o.Folder.Partition == replica.ReadOnly,
 	})
 	return err
+}
+
+// runDesk runs the lock service. A carried folder takes no part in it: it would take a vote into a drawer, or bring one
+// machine's lock table to another that never reaches its voters.
+func (n *Node) runDesk(ctx context.Context) error {
+	if !n.carried {
+		return n.desk.Run(ctx)
+	}
+	<-ctx.Done()
+	return n.desk.Close()
 }
 
 // handBack releases a lock of this node that a user has unlocked through another node.
@@ -43,6 +53,9 @@ func (n *Node) handBack(ctx context.Context, id locking.RequestID) {
 func (n *Node) met(ctx context.Context, l replica.Link) {
 	s, id := l.(link).Session, locking.NodeID(l.Peer())
 	n.servePasses(ctx, s)
+	if m, _ := n.replica.Members().Member(members.ID(id)); n.carried || m.Carried {
+		return
+	}
 	wire := map[desk.Kind]sshconn.Kind{desk.Locks: sshconn.LocksStream, desk.Log: sshconn.RaftStream}
 	for kind, w := range wire {
 		s.Handle(w, func(accept func() (sshconn.Stream, error)) error {

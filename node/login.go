@@ -22,7 +22,8 @@ import (
 
 // A peer at ssh://[USER@]HOST[:PORT]/PATH is reached with the ssh program and the user's configuration. It runs
 // `resonate serve -stdio` there, whose input and output are the connection. First each side sends its node's key in one
-// line. The first login replaces an invitation; afterwards only the same node is accepted at that address.
+// line. The first login replaces an invitation; afterwards only a member, or a node that the user accepts, may answer
+// at that address.
 
 // loginScheme is the prefix of such an address.
 const loginScheme = "ssh://"
@@ -32,6 +33,8 @@ func IsLogin(addr string) bool { return strings.HasPrefix(addr, loginScheme) }
 
 // A login is a parsed ssh:// address.
 type login struct{ user, host, port, path string }
+
+var errEndsPath = errors.New("# and ? end the path of a URL; in a name, write them as %23 and %3F")
 
 // parseLogin parses an ssh:// address. A path that starts with /~/ is in the remote home directory.
 func parseLogin(addr string) (l login, err error) {
@@ -47,7 +50,7 @@ func parseLogin(addr string) (l login, err error) {
 	case password:
 		err = errors.New("a password is not supported: use an SSH key or agent")
 	case strings.ContainsAny(addr, "#?"):
-		err = errors.New("# and ? end the path of a URL; in a name, write them as %23 and %3F")
+		err = errEndsPath
 	case strings.ContainsRune(l.path, 0):
 		err = errors.New("the path has a NUL")
 	case strings.Trim(l.path, "/") == "" || l.path == "/~" || l.path == "/~/":
@@ -124,15 +127,32 @@ func (n *Node) dialLogin(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	if conn, err = n.introduce(ctx, conn, namedAddr{"ssh", addr}); err != nil {
+		return nil, l.explain(err)
+	}
+	return conn, nil
+}
+
+// dialLocal connects to the node of a folder on this machine.
+func (n *Node) dialLocal(ctx context.Context, addr string) (net.Conn, error) {
+	conn, err := n.local.dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	return n.introduce(ctx, conn, namedAddr{"file", addr})
+}
+
+// introduce exchanges keys with "resonate serve", and meets its node. On error it closes conn.
+func (n *Node) introduce(ctx context.Context, conn net.Conn, addr namedAddr) (net.Conn, error) {
 	key, rest, err := n.greet(ctx, conn)
 	if err == nil {
-		err = n.meet(ctx, addr, key)
+		err = n.meet(ctx, addr.name, key)
 	}
 	if err != nil {
 		conn.Close()
-		return nil, l.explain(err)
+		return nil, err
 	}
-	return &greetedConn{conn, rest, namedAddr{"ssh", addr}}, nil
+	return &greetedConn{conn, rest, addr}, nil
 }
 
 // explain adds a remedy if ssh has failed for lack of an answer from the user, whom it cannot ask.
@@ -206,29 +226,25 @@ func readGreeting(r io.Reader) (key members.Key, rest *bufio.Reader, err error) 
 	return keyOf(list[0].Key), rest, nil
 }
 
-// meet admits the first node that answers at an address, and refuses any other from then on. It remembers the address
-// for later starts, in place of an earlier one of the same node.
+// meet admits the first node that answers at an address, and from then on refuses any other that is not a member. It
+// remembers the address for later starts, in place of an earlier one of the same node.
 func (n *Node) meet(ctx context.Context, addr string, key members.Key) error {
 	id := key.ID().String()
 	n.mu.Lock()
 	before, remembered := n.reach.met[addr], slices.Contains(n.reach.logins, addr)
 	n.mu.Unlock()
-	switch before {
-	case id:
-		if remembered {
-			return nil
-		}
-	case "":
-		if err := n.admit(ctx, key, ""); err != nil {
-			return err
-		}
-	default:
-		return fmt.Errorf("the node at this address has changed: %s instead of %s; "+
-			"if that is expected, use a different address for it, or join it", id, before)
+	switch member := n.replica.Members().Is(key); {
+	case member && before == id && remembered:
+		return nil
+	case !member && before != id && before != "":
+		return n.errReplaced(addr, id, before)
+	}
+	if err := n.admit(ctx, key, ""); err != nil {
+		return err
 	}
 	return n.remember(func(r *reach) {
 		r.met[addr] = id
-		if slices.Contains(n.peers, addr) { // else a reload has just removed it
+		if slices.Contains(n.peers, addr) || slices.Contains(r.logins, addr) { // else a reload has just removed it
 			r.logins = append(slices.DeleteFunc(r.logins, func(old string) bool { return r.met[old] == id }), addr)
 		}
 	})

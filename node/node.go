@@ -22,6 +22,7 @@ import (
 	"resonate/chores"
 	"resonate/control"
 	"resonate/discover"
+	"resonate/folder"
 	"resonate/locker"
 	"resonate/locking"
 	"resonate/locking/desk"
@@ -37,7 +38,7 @@ type Options struct {
 	Listen     string          // the address without port; "": loopback until another machine is invited or joined, then all
 	Port       int             // 0: any
 	AnyPort    bool            // if Port is in use, take another and keep it
-	Peers      []string        // HOST:PORT, or ssh://USER@HOST/PATH
+	Peers      []string        // HOST:PORT, ssh://USER@HOST/PATH, or file:///PATH for Sync in the resonate program
 	MaxSend    int64           // bytes a second, for all sessions together; 0: no limit
 	MaxRecv    int64
 	Session    time.Duration // this node's locks expire after it is silent for this long; 0: 30 s
@@ -71,6 +72,8 @@ type Node struct {
 	seen       *seen
 	tickets    tickets
 	offers     offering
+	local      localPeers
+	carried    bool // see folder.IsCarried
 	desk       *desk.Desk
 	locks      *locker.Locker
 	notes      *locker.Notes
@@ -93,11 +96,15 @@ var _ control.Cluster = (*Node)(nil)
 func Open(o Options) (_ *Node, err error) {
 	o.Folder.ConfigHome = o.ConfigHome
 	n := &Node{o: o, peers: o.Peers, changed: make(chan struct{}, 1)}
+	if err := RefuseCarried(o.Folder.Dir, o.Folder.Fresh); err != nil && !o.Passive {
+		return nil, err
+	}
 	n.trust.Path = filepath.Join(o.ConfigHome, "resonate", sshconn.TrustedKeys)
 	n.o.Folder.Network, n.o.Folder.MembersChanged, n.o.Folder.Resumed, n.o.Folder.Met = n.network, n.wake, n.resumed, n.met
 	if n.replica, err = replica.Open(n.o.Folder); err != nil {
 		return nil, err
 	}
+	n.carried = folder.IsCarried(o.Folder.Dir)
 	n.openOffers()
 	if err = n.openDesk(); err == nil {
 		err = n.connect()
@@ -111,17 +118,23 @@ func Open(o Options) (_ *Node, err error) {
 // connect adds this node to the user's trusted keys, and opens the port.
 func (n *Node) connect() (err error) {
 	id := n.replica.Identity()
-	if err := n.trust.Add(id.PublicKey(), "resonate "+n.replica.Node().Short()+" "+n.o.Folder.Dir); err != nil {
-		return fmt.Errorf("trust this node's key: %w", err)
+	if !n.carried { // a key that may get lost must not open the user's other folders
+		if err := n.trust.Add(id.PublicKey(), "resonate "+n.replica.Node().Short()+" "+n.o.Folder.Dir); err != nil {
+			return fmt.Errorf("trust this node's key: %w", err)
+		}
 	}
 	if n.reach, err = loadReach(n.reachPath()); err != nil {
 		return err
 	}
+	if err := n.takeAccepted(); err != nil {
+		return err
+	}
+	n.warnOfLocalPeers()
 	if n.seen, err = loadSeen(filepath.Join(n.replica.State(), "seen")); err != nil {
 		return err
 	}
 	n.endpoint, err = n.listen(sshconn.Config{
-		Identity: id, Trusted: n.trusted, Log: n.o.Folder.Log, MaxSend: n.o.MaxSend, MaxRecv: n.o.MaxRecv,
+		Identity: id, Trusted: n.trusted, MayDial: n.mayDial, Log: n.o.Folder.Log, MaxSend: n.o.MaxSend, MaxRecv: n.o.MaxRecv,
 		Joining: &sshconn.Joining{Open: n.inviting, Check: n.invited, Serve: n.serveJoin}, List: n.list,
 	})
 	if err != nil {
@@ -168,7 +181,7 @@ func (n *Node) Run(ctx context.Context) error {
 		}
 		return nil
 	})
-	runs := []func(context.Context) error{n.replica.Run, n.mesh.Load().Run, n.maintain, n.notes.Run, n.locks.ResumeBatches, n.desk.Run}
+	runs := []func(context.Context) error{n.replica.Run, n.mesh.Load().Run, n.maintain, n.notes.Run, n.locks.ResumeBatches, n.runDesk}
 	if n.o.MarkLocked && !n.o.Folder.Witness {
 		runs = append(runs, n.locks.MarkLocked)
 	}
@@ -239,6 +252,9 @@ func (n *Node) dialledLocked() []sshconn.Address {
 	}
 	var out []sshconn.Address
 	for i, addr := range all {
+		if IsLocal(addr) && !n.local.wanted(addr) {
+			continue
+		}
 		a, forgotten := n.addressOf(addr)
 		listed := slices.ContainsFunc(out, func(b sshconn.Address) bool { return a.Name == b.Name })
 		if configured := i < len(n.peers); (configured || !forgotten) && !listed {
@@ -252,9 +268,11 @@ func (n *Node) dialledLocked() []sshconn.Address {
 // mutex.
 func (n *Node) addressOf(addr string) (a sshconn.Address, forgotten bool) {
 	a = sshconn.TCP(addr)
-	if IsLogin(addr) {
-		dial := func(ctx context.Context) (net.Conn, error) { return n.dialLogin(ctx, addr) }
-		a = sshconn.Address{Name: addr, Dial: dial}
+	switch {
+	case IsLogin(addr):
+		a.Dial = func(ctx context.Context) (net.Conn, error) { return n.dialLogin(ctx, addr) }
+	case IsLocal(addr):
+		a.Dial = func(ctx context.Context) (net.Conn, error) { return n.dialLocal(ctx, addr) }
 	}
 	for _, m := range n.replica.Members().List() {
 		if m.ID.String() == n.reach.met[addr] {
@@ -335,6 +353,9 @@ func (n *Node) noteSeen(end bool) {
 // announceProfile announces this node's name and addresses to the members.
 func (n *Node) announceProfile(ctx context.Context, addresses []string) error {
 	err := n.sign(ctx, func(set *members.Set) (bool, error) {
+		if n.carried {
+			return set.CarriedProfile(members.FitName(n.replica.Name()), time.Now())
+		}
 		if self, ok := set.Member(set.Key().ID()); ok && n.o.Passive {
 			addresses = self.Addresses
 		}
@@ -364,6 +385,9 @@ func (n *Node) dialMembers() {
 		case m.Forgotten:
 			mesh.Drop(meshID(m.Key), n.replica.Refuses(m.ID))
 			n.desk.Forget(locking.NodeID(m.ID))
+		case m.Carried:
+			n.desk.Forget(locking.NodeID(m.ID)) // it has no vote, so the lock service must never wait for it
+			fallthrough
 		case !dials:
 			targets = append(targets, sshconn.Target{ID: meshID(m.Key)})
 		default:

@@ -26,9 +26,9 @@ type reach struct {
 	open   bool
 	port   int               // the port that was picked for it; 0: none yet
 	joined []string          // HOST:PORT
-	logins []string          // ssh:// addresses that are dialled even without -peer; one for each node
+	logins []string          // ssh:// and file:// addresses that are dialled even without -peer; one for each node
 	relay  string            // the address of its relay, with the secret; "": none
-	met    map[string]string // for these, and for ssh:// addresses, the ID of the node that was met there first
+	met    map[string]string // for these, the ID of the node that is expected there
 }
 
 const reachFile = "reach"
@@ -70,7 +70,7 @@ func parseReach(text []byte) (r reach, err error) {
 				r.joined = append(r.joined, rest)
 			}
 		case "login":
-			if IsLogin(rest) && CheckLogin(rest) == nil && !slices.Contains(r.logins, rest) {
+			if isCommandAddress(rest) && !slices.Contains(r.logins, rest) {
 				r.logins = append(r.logins, rest)
 			}
 		case "met":
@@ -80,6 +80,12 @@ func parseReach(text []byte) (r reach, err error) {
 		}
 	}
 	return r, lines.Err()
+}
+
+// isCommandAddress reports whether addr is a valid ssh:// or file:// address.
+func isCommandAddress(addr string) bool {
+	_, err := LocalPath(addr)
+	return err == nil || IsLogin(addr) && CheckLogin(addr) == nil
 }
 
 func (r reach) text() []byte {

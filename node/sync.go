@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,13 +19,18 @@ var _ control.Syncer = (*Node)(nil)
 
 // Sync implements control.Syncer. Run must be running.
 func (n *Node) Sync(ctx context.Context, addresses []string) ([]control.PeerSync, error) {
+	if err := cmp.Or(RefuseCarried(n.o.Folder.Dir, false), n.takeAccepted()); err != nil {
+		return nil, err
+	}
 	if n.o.Passive {
 		if err := n.relayForSync(); err != nil {
 			return nil, err
 		}
 	}
+	endLocal := n.local.begin(addresses)
 	remove, err := n.addPeers(addresses)
 	defer remove()
+	defer endLocal()
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", err, control.ErrBadArgument)
 	}

@@ -195,6 +195,9 @@ func (r *Replica) putMode(p *putting, have index.Disk) error {
 			return err
 		}
 		have.Mode = mode
+		if info, err := r.root.Lstat(path); err == nil && info.Inode == have.Inode {
+			have.Mode = info.Mode // some disks accept a mode and ignore it
+		}
 		r.setDisk(path, have, nil) // so that a later failure does not look like a user's change
 	}
 	if attributes {

@@ -124,9 +124,14 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 		return
 	}
 	p.CopyKnown = r.tree.Get(plan.CopyPath) != nil
-	p.Merges = r.o.Mode == Both && r.locks != nil && r.sharesLocks()
-	if f.MayMerge(plan) {
-		f.Node.Locks, p.Conflict = r.permits.State(now), r.conflictFacts(in, mine)
+	// A carried folder has no locks. Like a node without the base, it lets the authors merge before it makes a copy.
+	onlyAsks := r.folder.Carried && r.o.Policy != reconcile.KeepLatest
+	p.Merges = r.o.Mode == Both && (onlyAsks || r.locks != nil && r.sharesLocks())
+	if !f.MayMerge(plan) {
+		return
+	}
+	if f.Node.Locks, p.Conflict = r.permits.State(now), r.conflictFacts(in, mine); onlyAsks {
+		f.Node.Locks, p.Conflict.Base = reconcile.LocksGranted, nil
 	}
 }
 

@@ -26,13 +26,20 @@ const (
 // to starting it. When the command exits, reads fail with the last line of its standard error. Close terminates the
 // command and its children within a second, and waits for that.
 func DialCommand(ctx context.Context, argv []string) (net.Conn, error) {
+	return DialProgram(ctx, argv, nil, 0)
+}
+
+// DialProgram is DialCommand with an environment, for a program that exits when its input ends. Close waits for that
+// for as long as patience, before it terminates the program.
+func DialProgram(ctx context.Context, argv, env []string, patience time.Duration) (net.Conn, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	if len(argv) == 0 {
 		return nil, errors.New("start command: the command is empty")
 	}
-	c := &commandConn{cmd: exec.Command(argv[0], argv[1:]...), reaped: make(chan struct{})}
+	c := &commandConn{cmd: exec.Command(argv[0], argv[1:]...), patience: patience, reaped: make(chan struct{})}
+	c.cmd.Env = env
 	c.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	c.cmd.Stderr = &c.stderr
 	c.cmd.WaitDelay = commandGrace // its children may hold standard error open
@@ -49,6 +56,8 @@ type commandConn struct {
 	in, out *os.File // our ends: in is written, out is read
 	stderr  tail
 	closing sync.Once
+
+	patience time.Duration // how long Close waits for the command to exit by itself
 
 	reaped chan struct{}
 	ended  error // valid once reaped is closed
@@ -121,6 +130,10 @@ func (c *commandConn) Close() error {
 	c.closing.Do(func() {
 		c.in.Close()
 		c.out.Close()
+		select {
+		case <-c.reaped:
+		case <-time.After(c.patience):
+		}
 		for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 			select {
 			case <-c.reaped:

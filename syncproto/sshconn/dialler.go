@@ -29,6 +29,7 @@ type dialler struct {
 	cancel context.CancelFunc // nil until it is launched
 	addrs  []Address          // in the order in which they are tried
 	relay  string             // the relay that the member announces, or ""
+	met    NodeID             // the last Address.Met
 	id     NodeID
 	known  bool
 	state  PeerState // while there is no session

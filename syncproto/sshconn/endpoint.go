@@ -66,6 +66,7 @@ const (
 type Config struct {
 	Identity  *Identity
 	Trusted   func(ssh.PublicKey) error        // called concurrently, for each key offered
+	MayDial   func(ssh.PublicKey) error        // a further check of a trusted key that has dialled; nil: none
 	Joining   *Joining                         // nil: nobody can join
 	List      func(context.Context, io.Writer) // writes the list of files for DialList; nil: there is none
 	Log       *slog.Logger                     // nil: discard
@@ -96,6 +97,7 @@ type timing struct {
 type Endpoint struct {
 	identity   *Identity
 	trusted    func(ssh.PublicKey) error
+	mayDial    func(ssh.PublicKey) error
 	log        *slog.Logger
 	keepalive  time.Duration
 	joining    *Joining
@@ -137,7 +139,7 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	c.Keepalive = cmp.Or(max(c.Keepalive, 0), defaultKeepalive)
 	e := &Endpoint{
-		identity: c.Identity, trusted: c.Trusted, joining: c.Joining, list: c.List, log: c.Log, keepalive: c.Keepalive,
+		identity: c.Identity, trusted: c.Trusted, mayDial: c.MayDial, joining: c.Joining, list: c.List, log: c.Log, keepalive: c.Keepalive,
 		listeners: listeners, readNetState: readNetState,
 		closed: make(chan struct{}),
 		joins:  make(chan struct{}, maxJoins),

@@ -43,7 +43,11 @@ func (v *serverAuth) offer(meta ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permi
 	if meta.User() == joinUser {
 		return v.offerJoin(meta, key)
 	}
-	if err := v.endpoint.permit(key); err != nil {
+	err := v.endpoint.permit(key)
+	if err == nil && v.endpoint.mayDial != nil {
+		err = v.endpoint.mayDial(key)
+	}
+	if err != nil {
 		return nil, v.refuse(meta, key, err)
 	}
 	return &ssh.Permissions{ExtraData: map[any]any{peerKey{}: key}}, nil

@@ -102,7 +102,7 @@ func createIdentity(path string) (*Identity, error) {
 
 func loadIdentity(path string) (*Identity, error) {
 	data, mode, err := readKeyFile("key", path, maxKeyFileSize)
-	if mode&0o077 != 0 {
+	if mode&0o077 != 0 && !durable.IsCarried(path) {
 		return nil, fmt.Errorf("open key %s: mode %04o lets others use it: run chmod 600 %[1]s", path, mode)
 	}
 	if err != nil {

@@ -78,7 +78,7 @@ func names(addrs []Address) []string {
 }
 
 // SetPeers replaces the addresses that the user configured. Any trusted node that answers there is a peer. An address
-// whose name stays in the list is not affected. A removed address is no longer dialled, but its session continues; use
+// whose name stays in the list is not affected, unless it has lost the node that was met there. A removed address is no longer dialled, but its session continues; use
 // Drop to end it. On error, nothing changes.
 func (m *Mesh) SetPeers(addrs []Address) error {
 	for _, a := range addrs {
@@ -95,13 +95,14 @@ func (m *Mesh) SetPeers(addrs []Address) error {
 		if slices.ContainsFunc(m.peers, same) {
 			continue
 		}
-		if i := slices.IndexFunc(old, same); i >= 0 {
+		if i := slices.IndexFunc(old, same); i >= 0 && !old[i].isReplacedBy(a) {
+			old[i].met = a.Met
 			m.peers = append(m.peers, old[i])
 			old = slices.Delete(old, i, i+1)
 			continue
 		}
 		d := newDialler(a.Name, a)
-		d.id, d.known = a.Met, a.Met != NodeID{}
+		d.met, d.id, d.known = a.Met, a.Met, a.Met != NodeID{}
 		m.peers = append(m.peers, d)
 		m.launch(d)
 	}
@@ -109,6 +110,11 @@ func (m *Mesh) SetPeers(addrs []Address) error {
 		d.stop()
 	}
 	return nil
+}
+
+// isReplacedBy reports whether a, of the same name, is no longer the address of the node that d knows from there.
+func (d *dialler) isReplacedBy(a Address) bool {
+	return d.met != NodeID{} && d.met != a.Met
 }
 
 // SetMembers replaces the members that are dialled in addition to the configured addresses. Whenever there is no

@@ -83,7 +83,10 @@ func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk
 		attrs.Link = mine.Link
 	}
 	if have.Kind == attrs.Kind { // the disk may have the same bits for all files
-		same := r.Folder.AppliedMode() &^ (have.Mode ^ disk.Mode)
+		same := r.Folder.AppliedMode()
+		if !r.Folder.Modeless() {
+			same &^= have.Mode ^ disk.Mode
+		}
 		attrs.Mode = attrs.Mode&^same | mine.Mode&same
 	}
 	if !rewritten {

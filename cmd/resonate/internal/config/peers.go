@@ -6,7 +6,10 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -70,7 +73,7 @@ var (
 // hasPath reports whether an address names a folder. "me@host:2024" does too, if a further word follows.
 func hasPath(addr string) bool {
 	m := scpAddress.FindStringSubmatch(addr)
-	return node.IsLogin(addr) || m != nil && (m[1] != "" || m[3][0] == '/' || m[3][0] == '~')
+	return node.IsLogin(addr) || isLocal(addr) || m != nil && (m[1] != "" || m[3][0] == '/' || m[3][0] == '~')
 }
 
 // usualPorts is how many ports from the default on are taken to be resonate's: each folder of a machine has the next.
@@ -91,6 +94,10 @@ func isEvidentAddress(word string) bool {
 func parsePeer(addr string) (_ string, err error) {
 	m := scpAddress.FindStringSubmatch(addr)
 	switch {
+	case isLocal(addr):
+		return localURL(addr)
+	case m == nil && strings.Contains(addr, "/") && !strings.Contains(addr, ":"):
+		return "", fmt.Errorf("a local folder starts with /, ./ or ~/, such as ./%s", addr)
 	case node.IsLogin(addr):
 		addr = strings.ReplaceAll(addr, " ", "%20")
 	case m == nil, strings.HasPrefix(m[3], "//"), m[1] == "" && isNumber(m[3]): // with //, a URL of another scheme
@@ -101,6 +108,42 @@ func parsePeer(addr string) (_ string, err error) {
 		}
 	}
 	return addr, node.CheckLogin(addr)
+}
+
+// hasRelativePeer reports whether a list of addresses has a path that starts at the working directory.
+func hasRelativePeer(list string) bool {
+	peers, _ := splitPeers(list) // Set reports the error
+	return slices.ContainsFunc(peers, isRelative)
+}
+
+// isRelative reports whether an address is a path that starts at the working directory.
+func isRelative(addr string) bool {
+	first, _, _ := strings.Cut(addr, "/")
+	return first == "." || first == ".."
+}
+
+// isLocal reports whether an address names a folder on this machine.
+func isLocal(addr string) bool {
+	return node.IsLocal(addr) || filepath.IsAbs(addr) || strings.HasPrefix(addr, "~/") || isRelative(addr)
+}
+
+// localURL converts such an address to a file:// URL.
+func localURL(addr string) (dir string, err error) {
+	switch {
+	case node.IsLocal(addr):
+		dir, err = node.LocalPath(addr)
+	case addr[0] == '~':
+		dir, err = os.UserHomeDir()
+		dir += addr[1:]
+	default:
+		dir, err = filepath.Abs(addr)
+	}
+	if err != nil {
+		return "", err
+	}
+	addr = node.LocalAddress(dir)
+	_, err = node.LocalPath(addr)
+	return addr, err
 }
 
 func isNumber(text string) bool { return strings.Trim(text, "0123456789") == "" }

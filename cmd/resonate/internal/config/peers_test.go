@@ -12,6 +12,8 @@ func TestPeerList(t *testing.T) {
 		"me@desktop:~/code":              "ssh://me@desktop/~/code",
 		"me@desktop:2024 taxes":          "ssh://me@desktop/~/2024%20taxes",
 		"me@desktop:10:30":               "ssh://me@desktop/~/10:30",
+		"/media/my disk/C#/, nas:7373":   "file:///media/my%20disk/C%23,nas:7373",
+		"file:///media/a%2Cb":            "file:///media/a%2Cb",
 		"me@desktop:C#":                  "ssh://me@desktop/~/C%23",
 		"desktop:/srv/a#b%":              "ssh://desktop/srv/a%23b%25",
 		"me@[::1]:my docs":               "ssh://me@[::1]/~/my%20docs",
@@ -46,6 +48,10 @@ func TestRefusedPeerHasACause(t *testing.T) {
 		"ssh://desktop/~/C#":           "%23",
 		"-oProxyCommand=x:/dir":        "no host",
 		"tcp://desktop:7373":           "want HOST:PORT",
+		"usb/shared":                   "such as ./usb/shared",
+		"/media/call 10:30":            "the end of the path",
+		"/media/this,that":             "%2C",
+		"file://host/dir":              "absolute path",
 		"a:1 b":                        "the port is missing",
 	} {
 		if err := new(peerList).Set(in); err == nil || !strings.Contains(err.Error(), want) {

@@ -26,13 +26,13 @@ type Contact struct {
 	Render   func(node.Preview) string
 }
 
-// ErrUnreachable is wrapped by the error for a peer that could not be asked for a preview.
+// ErrUnreachable is wrapped by the error for a peer that could not be asked for a preview, or whose disk is absent.
 var ErrUnreachable = errors.New("no preview")
 
-// BeforeDaemon prepares the ssh:// peers that the folder has not met. Without a terminal or Yes it does nothing.
+// BeforeDaemon prepares the ssh:// peers. Without a terminal or Yes, it only accepts the successor of a forgotten node.
 func (c Contact) BeforeDaemon(ctx context.Context) error {
 	logins := slices.DeleteFunc(slices.Clone(c.Settings.Peers), func(addr string) bool { return !node.IsLogin(addr) })
-	if len(logins) == 0 || !c.attended() && !c.Yes {
+	if len(logins) == 0 || !c.attended() && !c.Yes && !c.Settings.Given("peer") {
 		return nil
 	}
 	l, err := open(ctx, c.Settings, c.Homes, c.Console.Env)
@@ -44,10 +44,14 @@ func (c Contact) BeforeDaemon(ctx context.Context) error {
 		return nil // the start fails, and says why
 	}
 	for _, peer := range l.peers(logins) {
-		if peer.ID == "" {
-			if err := c.prepare(ctx, l, peer); err != nil {
-				return err
-			}
+		switch {
+		case peer.ID == "" && (c.attended() || c.Yes):
+			err = c.prepare(ctx, l, peer)
+		case peer.ID != "" && c.mayReplace(l, peer.Name): // a question would make each start wait for a login
+			err = c.prepareAgain(ctx, l, peer.Name)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
@@ -55,21 +59,37 @@ func (c Contact) BeforeDaemon(ctx context.Context) error {
 
 // BeforeSync prepares the peers of one pass: those at the named addresses, or else all.
 func (c Contact) BeforeSync(ctx context.Context, named []string) error {
+	if err := node.RefuseCarried(c.Settings.Dir, c.Settings.Fresh); err != nil {
+		return err
+	}
 	l, err := open(ctx, c.Settings, c.Homes, c.Console.Env)
 	if err != nil {
 		return err
 	}
 	defer l.close()
-	for _, peer := range l.peers(named) {
-		switch {
-		case node.IsLogin(peer.Name) && (peer.ID == "" || c.attended() || c.Yes):
-			err = c.prepare(ctx, l, peer)
-		case len(peer.Addresses) > 0 && c.mustAsk(l, peer):
-			err = c.confirmMerge(ctx, l, peer)
-		}
-		if err != nil {
+	peers := slices.DeleteFunc(l.peers(named), func(peer node.Contact) bool { return len(peer.Addresses) == 0 })
+	for _, peer := range peers {
+		err := c.beforeSyncWith(ctx, l, peer)
+		if err != nil && (len(peers) == 1 || !errors.As(err, new(absentError))) { // the pass reports an absent disk
 			return err
 		}
+	}
+	return nil
+}
+
+func (c Contact) beforeSyncWith(ctx context.Context, l *local, peer node.Contact) error {
+	switch addr := peer.Addresses[0]; {
+	case node.IsLocal(addr):
+		return c.prepareLocal(ctx, l, addr)
+	case node.IsLogin(addr) && l.contacts.Met(addr) == "":
+		return c.prepare(ctx, l, peer)
+	case node.IsLogin(addr) && (c.attended() || c.mayReplace(l, addr)):
+		if err := c.prepareAgain(ctx, l, addr); err != nil || l.shared() {
+			return err
+		}
+	}
+	if c.mustAsk(l, peer) {
+		return c.confirmMerge(ctx, l, peer)
 	}
 	return nil
 }
@@ -91,7 +111,7 @@ func (c Contact) mustAsk(l *local, peer node.Contact) bool {
 	return !c.Yes && c.attended() && l.full() && (peer.ID == "" || !l.shared())
 }
 
-// prepare prepares the peer whose name is an ssh:// address.
+// prepare prepares the peer whose name is an ssh:// address at which no node was met yet.
 func (c Contact) prepare(ctx context.Context, l *local, peer node.Contact) error {
 	addr := peer.Name
 	facts, err := farside.Probe(ctx, addr)
@@ -106,14 +126,19 @@ func (c Contact) prepare(ctx context.Context, l *local, peer node.Contact) error
 		}
 	}
 	switch {
-	case facts.Folder == farside.Missing && peer.ID == "": // a folder that was there may be on a disk that is not mounted
-		if err := farside.MakeFolder(ctx, addr); err != nil {
-			return failure.New("create the folder "+display.Name(addr), err, "create the directory above it first, or correct the path")
-		}
-		fmt.Fprintf(c.screen().Out, "created the folder %s\n", display.Name(addr))
+	case facts.Folder == farside.Missing:
+		return c.makeFolder(ctx, addr)
 	case facts.Folder == farside.Full && c.mustAsk(l, peer):
 		return c.confirmMerge(ctx, l, peer)
 	}
+	return nil
+}
+
+func (c Contact) makeFolder(ctx context.Context, addr string) error {
+	if err := farside.MakeFolder(ctx, addr); err != nil {
+		return failure.New("create the folder "+display.Name(addr), err, "create the directory above it first, or correct the path")
+	}
+	fmt.Fprintf(c.screen().Out, "created the folder %s\n", display.Name(addr))
 	return nil
 }
 
