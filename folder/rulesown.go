@@ -24,8 +24,8 @@ func (s *Rules) OwnPatterns() []string {
 	return out
 }
 
-// AddOwn adds patterns to the machine's own, with the effect of appending them in order. One that is there already moves
-// to the end if that needs it. AddOwn returns how many were new, or now override a pattern that overrode them.
+// AddOwn adds patterns to the machine's own, with the effect of appending them in order. One that is there already
+// moves to the end if that needs it. AddOwn returns how many were new, or now override a pattern that overrode them.
 func (s *Rules) AddOwn(patterns []string) (int, error) {
 	return s.changeOwn(func(lines []string) ([]string, int) { return appended(lines, patterns) })
 }
@@ -130,8 +130,8 @@ func appended(lines, patterns []string) (_ []string, changed int) {
 	return append(without(lines, moved), moved...), changed
 }
 
-// ensured returns the lines and the result of EnsureOwn. A missing pattern goes before the next given one that is there,
-// and otherwise to the end.
+// ensured returns the lines and the result of EnsureOwn. A missing pattern goes before the next given one that is
+// there, and otherwise to the end.
 func ensured(lines, patterns []string) (_ []string, added int) {
 	lines = slices.Clone(lines)
 	before := len(lines)

@@ -36,7 +36,7 @@ func TestJourneys(t *testing.T) {
 	program := build(t)
 	t.Run("mouse", func(t *testing.T) {
 		j := begin(t, program, false)
-		j.run(j.addAndShare, j.ignore, j.override, j.conflicts, j.undoDeletion, j.stopAndStart, j.versions, j.burstAndLock, j.pause, j.offer, j.cutOff, j.unplug, j.syncthing, j.settings, j.relay, j.remove)
+		j.run(j.addAndShare, j.ignore, j.override, j.conflicts, j.undoDeletion, j.stopAndStart, j.versions, j.burstAndLock, j.pause, j.offer, j.cutOff, j.unplug, j.syncthing, j.settings, j.relay, j.restart, j.remove)
 	})
 	if os.Getenv("RESONATE_PICTURES") == "" {
 		t.Run("keyboard", func(t *testing.T) {
@@ -455,6 +455,16 @@ func (j *journey) relay() {
 	_ = relay.Wait() // it was killed
 	p.sees("#problems", "Cannot connect to the relay")
 	p.look("relay")
+}
+
+func (j *journey) restart() {
+	j.t.Log("a setting waits for a restart")
+	const file = ".config/resonate/Photos.toml"
+	j.desktop.write(file, j.desktop.read(file)+"\nmode = \"receive\"\n")
+	j.here.sees("#problems", "Settings wait for a restart in Photos – mode")
+	j.here.look("restart")
+	j.here.press("Restart")
+	j.here.sees("#folders", "receive only")
 }
 
 func (j *journey) remove() {

@@ -44,8 +44,8 @@ func keyOf(socket string) string {
 }
 
 // stream sends server-sent events, at first and after each change: the state of one running folder, the list of "all"
-// folders, and the "report" with the verdicts. It queries the daemons while the page is open. With "brief=true" it omits
-// the lists of conflicts.
+// folders, and the "report" with the verdicts. It queries the daemons while the page is open. With "brief=true" it
+// omits the lists of conflicts.
 func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 	s.pages.Add(1)
 	defer s.pages.Add(-1)

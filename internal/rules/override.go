@@ -58,9 +58,9 @@ func Removing(patterns []string) []Wish {
 	return wishes
 }
 
-// Overrides returns the rules of a set that defeat the wishes, each once for a wish. It tries an example of each pattern,
-// because the path may exist only on a peer, and then the paths on the disk until ctx ends. A pattern of a later wish
-// counts as an intended exception.
+// Overrides returns the rules of a set that defeat the wishes, each once for a wish. It tries an example of each
+// pattern, because the path may exist only on a peer, and then the paths on the disk until ctx ends. A pattern of a
+// later wish counts as an intended exception.
 func Overrides(ctx context.Context, root *beneath.Root, s Set, wishes []Wish) []Override {
 	c := checker{rules: s.matcher(root), wishes: wishes}
 	for i, w := range wishes {
