@@ -251,7 +251,7 @@ func (h *heldChange) item(path string) control.Held {
 	switch h.kind {
 	case heldLocal:
 		item.Cause = "created here, and this node is receive-only"
-		item.Remedy = "resonate held revert, or run without -mode receive"
+		item.Remedy = "resonate held revert, or to send such changes: resonate config set mode=both"
 		if h.awaitsPeer() {
 			item.Cause, item.Remedy = h.cause, "wait for a peer, or resonate held approve"
 		}
@@ -355,7 +355,7 @@ func (r *Replica) Revert(ctx context.Context, paths []string) (n int, err error)
 // and no node waits for it. The user may revert it, and a peer's newer version replaces it, because a backup follows
 // its original. In both cases the local file goes to the history. It stays held if that version changes nothing.
 
-var errOnlyReceives = errors.New("this node is receive-only, and sends no changes: undo them with resonate held revert, or run without -mode receive")
+var errOnlyReceives = errors.New("this node is receive-only, and sends no changes: undo them with resonate held revert, or change that with resonate config set mode=both")
 
 // staysHeld reports whether a change stays held until the user reverts it. Nothing waits for that.
 func (h *heldChange) staysHeld() bool { return h != nil && h.kind == heldLocal && !h.reinstated }
