@@ -29,8 +29,8 @@ type Reloader interface {
 	// Reload applies the configuration. The given keys apply even if the daemon was started with a flag for them. If
 	// it has to reopen its node for that, it begins to do so, and returns true.
 	Reload(ctx context.Context, keys []string) (reopens bool, err error)
-	// Pending returns the keys whose configured values are not in effect. The problem, if any, says why they cannot be.
-	Pending() (keys []string, problem *Problem)
+	// Pending returns the keys whose configured values are not in effect. An error says why they cannot be.
+	Pending() (keys []string, err error)
 }
 
 // reloaded is the answer to Reload.
@@ -70,9 +70,9 @@ func (s *server) lifecycleRoutes() {
 func (s *server) addLifecycle(st *Status) {
 	_, st.Temporary = s.c.(Yielder)
 	if l, ok := s.c.(Reloader); ok {
-		var problem *Problem
-		if st.Restart, problem = l.Pending(); problem != nil {
-			st.Problems = append(st.Problems, *problem)
+		var err error
+		if st.Restart, err = l.Pending(); err != nil {
+			st.ConfigError = err.Error()
 		}
 	}
 }

@@ -24,6 +24,8 @@ type Status struct {
 	Temporary bool `json:"temporary,omitempty"`
 	// Restart lists the settings, by key, whose new values in the configuration apply only after a restart.
 	Restart []string `json:"restart,omitempty"`
+	// ConfigError says why the configuration cannot be applied, or is "". The daemon keeps its previous settings.
+	ConfigError string `json:"config_error,omitempty"`
 
 	Roots       Roots `json:"roots"`
 	Files       int   `json:"files"`

@@ -84,7 +84,9 @@ func renderStatus(s control.Status, now time.Time) string {
 	if s.Temporary {
 		line("daemon", "temporary: it runs only for a pass, a login or a command; to keep syncing: %s", start)
 	}
-	if len(s.Restart) > 0 {
+	if s.ConfigError != "" {
+		line("config", "not applied: %s; correct it, then: %s", display.Text(s.ConfigError), start)
+	} else if len(s.Restart) > 0 {
 		line("restart", "needed to apply %s: %s", display.Text(strings.Join(s.Restart, ", ")), start)
 	}
 	if s.Blocked != "" {
@@ -285,7 +287,7 @@ func renderUntaken(b *strings.Builder, untaken []control.Untaken, more int) {
 	}
 	all := len(untaken) + more
 	fmt.Fprintf(b, "\nnot applied (%s)\n", display.Number(all))
-	fmt.Fprintf(b, "  %s not applied: this node is send-only; run it without -mode send to apply them\n",
+	fmt.Fprintf(b, "  %s not applied: this node is send-only; to apply them: resonate config set mode=both\n",
 		display.Count(all, "change from peers is", "changes from peers are"))
 	more += max(0, len(untaken)-heldShown)
 	for _, u := range untaken[:min(len(untaken), heldShown)] {

@@ -82,7 +82,9 @@ func ofDaemon(st control.Status, start string) (list []Problem) {
 	if st.State == forgotten.State {
 		list = append(list, other(Bad, "Another machine has removed this one", "remove the folder here, and join it again", ""))
 	}
-	if len(st.Restart) > 0 {
+	if st.ConfigError != "" {
+		list = append(list, other(Warn, "The configuration cannot be applied", st.ConfigError, "correct it, then run: "+start))
+	} else if len(st.Restart) > 0 {
 		list = append(list, Problem{Kind: "restart", Level: Warn, Title: "Settings wait for a restart",
 			Cause: strings.Join(st.Restart, ", "), Remedy: "restart it here, or with: " + start})
 	}

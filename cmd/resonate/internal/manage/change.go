@@ -107,10 +107,10 @@ func reload(ctx context.Context, top string, keys []string, before *control.Stat
 		case now == nil && errors.Is(syscall.Kill(before.PID, 0), syscall.ESRCH):
 			return failure.New(what, errors.New("its daemon has exited"), "see its log")
 		case now == nil || now.Started.Equal(before.Started):
-		case len(now.Restart) == 0 || len(now.Problems) == 0:
+		case now.ConfigError != "":
+			return failure.New(what, errors.New(now.ConfigError), "the previous settings are kept")
+		default:
 			return nil
-		default: // the problem of the configuration is the last
-			return failure.New(what, errors.New(now.Problems[len(now.Problems)-1].Cause), "the previous settings are kept")
 		}
 		if err := sleep.For(ctx, pollInterval); err != nil {
 			return fmt.Errorf("%s: its daemon does not answer: %w", what, err)

@@ -14,7 +14,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	"golang.org/x/term"
 
@@ -34,7 +33,6 @@ type reloader struct {
 	remember func()                                  // records the daemon's flags
 	reopen   func()                                  // stops the node, so that it is opened with next
 	next     atomic.Pointer[change]
-	begun    time.Time
 
 	mu      sync.Mutex        // also guards the source and the settings of the process
 	current map[string]string // the value in effect, by flag
@@ -49,7 +47,7 @@ type change struct {
 // newReloader defines which settings can change at run time, and how. All others need a new node. Setters receive
 // validated settings.
 func newReloader(p *process, n *node.Node, t *notifier, reopen func()) *reloader {
-	r := &reloader{process: p, log: p.log, notifier: t, remember: func() { p.rememberOrWarn(n) }, reopen: reopen, begun: time.Now(), current: map[string]string{}}
+	r := &reloader{process: p, log: p.log, notifier: t, remember: func() { p.rememberOrWarn(n) }, reopen: reopen, current: map[string]string{}}
 	p.Settings.Flags.VisitAll(func(f *flag.Flag) { r.current[f.Name] = f.Value.String() })
 	r.setters = map[string]func(*config.Settings) error{
 		"log-level": func(s *config.Settings) error { p.level.Set(s.LogLevel); return nil },
@@ -135,17 +133,17 @@ func (r *reloader) Reload(_ context.Context, keys []string) (reopens bool, err e
 }
 
 // Pending implements control.Reloader.
-func (r *reloader) Pending() (keys []string, problem *control.Problem) {
+func (r *reloader) Pending() (keys []string, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	next, _, err := r.process.resolve(r.process.source)
 	if err != nil {
-		return nil, &control.Problem{Cause: "invalid configuration: " + err.Error(), Remedy: "correct it; the daemon keeps its settings, but would not start again", Since: r.begun}
+		return nil, err
 	}
-	if keys = r.differing(next); len(keys) > 0 && r.process.refused != nil {
-		problem = &control.Problem{Cause: r.process.refused.Error(), Remedy: "change the configuration; the daemon keeps its previous settings", Since: r.begun}
+	if keys = r.differing(next); len(keys) == 0 {
+		r.process.refused = nil // the configuration has been changed back
 	}
-	return keys, problem
+	return keys, r.process.refused
 }
 
 // differing returns the keys whose values in next are not in effect. The caller holds the mutex.
