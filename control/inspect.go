@@ -127,7 +127,8 @@ type PeerHas struct {
 	Connected bool   `json:"connected"`
 	Has       string `json:"has"` // "yes", "no", "not known"
 	Cause     string `json:"cause"`
-	// Knows is set if the version has reached the peer, even if it ignores the path, cannot store it or has not downloaded it.
+	// Knows is set if the version has reached the peer, even if it ignores the path, cannot store it or has not
+	// downloaded it.
 	Knows bool `json:"knows,omitempty"`
 }
 

@@ -22,8 +22,8 @@ type PassSide struct {
 // A PassDifference is a path that differs because of one side. A directory stands for its contents.
 type PassDifference struct {
 	Path string `json:"path"`
-	// Kind is "refused" (the disk cannot store it), "held" (a local change is not sent), "not applied" (a send-only node
-	// does not take the peer's change) or "problem".
+	// Kind is "refused" (the disk cannot store it), "held" (a local change is not sent), "not applied" (a send-only
+	// node does not take the peer's change) or "problem".
 	Kind  string `json:"kind"`
 	Cause string `json:"cause"`
 }

@@ -14,8 +14,8 @@ import (
 )
 
 // A carried folder is on a disk that is taken from one machine to another. Its node's state is in the folder, so it is
-// the same node wherever it is mounted. A machine keeps only the control socket, and a note of each path at which it has
-// seen a carried folder.
+// the same node wherever it is mounted. A machine keeps only the control socket, and a note of each path at which it
+// has seen a carried folder.
 
 const carriedDir = durable.CarriedDir
 
@@ -46,8 +46,8 @@ func Carry(o Options) error {
 	return err
 }
 
-// renewCarried removes the state of an earlier carried node, and makes room for that of a new one if the folder is to be
-// carried.
+// renewCarried removes the state of an earlier carried node, and makes room for that of a new one if the folder is to
+// be carried.
 func (fo *Folder) renewCarried() error {
 	if err := fo.removeCarried(); err != nil || !fo.Carried {
 		return err

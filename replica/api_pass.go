@@ -17,7 +17,8 @@ import (
 // AwaitBases returns when the bases for later merges are stored. A node that is about to exit has little time for that.
 func (r *Replica) AwaitBases(ctx context.Context) error { return r.bases.Await(ctx) }
 
-// AfterPass reports what differs from the peer with that ID because of this side, and what was merged here since a time.
+// AfterPass reports what differs from the peer with that ID because of this side, and what was merged here since a
+// time.
 func (r *Replica) AfterPass(ctx context.Context, id string, since time.Time) (side control.PassSide, err error) {
 	census, err := r.copies.Census(ctx)
 	if err != nil {

@@ -113,8 +113,8 @@ func (c *Client) answer(ctx context.Context, r ring) {
 	})
 }
 
-// issuer returns where to claim a ticket: at the IP address that has issued it. A slow look-up of the relay's name would
-// outlast the ticket.
+// issuer returns where to claim a ticket: at the IP address that has issued it. A slow look-up of the relay's name
+// would outlast the ticket.
 func (c *Client) issuer() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -78,8 +78,8 @@ func names(addrs []Address) []string {
 }
 
 // SetPeers replaces the addresses that the user configured. Any trusted node that answers there is a peer. An address
-// whose name stays in the list is not affected, unless it has lost the node that was met there. A removed address is no longer dialled, but its session continues; use
-// Drop to end it. On error, nothing changes.
+// whose name stays in the list is not affected, unless it has lost the node that was met there. A removed address is no
+// longer dialled, but its session continues; use Drop to end it. On error, nothing changes.
 func (m *Mesh) SetPeers(addrs []Address) error {
 	for _, a := range addrs {
 		if err := a.check(); err != nil {
