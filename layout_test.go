@@ -39,14 +39,15 @@ var imports = map[string][]string{
 		"internal/health", "internal/rules", "members", "node", "replica", "selftest", "service", "web",
 	},
 	cli + "buildinfo": nil,
+	cli + "mounts":    {cli + "locate"},
 	cli + "farside":   {"node"},
 	cli + "onepass": {
 		cli + "display", cli + "failure", cli + "locate", cli + "server", cli + "terminal", "control",
 		"internal/sleep", "node",
 	},
 	cli + "preview": {
-		cli + "config", cli + "display", cli + "failure", cli + "farside", cli + "locate", cli + "terminal", "control",
-		"folder", "internal/survey", "node",
+		cli + "config", cli + "display", cli + "failure", cli + "farside", cli + "locate", cli + "mounts", cli + "terminal",
+		"control", "folder", "internal/survey", "node",
 	},
 	cli + "child": {cli + "display", cli + "failure", cli + "terminal"},
 	cli + "config": {

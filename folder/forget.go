@@ -56,7 +56,7 @@ func ForgetPath(dir, stateHome string) error {
 			}
 		}
 	}
-	return nil
+	return IgnoreMissing(os.Remove(carriedNote(dir, stateHome)))
 }
 
 // statesAt returns the state directories of the nodes that were last synced at dir.
@@ -81,7 +81,7 @@ func (fo *Folder) removeOurs() (left string, err error) {
 	for _, name := range []string{WatchDir, TmpDir, ShelfDir, HistoryDir} {
 		_ = fo.Root.RemoveDir("forget.remove", name) // if it is empty
 	}
-	if err != nil {
+	if err := errors.Join(err, fo.removeCarried()); err != nil {
 		return "", err
 	}
 	entries, err := fo.Root.ReadDir(StateDir)

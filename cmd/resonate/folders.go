@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -19,6 +18,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/internal/health"
+	"resonate/node"
 )
 
 // A folderStatus is one of the user's folders, with its status if its daemon runs.
@@ -147,9 +147,9 @@ func (f folderStatus) line() string {
 // isFirst reports whether the folder may be created if it is missing, as join does: it has a peer that is reached by
 // ssh, and was never synced before. A folder that was may be on a disk that is not mounted.
 func isFirst(s *config.Settings, h config.Homes) bool {
-	overSSH := slices.ContainsFunc(s.Peers, func(peer string) bool { return strings.HasPrefix(peer, "ssh://") })
+	fillable := slices.ContainsFunc(s.Peers, func(peer string) bool { return node.IsLogin(peer) || node.IsLocal(peer) })
 	dir, err := filepath.Abs(s.Dir)
-	return s.Dir != "" && overSSH && err == nil && !slices.Contains(folder.Folders(h.State), dir)
+	return s.Dir != "" && fillable && err == nil && !slices.Contains(folder.Folders(h.State), dir)
 }
 
 // makeFirst creates such a folder.

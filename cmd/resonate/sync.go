@@ -25,6 +25,7 @@ func syncCommand() command {
 		settings: true,
 		short:    "sync a folder once, in both directions, and exit",
 		example: `resonate sync ~/shared -peer you@desktop:shared
+resonate sync ~/shared -peer /media/usb/shared
 resonate sync ~/shared -dry-run`,
 		long: `Syncs with the peers that -peer names, or else with all that the folder remembers. If the folder's daemon is running,
 it does the work. Otherwise the folder's settings apply, and flags only to this pass. At a terminal, sync shows a preview and asks
@@ -66,7 +67,7 @@ before it merges two folders that both have files. It exits with 3 if a peer can
 
 // yesFlag adds the -yes that answers the questions of firstContact.
 func yesFlag(set *flag.FlagSet) *bool {
-	return set.Bool("yes", false, "merge two folders that both have files, and copy this program to an ssh peer that lacks it, without asking")
+	return set.Bool("yes", false, "merge two folders that both have files, copy this program to an ssh peer that lacks it, and accept a new node at a known address, without asking")
 }
 
 func firstContact(s *config.Settings, h config.Homes, yes bool, c console) preview.Contact {

@@ -161,5 +161,8 @@ func (s *Manager) adoptFolder(id reconcile.FolderID) error {
 // Name returns what the node of a folder calls itself.
 func Name(f *folder.Folder) string {
 	host, _ := os.Hostname()
+	if f.Carried {
+		host = "disk"
+	}
 	return host + ":" + filepath.Base(f.Root.Name())
 }

@@ -233,6 +233,9 @@ func (k *configKey) take(v any) error {
 			return err
 		}
 	}
+	if k.name == "peer" && slices.ContainsFunc(texts, hasRelativePeer) {
+		return errors.New("want an absolute path, or one that starts with ~/")
+	}
 	k.texts = texts
 	return k.into(k.set)
 }

@@ -73,7 +73,7 @@ func Define(set *flag.FlagSet) *Settings {
 	set.StringVar(&s.Dir, "dir", "", "the `folder` to sync; required")
 	set.Var(&s.Port, "port", "listen on this TCP `port`; 0 picks a free one and logs it. If the default is in use, the folder takes the next free port and keeps it")
 	set.Var(&s.Listen, "listen", "listen on this `address`; auto: loopback only, and all addresses after the first invite or join")
-	set.Var(&s.Peers, "peer", "connect to this `host:port`, or through ssh to USER@HOST:PATH or ssh://USER@HOST/PATH; may be repeated")
+	set.Var(&s.Peers, "peer", "connect to this `host:port`, or through ssh to USER@HOST:PATH or ssh://USER@HOST/PATH; sync also takes a local path; may be repeated")
 	set.Var(&s.Relay, "relay", "reach members through the relay at this `address`, which resonate relay prints; it is remembered, and off forgets it")
 	set.Var(&s.Exclude, "exclude", "add this `pattern` to this machine's ignore patterns before the first scan; it stays until resonate ignore removes it. May be repeated")
 	set.Var(&s.Hold, "hold", "hold for approval a burst that deletes or rewrites more than this many files and this share of the folder: `files/share%`; off: never")

@@ -12,7 +12,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -149,7 +148,7 @@ func Serve(ctx context.Context, dir string, c terminal.Console) (err error) {
 		return err
 	}
 	defer l.close()
-	if l.folder == nil && slices.Contains(folder.Folders(l.homes.State), dir) {
+	if l.folder == nil && folder.WasHere(dir, l.homes.State) {
 		return fmt.Errorf("folder %s was synced before, but is missing now", display.Name(dir))
 	}
 	return survey.Write(c.Out, func() (survey.Listing, error) { return l.list(ctx) })
@@ -170,6 +169,9 @@ func (e unreachable) Unwrap() error { return e.error }
 func (l *local) withRemote(ctx context.Context, peer node.Contact, use func(survey.Listing) error) error {
 	var failed unreachable
 	for _, addr := range peer.Addresses {
+		if node.IsLocal(addr) {
+			return l.withLocal(ctx, addr, use)
+		}
 		if dir := l.neighbour(ctx, addr, peer.ID); dir != "" {
 			return l.withNeighbour(ctx, dir, use)
 		}
