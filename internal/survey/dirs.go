@@ -28,12 +28,12 @@ func (p *pass) makeWay(dir *row, s *side, create bool) (obstacle string) {
 	case me.Problem != "":
 		return notListed
 	case !create:
+	case me.Held.fact() == reconcile.HeldForWord && !(isDir(me.Found) && me.Entry.IsDir()):
+		return heldAbove
 	case isDir(me.Found):
 		if me.Held == HeldLocal && !me.Entry.IsDir() {
 			me.Held = ""
 		}
-	case me.Held.fact() == reconcile.HeldForWord:
-		return heldAbove
 	case me.Ignored && me.Found != nil:
 		return inTheWay
 	default:

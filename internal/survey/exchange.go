@@ -50,9 +50,27 @@ func (p *pass) receive(r *row, s *side, asks bool) {
 	}
 	f := p.facts(r, s, told)
 	f.Place.Conflict.Authors.Due = asks
-	if !rebasesMetadata(r, s, f) || !p.rebase(r, s, f, f.Plan()) {
-		p.advance(r, s, f)
+	if rebasesMetadata(r, s, f) && p.rebase(r, s, f, f.Plan()) {
+		return
 	}
+	if lockOrderDecides(r, f) {
+		if asks {
+			return // the peer may combine the two
+		}
+		r.unknown = "one side changed its content and the other its metadata; the order of their locks decides"
+	}
+	p.advance(r, s, f)
+}
+
+// lockOrderDecides reports whether a change of metadata meets another content, and the pass is about to publish one of
+// them. Its fencing token may then make it win, and no listing has that token.
+func lockOrderDecides(r *row, f reconcile.Facts) bool {
+	mine, theirs := f.Place.Agreed, f.Told.Entry
+	if !isFile(attributesOf(mine)) || !isFile(attributesOf(theirs)) || f.Place.Ignored || f.Held != reconcile.NotHeld {
+		return false
+	}
+	published := r.at[0].Edited && r.at[0].Held == "" || r.at[1].Edited && r.at[1].Held == ""
+	return published && reconcile.Concurrent(mine, theirs) && !merkle.SameContent(mine, theirs) && f.Plan().Copy == nil
 }
 
 // rebasesMetadata reports whether a local change meets a peer's version under its lock, and one of the two changes only
@@ -107,10 +125,7 @@ func (p *pass) advance(r *row, s *side, f reconcile.Facts) {
 	case reconcile.DoAgree:
 		p.enter(me, step.Plan.Entry)
 	case reconcile.DoSkip:
-		if s.racesWithRules(r, theirs) {
-			r.unknown = "new ignore rules match it, but it may be synced before they arrive"
-		}
-		p.skip(me, step.Plan.LeftToOthers(theirs).Entry)
+		p.skip(r, s, step.Plan.LeftToOthers(theirs).Entry)
 	case reconcile.DoShelve:
 		me.Refused, me.Lacking = true, false
 		p.enter(me, step.Plan.Entry)
@@ -123,7 +138,8 @@ func (p *pass) advance(r *row, s *side, f reconcile.Facts) {
 			p.advance(r, s, p.facts(r, s, f.Told))
 		}
 	case reconcile.DoMeet:
-		if !p.rebase(r, s, f, step.Plan) {
+		// A version that only a clone's stamps put in conflict is no rival under the lock.
+		if rivals := reconcile.Merge(r.path, me.Entry, theirs).Copy != nil; !rivals || !p.rebase(r, s, f, step.Plan) {
 			f.Told.Unmerged = true
 			p.advance(r, s, f)
 		}
@@ -145,12 +161,17 @@ func (p *pass) enter(me *place, e *merkle.Entry) {
 }
 
 // skip is enter for an ignored path, which stays on disk as it is.
-func (p *pass) skip(me *place, e *merkle.Entry) {
-	if e != nil {
-		me.Ignored, me.Held = true, ""
-		me.Lacking = e.Live() && (me.Lacking || !sameContent(attributesOf(me.Entry), attributesOf(e)))
-		p.enter(me, e)
+func (p *pass) skip(r *row, s *side, e *merkle.Entry) {
+	if e == nil {
+		return
 	}
+	if s.racesWithRules(r, e) {
+		r.unknown = "new ignore rules match it, but it may be synced before they arrive"
+	}
+	me := &r.at[s.index]
+	me.Ignored, me.Held = true, ""
+	me.Lacking = e.Live() && (me.Lacking || !sameContent(attributesOf(me.Entry), attributesOf(e)))
+	p.enter(me, e)
 }
 
 // deleteForgotten deletes a version that the peer has deleted long ago. One that was never sent only seems so.
@@ -160,7 +181,7 @@ func (p *pass) deleteForgotten(r *row, s *side) {
 	case me.Unsent:
 		p.enter(me, reconcile.Keep(me.Entry, me.Entry, s.author()))
 	case s.ignores(r, deleted):
-		p.skip(me, deleted)
+		p.skip(r, s, deleted)
 	default:
 		p.put(r, s, deleted)
 	}

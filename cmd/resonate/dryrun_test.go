@@ -1,0 +1,240 @@
+package main
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"resonate/folder"
+	"resonate/internal/level"
+	"resonate/internal/survey"
+	"resonate/reconcile"
+)
+
+var dryRunSeeds = flag.Int("dry-run-seeds", 0, "TestDryRunListsThePass runs with this `number` of seeds")
+
+// TestDryRunListsThePass makes random pairs of folders, and compares the list of a dry run with what the pass then does
+// to both disks. Nine seeds in a row have all combinations of modes.
+func TestDryRunListsThePass(t *testing.T) {
+	if testing.Short() {
+		t.Skip("each pass is two processes")
+	}
+	t.Parallel()
+	dryRunsFrom(t, level.Seed(t), max(*dryRunSeeds, 9))
+}
+
+func TestDryRunListsMorePasses(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	dryRunsFrom(t, level.Seed(t)+1000, 36)
+}
+
+func TestDryRunListsNewPasses(t *testing.T) {
+	level.Soak(t)
+	dryRunsFrom(t, level.Seed(t), 270)
+}
+
+func dryRunsFrom(t *testing.T, first uint64, n int) {
+	for i := range uint64(n) {
+		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
+			t.Parallel()
+			dryRunsOf(t, first+i)
+		})
+	}
+}
+
+// dryRunsOf gives two folders a shared past, unless they meet for the first time. Then it changes both and compares a
+// dry run with its pass, twice: the second time with what the first has left held or different.
+func dryRunsOf(t *testing.T, seed uint64) {
+	random := rand.New(rand.NewPCG(seed, 52))
+	p := newFolderPair(t, random)
+	p.policy = []string{"merge", "merge", "merge", "copy", "latest"}[random.IntN(5)]
+	p.configure("both", "both")
+	var restore func()
+	if p.fill(); random.IntN(9) > 0 {
+		p.pass()
+		if random.IntN(3) == 0 {
+			restore = p.sides[random.IntN(2)].backUp()
+			p.change(false)
+			p.pass()
+		}
+	}
+	modes := []string{"both", "send", "receive"}
+	p.configure(modes[seed%3], modes[seed/3%3])
+	if restore != nil {
+		restore()
+	}
+	for round := range 2 {
+		p.change(true)
+		if round == 1 && p.met && random.IntN(2) == 0 {
+			p.sides[1].startDaemon()
+		}
+		if !p.compareDryRun() {
+			return
+		}
+	}
+}
+
+// compareDryRun makes a dry run and a pass, and reports whether they agree.
+func (p *folderPair) compareDryRun() bool {
+	before, untouched := p.disks(), p.fingerprint()
+	p.noteSeen()
+	var report dryRunReport
+	out := p.sides[0].run([]int{0}, "sync", "d", "-peer", farFolder, "-dry-run", "-json")
+	if err := json.Unmarshal([]byte(out), &report); err != nil || len(report.Peers) != 1 {
+		p.t.Fatalf("the dry run printed %s: %v", out, err)
+	}
+	if now := p.fingerprint(); now != untouched {
+		p.t.Errorf("the dry run has changed files. Before:\n%s\nafter:\n%s", untouched, now)
+	}
+	p.pass()
+	listed, done := listedLines(report.Peers[0]), p.doneLines(before, p.disks())
+	p.allowRaces(listed, done)
+	if onlyListed, onlyDone := listed.without(done), done.without(listed); len(onlyListed)+len(onlyDone) > 0 {
+		p.t.Errorf("the dry run and the pass differ\nonly listed: %q\nonly done:   %q\n%s\n%s",
+			onlyListed, onlyDone, strings.Join(p.story, "\n"), strings.Join(listed.without(nil), "; "))
+	}
+	return !p.t.Failed()
+}
+
+// A listLine is a line of a dry run, without its reason.
+type listLine struct {
+	action     survey.Action
+	side, path string
+}
+
+// A lineSet has lines, each with whether its path is a directory.
+type lineSet map[listLine]bool
+
+// without returns the lines that other lacks. A directory is left out if a path below it has a line in either set.
+func (s lineSet) without(other lineSet) (texts []string) {
+	for l, isDir := range s {
+		implied := func(k listLine) bool { return strings.HasPrefix(k.path, l.path+"/") }
+		_, both := other[l]
+		if !both && !(isDir && (slices.ContainsFunc(slices.Collect(maps.Keys(s)), implied) || slices.ContainsFunc(slices.Collect(maps.Keys(other)), implied))) {
+			texts = append(texts, strings.Join(strings.Fields(fmt.Sprint(l.path, ": ", l.action, " ", l.side)), " "))
+		}
+	}
+	slices.Sort(texts)
+	return texts
+}
+
+func listedLines(peer dryRunPeer) lineSet {
+	lines := make(lineSet)
+	for _, c := range peer.Changes {
+		if c.Action == survey.Differs {
+			c.Side = ""
+		}
+		lines[listLine{c.Action, c.Side, c.Path}] = c.Directory
+	}
+	return lines
+}
+
+// doneLines describes a pass as a dry run would, from the disks before and after it and from what is held now.
+func (p *folderPair) doneLines(before, after [2]diskState) lineSet {
+	lines, paths := make(lineSet), make(map[string]bool)
+	for i, side := range p.sides {
+		for _, held := range side.held() {
+			lines[listLine{survey.Held, side.word, held}] = after[i][held].kind != "file" && after[i][held].kind != "link"
+		}
+		for name := range after[i] {
+			if c, isCopy := reconcile.ParseCopy(name); isCopy && !p.seen[name] {
+				lines[listLine{survey.Conflict, "", c.Path}] = false
+			} else {
+				paths[name] = true
+			}
+		}
+		for name := range before[i] {
+			paths[name] = true
+		}
+	}
+	for name := range paths {
+		p.describe(lines, name, [2]diskFile{before[0][name], before[1][name]}, [2]diskFile{after[0][name], after[1][name]})
+	}
+	return lines
+}
+
+// describe adds the lines for one path.
+func (p *folderPair) describe(lines lineSet, name string, before, after [2]diskFile) {
+	isDir := !slices.ContainsFunc(append(before[:], after[:]...), diskFile.isFile)
+	_, conflict := lines[listLine{survey.Conflict, "", name}]
+	isNew := func(f diskFile) bool {
+		return f.kind == "file" && f.content != before[0].content && f.content != before[1].content
+	}
+	merged := before[0].kind == "file" && before[1].kind == "file" && slices.ContainsFunc(after[:], isNew)
+	if merged && !conflict {
+		lines[listLine{survey.Merge, "", name}] = false
+	}
+	for i := range before {
+		switch {
+		case conflict || merged || before[i] == after[i]:
+		case after[i].kind == "" || before[i].isFile() && !after[i].isFile():
+			lines[listLine{[]survey.Action{survey.DeleteHere, survey.DeleteThere}[i], "", name}] = isDir
+		default:
+			lines[listLine{[]survey.Action{survey.Receive, survey.Send}[i], "", name}] = isDir
+		}
+		if side := p.sides[i]; side.heldFiles[name] && before[i].content != after[i].content && before[i].isFile() {
+			lines[listLine{survey.Overwrite, side.word, name}] = false
+		}
+	}
+	explained := slices.ContainsFunc(slices.Collect(maps.Keys(lines)), func(l listLine) bool { return l.path == name })
+	if after[0] != after[1] && !explained && !mayBeIgnored(name) {
+		lines[listLine{survey.Differs, "", name}] = isDir
+	}
+}
+
+func mayBeIgnored(name string) bool {
+	return path.Ext(name) == ".log" || slices.Contains(strings.Split(name, "/"), "build")
+}
+
+// allowRaces removes the lines that depend on the timing of a pass, or that the test cannot know.
+func (p *folderPair) allowRaces(listed, done lineSet) {
+	var open []string
+	for l := range listed {
+		if l.action == survey.Unknown {
+			open = append(open, l.path)
+		}
+		if l.action == survey.Blocked || l.action == survey.Differs && mayBeIgnored(l.path) { // the disks only differ
+			delete(listed, l)
+			maps.DeleteFunc(done, func(k listLine, isDir bool) bool {
+				return k.action == survey.Differs && (k.path == l.path || isDir && folder.Below(k.path)(l.path))
+			})
+		}
+	}
+	for l := range done { // a restored lock table grants no locks for a while, so neither merges nor the latest wins
+		if l.action == survey.Conflict && p.restoredState && p.policy != "copy" {
+			open = append(open, l.path)
+		}
+	}
+	for _, s := range p.sides {
+		// Changes that are found before a burst is recognised are sent.
+		var common bool
+		var others []string
+		for _, l := range slices.Concat(slices.Collect(maps.Keys(listed)), slices.Collect(maps.Keys(done))) {
+			_, isListed := listed[l]
+			_, isDone := done[l]
+			switch {
+			case l.action != survey.Held || l.side != s.word || s.mode == "receive":
+			case isListed && isDone:
+				common = common || strings.HasPrefix(l.path, "many/")
+			default:
+				others = append(others, l.path)
+			}
+		}
+		if common {
+			open = append(open, others...)
+		}
+	}
+	for _, lines := range []lineSet{listed, done} {
+		maps.DeleteFunc(lines, func(l listLine, _ bool) bool {
+			related := folder.Below(open...)(l.path) || slices.ContainsFunc(open, folder.Below(l.path))
+			return related || l.action == survey.Differs && mayBeIgnored(l.path) || l.action == survey.Overwrite && p.restored
+		})
+	}
+}
