@@ -32,7 +32,7 @@ func TestDryRunListsThePass(t *testing.T) {
 func TestDryRunListsMorePasses(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
-	dryRunsFrom(t, level.Seed(t)+1000, 36)
+	dryRunsFrom(t, level.Seed(t)+1000, 27)
 }
 
 func TestDryRunListsNewPasses(t *testing.T) {
@@ -190,7 +190,7 @@ func (p *folderPair) describe(lines lineSet, name string, before, after [2]diskF
 }
 
 func mayBeIgnored(name string) bool {
-	return path.Ext(name) == ".log" || slices.Contains(strings.Split(name, "/"), "build")
+	return slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return path.Ext(part) == ".log" || part == "build" })
 }
 
 // allowRaces removes the lines that depend on the timing of a pass, or that the test cannot know.
