@@ -111,6 +111,8 @@ func (l *localPeers) begin(named []string) (end func()) {
 	}
 }
 
+var errPassOver = errors.New("the pass is over")
+
 // dial starts the process that serves the folder at an address. It never lets that make a new folder.
 func (l *localPeers) dial(ctx context.Context, addr string) (net.Conn, error) {
 	dir, err := LocalPath(addr)
@@ -123,7 +125,7 @@ func (l *localPeers) dial(ctx context.Context, addr string) (net.Conn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.wantedLocked(addr) {
-		return nil, errors.New("the pass is over")
+		return nil, errPassOver
 	}
 	conn, err := serveLocal(ctx, dir)
 	if err != nil {
@@ -135,6 +137,14 @@ func (l *localPeers) dial(ctx context.Context, addr string) (net.Conn, error) {
 
 // A localConn is closed without waiting for its process. The end of the pass waits instead.
 type localConn struct{ net.Conn }
+
+func (c localConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if errors.Is(err, os.ErrClosed) {
+		err = errPassOver
+	}
+	return n, err
+}
 
 func (c localConn) Close() error {
 	go c.Conn.Close()

@@ -4,6 +4,7 @@ import (
 	"regexp"
 
 	"resonate/control"
+	"resonate/members"
 	"resonate/syncproto/sshconn"
 )
 
@@ -38,6 +39,9 @@ func (n *Node) network() (string, []control.Peer) {
 		if s.Err != nil && s.Session == nil && n.dials() { // a passive node only seems to lack addresses
 			p.Error = s.Err.Error()
 			p.Paused = pausedReason.MatchString(p.Error)
+		}
+		if m, _ := n.replica.Members().Member(members.ID(shortID(s.ID))); m.Carried && p.Error != "" && len(s.Addresses) == 0 {
+			p.Error = "a carried folder is connected only during a pass: run resonate sync"
 		}
 		out = append(out, p)
 	}
