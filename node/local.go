@@ -111,8 +111,6 @@ func (l *localPeers) begin(named []string) (end func()) {
 	}
 }
 
-var errPassOver = errors.New("the pass is over")
-
 // dial starts the process that serves the folder at an address. It never lets that make a new folder.
 func (l *localPeers) dial(ctx context.Context, addr string) (net.Conn, error) {
 	dir, err := LocalPath(addr)
@@ -125,7 +123,7 @@ func (l *localPeers) dial(ctx context.Context, addr string) (net.Conn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.wantedLocked(addr) {
-		return nil, errPassOver
+		return nil, errors.New("the pass is over")
 	}
 	conn, err := serveLocal(ctx, dir)
 	if err != nil {
@@ -141,7 +139,7 @@ type localConn struct{ net.Conn }
 func (c localConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if errors.Is(err, os.ErrClosed) {
-		err = errPassOver
+		err = errors.New("closed by this node")
 	}
 	return n, err
 }

@@ -6,7 +6,7 @@ set -euo pipefail
 work=$(mktemp -d)
 cd "$work"
 mkdir -p bin a/d a/usb b/stick
-ln -s "$RESONATE" bin/resonate
+cp "$RESONATE" bin/resonate # no link: it starts itself, and a test binary is the program only under this name
 truncate -s 256M image
 mkfs.exfat image >/dev/null
 loop=$(losetup -f --show image)
