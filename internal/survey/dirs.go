@@ -70,12 +70,13 @@ func (p *pass) dismissBelow(dir *row, s *side) {
 	}
 }
 
-// contents reports whether a directory has a live entry that is not ignored, and whether anything is on disk in it.
+// contents reports whether a directory has a live entry that is not ignored, such as a conflict copy, and whether
+// anything is on disk in it.
 func (p *pass) contents(dir *row, s *side) (live, occupied bool) {
 	live = dir.keeps
 	for r := range p.below(dir) {
 		me := &r.at[s.index]
-		if live = live || r.keeps || me.Entry.Live() && !s.ignores(r, me.Entry); live {
+		if live = live || r.keeps || r.conflict || me.Entry.Live() && !s.ignores(r, me.Entry); live {
 			break
 		}
 		occupied = occupied || me.Found != nil
