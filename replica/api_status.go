@@ -47,6 +47,7 @@ func (r *Replica) status(s *control.Status) {
 		Holding: r.busy(reconcile.Holding), Moving: r.busy(flowing | comparing), Stuck: r.stuck(), Withheld: r.busy(reconcile.Withheld),
 		Syncing: r.uncertain() || r.reread.Len() > 0 || r.busy(unsettled|reconcile.AnyWork&^reconcile.Withheld),
 	})
+	r.copies.AddShortfalls(s.Peers)
 }
 
 // stuck reports whether work with peers is left and none of it can proceed. Then each incoming version has a reported

@@ -144,7 +144,7 @@ func (h sessionHost) Handle(p *peer, m syncproto.Message) error {
 		return r.handleBatch(p, m)
 	case *syncproto.MergeQuery:
 		return handleMergeQuery(r, p, m)
-	case *syncproto.CopyQuery, *syncproto.EntryQuery, *syncproto.CopyAnswer:
+	case *syncproto.CopyQuery, *syncproto.EntryQuery, *syncproto.CopyAnswer, *syncproto.Shortfall:
 		return r.copies.Handle(p, m)
 	case *syncproto.Barrier:
 		r.handleBarrier(p, m)

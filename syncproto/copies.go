@@ -31,6 +31,13 @@ type CopyAnswer struct {
 	Entries  []Queried // for each path of an EntryQuery
 }
 
+// A Shortfall counts the paths at which the sender's folder differs from its tree until its user acts. It is sent
+// unasked whenever the counts change. They are 0 at the start of a session.
+type Shortfall struct {
+	Refused uint32 // its disk cannot store them, or some of their attributes
+	Held    uint32 // they have local changes that are not sent
+}
+
 // A Lacking is a synced path that a node does not store.
 type Lacking struct {
 	Path string
@@ -109,6 +116,15 @@ func (m *CopyAnswer) check() error {
 	}
 	return checkOptionalPaths(m.Next)
 }
+
+func (m *Shortfall) kind() Kind { return KindShortfall }
+
+func (m *Shortfall) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.Refused)
+	wire.Uint(c, 2, &m.Held)
+}
+
+func (m *Shortfall) check() error { return nil }
 
 // checkOptionalPaths checks the paths that are not empty.
 func checkOptionalPaths(paths ...string) error {

@@ -41,6 +41,7 @@ const (
 	KindCopyQuery     Kind = 24
 	KindEntryQuery    Kind = 25
 	KindCopyAnswer    Kind = 26
+	KindShortfall     Kind = 27
 
 	KindListRequest  Kind = 32
 	KindListReply    Kind = 33
@@ -55,7 +56,7 @@ var kindNames = map[Kind]string{
 	KindMembers: "members", KindBarrier: "barrier", KindBatch: "batch", KindSite: "site", KindLoan: "loan",
 	KindMergeQuery: "merge query", KindTotal: "total", KindListRequest: "list request", KindListReply: "list reply",
 	KindBlockRequest: "block request", KindBlockReply: "block reply", KindAudience: "audience", kindPacked: "packed",
-	KindCopyQuery: "copy query", KindEntryQuery: "entry query", KindCopyAnswer: "copy answer",
+	KindCopyQuery: "copy query", KindEntryQuery: "entry query", KindCopyAnswer: "copy answer", KindShortfall: "shortfall",
 }
 
 // String returns a readable name for k.
@@ -87,7 +88,7 @@ var (
 		empty[Hello], empty[Accept], empty[Announcements], empty[Move], empty[RemoveAll], empty[Expand], empty[Ack],
 		empty[Root], empty[AskLevels], empty[Levels], empty[AskEntries], empty[AskSubtrees], empty[Bye], empty[Offer],
 		empty[Members], empty[Barrier], empty[Batch], empty[Site], empty[Loan], empty[MergeQuery], empty[Total],
-		empty[Audience], empty[CopyQuery], empty[EntryQuery], empty[CopyAnswer],
+		empty[Audience], empty[CopyQuery], empty[EntryQuery], empty[CopyAnswer], empty[Shortfall],
 	)
 	newBlock = byKind(empty[ListRequest], empty[ListReply], empty[BlockRequest], empty[BlockReply])
 )

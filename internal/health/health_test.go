@@ -57,6 +57,8 @@ func TestOneFolderSpoilsEverything(t *testing.T) {
 		{"receive-only", func(_ *Facts, s *s) { s.Held = []control.Held{{Kind: "local"}} }, Warn, "differs", "1 thing needs your attention"},
 		{"a send-only peer", func(_ *Facts, s *s) { s.Peers[1].Differs = true }, Warn, "differs", "1 thing needs your attention"},
 		{"a refused name", func(_ *Facts, s *s) { s.Problems = []control.Problem{{Path: "a:b"}} }, Warn, "incomplete", "1 thing needs your attention"},
+		{"a damaged backup", func(_ *Facts, s *s) { s.Peers[1].Held = 1 }, Warn, "differs", "1 thing needs your attention"},
+		{"a name that a peer refuses", func(_ *Facts, s *s) { s.Peers[1].Refused = 1 }, Warn, "incomplete", "1 thing needs your attention"},
 		{"temporary", func(_ *Facts, s *s) { s.Temporary = true }, Idle, "in sync", "Not everything is in sync"},
 		{"waits for a restart", func(_ *Facts, s *s) { s.Restart = []string{"mode"} }, Good, "in sync", "1 thing needs your attention"},
 	} {

@@ -74,6 +74,10 @@ func connected(st control.Status, p control.Peer) Verdict {
 		return differs.because("its changes are not applied here")
 	case p.Differs:
 		return differs.because("it does not apply the changes made here")
+	case p.Held > 0:
+		return differs.because(count(p.Held, "change is", "changes are") + " held there")
+	case p.Refused > 0:
+		return incomplete.because(count(p.Refused, "path", "paths") + " cannot be stored there in full")
 	case len(st.Problems) > 0:
 		return incomplete.because("some paths cannot be synced here")
 	}

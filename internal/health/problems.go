@@ -154,6 +154,12 @@ func ofDifferences(st control.Status, peers []Peer) (list []Problem) {
 		if p.Peer.Differs {
 			list = append(list, other(Warn, "Changes do not reach "+p.Machine, "it is send-only", "undo them, or set the folder's mode to both on that machine"))
 		}
+		if n := p.Peer.Held; n > 0 {
+			list = append(list, other(Warn, "Files differ on "+p.Machine, count(n, "change is", "changes are")+" held there", "run there: resonate held"))
+		}
+		if n := p.Peer.Refused; n > 0 {
+			list = append(list, other(Warn, "Files are incomplete on "+p.Machine, "its disk cannot store "+count(n, "path", "paths")+" in full", "run there: resonate status"))
+		}
 	}
 	return list
 }

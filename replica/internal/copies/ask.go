@@ -187,6 +187,8 @@ func (c *Checker) answered(p *session.Peer, a *syncproto.CopyAnswer) {
 
 // Closed ends the questions to a peer whose session has ended.
 func (c *Checker) Closed(p *session.Peer) {
+	delete(c.shortfalls.sent, p)
+	delete(c.shortfalls.received, p)
 	delete(c.silent, p)
 	for id, q := range c.pending {
 		if q.peer == p {

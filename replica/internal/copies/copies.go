@@ -3,7 +3,7 @@
 // A tree also has the paths that its node ignores, cannot store or has not downloaded. So package delivery can only
 // tell that a peer knows a version. Whether the file is on its disk, each node decides for itself by one rule, Lack.
 // This file applies the rule to this node, and answers the peers' queries. ask.go asks the peers, and poll.go repeats
-// that for a caller that waits.
+// that for a caller that waits. shortfall.go reports lasting differences unasked.
 package copies
 
 import (
@@ -41,6 +41,8 @@ type Checker struct {
 	pending map[uint64]question         // this node's, by ID
 	silent  map[*session.Peer]time.Time // until when a peer that did not answer in time is not asked by Check
 
+	shortfalls shortfalls
+
 	notStored int       // the last result of NotStored
 	recount   time.Time // when that expires
 }
@@ -50,6 +52,7 @@ func New(cat *catalog.Catalog, l *loop.Loop, sessions *session.Manager, host Hos
 	return &Checker{
 		catalog: cat, loop: l, sessions: sessions, host: host,
 		pending: make(map[uint64]question), silent: make(map[*session.Peer]time.Time),
+		shortfalls: shortfalls{sent: map[*session.Peer]syncproto.Shortfall{}, received: map[*session.Peer]syncproto.Shortfall{}},
 	}
 }
 
@@ -143,6 +146,8 @@ func (c *Checker) Handle(p *session.Peer, m syncproto.Message) error {
 		c.sessions.Send(p, a)
 	case *syncproto.CopyAnswer:
 		c.answered(p, m)
+	case *syncproto.Shortfall:
+		c.shortfalls.received[p] = *m
 	}
 	return nil
 }

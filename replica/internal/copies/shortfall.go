@@ -1,0 +1,54 @@
+package copies
+
+import (
+	"time"
+
+	"resonate/control"
+	"resonate/merkle"
+	"resonate/replica/internal/session"
+	"resonate/syncproto"
+)
+
+// shortfallInterval is the shortest time between two reports of the shortfall.
+const shortfallInterval = time.Second
+
+// shortfalls has what this node and its peers have reported to each other. A session without an entry has zeros.
+type shortfalls struct {
+	sent, received map[*session.Peer]syncproto.Shortfall
+	next           time.Time // when the next report may be sent
+}
+
+// Report sends this node's shortfall to the peers for which it is news. Without it, a peer would show this node as in
+// sync while its files are missing here.
+func (c *Checker) Report(own syncproto.Shortfall, now time.Time) {
+	s := &c.shortfalls
+	if own == (syncproto.Shortfall{}) && len(s.sent) == 0 {
+		return
+	}
+	wait, peers := s.next.Sub(now), c.sessions.Peers()
+	for _, id := range merkle.SortedNodes(peers) {
+		switch p := peers[id]; {
+		case !p.AnswersCopyQueries || s.sent[p] == own:
+		case wait > 0:
+			c.loop.WakeIn(wait)
+			return
+		default:
+			if s.sent[p] = own; own == (syncproto.Shortfall{}) {
+				delete(s.sent, p)
+			}
+			s.next = now.Add(shortfallInterval)
+			c.sessions.Send(p, new(own))
+		}
+	}
+}
+
+// AddShortfalls adds what the connected peers have reported to their entries in a status.
+func (c *Checker) AddShortfalls(list []control.Peer) {
+	for p, short := range c.shortfalls.received {
+		for i := range list {
+			if list[i].ID == p.ID.String() && c.connected(p) {
+				list[i].Refused, list[i].Held = int(short.Refused), int(short.Held)
+			}
+		}
+	}
+}
