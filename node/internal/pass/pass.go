@@ -24,6 +24,7 @@ const (
 	retryTime   = 10 * time.Second // how long a peer is dialled again after a failure
 	stallTime   = time.Minute      // how long a pass waits while nothing happens
 	problemTime = 3 * time.Second  // the same, if either side reports a problem
+	lockTime    = 15 * time.Second // the same, if other changes still wait to be published, as for a lock
 	oldPeerTime = time.Second      // how long a peer that sends no reports must stay in sync
 )
 
@@ -87,6 +88,7 @@ type peer struct {
 	activity string
 	active   time.Time // when activity last changed
 	blocked  time.Time // since when there is a problem; zero: there is none
+	unsent   time.Time // when a side last had changes to publish, while there was a problem
 	settled  time.Time // since when an old peer is in sync; zero: it is not
 }
 
@@ -186,7 +188,12 @@ func (p *peer) step(s snapshot, now time.Time) {
 		if p.blocked.IsZero() || !p.here.Scanned || !there.Scanned {
 			p.blocked = now
 		}
-		p.over = now.Sub(p.active) >= problemTime || now.Sub(p.blocked) >= problemTime && !p.here.Queued && !there.Queued
+		patience := problemTime
+		if p.here.Unsent || there.Unsent {
+			patience, p.unsent = lockTime, now
+		}
+		idle := now.Sub(p.active) >= patience || now.Sub(p.blocked) >= patience && !p.here.Queued && !there.Queued
+		p.over = idle && (patience == lockTime || now.Sub(p.unsent) >= problemTime) // what was just published is sent first
 	default:
 		p.blocked = time.Time{}
 		p.cause = fmt.Sprintf("files left to send: %d, to receive: %d", p.ToSend.Files, p.ToReceive.Files)

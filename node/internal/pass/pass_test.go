@@ -18,9 +18,10 @@ import (
 
 // A fake is a folder whose status is a function of the time since the test began.
 type fake struct {
-	begun  time.Time
-	scan   time.Duration
-	status func(since time.Duration, s *control.Status, p *control.Peer)
+	begun   time.Time
+	scan    time.Duration
+	publish time.Duration
+	status  func(since time.Duration, s *control.Status, p *control.Peer)
 }
 
 func (f fake) Status(context.Context) (control.Status, error) {
@@ -40,7 +41,7 @@ func (f fake) Scan(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (fake) Publish(context.Context) error { return nil }
+func (f fake) Publish(ctx context.Context) error { return sleep.For(ctx, f.publish) }
 
 func (f fake) AfterPass(_ context.Context, _ string, since time.Time) (control.PassSide, error) {
 	if off := since.Sub(f.begun).Abs(); off > 10*time.Millisecond {
@@ -64,6 +65,7 @@ func TestRun(t *testing.T) {
 	for name, row := range map[string]struct {
 		here, there status
 		scan        time.Duration // of the peer
+		publish     time.Duration // of the peer
 		old         bool
 		took        time.Duration
 		cause       string
@@ -104,6 +106,14 @@ func TestRun(t *testing.T) {
 			there: func(_ time.Duration, s *control.Status, _ *control.Peer) { s.State = "held" },
 			took:  problemTime, cause: "on that machine: changes are held",
 		},
+		"held changes, and others that wait for a lock": {
+			there:   func(_ time.Duration, s *control.Status, _ *control.Peer) { s.State = "held" },
+			publish: 10 * time.Second, took: 10*time.Second + problemTime, cause: "changes are held",
+		},
+		"held changes, and others that never get their lock": {
+			there:   func(_ time.Duration, s *control.Status, _ *control.Peer) { s.State = "held" },
+			publish: time.Hour, took: lockTime, cause: "changes are held",
+		},
 		"a blocked file, while others are sent": {
 			here: func(d time.Duration, s *control.Status, p *control.Peer) {
 				s.Blocked, p.ToSend.Files = "f: unreadable", max(0, 100-int(d/time.Second))
@@ -128,10 +138,10 @@ func TestRun(t *testing.T) {
 						return nil, errors.ErrUnsupported
 					}
 					near, far := net.Pipe()
-					go Serve(t.Context(), fake{begun, row.scan, row.there}, "id", far)
+					go Serve(t.Context(), fake{begun, row.scan, row.publish, row.there}, "id", far)
 					return near, nil
 				}
-				list, err := Run(t.Context(), fake{begun, 0, row.here}, open, nil)
+				list, err := Run(t.Context(), fake{begun, 0, 0, row.here}, open, nil)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -35,6 +35,7 @@ type report struct {
 	Scanned  bool   `json:"scanned"`
 	Synced   bool   `json:"synced"`            // the peer has had all that was in the folder when the pass began
 	Queued   bool   `json:"queued"`            // files are still to be sent to the peer, or received from it
+	Unsent   bool   `json:"unsent,omitempty"`  // changes that the scan has found are neither published nor held yet
 	Problem  string `json:"problem,omitempty"` // what keeps the folder from being in sync until a user acts
 	Activity string `json:"activity"`          // changes whenever work is done
 
@@ -82,7 +83,7 @@ func (s *side) snapshot(ctx context.Context, f Folder) (now snapshot, err error)
 
 // reportOn describes the state with one peer. last is the previous report on it.
 func (s snapshot) reportOn(p control.Peer, last report) report {
-	r := report{Scanned: s.scanned, Queued: p.ToSend.Files+p.ToReceive.Files > 0}
+	r := report{Scanned: s.scanned, Unsent: !s.published, Queued: p.ToSend.Files+p.ToReceive.Files > 0}
 	switch {
 	case s.State == "held":
 		r.Problem = "changes are held and need approval (see: resonate held)"
