@@ -165,6 +165,7 @@ func (fo *Folder) loadIdentity(known bool) error {
 		return err
 	}
 	birth := beneath.Birth(fo.Root.Name())
+	previous := LastState(fo.Root.Name(), fo.o.StateHome)
 	if fo.o.Fresh {
 		if err := fo.renewCarried(); err != nil {
 			return err
@@ -196,9 +197,25 @@ func (fo *Folder) loadIdentity(known bool) error {
 	if err := fo.newIdentity(home); err != nil {
 		return err
 	}
+	if err := fo.keepOwnRules(previous); err != nil {
+		return fmt.Errorf("keep this machine's ignore patterns: %w", err)
+	}
 	fo.Marker.Node, fo.NewNode = nodeID(fo.Identity.ID()), true
 	fo.Marker.Device, fo.Marker.Inode, fo.Marker.Birth = info.Device, info.Inode, birth
 	return fo.WriteMarker()
+}
+
+// keepOwnRules gives a new node the ignore patterns of the folder's previous one, whose state directory may be "".
+// Otherwise it would send what the user has kept private.
+func (fo *Folder) keepOwnRules(previous string) error {
+	if previous == "" {
+		return nil
+	}
+	text, err := os.ReadFile(filepath.Join(previous, ownRules))
+	if err != nil {
+		return IgnoreMissing(err)
+	}
+	return durable.ReplaceFile(filepath.Join(fo.State, ownRules), text)
 }
 
 // belongsTo reports whether the folder belongs to the node that its marker names, whose state directory is state. It
@@ -317,6 +334,7 @@ func (fo *Folder) peek(dir string) error {
 	}
 	if fo.NewNode = !known; fo.NewNode {
 		fo.State = filepath.Join(fo.o.StateHome, programDir, "none")
+		fo.rulesIn = LastState(dir, fo.o.StateHome)
 	} else if info, err := fo.Root.Info(); err == nil {
 		fo.NewRoot = !fo.Marker.madeFor(info, beneath.Birth(fo.Root.Name()))
 	}

@@ -6,6 +6,7 @@
 package folder
 
 import (
+	"cmp"
 	"crypto/rand"
 	"log/slog"
 	"os"
@@ -63,6 +64,7 @@ type Folder struct {
 	Carried  bool // State is in the folder: see IsCarried
 
 	o         Options
+	rulesIn   string       // from Peek: the state directory with the patterns that a new node would keep
 	lock      *os.File     // held
 	seen      beneath.Info // of the marker, when it was last read
 	run       [4]byte      // distinguishes this run's temporary file names from those of other runs
@@ -89,7 +91,7 @@ func open(o Options, enter func(fo *Folder, dir string) error) (*Folder, error) 
 	fo.Root.Seen = fo.Shown.Of
 	if err = enter(fo, dir); err == nil {
 		fo.findModeless()
-		fo.Rules, err = newRules(fo.Root, fo.State, o)
+		fo.Rules, err = newRules(fo.Root, cmp.Or(fo.rulesIn, fo.State), o)
 	}
 	if err != nil {
 		fo.Close()
