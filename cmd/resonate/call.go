@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/lockrun"
@@ -47,6 +48,13 @@ func (c *call) warn(warnings ...string) {
 			fmt.Fprintf(c.Err, "resonate: %s\n", warning)
 		}
 	}
+}
+
+// warnIfSilent warns when a daemon has not answered for a while. Call answered when it has.
+func (c *call) warnIfSilent() (answered func() bool) {
+	return time.AfterFunc(locate.AnswerTime, func() {
+		c.warn("still waiting for the daemon of " + display.Name(c.dir) + "; it may be suspended, or its disk may hang")
+	}).Stop
 }
 
 // verb splits one of the command's verbs from the operands. If they begin with none, the first verb applies.

@@ -19,6 +19,7 @@ import (
 	"resonate/cmd/resonate/internal/terminal"
 	"resonate/members"
 	"resonate/node"
+	"resonate/replica"
 	"resonate/service"
 )
 
@@ -60,7 +61,8 @@ type joining struct {
 	address   string
 	code      members.Code
 	yes, once bool
-	admitted  bool // the inviter may have admitted this node, so its key must be kept
+	oneWay    string // how the folder's mode limits the merge, as a line; or ""
+	admitted  bool   // the inviter may have admitted this node, so its key must be kept
 }
 
 // parse checks the address and the code that resonate invite has printed, and keeps them.
@@ -93,7 +95,7 @@ func (j *joining) run(ctx context.Context, s *config.Settings) (err error) {
 	if err != nil {
 		return err
 	}
-	j.dir = f.Settings.Dir
+	j.dir, j.oneWay = f.Settings.Dir, oneWayNotes[f.Settings.Mode]
 	if locate.HasDaemon(ctx, j.dir) {
 		return failure.New("join with folder "+display.Name(j.dir), errors.New("its daemon is running"),
 			"stop it first, with: resonate stop "+display.ShellWord(j.dir))
@@ -135,9 +137,14 @@ func (j *joining) join(ctx context.Context, n *node.Node) error {
 	return nil
 }
 
+var oneWayNotes = map[replica.Mode]string{
+	replica.Receive: "But this folder is receive-only: it sends nothing, and files that differ here go to its history.\n",
+	replica.Send:    "But this folder is send-only: it receives nothing.\n",
+}
+
 // decide shows the preview of a join, and asks for confirmation.
 func (j *joining) decide(ctx context.Context, p node.Preview) (bool, error) {
-	if _, err := io.WriteString(j.Out, renderPreview(p)); err != nil || j.yes {
+	if _, err := io.WriteString(j.Out, renderPreview(p)+j.oneWay); err != nil || j.yes {
 		return err == nil, err
 	}
 	ok, err := terminal.Confirm(ctx, j.console, "Join? [y/N] ")

@@ -40,7 +40,9 @@ of your folders, stopped and missing ones too; so it does outside a folder, but 
 					return showFoldersInstead(ctx, c)
 				}
 				err := c.withDaemon(ctx, func(client *control.Client) error {
+					answered := c.warnIfSilent()
 					st, err := client.Status(ctx)
+					answered()
 					if err != nil {
 						return err
 					}

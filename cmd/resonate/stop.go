@@ -24,6 +24,7 @@ resonate service uninstall.`,
 			c.dirFlag(set)
 			return func(ctx context.Context, operands []string) error {
 				return c.withDaemon(ctx, func(client *control.Client) error {
+					defer c.warnIfSilent()()
 					if err := client.Stop(ctx); err != nil {
 						return failure.New("stop the daemon", err, "send it SIGTERM instead; resonate status shows its pid")
 					}
