@@ -133,7 +133,8 @@ var imports = map[string][]string{
 	},
 	"replica/internal/contents": {"merkle", "replica/internal/catalog"},
 	"replica/internal/copies": {
-		"folder", "merkle", "replica/internal/catalog", "replica/internal/loop", "replica/internal/session", "syncproto",
+		"control", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop",
+		"replica/internal/session", "syncproto",
 	},
 	"replica/internal/crash": {"beneath", "control", "folder", "index", "merkle", "reconcile"},
 	"replica/internal/delivery": {

@@ -39,9 +39,9 @@ package folder
 //	audit/          hash-chained records of published and applied changes, their senders, and granted locks
 //	bases/          synced contents of small text files, for merges; at most 64 MiB; may be deleted while no daemon runs
 //	history-clock   jumps of the clock, which do not age the history
-//	settings.toml   the flags of the last daemon: the folder's settings, unless it has a configuration file
+//	settings.toml   the settings of the last daemon, which apply unless the folder has a configuration file
 //	passes.toml     exists while passes and logins use the folder instead of a daemon; has the last pass's rule flags
-//	flags.toml      settings.toml of release f2447ab, which passes also wrote; read only to begin a configuration file
+//	flags.toml      settings.toml of release f2447ab, which passes also wrote; used until a daemon runs
 //	paused          the start and end of a pause; exists only during one
 //	batches         the locks of running commands whose changes are published together: one line "ID KIND PATH" each;
 //	                KIND is 1 for a path, and 2 for a directory with its contents

@@ -100,6 +100,12 @@ var records = map[string]func(u *pageUser){
 			u.t.Fatal(err)
 		}
 	},
+	"lost file": func(u *pageUser) {
+		u.write(".config/resonate/d.toml", protectingFile("d"))
+		u.background("-config", "d")
+		u.must("stop", "d")
+		u.write(".config/resonate/d.toml", "")
+	},
 	"flags": func(u *pageUser) {
 		args := []string{"-dir", "d", "-port", "0", "-listen", "127.0.0.1", "-mount", "auto"}
 		for _, s := range protectingSettings {
@@ -121,6 +127,8 @@ func protectingFile(dir string) string {
 // notApplicable lists the combinations in which the folder is not opened with its record.
 var notApplicable = map[[2]string]string{
 	{"flags", "-dir"}:                          "its flags replace the last daemon's",
+	{"lost file", "-dir"}:                      "its flags replace the last daemon's",
+	{"lost file", "-config"}:                   "the file is empty",
 	{"flags", "-config"}:                       "there is no file",
 	{"file of a renamed folder", "-config"}:    "it names the old path",
 	{"file of a renamed folder", "start -all"}: "it lists the folder as missing",
@@ -155,13 +163,13 @@ func TestEveryOpenerKeepsTheRules(t *testing.T) {
 				prepare(u)
 				u.forgetOptions()
 				o.open(u)
-				u.hasProtectingSettings(record != "flags" || o.name != "sync -fresh") // a new node has no patterns of its own
+				u.hasProtectingSettings()
 			})
 		}
 	}
 }
 
-func (u *pageUser) hasProtectingSettings(patternsToo bool) {
+func (u *pageUser) hasProtectingSettings() {
 	u.t.Helper()
 	options, _ := os.ReadFile(u.path(optionsFile))
 	for _, s := range protectingSettings {
@@ -169,7 +177,7 @@ func (u *pageUser) hasProtectingSettings(patternsToo bool) {
 			u.t.Errorf("%s = %s: the node was opened with %q, want %s", s.key, s.literal, options, s.option)
 		}
 	}
-	if got := u.must("ignore", "-dir", "d"); patternsToo && !strings.Contains(got, "/private") {
+	if got := u.must("ignore", "-dir", "d"); !strings.Contains(got, "/private") {
 		u.t.Errorf("exclude: got the patterns %q, want /private", got)
 	}
 }

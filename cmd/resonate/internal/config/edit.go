@@ -63,11 +63,7 @@ func (h Homes) DraftOf(f File, home string) (*Draft, error) {
 func (h Homes) NewDraft(f File, top, home string) (d *Draft, err error) {
 	s := New()
 	s.Dir = top
-	last, ok := h.stateFile(top, daemonFlags)
-	if !ok {
-		last, ok = h.stateFile(top, oldFlags)
-	}
-	if ok {
+	if last, ok := h.lastDaemon(top); ok {
 		if err := s.Inherit(last, home, anyKey); err != nil {
 			return nil, err
 		}

@@ -102,9 +102,17 @@ func (h Homes) Select(names []string) ([]File, error) {
 	return files, nil
 }
 
-// FileFor returns the configuration file of the folder top, if it has one: that which names it, or its path before it
-// was moved. It prefers one whose name suits a service.
+// FileFor returns the configuration file of the folder top, if it has one.
 func (h Homes) FileFor(top, home string) (File, bool) {
+	if found := h.filesFor(top, home); len(found) > 0 {
+		return found[0], true
+	}
+	return File{}, false
+}
+
+// filesFor returns the configuration files that name the folder top, or else its path before it was moved. The first
+// has a name that suits a service, if any has.
+func (h Homes) filesFor(top, home string) []File {
 	files, _ := h.Files() // a daemon runs without them, too
 	naming := func(dir string) []File {
 		return slices.DeleteFunc(slices.Clone(files), func(f File) bool {
@@ -118,10 +126,10 @@ func (h Homes) FileFor(top, home string) (File, bool) {
 			found = naming(before)
 		}
 	}
-	if len(found) == 0 {
-		return File{}, false
+	if i := slices.IndexFunc(found, func(f File) bool { return service.CheckName(f.Name) == nil }); i > 0 {
+		found[0], found[i] = found[i], found[0]
 	}
-	return found[max(0, slices.IndexFunc(found, func(f File) bool { return service.CheckName(f.Name) == nil }))], true
+	return found
 }
 
 // FileOf is FileFor, but if there is no configuration it returns the file that is named after the folder.

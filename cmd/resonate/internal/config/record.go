@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
 	"resonate/durable"
 	"resonate/folder"
 	"resonate/service"
@@ -19,7 +20,7 @@ import (
 
 // Files in a node's state directory, in the syntax of a configuration file.
 const (
-	daemonFlags = "settings.toml" // the flags of the last daemon
+	daemonFlags = "settings.toml" // the settings of the last daemon
 	passFlags   = "passes.toml"   // exists while passes and logins use the folder; has the rules of the last pass
 	oldFlags    = "flags.toml"    // from release f2447ab, in which a pass overwrote the daemon's flags
 )
@@ -30,13 +31,42 @@ var rules = []string{"mode", "history-age", "history-size", "hold", "conflict", 
 // IsRule reports whether a key says what is done to a folder's files. Every opener obeys these.
 func IsRule(key string) bool { return slices.Contains(rules, key) }
 
-// Record returns the file with the settings of the folder top, if it has any. Only a configuration file has a name.
-func (h Homes) Record(top, home string) (File, bool) {
-	if f, ok := h.FileFor(top, home); ok {
-		return f, true
+// Record returns the file with the settings of the folder top, or one without a path if it has none. Only a
+// configuration file has a name.
+func (h Homes) Record(top, home string) (File, error) {
+	files := h.filesFor(top, home)
+	if len(files) == 0 {
+		f, _ := h.lastDaemon(top)
+		return f, nil
 	}
-	return h.stateFile(top, daemonFlags)
+	for _, other := range files[1:] {
+		if a, b := files[0].settings(home), other.settings(home); slices.ContainsFunc(rules, func(key string) bool { return a.Value(key) != b.Value(key) }) {
+			cause := fmt.Sprintf("%s and %s give %s different rules", display.Name(files[0].Path), display.Name(other.Path), display.Name(top))
+			return File{}, failure.Usage{Cause: cause, Remedy: "remove one of the two"}
+		}
+	}
+	return files[0], nil
 }
+
+// settings returns the valid settings of a file.
+func (f File) settings(home string) *Settings {
+	s := New()
+	s.Fill(f, home)
+	return s
+}
+
+// lastDaemon returns the file with the settings of the last daemon of the folder top, and whether there is one.
+func (h Homes) lastDaemon(top string) (File, bool) {
+	for _, name := range []string{daemonFlags, oldFlags} {
+		if f, ok := h.stateFile(top, name); ok {
+			return f, true
+		}
+	}
+	return File{}, false
+}
+
+// MayBeOfAPass reports whether a record is from a release in which passes stored their flags, too.
+func (f File) MayBeOfAPass() bool { return f.inState && filepath.Base(f.Path) == oldFlags }
 
 // stateFile returns a file in the state of the folder top, and whether it exists.
 func (h Homes) stateFile(top, name string) (File, bool) {
@@ -127,17 +157,11 @@ func copyValue(to, from *flag.Flag) {
 	}
 }
 
-// RecordDaemon stores the settings of a daemon that its folder's configuration file does not have. state is the state
-// directory of its node.
-func (h Homes) RecordDaemon(s *Settings, state string) error {
+// RecordDaemon stores the settings of a daemon. state is the state directory of its node. Those from a configuration
+// file are included, for the day on which that file is lost, or names another path by mistake.
+func (s *Settings) RecordDaemon(state string) error {
 	err := s.store(filepath.Join(state, daemonFlags), func(key string) bool {
-		switch o := s.from[key]; {
-		case filepath.Dir(o.file) == h.Dir():
-			return false
-		case key == "exclude", key == "relay" && !s.RelayInFile(): // the node remembers these, and the user may remove them
-			return false
-		}
-		return true
+		return key != "exclude" && (key != "relay" || s.RelayInFile()) // the node remembers these, and the user may remove them
 	})
 	for _, name := range []string{passFlags, oldFlags} {
 		if err == nil {
@@ -174,7 +198,7 @@ func (f File) CarryOver(state string) error {
 	if err != nil {
 		return err
 	}
-	return durable.ReplaceFile(filepath.Join(state, daemonFlags), text)
+	return durable.ReplaceFile(filepath.Join(state, filepath.Base(f.Path)), text)
 }
 
 // store writes the wanted settings that have a source to a file in a state directory.
@@ -201,10 +225,10 @@ func (h Homes) Unconfigure(f File, top, home string) (bool, error) {
 
 func anyKey(string) bool { return true }
 
-// Dropped returns the direction and the history limits that the folder's last daemon had as flags, and that s has
+// Dropped returns the direction and the history limits that the folder's last daemon had, and that s has
 // nothing in place of. Each is written as a flag.
 func (h Homes) Dropped(s *Settings) (flags []string) {
-	f, ok := h.stateFile(s.Dir, daemonFlags)
+	f, ok := h.lastDaemon(s.Dir)
 	last := New()
 	if !ok || last.Fill(f, "") != nil {
 		return nil
@@ -219,8 +243,7 @@ func (h Homes) Dropped(s *Settings) (flags []string) {
 
 // Overrides returns the keys whose flags or variables differ from a configuration file.
 func (s *Settings) Overrides(f File, home string) []string {
-	stored := New()
-	stored.Fill(f, home)
+	stored := f.settings(home)
 	return slices.DeleteFunc(s.GivenKeys(), func(key string) bool { return key == "exclude" || s.Value(key) == stored.Value(key) })
 }
 

@@ -45,7 +45,7 @@ func (m *Manager) StartWith(ctx context.Context, top string, flags *config.Setti
 		}
 		started.Saved = Saved{draft.File.Path, draft.Taken}
 		for _, flag := range m.homes.Dropped(draft.Settings()) {
-			started.Warnings = append(started.Warnings, "the folder's last daemon had "+flag+", which its configuration does not have")
+			started.Warnings = append(started.Warnings, "the folder's last daemon had "+flag+", and this one does not")
 		}
 		running := locate.Daemon(ctx, top)
 		started.WasRunning = running != nil

@@ -92,21 +92,23 @@ func (f *Folder) resolve(from source) (s *config.Settings, record config.File, e
 		return nil, record, err
 	}
 	if last, ok := f.Homes.LastPass(s.Dir, home); ok && f.role == Command {
-		if err := s.Inherit(last, home, f.takes); err != nil {
+		if err := s.Inherit(last, home, func(string) bool { return true }); err != nil {
 			return nil, record, err
 		}
 	}
-	record, found := s.File, s.File.Name != ""
-	if !found && !s.Witness {
-		record, found = f.Homes.Record(s.Dir, home)
+	if record = s.File; record.Name == "" && !s.Witness {
+		if record, err = f.Homes.Record(s.Dir, home); err != nil {
+			return nil, record, err
+		}
 	}
-	if found && (record.Name != "" || f.role != Daemon) {
-		takes := func(key string) bool { return f.takes(key) || slices.Contains(from.follow, key) }
+	if record.Name == "" && f.role == Daemon { // its flags replace the last daemon's
+		record = config.File{}
+	}
+	if record.Path != "" {
+		takes := func(key string) bool { return f.takes(record, key) || slices.Contains(from.follow, key) }
 		if err := s.Inherit(record, home, takes); err != nil {
 			return nil, record, err
 		}
-	} else {
-		record = config.File{}
 	}
 	if err := s.Validate(); err != nil {
 		return nil, record, err
@@ -123,10 +125,12 @@ func (f *Folder) resolve(from source) (s *config.Settings, record config.File, e
 	return s, record, nil
 }
 
-// takes reports whether the role takes a key from the record.
-func (f *Folder) takes(key string) bool {
+// takes reports whether the role takes a key from a record.
+func (f *Folder) takes(record config.File, key string) bool {
 	switch {
-	case f.role == Daemon:
+	case record.MayBeOfAPass() && key == "mode" && (f.role == Pass || f.role == Command):
+		return false // the -mode of one pass must not apply to the next
+	case record.MayBeOfAPass(), f.role == Daemon:
 		return config.IsRule(key)
 	case f.role.temporary():
 		return key != "log-level" && key != "log-json" // it logs to a person or to cron
@@ -140,7 +144,7 @@ func (f *Folder) remember(state string) error {
 	case f.Settings.Witness:
 		return nil
 	case !f.role.temporary():
-		return f.Homes.RecordDaemon(f.Settings, state)
+		return f.Settings.RecordDaemon(state)
 	}
 	err := f.record.CarryOver(state)
 	switch {
