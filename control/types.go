@@ -110,9 +110,10 @@ type Peer struct {
 	// Differs is set if the peer is InSync, but lacks changes of this node because it is send-only.
 	Differs bool `json:"differs,omitempty"`
 	// Refused counts the paths that the peer's disk cannot store in full, and Held those with changes that it does not
-	// send. Earlier releases report neither.
-	Refused int `json:"refused,omitempty"`
-	Held    int `json:"held,omitempty"`
+	// send. NotStored counts the files that it ignores or has not downloaded. Earlier releases report none of these.
+	NotStored int `json:"not_stored,omitempty"`
+	Refused   int `json:"refused,omitempty"`
+	Held      int `json:"held,omitempty"`
 	// Paused is set if the peer refuses this node because the peer is paused.
 	Paused bool `json:"paused,omitempty"`
 	// RootSent is set once the peer has sent its root after the hello. It is known only inside the daemon.

@@ -144,3 +144,10 @@ func ensured(lines, patterns []string) (_ []string, added int) {
 	}
 	return lines, added
 }
+
+// HasOwn reports whether this machine has patterns of its own.
+func (s *Rules) HasOwn() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.own) > 0
+}

@@ -13,3 +13,9 @@ func (h copiesHost) Replaced(path string, e *merkle.Entry) bool {
 	held := h.r.at(path).held
 	return held != nil && !held.sameContentAs(&change{attrs: &e.Attributes})
 }
+
+func (h copiesHost) Differences() (refused, held int) {
+	return h.r.paths.count(partlyRefused), h.r.paths.count(onHold)
+}
+
+func (h copiesHost) Selective() bool { return h.r.o.Lazy || h.r.rules.HasOwn() }

@@ -20,7 +20,7 @@ func (r *Replica) turn(now time.Time) {
 	r.tidy(now)
 	r.barriers.SendReplies()
 	r.inquiries.Answer(func(m *syncproto.MergeQuery) bool { return mayResolve(r, m, now) })
-	r.copies.Report(syncproto.Shortfall{Refused: uint32(r.paths.count(partlyRefused)), Held: uint32(r.paths.count(onHold))}, now)
+	r.copies.Report(now)
 	r.sessions.EndTurn(now)
 	r.readSubtrees(now) // when the peers have been sent the last ones
 	r.expireFlushes()

@@ -31,11 +31,13 @@ type CopyAnswer struct {
 	Entries  []Queried // for each path of an EntryQuery
 }
 
-// A Shortfall counts the paths at which the sender's folder differs from its tree until its user acts. It is sent
+// A Shortfall counts the paths at which the sender's folder differs from its tree for a lasting reason. It is sent
 // unasked whenever the counts change. They are 0 at the start of a session.
 type Shortfall struct {
 	Refused uint32 // its disk cannot store them, or some of their attributes
 	Held    uint32 // they have local changes that are not sent
+	// NotStored counts the files that are not on its disk, if it is lazy or has ignore patterns of its own.
+	NotStored uint32
 }
 
 // A Lacking is a synced path that a node does not store.
@@ -122,6 +124,7 @@ func (m *Shortfall) kind() Kind { return KindShortfall }
 func (m *Shortfall) fields(c *wire.Codec) {
 	wire.Uint(c, 1, &m.Refused)
 	wire.Uint(c, 2, &m.Held)
+	wire.Uint(c, 3, &m.NotStored)
 }
 
 func (m *Shortfall) check() error { return nil }

@@ -146,7 +146,7 @@ func controlSamples() []sample {
 		{"copy-query", &CopyQuery{ID: 1, Path: "d", After: "d/a"}},
 		{"entry-query", &EntryQuery{ID: 1, Paths: []string{"a", "d/b"}}},
 		{"copy-answer", &CopyAnswer{ID: 1, Lacking: []Lacking{{"d/b", LackIgnored}}, Next: "d/c"}},
-		{"shortfall", &Shortfall{Refused: 1, Held: 300}},
+		{"shortfall", &Shortfall{Refused: 1, Held: 300, NotStored: 7}},
 		{"copy-answer-scanning", &CopyAnswer{ID: 1, Scanning: true}},
 		{"copy-answer-entries", &CopyAnswer{ID: 1, Entries: []Queried{{}, {hash(1)}}}},
 	}

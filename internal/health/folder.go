@@ -98,10 +98,19 @@ func running(st control.Status, peers []Peer) Verdict {
 	if away := slices.DeleteFunc(slices.Clone(peers), func(p Peer) bool { return p.Connected }); len(away) > 0 {
 		return partly(away, len(peers))
 	}
+	if onlyHere(st) {
+		return Verdict{Idle, inSync.State + ", without a full copy", "No full copy", "each peer ignores some of the files, or has not downloaded them"}
+	}
 	if st.Temporary {
 		return Verdict{Idle, inSync.State, "In sync for now", ""}
 	}
 	return inSync
+}
+
+// onlyHere reports whether each peer with a folder stores fewer files than this node.
+func onlyHere(st control.Status) bool {
+	peers := slices.DeleteFunc(slices.Clone(st.Peers), func(p control.Peer) bool { return p.Witness || p.State == "self" })
+	return len(peers) > 0 && !slices.ContainsFunc(peers, func(p control.Peer) bool { return p.NotStored <= st.NotStored })
 }
 
 // partly judges a folder that is in sync with the peers that are connected.

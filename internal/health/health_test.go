@@ -59,6 +59,8 @@ func TestOneFolderSpoilsEverything(t *testing.T) {
 		{"a refused name", func(_ *Facts, s *s) { s.Problems = []control.Problem{{Path: "a:b"}} }, Warn, "incomplete", "1 thing needs your attention"},
 		{"a damaged backup", func(_ *Facts, s *s) { s.Peers[1].Held = 1 }, Warn, "differs", "1 thing needs your attention"},
 		{"a name that a peer refuses", func(_ *Facts, s *s) { s.Peers[1].Refused = 1 }, Warn, "incomplete", "1 thing needs your attention"},
+		{"one peer leaves files out", func(_ *Facts, s *s) { s.Peers[0].NotStored = 6 }, Good, "in sync", "Everything is in sync"},
+		{"all peers do", func(_ *Facts, s *s) { s.Peers[0].NotStored, s.Peers[1].NotStored = 6, 6 }, Idle, "in sync, without a full copy", "Not everything is in sync"},
 		{"temporary", func(_ *Facts, s *s) { s.Temporary = true }, Idle, "in sync", "Not everything is in sync"},
 		{"waits for a restart", func(_ *Facts, s *s) { s.Restart = []string{"mode"} }, Good, "in sync", "1 thing needs your attention"},
 	} {

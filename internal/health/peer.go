@@ -80,6 +80,8 @@ func connected(st control.Status, p control.Peer) Verdict {
 		return incomplete.because(count(p.Refused, "path", "paths") + " cannot be stored there in full")
 	case len(st.Problems) > 0:
 		return incomplete.because("some paths cannot be synced here")
+	case p.NotStored > 0:
+		return inSync.because("it leaves out " + count(p.NotStored, "file", "files"))
 	}
 	return inSync
 }

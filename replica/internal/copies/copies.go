@@ -28,6 +28,10 @@ type Host interface {
 	Elsewhere(path string) bool
 	// Replaced reports whether a held change has deleted a path, or given it another content than that of e.
 	Replaced(path string, e *merkle.Entry) bool
+	// Differences counts the paths that this disk cannot store in full, and those with held changes.
+	Differences() (refused, held int)
+	// Selective reports whether this node is lazy, or has ignore patterns of its own.
+	Selective() bool
 }
 
 // A Checker belongs to a replica's loop, except where a method says otherwise.

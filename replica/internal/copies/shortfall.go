@@ -16,12 +16,17 @@ const shortfallInterval = time.Second
 type shortfalls struct {
 	sent, received map[*session.Peer]syncproto.Shortfall
 	next           time.Time // when the next report may be sent
+
+	notStored uint32    // the last count
+	recount   time.Time // when the files may be counted again
 }
 
 // Report sends this node's shortfall to the peers for which it is news. Without it, a peer would show this node as in
 // sync while its files are missing here.
-func (c *Checker) Report(own syncproto.Shortfall, now time.Time) {
+func (c *Checker) Report(now time.Time) {
 	s := &c.shortfalls
+	refused, held := c.host.Differences()
+	own := syncproto.Shortfall{Refused: uint32(refused), Held: uint32(held), NotStored: c.leftOut(now)}
 	if own == (syncproto.Shortfall{}) && len(s.sent) == 0 {
 		return
 	}
@@ -42,12 +47,26 @@ func (c *Checker) Report(own syncproto.Shortfall, now time.Time) {
 	}
 }
 
+// leftOut counts the files that a selective node does not store. The count follows a change within shortfallInterval.
+func (c *Checker) leftOut(now time.Time) uint32 {
+	s := &c.shortfalls
+	switch wait := s.recount.Sub(now); {
+	case !c.host.Selective() || !c.host.Scanned():
+		s.notStored = 0
+	case wait > 0:
+		c.loop.WakeIn(wait)
+	default:
+		s.notStored, s.recount = uint32(c.NotStored()), now.Add(shortfallInterval)
+	}
+	return s.notStored
+}
+
 // AddShortfalls adds what the connected peers have reported to their entries in a status.
 func (c *Checker) AddShortfalls(list []control.Peer) {
 	for p, short := range c.shortfalls.received {
 		for i := range list {
 			if list[i].ID == p.ID.String() && c.connected(p) {
-				list[i].Refused, list[i].Held = int(short.Refused), int(short.Held)
+				list[i].Refused, list[i].Held, list[i].NotStored = int(short.Refused), int(short.Held), int(short.NotStored)
 			}
 		}
 	}
