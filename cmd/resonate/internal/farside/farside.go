@@ -39,16 +39,19 @@ type Facts struct {
 	Platform   string // GOOS/GOARCH, or uname's words where Go has none
 	HasProgram bool
 	Folder     Folder
+	Syncthing  bool // the folder has a .stignore, and is not synced yet, nor has rules for resonate
 }
 
 // Platform is this program's.
 const Platform = runtime.GOOS + "/" + runtime.GOARCH
 
 const (
-	probeWord   = "resonate-probe "
-	probeScript = `p=no; command -v resonate >/dev/null && p=yes; f=missing; ` +
+	probeWord     = "resonate-probe "
+	syncthingWord = "resonate-probe-stignore"
+	probeScript   = `p=no; command -v resonate >/dev/null && p=yes; f=missing; ` +
 		`if [ -e "$1" ]; then f=full; l=$(ls -A -- "$1") && case $l in ""|.resonate) f=empty; esac; fi; ` +
-		`echo; echo "` + probeWord + `$(uname -s) $(uname -m) $p $f"`
+		`echo; echo "` + probeWord + `$(uname -s) $(uname -m) $p $f"; ` +
+		`if [ -e "$1/.stignore" ] && [ ! -e "$1/.resonateignore" ] && [ ! -e "$1/.resonate" ]; then echo ` + syncthingWord + `; fi`
 	// commandTime limits a login that copies nothing.
 	commandTime = 30 * time.Second
 )
@@ -70,7 +73,7 @@ func parseProbe(out string) (Facts, error) {
 	if len(words) != 4 || !slices.Contains([]Folder{Missing, Empty, Full}, Folder(words[3])) {
 		return Facts{}, fmt.Errorf("unexpected answer %.80q: the login must be able to run sh", out)
 	}
-	return Facts{strings.ToLower(words[0]) + "/" + architecture(words[1]), words[2] == "yes", Folder(words[3])}, nil
+	return Facts{strings.ToLower(words[0]) + "/" + architecture(words[1]), words[2] == "yes", Folder(words[3]), strings.Contains(out, syncthingWord)}, nil
 }
 
 // architecture converts the output of uname -m to a GOARCH.

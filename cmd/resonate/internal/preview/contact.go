@@ -125,6 +125,10 @@ func (c Contact) prepare(ctx context.Context, l *local, peer node.Contact) error
 			return err
 		}
 	}
+	if facts.Syncthing {
+		fmt.Fprintf(c.Console.Err, "resonate: %s was a Syncthing folder: resonate does not read .stignore, so the files that it lists "+
+			"will be sent; to prevent that, first write a .resonateignore there\n", display.Name(addr))
+	}
 	switch {
 	case facts.Folder == farside.Missing:
 		return c.makeFolder(ctx, addr)
