@@ -63,8 +63,8 @@ var imports = map[string][]string{
 	cli + "patterns":   {cli + "display", cli + "failure", cli + "locate", "control", "folder", "ignore", "beneath", "internal/rules"},
 	cli + "server": {
 		cli + "buildinfo", cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns",
-		cli + "terminal", "control", "desktop", "durable", "folder", "fusefs", "internal/relay", "internal/sleep",
-		"locking", "node", "reconcile", "replica", "service",
+		cli + "terminal", "chores", "control", "desktop", "durable", "folder", "fusefs", "internal/relay",
+		"internal/sleep", "locking", "node", "reconcile", "replica", "service",
 	},
 	cli + "manage": {
 		cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns", cli + "server",

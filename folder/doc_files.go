@@ -10,6 +10,7 @@ package folder
 //	generation  the number of the index's last commit; reveals that the folder or the state is an older copy
 //	lock        locked with flock by the running daemon
 //	control     the path of the running daemon's socket
+//	state       the path of the node's state directory; reveals a command that has another XDG_STATE_HOME
 //	tmp/        temporary files; on the folder's file system, so that they can be swapped in
 //	history/    replaced and deleted versions, named PATH~TIME: plain files, differences between versions of a large
 //	            file, and directories that were deleted as a whole

@@ -71,7 +71,7 @@ func statesAt(dir, stateHome string) []string {
 // files, in which case it returns its path.
 func (fo *Folder) removeOurs() (left string, err error) {
 	err = IgnoreMissing(fo.Root.Remove("forget.remove", MarkerPath))
-	for _, name := range []string{controlPath, lockPath, GenerationPath} {
+	for _, name := range []string{controlPath, stateNotePath, lockPath, GenerationPath} {
 		err = errors.Join(err, IgnoreMissing(fo.Root.Remove("forget.remove", name)))
 	}
 	// A marks file that is not empty stays: it lists the files that are still marked read-only.

@@ -6,6 +6,8 @@ import (
 	"flag"
 	"os"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/preview"
 	"resonate/cmd/resonate/internal/server"
@@ -47,7 +49,11 @@ func serveStdio(ctx context.Context, c *call) error {
 		}
 		return node.ProxyStdio(ctx, client, st.Listen, c.In, c.Out)
 	}
-	if err := c.withDaemon(ctx, proxy); !locate.IsStopped(err) {
+	err := c.withDaemon(ctx, proxy)
+	if h, homesErr := config.FindHomes(c.Env); homesErr == nil && errors.Is(err, locate.ErrMissing) && locate.WasSynced(c.dir, h.State) {
+		return failure.New("", err, "it was synced before: mount its disk, or use its new path if it was moved")
+	}
+	if !locate.IsStopped(err) {
 		return err
 	}
 	in, isFile := c.In.(*os.File)

@@ -31,6 +31,11 @@ var rules = []string{"mode", "history-age", "history-size", "hold", "conflict", 
 // IsRule reports whether a key says what is done to a folder's files. Every opener obeys these.
 func IsRule(key string) bool { return slices.Contains(rules, key) }
 
+// SameRules reports whether two settings have the same rules.
+func (s *Settings) SameRules(other *Settings) bool {
+	return !slices.ContainsFunc(rules, func(key string) bool { return s.Value(key) != other.Value(key) })
+}
+
 // Record returns the file with the settings of the folder top, or one without a path if it has none. Only a
 // configuration file has a name.
 func (h Homes) Record(top, home string) (File, error) {
@@ -40,7 +45,7 @@ func (h Homes) Record(top, home string) (File, error) {
 		return f, nil
 	}
 	for _, other := range files[1:] {
-		if a, b := files[0].settings(home), other.settings(home); slices.ContainsFunc(rules, func(key string) bool { return a.Value(key) != b.Value(key) }) {
+		if !files[0].settings(home).SameRules(other.settings(home)) {
 			cause := fmt.Sprintf("%s and %s give %s different rules", display.Name(files[0].Path), display.Name(other.Path), display.Name(top))
 			return File{}, failure.Usage{Cause: cause, Remedy: "remove one of the two"}
 		}

@@ -82,6 +82,10 @@ func Open(dir string, flags *config.Settings, role Role, env func(string) string
 	if f.Settings, f.record, err = f.resolve(f.source); err != nil {
 		return nil, err
 	}
+	if state := folder.StateElsewhere(f.Settings.Dir, f.Homes.State); state != "" && !f.Settings.Fresh {
+		return nil, failure.New("open folder "+display.Name(f.Settings.Dir), fmt.Errorf("its state is in %s, which this environment does not name", display.Name(state)),
+			"set XDG_STATE_HOME="+display.ShellWord(filepath.Dir(filepath.Dir(state)))+", for ssh logins too; or start a new node with -fresh")
+	}
 	return f, nil
 }
 
@@ -140,13 +144,14 @@ func (f *Folder) takes(record config.File, key string) bool {
 
 // remember records what the role leaves behind. state is the state directory of the node.
 func (f *Folder) remember(state string) error {
-	switch {
-	case f.Settings.Witness:
+	if f.Settings.Witness {
 		return nil
-	case !f.role.temporary():
-		return f.Settings.RecordDaemon(state)
 	}
-	err := f.record.CarryOver(state)
+	err := folder.NoteState(f.Settings.Dir, state)
+	if !f.role.temporary() {
+		return errors.Join(err, f.Settings.RecordDaemon(state))
+	}
+	err = errors.Join(err, f.record.CarryOver(state))
 	switch {
 	case err != nil:
 		return err

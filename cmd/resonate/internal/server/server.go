@@ -172,6 +172,9 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 			return nil
 		})
 	}
+	if p.role == Temporary {
+		part(func() error { return p.awaitNewRules(ctx) })
+	}
 	if p.hangups != nil {
 		part(func() error { return reload.run(ctx, p.hangups, p.screen) })
 	}

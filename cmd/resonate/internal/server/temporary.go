@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"resonate/chores"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
@@ -114,6 +115,20 @@ func (f *Folder) askToYield(ctx context.Context, deadline time.Time) error {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	return locate.WithDaemon(ctx, f.Settings.Dir, func(client *control.Client) error { return client.Yield(ctx) })
+}
+
+// rulesInterval is how often the node of a login looks for changed rules.
+const rulesInterval = 2 * time.Second
+
+// awaitNewRules returns when the folder's rules have changed, or ctx is done. A login may last for days, and nobody
+// restarts it. Its peer logs in again when it ends.
+func (f *Folder) awaitNewRules(ctx context.Context) error {
+	for sleep.For(ctx, chores.Next(rulesInterval)) == nil {
+		if now, _, err := f.resolve(f.source); err == nil && !now.SameRules(f.Settings) {
+			break
+		}
+	}
+	return nil
 }
 
 // WithNode calls do with the node that has the folder, or with a temporary one that has found the folder's changes.
