@@ -176,6 +176,7 @@ func (r *Root) on2(l Label, a, b string, do func(a, b place) error) error {
 	return r.at(a, func(pa place) error {
 		return r.at(b, func(pb place) error {
 			defer r.unsynced.add(a, b)
+			defer r.spelled.noteRenamed(a, b)
 			return do(pa, pb)
 		})
 	})

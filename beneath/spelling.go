@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -37,19 +39,35 @@ func (e *OtherSpelling) Respelled(path string) string { return e.Found + path[le
 
 // spellings caches directory listings.
 type spellings struct {
-	except   string        // this directory and everything below it is not checked
-	open     opener        // the opener without the spelling check
-	minAge   time.Duration // how long a directory must be unchanged before its listing is cached
-	listings atomic.Int64  // how often a directory was listed; for tests
+	except   string             // this directory and everything below it is not checked
+	open     opener             // the opener without the spelling check
+	minAge   time.Duration      // how long a directory must be unchanged before its listing is cached
+	listings atomic.Int64       // how often a directory was listed; for tests
+	renames  [256]atomic.Uint64 // by a hash of the directory: how often this Root has renamed something in it
 	mu       sync.Mutex
 	dirs     map[string]spelling
 }
 
 // A spelling is the cached listing of one directory.
 type spelling struct {
-	names  map[string]bool
-	dir    Info // the directory, before it was listed
-	atRest bool // any later change of the directory alters its timestamps
+	names   map[string]bool
+	dir     Info   // the directory, before it was listed
+	atRest  bool   // any later change of the directory alters its timestamps
+	renames uint64 // the directory's count in spellings.renames, before it was listed
+}
+
+func (s *spellings) renamesIn(dir string) *atomic.Uint64 {
+	return &s.renames[crc32.ChecksumIEEE([]byte(dir))%uint32(len(s.renames))]
+}
+
+// noteRenamed outdates the listings that have some paths. exFAT's FUSE driver changes no directory's times in a rename.
+func (s *spellings) noteRenamed(paths ...string) {
+	if s == nil {
+		return
+	}
+	for _, p := range paths {
+		s.renamesIn(path.Dir(p)).Add(1)
+	}
 }
 
 const (
@@ -122,7 +140,7 @@ func (r *Root) listed(dir, name string) (bool, error) {
 	known, ok := s.dirs[dir]
 	s.mu.Unlock()
 	ok = ok && known.dir.Inode == info.Inode && known.dir.Device == info.Device
-	if ok && known.atRest && known.dir.MTime == info.MTime && known.dir.CTime == info.CTime {
+	if ok && known.atRest && known.dir.MTime == info.MTime && known.dir.CTime == info.CTime && known.renames == s.renamesIn(dir).Load() {
 		unix.Close(fd)
 		return known.names[name], nil
 	}
@@ -138,6 +156,7 @@ func (r *Root) listed(dir, name string) (bool, error) {
 func (r *Root) list(fd int, dir string, info Info, name string) (bool, error) {
 	s := r.spelled
 	s.listings.Add(1)
+	renames := s.renamesIn(dir).Load()
 	atRest := time.Since(time.Unix(0, max(info.MTime, info.CTime))) > s.minAge
 	entries, err := readEntries(fd)
 	if err != nil {
@@ -146,7 +165,7 @@ func (r *Root) list(fd int, dir string, info Info, name string) (bool, error) {
 	if !atRest && !r.renameSetsCTime { // too recent to cache: the next change might not alter the timestamps
 		return slices.ContainsFunc(entries, func(e Entry) bool { return e.Name == name }), nil
 	}
-	now := spelling{names: make(map[string]bool, len(entries)), dir: info, atRest: atRest}
+	now := spelling{names: make(map[string]bool, len(entries)), dir: info, atRest: atRest, renames: renames}
 	for _, e := range entries {
 		now.names[e.Name] = true
 	}
@@ -199,10 +218,22 @@ func (r *Root) findSpelling(dir, path, name string) error {
 			alike = e.Name
 		}
 	}
+	if found == "" && !folded && at.isStale() {
+		return nil
+	}
 	if found = cmp.Or(found, alike); found == "" {
 		return nil
 	}
 	return &OtherSpelling{Asked: path, Found: path[:len(path)-len(name)] + found}
+}
+
+// isStale reports whether a name that was found exists only in the kernel's cache, and has the kernel forget it. After
+// a file is removed, FUSE still finds the other spellings that were looked up, for about a second. The kernel asks the
+// driver again before it creates a name. A link to a directory is such an attempt, and always fails.
+func (p place) isStale() bool {
+	_ = unix.Linkat(p.fd, ".", p.fd, p.name, 0)
+	_, err := p.lstat()
+	return err == unix.ENOENT
 }
 
 // FoldsNames reports whether the file system treats names that differ in case or Unicode normalization as the same, or
