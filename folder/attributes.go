@@ -190,6 +190,9 @@ const Unlocked = 0o600
 // AppliedMode returns the mask of mode bits that are set on disk. It includes setuid and setgid only if ownership is
 // synced.
 func (fo *Folder) AppliedMode() uint32 {
+	if fo.Modeless() { // such a disk ignores these bits, but may refuse the others
+		return 0o777
+	}
 	if fo.o.KeepOwner {
 		return 0o7777
 	}

@@ -63,6 +63,8 @@ type Folder struct {
 	NewNode  bool // the identity was made at this start
 	Carried  bool // State is in the folder: see IsCarried
 
+	NoHardLinks bool // the file system refuses them; a node probes that at its start
+
 	o         Options
 	rulesIn   string       // from Peek: the state directory with the patterns that a new node would keep
 	lock      *os.File     // held

@@ -73,7 +73,7 @@ func (c *cluster) addNode(s step) {
 	n.setFlags(s)
 	n.disk = c.kernel.Mount(n.name, kernel.DiskOptions{
 		Tick: n.tick, FoldsNames: n.folds, RefusesColon: s.has("refuses"), ReusesInodes: s.has("reuses"),
-		MaxEvents: number(s.option("queue")),
+		NoHardLinks: s.has("nolinks"), MaxEvents: number(s.option("queue")),
 	})
 	n.dir = filepath.Join(n.disk.Path(), "folder")
 	if from := s.option("copy"); from != "" {

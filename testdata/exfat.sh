@@ -52,6 +52,21 @@ pass_a
 expect "./new 755 ./new/file 644 ./private 750 ./private/file 600 ./program 755 ./text 644"
 [ "$(grep -c -e two -e nineteen a/d/text)" = 2 ] || fail "the texts are not merged"
 
+# Hard links, the sticky bit and a change of case survive a disk that has none of them.
+echo linked >a/d/one
+ln a/d/one a/d/two
+ln a/d/one a/d/three
+mkdir -m 1777 a/d/tmp
+pass_a
+rm a/d/three
+mv a/d/program a/d/PROGRAM
+mv a/d/new a/d/New
+pass_a
+pass_b
+pass_a
+expect "./New 755 ./New/file 644 ./PROGRAM 755 ./one 644 ./private 750 ./private/file 600 ./text 644 ./tmp 1777 ./two 644"
+[ a/d/one -ef a/d/two ] || fail "the hard link is broken"
+
 # The empty mount point is an error.
 on a sync a/d -yes && fail "no error without the disk"
 [ -z "$(ls -A a/usb)" ] || fail "the mount point was filled"

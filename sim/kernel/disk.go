@@ -19,6 +19,7 @@ type DiskOptions struct {
 	Tick         time.Duration
 	FoldsNames   bool // names are case-insensitive and case-preserving
 	RefusesColon bool // a name with a colon cannot be created, as on exFAT
+	NoHardLinks  bool // a file cannot get a second name, as on exFAT
 	ReusesInodes bool // a new file gets the lowest free inode number, as on ext4
 	MaxEvents    int  // the queue length of an inotify instance; 0 means 16,384
 	MaxWatches   int  // the limit of watches on the disk; 0 means 65,536

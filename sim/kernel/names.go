@@ -139,7 +139,7 @@ func (n *inode) addName(name string, to *inode) errno {
 		return unix.EXDEV
 	case err != 0:
 		return err
-	case to.isDir():
+	case to.isDir(), n.disk.options.NoHardLinks:
 		return unix.EPERM
 	case to.links == 0:
 		return unix.ENOENT

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 
 	"resonate/beneath"
 	"resonate/folder"
@@ -79,11 +80,13 @@ func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk
 		attrs.Owner = mine.Owner
 	}
 	attrs.MTime = r.UnroundedMTime(path, found, disk.MTime)
-	if attrs.Kind == merkle.File && attrs.Link.IsZero() && have.Inode == disk.Inode {
+	// On a disk without hard links, no user has separated the names. It may number its inodes again at each mount.
+	sameFile := have.Inode == disk.Inode || r.Folder.NoHardLinks && !rewritten
+	if attrs.Kind == merkle.File && attrs.Link.IsZero() && sameFile {
 		attrs.Link = mine.Link
 	}
 	if have.Kind == attrs.Kind { // the disk may have the same bits for all files
-		same := r.Folder.AppliedMode()
+		same := r.Folder.AppliedMode() | syscall.S_ISVTX
 		if !r.Folder.Modeless() {
 			same &^= have.Mode ^ disk.Mode
 		}
