@@ -77,11 +77,14 @@ func (r *Replica) moreToCome(in *incoming, now time.Time) bool {
 	return now.Sub(in.came) < maxArrival && (r.busy(comparing) || !r.passedBarrier(now) || r.isAway(in.theirs.Version.Author))
 }
 
-// deleterIsAway reports whether the node that deleted a directory is away. For a directory without an entry, it checks
-// the author of something in it.
+// deleterIsAway reports whether a directory has to wait for the node that deleted it, which is away. For a directory
+// without an entry, it checks the author of something in it.
 func (r *Replica) deleterIsAway(dir string) bool {
 	if len(r.peers) == 0 {
 		return len(r.members) > 0
+	}
+	if r.keepsOwnIn(dir) {
+		return false
 	}
 	e := r.tree.Get(dir)
 	for _, below := range r.tree.All(dir) {
@@ -92,17 +95,35 @@ func (r *Replica) deleterIsAway(dir string) bool {
 	return e != nil && r.isAway(e.Version.Author)
 }
 
+// keepsOwnIn reports whether a version by this node is still live in a deleted directory, although the tree has all
+// that the deletion did. The node that deleted it then has nothing to add. It may never connect: a disk or a server may
+// carry its changes. Other nodes leave the directory to this one, since they may not know its mode.
+func (r *Replica) keepsOwnIn(dir string) bool {
+	if e := r.tree.Get(dir); e != nil && !r.catalog.Seen().Covers(e.Version.Vector) { // else it may have expired
+		return false
+	}
+	for path, e := range r.tree.All(dir) {
+		if e.Live() && e.Version.Author == r.self && !r.ignores(path, e.IsDir()) {
+			return true
+		}
+	}
+	return false
+}
+
 // isAway reports whether n is another member, and is not connected.
 func (r *Replica) isAway(n merkle.NodeID) bool {
 	_, member := r.members[n]
 	return member && n != r.self && r.peers[n] == nil
 }
 
-// retryDeletes runs when a peer connects. It retries the directories that wait for the node that deleted them.
-func (r *Replica) retryDeletes() {
+// retryDeletes retries the directories that wait for the node that deleted them, as far as due selects them.
+func (r *Replica) retryDeletes(due func(dir string) bool) {
 	for dir := range r.paths.with(deleterAway) {
-		r.paths.mark(dir, deletePending)
-		r.paths.unmark(dir, deleterAway)
+		if due(dir) {
+			r.paths.mark(dir, deletePending)
+			r.paths.unmark(dir, deleterAway)
+			r.loop.WakeIn(0)
+		}
 	}
 }
 

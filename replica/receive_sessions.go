@@ -105,7 +105,7 @@ func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 		r.dropBatchesOf(old)
 	}
 	r.received.Expect(p.ID, nil)
-	r.retryDeletes()
+	r.retryDeletes(func(string) bool { return true })
 	r.inquiries.Joined(p.ID, querySender(r, p, hello))
 }
 
@@ -231,6 +231,7 @@ func (h sessionHost) RootsEqual() {
 
 func (h sessionHost) CaughtUp() {
 	r := h.r
+	r.retryDeletes(r.keepsOwnIn)
 	if l := &r.backups.Lineage; !l.Merged {
 		l.Merged = r.sessions.HasAllOfMembers()
 	}

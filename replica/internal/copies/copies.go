@@ -66,7 +66,8 @@ func (c *Checker) Lack(path string, e *merkle.Entry) syncproto.Lack {
 		return syncproto.LackNone
 	}
 	dir, _ := merkle.SplitPath(path)
-	orphan := dir != "" && !c.catalog.Tree.Get(dir).Live() // the node that deleted its directory ignored it
+	// What is not here, and whose directory is deleted, is live only because the node that deleted that ignored it.
+	orphan := dir != "" && !c.catalog.Tree.Get(dir).Live() && c.catalog.CurrentDisk(dir).Kind != merkle.Dir && !c.host.Shelved(path)
 	switch rec := c.catalog.Record(path); {
 	case orphan || c.catalog.Ignores(path, e.IsDir()):
 		return syncproto.LackIgnored
