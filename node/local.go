@@ -133,6 +133,28 @@ func (l *localPeers) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return localConn{conn}, nil
 }
 
+// openDisks has a passive node make a pass with the local folders that are present, and stay connected until end.
+func (n *Node) openDisks(ctx context.Context) (end func()) {
+	n.mu.Lock()
+	present := slices.Concat(n.peers, n.reach.logins)
+	n.mu.Unlock()
+	present = slices.DeleteFunc(present, func(addr string) bool {
+		dir, err := LocalPath(addr)
+		if err == nil {
+			_, err = os.Lstat(filepath.Join(dir, folder.MarkerPath))
+		}
+		return err != nil
+	})
+	if !n.o.Passive || len(present) == 0 {
+		return func() {}
+	}
+	slices.Sort(present)
+	present = slices.Compact(present)
+	end = n.local.begin(present)
+	_, _ = n.Sync(ctx, present) // the caller reports the peers that are not connected
+	return end
+}
+
 // A localConn is closed without waiting for its process. The end of the pass waits instead.
 type localConn struct{ net.Conn }
 

@@ -101,6 +101,7 @@ func Open(o Options) (_ *Node, err error) {
 	}
 	n.trust.Path = filepath.Join(o.ConfigHome, "resonate", sshconn.TrustedKeys)
 	n.o.Folder.Network, n.o.Folder.MembersChanged, n.o.Folder.Resumed, n.o.Folder.Met = n.network, n.wake, n.resumed, n.met
+	n.o.Folder.Restoring = n.openDisks
 	if n.replica, err = replica.Open(n.o.Folder); err != nil {
 		return nil, err
 	}

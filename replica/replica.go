@@ -105,6 +105,8 @@ type Options struct {
 	Met func(ctx context.Context, link Link)
 	// Resumed, if not nil, is called when a pause has ended. It must not block.
 	Resumed func()
+	// Restoring, if set, is called before a restore asks the peers. That calls end when it is over.
+	Restoring func(ctx context.Context) (end func())
 	// MembersChanged, if not nil, is called by the loop when the set of members has changed. It must not block.
 	MembersChanged func()
 	Log            *slog.Logger
@@ -268,7 +270,7 @@ func Open(o Options) (*Replica, error) {
 		r.scanPath(path, true)
 	}}
 	r.keeper = history.NewKeeper(p, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
-	r.restorer = &history.Restorer{Folder: p, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive}
+	r.restorer = &history.Restorer{Folder: p, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive, Begin: o.Restoring}
 	r.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)
 	r.underway = make(map[merkle.Hash]string)
 	r.shelf.Probe()
@@ -366,12 +368,19 @@ func (r *Replica) Run(ctx context.Context) error {
 // endTime bounds how long the end of Run may take.
 const endTime = 800 * time.Millisecond
 
+// carriedEndTime is endTime for a carried folder. Another machine would take its unsaved state for a loss of power.
+const carriedEndTime = time.Minute
+
 // end waits for all goroutines and commits what is left. It does not wait long for a slow disk: the next run learns
 // from the intents what this one would have written.
 func (r *Replica) end(clean bool) error {
 	r.sessions.CloseAll()
 	r.receiver.Close()
-	done, half := make(chan error, 1), time.Now().Add(cmp.Or(r.o.EndTime, endTime)/2)
+	limit := cmp.Or(r.o.EndTime, endTime)
+	done, half := make(chan error, 1), time.Now().Add(limit/2)
+	if r.folder.Carried {
+		limit = carriedEndTime
+	}
 	go func() {
 		r.loop.Drain()
 		err := r.finalCommit(clean)
@@ -383,7 +392,7 @@ func (r *Replica) end(clean bool) error {
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(cmp.Or(r.o.EndTime, endTime)):
+	case <-time.After(limit):
 		r.log.Warn("the disk is busy: the remaining state will be saved at the next start")
 		r.abandoned = true
 		go func() { // ends with the disk's work, or the process

@@ -59,6 +59,8 @@ type Restorer struct {
 	Log    *slog.Logger
 	// ReceiveOnly says that the history may hold local changes, which must not leave this machine.
 	ReceiveOnly bool
+	// Begin, if set, connects further peers for a restore, until end is called.
+	Begin func(ctx context.Context) (end func())
 }
 
 // A version is a file, link or directory in the history of this node or of a peer.

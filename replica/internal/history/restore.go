@@ -48,6 +48,9 @@ func (r *Restorer) RestoreVersion(ctx context.Context, p string, at time.Time) (
 	if err := catalog.CheckPath(p); err != nil {
 		return control.Version{}, err
 	}
+	if r.Begin != nil {
+		defer r.Begin(ctx)()
+	}
 	settled, err := r.Host.Settle(ctx, p, restorePatience)
 	if err == nil && at.IsZero() {
 		err = refuseUnsent(p, settled.Unsent)
