@@ -40,7 +40,7 @@ var imports = map[string][]string{
 	},
 	cli + "buildinfo": nil,
 	cli + "mounts":    {cli + "locate"},
-	cli + "farside":   {"node"},
+	cli + "farside":   {"folder", "node"},
 	cli + "onepass": {
 		cli + "display", cli + "failure", cli + "locate", cli + "server", cli + "terminal", "control",
 		"internal/sleep", "node",

@@ -50,7 +50,11 @@ run.`,
 				if verb == "run" {
 					return localnodes.RunCluster(ctx, c.Out, c.dir, *nodes, http)
 				}
+				c.cmd.alone = verb == "take-over"
 				return c.withDaemon(ctx, func(client *control.Client) error {
+					if verb == "take-over" {
+						connectTemporary(ctx, client) // a voter that can be reached must not look lost
+					}
 					q, err := client.Quorum(ctx)
 					if err == nil && verb == "take-over" {
 						q, err = takeOver(ctx, c.console, client, q, *yes)

@@ -13,6 +13,7 @@ import (
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
+	"resonate/folder"
 )
 
 // The exit codes, as help lists them.
@@ -81,6 +82,9 @@ func adviceOf(err error) string {
 // which ones exist.
 func withHints(err error, env func(string) string) error {
 	if stopped, ok := errors.AsType[locate.StoppedError](err); ok {
+		if folder.IsCarried(stopped.Folder) {
+			return failure.New("", err, "a carried folder has no daemon; sync it with: "+carriedAdvice(stopped.Folder))
+		}
 		return failure.New("", err, "start it with: "+startAdvice(stopped.Folder))
 	}
 	if !errors.Is(err, locate.ErrMissing) && !errors.As(err, new(locate.OutsideError)) {

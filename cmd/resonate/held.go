@@ -11,7 +11,9 @@ import (
 
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/preview"
 	"resonate/control"
+	"resonate/folder"
 )
 
 func heldCommand() command {
@@ -54,7 +56,7 @@ to the history.`,
 						return failure.New(display.Name(strings.Join(rest, " ")), errors.New("no changes are held at that path"), "list the held changes with: resonate held")
 					}
 					if st, err := client.Status(ctx); err == nil && st.Temporary && n > 0 && !c.asJSON {
-						defer fmt.Fprintf(c.Out, "the next pass completes that: resonate sync %s\n", display.ShellWord(c.dir))
+						defer fmt.Fprintf(c.Out, "the next pass completes that: %s\n", passAdvice(ctx, c))
 					}
 					return c.printCount(done, n, "change")
 				})
@@ -62,6 +64,20 @@ to the history.`,
 		},
 	}
 }
+
+// passAdvice says how to make a pass with the folder c.dir.
+func passAdvice(ctx context.Context, c *call) string {
+	switch {
+	case folder.IsCarried(c.dir):
+		return carriedAdvice(c.dir)
+	case preview.OnlyAnswers(ctx, c.dir, c.Env):
+		return "run resonate sync on a machine that connects to this one"
+	}
+	return "resonate sync " + display.ShellWord(c.dir)
+}
+
+// carriedAdvice returns the command that syncs a carried folder.
+func carriedAdvice(top string) string { return "resonate sync FOLDER -peer " + display.ShellWord(top) }
 
 // listHeld prints the held changes at and below the given paths, or all.
 func listHeld(ctx context.Context, c *call, client *control.Client, paths []string) error {

@@ -62,7 +62,7 @@ top of the folder for the whole folder. If anything cannot be restored, it is li
 	}
 }
 
-// connectTemporary has a temporary node make a pass, since it dials no peer otherwise. The restore reports the peers
+// connectTemporary has a temporary node make a pass, since it dials no peer otherwise. The caller reports the peers
 // that cannot be reached.
 func connectTemporary(ctx context.Context, client *control.Client) {
 	if st, err := client.Status(ctx); err == nil && st.Temporary {

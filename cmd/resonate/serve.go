@@ -5,13 +5,15 @@ import (
 	"errors"
 	"flag"
 	"os"
+	"os/signal"
+	"syscall"
 
 	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/preview"
 	"resonate/cmd/resonate/internal/server"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/node"
 )
 
@@ -42,6 +44,10 @@ with the folder's settings, until the connection closes or a daemon starts. The 
 }
 
 func serveStdio(ctx context.Context, c *call) error {
+	// The peer may hang up during a write. By default that kills the process, before it has saved the node's state.
+	brokenPipe := make(chan os.Signal, 1)
+	signal.Notify(brokenPipe, syscall.SIGPIPE)
+	defer signal.Stop(brokenPipe)
 	proxy := func(client *control.Client) error {
 		st, err := client.Status(ctx)
 		if err != nil {
@@ -50,8 +56,8 @@ func serveStdio(ctx context.Context, c *call) error {
 		return node.ProxyStdio(ctx, client, st.Listen, c.In, c.Out)
 	}
 	err := c.withDaemon(ctx, proxy)
-	if h, homesErr := config.FindHomes(c.Env); homesErr == nil && errors.Is(err, locate.ErrMissing) && locate.WasSynced(c.dir, h.State) {
-		return failure.New("", err, "it was synced before: mount its disk, or use its new path if it was moved")
+	if h, _ := config.FindHomes(c.Env); errors.Is(err, locate.ErrMissing) && folder.WasHere(c.dir, h.State) {
+		return preview.Gone(c.dir)
 	}
 	if !locate.IsStopped(err) {
 		return err

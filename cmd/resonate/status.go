@@ -11,6 +11,7 @@ import (
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/internal/health"
 )
 
@@ -70,6 +71,9 @@ func renderStatus(s control.Status, now time.Time) string {
 		fmt.Fprintf(&b, "%-10s %s\n", label, fmt.Sprintf(format, args...))
 	}
 	start := startAdvice(s.Folder.Path)
+	if s.Temporary && folder.IsCarried(s.Folder.Path) {
+		start = carriedAdvice(s.Folder.Path)
+	}
 	shared := "not yet shared"
 	if s.Folder.Shared {
 		shared = "shared"

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"resonate/folder"
 	"resonate/node"
 )
 
@@ -39,7 +40,9 @@ type Facts struct {
 	Platform   string // GOOS/GOARCH, or uname's words where Go has none
 	HasProgram bool
 	Folder     Folder
-	Syncthing  bool // the folder has a .stignore, and is not synced yet, nor has rules for resonate
+	Syncthing  bool     // the folder has a .stignore, and is not synced yet, nor has rules for resonate
+	Shared     [16]byte // the ID under which the folder is shared; zero if it is not, or that is unknown
+	NoParent   bool     // the directory above the folder is missing too
 }
 
 // Platform is this program's.
@@ -48,9 +51,11 @@ const Platform = runtime.GOOS + "/" + runtime.GOARCH
 const (
 	probeWord     = "resonate-probe "
 	syncthingWord = "resonate-probe-stignore"
-	probeScript   = `p=no; command -v resonate >/dev/null && p=yes; f=missing; ` +
+	noParent      = "no-parent"    // the probe's word for a Missing folder with Facts.NoParent
+	probeEnd      = "resonate-end" // follows the folder's marker
+	probeScript   = `p=no; command -v resonate >/dev/null && p=yes; f=missing; [ -d "$(dirname -- "$1")" ] || f=` + noParent + `; ` +
 		`if [ -e "$1" ]; then f=full; l=$(ls -A -- "$1") && case $l in ""|.resonate) f=empty; esac; fi; ` +
-		`echo; echo "` + probeWord + `$(uname -s) $(uname -m) $p $f"; ` +
+		`echo; echo "` + probeWord + `$(uname -s) $(uname -m) $p $f"; head -c 4096 2>/dev/null <"$1/` + folder.MarkerPath + `"; echo; echo ` + probeEnd + `; ` +
 		`if [ -e "$1/.stignore" ] && [ ! -e "$1/.resonateignore" ] && [ ! -e "$1/.resonate" ]; then echo ` + syncthingWord + `; fi`
 	// commandTime limits a login that copies nothing.
 	commandTime = 30 * time.Second
@@ -68,12 +73,21 @@ func Probe(ctx context.Context, addr string) (Facts, error) {
 // parseProbe finds the probe's line among whatever else a login prints.
 func parseProbe(out string) (Facts, error) {
 	_, line, _ := strings.Cut(out, "\n"+probeWord)
-	line, _, _ = strings.Cut(line, "\n")
+	line, rest, _ := strings.Cut(line, "\n")
 	words := strings.Fields(line)
-	if len(words) != 4 || !slices.Contains([]Folder{Missing, Empty, Full}, Folder(words[3])) {
+	if len(words) != 4 || !slices.Contains([]Folder{Missing, Empty, Full, noParent}, Folder(words[3])) {
 		return Facts{}, fmt.Errorf("unexpected answer %.80q: the login must be able to run sh", out)
 	}
-	return Facts{strings.ToLower(words[0]) + "/" + architecture(words[1]), words[2] == "yes", Folder(words[3]), strings.Contains(out, syncthingWord)}, nil
+	f := Facts{Platform: strings.ToLower(words[0]) + "/" + architecture(words[1]), HasProgram: words[2] == "yes", Folder: Folder(words[3])}
+	f.Syncthing = strings.Contains(out, syncthingWord)
+	marker, _, _ := strings.Cut(rest, "\n"+probeEnd)
+	if m, err := folder.ParseMarker(marker); err == nil && m.Folder.Shared {
+		f.Shared = m.Folder.ID
+	}
+	if f.Folder == noParent {
+		f.Folder, f.NoParent = Missing, true
+	}
+	return f, nil
 }
 
 // architecture converts the output of uname -m to a GOARCH.

@@ -26,7 +26,8 @@ type Contact struct {
 	Render   func(node.Preview) string
 }
 
-// ErrUnreachable is wrapped by the error for a peer that could not be asked for a preview, or whose disk is absent.
+// ErrUnreachable is wrapped by the error for a peer that could not be asked for a preview, has another folder, or whose
+// disk is absent.
 var ErrUnreachable = errors.New("no preview")
 
 // BeforeDaemon prepares the ssh:// peers. Without a terminal or Yes, it only accepts the successor of a forgotten node.
@@ -120,6 +121,8 @@ func (c Contact) prepare(ctx context.Context, l *local, peer node.Contact) error
 		return noPreview(addr, err)
 	case err != nil:
 		return nil // the node tries again, and reports the failure
+	case l.sharesOther(facts.Shared): // a login would make the nodes members, and merge folders that were only just shared
+		return failure.New("sync with "+display.Name(addr), otherFolderError{survey.ErrOtherFolder}, "check the address and the path")
 	case !facts.HasProgram:
 		if err := c.copyProgram(ctx, addr, facts); err != nil {
 			return err
@@ -137,6 +140,16 @@ func (c Contact) prepare(ctx context.Context, l *local, peer node.Contact) error
 	}
 	return nil
 }
+
+// sharesOther reports whether this folder and a peer's are shared under different IDs. A zero ID is not shared.
+func (l *local) sharesOther(id [16]byte) bool {
+	return l.shared() && id != [16]byte{} && id != l.folder.Marker.Folder.ID
+}
+
+// An otherFolderError ends a pass like a peer that refuses the session.
+type otherFolderError struct{ error }
+
+func (otherFolderError) Unwrap() error { return ErrUnreachable }
 
 func (c Contact) makeFolder(ctx context.Context, addr string) error {
 	if err := farside.MakeFolder(ctx, addr); err != nil {

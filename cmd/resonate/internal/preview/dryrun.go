@@ -92,7 +92,11 @@ func (o *Outcome) fallBack(ctx context.Context, peer node.Contact, status contro
 		}
 	}
 	if peer.ID == "" && node.IsLogin(peer.Name) {
-		if facts, err := farside.Probe(ctx, peer.Name); err == nil && facts.Folder != farside.Full {
+		switch facts, err := farside.Probe(ctx, peer.Name); {
+		case err != nil:
+		case facts.NoParent:
+			o.Err = errNoParent
+		case facts.Folder != farside.Full:
 			o.Err = compare(survey.Empty(peer.Name))
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -138,6 +139,25 @@ func openOther(ctx context.Context, dir string, env func(string) string) (*local
 	return open(ctx, f.Settings, f.Homes, env)
 }
 
+// OnlyAnswers reports whether the folder dir has peers, but no address of any.
+func OnlyAnswers(ctx context.Context, dir string, env func(string) string) bool {
+	l, err := openOther(ctx, dir, env)
+	if err != nil {
+		return false
+	}
+	defer l.close()
+	peers := l.peers(nil)
+	return len(peers) > 0 && !slices.ContainsFunc(peers, func(c node.Contact) bool { return len(c.Addresses) > 0 })
+}
+
+// errNoParent means that a pass would not create a peer's folder.
+var errNoParent = errors.New("the folder cannot be created: create the directory above it first, or correct the path")
+
+// Gone returns the error for a login to a folder that has disappeared.
+func Gone(dir string) error {
+	return fmt.Errorf("folder %s was synced before, but is missing now: is its disk mounted?", display.Name(dir))
+}
+
 // Serve prints the listing of the folder dir, for a preview on another machine.
 func Serve(ctx context.Context, dir string, c terminal.Console) (err error) {
 	if dir, err = locate.Folder(dir); err != nil && !errors.Is(err, locate.ErrMissing) {
@@ -149,7 +169,10 @@ func Serve(ctx context.Context, dir string, c terminal.Console) (err error) {
 	}
 	defer l.close()
 	if l.folder == nil && folder.WasHere(dir, l.homes.State) {
-		return fmt.Errorf("folder %s was synced before, but is missing now", display.Name(dir))
+		return Gone(dir)
+	}
+	if _, err := os.Stat(filepath.Dir(dir)); errors.Is(err, os.ErrNotExist) {
+		return errNoParent
 	}
 	return survey.Write(c.Out, func() (survey.Listing, error) { return l.list(ctx) })
 }
