@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/internal/level"
+	"resonate/internal/survey"
 )
 
 // protectingSettings are the settings that say what is done to a folder's files, each with a value that is not its
@@ -153,6 +155,12 @@ func TestEveryOpenerKeepsTheRules(t *testing.T) {
 	address, code := inviter.invite("d")
 	inviter.must("invite", "d", "-cancel")
 	for record, prepare := range records {
+		t.Run(record+"/preview", func(t *testing.T) {
+			u := newPageUser(t)
+			u.write("d/f", "text")
+			prepare(u)
+			u.listsWithProtectingSettings()
+		})
 		for _, o := range openers(address, code) {
 			if notApplicable[[2]string{record, o.name}] != "" {
 				continue
@@ -179,5 +187,17 @@ func (u *pageUser) hasProtectingSettings() {
 	}
 	if got := u.must("ignore", "-dir", "d"); !strings.Contains(got, "/private") {
 		u.t.Errorf("exclude: got the patterns %q, want /private", got)
+	}
+}
+
+// listsWithProtectingSettings checks the listing for a dry run, which opens no node.
+func (u *pageUser) listsWithProtectingSettings() {
+	u.t.Helper()
+	list, err := survey.Read(io.NopCloser(strings.NewReader(u.must("serve", "-list", "-dir", "d"))))
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	if n := list.Node; list.Mode != "receive" || n.Policy.String() != "copy" || !n.Lazy || !strings.Contains(string(n.Patterns), "/private") {
+		u.t.Errorf("got a listing of mode %s with %+v, want the folder's rules", list.Mode, n)
 	}
 }

@@ -102,7 +102,7 @@ func running(st control.Status, peers []Peer) Verdict {
 		return Verdict{Idle, inSync.State + ", without a full copy", "No full copy", "each peer ignores some of the files, or has not downloaded them"}
 	}
 	if st.Temporary {
-		return Verdict{Idle, inSync.State, "In sync for now", ""}
+		return Verdict{Idle, inSync.State, "In sync, without a daemon", ""}
 	}
 	return inSync
 }
