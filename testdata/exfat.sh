@@ -16,9 +16,10 @@ fail() { echo "not after a pass: $*"$'\n' >&2; exit 1; }
 on() { env -u XDG_STATE_HOME -u XDG_CONFIG_HOME -u XDG_RUNTIME_DIR HOME="$work/$1" RESONATE_PORT=0 "$work/bin/resonate" "${@:2}" </dev/null; }
 plug_a() { mount.exfat-fuse "$loop" a/usb >/dev/null; }
 plug_b() { mount.exfat-fuse -o umask=022 "$loop" b/stick >/dev/null; }
-# umount fails if a process still has the disk.
-pass_a() { plug_a; on a sync a/d -peer ./a/usb/d -timeout 60s; umount a/usb; }
-pass_b() { plug_b; on b sync b/d -peer ./b/stick/d -timeout 60s; umount b/stick; }
+# umount fails if a process still has the disk. It returns before the driver has written everything.
+unplug() { umount "$@"; timeout 60 sh -c 'while pgrep -f "^mount.exfat-fuse .*$0 " >/dev/null; do sleep 0.02; done' "$loop"; }
+pass_a() { plug_a; on a sync a/d -peer ./a/usb/d -timeout 60s; unplug a/usb; }
+pass_b() { plug_b; on b sync b/d -peer ./b/stick/d -timeout 60s; unplug b/stick; }
 modes() { (cd "$1" && find . -mindepth 1 -name .resonate -prune -o -printf '%p %m\n' | LC_ALL=C sort | xargs); }
 expect() {
 	[ "$(modes a/d)" = "$1" ] && [ "$(modes b/d)" = "$1" ] || fail "a has $(modes a/d), and b $(modes b/d); want $1"
@@ -45,7 +46,7 @@ plug_a
 mkdir a/usb/d/new
 echo new >a/usb/d/new/file
 echo more >>a/usb/d/private/file
-umount a/usb
+unplug a/usb
 pass_a
 pass_b
 pass_a
@@ -78,11 +79,11 @@ cp -a a/d before
 mount.exfat-fuse -d "$loop" a/usb >/dev/null 2>&1 &
 driver=$!
 until mountpoint -q a/usb; do kill -0 $driver; sleep 0.02; done
-on a sync a/d -timeout 8s -max-send 4MiB &
+on a sync a/d -timeout 2m -max-send 1MiB &
 pass=$!
 until [ "$(find a/usb/d/many a/usb/d/.resonate/tmp -type f 2>/dev/null | wc -l)" -ge 20 ]; do kill -0 $pass; sleep 0.02; done
-kill -KILL $driver
-umount -l a/usb
+kill -KILL $driver 2>/dev/null || true # it may have died by itself, which is as good
+unplug -l a/usb
 wait $pass && fail "no error although the disk was pulled"
 diff -r -x .resonate before a/d
 fsck.exfat -y "$loop" >/dev/null || true # it reports repairs by its exit code
