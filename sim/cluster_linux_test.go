@@ -62,10 +62,12 @@ func (c *cluster) configure(s step) {
 
 // An outcome is what came of a run.
 type outcome struct {
-	Faults []fault
-	Played int    // lines of the script; 0 after a crash
-	Timed  int    // changes that were held to the rule of time
-	Log    string // of the steps and of all nodes, if it was asked for
+	Faults  []fault
+	Played  int    // lines of the script; 0 after a crash
+	Timed   int    // changes that were held to the rule of time
+	Steps   int    // of users
+	Excused int    // those of Steps whose paths were not compared with the mirror
+	Log     string // of the steps and of all nodes, if it was asked for
 }
 
 // A fault is a broken promise.

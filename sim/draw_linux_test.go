@@ -19,6 +19,7 @@ type author struct {
 	nodes   []string
 	calm    bool // nothing goes wrong, and users change the same paths at once
 	locks   bool
+	large   bool // a user makes a large directory
 	paths   []string
 	verbs   []string // each as many times as it is likely
 	mishaps []string
@@ -73,6 +74,7 @@ func newAuthor(seed uint64, without []string) *author {
 	if a.oneIn(50) && a.allows("huge") {
 		a.sizes = append(a.sizes, "huge")
 	}
+	a.large = a.oneIn(40) && a.allows("many")
 	return a
 }
 
@@ -84,6 +86,9 @@ func (a *author) script(seed uint64) script {
 	}
 	if a.lazy {
 		a.populate()
+	}
+	if a.large {
+		a.largeDirectory()
 	}
 	for range 1 + a.IntN(3) { // later work often mends what has gone wrong, so it pays to look in between
 		a.backUp(2)
@@ -163,6 +168,9 @@ func (a *author) size() int {
 func (a *author) node(options ...string) {
 	name := string(rune('A' + len(a.nodes)))
 	a.nodes = append(a.nodes, name)
+	if a.large { // the judge knows nothing of bursts
+		options = append(options, "burst=500")
+	}
 	a.say("node", name, strings.Join(options, " "), a.maybe(3, "tick=4ms", "tick=1s", "tick=2s"), a.maybe(3, "reuses"),
 		a.maybe(4, "slow=5ms", "slow=200ms"), a.maybe(20, "queue=4"))
 }
@@ -172,10 +180,14 @@ func (a *author) backUp(n int) {
 	for _, node := range a.nodes {
 		if slices.Contains(a.mishaps, "restore") && a.oneIn(n) {
 			a.say("sleep", a.upTo(redialTime))
-			a.say(node+":", "backup")
+			a.takeBackup(node)
 		}
 	}
 }
+
+// takeBackup has a node take a backup. Half of them are of a stopped daemon: after the others, the rules for a crash
+// apply, and hide those for a backup.
+func (a *author) takeBackup(node string) { a.say(node+":", "backup", a.maybe(2, "stopped")) }
 
 // round is some steps of users, with mishaps between them and in the middle of the daemons' work.
 func (a *author) round() {

@@ -34,7 +34,9 @@ func (c *cluster) agree() {
 		c.checkEqual(n, first, folder)
 		n.checkPins()
 	}
-	c.checkMirror(first, folder, c.ledger.contested())
+	contested := c.ledger.contested()
+	c.ledger.countExcused(contested)
+	c.checkMirror(first, folder, contested)
 	c.checkWhole(folder)
 	c.checkOwed(folder)
 	c.endTimedRound()

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"resonate/folder"
 	"resonate/locking/quorum"
 	"resonate/merkle"
@@ -145,7 +147,7 @@ func (l *ledger) settleDebts(d *deed, s step, before, after map[string]bool) {
 		maps.DeleteFunc(l.owed, func(_ string, e *deed) bool { return e.node == d.node && within(e.spelled, d.spelled) })
 	}
 	for line := range after {
-		if d.writes && line[2:] == s.arg(1) {
+		if word, _, _ := strings.Cut(line[2:], "-"); d.writes && word == s.arg(1) {
 			l.owed[line] = d
 		}
 	}
@@ -357,4 +359,30 @@ func (l *ledger) endRound(agreed *node, files listing) {
 	lines := files.lines()
 	maps.DeleteFunc(l.owed, func(line string, _ *deed) bool { return !lines[line] })
 	l.agreed, l.round = slices.Clone(l.c.nodes), round{}
+	l.linked = l.linked && (l.c.hasLazy() || slices.ContainsFunc(l.c.nodes, (*node).hasHardLinks))
+}
+
+// hasHardLinks reports whether a file in the node's folder has several names there.
+func (n *node) hasHardLinks() bool {
+	inodes := make(map[uint64]bool)
+	for path := range list(n.dir) {
+		var st unix.Stat_t
+		if unix.Lstat(filepath.Join(n.dir, path), &st) == nil && inodes[st.Ino] {
+			return true
+		}
+		inodes[st.Ino] = true
+	}
+	return false
+}
+
+// countExcused counts the users' steps of this round, and those that the mirror does not judge.
+func (l *ledger) countExcused(excused func(path string) bool) {
+	for _, d := range l.deeds {
+		if d.spelled == "" {
+			continue // it only stands for a doubt
+		}
+		if l.c.Steps++; excused(d.spelled) {
+			l.c.Excused++
+		}
+	}
 }

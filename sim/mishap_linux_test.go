@@ -93,6 +93,16 @@ func (n *node) backUp() {
 	n.backup = &backup{tree, slices.Clone(n.c.ledger.deeds), n.joined, n.c.ledger.copied}
 }
 
+// stopForBackup stops the daemon, as the manual asks, and returns when it has exited.
+func (n *node) stopForBackup() {
+	const poll = 5 * time.Millisecond
+	n.c.ledger.disturbed = true
+	n.c.noteMishap()
+	for n.stop(2 * poll); !n.daemon.killed && sleep(n.c.ctx.Done(), poll); {
+		n.stayDown(2 * poll)
+	}
+}
+
 // restore puts the last backup in place, on a machine that is started anew.
 func (n *node) restore(down time.Duration) {
 	if n.backup == nil {

@@ -49,13 +49,66 @@ func (a *author) blackout(node string) {
 
 // relapse has a node go back to before some of its user's work. The user goes on before it meets a peer.
 func (a *author) relapse(node string) {
-	a.say(node+":", "backup")
+	a.takeBackup(node)
 	a.say(node+":", a.deed())
 	a.say("agree")
+	a.restoreAlone(node)
+	a.say(node+":", a.deed())
+}
+
+// restoreAlone restores a node while it is cut off.
+func (a *author) restoreAlone(node string) {
 	a.say(node+":", "cut 1s")
 	a.say(node+":", "restore 1ms")
 	a.say("sleep", a.upTo(time.Second))
-	a.say(node+":", a.deed())
+}
+
+// meetOutdated is like relapse, but the user goes on when the node has met only a peer that has missed the same work.
+func (a *author) meetOutdated(node string) {
+	others := slices.DeleteFunc(slices.Clone(a.nodes), func(n string) bool { return n == node })
+	a.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	outdated, informed := others[0], strings.Join(others[1:], " ")
+	a.onePath(func() {
+		a.takeBackup(node)
+		a.say(outdated+":", "cut 2s")
+		a.say(outdated+":", "cut 6s", informed)
+		a.say(node+":", a.deed())
+		a.say("sleep 1s")
+		a.say(node+":", "cut 5s", informed)
+		a.say(node+":", "restore 1ms")
+		a.say("sleep 3s")
+		a.say(node+":", a.deed())
+	})
+}
+
+// largeFiles is the size of a large directory. The product handles more than 100 changes in ways of their own.
+const largeFiles = 110
+
+// largeDirectory has a user make a large directory, and remove or rename it after a file in it has changed. The user's
+// node may have gone back to a backup meanwhile.
+func (a *author) largeDirectory() {
+	user, top := pick(a, a.nodes...), pick(a, "a", "b")
+	a.say(user+":", "many", top, a.word(), fmt.Sprint(largeFiles))
+	a.isDir[top], a.isDir[top+"/f0"] = true, false
+	a.paths = append(a.paths, top, top+"/f0")
+	a.say("agree")
+	restores := slices.Contains(a.mishaps, "restore")
+	if restores {
+		a.takeBackup(user)
+	}
+	a.say(pick(a, user, pick(a, a.nodes...))+":", "edit", top+"/f0", a.word(), "1")
+	if restores {
+		a.say("agree")
+		a.restoreAlone(user)
+	} else {
+		a.say("sleep", a.upTo(2*a.trip))
+	}
+	verb, target := "rm-r", ""
+	if a.oneIn(2) {
+		verb, target = "move", "large"
+	}
+	a.say(user+":", verb, top, target)
+	a.guess(verb, top, target)
 }
 
 // onePath has the deeds that f draws stay at one path, as far as they can.
@@ -192,6 +245,8 @@ func (a *author) mishap() {
 	case verb == "copy" && len(a.nodes) < 5:
 		a.node("copy=" + node)
 	case verb == "copy":
+	case verb == "restore" && len(a.nodes) > 2 && a.oneIn(3):
+		a.meetOutdated(node)
 	case verb == "restore" && a.oneIn(2):
 		a.relapse(node)
 	case verb == "power" && a.oneIn(2):

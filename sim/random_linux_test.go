@@ -29,12 +29,13 @@ var (
 
 // A search runs the scripts of seed after seed.
 type search struct {
-	mu     sync.Mutex
-	next   uint64
-	runs   uint64
-	timed  uint64 // runs in which a change was held to the rule of time
-	faults int
-	more   func(*search) bool // whether to go on; called with mu held
+	mu             sync.Mutex
+	next           uint64
+	runs           uint64
+	timed          uint64 // runs in which a change was held to the rule of time
+	faults         int
+	steps, excused int                // see outcome
+	more           func(*search) bool // whether to go on; called with mu held
 }
 
 // run has a worker take seeds until the search is over, and calls found for each seed that fails.
@@ -61,6 +62,7 @@ func (s *search) run(w *worker, found func(script, fault)) {
 		}
 		s.mu.Lock()
 		s.timed += uint64(min(out.Timed, 1))
+		s.steps, s.excused = s.steps+out.Steps, s.excused+out.Excused
 		s.mu.Unlock()
 		if faults := out.Faults; len(faults) > 0 {
 			s.mu.Lock()
@@ -102,6 +104,7 @@ func TestRandomClusters(t *testing.T) {
 	workers.Wait()
 	t.Logf("%d runs from seed %d: %d failed, %d were timed; %.1f s, and %.1f s of a processor",
 		s.runs, *simSeed, s.faults, s.timed, time.Since(begun).Seconds(), time.Duration(spent.Load()).Seconds())
+	t.Logf("%d of %d steps of users (%d%%) were excused from the mirror", s.excused, s.steps, 100*s.excused/max(s.steps, 1))
 	if s.runs >= 100 && s.timed < s.runs/4 && !*simLazy {
 		t.Errorf("%d of %d runs have a change without a fault before it: too few for the rule of time", s.timed, s.runs)
 	}

@@ -169,6 +169,9 @@ func (n *node) do(s step) {
 	case "sleep":
 		time.Sleep(duration(s.arg(0)))
 	case "backup":
+		if s.has("stopped") {
+			n.stopForBackup()
+		}
 		n.backUp()
 	case "lock":
 		n.lock(s.arg(0), s.has("batch"))

@@ -29,6 +29,28 @@ func TestScriptsWithMoreSeeds(t *testing.T) {
 	runScripts(t, "testdata/*.txt", firstSeeds, scriptSeeds)
 }
 
+// knownFaultSeeds is how many seeds a script in testdata/failing gets to show its fault.
+const knownFaultSeeds = 400
+
+// TestKnownFaults reports the scripts in testdata/failing that no longer fail.
+func TestKnownFaults(t *testing.T) {
+	level.Soak(t)
+	const pattern = "testdata/failing/*.txt"
+	if files, _ := filepath.Glob(pattern); len(files) == 0 {
+		return
+	}
+	eachScript(t, pattern, func(t *testing.T, s script) {
+		for range knownFaultSeeds {
+			if out := (order{Script: s}).run(t); len(out.Faults) > 0 {
+				t.Logf("the seed %d still fails: %v", s.Seed, out.Faults[0])
+				return
+			}
+			s.Seed++
+		}
+		t.Errorf("none of %d seeds fails: move the script to testdata", knownFaultSeeds)
+	})
+}
+
 // firstSeeds is how many of a script's seeds the first level of tests runs.
 const firstSeeds = 1
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -21,6 +22,7 @@ type verb struct {
 
 var verbs = map[string]verb{
 	"create":    {do: create, writes: true},
+	"many":      {do: createMany, writes: true},
 	"overwrite": {do: overwrite, writes: true, replaces: true},
 	"save":      {do: save, writes: true, replaces: true},
 	"edit":      {do: edit, writes: true, replaces: true},
@@ -41,6 +43,16 @@ const tagName = "user.tag"
 
 func create(path string, s step) error    { return write(path, os.O_CREATE|os.O_EXCL, newText(s)) }
 func overwrite(path string, s step) error { return write(path, os.O_TRUNC, newText(s)) }
+
+// createMany makes a directory of many files. Each has the step's word, with its own name after a dash.
+func createMany(dir string, s step) error {
+	err := os.Mkdir(dir, 0o755)
+	for i := 0; err == nil && i < number(s.arg(2)); i++ {
+		name := "f" + strconv.Itoa(i)
+		err = create(filepath.Join(dir, name), step{args: []string{name, s.arg(1) + "-" + name}})
+	}
+	return err
+}
 
 // hardLink gives a regular file another name. The nodes do not keep two names of a symlink together, nor does the
 // mirror.
