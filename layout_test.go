@@ -90,10 +90,10 @@ var imports = map[string][]string{
 	"locker":          {"audit", "control", "fusefs", "locking", "locking/desk", "members", "merkle", "replica", "internal/sleep"},
 	"replica": {
 		"audit", "bases", "beneath", "chores", "control", "folder", "ignore", "index", "internal/survey", "locking",
-		"locking/desk", "members", "merkle", "reconcile", "replica/internal/backups", "replica/internal/barriers",
+		"locking/desk", "members", "merkle", "reconcile", "replica/internal/oldfolder", "replica/internal/barriers",
 		"replica/internal/batches", "replica/internal/blockserver", "replica/internal/boot",
 		"replica/internal/cache", "replica/internal/catalog", "replica/internal/check", "replica/internal/conflicts",
-		"replica/internal/contents", "replica/internal/copies", "replica/internal/crash",
+		"replica/internal/contents", "replica/internal/copies", "replica/internal/lineage",
 		"replica/internal/delivery", "replica/internal/dryscan", "replica/internal/evidence",
 		"replica/internal/fileapi", "replica/internal/flush", "replica/internal/fresh", "replica/internal/fsclock",
 		"replica/internal/hardlinks", "replica/internal/history", "replica/internal/inquiry",
@@ -104,10 +104,6 @@ var imports = map[string][]string{
 		"replica/internal/reread", "replica/internal/rollback", "replica/internal/session", "replica/internal/shelf",
 		"replica/internal/spans", "replica/internal/temps", "replica/internal/triage", "syncproto",
 		"syncproto/sshconn", "textmerge", "transfer", "watcher",
-	},
-	"replica/internal/backups": {
-		"folder", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/crash",
-		"replica/internal/oldcopy", "replica/internal/session",
 	},
 	"replica/internal/barriers": {
 		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "replica/internal/session",
@@ -136,7 +132,7 @@ var imports = map[string][]string{
 		"control", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop",
 		"replica/internal/session", "syncproto",
 	},
-	"replica/internal/crash": {"beneath", "control", "folder", "index", "merkle", "reconcile"},
+	"replica/internal/lineage": {"beneath", "control", "folder", "index", "merkle", "reconcile"},
 	"replica/internal/delivery": {
 		"control", "folder", "locking/desk", "merkle", "replica/internal/catalog", "replica/internal/session",
 	},
@@ -183,7 +179,10 @@ var imports = map[string][]string{
 		"replica/internal/catalog", "replica/internal/delivery", "replica/internal/fence", "replica/internal/loop",
 		"replica/internal/permits", "replica/internal/session", "syncproto", "watcher", "internal/sleep",
 	},
-	"replica/internal/oldcopy": {"beneath", "folder", "index", "merkle", "reconcile"},
+	"replica/internal/oldfolder": {
+		"beneath", "folder", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/lineage",
+		"replica/internal/session",
+	},
 	"replica/internal/partial": {
 		"folder", "merkle", "replica/internal/loop", "replica/internal/session", "transfer",
 	},
@@ -199,7 +198,7 @@ var imports = map[string][]string{
 	"replica/internal/pins": {"durable", "merkle", "replica/internal/pathlist"},
 	"replica/internal/recovery": {
 		"beneath", "control", "folder", "index", "members", "merkle", "reconcile", "replica/internal/catalog",
-		"replica/internal/crash", "replica/internal/fileapi", "replica/internal/journal", "replica/internal/session",
+		"replica/internal/lineage", "replica/internal/fileapi", "replica/internal/journal", "replica/internal/session",
 		"replica/internal/temps", "transfer",
 	},
 	"replica/internal/renamelog": {"folder", "replica/internal/pathlist"},
@@ -229,14 +228,14 @@ var imports = map[string][]string{
 		"replica/internal/session", "syncproto", "transfer",
 	},
 	"replica/internal/triage": {
-		"index", "merkle", "reconcile", "replica/internal/backups", "replica/internal/catalog",
-		"replica/internal/crash", "replica/internal/metadata", "replica/internal/oldcopy",
+		"index", "merkle", "reconcile", "replica/internal/catalog",
+		"replica/internal/metadata", "replica/internal/oldfolder",
 	},
 	"replica/internal/dryscan": {
 		"beneath", "control", "folder", "ignore", "index", "internal/survey", "merkle", "reconcile",
-		"replica/internal/backups", "replica/internal/catalog", "replica/internal/crash",
+		"replica/internal/catalog", "replica/internal/lineage",
 		"replica/internal/evidence", "replica/internal/fsclock", "replica/internal/mergebase",
-		"replica/internal/metadata", "replica/internal/oldcopy", "replica/internal/triage",
+		"replica/internal/metadata", "replica/internal/oldfolder", "replica/internal/triage",
 	},
 	"replica/internal/temps": {
 		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop",

@@ -32,7 +32,7 @@ func (r *Replica) Status(ctx context.Context) (s control.Status, err error) {
 }
 
 func (r *Replica) status(s *control.Status) {
-	s.Locks, s.Paused, s.Held, s.Recovered = r.permits.Warning(), r.pause.Status(), r.heldList(), r.crash.Notices()
+	s.Locks, s.Paused, s.Held, s.Recovered = r.permits.Warning(), r.pause.Status(), r.heldList(), r.lineage.Notices()
 	s.Progress, s.OnDemand = r.progress(), r.onDemand()
 	s.NotStored = r.copies.NotStored()
 	s.Problems = make([]control.Problem, 0, r.paths.count(troubled)+r.paths.count(partlyRefused))

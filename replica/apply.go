@@ -13,7 +13,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
-	"resonate/replica/internal/crash"
+	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/shelf"
 )
 
@@ -52,8 +52,8 @@ func (r *Replica) applyOwn(in *incoming, plan reconcile.Plan, by reconcile.Autho
 // finish makes e, which is now in place, the synced version.
 func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 	h, before := r.at(in.path).held, r.tree.Get(in.path)
-	if h != nil && h.debris && e.Live() || r.crash.Replaces(e, before) {
-		r.crash.Report(in.path, crash.Debris)
+	if h != nil && h.debris && e.Live() || r.lineage.Replaces(e, before) {
+		r.lineage.Report(in.path, lineage.Debris)
 	}
 	if h != nil {
 		r.endHeld(in.path)

@@ -12,8 +12,8 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/crash"
 	"resonate/replica/internal/fileapi"
+	"resonate/replica/internal/lineage"
 )
 
 // A script can change several files atomically, under the locks of all their paths. If each file is as the script
@@ -64,7 +64,7 @@ func (h fileHost) Apply(changes []*fileapi.Change, by reconcile.Author, together
 // prepare checks that the path is ready for the change.
 func (c *scriptPart) prepare() error {
 	r := c.r
-	c.New = r.backups.Mark(c.New, c.Old, crash.Found{})
+	c.New = r.backups.Mark(c.New, c.Old, lineage.Found{})
 	c.in, c.was = incoming{path: c.Path, theirs: c.New, busy: c.BusySince}, r.catalog.LastDisk(c.Path)
 	if c.File != nil {
 		c.in.temp, c.in.disk, c.in.fetched = c.File.Temp, c.File.Disk, c.File.Blocks

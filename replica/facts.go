@@ -99,7 +99,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p.Bygone = r.isObsolete(in, mine)
 	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!r.wanted(path) || r.rules.Ignored(path, mine.IsDir()))
 	p.Fits = in.own && mine != nil && r.metadata.Matches(r.catalog.CurrentDisk(path), mine) && !r.links.MustLeave(path)
-	p.Forked = len(in.from) > 0 && r.backups.Forked(mine, in.theirs)
+	p.Forked = len(in.from) > 0 && r.lineage.Forked(mine, in.theirs)
 	p.Yields = r.mountLocks.Yields(path)
 	p.Resolved = r.backups.ResolvedBefore(in.path, mine, in.theirs, in.from)
 	plan := f.Plan()
@@ -109,7 +109,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	if p.Ignored = r.ignoresIncoming(in); p.Ignored {
 		return
 	}
-	p.LostSave = r.crash.LostSave(path, mine, in.theirs)
+	p.LostSave = r.lineage.LostSave(path, mine, in.theirs)
 	dir := dirOf(path)
 	p.MayLack, p.Shelved = r.mayLack(path, cmp.Or(plan.Entry, mine)), r.isShelved(path)
 	p.Refused, p.OnShelf = plan.Entry.Live() && r.isOffDisk(path) && r.shelf.Obstacle(path, plan.Entry) != nil, r.shelf.Has(in.theirs.Content)

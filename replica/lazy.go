@@ -16,7 +16,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/cache"
-	"resonate/replica/internal/crash"
+	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/pins"
 )
@@ -448,7 +448,7 @@ func publishElsewhere(r *Replica, path string, attrs *merkle.Attributes) bool {
 	by.Token = token
 	old := r.tree.Get(path)
 	if e := reconcile.MarkReplaced(reconcile.Publish(old, attrs, by), old, false, r.catalog.Horizon()); e != nil {
-		e = r.backups.Mark(e, old, crash.Found{})
+		e = r.backups.Mark(e, old, lineage.Found{})
 		r.bases.NoteReplaced(path, old, e)
 		r.publishEntry(path, e, nil, false)
 		_ = r.catalog.WriteAhead() // on failure it is logged with what comes next

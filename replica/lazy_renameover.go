@@ -11,7 +11,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/crash"
+	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/recovery"
 )
 
@@ -175,7 +175,7 @@ func (t *renameOver) publish(path string, file *merkle.Entry, by reconcile.Autho
 	if file != nil {
 		e = reconcile.MarkReplaced(reconcile.MovedOver(file, old, by), old, true, r.catalog.Horizon())
 	}
-	r.publishEntry(path, r.backups.Mark(e, old, crash.Found{}), nil, false)
+	r.publishEntry(path, r.backups.Mark(e, old, lineage.Found{}), nil, false)
 }
 
 // replaceDir renames a directory onto an empty one.

@@ -98,7 +98,7 @@ func (r *Replica) copyState(ctx context.Context, s *dryscan.Scan) (err error) {
 		}
 		meta := r.meta(false)
 		meta.Reserved = r.catalog.Stamps.Last()
-		s.Resume(*meta, r.backups.Lineage.Clone(), r.tick)
+		s.Resume(*meta, r.lineage.Clone(), r.tick)
 		if r.pause.On() {
 			s.Note("the folder is paused; the list shows the pass after resonate resume")
 		}

@@ -12,9 +12,9 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/conflicts"
-	"resonate/replica/internal/crash"
 	"resonate/replica/internal/evidence"
 	"resonate/replica/internal/fsclock"
+	"resonate/replica/internal/lineage"
 )
 
 // A change is a difference between a path on disk and its record.
@@ -287,7 +287,7 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 		return
 	}
 	if !isPart { // peers derive the parts of an operation
-		e = r.backups.Mark(e, old, crash.Found{Disk: c.disk, Blocks: c.blocks, Unseen: unseen || c.unseen})
+		e = r.backups.Mark(e, old, lineage.Found{Disk: c.disk, Blocks: c.blocks, Unseen: unseen || c.unseen})
 	} else {
 		e = r.backups.MarkPart(e, old)
 	}

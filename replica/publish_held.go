@@ -93,7 +93,7 @@ func (r *Replica) isBack(h *heldChange, c *change) bool {
 func (r *Replica) withhold(c *change) bool {
 	rules := triage.Rules{
 		Self: r.self, ReceiveOnly: r.o.Mode == Receive, Burst: r.guard.Burst,
-		Catalog: r.catalog, Metadata: &r.metadata, Crash: r.crash, Backups: r.backups.Guard,
+		Catalog: r.catalog, Metadata: &r.metadata, Backups: r.backups.Guard,
 	}
 	before := r.at(c.path).is(onHoldBefore)
 	verdict := rules.Judge(triage.Change{

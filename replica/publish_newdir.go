@@ -132,7 +132,7 @@ func (r *Replica) graftDir(t *subtree, p portion, jobs []int, by reconcile.Autho
 	}
 	slices.SortFunc(jobs, func(i, j int) int { return strings.Compare(t.jobs[i].path, t.jobs[j].path) })
 	b, first := newBundled(len(jobs)), p.first && len(r.tree.Bundle(dir)) == 0 && !r.catalog.HasUnsavedBundle(dir)
-	version := &r.backups.Lineage.Mark(reconcile.Publish(nil, &merkle.Attributes{Kind: merkle.File}, by), nil, r.catalog.Horizon()).Version
+	version := &r.lineage.Mark(reconcile.Publish(nil, &merkle.Attributes{Kind: merkle.File}, by), nil, r.catalog.Horizon()).Version
 	for _, i := range jobs {
 		path, res := t.jobs[i].path, &t.results[i]
 		if !r.isIdle(path, 0) || r.tree.Get(path) != nil {

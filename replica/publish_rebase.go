@@ -11,7 +11,7 @@ import (
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/crash"
+	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/mergebase"
 	"resonate/textmerge"
 )
@@ -123,7 +123,7 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 	mine := r.tree.Get(c.path)
 	queue := r.at(c.path).incoming
 	if len(queue) == 0 || r.o.Mode != Both || c.attrs == nil || c.links > 1 || !mine.Live() || mine.IsDir() ||
-		r.at(c.path).held != nil || r.unseenHere(c) || token == (merkle.Token{}) || r.crash.IsDebris(c.disk, c.blocks) {
+		r.at(c.path).held != nil || r.unseenHere(c) || token == (merkle.Token{}) || r.lineage.IsDebris(c.disk, c.blocks) {
 		return nil
 	}
 	r.completeChange(c)
@@ -382,7 +382,7 @@ func (r *Replica) putTheirs(b *rebase, mine *merkle.Entry, by reconcile.Author) 
 // enterRebased adds the result of a rebase to the tree, and announces it.
 func (r *Replica) enterRebased(b *rebase, e, mine *merkle.Entry, by reconcile.Author) {
 	path := b.c.path
-	e = r.crash.Mark(e, mine, crash.Found{}, r.catalog.Horizon())
+	e = r.lineage.MarkCrash(e, mine, lineage.Found{}, r.catalog.Horizon())
 	r.catalog.Stamped(by)
 	r.bases.NoteReplaced(path, mine, e)
 	if b.outcome == reconcile.Merged {

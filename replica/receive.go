@@ -313,8 +313,7 @@ func (r *Replica) enqueueAnnounced(in *incoming) {
 		p.NoteVersion(in.path, in.theirs)
 		p.NoteAnswered(in.path)
 	}
-	r.crash.Announced(in.path, in.theirs)
-	r.backups.Lineage.Announced(in.theirs)
+	r.lineage.Announced(in.path, in.theirs)
 	_ = r.awaitPrefetch(in.path, in.theirs.Content) // a version that needs it waits later
 	r.enqueueForgotten(in.from[0], in.path, in.theirs)
 	r.enqueue(in)

@@ -11,7 +11,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
-	"resonate/replica/internal/crash"
+	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/shelf"
 	"resonate/transfer"
 )
@@ -132,7 +132,7 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 			return true
 		case s.Do == reconcile.DoRelease:
 			r.problem(path, "", "")
-			r.crash.Report(path, crash.LostContent)
+			r.lineage.Report(path, lineage.LostContent)
 			r.release(path).unseen = true
 			r.doubtContent(path) // it was read from the disk, and peers are served from the cache
 			r.scanPath(path, false)
@@ -267,12 +267,12 @@ func (r *Replica) deleteForgotten(in *incoming) error {
 	if err != nil {
 		return err
 	}
-	if !in.own && r.backups.Lineage.Unsent(in.theirs) {
+	if !in.own && r.lineage.Unsent(in.theirs) {
 		r.publishEntry(in.path, reconcile.Keep(in.theirs, in.theirs, by), nil, false)
 		return nil
 	}
 	if in.own {
-		r.crash.Report(in.path, crash.LostContent)
+		r.lineage.Report(in.path, lineage.LostContent)
 	}
 	in.own = false // the deletion is a new version
 	// A scan that finds the file missing publishes the same, so this needs no flush.
@@ -290,12 +290,12 @@ func (r *Replica) republishLocal(in *incoming) error {
 		return err
 	}
 	mine := r.tree.Get(in.path)
-	if r.crash.LostSave(in.path, mine, in.theirs) {
-		r.crash.Report(in.path, crash.LostSave)
+	if r.lineage.LostSave(in.path, mine, in.theirs) {
+		r.lineage.Report(in.path, lineage.LostSave)
 	} else if r.hasNoSource(in) {
-		r.crash.Report(in.path, crash.NoSource)
+		r.lineage.Report(in.path, lineage.NoSource)
 	}
-	r.publishEntry(in.path, r.crash.Mark(reconcile.Keep(mine, in.theirs, by), mine, crash.Found{}, r.catalog.Horizon()), nil, false)
+	r.publishEntry(in.path, r.lineage.MarkCrash(reconcile.Keep(mine, in.theirs, by), mine, lineage.Found{}, r.catalog.Horizon()), nil, false)
 	return nil
 }
 

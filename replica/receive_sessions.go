@@ -232,10 +232,10 @@ func (h sessionHost) RootsEqual() {
 func (h sessionHost) CaughtUp() {
 	r := h.r
 	r.retryDeletes(r.keepsOwnIn)
-	if l := &r.backups.Lineage; !l.Merged {
-		l.Merged = r.sessions.HasAllOfMembers()
+	if !r.lineage.Merged() && r.sessions.HasAllOfMembers() {
+		r.lineage.Merge()
 	}
-	if r.crash.Saved() != nil && r.reread.Len() == 0 && !r.busy(scanning|unsent|arriving) && r.crash.Settle(r.sessions.HasAllOfMembers(), r.catalog.Horizon()) {
+	if r.lineage.Saved() != nil && r.reread.Len() == 0 && !r.busy(scanning|unsent|arriving) && r.lineage.Settle(r.sessions.HasAllOfMembers(), r.catalog.Horizon()) {
 		r.catalog.CommitLater()
 	}
 }

@@ -12,7 +12,7 @@ import (
 func recoverFrom(r *Replica, intents []index.Intent) error {
 	return recovery.Run(recovery.Config{
 		Unclean: r.unclean, Deletion: triage.Fingerprint(nil), Folder: r.folder, Catalog: r.catalog, Journal: r.journal,
-		Temps: r.temps, Parts: r.parts, Sessions: r.sessions, Crash: r.crash, Host: recoveryHost{r}, Records: recoveryHost{r}, Log: r.log,
+		Temps: r.temps, Parts: r.parts, Sessions: r.sessions, Crash: r.lineage, Host: recoveryHost{r}, Records: recoveryHost{r}, Log: r.log,
 	}, intents)
 }
 

@@ -6,7 +6,7 @@ import (
 	"resonate/control"
 	"resonate/index"
 	"resonate/reconcile"
-	"resonate/replica/internal/backups"
+	"resonate/replica/internal/oldfolder"
 	"resonate/replica/internal/triage"
 )
 
@@ -18,13 +18,13 @@ const (
 
 // A backupGuard acts on the changes that a scan finds after a backup was restored. The loop owns it.
 type backupGuard struct {
-	*backups.Guard
+	*oldfolder.Guard
 	r *Replica
 }
 
 func newBackupGuard(r *Replica, meta index.Meta) backupGuard {
-	return backupGuard{backups.New(backups.Config{
-		OneWay: r.o.Mode != Both, Folder: r.folder, Index: r.index, Catalog: r.catalog, Sessions: r.sessions, Crash: r.crash, Log: r.log,
+	return backupGuard{oldfolder.New(oldfolder.Config{
+		OneWay: r.o.Mode != Both, Folder: r.folder, Index: r.index, Catalog: r.catalog, Sessions: r.sessions, Lineage: r.lineage, Log: r.log,
 		Idle: func() bool { return r.paths.count(onHold) == 0 && !r.busy(scanning|unsent) },
 	}, meta), r}
 }

@@ -49,7 +49,6 @@ import (
 	"resonate/replica/internal/conflicts"
 	"resonate/replica/internal/contents"
 	"resonate/replica/internal/copies"
-	"resonate/replica/internal/crash"
 	"resonate/replica/internal/delivery"
 	"resonate/replica/internal/fileapi"
 	"resonate/replica/internal/flush"
@@ -58,6 +57,7 @@ import (
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/inquiry"
 	"resonate/replica/internal/journal"
+	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/marks"
 	"resonate/replica/internal/mergebase"
@@ -144,7 +144,7 @@ type Replica struct {
 	index    *index.Index
 	intents  *index.Intents
 	flusher  *flush.Flusher // nil: the folder is in memory
-	crash    *crash.Recovery
+	lineage  *lineage.Lineage
 	watcher  *watcher.Watcher
 	receiver *transfer.Receiver
 	self     merkle.NodeID

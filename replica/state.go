@@ -14,7 +14,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
-	"resonate/replica/internal/crash"
+	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/triage"
 )
 
@@ -34,13 +34,13 @@ func (r *Replica) load() error {
 	r.catalog.NoteStamps(nil) // the records may know higher ones of this node's own
 	r.bases.SetKnownToPeers()
 	r.interrupted = !meta.Clean
-	r.unclean = crash.Unclean(meta, r.o.BootID)
+	r.unclean = lineage.Unclean(meta, r.o.BootID)
 	r.before = meta.Boot
 	if r.unclean {
 		r.catalog.Stamps.AbovePowerLoss()
 	}
 	r.reread.Begin(meta, r.unclean)
-	r.crash = crash.New(r.self, r.root, r.log, meta.Crash)
+	r.lineage = lineage.New(r.self, r.root, r.log, meta.Crash)
 	r.backups = newBackupGuard(r, meta)
 	if meta.Crash != nil { // the last run may have issued no stamp, and new versions must not fall into their own gap
 		r.catalog.Stamps.Above(meta.Crash.Floor)
@@ -48,7 +48,7 @@ func (r *Replica) load() error {
 	// Earlier releases stored all that they found after a crash as suspect, and it is judged again.
 	if (r.unclean || meta.Written == 0 && r.paths.count(inDoubt) > 0) && r.folder.Marker.Folder.Shared {
 		r.catalog.Stamps.Above(r.catalog.Stamps.Floor)
-		r.crash.Begin(meta, r.catalog.Stamps.Last())
+		r.lineage.Crashed(meta, r.catalog.Stamps.Last())
 	}
 	r.catalog.CommitAt(time.Now()) // the index counts as unclean until the final commit
 	dir := filepath.Join(r.folder.State, "intents")
@@ -144,7 +144,7 @@ func (r *Replica) meta(clean bool) *index.Meta {
 	}
 	m := &index.Meta{
 		Node: r.self, Boot: boot, Clean: clean, Reserved: r.catalog.Stamps.Reserved(),
-		Seen: r.catalog.Seen(), Horizon: r.catalog.Horizon(), Written: r.catalog.Gathered(), Crash: r.crash.Saved(),
+		Seen: r.catalog.Seen(), Horizon: r.catalog.Horizon(), Written: r.catalog.Gathered(), Crash: r.lineage.Saved(),
 	}
 	r.reread.Save(m)
 	r.backups.Save(m)

@@ -1,9 +1,9 @@
 // Package dryscan works out what a scan of a folder would publish and hold, for a dry run. It only reads: it creates no
 // node, takes no lock on the folder, and changes no file.
 //
-// It loads the folder's state into a catalog of its own, and asks the packages that a replica asks: backups whether the
-// folder is an old copy, metadata what this disk keeps, triage whether a change is held, and reconcile whether changes
-// are a burst, and which versions they become.
+// It loads the folder's state into a catalog of its own, and asks the packages that a replica asks: oldfolder whether
+// the folder is an old copy, metadata what this disk keeps, triage whether a change is held, and reconcile whether
+// changes are a burst, and which versions they become.
 package dryscan
 
 import (
@@ -24,13 +24,12 @@ import (
 	"resonate/internal/survey"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/backups"
 	"resonate/replica/internal/catalog"
-	"resonate/replica/internal/crash"
 	"resonate/replica/internal/fsclock"
+	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/mergebase"
 	"resonate/replica/internal/metadata"
-	"resonate/replica/internal/oldcopy"
+	"resonate/replica/internal/oldfolder"
 	"resonate/replica/internal/triage"
 )
 
@@ -91,15 +90,14 @@ func (s *Scan) use(meta index.Meta) {
 	s.catalog.AddSeen(meta.Seen)
 	s.catalog.SetHorizon(meta.Horizon)
 	s.catalog.Stamps.Above(meta.Reserved)
-	recovery := crash.New(s.Folder.Marker.Node, s.Folder.Root, discard, meta.Crash)
 	s.rules = triage.Rules{
-		Self: s.Folder.Marker.Node, ReceiveOnly: s.ReceiveOnly, Burst: s.Burst, Catalog: s.catalog, Crash: recovery,
+		Self: s.Folder.Marker.Node, ReceiveOnly: s.ReceiveOnly, Burst: s.Burst, Catalog: s.catalog,
 		Metadata: &metadata.Rules{Folder: s.Folder, Catalog: s.catalog, Tick: &s.tick, KeepOwner: s.KeepOwner},
-		Backups: backups.New(backups.Config{
-			OneWay: s.ReceiveOnly || s.SendOnly, Folder: s.Folder, Catalog: s.catalog, Crash: recovery, Log: discard,
+		Backups: oldfolder.New(oldfolder.Config{
+			OneWay: s.ReceiveOnly || s.SendOnly, Folder: s.Folder, Catalog: s.catalog, Log: discard,
+			Lineage: lineage.New(s.Folder.Marker.Node, s.Folder.Root, discard, meta.Crash),
 		}, meta),
 	}
-	s.rules.Backups.Lineage.Merged = true
 }
 
 // Load adds the stored form of a path.
@@ -118,9 +116,9 @@ func (s *Scan) KeepText(content merkle.Hash, text []byte) {
 }
 
 // Resume continues from the state of a running node, which has judged its folder at its start.
-func (s *Scan) Resume(meta index.Meta, lineage oldcopy.Lineage, tick fsclock.Tick) {
+func (s *Scan) Resume(meta index.Meta, l *lineage.Lineage, tick fsclock.Tick) {
 	s.use(meta)
-	s.rules.Backups.Lineage, s.tick = lineage, tick
+	s.rules.Backups.Lineage, s.tick = l, tick
 }
 
 // Note adds a reason why the pass may differ from the listing.
@@ -145,9 +143,9 @@ func (s *Scan) FromIndex(ctx context.Context, boot string) error {
 	}
 	meta := x.Meta()
 	s.use(meta)
-	unclean := crash.Unclean(meta, boot)
+	unclean := lineage.Unclean(meta, boot)
 	if unclean && s.Folder.Marker.Folder.Shared {
-		s.rules.Crash.Begin(meta, max(s.catalog.Stamps.Last(), now()))
+		s.rules.Backups.Lineage.Crashed(meta, max(s.catalog.Stamps.Last(), now()))
 		s.catalog.Stamps.Above(now())
 	}
 	if !meta.Clean {
@@ -191,7 +189,7 @@ func (s *Scan) List(ctx context.Context) (survey.Listing, error) {
 // header describes the folder, whose root has the given entries.
 func (s *Scan) header(root []beneath.Stat) survey.Header {
 	h := survey.Header{Name: s.Name, Mode: s.Mode, Notes: s.notes, Node: &survey.Node{
-		ID: s.by.Node, Stamp: s.by.Stamp, Lost: s.rules.Backups.Lost(), Policy: s.Policy, Lazy: s.Lazy, Folds: s.foldsNames(root),
+		ID: s.by.Node, Stamp: s.by.Stamp, Lost: s.rules.Backups.Lineage.LostUpTo(), Policy: s.Policy, Lazy: s.Lazy, Folds: s.foldsNames(root),
 		Seen: survey.Vector(s.meta.Seen), Horizon: survey.Vector(s.meta.Horizon), Members: make(map[string]survey.Vector),
 		Patterns: []byte(strings.Join(slices.Concat(s.Folder.Rules.OwnPatterns(), s.Exclude), "\n")),
 	}}

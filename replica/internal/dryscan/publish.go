@@ -8,7 +8,7 @@ import (
 	"resonate/internal/survey"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/crash"
+	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/triage"
 )
 
@@ -103,7 +103,7 @@ func (s *Scan) setEntry(it *survey.Item, c triage.Change) {
 		return
 	}
 	old, basis := s.tree.Get(c.Path), s.basis(c)
-	found := crash.Found{Disk: c.Disk, Blocks: c.Blocks, Unseen: basis == nil && old != nil}
+	found := lineage.Found{Disk: c.Disk, Blocks: c.Blocks, Unseen: basis == nil && old != nil}
 	it.Entry = s.rules.Backups.Mark(reconcile.Publish(basis, c.Attrs, s.by), old, found)
 	if basis.Live() && basis.Kind == merkle.File {
 		it.Bases = []*merkle.Entry{basis}

@@ -156,7 +156,7 @@ func (s *Scan) present(ctx context.Context, at place, info beneath.Info) *survey
 		}
 		return it
 	}
-	c, err := s.examine(ctx, at.path, info, it.Entry.Live() || s.rules.Crash.Saved() != nil)
+	c, err := s.examine(ctx, at.path, info, it.Entry.Live() || s.rules.Backups.Lineage.Saved() != nil)
 	switch {
 	case err != nil:
 		it.Problem = cause(err)

@@ -17,8 +17,8 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
-	"resonate/replica/internal/crash"
 	"resonate/replica/internal/journal"
+	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/session"
 	"resonate/replica/internal/temps"
 	"resonate/transfer"
@@ -63,7 +63,7 @@ type Config struct {
 	Temps    *temps.Manager
 	Parts    *transfer.Parts
 	Sessions *session.Manager
-	Crash    *crash.Recovery
+	Crash    *lineage.Lineage
 	Host     Host
 	Records  Records
 	Log      *slog.Logger

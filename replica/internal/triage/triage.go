@@ -7,11 +7,9 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/backups"
 	"resonate/replica/internal/catalog"
-	"resonate/replica/internal/crash"
 	"resonate/replica/internal/metadata"
-	"resonate/replica/internal/oldcopy"
+	"resonate/replica/internal/oldfolder"
 )
 
 // A Verdict says what becomes of a change.
@@ -52,21 +50,20 @@ type Rules struct {
 	Burst       reconcile.Burst
 	Catalog     *catalog.Catalog
 	Metadata    *metadata.Rules
-	Crash       *crash.Recovery
-	Backups     *backups.Guard
+	Backups     *oldfolder.Guard
 }
 
 // Judge returns the verdict on a change.
 func (r *Rules) Judge(c Change) Verdict {
 	synced := r.Catalog.Tree.Get(c.Path)
 	switch v := r.afterBackup(c, synced); {
-	case v == oldcopy.RepairMetadata:
+	case v == oldfolder.RepairMetadata:
 		return Repair
-	case v == oldcopy.Outdated:
+	case v == oldfolder.Outdated:
 		return Outdated
-	case v == oldcopy.Forgotten:
+	case v == oldfolder.Forgotten:
 		return OldState
-	case v == oldcopy.Unclear && !r.ReceiveOnly:
+	case v == oldfolder.Unclear && !r.ReceiveOnly:
 		return Unclear
 	}
 	holdsBursts := !r.ReceiveOnly && r.Burst != reconcile.Burst{}
@@ -93,21 +90,21 @@ func differs(synced *merkle.Entry, have *merkle.Attributes) bool {
 }
 
 // afterBackup judges a change that a scan has found after the folder or the state was restored from a backup.
-func (r *Rules) afterBackup(c Change, synced *merkle.Entry) oldcopy.Verdict {
+func (r *Rules) afterBackup(c Change, synced *merkle.Entry) oldfolder.Verdict {
 	m := r.Backups.Mismatch
 	if m.Kind == 0 || !c.Scan || c.Cause != reconcile.Edited || m.Scanned && !c.HeldBefore {
-		return oldcopy.Edit
+		return oldfolder.Edit
 	}
 	switch rec := r.Catalog.Record(c.Path); {
 	case m.Scanned && synced.Live() && rec != nil && rec.Suspect && (c.Attrs == nil || c.Disk.MTime < m.Restored):
-		return oldcopy.Outdated // the last run had begun to restore it
+		return oldfolder.Outdated // the last run had begun to restore it
 	case m.Scanned && (c.Attrs == nil || !synced.Live() || Replaces(synced, c.Attrs)):
-		return oldcopy.Unclear
+		return oldfolder.Unclear
 	case m.Scanned, !differs(synced, r.completed(c)):
-		return oldcopy.Edit
+		return oldfolder.Edit
 	}
 	dir, _ := merkle.SplitPath(c.Path)
-	return oldcopy.Judge(m, oldcopy.Difference{
+	return oldfolder.Judge(m, oldfolder.Difference{
 		Synced: synced, Have: c.Attrs, Disk: c.Disk, Own: synced != nil && synced.Version.Author == r.Self,
 		Newer: r.Backups.Newer(c.Path), InUnclear: c.DirUnclear && !r.Catalog.Tree.Get(dir).IsDir(),
 	})
@@ -128,7 +125,7 @@ func (r *Rules) damage(c Change, synced *merkle.Entry) Verdict {
 	switch {
 	case rec == nil || !synced.Live() || c.Judged || c.Attrs != nil && !Replaces(synced, c.Attrs):
 		return Publish
-	case rec.Kind == merkle.File && synced.Size > 0 && r.Crash.IsDebris(c.Disk, c.Blocks) && c.Attrs.MTime <= synced.MTime:
+	case rec.Kind == merkle.File && synced.Size > 0 && r.Backups.Lineage.IsDebris(c.Disk, c.Blocks) && c.Attrs.MTime <= synced.MTime:
 		return Debris
 	case rec.Suspect && isUnwanted(c, rec):
 		return Damaged

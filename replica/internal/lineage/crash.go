@@ -1,86 +1,64 @@
-// Package crash knows what a node may have lost when its machine went down without warning: the versions that it
-// published after its last commit. It marks the node's next versions so that they displace none of those, and it
-// recognises them when peers announce them. Its work ends when all members have been compared with.
-package crash
+package lineage
 
 import (
-	"log/slog"
 	"slices"
 	"time"
 
-	"resonate/beneath"
-	"resonate/control"
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
 )
 
-// A Recovery is the state of one node. It belongs to one goroutine.
-type Recovery struct {
-	self merkle.NodeID
-	root *beneath.Root
-	log  *slog.Logger
-
-	crash     *index.Crash    // nil: nothing can be missing
-	untouched map[string]bool // by directory: whether its names were as at the last commit when first asked for
-	notices   []control.Problem
-}
-
-// New returns the state that the last run has saved.
-func New(self merkle.NodeID, root *beneath.Root, log *slog.Logger, saved *index.Crash) *Recovery {
-	return &Recovery{self: self, root: root, log: log, crash: saved, untouched: make(map[string]bool)}
-}
-
 // Unclean reports whether the machine may have lost power since the run that wrote last. boot identifies this boot.
 func Unclean(last index.Meta, boot string) bool {
 	return !last.Clean && !last.Node.IsZero() && last.Boot != boot
 }
 
-// Begin notes a crash of the run that wrote last. No stamp above floor was ever issued, and the next one must be.
-func (r *Recovery) Begin(last index.Meta, floor merkle.Stamp) {
+// Crashed notes a crash of the run that wrote last. No stamp above floor was ever issued, and the next one must be.
+func (l *Lineage) Crashed(last index.Meta, floor merkle.Stamp) {
 	c := &index.Crash{Committed: last.Written, Restarted: time.Now().UnixNano(), Reserved: last.Reserved, Floor: floor}
-	if r.crash != nil {
-		c.Committed = r.crash.Committed
+	if l.crash != nil {
+		c.Committed = l.crash.Committed
 	}
 	// A folder that was made after its index was written is a backup. What it lacks was not lost by this disk. That
 	// holds for a later crash too, until the node has caught up.
-	if born, _ := r.root.Born(folder.StateDir); born > last.Written || r.crash != nil && r.crash.Reserved == 0 {
+	if born, _ := l.root.Born(folder.StateDir); born > last.Written || l.crash != nil && l.crash.Reserved == 0 {
 		c.Reserved = 0
 	}
-	r.crash = c
+	l.crash = c
 }
 
 // Recovered notes that the interrupted work of the last run is finished. That has changed the ctimes of files, which
 // still count as left by the crash.
-func (r *Recovery) Recovered() {
-	if r.crash != nil {
-		r.crash.Restarted = time.Now().Add(time.Microsecond).UnixNano() // ctimes that must differ may run ahead of the clock
+func (l *Lineage) Recovered() {
+	if l.crash != nil {
+		l.crash.Restarted = time.Now().Add(time.Microsecond).UnixNano() // ctimes that must differ may run ahead of the clock
 	}
 }
 
 // Saved returns what the index has to keep, nil if the recovery is over.
-func (r *Recovery) Saved() *index.Crash { return r.crash }
+func (l *Lineage) Saved() *index.Crash { return l.crash }
 
 // Settle ends the recovery if no member can have a version that this node has lost and not heard of. That is so if all
 // have the same tree as this node, or if the horizon has passed one of its later stamps.
-func (r *Recovery) Settle(allEqual bool, horizon merkle.Vector) (ended bool) {
-	clear(r.untouched)
-	if r.crash == nil || !allEqual && horizon.Of(r.self) <= r.crash.Floor {
+func (l *Lineage) Settle(allEqual bool, horizon merkle.Vector) (ended bool) {
+	clear(l.untouched)
+	if l.crash == nil || !allEqual && horizon.Of(l.self) <= l.crash.Floor {
 		return false
 	}
-	r.crash = nil
+	l.crash = nil
 	return true
 }
 
 // leftByCrash reports whether a file has not changed since the start that followed the crash.
-func (r *Recovery) leftByCrash(d index.Disk) bool {
-	return r.crash != nil && d.Kind == merkle.File && d.CTime <= r.crash.Restarted
+func (l *Lineage) leftByCrash(d index.Disk) bool {
+	return l.crash != nil && d.Kind == merkle.File && d.CTime <= l.crash.Restarted
 }
 
 // IsDebris reports whether the crash may have left a file, and it is empty or all zeros. blocks is nil if not read.
-func (r *Recovery) IsDebris(d index.Disk, blocks merkle.BlockList) bool {
-	return r.leftByCrash(d) && blocks != nil && !slices.ContainsFunc(blocks, func(b merkle.Block) bool {
+func (l *Lineage) IsDebris(d index.Disk, blocks merkle.BlockList) bool {
+	return l.leftByCrash(d) && blocks != nil && !slices.ContainsFunc(blocks, func(b merkle.Block) bool {
 		return !folder.IsHole(b) && b.Hash != merkle.HashBlock(make([]byte, b.Size))
 	})
 }
@@ -92,8 +70,8 @@ type Found struct {
 	Unseen bool             // it was written while the synced version was not on the disk
 }
 
-// Mark returns the new version e, which replaces old, with all that it was made without. old may be nil.
-func (r *Recovery) Mark(e, old *merkle.Entry, found Found, horizon merkle.Vector) *merkle.Entry {
+// MarkCrash returns the new version e, which replaces old, with all that it was made without. old may be nil.
+func (l *Lineage) MarkCrash(e, old *merkle.Entry, found Found, horizon merkle.Vector) *merkle.Entry {
 	var seen merkle.Vector
 	d := merkle.Doubt{Gaps: InheritedGaps(old, horizon)}
 	if own := e.Version.Doubt; own != nil { // from a peer's version that e replaces too
@@ -102,15 +80,15 @@ func (r *Recovery) Mark(e, old *merkle.Entry, found Found, horizon merkle.Vector
 	if old != nil {
 		seen = old.Version.Vector
 	}
-	if r.crash != nil && seen.Of(r.self) < r.crash.Floor {
-		d.Gaps = append(d.Gaps, merkle.Gap{Node: r.self, After: seen.Of(r.self), Last: r.crash.Floor})
+	if l.crash != nil && seen.Of(l.self) < l.crash.Floor {
+		d.Gaps = append(d.Gaps, merkle.Gap{Node: l.self, After: seen.Of(l.self), Last: l.crash.Floor})
 	}
 	if old.Live() && !merkle.SameContent(e, old) {
-		if origin := old.Version.Origin(); found.Unseen || r.leftByCrash(found.Disk) && r.wasLost(old, e.MTime) {
+		if origin := old.Version.Origin(); found.Unseen || l.leftByCrash(found.Disk) && l.wasLost(old, e.MTime) {
 			d.Gaps = append(d.Gaps, merkle.Gap{Node: origin.Node, After: origin.Stamp - 1, Last: origin.Stamp})
 		}
 	}
-	d.Debris = r.IsDebris(found.Disk, found.Blocks)
+	d.Debris = l.IsDebris(found.Disk, found.Blocks)
 	return reconcile.WithDoubt(e, d)
 }
 
@@ -125,46 +103,46 @@ func InheritedGaps(old *merkle.Entry, horizon merkle.Vector) []merkle.Gap {
 
 // wasLost reports whether the disk has lost the synced version of a file that it has with other content. That is so if
 // the file is older. With the same date it is so if the version was saved here, and no commit has flushed it.
-func (r *Recovery) wasLost(synced *merkle.Entry, mtime int64) bool {
+func (l *Lineage) wasLost(synced *merkle.Entry, mtime int64) bool {
 	origin := synced.Version.Origin()
-	unflushed := origin.Node == r.self && time.UnixMicro(int64(origin.Stamp)).UnixNano() > r.crash.Committed
+	unflushed := origin.Node == l.self && time.UnixMicro(int64(origin.Stamp)).UnixNano() > l.crash.Committed
 	return mtime < synced.MTime || mtime == synced.MTime && unflushed
 }
 
 // madeAndLost reports whether this node made an operation after it had synced mine, and before the crash.
-func (r *Recovery) madeAndLost(op merkle.Component, mine *merkle.Entry) bool {
-	return r.crash != nil && op.Node == r.self && op.Stamp <= r.crash.Reserved &&
-		(mine == nil || mine.Version.Vector.Of(r.self) < op.Stamp)
+func (l *Lineage) madeAndLost(op merkle.Component, mine *merkle.Entry) bool {
+	return l.crash != nil && op.Node == l.self && op.Stamp <= l.crash.Reserved &&
+		(mine == nil || mine.Version.Vector.Of(l.self) < op.Stamp)
 }
 
-// Announced is called for each version that a peer announces, before it changes the disk.
-func (r *Recovery) Announced(path string, e *merkle.Entry) {
-	if r.crash == nil {
+// noteDirectories looks at the directories around a path before a peer's version changes them.
+func (l *Lineage) noteDirectories(path string, e *merkle.Entry) {
+	if l.crash == nil {
 		return
 	}
 	dir, _ := merkle.SplitPath(path)
-	r.isUntouched(dir)
+	l.isUntouched(dir)
 	if e.IsDir() {
-		r.isUntouched(path)
+		l.isUntouched(path)
 	}
 }
 
 // isUntouched reports whether no name was made or removed in a directory since the last commit before the crash. A
 // directory that is missing counts as untouched: it comes back as a whole.
-func (r *Recovery) isUntouched(dir string) bool {
-	untouched, known := r.untouched[dir]
+func (l *Lineage) isUntouched(dir string) bool {
+	untouched, known := l.untouched[dir]
 	if !known {
 		name := dir
 		if dir == "" {
 			name = "."
 		}
-		info, err := r.root.Lstat(name)
+		info, err := l.root.Lstat(name)
 		slack := clockSlack
 		if info.CTime%int64(time.Second) == 0 {
 			slack = coarseSlack
 		}
-		untouched = folder.Absent(err) || err == nil && info.CTime < r.crash.Committed-int64(slack)
-		r.untouched[dir] = untouched
+		untouched = folder.Absent(err) || err == nil && info.CTime < l.crash.Committed-int64(slack)
+		l.untouched[dir] = untouched
 	}
 	return untouched
 }
@@ -180,8 +158,8 @@ const (
 //
 // A missing file may have been deleted, and the journal of a database must not come back. So such a file gets its name
 // again only if its directory shows that the disk never had it.
-func (r *Recovery) LostSave(path string, mine, theirs *merkle.Entry) bool {
-	if theirs.Kind != merkle.File || theirs.Version.Author != r.self || !r.madeAndLost(theirs.Version.Origin(), mine) ||
+func (l *Lineage) LostSave(path string, mine, theirs *merkle.Entry) bool {
+	if theirs.Kind != merkle.File || theirs.Version.Author != l.self || !l.madeAndLost(theirs.Version.Origin(), mine) ||
 		reconcile.IsCopy(path, theirs) {
 		return false
 	}
@@ -192,11 +170,19 @@ func (r *Recovery) LostSave(path string, mine, theirs *merkle.Entry) bool {
 		return mine.Kind == merkle.File && mine.Size > 0 && mine.Content != theirs.Content
 	}
 	dir, _ := merkle.SplitPath(path)
-	return !r.isUntouched(dir)
+	return !l.isUntouched(dir)
 }
 
 // Replaces reports whether e replaces debris that this node has published. An edit of that file does not count.
-func (r *Recovery) Replaces(e, mine *merkle.Entry) bool {
-	return reconcile.Outranks(e, mine) && mine.Version.Author == r.self &&
+func (l *Lineage) Replaces(e, mine *merkle.Entry) bool {
+	return reconcile.Outranks(e, mine) && mine.Version.Author == l.self &&
 		(e.Version.Content.Stamp != 0 || !e.Version.Vector.Covers(mine.Version.Vector))
+}
+
+// LostUpTo returns the greatest stamp that this node may have issued and lost in a crash, or 0.
+func (l *Lineage) LostUpTo() merkle.Stamp {
+	if l.crash == nil {
+		return 0
+	}
+	return l.crash.Reserved
 }

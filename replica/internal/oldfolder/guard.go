@@ -1,7 +1,4 @@
-// Package backups keeps an old copy of the folder, or of the state, from looking like a set of edits. It maintains the
-// folder's generation, detects a restored backup at the start, and recognises the versions that come from one. The
-// rules are in package oldcopy.
-package backups
+package oldfolder
 
 import (
 	"cmp"
@@ -14,8 +11,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
-	"resonate/replica/internal/crash"
-	"resonate/replica/internal/oldcopy"
+	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/session"
 )
 
@@ -26,7 +22,7 @@ type Config struct {
 	Index    *index.Index
 	Catalog  *catalog.Catalog
 	Sessions *session.Manager
-	Crash    *crash.Recovery
+	Lineage  *lineage.Lineage
 	Idle     func() bool // reports that nothing is being scanned, waits to be published, or is held
 	Log      *slog.Logger
 }
@@ -35,7 +31,6 @@ type Config struct {
 type Guard struct {
 	Config
 	Mismatch index.Mismatch // between the folder and the state; the replica resets it when all differences are settled
-	Lineage  oldcopy.Lineage
 
 	synced int64 // when a peer last had all changes of this node
 
@@ -70,11 +65,10 @@ func (g *Guard) Detect(meta index.Meta, unclean bool, current func() *index.Meta
 // Assess is the part of Detect that only reads: it sets Mismatch and Lineage, and returns the folder's generation.
 // members has what each other member has seen. It uses neither Index nor Sessions.
 func (g *Guard) Assess(meta index.Meta, unclean bool, members map[merkle.NodeID]merkle.Vector) (generation uint64) {
-	g.Lineage = oldcopy.Lineage{Self: g.Folder.Marker.Node, Started: g.Catalog.Stamps.Last(), Merged: g.Folder.NewNode}
-	for _, seen := range members {
-		g.Lineage.Sent = max(g.Lineage.Sent, seen.Of(g.Folder.Marker.Node))
+	if !g.Folder.NewNode {
+		g.Lineage.Restarted(g.Catalog.Stamps.Last(), members)
 	}
-	found, number := oldcopy.Detect(oldcopy.Start{
+	found, number := Detect(Start{
 		Root: g.Folder.Root, Meta: meta, Unclean: unclean, NewRoot: g.Folder.NewRoot, Files: g.Catalog.Tree.Root().Files,
 		Recorded: func(yield func(string, index.Disk) bool) {
 			for path, rec := range g.Catalog.RecordsWhere((*catalog.Record).HoldsSyncedFile) {
@@ -136,7 +130,7 @@ func (g *Guard) Advance(meta *index.Meta, changes bool) {
 }
 
 func (g *Guard) write(number uint64, meta *index.Meta) bool {
-	err := oldcopy.WriteNow(g.Folder.Root, number, meta.Synced)
+	err := WriteNow(g.Folder.Root, number, meta.Synced)
 	if err != nil {
 		g.Log.Debug("cannot save the folder's generation", "cause", err)
 	}
@@ -145,33 +139,20 @@ func (g *Guard) write(number uint64, meta *index.Meta) bool {
 
 // Mark returns e, this node's new version after old, with the gaps that a crash or a restored backup may have left, and
 // with those of old. found is the file that e was made from, if any.
-func (g *Guard) Mark(e, old *merkle.Entry, found crash.Found) *merkle.Entry {
-	return g.Lineage.Mark(g.Crash.Mark(e, old, found, g.Catalog.Horizon()), old, g.Catalog.Horizon())
+func (g *Guard) Mark(e, old *merkle.Entry, found lineage.Found) *merkle.Entry {
+	return g.Lineage.Mark(g.Lineage.MarkCrash(e, old, found, g.Catalog.Horizon()), old, g.Catalog.Horizon())
 }
 
 // MarkPart returns e, a part of a move or of a recursive deletion, with the gaps of old. A connected peer derives the
 // parts by itself, so Lineage.Mark adds to them only until this node has heard of all that such a peer has.
 func (g *Guard) MarkPart(e, old *merkle.Entry) *merkle.Entry {
-	e = reconcile.WithDoubt(e, merkle.Doubt{Gaps: crash.InheritedGaps(old, g.Catalog.Horizon())})
+	e = reconcile.WithDoubt(e, merkle.Doubt{Gaps: lineage.InheritedGaps(old, g.Catalog.Horizon())})
 	for _, p := range g.Sessions.Peers() {
 		if p.Compared {
 			return e
 		}
 	}
 	return g.Lineage.Mark(e, old, g.Catalog.Horizon())
-}
-
-// Forked reports whether theirs comes from a clone of this node, and was made without mine.
-func (g *Guard) Forked(mine, theirs *merkle.Entry) bool {
-	return g.Lineage.Forked(mine, theirs, g.Lost())
-}
-
-// Lost returns the greatest stamp that this node may have issued and lost in a crash, or 0.
-func (g *Guard) Lost() merkle.Stamp {
-	if c := g.Crash.Saved(); c != nil {
-		return c.Reserved
-	}
-	return 0
 }
 
 // views returns what this node and p have seen.
@@ -200,7 +181,7 @@ func (g *Guard) ResolvedBefore(path string, mine, theirs *merkle.Entry, from []*
 // Newer reports whether the synced version of a path, or of one below it, came after the copy was made.
 func (g *Guard) Newer(path string) bool {
 	postdates := func(path string, e *merkle.Entry) bool {
-		return e.Live() && oldcopy.Postdates(g.Mismatch, e, g.Catalog.CurrentDisk(path))
+		return e.Live() && Postdates(g.Mismatch, e, g.Catalog.CurrentDisk(path))
 	}
 	for below, e := range g.Catalog.Tree.All(path) {
 		if postdates(below, e) {

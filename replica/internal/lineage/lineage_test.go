@@ -1,4 +1,4 @@
-package crash
+package lineage
 
 import (
 	"slices"
@@ -12,7 +12,7 @@ import (
 var self, peer = merkle.NodeID{1}, merkle.NodeID{2}
 
 // crashed returns the state after a crash in which the stamps up to 20 may have been issued.
-func crashed(t *testing.T) *Recovery {
+func crashed(t *testing.T) *Lineage {
 	f := fixture.New(t)
 	return New(self, f.Folder.Root, f.Log, &index.Crash{Committed: 100, Restarted: 200, Reserved: 20, Floor: 20})
 }
@@ -20,13 +20,13 @@ func crashed(t *testing.T) *Recovery {
 func TestNewVersionsAreMarkedUntilTheRecoveryEnds(t *testing.T) {
 	r, old, e := crashed(t), fixture.File("old", self, 10), fixture.File("new", self, 21)
 	want := []merkle.Gap{{Node: self, After: 10, Last: 20}}
-	if d := r.Mark(e, old, Found{}, nil).Version.Doubt; d == nil || !slices.Equal(d.Gaps, want) {
+	if d := r.MarkCrash(e, old, Found{}, nil).Version.Doubt; d == nil || !slices.Equal(d.Gaps, want) {
 		t.Errorf("after the crash: got %+v, want the gaps %+v", d, want)
 	}
 	if r.Settle(false, merkle.Vector{{Node: self, Stamp: 20}}) || !r.Settle(false, merkle.Vector{{Node: self, Stamp: 21}}) {
 		t.Error("the recovery does not end with the first stamp that was issued after the crash")
 	}
-	if d := r.Mark(e, old, Found{}, nil).Version.Doubt; d != nil {
+	if d := r.MarkCrash(e, old, Found{}, nil).Version.Doubt; d != nil {
 		t.Errorf("after the recovery: got %+v, want no mark", d)
 	}
 }

@@ -1,10 +1,10 @@
-// Package oldcopy notices that the folder or the state was replaced by an older copy while the daemon was stopped, and
-// decides what the differences between the two then mean. Without it they would look like a user's edits, and would
-// roll back the newer work on all other nodes.
+// Package oldfolder notices that the folder or the state was replaced by an older copy, and decides what the
+// differences between the two then mean. Without it they would look like a user's edits, and would roll back the newer
+// work on all other nodes.
 //
 // The folder and the index both store a generation, which grows with each commit. A backup of either brings back an
 // older one. If only the user's files were replaced, their inodes show it.
-package oldcopy
+package oldfolder
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package crash
+package lineage
 
 import (
 	"slices"
@@ -34,12 +34,12 @@ var (
 const maxNotices = 1000
 
 // Report logs a notice, and keeps it for the status until the daemon exits.
-func (r *Recovery) Report(path string, n Notice) {
-	r.log.Warn(n.cause, "path", path, "remedy", n.remedy)
-	if len(r.notices) < maxNotices {
-		r.notices = append(r.notices, control.Problem{Path: path, Cause: n.cause, Remedy: n.remedy, Since: time.Now()})
+func (l *Lineage) Report(path string, n Notice) {
+	l.log.Warn(n.cause, "path", path, "remedy", n.remedy)
+	if len(l.notices) < maxNotices {
+		l.notices = append(l.notices, control.Problem{Path: path, Cause: n.cause, Remedy: n.remedy, Since: time.Now()})
 	}
 }
 
 // Notices returns what was reported, the oldest first.
-func (r *Recovery) Notices() []control.Problem { return slices.Clone(r.notices) }
+func (l *Lineage) Notices() []control.Problem { return slices.Clone(l.notices) }

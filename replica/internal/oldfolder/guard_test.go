@@ -1,4 +1,4 @@
-package backups
+package oldfolder
 
 import (
 	"path/filepath"
@@ -9,7 +9,7 @@ import (
 	"resonate/index"
 	"resonate/replica/internal/fixture"
 	"resonate/replica/internal/fixture/fakepeer"
-	"resonate/replica/internal/oldcopy"
+	"resonate/replica/internal/lineage"
 )
 
 func config(t *testing.T, f *fixture.Fixture) Config {
@@ -19,7 +19,10 @@ func config(t *testing.T, f *fixture.Fixture) Config {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { x.Close() })
-	return Config{Folder: f.Folder, Index: x, Catalog: f.Catalog, Sessions: fakepeer.Sessions(t, f), Idle: func() bool { return true }, Log: f.Log}
+	return Config{
+		Folder: f.Folder, Index: x, Catalog: f.Catalog, Sessions: fakepeer.Sessions(t, f), Log: f.Log,
+		Lineage: lineage.New(f.Folder.Marker.Node, f.Folder.Root, f.Log, nil), Idle: func() bool { return true },
+	}
 }
 
 func TestDetectCommitsWhatItFinds(t *testing.T) {
@@ -40,7 +43,7 @@ func TestDetectCommitsWhatItFinds(t *testing.T) {
 			if c.OneWay = row.oneWay; !row.alone {
 				fakepeer.Add(c.Sessions, "peer", nil)
 			}
-			if err := oldcopy.WriteNow(f.Folder.Root, row.folder, 0); err != nil {
+			if err := WriteNow(f.Folder.Root, row.folder, 0); err != nil {
 				t.Fatal(err)
 			}
 			g := New(c, meta)

@@ -1,4 +1,4 @@
-package crash
+package lineage
 
 // This file describes how a replica as a whole survives crashes and disk faults. This package implements only the part
 // about lost versions. File names without a directory are those of package replica.

@@ -1,4 +1,4 @@
-package oldcopy
+package oldfolder
 
 import (
 	"fmt"

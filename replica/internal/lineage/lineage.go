@@ -1,0 +1,63 @@
+// Package lineage knows which versions a node may have made and lost: in a crash, because its machine was restored from
+// a backup, or because a clone has made them. It marks the node's next versions so that they displace none of those,
+// and it recognises them when peers announce them. Its work ends when all members have been compared with.
+package lineage
+
+import (
+	"log/slog"
+	"maps"
+
+	"resonate/beneath"
+	"resonate/control"
+	"resonate/index"
+	"resonate/merkle"
+)
+
+// A Lineage is the state of one node. It belongs to one goroutine.
+type Lineage struct {
+	self merkle.NodeID
+	root *beneath.Root
+	log  *slog.Logger
+
+	started   merkle.Stamp          // the last stamp of the earlier runs
+	sent      merkle.Stamp          // at the start, a peer was known to have this node's versions up to here
+	merged    bool                  // all members have had the same tree as this node since the start
+	announced map[merkle.Stamp]bool // until then: this node's stamps of the contents that peers have announced
+
+	crash     *index.Crash    // nil: no crash has lost anything
+	untouched map[string]bool // by directory: whether its names were as at the last commit when first asked for
+	notices   []control.Problem
+}
+
+// New returns the lineage of a node without earlier runs. saved is the crash that the index has, or nil.
+func New(self merkle.NodeID, root *beneath.Root, log *slog.Logger, saved *index.Crash) *Lineage {
+	return &Lineage{self: self, root: root, log: log, merged: true, crash: saved, untouched: make(map[string]bool)}
+}
+
+// Restarted notes that the node has run before, and has issued stamps up to last as far as it knows. members has what
+// each other member has seen.
+func (l *Lineage) Restarted(last merkle.Stamp, members map[merkle.NodeID]merkle.Vector) {
+	l.started, l.merged = last, false
+	for _, seen := range members {
+		l.sent = max(l.sent, seen.Of(l.self))
+	}
+}
+
+// Merged reports whether all members have had the same tree as this node since the start.
+func (l *Lineage) Merged() bool { return l.merged }
+
+// Merge notes that all members have the same tree as this node.
+func (l *Lineage) Merge() { l.merged = true }
+
+// Announced is called for each version that a peer announces, before it changes the disk.
+func (l *Lineage) Announced(path string, e *merkle.Entry) {
+	l.noteDirectories(path, e)
+	l.noteSent(e)
+}
+
+// Clone returns a copy for another goroutine, without the notices.
+func (l *Lineage) Clone() *Lineage {
+	c := *l
+	c.announced, c.untouched, c.notices = maps.Clone(l.announced), maps.Clone(l.untouched), nil
+	return &c
+}
