@@ -12,7 +12,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/intent"
 	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/shelf"
 )
@@ -233,7 +233,7 @@ func (r *Replica) replace(p *putting) error {
 		if err := r.intendTemp(p); err != nil {
 			return err
 		}
-		if err := r.intend(p, "", index.Disk{}); err != nil {
+		if err := r.intend(p, intent.ClearDir(r.change(p))); err != nil {
 			return err
 		}
 		if err := r.removeDir(path); err != nil {
@@ -270,19 +270,21 @@ func (r *Replica) sameOnDisk(p *putting) bool {
 	return mine != nil && here && merkle.SameContent(mine, p.entry) && !r.needsOwnInode(p.in)
 }
 
-// intend logs what is about to happen to a path, so that crash recovery recognises the outcome. It returns nil when the
-// intent and the temporary file are durable: see apply_durable.go.
-func (r *Replica) intend(p *putting, temp string, disk index.Disk) error {
-	i := index.Intent{Path: p.in.path, Entry: p.entry, Disk: disk, Hint: p.in.dirMTime, Temp: temp, Kept: p.copyPath}
+// change returns what each intent of a put says about it.
+func (r *Replica) change(p *putting) intent.Change {
+	c := intent.Change{Path: p.in.path, Entry: p.entry, Blocks: p.in.fetched, DirMTime: p.in.dirMTime, CopyPath: p.copyPath}
 	if mine := r.tree.Get(p.in.path); mine != nil {
-		i.Old = mine.Content
+		c.Old = mine.Content
 	}
 	if p.over != nil {
-		i.Old = p.over.attrs.Content
+		c.Old = p.over.attrs.Content
 	}
-	if len(p.in.fetched) <= catalog.MaxIntentBlocks {
-		i.Blocks = p.in.fetched
-	}
+	return c
+}
+
+// intend logs what is about to happen to a path, so that crash recovery recognises the outcome. It returns nil when the
+// intent and the temporary file are durable: see apply_durable.go.
+func (r *Replica) intend(p *putting, i index.Intent) error {
 	switch err := r.appendIntent(i); {
 	case err != nil || p.in.durability == flushed || p.idle:
 		return err
@@ -305,7 +307,7 @@ func (r *Replica) appendIntent(intents ...index.Intent) error {
 func (r *Replica) inWritable(path string, op func() error) error {
 	return r.folder.InWritable(path, func(dir string, info beneath.Info) error {
 		if e := r.tree.Get(dir); e.IsDir() {
-			return r.appendIntent(index.Intent{Path: dir, Entry: e, Disk: folder.DiskOf(info)})
+			return r.appendIntent(intent.Writable(dir, e, folder.DiskOf(info)))
 		}
 		return nil
 	}, op)

@@ -12,6 +12,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/intent"
 )
 
 // besideDelay is how long a version that replaces a directory waits for the deletions in it, which arrive one by one.
@@ -60,7 +61,7 @@ func (r *Replica) putDir(p *putting, have index.Disk) error {
 		}
 	}
 	path := p.in.path
-	if err := r.intend(p, "", index.Disk{Kind: merkle.Dir}); err != nil {
+	if err := r.intend(p, intent.Dir(r.change(p))); err != nil {
 		return err
 	}
 	disk, err := r.mkdir(path, p.entry.Mode&r.folder.AppliedMode())
@@ -91,7 +92,7 @@ func (r *Replica) mkdir(path string, mode uint32) (index.Disk, error) {
 // implyDir creates a directory that has no entry, because a path in it has one.
 func (r *Replica) implyDir(dir string) error {
 	// After a kill it must not look like a user's: it would be published, and overwrite the real one's attributes.
-	if err := r.appendIntent(index.Intent{Path: dir, Disk: index.Disk{Kind: merkle.Dir}}); err != nil {
+	if err := r.appendIntent(intent.ImpliedDir(dir)); err != nil {
 		return err
 	}
 	disk, err := r.mkdir(dir, defaultDirMode)
@@ -118,7 +119,7 @@ func (r *Replica) putNoDir(p *putting, have index.Disk) error {
 		return waitError{doomed}
 	}
 	if !r.hasLive(path) {
-		err := r.intend(p, "", index.Disk{})
+		err := r.intend(p, intent.Delete(r.change(p), ""))
 		if err == nil {
 			err = r.removeDir(path)
 		}
@@ -186,7 +187,7 @@ func (r *Replica) putMode(p *putting, have index.Disk) error {
 		r.setDisk(path, have, nil)
 		return nil
 	}
-	if err := r.intend(p, "", index.Disk{Kind: merkle.Dir}); err != nil {
+	if err := r.intend(p, intent.Dir(r.change(p))); err != nil {
 		return err
 	}
 	if mode != have.Mode&applied {

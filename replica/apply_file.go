@@ -12,6 +12,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/intent"
 )
 
 // intendTemp is intend for the complete temporary file of a put: the fetched one, or a new symlink.
@@ -29,7 +30,7 @@ func (r *Replica) intendTemp(p *putting) error {
 		}
 		p.in.temp, p.in.disk = temp, disk
 	}
-	return r.intend(p, p.in.temp, p.in.disk)
+	return r.intend(p, intent.Put(r.change(p), p.in.temp, p.in.disk))
 }
 
 // dropPartialSuffix renames in.temp before a swap, so that the displaced file does not look like a partial download.
@@ -294,7 +295,11 @@ func (r *Replica) putNothing(p *putting, have index.Disk) error {
 		p.in.away = r.tempAt(path)
 	}
 	temp := p.in.away
-	if err := r.intend(p, temp, index.Disk{}); err != nil {
+	i := intent.Delete(r.change(p), temp)
+	if p.entry.IsDir() {
+		i = intent.ClearFile(r.change(p), temp)
+	}
+	if err := r.intend(p, i); err != nil {
 		return err
 	}
 	p.in.away = ""
@@ -342,7 +347,7 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 		goal.XattrHash = merkle.XattrHash(e.Xattrs)
 	}
 	p.idle = goal == have && !attributes
-	if err := r.intend(p, "", goal); err != nil {
+	if err := r.intend(p, intent.Metadata(r.change(p), goal)); err != nil {
 		return err
 	}
 	if attributes {

@@ -7,6 +7,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/intent"
 	"resonate/transfer"
 )
 
@@ -39,7 +40,7 @@ func (r *Replica) patch(in *incoming, j *transfer.Job) {
 	in.fetching = true
 	r.loop.Go(func() {
 		err := r.folder.MakePatch(r.ctx, j.Patch, j.Temp, j.Entry, func(temp string, disk index.Disk) error {
-			i := index.Intent{Path: j.Path, Entry: j.Entry, Disk: disk, Temp: temp}
+			i := intent.Put(intent.Change{Path: j.Path, Entry: j.Entry}, temp, disk)
 			return afterIntent(r, i, func() error { return r.putPatched(in, j, temp, disk) })
 		})
 		r.loop.Post(func() {

@@ -11,6 +11,7 @@ import (
 	"resonate/merkle"
 	"resonate/replica/internal/evidence"
 	"resonate/replica/internal/flush"
+	"resonate/replica/internal/intent"
 	"resonate/transfer"
 )
 
@@ -89,18 +90,17 @@ func (b *stagedDir) intents() []index.Intent {
 		if w.err != nil {
 			continue
 		}
-		i := index.Intent{Path: w.in.path, Entry: w.entry, Disk: w.disk, Hint: w.in.dirMTime, Blocks: w.blocks}
+		c := intent.Change{Path: w.in.path, Entry: w.entry, Blocks: w.blocks, DirMTime: w.in.dirMTime}
 		if w.mine != nil {
-			i.Old = w.mine.Content
+			c.Old = w.mine.Content
 		}
 		if w.entry.IsDir() {
-			i.Disk = index.Disk{Kind: merkle.Dir}
+			intents = append(intents, intent.Dir(c))
 		} else {
-			i.Temp = w.temp
+			intents = append(intents, intent.Put(c, w.temp, w.disk))
 		}
-		intents = append(intents, i)
 		if done := w.written; done != nil && len(done.Files) > 0 {
-			intents = append(intents, index.Intent{Path: w.in.path, Temp: w.temp, Bundle: done.Bundle})
+			intents = append(intents, intent.Bundle(w.in.path, done.Bundle, w.temp))
 		}
 	}
 	return intents

@@ -13,6 +13,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/fileapi"
+	"resonate/replica/internal/intent"
 	"resonate/replica/internal/lineage"
 )
 
@@ -91,7 +92,7 @@ func putParts(r *Replica, work []*scriptPart, by reconcile.Author) error {
 	if err := r.intendBatch(parts); err != nil {
 		return fileapi.DiskError(err)
 	}
-	void := index.Intent{Path: work[0].Path, Batch: true, Hint: int64(by.Stamp)}
+	void := intent.Void(work[0].Path, by.Stamp)
 	if err := r.flusher.Now(); err != nil { // the contents were synced when they were received
 		return errors.Join(fileapi.DiskError(err), r.appendIntent(void))
 	}

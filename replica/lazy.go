@@ -16,6 +16,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/cache"
+	"resonate/replica/internal/intent"
 	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/pins"
@@ -278,7 +279,7 @@ func (r *Replica) putEmpty(path string, e *merkle.Entry) error {
 		return err
 	}
 	disk = index.Disk{Kind: merkle.File, Mode: disk.Mode, Inode: disk.Inode, Size: e.Size, MTime: e.MTime}
-	if err = r.appendIntent(index.Intent{Path: path, Entry: e, Disk: disk, Temp: temp}); err == nil {
+	if err = r.appendIntent(intent.Put(intent.Change{Path: path, Entry: e}, temp, disk)); err == nil {
 		err = r.flusher.Now(temp)
 	}
 	if err == nil {
@@ -351,7 +352,7 @@ func (r *Replica) renameNow(from, to string) (bool, error) {
 			return false, err
 		}
 		moved := reconcile.Moved(r.tree.Get(from), r.tree.Get(to), by)
-		if err := r.appendIntent(index.Intent{Path: to, Entry: moved, Disk: r.catalog.CurrentDisk(from), From: from}); err != nil {
+		if err := r.appendIntent(intent.Move(from, to, moved, r.catalog.CurrentDisk(from), "")); err != nil {
 			return false, err
 		}
 		if err := r.root.Move("ondemand.move", from, to); err != nil {

@@ -7,10 +7,10 @@ import (
 
 	"resonate/audit"
 	"resonate/folder"
-	"resonate/index"
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/intent"
 	"resonate/replica/internal/journal"
 	"resonate/replica/internal/permits"
 	"resonate/replica/internal/triage"
@@ -133,7 +133,7 @@ func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 		}
 		r.marks.UndoAt(c.path)
 		rec.Other = reconcile.ConflictPath(c.path, reconcile.Publish(mine, c.attrs, by))
-		err = r.appendIntent(index.Intent{Path: c.path, Entry: mine, Disk: c.disk, Kept: rec.Other})
+		err = r.appendIntent(intent.SetAside(c.path, rec.Other, mine, c.disk))
 		if err == nil {
 			err = r.flusher.Now()
 		}

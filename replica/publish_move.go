@@ -11,6 +11,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/intent"
 	"resonate/replica/internal/session"
 )
 
@@ -76,7 +77,7 @@ func (r *Replica) publishMove(from, to string) bool {
 	}
 	op := &treeOp{from: from, to: to, state: r.tree.State(from), stood: r.tree.State(to), by: by}
 	moved := reconcile.Moved(r.tree.Get(from), r.tree.Get(to), by)
-	_ = r.catalog.WriteAhead(index.Intent{Path: to, Entry: moved, Disk: r.catalog.CurrentDisk(from), From: from, LetOut: true})
+	_ = r.catalog.WriteAhead(intent.AnnouncedMove(from, to, moved, r.catalog.CurrentDisk(from)))
 	r.takeChanges(from)
 	r.mountLocks.ReserveNewNames(from, to)
 	r.announceTreeOp(op, nil)

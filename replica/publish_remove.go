@@ -7,9 +7,9 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
-	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/intent"
 )
 
 // minRemoval is the least number of deletions that are announced as one operation.
@@ -218,7 +218,7 @@ func (r *Replica) announcePruned(op *treeOp) bool {
 		return true
 	}
 	tombstone := reconcile.Publish(r.tree.Get(op.from), nil, op.by)
-	if r.catalog.WriteAhead(index.Intent{Path: op.from, Entry: tombstone, Disk: r.catalog.CurrentDisk(op.from), LetOut: true}) != nil {
+	if r.catalog.WriteAhead(intent.AnnouncedRemoval(op.from, tombstone, r.catalog.CurrentDisk(op.from))) != nil {
 		return false
 	}
 	r.announceTreeOp(op, nil)

@@ -13,6 +13,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/flush"
+	"resonate/replica/internal/intent"
 	"resonate/syncproto"
 )
 
@@ -207,10 +208,8 @@ func (r *Replica) applyBatch(b *inBatch, now time.Time) {
 func (r *Replica) intendBatch(parts []*incoming) error {
 	intents := make([]index.Intent, len(parts))
 	for n, in := range parts {
-		intents[n] = index.Intent{Path: in.path, Entry: in.theirs, Disk: in.disk, Hint: in.dirMTime, Temp: in.temp, Batch: true}
-		if len(in.fetched) <= catalog.MaxIntentBlocks {
-			intents[n].Blocks = in.fetched
-		}
+		c := intent.Change{Path: in.path, Entry: in.theirs, Blocks: in.fetched, DirMTime: in.dirMTime}
+		intents[n] = intent.BatchPart(c, in.temp, in.disk)
 	}
 	return r.appendIntent(intents...)
 }
@@ -257,7 +256,7 @@ func (r *Replica) unfetch(in *incoming) {
 // resumeBatch queues the parts of a batch that a kill left unapplied. Their content is on disk, so no peer is asked.
 func (r *Replica) resumeBatch(intents []index.Intent) {
 	for _, i := range intents {
-		if !i.Batch || folder.Allowed(i.Path) != nil || i.Entry == nil || i.Entry.Kind > merkle.Tombstone {
+		if intent.KindOf(i) != intent.KindBatchPart || folder.Allowed(i.Path) != nil || i.Entry.Kind > merkle.Tombstone {
 			continue
 		}
 		in := &incoming{path: i.Path, theirs: i.Entry, dirMTime: i.Hint, alone: true, linked: !i.Entry.Link.IsZero()}

@@ -9,6 +9,7 @@ import (
 	"resonate/index"
 	"resonate/reconcile"
 	"resonate/replica/internal/flush"
+	"resonate/replica/internal/intent"
 	"resonate/syncproto"
 )
 
@@ -130,13 +131,13 @@ func (o *treeOp) intent(r *Replica) index.Intent {
 	from := r.tree.Get(o.from)
 	if o.to == "" {
 		away := folder.KeptPath(o.from, time.Now())
-		return index.Intent{Path: o.from, Entry: reconcile.Publish(from, nil, o.by), Disk: r.catalog.CurrentDisk(o.from), Temp: away}
+		return intent.RemoveTree(o.from, reconcile.Publish(from, nil, o.by), r.catalog.CurrentDisk(o.from), away)
 	}
-	i := index.Intent{Path: o.to, Entry: reconcile.Moved(from, r.tree.Get(o.to), o.by), Disk: r.catalog.LastDisk(o.from), From: o.from}
+	via := ""
 	if r.isCaseRename(o) {
-		i.Temp = r.folder.TempName()
+		via = r.folder.TempName()
 	}
-	return i
+	return intent.Move(o.from, o.to, reconcile.Moved(from, r.tree.Get(o.to), o.by), r.catalog.LastDisk(o.from), via)
 }
 
 // intend logs the intent of an operation that is about to be carried out, and ensures that one is durable.

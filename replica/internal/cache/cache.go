@@ -20,6 +20,7 @@ import (
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/history"
+	"resonate/replica/internal/intent"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/pins"
 	"resonate/replica/internal/session"
@@ -297,7 +298,7 @@ func (c *Cache) evictAll(list []candidate) (gone int) {
 	records := make([]index.Intent, len(list))
 	for i, file := range list {
 		absent := &index.Record{Entry: c.Catalog.Tree.Get(file.path), Before: c.Catalog.Record(file.path).Before()}
-		records[i] = index.Intent{Path: file.path, Known: absent, KeepBlocks: true, Disk: c.Catalog.CurrentDisk(file.path)}
+		records[i] = intent.Evict(file.path, absent, c.Catalog.CurrentDisk(file.path))
 	}
 	err := cmp.Or(c.Root.At("evict.intent"), c.Catalog.WriteAhead(records...), c.Host.Flush())
 	for _, file := range list {

@@ -7,6 +7,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/intent"
 )
 
 // After a kill, a node must still know all that it has told its peers. A peer may act on a message at once, and a file
@@ -29,7 +30,7 @@ type writeAheadLog struct {
 func (cat *Catalog) WriteAheadSeen(seen merkle.Hash) {
 	if seen == cat.commit.log.seen {
 		_ = cat.WriteAhead()
-	} else if cat.WriteAhead(index.Intent{Meta: cat.o.Host.Meta(false)}) == nil {
+	} else if cat.WriteAhead(intent.Seen(cat.o.Host.Meta(false))) == nil {
 		cat.commit.log.seen = seen
 	}
 }
@@ -41,10 +42,10 @@ func (cat *Catalog) Replay(intents []index.Intent, unclean bool, load func(index
 	l, announced := &cat.commit.log, make(map[string]int)
 	var seen *index.Meta
 	for n, i := range intents {
-		switch {
-		case i.Meta != nil:
+		switch kind := intent.KindOf(i); {
+		case kind == intent.KindSeen:
 			seen = i.Meta
-		case i.Known == nil || folder.Allowed(i.Path) != nil:
+		case !kind.HasRecord() || folder.Allowed(i.Path) != nil:
 			continue
 		case unclean:
 			l.unlogged = append(l.unlogged, i.Path) // the next start must not trust it either
@@ -66,9 +67,6 @@ func (cat *Catalog) Replay(intents []index.Intent, unclean bool, load func(index
 // logMany is how many records are written at a time.
 const logMany = 4096
 
-// MaxIntentBlocks is the longest block list that an intent carries; a longer file is read again after a crash.
-const MaxIntentBlocks = 1024
-
 // add notes that the state of path must be logged before the next message is sent.
 func (l *writeAheadLog) add(path string) {
 	if n := len(l.unlogged); l.begun && (n == 0 || l.unlogged[n-1] != path) {
@@ -79,7 +77,7 @@ func (l *writeAheadLog) add(path string) {
 // addBundle is add for the files of a bundle.
 func (l *writeAheadLog) addBundle(dir string, b *index.Bundle) {
 	if l.begun {
-		l.bundles = append(l.bundles, index.Intent{Path: dir, Bundle: b, More: true})
+		l.bundles = append(l.bundles, intent.WithNext(intent.Bundle(dir, b, "")))
 	}
 }
 
@@ -122,7 +120,7 @@ func (cat *Catalog) logChanged(last []index.Intent) error {
 		n := min(len(paths), logMany)
 		list := append(make([]index.Intent, 0, len(bundles)+n+len(last)), bundles...)
 		for _, path := range paths[:n] {
-			list = append(list, cat.intentFor(path))
+			list = append(list, intent.WithNext(intent.Record(cat.o.Host.Save(path))))
 		}
 		if paths = paths[n:]; len(paths) == 0 {
 			list, more = append(list, last...), false
@@ -137,17 +135,4 @@ func (cat *Catalog) logChanged(last []index.Intent) error {
 		l.unlogged = nil
 	}
 	return nil
-}
-
-// intentFor returns the log's record of path. It leaves out a long block list, which can be rebuilt from the file.
-func (cat *Catalog) intentFor(path string) index.Intent {
-	c := cat.o.Host.Save(path)
-	i := index.Intent{Path: path, Known: c.Record, KeepBlocks: c.KeepBlocks, More: true}
-	if i.Known == nil {
-		i.Known = new(index.Record)
-	}
-	if len(c.Blocks) <= MaxIntentBlocks {
-		i.Blocks = c.Blocks
-	}
-	return i
 }

@@ -13,6 +13,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/intent"
 	"resonate/replica/internal/marks"
 )
 
@@ -84,11 +85,11 @@ func (c *checker) loadAlone() error {
 	}
 	for _, i := range intents {
 		c.left[i.Path] = append(c.left[i.Path], i)
-		if i.From != "" {
+		if intent.KindOf(i).IsMove() {
 			c.moved = append(c.moved, i.From, i.Path)
 		}
 		if i.Kept != "" {
-			c.left[i.Kept] = append(c.left[i.Kept], index.Intent{Path: i.Kept})
+			c.copies = append(c.copies, i.Kept)
 		}
 	}
 	return c.flaws(flaws)

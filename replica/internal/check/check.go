@@ -61,10 +61,11 @@ type checker struct {
 	daemon Daemon               // nil in RunAlone
 	loop   func(f func()) error // runs f where the replica's state may be used
 
-	left  map[string][]index.Intent // by path: the intents that are not in the index yet
-	held  map[string]bool           // in RunAlone: the paths whose changes the daemon holds
-	moved []string                  // sources and targets of moves that are not in the index yet
-	fixes []index.Change            // what RunAlone commits at its end
+	left   map[string][]index.Intent // by path: the intents that are not in the index yet
+	copies []string                  // the conflict copies that they may have made
+	held   map[string]bool           // in RunAlone: the paths whose changes the daemon holds
+	moved  []string                  // sources and targets of moves that are not in the index yet
+	fixes  []index.Change            // what RunAlone commits at its end
 
 	sum      control.CheckSummary
 	total    merkle.Summary

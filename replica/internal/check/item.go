@@ -100,12 +100,12 @@ func (c *checker) differs(it Item) *finding {
 
 // explained reports whether a swap that is not in the index yet accounts for a path. The next start recovers it.
 func (c *checker) explained(it Item) bool {
-	if folder.Below(c.moved...)(it.Path) {
+	if folder.Below(c.moved...)(it.Path) || it.Info.Kind != 0 && slices.Contains(c.copies, it.Path) {
 		return true
 	}
 	return slices.ContainsFunc(c.left[it.Path], func(i index.Intent) bool {
 		switch {
-		case i.Entry == nil: // a conflict copy that the swap has left
+		case i.Entry == nil: // a record, or an implied directory
 			return it.Info.Kind != 0
 		case i.Entry.Kind == merkle.Tombstone:
 			return it.Info.Kind == 0

@@ -8,6 +8,7 @@ import (
 	"resonate/index"
 	"resonate/members"
 	"resonate/merkle"
+	"resonate/replica/internal/intent"
 )
 
 // This file recovers, at the start, what an earlier run has written ahead (see package catalog).
@@ -38,7 +39,7 @@ func (r *run) replay(intents []index.Intent) map[string]int {
 func (r *run) replayProved(intents []index.Intent) {
 	done := make(map[string]bool)
 	for _, i := range slices.Backward(intents) {
-		if i.Known == nil || i.Known.Entry == nil || done[i.Path] || folder.Allowed(i.Path) != nil {
+		if !intent.KindOf(i).HasRecord() || i.Known.Entry == nil || done[i.Path] || folder.Allowed(i.Path) != nil {
 			continue
 		}
 		e, disk := i.Known.Entry, i.Known.Disk

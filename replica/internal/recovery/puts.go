@@ -11,6 +11,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/fileapi"
+	"resonate/replica/internal/intent"
 )
 
 var errChanged = errors.New("it was changed here since")
@@ -19,7 +20,7 @@ var errChanged = errors.New("it was changed here since")
 // may have put something else there since, and the two would conflict. The old file returns to its path, and the put
 // goes to the history. undoPuts returns the remaining intents.
 func (r *run) undoPuts(intents []index.Intent) []index.Intent {
-	moved := slices.ContainsFunc(intents, func(i index.Intent) bool { return i.From != "" })
+	moved := slices.ContainsFunc(intents, func(i index.Intent) bool { return intent.KindOf(i).IsMove() })
 	if r.Unclean || moved || !r.Folder.Marker.Folder.Shared {
 		return intents
 	}
@@ -41,16 +42,17 @@ func (r *run) undoPuts(intents []index.Intent) []index.Intent {
 // isUnannouncedPut reports whether i is a script's single put, over a file or nothing, and the last intent of its path.
 // The node would have logged a later intent before it announced the put or answered the script.
 func (r *run) isUnannouncedPut(i index.Intent, before, after []index.Intent) bool {
-	if i.Entry == nil || i.Batch || folder.Allowed(i.Path) != nil || !strings.HasPrefix(i.Temp, folder.TmpDir+"/") ||
-		!strings.HasSuffix(strings.TrimSuffix(i.Temp, folder.Partial), fileapi.TempSuffix) {
+	uploaded := strings.HasPrefix(i.Temp, folder.TmpDir+"/") && strings.HasSuffix(strings.TrimSuffix(i.Temp, folder.Partial), fileapi.TempSuffix)
+	if !uploaded || intent.KindOf(i) != intent.KindPut || folder.Allowed(i.Path) != nil {
 		return false
 	}
 	mine, together := r.tree.Get(i.Path), false
 	for _, other := range before {
-		together = together || other.Batch && other.Entry != nil && other.Entry.Version.Stamp == i.Entry.Version.Stamp
-		switch {
-		case other.Path != i.Path || other.Batch:
-		case other.Known != nil:
+		switch kind := intent.KindOf(other); {
+		case kind == intent.KindBatchPart:
+			together = together || other.Entry.Version.Stamp == i.Entry.Version.Stamp
+		case other.Path != i.Path:
+		case kind.HasRecord():
 			mine = other.Known.Entry
 		case other.Entry != nil:
 			mine = other.Entry

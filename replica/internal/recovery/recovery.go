@@ -1,9 +1,9 @@
 // Package recovery finishes, at the start, what an earlier run had begun and not committed to the index.
 //
-// It compares each intent in the log with the disk, and completes or undoes the swap (intent.go). It loads the
-// state that was logged before a message revealed it (log.go). It undoes the uploads that nobody can know of (puts.go).
-// Last, it checks each temporary file before removing it (temporary.go). Package crash has the rules that apply after a
-// loss of power.
+// It compares each intent in the log with the disk, and completes or undoes it, with one function for each kind
+// (intent.go). It loads the state that was logged before a message revealed it (log.go). It undoes the uploads that
+// nobody can know of (puts.go). Last, it checks each temporary file before removing it (temporary.go). Package crash
+// has the rules that apply after a loss of power.
 package recovery
 
 import (
@@ -17,6 +17,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/intent"
 	"resonate/replica/internal/journal"
 	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/session"
@@ -95,7 +96,7 @@ func (r *run) recover(intents []index.Intent) error {
 	}
 	for n, i := range intents {
 		var err error
-		if last, ok := announced[i.Path]; ok && last > n && !i.Batch { // its outcome is logged
+		if last, ok := announced[i.Path]; ok && last > n && intent.KindOf(i) != intent.KindBatchPart { // its outcome is logged
 			if lastWith[i.Temp] == n {
 				err = r.recoverLeft(i)
 			}
@@ -119,14 +120,14 @@ func (r *run) recover(intents []index.Intent) error {
 func (r *run) withoutVoid(intents []index.Intent) []index.Intent {
 	void := make(map[merkle.Stamp]bool)
 	for _, i := range intents {
-		if i.Batch && i.Entry == nil {
-			void[merkle.Stamp(i.Hint)] = true
+		if intent.KindOf(i) == intent.KindVoid {
+			void[intent.VoidStamp(i)] = true
 		}
 	}
 	if len(void) == 0 {
 		return intents
 	}
 	return slices.DeleteFunc(intents, func(i index.Intent) bool {
-		return i.Entry != nil && i.Known == nil && i.Entry.Version.Author == r.self && void[i.Entry.Version.Stamp]
+		return i.Entry != nil && i.Entry.Version.Author == r.self && void[i.Entry.Version.Stamp]
 	})
 }

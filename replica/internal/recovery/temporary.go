@@ -11,6 +11,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/intent"
 )
 
 // recoverTemp handles the temporary file of a swap. It removes an incoming file, and moves a displaced one to the
@@ -173,7 +174,7 @@ func heldFiles(root *beneath.Root) (held []string) {
 // endSwap undoes or completes such a swap, if one of held is the old file of an intent. The folder is then as before or
 // after an atomic swap.
 func (r *run) endSwap(i index.Intent, held []string) error {
-	if !strings.HasPrefix(i.Temp, folder.TmpDir+"/") || i.Disk.Inode == 0 || i.Batch || folder.Allowed(i.Path) != nil {
+	if intent.KindOf(i) != intent.KindPut || !strings.HasPrefix(i.Temp, folder.TmpDir+"/") || folder.Allowed(i.Path) != nil {
 		return nil
 	}
 	for _, name := range held {
