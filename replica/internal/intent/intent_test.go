@@ -11,7 +11,10 @@ func entry(kind merkle.Kind) *merkle.Entry {
 	node := merkle.NodeID{1}
 	e := &merkle.Entry{Attributes: merkle.Attributes{Kind: kind}}
 	e.Version = merkle.Version{Author: node, Stamp: 1, Vector: merkle.Vector{{Node: node, Stamp: 1}}}
-	if kind == merkle.Symlink {
+	switch kind {
+	case merkle.File:
+		e.Size, e.Content = 1, merkle.Hash{1}
+	case merkle.Symlink:
 		e.Target = "target"
 	}
 	return e
