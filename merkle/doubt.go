@@ -7,7 +7,7 @@ import (
 	"resonate/wire"
 )
 
-// A Doubt qualifies a version that was made after a machine had crashed. It is immutable.
+// A Doubt qualifies a version that was made while its author may have lost earlier ones. It is immutable.
 type Doubt struct {
 	// Gaps are operations that the vector covers, but that the version does not include. At most MaxGaps.
 	Gaps []Gap
@@ -41,9 +41,18 @@ const (
 	gapLast  = 3 // varint
 )
 
-func (d *Doubt) encode() (b []byte) {
+// equal reports whether two doubts, which may be nil, say the same.
+func (d *Doubt) equal(other *Doubt) bool {
+	if d == nil || other == nil {
+		return d == other
+	}
+	return d.Debris == other.Debris && slices.Equal(d.Gaps, other.Gaps)
+}
+
+func (d *Doubt) append(b []byte) []byte {
 	for _, g := range d.Gaps {
-		m := wire.AppendBytes(nil, gapNode, g.Node[:])
+		var scratch [64]byte
+		m := wire.AppendBytes(scratch[:0], gapNode, g.Node[:])
 		m = wire.AppendUint(m, gapAfter, uint64(g.After))
 		b = wire.AppendBytes(b, doubtGap, wire.AppendUint(m, gapLast, uint64(g.Last)))
 	}

@@ -35,13 +35,13 @@ func TestDoubt(t *testing.T) {
 }
 
 func FuzzDecodeDoubt(f *testing.F) {
-	f.Add((&Doubt{Gaps: []Gap{{NodeID{1}, 3, 5}}, Debris: true}).encode())
+	f.Add((&Doubt{Gaps: []Gap{{NodeID{1}, 3, 5}}, Debris: true}).append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		d, err := decodeDoubt(b)
 		if err != nil {
 			return
 		}
-		if again, err := decodeDoubt(d.encode()); err != nil || !reflect.DeepEqual(again, d) {
+		if again, err := decodeDoubt(d.append(nil)); err != nil || !reflect.DeepEqual(again, d) {
 			t.Errorf("encoded and decoded again: got %+v, %v, want %+v", again, err, d)
 		}
 	})

@@ -92,7 +92,7 @@ const maxShared = 1024
 
 // pack returns e in compact form. It keeps no reference to e itself.
 func (k *packer) pack(e *Entry) packed {
-	if e.Target != "" || len(e.Xattrs) > 0 || e.Owner != "" || !e.Link.IsZero() || e.raw != nil || e.Version.Doubt != nil {
+	if e.Target != "" || len(e.Xattrs) > 0 || e.Owner != "" || !e.Link.IsZero() || e.raw != nil {
 		return packed{shared: &sharedFields{kind: e.Kind, whole: new(*e)}, size: e.Size}
 	}
 	if !k.last.fits(e) {
@@ -125,5 +125,5 @@ func (r *sharedFields) fits(e *Entry) bool {
 	}
 	v, w := &r.version, &e.Version
 	return v.Stamp == w.Stamp && v.Author == w.Author && v.Token == w.Token && v.Content == w.Content &&
-		v.Replaced == w.Replaced && v.Vector.Equal(w.Vector)
+		v.Replaced == w.Replaced && v.Vector.Equal(w.Vector) && v.Doubt.equal(w.Doubt)
 }

@@ -240,7 +240,8 @@ func appendVersion(b []byte, v Version) []byte {
 		b = AppendVector(b, versionContent, Vector{v.Content})
 	}
 	if v.Doubt != nil {
-		b = wire.AppendBytes(b, versionDoubt, v.Doubt.encode())
+		var scratch [128]byte
+		b = wire.AppendBytes(b, versionDoubt, v.Doubt.append(scratch[:0]))
 	}
 	if v.Replaced.Stamp != 0 {
 		b = AppendVector(b, versionReplaced, Vector{v.Replaced})

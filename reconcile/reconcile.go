@@ -23,6 +23,15 @@ type Author struct {
 	Node  merkle.NodeID
 	Stamp merkle.Stamp
 	Token merkle.Token
+
+	Uncertain Uncertainty
+}
+
+// An Uncertainty says that an author may have made versions that it has lost, in a crash or with a restored backup. Its
+// new versions then need gaps. The zero value says that it has lost none.
+type Uncertainty struct {
+	Since merkle.Stamp // the author knows all its deletions up to here, also those whose tombstones are dropped
+	First merkle.Stamp // the first stamp of its current run
 }
 
 // Publish returns the new entry for a path that now has the attributes have, and whose synced version is agreed. It

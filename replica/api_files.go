@@ -88,7 +88,10 @@ func (r *Replica) OpenAgreed(ctx context.Context, path string) (*control.OpenFil
 // A fileHost is a replica as package fileapi needs it. Its method Apply is in apply_upload.go.
 type fileHost struct{ r *Replica }
 
-func (h fileHost) Author() (reconcile.Author, error) { return h.r.author() }
+func (h fileHost) Author() (reconcile.Author, error) {
+	op, err := h.r.begin(merkle.Token{}) // each change has its own lock
+	return op.by, err
+}
 
 func (h fileHost) Describe(e *merkle.Entry) *control.FileVersion { return h.r.reporter.FileVersion(e) }
 

@@ -39,13 +39,13 @@ func (r *Replica) apply(in *incoming, plan reconcile.Plan) error {
 }
 
 // applyOwn is apply for a plan that this node has made under its own stamp. The path may be ignored here.
-func (r *Replica) applyOwn(in *incoming, plan reconcile.Plan, by reconcile.Author) error {
+func (r *Replica) applyOwn(in *incoming, plan reconcile.Plan, op operation) error {
 	if r.ignoresIncoming(in) {
 		r.applyIgnored(in, plan)
 	} else if err := r.apply(in, plan); err != nil {
 		return err
 	}
-	r.catalog.Stamped(by)
+	op.entered()
 	return nil
 }
 

@@ -32,7 +32,7 @@ func (r *Replica) besideDir(p *putting) error {
 		r.loop.WakeIn(quietTime)
 		return waitError{p.in.path}
 	}
-	by, err := r.author()
+	op, err := r.begin(merkle.Token{})
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (r *Replica) besideDir(p *putting) error {
 	if disk.Kind != merkle.Dir {
 		return r.whyNotRecorded(p.in.path)
 	}
-	plan := reconcile.MakeWay(p.in.path, p.entry, r.dirAttributes(p.in.path, &disk), by)
+	plan := op.makeWay(p.in.path, p.entry, r.dirAttributes(p.in.path, &disk))
 	beside := p.in.asCopy(plan)
 	err = r.apply(beside, reconcile.Plan{Entry: plan.Copy})
 	p.in.temp, p.in.disk = beside.temp, beside.disk // the next try reuses a symlink that was made for it
@@ -49,7 +49,7 @@ func (r *Replica) besideDir(p *putting) error {
 	}
 	p.entry = plan.Entry
 	r.setDisk(p.in.path, disk, nil)
-	r.catalog.Stamped(by)
+	op.entered()
 	return nil
 }
 
@@ -244,12 +244,12 @@ func (r *Replica) makeWay(in *incoming) error {
 	if r.moreToCome(in, time.Now()) || r.isElsewhere(dir) {
 		return waitError{dir}
 	}
-	by, err := r.author()
+	op, err := r.begin(merkle.Token{})
 	if err != nil {
 		return err
 	}
-	plan := reconcile.MakeWay(dir, parent, &merkle.Attributes{Kind: merkle.Dir, Mode: defaultDirMode, Owner: r.folder.OwnOwner()}, by)
-	return r.applyOwn(&incoming{path: dir, theirs: plan.Entry}, plan, by)
+	plan := op.makeWay(dir, parent, &merkle.Attributes{Kind: merkle.Dir, Mode: defaultDirMode, Owner: r.folder.OwnOwner()})
+	return r.applyOwn(&incoming{path: dir, theirs: plan.Entry}, plan, op)
 }
 
 // defaultDirMode is the mode of an implied directory.

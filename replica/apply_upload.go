@@ -14,7 +14,6 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/fileapi"
 	"resonate/replica/internal/intent"
-	"resonate/replica/internal/lineage"
 )
 
 // A script can change several files atomically, under the locks of all their paths. If each file is as the script
@@ -26,6 +25,7 @@ import (
 type scriptPart struct {
 	*fileapi.Change
 	r   *Replica
+	op  operation
 	in  incoming
 	was index.Disk // the file that it replaces
 }
@@ -35,7 +35,7 @@ func (h fileHost) Apply(changes []*fileapi.Change, by reconcile.Author, together
 	r := h.r
 	work := make([]*scriptPart, len(changes))
 	for i, c := range changes {
-		work[i] = &scriptPart{Change: c, r: r}
+		work[i] = &scriptPart{Change: c, r: r, op: operation{r: r, by: by}}
 		if err := work[i].prepare(); err != nil {
 			return fileapi.AboutPath(c.Path, work[i].failed(err))
 		}
@@ -48,7 +48,6 @@ func (h fileHost) Apply(changes []*fileapi.Change, by reconcile.Author, together
 	if err != nil {
 		return err
 	}
-	r.catalog.Stamped(by)
 	publish := func() {
 		for _, c := range work {
 			c.publish()
@@ -65,7 +64,7 @@ func (h fileHost) Apply(changes []*fileapi.Change, by reconcile.Author, together
 // prepare checks that the path is ready for the change.
 func (c *scriptPart) prepare() error {
 	r := c.r
-	c.New = r.backups.Mark(c.New, c.Old, lineage.Found{})
+	c.New = c.op.after(c.Old, c.New)
 	c.in, c.was = incoming{path: c.Path, theirs: c.New, busy: c.BusySince}, r.catalog.LastDisk(c.Path)
 	if c.File != nil {
 		c.in.temp, c.in.disk, c.in.fetched = c.File.Temp, c.File.Disk, c.File.Blocks
@@ -188,20 +187,18 @@ func keptWithInode(r *Replica, path string, inode uint64) (file string, err erro
 
 // publish makes a change the synced version of its path.
 func (c *scriptPart) publish() {
-	r, path, e := c.r, c.Path, c.New
+	r, path, v := c.r, c.Path, newVersion{path: c.Path, entry: c.New}
 	if rec := r.catalog.EnsureRecord(path); rec.Before() != nil { // a put replaces one version whole, and is never merged
 		rec.SetBefore(nil)
 	}
-	r.setSynced(path, e, nil)
-	r.journal.Published(path, e)
 	if c.File != nil {
-		r.sessions.Inline.Put(path, c.File.Data)
+		v.data = c.File.Data
 	}
+	c.op.commit(v)
 	if dir, name := merkle.SplitPath(path); name == ignore.Name {
 		followRules(r, dir, r.rules.Adopt)
 	}
 	r.resume(path)
-	r.log.Debug("published", "path", path, "kind", e.Kind.String(), "by", "a script")
 }
 
 // failed turns err into a LaterError if the obstacle goes away by itself.

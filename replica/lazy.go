@@ -347,11 +347,11 @@ func (r *Replica) renameNow(from, to string) (bool, error) {
 	}
 	here := !r.isElsewhere(from)
 	if here {
-		by, err := r.author()
+		op, err := r.begin(merkle.Token{})
 		if err != nil {
 			return false, err
 		}
-		moved := reconcile.Moved(r.tree.Get(from), r.tree.Get(to), by)
+		moved := lineage.InIntent(reconcile.Moved(r.tree.Get(from), r.tree.Get(to), op.by), op.by)
 		if err := r.appendIntent(intent.Move(from, to, moved, r.catalog.CurrentDisk(from), "")); err != nil {
 			return false, err
 		}
@@ -429,29 +429,26 @@ func (r *Replica) SetElsewhere(path string, mode *uint32, mtime *int64) (done bo
 		if mtime != nil {
 			attrs.MTime = *mtime
 		}
-		done = publishElsewhere(r, path, &attrs)
+		done = r.publishElsewhere(path, &attrs)
 	})
 	return done
 }
 
 // publishElsewhere publishes other metadata for a file that is not downloaded, and reports whether it could.
-func publishElsewhere(r *Replica, path string, attrs *merkle.Attributes) bool {
+func (r *Replica) publishElsewhere(path string, attrs *merkle.Attributes) bool {
 	defer r.asMount()()
 	token, uses, ok := r.admitMove(path, path, time.Now())
 	if !ok {
 		return false
 	}
 	defer r.permits.EndUses(uses)
-	by, err := r.author()
+	op, err := r.begin(token)
 	if err != nil {
 		return false
 	}
-	by.Token = token
 	old := r.tree.Get(path)
-	if e := reconcile.MarkReplaced(reconcile.Publish(old, attrs, by), old, false, r.catalog.Horizon()); e != nil {
-		e = r.backups.Mark(e, old, lineage.Found{})
-		r.bases.NoteReplaced(path, old, e)
-		r.publishEntry(path, e, nil, false)
+	if e := reconcile.MarkReplaced(reconcile.Publish(old, attrs, op.by), old, false, r.catalog.Horizon()); e != nil {
+		op.commit(newVersion{path: path, entry: op.after(old, e), base: old})
 		_ = r.catalog.WriteAhead() // on failure it is logged with what comes next
 	}
 	return true

@@ -11,7 +11,6 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/recovery"
 )
 
@@ -74,17 +73,16 @@ func (t *renameOver) try() (bool, error) {
 		return false, nil
 	}
 	defer r.permits.EndUses(uses)
-	by, err := r.author()
-	by.Token = token
+	op, err := r.begin(token)
 	switch {
 	case err != nil:
 		return false, err
 	case source.Kind != merkle.Dir && target.Kind != merkle.Dir:
-		return true, t.renameFile(by)
+		return true, t.renameFile(op)
 	case t.via != "":
 		return t.exchangeVia()
 	}
-	return t.replaceDir(by)
+	return t.replaceDir(op)
 }
 
 // isSynced reports whether the synced version of a path is what the mount shows. If not, it scans the path.
@@ -126,7 +124,7 @@ func (t *renameOver) moveOnDisk(here, far string) error {
 
 // renameFile renames a file that is not downloaded. Peers get new versions of both names, as from a node without -lazy,
 // so the target is never missing there. They find the content by its hash.
-func (t *renameOver) renameFile(by reconcile.Author) error {
+func (t *renameOver) renameFile(op operation) error {
 	r, from, to := t.r, t.from, t.to
 	source, target, targetHere := r.tree.Get(from), r.tree.Get(to), !r.isElsewhere(to)
 	err := r.noteRename(from, to)
@@ -142,15 +140,15 @@ func (t *renameOver) renameFile(by reconcile.Author) error {
 		return err
 	}
 	r.dropDisk(to)
-	t.publish(to, source, by)
+	t.publish(to, source, op)
 	switch {
 	case t.via == "":
-		t.publish(from, nil, by)
+		t.publish(from, nil, op)
 		notifyMovedFar(r, from, to, source)
 	case targetHere:
 		notifyMovedFar(r, from, to, source)
 	default:
-		t.publish(from, target, by)
+		t.publish(from, target, op)
 		notifyMovedFar(r, from, t.via, source)
 		notifyMovedFar(r, to, from, target)
 		notifyMovedFar(r, t.via, to, source)
@@ -169,17 +167,17 @@ func (t *renameOver) renameFile(by reconcile.Author) error {
 }
 
 // publish makes file the synced version of a path, or deletes the path if file is nil.
-func (t *renameOver) publish(path string, file *merkle.Entry, by reconcile.Author) {
+func (t *renameOver) publish(path string, file *merkle.Entry, op operation) {
 	r, old := t.r, t.r.tree.Get(path)
-	e := reconcile.Publish(old, nil, by)
+	e := reconcile.Publish(old, nil, op.by)
 	if file != nil {
-		e = reconcile.MarkReplaced(reconcile.MovedOver(file, old, by), old, true, r.catalog.Horizon())
+		e = reconcile.MarkReplaced(reconcile.MovedOver(file, old, op.by), old, true, r.catalog.Horizon())
 	}
-	r.publishEntry(path, r.backups.Mark(e, old, lineage.Found{}), nil, false)
+	op.commit(newVersion{path: path, entry: op.after(old, e)})
 }
 
 // replaceDir renames a directory onto an empty one.
-func (t *renameOver) replaceDir(by reconcile.Author) (bool, error) {
+func (t *renameOver) replaceDir(op operation) (bool, error) {
 	r := t.r
 	old, disk := r.tree.Get(t.to), r.catalog.CurrentDisk(t.to)
 	if entries, err := r.root.ReadDir(t.to); err != nil || len(entries) > 0 || r.elsewhereBelow(t.to) {
@@ -192,7 +190,7 @@ func (t *renameOver) replaceDir(by reconcile.Author) (bool, error) {
 		return false, err
 	}
 	r.dropDisk(t.to)
-	t.publish(t.to, nil, by)
+	t.publish(t.to, nil, op)
 	err := r.catalog.WriteAhead() // recovery takes over a move only if its target is free
 	if err == nil {
 		err = t.step(t.from, t.to)

@@ -127,12 +127,12 @@ func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 	rec := journal.RecordOf(audit.Conflict, c.path, mine)
 	rec.Cause = permits.LockedBy(b)
 	if r.holdsNew(c) {
-		by, err := r.author()
+		op, err := r.begin(merkle.Token{}) // only for the name of the copy
 		if err != nil {
 			return false
 		}
 		r.marks.UndoAt(c.path)
-		rec.Other = reconcile.ConflictPath(c.path, reconcile.Publish(mine, c.attrs, by))
+		rec.Other = reconcile.ConflictPath(c.path, reconcile.Publish(mine, c.attrs, op.by))
 		err = r.appendIntent(intent.SetAside(c.path, rec.Other, mine, c.disk))
 		if err == nil {
 			err = r.flusher.Now()

@@ -187,8 +187,7 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 	if len(out) == 0 {
 		return
 	}
-	by, err := r.author()
-	by.Token = token
+	op, err := r.begin(token)
 	if err != nil {
 		for _, c := range out {
 			r.paths.setChange(c.path, c)
@@ -199,16 +198,9 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 	}
 	slices.SortFunc(out, publishOrder)
 	if out[0].together && len(out) > 1 && len(out) <= maxBatched {
-		r.publishBatch(out, by)
+		r.publishBatch(out, op)
 	} else {
-		removals, parts := r.removals(out, by)
-		for _, c := range out {
-			r.publish(c, by, parts[c])
-		}
-		for _, op := range removals {
-			r.announceTreeOp(op, nil)
-			r.auditTreeOp(op, nil)
-		}
+		r.publishEach(out, op)
 	}
 	for _, c := range out {
 		r.resume(c.path)
@@ -246,14 +238,21 @@ func publishOrder(a, b *change) int {
 	return strings.Compare(a.path, b.path)
 }
 
-// author returns this node with its next stamp.
-func (r *Replica) author() (reconcile.Author, error) {
-	stamp, err := r.catalog.Stamps.Next()
-	return reconcile.Author{Node: r.self, Stamp: stamp}, err
+// publishEach publishes changes one by one. It announces a directory that they delete completely as a whole.
+func (r *Replica) publishEach(out []*change, op operation) {
+	removals, parts := r.removals(out, op.by)
+	for _, c := range out {
+		op.silent = parts[c]
+		r.publish(c, op)
+	}
+	for _, removal := range removals {
+		r.announceTreeOp(removal, nil)
+		r.auditTreeOp(removal, nil)
+	}
 }
 
-// publish adds a change on disk to the tree, and announces it unless isPart says that it is part of a treeOp.
-func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
+// publish adds a change on disk to the tree, as a version of op.
+func (r *Replica) publish(c *change, op operation) {
 	if err := r.root.At("publish"); err != nil {
 		r.problem(c.path, "cannot be published: "+err.Error(), "resonate retries automatically")
 		r.paths.setChange(c.path, c)
@@ -261,7 +260,7 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 		return
 	}
 	r.completeChange(c)
-	if r.publishRebased(c, by) {
+	if r.publishRebased(c, op) {
 		return
 	}
 	old := r.tree.Get(c.path)
@@ -273,9 +272,9 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 		r.enqueue(&incoming{path: c.path, theirs: synced})
 		synced = nil
 	}
-	e := reconcile.Publish(synced, c.attrs, by)
+	e := reconcile.Publish(synced, c.attrs, op.by)
 	if synced.Live() && c.attrs != nil && c.renamedOver(r) {
-		e = reconcile.Moved(&merkle.Entry{Attributes: *c.attrs}, synced, by)
+		e = reconcile.Moved(&merkle.Entry{Attributes: *c.attrs}, synced, op.by)
 	}
 	if c.attrs == nil {
 		r.dropDisk(c.path)
@@ -286,27 +285,8 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 	if e == nil {
 		return
 	}
-	if !isPart { // peers derive the parts of an operation
-		e = r.backups.Mark(e, old, lineage.Found{Disk: c.disk, Blocks: c.blocks, Unseen: unseen || c.unseen})
-	} else {
-		e = r.backups.MarkPart(e, old)
-	}
-	r.bases.NoteReplaced(c.path, synced, e)
-	r.publishEntry(c.path, e, c.data, isPart)
-}
-
-// publishEntry adds a new version by this node to the tree. data is the content of a small file, or nil.
-func (r *Replica) publishEntry(path string, e *merkle.Entry, data []byte, isPart bool) {
-	r.catalog.Stamped(reconcile.Author{Node: e.Version.Author, Stamp: e.Version.Stamp})
-	r.bases.Keep(path, e.Content, data)
-	if isPart {
-		r.setSyncedSilently(path, e)
-	} else {
-		r.setSynced(path, e, nil)
-		r.journal.Published(path, e)
-	}
-	r.sessions.Inline.Put(path, data)
-	r.log.Debug("published", "path", path, "kind", e.Kind.String())
+	e = op.version(e, lineage.Source{Old: old, Disk: c.disk, Blocks: c.blocks, Unseen: unseen || c.unseen})
+	op.commit(newVersion{path: c.path, entry: e, base: synced, data: c.data})
 }
 
 // dropDisk records that nothing is on disk at path.

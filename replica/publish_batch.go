@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"resonate/locking"
-	"resonate/reconcile"
 )
 
 // While a command runs under a lock, the changes in its scope are collected. They are published as one batch when it
@@ -96,7 +95,7 @@ func (r *Replica) DropBatch(id locking.RequestID) {
 }
 
 // publishBatch publishes changes that peers must apply together.
-func (r *Replica) publishBatch(out []*change, by reconcile.Author) {
+func (r *Replica) publishBatch(out []*change, op operation) {
 	queued := make(map[*peer][]string)
 	paths := make([]string, len(out))
 	for i, c := range out {
@@ -105,14 +104,14 @@ func (r *Replica) publishBatch(out []*change, by reconcile.Author) {
 	for _, p := range r.peers {
 		queued[p] = p.Unqueue(paths)
 	}
-	r.sessions.AnnounceBatch(by, len(out), nil, func() {
+	r.sessions.AnnounceBatch(op.by, len(out), nil, func() {
 		for p, paths := range queued {
 			for _, path := range paths {
 				p.Announce(path, false)
 			}
 		}
 		for _, c := range out {
-			r.publish(c, by, false)
+			r.publish(c, op)
 		}
 	})
 }

@@ -12,7 +12,9 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/intent"
+	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/session"
+	"resonate/syncproto"
 )
 
 // A treeOp is a move or a recursive deletion of a subtree. It is sent as one message. A peer with the same subtree
@@ -63,8 +65,7 @@ func (r *Replica) publishMove(from, to string) bool {
 		return false
 	}
 	defer r.permits.EndUses(uses)
-	by, err := r.author()
-	by.Token = token
+	o, err := r.begin(token)
 	if err == nil {
 		err = r.root.At("publish.move")
 	}
@@ -75,8 +76,8 @@ func (r *Replica) publishMove(from, to string) bool {
 		r.log.Debug("a move is published in parts", "from", from, "to", to, "cause", err)
 		return true
 	}
-	op := &treeOp{from: from, to: to, state: r.tree.State(from), stood: r.tree.State(to), by: by}
-	moved := reconcile.Moved(r.tree.Get(from), r.tree.Get(to), by)
+	op := &treeOp{from: from, to: to, state: r.tree.State(from), stood: r.tree.State(to), by: o.by}
+	moved := lineage.InIntent(reconcile.Moved(r.tree.Get(from), r.tree.Get(to), o.by), o.by)
 	_ = r.catalog.WriteAhead(intent.AnnouncedMove(from, to, moved, r.catalog.CurrentDisk(from)))
 	r.takeChanges(from)
 	r.mountLocks.ReserveNewNames(from, to)
@@ -84,8 +85,8 @@ func (r *Replica) publishMove(from, to string) bool {
 	for _, p := range r.peers {
 		r.sessions.Pump(p) // at once: a peer needs less time to show the move than this node needs for the rest
 	}
-	op.entries = r.relocate(from, to, by)
-	r.catalog.Stamped(by)
+	op.entries = r.relocate(from, to, o.by)
+	o.entered()
 	r.auditTreeOp(op, nil)
 	r.log.Debug("published a move", "from", from, "to", to)
 	return true
@@ -135,8 +136,6 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 	switch {
 	case c == nil || c.attrs != nil || !e.Live() || folder.Below(from)(to) || folder.Below(to)(from):
 		return false
-	case needsGaps(r) && !r.o.Lazy: // with -lazy, only a move takes along what is not on this disk
-		return false
 	case r.batches.Covers(from) || r.batches.Covers(to): // that would be an operation of its own
 		return false
 	case r.mountLocks.Withholds(from) || r.mountLocks.Withholds(to):
@@ -176,7 +175,7 @@ func (r *Replica) hasChildOf(from, to string, kind merkle.Kind) bool {
 
 // relocate moves the entries and records of a subtree. It returns the number of live entries.
 func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
-	paths := []string{from}
+	op, paths := operation{r: r, by: by}, []string{from}
 	for path := range r.tree.All(from) {
 		dir := dirOf(path)
 		for dir != from && r.tree.Get(dir) == nil && !slices.Contains(paths[max(0, len(paths)-64):], dir) { // implied
@@ -197,8 +196,8 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 		}
 		if e.Live() {
 			stood := r.tree.Get(there)
-			r.setSyncedSilently(there, r.backups.MarkPart(reconcile.Moved(e, stood, by), stood))
-			r.setSyncedSilently(path, r.partDeleted(e, by))
+			r.setSyncedSilently(there, op.after(stood, reconcile.Moved(e, stood, by)))
+			r.setSyncedSilently(path, op.deletion(e))
 			n++
 		}
 		if rec != nil && rec.Disk().Kind != 0 {
@@ -242,6 +241,13 @@ func author(p *peer, node merkle.NodeID, stamp merkle.Stamp, token merkle.Token)
 		node = p.ID
 	}
 	return reconcile.Author{Node: node, Stamp: stamp, Token: token}
+}
+
+// setUncertain takes the uncertainty of the author from a message. u is nil if the message has none.
+func (op *treeOp) setUncertain(u *syncproto.Uncertain) {
+	if u != nil {
+		op.state, op.by.Uncertain = u.State, reconcile.Uncertainty{Since: u.Since, First: u.First}
+	}
 }
 
 // derivable reports whether this node can derive an operation's result: the subtrees are equal, and nothing is pending.

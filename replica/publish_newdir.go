@@ -108,31 +108,30 @@ func (r *Replica) lockBelow(dirs []string) (token merkle.Token, uses []locking.S
 
 // graft publishes the files of a subtree whose directories are in the tree. It returns the remaining jobs.
 func (r *Replica) graft(t *subtree, plain []int, token merkle.Token) (left []int) {
-	by, err := r.author()
+	op, err := r.begin(token)
 	if err != nil || r.root.At("publish") != nil {
 		return plain
 	}
-	by.Token = token
 	r.sessions.Inline.MakeRoom(int(t.bytes))
 	end := 0
 	for _, p := range t.portions {
 		end += p.count
 		n, _ := slices.BinarySearch(plain, end)
-		left = append(left, r.graftDir(t, p, plain[:n], by)...)
+		left = append(left, r.graftDir(t, p, plain[:n], op)...)
 		plain = plain[n:]
 	}
 	return left
 }
 
 // graftDir is graft for the files of one directory. The first small ones that it gets are its bundle.
-func (r *Replica) graftDir(t *subtree, p portion, jobs []int, by reconcile.Author) (left []int) {
+func (r *Replica) graftDir(t *subtree, p portion, jobs []int, op operation) (left []int) {
 	dir := p.path
 	if len(jobs) == 0 || !r.tree.Get(dir).IsDir() || r.catalog.CurrentDisk(dir).Kind != merkle.Dir || r.at(dir).is(changedHere|onHold) {
 		return jobs
 	}
 	slices.SortFunc(jobs, func(i, j int) int { return strings.Compare(t.jobs[i].path, t.jobs[j].path) })
 	b, first := newBundled(len(jobs)), p.first && len(r.tree.Bundle(dir)) == 0 && !r.catalog.HasUnsavedBundle(dir)
-	version := &r.lineage.Mark(reconcile.Publish(nil, &merkle.Attributes{Kind: merkle.File}, by), nil, r.catalog.Horizon()).Version
+	version := &op.after(nil, reconcile.Publish(nil, &merkle.Attributes{Kind: merkle.File}, op.by)).Version
 	for _, i := range jobs {
 		path, res := t.jobs[i].path, &t.results[i]
 		if !r.isIdle(path, 0) || r.tree.Get(path) != nil {
@@ -148,11 +147,11 @@ func (r *Replica) graftDir(t *subtree, p portion, jobs []int, by reconcile.Autho
 		}
 		e := &merkle.Entry{Attributes: attrs, Version: *version}
 		r.setDisk(path, disk, res.blocks)
-		r.publishEntry(path, e, res.data, false)
+		op.commit(newVersion{path: path, entry: e, data: res.data})
 		r.skipRepairCheck(path, disk, e)
 	}
 	if len(b.Files) > 0 {
-		r.catalog.Stamped(by)
+		op.entered()
 		r.enterBundle(dir, b, "published", r.journal.Published)
 		r.sessions.AnnounceBundle(dir, b.paths, b.contents, nil)
 	}

@@ -265,14 +265,14 @@ func (r *Replica) tendRebases() {
 }
 
 // publishRebased publishes the result of a change's rebase. It returns false if the change is to be published as it is.
-func (r *Replica) publishRebased(c *change, by reconcile.Author) bool {
+func (r *Replica) publishRebased(c *change, op operation) bool {
 	b, lockedMerge := r.at(c.path).rebase, c.cause == reconcile.LockedMerge
 	rebased := b != nil && b.c == c
 	if !rebased && !lockedMerge {
 		return false
 	}
-	if rebased && b.outcome != reconcile.AsFound && by.Token != (merkle.Token{}) {
-		err := r.putRebased(b, by)
+	if rebased && b.outcome != reconcile.AsFound && op.by.Token != (merkle.Token{}) {
+		err := r.putRebased(b, op)
 		switch {
 		case errors.Is(err, errBusy):
 			if b.in.busy.IsZero() {
@@ -301,7 +301,7 @@ func (r *Replica) publishRebased(c *change, by reconcile.Author) bool {
 }
 
 // putRebased writes the outcome of a rebase to the disk and the tree.
-func (r *Replica) putRebased(b *rebase, by reconcile.Author) error {
+func (r *Replica) putRebased(b *rebase, op operation) error {
 	c, in, mine := b.c, b.in, r.tree.Get(b.c.path)
 	if info, err := r.root.Lstat(c.path); err != nil || !folder.SameDisk(c.disk, info) {
 		r.scanPath(c.path, false)
@@ -310,8 +310,7 @@ func (r *Replica) putRebased(b *rebase, by reconcile.Author) error {
 	if r.at(c.path).hashing != nil { // the running read is older, and would undo this put
 		return errChangedHere
 	}
-	attrs := b.attrs
-	e := reconcile.Rebase(mine, in.theirs, &attrs, by)
+	e := b.version(op, mine, b.attrs)
 	if b.outcome != reconcile.Merged {
 		e = markReplaced(r, c, e, mine)
 	}
@@ -327,12 +326,17 @@ func (r *Replica) putRebased(b *rebase, by reconcile.Author) error {
 		b.made.theirs = e
 		err = r.put(&putting{in: b.made, entry: e, over: c})
 	case reconcile.Theirs, reconcile.TheirContent:
-		e, err = r.putTheirs(b, mine, by)
+		e, err = r.putTheirs(b, mine, op)
 	}
 	if err == nil {
-		r.enterRebased(b, e, mine, by)
+		r.commitRebased(b, e, mine, op)
 	}
 	return err
+}
+
+// version returns the version with the given attributes that has seen both mine, the synced version, and the rival.
+func (b *rebase) version(op operation, mine *merkle.Entry, attrs merkle.Attributes) *merkle.Entry {
+	return op.version(reconcile.Rebase(mine, b.in.theirs, &attrs, op.by), lineage.Source{Old: mine, Rival: b.in.theirs})
 }
 
 // recordAsFound records the file of a change as it was found.
@@ -360,9 +364,9 @@ func (r *Replica) putMetadataOver(b *rebase, e *merkle.Entry) error {
 }
 
 // putTheirs applies the peer's content, and then the local change of metadata.
-func (r *Replica) putTheirs(b *rebase, mine *merkle.Entry, by reconcile.Author) (*merkle.Entry, error) {
+func (r *Replica) putTheirs(b *rebase, mine *merkle.Entry, op operation) (*merkle.Entry, error) {
 	v := b.in.theirs
-	e := reconcile.Rebase(mine, v, &v.Attributes, by)
+	e := b.version(op, mine, v.Attributes)
 	if err := r.put(&putting{in: b.in, entry: e, over: b.c}); err != nil || b.outcome == reconcile.Theirs {
 		return e, err
 	}
@@ -371,7 +375,7 @@ func (r *Replica) putTheirs(b *rebase, mine *merkle.Entry, by reconcile.Author) 
 	if reconcile.SameMetadata(&attrs, &v.Attributes) {
 		return e, nil
 	}
-	withMetadata := reconcile.Rebase(mine, v, &attrs, by)
+	withMetadata := b.version(op, mine, attrs)
 	if err := r.put(&putting{in: &incoming{path: b.c.path, theirs: withMetadata}, entry: withMetadata, metadata: true}); err != nil {
 		r.log.Warn("cannot apply a metadata-only change: it is dropped", "path", b.c.path, "cause", err)
 		return e, nil
@@ -379,23 +383,16 @@ func (r *Replica) putTheirs(b *rebase, mine *merkle.Entry, by reconcile.Author) 
 	return withMetadata, nil
 }
 
-// enterRebased adds the result of a rebase to the tree, and announces it.
-func (r *Replica) enterRebased(b *rebase, e, mine *merkle.Entry, by reconcile.Author) {
-	path := b.c.path
-	e = r.lineage.MarkCrash(e, mine, lineage.Found{}, r.catalog.Horizon())
-	r.catalog.Stamped(by)
-	r.bases.NoteReplaced(path, mine, e)
-	if b.outcome == reconcile.Merged {
-		r.bases.NoteReplaced(path, b.in.theirs, e)
+// commitRebased commits e, the result of a rebase, and logs it.
+func (r *Replica) commitRebased(b *rebase, e, mine *merkle.Entry, op operation) {
+	v := newVersion{path: b.c.path, entry: e, base: mine}
+	switch b.outcome {
+	case reconcile.Merged:
+		v.merged = b.in.theirs
+		r.log.Info("merged with a peer's change", "path", v.path)
+	case reconcile.Beside: // noteConflict has logged it
+	default:
+		r.log.Info("handled a peer's concurrent change", "path", v.path, "policy", r.o.Policy.String())
 	}
-	r.setSynced(path, e, nil)
-	if b.outcome == reconcile.Merged {
-		r.journal.Merged(path, e, b.in.theirs)
-		r.log.Info("merged with a peer's change", "path", path)
-		return
-	}
-	r.journal.Published(path, e)
-	if b.outcome != reconcile.Beside { // else noteConflict has logged it
-		r.log.Info("handled a peer's concurrent change", "path", path, "policy", r.o.Policy.String())
-	}
+	op.commit(v)
 }

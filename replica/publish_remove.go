@@ -10,6 +10,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/intent"
+	"resonate/replica/internal/lineage"
 )
 
 // minRemoval is the least number of deletions that are announced as one operation.
@@ -27,7 +28,7 @@ func (r *Replica) removals(out []*change, by reconcile.Author) (ops []*treeOp, i
 			}
 		}
 	}
-	if len(gone) < minRemoval || needsGaps(r) {
+	if len(gone) < minRemoval {
 		return nil, nil
 	}
 	inOps = make(map[*change]bool)
@@ -67,15 +68,10 @@ func (r *Replica) enqueueDeletions(p *peer, op *treeOp) {
 	doomed := livePaths(r.tree, op.from)
 	shared := []ack{{to: p, seq: op.seq, left: new(len(doomed))}}
 	for _, d := range doomed {
-		e := r.partDeleted(d.synced, op.by)
+		e := operation{r: r, by: op.by}.deletion(d.synced)
 		p.NoteVersion(d.path, e)
 		r.enqueue(&incoming{path: d.path, theirs: e, from: []*peer{p}, acks: shared})
 	}
-}
-
-// partDeleted returns the tombstone that a move or a recursive deletion leaves for e.
-func (r *Replica) partDeleted(e *merkle.Entry, by reconcile.Author) *merkle.Entry {
-	return r.backups.MarkPart(reconcile.Publish(e, nil, by), e)
 }
 
 // removeWhole moves a directory with all its contents to the history, if they are exactly as recorded.
@@ -123,7 +119,7 @@ func (r *Replica) removed(dir string, by reconcile.Author) (n int) {
 	}
 	for _, path := range doomed {
 		if e := r.tree.Get(path); e.Live() {
-			r.setSyncedSilently(path, r.partDeleted(e, by))
+			r.setSyncedSilently(path, operation{r: r, by: by}.deletion(e))
 			n++
 		}
 		r.dropDisk(path)
@@ -164,7 +160,7 @@ func (r *Replica) matchesRecords(dir, at string) bool {
 
 // pruneDirs publishes the deletions of such directories. The guard has passed all waiting changes.
 func (r *Replica) pruneDirs() {
-	if r.paths.count(changedHere) <= fewChanges || r.shelf.Folds() || needsGaps(r) {
+	if r.paths.count(changedHere) <= fewChanges || r.shelf.Folds() {
 		return
 	}
 	var tops []string
@@ -189,22 +185,19 @@ func (r *Replica) prune(dir string) {
 	if _, err := r.root.Lstat(dir); gone == nil || !errors.Is(err, fs.ErrNotExist) || r.root.At("publish") != nil {
 		return
 	}
-	by, err := r.author()
+	o, err := r.begin(token)
 	if err != nil {
 		return
 	}
-	by.Token = token
-	op := &treeOp{from: dir, state: r.tree.State(dir), by: by, entries: len(gone)}
+	op := &treeOp{from: dir, state: r.tree.State(dir), by: o.by, entries: len(gone)}
 	if !r.announcePruned(op) {
 		return
 	}
-	r.catalog.Stamped(by)
+	o.silent = true
 	for _, g := range gone {
-		tombstone := reconcile.Publish(g.synced, nil, by)
 		r.paths.setChange(g.path, nil)
 		r.dropDisk(g.path)
-		r.bases.NoteReplaced(g.path, g.synced, tombstone)
-		r.setSyncedSilently(g.path, tombstone)
+		o.commit(newVersion{path: g.path, entry: o.deletion(g.synced), base: g.synced})
 		r.paths.unmark(g.path, justRecorded) // nothing is left to compare
 	}
 	r.auditTreeOp(op, nil)
@@ -217,7 +210,7 @@ func (r *Replica) announcePruned(op *treeOp) bool {
 	if len(r.peers) == 0 {
 		return true
 	}
-	tombstone := reconcile.Publish(r.tree.Get(op.from), nil, op.by)
+	tombstone := lineage.InIntent(reconcile.Publish(r.tree.Get(op.from), nil, op.by), op.by)
 	if r.catalog.WriteAhead(intent.AnnouncedRemoval(op.from, tombstone, r.catalog.CurrentDisk(op.from))) != nil {
 		return false
 	}

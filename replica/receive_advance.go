@@ -263,12 +263,12 @@ func (r *Replica) applyInTree(in *incoming, e *merkle.Entry) {
 // deleteForgotten deletes, in this node's name, what no peer has any more: the tombstone was dropped everywhere else,
 // or the content is lost. A version that no peer ever had only seems forgotten: it gets a stamp above the horizon.
 func (r *Replica) deleteForgotten(in *incoming) error {
-	by, err := r.author()
+	op, err := r.begin(merkle.Token{})
 	if err != nil {
 		return err
 	}
 	if !in.own && r.lineage.Unsent(in.theirs) {
-		r.publishEntry(in.path, reconcile.Keep(in.theirs, in.theirs, by), nil, false)
+		op.commit(newVersion{path: in.path, entry: op.after(in.theirs, reconcile.Keep(in.theirs, in.theirs, op.by))})
 		return nil
 	}
 	if in.own {
@@ -277,7 +277,7 @@ func (r *Replica) deleteForgotten(in *incoming) error {
 	in.own = false // the deletion is a new version
 	// A scan that finds the file missing publishes the same, so this needs no flush.
 	in.durability = flushed
-	return r.applyOwn(in, reconcile.Plan{Entry: reconcile.Publish(in.theirs, nil, by)}, by)
+	return r.applyOwn(in, reconcile.Plan{Entry: op.deletion(in.theirs)}, op)
 }
 
 // republishLocal replaces a lost save, debris or a version without content by a new version of what is on this disk.
@@ -285,7 +285,7 @@ func (r *Replica) republishLocal(in *incoming) error {
 	if err := r.asRecorded(in); err != nil {
 		return err
 	}
-	by, err := r.author()
+	op, err := r.begin(merkle.Token{})
 	if err != nil {
 		return err
 	}
@@ -295,7 +295,7 @@ func (r *Replica) republishLocal(in *incoming) error {
 	} else if r.hasNoSource(in) {
 		r.lineage.Report(in.path, lineage.NoSource)
 	}
-	r.publishEntry(in.path, r.lineage.MarkCrash(reconcile.Keep(mine, in.theirs, by), mine, lineage.Found{}, r.catalog.Horizon()), nil, false)
+	op.commit(newVersion{path: in.path, entry: op.after(mine, reconcile.Keep(mine, in.theirs, op.by))})
 	return nil
 }
 

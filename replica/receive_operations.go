@@ -10,6 +10,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/flush"
 	"resonate/replica/internal/intent"
+	"resonate/replica/internal/lineage"
 	"resonate/syncproto"
 )
 
@@ -66,10 +67,12 @@ func treeOpOf(p *peer, m syncproto.Message) (op *treeOp, err error) {
 	case *syncproto.Move:
 		if err = errors.Join(folder.Allowed(m.From), folder.Allowed(m.To)); err == nil {
 			op = &treeOp{seq: m.Seq, from: m.From, to: m.To, state: m.State, stood: m.Stood, by: author(p, m.Author, m.Stamp, m.Token)}
+			op.setUncertain(m.Uncertain)
 		}
 	case *syncproto.RemoveAll:
 		if err = folder.Allowed(m.Path); err == nil {
 			op = &treeOp{seq: m.Seq, from: m.Path, state: m.State, by: author(p, m.Author, m.Stamp, m.Token)}
+			op.setUncertain(m.Uncertain)
 		}
 	}
 	return op, err
@@ -131,13 +134,15 @@ func (o *treeOp) intent(r *Replica) index.Intent {
 	from := r.tree.Get(o.from)
 	if o.to == "" {
 		away := folder.KeptPath(o.from, time.Now())
-		return intent.RemoveTree(o.from, reconcile.Publish(from, nil, o.by), r.catalog.CurrentDisk(o.from), away)
+		tombstone := lineage.InIntent(reconcile.Publish(from, nil, o.by), o.by)
+		return intent.RemoveTree(o.from, tombstone, r.catalog.CurrentDisk(o.from), away)
 	}
 	via := ""
 	if r.isCaseRename(o) {
 		via = r.folder.TempName()
 	}
-	return intent.Move(o.from, o.to, reconcile.Moved(from, r.tree.Get(o.to), o.by), r.catalog.LastDisk(o.from), via)
+	moved := lineage.InIntent(reconcile.Moved(from, r.tree.Get(o.to), o.by), o.by)
+	return intent.Move(o.from, o.to, moved, r.catalog.LastDisk(o.from), via)
 }
 
 // intend logs the intent of an operation that is about to be carried out, and ensures that one is durable.

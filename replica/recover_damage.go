@@ -21,10 +21,6 @@ func (r *Replica) holdDamaged(c *change, debris bool) {
 	r.reinstate(c.path)
 }
 
-// needsGaps reports whether a peer may have a save that this node has lost, and no peer has had the same tree since.
-// Moves and recursive deletions are then published path by path: what peers derive from an operation has no gap.
-func needsGaps(r *Replica) bool { return r.lineage.Saved() != nil && !r.catalog.WasEqual() }
-
 // leaveToUser ends the hold on a path that a user has written to, and cancels restoring its synced version.
 func (r *Replica) leaveToUser(path string) {
 	r.paths.setHeld(path, nil)

@@ -74,6 +74,8 @@ type Move struct {
 	Author   merkle.NodeID // who made the move; zero means the sender
 	Stamp    merkle.Stamp
 	Token    merkle.Token
+
+	Uncertain *Uncertain // nil: the derived entries get no new gaps
 }
 
 // A RemoveAll announces that one operation deleted a path and everything below it. It works like Move.
@@ -84,6 +86,17 @@ type RemoveAll struct {
 	Author merkle.NodeID // who made the deletion; zero means the sender
 	Stamp  merkle.Stamp
 	Token  merkle.Token
+
+	Uncertain *Uncertain // nil: the derived entries get no new gaps
+}
+
+// An Uncertain says that the author of a Move or RemoveAll may have lost versions, so that the derived entries need
+// gaps. It holds the hash of the subtree, and the message's own State is zero. An earlier release, which would derive
+// no gaps, therefore replies with Expand.
+type Uncertain struct {
+	State merkle.Hash
+	Since merkle.Stamp // where the gap begins if the replaced entry has no stamp of the author
+	First merkle.Stamp // an entry that has this stamp of the author, or a later one, gets no new gap
 }
 
 // An Expand requests individual announcements in place of the Move or RemoveAll numbered Seq.
@@ -220,6 +233,13 @@ func (m *Move) fields(c *wire.Codec) {
 	wire.Uint(c, 7, &m.Token.Generation)
 	wire.Uint(c, 8, &m.Token.Index)
 	wire.Array(c, 9, m.Stood[:])
+	wire.Optional(c, 10, &m.Uncertain, (*Uncertain).fields)
+}
+
+func (u *Uncertain) fields(c *wire.Codec) {
+	wire.Array(c, 1, u.State[:])
+	wire.Uint(c, 2, &u.Since)
+	wire.Uint(c, 3, &u.First)
 }
 
 func (m *Move) check() error {
@@ -242,6 +262,7 @@ func (m *RemoveAll) fields(c *wire.Codec) {
 	wire.Uint(c, 6, &m.Stamp)
 	wire.Uint(c, 7, &m.Token.Generation)
 	wire.Uint(c, 8, &m.Token.Index)
+	wire.Optional(c, 10, &m.Uncertain, (*Uncertain).fields)
 }
 
 func (m *RemoveAll) check() error {

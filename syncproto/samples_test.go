@@ -102,6 +102,8 @@ func controlSamples() []sample {
 			Seq: math.MaxUint64, From: longest, To: longest, Stood: hash(2), Stamp: math.MaxUint64,
 			Token: merkle.Token{Generation: math.MaxUint64, Index: math.MaxUint64},
 		}},
+		{"move-uncertain", &Move{Seq: 1, From: "a", To: "b", Stamp: 3, Uncertain: &Uncertain{State: hash(1), Since: 1, First: 2}}},
+		{"removeall-uncertain", &RemoveAll{Seq: 1, Path: "a", Stamp: 3, Uncertain: &Uncertain{State: hash(1), First: 2}}},
 		{"removeall", &RemoveAll{
 			Seq: 1, Path: "a", State: hash(1), Author: node(1), Stamp: 3,
 			Token: merkle.Token{Generation: 1, Index: 2},

@@ -27,9 +27,6 @@ func (cat *Catalog) SetHorizon(h merkle.Vector) { cat.horizon = h }
 // Highest returns the highest stamp of a node that NoteStamps was given.
 func (cat *Catalog) Highest(node merkle.NodeID) merkle.Stamp { return cat.highest[node] }
 
-// WasEqual reports whether a peer has had the same tree in this run.
-func (cat *Catalog) WasEqual() bool { return cat.wasEqual }
-
 // NoteStamps remembers the highest stamp of every node in v. This node's own stamps continue above its highest.
 func (cat *Catalog) NoteStamps(v merkle.Vector) {
 	for _, c := range v {

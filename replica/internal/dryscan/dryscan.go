@@ -164,7 +164,7 @@ func now() merkle.Stamp { return merkle.Stamp(time.Now().UnixMicro()) }
 // List scans the folder. It reads the directories and the changed files at once, and new files and texts when they are
 // needed. The folder must stay open until then.
 func (s *Scan) List(ctx context.Context) (survey.Listing, error) {
-	s.by = reconcile.Author{Node: s.Folder.Marker.Node, Stamp: max(s.catalog.Stamps.Last()+1, now())}
+	s.by = s.rules.Backups.Lineage.Author(max(s.catalog.Stamps.Last()+1, now()), s.catalog.Horizon())
 	if s.Folder.NewNode {
 		rand.Read(s.by.Node[:])
 	}

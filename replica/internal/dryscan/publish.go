@@ -103,8 +103,8 @@ func (s *Scan) setEntry(it *survey.Item, c triage.Change) {
 		return
 	}
 	old, basis := s.tree.Get(c.Path), s.basis(c)
-	found := lineage.Found{Disk: c.Disk, Blocks: c.Blocks, Unseen: basis == nil && old != nil}
-	it.Entry = s.rules.Backups.Mark(reconcile.Publish(basis, c.Attrs, s.by), old, found)
+	from := lineage.Source{Old: old, Disk: c.Disk, Blocks: c.Blocks, Unseen: basis == nil && old != nil}
+	it.Entry = s.rules.Backups.Lineage.Mark(reconcile.Publish(basis, c.Attrs, s.by), s.by, from, s.catalog.Horizon())
 	if basis.Live() && basis.Kind == merkle.File {
 		it.Bases = []*merkle.Entry{basis}
 	}

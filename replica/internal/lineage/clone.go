@@ -1,9 +1,6 @@
 package lineage
 
 import (
-	"cmp"
-	"slices"
-
 	"resonate/merkle"
 	"resonate/reconcile"
 )
@@ -22,33 +19,6 @@ func (l *Lineage) noteSent(e *merkle.Entry) {
 	case l.Unsent(e):
 		l.announced[e.Version.Origin().Stamp] = true
 	}
-}
-
-// Mark returns e, this node's new version after old, with a gap for the stamps that a clone may have issued in between.
-// A peer that has a version from that gap keeps it as a conflict copy. old may be nil.
-func (l *Lineage) Mark(e, old *merkle.Entry, horizon merkle.Vector) *merkle.Entry {
-	after := horizon.Of(l.self) // this node has seen the deletions up to there
-	if old != nil {
-		after = cmp.Or(old.Version.Vector.Of(l.self), min(after, l.started))
-	}
-	if l.merged || e.Version.Author != l.self || after > l.started {
-		return e
-	}
-	var d merkle.Doubt
-	if e.Version.Doubt != nil {
-		d = *e.Version.Doubt
-	}
-	add := func(last merkle.Stamp) {
-		if last > after {
-			d.Gaps = append(slices.Clip(d.Gaps), merkle.Gap{Node: l.self, After: after, Last: last})
-		}
-	}
-	if origin := e.Version.Origin(); origin.Node == l.self && origin.Stamp > after { // a moved content is no gap
-		add(origin.Stamp - 1)
-		after = origin.Stamp
-	}
-	add(e.Version.Stamp - 1)
-	return reconcile.WithDoubt(e, d)
 }
 
 // Forked reports whether theirs builds on a clone's version, and no peer is known to have got the content of mine.

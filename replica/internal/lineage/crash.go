@@ -63,44 +63,6 @@ func (l *Lineage) IsDebris(d index.Disk, blocks merkle.BlockList) bool {
 	})
 }
 
-// A Found describes the file from which a new version is made.
-type Found struct {
-	Disk   index.Disk
-	Blocks merkle.BlockList // nil: it was not read
-	Unseen bool             // it was written while the synced version was not on the disk
-}
-
-// MarkCrash returns the new version e, which replaces old, with all that it was made without. old may be nil.
-func (l *Lineage) MarkCrash(e, old *merkle.Entry, found Found, horizon merkle.Vector) *merkle.Entry {
-	var seen merkle.Vector
-	d := merkle.Doubt{Gaps: InheritedGaps(old, horizon)}
-	if own := e.Version.Doubt; own != nil { // from a peer's version that e replaces too
-		d.Gaps = append(d.Gaps, own.Gaps...)
-	}
-	if old != nil {
-		seen = old.Version.Vector
-	}
-	if l.crash != nil && seen.Of(l.self) < l.crash.Floor {
-		d.Gaps = append(d.Gaps, merkle.Gap{Node: l.self, After: seen.Of(l.self), Last: l.crash.Floor})
-	}
-	if old.Live() && !merkle.SameContent(e, old) {
-		if origin := old.Version.Origin(); found.Unseen || l.leftByCrash(found.Disk) && l.wasLost(old, e.MTime) {
-			d.Gaps = append(d.Gaps, merkle.Gap{Node: origin.Node, After: origin.Stamp - 1, Last: origin.Stamp})
-		}
-	}
-	d.Debris = l.IsDebris(found.Disk, found.Blocks)
-	return reconcile.WithDoubt(e, d)
-}
-
-// InheritedGaps returns the gaps of old that the next version must keep, because a member may get that version without
-// getting old. old may be nil.
-func InheritedGaps(old *merkle.Entry, horizon merkle.Vector) []merkle.Gap {
-	if old == nil || old.Version.Doubt == nil || horizon.Covers(old.Version.Vector) {
-		return nil
-	}
-	return slices.Clone(old.Version.Doubt.Gaps)
-}
-
 // wasLost reports whether the disk has lost the synced version of a file that it has with other content. That is so if
 // the file is older. With the same date it is so if the version was saved here, and no commit has flushed it.
 func (l *Lineage) wasLost(synced *merkle.Entry, mtime int64) bool {

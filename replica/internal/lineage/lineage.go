@@ -20,6 +20,7 @@ type Lineage struct {
 	log  *slog.Logger
 
 	started   merkle.Stamp          // the last stamp of the earlier runs
+	first     merkle.Stamp          // the first stamp of this run; 0: none yet
 	sent      merkle.Stamp          // at the start, a peer was known to have this node's versions up to here
 	merged    bool                  // all members have had the same tree as this node since the start
 	announced map[merkle.Stamp]bool // until then: this node's stamps of the contents that peers have announced

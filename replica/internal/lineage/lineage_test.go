@@ -6,6 +6,7 @@ import (
 
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica/internal/fixture"
 )
 
@@ -17,17 +18,68 @@ func crashed(t *testing.T) *Lineage {
 	return New(self, f.Folder.Root, f.Log, &index.Crash{Committed: 100, Restarted: 200, Reserved: 20, Floor: 20})
 }
 
-func TestNewVersionsAreMarkedUntilTheRecoveryEnds(t *testing.T) {
-	r, old, e := crashed(t), fixture.File("old", self, 10), fixture.File("new", self, 21)
-	want := []merkle.Gap{{Node: self, After: 10, Last: 20}}
-	if d := r.MarkCrash(e, old, Found{}, nil).Version.Doubt; d == nil || !slices.Equal(d.Gaps, want) {
-		t.Errorf("after the crash: got %+v, want the gaps %+v", d, want)
+// gapsOf returns the gaps of the version with the stamp 30 that l makes from a source.
+func gapsOf(l *Lineage, from Source, horizon merkle.Vector) []merkle.Gap {
+	by := l.Author(30, horizon)
+	if d := l.Mark(fixture.File("new", self, by.Stamp), by, from, horizon).Version.Doubt; d != nil {
+		return d.Gaps
 	}
-	if r.Settle(false, merkle.Vector{{Node: self, Stamp: 20}}) || !r.Settle(false, merkle.Vector{{Node: self, Stamp: 21}}) {
+	return nil
+}
+
+func TestNewVersionsAreMarkedUntilTheRecoveryEnds(t *testing.T) {
+	l, from := crashed(t), Source{Old: fixture.File("old", self, 10)}
+	if got, want := gapsOf(l, from, nil), []merkle.Gap{{Node: self, After: 10, Last: 29}}; !slices.Equal(got, want) {
+		t.Errorf("after the crash: got the gaps %+v, want %+v", got, want)
+	}
+	if l.Settle(false, merkle.Vector{{Node: self, Stamp: 20}}) || !l.Settle(false, merkle.Vector{{Node: self, Stamp: 21}}) {
 		t.Error("the recovery does not end with the first stamp that was issued after the crash")
 	}
-	if d := r.MarkCrash(e, old, Found{}, nil).Version.Doubt; d != nil {
-		t.Errorf("after the recovery: got %+v, want no mark", d)
+	if got := gapsOf(l, from, nil); got != nil || !l.Certain() {
+		t.Errorf("after the recovery: got the gaps %+v, want none", got)
+	}
+}
+
+func TestGapsAfterARestart(t *testing.T) {
+	f := fixture.New(t)
+	l := New(self, f.Folder.Root, f.Log, nil)
+	l.Restarted(20, nil)
+	l.Author(26, nil)
+	own := func(stamp merkle.Stamp) *merkle.Entry { return fixture.File("old", self, stamp) }
+	for _, row := range []struct {
+		name    string
+		from    Source
+		horizon merkle.Stamp
+		after   merkle.Stamp // 0: no gap
+	}{
+		{"over its own version", Source{Old: own(10)}, 5, 10},
+		{"over a peer's version", Source{Old: fixture.File("old", peer, 10)}, 5, 5},
+		{"at a new path", Source{}, 5, 5},
+		{"at a new path, with a horizon that covers lost versions", Source{}, 25, 20},
+		{"over a version of this run", Source{Old: own(26)}, 5, 0},
+		{"over a lost version that a peer has brought back", Source{Old: own(21)}, 5, 21},
+		{"merged with a version that it had lost", Source{Old: own(10), Rival: own(23)}, 5, 23},
+	} {
+		var want []merkle.Gap
+		if row.after != 0 {
+			want = []merkle.Gap{{Node: self, After: row.after, Last: 29}}
+		}
+		if got := gapsOf(l, row.from, merkle.Vector{{Node: self, Stamp: row.horizon}}); !slices.Equal(got, want) {
+			t.Errorf("%s: got the gaps %+v, want %+v", row.name, got, want)
+		}
+	}
+	if l.Merge(); gapsOf(l, Source{Old: own(10)}, nil) != nil {
+		t.Error("a version has gaps after all members have had the same tree")
+	}
+}
+
+func TestIntentKeepsTheAuthor(t *testing.T) {
+	for _, u := range []reconcile.Uncertainty{{}, {First: 20}, {Since: 5, First: 20}} {
+		by := reconcile.Author{Node: self, Stamp: 30, Uncertain: u}
+		e, err := merkle.DecodeEntry(InIntent(fixture.File("moved", self, 30), by).Append(nil))
+		if err != nil || AuthorOf(e.Version) != by {
+			t.Errorf("got %+v, %v, want the author %+v", e, err, by)
+		}
 	}
 }
 

@@ -137,24 +137,6 @@ func (g *Guard) write(number uint64, meta *index.Meta) bool {
 	return err == nil
 }
 
-// Mark returns e, this node's new version after old, with the gaps that a crash or a restored backup may have left, and
-// with those of old. found is the file that e was made from, if any.
-func (g *Guard) Mark(e, old *merkle.Entry, found lineage.Found) *merkle.Entry {
-	return g.Lineage.Mark(g.Lineage.MarkCrash(e, old, found, g.Catalog.Horizon()), old, g.Catalog.Horizon())
-}
-
-// MarkPart returns e, a part of a move or of a recursive deletion, with the gaps of old. A connected peer derives the
-// parts by itself, so Lineage.Mark adds to them only until this node has heard of all that such a peer has.
-func (g *Guard) MarkPart(e, old *merkle.Entry) *merkle.Entry {
-	e = reconcile.WithDoubt(e, merkle.Doubt{Gaps: lineage.InheritedGaps(old, g.Catalog.Horizon())})
-	for _, p := range g.Sessions.Peers() {
-		if p.Compared {
-			return e
-		}
-	}
-	return g.Lineage.Mark(e, old, g.Catalog.Horizon())
-}
-
 // views returns what this node and p have seen.
 func (g *Guard) views(p *session.Peer) reconcile.Views {
 	m := reconcile.Views{Seen: g.Catalog.Seen(), PeerSeen: p.Seen, Horizon: g.Catalog.Horizon(), PeerLazy: g.Sessions.LazyMembers()[p.ID]}

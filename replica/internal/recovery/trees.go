@@ -8,8 +8,8 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
-	"resonate/reconcile"
 	"resonate/replica/internal/intent"
+	"resonate/replica/internal/lineage"
 )
 
 // This file recovers the moves and the recursive deletions.
@@ -71,7 +71,7 @@ func (r *run) enterMove(i index.Intent) {
 	unnumbered := from.Kind == merkle.File && from.Inode == 0 // as recoverEntry leaves it after a power loss
 	alike := from.Size == i.Disk.Size && from.MTime == i.Disk.MTime
 	if from.Inode == i.Disk.Inode || unnumbered && alike {
-		r.Host.Moved(i.From, i.Path, madeBy(i.Entry.Version))
+		r.Host.Moved(i.From, i.Path, lineage.AuthorOf(i.Entry.Version))
 		r.Journal.Recovered(i.Path, i.From, i.Entry)
 	}
 }
@@ -109,11 +109,7 @@ func (r *run) recoverAnnouncedRemoval(i index.Intent) {
 // enterRemoval applies a recursive deletion to the tree, unless the index has it already.
 func (r *run) enterRemoval(i index.Intent) {
 	if r.tree.Get(i.Path).Live() && r.Catalog.CurrentDisk(i.Path).Inode == i.Disk.Inode {
-		r.Host.Removed(i.Path, madeBy(i.Entry.Version))
+		r.Host.Removed(i.Path, lineage.AuthorOf(i.Entry.Version))
 		r.Journal.Recovered(i.Path, "", i.Entry)
 	}
-}
-
-func madeBy(v merkle.Version) reconcile.Author {
-	return reconcile.Author{Node: v.Author, Stamp: v.Stamp, Token: v.Token}
 }

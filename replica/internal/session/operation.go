@@ -26,11 +26,19 @@ func (s *Manager) AnnounceOperation(op *Operation, from *Peer) {
 }
 
 func (o *Operation) message(seq uint64) syncproto.Message {
+	by, state := o.By, o.State
+	var uncertain *syncproto.Uncertain
+	if u := by.Uncertain; u.First != 0 {
+		uncertain, state = &syncproto.Uncertain{State: state, Since: u.Since, First: u.First}, merkle.Hash{}
+	}
 	if o.To == "" {
-		return &syncproto.RemoveAll{Seq: seq, Path: o.From, State: o.State, Author: o.By.Node, Stamp: o.By.Stamp, Token: o.By.Token}
+		return &syncproto.RemoveAll{
+			Seq: seq, Path: o.From, State: state, Author: by.Node, Stamp: by.Stamp, Token: by.Token, Uncertain: uncertain,
+		}
 	}
 	return &syncproto.Move{
-		Seq: seq, From: o.From, To: o.To, State: o.State, Stood: o.Replaced, Author: o.By.Node, Stamp: o.By.Stamp, Token: o.By.Token,
+		Seq: seq, From: o.From, To: o.To, State: state, Stood: o.Replaced, Author: by.Node, Stamp: by.Stamp, Token: by.Token,
+		Uncertain: uncertain,
 	}
 }
 
