@@ -7,7 +7,6 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
-	"resonate/merkle"
 	"resonate/replica/internal/intent"
 	"resonate/replica/internal/lineage"
 )
@@ -68,7 +67,7 @@ func (r *run) enterMove(i index.Intent) {
 		return
 	}
 	from := r.Catalog.CurrentDisk(i.From)
-	unnumbered := from.Kind == merkle.File && from.Inode == 0 // as recoverEntry leaves it after a power loss
+	unnumbered := isFileOrLink(from.Kind) && from.Inode == 0 // as recoverEntry leaves it after a power loss
 	alike := from.Size == i.Disk.Size && from.MTime == i.Disk.MTime
 	if from.Inode == i.Disk.Inode || unnumbered && alike {
 		r.Host.Moved(i.From, i.Path, lineage.AuthorOf(i.Entry.Version))
