@@ -101,7 +101,8 @@ var imports = map[string][]string{
 		"replica/internal/mergebase", "replica/internal/metadata", "replica/internal/mountlock",
 		"replica/internal/oldfolder", "replica/internal/partial", "replica/internal/pause",
 		"replica/internal/permits", "replica/internal/pins", "replica/internal/progress",
-		"replica/internal/recovery", "replica/internal/renamelog", "replica/internal/report",
+		"replica/internal/recovery", "replica/internal/renamelog", "replica/internal/renames",
+		"replica/internal/report",
 		"replica/internal/reread", "replica/internal/rollback", "replica/internal/session", "replica/internal/shelf",
 		"replica/internal/spans", "replica/internal/temps", "replica/internal/triage", "syncproto",
 		"syncproto/sshconn", "textmerge", "transfer", "watcher",
@@ -203,6 +204,7 @@ var imports = map[string][]string{
 		"replica/internal/fileapi", "replica/internal/intent", "replica/internal/journal",
 		"replica/internal/lineage", "replica/internal/session", "replica/internal/temps", "transfer",
 	},
+	"replica/internal/renames":   nil,
 	"replica/internal/renamelog": {"folder", "replica/internal/pathlist"},
 	"replica/internal/report": {
 		"beneath", "control", "folder", "index", "members", "merkle", "replica/internal/catalog",
@@ -313,7 +315,7 @@ var libraries = map[string][]string{
 
 // pure are the packages that decide and do not act; impure is what they therefore cannot need.
 var (
-	pure   = []string{"ignore", "internal/health", "locking", "merkle", "reconcile", "textmerge", "wire"}
+	pure   = []string{"ignore", "internal/health", "locking", "merkle", "reconcile", "replica/internal/renames", "textmerge", "wire"}
 	impure = []string{"context", "io/fs", "log", "log/slog", "math/rand", "math/rand/v2", "net", "os", "path/filepath", "syscall"}
 )
 

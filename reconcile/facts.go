@@ -117,7 +117,7 @@ const (
 // Order describes what must be published before a change. The order matters, because a peer creates the parent
 // directories of every announced entry, and keeps a deleted directory while it is not empty.
 type Order struct {
-	Dir            string        // a new parent directory that is waiting, or a deleted file's new name; or ""
+	Dir            string        // a new parent directory that is waiting, or ""
 	DirStuck       time.Duration // for how long that has waited for peers' versions
 	BelowFile      bool          // one of its ancestors is a file or a link
 	DeletionsBelow bool          // deletions below it are waiting

@@ -45,7 +45,7 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 	}
 	if c := p.change; c != nil {
 		f.Change = reconcile.Change{
-			Found: true, Attrs: c.attrs, Cause: c.cause, Judged: c.judged, InCommand: r.batches.Covers(path), Together: c.together,
+			Found: true, Attrs: c.attrs, Cause: c.cause, Judged: c.judged, InCommand: r.batches.Covers(path), Together: c.set != nil,
 			Gathers: c.gathers(), Awaits: r.lockAwaited(path), Old: c.old, Waived: c.waived,
 		}
 	}

@@ -148,12 +148,13 @@ func (h permitsHost) Granted(g *locking.Grant) *barriers.Barrier {
 }
 
 func (h permitsHost) Rebasing(covers func(string) bool) (paths []string) {
-	for path, s := range h.r.paths.with(beingRebased) {
-		if covers(path) && s.change == s.rebase.c {
-			paths = append(paths, path)
+	for _, s := range h.r.paths.with(beingRebased) {
+		if s.change == s.rebase.c {
+			paths = append(paths, s.change.sharingLock()...)
 		}
 	}
-	return paths
+	slices.Sort(paths)
+	return slices.DeleteFunc(slices.Compact(paths), func(path string) bool { return !covers(path) })
 }
 
 func (h permitsHost) Waive(covers func(string) bool) {

@@ -28,16 +28,19 @@ type change struct {
 	blocks     merkle.BlockList
 	keepBlocks bool // the content is as before
 	data       []byte
-	scan       bool   // found by a scan, not by an event
-	moved      bool   // its inode has just gone from another path
-	renamedTo  string // of a deletion: where its inode was found
+	scan       bool // found by a scan, not by an event
+	renamed    bool // its file was recorded at another path
 
-	old      bool // it was found in an earlier turn, and may be stale
-	judged   bool // it is not part of a burst, or the user has approved it
-	joined   bool // joinLinks has handled the other names of its file
-	together bool // a command has made it under its lock, and it is sent with the others
-	unseen   bool // it replaces a version whose content no connected node has
-	waived   bool // the holder of its lock is gone: it is sent without the lock
+	old       bool // it was found in an earlier turn, and may be stale
+	judged    bool // it is not part of a burst, or the user has approved it
+	joined    bool // joinLinks has handled the other names of its file
+	ofCommand bool // a command has made it under its lock
+	unseen    bool // it replaces a version whose content no connected node has
+	asked     bool // its lock was requested
+	waived    bool // the holder of its lock is gone: it is sent without the lock
+
+	set        *changeSet // nil: it is published by itself
+	inSetSince time.Time  // since when it waits for the other changes of a rename
 
 	under   *change   // of the directory that it is in, where that has changed, too
 	reading int       // of a new directory: how many files in it are being read, for which it waits
@@ -58,22 +61,22 @@ type hashState struct {
 
 // publishing is the loop's state of the changes that are not published yet.
 type publishing struct {
-	tick          fsclock.Tick // of the clock of the folder's file system
-	evidence      evidence.Tracker
-	filesRead     int // how many times files were read, for tests
-	reports       int // how often the watcher has reported something
-	eventLane     lane
-	scanLane      lane
-	guard         burstGuard
-	scans         int       // under way
-	scanned       bool      // the first scan has seen the whole folder
-	interrupted   bool      // the last run did not exit cleanly
-	lastScan      time.Time // when the whole folder was last seen
-	unclean       bool      // after an unclean boot, until the first scan has ended
-	before        string    // the ID of that boot
-	rescan        map[string]bool
-	replacedAt    time.Time         // when a file was found replaced by an equal one; zero: all events since are seen
-	missingInodes map[uint64]string // the paths of pending deletions, by inode; may be stale
+	tick         fsclock.Tick // of the clock of the folder's file system
+	evidence     evidence.Tracker
+	filesRead    int // how many times files were read, for tests
+	reports      int // how often the watcher has reported something
+	eventLane    lane
+	scanLane     lane
+	guard        burstGuard
+	scans        int       // under way
+	scanned      bool      // the first scan has seen the whole folder
+	interrupted  bool      // the last run did not exit cleanly
+	lastScan     time.Time // when the whole folder was last seen
+	lastScanTook time.Duration
+	unclean      bool   // after an unclean boot, until the first scan has ended
+	before       string // the ID of that boot
+	rescan       map[string]bool
+	renaming
 }
 
 // A burstGuard decides whether deletions and rewrites are held, once it has seen all their events.
@@ -87,7 +90,6 @@ type burstGuard struct {
 
 func (p *publishing) init(b reconcile.Burst) {
 	p.rescan = make(map[string]bool)
-	p.missingInodes = make(map[uint64]string)
 	p.guard.Burst = b
 	p.eventLane = lane{readers: make(chan []hashJob, 64)}
 	p.scanLane = lane{scan: true, readers: make(chan []hashJob, hashers())} // one slot for each, so that the rest gathers
@@ -123,7 +125,7 @@ func (r *Replica) changed(c *change) {
 	}
 	if before := r.at(c.path).change; before != nil {
 		c.scan = c.scan && before.scan // else an event reported it, so a program made it
-		c.moved, c.renamedTo = c.moved || before.moved, before.renamedTo
+		c.renamed, c.inSetSince = before.renamed && before.disk.Inode == c.disk.Inode, before.inSetSince
 		c.judged = c.judged || before.judged && before.sameContentAs(c)
 	}
 	if r.withhold(c) {
@@ -131,9 +133,6 @@ func (r *Replica) changed(c *change) {
 	}
 	if r.isDestructive(c) {
 		r.guard.lastFound = time.Now()
-	}
-	if r.replacedAt.IsZero() && c.replacesEqual(r.tree.Get(c.path), r.catalog.CurrentDisk(c.path)) {
-		r.replacedAt = time.Now()
 	}
 	dir := dirOf(c.path)
 	if c.attrs != nil && r.at(dir).hashing != nil && r.unknown(dir) { // the directory waits for its files, but must be published first
@@ -152,23 +151,6 @@ func (r *Replica) isDestructive(c *change) bool {
 func (c *change) sameContentAs(d *change) bool {
 	a, b := c.attrs, d.attrs
 	return a == nil && b == nil || a != nil && b != nil && a.Kind == b.Kind && a.Content == b.Content && a.Target == b.Target
-}
-
-// replacesEqual reports whether c is a new inode with the synced content, whose origin no event has shown yet.
-func (c *change) replacesEqual(synced *merkle.Entry, recorded index.Disk) bool {
-	return c.attrs != nil && !c.scan && !c.moved && synced.Live() && recorded.Kind == merkle.File &&
-		c.disk.Inode != recorded.Inode && c.attrs.Content == synced.Content
-}
-
-// renamedOver reports whether a user may have renamed a synced file over the recorded one. That is new content even if
-// the two are alike. Otherwise a peer's version of this path, with the deletion of the other, would leave no name for
-// it.
-func (c *change) renamedOver(r *Replica) bool {
-	p, recorded := r.at(c.path), r.catalog.CurrentDisk(c.path)
-	_, moved := r.missingInodes[c.disk.Inode] // the old name may have been missed after the file was read
-	deletion := slices.IndexFunc(p.incoming, func(in *incoming) bool { return !in.theirs.Live() })
-	replaced := recorded.Inode != c.disk.Inode || deletion >= 0 && p.incoming[deletion].local > 0 // and back again
-	return (c.moved || moved || deletion >= 0) && !c.scan && recorded.Kind == merkle.File && recorded.Inode != 0 && replaced
 }
 
 // unjudged reports whether a change may still turn out to be part of a burst, or is in a directory that replaced a file
@@ -197,7 +179,7 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 		return
 	}
 	slices.SortFunc(out, publishOrder)
-	if out[0].together && len(out) > 1 && len(out) <= maxBatched {
+	if out[0].set != nil && len(out) > 1 && len(out) <= maxBatched {
 		r.publishBatch(out, op)
 	} else {
 		r.publishEach(out, op)
@@ -273,7 +255,7 @@ func (r *Replica) publish(c *change, op operation) {
 		synced = nil
 	}
 	e := reconcile.Publish(synced, c.attrs, op.by)
-	if synced.Live() && c.attrs != nil && c.renamedOver(r) {
+	if synced.Live() && c.attrs != nil && r.replacesFile(c) {
 		e = reconcile.Moved(&merkle.Entry{Attributes: *c.attrs}, synced, op.by)
 	}
 	if c.attrs == nil {

@@ -36,7 +36,7 @@ func (r *Replica) EndBatch(ctx context.Context, id locking.RequestID) error {
 	r.loop.Post(func() {
 		for path, c := range r.paths.changes() {
 			if s.Covers(onePath(path)) {
-				c.together, c.judged = true, true // a command's changes under a lock are intended, so no burst
+				c.ofCommand, c.judged = true, true // a command's changes under a lock are intended, so no burst
 			}
 		}
 		r.batches.Drop(id)

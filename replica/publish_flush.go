@@ -21,15 +21,15 @@ const fewChanges = 100
 // flush publishes the pending changes that need not wait.
 func (r *Replica) flush(now time.Time) {
 	if r.paths.count(changedHere) == 0 {
-		clear(r.missingInodes)
+		r.tendOrigins()
 		return
 	}
 	defer r.ageChanges()
-	if r.awaitsVerdict(now) || !r.replacedAt.IsZero() && !r.drained(r.replacedAt) { // see renamedOver
+	if r.awaitsVerdict(now) {
 		return
 	}
-	r.replacedAt = time.Time{}
 	r.joinLinks()
+	r.formSets(now)
 	guarded := r.changesToDo(reconcile.DoJudge, reconcile.Unjudged, now)
 	verdict, counted := r.judgeBurst(guarded, now)
 	if len(guarded) > 0 && !r.checkMarker() || r.awaitsVerdict(now) {
@@ -154,17 +154,18 @@ type round struct {
 	lost   lostDirs
 	survey *beneath.Survey
 
-	locked, unlocked []cleared
-	token            merkle.Token    // the highest of the locks
-	uses             []locking.Scope // delegations that are in use until the round ends
-	need             []*change       // locks are to be asked for
-	stale            []*change       // the disk has changed since
+	cleared []cleared
+	token   merkle.Token    // the highest of the locks
+	uses    []locking.Scope // delegations that are in use until the round ends
+	need    []*change       // locks are to be asked for
+	stale   []*change       // the disk has changed since
 }
 
 // A cleared change can be published, unless it has to follow another one.
 type cleared struct {
 	*change
-	facts reconcile.Facts
+	facts    reconcile.Facts
+	unlocked bool // it is published without a lock
 }
 
 // publishChanges publishes the changes that need not wait. If only is not nil, it publishes just those that only
@@ -179,12 +180,12 @@ func (r *Replica) publishChanges(verdict reconcile.Verdict, only func(*change) b
 		}
 		f := r.localFacts(path, p, o.now)
 		f.Node.Burst, f.Change.Gathers = verdict, f.Change.Gathers && only == nil
+		f.Change.Gathers = f.Change.Gathers || r.awaitsRename(p.change)
 		o.advance(p.change, &f)
 	}
 	o.survey.Close()
-	r.askLocks(o.need, o.now)
-	r.publishOrdered(o.unlocked, merkle.Token{})
-	r.publishOrdered(o.locked, o.token)
+	o.askLocks()
+	o.publish()
 	r.permits.EndUses(o.uses)
 	for _, c := range o.stale { // kept until now, so that the contents of a new directory waited for it
 		if r.at(c.path).change == c {
@@ -213,18 +214,13 @@ func (o *round) advance(c *change, f *reconcile.Facts) {
 	if s.Unlocked || s.Do == reconcile.DoAskLock || s.For == reconcile.ForMajority {
 		r.endRebase(c.path) // a version that arrives before the lock must be considered too
 	}
-	switch {
-	case s.Do == reconcile.DoAskLock:
+	switch s.Do {
+	case reconcile.DoAskLock:
 		o.need = append(o.need, c)
-		return
-	case s.Do != reconcile.DoPublish:
-		return
-	case s.Unlocked:
-		o.unlocked = append(o.unlocked, cleared{c, *f})
-	default:
-		o.locked = append(o.locked, cleared{c, *f})
+	case reconcile.DoPublish:
+		o.cleared = append(o.cleared, cleared{c, *f, s.Unlocked})
+		r.paths.setChange(c.path, nil)
 	}
-	r.paths.setChange(c.path, nil)
 }
 
 // takeLock uses the lock of a change if this node has it, continues its rebase, and returns the next step.
@@ -257,16 +253,64 @@ func (o *round) use(c *change, token merkle.Token, used bool) {
 	}
 }
 
-// publishOrdered publishes the changes that wait for no other. Those of a command under a lock go as one batch.
-func (r *Replica) publishOrdered(list []cleared, token merkle.Token) {
-	var batch, others []*change
-	for _, c := range r.inOrder(list, time.Now()) {
-		if c.together {
-			batch = append(batch, c)
-		} else {
-			others = append(others, c)
+// askLocks requests the missing locks with one request. A set that has lost one lock while it waited for another asks
+// for all of them: two nodes that each kept one and asked for the other would take turns for ever.
+func (o *round) askLocks() {
+	lost := make(map[*changeSet]bool)
+	for _, c := range o.need {
+		if c.set != nil && c.set.whole && c.set.asked && !c.asked {
+			lost[c.set] = true
 		}
 	}
-	r.publishAll(batch, token)
-	r.publishAll(others, token)
+	for _, c := range o.cleared {
+		if lost[c.set] && !c.unlocked {
+			o.r.endRebase(c.path)
+			o.need = append(o.need, c.change)
+		}
+	}
+	for _, c := range o.need {
+		c.asked = true
+	}
+	o.r.askLocks(o.need, o.now)
+}
+
+// publish publishes the cleared changes that wait for no other. Each set is one batch, and precedes the single changes.
+func (o *round) publish() {
+	list := o.cleared
+	for before := -1; len(list) != before; { // a change that waits may make others wait
+		before = len(list)
+		list = o.r.inOrder(o.r.withholdParts(list), time.Now())
+	}
+	var sets []*changeSet
+	parts := make(map[*changeSet][]cleared)
+	var locked, unlocked []*change
+	for _, c := range list {
+		switch {
+		case c.set != nil:
+			if parts[c.set] == nil {
+				sets = append(sets, c.set)
+			}
+			parts[c.set] = append(parts[c.set], c)
+		case c.unlocked:
+			unlocked = append(unlocked, c.change)
+		default:
+			locked = append(locked, c.change)
+		}
+	}
+	for _, s := range sets {
+		o.publishSet(parts[s])
+	}
+	o.r.publishAll(unlocked, merkle.Token{})
+	o.r.publishAll(locked, o.token)
+}
+
+// publishSet publishes the changes of one set. They have a token only if all have their locks.
+func (o *round) publishSet(parts []cleared) {
+	changes, token := make([]*change, len(parts)), o.token
+	for i, c := range parts {
+		if changes[i] = c.change; c.unlocked {
+			token = merkle.Token{}
+		}
+	}
+	o.r.publishAll(changes, token)
 }

@@ -35,7 +35,7 @@ func (r *Replica) announceTreeOp(op *treeOp, from *peer) {
 
 // movedTo publishes a move if the inode at path has gone from another path. What is below it is scanned separately.
 func (r *Replica) movedTo(path string, info beneath.Info) {
-	from, ok := r.missingInodes[info.Inode]
+	from, ok := r.origins.Of(info.Inode)
 	if !ok || r.awaitsOwnLock(from) || r.awaitsOwnLock(path) { // it moved with its directory
 		return
 	}
@@ -43,7 +43,7 @@ func (r *Replica) movedTo(path string, info beneath.Info) {
 		return
 	}
 	// The target directory may be among these changes.
-	r.publishChanges(reconcile.Go, func(c *change) bool { return c.attrs != nil && !c.together && !r.isDestructive(c) })
+	r.publishChanges(reconcile.Go, func(c *change) bool { return c.attrs != nil && c.set == nil && !r.isDestructive(c) })
 	if !r.publishMove(from, path) {
 		r.askMove(from, path, time.Now())
 	}

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"sync"
 	"time"
 
@@ -14,15 +13,21 @@ import (
 // order: a new directory before its contents, a deleted one after them.
 
 // inOrder returns the changes that may be published now. The others wait, or are scanned again.
-func (r *Replica) inOrder(list []cleared, now time.Time) []*change {
-	out := make([]*change, 0, len(list))
+func (r *Replica) inOrder(list []cleared, now time.Time) []cleared {
+	out := list[:0]
 	above := sync.OnceValue(r.aboveDeletions)
+	sets := make(map[string]*changeSet)
+	for _, c := range list {
+		if c.set != nil {
+			sets[c.path] = c.set
+		}
+	}
 	for i := range list {
 		c, f := list[i].change, &list[i].facts
-		f.Change.Order = r.orderOf(c, above, now)
+		f.Change.Order = r.orderOf(c, c.set != nil && sets[dirOf(c.path)] == c.set, above, now)
 		switch s := reconcile.Next(*f); s.Do {
 		case reconcile.DoPublish:
-			out = append(out, c)
+			out = append(out, list[i])
 		case reconcile.DoLook:
 			r.rescanStale(c)
 			r.loop.WakeIn(loop.PollInterval)
@@ -36,9 +41,9 @@ func (r *Replica) inOrder(list []cleared, now time.Time) []*change {
 	return out
 }
 
-// orderOf finds out what has to be published before a change.
-func (r *Replica) orderOf(c *change, aboveDeletions func() map[string]bool, now time.Time) (o reconcile.Order) {
-	if c.attrs != nil {
+// orderOf finds out what has to be published before a change. withDir says that its directory is in the same batch.
+func (r *Replica) orderOf(c *change, withDir bool, aboveDeletions func() map[string]bool, now time.Time) (o reconcile.Order) {
+	if c.attrs != nil && !withDir {
 		o.Dir = r.precedingDir(c.path)
 		o.BelowFile = r.belowFile(c.path)
 	}
@@ -47,10 +52,6 @@ func (r *Replica) orderOf(c *change, aboveDeletions func() map[string]bool, now 
 			c.since = now
 		}
 		o.DirStuck = now.Sub(c.since)
-	}
-	if c.attrs == nil && c.renamedTo != "" && r.at(c.renamedTo).is(changedHere|beingRead) { // the new name goes first
-		c.since = cmp.Or(c.since, now)
-		o.Dir, o.DirStuck = c.renamedTo, now.Sub(c.since)
 	}
 	endsDir := (c.attrs == nil || c.attrs.Kind != merkle.Dir) && r.tree.Get(c.path).IsDir()
 	o.DeletionsBelow = endsDir && aboveDeletions()[c.path]

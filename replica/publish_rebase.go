@@ -142,7 +142,7 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 			in.hurry()
 			in.after = time.Time{} // others wait for the lock
 			base := r.bases.Common(c.path, in.theirs)
-			if base != nil && base.Content == c.attrs.Content && c.renamedOver(r) {
+			if base != nil && base.Content == c.attrs.Content && r.replacesFile(c) {
 				base = nil // a different file, which must not count as unchanged
 			}
 			return &rebase{c: c, in: in, base: base, plan: plan, since: now, tries: in.tries, attrs: *c.attrs}

@@ -243,7 +243,7 @@ func livePaths(tree *merkle.Tree, dir string) []deleted {
 func (r *Replica) plainlyGone(dir string) []deleted {
 	gone := livePaths(r.tree, dir)
 	for _, g := range gone {
-		if c := r.at(g.path).change; !r.isOnlyChanged(g.path) || c.attrs != nil || c.cause != reconcile.Edited || c.together ||
+		if c := r.at(g.path).change; !r.isOnlyChanged(g.path) || c.attrs != nil || c.cause != reconcile.Edited || c.set != nil ||
 			!g.synced.Live() || !c.judged && !g.synced.IsDir() {
 			return nil
 		}

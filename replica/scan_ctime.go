@@ -104,22 +104,29 @@ func (r *Replica) linkedTo(p *putting, disk index.Disk) {
 // noteMissing notes that a recorded path is gone. Its inode may turn up elsewhere.
 func (r *Replica) noteMissing(path string) {
 	rec := r.catalog.Record(path)
-	r.missingInodes[rec.Inode] = path
+	r.origins.Emptied(rec.Inode, path, time.Now())
 	if r.evidence.MostAt(path) >= watcher.Content && rec.Kind == merkle.File {
 		rec.CTime = written
+	}
+}
+
+// noteReplaced notes that a recorded file or symlink is no longer at its path. It may turn up elsewhere.
+func (r *Replica) noteReplaced(path string, recorded index.Disk) {
+	if recorded.Kind == merkle.File || recorded.Kind == merkle.Symlink {
+		r.origins.Replaced(recorded.Inode, path, time.Now())
 	}
 }
 
 // detectMove finds out whether a new path was moved from a missing one. A new file may reuse the inode of a removed
 // one, even with the same size and date.
 func (r *Replica) detectMove(path string, info beneath.Info) {
-	from, ok := r.missingInodes[info.Inode]
-	if !ok || r.catalog.CurrentDisk(from).Kind != folder.KindOf(info.Kind) {
+	from, ok := r.origins.Of(info.Inode)
+	if !ok || !r.foundGone(from) || r.catalog.CurrentDisk(from).Kind != folder.KindOf(info.Kind) {
 		return
 	}
 	same, read := r.isMovedFile(from, path, info)
 	if !same {
-		delete(r.missingInodes, info.Inode)
+		r.origins.Forget(info.Inode)
 		return
 	}
 	r.movedTo(path, info)
@@ -132,10 +139,7 @@ func (r *Replica) detectMove(path string, info beneath.Info) {
 // known to be the same. Otherwise the file is read after the move is announced.
 func (r *Replica) isMovedFile(from, path string, info beneath.Info) (same, read bool) {
 	d, e := r.catalog.CurrentDisk(from), r.tree.Get(from)
-	since := d.CTime
-	if since <= 0 {
-		since = d.Checked - int64(evidence.Racy)
-	}
+	since := recordedSince(d)
 	born, err := r.root.Born(path)
 	switch {
 	case err != nil || !e.Live():
@@ -152,6 +156,14 @@ func (r *Replica) isMovedFile(from, path string, info beneath.Info) (same, read 
 		return err == nil && content == e.Content, true
 	}
 	return born > 0 && born < since || born == 0 && r.evidence.MostAt(path) < watcher.Content, false
+}
+
+// recordedSince returns a time, in nanoseconds, at which the file of a record existed.
+func recordedSince(d index.Disk) int64 {
+	if d.CTime > 0 {
+		return d.CTime
+	}
+	return d.Checked - int64(evidence.Racy)
 }
 
 // noteOwnCtime notes that this node has renamed a file to path, or changed its mode. had is the stat from before: only

@@ -61,7 +61,7 @@ type lane struct {
 
 // mayReadWhole reports whether a directory is new, and nobody needs to know of each file in it.
 func (r *Replica) mayReadWhole(dir string) bool {
-	return r.unknown(dir) && r.at(dir).hashing == nil && len(r.missingInodes) == 0 && r.lineage.Saved() == nil && !r.anyHold() &&
+	return r.unknown(dir) && r.at(dir).hashing == nil && !r.origins.AnyEmptied() && r.lineage.Saved() == nil && !r.anyHold() &&
 		!r.backups.judging() && !r.ignores(dir, true)
 }
 

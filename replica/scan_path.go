@@ -28,8 +28,6 @@ type hashJob struct {
 	scan bool  // found by a scan, not by an event
 	seen int   // publishing.reports when it was queued
 
-	moved bool // its inode has just gone from another path
-
 	recorded *spans.Recorded // what it held before a mount wrote to it; nil: not known
 
 	subtree *subtree // that it is read with; nil: none
@@ -135,6 +133,7 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 		r.foundMissingBelow(path, scan)
 	}
 	if rec != nil && rec.Inode != info.Inode {
+		r.noteReplaced(path, rec.Disk())
 		r.scanOtherNames(path)
 	}
 	r.detectMove(path, info)
@@ -260,11 +259,7 @@ func (r *Replica) hash(path string, info beneath.Info, scan bool) {
 		return
 	}
 	r.paths.setHashing(path, &hashState{info: info, waiting: r.waitsForReading(path, info.Size)})
-	from, moved := r.missingInodes[info.Inode]
-	if c := r.at(from).change; moved && c != nil && c.attrs == nil {
-		c.renamedTo = path
-	}
-	r.queueJobs(hashJob{path: path, size: info.Size, scan: scan, seen: r.reports, moved: moved, recorded: r.recordedFor(path, info)})
+	r.queueJobs(hashJob{path: path, size: info.Size, scan: scan, seen: r.reports, recorded: r.recordedFor(path, info)})
 }
 
 // queueJobs queues jobs for the readers.
@@ -454,7 +449,7 @@ func (r *Replica) foundContent(job hashJob, res *hashResult) {
 	attrs, disk := r.contentRead(job.path, res)
 	c := &change{
 		path: job.path, attrs: &attrs, disk: disk, ctime: res.info.CTime, blocks: res.blocks, data: res.data, scan: job.scan,
-		links: res.info.Links, moved: job.moved,
+		links: res.info.Links,
 	}
 	if c.blocks == nil {
 		c.blocks = merkle.BlockList{}

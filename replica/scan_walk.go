@@ -27,6 +27,29 @@ const scanRest = 20
 
 func (r *Replica) restFromScans() time.Duration { return scanRest * time.Duration(r.scanTook.Load()) }
 
+// A name that was written to and removed before any stat may have been a hard link. Only a scan of the whole folder
+// finds the file that it has changed. Temporary files look the same, so these scans take at most one part in
+// linkScanRest of the time.
+const (
+	linkScanDelay = 250 * time.Millisecond
+	linkScanRest  = 200
+)
+
+// rescanWhenDue starts a scan of the whole folder for the changes that raise no event.
+func (r *Replica) rescanWhenDue(now time.Time) {
+	if !r.scanned || r.scans > 0 {
+		return
+	}
+	wait := rescanInterval - now.Sub(r.lastScan)
+	if since, ok := r.evidence.UnknownNameSince(); ok {
+		wait = min(wait, max(linkScanDelay-now.Sub(since), linkScanRest*r.lastScanTook-now.Sub(r.lastScan)))
+		r.loop.WakeIn(max(wait, 0))
+	}
+	if wait <= 0 {
+		r.startScan("", false)
+	}
+}
+
 // A listing is one directory as a scan has seen it.
 type listing struct {
 	dir     string
@@ -66,7 +89,7 @@ func (r *Replica) scanEnded(dir string, first bool, begun time.Time) {
 		r.scanTook.Store(int64(time.Since(begun)))
 	}
 	if dir == "" {
-		r.lastScan = time.Now()
+		r.lastScan, r.lastScanTook = time.Now(), time.Since(begun)
 		r.evidence.FullScanEnded()
 		r.retryLeftBehind()
 	}
@@ -222,7 +245,7 @@ func (r *Replica) compare(l listing) {
 // defersScan reports whether a new directory is scanned with its own listing, so that it is published with its
 // contents. It is not while an inode is missing: the directory may have been renamed.
 func (r *Replica) defersScan(dir string) bool {
-	return len(r.missingInodes) == 0 && r.unknown(dir)
+	return !r.origins.AnyEmptied() && r.unknown(dir)
 }
 
 // unknown reports whether nothing is known of a path, not even that it has changed.

@@ -249,10 +249,10 @@ func TestDirectoryGoesAfterItsContent(t *testing.T) {
 }
 
 // ordered returns those of some changes that the order of the tree lets go now.
-func (r *Replica) ordered(changes ...*change) []*change {
+func (r *Replica) ordered(changes ...*change) []cleared {
 	var list []cleared
 	for _, c := range changes {
-		list = append(list, cleared{c, reconcile.Facts{Change: reconcile.Change{Found: true, Attrs: c.attrs}, Examined: true}})
+		list = append(list, cleared{change: c, facts: reconcile.Facts{Change: reconcile.Change{Found: true, Attrs: c.attrs}, Examined: true}})
 	}
 	return r.inOrder(list, time.Now())
 }

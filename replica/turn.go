@@ -47,9 +47,7 @@ func (r *Replica) tendFolder(now time.Time) {
 		retryBlocked(r, now)
 	}
 	r.loop.WakeIn(r.nextMarker.Sub(now))
-	if r.scanned && now.Sub(r.lastScan) >= rescanInterval && r.scans == 0 {
-		r.startScan("", false)
-	}
+	r.rescanWhenDue(now)
 	if r.scanned && r.unclean && !r.busy(reconcile.Hashing) {
 		r.unclean = false
 		r.catalog.CommitAt(now)

@@ -12,6 +12,7 @@ import (
 
 // A flush waits until the reader has received everything that was known when its sentinel file was seen.
 type flush struct {
+	quick  bool   // it is of Sync
 	seen   bool   // its file's event arrived, so all earlier events are handled
 	epoch  uint64 // work of this and earlier epochs must finish
 	ended  bool   // that work has finished, and its results are in a batch
@@ -28,11 +29,17 @@ const touchAgain = time.Second
 // everything that is pending at that time. A file that is being written may delay it until that settles. Before Ready,
 // it waits for the first walk, whose results are not reported. It fails if ctx is done, Run has returned, or the file
 // cannot be created.
-func (w *Watcher) Flush(ctx context.Context) error {
+func (w *Watcher) Flush(ctx context.Context) error { return w.await(ctx, new(flush)) }
+
+// Sync is like Flush, but waits only for the events that the kernel has queued. It does not wait for files that are
+// being written, or rescan directories that are not watched, and it does not end the period of Gather.
+func (w *Watcher) Sync(ctx context.Context) error { return w.await(ctx, &flush{quick: true}) }
+
+func (w *Watcher) await(ctx context.Context, f *flush) error {
 	if w.o.Sentinel == "" {
 		return errors.New("flush watcher: no sentinel directory was given")
 	}
-	f := &flush{doneCh: make(chan struct{})}
+	f.doneCh = make(chan struct{})
 	name := rand.Text()
 	w.mu.Lock()
 	w.flushes[name] = f
@@ -79,6 +86,10 @@ func (w *Watcher) reached(name string) {
 	if len(w.overflow) > 0 {
 		return // Earlier events were lost; the flush ends with the rescan for them.
 	}
+	if f.quick {
+		f.seen = true
+		return
+	}
 	w.collectCloses()
 	w.rescanUncovered()
 	f.seen, f.epoch = true, w.epochs.advance()
@@ -89,7 +100,9 @@ func (w *Watcher) reachedUnwatched() {
 	if !w.watchesNothing() {
 		return
 	}
-	w.rescanUncovered()
+	if w.anyFlush() {
+		w.rescanUncovered()
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	epoch := w.epochs.advance()
@@ -116,7 +129,7 @@ func (w *Watcher) flushing() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, f := range w.flushes {
-		if f.seen {
+		if f.seen && !f.quick {
 			return true
 		}
 	}
@@ -140,10 +153,16 @@ func (w *Watcher) gather(ctx context.Context) {
 	}
 }
 
+// anyFlush reports whether a call of Flush is waiting.
 func (w *Watcher) anyFlush() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.flushes) > 0
+	for _, f := range w.flushes {
+		if !f.quick {
+			return true
+		}
+	}
+	return false
 }
 
 // release ends the flushes whose changes were received.
@@ -151,7 +170,7 @@ func (w *Watcher) release() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for name, f := range w.flushes {
-		if !f.seen || w.epochs.open(f.epoch) {
+		if !f.seen || !f.quick && w.epochs.open(f.epoch) {
 			continue
 		}
 		if !f.ended {

@@ -89,6 +89,26 @@ func (r *rig) flushBegun() chan error {
 	return done
 }
 
+// Sync waits for the events, but not for a file that is being written.
+func TestSync(t *testing.T) {
+	r := newRig(t, nil, func(w *Watcher) { w.t.settleBound, w.t.settleMax, w.t.growing = time.Hour, time.Hour, time.Hour })
+	r.busy["open"] = true
+	r.start()
+	r.write("open", "1")
+	r.write("closed", "1")
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	if err := r.Sync(ctx); err != nil {
+		t.Fatal(err)
+	}
+	r.idle <- struct{}{} // the reader has handled the batches that it received
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.told("closed") || r.told("open") {
+		t.Errorf("got %q, want only the closed file", keys(r.paths))
+	}
+}
+
 func TestFlushFails(t *testing.T) {
 	t.Run("deadline", func(t *testing.T) {
 		r := newRig(t, nil, nil)

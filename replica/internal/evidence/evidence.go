@@ -43,6 +43,9 @@ func (t *Tracker) UseScan(first bool) (end func()) {
 // of its own. Until the next full scan ends, events prove nothing about earlier records.
 func (t *Tracker) UnknownName() { t.fleeting = time.Now() }
 
+// UnknownNameSince returns when UnknownName was last called, unless a full scan has begun and ended since.
+func (t *Tracker) UnknownNameSince() (at time.Time, ok bool) { return t.fleeting, !t.fleeting.IsZero() }
+
 // Covers reports whether events prove something about a file that was recorded with a ctime.
 func (t *Tracker) Covers(ctime int64) bool {
 	return t.fleeting.IsZero() || ctime > t.fleeting.UnixNano()

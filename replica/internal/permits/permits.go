@@ -41,7 +41,7 @@ type Host interface {
 	Busy(path string) bool
 	// Arriving reports whether a peer's version of path is on its way in, and arrives by itself.
 	Arriving(path string) bool
-	// Rebasing returns the covered paths whose changes are being rebased.
+	// Rebasing returns the covered paths whose changes are being rebased, or wait for one that is.
 	Rebasing(covers func(path string) bool) []string
 	// Waive lets the covered changes be published without a lock.
 	Waive(covers func(path string) bool)

@@ -1,0 +1,199 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"resonate/merkle"
+	"resonate/replica/internal/renames"
+)
+
+// A changeSet is changes that peers apply together: those between which files have moved (see package renames), or
+// those of a command under a lock. It has one lock request, one stamp and one batch. Each flush forms the sets again.
+type changeSet struct {
+	changes []*change
+	whole   bool // none of its changes is published before all can be
+	waits   bool // for a read, for events, or for a lock that was requested
+	asked   bool // it has requested a lock
+}
+
+// maxSetWait is how long the changes of a rename wait for each other. Then each is published as soon as it can be.
+const maxSetWait = 3 * time.Second
+
+// renaming is the loop's state of the renames that are not published yet.
+type renaming struct {
+	origins  renames.Origins
+	seenUpTo time.Time // the watcher has reported all events before this time
+	syncing  bool      // the watcher is being asked for later ones
+}
+
+// formSets sorts the pending changes into sets.
+func (r *Replica) formSets(now time.Time) {
+	command := new(changeSet)
+	for _, c := range r.paths.changes() {
+		if c.set = nil; c.ofCommand {
+			c.set, command.changes = command, append(command.changes, c)
+		}
+	}
+	r.tendOrigins()
+	if r.origins.Len() == 0 {
+		return
+	}
+	groups := r.findRenames()
+	if !groups.HasRename() {
+		return
+	}
+	for _, pending := range []fact{changedHere, beingRead} {
+		for path := range r.paths.with(pending) {
+			if dir := dirOf(path); r.reshapes(dir) { // neither can be published without the other: see inOrder
+				groups.Join(path, dir)
+			}
+		}
+	}
+	for _, paths := range groups.WithRenames() {
+		r.formSet(paths, now)
+	}
+}
+
+// formSet makes a set of the changes at paths. A command's changes stay in their own set.
+func (r *Replica) formSet(paths []string, now time.Time) {
+	s, since := new(changeSet), now
+	for _, path := range paths {
+		p := r.at(path)
+		s.waits = s.waits || p.is(beingRead) && !p.is(unsteady) || r.inUnreadDir(path) || r.awaitsEvents(path)
+		if c := p.change; c != nil && c.set == nil && !r.batches.Covers(path) {
+			c.set, s.changes = s, append(s.changes, c)
+			s.waits, s.asked = s.waits || r.lockAwaited(path) != 0, s.asked || c.asked
+			if c.inSetSince = cmp.Or(c.inSetSince, now); c.inSetSince.Before(since) {
+				since = c.inSetSince
+			}
+		}
+	}
+	if left := maxSetWait - now.Sub(since); left > 0 {
+		s.whole = true
+		r.loop.WakeIn(left)
+	}
+}
+
+// reshapes reports whether a pending change makes or removes a directory at path.
+func (r *Replica) reshapes(path string) bool {
+	c := r.at(path).change
+	return c != nil && r.tree.Get(path).IsDir() != (c.attrs != nil && c.attrs.Kind == merkle.Dir)
+}
+
+// findRenames finds the files that have left one path and are at another. They may not be read yet.
+func (r *Replica) findRenames() (groups renames.Groups) {
+	for path, c := range r.paths.changes() {
+		if from, ok := r.originOf(path, c.disk.Inode); ok && c.attrs != nil && r.isFileOf(from, c) {
+			c.renamed = true
+			groups.Rename(from, path)
+		}
+	}
+	for path, h := range r.paths.hashings() {
+		for _, f := range append(h.unread(), statResult{path, h.info}) {
+			if from, ok := r.originOf(f.path, f.info.Inode); ok && r.mayBeFileOf(from, f) {
+				groups.Rename(from, f.path)
+			}
+		}
+	}
+	return groups
+}
+
+// originOf returns the other path at which the inode of a file or symlink was recorded.
+func (r *Replica) originOf(path string, inode uint64) (from string, ok bool) {
+	from, ok = r.origins.Of(inode)
+	return from, ok && from != path && r.catalog.CurrentDisk(from).Kind != merkle.Dir
+}
+
+// isFileOf reports whether c has the file that was recorded at from, and not a new one that reuses its inode.
+func (r *Replica) isFileOf(from string, c *change) bool {
+	e := r.tree.Get(from)
+	return e.Live() && c.sameContentAs(&change{attrs: &e.Attributes}) || r.bornBefore(c.path, from)
+}
+
+// mayBeFileOf is isFileOf for a file that is not read yet.
+func (r *Replica) mayBeFileOf(from string, f statResult) bool {
+	return f.info.Size == r.catalog.CurrentDisk(from).Size || r.bornBefore(f.path, from)
+}
+
+// bornBefore reports whether the file at path existed already when from was recorded, if the disk can tell.
+func (r *Replica) bornBefore(path, from string) bool {
+	born, err := r.root.Born(path)
+	return err == nil && born > 0 && born < recordedSince(r.catalog.CurrentDisk(from))
+}
+
+// tendOrigins forgets the inodes whose paths have no pending change, and asks the watcher where the others have gone.
+func (r *Replica) tendOrigins() {
+	r.origins.Keep(func(inode uint64, path string) bool {
+		return r.at(path).is(changedHere|beingRead) && r.catalog.CurrentDisk(path).Inode == inode
+	})
+	if r.syncing || !r.origins.AnyLeftAfter(r.seenUpTo) {
+		return
+	}
+	r.syncing = true
+	r.loop.Go(func() {
+		ctx, cancel := context.WithTimeout(r.ctx, maxDrain)
+		defer cancel()
+		upTo := time.Now().Add(1) // a coarse clock may not have moved since the inode was missed
+		if err := r.watcher.Sync(ctx); err != nil {
+			r.log.Debug("looking for renames before all events have arrived", "cause", err)
+		}
+		r.loop.Post(func() { r.syncing, r.seenUpTo = false, upTo })
+	})
+}
+
+// awaitsEvents reports whether the file that has left a path may yet be found elsewhere. A stat can be ahead of the
+// events. So the file counts as deleted only when the events up to then have not shown it under another name.
+func (r *Replica) awaitsEvents(path string) bool {
+	return r.origins.AnyLeftAfter(r.seenUpTo) && r.origins.LeftAfter(r.catalog.CurrentDisk(path).Inode, r.seenUpTo)
+}
+
+// awaitsRename reports whether a change waits for the other parts of a rename, or for the proof that it has none.
+func (r *Replica) awaitsRename(c *change) bool {
+	return c.set != nil && c.set.whole && c.set.waits || r.awaitsEvents(c.path)
+}
+
+// sharingLock returns the paths that keep their locks while c is rebased: its own, and those that wait for it.
+func (c *change) sharingLock() []string {
+	if c.set == nil || !c.set.whole {
+		return []string{c.path}
+	}
+	paths := make([]string, len(c.set.changes))
+	for i, d := range c.set.changes {
+		paths[i] = d.path
+	}
+	return paths
+}
+
+// withholdParts returns the changes of list whose sets have no other change left that waits. The others wait too.
+func (r *Replica) withholdParts(list []cleared) []cleared {
+	waits := make(map[*changeSet]bool)
+	for _, c := range list {
+		if _, known := waits[c.set]; !known && c.set != nil && c.set.whole {
+			waits[c.set] = slices.ContainsFunc(c.set.changes, func(d *change) bool { return r.at(d.path).is(changedHere | beingRead) })
+		}
+	}
+	return slices.DeleteFunc(list, func(c cleared) bool {
+		if waits[c.set] {
+			r.paths.setChange(c.path, c.change)
+		}
+		return waits[c.set]
+	})
+}
+
+// replacesFile reports whether c puts another file in place of the recorded one. That is new content even if the two
+// are alike. Otherwise a peer's version of this path, with the deletion of the other name, would leave no name for it.
+func (r *Replica) replacesFile(c *change) bool {
+	recorded := r.catalog.CurrentDisk(c.path)
+	if c.scan || recorded.Kind != merkle.File || recorded.Inode == 0 {
+		return false // a restore gives each file a new inode
+	}
+	queue := r.at(c.path).incoming
+	if i := slices.IndexFunc(queue, func(in *incoming) bool { return !in.theirs.Live() }); i >= 0 {
+		// A peer's deletion waits. It may have found the other file here, before the user renamed this one back.
+		return recorded.Inode != c.disk.Inode || queue[i].local > 0
+	}
+	return c.renamed && recorded.Inode != c.disk.Inode
+}
