@@ -30,6 +30,7 @@ var workloads = []workload{
 	{name: "source", needs: copies, run: sourceTree},
 	{name: "large", needs: copies, run: largeFile},
 	{name: "directory", needs: updates, run: wholeDirectory},
+	{name: "away", needs: keepsMany, run: renameWithOneAway},
 	{name: small, needs: copies, run: smallFiles},
 	{name: flat, needs: updates, run: oneDirectory},
 	{name: "sparse", needs: keepsTwo, run: sparseFile},
@@ -268,22 +269,14 @@ func wholeDirectory(ctx context.Context, s *series, p *pair) error {
 	if err := p.waitIdle(ctx); err != nil {
 		return err
 	}
-	before, after := filepath.Join(p.a, "old"), filepath.Join(p.a, "new")
-	want, err = mirrored(before, filepath.Join(p.b, "new"))
-	if err != nil {
-		return err
-	}
 	title := fmt.Sprintf("Directory of %d files renamed", s.size.moved)
-	err = s.step(ctx, p, title, true, func() error {
-		return p.changed(ctx, os.Rename(before, after))
-	}, append(want, absent(filepath.Join(p.b, "old")))...)
-	if err != nil {
+	if err := s.renameDirectory(ctx, p, title); err != nil {
 		return err
 	}
 	var removal time.Duration
 	r, err := s.stepResult(ctx, p, "And deleted", false, func() error {
 		begin := time.Now()
-		err := os.RemoveAll(after)
+		err := os.RemoveAll(filepath.Join(p.a, "new"))
 		removal = time.Since(begin)
 		return p.changed(ctx, err)
 	}, absent(filepath.Join(p.b, "new")))
@@ -291,4 +284,50 @@ func wholeDirectory(ctx context.Context, s *series, p *pair) error {
 		s.report.add("And deleted, from the end of the removal, s", p.tool.name, (r.took - removal).Seconds())
 	}
 	return err
+}
+
+// renameDirectory times the rename of the directory "old" to "new".
+func (s *series) renameDirectory(ctx context.Context, p *pair, title string) error {
+	before, after := filepath.Join(p.a, "old"), filepath.Join(p.a, "new")
+	want, err := mirrored(before, filepath.Join(p.b, "new"))
+	if err != nil {
+		return err
+	}
+	return s.step(ctx, p, title, true, func() error {
+		return p.changed(ctx, os.Rename(before, after))
+	}, append(want, absent(filepath.Join(p.b, "old")))...)
+}
+
+// renameWithOneAway renames a directory after two of three members have restarted. The third stays away, so they cannot
+// compare their trees with all members.
+func renameWithOneAway(ctx context.Context, s *series, p *pair) error {
+	third := filepath.Join(p.root, "c")
+	err := errors.Join(os.Mkdir(third, 0o755), makeFiles(filepath.Join(p.a, "old"), s.size.moved))
+	if err != nil {
+		return err
+	}
+	want, err := mirrored(p.a, third)
+	if err != nil {
+		return err
+	}
+	first := func() error {
+		peer := fmt.Sprintf("%s:%d", p.line.far(), p.ports[0])
+		return errors.Join(p.begin(ctx), p.procs.spawn(p.resonate, "-dir", third, "-port", "0", "-peer", peer))
+	}
+	restart := func() error {
+		return errors.Join(p.procs.stop(), p.begin(ctx), os.WriteFile(filepath.Join(p.a, "restarted"), nil, 0o644))
+	}
+	if _, err := s.timed(ctx, p, s.size.stepTimeout, first, want...); err != nil {
+		return err
+	}
+	if err := p.waitIdle(ctx); err != nil {
+		return err
+	}
+	if _, err := s.timed(ctx, p, s.size.stepTimeout, restart, exists(filepath.Join(p.b, "restarted"), 0)); err != nil {
+		return err
+	}
+	if err := p.waitIdle(ctx); err != nil {
+		return err
+	}
+	return s.renameDirectory(ctx, p, "The same after a restart, with one member away")
 }
