@@ -68,6 +68,12 @@ func (o *OwnWrites) Untouched(path string, inode uint64, fi fs.FileInfo) (conten
 	return content, content && !f.racy
 }
 
+// Remembers reports whether the daemon has put a file at path lately, whatever is there now.
+func (o *OwnWrites) Remembers(path string) bool {
+	_, ok := o.at(path)
+	return ok
+}
+
 func (o *OwnWrites) at(path string) (f ownFile, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -24,9 +24,8 @@ const maxSetWait = 3 * time.Second
 
 // renaming is the loop's state of the renames that are not published yet.
 type renaming struct {
-	origins  renames.Origins
-	seenUpTo time.Time // the watcher has reported all events before this time
-	syncing  bool      // the watcher is being asked for later ones
+	origins renames.Origins
+	syncing bool // the watcher is being asked for the events that explain them
 }
 
 // formSets sorts the pending changes into sets.
@@ -129,25 +128,29 @@ func (r *Replica) tendOrigins() {
 	r.origins.Keep(func(inode uint64, path string) bool {
 		return r.at(path).is(changedHere|beingRead) && r.catalog.CurrentDisk(path).Inode == inode
 	})
-	if r.syncing || !r.origins.AnyLeftAfter(r.seenUpTo) {
+	if r.syncing {
 		return
 	}
-	r.syncing = true
+	upTo, ok := r.origins.LastUnexplained()
+	if r.syncing = ok; !ok {
+		return
+	}
 	r.loop.Go(func() {
 		ctx, cancel := context.WithTimeout(r.ctx, maxDrain)
 		defer cancel()
-		upTo := time.Now().Add(1) // a coarse clock may not have moved since the inode was missed
 		if err := r.watcher.Sync(ctx); err != nil {
 			r.log.Debug("looking for renames before all events have arrived", "cause", err)
 		}
-		r.loop.Post(func() { r.syncing, r.seenUpTo = false, upTo })
+		r.loop.Post(func() {
+			r.syncing = false
+			r.origins.ExplainUpTo(upTo)
+		})
 	})
 }
 
-// awaitsEvents reports whether the file that has left a path may yet be found elsewhere. A stat can be ahead of the
-// events. So the file counts as deleted only when the events up to then have not shown it under another name.
+// awaitsEvents reports whether events may yet show the file that has left a path under another name.
 func (r *Replica) awaitsEvents(path string) bool {
-	return r.origins.AnyLeftAfter(r.seenUpTo) && r.origins.LeftAfter(r.catalog.CurrentDisk(path).Inode, r.seenUpTo)
+	return r.origins.Len() > 0 && r.origins.Unexplained(r.catalog.CurrentDisk(path).Inode)
 }
 
 // awaitsRename reports whether a change waits for the other parts of a rename, or for the proof that it has none.

@@ -104,7 +104,7 @@ func (r *Replica) linkedTo(p *putting, disk index.Disk) {
 // noteMissing notes that a recorded path is gone. Its inode may turn up elsewhere.
 func (r *Replica) noteMissing(path string) {
 	rec := r.catalog.Record(path)
-	r.origins.Emptied(rec.Inode, path, time.Now())
+	r.origins.Emptied(rec.Inode, path)
 	if r.evidence.MostAt(path) >= watcher.Content && rec.Kind == merkle.File {
 		rec.CTime = written
 	}
@@ -113,8 +113,15 @@ func (r *Replica) noteMissing(path string) {
 // noteReplaced notes that a recorded file or symlink is no longer at its path. It may turn up elsewhere.
 func (r *Replica) noteReplaced(path string, recorded index.Disk) {
 	if recorded.Kind == merkle.File || recorded.Kind == merkle.Symlink {
-		r.origins.Replaced(recorded.Inode, path, time.Now())
+		r.origins.Replaced(recorded.Inode, path)
 	}
+}
+
+// savedOver reports whether the last event of a known path is that a program gave its name to a file, as editors do.
+// The recorded file had left by then, so no later event can show where it went. This spares a save the wait for more
+// events. The event must not be that of this node's own swap, of which a coarse clock keeps no note.
+func (r *Replica) savedOver(path string, b watcher.Batch) bool {
+	return b.Created(path) && r.catalog.Record(path) != nil && !r.tick.IsCoarse() && !r.ownWrites.Remembers(path)
 }
 
 // detectMove finds out whether a new path was moved from a missing one. A new file may reuse the inode of a removed

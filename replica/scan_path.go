@@ -76,7 +76,10 @@ func (r *Replica) observe(b watcher.Batch) {
 	}
 	r.foundOtherSpellingsGone(b.Paths)
 	for _, s := range r.reportedNew(there) {
-		r.found(s.path, s.info, false)
+		saved := r.savedOver(s.path, b)
+		if r.found(s.path, s.info, false); saved {
+			r.origins.Explain(r.catalog.CurrentDisk(s.path).Inode)
+		}
 		r.readIfClosed(s.path)
 	}
 	for _, dir := range b.Rescan {

@@ -67,6 +67,7 @@ func (w *Watcher) handle(ev fsnotify.Event) error {
 	case w.o.Skip(rel):
 	default:
 		w.changed(rel, ev.Op, away)
+		w.pending.noteName(rel, ev.Has(fsnotify.Create), away)
 	}
 	return nil
 }

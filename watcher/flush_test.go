@@ -109,6 +109,19 @@ func TestSync(t *testing.T) {
 	}
 }
 
+func TestCreated(t *testing.T) {
+	p := newPending()
+	for _, name := range []string{"saved", "swapped"} {
+		p.add(name, Names)
+		p.noteName(name, true, false)
+	}
+	p.noteName("swapped", false, true)
+	p.noteName("not reported", true, false)
+	if b := p.take(); !b.Created("saved") || b.Created("swapped") || b.Created("not reported") {
+		t.Errorf("got %v, want only the saved file", b.created)
+	}
+}
+
 func TestFlushFails(t *testing.T) {
 	t.Run("deadline", func(t *testing.T) {
 		r := newRig(t, nil, nil)

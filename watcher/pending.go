@@ -20,7 +20,13 @@ type Batch struct {
 	// Changes holds the kind of change for those of Paths and Rescan for which it is not Content. For a directory of
 	// Rescan, it covers everything below.
 	Changes map[string]Change
+
+	created map[string]bool
 }
+
+// Created reports whether the last event that gave or took the name of one of Paths has given it to a file. All earlier
+// events of the folder are then in this batch or in earlier ones, except those of files that are still being written.
+func (b Batch) Created(path string) bool { return b.created[path] }
 
 // A Change is the most that may have happened to a path, according to its events.
 type Change uint8
@@ -51,13 +57,14 @@ const (
 
 // pending is the batch that grows while the reader is busy. Its size is bounded by the constants above.
 type pending struct {
-	dirs   map[string]map[string]Change // by directory and name; never empty
-	rescan map[string]Change            // the greatest change below each
-	n      int                          // names in dirs
+	dirs    map[string]map[string]Change // by directory and name; never empty
+	rescan  map[string]Change            // the greatest change below each
+	created map[string]bool              // see Batch.Created
+	n       int                          // names in dirs
 }
 
 func newPending() pending {
-	return pending{dirs: make(map[string]map[string]Change), rescan: make(map[string]Change)}
+	return pending{dirs: make(map[string]map[string]Change), rescan: make(map[string]Change), created: make(map[string]bool)}
 }
 
 func (p *pending) empty() bool { return p.n == 0 && len(p.rescan) == 0 }
@@ -83,6 +90,16 @@ func (p *pending) add(rel string, c Change) {
 		p.addRescan(dir, maxChange(names))
 	case p.n > pendingMax:
 		p.collapse()
+	}
+}
+
+// noteName follows the events that give or take the name of a path, after add.
+func (p *pending) noteName(rel string, created, away bool) {
+	switch {
+	case away:
+		delete(p.created, rel)
+	case created && p.at(rel) != 0:
+		p.created[rel] = true
 	}
 }
 
@@ -146,7 +163,7 @@ func (p *pending) absorb(rel string, c Change) bool {
 
 // take empties p into a batch. Sorted by bytes, a directory comes before what is in it.
 func (p *pending) take() Batch {
-	b := Batch{Paths: make([]string, 0, p.n), Changes: make(map[string]Change)}
+	b := Batch{Paths: make([]string, 0, p.n), Changes: make(map[string]Change), created: p.created}
 	for dir, names := range p.dirs {
 		for name, c := range names {
 			rel := path.Join(dir, name)

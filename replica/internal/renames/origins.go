@@ -7,37 +7,42 @@ package renames
 
 import (
 	"maps"
-	"time"
 )
 
 // Origins has the path that each inode has left, until the change of that path is published. The zero value is empty.
+//
+// A stat can be ahead of the watcher's events. So an inode that has left its path is unexplained until all events up to
+// that moment are handled: one of them may show it under another name.
 type Origins struct {
-	left     map[uint64]origin
-	emptied  int       // how many of the paths are empty now
-	lastLeft time.Time // when the latest inode was found gone
+	left      map[uint64]origin
+	emptied   int  // how many of the paths are empty now
+	last      Mark // of the latest inode
+	explained Mark // the inodes up to this one are explained
 }
+
+// A Mark orders the moments at which inodes were found gone.
+type Mark uint64
 
 type origin struct {
 	path     string
-	since    time.Time
+	mark     Mark // 0: it is explained
 	replaced bool // the path has another inode now
 }
 
 // Emptied notes that an inode has left a path, and that nothing is there now.
-func (o *Origins) Emptied(inode uint64, path string, now time.Time) {
-	o.note(inode, origin{path, now, false})
-}
+func (o *Origins) Emptied(inode uint64, path string) { o.note(inode, origin{path: path}) }
 
 // Replaced notes that an inode has left a path, and that another one is there now.
-func (o *Origins) Replaced(inode uint64, path string, now time.Time) {
-	o.note(inode, origin{path, now, true})
+func (o *Origins) Replaced(inode uint64, path string) {
+	o.note(inode, origin{path: path, replaced: true})
 }
 
 func (o *Origins) note(inode uint64, from origin) {
 	if known := o.left[inode]; known.path == from.path {
-		from.since = known.since
+		from.mark = known.mark
 	} else {
-		o.lastLeft = from.since
+		o.last++
+		from.mark = o.last
 	}
 	o.Forget(inode)
 	if o.left == nil {
@@ -79,14 +84,30 @@ func (o *Origins) Has(inode uint64) bool {
 	return ok
 }
 
-// LeftAfter reports whether an inode was found gone from its path at or after t.
-func (o *Origins) LeftAfter(inode uint64, t time.Time) bool {
-	from, ok := o.left[inode]
-	return ok && !from.since.Before(t)
+// Unexplained reports whether an inode has left its path, and events may yet show where it has gone.
+func (o *Origins) Unexplained(inode uint64) bool { return o.left[inode].mark > o.explained }
+
+// LastUnexplained returns the mark of the latest such inode, if there is one.
+func (o *Origins) LastUnexplained() (last Mark, ok bool) {
+	if o.last == o.explained {
+		return 0, false
+	}
+	for _, from := range o.left {
+		last = max(last, from.mark)
+	}
+	return last, last > o.explained
 }
 
-// AnyLeftAfter is LeftAfter for any inode.
-func (o *Origins) AnyLeftAfter(t time.Time) bool { return len(o.left) > 0 && !o.lastLeft.Before(t) }
+// Explain notes that all events are handled up to the moment at which an inode has left its path.
+func (o *Origins) Explain(inode uint64) {
+	if from, ok := o.left[inode]; ok {
+		from.mark = 0
+		o.left[inode] = from
+	}
+}
+
+// ExplainUpTo is Explain for all inodes up to a mark.
+func (o *Origins) ExplainUpTo(m Mark) { o.explained = max(o.explained, m) }
 
 // Len returns the number of inodes.
 func (o *Origins) Len() int { return len(o.left) }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"time"
 )
 
 func TestGroups(t *testing.T) {
@@ -29,18 +28,22 @@ func TestGroups(t *testing.T) {
 	}
 }
 
-func TestOriginsKeepTheFirstTime(t *testing.T) {
+func TestUnexplained(t *testing.T) {
 	var o Origins
-	first := time.Unix(100, 0)
-	seen := first.Add(time.Second)
-	o.Emptied(1, "a", first)
-	o.Replaced(1, "a", seen.Add(time.Second)) // a new file has the name by now
-	if o.AnyLeftAfter(seen) || o.LeftAfter(1, seen) {
-		t.Error("an inode that was noted twice needs more events")
+	o.Emptied(1, "a")
+	mark, ok := o.LastUnexplained()
+	if !ok || !o.Unexplained(1) {
+		t.Fatal("an inode that has just left is explained")
 	}
-	o.Replaced(2, "b", seen)
-	if !o.AnyLeftAfter(seen) || !o.LeftAfter(2, seen) {
-		t.Error("an inode that has just left needs no events")
+	o.Replaced(1, "a") // a new file has the name by now
+	o.Replaced(2, "b")
+	o.ExplainUpTo(mark)
+	if o.Unexplained(1) || !o.Unexplained(2) {
+		t.Errorf("unexplained: the earlier inode %v, the later one %v", o.Unexplained(1), o.Unexplained(2))
+	}
+	o.Explain(2)
+	if _, ok := o.LastUnexplained(); ok {
+		t.Error("an inode is left unexplained")
 	}
 }
 
@@ -51,11 +54,11 @@ func TestOriginsCountEmptyPaths(t *testing.T) {
 		do   func()
 		want bool
 	}{
-		{"replaced", func() { o.Replaced(1, "a", time.Time{}) }, false},
-		{"emptied", func() { o.Emptied(1, "a", time.Time{}) }, true},
-		{"emptied again", func() { o.Emptied(1, "a", time.Time{}) }, true},
+		{"replaced", func() { o.Replaced(1, "a") }, false},
+		{"emptied", func() { o.Emptied(1, "a") }, true},
+		{"emptied again", func() { o.Emptied(1, "a") }, true},
 		{"forgotten", func() { o.Forget(1) }, false},
-		{"another emptied", func() { o.Emptied(2, "b", time.Time{}) }, true},
+		{"another emptied", func() { o.Emptied(2, "b") }, true},
 		{"published", func() { o.Keep(func(uint64, string) bool { return false }) }, false},
 	} {
 		if step.do(); o.AnyEmptied() != step.want {
