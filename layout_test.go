@@ -106,6 +106,7 @@ var imports = map[string][]string{
 		"replica/internal/reread", "replica/internal/rollback", "replica/internal/session", "replica/internal/shelf",
 		"replica/internal/spans", "replica/internal/temps", "replica/internal/triage", "syncproto",
 		"syncproto/sshconn", "textmerge", "transfer", "watcher",
+		"replica/internal/events", "replica/internal/problems",
 	},
 	"replica/internal/barriers": {
 		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "replica/internal/session",
@@ -123,8 +124,8 @@ var imports = map[string][]string{
 	},
 	"replica/internal/check": {
 		"beneath", "control", "folder", "index", "internal/sleep", "merkle", "replica/internal/catalog",
-		"replica/internal/evidence", "replica/internal/intent", "replica/internal/loop", "replica/internal/marks",
-		"replica/internal/metadata", "transfer",
+		"replica/internal/events", "replica/internal/evidence", "replica/internal/intent", "replica/internal/loop",
+		"replica/internal/marks", "replica/internal/metadata", "transfer",
 	},
 	"replica/internal/conflicts": {
 		"bases", "beneath", "control", "folder", "merkle", "reconcile", "replica/internal/catalog",
@@ -151,7 +152,10 @@ var imports = map[string][]string{
 		"merkle", "replica/internal/barriers", "replica/internal/fixture", "replica/internal/loop",
 		"replica/internal/session", "syncproto", "transfer",
 	},
-	"replica/internal/fixture":   {"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop"},
+	"replica/internal/fixture": {
+		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop",
+		"replica/internal/problems",
+	},
 	"replica/internal/flush":     {"beneath"},
 	"replica/internal/fresh":     {"bases", "merkle"},
 	"replica/internal/fsclock":   {"beneath", "folder", "index", "merkle", "replica/internal/temps"},
@@ -164,8 +168,11 @@ var imports = map[string][]string{
 	"replica/internal/journal": {
 		"audit", "control", "folder", "members", "merkle", "reconcile", "replica/internal/catalog",
 		"replica/internal/loop", "syncproto/sshconn",
+		"replica/internal/problems",
 	},
-	"replica/internal/loop": nil,
+	"replica/internal/loop":     nil,
+	"replica/internal/events":   {"replica/internal/loop", "watcher"},
+	"replica/internal/problems": {"control"},
 	"replica/internal/marks": {
 		"beneath", "folder", "locking", "merkle", "replica/internal/catalog", "replica/internal/loop",
 		"replica/internal/pathset",
@@ -180,7 +187,8 @@ var imports = map[string][]string{
 	"replica/internal/mountlock": {
 		"folder", "index", "locking", "locking/desk", "merkle", "reconcile", "replica/internal/barriers",
 		"replica/internal/catalog", "replica/internal/delivery", "replica/internal/fence", "replica/internal/loop",
-		"replica/internal/permits", "replica/internal/session", "syncproto", "watcher", "internal/sleep",
+		"replica/internal/permits", "replica/internal/session", "syncproto", "internal/sleep",
+		"replica/internal/events", "replica/internal/problems",
 	},
 	"replica/internal/oldfolder": {
 		"beneath", "folder", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/lineage",
@@ -197,6 +205,7 @@ var imports = map[string][]string{
 	"replica/internal/permits": {
 		"folder", "locking", "locking/desk", "merkle", "reconcile", "replica/internal/barriers",
 		"replica/internal/catalog", "replica/internal/loop", "replica/internal/session", "syncproto",
+		"replica/internal/problems",
 	},
 	"replica/internal/pins": {"durable", "merkle", "replica/internal/pathlist"},
 	"replica/internal/recovery": {
@@ -216,6 +225,7 @@ var imports = map[string][]string{
 	"replica/internal/progress": {"beneath", "control", "merkle", "syncproto", "transfer"},
 	"replica/internal/rollback": {
 		"beneath", "folder", "internal/sleep", "locking", "merkle", "replica/internal/loop", "replica/internal/temps",
+		"replica/internal/catalog",
 	},
 	"replica/internal/shelf": {
 		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/temps",
@@ -225,6 +235,7 @@ var imports = map[string][]string{
 		"control", "folder", "members", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/history",
 		"replica/internal/journal", "replica/internal/loop", "replica/internal/progress", "syncproto",
 		"syncproto/sshconn", "transfer",
+		"replica/internal/problems",
 	},
 	"replica/internal/batches": {"locking", "replica/internal/pathlist"},
 	"replica/internal/blockserver": {

@@ -72,7 +72,8 @@ type FarFile struct {
 
 // A Coming is a file that is read while it is being fetched.
 type Coming interface {
-	// File returns the partial file, open for reading until Close. Once complete, it is the file in the store.
+	// File returns the partial file, open for reading until Close. Once complete, it is the file in the store. It
+	// is nil for a Stream of which nothing is stored.
 	File() *os.File
 	// Size returns the size of the complete file.
 	Size() int64

@@ -147,7 +147,7 @@ func (f *MountedFolder) Fetch(ctx context.Context, path string) error {
 	return f.n.replica.Fetch(ctx, path)
 }
 
-// FetchAhead implements fusefs.Far.
+// FetchAhead implements fusefs.Far. The File of its result is nil if the file does not fit here: see fusefs.Stream.
 func (f *MountedFolder) FetchAhead(ctx context.Context, path string) (fusefs.Coming, error) {
 	c, err := f.n.replica.FetchAhead(ctx, path)
 	if c == nil {

@@ -79,8 +79,7 @@ func (r *Replica) Audit(ctx context.Context) (control.AuditPlace, error) { retur
 // A journalHost is a replica as package journal needs it.
 type journalHost struct{ r *Replica }
 
-func (h journalHost) NodeName(n merkle.NodeID) string    { return h.r.sessions.MemberName(n) }
-func (h journalHost) Problem(path, cause, remedy string) { h.r.problem(path, cause, remedy) }
+func (h journalHost) NodeName(n merkle.NodeID) string { return h.r.sessions.MemberName(n) }
 
 // An AuditQuery selects audit records.
 type AuditQuery struct {

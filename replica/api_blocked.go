@@ -30,7 +30,7 @@ func blockedAt(r *Replica, at string) error {
 	if first == "" {
 		return nil
 	}
-	p := r.at(first).problem
+	p := r.problems.First(first)
 	remedy := p.Remedy
 	if remedy == makeReadable {
 		remedy += ", or ignore it"
@@ -75,7 +75,7 @@ func retryBlocked(r *Replica, now time.Time) {
 		if r.at(path).is(badRules) {
 			r.refreshRules(dirOf(path))
 		} else if r.unreadable(path) {
-			if n := now.Sub(r.at(path).problem.Since) / markerInterval; n > 0 && n&(n-1) == 0 {
+			if n := now.Sub(r.problems.First(path).Since) / markerInterval; n > 0 && n&(n-1) == 0 {
 				r.scanPath(path, true)
 			}
 		}

@@ -12,7 +12,7 @@ import (
 
 // Check implements control.Daemon.
 func (r *Replica) Check(ctx context.Context, o control.CheckOptions, report func(control.CheckReport) error) error {
-	q := check.Request{Folder: r.folder, Catalog: r.catalog, Log: r.log, Options: o, Report: report}
+	q := check.Request{Folder: r.folder, Catalog: r.catalog, Events: r.events, Log: r.log, Options: o, Report: report}
 	return check.Run(ctx, q, r.index, r.loop, checkHost{r})
 }
 
@@ -30,10 +30,7 @@ func CheckAlone(ctx context.Context, o Options, how control.CheckOptions, report
 // A checkHost is a replica as package check needs it.
 type checkHost struct{ r *Replica }
 
-func (h checkHost) Scanned() bool                         { return h.r.scanned }
-func (h checkHost) Scanning() bool                        { return h.r.scans > 0 || len(h.r.rescan) > 0 }
-func (h checkHost) FlushEvents(ctx context.Context) error { return h.r.watcher.Flush(ctx) }
-func (h checkHost) RecordChanged(path string)             { h.r.markChanged(path) }
+func (h checkHost) Scanning() bool { return h.r.scanIsDue() }
 
 func (h checkHost) Settled(path string) bool {
 	p := h.r.at(path)

@@ -5,7 +5,6 @@ import "resonate/merkle"
 // A copiesHost is a replica as package copies needs it.
 type copiesHost struct{ r *Replica }
 
-func (h copiesHost) Scanned() bool              { return h.r.scanned }
 func (h copiesHost) Shelved(path string) bool   { return h.r.isShelved(path) }
 func (h copiesHost) Elsewhere(path string) bool { return h.r.isElsewhere(path) }
 

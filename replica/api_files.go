@@ -143,7 +143,7 @@ func (h fileHost) Writable(path string, together bool) error {
 
 // awaitRest returns a LaterError while the first scan runs, or while a change at path is on its way in or out.
 func awaitRest(r *Replica, path string) error {
-	if !r.scanned {
+	if !r.catalog.Scanned() {
 		return fileapi.LaterError{Why: "the folder is still being scanned"}
 	}
 	if s := r.next(path, time.Now()); s.Left&(unsent|arriving) != 0 {

@@ -39,9 +39,9 @@ func (h historyHost) Settle(ctx context.Context, path string, patience time.Dura
 	within, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	// A timeout is no error: the result lists the remaining work.
-	if r.mountLocks.FlushWatcher(within) == nil {
+	if r.await(within, covers, stagePublished) == nil {
 		_ = r.loop.Await(within, func() bool {
-			return r.scanned && !r.busyAt(unsent|reconcile.Settling, covers) &&
+			return !r.busyAt(reconcile.Settling, covers) &&
 				!anyKey(r.peers, func(id merkle.NodeID) bool { return h.lacks(r.peers[id], covers) })
 		})
 	}

@@ -70,9 +70,9 @@ func notSent(r *Replica) (list []control.PassDifference) {
 		}
 		list = append(list, control.PassDifference{Path: path, Kind: "held", Cause: cause})
 	}
-	for path, p := range r.paths.with(troubled) {
+	for path := range r.paths.with(troubled) {
 		if !filepath.IsAbs(path) && !folder.IsOurs(path) && path != lostAndFound {
-			list = append(list, control.PassDifference{Path: path, Kind: "problem", Cause: p.problem.Cause})
+			list = append(list, control.PassDifference{Path: path, Kind: "problem", Cause: r.problems.First(path).Cause})
 		}
 	}
 	return list

@@ -37,13 +37,13 @@ func (r *Replica) status(s *control.Status) {
 	s.NotStored = r.copies.NotStored()
 	s.Problems = make([]control.Problem, 0, r.paths.count(troubled)+r.paths.count(partlyRefused))
 	for _, path := range r.paths.sorted(troubled) {
-		s.Problems = append(s.Problems, *r.at(path).problem)
+		s.Problems = r.problems.Append(s.Problems, path)
 	}
 	for _, path := range r.paths.sorted(partlyRefused) {
 		s.Problems = append(s.Problems, *r.at(path).refusal)
 	}
 	r.reporter.Complete(s, report.Work{
-		Blocked: blockedAt(r, ""), Watcher: r.watcher.Status(), ToReceive: r.toReceive, Scanned: r.scanned,
+		Blocked: blockedAt(r, ""), Watcher: r.watcher.Status(), ToReceive: r.toReceive, Scanned: r.catalog.Scanned(),
 		Holding: r.busy(reconcile.Holding), Moving: r.busy(flowing | comparing), Stuck: r.stuck(), Withheld: r.busy(reconcile.Withheld),
 		Syncing: r.uncertain() || r.reread.Len() > 0 || r.busy(unsettled|reconcile.AnyWork&^reconcile.Withheld),
 	})
@@ -87,7 +87,7 @@ func (r *Replica) progress() *control.Progress {
 	now := time.Now()
 	awaited := func(path string) bool { return r.sessions.Awaits(path) || r.at(path).is(unpublished) }
 	sending := progress.Sending(r.sessions.Progress(), r.blocks.Underway(now, awaited), now)
-	if !r.scanned || r.filesUnread() >= progress.LongFiles && sending == nil {
+	if !r.catalog.Scanned() || r.filesUnread() >= progress.LongFiles && sending == nil {
 		return progress.Scan(r.tree.Root(), r.filesUnread())
 	}
 	return cmp.Or(r.received.Report(r.arrived(), now), sending, r.reread.Report(now))
@@ -163,7 +163,7 @@ func (r *Replica) explain(ctx context.Context, path string) (w control.Why, ask 
 func stateAt(r *Replica, path string) *report.PathState {
 	p, next := r.at(path), r.next(path, time.Now())
 	s := &report.PathState{
-		Next: next.String(), Problem: p.problem, Scanned: r.scanned, Unpublished: p.is(unpublished), Unsent: next.Left&unsent != 0,
+		Next: next.String(), Problem: r.problems.First(path), Scanned: r.catalog.Scanned(), Unpublished: p.is(unpublished), Unsent: next.Left&unsent != 0,
 		Arriving: next.Left&arriving != 0, NotDownloaded: r.isElsewhere(path), DeletePending: p.is(deletePending),
 	}
 	if r.isShelved(path) {

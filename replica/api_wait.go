@@ -12,55 +12,33 @@ import (
 	"resonate/replica/internal/copies"
 )
 
-// A waiter is a call that waits until the connected peers have a path.
-type waiter struct {
-	path     string
-	majority *copies.Poll // if not nil, it waits until more than half of the nodes store the path instead
-	scanned  bool         // the path was compared with the disk
-	since    time.Time    // when all its changes were published here; zero: not yet
-}
+// This file has the last stage of a wait (api_await.go): peers have the changes.
+
+// deliveryInterval is how often an idle loop checks for a waiter whether they have.
+const deliveryInterval = 20 * time.Millisecond
 
 // Wait implements control.Daemon.
-func (r *Replica) Wait(ctx context.Context, path string) error {
-	return r.wait(ctx, &waiter{path: path})
-}
+func (r *Replica) Wait(ctx context.Context, path string) error { return r.wait(ctx, path, nil) }
 
 // WaitMajority implements control.Daemon.
 func (r *Replica) WaitMajority(ctx context.Context, path string) error {
 	asking, cancel := context.WithCancel(ctx)
 	defer cancel()
-	return r.wait(ctx, &waiter{path: path, majority: r.copies.Poll(asking, path)})
+	return r.wait(ctx, path, r.copies.Poll(asking, path))
 }
 
-func (r *Replica) wait(ctx context.Context, w *waiter) error {
-	if err := r.mountLocks.FlushWatcher(ctx); err != nil {
-		return waitEnded(ctx, err)
-	}
-	if err := r.loop.Do(ctx, func() {
-		r.waiters++
-		r.scanForWaiter(w)
-	}); err != nil {
-		return waitEnded(ctx, err)
-	}
-	defer r.loop.Post(func() { r.waiters-- })
-	var why error
-	err := r.loop.AwaitEvery(ctx, 20*time.Millisecond, func() bool {
-		if r.pause.On() {
-			why = r.pause.Err()
-			return true
-		}
-		why = r.missingFor(w)
-		return why == nil
-	})
-	switch {
-	case errors.Is(err, ErrStopped):
-		return err
-	case err != nil:
-		return errors.Join(why, waitEnded(ctx, err))
-	case why == nil:
+// wait returns when the changes at and below path are delivered. If ctx ends first, the error says what is missing.
+func (r *Replica) wait(ctx context.Context, path string, majority *copies.Poll) error {
+	w := &waiter{covers: folder.Below(path), upTo: stageDelivered, path: path, majority: majority}
+	switch err := r.awaitWith(ctx, w); {
+	case err == nil:
 		r.mountLocks.Settle(ctx)
+		return nil
+	case errors.Is(err, ErrStopped), err == w.why:
+		return err
+	default:
+		return errors.Join(w.why, waitEnded(ctx, err))
 	}
-	return why
 }
 
 func waitEnded(ctx context.Context, err error) error {
@@ -70,24 +48,32 @@ func waitEnded(ctx context.Context, err error) error {
 	return err
 }
 
-// missingFor returns what a waiter still waits for, or nil.
-func (r *Replica) missingFor(w *waiter) error {
-	covers := folder.Below(w.path)
+// unsettledFor returns why the folder may have changes for a waiter that are not published, or nil.
+func (r *Replica) unsettledFor(w *waiter) error {
 	switch {
-	case !r.scanned:
-		return errors.New("the folder is still being scanned")
-	case !w.since.IsZero():
-	case !w.scanned && (r.scans > 0 || len(r.rescan) > 0):
-		return errors.New("the folder is still being compared with the index")
+	case !w.scanned && r.scanIsDue():
+		return errComparing
 	case w.path == "" && r.reread.Len() > 0:
 		return fmt.Errorf("the machine was not shut down cleanly: files are being read again, %d are left", r.reread.Len())
-	case r.busyAt(unsent|reconcile.Settling, covers):
-		return r.whyUnsent(covers)
+	case r.busyAt(unsent|reconcile.Settling, w.covers):
+		return r.whyUnsent(w.covers)
 	case r.uncertain():
 		return errors.New("a disk write failed: recently written files are being read again")
-	case r.busyAt(reconcile.Holding, covers):
+	case r.busyAt(reconcile.Holding, w.covers):
 		return errors.New("changes are held: resonate held approve, or resonate held revert")
-	default:
+	}
+	return nil
+}
+
+// scanIsDue reports whether a scan is running or queued.
+func (r *Replica) scanIsDue() bool { return r.scans > 0 || len(r.rescan) > 0 }
+
+// undelivered returns why the changes of a waiter have not reached stageDelivered, or nil.
+func (r *Replica) undelivered(w *waiter) error {
+	if w.since.IsZero() {
+		if err := r.unsettledFor(w); err != nil {
+			return err
+		}
 		w.since = time.Now()
 		for _, p := range r.peers {
 			r.sessions.FlushHeld(p)
@@ -113,7 +99,7 @@ func (r *Replica) missingFor(w *waiter) error {
 func (r *Replica) whyUnsent(covers func(string) bool) error {
 	for path, p := range r.paths.with(troubled) {
 		if p.is(changedHere|beingRead) && covers(path) {
-			return fmt.Errorf("%s: %s", path, p.problem.Cause)
+			return fmt.Errorf("%s: %s", path, r.problems.First(path).Cause)
 		}
 	}
 	for p := range r.pending(unsent|reconcile.Settling, covers) {

@@ -132,7 +132,7 @@ func (r *Replica) asRecorded(in *incoming) error {
 		return errChangedHere
 	}
 	have := r.catalog.LastDisk(in.path)
-	if have.Kind == 0 && r.scanned && (in.theirs.Kind == merkle.File || in.theirs.Kind == merkle.Symlink) {
+	if have.Kind == 0 && r.catalog.Scanned() && (in.theirs.Kind == merkle.File || in.theirs.Kind == merkle.Symlink) {
 		return nil // The put replaces nothing. Before the first scan, though, the same file may already be there.
 	}
 	info, err := r.root.Lstat(in.path)

@@ -141,7 +141,7 @@ func (r *Replica) firstNames(link merkle.Hash) map[string]string {
 
 // repairMetadata applies the synced entry again at each quiet path whose record differs from it.
 func (r *Replica) repairMetadata(now time.Time) {
-	if !r.scanned {
+	if !r.catalog.Scanned() {
 		return
 	}
 	for path, p := range r.paths.with(metadataDiffers) {

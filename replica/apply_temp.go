@@ -42,9 +42,9 @@ func (h tempsHost) Unmark(temp string) { h.r.marks.UndoAt(temp) }
 
 func (h tempsHost) Failed(cause error) {
 	if cause != nil {
-		h.r.problem(folder.StateDir, "the history cannot be written: "+cause.Error(), remedyFor(cause))
-	} else if !h.r.catalog.CommitFailed() {
-		h.r.problem(folder.StateDir, "", "")
+		h.r.problems.Report(historyOwner, folder.StateDir, "the history cannot be written: "+cause.Error(), remedyFor(cause))
+	} else {
+		h.r.problems.Clear(historyOwner, folder.StateDir)
 	}
 }
 

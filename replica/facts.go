@@ -33,7 +33,7 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 		Undoable: r.rollback.Covers(path), Fenced: r.mountLocks.Defers(path), Lingers: p.is(deletePending), Misfit: p.is(metadataDiffers),
 		Node: reconcile.Node{
 			Policy: r.o.Policy, Locks: r.permits.LastState(), Paused: r.pause.On(),
-			Recovering: !r.scanned && (r.unclean || r.backups.judging()),
+			Recovering: !r.catalog.Scanned() && (r.unclean || r.backups.judging()),
 			Connected:  len(r.peers) > 0, Quiet: now.Sub(r.sessions.LastChange),
 		},
 	}
@@ -232,7 +232,7 @@ func (r *Replica) pending(kinds reconcile.Work, covers func(string) bool) iter.S
 
 // busy reports whether work of the given kinds is left.
 func (r *Replica) busy(kinds reconcile.Work) bool {
-	if kinds&scanning != 0 && !r.scanned || kinds&relinking != 0 && len(r.relinked) > 0 {
+	if kinds&scanning != 0 && !r.catalog.Scanned() || kinds&relinking != 0 && len(r.relinked) > 0 {
 		return true
 	}
 	if kinds&(comparing|announcing) != 0 {

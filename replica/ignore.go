@@ -190,10 +190,10 @@ func followRules(r *Replica, dir string, read func(dir string) (bool, error)) (u
 	case err != nil:
 		cause, remedy := folder.RulesProblem(err)
 		r.paths.mark(path, badRules)
-		r.problem(path, cause, remedy)
+		r.problems.Report(rulesOwner, path, cause, remedy)
 	case r.at(path).is(badRules):
 		r.paths.unmark(path, badRules)
-		r.problem(path, "", "")
+		r.problems.Clear(rulesOwner, path)
 		r.retryAll()
 	}
 	if dir == "" {

@@ -17,10 +17,8 @@ func (r *Replica) Used(path string) { r.cache.Used(path) }
 // A cacheHost is a replica as package cache needs it.
 type cacheHost struct{ r *Replica }
 
-func (h cacheHost) Scanned() bool             { return h.r.scanned }
-func (h cacheHost) FetchPinned(path string)   { h.r.fetchPinned(path) }
-func (h cacheHost) Flush() error              { return h.r.flusher.Now() }
-func (h cacheHost) RecordChanged(path string) { h.r.markChanged(path) }
+func (h cacheHost) FetchPinned(path string) { h.r.fetchPinned(path) }
+func (h cacheHost) Flush() error            { return h.r.flusher.Now() }
 
 func (h cacheHost) Downloading() (bytes int64) {
 	for _, p := range h.r.paths.with(demanded) {

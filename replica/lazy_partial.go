@@ -13,7 +13,8 @@ import (
 type Coming = partial.Download
 
 // FetchAhead begins to fetch the synced content of a path, and returns as soon as it can be read. It returns nil if the
-// file is already here, is small, or can no longer be fetched. The caller closes the Coming.
+// file is already here, is small, or can no longer be fetched. The caller closes the Coming. Its File is
+// nil if the file does not fit on the disk or in the cache: ReadAt then reads from the peers.
 func (r *Replica) FetchAhead(ctx context.Context, path string) (*Coming, error) {
 	reader := &partial.Reader{Loop: r.loop, Sessions: r.sessions, Receiver: r.receiver, Host: partialHost{r}, Log: r.log}
 	return reader.Open(ctx, path)

@@ -113,7 +113,7 @@ func (h blocksHost) Search(content merkle.Hash, size int64) error {
 		return nil
 	}
 	err := r.loop.Do(r.ctx, func() {
-		if !r.scanned {
+		if !r.catalog.Scanned() {
 			outcome = errChanging
 		}
 		for path, e := range r.tree.All("") {

@@ -135,13 +135,12 @@ func (r *Replica) askMove(from, to string, now time.Time) {
 // A permitsHost is a replica as package permits needs it. Its methods Refuse and UndoMove are in lock_refused.go.
 type permitsHost struct{ r *Replica }
 
-func (h permitsHost) SharesLocks() bool                  { return h.r.sharesLocks() }
-func (h permitsHost) Requested()                         { h.r.mountLocks.ExpectVersions() }
-func (h permitsHost) Problem(path, cause, remedy string) { h.r.problem(path, cause, remedy) }
-func (h permitsHost) Resume(path string)                 { h.r.resume(path) }
-func (h permitsHost) Busy(path string) bool              { return h.r.anyNameChanges(path) }
-func (h permitsHost) Arriving(path string) bool          { return h.r.comesNow(path) }
-func (h permitsHost) PublishMove(from, to string)        { h.r.publishLateMove(from, to) }
+func (h permitsHost) SharesLocks() bool           { return h.r.sharesLocks() }
+func (h permitsHost) Requested()                  { h.r.mountLocks.ExpectVersions() }
+func (h permitsHost) Resume(path string)          { h.r.resume(path) }
+func (h permitsHost) Busy(path string) bool       { return h.r.anyNameChanges(path) }
+func (h permitsHost) Arriving(path string) bool   { return h.r.comesNow(path) }
+func (h permitsHost) PublishMove(from, to string) { h.r.publishLateMove(from, to) }
 
 func (h permitsHost) Granted(g *locking.Grant) *barriers.Barrier {
 	return h.r.mountLocks.StartBarrier(g, locking.Scope{})

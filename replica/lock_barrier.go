@@ -8,7 +8,6 @@ import (
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/replica/internal/barriers"
-	"resonate/replica/internal/mountlock"
 	"resonate/syncproto"
 )
 
@@ -103,19 +102,10 @@ func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.G
 	if err := r.loop.Do(ctx, func() { b = r.mountLocks.StartBarrier(g, s) }); err != nil {
 		return err
 	}
-	inside := func(path string) bool { return s.Covers(onePath(path)) }
+	inside := inScopes(s)
 	comes := func(path string) bool { return inside(path) && !r.at(path).first().undoHasNoSource() }
 	return r.loop.Await(ctx, func() bool {
 		r.hurry(inside)
 		return b.Passed() && !r.busyAt(arriving, comes)
 	})
-}
-
-// AwaitPublished returns when all changes made in scopes so far are published.
-func (r *Replica) AwaitPublished(ctx context.Context, scopes []locking.Scope) error {
-	if err := r.watcher.Flush(ctx); err != nil {
-		return err
-	}
-	inside := func(path string) bool { return mountlock.InScopes(scopes, path) }
-	return r.loop.Await(ctx, func() bool { return !r.busyAt(unsent, inside) })
 }

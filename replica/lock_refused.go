@@ -141,7 +141,7 @@ func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 			err = r.inWritable(c.path, func() error { return r.root.Move("aside.move", c.path, rec.Other) })
 		}
 		if err != nil {
-			r.problem(c.path, "not sent to any peer: "+permits.LockedBy(b)+"; and it cannot be saved as a conflict copy: "+err.Error(), permits.Remedy)
+			r.problems.Report(permits.Owner, c.path, "not sent to any peer: "+permits.LockedBy(b)+"; and it cannot be saved as a conflict copy: "+err.Error(), permits.Remedy)
 			return false
 		}
 		c = &change{path: c.path}

@@ -44,13 +44,12 @@ func (r *Replica) UndoBatch(ctx context.Context, id locking.RequestID) error {
 // A rollbackHost is a replica as package rollback needs it.
 type rollbackHost struct{ r *Replica }
 
-func (h rollbackHost) Scanned() bool                                 { return h.r.scanned }
 func (h rollbackHost) Ignores(path string) bool                      { return h.r.ignores(path, false) }
 func (h rollbackHost) DropBatch(id locking.RequestID)                { h.r.batches.Drop(id) }
 func (h rollbackHost) InWritable(path string, do func() error) error { return h.r.inWritable(path, do) }
 
 func (h rollbackHost) Fetching(s locking.Scope) bool {
-	r, inside := h.r, func(path string) bool { return s.Covers(onePath(path)) }
+	r, inside := h.r, inScopes(s)
 	return r.paths.any(inbound, func(p string) bool { return r.at(p).first().fetching && r.at(p).coveredBy(inside) })
 }
 
@@ -64,17 +63,14 @@ func (h rollbackHost) Resume(s locking.Scope) {
 
 // Rescan also scans each path again at which a change was found earlier, because the undo may have removed it.
 func (h rollbackHost) Rescan(s locking.Scope) error {
-	r := h.r
+	r, covers := h.r, inScopes(s)
 	for range 2 {
-		if err := r.watcher.Flush(r.ctx); err != nil {
-			return err
-		}
-		if err := r.loop.Await(r.ctx, func() bool { return !r.readsIn(s) }); err != nil {
+		if err := r.await(r.ctx, covers, stageRead); err != nil {
 			return err
 		}
 		if err := r.loop.Do(r.ctx, func() {
 			for path := range r.paths.with(changedHere) {
-				if s.Covers(onePath(path)) {
+				if covers(path) {
 					r.paths.setChange(path, nil)
 					r.scanPath(path, false)
 				}
@@ -83,7 +79,7 @@ func (h rollbackHost) Rescan(s locking.Scope) error {
 			return err
 		}
 	}
-	return r.loop.Await(r.ctx, func() bool { return !r.readsIn(s) })
+	return r.await(r.ctx, covers, stageRead)
 }
 
 func (h rollbackHost) Swap(temp, p string) error {

@@ -72,7 +72,6 @@ func (r *Replica) MarkLocked(scopes []locking.Scope) {
 // A marksHost is a replica as package marks needs it.
 type marksHost struct{ r *Replica }
 
-func (h marksHost) Scanned() bool { return h.r.scanned }
 func (h marksHost) MayMark(path string) bool {
 	return !h.r.at(path).is(unpublished) && !h.r.isShelved(path)
 }

@@ -134,12 +134,12 @@ func TestAgreedSinceTheHello(t *testing.T) {
 	l.send(h)
 	n.write("g", "since then")
 	until(t, "g is agreed", func() bool { return n.entry("g") != nil })
-	n.inLoop(func(r *Replica) { r.scanned = false })
+	n.inLoop(func(r *Replica) { r.catalog.SetScanned(false) })
 	l.send(&syncproto.Accept{Folder: h.Folder})
 	if root := next[*syncproto.Root](l); root.State == h.Root {
 		t.Error("the root that was told is that of the hello")
 	}
-	n.inLoop(func(r *Replica) { r.scanned = true })
+	n.inLoop(func(r *Replica) { r.catalog.SetScanned(true) })
 }
 
 // TestAskedThoughItAcknowledgesNothing has a peer that cannot take what it is told tell another root: it is asked what

@@ -67,15 +67,12 @@ func (r *Replica) AwaitReach(ctx context.Context, path string, reach Reach) erro
 // A mountLockHost is a replica as package mountlock needs it.
 type mountLockHost struct{ r *Replica }
 
-func (h mountLockHost) SharesLocks() bool                  { return h.r.sharesLocks() }
-func (h mountLockHost) Scanned() bool                      { return h.r.scanned }
-func (h mountLockHost) Watcher() *watcher.Watcher          { return h.r.watcher }
-func (h mountLockHost) Observe(paths ...string)            { h.r.observe(watcher.Batch{Paths: paths}) }
-func (h mountLockHost) CountIncoming() int                 { return h.r.paths.count(inbound) }
-func (h mountLockHost) Hurry(covers func(string) bool)     { h.r.hurry(covers) }
-func (h mountLockHost) Resume(path string)                 { h.r.resume(path) }
-func (h mountLockHost) Problem(path, cause, remedy string) { h.r.problem(path, cause, remedy) }
-func (h mountLockHost) DropChange(path string)             { h.r.paths.setChange(path, nil) }
+func (h mountLockHost) SharesLocks() bool              { return h.r.sharesLocks() }
+func (h mountLockHost) Observe(paths ...string)        { h.r.observe(watcher.Batch{Paths: paths}) }
+func (h mountLockHost) CountIncoming() int             { return h.r.paths.count(inbound) }
+func (h mountLockHost) Hurry(covers func(string) bool) { h.r.hurry(covers) }
+func (h mountLockHost) Resume(path string)             { h.r.resume(path) }
+func (h mountLockHost) DropChange(path string)         { h.r.paths.setChange(path, nil) }
 
 func (h mountLockHost) CountUnsent() int {
 	return h.r.paths.count(changedHere) + h.r.paths.count(beingRead)

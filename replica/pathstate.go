@@ -26,7 +26,6 @@ type pathState struct {
 
 // pathExtra has the values of facts that few paths have. Paths without any of them share an empty one.
 type pathExtra struct {
-	problem     *control.Problem // troubled
 	refusal     *control.Problem // partlyRefused
 	rereadAt    time.Time        // rereadDue
 	rebase      *rebase          // beingRebased
@@ -127,10 +126,6 @@ func (p *pathState) coveredBy(covers func(string) bool) bool {
 }
 
 // Each of these sets the value of a fact. The zero value clears the fact.
-
-func (t *pathTable) setProblem(path string, v *control.Problem) {
-	t.noteExtra(path, troubled, v != nil).problem = v
-}
 
 func (t *pathTable) setRefusal(path string, v *control.Problem) {
 	t.noteExtra(path, partlyRefused, v != nil).refusal = v

@@ -69,7 +69,6 @@ type publishing struct {
 	scanLane     lane
 	guard        burstGuard
 	scans        int       // under way
-	scanned      bool      // the first scan has seen the whole folder
 	interrupted  bool      // the last run did not exit cleanly
 	lastScan     time.Time // when the whole folder was last seen
 	lastScanTook time.Duration
@@ -174,10 +173,11 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 		for _, c := range out {
 			r.paths.setChange(c.path, c)
 		}
-		r.problem(folder.StateDir, "state cannot be written: "+err.Error(), "free space on the disk of "+r.folder.State)
+		r.problems.Report(stampsOwner, folder.StateDir, "state cannot be written: "+err.Error(), "free space on the disk of "+r.folder.State)
 		r.loop.WakeIn(time.Second)
 		return
 	}
+	r.problems.Clear(stampsOwner, folder.StateDir)
 	slices.SortFunc(out, publishOrder)
 	if out[0].set != nil && len(out) > 1 && len(out) <= maxBatched {
 		r.publishBatch(out, op)

@@ -11,11 +11,9 @@ import (
 // A basesHost is a replica as package mergebase needs it.
 type basesHost struct{ r *Replica }
 
-func (h basesHost) HasMembers() bool          { return len(h.r.members) > 0 }
-func (h basesHost) HasPeers() bool            { return len(h.r.peers) > 0 }
-func (h basesHost) Scanned() bool             { return h.r.scanned }
-func (h basesHost) Changed(path string) bool  { return h.r.at(path).is(changedHere | onHold) }
-func (h basesHost) RecordChanged(path string) { h.r.markChanged(path) }
+func (h basesHost) HasMembers() bool         { return len(h.r.members) > 0 }
+func (h basesHost) HasPeers() bool           { return len(h.r.peers) > 0 }
+func (h basesHost) Changed(path string) bool { return h.r.at(path).is(changedHere | onHold) }
 
 func (h basesHost) Receiving(path string, content merkle.Hash) bool {
 	return slices.ContainsFunc(h.r.at(path).incoming, func(in *incoming) bool { return in.theirs.Content == content })

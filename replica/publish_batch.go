@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"time"
 
 	"resonate/locking"
 )
@@ -29,64 +28,17 @@ func (r *Replica) EndBatch(ctx context.Context, id locking.RequestID) error {
 	if err := r.loop.Do(ctx, func() { s, held = r.batches.All()[id] }); err != nil || !held {
 		return err
 	}
-	err := r.watcher.Flush(ctx)
-	if err == nil {
-		err = r.loop.Await(ctx, func() bool { return !r.readsIn(s) })
-	}
+	covers := inScopes(s)
+	err := r.await(ctx, covers, stageRead)
 	r.loop.Post(func() {
 		for path, c := range r.paths.changes() {
-			if s.Covers(onePath(path)) {
+			if covers(path) {
 				c.ofCommand, c.judged = true, true // a command's changes under a lock are intended, so no burst
 			}
 		}
 		r.batches.Drop(id)
 	})
 	return err
-}
-
-// The slowest reading that AwaitRead allows for.
-const (
-	slowestByte = 100 * time.Nanosecond // 10 MB/s
-	slowestFile = 20 * time.Millisecond
-	leastToRead = 5 * time.Second // however little there is
-)
-
-// AwaitRead returns when all changes made in s so far are read, which takes long for large files. It fails if that
-// takes longer than reading can: then a program keeps changing them.
-func (r *Replica) AwaitRead(ctx context.Context, s locking.Scope) error {
-	// The first scan finds what was changed while no daemon ran. No rewrite is published before it ends.
-	if err := r.loop.Await(ctx, func() bool { return r.scanned }); err != nil {
-		return err
-	}
-	if err := r.watcher.Flush(ctx); err != nil {
-		return err
-	}
-	// If events were lost, only the scan that follows finds the changes.
-	if err := r.loop.Await(ctx, func() bool { return !r.evidence.EventsMissing(r.scans > 0) }); err != nil {
-		return err
-	}
-	most := leastToRead
-	if err := r.loop.Do(ctx, func() {
-		for path, h := range r.paths.hashings() {
-			for _, f := range append(h.unread(), statResult{path, h.info}) {
-				if s.Covers(onePath(f.path)) {
-					most += slowestFile + time.Duration(f.info.Size)*slowestByte
-				}
-			}
-		}
-	}); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, most)
-	defer cancel()
-	return r.loop.Await(ctx, func() bool { return !r.readsIn(s) })
-}
-
-// readsIn reports whether a file in s is being read, or about to be. A file that keeps changing does not count.
-func (r *Replica) readsIn(s locking.Scope) bool {
-	now := time.Now()
-	covers := func(path string) bool { return s.Covers(onePath(path)) }
-	return r.paths.any(beingRead, func(path string) bool { return !r.at(path).hashing.until.After(now) && r.at(path).coveredBy(covers) })
 }
 
 // DropBatch stops collecting changes for the lock id.

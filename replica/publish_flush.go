@@ -98,7 +98,7 @@ func (r *Replica) judgeBurst(guarded []*change, now time.Time) (_ reconcile.Verd
 	}
 	switch {
 	case r.guard.Burst == reconcile.Burst{}:
-	case !r.scanned && slices.ContainsFunc(guarded, r.awaitsScan): // judged together after the first scan
+	case !r.catalog.Scanned() && slices.ContainsFunc(guarded, r.awaitsScan): // judged together after the first scan
 		verdict, again = reconcile.Wait, time.Second
 	case verdict == reconcile.Go && waiting.Deletions > waiting.Fleeting && !r.drained(r.guard.lastFound):
 		verdict, again = reconcile.Wait, maxDrain

@@ -252,7 +252,7 @@ func (op *treeOp) setUncertain(u *syncproto.Uncertain) {
 
 // derivable reports whether this node can derive an operation's result: the subtrees are equal, and nothing is pending.
 func (r *Replica) derivable(op *treeOp) bool {
-	if r.unclean || !r.scanned || op.by.Node == r.self || r.tree.State(op.from) != op.state || !r.tree.Get(op.from).Live() {
+	if r.unclean || !r.catalog.Scanned() || op.by.Node == r.self || r.tree.State(op.from) != op.state || !r.tree.Get(op.from).Live() {
 		return false
 	}
 	covers := folder.Below(op.from)

@@ -103,7 +103,7 @@ func TestMoveSurvivesAKill(t *testing.T) {
 			b.on(row.at, nil)
 			b.on("commit.sync", nil)
 			b.start()
-			until(t, "b has scanned", func() bool { var ok bool; b.inLoop(func(r *Replica) { ok = r.scanned }); return ok })
+			until(t, "b has scanned", func() bool { var ok bool; b.inLoop(func(r *Replica) { ok = r.catalog.Scanned() }); return ok })
 			if e := b.entry("d/s1/f1"); e != nil && (e.Live() || e.Version.Author != a.replica().self) {
 				t.Errorf("d/s1/f1 at b after the kill: got %+v, want the tombstone made by a, or nothing once all had seen that", e)
 			}

@@ -68,7 +68,7 @@ func (r *Replica) initSessions() {
 	o := r.o
 	r.sessions = session.New(session.Options{
 		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Journal: r.journal, Receiver: r.receiver,
-		Host: sessionHost{r}, Work: sessionHost{r}, Log: r.log, OldLists: &r.oldLists,
+		Problems: r.problems, Host: sessionHost{r}, Work: sessionHost{r}, Log: r.log, OldLists: &r.oldLists,
 		StoredBlocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 		SendOnly:     o.Mode == Send, ReceiveOnly: o.Mode == Receive, Witness: o.Witness, Lazy: o.Lazy,
 		Site: o.Site, Version: o.Version, Met: o.Met, MembersChanged: o.MembersChanged,
@@ -87,14 +87,17 @@ func (r *Replica) initSessions() {
 // A sessionHost is a replica as package session needs it.
 type sessionHost struct{ r *Replica }
 
-func (h sessionHost) Problem(path, cause, remedy string) { h.r.problem(path, cause, remedy) }
-func (h sessionHost) Changing() bool                     { return h.r.busy(changing) }
-func (h sessionHost) Unsettled() bool                    { return h.r.busy(unsettled) }
-func (h sessionHost) RetryIncoming()                     { h.r.retryAll() }
-func (h sessionHost) DropSeen(horizon merkle.Vector)     { h.r.bases.DropSeen(horizon) }
+func (h sessionHost) Changing() bool                 { return h.r.busy(changing) }
+func (h sessionHost) Unsettled() bool                { return h.r.busy(unsettled) }
+func (h sessionHost) RetryIncoming()                 { h.r.retryAll() }
+func (h sessionHost) DropSeen(horizon merkle.Vector) { h.r.bases.DropSeen(horizon) }
 
-func (h sessionHost) WriteFailed(path string, err error) {
-	h.r.problem(path, "cannot be written: "+err.Error(), remedyFor(err))
+func (h sessionHost) MarkerWritten(err error) {
+	if err == nil {
+		h.r.problems.Clear(markerOwner, folder.MarkerPath)
+		return
+	}
+	h.r.problems.Report(markerOwner, folder.MarkerPath, "cannot be written: "+err.Error(), remedyFor(err))
 }
 
 func (h sessionHost) Paused() error { return h.r.pause.Refusal() }

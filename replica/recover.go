@@ -21,7 +21,6 @@ type recoveryHost struct{ r *Replica }
 
 func (h recoveryHost) SetDisk(path string, d index.Disk, b merkle.BlockList) { h.r.setDisk(path, d, b) }
 func (h recoveryHost) DropDisk(path string)                                  { h.r.dropDisk(path) }
-func (h recoveryHost) RecordChanged(path string)                             { h.r.markChanged(path) }
 func (h recoveryHost) RecordOtherNames(path string, d index.Disk)            { h.r.recordOtherNames(path, d) }
 func (h recoveryHost) Moved(from, to string, by reconcile.Author)            { h.r.relocate(from, to, by) }
 func (h recoveryHost) Removed(path string, by reconcile.Author)              { h.r.removed(path, by) }

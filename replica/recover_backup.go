@@ -31,7 +31,7 @@ func newBackupGuard(r *Replica, meta index.Meta) backupGuard {
 
 // judging reports whether each path that the scan finds has to be judged.
 func (g *backupGuard) judging() bool {
-	return g.Mismatch.Kind != 0 && !(g.Mismatch.Scanned && g.r.scanned)
+	return g.Mismatch.Kind != 0 && !(g.Mismatch.Scanned && g.r.catalog.Scanned())
 }
 
 // take acts on a change that does not come from a user, or may not.

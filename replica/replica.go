@@ -50,6 +50,7 @@ import (
 	"resonate/replica/internal/contents"
 	"resonate/replica/internal/copies"
 	"resonate/replica/internal/delivery"
+	"resonate/replica/internal/events"
 	"resonate/replica/internal/fileapi"
 	"resonate/replica/internal/flush"
 	"resonate/replica/internal/fsclock"
@@ -66,6 +67,7 @@ import (
 	"resonate/replica/internal/pause"
 	"resonate/replica/internal/permits"
 	"resonate/replica/internal/pins"
+	"resonate/replica/internal/problems"
 	"resonate/replica/internal/renamelog"
 	"resonate/replica/internal/report"
 	"resonate/replica/internal/reread"
@@ -145,7 +147,9 @@ type Replica struct {
 	intents  *index.Intents
 	flusher  *flush.Flusher // nil: the folder is in memory
 	lineage  *lineage.Lineage
-	watcher  *watcher.Watcher
+	watcher  *watcher.Watcher // set by Run: only the loop and its workers may use it
+	events   *events.Source   // the watcher, for all other goroutines
+	problems *problems.Set
 	receiver *transfer.Receiver
 	self     merkle.NodeID
 	started  time.Time
@@ -250,14 +254,16 @@ func Open(o Options) (*Replica, error) {
 	r.barriers = barriers.New(r.self, r.catalog, r.loop, r.peers, barriersHost{r})
 	r.permits = permits.New(permits.Options{
 		Self: r.self, Started: r.started, ReadOnly: o.Partition == ReadOnly, Site: o.Site, TwoWay: o.Mode == Both,
-		Catalog: r.catalog, Barriers: r.barriers, Loop: r.loop, Sessions: r.sessions, Host: permitsHost{r}, Log: r.log,
+		Catalog: r.catalog, Barriers: r.barriers, Loop: r.loop, Sessions: r.sessions, Problems: r.problems,
+		Host: permitsHost{r}, Log: r.log,
 	})
 	r.resolver = conflicts.New(conflicts.Config{
 		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Bases: r.bases, Host: conflictsHost{r}, Log: r.log,
 	})
 	r.mountLocks = mountlock.New(mountlock.Config{
 		Self: r.self, ReadOnly: o.Partition == ReadOnly, Folder: p, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions,
-		Delivery: r.delivery, Barriers: r.barriers, Permits: r.permits, Host: mountLockHost{r}, Local: mountLockHost{r}, Files: mountLockHost{r},
+		Delivery: r.delivery, Barriers: r.barriers, Permits: r.permits, Events: r.events, Problems: r.problems,
+		Host: mountLockHost{r}, Local: mountLockHost{r}, Files: mountLockHost{r},
 	})
 	r.files = fileapi.New(fileapi.Config{
 		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Sessions: r.sessions, Delivery: r.delivery,
@@ -275,7 +281,7 @@ func Open(o Options) (*Replica, error) {
 	r.underway = make(map[merkle.Hash]string)
 	r.shelf.Probe()
 	r.tick = fsclock.Measure(p, r.temps, r.log)
-	r.rollback = rollback.New(p, time.Duration(r.tick), r.loop, r.temps, rollbackHost{r}, r.log)
+	r.rollback = rollback.New(p, r.catalog, time.Duration(r.tick), r.loop, r.temps, rollbackHost{r}, r.log)
 	r.batches = batches.Load(p.State, r.rollback.Load(), r.log)
 	if err := errors.Join(r.mountLocks.Load(), r.sessions.LoadMembers(), r.marks.Load(), r.openCache(), r.load(), r.pause.Load(), r.renames.Load(p.State)); err != nil {
 		r.Close()
@@ -288,14 +294,16 @@ func Open(o Options) (*Replica, error) {
 
 // initState makes the catalog, the features and the empty tables of the loop's state.
 func (r *Replica) initState() {
+	r.events = events.New(r.loop)
+	r.problems = problems.New(func(path string, has bool) { r.paths.note(path, troubled, has) }, r.log)
 	r.catalog = catalog.New(catalog.Options{
 		Self: r.self, SendOnly: r.o.Mode == Send, Root: r.root, Rules: r.rules, Loop: r.loop, Host: catalogHost{r}, Log: r.log,
-		LeftBehind: func(dir string) bool { return r.at(dir).is(leftBehind) },
+		LeftBehind: func(dir string) bool { return r.at(dir).is(leftBehind) }, Changed: r.noteRecord,
 	})
 	r.tree = &r.catalog.Tree
 	r.marks = marks.New(r.folder, r.catalog, r.loop, marksHost{r}, r.log)
 	r.temps = temps.New(r.folder, r.loop, tempsHost{r})
-	r.journal = journal.New(r.folder, r.catalog, r.loop, journalHost{r}, r.log)
+	r.journal = journal.New(r.folder, r.catalog, r.loop, r.problems, journalHost{r}, r.log)
 	r.publishing.init(r.o.Burst)
 	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
 	r.bases = mergebase.New(merges, r.folder, r.catalog, r.loop, basesHost{r}, r.log)
@@ -337,6 +345,7 @@ func (r *Replica) Run(ctx context.Context) error {
 		return err
 	}
 	r.watcher = w
+	r.events.Start(w)
 	r.loop.Go(func() {
 		if err := w.Run(r.ctx); err != nil && r.ctx.Err() == nil {
 			r.stop(&stopError{fmt.Sprintf("watch %s: %v", r.root.Name(), err), err})
@@ -424,21 +433,6 @@ func (r *Replica) releaseFolder() {
 	r.spans.Close()
 	r.mountLocks.Close()
 	r.folder.Close()
-}
-
-// problem reports why a path cannot be synced. An empty cause clears the problem.
-func (r *Replica) problem(path, cause, remedy string) {
-	if cause == "" {
-		if !r.at(path).is(badRules) {
-			r.paths.setProblem(path, nil)
-		}
-		return
-	}
-	if old := r.at(path).problem; old != nil && old.Cause == cause {
-		return
-	}
-	r.paths.setProblem(path, &control.Problem{Path: path, Cause: cause, Remedy: remedy, Since: time.Now()})
-	r.log.Warn("cannot be synced", "path", path, "cause", cause, "remedy", remedy)
 }
 
 // A Mode says which way changes go between this node and its peers.

@@ -48,7 +48,7 @@ func TestDiskWithoutSymlinks(t *testing.T) {
 	connect(a, b)
 	until(t, "the user is told", func() (told bool) {
 		b.inLoop(func(r *Replica) {
-			p := r.at("link").problem
+			p := r.problems.First("link")
 			told = p != nil && strings.Contains(p.Cause, "does not support symbolic links") && strings.Contains(p.Remedy, "a copy")
 		})
 		return told

@@ -42,7 +42,7 @@ func (r *Replica) inodeChanged(rec *catalog.Record, info beneath.Info) bool {
 	if rec.CTime == 0 {
 		rec.CTime = info.CTime
 	}
-	return !r.scanned && r.tick.MayHideWrite(rec.Disk())
+	return !r.catalog.Scanned() && r.tick.MayHideWrite(rec.Disk())
 }
 
 // unwritten reports whether a file still holds its recorded content, as far as that is known without reading it. It
@@ -191,7 +191,7 @@ func (r *Replica) noteOwnCtime(path string, had beneath.Info) {
 // A change in the same clock tick counts after an event, on a coarse clock, and in the first scan after a kill.
 func (r *Replica) attributesStale(d index.Disk, info beneath.Info, event bool) bool {
 	var slack time.Duration
-	if event || r.tick.IsCoarse() || r.interrupted && !r.scanned {
+	if event || r.tick.IsCoarse() || r.interrupted && !r.catalog.Scanned() {
 		slack = max(evidence.Racy, time.Duration(r.tick))
 	}
 	return evidence.AttributesStale(d, info, slack, r.o.KeepOwner)

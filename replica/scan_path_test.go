@@ -47,7 +47,7 @@ func TestVersionGoesOnAfterARead(t *testing.T) {
 		r.holdChange(&change{path: "f"}, heldLocked, time.Now())
 		r.reinstate("f")
 	})
-	if err := b.replica().mountLocks.FlushWatcher(t.Context()); err != nil {
+	if err := b.replica().events.Flush(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	until(t, "the version waits", func() (waits bool) {

@@ -37,7 +37,7 @@ const (
 
 // rescanWhenDue starts a scan of the whole folder for the changes that raise no event.
 func (r *Replica) rescanWhenDue(now time.Time) {
-	if !r.scanned || r.scans > 0 {
+	if !r.catalog.Scanned() || r.scans > 0 {
 		return
 	}
 	wait := rescanInterval - now.Sub(r.lastScan)
@@ -98,7 +98,7 @@ func (r *Replica) scanEnded(dir string, first bool, begun time.Time) {
 		if r.unclean || r.backups.judging() {
 			r.retryAll() // incoming versions have waited for this scan
 		}
-		r.scanned = true
+		r.catalog.SetScanned(true)
 		r.log.Info("folder scanned", "dir", r.root.Name(), "took", time.Since(begun).Round(time.Millisecond))
 	}
 	if len(r.rescan) > 0 {
@@ -167,7 +167,7 @@ const makeReadable = check.MakeReadable
 
 // unreadable reports whether a directory could not be listed when last tried.
 func (r *Replica) unreadable(dir string) bool {
-	p := r.at(dir).problem
+	p := r.problems.Of(syncOwner, dir)
 	return p != nil && p.Remedy == makeReadable
 }
 
@@ -220,11 +220,11 @@ func (r *Replica) compare(l listing) {
 	if l.entries = r.listedNew(l); r.unknown(l.dir) && r.at(l.dir).hashing == nil {
 		r.scanPath(l.dir, true)
 	}
-	defer r.evidence.UseScan(!r.scanned)()
+	defer r.evidence.UseScan(!r.catalog.Scanned())()
 	r.compareMissing(l, seen) // first: a missing file may turn up under another name
 	for _, e := range l.entries {
 		path := merkle.Join(l.dir, e.Name)
-		if r.interrupted && !r.scanned && e.Info.Kind != beneath.Dir && r.hasLive(path) {
+		if r.interrupted && !r.catalog.Scanned() && e.Info.Kind != beneath.Dir && r.hasLive(path) {
 			r.foundMissingBelow(path, true) // the last run had recorded the file, and not yet the end of the directory
 		}
 		switch rec := r.catalog.Record(path); {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"resonate/internal/settle"
-	"resonate/watcher"
 )
 
 // settled waits until the nodes are connected with each other, have seen all that was done in their folders, have
@@ -61,11 +60,7 @@ func differing(want tree, nodes []*node) string {
 // settling is the node as a settle.Node. It sees more than a user does: whether the index is up to date.
 func (n *node) settling(ctx context.Context) (settle.State, error) {
 	r := n.replica()
-	var w *watcher.Watcher
-	if err := r.loop.Do(ctx, func() { w = r.watcher }); err != nil {
-		n.t.Fatalf("%s: %v", n.name, err)
-	}
-	if err := w.Flush(ctx); err != nil {
+	if err := r.events.Flush(ctx); err != nil {
 		return settle.State{}, fmt.Errorf("%s: %w", n.name, err)
 	}
 	s := settle.State{Name: n.name, ID: r.self.String(), Peers: make(map[string]bool)}

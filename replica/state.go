@@ -172,8 +172,10 @@ func (r *Replica) setDisk(path string, d index.Disk, blocks merkle.BlockList) {
 }
 
 // markChanged schedules the record of path for the next commit to the index.
-func (r *Replica) markChanged(path string) {
-	r.catalog.MarkChanged(path)
+func (r *Replica) markChanged(path string) { r.catalog.RecordChanged(path) }
+
+// noteRecord is called by the catalog for each record that has changed.
+func (r *Replica) noteRecord(path string) {
 	r.paths.mark(path, justRecorded)
 	r.marks.RecordChanged(path)
 	r.worked++
@@ -214,10 +216,10 @@ func (h catalogHost) BeforeIndex(meta *index.Meta, group []index.Change) error {
 
 func (h catalogHost) Failed(err error) {
 	if err == nil {
-		h.r.problem(folder.StateDir, "", "")
+		h.r.problems.Clear(indexOwner, folder.StateDir)
 		return
 	}
-	h.r.problem(folder.StateDir, "state cannot be written: "+err.Error(), "free space, or make the state directory "+h.r.folder.State+" writable")
+	h.r.problems.Report(indexOwner, folder.StateDir, "state cannot be written: "+err.Error(), "free space, or make the state directory "+h.r.folder.State+" writable")
 }
 
 func (h catalogHost) Queued(path string) bool {

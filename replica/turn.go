@@ -48,12 +48,12 @@ func (r *Replica) tendFolder(now time.Time) {
 	}
 	r.loop.WakeIn(r.nextMarker.Sub(now))
 	r.rescanWhenDue(now)
-	if r.scanned && r.unclean && !r.busy(reconcile.Hashing) {
+	if r.catalog.Scanned() && r.unclean && !r.busy(reconcile.Hashing) {
 		r.unclean = false
 		r.catalog.CommitAt(now)
 	}
 	r.readUnsteady(now)
-	if r.scanned {
+	if r.catalog.Scanned() {
 		r.reread.Tend(now)
 	}
 	r.pause.Tend(now)
@@ -96,7 +96,7 @@ func (r *Replica) tendIncoming(now time.Time) {
 func (r *Replica) tidy(now time.Time) {
 	r.backups.tend()
 	r.temps.Tend(now)
-	if r.scanned && r.paths.count(inbound) == 0 {
+	if r.catalog.Scanned() && r.paths.count(inbound) == 0 {
 		r.shelf.Clear()
 	}
 	r.bases.Tend(now)

@@ -39,8 +39,6 @@ const (
 
 // A Host is what a Cache needs of its replica. The loop calls it.
 type Host interface {
-	// Scanned reports whether the first scan has ended.
-	Scanned() bool
 	// FetchPinned begins to download the pinned files at and below a path.
 	FetchPinned(path string)
 	// Downloading returns the size in bytes of the files that are being downloaded for programs.
@@ -49,8 +47,6 @@ type Host interface {
 	MayEvict(path string, e *merkle.Entry) bool
 	// Flush returns when the log of intents is on the disk.
 	Flush() error
-	// RecordChanged schedules the record of a path for the next commit.
-	RecordChanged(path string)
 	// Evict removes a file from the disk, unless a program uses it.
 	Evict(path string) error
 }
@@ -136,7 +132,7 @@ func (c *Cache) Tend(now time.Time) {
 		c.History.LimitCached(c.room)
 		c.roomDue = false
 	}
-	if !c.Lazy || c.Size == 0 && c.Pins.Len() == 0 || c.unchanged || c.proving || !c.Host.Scanned() {
+	if !c.Lazy || c.Size == 0 && c.Pins.Len() == 0 || c.unchanged || c.proving || !c.Catalog.Scanned() {
 		return
 	}
 	keepers := c.Keepers()
@@ -302,7 +298,7 @@ func (c *Cache) evictAll(list []candidate) (gone int) {
 	}
 	err := cmp.Or(c.Root.At("evict.intent"), c.Catalog.WriteAhead(records...), c.Host.Flush())
 	for _, file := range list {
-		if c.Host.RecordChanged(file.path); err != nil {
+		if c.Catalog.RecordChanged(file.path); err != nil {
 			continue
 		}
 		if err := c.Host.Evict(file.path); err != nil {

@@ -22,11 +22,9 @@ type fakeHost struct {
 	evicted  []string
 }
 
-func (*fakeHost) Scanned() bool                       { return true }
 func (*fakeHost) FetchPinned(string)                  {}
 func (*fakeHost) Downloading() int64                  { return 0 }
 func (*fakeHost) MayEvict(string, *merkle.Entry) bool { return true }
-func (*fakeHost) RecordChanged(string)                {}
 func (h *fakeHost) Flush() error                      { return h.flushErr }
 
 func (h *fakeHost) Evict(path string) error {

@@ -54,6 +54,7 @@ type Options struct {
 	Log      *slog.Logger
 
 	LeftBehind func(dir string) bool // see IsLeftBehind
+	Changed    func(path string)     // if not nil, RecordChanged calls it
 }
 
 // A Catalog is the tree and the records of one folder. The zero value is an empty catalog that cannot commit.
@@ -67,6 +68,7 @@ type Catalog struct {
 	records recordTable
 	dirty   pathset.Set // paths whose state in the index is outdated
 	commit  commitState
+	scanned bool // see Scanned
 
 	seen     merkle.Vector                  // the tree includes all changes up to here
 	horizon  merkle.Vector                  // every member has seen all changes up to here
@@ -102,6 +104,13 @@ func (cat *Catalog) UseIndex(x *index.Index, stampFile string, sameBoot bool) {
 
 // UseIntents gives the catalog the log that it writes ahead to, and cuts after each commit.
 func (cat *Catalog) UseIntents(log *index.Intents) { cat.intents = log }
+
+// Scanned reports whether the first scan has ended. Until then, the records may describe the folder as the last run
+// has left it.
+func (cat *Catalog) Scanned() bool { return cat.scanned }
+
+// SetScanned sets what Scanned reports.
+func (cat *Catalog) SetScanned(scanned bool) { cat.scanned = scanned }
 
 // Clear drops all entries and records, so that they can be loaded again.
 func (cat *Catalog) Clear() { cat.Tree, cat.records = merkle.Tree{}, recordTable{} }

@@ -29,6 +29,14 @@ func (cat *Catalog) MarkChanged(path string) {
 	cat.CommitSoon()
 }
 
+// RecordChanged is MarkChanged, and also notifies the replica, which compares the record with its entry.
+func (cat *Catalog) RecordChanged(path string) {
+	cat.MarkChanged(path)
+	if cat.o.Changed != nil {
+		cat.o.Changed(path)
+	}
+}
+
 // MarkDirty adds a path to the next group. It neither schedules that group nor logs the path.
 func (cat *Catalog) MarkDirty(path string) { cat.dirty.Add(path) }
 
@@ -46,9 +54,6 @@ func (cat *Catalog) HoldCommits(hold bool) { cat.commit.running = hold }
 
 // CommitScheduled reports whether a time is set for the next group.
 func (cat *Catalog) CommitScheduled() bool { return !cat.commit.due.IsZero() }
-
-// CommitFailed reports whether the last group could not be written.
-func (cat *Catalog) CommitFailed() bool { return cat.commit.failed != nil }
 
 // Gathered returns when the last group was gathered, in nanoseconds since 1970.
 func (cat *Catalog) Gathered() int64 { return cat.commit.gathered }

@@ -16,25 +16,20 @@ import (
 	"resonate/internal/sleep"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/events"
 	"resonate/replica/internal/loop"
 )
 
 // MakeReadable is the remedy for a file or directory that cannot be read.
 const MakeReadable = "make it readable for this user"
 
-// A Daemon is a running replica. All methods but FlushEvents are called on its loop. Each Repair method returns what
+// A Daemon is a running replica. Its methods are called on its loop. Each Repair method returns what
 // it has done, in words, and whether that repairs the difference.
 type Daemon interface {
 	// Settled reports whether no change and no peer's version is under way at a path.
 	Settled(path string) bool
-	// Scanned reports whether the first scan of the folder has ended.
-	Scanned() bool
 	// Scanning reports whether a scan is running or due.
 	Scanning() bool
-	// FlushEvents returns when the loop has been given the events of all changes so far.
-	FlushEvents(ctx context.Context) error
-	// RecordChanged schedules a path for the next commit to the index.
-	RecordChanged(path string)
 	// RepairContent fetches the synced content of a damaged file again.
 	RepairContent(it Item) (done string, repaired bool)
 	// RepairRecord records a path again from what is on disk.
@@ -47,6 +42,7 @@ type Daemon interface {
 type Request struct {
 	Folder  *folder.Folder
 	Catalog *catalog.Catalog // nil for RunAlone
+	Events  *events.Source   // nil for RunAlone
 	Log     *slog.Logger
 	Options control.CheckOptions
 	Report  func(control.CheckReport) error // gets the differences, the progress, and at last the summary
@@ -80,7 +76,7 @@ type checker struct {
 func Run(ctx context.Context, q Request, x *index.Index, l *loop.Loop, d Daemon) error {
 	c := &checker{Request: q, ctx: ctx, index: x, daemon: d, begun: time.Now()}
 	c.loop = func(f func()) error { return l.Do(ctx, f) }
-	if err := c.until(d.Scanned); err != nil {
+	if err := c.until(c.Catalog.Scanned); err != nil {
 		return err
 	}
 	if err := c.checkIndex(); err != nil {

@@ -177,7 +177,7 @@ func (c *checker) catchUp() error {
 	if c.daemon == nil {
 		return nil
 	}
-	if err := c.daemon.FlushEvents(c.ctx); err != nil {
+	if err := c.Events.Flush(c.ctx); err != nil {
 		return err
 	}
 	return c.until(func() bool { return !c.daemon.Scanning() })

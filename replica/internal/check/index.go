@@ -94,10 +94,10 @@ func (c *checker) flaws(flaws []index.Flaw) error {
 // rewriteAll marks every known path to be written to the index again.
 func (c *checker) rewriteAll() {
 	for path := range c.Catalog.AllRecords() {
-		c.daemon.RecordChanged(path)
+		c.Catalog.RecordChanged(path)
 	}
 	for path := range c.Catalog.Tree.All("") {
-		c.daemon.RecordChanged(path)
+		c.Catalog.RecordChanged(path)
 	}
 }
 
@@ -169,7 +169,7 @@ func (c *checker) indexDiffers(paths []string) error {
 		}
 		d := &control.Difference{Path: path, What: "index", Expected: describeVersion(known), Found: describeVersion(stored)}
 		if c.Options.Repair {
-			if err := c.loop(func() { c.daemon.RecordChanged(path) }); err != nil {
+			if err := c.loop(func() { c.Catalog.RecordChanged(path) }); err != nil {
 				return err
 			}
 			d.Repair, d.Mended = "rewritten from the daemon's memory", true

@@ -51,7 +51,7 @@ func (c *checker) repairList(it Item, d *control.Difference) error {
 		}
 		rec.SetBlocks(list)
 		if c.daemon != nil {
-			c.daemon.RecordChanged(it.Path)
+			c.Catalog.RecordChanged(it.Path)
 		} else {
 			c.fixes = append(c.fixes, c.Catalog.Stored(it.Path, c.held[it.Path]))
 		}

@@ -20,8 +20,6 @@ import (
 
 // A Host is what a Checker needs of its replica. The loop calls it.
 type Host interface {
-	// Scanned reports whether the first scan has ended.
-	Scanned() bool
 	// Shelved reports whether this disk cannot store a synced path.
 	Shelved(path string) bool
 	// Elsewhere reports whether a file is downloaded only when a program reads it, and is not here.
@@ -107,7 +105,7 @@ const pageSize = 4096
 
 // examine answers a query about this node.
 func (c *Checker) examine(q *syncproto.CopyQuery) *syncproto.CopyAnswer {
-	a := &syncproto.CopyAnswer{ID: q.ID, Scanning: !c.host.Scanned()}
+	a := &syncproto.CopyAnswer{ID: q.ID, Scanning: !c.catalog.Scanned()}
 	covered := folder.Below()
 	look := func(path string, e *merkle.Entry) {
 		if covered(path) {

@@ -51,7 +51,7 @@ func (c *Checker) Report(now time.Time) {
 func (c *Checker) leftOut(now time.Time) uint32 {
 	s := &c.shortfalls
 	switch wait := s.recount.Sub(now); {
-	case !c.host.Selective() || !c.host.Scanned():
+	case !c.host.Selective() || !c.catalog.Scanned():
 		s.notStored = 0
 	case wait > 0:
 		c.loop.WakeIn(wait)

@@ -20,25 +20,25 @@ import (
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/loop"
+	"resonate/replica/internal/problems"
 )
 
 // A Host is what a Journal needs of its replica.
 type Host interface {
 	// NodeName returns the name of a member, or "" if it is unknown.
 	NodeName(n merkle.NodeID) string
-	// Problem shows a problem in the status. An empty cause clears it.
-	Problem(path, cause, remedy string)
 }
 
 // A Journal is the audit and the event feed of one folder. It belongs to the replica's loop, except where a method says
 // otherwise. Until Open is called, it keeps no records.
 type Journal struct {
-	self    merkle.NodeID
-	folder  *folder.Folder
-	catalog *catalog.Catalog
-	loop    *loop.Loop
-	host    Host
-	log     *slog.Logger
+	self     merkle.NodeID
+	folder   *folder.Folder
+	catalog  *catalog.Catalog
+	loop     *loop.Loop
+	problems *problems.Set
+	host     Host
+	log      *slog.Logger
 
 	audit   *audit.Log // nil: not open
 	feed    control.Feed
@@ -48,8 +48,8 @@ type Journal struct {
 }
 
 // New returns the Journal of a folder.
-func New(f *folder.Folder, cat *catalog.Catalog, l *loop.Loop, host Host, log *slog.Logger) *Journal {
-	return &Journal{self: f.Marker.Node, folder: f, catalog: cat, loop: l, host: host, log: log}
+func New(f *folder.Folder, cat *catalog.Catalog, l *loop.Loop, p *problems.Set, host Host, log *slog.Logger) *Journal {
+	return &Journal{self: f.Marker.Node, folder: f, catalog: cat, loop: l, problems: p, host: host, log: log}
 }
 
 // Close closes the audit, if it was opened.
@@ -75,6 +75,8 @@ const (
 
 // ProblemPath is the path under which problems with the audit are reported.
 const ProblemPath = folder.StateDir + "/audit"
+
+const auditOwner problems.Owner = "audit"
 
 // Dir returns the audit's directory in a node's state directory.
 func Dir(state string) string { return filepath.Join(state, "audit") }
@@ -171,10 +173,10 @@ func (j *Journal) Write() error {
 func (j *Journal) written(err error) {
 	j.writing = false
 	if err == nil {
-		j.host.Problem(ProblemPath, "", "")
+		j.problems.Clear(auditOwner, ProblemPath)
 		return
 	}
-	j.host.Problem(ProblemPath, "cannot write the audit log, so records may be lost: "+err.Error(), "free space, or make the state directory "+j.folder.State+" writable; syncing continues")
+	j.problems.Report(auditOwner, ProblemPath, "cannot write the audit log, so records may be lost: "+err.Error(), "free space, or make the state directory "+j.folder.State+" writable; syncing continues")
 	j.due = time.Now().Add(auditRetry)
 }
 

@@ -14,7 +14,7 @@ type fakeHost struct{ Host }
 
 func TestForgedVersionIsDisowned(t *testing.T) {
 	f, peer := fixture.New(t), merkle.NodeID{7}
-	j, e := New(f.Folder, f.Catalog, f.Loop, fakeHost{}, f.Log), f.Sync("f", "never published by this node")
+	j, e := New(f.Folder, f.Catalog, f.Loop, f.Problems, fakeHost{}, f.Log), f.Sync("f", "never published by this node")
 	defer j.Close()
 	f.Do(func() {
 		j.Open("test")

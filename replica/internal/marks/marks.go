@@ -33,8 +33,6 @@ const (
 
 // A Host is what a Marker needs of its replica.
 type Host interface {
-	// Scanned reports whether the first scan of the folder has ended.
-	Scanned() bool
 	// MayMark reports whether a path is stored under its own name, and has no unpublished change.
 	MayMark(path string) bool
 	// ModeChanged reports that the Marker has changed the mode of a file, whose earlier stat is before.
@@ -231,7 +229,7 @@ func (mk *Marker) moveTo(m *mark, path string) {
 func (mk *Marker) Tend(now time.Time) {
 	mk.undoDue(now)
 	mk.writeUndone()
-	if mk.due.Len() == 0 || mk.writing || !mk.host.Scanned() {
+	if mk.due.Len() == 0 || mk.writing || !mk.catalog.Scanned() {
 		return
 	}
 	var list []*mark
@@ -367,7 +365,7 @@ func (mk *Marker) undoDue(now time.Time) {
 func (mk *Marker) unmark(m *mark, now time.Time) {
 	err := mk.chmod("mark.undo", m, true)
 	gone := folder.Absent(err) || err == catalog.ErrChanged
-	if err == nil || gone && m.lost && mk.host.Scanned() {
+	if err == nil || gone && m.lost && mk.catalog.Scanned() {
 		mk.forget(m)
 		return
 	}

@@ -12,7 +12,6 @@ import (
 // A fakeHost has an unpublished change at the path "changed".
 type fakeHost struct{}
 
-func (fakeHost) Scanned() bool                    { return true }
 func (fakeHost) MayMark(path string) bool         { return path != "changed" }
 func (fakeHost) ModeChanged(string, beneath.Info) {}
 

@@ -33,16 +33,12 @@ type Host interface {
 	HasMembers() bool
 	// HasPeers reports whether one of them is connected.
 	HasPeers() bool
-	// Scanned reports whether the first scan of the folder has ended.
-	Scanned() bool
 	// Serving reports whether a peer may be fetching contents from this node.
 	Serving(now time.Time) bool
 	// Changed reports whether the file at path is known to differ from its synced version.
 	Changed(path string) bool
 	// Receiving reports whether a version of path with this content is on its way in.
 	Receiving(path string, content merkle.Hash) bool
-	// RecordChanged schedules the record of a path for the next commit.
-	RecordChanged(path string)
 }
 
 // A Keeper keeps the merge bases of one folder. It belongs to the replica's loop, except where a method says otherwise.
@@ -185,7 +181,7 @@ func (k *Keeper) Tend(now time.Time) {
 		k.loop.WakeIn(rush)
 	case k.fresh.Len() > 0 && young <= 0:
 		k.pack(k.fresh.Take(FilesPerStep, keepBytes, now, k.mayNeedBase), nil)
-	case !unlisted || !k.host.Scanned() || k.awaited == 0 && k.host.Serving(now): // do not slow a first sync down
+	case !unlisted || !k.catalog.Scanned() || k.awaited == 0 && k.host.Serving(now): // do not slow a first sync down
 		k.loop.WakeIn(cmp.Or(young, fresh.Delay))
 	case !k.listing:
 		k.listing, k.working = true, true

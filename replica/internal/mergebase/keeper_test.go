@@ -16,7 +16,6 @@ import (
 type fakeHost struct{ Host }
 
 func (fakeHost) HasMembers() bool       { return true }
-func (fakeHost) Scanned() bool          { return true }
 func (fakeHost) Serving(time.Time) bool { return false }
 func (fakeHost) Changed(string) bool    { return false }
 

@@ -37,7 +37,7 @@ func (k *Keeper) NoteReplaced(path string, old, now *merkle.Entry) {
 	rec := k.catalog.EnsureRecord(path)
 	rec.SetBefore(reconcile.Before(rec.Before(), old, k.catalog.Horizon(), index.MaxBefore))
 	k.branched[path] = true
-	k.host.RecordChanged(path)
+	k.catalog.RecordChanged(path)
 }
 
 // DropSeen forgets the earlier versions of entries that all members have seen.
@@ -78,6 +78,6 @@ func (k *Keeper) NoteConflict(copyPath, path string, loser *merkle.Entry) {
 	})
 	if base := reconcile.Base(before, loser); base != nil {
 		rec.SetBefore([]*merkle.Entry{base})
-		k.host.RecordChanged(copyPath)
+		k.catalog.RecordChanged(copyPath)
 	}
 }

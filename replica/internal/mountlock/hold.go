@@ -129,7 +129,7 @@ func (h *Hold) awaitRename(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	_ = h.m.FlushWatcher(ctx) // without all events, the lock covers the names that are known
+	_ = h.m.Events.Flush(ctx) // without all events, the lock covers the names that are known
 	return nil
 }
 

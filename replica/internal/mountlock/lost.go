@@ -14,6 +14,7 @@ import (
 	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/fence"
 	"resonate/replica/internal/permits"
+	"resonate/replica/internal/problems"
 	"resonate/replica/internal/session"
 	"resonate/syncproto"
 )
@@ -67,7 +68,7 @@ func (m *Manager) Tend(now time.Time) {
 		if m.lost[s.Section] == nil {
 			m.lost[s.Section] = new(resolution)
 		}
-		if m.Loop.WakeIn(askAgainTime); m.Files.Scanned() {
+		if m.Loop.WakeIn(askAgainTime); m.Catalog.Scanned() {
 			m.advance(s, m.lost[s.Section], now)
 		}
 	}
@@ -82,11 +83,17 @@ func (m *Manager) Tend(now time.Time) {
 	}
 }
 
+// fencesOwner is the owner of a problem with the file of sections.
+const fencesOwner problems.Owner = "locked sections"
+
+// failed shows the result of a write of the sections in the status, and reports whether it is an error.
 func (m *Manager) failed(err error) bool {
-	if err != nil {
-		m.Files.Problem(folder.StateDir, "state cannot be written: "+err.Error(), "free space on the disk of "+m.Folder.State)
+	if err == nil {
+		m.Problems.Clear(fencesOwner, folder.StateDir)
+		return false
 	}
-	return err != nil
+	m.Problems.Report(fencesOwner, folder.StateDir, "state cannot be written: "+err.Error(), "free space on the disk of "+m.Folder.State)
+	return true
 }
 
 func (m *Manager) advance(s fence.Snapshot, o *resolution, now time.Time) {

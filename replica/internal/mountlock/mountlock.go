@@ -25,11 +25,12 @@ import (
 	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/delivery"
+	"resonate/replica/internal/events"
 	"resonate/replica/internal/fence"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/permits"
+	"resonate/replica/internal/problems"
 	"resonate/replica/internal/session"
-	"resonate/watcher"
 )
 
 // A Host is what a Manager needs of its replica. The loop calls it.
@@ -47,10 +48,8 @@ type Host interface {
 	Resume(path string)
 }
 
-// Local is what a Manager needs to know of unpublished changes. The loop calls all methods except Watcher.
+// Local is what a Manager needs to know of unpublished changes. The loop calls it.
 type Local interface {
-	// Watcher returns the folder's watcher. It exists once the loop runs.
-	Watcher() *watcher.Watcher
 	// Observe scans paths as if the watcher had reported them.
 	Observe(paths ...string)
 	// Work returns what is unpublished at a path.
@@ -64,10 +63,6 @@ type Local interface {
 
 // Files is what a Manager needs of its replica to resolve a lost lock. The loop calls it.
 type Files interface {
-	// Scanned reports whether the first scan has ended.
-	Scanned() bool
-	// Problem reports why a path cannot be synced.
-	Problem(path, cause, remedy string)
 	// Incoming returns the peers' versions that wait at a path.
 	Incoming(path string) []*merkle.Entry
 	// DropChange forgets the unpublished change of a path.
@@ -96,6 +91,8 @@ type Config struct {
 	Folder   *folder.Folder
 	Catalog  *catalog.Catalog
 	Loop     *loop.Loop
+	Events   *events.Source
+	Problems *problems.Set
 	Sessions *session.Manager
 	Delivery *delivery.Tracker
 	Barriers *barriers.Set
@@ -157,15 +154,6 @@ func (m *Manager) Settle(ctx context.Context) {
 	if settle := m.settle.Load(); settle != nil {
 		(*settle)(ctx)
 	}
-}
-
-// FlushWatcher returns when the loop knows of all that was changed so far.
-func (m *Manager) FlushWatcher(ctx context.Context) error {
-	var w *watcher.Watcher
-	if err := m.Loop.Do(ctx, func() { w = m.Local.Watcher() }); err != nil {
-		return err
-	}
-	return w.Flush(ctx)
 }
 
 // StartBarrier is called with each new grant of a lock. See barriers.Set.AfterGrant.

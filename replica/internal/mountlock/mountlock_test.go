@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"resonate/locking"
+	"resonate/replica/internal/events"
 	"resonate/replica/internal/fixture/fakepeer"
-	"resonate/watcher"
 )
 
 // TestRushOfFiles changes many files at once through a mount, and one file again and again.
@@ -34,7 +34,7 @@ func TestRushOfFiles(t *testing.T) {
 // TestLocksEndInRush releases what was changed, and at last a file that a program has locked, for which another node
 // may wait.
 func TestLocksEndInRush(t *testing.T) {
-	m := &Manager{Config: Config{Local: watchingHost{}}, released: released{more: make(chan struct{}, 1)}}
+	m := &Manager{Config: Config{Events: events.New(nil)}, released: released{more: make(chan struct{}, 1)}}
 	end := func(path string, sure bool) {
 		h := &Hold{m: m, o: Options{Sure: sure}, grant: &locking.Grant{}}
 		h.scopes = []locking.Scope{{Kind: locking.OnePath, Path: path}}
@@ -75,8 +75,3 @@ func TestLockIsUsedWhenItsNewestIsHere(t *testing.T) {
 		t.Errorf("when all is told: got %v, want not to wait", got)
 	}
 }
-
-// A watchingHost has nothing but a watcher.
-type watchingHost struct{ Local }
-
-func (watchingHost) Watcher() *watcher.Watcher { return new(watcher.Watcher) }

@@ -72,7 +72,7 @@ func (h *Hold) End() {
 	if !later {
 		q.wake()
 	} else if !gathers {
-		h.m.Local.Watcher().Gather(RushPause)
+		h.m.Events.Gather(RushPause)
 		time.AfterFunc(RushPause, q.wake)
 	}
 }
@@ -87,7 +87,7 @@ func (m *Manager) EndHolds(ctx context.Context) {
 		if len(fresh) > 0 {
 			short, cancel := context.WithTimeout(ctx, publishMost)
 			// If this fails, as on a full disk, the locks end before the changes are known, which may then conflict.
-			_ = m.FlushWatcher(short)
+			_ = m.Events.Flush(short)
 			cancel()
 			for _, h := range fresh {
 				h.until = time.Now().Add(publishMost)

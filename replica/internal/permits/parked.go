@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/locking"
+	"resonate/replica/internal/problems"
 )
 
 // A new path under another node's explicit lock waits until that lock ends. Its permit is then parked: it stays in the
@@ -119,6 +120,9 @@ func (pm *Manager) park(p *permit, b *locking.Claim) {
 	}
 }
 
+// Owner is the owner of the problem of a change that another node's lock keeps back.
+const Owner problems.Owner = "lock"
+
 func (pm *Manager) reportParked(path string, b *locking.Claim) {
-	pm.o.Host.Problem(path, "not sent to any peer yet: "+LockedBy(b), Remedy)
+	pm.o.Problems.Report(Owner, path, "not sent to any peer yet: "+LockedBy(b), Remedy)
 }

@@ -22,6 +22,7 @@ import (
 	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/loop"
+	"resonate/replica/internal/problems"
 	"resonate/replica/internal/session"
 )
 
@@ -33,8 +34,6 @@ type Host interface {
 	Requested()
 	// Granted is called with each grant, and returns the barrier that brings the newest versions, or nil.
 	Granted(g *locking.Grant) *barriers.Barrier
-	// Problem shows a problem in the status. An empty cause clears it.
-	Problem(path, cause, remedy string)
 	// Resume makes the replica decide the next step of a path again.
 	Resume(path string)
 	// Busy reports whether the file at path is changing, under this name or another.
@@ -66,6 +65,7 @@ type Options struct {
 	Barriers *barriers.Set
 	Loop     *loop.Loop
 	Sessions *session.Manager
+	Problems *problems.Set
 	Host     Host
 	Log      *slog.Logger
 }

@@ -200,7 +200,7 @@ func (pm *Manager) drop(p *permit) {
 	pm.permits = slices.DeleteFunc(pm.permits, func(o *permit) bool { return o == p })
 	for path := range p.paths {
 		if p.parked {
-			pm.o.Host.Problem(path, "", "")
+			pm.o.Problems.Clear(Owner, path)
 		}
 		pm.o.Host.Resume(path)
 	}

@@ -111,6 +111,6 @@ func (r *run) recoverSetAside(i index.Intent, info beneath.Info) {
 	kept, err := r.root.Lstat(i.Kept)
 	if info.Kind == 0 && err == nil && kept.Inode == i.Disk.Inode && r.tree.Get(i.Path).Live() {
 		r.Catalog.EnsureRecord(i.Path).Condemn(r.Deletion)
-		r.Records.RecordChanged(i.Path)
+		r.Catalog.RecordChanged(i.Path)
 	}
 }

@@ -70,7 +70,7 @@ func (r *run) loadLogged(i index.Intent) {
 	default:
 		r.Catalog.Record(i.Path).SetBlocks(i.Blocks)
 	}
-	r.Records.RecordChanged(i.Path)
+	r.Catalog.RecordChanged(i.Path)
 }
 
 // recoverPublished handles the intent of a published change, as releases up to 291c22e4a154 wrote it. It restores the

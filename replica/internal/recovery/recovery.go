@@ -45,8 +45,6 @@ type Records interface {
 	// SetDisk records what is on disk at a path, and DropDisk that nothing is.
 	SetDisk(path string, d index.Disk, blocks merkle.BlockList)
 	DropDisk(path string)
-	// RecordChanged schedules the record of a path for the next commit.
-	RecordChanged(path string)
 	// RecordOtherNames copies the record of a path to its hard links. before is the record that it had.
 	RecordOtherNames(path string, before index.Disk)
 	// PutEntry puts an entry into the tree. Published does that for a change that this node has published.

@@ -23,7 +23,6 @@ type fakeHost struct {
 	f *fixture.Fixture
 }
 
-func (fakeHost) RecordChanged(string)                       {}
 func (fakeHost) ResumeBatch([]index.Intent) map[string]bool { return nil }
 func (h fakeHost) PutEntry(path string, e *merkle.Entry)    { h.f.Catalog.PutEntry(path, e) }
 
@@ -38,7 +37,7 @@ func (tempsHost) Unmark(string) {}
 // restart runs a recovery, checks that no temporary file is left, and returns the contents in the history.
 func restart(t *testing.T, f *fixture.Fixture, intents ...index.Intent) (kept []string) {
 	t.Helper()
-	j := journal.New(f.Folder, f.Catalog, f.Loop, nil, f.Log)
+	j := journal.New(f.Folder, f.Catalog, f.Loop, f.Problems, nil, f.Log)
 	defer j.Close()
 	j.Open("test")
 	err := Run(Config{

@@ -191,7 +191,7 @@ func (r *run) recoverEntry(i index.Intent, info beneath.Info) {
 		}
 	}
 	r.Catalog.EnsureRecord(i.Path).SetDirMTime(i.Hint)
-	r.Records.RecordChanged(i.Path)
+	r.Catalog.RecordChanged(i.Path)
 }
 
 // recoverCopy adds the conflict copy that a swap has left to the tree. A scan would treat it as a new local file. loser

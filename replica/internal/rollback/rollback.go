@@ -19,14 +19,13 @@ import (
 	"resonate/folder"
 	"resonate/internal/sleep"
 	"resonate/locking"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/temps"
 )
 
 // A Host is what an Undoer needs of its replica. All methods but Rescan are called on the loop.
 type Host interface {
-	// Scanned reports whether the first scan of the folder has ended.
-	Scanned() bool
 	// Fetching reports whether a peer's file is about to arrive in s.
 	Fetching(s locking.Scope) bool
 	// Ignores reports whether the file at path is ignored.
@@ -46,22 +45,23 @@ type Host interface {
 // An Undoer keeps the commands of one folder that may have to be undone. Methods that take a context wait for the
 // replica's loop. The others must be called on that loop.
 type Undoer struct {
-	folder *folder.Folder
-	root   *beneath.Root
-	tick   time.Duration // the resolution of the file system's clock
-	loop   *loop.Loop
-	ctx    context.Context // the loop's
-	host   Host
-	temps  *temps.Manager
-	log    *slog.Logger
+	folder  *folder.Folder
+	root    *beneath.Root
+	catalog *catalog.Catalog
+	tick    time.Duration // the resolution of the file system's clock
+	loop    *loop.Loop
+	ctx     context.Context // the loop's
+	host    Host
+	temps   *temps.Manager
+	log     *slog.Logger
 
 	commands map[locking.RequestID]*command // by their locks
 }
 
 // New returns the Undoer of a folder, whose file times have the resolution tick. Call Load next.
-func New(f *folder.Folder, tick time.Duration, l *loop.Loop, t *temps.Manager, host Host, log *slog.Logger) *Undoer {
+func New(f *folder.Folder, cat *catalog.Catalog, tick time.Duration, l *loop.Loop, t *temps.Manager, host Host, log *slog.Logger) *Undoer {
 	return &Undoer{
-		folder: f, root: f.Root, tick: tick, loop: l, ctx: l.Context(), host: host, temps: t, log: log,
+		folder: f, root: f.Root, catalog: cat, tick: tick, loop: l, ctx: l.Context(), host: host, temps: t, log: log,
 		commands: make(map[locking.RequestID]*command),
 	}
 }
@@ -127,7 +127,7 @@ func (un *Undoer) mayBegin(s locking.Scope) bool {
 			return false
 		}
 	}
-	return un.host.Scanned() && !un.host.Fetching(s)
+	return un.catalog.Scanned() && !un.host.Fetching(s)
 }
 
 // Covers reports whether path is in the scope of a command that may still be undone. Until that is decided, the node
@@ -241,7 +241,7 @@ func (un *Undoer) Undo(ctx context.Context, id locking.RequestID) error {
 // undoCommand restores the scope of a command. The waiting changes go on only after the restored files were read.
 // Otherwise the command's changes would be sent.
 func (un *Undoer) undoCommand(id locking.RequestID, u *command) error {
-	if err := un.loop.Await(un.ctx, un.host.Scanned); err != nil {
+	if err := un.loop.Await(un.ctx, un.catalog.Scanned); err != nil {
 		return err
 	}
 	_, list, err := un.readList(path.Join(u.dir, beforeList))

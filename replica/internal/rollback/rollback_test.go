@@ -13,7 +13,6 @@ import (
 // A fakeHost is a replica in which nothing else happens.
 type fakeHost struct{ *folder.Folder }
 
-func (fakeHost) Scanned() bool                              { return true }
 func (fakeHost) Fetching(locking.Scope) bool                { return false }
 func (fakeHost) Ignores(string) bool                        { return false }
 func (fakeHost) Rescan(locking.Scope) error                 { return nil }
@@ -28,7 +27,7 @@ func (h fakeHost) Swap(temp, path string) error {
 func TestNextRunUndoesACommand(t *testing.T) {
 	f, id, all := fixture.New(t), locking.RequestID{1}, locking.Scope{Kind: locking.Tree}
 	start := func() *Undoer {
-		return New(f.Folder, 0, f.Loop, temps.New(f.Folder, f.Loop, nil), fakeHost{f.Folder}, f.Log)
+		return New(f.Folder, f.Catalog, 0, f.Loop, temps.New(f.Folder, f.Loop, nil), fakeHost{f.Folder}, f.Log)
 	}
 	f.Write("edited", "before")
 	if err := start().Begin(t.Context(), id, all); err != nil {

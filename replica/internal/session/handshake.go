@@ -144,12 +144,11 @@ func (s *Manager) adoptFolder(id reconcile.FolderID) error {
 		s.log.Warn("this folder was only just shared under another ID: merging it with the peer's", "before", fmt.Sprintf("%x", f.ID), "now", fmt.Sprintf("%x", id))
 	}
 	f.ID, f.Shared, f.Since = id, true, time.Now()
-	if err := s.folder.WriteMarker(); err != nil {
+	err := s.folder.WriteMarker()
+	if s.host.MarkerWritten(err); err != nil {
 		*f = before
-		s.host.WriteFailed(folder.MarkerPath, err)
 		return fmt.Errorf("write marker: %w", err)
 	}
-	s.host.Problem(folder.MarkerPath, "", "")
 	if changed {
 		for _, other := range s.peers {
 			other.Close(errRetry)

@@ -12,6 +12,7 @@ import (
 	"resonate/folder"
 	"resonate/members"
 	"resonate/merkle"
+	"resonate/replica/internal/problems"
 	"resonate/syncproto"
 	"resonate/syncproto/sshconn"
 )
@@ -120,16 +121,22 @@ func (s *Manager) spreadMembers(now time.Time) {
 	}
 }
 
+// The owners of problems with the members. limitOwner is followed by a peer's ID.
+const (
+	savingOwner    problems.Owner = "member list"
+	forgottenOwner problems.Owner = "forgotten"
+	limitOwner     problems.Owner = "members of "
+)
+
 // saveMembers saves the members at once, so that a forgotten node stays forgotten after a crash. A failure is reported,
 // and the loop tries again.
 func (s *Manager) saveMembers() {
 	err := s.File.Save(s.cluster)
 	switch {
 	case err != nil:
-		s.host.Problem(folder.StateDir, "cannot save the member list: "+err.Error(), "free space on the disk of "+s.folder.State)
+		s.o.Problems.Report(savingOwner, folder.StateDir, "cannot save the member list: "+err.Error(), "free space on the disk of "+s.folder.State)
 	case s.unsaved:
-		s.host.Problem(folder.StateDir, "", "")
-		s.reportForgotten()
+		s.o.Problems.Clear(savingOwner, folder.StateDir)
 	}
 	s.unsaved = err != nil
 }
@@ -137,7 +144,7 @@ func (s *Manager) saveMembers() {
 // reportForgotten reports a problem if this node is forgotten.
 func (s *Manager) reportForgotten() {
 	if e, ok := errors.AsType[*ForgottenError](forgottenIn(s.cluster, members.ID(s.self))); ok {
-		s.host.Problem(folder.StateDir, "this node was forgotten by "+e.By+": local changes are no longer synced", "to rejoin, stop the daemon and join again with -fresh")
+		s.o.Problems.Report(forgottenOwner, folder.StateDir, "this node was forgotten by "+e.By+": local changes are no longer synced", "to rejoin, stop the daemon and join again with -fresh")
 	}
 }
 
@@ -174,7 +181,9 @@ func nameOf(m members.Member) string { return cmp.Or(m.Name, merkle.NodeID(m.ID)
 
 // handleMembers merges a peer's set of members into this node's.
 func (s *Manager) handleMembers(p *Peer, m *syncproto.Members) error {
+	owner := limitOwner + problems.Owner(p.ID.String())
 	if bytes.Equal(m.Set, s.cluster.Encode()) {
+		s.o.Problems.Clear(owner, folder.StateDir)
 		return nil
 	}
 	list, err := members.Decode(m.Set)
@@ -185,8 +194,10 @@ func (s *Manager) handleMembers(p *Peer, m *syncproto.Members) error {
 		return err
 	}
 	if err != nil { // there are too many: the peers can do nothing about that
-		s.host.Problem(folder.StateDir, fmt.Sprintf("cannot accept all membership changes from peer %s: %v", p.ID.Short(), err),
+		s.o.Problems.Report(owner, folder.StateDir, fmt.Sprintf("cannot accept all membership changes from peer %s: %v", p.ID.Short(), err),
 			"forget unused members (resonate peers forget), or start again with fewer")
+	} else {
+		s.o.Problems.Clear(owner, folder.StateDir)
 	}
 	s.membersChanged()
 	return nil

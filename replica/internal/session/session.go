@@ -34,6 +34,7 @@ import (
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/journal"
 	"resonate/replica/internal/loop"
+	"resonate/replica/internal/problems"
 	"resonate/replica/internal/progress"
 	"resonate/syncproto"
 	"resonate/transfer"
@@ -53,10 +54,8 @@ type Host interface {
 	Handle(p *Peer, m syncproto.Message) error
 	// ServeStream answers the requests on a block stream that the peer has opened, until the stream ends.
 	ServeStream(ctx context.Context, p *Peer, stream io.ReadWriter) error
-	// Problem reports why a path cannot be synced. An empty cause clears the problem.
-	Problem(path, cause, remedy string)
-	// WriteFailed reports a problem with a file that cannot be written.
-	WriteFailed(path string, err error)
+	// MarkerWritten reports the result of a write of the folder's marker.
+	MarkerWritten(err error)
 }
 
 // Work is the replica's work in progress, as a Manager needs to know it. The loop calls all methods.
@@ -101,6 +100,7 @@ type Options struct {
 	Catalog  *catalog.Catalog
 	Loop     *loop.Loop
 	Journal  *journal.Journal
+	Problems *problems.Set
 	Receiver *transfer.Receiver
 	Host     Host
 	Work     Work
