@@ -53,11 +53,14 @@ func (p place) close() {
 // lstat describes the file at p, without following a link.
 func (p place) lstat() (Info, error) {
 	var st unix.Stat_t
-	err := retryEINTR(func() error { return unix.Fstatat(p.fd, p.name, &st, unix.AT_SYMLINK_NOFOLLOW) })
-	if err != nil {
+	if err := p.fstatat(&st); err != nil {
 		return Info{}, err
 	}
 	return infoOf(&st), nil
+}
+
+func (p place) fstatat(st *unix.Stat_t) error {
+	return retryEINTR(func() error { return unix.Fstatat(p.fd, p.name, st, unix.AT_SYMLINK_NOFOLLOW) })
 }
 
 func fstat(fd int) (Info, error) {

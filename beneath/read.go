@@ -1,6 +1,7 @@
 package beneath
 
 import (
+	"cmp"
 	"os"
 	"runtime"
 
@@ -19,6 +20,24 @@ func (r *Root) Lstat(path string) (_ Info, err error) {
 	}
 	defer p.close()
 	return r.lstatAt(p, path)
+}
+
+// Allocated is Lstat, and also returns the bytes of the blocks that the file takes on the disk, as du counts them.
+func (r *Root) Allocated(path string) (_ Info, bytes int64, err error) {
+	defer wrapError(&err, "lstat", path)
+	if err := validDir(path); err != nil {
+		return Info{}, 0, err
+	}
+	p, err := r.place(path)
+	if err != nil {
+		return Info{}, 0, err
+	}
+	defer p.close()
+	var st unix.Stat_t
+	if err := cmp.Or(p.fstatat(&st), r.exact(path)); err != nil {
+		return Info{}, 0, err
+	}
+	return r.seen(infoOf(&st)), int64(st.Blocks) * 512, nil
 }
 
 func (r *Root) seen(info Info) Info {

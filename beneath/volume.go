@@ -30,6 +30,12 @@ func (r *Root) Capacity() (bytes uint64, err error) {
 	return uint64(st.Blocks) * blockSize(&st), pathError("statfs", r.name, err)
 }
 
+// Inodes returns how many inodes of the root's file system are free, and how many it has. Both are 0 without a limit.
+func (r *Root) Inodes() (free, capacity uint64, err error) {
+	st, err := r.statfs()
+	return uint64(max(int64(st.Ffree), 0)), uint64(st.Files), pathError("statfs", r.name, err)
+}
+
 // ReadOnly reports whether the root's file system, or its mount, is read-only.
 func (r *Root) ReadOnly() (bool, error) {
 	st, err := r.statfs()

@@ -22,7 +22,8 @@ const tooOld = "the running daemon is too old to ask its peers, which may keep n
 // HistorySize is how much the history of a node holds.
 type HistorySize struct {
 	Versions int   `json:"versions"`
-	Bytes    int64 `json:"bytes"`
+	Bytes    int64 `json:"bytes"`  // on the disk, with the history's directories, as du counts them
+	Inodes   int64 `json:"inodes"` // 0 from an earlier release
 }
 
 // A Version is a version that this node or a peer keeps. Its JSON is that of Kept with two more members.

@@ -142,9 +142,13 @@ func TestTrimKeepsWhatOlderVersionsNeed(t *testing.T) {
 func TestDifferencesCountWithTheirRoom(t *testing.T) {
 	h := keepImage(t, 4)
 	h.must(h.ThinHistory(t.Context(), thinNow))
-	h.must(h.TrimHistory(t.Context(), thinNow, 0, h.room()))
+	use, err := h.MeasureHistory()
+	if h.must(err); use.Bytes > h.room()+1<<20 {
+		t.Errorf("the history counts %d bytes, want about %d", use.Bytes, h.room())
+	}
+	h.must(h.TrimHistory(t.Context(), thinNow, 0, use.Bytes))
 	h.wantAll()
-	h.must(h.TrimHistory(t.Context(), thinNow, 0, h.room()-1))
+	h.must(h.TrimHistory(t.Context(), thinNow, 0, use.Bytes-1))
 	delete(h.versions, h.times[0])
 	h.wantAll()
 }

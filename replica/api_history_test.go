@@ -331,8 +331,8 @@ func TestHistoryGivesWayToAVersion(t *testing.T) {
 		return syscall.EDQUOT
 	})
 	b.start()
-	if s, err := b.replica().Served().Status(t.Context()); err != nil || *s.History != (control.HistorySize{Versions: 1, Bytes: 10}) {
-		t.Errorf("size of the history: got %+v, %v, want 1 version of 10 bytes", s.History, err)
+	if s, err := b.replica().Served().Status(t.Context()); err != nil || s.History.Versions != 1 || s.History.Inodes != 2 || s.History.Bytes < 512 {
+		t.Errorf("size of the history: got %+v, %v, want the blocks of 1 version and its directory", s.History, err)
 	}
 	connect(a, b)
 	a.write("f", "new")

@@ -13,6 +13,12 @@ import (
 	"resonate/folder"
 )
 
+// unit is the size of a version in these tests. It is large enough that directories hardly count, and small enough that
+// all versions count as equally large.
+const unit = 48 << 10
+
+var oneUnit = strings.Repeat("x", unit)
+
 func TestTrimHistory(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
@@ -25,8 +31,8 @@ func TestTrimHistory(t *testing.T) {
 	}{
 		{"no bounds", 0, 0, []string{"d/new", "d/old", "mid"}},
 		{"by age", 90 * time.Minute, 0, []string{"d/new"}},
-		{"by size, oldest first", 0, 25, []string{"d/new", "mid"}},
-		{"by both", 150 * time.Minute, 15, []string{"d/new"}},
+		{"by size, oldest first", 0, 5 * unit / 2, []string{"d/new", "mid"}},
+		{"by both", 150 * time.Minute, 3 * unit / 2, []string{"d/new"}},
 		{"nothing fits", 0, 1, nil},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -37,7 +43,7 @@ func TestTrimHistory(t *testing.T) {
 			}
 			defer r.Close()
 			for p, at := range map[string]time.Time{"d/old": hour(3), "mid": hour(2), "d/new": hour(1)} {
-				writeFile(t, n.path(folder.KeptPath(p, at)), "ten bytes.")
+				writeFile(t, n.path(folder.KeptPath(p, at)), oneUnit)
 			}
 			r.o.HistoryAge, r.o.HistorySize = row.age, row.size
 			if err := r.folder.TrimHistory(t.Context(), now, r.o.HistoryAge, r.o.HistorySize); err != nil {
@@ -71,7 +77,7 @@ func TestTrimWhatStoodBriefly(t *testing.T) {
 	defer r.Close()
 	put := func(p string, written, displaced time.Duration) {
 		name := n.path(folder.KeptPath(p, now.Add(-displaced)))
-		writeFile(t, name, "ten bytes.")
+		writeFile(t, name, oneUnit)
 		if err := os.Chtimes(name, now, now.Add(-written)); err != nil {
 			t.Fatal(err)
 		}
@@ -81,7 +87,7 @@ func TestTrimWhatStoodBriefly(t *testing.T) {
 	for i := range time.Duration(120) {
 		put("log", 3*time.Hour-i*time.Minute, 3*time.Hour-i*time.Minute-time.Second)
 	}
-	r.o.HistorySize = 40
+	r.o.HistorySize = 9 * unit / 2
 	if err := r.folder.TrimHistory(t.Context(), now, r.o.HistoryAge, r.o.HistorySize); err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +142,7 @@ func TestTrimHistoryPastWhatStays(t *testing.T) {
 	}
 	defer r.Close()
 	for p, hours := range map[string]time.Duration{"stays": 4, "old": 3, "mid": 2, "new": 1} {
-		writeFile(t, n.path(folder.KeptPath(p, now.Add(-hours*time.Hour))), "ten bytes.")
+		writeFile(t, n.path(folder.KeptPath(p, now.Add(-hours*time.Hour))), oneUnit)
 	}
 	first := true
 	n.on("history.trim", func() error {
@@ -146,7 +152,7 @@ func TestTrimHistoryPastWhatStays(t *testing.T) {
 		}
 		return nil
 	})
-	r.o.HistorySize = 20
+	r.o.HistorySize = 5 * unit / 2
 	if err := r.folder.TrimHistory(t.Context(), now, r.o.HistoryAge, r.o.HistorySize); !errors.Is(err, fs.ErrPermission) {
 		t.Errorf("trim: got %v, want that something cannot be removed", err)
 	}

@@ -75,3 +75,12 @@ func renderHistory(kept []control.Version, zone *time.Location) string {
 	}
 	return b.String()
 }
+
+// historyLine describes the size of a history for the status.
+func historyLine(h control.HistorySize) string {
+	text := display.Count(h.Versions, "version", "versions") + ", " + display.Bytes(h.Bytes)
+	if h.Inodes > 0 {
+		text += ", " + display.Count(int(h.Inodes), "inode", "inodes")
+	}
+	return text
+}

@@ -118,7 +118,7 @@ func renderStatus(s control.Status, now time.Time) string {
 		line("", "%s not stored here: ignored, refused by this disk, or not received yet", display.Count(s.NotStored, "of the files is", "of the files are"))
 	}
 	if h := s.History; h != nil {
-		line("history", "%s, %s", display.Count(h.Versions, "version", "versions"), display.Bytes(h.Bytes))
+		line("history", "%s", historyLine(*h))
 	}
 	line("roots", "content %s, state %s", display.Hash(s.Roots.Content), display.Hash(s.Roots.State))
 	line("node", "%s at %s, pid %d, up %s, version %s", s.Node, s.Listen, s.PID, display.Span(now.Sub(s.Started)), s.Version)

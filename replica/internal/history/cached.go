@@ -49,7 +49,7 @@ func (k *Keeper) Replaced(from, to time.Time) {
 	}
 }
 
-// LimitCached removes the oldest of these versions in the background, until the others take at most bytes.
+// LimitCached removes some of these versions in the background, until the others take at most bytes.
 func (k *Keeper) LimitCached(bytes int64) {
 	k.signal(func() { k.cached.limit = max(bytes, 0) })
 }
@@ -64,10 +64,10 @@ func (k *Keeper) CachedBytes() int64 {
 // Spare returns how many bytes of the disk are free beyond the reserve. It is negative if the reserve is not free.
 func (k *Keeper) Spare() int64 {
 	free, capacity, err := k.space()
-	if err != nil || capacity == 0 { // some file systems do not know
+	if err != nil || capacity.Bytes == 0 { // some file systems do not know
 		return math.MaxInt64 / 2
 	}
-	return min(free, math.MaxInt64/2) - min(k.bounds.Reserve, capacity/4)
+	return min(free.Bytes, math.MaxInt64/2) - k.reserve(capacity).Bytes
 }
 
 func (k *Keeper) cachedName() string { return filepath.Join(k.folder.State, cachedFile) }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"resonate/chores"
 	"resonate/control"
 	"resonate/folder"
-	"resonate/merkle"
 )
 
 const (
@@ -29,7 +27,8 @@ const (
 type Bounds struct {
 	Age  time.Duration
 	Size int64 // bytes
-	// Reserve is how many bytes of the disk the history leaves free. On a small disk that is a quarter of it.
+	// Reserve is how many bytes of the disk the history leaves free. On a small disk that is a quarter of it. It
+	// leaves the same share of the inodes.
 	Reserve int64
 }
 
@@ -38,7 +37,7 @@ type Keeper struct {
 	folder *folder.Folder
 	bounds Bounds
 	log    *slog.Logger
-	space  func() (free, capacity int64, err error)
+	space  func() (free, capacity folder.Space, err error)
 	wake   chan struct{}
 
 	mu     sync.Mutex
@@ -49,7 +48,7 @@ type Keeper struct {
 
 	// Of Run.
 	calendar calendar
-	enough   int64 // at this many free bytes, the history had nothing more to remove
+	enough   folder.Space // with this much free, the history had nothing more to remove
 }
 
 // A need is what a write that has failed needs.
@@ -60,11 +59,8 @@ type need struct {
 
 // NewKeeper returns the keeper of a folder's history. It does nothing until it is Run.
 func NewKeeper(fo *folder.Folder, b Bounds, log *slog.Logger) *Keeper {
-	k := &Keeper{folder: fo, bounds: b, log: log, wake: make(chan struct{}, 1), space: func() (int64, int64, error) {
-		free, err := fo.Root.Free()
-		capacity, capErr := fo.Root.Capacity()
-		return int64(free), int64(capacity), errors.Join(err, capErr)
-	}}
+	k := &Keeper{folder: fo, bounds: b, log: log, wake: make(chan struct{}, 1)}
+	k.space = k.diskSpace
 	k.loadCached()
 	return k
 }
@@ -112,7 +108,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		k.mu.Unlock()
 		if due {
 			k.trim(ctx, now)
-			trimAt, k.enough = now.Add(trimInterval), 0
+			trimAt, k.enough = now.Add(trimInterval), folder.Space{}
 		}
 		if stale {
 			k.measure()
@@ -170,63 +166,6 @@ func (k *Keeper) maxAge(now time.Time) time.Duration {
 	return k.calendar.extend(now, k.bounds.Age)
 }
 
-// giveWay removes the oldest versions if the disk is about to be full, or a write has failed.
-func (k *Keeper) giveWay(ctx context.Context, n need) {
-	free, capacity, err := k.space()
-	if err != nil || capacity == 0 { // some file systems do not know
-		return
-	}
-	reserve := min(k.bounds.Reserve, capacity/4)
-	if n.quota {
-		free = 0
-	}
-	if n.bytes == 0 {
-		if free < reserve {
-			free += k.downloading()
-		}
-		if free >= reserve || k.enough > 0 && free >= k.enough-k.enough/16 {
-			return
-		}
-	}
-	lack := shortfall(free, k.measure().Bytes, n.bytes, reserve)
-	if lack <= 0 {
-		if n.bytes == 0 {
-			k.enough = max(free, 1)
-		}
-		return
-	}
-	freed, err := k.folder.FreeHistory(ctx, time.Now(), lack)
-	if err != nil && ctx.Err() == nil {
-		k.log.Warn("cannot trim the history", "cause", err)
-	}
-	if freed > 0 {
-		k.log.Warn("the disk is nearly full: the oldest versions are removed from the history", "bytes", freed)
-	}
-}
-
-// downloading returns the size of the files that are being fetched. One of them may fill the disk and still not fit,
-// and the history must not go for that. If it does fit, Failed makes room.
-func (k *Keeper) downloading() (bytes int64) {
-	stats, _ := k.folder.Root.StatDir(folder.TmpDir) // what cannot be listed counts as used
-	for _, s := range stats {
-		if s.Err == nil && strings.HasSuffix(s.Name, folder.Partial) && time.Since(time.Unix(0, s.Info.CTime)) < time.Minute {
-			bytes += s.Info.Size
-		}
-	}
-	return bytes
-}
-
-// shortfall returns how many bytes a history of some size is to give up, so that a file of need bytes fits and the
-// reserve stays free. Where other files leave less than the reserve, the history may still take half of what they
-// leave. It gives up nothing for a file that would not fit anyway.
-func shortfall(free, size, need, reserve int64) int64 {
-	room := free + size
-	if need > room {
-		return 0
-	}
-	return need + min(reserve, (room-need)/2) - free
-}
-
 // A measure is the result of a walk through the history.
 type measure struct {
 	control.HistorySize
@@ -262,16 +201,8 @@ func (k *Keeper) Size() *control.HistorySize {
 
 func (k *Keeper) measure() (m measure) {
 	begun := time.Now()
-	err := k.folder.Kept("", func(v control.Kept) error {
-		if v.Kind != merkle.Dir.String() {
-			m.Versions++
-			m.Bytes += k.folder.StoredSize(v)
-		}
-		if v.Time.After(m.newest) {
-			m.newest = v.Time
-		}
-		return nil
-	})
+	use, err := k.folder.MeasureHistory()
+	m.HistorySize, m.newest = control.HistorySize{Versions: use.Versions, Bytes: use.Bytes, Inodes: use.Inodes}, use.Newest
 	if m.took = time.Since(begun); err == nil {
 		m.ended = time.Now()
 	}

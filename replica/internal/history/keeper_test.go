@@ -1,6 +1,7 @@
 package history
 
 import (
+	"bytes"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -12,7 +13,10 @@ import (
 	"resonate/folder"
 )
 
-const day = 24 * time.Hour
+const (
+	day  = 24 * time.Hour
+	unit = 256 << 10 // bytes; beside it, a directory hardly counts
+)
 
 func claim(t testing.TB) *folder.Folder {
 	t.Helper()
@@ -24,11 +28,11 @@ func claim(t testing.TB) *folder.Folder {
 	return fo
 }
 
-// keep puts a version of 100 bytes into the history, and returns its file.
+// keep puts a version of one unit into the history, and returns its file.
 func keep(t *testing.T, fo *folder.Folder, p string, at time.Time) string {
 	t.Helper()
 	file := filepath.Join(fo.Root.Name(), folder.KeptPath(p, at))
-	if err := os.WriteFile(file, make([]byte, 100), 0o600); err != nil {
+	if err := os.WriteFile(file, bytes.Repeat([]byte{1}, unit), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return file
@@ -97,10 +101,12 @@ func TestGivingWayTakesTheOldest(t *testing.T) {
 	}
 	k := NewKeeper(fo, Bounds{Reserve: 1 << 30}, slog.New(slog.DiscardHandler))
 	others := int64(0)
-	k.space = func() (int64, int64, error) { return 1000 - others - k.measure().Bytes, 1000, nil }
+	k.space = func() (free, capacity folder.Space, err error) {
+		return folder.Space{Bytes: 10*unit - others - k.measure().Bytes}, folder.Space{Bytes: 10 * unit}, nil
+	}
 	k.giveWay(t.Context(), need{})
-	wantKept(t, fo, "with 400 bytes free", "a", "b", "c", "d", "e", "linked")
-	others = 300
+	wantKept(t, fo, "with 4 units free", "a", "b", "c", "d", "e", "linked")
+	others = 3 * unit
 	part := filepath.Join(fo.Root.Name(), fo.TempName()+folder.Partial)
 	if err := os.WriteFile(part, make([]byte, others), 0o600); err != nil {
 		t.Fatal(err)
@@ -111,11 +117,25 @@ func TestGivingWayTakesTheOldest(t *testing.T) {
 		t.Fatal(err)
 	}
 	k.giveWay(t.Context(), need{})
-	wantKept(t, fo, "with 100 bytes free", "b", "c", "d", "linked")
-	k.giveWay(t.Context(), need{bytes: 5000})
+	wantKept(t, fo, "with 1 unit free", "b", "c", "d", "linked")
+	k.giveWay(t.Context(), need{bytes: 50 * unit})
 	wantKept(t, fo, "for a file that cannot fit", "b", "c", "d", "linked")
-	k.giveWay(t.Context(), need{bytes: 301})
+	k.giveWay(t.Context(), need{bytes: 3*unit - unit/10})
 	wantKept(t, fo, "for a file that can", "c", "linked")
+}
+
+func TestGivingWayForInodes(t *testing.T) {
+	fo, now := claim(t), time.Now()
+	for i, p := range []string{"a", "b", "c", "d", "e"} {
+		keep(t, fo, p, now.Add(time.Duration(i-10)*time.Hour))
+	}
+	k := NewKeeper(fo, Bounds{Reserve: 1 << 30}, slog.New(slog.DiscardHandler))
+	disk := folder.Space{Bytes: 1 << 30, Inodes: 8}
+	k.space = func() (free, capacity folder.Space, err error) { return folder.Space{Bytes: disk.Bytes}, disk, nil }
+	k.giveWay(t.Context(), need{})
+	wantKept(t, fo, "while no write fails", "a", "b", "c", "d", "e")
+	k.giveWay(t.Context(), need{bytes: 1})
+	wantKept(t, fo, "for a file and a reserve of 2", "d", "e")
 }
 
 func TestSkew(t *testing.T) {

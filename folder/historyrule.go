@@ -1,0 +1,110 @@
+package folder
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/control"
+)
+
+// This file has the one rule for which versions the history drops, whichever limit it has met. It does no I/O.
+
+// A stored is a version in the history, with the space that it takes.
+type stored struct {
+	control.Kept
+	space  Space
+	linked bool // it has another name outside the history, so its removal frees no blocks
+}
+
+const (
+	// briefly defines a short-lived version: it stood at its path for less than 1/briefly of the time since then.
+	briefly = 16
+	// Versions below smallVersion bytes count as equally large, so that among them the oldest is dropped first.
+	smallVersion = 64 << 10
+	// headStart is added to each age, so that a film that was just deleted costs more than an old letter.
+	headStart = 24 * time.Hour
+)
+
+// versionsToDrop chooses the versions to remove so that need is freed, among those for which may is true. It returns
+// them the oldest first: a difference that goes, too, need not be made independent of a newer version.
+//
+// It takes versions in the order of byExpendability until they free enough. Then it puts back those that need not go
+// after all, so no small version is lost where a large one has to go anyway.
+func versionsToDrop(all []stored, now time.Time, need Space, may func(stored) bool) (drop []stored) {
+	if need.isCovered() {
+		return nil
+	}
+	order := rank(all, now, need.Bytes > 0)
+	order = slices.DeleteFunc(order, func(v *ranked) bool { return !may(v.stored) })
+	slices.SortStableFunc(order, byExpendability)
+	taken := 0
+	for ; taken < len(order) && !need.isCovered(); taken++ {
+		order[taken].dropped, need = true, need.minus(order[taken].space)
+	}
+	for _, v := range slices.Backward(order[:taken]) {
+		if without := need.plus(v.space); without.isCovered() && !v.losesBase() {
+			v.dropped, need = false, without
+			continue
+		}
+		drop = append(drop, v.stored)
+	}
+	slices.SortStableFunc(drop, storedByTime)
+	return drop
+}
+
+func storedByTime(a, b stored) int { return a.Time.Compare(b.Time) }
+
+// A ranked is a version with what decides its place in the order.
+type ranked struct {
+	stored
+	newer   *ranked       // the next version of its path, or nil
+	stood   time.Duration // how long it was at its path
+	brief   bool          // it is short-lived, and a newer version is kept
+	cost    float64       // its space times its age, or the cost of newer if that is higher
+	dropped bool
+}
+
+// losesBase reports whether v is a difference to a version that is dropped. If it stayed, it would grow by that one.
+func (v *ranked) losesBase() bool { return v.newer != nil && v.newer.dropped && isDifference(v.File) }
+
+// rank describes each version. Unless bySize is set, all count as small: where inodes are short, size is no guide.
+func rank(all []stored, now time.Time, bySize bool) []*ranked {
+	out := make([]*ranked, len(all))
+	for i, v := range all {
+		out[i] = &ranked{stored: v}
+	}
+	slices.SortFunc(out, func(a, b *ranked) int { return cmp.Or(strings.Compare(a.Path, b.Path), a.Time.Compare(b.Time)) })
+	for i, v := range slices.Backward(out) {
+		since, age, size := v.MTime, max(now.Sub(v.Time), 0), int64(smallVersion)
+		if i > 0 && out[i-1].Path == v.Path {
+			if out[i-1].newer = v; out[i-1].Time.After(since) {
+				since = out[i-1].Time
+			}
+		}
+		if bySize {
+			size = max(size, v.space.Bytes)
+		}
+		v.stood, v.cost = v.Time.Sub(since), float64(size)*(age.Seconds()+headStart.Seconds())
+		if v.newer != nil {
+			v.brief, v.cost = v.stood < age/briefly, max(v.cost, v.newer.cost)
+		}
+	}
+	return out
+}
+
+// byExpendability is the order in which versions are dropped. First come the short-lived ones, the shortest-lived
+// first. Otherwise a log or a download that is written for hours would drive all other files out of the history. The
+// rest follows by cost, the highest first, and so the versions of one path the oldest first.
+func byExpendability(a, b *ranked) int {
+	switch {
+	case a.brief && b.brief:
+		return cmp.Compare(a.stood, b.stood)
+	case a.brief:
+		return -1
+	case b.brief:
+		return 1
+	}
+	return cmp.Or(cmp.Compare(b.cost, a.cost), a.Time.Compare(b.Time))
+}
