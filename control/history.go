@@ -26,32 +26,36 @@ type HistorySize struct {
 	Inodes   int64 `json:"inodes"` // 0 from an earlier release
 }
 
-// A Version is a version that this node or a peer keeps. Its JSON is that of Kept with two more members.
+// A Version is a version that this node or a peer keeps. Its JSON is that of Kept with further members.
 type Version struct {
 	Kept
 	Peer string // the name of the peer that keeps it, and File is ""; "": this node does
 	Note string // for a restored version: which peers could not be asked, and why
+	// StoredAs is the path that the file had when this version was kept, if it was renamed; "": Path.
+	StoredAs string
 }
 
 // versionJSON is a Version without the methods that it would inherit from Kept.
 type versionJSON struct {
 	plainKept
-	Peer string `json:"peer,omitempty"`
-	Note string `json:"note,omitempty"`
+	Peer     string `json:"peer,omitempty"`
+	Note     string `json:"note,omitempty"`
+	StoredAs string `json:"stored_as,omitempty"`
 }
 
 type plainKept Kept
 
-// MarshalJSON adds "path_base64" and "file_base64" for paths that are not UTF-8.
+// MarshalJSON adds "path_base64", "file_base64" and "stored_as_base64" for paths that are not UTF-8.
 func (v Version) MarshalJSON() ([]byte, error) {
-	return marshalNames(versionJSON{plainKept(v.Kept), v.Peer, v.Note}, named{"path", &v.Path}, named{"file", &v.File})
+	j := versionJSON{plainKept(v.Kept), v.Peer, v.Note, v.StoredAs}
+	return marshalNames(j, named{"path", &v.Path}, named{"file", &v.File}, named{"stored_as", &v.StoredAs})
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (v *Version) UnmarshalJSON(data []byte) error {
 	var j versionJSON
-	err := unmarshalNames(data, &j, named{"path", &j.Path}, named{"file", &j.File})
-	*v = Version{Kept(j.plainKept), j.Peer, j.Note}
+	err := unmarshalNames(data, &j, named{"path", &j.Path}, named{"file", &j.File}, named{"stored_as", &j.StoredAs})
+	*v = Version{Kept(j.plainKept), j.Peer, j.Note, j.StoredAs}
 	return err
 }
 

@@ -26,8 +26,8 @@ func (r *Replica) Restore(ctx context.Context, p string, at time.Time) (control.
 }
 
 // History implements control.Daemon.
-func (r *Replica) History(_ context.Context, p string) ([]control.Kept, error) {
-	return r.restorer.Local(p)
+func (r *Replica) History(ctx context.Context, p string) ([]control.Kept, error) {
+	return r.restorer.Local(ctx, p)
 }
 
 // A historyHost is a replica as package history needs it.

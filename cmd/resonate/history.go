@@ -68,6 +68,9 @@ func renderHistory(kept []control.Version, zone *time.Location) string {
 	var b strings.Builder
 	for _, k := range kept {
 		fmt.Fprintf(&b, "%s  %-10s %10s  %s", k.Time.In(zone).Format(keptTime), k.Kind, display.Bytes(k.Size), display.Name(k.Path))
+		if k.StoredAs != "" {
+			fmt.Fprintf(&b, "  (as %s)", display.Name(k.StoredAs))
+		}
 		if k.Peer != "" {
 			fmt.Fprintf(&b, "  (on %s)", display.Name(k.Peer))
 		}

@@ -44,7 +44,7 @@ func (w *wish) accepts(v version, content audit.ContentHash) bool {
 	switch {
 	case w.states == nil, !unknown && content == w.content:
 		return true
-	case v.kind == merkle.File && w.states.had(content):
+	case v.StoredAs != "" && !unknown, v.kind == merkle.File && w.states.had(content):
 		return false
 	case v.from == nil:
 		return v.Time.After(w.since)
@@ -55,9 +55,11 @@ func (w *wish) accepts(v version, content audit.ContentHash) bool {
 // A chooser has what is known of the paths at and below top.
 type chooser struct {
 	top      string
-	past     *past
-	versions map[string][]version     // by path, the newest first
+	past     *renames
+	versions map[string][]version     // by the path under which they are stored, the newest first
+	renamed  map[string][]version     // by path: those that are stored under other names, the newest first
 	onDisk   func(string) merkle.Kind // 0: nothing is there
+	inFolder func(string) (version, bool)
 	ignored  func(path string, isDir bool) bool
 }
 
@@ -84,17 +86,16 @@ func (c *chooser) paths() []string {
 func (c *chooser) latest() []wish {
 	var all []wish
 	for _, path := range c.paths() {
-		last, known := c.past.of(path).last()
 		there := c.onDisk(path)
-		if there == merkle.Dir || path != c.top && (there != 0 || known && (last.live() || last.movedTo != "")) {
+		if there == merkle.Dir || path != c.top && (there != 0 || !c.isDeleted(path)) {
 			continue
 		}
 		w := c.previous(path)
-		if there != 0 && (w.kind == merkle.Dir || w.since.IsZero() && len(w.candidates) == 0) {
+		if isFirst := w.kind == merkle.Dir || w.since.IsZero() && len(w.candidates) == 0; there != 0 && isFirst {
 			continue // a file without an earlier version
 		}
-		if len(w.states) == 1 && !last.own && there == 0 && len(w.candidates) == 0 && path != c.top {
-			continue // this node has only heard of its deletion
+		if path != c.top && len(w.candidates) == 0 && c.onlyHeardOf(path) {
+			continue
 		}
 		all = append(all, w)
 	}
@@ -102,23 +103,75 @@ func (c *chooser) latest() []wish {
 	return consistent(slices.DeleteFunc(all, func(w wish) bool { return w.when.Before(begun) }), time.Time.After)
 }
 
-// previous returns the wish for what a path held before its last change.
+// isDeleted reports whether a path that is absent from the folder is to come back under this name. It is not if it was
+// moved, or if its directory was moved within top after its deletion.
+func (c *chooser) isDeleted(path string) bool {
+	last, known := c.past.of(path).last()
+	carried := last.carriedTo != "" && folder.Below(c.top)(last.carriedTo)
+	return !known || !last.live() && last.to == nil && !carried
+}
+
+// onlyHeardOf reports whether all that this node knows of a path is that a peer has deleted it.
+func (c *chooser) onlyHeardOf(path string) bool {
+	states := c.past.of(path)
+	if len(states) != 1 || states[0].own {
+		return false
+	}
+	from := states[0].from
+	return from == nil || c.onlyHeardOf(from.path)
+}
+
+// previous returns the wish for what a file held before its last change, under this name or a former one.
 func (c *chooser) previous(path string) wish {
-	w := wish{path: path, candidates: c.versions[path], states: c.past.of(path)}
-	last, known := w.states.last()
-	switch i := w.states.previous(); {
-	case i >= 0:
-		w.kind, w.content, w.since = w.states[i].kind, w.states[i].content, w.states[i].since
-	case known && !(c.past.complete && last.live()):
-		w.since = c.past.begins // it was there before the audit
+	states, l := c.past.of(path), c.past.lineageOf(path)
+	last, known := states.last()
+	w := wish{path: path, candidates: c.versions[path], states: c.past.timelineOf(l), when: last.since}
+	at, found := c.past.previous(l)
+	if found {
+		w.want(c.past.state(at))
+	} else if known && !last.live() {
+		w.since = c.past.begins
 	}
 	w.narrow()
 	// The time of the newest version is no guide if that may be an older one than is wanted.
-	w.when, w.movedTo = last.since, last.movedTo
-	if len(w.candidates) > 0 && (!known || !last.own && len(w.states) <= 2) {
+	if len(w.candidates) > 0 && (!known || !last.own && len(states) <= 2) {
 		w.when = w.candidates[0].Time
 	}
+	if found {
+		c.followRenames(&w, at)
+	}
 	return w
+}
+
+func (w *wish) want(s state) { w.kind, w.content, w.since = s.kind, s.content, s.since }
+
+// followRenames adds the candidates that are stored under other names to the wish for the state at. If that file is
+// still in the folder under another name, it is copied only where a new one has replaced it, as an editor's backup is.
+// Otherwise the user is told where it is.
+func (c *chooser) followRenames(w *wish, at ref) {
+	same := c.past.follow(at)
+	var likely, others []version
+	for _, v := range c.renamed[w.path] {
+		if slices.Contains(same, v.state) {
+			likely = append(likely, v)
+		} else if w.content != (audit.ContentHash{}) { // a peer that was away displaces a version late
+			others = append(others, v)
+		}
+	}
+	renamed := wish{kind: w.kind, content: w.content, candidates: append(likely, others...)}
+	renamed.narrow()
+	w.kind, w.candidates = renamed.kind, slices.Concat(w.candidates, renamed.candidates)
+
+	place := c.past.current(at)
+	if place == "" || place == w.path {
+		return
+	}
+	if backup, ok := c.inFolder(place); ok && c.onDisk(w.path) == merkle.File {
+		backup.Path = w.path
+		w.candidates = append(w.candidates, backup)
+		return
+	}
+	w.movedTo = place
 }
 
 // beginOfLastRun returns when the last run of deletions began.
@@ -150,27 +203,32 @@ func (c *chooser) asOf(at time.Time) []wish {
 
 // versionAt returns the wish for what a path held at a time, unless there is nothing to restore.
 func (c *chooser) versionAt(path string, at time.Time) (w wish, ok bool) {
-	states := c.past.of(path)
+	if w = c.listedAt(path, at); len(w.candidates) > 0 {
+		return w, true
+	}
+	states, l := c.past.of(path), c.past.lineageOf(path)
+	i := states.at(at)
+	wasThere := i >= 0 && states[i].live()
+	if former, renamed := c.past.formerState(l, path, at); renamed && !wasThere {
+		return c.underFormerName(path, at, l[former:], c.past.timelineOf(l))
+	}
 	w = wish{path: path, candidates: c.displacedFrom(path, at)}
-	switch i := states.at(at); {
-	case len(w.candidates) > 0 && w.candidates[0].Time.Sub(at) < listedTo:
-	case i >= 0 && states[i].live() && i == len(states)-1: // only a change that was never synced can have been there
+	audited := len(states) > 0 && at.After(c.past.begins)
+	madeLater := i >= 0 || audited && c.past.complete && states[0].live()
+	switch {
+	case wasThere && i == len(states)-1: // only a change that was never synced can have been there
 		w.candidates = slices.DeleteFunc(w.candidates, func(v version) bool { return v.from != nil })
-	case i >= 0 && states[i].live():
-		w.states, w.kind, w.content, w.since = states, states[i].kind, states[i].content, states[i].since
-		w.when, w.movedTo = states[i+1].since, states[i+1].movedTo
-		w.candidates = append(w.candidates, c.displacedJustBefore(path, at)...)
-		w.narrow()
-		now, _ := states.last()
-		isBack := now.kind == merkle.File && w.kind == merkle.File && now.content == w.content
-		return w, !isBack
-	case i < 0 && !c.past.complete && len(states) > 0 && at.After(c.past.begins): // it is older than the audit
-		w.states, w.since, w.when = states, c.past.begins, states[0].since
-		w.narrow()
+	case wasThere:
+		w.states, w.candidates = states, append(w.candidates, c.displacedJustBefore(path, at)...)
+		c.wantEnded(&w, ref{path, i})
+		return w, !c.isBack(w)
+	case i < 0 && audited && !c.past.complete: // it is older than the audit
+		w.states = states
+		c.wantEnded(&w, ref{path, beforeAudit})
 		return w, len(w.candidates) > 0 || !states[0].live()
-	case path != c.top && (i >= 0 || len(states) > 0 && states[0].live() && c.past.complete && at.After(c.past.begins)):
+	case madeLater && path != c.top:
 		if w.narrow(); !w.datedBefore(at) {
-			return w, false // it was made later
+			return w, false
 		}
 	}
 	if w.narrow(); len(w.candidates) == 0 {
@@ -178,6 +236,51 @@ func (c *chooser) versionAt(path string, at time.Time) (w wish, ok bool) {
 	}
 	w.when = w.candidates[0].Time
 	return w, true
+}
+
+// listedAt returns the wish for the version that history lists with a time. It has no candidates if there is none.
+func (c *chooser) listedAt(path string, at time.Time) wish {
+	w := wish{path: path, candidates: c.displacedFrom(path, at)}
+	if len(w.candidates) == 0 || w.candidates[0].Time.Sub(at) >= listedTo {
+		w.candidates = slices.DeleteFunc(slices.Clone(c.renamed[path]), func(v version) bool {
+			return path != c.top || v.Time.Before(at) || v.Time.Sub(at) >= listedTo
+		})
+	}
+	if w.narrow(); len(w.candidates) > 0 {
+		w.when = w.candidates[0].Time
+	}
+	return w
+}
+
+// wantEnded completes the wish for a state that is no longer current.
+func (c *chooser) wantEnded(w *wish, at ref) {
+	end, _ := c.past.next(at)
+	w.want(c.past.state(at))
+	w.when = end.since
+	w.narrow()
+	c.followRenames(w, at)
+}
+
+// isBack reports whether the path of a wish has the wanted content now.
+func (c *chooser) isBack(w wish) bool {
+	now, _ := c.past.of(w.path).last()
+	return now.kind == merkle.File && w.kind == merkle.File && now.content == w.content
+}
+
+// underFormerName is versionAt for a file that had another name at the time. since is its lineage from then on. If top
+// existed then, the file comes back under that name, or not at all. If top has got its name later, the file comes back
+// under the first name that it has had in top.
+func (c *chooser) underFormerName(path string, at time.Time, since lineage, states timeline) (w wish, ok bool) {
+	top := c.past.of(c.top)
+	i := top.at(at)
+	topIsNew := len(top) > 0 && (i < 0 || !top[i].live())
+	first := slices.IndexFunc(since, func(r ref) bool { return folder.Below(c.top)(r.path) })
+	if !topIsNew || first < 0 || since[first].path != path || c.past.current(since[0]) == path {
+		return w, false
+	}
+	w = wish{path: path, states: states, candidates: c.displacedFrom(path, at)}
+	c.wantEnded(&w, since[0])
+	return w, !c.isBack(w) && (since[0].i != beforeAudit || len(w.candidates) > 0)
 }
 
 // displacedFrom returns the versions of a path that were displaced at or after a time, the oldest first.

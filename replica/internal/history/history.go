@@ -3,7 +3,8 @@
 // and free space. A [Skew] follows a peer's clock, by which that peer dates its versions.
 //
 // Package folder stores the versions. Which version a user means is read from the audit: what a user deletes or
-// overwrites is kept only by the peers, so the newest version at hand need not be the right one.
+// overwrites is kept only by the peers, so the newest version at hand need not be the right one. The audit also
+// shows under which other names a file's versions are kept (renames.go).
 package history
 
 import (
@@ -70,6 +71,7 @@ type version struct {
 	dir    *merkle.Attributes // of a peer's directory
 	from   *client            // nil: it is kept here
 	number uint64             // in the peer's list
+	state  ref                // if it is stored under another name: the state there that it most likely is
 }
 
 var kinds = map[string]merkle.Kind{

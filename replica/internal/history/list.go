@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"resonate/control"
@@ -19,37 +18,31 @@ import (
 // listPatience is how long a list waits for peers to take what was just changed here.
 const listPatience = 2 * time.Second
 
-// Local lists the files and links that this node keeps at and below p: by path, the newest first of each.
-func (r *Restorer) Local(p string) (out []control.Kept, err error) {
-	versions, err := r.local(p, nil)
-	for _, v := range listed(versions) {
+// Local lists the files and links that this node keeps of p and below: by path, the newest first of each.
+func (r *Restorer) Local(ctx context.Context, p string) (out []control.Kept, err error) {
+	s, err := r.survey(ctx, p, nil, 0, false)
+	for _, v := range s.listed() {
 		out = append(out, v.Kept)
 	}
 	return out, err
 }
 
 // AllHistory is Local with the versions that the peers keep.
-func (r *Restorer) AllHistory(ctx context.Context, p string) (control.AllHistory, error) {
+func (r *Restorer) AllHistory(ctx context.Context, p string) (all control.AllHistory, err error) {
 	if err := catalog.CheckPath(p); err != nil {
-		return control.AllHistory{}, err
+		return all, err
 	}
 	settled, err := r.Host.Settle(ctx, p, listPatience)
 	if err != nil {
-		return control.AllHistory{}, err
+		return all, err
 	}
-	s, err := r.survey(ctx, p, settled.Peers, nil)
+	s, err := r.survey(ctx, p, settled.Peers, listPatience, false)
 	defer s.close()
-	return control.AllHistory{Versions: listed(s.versions), Unasked: s.unasked}, err
-}
-
-func listed(versions []version) (out []control.Version) {
-	slices.SortStableFunc(versions, byPathAndAge)
-	for _, v := range versions {
-		if v.kind != merkle.Dir {
-			out = append(out, v.Version)
-		}
+	for _, v := range s.listed() {
+		all.Versions = append(all.Versions, v.Version)
 	}
-	return out
+	all.Unasked = s.unasked
+	return all, err
 }
 
 func byPathAndAge(a, b version) int {
@@ -100,57 +93,6 @@ func (r *Restorer) noteName(kept, short string, past *past) {
 	}
 }
 
-// A survey is what all reachable histories keep at and below a path. Close it after use.
-type survey struct {
-	versions []version
-	unasked  []string // as in control.AllHistory
-	clients  []*client
-}
-
-// survey asks all peers at the same time. A peer that fails is no error.
-func (r *Restorer) survey(ctx context.Context, p string, peers []Peer, past *past) (*survey, error) {
-	s := &survey{clients: make([]*client, len(peers)), unasked: make([]string, len(peers))}
-	lists := make([][]version, len(peers))
-	var asking sync.WaitGroup
-	for i, peer := range peers {
-		switch {
-		case peer.Open == nil:
-			s.unasked[i] = peer.Name + " is not connected"
-		case !peer.Serves:
-			s.unasked[i] = peer.Name + " runs an older resonate, which does not share its history: upgrade it, or run the command there"
-		default:
-			asking.Go(func() {
-				var err error
-				if s.clients[i], err = dial(ctx, peer); err == nil {
-					lists[i], err = s.clients[i].list(p)
-				}
-				if err != nil {
-					s.unasked[i] = fmt.Sprintf("%s has not listed its history: %v", peer.Name, err)
-				} else if peer.Behind {
-					s.unasked[i] = peer.Name + " has not received all changes made here yet"
-				}
-			})
-		}
-	}
-	local, err := r.local(p, past)
-	asking.Wait()
-	// A peer must not write to what is ignored or private here.
-	remote := slices.DeleteFunc(slices.Concat(lists...), func(v version) bool {
-		return r.Folder.Rules.Ignored(v.Path, v.kind == merkle.Dir)
-	})
-	s.versions = append(local, remote...)
-	s.unasked = slices.DeleteFunc(s.unasked, func(why string) bool { return why == "" })
-	return s, err
-}
-
-func (s *survey) close() {
-	for _, c := range s.clients {
-		if c != nil {
-			c.close()
-		}
-	}
-}
-
 // ReadVersion implements control.VersionReader.
 func (r *Restorer) ReadVersion(ctx context.Context, want control.Version, w io.Writer) error {
 	if err := catalog.CheckPath(want.Path); err != nil {
@@ -161,19 +103,20 @@ func (r *Restorer) ReadVersion(ctx context.Context, want control.Version, w io.W
 		return err
 	}
 	keepers := slices.DeleteFunc(settled.Peers, func(p Peer) bool { return p.Name != want.Peer })
-	s, err := r.survey(ctx, want.Path, keepers, nil)
+	s, err := r.survey(ctx, want.Path, keepers, 0, false)
 	defer s.close()
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(s.versions, func(v version) bool {
+	listed := s.listed()
+	i := slices.IndexFunc(listed, func(v version) bool {
 		return v.Path == want.Path && v.Peer == want.Peer && v.Time.Equal(want.Time) && v.kind == merkle.File
 	})
 	if i < 0 {
 		cause := cmp.Or(append(s.unasked, "this version is no longer kept")...)
 		return fmt.Errorf("read %s: %s: %w", want.Path, cause, control.ErrNotFound)
 	}
-	v := s.versions[i]
+	v := listed[i]
 	switch {
 	case v.Size > control.MaxVersionRead:
 		return fmt.Errorf("%s is larger than %d MiB: restore it to see it: %w",

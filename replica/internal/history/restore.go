@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -29,7 +30,7 @@ type restoring struct {
 	*Restorer
 	top      string
 	at       time.Time
-	versions map[string][]version // by path, the newest first
+	versions map[string][]version // by path, the newest first; also those that are stored under other names
 	made     []madeDir
 	dirs     map[string]bool // that are known to exist
 	done     []version
@@ -58,22 +59,24 @@ func (r *Restorer) RestoreVersion(ctx context.Context, p string, at time.Time) (
 	if err != nil {
 		return control.Version{}, err
 	}
-	past, err := readPast(r.Host, p)
-	if err != nil {
-		return control.Version{}, err
-	}
-	s, err := r.survey(ctx, p, settled.Peers, past)
+	s, err := r.survey(ctx, p, settled.Peers, listPatience, true)
 	defer s.close()
 	if err != nil {
 		return control.Version{}, err
 	}
-	job := &restoring{Restorer: r, top: p, at: at, versions: make(map[string][]version), dirs: map[string]bool{"": true}}
-	job.failed.Unasked = s.unasked
+	c := chooser{
+		top: p, past: s.renames, versions: make(map[string][]version), renamed: s.renamed,
+		onDisk: r.onDisk, inFolder: r.inFolder, ignored: r.Folder.Rules.Ignored,
+	}
 	slices.SortStableFunc(s.versions, byPathAndAge)
 	for _, v := range s.versions {
-		job.versions[v.Path] = append(job.versions[v.Path], v)
+		c.versions[v.Path] = append(c.versions[v.Path], v)
 	}
-	c := chooser{top: p, past: past, versions: job.versions, onDisk: r.onDisk, ignored: r.Folder.Rules.Ignored}
+	job := &restoring{Restorer: r, top: p, at: at, versions: maps.Clone(c.versions), dirs: map[string]bool{"": true}}
+	job.failed.Unasked = s.unasked
+	for path, list := range s.renamed {
+		job.versions[path] = slices.SortedStableFunc(slices.Values(slices.Concat(job.versions[path], list)), byPathAndAge)
+	}
 	if at.IsZero() {
 		return job.run(ctx, c.latest())
 	}
@@ -101,6 +104,14 @@ func (r *Restorer) onDisk(path string) merkle.Kind {
 		return 0
 	}
 	return cmp.Or(folder.KindOf(info.Kind), merkle.File)
+}
+
+// inFolder describes the file at path as a candidate for a restore. ok is false if there is none.
+func (r *Restorer) inFolder(path string) (v version, ok bool) {
+	info, err := r.Folder.Root.Lstat(path)
+	v.kind, v.StoredAs = merkle.File, path
+	v.Kept = control.Kept{Time: time.Now(), Size: info.Size, MTime: time.Unix(0, info.MTime), Kind: v.kind.String(), File: path}
+	return v, err == nil && folder.KindOf(info.Kind) == merkle.File
 }
 
 // run restores all that it can, the files first. A failure does not stop the others.
@@ -187,7 +198,7 @@ func (j *restoring) note(w wish, err error) {
 		j.failed.NotKept = false
 		j.miss(w.path, err.Error(), "fix the cause, and restore it again")
 	case w.movedTo != "":
-		j.miss(w.path, "it was not deleted, but moved to "+w.movedTo, "move it back, or copy it")
+		j.miss(w.path, "it was not deleted, but moved to "+w.movedTo, "move it back, or copy it; to undo an earlier change, restore it under its new name")
 	case len(j.failed.Unasked) > 0:
 		j.miss(w.path, "the version to restore is not in this folder's history, and some peers could not be reached", "try again when they are connected; "+remedy)
 	default:

@@ -18,10 +18,21 @@ type state struct {
 	kind    merkle.Kind       // Tombstone: nothing
 	content audit.ContentHash // of a file
 	own     bool              // a change made here led to it
-	movedTo string            // of a Tombstone
+
+	from      *ref   // of what came by a move: its state before. That of a Tombstone has moved with its directory
+	to        *ref   // of a Tombstone that a move has left: where the file went
+	carriedTo string // of any other Tombstone: its path after a move of its directory
 }
 
 func (s state) live() bool { return s.kind != merkle.Tombstone }
+
+// movedTo returns the path to which a move has taken the file, or "".
+func (s state) movedTo() string {
+	if s.to == nil {
+		return ""
+	}
+	return s.to.path
+}
 
 // A timeline is the states of a path, the oldest first.
 type timeline []state
@@ -34,7 +45,8 @@ type past struct {
 	complete bool      // no record is lacking, so a path that is not mentioned did not exist
 }
 
-// A node is a path in a past. Outside the scope it has only its last state, for what is moved in from there.
+// A node is a path in a past. Outside the scope it has only its last state, for what is moved in from there, and
+// refs to it are not valid.
 type node struct {
 	states   timeline
 	children map[string]*node
@@ -83,21 +95,41 @@ func (p *past) replay(rec *audit.Record) {
 
 // move replays a move with all below it. s is the new state of to, without its content.
 func (p *past) move(from, to string, s state) {
-	moved := map[string]state{to: s}
-	top := p.make(from)
-	top.walk(from, func(path string, n *node) {
+	var paths []string
+	p.make(from).walk(from, func(path string, _ *node) { paths = append(paths, path) })
+	for _, path := range paths {
 		target := to + path[len(from):]
-		if last, ok := n.states.last(); ok && last.live() {
-			moved[target] = state{since: s.since, kind: last.kind, content: last.content, own: s.own}
-		} else if n != top {
-			return
+		switch last, ok := p.of(path).last(); {
+		case ok && last.live():
+			p.rename(path, target, state{since: s.since, kind: last.kind, content: last.content, own: s.own})
+		case path == from:
+			p.rename(path, target, s)
+		case ok && last.to == nil:
+			p.carryDeletion(path, target)
 		}
-		p.add(path, n, state{since: s.since, kind: merkle.Tombstone, own: s.own, movedTo: target})
-	})
-	for path, s := range moved {
-		p.add(path, p.make(path), s)
 	}
 	p.make(to).whole = true
+}
+
+// rename replays the move of one path, which gives target the state s.
+func (p *past) rename(path, target string, s state) {
+	source, n := p.make(path), p.make(target)
+	s.from = &ref{path, len(source.states) - 1}
+	p.add(target, n, s)
+	p.add(path, source, state{since: s.since, kind: merkle.Tombstone, own: s.own, to: &ref{target, len(n.states) - 1}})
+}
+
+// carryDeletion makes what was deleted at path count as deleted at target, where its directory has moved.
+func (p *past) carryDeletion(path, target string) {
+	states := p.of(path)
+	deleted := &states[len(states)-1]
+	there, known := p.of(target).last()
+	if isNewer := known && (there.live() || there.since.After(deleted.since)); isNewer || !p.inScope(target) {
+		return
+	}
+	n := p.make(target)
+	n.states = append(n.states, state{since: deleted.since, kind: merkle.Tombstone, own: deleted.own, from: &ref{path, len(states) - 1}})
+	deleted.carriedTo = target
 }
 
 // add appends a state, unless only metadata have changed. The audit has no targets, so each link is another.
@@ -169,17 +201,6 @@ func (t timeline) at(when time.Time) int {
 		i--
 	}
 	return i
-}
-
-// previous returns the index of the last live state that differs from the current one, or -1.
-func (t timeline) previous() int {
-	for i := len(t) - 2; i >= 0; i-- {
-		now := t[len(t)-1]
-		if t[i].live() && (t[i].kind != merkle.File || now.kind != merkle.File || t[i].content != now.content) {
-			return i
-		}
-	}
-	return -1
 }
 
 // had reports whether the path ever had a content.
