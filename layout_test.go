@@ -211,7 +211,8 @@ var imports = map[string][]string{
 	"replica/internal/recovery": {
 		"beneath", "control", "folder", "index", "members", "merkle", "reconcile", "replica/internal/catalog",
 		"replica/internal/fileapi", "replica/internal/intent", "replica/internal/journal",
-		"replica/internal/lineage", "replica/internal/session", "replica/internal/temps", "transfer",
+		"replica/internal/lineage", "replica/internal/metadata", "replica/internal/session",
+		"replica/internal/temps", "transfer",
 	},
 	"replica/internal/renames":   nil,
 	"replica/internal/renamelog": {"folder", "replica/internal/pathlist"},

@@ -3,11 +3,9 @@ package folder
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"resonate/beneath"
@@ -68,11 +66,10 @@ func (fo *Folder) finishFile(f *os.File, e *merkle.Entry) (index.Disk, error) {
 	if err != nil {
 		return index.Disk{}, err
 	}
-	refused, err := fo.chownTo(e, info, func(uid, gid uint32) error { return beneath.Fchown(f, uid, gid) })
-	if err != nil {
+	if err := fo.chownTo(e, info, func(uid, gid uint32) error { return beneath.Fchown(f, uid, gid) }); err != nil {
 		return index.Disk{}, err
 	}
-	xattrs, err := fo.Root.FSetXattrs("fetch.xattrs", f, diskXattrs(e.Xattrs))
+	refused, err := fo.Root.FSetXattrs("fetch.xattrs", f, diskXattrs(e.Xattrs))
 	if err != nil {
 		return index.Disk{}, err
 	}
@@ -82,7 +79,7 @@ func (fo *Folder) finishFile(f *os.File, e *merkle.Entry) (index.Disk, error) {
 	if info, err = fo.Fstat(f); err != nil {
 		return index.Disk{}, err
 	}
-	a := Attributes{Xattrs: e.Xattrs, Owner: fo.OwnerOnDisk(info), Looked: time.Now().UnixNano()}
+	a := Attributes{Owner: fo.OwnerOnDisk(info), Looked: time.Now().UnixNano()}
 	if len(e.Xattrs) > 0 {
 		if a, err = fo.AttributesOf(info, func() ([]beneath.Xattr, []string, error) { return beneath.FXattrs(f) }); err != nil {
 			return index.Disk{}, err
@@ -90,7 +87,7 @@ func (fo *Folder) finishFile(f *os.File, e *merkle.Entry) (index.Disk, error) {
 	}
 	disk := DiskOf(info)
 	a.On(&disk)
-	disk.Refused = refused + fo.refusals(xattrs)
+	disk.Refused = fo.notStored(e, a, true, refused)
 	return disk, nil
 }
 
@@ -109,54 +106,36 @@ func (fo *Folder) CopyAttributes(to, from *os.File, info beneath.Info) error {
 	return err
 }
 
-// PutAttributes sets an entry's attributes, except its times, on the file at path. It sets the owner first, because
-// that clears other attributes. It sets the mode before the extended attributes, because an ACL refines the mode. It
-// records in disk what the file then has, and what was refused. If disk names an inode, no other file is changed.
+// PutAttributes sets an entry's attributes, except its times, on the file at path. It records in disk what the file
+// then has, even after an error, and what the disk has not stored. If disk names an inode, no other file is changed.
 func (fo *Folder) PutAttributes(l Labels, path string, e *merkle.Entry, disk *index.Disk) error {
-	inode := disk.Inode
-	look := func() (beneath.Info, error) {
-		info, err := fo.Root.Lstat(path)
-		if inode = cmp.Or(inode, info.Inode); err == nil && info.Inode != inode {
-			err = fmt.Errorf("set the attributes of %s: %w", path, beneath.ErrOtherInode)
-		}
-		return info, err
-	}
-	info, err := look()
+	info, err := fo.lstatOf(path, disk.Inode)
 	if err != nil {
 		return err
 	}
-	disk.Refused, err = fo.chownTo(e, info, func(uid, gid uint32) error { return fo.Root.Chown(l.Owner, path, uid, gid) })
-	if err != nil {
-		return err
+	disk.Inode = info.Inode
+	refused, err := fo.setAttributes(l, path, e, info)
+	got, listed, readErr := fo.readBack(path, AspectMode|AspectAttributes, disk)
+	if err = cmp.Or(err, readErr); err == nil {
+		disk.Refused = fo.notStored(e, got, listed, refused)
 	}
-	if e.Kind != merkle.Symlink {
-		if info, err = look(); err != nil {
-			return err
-		}
-		refused, err := fo.putModeAndXattrs(l, fo.Root.Expect(path, inode), info, e)
-		if err != nil {
-			return err
-		}
-		disk.Refused += fo.refusals(refused)
-	}
-	a, err := fo.AttributesAt(path)
-	if err != nil && !errors.Is(err, fs.ErrPermission) {
-		return err
-	}
-	if info, err = look(); err != nil {
-		return err
-	}
-	a.On(disk)
-	if info.Kind != beneath.Symlink {
-		disk.Mode = info.Mode
-	}
-	return nil
+	return err
 }
 
 // Labels name the operations that set attributes, so that a test can fail them for one caller.
 type Labels struct{ Owner, Xattrs, Chmod beneath.Label }
 
-func (fo *Folder) putModeAndXattrs(l Labels, file beneath.Inode, info beneath.Info, e *merkle.Entry) ([]beneath.RefusedXattr, error) {
+// setAttributes sets the owner first, because that clears other attributes. It sets the mode before the extended
+// attributes, because an ACL refines the mode. info describes the file.
+func (fo *Folder) setAttributes(l Labels, path string, e *merkle.Entry, info beneath.Info) ([]beneath.RefusedXattr, error) {
+	err := fo.chownTo(e, info, func(uid, gid uint32) error { return fo.Root.Chown(l.Owner, path, uid, gid) })
+	if err != nil || e.Kind == merkle.Symlink {
+		return nil, err
+	}
+	if info, err = fo.lstatOf(path, info.Inode); err != nil {
+		return nil, err
+	}
+	file := fo.Root.Expect(path, info.Inode)
 	if mode := e.Mode & fo.AppliedMode(); info.Mode&fo.AppliedMode() != mode {
 		if err := file.Chmod(l.Chmod, mode); err != nil {
 			return nil, err
@@ -214,19 +193,6 @@ func diskXattrs(list []merkle.Xattr) []beneath.Xattr {
 		out = append(out, beneath.Xattr{Name: x.Name, Value: x.Value})
 	}
 	return out
-}
-
-// RefusedOwner, in a record's list of refused names, says that the synced owner could not be set.
-const RefusedOwner = "owner"
-
-// refusals encodes the names of refused attributes for a record.
-func (fo *Folder) refusals(list []beneath.RefusedXattr) string {
-	var names strings.Builder
-	for _, x := range list {
-		fo.o.Log.Debug("extended attribute cannot be set", "name", x.Name, "cause", x.Err)
-		names.WriteString(x.Name + "\x00")
-	}
-	return names.String()
 }
 
 // ApplyLabels are the Labels for applying a peer's version.

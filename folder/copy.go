@@ -148,5 +148,8 @@ func (fo *Folder) CopyTemp(from, to string, have index.Disk) (index.Disk, error)
 	if err != nil {
 		return index.Disk{}, err
 	}
-	return WithAttributes(DiskOf(info), have), nil
+	disk := DiskOf(info)
+	disk.Refused = have.Refused
+	err = fo.ReadBack(to, AspectAttributes, &disk)
+	return disk, err
 }

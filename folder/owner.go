@@ -114,21 +114,21 @@ func (fo *Folder) OwnerOnDisk(info beneath.Info) string {
 	return fmt.Sprintf("%d:%d", info.UID, info.GID)
 }
 
-// chownTo sets an entry's owner on the file that info describes, if ownership is synced. If this machine does not know
-// the user or group, it returns the refusal for the record.
-func (fo *Folder) chownTo(e *merkle.Entry, info beneath.Info, chown func(uid, gid uint32) error) (refused string, err error) {
+// chownTo sets an entry's owner on the file that info describes, if ownership is synced and this machine knows the user
+// and the group.
+func (fo *Folder) chownTo(e *merkle.Entry, info beneath.Info, chown func(uid, gid uint32) error) error {
 	if !fo.o.KeepOwner || e.Owner == "" {
-		return "", nil
+		return nil
 	}
 	uid, gid, err := fo.Owners.IDs(e.Owner)
 	if err != nil {
 		fo.o.Log.Debug("owner cannot be set", "owner", e.Owner, "cause", err)
-		return RefusedOwner + "\x00", nil
+		return nil
 	}
 	if info.UID == uid && info.GID == gid {
-		return "", nil
+		return nil
 	}
-	return "", chown(uid, gid)
+	return chown(uid, gid)
 }
 
 // SetGroup is the setgid bit. A directory that has it passes its group on to everything created in it, and the bit to

@@ -305,12 +305,18 @@ func (r *Replica) appendIntent(intents ...index.Intent) error {
 // inWritable runs op in the directory of path, and makes that writable meanwhile if needed. After a crash, an intent
 // makes it read-only again.
 func (r *Replica) inWritable(path string, op func() error) error {
-	return r.folder.InWritable(path, func(dir string, info beneath.Info) error {
+	var locked beneath.Info
+	err := r.folder.InWritable(path, func(dir string, info beneath.Info) error {
+		locked = info
 		if e := r.tree.Get(dir); e.IsDir() {
 			return r.appendIntent(intent.Writable(dir, e, folder.DiskOf(info)))
 		}
 		return nil
 	}, op)
+	if locked.Kind != 0 {
+		r.readBackMode(dirOf(path), locked)
+	}
+	return err
 }
 
 // remedyFor returns the advice for a file system error.

@@ -13,6 +13,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/intent"
+	"resonate/replica/internal/metadata"
 )
 
 // besideDelay is how long a version that replaces a directory waits for the deletions in it, which arrive one by one.
@@ -68,12 +69,9 @@ func (r *Replica) putDir(p *putting, have index.Disk) error {
 	if err != nil {
 		return err
 	}
-	r.setDisk(path, disk, nil) // so that a later failure does not look like a user's change
-	if err := r.folder.PutAttributes(folder.ApplyLabels, path, p.entry, &disk); err != nil {
-		return err
-	}
-	r.setDisk(path, disk, nil)
-	return nil
+	err = r.folder.PutAttributes(folder.ApplyLabels, path, p.entry, &disk)
+	r.setDisk(path, disk, nil) // even after an error, so that the directory does not look like a user's
+	return err
 }
 
 // mkdir creates a directory unless there is one, and returns what to record of it.
@@ -190,24 +188,12 @@ func (r *Replica) putMode(p *putting, have index.Disk) error {
 	if err := r.intend(p, intent.Dir(r.change(p))); err != nil {
 		return err
 	}
-	if mode != have.Mode&applied {
-		mode |= have.Mode &^ applied & folder.SetGroup // the setgid bit is local
-		if err := r.root.Expect(path, have.Inode).Chmod("apply.chmod", mode); err != nil {
-			return err
-		}
-		have.Mode = mode
-		if info, err := r.root.Lstat(path); err == nil && info.Inode == have.Inode {
-			have.Mode = info.Mode // some disks accept a mode and ignore it
-		}
-		r.setDisk(path, have, nil) // so that a later failure does not look like a user's change
+	left := have
+	if err := metadata.Put(r.folder, applyLabels, path, p.entry, attributes, &left); err != nil {
+		r.recordHalfway(path, have, left)
+		return err
 	}
-	if attributes {
-		if err := r.folder.PutAttributes(folder.ApplyLabels, path, p.entry, &have); err != nil {
-			r.leftHalfway(path)
-			return err
-		}
-	}
-	r.setDisk(path, have, nil)
+	r.setDisk(path, left, nil)
 	return nil
 }
 
@@ -280,8 +266,20 @@ func (r *Replica) inheritGroup(path string, e *merkle.Entry) {
 		r.reportPartial(cmp.Or(dir, "."), "new files cannot get this directory's group: "+err.Error(), "make this user a member of the group")
 		return
 	}
-	if rec := r.catalog.Record(path); rec != nil && rec.Inode == info.Inode && info.Kind == beneath.Dir {
-		rec.Mode |= folder.SetGroup
-		r.markChanged(path)
+	if info.Kind == beneath.Dir {
+		r.readBackMode(path, info)
+	}
+}
+
+// readBackMode updates the record of a directory whose mode this node has set. was describes it before. If the record
+// differed from that, a user's change is still to be found.
+func (r *Replica) readBackMode(dir string, was beneath.Info) {
+	rec := r.catalog.Record(dir)
+	if rec == nil || !folder.SameDisk(rec.Disk(), was) {
+		return
+	}
+	if disk := rec.Disk(); r.folder.ReadBack(dir, folder.AspectMode, &disk) == nil && disk.Mode != rec.Mode {
+		rec.Mode = disk.Mode
+		r.markChanged(dir)
 	}
 }

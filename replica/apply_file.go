@@ -13,6 +13,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/intent"
+	"resonate/replica/internal/metadata"
 )
 
 // intendTemp is intend for the complete temporary file of a put: the fetched one, or a new symlink.
@@ -350,39 +351,24 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 	if err := r.intend(p, intent.Metadata(r.change(p), goal)); err != nil {
 		return err
 	}
-	if attributes {
-		if err := r.folder.PutAttributes(folder.ApplyLabels, path, e, &have); err != nil {
-			r.leftHalfway(path)
-			return err
-		}
-		rec := r.catalog.EnsureRecord(path)
-		rec.SetDisk(folder.WithAttributes(rec.Disk(), have)) // so that a later failure does not look like a user's change
-		rec.Mode = have.Mode
-	}
-	if goal.Mode != have.Mode {
-		if err := r.root.Expect(path, have.Inode).Chmod("apply.chmod", goal.Mode&r.folder.AppliedMode()); err != nil {
-			return err
-		}
-		r.catalog.EnsureRecord(path).Mode = goal.Mode
-	}
-	if e.MTime != have.MTime {
-		if err := r.root.SetMTime("apply.mtime", path, e.MTime); err != nil {
-			return err
-		}
+	left := have
+	if err := metadata.Put(r.folder, applyLabels, path, e, attributes, &left); err != nil {
+		r.recordHalfway(path, have, left)
+		return err
 	}
 	info, err := r.root.Lstat(path)
 	if err != nil {
 		return err
 	}
-	written := e.MTime == have.MTime && info.MTime != have.MTime // by a program, since the last scan
-	if info.Inode != have.Inode || info.Size != have.Size || written {
+	if folder.ChangedSince(left, info) { // a program has written to it since the last scan
+		r.recordHalfway(path, have, left)
 		r.scanPath(path, false)
 		return errChangedHere
 	}
 	disk := folder.DiskOf(info)
 	disk.Checked = disk.CTime - 1 // a write in this tick would not show, so its event must cause a read
 	rec := r.catalog.EnsureRecord(path)
-	disk = folder.WithAttributes(disk, have)
+	disk = folder.WithAttributes(disk, left)
 	rec.SetDisk(disk)
 	if h != nil && !h.keepBlocks {
 		rec.SetBlocks(h.blocks)
@@ -411,4 +397,21 @@ func keepUsersMetadata(r *Replica, temp, path string) {
 	if err = errors.Join(err, r.root.Chmod("apply.chmod", path, damaged.Mode)); err != nil {
 		r.log.Warn("the repaired file has its earlier mode or attributes", "path", path, "cause", err)
 	}
+}
+
+var applyLabels = metadata.Labels{Labels: folder.ApplyLabels, MTime: "apply.mtime"}
+
+// recordHalfway records the mode and attributes that a failed put has changed, so that they do not look like a user's.
+func (r *Replica) recordHalfway(path string, had, left index.Disk) {
+	rec := r.catalog.Record(path)
+	if rec == nil || rec.Kind != left.Kind || rec.Inode != left.Inode {
+		return
+	}
+	if left.Looked != had.Looked {
+		rec.SetDisk(folder.WithAttributes(rec.Disk(), left))
+	}
+	if left.Mode != had.Mode {
+		rec.Mode = left.Mode
+	}
+	r.markChanged(path)
 }

@@ -323,10 +323,13 @@ func (r *Replica) setStagedMetadata(w *stagedPath, top bool, dir *openDir) (err 
 		w.disk, err = r.folder.FinishPlain(dir.OwnDir, w.entry, w.in.dirMTime)
 		return err
 	}
-	if !w.late {
-		if err := r.folder.PutAttributes(stagedLabels, w.temp, w.entry, &w.disk); err != nil {
-			return err
-		}
+	if w.late { // it is recorded with those that it was created with
+		err = r.folder.ReadBack(w.temp, folder.AspectAttributes, &w.disk)
+	} else {
+		err = r.folder.PutAttributes(stagedLabels, w.temp, w.entry, &w.disk)
+	}
+	if err != nil {
+		return err
 	}
 	if w.in.dirMTime != 0 {
 		if err := r.root.SetMTime("build.mtime", w.temp, w.in.dirMTime); err != nil {

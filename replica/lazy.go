@@ -278,7 +278,7 @@ func (r *Replica) putEmpty(path string, e *merkle.Entry) error {
 	if err != nil {
 		return err
 	}
-	disk = index.Disk{Kind: merkle.File, Mode: disk.Mode, Inode: disk.Inode, Size: e.Size, MTime: e.MTime}
+	disk = folder.WithAttributes(index.Disk{Kind: merkle.File, Mode: disk.Mode, Inode: disk.Inode, Size: e.Size, MTime: e.MTime}, disk)
 	if err = r.appendIntent(intent.Put(intent.Change{Path: path, Entry: e}, temp, disk)); err == nil {
 		err = r.flusher.Now(temp)
 	}

@@ -253,15 +253,6 @@ func (r *Replica) attributesAsRecorded(path string, info beneath.Info) bool {
 // completeChange adds to a local change the synced attributes that this disk cannot store.
 func (r *Replica) completeChange(c *change) { c.attrs = r.metadata.Complete(c.path, c.attrs, &c.disk) }
 
-// leftHalfway records a path whose attributes were only partly set, so that this does not look like a user's change.
-func (r *Replica) leftHalfway(path string) {
-	rec, now := r.catalog.EnsureRecord(path), r.folder.DiskAt(path)
-	if now.Kind == rec.Disk().Kind && now.Inode == rec.Disk().Inode {
-		rec.SetDisk(folder.WithAttributes(rec.Disk(), now))
-		rec.Mode = now.Mode
-	}
-}
-
 // dirAttributes returns the attributes with which an implied directory is published.
 func (r *Replica) dirAttributes(dir string, disk *index.Disk) *merkle.Attributes {
 	attrs := &merkle.Attributes{Kind: merkle.Dir, Mode: disk.Mode, Owner: r.folder.OwnOwner()}

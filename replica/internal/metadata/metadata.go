@@ -146,7 +146,7 @@ func Problem(d index.Disk) (cause, remedy string) {
 		switch name {
 		case folder.RefusedOwner:
 			name = "its owner"
-			remedy = "create the user and the group on this machine, or leave it: peers still receive the owner"
+			remedy = "create the user and the group on this machine and use a file system with owners, or leave it: peers still receive the owner"
 		case beneath.XattrCapability:
 			remedy = "run resonate as root with -keep-owner, or leave it: peers still receive them"
 		}

@@ -98,11 +98,16 @@ func (r *run) recoverBatchPart(i index.Intent) {
 
 // recoverWritable makes a directory read-only again that was made writable for a moment (see Host.InWritable).
 func (r *run) recoverWritable(i index.Intent, dir string, info beneath.Info) {
-	if info.Inode != i.Disk.Inode || info.Mode != i.Disk.Mode|0o300 || r.Catalog.CurrentDisk(dir).Mode != i.Disk.Mode {
+	disk := r.Catalog.CurrentDisk(dir)
+	unlocked := info.Mode|folder.SetGroup == i.Disk.Mode|0o300|folder.SetGroup // a chmod may clear the setgid bit
+	if info.Inode != i.Disk.Inode || !unlocked || disk.Mode != i.Disk.Mode {
 		return
 	}
 	if err := r.root.Chmod("recover.relock", dir, i.Disk.Mode); err != nil {
 		r.Log.Warn("cannot make a directory read-only again", "path", dir, "cause", err)
+	}
+	if r.Folder.ReadBack(dir, folder.AspectMode, &disk) == nil && disk.Mode != i.Disk.Mode {
+		r.Records.SetDisk(dir, disk, nil)
 	}
 }
 

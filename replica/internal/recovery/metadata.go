@@ -1,83 +1,83 @@
 package recovery
 
 import (
+	"bytes"
+	"cmp"
 	"slices"
 
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/metadata"
 )
 
-var recoverLabels = folder.Labels{Owner: "recover.owner", Xattrs: "recover.xattrs", Chmod: "recover.chmod"}
-
-// finishMetadata completes an interrupted change of mode and mtime, so that it does not look like a user's. What a user
-// has set since stays.
-func (r *run) finishMetadata(i index.Intent, info beneath.Info, before index.Disk) beneath.Info {
-	applied := r.Folder.AppliedMode()
-	mode := i.Entry.Mode & applied
-	mine := r.tree.Get(i.Path)
-	switch {
-	case mine != nil && i.Entry.Version.Vector.Compare(mine.Version.Vector) == merkle.Before: // done long ago
-		return info
-	case i.Entry.Kind != folder.KindOf(info.Kind):
-		return info
-	case i.Entry.Kind == merkle.Dir: // it is created in place, and gets its mode afterwards
-		if info.Mode&applied == mode || (before.Kind == merkle.Dir && info.Mode != before.Mode) {
-			return info
-		}
-	case info.Inode != before.Inode || info.Size != before.Size || (info.Mode != before.Mode && info.Mode|folder.Unlocked != i.Disk.Mode|folder.Unlocked) ||
-		(info.MTime != before.MTime && info.MTime != i.Disk.MTime):
-		return info
-	}
-	var err error
-	if i.Entry.Kind != merkle.Symlink && info.Mode&applied != mode {
-		err = r.root.Chmod("recover.chmod", i.Path, mode)
-	}
-	if i.Entry.Kind != merkle.Dir && info.MTime != i.Disk.MTime && err == nil {
-		err = r.root.SetMTime("recover.mtime", i.Path, i.Disk.MTime)
-	}
-	if now, statErr := r.root.Lstat(i.Path); err == nil && statErr == nil {
-		return now
-	}
-	return info
+var recoverLabels = metadata.Labels{
+	Labels: folder.Labels{Owner: "recover.owner", Xattrs: "recover.xattrs", Chmod: "recover.chmod"}, MTime: "recover.mtime",
 }
 
-// recoverAttributes finishes setting the attributes of an intent that a crash interrupted, and notes the result in
-// disk. mine is the synced entry in the index. Attributes that a user has set since stay, and are later found as a
-// change.
-func (r *run) recoverAttributes(i index.Intent, mine *merkle.Entry, disk *index.Disk) {
+// isHalfway reports whether info describes the file of a Metadata intent, and its mode and mtime are each as before or
+// as intended. Then no user has changed it since.
+func (r *run) isHalfway(i index.Intent, info beneath.Info) bool {
 	before := r.Catalog.CurrentDisk(i.Path)
+	inode := cmp.Or(before.Inode, i.Disk.Inode) // recoverEntry leaves none after a power loss
+	sameFile := folder.KindOf(info.Kind) == i.Entry.Kind && info.Inode == inode && info.Size == before.Size
+	mode := info.Mode == before.Mode || info.Mode|folder.Unlocked == i.Disk.Mode|folder.Unlocked
+	mtime := info.MTime == before.MTime || r.Host.KeepsMTime(folder.DiskOf(info), i.Entry)
+	return sameFile && mode && mtime
+}
+
+// finishMetadata sets the metadata of an intent that a crash may have interrupted, so that they do not look like a
+// user's. It returns the record. info describes the path, and mine is its entry in the index. What a user has set since
+// stays, and the record has the intended value, so that the scan finds a change.
+func (r *run) finishMetadata(i index.Intent, info beneath.Info, mine *merkle.Entry) index.Disk {
+	before, goal := r.Catalog.CurrentDisk(i.Path), &merkle.Entry{Attributes: i.Entry.Attributes}
+	disk := i.Disk
+	if disk.Mode, disk.MTime = info.Mode, info.MTime; goal.IsDir() {
+		disk = folder.DiskOf(info)
+	}
+	attributes := false
 	switch {
-	case i.Temp != "" && !i.Entry.IsDir() || i.Entry.Kind == merkle.Symlink: // it arrived with them
-		return
-	case mine != nil && mine.Hash() == i.Entry.Hash(): // it was all done
-		*disk = folder.WithAttributes(*disk, before)
-		return
+	case goal.Kind == merkle.Symlink:
+	case merkle.SameEntry(mine, i.Entry): // the index has them
+		disk = folder.WithAttributes(disk, before)
+	case r.hasUsersXattrs(i, before):
+		disk.XattrHash = merkle.XattrHash(goal.Xattrs)
+	default:
+		attributes = true
 	}
+	usersMode := goal.IsDir() && before.Kind == merkle.Dir && r.isUsersMode(info.Mode, before.Mode, goal, attributes)
+	if usersMode {
+		goal.Mode = info.Mode
+	}
+	if err := metadata.Put(r.Folder, recoverLabels, i.Path, goal, attributes, &disk); err != nil {
+		r.Log.Debug("metadata cannot be set", "path", i.Path, "cause", err)
+	}
+	if usersMode {
+		disk.Mode = i.Entry.Mode & r.Folder.AppliedMode()
+	}
+	return disk
+}
+
+// hasUsersXattrs reports whether the path of an intent has extended attributes that are neither as recorded before nor
+// among the intended ones.
+func (r *run) hasUsersXattrs(i index.Intent, before index.Disk) bool {
 	list, _, err := r.root.Xattrs(i.Path)
-	if err != nil {
-		return
+	if err != nil || before.Kind != i.Entry.Kind || merkle.XattrHash(folder.EntryXattrs(list)) == before.XattrHash {
+		return false
 	}
-	wanted := func(x beneath.Xattr) bool {
-		return slices.ContainsFunc(i.Entry.Xattrs, func(w merkle.Xattr) bool {
-			return w.Name == x.Name && string(w.Value) == string(x.Value)
-		})
+	return slices.ContainsFunc(list, func(x beneath.Xattr) bool {
+		return !slices.ContainsFunc(i.Entry.Xattrs, func(w merkle.Xattr) bool { return w.Name == x.Name && bytes.Equal(w.Value, x.Value) })
+	})
+}
+
+// isUsersMode reports whether a user has set the mode now, on a directory that was to go from before to that of goal.
+// To set attributes, a node may have made it writable for a moment.
+func (r *run) isUsersMode(now, before uint32, goal *merkle.Entry, attributes bool) bool {
+	if now == before || metadata.HasMode(r.Folder, now, goal) {
+		return false
 	}
-	foreign := slices.ContainsFunc(list, func(x beneath.Xattr) bool { return !wanted(x) })
-	if before.Kind == i.Entry.Kind && foreign && merkle.XattrHash(folder.EntryXattrs(list)) != before.XattrHash {
-		disk.XattrHash = merkle.XattrHash(i.Entry.Xattrs)
-		return
-	}
-	mode, goal := disk.Mode, &merkle.Entry{Attributes: i.Entry.Attributes}
-	now := r.Folder.DiskAt(i.Path).Mode
-	if before.Kind == goal.Kind && !isModeOrWritable(now, before.Mode) && !isModeOrWritable(now, goal.Mode) {
-		goal.Mode = now // a user has set it
-	}
-	if err := r.Folder.PutAttributes(recoverLabels, i.Path, goal, disk); err != nil {
-		r.Log.Debug("attributes cannot be set", "path", i.Path, "cause", err)
-	}
-	disk.Mode = mode
+	return !attributes || !isModeOrWritable(now, before) && !isModeOrWritable(now, goal.Mode)
 }
 
 // isModeOrWritable reports whether got has the permissions of mode, or those that a node sets temporarily to write to a
@@ -98,6 +98,6 @@ func RemakeDir(f *folder.Folder, path string, before index.Disk, mine *merkle.En
 		return disk, err
 	}
 	disk = folder.DiskOf(info)
-	err = f.PutAttributes(recoverLabels, path, mine, &disk)
+	err = f.PutAttributes(recoverLabels.Labels, path, mine, &disk)
 	return disk, err
 }

@@ -18,18 +18,15 @@ func (r *run) recoverDelete(i index.Intent, info beneath.Info, later []index.Int
 }
 
 func (r *run) recoverMetadata(i index.Intent, info beneath.Info) {
-	if info = r.finishMetadata(i, info, r.Catalog.CurrentDisk(i.Path)); r.wasPut(i, info) {
+	if r.isHalfway(i, info) || r.wasPut(i, info) {
 		r.recoverEntry(i, info)
 	}
 }
 
 // recoverDir completes a directory. This intent is logged after the removal of a file that was at its path.
 func (r *run) recoverDir(i index.Intent, info beneath.Info) {
-	before := r.Catalog.CurrentDisk(i.Path)
-	if info.Kind == 0 && isFileOrLink(before.Kind) {
+	if info.Kind == 0 && isFileOrLink(r.Catalog.CurrentDisk(i.Path).Kind) {
 		info = r.makeDir(i)
-	} else {
-		info = r.finishMetadata(i, info, before)
 	}
 	r.recoverClearDir(i, info)
 	r.endStep(i, info, info.Kind == beneath.Dir)
@@ -40,8 +37,6 @@ func (r *run) recoverClearFile(i index.Intent, info beneath.Info) {
 	before := r.Catalog.CurrentDisk(i.Path)
 	if info.Kind == 0 && isFileOrLink(before.Kind) && r.wasKept(i, before) {
 		info = r.makeDir(i)
-	} else {
-		info = r.finishMetadata(i, info, before)
 	}
 	if info.Kind == 0 && before.Kind != 0 {
 		away, err := r.root.Lstat(i.Temp)
@@ -164,34 +159,33 @@ func (r *run) recoverEntry(i index.Intent, info beneath.Info) {
 	case merkle.Tombstone:
 		r.Records.DropDisk(i.Path)
 	case merkle.Dir:
-		disk := folder.DiskOf(info)
-		if mode := i.Entry.Mode & r.Folder.AppliedMode(); disk.Mode&r.Folder.AppliedMode() != mode {
-			disk.Mode = mode // a user has changed it since
-		}
-		r.recoverAttributes(i, mine, &disk)
-		r.Records.SetDisk(i.Path, disk, nil)
+		r.Records.SetDisk(i.Path, r.finishMetadata(i, info, mine), nil)
 	default:
-		disk, blocks, before := i.Disk, i.Blocks, r.Catalog.CurrentDisk(i.Path)
-		if i.Temp == "" {
-			disk.MTime = info.MTime // as the disk has rounded it
-		}
-		switch {
-		case i.Temp == "" && (len(blocks) == 0 || blocks.Root() != i.Entry.Content): // the content is as before
-			blocks = r.Catalog.EnsureRecord(i.Path).Blocks()
-		case blocks == nil:
-			blocks = merkle.BlockList{}
-		}
-		r.recoverAttributes(i, mine, &disk)
-		r.Records.SetDisk(i.Path, disk, blocks)
-		if i.Temp == "" {
-			r.Records.RecordOtherNames(i.Path, before) // the scan checks the names that this skips
-		}
-		if r.Unclean {
-			r.Catalog.Record(i.Path).Inode = 0 // it is read again: earlier releases renamed it before it was on the disk
-		}
+		r.recordFile(i, info, mine)
 	}
 	r.Catalog.EnsureRecord(i.Path).SetDirMTime(i.Hint)
 	r.Catalog.RecordChanged(i.Path)
+}
+
+// recordFile records the file or symlink that an intent has left. mine is its entry in the index.
+func (r *run) recordFile(i index.Intent, info beneath.Info, mine *merkle.Entry) {
+	blocks := i.Blocks
+	if i.Temp != "" { // it arrived with all its metadata
+		if blocks == nil {
+			blocks = merkle.BlockList{}
+		}
+		r.Records.SetDisk(i.Path, i.Disk, blocks)
+	} else {
+		if len(blocks) == 0 || blocks.Root() != i.Entry.Content { // the content is as before
+			blocks = r.Catalog.EnsureRecord(i.Path).Blocks()
+		}
+		before := r.Catalog.CurrentDisk(i.Path)
+		r.Records.SetDisk(i.Path, r.finishMetadata(i, info, mine), blocks)
+		r.Records.RecordOtherNames(i.Path, before) // the scan checks the names that this skips
+	}
+	if r.Unclean {
+		r.Catalog.Record(i.Path).Inode = 0 // it is read again: earlier releases renamed it before it was on the disk
+	}
 }
 
 // recoverCopy adds the conflict copy that a swap has left to the tree. A scan would treat it as a new local file. loser
