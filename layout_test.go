@@ -79,7 +79,8 @@ var imports = map[string][]string{
 	"bench/mount":        nil,
 	"bench/relay":        {"internal/relay", "syncproto/sshconn"},
 	"node/internal/pass": {"control", "internal/sleep"},
-	"internal/survey":    {"folder", "ignore", "index", "merkle", "reconcile", "textmerge"},
+	"internal/gitrepo":   nil,
+	"internal/survey":    {"folder", "ignore", "internal/gitrepo", "index", "merkle", "reconcile", "textmerge"},
 	"node": {
 		"folder", "internal/survey", "node/internal/pass",
 		"chores", "control", "discover", "durable", "fusefs", "locker", "locking", "locking/desk", "members", "merkle",
@@ -107,6 +108,7 @@ var imports = map[string][]string{
 		"replica/internal/spans", "replica/internal/temps", "replica/internal/triage", "syncproto",
 		"syncproto/sshconn", "textmerge", "transfer", "watcher",
 		"replica/internal/events", "replica/internal/problems",
+		"internal/gitrepo", "replica/internal/gitsync",
 	},
 	"replica/internal/barriers": {
 		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "replica/internal/session",
@@ -130,6 +132,11 @@ var imports = map[string][]string{
 	"replica/internal/conflicts": {
 		"bases", "beneath", "control", "folder", "merkle", "reconcile", "replica/internal/catalog",
 		"replica/internal/loop", "replica/internal/mergebase", "replica/internal/temps", "textmerge",
+		"internal/gitrepo", "replica/internal/gitsync",
+	},
+	"replica/internal/gitsync": {
+		"folder", "internal/gitrepo", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/mergebase",
+		"replica/internal/temps", "transfer",
 	},
 	"replica/internal/contents": {"merkle", "replica/internal/catalog"},
 	"replica/internal/copies": {
@@ -248,6 +255,7 @@ var imports = map[string][]string{
 		"replica/internal/metadata", "replica/internal/oldfolder",
 	},
 	"replica/internal/dryscan": {
+		"replica/internal/gitsync",
 		"beneath", "control", "folder", "ignore", "index", "internal/survey", "merkle", "reconcile",
 		"replica/internal/catalog", "replica/internal/lineage",
 		"replica/internal/evidence", "replica/internal/fsclock", "replica/internal/mergebase",
@@ -264,7 +272,7 @@ var imports = map[string][]string{
 
 	"folder":            {"beneath", "control", "durable", "ignore", "index", "merkle", "reconcile", "syncproto/sshconn"},
 	"transfer":          {"beneath", "folder", "index", "merkle", "syncproto", "internal/sleep"},
-	"reconcile":         {"merkle", "textmerge"},
+	"reconcile":         {"internal/gitrepo", "merkle", "textmerge"},
 	"index":             {"durable", "merkle", "wire"},
 	"syncproto":         {"merkle", "wire"},
 	"syncproto/sshconn": {"chores", "durable", "internal/sleep"},
@@ -327,7 +335,7 @@ var libraries = map[string][]string{
 
 // pure are the packages that decide and do not act; impure is what they therefore cannot need.
 var (
-	pure   = []string{"ignore", "internal/health", "locking", "merkle", "reconcile", "replica/internal/renames", "textmerge", "wire"}
+	pure   = []string{"ignore", "internal/gitrepo", "internal/health", "locking", "merkle", "reconcile", "replica/internal/renames", "textmerge", "wire"}
 	impure = []string{"context", "io/fs", "log", "log/slog", "math/rand", "math/rand/v2", "net", "os", "path/filepath", "syscall"}
 )
 

@@ -48,6 +48,29 @@ type Conflict struct {
 	Path   string            `json:"path"`
 	Mine   *ConflictVersion  `json:"mine"`   // the current file; null if there is none
 	Copies []ConflictVersion `json:"copies"` // the earliest first
+
+	// Repository is set if Path is a git directory. Copies then has all conflict copies in it.
+	Repository *RepositoryConflict `json:"repository,omitempty"`
+}
+
+// A RepositoryConflict has the details of a git repository that was changed on several machines.
+type RepositoryConflict struct {
+	Files  []Conflict   `json:"files"`
+	Advice []AdviceStep `json:"advice"` // to be followed in order, on one machine
+}
+
+// An AdviceStep is one thing for the user to do.
+type AdviceStep struct {
+	Text    string `json:"text"`
+	Command string `json:"command,omitempty"` // for a POSIX shell
+}
+
+// Files returns the conflicts of single files that c consists of.
+func (c Conflict) Files() []Conflict {
+	if c.Repository != nil {
+		return c.Repository.Files
+	}
+	return []Conflict{c}
 }
 
 // A ConflictVersion is one version in a conflict. Node is its author, and Time is by that node's clock.

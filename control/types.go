@@ -65,7 +65,7 @@ type Status struct {
 
 	History *HistorySize `json:"history,omitempty"` // nil: it is not measured yet
 
-	Conflicts int `json:"conflicts"` // files that have conflict copies
+	Conflicts int `json:"conflicts"` // files and git repositories that have conflict copies
 
 	// Offers are those of this folder to other machines, and those that this folder's peers have made.
 	Offers []Offer `json:"offers,omitempty"`

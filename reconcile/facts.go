@@ -198,6 +198,9 @@ type Place struct {
 	Vacant    bool          // the path never had an entry, and the version is small enough to be assembled
 	Gathers   bool          // it is a directory with few enough entries to be assembled
 
+	GitUnread bool // its effect on a git repository depends on files there that are still to be read
+	GitNeeds  bool // it deletes data of a git repository in which its sender has missed a change
+
 	Merges   bool // this node takes locks, and both sends and receives
 	Conflict Conflict
 }

@@ -58,6 +58,8 @@ func (f *Facts) receive() Step {
 		return do(DoDrop)
 	case t.Own && t.Followed && t.Lost && f.Node.Complete && f.Held == NotHeld && f.Place.OnDisk == 0:
 		return do(DoDelete) // no node has it any more, so only the next queued version is left
+	case f.Place.GitUnread:
+		return waitUpTo(ForRepository, mergePollInterval)
 	case f.keepsSynced(), t.Sourceless && f.Held == NotHeld:
 		return do(DoKeep)
 	}
@@ -70,14 +72,15 @@ func (f *Facts) receive() Step {
 }
 
 // keepsSynced reports whether the path should stay as it is on the disk, although the announced version may be newer.
-// That version is then a save that the disk has lost, or crash debris.
+// That version is then a save that the disk has lost, crash debris, or the deletion of what a commit may need.
 func (f *Facts) keepsSynced() bool {
 	p, theirs := &f.Place, f.Told.Entry
 	if f.Told.Own || f.Held != NotHeld || p.Yields || p.Ignored || p.Agreed.Live() && p.OnDisk == 0 {
 		return false
 	}
 	undoesDeletion := isDebris(theirs) && p.Agreed != nil && !p.Agreed.Live() && Concurrent(p.Agreed, theirs)
-	return p.LostSave || undoesDeletion || Outranks(p.Agreed, theirs) && !p.Agreed.Version.Vector.Covers(theirs.Version.Vector)
+	outranks := Outranks(p.Agreed, theirs) && !p.Agreed.Version.Vector.Covers(theirs.Version.Vector)
+	return p.LostSave || p.GitNeeds || undoesDeletion || outranks
 }
 
 // ruleFileDelay returns how much longer the deletion of a rule file must wait.
@@ -118,6 +121,9 @@ func (f *Facts) Plan() Plan {
 	if mine := f.Place.Agreed; f.Place.Forked && f.Held == NotHeld && plan == (Plan{Entry: f.Told.Entry}) &&
 		!mine.IsDir() && !merkle.SameContent(mine, plan.Entry) {
 		plan.Copy, plan.CopyPath = mine, ConflictPath(f.Path, mine)
+	}
+	if plan.Copy != nil && gitNeedsNoCopy(f.Path, f.Place.Agreed, f.Told.Entry) {
+		return Plan{Entry: plan.Entry}
 	}
 	put := f.Place.Put != nil && merkle.SameEntry(f.Place.Put, plan.Copy)
 	if put && plan.Entry != nil && plan.Entry.Version.Token.Compare(plan.Copy.Version.Token) > 0 {
@@ -195,14 +201,14 @@ func (f *Facts) needsSynced(plan Plan) bool {
 func (f *Facts) MayMerge(plan Plan) bool {
 	mine, theirs := f.Place.Agreed, f.Told.Entry
 	switch {
-	case plan.Copy == nil || f.Told.Unmerged || f.Node.Policy == KeepCopy || !f.Place.Merges || f.Held != NotHeld:
+	case plan.Copy == nil || f.Told.Unmerged || f.policy() == KeepCopy || !f.Place.Merges || f.Held != NotHeld:
 		return false
 	case f.Place.OnDisk != mine.Kind || mine.IsDir() || theirs.IsDir():
 		return false
 	case Missed(mine, theirs) || Missed(theirs, mine): // the file that the disk had after a crash stays as it is
 		return false
 	}
-	return f.Node.Policy == KeepLatest || mergeable(&mine.Attributes, theirs) && Related(mine, theirs)
+	return f.policy() == KeepLatest || mergeable(&mine.Attributes, theirs) && Related(mine, theirs)
 }
 
 // resolveConflict continues follow for a conflict, which waits for the lock under which this node resolves it. If this
@@ -219,7 +225,7 @@ func (f *Facts) resolveConflict(plan Plan) (s Step, waits bool) {
 		return s, false
 	case f.Node.Locks != LocksGranted: // a node that was alone until now has no locks yet
 		return patiently(ForMajority)
-	case f.Node.Policy == KeepLatest:
+	case f.policy() == KeepLatest:
 	case c.Base != nil && (c.Base.Content == f.Place.Agreed.Content || c.Base.Content == t.Entry.Content):
 	case c.Binary: // no node has kept a base
 		return s, false

@@ -155,9 +155,9 @@ func (f *Facts) goal() Outcome {
 		return Redressed
 	case files && mine.Content == base.Content:
 		return TheirContent
-	case f.Node.Policy == KeepLatest:
+	case f.policy() == KeepLatest:
 		return f.latest()
-	case f.Node.Policy == KeepCopy || base == nil || !mergeable(mine, v):
+	case f.policy() == KeepCopy || base == nil || !mergeable(mine, v):
 		return AsFound
 	}
 	return Merged

@@ -68,28 +68,29 @@ type Reason uint8
 
 // The reasons.
 const (
-	ForPath      Reason = iota + 1 // something has to happen at Step.Path
-	ForWriter                      // a program has the file open for writing
-	ForWord                        // the user's approval
-	ForWordAbove                   // the user's approval for a parent directory
-	ForDirectory                   // the other files of a new directory
-	ForCommand                     // a command runs under a lock
-	ForLock                        // another node has the lock
-	ForNewest                      // the newest versions, after the lock is granted
-	ForMajority                    // locks to become available again
-	ForBurst                       // more deletions and rewrites
-	ForDeletions                   // the deletions below the path
-	ForContent                     // it is being fetched
-	ForSource                      // a peer that has it
-	ForNearer                      // a nearer peer that has it
-	ForMerge                       // a merge, here or on another node
-	ForBatch                       // the rest of its batch
-	ForScan                        // the first scan after a crash or a restored backup
-	ForRules                       // the deletion of the rule file's directory
-	ForRetry                       // the next try
-	ForShelf                       // a name that the disk cannot store
-	ForSettling                    // all other incoming versions
-	ForFence                       // whether another node has changed it after a lock was lost
+	ForPath       Reason = iota + 1 // something has to happen at Step.Path
+	ForWriter                       // a program has the file open for writing
+	ForWord                         // the user's approval
+	ForWordAbove                    // the user's approval for a parent directory
+	ForDirectory                    // the other files of a new directory
+	ForCommand                      // a command runs under a lock
+	ForLock                         // another node has the lock
+	ForNewest                       // the newest versions, after the lock is granted
+	ForMajority                     // locks to become available again
+	ForBurst                        // more deletions and rewrites
+	ForDeletions                    // the deletions below the path
+	ForContent                      // it is being fetched
+	ForSource                       // a peer that has it
+	ForNearer                       // a nearer peer that has it
+	ForMerge                        // a merge, here or on another node
+	ForBatch                        // the rest of its batch
+	ForScan                         // the first scan after a crash or a restored backup
+	ForRules                        // the deletion of the rule file's directory
+	ForRetry                        // the next try
+	ForShelf                        // a name that the disk cannot store
+	ForSettling                     // all other incoming versions
+	ForFence                        // whether another node has changed it after a lock was lost
+	ForRepository                   // the refs and the index of its git repository to be read
 )
 
 // Work is a set of the kinds of work that remain at a path.
@@ -147,25 +148,26 @@ var actionTexts = [...]string{
 }
 
 var reasonTexts = [...]string{
-	ForWriter:    "a local program has the file open for writing",
-	ForWord:      "it needs approval: resonate held",
-	ForWordAbove: "its directory was deleted here, and that deletion is held: resonate held",
-	ForDirectory: "it is sent with its new directory, in which files are still being read",
-	ForCommand:   "a command is running there under a lock: its changes are sent when it exits",
-	ForFence:     "it was changed under a lost lock: it waits for the lock, or for a peer's later version",
-	ForLock:      "it is waiting for its lock",
-	ForNewest:    "it has its lock, and waits for the peers to report their newest version",
-	ForMajority:  "it waits for locks to become available: no majority of the voters is reachable",
-	ForBurst:     "it is waiting for a burst of deletions and rewrites to finish",
-	ForDeletions: "the deletions below it are sent first",
-	ForContent:   "its content is being fetched",
-	ForSource:    "no peer that has it is connected",
-	ForNearer:    "it waits for a closer peer to get its content first",
-	ForMerge:     "it is waiting for a merge with another version",
-	ForBatch:     "it will be applied with the rest of its batch, which is being fetched",
-	ForScan:      "the folder is scanned first, after a crash or a restored backup",
-	ForRules:     "its directory may be deleted too: until then its rules apply",
-	ForSettling:  "it waits until all changes from the peers are received and applied",
+	ForWriter:     "a local program has the file open for writing",
+	ForWord:       "it needs approval: resonate held",
+	ForWordAbove:  "its directory was deleted here, and that deletion is held: resonate held",
+	ForDirectory:  "it is sent with its new directory, in which files are still being read",
+	ForCommand:    "a command is running there under a lock: its changes are sent when it exits",
+	ForFence:      "it was changed under a lost lock: it waits for the lock, or for a peer's later version",
+	ForLock:       "it is waiting for its lock",
+	ForNewest:     "it has its lock, and waits for the peers to report their newest version",
+	ForMajority:   "it waits for locks to become available: no majority of the voters is reachable",
+	ForBurst:      "it is waiting for a burst of deletions and rewrites to finish",
+	ForDeletions:  "the deletions below it are sent first",
+	ForContent:    "its content is being fetched",
+	ForSource:     "no peer that has it is connected",
+	ForNearer:     "it waits for a closer peer to get its content first",
+	ForMerge:      "it is waiting for a merge with another version",
+	ForBatch:      "it will be applied with the rest of its batch, which is being fetched",
+	ForScan:       "the folder is scanned first, after a crash or a restored backup",
+	ForRules:      "its directory may be deleted too: until then its rules apply",
+	ForSettling:   "it waits until all changes from the peers are received and applied",
+	ForRepository: "its git repository is checked for local changes first",
 }
 
 // String describes the next step to a user.

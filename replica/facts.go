@@ -110,6 +110,9 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 		return
 	}
 	p.LostSave = r.lineage.LostSave(path, mine, in.theirs)
+	if from, ok := in.sender(); ok {
+		p.GitUnread, p.GitNeeds = r.git.Examine(path, in.theirs, from)
+	}
 	dir := dirOf(path)
 	p.MayLack, p.Shelved = r.mayLack(path, cmp.Or(plan.Entry, mine)), r.isShelved(path)
 	p.Refused, p.OnShelf = plan.Entry.Live() && r.isOffDisk(path) && r.shelf.Obstacle(path, plan.Entry) != nil, r.shelf.Has(in.theirs.Content)

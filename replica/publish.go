@@ -261,7 +261,7 @@ func (r *Replica) publish(c *change, op operation) {
 	if c.attrs == nil {
 		r.dropDisk(c.path)
 	} else {
-		e = markReplaced(r, c, e, synced)
+		e = r.git.Indexes.Mark(c.path, markReplaced(r, c, e, synced), synced)
 		r.recordAsFound(c)
 	}
 	if e == nil {
@@ -316,6 +316,7 @@ func (r *Replica) enter(path string, e *merkle.Entry) {
 	r.catalog.NoteStamps(e.Version.Vector)
 	r.sessions.NoteChange(path)
 	conflicts.Note(r.resolver, path, e)
+	r.git.Note(path)
 	r.contents.Note(path, e)
 	r.bases.KeepLater(path, e)
 }

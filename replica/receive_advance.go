@@ -219,6 +219,9 @@ func (r *Replica) getContent(in *incoming, s reconcile.Step, f *reconcile.Facts)
 
 // carryOut takes a step that finishes a version, or hands it on.
 func (r *Replica) carryOut(in *incoming, s reconcile.Step) error {
+	if err := r.beforeGitChange(in, s); err != nil {
+		return err
+	}
 	switch s.Do {
 	case reconcile.DoRefuse:
 		return fmt.Errorf("%s: a newer version of resonate created it", in.theirs.Kind)

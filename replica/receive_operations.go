@@ -88,7 +88,7 @@ func (r *Replica) handleTreeOp(p *peer, m syncproto.Message) error {
 	switch {
 	case !r.derivable(op), op.to != "" && !r.move(op):
 		r.sessions.Send(p, &syncproto.Expand{Seq: op.seq})
-	case op.to == "" && !r.removeWhole(op):
+	case op.deletesInGit(), op.to == "" && !r.removeWhole(op):
 		r.enqueueDeletions(p, op)
 	default:
 		r.auditTreeOp(op, p)

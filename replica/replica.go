@@ -54,6 +54,7 @@ import (
 	"resonate/replica/internal/fileapi"
 	"resonate/replica/internal/flush"
 	"resonate/replica/internal/fsclock"
+	"resonate/replica/internal/gitsync"
 	"resonate/replica/internal/hardlinks"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/inquiry"
@@ -192,6 +193,8 @@ type Replica struct {
 	spans      spans.Tracker
 	temps      *temps.Manager
 
+	git *gitsync.Guard
+
 	*resolver
 	state // owned by the loop
 }
@@ -258,7 +261,8 @@ func Open(o Options) (*Replica, error) {
 		Host: permitsHost{r}, Log: r.log,
 	})
 	r.resolver = conflicts.New(conflicts.Config{
-		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Bases: r.bases, Host: conflictsHost{r}, Log: r.log,
+		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Bases: r.bases, Git: r.git, Lazy: o.Lazy,
+		Host: conflictsHost{r}, Log: r.log,
 	})
 	r.mountLocks = mountlock.New(mountlock.Config{
 		Self: r.self, ReadOnly: o.Partition == ReadOnly, Folder: p, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions,
@@ -307,6 +311,10 @@ func (r *Replica) initState() {
 	r.publishing.init(r.o.Burst)
 	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
 	r.bases = mergebase.New(merges, r.folder, r.catalog, r.loop, basesHost{r}, r.log)
+	r.git = gitsync.New(gitsync.Config{
+		TwoWay: r.o.Mode == Both, Folder: r.folder, Catalog: r.catalog, Temps: r.temps, Bases: r.bases,
+		Host: gitHost{conflictsHost{r}}, Log: r.log,
+	})
 	r.applying.init()
 	r.metadata = metadata.Rules{Folder: r.folder, Catalog: r.catalog, Tick: &r.tick, KeepOwner: r.o.KeepOwner}
 	r.contents = contents.New(r.catalog, longFile)

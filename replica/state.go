@@ -129,6 +129,7 @@ func (r *Replica) loadRecords() error {
 func (r *Replica) readIndex() error {
 	return r.index.Load(func(path string, rec index.Record) error {
 		r.loadPath(path, rec)
+		r.git.Note(path)
 		if rec.Entry.Live() && rec.Disk.Kind == rec.Entry.Kind && !r.metadata.Matches(rec.Disk, rec.Entry) {
 			r.paths.mark(path, justRecorded)
 		}

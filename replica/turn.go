@@ -100,6 +100,7 @@ func (r *Replica) tidy(now time.Time) {
 		r.shelf.Clear()
 	}
 	r.bases.Tend(now)
+	r.git.Tend()
 	r.dropOldParts(now)
 	r.marks.Tend(now)
 }

@@ -31,7 +31,13 @@ type author struct {
 	Here bool   `json:"here"`
 }
 
-func versionsOf(c control.Conflict) []control.ConflictVersion {
+func versionsOf(c control.Conflict) (all []control.ConflictVersion) {
+	if c.Repository != nil {
+		for _, file := range c.Files() {
+			all = append(all, versionsOf(file)...)
+		}
+		return all
+	}
 	if c.Mine == nil {
 		return c.Copies
 	}
@@ -100,6 +106,9 @@ func modified(v control.ConflictVersion) time.Time { return *cmp.Or(v.MTime, &v.
 
 // resolve resolves one conflict. It names each copy, so it leaves a copy alone that has arrived since c was listed.
 func (ch choice) resolve(ctx context.Context, d control.Resolver, c control.Conflict) error {
+	if c.Repository != nil && ch.keep != "both" { // file by file, the index and the branches could be of different sides
+		return errors.New("it is a git repository: follow the steps that are listed with it")
+	}
 	winner, others := c.Path, control.KeepBoth
 	if ch.keep != "both" {
 		var err error

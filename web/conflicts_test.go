@@ -52,3 +52,15 @@ func TestChoiceResolves(t *testing.T) {
 		}
 	}
 }
+
+func TestRepositoryIsResolvedOnlyAsAWhole(t *testing.T) {
+	index := control.Conflict{Path: ".git/index", Copies: []control.ConflictVersion{{Path: ".git/index.b", Node: "b"}}}
+	c := control.Conflict{Path: ".git", Copies: index.Copies, Repository: &control.RepositoryConflict{Files: []control.Conflict{index}}}
+	var r recorder
+	if err := (choice{"node", "b"}).resolve(t.Context(), &r, c); err == nil || r.calls != nil {
+		t.Errorf("one machine's: got %q, %v; want an error", r.calls, err)
+	}
+	if err := (choice{keep: "both"}).resolve(t.Context(), &r, c); err != nil || !slices.Equal(r.calls, []string{".git/index.b both"}) {
+		t.Errorf("both: got %q, %v; want the copy resolved", r.calls, err)
+	}
+}

@@ -205,7 +205,7 @@ func (j *journey) conflicts() {
 	j.here.press("Start Documents")
 	j.there.press("Start Documents")
 	j.approve(201)
-	p.sees("#problems", "201 files have conflicts")
+	p.sees("#problems", "201 unresolved conflicts")
 	p.press("Resolve")
 	p.sees("#tab", "1–50 of 201")
 	p.look("conflicts")
@@ -417,7 +417,7 @@ func (j *journey) pose() {
 	j.desktop.write("Documents/todo.txt", "one\n")
 	j.laptop.write("Documents/todo.txt", "two\n")
 	p.press("Resume Documents")
-	p.sees("#problems", "has a conflict")
+	p.sees("#problems", "unresolved conflict")
 	for i := range 60 {
 		data := make([]byte, 3<<20)
 		rand.Read(data)

@@ -45,7 +45,10 @@ saved beside it as a conflict copy, NAME.conflict-NODE-TIME.EXT. PATH is the fil
 
 With -keep, PATH may be a directory, or . for the whole folder: every conflict in it is resolved.
 Versions that are not kept go to the history, where "resonate restore" finds them. If this machine wrote neither
-version, mine is the current file and theirs is the copy. With several copies, "theirs" and CMD need a copy's path.`,
+version, mine is the current file and theirs is the copy. With several copies, "theirs" and CMD need a copy's path.
+
+A git repository that was changed on two machines is one conflict, listed with the commands that join the two sides.
+Resolving it never discards a commit: a branch that is not kept gets another name.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
@@ -149,8 +152,8 @@ func (q conflictCall) resolve(ctx context.Context, keep control.Keep) error {
 	if err != nil {
 		return err
 	}
-	text := renderResolved(done)
-	if keep != control.KeepBoth {
+	text := renderResolution(one, done)
+	if keep != control.KeepBoth && one.Repository == nil {
 		text += renderKept(one, done, time.Local)
 	}
 	return q.print(done, text)
@@ -169,7 +172,7 @@ func (q conflictCall) resolveAll(ctx context.Context, keep control.Keep) error {
 		case err == nil:
 			all = append(all, done)
 			if !q.asJSON {
-				fmt.Fprint(q.Out, renderResolved(done))
+				fmt.Fprint(q.Out, renderResolution(one, done))
 			}
 		case ctx.Err() != nil || errors.Is(err, control.ErrNoDaemon):
 			return err
@@ -235,6 +238,10 @@ func renderConflicts(list []control.Conflict, zone *time.Location) string {
 		b.WriteString(text + "\n")
 	}
 	for _, c := range list {
+		if c.Repository != nil {
+			b.WriteString(renderRepository(c))
+			continue
+		}
 		fmt.Fprintf(&b, "%s\n", display.Name(c.Path))
 		if c.Mine != nil {
 			line(role(c, *c.Mine), *c.Mine, "")
@@ -253,6 +260,9 @@ func by(v control.ConflictVersion) string { return display.Text(cmp.Or(v.Name, v
 
 // renderConflict formats the details of one conflict.
 func renderConflict(c control.Conflict, zone *time.Location) string {
+	if c.Repository != nil {
+		return renderConflicts(append([]control.Conflict{c}, c.Files()...), zone)
+	}
 	var b strings.Builder
 	line := func(label, text string) { fmt.Fprintf(&b, "%-6s %s\n", label, text) }
 	version := func(label string, v control.ConflictVersion) {

@@ -133,7 +133,7 @@ func renderStatus(s control.Status, now time.Time) string {
 		line("own", "%s: resonate's own files, never synced", firstPaths(s.Own))
 	}
 	if s.Conflicts > 0 {
-		line("conflicts", "%s conflict copies; list and resolve them with: resonate conflicts", display.Count(s.Conflicts, "file has", "files have"))
+		line("conflicts", "%s; list and resolve them with: resonate conflicts", display.Count(s.Conflicts, "conflict", "conflicts"))
 	}
 	renderWatch(&b, s.Watch)
 	renderPeers(&b, s, now)

@@ -119,7 +119,7 @@ func ofHeld(st control.Status) (list []Problem) {
 // ofPaths lists conflicts, and the paths that cannot be synced by cause.
 func ofPaths(st control.Status) (list []Problem) {
 	if st.Conflicts > 0 {
-		list = append(list, Problem{Kind: "conflicts", Level: Warn, Title: count(st.Conflicts, "file has a conflict", "files have conflicts")})
+		list = append(list, Problem{Kind: "conflicts", Level: Warn, Title: count(st.Conflicts, "unresolved conflict", "unresolved conflicts")})
 	}
 	causes := groups(st.Problems, func(p control.Problem) string { return strings.ReplaceAll(p.Cause, p.Path, "") })
 	for _, same := range causes {

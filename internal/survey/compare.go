@@ -87,6 +87,8 @@ type side struct {
 	rules *ignore.Matcher   // as they change in the pass
 	first *ignore.Matcher   // as they were before it
 	names map[string]string // on a disk that folds names: the paths that it keeps, by their folded forms
+
+	gitChanged map[string]bool // git directories with changes that the peer has not seen
 }
 
 // A row is one path. Files that both folders have as synced get none.
@@ -191,6 +193,7 @@ const maxSweeps = 4
 // play takes all steps of the pass.
 func (p *pass) play() {
 	p.findReserved()
+	p.examineRepositories()
 	p.moved = true
 	for sweep := 0; sweep < maxSweeps && p.moved; sweep++ {
 		p.moved = sweep == 0 // some changes are published only once the trees have been compared

@@ -93,7 +93,7 @@ func (p *pass) facts(r *row, s *side, told reconcile.Told) reconcile.Facts {
 		Path: r.path, Held: me.Held.fact(), Told: told, Examined: true,
 		Node: reconcile.Node{Policy: s.Node.Policy, Locks: reconcile.LocksGranted, Burst: reconcile.Go, Connected: true},
 		Place: reconcile.Place{
-			Agreed: mine, DirReady: true, Merges: s.Mode != modeSend && s.Mode != modeReceive,
+			Agreed: mine, DirReady: true, Merges: s.isTwoWay(),
 			Ignored: s.ignores(r, theirs), Refused: s.refuses(r), Shelved: me.Refused,
 			Conflict: reconcile.Conflict{StoreOpen: true},
 		},
@@ -107,6 +107,7 @@ func (p *pass) facts(r *row, s *side, told reconcile.Told) reconcile.Facts {
 	if !told.Own && !told.Forgotten {
 		place.Bygone = reconcile.Obsolete(r.path, mine, theirs, v.Seen, v.Horizon, slices.Values([]merkle.Vector{v.PeerSeen}))
 		place.Forked = me.Unsent && mine.Live() && reconcile.Forked(s.Node.ID, mine, theirs, s.Node.Lost)
+		place.GitNeeds = s.gitNeeds(f)
 		place.Resolved = !me.Unsent && v.Resolved(r.path, mine, theirs)
 	}
 	if mine.Live() && len(me.Bases) > 0 {

@@ -29,6 +29,17 @@ function Conflict({ folder, conflict, authors, checked, toggle }) {
       <${Button} class="plain" aria-label=${'Keep both versions of ' + path} act=${keep('both')}>Keep both<//></div></li>`
 }
 
+// Repository shows a git repository that was changed on several machines, with the steps that join the sides.
+function Repository({ folder, conflict }) {
+  const { path, repository: { files, advice } } = conflict
+  const confirm = { title: 'Remove the conflict copies?', text: 'No commit is discarded. Run the git commands first: without them, the next commit may undo changes.', yes: 'Remove the copies' }
+  return html`<li class="repository"><${Path} text=${path} />
+    <p>This git repository was changed on several machines: <bdi>${visible(files.map(f => f.path.slice(path.length + 1)).join(', '))}</bdi>. Before the next commit, do this on one of them:</p>
+    <ol>${advice.map((step, i) => html`<li key=${i}>${visible(step.text)}${step.command && html`<pre>${visible(step.command)}</pre>`}</li>`)}</ol>
+    <div class="actions"><${Button} class="plain" aria-label=${'Remove the conflict copies in ' + path} confirm=${confirm}
+      act=${() => resolve(folder, { path: Name.of(conflict), count: 1, keep: 'both' })}>Remove the copies<//></div></li>`
+}
+
 // Bulk resolves the selected conflicts, or else all that match the search.
 function Bulk({ folder, list, selected, done }) {
   const n = selected.length || list.data.total
@@ -57,6 +68,6 @@ export function Conflicts({ folder }) {
       : html`<ul class="card rows conflicts" style=${{ '--machines': authors.length }}>
         <li class="heads"><label class="file"><input type="checkbox" aria-label="Select this page" checked=${selected.length === rows.length}
           onChange=${e => setTicked(e.target.checked ? rows.map(c => c.path) : [])} />File</label>${authors.map(a => html`<bdi key=${a.node} class="cell">${author(a)}</bdi>`)}</li>
-        ${rows.map(c => html`<${Conflict} key=${c.path} folder=${folder} conflict=${c} authors=${authors} checked=${ticked.includes(c.path)} toggle=${toggle(c)} />`)}</ul>`}
+        ${rows.map(c => html`<${c.repository ? Repository : Conflict} key=${c.path} folder=${folder} conflict=${c} authors=${authors} checked=${ticked.includes(c.path)} toggle=${toggle(c)} />`)}</ul>`}
     <${Pages} list=${list} />`
 }

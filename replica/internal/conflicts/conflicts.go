@@ -5,6 +5,8 @@
 //
 // A conflict is resolved as a user would do it: by renames in the folder. So the result is published as ordinary
 // changes, and a crash half-way leaves both versions where a user finds them.
+//
+// The conflict copies in a git directory are one conflict (repository.go).
 package conflicts
 
 import (
@@ -24,6 +26,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/gitsync"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/mergebase"
 	"resonate/replica/internal/temps"
@@ -49,6 +52,8 @@ type Config struct {
 	Loop    *loop.Loop
 	Temps   *temps.Manager
 	Bases   *mergebase.Keeper
+	Git     *gitsync.Guard
+	Lazy    bool // users work in the mount, since the folder lacks files
 	Host    Host
 	Log     *slog.Logger
 }
@@ -63,7 +68,8 @@ type Resolver struct {
 // New returns the Resolver of a folder.
 func New(o Config) *Resolver { return &Resolver{o: o} }
 
-// Conflicts returns the conflicts at or below path, sorted. path may also be a conflict copy.
+// Conflicts returns the conflicts at or below path, sorted. path may also be a conflict copy. Those of a git repository
+// are listed as one, unless path selects a part of it.
 func (r *Resolver) Conflicts(ctx context.Context, path string) ([]control.Conflict, error) {
 	if err := catalog.CheckPath(path); err != nil {
 		return nil, err
@@ -88,13 +94,17 @@ func (r *Resolver) Conflicts(ctx context.Context, path string) ([]control.Confli
 				}
 			}
 		}
+		slices.SortFunc(list, byPath)
+		list = r.joinRepositories(list, covers)
 	})
-	slices.SortFunc(list, func(a, b control.Conflict) int { return cmp.Compare(a.Path, b.Path) })
+	slices.SortFunc(list, byPath)
 	return list, err
 }
 
-// CountConflicts returns how many paths have conflict copies. The first call searches the tree. From then on, Note
-// keeps the list current.
+func byPath(a, b control.Conflict) int { return cmp.Compare(a.Path, b.Path) }
+
+// CountConflicts returns how many files and git repositories have conflict copies. The first call searches the tree.
+// From then on, Note keeps the list current.
 func (r *Resolver) CountConflicts(ctx context.Context) (n int, err error) {
 	known := false
 	if err := r.o.Loop.Do(ctx, func() {
@@ -120,7 +130,9 @@ func (r *Resolver) CountConflicts(ctx context.Context) (n int, err error) {
 		}
 		of := make(map[string]bool)
 		for path := range r.copies {
-			if c, ok := reconcile.ParseCopy(path); ok {
+			if f, ok := r.gitFile(path); ok {
+				of[f.Dir] = true
+			} else if c, ok := reconcile.ParseCopy(path); ok {
 				of[r.copyOf(c)] = true
 			}
 		}
@@ -284,6 +296,9 @@ func (r *Resolver) ConflictDiff(ctx context.Context, path string, w io.Writer) e
 	c, err := r.find(ctx, path)
 	if err != nil {
 		return err
+	}
+	if c.Repository != nil {
+		return fmt.Errorf("%s is a git repository: compare its branches with git, or name one of its files: %w", path, control.ErrBadArgument)
 	}
 	name, mine := "/dev/null", []byte(nil)
 	if c.Mine != nil {

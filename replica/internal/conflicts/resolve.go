@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"strings"
 	"time"
 
 	"resonate/beneath"
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/gitrepo"
 	"resonate/merkle"
 	"resonate/reconcile"
 )
@@ -30,15 +32,14 @@ func (r *Resolver) Resolve(ctx context.Context, path string, keep control.Keep) 
 		return done, err
 	}
 	err = r.o.Loop.Try(ctx, func() error {
-		for _, v := range c.Copies {
-			now, err := "", r.copyThere(v.Path)
-			if err == nil {
-				now, err = r.resolve(c.Path, v, keep)
+		for _, file := range c.Files() {
+			for _, v := range file.Copies {
+				now, err := r.resolve(file, v, keep)
+				if err != nil {
+					return fmt.Errorf("resolve %s: %w", v.Path, err)
+				}
+				done.Copies = append(done.Copies, control.ResolvedCopy{Path: v.Path, Now: now})
 			}
-			if err != nil {
-				return fmt.Errorf("resolve %s: %w", v.Path, err)
-			}
-			done.Copies = append(done.Copies, control.ResolvedCopy{Path: v.Path, Now: now})
 		}
 		r.o.Log.Info("conflict resolved", "path", c.Path, "keep", string(keep))
 		return nil
@@ -59,14 +60,19 @@ func (r *Resolver) copyThere(path string) error {
 }
 
 // resolve resolves the conflict for one copy. It returns the copy's new name, if it gets one.
-func (r *Resolver) resolve(path string, v control.ConflictVersion, keep control.Keep) (now string, err error) {
-	switch keep {
-	case control.KeepMine:
-		err = r.o.Temps.Archive(v.Path, v.Path)
-	case control.KeepTheirs:
-		now, err = path, r.putCopy(v.Path, path)
-	case control.KeepBoth:
-		now, err = r.makePlain(path, v)
+func (r *Resolver) resolve(c control.Conflict, v control.ConflictVersion, keep control.Keep) (now string, err error) {
+	if err := r.copyThere(v.Path); err != nil {
+		return "", err
+	}
+	switch f, _ := r.gitFile(c.Path); {
+	case f.Role == gitrepo.PackedRefs:
+		err = r.o.Git.MergePacked(v.Path)
+	case keep == control.KeepTheirs:
+		now, err = c.Path, r.putCopy(v.Path, c)
+	case keep == control.KeepBoth && f.Role == gitrepo.Other:
+		now, err = r.makePlain(v.Path, c.Path, authorOf(v))
+	default: // git has no use for a second index or reflog
+		now, err = r.discard(v.Path, v.Path, v)
 	}
 	r.o.Host.Decided(v.Path) // even after an error, and the old name first
 	if now != "" {
@@ -75,9 +81,10 @@ func (r *Resolver) resolve(path string, v control.ConflictVersion, keep control.
 	return now, err
 }
 
-// putCopy renames the conflict copy file to path, and moves the old file to the history. It swaps the two first, so a
-// crash half-way loses neither.
-func (r *Resolver) putCopy(file, path string) error {
+// putCopy gives the conflict copy file the name of the original, and discards the old file. It swaps the two first, so
+// a crash half-way loses neither.
+func (r *Resolver) putCopy(file string, c control.Conflict) error {
+	path := c.Path
 	info, err := r.o.Folder.Root.Lstat(path)
 	switch {
 	case folder.Absent(err):
@@ -90,24 +97,40 @@ func (r *Resolver) putCopy(file, path string) error {
 	if err := r.o.Folder.Root.Exchange("resolve.exchange", file, path); err != nil {
 		return err
 	}
-	if err := r.o.Temps.Archive(file, path); err != nil {
+	if _, err := r.discard(file, path, *cmp.Or(c.Mine, &c.Copies[0])); err != nil {
 		return errors.Join(err, r.o.Folder.Root.Exchange("resolve.back", file, path))
 	}
 	return nil
 }
 
-// makePlain renames a conflict copy to a free, ordinary name.
-func (r *Resolver) makePlain(path string, v control.ConflictVersion) (string, error) {
+// discard moves file, which holds the version v, to the history of path. If it names commits of a git repository, it
+// becomes another ref instead, whose path is returned.
+func (r *Resolver) discard(file, path string, v control.ConflictVersion) (string, error) {
+	ref := r.refFor(file)
+	if ref == "" {
+		return "", r.o.Temps.Archive(file, path)
+	}
+	now, err := r.makePlain(file, ref, strings.ReplaceAll(authorOf(v), ".", "-")) // git restricts dots in names
+	if err == nil {
+		r.o.Host.Decided(now)
+	}
+	return now, err
+}
+
+func authorOf(v control.ConflictVersion) string { return cmp.Or(v.Name, v.Node) }
+
+// makePlain renames file to a free, ordinary name that is made of path and author.
+func (r *Resolver) makePlain(file, path, author string) (string, error) {
 	for n := range maxPlainNames {
-		to := reconcile.PlainPath(path, cmp.Or(v.Name, v.Node), n+1)
-		if r.o.Catalog.Tree.Get(to).Live() {
+		to := reconcile.PlainPath(path, author, n+1)
+		if r.o.Catalog.Tree.Get(to).Live() || r.o.Git.IsPacked(to) {
 			continue
 		}
-		if err := r.o.Folder.Root.Move("resolve.plain", v.Path, to); !errors.Is(err, fs.ErrExist) {
+		if err := r.o.Folder.Root.Move("resolve.plain", file, to); !errors.Is(err, fs.ErrExist) {
 			return to, err
 		}
 	}
-	return "", fmt.Errorf("%d names such as %s are already taken: rename the copy yourself", maxPlainNames, reconcile.PlainPath(path, cmp.Or(v.Name, v.Node), 1))
+	return "", fmt.Errorf("%d names such as %s are already taken: rename the copy yourself", maxPlainNames, reconcile.PlainPath(path, author, 1))
 }
 
 // ResolveMerged replaces the file of a conflict with merged, and moves its one copy to the history. It fails if either

@@ -26,6 +26,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/fsclock"
+	"resonate/replica/internal/gitsync"
 	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/mergebase"
 	"resonate/replica/internal/metadata"
@@ -55,6 +56,7 @@ type Scan struct {
 	tick     fsclock.Tick
 	rules    triage.Rules
 	bases    *mergebase.Keeper
+	indexes  gitsync.Indexes
 	inMemory map[merkle.Hash][]byte // merge bases that a running node has not stored yet
 	held     map[string]bool        // the paths whose changes were held so far
 	inexact  bool                   // the records have only size and mtime
@@ -73,7 +75,7 @@ func New(c Config) *Scan {
 	s.catalog = catalog.New(catalog.Options{Self: c.Folder.Marker.Node, Rules: c.Folder.Rules, LeftBehind: func(dir string) bool {
 		return s.catalog.LastDisk(dir).Kind == merkle.Dir && !s.tree.Get(dir).Live()
 	}})
-	s.tree = &s.catalog.Tree
+	s.tree, s.indexes.Folder = &s.catalog.Tree, c.Folder
 	s.bases = mergebase.New(false, c.Folder, s.catalog, nil, nil, discard)
 	if info, err := c.Folder.Root.Info(); err == nil {
 		s.tick = fsclock.Guess(info.CTime)

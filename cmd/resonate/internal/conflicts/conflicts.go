@@ -45,6 +45,9 @@ func OwnCopies(c control.Conflict) (own []control.ConflictVersion) {
 func Resolve(
 	ctx context.Context, d Resolver, c control.Conflict, name string, keep control.Keep,
 ) (control.Resolved, error) {
+	if c.Repository != nil {
+		return resolveRepository(ctx, d, c, keep)
+	}
 	way, own := keep, OwnCopies(c)
 	switch {
 	case keep == KeepNewer:
@@ -74,6 +77,18 @@ func Resolve(
 	}
 	done.Keep = string(keep)
 	return done, err
+}
+
+// resolveRepository resolves each file of a git repository.
+func resolveRepository(ctx context.Context, d Resolver, c control.Conflict, keep control.Keep) (control.Resolved, error) {
+	all := control.Resolved{Path: c.Path, Keep: string(keep), Copies: []control.ResolvedCopy{}}
+	for _, file := range c.Files() {
+		done, err := Resolve(ctx, d, file, file.Path, keep)
+		if all.Copies = append(all.Copies, done.Copies...); err != nil {
+			return all, err
+		}
+	}
+	return all, nil
 }
 
 // newestOf returns the path of the version that was modified last. The current version wins a tie.

@@ -1,0 +1,155 @@
+package gitrepo
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+)
+
+// A Divergence is a repository that has conflict copies.
+type Divergence struct {
+	Dir    string // the git directory, as the user's shell finds it
+	Copies []Copy
+	// Read returns the content of a file below Dir, or nil.
+	Read func(name string) []byte
+}
+
+// A Copy is a conflict copy in a repository.
+type Copy struct {
+	Of   File
+	Name string // of the copy itself, below the git directory
+}
+
+// A Step is one part of the advice.
+type Step struct {
+	Text    string
+	Command string // for a POSIX shell, or ""
+}
+
+// Advice returns the steps that join the two sides. They work on any of the machines, and keep all commits and all
+// files in the work tree.
+func (d Divergence) Advice() []Step {
+	_, branch := ParseRef(d.Read(HeadName))
+	merge, rest := d.partition(branch)
+	steps := d.resets(len(merge) > 0)
+	steps = append(steps, d.stashes()...)
+	for _, c := range merge {
+		name := quote(strings.TrimPrefix(c.Name, branches))
+		steps = append(steps, Step{
+			"Merge the other side's commits into " + strings.TrimPrefix(branch, branches) + ". Uncommitted changes stay " +
+				"in the files. If git reports conflicts, resolve them and commit.",
+			d.git("add -A", "merge --autostash --no-edit "+name, "reset -q", "branch -d "+name),
+		})
+	}
+	if len(rest) == 0 {
+		return steps
+	}
+	text := "Remove the conflict copies."
+	for _, c := range rest {
+		switch {
+		case c.Of.Role == Other:
+			steps = append(steps, Step{
+				"Compare the two versions of " + c.Of.Name + ". The copy stays beside it, under a plain name.",
+				"resonate conflicts diff " + quote(d.Dir+"/"+c.Name),
+			})
+		case c.Of.Role == Ref && c.Of.Name != StashName, c.Of.Role == PackedRefs, c.Of.Role == Head:
+			text = "Remove the conflict copies. A branch, tag or detached HEAD that both sides have moved stays as " +
+				"NAME-MACHINE: merge or delete it with git."
+		}
+	}
+	return append(steps, Step{text, "resonate conflicts resolve " + quote(d.Dir) + " -keep both"})
+}
+
+const branches = "refs/heads/"
+
+// partition returns the copies of the checked-out branch, and the copies that are left when git has deleted those.
+func (d Divergence) partition(branch string) (merge, rest []Copy) {
+	mergeable := !d.isBare() && strings.HasPrefix(branch, branches) && !strings.HasPrefix(branch, branches+"-")
+	for _, c := range d.Copies {
+		if mergeable && c.Of.Name == branch {
+			merge = append(merge, c)
+		}
+	}
+	return merge, slices.DeleteFunc(slices.Clone(d.Copies), func(c Copy) bool {
+		return slices.ContainsFunc(merge, func(m Copy) bool { return c.Name == m.Name || c.Name == LogName(m.Name) })
+	})
+}
+
+// resets returns the steps for the work trees whose index may be of another side than their HEAD.
+func (d Divergence) resets(branchMoved bool) (steps []Step) {
+	const text = "The index may be that of the other side, and the next commit would then undo changes. Reset it. " +
+		"This unstages changes, and leaves the files as they are."
+	var trees []string
+	if branchMoved {
+		trees = append(trees, "")
+	}
+	for _, c := range d.Copies {
+		if c.Of.Role == Index || c.Of.Role == Head && (c.Of.WorkTree != "" || !d.isBare()) {
+			trees = append(trees, c.Of.WorkTree)
+		}
+	}
+	slices.Sort(trees)
+	for _, tree := range slices.Compact(trees) {
+		command := d.git("reset -q")
+		if tree != "" { // only its git directory is known to be on this machine
+			command = "git -C " + quote(d.Dir+"/"+tree) + " reset -q"
+		}
+		steps = append(steps, Step{text, command})
+	}
+	return steps
+}
+
+// stashes returns the step that adds the stashes in conflict copies to the list.
+func (d Divergence) stashes() []Step {
+	listed := ParseLog(d.Read(LogName(StashName)))
+	var missing []string
+	for _, c := range d.Copies {
+		if c.Of.Name == LogName(StashName) {
+			missing = append(missing, ParseLog(d.Read(c.Name))...)
+		}
+	}
+	if missing = slices.DeleteFunc(missing, func(id string) bool { return slices.Contains(listed, id) }); len(missing) == 0 {
+		return nil
+	}
+	// The ref and its log may be of different sides, and git logs nothing if the ref has the value already.
+	if top, _ := ParseRef(d.Read(StashName)); top == missing[0] && len(listed) > 0 {
+		missing = slices.Insert(missing, 0, listed[len(listed)-1])
+	}
+	var commands []string
+	for _, id := range missing {
+		commands = append(commands, "stash store -m 'from a conflict' "+id)
+	}
+	return []Step{{"Add the other side's stashes to the list.", d.git(commands...)}}
+}
+
+// isBare reports whether the repository has no work tree of its own.
+func (d Divergence) isBare() bool {
+	for line := range strings.Lines(string(d.Read("config"))) {
+		if strings.Join(strings.Fields(line), "") == "bare=true" {
+			return true
+		}
+	}
+	return false
+}
+
+// git returns a command line that runs git with each of the arguments in turn, until one fails.
+func (d Divergence) git(arguments ...string) string {
+	dir := d.Dir // a submodule's configuration names its work tree
+	if path.Base(dir) == ".git" {
+		dir = path.Dir(dir)
+	}
+	if len(arguments) == 1 {
+		return "git -C " + quote(dir) + " " + arguments[0]
+	}
+	return "(cd " + quote(dir) + " && git " + strings.Join(arguments, " && git ") + ")"
+}
+
+// quote returns text as one word for a shell.
+func quote(text string) string {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-"
+	if strings.Trim(text, plain) == "" {
+		return cmp.Or(text, "''")
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

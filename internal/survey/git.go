@@ -1,0 +1,50 @@
+package survey
+
+import (
+	"resonate/internal/gitrepo"
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// This file gathers what a replica's package gitsync would find in the git repositories of the two folders.
+
+const packedRefsText = "both sides have changed this git repository; refs may be merged, or get conflict copies"
+
+// examineRepositories notes the repositories in which a side has changes that the other has not seen.
+func (p *pass) examineRepositories() {
+	for _, s := range p.sides {
+		s.gitChanged = make(map[string]bool)
+		peer := reconcile.Sender{Peer: s.peer.Node.ID, Seen: s.views.PeerSeen}
+		for _, r := range p.rows {
+			me := &r.at[s.index]
+			if f, _ := reconcile.GitFile(r.path); f.Role.NamesObjects() && (peer.Missed(me.Entry) || me.Held != "" && isFile(me.Found)) {
+				s.gitChanged[f.Dir] = true
+			}
+		}
+	}
+	for _, r := range p.rows {
+		f, _ := gitrepo.Locate(r.path)
+		bothChanged := p.sides[0].gitChanged[f.Dir] && p.sides[1].gitChanged[f.Dir]
+		if f.Role == gitrepo.PackedRefs && bothChanged && !alike(r.at[0].Found, r.at[1].Found) {
+			for _, open := range []*row{r, p.byPath[merkle.Join(f.Dir, gitrepo.RefsName)]} {
+				if open != nil {
+					open.unknown = packedRefsText
+				}
+			}
+		}
+		for _, s := range p.sides {
+			me := &r.at[s.index]
+			if me.Held == HeldBurst && me.Found == nil && reconcile.IsGitData(r.path) && s.isTwoWay() && s.peer.gitChanged[f.Dir] {
+				me.Held = HeldUndo
+			}
+		}
+	}
+}
+
+// gitNeeds is Place.GitNeeds for the facts of a path.
+func (s *side) gitNeeds(f reconcile.Facts) bool {
+	file, _ := reconcile.GitFile(f.Path)
+	return s.isTwoWay() && s.gitChanged[file.Dir] && reconcile.DeletesGitData(f.Path, f.Place.Agreed, f.Told.Entry)
+}
+
+func (s *side) isTwoWay() bool { return s.Mode != modeSend && s.Mode != modeReceive }

@@ -1,0 +1,72 @@
+package replica
+
+import (
+	"iter"
+	"slices"
+
+	"resonate/internal/gitrepo"
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// A gitHost is a replica as package gitsync needs it.
+type gitHost struct{ conflictsHost }
+
+func (h gitHost) Unread(covers func(string) bool) bool {
+	return !h.r.catalog.Scanned() || h.r.paths.any(beingRead, covers)
+}
+
+func (h gitHost) Unsettled(covers func(string) bool) bool {
+	return h.r.busy(scanning|comparing) || h.r.busyAt(flowing, covers)
+}
+
+func (h gitHost) Changes() iter.Seq2[string, *merkle.Attributes] {
+	return func(yield func(string, *merkle.Attributes) bool) {
+		for path, c := range h.r.paths.changes() {
+			if !yield(path, c.attrs) {
+				return
+			}
+		}
+		for path, held := range h.r.paths.holds() {
+			if !yield(path, held.attrs) {
+				return
+			}
+		}
+	}
+}
+
+func (h gitHost) UndoHeld(deletes func(string) bool) {
+	var paths []string
+	for path, held := range h.r.paths.holds() {
+		if held.ofBurst() && held.attrs == nil && deletes(path) {
+			paths = append(paths, path)
+		}
+	}
+	slices.Sort(paths)
+	for _, path := range paths {
+		h.r.reinstate(path)
+		h.r.loop.WakeIn(0)
+	}
+}
+
+// sender returns the peer that has announced a version first. ok is false if none has.
+func (in *incoming) sender() (s reconcile.Sender, ok bool) {
+	if len(in.from) == 0 {
+		return s, false
+	}
+	return reconcile.Sender{Author: in.theirs.Version.Author, Peer: in.from[0].ID, Seen: in.from[0].Seen}, true
+}
+
+// beforeGitChange protects a git repository from the effects of a step that puts a peer's version in place.
+func (r *Replica) beforeGitChange(in *incoming, s reconcile.Step) error {
+	if from, ok := in.sender(); ok && (s.Do == reconcile.DoPut || s.Do == reconcile.DoPack) {
+		return r.git.BeforePut(in.path, in.temp, in.theirs, from)
+	}
+	return nil
+}
+
+// deletesInGit reports whether op is a recursive deletion in a git directory. Each file then needs its own decision.
+func (op *treeOp) deletesInGit() bool {
+	_, ok := gitrepo.Locate(op.from)
+	return ok && op.to == ""
+}
