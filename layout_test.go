@@ -101,7 +101,7 @@ var imports = map[string][]string{
 		"replica/internal/journal", "replica/internal/lineage", "replica/internal/loop", "replica/internal/marks",
 		"replica/internal/mergebase", "replica/internal/metadata", "replica/internal/mountlock",
 		"replica/internal/oldfolder", "replica/internal/partial", "replica/internal/pause",
-		"replica/internal/permits", "replica/internal/pins", "replica/internal/progress",
+		"replica/internal/permits", "replica/internal/pins", "replica/internal/placer", "replica/internal/progress",
 		"replica/internal/recovery", "replica/internal/renamelog", "replica/internal/renames",
 		"replica/internal/report",
 		"replica/internal/reread", "replica/internal/rollback", "replica/internal/session", "replica/internal/shelf",
@@ -262,6 +262,10 @@ var imports = map[string][]string{
 		"replica/internal/metadata", "replica/internal/oldfolder", "replica/internal/triage",
 	},
 	"replica/internal/intent": {"index", "merkle"},
+	"replica/internal/placer": {
+		"beneath", "folder", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/fsclock",
+		"replica/internal/intent", "replica/internal/metadata", "replica/internal/temps",
+	},
 	"replica/internal/temps": {
 		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop",
 	},

@@ -93,7 +93,7 @@ func TestPeersChangeWhatIsNotIgnoredAnyMore(t *testing.T) {
 			until(t, "b has all of it", fetched)
 			row.atA(a)
 			until(t, "b has heard of the next change", func() (has bool) {
-				b.inLoop(func(r *Replica) { has = len(r.at("x").incoming) == 2 && r.at("x").incoming[0].fetching })
+				b.inLoop(func(r *Replica) { has = len(r.at("x").incoming) == 2 && r.at("x").incoming[0].underWay() })
 				return has
 			})
 			close(goOn)

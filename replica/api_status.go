@@ -98,9 +98,9 @@ func (r *Replica) arrived() (p progress.Partial) {
 	for s := range r.pending(arriving, nil) {
 		for _, in := range s.incoming {
 			switch {
-			case in.temp != "":
+			case in.content.Ready():
 				p.Add(in.theirs.Size, in.theirs.Size)
-			case in.fetching && in.job.IsLong():
+			case in.underWay() && in.job.IsLong():
 				p.Add(in.job.There())
 			}
 		}

@@ -2,47 +2,131 @@ package replica
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"syscall"
 
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/ignore"
-	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/intent"
 	"resonate/replica/internal/lineage"
+	"resonate/replica/internal/placer"
 	"resonate/replica/internal/shelf"
 )
 
 // apply carries out a plan on disk, in the records and in the tree. If the path does not match its record, it changes
-// nothing and returns errChangedHere: the user's change is published first.
-func (r *Replica) apply(in *incoming, plan reconcile.Plan) error {
-	if err := r.asRecorded(in); err != nil {
-		return err
+// nothing and returns errChangedHere: the user's change is published first. done is also false if flush goes on in the
+// background.
+func (r *Replica) apply(in *incoming, plan reconcile.Plan, flush flushFunc) (done bool, err error) {
+	if err := r.asRecorded(in.path, in.theirs); err != nil {
+		return false, err
 	}
 	if plan.Copy != nil && plan.Copy == in.theirs {
-		return r.applyCopyOfTheirs(in, plan)
+		return r.applyCopyOfTheirs(in, plan, flush)
 	}
-	put := putting{in: in, entry: plan.Entry, copyPath: plan.CopyPath, copy: plan.Copy}
 	// the loser is not on this disk: a node that has it makes the copy
 	if plan.Copy != nil && r.at(in.path).held != nil {
-		put = putting{in: in, entry: in.theirs}
+		plan = reconcile.Plan{Entry: in.theirs}
 	}
-	if err := r.put(&put); err != nil {
-		return err
+	put, err := r.putOf(in, plan.Entry, nil)
+	if err != nil {
+		return false, err
 	}
-	r.finish(in, put.entry)
-	return nil
+	put.CopyPath = plan.CopyPath
+	return r.applyPut(in, put, plan.Copy, flush)
+}
+
+// putOf is newPut for e, which is made of an incoming version. It decides whether a file with the right content stays.
+func (r *Replica) putOf(in *incoming, e *merkle.Entry, over *change) (placer.Put, error) {
+	put := r.newPut(in.path, e, &in.content, over)
+	put.DirMTime, put.BusySince, put.Away = in.dirMTime, in.busy, in.away
+	if !put.InPlace {
+		return put, nil
+	}
+	if synced := over == nil && r.at(in.path).held == nil; synced && r.needsOwnInode(in) {
+		put.InPlace = false
+		return put, nil
+	}
+	linked, err := r.joins(in, e)
+	put.InPlace = !linked
+	return put, err
+}
+
+// applyPut is apply for the put of a version. loser is the entry of the conflict copy that it makes, or nil.
+func (r *Replica) applyPut(in *incoming, put placer.Put, loser *merkle.Entry, flush flushFunc) (done bool, err error) {
+	switch does := put.Action(); {
+	case does == placer.RemoveDir && put.Entry.Live() && r.hasLive(in.path):
+		return r.besideDir(in, put.Entry, flush)
+	case does == placer.Remove:
+		if to := r.followedName(in, put.Entry); to != "" {
+			return false, waitError{to}
+		}
+	}
+	p, ready, err := r.preparePut(put, flush)
+	if !ready {
+		in.away = p.Away
+		return false, err
+	}
+	in.away = ""
+	if err := r.commitVersion(in, &p, loser); err != nil {
+		return false, err
+	}
+	r.finish(in, put.Entry)
+	return true, nil
+}
+
+// commitVersion is commitPut for an incoming version.
+func (r *Replica) commitVersion(in *incoming, p *placer.Prepared, loser *merkle.Entry) error {
+	if isHiddenDownload(r, in) {
+		done := beginDownload(r, in.path)
+		defer func() { done(r.catalog.LastDisk(in.path).Kind == merkle.File) }()
+	}
+	return r.commitPut(p, func(d placer.Displaced) {
+		switch {
+		case d.CopyPath != "":
+			r.keepLoser(in, d, loser)
+		case in.own:
+			r.keepDisplaced(d)
+		default:
+			r.keepSuperseded(d, in.theirs)
+		}
+	})
+}
+
+// keepLoser makes the file that a version has displaced a conflict copy, with the entry loser.
+func (r *Replica) keepLoser(in *incoming, d placer.Displaced, loser *merkle.Entry) {
+	info, copied := r.keepDisplaced(d)
+	if !copied {
+		return
+	}
+	if r.tree.Get(d.CopyPath) == nil {
+		r.recordPlaced(&d.Disk, info)
+		r.setDisk(d.CopyPath, d.Disk, r.indexedBlocks(d.Path, loser))
+		r.setSynced(d.CopyPath, loser, nil)
+	} else {
+		r.scanPath(d.CopyPath, false)
+	}
+	r.noteConflict(in, d.CopyPath, loser)
+}
+
+// indexedBlocks returns the blocks of e if the index has them for path. Otherwise the file has to be read again.
+func (r *Replica) indexedBlocks(path string, e *merkle.Entry) merkle.BlockList {
+	if e.Kind != merkle.File {
+		return nil
+	}
+	list, err := r.index.Blocks(path)
+	if err != nil || list.Root() != e.Content {
+		return nil
+	}
+	return list
 }
 
 // applyOwn is apply for a plan that this node has made under its own stamp. The path may be ignored here.
-func (r *Replica) applyOwn(in *incoming, plan reconcile.Plan, op operation) error {
+func (r *Replica) applyOwn(in *incoming, plan reconcile.Plan, op operation, flush flushFunc) error {
 	if r.ignoresIncoming(in) {
 		r.applyIgnored(in, plan)
-	} else if err := r.apply(in, plan); err != nil {
+	} else if done, err := r.apply(in, plan, flush); !done {
 		return err
 	}
 	op.entered()
@@ -87,34 +171,41 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 	}
 }
 
-// applyCopyOfTheirs handles a conflict that this node's version wins: the peer's becomes a conflict copy.
-func (r *Replica) applyCopyOfTheirs(in *incoming, plan reconcile.Plan) error {
-	beside := in.asCopy(plan)
-	copyPlan := reconcile.Merge(beside.path, r.tree.Get(beside.path), beside.theirs)
-	if copyPlan.Entry != nil {
-		if r.publishesFirst(beside.path) {
-			return waitError{beside.path}
+// applyCopyOfTheirs is apply for a conflict that this node's version wins: the peer's becomes a conflict copy.
+func (r *Replica) applyCopyOfTheirs(in *incoming, plan reconcile.Plan, flush flushFunc) (done bool, err error) {
+	if copyPlan := reconcile.Merge(plan.CopyPath, r.tree.Get(plan.CopyPath), plan.Copy); copyPlan.Entry != nil {
+		if r.publishesFirst(plan.CopyPath) {
+			return false, waitError{plan.CopyPath}
 		}
-		err := r.apply(beside, copyPlan)
-		in.temp, in.disk = beside.temp, beside.disk // the next try reuses a symlink that was made for it
-		if err != nil {
-			return err
+		if done, err := r.applyAsCopy(in, plan, copyPlan, flush); !done {
+			return false, err
 		}
 		r.noteConflict(in, plan.CopyPath, plan.Copy)
 	}
 	if plan.Entry == nil {
-		return nil
+		return true, nil
 	}
 	mine := r.tree.Get(in.path)
 	if r.at(in.path).is(onHold) && plan.KeepsContent(mine) {
 		r.applyInTree(in, plan.Entry)
-		return nil
+		return true, nil
 	}
-	if err := r.put(&putting{in: in, entry: plan.Entry, metadata: mine != nil && merkle.SameContent(mine, plan.Entry)}); err != nil {
-		return err
+	var put placer.Put
+	if mine != nil && merkle.SameContent(mine, plan.Entry) {
+		put = r.newPut(in.path, plan.Entry, &in.content, nil)
+		put.DirMTime, put.InPlace = in.dirMTime, true
+	} else if put, err = r.putOf(in, plan.Entry, nil); err != nil {
+		return false, err
 	}
-	r.finish(in, plan.Entry)
-	return nil
+	return r.applyPut(in, put, nil, flush)
+}
+
+// applyAsCopy applies a version as the conflict copy that plan makes of it. copyPlan is the plan for that path.
+func (r *Replica) applyAsCopy(in *incoming, plan, copyPlan reconcile.Plan, flush flushFunc) (done bool, err error) {
+	beside := &incoming{path: plan.CopyPath, theirs: plan.Copy, from: in.from, isCopy: true, content: in.content.Take()}
+	done, err = r.apply(beside, copyPlan, flush)
+	in.content = beside.content // for the next try
+	return done, err
 }
 
 // publishesFirst reports whether a path has a local change that no peer's version may displace.
@@ -123,31 +214,31 @@ func (r *Replica) publishesFirst(path string) bool {
 	return p.is(changedHere|beingRead) || p.held.fact() == reconcile.HeldForWord
 }
 
-// asRecorded checks that a path on disk matches its record.
-func (r *Replica) asRecorded(in *incoming) error {
-	if r.at(in.path).held != nil {
-		return r.asUndone(in.path) // the local difference is known, and is to be displaced
+// asRecorded checks that a path on disk matches its record, before e is put there.
+func (r *Replica) asRecorded(path string, e *merkle.Entry) error {
+	if r.at(path).held != nil {
+		return r.asUndone(path) // the local difference is known, and is to be displaced
 	}
-	if r.reread.ReadNow(in.path) {
+	if r.reread.ReadNow(path) {
 		return errChangedHere
 	}
-	have := r.catalog.LastDisk(in.path)
-	if have.Kind == 0 && r.catalog.Scanned() && (in.theirs.Kind == merkle.File || in.theirs.Kind == merkle.Symlink) {
+	have := r.catalog.LastDisk(path)
+	if have.Kind == 0 && r.catalog.Scanned() && (e.Kind == merkle.File || e.Kind == merkle.Symlink) {
 		return nil // The put replaces nothing. Before the first scan, though, the same file may already be there.
 	}
-	info, err := r.root.Lstat(in.path)
+	info, err := r.root.Lstat(path)
+	sameDir := have.Kind == merkle.Dir && info.Kind == beneath.Dir && have.Mode == info.Mode // with any inode
 	switch {
-	case r.isAbsent(in.path, err):
+	case r.isAbsent(path, err):
 		if have.Kind == 0 {
 			return nil
 		}
 	case err != nil:
 		return err
-	case (folder.SameDisk(have, info) || have.Kind == merkle.Dir && info.Kind == beneath.Dir && have.Mode == info.Mode) &&
-		r.attributesAsRecorded(in.path, info):
+	case (folder.SameDisk(have, info) || sameDir) && r.attributesAsRecorded(path, info):
 		return nil
 	}
-	if err := r.whyNotRecorded(in.path); err != errIgnoredInTheWay || in.theirs.Live() || have.Kind != 0 {
+	if err := r.whyNotRecorded(path); err != errIgnoredInTheWay || e.Live() || have.Kind != 0 {
 		return err
 	}
 	return nil // there is nothing to delete
@@ -160,163 +251,6 @@ func (r *Replica) whyNotRecorded(path string) error {
 		return errIgnoredInTheWay
 	}
 	return errChangedHere
-}
-
-// A putting is one replacement of the file, link or directory at a path.
-type putting struct {
-	in       *incoming
-	entry    *merkle.Entry // the new version
-	copyPath string        // the conflict copy for the displaced file; "": it goes to the history
-	copy     *merkle.Entry // the entry of that copy
-	metadata bool          // only the metadata change, even if in has a temporary file
-	over     *change       // the local change on disk, which entry includes
-	idle     bool          // the disk already matches entry
-
-	spare merkle.BlockList // of the displaced file, if a later patch can start from it
-}
-
-// put changes a path on disk to the entry, and updates the record. A new inode inherits its directory's group.
-func (r *Replica) put(p *putting) error {
-	before := r.catalog.LastDisk(p.in.path).Inode
-	if isHiddenDownload(r, p.in) && p.over == nil {
-		done := beginDownload(r, p.in.path)
-		defer func() { done(r.catalog.LastDisk(p.in.path).Kind == merkle.File) }()
-	}
-	err := r.replace(p)
-	if errors.Is(err, syscall.EXDEV) {
-		err = r.putAcrossDevices(p, err)
-	}
-	if now := r.catalog.CurrentDisk(p.in.path); now.Kind != 0 && now.Inode != before {
-		r.inheritGroup(p.in.path, p.entry)
-	}
-	return err
-}
-
-func (r *Replica) replace(p *putting) error {
-	path, e := p.in.path, p.entry
-	have := r.catalog.LastDisk(path)
-	if h := r.at(path).held; h != nil {
-		if have = r.folder.DiskAt(path); h.reinstated && have.Kind == merkle.File && h.disk.Kind == merkle.File {
-			have = h.disk // so that an edit since asUndone is detected
-		}
-	}
-	if p.over != nil {
-		have = p.over.disk
-	}
-	switch {
-	case e.Kind == merkle.Tombstone && have.Kind == 0:
-		if r.hasLive(path) { // a directory whose name this disk cannot store
-			r.paths.mark(path, deletePending)
-		}
-		noteMovedFar(r, path, arrivedAs(r, path, e))
-		if r.isShelved(path) || r.catalog.CurrentDisk(path).Kind != 0 { // it had gone already
-			r.dropDisk(path)
-		}
-		return nil
-	case e.Kind == merkle.Tombstone && have.Kind == merkle.Dir:
-		if r.at(path).held.local() && !r.tree.Get(path).IsDir() {
-			r.dismissBelow(path)
-		}
-		return r.putNoDir(p, have)
-	case e.Kind == merkle.Tombstone:
-		return r.putNothing(p, have)
-	case e.Kind == merkle.Dir && have.Kind == merkle.Dir:
-		return r.putMode(p, have)
-	case e.Kind == merkle.Dir:
-		return r.putDir(p, have)
-	case have.Kind == merkle.Dir:
-		if r.hasLive(path) {
-			return r.besideDir(p)
-		}
-		r.finishDeletesBelow(path)
-		r.dismissBelow(path)
-		if err := r.intendTemp(p); err != nil {
-			return err
-		}
-		if err := r.intend(p, intent.ClearDir(r.change(p))); err != nil {
-			return err
-		}
-		if err := r.removeDir(path); err != nil {
-			r.scanChildren(path)
-			return fmt.Errorf("%s: a directory with unsynced files is in the way: %w", path, err)
-		}
-		r.dropDisk(path)
-		return r.putNew(p)
-	case have.Kind == 0:
-		return r.putNew(p)
-	case p.metadata || (r.sameOnDisk(p) && !r.links.PartsFrom(path, e)):
-		linked, err := r.joins(p)
-		if err != nil {
-			return err
-		}
-		if linked {
-			return r.putOver(p, have)
-		}
-		return r.putMetadata(p, have)
-	}
-	return r.putOver(p, have)
-}
-
-// sameOnDisk reports whether the path holds the entry's content already.
-func (r *Replica) sameOnDisk(p *putting) bool {
-	mine := r.tree.Get(p.in.path)
-	if h := r.at(p.in.path).held; h != nil {
-		return r.holdsContent(p.in.path, p.entry)
-	}
-	if p.over != nil {
-		return p.over.attrs.Content == p.entry.Content
-	}
-	here := r.catalog.CurrentDisk(p.in.path).Kind == p.entry.Kind
-	return mine != nil && here && merkle.SameContent(mine, p.entry) && !r.needsOwnInode(p.in)
-}
-
-// change returns what each intent of a put says about it.
-func (r *Replica) change(p *putting) intent.Change {
-	c := intent.Change{Path: p.in.path, Entry: p.entry, Blocks: p.in.fetched, DirMTime: p.in.dirMTime, CopyPath: p.copyPath}
-	if mine := r.tree.Get(p.in.path); mine != nil {
-		c.Old = mine.Content
-	}
-	if p.over != nil {
-		c.Old = p.over.attrs.Content
-	}
-	return c
-}
-
-// intend logs what is about to happen to a path, so that crash recovery recognises the outcome. It returns nil when the
-// intent and the temporary file are durable: see apply_durable.go.
-func (r *Replica) intend(p *putting, i index.Intent) error {
-	switch err := r.appendIntent(i); {
-	case err != nil || p.in.durability == flushed || p.idle:
-		return err
-	case p.in.durability == flushLater:
-		return errUnflushed
-	}
-	return r.flusher.Now(p.in.toFlush()...)
-}
-
-// appendIntent writes intents to the log, all or none.
-func (r *Replica) appendIntent(intents ...index.Intent) error {
-	if err := r.root.At("apply.intent"); err != nil {
-		return err
-	}
-	return r.intents.Append(intents...)
-}
-
-// inWritable runs op in the directory of path, and makes that writable meanwhile if needed. After a crash, an intent
-// makes it read-only again.
-func (r *Replica) inWritable(path string, op func() error) error {
-	var locked beneath.Info
-	err := r.folder.InWritable(path, func(dir string, info beneath.Info) error {
-		locked = info
-		if e := r.tree.Get(dir); e.IsDir() {
-			return r.appendIntent(intent.Writable(dir, e, folder.DiskOf(info)))
-		}
-		return nil
-	}, op)
-	if locked.Kind != 0 {
-		r.readBackMode(dirOf(path), locked)
-	}
-	return err
 }
 
 // remedyFor returns the advice for a file system error.

@@ -73,8 +73,8 @@ func (r *Replica) passedBarrier(now time.Time) bool {
 
 // moreToCome reports whether peers may still announce something that clears the way for a version. What one peer did in
 // order must not become a conflict on another node.
-func (r *Replica) moreToCome(in *incoming, now time.Time) bool {
-	return now.Sub(in.came) < maxArrival && (r.busy(comparing) || !r.passedBarrier(now) || r.isAway(in.theirs.Version.Author))
+func (r *Replica) moreToCome(e *merkle.Entry, came, now time.Time) bool {
+	return now.Sub(came) < maxArrival && (r.busy(comparing) || !r.passedBarrier(now) || r.isAway(e.Version.Author))
 }
 
 // deleterIsAway reports whether a directory has to wait for the node that deleted it, which is away. For a directory
@@ -189,7 +189,7 @@ func (r *Replica) removeEmptied(dir string) {
 	for r.at(dir).is(deletePending|deleterAway) && !r.tree.Get(dir).Live() && !r.at(dir).is(unpublished) && !r.hasLive(dir) {
 		switch {
 		case r.catalog.CurrentDisk(dir).Kind == merkle.Dir:
-			if r.removeDir(dir) != nil {
+			if r.placer.RemoveDir(dir) != nil {
 				return // something else is in it: finishDirs deals with that
 			}
 			r.dropDisk(dir)

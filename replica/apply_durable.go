@@ -1,34 +1,33 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"resonate/index"
-	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica/internal/flush"
+	"resonate/replica/internal/placer"
 )
 
-// The folder changes only when the content and the intent are durable. So a peer's version passes through apply twice.
-// The first pass ends after the intent, and requests a flush in the background. The second starts from scratch after
-// the flush, since a user may have changed the path meanwhile.
+// The folder changes only when the content and the intent are durable. A peer's version waits for that in the
+// background. Its next step is then decided again, since a user may have changed the path meanwhile.
 
-// A durability says what intend has to do about flushing.
-type durability uint8
+// A flushFunc makes the log of intents and a content durable. done is false if that has failed, or has only begun.
+type flushFunc func(c *placer.Content) (done bool, err error)
 
-const (
-	flushNow   durability = iota // flush and wait, because the caller needs the outcome in this turn
-	flushLater                   // return errUnflushed
-	flushed                      // nothing: the flush has just ended
-)
+// flushNow is the flushFunc of a caller that needs the outcome in this turn.
+func (r *Replica) flushNow(c *placer.Content) (done bool, err error) {
+	err = r.flusher.Now(c.ToFlush()...)
+	return err == nil, err
+}
 
-// errUnflushed ends the first pass through apply.
-var errUnflushed = errors.New("not flushed to disk yet")
+// noFlush is the flushFunc of a caller that has flushed already.
+func noFlush(*placer.Content) (done bool, err error) { return true, nil }
 
 // newFlusher returns the flusher of a replica, or nil if the folder is in memory.
-func newFlusher(r *Replica) *flush.Flusher {
+func (r *Replica) newFlusher() *flush.Flusher {
 	if r.root.InMemory() {
 		return nil
 	}
@@ -41,46 +40,30 @@ func newFlusher(r *Replica) *flush.Flusher {
 	})
 }
 
-// toFlush returns what to flush before in.temp is renamed. A symlink cannot be opened, so it is its directory.
-func (in *incoming) toFlush() []string {
-	switch {
-	case in.temp == "":
-		return nil
-	case in.disk.Kind == merkle.Symlink:
-		return []string{dirOf(in.temp)}
-	}
-	return []string{in.temp}
-}
-
-// putDurably is apply for the first version in the queue of a path. After the first pass, in.fetching is set.
-func (r *Replica) putDurably(in *incoming, apply func() error) error {
-	if r.flusher == nil || in.durability == flushed {
-		return apply()
-	}
-	in.durability = flushLater
-	err := apply()
-	if in.durability = flushNow; !errors.Is(err, errUnflushed) {
-		return err
-	}
-	in.fetching, in.job = true, nil
-	r.flusher.Add(flush.Request{Paths: in.toFlush(), Bytes: in.disk.Size, Done: func(err error) { r.flushEnded(in, err) }})
-	return nil
+// applyQueued is apply for the first version in the queue of a path. It may leave the version flushing.
+func (r *Replica) applyQueued(in *incoming, plan reconcile.Plan) error {
+	_, err := r.apply(in, plan, func(c *placer.Content) (bool, error) {
+		if r.flusher == nil || in.phase == phaseFlushed {
+			return true, nil
+		}
+		in.phase, in.job = phaseFlushing, nil
+		r.flusher.Add(flush.Request{Paths: c.ToFlush(), Bytes: c.Disk().Size, Done: func(err error) { r.flushEnded(in, err) }})
+		return false, nil
+	})
+	return err
 }
 
 // flushEnded lets a version be applied in this turn. After an error it discards the temporary file.
 func (r *Replica) flushEnded(in *incoming, err error) {
-	in.fetching = false
+	in.phase = phaseQueued
 	wanted := slices.Contains(r.at(in.path).incoming, in)
 	r.resume(in.path)
 	if err == nil && wanted {
-		in.durability = flushed
+		in.phase = phaseFlushed
 		r.justFlushed = append(r.justFlushed, in)
 		return
 	}
-	if in.temp != "" {
-		r.discardTemp(in)
-		in.temp, in.linked = "", false
-	}
+	r.discardContent(in)
 	if wanted {
 		r.blocked(in, fmt.Errorf("flush to the disk: %w", err), time.Now())
 	}
@@ -89,13 +72,15 @@ func (r *Replica) flushEnded(in *incoming, err error) {
 // expireFlushes restarts the versions that were flushed but not applied: the next commit drops their intents.
 func (a *applying) expireFlushes() {
 	for _, in := range a.justFlushed {
-		in.durability = flushNow
+		if in.phase == phaseFlushed {
+			in.phase = phaseQueued
+		}
 	}
 	a.justFlushed = nil
 }
 
 // afterIntent runs put on the loop when i is durable, and returns its result. The loop must not call it.
-func afterIntent(r *Replica, i index.Intent, put func() error) error {
+func (r *Replica) afterIntent(i index.Intent, put func() error) error {
 	outcome := make(chan error, 1)
 	ended := func(err error) {
 		if err == nil {
@@ -106,7 +91,7 @@ func afterIntent(r *Replica, i index.Intent, put func() error) error {
 	r.loop.Post(func() {
 		if r.flusher == nil {
 			ended(nil)
-		} else if err := r.appendIntent(i); err != nil {
+		} else if err := r.placer.Intend(i); err != nil {
 			ended(err)
 		} else {
 			r.flusher.Add(flush.Request{Done: ended})

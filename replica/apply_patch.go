@@ -8,6 +8,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/intent"
+	"resonate/replica/internal/placer"
 	"resonate/transfer"
 )
 
@@ -37,18 +38,18 @@ func (r *Replica) mayPatch(in *incoming) bool {
 
 // patch starts a worker that applies the blocks which j has fetched as a patch.
 func (r *Replica) patch(in *incoming, j *transfer.Job) {
-	in.fetching = true
+	in.phase = phasePatching
 	r.loop.Go(func() {
 		err := r.folder.MakePatch(r.ctx, j.Patch, j.Temp, j.Entry, func(temp string, disk index.Disk) error {
 			i := intent.Put(intent.Change{Path: j.Path, Entry: j.Entry}, temp, disk)
-			return afterIntent(r, i, func() error { return r.putPatched(in, j, temp, disk) })
+			return r.afterIntent(i, func() error { return r.putPatched(in, j, temp, disk) })
 		})
 		r.loop.Post(func() {
 			if err != nil {
 				r.log.Info("a patch did not complete normally", "path", j.Path, "cause", err)
 			}
 			r.temps.RemoveOrRetry("patch.fetched", j.Temp)
-			in.fetching = false
+			in.phase = phaseQueued
 			r.resume(in.path)
 		})
 	})
@@ -61,12 +62,10 @@ func (r *Replica) putPatched(in *incoming, j *transfer.Job, temp string, disk in
 		return errChangedHere
 	}
 	busy := in.busy
-	in.fetching, in.temp, in.disk, in.fetched = false, temp, disk, j.Blocks
+	in.phase, in.content = phaseFlushed, placer.Written(temp, disk, j.Blocks)
 	in.busy = time.Time{} // a file that is still being written cannot be a spare
-	in.durability = flushed
-	err = r.applyPatched(in)
-	if in.durability = flushNow; err != nil {
-		in.fetching, in.temp, in.busy = true, "", busy // until the patch is undone
+	if err := r.applyPatched(in); err != nil {
+		in.phase, in.content, in.busy = phasePatching, placer.Content{}, busy // until the patch is undone
 		return err
 	}
 	r.log.Debug("patched", "path", in.path)
@@ -82,13 +81,13 @@ func (r *Replica) applyPatched(in *incoming) error {
 	if s.Do != reconcile.DoPut || s.Plan.Copy != nil || !merkle.SameEntry(s.Plan.Entry, in.theirs) {
 		return errChangedHere
 	}
-	return r.apply(in, s.Plan)
+	return r.applyQueued(in, s.Plan)
 }
 
 // spareBlocks returns the blocks of a large file that is about to go to the history, if its record vouches for them.
-func (r *Replica) spareBlocks(p *putting, have index.Disk) merkle.BlockList {
-	path := p.in.path
-	if have.Size < folder.MinThinned || p.copyPath != "" || r.at(path).is(unpublished) || r.uncertain() {
+func (r *Replica) spareBlocks(p *placer.Put) merkle.BlockList {
+	path := p.Path
+	if p.Expect.Size < folder.MinThinned || p.CopyPath != "" || r.at(path).is(unpublished) || r.uncertain() {
 		return nil
 	}
 	known := r.knownAt(path)

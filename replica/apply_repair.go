@@ -11,6 +11,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/hardlinks"
+	"resonate/replica/internal/placer"
 )
 
 // Each name of an inode has its own versions, and these arrive one by one. So metadata that were set through one name
@@ -246,15 +247,15 @@ func (r *Replica) repairPath(path string) {
 
 // rejoin makes path another name of the file first.
 func (r *Replica) rejoin(path, first string, e *merkle.Entry) {
-	in := &incoming{path: path, theirs: e}
-	linked, err := r.linkWith(in, e, first)
+	var link placer.Content
+	linked, err := r.linkWith(&link, path, e, first)
 	if linked {
-		if err = r.asRecorded(in); err == nil {
-			err = r.putOver(&putting{in: in, entry: e}, r.catalog.CurrentDisk(path))
+		if err = r.asRecorded(path, e); err == nil {
+			put := r.newPut(path, e, &link, nil)
+			put.InPlace = false
+			err = r.put(put)
 		}
-		if in.temp != "" {
-			r.discardTemp(in)
-		}
+		r.placer.Discard(&link, path)
 	}
 	if linked && err == nil {
 		return

@@ -44,17 +44,18 @@ func (r *Replica) storeOffDisk(in *incoming, e *merkle.Entry) error {
 	if o == nil { // it has just gone
 		return errChangedHere
 	}
-	if e.Kind == merkle.File && e.Size > 0 && e.Content == in.theirs.Content && !r.shelf.Has(e.Content) && in.temp != "" {
-		if err := r.shelf.Put(in.temp, e.Content); err != nil {
+	blocks, fetched := in.content.Blocks(), in.content.Ready() && e.Content == in.theirs.Content
+	if fetched && e.Kind == merkle.File && e.Size > 0 && !r.shelf.Has(e.Content) {
+		if err := r.shelf.Put(in.content.Temp(), e.Content); err != nil {
 			return err
 		}
-		in.temp = ""
+		in.content.Take()
 	}
 	mine := r.tree.Get(in.path)
 	rec := r.catalog.EnsureRecord(in.path)
 	switch {
-	case in.fetched != nil && in.fetched.Root() == e.Content:
-		rec.SetBlocks(in.fetched)
+	case blocks != nil && blocks.Root() == e.Content:
+		rec.SetBlocks(blocks)
 	case mine == nil || mine.Content != e.Content:
 		rec.SetBlocks(nil)
 	}

@@ -136,7 +136,7 @@ func (r *Replica) beginStaged(in *incoming, plan reconcile.Plan) {
 }
 
 func (r *Replica) joinStaged(b *stagedDir, in *incoming, plan reconcile.Plan) {
-	in.fetching, in.job = true, nil // peers that announce it later are not asked for it
+	in.phase, in.job = phaseStaged, nil // peers that announce it later are not asked for it
 	b.arrived[in.path] = true
 	b.bytes += plan.Entry.Size
 	b.paths = append(b.paths, &stagedPath{in: in, mine: r.tree.Get(in.path), entry: plan.Entry, bundle: in.bundle})
@@ -283,9 +283,9 @@ func (r *Replica) writeStagedPath(w *stagedPath, dir *openDir) (err error) {
 	case e.Kind == merkle.Symlink:
 		w.disk, err = r.folder.WriteLink(w.temp, e)
 		return err
-	case in.temp != "":
-		w.disk, w.blocks = in.disk, in.fetched
-		now, err := r.root.MoveTold("build.move", in.temp, w.temp)
+	case in.content.Ready():
+		w.disk, w.blocks = in.content.Disk(), in.content.Blocks()
+		now, err := r.root.MoveTold("build.move", in.content.Temp(), w.temp)
 		r.recordPlaced(&w.disk, now)
 		return err
 	}

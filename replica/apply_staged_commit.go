@@ -12,6 +12,7 @@ import (
 	"resonate/replica/internal/evidence"
 	"resonate/replica/internal/flush"
 	"resonate/replica/internal/intent"
+	"resonate/replica/internal/placer"
 	"resonate/transfer"
 )
 
@@ -21,7 +22,7 @@ func (r *Replica) flushStaged(b *stagedDir) {
 		b.err = r.checkStaged(b)
 	}
 	if b.err == nil {
-		b.err = r.appendIntent(b.intents()...)
+		b.err = r.placer.Intend(b.intents()...)
 	}
 	if b.err != nil || r.flusher == nil {
 		r.commitStaged(b)
@@ -132,7 +133,7 @@ func (r *Replica) enterStaged(b *stagedDir) {
 	}
 	for _, w := range b.paths {
 		in := w.in
-		in.fetching = false
+		in.phase = phaseQueued
 		if w.err == nil {
 			r.inheritGroup(in.path, w.entry)
 			r.enqueueUnwritten(w)
@@ -150,8 +151,8 @@ func (r *Replica) enterStaged(b *stagedDir) {
 			r.advance(in.path, now)
 			r.commitBundle(w)
 		default:
-			if w.entry.Kind == merkle.File { // a symlink was created directly, not from in.temp
-				in.temp = ""
+			if w.entry.Kind == merkle.File { // a symlink was created directly, not from in.content
+				in.content.Take()
 			}
 			if w.fromData {
 				r.bases.Keep(in.path, w.entry.Content, in.data)
@@ -194,7 +195,7 @@ func (r *Replica) dissolveStaged(b *stagedDir) {
 		in.alone = true
 	}
 	for _, w := range b.paths {
-		w.in.fetching = false
+		w.in.phase = phaseQueued
 		r.resume(w.in.path)
 	}
 }
@@ -214,15 +215,15 @@ func (r *Replica) dismantleStaged(b *stagedDir) {
 			continue
 		}
 		if b.damaged {
-			w.in.temp = ""
+			w.in.content.Take()
 			continue
 		}
 		temp := r.folder.TempName() + folder.Partial
 		err := r.inWritable(w.temp, func() error { return r.root.Move("build.apart", w.temp, temp) })
 		if err == nil {
-			w.in.temp, w.in.disk, w.in.fetched = temp, w.disk, w.blocks
+			w.in.content = placer.Written(temp, w.disk, w.blocks)
 		} else {
-			w.in.temp = "" // it was moved into b, and is fetched again
+			w.in.content.Take() // it was moved into b, and is fetched again
 		}
 	}
 	if err := r.folder.RemoveTree(b.temp); err != nil && !folder.Absent(err) {

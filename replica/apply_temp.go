@@ -6,30 +6,19 @@ import (
 	"syscall"
 
 	"resonate/folder"
+	"resonate/replica/internal/placer"
 	"resonate/transfer"
 )
 
-// discardTemp removes the temporary file of in. If that is the last name of a user's hard-linked file, it goes to the
-// history instead. A patched file belongs to the history, which takes it back.
-func (r *Replica) discardTemp(in *incoming) {
-	if folder.IsPatched(in.temp) {
-		return
-	}
-	if in.linked {
-		if info, err := r.root.Lstat(in.temp); err == nil && info.Links == 1 {
-			r.temps.ArchiveOrRetry(in.temp, in.path)
-			return
-		}
-	}
-	r.temps.RemoveOrRetry("apply.unneeded", in.temp)
-}
+// discardContent removes the temporary file of in, if it has one.
+func (r *Replica) discardContent(in *incoming) { r.placer.Discard(&in.content, in.path) }
 
 // dropFetched removes the fetched files that still wait when Run ends. The next run reuses only large ones.
 func (r *Replica) dropFetched() {
 	for _, queue := range r.paths.queues() {
 		for _, in := range queue {
-			if in.temp != "" && !transfer.IsLong(in.temp) {
-				r.discardTemp(in)
+			if in.content.Ready() && !transfer.IsLong(in.content.Temp()) {
+				r.discardContent(in)
 			}
 		}
 	}
@@ -60,47 +49,53 @@ func (r *Replica) tempAt(path string) string {
 	return r.folder.TempName()
 }
 
-// putAcrossDevices retries a put whose rename failed with cause, by way of a temporary file beside the path.
-func (r *Replica) putAcrossDevices(p *putting, cause error) error {
-	dir := dirOf(p.in.path)
-	if r.at(dir).is(noRenames) && !r.tempInOtherDir(p.in) {
+// prepareAcrossDevices prepares p again, whose rename failed with cause, with a temporary file beside the path.
+func (r *Replica) prepareAcrossDevices(p *placer.Prepared, cause error) (err error) {
+	dir, elsewhere := dirOf(p.Path), isInOtherDir(p.Content, p.Path)
+	if r.at(dir).is(noRenames) && !elsewhere {
 		return cause
 	}
 	r.paths.mark(dir, noRenames)
-	if r.tempInOtherDir(p.in) {
-		if p.in.disk.Size > r.temps.CopyLimit && p.over == nil && slices.Contains(r.at(p.in.path).incoming, p.in) {
+	if elsewhere {
+		if p.Content.Disk().Size > r.temps.CopyLimit && r.isQueued(p) {
 			return cause // blocked then calls bringBeside
 		}
-		temp := r.tempAt(p.in.path) + folder.Partial
-		disk, err := r.folder.CopyTemp(p.in.temp, temp, p.in.disk)
+		beside, err := r.placer.Copy(*p.Content, r.tempAt(p.Path)+folder.Partial)
 		if err != nil {
 			return err
 		}
-		r.discardTemp(p.in)
-		p.in.temp, p.in.disk, p.in.linked = temp, disk, false
+		r.placer.Discard(p.Content, p.Path)
+		*p.Content = beside
 	}
-	return r.replace(p)
+	p.Away = ""
+	*p, _, err = r.preparePut(p.Put, r.flushNow)
+	return err
 }
 
-// tempInOtherDir reports whether the temporary file of in is outside the directory of its path.
-func (r *Replica) tempInOtherDir(in *incoming) bool {
-	return in.temp != "" && dirOf(in.temp) != dirOf(in.path)
+// isQueued reports whether p applies a version from the queue of its path, which is tried again if it fails.
+func (r *Replica) isQueued(p *placer.Prepared) bool {
+	at := r.at(p.Path)
+	return at.rebase == nil && slices.ContainsFunc(at.incoming, func(in *incoming) bool { return &in.content == p.Content })
+}
+
+// isInOtherDir reports whether c has a file outside the directory of path.
+func isInOtherDir(c *placer.Content, path string) bool {
+	return c.Ready() && dirOf(c.Temp()) != dirOf(path)
 }
 
 // bringBeside starts a worker that copies the large temporary file of in beside its path, if that would fix cause.
 func (r *Replica) bringBeside(in *incoming, cause error) bool {
-	if !errors.Is(cause, syscall.EXDEV) || !r.tempInOtherDir(in) {
+	if !errors.Is(cause, syscall.EXDEV) || !isInOtherDir(&in.content, in.path) {
 		return false
 	}
-	old := *in
+	old := in.content.Take()
 	job := r.newJob(in, r.tempAt(in.path)+folder.Partial)
-	job.Blocks = in.fetched
-	in.fetching, in.temp, in.linked = true, "", false
+	job.Blocks, in.phase = old.Blocks(), phaseFetching
 	r.loop.Go(func() {
-		disk, err := r.folder.CopyTemp(old.temp, job.Temp, old.disk)
+		beside, err := r.placer.Copy(old, job.Temp)
 		r.loop.Post(func() {
-			r.discardTemp(&old)
-			job.Ended(disk, err)
+			r.placer.Discard(&old, in.path)
+			job.Ended(beside.Disk(), err)
 		})
 	})
 	return true

@@ -14,6 +14,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/fileapi"
 	"resonate/replica/internal/intent"
+	"resonate/replica/internal/placer"
 )
 
 // A script can change several files atomically, under the locks of all their paths. If each file is as the script
@@ -24,10 +25,12 @@ import (
 // A scriptPart is one attempt to put a script's change in place.
 type scriptPart struct {
 	*fileapi.Change
-	r   *Replica
-	op  operation
-	in  incoming
-	was index.Disk // the file that it replaces
+	r  *Replica
+	op operation
+
+	content   placer.Content
+	was       index.Disk       // the file that it replaces
+	displaced placer.Displaced // that file, until all parts are in place
 }
 
 // Apply implements fileapi.Writer.
@@ -41,9 +44,14 @@ func (h fileHost) Apply(changes []*fileapi.Change, by reconcile.Author, together
 		}
 	}
 	if together {
-		err = putParts(r, work, by)
+		err = r.putParts(work, by)
 	} else if len(work) == 1 {
-		err = work[0].put()
+		err = work[0].put(r.flushNow)
+	}
+	for _, c := range work {
+		if c.displaced.Temp != "" {
+			r.keepSuperseded(c.displaced, c.New)
+		}
 	}
 	if err != nil {
 		return err
@@ -65,57 +73,61 @@ func (h fileHost) Apply(changes []*fileapi.Change, by reconcile.Author, together
 func (c *scriptPart) prepare() error {
 	r := c.r
 	c.New = c.op.after(c.Old, c.New)
-	c.in, c.was = incoming{path: c.Path, theirs: c.New, busy: c.BusySince}, r.catalog.LastDisk(c.Path)
+	c.was = r.catalog.LastDisk(c.Path)
 	if c.File != nil {
-		c.in.temp, c.in.disk, c.in.fetched = c.File.Temp, c.File.Disk, c.File.Blocks
+		c.content = placer.Written(c.File.Temp, c.File.Disk, c.File.Blocks)
 	}
-	err := r.makeWay(&c.in)
+	err := r.makeWay(c.Path, c.New, time.Time{})
 	if err == nil {
-		err = r.asRecorded(&c.in)
+		err = r.asRecorded(c.Path, c.New)
 	}
 	if err == nil && c.was.Kind == merkle.File {
-		err = r.notBusy(&c.in, c.Path)
+		err = r.placer.NotBusy(c.Path, c.BusySince)
 	}
 	return err
 }
 
-// putParts puts all changes in place, or none. If none, it writes an intent without an entry (see package recovery).
-func putParts(r *Replica, work []*scriptPart, by reconcile.Author) error {
+// putParts puts all changes in place, or none. If none, it voids their intents.
+func (r *Replica) putParts(work []*scriptPart, by reconcile.Author) error {
 	if len(work) == 0 {
 		return nil
 	}
-	parts := make([]*incoming, len(work))
-	for n, c := range work {
-		parts[n] = &c.in
-	}
-	if err := r.intendBatch(parts); err != nil {
+	err := r.placer.PrepareBatch(len(work), func(n int) (intent.Change, *placer.Content) {
+		return intent.Change{Path: work[n].Path, Entry: work[n].New}, &work[n].content
+	})
+	if err != nil {
 		return fileapi.DiskError(err)
 	}
 	void := intent.Void(work[0].Path, by.Stamp)
 	if err := r.flusher.Now(); err != nil { // the contents were synced when they were received
-		return errors.Join(fileapi.DiskError(err), r.appendIntent(void))
+		return errors.Join(fileapi.DiskError(err), r.placer.Intend(void))
 	}
 	for n, c := range work {
-		c.in.durability = flushed
-		err := c.put()
+		err := c.put(noFlush)
 		if err == nil {
 			continue
 		}
 		for _, done := range work[:n] {
 			if back := done.undo(); back != nil {
-				return putRest(r, work, errors.Join(err, back))
+				return r.putRest(work, errors.Join(err, back))
 			}
 		}
-		return errors.Join(err, r.appendIntent(void), r.flusher.Now())
+		return errors.Join(err, r.placer.Intend(void), r.flusher.Now())
 	}
 	return nil
 }
 
-func (c *scriptPart) put() error {
-	r := c.r
-	err := r.put(&putting{in: &c.in, entry: c.New})
+// put puts the change in place. The file that it displaces stays in c.displaced, so that undo can return it.
+func (c *scriptPart) put(flush flushFunc) error {
+	put := c.r.newPut(c.Path, c.New, &c.content, nil)
+	put.BusySince = c.BusySince
+	put.InPlace = put.InPlace && !replacesInMount(c.r, c.Path, c.New)
+	p, ready, err := c.r.preparePut(put, flush)
+	if ready {
+		err = c.r.commitPut(&p, func(d placer.Displaced) { c.displaced = d })
+	}
 	if c.File != nil {
-		c.File.Temp = c.in.temp
+		c.File.Temp = c.content.Temp()
 	}
 	if err != nil {
 		return fileapi.AboutPath(c.Path, c.failed(err))
@@ -124,7 +136,7 @@ func (c *scriptPart) put() error {
 }
 
 // putRest handles changes that could be neither completed nor undone. It queues the missing ones, so that all arrive.
-func putRest(r *Replica, work []*scriptPart, cause error) error {
+func (r *Replica) putRest(work []*scriptPart, cause error) error {
 	for _, c := range work {
 		now, err := r.root.Lstat(c.Path)
 		if c.File == nil && folder.Absent(err) || c.File != nil && err == nil && now.Inode == c.File.Disk.Inode {
@@ -133,7 +145,7 @@ func putRest(r *Replica, work []*scriptPart, cause error) error {
 		}
 		in := &incoming{path: c.Path, theirs: c.New, alone: true}
 		if c.File != nil {
-			in.temp, in.disk, in.fetched, c.File.Temp = c.File.Temp, c.File.Disk, c.File.Blocks, ""
+			in.content, c.File.Temp = placer.Written(c.File.Temp, c.File.Disk, c.File.Blocks), ""
 		}
 		r.enqueue(in)
 	}
@@ -149,13 +161,11 @@ func (c *scriptPart) undo() error {
 	if err == nil && now.Inode == c.was.Inode { // it has the same content, and got another time
 		return r.root.SetMTime("put.back", c.Path, c.was.MTime)
 	}
-	kept := ""
-	if c.was.Kind != 0 {
-		if kept, err = keptWithInode(r, c.Path, c.was.Inode); err != nil {
-			return err
-		}
+	kept := c.displaced.Temp
+	if kept == "" && (c.was.Kind != 0 || c.File == nil) {
+		return fmt.Errorf("%s: there is no file to put back", c.Path)
 	}
-	return r.inWritable(c.Path, func() error {
+	err = r.inWritable(c.Path, func() error {
 		from := c.Path
 		switch {
 		case c.File == nil:
@@ -169,20 +179,10 @@ func (c *scriptPart) undo() error {
 		c.File.Temp = r.folder.TempName() + folder.Partial
 		return r.root.Move("put.again", from, c.File.Temp)
 	})
-}
-
-// keptWithInode finds the file in the history that was displaced from path and has the given inode.
-func keptWithInode(r *Replica, path string, inode uint64) (file string, err error) {
-	err = r.folder.Kept(path, func(k control.Kept) error {
-		if info, err := r.root.Lstat(k.File); err == nil && k.Path == path && info.Inode == inode {
-			file = k.File
-		}
-		return nil
-	})
-	if err == nil && file == "" {
-		err = fmt.Errorf("%s: the replaced file is not in the history", path)
+	if err == nil {
+		c.displaced = placer.Displaced{}
 	}
-	return file, err
+	return err
 }
 
 // publish makes a change the synced version of its path.
@@ -203,25 +203,25 @@ func (c *scriptPart) publish() {
 
 // failed turns err into a LaterError if the obstacle goes away by itself.
 func (c *scriptPart) failed(err error) error {
-	r, in := c.r, &c.in
+	r := c.r
 	var wait waitError
 	switch {
 	case errors.As(err, &wait):
 		return fileapi.LaterError{Why: "another operation is in progress at " + wait.path}
 	case errors.Is(err, errChangedHere):
 		return fileapi.LaterError{Why: "it was changed here just now"}
-	case errors.Is(err, errBusy):
+	case errors.Is(err, placer.ErrBusy):
 		if c.BusySince.IsZero() {
 			c.BusySince = time.Now()
 		}
 		return fileapi.LaterError{Why: "a program has it open for writing"}
 	case errors.Is(err, errIgnoredInTheWay):
-		return fmt.Errorf("%s: an ignored file is in the way: %w", in.path, control.ErrNotSynced)
+		return fmt.Errorf("%s: an ignored file is in the way: %w", c.Path, control.ErrNotSynced)
 	case folder.Absent(err): // a parent directory was removed
-		r.scanPath(dirOf(in.path), false)
+		r.scanPath(dirOf(c.Path), false)
 		return fileapi.LaterError{Why: "its directory was just removed"}
 	case errors.Is(err, fs.ErrExist):
 		return fileapi.LaterError{Why: "a file was just created there"}
 	}
-	return fmt.Errorf("put %s: %w", in.path, fileapi.DiskError(err))
+	return fmt.Errorf("put %s: %w", c.Path, fileapi.DiskError(err))
 }

@@ -54,20 +54,20 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 
 // incomingFacts returns the facts of in, the first version in the queue of a path.
 func (r *Replica) incomingFacts(p *pathState, in *incoming, now time.Time) reconcile.Told {
-	lost := in.temp == "" && in.tries > triesToReport && in.hinders == reconcile.ForSource
+	lost := !in.content.Ready() && in.tries > triesToReport && in.hinders == reconcile.ForSource
 	// A peer with the same tree as this node no longer has the version.
 	connected := func(from *peer) bool { return r.peers[from.ID] == from && !(lost && from.Root == r.tree.Root().State) }
 	t := reconcile.Told{
 		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: catalog.IsRuleFile(in.path), Age: now.Sub(in.came),
-		Followed: len(p.incoming) > 1, Orphaned: in.temp == "" && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
+		Followed: len(p.incoming) > 1, Orphaned: !in.content.Ready() && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
 		Untold: len(in.from) == 0, Lost: lost, Sourceless: lost && r.hasNoSource(in),
-		Fetching: in.fetching, Fetched: in.temp != "", Along: int64(len(in.data)) == in.theirs.Size,
+		Fetching: in.underWay(), Fetched: in.content.Ready(), Along: int64(len(in.data)) == in.theirs.Size,
 		Alone: in.alone, Unmerged: in.unmerged, Due: p.is(runnable), Awaits: in.awaits,
 		Pause: in.after.Sub(now), Hinders: cmp.Or(in.hinders, reconcile.ForRetry), Failed: in.tries > 0, Known: p.is(troubled),
 	}
 	for _, next := range p.incoming[1:] {
 		order := next.theirs.Version.Vector.Compare(in.theirs.Version.Vector)
-		t.Overtaken = t.Overtaken || order == merkle.After && in.durability != flushed // else a file that keeps changing is never applied
+		t.Overtaken = t.Overtaken || order == merkle.After && in.phase != phaseFlushed // else a file that keeps changing is never applied
 		t.Doubled = t.Doubled || order == merkle.Same && in.missed()
 	}
 	switch {
@@ -158,7 +158,7 @@ func (r *Replica) needsContent(in *incoming, mine *merkle.Entry, plan reconcile.
 // or the synced metadata are to be set again on a file that has other names, which keep theirs.
 func (r *Replica) needsOwnInode(in *incoming) bool {
 	if !in.own {
-		return replacesInMount(r, in)
+		return replacesInMount(r, in.path, in.theirs)
 	}
 	info, err := r.root.Lstat(in.path)
 	return err == nil && info.Kind == beneath.File && info.Links > 1

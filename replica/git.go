@@ -60,7 +60,7 @@ func (in *incoming) sender() (s reconcile.Sender, ok bool) {
 // beforeGitChange protects a git repository from the effects of a step that puts a peer's version in place.
 func (r *Replica) beforeGitChange(in *incoming, s reconcile.Step) error {
 	if from, ok := in.sender(); ok && (s.Do == reconcile.DoPut || s.Do == reconcile.DoPack) {
-		return r.git.BeforePut(in.path, in.temp, in.theirs, from)
+		return r.git.BeforePut(in.path, in.content.Temp(), in.theirs, from)
 	}
 	return nil
 }

@@ -292,7 +292,7 @@ func (r *Replica) removeLeft(dir string) error {
 			return err
 		}
 	}
-	return r.removeDir(dir)
+	return r.placer.RemoveDir(dir)
 }
 
 // leftBehindCause is the problem reported for a directory that stays although it was deleted elsewhere.

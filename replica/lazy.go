@@ -279,7 +279,7 @@ func (r *Replica) putEmpty(path string, e *merkle.Entry) error {
 		return err
 	}
 	disk = folder.WithAttributes(index.Disk{Kind: merkle.File, Mode: disk.Mode, Inode: disk.Inode, Size: e.Size, MTime: e.MTime}, disk)
-	if err = r.appendIntent(intent.Put(intent.Change{Path: path, Entry: e}, temp, disk)); err == nil {
+	if err = r.placer.Intend(intent.Put(intent.Change{Path: path, Entry: e}, temp, disk)); err == nil {
 		err = r.flusher.Now(temp)
 	}
 	if err == nil {
@@ -352,7 +352,7 @@ func (r *Replica) renameNow(from, to string) (bool, error) {
 			return false, err
 		}
 		moved := lineage.InIntent(reconcile.Moved(r.tree.Get(from), r.tree.Get(to), op.by), op.by)
-		if err := r.appendIntent(intent.Move(from, to, moved, r.catalog.CurrentDisk(from), "")); err != nil {
+		if err := r.placer.Intend(intent.Move(from, to, moved, r.catalog.CurrentDisk(from), "")); err != nil {
 			return false, err
 		}
 		if err := r.root.Move("ondemand.move", from, to); err != nil {
@@ -456,12 +456,12 @@ func (r *Replica) publishElsewhere(path string, attrs *merkle.Attributes) bool {
 
 // followedName returns the name that a deletion waits for, or "". A peer has renamed a file that is open here, and the
 // new name is not downloaded. The open file can only follow to a file on the disk, so this starts that download.
-func followedName(r *Replica, p *putting) string {
-	if !r.o.Lazy || time.Since(p.in.came) > maxArrival {
+func (r *Replica) followedName(in *incoming, deletion *merkle.Entry) string {
+	if !r.o.Lazy || time.Since(in.came) > maxArrival {
 		return ""
 	}
-	to := arrivedAs(r, p.in.path, p.entry)
-	if to == "" || !r.isElsewhere(to) || !r.root.InUse(p.in.path) {
+	to := arrivedAs(r, in.path, deletion)
+	if to == "" || !r.isElsewhere(to) || !r.root.InUse(in.path) {
 		return ""
 	}
 	if r.at(to).demand == nil {

@@ -57,7 +57,7 @@ func (r *Replica) isAsSynced(path, temp string, recorded index.Disk, info beneat
 	e := r.tree.Get(path)
 	sameXattrs := merkle.XattrHash(a.Xattrs) == recorded.XattrHash || merkle.SameXattrs(a.Xattrs, e.Xattrs)
 	return err == nil && folder.SameDisk(recorded, info) && info.Links == 1 && sameXattrs &&
-		(recorded.Owner == "" || a.Owner == recorded.Owner) && !(r.tick.Racy(recorded) && r.hasOtherContent(temp, info.Size, e.Content))
+		(recorded.Owner == "" || a.Owner == recorded.Owner) && !(r.tick.Racy(recorded) && r.placer.HasOtherContent(temp, info.Size, e.Content))
 }
 
 // errInUse reports that a program has a file open.

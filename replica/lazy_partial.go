@@ -43,7 +43,7 @@ func (h partialHost) Fits(ctx context.Context, path string, size int64) bool {
 }
 
 func (h partialHost) Job(path string, content merkle.Hash) *transfer.Job {
-	if in := h.r.at(path).first(); in != nil && in.fetching && in.theirs.Content == content {
+	if in := h.r.at(path).first(); in != nil && in.underWay() && in.theirs.Content == content {
 		return in.job
 	}
 	return nil

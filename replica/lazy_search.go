@@ -50,7 +50,7 @@ func (r *Replica) searchContent(in *incoming) {
 			ask = append(ask, r.peers[id])
 		}
 	}
-	in.kept, in.fetching = "", true
+	in.kept, in.phase = "", phaseSearching
 	r.loop.Go(func() {
 		var lacking []merkle.NodeID
 		file, blocks := r.search.history.Find(r.ctx, r.folder, e.Size, e.Content)
@@ -61,7 +61,7 @@ func (r *Replica) searchContent(in *incoming) {
 			}
 		}
 		r.loop.Post(func() {
-			in.fetching, in.lacking = false, append(in.lacking, lacking...)
+			in.phase, in.lacking = phaseQueued, append(in.lacking, lacking...)
 			if in.kept = file; blocks != nil {
 				in.blocks = blocks
 			}

@@ -12,6 +12,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/hardlinks"
+	"resonate/replica/internal/placer"
 	"resonate/watcher"
 )
 
@@ -118,7 +119,7 @@ func (r *Replica) changedAlike(path string, c *change, id merkle.Hash) {
 	r.changed(alike)
 }
 
-// linkFor makes in.temp a hard link to a matching name of the file. It returns a waitError if one is on its way.
+// linkFor makes in.content a hard link to a matching name of the file. It returns a waitError if one is on its way.
 func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 	e := plan.Entry
 	if r.undoes(in) || plan.Copy == in.theirs || e.Link.IsZero() {
@@ -135,7 +136,7 @@ func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 		}
 		mine := r.tree.Get(path)
 		here := mine.Live() && mine.Content == e.Content && r.catalog.CurrentDisk(path).Kind == merkle.File && r.at(path).held == nil
-		if first := queue[0]; path != in.path && first.theirs.Content == e.Content && (first.fetching || first.temp != "" || here) {
+		if first := queue[0]; path != in.path && first.theirs.Content == e.Content && (first.underWay() || first.content.Ready() || here) {
 			return false, waitError{path}
 		}
 	}
@@ -146,7 +147,7 @@ func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 // refuses links. It returns a waitError if such a file has an unpublished change.
 func (r *Replica) linkTo(in *incoming, e *merkle.Entry) (bool, error) {
 	for path := range r.links.Synced[e.Link] {
-		linked, err := r.linkWith(in, e, path)
+		linked, err := r.linkWith(&in.content, in.path, e, path)
 		if errors.Is(err, errNoLink) {
 			r.log.Debug("cannot create hard link", "path", in.path, "to", path, "cause", err)
 			return false, nil
@@ -161,17 +162,18 @@ func (r *Replica) linkTo(in *incoming, e *merkle.Entry) (bool, error) {
 // errNoLink reports that the file system refuses a link.
 var errNoLink = errors.New("no hard link")
 
-// linkWith is linkTo for one path. If links are refused, the error wraps errNoLink.
-func (r *Replica) linkWith(in *incoming, e *merkle.Entry, path string) (bool, error) {
+// linkWith makes link, for e at to, from the file at path if that matches. If links are refused, the error wraps
+// errNoLink.
+func (r *Replica) linkWith(link *placer.Content, to string, e *merkle.Entry, path string) (bool, error) {
 	other, disk := r.tree.Get(path), r.catalog.CurrentDisk(path)
-	if path == in.path || !other.Live() || !hardlinks.SameFile(other, e) || disk.Kind != merkle.File || !r.metadata.Matches(disk, other) ||
-		disk.Inode == r.catalog.CurrentDisk(in.path).Inode || r.at(path).held != nil || r.links.MustLeave(path) {
+	if path == to || !other.Live() || !hardlinks.SameFile(other, e) || disk.Kind != merkle.File || !r.metadata.Matches(disk, other) ||
+		disk.Inode == r.catalog.CurrentDisk(to).Inode || r.at(path).held != nil || r.links.MustLeave(path) {
 		return false, nil
 	}
 	if r.at(path).is(unpublished) {
 		return false, waitError{path}
 	}
-	blocks, known := r.blocksFor(in.path, path, e)
+	blocks, known := r.blocksFor(to, path, e)
 	if !known {
 		return false, nil
 	}
@@ -179,24 +181,18 @@ func (r *Replica) linkWith(in *incoming, e *merkle.Entry, path string) (bool, er
 	if err := r.root.Link("apply.link", path, temp); err != nil {
 		return false, fmt.Errorf("%w: %w", errNoLink, err)
 	}
-	in.temp, in.linked = temp, true
+	*link = placer.Linked(temp, disk, blocks)
 	if info, err := r.root.Lstat(temp); err != nil || !folder.SameDisk(disk, info) {
-		r.discardTemp(in)
-		in.temp, in.linked = "", false
+		r.placer.Discard(link, to)
 		return false, nil
 	}
-	in.disk, in.fetched = disk, blocks
 	return true, nil
 }
 
 // linkIsStale reports whether in has a link from an earlier try that is of no use any more. The file was changed
 // through its other names since; or it is to be a conflict copy, which shares its inode with nothing.
 func (r *Replica) linkIsStale(in *incoming, plan reconcile.Plan) bool {
-	if !in.linked || in.temp == "" {
-		return false
-	}
-	info, err := r.root.Lstat(in.temp)
-	return err != nil || plan.Copy == in.theirs || !folder.SameDisk(in.disk, info) || r.metadataChangedSince(in.temp, in.disk, info)
+	return in.content.IsLink() && (plan.Copy == in.theirs || r.placer.IsOutdated(&in.content))
 }
 
 // blocksFor returns the blocks of e, which is to become a link to the file at from. A conflict copy may have no list
@@ -212,11 +208,11 @@ func (r *Replica) blocksFor(path, from string, e *merkle.Entry) (merkle.BlockLis
 }
 
 // joins reports whether a path with the right content becomes a hard link to a file here, and if so makes the link.
-func (r *Replica) joins(p *putting) (bool, error) {
-	if p.entry.Kind != merkle.File || p.entry.Link.IsZero() || p.metadata || p.in.temp != "" || r.undoes(p.in) {
+func (r *Replica) joins(in *incoming, e *merkle.Entry) (bool, error) {
+	if hasLinks := e.Kind == merkle.File && !e.Link.IsZero(); !hasLinks || in.content.Ready() || r.undoes(in) {
 		return false, nil
 	}
-	return r.linkTo(p.in, p.entry)
+	return r.linkTo(in, e)
 }
 
 // recordOtherNames records the new metadata of path for the names that share its inode. had is what was at path before.

@@ -116,14 +116,14 @@ func TestLastNameIsKept(t *testing.T) {
 		settled(t, n)
 		n.inLoop(func(r *Replica) {
 			in := &incoming{path: "h", theirs: r.tree.Get("f")}
-			if linked, err := r.linkWith(in, in.theirs, "f"); !linked || err != nil {
+			if linked, err := r.linkWith(&in.content, in.path, in.theirs, "f"); !linked || err != nil {
 				t.Fatalf("linked %v, %v", linked, err)
 			}
 			if gone {
 				n.remove("f")
 				n.remove("g")
 			}
-			r.discardTemp(in)
+			r.discardContent(in)
 		})
 		if got := len(n.history()["h"]) > 0; got != gone {
 			t.Errorf("names gone: %v; in the history: %v", gone, got)
@@ -140,7 +140,7 @@ func TestLastNameIsKeptAfterAKill(t *testing.T) {
 		settled(t, n)
 		n.inLoop(func(r *Replica) {
 			in := &incoming{path: "h", theirs: r.tree.Get("f")}
-			if linked, err := r.linkWith(in, in.theirs, "f"); !linked || err != nil {
+			if linked, err := r.linkWith(&in.content, in.path, in.theirs, "f"); !linked || err != nil {
 				t.Fatalf("linked %v, %v", linked, err)
 			}
 			n.dead.Store(true)

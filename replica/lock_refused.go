@@ -133,7 +133,7 @@ func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 		}
 		r.marks.UndoAt(c.path)
 		rec.Other = reconcile.ConflictPath(c.path, reconcile.Publish(mine, c.attrs, op.by))
-		err = r.appendIntent(intent.SetAside(c.path, rec.Other, mine, c.disk))
+		err = r.placer.Intend(intent.SetAside(c.path, rec.Other, mine, c.disk))
 		if err == nil {
 			err = r.flusher.Now()
 		}

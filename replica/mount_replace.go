@@ -5,6 +5,7 @@ import (
 
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/placer"
 )
 
 // A version records when its file was last replaced by another, as by a rename over it. A node that has already seen
@@ -60,9 +61,9 @@ func noteArrived(r *Replica, path string, e *merkle.Entry) {
 }
 
 // beginRemoval notifies the mount if the file that a put deletes has just arrived under another name.
-func beginRemoval(r *Replica, p *putting) (done func(removed bool)) {
-	if edit, to := r.mount.editor.Load(), arrivedAs(r, p.in.path, p.entry); edit != nil && to != "" {
-		return (*edit).Edit(p.in.path, to)
+func (r *Replica) beginRemoval(path string, deletion *merkle.Entry) (done func(removed bool)) {
+	if edit, to := r.mount.editor.Load(), arrivedAs(r, path, deletion); edit != nil && to != "" {
+		return (*edit).Edit(path, to)
 	}
 	return func(bool) {}
 }
@@ -81,23 +82,26 @@ func arrivedAs(r *Replica, path string, deletion *merkle.Entry) string {
 	return to
 }
 
-// beginSwap notifies the mount that the temporary file of a put is about to replace the synced one.
-func beginSwap(r *Replica, p *putting, temp string) (done func(swapped bool)) {
-	edit, synced := r.mount.editor.Load(), r.tree.Get(p.in.path)
-	if edit == nil || p.copyPath != "" || !reconcile.EditsInPlace(synced, p.entry) {
+// beginSwap notifies the mount if the temporary file of a put is about to replace the synced one, as an edit.
+func (r *Replica) beginSwap(p *placer.Prepared) (done func(swapped bool)) {
+	edit := r.mount.editor.Load()
+	if edit == nil || p.Does != placer.Swap {
 		return func(bool) {}
 	}
-	return (*edit).Edit(p.in.path, temp)
+	if p.CopyPath != "" || !reconcile.EditsInPlace(r.tree.Get(p.Path), p.Entry) {
+		return func(bool) {}
+	}
+	return (*edit).Edit(p.Path, p.Content.Temp())
 }
 
 // replacesInMount reports whether a version is of another file than the synced one, and a mount may have that open.
-func replacesInMount(r *Replica, in *incoming) bool {
+func replacesInMount(r *Replica, path string, e *merkle.Entry) bool {
 	if r.mount.editor.Load() == nil {
 		return false
 	}
-	synced := r.tree.Get(in.path)
-	return synced.Live() && in.theirs.Kind == merkle.File && !reconcile.EditsInPlace(synced, in.theirs) &&
-		in.theirs.Version.Vector.Covers(synced.Version.Vector)
+	synced := r.tree.Get(path)
+	return synced.Live() && e.Kind == merkle.File && !reconcile.EditsInPlace(synced, e) &&
+		e.Version.Vector.Covers(synced.Version.Vector)
 }
 
 // awaitedEmptyCopy is awaitedCopy for an empty file, which only a mount has to follow. Its mtime identifies it.

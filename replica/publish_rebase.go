@@ -13,6 +13,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/mergebase"
+	"resonate/replica/internal/placer"
 	"resonate/textmerge"
 )
 
@@ -42,7 +43,7 @@ type rebase struct {
 	text    reconcile.Text
 	outcome reconcile.Outcome
 	attrs   merkle.Attributes // of the outcome, unless the rival's content wins
-	made    *incoming         // the merged file, in a temporary one
+	made    placer.Content    // the merged file
 }
 
 // beginLockedMerge begins to resolve, under a lock, the conflict between the synced version of a path and a peer's.
@@ -161,7 +162,7 @@ func (b *rebase) rival(now time.Time) reconcile.Rival {
 	in := b.in
 	return reconcile.Rival{
 		Entry: in.theirs, Base: b.base, Loses: b.plan.Copy == in.theirs, Age: now.Sub(b.since),
-		Fetching: in.fetching, Fetched: in.temp != "", Tries: in.tries - b.tries, Pause: in.after.Sub(now), Text: b.text,
+		Fetching: in.underWay(), Fetched: in.content.Ready(), Tries: in.tries - b.tries, Pause: in.after.Sub(now), Text: b.text,
 	}
 }
 
@@ -200,7 +201,7 @@ func (r *Replica) startTextMerge(b *rebase) {
 	r.merging += size
 	b.text = reconcile.TextMerging
 	// The temporary file may be handed on meanwhile: then the merge finds it gone or changed.
-	fresh, temp := r.bases.InMemory(b.base.Content), b.in.temp
+	fresh, temp := r.bases.InMemory(b.base.Content), b.in.content.Temp()
 	attrs := *b.c.attrs // another rebase of the change may begin before this is over
 	r.loop.Go(func() {
 		m, err := r.bases.Merge(b.c.path, &attrs, b.in.theirs, temp, b.base, fresh)
@@ -236,7 +237,7 @@ func (r *Replica) textsMerged(b *rebase, m mergebase.Merged, err error) {
 		r.bases.Keep(b.c.path, b.in.theirs.Content, m.Theirs)
 		r.bases.Keep(b.c.path, m.Attrs.Content, m.Text)
 		b.attrs, b.text = m.Attrs, reconcile.TextMerged
-		b.made = &incoming{path: b.c.path, temp: m.Temp, disk: m.Disk, fetched: m.Blocks, from: b.in.from, busy: b.in.busy}
+		b.made = placer.Written(m.Temp, m.Disk, m.Blocks)
 	}
 }
 
@@ -250,8 +251,8 @@ func (r *Replica) endRebase(path string) {
 	if b.used {
 		r.permits.EndUses([]locking.Scope{onePath(path)})
 	}
-	if b.made != nil && b.made.temp != "" {
-		r.temps.RemoveOrRetry("rebase.remove", b.made.temp)
+	if b.made.Ready() {
+		r.temps.RemoveOrRetry("rebase.remove", b.made.Temp())
 	}
 }
 
@@ -274,12 +275,9 @@ func (r *Replica) publishRebased(c *change, op operation) bool {
 	if rebased && b.outcome != reconcile.AsFound && op.by.Token != (merkle.Token{}) {
 		err := r.putRebased(b, op)
 		switch {
-		case errors.Is(err, errBusy):
+		case errors.Is(err, placer.ErrBusy):
 			if b.in.busy.IsZero() {
 				b.in.busy = time.Now()
-			}
-			if b.made != nil {
-				b.made.busy = b.in.busy
 			}
 			r.paths.setChange(c.path, c)
 			r.loop.WakeIn(rebaseAgain)
@@ -317,14 +315,15 @@ func (r *Replica) putRebased(b *rebase, op operation) error {
 	var err error
 	switch b.outcome {
 	case reconcile.Beside:
-		if err = r.applyCopyOfTheirs(in, reconcile.Plan{Copy: in.theirs, CopyPath: b.plan.CopyPath}); err == nil {
+		if _, err = r.applyCopyOfTheirs(in, reconcile.Plan{Copy: in.theirs, CopyPath: b.plan.CopyPath}, r.flushNow); err == nil {
 			r.recordAsFound(c)
 		}
 	case reconcile.OnTop, reconcile.Redressed:
 		err = r.putMetadataOver(b, e)
 	case reconcile.Merged:
-		b.made.theirs = e
-		err = r.put(&putting{in: b.made, entry: e, over: c})
+		put := r.newPut(c.path, e, &b.made, c)
+		put.BusySince = in.busy
+		err = r.put(put)
 	case reconcile.Theirs, reconcile.TheirContent:
 		e, err = r.putTheirs(b, mine, op)
 	}
@@ -354,7 +353,7 @@ func (r *Replica) putMetadataOver(b *rebase, e *merkle.Entry) error {
 		r.recordAsFound(b.c)
 		return nil
 	}
-	if err := r.put(&putting{in: &incoming{path: b.c.path, theirs: e}, entry: e, metadata: true, over: b.c}); err != nil {
+	if err := r.putMetadata(b.c.path, e, b.c); err != nil {
 		return err
 	}
 	if !b.c.keepBlocks { // the recorded blocks are those of the old content
@@ -367,7 +366,11 @@ func (r *Replica) putMetadataOver(b *rebase, e *merkle.Entry) error {
 func (r *Replica) putTheirs(b *rebase, mine *merkle.Entry, op operation) (*merkle.Entry, error) {
 	v := b.in.theirs
 	e := b.version(op, mine, v.Attributes)
-	if err := r.put(&putting{in: b.in, entry: e, over: b.c}); err != nil || b.outcome == reconcile.Theirs {
+	put, err := r.putOf(b.in, e, b.c)
+	if err == nil {
+		err = r.put(put)
+	}
+	if err != nil || b.outcome == reconcile.Theirs {
 		return e, err
 	}
 	attrs := reconcile.MergeMetadata(&b.base.Attributes, b.c.attrs, &v.Attributes)
@@ -376,7 +379,7 @@ func (r *Replica) putTheirs(b *rebase, mine *merkle.Entry, op operation) (*merkl
 		return e, nil
 	}
 	withMetadata := b.version(op, mine, attrs)
-	if err := r.put(&putting{in: &incoming{path: b.c.path, theirs: withMetadata}, entry: withMetadata, metadata: true}); err != nil {
+	if err := r.putMetadata(b.c.path, withMetadata, nil); err != nil {
 		r.log.Warn("cannot apply a metadata-only change: it is dropped", "path", b.c.path, "cause", err)
 		return e, nil
 	}

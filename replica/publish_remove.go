@@ -94,7 +94,7 @@ func (r *Replica) removeWhole(op *treeOp) bool {
 		return r.notDoneAsOne(op, err)
 	}
 	if !r.matchesRecords(dir, away) { // somebody wrote into it in that instant
-		if err := r.moveBack(away, dir); err == nil {
+		if err := r.inWritable(dir, func() error { return r.root.Move("apply.back", away, dir) }); err == nil {
 			return false
 		}
 	}

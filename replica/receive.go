@@ -9,6 +9,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/inquiry"
+	"resonate/replica/internal/placer"
 	"resonate/replica/internal/progress"
 	"resonate/syncproto"
 	"resonate/transfer"
@@ -42,15 +43,11 @@ type incoming struct {
 
 	// Its content.
 	relayWait
-	fetching   bool          // or being flushed, or gathered to be put in place with its directory
-	job        *transfer.Job // the last one that fetched it
-	temp       string        // whole and checked, once fetched
-	linked     bool          // temp is another name of a file that is here
-	disk       index.Disk
-	fetched    merkle.BlockList
-	away       string // the temporary name for a file that it removes
-	durability durability
-	onFetch    func(temp string, err error) // for a version in no queue: the loop calls it when the fetch ends
+	phase   phase
+	job     *transfer.Job // the last one that fetched it
+	content placer.Content
+	away    string                       // the temporary name for a file that it removes
+	onFetch func(temp string, err error) // for a version in no queue: the loop calls it when the fetch ends
 
 	// The results of earlier tries.
 	alone    bool              // it cannot be staged with its directory
@@ -66,6 +63,22 @@ type incoming struct {
 	hinders  reconcile.Reason // why
 	busy     time.Time        // since when somebody has the file here open for writing
 }
+
+// A phase says what is being done for an incoming version.
+type phase uint8
+
+const (
+	phaseQueued    phase = iota // nothing: it waits for its next step
+	phaseFetching               // a worker gets its content
+	phaseSearching              // the history and the peers are searched for its content
+	phasePatching               // a worker patches a spare file
+	phaseStaged                 // it is put in place with its directory
+	phaseFlushing               // its intent and content are being flushed
+	phaseFlushed                // they have just been, so it can be applied in this turn
+)
+
+// underWay reports whether a version waits for work that goes on in the background.
+func (in *incoming) underWay() bool { return in.phase != phaseQueued && in.phase != phaseFlushed }
 
 // first returns the incoming version that is being worked on at a path, or nil.
 func (p *pathState) first() *incoming {
@@ -83,14 +96,6 @@ func (in *incoming) source(e *merkle.Entry) *peer {
 	return in.from[len(in.from)-1]
 }
 
-// asCopy returns the conflict copy that a plan makes of a version.
-func (in *incoming) asCopy(plan reconcile.Plan) *incoming {
-	return &incoming{
-		path: plan.CopyPath, theirs: plan.Copy, from: in.from, isCopy: true,
-		temp: in.temp, disk: in.disk, fetched: in.fetched, durability: in.durability,
-	}
-}
-
 // pause delays the next try of a version until a time.
 func (in *incoming) pause(reason reconcile.Reason, until time.Time) {
 	in.hinders, in.after = reason, until
@@ -102,12 +107,12 @@ func (r *Replica) undoes(in *incoming) bool {
 }
 
 // missed reports whether peers have announced the version, but fetching its content has failed.
-func (in *incoming) missed() bool { return len(in.from) > 0 && in.tries > 0 && in.temp == "" }
+func (in *incoming) missed() bool { return len(in.from) > 0 && in.tries > 0 && !in.content.Ready() }
 
 // undoHasNoSource reports whether in, which may be nil, is the synced version, and the peers have repeatedly lacked its
 // content. A user has overwritten it there too.
 func (in *incoming) undoHasNoSource() bool {
-	return in != nil && in.own && in.temp == "" && in.hinders == reconcile.ForSource && in.tries > announcerTries
+	return in != nil && in.own && !in.content.Ready() && in.hinders == reconcile.ForSource && in.tries > announcerTries
 }
 
 // An ack answers an announcement, or an operation once all that follows from it is dealt with.
@@ -119,6 +124,8 @@ type ack struct {
 
 // applying is the loop's state of incoming versions.
 type applying struct {
+	placer *placer.Placer
+
 	inBatches       map[batchID]*inBatch     // on their way in
 	arriving        map[merkle.Hash][]string // by content: the paths of files on their way in
 	bundlesIn       map[*incoming]bool       // the versions that have a bundle
@@ -179,7 +186,7 @@ func (r *Replica) enqueue(in *incoming) {
 			}
 			r.resume(in.path)
 			return
-		case order == merkle.After && !last.fetching && last.temp == "":
+		case order == merkle.After && !last.underWay() && !last.content.Ready():
 			r.openBundle(last)
 			in.acks, in.counted = append(in.acks, last.acks...), last.counted
 			queue[n-1] = in
@@ -254,8 +261,8 @@ func (r *Replica) endIncoming(in *incoming) {
 	if in.counted {
 		r.received.Finish(progress.Of(in.theirs))
 	}
-	if in.temp != "" && !r.handOver(in) {
-		r.discardTemp(in)
+	if in.content.Ready() && !r.handOver(in) {
+		r.discardContent(in)
 	}
 	r.noteDirectArrival(in)
 	retryClashing(r, in)

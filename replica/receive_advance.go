@@ -12,6 +12,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/lineage"
+	"resonate/replica/internal/placer"
 	"resonate/replica/internal/shelf"
 	"resonate/transfer"
 )
@@ -21,18 +22,13 @@ import (
 // errChangedHere reports that a path differs from its record. That local change is published first.
 var errChangedHere = catalog.ErrChanged
 
-// errBusy reports that somebody has the file open for writing.
-var errBusy = errors.New("open for writing")
-
 // A waitError reports that something at another path must happen first.
 type waitError struct{ path string }
 
 func (w waitError) Error() string { return "waits for " + w.path }
 
-const (
-	maxBusy   = 10 * time.Second // how long a peer's version waits for a writer here to close the file
-	waitAgain = time.Second      // after this a waiting version is retried anyway
-)
+// waitAgain is the time after which a waiting version is retried anyway.
+const waitAgain = time.Second
 
 // resume makes the versions at path, and those that wait for path, runnable in this turn.
 func (r *Replica) resume(path string) {
@@ -114,7 +110,7 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 	f := r.facts(path, r.at(path), now)
 	for {
 		s := r.decide(&f, now)
-		if in != nil && in.bundle != nil && !in.fetching && !r.keepsBundle(in, s) {
+		if in != nil && in.bundle != nil && !in.underWay() && !r.keepsBundle(in, s) {
 			r.openBundle(in)
 		}
 		switch {
@@ -154,7 +150,7 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 		if err != nil {
 			r.blocked(in, err, now)
 		}
-		if err != nil || in.fetching || in.packed() || s.Do == reconcile.DoMeet {
+		if err != nil || in.underWay() || in.packed() || s.Do == reconcile.DoMeet {
 			return false
 		}
 		r.endIncoming(in)
@@ -176,14 +172,13 @@ func (r *Replica) pauseVersion(in *incoming, s reconcile.Step, now time.Time) {
 func (r *Replica) prepare(in *incoming, s reconcile.Step, f *reconcile.Facts) (again bool, err error) {
 	switch s.Do {
 	case reconcile.DoUnlink:
-		r.discardTemp(in)
-		in.temp, in.linked = "", false
+		r.discardContent(in)
 		f.Place.StaleLink, f.Told.Fetched = false, false
 	case reconcile.DoBypass:
 		r.bypassStaged(in)
 		f.Place.InBuild = false
 	case reconcile.DoMakeWay:
-		err = r.makeWay(in)
+		err = r.makeWay(in.path, in.theirs, in.came)
 		f.Place.DirReady = true
 	case reconcile.DoInquire:
 		askAuthors(r, in, f)
@@ -208,7 +203,7 @@ func (r *Replica) getContent(in *incoming, s reconcile.Step, f *reconcile.Facts)
 		}
 		return false, err
 	}
-	if err := r.asRecorded(in); err != nil {
+	if err := r.asRecorded(in.path, in.theirs); err != nil {
 		return false, err
 	}
 	if f.Told.Fetched, err = r.linkFor(in, s.Plan); f.Told.Fetched || err != nil {
@@ -245,7 +240,7 @@ func (r *Replica) carryOut(in *incoming, s reconcile.Step) error {
 	case reconcile.DoBuild:
 		r.beginStaged(in, s.Plan)
 	case reconcile.DoPut:
-		return r.putDurably(in, func() error { return r.apply(in, s.Plan) })
+		return r.applyQueued(in, s.Plan)
 	case reconcile.DoKeep:
 		return r.republishLocal(in)
 	}
@@ -279,13 +274,12 @@ func (r *Replica) deleteForgotten(in *incoming) error {
 	}
 	in.own = false // the deletion is a new version
 	// A scan that finds the file missing publishes the same, so this needs no flush.
-	in.durability = flushed
-	return r.applyOwn(in, reconcile.Plan{Entry: op.deletion(in.theirs)}, op)
+	return r.applyOwn(in, reconcile.Plan{Entry: op.deletion(in.theirs)}, op, noFlush)
 }
 
 // republishLocal replaces a lost save, debris or a version without content by a new version of what is on this disk.
 func (r *Replica) republishLocal(in *incoming) error {
-	if err := r.asRecorded(in); err != nil {
+	if err := r.asRecorded(in.path, in.theirs); err != nil {
 		return err
 	}
 	op, err := r.begin(merkle.Token{})
@@ -314,8 +308,8 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 	case folder.Absent(err), errors.Is(err, beneath.ErrOtherInode): // a user has moved it, its directory, or its temporary file
 		r.scanPath(dirOf(in.path), false)
 		r.scanPath(in.path, false)
-		if _, gone := r.root.Lstat(in.temp); in.temp != "" && folder.Absent(gone) {
-			in.temp, in.linked = "", false
+		if _, gone := r.root.Lstat(in.content.Temp()); in.content.Ready() && folder.Absent(gone) {
+			in.content.Take()
 		}
 		r.yieldToUser(in, now)
 	case r.bringBeside(in, err):
@@ -327,7 +321,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 		in.pause(reconcile.ForSource, now.Add(30*time.Second))
 	case shelf.MayBeName(err) && r.shelf.Doubt(in.path): // this disk may refuse the name
 		in.pause(reconcile.ForRetry, now)
-	case errors.Is(err, errBusy):
+	case errors.Is(err, placer.ErrBusy):
 		if in.busy.IsZero() {
 			in.busy = now
 		}

@@ -14,6 +14,7 @@ import (
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/flush"
 	"resonate/replica/internal/intent"
+	"resonate/replica/internal/placer"
 	"resonate/syncproto"
 )
 
@@ -116,7 +117,7 @@ func (r *Replica) holdsUp(in *incoming, now time.Time) bool {
 	switch {
 	case !slices.Contains(queue, in) || in.packed():
 		return false
-	case queue[0].fetching || in.inBatch.parts[in] == partExpected || r.rollback.Covers(in.path):
+	case queue[0].underWay() || in.inBatch.parts[in] == partExpected || r.rollback.Covers(in.path):
 		return true
 	case queue[0] != in:
 		return false
@@ -158,7 +159,11 @@ func (b *inBatch) packedParts(r *Replica) []*incoming {
 func (r *Replica) flushBatch(b *inBatch, now time.Time) {
 	parts := b.packedParts(r)
 	if len(parts) > 0 {
-		if err := r.intendBatch(parts); err != nil {
+		err := r.placer.PrepareBatch(len(parts), func(n int) (intent.Change, *placer.Content) {
+			in := parts[n]
+			return intent.Change{Path: in.path, Entry: in.theirs, DirMTime: in.dirMTime}, &in.content
+		})
+		if err != nil {
 			r.log.Debug("cannot log the batch: after a crash, its remainder must be fetched from a peer", "cause", err)
 		}
 	}
@@ -178,9 +183,9 @@ func (r *Replica) flushBatch(b *inBatch, now time.Time) {
 		}
 	}}
 	for _, in := range parts {
-		in.fetching, in.job = true, nil
-		request.Paths = append(request.Paths, in.toFlush()...)
-		request.Bytes += in.disk.Size
+		in.phase, in.job = phaseFlushing, nil
+		request.Paths = append(request.Paths, in.content.ToFlush()...)
+		request.Bytes += in.content.Disk().Size
 	}
 	r.flusher.Add(request)
 }
@@ -202,16 +207,6 @@ func (r *Replica) applyBatch(b *inBatch, now time.Time) {
 	}
 	by := reconcile.Author{Node: b.id.author, Stamp: b.id.stamp}
 	r.sessions.AnnounceBatch(by, len(parts), parts[0].source(parts[0].theirs), func() { r.advanceRunnable(now) })
-}
-
-// intendBatch logs the intents of a batch.
-func (r *Replica) intendBatch(parts []*incoming) error {
-	intents := make([]index.Intent, len(parts))
-	for n, in := range parts {
-		c := intent.Change{Path: in.path, Entry: in.theirs, Blocks: in.fetched, DirMTime: in.dirMTime}
-		intents[n] = intent.BatchPart(c, in.temp, in.disk)
-	}
-	return r.appendIntent(intents...)
 }
 
 // dropBatchesOf gives up the batches that only p announced. A peer that has the whole batch announces it again.
@@ -242,14 +237,14 @@ func (r *Replica) giveUp(in *incoming) {
 // unfetch removes the fetched content of a version that is no longer needed, at once or when the running fetch ends.
 func (r *Replica) unfetch(in *incoming) {
 	switch {
-	case in.fetching:
+	case in.underWay():
 		in.onFetch = func(temp string, err error) {
 			if err == nil {
 				r.temps.RemoveOrRetry("apply.unneeded", temp)
 			}
 		}
-	case in.temp != "":
-		r.discardTemp(in)
+	case in.content.Ready():
+		r.discardContent(in)
 	}
 }
 
@@ -259,12 +254,16 @@ func (r *Replica) resumeBatch(intents []index.Intent) {
 		if intent.KindOf(i) != intent.KindBatchPart || folder.Allowed(i.Path) != nil || i.Entry.Kind > merkle.Tombstone {
 			continue
 		}
-		in := &incoming{path: i.Path, theirs: i.Entry, dirMTime: i.Hint, alone: true, linked: !i.Entry.Link.IsZero()}
+		in := &incoming{path: i.Path, theirs: i.Entry, dirMTime: i.Hint, alone: true}
 		if i.Temp != "" {
-			if in.temp = r.claimTemp(i); in.temp == "" {
+			switch temp := r.claimTemp(i); {
+			case temp == "":
 				continue // it was applied
+			case i.Entry.Link.IsZero():
+				in.content = placer.Written(temp, i.Disk, i.Blocks)
+			default:
+				in.content = placer.Linked(temp, i.Disk, i.Blocks)
 			}
-			in.disk, in.fetched = i.Disk, i.Blocks
 		}
 		r.enqueue(in)
 	}

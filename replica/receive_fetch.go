@@ -13,6 +13,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/contents"
 	"resonate/replica/internal/hardlinks"
+	"resonate/replica/internal/placer"
 	"resonate/replica/internal/shelf"
 	"resonate/syncproto"
 	"resonate/transfer"
@@ -27,7 +28,7 @@ func (r *Replica) fetch(in *incoming) error {
 		if !r.receiver.PutSmall(job) {
 			return ErrStopped
 		}
-		in.fetching = true
+		in.phase = phaseFetching
 		return nil
 	}
 	peers := r.sources(in)
@@ -51,7 +52,7 @@ func (r *Replica) fetch(in *incoming) error {
 		}
 		return transfer.ErrNoSource
 	}
-	in.fetching, in.job, in.viaRelay = true, job, false
+	in.phase, in.job, in.viaRelay = phaseFetching, job, false
 	return nil
 }
 
@@ -93,7 +94,7 @@ func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*tr
 
 // addSources adds to a long fetch the peers that have announced the file since it began.
 func (r *Replica) addSources(in *incoming) {
-	if in.fetching && in.job.IsLong() {
+	if in.underWay() && in.job.IsLong() {
 		for _, p := range r.sources(in) {
 			in.job.AddSource(p.Source)
 		}
@@ -137,7 +138,7 @@ func askAgainAfter(tries int, missed time.Duration) time.Duration {
 // fetched continues with a version whose fetch has ended.
 func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err error) {
 	data := j.Data
-	in.fetching, in.data, j.Data = false, nil, nil
+	in.phase, in.data, j.Data = phaseQueued, nil, nil
 	if errors.Is(err, syncproto.ErrWrongHash) { // perhaps the list that was announced
 		in.blocks = nil
 	}
@@ -155,7 +156,7 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 		r.patch(in, j)
 		return
 	case err == nil:
-		in.temp, in.disk, in.fetched = j.Temp, disk, j.Blocks
+		in.content = placer.Written(j.Temp, disk, j.Blocks)
 		r.bases.Keep(in.path, j.Entry.Content, data)
 	case errors.Is(err, syncproto.ErrGone), errors.Is(err, context.Canceled),
 		errors.Is(err, syncproto.ErrWrongHash) && in.tries < announcerTries: // the peer may not have noticed the write yet
@@ -243,7 +244,7 @@ func (r *Replica) awaitedCopy(in *incoming, mine *merkle.Entry) string {
 func (r *Replica) isAwaitedAbove(path string) bool {
 	for dir := dirOf(path); dir != ""; dir = dirOf(dir) {
 		queue := r.at(dir).incoming
-		if len(queue) > 0 && queue[0].theirs.Live() && !queue[0].theirs.IsDir() && (queue[0].theirs.Kind != merkle.File || queue[0].temp != "") {
+		if len(queue) > 0 && queue[0].theirs.Live() && !queue[0].theirs.IsDir() && (queue[0].theirs.Kind != merkle.File || queue[0].content.Ready()) {
 			return true
 		}
 	}
@@ -266,10 +267,10 @@ func (r *Replica) handOver(in *incoming) bool {
 	for _, path := range r.arriving[in.theirs.Content] {
 		queue := r.at(path).incoming
 		heir := queue[len(queue)-1]
-		if heir == in || heir.fetching || heir.temp != "" || !hardlinks.SameFile(heir.theirs, in.theirs) {
+		if heir == in || heir.underWay() || heir.content.Ready() || !hardlinks.SameFile(heir.theirs, in.theirs) {
 			continue
 		}
-		heir.temp, heir.disk, heir.fetched, in.temp = in.temp, in.disk, in.fetched, ""
+		heir.content = in.content.Take()
 		r.resume(path)
 		return true
 	}

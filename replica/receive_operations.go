@@ -102,7 +102,7 @@ func (r *Replica) handleTreeOp(p *peer, m syncproto.Message) error {
 func (q *treeOpQueue) add(r *Replica, p *peer, o *queuedTreeOp, op *treeOp) {
 	q.waiting = append(q.waiting, o)
 	if r.flusher != nil && r.o.Mode != Send && r.derivable(op) {
-		if i := op.intent(r); r.appendIntent(i) == nil {
+		if i := op.intent(r); r.placer.Intend(i) == nil {
 			r.flusher.Add(flush.Request{Done: func(err error) {
 				if o.ready = true; err == nil {
 					o.intent = &i
@@ -152,7 +152,7 @@ func (o *treeOp) intend(r *Replica) (index.Intent, error) {
 	if ahead {
 		i.Temp = o.flushed.Temp
 	}
-	if err := r.appendIntent(i); err != nil || ahead {
+	if err := r.placer.Intend(i); err != nil || ahead {
 		return i, err
 	}
 	return i, r.flusher.Now()

@@ -339,7 +339,7 @@ func mayResolve(r *Replica, m *syncproto.MergeQuery, now time.Time) bool {
 		return false
 	case p.is(changedHere | beingRead):
 		return !p.is(unsteady) && !r.permits.AwaitsHolder(m.Path) && r.lockAwaited(m.Path) != reconcile.ForCommand
-	case in.fetching:
+	case in.underWay():
 		return true
 	case in.question != nil:
 		return in.question.Delays(m) && r.inquiries.State(in.question, now).Wait > 0

@@ -54,7 +54,7 @@ func (h recoveryHost) ResumeBatch(intents []index.Intent) map[string]bool {
 	temps := make(map[string]bool)
 	for _, queue := range h.r.paths.queues() {
 		for _, in := range queue {
-			temps[in.temp] = true
+			temps[in.content.Temp()] = true
 		}
 	}
 	return temps

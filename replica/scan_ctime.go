@@ -89,11 +89,8 @@ func (r *Replica) rescanStale(c *change) {
 }
 
 // linkedTo notes that a file was put in place as a hard link. That has changed the ctime of all its names.
-func (r *Replica) linkedTo(p *putting, disk index.Disk) {
-	if !p.in.linked {
-		return
-	}
-	for q := range r.links.Synced[p.entry.Link] {
+func (r *Replica) linkedTo(e *merkle.Entry, disk index.Disk) {
+	for q := range r.links.Synced[e.Link] {
 		if rec := r.catalog.Record(q); rec != nil && rec.Kind == merkle.File && rec.Inode == disk.Inode {
 			rec.CTime, rec.Checked = disk.CTime, disk.Checked
 			r.markChanged(q)

@@ -61,7 +61,7 @@ func (r *Replica) load() error {
 	}
 	r.intents = intents
 	r.catalog.UseIntents(intents)
-	r.flusher = newFlusher(r)
+	r.flusher, r.placer = r.newFlusher(), r.newPlacer()
 	if err := r.index.Commit(nil, r.meta(false)); err != nil { // from now on the run has not ended cleanly
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/replica/internal/placer"
 )
 
 // TestUserWritesInAReadOnlyDirectory has a user write to a file in the instant of a swap. The swap has to be undone in
@@ -76,7 +77,7 @@ func TestWriterDelaysTheSwap(t *testing.T) {
 	if got := b.tree()["f"]; got != "base" {
 		t.Fatalf("while the writer has it open: got %q, want it untouched", got)
 	}
-	b.inLoop(func(*Replica) { in.busy = in.busy.Add(-maxBusy) }) // the patience is over
+	b.inLoop(func(*Replica) { in.busy = in.busy.Add(-placer.MaxBusy) }) // the patience is over
 	until(t, "the version goes in all the same", func() bool { return b.tree()["f"] == "the peer's" })
 	if _, err := f.WriteString("late"); err != nil {
 		t.Fatal(err)

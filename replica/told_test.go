@@ -8,6 +8,7 @@ import (
 
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/placer"
 )
 
 // TestToldIsKnown kills a node that has told a peer of a change, or acknowledged one of the peer's, and has written no
@@ -137,7 +138,7 @@ func TestImpliedDirectoryThatIsTold(t *testing.T) {
 	a.inLoop(func(r *Replica) {
 		e := r.tree.Get("d")
 		attrs := e.Attributes
-		attrs.Mode = defaultDirMode
+		attrs.Mode = placer.DefaultDirMode
 		r.paths.setChange("d", &change{path: "d", attrs: &attrs, disk: r.catalog.CurrentDisk("d"), cause: reconcile.Implied})
 		r.enqueue(&incoming{path: "d", theirs: e})
 	})

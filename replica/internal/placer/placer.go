@@ -1,0 +1,116 @@
+// Package placer puts files, symlinks and directories in place in the folder, and takes them away, without losing what
+// a user writes meanwhile. It knows nothing of peers, queues or locks.
+//
+// A caller describes a change as a Put. Prepare logs its intent. The caller then flushes that and the Content, at once
+// or in the background. Commit changes the folder, checks the file that this displaces, and returns a Result, from
+// which the caller updates its records. Keep then moves the displaced file to the history or to a conflict copy.
+package placer
+
+import (
+	"errors"
+	"log/slog"
+	"time"
+
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/fsclock"
+	"resonate/replica/internal/intent"
+	"resonate/replica/internal/metadata"
+	"resonate/replica/internal/temps"
+)
+
+// Besides these errors, a Placer returns catalog.ErrChanged if a path is not as expected.
+var (
+	ErrBusy     = errors.New("open for writing")
+	ErrOccupied = errors.New("something else is there")
+)
+
+// MaxBusy is how long a put waits for a program to close the file that it replaces.
+const MaxBusy = 10 * time.Second
+
+// Config has the dependencies of a Placer.
+type Config struct {
+	Folder   *folder.Folder
+	Catalog  *catalog.Catalog
+	Intents  *index.Intents
+	Temps    *temps.Manager
+	Metadata *metadata.Rules
+	Tick     *fsclock.Tick
+	Log      *slog.Logger
+}
+
+// A Placer changes one folder. It belongs to the replica's loop.
+type Placer struct {
+	Config
+	root *beneath.Root
+}
+
+// New returns the Placer of a folder.
+func New(c Config) *Placer { return &Placer{Config: c, root: c.Folder.Root} }
+
+// Intend writes intents to the log, all or none.
+func (pl *Placer) Intend(intents ...index.Intent) error {
+	if err := pl.root.At("apply.intent"); err != nil {
+		return err
+	}
+	return pl.Intents.Append(intents...)
+}
+
+// InWritable runs op in the directory of path, and makes that writable meanwhile if needed. After a crash, an intent
+// makes it read-only again.
+func (pl *Placer) InWritable(path string, op func() error) error {
+	var locked beneath.Info
+	err := pl.Folder.InWritable(path, func(dir string, info beneath.Info) error {
+		locked = info
+		if e := pl.Catalog.Tree.Get(dir); e.IsDir() {
+			return pl.Intend(intent.Writable(dir, e, folder.DiskOf(info)))
+		}
+		return nil
+	}, op)
+	if locked.Kind != 0 {
+		dir, _ := merkle.SplitPath(path)
+		pl.ReadBackMode(dir, locked)
+	}
+	return err
+}
+
+// ReadBackMode updates the record of a directory whose mode this node has set. was describes it before. If the record
+// differed from that, a user's change is still to be found.
+func (pl *Placer) ReadBackMode(dir string, was beneath.Info) {
+	rec := pl.Catalog.Record(dir)
+	if rec == nil || !folder.SameDisk(rec.Disk(), was) {
+		return
+	}
+	if disk := rec.Disk(); pl.Folder.ReadBack(dir, folder.AspectMode, &disk) == nil && disk.Mode != rec.Mode {
+		rec.Mode = disk.Mode
+		pl.Catalog.RecordChanged(dir)
+	}
+}
+
+// NotBusy returns ErrBusy while a program has path open for writing, until MaxBusy after since, unless that is zero.
+func (pl *Placer) NotBusy(path string, since time.Time) error {
+	if (since.IsZero() || time.Since(since) <= MaxBusy) && pl.isBusy(path) {
+		return ErrBusy
+	}
+	return nil
+}
+
+func (pl *Placer) isBusy(path string) bool {
+	busy, err := pl.root.BusyWriting(path)
+	return busy && err == nil
+}
+
+// maxCompared is the size in bytes of the largest file that is read to find a write which its times do not show.
+const maxCompared = 1 << 20
+
+// HasOtherContent reports whether a file is small, and its content is not want.
+func (pl *Placer) HasOtherContent(path string, size int64, want merkle.Hash) bool {
+	if size > maxCompared {
+		return false
+	}
+	content, _, err := pl.Folder.ContentOf(path, nil)
+	return err == nil && content != want
+}
