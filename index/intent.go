@@ -12,7 +12,7 @@ import (
 )
 
 // An Intent describes a swap that is about to happen. With Known or Meta set, it instead holds state that is about to
-// be announced to peers, ahead of the index.
+// be announced to peers, ahead of the index. Package replica/internal/intent has the kinds of intents.
 type Intent struct {
 	Path   string           // where the swap happens
 	Entry  *merkle.Entry    // the incoming version
@@ -27,7 +27,7 @@ type Intent struct {
 	LetOut bool             // a local change that was announced; Disk is of the file at Path, or formerly at From
 
 	// Known is the record that the index should have for the path. With it, only Path, Blocks, KeepBlocks and More are
-	// set, and Disk if the file that it describes is about to be evicted.
+	// set, and Disk and Temp if the file that Disk describes is about to be evicted.
 	Known      *Record
 	KeepBlocks bool  // as in a Change
 	More       bool  // written together with the next intent, and valid only if that is complete too

@@ -3,10 +3,10 @@ package replica
 import (
 	"errors"
 
-	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/placer"
 )
 
 // This file evicts one file for package cache.
@@ -18,6 +18,7 @@ func (r *Replica) Used(path string) { r.cache.Used(path) }
 type cacheHost struct{ r *Replica }
 
 func (h cacheHost) FetchPinned(path string) { h.r.fetchPinned(path) }
+func (h cacheHost) TempName() string        { return h.r.folder.TempName() }
 func (h cacheHost) Flush() error            { return h.r.flusher.Now() }
 
 func (h cacheHost) Downloading() (bytes int64) {
@@ -37,61 +38,60 @@ func (h cacheHost) MayEvict(path string, e *merkle.Entry) bool {
 		!r.at(path).is(unpublished) && len(r.at(path).incoming) == 0 && !r.at(path).is(inDoubt) && !r.reread.Has(path)
 }
 
-func (h cacheHost) Evict(path string) error {
+func (h cacheHost) Evict(path, temp string) error {
 	r := h.r
 	c := r.mount.cache.Load()
 	if c == nil {
-		return r.evict(path)
+		return r.evict(path, temp)
 	}
 	err := errInUse
 	(*c).Evict(path, func() bool {
-		err = r.evict(path)
+		err = r.evict(path, temp)
 		return err == nil
 	})
 	return err
 }
 
 // isAsSynced reports whether the file that was moved from path to temp has no change that is still unreported.
-func (r *Replica) isAsSynced(path, temp string, recorded index.Disk, info beneath.Info) bool {
+func (r *Replica) isAsSynced(path, temp string, recorded index.Disk) bool {
+	info, err := r.root.Lstat(temp)
+	if err != nil || !folder.SameDisk(recorded, info) || info.Links != 1 {
+		return false
+	}
 	a, err := r.folder.AttributesAt(temp)
 	e := r.tree.Get(path)
 	sameXattrs := merkle.XattrHash(a.Xattrs) == recorded.XattrHash || merkle.SameXattrs(a.Xattrs, e.Xattrs)
-	return err == nil && folder.SameDisk(recorded, info) && info.Links == 1 && sameXattrs &&
-		(recorded.Owner == "" || a.Owner == recorded.Owner) && !(r.tick.Racy(recorded) && r.placer.HasOtherContent(temp, info.Size, e.Content))
+	sameOwner := recorded.Owner == "" || a.Owner == recorded.Owner
+	rewritten := r.tick.Racy(recorded) && r.placer.HasOtherContent(temp, info.Size, e.Content)
+	return err == nil && sameXattrs && sameOwner && !rewritten
 }
 
 // errInUse reports that a program has a file open.
 var errInUse = errors.New("a program has it open")
 
-// evict removes a file that a peer has from the disk.
-func (r *Replica) evict(path string) error {
+// evict removes a file that a peer has from the disk, by way of temp, which its intent names.
+func (r *Replica) evict(path, temp string) error {
 	if r.root.InUse(path) {
 		return errInUse
 	}
 	rec := r.catalog.Record(path)
 	before := *rec
-	back := func() {
-		*rec = before
-		r.markChanged(path)
-		r.scanPath(path, false)
-	}
 	r.marks.UndoAt(path)
 	r.dropDisk(path)
 	rec.SetBefore(before.Before())
-	temp := r.folder.TempName()
-	if err := r.inWritable(path, func() error { return r.root.Move("evict.move", path, temp) }); err != nil {
-		back()
-		return err
-	}
-	info, err := r.root.Lstat(temp)
-	// a program has just written to it or opened it
-	if err != nil || !r.isAsSynced(path, temp, before.Disk(), info) || r.root.InUse(temp) {
-		if err := r.inWritable(path, func() error { return r.root.Move("evict.back", temp, path) }); err != nil {
-			r.temps.ArchiveOrRetry(temp, path)
-			return err
+	res, err := r.placer.MoveAway(placer.AwayLabels{Away: "evict.move", Back: "evict.back"}, path, temp, func() error {
+		if !r.isAsSynced(path, temp, before.Disk()) || r.root.InUse(temp) { // a program has just written to it or opened it
+			return errInUse
 		}
-		back()
-		return errInUse
+		return nil
+	})
+	if err != nil {
+		if res.Beside == "" { // else it stays evicted
+			*rec = before
+			r.markChanged(path)
+		}
+		res.Rescan = true
+		return r.putFailed(path, res, err)
 	}
 	r.temps.RemoveOrRetry("evict.remove", temp)
 	if dir, _ := merkle.SplitPath(path); r.catalog.Record(dir) != nil && r.catalog.Record(dir).DirMTime() != 0 && r.mount.cache.Load() == nil {

@@ -2,9 +2,13 @@ package replica
 
 import (
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 )
 
@@ -76,4 +80,33 @@ func TestEditDuringAnEvictionInAReadOnlyDirectory(t *testing.T) {
 	settled(t, a, b)
 	b.fetch("d/f")
 	holds(t, tree{"d/f": "edited"}, a)
+}
+
+// TestEditDuringAnEvictionSurvives edits a file just before it is moved away, and prevents its way back.
+func TestEditDuringAnEvictionSurvives(t *testing.T) {
+	t.Parallel()
+	for _, killed := range []bool{false, true} {
+		a, b := startNode(t, "a", tree{"f": "old"}), newNode(t, "b", nil)
+		b.o.Lazy, b.o.CacheSize = true, 1
+		b.on("evict.move", sync.OnceValue(func() error { return os.WriteFile(b.path("f"), []byte("edited"), 0o644) }))
+		var reached atomic.Bool
+		b.on("evict.back", func() error {
+			b.dead.Store(killed)
+			reached.Store(true)
+			return syscall.EIO
+		})
+		b.start()
+		connect(a, b)
+		settled(t, a, b)
+		b.fetch("f")
+		until(t, "the edit is found", reached.Load)
+		if killed {
+			b.kill()
+			b.on("evict.back", nil)
+			b.start()
+			connect(a, b)
+			holds(t, tree{"f": "edited"}, a)
+		}
+		until(t, "the peer has the edit", func() bool { return slices.Contains(slices.Collect(maps.Values(a.tree())), "edited") })
+	}
 }

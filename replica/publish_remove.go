@@ -11,6 +11,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/intent"
 	"resonate/replica/internal/lineage"
+	"resonate/replica/internal/placer"
 )
 
 // minRemoval is the least number of deletions that are announced as one operation.
@@ -87,16 +88,17 @@ func (r *Replica) removeWhole(op *treeOp) bool {
 	if err == nil {
 		err = r.folder.PrepareKept(away, dir)
 	}
-	if err == nil {
-		err = r.inWritable(dir, func() error { return r.root.Move("apply.removeall", dir, away) })
-	}
 	if err != nil {
 		return r.notDoneAsOne(op, err)
 	}
-	if !r.matchesRecords(dir, away) { // somebody wrote into it in that instant
-		if err := r.inWritable(dir, func() error { return r.root.Move("apply.back", away, dir) }); err == nil {
-			return false
+	res, err := r.placer.MoveAway(placer.AwayLabels{Away: "apply.removeall", Back: "apply.back"}, dir, away, func() error {
+		if !r.matchesRecords(dir, away) { // somebody wrote into it in that instant
+			return errChangedHere
 		}
+		return nil
+	})
+	if err != nil {
+		return r.notDoneAsOne(op, r.putFailed(dir, res, err))
 	}
 	if at := folder.KeptTime(away); r.o.CacheSize > 0 {
 		r.keeper.Replaced(at, at)

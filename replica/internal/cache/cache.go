@@ -48,7 +48,9 @@ type Host interface {
 	// Flush returns when the log of intents is on the disk.
 	Flush() error
 	// Evict removes a file from the disk, unless a program uses it.
-	Evict(path string) error
+	Evict(path, temp string) error
+	// TempName returns the name of a new temporary file, through which a file is evicted.
+	TempName() string
 }
 
 // Config has the dependencies and the settings of a Cache.
@@ -294,14 +296,14 @@ func (c *Cache) evictAll(list []candidate) (gone int) {
 	records := make([]index.Intent, len(list))
 	for i, file := range list {
 		absent := &index.Record{Entry: c.Catalog.Tree.Get(file.path), Before: c.Catalog.Record(file.path).Before()}
-		records[i] = intent.Evict(file.path, absent, c.Catalog.CurrentDisk(file.path))
+		records[i] = intent.Evict(file.path, absent, c.Catalog.CurrentDisk(file.path), c.Host.TempName())
 	}
 	err := cmp.Or(c.Root.At("evict.intent"), c.Catalog.WriteAhead(records...), c.Host.Flush())
-	for _, file := range list {
+	for i, file := range list {
 		if c.Catalog.RecordChanged(file.path); err != nil {
 			continue
 		}
-		if err := c.Host.Evict(file.path); err != nil {
+		if err := c.Host.Evict(file.path, records[i].Temp); err != nil {
 			c.Log.Debug("cannot evict a file, although the cache is full", "path", file.path, "cause", err)
 			continue
 		}

@@ -27,7 +27,9 @@ func (*fakeHost) Downloading() int64                  { return 0 }
 func (*fakeHost) MayEvict(string, *merkle.Entry) bool { return true }
 func (h *fakeHost) Flush() error                      { return h.flushErr }
 
-func (h *fakeHost) Evict(path string) error {
+func (h *fakeHost) TempName() string { return "temp" }
+
+func (h *fakeHost) Evict(path, _ string) error {
 	h.evicted = append(h.evicted, path)
 	h.Catalog.SetRecord(path, nil)
 	return nil

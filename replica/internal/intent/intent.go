@@ -86,9 +86,10 @@ func SetAside(path, kept string, e *merkle.Entry, disk index.Disk) index.Intent 
 	return index.Intent{Path: path, Entry: e, Disk: disk, Kept: kept}
 }
 
-// Evict says that the file which disk describes is about to be evicted. absent is the path's record afterwards.
-func Evict(path string, absent *index.Record, disk index.Disk) index.Intent {
-	return index.Intent{Path: path, Known: absent, KeepBlocks: true, Disk: disk}
+// Evict says that the file which disk describes is about to be moved to away, checked and removed. absent is the path's
+// record afterwards. Earlier releases name no away.
+func Evict(path string, absent *index.Record, disk index.Disk, away string) index.Intent {
+	return index.Intent{Path: path, Known: absent, KeepBlocks: true, Disk: disk, Temp: away}
 }
 
 // Move says that from, which disk describes, is about to be renamed with all below it. e is the entry at to. via is

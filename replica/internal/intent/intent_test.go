@@ -45,7 +45,7 @@ func TestEachConstructorKeepsItsKindInTheLog(t *testing.T) {
 		{SetAside("p", "kept", dir, onDisk), KindSetAside},
 		{SetAside("p", "kept", gone, dirOnDisk), KindSetAside},
 		{SetAside("p", "kept", nil, dirOnDisk), KindSetAside},
-		{Evict("p", &index.Record{Entry: file}, onDisk), KindEvict},
+		{Evict("p", &index.Record{Entry: file}, onDisk, "away"), KindEvict},
 		{Move("q", "p", dir, dirOnDisk, ""), KindMove},
 		{Move("P", "p", file, onDisk, "via"), KindMove},
 		{RemoveTree("p", gone, dirOnDisk, "away"), KindRemoveTree},

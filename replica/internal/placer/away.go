@@ -44,7 +44,7 @@ func (pl *Placer) moveBack(l beneath.Label, away, path string) (beside string) {
 func (pl *Placer) keepBeside(temp, path string) string {
 	beside := reconcile.OwnCopyPath(path, pl.Folder.Marker.Node, pl.Catalog.Stamps.Spend())
 	if pl.InWritable(beside, func() error { return pl.root.Move("apply.beside", temp, beside) }) != nil {
-		pl.Temps.ArchiveOrRetry(temp, path)
+		pl.Temps.ReturnOrRetry(temp, beside)
 	}
 	return beside
 }

@@ -30,6 +30,8 @@ type Host interface {
 	// Moved and Removed change the tree as a move or a recursive deletion has changed the disk.
 	Moved(from, to string, by reconcile.Author)
 	Removed(path string, by reconcile.Author)
+	// MatchesRecords reports whether the directory at holds exactly what is recorded below dir.
+	MatchesRecords(dir, at string) bool
 	// KeepsMTime reports whether d has the mtime of e, as far as this disk can store it.
 	KeepsMTime(d index.Disk, e *merkle.Entry) bool
 	// InWritable runs change while the directory of a path is writable.
@@ -85,6 +87,7 @@ func Run(c Config, intents []index.Intent) error {
 // recover adds the swaps that have happened to the tree, and checks each temporary file before removing it.
 func (r *run) recover(intents []index.Intent) error {
 	intents = r.withoutVoid(intents)
+	r.returnEvicted(intents)
 	announced := r.replay(intents)
 	incoming := r.Host.ResumeBatch(intents)
 	held := heldFiles(r.root)

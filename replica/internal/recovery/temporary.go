@@ -46,10 +46,32 @@ func (r *run) recoverTemp(i index.Intent, before index.Disk, suspect bool) error
 	return r.Temps.Archive(i.Temp, i.Path)
 }
 
+// returnEvicted moves back each file that an eviction had taken from its path, and had not removed yet. The crash may
+// have come before the check that finds a user's write. The folder is then as before that eviction.
+func (r *run) returnEvicted(intents []index.Intent) {
+	for n, i := range intents {
+		if intent.KindOf(i) != intent.KindEvict || !strings.HasPrefix(i.Temp, folder.TmpDir+"/") || folder.Allowed(i.Path) != nil {
+			continue
+		}
+		info, err := r.root.Lstat(i.Temp)
+		if err != nil {
+			continue
+		}
+		ended := slices.ContainsFunc(intents[n+1:], func(later index.Intent) bool { return later.Path == i.Path })
+		switch {
+		case !ended && r.Host.InWritable(i.Path, func() error { return r.root.Move("recover.back", i.Temp, i.Path) }) == nil:
+		case i.Known.Entry != nil && r.holdsEntry(i.Temp, info, i.Known.Entry):
+			r.Temps.RemoveOrRetry("recover.remove", i.Temp)
+		default:
+			r.Temps.ReturnOrRetry(i.Temp, reconcile.OwnCopyPath(i.Path, r.self, r.Catalog.Stamps.Spend()))
+		}
+	}
+}
+
 // recoverLeft handles the temporary file of a swap that had ended, well or not, when the node was killed. It removes
 // the file if it holds the incoming content. Otherwise the file was displaced, and goes to the history.
 func (r *run) recoverLeft(i index.Intent) error {
-	if !strings.HasPrefix(i.Temp, folder.TmpDir+"/") {
+	if !strings.HasPrefix(i.Temp, folder.TmpDir+"/") || r.Temps.IsPending(i.Temp) {
 		return nil
 	}
 	info, err := r.root.Lstat(i.Temp)

@@ -93,7 +93,12 @@ func (r *run) recoverRemoveTree(i index.Intent, info beneath.Info) {
 	if info.Kind != 0 || !strings.HasPrefix(i.Temp, folder.HistoryDir+"/") {
 		return
 	}
-	if away, err := r.root.Lstat(i.Temp); err == nil && away.Inode == i.Disk.Inode {
+	if away, err := r.root.Lstat(i.Temp); err != nil || away.Inode != i.Disk.Inode {
+		return
+	}
+	// A kill may have come before the check that finds a user's write. After a power loss the records prove nothing.
+	written := !r.Unclean && r.tree.Get(i.Path).Live() && !r.Host.MatchesRecords(i.Path, i.Temp)
+	if !written || r.Host.InWritable(i.Path, func() error { return r.root.Move("recover.back", i.Temp, i.Path) }) != nil {
 		r.enterRemoval(i)
 	}
 }

@@ -1,12 +1,14 @@
 // Package temps disposes of the temporary files of a folder, and retries what fails.
 //
 // A temporary file either holds only what this node has written, and is removed. Or it is a user's file that a swap has
-// displaced, and is archived: moved to the history. If that fails, as on a full disk, the file stays where it is, and
-// is tried again each second.
+// displaced, and is archived: moved to the history. Or it has a user's write that no version has, and returns to the
+// folder. If that fails, as on a full disk, the file stays where it is, and is tried again each second.
 package temps
 
 import (
 	"errors"
+	"fmt"
+	"io/fs"
 	"strings"
 	"syscall"
 	"time"
@@ -61,6 +63,7 @@ func (m *Manager) RetryNext(temp, path string) { m.strays[temp] = stray{path: pa
 // A stray is a temporary file that could not be removed or archived.
 type stray struct {
 	path string // the path that it was displaced from, for the history; "": it is to be removed
+	back bool   // it is to be renamed to path instead
 	next time.Time
 }
 
@@ -83,10 +86,27 @@ func (m *Manager) ArchiveOrRetry(temp, path string) {
 	}
 }
 
+// ReturnOrRetry renames a file with a user's write to the new name to. If that directory is gone or forbids it, the
+// file gets that name at the top of the folder.
+func (m *Manager) ReturnOrRetry(temp, to string) {
+	err := m.root.Move("apply.beside", temp, to)
+	if dir, name := merkle.SplitPath(to); dir != "" && (folder.Absent(err) || errors.Is(err, fs.ErrPermission)) {
+		err = m.root.Move("apply.beside", temp, name)
+	}
+	switch {
+	case err == nil, folder.Absent(err):
+	case errors.Is(err, syscall.EXDEV): // no retry can help
+		m.ArchiveOrRetry(temp, to)
+	default:
+		m.Retry(temp, to, fmt.Errorf("return a changed file to the folder: %w", err))
+		m.strays[temp] = stray{path: to, back: true, next: m.strays[temp].next}
+	}
+}
+
 // Retry schedules another try for a temporary file, and reports the cause. path is where the file was displaced from,
 // or "" if it is to be removed.
 func (m *Manager) Retry(temp, path string, cause error) {
-	m.strays[temp] = stray{path, time.Now().Add(retryInterval)}
+	m.strays[temp] = stray{path: path, next: time.Now().Add(retryInterval)}
 	m.host.Failed(cause)
 	m.loop.WakeIn(retryInterval)
 }
@@ -99,7 +119,9 @@ func (m *Manager) Tend(now time.Time) {
 			continue
 		}
 		delete(m.strays, temp)
-		if l.path == "" {
+		if l.back {
+			m.ReturnOrRetry(temp, l.path)
+		} else if l.path == "" {
 			m.RemoveOrRetry("leftover.remove", temp)
 		} else if _, err := m.root.Lstat(temp); !folder.Absent(err) {
 			m.ArchiveOrRetry(temp, l.path)
