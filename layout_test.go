@@ -198,8 +198,8 @@ var imports = map[string][]string{
 		"replica/internal/events", "replica/internal/problems",
 	},
 	"replica/internal/oldfolder": {
-		"beneath", "folder", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/lineage",
-		"replica/internal/session",
+		"audit", "beneath", "folder", "index", "merkle", "reconcile", "replica/internal/catalog",
+		"replica/internal/journal", "replica/internal/lineage", "replica/internal/session",
 	},
 	"replica/internal/partial": {
 		"folder", "merkle", "replica/internal/loop", "replica/internal/session", "transfer",

@@ -28,9 +28,10 @@ type Meta struct {
 	Rereading  bool  // files are being read again after an unclean boot
 	RereadUpTo int64 // those with a later mtime are done
 
-	Generation uint64   // grows with each commit that changes records; the folder stores it, too
-	Synced     int64    // when a peer last had all of this node's changes, nanoseconds since 1970
-	Mismatch   Mismatch // between the folder and this index
+	Generation uint64       // grows with each commit that changes records; the folder stores it, too
+	Synced     int64        // when a peer last had all of this node's changes, nanoseconds since 1970
+	Delivered  merkle.Stamp // this node's last stamp when a peer last had the same tree
+	Mismatch   Mismatch     // between the folder and this index
 
 	Written int64  // when the records were saved, in nanoseconds since 1970; 0: by an earlier release
 	Crash   *Crash // nil if no peer can have a version that this node made and lost
@@ -69,6 +70,7 @@ func (m *Meta) fields(c *wire.Codec) {
 	wire.Uint(c, 22, &m.Generation)
 	wire.Fixed(c, 23, &m.Synced)
 	wire.Message(c, 24, m.Mismatch.fields)
+	wire.Uint(c, 25, &m.Delivered)
 	wire.Fixed(c, 9, &m.Written)
 	wire.Optional(c, 10, &m.Crash, (*Crash).fields)
 }
@@ -122,6 +124,7 @@ type Mismatch struct {
 	AsOf     int64 // when the copy was made; for OldState, up to when the folder was synced
 	Restored int64 // when the copy was put in place, or Undated; for OldState, 0 if the folder is not a copy
 	Scanned  bool  // all differences were found, and some are still held
+	Rounded  bool  // the copy has kept only whole seconds of its mtimes
 }
 
 // A MismatchKind says what was restored. The values are part of the format.
@@ -129,11 +132,13 @@ type MismatchKind uint8
 
 // The kinds of mismatches. Zero is none.
 const (
-	OldFolder MismatchKind = iota + 1 // the folder, with resonate's own files in it
-	OldFiles                          // apparently only the user's files
-	OldState                          // the index
-	NewDisk                           // apparently nothing: the folder is an up-to-date copy
-	Together                          // the folder and the index, from one backup
+	OldFolder   MismatchKind = iota + 1 // the folder, with resonate's own files in it
+	OldFiles                            // apparently only the user's files
+	OldState                            // the index
+	NewDisk                             // apparently nothing: the folder is an up-to-date copy
+	Together                            // the folder and the index, from one backup
+	Overwritten                         // perhaps the user's files, by writing into them; AsOf is when the last run saved its records
+	Recreated                           // the same, by a tool that makes new files and may delete others
 )
 
 // Undated is Mismatch.Restored for a copy that has not kept the mtimes of its files.
@@ -144,4 +149,5 @@ func (m *Mismatch) fields(c *wire.Codec) {
 	wire.Fixed(c, 2, &m.AsOf)
 	wire.Fixed(c, 3, &m.Restored)
 	flagField(c, 4, &m.Scanned)
+	flagField(c, 5, &m.Rounded)
 }

@@ -92,6 +92,8 @@ type Change struct {
 
 	Lock  Lock
 	Order Order
+
+	Backdated bool // it may come from a backup whose restore has just begun
 }
 
 // A Cause says why there is a change.

@@ -20,6 +20,8 @@ func (f *Facts) publish() Step {
 		return do(DoHold)
 	case c.Gathers:
 		return wait(ForDirectory)
+	case c.Backdated:
+		return wait(ForRestore)
 	case c.Awaits != 0:
 		return wait(c.Awaits)
 	case !f.Examined:

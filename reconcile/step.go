@@ -91,6 +91,7 @@ const (
 	ForSettling                     // all other incoming versions
 	ForFence                        // whether another node has changed it after a lock was lost
 	ForRepository                   // the refs and the index of its git repository to be read
+	ForRestore                      // whether a backup is being restored
 )
 
 // Work is a set of the kinds of work that remain at a path.
@@ -165,6 +166,7 @@ var reasonTexts = [...]string{
 	ForMerge:      "it is waiting for a merge with another version",
 	ForBatch:      "it will be applied with the rest of its batch, which is being fetched",
 	ForScan:       "the folder is scanned first, after a crash or a restored backup",
+	ForRestore:    "files have gone back to earlier dates: it waits briefly, in case a backup is being restored",
 	ForRules:      "its directory may be deleted too: until then its rules apply",
 	ForSettling:   "it waits until all changes from the peers are received and applied",
 	ForRepository: "its git repository is checked for local changes first",

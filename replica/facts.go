@@ -47,6 +47,7 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 		f.Change = reconcile.Change{
 			Found: true, Attrs: c.attrs, Cause: c.cause, Judged: c.judged, InCommand: r.batches.Covers(path), Together: c.set != nil,
 			Gathers: c.gathers(), Awaits: r.lockAwaited(path), Old: c.old, Waived: c.waived,
+			Backdated: r.backups.delays(c),
 		}
 	}
 	return f

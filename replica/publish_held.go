@@ -91,8 +91,9 @@ func (r *Replica) isBack(h *heldChange, c *change) bool {
 
 // withhold acts on the verdict of package triage, and reports whether that keeps a change from being published.
 func (r *Replica) withhold(c *change) bool {
+	r.backups.noteChange(c)
 	rules := triage.Rules{
-		Self: r.self, ReceiveOnly: r.o.Mode == Receive, Burst: r.guard.Burst,
+		ReceiveOnly: r.o.Mode == Receive, Burst: r.guard.Burst,
 		Catalog: r.catalog, Metadata: &r.metadata, Backups: r.backups.Guard,
 	}
 	before := r.at(c.path).is(onHoldBefore)

@@ -227,6 +227,7 @@ func (h sessionHost) TakeDeleted(p *peer, path string, e *merkle.Entry) {
 }
 
 func (h sessionHost) RootsEqual() {
+	h.r.lineage.Delivered(h.r.catalog.Stamps.Last())
 	if h.r.paths.count(inbound) == 0 {
 		h.r.parts.DropSettled(time.Now())
 	}

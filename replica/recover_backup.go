@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"resonate/control"
@@ -20,13 +22,16 @@ const (
 type backupGuard struct {
 	*oldfolder.Guard
 	r *Replica
+
+	looked   bool      // the generation was checked in this turn
+	lookedAt time.Time // when that last happened
 }
 
 func newBackupGuard(r *Replica, meta index.Meta) backupGuard {
-	return backupGuard{oldfolder.New(oldfolder.Config{
+	return backupGuard{r: r, Guard: oldfolder.New(oldfolder.Config{
 		OneWay: r.o.Mode != Both, Folder: r.folder, Index: r.index, Catalog: r.catalog, Sessions: r.sessions, Lineage: r.lineage, Log: r.log,
 		Idle: func() bool { return r.paths.count(onHold) == 0 && !r.busy(scanning|unsent) },
-	}, meta), r}
+	}, meta)}
 }
 
 // judging reports whether each path that the scan finds has to be judged.
@@ -34,10 +39,43 @@ func (g *backupGuard) judging() bool {
 	return g.Mismatch.Kind != 0 && !(g.Mismatch.Scanned && g.r.catalog.Scanned())
 }
 
+// lookInterval is how often the generation is checked while nothing changes, if the loop is awake.
+const lookInterval = markerInterval / 2
+
+// noteChange looks for signs that a backup is being restored, before a change is judged.
+func (g *backupGuard) noteChange(c *change) {
+	if !g.r.catalog.Scanned() {
+		return
+	}
+	now := time.Now()
+	if !g.looked {
+		g.look(now)
+	}
+	if _, renamed := g.r.originOf(c.path, c.disk.Inode); !c.scan && !c.judged && !renamed {
+		g.NoteChange(c.path, c.attrs, c.disk, now)
+	}
+}
+
+// look checks whether the folder's generation has gone back. If so, it judges the waiting changes again.
+func (g *backupGuard) look(now time.Time) {
+	r := g.r
+	if g.looked, g.lookedAt = true, now; !g.NoticeRestore(now) {
+		return
+	}
+	r.catalog.CommitSoon()
+	for _, c := range slices.SortedFunc(maps.Values(maps.Collect(r.paths.changes())), publishOrder) {
+		r.withhold(c)
+	}
+}
+
+// delays reports whether a change waits because a restore may have begun.
+func (g *backupGuard) delays(c *change) bool { return !c.judged && g.Delays(c.attrs, c.disk) }
+
 // take acts on a change that does not come from a user, or may not.
 func (g *backupGuard) take(c *change, verdict triage.Verdict) {
 	r := g.r
 	r.paths.setChange(c.path, nil)
+	g.NoteRestored(time.Now())
 	switch verdict {
 	case triage.Repair: // a record that differs from its entry gets the synced metadata again
 		r.recordAsFound(c)
@@ -53,16 +91,29 @@ func (g *backupGuard) take(c *change, verdict triage.Verdict) {
 	r.resume(c.path)
 }
 
-// tend ends the judging when the first scan has read all files, and the mismatch when nothing of it is held any more.
-func (g *backupGuard) tend() {
-	r := g.r
+// tend does the timed work. It runs after the changes of a turn were published.
+func (g *backupGuard) tend(now time.Time) {
 	g.NoteSynced()
+	wait, waits := g.Expire(now)
+	if waits {
+		g.r.loop.WakeIn(wait)
+	}
+	if waits || now.Sub(g.lookedAt) >= lookInterval {
+		g.look(now)
+	}
+	g.looked = false
+	g.settle()
+}
+
+// settle ends the judging when all files are read, and the mismatch when nothing of it is held any more.
+func (g *backupGuard) settle() {
+	r := g.r
 	switch m := &g.Mismatch; {
-	case m.Kind == 0 || r.busy(scanning|reconcile.Hashing):
+	case m.Kind == 0 || g.Restoring() || r.busy(scanning|reconcile.Hashing):
 		return
 	case m.Kind == index.OldState && r.equalToAny():
 		g.publishForgotten()
-		*m = index.Mismatch{}
+		g.End()
 	case m.Kind == index.OldState:
 		return
 	case !m.Scanned:
@@ -71,7 +122,7 @@ func (g *backupGuard) tend() {
 	case r.paths.any(onHold, func(path string) bool { return r.at(path).held.ofCopy() }):
 		return
 	default:
-		*m = index.Mismatch{}
+		g.End()
 	}
 	r.catalog.CommitLater()
 	r.loop.WakeIn(0)

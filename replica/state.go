@@ -145,9 +145,10 @@ func (r *Replica) meta(clean bool) *index.Meta {
 	}
 	m := &index.Meta{
 		Node: r.self, Boot: boot, Clean: clean, Reserved: r.catalog.Stamps.Reserved(),
-		Seen: r.catalog.Seen(), Horizon: r.catalog.Horizon(), Written: r.catalog.Gathered(), Crash: r.lineage.Saved(),
+		Seen: r.catalog.Seen(), Horizon: r.catalog.Horizon(), Written: r.catalog.Gathered(),
 	}
 	r.reread.Save(m)
+	r.lineage.Save(m)
 	r.backups.Save(m)
 	if clean { // no more stamps are issued, so the next run need not skip a minute ahead
 		m.Reserved = r.catalog.Stamps.Last()

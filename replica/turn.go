@@ -94,7 +94,7 @@ func (r *Replica) tendIncoming(now time.Time) {
 
 // tidy does chores that depend on nothing else, in any order.
 func (r *Replica) tidy(now time.Time) {
-	r.backups.tend()
+	r.backups.tend(now)
 	r.temps.Tend(now)
 	if r.catalog.Scanned() && r.paths.count(inbound) == 0 {
 		r.shelf.Clear()

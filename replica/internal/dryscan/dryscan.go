@@ -93,7 +93,7 @@ func (s *Scan) use(meta index.Meta) {
 	s.catalog.SetHorizon(meta.Horizon)
 	s.catalog.Stamps.Above(meta.Reserved)
 	s.rules = triage.Rules{
-		Self: s.Folder.Marker.Node, ReceiveOnly: s.ReceiveOnly, Burst: s.Burst, Catalog: s.catalog,
+		ReceiveOnly: s.ReceiveOnly, Burst: s.Burst, Catalog: s.catalog,
 		Metadata: &metadata.Rules{Folder: s.Folder, Catalog: s.catalog, Tick: &s.tick, KeepOwner: s.KeepOwner},
 		Backups: oldfolder.New(oldfolder.Config{
 			OneWay: s.ReceiveOnly || s.SendOnly, Folder: s.Folder, Catalog: s.catalog, Log: discard,

@@ -16,6 +16,7 @@ import (
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/evidence"
 	"resonate/replica/internal/metadata"
+	"resonate/replica/internal/oldfolder"
 	"resonate/replica/internal/triage"
 )
 
@@ -156,7 +157,8 @@ func (s *Scan) present(ctx context.Context, at place, info beneath.Info) *survey
 		}
 		return it
 	}
-	c, err := s.examine(ctx, at.path, info, it.Entry.Live() || s.rules.Backups.Lineage.Saved() != nil)
+	judgedByContent := s.rules.Backups.Lineage.Saved() != nil || oldfolder.IsGuess(s.rules.Backups.Mismatch)
+	c, err := s.examine(ctx, at.path, info, it.Entry.Live() || judgedByContent)
 	switch {
 	case err != nil:
 		it.Problem = cause(err)

@@ -22,6 +22,7 @@ type Lineage struct {
 	started   merkle.Stamp          // the last stamp of the earlier runs
 	first     merkle.Stamp          // the first stamp of this run; 0: none yet
 	sent      merkle.Stamp          // at the start, a peer was known to have this node's versions up to here
+	delivered merkle.Stamp          // the same for the next start
 	merged    bool                  // all members have had the same tree as this node since the start
 	announced map[merkle.Stamp]bool // until then: this node's stamps of the contents that peers have announced
 
@@ -35,14 +36,21 @@ func New(self merkle.NodeID, root *beneath.Root, log *slog.Logger, saved *index.
 	return &Lineage{self: self, root: root, log: log, merged: true, crash: saved, untouched: make(map[string]bool)}
 }
 
-// Restarted notes that the node has run before, and has issued stamps up to last as far as it knows. members has what
-// each other member has seen.
-func (l *Lineage) Restarted(last merkle.Stamp, members map[merkle.NodeID]merkle.Vector) {
-	l.started, l.merged = last, false
+// Restarted notes that the node has run before, and has issued stamps up to last as far as it knows. meta is what that
+// run has saved, and members has what each other member has seen.
+func (l *Lineage) Restarted(last merkle.Stamp, meta index.Meta, members map[merkle.NodeID]merkle.Vector) {
+	l.started, l.sent, l.delivered, l.merged = last, meta.Delivered, meta.Delivered, false
 	for _, seen := range members {
 		l.sent = max(l.sent, seen.Of(l.self))
 	}
 }
+
+// Delivered notes that a peer has the same tree as this node, whose last stamp is given. The peer reports what it has
+// seen only later, and a pass does not wait for that.
+func (l *Lineage) Delivered(last merkle.Stamp) { l.delivered = last }
+
+// Save adds to meta what the next run has to know.
+func (l *Lineage) Save(meta *index.Meta) { meta.Crash, meta.Delivered = l.crash, l.delivered }
 
 // Merged reports whether all members have had the same tree as this node since the start.
 func (l *Lineage) Merged() bool { return l.merged }

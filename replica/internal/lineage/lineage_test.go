@@ -43,7 +43,7 @@ func TestNewVersionsAreMarkedUntilTheRecoveryEnds(t *testing.T) {
 func TestGapsAfterARestart(t *testing.T) {
 	f := fixture.New(t)
 	l := New(self, f.Folder.Root, f.Log, nil)
-	l.Restarted(20, nil)
+	l.Restarted(20, index.Meta{}, nil)
 	l.Author(26, nil)
 	own := func(stamp merkle.Stamp) *merkle.Entry { return fixture.File("old", self, stamp) }
 	for _, row := range []struct {
@@ -113,5 +113,17 @@ func TestLostSave(t *testing.T) {
 		if got := r.LostSave("f", row.mine, row.theirs); got != row.want {
 			t.Errorf("%s: got %v, want %v", row.name, got, row.want)
 		}
+	}
+}
+
+func TestVersionsThatAPeerHasHadAreNotUnsent(t *testing.T) {
+	f := fixture.New(t)
+	before, after := New(self, f.Folder.Root, f.Log, nil), New(self, f.Folder.Root, f.Log, nil)
+	var meta index.Meta
+	before.Delivered(10)
+	before.Save(&meta)
+	after.Restarted(20, meta, nil)
+	if after.Unsent(fixture.File("delivered", self, 10)) || !after.Unsent(fixture.File("later", self, 11)) {
+		t.Error("the versions that count as unsent are not those made after a peer had the same tree")
 	}
 }

@@ -24,6 +24,9 @@ type Generation struct {
 	Synced int64 // when a peer last had all of this node's changes
 }
 
+// writeLag is how much later than its Time the generation file is dated, unless a copy has changed its mtime.
+const writeLag = 50 * time.Millisecond
+
 // generationFormat has a fixed length, so that the file can be overwritten in place. Its last field is the inode of the
 // file itself, which a copy does not keep.
 const generationFormat = "%020d %020d %020d %020d\n"
@@ -66,8 +69,17 @@ func Write(root *beneath.Root, g Generation) error {
 // A stored generation is one that was found in the folder. Its Number is 0 if there is none.
 type stored struct {
 	Generation
-	info   beneath.Info
-	copied bool // the file is a copy of the one that was written
+	info     beneath.Info
+	replaced bool // the file is another one than was written
+	touched  bool // it is replaced, or its times or attributes were set since
+}
+
+// undated reports whether the file has lost its mtime.
+func (s stored) undated() bool { return s.info.MTime > s.Time+int64(writeLag) }
+
+// rounded reports whether the file's mtime was cut to whole seconds, on a disk that keeps fractions.
+func (s stored) rounded() bool {
+	return s.info.MTime%int64(time.Second) == 0 && s.info.CTime%int64(time.Second) != 0
 }
 
 func read(root *beneath.Root) (s stored) {
@@ -83,7 +95,9 @@ func read(root *beneath.Root) (s stored) {
 	if s.info, err = root.Lstat(folder.GenerationPath); err != nil {
 		return stored{}
 	}
-	s.copied = s.info.Inode != inode || s.info.CTime != s.info.MTime
+	born, _ := root.Born(folder.GenerationPath) // a copy may get the same inode number
+	s.replaced = s.info.Inode != inode || born > s.Time+int64(writeLag)
+	s.touched = s.replaced || s.info.CTime != s.info.MTime
 	return s
 }
 

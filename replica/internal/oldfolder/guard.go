@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"resonate/folder"
@@ -32,12 +33,18 @@ type Guard struct {
 	Config
 	Mismatch index.Mismatch // between the folder and the state; the replica resets it when all differences are settled
 
-	synced int64 // when a peer last had all changes of this node
+	live
+	synced  int64            // when a peer last had all changes of this node
+	earlier *earlierVersions // nil: not read
+	written atomic.Uint64    // the generation that the folder had at the start, or that was written since
 
 	// unsynced is the time of the last commit with changes, or 0 once the folder's generation says that a peer has
 	// them. The goroutine that commits owns it.
 	unsynced int64
 }
+
+const oldFolderWarning = "the folder is older than its state: was it restored from a backup? Newer versions are fetched, " +
+	"and unclear differences are held"
 
 // New returns a Guard that continues what the last run, which saved meta, had not finished.
 func New(c Config, meta index.Meta) *Guard {
@@ -48,6 +55,7 @@ func New(c Config, meta index.Meta) *Guard {
 // meta is what the last run has saved, and current returns what this one would save.
 func (g *Guard) Detect(meta index.Meta, unclean bool, current func() *index.Meta) error {
 	number := g.Assess(meta, unclean, g.Sessions.SeenByMembers())
+	g.written.Store(number)
 	if g.Mismatch == meta.Mismatch && number == meta.Generation && number != 0 {
 		return nil
 	}
@@ -66,10 +74,10 @@ func (g *Guard) Detect(meta index.Meta, unclean bool, current func() *index.Meta
 // members has what each other member has seen. It uses neither Index nor Sessions.
 func (g *Guard) Assess(meta index.Meta, unclean bool, members map[merkle.NodeID]merkle.Vector) (generation uint64) {
 	if !g.Folder.NewNode {
-		g.Lineage.Restarted(g.Catalog.Stamps.Last(), members)
+		g.Lineage.Restarted(g.Catalog.Stamps.Last(), meta, members)
 	}
 	found, number := Detect(Start{
-		Root: g.Folder.Root, Meta: meta, Unclean: unclean, NewRoot: g.Folder.NewRoot, Files: g.Catalog.Tree.Root().Files,
+		Folder: g.Folder, Meta: meta, Unclean: unclean, Tree: &g.Catalog.Tree,
 		Recorded: func(yield func(string, index.Disk) bool) {
 			for path, rec := range g.Catalog.RecordsWhere((*catalog.Record).HoldsSyncedFile) {
 				if !yield(path, rec.Disk()) {
@@ -83,7 +91,9 @@ func (g *Guard) Assess(meta index.Meta, unclean bool, members map[merkle.NodeID]
 	case found.Kind == 0:
 	case len(members) == 0 && found.Kind != index.Together: // without peers, nobody has anything newer
 	case found.Kind == index.OldState && g.OneWay:
-	case unfinished && found.Kind == index.OldFiles: // the last run knew more
+	case unfinished && (found.Kind == index.OldFiles || IsGuess(found)): // the last run knew more
+	case IsGuess(found):
+		g.Mismatch = found
 	case found.Kind == index.NewDisk, found.Kind == index.Together:
 		g.Mismatch = cmp.Or(g.Mismatch, found)
 	case found.Kind == index.OldState:
@@ -91,7 +101,7 @@ func (g *Guard) Assess(meta index.Meta, unclean bool, members map[merkle.NodeID]
 		g.Log.Warn("the state is older than the folder: was it restored from a backup? Files are compared with a peer's before they are sent")
 	default:
 		g.Mismatch = found
-		g.Log.Warn("the folder is older than its state: was it restored from a backup? Newer versions are fetched, and unclear differences are held")
+		g.Log.Warn(oldFolderWarning)
 	}
 	return number
 }
@@ -121,7 +131,8 @@ func (g *Guard) Advance(meta *index.Meta, changes bool) {
 		g.unsynced = meta.Written
 	}
 	caughtUp := g.unsynced != 0 && meta.Synced >= g.unsynced
-	if (changes || caughtUp) && g.write(meta.Generation+1, meta) {
+	may, due := g.mayOverwrite(meta)
+	if may && (changes || caughtUp || due) && g.write(meta.Generation+1, meta) {
 		meta.Generation++
 		if caughtUp {
 			g.unsynced = 0
@@ -133,9 +144,14 @@ func (g *Guard) write(number uint64, meta *index.Meta) bool {
 	err := WriteNow(g.Folder.Root, number, meta.Synced)
 	if err != nil {
 		g.Log.Debug("cannot save the folder's generation", "cause", err)
+		return false
 	}
-	return err == nil
+	g.written.Store(number)
+	return true
 }
+
+// End ends the mismatch.
+func (g *Guard) End() { g.Mismatch, g.earlier = index.Mismatch{}, nil }
 
 // views returns what this node and p have seen.
 func (g *Guard) views(p *session.Peer) reconcile.Views {
@@ -158,17 +174,4 @@ func (g *Guard) IsOutdated(p *session.Peer, path string, mine *merkle.Entry) boo
 func (g *Guard) ResolvedBefore(path string, mine, theirs *merkle.Entry, from []*session.Peer) bool {
 	return mine.Live() && !g.Lineage.Unsent(mine) &&
 		slices.ContainsFunc(from, func(p *session.Peer) bool { return g.views(p).Resolved(path, mine, theirs) })
-}
-
-// Newer reports whether the synced version of a path, or of one below it, came after the copy was made.
-func (g *Guard) Newer(path string) bool {
-	postdates := func(path string, e *merkle.Entry) bool {
-		return e.Live() && Postdates(g.Mismatch, e, g.Catalog.CurrentDisk(path))
-	}
-	for below, e := range g.Catalog.Tree.All(path) {
-		if postdates(below, e) {
-			return true
-		}
-	}
-	return postdates(path, g.Catalog.Tree.Get(path))
 }

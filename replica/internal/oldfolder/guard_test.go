@@ -1,12 +1,15 @@
 package oldfolder
 
 import (
+	"errors"
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
 	"resonate/folder"
 	"resonate/index"
+	"resonate/merkle"
 	"resonate/replica/internal/fixture"
 	"resonate/replica/internal/fixture/fakepeer"
 	"resonate/replica/internal/lineage"
@@ -75,4 +78,30 @@ func TestGenerationAdvancesWithTheFolder(t *testing.T) {
 	advance("after that", false, 2)
 	f.FailAt("commit.generation", syscall.EIO)
 	advance("when the folder cannot be written", true, 2)
+}
+
+func TestRestoredGenerationStaysUntilTheMismatchIsSaved(t *testing.T) {
+	f := fixture.New(t)
+	c := config(t, f)
+	fakepeer.Add(c.Sessions, "peer", nil)
+	g, meta := New(c, index.Meta{}), &index.Meta{Generation: 6, Members: []index.Known{{Node: merkle.NodeID{2}}}}
+	if g.Advance(meta, true); g.NoticeRestore(time.Now()) {
+		t.Error("the node's own generation counts as restored")
+	}
+	if err := errors.Join(f.Folder.Root.Remove("", folder.GenerationPath), Write(f.Folder.Root, Generation{Number: 3, Time: 5})); err != nil {
+		t.Fatal(err)
+	}
+	if g.Advance(meta, true); read(f.Folder.Root).Number != 3 {
+		t.Fatal("the old generation was overwritten before it was noticed")
+	}
+	if g.lookedAt = (index.Disk{}); !g.NoticeRestore(time.Now()) || g.Mismatch.Kind != index.OldFolder {
+		t.Fatalf("got the mismatch %+v, want an old folder", g.Mismatch)
+	}
+	meta.Mismatch = g.Mismatch
+	if err := c.Index.Commit(nil, meta); err != nil {
+		t.Fatal(err)
+	}
+	if g.Advance(meta, false); read(f.Folder.Root).Number != 8 {
+		t.Errorf("the folder has generation %d after the mismatch was saved, want 8", read(f.Folder.Root).Number)
+	}
 }

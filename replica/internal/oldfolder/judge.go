@@ -29,7 +29,23 @@ type Difference struct {
 	// something below it is.
 	Newer     bool
 	InUnclear bool // the directory that it is in is Unclear, and is not synced
+	Created   bool // Have was created since the records were saved
+	Earlier   bool // Have was synced once: its content, or for other kinds than files its path. Only set for a guess
 }
+
+// alike reports whether Have differs from the synced version in its metadata at most.
+func (d *Difference) alike() bool {
+	return d.Have != nil && d.Synced.Live() && merkle.SameContent(d.Synced, &merkle.Entry{Attributes: *d.Have})
+}
+
+// older reports whether Have is a file that is dated before the synced version, and has another content.
+func (d *Difference) older() bool {
+	isFile := d.Have != nil && d.Have.Kind == merkle.File
+	return isFile && d.Synced.Live() && !d.alike() && d.Have.MTime < d.Synced.MTime
+}
+
+// IsGuess reports whether a mismatch may as well come from ordinary work, such as a chmod -R that changes nothing.
+func IsGuess(m index.Mismatch) bool { return m.Kind == index.Overwritten || m.Kind == index.Recreated }
 
 // Postdates reports whether a synced version, with its record, came after the copy was made.
 func Postdates(m index.Mismatch, e *merkle.Entry, recorded index.Disk) bool {
@@ -41,25 +57,52 @@ func Postdates(m index.Mismatch, e *merkle.Entry, recorded index.Disk) bool {
 
 // Judge decides what a difference means. It restores only what is surely newer than the copy, and publishes only what
 // surely replaces nothing newer.
-func Judge(m index.Mismatch, d Difference) Verdict {
-	synced, have := d.Synced, d.Have
-	alike := have != nil && synced.Live() && merkle.SameContent(synced, &merkle.Entry{Attributes: *have})
-	if m.Kind == index.Together {
+func Judge(m index.Mismatch, d Difference) (v Verdict) {
+	switch m.Kind {
+	case index.Together:
+	case index.NewDisk: // a file may have been copied before its last change, if the daemon ran meanwhile
+		v = choose(false, d.older())
+	case index.OldState:
+		v = judgeOldState(m, d)
+	case index.Overwritten, index.Recreated:
+		v = judgeGuess(m, d)
+	default:
+		v = judgeOldFolder(m, d)
+	}
+	if v == Edit && d.alike() {
+		return judgeMetadata(m, d)
+	}
+	return v
+}
+
+func judgeOldState(m index.Mismatch, d Difference) Verdict {
+	changed := d.Disk.CTime
+	if m.Restored > 0 { // a copy has new ctimes
+		changed = d.Disk.MTime
+	}
+	if d.Have == nil || d.alike() || d.Have.Kind == merkle.Dir || changed >= m.AsOf {
 		return Edit
 	}
-	if m.Kind == index.NewDisk { // a file may have been copied before its last change, if the daemon ran meanwhile
-		return choose(false, have != nil && have.Kind == merkle.File && synced.Live() && !alike && have.MTime < synced.MTime)
+	return Forgotten
+}
+
+// judgeGuess holds what would take the peers back to an earlier version. It undoes nothing by itself.
+func judgeGuess(m index.Mismatch, d Difference) Verdict {
+	undated := m.Restored == index.Undated
+	switch {
+	case d.Have == nil:
+		return choose(false, m.Kind == index.Recreated)
+	case d.alike():
+		return Edit
+	case d.Synced.Live():
+		return choose(false, d.older() || undated && d.Earlier)
 	}
-	if m.Kind == index.OldState {
-		changed := d.Disk.CTime
-		if m.Restored > 0 { // a copy has new ctimes
-			changed = d.Disk.MTime
-		}
-		if have == nil || alike || have.Kind == merkle.Dir || changed >= m.AsOf {
-			return Edit
-		}
-		return Forgotten
-	}
+	cameBack := d.Earlier && d.Created && (undated || d.Disk.MTime < m.AsOf)
+	return choose(false, cameBack || d.InUnclear)
+}
+
+func judgeOldFolder(m index.Mismatch, d Difference) Verdict {
+	synced, have, alike := d.Synced, d.Have, d.alike()
 	// Without a generation, the replaced files may also be this user's own work, such as an unpacked archive.
 	guess := m.Kind == index.OldFiles
 	sure := !guess || !d.Own && m.Restored != index.Undated

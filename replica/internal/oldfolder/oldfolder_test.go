@@ -23,6 +23,8 @@ func TestJudge(t *testing.T) {
 		files   = index.Mismatch{Kind: index.OldFiles, AsOf: backup, Restored: restored}
 		state   = index.Mismatch{Kind: index.OldState, AsOf: restored}
 		disk    = index.Mismatch{Kind: index.NewDisk}
+		over    = index.Mismatch{Kind: index.Overwritten, AsOf: restored}
+		again   = index.Mismatch{Kind: index.Recreated, AsOf: restored}
 	)
 	file := func(content string, mtime int64) *merkle.Attributes {
 		return &merkle.Attributes{Kind: merkle.File, Content: merkle.HashBlock([]byte(content)), MTime: mtime}
@@ -52,6 +54,11 @@ func TestJudge(t *testing.T) {
 		{"old state: edited while stopped", state, old, edited, false, Edit},
 		{"new disk: deleted", disk, current, nil, false, Edit},
 		{"new disk: older version", disk, current, old, false, Unclear},
+		{"overwritten: older version", over, current, old, false, Unclear},
+		{"overwritten: edited", over, current, edited, false, Edit},
+		{"overwritten: deleted", over, current, nil, false, Edit},
+		{"overwritten: touched", over, current, file("current", backup), false, Edit},
+		{"recreated: missing", again, current, nil, false, Unclear},
 	} {
 		d := Difference{Have: row.have, Own: row.own}
 		if row.synced != nil {
@@ -78,7 +85,7 @@ func TestFolderOneGenerationAhead(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer root.Close()
-	start := Start{Root: root, Meta: index.Meta{Generation: 2}, Recorded: maps.All(map[string]index.Disk{})}
+	start := Start{Folder: &folder.Folder{Root: root}, Tree: new(merkle.Tree), Meta: index.Meta{Generation: 2}, Recorded: maps.All(map[string]index.Disk{})}
 	if err := WriteNow(root, 3, 1); err != nil {
 		t.Fatal(err)
 	}

@@ -45,7 +45,6 @@ type Change struct {
 
 // Rules has what the verdicts depend on.
 type Rules struct {
-	Self        merkle.NodeID
 	ReceiveOnly bool
 	Burst       reconcile.Burst
 	Catalog     *catalog.Catalog
@@ -89,25 +88,27 @@ func differs(synced *merkle.Entry, have *merkle.Attributes) bool {
 	return reconcile.Publish(synced, have, reconcile.Author{}) != nil
 }
 
-// afterBackup judges a change that a scan has found after the folder or the state was restored from a backup.
+// afterBackup judges a change that was found after the folder or the state was restored from a backup.
 func (r *Rules) afterBackup(c Change, synced *merkle.Entry) oldfolder.Verdict {
 	m := r.Backups.Mismatch
-	if m.Kind == 0 || !c.Scan || c.Cause != reconcile.Edited || m.Scanned && !c.HeldBefore {
+	if m.Kind == 0 || c.Cause != reconcile.Edited || !c.Scan && !r.Backups.Restores(c.Attrs, c.Disk) {
 		return oldfolder.Edit
 	}
-	switch rec := r.Catalog.Record(c.Path); {
-	case m.Scanned && synced.Live() && rec != nil && rec.Suspect && (c.Attrs == nil || c.Disk.MTime < m.Restored):
+	judgedBefore := c.HeldBefore && (m.Scanned || oldfolder.IsGuess(m))
+	rec, have := r.Catalog.Record(c.Path), r.completed(c)
+	restoring := synced.Live() && rec != nil && rec.Suspect
+	switch {
+	case judgedBefore && restoring && (c.Attrs == nil || c.Disk.MTime < m.Restored):
 		return oldfolder.Outdated // the last run had begun to restore it
-	case m.Scanned && (c.Attrs == nil || !synced.Live() || Replaces(synced, c.Attrs)):
+	case judgedBefore && (c.Attrs == nil || !synced.Live() || Replaces(synced, c.Attrs)):
 		return oldfolder.Unclear
-	case m.Scanned, !differs(synced, r.completed(c)):
+	case m.Scanned && !c.HeldBefore, !differs(synced, have):
 		return oldfolder.Edit
 	}
 	dir, _ := merkle.SplitPath(c.Path)
-	return oldfolder.Judge(m, oldfolder.Difference{
-		Synced: synced, Have: c.Attrs, Disk: c.Disk, Own: synced != nil && synced.Version.Author == r.Self,
-		Newer: r.Backups.Newer(c.Path), InUnclear: c.DirUnclear && !r.Catalog.Tree.Get(dir).IsDir(),
-	})
+	d := r.Backups.Difference(c.Path, have, c.Disk)
+	d.InUnclear = c.DirUnclear && !r.Catalog.Tree.Get(dir).IsDir()
+	return oldfolder.Judge(m, d)
 }
 
 // Replaces reports whether have replaces the synced version by another content or kind.
