@@ -66,15 +66,18 @@ func (l *Lineage) IsDebris(d index.Disk, blocks merkle.BlockList) bool {
 // wasLost reports whether the disk has lost the synced version of a file that it has with other content. That is so if
 // the file is older. With the same date it is so if the version was saved here, and no commit has flushed it.
 func (l *Lineage) wasLost(synced *merkle.Entry, mtime int64) bool {
-	origin := synced.Version.Origin()
-	unflushed := origin.Node == l.self && time.UnixMicro(int64(origin.Stamp)).UnixNano() > l.crash.Committed
-	return mtime < synced.MTime || mtime == synced.MTime && unflushed
+	return mtime < synced.MTime || mtime == synced.MTime && l.isUnflushed(synced.Version.Origin())
 }
 
-// madeAndLost reports whether this node made an operation after it had synced mine, and before the crash.
+// isUnflushed reports whether this node made an operation after the last commit before the crash.
+func (l *Lineage) isUnflushed(op merkle.Component) bool {
+	return op.Node == l.self && time.UnixMicro(int64(op.Stamp)).UnixNano() > l.crash.Committed
+}
+
+// madeAndLost reports whether this node made an operation after it had synced mine, and lost it in the crash. If the
+// operation precedes the last commit, a restored backup has lost it, not the disk.
 func (l *Lineage) madeAndLost(op merkle.Component, mine *merkle.Entry) bool {
-	return l.crash != nil && op.Node == l.self && op.Stamp <= l.crash.Reserved &&
-		(mine == nil || mine.Version.Vector.Of(l.self) < op.Stamp)
+	return l.crash != nil && l.isUnflushed(op) && op.Stamp <= l.crash.Reserved && stampIn(mine, l.self) < op.Stamp
 }
 
 // noteDirectories looks at the directories around a path before a peer's version changes them.
