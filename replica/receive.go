@@ -322,7 +322,7 @@ func (r *Replica) enqueueAnnounced(in *incoming) {
 	}
 	r.lineage.Announced(in.path, in.theirs)
 	_ = r.awaitPrefetch(in.path, in.theirs.Content) // a version that needs it waits later
-	r.enqueueForgotten(in.from[0], in.path, in.theirs)
+	r.enqueueForgotten(in)
 	r.enqueue(in)
 }
 

@@ -374,17 +374,26 @@ func (r *Replica) heldAbove(path string) bool {
 	return false
 }
 
-// enqueueForgotten deletes the synced version of a path if p deleted it long ago, and now announces a later version.
-// That version has not seen the dropped tombstone, and would conflict.
-func (r *Replica) enqueueForgotten(p *peer, path string, theirs *merkle.Entry) {
-	mine := r.tree.Get(path)
-	if !mine.Live() || !reconcile.Concurrent(mine, theirs) {
+// fullPeerTime is how long a restored node waits for a peer without -lazy to announce a version too.
+const fullPeerTime = 10 * time.Second
+
+// enqueueForgotten deletes the synced version of a path if a peer deleted it long ago, and now announces in, a later
+// version. That version has not seen the dropped tombstone, and would conflict. A lazy peer cannot tell: it also drops
+// the loser of a conflict. Its version waits for a peer that can.
+func (r *Replica) enqueueForgotten(in *incoming) {
+	p, mine := in.from[0], r.tree.Get(in.path)
+	if !mine.Live() || !reconcile.Concurrent(mine, in.theirs) || !r.backups.MayBeOutdated(p, in.path, mine) {
 		return
 	}
 	// A deletion under a new stamp of this node would also replace what the node made after its backup.
-	lost := theirs.Version.Vector.Of(r.self) > mine.Version.Vector.Of(r.self)
-	if !lost && r.backups.IsOutdated(p, path, mine) {
-		r.enqueue(&incoming{path: path, theirs: mine, forgottenBy: p})
+	lost := in.theirs.Version.Vector.Of(r.self) > mine.Version.Vector.Of(r.self)
+	queued := r.at(in.path).first()
+	switch {
+	case queued != nil && merkle.SameEntry(queued.theirs, in.theirs): // p joins its sources: see ResolvedBefore
+	case r.lazy[p.ID]:
+		in.pause(reconcile.ForRetry, time.Now().Add(fullPeerTime))
+	case !lost:
+		r.enqueue(&incoming{path: in.path, theirs: mine, forgottenBy: p})
 	}
 }
 

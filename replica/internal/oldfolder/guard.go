@@ -164,9 +164,12 @@ func (g *Guard) views(p *session.Peer) reconcile.Views {
 	return m
 }
 
-// IsOutdated reports whether mine comes from an old copy of this node: see reconcile.Views.Outdated.
-func (g *Guard) IsOutdated(p *session.Peer, path string, mine *merkle.Entry) bool {
-	return !g.Lineage.Unsent(mine) && g.views(p).Outdated(path, mine)
+// MayBeOutdated reports whether mine comes from an old copy of this node (see reconcile.Views.Outdated). If p is lazy,
+// that is not certain.
+func (g *Guard) MayBeOutdated(p *session.Peer, path string, mine *merkle.Entry) bool {
+	views := g.views(p)
+	views.PeerLazy = false
+	return !g.Lineage.Unsent(mine) && views.Outdated(path, mine)
 }
 
 // ResolvedBefore reports whether the conflict between mine and theirs, which some peers have announced, was resolved

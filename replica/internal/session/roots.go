@@ -1,6 +1,7 @@
 package session
 
 import (
+	"slices"
 	"time"
 
 	"resonate/merkle"
@@ -92,7 +93,8 @@ func (s *Manager) sendRoot(p *Peer, now time.Time, parts rootParts) {
 	root := s.rootMessage(reports.roots)
 	root.Ask = ask
 	if p.Indirect {
-		root.Members = root.Members[:1] // this node
+		// The peer's own row shows it whether it was restored from a backup.
+		root.Members = slices.DeleteFunc(root.Members, func(k syncproto.Known) bool { return k.Node != s.self && k.Node != p.ID })
 	}
 	s.Send(p, root)
 	s.compareLate(p, now)
