@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"resonate/control"
 	"resonate/internal/level"
@@ -280,6 +281,7 @@ func TestGitWithDaemons(t *testing.T) {
 		}
 		machines[0].create(c)
 		all.settled()
+		before := all.restAmong("", all.daemons...)
 		for _, d := range all.daemons {
 			d.stop()
 		}
@@ -289,14 +291,14 @@ func TestGitWithDaemons(t *testing.T) {
 			d.start()
 			machines[i].run(script)
 			commits = append(commits, machines[i].kept()...)
-			all.settledAmong(d)
+			all.restAmong(before, d)
 			d.stop()
 		})
 		third := all.daemons[2]
 		third.start()
 		for _, d := range all.daemons[:2] {
 			d.start()
-			all.settledAmong(d, third)
+			all.restAmong(before, d, third)
 			d.stop()
 		}
 		all.daemons[0].start()
@@ -306,8 +308,20 @@ func TestGitWithDaemons(t *testing.T) {
 	})
 }
 
-// settledAmong is settled for the daemons that run.
-func (c *cluster) settledAmong(running ...*daemon) {
+// restAmong waits until the running daemons have the same root, other than old, and returns it. Unlike settled, it does
+// not wait for the stopped ones.
+func (c *cluster) restAmong(old string, running ...*daemon) (root string) {
 	c.t.Helper()
-	(&cluster{t: c.t, root: c.root, daemons: running}).settled()
+	c.until(time.Minute, func() error {
+		for i, d := range running {
+			s, err := d.status()
+			busy := s.State == "scanning" || s.State == "syncing" || s.Roots.State == old
+			if err != nil || busy || i > 0 && s.Roots.State != root {
+				return errors.Join(err, fmt.Errorf("%s is %s, with root %s", d.name, s.State, s.Roots.State))
+			}
+			root = s.Roots.State
+		}
+		return nil
+	})
+	return root
 }
