@@ -145,6 +145,7 @@ func (g *Guard) BeforePut(path, temp string, theirs *merkle.Entry, from reconcil
 	case f.Role == gitrepo.PackedRefs:
 		return g.beforePacked(f.Dir, temp, theirs, from)
 	case f.Role == gitrepo.Ref:
+		g.rememberValue(path, theirs)
 		return g.beforeLoose(f, path, temp, theirs)
 	}
 	return nil

@@ -182,6 +182,16 @@ func (g *Guard) loose(dir, ref string) string {
 	return id
 }
 
+// rememberValue keeps the synced version of a loose ref for hadValue, before theirs replaces it. A node that only
+// passes versions on has no other way to know the earlier values in a repository without reflogs.
+func (g *Guard) rememberValue(path string, theirs *merkle.Entry) {
+	mine, rec := g.tree.Get(path), g.o.Catalog.Record(path)
+	isMine := func(e *merkle.Entry) bool { return merkle.SameEntry(e, mine) }
+	if rec != nil && !slices.ContainsFunc(rec.Before(), isMine) {
+		g.o.Bases.NoteReplaced(path, mine, theirs)
+	}
+}
+
 // hadValue reports whether the loose ref at path had the value of tip, in a version whose vector passes the test.
 func (g *Guard) hadValue(path string, tip gitrepo.Tip, test func(merkle.Vector) bool) bool {
 	versions := []*merkle.Entry{g.tree.Get(path)}
