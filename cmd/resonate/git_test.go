@@ -194,15 +194,11 @@ func gitMeeting(c gitCase, commits []string, sync func(), machines ...gitMachine
 	}
 }
 
-// eachGitCase runs test for the quick cases in one variant, or for all cases in four. Bit 0 of a variant swaps the
-// machines, and bit 1 the order in time.
-func eachGitCase(t *testing.T, quick bool, test func(t *testing.T, c gitCase, variant int)) {
-	t.Parallel()
-	for _, c := range gitCases {
-		for variant := range 4 {
-			if quick && (!c.quick || variant != 2) {
-				continue
-			}
+// eachGitCase runs test for the cases in the given variants. Bit 0 of a variant swaps the machines, and bit 1 the order
+// in time.
+func eachGitCase(t *testing.T, cases []gitCase, variants []int, test func(t *testing.T, c gitCase, variant int)) {
+	for _, c := range cases {
+		for _, variant := range variants {
 			t.Run(fmt.Sprintf("%s/%d", c.name, variant), func(t *testing.T) {
 				t.Parallel()
 				test(t, c, variant)
@@ -223,12 +219,27 @@ func TestGitInPasses(t *testing.T) {
 	if testing.Short() {
 		t.Skip("each pass is two processes")
 	}
-	eachGitCase(t, true, gitInPasses)
+	t.Parallel()
+	quick := slices.DeleteFunc(slices.Clone(gitCases), func(c gitCase) bool { return !c.quick })
+	eachGitCase(t, quick, []int{2}, gitInPasses)
 }
 
 func TestMoreGitInPasses(t *testing.T) {
 	level.E2E(t)
-	eachGitCase(t, false, gitInPasses)
+	t.Parallel()
+	eachGitCase(t, gitCases, []int{2, 3}, gitInPasses)
+}
+
+func TestGitWithDaemons(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	eachGitCase(t, gitCases, []int{1}, gitWithDaemons)
+}
+
+func TestGitInOtherOrders(t *testing.T) {
+	level.Soak(t)
+	eachGitCase(t, gitCases, []int{0, 1}, gitInPasses)
+	eachGitCase(t, gitCases, []int{0, 2, 3}, gitWithDaemons)
 }
 
 // gitInPasses changes the repository while no daemon runs, and compares the pass with its dry run.
@@ -264,48 +275,45 @@ func gitInPasses(t *testing.T, c gitCase, variant int) {
 	gitMeeting(c, commits, p.pass, machines...)
 }
 
-// TestGitWithDaemons changes the repository while each daemon runs alone. A third node meets one after the other.
-func TestGitWithDaemons(t *testing.T) {
-	level.E2E(t)
-	eachGitCase(t, false, func(t *testing.T, c gitCase, variant int) {
-		all := newCluster(t)
-		exe, err := os.Executable()
-		if err != nil {
-			t.Fatal(err)
-		}
-		var machines []gitMachine
-		for _, name := range []string{"a", "b", "c"} {
-			d := all.add(name, all.daemons...)
-			machines = append(machines, newGitMachine(t, d.dir, filepath.Dir(all.program(exe)), d.environment()))
-			d.start()
-		}
-		machines[0].create(c)
-		all.settled()
-		before := all.restAmong("", all.daemons...)
-		for _, d := range all.daemons {
-			d.stop()
-		}
-		var commits []string
-		c.apart(variant, func(i int, script string) {
-			d := all.daemons[i]
-			d.start()
-			machines[i].run(script)
-			commits = append(commits, machines[i].kept()...)
-			all.restAmong(before, d)
-			d.stop()
-		})
-		third := all.daemons[2]
-		third.start()
-		for _, d := range all.daemons[:2] {
-			d.start()
-			all.restAmong(before, d, third)
-			d.stop()
-		}
-		all.daemons[0].start()
-		all.daemons[1].start()
-		all.settled()
-		gitMeeting(c, commits, all.settled, slices.Concat(machines[variant%3:], machines[:variant%3])...)
+// gitWithDaemons changes the repository while each daemon runs alone. A third node meets one after the other.
+func gitWithDaemons(t *testing.T, c gitCase, variant int) {
+	all := newCluster(t)
+	exe, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var machines []gitMachine
+	for _, name := range []string{"a", "b", "c"} {
+		d := all.add(name, all.daemons...)
+		machines = append(machines, newGitMachine(t, d.dir, filepath.Dir(all.program(exe)), d.environment()))
+		d.start()
+	}
+	machines[0].create(c)
+	all.settled()
+	before := all.restAmong("", all.daemons...)
+	for _, d := range all.daemons {
+		d.stop()
+	}
+	var commits []string
+	c.apart(variant, func(i int, script string) {
+		d := all.daemons[i]
+		d.start()
+		machines[i].run(script)
+		commits = append(commits, machines[i].kept()...)
+		all.restAmong(before, d)
+		d.stop()
 	})
+	third := all.daemons[2]
+	third.start()
+	for _, d := range all.daemons[:2] {
+		d.start()
+		all.restAmong(before, d, third)
+		d.stop()
+	}
+	all.daemons[0].start()
+	all.daemons[1].start()
+	all.settled()
+	gitMeeting(c, commits, all.settled, slices.Concat(machines[variant%3:], machines[:variant%3])...)
 }
 
 // restAmong waits until the running daemons have the same root, other than old, and returns it. Unlike settled, it does
