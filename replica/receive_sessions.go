@@ -227,6 +227,11 @@ func (h sessionHost) TakeDeleted(p *peer, path string, e *merkle.Entry) {
 }
 
 func (h sessionHost) RootsEqual() {
+	for id, p := range h.r.peers {
+		if p.Root == h.r.tree.Root().State {
+			h.r.git.NoteEqual(id)
+		}
+	}
 	h.r.lineage.Delivered(h.r.catalog.Stamps.Last())
 	if h.r.paths.count(inbound) == 0 {
 		h.r.parts.DropSettled(time.Now())

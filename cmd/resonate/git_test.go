@@ -55,6 +55,7 @@ var gitCases = []gitCase{
 	{name: "gc, commit", one: "git gc -q", two: "commit y", then: "clean; has y"},
 	{name: "commit and gc, commit", quick: true, one: "commit x; git gc -q", two: "commit y", conflict: "r/.git", then: "clean; has x y"},
 	{name: "commit and gc, commit on a packed branch", before: "git gc -q", one: "commit x; git gc -q", two: "commit y", conflict: "r/.git", then: "clean; has x y"},
+	{name: "status, commit and gc", quick: true, one: "status", two: "commit x; git gc -q", then: "clean; has x; git count-objects | grep '^0 '"},
 	{name: "commit and gc, gc", one: "commit x; git gc -q", two: "git gc -q", then: "clean; has x"},
 	{name: "commit and gc on both", one: "commit x; git tag -am t t; git gc -q", two: "commit y; git branch a/b; git gc -q", conflict: "r/.git", then: "clean; has x y; git rev-parse t a/b"},
 	{name: "gc, amend", before: "git commit -q --allow-empty -m old", one: "git gc -q", two: "git commit -q --allow-empty --amend -m 'keep new'", then: `clean; test "$(git branch)" = "* main"`},
@@ -124,7 +125,7 @@ func (m gitMachine) inEach(command string) string {
 // kept returns the commits that must stay on a ref.
 func (m gitMachine) kept() []string {
 	m.t.Helper()
-	return strings.Fields(m.inEach("log --all --format=%H --grep ^keep"))
+	return strings.Fields(m.inEach("log --exclude=refs/remotes/* --all --format=%H --grep ^keep"))
 }
 
 // mustBeWhole checks that git finds no fault, and all the commits.
@@ -248,10 +249,14 @@ func gitInPasses(t *testing.T, c gitCase, variant int) {
 	if c.held {
 		hold = "5/10%"
 	}
+	policy := "merge"
+	if variant == 3 && c.conflict != "" {
+		policy = "latest" // it must not discard a commit
+	}
 	var machines []gitMachine
 	for _, s := range p.sides {
 		s.mode = "both"
-		settings := fmt.Sprintf("dir = \"~/d\"\nhold = %q\nconflict = %q\n", hold, []string{"merge", "latest"}[variant/3])
+		settings := fmt.Sprintf("dir = \"~/d\"\nhold = %q\nconflict = %q\n", hold, policy)
 		p.check(os.WriteFile(s.home+"/.config/resonate/d.toml", []byte(settings), 0o600))
 		machines = append(machines, newGitMachine(t, s.dir, p.root, s.command(t.Context()).Env))
 	}

@@ -14,7 +14,8 @@ const packedRefsText = "both sides have changed this git repository; refs may be
 func (p *pass) examineRepositories() {
 	for _, s := range p.sides {
 		s.gitChanged = make(map[string]bool)
-		peer := reconcile.Sender{Peer: s.peer.Node.ID, Seen: s.views.PeerSeen}
+		id := s.peer.Node.ID
+		peer := reconcile.Sender{Peer: id, Seen: s.views.PeerSeen.Join(merkle.Vector(s.Node.GitSeen[id.String()]))}
 		for _, r := range p.rows {
 			me := &r.at[s.index]
 			if f, _ := reconcile.GitFile(r.path); f.Role.NamesObjects() && (peer.Missed(me.Entry) || me.Held != "" && isFile(me.Found)) {

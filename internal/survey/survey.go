@@ -42,7 +42,8 @@ type Node struct {
 
 	Seen    Vector            `json:"seen,omitempty"`
 	Horizon Vector            `json:"horizon,omitempty"`
-	Members map[string]Vector `json:"members,omitempty"` // what each has seen, by ID
+	Members map[string]Vector `json:"members,omitempty"`  // what each has seen, by ID
+	GitSeen map[string]Vector `json:"git_seen,omitempty"` // the changes of git repositories that each is known to have
 }
 
 // A Hold says why a local change is not published.

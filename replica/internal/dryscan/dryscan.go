@@ -193,10 +193,14 @@ func (s *Scan) header(root []beneath.Stat) survey.Header {
 	h := survey.Header{Name: s.Name, Mode: s.Mode, Notes: s.notes, Node: &survey.Node{
 		ID: s.by.Node, Stamp: s.by.Stamp, Lost: s.rules.Backups.Lineage.LostUpTo(), Policy: s.Policy, Lazy: s.Lazy, Folds: s.foldsNames(root),
 		Seen: survey.Vector(s.meta.Seen), Horizon: survey.Vector(s.meta.Horizon), Members: make(map[string]survey.Vector),
+		GitSeen:  make(map[string]survey.Vector),
 		Patterns: []byte(strings.Join(slices.Concat(s.Folder.Rules.OwnPatterns(), s.Exclude), "\n")),
 	}}
 	for _, k := range s.meta.Members {
 		h.Node.Members[k.Node.String()] = survey.Vector(k.Seen)
+		if v := gitsync.SharedWith(s.Folder, k.Node); v != nil {
+			h.Node.GitSeen[k.Node.String()] = survey.Vector(v)
+		}
 	}
 	if s.Folder.Marker.Folder.Shared {
 		h.Folder = fmt.Sprintf("%x", s.Folder.Marker.Folder.ID)

@@ -62,6 +62,9 @@ type Guard struct {
 	copies  map[string]bool // conflict copies of packed-refs that this node is to merge
 	changed map[string]bool // git directories in which a peer has changed refs or an index
 	answers map[question]answer
+
+	origins merkle.Vector                   // of the files in the tree that name objects
+	shared  map[merkle.NodeID]merkle.Vector // see shared.go
 }
 
 // A question is about the changes in a git directory that a sender has missed. Its answer is valid for one turn, in
@@ -78,14 +81,20 @@ func New(o Config) *Guard {
 	return &Guard{
 		Indexes: Indexes{Folder: o.Folder}, o: o, tree: &o.Catalog.Tree,
 		indexes: make(map[string]bool), copies: make(map[string]bool), changed: make(map[string]bool),
-		answers: make(map[question]answer),
+		answers: make(map[question]answer), shared: make(map[merkle.NodeID]merkle.Vector),
 	}
 }
 
 // Note is called with each path that enters the tree, or is loaded into it.
 func (g *Guard) Note(path string) {
-	switch f, ok := reconcile.GitFile(path); {
-	case !ok:
+	f, _ := reconcile.GitFile(path)
+	if !f.Role.NamesObjects() {
+		return
+	}
+	if e := g.tree.Get(path); e.Live() {
+		g.origins = g.origins.With(e.Version.Origin().Node, e.Version.Origin().Stamp)
+	}
+	switch {
 	case gitrepo.RoleOf(path) == gitrepo.Index:
 		g.indexes[path] = true
 	case f.Role == gitrepo.PackedRefs && g.o.TwoWay:
@@ -143,7 +152,7 @@ func (g *Guard) BeforePut(path, temp string, theirs *merkle.Entry, from reconcil
 	switch {
 	case f.WorkTree != "":
 	case f.Role == gitrepo.PackedRefs:
-		return g.beforePacked(f.Dir, temp, theirs, from)
+		return g.beforePacked(f.Dir, temp, theirs, g.complete(from))
 	case f.Role == gitrepo.Ref:
 		g.rememberValue(path, theirs)
 		return g.beforeLoose(f, path, temp, theirs)
@@ -180,7 +189,7 @@ func (g *Guard) Examine(path string, theirs *merkle.Entry, from reconcile.Sender
 	a, known := g.answers[q]
 	if !known {
 		if a.unread = g.o.Host.Unread(leadsToRefs(f.Dir)); !a.unread {
-			a.missed = g.missedChange(f.Dir, from)
+			a.missed = g.missedChange(f.Dir, g.complete(from))
 		}
 		g.answers[q] = a
 	}

@@ -87,8 +87,5 @@ func (x *Indexes) store(path string, e *merkle.Entry) error {
 	if !ok {
 		return nil
 	}
-	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		return err
-	}
-	return os.WriteFile(file, append(e.Content[:], staged[:]...), 0o600)
+	return writeState(file, append(e.Content[:], staged[:]...))
 }
