@@ -195,13 +195,17 @@ func (r *Replica) drained(upTo time.Time) bool {
 	}
 	r.guard.draining = true
 	begun := time.Now()
+	left, _ := r.origins.LastUnexplained()
 	r.loop.Go(func() {
 		ctx, cancel := context.WithTimeout(r.ctx, maxDrain)
 		defer cancel()
 		if err := r.watcher.Flush(ctx); err != nil {
 			r.log.Debug("evaluating deletions before all events have arrived", "cause", err)
 		}
-		r.loop.Post(func() { r.guard.draining, r.guard.drainedUpTo = false, begun })
+		r.loop.Post(func() {
+			r.guard.draining, r.guard.drainedUpTo = false, begun
+			r.origins.ExplainUpTo(left) // so the deletions that the guard passes together are also published together
+		})
 	})
 	return false
 }
