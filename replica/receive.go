@@ -33,6 +33,8 @@ type incoming struct {
 	inBatch  *inBatch  // its batch; nil: none
 	bundle   *inBundle // of a directory: the files that came with it, while they have no states of their own
 
+	aboveHorizon bool // when it was queued
+
 	// Or it is this node's synced version.
 	own         bool  // and the disk lacked it, or some of it
 	counted     bool  // it is part of the progress
@@ -164,6 +166,7 @@ func (a *applying) arrives(in *incoming, begins bool) {
 
 // enqueue queues a version that a peer has announced.
 func (r *Replica) enqueue(in *incoming) {
+	in.aboveHorizon = !r.catalog.Horizon().Covers(in.theirs.Version.Vector)
 	in.came = time.Now()
 	// The implied directory waits for its lock, and may no longer need to be published.
 	if c := r.at(in.path).change; c != nil && c.cause == reconcile.Implied {

@@ -398,7 +398,13 @@ func (r *Replica) enqueueForgotten(in *incoming) {
 }
 
 // isObsolete reports whether an incoming version was deleted so long ago that every member knows.
+//
+// One that the horizon has passed while it was queued was not: its deletion would have been queued behind it. Its
+// author has lost it instead, and has gone on with later stamps.
 func (r *Replica) isObsolete(in *incoming, mine *merkle.Entry) bool {
+	if in.aboveHorizon && in.theirs.Live() {
+		return false
+	}
 	return reconcile.Obsolete(in.path, mine, in.theirs, r.catalog.Seen(), r.catalog.Horizon(), func(yield func(merkle.Vector) bool) {
 		for _, p := range in.from {
 			if !yield(p.Seen) {

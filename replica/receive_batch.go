@@ -117,12 +117,42 @@ func (r *Replica) holdsUp(in *incoming, now time.Time) bool {
 	switch {
 	case !slices.Contains(queue, in) || in.packed():
 		return false
-	case queue[0].underWay() || in.inBatch.parts[in] == partExpected || r.rollback.Covers(in.path):
+	case in.underWay() || queue[0].underWay() || in.inBatch.parts[in] == partExpected || r.rollback.Covers(in.path):
 		return true
 	case queue[0] != in:
 		return false
 	}
 	return in.tries > 0 && in.tries <= batchTries && in.after.After(now)
+}
+
+// isComplete reports whether a batch waits for none of its parts.
+func (r *Replica) isComplete(b *inBatch, now time.Time) bool {
+	return !anyKey(b.parts, func(in *incoming) bool { return r.holdsUp(in, now) }) && !r.copyForBlocked(b)
+}
+
+// copyForBlocked starts to copy the contents that the blocked parts of a batch need, and that its other parts remove.
+// It reports whether there are any. Those parts are the other halves of renames. They go in first, and their sender may
+// be lost before the blocked part gets its turn.
+func (r *Replica) copyForBlocked(b *inBatch) (started bool) {
+	lacking := make(map[merkle.Hash]*incoming)
+	for in := range b.parts {
+		blocked := !in.packed() && slices.Contains(r.at(in.path).incoming, in)
+		if blocked && in.theirs.Kind == merkle.File && !in.content.Ready() && in.tries <= batchTries {
+			lacking[in.theirs.Content] = in
+		}
+	}
+	for part := range b.parts {
+		e := r.tree.Get(part.path)
+		if !part.packed() || !e.Live() || r.catalog.CurrentDisk(part.path).Kind != merkle.File {
+			continue
+		}
+		if in := lacking[e.Content]; in != nil {
+			delete(lacking, e.Content)
+			in.kept = part.path
+			started = r.fetch(in) == nil || started
+		}
+	}
+	return started
 }
 
 // followsAnother reports whether a batch must wait for an earlier one by the same author.
@@ -135,7 +165,7 @@ func (r *Replica) followsAnother(b *inBatch) bool {
 // applyWholeBatch begins to apply one batch that is complete and next in order. It returns false if there is none.
 func (r *Replica) applyWholeBatch(now time.Time) bool {
 	for _, b := range r.inBatches {
-		if b.announced && !b.flushing && !r.followsAnother(b) && !anyKey(b.parts, func(in *incoming) bool { return r.holdsUp(in, now) }) {
+		if b.announced && !b.flushing && !r.followsAnother(b) && r.isComplete(b, now) {
 			r.flushBatch(b, now)
 			return true
 		}
