@@ -279,6 +279,10 @@ func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at strin
 	if e != nil && e.Content != content { // it may not know that, if the newer version came from itself
 		r.sessions.Reannounce(to, path, false)
 	}
+	// No tombstone is left to withdraw an announcement. The root does that, but would wait for the acknowledgement.
+	if e == nil && to.Owes() && to.Root == r.tree.Root().State {
+		r.sessions.SendRoot(to)
+	}
 	if !has {
 		r.noteMiss(path)
 	}
