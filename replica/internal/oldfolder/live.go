@@ -17,6 +17,7 @@ import (
 const (
 	suspectTime = 500 * time.Millisecond // how long changes wait after a file has gone back in time
 	restoreTime = 5 * time.Second        // how long a restore counts as going on after its last change
+	stallTime   = time.Minute            // how long a tool may stall in the middle of a file
 )
 
 // live is the state of a Guard about a restore during this run.
@@ -86,11 +87,22 @@ func (g *Guard) Delays(have *merkle.Attributes, disk index.Disk) bool {
 }
 
 // Restores reports whether a change that an event has reported may come from a restore that is going on.
-func (g *Guard) Restores(have *merkle.Attributes, disk index.Disk) bool {
-	if g.restoringUntil.IsZero() {
+// synced is the version that it replaces, or nil.
+func (g *Guard) Restores(synced *merkle.Entry, have *merkle.Attributes, disk index.Disk) bool {
+	if g.restoringUntil.IsZero() || have != nil && g.isHalfWritten(synced, disk) {
 		return false
 	}
 	return have == nil || have.Kind == merkle.Dir || g.Mismatch.Restored == index.Undated || disk.MTime < g.Mismatch.Restored
+}
+
+// isHalfWritten reports whether synced may be the tool's own work: a file that it had removed or emptied, and that was
+// published before the restore was noticed. What the tool has written there since must replace that.
+func (g *Guard) isHalfWritten(synced *merkle.Entry, written index.Disk) bool {
+	if synced == nil || synced.Version.Author != g.Folder.Marker.Node {
+		return false
+	}
+	empty := synced.Kind == merkle.Tombstone || synced.Kind == merkle.File && synced.Size == 0
+	return empty && time.Unix(0, written.CTime).Sub(time.UnixMicro(int64(synced.Version.Stamp))) < stallTime
 }
 
 // NoteRestored notes that a change has come from an old copy.

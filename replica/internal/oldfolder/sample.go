@@ -16,6 +16,7 @@ import (
 const (
 	sampleSize = 256     // how many evenly spaced files are compared with their records
 	newestSize = 64      // how many of the newest files are compared too: a backup most likely predates those
+	manyCopied = 8       // so many files that were rewritten with their own content show a copy over a part of the folder
 	maxRead    = 1 << 20 // the size of the largest file that is read for that
 )
 
@@ -40,7 +41,7 @@ type census struct {
 	rewritten        int // those of them that have kept their mode and size
 	recreated        int // those of these that are new files
 	redated          int // those of these that have a later date
-	unchanged        int // those of these that have kept their content; at most 2 are counted
+	unchanged        int // those of these that have kept their content; at most manyCopied are counted
 
 	newestCopy, firstCopied int64 // the greatest mtime and the least ctime of the copies
 }
@@ -60,11 +61,11 @@ func (s Start) compareFiles() index.Mismatch {
 		return old
 	case s.Folder.NewRoot && len(files.even) > 0 && c.touched == c.present: // a copy that has not kept the times
 		return index.Mismatch{Kind: index.OldFolder, AsOf: math.MinInt64, Restored: index.Undated}
-	case most(c.rewritten) && c.unchanged > 1:
-		if !most(c.recreated) {
+	case most(c.rewritten) && c.unchanged > 1, c.unchanged == manyCopied:
+		if 2*c.recreated <= c.rewritten {
 			suspect.Kind = index.Overwritten
 		}
-		if most(c.redated) {
+		if 2*c.redated > c.rewritten {
 			suspect.Restored = index.Undated
 		}
 		return suspect
@@ -130,7 +131,7 @@ func (s *sample) count() census {
 		if info.MTime > f.MTime {
 			c.redated++
 		}
-		if c.unchanged < 2 && s.hasSyncedContent(f, info) {
+		if c.unchanged < manyCopied && s.hasSyncedContent(f, info) {
 			c.unchanged++
 		}
 	}

@@ -91,7 +91,7 @@ func differs(synced *merkle.Entry, have *merkle.Attributes) bool {
 // afterBackup judges a change that was found after the folder or the state was restored from a backup.
 func (r *Rules) afterBackup(c Change, synced *merkle.Entry) oldfolder.Verdict {
 	m := r.Backups.Mismatch
-	if m.Kind == 0 || c.Cause != reconcile.Edited || !c.Scan && !r.Backups.Restores(c.Attrs, c.Disk) {
+	if m.Kind == 0 || c.Cause != reconcile.Edited || !c.Scan && !r.Backups.Restores(synced, c.Attrs, c.Disk) {
 		return oldfolder.Edit
 	}
 	judgedBefore := c.HeldBefore && (m.Scanned || oldfolder.IsGuess(m))
