@@ -84,13 +84,14 @@ type backup struct {
 	tree     *kernel.Tree
 	underWay []*deed
 	joined   bool
+	linked   bool // the folder may have had hard links
 	copied   bool // a node had just begun with a copy of a folder, and may tell of all of it again
 }
 
 func (n *node) backUp() {
 	tree, err := n.c.kernel.Snapshot(n.disk.Path())
 	n.c.must(err)
-	n.backup = &backup{tree, slices.Clone(n.c.ledger.deeds), n.joined, n.c.ledger.copied}
+	n.backup = &backup{tree, slices.Clone(n.c.ledger.deeds), n.joined, n.c.ledger.linked, n.c.ledger.copied}
 }
 
 // stopForBackup stops the daemon, as the manual asks, and returns when it has exited.
@@ -115,6 +116,7 @@ func (n *node) restore(down time.Duration) {
 	n.disk.Sync()
 	n.joined = n.backup.joined
 	n.c.ledger.copied = n.c.ledger.copied || n.backup.copied
+	n.c.ledger.linked = n.c.ledger.linked || n.backup.linked
 	n.c.ledger.noteRestored(n)
 	n.c.ledger.distrust(n, n.backup.underWay...)
 	n.c.ledger.forgive(n, before)
