@@ -69,7 +69,7 @@ func TestConflictsRoundTrip(t *testing.T) {
 	mine := ConflictVersion{"n\xc3.txt", "abc", "nas", at, "file", 7, &at, "m1", "", "yes", true}
 	theirs := ConflictVersion{"n\xc3.conflict.txt", "def", "", at, "file", 8, &at, "t1", "", "no", false}
 	f := &fake{
-		conflicts: []Conflict{{"n\xc3.txt", &mine, []ConflictVersion{theirs}}, {Path: "gone", Copies: []ConflictVersion{}}},
+		conflicts: []Conflict{{Path: "n\xc3.txt", Mine: &mine, Copies: []ConflictVersion{theirs}}, {Path: "gone", Copies: []ConflictVersion{}}},
 		resolved:  Resolved{"n\xc3.txt", "both", []ResolvedCopy{{"n\xc3.conflict.txt", "n\xc3-nas.txt"}}},
 		text:      bytes.Repeat([]byte("\x00\xff\n"), 100_000),
 	}

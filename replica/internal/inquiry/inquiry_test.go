@@ -6,17 +6,20 @@ import (
 
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/lineage"
 	"resonate/syncproto"
 )
 
 var self, other = merkle.NodeID{1}, merkle.NodeID{2}
 
+func madeBy(node merkle.NodeID) *merkle.Entry {
+	return &merkle.Entry{Version: merkle.Version{Author: node}}
+}
+
 func TestWaitForAnAuthor(t *testing.T) {
 	s, now := New(self), time.Now()
 	var sent []*syncproto.MergeQuery
 	send := func(m *syncproto.MergeQuery) { sent = append(sent, m) }
-	q := s.Begin("f", lineage.AuthorOf(self), lineage.AuthorOf(other), now)
+	q := s.Begin("f", madeBy(self), madeBy(other), now)
 	for _, step := range []struct {
 		name string
 		do   func()
@@ -49,7 +52,7 @@ func TestAnswerWaitsForTheResult(t *testing.T) {
 }
 
 func TestAuthorsDoNotWaitForEachOther(t *testing.T) {
-	q := New(self).Begin("f", lineage.AuthorOf(self), lineage.AuthorOf(other), time.Now())
+	q := New(self).Begin("f", madeBy(self), madeBy(other), time.Now())
 	for _, author := range []bool{false, true} {
 		if got := q.Delays(&syncproto.MergeQuery{Author: author}); got == author {
 			t.Errorf("the asker is an author: %v: got delayed %v", author, got)
