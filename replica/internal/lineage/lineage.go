@@ -19,7 +19,7 @@ type Lineage struct {
 	root *beneath.Root
 	log  *slog.Logger
 
-	started   merkle.Stamp          // the last stamp of the earlier runs
+	started   merkle.Stamp          // at the start, the tree had all of this node's versions up to here
 	first     merkle.Stamp          // the first stamp of this run; 0: none yet
 	sent      merkle.Stamp          // at the start, a peer was known to have this node's versions up to here
 	delivered merkle.Stamp          // the same for the next start
@@ -36,8 +36,9 @@ func New(self merkle.NodeID, root *beneath.Root, log *slog.Logger, saved *index.
 	return &Lineage{self: self, root: root, log: log, merged: true, crash: saved, untouched: make(map[string]bool)}
 }
 
-// Restarted notes that the node has run before, and has issued stamps up to last as far as it knows. meta is what that
-// run has saved, and members has what each other member has seen.
+// Restarted notes that the node has run before, and surely has its own versions up to the stamp last. Its last issued
+// stamp proves nothing: an earlier run may have begun with a backup, and ended before it met a peer. meta is what the
+// last run has saved, and members has what each other member has seen.
 func (l *Lineage) Restarted(last merkle.Stamp, meta index.Meta, members map[merkle.NodeID]merkle.Vector) {
 	l.started, l.sent, l.delivered, l.merged = last, meta.Delivered, meta.Delivered, false
 	for _, seen := range members {

@@ -74,7 +74,7 @@ func (g *Guard) Detect(meta index.Meta, unclean bool, current func() *index.Meta
 // members has what each other member has seen. It uses neither Index nor Sessions.
 func (g *Guard) Assess(meta index.Meta, unclean bool, members map[merkle.NodeID]merkle.Vector) (generation uint64) {
 	if !g.Folder.NewNode {
-		g.Lineage.Restarted(g.Catalog.Stamps.Last(), meta, members)
+		g.Lineage.Restarted(g.Catalog.Seen().Of(g.Folder.Marker.Node), meta, members)
 	}
 	found, number := Detect(Start{
 		Folder: g.Folder, Meta: meta, Unclean: unclean, Tree: &g.Catalog.Tree,
