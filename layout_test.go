@@ -198,7 +198,7 @@ var imports = map[string][]string{
 		"replica/internal/events", "replica/internal/problems",
 	},
 	"replica/internal/oldfolder": {
-		"audit", "beneath", "folder", "index", "merkle", "reconcile", "replica/internal/catalog",
+		"audit", "beneath", "folder", "index", "internal/gitrepo", "merkle", "reconcile", "replica/internal/catalog",
 		"replica/internal/journal", "replica/internal/lineage", "replica/internal/session",
 	},
 	"replica/internal/partial": {

@@ -3,6 +3,7 @@ package oldfolder
 import (
 	"resonate/audit"
 	"resonate/index"
+	"resonate/internal/gitrepo"
 	"resonate/merkle"
 	"resonate/replica/internal/journal"
 )
@@ -14,6 +15,9 @@ func (g *Guard) Difference(path string, have *merkle.Attributes, disk index.Disk
 	d.Own = synced != nil && synced.Version.Author == g.Folder.Marker.Node
 	if have != nil {
 		d.Created = g.isCreated(path, disk)
+		if f, _ := gitrepo.Locate(path); f.Role == gitrepo.Ref && have.Kind == merkle.File {
+			d.Hides = g.newer(merkle.Join(f.Dir, gitrepo.PackedRefsName))
+		}
 		d.Earlier = IsGuess(g.Mismatch) && !d.alike() && g.wasSynced(path, have)
 	}
 	return d

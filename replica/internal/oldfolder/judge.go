@@ -29,6 +29,7 @@ type Difference struct {
 	// something below it is.
 	Newer     bool
 	InUnclear bool // the directory that it is in is Unclear, and is not synced
+	Hides     bool // Have is a loose git ref, which hides its name in a packed-refs that is newer than the copy
 	Created   bool // Have was created since the records were saved
 	Earlier   bool // Have was synced once: its content, or for other kinds than files its path. Only set for a guess
 }
@@ -109,7 +110,7 @@ func judgeOldFolder(m index.Mismatch, d Difference) Verdict {
 	fromCopy := have != nil && (m.Restored == index.Undated || d.Disk.MTime < m.Restored)
 	switch {
 	case !synced.Live():
-		return choose(false, fromCopy || have != nil && d.InUnclear)
+		return choose(false, fromCopy || d.Hides || have != nil && d.InUnclear)
 	case have == nil:
 		return choose(d.Newer && sure, true)
 	case alike && (d.Newer || guess) && sure:
