@@ -38,7 +38,7 @@ func (d Divergence) Advice() []Step {
 		name := quote(strings.TrimPrefix(c.Name, branches))
 		steps = append(steps, Step{
 			"Merge the other side's commits into " + strings.TrimPrefix(branch, branches) + ". Uncommitted changes stay " +
-				"in the files. If git reports conflicts, resolve them and commit.",
+				"in the files. If git reports conflicts, resolve them and commit: until then git keeps those changes aside.",
 			d.git("add -A", "merge --autostash --no-edit "+name, "reset -q", "branch -d "+name),
 		})
 	}
@@ -85,7 +85,8 @@ func (d Divergence) resets(branchMoved bool) (steps []Step) {
 		trees = append(trees, "")
 	}
 	for _, c := range d.Copies {
-		if c.Of.Role == Index || c.Of.Role == Head && (c.Of.WorkTree != "" || !d.isBare()) {
+		bothUsedHead := c.Of.Role == Head || c.Of.Name == LogName(HeadName)
+		if c.Of.Role == Index || bothUsedHead && (c.Of.WorkTree != "" || !d.isBare()) {
 			trees = append(trees, c.Of.WorkTree)
 		}
 	}

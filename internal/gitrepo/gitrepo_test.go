@@ -176,6 +176,7 @@ func TestAdvice(t *testing.T) {
 		{"checked-out branch", "index refs/heads/main", nil, []string{reset, merge, resolve}},
 		{"git removes all copies", "refs/heads/main logs/refs/heads/main", nil, []string{reset, merge}},
 		{"another branch", "refs/heads/f", nil, []string{resolve}},
+		{"a commit and a switch", "logs/HEAD", nil, []string{reset, resolve}},
 		{"bare", "HEAD refs/heads/main", map[string]string{"config": "[core]\n\tbare = true\n"}, []string{resolve}},
 		{"a branch like a flag", "refs/heads/-x", map[string]string{"HEAD": "ref: refs/heads/-x\n"}, []string{resolve}},
 		{"stashes", "logs/refs/stash",
