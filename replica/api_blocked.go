@@ -20,10 +20,10 @@ var errRulesUnread = errors.New("its ignore rules cannot be read")
 const lostAndFound = "lost+found"
 
 // blockedAt returns the first problem that blocks the sync at or below at, or nil.
-func blockedAt(r *Replica, at string) error {
+func (r *Replica) blockedAt(at string) error {
 	var first string
 	for path := range r.paths.with(troubled) {
-		if (first == "" || precedes(r, path, first)) && blocks(r, path, at) {
+		if (first == "" || r.precedes(path, first)) && blocks(r, path, at) {
 			first = path
 		}
 	}
@@ -39,7 +39,7 @@ func blockedAt(r *Replica, at string) error {
 }
 
 // precedes orders problems by path. Rule files come first, because they cause other problems.
-func precedes(r *Replica, a, b string) bool {
+func (r *Replica) precedes(a, b string) bool {
 	if ruleA, ruleB := r.at(a).is(badRules), r.at(b).is(badRules); ruleA != ruleB {
 		return ruleA
 	}
@@ -70,7 +70,7 @@ func blocks(r *Replica, path, at string) bool {
 
 // retryBlocked reads again what could not be read, because no event reports that a writer or a read error has gone. It
 // is called every markerInterval. The pauses for a file or directory double, because reading it may take long.
-func retryBlocked(r *Replica, now time.Time) {
+func (r *Replica) retryBlocked(now time.Time) {
 	for _, path := range r.paths.sorted(troubled) {
 		if r.at(path).is(badRules) {
 			r.refreshRules(dirOf(path))

@@ -114,11 +114,11 @@ func TestUnreadableBlocksAndPipeDoesNot(t *testing.T) {
 	a.inLoop(func(r *Replica) { // root can list everything
 		r.problem("d", "permission denied", makeReadable)
 		r.unchanged("d")
-		if r.problem("gone/f", "permission denied", makeReadable); blockedAt(r, "d/f") == nil || blockedAt(r, "gone") != nil {
-			t.Errorf("got %v and %v, want the directory to block, and not what is gone", blockedAt(r, "d/f"), blockedAt(r, "gone"))
+		if r.problem("gone/f", "permission denied", makeReadable); r.blockedAt("d/f") == nil || r.blockedAt("gone") != nil {
+			t.Errorf("got %v and %v, want the directory to block, and not what is gone", r.blockedAt("d/f"), r.blockedAt("gone"))
 		}
 	})
-	a.inLoop(func(r *Replica) { retryBlocked(r, time.Now().Add(markerInterval)) })
+	a.inLoop(func(r *Replica) { r.retryBlocked(time.Now().Add(markerInterval)) })
 	a.isFree()
 }
 
@@ -136,7 +136,7 @@ func TestUnreadableThatDoesNotBlock(t *testing.T) {
 				t.Error(err)
 			}
 			r.problem(row.path, "permission denied", makeReadable)
-			if err := blockedAt(r, row.at); (err != nil) != row.blocks {
+			if err := r.blockedAt(row.at); (err != nil) != row.blocks {
 				t.Errorf("%s is unreadable, and a wait for %q gets %v; want it blocked: %v", row.path, row.at, err, row.blocks)
 			}
 		}

@@ -120,7 +120,7 @@ func (h fileHost) Readable(path string) error {
 	if h.r.at(path).is(onHold) {
 		return nil
 	}
-	return awaitRest(h.r, path)
+	return h.r.awaitRest(path)
 }
 
 func (h fileHost) Writable(path string, together bool) error {
@@ -138,11 +138,11 @@ func (h fileHost) Writable(path string, together bool) error {
 	case held != nil:
 		return fmt.Errorf("%s was changed here, and is held: %s: %w", path, held.item(path).Cause, control.ErrNotSynced)
 	}
-	return awaitRest(r, path)
+	return r.awaitRest(path)
 }
 
 // awaitRest returns a LaterError while the first scan runs, or while a change at path is on its way in or out.
-func awaitRest(r *Replica, path string) error {
+func (r *Replica) awaitRest(path string) error {
 	if !r.catalog.Scanned() {
 		return fileapi.LaterError{Why: "the folder is still being scanned"}
 	}

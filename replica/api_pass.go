@@ -32,7 +32,7 @@ func (r *Replica) AfterPass(ctx context.Context, id string, since time.Time) (si
 		for _, path := range census.Refused {
 			side.Differences = append(side.Differences, control.PassDifference{Path: path, Kind: "refused", Cause: r.shelf.Explain(path).Cause()})
 		}
-		side.Differences = append(side.Differences, notSent(r)...)
+		side.Differences = append(side.Differences, r.notSent()...)
 		for _, path := range r.journal.MergedSince(since) {
 			side.Merged = append(side.Merged, control.PassMerge{Path: path})
 		}
@@ -62,7 +62,7 @@ func notApplied(ctx context.Context, r *Replica, id string) (list []control.Pass
 }
 
 // notSent lists the held changes, and the user's paths that have a problem.
-func notSent(r *Replica) (list []control.PassDifference) {
+func (r *Replica) notSent() (list []control.PassDifference) {
 	for path, h := range r.paths.holds() {
 		cause := h.item(path).Cause
 		if h.local() && r.o.Mode == Receive && !h.reinstated {

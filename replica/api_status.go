@@ -43,7 +43,7 @@ func (r *Replica) status(s *control.Status) {
 		s.Problems = append(s.Problems, *r.at(path).refusal)
 	}
 	r.reporter.Complete(s, report.Work{
-		Blocked: blockedAt(r, ""), Watcher: r.watcher.Status(), ToReceive: r.toReceive, Scanned: r.catalog.Scanned(),
+		Blocked: r.blockedAt(""), Watcher: r.watcher.Status(), ToReceive: r.toReceive, Scanned: r.catalog.Scanned(),
 		Holding: r.busy(reconcile.Holding), Moving: r.busy(flowing | comparing), Stuck: r.stuck(), Withheld: r.busy(reconcile.Withheld),
 		Syncing: r.uncertain() || r.reread.Len() > 0 || r.busy(unsettled|reconcile.AnyWork&^reconcile.Withheld),
 	})
@@ -152,7 +152,7 @@ func (r *Replica) explain(ctx context.Context, path string) (w control.Why, ask 
 	if err := catalog.CheckPath(path); err != nil {
 		return w, nil, err
 	}
-	if err := r.loop.Do(ctx, func() { w, ask = r.reporter.Why(path, stateAt(r, path)) }); err != nil {
+	if err := r.loop.Do(ctx, func() { w, ask = r.reporter.Why(path, r.stateAt(path)) }); err != nil {
 		return w, nil, err
 	}
 	err = r.reporter.CountKept(&w)
@@ -160,7 +160,7 @@ func (r *Replica) explain(ctx context.Context, path string) (w control.Why, ask 
 }
 
 // stateAt gathers the work in progress at a path.
-func stateAt(r *Replica, path string) *report.PathState {
+func (r *Replica) stateAt(path string) *report.PathState {
 	p, next := r.at(path), r.next(path, time.Now())
 	s := &report.PathState{
 		Next: next.String(), Problem: r.problems.First(path), Scanned: r.catalog.Scanned(), Unpublished: p.is(unpublished), Unsent: next.Left&unsent != 0,

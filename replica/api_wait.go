@@ -86,7 +86,7 @@ func (r *Replica) undelivered(w *waiter) error {
 	case len(r.peers) > 0 && !r.sessions.AnyAccepts():
 		return errors.New("no connected peer accepts changes: all are send-only")
 	}
-	if err := blockedAt(r, w.path); err != nil {
+	if err := r.blockedAt(w.path); err != nil {
 		return fmt.Errorf("sync is blocked: %w", err)
 	}
 	if w.majority != nil {

@@ -78,8 +78,8 @@ func (r *Replica) applyPut(in *incoming, put placer.Put, loser *merkle.Entry, fl
 
 // commitVersion is commitPut for an incoming version.
 func (r *Replica) commitVersion(in *incoming, p *placer.Prepared, loser *merkle.Entry) error {
-	if isHiddenDownload(r, in) {
-		done := beginDownload(r, in.path)
+	if r.isHiddenDownload(in) {
+		done := r.beginDownload(in.path)
 		defer func() { done(r.catalog.LastDisk(in.path).Kind == merkle.File) }()
 	}
 	return r.commitPut(p, func(d placer.Displaced) {
@@ -155,9 +155,9 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 		r.noteDirMTime(in.path, in.dirMTime)
 	}
 	if dir, name := merkle.SplitPath(in.path); name == ignore.Name {
-		followRules(r, dir, r.rules.Adopt)
+		r.followRules(dir, r.rules.Adopt)
 	}
-	noteArrived(r, in.path, e)
+	r.noteArrived(in.path, e)
 	if e.IsDir() {
 		r.endLeft(in.path)
 		r.noteVacated(in.path)
@@ -166,7 +166,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 		r.bases.NoteConflict(in.path, c.Path, e)
 	}
 	r.log.Debug("applied", "path", in.path, "kind", e.Kind.String())
-	if !isHiddenDownload(r, in) {
+	if !r.isHiddenDownload(in) {
 		r.noteNameChanged(in.path)
 	}
 }

@@ -121,7 +121,7 @@ func (r *Replica) scanGoneNames(dir string) {
 	if err != nil {
 		return // another scan reports the error
 	}
-	for _, path := range unlisted(r, dir, entries) {
+	for _, path := range r.unlisted(dir, entries) {
 		r.scanPath(path, false)
 	}
 }
@@ -145,7 +145,7 @@ func (r *Replica) retryShelved() {
 }
 
 // retryClashing queues the shelved entries for which in has made room. in is acknowledged when they are in place.
-func retryClashing(r *Replica, in *incoming) {
+func (r *Replica) retryClashing(in *incoming) {
 	if !r.at(in.path).is(vacated) {
 		return
 	}

@@ -159,7 +159,7 @@ func (r *Replica) enterStaged(b *stagedDir) {
 			}
 			r.finish(in, w.entry)
 			r.skipRepairCheck(in.path, w.disk, w.entry)
-			rereadStaged(r, in.path, now)
+			r.rereadStaged(in.path, now)
 			r.commitBundle(w)
 			r.endIncoming(in)
 		}

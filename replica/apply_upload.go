@@ -121,7 +121,7 @@ func (r *Replica) putParts(work []*scriptPart, by reconcile.Author) error {
 func (c *scriptPart) put(flush flushFunc) error {
 	put := c.r.newPut(c.Path, c.New, &c.content, nil)
 	put.BusySince = c.BusySince
-	put.InPlace = put.InPlace && !replacesInMount(c.r, c.Path, c.New)
+	put.InPlace = put.InPlace && !c.r.replacesInMount(c.Path, c.New)
 	p, ready, err := c.r.preparePut(put, flush)
 	if ready {
 		err = c.r.commitPut(&p, func(d placer.Displaced) { c.displaced = d })
@@ -196,7 +196,7 @@ func (c *scriptPart) publish() {
 	}
 	c.op.commit(v)
 	if dir, name := merkle.SplitPath(path); name == ignore.Name {
-		followRules(r, dir, r.rules.Adopt)
+		r.followRules(dir, r.rules.Adopt)
 	}
 	r.resume(path)
 }

@@ -181,7 +181,7 @@ func TestWaitersSeeABundledFile(t *testing.T) {
 			"a lock":                         r.busyAt(arriving, folder.Below("d/a")),
 			"a peer's barrier":               len(barriersHost{r}.ToRelay(asker, &syncproto.Barrier{Path: "d/a"})) == 1,
 			"the mount":                      mountLockHost{r}.AwaitsVersion(folder.Below("d/a"), false, false),
-			"a script":                       awaitRest(r, "d/a") != nil,
+			"a script":                       r.awaitRest("d/a") != nil,
 			"the deletion of its other name": r.awaitedCopy(gone, r.tree.Get("old")) == "d",
 			"status":                         receive.Files == 2,
 		} {

@@ -159,7 +159,7 @@ func (r *Replica) needsContent(in *incoming, mine *merkle.Entry, plan reconcile.
 // or the synced metadata are to be set again on a file that has other names, which keep theirs.
 func (r *Replica) needsOwnInode(in *incoming) bool {
 	if !in.own {
-		return replacesInMount(r, in.path, in.theirs)
+		return r.replacesInMount(in.path, in.theirs)
 	}
 	info, err := r.root.Lstat(in.path)
 	return err == nil && info.Kind == beneath.File && info.Links > 1

@@ -175,16 +175,16 @@ func (r *Replica) applyIgnored(in *incoming, plan reconcile.Plan) {
 
 // refreshRules rereads a directory's rule file. If that may be half saved, it delays its publishing and returns true.
 func (r *Replica) refreshRules(dir string) (unsettled bool) {
-	return followRules(r, dir, r.rules.Refresh)
+	return r.followRules(dir, r.rules.Refresh)
 }
 
-func followRules(r *Replica, dir string, read func(dir string) (bool, error)) (unsettled bool) {
+func (r *Replica) followRules(dir string, read func(dir string) (bool, error)) (unsettled bool) {
 	changed, err := read(dir)
 	path := merkle.Join(dir, ignore.Name)
 	switch unsettled = errors.Is(err, folder.ErrUnsettled); {
 	case unsettled:
 		if r.paths.setChange(path, nil); r.at(path).hashing == nil { // else hashed calls this again
-			rest(r, path, &hashState{}, ruleRest)
+			r.rest(path, &hashState{}, ruleRest)
 		}
 	case errors.Is(err, folder.ErrBeingWritten) && !r.rules.UnreadIn(dir): // the old rules apply until the write ends
 	case err != nil:

@@ -283,7 +283,7 @@ func (r *Replica) putEmpty(path string, e *merkle.Entry) error {
 		err = r.flusher.Now(temp)
 	}
 	if err == nil {
-		done := beginDownload(r, path)
+		done := r.beginDownload(path)
 		err = r.root.Move("ondemand.empty", temp, path)
 		done(err == nil)
 	}
@@ -384,12 +384,12 @@ func (r *Replica) CacheIn(c Cache) {
 }
 
 // isHiddenDownload reports whether in fetches the synced version of a file, and a mount hides that.
-func isHiddenDownload(r *Replica, in *incoming) bool {
+func (r *Replica) isHiddenDownload(in *incoming) bool {
 	return r.mount.cache.Load() != nil && in.own && in.theirs.Kind == merkle.File
 }
 
 // beginDownload notifies the mount that a file which is not downloaded is about to be put on the disk.
-func beginDownload(r *Replica, path string) (done func(placed bool)) {
+func (r *Replica) beginDownload(path string) (done func(placed bool)) {
 	if c := r.mount.cache.Load(); c != nil && r.catalog.LastDisk(path).Kind == 0 && r.at(path).held == nil {
 		return (*c).Download(path)
 	}
@@ -397,14 +397,14 @@ func beginDownload(r *Replica, path string) (done func(placed bool)) {
 }
 
 // noteMovedFar notifies the mount if a renamed file is not downloaded. The tree already has the new name.
-func noteMovedFar(r *Replica, from, to string) {
+func (r *Replica) noteMovedFar(from, to string) {
 	if r.mount.cache.Load() != nil && to != "" && r.catalog.LastDisk(from).Kind == 0 && r.isElsewhere(to) {
-		notifyMovedFar(r, from, to, r.tree.Get(to))
+		r.notifyMovedFar(from, to, r.tree.Get(to))
 	}
 }
 
 // notifyMovedFar notifies the mount that the file e, which is not downloaded, has been renamed.
-func notifyMovedFar(r *Replica, from, to string, e *merkle.Entry) {
+func (r *Replica) notifyMovedFar(from, to string, e *merkle.Entry) {
 	if c := r.mount.cache.Load(); c != nil {
 		(*c).MovedFar(from, to, e.Mode&r.folder.AppliedMode(), e.Size, e.MTime)
 	}
@@ -460,7 +460,7 @@ func (r *Replica) followedName(in *incoming, deletion *merkle.Entry) string {
 	if !r.o.Lazy || time.Since(in.came) > maxArrival {
 		return ""
 	}
-	to := arrivedAs(r, in.path, deletion)
+	to := r.arrivedAs(in.path, deletion)
 	if to == "" || !r.isElsewhere(to) || !r.root.InUse(in.path) {
 		return ""
 	}

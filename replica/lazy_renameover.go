@@ -144,14 +144,14 @@ func (t *renameOver) renameFile(op operation) error {
 	switch {
 	case t.via == "":
 		t.publish(from, nil, op)
-		notifyMovedFar(r, from, to, source)
+		r.notifyMovedFar(from, to, source)
 	case targetHere:
-		notifyMovedFar(r, from, to, source)
+		r.notifyMovedFar(from, to, source)
 	default:
 		t.publish(from, target, op)
-		notifyMovedFar(r, from, t.via, source)
-		notifyMovedFar(r, to, from, target)
-		notifyMovedFar(r, t.via, to, source)
+		r.notifyMovedFar(from, t.via, source)
+		r.notifyMovedFar(to, from, target)
+		r.notifyMovedFar(t.via, to, source)
 	}
 	_ = r.catalog.WriteAhead() // on failure it is logged with what comes next
 	if t.via != "" {

@@ -148,7 +148,7 @@ func (h mountLockHost) MoveAside(path string) bool {
 }
 
 // lacksSynced reports whether a version has ended without being in the tree and in place.
-func lacksSynced(r *Replica, in *incoming) bool {
+func (r *Replica) lacksSynced(in *incoming) bool {
 	synced := r.tree.Get(in.path)
 	if !in.theirs.Live() {
 		return synced.Live()

@@ -13,7 +13,7 @@ import (
 // Otherwise they keep the old file. Versions from earlier releases have no such mark, and count as edits.
 
 // markReplaced marks e, the new version of c, if the file was replaced. agreed is the previous version, or nil.
-func markReplaced(r *Replica, c *change, e, synced *merkle.Entry) *merkle.Entry {
+func (r *Replica) markReplaced(c *change, e, synced *merkle.Entry) *merkle.Entry {
 	recorded := r.catalog.CurrentDisk(c.path)
 	other := recorded.Kind != merkle.File || recorded.Inode != c.disk.Inode
 	if !other && !c.keepBlocks && recorded.CTime > 0 { // a new file may have the number of a deleted one
@@ -50,7 +50,7 @@ type arrival struct {
 const maxArrivals = 4096
 
 // noteArrived remembers a file that was put in place. A rename over another file comes as that and a deletion.
-func noteArrived(r *Replica, path string, e *merkle.Entry) {
+func (r *Replica) noteArrived(path string, e *merkle.Entry) {
 	if r.mount.editor.Load() == nil || e.Kind != merkle.File {
 		return
 	}
@@ -62,14 +62,14 @@ func noteArrived(r *Replica, path string, e *merkle.Entry) {
 
 // beginRemoval notifies the mount if the file that a put deletes has just arrived under another name.
 func (r *Replica) beginRemoval(path string, deletion *merkle.Entry) (done func(removed bool)) {
-	if edit, to := r.mount.editor.Load(), arrivedAs(r, path, deletion); edit != nil && to != "" {
+	if edit, to := r.mount.editor.Load(), r.arrivedAs(path, deletion); edit != nil && to != "" {
 		return (*edit).Edit(path, to)
 	}
 	return func(bool) {}
 }
 
 // arrivedAs returns the name under which the file at path has just arrived from the author of its deletion, or "".
-func arrivedAs(r *Replica, path string, deletion *merkle.Entry) string {
+func (r *Replica) arrivedAs(path string, deletion *merkle.Entry) string {
 	synced := r.tree.Get(path)
 	if !synced.Live() {
 		return ""
@@ -95,7 +95,7 @@ func (r *Replica) beginSwap(p *placer.Prepared) (done func(swapped bool)) {
 }
 
 // replacesInMount reports whether a version is of another file than the synced one, and a mount may have that open.
-func replacesInMount(r *Replica, path string, e *merkle.Entry) bool {
+func (r *Replica) replacesInMount(path string, e *merkle.Entry) bool {
 	if r.mount.editor.Load() == nil {
 		return false
 	}
@@ -105,7 +105,7 @@ func replacesInMount(r *Replica, path string, e *merkle.Entry) bool {
 }
 
 // awaitedEmptyCopy is awaitedCopy for an empty file, which only a mount has to follow. Its mtime identifies it.
-func awaitedEmptyCopy(r *Replica, in *incoming, mine *merkle.Entry) string {
+func (r *Replica) awaitedEmptyCopy(in *incoming, mine *merkle.Entry) string {
 	if r.mount.editor.Load() == nil || r.paths.count(inbound) > fewChanges {
 		return ""
 	}

@@ -261,7 +261,7 @@ func (r *Replica) publish(c *change, op operation) {
 	if c.attrs == nil {
 		r.dropDisk(c.path)
 	} else {
-		e = r.git.Indexes.Mark(c.path, markReplaced(r, c, e, synced), synced)
+		e = r.git.Indexes.Mark(c.path, r.markReplaced(c, e, synced), synced)
 		r.recordAsFound(c)
 	}
 	if e == nil {

@@ -210,7 +210,7 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 		r.relocateMarks(path, there)
 	}
 	r.pins.Move(from, to, r.tree.Get(to).IsDir())
-	noteMovedFar(r, from, to)
+	r.noteMovedFar(from, to)
 	r.rules.Forget(from)
 	r.rules.Forget(to)
 	return n

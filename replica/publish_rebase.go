@@ -310,7 +310,7 @@ func (r *Replica) putRebased(b *rebase, op operation) error {
 	}
 	e := b.version(op, mine, b.attrs)
 	if b.outcome != reconcile.Merged {
-		e = markReplaced(r, c, e, mine)
+		e = r.markReplaced(c, e, mine)
 	}
 	var err error
 	switch b.outcome {

@@ -268,10 +268,10 @@ func (r *Replica) endIncoming(in *incoming) {
 		r.discardContent(in)
 	}
 	r.noteDirectArrival(in)
-	retryClashing(r, in)
+	r.retryClashing(in)
 	in.acknowledge()
 	r.drop(in)
-	if r.mountLocks.Yields(in.path) && !lacksSynced(r, in) {
+	if r.mountLocks.Yields(in.path) && !r.lacksSynced(in) {
 		r.mountLocks.Yielded(in.path)
 	}
 	dir := dirOf(in.path)

@@ -181,7 +181,7 @@ func (r *Replica) prepare(in *incoming, s reconcile.Step, f *reconcile.Facts) (a
 		err = r.makeWay(in.path, in.theirs, in.came)
 		f.Place.DirReady = true
 	case reconcile.DoInquire:
-		askAuthors(r, in, f)
+		r.askAuthors(in, f)
 	case reconcile.DoFetch:
 		return r.getContent(in, s, f)
 	default:

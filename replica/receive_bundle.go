@@ -233,14 +233,14 @@ func (r *Replica) commitBundle(w *stagedPath) {
 	}
 	r.enterBundle(in.path, done, "applied", func(path string, e *merkle.Entry) {
 		r.inheritGroup(path, e)
-		noteArrived(r, path, e)
+		r.noteArrived(path, e)
 		r.journal.Synced(path, nil, e, e, idOf(b.from[0]))
 		r.resume(path)
 	})
 	now := time.Now()
 	for n, path := range done.paths {
 		if r.tick.Within(now.UnixNano(), done.Files[n].MTime) {
-			rereadStaged(r, path, now)
+			r.rereadStaged(path, now)
 		}
 	}
 	r.received.Announce(progress.OfBundle(done.Files))

@@ -228,7 +228,7 @@ func (r *Replica) awaitedCopy(in *incoming, mine *merkle.Entry) string {
 		return ""
 	}
 	if mine.Size == 0 {
-		return awaitedEmptyCopy(r, in, mine)
+		return r.awaitedEmptyCopy(in, mine)
 	}
 	for _, path := range r.arriving[mine.Content] {
 		if path != in.path {

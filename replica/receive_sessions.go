@@ -109,7 +109,7 @@ func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 	}
 	r.received.Expect(p.ID, nil)
 	r.retryDeletes(func(string) bool { return true })
-	r.inquiries.Joined(p.ID, querySender(r, p, hello))
+	r.inquiries.Joined(p.ID, r.querySender(p, hello))
 }
 
 func (h sessionHost) Parted(p *peer) {
@@ -146,7 +146,7 @@ func (h sessionHost) Handle(p *peer, m syncproto.Message) error {
 	case *syncproto.Batch:
 		return r.handleBatch(p, m)
 	case *syncproto.MergeQuery:
-		return handleMergeQuery(r, p, m)
+		return r.handleMergeQuery(p, m)
 	case *syncproto.CopyQuery, *syncproto.EntryQuery, *syncproto.CopyAnswer, *syncproto.Shortfall:
 		return r.copies.Handle(p, m)
 	case *syncproto.Barrier:
@@ -298,7 +298,7 @@ func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at strin
 const maxBeforeQuery = 1 << 16
 
 // querySender returns the function that queues merge queries and answers for a peer; nil if it does not know them.
-func querySender(r *Replica, p *peer, h *syncproto.Hello) func(*syncproto.MergeQuery) {
+func (r *Replica) querySender(p *peer, h *syncproto.Hello) func(*syncproto.MergeQuery) {
 	if !h.MergeQueries {
 		return nil
 	}
@@ -315,7 +315,7 @@ func querySender(r *Replica, p *peer, h *syncproto.Hello) func(*syncproto.MergeQ
 }
 
 // askAuthors asks the authors of two conflicting versions whether they merge them.
-func askAuthors(r *Replica, in *incoming, f *reconcile.Facts) {
+func (r *Replica) askAuthors(in *incoming, f *reconcile.Facts) {
 	now := time.Now()
 	if in.question == nil {
 		r.log.Debug("cannot merge here: asking the nodes that changed the file", "path", in.path)
@@ -326,7 +326,7 @@ func askAuthors(r *Replica, in *incoming, f *reconcile.Facts) {
 }
 
 // handleMergeQuery handles a peer's query, or its answer to one.
-func handleMergeQuery(r *Replica, p *peer, m *syncproto.MergeQuery) error {
+func (r *Replica) handleMergeQuery(p *peer, m *syncproto.MergeQuery) error {
 	if err := folder.Allowed(m.Path); err != nil {
 		return err
 	}
@@ -342,7 +342,7 @@ func handleMergeQuery(r *Replica, p *peer, m *syncproto.MergeQuery) error {
 }
 
 // mayResolve reports whether this node is about to resolve a conflict at a query's path, without waiting for a user.
-func mayResolve(r *Replica, m *syncproto.MergeQuery, now time.Time) bool {
+func (r *Replica) mayResolve(m *syncproto.MergeQuery, now time.Time) bool {
 	p := r.at(m.Path)
 	switch in := p.first(); {
 	case in == nil:

@@ -135,7 +135,7 @@ func (r *Replica) readOnceMore(path string, d index.Disk) {
 
 // rereadStaged schedules a read of a file that has just come with its directory, if it is dated in this tick. Until
 // the directory is watched, a write raises no event, and would leave the times as they are.
-func rereadStaged(r *Replica, path string, now time.Time) {
+func (r *Replica) rereadStaged(path string, now time.Time) {
 	if d := r.catalog.CurrentDisk(path); d.Kind == merkle.File && r.tick.Within(now.UnixNano(), d.MTime) {
 		r.paths.setRereadAt(path, now.Add(time.Duration(r.tick)))
 	}
@@ -199,7 +199,7 @@ func (r *Replica) letRest(job hashJob, h *hashState, took time.Duration) bool {
 	if took < shortRead || !r.busyWriting(job.path) {
 		return false
 	}
-	rest(r, job.path, &hashState{info: h.info, rests: h.rests + 1}, min(restFor*took, longestRest))
+	r.rest(job.path, &hashState{info: h.info, rests: h.rests + 1}, min(restFor*took, longestRest))
 	if h.rests+1 >= restsToReport {
 		r.problem(job.path, "it is written continuously, and changes while it is read", "no action is needed: it is sent as soon as it can be read completely")
 	}
@@ -207,7 +207,7 @@ func (r *Replica) letRest(job hashJob, h *hashState, took time.Duration) bool {
 }
 
 // rest schedules another read of a file after wait. h becomes its state.
-func rest(r *Replica, path string, h *hashState, wait time.Duration) {
+func (r *Replica) rest(path string, h *hashState, wait time.Duration) {
 	h.until = time.Now().Add(wait)
 	r.paths.setHashing(path, h)
 	r.paths.mark(path, unsteady)

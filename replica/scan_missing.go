@@ -51,7 +51,7 @@ func (r *Replica) missing(path string, scan bool) {
 // foundGoneIn finds the known paths in a directory that are gone. New ones have their own events.
 func (r *Replica) foundGoneIn(dir string) {
 	entries, _ := r.root.ReadDir(cmp.Or(dir, ".")) // a stat of each name would cost three system calls
-	for _, path := range unlisted(r, dir, entries) {
+	for _, path := range r.unlisted(dir, entries) {
 		if _, err := r.root.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 			r.foundMissing(path, false)
 		}
@@ -59,7 +59,7 @@ func (r *Replica) foundGoneIn(dir string) {
 }
 
 // unlisted returns the recorded paths in a directory that are not among its entries.
-func unlisted(r *Replica, dir string, entries []beneath.Entry) (paths []string) {
+func (r *Replica) unlisted(dir string, entries []beneath.Entry) (paths []string) {
 	there := make(map[string]bool, len(entries))
 	for _, e := range entries {
 		there[e.Name] = true

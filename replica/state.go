@@ -66,7 +66,7 @@ func (r *Replica) load() error {
 		return err
 	}
 	r.journal.Open(r.o.Version)
-	if err := recoverFrom(r, left); err != nil {
+	if err := r.recoverFrom(left); err != nil {
 		return err
 	}
 	r.loadPuts()

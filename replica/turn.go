@@ -19,7 +19,7 @@ func (r *Replica) turn(now time.Time) {
 	r.tendIncoming(now)
 	r.tidy(now)
 	r.barriers.SendReplies()
-	r.inquiries.Answer(func(m *syncproto.MergeQuery) bool { return mayResolve(r, m, now) })
+	r.inquiries.Answer(func(m *syncproto.MergeQuery) bool { return r.mayResolve(m, now) })
 	r.copies.Report(now)
 	r.sessions.EndTurn(now)
 	r.readSubtrees(now) // when the peers have been sent the last ones
@@ -44,7 +44,7 @@ func (r *Replica) tendFolder(now time.Time) {
 			r.sessions.AdvanceHorizon()
 		}
 		r.sessions.Tend(now)
-		retryBlocked(r, now)
+		r.retryBlocked(now)
 	}
 	r.loop.WakeIn(r.nextMarker.Sub(now))
 	r.rescanWhenDue(now)
