@@ -1,0 +1,121 @@
+package replica
+
+import (
+	"errors"
+
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/merkle"
+)
+
+// This file applies a peer's move with one rename.
+
+// derivable reports whether this node can derive an operation's result: the subtrees are equal, and nothing is pending.
+func (r *Replica) derivable(op *treeOp) bool {
+	if r.unclean || !r.catalog.Scanned() || op.by.Node == r.self || r.tree.State(op.from) != op.state || !r.tree.Get(op.from).Live() {
+		return false
+	}
+	covers := folder.Below(op.from)
+	if op.to != "" {
+		covers = folder.Below(op.from, op.to)
+	} else if len(r.reread.Below(op.from)) > 0 {
+		return false
+	}
+	return !r.paths.any(inbound, covers) && !r.paths.any(onHold, covers) && !r.ignoresPart(op.from, op.to) && !r.rollback.CoversBelow(op.from, op.to)
+}
+
+// move renames op.from to op.to if that is free. Unpublished changes below it are published under their new names.
+func (r *Replica) move(op *treeOp) bool {
+	rec := r.catalog.Record(op.from)
+	dir := dirOf(op.to)
+	switch {
+	case folder.Below(op.from)(op.to), folder.Below(op.to)(op.from), r.tree.State(op.to) != op.stood:
+		return false
+	case r.tree.Get(op.to).Live(), r.tree.HasLive(op.to), r.catalog.CurrentDisk(op.to).Kind != 0, r.at(op.to).is(unpublished):
+		return false
+	case rec == nil || rec.Disk().Kind != r.tree.Get(op.from).Kind || (dir != "" && r.catalog.CurrentDisk(dir).Kind != merkle.Dir):
+		return false
+	}
+	info, err := r.root.Lstat(op.from)
+	if err != nil || folder.KindOf(info.Kind) != rec.Disk().Kind || info.Inode != rec.Disk().Inode {
+		return false
+	}
+	intent, err := op.intend(r)
+	if err != nil {
+		return r.notDoneAsOne(op, err)
+	}
+	if r.ownWrites.Drop(op.from); r.tree.HasLive(op.from) { // a user may undo the move: those events must count
+		r.ownWrites.DropBelow(op.from)
+	}
+	if rec.Disk().Kind != merkle.Dir {
+		r.noteOwnWrite(op.to, rec.Disk())
+	}
+	err = r.inWritable(op.from, func() error {
+		return r.inWritable(op.to, func() error { return r.rename(op, intent.Temp) })
+	})
+	if err != nil {
+		return r.notDoneAsOne(op, err)
+	}
+	op.entries = r.relocate(op.from, op.to, op.by)
+	r.noteOwnCtime(op.to, info)
+	r.catalog.NoteStamps(intent.Entry.Version.Vector)
+	r.noteNameChanged(op.from)
+	r.noteNameChanged(op.to)
+	r.scanMoved(op)
+	// The event of a change of its attributes names the old path.
+	if info, err := r.root.Lstat(op.to); err == nil && !r.attributesAsRecorded(op.to, info) {
+		r.scanPath(op.to, false)
+	}
+	r.resume(op.from)
+	r.resume(op.to)
+	return true
+}
+
+// notDoneAsOne logs why an operation is applied in parts, and returns false. The parts report their own problems.
+func (r *Replica) notDoneAsOne(op *treeOp, cause error) bool {
+	r.log.Debug("not applied as one operation", "from", op.from, "to", op.to, "cause", cause)
+	return false
+}
+
+// scanMoved scans the unpublished changes of a moved subtree under their new names.
+func (r *Replica) scanMoved(op *treeOp) {
+	covers := folder.Below(op.from)
+	var again []string
+	for path := range r.paths.with(changedHere) {
+		if covers(path) {
+			again = append(again, path)
+			r.paths.setChange(path, nil)
+		}
+	}
+	for path := range r.paths.with(beingRead) {
+		if covers(path) {
+			again = append(again, path)
+		}
+	}
+	for _, path := range again {
+		r.scanPath(op.to+path[len(op.from):], false)
+	}
+}
+
+// isCaseRename reports whether a move only changes the spelling of a name, on a file system that treats both spellings
+// as one. A rename that must not replace anything would fail there: the file itself occupies the new name.
+func (r *Replica) isCaseRename(op *treeOp) bool {
+	var other *beneath.OtherSpelling
+	_, err := r.root.Lstat(op.to)
+	return r.shelf.Folds() && errors.As(err, &other) && other.Asked == op.to && other.Found == op.from
+}
+
+// rename does a move on disk: in one step, or by way of a temporary name if one is given.
+func (r *Replica) rename(op *treeOp, through string) error {
+	if through == "" {
+		return r.root.Move("apply.rename", op.from, op.to)
+	}
+	if err := r.root.Move("apply.respell", op.from, through); err != nil {
+		return err
+	}
+	err := r.root.Move("apply.rename", through, op.to)
+	if err == nil {
+		return nil
+	}
+	return errors.Join(err, r.root.Move("apply.back", through, op.from))
+}

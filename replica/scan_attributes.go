@@ -1,0 +1,91 @@
+package replica
+
+import (
+	"time"
+
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/replica/internal/evidence"
+)
+
+// attributesStale reports whether the attributes of an otherwise unchanged file may have changed since they were read.
+// A change in the same clock tick counts after an event, on a coarse clock, and in the first scan after a kill.
+func (r *Replica) attributesStale(d index.Disk, info beneath.Info, event bool) bool {
+	var slack time.Duration
+	if event || r.tick.IsCoarse() || r.interrupted && !r.catalog.Scanned() {
+		slack = max(evidence.Racy, time.Duration(r.tick))
+	}
+	return evidence.AttributesStale(d, info, slack, r.o.KeepOwner)
+}
+
+// lookedAfter returns when the attributes count as read, for a file that was put in place since then. If the put was
+// quick, that is in the clock tick of the file's ctime. A user may have changed them since.
+func lookedAfter(then time.Time) int64 {
+	return min(time.Now().UnixNano(), then.Add(evidence.Racy/2).UnixNano())
+}
+
+// attributesDiffer reports whether an otherwise unchanged path has other attributes than its record. It updates attrs
+// and disk, which begin as the synced and the recorded values. Attributes that this user may not read count as
+// unchanged.
+func (r *Replica) attributesDiffer(path string, info beneath.Info, event bool, attrs *merkle.Attributes, disk *index.Disk) bool {
+	if !r.attributesStale(*disk, info, event) {
+		return false
+	}
+	a, err := r.folder.AttributesAt(path)
+	if err != nil {
+		r.log.Debug("attributes cannot be read", "path", path, "cause", err)
+		// an entry without an owner would match any owner
+		attrs.Owner, disk.Owner = r.folder.OwnerName(info), r.folder.OwnerOnDisk(info)
+		if mine := r.tree.Get(path); mine.Live() && mine.Kind == attrs.Kind {
+			attrs.Xattrs, attrs.Owner = mine.Xattrs, mine.Owner
+			*disk = folder.WithAttributes(*disk, r.catalog.CurrentDisk(path))
+		}
+		return false
+	}
+	before := *disk
+	r.reportLargeXattrs(path, a.Over)
+	a.On(disk)
+	attrs.Xattrs, attrs.Owner = a.Xattrs, a.Name
+	return disk.XattrHash != before.XattrHash || disk.Owner != before.Owner
+}
+
+// noteScanned notes that path was found as recorded. It saves the record after a scan, or the next start would read the
+// attributes again. It also saves a file's new ctime, or the next start would read the content again.
+func (r *Replica) noteScanned(path string, disk index.Disk, scan bool) {
+	rec := r.catalog.Record(path)
+	if rec == nil || rec.Looked == disk.Looked && rec.CTime == disk.CTime {
+		return
+	}
+	write := scan || rec.CTime != disk.CTime && rec.Kind != merkle.Dir
+	rec.Looked, rec.CTime = disk.Looked, disk.CTime
+	if write {
+		r.catalog.MarkDirty(path)
+		r.catalog.CommitLater()
+	}
+}
+
+// attributesAsRecorded reports whether the attributes at path are as recorded, mode and times aside.
+func (r *Replica) attributesAsRecorded(path string, info beneath.Info) bool {
+	disk := r.catalog.CurrentDisk(path)
+	var attrs merkle.Attributes
+	return disk.Kind == 0 || !r.attributesDiffer(path, info, false, &attrs, &disk)
+}
+
+// completeChange adds to a local change the synced attributes that this disk cannot store.
+func (r *Replica) completeChange(c *change) { c.attrs = r.metadata.Complete(c.path, c.attrs, &c.disk) }
+
+// dirAttributes returns the attributes with which an implied directory is published.
+func (r *Replica) dirAttributes(dir string, disk *index.Disk) *merkle.Attributes {
+	attrs := &merkle.Attributes{Kind: merkle.Dir, Mode: disk.Mode, Owner: r.folder.OwnOwner()}
+	info, err := r.root.Lstat(dir)
+	if err != nil || info.Kind != beneath.Dir {
+		return attrs
+	}
+	if a, err := r.folder.AttributesAt(dir); err == nil {
+		a.On(disk)
+		attrs.Xattrs, attrs.Owner = a.Xattrs, a.Name
+	}
+	return attrs
+}

@@ -1,0 +1,84 @@
+package replica
+
+import (
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/replica/internal/evidence"
+	"resonate/watcher"
+)
+
+// This file follows the inodes that leave their paths: see package renames.
+
+// noteMissing notes that a recorded path is gone. Its inode may turn up elsewhere.
+func (r *Replica) noteMissing(path string) {
+	rec := r.catalog.Record(path)
+	r.origins.Emptied(rec.Inode, path)
+	if r.evidence.MostAt(path) >= watcher.Content && rec.Kind == merkle.File {
+		rec.CTime = written
+	}
+}
+
+// noteReplaced notes that a recorded file or symlink is no longer at its path. It may turn up elsewhere.
+func (r *Replica) noteReplaced(path string, recorded index.Disk) {
+	if recorded.Kind == merkle.File || recorded.Kind == merkle.Symlink {
+		r.origins.Replaced(recorded.Inode, path)
+	}
+}
+
+// savedOver reports whether the last event of a known path is that a program gave its name to a file, as editors do.
+// The recorded file had left by then, so no later event can show where it went. This spares a save the wait for more
+// events. The event must not be that of this node's own swap, of which a coarse clock keeps no note.
+func (r *Replica) savedOver(path string, b watcher.Batch) bool {
+	return b.Created(path) && r.catalog.Record(path) != nil && !r.tick.IsCoarse() && !r.ownWrites.Remembers(path)
+}
+
+// detectMove finds out whether a new path was moved from a missing one. A new file may reuse the inode of a removed
+// one, even with the same size and date.
+func (r *Replica) detectMove(path string, info beneath.Info) {
+	from, ok := r.origins.Of(info.Inode)
+	if !ok || !r.foundGone(from) || r.catalog.CurrentDisk(from).Kind != folder.KindOf(info.Kind) {
+		return
+	}
+	same, read := r.isMovedFile(from, path, info)
+	if !same {
+		r.origins.Forget(info.Inode)
+		return
+	}
+	r.movedTo(path, info)
+	if rec := r.catalog.Record(path); read && rec != nil && rec.Kind != merkle.Dir && rec.Inode == info.Inode {
+		rec.CTime = info.CTime // to which the rename has set it
+	}
+}
+
+// isMovedFile reports whether info, found at path, is the file that went missing at from. read says that its content is
+// known to be the same. Otherwise the file is read after the move is announced.
+func (r *Replica) isMovedFile(from, path string, info beneath.Info) (same, read bool) {
+	d, e := r.catalog.CurrentDisk(from), r.tree.Get(from)
+	since := recordedSince(d)
+	born, err := r.root.Born(path)
+	switch {
+	case err != nil || !e.Live():
+		return false, false
+	case d.Kind == merkle.Dir:
+		return born <= since, false
+	case d.Kind == merkle.Symlink:
+		target, err := r.root.Readlink(path)
+		return err == nil && target == e.Target, true
+	case born > 0 && born < since && d.CTime > 0:
+		return true, true
+	case info.Size <= readBytes:
+		content, _, err := r.folder.ContentOf(path, nil)
+		return err == nil && content == e.Content, true
+	}
+	return born > 0 && born < since || born == 0 && r.evidence.MostAt(path) < watcher.Content, false
+}
+
+// recordedSince returns a time, in nanoseconds, at which the file of a record existed.
+func recordedSince(d index.Disk) int64 {
+	if d.CTime > 0 {
+		return d.CTime
+	}
+	return d.Checked - int64(evidence.Racy)
+}
