@@ -112,7 +112,7 @@ func TestLazyReadsMoreThanTheCache(t *testing.T) {
 func TestLazyCacheBoundsTheHistory(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
-	const size, cache = 512 << 10, 2 << 20
+	const size, cache = 512 << 10, 2<<20 + 64<<10 // four versions, and the directories that they are in
 	c, full, lazy := besideFull(t, func(dir string) { putNoise(t, filepath.Join(dir, "poster"), 0, size) },
 		"-cache-size", fmt.Sprint(cache))
 	own := filepath.Join(lazy.dir, folder.KeptPath("own", time.Now().Add(-time.Hour)))
@@ -129,7 +129,7 @@ func TestLazyCacheBoundsTheHistory(t *testing.T) {
 	}
 	c.until(time.Minute, func() error {
 		s := mustStatus(t, lazy).OnDemand
-		if used := diskUse(lazy.dir); used > cache+size/2 || s.HereBytes != size || s.HistoryBytes != cache-size {
+		if used := diskUse(lazy.dir); used > cache+size/2 || s.HereBytes != size || s.HistoryBytes/size != 3 {
 			return fmt.Errorf("the folder takes %d bytes, and the status has %+v; want one file and three old versions", used, s)
 		}
 		return nil
