@@ -7,6 +7,7 @@
 package oldfolder
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -89,7 +90,7 @@ func read(root *beneath.Root) (s stored) {
 	}
 	defer f.Close()
 	var inode uint64
-	if s.Generation, inode, err = parse(f); err != nil {
+	if s.Generation, inode, err = parse(bufio.NewReaderSize(f, 256)); err != nil {
 		return stored{}
 	}
 	if s.info, err = root.Lstat(folder.GenerationPath); err != nil {
