@@ -224,6 +224,18 @@ func Forgotten(path string, e *merkle.Entry, holder, seen, horizon merkle.Vector
 	return len(v) > 0 && seen.Covers(v) && horizon.Covers(v) && !holder.Covers(horizon) && !IsCopy(path, e)
 }
 
+// Counted reports whether the horizon can speak for a node that has e. reported is what the members know that node to
+// have seen, which is never below a horizon that was computed with it. It is below one of nodes that did not know it
+// yet, as after a backup from before they met: the author of e may then have lost it, and not deleted it.
+func Counted(e *merkle.Entry, reported, horizon merkle.Vector) bool {
+	for _, c := range e.Version.Vector {
+		if reported.Of(c.Node) < horizon.Of(c.Node) {
+			return false
+		}
+	}
+	return true
+}
+
 // OwnCopyPath returns the name for a conflict copy of a file that never was a version. No version may have the
 // stamp: its conflict copy would get the same name.
 func OwnCopyPath(path string, self merkle.NodeID, stamp merkle.Stamp) string {

@@ -402,7 +402,8 @@ func (r *Replica) enqueueForgotten(in *incoming) {
 // One that the horizon has passed while it was queued was not: its deletion would have been queued behind it. Its
 // author has lost it instead, and has gone on with later stamps.
 func (r *Replica) isObsolete(in *incoming, mine *merkle.Entry) bool {
-	if in.aboveHorizon && in.theirs.Live() {
+	uncounted := func(p *peer) bool { return !reconcile.Counted(in.theirs, r.members[p.ID], r.catalog.Horizon()) }
+	if in.theirs.Live() && (in.aboveHorizon || slices.ContainsFunc(in.from, uncounted)) {
 		return false
 	}
 	return reconcile.Obsolete(in.path, mine, in.theirs, r.catalog.Seen(), r.catalog.Horizon(), func(yield func(merkle.Vector) bool) {

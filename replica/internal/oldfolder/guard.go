@@ -156,11 +156,7 @@ func (g *Guard) End() { g.Mismatch, g.earlier = index.Mismatch{}, nil }
 // views returns what this node and p have seen.
 func (g *Guard) views(p *session.Peer) reconcile.Views {
 	m := reconcile.Views{Seen: g.Catalog.Seen(), PeerSeen: p.Seen, Horizon: g.Catalog.Horizon(), PeerLazy: g.Sessions.LazyMembers()[p.ID]}
-	for _, k := range p.Known {
-		if k.Node == g.Folder.Marker.Node {
-			m.Reported = k.Seen
-		}
-	}
+	m.Reported = p.Reported(g.Folder.Marker.Node)
 	return m
 }
 

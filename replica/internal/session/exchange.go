@@ -174,7 +174,7 @@ func (s *Manager) askFor(p *Peer, found syncproto.Found) {
 		s.Send(p, ask)
 	}
 	for _, path := range found.Absent {
-		if e := s.tree.Get(path); e.Live() && reconcile.Forgotten(path, e, p.seenAtDiff, p.Seen, s.catalog.Horizon()) {
+		if e := s.tree.Get(path); e.Live() && s.wasDeleted(p, path, e) {
 			s.work.TakeDeleted(p, path, e)
 		}
 	}
@@ -225,4 +225,10 @@ func (s *Manager) AskAgain(path string) {
 		p.diffed = diffKey{}
 		p.askAgain(path)
 	}
+}
+
+// wasDeleted reports whether a peer lacks e because every member has seen its deletion.
+func (s *Manager) wasDeleted(p *Peer, path string, e *merkle.Entry) bool {
+	horizon := s.catalog.Horizon()
+	return reconcile.Forgotten(path, e, p.seenAtDiff, p.Seen, horizon) && reconcile.Counted(e, p.Reported(s.self), horizon)
 }

@@ -55,6 +55,16 @@ func (p *Peer) setRoot(root merkle.Hash, known []syncproto.Known) {
 	}
 }
 
+// Reported returns what the peer knows a node to have seen.
+func (p *Peer) Reported(node merkle.NodeID) merkle.Vector {
+	for _, k := range p.Known {
+		if k.Node == node {
+			return k.Seen
+		}
+	}
+	return nil
+}
+
 // sendRoot sends a peer the root if that is news, once the peer has acknowledged all announcements.
 func (s *Manager) sendRoot(p *Peer, now time.Time, parts rootParts) {
 	if s.work.Unsettled() || p.Owes() || p.diff != nil {
