@@ -156,6 +156,7 @@ func TestHonestPeersAreNotDoubted(t *testing.T) {
 
 	rename(t, b, "d", "moved") // what a made, b moves
 	holdsPath(t, a, "moved/z", "x", "y", "z")
+	settled(t, a, b)   // else the events of the rename may show the directory in parts
 	b.takeOut("moved") // gone at once: a slow removal goes out in parts
 	until(t, "removed at a", func() bool { _, there := a.tree()["moved/z"]; return !there })
 	sameFolders(t, a, b)

@@ -16,7 +16,7 @@ func TestRestoreWhereItWasDeleted(t *testing.T) {
 	c := newCluster(t)
 	a := c.add("a")
 	b := c.add("b", a)
-	a.write("f", "1")
+	a.write("f", "0") // with the content of g, it could be restored from that
 	a.write("g", "1")
 	a.start()
 	b.start()
