@@ -110,7 +110,7 @@ func (r *Replica) commitDirRemoval(p *placer.Prepared) error {
 	return err
 }
 
-// deferDeletion notes that a deleted directory, which have describes, stays for now.
+// deferDeletion notes that a deleted directory, which have describes, stays while it has live entries.
 func (r *Replica) deferDeletion(path string, have index.Disk) {
 	if r.catalog.CurrentDisk(path).Kind != merkle.Dir { // it was a held change, and its contents need its record
 		r.setDisk(path, have, nil)
