@@ -1,0 +1,54 @@
+package locking
+
+import (
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Two values of Claim.Why mark the claims that a node makes for what it is using. The table treats them like any other
+// text, so that it stays the same on voters of all releases. They are part of the format.
+const (
+	// WhyProgram marks a lock that a program holds in a mount, by flock or fcntl. An exclusive one is a delegation on
+	// one path, which its node returns when the program unlocks.
+	WhyProgram = "in the mount"
+	// whyInUse marks a delegation for scopes that its node already holds under another claim.
+	whyInUse = "in use"
+)
+
+// OfProgram reports whether c is the lock of a program in a mount. Such a lock does not make a file read-only.
+func (c *Claim) OfProgram() bool { return ofProgram(c.Why, c.Delegation, c.Mode, c.TTL) }
+
+func ofProgram(why string, delegation bool, mode Mode, ttl time.Duration) bool {
+	return why == WhyProgram && (delegation || mode == Shared && ttl == 0)
+}
+
+// Explicit reports whether a user or a script has asked for c, as by resonate lock.
+func (c *Claim) Explicit() bool { return !c.Delegation && !c.OfProgram() }
+
+// Firm reports whether c is held, and is not released on request: it is explicit, or the lock of a program.
+func (c *Claim) Firm() bool { return c.Held && (!c.Delegation || c.OfProgram()) }
+
+// StampOwner returns the Owner of a claim that is requested at some time. The table has no clock, and users want to see
+// a lock's age.
+func StampOwner(at time.Time, owner string) string {
+	return CutText(strconv.FormatInt(at.UnixMilli(), 36) + " " + owner)
+}
+
+// UnstampOwner is the inverse of StampOwner. The time is zero if s has none.
+func UnstampOwner(s string) (time.Time, string) {
+	stamp, owner, _ := strings.Cut(s, " ")
+	ms, err := strconv.ParseInt(stamp, 36, 64)
+	if err != nil {
+		return time.Time{}, s
+	}
+	return time.UnixMilli(ms), owner
+}
+
+// CutText truncates a text to MaxText.
+func CutText(s string) string {
+	if len(s) <= MaxText {
+		return s
+	}
+	return strings.ToValidUTF8(s[:MaxText], "")
+}
