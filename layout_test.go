@@ -80,6 +80,7 @@ var imports = map[string][]string{
 	"bench/relay":        {"internal/relay", "syncproto/sshconn"},
 	"node/internal/pass": {"control", "internal/sleep"},
 	"internal/gitrepo":   nil,
+	"internal/idle":      nil,
 	"internal/survey":    {"folder", "ignore", "internal/gitrepo", "index", "merkle", "reconcile", "textmerge"},
 	"node": {
 		"folder", "internal/survey", "node/internal/pass",
@@ -108,7 +109,7 @@ var imports = map[string][]string{
 		"replica/internal/spans", "replica/internal/temps", "replica/internal/triage", "syncproto",
 		"syncproto/sshconn", "textmerge", "transfer", "watcher",
 		"replica/internal/events", "replica/internal/problems",
-		"internal/gitrepo", "replica/internal/gitsync",
+		"internal/gitrepo", "replica/internal/gitsync", "internal/idle",
 	},
 	"replica/internal/barriers": {
 		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "replica/internal/session",
@@ -194,7 +195,7 @@ var imports = map[string][]string{
 	"replica/internal/mountlock": {
 		"folder", "index", "locking", "locking/desk", "merkle", "reconcile", "replica/internal/barriers",
 		"replica/internal/catalog", "replica/internal/delivery", "replica/internal/fence", "replica/internal/loop",
-		"replica/internal/permits", "replica/internal/session", "syncproto", "internal/sleep",
+		"replica/internal/permits", "replica/internal/session", "syncproto", "internal/sleep", "internal/idle",
 		"replica/internal/events", "replica/internal/problems",
 	},
 	"replica/internal/oldfolder": {
@@ -281,7 +282,7 @@ var imports = map[string][]string{
 	"syncproto":         {"merkle", "wire"},
 	"syncproto/sshconn": {"chores", "durable", "internal/sleep"},
 	"beneath":           nil,
-	"fusefs":            {"beneath", "fusefs/internal/shown"},
+	"fusefs":            {"beneath", "fusefs/internal/shown", "internal/idle"},
 	"fusefs/foldtest":   nil, // for tests alone: no other package may import it
 	"ignore":            nil,
 	"chores":            nil,

@@ -18,9 +18,8 @@ import (
 // node of such a file stays the same when the file is downloaded or evicted.
 
 const (
-	bringTime = time.Minute      // how long a change of metadata or names waits for a download
-	openTime  = 24 * time.Hour   // how long an open or a read does, as long as a peer has the file
-	moveTime  = 10 * time.Second // for the changes in a directory to be sent under its old name
+	openTime = 24 * time.Hour   // how long a request waits for a download: the folder ends one that nobody supplies
+	moveTime = 10 * time.Second // for the changes in a directory to be sent under its old name
 )
 
 // farAt returns what is known of a file that is not downloaded; nil: there is none, or the store has it.
@@ -73,15 +72,17 @@ func (n *node) adopt(is identity, st *unix.Statx_t) bool {
 }
 
 // bring downloads a file, unless it is in the store.
-func (m *Mount) bring(request context.Context, path string, most time.Duration) error {
+func (m *Mount) bring(request context.Context, path string) error {
 	if m.farAt(path) == nil {
 		return nil
 	}
-	ctx, cancel := patient(request, most)
+	ctx, cancel := patient(request, openTime)
 	defer cancel()
 	switch err := m.o.Far.Fetch(ctx, path); {
 	case errors.Is(err, unix.ENOSPC):
 		return unix.ENOSPC
+	case errors.Is(err, context.Canceled):
+		return unix.EINTR
 	case err != nil:
 		return unix.EIO
 	}
@@ -99,7 +100,7 @@ func (n *node) downloaded(ctx context.Context, do func() error) error {
 		}
 		p, err := n.path()
 		if err == nil {
-			err = n.m.bring(ctx, p, openTime)
+			err = n.m.bring(ctx, p)
 		}
 		if err == nil {
 			err = n.endDownload()

@@ -112,7 +112,7 @@ func (m *Mount) bringAll(request context.Context, top string) error {
 			break
 		}
 		work.Go(func() {
-			if m.bring(request, p, bringTime) != nil {
+			if m.bring(request, p) != nil {
 				failed.Store(true)
 			}
 			<-slots

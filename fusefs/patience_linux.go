@@ -5,12 +5,15 @@ import (
 	"sync"
 	"time"
 
+	"resonate/internal/idle"
+
 	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
 )
 
-// A patience is a context for calls that programs do not expect to be interrupted, such as open and write: a signal
-// ends it only if it kills the program. Otherwise a timer's signal would make a write fail, or Ctrl-C would leave a
-// process that cannot be killed. It costs nothing unless a caller waits on it.
+// A patience is a context for calls that programs do not expect to be interrupted, such as open and write. It ends when
+// the wait has made no progress for some time (see package idle), or when a signal asks the program to stop. Other
+// signals do not end it: a timer's would make a write fail. It costs nothing unless a caller waits on it.
 type patience struct {
 	context.Context // that of the request, without its cancellation
 	request         context.Context
@@ -22,7 +25,7 @@ type patience struct {
 	cancel func()
 }
 
-// patient returns a patience that ends after a time.
+// patient returns a patience that ends after a time without progress.
 func patient(ctx context.Context, most time.Duration) (context.Context, context.CancelFunc) {
 	p := &patience{Context: context.WithoutCancel(ctx), request: ctx, most: most}
 	return p, p.end
@@ -58,17 +61,18 @@ func (p *patience) Err() error                  { return p.current(false).Err() 
 func (p *patience) Value(key any) any           { return p.current(false).Value(key) }
 func (p *patience) Deadline() (time.Time, bool) { return p.current(true).Deadline() }
 
-// waitFor returns a context that ends after a time, or with the program that has made a request.
+// waitFor returns a context that ends after a time without progress, or when the program of a request is to stop.
 func waitFor(request context.Context, most time.Duration) (context.Context, context.CancelFunc) {
-	long, cancel := context.WithTimeout(context.WithoutCancel(request), most)
+	long, cancel := idle.WithTimeout(context.WithoutCancel(request), most)
 	f, ok := request.(*fuse.Context)
 	if !ok {
 		return long, cancel
 	}
+	begun := time.Now()
 	stop := context.AfterFunc(request, func() {
 		tick := time.NewTicker(100 * time.Millisecond)
 		defer tick.Stop()
-		for !killed(f.Pid) {
+		for !isToStop(f.Pid, time.Since(begun)) {
 			select {
 			case <-tick.C:
 			case <-long.Done():
@@ -80,8 +84,22 @@ func waitFor(request context.Context, most time.Duration) (context.Context, cont
 	return long, func() { stop(); cancel() }
 }
 
-// killed reports whether a process has a fatal signal pending, or has exited.
-func killed(pid uint32) bool {
-	status, err := readStatus(pid)
-	return err != nil || statusField(status, "SigPnd", 16)&(1<<8) != 0 // SIGKILL, which other fatal signals set, too
+// Sets of signals, as /proc/PID/status shows them.
+const (
+	fatalSignal = 1 << (unix.SIGKILL - 1) // the kernel adds it to every signal that kills
+	stopSignals = 1<<(unix.SIGINT-1) | 1<<(unix.SIGQUIT-1) | 1<<(unix.SIGTERM-1)
+)
+
+// shortWait is how long a call may delay the handler of a signal that asks its program to stop. A call that ends by
+// then succeeds, as on a disk.
+const shortWait = time.Second
+
+// isToStop reports whether a thread that has waited for some time has exited, is being killed, or is asked to stop.
+func isToStop(thread uint32, waited time.Duration) bool {
+	status, err := readStatus(thread)
+	if err != nil {
+		return true
+	}
+	pending := statusField(status, "SigPnd", 16) | statusField(status, "ShdPnd", 16)
+	return pending&fatalSignal != 0 || waited >= shortWait && pending&^statusField(status, "SigBlk", 16)&stopSignals != 0
 }

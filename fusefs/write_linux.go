@@ -132,7 +132,7 @@ func (m *Mount) waitingToWrite(request context.Context, flags uint32) (context.C
 	if flags&unix.O_NONBLOCK == 0 {
 		return waiting(request, m.o.WriteWait)
 	}
-	ctx, cancel := patient(request, min(m.o.WriteWait, hastyWait))
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(request), min(m.o.WriteWait, hastyWait))
 	return ctx, cancel, Claim{}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"resonate/folder"
+	"resonate/internal/idle"
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/replica/internal/barriers"
@@ -94,18 +95,26 @@ func (r *Replica) Left(scopes []locking.Scope) []locking.Left {
 	return out
 }
 
-// AwaitNewest returns when the folder has the newest versions in s that reachable peers have. g is the grant for s.
+// AwaitNewest returns when the folder has the newest versions in s that reachable peers have. g is the grant for s. It
+// waits as long as they are being transferred.
 func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.Grant) error {
-	ctx, cancel := context.WithTimeout(ctx, barriers.ContentTime)
+	ctx, cancel := idle.WithTimeout(ctx, barriers.ContentTime)
 	defer cancel()
 	var b *barriers.Barrier
-	if err := r.loop.Do(ctx, func() { b = r.mountLocks.StartBarrier(g, s) }); err != nil {
+	err := r.loop.Do(ctx, func() {
+		b = r.mountLocks.StartBarrier(g, s)
+		b.Persist()
+	})
+	if err != nil {
 		return err
 	}
 	inside := inScopes(s)
 	comes := func(path string) bool { return inside(path) && !r.at(path).first().undoHasNoSource() }
+	flows := func(in *incoming) bool { return in.underWay() && r.at(in.path).coveredBy(inside) }
 	return r.loop.Await(ctx, func() bool {
-		r.hurry(inside)
+		if r.hurry(inside); !b.Passed() || r.anyIncoming(flows) {
+			idle.Reset(ctx)
+		}
 		return b.Passed() && !r.busyAt(arriving, comes)
 	})
 }

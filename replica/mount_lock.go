@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"resonate/audit"
 	"resonate/locking"
@@ -84,7 +85,10 @@ func (h mountLockHost) Unsent() []string {
 
 func (h mountLockHost) Work(path string) mountlock.Work {
 	p := h.r.at(path)
-	return mountlock.Work{Changed: p.is(changedHere), Deleted: h.r.foundGone(path), Reading: p.is(beingRead), Held: p.is(onHold)}
+	return mountlock.Work{
+		Changed: p.is(changedHere), Deleted: h.r.foundGone(path), Reading: p.is(beingRead), Resting: p.is(unsteady),
+		Held: p.is(onHold),
+	}
 }
 
 func (h mountLockHost) Incoming(path string) (versions []*merkle.Entry) {
@@ -108,13 +112,14 @@ func (h mountLockHost) OtherNames(path string, linked bool) (names []string) {
 }
 
 func (h mountLockHost) AwaitsVersion(covers func(string) bool, retried, all bool) bool {
-	r := h.r
+	r, now := h.r, time.Now()
 	return r.paths.any(inbound, func(path string) bool {
 		p := r.at(path)
+		comes := r.comesNow(path) && !p.first().fromAbsent(now)
 		if !p.coveredBy(covers) {
-			return all && r.comesNow(path)
+			return all && comes
 		}
-		return r.comesNow(path) || retried && !p.is(changedHere|onHold|troubled|unsteady) && !r.mountLocks.Defers(path)
+		return comes || retried && !p.is(changedHere|onHold|troubled|unsteady) && !r.mountLocks.Defers(path)
 	})
 }
 

@@ -348,3 +348,19 @@ func (r *Replica) retryAll() {
 		r.resume(path)
 	}
 }
+
+// anyIncoming reports whether match is true for a version in any queue.
+func (r *Replica) anyIncoming(match func(*incoming) bool) bool {
+	for _, queue := range r.paths.queues() {
+		if slices.ContainsFunc(queue, match) {
+			return true
+		}
+	}
+	return false
+}
+
+// fromAbsent reports whether all peers that have announced a version are absent. in may be nil.
+func (in *incoming) fromAbsent(now time.Time) bool {
+	return in != nil && len(in.from) > 0 && !in.content.Ready() &&
+		!slices.ContainsFunc(in.from, func(p *peer) bool { return !p.Silence.Absent(now) })
+}

@@ -214,12 +214,11 @@ func (h sessionHost) Withholds(path string, e *merkle.Entry) bool {
 }
 
 func (h sessionHost) Receiving(p *peer) bool {
-	for _, queue := range h.r.paths.queues() {
-		if slices.ContainsFunc(queue, func(in *incoming) bool { return slices.Contains(in.from, p) }) {
-			return true
-		}
-	}
-	return false
+	return h.r.anyIncoming(func(in *incoming) bool { return slices.Contains(in.from, p) })
+}
+
+func (h sessionHost) Applying(p *peer) bool {
+	return h.r.anyIncoming(func(in *incoming) bool { return in.underWay() && slices.Contains(in.from, p) })
 }
 
 func (h sessionHost) TakeDeleted(p *peer, path string, e *merkle.Entry) {

@@ -20,6 +20,10 @@ type reply struct {
 
 // Answer answers p's barrier: at once, or when the versions that other peers announced are in place here.
 func (bs *Set) Answer(p *session.Peer, m *syncproto.Barrier) {
+	if slices.ContainsFunc(bs.replies, func(a *reply) bool { return a.to == p && a.asks.ID == m.ID }) {
+		bs.host.Send(p, &syncproto.Barrier{ID: m.ID, Comes: true})
+		return
+	}
 	a := &reply{to: p, asks: m}
 	if m.Fence && len(bs.replies) < session.MaxUnanswered {
 		a.fence = bs.begin(Barrier{hasty: true, fence: true}, bs.except(p.ID)...)

@@ -23,8 +23,9 @@ import (
 )
 
 const (
-	AnswerTime  = 3 * time.Second // how long a barrier waits for peers
-	ContentTime = time.Minute     // how long a new lock holder waits for their versions to arrive
+	AnswerTime  = 3 * time.Second  // how long a barrier waits for peers; for a persistent one, how long they may be silent
+	ContentTime = time.Minute      // the same, for a peer that has said that it is still receiving versions
+	askAgain    = 10 * time.Second // the interval at which a persistent barrier is repeated: a peer may drop one
 )
 
 // A Host is what a Set needs of its replica.
@@ -113,6 +114,8 @@ func (bs *Set) TakeAnswer(p *session.Peer, m *syncproto.Barrier) {
 	b := bs.open[m.ID]
 	switch {
 	case b == nil || !b.silent[p]:
+	case m.Comes && b.persistent:
+		b.until = time.Now().Add(ContentTime)
 	case m.Comes:
 		b.until = b.since.Add(ContentTime)
 	default:
@@ -134,6 +137,9 @@ type Barrier struct {
 	asked []merkle.NodeID // the nodes already asked, which peers skip; nil: peers do not forward it
 	hasty bool            // a change waits for it, so it does not wait for absent peers
 
+	persistent bool      // see Persist
+	repeated   time.Time // when the peers were last asked again
+
 	fence  bool         // the connections to peers that do not answer are closed: see syncproto.Barrier
 	passOn bool         // and the peers are asked to do the same
 	lost   merkle.Token // of the lock that this node has lost: see AskLost
@@ -142,6 +148,14 @@ type Barrier struct {
 
 // Passed reports whether b waits for no peer any more, because all have answered or were given up. nil has passed.
 func (b *Barrier) Passed() bool { return b == nil || len(b.silent) == 0 }
+
+// Persist makes b wait for a peer as long as bytes come from it, however much it has to announce first. That is for a
+// lock that a user or a program has asked for. A change does not wait so long: it is reconciled later. b may be nil.
+func (b *Barrier) Persist() {
+	if b != nil && !b.persistent {
+		b.persistent, b.repeated = true, time.Now()
+	}
+}
 
 // AfterGrant asks every peer to announce all that it has, and what it is receiving in about. It returns nil if this
 // node already has the version that the last lock holder left. If that holder has left nothing and mounted is true,
@@ -233,6 +247,9 @@ func (bs *Set) askCompared(b *Barrier) {
 // Tend stops waiting for peers that have gone or take too long.
 func (bs *Set) Tend(now time.Time) {
 	for id, b := range bs.open {
+		if b.persistent {
+			b.prolong(now)
+		}
 		for p := range b.silent {
 			if bs.peers[p.ID] != p || !now.Before(b.until) || b.hasty && p.Silence.Absent(now) {
 				b.giveUp(bs, p, now)
@@ -245,7 +262,20 @@ func (bs *Set) Tend(now time.Time) {
 		if b.Passed() {
 			delete(bs.open, id)
 		} else {
-			bs.loop.WakeIn(b.until.Sub(now))
+			bs.loop.WakeIn(min(b.until.Sub(now), askAgain))
+		}
+	}
+}
+
+// prolong moves the end of a persistent barrier behind the last byte from its peers, and has them asked again in time.
+func (b *Barrier) prolong(now time.Time) {
+	again := now.Sub(b.repeated) >= askAgain
+	for p := range b.silent {
+		if until := p.Silence.Heard().Add(AnswerTime); until.After(b.until) {
+			b.until = until
+		}
+		if again {
+			b.silent[p], b.repeated = false, now
 		}
 	}
 }

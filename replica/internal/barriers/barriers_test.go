@@ -3,6 +3,8 @@ package barriers
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"resonate/locking"
 	"resonate/merkle"
@@ -73,4 +75,24 @@ func TestAnswerWaitsForPeersThatWereNotAsked(t *testing.T) {
 	if bs.SendReplies(); !slices.Equal(h.passed[asker], []uint64{7}) {
 		t.Errorf("answered %v, want 7", h.passed[asker])
 	}
+}
+
+func TestPersistentBarrierWaitsForAPeerThatStillReceives(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &session.Peer{ID: merkle.NodeID{1}, Compared: true}
+		bs, h := newSet(t, p)
+		b := bs.AskAll(locking.Scope{})
+		b.Persist()
+		for asked := 1; time.Since(b.since) < 3*ContentTime; asked++ {
+			if len(h.sent[p]) != asked || b.Passed() {
+				t.Fatalf("after %v: asked %d times, passed = %v, want %d and false", time.Since(b.since), len(h.sent[p]), b.Passed(), asked)
+			}
+			bs.TakeAnswer(p, &syncproto.Barrier{ID: b.ID(), Comes: true})
+			time.Sleep(askAgain)
+			bs.Tend(time.Now())
+		}
+		if bs.Tend(time.Now().Add(ContentTime)); !b.Passed() {
+			t.Error("the barrier still waits for a peer that has fallen silent")
+		}
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"resonate/internal/idle"
 	"resonate/internal/sleep"
 	"resonate/locking"
 	"resonate/merkle"
@@ -55,7 +56,7 @@ type Options struct {
 
 const (
 	holdStep    = 20 * time.Millisecond // the interval at which Hold checks whether locks are available
-	publishMost = 5 * time.Second       // how long the end of a hold waits for its changes to be published
+	publishMost = 5 * time.Second       // how long the end of a hold waits for changes that are read, and not published
 )
 
 // holdOn returns the hold under which a path is changed; nil: there is none.
@@ -150,9 +151,13 @@ func (h *Hold) addOtherNames() {
 	}
 }
 
-// covers reports whether path begins with a path of the hold: a journal belongs to the file that it is named after.
+// covers reports whether the hold waits for the versions of a path: those at and below its own. A program's lock also
+// waits for the names that begin with its file's, since a journal belongs to the file that it is named after.
 func (h *Hold) covers(path string) bool {
-	return slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return strings.HasPrefix(path, s.Path) })
+	return slices.ContainsFunc(h.scopes, func(s locking.Scope) bool {
+		rest, ok := strings.CutPrefix(path, s.Path)
+		return ok && (h.o.Sure || rest == "" || rest[0] == '/')
+	})
 }
 
 // here reports whether the newest version is in the folder.
@@ -169,7 +174,16 @@ func (h *Hold) here() bool {
 
 // arrived returns when the newest version is here. A version that cannot arrive now becomes a conflict later.
 func (h *Hold) arrived(ctx context.Context) error {
-	err := h.m.Loop.Await(ctx, h.here)
+	var w deliveryWait
+	err := h.m.Loop.Await(ctx, func() bool {
+		if h.here() {
+			return true
+		}
+		if w.probe(h.m, time.Now()); !h.ready() || h.m.Host.AwaitsVersion(h.covers, false, false) {
+			idle.Reset(ctx)
+		}
+		return false
+	})
 	if err == nil {
 		return nil
 	}

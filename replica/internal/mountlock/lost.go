@@ -281,10 +281,13 @@ func (h *Hold) Sync(ctx context.Context, paths []string, reach Reach) error {
 		return err
 	}
 	reached := false
-	if m.awaitReach(ctx, paths, reach, func(peerHas bool) bool { reached = peerHas; return !h.Valid() }) != nil || !h.Valid() {
+	err := m.awaitReach(ctx, paths, reach, func(peerHas bool) bool { reached = peerHas; return !h.Valid() })
+	switch {
+	case errors.Is(err, context.Canceled):
+		return err
+	case err != nil || !h.Valid():
 		return errUndelivered
-	}
-	if reached {
+	case reached:
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, confirmTime)
@@ -298,7 +301,7 @@ func (h *Hold) Sync(ctx context.Context, paths []string, reach Reach) error {
 	return nil
 }
 
-// deliverMost is how long the release of a program's lock waits for peers that answer but do not apply the changes.
+// deliverMost is how long the release of a program's lock waits for peers that answer, and make no progress.
 const deliverMost = 10 * time.Second
 
 // mayEnd reports whether the peers have the changes of a released hold, or waiting for that is useless.
@@ -311,11 +314,14 @@ func (m *Manager) mayEnd(h *Hold, now time.Time) bool {
 	if s.Section != section || s.State != fence.Held || s.Holds > 1 { // a later hold has the same lock
 		return true
 	}
-	if !slices.ContainsFunc(s.Paths, func(path string) bool { return !m.isDelivered(h, path, now) }) {
+	lacking := slices.DeleteFunc(s.Paths, func(path string) bool { return m.isDelivered(h, path, now) })
+	if len(lacking) == 0 {
 		return true
 	}
-	h.delivery.probe(m, now)
-	waited := now.Sub(h.delivery.since)
+	if h.delivery.probe(m, now); m.delivers(lacking, now) {
+		h.delivery.progressed = now
+	}
+	waited := now.Sub(h.delivery.progressed)
 	return (waited > deliverMost || waited > session.SilentTime && len(m.Delivery.Storing(now)) == 0) && m.Locks.Unheard() < permits.ProbeAgain
 }
 

@@ -79,10 +79,14 @@ type Work struct {
 	Changed bool // a change waits to be published
 	Deleted bool // that change is a deletion
 	Reading bool // the file is being read
+	Resting bool // it changes during every read, and is left alone for a while
 	Held    bool // a change waits for the user's approval, or is being undone
 }
 
 func (w Work) unsent() bool { return w.Changed || w.Reading }
+
+// progresses reports whether the file is being read now. That takes as long as its size requires.
+func (w Work) progresses() bool { return w.Reading && !w.Resting }
 
 // Config has the dependencies of a Manager.
 type Config struct {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"resonate/folder"
+	"resonate/internal/idle"
 	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/permits"
 	"resonate/replica/internal/session"
@@ -22,8 +24,9 @@ const (
 	ReachMost               // a majority of the voters has it
 )
 
-// AwaitReach returns when the version of a path has reached the given nodes. With ReachPeer, a deadline ends the wait
-// for a slow peer without an error: the file is on this disk.
+// AwaitReach returns when the version of a path has reached the given nodes. An idle time-out of ctx (see package
+// idle) is reset while the file is read or transferred. With ReachPeer, a time-out is no error: the file is on this
+// disk.
 func (m *Manager) AwaitReach(ctx context.Context, path string, reach Reach) error {
 	err := m.awaitReach(ctx, []string{path}, reach, nil)
 	if reach == ReachPeer && errors.Is(err, context.DeadlineExceeded) {
@@ -54,6 +57,9 @@ func (m *Manager) awaitReach(ctx context.Context, paths []string, reach Reach, s
 			}
 			return !m.Delivery.Stored(path)
 		})
+		if !reached && m.delivers(paths, now) {
+			idle.Reset(ctx)
+		}
 		if stop != nil && stop(reached) || reached || reach == ReachMost {
 			return reached || stop != nil && stop(false)
 		}
@@ -64,12 +70,25 @@ func (m *Manager) awaitReach(ctx context.Context, paths []string, reach Reach, s
 	})
 }
 
+// delivers reports whether one of paths is being read, or is on its way to a peer that makes progress.
+func (m *Manager) delivers(paths []string, now time.Time) bool {
+	if slices.ContainsFunc(paths, func(path string) bool { return m.Local.Work(path).progresses() }) {
+		return true
+	}
+	return slices.ContainsFunc(m.Delivery.Present(now), func(p *session.Peer) bool {
+		return p.Progressing(now) && m.Sessions.OwesAt(p, folder.Below(paths...))
+	})
+}
+
 // A deliveryWait probes whether the peers that a delivery waits for are absent. The zero value has not begun.
-type deliveryWait struct{ since, probed time.Time }
+type deliveryWait struct {
+	since, probed time.Time
+	progressed    time.Time // when the delivery was last seen to go on
+}
 
 func (w *deliveryWait) probe(m *Manager, now time.Time) {
 	if w.since.IsZero() {
-		w.since = now
+		w.since, w.progressed = now, now
 	}
 	if now.Sub(w.since) < barriers.ProbeAfter || now.Sub(w.probed) < permits.ProbeAgain {
 		return

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"resonate/locking"
 	"resonate/replica/internal/loop"
 )
 
@@ -118,11 +117,7 @@ func (m *Manager) EndPublished(now time.Time) {
 	under := slices.DeleteFunc(m.Local.Unsent(), m.Withholds)
 	slices.Sort(under)
 	m.ending = slices.DeleteFunc(m.ending, func(h *Hold) bool {
-		waits := slices.ContainsFunc(h.scopes, func(s locking.Scope) bool {
-			i, _ := slices.BinarySearch(under, s.Path)
-			return i < len(under) && strings.HasPrefix(under[i], s.Path)
-		})
-		if waits && now.Before(h.until) || !m.mayEnd(h, now) {
+		if m.awaitsPublication(h, under, now) || !m.mayEnd(h, now) {
 			return false
 		}
 		h.drop()
@@ -130,6 +125,24 @@ func (m *Manager) EndPublished(now time.Time) {
 		return true
 	})
 	m.Loop.WakeIn(loop.PollInterval)
+}
+
+// awaitsPublication reports whether a released hold waits for one of the unsent paths, which are sorted. The time that
+// a file takes to be read does not count.
+func (m *Manager) awaitsPublication(h *Hold, unsent []string, now time.Time) (waits bool) {
+	for _, s := range h.scopes {
+		i, _ := slices.BinarySearch(unsent, s.Path)
+		for ; i < len(unsent) && strings.HasPrefix(unsent[i], s.Path); i++ {
+			if !h.covers(unsent[i]) {
+				continue
+			}
+			if waits = true; m.Local.Work(unsent[i]).progresses() && InScopes(h.scopes, unsent[i]) {
+				h.until = now.Add(publishMost)
+				return true
+			}
+		}
+	}
+	return waits && now.Before(h.until)
 }
 
 // Wrote makes the loop scan a file that a mount has closed. The watcher reports it too, but only after a delay.

@@ -47,7 +47,9 @@ func (h *Hold) use() bool {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	h.barrier = m.pendingBarrier(h.scopes)
+	if h.barrier = m.pendingBarrier(h.scopes); h.o.Sure {
+		h.barrier.Persist()
+	}
 	return h.useAll()
 }
 
@@ -161,7 +163,9 @@ func (h *Hold) keep(g *locking.Grant) {
 	if len(h.scopes) == 1 {
 		about = h.scopes[0]
 	}
-	h.barrier = m.StartBarrier(g, about)
+	if h.barrier = m.StartBarrier(g, about); h.o.Sure {
+		h.barrier.Persist()
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	h.keepUnder(g)

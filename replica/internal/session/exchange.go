@@ -32,7 +32,7 @@ func (s *Manager) Handle(p *Peer, m syncproto.Message) error {
 	if s.peers[p.ID] != p {
 		return errors.New("session is closed")
 	}
-	p.Silence = Silence{}
+	p.Silence.answered()
 	if s.o.SendOnly && s.discardChange(p, m) {
 		return nil
 	}
@@ -40,6 +40,9 @@ func (s *Manager) Handle(p *Peer, m syncproto.Message) error {
 	var err error
 	switch m := m.(type) {
 	case *syncproto.Ack:
+		if len(m.Seqs) == 0 {
+			p.worked.note()
+		}
 		for _, seq := range m.Seqs {
 			p.acked(seq)
 		}
@@ -205,6 +208,7 @@ func (s *Manager) EndTurn(now time.Time) {
 			s.Send(p, &syncproto.Ack{Seqs: slices.Clone(p.acks[:n])})
 			p.acks = p.acks[n:]
 		}
+		s.reportWork(p, now)
 		s.catchUp(p)
 		s.sendRoot(p, now, parts)
 	}

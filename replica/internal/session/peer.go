@@ -58,6 +58,8 @@ type Peer struct {
 	ServesHistory bool // it serves history streams
 	Skew          history.Skew
 	Silence       Silence
+	worked        moment    // when it last fetched content, or reported work
+	reportAt      time.Time // when it is next told of work on its versions; zero: there is none
 
 	outbox
 	DrainedAt time.Time              // when it had last acknowledged everything, with nothing queued
@@ -124,12 +126,18 @@ func (s *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
 	stop := context.AfterFunc(ctx, func() { link.Control().Close() })
 	defer stop()
 	p := &Peer{
-		ID: link.Peer(), Link: link, conn: syncproto.NewConn(link.Control()), Close: cancel,
+		ID: link.Peer(), Link: link, Close: cancel,
 		Since: time.Now(), outbox: newAnnouncing(), theirs: make(map[string]merkle.Hash),
 	}
-	p.Source = transfer.NewSource(transfer.Link{
-		Open: func() (io.ReadWriteCloser, error) { return link.OpenBlocks(ctx) }, RTT: link.RTT, Plain: p.isLocal, Cancel: cancel,
-	})
+	p.conn = syncproto.NewConn(heardStream{link.Control(), &p.Silence.heard})
+	open := func() (io.ReadWriteCloser, error) {
+		stream, err := link.OpenBlocks(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return heardStream{stream, &p.Silence.heard}, nil
+	}
+	p.Source = transfer.NewSource(transfer.Link{Open: open, RTT: link.RTT, Plain: p.isLocal, Cancel: cancel})
 	p.conn.Plain, p.conn.Line = p.isLocal, p
 	defer p.conn.Close()
 	hello, err := s.handshake(ctx, p)
@@ -220,7 +228,7 @@ func (s *Manager) acceptStreams(ctx context.Context, p *Peer) {
 			stop := context.AfterFunc(ctx, func() { stream.Close() })
 			defer stop()
 			defer stream.Close()
-			err := s.host.ServeStream(ctx, p, countingStream{stream, &s.sentBytes})
+			err := s.host.ServeStream(ctx, p, countingStream{heardStream{stream, &p.Silence.heard}, &s.sentBytes, &p.worked})
 			if err != nil && ctx.Err() == nil {
 				s.log.Debug("block stream ended", "peer", p.ID.Short(), "cause", err)
 			}
@@ -228,15 +236,17 @@ func (s *Manager) acceptStreams(ctx context.Context, p *Peer) {
 	}
 }
 
-// A countingStream counts the bytes written to a block stream.
+// A countingStream counts the bytes written to a block stream, and notes when.
 type countingStream struct {
 	io.ReadWriter
 	sent *atomic.Int64
+	last *moment
 }
 
 func (c countingStream) Write(b []byte) (int, error) {
 	n, err := c.ReadWriter.Write(b)
 	c.sent.Add(int64(n))
+	c.last.note()
 	return n, err
 }
 

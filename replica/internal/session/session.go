@@ -74,6 +74,8 @@ type Work interface {
 	Withholds(path string, e *merkle.Entry) bool
 	// Receiving reports whether a version that p has announced is not applied yet.
 	Receiving(p *Peer) bool
+	// Applying reports whether such a version is being fetched or flushed.
+	Applying(p *Peer) bool
 	// RetryIncoming retries all incoming versions at once, because there is a new source.
 	RetryIncoming()
 	// TakeDeleted deletes the version e of path, because p has deleted it and has dropped the tombstone.

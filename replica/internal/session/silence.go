@@ -1,15 +1,35 @@
 package session
 
-import "time"
+import (
+	"io"
+	"sync/atomic"
+	"time"
+
+	"resonate/syncproto"
+)
 
 // SilentTime is how long a node may owe an answer until it counts as absent. An election is over by then.
 const SilentTime = 2500 * time.Millisecond
 
 // A Silence measures how long a peer has owed an answer and sent nothing at all. TCP may take half a minute to notice a
-// dead connection. Reset it to zero with each message from the peer.
+// dead connection. Every byte counts, on any stream: on a slow line a whole message can take seconds.
 type Silence struct {
 	since  time.Time // zero: the peer has sent a message since it was last asked
 	Shared bool      // the other peers were asked to probe it, too
+
+	heard moment
+}
+
+// A moment is a time that any goroutine may set.
+type moment struct{ at atomic.Pointer[time.Time] }
+
+func (m *moment) note() { m.at.Store(new(time.Now())) }
+
+func (m *moment) get() time.Time {
+	if at := m.at.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
 }
 
 // Asked notes that the peer was sent something that it answers at once.
@@ -19,16 +39,66 @@ func (s *Silence) Asked(now time.Time) {
 	}
 }
 
+// answered notes a message from the peer.
+func (s *Silence) answered() { s.since, s.Shared = time.Time{}, false }
+
 // Waiting reports whether the peer owes an answer.
-func (s Silence) Waiting() bool { return !s.since.IsZero() }
+func (s *Silence) Waiting() bool { return !s.since.IsZero() }
+
+// Heard returns when the last byte came from the peer.
+func (s *Silence) Heard() time.Time { return s.heard.get() }
 
 // Left returns the time left until the peer counts as absent, if it stays silent.
-func (s Silence) Left(now time.Time) time.Duration {
+func (s *Silence) Left(now time.Time) time.Duration {
 	if s.since.IsZero() {
 		return SilentTime
 	}
-	return SilentTime - now.Sub(s.since)
+	return SilentTime - max(0, min(now.Sub(s.since), now.Sub(s.Heard())))
 }
 
 // Absent reports whether the peer has been silent for so long that nothing waits for it any more.
-func (s Silence) Absent(now time.Time) bool { return s.Left(now) <= 0 }
+func (s *Silence) Absent(now time.Time) bool { return s.Left(now) <= 0 }
+
+// A heardStream is a stream of a session. It notes when bytes arrive.
+type heardStream struct {
+	io.ReadWriteCloser
+	heard *moment
+}
+
+func (h heardStream) Read(b []byte) (int, error) {
+	n, err := h.ReadWriteCloser.Read(b)
+	if n > 0 {
+		h.heard.note()
+	}
+	return n, err
+}
+
+// A node that waits for a peer to take its changes cannot see the transfer: buffers on the way hold megabytes, the peer
+// may fetch from a third node, and then it flushes. So the peer sends an empty acknowledgement at intervals while it is
+// at work. Earlier releases do not, and the bytes that they are served stand for it.
+
+// workingEvery is that interval.
+const workingEvery = 2 * time.Second
+
+// reportWork tells a peer that its versions are being fetched or applied, once that has gone on for a while.
+func (s *Manager) reportWork(p *Peer, now time.Time) {
+	if now.Before(p.reportAt) {
+		s.loop.WakeIn(p.reportAt.Sub(now))
+		return
+	}
+	first := p.reportAt.IsZero()
+	if p.reportAt = (time.Time{}); !s.work.Applying(p) {
+		return
+	}
+	if !first {
+		s.Send(p, &syncproto.Ack{})
+	}
+	p.reportAt = now.Add(workingEvery)
+	s.loop.WakeIn(workingEvery)
+}
+
+// Progressing reports whether the peer has lately been seen to work on changes that it was announced.
+func (p *Peer) Progressing(now time.Time) bool {
+	const lately = workingEvery + time.Second
+	return now.Sub(p.worked.get()) < lately || len(p.out) > 0 && now.Sub(p.lastAck) < lately
+}

@@ -1,0 +1,49 @@
+// Package idle provides time-outs that measure silence, not work. The caller of a wait sets the limit, and the code
+// that waits reports progress, which starts the limit again.
+package idle
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+type key struct{}
+
+// A timeout is a context with an idle time-out.
+type timeout struct {
+	context.Context
+	limit time.Duration
+	timer *time.Timer
+}
+
+// WithTimeout returns a context that ends with context.DeadlineExceeded when limit has passed without a call of Reset.
+func WithTimeout(parent context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(parent)
+	t := &timeout{ctx, limit, time.AfterFunc(limit, func() { cancel(context.DeadlineExceeded) })}
+	return t, func() {
+		t.timer.Stop()
+		cancel(nil)
+	}
+}
+
+// Reset reports progress to the idle time-out of ctx, if it has one. Any goroutine may call it.
+func Reset(ctx context.Context) {
+	if t, ok := ctx.Value(key{}).(*timeout); ok && t.Err() == nil {
+		t.timer.Reset(t.limit)
+	}
+}
+
+func (t *timeout) Value(k any) any {
+	if k == (key{}) {
+		return t
+	}
+	return t.Context.Value(k)
+}
+
+func (t *timeout) Err() error {
+	if errors.Is(context.Cause(t.Context), context.DeadlineExceeded) {
+		return context.DeadlineExceeded
+	}
+	return t.Context.Err()
+}
