@@ -135,7 +135,7 @@ func (t *Table) blocker(k *claim) (found *claim) {
 		found = t.holderOf(s, k, false)
 		if found == nil && t.waiting > 0 {
 			t.places.overlapping(s, waitingOnes, func(o *claim) bool {
-				if o.seq < k.seq && !k.passes(o) && (k.Mode != Shared || o.Mode != Shared) {
+				if k.queuesBehind(o) {
 					found = o
 				}
 				return found == nil

@@ -90,9 +90,19 @@ func (a *app) open(path string, token Token, id RequestID) {
 		c.over = true
 	}
 	a.sections = append(a.sections, c)
-	a.s.on(w.upTo(30*time.Millisecond), func() {
-		a.publish(c)
-		a.s.on(w.upTo(30*time.Millisecond), func() { a.close(c) })
+	length := 30 * time.Millisecond
+	if id == (RequestID{}) && w.r.IntN(8) == 0 { // a long use, which may get a claim of its own
+		length = 400 * time.Millisecond
+	}
+	a.s.on(w.upTo(length), func() {
+		if length > stuckAfter && w.r.IntN(2) == 0 {
+			a.s.holder.Declare(a.s.clock(), onePath(path), "program")
+			a.s.flush()
+		}
+		a.s.on(w.upTo(length), func() {
+			a.publish(c)
+			a.s.on(w.upTo(30*time.Millisecond), func() { a.close(c) })
+		})
 	})
 }
 

@@ -69,6 +69,11 @@ func (c *claim) passes(o *claim) bool {
 	return c.owner == o.owner && (c.Delegation || o.Delegation)
 }
 
+// queuesBehind reports whether c has to wait for o, a queued claim that overlaps it.
+func (c *claim) queuesBehind(o *claim) bool {
+	return o.seq < c.seq && !c.passes(o) && (c.Mode != Shared || o.Mode != Shared)
+}
+
 // excludes reports whether s is within one of c's exclusions.
 func (c *claim) excludes(s Scope) bool { return anyCovers(c.Except, s) }
 

@@ -46,7 +46,7 @@ type Holder struct {
 	requests map[uint64]*outgoing
 	claims   map[RequestID]*holding
 	at       map[Scope]*holding // granted claims by scope
-	uses     map[Scope]int
+	uses     map[Scope]*use
 	recent   []recalled
 	heard    uint64 // the highest log index seen
 	recalled int    // number of holdings that are being recalled
@@ -88,10 +88,22 @@ type holding struct {
 	asked          time.Duration // when it was first requested in this session
 	deadline       time.Duration // end of its TTL; 0 if none is known
 	needed         []Scope       // recalled scopes, which allow no new uses
+	recalledAt     time.Duration // since when needed is not empty
 	give           []Scope       // the part of needed that awaits a call of Give
 	absorbed       []Token       // tokens of delegations that were merged into this one
 	whole          bool          // the whole claim is to be released
 	free           bool          // survives the session, and has a known deadline
+	ofUse          bool          // it is the own claim of a use, and allows no new ones
+}
+
+// covers reports whether all of s is in k.
+func (k *holding) covers(s Scope) bool {
+	return anyCovers(k.scopes, s) && !slices.ContainsFunc(k.except, s.Overlaps)
+}
+
+// answersTo reports whether k continues the claim that was granted with token.
+func (k *holding) answersTo(token Token) bool {
+	return k.token == token || slices.Contains(k.absorbed, token)
 }
 
 // An Event is a notification from a Holder to its caller.
@@ -102,7 +114,7 @@ type Event struct {
 	Cause   Cause   // for Lost
 	Scopes  []Scope // for Give: the scopes to release
 	Holding Holding // for Got, Give and Lost: the claim concerned
-	By      string  // for Lost: who forced it, and why
+	By      string  // for Lost: who forced it, and why; for Refusal: Deadlock, or empty
 }
 
 // An EventKind says what happened to a request or to the session.
@@ -126,7 +138,7 @@ func NewHolder(node NodeID, host string, length time.Duration, now time.Duration
 	first := newID()
 	return &Holder{
 		node: node, host: host, length: length, newID: newID, now: now, ticked: now,
-		requests: make(map[uint64]*outgoing), claims: make(map[RequestID]*holding), at: make(map[Scope]*holding), uses: make(map[Scope]int),
+		requests: make(map[uint64]*outgoing), claims: make(map[RequestID]*holding), at: make(map[Scope]*holding), uses: make(map[Scope]*use),
 		// Start at a random number, so that answers to an earlier process are not mistaken for answers to this one.
 		number: uint64(binary.BigEndian.Uint32(first[:])) << 31,
 	}
@@ -164,7 +176,7 @@ func (h *Holder) Use(now time.Duration, s Scope) (Token, bool) {
 	if k == nil {
 		return Token{}, false
 	}
-	h.uses[s]++
+	h.beginUse(s, k.token)
 	return k.token, true
 }
 
@@ -193,39 +205,16 @@ func (h *Holder) allows(now time.Duration, k *holding, s Scope) bool {
 
 // Check reports whether token, under which a use of s began, still covers s, so that the change is not fenced yet.
 func (h *Holder) Check(now time.Duration, s Scope, token Token) bool {
+	return h.continues(s, token, func(k *holding) bool { return h.valid(k, now) })
+}
+
+// continues reports whether a claim that covers s answers to token, and is ok.
+func (h *Holder) continues(s Scope, token Token, ok func(*holding) bool) bool {
+	if u := h.uses[s]; u != nil && u.own != nil && u.own.answersTo(token) && ok(u.own) { // one of possibly thousands
+		return true
+	}
 	for _, k := range h.claims {
-		if (k.token == token || slices.Contains(k.absorbed, token)) && h.valid(k, now) && anyCovers(k.scopes, s) &&
-			!slices.ContainsFunc(k.except, s.Overlaps) {
-			return true
-		}
-	}
-	return false
-}
-
-// EndUse ends uses started by Use or by a Got event.
-func (h *Holder) EndUse(scopes ...Scope) {
-	for _, s := range scopes {
-		if h.uses[s]--; h.uses[s] <= 0 {
-			delete(h.uses, s)
-		}
-	}
-	if h.recalled > 0 {
-		h.giveUp()
-	}
-}
-
-// NarrowUse replaces uses of scopes by uses of parts of them. Unlike Use, it also works during a recall.
-func (h *Holder) NarrowUse(scopes, parts []Scope) {
-	for _, s := range parts {
-		h.uses[s]++
-	}
-	h.EndUse(scopes...)
-}
-
-// inUse reports whether anything in s is in use.
-func (h *Holder) inUse(s Scope) bool {
-	for u := range h.uses {
-		if u.Overlaps(s) {
+		if k.answersTo(token) && ok(k) && k.covers(s) {
 			return true
 		}
 	}
@@ -426,6 +415,11 @@ type Holding struct {
 	Owner, Why string // empty for a claim made before the node restarted
 }
 
+// ForUse reports whether the node has made the claim for a program's lock, or for a scope that it was already using.
+func (h Holding) ForUse() bool {
+	return h.Delegation && h.Why != "" || h.Mode == Shared && h.Why == WhyProgram
+}
+
 func (k *holding) holding() Holding {
 	return Holding{k.Request, k.scopes, k.Mode, k.token, k.Delegation, k.Owner, k.Why}
 }
@@ -461,10 +455,11 @@ func (h *Holder) request(c Command) uint64 {
 
 // mustWait reports whether r has to wait for an earlier, unanswered request that reports a version in the same scope.
 // If that one reached the log after r, its older version would count as the newest. An Acquire of lent scopes also
-// waits.
+// waits, unless it is the own claim of the loan's use.
 func (h *Holder) mustWait(r *outgoing) bool {
 	if c, ok := r.command.(*Acquire); ok {
-		return slices.ContainsFunc(c.Scopes, h.lent)
+		k := h.claims[c.Request]
+		return (k == nil || !k.ofUse) && slices.ContainsFunc(c.Scopes, h.lent)
 	}
 	for _, own := range r.left {
 		overlaps := func(l Left) bool { return own.Scope.Overlaps(l.Scope) }
@@ -504,6 +499,7 @@ func (h *Holder) Tick(now time.Duration) ([]Message, []Event) {
 	}
 	h.ticked = now
 	h.lapseLoans()
+	h.unstick()
 	if h.session.Epoch == 0 && h.opening == 0 && !h.closed {
 		h.opening = h.request(&Open{Request: h.newID(), Node: h.node, Host: h.host, Length: h.length})
 	}
@@ -561,6 +557,13 @@ func (h *Holder) Next() time.Duration {
 	}
 	for _, r := range h.requests {
 		next = min(next, r.last+resendInterval)
+	}
+	if h.recalled > 0 {
+		for _, k := range h.claims {
+			if stuck := k.recalledAt + stuckAfter; k.needed != nil && stuck > h.ticked {
+				next = min(next, stuck)
+			}
+		}
 	}
 	if len(h.loans) > 0 {
 		next = min(next, h.loans[0].until)

@@ -101,10 +101,20 @@ func (h *Holder) applyResult(k *holding, index uint64, res *Result, since time.D
 		h.emit(Event{What: Waiting, Request: k.Request, Result: res})
 	default:
 		if k.token == (Token{}) {
-			h.drop(k)
-			h.emit(Event{What: Refusal, Request: k.Request, Result: res})
+			h.refuse(k, Event{Result: res})
 		}
 	}
+}
+
+// refuse drops k, which was not granted. e has the details of the Refusal.
+func (h *Holder) refuse(k *holding, e Event) {
+	h.drop(k)
+	if k.ofUse {
+		h.ownRefused(k, e.Result.Reason)
+		return
+	}
+	e.What, e.Request = Refusal, k.Request
+	h.emit(e)
 }
 
 // abandon ends a claim of this node that the holder does not track.
@@ -119,6 +129,10 @@ func (h *Holder) granted(k *holding, res *Result, deadline time.Duration) {
 	if g.Scopes != nil {
 		k.scopes = g.Scopes
 	}
+	if k.ofUse {
+		h.ownGranted(k)
+		return
+	}
 	if k.TTL > 0 {
 		k.deadline, k.free = max(deadline, 1), k.Free
 		if deadline < h.now+k.TTL/2 {
@@ -127,12 +141,14 @@ func (h *Holder) granted(k *holding, res *Result, deadline time.Duration) {
 	}
 	if k.Delegation {
 		for _, s := range k.Acquire.Scopes {
-			h.uses[s]++
+			h.beginUse(s, k.token)
 		}
 		h.absorb(k)
 	}
 	for _, s := range k.scopes {
-		h.at[s] = k
+		if k.Mode == Exclusive {
+			h.at[s] = k
+		}
 	}
 	h.emit(Event{What: Got, Request: k.Request, Result: res, Holding: k.holding()})
 }
@@ -145,10 +161,9 @@ func (h *Holder) absorb(k *holding) {
 	for _, id := range h.sortedClaims() {
 		o := h.claims[id]
 		outside := func(s Scope) bool { return !k.scopes[0].Covers(s) }
-		if o != k && o.Delegation && o.token != (Token{}) && o.give == nil && !slices.ContainsFunc(o.scopes, outside) {
+		if o != k && o.Delegation && !o.ofUse && o.token != (Token{}) && o.give == nil && !slices.ContainsFunc(o.scopes, outside) {
 			k.absorbed = append(append(k.absorbed, o.token), o.absorbed...)
-			h.drop(o)
-			h.request(&End{Endings: []Ending{{Request: id}}})
+			h.discard(o)
 		}
 	}
 }
@@ -160,6 +175,9 @@ func (h *Holder) drop(k *holding) {
 		if h.at[s] == k {
 			delete(h.at, s)
 		}
+	}
+	if k.ofUse {
+		h.forgetOwn(k)
 	}
 	h.clearRecall(k)
 	for _, r := range h.requests {
@@ -285,8 +303,7 @@ func (h *Holder) handleGone(m *Gone) {
 		h.lose(k, m.Cause)
 		h.events[len(h.events)-1].By = m.By
 	case k.token == (Token{}):
-		h.drop(k)
-		h.emit(Event{What: Refusal, Request: k.Request, Result: &Result{Status: Denied, Reason: Over}, Cause: m.Cause})
+		h.refuse(k, Event{Result: &Result{Status: Denied, Reason: Over}, Cause: m.Cause, By: m.By})
 	}
 }
 
@@ -318,8 +335,7 @@ func (h *Holder) state(m *State) {
 			h.lose(k, Expired)
 			continue
 		}
-		h.drop(k)
-		h.emit(Event{What: Refusal, Request: id, Result: &Result{Status: Denied, Reason: Over}, Cause: TimedOut})
+		h.refuse(k, Event{Result: &Result{Status: Denied, Reason: Over}, Cause: TimedOut})
 	}
 }
 

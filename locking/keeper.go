@@ -38,10 +38,11 @@ type Keeper struct {
 	now      time.Duration
 	sessions map[NodeID]*sessionState
 	timers   map[RequestID]*timer
-	recalls  map[RequestID]recalling  // delegations that block another claim
-	waits    map[RequestID]bool       // queued claims
-	pending  map[requestKey]bool      // requests that were proposed and are not answered yet
-	renewals map[RequestID]requestKey // to be answered once the new TTL is in the log
+	recalls  map[RequestID]recalling     // delegations that block another claim
+	waits    map[RequestID]bool          // queued claims
+	ahead    map[RequestID]time.Duration // those that may overtake others: when an End was last proposed for them, or 0
+	pending  map[requestKey]bool         // requests that were proposed and are not answered yet
+	renewals map[RequestID]requestKey    // to be answered once the new TTL is in the log
 	changes  []Change
 	out      Out
 }
@@ -116,6 +117,7 @@ func (k *Keeper) begin() {
 	k.timers = make(map[RequestID]*timer)
 	k.recalls = make(map[RequestID]recalling)
 	k.waits = make(map[RequestID]bool)
+	k.ahead = make(map[RequestID]time.Duration)
 	k.pending = make(map[requestKey]bool)
 	k.renewals = make(map[RequestID]requestKey)
 	k.changes = nil
@@ -129,7 +131,7 @@ func (k *Keeper) begin() {
 		if c.Held {
 			k.recall(c)
 		} else {
-			k.waits[c.Request] = true
+			k.queued(&c.Claim)
 		}
 	}
 }
@@ -326,6 +328,7 @@ func (k *Keeper) Tick(now time.Duration) Out {
 	}
 	k.endSessions()
 	k.endClaims()
+	k.makeWay()
 	k.sendRecalls()
 	out := k.out
 	k.out = Out{}
@@ -347,7 +350,7 @@ func (k *Keeper) follow(c Change) {
 			delete(k.sessions, node)
 		}
 	case ClaimQueued:
-		k.waits[id] = true
+		k.queued(&c.Claim)
 		k.arm(&c.Claim)
 		k.recallFor(&c.Claim)
 	case ClaimGranted:
@@ -418,12 +421,12 @@ func (k *Keeper) Died(now time.Duration, node NodeID) {
 	}
 }
 
-// Crashed ends the delegations of a node whose process appears, from the network, to have exited. Its explicit locks
-// last until its session expires, because programs use them to protect more than files, where no token may fence them.
+// Crashed ends the delegations and the mount's locks of a node whose process appears, from the network, to have exited.
+// Its explicit locks last until its session expires: they may protect more than files, where no token fences them.
 func (k *Keeper) Crashed(now time.Duration, node NodeID) {
 	k.now = now
 	for _, id := range slices.SortedFunc(maps.Keys(k.table.claims), compareIDs) {
-		if c := k.table.claims[id]; c.Delegation && c.Session.Node == node {
+		if c := k.table.claims[id]; !c.Explicit() && c.Session.Node == node {
 			k.propose(&End{Endings: []Ending{{Request: id}}, Cause: Expired}, requestKey{})
 		}
 	}
@@ -530,6 +533,11 @@ func (k *Keeper) Next() time.Duration {
 			due = t.proposed + resendInterval
 		}
 		next = min(next, due)
+	}
+	for _, proposed := range k.ahead {
+		if proposed != 0 {
+			next = min(next, proposed+resendInterval)
+		}
 	}
 	for _, r := range k.recalls {
 		next = min(next, r.at+resendInterval)

@@ -30,17 +30,18 @@ func (h *Holder) Lend(now time.Duration, scopes []Scope) *Loan {
 	if l.until >= h.until {
 		return nil
 	}
-	for _, s := range scopes {
+	tokens := make([]Token, len(scopes))
+	for i, s := range scopes {
 		k := h.usable(now, s)
 		if k == nil || h.inUse(s) || h.wanted(s) {
 			return nil
 		}
-		if l.Token.Compare(k.token) < 0 {
+		if tokens[i] = k.token; l.Token.Compare(k.token) < 0 {
 			l.Token = k.token
 		}
 	}
-	for _, s := range scopes {
-		h.uses[s]++
+	for i, s := range scopes {
+		h.beginUse(s, tokens[i])
 	}
 	h.loans = append(h.loans, l)
 	return l

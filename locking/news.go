@@ -62,7 +62,7 @@ func (p *Past) Changed(t *Table, c Change, now time.Duration) {
 		p.news, p.after = nil, t.place()
 		return
 	}
-	if c.Claim.Delegation || !c.Claim.Held || c.What != ClaimGranted && c.What != ClaimEnded {
+	if !c.Claim.Explicit() || !c.Claim.Held || c.What != ClaimGranted && c.What != ClaimEnded {
 		return
 	}
 	at := Place{Generation: t.generation, Index: t.index}
@@ -113,7 +113,7 @@ func (p *Past) Held(t *Table) Report {
 	r := Report{Upto: t.place(), Gap: true}
 	for _, s := range []Scope{{Kind: Tree}, {Kind: Name}} {
 		for _, c := range t.Claims(s) {
-			if c.Held && !c.Delegation && len(r.News) < maxGap {
+			if c.Held && c.Explicit() && len(r.News) < maxGap {
 				r.News = append(r.News, News{At: r.Upto, Claim: c})
 			}
 		}

@@ -17,10 +17,8 @@ const (
 )
 
 // OfProgram reports whether c is the lock of a program in a mount. Such a lock does not make a file read-only.
-func (c *Claim) OfProgram() bool { return ofProgram(c.Why, c.Delegation, c.Mode, c.TTL) }
-
-func ofProgram(why string, delegation bool, mode Mode, ttl time.Duration) bool {
-	return why == WhyProgram && (delegation || mode == Shared && ttl == 0)
+func (c *Claim) OfProgram() bool {
+	return c.Why == WhyProgram && (c.Delegation || c.Mode == Shared && c.TTL == 0)
 }
 
 // Explicit reports whether a user or a script has asked for c, as by resonate lock.
@@ -28,6 +26,16 @@ func (c *Claim) Explicit() bool { return !c.Delegation && !c.OfProgram() }
 
 // Firm reports whether c is held, and is not released on request: it is explicit, or the lock of a program.
 func (c *Claim) Firm() bool { return c.Held && (!c.Delegation || c.OfProgram()) }
+
+// SharedByProgram returns the request for a program's shared lock.
+func SharedByProgram(scopes []Scope, owner string) *Acquire {
+	return &Acquire{Scopes: scopes, Mode: Shared, Wait: MaxWait, Why: WhyProgram, Owner: owner}
+}
+
+// Upgrade returns the request for a delegation of scopes, on some of which a program of this node has a shared lock.
+func Upgrade(scopes []Scope) *Acquire {
+	return &Acquire{Scopes: scopes, Delegation: true, Wait: MaxWait, Why: whyInUse}
+}
 
 // StampOwner returns the Owner of a claim that is requested at some time. The table has no clock, and users want to see
 // a lock's age.

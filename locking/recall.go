@@ -8,7 +8,7 @@ import (
 // recall records the recalled scopes of a delegation. No new use of them can start from now on.
 func (h *Holder) recall(m *Recall) {
 	k := h.claims[m.Request]
-	if k == nil || k.token == (Token{}) || k.token != m.Token || !k.Delegation || k.whole {
+	if k == nil || k.token == (Token{}) || k.token != m.Token || !k.Delegation || k.whole || k.ofUse {
 		return
 	}
 	var needed []Scope
@@ -20,10 +20,7 @@ func (h *Holder) recall(m *Recall) {
 	if len(needed) == 0 {
 		return
 	}
-	if k.needed == nil {
-		h.recalled++
-	}
-	k.needed = slices.Concat(needed, k.give) // k.give stays recalled until Give is called
+	h.markRecalled(k, slices.Concat(needed, k.give)) // k.give stays recalled until Give is called
 	for _, n := range needed {
 		h.recent = append(h.recent, recalled{n, h.now + hysteresis})
 	}
@@ -33,19 +30,33 @@ func (h *Holder) recall(m *Recall) {
 	h.giveUp()
 }
 
+// markRecalled sets the scopes of k that are to be released once they are out of use.
+func (h *Holder) markRecalled(k *holding, needed []Scope) {
+	if k.needed == nil {
+		h.recalled++
+		k.recalledAt = h.now
+	}
+	k.needed = needed
+}
+
 // giveUp emits Give events for the recalled scopes that are not in use.
 func (h *Holder) giveUp() {
-	for _, id := range h.sortedClaims() {
-		if k := h.claims[id]; k.needed != nil && k.give == nil {
-			h.giveUpOf(k)
+	var due []*holding
+	for _, k := range h.claims {
+		if k.needed != nil && k.give == nil {
+			due = append(due, k)
 		}
+	}
+	slices.SortFunc(due, func(a, b *holding) int { return compareIDs(a.Request, b.Request) })
+	for _, k := range due {
+		h.giveUpOf(k)
 	}
 }
 
 func (h *Holder) giveUpOf(k *holding) {
 	var out []Scope
 	for _, n := range k.needed {
-		if !h.inUse(n) {
+		if !h.needs(k, n) {
 			out = append(out, h.scopeToGive(k, n))
 		}
 	}
@@ -59,7 +70,7 @@ func (h *Holder) giveUpOf(k *holding) {
 		k.needed = k.scopes // too many exclusions: release the whole claim once it is out of use
 	}
 	if !ok || len(remain) == 0 {
-		if slices.ContainsFunc(k.scopes, h.inUse) {
+		if h.needs(k, k.scopes...) {
 			return
 		}
 		k.whole, out = true, k.scopes
@@ -77,7 +88,7 @@ func (h *Holder) scopeToGive(k *holding, n Scope) Scope {
 	}
 	dir := Scope{Tree, parentDir(n.Path)}
 	inside := slices.ContainsFunc(k.scopes, func(s Scope) bool { return s != dir && s.Covers(dir) })
-	if !inside || h.inUse(dir) {
+	if !inside || h.needs(k, dir) {
 		return n
 	}
 	return dir
@@ -146,7 +157,7 @@ func (h *Holder) trim() {
 	}
 	var kept []*holding
 	for _, k := range h.claims {
-		if k.Delegation && k.token != (Token{}) && k.needed == nil {
+		if k.Delegation && !k.ofUse && k.token != (Token{}) && k.needed == nil {
 			kept = append(kept, k)
 		}
 	}
@@ -155,9 +166,9 @@ func (h *Holder) trim() {
 	}
 	slices.SortFunc(kept, func(a, b *holding) int { return a.token.Compare(b.token) })
 	for _, k := range kept {
-		if !slices.ContainsFunc(k.scopes, h.inUse) {
-			k.needed, k.give, k.whole = k.scopes, k.scopes, true
-			h.recalled++
+		if !h.needs(k, k.scopes...) {
+			h.markRecalled(k, k.scopes)
+			k.give, k.whole = k.scopes, true
 			h.emit(Event{What: Give, Request: k.Request, Scopes: k.scopes, Holding: k.holding()})
 			return
 		}

@@ -84,19 +84,20 @@ func (d *Desk) ownClaims(ctx context.Context, question []byte) (answer, error) {
 }
 
 // listed selects the claims in s to put in an answer. Delegations can exceed the size limit, in number and in scopes,
-// so they get only the room that explicit locks leave, and one scope each.
+// so they get only the room that other locks leave, and one scope each.
 func listed(claims []locking.Claim, s locking.Scope) []locking.Claim {
 	room := maxListed
+	cached := func(c locking.Claim) bool { return c.Delegation && !c.OfProgram() }
 	for _, c := range claims {
-		if !c.Delegation {
+		if !cached(c) {
 			room--
 		}
 	}
 	claims = slices.DeleteFunc(claims, func(c locking.Claim) bool {
-		if c.Delegation {
+		if cached(c) {
 			room--
 		}
-		return c.Delegation && room < 0
+		return cached(c) && room < 0
 	})
 	for i, c := range claims {
 		if at := slices.IndexFunc(c.Scopes, s.Overlaps); c.Delegation && at >= 0 {

@@ -455,9 +455,9 @@ const (
 	NoteEnded
 )
 
-// note passes n to Config.Note, if that is set.
+// note passes n to Config.Note, if that is set. The claims that a node makes for what it is using have no notes.
 func (d *Desk) note(n Note) {
-	if d.c.Note != nil {
+	if d.c.Note != nil && !n.ForUse() {
 		d.c.Note(n)
 	}
 }

@@ -75,6 +75,37 @@ func (a Asked) Over() bool { return a.Grant != nil || a.Err != nil }
 // Ask requests the widest possible delegation around the sorted scopes. It calls told with each update, until one is
 // Over. told is called without any lock, and must not block.
 func (d *Desk) Ask(scopes []locking.Scope, wait time.Duration, told func(Asked)) (locking.RequestID, error) {
+	return d.request(told, func(now time.Duration) (locking.RequestID, error) { return d.holder.Ask(now, scopes, wait) })
+}
+
+// AskFor is Ask for a request of locking.Upgrade or locking.SharedByProgram. The grant of the second begins no use, and
+// is released by EndShared.
+func (d *Desk) AskFor(c *locking.Acquire, told func(Asked)) (locking.RequestID, error) {
+	return d.request(told, func(now time.Duration) (locking.RequestID, error) { return d.holder.Lock(now, c) })
+}
+
+// EndShared releases the shared lock of a program. It does not block.
+func (d *Desk) EndShared(id locking.RequestID) {
+	now := d.now()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	_ = d.holder.Unlock(now, id, nil, 0) // cannot fail with only an ID
+	d.wake()
+}
+
+// Declare gives a use a claim of its own, which shows all nodes that a program has locked s. It ends with the use.
+func (d *Desk) Declare(s locking.Scope, owner string) {
+	now := d.now()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.closed {
+		d.holder.Declare(now, s, owner)
+		d.wake()
+	}
+}
+
+// request calls send with the mutex held, and passes the updates of its request to told.
+func (d *Desk) request(told func(Asked), send func(now time.Duration) (locking.RequestID, error)) (locking.RequestID, error) {
 	now := d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -82,7 +113,7 @@ func (d *Desk) Ask(scopes []locking.Scope, wait time.Duration, told func(Asked))
 		return locking.RequestID{}, ErrEnded
 	}
 	d.noticeSuspend(now)
-	id, err := d.holder.Ask(now, scopes, wait)
+	id, err := send(now)
 	if err != nil {
 		return id, err
 	}
@@ -407,7 +438,7 @@ func (d *Desk) handleEvent(e locking.Event) {
 	case locking.Got:
 		d.granted(e)
 	case locking.Refusal:
-		d.answered(e.Request, Asked{Err: &RefusedError{e.Result.Reason, e.Cause, e.Result.Blocker}})
+		d.answered(e.Request, Asked{Err: refusalOf(e)})
 	case locking.Waiting:
 		d.waits(e)
 	case locking.Lost:
@@ -420,6 +451,16 @@ func (d *Desk) handleEvent(e locking.Event) {
 		d.note(Note{Holding: e.Holding, What: NoteRecalled, Given: e.Scopes})
 		d.wg.Go(func() { d.give(e) })
 	}
+}
+
+// ErrDeadlock refuses a locking.Upgrade: another node that shares the lock already waits for this one to release it.
+var ErrDeadlock = errors.New("another node that shares the lock is waiting to change the file, too")
+
+func refusalOf(e locking.Event) error {
+	if e.Cause == locking.TimedOut && e.By == locking.Deadlock {
+		return ErrDeadlock
+	}
+	return &RefusedError{e.Result.Reason, e.Cause, e.Result.Blocker}
 }
 
 // granted delivers a grant to its waiter. A claim from before a restart has no waiter, and was already reported to
