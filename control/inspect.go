@@ -67,7 +67,8 @@ type Why struct {
 	Held      *Held     `json:"held,omitempty"`
 	Problem   *Problem  `json:"problem,omitempty"`
 	Peers     []PeerHas `json:"peers"`
-	Kept      int       `json:"kept"` // earlier versions in the history
+	Kept      int       `json:"kept"`            // earlier versions in the history
+	Locks     []Lock    `json:"locks,omitempty"` // that cover the path; resonate why adds them
 }
 
 // Agreed is an entry with its version.

@@ -101,6 +101,8 @@ type Lock struct {
 	Host      string     `json:"host"`              // name of that machine
 	Mine      bool       `json:"mine"`              // it was requested through this node
 	Owner     string     `json:"owner,omitempty"`
+	Program   string     `json:"program,omitempty"` // for a lock by flock or fcntl in a mount: the name and ID of the process
+	User      string     `json:"user,omitempty"`    // and who runs it
 	Why       string     `json:"why,omitempty"`
 	Since     time.Time  `json:"since,omitzero"`    // held or waiting since; zero for a delegation
 	Expires   *time.Time `json:"expires,omitempty"` // the end of its TTL or its wait; nil: never

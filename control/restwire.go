@@ -81,6 +81,8 @@ type restLock struct {
 	Position  int        `json:"queue_position,omitempty"`
 	Since     time.Time  `json:"since,omitzero"`
 	Owner     string     `json:"owner,omitempty"`
+	Program   string     `json:"program,omitempty"`
+	User      string     `json:"user,omitempty"`
 	Why       string     `json:"why,omitempty"`
 	Node      string     `json:"node"`
 	Host      string     `json:"host"`
@@ -93,7 +95,7 @@ func restLockOf(l Lock) restLock {
 	return restLock{
 		LockID: l.ID, Resource: name, Bytes: exactBytes(name), Mode: l.Mode, Permits: l.Permits, Token: l.Token, Expires: l.Expires,
 		State: l.State, Position: l.Position, Since: l.Since, Owner: l.Owner, Why: l.Why, Node: l.Node, Host: l.Host, Delegated: l.Delegated,
-		Warning: l.Warning,
+		Program: l.Program, User: l.User, Warning: l.Warning,
 	}
 }
 

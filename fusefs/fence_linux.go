@@ -298,7 +298,6 @@ func (w *writing) follow() {
 	claim.Sure, claim.Shared = true, !old.Sure()
 	if hold, path, err := n.hold(ctx, claim); err == nil {
 		w.replace(hold, path, true)
-		w.noteLocked()
 	} else {
 		w.lose()
 	}

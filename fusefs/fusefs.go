@@ -13,6 +13,7 @@ package fusefs
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 )
@@ -57,6 +58,7 @@ type Editor interface {
 type Locked struct {
 	Path      string
 	Program   string // and its process
+	User      string
 	Exclusive bool
 	Since     time.Time
 }
@@ -69,6 +71,8 @@ type Claim struct {
 	PID   uint32 // of the program
 
 	Shared bool          // with Sure: where no majority can be reached, a Hold that is not sure will do
+	Owner  fmt.Stringer  // with Shared: as for Declarer, if a Hold that is shared with other machines will do
+	Dir    bool          // the paths are directories
 	Linked bool          // the file has other hard links, which are claimed with it
 	Wait   time.Duration // how long to wait while another node uses the lock; 0: until ctx ends
 }

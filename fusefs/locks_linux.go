@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,7 +26,7 @@ const (
 )
 
 // locks are those that programs of this machine have on a file. While there is one, the file is locked for the whole
-// cluster. Between machines every lock is exclusive: what relies on shared locks often relies on shared memory, too.
+// cluster: exclusively, or shared with other machines (see declare_linux.go).
 type locks struct {
 	claim   atomic.Pointer[writing] // while something is held
 	showing sync.Mutex              // held while the kernel's cache is invalidated for a new lock
@@ -41,7 +40,7 @@ type locks struct {
 func (s *server) asked(in *fuse.LkIn) rangeLock {
 	l := rangeLock{
 		owner: owner{id: in.Owner}, start: in.Lk.Start, end: in.Lk.End, exclusive: in.Lk.Typ == unix.F_WRLCK,
-		pid: in.Lk.Pid, by: in.Fh, since: time.Now(),
+		pid: in.Lk.Pid, uid: in.Uid, by: in.Fh, since: time.Now(),
 	}
 	if in.LkFlags&fuse.FUSE_LK_FLOCK != 0 { // the kernel may use its number again before the release of this file comes
 		l.owner = owner{whole: true, id: in.Fh}
@@ -83,6 +82,9 @@ func (s *server) setLock(request *fuse.Context, in *fuse.LkIn, wait bool) fuse.S
 		n.ranged.Store(true)
 	}
 	ctx, claim := context.Context(request), Claim{Sure: true, Shared: !l.exclusive, PID: l.pid}
+	if claim.Shared {
+		claim.Owner = l
+	}
 	if !wait {
 		var cancel func()
 		ctx, cancel, claim.Wait = s.trying(request)
@@ -128,12 +130,10 @@ func (n *node) confirmOtherLocks(ctx context.Context, pid uint32, claim Claim) e
 func (n *node) lock(ctx context.Context, l rangeLock, claim Claim, wait bool) error {
 	var patience <-chan time.Time
 	for {
-		w, err := n.beginLock(ctx, l.exclusive, claim)
-		if err != nil {
-			return err
-		}
-		blocker, changed := n.tryLock(l, w)
+		blocker, changed, err := n.attempt(ctx, l, claim, wait)
 		switch {
+		case err != nil:
+			return err
 		case blocker == nil:
 			return nil
 		case !wait && !l.owner.whole:
@@ -157,11 +157,59 @@ func (n *node) lock(ctx context.Context, l rangeLock, claim Claim, wait bool) er
 	}
 }
 
+// attempt takes a lock, unless another of this machine is in the way. See tryLock.
+func (n *node) attempt(ctx context.Context, l rangeLock, claim Claim, wait bool) (*rangeLock, <-chan struct{}, error) {
+	for {
+		if l.exclusive && n.isShared() { // the other machines are disturbed only if the lock can be had here
+			if l.owner.whole {
+				n.unlockAll(l.sameOwner) // flock gives up the old lock first
+			}
+			if blocker, changed := n.blockerOf(l); blocker != nil {
+				return blocker, changed, nil
+			}
+		}
+		w, err := n.beginLock(ctx, l.exclusive, claim)
+		switch {
+		case err == nil:
+			blocker, changed := n.tryLock(l, w)
+			return blocker, changed, nil
+		case !wait || !errors.Is(err, ErrDeadlock):
+			return nil, nil, err
+		case n.hasLock(l.sameOwner):
+			return nil, nil, unix.EDEADLK
+		}
+		select { // the other machine waits for the locks of other programs, which may end
+		case <-time.After(declareAfter):
+		case <-ctx.Done():
+			return nil, nil, unix.EINTR
+		}
+	}
+}
+
+// blockerOf is tryLock without taking the lock.
+func (n *node) blockerOf(l rangeLock) (blocker *rangeLock, changed <-chan struct{}) {
+	k := &n.locks
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if b := k.held.blocker(l); b != nil {
+		return new(*b), k.nextChange()
+	}
+	return nil, nil
+}
+
+// nextChange returns a channel that is closed when held changes. The caller holds the mutex.
+func (k *locks) nextChange() <-chan struct{} {
+	if k.changed == nil {
+		k.changed = make(chan struct{})
+	}
+	return k.changed
+}
+
 // beginLock is begin for a program that locks the file. Under a new hold the kernel forgets what it has cached: another
 // machine may have changed the file, and others with it. That comes after begin, because the kernel first writes back
 // what was stored in maps.
 func (n *node) beginLock(ctx context.Context, sure bool, c Claim) (*writing, error) {
-	w, err := n.begin(ctx, sure, func() (Hold, string, error) {
+	w, err := n.begin(ctx, need{sure: sure, exclusive: !c.Shared}, func() (Hold, string, error) {
 		if p, err := n.path(); n.m.o.ReadOnly || err == nil && ours(p) {
 			return unshared{}, p, nil
 		}
@@ -208,13 +256,10 @@ func (n *node) tryLock(l rangeLock, w *writing) (blocker *rangeLock, changed <-c
 	}
 	if b := k.held.blocker(l); b != nil {
 		blocker = new(*b)
-		if l.owner.whole && slices.ContainsFunc(k.held, func(o rangeLock) bool { return o.owner == l.owner }) {
+		if l.owner.whole && slices.ContainsFunc(k.held, l.sameOwner) {
 			n.setLocks(k.held.without(l)) // flock gives up the old lock first
 		}
-		if k.changed == nil {
-			k.changed = make(chan struct{})
-		}
-		return blocker, k.changed
+		return blocker, k.nextChange()
 	}
 	n.setLocks(k.held.with(l))
 	return nil, nil
@@ -230,6 +275,7 @@ func (n *node) setLocks(held rangeLocks) {
 	}
 	if w := k.claim.Load(); w != nil {
 		n.m.lockers.set(w, held.processes())
+		w.noteLocks(held)
 	}
 }
 
@@ -247,7 +293,7 @@ func (n *node) unlock(f func(rangeLocks) rangeLocks) {
 		return
 	}
 	rest := lockRest
-	if hold, _ := claim.held(); time.Since(claim.since) > lockTurn || !hold.Sure() {
+	if hold, _ := claim.held(); time.Since(claim.since) > lockTurn || !hold.Sure() || isShared(hold) {
 		rest = 0
 		claim.writeBackMaps()
 	}
@@ -290,7 +336,7 @@ func (m *Mount) Locks() (out []Locked) {
 		w.n.locks.mu.Unlock()
 		for _, l := range held {
 			if path != "" && !w.n.lost.Load() {
-				out = append(out, Locked{Path: path, Program: program(strconv.Itoa(int(l.pid))), Exclusive: l.exclusive, Since: l.since})
+				out = append(out, Locked{Path: path, Program: l.program(), User: l.user(), Exclusive: l.exclusive, Since: l.since})
 			}
 		}
 	}

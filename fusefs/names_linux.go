@@ -12,10 +12,11 @@ import (
 
 // This file creates, removes and renames names, each under the cluster's lock of its path.
 
-// holdName asks for the right to change a name in the directory n.
-func (n *node) holdName(request *fuse.Context, name string) (Hold, string, error) {
+// holdName asks for the right to change a name in the directory n. dir says that it names a directory.
+func (n *node) holdName(request *fuse.Context, name string, dir bool) (Hold, string, error) {
 	ctx, cancel, claim := waiting(request, n.m.o.NameWait)
 	defer cancel()
+	claim.Dir = dir
 	hold, paths, err := n.m.hold(ctx, claim, func() ([]string, error) {
 		p, err := n.below(name)
 		return []string{p}, err
@@ -27,8 +28,8 @@ func (n *node) holdName(request *fuse.Context, name string) (Hold, string, error
 }
 
 // change calls do for a name in the directory n, under its lock.
-func (n *node) change(ctx *fuse.Context, name string, do func(d directory) error) error {
-	hold, p, err := n.holdName(ctx, name)
+func (n *node) change(ctx *fuse.Context, name string, dir bool, do func(d directory) error) error {
+	hold, p, err := n.holdName(ctx, name, dir)
 	if err != nil {
 		return err
 	}
@@ -46,7 +47,7 @@ func (d directory) admit(ctx *fuse.Context, name string) error {
 
 // make creates anything but an open file.
 func (n *node) make(ctx *fuse.Context, name string, mode, umask uint32, out *fuse.EntryOut, create func(beneath.Ref, uint32) error) fuse.Status {
-	return statusOf(n.change(ctx, name, func(d directory) error {
+	return statusOf(n.change(ctx, name, mode&unix.S_IFMT == unix.S_IFDIR, func(d directory) error {
 		if err := d.admit(ctx, name); err != nil {
 			return err
 		}
@@ -71,7 +72,7 @@ func (n *node) make(ctx *fuse.Context, name string, mode, umask uint32, out *fus
 
 // Mkdir implements fuse.RawFileSystem.
 func (s *server) Mkdir(cancel <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
-	return s.node(in.NodeId).make(request(cancel, &in.InHeader), name, in.Mode, in.Umask, out,
+	return s.node(in.NodeId).make(request(cancel, &in.InHeader), name, in.Mode|unix.S_IFDIR, in.Umask, out,
 		func(dir beneath.Ref, perm uint32) error { return dir.Mkdir(name, perm) })
 }
 
@@ -99,7 +100,7 @@ func (s *server) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out 
 		return fuse.EPERM
 	}
 	defer s.keepHere(p)()
-	return statusOf(s.node(in.NodeId).change(ctx, name, func(d directory) error {
+	return statusOf(s.node(in.NodeId).change(ctx, name, false, func(d directory) error {
 		if err := d.admit(ctx, name); err != nil {
 			return err
 		}
@@ -123,7 +124,7 @@ func (s *server) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out 
 // Create implements fuse.RawFileSystem.
 func (s *server) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, out *fuse.CreateOut) fuse.Status {
 	ctx, n := request(cancel, &in.InHeader), s.node(in.NodeId)
-	hold, p, err := n.holdName(ctx, name)
+	hold, p, err := n.holdName(ctx, name, false)
 	if errors.Is(err, ErrHeld) {
 		return statusOf(n.in(func(d directory) error { return d.openLocked(ctx, in.Flags, name, out) }))
 	}
@@ -238,7 +239,7 @@ func (s *server) Tmpfile(cancel <-chan struct{}, in *fuse.CreateIn, out *fuse.Cr
 
 // Unlink implements fuse.RawFileSystem.
 func (s *server) Unlink(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
-	return statusOf(s.node(in.NodeId).change(request(cancel, in), name, func(d directory) error {
+	return statusOf(s.node(in.NodeId).change(request(cancel, in), name, false, func(d directory) error {
 		p, child := d.pathOf(name), d.child(name)
 		if err := s.addNamesToSections(in.Pid, p); err != nil {
 			return err
@@ -261,7 +262,7 @@ func (d directory) unlink(name string, flags int) error {
 
 // Rmdir implements fuse.RawFileSystem.
 func (s *server) Rmdir(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
-	return statusOf(s.node(in.NodeId).change(request(cancel, in), name, func(d directory) error {
+	return statusOf(s.node(in.NodeId).change(request(cancel, in), name, true, func(d directory) error {
 		if s.o.Far != nil && len(s.o.Far.FarIn(d.pathOf(name))) > 0 {
 			return unix.ENOTEMPTY
 		}
@@ -282,7 +283,8 @@ func (s *server) Rename(cancel <-chan struct{}, in *fuse.RenameIn, name, newName
 	}
 	ctx, end, claim := waiting(request(cancel, &in.InHeader), s.o.NameWait)
 	defer end()
-	claim.Below = st.Mode&unix.S_IFMT == unix.S_IFDIR || in.Flags&unix.RENAME_EXCHANGE != 0
+	claim.Dir = st.Mode&unix.S_IFMT == unix.S_IFDIR
+	claim.Below = claim.Dir || in.Flags&unix.RENAME_EXCHANGE != 0
 	via := s.exchangeName(in.Flags)
 	hold, paths, err := s.hold(ctx, claim, func() (paths []string, err error) {
 		paths = make([]string, 2)

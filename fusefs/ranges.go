@@ -17,12 +17,15 @@ type rangeLock struct {
 	start, end uint64
 	exclusive  bool
 	pid        uint32
+	uid        uint32
 	opener     uint32 // of a flock: the process that has opened the file; 0: not known
 	by         uint64 // the number of the open file that it was made through
 	since      time.Time
 }
 
 func (l rangeLock) overlaps(o rangeLock) bool { return l.start <= o.end && o.start <= l.end }
+
+func (l rangeLock) sameOwner(o rangeLock) bool { return l.owner == o.owner }
 
 // conflicts reports whether two locks exclude each other.
 func (l rangeLock) conflicts(o rangeLock) bool {

@@ -35,6 +35,7 @@ type writing struct {
 	path  string // that hold is about; "": the file has no name
 	shown bool   // a program has locked the file under hold, and the kernel has no older pages
 	fenced
+	declared declared
 }
 
 func newWriting(n *node, hold Hold, path string) *writing {
@@ -107,7 +108,9 @@ func (m *Mount) hold(ctx context.Context, c Claim, find func() ([]string, error)
 // hold asks for the right to change a node. A file without a name needs none.
 func (n *node) hold(ctx context.Context, c Claim) (Hold, string, error) {
 	var st unix.Statx_t
-	c.Linked = !n.isDir() && n.stat(&st) == nil && st.Nlink > 1
+	c.Dir = n.isDir()
+	c.Sure = c.Sure || n.isShared() // a hold without a lock must not replace that of a program
+	c.Linked = !c.Dir && n.stat(&st) == nil && st.Nlink > 1
 	hold, paths, err := n.m.hold(ctx, c, func() ([]string, error) {
 		p, err := n.path()
 		return []string{p}, err
@@ -136,9 +139,18 @@ func (m *Mount) waitingToWrite(request context.Context, flags uint32) (context.C
 	return ctx, cancel, Claim{}
 }
 
-// begin adds a user who changes or locks the file. With sure, no other node may be doing so. Users who come while the
-// lock is asked for wait for the same answer.
-func (n *node) begin(ctx context.Context, sure bool, acquire func() (Hold, string, error)) (*writing, error) {
+// A need says what a user of a file needs of its hold.
+type need struct {
+	sure      bool // it is not enough that no lock can be had
+	exclusive bool // it must not be shared with other machines
+}
+
+func (d need) metBy(hold Hold) bool {
+	return (!d.sure || hold.Sure()) && !(d.exclusive && isShared(hold))
+}
+
+// begin adds a user who changes or locks the file. Users who come while the lock is asked for wait for the same answer.
+func (n *node) begin(ctx context.Context, d need, acquire func() (Hold, string, error)) (*writing, error) {
 	if err := n.asking.lock(ctx); err != nil {
 		return nil, err
 	}
@@ -153,8 +165,9 @@ func (n *node) begin(ctx context.Context, sure bool, acquire func() (Hold, strin
 		w.rest.Stop()
 	}
 	n.mu.Unlock()
+	var before Hold
 	if w != nil {
-		if hold, _ := w.held(); hold.Valid() && (!sure || hold.Sure()) {
+		if before, _ = w.held(); before.Valid() && d.metBy(before) {
 			return w, nil
 		}
 	}
@@ -167,7 +180,7 @@ func (n *node) begin(ctx context.Context, sure bool, acquire func() (Hold, strin
 		n.writes = w
 		n.mu.Unlock()
 	case err == nil:
-		w.replace(hold, path, false)
+		w.replace(hold, path, isShared(before) && before.Valid())
 	}
 	if err == nil && n.lost.Load() { // the newest version has come under a lock that was granted here alone
 		err = unix.EIO
@@ -178,13 +191,19 @@ func (n *node) begin(ctx context.Context, sure bool, acquire func() (Hold, strin
 	return w, err
 }
 
-// replace switches to another hold. renamed says that it is for the same version.
-func (w *writing) replace(hold Hold, path string, renamed bool) {
+// replace switches to another hold. same says that no other machine can have changed the file in between.
+func (w *writing) replace(hold Hold, path string, same bool) {
 	w.mu.Lock()
 	old := w.hold
-	w.hold, w.path, w.shown = hold, path, w.shown && renamed
+	w.hold, w.path, w.shown = hold, path, w.shown && same
+	locked := w.shown
+	w.declared.known = false
 	w.mu.Unlock()
+	if locked {
+		w.noteLocked()
+	}
 	old.Release()
+	w.reviewLocks()
 }
 
 // writeUnder lets a new file be written under the hold that it was created under.
@@ -238,6 +257,7 @@ func (w *writing) endIfIdle() {
 	n.writes = nil
 	w.rest.Stop()
 	n.mu.Unlock()
+	w.stopDeclaring()
 	n.closeWriter()
 	hold, _ := w.held()
 	hold.Release()
@@ -266,11 +286,12 @@ func truncate(size int64) edit {
 func (n *node) write(request *fuse.Context, flags uint32, do edit) error {
 	ctx, cancel, claim := n.m.waitingToWrite(request, flags)
 	defer cancel()
-	w, err := n.begin(ctx, false, func() (Hold, string, error) { return n.hold(ctx, claim) })
+	w, err := n.begin(ctx, need{exclusive: true}, func() (Hold, string, error) { return n.hold(ctx, claim) })
 	if err != nil {
 		return err
 	}
 	defer w.end(restTime)
+	w.noteChange()
 	if _, path := w.held(); path != "" {
 		if err := n.m.addToSections(request.Pid, n, path); err != nil {
 			return err

@@ -109,7 +109,7 @@ func (l *Locker) acquire(ctx context.Context, id locking.RequestID, q control.Lo
 	begun := time.Now()
 	c := &locking.Acquire{
 		Request: id, Scopes: []locking.Scope{scopeOf(q.Resource)}, TTL: q.TTL, Free: !q.Session, Permits: uint32(q.Permits),
-		Why: cut(q.Why), Owner: stamped(begun, q.Owner),
+		Why: locking.CutText(q.Why), Owner: locking.StampOwner(begun, q.Owner),
 	}
 	switch {
 	case q.Shared:
@@ -149,8 +149,8 @@ func (l *Locker) acquire(ctx context.Context, id locking.RequestID, q control.Lo
 		case ok && refused.Reason == locking.Taken && refused.Blocker != nil && refused.Blocker.Delegation && q.Wait < recallWait:
 			q.Wait = time.Since(begun) + recallWait // only a delegation blocks it, and waiting recalls that
 			c.Request = locking.RequestID{}
-		case ok && refused.Cause == locking.TimedOut && left > locking.MaxWait && q.RequestID == "":
-			c.Request = locking.RequestID{}
+		case ok && refused.Cause == locking.TimedOut && time.Since(begun) < q.Wait && q.RequestID == "":
+			c.Request = locking.RequestID{} // the table's longest wait is over, or the leader has made way for the holder
 		default:
 			return control.Lock{}, l.explain(ctx, q, err)
 		}

@@ -142,7 +142,7 @@ func (l *Locker) resumeBatch(ctx context.Context, id locking.RequestID, s lockin
 	if l.desk.Renew(ctx, id, c.TTL) != nil { // its remaining TTL is unknown
 		return false
 	}
-	since, owner := unstamped(c.Owner)
+	since, owner := locking.UnstampOwner(c.Owner)
 	l.keep(control.LockRequest{Resource: resourceOf(s), TTL: c.TTL, Batch: true, Owner: owner, Why: c.Why}, held, since, begun)
 	return true
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/hex"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -29,8 +28,11 @@ func (l *Locker) Locks(ctx context.Context, r control.Resource) ([]control.Lock,
 		}
 		waiting := make(map[control.Resource]int)
 		for _, c := range claims {
+			if c.OfProgram() && c.Session.Node == l.self { // the mount knows each of its programs
+				continue
+			}
 			lock := l.lockOf(c)
-			if !c.Held {
+			if lock.State == "waiting" {
 				waiting[lock.Resource]++
 				lock.Position = waiting[lock.Resource]
 			}
@@ -47,7 +49,7 @@ func (l *Locker) Locks(ctx context.Context, r control.Resource) ([]control.Lock,
 func (l *Locker) UseMount(view fusefs.View) { l.mount.Store(&view) }
 
 // inMount lists the locks that programs hold in this node's mount and that overlap r, or all if r is zero. The cluster
-// knows only the file locks that this node holds on their behalf.
+// knows only one program for each file, and only once its lock has lasted a moment.
 func (l *Locker) inMount(r control.Resource) (out []control.Lock) {
 	view := l.mount.Load()
 	if view == nil {
@@ -63,8 +65,8 @@ func (l *Locker) inMount(r control.Resource) (out []control.Lock) {
 			mode = "exclusive"
 		}
 		out = append(out, control.Lock{
-			Resource: resourceOf(s), Mode: mode, Node: merkle.NodeID(l.self).String(), Host: l.host, Mine: true, Owner: p.Program, Why: "in the mount", Since: p.Since,
-			State: "held",
+			Resource: resourceOf(s), Mode: mode, Node: merkle.NodeID(l.self).String(), Host: l.host, Mine: true, State: "held",
+			Owner: p.User + fusefs.OwnerSeparator + p.Program, Program: p.Program, User: p.User, Why: locking.WhyProgram, Since: p.Since,
 		})
 	}
 	return out
@@ -72,11 +74,15 @@ func (l *Locker) inMount(r control.Resource) (out []control.Lock) {
 
 // lockOf converts a claim to its API form.
 func (l *Locker) lockOf(c locking.Claim) control.Lock {
-	since, owner := unstamped(c.Owner)
+	since, owner := locking.UnstampOwner(c.Owner)
 	lock := control.Lock{
 		ID: hex.EncodeToString(c.Request[:]), Mode: c.Mode.String(), Permits: int(c.Permits), Token: control.Token(c.Token),
 		Node: merkle.NodeID(c.Session.Node).String(), Host: c.Host, Mine: c.Session.Node == l.self, Owner: owner, Why: c.Why, Since: since,
-		Session: c.Session.Epoch != 0, State: "held", Delegated: c.Delegation,
+		Session: c.Session.Epoch != 0, State: "held", Delegated: c.Delegation && !c.OfProgram(),
+	}
+	if c.OfProgram() {
+		lock.User, lock.Program, _ = strings.Cut(owner, fusefs.OwnerSeparator)
+		c.Held = c.Held || c.Delegation // it is requested only while the node holds the file under another claim
 	}
 	if c.Mode == locking.Permits {
 		lock.Mode = "permit"
@@ -114,26 +120,4 @@ func resourceOf(s locking.Scope) control.Resource {
 		return control.Resource{Name: s.Path}
 	}
 	return control.Resource{Path: s.Path, Below: s.Kind == locking.Tree}
-}
-
-// cut truncates a text to the table's limit.
-func cut(s string) string {
-	if len(s) <= locking.MaxText {
-		return s
-	}
-	return strings.ToValidUTF8(s[:locking.MaxText], "")
-}
-
-// stamped prefixes the owner with the time of the request. The table has no clock, and users want to see a lock's age.
-func stamped(at time.Time, owner string) string {
-	return cut(strconv.FormatInt(at.UnixMilli(), 36) + " " + owner)
-}
-
-func unstamped(s string) (time.Time, string) {
-	stamp, owner, _ := strings.Cut(s, " ")
-	ms, err := strconv.ParseInt(stamp, 36, 64)
-	if err != nil {
-		return time.Time{}, s
-	}
-	return time.UnixMilli(ms), owner
 }

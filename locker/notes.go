@@ -205,7 +205,7 @@ func around(scopes []locking.Scope) string {
 
 // lockReason formats a lock's owner and purpose for display.
 func lockReason(owner, why string) string {
-	_, who := unstamped(owner)
+	_, who := locking.UnstampOwner(owner)
 	if who != "" && why != "" {
 		return who + ": " + why
 	}

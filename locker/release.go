@@ -79,10 +79,10 @@ func (l *Locker) Force(ctx context.Context, r control.Resource, why string) ([]c
 	}
 	var out []control.Lock
 	for _, c := range claims {
-		if c.Delegation || !c.Held {
+		if !c.Explicit() || !c.Held {
 			continue
 		}
-		if err := l.desk.Force(c, cut(l.host+": "+why)); err != nil {
+		if err := l.desk.Force(c, locking.CutText(l.host+": "+why)); err != nil {
 			return out, err
 		}
 		out = append(out, l.lockOf(c))

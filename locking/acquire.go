@@ -148,11 +148,11 @@ func (t *Table) blocker(k *claim) (found *claim) {
 	return nil
 }
 
-// holderOf returns a held claim that blocks k from getting s, or nil. If asked is set, it ignores delegations.
+// holderOf returns a held claim that blocks k from getting s, or nil. If asked is set, it must be a firm one.
 func (t *Table) holderOf(s Scope, k *claim, asked bool) (found *claim) {
 	permits := uint32(0)
 	t.places.overlapping(s, heldOnes, func(o *claim) bool {
-		if !(asked && o.Delegation) && o != k && !k.passes(o) && !o.excludes(s) && !k.compatible(o, &permits) {
+		if !(asked && !o.Firm()) && o != k && !k.passes(o) && !o.excludes(s) && !k.compatible(o, &permits) {
 			found = o
 		}
 		return found == nil
@@ -160,10 +160,10 @@ func (t *Table) holderOf(s Scope, k *claim, asked bool) (found *claim) {
 	return found
 }
 
-// outlasting returns the claim to report as blocking k, given that b blocks it. It prefers an explicit lock to a
-// delegation, because a delegation is released as soon as it is recalled.
+// outlasting returns the claim to report as blocking k, given that b blocks it. It prefers a firm claim to a
+// delegation, which is released as soon as it is recalled.
 func (t *Table) outlasting(k, b *claim) *claim {
-	for i := 0; b.Delegation && i < len(k.Scopes); i++ {
+	for i := 0; b.Delegation && !b.Firm() && i < len(k.Scopes); i++ {
 		if o := t.holderOf(k.Scopes[i], k, true); o != nil {
 			return o
 		}

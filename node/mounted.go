@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+	"time"
 
 	"resonate/fusefs"
 	"resonate/locking"
@@ -43,9 +44,11 @@ func (f *MountedFolder) Hold(ctx context.Context, c fusefs.Claim) (fusefs.Hold, 
 	}
 	slices.SortFunc(scopes, locking.Scope.Compare)
 	h, err := f.n.replica.HoldWith(ctx, slices.Compact(scopes), replica.HoldOptions{
-		Sure: c.Sure, Shared: c.Shared, Linked: c.Linked, Wait: c.Wait,
+		Sure: c.Sure, Shared: c.Shared, Linked: c.Linked, Dir: c.Dir, Wait: c.Wait, Owner: c.Owner,
 	})
 	switch {
+	case errors.Is(err, replica.ErrDeadlock):
+		return nil, fusefs.ErrDeadlock
 	case errors.Is(err, replica.ErrHeld):
 		return nil, fusefs.ErrHeld
 	case errors.Is(err, replica.ErrCutOff):
@@ -87,15 +90,25 @@ func (f *MountedFolder) Shown(in fusefs.View) {
 	}
 }
 
-// A mountHold is a fusefs.Section.
+// A mountHold is a fusefs.Section and a fusefs.Declarer.
 type mountHold struct {
 	*replica.Hold
 	folder *MountedFolder
 }
 
-var _ fusefs.Section = mountHold{}
+var (
+	_ fusefs.Section  = mountHold{}
+	_ fusefs.Declarer = mountHold{}
+)
 
 func (h mountHold) Release() { h.End() }
+
+func (h mountHold) Share(owner string, since time.Time) fusefs.Hold {
+	if shared := h.Hold.Share(owner, since); shared != nil {
+		return mountHold{shared, h.folder}
+	}
+	return nil
+}
 
 func (h mountHold) Sync(ctx context.Context, paths []string) error {
 	if f := h.folder; f.reach != replica.ReachLocal && f.n.replica.Withheld(ctx, paths[0]) {

@@ -36,6 +36,8 @@ const (
 var (
 	ErrHeld   = mountlock.ErrHeld   // another node holds the lock
 	ErrCutOff = mountlock.ErrCutOff // no majority can be reached, and the change must not be made without a lock
+
+	ErrDeadlock = mountlock.ErrDeadlock // an ErrHeld: that node shares the lock, and waits for this one
 )
 
 // Hold returns when this node has the lock of all scopes, which are sorted, and the newest versions in them. If no lock

@@ -66,7 +66,11 @@ func releaseLocks(ctx context.Context, c *call, locker control.Locker, on contro
 	switch {
 	case len(mine) == 0 && len(others) > 0:
 		held := &control.HeldError{Resource: others[0].Resource, Holders: others}
-		return failure.New(what, failure.Reworded{Text: display.LockedBy(held, time.Now()), Err: held}, "to break the lock: resonate unlock -force "+display.ResourceOperand(on))
+		remedy := "to break the lock: resonate unlock -force " + display.ResourceOperand(on)
+		if others[0].Program != "" {
+			remedy = "the lock ends when that program closes the file"
+		}
+		return failure.New(what, failure.Reworded{Text: display.LockedBy(held, time.Now()), Err: held}, remedy)
 	case len(mine) == 0:
 		return failure.New(what, errors.New("it is not locked"), "list the locks with: resonate locks")
 	}

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,6 +41,7 @@ not synced, it shows the reason. Exits with 1 if the path is unknown.`,
 					if err != nil {
 						return err
 					}
+					w.Locks = locksOn(ctx, client, path)
 					if err := printWhy(c, w); err != nil || c.asJSON {
 						return err
 					}
@@ -52,6 +54,17 @@ not synced, it shows the reason. Exits with 1 if the path is unknown.`,
 			}
 		},
 	}
+}
+
+// whyLockWait is how long why waits for the list of locks, which needs a majority of the voters.
+const whyLockWait = 2 * time.Second
+
+// locksOn returns the locks that are held on a path, as far as the cluster can tell. It omits cached ones.
+func locksOn(ctx context.Context, client *control.Client, path string) []control.Lock {
+	ctx, cancel := context.WithTimeout(ctx, whyLockWait)
+	defer cancel()
+	list, _ := client.Locks(ctx, control.Resource{Path: path})
+	return slices.DeleteFunc(list, func(l control.Lock) bool { return l.Delegated || l.State != "held" })
 }
 
 // printWhy prints the state of a path. It returns an error if the path is unknown and not ignored.
@@ -76,6 +89,9 @@ func renderWhy(w control.Why, zone *time.Location) string {
 	}
 	if w.Next != "" { // an older daemon omits it
 		line("next", "%s", w.Next)
+	}
+	for _, l := range w.Locks {
+		line("locked", "by %s", display.Holder(l, time.Now(), zone))
 	}
 	if w.Agreed != nil {
 		renderAgreed(line, *w.Agreed, zone)

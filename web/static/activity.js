@@ -37,14 +37,14 @@ function Lock({ folder, lock }) {
   return html`<li><span class="quiet"><${Icon} name="lock" /></span>
     <span class="text"><${Path} text=${what} /> <span class="quiet">${lock.state === 'held' ? 'locked' : 'requested'} by ${holder}${lock.why && ` (${visible(lock.why)})`}</span></span>
     <span class="time">${lock.since && when(lock.since)}</span>
-    <div class="actions fixed">${lock.state === 'held' && html`<${Button} aria-label=${'Release the lock of ' + what} confirm=${confirm}
+    <div class="actions fixed">${lock.state === 'held' && !lock.program && html`<${Button} aria-label=${'Release the lock of ' + what} confirm=${confirm}
       act=${() => post(folder, 'v1/locks/force', { resource: Name.of(lock, 'resource'), why: 'released in the browser' })}>Release<//>`}</div></li>`
 }
 
 export function Activity({ folder }) {
   const { locks, changes, status } = folder
   return html`${status.locks && !status.paused && html`<${Note}>Locks: ${sentence(status.locks)}<//>`}
-    ${locks.length > 0 && html`<h2>Locks</h2><ul class="card rows">${locks.slice(0, 100).map(l => html`<${Lock} key=${l.id} folder=${folder} lock=${l} />`)}
+    ${locks.length > 0 && html`<h2>Locks</h2><ul class="card rows">${locks.slice(0, 100).map(l => html`<${Lock} key=${l.id || [l.resource, l.owner, l.since].join()} folder=${folder} lock=${l} />`)}
       ${locks.length > 100 && html`<li class="quiet">and ${(locks.length - 100).toLocaleString()} more</li>`}</ul>`}
     <h2>Latest changes</h2><ul class="card rows">${changes.map(c => html`<${Change} key=${c.event.kind + c.event.time + c.event.path} folder=${folder} change=${c} />`)}
       ${changes.length === 0 && html`<${Empty} icon="sync" title="No changes in the last day" />`}</ul>`

@@ -3,6 +3,7 @@ package mountlock
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -37,6 +38,9 @@ type Hold struct {
 	barrier *barriers.Barrier // nil: the newest versions are here
 	until   time.Time         // when it ends at the latest, once it was released
 
+	claim locking.RequestID // of a shared hold, which has no uses; zero: it is exclusive
+	owner string            // of that claim
+
 	reserved map[locking.Scope]locking.Token // see ReserveNewNames; guarded by mu
 
 	dropped  atomic.Bool                   // it has ended, though a program may still rely on it
@@ -49,7 +53,9 @@ type Options struct {
 	Sure   bool          // for a program's lock, which needs a majority unless this node is alone
 	Shared bool          // with Sure: without a majority it is granted on this node alone
 	Linked bool          // the other hard links of the file are held, too
+	Dir    bool          // the paths are directories
 	Wait   time.Duration // how long to wait while another node uses the lock; 0: until the context ends
+	Owner  fmt.Stringer  // with Shared: the program, which may join the shared lock of another node; nil: it does not
 
 	resolves bool // it is for a lost section, and waits for no version
 }
@@ -80,7 +86,7 @@ func (h *Hold) ready() bool { return h.barrier.Passed() }
 // are unavailable, or the lock holder has gone away, it returns a Hold without a lock where o and ReadOnly allow that.
 func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (*Hold, error) {
 	h := &Hold{m: m, o: o, path: scopes[0].Path, scopes: scopes}
-	if !o.Linked && !o.resolves && h.useNow() {
+	if !o.resolves && (h.dropIgnored() || !o.Linked && h.useNow()) {
 		return h, nil
 	}
 	if err := h.awaitRename(ctx); err != nil {
@@ -224,7 +230,7 @@ func (h *Hold) ask(ctx context.Context, begun time.Time) (had bool, err error) {
 	}
 	borrowed, others := h.borrowAll()
 	if len(others) > 0 {
-		err = h.m.Permits.Await(ctx, others, h.keep, func(b *locking.Claim, absent bool) error { return h.judgeWait(b, absent, begun) })
+		err = h.await(ctx, others, begun)
 	}
 	if h.grant == nil {
 		h.m.Permits.EndUses(borrowed)
@@ -250,7 +256,7 @@ func (h *Hold) judgeWait(b *locking.Claim, absent bool, begun time.Time) error {
 	if b != nil && m.Locks.Unheard() <= barriers.ProbeAfter {
 		holder := m.Sessions.Peers()[merkle.NodeID(b.Session.Node)]
 		answers := holder != nil && holder.Silence.Left(now) > session.SilentTime-barriers.ProbeAfter
-		busy = h.o.Sure || answers || !b.Delegation || m.ReadOnly
+		busy = h.o.Sure || answers || b.Explicit() || m.ReadOnly
 	}
 	switch {
 	case !busy || h.o.Wait == 0 || now.Sub(begun) < h.o.Wait:

@@ -254,7 +254,7 @@ func (h *Hold) Add(paths []string) error {
 	if h.grant == nil {
 		return nil
 	}
-	s, err := h.m.fences.Add(validity{h}, h.path, merkle.Token(h.grant.Token), paths, time.Now())
+	s, err := h.m.fences.Add(validity{h}, h.path, merkle.Token(h.grant.Token), h.m.synced(paths), time.Now())
 	if s == nil {
 		return errUndelivered
 	}
@@ -333,5 +333,5 @@ func (m *Manager) isDelivered(h *Hold, path string, now time.Time) bool {
 	}
 	peers := m.Delivery.Present(now)
 	_, all := m.Delivery.Among(peers, path)
-	return all && len(peers) > 0 || h.covers(path) && m.Delivery.Stored(path)
+	return all && len(peers) > 0 || !h.Shared() && h.covers(path) && m.Delivery.Stored(path)
 }

@@ -7,7 +7,7 @@
 // A Hold uses a delegation that this node already has (use.go), or asks the lock table (hold.go). It ends when the
 // changes made under it are published (release.go). A program's own lock, from flock or fcntl, also waits until peers
 // have the changes (reach.go). If such a lock is lost, its changes are withheld until it is known whether another node
-// has changed the same files (lost.go).
+// has changed the same files (lost.go). One that lasts is shown to all nodes, and may be shared with them (program.go).
 package mountlock
 
 import (

@@ -117,7 +117,7 @@ func (m *Manager) EndPublished(now time.Time) {
 	under := slices.DeleteFunc(m.Local.Unsent(), m.Withholds)
 	slices.Sort(under)
 	m.ending = slices.DeleteFunc(m.ending, func(h *Hold) bool {
-		if m.awaitsPublication(h, under, now) || !m.mayEnd(h, now) {
+		if !h.Shared() && m.awaitsPublication(h, under, now) || !m.mayEnd(h, now) {
 			return false
 		}
 		h.drop()

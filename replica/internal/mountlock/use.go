@@ -112,7 +112,7 @@ func (h *Hold) borrow(s locking.Scope) (locking.Token, bool) {
 			h.m.Locks.NarrowUse(nil, []locking.Scope{s})
 			return t, true
 		}
-		if !h.o.Sure && slices.Contains(lender.scopes, s) && lender.Valid() {
+		if !h.o.Sure && !lender.Shared() && slices.Contains(lender.scopes, s) && lender.Valid() {
 			h.m.Locks.NarrowUse(nil, []locking.Scope{s})
 			return lender.grant.Token, true
 		}
@@ -173,7 +173,9 @@ func (h *Hold) keep(g *locking.Grant) {
 
 func (h *Hold) keepUnder(g *locking.Grant) {
 	m := h.m
-	h.grant = g
+	if h.grant = g; h.Shared() { // no change is published under it
+		return
+	}
 	for _, s := range h.scopes {
 		m.byPath[s.Path] = append(m.byPath[s.Path], h)
 	}
@@ -205,7 +207,11 @@ func (h *Hold) drop() {
 		m.fences.Release(s, validity{h})
 	}
 	h.dropped.Store(true)
-	m.Permits.EndUses(h.scopes)
+	if h.Shared() {
+		m.Locks.EndShared(h.claim)
+	} else {
+		m.Permits.EndUses(h.scopes)
+	}
 	m.mu.Lock()
 	m.Permits.EndUses(slices.Collect(maps.Keys(h.reserved)))
 	m.programs = slices.DeleteFunc(m.programs, same)

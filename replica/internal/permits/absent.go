@@ -27,15 +27,15 @@ const (
 	awayPatience = 2 * time.Second        // the wait for an unconnected lock holder, which others may still reach
 )
 
-// awaitsAbsentNode reports whether p waits for a leader that has gone away, or for the delegation of such a node. It
-// probes both.
+// awaitsAbsentNode reports whether p waits for a leader that has gone away, or for a claim of such a node that is not
+// explicit. It probes both. A node that must not change anything without a lock waits anyway.
 func (pm *Manager) awaitsAbsentNode(p *permit, now time.Time) bool {
 	b := p.blocker
-	if b != nil && b.Held && !b.Delegation || pm.o.ReadOnly {
+	if b != nil && b.Held && b.Explicit() {
 		return false
 	}
 	if pm.LeaderAbsent() {
-		return true
+		return !pm.o.ReadOnly
 	}
 	var holder locking.NodeID
 	if b != nil && b.Held && b.Session.Node != locking.NodeID(pm.o.Self) {
@@ -52,7 +52,7 @@ func (pm *Manager) awaitsAbsentNode(p *permit, now time.Time) bool {
 			}
 		}
 	}
-	return holder != (locking.NodeID{}) && pm.holderAbsent(holder, p.since, now)
+	return !pm.o.ReadOnly && holder != (locking.NodeID{}) && pm.holderAbsent(holder, p.since, now)
 }
 
 // holderAbsent reports whether a node has gone away. A change has waited for its delegation since the given time.

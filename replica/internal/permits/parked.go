@@ -16,23 +16,37 @@ import (
 // Remedy is what a user can do about somebody else's lock.
 const Remedy = "wait, or ask its holder; resonate locks shows details, and resonate unlock -force breaks the lock"
 
+// RemedyFor returns what a user can do about b.
+func RemedyFor(b *locking.Claim) string {
+	if b.OfProgram() {
+		return "wait, or ask its user to close the file; resonate locks shows details"
+	}
+	return Remedy
+}
+
 // LockedBy describes who holds which lock.
 func LockedBy(b *locking.Claim) string {
 	text := fmt.Sprintf("%s holds a lock on %s", b.Host, b.Scopes[0])
+	if _, owner := locking.UnstampOwner(b.Owner); b.OfProgram() {
+		text = owner + " on " + text
+	}
 	if b.Why != "" {
 		text += " (" + b.Why + ")"
 	}
 	return text
 }
 
-// refusesUnder handles the changes of p that another node's explicit lock blocks. It returns true if p needs nothing
+// refusesUnder handles the changes of p that another node's firm claim blocks. It returns true if p needs nothing
 // more now: p was replaced, or p is parked and the lock table can report the end of the lock.
 func (pm *Manager) refusesUnder(p *permit, now time.Time) bool {
 	b := p.blocker
-	if b == nil || p.parked || b.Delegation || !b.Held || len(b.Scopes) == 0 || b.Session.Node == locking.NodeID(pm.o.Self) {
+	if b == nil || p.parked || p.moves() || !b.Firm() || len(b.Scopes) == 0 || b.Session.Node == locking.NodeID(pm.o.Self) {
 		return p.parked && pm.Locks.Sure()
 	}
-	fresh, touched, undecided := pm.o.Host.Refuse(p.paths, b)
+	fresh, touched, undecided := p.lockedBy(b), false, false
+	if b.Explicit() {
+		fresh, touched, undecided = pm.o.Host.Refuse(p.paths, b)
+	}
 	if undecided && !touched {
 		return false
 	}
@@ -101,6 +115,7 @@ func (pm *Manager) narrow(p *permit, now time.Time) bool {
 		return false
 	}
 	pm.cancel(p)
+	pm.narrowUntil = now.Add(narrowTime)
 	scopes := permitFor(slices.Collect(maps.Keys(p.paths))).scopes
 	for _, some := range locking.SplitScopes(scopes) {
 		part := &permit{scopes: some, paths: make(map[string]bool, len(some))}
@@ -115,6 +130,9 @@ func (pm *Manager) narrow(p *permit, now time.Time) bool {
 // park makes p wait for the end of a lock, and shows that in the status.
 func (pm *Manager) park(p *permit, b *locking.Claim) {
 	p.parked, p.blocker = true, b
+	if b.OfProgram() {
+		p.program = b
+	}
 	for path := range p.paths {
 		pm.reportParked(path, b)
 	}
@@ -124,5 +142,5 @@ func (pm *Manager) park(p *permit, b *locking.Claim) {
 const Owner problems.Owner = "lock"
 
 func (pm *Manager) reportParked(path string, b *locking.Claim) {
-	pm.o.Problems.Report(Owner, path, "not sent to any peer yet: "+LockedBy(b), Remedy)
+	pm.o.Problems.Report(Owner, path, "not sent to any peer yet: "+LockedBy(b), RemedyFor(b))
 }

@@ -16,12 +16,13 @@ type permit struct {
 	since    time.Time      // when the request was sent
 	probed   time.Time      // when the nodes that it waits for were last probed
 	blocker  *locking.Claim // what the lock table has last said that it waits for
+	program  *locking.Claim // the lock of a program that it was parked behind; nil: none
 	caller   *caller        // nil: it is for changes
 	scopes   []locking.Scope
 	paths    map[string]bool // of the changes
 	queued   bool            // the lock table has the request
 	over     bool            // nobody waits for it any more
-	parked   bool            // it waits for the end of another node's explicit lock
+	parked   bool            // it waits for the end of another node's firm claim
 	from, to string          // of the move that it is for; "": none
 
 	grant   *locking.Grant    // nil: not yet

@@ -7,12 +7,13 @@
 // be reached, the node publishes without a token.
 //
 // A permit may also be borrowed from another node of the site (loans.go), be given up because the lock's holder is
-// absent (absent.go), or wait for the end of another user's explicit lock (parked.go). The mount asks for its
-// locks before it changes anything (await.go).
+// absent (absent.go), or wait for the end of another user's explicit lock (parked.go), or of a program's lock
+// (programs.go). The mount asks for its locks before it changes anything (await.go).
 package permits
 
 import (
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"resonate/locking"
@@ -40,6 +41,8 @@ type Host interface {
 	Busy(path string) bool
 	// Arriving reports whether a peer's version of path is on its way in, and arrives by itself.
 	Arriving(path string) bool
+	// Overtaken reports whether a peer's version of path waits behind an unpublished change.
+	Overtaken(path string) bool
 	// Rebasing returns the covered paths whose changes are being rebased, or wait for one that is.
 	Rebasing(covers func(path string) bool) []string
 	// Waive lets the covered changes be published without a lock.
@@ -84,6 +87,9 @@ type Manager struct {
 	denied   bool                         // the last request was refused
 	streak   int                          // how many requests have followed each other closely
 	away     map[locking.NodeID]time.Time // holders that do not answer: since when changes have waited
+
+	narrowUntil time.Time                     // see narrowTime
+	busy        atomic.Pointer[locking.Claim] // the last that LogBusy was called with
 
 	lent      []*lentPaths
 	lastLoan  uint64 // the ID of the last loan that this node has asked for

@@ -56,10 +56,10 @@ func (pm *Manager) AwaitsNewestIn(s locking.Scope) bool {
 	return slices.ContainsFunc(pm.permits, func(p *permit) bool { return p.grant != nil && !p.ready() && p.granted(s) })
 }
 
-// AwaitsHolder reports whether the change of a path waits for the end of an explicit lock.
+// AwaitsHolder reports whether the change of a path waits for the end of a firm claim.
 func (pm *Manager) AwaitsHolder(path string) bool {
 	return slices.ContainsFunc(pm.permits, func(p *permit) bool {
-		return p.covers(path) && (p.parked || p.grant == nil && p.blocker != nil && p.blocker.Held && !p.blocker.Delegation)
+		return p.covers(path) && (p.parked || p.grant == nil && p.blocker != nil && p.blocker.Firm())
 	})
 }
 

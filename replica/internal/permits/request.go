@@ -67,7 +67,7 @@ func TooMany(scopes []locking.Scope) bool {
 
 // askTable asks for the scopes of p, or for the tree around them if they are too many or more changes are expected.
 func (pm *Manager) askTable(p *permit, now time.Time) {
-	if TooMany(p.scopes) || pm.streak >= maxStreak && len(p.scopes) > 1 {
+	if TooMany(p.scopes) || pm.streak >= maxStreak && len(p.scopes) > 1 && now.After(pm.narrowUntil) {
 		p.scopes = []locking.Scope{locking.Around(p.scopes)}
 	}
 	pm.ask(p, now)
@@ -87,12 +87,17 @@ func (pm *Manager) ask(p *permit, now time.Time) {
 func (pm *Manager) send(p *permit, now time.Time) (err error) {
 	p.since = now
 	pm.o.Host.Requested()
-	p.id, err = pm.Locks.Ask(p.scopes, locking.MaxWait, func(a desk.Asked) {
+	told := func(a desk.Asked) {
 		f := func() { pm.answered(p, a) }
 		if !pm.o.Loop.TryPost(f) { // the loop is busy, and the desk does not wait for it
 			go pm.o.Loop.Post(f)
 		}
-	})
+	}
+	if p.caller != nil && p.caller.Claim != nil {
+		p.id, err = pm.Locks.AskFor(p.caller.Claim, told)
+	} else {
+		p.id, err = pm.Locks.Ask(p.scopes, locking.MaxWait, told)
+	}
 	if err == nil {
 		pm.permits = append(pm.permits, p)
 		pm.o.Loop.WakeIn(barriers.ProbeAfter)
@@ -108,11 +113,8 @@ func (pm *Manager) answered(p *permit, a desk.Asked) {
 	}
 	switch {
 	case p.caller != nil && a.Over():
-		if a.Grant != nil {
-			p.caller.keep(a.Grant)
-		}
+		p.caller.answer(p.id, a)
 		pm.drop(p)
-		p.caller.done <- nil
 	case p.over && a.Grant != nil:
 		pm.EndUses(p.scopes)
 	case p.over:
@@ -139,10 +141,14 @@ func (pm *Manager) Tend(now time.Time) {
 			pm.tendCaller(p, now)
 		case p.loan != nil && p.grant == nil:
 			pm.awaitLoan(p, now)
-		case p.moves() && p.grant == nil && p.blocker != nil && p.blocker.Held && !p.blocker.Delegation:
+		case p.refusesMove(now):
 			pm.o.Host.UndoMove(p.from, p.to, p.blocker) // otherwise some of its parts may still be published
 			pm.cancel(p)
-		case p.grant != nil, p.queued && pm.refusesUnder(p, now):
+		case p.grant != nil:
+			pm.yieldToProgram(p)
+		case p.program != nil:
+			pm.tendBehindProgram(p, now)
+		case p.queued && (pm.refusesUnder(p, now) || pm.split(p, now)):
 		case p.blocked(now) && !p.parked && p.isNeedless(pm.Locks):
 			pm.cancel(p)
 		case pm.awaitsAbsentNode(p, now):

@@ -1,0 +1,78 @@
+package permits
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/locking"
+)
+
+// A change in the plain folder waits for the lock of a program in another node's mount. The program may only read the
+// file, or hold the lock for one transaction, so nothing is undone at once. But if it saves the file, its version keeps
+// the name, as under an explicit lock.
+
+const (
+	// movePatience is how long a rename waits for a program's lock until it is undone. Its request blocks others.
+	movePatience = time.Second
+	// splitAfter is how long a request waits for one path that another node uses, until its other paths go first.
+	splitAfter = 400 * time.Millisecond
+	// narrowTime is how long requests name only their paths, after one for a tree has met a lock that lasts.
+	narrowTime = 30 * time.Second
+)
+
+// yieldToProgram sets aside the changes of p whose files a program has saved under the lock that p has waited for. It
+// reports whether there were any.
+func (pm *Manager) yieldToProgram(p *permit) bool {
+	if p.program == nil || p.program.Mode != locking.Exclusive {
+		return false
+	}
+	saved := maps.Clone(p.paths)
+	maps.DeleteFunc(saved, func(path string, _ bool) bool { return !pm.o.Host.Overtaken(path) })
+	if len(saved) == 0 {
+		return false
+	}
+	_, touched, _ := pm.o.Host.Refuse(saved, p.program)
+	return touched
+}
+
+// tendBehindProgram advances p, which is parked behind a program's lock. Unlike an explicit lock, that is not waited
+// for once its node has gone away.
+func (pm *Manager) tendBehindProgram(p *permit, now time.Time) {
+	switch {
+	case pm.yieldToProgram(p), p.blocker != nil && p.blocker.Held && p.blocker.Explicit(), !pm.Locks.Sure() && now.Sub(p.since) >= lockPatience:
+		pm.cancel(p)
+	case pm.awaitsAbsentNode(p, now):
+		pm.waive(p)
+	}
+}
+
+// refusesMove reports whether p is for a move that another node's lock does not allow.
+func (p *permit) refusesMove(now time.Time) bool {
+	b := p.blocker
+	return p.moves() && p.grant == nil && b != nil && b.Firm() && (b.Explicit() || now.Sub(p.since) >= movePatience)
+}
+
+// split lets the other paths of p go first, if it has waited long for one that another node uses. It reports whether p
+// was replaced.
+func (pm *Manager) split(p *permit, now time.Time) bool {
+	b := p.blocker
+	if b == nil || !b.Held || len(b.Scopes) == 0 || b.Scopes[0].Kind != locking.OnePath {
+		return false
+	}
+	if p.moves() || p.parked || len(p.paths) < 2 || now.Sub(p.since) < splitAfter {
+		return false
+	}
+	path := b.Scopes[0].Path
+	if !p.paths[path] {
+		return pm.narrow(p, now)
+	}
+	pm.cancel(p)
+	pm.ask(permitFor([]string{path}), now)
+	return true
+}
+
+// lockedBy returns the paths of p that b covers.
+func (p *permit) lockedBy(b *locking.Claim) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.paths)), func(path string) bool { return !b.Scopes[0].Covers(onePath(path)) })
+}
