@@ -109,13 +109,17 @@ var imports = map[string][]string{
 		"replica/internal/spans", "replica/internal/temps", "replica/internal/triage", "syncproto",
 		"syncproto/sshconn", "textmerge", "transfer", "watcher",
 		"replica/internal/events", "replica/internal/problems",
-		"internal/gitrepo", "replica/internal/gitsync", "internal/idle",
+		"internal/gitrepo", "replica/internal/gitsync", "internal/idle", "replica/internal/expected",
 	},
 	"replica/internal/barriers": {
 		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "replica/internal/session",
 		"syncproto",
 	},
 	"replica/internal/boot": nil,
+	"replica/internal/expected": {
+		"folder", "merkle", "replica/internal/barriers", "replica/internal/loop", "replica/internal/session",
+		"syncproto",
+	},
 	"replica/internal/cache": {
 		"beneath", "control", "index", "merkle", "replica/internal/catalog", "replica/internal/history",
 		"replica/internal/intent", "replica/internal/loop", "replica/internal/pins", "replica/internal/session",

@@ -100,6 +100,10 @@ func (n *node) downloaded(ctx context.Context, do func() error) error {
 		}
 		p, err := n.path()
 		if err == nil {
+			err = n.m.awaitExpected(ctx, p)
+			n.awaited.Store(err == nil)
+		}
+		if err == nil {
 			err = n.m.bring(ctx, p)
 		}
 		if err == nil {
@@ -234,6 +238,9 @@ func (n *node) readXattrs(here func(beneath.Ref) (int, error), far func(*FarFile
 		}
 		if err != nil || f.download != nil {
 			if p, err := n.path(); err == nil {
+				if v := n.m.expectedAt(p); v.isFile() {
+					return far(&v.FarFile)
+				}
 				if known := n.m.farAt(p); known != nil {
 					return far(known)
 				}

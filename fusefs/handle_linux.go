@@ -86,6 +86,9 @@ func (n *node) open(ctx *fuse.Context, flags uint32, out *fuse.OpenOut) error {
 	if n.isLost() {
 		return n.m.stale.note(name)
 	}
+	if err := n.awaitNewest(ctx, flags); err != nil {
+		return err
+	}
 	h, err := n.openWhereItIs(ctx, flags, out)
 	if err != nil {
 		return err

@@ -27,6 +27,7 @@ import (
 const (
 	keepTime   = time.Hour              // how long the kernel caches what is watched
 	mostAbsent = 1000                   // cached missing names per directory
+	sharedTime = 10 * time.Second       // how long no missing name is cached in a directory after a peer's change there
 	answerTime = time.Second            // after this, the kernel has the answer to a creation
 	answerStep = 500 * time.Microsecond // the interval at which that is checked
 	watchShare = 4                      // the mount uses 1/watchShare of the user's inotify watches; the folder needs the rest
@@ -60,6 +61,7 @@ type kept struct {
 	files     map[string]making    // those of them that are files
 	changed   map[string]bool      // names to invalidate
 	notifying bool
+	shared    time.Time // when a peer last changed something in it
 }
 
 // A making is a file that is being created through the mount. The kernel learns of it from the answer, so its event,
@@ -155,7 +157,9 @@ func (n *node) isWatched() bool {
 
 // cacheable reports whether attributes stay valid until an event. A file with hard links may change through an
 // unwatched name, and a file that is not downloaded raises no events.
-func (n *node) cacheable(st *unix.Statx_t) bool { return n.isDir() || st.Nlink == 1 && !isFar(st) }
+func (n *node) cacheable(st *unix.Statx_t) bool {
+	return n.isDir() || st.Nlink == 1 && !isFar(st) && st.Mask&statxExpected == 0
+}
 
 // keepEntry lets the kernel cache the name of n in a watched directory, and its attributes st.
 func (n *node) keepEntry(out *fuse.EntryOut, st *unix.Statx_t) {
@@ -185,8 +189,23 @@ func (n *node) absent(name string) bool {
 	if n.kept.watch == 0 || len(n.kept.absent) >= mostAbsent || n.m.o.Far != nil { // a file that is not downloaded appears without an event
 		return false
 	}
+	if time.Since(n.kept.shared) < sharedTime {
+		return false
+	}
 	n.kept.absent[name] = true
 	return true
+}
+
+// forgetAbsent makes the kernel forget the missing names of a directory in which a peer is at work, and cache none for
+// a while. A program that waits for that peer's lock blocks their invalidation, and goes on before it.
+func (n *node) forgetAbsent() {
+	n.m.invalidator.mu.Lock()
+	n.kept.shared = time.Now()
+	names := slices.Collect(maps.Keys(n.kept.absent))
+	n.m.invalidator.mu.Unlock()
+	for _, name := range names {
+		n.changes(name)
+	}
 }
 
 // makes notes that a name is being made through the mount.
@@ -470,7 +489,8 @@ func (n *node) nameChanged(name string) {
 		var st unix.Statx_t
 		child = n.child(name)
 		err := n.in(func(d directory) error { return d.ref.StatName(name, &st) })
-		if err == nil && child != nil && child == n.m.nodes.nodeOf(identityOf(&st)) && child.invalidate(child.isDir()) {
+		stays := err == nil && child != nil && child == n.m.nodes.nodeOf(identityOf(&st)) && !n.expected(name).takesName()
+		if stays && child.invalidate(child.isDir()) {
 			n.settled(name)
 			return
 		}
@@ -480,7 +500,7 @@ func (n *node) nameChanged(name string) {
 		time.Sleep(answerStep)
 	}
 	n.settled(name)
-	if n.m.o.Far == nil { // else it may have been evicted, and keeps its node
+	if n.m.o.Far == nil && !child.isFar() { // else it may have been evicted or have arrived, and keeps its node
 		n.dropChild(name, child)
 	}
 	n.m.server.EntryNotify(n.id, name)

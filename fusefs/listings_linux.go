@@ -101,6 +101,7 @@ func (s *server) readDir(in *fuse.ReadIn, add func(fuse.DirEntry, *fuse.EntryOut
 // list returns the names after a place.
 func (d directory) list(after uint64) ([]fuse.DirEntry, error) {
 	d.watch()
+	absent := d.expectedFiles() // before the store is listed, so that none is missed that arrives meanwhile
 	entries, err := d.ref.List()
 	if err != nil {
 		return nil, err
@@ -115,9 +116,10 @@ func (d directory) list(after uint64) ([]fuse.DirEntry, error) {
 		}
 	}
 	if d.m.o.Far != nil && !ours(d.at) {
-		for _, name := range d.m.o.Far.FarIn(d.at) {
-			list = append(list, fuse.DirEntry{Name: name, Mode: unix.S_IFREG, Off: placeOf(name)})
-		}
+		absent = append(absent, d.m.o.Far.FarIn(d.at)...)
+	}
+	for _, name := range absent {
+		list = append(list, fuse.DirEntry{Name: name, Mode: unix.S_IFREG, Off: placeOf(name)})
 	}
 	slices.SortFunc(list, func(a, b fuse.DirEntry) int { return cmp.Compare(a.Off, b.Off) })
 	list = slices.CompactFunc(list, func(a, b fuse.DirEntry) bool { return a.Name == b.Name }) // it has come meanwhile

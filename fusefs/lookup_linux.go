@@ -54,8 +54,19 @@ func (n *node) inAt(at string, do func(d directory) error) error {
 
 func (d directory) pathOf(name string) string { return path.Join(d.at, name) }
 
-// statName describes a name, which may be that of a file that is not downloaded.
+// expected returns the version that is expected for a name, or nil.
+func (d directory) expected(name string) *Expected {
+	if !d.m.expects() {
+		return nil
+	}
+	return d.m.expecter.ExpectedAt(d.pathOf(name))
+}
+
+// statName describes a name, which may be that of a file that is not downloaded, or is expected.
 func (d directory) statName(name string, st *unix.Statx_t) error {
+	if v := d.expected(name); v != nil && v.Kind != ExpectedOther {
+		return d.statExpected(name, v, st)
+	}
 	err := d.ref.StatName(name, st)
 	if err != unix.ENOENT || d.m.o.Far == nil {
 		return err
@@ -69,10 +80,18 @@ func (d directory) statName(name string, st *unix.Statx_t) error {
 }
 
 // Lookup implements fuse.RawFileSystem.
-func (s *server) Lookup(_ <-chan struct{}, in *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
+func (s *server) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
 	n := s.node(in.NodeId)
+	if s.expects() {
+		if err := n.awaitOther(request(cancel, in), name); err != nil {
+			return statusOf(err)
+		}
+	}
 	err := n.in(func(d directory) error {
-		_, err := d.lookup(name, out)
+		child, err := d.lookup(name, out)
+		if err == nil && s.stale.has(name) {
+			s.stale.found(in.Pid, child)
+		}
 		return err
 	})
 	if err == unix.ENOENT && n.absent(name) {
@@ -92,7 +111,7 @@ func (d directory) lookup(name string, out *fuse.EntryOut) (*node, error) {
 		child.known.Store(true)
 	}
 	var st unix.Statx_t
-	if d.m.stale.has(name) {
+	if d.m.stale.has(name) && d.expected(name) == nil {
 		if ref, err := d.ref.Open(name, unix.O_PATH, 0); err == nil {
 			if ref.Stat(&st) == nil && st.Mode&unix.S_IFMT != unix.S_IFDIR {
 				child := d.enter(name, &st, kept, out)
@@ -110,7 +129,7 @@ func (d directory) lookup(name string, out *fuse.EntryOut) (*node, error) {
 
 // enter is lookup for a name that st describes. kept says that the directory was watched before.
 func (d directory) enter(name string, st *unix.Statx_t, kept bool, out *fuse.EntryOut) *node {
-	if before := d.child(name); before != nil && d.m.o.Far != nil {
+	if before := d.child(name); before != nil && (d.m.o.Far != nil || before.isFar()) {
 		before.mu.Lock()
 		is, _, _ := before.lastSeen()
 		if f := before.file; !before.adopt(is, st) && f != nil && f.download != nil && is == identityOf(st) {

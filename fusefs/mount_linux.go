@@ -23,12 +23,13 @@ import (
 
 // A Mount is a folder that is mounted.
 type Mount struct {
-	o      Options
-	owner  fuse.Owner // of this process
-	root   *beneath.Root
-	prefix string // the kernel's path of the store, with a slash behind it
-	server *fuse.Server
-	closed chan struct{} // closed when no more requests are served
+	o        Options
+	expecter Expecter   // o.Folder, if it is one
+	owner    fuse.Owner // of this process
+	root     *beneath.Root
+	prefix   string // the kernel's path of the store, with a slash behind it
+	server   *fuse.Server
+	closed   chan struct{} // closed when no more requests are served
 
 	closing sync.RWMutex // guards root against the folder's calls, which may come after the end
 
@@ -67,6 +68,7 @@ func New(o Options) (_ *Mount, err error) {
 		o: o, owner: fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())}, closed: make(chan struct{}),
 		mostPinned: mostPinned(), waiting: make(waits),
 	}
+	m.expecter, _ = o.Folder.(Expecter)
 	if err := m.openStore(); err != nil {
 		return nil, err
 	}

@@ -53,10 +53,11 @@ type node struct {
 	asking turn // held while the cluster's lock of the file is asked for
 	kept   kept // of a directory
 
-	known  atomic.Bool // the kernel may have its attributes; set before they are read
-	paged  atomic.Bool // it is open, and the kernel may have pages of it
-	lost   atomic.Bool // it was used under a lock that was lost: see fence_linux.go
-	ranged atomic.Bool // a process has locked it by fcntl
+	known   atomic.Bool // the kernel may have its attributes; set before they are read
+	paged   atomic.Bool // it is open, and the kernel may have pages of it
+	lost    atomic.Bool // it was used under a lock that was lost: see fence_linux.go
+	awaited atomic.Bool // a program has waited for its expected version
+	ranged  atomic.Bool // a process has locked it by fcntl
 }
 
 func (n *node) isDir() bool  { return n.kind == unix.S_IFDIR }

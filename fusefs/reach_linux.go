@@ -52,6 +52,9 @@ func (n *node) openByName(flags int, st *unix.Statx_t) (ref beneath.Ref, err err
 	if parent == nil {
 		return beneath.NoRef, n.m.stale.note(name)
 	}
+	if is.number&farBit != 0 && n.isExpected(parent, name) {
+		return beneath.NoRef, errFar
+	}
 	err = parent.on(func(dir beneath.Ref) error {
 		ref, err = dir.Open(name, flags, 0)
 		return err
@@ -84,13 +87,22 @@ func (n *node) stat(st *unix.Statx_t) error {
 		return f.stat(st)
 	}
 	is, parent, name := n.lastSeen()
-	err := error(unix.ENOENT)
+	v, err := parent.expected(name), error(unix.ENOENT)
+	if v.isFile() && is.number&farBit != 0 {
+		n.mu.Unlock()
+		above, _, _ := parent.lastSeen()
+		*st = describeFar(above, name, &v.FarFile)
+		return nil
+	}
 	if parent != nil {
 		err = parent.on(func(dir beneath.Ref) error { return dir.StatName(name, st) })
 	}
 	same := err == nil && (identityOf(st) == is || n.adopt(is, st))
 	n.mu.Unlock()
 	switch {
+	case same && v.isFile() && !v.Replaces && n.kind == unix.S_IFREG:
+		v.showEdit(st)
+		return nil
 	case same, err == unix.ENOENT && parent != nil && n.statFar(parent, name, st):
 		return nil
 	case err == nil, err == unix.ENOENT:
@@ -193,6 +205,7 @@ const staleTime = time.Second
 type staleNames struct {
 	mu    sync.Mutex
 	names map[string]time.Time
+	fresh map[uint32]*node // by thread: what it has found under such a name, and has not opened yet
 }
 
 // note returns ESTALE.
@@ -211,6 +224,24 @@ func (s *staleNames) has(name string) bool {
 	defer s.mu.Unlock()
 	at, ok := s.names[name]
 	return ok && time.Since(at) < staleTime
+}
+
+// found notes the node on which a thread's repeated request is about to be made.
+func (s *staleNames) found(thread uint32, n *node) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.fresh == nil || len(s.fresh) >= 1000 {
+		s.fresh = make(map[uint32]*node)
+	}
+	s.fresh[thread] = n
+}
+
+// isRepeat reports whether a thread's open of n may be the repeated one. It is true only once.
+func (s *staleNames) isRepeat(thread uint32, n *node) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer delete(s.fresh, thread)
+	return s.fresh[thread] == n
 }
 
 // keepOpen takes over a descriptor of n, and keeps the file open for staleTime.

@@ -105,7 +105,7 @@ func (m *Mount) saveInodes() {
 
 // numberOf returns the inode number for a new node.
 func (m *Mount) numberOf(st *unix.Statx_t) uint64 {
-	if m.o.Far == nil {
+	if m.o.Far == nil && !isFar(st) {
 		return st.Ino
 	}
 	m.steady.mu.RLock()

@@ -82,6 +82,9 @@ func (f *MountedFolder) Shown(in fusefs.View) {
 	if editor, ok := in.(fusefs.Editor); ok {
 		f.n.replica.EditIn(editor)
 	}
+	if view, ok := in.(fusefs.Refresher); ok {
+		f.n.replica.Expectations().Show(view.Refresh)
+	}
 	if cache, ok := in.(fusefs.Cache); ok {
 		f.n.replica.CacheIn(cache)
 	}
@@ -126,6 +129,10 @@ func (f *MountedFolder) FarAt(path string) *fusefs.FarFile {
 	if e == nil {
 		return nil
 	}
+	return farFile(e)
+}
+
+func farFile(e *replica.Elsewhere) *fusefs.FarFile {
 	far := &fusefs.FarFile{Mode: e.Mode, UID: e.UID, GID: e.GID, Size: e.Size, MTime: e.MTime, Xattrs: make(map[string][]byte, len(e.Xattrs))}
 	for _, x := range e.Xattrs {
 		far.Xattrs[x.Name] = x.Value

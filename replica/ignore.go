@@ -142,7 +142,9 @@ func (r *Replica) wanted(path string) bool {
 
 // unseenHere reports whether a change was made without knowledge of the synced version of its path.
 func (r *Replica) unseenHere(c *change) bool {
-	return reconcile.Unseen(r.tree.Get(c.path), r.catalog.CurrentDisk(c.path).Kind, c.attrs)
+	synced := r.tree.Get(c.path)
+	return reconcile.Unseen(synced, r.catalog.CurrentDisk(c.path).Kind, c.attrs) ||
+		c.attrs != nil && r.expected.Unseen(c.path) && reconcile.Destroys(synced, c.attrs)
 }
 
 // applyIgnored carries out a plan for an ignored path in the tree, and leaves the disk alone.

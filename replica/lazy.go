@@ -202,6 +202,12 @@ func (r *Replica) Elsewhere(path string) (out *Elsewhere) {
 	if err != nil || out == nil {
 		return nil
 	}
+	return r.asShown(out.Attributes)
+}
+
+// asShown returns the attributes that a file which is not on this disk would have there.
+func (r *Replica) asShown(a merkle.Attributes) *Elsewhere {
+	out := &Elsewhere{Attributes: a}
 	out.Mode &= r.folder.AppliedMode()
 	out.UID, out.GID = uint32(os.Geteuid()), uint32(os.Getegid())
 	if r.o.KeepOwner && out.Owner != "" {

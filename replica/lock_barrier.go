@@ -79,7 +79,13 @@ func (r *Replica) comesNow(path string) bool {
 // holders left. It may be called at any time, and waits for the loop.
 func (r *Replica) Left(scopes []locking.Scope) []locking.Left {
 	var seen merkle.Vector
-	if err := r.loop.Do(r.ctx, func() { seen = r.catalog.SeenOrMade().Join(r.barriers.Owed()) }); err != nil {
+	err := r.loop.Do(r.ctx, func() {
+		seen = r.catalog.SeenOrMade().Join(r.barriers.Owed())
+		if r.owesNotices() { // the next holder then asks by a barrier, and the notices precede the answer
+			seen = seen.With(r.self, r.catalog.Stamps.Last()+1)
+		}
+	})
+	if err != nil {
 		seen = nil // unknown
 	}
 	version := merkle.EncodeVector(seen)

@@ -70,12 +70,13 @@ func (r *Replica) AwaitReach(ctx context.Context, path string, reach Reach) erro
 // A mountLockHost is a replica as package mountlock needs it.
 type mountLockHost struct{ r *Replica }
 
-func (h mountLockHost) SharesLocks() bool              { return h.r.sharesLocks() }
-func (h mountLockHost) Observe(paths ...string)        { h.r.observe(watcher.Batch{Paths: paths}) }
-func (h mountLockHost) CountIncoming() int             { return h.r.paths.count(inbound) }
-func (h mountLockHost) Hurry(covers func(string) bool) { h.r.hurry(covers) }
-func (h mountLockHost) Resume(path string)             { h.r.resume(path) }
-func (h mountLockHost) DropChange(path string)         { h.r.paths.setChange(path, nil) }
+func (h mountLockHost) SharesLocks() bool                     { return h.r.sharesLocks() }
+func (h mountLockHost) Observe(paths ...string)               { h.r.observe(watcher.Batch{Paths: paths}) }
+func (h mountLockHost) CountIncoming() int                    { return h.r.paths.count(inbound) + h.r.expected.Notices() }
+func (h mountLockHost) Expects(covers func(string) bool) bool { return h.r.expected.Any(covers) }
+func (h mountLockHost) Hurry(covers func(string) bool)        { h.r.hurry(covers) }
+func (h mountLockHost) Resume(path string)                    { h.r.resume(path) }
+func (h mountLockHost) DropChange(path string)                { h.r.paths.setChange(path, nil) }
 
 func (h mountLockHost) CountUnsent() int {
 	return h.r.paths.count(changedHere) + h.r.paths.count(beingRead)

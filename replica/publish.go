@@ -51,7 +51,8 @@ type change struct {
 // A hashState is the state of a file that is being read.
 type hashState struct {
 	again   bool         // it changed meanwhile
-	event   bool         // an event reported that
+	event   bool         // an event has reported it
+	closed  bool         // no program had it open for writing since then
 	info    beneath.Info // as it was found
 	waiting []*change    // of new directories above it
 	until   time.Time    // it is left alone until then; zero: it is being read
@@ -247,7 +248,7 @@ func (r *Replica) publish(c *change, op operation) {
 	}
 	old := r.tree.Get(c.path)
 	synced, unseen := old, r.unseenHere(c)
-	if unseen {
+	if r.expected.Saved(c.path); unseen {
 		for _, in := range r.at(c.path).incoming {
 			in.own = false
 		}

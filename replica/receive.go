@@ -168,6 +168,7 @@ func (a *applying) arrives(in *incoming, begins bool) {
 func (r *Replica) enqueue(in *incoming) {
 	in.aboveHorizon = !r.catalog.Horizon().Covers(in.theirs.Version.Vector)
 	in.came = time.Now()
+	r.expected.Touch(in.path)
 	// The implied directory waits for its lock, and may no longer need to be published.
 	if c := r.at(in.path).change; c != nil && c.cause == reconcile.Implied {
 		r.paths.setChange(in.path, nil)
@@ -283,6 +284,7 @@ func (r *Replica) endIncoming(in *incoming) {
 
 // drop takes an incoming version out of its queue.
 func (r *Replica) drop(in *incoming) {
+	r.expected.Touch(in.path)
 	r.arrives(in, false)
 	r.forgetUnderway(in)
 	queue := slices.DeleteFunc(r.at(in.path).incoming, func(o *incoming) bool { return o == in })
@@ -314,6 +316,7 @@ func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error
 		}
 		r.addToBatch(p, in)
 	}
+	r.expected.Update() // before any of them is in the folder
 	return nil
 }
 

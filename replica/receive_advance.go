@@ -96,6 +96,7 @@ func (r *Replica) advanceRunnable(now time.Time) {
 
 // advance works on the versions in the queue of a path, until one of them has to wait.
 func (r *Replica) advance(path string, now time.Time) {
+	r.expected.Touch(path)
 	for r.at(path).is(inbound|onHold) && r.advanceFirst(path, now) {
 	}
 }
@@ -116,6 +117,7 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 		switch {
 		case s.Do == reconcile.DoAskAgain:
 			r.sessions.AskAgain(path)
+			r.expected.GivenUp(path)
 			fallthrough
 		case s.Do == reconcile.DoDrop:
 			r.endIncoming(in)

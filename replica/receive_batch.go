@@ -260,6 +260,7 @@ func (r *Replica) dropBatchesOf(p *peer) {
 // giveUp takes a version out of its queue, with what was fetched of it.
 func (r *Replica) giveUp(in *incoming) {
 	r.unfetch(in)
+	r.expected.GivenUp(in.path)
 	r.drop(in)
 	r.sessions.AskAgain(in.path)
 }

@@ -338,19 +338,25 @@ func (r *Replica) noteDirectArrival(in *incoming) {
 	}
 }
 
-// hurry lets the incoming versions at the covered paths be fetched from any peer, because a caller waits for them.
+// hurry has the incoming versions at the covered paths fetched first, and from any peer: a caller waits for them.
 func (r *Replica) hurry(covers func(string) bool) {
-	if r.o.Site == "" {
-		return
-	}
-	for path, queue := range r.paths.queues() {
-		if !covers(path) {
-			continue
+	for path := range r.paths.with(inbound) {
+		if covers(path) {
+			r.hurryAt(path)
 		}
-		for _, in := range queue {
-			if in.hurry() {
-				r.resume(path)
-				r.loop.WakeIn(0)
+	}
+}
+
+// hurryAt is hurry for one path.
+func (r *Replica) hurryAt(path string) {
+	for _, in := range r.at(path).incoming {
+		if in.hurry() {
+			r.resume(path)
+			r.loop.WakeIn(0)
+		}
+		if in.phase == phaseFetching && in.job != nil && in.job.Hurry() {
+			for _, p := range r.peers {
+				p.Source.Advance(in.job)
 			}
 		}
 	}

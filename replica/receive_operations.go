@@ -7,6 +7,7 @@ import (
 
 	"resonate/folder"
 	"resonate/index"
+	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/flush"
 	"resonate/replica/internal/intent"
@@ -88,9 +89,14 @@ func (r *Replica) handleTreeOp(p *peer, m syncproto.Message) error {
 	switch {
 	case !r.derivable(op), op.to != "" && !r.move(op):
 		r.sessions.Send(p, &syncproto.Expand{Seq: op.seq})
+		if op.to != "" {
+			r.expected.AskedToExpand(p, op.to, merkle.Component{Node: op.by.Node, Stamp: op.by.Stamp})
+		}
 	case op.deletesInGit(), op.to == "" && !r.removeWhole(op):
 		r.enqueueDeletions(p, op)
 	default:
+		r.expected.Touch(op.from)
+		r.expected.Touch(op.to)
 		r.auditTreeOp(op, p)
 		r.announceTreeOp(op, p)
 		p.Ack(op.seq)

@@ -89,6 +89,7 @@ type sessionHost struct{ r *Replica }
 
 func (h sessionHost) Changing() bool                 { return h.r.busy(changing) }
 func (h sessionHost) Unsettled() bool                { return h.r.busy(unsettled) }
+func (h sessionHost) Returned()                      { h.r.expected.Reconsider() }
 func (h sessionHost) RetryIncoming()                 { h.r.retryAll() }
 func (h sessionHost) DropSeen(horizon merkle.Vector) { h.r.bases.DropSeen(horizon) }
 
@@ -129,6 +130,7 @@ func (h sessionHost) Parted(p *peer) {
 func (h sessionHost) Closed(p *peer) {
 	delete(h.r.openBatches, p)
 	h.r.copies.Closed(p)
+	h.r.expected.Closed(p)
 	if j := h.r.prefetches[p]; j != nil {
 		h.r.endPrefetch(j)
 	}
@@ -141,6 +143,8 @@ func (h sessionHost) Handle(p *peer, m syncproto.Message) error {
 		return r.handleAnnouncements(p, m)
 	case *syncproto.Move, *syncproto.RemoveAll:
 		return r.handleTreeOp(p, m)
+	case *syncproto.Notices:
+		return r.expected.Handle(p, m)
 	case *syncproto.Offer:
 		return r.handleOffer(p, m)
 	case *syncproto.Batch:

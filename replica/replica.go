@@ -51,6 +51,7 @@ import (
 	"resonate/replica/internal/copies"
 	"resonate/replica/internal/delivery"
 	"resonate/replica/internal/events"
+	"resonate/replica/internal/expected"
 	"resonate/replica/internal/fileapi"
 	"resonate/replica/internal/flush"
 	"resonate/replica/internal/fsclock"
@@ -175,6 +176,7 @@ type Replica struct {
 	delivery   *delivery.Tracker
 	copies     *copies.Checker
 	mountLocks *mountlock.Manager
+	expected   *expected.Table
 	files      *fileapi.Server
 	cache      *cache.Cache
 	pause      pause.Switch
@@ -264,6 +266,7 @@ func Open(o Options) (*Replica, error) {
 		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Bases: r.bases, Git: r.git, Lazy: o.Lazy,
 		Host: conflictsHost{r}, Log: r.log,
 	})
+	r.expected = r.newExpected()
 	r.mountLocks = mountlock.New(mountlock.Config{
 		Self: r.self, ReadOnly: o.Partition == ReadOnly, Folder: p, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions,
 		Delivery: r.delivery, Barriers: r.barriers, Permits: r.permits, Events: r.events, Problems: r.problems,

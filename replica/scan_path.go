@@ -255,13 +255,13 @@ func (r *Replica) unchanged(path string) {
 // hash queues the file at path for reading. One that is being read already is read again afterwards.
 func (r *Replica) hash(path string, info beneath.Info, scan bool) {
 	if h := r.at(path).hashing; h != nil {
-		h.again, h.event, h.info = true, h.event || !scan, info
+		h.again, h.event, h.closed, h.info = true, h.event || !scan, false, info
 		if h.resting() && !r.busyWriting(path) {
 			r.endRest(path)
 		}
 		return
 	}
-	r.paths.setHashing(path, &hashState{info: info, waiting: r.waitsForReading(path, info.Size)})
+	r.paths.setHashing(path, &hashState{event: !scan, info: info, waiting: r.waitsForReading(path, info.Size)})
 	r.queueJobs(hashJob{path: path, size: info.Size, scan: scan, seen: r.reports, recorded: r.recordedFor(path, info)})
 }
 

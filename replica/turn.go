@@ -17,6 +17,7 @@ func (r *Replica) turn(now time.Time) {
 	r.tendFolder(now)
 	r.tendOutgoing(now)
 	r.tendIncoming(now)
+	r.expected.Update()
 	r.tidy(now)
 	r.barriers.SendReplies()
 	r.inquiries.Answer(func(m *syncproto.MergeQuery) bool { return r.mayResolve(m, now) })
@@ -44,6 +45,7 @@ func (r *Replica) tendFolder(now time.Time) {
 			r.sessions.AdvanceHorizon()
 		}
 		r.sessions.Tend(now)
+		r.expected.Tend(now)
 		r.retryBlocked(now)
 	}
 	r.loop.WakeIn(r.nextMarker.Sub(now))

@@ -42,6 +42,7 @@ const (
 	KindEntryQuery    Kind = 25
 	KindCopyAnswer    Kind = 26
 	KindShortfall     Kind = 27
+	KindNotices       Kind = 28
 
 	KindListRequest  Kind = 32
 	KindListReply    Kind = 33
@@ -57,6 +58,7 @@ var kindNames = map[Kind]string{
 	KindMergeQuery: "merge query", KindTotal: "total", KindListRequest: "list request", KindListReply: "list reply",
 	KindBlockRequest: "block request", KindBlockReply: "block reply", KindAudience: "audience", kindPacked: "packed",
 	KindCopyQuery: "copy query", KindEntryQuery: "entry query", KindCopyAnswer: "copy answer", KindShortfall: "shortfall",
+	KindNotices: "notices",
 }
 
 // String returns a readable name for k.
@@ -88,7 +90,7 @@ var (
 		empty[Hello], empty[Accept], empty[Announcements], empty[Move], empty[RemoveAll], empty[Expand], empty[Ack],
 		empty[Root], empty[AskLevels], empty[Levels], empty[AskEntries], empty[AskSubtrees], empty[Bye], empty[Offer],
 		empty[Members], empty[Barrier], empty[Batch], empty[Site], empty[Loan], empty[MergeQuery], empty[Total],
-		empty[Audience], empty[CopyQuery], empty[EntryQuery], empty[CopyAnswer], empty[Shortfall],
+		empty[Audience], empty[CopyQuery], empty[EntryQuery], empty[CopyAnswer], empty[Shortfall], empty[Notices],
 	)
 	newBlock = byKind(empty[ListRequest], empty[ListReply], empty[BlockRequest], empty[BlockReply])
 )

@@ -151,6 +151,11 @@ func controlSamples() []sample {
 		{"shortfall", &Shortfall{Refused: 1, Held: 300, NotStored: 7}},
 		{"copy-answer-scanning", &CopyAnswer{ID: 1, Scanning: true}},
 		{"copy-answer-entries", &CopyAnswer{ID: 1, Entries: []Queried{{}, {hash(1)}}}},
+		{"notices-wanted", &Notices{Wanted: true}},
+		{"notices", &Notices{More: true, List: []Notice{{Path: "d/a"}, {
+			Path: "d/b", Kind: merkle.File, Mode: 0o644, Size: 1 << 33, MTime: -5, Owner: "ann:staff", Replaces: true,
+			Change: merkle.Component{Node: node(1), Stamp: 7}, Relayed: true,
+		}}}},
 	}
 }
 

@@ -52,8 +52,8 @@ func (q *jobQueue) put(j *Job) bool {
 	switch {
 	case j.long == nil:
 		q.cond.Signal()
-		q.jobs = append(q.jobs, j)
-	case q.long >= longTurns && !j.hasBegun():
+		q.add(j)
+	case q.long >= longTurns && !j.hasBegun() && !j.hurried.Load():
 		q.fresh = append(q.fresh, j)
 	default:
 		q.cond.Broadcast() // a long job has work for several streams
@@ -65,8 +65,31 @@ func (q *jobQueue) put(j *Job) bool {
 // takesTurns adds a large file to the rotation, unless it is in it already.
 func (q *jobQueue) takesTurns(j *Job) {
 	if !slices.Contains(q.jobs, j) {
-		q.jobs = append(q.jobs, j)
+		q.add(j)
 		q.long++
+	}
+}
+
+// add adds a job at the end. A hurried one only follows the other hurried ones, and takes turns with them.
+func (q *jobQueue) add(j *Job) {
+	at := len(q.jobs)
+	if j.hurried.Load() {
+		for at = 0; at < len(q.jobs) && q.jobs[at].hurried.Load(); at++ {
+		}
+	}
+	q.jobs = slices.Insert(q.jobs, at, j)
+}
+
+// advance adds a waiting job again, after it was hurried.
+func (q *jobQueue) advance(j *Job) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if i := slices.Index(q.jobs, j); i >= 0 {
+		q.jobs = slices.Delete(q.jobs, i, i+1)
+		q.add(j)
+	} else if i := slices.Index(q.fresh, j); i >= 0 {
+		q.fresh = slices.Delete(q.fresh, i, i+1)
+		q.takesTurns(j)
 	}
 }
 
@@ -100,7 +123,7 @@ func (q *jobQueue) take(opened bool) *work {
 			q.jobs = q.jobs[1:]
 			w, more := j.claim(q)
 			if more {
-				q.jobs = append(q.jobs, j)
+				q.add(j)
 			} else {
 				q.long--
 			}
@@ -118,10 +141,12 @@ func (q *jobQueue) take(opened bool) *work {
 	}
 }
 
-// batch removes and returns the small files at the front of the queue.
+// batch removes and returns the small files at the front of the queue. Hurried ones wait for no others.
 func (q *jobQueue) batch() []*Job {
 	n, bytes := 0, int64(0)
-	for n < len(q.jobs) && n < batchFiles && q.jobs[n].long == nil && bytes < batchBytes {
+	hurried := q.jobs[0].hurried.Load()
+	joins := func(j *Job) bool { return j.long == nil && (!hurried || j.hurried.Load()) }
+	for n < len(q.jobs) && n < batchFiles && joins(q.jobs[n]) && bytes < batchBytes {
 		bytes += q.jobs[n].Entry.Size
 		n++
 	}

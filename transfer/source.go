@@ -37,6 +37,9 @@ func NewSource(l Link) *Source { return &Source{Link: l, jobs: newJobQueue()} }
 // Put queues a job for the source. It returns false if the source is closed.
 func (p *Source) Put(j *Job) bool { return p.jobs.put(j) }
 
+// Advance moves a hurried job to the front of the source's queue, if it waits there.
+func (p *Source) Advance(j *Job) { p.jobs.advance(j) }
+
 // OpenAhead makes all streams of the source open before there is work for them.
 func (p *Source) OpenAhead() { p.jobs.openAhead() }
 

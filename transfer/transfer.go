@@ -87,10 +87,14 @@ type Job struct {
 	// is its record.
 	Ended func(disk index.Disk, err error)
 
-	file  *os.File
-	dense bool       // the file may hold other data, so zeros must be written too
-	long  *longFetch // nil: the file is fetched in a batch
+	hurried atomic.Bool
+	file    *os.File
+	dense   bool       // the file may hold other data, so zeros must be written too
+	long    *longFetch // nil: the file is fetched in a batch
 }
+
+// Hurry notes that a caller waits for j, and reports whether that is new. Source.Advance has to follow.
+func (j *Job) Hurry() bool { return !j.hurried.Swap(true) }
 
 // IsLong reports whether j is a long job: a large file that is fetched block by block. j may be nil.
 func (j *Job) IsLong() bool { return j != nil && j.long != nil }

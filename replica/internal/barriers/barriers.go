@@ -280,9 +280,6 @@ func (b *Barrier) prolong(now time.Time) {
 	}
 }
 
-// ProbeAfter is how long a request may take until the nodes that it waits for are probed.
-const ProbeAfter = 200 * time.Millisecond
-
 // watchSilence makes the loop check again when p counts as absent. If p is late, the other peers are sent a barrier
 // that they forward to p. So all nodes find out at the same time, and not one after the other.
 func (bs *Set) watchSilence(p *session.Peer, now time.Time) {

@@ -175,7 +175,8 @@ func (h *Hold) here() bool {
 	// If the last holder has gone without releasing the lock, nothing says which files it has changed. So a program's
 	// lock then waits some seconds for all.
 	all := h.o.Sure && h.barrier.FencedWithin(2*barriers.AnswerTime)
-	return h.ready() && !h.m.blocks(h) && (h.grant == nil || !h.m.Host.AwaitsVersion(h.covers, h.o.Sure, all))
+	return h.ready() && !h.m.blocks(h) && !h.m.Host.Expects(h.covers) &&
+		(h.grant == nil || !h.m.Host.AwaitsVersion(h.covers, h.o.Sure, all))
 }
 
 // arrived returns when the newest version is here. A version that cannot arrive now becomes a conflict later.
@@ -185,7 +186,7 @@ func (h *Hold) arrived(ctx context.Context) error {
 		if h.here() {
 			return true
 		}
-		if w.probe(h.m, time.Now()); !h.ready() || h.m.Host.AwaitsVersion(h.covers, false, false) {
+		if w.probe(h.m, time.Now()); !h.ready() || h.m.Host.AwaitsVersion(h.covers, false, false) || h.m.Host.Expects(h.covers) {
 			idle.Reset(ctx)
 		}
 		return false

@@ -44,6 +44,8 @@ type Host interface {
 	// AwaitsVersion reports whether a version of a covered path is on its way in, and arrives by itself. With retried,
 	// one counts that has to be asked for again. With all, the versions of other paths count too.
 	AwaitsVersion(covers func(string) bool, retried, all bool) bool
+	// Expects reports whether the mount shows a version of a covered path that is not in the folder yet.
+	Expects(covers func(string) bool) bool
 	// Resume continues the work that has waited at a path.
 	Resume(path string)
 }

@@ -9,7 +9,6 @@ import (
 	"resonate/folder"
 	"resonate/internal/idle"
 	"resonate/replica/internal/barriers"
-	"resonate/replica/internal/permits"
 	"resonate/replica/internal/session"
 )
 
@@ -40,6 +39,11 @@ func (m *Manager) AwaitReach(ctx context.Context, path string, reach Reach) erro
 func (m *Manager) awaitReach(ctx context.Context, paths []string, reach Reach, stop func(reached bool) bool) error {
 	if reach == ReachLocal {
 		return nil
+	}
+	if m.released.unreported() {
+		short, cancel := context.WithTimeout(ctx, RushPause) // it also waits for files that other programs are writing
+		_ = m.Events.Flush(short)
+		cancel()
 	}
 	// The watcher would wait before it reports the files.
 	if err := m.Loop.Do(ctx, func() { m.Local.Observe(paths...) }); err != nil {
@@ -80,23 +84,17 @@ func (m *Manager) delivers(paths []string, now time.Time) bool {
 	})
 }
 
-// A deliveryWait probes whether the peers that a delivery waits for are absent. The zero value has not begun.
+// A deliveryWait probes whether the nodes that a delivery waits for are absent. The zero value has not begun.
 type deliveryWait struct {
-	since, probed time.Time
-	progressed    time.Time // when the delivery was last seen to go on
+	barriers.Prober
+	progressed time.Time // when the delivery was last seen to go on
 }
 
 func (w *deliveryWait) probe(m *Manager, now time.Time) {
-	if w.since.IsZero() {
-		w.since, w.progressed = now, now
+	if w.progressed.IsZero() {
+		w.progressed = now
 	}
-	if now.Sub(w.since) < barriers.ProbeAfter || now.Sub(w.probed) < permits.ProbeAgain {
-		return
-	}
-	w.probed = now
-	if m.Locks != nil {
+	if w.Probe(m.Barriers, now) && m.Locks != nil {
 		m.Locks.Probe()
 	}
-	unasked := slices.DeleteFunc(m.Delivery.Present(now), func(p *session.Peer) bool { return p.Silence.Waiting() })
-	m.Barriers.Probe(unasked...)
 }

@@ -14,10 +14,11 @@ import (
 
 // released is the queue of holds that are to end. Any goroutine may add to it.
 type released struct {
-	mu      sync.Mutex
-	list    []*Hold
-	more    chan struct{}
-	gathers bool // a timer will call wake
+	mu       sync.Mutex
+	list     []*Hold
+	more     chan struct{}
+	gathers  bool // a timer will call wake
+	flushing bool // the events of the holds that were taken from list are awaited
 
 	since   time.Time       // the start of the window in which files are counted
 	files   map[string]bool // changed since
@@ -40,6 +41,14 @@ func (q *released) rushes(path string, now time.Time) bool {
 	}
 	q.files[path] = true
 	return q.rushing || len(q.files) > RushFiles
+}
+
+// unreported reports whether the watcher may not have reported the change under a released hold yet. A later change
+// must not be scanned before it.
+func (q *released) unreported() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.list) > 0 || q.flushing
 }
 
 // wake wakes EndHolds to end the released holds.
@@ -81,13 +90,16 @@ func (m *Manager) EndHolds(ctx context.Context) {
 	for {
 		m.released.mu.Lock()
 		fresh := m.released.list
-		m.released.list = nil
+		m.released.list, m.released.flushing = nil, len(fresh) > 0
 		m.released.mu.Unlock()
 		if len(fresh) > 0 {
 			short, cancel := context.WithTimeout(ctx, publishMost)
 			// If this fails, as on a full disk, the locks end before the changes are known, which may then conflict.
 			_ = m.Events.Flush(short)
 			cancel()
+			m.released.mu.Lock()
+			m.released.flushing = false
+			m.released.mu.Unlock()
 			for _, h := range fresh {
 				h.until = time.Now().Add(publishMost)
 			}
@@ -150,8 +162,8 @@ func (m *Manager) Wrote(path string) {
 	m.released.mu.Lock()
 	many := m.released.rushes(path, time.Now())
 	m.released.mu.Unlock()
-	if many {
-		return // the watcher reports them all at once
+	if many || m.released.unreported() {
+		return // the watcher reports them all at once, and in order
 	}
 	// If the queue is full, the loop has enough to do until the watcher reports the file.
 	m.Loop.TryPost(func() { m.Local.Observe(path) })

@@ -22,7 +22,7 @@ import (
 func (pm *Manager) LeaderAbsent() bool { return pm.Locks.Unheard() >= session.SilentTime }
 
 const (
-	ProbeAgain   = 500 * time.Millisecond // between the probes of one request
+	ProbeAgain   = barriers.ProbeAgain
 	absentStep   = 100 * time.Millisecond // between checks of whether they have answered
 	awayPatience = 2 * time.Second        // the wait for an unconnected lock holder, which others may still reach
 )

@@ -35,23 +35,33 @@ type outbox struct {
 	bundles      bool            // the peer understands these as bundles
 	seq          uint64
 	unacked      map[uint64]unacked
-	inlineBytes  int                           // bytes in unacked
-	lastAck      time.Time                     // when the peer last acknowledged something
-	lastSent     time.Time                     // when something was last announced
-	stuck        int                           // extra announcements allowed in unacked, because the peer is stuck
-	loads        chan []syncproto.Announcement // batches whose files must be read first
-	loading      int                           // batches that loadAndSend has not sent yet
-	SendOnly     bool                          // the peer only sends: it gets no announcements
-	queuedPassed int                           // how many of its barriers are in out
-	inBatch      bool                          // a batch is being sent to it
-	batched      int                           // how many in unacked belong to batches
-	deferred     bool                          // all of out is deferred: see forward.go
-	deferredAt   time.Time                     // when the last of it was added
+	inlineBytes  int       // bytes in unacked
+	lastAck      time.Time // when the peer last acknowledged something
+	lastSent     time.Time // when something was last announced
+	stuck        int       // extra announcements allowed in unacked, because the peer is stuck
+	loads        chan load // batches whose files must be read first
+	loading      int       // batches that loadAndSend has not sent yet
+	SendOnly     bool      // the peer only sends: it gets no announcements
+	queuedPassed int       // how many of its barriers are in out
+	inBatch      bool      // a batch is being sent to it
+	batched      int       // how many in unacked belong to batches
+	deferred     bool      // all of out is deferred: see forward.go
+	deferredAt   time.Time // when the last of it was added
 	sent         progress.Outgoing
+	noticing
+}
+
+// A load is announcements whose small files are still to be read, or notices that must not overtake such.
+type load struct {
+	list    []syncproto.Announcement
+	notices []syncproto.Notice
 }
 
 // push adds an item to the queue, which is then no longer deferred.
-func (a *outbox) push(o outgoing) { a.out, a.deferred = append(a.out, o), false }
+func (a *outbox) push(o outgoing) {
+	a.out, a.deferred = append(a.out, o), false
+	a.noteQueued(o.path)
+}
 
 // outgoing is one item to be sent to a peer: the synced version of a path, a whole operation, the answer to a barrier,
 // the start or end of a batch, or another message that has to follow the announcements before it.
@@ -114,7 +124,7 @@ const maxLoading = 2
 func newAnnouncing() outbox {
 	return outbox{
 		queued: make(map[string]bool), withFiles: make(map[string]bool), unacked: make(map[uint64]unacked),
-		loads: make(chan []syncproto.Announcement, maxLoading),
+		loads: make(chan load, maxLoading),
 	}
 }
 
@@ -126,6 +136,7 @@ func (a *outbox) Announce(path string, inline bool) {
 	}
 	if before, ok := a.queued[path]; ok {
 		a.queued[path], a.deferred = before || inline, false
+		a.noteQueued(path)
 		return
 	}
 	a.queued[path] = inline
@@ -213,7 +224,10 @@ func (s *Manager) Pump(p *Peer) {
 		return
 	}
 	for len(p.out) > 0 && p.loading < maxLoading && !p.Congested() {
-		s.sendAudience(p)
+		if s.sendAudience(p); p.noticesDue {
+			s.openNotices(p)
+			continue
+		}
 		if ok, wait := p.admits(time.Now()); !ok {
 			s.loop.WakeIn(wait)
 			return
@@ -272,6 +286,7 @@ func (s *Manager) sendRound(p *Peer) {
 		inline, withFiles := p.queued[path], p.withFiles[path]
 		delete(p.queued, path)
 		delete(p.withFiles, path)
+		p.noteDequeued(path)
 		if p.out = p.out[1:]; withFiles {
 			n += o.addDirectory(path)
 		} else {
@@ -282,7 +297,7 @@ func (s *Manager) sendRound(p *Peer) {
 	p.lastSent = time.Now()
 	if o.loads || p.loading > 0 { // in order
 		p.loading++
-		p.loads <- o.list
+		p.loads <- load{list: o.list}
 		return
 	}
 	for m := range syncproto.SplitAnnouncements(o.list, announceSize) {
@@ -373,7 +388,9 @@ func (s *Manager) loadAndSend(ctx context.Context, p *Peer) {
 		select {
 		case <-ctx.Done():
 			return
-		case list := <-p.loads:
+		case next := <-p.loads:
+			p.transmitNotices(next.notices)
+			list := next.list
 			for i := range list {
 				if a := &list[i]; a.Data != nil && len(a.Data) == 0 {
 					a.Data = s.ReadInline(a.Path, a.Entry.Size)

@@ -32,7 +32,9 @@ func (s *Manager) Handle(p *Peer, m syncproto.Message) error {
 	if s.peers[p.ID] != p {
 		return errors.New("session is closed")
 	}
-	p.Silence.answered()
+	if p.Silence.answered() {
+		s.host.Returned()
+	}
 	if s.o.SendOnly && s.discardChange(p, m) {
 		return nil
 	}
@@ -70,6 +72,11 @@ func (s *Manager) Handle(p *Peer, m syncproto.Message) error {
 		s.Pump(p)
 	case *syncproto.Expand:
 		s.expand(p, m.Seq)
+	case *syncproto.Notices:
+		if m.Wanted {
+			s.startNotices(p)
+		}
+		err = s.host.Handle(p, m)
 	case *syncproto.Audience:
 		p.audience = slices.SortedFunc(slices.Values(m.Nodes), compareIDs)
 	case *syncproto.Members:
@@ -203,6 +210,7 @@ func (s *Manager) EndTurn(now time.Time) {
 			s.Send(p, m)
 		}
 		s.Pump(p)
+		s.closeNotices(p)
 		for len(p.acks) > 0 {
 			n := min(len(p.acks), syncproto.MaxAcks)
 			s.Send(p, &syncproto.Ack{Seqs: slices.Clone(p.acks[:n])})

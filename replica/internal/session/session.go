@@ -5,7 +5,7 @@
 //
 //   - Each change of the tree is queued for the peer, announced in order, and acknowledged when the peer has applied
 //     or dropped it (announce.go). Small files, whole directories and moves have cheaper forms (outbundle.go,
-//     operation.go).
+//     operation.go). A peer with a mount first gets notices of the changes that these overtake (notices.go).
 //   - When nothing is left to send, each side sends the root hash of its tree (roots.go). If the roots differ, a node
 //     walks the peer's tree and asks for the entries that differ (exchange.go). That repairs whatever was missed.
 //   - Equal roots show that both nodes have seen the same changes. What every member has seen is the horizon, below
@@ -25,6 +25,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"io"
+	"iter"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -46,6 +47,8 @@ type Host interface {
 	Paused() error
 	// Joined is called when a session begins. old is the session with the same node that it replaces, or nil.
 	Joined(p, old *Peer, h *syncproto.Hello)
+	// Returned is called when a peer that had not answered for long sends a message.
+	Returned()
 	// Parted is called when a node has no session any more.
 	Parted(p *Peer)
 	// Closed is called when a session has ended, also one that was replaced.
@@ -68,6 +71,9 @@ type Work interface {
 	Reading() bool
 	// Unpublished counts the local changes that are not in the tree yet.
 	Unpublished() progress.Count
+	// Unannounced yields a notice for each change that p is about to be announced, once it is read, published or
+	// applied here. Its Change is zero if it is not published yet.
+	Unannounced(p *Peer) iter.Seq[syncproto.Notice]
 	// BurstPause returns how long to wait for more after a number of changes, before the root is sent. It may be 0.
 	BurstPause(changes int) time.Duration
 	// Withholds reports whether the version e of path must not be announced yet. With nil, any version counts.
@@ -140,6 +146,7 @@ type Manager struct {
 	lazy     map[merkle.NodeID]bool          // the members that fetch files on demand
 	adopting *Peer                           // the peer with which a folder ID is being agreed
 	changes  int                             // of the tree, since the root was last sent
+	mounted  bool                            // see WantNotices
 	sites    siteState
 	membership
 

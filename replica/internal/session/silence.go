@@ -39,8 +39,12 @@ func (s *Silence) Asked(now time.Time) {
 	}
 }
 
-// answered notes a message from the peer.
-func (s *Silence) answered() { s.since, s.Shared = time.Time{}, false }
+// answered notes a message from the peer, and reports whether the peer may have counted as absent.
+func (s *Silence) answered() (late bool) {
+	late = s.Waiting() && time.Since(s.since) >= SilentTime
+	s.since, s.Shared = time.Time{}, false
+	return late
+}
 
 // Waiting reports whether the peer owes an answer.
 func (s *Silence) Waiting() bool { return !s.since.IsZero() }

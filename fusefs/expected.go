@@ -1,0 +1,41 @@
+package fusefs
+
+import "context"
+
+// An Expecter is a Folder that knows of peers' versions before they are in the store. The mount shows them at once, and
+// a program that opens one waits for it. Any goroutine may call its methods, and only AwaitExpected blocks.
+type Expecter interface {
+	// ExpectsNothing reports that the other methods need not be called.
+	ExpectsNothing() bool
+	// ExpectedAt describes the version that is on its way to a path. It returns nil if there is none.
+	ExpectedAt(path string) *Expected
+	// ExpectedIn returns the kinds of such versions in a directory, by name.
+	ExpectedIn(dir string) map[string]ExpectedKind
+	// AwaitExpected returns when that version is in the store, or nobody can supply it.
+	AwaitExpected(ctx context.Context, path string) error
+	// Reads is called when a program opens a file for reading.
+	Reads(path string)
+}
+
+// A Refresher is a View that caches what an Expecter has said.
+type Refresher interface {
+	// Refresh is called with the paths for which that has changed. It does not block.
+	Refresh(paths []string)
+}
+
+// An Expected is a version that is not in the store yet.
+type Expected struct {
+	Kind     ExpectedKind
+	Replaces bool // it is no edit of the file that has the name now
+	FarFile
+}
+
+// An ExpectedKind says what a path is about to become.
+type ExpectedKind int
+
+// The kinds.
+const (
+	ExpectedFile  ExpectedKind = iota
+	ExpectedOther              // a directory or a link, which has no content to wait for
+	ExpectedDeletion
+)

@@ -1,0 +1,173 @@
+package session
+
+import (
+	"maps"
+	"slices"
+
+	"resonate/syncproto"
+)
+
+// A program on a peer must not see a change before those that this machine made earlier: it may take a file "done" for
+// the sign that the others are there. But a small file is read sooner than a large one, and applied sooner by a node
+// that forwards both, and it must not wait. So before a node announces anything, it sends a notice for each change that
+// it has yet to announce. The peer's mount then shows these, and makes a program that opens one wait (package
+// expected).
+//
+// Only a node with a mount asks for notices, and one that is asked by another peer. So a cluster without a mount sends
+// none.
+
+// fewQueued is how many announcements always fit one message, which the peer takes in at once.
+const fewQueued = announceSize/syncproto.MaxInline - 1
+
+// noticing is what a peer has been sent notices of.
+type noticing struct {
+	wantsNotices bool
+	askedNotices bool     // this node has asked the peer for notices
+	noticesDue   bool     // something was queued since the last notices
+	unnoticed    []string // the paths of that
+
+	noticed      map[string]syncproto.Notice // these end when no work is left at their paths
+	noticedQueue map[string]bool             // these last while their paths are queued
+}
+
+// WantNotices makes this node ask all its peers for notices, now and later.
+func (s *Manager) WantNotices() {
+	s.mounted = true
+	s.askForNotices()
+}
+
+// SendsNotices reports whether a peer has asked for notices.
+func (s *Manager) SendsNotices() bool { return s.wantsNoticesBesides(nil) }
+
+func (s *Manager) wantsNoticesBesides(p *Peer) bool {
+	for _, other := range s.peers {
+		if other != p && other.wantsNotices {
+			return true
+		}
+	}
+	return false
+}
+
+// askForNotices asks the peers for the notices that this node shows or passes on.
+func (s *Manager) askForNotices() {
+	for _, p := range s.peers {
+		if !p.askedNotices && !s.o.SendOnly && !s.o.Witness && (s.mounted || s.wantsNoticesBesides(p)) {
+			p.askedNotices = true
+			p.transmit(&syncproto.Notices{Wanted: true})
+		}
+	}
+}
+
+// startNotices handles a peer's request for notices.
+func (s *Manager) startNotices(p *Peer) {
+	if !p.wantsNotices && !p.SendOnly {
+		p.wantsNotices, p.noticed, p.noticedQueue = true, make(map[string]syncproto.Notice), make(map[string]bool)
+		s.askForNotices()
+	}
+}
+
+// noteQueued notes that a path, or with "" another message, was queued for the peer.
+func (n *noticing) noteQueued(path string) {
+	if n.noticesDue = n.wantsNotices; n.noticesDue && path != "" && len(n.unnoticed) < syncproto.MaxOpenNotices {
+		n.unnoticed = append(n.unnoticed, path)
+	}
+}
+
+// noteDequeued notes that a path has left the queue.
+func (n *noticing) noteDequeued(path string) {
+	if n.noticedQueue[path] {
+		delete(n.noticedQueue, path)
+		n.noticed[path] = syncproto.Notice{}
+	}
+}
+
+// admitsNotice reports whether n can be sent: it replaces a notice, or the peer has room for another.
+func (p *Peer) admitsNotice(n *syncproto.Notice) bool {
+	_, has := p.noticed[n.Path]
+	return n.Fits() && (has || p.noticedQueue[n.Path] || len(p.noticed)+len(p.noticedQueue) < syncproto.MaxOpenNotices)
+}
+
+// openNotices sends the notices that must precede what was queued.
+func (s *Manager) openNotices(p *Peer) {
+	list := s.noticesOfQueue(p)
+	for n := range s.work.Unannounced(p) {
+		sent := p.noticed[n.Path]
+		if n.Change.Stamp == 0 { // it is not published yet
+			if n.Change = sent.Change; n != sent || n.Change.Node != s.self || n.In(s.tree.Get(n.Path)) {
+				n.Change.Node, n.Change.Stamp = s.self, s.catalog.Stamps.Last()+1
+			}
+		}
+		if n != sent && p.admitsNotice(&n) {
+			delete(p.noticedQueue, n.Path)
+			p.noticed[n.Path], list = n, append(list, n)
+		}
+	}
+	p.noticesDue, p.unnoticed = false, nil
+	s.sendNotices(p, list)
+}
+
+// noticesOfQueue returns notices for the newly queued paths, if the queue takes several messages. It is sorted by path
+// where changes were found together.
+func (s *Manager) noticesOfQueue(p *Peer) (list []syncproto.Notice) {
+	if len(p.out) <= fewQueued && !slices.ContainsFunc(p.out[1:], outgoing.single) && len(p.withFiles) == 0 {
+		return nil
+	}
+	for _, path := range p.unnoticed {
+		_, queued := p.queued[path]
+		e := s.tree.Get(path)
+		if !queued || e == nil || s.work.Withholds(path, e) {
+			continue
+		}
+		if n := syncproto.NoticeOf(path, e); p.admitsNotice(&n) {
+			delete(p.noticed, path)
+			p.noticedQueue[path], list = true, append(list, n)
+		}
+	}
+	return list
+}
+
+// closeNotices ends the notices of the changes that are announced by now, or will not be announced soon.
+func (s *Manager) closeNotices(p *Peer) {
+	if len(p.out) == 0 {
+		for path := range p.noticedQueue {
+			p.noteDequeued(path)
+		}
+	}
+	if len(p.noticed) == 0 || p.loading >= maxLoading {
+		return
+	}
+	over := maps.Clone(p.noticed)
+	for n := range s.work.Unannounced(p) {
+		delete(over, n.Path)
+	}
+	var list []syncproto.Notice
+	for _, path := range slices.Sorted(maps.Keys(over)) {
+		delete(p.noticed, path)
+		if _, queued := p.queued[path]; queued {
+			p.noticedQueue[path] = true
+		} else {
+			list = append(list, syncproto.Notice{Path: path})
+		}
+	}
+	s.sendNotices(p, list)
+}
+
+// sendNotices sends notices behind the announcements that are being loaded.
+func (s *Manager) sendNotices(p *Peer, list []syncproto.Notice) {
+	switch {
+	case len(list) == 0:
+	case p.loading > 0:
+		p.loading++
+		p.loads <- load{notices: list}
+	default:
+		p.transmitNotices(list)
+	}
+}
+
+func (p *Peer) transmitNotices(list []syncproto.Notice) {
+	for len(list) > 0 {
+		n := min(len(list), syncproto.MaxNotices)
+		p.transmit(&syncproto.Notices{List: list[:n], More: n < len(list)})
+		list = list[n:]
+	}
+}

@@ -1,0 +1,204 @@
+package replica
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"time"
+
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/expected"
+	"resonate/syncproto"
+)
+
+// This file connects package expected to the mount and to the paths, and lists the changes that peers get notices of.
+
+// Expectations are the versions that this node has been told of, and that are not in the folder yet.
+type Expectations struct{ r *Replica }
+
+// Expectations returns them for a mount.
+func (r *Replica) Expectations() Expectations { return Expectations{r} }
+
+// An Expected describes such a version. Its Kind is merkle.Tombstone if the path is about to be deleted.
+type Expected struct {
+	Elsewhere
+	Replaces bool // it is no edit of the file that has the name now
+}
+
+// Show begins to collect the versions. The loop calls changed with the paths of those that come, change or go.
+func (x Expectations) Show(changed func(paths []string)) {
+	r := x.r
+	r.loop.Post(func() {
+		r.expected.Show(changed)
+		r.sessions.WantNotices()
+		r.retryAll()
+	})
+}
+
+// Idle reports that nothing is expected, and that Reads need not be called.
+func (x Expectations) Idle() bool { return x.r.expected.Idle() }
+
+// At returns the version that is expected at a path, or nil.
+func (x Expectations) At(path string) *Expected {
+	v := x.r.expected.At(path)
+	if v == nil {
+		return nil
+	}
+	return &Expected{*x.r.asShown(merkle.Attributes{Kind: v.Kind, Mode: v.Mode, Size: v.Size, MTime: v.MTime, Owner: v.Owner}), v.Replaces}
+}
+
+// In returns the kinds of the versions that are expected in a directory, by name.
+func (x Expectations) In(dir string) map[string]merkle.Kind {
+	kinds := make(map[string]merkle.Kind)
+	for name, v := range x.r.expected.In(dir) {
+		kinds[name] = v.Kind
+	}
+	return kinds
+}
+
+// Await returns when the version that is expected at a path is in the folder, or nobody can supply it.
+func (x Expectations) Await(ctx context.Context, path string) error {
+	return x.r.expected.Await(ctx, path)
+}
+
+// Reads notes that a program opens a file for reading.
+func (x Expectations) Reads(path string) { x.r.expected.Reads(path) }
+
+// An expectedHost is a replica as package expected needs it.
+type expectedHost struct{ r *Replica }
+
+func (h expectedHost) Incoming(path string) (*merkle.Entry, bool) {
+	in, arrives := h.r.lastAnnounced(path)
+	if in == nil {
+		return nil, false
+	}
+	return in.theirs, arrives
+}
+
+func (h expectedHost) Accepts(path string, isDir bool) bool {
+	r := h.r
+	return !r.at(path).is(changedHere|onHold|unsteady) && !r.isShelved(path) && !r.mountLocks.Defers(path) && !r.rollback.Covers(path) &&
+		!r.rules.Ignored(path, isDir)
+}
+
+func (h expectedHost) Hurry(path string) bool {
+	r := h.r
+	r.hurryAt(path)
+	if b := r.openStaged(path); b != nil {
+		r.closeStaged(b)
+	}
+	return r.anyIncoming((*incoming).underWay)
+}
+
+// lastAnnounced returns the last version of a path that a peer has announced, or nil, and whether it arrives by itself.
+func (r *Replica) lastAnnounced(path string) (last *incoming, arrives bool) {
+	queue := r.at(path).incoming
+	if len(queue) == 0 {
+		return nil, false
+	}
+	first, last := queue[0], queue[len(queue)-1]
+	if last.own || last.forgottenBy != nil {
+		return nil, false
+	}
+	return last, !r.at(path).is(troubled) && first.busy.IsZero() && !last.fromAbsent(time.Now())
+}
+
+// Unannounced implements session.Work.
+func (h sessionHost) Unannounced(p *peer) iter.Seq[syncproto.Notice] {
+	r := h.r
+	return func(yield func(syncproto.Notice) bool) {
+		for n := range r.expected.ToRelay(p) {
+			if !r.at(n.Path).is(unpublished) && !n.In(r.forwardedTo(p, n.Path)) && !yield(n) {
+				return
+			}
+		}
+		for path := range r.paths.with(inbound) {
+			if e := r.forwardedTo(p, path); e != nil && !yield(syncproto.NoticeOf(path, e)) {
+				return
+			}
+		}
+		for n := range r.unpublishedSoon() {
+			if !yield(n) {
+				return
+			}
+		}
+	}
+}
+
+// forwardedTo returns the incoming version of a path that this node is about to apply, and then to announce to p.
+func (r *Replica) forwardedTo(p *peer, path string) *merkle.Entry {
+	in, arrives := r.lastAnnounced(path)
+	if !arrives || slices.Contains(in.from, p) || r.at(path).is(unpublished) || r.mountLocks.Defers(path) {
+		return nil
+	}
+	return in.theirs
+}
+
+// unpublishedSoon yields the notices of the changes that programs have completed, and that wait for nothing but this
+// node's own work. One that waits for a lock has none: the lock's holder would wait for it.
+func (r *Replica) unpublishedSoon() iter.Seq[syncproto.Notice] {
+	return func(yield func(syncproto.Notice) bool) {
+		if r.o.Mode == Receive || r.permits.LastState() == reconcile.LocksCutOff {
+			return
+		}
+		for path, p := range r.paths.with(beingRead) {
+			if n, ok := r.noticeOfRead(path, p.hashing); ok && r.isUnhindered(path) && !yield(n) {
+				return
+			}
+		}
+		for path, c := range r.paths.changes() {
+			if !c.scan && !c.asked && !r.at(path).is(beingRead) && r.isUnhindered(path) && !yield(r.noticeOfChange(c)) {
+				return
+			}
+		}
+	}
+}
+
+func (r *Replica) isUnhindered(path string) bool {
+	awaited := r.lockAwaited(path)
+	return (awaited == 0 || awaited == reconcile.ForNewest) && !r.at(path).is(onHold|unsteady)
+}
+
+// noticeOfRead returns the notice of a new directory, or of a file that a program has changed and closed.
+func (r *Replica) noticeOfRead(path string, h *hashState) (n syncproto.Notice, ok bool) {
+	if h.dir != nil {
+		return syncproto.Notice{Path: path, Kind: merkle.Dir}, r.catalog.Scanned()
+	}
+	info, recorded := h.info, r.catalog.CurrentDisk(path)
+	if !h.event || info.Kind != beneath.File || folder.SameDisk(recorded, info) {
+		return n, false
+	}
+	h.closed = h.closed || !r.busyWriting(path)
+	return syncproto.Notice{
+		Path: path, Kind: merkle.File, Mode: info.Mode, Size: info.Size, MTime: info.MTime, Owner: r.folder.OwnerName(info),
+		Replaces: recorded.Inode != info.Inode,
+	}, h.closed
+}
+
+func (r *Replica) noticeOfChange(c *change) syncproto.Notice {
+	a := c.attrs
+	if a == nil {
+		return syncproto.Notice{Path: c.path, Kind: merkle.Tombstone}
+	}
+	return syncproto.Notice{
+		Path: c.path, Kind: a.Kind, Mode: a.Mode, Size: a.Size, MTime: a.MTime, Owner: a.Owner,
+		Replaces: r.catalog.CurrentDisk(c.path).Inode != c.disk.Inode,
+	}
+}
+
+// owesNotices reports whether a peer's mount has to hear of a change that is not published yet.
+func (r *Replica) owesNotices() bool {
+	if r.sessions.SendsNotices() {
+		for range r.unpublishedSoon() {
+			return true
+		}
+	}
+	return false
+}
+
+func (r *Replica) newExpected() *expected.Table {
+	return expected.New(expected.Config{Tree: r.tree, Loop: r.loop, Barriers: r.barriers, Host: expectedHost{r}})
+}
