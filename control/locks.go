@@ -145,6 +145,9 @@ type Quorum struct {
 	Voters     []Voter `json:"voters"`
 	Held       int     `json:"held"` // without delegations
 	Waiting    int     `json:"waiting"`
+	// NeedsTakeOver means that too many voters were removed from the members: the remaining ones have no locks until
+	// one of them takes over.
+	NeedsTakeOver bool `json:"needs_take_over,omitempty"`
 }
 
 // Voter is a node that runs the lock service.

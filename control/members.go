@@ -47,6 +47,10 @@ type Member struct {
 	Admitted    *time.Time `json:"admitted,omitempty"`
 	ForgottenBy string     `json:"forgotten_by,omitempty"` // name
 	Forgotten   *time.Time `json:"forgotten,omitempty"`
+
+	// Only Forget sets these.
+	Locks         string `json:"locks,omitempty"`           // Quorum.Line, if locks are unavailable afterwards
+	NeedsTakeOver bool   `json:"needs_take_over,omitempty"` // as in Quorum
 }
 
 // Invitation is a code that is valid once.

@@ -21,7 +21,9 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 		return cmp.Or(known[merkle.NodeID(id)].Name, merkle.NodeID(id).Short())
 	}
 	led := s.Leads != (locking.NodeID{}) || s.Through != (locking.NodeID{}) // a valid lease is useless without it
-	q := control.Quorum{Majority: s.Sure && led, Generation: s.Generation, Voters: []control.Voter{}}
+	q := control.Quorum{
+		Majority: s.Sure && led && !s.NeedsTakeOver, NeedsTakeOver: s.NeedsTakeOver, Generation: s.Generation, Voters: []control.Voter{},
+	}
 	if s.Leads != (locking.NodeID{}) {
 		q.Leader = called(s.Leads)
 	}
@@ -47,6 +49,9 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 		q.Line = "locks are available; the leader is reached through " + called(s.Through)
 	case q.Majority:
 		q.Line = "locks are available; " + q.Leader + " leads"
+	case q.NeedsTakeOver:
+		q.Line = "locks are unavailable: a voter that they depend on is no longer a member; " + l.meanwhile() +
+			". Run resonate cluster take-over on one of the remaining machines"
 	case s.Restored && !led:
 		q.Line = "locks are unavailable: this node's state was restored from a backup, or copied; " + l.meanwhile() + ". " +
 			recoveryWords(s.Awaited, called)

@@ -399,6 +399,7 @@ func (n *Node) dialMembers() {
 		}
 	}
 	if set.Forgotten(own) {
+		n.desk.Forget(locking.NodeID(own))
 		targets = nil
 	}
 	mesh.SetMembers(targets)

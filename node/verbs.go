@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/locking"
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/syncproto/sshconn"
@@ -109,8 +110,18 @@ func (n *Node) admit(ctx context.Context, key members.Key, name string) error {
 	return n.sign(ctx, func(set *members.Set) (bool, error) { return set.Admit(key, name, time.Now()) })
 }
 
+// forget removes a member. Its vote on locks is moved first, because that may need its connections.
 func (n *Node) forget(ctx context.Context, id members.ID) error {
-	return n.sign(ctx, func(set *members.Set) (bool, error) { return set.Forget(id, time.Now()) })
+	if !n.carried {
+		if err := n.desk.Retire(ctx, locking.NodeID(id)); err != nil {
+			return err
+		}
+	}
+	err := n.sign(ctx, func(set *members.Set) (bool, error) { return set.Forget(id, time.Now()) })
+	if err == nil {
+		n.desk.Forget(locking.NodeID(id))
+	}
+	return err
 }
 
 // Forget implements control.Cluster.
@@ -125,7 +136,15 @@ func (n *Node) Forget(ctx context.Context, node string) (control.Member, error) 
 	if err := n.forget(ctx, m.ID); err != nil {
 		return control.Member{}, fmt.Errorf("forget %s: %w", nameOf(m), err)
 	}
-	return n.now(ctx, m.ID)
+	out, err := n.now(ctx, m.ID)
+	if err != nil || n.carried {
+		return out, err
+	}
+	q, err := n.locks.Quorum(ctx)
+	if out.NeedsTakeOver = q.NeedsTakeOver; q.NeedsTakeOver || !q.Majority && n.dials() {
+		out.Locks = q.Line
+	}
+	return out, err
 }
 
 // Rename implements control.Cluster.

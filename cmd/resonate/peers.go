@@ -29,7 +29,8 @@ resonate peers rename laptop-2 travel`,
 is a name, an ID, or at least the first four characters of one.
 
 "forget" removes a node permanently. Members disconnect it and refuse its key, and deletions no longer wait for it.
-It keeps its files, but no longer syncs. To come back, it must join again with -fresh.
+It keeps its files, but no longer syncs. To come back, it must join again with -fresh. Its vote on locks
+moves to another node first. If that is impossible, and the others need a take-over, the command says so.
 
 "rename" changes a node's name on all nodes. "id" prints this node's public key in OpenSSH format. "trust" adds the
 keys in KEYFILE ("-" for standard input) as members. To pair two nodes that way, run it on both, and give one of
@@ -89,7 +90,11 @@ func printChanged(c *call, done string, m control.Member, err error) error {
 	case err != nil:
 		return err
 	}
-	return c.print(m, done+": "+memberName(m)+"\n")
+	text := done + ": " + memberName(m) + "\n"
+	if m.Locks != "" {
+		text += display.Text(m.Locks) + "\n"
+	}
+	return c.print(m, text)
 }
 
 func trustKeys(ctx context.Context, c *call, cluster control.Cluster, file string) error {

@@ -113,6 +113,7 @@ type Desk struct {
 	leaving      int    // number of stops and pauses in progress
 	lastIndex    uint64 // the highest index of this table's log in an answer from another leader
 	copies       copies
+	retirements  retirements
 	reannounce   int // number of further reviews that resend this node's state to all members
 	past         locking.Past
 	subscription subscription
@@ -138,7 +139,7 @@ func Open(c Config) (*Desk, error) {
 		back: make(map[locking.RequestID]time.Time), handing: make(map[locking.RequestID]bool),
 	}
 	d.ctx, d.end = context.WithCancel(context.Background())
-	d.table = locking.NewTable(d.watch)
+	d.table, d.retirements = locking.NewTable(d.watch), newRetirements()
 	now, err := c.Clock()
 	if err != nil {
 		return nil, err
@@ -428,7 +429,7 @@ func (m *machine) Restore(snapshot []byte) error {
 // dial opens a Raft stream to another voter.
 func (d *Desk) dial(ctx context.Context, peer quorum.NodeID) (io.ReadWriteCloser, error) {
 	l := d.lineTo(nodeOf(peer))
-	if l == nil {
+	if l == nil || d.isGone(l.id) { // the line of a removed member is about to close
 		return nil, fmt.Errorf("node %s: %w", peer, errNotConnected)
 	}
 	return l.open(ctx, Log)

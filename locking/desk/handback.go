@@ -78,8 +78,8 @@ func (d *Desk) handleHandBack(from locking.NodeID, content []byte) error {
 	return nil
 }
 
-// sayTo sends a hand-back frame to a member. Without a line to it, the frame is relayed through all connected members;
-// there is false if there are none. The caller holds the mutex.
+// sayTo sends a frame to a member. Without a line to it, the frame is relayed through all connected members; there
+// is false if there are none. The caller holds the mutex.
 func (d *Desk) sayTo(id locking.NodeID, kind byte, content []byte) (there, direct bool) {
 	if l := d.lines[id]; l != nil {
 		l.send(kind, content)
@@ -113,6 +113,8 @@ func (d *Desk) passed(by locking.NodeID, content []byte) error {
 		return d.handleHandBack(from, frame[1:])
 	case len(frame) > 0 && frame[0] == frameHanding:
 		return d.handedBack(from, frame[1:])
+	case len(frame) > 0 && frame[0] == frameRetired:
+		return d.handleRetired(from, frame[1:])
 	case len(frame) > 0 && frame[0] == frameHear:
 		return d.wantsNews(from, by, frame[1:])
 	case len(frame) > 0 && frame[0] == frameNews:

@@ -25,7 +25,10 @@ const (
 	offerPause = time.Minute
 )
 
-var errBehind = errors.New("it may be missing a file that a script uploaded here")
+var (
+	errBehind    = errors.New("it may be missing a file that a script uploaded here")
+	errNotPassed = errors.New("it is not ready for a hand-over of the vote")
+)
 
 // StepAside prepares for a pause. If this node is the leader, it releases its delegations and transfers the leadership.
 // Its explicit locks last as long as its session. It accepts no vote until the caller calls paused, after the node's
@@ -94,11 +97,12 @@ func (d *Desk) resign(ctx context.Context) {
 
 // chooseHeir returns the line to the node that should get the vote, or nil. It prefers nodes that are always on.
 func (d *Desk) chooseHeir() (heir *line) {
+	now := d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, l := range d.lines {
 		switch p := l.announced; {
-		case !p.inherits || p.leaving || p.witness || p.Restored || p.Table != d.status.Table:
+		case !p.inherits || p.leaving || p.witness || p.Restored || p.Table != d.status.Table || d.goes(now, l.id):
 		case heir == nil, heir.announced.mobile && !p.mobile:
 			heir = l
 		case heir.announced.mobile == p.mobile && bytes.Compare(l.id[:], heir.id[:]) < 0:
@@ -108,22 +112,35 @@ func (d *Desk) chooseHeir() (heir *line) {
 	return heir
 }
 
-// passVote hands the only vote to a better suited node. It returns false if that node cannot accept a hand-over, so
-// that Raft has to move the vote.
-func (d *Desk) passVote(to locking.NodeID) bool {
+// heirLine returns the line to a node, or nil if it cannot accept a hand-over, so that Raft has to move the vote.
+func (d *Desk) heirLine(id locking.NodeID) *line {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if l := d.lines[id]; l != nil && l.announced.inherits && !l.announced.witness {
+		return l
+	}
+	return nil
+}
+
+// passVote hands the only vote to a better suited node, and reports whether it has.
+func (d *Desk) passVote(heir *line) bool {
 	now := d.now()
 	d.mu.Lock()
-	l := d.lines[to]
-	inherits := l != nil && l.announced.inherits && !l.announced.witness
-	due := inherits && !l.announced.leaving && !l.announced.Restored && now >= l.nextOffer
+	due := !heir.announced.leaving && !heir.announced.Restored && (now >= heir.nextOffer || d.goes(now, d.c.Node))
 	d.mu.Unlock()
-	if due && d.caughtUp(d.ctx, to) {
-		d.mu.Lock()
-		l.nextOffer = now + offerPause
-		d.mu.Unlock()
-		d.handOver(l)
+	if !due || !d.caughtUp(d.ctx, heir.id) {
+		return false
 	}
-	return inherits
+	d.mu.Lock()
+	heir.nextOffer = now + offerPause
+	d.mu.Unlock()
+	if d.handOver(heir) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(d.ctx, handOverStep)
+	defer cancel()
+	d.settle(ctx, func() bool { return d.keeper != nil }) // the log restarts, and only then can another node be tried
+	return false
 }
 
 // handOver gives the vote to the node at the other end of a line, and reports whether it has.

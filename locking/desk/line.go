@@ -50,11 +50,12 @@ type standing struct {
 	witness  bool // it only votes
 	inherits bool // it stores copies of the table, and can accept a hand-over of the vote
 	leaving  bool // it is about to stop or pause
+	retires  bool // as the leader, it answers frameRetire
 }
 
 // flags returns the fields in the first byte of a frameStanding, lowest bit first.
 func (s *standing) flags() []*bool {
-	return []*bool{&s.leads, &s.mobile, &s.witness, &s.inherits, &s.leaving}
+	return []*bool{&s.leads, &s.mobile, &s.witness, &s.inherits, &s.leaving, &s.retires}
 }
 
 // A frame is the length of the rest (4 bytes, big-endian), a kind (1 byte) and the content. Unknown kinds are skipped.
@@ -82,6 +83,9 @@ const (
 	frameVouch  byte = 17 // nodes (16 bytes each) that a restored node need not wait for
 
 	frameOwner byte = 18 // the node's session epoch (8 bytes), the identity of the process that owns it
+
+	frameRetire  byte = 19 // the requester (16 bytes), the node that it is about to remove from the members (16 bytes)
+	frameRetired byte = 20 // from the leader: a node (16 bytes) whose removal need not wait any longer
 
 	maxFrame = locking.MaxMessage + 1 + uint32(len(locking.NodeID{}))
 	maxOut   = 256 // length of the send queue; further frames are dropped, and resent later
@@ -252,6 +256,8 @@ var handlers = map[byte]func(*Desk, locking.NodeID, []byte) error{
 	frameCopy:     (*Desk).handleCopy,
 	frameStored:   (*Desk).offerStored,
 	frameVouch:    (*Desk).handleVouch,
+	frameRetire:   (*Desk).handleRetire,
+	frameRetired:  (*Desk).handleRetired,
 }
 
 // handleMessage handles a holder's message if this node is the leader, and otherwise a message from the leader.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -47,6 +48,10 @@ type node struct {
 	heard  news
 	done   chan struct{}
 	cuts   []func()
+
+	witness bool
+	members func() []locking.NodeID
+	asleep  atomic.Bool // its lines stay, but carry nothing
 }
 
 // testClock replaces the kernel's time since boot, which synctest does not simulate.
@@ -64,7 +69,7 @@ func (n *node) run() {
 	n.t.Helper()
 	d, err := Open(Config{
 		Dir: n.dir, Node: n.id, Host: string('a' + rune(n.id[0]) - 1), Session: cmp.Or(n.long, 3*time.Second), Log: slog.New(slog.DiscardHandler),
-		Note: n.seen.add, Hear: n.heard.add, Mobile: n.mobile, Clock: testClock,
+		Note: n.seen.add, Hear: n.heard.add, Mobile: n.mobile, Witness: n.witness, Members: n.members, Clock: testClock,
 		Leave: func(scopes []locking.Scope) []locking.Left {
 			if n.left == nil {
 				return nil
@@ -106,12 +111,12 @@ func connect(a, b *node) (cut func()) {
 			}
 			near, far := net.Pipe()
 			wg.Go(func() {
-				if to.d.Accept(ctx, from.id, kind, far) != nil {
+				if to.d.Accept(ctx, from.id, kind, wire{far, from, to}) != nil {
 					far.Close()
 				}
 			})
 			context.AfterFunc(ctx, func() { near.Close(); far.Close() })
-			return near, nil
+			return wire{near, from, to}, nil
 		}
 	}
 	wg.Go(func() { a.d.Meet(ctx, b.id, to(a, b)) })
@@ -119,6 +124,19 @@ func connect(a, b *node) (cut func()) {
 	cut = func() { cancel(); wg.Wait() }
 	a.cuts, b.cuts = append(a.cuts, cut), append(b.cuts, cut)
 	return cut
+}
+
+// A wire is one end of a stream between two nodes.
+type wire struct {
+	net.Conn
+	a, b *node
+}
+
+func (w wire) Write(p []byte) (int, error) {
+	if w.a.asleep.Load() || w.b.asleep.Load() {
+		return len(p), nil
+	}
+	return w.Conn.Write(p)
 }
 
 // until waits for a condition.

@@ -69,7 +69,7 @@ func (d *Desk) announceAll() {
 
 // ownStanding returns the state that this node announces.
 func (d *Desk) ownStanding() standing {
-	s := standing{Standing: d.quorum.Standing(), mobile: d.c.Mobile, witness: d.c.Witness, inherits: true}
+	s := standing{Standing: d.quorum.Standing(), mobile: d.c.Mobile, witness: d.c.Witness, inherits: true, retires: true}
 	leading := d.quorum.Status().Leading
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -161,6 +161,8 @@ func (d *Desk) manageTables() {
 		case m := <-d.meetings:
 			d.handleMeeting(m)
 			d.advanceRecovery()
+		case <-d.retirements.due:
+			d.reviewVoters(away)
 		case <-timer.C:
 			d.review(away)
 			timer.Reset(d.untilReview())
@@ -234,8 +236,8 @@ func (d *Desk) raise(generation uint64) error {
 	return d.quorum.Raise(ctx, generation)
 }
 
-// review retries meetings that have not merged two tables, and creates a table if there is none. On the leader, it also
-// adjusts the voters.
+// review retries meetings that have not merged two tables, and creates a table if there is none. It also reviews the
+// voters.
 func (d *Desk) review(away absences) {
 	d.cannotFollow = false
 	d.mu.Lock()
@@ -260,17 +262,7 @@ func (d *Desk) review(away absences) {
 		d.statusChanged()
 		return
 	}
-	if !s.Leading {
-		clear(away)
-		d.greetNewLeader(s)
-		return
-	}
-	own := d.quorum.Standing() // it may have seen other tables before it became the leader
-	if err := d.raise(quorum.Meet(own, own).Raise); err != nil {
-		d.log.Debug("cannot start a new generation of the lock table yet", "cause", err)
-		return
-	}
-	d.adjustVoters(s.Voters, away)
+	d.reviewVoters(away)
 }
 
 // apart returns the connected members that have a different table. The caller holds the mutex.
@@ -298,13 +290,6 @@ func (d *Desk) yieldsTo(m meeting) bool {
 	return quorum.Meet(d.own, m.theirs.Standing).Do == quorum.Follow
 }
 
-// Forget records that a node is no longer a member, so that it loses its vote.
-func (d *Desk) Forget(id locking.NodeID) {
-	d.mu.Lock()
-	d.gone[id] = true
-	d.mu.Unlock()
-}
-
 // TakeOver makes this node the only voter. It is a manual step for when the other voters are permanently lost.
 func (d *Desk) TakeOver() error {
 	err := d.quorum.TakeOver()
@@ -318,7 +303,7 @@ func (d *Desk) Status() Status {
 	if s.Restored {
 		s.Awaited = d.awaited(d.quorum.Standing())
 	}
-	now := d.now()
+	now, members := d.now(), d.membersIfAnyIsGone()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s.Sure = d.holder.Sure(now)
@@ -339,6 +324,7 @@ func (d *Desk) Status() Status {
 	if len(s.Keepers) == 0 {
 		s.Keepers = d.votersMet(s.Table)
 	}
+	s.NeedsTakeOver = d.needsTakeOver(s, members)
 	return s
 }
 
@@ -375,4 +361,6 @@ type Status struct {
 	Through locking.NodeID   // the member that relays to the leader; zero if none is needed or available
 	Awaited []locking.NodeID // the members that a restored node has yet to hear from
 	Sure    bool             // this node's lease is valid
+	// NeedsTakeOver means that too many voters were removed from the members for the others to form a majority.
+	NeedsTakeOver bool
 }

@@ -2,6 +2,7 @@ package desk
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -35,21 +36,70 @@ const maxVoters = 1 << 10
 // absences is the leader's record of when each unreachable voter went missing.
 type absences map[quorum.NodeID]time.Time
 
-// adjustVoters changes the set of voters to the desired one. Only the leader calls it.
-func (d *Desk) adjustVoters(now []quorum.NodeID, away absences) {
-	want := quorum.Voters(nameOf(d.c.Node), now, d.members(now, away), 0)
-	if slices.Equal(want, now) || len(want) == 1 && len(now) == 1 && d.passVote(nodeOf(want[0])) {
+// reviewVoters makes the right nodes vote, as far as this node can.
+func (d *Desk) reviewVoters(away absences) {
+	s := d.quorum.Status()
+	if !s.Leading {
+		clear(away)
+		d.greetNewLeader(s)
+		d.helpRetire(s)
 		return
+	}
+	own := d.quorum.Standing() // it may have seen other tables before it became the leader
+	if err := d.raise(quorum.Meet(own, own).Raise); err != nil {
+		d.log.Debug("cannot start a new generation of the lock table yet", "cause", err)
+		return
+	}
+	d.confirmRetirements()
+	d.adjustVoters(s.Voters, away)
+	d.confirmRetirements()
+}
+
+// adjustVoters changes the set of voters to the desired one. A node that seems connected may be asleep, so it chooses
+// again without each one that does not answer. Only the leader calls it.
+func (d *Desk) adjustVoters(now []quorum.NodeID, away absences) {
+	members := d.members(now, away)
+	for {
+		want := quorum.Voters(nameOf(d.c.Node), now, members, 0)
+		if slices.Equal(want, now) {
+			return
+		}
+		err := d.setVoters(now, want)
+		if err == nil {
+			d.log.Info("voters of the lock table changed", "voters", want)
+			return
+		}
+		var silent *quorum.Unreachable
+		if !errors.As(err, &silent) || !markDown(members, silent.Node) {
+			if d.ctx.Err() == nil {
+				d.log.Info("cannot change the voters of the lock table yet", "cause", err)
+			}
+			return
+		}
+		d.log.Debug("a node cannot become a voter now", "cause", err)
+	}
+}
+
+// markDown marks a member as not connected. It returns false if that changes nothing.
+func markDown(members []quorum.Member, id quorum.NodeID) bool {
+	at := slices.IndexFunc(members, func(m quorum.Member) bool { return m.ID == id && m.Up })
+	if at >= 0 {
+		members[at].Up = false
+	}
+	return at >= 0
+}
+
+// setVoters replaces the voters: by a hand-over if one takes the place of another, and otherwise through Raft.
+func (d *Desk) setVoters(now, want []quorum.NodeID) error {
+	if heir := d.heirLine(nodeOf(want[0])); len(now) == 1 && len(want) == 1 && heir != nil {
+		if !d.passVote(heir) {
+			return &quorum.Unreachable{Node: want[0], Err: errNotPassed}
+		}
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(d.ctx, maxProposing)
 	defer cancel()
-	if err := d.quorum.SetVoters(ctx, want); err != nil {
-		if d.ctx.Err() == nil {
-			d.log.Info("cannot change the voters of the lock table yet", "cause", err)
-		}
-		return
-	}
-	d.log.Info("voters of the lock table changed", "voters", want)
+	return d.quorum.SetVoters(ctx, want)
 }
 
 // isLeftOut reports whether this node has no vote and hears no leader, as after an abandoned change of voters.
@@ -76,13 +126,15 @@ func (d *Desk) greetNewLeader(s quorum.Status) {
 
 // members returns the candidates for voting, and records which voters are unreachable.
 func (d *Desk) members(voters []quorum.NodeID, away absences) []quorum.Member {
-	table := d.quorum.Status().Table
+	table, now := d.quorum.Status().Table, d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	out := []quorum.Member{{ID: nameOf(d.c.Node), AlwaysOn: !d.c.Mobile, Witness: d.c.Witness, Up: true}}
+	out := []quorum.Member{{ID: nameOf(d.c.Node), AlwaysOn: !d.c.Mobile, Witness: d.c.Witness, Up: true, Gone: d.goes(now, d.c.Node)}}
 	for id, l := range d.lines {
 		if l.announced.Table == table {
-			out = append(out, quorum.Member{ID: nameOf(id), AlwaysOn: !l.announced.mobile, Witness: l.announced.witness, Up: true})
+			out = append(out, quorum.Member{
+				ID: nameOf(id), AlwaysOn: !l.announced.mobile, Witness: l.announced.witness, Up: true, Gone: d.goes(now, id),
+			})
 		}
 	}
 	missed := slices.DeleteFunc(slices.Clone(voters), func(v quorum.NodeID) bool {
@@ -93,7 +145,7 @@ func (d *Desk) members(voters []quorum.NodeID, away absences) []quorum.Member {
 		if away[v].IsZero() {
 			away[v] = time.Now()
 		}
-		out = append(out, quorum.Member{ID: v, AlwaysOn: true, Gone: d.gone[nodeOf(v)], Away: time.Since(away[v])})
+		out = append(out, quorum.Member{ID: v, AlwaysOn: true, Gone: d.goes(now, nodeOf(v)), Away: time.Since(away[v])})
 	}
 	return out
 }

@@ -27,17 +27,13 @@ func (i *instance) votesAlone() bool { return slices.Equal(i.voters(), []NodeID{
 
 // expand gives a vote to all wanted nodes at once, if this node votes alone and two or more are to join it. It returns
 // the instance that leads then.
-func (q *Quorum) expand(ctx context.Context, i *instance, want []NodeID) (*instance, error) {
+func (q *Quorum) expand(ctx context.Context, i *instance, want []NodeID, reached reached) (*instance, error) {
 	joining := without(want, q.config.Node)
 	if len(joining) < 2 || !i.votesAlone() {
 		return i, nil
 	}
 	for _, id := range joining {
-		address, err := i.reach(ctx, id)
-		if err == nil {
-			err = i.stage(ctx, id, address)
-		}
-		if err != nil {
+		if err := i.stage(ctx, id, reached[id]); err != nil {
 			return nil, fmt.Errorf("send the log to node %s: %w", id, err)
 		}
 	}

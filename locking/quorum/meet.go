@@ -14,7 +14,7 @@ type Standing struct {
 	Table      TableID // zero if it has none
 	Generation uint64  // of the table
 	Seen       uint64  // the highest generation seen of any other table
-	Index      uint64  // the last index of the table's log that the node knows of
+	Index      uint64  // the last index of the table's log that the node knows to be committed
 	Shared     bool    // other nodes have used the table
 	Voter      bool
 	Alone      bool // it is the only voter

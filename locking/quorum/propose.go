@@ -5,11 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/hashicorp/raft"
-
-	"resonate/internal/sleep"
 )
 
 // begin registers an operation that waits for Raft, so that stop waits for it. It returns false if the instance is
@@ -130,117 +127,6 @@ func (q *Quorum) Verify(ctx context.Context) error {
 	return nil
 }
 
-// catchUp is how often the leader checks whether a new voter has caught up.
-const catchUp = 20 * time.Millisecond
-
-// SetVoters makes the given nodes the voters, as far as they are reachable. New voters get the log before their vote.
-// Removals come last, and the leader's own after all others. Only the leader can call it, and it should retry on
-// failure.
-func (q *Quorum) SetVoters(ctx context.Context, want []NodeID) error {
-	i, err := q.leader()
-	if err != nil {
-		return err
-	}
-	if len(want) == 0 || len(want) > maxServers {
-		return fmt.Errorf("set %d voters: want 1 to %d", len(want), maxServers)
-	}
-	if i, err = q.expand(ctx, i, want); err != nil {
-		return fmt.Errorf("go from one voter of the lock table to %d: %w", len(want), err)
-	}
-	for _, id := range want {
-		if err := i.addVoter(ctx, id, want); err != nil {
-			return fmt.Errorf("make node %s a voter of the lock table: %w", id, err)
-		}
-	}
-	var out []NodeID
-	for _, s := range i.configuration().Servers {
-		if !slices.Contains(want, NodeID(s.ID)) {
-			out = append(out, NodeID(s.ID))
-		}
-	}
-	if slices.Contains(out, q.config.Node) { // the leader last
-		out = append(without(out, q.config.Node), q.config.Node)
-	}
-	for _, id := range out {
-		if err := i.await(ctx, func() raft.Future { return i.raft.RemoveServer(raft.ServerID(id), 0, 0) }); err != nil {
-			return fmt.Errorf("remove node %s from the voters: %w", id, err)
-		}
-	}
-	q.wake()
-	return nil
-}
-
-// addVoter makes a node, one of want, a voter with its current log.
-func (i *instance) addVoter(ctx context.Context, id NodeID, want []NodeID) error {
-	if id == i.transport.node {
-		return nil
-	}
-	address, err := i.reach(ctx, id)
-	if err != nil {
-		if i.votes(id, "") {
-			return nil // an unreachable voter keeps its vote
-		}
-		return err
-	}
-	if i.votes(id, address) {
-		return nil
-	}
-	sid := raft.ServerID(id)
-	if i.votes(id, "") { // it lost the log that it voted with; the new log must not count as the old one
-		if err := i.await(ctx, func() raft.Future { return i.raft.RemoveServer(sid, 0, 0) }); err != nil {
-			return err
-		}
-	}
-	if err := i.stage(ctx, id, address); err != nil {
-		return err
-	}
-	if err := i.makeRoom(ctx, want); err != nil {
-		return err
-	}
-	return i.await(ctx, func() raft.Future {
-		// Raft sends the entry before it counts the new voter, and drops an answer that comes in between. If the
-		// majority needs that answer, the entry commits only with a further one.
-		defer i.raft.Barrier(0)
-		return i.raft.AddVoter(sid, address, 0, 0)
-	})
-}
-
-// stage adds a node as a non-voter, and waits until its log at address has all entries.
-func (i *instance) stage(ctx context.Context, id NodeID, address raft.ServerAddress) error {
-	if err := i.await(ctx, func() raft.Future { return i.raft.AddNonvoter(raft.ServerID(id), address, 0, 0) }); err != nil {
-		return err
-	}
-	for target := i.raft.LastIndex(); !i.transport.peer(id).has(address, target); {
-		if err := sleep.For(ctx, catchUp); err != nil {
-			return fmt.Errorf("wait until it has the log: %w", err)
-		}
-		if !i.leads() {
-			return i.notLeaderError()
-		}
-	}
-	return nil
-}
-
-// makeRoom removes an unwanted, unreachable voter before another is added. With both, a majority would need one more of
-// the reachable nodes.
-func (i *instance) makeRoom(ctx context.Context, want []NodeID) error {
-	for _, s := range i.configuration().Servers {
-		if s.Suffrage != raft.Voter || s.ID == raft.ServerID(i.transport.node) || slices.Contains(want, NodeID(s.ID)) {
-			continue
-		}
-		if _, err := i.reach(ctx, NodeID(s.ID)); err == nil {
-			continue
-		}
-		// If another voter has just died, the removal would exist only in this log, and s could not restore the
-		// majority by returning.
-		if err := i.await(ctx, func() raft.Future { return i.raft.Barrier(0) }); err != nil {
-			return err
-		}
-		return i.await(ctx, func() raft.Future { return i.raft.RemoveServer(s.ID, 0, 0) })
-	}
-	return nil
-}
-
 // Greet opens a Raft stream to a node that claims to be the leader. If this node has lost its vote, it learns that from
 // the answer, and becomes a client.
 func (q *Quorum) Greet(ctx context.Context, leader NodeID) {
@@ -274,6 +160,13 @@ func (q *Quorum) HandOver(ctx context.Context) error {
 		return fmt.Errorf("transfer leadership of the lock table: %w", err)
 	}
 	return nil
+}
+
+// Campaign makes this voter start an election although there is a leader. It wins if its log is up to date.
+func (q *Quorum) Campaign() {
+	if i := q.current.Load(); i != nil && i.votes(q.config.Node, i.transport.LocalAddr()) {
+		_ = i.transport.campaign(q.config.Node, i.log) // fails only if the log is stopping
+	}
 }
 
 // votes reports whether a node is a voter with the log at address. An empty address matches any log.

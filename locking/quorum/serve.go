@@ -142,9 +142,14 @@ func (t *transport) answer(c *caller, q *request) (answer, error) {
 	if !lists(t.host.configuration(), c.id) {
 		return answer{}, errors.New("the sender is not a voter here")
 	}
+	return answer{}, t.campaign(c.id, c.log)
+}
+
+// campaign starts an election at once, at the request of the given node.
+func (t *transport) campaign(id NodeID, log LogID) error {
 	t.credit.void() // so that a failed election is retried after the usual timeout
-	_, err := t.submit(&raft.TimeoutNowRequest{RPCHeader: t.header(c.id, c.log)}, nil)
-	return answer{}, err
+	_, err := t.submit(&raft.TimeoutNowRequest{RPCHeader: t.header(id, log)}, nil)
+	return err
 }
 
 // follow passes a leader's AppendEntries request to Raft.

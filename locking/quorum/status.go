@@ -67,6 +67,9 @@ func (q *Quorum) Standing() Standing {
 	}
 	if i := q.current.Load(); i != nil {
 		s.Led, s.Index, s.Voters = i.leader() != "", i.raft.LastIndex(), uint64(len(i.voters()))
+		if !r.alone { // later entries may have been overwritten elsewhere, and must not make a sole voter look restored
+			s.Index = max(i.raft.CommitIndex(), i.raft.AppliedIndex())
+		}
 	} else {
 		s.Alone = false // the log's length is unknown, so it cannot be compared with what others have seen
 	}

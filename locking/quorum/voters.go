@@ -12,7 +12,7 @@ type Member struct {
 	AlwaysOn bool          // it stays online, unlike a laptop
 	Witness  bool          // it only votes and has no folder; implies AlwaysOn
 	Up       bool          // it is connected now
-	Gone     bool          // it was forgotten, or has left
+	Gone     bool          // it was forgotten or has left, or is about to
 	Away     time.Duration // how long the leader has not been able to reach it
 }
 
@@ -28,7 +28,7 @@ const longAway = 90 * time.Second
 //
 // A current voter keeps its vote, even while unreachable, until it is gone, or has been away for long and can be
 // replaced. New voters must be up, and witnesses are preferred. If there are not enough for three, self remains the
-// only voter, or an always-on node takes over from it.
+// only voter, or an always-on node takes over from it. If self is gone, any node that is up does.
 func Voters(self NodeID, current []NodeID, members []Member, want int) []NodeID {
 	votes := func(m Member) bool { return slices.Contains(current, m.ID) }
 	var fit []Member // the eligible members
@@ -56,16 +56,20 @@ func Voters(self NodeID, current []NodeID, members []Member, want int) []NodeID 
 			return ids(fit[:n])
 		}
 	}
-	return []NodeID{single(self, fit)}
+	return []NodeID{single(self, fit, members)}
 }
 
-// single chooses the only voter: the leader, unless it is not always on and an always-on node is up.
-func single(self NodeID, fit []Member) NodeID {
+// single chooses the only voter: the leader, unless it is not always on and an always-on node is up, or it is gone and
+// any other node is up. fit has the always-on members, the best first.
+func single(self NodeID, fit, members []Member) NodeID {
 	if slices.ContainsFunc(fit, func(m Member) bool { return m.ID == self }) {
 		return self
 	}
+	if slices.ContainsFunc(members, func(m Member) bool { return m.ID == self && m.Gone }) {
+		fit = slices.Concat(fit, slices.SortedFunc(slices.Values(members), func(a, b Member) int { return cmp.Compare(a.ID, b.ID) }))
+	}
 	for _, m := range fit {
-		if m.Up {
+		if m.Up && !m.Gone {
 			return m.ID
 		}
 	}

@@ -3,7 +3,7 @@ import { useState } from './vendor/hooks.mjs'
 import { get, manage, post } from './api.js'
 import { html, open, useLoad, Button, Form, Icon, Pill } from './parts.js'
 import { peerNote, route } from './state.js'
-import { host, visible, when } from './words.js'
+import { host, sentence, visible, when } from './words.js'
 
 const quoted = word => /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
 
@@ -56,10 +56,14 @@ function Member({ folder, member }) {
   const name = visible(member.name || member.short)
   const verdict = folder.verdict.peers.find(p => p.peer.id === member.id), peer = verdict?.peer
   const confirm = { title: `Remove ${name}?`, text: 'No machine will sync this folder with it again. It keeps the files that it has.', yes: 'Remove the machine', danger: true }
+  const remove = async () => {
+    const { locks } = await post(folder, 'v1/members/forget', { node: member.id })
+    return locks && `Removed ${name}. ${sentence(locks)}`
+  }
   return html`<li><span class="quiet"><${Icon} name="machine" /></span>
     <span class="text"><b><bdi>${name}</bdi></b> <span class="quiet">${[member.witness && 'Witness', peer?.address, route(peer), verdict && peerNote(verdict), !verdict?.detail && peer?.error].filter(Boolean).join(' · ')}</span></span>
     ${member.self ? html`<span class="pill busy">This machine</span>` : verdict && html`<${Pill} verdict=${verdict} />`}<div class="actions fixed">${!member.self && html`<${Button} class="plain danger" aria-label=${'Remove ' + name} confirm=${confirm}
-      act=${() => post(folder, 'v1/members/forget', { node: member.id })}>Remove<//>`}</div></li>`
+      act=${remove}>Remove<//>`}</div></li>`
 }
 
 export const Members = ({ folder }) => html`<div class="bar"><p class="quiet">These machines have the folder.</p>
