@@ -8,6 +8,7 @@ import (
 )
 
 func (n *node) setAttr(out *fuse.Attr, st *unix.Statx_t) {
+	defer n.showTruncation(out, st)
 	if n.m.o.Far != nil {
 		st = new(n.steadied(*st))
 	}

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
 // A lock that lasts is declared to the cluster, with its user and program. If the file is only read under it, the lock
@@ -164,7 +166,7 @@ func (n *node) isShared() bool {
 // shared lock on the database, and block the checkpoint.
 func (n *node) isWALDatabase() bool {
 	const magic, versionAt, wal = "SQLite format 3\x00", 18, 2
-	f, err := n.reachToRead()
+	f, err := n.reachToRead(new(fuse.Context), n.inode())
 	if err != nil {
 		return false
 	}

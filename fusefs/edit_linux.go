@@ -1,6 +1,9 @@
 package fusefs
 
 import (
+	"path"
+	"time"
+
 	"golang.org/x/sys/unix"
 
 	"resonate/beneath"
@@ -8,12 +11,18 @@ import (
 
 // The folder puts every version from a peer in place by a rename. If the peer has replaced the file, that is all: open
 // handles keep the old inode, as on a disk. If the peer has edited it in place, the folder calls Edit, and the node
-// switches to the new inode.
+// switches to the new inode. Programs that have opened the file after the peer was done read on in the old one: see
+// keep_linux.go.
 
-var _ Editor = (*Mount)(nil)
+var _ Follower = (*Mount)(nil)
 
 // Edit implements Editor.
 func (m *Mount) Edit(path, temp string) (done func(swapped bool)) {
+	return m.EditMade(path, temp, time.Time{}, time.Time{})
+}
+
+// EditMade implements Follower.
+func (m *Mount) EditMade(path, temp string, from, until time.Time) (done func(swapped bool)) {
 	var st unix.Statx_t
 	old, ok := m.openKind(path, unix.S_IFREG, &st)
 	if !ok {
@@ -38,6 +47,7 @@ func (m *Mount) Edit(path, temp string) (done func(swapped bool)) {
 		}
 	}
 	n.mu.Lock()
+	n.keepForReaders(period{from, until})
 	return func(swapped bool) {
 		open := swapped && n.goOnWith(ref, after)
 		if !swapped {
@@ -48,10 +58,68 @@ func (m *Mount) Edit(path, temp string) (done func(swapped bool)) {
 			ref.Close()
 		}
 		if swapped {
-			m.invalidator.later(func() { n.invalidate(open) })
+			n.showEdit(open)
 		}
 		n.forget(1)
 	}
+}
+
+// showEdit makes the kernel forget what it has cached of the version before an edit.
+func (n *node) showEdit(open bool) {
+	n.m.invalidator.later(func() {
+		n.invalidate(open)
+		n.followAppends()
+	})
+}
+
+// EditFar implements Follower.
+func (m *Mount) EditFar(path string, mode uint32, size, mtime int64, from, until time.Time) {
+	var st unix.Statx_t
+	n := m.farNode(path, &FarFile{Mode: mode, Size: size, MTime: mtime}, &st)
+	switch {
+	case n == nil || n.isLost():
+		return
+	case n.isLockedHereAlone():
+		n.loseLock()
+		return
+	}
+	n.mu.Lock()
+	n.farEdits.Add(1)
+	open := n.file != nil && n.file.download != nil
+	n.keepForReaders(period{from, until})
+	var err error
+	if open {
+		st.Uid, st.Gid = n.file.download.stat.Uid, n.file.download.stat.Gid
+		err = n.readFrom(postpone(st))
+	}
+	n.mu.Unlock()
+	if err != nil { // its readers must not take the old version for the current one
+		n.cutOff()
+	}
+	n.showEdit(open)
+}
+
+// ReplaceFar implements Follower.
+func (m *Mount) ReplaceFar(path string) {
+	n := m.farNode(path, new(FarFile), new(unix.Statx_t))
+	if n == nil {
+		return
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.farEdits.Add(1); n.file != nil && n.file.download != nil {
+		m.nodes.detach(n) // its readers keep the old version, and miss the edits of the new one
+	}
+}
+
+// farNode returns the node of a path that is not downloaded, or nil. st describes f at that path.
+func (m *Mount) farNode(p string, f *FarFile, st *unix.Statx_t) *node {
+	dir, ok := m.identityAbove(p)
+	if !ok {
+		return nil
+	}
+	*st = describeFar(dir, path.Base(p), f)
+	return m.nodes.nodeOf(identityOf(st))
 }
 
 // CutOff implements Editor.

@@ -121,14 +121,14 @@ func (d directory) expectedFiles() (names []string) {
 // awaitNewest makes an open wait for the newest version of its file. The error is ESTALE if the kernel has cached the
 // name of a file that has lost it. That can last: a request that waits for a lock blocks the invalidations of its
 // directory. The kernel then looks the name up, and repeats the open once.
-func (n *node) awaitNewest(request *fuse.Context, flags uint32) error {
+func (n *node) awaitNewest(request *fuse.Context, flags uint32, repeated bool) error {
 	if !n.m.expects() && !n.isOpen() { // the open itself goes by the name
 		return nil
 	}
 	is, parent, name := n.lastSeen()
 	far, v := is.number&farBit != 0, parent.expected(name)
 	outdated := !far && (v.takesName() || n.isOpen() && !n.hasName())
-	if repeated := n.m.stale.isRepeat(request.Pid, n); outdated && !repeated {
+	if outdated && !repeated {
 		n.m.stale.found(request.Pid, n)
 		return n.m.stale.note(name)
 	}

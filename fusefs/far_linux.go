@@ -132,16 +132,13 @@ func (n *node) onDownloaded(ctx context.Context, do func(*file) error) error {
 	})
 }
 
-// openWhereItIs opens a file. A program that only reads it does not wait for the whole download. One that empties it
-// waits for none.
+// openWhereItIs opens a file. A program that only reads it does not wait for the whole download.
 func (n *node) openWhereItIs(ctx *fuse.Context, flags uint32, out *fuse.OpenOut) (h *handle, err error) {
 	if n.m.o.Far != nil {
 		if p, err := n.path(); err == nil {
 			n.m.used(p)
 		}
-		if flags&unix.O_TRUNC != 0 {
-			err = n.emptyFar(ctx, flags)
-		} else if flags&unix.O_ACCMODE == unix.O_RDONLY {
+		if flags&unix.O_ACCMODE == unix.O_RDONLY {
 			h, err = n.openPartial(ctx, flags, out)
 		}
 		if h != nil || err != nil {

@@ -54,6 +54,25 @@ type Editor interface {
 	CutOff(path string)
 }
 
+// A Follower is an Editor that tells the programs which had a file open before an edit from those which opened it while
+// the edit was on its way. The edit was finished between from and until. Its methods never call the folder.
+type Follower interface {
+	Editor
+	// EditMade is Edit for a peer's next content.
+	EditMade(path, temp string, from, until time.Time) (done func(swapped bool))
+	// EditFar is called before a file that is not downloaded gets a peer's edit in place, with the new attributes.
+	EditFar(path string, mode uint32, size, mtime int64, from, until time.Time)
+	// ReplaceFar is called before another file gets the name of such a file.
+	ReplaceFar(path string)
+}
+
+// A Rewriter is a View that knows which files programs are writing from the start, as by "command >file".
+type Rewriter interface {
+	// Rewrites reports whether the file with an inode number of the store is unfinished, and must not be sent yet. The
+	// mount then calls the done of the latest call when that is over.
+	Rewrites(inode uint64, done func()) bool
+}
+
 // Locked is a file that a program has locked, or a part of it.
 type Locked struct {
 	Path      string

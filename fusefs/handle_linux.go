@@ -2,9 +2,11 @@ package fusefs
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -16,9 +18,35 @@ import (
 // A handle is a file that a program has open.
 type handle struct {
 	n      *node
-	number uint64 // no other handle of this mount ever has it
-	opener uint32 // the thread that has opened it
+	number uint64     // no other handle of this mount ever has it
+	opener uint32     // the thread that has opened it
+	owner  fuse.Owner // of that thread
+	flags  uint32     // of the open
 	writes bool
+	since  time.Time
+	cached bool // the kernel has kept its pages at the open
+
+	inode    uint64     // the kernel's inode that it belongs to; guarded by the mutex of n
+	sections []*writing // the locks under which it began a rewrite; guarded by the mutex of that
+
+	readAt   atomic.Int64 // when it last read from the store, in ns since 1970
+	readUpTo atomic.Int64
+	locks    atomic.Bool // a lock was asked for through it
+	blank    atomic.Bool // it has created the file, and has not written yet
+	rewrites atomic.Bool // it was opened with O_TRUNC, and that rewrite is not over
+	failed   atomic.Bool // its last change could not truncate the file
+}
+
+// asOpener returns the context for work that no request asks for.
+func (h *handle) asOpener() *fuse.Context {
+	return &fuse.Context{Caller: fuse.Caller{Owner: h.owner, Pid: h.opener}}
+}
+
+// openHandles returns the handles of a node.
+func (n *node) openHandles() []*handle {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Clone(n.handles)
 }
 
 // handles is the table of open handles.
@@ -74,10 +102,11 @@ func versionOf(st *unix.Statx_t) version {
 
 // Open implements fuse.RawFileSystem. The kernel has checked that the program may open the file.
 func (s *server) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
-	return statusOf(s.node(in.NodeId).open(request(cancel, &in.InHeader), in.Flags, out))
+	return statusOf(s.node(in.NodeId).open(request(cancel, &in.InHeader), in.NodeId, in.Flags, out))
 }
 
-func (n *node) open(ctx *fuse.Context, flags uint32, out *fuse.OpenOut) error {
+// open opens the file as one of its inodes in the kernel.
+func (n *node) open(ctx *fuse.Context, inode uint64, flags uint32, out *fuse.OpenOut) error {
 	access := flags & unix.O_ACCMODE
 	_, parent, name := n.lastSeen()
 	if access != unix.O_RDONLY && parent != nil && parent.isMarker() {
@@ -86,19 +115,23 @@ func (n *node) open(ctx *fuse.Context, flags uint32, out *fuse.OpenOut) error {
 	if n.isLost() {
 		return n.m.stale.note(name)
 	}
-	if err := n.awaitNewest(ctx, flags); err != nil {
+	repeated := n.m.stale.isRepeat(ctx.Pid, n)
+	if err := n.awaitNewest(ctx, flags, repeated); err != nil {
 		return err
 	}
-	h, err := n.openWhereItIs(ctx, flags, out)
+	if inode != n.inode() && !repeated { // the kernel looks the name up again, and finds the newest inode
+		n.m.stale.found(ctx.Pid, n)
+		return n.m.stale.note(name)
+	}
+	open := n.openWhereItIs
+	if flags&unix.O_TRUNC != 0 {
+		open = n.openToRewrite
+	}
+	h, err := open(ctx, flags, out)
 	if err != nil {
 		return err
 	}
-	if flags&unix.O_TRUNC != 0 {
-		if err := n.write(ctx, flags, truncate(0)); err != nil {
-			h.release()
-			return err
-		}
-	}
+	h.openedAs(inode, out)
 	if access == unix.O_RDONLY && flags&unix.O_TRUNC == 0 && !n.ranged.Load() { // a close has nothing to end
 		out.OpenFlags |= fuse.FOPEN_NOFLUSH
 	}
@@ -115,7 +148,7 @@ func (n *node) openHere(ctx *fuse.Context, flags uint32, out *fuse.OpenOut) (*ha
 		return nil, err
 	}
 	switch access := flags & unix.O_ACCMODE; {
-	case f.download != nil && (access != unix.O_RDONLY || flags&unix.O_TRUNC != 0):
+	case f.download != nil && access != unix.O_RDONLY:
 		err = errFar
 	case access != unix.O_WRONLY:
 		err = f.makeReadable()
@@ -172,18 +205,24 @@ func (n *node) openCreated(ctx *fuse.Context, writer beneath.Ref, st *unix.Statx
 		n.file.release()
 	}
 	n.file = f
-	return n.addHandle(ctx, flags, version{}, out), nil
+	h := n.addHandle(ctx, flags, version{}, out)
+	h.blank.Store(true)
+	return h, nil
 }
 
 // addHandle returns a new handle of the file, which has a version now. The caller holds the mutex.
 func (n *node) addHandle(ctx *fuse.Context, flags uint32, now version, out *fuse.OpenOut) *handle {
-	h := &handle{n: n, opener: ctx.Pid, writes: flags&unix.O_ACCMODE != unix.O_RDONLY}
+	h := &handle{
+		n: n, opener: ctx.Pid, owner: ctx.Owner, flags: flags, writes: flags&unix.O_ACCMODE != unix.O_RDONLY, since: time.Now(),
+		cached: n.read == now && now != (version{}), inode: n.inode(),
+	}
 	n.m.handles.add(h)
+	n.handles = append(n.handles, h)
 	if n.opened++; h.writes {
 		n.writers++
 	}
 	out.Fh = h.number
-	if n.read == now && now != (version{}) {
+	if h.cached {
 		out.OpenFlags |= fuse.FOPEN_KEEP_CACHE
 	}
 	if flags&unix.O_ACCMODE == unix.O_WRONLY { // nothing is read or mapped through it: no page cache, and no stat
@@ -199,9 +238,21 @@ func (n *node) addHandle(ctx *fuse.Context, flags uint32, now version, out *fuse
 func (s *server) Release(_ <-chan struct{}, in *fuse.ReleaseIn) { s.handles.get(in.Fh).release() }
 
 func (h *handle) release() {
-	h.n.unlockAll(func(l rangeLock) bool { return l.by == h.number })
-	h.n.m.handles.remove(h)
-	h.n.closed(h.writes)
+	n := h.n
+	h.endRewrite()
+	if own := func(l rangeLock) bool { return l.by == h.number }; n.hasLock(own) {
+		_ = n.finishRewritesUnder(h.asOpener()) // else each is tried again when it is closed
+		n.unlockAll(own)
+	}
+	n.m.handles.remove(h)
+	n.mu.Lock()
+	n.handles = slices.DeleteFunc(n.handles, func(o *handle) bool { return o == h })
+	n.reviewKept()
+	n.mu.Unlock()
+	if h.blank.Load() {
+		n.publish()
+	}
+	n.closed(h.writes)
 }
 
 // closed notes that a handle was closed.
@@ -227,10 +278,17 @@ func (n *node) closed(writer bool) {
 
 // Read implements fuse.RawFileSystem.
 func (s *server) Read(cancel <-chan struct{}, in *fuse.ReadIn, dest []byte) (fuse.ReadResult, fuse.Status) {
-	off := int64(in.Offset)
-	f, err := s.node(in.NodeId).reachToRead()
+	off, n := int64(in.Offset), s.node(in.NodeId)
+	f, err := n.reachToRead(request(cancel, &in.InHeader), in.NodeId)
 	if err != nil {
 		return nil, statusOf(err)
+	}
+	if n.looksEmpty(f) {
+		f.release()
+		return fuse.ReadResultVector(nil), fuse.OK
+	}
+	if h := s.handles.get(in.Fh); h != nil {
+		h.noteRead(off + int64(len(dest)))
 	}
 	if f.download == nil && len(dest) >= minSplice {
 		return splice(f, off, len(dest)), fuse.OK
@@ -265,11 +323,15 @@ func readAt(fd int, dest []byte, off int64) (done int, err error) {
 
 // Lseek implements fuse.RawFileSystem, for holes.
 func (s *server) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) fuse.Status {
-	f, err := s.node(in.NodeId).reach()
+	n := s.node(in.NodeId)
+	f, _, err := n.reachAs(in.NodeId)
 	if err != nil {
 		return statusOf(err)
 	}
 	defer f.release()
+	if n.looksEmpty(f) {
+		return fuse.Status(unix.ENXIO)
+	}
 	if f.download != nil {
 		out.Offset, err = seekPartial(f.download, in.Offset, in.Whence)
 		return statusOf(err)
@@ -282,21 +344,31 @@ func (s *server) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) 
 	return statusOf(err)
 }
 
-// Flush implements fuse.RawFileSystem. It comes with each close of a descriptor: what was written so far is complete,
-// and the fcntl locks of the process end.
+// Flush implements fuse.RawFileSystem. It comes with each close of a descriptor: the fcntl locks of the process end,
+// and what was written so far is complete. That is not so in a rewrite, nor for a new file before its first write: a
+// shell has only moved the descriptor.
 func (s *server) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
-	n := s.node(in.NodeId)
-	if n.closeWriter() {
-		if p := n.writtenAt(); p != "" {
-			s.o.Folder.Wrote(p)
-		}
+	n, h := s.node(in.NodeId), s.handles.get(in.Fh)
+	if !h.blank.Load() && n.rewrite.output.Load() == nil {
+		n.publish()
 	}
 	own := func(l rangeLock) bool { return l.owner == owner{id: in.LockOwner} }
 	if !n.hasLock(own) {
 		return fuse.OK
 	}
 	defer n.unlockAll(own)
-	return statusOf(n.sendNames(request(cancel, &in.InHeader)))
+	ctx := request(cancel, &in.InHeader)
+	return statusOf(errors.Join(n.finishRewritesUnder(ctx), n.sendNames(ctx)))
+}
+
+// publish lets the folder send what was written so far.
+func (n *node) publish() {
+	if !n.closeWriter() {
+		return
+	}
+	if p := n.writtenAt(); p != "" {
+		n.m.o.Folder.Wrote(p)
+	}
 }
 
 // Fsync implements fuse.RawFileSystem. It returns when what was written is on this disk, and Folder.Sync has returned.
@@ -307,6 +379,9 @@ func (s *server) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 func (n *node) sync(request *fuse.Context) error {
 	sections, err := n.m.sections(request.Pid, n)
 	if err != nil {
+		return err
+	}
+	if err := n.finishRewrite(request); err != nil {
 		return err
 	}
 	f, err := n.reach()
@@ -322,13 +397,27 @@ func (n *node) sync(request *fuse.Context) error {
 	if err != nil || f.download != nil { // no peer is to have it
 		return nil
 	}
-	ctx, cancel := patient(request, max(n.m.o.WriteWait, absentWait))
-	defer cancel()
-	return n.m.send(ctx, sections, p)
+	done := n.syncsName()
+	if err := n.m.send(request, sections, p); err != nil {
+		return err
+	}
+	done()
+	return nil
 }
 
-// send waits for Folder.Sync of a file, or for Section.Sync under a program's lock.
-func (m *Mount) send(ctx context.Context, sections []*writing, path string) error {
+// send waits for Folder.Sync of paths, or for Section.Sync under a program's lock.
+func (m *Mount) send(request *fuse.Context, sections []*writing, paths ...string) error {
+	ctx, cancel := patient(request, max(m.o.WriteWait, absentWait))
+	defer cancel()
+	for _, path := range paths {
+		if err := m.sendOne(ctx, sections, path); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *Mount) sendOne(ctx context.Context, sections []*writing, path string) error {
 	sent := false
 	for _, w := range sections {
 		if s := w.section(); s != nil {

@@ -179,7 +179,8 @@ func (n *node) invalidate(content bool) bool {
 	if content {
 		from = 0
 	}
-	return n.m.server.InodeNotify(n.id, from, 0).Ok()
+	n.invalidateEarlier(from)
+	return n.m.server.InodeNotify(n.inode(), from, 0).Ok()
 }
 
 // absent reports whether the kernel may cache a name as missing, and if so notes that.
@@ -369,6 +370,11 @@ func (m *Mount) eventsLost() {
 // Settle returns when all changes so far are invalidated in the kernel. It waits a second at most, because a request
 // that waits for another node's lock may block a directory.
 func (m *Mount) Settle(ctx context.Context) {
+	m.endBriefKeeping(ctx)
+	m.awaitInvalidations(ctx)
+}
+
+func (m *Mount) awaitInvalidations(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	e := m.invalidator

@@ -35,18 +35,6 @@ func (s *server) OpenDir(<-chan struct{}, *fuse.OpenIn, *fuse.OpenOut) fuse.Stat
 	return fuse.OK
 }
 
-// FsyncDir implements fuse.RawFileSystem. It makes the names safe on this disk.
-func (s *server) FsyncDir(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
-	return statusOf(s.node(in.NodeId).on(func(ref beneath.Ref) error {
-		dir, err := ref.Reopen(unix.O_RDONLY | unix.O_DIRECTORY)
-		if err != nil {
-			return err
-		}
-		defer dir.Close()
-		return unix.Fsync(int(dir))
-	}))
-}
-
 // ReadDir implements fuse.RawFileSystem.
 func (s *server) ReadDir(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
 	return s.readDir(in, func(e fuse.DirEntry, _ *fuse.EntryOut) (added, referred bool) { return out.AddDirEntry(e), false })

@@ -150,7 +150,7 @@ func (d directory) enter(name string, st *unix.Statx_t, kept bool, out *fuse.Ent
 }
 
 func (n *node) describe(out *fuse.EntryOut, st *unix.Statx_t) {
-	out.NodeId, out.Generation = n.id, n.generation
+	out.NodeId, out.Generation = n.inode(), n.generation
 	n.setAttr(&out.Attr, st)
 }
 

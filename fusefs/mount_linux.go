@@ -39,6 +39,9 @@ type Mount struct {
 	stale       staleNames
 	steady      steady
 	lockers     lockers
+	unsynced    unsynced
+	keeping     nodeSet     // nodes that show an old version to some readers
+	rewriting   nodeSet     // nodes with a rewrite
 	following   atomic.Bool // followRenames is about to run
 	invalidator *invalidator
 	pinned      atomic.Int64 // directories that have a descriptor
@@ -76,7 +79,7 @@ func New(o Options) (_ *Mount, err error) {
 		m.steady.table.Load(o.Inodes)
 	}
 	m.invalidator = newInvalidator(o.Store)
-	if m.server, err = fuse.NewServer(&server{fuse.NewDefaultRawFileSystem(), m}, o.Dir, mountOptions(o)); err != nil {
+	if m.server, err = fuse.NewServer(preparing{&server{fuse.NewDefaultRawFileSystem(), m}}, o.Dir, mountOptions(o)); err != nil {
 		m.closeStore()
 		return nil, cannotMount(o.Dir, err)
 	}

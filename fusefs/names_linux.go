@@ -1,6 +1,7 @@
 package fusefs
 
 import (
+	"context"
 	"errors"
 	"path"
 
@@ -17,6 +18,10 @@ func (n *node) holdName(request *fuse.Context, name string, dir bool) (Hold, str
 	ctx, cancel, claim := waiting(request, n.m.o.NameWait)
 	defer cancel()
 	claim.Dir = dir
+	return n.holdNameIn(ctx, claim, name)
+}
+
+func (n *node) holdNameIn(ctx context.Context, claim Claim, name string) (Hold, string, error) {
 	hold, paths, err := n.m.hold(ctx, claim, func() ([]string, error) {
 		p, err := n.below(name)
 		return []string{p}, err
@@ -24,6 +29,7 @@ func (n *node) holdName(request *fuse.Context, name string, dir bool) (Hold, str
 	if err != nil {
 		return nil, "", err
 	}
+	n.noteUnsynced(name)
 	return hold, paths[0], nil
 }
 
@@ -124,7 +130,7 @@ func (s *server) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out 
 // Create implements fuse.RawFileSystem.
 func (s *server) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, out *fuse.CreateOut) fuse.Status {
 	ctx, n := request(cancel, &in.InHeader), s.node(in.NodeId)
-	hold, p, err := n.holdName(ctx, name, false)
+	hold, p, err := n.holdToCreate(ctx, name)
 	if errors.Is(err, ErrHeld) {
 		return statusOf(n.in(func(d directory) error { return d.openLocked(ctx, in.Flags, name, out) }))
 	}
@@ -188,7 +194,7 @@ func (c creation) open(ctx *fuse.Context, ref beneath.Ref, flags uint32, out *fu
 // openLocked is Create for a name that another node keeps locked. If that has created the file meanwhile, as flock(1)
 // does, opening it needs no lock.
 func (d directory) openLocked(ctx *fuse.Context, flags uint32, name string, out *fuse.CreateOut) error {
-	if d.ref.StatName(name, new(unix.Statx_t)) != nil {
+	if d.statName(name, new(unix.Statx_t)) != nil {
 		return ErrHeld
 	}
 	if flags&unix.O_EXCL != 0 {
@@ -207,7 +213,7 @@ func (d directory) openArrived(ctx *fuse.Context, flags uint32, name string, out
 	if n.kind != unix.S_IFREG || ctx.Uid != d.m.owner.Uid || out.Uid != ctx.Uid || out.Mode&0o600 != 0o600 {
 		err = d.m.stale.note(name)
 	} else {
-		err = n.open(ctx, flags, &out.OpenOut)
+		err = n.open(ctx, out.NodeId, flags, &out.OpenOut)
 	}
 	if err != nil {
 		n.forget(1)
@@ -332,6 +338,8 @@ func (d directory) rename(r renaming, name string, to directory, newName string,
 	if err != nil {
 		return err
 	}
+	d.noteUnsynced(name)
+	to.noteUnsynced(newName)
 	d.renamed(moved, name, to.node, other, newName, flags&unix.RENAME_EXCHANGE != 0)
 	d.m.followRenames(moved, other)
 	return nil

@@ -30,7 +30,7 @@ func identityOf(st *unix.Statx_t) identity {
 // the store changes only when a peer edits the file in place, when the file is downloaded, and when it is evicted.
 type node struct {
 	m          *Mount
-	id         uint64 // the kernel's name for it, which is never used again
+	id         uint64 // is never used again; the kernel knows a file by inode()
 	number     uint64 // st_ino
 	generation uint64
 	kind       uint32
@@ -48,10 +48,15 @@ type node struct {
 	writers int     // those of them that may write
 	read    version // of which the kernel may have cached pages; zero: not known
 	writes  *writing
+	handles []*handle
 
 	locks  locks
 	asking turn // held while the cluster's lock of the file is asked for
 	kept   kept // of a directory
+
+	inodes   inodes
+	rewrite  rewrite
+	farEdits atomic.Uint32 // how often a peer has changed it while it was not downloaded
 
 	known   atomic.Bool // the kernel may have its attributes; set before they are read
 	paged   atomic.Bool // it is open, and the kernel may have pages of it
@@ -84,7 +89,7 @@ func (t *table) begin(m *Mount, is identity) *node {
 func (m *Mount) node(id uint64) *node {
 	m.nodes.mu.RLock()
 	defer m.nodes.mu.RUnlock()
-	return m.nodes.byID[id]
+	return m.nodes.byID[id&nodeMask]
 }
 
 // refer returns the node of an identity, with one more reference. number is for a new node. parent is nil for a

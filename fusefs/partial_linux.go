@@ -2,6 +2,7 @@ package fusefs
 
 import (
 	"context"
+	"os"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
@@ -15,18 +16,53 @@ import (
 // A download is a version of a file that is being fetched.
 type download struct {
 	Coming
-	stat unix.Statx_t
+	stat    unix.Statx_t
+	emptied bool // the mount empties the file, so it becomes whatever is put into the store
 }
 
 // became reports whether st describes that version. Any other must not be mixed with what was read of it.
 func (d *download) became(st *unix.Statx_t) bool {
 	sameTime := st.Mtime.Sec == d.stat.Mtime.Sec && (!isFar(st) || st.Mtime.Nsec == d.stat.Mtime.Nsec) // a disk may round it
-	return st.Size == d.stat.Size && sameTime
+	return st.Size == d.stat.Size && sameTime || d.emptied
 }
 
-// openPartial opens a file that is not downloaded, before all of it is there. It returns nil if the file is in the
-// store.
-func (n *node) openPartial(request *fuse.Context, flags uint32, out *fuse.OpenOut) (*handle, error) {
+// postponed is the Coming of a version that is fetched when it is first read. Its value is the size.
+type postponed int64
+
+func (postponed) File() *os.File                            { return nil }
+func (p postponed) Size() int64                             { return int64(p) }
+func (postponed) Await(context.Context, int64, int64) error { return errFar }
+func (postponed) Over() bool                                { return false }
+func (postponed) Close()                                    {}
+
+// postpone returns the download of a version that is not fetched yet.
+func postpone(st unix.Statx_t) *download { return &download{Coming: postponed(st.Size), stat: st} }
+
+func (d *download) isPostponed() bool {
+	if d == nil {
+		return false
+	}
+	_, is := d.Coming.(postponed)
+	return is
+}
+
+// readFrom makes d the content of n. It closes d if it fails. The caller holds the mutex.
+func (n *node) readFrom(d *download) error {
+	fd, err := d.descriptor()
+	if err != nil {
+		d.Close()
+		return err
+	}
+	if n.file != nil {
+		n.file.release()
+	}
+	n.file = newFile(beneath.Ref(fd), true)
+	n.file.download = d
+	return nil
+}
+
+// fetchAhead begins to download the file of n. It returns nil if that is in the store.
+func (n *node) fetchAhead(request *fuse.Context) (*download, error) {
 	d := new(download)
 	p, err := n.path()
 	if err != nil || !n.m.statFar(p, &d.stat) {
@@ -41,20 +77,99 @@ func (n *node) openPartial(request *fuse.Context, flags uint32, out *fuse.OpenOu
 		return nil, nil
 	}
 	d.stat.Size = uint64(d.Size())
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.file != nil {
-		d.Close()
+	return d, nil
+}
+
+// openPartial opens a file that is not downloaded, before all of it is there. It returns nil if the file is in the
+// store, or is open already.
+func (n *node) openPartial(request *fuse.Context, flags uint32, out *fuse.OpenOut) (*handle, error) {
+	return n.openFar(request, flags, out, func() (*download, error) { return n.fetchAhead(request) })
+}
+
+// openPostponed opens a file that is not downloaded, and fetches nothing. It returns nil if the file is in the store.
+func (n *node) openPostponed(request *fuse.Context, flags uint32, out *fuse.OpenOut) (*handle, error) {
+	if n.m.o.Far == nil {
 		return nil, nil
 	}
-	fd, err := d.descriptor()
-	if err != nil {
-		d.Close()
+	return n.openFar(request, flags, out, func() (*download, error) {
+		var st unix.Statx_t
+		p, err := n.path()
+		if err != nil || !n.m.statFar(p, &st) {
+			return nil, nil
+		}
+		n.m.used(p)
+		return postpone(st), nil
+	})
+}
+
+// openFar opens the download that begin returns, if any. It begins again if a peer has edited the file meanwhile.
+func (n *node) openFar(request *fuse.Context, flags uint32, out *fuse.OpenOut, begin func() (*download, error)) (*handle, error) {
+	edits := n.farEdits.Load()
+	d, err := begin()
+	if d == nil {
 		return nil, err
 	}
-	n.file = newFile(beneath.Ref(fd), true)
-	n.file.download = d
+	n.mu.Lock()
+	if n.file == nil && n.farEdits.Load() != edits {
+		n.mu.Unlock()
+		d.Close()
+		return n.openFar(request, flags, out, begin)
+	}
+	defer n.mu.Unlock()
+	if n.file == nil {
+		err = n.readFrom(d)
+	} else {
+		d.Close()
+	}
+	if err != nil || n.file.download == nil {
+		return nil, err
+	}
 	return n.addHandle(request, flags, version{}, out), nil
+}
+
+// beginPostponed begins the download of f, which was postponed, unless n has another file by then.
+func (n *node) beginPostponed(request *fuse.Context, f *file) error {
+	d, err := n.fetchAhead(request)
+	if err != nil {
+		return err
+	}
+	if d == nil {
+		if n.endDownload() != nil {
+			err = unix.EIO // it was replaced or deleted before any of it was read
+		}
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	switch {
+	case n.file != f:
+		err = nil
+	case d == nil:
+	case f.download.became(&d.stat):
+		return n.readFrom(d)
+	default:
+		err = unix.EIO
+	}
+	if d != nil {
+		d.Close()
+	}
+	return err
+}
+
+// emptyPostponed puts an empty file in the place of an open one that is not downloaded. The caller has its lock.
+func (n *node) emptyPostponed(path string) error {
+	n.mu.Lock()
+	if n.file == nil || n.file.download == nil {
+		n.mu.Unlock()
+		return nil
+	}
+	d := postpone(n.file.download.stat)
+	d.emptied = true
+	err := n.readFrom(d)
+	n.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return n.m.o.Far.EmptyFar(path)
 }
 
 // descriptor opens the download's temporary file. An empty one stands in for a file that is not stored.
@@ -65,17 +180,23 @@ func (d *download) descriptor() (int, error) {
 	return unix.MemfdCreate("resonate", unix.MFD_CLOEXEC)
 }
 
-// reachToRead returns the file of a node: the one in the store, if its download has ended.
-func (n *node) reachToRead() (*file, error) {
-	if n.lost.Load() {
-		return nil, unix.EIO
+// reachToRead returns the file that an inode of n shows: the one in the store, if its download has ended.
+func (n *node) reachToRead(request *fuse.Context, inode uint64) (*file, error) {
+	for !n.lost.Load() {
+		f, old, err := n.reachAs(inode)
+		switch {
+		case err != nil, old, f.download == nil, n.looksEmpty(f):
+			return f, err
+		case f.download.isPostponed():
+			err = n.beginPostponed(request, f)
+		case !f.download.Over() || n.endDownload() != nil:
+			return f, nil
+		}
+		if f.release(); err != nil {
+			return nil, err
+		}
 	}
-	f, err := n.reach()
-	if err == nil && f.download != nil && f.download.Over() && n.endDownload() == nil {
-		f.release()
-		return n.reach()
-	}
-	return f, err
+	return nil, unix.EIO
 }
 
 // read waits for a part of a download, and reads it from its descriptor. A part that does not come is read from peers.

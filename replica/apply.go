@@ -78,7 +78,7 @@ func (r *Replica) applyPut(in *incoming, put placer.Put, loser *merkle.Entry, fl
 
 // commitVersion is commitPut for an incoming version.
 func (r *Replica) commitVersion(in *incoming, p *placer.Prepared, loser *merkle.Entry) error {
-	if r.isHiddenDownload(in) {
+	if r.isHiddenDownload(in) || !in.own && p.Does == placer.Create && r.noteFarVersion(in.path, p.Entry) {
 		done := r.beginDownload(in.path)
 		defer func() { done(r.catalog.LastDisk(in.path).Kind == merkle.File) }()
 	}
@@ -145,6 +145,9 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 		r.markChanged(in.path)
 	}
 	if !in.own {
+		if r.catalog.LastDisk(in.path).Kind == 0 {
+			r.noteFarVersion(in.path, e)
+		}
 		r.auditIncoming(in, e)
 		r.setSynced(in.path, e, in.source(e))
 	}

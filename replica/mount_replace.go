@@ -2,7 +2,9 @@ package replica
 
 import (
 	"sync/atomic"
+	"time"
 
+	"resonate/beneath"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/placer"
@@ -27,6 +29,27 @@ func (r *Replica) markReplaced(c *change, e, synced *merkle.Entry) *merkle.Entry
 type Editor interface {
 	Edit(path, temp string) (done func(swapped bool))
 	CutOff(path string)
+}
+
+// A follower is an Editor that needs to know when an edit was made, and of files that are not downloaded: see
+// fusefs.Follower.
+type follower interface {
+	EditMade(path, temp string, from, until time.Time) (done func(swapped bool))
+	EditFar(path string, mode uint32, size, mtime int64, from, until time.Time)
+	ReplaceFar(path string)
+}
+
+// A rewriter is an Editor that knows which files are unfinished: see fusefs.Rewriter.
+type rewriter interface {
+	Rewrites(inode uint64, done func()) bool
+}
+
+// editorAs returns the Editor as a T, if there is one that has its methods.
+func editorAs[T any](r *Replica) (t T, ok bool) {
+	if editor := r.mount.editor.Load(); editor != nil {
+		t, ok = (*editor).(T)
+	}
+	return t, ok
 }
 
 // mountState is what a mount has registered, and the loop's state for it.
@@ -91,7 +114,63 @@ func (r *Replica) beginSwap(p *placer.Prepared) (done func(swapped bool)) {
 	if p.CopyPath != "" || !reconcile.EditsInPlace(r.tree.Get(p.Path), p.Entry) {
 		return func(bool) {}
 	}
+	if f, ok := (*edit).(follower); ok {
+		from, until := editTime(r.tree.Get(p.Path), p.Entry, time.Now())
+		return f.EditMade(p.Path, p.Content.Temp(), from, until)
+	}
 	return (*edit).Edit(p.Path, p.Content.Temp())
+}
+
+const (
+	mtimeLag   = 10 * time.Millisecond // by which an mtime may precede its write: the kernel's clock is coarse
+	publishLag = time.Second           // by which a write is taken to precede its stamp, if the mtime says nothing
+)
+
+// editTime returns the period in which the edit e of a file was finished, by its author's clock, but not after now.
+func editTime(before, e *merkle.Entry, now time.Time) (from, until time.Time) {
+	earlier := func(a, b time.Time) time.Time { return time.Unix(0, min(a.UnixNano(), b.UnixNano())) }
+	published := earlier(time.UnixMicro(int64(e.Version.Stamp)), now)
+	if e.MTime <= before.MTime { // a program has set it
+		return published.Add(-publishLag), published
+	}
+	written := time.Unix(0, e.MTime)
+	return earlier(written, published), earlier(written.Add(mtimeLag), published)
+}
+
+// noteFarVersion notifies the mount before e follows a version that is not downloaded, which programs may be reading.
+// It reports whether e is an edit in place.
+func (r *Replica) noteFarVersion(path string, e *merkle.Entry) (edit bool) {
+	f, ok := editorAs[follower](r)
+	if !ok || !r.o.Lazy || !e.Live() {
+		return false
+	}
+	synced := r.tree.Get(path)
+	switch {
+	case synced == nil, synced.Live() && !r.isElsewhere(path):
+		return false
+	case !reconcile.EditsInPlace(synced, e) || !e.Version.Vector.Covers(synced.Version.Vector):
+		f.ReplaceFar(path)
+		return false
+	}
+	var from, until time.Time
+	if e.Content != synced.Content {
+		from, until = editTime(synced, e, time.Now())
+	}
+	f.EditFar(path, e.Mode&r.folder.AppliedMode(), e.Size, e.MTime, from, until)
+	return true
+}
+
+// rewriteRest is the interval at which a file is checked while a program rewrites it in the mount.
+const rewriteRest = time.Second
+
+// restsForRewrite leaves a file unread if a program is rewriting it in the mount, and reports whether it does.
+func (r *Replica) restsForRewrite(path string, info beneath.Info) bool {
+	m, ok := editorAs[rewriter](r)
+	if !ok || !m.Rewrites(info.Inode, func() { r.loop.Post(func() { r.endRest(path) }) }) {
+		return false
+	}
+	r.rest(path, &hashState{info: info}, rewriteRest)
+	return true
 }
 
 // replacesInMount reports whether a version is of another file than the synced one, and a mount may have that open.

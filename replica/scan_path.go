@@ -261,6 +261,9 @@ func (r *Replica) hash(path string, info beneath.Info, scan bool) {
 		}
 		return
 	}
+	if r.restsForRewrite(path, info) {
+		return
+	}
 	r.paths.setHashing(path, &hashState{event: !scan, info: info, waiting: r.waitsForReading(path, info.Size)})
 	r.queueJobs(hashJob{path: path, size: info.Size, scan: scan, seen: r.reports, recorded: r.recordedFor(path, info)})
 }
@@ -420,6 +423,7 @@ func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
 		if r.ctx.Err() == nil {
 			r.problem(job.path, "cannot be read: "+res.err.Error(), makeReadable)
 		}
+	case r.restsForRewrite(job.path, res.info):
 	case !res.stable && r.letRest(job, h, time.Since(time.Unix(0, res.begun))):
 	case !res.stable || h.again || res.open && !r.busyWriting(job.path):
 		r.hash(job.path, h.info, job.scan)

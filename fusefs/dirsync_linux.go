@@ -1,0 +1,162 @@
+package fusefs
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+)
+
+// mostUnsynced is how many changed names, and how many of their directories, the mount remembers.
+const mostUnsynced = 8192
+
+// unsynced are the names that were created, renamed or removed in the mount, and that no fsync has waited for.
+type unsynced struct {
+	mu    sync.Mutex
+	last  uint64
+	count int
+	dirs  map[inode]map[string]uint64 // the number of each name's last change; "": some names were forgotten
+	lost  bool                        // some directories were forgotten
+}
+
+// noteUnsynced is called before a name changes in the directory n.
+func (n *node) noteUnsynced(name string) {
+	is, _, _ := n.lastSeen()
+	u := &n.m.unsynced
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.last++; u.count >= mostUnsynced {
+		u.forget()
+	}
+	if u.dirs == nil {
+		u.dirs = make(map[inode]map[string]uint64)
+	}
+	names := u.dirs[is.inode]
+	if names == nil {
+		names = make(map[string]uint64)
+		u.dirs[is.inode] = names
+	}
+	if names[name] == 0 {
+		u.count++
+	}
+	names[name] = u.last
+}
+
+// forget forgets all names. The fsync of their directories then waits for all that is in them. A removal needs no
+// content, and is announced before the later changes.
+func (u *unsynced) forget() {
+	if u.count = 0; len(u.dirs) >= mostUnsynced {
+		u.dirs, u.lost = nil, true
+	}
+	for dir := range u.dirs {
+		u.dirs[dir] = map[string]uint64{"": u.last}
+	}
+}
+
+// in returns the changed names of a directory, the last change first, and whether there may be others. done forgets
+// them, unless they have changed again.
+func (u *unsynced) in(dir inode) (names []string, more bool, done func()) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	changes, upTo := u.dirs[dir], u.last
+	names = slices.SortedFunc(maps.Keys(changes), func(a, b string) int { return cmp.Compare(changes[b], changes[a]) })
+	all := slices.Clone(names)
+	names = slices.DeleteFunc(names, func(name string) bool { return name == "" })
+	return names, u.lost || len(names) < len(all), func() { u.synced(dir, upTo, all...) }
+}
+
+// now returns the number of the last change.
+func (u *unsynced) now() uint64 {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.last
+}
+
+// synced forgets names whose last change has at most the number upTo.
+func (u *unsynced) synced(dir inode, upTo uint64, names ...string) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	changes := u.dirs[dir]
+	for _, name := range names {
+		if at := changes[name]; at != 0 && at <= upTo {
+			if delete(changes, name); name != "" {
+				u.count--
+			}
+		}
+	}
+	if len(changes) == 0 {
+		delete(u.dirs, dir)
+	}
+}
+
+// syncsName is called before the fsync of the file n waits for the peers, and done if they have it. That includes its
+// name, so the fsync of its directory need not ask again.
+func (n *node) syncsName() (done func()) {
+	_, parent, name := n.lastSeen()
+	if parent == nil {
+		return func() {}
+	}
+	dir, _, _ := parent.lastSeen()
+	upTo := n.m.unsynced.now()
+	return func() {
+		if parent.child(name) == n {
+			n.m.unsynced.synced(dir.inode, upTo, name)
+		}
+	}
+}
+
+// FsyncDir implements fuse.RawFileSystem. It returns when the names are safe on this disk, and Folder.Sync has returned
+// for those that were changed.
+func (s *server) FsyncDir(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
+	n := s.node(in.NodeId)
+	f, err := n.reach()
+	if err != nil {
+		return statusOf(err)
+	}
+	defer f.release()
+	dir, err := f.ref.Reopen(unix.O_RDONLY | unix.O_DIRECTORY)
+	if err != nil {
+		return statusOf(err)
+	}
+	defer dir.Close()
+	if err := unix.Fsync(int(dir)); err != nil {
+		return statusOf(err)
+	}
+	if err := n.in(func(d directory) error { return d.sendChangedNames(request(cancel, &in.InHeader)) }); err != errNameless {
+		return statusOf(err)
+	}
+	return fuse.OK
+}
+
+// sendChangedNames waits until the peers have the changed names. The new name of a rename comes first, so that the
+// folder does not take the old one for a deletion.
+func (d directory) sendChangedNames(request *fuse.Context) error {
+	is, _, _ := d.lastSeen()
+	names, more, done := d.m.unsynced.in(is.inode)
+	if more {
+		list, err := d.list(dotDotPlace)
+		if err != nil {
+			return err
+		}
+		for _, e := range list {
+			names = append(names, e.Name)
+		}
+	}
+	sections, err := d.m.sections(request.Pid, nil)
+	if err != nil {
+		return err
+	}
+	paths := make([]string, len(names))
+	for i, name := range names {
+		d.sendOutputOf(name)
+		paths[i] = d.pathOf(name)
+	}
+	if err := d.m.send(request, sections, paths...); err != nil {
+		return err
+	}
+	done()
+	return nil
+}
