@@ -72,3 +72,20 @@ func TestFewLongFilesAreOpen(t *testing.T) {
 		q.put(w.long)
 	}
 }
+
+func TestHurriedJobsComeFirst(t *testing.T) {
+	q := newJobQueue()
+	for range 100 {
+		q.put(&Job{Entry: &merkle.Entry{}})
+		q.put(&Job{long: &longFetch{sources: []*jobQueue{q}}})
+	}
+	small, long := &Job{Entry: &merkle.Entry{}}, &Job{long: &longFetch{sources: []*jobQueue{q}}}
+	for _, j := range []*Job{small, long} {
+		q.put(j)
+		j.Hurry()
+		q.advance(j)
+	}
+	if first, second := q.take(true), q.take(true); !slices.Equal(first.batch, []*Job{small}) || second.long != long {
+		t.Errorf("got %+v and %+v, want the small file alone, and then the long one", first, second)
+	}
+}
