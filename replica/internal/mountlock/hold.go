@@ -41,6 +41,8 @@ type Hold struct {
 	claim locking.RequestID // of a shared hold, which has no uses; zero: it is exclusive
 	owner string            // of that claim
 
+	madeWay bool // see makeWayAfter
+
 	reserved map[locking.Scope]locking.Token // see ReserveNewNames; guarded by mu
 
 	dropped  atomic.Bool                   // it has ended, though a program may still rely on it

@@ -31,8 +31,8 @@ var (
 const (
 	// shareWait is how long Share waits for the requests that are queued before it.
 	shareWait = 2 * time.Second
-	// makeWayAfter is how long a request waits for a delegation until it goes to the end of the queue. The holder may
-	// be queued behind it for a claim of its own, and a leader of an earlier release does not make way for that.
+	// makeWayAfter is how long a request waits for a delegation until it goes to the end of the queue, once. The holder
+	// may be queued behind it for a claim of its own, and a leader of an earlier release does not make way for that.
 	makeWayAfter = time.Second
 )
 
@@ -83,10 +83,10 @@ func (h *Hold) await(ctx context.Context, scopes []locking.Scope, begun time.Tim
 	}
 	r.Judge = func(b *locking.Claim, absent bool) error {
 		blocker = b
-		if err := h.judgeRequest(r.Claim, b, time.Since(asked)); err != nil && !absent {
+		if err := h.judgeWait(b, absent, begun); err != nil || absent {
 			return err
 		}
-		return h.judgeWait(b, absent, begun)
+		return h.judgeRequest(r.Claim, b, time.Since(asked))
 	}
 	err := h.m.Permits.Await(ctx, r)
 	if err == errJoin {
@@ -97,6 +97,7 @@ func (h *Hold) await(ctx context.Context, scopes []locking.Scope, begun time.Tim
 	}
 	switch {
 	case err == errAgain:
+		h.madeWay = true
 		return nil
 	case errors.Is(err, desk.ErrDeadlock):
 		return ErrDeadlock
@@ -111,20 +112,21 @@ func (h *Hold) judgeRequest(c *locking.Acquire, b *locking.Claim, waited time.Du
 	switch {
 	case b == nil:
 	case c != nil:
-		if c.Delegation && !b.Held && waited >= 2*makeWayAfter && h.m.Locks.Unheard() == 0 && h.stuckBehind(b) {
+		if c.Delegation && waited >= 2*makeWayAfter && h.stuckBehind(b) {
 			return ErrDeadlock
 		}
 	case b.Held && b.Mode == locking.Shared && h.o.Shared && h.o.Owner != nil:
 		return errJoin
-	case b.Held && !b.Firm() && waited >= makeWayAfter:
+	case b.Held && !b.Firm() && waited >= makeWayAfter && !h.madeWay:
 		return errAgain
 	}
 	return nil
 }
 
-// stuckBehind reports whether b, which is queued before an upgrade, waits for a shared lock of this node.
+// stuckBehind reports whether b, which blocks an upgrade, is queued for a shared lock of this node. Only a leader of an
+// earlier release leaves it there.
 func (h *Hold) stuckBehind(b *locking.Claim) bool {
-	return b.Mode != locking.Shared && h.m.sharesAny(b.Scopes)
+	return !b.Held && b.Mode != locking.Shared && h.m.Locks.Unheard() == 0 && h.m.sharesAny(b.Scopes)
 }
 
 // sharesAny reports whether a program of this node has a shared claim in scopes.
