@@ -142,3 +142,28 @@ func TestSaveAfterReadingAnOldVersion(t *testing.T) {
 		})
 	}
 }
+
+// TestChangesMadeApartAreExpectedTogether has a node find a change at the top of the tree, and an earlier one far below.
+func TestChangesMadeApartAreExpectedTogether(t *testing.T) {
+	t.Parallel()
+	const deep = "a/b/c/d/e/f/result"
+	a, b := startNode(t, "a", tree{deep: "old"}), startNode(t, "b", nil)
+	line := connect(a, b)
+	settled(t, a, b)
+	line.cut()
+	first := make(chan []string, 1)
+	b.replica().Expectations().Show(func(paths []string) {
+		select {
+		case first <- paths:
+		default:
+		}
+	})
+	for _, path := range []string{deep, "new/f", "done"} {
+		a.write(path, "new")
+		until(t, path+" is published", func() bool { return a.entry(path).Live() && a.entry(path).Content == file("new").Content })
+	}
+	line.restore()
+	if got, want := <-first, []string{deep, "done", "new"}; !slices.Equal(got, want) {
+		t.Errorf("the node first expects %v, want %v", got, want)
+	}
+}

@@ -11,6 +11,8 @@ type Notices struct {
 	List   []Notice
 	More   bool // the list goes on in the next Notices; all of it takes effect together
 	Wanted bool // the sender asks for notices, for the rest of the session
+	// With Wanted: requests for entries follow. The receiver announces nothing until the next Notices with Wanted.
+	Asking bool
 }
 
 // A Notice describes the next version of a path. It holds until a later one for that path replaces or ends it.
@@ -39,6 +41,7 @@ func (m *Notices) fields(c *wire.Codec) {
 	wire.List(c, 1, &m.List, MaxNotices, (*Notice).fields)
 	wire.Bool(c, 2, &m.More)
 	wire.Bool(c, 3, &m.Wanted)
+	wire.Bool(c, 4, &m.Asking)
 }
 
 func (n *Notice) fields(c *wire.Codec) {

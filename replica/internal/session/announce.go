@@ -220,7 +220,7 @@ func (p *Peer) Congested() bool { return p.conn.Queued() >= maxQueued }
 
 // Pump sends the queued announcements in order, as long as the peer keeps up.
 func (s *Manager) Pump(p *Peer) {
-	if s.heldBack(p, time.Now()) {
+	if p.asksFollow || s.heldBack(p, time.Now()) {
 		return
 	}
 	for len(p.out) > 0 && p.loading < maxLoading && !p.Congested() {

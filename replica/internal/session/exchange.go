@@ -74,6 +74,7 @@ func (s *Manager) Handle(p *Peer, m syncproto.Message) error {
 		s.expand(p, m.Seq)
 	case *syncproto.Notices:
 		if m.Wanted {
+			p.asksFollow = m.Asking
 			s.startNotices(p)
 		}
 		err = s.host.Handle(p, m)
@@ -180,14 +181,30 @@ func (s *Manager) handleLevels(p *Peer, m *syncproto.Levels) error {
 
 // askFor asks a peer for the entries that differ. It treats entries that the peer has forgotten as deleted.
 func (s *Manager) askFor(p *Peer, found syncproto.Found) {
-	for _, ask := range syncproto.Ask(withoutTops(p.toAsk(found), found.Subtrees), found.Subtrees) {
-		s.Send(p, ask)
+	p.entries = append(p.entries, withoutTops(p.toAsk(found), found.Subtrees)...)
+	p.subtrees = append(p.subtrees, found.Subtrees...)
+	if !s.mounted || found.Done || len(p.entries)+len(p.subtrees) >= syncproto.MaxOpenNotices {
+		s.sendAsks(p)
 	}
 	for _, path := range found.Absent {
 		if e := s.tree.Get(path); e.Live() && s.wasDeleted(p, path, e) {
 			s.work.TakeDeleted(p, path, e)
 		}
 	}
+}
+
+// sendAsks asks a peer for what a comparison has found. A node with a mount asks for all of it at once, so that it
+// hears of the changes together: the peer has made them in an order that the trees do not show.
+func (s *Manager) sendAsks(p *Peer) {
+	asks := syncproto.Ask(p.entries, p.subtrees)
+	if p.askedNotices && s.mounted && len(asks) > 1 {
+		s.Send(p, &syncproto.Notices{Wanted: true, Asking: true})
+		asks = append(asks, &syncproto.Notices{Wanted: true})
+	}
+	for _, ask := range asks {
+		s.Send(p, ask)
+	}
+	p.entries, p.subtrees = nil, nil
 }
 
 // withoutTops removes the tops of subtrees from entries: each comes with its subtree.

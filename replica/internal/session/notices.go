@@ -23,6 +23,7 @@ const fewQueued = announceSize/syncproto.MaxInline - 1
 type noticing struct {
 	wantsNotices bool
 	askedNotices bool     // this node has asked the peer for notices
+	asksFollow   bool     // the peer is in the middle of its requests, and is sent nothing until their end
 	noticesDue   bool     // something was queued since the last notices
 	unnoticed    []string // the paths of that
 

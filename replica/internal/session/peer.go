@@ -71,13 +71,14 @@ type Peer struct {
 	Known    []syncproto.Known // what it knew then of each member
 	WasEqual bool              // the roots were equal once in this session
 	// All that the peer had at the session's start is here or was asked for. It announces what it has got since.
-	Compared   bool
-	RootSent   bool      // the peer has sent a Root
-	sentRoot   rootKey   // the last Root that it was sent
-	sentRootAt time.Time // when; zero: the roots were compared since
-	diff       *syncproto.Diff
-	diffed     diffKey       // of the last comparison
-	seenAtDiff merkle.Vector // what this node had seen when that began
+	Compared          bool
+	RootSent          bool      // the peer has sent a Root
+	sentRoot          rootKey   // the last Root that it was sent
+	sentRootAt        time.Time // when; zero: the roots were compared since
+	diff              *syncproto.Diff
+	entries, subtrees []string      // that diff has found, and that are not asked for yet
+	diffed            diffKey       // of the last comparison
+	seenAtDiff        merkle.Vector // what this node had seen when that began
 
 	oneWay
 	audiences
