@@ -86,7 +86,7 @@ func reportMissed(ctx context.Context, client *control.Client, since, until time
 		events[0].Cause = "cannot list the current locks: " + err.Error()
 	}
 	for _, l := range locks {
-		if l.State == "held" && !l.Delegated {
+		if l.State == "held" && !l.Delegated && l.Program == "" { // no event reports the end of the others
 			events = append(events, heldEvent(l, until))
 			events[0].Count++
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"slices"
 	"time"
 
 	"resonate/cmd/resonate/internal/display"
@@ -65,12 +66,7 @@ func releaseLocks(ctx context.Context, c *call, locker control.Locker, on contro
 	what := "unlock " + display.Resource(on)
 	switch {
 	case len(mine) == 0 && len(others) > 0:
-		held := &control.HeldError{Resource: others[0].Resource, Holders: others}
-		remedy := "to break the lock: resonate unlock -force " + display.ResourceOperand(on)
-		if others[0].Program != "" {
-			remedy = "the lock ends when that program closes the file"
-		}
-		return failure.New(what, failure.Reworded{Text: display.LockedBy(held, time.Now()), Err: held}, remedy)
+		return lockedByOthers(on, others)
 	case len(mine) == 0:
 		return failure.New(what, errors.New("it is not locked"), "list the locks with: resonate locks")
 	}
@@ -83,13 +79,27 @@ func releaseLocks(ctx context.Context, c *call, locker control.Locker, on contro
 	return printList(c, mine, "", func(l control.Lock) string { return "unlocked " + display.Resource(l.Resource) })
 }
 
-// breakLocks breaks all locks that overlap on.
+// lockedByOthers returns the error for locks that unlock has not released.
+func lockedByOthers(on control.Resource, others []control.Lock) error {
+	held := &control.HeldError{Resource: others[0].Resource, Holders: others}
+	cause := failure.Reworded{Text: display.LockedBy(held, time.Now()), Err: held}
+	return failure.New("unlock "+display.Resource(on), cause, lockrun.HowToEnd(on, others, "to break the lock"))
+}
+
+// breakLocks breaks all locks that overlap on, except those of programs in a mount.
 func breakLocks(ctx context.Context, c *call, locker control.Locker, on control.Resource, why string) error {
 	list, err := locker.Force(ctx, on, why)
+	var programs []control.Lock
+	if err == nil && len(list) == 0 {
+		programs, err = locker.Locks(ctx, on)
+		programs = slices.DeleteFunc(programs, func(l control.Lock) bool { return l.Program == "" || l.State != "held" })
+	}
 	on.Below = false
 	switch {
 	case err != nil:
 		return lockrun.Explain(on, err)
+	case len(programs) > 0:
+		return lockedByOthers(on, programs)
 	case len(list) == 0:
 		return failure.New("unlock "+display.Resource(on), errors.New("it is not locked"), "list the locks with: resonate locks")
 	}

@@ -35,7 +35,7 @@ function Lock({ folder, lock }) {
   const holder = (lock.owner ? `${lock.owner} on ` : '') + (lock.mine ? 'this machine' : host(lock.host))
   const confirm = { title: 'Release this lock?', text: `It is held by ${holder}, who may still be working. Further changes there may conflict.`, yes: 'Release the lock', danger: true }
   return html`<li><span class="quiet"><${Icon} name="lock" /></span>
-    <span class="text"><${Path} text=${what} /> <span class="quiet">${lock.state === 'held' ? 'locked' : 'requested'} by ${holder}${lock.why && ` (${visible(lock.why)})`}</span></span>
+    <span class="text"><${Path} text=${what} /> <span class="quiet">${lock.state === 'held' ? 'locked' : 'requested'} by ${holder}${lock.mode === 'shared' && ', shared'}${lock.why && ` (${visible(lock.why)})`}</span></span>
     <span class="time">${lock.since && when(lock.since)}</span>
     <div class="actions fixed">${lock.state === 'held' && !lock.program && html`<${Button} aria-label=${'Release the lock of ' + what} confirm=${confirm}
       act=${() => post(folder, 'v1/locks/force', { resource: Name.of(lock, 'resource'), why: 'released in the browser' })}>Release<//>`}</div></li>`

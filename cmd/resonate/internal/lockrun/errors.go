@@ -13,6 +13,14 @@ import (
 const noMajorityRemedy = "see which voters are offline: resonate cluster; if they are permanently lost: resonate " +
 	"cluster take-over; with a third voter, locks survive the loss of one machine: resonate witness"
 
+// HowToEnd says how the locks of holders can be ended. force introduces the command that breaks them.
+func HowToEnd(on control.Resource, holders []control.Lock, force string) string {
+	if len(holders) > 0 && holders[0].Program != "" {
+		return "the lock ends when that program unlocks or closes the file"
+	}
+	return force + ": resonate unlock -force " + display.ResourceOperand(on)
+}
+
 // Explain adds the holders and a remedy to the error of a lock request. It returns nil for nil.
 func Explain(on control.Resource, err error) error {
 	what := "lock " + display.Resource(on)
@@ -20,7 +28,7 @@ func Explain(on control.Resource, err error) error {
 	switch {
 	case errors.As(err, &held):
 		return failure.New(what, failure.Reworded{Text: display.LockedBy(held, time.Now()), Err: err},
-			"wait for it with -wait 10m; see details with: resonate locks; break it with: resonate unlock -force "+display.ResourceOperand(on))
+			"wait for it with -wait 10m; see details with: resonate locks; "+HowToEnd(on, held.Holders, "break it with"))
 	case errors.Is(err, control.ErrNoMajority):
 		return failure.New(what, err, noMajorityRemedy)
 	case errors.Is(err, control.ErrQueueFull):
