@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// spread moves the machines to one switch for each site, and joins these by lines with a round trip. Not all kernels
+// spread moves the machines to one switch for each site, and joins these by lines over a distance. Not all kernels
 // have netem, so this process carries the frames, from a TAP device on each switch to those on the others.
-func (w *network) spread(sites [][]int, rtt time.Duration) {
+func (w *network) spread(sites [][]int, far distance) {
 	w.t.Helper()
 	var taps []*os.File
 	for site, machines := range sites {
@@ -28,7 +28,7 @@ func (w *network) spread(sites [][]int, rtt time.Duration) {
 	}
 	var lines sync.WaitGroup
 	for i, tap := range taps {
-		lines.Go(func() { carryFrames(tap, slices.Delete(slices.Clone(taps), i, i+1), rtt/2) })
+		lines.Go(func() { carryFrames(tap, slices.Delete(slices.Clone(taps), i, i+1), far) })
 	}
 	w.t.Cleanup(func() {
 		for _, tap := range taps {
@@ -54,8 +54,11 @@ func (w *network) openTap(name string) *os.File {
 	return os.NewFile(uintptr(fd), name)
 }
 
+// maxQueued is how long a frame may wait for a line with a limited rate. Beyond that it is dropped, as by a router.
+const maxQueued = 250 * time.Millisecond
+
 // carryFrames returns when from is closed.
-func carryFrames(from *os.File, to []*os.File, delay time.Duration) {
+func carryFrames(from *os.File, to []*os.File, far distance) {
 	type frame struct {
 		due  time.Time
 		data []byte
@@ -63,9 +66,11 @@ func carryFrames(from *os.File, to []*os.File, delay time.Duration) {
 	flying := make(chan frame, 1<<14)
 	go func() {
 		defer close(flying)
-		buf := make([]byte, 128<<10)
+		buf, up := make([]byte, 128<<10), uplink{rate: far.rate}
 		for n, err := from.Read(buf); err == nil; n, err = from.Read(buf) {
-			flying <- frame{time.Now().Add(delay), slices.Clone(buf[:n])}
+			if time.Until(up.send(0)) < maxQueued {
+				flying <- frame{up.send(n).Add(far.rtt / 2), slices.Clone(buf[:n])}
+			}
 		}
 	}()
 	for f := range flying {

@@ -103,7 +103,7 @@ func (p *lockPlay) puts(n int) {
 func (p *lockPlay) get(r *mrand.Rand, path, known string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), askFor)
 	defer cancel()
-	a, err := p.daemons[r.IntN(len(p.daemons))].file(ctx, http.MethodGet, path, nil)
+	a, err := p.all[r.IntN(len(p.all))].file(ctx, http.MethodGet, path, nil)
 	switch {
 	case err == nil && a.status == http.StatusOK:
 		if hashOf(a.text) != a.etag {
@@ -127,7 +127,7 @@ func (p *lockPlay) replace(r *mrand.Rand, path, over, text string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second+time.Duration(r.Int64N(int64(askFor-time.Second))))
 	defer cancel()
 	call := time.Now()
-	a, err := p.daemons[r.IntN(len(p.daemons))].file(ctx, http.MethodPut, path+"?wait=5s", strings.NewReader(text), condition...)
+	a, err := p.all[r.IntN(len(p.all))].file(ctx, http.MethodPut, path+"?wait=5s", strings.NewReader(text), condition...)
 	switch end := time.Now(); {
 	case errors.Is(err, errNotAsked):
 	case err == nil && a.status < http.StatusBadRequest:
@@ -162,7 +162,9 @@ func hashOf(text string) string {
 // accepted.
 func (p *lockPlay) fileVerdict() {
 	p.t.Helper()
-	p.mustAgree()
+	if len(p.daemons) > 1 { // the last member may still dial the addresses of the others
+		p.mustAgree()
+	}
 	for _, path := range filePaths {
 		now := time.Now()
 		a, err := p.daemons[0].file(context.Background(), http.MethodGet, path, nil)

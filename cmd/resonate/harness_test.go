@@ -59,6 +59,9 @@ type daemon struct {
 	in    string   // the network namespace of its machine; "": that of the test
 	host  string   // its address for others; "": loopback
 
+	program string // the executable of another release; "": this test binary
+	state   string // its XDG_STATE_HOME; "": that of the cluster
+
 	maxFiles     int  // its limit of open files; 0: that of the test
 	sharesMounts bool // it has a network of its own, and the mounts of the test
 
@@ -88,7 +91,7 @@ func (d *daemon) environment() []string {
 			env = append(env, e)
 		}
 	}
-	env = append(env, "HOME="+d.c.root, "XDG_STATE_HOME="+d.c.root+"/state", "XDG_CONFIG_HOME="+d.c.root+"/config",
+	env = append(env, "HOME="+d.c.root, "XDG_STATE_HOME="+cmp.Or(d.state, d.c.root+"/state"), "XDG_CONFIG_HOME="+d.c.root+"/config",
 		"XDG_RUNTIME_DIR="+d.c.root+"/run", "GORACE=atexit_sleep_ms=0")
 	return append(env, d.env...)
 }
@@ -106,7 +109,7 @@ func (d *daemon) launch(env ...string) {
 		d.c.t.Fatal(err)
 	}
 	defer log.Close()
-	cmd := exec.Command(exe, "-dir", d.dir, "-port", strconv.Itoa(d.lastPort()), "-hold", "off", "-log-level", "debug")
+	cmd := exec.Command(cmp.Or(d.program, exe), "-dir", d.dir, "-port", strconv.Itoa(d.lastPort()), "-hold", "off", "-log-level", "debug")
 	if d.bare {
 		cmd.Args = cmd.Args[:1]
 	}
@@ -120,7 +123,7 @@ func (d *daemon) launch(env ...string) {
 		if d.sharesMounts {
 			enter = []string{"nsenter", "--net=/run/netns/" + d.in}
 		}
-		cmd = exec.Command(enter[0], slices.Concat(enter[1:], []string{d.c.program(exe)}, cmd.Args[1:])...)
+		cmd = exec.Command(enter[0], slices.Concat(enter[1:], []string{cmp.Or(d.program, d.c.program(exe))}, cmd.Args[1:])...)
 	}
 	if d.maxFiles > 0 {
 		limit := []string{"-c", `ulimit -n "$0" && exec "$@"`, strconv.Itoa(d.maxFiles), d.c.program(exe)}

@@ -27,6 +27,7 @@ var (
 	lockSites     = flag.Bool("lock-sites", false, "all runs have sites, not each fourth")
 	onlyHandOvers = flag.Bool("hand-overs", false, "all runs have two nodes that hand the vote over, and no other faults")
 	lockSeed      = flag.Uint64("lock-seed", 1, "seed of the first run")
+	oldRelease    = flag.String("old-release", "", "in each run of locks, one node is this `program` of an earlier release")
 )
 
 // Times of a run. A lock expires lockTTL after its request, unless it is renewed.
@@ -41,9 +42,10 @@ const (
 var lockNames = []string{"x", "y"}
 
 // TestLockHistories has programs take and release locks through real daemons on separate machines, while these are
-// killed, stopped for longer than a session, and partitioned. The history must be linearizable: one holder at a time,
-// increasing tokens, and correct observations. Scripts also replace files by compare-and-swap, which must be
-// linearizable too. Two nodes first hand the vote back and forth.
+// killed, stopped for longer than a session, and partitioned. The history must be linearizable: one exclusive holder or
+// any shared ones, increasing tokens, and correct observations. Scripts also replace files by compare-and-swap, which
+// must be linearizable too. Two nodes first hand the vote back and forth. Members are removed before and after the
+// faults.
 func TestLockHistories(t *testing.T) {
 	level.Soak(t)
 	needsMachines(t)
@@ -64,6 +66,7 @@ func TestLockHistories(t *testing.T) {
 // A lockPlay is one run.
 type lockPlay struct {
 	*cluster
+	all   []*daemon // by machine; the cluster has only those that are still members
 	net   *network
 	begun time.Time
 	r     *mrand.Rand // of the faults
@@ -78,14 +81,15 @@ type lockPlay struct {
 func lockRun(t *testing.T, seed uint64, size int) {
 	c, w := newMachines(t, size)
 	p := &lockPlay{
-		cluster: c, net: w, begun: time.Now(), r: mrand.New(mrand.NewPCG(seed, 1)),
+		cluster: c, all: slices.Clone(c.daemons), net: w, begun: time.Now(), r: mrand.New(mrand.NewPCG(seed, 1)),
 		history: map[string][]porcupine.Operation{}, files: map[string][]porcupine.Operation{}, counts: map[string]int{},
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("again: go test -tags soak ./cmd/resonate -run 'TestLockHistories$' -lock-seed %d -runs 1", seed)
+			t.Logf("again: go test -tags soak ./cmd/resonate -run 'TestLockHistories$' -lock-seed %d -runs 1 -old-release=%s", seed, *oldRelease)
 		}
 	})
+	c.daemons[p.r.IntN(size)].program = *oldRelease
 	for i, d := range c.daemons {
 		d.args = append(d.args, "-session", lockSession.String())
 		if *lockSites || seed%4 == 0 { // they are in two places
@@ -109,7 +113,10 @@ func lockRun(t *testing.T, seed uint64, size int) {
 		p.handOvers()
 	}
 	if !*onlyHandOvers {
+		p.removeSome(2)
 		p.strike()
+		p.granted(40 * time.Second)
+		p.removeSome(1)
 	}
 	p.granted(40 * time.Second)
 	p.puts(10)
@@ -124,7 +131,7 @@ func lockRun(t *testing.T, seed uint64, size int) {
 // own, and grants in a table that is dissolved are lost.
 func (c *cluster) together() error {
 	want := 3
-	if len(c.daemons) == 2 {
+	if len(c.daemons) < 3 {
 		want = 1
 	}
 	voters, leader := 0, ""
@@ -224,9 +231,9 @@ func (p *lockPlay) fault(free chan int) (f func(), wait time.Duration) {
 func (p *lockPlay) side() (side []int) {
 	for len(side) == 0 || len(side) == len(p.daemons) {
 		side = nil
-		for i := range p.daemons {
+		for _, d := range p.daemons {
 			if p.r.IntN(2) == 0 {
-				side = append(side, i)
+				side = append(side, slices.Index(p.all, d))
 			}
 		}
 	}
@@ -236,7 +243,7 @@ func (p *lockPlay) side() (side []int) {
 // split partitions some machines from the others for a time, in one direction or both.
 func (p *lockPlay) split(side []int, oneWay bool, length time.Duration) {
 	var others []int
-	for i := range p.daemons {
+	for i := range p.all {
 		if !slices.Contains(side, i) {
 			others = append(others, i)
 		}
@@ -261,7 +268,7 @@ func (p *lockPlay) split(side []int, oneWay bool, length time.Duration) {
 func (p *lockPlay) strikeOne(free chan int, how string, length time.Duration, strike, heal func(*daemon)) {
 	i := <-free
 	d := p.daemons[i]
-	p.note("%d %s for %v", i, how, length.Round(100*time.Millisecond))
+	p.note("%d %s for %v", slices.Index(p.all, d), how, length.Round(100*time.Millisecond))
 	strike(d)
 	pause(length)
 	heal(d)
@@ -279,42 +286,56 @@ func (p *lockPlay) note(format string, args ...any) {
 type lockEvent struct {
 	what  string
 	token control.Token
+	seen  []control.Token // the holders in a listing, in order
 }
 
-// lockState is the token of a lock's holder, or zero. last is the highest token so far.
-type lockState struct{ held, last control.Token }
+// lockState has the tokens of a lock's holders, in order. last is the highest token so far.
+type lockState struct {
+	held   []control.Token
+	shared bool
+	last   control.Token
+}
 
-// lockModel has one at a time hold the lock, each with a greater token than the one before.
+// without returns the state after a holder's lock has ended.
+func (s lockState) without(token control.Token) lockState {
+	s.held = slices.DeleteFunc(slices.Clone(s.held), func(t control.Token) bool { return t == token })
+	return s
+}
+
+// lockModel has one exclusive holder at a time, or any shared ones, each with a greater token than the one before.
 var lockModel = porcupine.Model{
 	Init: func() any { return lockState{} },
 	Step: func(state, input, _ any) (bool, any) {
 		s, e := state.(lockState), input.(lockEvent)
 		switch e.what {
-		case "had":
-			if s.held != (control.Token{}) || e.token.Compare(s.last) <= 0 {
-				return false, s
-			}
-			return true, lockState{e.token, e.token}
+		case "had", "had shared":
+			shared := e.what == "had shared"
+			free := len(s.held) == 0 || shared && s.shared
+			return free && e.token.Compare(s.last) > 0, lockState{append(slices.Clone(s.held), e.token), shared, e.token}
 		case "let go":
-			return s.held == e.token, lockState{last: s.last}
+			return slices.Contains(s.held, e.token), s.without(e.token)
 		case "over": // it expires at some time, unless it was released
-			if s.held == e.token {
-				s.held = control.Token{}
-			}
-			return s.last.Compare(e.token) >= 0, s
-		default: // seen to be held under the token, or, with none, to be free
-			return s.held == e.token, s
+			return s.last.Compare(e.token) >= 0, s.without(e.token)
+		default:
+			return slices.Equal(s.held, e.seen), s
 		}
+	},
+	Equal: func(a, b any) bool {
+		s, t := a.(lockState), b.(lockState)
+		return s.last == t.last && s.shared == t.shared && slices.Equal(s.held, t.held)
 	},
 	DescribeOperation: func(input, _ any) string {
 		e := input.(lockEvent)
+		if e.what == "seen" {
+			return fmt.Sprint("seen ", e.seen)
+		}
 		return e.what + " " + e.token.String()
 	},
 }
 
 // add writes down an event that happened between two times; without an end, it may have happened at any time since.
-func (p *lockPlay) add(name, what string, token control.Token, call, end time.Time) {
-	o := porcupine.Operation{Input: lockEvent{what, token}, Call: int64(call.Sub(p.begun)), Return: math.MaxInt64 / 2}
+func (p *lockPlay) add(name, what string, token control.Token, call, end time.Time, seen ...control.Token) {
+	o := porcupine.Operation{Input: lockEvent{what, token, seen}, Call: int64(call.Sub(p.begun)), Return: math.MaxInt64 / 2}
 	if !end.IsZero() {
 		o.Return = int64(end.Sub(p.begun))
 	}
@@ -345,7 +366,7 @@ func (p *lockPlay) program(ctx context.Context, r *mrand.Rand, client int) {
 
 // any returns the client of some daemon; nil: that one does not run.
 func (p *lockPlay) any(r *mrand.Rand) *control.Client {
-	return p.daemons[r.IntN(len(p.daemons))].locks()
+	return p.all[r.IntN(len(p.all))].locks()
 }
 
 func (p *lockPlay) look(r *mrand.Rand, name string) {
@@ -361,13 +382,14 @@ func (p *lockPlay) look(r *mrand.Rand, name string) {
 		p.count("look: " + kind(err))
 		return
 	}
-	seen := control.Token{}
+	var seen []control.Token
 	for _, l := range list {
 		if l.State == "held" {
-			seen = l.Token
+			seen = append(seen, l.Token)
 		}
 	}
-	p.add(name, "seen", seen, begun, time.Now())
+	slices.SortFunc(seen, control.Token.Compare)
+	p.add(name, "seen", control.Token{}, begun, time.Now(), seen...)
 }
 
 // kind names an error without what differs from one to the next.
@@ -386,7 +408,7 @@ func kind(err error) string {
 func (p *lockPlay) section(r *mrand.Rand, name string, who int) {
 	q := control.LockRequest{
 		Resource: control.Resource{Name: name}, TTL: lockTTL, Wait: time.Duration(r.IntN(4)) * time.Second, Owner: fmt.Sprint("program ", who),
-		Session: r.IntN(4) == 0,
+		Session: r.IntN(4) == 0, Shared: r.IntN(3) == 0,
 	}
 	if !q.Session && r.IntN(2) == 0 {
 		q.RequestID = rand.Text()
@@ -395,7 +417,7 @@ func (p *lockPlay) section(r *mrand.Rand, name string, who int) {
 	if client == nil {
 		return
 	}
-	p.add(name, "had", lock.Token, call, time.Now())
+	p.add(name, map[bool]string{false: "had", true: "had shared"}[q.Shared], lock.Token, call, time.Now())
 	until := asked.Add(lockTTL) // a lock that is bound to a session may expire unnoticed at any time
 	if q.Session {
 		until = asked
@@ -488,15 +510,17 @@ func (p *lockPlay) renew(r *mrand.Rand, id string, until time.Time) time.Time {
 // verdict checks the histories.
 func (p *lockPlay) verdict() {
 	for _, name := range lockNames {
-		known := map[control.Token]bool{{}: true}
-		for _, o := range p.history[name] {
-			if e := o.Input.(lockEvent); e.what == "had" {
+		history, known := p.history[name], map[control.Token]bool{}
+		for _, o := range history {
+			if e := o.Input.(lockEvent); strings.HasPrefix(e.what, "had") {
 				known[e.token] = true
 			}
 		}
-		history := slices.DeleteFunc(p.history[name], func(o porcupine.Operation) bool {
-			return !known[o.Input.(lockEvent).token] // of one who never had an answer
-		})
+		for i, o := range history { // a listing may show a holder who never had an answer
+			e := o.Input.(lockEvent)
+			e.seen = slices.DeleteFunc(e.seen, func(t control.Token) bool { return !known[t] })
+			history[i].Input = e
+		}
 		p.check(name, lockModel, history)
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/sha256"
 	"errors"
 	"flag"
 	"fmt"
@@ -20,6 +21,9 @@ import (
 var (
 	modelSeeds = flag.Int("model-seeds", 4, "TestMountModel runs with this `number` of seeds")
 	modelSteps = flag.Int("model-steps", 300, "and makes this `number` of calls with each")
+
+	slowModelSeeds = flag.Int("slow-model-seeds", 3, "TestMountModelOnASlowLine runs with this `number` of seeds")
+	slowModelSteps = flag.Int("slow-model-steps", 200, "and makes this `number` of calls with each")
 )
 
 // TestMountModel makes random system calls through two mounts and their plain folders, and the same calls in a local
@@ -37,15 +41,45 @@ func TestMountModel(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			m := &model{t: t, c: mounted(t, "a", "b"), local: t.TempDir(), random: rand.New(rand.NewPCG(seed, 0))}
-			defer m.closeAll()
-			for range *modelSteps {
-				m.step()
-			}
-			m.closeAll()
-			for _, view := range m.c.views() {
-				m.compare("the whole tree in "+view, func(side int) (any, error) { return treeIn([]string{view, m.local}[side]) })
+			m.run(*modelSteps)
+		})
+	}
+}
+
+// TestMountModelOnASlowLine is TestMountModel on a slow line, with files of several MB, while a program has locked an
+// unrelated file.
+func TestMountModelOnASlowLine(t *testing.T) {
+	level.Soak(t)
+	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
+	first := level.Seed(t)
+	for seed := range uint64(*slowModelSeeds) {
+		seed += first
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			c := mountedApart(t, slowLine, "a", "b")
+			m := &model{t: t, c: c, local: t.TempDir(), random: rand.New(rand.NewPCG(seed, 0)), large: true}
+			lock := lockUnrelated(c, int(seed%2))
+			putFiles(t, m.local, unrelatedFiles())
+			m.run(*slowModelSteps)
+			if err := lock.excludes(); err != nil {
+				t.Error(err)
 			}
 		})
+	}
+}
+
+// run makes a number of calls, and then compares all views.
+func (m *model) run(steps int) {
+	defer m.closeAll()
+	for range steps {
+		m.step()
+	}
+	m.closeAll()
+	for _, view := range m.c.views() {
+		m.compare("the whole tree in "+view, func(side int) (any, error) { return treeIn([]string{view, m.local}[side]) })
 	}
 }
 
@@ -58,6 +92,7 @@ type model struct {
 	random *rand.Rand
 	open   []*openPair
 	calls  []string
+	large  bool // some files have several MB
 
 	lazy    bool // see TestMountModelLazy
 	offline bool // only the lazy node runs
@@ -160,9 +195,33 @@ func (m *model) pick(list ...string) string { return list[m.random.IntN(len(list
 func (m *model) fileName() string           { return m.pick("", "", "d/", "e/") + m.pick("f", "g") }
 func (m *model) text() []byte               { return fmt.Appendf(nil, "<%d>", len(m.calls)) }
 
+// content returns what a whole file is to contain.
+func (m *model) content() []byte {
+	if !m.large || m.random.IntN(3) > 0 {
+		return m.text()
+	}
+	return append(m.text(), incompressible(m.random.Uint64(), 2e6+m.random.IntN(2e6))...)
+}
+
+// offset returns a place in a file of a size: near its start, or in a large file often anywhere.
+func (m *model) offset(size int64) int64 {
+	if size > mapSize && m.random.IntN(3) > 0 {
+		return m.random.Int64N(size)
+	}
+	return m.random.Int64N(20)
+}
+
+// abridged returns a short content as it is, and of a long one its length and hash.
+func abridged(content []byte) string {
+	if len(content) < 200 {
+		return string(content)
+	}
+	return fmt.Sprintf("%d bytes, %.8x", len(content), sha256.Sum256(content))
+}
+
 // useName makes a call with a path, in any of the four views.
 func (m *model) useName() {
-	node, name, other, text := m.pickNode(), m.fileName(), m.fileName(), m.text()
+	node, name, other, text := m.pickNode(), m.fileName(), m.fileName(), m.content()
 	view := m.pick(m.c.daemons[node].dir, m.c.daemons[node].mount())
 	if m.lazy && node == lazyNode { // its plain folder is a cache
 		view = m.c.daemons[node].mount()
@@ -216,7 +275,7 @@ func (m *model) useName() {
 func treeIn(dir string) ([]string, error) {
 	return describeTree(dir, func(path string, _ os.FileInfo) any {
 		content, _ := os.ReadFile(path) // a directory has none
-		return string(content)
+		return abridged(content)
 	})
 }
 
@@ -306,13 +365,13 @@ func (m *model) useDirectory(p *openPair) {
 	}
 }
 
-// mapSize is the length of a mapping. Files are shorter.
+// mapSize is the length of a mapping, and of a read.
 const mapSize = 4096
 
 func (m *model) useFile(p *openPair) {
 	var local unix.Stat_t
 	_ = unix.Fstat(p.fd[1], &local)
-	text, at := m.text(), m.random.Int64N(20)
+	text, at := m.text(), m.offset(local.Size)
 	switch draw := m.random.IntN(14); {
 	case draw == 0:
 		m.close(p)
@@ -329,15 +388,16 @@ func (m *model) useFile(p *openPair) {
 	case draw < 8 && local.Nlink > 0 && !m.offline:
 		m.flock(p, unix.LOCK_EX|unix.LOCK_NB)
 	case draw < 10 && local.Size > 0:
-		m.useMap(p, int(local.Size))
+		m.useMap(p, int(min(local.Size, mapSize)))
 	default:
-		m.compare(p.name+": fstat, pread", func(side int) (any, error) {
+		from := at - at%mapSize
+		m.compare(fmt.Sprint(p.name, ": fstat, pread at ", from), func(side int) (any, error) {
 			var st unix.Stat_t
 			buf := make([]byte, mapSize)
 			err := unix.Fstat(p.fd[side], &st)
-			n, readErr := unix.Pread(p.fd[side], buf, 0)
+			n, readErr := unix.Pread(p.fd[side], buf, from)
 			sameNumber := side == 1 || st.Ino == p.inode
-			return fmt.Sprintf("%o %d %d %v %s", st.Mode, st.Nlink, st.Size, sameNumber, buf[:max(n, 0)]), errors.Join(err, readErr)
+			return fmt.Sprintf("%o %d %d %v %s", st.Mode, st.Nlink, st.Size, sameNumber, abridged(buf[:max(n, 0)])), errors.Join(err, readErr)
 		})
 	}
 }
@@ -366,6 +426,6 @@ func (m *model) useMap(p *openPair, size int) {
 			return nil, unix.Msync(p.mapped[side], unix.MS_SYNC)
 		})
 	default:
-		m.compare(p.name+": load", func(side int) (any, error) { return string(p.mapped[side][:size]), nil })
+		m.compare(p.name+": load", func(side int) (any, error) { return abridged(p.mapped[side][:size]), nil })
 	}
 }

@@ -16,7 +16,10 @@ import (
 	"resonate/internal/level"
 )
 
-var sqliteFaults = flag.Int("sqlite-faults", 25, "TestSQLiteUnderFaults has this `number` of faults in each of its clusters")
+var (
+	sqliteFaults     = flag.Int("sqlite-faults", 25, "TestSQLiteUnderFaults has this `number` of faults in each of its clusters")
+	slowSQLiteFaults = flag.Int("slow-sqlite-faults", 3, "TestSQLiteUnderFaultsOnASlowLine has this `number` in each")
+)
 
 // sqliteSession is the shortest session, so that a freeze or a cut loses a lock soon.
 const sqliteSession = 5 * time.Second
@@ -25,17 +28,30 @@ const sqliteSession = 5 * time.Second
 // node after the other is killed, frozen or cut off. Each commit that was acknowledged has to be on every node.
 func TestSQLiteUnderFaults(t *testing.T) {
 	level.Soak(t)
-	for i := range 12 {
+	runSharedDatabases(t, 12, *sqliteFaults, false)
+}
+
+// TestSQLiteUnderFaultsOnASlowLine is the same on a slow line, with a database of several MB and some transactions that
+// change half of it, while a program has locked an unrelated file.
+func TestSQLiteUnderFaultsOnASlowLine(t *testing.T) {
+	level.Soak(t)
+	runSharedDatabases(t, 4, *slowSQLiteFaults, true)
+}
+
+func runSharedDatabases(t *testing.T, clusters, faults int, slow bool) {
+	for i := range clusters {
 		nodes, mode := 2+i%2, []string{"delete", "wal"}[i/2%2]
 		t.Run(fmt.Sprintf("%d nodes, %s, %d", nodes, mode, i/4), func(t *testing.T) {
 			needsMachines(t)
 			t.Parallel()
-			s := newSharedDatabase(t, nodes, mode)
+			s := newSharedDatabase(t, nodes, mode, slow)
 			random := rand.New(rand.NewPCG(level.Seed(t), uint64(i)))
-			for range *sqliteFaults {
+			for range faults {
 				s.awaitCommits()
 				time.Sleep(time.Duration(random.Int64N(int64(300 * time.Millisecond))))
-				s.fault(random)
+				if struck := s.fault(random); slow {
+					s.unrelated.restore(struck)
+				}
 			}
 			s.check()
 		})
@@ -50,15 +66,20 @@ type sharedDatabase struct {
 	stop    context.CancelFunc
 	writers sync.WaitGroup
 
+	unrelated *unrelatedLock // only on a slow line
+
 	mu           sync.Mutex
 	acknowledged []string
 	failed       int
 }
 
-func newSharedDatabase(t *testing.T, nodes int, mode string) *sharedDatabase {
+func newSharedDatabase(t *testing.T, nodes int, mode string, slow bool) *sharedDatabase {
 	needsPrograms(t, "sqlite3")
 	s := &sharedDatabase{mode: mode}
 	s.cluster, s.net = newMachines(t, nodes)
+	if slow {
+		s.net.spread([][]int{{0}, {1}, {2}}[:nodes], slowLine)
+	}
 	for _, d := range s.daemons {
 		d.args = append(d.args, "-mount", "auto", "-session", sqliteSession.String())
 		d.sharesMounts = true
@@ -67,6 +88,10 @@ func newSharedDatabase(t *testing.T, nodes int, mode string) *sharedDatabase {
 	s.until(2*time.Minute, func() error { return grantsLocks(t.Context(), s.daemons, true) })
 	s.daemons[0].mustPrint(mode, "sqlite3 x.db 'pragma journal_mode="+mode+"; create table t (id, data); create table last (id, data); "+
 		"insert into last select 0, randomblob(1000) from generate_series(1, 100)'")
+	if slow {
+		s.daemons[0].mustPrint("", "sqlite3 x.db 'create table bulk (data); insert into bulk select randomblob(4000) from generate_series(1, 1000)'")
+		s.unrelated = lockUnrelated(s.cluster, 0)
+	}
 	s.mustAgree()
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(t.Context())
@@ -80,9 +105,16 @@ func newSharedDatabase(t *testing.T, nodes int, mode string) *sharedDatabase {
 func (s *sharedDatabase) write(ctx context.Context, d *daemon) {
 	for n := 0; ctx.Err() == nil; n++ {
 		id := fmt.Sprint(d.name, "-", n)
-		out, _ := exec.Command("sqlite3", "-bail", "-cmd", ".timeout 2000", "file:"+d.mount()+"/x.db?mode=rw", fmt.Sprintf(
-			"pragma cache_size=10; begin immediate; update last set id='%s', data=randomblob(1000); "+
-				"insert into t select '%[1]s', randomblob(100) from generate_series(1, 3); commit; select 'committed'", id)).Output()
+		timeout, more := ".timeout 2000", ""
+		if s.unrelated != nil {
+			timeout = ".timeout 20000"
+			if n%8 == 1 {
+				more = "update bulk set data=randomblob(4000) where rowid <= 500; "
+			}
+		}
+		out, _ := exec.Command("sqlite3", "-bail", "-cmd", timeout, "file:"+d.mount()+"/x.db?mode=rw", fmt.Sprintf(
+			"pragma cache_size=10; begin immediate; update last set id='%s', data=randomblob(1000); %s"+
+				"insert into t select '%[1]s', randomblob(100) from generate_series(1, 3); commit; select 'committed'", id, more)).Output()
 		s.mu.Lock()
 		if strings.Contains(string(out), "committed") {
 			s.acknowledged = append(s.acknowledged, id)
@@ -111,8 +143,8 @@ func (s *sharedDatabase) awaitCommits() {
 	})
 }
 
-// fault takes a node away, for up to twice as long as its locks last.
-func (s *sharedDatabase) fault(random *rand.Rand) {
+// fault takes a node away, for up to twice as long as its locks last, and returns it.
+func (s *sharedDatabase) fault(random *rand.Rand) *daemon {
 	i, length := random.IntN(len(s.daemons)), time.Duration(random.Int64N(int64(2*sqliteSession)))
 	d, kind := s.daemons[i], []string{"kill", "freeze", "cut"}[random.IntN(3)]
 	s.t.Logf("%s: %s %s for %v", time.Now().Format("15:04:05.000"), kind, d.name, length.Round(time.Millisecond))
@@ -134,6 +166,7 @@ func (s *sharedDatabase) fault(random *rand.Rand) {
 		}
 		time.Sleep(length)
 	}
+	return d
 }
 
 func (s *sharedDatabase) check() {

@@ -38,7 +38,7 @@ func siteOf(i int) string { return string(rune('x' + i/3)) }
 // newSites starts the daemons, and returns when each site is represented by one.
 func newSites(t *testing.T) *siteMap {
 	c, w := newMachines(t, 9)
-	w.spread([][]int{{0, 1, 2}, {3, 4, 5}, {6, 7, 8}}, siteRTT)
+	w.spread([][]int{{0, 1, 2}, {3, 4, 5}, {6, 7, 8}}, distance{rtt: siteRTT})
 	s := &siteMap{c, w}
 	for i, d := range c.daemons {
 		var rules strings.Builder
