@@ -110,7 +110,7 @@ func (a *Ahead) Ask(p *Source, blocks []int) {
 		}
 		a.source = p
 	}
-	if a.r.fetchPart(p.jobs, a.fetcher, a.job, blocks) != nil {
+	if a.r.fetchPart(p.jobs, a.fetcher, &work{long: a.job, blocks: blocks}) != nil {
 		a.closeStream()
 	}
 }

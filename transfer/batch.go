@@ -10,7 +10,8 @@ import (
 )
 
 // fetchBatch fetches a batch, and posts the outcome of each job to the owner. It returns the stream's error.
-func (r *Receiver) fetchBatch(f *syncproto.Fetcher, batch []*Job) error {
+func (r *Receiver) fetchBatch(q *jobQueue, f *syncproto.Fetcher, w *work) error {
+	batch := w.batch
 	var wants []syncproto.Want
 	var whose []int // for each want, the index of its job
 	failed := make([]error, len(batch))
@@ -29,6 +30,7 @@ func (r *Receiver) fetchBatch(f *syncproto.Fetcher, batch []*Job) error {
 	}
 	err := f.Blocks(wants, func(i int, data []byte, err error) error {
 		n, j := whose[i], batch[whose[i]]
+		q.arrived(w, len(data))
 		if err == nil && failed[n] == nil {
 			err = j.write(data, wants[i].Offset)
 			r.Received.Add(int64(len(data)))

@@ -3,6 +3,7 @@ package transfer
 import (
 	"cmp"
 	"errors"
+	"math"
 	"slices"
 	"sync"
 
@@ -105,8 +106,11 @@ func (j *Job) claim(q *jobQueue) (w *work, more bool) {
 	if l.demanded {
 		n = min(n, minPiece)
 	}
-	w = &work{long: j, blocks: l.todo[:n:n]}
-	l.todo = l.todo[n:]
+	w = &work{long: j}
+	for i, most := 0, q.window.share(math.MaxInt64); i < n && w.bytes < most; i++ {
+		w.blocks, w.bytes = l.todo[:i+1:i+1], w.bytes+int64(j.Blocks[l.todo[i]].Size)
+	}
+	l.todo = l.todo[len(w.blocks):]
 	l.active++
 	return w, len(l.todo) > 0
 }
@@ -287,8 +291,8 @@ func (j *Job) listFromDifference() merkle.BlockList {
 }
 
 // fetchPart fetches some blocks of a large file. It returns the stream's error.
-func (r *Receiver) fetchPart(q *jobQueue, f *syncproto.Fetcher, j *Job, blocks []int) error {
-	l := j.long
+func (r *Receiver) fetchPart(q *jobQueue, f *syncproto.Fetcher, w *work) error {
+	j, l, blocks := w.long, w.long.long, w.blocks
 	wants := make([]syncproto.Want, len(blocks))
 	l.mu.Lock()
 	for i, n := range blocks {
@@ -300,6 +304,7 @@ func (r *Receiver) fetchPart(q *jobQueue, f *syncproto.Fetcher, j *Job, blocks [
 	next := 0
 	err := f.Blocks(wants, func(i int, data []byte, err error) error {
 		next = i + 1
+		q.arrived(w, len(data))
 		switch {
 		case err != nil:
 			refused = err

@@ -3,6 +3,7 @@ package transfer
 import (
 	"slices"
 	"sync"
+	"time"
 )
 
 // A batch of small files has up to batchFiles files of one block each, and batchBytes bytes.
@@ -20,6 +21,7 @@ type work struct {
 	batch  []*Job
 	long   *Job
 	blocks []int // the blocks to fetch; nil: prepare the large file
+	bytes  int64 // of the batch or the blocks, that have not arrived yet
 }
 
 func (w *work) nothing() bool { return w.batch == nil && w.long == nil }
@@ -34,6 +36,7 @@ type jobQueue struct {
 	long   int    // the number of large files in jobs
 	ahead  bool   // streams are opened before there is work for them
 	closed bool
+	window *window // nil: there is no line
 }
 
 func newJobQueue() *jobQueue {
@@ -91,6 +94,7 @@ func (q *jobQueue) advance(j *Job) {
 		q.fresh = slices.Delete(q.fresh, i, i+1)
 		q.takesTurns(j)
 	}
+	q.cond.Broadcast() // the window may admit it
 }
 
 // refill moves waiting large files into the rotation.
@@ -115,10 +119,10 @@ func (q *jobQueue) take(opened bool) *work {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for {
-		for q.refill(); len(q.jobs) > 0 && !q.closed; q.refill() {
+		for q.refill(); len(q.jobs) > 0 && !q.closed && q.window.admits(q.jobs[0].hurried.Load()); q.refill() {
 			j := q.jobs[0]
 			if j.long == nil {
-				return &work{batch: q.batch()}
+				return q.requested(q.batch())
 			}
 			q.jobs = q.jobs[1:]
 			w, more := j.claim(q)
@@ -128,7 +132,7 @@ func (q *jobQueue) take(opened bool) *work {
 				q.long--
 			}
 			if w != nil {
-				return w
+				return q.requested(w)
 			}
 		}
 		switch {
@@ -142,17 +146,40 @@ func (q *jobQueue) take(opened bool) *work {
 }
 
 // batch removes and returns the small files at the front of the queue. Hurried ones wait for no others.
-func (q *jobQueue) batch() []*Job {
+func (q *jobQueue) batch() *work {
 	n, bytes := 0, int64(0)
 	hurried := q.jobs[0].hurried.Load()
 	joins := func(j *Job) bool { return j.long == nil && (!hurried || j.hurried.Load()) }
-	for n < len(q.jobs) && n < batchFiles && joins(q.jobs[n]) && bytes < batchBytes {
+	for n < len(q.jobs) && n < batchFiles && joins(q.jobs[n]) && bytes < q.window.share(batchBytes) {
 		bytes += q.jobs[n].Entry.Size
 		n++
 	}
 	batch := q.jobs[:n:n]
 	q.jobs = q.jobs[n:]
-	return batch
+	return &work{batch: batch, bytes: bytes}
+}
+
+// requested counts the bytes of w as in flight, and returns it.
+func (q *jobQueue) requested(w *work) *work {
+	q.window.request(w.bytes, time.Now())
+	return w
+}
+
+// arrived notes that some bytes of w have arrived.
+func (q *jobQueue) arrived(w *work, bytes int) { q.release(w, min(int64(bytes), w.bytes), true) }
+
+// finished notes that no more bytes of w will arrive.
+func (q *jobQueue) finished(w *work) { q.release(w, w.bytes, false) }
+
+func (q *jobQueue) release(w *work, bytes int64, arrived bool) {
+	if w.bytes -= bytes; q.window == nil || bytes == 0 {
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.window.release(bytes, arrived, time.Now()); len(q.jobs) > 0 && q.window.admits(q.jobs[0].hurried.Load()) {
+		q.cond.Broadcast()
+	}
 }
 
 // close makes take return, and returns the small files that were never taken. Large files are left for drain.

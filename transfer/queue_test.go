@@ -16,7 +16,7 @@ func TestLongFilesTakeTurns(t *testing.T) {
 		t.Fatalf("got %+v, want the long file to be prepared", w)
 	}
 	for i := range 1000 {
-		long.long.todo = append(long.long.todo, i)
+		long.long.todo, long.Blocks = append(long.long.todo, i), append(long.Blocks, merkle.Block{Size: 1})
 	}
 	long.long.have = make([]bool, 1000)
 	q.put(long)
@@ -68,7 +68,7 @@ func TestFewLongFilesAreOpen(t *testing.T) {
 		if open++; open > 2*longTurns {
 			t.Fatalf("%d files are open when %d are done", open, done)
 		}
-		w.long.long.todo, w.long.long.have = []int{0}, []bool{false}
+		w.long.Blocks, w.long.long.todo, w.long.long.have = merkle.BlockList{{Size: 1}}, []int{0}, []bool{false}
 		q.put(w.long)
 	}
 }

@@ -32,7 +32,13 @@ type Source struct {
 }
 
 // NewSource returns a source with an empty queue.
-func NewSource(l Link) *Source { return &Source{Link: l, jobs: newJobQueue()} }
+func NewSource(l Link) *Source {
+	q := newJobQueue()
+	if l.RTT != nil {
+		q.window = &window{rtt: l.RTT, size: firstWindow}
+	}
+	return &Source{Link: l, jobs: q}
+}
 
 // Put queues a job for the source. It returns false if the source is closed.
 func (p *Source) Put(j *Job) bool { return p.jobs.put(j) }
@@ -87,15 +93,15 @@ func (r *Receiver) FetchFrom(p *Source) {
 		switch {
 		case w.nothing():
 		case w.long == nil:
-			err = r.fetchBatch(f, w.batch)
+			err = r.fetchBatch(q, f, w)
 		case w.blocks == nil:
 			s.limit += time.Duration(w.long.Entry.Size/listSpeed) * time.Second
 			err = r.prepareLong(q, f, w.long)
 			s.limit = r.Silence
 		default:
-			err = r.fetchPart(q, f, w.long, w.blocks)
+			err = r.fetchPart(q, f, w)
 		}
-		if err != nil {
+		if q.finished(w); err != nil {
 			f.Close()
 			f = nil
 		}
@@ -111,7 +117,7 @@ func (r *Receiver) FetchFrom(p *Source) {
 
 // fetchedNothing releases work for which no stream could be opened.
 func (r *Receiver) fetchedNothing(q *jobQueue, w *work, err error) {
-	if w.long != nil {
+	if q.finished(w); w.long != nil {
 		r.release(q, w.long, w.blocks, err)
 		return
 	}
