@@ -112,6 +112,8 @@ type Lock struct {
 	Delegated bool       `json:"delegated,omitempty"` // cached by the node, and released on request
 	Undo      bool       `json:"undo,omitempty"`      // see LockRequest
 	Warning   string     `json:"warning,omitempty"`   // for a new lock: a likely mistake in the request
+
+	RenamedFrom string `json:"renamed_from,omitempty"` // on the holder's node: the path that was locked, if it has another name now
 }
 
 // HeldError names the holders of a requested lock. It matches ErrHeldElsewhere.

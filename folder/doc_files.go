@@ -49,6 +49,8 @@ package folder
 //	paused          the start and end of a pause; exists only during one
 //	batches         the locks of running commands whose changes are published together: one line "ID KIND PATH" each;
 //	                KIND is 1 for a path, and 2 for a directory with its contents
+//	held-locks/     a file for each long lock that outlives the daemon, with the names that it has and had
+//	renamed-unlocked  the renames that were made without a lock, until all members have seen them
 //	puts/           a file for each unanswered request of a script: one line "HASH PATH" for each content, PATH quoted
 //	fences          the paths that programs have changed under flock or fcntl in the mount
 //

@@ -22,17 +22,19 @@ func (n *node) setAttr(out *fuse.Attr, st *unix.Statx_t) {
 
 // GetAttr implements fuse.RawFileSystem.
 func (s *server) GetAttr(_ <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
-	return statusOf(s.node(in.NodeId).getAttr(out))
+	return statusOf(s.node(in.NodeId).getAttr(in.Pid, out))
 }
 
-func (n *node) getAttr(out *fuse.AttrOut) error {
+func (n *node) getAttr(thread uint32, out *fuse.AttrOut) error {
 	kept := n.isWatched()
 	var st unix.Statx_t
 	if err := n.stat(&st); err != nil {
 		return err
 	}
 	n.setAttr(&out.Attr, &st)
-	switch _, err := n.path(); {
+	switch at, err := n.path(); {
+	case err == nil && n.isLockedElsewhere(at):
+		n.m.showLocked(thread, out)
 	case err != errNameless && kept && n.cacheable(&st):
 		out.SetTimeout(keepTime)
 	case err == errNameless && n.isDir():
@@ -46,6 +48,12 @@ func (n *node) getAttr(out *fuse.AttrOut) error {
 // SetAttr implements fuse.RawFileSystem.
 func (s *server) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
 	ctx, n := request(cancel, &in.InHeader), s.node(in.NodeId)
+	if in.Valid&fuse.FATTR_MODE != 0 && !n.isDir() {
+		if err := n.refusesMode(); err != nil {
+			return statusOf(err)
+		}
+		in.Mode = s.unshown(in.Pid, in.Mode)
+	}
 	if size, ok := in.GetSize(); ok {
 		if err := n.resize(ctx, 0, int64(size)); err != nil {
 			return statusOf(err)
@@ -60,7 +68,7 @@ func (s *server) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.A
 		// The file may have changed. The kernel drops its pages when it sees another mtime, but not in this answer.
 		s.invalidator.later(func() { n.invalidate(true) })
 	}
-	return statusOf(n.getAttr(out))
+	return statusOf(n.getAttr(in.Pid, out))
 }
 
 // resize truncates a file. Truncating it to zero needs no download.
@@ -176,7 +184,14 @@ func (s *server) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name stri
 	if s.o.Far != nil && name == stateXattr {
 		return fuse.EPERM
 	}
-	return statusOf(s.node(in.NodeId).changeAttributes(request(cancel, &in.InHeader), nil, func(f *file) error {
+	n := s.node(in.NodeId)
+	if name == accessACL && !n.isDir() {
+		if err := n.refusesMode(); err != nil {
+			return statusOf(err)
+		}
+		value = s.unshownACL(in.Pid, value)
+	}
+	return statusOf(n.changeAttributes(request(cancel, &in.InHeader), nil, func(f *file) error {
 		return f.ref.SetXattr(name, value, int(in.Flags))
 	}))
 }

@@ -146,6 +146,7 @@ func (d directory) enter(name string, st *unix.Statx_t, kept bool, out *fuse.Ent
 	if kept {
 		child.keepEntry(out, st)
 	}
+	d.showLockedEntry(name, child, out)
 	return child
 }
 

@@ -40,8 +40,9 @@ type Mount struct {
 	steady      steady
 	lockers     lockers
 	unsynced    unsynced
-	keeping     nodeSet     // nodes that show an old version to some readers
-	rewriting   nodeSet     // nodes with a rewrite
+	keeping     nodeSet // nodes that show an old version to some readers
+	rewriting   nodeSet // nodes with a rewrite
+	marks       lockMarks
 	following   atomic.Bool // followRenames is about to run
 	invalidator *invalidator
 	pinned      atomic.Int64 // directories that have a descriptor

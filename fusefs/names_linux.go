@@ -314,9 +314,13 @@ func (s *server) Rename(cancel <-chan struct{}, in *fuse.RenameIn, name, newName
 	if via != "" {
 		r.via = paths[2]
 	}
-	return statusOf(from.in(func(a directory) error {
+	err = from.in(func(a directory) error {
 		return to.in(func(b directory) error { return a.rename(r, name, b, newName, uint(in.Flags)) })
-	}))
+	})
+	if f, ok := s.o.Folder.(Renamer); ok && err == nil && in.Flags&unix.RENAME_EXCHANGE == 0 {
+		f.Renamed(r.from, r.to)
+	}
+	return statusOf(err)
 }
 
 func (d directory) rename(r renaming, name string, to directory, newName string, flags uint) (err error) {

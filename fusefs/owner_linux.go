@@ -26,6 +26,9 @@ type creation struct {
 
 // creation finds out how a caller's file in a directory is to be created.
 func (m *Mount) creation(dir beneath.Ref, caller fuse.Caller, mode, umask uint32) creation {
+	if mode&unix.S_IFMT == unix.S_IFREG {
+		mode = m.unshown(caller.Pid, mode)
+	}
 	c := creation{perm: mode & 0o7777, uid: -1, gid: -1}
 	size, err := dir.GetXattr(defaultACL, nil)
 	if c.inherits = err == nil && size > 0; !c.inherits {

@@ -188,6 +188,7 @@ func (l *Locker) keep(q control.LockRequest, held *desk.Lock, begun, granted tim
 		Session: q.Session, State: "held", Undo: q.Undo,
 	}}
 	o.setExpiry(granted, q.TTL)
+	l.documents.add(q, held, *o.lock.Expires)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if old := l.own[held.ID]; old != nil {

@@ -107,7 +107,8 @@ func (l *Locker) endInterrupted(ctx context.Context, id locking.RequestID, s loc
 const resumePatience = 30 * time.Second
 
 // ResumeBatches resumes the locks under which commands were running when this node stopped, and runs until ctx ends.
-// The commands may still be running, and their changes must be published as one batch.
+// The commands may still be running, and their changes must be published as one batch. Other locks of that time
+// follow renames again.
 func (l *Locker) ResumeBatches(ctx context.Context) error {
 	held, _ := l.files.Batches(ctx) // fails only during shutdown
 	for id, s := range held {
@@ -121,6 +122,7 @@ func (l *Locker) ResumeBatches(ctx context.Context) error {
 			}
 		}()
 	}
+	l.documents.resume(ctx)
 	<-ctx.Done()
 	return nil
 }

@@ -8,17 +8,14 @@ import (
 
 	"resonate/control"
 	"resonate/locking"
+	"resonate/locking/desk"
 )
 
 // follow waits for a lock to end, and records how. It also returns when the desk stops, which ends all locks.
 func (l *Locker) follow(id locking.RequestID, o *ownLock) {
 	select {
 	case <-o.ended.Done:
-		why := o.ended.Cause.String()
-		if o.ended.By != "" {
-			why += " by " + o.ended.By
-		}
-		l.end(id, o.ended.Cause == locking.Released, fmt.Errorf("%s: %w", why, control.ErrNotHeld))
+		l.lost(id, o.ended)
 	case <-l.desk.Done():
 		l.end(id, false, fmt.Errorf("%s: %w", locking.Closed, control.ErrNotHeld))
 		return
@@ -30,6 +27,18 @@ func (l *Locker) follow(id locking.RequestID, o *ownLock) {
 		l.undoLater(id, undoGrace)
 	default:
 		l.files.DropBatch(id)
+	}
+}
+
+// lost records that a claim of a lock has ended other than by Unlock, and releases its other claims.
+func (l *Locker) lost(id locking.RequestID, ended *desk.Ended) {
+	why := ended.Cause.String()
+	if ended.By != "" {
+		why += " by " + ended.By
+	}
+	l.end(id, ended.Cause == locking.Released, fmt.Errorf("%s: %w", why, control.ErrNotHeld))
+	if !l.desk.Ends() { // else a free lock outlives this daemon
+		l.documents.abandon(id)
 	}
 }
 

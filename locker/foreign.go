@@ -3,8 +3,10 @@ package locker
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"resonate/control"
@@ -41,7 +43,7 @@ func (l *Locker) elsewhere(ctx context.Context, id locking.RequestID, q control.
 // stillHeld checks with the leader that a lock of this node is still held, and returns it. It may have been released
 // through another node, or have expired while this one was disconnected.
 func (l *Locker) stillHeld(ctx context.Context, id locking.RequestID) (control.Lock, error) {
-	switch c, fate, err := l.desk.Claim(ctx, id); {
+	switch c, fate, err := l.claimOf(ctx, id); {
 	case err != nil:
 		return control.Lock{}, control.ErrNoMajority
 	case c == nil:
@@ -51,10 +53,40 @@ func (l *Locker) stillHeld(ctx context.Context, id locking.RequestID) (control.L
 	}
 }
 
+// claimOf is desk.Claim for a lock that may have followed a rename.
+func (l *Locker) claimOf(ctx context.Context, id locking.RequestID) (*locking.Claim, locking.Reason, error) {
+	c, fate, err := l.desk.Claim(ctx, id)
+	if err != nil || c != nil {
+		return c, fate, err
+	}
+	later, err := l.successors(ctx, id)
+	if err != nil || len(later) == 0 {
+		return nil, fate, err
+	}
+	return &later[0], locking.NoReason, nil
+}
+
+// successors returns the other claims of the lock that a request belongs to.
+func (l *Locker) successors(ctx context.Context, id locking.RequestID) ([]locking.Claim, error) {
+	claims, err := l.desk.Claims(ctx, locking.Scope{Kind: locking.Tree})
+	return slices.DeleteFunc(claims, func(c locking.Claim) bool {
+		return !c.Held || c.Request == id || familyOf(c.Request) != familyOf(id)
+	}), err
+}
+
+// withSuccessors returns c, and the other claims that its lock has during a rename.
+func (l *Locker) withSuccessors(ctx context.Context, c *locking.Claim) []locking.Claim {
+	if c.Scopes[0].Kind == locking.Name {
+		return []locking.Claim{*c}
+	}
+	others, _ := l.successors(ctx, c.Request) // if that fails, so does what the caller does with c
+	return append([]locking.Claim{*c}, others...)
+}
+
 // foreign returns a free lock, one bound to no session, that this node has no record of. The error is ErrNotHeld if the
 // lock has ended, and notFound if it is unknown.
 func (l *Locker) foreign(ctx context.Context, key locking.RequestID, notFound error) (c *locking.Claim, freed bool, err error) {
-	c, fate, err := l.desk.Claim(ctx, key)
+	c, fate, err := l.claimOf(ctx, key)
 	switch {
 	case err != nil:
 		return nil, false, control.ErrNoMajority
@@ -76,20 +108,18 @@ func (l *Locker) unlockForeign(ctx context.Context, key locking.RequestID, notFo
 	case err != nil:
 		return err
 	}
-	var late error
 	switch {
 	case !c.Held || c.Scopes[0].Kind == locking.Name:
-	case c.Session.Node != l.self:
-		if l.desk.HandBack(ctx, c) {
-			return nil
-		}
-	default:
-		for _, s := range c.Scopes {
-			late = cmp.Or(late, l.awaitRead(ctx, s))
-			l.publish(ctx, key, s)
-		}
+	case c.Session.Node == l.self:
+		late, err := l.release(ctx, key, claim{id: c.Request, scope: c.Scopes[0]})
+		return cmp.Or(err, late)
+	case l.desk.HandBack(ctx, c):
+		return nil
 	}
-	return cmp.Or(l.free(ctx, key, c.Scopes), late)
+	for _, c := range l.withSuccessors(ctx, c) {
+		err = cmp.Or(err, l.free(ctx, c.Request, c.Scopes))
+	}
+	return err
 }
 
 func (l *Locker) renewForeign(ctx context.Context, key locking.RequestID, ttl time.Duration, notFound error) (control.Lock, error) {
@@ -101,14 +131,21 @@ func (l *Locker) renewForeign(ctx context.Context, key locking.RequestID, ttl ti
 		return control.Lock{}, notFound
 	}
 	begun := time.Now()
-	switch err := l.desk.Renew(ctx, key, ttl); {
-	case errors.Is(err, desk.ErrLost):
-		return control.Lock{}, fmt.Errorf("%s: %w", locking.Expired, control.ErrNotHeld)
-	case err != nil:
-		return control.Lock{}, control.ErrNoMajority
+	var renewed *locking.Claim
+	for _, c := range l.withSuccessors(ctx, c) {
+		switch err := l.desk.Renew(ctx, c.Request, ttl); {
+		case err == nil:
+			renewed = &c
+		case !errors.Is(err, desk.ErrLost): // else its holder may just have released an old name
+			return control.Lock{}, control.ErrNoMajority
+		}
 	}
-	lock := l.lockOf(*c)
-	lock.Expires = new(begun.Add(ttl))
+	if renewed == nil {
+		return control.Lock{}, fmt.Errorf("%s: %w", locking.Expired, control.ErrNotHeld)
+	}
+	l.documents.setExpiry(key, begun.Add(ttl))
+	lock := l.lockOf(*renewed)
+	lock.ID, lock.Expires = hex.EncodeToString(key[:]), new(begun.Add(ttl))
 	return lock, nil
 }
 
@@ -119,7 +156,7 @@ const watchInterval = time.Second
 func (l *Locker) watchForeign(ctx context.Context, key locking.RequestID, notFound error) error {
 	seen := false
 	for {
-		c, fate, err := l.desk.Claim(ctx, key)
+		c, fate, err := l.claimOf(ctx, key)
 		switch {
 		case err != nil: // a leader may be elected soon
 		case c != nil:

@@ -18,7 +18,7 @@ import (
 func (l *Locker) Locks(ctx context.Context, r control.Resource) ([]control.Lock, error) {
 	scopes := []locking.Scope{{Kind: locking.Tree}, {Kind: locking.Name}} // all paths, and all names
 	if r != (control.Resource{}) {
-		scopes = []locking.Scope{scopeOf(r)}
+		scopes = l.documents.withNewNames(ctx, scopeOf(r))
 	}
 	out := append([]control.Lock{}, l.inMount(r)...)
 	for _, s := range scopes {
@@ -97,12 +97,13 @@ func (l *Locker) lockOf(c locking.Claim) control.Lock {
 	if !since.IsZero() && (!c.Held || c.TTL > 0 && time.Now().Before(end)) { // unknown for a delegation
 		lock.Expires = &end
 	}
+	original := l.documents.original(c.Request)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if o := l.own[c.Request]; o != nil && c.Held {
-		return o.lock
+	if o := l.own[original]; o != nil && c.Held {
+		lock = o.lock
 	}
-	return lock
+	return l.documents.describe(lock, &c)
 }
 
 func scopeOf(r control.Resource) locking.Scope {

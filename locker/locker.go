@@ -3,6 +3,7 @@
 //
 //   - [Locker] implements control.Locker. It fetches the newest version when a lock is granted, and publishes the
 //     changes before the lock is released.
+//     A lock on a path follows its holder's renames (documents.go).
 //   - [Files] implements control.Files. It writes the files that scripts upload, under locks.
 //   - [Notes] reports each lock event to the audit log and to listeners, once.
 package locker
@@ -34,13 +35,16 @@ type Locker struct {
 	host     string
 	members  func() map[merkle.NodeID]members.Member
 	log      *slog.Logger
-	files    *replica.Replica                   // nil if the node has no folder
+	files    *replica.Replica // nil if the node has no folder
+	notes    *Notes
 	note     func(c *locking.Claim, why string) // records the forced release of another node's lock
 	readOnly bool                               // -partition readonly: changes wait while there are no locks
 
 	mu   sync.Mutex
 	own  map[locking.RequestID]*ownLock
 	over []locking.RequestID // the keys of own that have ended, oldest first
+
+	documents *documents // the locks on paths, which follow renames
 
 	mount atomic.Pointer[fusefs.View] // nil if there is no mount
 }
@@ -79,11 +83,13 @@ type Config struct {
 
 // New returns the Locker of one node.
 func New(c Config) *Locker {
-	return &Locker{
+	l := &Locker{
 		desk: c.Desk, self: locking.NodeID(c.Replica.Node()), host: c.Replica.Name(), log: c.Log, files: c.Replica,
 		members: func() map[merkle.NodeID]members.Member { return byNode(c.Replica.Members().List()) },
-		note:    c.Notes.noteForced, readOnly: c.ReadOnly, own: make(map[locking.RequestID]*ownLock),
+		notes:   c.Notes, note: c.Notes.noteForced, readOnly: c.ReadOnly, own: make(map[locking.RequestID]*ownLock),
 	}
+	l.documents = newDocuments(l)
+	return l
 }
 
 func byNode(list []members.Member) map[merkle.NodeID]members.Member {
@@ -104,17 +110,18 @@ func (l *Locker) Renew(ctx context.Context, id string, ttl time.Duration) (contr
 		return control.Lock{}, err
 	}
 	begun := time.Now()
-	switch err := l.desk.Renew(ctx, key, ttl); {
+	switch err := l.documents.renew(ctx, key, ttl); {
 	case errors.Is(err, desk.ErrLost):
-		l.end(key, false, fmt.Errorf("%s: %w", locking.Expired, control.ErrNotHeld))
+		l.lost(key, &desk.Ended{Cause: locking.Expired})
 		return control.Lock{}, o.err
 	case err != nil:
 		return control.Lock{}, control.ErrNoMajority
 	}
 	l.mu.Lock()
-	defer l.mu.Unlock()
 	o.setExpiry(begun, ttl)
-	return o.lock, nil
+	lock := o.lock
+	l.mu.Unlock()
+	return l.documents.renamed(lock, key), nil
 }
 
 // find returns a held lock of this node. The error wraps ErrNotHeld or ErrNotFound if there is none.
@@ -123,7 +130,7 @@ func (l *Locker) find(id string) (key locking.RequestID, o *ownLock, err error) 
 	if err != nil || len(b) != len(key) {
 		return key, nil, fmt.Errorf("lock %.64q: %w", id, control.ErrNotFound)
 	}
-	copy(key[:], b)
+	key = l.documents.original(locking.RequestID(b))
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if o = l.own[key]; o == nil {

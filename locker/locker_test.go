@@ -46,10 +46,12 @@ func newTestLocker(t *testing.T, number byte) *Locker {
 			t.Error(err)
 		}
 	})
-	return &Locker{
+	l := &Locker{
 		desk: d, self: id, host: "here", log: slog.New(slog.DiscardHandler), members: func() map[merkle.NodeID]members.Member { return nil },
 		note: func(*locking.Claim, string) {}, own: make(map[locking.RequestID]*ownLock),
 	}
+	l.documents = newDocuments(l)
+	return l
 }
 
 // ready waits until locks are granted.

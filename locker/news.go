@@ -161,7 +161,10 @@ const changesPatience = 10 * time.Second
 func (n *Notes) Hear(h desk.Heard) {
 	note := lockNote{news: &h}
 	note.Time = time.Now()
-	n.news.add(note)
+	// The news may be for subscribers alone. Listeners cost more: each release has to wait for its changes.
+	if !n.broadcast(note) || n.replica.Listened() {
+		n.news.add(note)
+	}
 }
 
 // forwardNews moves cluster events to the queue of notes once their changes have arrived, until ctx ends.

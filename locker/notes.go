@@ -19,6 +19,7 @@ type Notes struct {
 	replica *replica.Replica
 	own     noteQueue // notes of this node's locks, and news that are ready to report
 	news    noteQueue // news of all locks, waiting for the changes made under them
+	subscribers
 }
 
 // NewNotes returns the Notes of one node. Events are queued until Run is called.

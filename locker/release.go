@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"resonate/control"
@@ -31,12 +32,29 @@ func (l *Locker) unlock(ctx context.Context, id string) error {
 	case err != nil:
 		return err
 	}
-	scope := scopeOf(o.lock.Resource)
-	late := l.awaitRead(ctx, scope)
-	l.publish(ctx, key, scope)
-	err = l.free(ctx, key, []locking.Scope{scope})
+	late, err := l.release(ctx, key, claim{id: key, scope: scopeOf(o.lock.Resource)})
 	l.end(key, !errors.Is(err, control.ErrNotHeld), fmt.Errorf("%s: %w", locking.Released, control.ErrNotHeld))
 	return cmp.Or(err, late)
+}
+
+// release publishes the changes made under a lock of this node, and then ends its claims: those that it has after
+// renames, or else c. late says that not all changes were read in time.
+func (l *Locker) release(ctx context.Context, key locking.RequestID, c claim) (late, err error) {
+	var done []locking.Scope
+	for next := []locking.Scope{c.scope}; len(next) > 0; { // the wait may find a rename
+		late = cmp.Or(late, l.awaitRead(ctx, next[0]))
+		l.publish(ctx, key, next[0])
+		done = append(done, next[0])
+		next = slices.DeleteFunc(l.documents.scopes(key), func(s locking.Scope) bool { return slices.Contains(done, s) })
+	}
+	claims := l.documents.remove(key)
+	if len(claims) == 0 {
+		claims = []claim{c}
+	}
+	for _, c := range claims {
+		err = cmp.Or(err, l.free(ctx, c.id, []locking.Scope{c.scope}))
+	}
+	return late, err
 }
 
 // free ends a claim in the table. The error wraps ErrNotHeld if it had already ended.

@@ -125,5 +125,5 @@ func (r *sharedFields) fits(e *Entry) bool {
 	}
 	v, w := &r.version, &e.Version
 	return v.Stamp == w.Stamp && v.Author == w.Author && v.Token == w.Token && v.Content == w.Content &&
-		v.Replaced == w.Replaced && v.Vector.Equal(w.Vector) && v.Doubt.equal(w.Doubt)
+		v.Replaced == w.Replaced && v.Locked == w.Locked && v.Vector.Equal(w.Vector) && v.Doubt.equal(w.Doubt)
 }

@@ -144,7 +144,19 @@ type Version struct {
 	// Replaced names the last operation that replaced the file at this path with another, instead of editing it. It is
 	// zero if there was none, or if every member has seen it.
 	Replaced Component
+
+	Locked LockMark
 }
+
+// A LockMark says that a user or a program had locked the file while a version was made. Zero means that the version
+// was made under a delegation, or without a lock.
+type LockMark uint8
+
+// The marks. Their numbers are part of the format.
+const (
+	Locked        LockMark = 1
+	LockedAndKept LockMark = 2 // the version has also won against a concurrent deletion
+)
 
 // Origin returns the operation that wrote the entry's content.
 func (v Version) Origin() Component {
@@ -164,6 +176,7 @@ const (
 	versionContent    = 6 // message: a component, absent when zero
 	versionDoubt      = 7 // message, absent when empty
 	versionReplaced   = 8 // message: a component, absent when zero
+	versionLocked     = 9 // varint, absent when 0
 
 	componentNode  = 1 // bytes
 	componentStamp = 2 // varint
@@ -246,7 +259,7 @@ func appendVersion(b []byte, v Version) []byte {
 	if v.Replaced.Stamp != 0 {
 		b = AppendVector(b, versionReplaced, Vector{v.Replaced})
 	}
-	return b
+	return wire.AppendUint(b, versionLocked, uint64(v.Locked))
 }
 
 func decodeComponent(b []byte) (Component, error) {
@@ -274,6 +287,8 @@ func decodeVersion(b []byte) (v Version, err error) {
 			v.Content, err = decodeComponent(f.Bytes)
 		case versionReplaced:
 			v.Replaced, err = decodeComponent(f.Bytes)
+		case versionLocked:
+			v.Locked = LockMark(min(f.Uint, uint64(LockedAndKept)))
 		case versionDoubt:
 			v.Doubt, err = decodeDoubt(f.Bytes)
 		}

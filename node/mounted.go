@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -17,6 +18,8 @@ import (
 type MountedFolder struct {
 	n     *Node
 	reach replica.Reach // how far fsync waits
+
+	marker fusefs.Marker // nil: the mount does not show other nodes' locks
 }
 
 var (
@@ -29,8 +32,15 @@ var (
 // Mounted returns the folder for a mount.
 func (n *Node) Mounted(reach replica.Reach) *MountedFolder { return &MountedFolder{n: n, reach: reach} }
 
-// Run releases the locks that the mount no longer uses, until ctx is done.
-func (f *MountedFolder) Run(ctx context.Context) { f.n.replica.EndHolds(ctx) }
+// Run releases the locks that the mount no longer uses, and shows it those of other nodes, until ctx is done.
+func (f *MountedFolder) Run(ctx context.Context) {
+	var parts sync.WaitGroup
+	defer parts.Wait()
+	if f.marker != nil {
+		parts.Go(func() { f.n.locks.WatchOthers(ctx, f.markLocked) })
+	}
+	f.n.replica.EndHolds(ctx)
+}
 
 // Hold implements fusefs.Folder.
 func (f *MountedFolder) Hold(ctx context.Context, c fusefs.Claim) (fusefs.Hold, error) {
@@ -90,6 +100,7 @@ func (f *MountedFolder) Shown(in fusefs.View) {
 	}
 	if f.n.locks != nil {
 		f.n.locks.UseMount(in)
+		f.marker, _ = in.(fusefs.Marker)
 	}
 }
 

@@ -56,6 +56,15 @@ func Publish(agreed *merkle.Entry, have *merkle.Attributes, by Author) *merkle.E
 	return e
 }
 
+// Reassert returns a new version of the live entry e that changes nothing. It is concurrent with every version that e
+// has not seen.
+func Reassert(e *merkle.Entry, by Author) *merkle.Entry {
+	return e.WithVersion(merkle.Version{
+		Vector: e.Version.Vector.With(by.Node, by.Stamp), Author: by.Node, Stamp: by.Stamp, Token: by.Token,
+		Content: e.Version.Origin(), Replaced: e.Version.Replaced,
+	})
+}
+
 // Moved returns the entry for e at the destination of a move. stood is the destination's previous entry, or nil; the
 // result has seen both. The content counts as new at this path, because a version there that has seen the content's
 // stamp need not have seen the content. Every node that knows the same e and stood derives the same bytes.
@@ -141,6 +150,9 @@ func join(winner, loser *merkle.Entry) *merkle.Entry {
 	v.Vector = v.Vector.Join(loser.Version.Vector)
 	if v.Vector.Equal(winner.Version.Vector) {
 		return winner
+	}
+	if v.Locked != 0 && !loser.Live() {
+		v.Locked = merkle.LockedAndKept
 	}
 	return WithDoubt(winner.WithVersion(v), joinDoubts(winner.Version, loser.Version))
 }

@@ -38,7 +38,7 @@ func (r *Replica) lockAwaited(path string) reconcile.Reason {
 		return reconcile.ForCommand
 	case r.mountLocks.Withholds(path):
 		return reconcile.ForFence
-	case r.permits.IsLent(path):
+	case r.permits.IsLent(path), r.own.Delays(path, r.locksUnavailable()):
 		return reconcile.ForLock
 	case held && r.permits.MovePending(path):
 		return reconcile.ForLock // or the move would be sent in parts
@@ -127,12 +127,13 @@ func (r *Replica) askLocks(need []*change, now time.Time) {
 // askMove requests the locks of a move. All changes below its paths wait for them. If it cannot, the move is published
 // in parts, and each part requests its own lock.
 func (r *Replica) askMove(from, to string, now time.Time) {
+	r.noteUnlockedMove(from, to)
 	if r.permits.MayAskMove(now) && !r.awaitsOwnLock(from) && !r.awaitsOwnLock(to) {
 		r.permits.AskMove(from, to, r.movedScopes(from, to), now)
 	}
 }
 
-// A permitsHost is a replica as package permits needs it. Its methods Refuse and UndoMove are in lock_refused.go.
+// A permitsHost is a replica as package permits needs it. See also lock_refused.go and lock_undo.go.
 type permitsHost struct{ r *Replica }
 
 func (h permitsHost) SharesLocks() bool           { return h.r.sharesLocks() }
@@ -140,7 +141,7 @@ func (h permitsHost) Requested()                  { h.r.mountLocks.ExpectVersion
 func (h permitsHost) Resume(path string)          { h.r.resume(path) }
 func (h permitsHost) Busy(path string) bool       { return h.r.anyNameChanges(path) }
 func (h permitsHost) Arriving(path string) bool   { return h.r.comesNow(path) }
-func (h permitsHost) PublishMove(from, to string) { h.r.publishLateMove(from, to) }
+func (h permitsHost) PublishMove(from, to string) { _ = h.r.publishLateMove(from, to) }
 
 func (h permitsHost) Granted(g *locking.Grant) *barriers.Barrier {
 	return h.r.mountLocks.StartBarrier(g, locking.Scope{})

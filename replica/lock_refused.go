@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"maps"
-	"slices"
 	"time"
 
 	"resonate/audit"
@@ -17,8 +15,8 @@ import (
 )
 
 // This node does not publish a change while another node holds an explicit lock on its path. It sets an edit aside as a
-// conflict copy, and puts the synced version back. It undoes a deletion or a change of metadata. A new path is in
-// nobody's way, so it stays and waits until the lock ends.
+// conflict copy, and puts the synced version back. It undoes a deletion, a change of metadata, or a rename
+// (lock_undo.go). A new path is in nobody's way, so it stays and waits until the lock ends.
 //
 // One exception: the change may have overwritten a version that the holder still waits for, and that cannot be put
 // back. Then the change waits until the holder has acknowledged that version, or has failed to fetch it. In the second
@@ -27,6 +25,9 @@ import (
 // Refuse implements permits.Host.
 func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []string, touched, undecided bool) {
 	r := h.r
+	if h.UndoRenames(paths, b) {
+		return nil, true, false
+	}
 	unconfirmed := r.peers[merkle.NodeID(b.Session.Node)].Unconfirmed()
 	for path := range paths {
 		if !b.Scopes[0].Overlaps(onePath(path)) {
@@ -84,41 +85,6 @@ func (r *Replica) asUndone(path string) error {
 	}
 	r.scanPath(path, false)
 	return errChangedHere
-}
-
-// UndoMove reverts a rename made here, if another node holds a lock on all that was renamed. Otherwise the old name
-// would come back from a peer, and both names would exist.
-func (h permitsHost) UndoMove(from, to string, b *locking.Claim) {
-	r := h.r
-	mine, whole := r.tree.Get(from), onePath(from)
-	if mine.IsDir() {
-		whole.Kind = locking.Tree
-	}
-	if b.Session.Node == locking.NodeID(r.self) || len(b.Scopes) == 0 || !b.Scopes[0].Covers(whole) {
-		return
-	}
-	found := r.takeChanges(to)
-	err := errChangedHere
-	if r.hasMoved(from, to) {
-		err = r.inWritable(to, func() error {
-			return r.inWritable(from, func() error { return r.root.Move("aside.back", to, from) })
-		})
-	}
-	if err != nil {
-		r.log.Debug("cannot undo a rename", "path", from, "name", to, "cause", err)
-		r.giveChanges(found)
-		return
-	}
-	r.log.Warn("renamed here while another node holds a lock on it: undone", "path", from, "name", to, "cause", permits.LockedBy(b), "remedy", permits.Remedy)
-	rec := journal.RecordOf(audit.Conflict, from, mine)
-	rec.Cause = permits.LockedBy(b)
-	r.journal.Add(rec)
-	for _, path := range slices.Sorted(maps.Keys(r.takeChanges(from))) {
-		r.scanPath(path, false)
-	}
-	for _, path := range slices.Sorted(maps.Keys(found)) { // in it, there may be something new
-		r.scanPath(from+path[len(to):], false)
-	}
 }
 
 // setAside undoes c, which another node's lock blocks, and keeps new content as a conflict copy. It reports success.

@@ -243,7 +243,7 @@ func (r *Replica) publish(c *change, op operation) {
 		return
 	}
 	r.completeChange(c)
-	if r.publishRebased(c, op) {
+	if op = r.rankByLocks(c, op); r.publishRebased(c, op) {
 		return
 	}
 	old := r.tree.Get(c.path)

@@ -43,7 +43,7 @@ func (r *Replica) movedTo(path string, info beneath.Info) {
 	}
 	// The target directory may be among these changes.
 	r.publishChanges(reconcile.Go, func(c *change) bool { return c.attrs != nil && c.set == nil && !r.isDestructive(c) })
-	if !r.publishMove(from, path) {
+	if !r.own.DelaysMove(from, path, r.locksUnavailable()) && !r.publishMove(from, path) {
 		r.askMove(from, path, time.Now())
 	}
 }
@@ -64,6 +64,9 @@ func (r *Replica) publishMove(from, to string) bool {
 		return false
 	}
 	defer r.permits.EndUses(uses)
+	if token == (merkle.Token{}) {
+		r.noteUnlockedMove(from, to)
+	}
 	o, err := r.begin(token)
 	if err == nil {
 		err = r.root.At("publish.move")
@@ -91,12 +94,13 @@ func (r *Replica) publishMove(from, to string) bool {
 	return true
 }
 
-// publishLateMove publishes a move that has waited for its locks, and rescans the changes found at its target.
-func (r *Replica) publishLateMove(from, to string) {
+// publishLateMove publishes a move that has waited for its locks, and rescans the changes found at its target. It
+// reports whether the move still lacks a lock.
+func (r *Replica) publishLateMove(from, to string) (waits bool) {
 	found := r.takeChanges(to)
-	if !r.hasMoved(from, to) || !r.publishMove(from, to) {
+	if moved := r.hasMoved(from, to); !moved || !r.publishMove(from, to) {
 		r.giveChanges(found)
-		return
+		return moved
 	}
 	covers := folder.Below(to)
 	for path, h := range r.paths.hashings() {
@@ -108,6 +112,7 @@ func (r *Replica) publishLateMove(from, to string) {
 	for path := range found {
 		r.scanPath(path, false)
 	}
+	return false
 }
 
 // takeChanges removes the unpublished changes at and below a path, and returns them.
@@ -136,6 +141,8 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 	case c == nil || c.attrs != nil || !e.Live() || folder.Below(from)(to) || folder.Below(to)(from):
 		return false
 	case r.batches.Covers(from) || r.batches.Covers(to): // that would be an operation of its own
+		return false
+	case r.rollback.Covers(from) || r.rollback.Covers(to): // its batch begins a moment later
 		return false
 	case r.mountLocks.Withholds(from) || r.mountLocks.Withholds(to):
 		return false

@@ -16,6 +16,7 @@ type operation struct {
 	by reconcile.Author
 
 	silent bool // a treeOp announces and audits its versions
+	locked bool // a user or a program of this node has locked the file
 }
 
 // begin starts an operation of this node under the lock that has the token. The zero token means no lock.
@@ -29,8 +30,13 @@ func (r *Replica) begin(token merkle.Token) (operation, error) {
 	return operation{r: r, by: by}, nil
 }
 
-// version completes e, which may be nil, with its gaps. Call it before e is written to an intent.
+// version completes e, which may be nil, with its gaps and its lock mark. Call it before e is written to an intent.
 func (o operation) version(e *merkle.Entry, from lineage.Source) *merkle.Entry {
+	if o.locked && e.Live() {
+		v := e.Version
+		v.Locked = merkle.Locked
+		e = e.WithVersion(v)
+	}
 	return o.r.lineage.Mark(e, o.by, from, o.r.catalog.Horizon())
 }
 

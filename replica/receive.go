@@ -166,6 +166,7 @@ func (a *applying) arrives(in *incoming, begins bool) {
 
 // enqueue queues a version that a peer has announced.
 func (r *Replica) enqueue(in *incoming) {
+	r.keepDocument(in)
 	in.aboveHorizon = !r.catalog.Horizon().Covers(in.theirs.Version.Vector)
 	in.came = time.Now()
 	r.expected.Touch(in.path)

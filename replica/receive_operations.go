@@ -87,7 +87,7 @@ func (r *Replica) handleTreeOp(p *peer, m syncproto.Message) error {
 	}
 	op.flushed = r.flushedTreeOp
 	switch {
-	case !r.derivable(op), op.to != "" && !r.move(op):
+	case !r.derivable(op), r.passesLock(op), op.to != "" && !r.move(op):
 		r.sessions.Send(p, &syncproto.Expand{Seq: op.seq})
 		if op.to != "" {
 			r.expected.AskedToExpand(p, op.to, merkle.Component{Node: op.by.Node, Stamp: op.by.Stamp})

@@ -50,6 +50,7 @@ import (
 	"resonate/replica/internal/contents"
 	"resonate/replica/internal/copies"
 	"resonate/replica/internal/delivery"
+	"resonate/replica/internal/documents"
 	"resonate/replica/internal/events"
 	"resonate/replica/internal/expected"
 	"resonate/replica/internal/fileapi"
@@ -197,6 +198,10 @@ type Replica struct {
 
 	git *gitsync.Guard
 
+	own           documents.Own
+	unlockedMoves documents.Unlocked
+	renamedHere   func(from, to string) // see OnRename
+
 	*resolver
 	state // owned by the loop
 }
@@ -290,7 +295,8 @@ func Open(o Options) (*Replica, error) {
 	r.tick = fsclock.Measure(p, r.temps, r.log)
 	r.rollback = rollback.New(p, r.catalog, time.Duration(r.tick), r.loop, r.temps, rollbackHost{r}, r.log)
 	r.batches = batches.Load(p.State, r.rollback.Load(), r.log)
-	if err := errors.Join(r.mountLocks.Load(), r.sessions.LoadMembers(), r.marks.Load(), r.openCache(), r.load(), r.pause.Load(), r.renames.Load(p.State)); err != nil {
+	if err := errors.Join(r.mountLocks.Load(), r.sessions.LoadMembers(), r.marks.Load(), r.openCache(), r.load(), r.pause.Load(), r.renames.Load(p.State),
+		r.unlockedMoves.Load(p.State)); err != nil {
 		r.Close()
 		return nil, err
 	}

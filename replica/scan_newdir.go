@@ -71,6 +71,7 @@ func (d *newDir) add(r *Replica, s statResult) {
 		d.others = append(d.others, s)
 		return
 	}
+	r.followLocks(s.path, s.info)
 	d.files = append(d.files, s)
 	d.bytes += s.info.Size
 }
@@ -119,6 +120,7 @@ func (r *Replica) reportedNew(there []statResult) (left []statResult) {
 		above := dirOf(s.path)
 		switch {
 		case s.info.Kind == beneath.Dir && r.mayReadWhole(s.path):
+			r.followLocks(s.path, s.info)
 			byPath[s.path] = &newDir{path: s.path}
 			found = append(found, byPath[s.path])
 		case s.info.Kind != beneath.Dir && byPath[above] != nil:

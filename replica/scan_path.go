@@ -139,6 +139,7 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 		r.noteReplaced(path, rec.Disk())
 		r.scanOtherNames(path)
 	}
+	r.followLocks(path, info)
 	r.detectMove(path, info)
 	switch info.Kind {
 	case beneath.Dir:

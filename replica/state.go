@@ -180,6 +180,7 @@ func (r *Replica) markChanged(path string) { r.catalog.RecordChanged(path) }
 func (r *Replica) noteRecord(path string) {
 	r.paths.mark(path, justRecorded)
 	r.marks.RecordChanged(path)
+	r.own.RecordChanged(path)
 	r.worked++
 }
 

@@ -66,6 +66,7 @@ func (r *Replica) tendOutgoing(now time.Time) {
 	r.barriers.Tend(now)
 	r.mountLocks.Tend(now)
 	r.permits.Tend(now)
+	r.resumeMoves(now)
 	r.permits.PublishMoves() // before flush, which would publish their parts one by one
 	r.flush(now)
 	r.tendRebases()
@@ -105,6 +106,7 @@ func (r *Replica) tidy(now time.Time) {
 	r.git.Tend()
 	r.dropOldParts(now)
 	r.marks.Tend(now)
+	r.takeBackMoves(now)
 }
 
 // markerInterval is how often the loop checks that the folder is still there. It also checks after an event on the

@@ -39,6 +39,7 @@ type cluster struct {
 	running sync.WaitGroup // nodes and cables
 	clients sync.WaitGroup // steps that are taken beside the script
 	log     *strings.Builder
+	holding *holding    // nil: no user has a long lock
 	feature *featureRun // nil: the script is one for the judge
 }
 

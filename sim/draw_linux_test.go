@@ -20,6 +20,7 @@ type author struct {
 	calm    bool // nothing goes wrong, and users change the same paths at once
 	locks   bool
 	large   bool // a user makes a large directory
+	holds   bool // a user holds a lock throughout, if there are locks
 	paths   []string
 	verbs   []string // each as many times as it is likely
 	mishaps []string
@@ -75,6 +76,7 @@ func newAuthor(seed uint64, without []string) *author {
 		a.sizes = append(a.sizes, "huge")
 	}
 	a.large = a.oneIn(40) && a.allows("many")
+	a.holds = a.oneIn(5) && a.allows("hold")
 	return a
 }
 
@@ -90,9 +92,22 @@ func (a *author) script(seed uint64) script {
 	if a.large {
 		a.largeDirectory()
 	}
+	var long *longLock
+	if a.holds {
+		long = a.beginLongLock()
+	}
 	for range 1 + a.IntN(3) { // later work often mends what has gone wrong, so it pays to look in between
-		a.backUp(2)
+		if a.backUp(2); a.holds {
+			long.steps()
+		}
+		if a.locks && a.oneIn(pick(a, 10, 40)) && a.allows("crowd") {
+			a.crowd()
+		}
 		a.round()
+	}
+	if a.holds {
+		a.say(long.holder+":", "release")
+		a.say("agree")
 	}
 	return script{seed, a.lines}
 }
@@ -137,6 +152,9 @@ func (a *author) cluster() {
 		locks = a.maybe(2, "locks")
 	}
 	a.locks = locks != ""
+	if a.holds = a.holds && a.locks && !a.lazy; a.holds {
+		locks += " locker"
+	}
 	lag, events := a.maybe(3, "lag=10ms", "lag=100ms"), a.maybe(2, "events=1ms", "events=20ms")
 	options := step{args: []string{lag, events}}
 	a.trip = 20*time.Millisecond + 2*(duration(options.option("lag"))+duration(options.option("events")))

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -15,6 +16,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/locking"
 	"resonate/replica"
 	"resonate/sim/kernel"
 )
@@ -193,7 +195,7 @@ func (n *node) lockerCommand(ctx context.Context, s step) (result any, err error
 	case "lock":
 		lock, err := l.Lock(ctx, control.LockRequest{
 			Resource: control.Resource{Path: path, Below: below}, TTL: ttl, Wait: duration(s.option("wait")),
-			Batch: s.has("batch"), RequestID: s.option("id"), Why: "test",
+			Batch: s.has("batch"), RequestID: s.option("id"), Why: "test", Session: s.has("session"), Shared: s.has("shared"),
 		})
 		if err != nil {
 			return nil, err
@@ -203,6 +205,22 @@ func (n *node) lockerCommand(ctx context.Context, s step) (result any, err error
 		return map[bool]string{false: "new", true: "same"}[again], nil
 	case "unlock":
 		return nil, l.Unlock(ctx, f.locks[path].ID)
+	case "locked": // the paths of all explicit locks
+		locks, err := l.Locks(ctx, control.Resource{})
+		locks = slices.DeleteFunc(locks, func(l control.Lock) bool { return l.Delegated || l.State != "held" })
+		return wordsOf(locks, func(l control.Lock) string { return l.Resource.Path }), err
+	case "flock": // as a program in the mount that goes on to change the file
+		h, err := n.daemon.replica.Hold(ctx, []locking.Scope{{Kind: locking.OnePath, Path: path}}, true)
+		if err != nil {
+			return nil, err
+		}
+		h.Locked()
+		h.Declare("test", time.Now())
+		f.flocked = h
+		return nil, h.Add([]string{path})
+	case "funlock":
+		f.flocked.End()
+		return nil, nil
 	case "renew":
 		return l.Renew(ctx, f.locks[path].ID, ttl)
 	case "watch":

@@ -13,6 +13,7 @@ import (
 	"resonate/control"
 	"resonate/internal/level"
 	"resonate/merkle"
+	"resonate/replica"
 )
 
 // A feature script tests what the judge does not know: modes, ignore rules, bursts, and the results of commands. It
@@ -27,6 +28,7 @@ type featureRun struct {
 	inode     os.FileInfo
 	node      merkle.NodeID
 	bytesSent uint64
+	flocked   *replica.Hold
 }
 
 func TestFeatures(t *testing.T) { runFeatures(t, 0, 1) }

@@ -39,6 +39,7 @@ func (c *cluster) agree() {
 	c.checkMirror(first, folder, contested)
 	c.checkWhole(folder)
 	c.checkOwed(folder)
+	c.checkHolding(folder)
 	c.endTimedRound()
 	c.ledger.endRound(first, folder)
 	c.noteJoined()

@@ -100,7 +100,7 @@ func (l *ledger) actBy(n *node, v verb, s step, before listing, do func() error)
 	if s.verb == "edit" {
 		d.inPlace = n.read(last)
 	}
-	d.doubtful = d.doubtful || n.folds && hasTwin(paths)
+	d.doubtful = l.c.holding.noteDeed(n, v, s) || d.doubtful || n.folds && hasTwin(paths)
 	if v.replaces || v.writes {
 		l.settleDebts(d, s, before.lines(), list(filepath.Join(n.dir, last)).lines())
 	}

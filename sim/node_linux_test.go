@@ -207,7 +207,7 @@ func (n *node) run(d *daemon) (err error) {
 		return err
 	}
 	runs := []func(context.Context) error{d.replica.Run}
-	if n.lazy { // as for a mount
+	if n.lazy || n.c.locker { // as for a mount
 		runs = append(runs, func(ctx context.Context) error { d.replica.EndHolds(ctx); return nil })
 	}
 	if n.c.locks {

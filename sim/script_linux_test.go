@@ -177,6 +177,10 @@ func (n *node) do(s step) {
 		n.lock(s.arg(0), s.has("batch"))
 	case "unlock":
 		n.unlock(s.arg(0))
+	case "hold":
+		n.hold(s.arg(0), s.arg(1))
+	case "release":
+		n.release()
 	case "read":
 		n.download(s.arg(0))
 	case "pin", "unpin":

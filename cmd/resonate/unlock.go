@@ -55,7 +55,8 @@ func releaseLocks(ctx context.Context, c *call, locker control.Locker, on contro
 	owner := userName(c.Env)
 	for _, l := range all {
 		switch {
-		case l.State != "held" || l.Delegated || l.Resource.Name != on.Name || l.Resource.Path != on.Path:
+		case l.State != "held" || l.Delegated || l.Resource.Name != on.Name || l.Resource.Path != on.Path && l.RenamedFrom != on.Path:
+		case slices.ContainsFunc(mine, func(m control.Lock) bool { return m.ID == l.ID }): // it has two names during a rename
 		case l.Mine && l.Owner == owner:
 			mine = append(mine, l)
 		default:

@@ -96,7 +96,7 @@ func (pm *Manager) IsParked(path string) bool {
 func (pm *Manager) askParked(fresh []string, b *locking.Claim, now time.Time) {
 	if p := pm.parkedFor(b); p != nil {
 		for _, path := range fresh {
-			p.paths[path] = true
+			p.paths[path], p.traced = true, false
 			pm.reportParked(path, b)
 		}
 		return

@@ -23,6 +23,7 @@ type permit struct {
 	queued   bool            // the lock table has the request
 	over     bool            // nobody waits for it any more
 	parked   bool            // it waits for the end of another node's firm claim
+	traced   bool            // its deletions are known to be no parts of renames
 	from, to string          // of the move that it is for; "": none
 
 	grant   *locking.Grant    // nil: not yet

@@ -49,8 +49,11 @@ type Host interface {
 	Waive(covers func(path string) bool)
 	// PublishMove publishes a move whose locks are granted.
 	PublishMove(from, to string)
-	// UndoMove reverts a rename, if the lock b of another node covers all that was renamed.
+	// UndoMove reverts a rename, if the lock b of another node covers any part of what was renamed.
 	UndoMove(from, to string, b *locking.Claim)
+	// UndoRenames is UndoMove for a rename that is published in parts, of which paths has a deletion. It reports
+	// whether there was one.
+	UndoRenames(paths map[string]bool, b *locking.Claim) bool
 	// Refuse handles the changes of those paths that b, another node's explicit lock, blocks. It returns the paths that
 	// are to wait for the end of b. touched is true if a change no longer needs its lock. undecided is true if one has
 	// to wait for a message of the holder.

@@ -44,6 +44,13 @@ func (pm *Manager) tendBehindProgram(p *permit, now time.Time) {
 		pm.cancel(p)
 	case pm.awaitsAbsentNode(p, now):
 		pm.waive(p)
+	case p.traced:
+	case now.Sub(p.since) < movePatience:
+		pm.o.Loop.WakeIn(movePatience - now.Sub(p.since))
+	default:
+		if p.traced = true; pm.o.Host.UndoRenames(p.paths, p.program) {
+			pm.cancel(p)
+		}
 	}
 }
 

@@ -1,0 +1,222 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/audit"
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/journal"
+	"resonate/replica/internal/permits"
+)
+
+// A rename made here is undone if another node holds a lock on any part of what was renamed. Otherwise the locked file
+// would come back from a peer under its old name, and there would be two documents. This node finds that out in one of
+// three ways: the lock of the whole move is refused; the move is published in parts, and a deletion is refused; or it
+// was published without a lock, and the holder's version of the old name arrives.
+
+// UndoMove implements permits.Host. A move is also undone if it would take a lock of this node to a locked name.
+func (h permitsHost) UndoMove(from, to string, b *locking.Claim) {
+	r := h.r
+	if b.Session.Node == locking.NodeID(r.self) || len(b.Scopes) == 0 {
+		return
+	}
+	blocked := b.Scopes[0].Overlaps(locking.Scope{Kind: locking.Tree, Path: from}) || r.own.Watches(from)
+	if blocked && r.isRenamed(from, to, r.catalog.CurrentDisk(from)) {
+		r.moveBack(from, to, b)
+	}
+}
+
+// UndoRenames implements permits.Host.
+func (h permitsHost) UndoRenames(paths map[string]bool, b *locking.Claim) (undone bool) {
+	r := h.r
+	gone := make(map[uint64]string)
+	for path := range paths {
+		if !r.foundGone(path) || !b.Scopes[0].Overlaps(onePath(path)) {
+			continue
+		}
+		for at := path; at != "" && gone[r.catalog.CurrentDisk(at).Inode] != at && r.folder.DiskAt(at).Kind == 0; at = dirOf(at) {
+			if d := r.catalog.CurrentDisk(at); d.Kind == merkle.Dir || d.Kind != 0 && r.tree.Get(at).Live() && r.tree.Get(at).Link.IsZero() {
+				gone[d.Inode] = at
+			}
+		}
+	}
+	moved := r.newNames(gone)
+	for _, from := range slices.Sorted(maps.Keys(moved)) { // a directory takes its contents along
+		if r.isRenamed(from, moved[from], r.catalog.CurrentDisk(from)) && r.moveBack(from, moved[from], b) {
+			undone = true
+		}
+	}
+	return undone
+}
+
+// newNames finds inodes that have left their paths, and returns their new names by the old ones. A file that has
+// replaced a synced one does not count: without it, that name would be deleted.
+func (r *Replica) newNames(gone map[uint64]string) map[string]string {
+	if len(gone) == 0 {
+		return nil
+	}
+	moved := make(map[string]string)
+	check := func(path string, inode uint64) {
+		from, ok := gone[inode]
+		if !ok || from == path {
+			return
+		}
+		if d := r.catalog.CurrentDisk(path); (d.Kind == 0 || d.Kind == merkle.Dir || d.Inode == inode) && r.folder.DiskAt(path).Inode == inode {
+			moved[from] = path
+		}
+	}
+	for path, rec := range r.catalog.AllRecords() {
+		check(path, rec.Inode)
+	}
+	for path, c := range r.paths.changes() {
+		check(path, c.disk.Inode)
+	}
+	for path, h := range r.paths.hashings() {
+		if check(path, h.info.Inode); h.dir != nil {
+			check(path, r.folder.DiskAt(path).Inode)
+		}
+		for _, f := range h.unread() {
+			check(f.path, f.info.Inode)
+		}
+	}
+	return moved
+}
+
+// moveBack renames to back to from, and reports success. What was changed there meanwhile is then found as usual.
+func (r *Replica) moveBack(from, to string, b *locking.Claim) bool {
+	if err := r.renameBack(from, to); err != nil {
+		r.log.Debug("cannot undo a rename", "path", from, "name", to, "cause", err)
+		return false
+	}
+	r.undoneRename(from, to, permits.LockedBy(b), permits.RemedyFor(b))
+	return true
+}
+
+// renameBack renames to to from, whose directory may have been removed meanwhile.
+func (r *Replica) renameBack(from, to string) error {
+	if dir := dirOf(from); dir != "" && r.folder.DiskAt(dir).Kind == 0 {
+		mode := uint32(0o755)
+		if e := r.tree.Get(dir); e.IsDir() {
+			mode = e.Mode | 0o700
+		}
+		if err := r.root.MkdirAll("aside.mkdir", dir, mode); err != nil {
+			return err
+		}
+	}
+	return r.inWritable(to, func() error {
+		return r.inWritable(from, func() error { return r.root.Move("aside.back", to, from) })
+	})
+}
+
+// undoneRename reports that a rename was undone, and scans both names.
+func (r *Replica) undoneRename(from, to, cause, remedy string) {
+	r.log.Warn("renamed here while another node holds a lock on it: undone", "path", from, "name", to, "cause", cause, "remedy", remedy)
+	rec := journal.RecordOf(audit.Conflict, from, cmp.Or(r.tree.Get(from), new(merkle.Entry)))
+	rec.Cause = cause
+	r.journal.Add(rec)
+	paths := r.takeChanges(from)
+	for path, c := range r.takeChanges(to) { // in it, there may be something new
+		paths[from+path[len(to):]] = c
+	}
+	if r.catalog.CurrentDisk(to).Kind != 0 { // parts of it are published
+		r.scanPath(to, false)
+	}
+	for _, path := range slices.Sorted(maps.Keys(paths)) {
+		r.scanPath(path, false)
+	}
+}
+
+// noteUnlockedMove remembers a move that may be published without its locks.
+func (r *Replica) noteUnlockedMove(from, to string) {
+	if r.locks == nil || !r.sharesLocks() {
+		return
+	}
+	if err := r.unlockedMoves.Add(r.catalog.Stamps.Last(), from, to); err != nil {
+		r.log.Debug("cannot save a rename that was made without a lock", "path", from, "cause", err)
+	}
+}
+
+// noteKept is called before a peer's version is queued. It notes a version that was made under an explicit lock, and
+// has not seen that this node has deleted or renamed the file.
+func (r *Replica) noteKept(in *incoming) {
+	v := in.theirs.Version
+	if v.Locked == 0 || v.Author == r.self || !r.unlockedMoves.Any() {
+		return
+	}
+	mine := r.tree.Get(in.path)
+	if mine == nil || mine.Live() || mine.Version.Author != r.self {
+		return
+	}
+	if v.Locked == merkle.LockedAndKept || reconcile.Concurrent(mine, in.theirs) {
+		r.unlockedMoves.Kept(in.path, time.Now())
+	}
+}
+
+// keptQuiet is how long no further kept file must have been announced before a rename is taken back.
+const keptQuiet = 500 * time.Millisecond
+
+// takeBackMoves undoes the moves that were published without a lock, once the files that a holder has kept are back.
+func (r *Replica) takeBackMoves(now time.Time) {
+	since := r.unlockedMoves.KeptSince()
+	switch {
+	case since.IsZero():
+		if r.unlockedMoves.Any() && r.paths.count(inbound)+r.paths.count(changedHere) == 0 {
+			r.unlockedMoves.Prune(r.catalog.Horizon().Of(r.self))
+		}
+		return
+	case now.Sub(since) < keptQuiet || r.busy(comparing|reconcile.Receiving):
+		r.loop.WakeIn(keptQuiet)
+		return
+	}
+	for _, m := range r.unlockedMoves.TakeKept() {
+		from, to := m[0], m[1]
+		if kind := r.folder.DiskAt(to).Kind; kind == 0 || kind != r.folder.DiskAt(from).Kind || folder.Below(from)(to) || folder.Below(to)(from) {
+			continue
+		}
+		if err := r.mergeBack(from, to); err != nil {
+			r.log.Warn("a rename of what another node had locked was only partly undone", "path", from, "name", to, "cause", err,
+				"remedy", "move the rest by hand")
+		}
+		r.undoneRename(from, to, "it was renamed without a lock, while another node had locked it", "rename it again when it is free")
+		r.startScan(dirOf(from), false)
+	}
+}
+
+// mergeBack moves what is at to back to from, where the holder's files are. Of a file that both have, the one at to
+// goes to the history if they are equal, and otherwise becomes a conflict copy.
+func (r *Replica) mergeBack(from, to string) error {
+	kept, moved := r.folder.DiskAt(from), r.folder.DiskAt(to)
+	switch {
+	case kept.Kind == 0 && !r.tree.Get(from).Live():
+		return r.renameBack(from, to)
+	case kept.Kind == merkle.Dir && moved.Kind == merkle.Dir:
+		entries, err := r.root.ReadDir(to)
+		for _, e := range entries {
+			err = errors.Join(err, r.mergeBack(merkle.Join(from, e.Name), merkle.Join(to, e.Name)))
+		}
+		if err != nil {
+			return err
+		}
+		return r.inWritable(to, func() error { return r.root.RemoveDir("aside.rmdir", to) })
+	case r.isCopyOf(to, from):
+		r.paths.mark(to, approved) // its deletion is no part of a burst
+		return r.inWritable(to, func() error { return r.temps.Archive(to, to) })
+	}
+	return r.renameBack(reconcile.OwnCopyPath(from, r.self, r.catalog.Stamps.Spend()), to)
+}
+
+// isCopyOf reports whether the file at path is as it was synced, and has the synced content of another path.
+func (r *Replica) isCopyOf(path, other string) bool {
+	e, original := r.tree.Get(path), r.tree.Get(other)
+	info, err := r.root.Lstat(path)
+	return err == nil && info.Kind != beneath.Dir && folder.SameDisk(r.catalog.CurrentDisk(path), info) && !r.at(path).is(unpublished) &&
+		e.Live() && original.Live() && merkle.SameContent(e, original)
+}
