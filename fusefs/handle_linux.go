@@ -33,6 +33,7 @@ type handle struct {
 	readUpTo atomic.Int64
 	locks    atomic.Bool // a lock was asked for through it
 	blank    atomic.Bool // it has created the file, and has not written yet
+	wrote    atomic.Bool // it has written since its last flush
 	rewrites atomic.Bool // it was opened with O_TRUNC, and that rewrite is not over
 	failed   atomic.Bool // its last change could not truncate the file
 }
@@ -349,7 +350,7 @@ func (s *server) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) 
 // shell has only moved the descriptor.
 func (s *server) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	n, h := s.node(in.NodeId), s.handles.get(in.Fh)
-	if !h.blank.Load() && n.rewrite.output.Load() == nil {
+	if h.noteFlush(in.Pid); !h.blank.Load() && n.rewrite.output.Load() == nil {
 		n.publish()
 	}
 	own := func(l rangeLock) bool { return l.owner == owner{id: in.LockOwner} }

@@ -42,6 +42,7 @@ type Mount struct {
 	unsynced    unsynced
 	keeping     nodeSet // nodes that show an old version to some readers
 	rewriting   nodeSet // nodes with a rewrite
+	flushed     nodeSet // those of them that may just have been closed
 	marks       lockMarks
 	following   atomic.Bool // followRenames is about to run
 	invalidator *invalidator

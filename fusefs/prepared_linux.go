@@ -50,6 +50,8 @@ func (s preparing) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.
 // beforeChange carries out a pending truncation. It waits as an open does: Go sets O_NONBLOCK on each file afterwards.
 func (h *handle) beforeChange(cancel <-chan struct{}, in *fuse.InHeader) error {
 	h.blank.Store(false)
+	h.wrote.Store(true)
+	h.n.endFlush()
 	if h.n.rewrite.pending.Load() == nil {
 		return nil
 	}
@@ -94,6 +96,7 @@ func (s preparing) locking(cancel <-chan struct{}, in *fuse.LkIn, set func(<-cha
 		return statusOf(err)
 	}
 	h.locks.Store(true)
+	h.n.endFlush()
 	status := set(cancel, in)
 	if !status.Ok() {
 		return status

@@ -30,12 +30,16 @@ const (
 	rewriteTime  = 10 * time.Second
 	rewriteRate  = 64 << 10
 	rewriteMost  = 10 * time.Minute
+
+	// releaseLag is how long the kernel's release of a handle may follow the close of its last descriptor.
+	releaseLag = 20 * time.Millisecond
 )
 
 // rewrite is the state of a node that was opened with O_TRUNC.
 type rewrite struct {
 	pending atomic.Pointer[truncation] // nil: the store's file is as the mount shows it
 	output  atomic.Pointer[output]     // nil: the folder may read the file
+	flushed atomic.Int64               // when a descriptor was closed that may have been the last, in ns since 1970
 	mu      sync.Mutex                 // held while either of them is set; taken before the mutex of the node
 }
 
@@ -258,10 +262,13 @@ func (n *node) finishRewrite(ctx *fuse.Context) error {
 // endRewrite is called when a handle is closed. A program that was refused its write, or its lock of a file that
 // another machine has locked, leaves the file as it is.
 func (h *handle) endRewrite() {
+	n := h.n
+	if h.flags&unix.O_TRUNC != 0 {
+		defer n.endFlush()
+	}
 	if !h.rewrites.Swap(false) {
 		return
 	}
-	n := h.n
 	t := n.rewrite.pending.Load()
 	refusedLock := t != nil && !t.locked && h.locks.Load() && !n.hasLock(func(l rangeLock) bool { return l.by == h.number })
 	if t != nil && !refusedLock && !h.failed.Load() {
@@ -279,6 +286,32 @@ func (h *handle) endRewrite() {
 	}
 	if !others {
 		n.sendOutput()
+	}
+}
+
+// noteFlush is called when a thread closes a descriptor. Children that have only inherited it do not count.
+func (h *handle) noteFlush(thread uint32) {
+	if wrote := h.wrote.Swap(false); h.rewrites.Load() && (wrote || thread == h.opener) {
+		h.n.rewrite.flushed.Store(time.Now().UnixNano())
+		h.n.m.flushed.add(h.n)
+	}
+}
+
+// endFlush is called when the handle that was flushed is released, or turns out to be still in use.
+func (n *node) endFlush() {
+	if n.rewrite.flushed.Swap(0) != 0 {
+		n.m.flushed.remove(n)
+	}
+}
+
+// awaitReleases is called before a change. close does not wait for the release that ends a rewrite, and the program's
+// next change must not reach the peers before that file.
+func (m *Mount) awaitReleases() {
+	for _, n := range m.flushed.all() {
+		for time.Since(time.Unix(0, n.rewrite.flushed.Load())) < releaseLag {
+			time.Sleep(releaseLag / 200)
+		}
+		m.flushed.remove(n)
 	}
 }
 

@@ -85,6 +85,7 @@ func (m *Mount) hold(ctx context.Context, c Claim, find func() ([]string, error)
 	if caller, ok := fuse.FromContext(ctx); ok && c.PID == 0 {
 		c.PID = caller.Pid
 	}
+	m.awaitReleases()
 	paths, err := find()
 	for err == nil {
 		if slices.ContainsFunc(paths, ours) {

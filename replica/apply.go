@@ -170,7 +170,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 	}
 	r.log.Debug("applied", "path", in.path, "kind", e.Kind.String())
 	if !r.isHiddenDownload(in) {
-		r.noteNameChanged(in.path)
+		r.noteApplied(in, before, e)
 	}
 }
 

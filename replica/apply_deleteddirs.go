@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"resonate/beneath"
 	"resonate/folder"
 	"resonate/locking"
 	"resonate/merkle"
@@ -212,36 +211,5 @@ func (r *Replica) finishDeletesBelow(dir string) {
 		if strings.HasPrefix(path, dir+"/") {
 			r.finishDelete(path)
 		}
-	}
-}
-
-// noteDirMTime notes a directory's mtime as a peer has it.
-func (r *Replica) noteDirMTime(dir string, mtime int64) {
-	if rec := r.catalog.EnsureRecord(dir); rec.DirMTime() != mtime {
-		rec.SetDirMTime(mtime)
-		r.markChanged(dir)
-	}
-	r.paths.mark(dir, mtimeDue)
-}
-
-// noteNameChanged notes that this node has put or removed path. Its directory is to get the announced mtime again.
-func (r *Replica) noteNameChanged(path string) {
-	if rec := r.catalog.Record(dirOf(path)); rec != nil && rec.DirMTime() != 0 {
-		r.paths.mark(dirOf(path), mtimeDue)
-	}
-}
-
-func (r *Replica) applyDirMTime(dir string) {
-	rec := r.catalog.Record(dir)
-	if rec == nil || rec.DirMTime() == 0 || rec.Disk().Kind != merkle.Dir {
-		return
-	}
-	info, err := r.root.Lstat(dir)
-	// a directory with another inode must be scanned first
-	if err != nil || info.Kind != beneath.Dir || info.MTime == rec.DirMTime() || info.Inode != rec.Inode {
-		return
-	}
-	if err := r.root.SetMTime("apply.hint", dir, rec.DirMTime()); err != nil { // a hint: nothing depends on it
-		r.log.Debug("cannot set a directory's modification time", "path", dir, "cause", err)
 	}
 }

@@ -94,8 +94,8 @@ func (r *Replica) evict(path, temp string) error {
 		return r.putFailed(path, res, err)
 	}
 	r.temps.RemoveOrRetry("evict.remove", temp)
-	if dir, _ := merkle.SplitPath(path); r.catalog.Record(dir) != nil && r.catalog.Record(dir).DirMTime() != 0 && r.mount.cache.Load() == nil {
-		r.paths.mark(dir, mtimeDue)
+	if r.mount.cache.Load() == nil {
+		r.restoreDirMTime(dirOf(path))
 	}
 	return nil
 }

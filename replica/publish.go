@@ -102,6 +102,7 @@ func (r *Replica) changed(c *change) {
 		r.resume(c.path)
 		return
 	}
+	r.noteLocalName(c)
 	if r.mountLocks.InSection(c.path) { // the lock's next holder needs it, so it is never held
 		if c.judged = true; r.at(c.path).held.ofBurst() {
 			r.leaveToUser(c.path)

@@ -255,7 +255,7 @@ func (r *Replica) applyInTree(in *incoming, e *merkle.Entry) {
 	case e != nil:
 		r.auditIncoming(in, e)
 		r.setSynced(in.path, e, in.source(e))
-	case in.dirMTime != 0 && r.tree.Get(in.path).IsDir():
+	case in.dirMTime != 0 && r.tree.Get(in.path).IsDir() && !r.catalog.Seen().Covers(in.theirs.Version.Vector):
 		r.noteDirMTime(in.path, in.dirMTime)
 	}
 }

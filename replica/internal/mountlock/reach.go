@@ -70,7 +70,15 @@ func (m *Manager) awaitReach(ctx context.Context, paths []string, reach Reach, s
 		w.probe(m, now)
 		pending := func(path string) bool { return m.Local.Work(path).unsent() && !m.Withholds(path) }
 		kept := func(path string) bool { return m.Local.Work(path).Held || m.Withholds(path) }
-		return !slices.ContainsFunc(paths, pending) && (len(m.Delivery.Storing(now)) == 0 || slices.ContainsFunc(paths, kept))
+		return !slices.ContainsFunc(paths, pending) && (slices.ContainsFunc(paths, kept) || m.onlyLazyPeersKnow(paths, now))
+	})
+}
+
+// onlyLazyPeersKnow reports whether no present peer stores files, and those with -lazy know the versions of paths.
+func (m *Manager) onlyLazyPeersKnow(paths []string, now time.Time) bool {
+	return len(m.Delivery.Storing(now)) == 0 && !slices.ContainsFunc(paths, func(path string) bool {
+		_, all := m.Delivery.Among(m.Delivery.Present(now), path)
+		return !all
 	})
 }
 
