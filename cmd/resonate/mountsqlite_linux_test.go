@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"flag"
 	"fmt"
@@ -70,12 +71,12 @@ type sharedDatabase struct {
 
 	mu           sync.Mutex
 	acknowledged []string
-	failed       int
+	failed       map[string]int // by message
 }
 
 func newSharedDatabase(t *testing.T, nodes int, mode string, slow bool) *sharedDatabase {
 	needsPrograms(t, "sqlite3")
-	s := &sharedDatabase{mode: mode}
+	s := &sharedDatabase{mode: mode, failed: make(map[string]int)}
 	s.cluster, s.net = newMachines(t, nodes)
 	if slow {
 		s.net.spread([][]int{{0}, {1}, {2}}[:nodes], slowLine)
@@ -105,24 +106,25 @@ func newSharedDatabase(t *testing.T, nodes int, mode string, slow bool) *sharedD
 func (s *sharedDatabase) write(ctx context.Context, d *daemon) {
 	for n := 0; ctx.Err() == nil; n++ {
 		id := fmt.Sprint(d.name, "-", n)
-		timeout, more := ".timeout 2000", ""
-		if s.unrelated != nil {
-			timeout = ".timeout 20000"
-			if n%8 == 1 {
-				more = "update bulk set data=randomblob(4000) where rowid <= 500; "
+		timeout, cache, more, rest := ".timeout 2000", 10, "", 100*time.Millisecond
+		if s.unrelated != nil { // SQLite polls for its lock, so the other nodes need a longer gap on a slow line
+			timeout, rest = ".timeout 20000", time.Second
+			if n%8 == 1 { // it syncs the journal twice each time that the cache is full
+				cache, more = 200, "update bulk set data=randomblob(4000) where rowid <= 500; "
 			}
 		}
 		out, _ := exec.Command("sqlite3", "-bail", "-cmd", timeout, "file:"+d.mount()+"/x.db?mode=rw", fmt.Sprintf(
-			"pragma cache_size=10; begin immediate; update last set id='%s', data=randomblob(1000); %s"+
-				"insert into t select '%[1]s', randomblob(100) from generate_series(1, 3); commit; select 'committed'", id, more)).Output()
+			"pragma cache_size=%d; begin immediate; update last set id='%s', data=randomblob(1000); %s"+
+				"insert into t select '%[2]s', randomblob(100) from generate_series(1, 3); commit; select 'committed'",
+			cache, id, more)).CombinedOutput()
 		s.mu.Lock()
 		if strings.Contains(string(out), "committed") {
 			s.acknowledged = append(s.acknowledged, id)
 		} else {
-			s.failed++
+			s.failed[strings.TrimSpace(string(out[bytes.LastIndexByte(out, ':')+1:]))]++
 		}
 		s.mu.Unlock()
-		time.Sleep(rand.N(100 * time.Millisecond))
+		time.Sleep(rand.N(rest))
 	}
 }
 
@@ -136,7 +138,7 @@ func (s *sharedDatabase) awaitCommits() {
 		defer s.mu.Unlock()
 		for _, d := range s.daemons {
 			if !slices.ContainsFunc(s.acknowledged[from:], func(id string) bool { return strings.HasPrefix(id, d.name+"-") }) {
-				return fmt.Errorf("%s does not commit", d.name)
+				return fmt.Errorf("%s does not commit; failed: %v", d.name, s.failed)
 			}
 		}
 		return nil
@@ -185,5 +187,5 @@ func (s *sharedDatabase) check() {
 		}
 	}
 	copies, _ := s.daemons[0].inMount("ls | grep -c conflict || true")
-	s.t.Logf("%d commits, %d failed, %s conflict copies", len(s.acknowledged), s.failed, copies)
+	s.t.Logf("%d commits, %s conflict copies; failed: %v", len(s.acknowledged), copies, s.failed)
 }
