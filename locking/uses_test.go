@@ -161,3 +161,23 @@ func TestOfTwoUpgradesTheLaterIsRefused(t *testing.T) {
 		t.Error("the first upgrade was not granted")
 	}
 }
+
+func TestALoanStopsNoOtherPath(t *testing.T) {
+	q := newQuiet(t)
+	q.use(1, "first")
+	q.endUse(1, "first")
+	s := q.nodes[1]
+	loan := s.holder.Lend(s.clock(), []Scope{onePath("lent")})
+	for i := range MaxExcept + 1 {
+		q.ask(2, fmt.Sprint("letter", i))
+	}
+	q.obey(1, loanWait/2)
+	for i := range MaxExcept + 1 {
+		if !q.usable(2, fmt.Sprint("letter", i)) {
+			t.Fatalf("letter%d was not granted", i)
+		}
+	}
+	if !s.holder.Lends(loan) || !s.holder.Check(s.clock(), onePath("lent"), loan.Token) {
+		t.Error("the loan has lost its lock")
+	}
+}

@@ -90,6 +90,30 @@ func TestMountLockAgainstThePlainFolder(t *testing.T) {
 	a.mustPrint("holder\nother\nother", "cat saved saved.conflict* viewed*")
 }
 
+// TestMountLocksDelayNoOtherEdit edits many files in a plain folder at once, most of which a peer is using.
+func TestMountLocksDelayNoOtherEdit(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
+	_, a, b := mountedPair(t)
+	const files = 20 // of each kind: more than the requests that a node has under way
+	editor := a.shell(t)
+	editor.must("", fmt.Sprintf(`for n in $(seq %d); do exec {fd}>locked$n; flock $fd; exec {fd}>log$n; logs+=($fd); done`, files))
+	editor.must("", "while :; do for fd in ${logs[@]}; do echo line >&$fd; done; sleep 0.01; done &\nwriter=$!")
+	defer editor.must("", "kill $writer")
+	b.awaitProgram(fmt.Sprint("locked", files), "exclusive")
+	for n := range files {
+		b.write(fmt.Sprint("locked", n+1), "other")
+		b.write(fmt.Sprint("log", n+1), "other")
+	}
+	for n := range 3 {
+		b.write(fmt.Sprint("more", n), "free")
+		a.holds(fmt.Sprint("more", n), "free")
+	}
+}
+
 // TestMountSharesLocks has two machines read under shared locks, and then want to write.
 func TestMountSharesLocks(t *testing.T) {
 	level.E2E(t)

@@ -62,6 +62,9 @@ func (pm *Manager) refusesUnder(p *permit, now time.Time) bool {
 	if len(fresh) > 0 {
 		pm.askParked(fresh, b, now)
 	}
+	if b.OfProgram() {
+		pm.askOthers(p, fresh, now)
+	}
 	return true
 }
 

@@ -67,7 +67,10 @@ func (pm *Manager) split(p *permit, now time.Time) bool {
 	if b == nil || !b.Held || len(b.Scopes) == 0 || b.Scopes[0].Kind != locking.OnePath {
 		return false
 	}
-	if p.moves() || p.parked || len(p.paths) < 2 || now.Sub(p.since) < splitAfter {
+	if p.moves() || p.parked || now.Sub(p.since) < splitAfter {
+		return false
+	}
+	if p.apart = len(p.paths) < 2; p.apart {
 		return false
 	}
 	path := b.Scopes[0].Path
@@ -75,8 +78,22 @@ func (pm *Manager) split(p *permit, now time.Time) bool {
 		return pm.narrow(p, now)
 	}
 	pm.cancel(p)
-	pm.ask(permitFor([]string{path}), now)
+	alone := permitFor([]string{path})
+	alone.apart = true
+	pm.ask(alone, now)
+	pm.askOthers(p, []string{path}, now)
 	return true
+}
+
+// askOthers asks again for the paths of p but those that are blocked. The table names one blocker at a time, and there
+// may be many more. So it asks in two halves, which finds all of them in few round trips.
+func (pm *Manager) askOthers(p *permit, blocked []string, now time.Time) {
+	others := slices.DeleteFunc(slices.Sorted(maps.Keys(p.paths)), func(path string) bool { return slices.Contains(blocked, path) })
+	for half := range slices.Chunk(others, max((len(others)+1)/2, 1)) {
+		if part := permitFor(half); !TooMany(part.scopes) { // otherwise their changes ask again
+			pm.ask(part, now)
+		}
+	}
 }
 
 // lockedBy returns the paths of p that b covers.

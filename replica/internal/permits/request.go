@@ -49,11 +49,11 @@ func (pm *Manager) unanswered(now time.Time) (n int) {
 	return n
 }
 
-// crowded reports whether maxPermits requests are under way. Parked requests do not count: they delay no others.
+// crowded reports whether maxPermits requests are under way. Those that wait for long do not count.
 func (pm *Manager) crowded() bool {
 	n := 0
 	for _, p := range pm.permits {
-		if !p.parked && p.caller == nil {
+		if !p.parked && !p.apart && p.caller == nil {
 			n++
 		}
 	}
