@@ -25,7 +25,7 @@ type noticing struct {
 	askedNotices bool     // this node has asked the peer for notices
 	asksFollow   bool     // the peer is in the middle of its requests, and is sent nothing until their end
 	noticesDue   bool     // something was queued since the last notices
-	unnoticed    []string // the paths of that
+	unnoticed    []string // the queued paths that have no notice
 
 	noticed      map[string]syncproto.Notice // these end when no work is left at their paths
 	noticedQueue map[string]bool             // these last while their paths are queued
@@ -90,8 +90,12 @@ func (p *Peer) admitsNotice(n *syncproto.Notice) bool {
 
 // openNotices sends the notices that must precede what was queued.
 func (s *Manager) openNotices(p *Peer) {
-	list := s.noticesOfQueue(p)
-	for n := range s.work.Unannounced(p) {
+	var list []syncproto.Notice
+	work := slices.Collect(s.work.Unannounced(p))
+	if len(work) > 0 || !p.queueFitsOneMessage() { // a notice shows its change at once, and may be of a later one
+		list = s.noticesOfQueue(p)
+	}
+	for _, n := range work {
 		sent := p.noticed[n.Path]
 		if n.Change.Stamp == 0 { // it is not published yet
 			if n.Change = sent.Change; n != sent || n.Change.Node != s.self || n.In(s.tree.Get(n.Path)) {
@@ -103,16 +107,18 @@ func (s *Manager) openNotices(p *Peer) {
 			p.noticed[n.Path], list = n, append(list, n)
 		}
 	}
-	p.noticesDue, p.unnoticed = false, nil
+	p.noticesDue = false
 	s.sendNotices(p, list)
 }
 
-// noticesOfQueue returns notices for the newly queued paths, if the queue takes several messages. It is sorted by path
-// where changes were found together.
+// queueFitsOneMessage reports whether the peer is to take in all that is queued at once. Otherwise its order counts,
+// which is that of the paths where changes were found together.
+func (p *Peer) queueFitsOneMessage() bool {
+	return len(p.out) <= fewQueued && !slices.ContainsFunc(p.out[1:], outgoing.single) && len(p.withFiles) == 0
+}
+
+// noticesOfQueue returns notices for the queued paths that have none.
 func (s *Manager) noticesOfQueue(p *Peer) (list []syncproto.Notice) {
-	if len(p.out) <= fewQueued && !slices.ContainsFunc(p.out[1:], outgoing.single) && len(p.withFiles) == 0 {
-		return nil
-	}
 	for _, path := range p.unnoticed {
 		_, queued := p.queued[path]
 		e := s.tree.Get(path)
@@ -124,12 +130,14 @@ func (s *Manager) noticesOfQueue(p *Peer) (list []syncproto.Notice) {
 			p.noticedQueue[path], list = true, append(list, n)
 		}
 	}
+	p.unnoticed = nil
 	return list
 }
 
 // closeNotices ends the notices of the changes that are announced by now, or will not be announced soon.
 func (s *Manager) closeNotices(p *Peer) {
 	if len(p.out) == 0 {
+		p.unnoticed = nil
 		for path := range p.noticedQueue {
 			p.noteDequeued(path)
 		}
