@@ -24,8 +24,11 @@ func TestMain(m *testing.M) {
 	server.Instrument = instrumentFromEnv // daemons in tests are this binary, executed again
 	server.LockerOf = lockerFromEnv
 	server.NameWait = time.Minute
-	testscript.Main(noLeaks{m}, map[string]func(){"resonate": main})
+	testscript.Main(noLeaks{m}, programs)
 }
+
+// programs are what this binary can run as, by the name that it is executed under.
+var programs = map[string]func(){"resonate": main}
 
 // noLeaks fails a test run that leaves goroutines behind.
 type noLeaks struct{ m *testing.M }

@@ -10,13 +10,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
 
 	"resonate/internal/level"
 )
@@ -79,18 +79,12 @@ func runOffice(t *testing.T, size officeSize) {
 
 func documentName(n int) string { return fmt.Sprintf("dir%d/document%d", n%officeDirs, n) }
 
-// lockOpen locks an open file for writing, by fcntl or flock.
-func lockOpen(f *os.File, byFcntl, wait bool) error {
-	how, command := unix.LOCK_EX|unix.LOCK_NB, unix.F_SETLK
-	if wait {
-		how, command = unix.LOCK_EX, unix.F_SETLKW
+// documentsOf returns the locks of the documents that are open on a machine, as holdOpen takes them.
+func (o office) documentsOf(machine int) (locks []string) {
+	for n := machine; n < o.documents; n += len(o.daemons) {
+		locks = append(locks, []string{"fcntl:", "flock:"}[n%2]+documentName(n))
 	}
-	return uninterrupted(func() error {
-		if byFcntl {
-			return unix.FcntlFlock(f.Fd(), command, &unix.Flock_t{Type: unix.F_WRLCK})
-		}
-		return unix.Flock(int(f.Fd()), how)
-	})
+	return locks
 }
 
 // onEach runs f for all machines at once.
@@ -105,17 +99,9 @@ func (o office) onEach(f func(machine int, d *daemon) error) error {
 // openDocuments has each machine open and lock a third of the documents, until the test ends.
 func (o office) openDocuments() {
 	err := o.onEach(func(machine int, d *daemon) error {
-		for n := machine; n < o.documents; n += len(o.daemons) {
-			f, err := os.OpenFile(filepath.Join(d.mount(), documentName(n)), os.O_RDWR, 0)
-			if err != nil {
-				return err
-			}
-			o.t.Cleanup(func() { f.Close() })
-			if err := lockOpen(f, n%2 == 0, false); err != nil {
-				return fmt.Errorf("lock %s: %w", f.Name(), err)
-			}
-		}
-		return nil
+		release, err := holdOpen(d.mount(), o.documentsOf(machine)...)
+		o.t.Cleanup(release)
+		return err
 	})
 	if err != nil {
 		o.t.Fatal(err)
@@ -125,18 +111,7 @@ func (o office) openDocuments() {
 // mustBeLocked fails the test unless another machine is refused the lock of each document.
 func (o office) mustBeLocked() {
 	err := o.onEach(func(machine int, d *daemon) error {
-		for n := (machine + 1) % len(o.daemons); n < o.documents; n += len(o.daemons) {
-			f, err := os.OpenFile(filepath.Join(d.mount(), documentName(n)), os.O_RDWR, 0)
-			if err != nil {
-				return err
-			}
-			err = lockOpen(f, n%2 == 0, false)
-			f.Close()
-			if !errors.Is(err, unix.EAGAIN) {
-				return fmt.Errorf("lock %s, which is open on another machine: got %v, want %v", f.Name(), err, unix.EAGAIN)
-			}
-		}
-		return nil
+		return isLockedElsewhere(d.mount(), o.documentsOf((machine+1)%len(o.daemons))...)
 	})
 	if err != nil {
 		o.t.Error(err)
@@ -206,11 +181,12 @@ func (o office) count() {
 	for _, k := range lockKinds {
 		counters.Go(func() error {
 			begun := time.Now()
-			err := o.onEach(func(_ int, d *daemon) (err error) {
-				for n := 0; n < o.raises && err == nil; n++ {
-					err = k.raise(filepath.Join(d.mount(), k.name), d.name)
+			err := o.onEach(func(_ int, d *daemon) error {
+				out, err := asProgram("raise-counter", k.name, d.mount(), d.name, strconv.Itoa(o.raises)).CombinedOutput()
+				if err != nil {
+					return fmt.Errorf("on %s: %w: %s", d.name, err, out)
 				}
-				return err
+				return nil
 			})
 			o.t.Logf("%d raises under %s: %v", len(o.daemons)*o.raises, k.name, time.Since(begun).Round(time.Millisecond))
 			if err != nil {
@@ -229,6 +205,18 @@ func (o office) count() {
 			}
 		}
 	}
+}
+
+func init() { programs["raise-counter"] = func() { exitWith(raiseCounter(os.Args[1:])) } }
+
+// raiseCounter is a program. Its arguments are a kind of lock, a mount, the user's name, and how often to raise.
+func raiseCounter(args []string) error {
+	k := lockKinds[slices.IndexFunc(lockKinds, func(k lockKind) bool { return k.name == args[0] })]
+	times, err := strconv.Atoi(args[3])
+	for ; times > 0 && err == nil; times-- {
+		err = k.raise(filepath.Join(args[1], k.name), args[2])
+	}
+	return err
 }
 
 // counterAt returns the content of a counter. All of it changes with the number.

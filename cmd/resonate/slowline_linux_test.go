@@ -3,18 +3,14 @@ package main
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"resonate/control"
 	"resonate/internal/level"
@@ -147,7 +143,7 @@ func incompressible(seed uint64, n int) []byte {
 type unrelatedLock struct {
 	c             *cluster
 	holder, other *daemon
-	file          *os.File
+	release       func()
 }
 
 const unrelatedName = "held"
@@ -168,53 +164,26 @@ func lockUnrelated(c *cluster, node int) *unrelatedLock {
 	putFiles(c.t, u.holder.mount(), map[string]string{unrelatedName: files[unrelatedName]})
 	delete(files, unrelatedName)
 	c.until(time.Minute, u.take)
-	c.t.Cleanup(func() { u.file.Close() })
+	c.t.Cleanup(func() { u.release() })
 	putFiles(c.t, u.other.mount(), files)
 	c.mustAgree()
 	return u
 }
 
 func (u *unrelatedLock) take() (err error) {
-	u.file, err = tryFlock(filepath.Join(u.holder.mount(), unrelatedName))
+	u.release, err = holdOpen(u.holder.mount(), "flock:"+unrelatedName)
 	return err
 }
 
 // excludes returns nil if another node is refused the lock.
 func (u *unrelatedLock) excludes() error {
-	f, err := tryFlock(filepath.Join(u.other.mount(), unrelatedName))
-	if errors.Is(err, unix.EWOULDBLOCK) {
-		return nil
-	}
-	f.Close()
-	return fmt.Errorf("flock on %s, which %s holds: got %v, want %v", u.other.name, u.holder.name, err, unix.EWOULDBLOCK)
+	return isLockedElsewhere(u.other.mount(), "flock:"+unrelatedName)
 }
 
 // restore takes the lock again if a fault of a node has ended it.
 func (u *unrelatedLock) restore(struck *daemon) {
 	if struck == u.holder || u.excludes() != nil {
-		u.file.Close()
+		u.release()
 		u.c.until(2*time.Minute, u.take)
-	}
-}
-
-// tryFlock opens a file, and locks it without waiting.
-func tryFlock(path string) (*os.File, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY, 0)
-	if err != nil {
-		return nil, err
-	}
-	if err := uninterrupted(func() error { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) }); err != nil {
-		f.Close()
-		return nil, err
-	}
-	return f, nil
-}
-
-// uninterrupted repeats a system call that one of the Go runtime's signals has interrupted.
-func uninterrupted(call func() error) error {
-	for {
-		if err := call(); !errors.Is(err, unix.EINTR) {
-			return err
-		}
 	}
 }
