@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
 // A lock that lasts is declared to the cluster, with its user and program. If the file is only read under it, the lock
@@ -166,13 +164,18 @@ func (n *node) isShared() bool {
 // shared lock on the database, and block the checkpoint.
 func (n *node) isWALDatabase() bool {
 	const magic, versionAt, wal = "SQLite format 3\x00", 18, 2
-	f, err := n.reachToRead(new(fuse.Context), n.inode())
-	if err != nil {
+	n.mu.Lock()
+	f := n.file
+	if f != nil {
+		f.use()
+	}
+	n.mu.Unlock()
+	if f == nil { // it was closed meanwhile
 		return false
 	}
 	defer f.release()
 	var header [versionAt + 1]byte
-	_, err = readAt(int(f.ref), header[:], 0)
+	_, err := readAt(int(f.ref), header[:], 0)
 	return err == nil && strings.HasPrefix(string(header[:]), magic) && header[versionAt] == wal
 }
 
