@@ -107,14 +107,14 @@ func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 			err = r.inWritable(c.path, func() error { return r.root.Move("aside.move", c.path, rec.Other) })
 		}
 		if err != nil {
-			r.problems.Report(permits.Owner, c.path, "not sent to any peer: "+permits.LockedBy(b)+"; and it cannot be saved as a conflict copy: "+err.Error(), permits.Remedy)
+			r.problems.Report(permits.Owner, c.path, "not sent to any peer: "+permits.LockedBy(b)+"; and it cannot be saved as a conflict copy: "+err.Error(), permits.RemedyFor(b))
 			return false
 		}
 		c = &change{path: c.path}
 	}
 	r.paths.setChange(c.path, nil)
 	r.holdChange(c, heldLocked, now).cause = permits.LockedBy(b)
-	r.log.Warn("changed here while another node holds a lock on it: undone", "path", c.path, "kept", rec.Other, "cause", permits.LockedBy(b), "remedy", permits.Remedy)
+	r.log.Warn("changed here while another node holds a lock on it: undone", "path", c.path, "kept", rec.Other, "cause", permits.LockedBy(b), "remedy", permits.RemedyFor(b))
 	r.journal.Add(rec)
 	r.reinstate(c.path)
 	if rec.Other != "" {
