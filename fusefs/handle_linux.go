@@ -280,6 +280,7 @@ func (n *node) closed(writer bool) {
 // Read implements fuse.RawFileSystem.
 func (s *server) Read(cancel <-chan struct{}, in *fuse.ReadIn, dest []byte) (fuse.ReadResult, fuse.Status) {
 	off, n := int64(in.Offset), s.node(in.NodeId)
+	edits := n.farEdits.Load()
 	f, err := n.reachToRead(request(cancel, &in.InHeader), in.NodeId)
 	if err != nil {
 		return nil, statusOf(err)
@@ -298,6 +299,9 @@ func (s *server) Read(cancel <-chan struct{}, in *fuse.ReadIn, dest []byte) (fus
 	var done int
 	if f.download != nil {
 		done, err = f.download.read(request(cancel, &in.InHeader), int(f.ref), dest, off)
+		if err == unix.EIO && n.readAgain(f, edits) {
+			return s.Read(cancel, in, dest)
+		}
 	} else {
 		done, err = readAt(int(f.ref), dest, off)
 	}

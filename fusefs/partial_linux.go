@@ -3,6 +3,8 @@ package fusefs
 import (
 	"context"
 	"os"
+	"sync/atomic"
+	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
@@ -17,7 +19,8 @@ import (
 type download struct {
 	Coming
 	stat    unix.Statx_t
-	emptied bool // the mount empties the file, so it becomes whatever is put into the store
+	failed  atomic.Bool // a read has failed, and no edit has followed
+	emptied bool        // the mount empties the file, so it becomes whatever is put into the store
 }
 
 // became reports whether st describes that version. Any other must not be mixed with what was read of it.
@@ -83,7 +86,37 @@ func (n *node) fetchAhead(request *fuse.Context) (*download, error) {
 // openPartial opens a file that is not downloaded, before all of it is there. It returns nil if the file is in the
 // store, or is open already.
 func (n *node) openPartial(request *fuse.Context, flags uint32, out *fuse.OpenOut) (*handle, error) {
-	return n.openFar(request, flags, out, func() (*download, error) { return n.fetchAhead(request) })
+	return n.openFar(request, flags, out, func() (*download, error) {
+		edits := n.farEdits.Load()
+		d, err := n.fetchAhead(request)
+		if d != nil && !d.begins(request) { // a peer may have overwritten it, and then openFar takes the new version
+			n.awaitEdit(edits)
+		}
+		return d, err
+	})
+}
+
+// begins reports whether the first byte of a download can be had.
+func (d *download) begins(request *fuse.Context) bool {
+	if d.File() == nil { // a peer has just confirmed that it has the content
+		return true
+	}
+	ctx, cancel := patient(request, openTime)
+	defer cancel()
+	return d.Await(ctx, 0, 1) == nil
+}
+
+// editWait is how long the announcement of an edit may follow a peer's refusal to supply the version before it.
+const editWait = time.Second
+
+// awaitEdit reports whether n has had more than some edits, or gets one soon.
+func (n *node) awaitEdit(edits uint32) bool {
+	for begun := time.Now(); n.farEdits.Load() == edits; time.Sleep(editWait / 100) {
+		if time.Since(begun) > editWait {
+			return false
+		}
+	}
+	return true
 }
 
 // openPostponed opens a file that is not downloaded, and fetches nothing. It returns nil if the file is in the store.
@@ -197,6 +230,17 @@ func (n *node) reachToRead(request *fuse.Context, inode uint64) (*file, error) {
 		}
 	}
 	return nil, unix.EIO
+}
+
+// readAgain reports whether a read of f that has failed is to be repeated: a peer has overwritten that version, and the
+// node goes on with the new one. edits is their number before the read.
+func (n *node) readAgain(f *file, edits uint32) bool {
+	if f.download.failed.Load() {
+		return false
+	}
+	edited := n.awaitEdit(edits)
+	f.download.failed.Store(!edited)
+	return edited
 }
 
 // read waits for a part of a download, and reads it from its descriptor. A part that does not come is read from peers.

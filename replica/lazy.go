@@ -19,6 +19,7 @@ import (
 	"resonate/replica/internal/intent"
 	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/loop"
+	"resonate/replica/internal/partial"
 	"resonate/replica/internal/pins"
 )
 
@@ -29,6 +30,7 @@ import (
 // A demand is a file whose content programs wait for.
 type demand struct {
 	users int
+	ahead int // those of them that read the file while it is downloaded
 	since time.Time
 	over  chan struct{} // closed when the download ends
 	err   error         // why it failed
@@ -52,11 +54,25 @@ const peerPatience = 2 * time.Second
 // mayLack reports whether a synced file need not be downloaded until a program reads it. Rule files are needed at once,
 // hard links share their content, and empty files take no room.
 func (r *Replica) mayLack(path string, e *merkle.Entry) bool {
-	if !r.o.Lazy || !e.Live() || e.Kind != merkle.File || e.Size == 0 || !e.Link.IsZero() || r.at(path).demand != nil {
+	if !r.o.Lazy || !e.Live() || e.Kind != merkle.File || e.Size == 0 || !e.Link.IsZero() || r.isDemanded(path, e) {
 		return false
 	}
 	_, name := merkle.SplitPath(path)
 	return !folder.RulesDependOn(name) && !r.pins.Covers(path)
+}
+
+// isDemanded reports whether programs wait for the content of e. Those that read a file during its download do not wait
+// for that of an edit.
+func (r *Replica) isDemanded(path string, e *merkle.Entry) bool {
+	d := r.at(path).demand
+	return d != nil && !(d.isReadAhead() && isLaterEdit(r.tree.Get(path), e))
+}
+
+// isReadAhead reports whether all programs that want the file read it while it is downloaded.
+func (d *demand) isReadAhead() bool { return d.ahead > 0 && d.ahead == d.users }
+
+func isLaterEdit(synced, e *merkle.Entry) bool {
+	return reconcile.EditsInPlace(synced, e) && e.Version.Vector.Compare(synced.Version.Vector) == merkle.After
 }
 
 // isElsewhere reports whether the content of a path is only on other machines, and may stay there.
@@ -66,7 +82,10 @@ func (r *Replica) isElsewhere(path string) bool {
 }
 
 // Fetch returns when the synced content of a path is on this disk, or can no longer be fetched.
-func (r *Replica) Fetch(ctx context.Context, path string) error {
+func (r *Replica) Fetch(ctx context.Context, path string) error { return r.demand(ctx, path, 0) }
+
+// demand is Fetch. ahead is 1 if the caller does not wait for the whole file, and otherwise 0.
+func (r *Replica) demand(ctx context.Context, path string, ahead int) error {
 	var d *demand
 	err := r.loop.Do(ctx, func() {
 		if !r.isElsewhere(path) && r.at(path).demand == nil {
@@ -77,7 +96,7 @@ func (r *Replica) Fetch(ctx context.Context, path string) error {
 			r.paths.setDemand(path, d)
 			r.cache.Recount()
 		}
-		d.users++
+		d.users, d.ahead = d.users+1, d.ahead+ahead
 	})
 	if err != nil || d == nil {
 		return err
@@ -89,7 +108,7 @@ func (r *Replica) Fetch(ctx context.Context, path string) error {
 		return ErrStopped
 	case <-ctx.Done():
 		r.loop.Post(func() {
-			if d.users--; d.users == 0 && r.at(path).demand == d {
+			if d.users, d.ahead = d.users-1, d.ahead-ahead; d.users == 0 && r.at(path).demand == d {
 				r.endDemand(path, context.Canceled)
 			}
 		})
@@ -104,6 +123,9 @@ func (r *Replica) tendDemands(now time.Time) {
 		switch {
 		case !r.isElsewhere(path):
 			r.endDemand(path, nil)
+		case d.isReadAhead() && r.isEditedMeanwhile(path, queue):
+			r.endDemand(path, partial.ErrEdited)
+			r.loop.WakeIn(0)
 		case len(queue) > 0 && queue[0].noRoom != nil:
 			r.endDemand(path, fmt.Errorf("download %s: %w", path, queue[0].noRoom))
 		case len(r.peers) == 0 && now.Sub(d.since) >= peerPatience, len(queue) > 0 && queue[0].tries > triesToReport:
@@ -116,6 +138,16 @@ func (r *Replica) tendDemands(now time.Time) {
 			r.fetchAbsent(path)
 		}
 	}
+}
+
+// isEditedMeanwhile reports whether a peer's edit in place waits behind the download of a file. Programs that
+// are reading the file see the edit sooner if it is applied without the content.
+func (r *Replica) isEditedMeanwhile(path string, queue []*incoming) bool {
+	if len(queue) == 0 || r.pins.Covers(path) {
+		return false
+	}
+	last := queue[len(queue)-1]
+	return !last.own && !last.underWay() && !last.content.Ready() && isLaterEdit(r.tree.Get(path), last.theirs)
 }
 
 // endDemand wakes the programs that wait for a file, with err if it has not arrived.

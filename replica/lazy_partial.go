@@ -25,6 +25,10 @@ type partialHost struct{ r *Replica }
 
 func (h partialHost) Fetch(ctx context.Context, path string) error { return h.r.Fetch(ctx, path) }
 
+func (h partialHost) FetchBehind(ctx context.Context, path string) error {
+	return h.r.demand(ctx, path, 1)
+}
+
 func (h partialHost) Missing(path string) *merkle.Attributes {
 	if e := h.r.Elsewhere(path); e != nil {
 		return &e.Attributes

@@ -10,17 +10,16 @@ import (
 	"time"
 )
 
-// TestWantedRangesComeFirst reads the end of a long file, and some of its middle, while nothing else of it comes.
-func TestWantedRangesComeFirst(t *testing.T) {
-	t.Parallel()
-	long := noise(1, 40<<20)
-	a, b := startNode(t, "a", tree{"f": long, "short": "short"}), newNode(t, "b", nil)
+// stallingPair connects a node that has tr with a lazy one. Once still is set, the streams that download whole files
+// stand still, until release is called.
+func stallingPair(t *testing.T, tr tree) (a, b *node, still *atomic.Bool, release func()) {
+	a, b = startNode(t, "a", tr), newNode(t, "b", nil)
 	b.o.Lazy = true
 	b.tune = func(r *Replica) { r.receiver.Silence = time.Hour }
 	b.start()
-	var still atomic.Bool
+	still = new(atomic.Bool)
 	goOn := make(chan struct{})
-	release := sync.OnceFunc(func() { close(goOn) })
+	release = sync.OnceFunc(func() { close(goOn) })
 	w := newWire(a, b)
 	w.onRead = func(int64) { // the streams that fetch all of it stand still
 		if !still.Load() {
@@ -33,7 +32,32 @@ func TestWantedRangesComeFirst(t *testing.T) {
 	}
 	w.restore()
 	t.Cleanup(release)
-	until(t, "b knows the names", func() bool { return len(b.elsewhere("")) == 2 })
+	until(t, "b knows the names", func() bool { return len(b.elsewhere("")) == len(tr) })
+	return a, b, still, release
+}
+
+// TestEditDoesNotWaitForADownload appends to a file that a lazy node reads while it is downloaded.
+func TestEditDoesNotWaitForADownload(t *testing.T) {
+	t.Parallel()
+	long := noise(1, 8<<20)
+	a, b, still, release := stallingPair(t, tree{"f": long})
+	still.Store(true)
+	c, err := b.replica().FetchAhead(t.Context(), "f")
+	if err != nil || c == nil {
+		t.Fatalf("got %v, %v", c, err)
+	}
+	defer c.Close()
+	a.appendTo("f")
+	until(t, "b has the edit in its tree", func() bool { return b.entry("f").Size > int64(len(long)) })
+	release()
+	settled(t, a, b)
+}
+
+// TestWantedRangesComeFirst reads the end of a long file, and some of its middle, while nothing else of it comes.
+func TestWantedRangesComeFirst(t *testing.T) {
+	t.Parallel()
+	long := noise(1, 40<<20)
+	a, b, still, release := stallingPair(t, tree{"f": long, "short": "short"})
 	if c, err := b.replica().FetchAhead(t.Context(), "short"); c != nil || err != nil || b.tree()["short"] != "short" {
 		t.Errorf("a short file: got %v, %v, want it here", c, err)
 	}

@@ -239,6 +239,9 @@ func (r *Replica) syncedVersion(path string) *incoming {
 func (r *Replica) withdraw(path string) {
 	for _, in := range slices.Clone(r.at(path).incoming) {
 		if in.own {
+			if job := in.job; in.underWay() && job.IsLong() {
+				r.loop.Go(func() { r.receiver.Cancel(job) })
+			}
 			r.unfetch(in)
 			in.acknowledge() // older versions that were announced meanwhile
 			r.drop(in)

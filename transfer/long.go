@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"math"
 	"slices"
@@ -203,6 +204,13 @@ func (r *Receiver) copyAndRelease(j *Job, copies []blockCopy) {
 		j.long.drop(nil, err)
 	}
 	r.release(nil, j, missed, nil)
+}
+
+// Cancel ends a long job with context.Canceled, once the pieces that are being fetched have arrived. It may call
+// Options.Post.
+func (r *Receiver) Cancel(j *Job) {
+	j.long.drop(nil, context.Canceled)
+	r.goOnLong(j)
 }
 
 // abandon passes the long jobs of a disconnected peer to their other sources, if there are any.

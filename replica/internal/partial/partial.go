@@ -29,11 +29,16 @@ type Host interface {
 	Fits(ctx context.Context, path string, size int64) bool
 	// Fetch returns when the file is downloaded. The loop does not call it.
 	Fetch(ctx context.Context, path string) error
+	// FetchBehind is Fetch for a file that is read meanwhile. It may end with ErrEdited.
+	FetchBehind(ctx context.Context, path string) error
 	// Job returns the running download of a content to a path, or nil. The loop calls it.
 	Job(path string, content merkle.Hash) *transfer.Job
 	// Locations returns where peers may have a file, the best first. The loop calls it.
 	Locations(path string) []transfer.Location
 }
+
+// ErrEdited reports that a download was given up for a peer's newer version of the file.
+var ErrEdited = errors.New("a peer has edited the file")
 
 // A Reader opens the partial files of one replica.
 type Reader struct {
@@ -52,7 +57,10 @@ func (r *Reader) Open(ctx context.Context, path string) (*Download, error) {
 		return nil, r.Host.Fetch(ctx, path)
 	}
 	if r.Host.Fits(ctx, path, e.Size) {
-		if c, err := r.fetchToRead(ctx, path, e); !folder.NoRoom(err) {
+		switch c, err := r.fetchToRead(ctx, path, e); {
+		case errors.Is(err, ErrEdited):
+			return r.Open(ctx, path)
+		case !folder.NoRoom(err):
 			return c, err
 		}
 	}
@@ -103,7 +111,7 @@ func (r *Reader) fetchToRead(ctx context.Context, path string, e *merkle.Attribu
 	var failed error
 	err := r.Loop.Do(ctx, func() {
 		r.Loop.Go(func() {
-			failed = r.Host.Fetch(fetching, path)
+			failed = r.Host.FetchBehind(fetching, path)
 			close(c.over) // no more blocks are requested
 			c.hangUp()
 		})

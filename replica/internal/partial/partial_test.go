@@ -24,9 +24,10 @@ func (h fakeHost) Missing(string) *merkle.Attributes {
 	return &fixture.File(h.content, merkle.NodeID{1}, 1).Attributes
 }
 
-func (h fakeHost) Fits(context.Context, string, int64) bool { return h.fits }
-func (h fakeHost) Fetch(context.Context, string) error      { return h.fetchErr }
-func (fakeHost) Job(string, merkle.Hash) *transfer.Job      { return nil }
+func (h fakeHost) Fits(context.Context, string, int64) bool  { return h.fits }
+func (h fakeHost) Fetch(context.Context, string) error       { return h.fetchErr }
+func (h fakeHost) FetchBehind(context.Context, string) error { return h.fetchErr }
+func (fakeHost) Job(string, merkle.Hash) *transfer.Job       { return nil }
 
 func (h fakeHost) Locations(path string) []transfer.Location {
 	return []transfer.Location{{Source: fakepeer.Files{path: h.content}.Source(), Path: path}}
