@@ -143,7 +143,7 @@ func TestLockOfManyDays(t *testing.T) {
 func TestDelegationHasNoTimes(t *testing.T) {
 	t.Parallel()
 	for state, held := range map[string]bool{"held": true, "waiting": false} {
-		lock := new(Locker).lockOf(locking.Claim{Delegation: true, Held: held, Wait: time.Hour})
+		lock := (&Locker{documents: new(documents)}).lockOf(locking.Claim{Delegation: true, Held: held, Wait: time.Hour})
 		if lock.State != state || !lock.Since.IsZero() || lock.Expires != nil {
 			t.Errorf("%s: got %+v", state, lock)
 		}

@@ -76,7 +76,7 @@ func newAuthor(seed uint64, without []string) *author {
 		a.sizes = append(a.sizes, "huge")
 	}
 	a.large = a.oneIn(40) && a.allows("many")
-	a.holds = a.oneIn(5) && a.allows("hold")
+	a.holds = (a.oneIn(6) || a.calm && a.oneIn(3)) && a.allows("hold") // the judge knows most without mishaps
 	return a
 }
 

@@ -79,9 +79,9 @@ func (c *cluster) checkHolding(folder listing) {
 		c.failAt("unkept", h.path, "%s has locked %s and saved %s there, and it has %v", h.node.name, h.path, h.last, folder[h.path])
 	}
 	var locks []control.Lock
-	d := c.nodes[len(c.nodes)-1].daemon
+	d, holder := c.nodes[len(c.nodes)-1].daemon, h.node.status().NodeID
 	d.on(func() { locks, _ = d.locker.Locks(d.ctx, control.Resource{Path: h.path}) }) // without an answer it has none
-	if !slices.ContainsFunc(locks, func(l control.Lock) bool { return !l.Delegated && l.Host == h.node.name }) {
+	if !slices.ContainsFunc(locks, func(l control.Lock) bool { return !l.Delegated && l.Node == holder }) {
 		c.failAt("unkept", h.path, "the lock of %s has not followed its document to %s: %v", h.node.name, h.path, locks)
 	}
 }

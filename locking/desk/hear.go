@@ -126,6 +126,8 @@ func (d *Desk) hear(now time.Duration) (told []Heard, next time.Duration) {
 			d.askForNews(now)
 		}
 		next = h.again - now
+	default:
+		h.of = nil // the next leader may be the same node, and have forgotten the subscription
 	}
 	told, h.pending = h.pending, nil
 	return told, next
@@ -188,16 +190,13 @@ func (d *Desk) report(how byte, at locking.Place, now time.Duration) locking.Rep
 
 // sendNews sends pending events to the subscribers, if this node is the leader. The caller holds the mutex.
 func (d *Desk) sendNews(now time.Duration) {
-	if d.keeper == nil {
-		clear(d.subscribers)
-	}
 	for id, x := range d.subscribers {
 		by := d.lines[x.by]
 		if by == nil || now > x.until {
 			delete(d.subscribers, id)
 			continue
 		}
-		for {
+		for d.keeper != nil { // else it may lead again in a moment, before the subscriber notices
 			r := d.report(x.how, x.at, now)
 			if !x.due && len(r.News) == 0 {
 				break

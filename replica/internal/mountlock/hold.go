@@ -247,6 +247,9 @@ func (h *Hold) ask(ctx context.Context, begun time.Time) (had bool, err error) {
 	return h.grant != nil, err // without a grant the caller asks again: there may be a new leader
 }
 
+// queuedPatience is how long a rename waits behind another node's request, by when a delegation would be recalled.
+const queuedPatience = 300 * time.Millisecond
+
 // judgeWait returns an error if a hold that waits behind b continues without its lock, or has waited long enough. The
 // time counts only while another node is known to use the lock: detecting an absent node takes longer.
 func (h *Hold) judgeWait(b *locking.Claim, absent bool, begun time.Time) error {
@@ -254,6 +257,9 @@ func (h *Hold) judgeWait(b *locking.Claim, absent bool, begun time.Time) error {
 	cutOff := m.Permits.LeaderAbsent()
 	if h.o.Shared && cutOff || absent && !h.o.Sure {
 		return errUnlocked
+	}
+	if renames := len(h.scopes) > 1 && !h.o.Sure && !h.o.Linked; renames && now.Sub(begun) >= queuedPatience && permits.WaitsForOwn(m.Locks, b) {
+		return errUnlocked // it is then published as a rename in the plain folder is
 	}
 	busy := cutOff || !h.o.Sure && m.ReadOnly
 	if b != nil && m.Locks.Unheard() <= barriers.ProbeAfter {

@@ -79,13 +79,24 @@ func (p *permit) blocked(now time.Time) bool {
 // isNeedless reports whether this node has come to hold the lock of a path of p, as when its user has locked it. The
 // request may then be queued behind one that waits for that very lock. A move that waits for a holder is not given up.
 func (p *permit) isNeedless(locks *desk.Desk) bool {
-	return !(p.moves() && p.blocker.Held) && anyPath(p.paths, func(path string) bool {
-		_, ok := locks.Use(onePath(path))
-		if ok {
-			locks.EndUse(onePath(path))
-		}
-		return ok
-	})
+	if p.moves() && p.blocker.Held {
+		return false
+	}
+	return p.moves() && WaitsForOwn(locks, p.blocker) || anyPath(p.paths, func(path string) bool { return holds(locks, onePath(path)) })
+}
+
+// WaitsForOwn reports whether b is queued for a lock that this node holds and does not give up. A rename that is queued
+// behind b would wait for the end of that lock. Its parts do not: they are under the lock, or beside it.
+func WaitsForOwn(locks *desk.Desk, b *locking.Claim) bool {
+	return b != nil && !b.Held && len(b.Scopes) > 0 && holds(locks, b.Scopes[0])
+}
+
+func holds(locks *desk.Desk, s locking.Scope) bool {
+	_, ok := locks.Use(s)
+	if ok {
+		locks.EndUse(s)
+	}
+	return ok
 }
 
 // shrink releases what p has beyond some paths, so that other nodes do not wait for a slow rebase of another path. It
