@@ -45,6 +45,10 @@ func (r *Replica) scanForWaiter(w *waiter) {
 	r.startScan(w.path, false) // one queued scan serves all waiters that ask meanwhile
 }
 
+// eventLag is how long a closed file waits for its event if a peer's mount depends on the order of changes. Closes are
+// reported apart from the other events, and may be ahead of those of earlier changes.
+const eventLag = 250 * time.Millisecond
+
 // scanClosed checks the files that writers have closed. Other events have caused most of them to be read already.
 func (r *Replica) scanClosed() {
 	survey := r.root.Survey()
@@ -55,6 +59,8 @@ func (r *Replica) scanClosed() {
 		case err != nil || info.Kind != beneath.File: // events report these
 		case r.asFound(path, info):
 			r.readIfClosed(path)
+		case r.sessions.SendsNotices() && r.at(path).hashing == nil && !r.ignores(path, false):
+			r.rest(path, &hashState{info: info}, eventLag)
 		default:
 			r.scanWritten(path)
 		}

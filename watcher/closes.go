@@ -32,7 +32,13 @@ func (w *Watcher) touched(rel string) Change {
 }
 
 // publishClosed passes the collected files on to Closed, except those that the next batch reports as written.
+// That includes the files that were settling: no change that was made after their close is reported before them.
 func (w *Watcher) publishClosed() {
+	for rel := range w.closed {
+		if w.settling.has(rel) && !w.o.Busy(rel) {
+			w.report(rel)
+		}
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for rel := range w.closed {
