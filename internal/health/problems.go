@@ -180,7 +180,8 @@ func ofNetwork(st control.Status, peers []Peer, now time.Time) (list []Problem) 
 		settled = settled && p.Connected && now.Sub(p.Peer.Since) > electionTime
 	}
 	if st.Locks != "" && settled {
-		list = append(list, other(Warn, "Locks are unavailable", strings.TrimPrefix(st.Locks, "unavailable: "), ""))
+		list = append(list, other(Warn, "Locks are unavailable", strings.TrimPrefix(st.Locks, "unavailable: "),
+			"run resonate cluster in the folder: it lists the voters, and says whether a take-over is needed"))
 	}
 	return list
 }

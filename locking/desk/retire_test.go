@@ -252,7 +252,14 @@ func runRemovals(t *testing.T, size, nth int) {
 // TestRemovalsKeepLocks removes members one by one, while each holds a lock.
 func TestRemovalsKeepLocks(t *testing.T) {
 	t.Parallel()
-	for size, nth := range map[int]int{2: 1, 3: 1, 4: 13, 5: 97} {
+	for size, nth := range map[int]int{2: 1, 3: 3, 4: 29, 5: 211} {
+		runRemovals(t, size, nth)
+	}
+}
+
+func TestRemovalsInManyOrders(t *testing.T) {
+	level.E2E(t)
+	for size, nth := range map[int]int{3: 1, 4: 5, 5: 37} {
 		runRemovals(t, size, nth)
 	}
 }
