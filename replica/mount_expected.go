@@ -144,22 +144,34 @@ func (r *Replica) unpublishedSoon() iter.Seq[syncproto.Notice] {
 		if r.o.Mode == Receive || r.permits.LastState() == reconcile.LocksCutOff {
 			return
 		}
-		for path, p := range r.paths.with(beingRead) {
-			if n, ok := r.noticeOfRead(path, p.hashing); ok && r.isUnhindered(path) && !yield(n) {
+		for _, p := range r.paths.with(beingRead) {
+			if n, ok := r.noticeAt(p); ok && !yield(n) {
 				return
 			}
 		}
-		for path, c := range r.paths.changes() {
-			if !c.scan && !c.asked && !r.at(path).is(beingRead) && r.isUnhindered(path) && !yield(r.noticeOfChange(c)) {
+		for _, p := range r.paths.with(changedHere) {
+			if p.is(beingRead) {
+				continue
+			}
+			if n, ok := r.noticeAt(p); ok && !yield(n) {
 				return
 			}
 		}
 	}
 }
 
-func (r *Replica) isUnhindered(path string) bool {
-	awaited := r.lockAwaited(path)
-	return (awaited == 0 || awaited == reconcile.ForNewest) && !r.at(path).is(onHold|unsteady)
+// noticeAt returns the notice of the newest such change of a path.
+func (r *Replica) noticeAt(p *pathState) (n syncproto.Notice, ok bool) {
+	if awaited := r.lockAwaited(p.path); awaited != 0 && awaited != reconcile.ForNewest || p.is(onHold|unsteady) {
+		return n, false
+	}
+	if p.is(beingRead) {
+		n, ok = r.noticeOfRead(p.path, p.hashing)
+	}
+	if c := p.change; !ok && c != nil && !c.scan && !c.asked {
+		return r.noticeOfChange(c), true
+	}
+	return n, ok
 }
 
 // noticeOfRead returns the notice of a new directory, or of a file that a program has changed and closed.

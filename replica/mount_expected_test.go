@@ -143,7 +143,7 @@ func TestSaveAfterReadingAnOldVersion(t *testing.T) {
 	}
 }
 
-// TestChangesMadeApartAreExpectedTogether has a node find a change at the top of the tree, and an earlier one far below.
+// TestChangesMadeApartAreExpectedTogether has a node find a change at the top of the tree, and an earlier one below.
 func TestChangesMadeApartAreExpectedTogether(t *testing.T) {
 	t.Parallel()
 	const deep = "a/b/c/d/e/f/result"
