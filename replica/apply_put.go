@@ -49,7 +49,7 @@ func (r *Replica) newPut(path string, e *merkle.Entry, content *placer.Content, 
 			put.Expect = held.disk // so that an edit since asUndone is detected
 		}
 	}
-	put.InPlace = put.Action() == placer.Swap && r.sameOnDisk(path, e, over) && !r.links.PartsFrom(path, e)
+	put.InPlace = put.Action() == placer.Swap && r.sameOnDisk(path, e, over) && !r.partsFrom(path, e)
 	return put
 }
 

@@ -151,7 +151,7 @@ func (r *Replica) needsContent(in *incoming, mine *merkle.Entry, plan reconcile.
 		return false
 	}
 	here := mine != nil && r.at(path).held == nil && merkle.SameContent(e, mine) && r.catalog.CurrentDisk(path).Kind == merkle.File &&
-		!r.links.PartsFrom(path, e) && !r.needsOwnInode(in)
+		!r.partsFrom(path, e) && !r.needsOwnInode(in)
 	return !here && !r.holdsContent(path, e)
 }
 

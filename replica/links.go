@@ -119,6 +119,19 @@ func (r *Replica) changedAlike(path string, c *change, id merkle.Hash) {
 	r.changed(alike)
 }
 
+// partsFrom reports whether e makes path a separate file, although it has other names here. Those may be in the
+// history by now. If the inode were kept, the next scan would take them for a user's new link, and publish the file.
+func (r *Replica) partsFrom(path string, e *merkle.Entry) bool {
+	if r.links.PartsFrom(path, e) {
+		return true
+	}
+	if mine := r.tree.Get(path); e.Kind != merkle.File || !e.Link.IsZero() || !mine.Live() || mine.Link.IsZero() {
+		return false
+	}
+	info, err := r.root.Lstat(path)
+	return err == nil && info.Links > 1
+}
+
 // linkFor makes in.content a hard link to a matching name of the file. It returns a waitError if one is on its way.
 func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 	e := plan.Entry

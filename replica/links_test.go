@@ -220,3 +220,28 @@ func TestLinksAreForgotten(t *testing.T) {
 		})
 	}
 }
+
+// TestFileReplacesALinkWithAKeptName replaces a hard link by a new file with the same content, as the next dotlock
+// does. On the peer, the link's other name is in the history.
+func TestFileReplacesALinkWithAKeptName(t *testing.T) {
+	t.Parallel()
+	a, b := newNode(t, "a", tree{"lock": "mine"}), startNode(t, "b", nil)
+	a.hardLink("lock", "own")
+	a.start()
+	w := connect(a, b)
+	holds(t, tree{"lock": "mine", "own": "mine"}, a, b)
+	a.remove("own")
+	holds(t, tree{"lock": "mine"}, a, b)
+	w.cut()
+	a.remove("lock")
+	settled(t, a)
+	a.write("lock", "mine")
+	settled(t, a)
+	w.restore()
+	settled(t, a, b)
+	b.inLoop(func(r *Replica) { r.scanPath("lock", false) })
+	settled(t, a, b)
+	if strings.Contains(b.log.String(), "msg=published") {
+		t.Error("b has published a change that nobody has made")
+	}
+}
