@@ -263,12 +263,10 @@ func (n *node) finishRewrite(ctx *fuse.Context) error {
 // another machine has locked, leaves the file as it is.
 func (h *handle) endRewrite() {
 	n := h.n
-	if h.flags&unix.O_TRUNC != 0 {
-		defer n.endFlush()
-	}
 	if !h.rewrites.Swap(false) {
 		return
 	}
+	defer n.endFlush()
 	t := n.rewrite.pending.Load()
 	refusedLock := t != nil && !t.locked && h.locks.Load() && !n.hasLock(func(l rangeLock) bool { return l.by == h.number })
 	if t != nil && !refusedLock && !h.failed.Load() {

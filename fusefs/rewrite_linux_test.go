@@ -86,7 +86,11 @@ func TestRewriteWithoutOutput(t *testing.T) {
 	stored, shown := filepath.Join(store, "f"), filepath.Join(dir, "f")
 	must(t, os.WriteFile(stored, []byte("old"), 0o644))
 	must(t, redirect(t, shown).Close())
-	until(t, func() error { return holdsText(stored, "") })
+	awaitReleased(t, m)
+	must(t, holdsText(stored, ""))
+	if len(m.flushed.all()) > 0 {
+		t.Error("the next change waits for a release that has come")
+	}
 
 	must(t, os.WriteFile(stored, []byte("old"), 0o644))
 	f := redirect(t, shown)
