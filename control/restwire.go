@@ -88,6 +88,8 @@ type restLock struct {
 	Host      string     `json:"host"`
 	Delegated bool       `json:"delegated,omitempty"`
 	Warning   string     `json:"warning,omitempty"`
+
+	RenamedFrom string `json:"renamed_from,omitempty"`
 }
 
 func restLockOf(l Lock) restLock {
@@ -95,7 +97,7 @@ func restLockOf(l Lock) restLock {
 	return restLock{
 		LockID: l.ID, Resource: name, Bytes: exactBytes(name), Mode: l.Mode, Permits: l.Permits, Token: l.Token, Expires: l.Expires,
 		State: l.State, Position: l.Position, Since: l.Since, Owner: l.Owner, Why: l.Why, Node: l.Node, Host: l.Host, Delegated: l.Delegated,
-		Program: l.Program, User: l.User, Warning: l.Warning,
+		Program: l.Program, User: l.User, Warning: l.Warning, RenamedFrom: l.RenamedFrom,
 	}
 }
 
