@@ -49,6 +49,7 @@ func (m *Mount) EditMade(path, temp string, from, until time.Time) (done func(sw
 	n.mu.Lock()
 	n.keepForReaders(period{from, until})
 	return func(swapped bool) {
+		m.edits.Add(1)
 		open := swapped && n.goOnWith(ref, after)
 		if !swapped {
 			m.nodes.dropAlias(after)

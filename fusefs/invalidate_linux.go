@@ -491,11 +491,12 @@ func (n *node) notifyChanged() {
 // nameChanged makes the kernel look a name up again, unless it already has the right node.
 func (n *node) nameChanged(name string) {
 	var child *node
+	var stays bool
 	for {
 		var st unix.Statx_t
 		child = n.child(name)
 		err := n.in(func(d directory) error { return d.ref.StatName(name, &st) })
-		stays := err == nil && child != nil && child == n.m.nodes.nodeOf(identityOf(&st)) && !n.expected(name).takesName()
+		stays = err == nil && child != nil && child == n.m.nodes.nodeOf(identityOf(&st)) && !n.expected(name).takesName()
 		if stays && child.invalidate(child.isDir()) {
 			n.settled(name)
 			return
@@ -506,7 +507,8 @@ func (n *node) nameChanged(name string) {
 		time.Sleep(answerStep)
 	}
 	n.settled(name)
-	if n.m.o.Far == nil && !child.isFar() { // else it may have been evicted or have arrived, and keeps its node
+	// A file keeps its node if it has only a new inode in the kernel, or may have been evicted or have arrived.
+	if !stays && n.m.o.Far == nil && !child.isFar() {
 		n.dropChild(name, child)
 	}
 	n.m.server.EntryNotify(n.id, name)

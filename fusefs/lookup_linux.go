@@ -121,10 +121,18 @@ func (d directory) lookup(name string, out *fuse.EntryOut) (*node, error) {
 			ref.Close()
 		}
 	}
-	if err := d.statName(name, &st); err != nil {
-		return nil, err
+	for {
+		edits := d.m.edits.Load()
+		if err := d.statName(name, &st); err != nil {
+			return nil, err
+		}
+		child := d.enter(name, &st, kept, out)
+		if d.m.edits.Load() == edits || child.isFar() || child.hasName() {
+			return child, nil
+		}
+		child.forget(1) // the file's node has gone on with a peer's edit meanwhile
+		*out = fuse.EntryOut{}
 	}
-	return d.enter(name, &st, kept, out), nil
 }
 
 // enter is lookup for a name that st describes. kept says that the directory was watched before.

@@ -44,7 +44,8 @@ type Mount struct {
 	rewriting   nodeSet // nodes with a rewrite
 	flushed     nodeSet // those of them that may just have been closed
 	marks       lockMarks
-	following   atomic.Bool // followRenames is about to run
+	edits       atomic.Uint64 // how often a node has switched to a peer's edit
+	following   atomic.Bool   // followRenames is about to run
 	invalidator *invalidator
 	pinned      atomic.Int64 // directories that have a descriptor
 	mostPinned  int64
