@@ -19,7 +19,8 @@ type Expecter interface {
 
 // A Refresher is a View that caches what an Expecter has said.
 type Refresher interface {
-	// Refresh is called with the paths for which that has changed. It does not block.
+	// Refresh is called with the paths for which that has changed, other than by the version's arrival. It does not
+	// block.
 	Refresh(paths []string)
 }
 

@@ -141,7 +141,6 @@ func (n *node) awaitNewest(request *fuse.Context, flags uint32, repeated bool) e
 			return err
 		}
 		n.awaited.Store(true)
-		n.invalidate(false)
 	}
 	if flags&unix.O_ACCMODE != unix.O_WRONLY {
 		n.m.expecter.Reads(p)
@@ -176,24 +175,29 @@ func (n *node) isExpected(parent *node, name string) bool {
 
 // Refresh implements Refresher.
 func (m *Mount) Refresh(paths []string) {
-	dirs := make(map[*node]bool)
+	dirs := make(map[*node]bool) // whether its listing has changed
 	var files []*node
 	for _, p := range paths {
 		dir, name := m.knownDirectory(path.Dir(p)), path.Base(p)
 		if dir == nil {
 			continue
 		}
-		child := dir.child(name)
-		if child != nil {
+		child, v := dir.child(name), m.expectedAt(p)
+		edited := child != nil && !child.isFar() && v.isFile() && !v.Replaces
+		if child != nil && (!edited || child.known.Load()) {
 			files = append(files, child)
+		}
+		if child != nil && !edited {
 			dir.changes(name)
 		}
-		dirs[dir] = true
+		dirs[dir] = dirs[dir] || !edited
 	}
-	for dir := range dirs {
-		dir.forgetAbsent()
+	for dir, changed := range dirs {
+		if dir.forgetAbsent(); !changed {
+			delete(dirs, dir)
+		}
 	}
-	if len(dirs) == 0 {
+	if len(dirs)+len(files) == 0 {
 		return
 	}
 	m.invalidator.later(func() { // these need not wait for the lock of a directory

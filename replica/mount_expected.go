@@ -28,7 +28,7 @@ type Expected struct {
 	Replaces bool // it is no edit of the file that has the name now
 }
 
-// Show begins to collect the versions. The loop calls changed with the paths of those that come, change or go.
+// Show begins to collect the versions. The loop calls changed with the paths that are news to the mount.
 func (x Expectations) Show(changed func(paths []string)) {
 	r := x.r
 	r.loop.Post(func() {

@@ -65,7 +65,8 @@ func New(c Config) *Table {
 	}
 }
 
-// Show registers a mount. The loop calls changed with the paths whose expected versions have come, changed or gone.
+// Show registers a mount. The loop calls changed with the paths whose expected versions have come or changed, or will
+// not arrive.
 func (t *Table) Show(changed func(paths []string)) { t.changed = changed }
 
 // Touch notes that the incoming versions of a path, or their prospects, may have changed.
@@ -82,10 +83,13 @@ func (t *Table) Update() {
 	}
 	now := time.Now()
 	news := make(map[string]*Version)
+	var changed []string
 	for path := range t.dirty {
 		v, missed := t.examine(path, now)
 		if old := t.At(path); (old == nil) != (v == nil) || v != nil && *v != *old {
-			news[path] = v
+			if news[path] = v; v != nil || !old.In(t.Tree.Get(path)) {
+				changed = append(changed, path)
+			}
 		}
 		t.noteMissed(path, missed)
 	}
@@ -96,8 +100,9 @@ func (t *Table) Update() {
 	}
 	t.any.Store(len(t.dirs)+len(t.misses) > 0)
 	t.mu.Unlock()
-	if len(news) > 0 {
-		t.changed(slices.Sorted(maps.Keys(news)))
+	if len(changed) > 0 {
+		slices.Sort(changed)
+		t.changed(changed)
 	}
 }
 
