@@ -1,6 +1,7 @@
 package fusefs
 
 import (
+	"errors"
 	"sync"
 	"time"
 
@@ -11,11 +12,15 @@ import (
 // arrivalStep is the interval at which a creation that waits for its lock checks whether the file has arrived.
 const arrivalStep = 20 * time.Millisecond
 
-// holdToCreate is holdName for a file that is to be created. Another machine may have created and locked it. So the
-// wait ends with ErrHeld as soon as the file is here: opening it needs no lock.
-func (n *node) holdToCreate(request *fuse.Context, name string) (Hold, string, error) {
+// holdToCreate is holdName for a name that is to be created. Another machine may have created and locked it. So the
+// wait ends with EEXIST as soon as the name is here.
+func (n *node) holdToCreate(request *fuse.Context, name string, dir bool) (Hold, string, error) {
 	ctx, cancel, claim := waiting(request, n.m.o.NameWait)
 	defer cancel()
+	claim.Dir = dir
+	exists := func() bool {
+		return n.expected(name).isOther() || n.in(func(d directory) error { return d.statName(name, new(unix.Statx_t)) }) == nil
+	}
 	var (
 		mu            sync.Mutex
 		over, arrived bool
@@ -28,7 +33,7 @@ func (n *node) holdToCreate(request *fuse.Context, name string) (Hold, string, e
 		if over {
 			return
 		}
-		if arrived = n.in(func(d directory) error { return d.statName(name, new(unix.Statx_t)) }) == nil; arrived {
+		if arrived = exists(); arrived {
 			cancel()
 		} else {
 			check.Reset(arrivalStep)
@@ -40,8 +45,35 @@ func (n *node) holdToCreate(request *fuse.Context, name string) (Hold, string, e
 	defer mu.Unlock()
 	over = true
 	check.Stop()
-	if err != nil && arrived {
-		err = ErrHeld
+	if err != nil && arrived || errors.Is(err, ErrHeld) && exists() {
+		err = unix.EEXIST
 	}
 	return hold, p, err
+}
+
+// errVanished reports that a file which has come while its lock was waited for has gone again.
+var errVanished = errors.New("the file has vanished")
+
+// openArrived opens a file that has come while its lock was waited for. That needs no lock. The kernel is made to
+// repeat the request if it has to check that the caller may open the file, or if the directory would be blocked for a
+// long transfer.
+func (d directory) openArrived(ctx *fuse.Context, flags uint32, name string, out *fuse.CreateOut) error {
+	n, err := d.lookup(name, &out.EntryOut)
+	if err == unix.ENOENT && !d.expected(name).isOther() {
+		return errVanished
+	}
+	if err != nil {
+		return d.m.stale.note(name)
+	}
+	mayOpen := n.kind == unix.S_IFREG && ctx.Uid == d.m.owner.Uid && out.Uid == ctx.Uid && out.Mode&0o600 == 0o600
+	if !mayOpen || d.expected(name).isLarge() {
+		err = d.m.stale.note(name)
+	} else if err = n.open(ctx, out.NodeId, flags, &out.OpenOut); err == unix.ESTALE {
+		err = errVanished
+	}
+	if err != nil {
+		n.forget(1)
+	}
+	out.SetAttrTimeout(0) // it may have been truncated
+	return err
 }

@@ -43,8 +43,13 @@ func (n *node) expected(name string) *Expected {
 	return n.m.expecter.ExpectedAt(p)
 }
 
-// isFile reports whether v is a file. It may be nil, as for takesName.
+// isFile reports whether v is a file. It may be nil, as for the other methods.
 func (v *Expected) isFile() bool { return v != nil && v.Kind == ExpectedFile }
+
+func (v *Expected) isOther() bool { return v != nil && v.Kind == ExpectedOther }
+
+// isLarge reports whether v is a file for which no request may wait that blocks its directory.
+func (v *Expected) isLarge() bool { return v.isFile() && v.Size > 64<<10 }
 
 // takesName reports whether the file that has the name now is about to lose it.
 func (v *Expected) takesName() bool { return v != nil && (v.Kind != ExpectedFile || v.Replaces) }
@@ -83,9 +88,10 @@ func (m *Mount) awaitExpected(request context.Context, path string) error {
 	return m.expecter.AwaitExpected(ctx, path)
 }
 
-// awaitOther makes the lookup of a name wait for a directory or link that is expected there.
-func (n *node) awaitOther(request *fuse.Context, name string) error {
-	if v := n.expected(name); v == nil || v.Kind != ExpectedOther {
+// awaitBriefly makes the lookup of a name wait for a directory or link that is expected there. After an ESTALE it also
+// waits for a small file, which is then kept open: the kernel does not repeat a request twice.
+func (n *node) awaitBriefly(request *fuse.Context, name string) error {
+	if v := n.expected(name); !v.isOther() && !(v.isFile() && !v.isLarge() && n.m.stale.has(name)) {
 		return nil
 	}
 	p, err := n.below(name)

@@ -83,7 +83,7 @@ func (d directory) statName(name string, st *unix.Statx_t) error {
 func (s *server) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
 	n := s.node(in.NodeId)
 	if s.expects() {
-		if err := n.awaitOther(request(cancel, in), name); err != nil {
+		if err := n.awaitBriefly(request(cancel, in), name); err != nil {
 			return statusOf(err)
 		}
 	}
@@ -111,7 +111,7 @@ func (d directory) lookup(name string, out *fuse.EntryOut) (*node, error) {
 		child.known.Store(true)
 	}
 	var st unix.Statx_t
-	if d.m.stale.has(name) && d.expected(name) == nil {
+	if v := d.expected(name); d.m.stale.has(name) && (v == nil || v.isFile() && !v.isLarge()) {
 		if ref, err := d.ref.Open(name, unix.O_PATH, 0); err == nil {
 			if ref.Stat(&st) == nil && st.Mode&unix.S_IFMT != unix.S_IFDIR {
 				child := d.enter(name, &st, kept, out)

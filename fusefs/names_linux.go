@@ -2,7 +2,6 @@ package fusefs
 
 import (
 	"context"
-	"errors"
 	"path"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -43,6 +42,16 @@ func (n *node) change(ctx *fuse.Context, name string, dir bool, do func(d direct
 	return n.inAt(path.Dir(p), do)
 }
 
+// add is change for a name that do creates.
+func (n *node) add(ctx *fuse.Context, name string, dir bool, do func(d directory) error) error {
+	hold, p, err := n.holdToCreate(ctx, name, dir)
+	if err != nil {
+		return err
+	}
+	defer hold.Release()
+	return n.inAt(path.Dir(p), do)
+}
+
 // admit is called before a name is created.
 func (d directory) admit(ctx *fuse.Context, name string) error {
 	if d.m.farAt(d.pathOf(name)) != nil {
@@ -53,7 +62,7 @@ func (d directory) admit(ctx *fuse.Context, name string) error {
 
 // make creates anything but an open file.
 func (n *node) make(ctx *fuse.Context, name string, mode, umask uint32, out *fuse.EntryOut, create func(beneath.Ref, uint32) error) fuse.Status {
-	return statusOf(n.change(ctx, name, mode&unix.S_IFMT == unix.S_IFDIR, func(d directory) error {
+	return statusOf(n.add(ctx, name, mode&unix.S_IFMT == unix.S_IFDIR, func(d directory) error {
 		if err := d.admit(ctx, name); err != nil {
 			return err
 		}
@@ -106,7 +115,7 @@ func (s *server) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out 
 		return fuse.EPERM
 	}
 	defer s.keepHere(p)()
-	return statusOf(s.node(in.NodeId).change(ctx, name, false, func(d directory) error {
+	return statusOf(s.node(in.NodeId).add(ctx, name, false, func(d directory) error {
 		if err := d.admit(ctx, name); err != nil {
 			return err
 		}
@@ -130,12 +139,24 @@ func (s *server) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out 
 // Create implements fuse.RawFileSystem.
 func (s *server) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, out *fuse.CreateOut) fuse.Status {
 	ctx, n := request(cancel, &in.InHeader), s.node(in.NodeId)
-	hold, p, err := n.holdToCreate(ctx, name)
-	if errors.Is(err, ErrHeld) {
-		return statusOf(n.in(func(d directory) error { return d.openLocked(ctx, in.Flags, name, out) }))
+	for range mostVanished {
+		if err := n.createOrOpen(ctx, in, name, out); err != errVanished {
+			return statusOf(err)
+		}
+	}
+	return statusOf(s.stale.note(name))
+}
+
+// mostVanished is how often other machines may create and remove a file before a program here gets its turn.
+const mostVanished = 100
+
+func (n *node) createOrOpen(ctx *fuse.Context, in *fuse.CreateIn, name string, out *fuse.CreateOut) error {
+	hold, p, err := n.holdToCreate(ctx, name, false)
+	if err == unix.EEXIST && in.Flags&unix.O_EXCL == 0 {
+		return n.in(func(d directory) error { return d.openArrived(ctx, in.Flags, name, out) })
 	}
 	if err != nil {
-		return statusOf(err)
+		return err
 	}
 	var h *handle
 	err = n.inAt(path.Dir(p), func(d directory) (err error) {
@@ -147,13 +168,13 @@ func (s *server) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, 
 	})
 	if h != nil && h.writes {
 		h.n.writeUnder(hold, p)
-		return fuse.OK
+		return nil
 	}
 	if h != nil {
 		h.n.closeWriter()
 	}
 	hold.Release()
-	return statusOf(err)
+	return err
 }
 
 func (d directory) create(ctx *fuse.Context, in *fuse.CreateIn, name string, out *fuse.CreateOut) (h *handle, err error) {
@@ -189,37 +210,6 @@ func (c creation) open(ctx *fuse.Context, ref beneath.Ref, flags uint32, out *fu
 		n.forget(1)
 	}
 	return h, err
-}
-
-// openLocked is Create for a name that another node keeps locked. If that has created the file meanwhile, as flock(1)
-// does, opening it needs no lock.
-func (d directory) openLocked(ctx *fuse.Context, flags uint32, name string, out *fuse.CreateOut) error {
-	if d.statName(name, new(unix.Statx_t)) != nil {
-		return ErrHeld
-	}
-	if flags&unix.O_EXCL != 0 {
-		return unix.EEXIST
-	}
-	return d.openArrived(ctx, flags, name, out)
-}
-
-// openArrived opens a file that has come while its lock was waited for. The kernel has not checked that the caller may
-// open it. Unless the daemon's own rights settle that, the kernel is made to repeat the request.
-func (d directory) openArrived(ctx *fuse.Context, flags uint32, name string, out *fuse.CreateOut) error {
-	n, err := d.lookup(name, &out.EntryOut)
-	if err != nil {
-		return d.m.stale.note(name)
-	}
-	if n.kind != unix.S_IFREG || ctx.Uid != d.m.owner.Uid || out.Uid != ctx.Uid || out.Mode&0o600 != 0o600 {
-		err = d.m.stale.note(name)
-	} else {
-		err = n.open(ctx, out.NodeId, flags, &out.OpenOut)
-	}
-	if err != nil {
-		n.forget(1)
-	}
-	out.SetAttrTimeout(0) // it may have been truncated
-	return err
 }
 
 // Tmpfile implements fuse.RawFileSystem. A file without a name needs no lock.

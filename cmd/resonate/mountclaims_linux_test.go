@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
 	"resonate/control"
@@ -211,4 +212,68 @@ func TestMountLocksNoIgnoredFile(t *testing.T) {
 	voter.signal(syscall.SIGSTOP)
 	t.Cleanup(voter.kill)
 	other.mustPrint("built", "rm -r target; mkdir target; flock -n target/lock sh -c 'echo built > target/a; mv target/a target/b; cat target/b'")
+}
+
+// TestMountHolderRenamesWhileAnotherWaits has a program rename the directory of its locked file, for which a program on
+// another machine is queued.
+func TestMountHolderRenamesWhileAnotherWaits(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
+	c, a, b := mountedPair(t)
+	a.mustPrint("", "mkdir d; echo old >d/f")
+	c.mustAgree()
+	holder, waiter, seen := a.shell(t), b.shell(t), filepath.Join(t.TempDir(), "seen")
+	holder.must("", "exec 7<d/f; flock 7")
+	b.awaitProgram("d/f", "exclusive")
+	waiter.must("", "exec 7<d/f; (flock 7; cat <&7 >"+seen+") &\ntrue")
+	c.until(time.Minute, func() error {
+		list, err := a.client.Locks(t.Context(), control.Resource{Path: "d/f"})
+		if !slices.ContainsFunc(list, func(l control.Lock) bool { return l.State != "held" }) {
+			return errors.Join(fmt.Errorf("the locks are %+v, want one that waits", list), err)
+		}
+		return nil
+	})
+	holder.must("", "mv d e; echo new >>e/f; exec 7<&-")
+	waiter.must("old new", "wait; echo $(cat "+seen+")")
+}
+
+// TestMountLockFileThatIsRemoved has programs on two machines take turns by a lock file that each removes at its end.
+func TestMountLockFileThatIsRemoved(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
+	c, _, _ := mountedPair(t)
+	var programs errgroup.Group
+	for _, d := range c.daemons {
+		name := filepath.Join(d.mount(), "job.lock")
+		programs.Go(func() (err error) {
+			for i := 0; i < 100 && err == nil; i++ {
+				err = lockAndRemove(name)
+			}
+			return err
+		})
+	}
+	if err := programs.Wait(); err != nil {
+		t.Error(err)
+	}
+}
+
+// lockAndRemove locks a file, and removes it unless its last holder has.
+func lockAndRemove(name string) error {
+	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	err = flock(f)
+	open, errOpen := f.Stat()
+	if named, gone := os.Stat(name); err != nil || errOpen != nil || gone != nil || !os.SameFile(open, named) {
+		return errors.Join(err, errOpen)
+	}
+	return os.Remove(name)
 }

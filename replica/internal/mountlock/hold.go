@@ -41,7 +41,9 @@ type Hold struct {
 	claim locking.RequestID // of a shared hold, which has no uses; zero: it is exclusive
 	owner string            // of that claim
 
-	madeWay bool // see makeWayAfter
+	madeWay  bool              // see makeWayAfter
+	blocker  locking.RequestID // the claim that its request last waited for
+	advanced time.Time         // see advances
 
 	reserved map[locking.Scope]locking.Token // see ReserveNewNames; guarded by mu
 
@@ -268,7 +270,7 @@ func (h *Hold) judgeWait(b *locking.Claim, absent bool, begun time.Time) error {
 		busy = h.o.Sure || answers || b.Explicit() || m.ReadOnly
 	}
 	switch {
-	case !busy || h.o.Wait == 0 || now.Sub(begun) < h.o.Wait:
+	case !busy || h.o.Wait == 0 || now.Sub(begun) < h.o.Wait || now.Sub(h.advanced) < h.o.Wait:
 		return nil
 	case h.o.Sure && cutOff:
 		return ErrCutOff

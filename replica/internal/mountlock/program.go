@@ -7,8 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"resonate/internal/idle"
 	"resonate/locking"
 	"resonate/locking/desk"
+	"resonate/merkle"
 	"resonate/replica/internal/permits"
 )
 
@@ -17,7 +19,7 @@ import (
 // shared, replaces it by a shared claim. A shared lock that meets such a claim of another node joins it.
 //
 // A shared hold allows no change. A node that has one asks for the right to change the file by an upgrade, which goes
-// ahead of the requests that wait for its shared claim.
+// ahead of the requests that wait for its shared claim. So does the request to rename a locked file's directory.
 
 // ErrDeadlock is the error of Hold if this node and another share a lock, and each waits for the other to release it.
 var ErrDeadlock = fmt.Errorf("%w, and waits for this node", ErrHeld)
@@ -78,11 +80,14 @@ func (h *Hold) await(ctx context.Context, scopes []locking.Scope, begun time.Tim
 	var blocker *locking.Claim
 	asked := time.Now()
 	r := permits.Request{Scopes: scopes, Keep: func(_ locking.RequestID, g *locking.Grant) { h.keep(g) }}
-	if h.m.sharesAny(scopes) && !h.o.Shared {
+	if h.m.sharesAny(scopes) && !h.o.Shared || !h.o.Sure && h.m.locksAny(scopes) {
 		r.Claim = locking.Upgrade(scopes)
 	}
 	r.Judge = func(b *locking.Claim, absent bool) error {
-		blocker = b
+		if blocker = b; h.advances(b) {
+			h.blocker, h.advanced = b.Request, time.Now()
+			idle.Reset(ctx)
+		}
 		if err := h.judgeWait(b, absent, begun); err != nil || absent {
 			return err
 		}
@@ -105,6 +110,20 @@ func (h *Hold) await(ctx context.Context, scopes []locking.Scope, begun time.Tim
 		h.m.Permits.LogBusy(h.path, blocker)
 	}
 	return err
+}
+
+// advances reports whether a wait behind b is work that goes on, and does not count against its time-out. For a change,
+// that is a queue which moves. For a program's lock, it is a node that has no such lock, and still delivers its data:
+// a lock that lasts is declared.
+func (h *Hold) advances(b *locking.Claim) bool {
+	if b == nil || b.Firm() {
+		return false
+	}
+	if !h.o.Sure {
+		return b.Request != h.blocker
+	}
+	holder := h.m.Sessions.Peers()[merkle.NodeID(b.Session.Node)]
+	return b.Held && holder != nil && holder.WantsNotices() && !holder.Silence.Absent(time.Now()) && !h.o.resolves
 }
 
 // judgeRequest returns an error if a request that has waited behind b is to be replaced. c is nil for a delegation.
@@ -133,7 +152,16 @@ func (h *Hold) stuckBehind(b *locking.Claim) bool {
 func (m *Manager) sharesAny(scopes []locking.Scope) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.ContainsFunc(m.programs, func(h *Hold) bool {
-		return h.Shared() && slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return slices.ContainsFunc(scopes, s.Overlaps) })
-	})
+	return slices.ContainsFunc(m.programs, func(h *Hold) bool { return h.Shared() && h.overlaps(scopes) })
+}
+
+// locksAny reports whether a program of this node has a lock in scopes.
+func (m *Manager) locksAny(scopes []locking.Scope) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.ContainsFunc(m.programs, func(h *Hold) bool { return h.overlaps(scopes) })
+}
+
+func (h *Hold) overlaps(scopes []locking.Scope) bool {
+	return slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return slices.ContainsFunc(scopes, s.Overlaps) })
 }

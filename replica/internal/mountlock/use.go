@@ -105,14 +105,15 @@ func (h *Hold) Locked() {
 }
 
 // borrow begins a use of a scope that a program of this node has locked, although another node has asked for it. That
-// node waits for the program, and the program may have to rename or delete the file first. The caller holds the mutex.
+// node waits for the program, and the program may have to rename or delete the file first. After a rename, its lock
+// keeps the former name in this way. The caller holds the mutex.
 func (h *Hold) borrow(s locking.Scope) (locking.Token, bool) {
 	for _, lender := range h.m.programs {
 		if t, ok := lender.reserved[s]; ok && h.m.Locks.Check(s, t) {
 			h.m.Locks.NarrowUse(nil, []locking.Scope{s})
 			return t, true
 		}
-		if !h.o.Sure && !lender.Shared() && slices.Contains(lender.scopes, s) && lender.Valid() {
+		if (!h.o.Sure || s.Path != h.path) && !lender.Shared() && slices.Contains(lender.scopes, s) && lender.Valid() {
 			h.m.Locks.NarrowUse(nil, []locking.Scope{s})
 			return lender.grant.Token, true
 		}

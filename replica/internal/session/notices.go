@@ -37,6 +37,9 @@ func (s *Manager) WantNotices() {
 	s.askForNotices()
 }
 
+// WantsNotices reports whether the peer has asked for notices. One with a mount has, unless it runs an earlier release.
+func (p *Peer) WantsNotices() bool { return p.wantsNotices }
+
 // SendsNotices reports whether a peer has asked for notices.
 func (s *Manager) SendsNotices() bool { return s.wantsNoticesBesides(nil) }
 
