@@ -80,7 +80,7 @@ func (f *MountedFolder) Wrote(path string) { f.n.replica.Wrote(path) }
 
 // Sync implements fusefs.Folder.
 func (f *MountedFolder) Sync(ctx context.Context, path string) error {
-	if f.reach != replica.ReachLocal && f.n.replica.Withheld(ctx, path) { // it must not be sent yet
+	if f.reach != replica.ReachLocal && f.n.replica.AwaitsCommand(ctx, path) { // it must not be sent yet
 		return nil
 	}
 	return f.n.replica.AwaitReach(ctx, path, f.reach)

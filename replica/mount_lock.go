@@ -67,6 +67,11 @@ func (r *Replica) AwaitReach(ctx context.Context, path string, reach Reach) erro
 	return r.mountLocks.AwaitReach(ctx, path, reach)
 }
 
+// AwaitsCommand reports whether the change of a path is sent only when a command under a lock has ended.
+func (r *Replica) AwaitsCommand(ctx context.Context, path string) (awaits bool) {
+	return r.loop.Do(ctx, func() { awaits = r.rollback.Covers(path) || r.batches.Covers(path) }) == nil && awaits
+}
+
 // A mountLockHost is a replica as package mountlock needs it.
 type mountLockHost struct{ r *Replica }
 

@@ -267,7 +267,7 @@ func (h *Hold) judgeWait(b *locking.Claim, absent bool, begun time.Time) error {
 	if b != nil && m.Locks.Unheard() <= barriers.ProbeAfter {
 		holder := m.Sessions.Peers()[merkle.NodeID(b.Session.Node)]
 		answers := holder != nil && holder.Silence.Left(now) > session.SilentTime-barriers.ProbeAfter
-		busy = h.o.Sure || answers || b.Explicit() || m.ReadOnly
+		busy = h.o.Sure || answers || b.Explicit() || b.Firm() && holder == nil && !absent || m.ReadOnly
 	}
 	switch {
 	case !busy || h.o.Wait == 0 || now.Sub(begun) < h.o.Wait || now.Sub(h.advanced) < h.o.Wait:

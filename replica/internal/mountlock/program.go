@@ -88,7 +88,7 @@ func (h *Hold) await(ctx context.Context, scopes []locking.Scope, begun time.Tim
 			h.blocker, h.advanced = b.Request, time.Now()
 			idle.Reset(ctx)
 		}
-		if err := h.judgeWait(b, absent, begun); err != nil || absent {
+		if err := h.judgeWait(b, absent, begun); err != nil || absent && !h.joins(b) {
 			return err
 		}
 		return h.judgeRequest(r.Claim, b, time.Since(asked))
@@ -134,12 +134,17 @@ func (h *Hold) judgeRequest(c *locking.Acquire, b *locking.Claim, waited time.Du
 		if c.Delegation && waited >= 2*makeWayAfter && h.stuckBehind(b) {
 			return ErrDeadlock
 		}
-	case b.Held && b.Mode == locking.Shared && h.o.Shared && h.o.Owner != nil:
+	case h.joins(b):
 		return errJoin
 	case b.Held && !b.Firm() && waited >= makeWayAfter && !h.madeWay:
 		return errAgain
 	}
 	return nil
+}
+
+// joins reports whether h may share the lock b.
+func (h *Hold) joins(b *locking.Claim) bool {
+	return b != nil && b.Held && b.Mode == locking.Shared && h.o.Shared && h.o.Owner != nil
 }
 
 // stuckBehind reports whether b, which blocks an upgrade, is queued for a shared lock of this node. Only a leader of an

@@ -52,7 +52,10 @@ func (pm *Manager) awaitsAbsentNode(p *permit, now time.Time) bool {
 			}
 		}
 	}
-	return !pm.o.ReadOnly && holder != (locking.NodeID{}) && pm.holderAbsent(holder, p.since, now)
+	if holder == (locking.NodeID{}) || b.Firm() && !pm.o.Sessions.HasMet(merkle.NodeID(holder)) {
+		return false // a program keeps its lock however long it is asked, so only the end of its session would tell
+	}
+	return !pm.o.ReadOnly && pm.holderAbsent(holder, p.since, now)
 }
 
 // holderAbsent reports whether a node has gone away. A change has waited for its delegation since the given time.

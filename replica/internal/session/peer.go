@@ -266,7 +266,7 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 	if old != nil {
 		old.Close(errors.New("replaced by a newer session"))
 	}
-	s.peers[p.ID] = p
+	s.peers[p.ID], s.met[p.ID] = p, true
 	p.SendOnly, p.bundles = h.SendsOnly, h.Bundles
 	p.ServesHistory = h.History
 	s.lazy[p.ID] = h.Lazy

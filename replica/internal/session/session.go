@@ -144,6 +144,7 @@ type Manager struct {
 	peers    map[merkle.NodeID]*Peer
 	members  map[merkle.NodeID]merkle.Vector // what each member is known to have seen
 	lazy     map[merkle.NodeID]bool          // the members that fetch files on demand
+	met      map[merkle.NodeID]bool          // the nodes that have had a session in this run
 	adopting *Peer                           // the peer with which a folder ID is being agreed
 	changes  int                             // of the tree, since the root was last sent
 	mounted  bool                            // see WantNotices
@@ -165,6 +166,7 @@ func New(o Options) *Manager {
 		o: o, folder: o.Folder, catalog: o.Catalog, tree: &o.Catalog.Tree, loop: o.Loop, host: o.Host, work: o.Work, log: o.Log,
 		self: o.Folder.Marker.Node, started: time.Now(),
 		peers: make(map[merkle.NodeID]*Peer), members: make(map[merkle.NodeID]merkle.Vector), lazy: make(map[merkle.NodeID]bool),
+		met: make(map[merkle.NodeID]bool),
 	}
 	rand.Read(s.boot[:])
 	return s
@@ -172,6 +174,9 @@ func New(o Options) *Manager {
 
 // Peers returns the open sessions by node. The map stays up to date, and the caller must not change it.
 func (s *Manager) Peers() map[merkle.NodeID]*Peer { return s.peers }
+
+// HasMet reports whether a node has had a session in this run. Others are reached only through third nodes, or are off.
+func (s *Manager) HasMet(id merkle.NodeID) bool { return s.met[id] }
 
 // SeenByMembers returns what each other member is known to have seen. The map stays up to date. The caller fills it
 // from the stored state at the start, and does not change it later.
