@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"time"
 )
 
 // TestClosed closes files that were open for writing, without any write event.
@@ -62,5 +63,23 @@ func TestOrdinaryWriteIsToldOnce(t *testing.T) {
 	w.publishClosed()
 	if got := slices.Sorted(maps.Keys(w.closedOut)); !slices.Equal(got, []string{"mapped", "touched"}) {
 		t.Errorf("told as closed: %q, want all but what was written", got)
+	}
+}
+
+// TestClosedFileStopsSettling has a file closed before its next check: the next batch has it, with any later change.
+func TestClosedFileStopsSettling(t *testing.T) {
+	r := newRig(t, func(root string) { do(t, root, "write closed\nwrite open") }, nil)
+	defer r.stop()
+	r.setBusy("open", true) // by a second writer
+	for _, name := range []string{"closed", "open"} {
+		fi, err := os.Stat(r.abs(name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.settling.start(name, time.Hour, fi, r.epochs.start(), Content)
+		r.closed[name] = true
+	}
+	if r.publishClosed(); !slices.Equal(r.pending.take().Paths, []string{"closed"}) {
+		t.Error("the batch does not have just the file that has no writer left")
 	}
 }
