@@ -11,7 +11,8 @@ import (
 
 // A node that has no connection to the leader, as in a star topology, sends its messages through a member that has one.
 // That member, the carrier, relays them in both directions, over one hop only. The leader trusts the carrier to name
-// the sender; any member can forcibly release a lock anyway.
+// the sender; any member can forcibly release a lock anyway. Raft streams are not relayed: a voter without a connection
+// to the leader takes locks in this way too, but its log falls behind.
 
 const (
 	maxRelayed     = 1024 // nodes whose carrier is remembered
@@ -21,8 +22,7 @@ const (
 // carrier returns the line to a member that can relay to the leader. It returns nil if this node needs no carrier or
 // knows none. The caller holds the mutex.
 func (d *Desk) carrier() (found *line) {
-	// Raft streams are not relayed, so a voter waits for a direct connection.
-	if d.keeper != nil || d.leader() != nil || d.status.Role == quorum.Voter {
+	if d.keeper != nil || d.leader() != nil {
 		return nil
 	}
 	for _, l := range d.lines {
