@@ -3,7 +3,6 @@ package documents
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -84,28 +83,27 @@ func (u *Unlocked) Kept(path string, now time.Time) {
 // KeptSince returns when the last path was kept; zero if none waits.
 func (u *Unlocked) KeptSince() time.Time { return u.last }
 
-// TakeKept returns the renames that have moved the kept paths, each as the old name and the name that it has now.
-// Directories come before their contents.
+// TakeKept returns the renames that have moved the kept paths, each as the old name and the name that it has now. A
+// path that came back may have been renamed again, so it can have several. Directories come before their contents.
 func (u *Unlocked) TakeKept() (moved [][2]string) {
-	found := make(map[string]string)
 	for path := range u.kept {
-		first := slices.IndexFunc(u.renames, func(r rename) bool { return r.apply(path) != path })
-		if first < 0 {
-			continue
-		}
-		// The file may have been renamed by itself as well, later or with another directory.
-		for _, from := range []string{u.renames[first].from, path} {
-			found[from] = from
-			for _, r := range u.renames[first:] {
-				found[from] = r.apply(found[from])
+		for i, r := range u.renames {
+			if r.apply(path) == path {
+				continue
+			}
+			// The file may have been renamed by itself as well, later or with another directory.
+			for _, from := range []string{r.from, path} {
+				to := from
+				for _, later := range u.renames[i:] {
+					to = later.apply(to)
+				}
+				if to != from {
+					moved = append(moved, [2]string{from, to})
+				}
 			}
 		}
 	}
-	for _, from := range slices.Sorted(maps.Keys(found)) {
-		if found[from] != from {
-			moved = append(moved, [2]string{from, found[from]})
-		}
-	}
+	slices.SortFunc(moved, func(a, b [2]string) int { return slices.Compare(a[:], b[:]) })
 	u.kept, u.last = nil, time.Time{}
-	return moved
+	return slices.Compact(moved)
 }
