@@ -71,7 +71,10 @@ func (c *cluster) checkHolding(folder listing) {
 		return
 	}
 	for _, p := range folder.differences(nil) {
-		if t, _ := parseText(folder[p].content); strings.HasPrefix(t.words[0], h.word) && p != h.path {
+		t, _ := parseText(folder[p].content)
+		// A node far down a chain reaches no locks. Its renamed file is a conflict copy if the holder has saved since.
+		outdated := c.chain && t.words[0] != h.last && conflictTag.ReplaceAllString(p, "") == h.path
+		if strings.HasPrefix(t.words[0], h.word) && p != h.path && !outdated {
 			c.failAt("doubled", p, "the document that %s has locked at %s is also at %s", h.node.name, h.path, p)
 		}
 	}

@@ -125,7 +125,8 @@ func (n *node) unlock(path string) {
 		_ = d.desk.Unlock(g.lock.ID, scopes) // else it is over already
 	})
 	n.lockEnded(path)
-	if d.ctx.Err() != nil || n.c.ledger.disturbed { // the table may not hear of it for long
+	// The table may not hear of it for long. To go from one voter to three, the leader restarts its log.
+	if d.ctx.Err() != nil || n.c.ledger.disturbed || n.c.expanding {
 		n.c.ledger.noteOrphan(n, path)
 	}
 }
