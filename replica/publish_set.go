@@ -40,6 +40,7 @@ func (r *Replica) formSets(now time.Time) {
 	if r.origins.Len() == 0 {
 		return
 	}
+	command.waits = slices.ContainsFunc(command.changes, func(c *change) bool { return r.awaitsEvents(c.path) })
 	groups := r.findRenames()
 	if !groups.HasRename() {
 		return
@@ -155,7 +156,7 @@ func (r *Replica) awaitsEvents(path string) bool {
 
 // awaitsRename reports whether a change waits for the other parts of a rename, or for the proof that it has none.
 func (r *Replica) awaitsRename(c *change) bool {
-	return c.set != nil && c.set.whole && c.set.waits || r.awaitsEvents(c.path)
+	return c.set != nil && (c.set.whole || c.ofCommand) && c.set.waits || r.awaitsEvents(c.path)
 }
 
 // sharingLock returns the paths that keep their locks while c is rebased: its own, and those that wait for it.
