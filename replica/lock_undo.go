@@ -29,7 +29,7 @@ func (h permitsHost) UndoMove(from, to string, b *locking.Claim) {
 		return
 	}
 	blocked := b.Scopes[0].Overlaps(locking.Scope{Kind: locking.Tree, Path: from}) || r.own.Watches(from)
-	if blocked && r.isRenamed(from, to, r.catalog.CurrentDisk(from)) {
+	if blocked && r.isSurelyRenamed(from, to) {
 		r.moveBack(from, to, b)
 	}
 }
@@ -50,11 +50,19 @@ func (h permitsHost) UndoRenames(paths map[string]bool, b *locking.Claim) (undon
 	}
 	moved := r.newNames(gone)
 	for _, from := range slices.Sorted(maps.Keys(moved)) { // a directory takes its contents along
-		if r.isRenamed(from, moved[from], r.catalog.CurrentDisk(from)) && r.moveBack(from, moved[from], b) {
+		if r.isSurelyRenamed(from, moved[from]) && r.moveBack(from, moved[from], b) {
 			undone = true
 		}
 	}
 	return undone
+}
+
+// isSurelyRenamed is isRenamed without the case that a coarse clock leaves open: a new file that has reused the inode
+// within the tick has the same times, and must keep its name.
+func (r *Replica) isSurelyRenamed(from, to string) bool {
+	was := r.catalog.CurrentDisk(from)
+	ambiguous := was.Kind != merkle.Dir && r.tick.IsCoarse() && r.tick.Within(was.Checked, was.MTime)
+	return !ambiguous && r.isRenamed(from, to, was)
 }
 
 // newNames finds inodes that have left their paths, and returns their new names by the old ones. A file that has
