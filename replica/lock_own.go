@@ -24,6 +24,13 @@ type OwnLock = documents.Lock
 // wait for the loop.
 func (r *Replica) SetOwnLock(id locking.RequestID, l OwnLock) {
 	r.own.Set(id, l)
+	for _, s := range l.Scopes { // a new file may be renamed before the loop has found it
+		for at := s.Path; at != ""; at = dirOf(at) {
+			if info, err := r.root.Lstat(at); err == nil {
+				r.noteSeen(at, info)
+			}
+		}
+	}
 	r.loop.TryPost(func() {}) // if the loop is busy, it has another turn anyway
 }
 
@@ -45,6 +52,11 @@ func (r *Replica) followLocks(path string, info beneath.Info) {
 			r.renamedHere(t.Path, path)
 		}
 	}
+	r.noteSeen(path, info)
+}
+
+// noteSeen remembers what is at a path, so that a lock can follow it before it has a record.
+func (r *Replica) noteSeen(path string, info beneath.Info) {
 	seen := folder.DiskOf(info)
 	seen.CTime = info.CTime
 	r.own.Saw(path, seen)
