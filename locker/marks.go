@@ -111,7 +111,7 @@ func (o *others) scopes() []locking.Scope {
 	return slices.Compact(scopes)
 }
 
-// subscribers are the queues of those who want the news of all locks at once.
+// subscribers has a queue for each listener that receives all lock events without delay.
 type subscribers struct {
 	mu     sync.Mutex
 	queues []*noteQueue

@@ -6,7 +6,7 @@ import (
 )
 
 // The table serves claims in order. But a node that holds a scope may need a second claim on it: the own claim of a
-// use, a shared lock in place of an exclusive one, or the reverse. Those who are queued for the scope wait for that
+// use, a shared lock in place of an exclusive one, or the reverse. Other nodes queued for the scope wait for that
 // node anyway, and would wait forever if it queued behind them. So the keeper ends their waits as timed out, which is
 // safe: the table ignores that for a claim that has been granted meanwhile. They then ask again.
 
