@@ -87,7 +87,7 @@ func manyPatterns(ctx context.Context, s *series, p *pair) error {
 	if err := errors.Join(p.procs.stop(), os.RemoveAll(p.a), os.RemoveAll(p.b)); err != nil {
 		return err
 	}
-	second, err := newPair(ctx, p.tool, nil, s.o.work, p.resonate)
+	second, err := newPair(ctx, p.tool, nil, false, s.o.work, p.resonate)
 	if err != nil {
 		return err
 	}

@@ -52,20 +52,26 @@ func edits(ctx context.Context, s *series, p *pair) error {
 func timeFlushes(ctx context.Context, s *series, p *pair) error {
 	var took []float64
 	for i := range s.size.edits {
-		f, err := os.Create(filepath.Join(p.root, fmt.Sprint("flushed", i)))
-		if err != nil {
-			return err
-		}
-		_, err = f.Write(make([]byte, 1000))
-		begin := time.Now()
-		err = errors.Join(err, f.Sync(), f.Close())
-		took = append(took, time.Since(begin).Seconds()*1000)
+		d, err := timeFlush(filepath.Join(p.root, fmt.Sprint("flushed", i)))
+		took = append(took, milliseconds(d))
 		if err = errors.Join(err, pauseFor(ctx, 100*time.Millisecond)); err != nil {
 			return err
 		}
 	}
 	s.report.add("One fsync of a new small file, without the tool, p50, ms", p.tool.name, percentile(took, 50))
 	return nil
+}
+
+// timeFlush writes a new small file, and returns how long its fsync takes.
+func timeFlush(path string) (time.Duration, error) {
+	f, err := os.Create(path)
+	if err != nil {
+		return 0, err
+	}
+	_, err = f.Write(make([]byte, 1000))
+	begin := time.Now()
+	err = errors.Join(err, f.Sync(), f.Close())
+	return time.Since(begin), err
 }
 
 // editSome edits files picked at random, and returns what each edit took until it was visible, in milliseconds.

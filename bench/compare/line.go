@@ -29,8 +29,14 @@ const (
 	farAddress  = "198.18.0.2"
 )
 
+// The token buckets of lines, as tc-tbf(8) takes them. The burst also adds to the queue, so a slow line has a small one.
+const (
+	fastBucket = "burst 256k latency 20ms"
+	slowBucket = "burst 32k latency 30ms"
+)
+
 // newLine makes a line. This program must be in its private network namespace.
-func newLine(ctx context.Context, rate int) (*line, error) {
+func newLine(ctx context.Context, rate int, bucket string) (*line, error) {
 	l := &line{rate: rate, keeper: inNewNetwork("cat")}
 	input, err := l.keeper.StdinPipe()
 	if err == nil {
@@ -44,14 +50,14 @@ func newLine(ctx context.Context, rate int) (*line, error) {
 		"ip address add ADDRESS/24 dev " + lineDevice,
 		"ip link set " + lineDevice + " up",
 		"ip link set lo up",
-		fmt.Sprintf("tc qdisc add dev %s root tbf rate %dmbit burst 256k latency 20ms", lineDevice, rate),
+		fmt.Sprintf("tc qdisc add dev %s root tbf rate %dmbit %s", lineDevice, rate, bucket),
 	} {
 		commands = append(commands, strings.Fields(strings.Replace(setup, "ADDRESS", nearAddress, 1)),
 			l.atFarEnd(strings.Fields(strings.Replace(setup, "ADDRESS", farAddress, 1))...))
 	}
 	for _, c := range commands {
-		if text, err := exec.CommandContext(ctx, c[0], c[1:]...).CombinedOutput(); err != nil {
-			return nil, errors.Join(fmt.Errorf("make a line, which needs iproute2 and nsenter: %s: %w: %s", c, err, text), l.close())
+		if err := runCommand(ctx, c...); err != nil {
+			return nil, errors.Join(fmt.Errorf("make a line, which needs iproute2 and nsenter: %w", err), l.close())
 		}
 	}
 	return l, nil

@@ -5,7 +5,8 @@
 // Both are then compared byte by byte, outside the measured time. So no tool is asked whether it has finished, and none
 // is trusted. Each tool watches, connects and polls as installed. A tool that is not installed is skipped with a note.
 // Everything runs on one machine. As root, it runs in its own network namespace, so that all bytes on the loopback
-// interface are the tool's. The workloads line-* put the second folder behind a rate-limited line.
+// interface are the tool's. The workloads line-* put the second folder behind a rate-limited line. The workloads
+// save-* time the saves of a document while something else goes on, with a disk for each side.
 //
 //	go run ./bench/compare -work /dev/shm -runs 3
 package main

@@ -12,13 +12,15 @@ import (
 )
 
 // inPrivateNetwork returns a command that runs this program again in its own network namespace, isolated from all other
-// traffic. It returns nil if the user may not create one.
+// traffic, and with its own mounts, which end with it. It returns nil if the user may not create namespaces.
 func inPrivateNetwork(ctx context.Context, args []string) *exec.Cmd {
 	if os.Geteuid() != 0 {
 		return nil
 	}
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", args...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Setpgid: true, Pdeathsig: syscall.SIGTERM}
+	cmd.SysProcAttr = &syscall.SysProcAttr{
+		Cloneflags: syscall.CLONE_NEWNET, Unshareflags: syscall.CLONE_NEWNS, Setpgid: true, Pdeathsig: syscall.SIGTERM,
+	}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = time.Minute // time to stop its tools and remove its folders
 	return cmd

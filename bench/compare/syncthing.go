@@ -28,7 +28,7 @@ var syncthingOptions = map[string]string{
 
 func prepareSyncthing(ctx context.Context, p *pair) error {
 	p.procs.env = append(p.procs.env, "STNOUPGRADE=1", "STNODEFAULTFOLDER=1")
-	sides := []string{p.state("near", "config.xml"), p.state("far", "config.xml")}
+	sides := []string{p.state(near, "config.xml"), p.state(far, "config.xml")}
 	addresses := []string{fmt.Sprintf("tcp://%s:%d", p.line.near(), p.ports[0]), fmt.Sprintf("tcp://%s:%d", p.line.far(), p.ports[1])}
 	var texts, devices, ids []string
 	for i, config := range sides {
@@ -85,11 +85,11 @@ func startSyncthing(ctx context.Context, p *pair) error {
 	serve := func(side string) []string {
 		return []string{"serve", "--home=" + p.state(side), "--no-browser", "--no-restart"}
 	}
-	if err := p.spawnFar("syncthing", serve("far")...); err != nil {
+	if err := p.spawnFar("syncthing", serve(far)...); err != nil {
 		return err
 	}
 	if err := p.await(ctx, startTime, pollFast, func() bool { return listening(p.line.far(), p.ports[1]) }); err != nil {
 		return err
 	}
-	return p.procs.spawn("syncthing", serve("near")...)
+	return p.procs.spawn("syncthing", serve(near)...)
 }

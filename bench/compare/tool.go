@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -60,6 +61,12 @@ var toolbox = []tool{
 	},
 }
 
+// The sides of folder a and of folder b. Each has a directory of that name in the pair's state.
+const (
+	near = "near"
+	far  = "far"
+)
+
 // A pair is two folders that a tool keeps the same, and what it needs for that.
 type pair struct {
 	tool     tool
@@ -68,12 +75,14 @@ type pair struct {
 	a, b     string // the folders
 	ports    []int  // two, free when the pair was made
 	line     *line  // between the two sides
+	disks    []disk // of the near and the far side, or none
 	procs    processGroup
 	undo     func() // undoes changes outside of root; may be nil
 }
 
-// newPair makes two empty folders below work, ready for the tool to be started.
-func newPair(ctx context.Context, t tool, l *line, work, resonate string) (*pair, error) {
+// newPair makes two empty folders below work, ready for the tool to be started. With disks, each side's folder
+// and state are on a disk of its own.
+func newPair(ctx context.Context, t tool, l *line, disks bool, work, resonate string) (*pair, error) {
 	root, err := os.MkdirTemp(work, t.name+"-")
 	if err != nil {
 		return nil, fmt.Errorf("make a folder to work in: %w", err)
@@ -82,25 +91,44 @@ func newPair(ctx context.Context, t tool, l *line, work, resonate string) (*pair
 		resonate = t.program
 	}
 	p := &pair{tool: t, line: l, resonate: resonate, root: root, a: filepath.Join(root, "a"), b: filepath.Join(root, "b")}
-	home := p.state("home")
-	for _, dir := range []string{p.a, p.b, home} {
-		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return nil, fmt.Errorf("make a folder to work in: %w", err)
-		}
-	}
-	if p.ports, err = freePorts(2); err != nil {
-		return nil, err
-	}
-	p.procs.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "USER=" + os.Getenv("USER"), "LANG=C.UTF-8"}
-	if p.procs.log, err = os.Create(filepath.Join(root, "log")); err != nil {
-		return nil, fmt.Errorf("make a log: %w", err)
-	}
-	if t.prepare != nil {
-		if err := t.prepare(ctx, p); err != nil {
-			return nil, fmt.Errorf("prepare %s: %w", t.name, err)
-		}
+	if err := p.prepare(ctx, disks); err != nil {
+		return nil, errors.Join(err, p.end())
 	}
 	return p, nil
+}
+
+// prepare makes the pair's directories, and does the tool's setup.
+func (p *pair) prepare(ctx context.Context, disks bool) (err error) {
+	home := p.state("home")
+	if err := os.MkdirAll(home, 0o700); err != nil {
+		return fmt.Errorf("make a folder to work in: %w", err)
+	}
+	if disks {
+		for _, side := range []string{near, far} {
+			d, err := newDisk(ctx, p.state(side))
+			if err != nil {
+				return err
+			}
+			p.disks = append(p.disks, d)
+		}
+		p.a, p.b = p.state(near, "a"), p.state(far, "b")
+	}
+	if err := errors.Join(os.Mkdir(p.a, 0o700), os.Mkdir(p.b, 0o700)); err != nil {
+		return fmt.Errorf("make a folder to work in: %w", err)
+	}
+	if p.ports, err = freePorts(2); err != nil {
+		return err
+	}
+	p.procs.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "USER=" + os.Getenv("USER"), "LANG=C.UTF-8"}
+	if p.procs.log, err = os.Create(filepath.Join(p.root, "log")); err != nil {
+		return fmt.Errorf("make a log: %w", err)
+	}
+	if p.tool.prepare != nil {
+		if err := p.tool.prepare(ctx, p); err != nil {
+			return fmt.Errorf("prepare %s: %w", p.tool.name, err)
+		}
+	}
+	return nil
 }
 
 // state returns the path of a file that the tool keeps outside the folders.
@@ -133,6 +161,9 @@ func (p *pair) end() error {
 	if p.undo != nil {
 		p.undo()
 	}
+	for _, d := range p.disks {
+		err = errors.Join(err, d.unmount())
+	}
 	if e := os.RemoveAll(p.root); err == nil {
 		err = e
 	}
@@ -159,18 +190,29 @@ func prepareResonate(_ context.Context, p *pair) error {
 	return nil
 }
 
+// stateHome returns the environment variable that puts resonate's state on the disk of a side, if there is one.
+func (p *pair) stateHome(side string) string {
+	if p.disks == nil {
+		side = "STATE_HOME"
+	}
+	return "XDG_STATE_HOME=" + p.state(side)
+}
+
 func startResonate(_ context.Context, p *pair) error { return startDaemons(p) }
 
 // startDaemons starts resonate in both folders, with more flags in the first.
 func startDaemons(p *pair, first ...string) error {
 	hosts := []string{p.line.far(), p.line.near()}
-	args := func(i int, dir string) []string {
-		return []string{"-dir", dir, "-listen", hosts[i], "-port", fmt.Sprint(p.ports[i]), "-peer", fmt.Sprintf("%s:%d", hosts[1-i], p.ports[1-i])}
+	args := func(i int, side, dir string) []string {
+		return []string{
+			p.stateHome(side), p.resonate,
+			"-dir", dir, "-listen", hosts[i], "-port", fmt.Sprint(p.ports[i]), "-peer", fmt.Sprintf("%s:%d", hosts[1-i], p.ports[1-i]),
+		}
 	}
-	if err := p.spawnFar(p.resonate, args(0, p.b)...); err != nil { // the daemons may start in any order
+	if err := p.spawnFar("env", args(0, far, p.b)...); err != nil { // the daemons may start in any order
 		return err
 	}
-	return p.procs.spawn(p.resonate, append(args(1, p.a), first...)...)
+	return p.procs.spawn("env", append(args(1, near, p.a), first...)...)
 }
 
 // spawnFar starts a long-running process on the side of folder b.

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"time"
@@ -14,6 +15,9 @@ const (
 
 	editTime = time.Minute // bounds the wait for a single edit
 )
+
+// errNotThere is the error of a wait that has timed out.
+var errNotThere = errors.New("not there")
 
 // A condition is something that is waited for; it need not stay true.
 type condition func() bool
@@ -31,7 +35,7 @@ func (p *pair) await(ctx context.Context, limit, each time.Duration, want ...con
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("not there after %v: %d of %d parts; %s", limit, len(left), len(want), p.procs.logTail())
+			return fmt.Errorf("%w after %v: %d of %d parts; %s", errNotThere, limit, len(left), len(want), p.procs.logTail())
 		}
 		select {
 		case <-ctx.Done():

@@ -19,6 +19,8 @@ type workload struct {
 	name  string
 	needs ability // tools that can do less are left out
 	line  bool    // it runs over a line, once for each of -rates
+	slow  bool    // it runs over a line of slowRate
+	disks bool    // each side has a disk of its own
 	run   func(ctx context.Context, s *series, p *pair) error
 }
 
@@ -43,6 +45,7 @@ var workloads = []workload{
 	overLine("line-json", "JSON files", makeJSON),
 	overLine("line-log", "A log", makeLog),
 	overLine("line-noise", "Random bytes", makeNoise),
+	saveNotes, savePhotos, saveFilm, saveDisk, saveTrees, saveIdle,
 }
 
 // small and flat are the workloads that are run once for each number of -files.
@@ -65,16 +68,20 @@ type sizes struct {
 	idle            time.Duration // how long idle costs are measured
 	stepTimeout     time.Duration // time limit of one step
 	conflictTimeout time.Duration // time limit for conflicts, which some tools leave to the user
+	leadIn          time.Duration // how long a scene goes on before the first save
+	sceneTimeout    time.Duration // time limit for all saves of a scene
 }
 
 var (
 	fullSize = sizes{
 		large: 1 << 30, source: "src", edits: 30, moved: 5000, stays: 16000, created: 2000, conflicts: 20, shrink: 1,
 		idle: 30 * time.Second, stepTimeout: 15 * time.Minute, conflictTimeout: time.Minute,
+		leadIn: 2 * time.Second, sceneTimeout: 30 * time.Second,
 	}
 	quickSize = sizes{
 		large: 16 << 20, source: "src/go", edits: 3, moved: 200, stays: 700, created: 100, conflicts: 5, shrink: 100,
 		idle: time.Second, stepTimeout: time.Minute, conflictTimeout: 10 * time.Second,
+		leadIn: time.Second, sceneTimeout: 10 * time.Second,
 	}
 )
 
@@ -100,8 +107,14 @@ func (s *series) runAll(ctx context.Context, w workload, t tool) error {
 		}
 		return nil
 	}
-	if w.line {
-		return s.runOverLines(ctx, w, t)
+	switch _, private := s.traffic(); {
+	case !private && (w.line || w.disks):
+		s.report.fail(t.name, w.name, errors.New("lines and disks need Linux and root"))
+		return nil
+	case w.line:
+		return s.runOverLines(ctx, w, t, s.o.rates, fastBucket)
+	case w.slow:
+		return s.runOverLines(ctx, w, t, []int{slowRate}, slowBucket)
 	}
 	numbers := s.o.files
 	if w.name != small && w.name != flat {
@@ -117,13 +130,9 @@ func (s *series) runAll(ctx context.Context, w workload, t tool) error {
 }
 
 // runOverLines has one tool do one workload at each rate, each time over a new line.
-func (s *series) runOverLines(ctx context.Context, w workload, t tool) error {
-	if _, private := s.traffic(); !private {
-		s.report.fail(t.name, w.name, errors.New("a line needs Linux and root"))
-		return nil
-	}
-	for _, s.size.rate = range s.o.rates {
-		l, err := newLine(ctx, s.size.rate)
+func (s *series) runOverLines(ctx context.Context, w workload, t tool, rates []int, bucket string) error {
+	for _, s.size.rate = range rates {
+		l, err := newLine(ctx, s.size.rate, bucket)
 		if err != nil {
 			return err
 		}
@@ -139,7 +148,7 @@ func (s *series) runOverLines(ctx context.Context, w workload, t tool) error {
 func (s *series) run(ctx context.Context, w workload, t tool, l *line) error {
 	s.report.column(t.name)
 	fmt.Fprintf(s.notes, "%s %s: %s\n", time.Now().Format(time.TimeOnly), w.name, t.name)
-	p, err := newPair(ctx, t, l, s.o.work, s.o.resonate)
+	p, err := newPair(ctx, t, l, w.disks, s.o.work, s.o.resonate)
 	if err != nil {
 		return err
 	}
@@ -215,15 +224,24 @@ func firstFile(ctx context.Context, s *series, p *pair) error {
 	}, reads(filepath.Join(p.b, "first"), 0, content))
 }
 
-// copySources copies the sources of Go into dir.
-func copySources(ctx context.Context, s *series, dir string) error {
+// findSources returns the directory with the sources of Go.
+func findSources(ctx context.Context, s *series) (string, error) {
 	goroot, err := exec.CommandContext(ctx, "go", "env", "GOROOT").Output()
 	if err != nil {
-		return fmt.Errorf("find the sources of Go: %w", err)
+		return "", fmt.Errorf("find the sources of Go: %w", err)
 	}
 	from, err := filepath.EvalSymlinks(filepath.Join(strings.TrimSpace(string(goroot)), s.size.source))
 	if err != nil {
-		return fmt.Errorf("find the sources of Go: %w", err)
+		return "", fmt.Errorf("find the sources of Go: %w", err)
+	}
+	return from, nil
+}
+
+// copySources copies the sources of Go into dir.
+func copySources(ctx context.Context, s *series, dir string) error {
+	from, err := findSources(ctx, s)
+	if err != nil {
+		return err
 	}
 	return os.CopyFS(dir, os.DirFS(from))
 }
