@@ -29,7 +29,7 @@ const (
 	farAddress  = "198.18.0.2"
 )
 
-// The token buckets of lines, as tc-tbf(8) takes them. The burst also adds to the queue, so a slow line has a small one.
+// The token buckets of lines, as tc-tbf(8) takes them. The burst adds to the queue, so a slow line has a small one.
 const (
 	fastBucket = "burst 256k latency 20ms"
 	slowBucket = "burst 32k latency 30ms"
