@@ -64,6 +64,17 @@ func DecodeBlockList(b []byte) (BlockList, error) {
 // HashBlock returns the hash that identifies a block with the given bytes.
 func HashBlock(data []byte) Hash { return blockDomain.sum(data) }
 
+// BlocksIn returns the block list of data.
+func BlocksIn(data []byte) BlockList {
+	list := BlockList{}
+	for len(data) > 0 {
+		n := Cut(data)
+		list = append(list, Block{Hash: HashBlock(data[:n]), Size: uint32(n)})
+		data = data[n:]
+	}
+	return list
+}
+
 // gear is the table of the rolling hash: 256 numbers that look random and are the same everywhere, being the BLAKE3
 // output for each byte under a context of its own.
 var gear = func() (table [256]uint64) {

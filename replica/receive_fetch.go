@@ -70,7 +70,7 @@ func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*tr
 	if same != "" && job.Blocks == nil {
 		job.Blocks = r.catalog.BlocksOf(same, e.Content)
 	}
-	if len(job.Blocks) == 1 && same == "" {
+	if same == "" && (len(job.Blocks) == 1 || job.FitsOneRequest() && r.isElsewhere(in.path) && !r.parts.Has(in.path)) {
 		return peers[0].Source, nil
 	}
 	// It waits for a running fetch of the same content. Not in a batch or a rebase: the other path may wait for this

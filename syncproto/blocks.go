@@ -58,7 +58,8 @@ type BlockRequest struct {
 	Restart bool // the requester has no context, so the next packed message must begin one
 }
 
-// A Want names a block of a file.
+// A Want names a block of a file. A block without a hash is the whole file, which is verified by Content: that needs no
+// block list.
 type Want struct {
 	Path    string
 	Content merkle.Hash // of the file

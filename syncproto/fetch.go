@@ -272,13 +272,24 @@ func (f *Fetcher) verify(r *BlockReply, w *Want) ([]byte, error) {
 	default:
 		err = fmt.Errorf("compressed with codec %d: %w", r.Codec, errors.ErrUnsupported)
 	}
-	if err == nil && (len(data) != int(w.Block.Size) || merkle.HashBlock(data) != w.Block.Hash) {
+	if err == nil && !w.matches(data) {
 		err = ErrWrongHash
 	}
 	if err == nil {
 		return data, nil
 	}
 	return nil, fmt.Errorf("fetch block at %d of %.200q: %w", w.Offset, w.Path, err)
+}
+
+// matches reports whether data is what w asks for.
+func (w *Want) matches(data []byte) bool {
+	switch {
+	case len(data) != int(w.Block.Size):
+		return false
+	case w.Block.Hash.IsZero():
+		return merkle.BlocksIn(data).Root() == w.Content
+	}
+	return merkle.HashBlock(data) == w.Block.Hash
 }
 
 // A window limits the bytes that are requested and not yet received to maxOutstanding.

@@ -6,6 +6,7 @@ import (
 
 	"resonate/folder"
 	"resonate/index"
+	"resonate/merkle"
 	"resonate/syncproto"
 )
 
@@ -19,8 +20,11 @@ func (r *Receiver) fetchBatch(q *jobQueue, f *syncproto.Fetcher, w *work) error 
 		if failed[n] = r.beginFile(j); failed[n] != nil {
 			continue
 		}
-		offset := int64(0)
-		for _, b := range j.Blocks {
+		offset, blocks := int64(0), j.Blocks
+		if len(blocks) == 0 { // the whole file, which saves the round trip for its list
+			blocks = merkle.BlockList{{Size: uint32(j.Entry.Size)}}
+		}
+		for _, b := range blocks {
 			if !folder.IsHole(b) {
 				wants = append(wants, syncproto.Want{Path: j.Named, Content: j.Entry.Content, Offset: offset, Block: b})
 				whose = append(whose, n)
@@ -34,6 +38,9 @@ func (r *Receiver) fetchBatch(q *jobQueue, f *syncproto.Fetcher, w *work) error 
 		if err == nil && failed[n] == nil {
 			err = j.write(data, wants[i].Offset)
 			r.Received.Add(int64(len(data)))
+			if len(j.Blocks) == 0 {
+				j.Blocks = merkle.BlocksIn(data)
+			}
 			if int64(len(data)) == j.Entry.Size && len(data) <= syncproto.MaxInline {
 				j.Data = bytes.Clone(data)
 			}
@@ -58,9 +65,12 @@ func (r *Receiver) endBatch(batch []*Job, finish func(n int) (index.Disk, error)
 	})
 }
 
+// FitsOneRequest reports whether j has no block list, and is small enough to be fetched in a batch without one.
+func (j *Job) FitsOneRequest() bool { return len(j.Blocks) == 0 && j.Entry.Size <= merkle.MaxBlock }
+
 // beginFile opens the temporary file of one job in a batch.
 func (r *Receiver) beginFile(j *Job) (err error) {
-	if err := j.checkList(); err != nil {
+	if err := j.checkList(); err != nil && !j.FitsOneRequest() {
 		return err
 	}
 	j.file, err = r.o.Folder.Root.Create("fetch.create", j.Temp+folder.Partial, 0o600)

@@ -38,7 +38,7 @@ func (r *Receiver) writeSmall(j *Job) (disk index.Disk, err error) {
 
 // ListOfSmall returns the block list of a small file, if data matches its entry.
 func ListOfSmall(path string, e *merkle.Entry, data []byte) (merkle.BlockList, error) {
-	list := BlocksIn(data)
+	list := merkle.BlocksIn(data)
 	if list.Root() != e.Content || list.Size() != e.Size {
 		return nil, fmt.Errorf("%s: %w", path, ErrOtherBytes)
 	}
@@ -46,12 +46,4 @@ func ListOfSmall(path string, e *merkle.Entry, data []byte) (merkle.BlockList, e
 }
 
 // BlocksIn returns the block list of data.
-func BlocksIn(data []byte) merkle.BlockList {
-	list := merkle.BlockList{}
-	for len(data) > 0 {
-		n := merkle.Cut(data)
-		list = append(list, merkle.Block{Hash: merkle.HashBlock(data[:n]), Size: uint32(n)})
-		data = data[n:]
-	}
-	return list
-}
+func BlocksIn(data []byte) merkle.BlockList { return merkle.BlocksIn(data) }
