@@ -45,6 +45,7 @@ type Log struct {
 	writing sync.Mutex // guards what follows
 	file    *os.File   // nil until it is opened
 	number  uint64     // of the segment
+	named   uint64     // the segment whose directory entry is on stable storage
 	size    int64      // valid bytes in file; anything after them must be truncated
 	torn    bool       // there may be bytes after size
 	begun   time.Time  // when the segment was started
@@ -89,8 +90,8 @@ func (l *Log) Waiting() int {
 }
 
 // Flush appends the queued records with few calls of write(2). Once it returns, they survive a crash of the process.
-// They survive a power loss only after the system has written them to disk. After an error, the records stay queued for
-// the next Flush.
+// They survive a power loss only after Sync, or when the system has written them to disk. After an error, the records
+// stay queued for the next Flush.
 func (l *Log) Flush() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -110,6 +111,24 @@ func (l *Log) Flush() error {
 	}
 	clear(all)
 	l.emptied.Put(new(all[:0]))
+	return nil
+}
+
+// Sync puts the records that Flush has written on stable storage.
+func (l *Log) Sync() error {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	if l.file == nil {
+		return nil
+	}
+	err := l.file.Sync()
+	if err == nil && l.named != l.number {
+		err = durable.SyncDir(l.Dir)
+	}
+	if err != nil {
+		return fmt.Errorf("sync the audit log in %s: %w", l.Dir, err)
+	}
+	l.named = l.number
 	return nil
 }
 

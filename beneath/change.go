@@ -33,7 +33,7 @@ func (r *Root) Create(l Label, path string, perm uint32) (_ *os.File, err error)
 
 // Mkdir creates a new directory with exactly the permission bits perm (07777), as Create does.
 func (r *Root) Mkdir(l Label, path string, perm uint32) error {
-	return pathError("mkdir", path, r.on(l, path, func(p place) error { return p.mkdir(perm) }))
+	return pathError("mkdir", path, r.change(l, path, func(p place) error { return p.mkdir(perm) }))
 }
 
 // mkdir passes the full mode to the system call, so that a crash leaves no other mode, unless the umask removes bits.
@@ -86,7 +86,7 @@ func (r *Root) isDir(path string) error {
 
 // Symlink creates a symbolic link at path, which must not exist. target may be anything: no Root ever follows it.
 func (r *Root) Symlink(l Label, target, path string) error {
-	return pathError("symlink", path, r.on(l, path, func(p place) error {
+	return pathError("symlink", path, r.change(l, path, func(p place) error {
 		return unix.Symlinkat(target, p.fd, p.name)
 	}))
 }
@@ -153,6 +153,14 @@ func (r *Root) on(l Label, path string, do func(place) error) error {
 		return err
 	}
 	return r.at(path, do)
+}
+
+// change is on for an operation that leaves something at path, which the next SyncPaths is to sync.
+func (r *Root) change(l Label, path string, do func(place) error) error {
+	return r.on(l, path, func(p place) error {
+		defer r.unsynced.add(path)
+		return do(p)
+	})
 }
 
 // onExact is on2, but first checks that the path exact is spelled as on disk.

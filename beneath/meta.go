@@ -34,10 +34,10 @@ func Fchown(f *os.File, uid, gid uint32) error {
 	return pathError("chown", f.Name(), retryEINTR(func() error { return unix.Fchown(int(f.Fd()), int(uid), int(gid)) }))
 }
 
-// onDir is on for an operation that may be on the root itself.
+// onDir is change for an operation that may be on the root itself.
 func (r *Root) onDir(l Label, path string, do func(place) error) error {
 	if path != "." {
-		return r.on(l, path, do)
+		return r.change(l, path, do)
 	}
 	if err := r.At(l); err != nil {
 		return err

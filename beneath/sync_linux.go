@@ -2,20 +2,12 @@
 
 package beneath
 
-import (
-	"iter"
-
-	"golang.org/x/sys/unix"
-)
+import "golang.org/x/sys/unix"
 
 // SyncFSWaits reports whether SyncFS waits until everything is on the disk.
 const SyncFSWaits = true
 
+// fsyncFlushesDrive reports whether fsync(2) also flushes the drive's cache.
+const fsyncFlushesDrive = true
+
 func syncFS(fd int) error { return unix.Syncfs(fd) }
-
-func (r *Root) syncPaths(iter.Seq[string]) error { return r.SyncFS() }
-
-// unsynced records nothing, because syncfs(2) covers all paths.
-type unsynced struct{}
-
-func (*unsynced) add(_, _ string) {}

@@ -1,9 +1,7 @@
 package beneath
 
 import (
-	"cmp"
 	"io/fs"
-	"iter"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -15,7 +13,7 @@ func (r *Root) SyncFS() error {
 	if r.fd < 0 {
 		return pathError("syncfs", r.name, fs.ErrClosed)
 	}
-	return pathError("syncfs", r.name, retryEINTR(func() error { return syncFS(r.fd) }))
+	return pathError("syncfs", r.name, retryEINTR(func() error { return syncAll(r.fd) }))
 }
 
 // Free returns how many bytes an unprivileged user may still write to the root's file system.
@@ -52,37 +50,13 @@ func (r *Root) statfs() (st unix.Statfs_t, err error) {
 }
 
 // Sync puts a file or a directory on stable storage. It does nothing if the file system has no such call for it.
-func (r *Root) Sync(path string) error {
-	path = cmp.Or(path, ".")
-	if err := r.At("flush"); err != nil {
-		return pathError("sync", path, err)
-	}
-	return r.syncPath(path, fullSync)
-}
-
-func (r *Root) syncPath(path string, sync func(fd int) error) error {
-	fd, err := r.openDir(path)
-	if err == unix.ENOTDIR {
-		fd, err = r.openBlocking(path, unix.O_RDONLY)
-	}
-	if err == nil {
-		if err = retryEINTR(func() error { return sync(fd) }); unsupported(err) {
-			err = nil
-		}
-		unix.Close(fd)
-	}
-	return pathError("sync", path, err)
-}
+func (r *Root) Sync(path string) error { return r.SyncEach([]string{path})[0] }
 
 // InMemory reports whether the root is on a file system that keeps nothing over a power cut, such as tmpfs.
 func (r *Root) InMemory() bool {
 	st, err := r.statfs()
 	return err == nil && inMemory(&st)
 }
-
-// SyncPaths puts on stable storage the files and directories at some paths, the directories above them, and the names
-// that this Root has moved or linked. A path need not exist. On Linux it is SyncFS.
-func (r *Root) SyncPaths(paths iter.Seq[string]) error { return r.syncPaths(paths) }
 
 // SyncTree is SyncPaths for a path and everything below it.
 func (r *Root) SyncTree(path string) error {

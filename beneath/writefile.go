@@ -15,6 +15,7 @@ func (r *Root) WriteFile(l Label, path string, data []byte, perm uint32, mtime i
 	if err := r.beforeOp(l, path); err != nil {
 		return Info{}, err
 	}
+	defer r.unsynced.add(path)
 	return r.writeFileIn(l, r.fd, path, plainFile{data: data, perm: perm, mtime: mtime})
 }
 

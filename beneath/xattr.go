@@ -63,6 +63,7 @@ func (r *Root) Xattrs(path string) (list []Xattr, over []string, err error) {
 // change the permission bits. The fault hook runs before each attribute is set or removed.
 func (r *Root) SetXattrs(l Label, path string, want []Xattr) (refused []RefusedXattr, err error) {
 	err = r.onOpen(path, func(fd int) (err error) {
+		defer r.unsynced.add(path)
 		refused, err = r.writeXattrs(l, fd, want)
 		return err
 	})

@@ -104,7 +104,7 @@ func (fo *Folder) rebase(ctx context.Context, files []string, x blockIndex, newe
 	}
 	if err == nil {
 		// Make the difference and its base durable before removing the whole version.
-		err = fo.Root.SyncTree(path.Dir(files[0]))
+		err = fo.Root.SyncPaths(slices.Values(append([]string{differencePath(files[0])}, files[1:]...)))
 	}
 	if err != nil || isDifference(files[0]) {
 		return err

@@ -224,6 +224,43 @@ func (l *Intents) Sync() error {
 	return l.syncNames()
 }
 
+// SyncEarlier puts the generations before the current one on stable storage, and the names of all. Call it before the
+// index transaction that covers them: a power loss may undo their removal, and a part of the log must not then override
+// the newer index. It also leaves the next Sync less to do.
+func (l *Intents) SyncEarlier() error {
+	current := l.Generation()
+	generations, err := durable.Numbered[uint64](l.dir, intentsName)
+	for _, g := range generations {
+		if err == nil && g < current {
+			err = syncUnlessEmpty(l.name(g))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("sync intents: %w", err)
+	}
+	return l.syncNames()
+}
+
+func syncUnlessEmpty(name string) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if info, err := f.Stat(); err != nil || info.Size() == 0 {
+		return err
+	}
+	return f.Sync()
+}
+
+// SyncRemovals makes it durable that old generations were removed.
+func (l *Intents) SyncRemovals() error {
+	if err := durable.SyncDir(l.dir); err != nil {
+		return fmt.Errorf("sync intents: %w", err)
+	}
+	return nil
+}
+
 // syncNames makes the current generation's directory entry durable, unless it already is.
 func (l *Intents) syncNames() error {
 	l.mu.Lock()

@@ -49,16 +49,16 @@ type syncError struct {
 func (e *syncError) Error() string { return fmt.Sprintf("sync %s: %v", e.dir, e.cause) }
 func (e *syncError) Unwrap() error { return e.cause }
 
-// syncFolder flushes the files of a group of changes to the disk.
+// syncFolder flushes the files of a group of changes to the disk. It runs in the worker that commits.
 func (r *Replica) syncFolder(group []index.Change) error {
 	err := r.root.At("commit.sync")
 	if err == nil {
-		err = r.root.SyncPaths(catalog.Paths(group))
+		err = r.catalog.SyncFolder(group)
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, catalog.ErrChanged) {
 		return &syncError{r.root.Name(), err}
 	}
-	return nil
+	return err
 }
 
 // uncertain reports whether a failed sync may have lost writes that are not verified yet.

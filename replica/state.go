@@ -1,10 +1,12 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"resonate/audit"
@@ -207,14 +209,21 @@ func (h catalogHost) Meta(clean bool) *index.Meta               { return h.r.met
 func (h catalogHost) OldestIntent() uint64                      { return h.r.flusher.Oldest() }
 func (h catalogHost) Committed(err error, group []index.Change) { h.r.synced(err, group) }
 
-// BeforeIndex writes the audit and syncs the folder. A failure of the audit is retried and reported elsewhere.
+// BeforeIndex writes the audit, and syncs it with the log of intents and the folder. The syncs run together, so that a
+// file system can join them. A failure of the audit is retried and reported elsewhere.
 func (h catalogHost) BeforeIndex(meta *index.Meta, group []index.Change) error {
 	r := h.r
-	if err := r.journal.Write(); err != nil {
-		r.log.Debug("cannot write the audit log before the index", "cause", err)
-	}
+	auditErr := r.journal.Write()
 	r.backups.Advance(meta, len(group) > 0)
-	return r.syncFolder(group)
+	var logErr error
+	var syncs sync.WaitGroup
+	syncs.Go(func() { auditErr = errors.Join(auditErr, r.journal.Sync()) })
+	syncs.Go(func() { logErr = r.intents.SyncEarlier() })
+	err := r.syncFolder(group)
+	if syncs.Wait(); auditErr != nil {
+		r.log.Debug("cannot write the audit log before the index", "cause", auditErr)
+	}
+	return cmp.Or(err, logErr)
 }
 
 func (h catalogHost) Failed(err error) {

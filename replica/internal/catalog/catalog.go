@@ -33,7 +33,7 @@ type Host interface {
 	// OldestIntent returns the oldest generation of the log of intents that is still needed.
 	OldestIntent() uint64
 	// BeforeIndex puts on the disk all that must be there before the index is written. It runs in the worker that
-	// commits, and may change meta.
+	// commits, and may change meta. ErrChanged is no failure: the paths then join the next group.
 	BeforeIndex(meta *index.Meta, group []index.Change) error
 	// Committed reports the result of a group's commit.
 	Committed(err error, group []index.Change)
@@ -69,6 +69,8 @@ type Catalog struct {
 	dirty   pathset.Set // paths whose state in the index is outdated
 	commit  commitState
 	scanned bool // see Scanned
+
+	postponed int // groups in a row that SyncFolder has given up; the worker that commits owns it
 
 	seen     merkle.Vector                  // the tree includes all changes up to here
 	horizon  merkle.Vector                  // every member has seen all changes up to here

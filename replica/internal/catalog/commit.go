@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -88,8 +89,9 @@ func (cat *Catalog) FinalCommit(clean bool) error {
 	}
 	if err = cat.writeGroup(changes, cat.o.Host.Meta(clean), done); err != nil {
 		cat.o.Host.Committed(err, changes)
+		return err
 	}
-	return err
+	return cat.intents.SyncRemovals()
 }
 
 // Changes are committed in groups. A group waits commitRest times as long as the last one took, but at least
@@ -195,14 +197,18 @@ func (cat *Catalog) commitEnded(err error, changes []index.Change) {
 		}
 		return
 	}
-	cat.commit.failed = err
-	cat.o.Host.Failed(err)
 	for _, c := range changes {
 		cat.dirty.Add(c.Path)
 		if rec := cat.Record(c.Path); rec != nil && rec.Blocks() == nil {
 			rec.SetBlocks(c.Blocks)
 		}
 	}
+	if errors.Is(err, ErrChanged) {
+		cat.CommitSoon()
+		return
+	}
+	cat.commit.failed = err
+	cat.o.Host.Failed(err)
 	cat.commit.due = time.Now().Add(2 * time.Second)
 }
 

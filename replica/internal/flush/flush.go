@@ -2,7 +2,8 @@
 // power cut a path then has its old content or its new one, and the log of intents says what the new one is.
 //
 // Requests that arrive together share one flush. A few files are synced one by one and in parallel with the log, so a
-// single edit never waits for what other programs have written. Many files are synced with one syncfs(2).
+// single edit never waits for what other programs have written. Many files are synced with one syncfs(2), where
+// the system has that call.
 package flush
 
 import (
@@ -19,7 +20,6 @@ const (
 	fewFiles   = 32      // a group of up to this many files is synced file by file
 	editFiles  = 2       // the same during a bulk transfer, where each sync of a file commits a busy journal
 	largeBytes = 8 << 20 // a request of more bytes must not delay a small edit
-	parallel   = 16      // syncs at a time; the file system joins them into one commit of its journal
 )
 
 // bulkPause is how long after a bulk flush a bulk transfer counts as still running.
@@ -27,7 +27,7 @@ const bulkPause = 200 * time.Millisecond
 
 // A Disk is the file system of the folder.
 type Disk interface {
-	Sync(path string) error // of a file or a directory
+	SyncEach(paths []string) []error // of files or directories
 	SyncFS() error
 }
 
@@ -171,26 +171,20 @@ func (f *Flusher) flush(group []Request, most int) (errs []error, whole error) {
 
 // syncEach syncs the paths one by one. It returns false if the mode of one forbids opening it.
 func (f *Flusher) syncEach(group []Request, errs []error) (all bool) {
-	var mu sync.Mutex
-	var syncs sync.WaitGroup
-	slots := make(chan struct{}, parallel)
-	all = true
-	for i, r := range group {
-		for _, path := range r.Paths {
-			slots <- struct{}{}
-			syncs.Go(func() {
-				err := f.o.Disk.Sync(path)
-				<-slots
-				mu.Lock()
-				defer mu.Unlock()
-				if errors.Is(err, fs.ErrPermission) {
-					all = false
-				} else if err != nil {
-					errs[i] = err
-				}
-			})
-		}
+	var paths []string
+	for _, r := range group {
+		paths = append(paths, r.Paths...)
 	}
-	syncs.Wait()
+	outcomes, all := f.o.Disk.SyncEach(paths), true
+	for i, r := range group {
+		for _, err := range outcomes[:len(r.Paths)] {
+			if errors.Is(err, fs.ErrPermission) {
+				all = false
+			} else if err != nil {
+				errs[i] = err
+			}
+		}
+		outcomes = outcomes[len(r.Paths):]
+	}
 	return all
 }

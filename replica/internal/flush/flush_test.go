@@ -34,10 +34,16 @@ func (r *rig) call(kind, name string) error {
 	return r.fails[name]
 }
 
-func (r *rig) Sync(path string) error { return r.call("file", path) }
-func (r *rig) SyncFS() error          { <-r.slow; return r.call("all", "all") }
-func (l rigLog) Sync() error          { return l.call("log", "log") }
-func (l rigLog) Generation() uint64   { return 7 }
+func (r *rig) SyncEach(paths []string) (errs []error) {
+	for _, path := range paths {
+		errs = append(errs, r.call("file", path))
+	}
+	return errs
+}
+
+func (r *rig) SyncFS() error        { <-r.slow; return r.call("all", "all") }
+func (l rigLog) Sync() error        { return l.call("log", "log") }
+func (l rigLog) Generation() uint64 { return 7 }
 
 func newRig(fails map[string]error) *rig {
 	r := &rig{posted: make(chan func(), 8), slow: make(chan struct{}), fails: fails, calls: map[string]int{}, done: map[string]error{}}

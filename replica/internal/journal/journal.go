@@ -1,6 +1,6 @@
 // Package journal records a replica's changes in the audit, and sends them to event listeners.
 //
-// The loop waits for neither. Each group commit writes the audit before the index, so that after a kill the audit has
+// The loop waits for neither. Each group commit syncs the audit before the index, so that after a crash the audit has
 // all that the index has. A slow listener loses events.
 //
 // A record names both the peer that sent a version and the author that the version states. Entries are not signed, so
@@ -168,6 +168,9 @@ func (j *Journal) Write() error {
 	}
 	return j.audit.Flush()
 }
+
+// Sync puts the written records on the disk. Any goroutine may call it.
+func (j *Journal) Sync() error { return j.audit.Sync() }
 
 // written handles the result of a write.
 func (j *Journal) written(err error) {

@@ -9,9 +9,13 @@ package lineage
 // single edit costs two syncs, which run in parallel. Merges, puts of scripts and evictions flush on the loop, because
 // they need the outcome in the same turn. A folder on tmpfs is not flushed.
 //
-// The new state is committed in groups, 100 to 500 ms later: first the audit, then a syncfs of the folder's file
-// system, then one transaction of the index. Then the intents of that group are dropped. Until then, all that a message
-// may reveal, including an acknowledgement, is written to the log of intents before the message is sent.
+// The new state is committed in groups, 100 to 500 ms later. First the audit, the log of intents and the folder are
+// synced, then one transaction writes the index. Then the intents of that group are dropped. Until then, all that a
+// message may reveal, including an acknowledgement, is written to the log of intents before the message is sent.
+//
+// A small group syncs only its own paths, the directories above them, the folder's generation, and what this node has
+// changed besides, as in the history (catalog/sync.go, beneath/sync.go). A bulk group takes one syncfs of the folder's
+// file system. So no other file becomes durable with a commit: whoever needs that must sync the file.
 
 // After a kill
 //

@@ -1,0 +1,73 @@
+package catalog
+
+import (
+	"iter"
+
+	"resonate/folder"
+	"resonate/index"
+	"resonate/merkle"
+)
+
+// maxPostponed is how many groups in a row may be given up because a program has moved one of their files.
+const maxPostponed = 2
+
+// SyncFolder puts on the disk what the records of a group describe, the folder's generation, and what else this node
+// has changed in the folder. Only the worker that commits may call it.
+//
+// A small group is synced path by path, so that it does not wait for the data of other programs. That misses a file
+// which a program has just moved elsewhere. SyncFolder then returns ErrChanged: the next group will have the new path.
+// If that keeps happening, or no group follows, it syncs the whole file system.
+func (cat *Catalog) SyncFolder(group []index.Change) error {
+	inodes, err := cat.o.Root.SyncAndIdentify(func(yield func(string) bool) {
+		if yield(folder.GenerationPath) {
+			Paths(group)(yield)
+		}
+	})
+	if err != nil || inodes == nil || !cat.missedFile(group, inodes) {
+		cat.postponed = 0
+		return err
+	}
+	if cat.postponed < maxPostponed && cat.o.Loop.Context().Err() == nil {
+		cat.postponed++
+		return ErrChanged
+	}
+	cat.postponed = 0
+	return cat.o.Root.SyncFS()
+}
+
+// missedFile reports whether a group records a file that was synced neither now, as one of inodes, nor before.
+func (cat *Catalog) missedFile(group []index.Change, inodes map[string]uint64) bool {
+	for path, disk := range recordedFiles(group) {
+		if inodes[path] == disk.Inode {
+			continue
+		}
+		old, _, err := cat.index.Read(path)
+		if err != nil || old == nil || old.Disk.Inode != disk.Inode || old.Disk.Size != disk.Size || old.Disk.MTime != disk.MTime {
+			return true
+		}
+	}
+	return false
+}
+
+// recordedFiles returns the files whose contents the records of a group vouch for.
+func recordedFiles(group []index.Change) iter.Seq2[string, index.Disk] {
+	return func(yield func(string, index.Disk) bool) {
+		own := make(map[string]bool, len(group)) // a record overrides a bundle
+		for _, c := range group {
+			own[c.Path] = true
+			if rec := c.Record; rec != nil && rec.Disk.Kind == merkle.File && rec.Disk.Inode != 0 && !yield(c.Path, rec.Disk) {
+				return
+			}
+		}
+		for _, c := range group {
+			if c.Bundle == nil {
+				continue
+			}
+			for i, path := range c.Bundle.Files.Paths(c.Path) {
+				if !own[path] && !yield(path, c.Bundle.Disk(i)) {
+					return
+				}
+			}
+		}
+	}
+}
