@@ -13,9 +13,8 @@ const (
 	rulesWait   = 30 * time.Second
 
 	// mergeTimeout is how long a conflict waits for locks to be available, and for the store of bases to open. When a
-	// network returns, some peers are heard up to 4 seconds before others: TCP retries 6 seconds after the outage
-	// began, and an unresponsive session ends after 10.
-	mergeTimeout      = 5 * time.Second
+	// network returns, the leader may be dialled 5 seconds after another peer, and then has to reach this node's log.
+	mergeTimeout      = 15 * time.Second
 	mergePollInterval = 20 * time.Millisecond // interval of polling during that wait
 )
 

@@ -57,6 +57,7 @@ var factWords = map[string]func(*Facts){
 	"forgotten": func(f *Facts) { f.Told.Forgotten = true },
 	"rules":     func(f *Facts) { f.Told.RuleFile = true },
 	"10s":       func(f *Facts) { f.Told.Age, f.Rival.Age = 10*time.Second, 10*time.Second },
+	"15s":       func(f *Facts) { f.Told.Age = 15 * time.Second },
 	"1m":        func(f *Facts) { f.Told.Age, f.Rival.Age = time.Minute, time.Minute },
 	"followed":  func(f *Facts) { f.Told.Followed = true },
 	"overtaken": func(f *Facts) { f.Told.Overtaken = true },

@@ -173,13 +173,13 @@ var nextTable = []struct {
 	{"b A2 O1", "-", "a! B2 O1", "locks base binary", do(DoMeet)},
 	{"b A2 O1", "-", "c B2 O1", "locks base binary", do(DoFetch)},
 	{"b A2 O1", "-", "c B2 O1", "locks base", wait(ForMerge)},
-	{"b A2 O1", "-", "c B2 O1", "locks base 10s", do(DoMeet)},
+	{"b A2 O1", "-", "c B2 O1", "locks base 15s", do(DoMeet)},
 	{"b A2 O1", "-", "c B2 O1", "locks unasked", do(DoInquire)},
 	{"b A2 O1", "-", "c B2 O1", "locks unasked binary", do(DoFetch)},
 	{"b A2 O1", "-", "c B2 O1", "locks unanswered-query", wait(ForMerge)},
 	{"b A2 O1", "-", "c B2 O1", "locks", do(DoFetch)}, // no author merges them
 	{"b A2 O1", "-", "c B2 O1", "locks-soon", wait(ForMajority)},
-	{"b A2 O1", "-", "c B2 O1", "locks-soon 10s", do(DoFetch)},
+	{"b A2 O1", "-", "c B2 O1", "locks-soon 15s", do(DoFetch)},
 
 	// With its batch, with its directory, or alone.
 	{"a O1", "-", "c B2 O1", "", do(DoFetch)},

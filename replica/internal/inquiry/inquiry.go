@@ -14,8 +14,11 @@ import (
 )
 
 const (
-	// Patience is the wait for an author that does not answer, or whose session was lost. When a network is back, some
-	// peers are heard up to 4 seconds before others.
+	// AnswerTime is the wait for a connected author. That answers as soon as it has a result or gives up, but may first
+	// wait for a majority, for the lock and for the other text.
+	AnswerTime = 45 * time.Second
+	// Patience is the wait for an author whose session was lost. When a network is back, some peers are heard up to 4
+	// seconds before others.
 	Patience = 5 * time.Second
 	// Grace is the wait for an author of an earlier release, and for one that this node has no direct session with. If
 	// such a node can merge, it does so at once.
@@ -104,8 +107,12 @@ func (s *Sessions) State(q *Question, now time.Time) (state reconcile.Inquiry) {
 			continue
 		}
 		limit := Grace
-		if peer := s.byNode[a.node]; peer != nil && (peer.ended || peer.send != nil) {
+		switch peer := s.byNode[a.node]; {
+		case peer == nil:
+		case peer.ended:
 			limit = Patience
+		case peer.send != nil:
+			limit = AnswerTime
 		}
 		state.Due = state.Due || s.unasked(&a)
 		state.Wait = max(state.Wait, limit-now.Sub(q.since))

@@ -27,10 +27,10 @@ func TestWaitForAnAuthor(t *testing.T) {
 	}{
 		{"it was never connected", func() {}, reconcile.Inquiry{Wait: Grace}},
 		{"it has an earlier release", func() { s.Joined(other, nil) }, reconcile.Inquiry{Wait: Grace}},
-		{"it can be asked", func() { s.Joined(other, send) }, reconcile.Inquiry{Due: true, Wait: Patience}},
-		{"it was asked", func() { s.Ask(q) }, reconcile.Inquiry{Wait: Patience}},
+		{"it can be asked", func() { s.Joined(other, send) }, reconcile.Inquiry{Due: true, Wait: AnswerTime}},
+		{"it was asked", func() { s.Ask(q) }, reconcile.Inquiry{Wait: AnswerTime}},
 		{"its session was lost", func() { s.Parted(other) }, reconcile.Inquiry{Wait: Patience}},
-		{"it is back", func() { s.Joined(other, send) }, reconcile.Inquiry{Due: true, Wait: Patience}},
+		{"it is back", func() { s.Joined(other, send) }, reconcile.Inquiry{Due: true, Wait: AnswerTime}},
 		{"it has answered", func() { s.Ask(q); q.Answered(other, sent[1]) }, reconcile.Inquiry{}},
 	} {
 		step.do()
