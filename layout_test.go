@@ -106,6 +106,7 @@ var imports = map[string][]string{
 		"replica/internal/permits", "replica/internal/pins", "replica/internal/placer", "replica/internal/progress",
 		"replica/internal/recovery", "replica/internal/renamelog", "replica/internal/renames",
 		"replica/internal/report",
+		"replica/internal/recent",
 		"replica/internal/reread", "replica/internal/rollback", "replica/internal/session", "replica/internal/shelf",
 		"replica/internal/spans", "replica/internal/temps", "replica/internal/triage", "syncproto",
 		"syncproto/sshconn", "textmerge", "transfer", "watcher",
@@ -244,12 +245,13 @@ var imports = map[string][]string{
 	"replica/internal/shelf": {
 		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/temps",
 	},
-	"replica/internal/spans": {"beneath", "merkle"},
+	"replica/internal/recent": {"merkle"},
+	"replica/internal/spans":  {"beneath", "merkle"},
 	"replica/internal/session": {
 		"control", "folder", "members", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/history",
 		"replica/internal/journal", "replica/internal/loop", "replica/internal/progress", "syncproto",
 		"syncproto/sshconn", "transfer",
-		"replica/internal/problems",
+		"replica/internal/problems", "replica/internal/recent",
 	},
 	"replica/internal/documents": {"folder", "index", "locking", "merkle", "replica/internal/pathlist"},
 	"replica/internal/batches":   {"locking", "replica/internal/pathlist"},

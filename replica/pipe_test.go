@@ -106,6 +106,7 @@ type pipe struct {
 	done    chan struct{} // closed with the session
 	once    *sync.Once
 	count   func(int) bool
+	jammed  atomic.Bool   // see ControlBacklog
 	taken   atomic.Int64  // of the room that there is for what this end sends
 	rtt     time.Duration // as it is told to the node; 0: a millisecond
 

@@ -15,6 +15,7 @@ import (
 	"resonate/replica/internal/evidence"
 	"resonate/replica/internal/fsclock"
 	"resonate/replica/internal/lineage"
+	"resonate/replica/internal/recent"
 )
 
 // A change is a difference between a path on disk and its record.
@@ -287,16 +288,17 @@ func (r *Replica) dropDisk(path string) {
 // setSynced makes e the synced entry of path, and announces it to all peers but from. The deletion of a directory with
 // live entries is announced only when those are gone (see finishDelete), or a peer might think that a user keeps them.
 func (r *Replica) setSynced(path string, e *merkle.Entry, from *peer) {
-	r.setSyncedSilently(path, e)
+	old := r.setSyncedSilently(path, e)
 	if !e.Live() && r.at(path).is(deletePending) && r.hasLive(path) {
 		return
 	}
-	r.sessions.Announce(path, from)
+	r.sessions.Announce(path, recent.KindOf(old, e), from)
 }
 
-// setSyncedSilently is setSynced without the announcement, for a part of a larger operation.
-func (r *Replica) setSyncedSilently(path string, e *merkle.Entry) {
-	old := r.tree.Get(path)
+// setSyncedSilently is setSynced without the announcement, for a part of a larger operation. It returns the entry
+// that e has replaced, or nil.
+func (r *Replica) setSyncedSilently(path string, e *merkle.Entry) (old *merkle.Entry) {
+	old = r.tree.Get(path)
 	if old != nil && old.Link != e.Link {
 		r.links.Synced.Remove(path, old)
 	}
@@ -305,6 +307,7 @@ func (r *Replica) setSyncedSilently(path string, e *merkle.Entry) {
 		r.bases.CountNew(1, r.sessions.LastChange)
 	}
 	r.markChanged(path)
+	return old
 }
 
 // enter puts e into the tree and the indexes of entries. It keeps no reference to e. The caller must save the path.

@@ -27,6 +27,7 @@ type incoming struct {
 	count    uint64           // of blocks, as announced; 0: unknown
 	differ   *syncproto.Difference
 	below    uint64    // of a directory: how many entries live below it at the peer
+	edit     bool      // it is a recent edit, and no bulk work
 	came     time.Time // when
 	from     []*peer   // the peers that have it, the newest last
 	acks     []ack     // sent when it has been handled
@@ -310,7 +311,7 @@ func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error
 		}
 		in := &incoming{
 			path: a.Path, theirs: a.Entry, dirMTime: a.Hint, blocks: a.Blocks, data: a.Data, below: a.Below,
-			count: a.BlockCount, differ: a.Difference,
+			count: a.BlockCount, differ: a.Difference, edit: a.Edit,
 			from: []*peer{p}, acks: []ack{{to: p, seq: a.Seq}},
 		}
 		if files == nil {

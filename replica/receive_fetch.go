@@ -58,7 +58,7 @@ func (r *Replica) fetch(in *incoming) error {
 
 // newJob returns a job that gets the content of a version into a temporary file.
 func (r *Replica) newJob(in *incoming, temp string) *transfer.Job {
-	job := &transfer.Job{Path: in.path, Entry: in.theirs, Difference: in.differ, Count: in.count, Temp: temp}
+	job := &transfer.Job{Path: in.path, Entry: in.theirs, Difference: in.differ, Count: in.count, Edit: in.edit, Temp: temp}
 	job.Ended = func(disk index.Disk, err error) { r.fetched(in, job, disk, err) }
 	return job
 }

@@ -26,6 +26,7 @@ type Announcement struct {
 	Data       []byte           // the whole content of a small file; at most MaxInline
 	Below      uint64           // number of live entries below a directory; 0 if not sent
 	Difference *Difference      // optional, for a file whose block list is omitted
+	Edit       bool             // a recent edit and no bulk work, so its content should be fetched first
 
 	// Files are announced together with their directory, if the peer's Hello has Bundles set. The directory's Ack
 	// covers them too.
@@ -130,6 +131,7 @@ func (a *Announcement) fields(c *wire.Codec) {
 	if all, read := c.Read(11); read {
 		c.Fail(a.cutContents(all))
 	}
+	wire.Bool(c, 12, &a.Edit)
 }
 
 func (a *Announcement) appendContents(b []byte) []byte {

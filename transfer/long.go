@@ -123,6 +123,13 @@ func (j *Job) hasBegun() bool {
 	return j.long.begun
 }
 
+// unclaimed returns how many blocks of a long job are known to be missing, and are not being fetched.
+func (j *Job) unclaimed() int {
+	j.long.mu.Lock()
+	defer j.long.mu.Unlock()
+	return len(j.long.todo)
+}
+
 // release finishes the work that claim assigned. left holds the blocks that were not fetched. If err is not nil, the
 // job stops using the peer of q. The job ends when no source is left, or after a local error.
 func (r *Receiver) release(q *jobQueue, j *Job, left []int, err error) {

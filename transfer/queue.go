@@ -26,12 +26,39 @@ type work struct {
 
 func (w *work) nothing() bool { return w.batch == nil && w.long == nil }
 
-// A jobQueue distributes jobs to the streams of a peer. Large files take turns with each other and with batches of
-// small ones. A large file may be in the queues of several peers. A jobQueue is safe for concurrent use.
+// A lane is the jobs of one priority. Within it, large files take turns with each other and with batches of small ones.
+type lane int
+
+const (
+	hurriedLane lane = iota // a program or a lock waits for them
+	editLane                // recent edits of which little has to be fetched, the newest first
+	bulkLane
+	lanes
+)
+
+const (
+	maxEdits   = 32 // in editLane; older ones become bulk work
+	editBlocks = 16 // the most that an edit may still have to fetch: about 2 MiB
+)
+
+// lane returns the lane in which j belongs now.
+func (j *Job) lane() lane {
+	switch {
+	case j.hurried.Load():
+		return hurriedLane
+	case j.Edit && (j.long == nil || j.unclaimed() <= editBlocks):
+		return editLane
+	}
+	return bulkLane
+}
+
+// A jobQueue decides what is fetched next from a peer, and distributes that to its streams. A large file may be in the
+// queues of several peers. A jobQueue is safe for concurrent use.
 type jobQueue struct {
 	mu     sync.Mutex
 	cond   sync.Cond
-	jobs   []*Job
+	jobs   [lanes][]*Job
+	passed int64  // bytes of urgent work that were requested since bulk work last had a turn
 	fresh  []*Job // large files that no stream has started, and that are not in the rotation yet
 	long   int    // the number of large files in jobs
 	ahead  bool   // streams are opened before there is work for them
@@ -56,7 +83,7 @@ func (q *jobQueue) put(j *Job) bool {
 	case j.long == nil:
 		q.cond.Signal()
 		q.add(j)
-	case q.long >= longTurns && !j.hasBegun() && !j.hurried.Load():
+	case q.long >= longTurns && !j.hasBegun() && j.lane() == bulkLane:
 		q.fresh = append(q.fresh, j)
 	default:
 		q.cond.Broadcast() // a long job has work for several streams
@@ -67,28 +94,52 @@ func (q *jobQueue) put(j *Job) bool {
 
 // takesTurns adds a large file to the rotation, unless it is in it already.
 func (q *jobQueue) takesTurns(j *Job) {
-	if !slices.Contains(q.jobs, j) {
+	if !slices.ContainsFunc(q.jobs[:], func(jobs []*Job) bool { return slices.Contains(jobs, j) }) {
 		q.add(j)
 		q.long++
 	}
 }
 
-// add adds a job at the end. A hurried one only follows the other hurried ones, and takes turns with them.
+// add adds a job to its lane.
 func (q *jobQueue) add(j *Job) {
-	at := len(q.jobs)
-	if j.hurried.Load() {
-		for at = 0; at < len(q.jobs) && q.jobs[at].hurried.Load(); at++ {
+	l := j.lane()
+	if l != editLane {
+		q.jobs[l] = append(q.jobs[l], j)
+		return
+	}
+	if q.jobs[l] = slices.Insert(q.jobs[l], 0, j); len(q.jobs[l]) > maxEdits {
+		q.jobs[l], q.jobs[bulkLane] = q.jobs[l][:maxEdits], append(q.jobs[bulkLane], q.jobs[l][maxEdits])
+	}
+}
+
+// remove takes a job out of its lane, and reports whether it was in one.
+func (q *jobQueue) remove(j *Job) bool {
+	for l, jobs := range q.jobs {
+		if i := slices.Index(jobs, j); i >= 0 {
+			q.jobs[l] = slices.Delete(jobs, i, i+1)
+			return true
 		}
 	}
-	q.jobs = slices.Insert(q.jobs, at, j)
+	return false
+}
+
+// next returns the lane to take work from. ok is false if there is none, or the window has no room for it.
+func (q *jobQueue) next() (l lane, ok bool) {
+	l = lane(slices.IndexFunc(q.jobs[:], func(jobs []*Job) bool { return len(jobs) > 0 }))
+	if l < 0 || !q.window.admits(l != bulkLane) {
+		return 0, false
+	}
+	if q.passed >= q.window.bulkTurn() && len(q.jobs[bulkLane]) > 0 {
+		return bulkLane, true
+	}
+	return l, true
 }
 
 // advance adds a waiting job again, after it was hurried.
 func (q *jobQueue) advance(j *Job) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if i := slices.Index(q.jobs, j); i >= 0 {
-		q.jobs = slices.Delete(q.jobs, i, i+1)
+	if q.remove(j) {
 		q.add(j)
 	} else if i := slices.Index(q.fresh, j); i >= 0 {
 		q.fresh = slices.Delete(q.fresh, i, i+1)
@@ -119,20 +170,13 @@ func (q *jobQueue) take(opened bool) *work {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for {
-		for q.refill(); len(q.jobs) > 0 && !q.closed && q.window.admits(q.jobs[0].hurried.Load()); q.refill() {
-			j := q.jobs[0]
-			if j.long == nil {
-				return q.requested(q.batch())
+		for q.refill(); !q.closed; q.refill() {
+			l, ok := q.next()
+			if !ok {
+				break
 			}
-			q.jobs = q.jobs[1:]
-			w, more := j.claim(q)
-			if more {
-				q.add(j)
-			} else {
-				q.long--
-			}
-			if w != nil {
-				return q.requested(w)
+			if w := q.takeFrom(l); w != nil {
+				return q.requested(l, w)
 			}
 		}
 		switch {
@@ -145,22 +189,38 @@ func (q *jobQueue) take(opened bool) *work {
 	}
 }
 
-// batch removes and returns the small files at the front of the queue. Hurried ones wait for no others.
-func (q *jobQueue) batch() *work {
-	n, bytes := 0, int64(0)
-	hurried := q.jobs[0].hurried.Load()
-	joins := func(j *Job) bool { return j.long == nil && (!hurried || j.hurried.Load()) }
-	for n < len(q.jobs) && n < batchFiles && joins(q.jobs[n]) && bytes < q.window.share(batchBytes) {
-		bytes += q.jobs[n].Entry.Size
-		n++
+// takeFrom returns the work at the front of a lane, or nil if that is a large file of which nothing is left.
+func (q *jobQueue) takeFrom(l lane) *work {
+	j := q.jobs[l][0]
+	if j.long == nil {
+		return q.batch(l)
 	}
-	batch := q.jobs[:n:n]
-	q.jobs = q.jobs[n:]
-	return &work{batch: batch, bytes: bytes}
+	q.jobs[l] = q.jobs[l][1:]
+	w, more := j.claim(q)
+	if more {
+		q.add(j)
+	} else {
+		q.long--
+	}
+	return w
 }
 
-// requested counts the bytes of w as in flight, and returns it.
-func (q *jobQueue) requested(w *work) *work {
+// batch removes and returns the small files at the front of a lane.
+func (q *jobQueue) batch(l lane) *work {
+	jobs, n, bytes := q.jobs[l], 0, int64(0)
+	for n < len(jobs) && n < batchFiles && jobs[n].long == nil && bytes < q.window.share(batchBytes) {
+		bytes += jobs[n].Entry.Size
+		n++
+	}
+	q.jobs[l] = jobs[n:]
+	return &work{batch: jobs[:n:n], bytes: bytes}
+}
+
+// requested counts the bytes of w, which is from lane l, as in flight. It returns w.
+func (q *jobQueue) requested(l lane, w *work) *work {
+	if q.passed += w.bytes; l == bulkLane || len(q.jobs[bulkLane]) == 0 {
+		q.passed = 0
+	}
 	q.window.request(w.bytes, time.Now())
 	return w
 }
@@ -177,7 +237,8 @@ func (q *jobQueue) release(w *work, bytes int64, arrived bool) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.window.release(bytes, arrived, time.Now()); len(q.jobs) > 0 && q.window.admits(q.jobs[0].hurried.Load()) {
+	q.window.release(bytes, arrived, time.Now())
+	if _, ok := q.next(); ok {
 		q.cond.Broadcast()
 	}
 }
@@ -200,12 +261,14 @@ func (q *jobQueue) takeSmall() []*Job {
 
 // dropSmall is takeSmall for a caller that holds the mutex.
 func (q *jobQueue) dropSmall() (small []*Job) {
-	for _, j := range q.jobs {
-		if j.long == nil {
-			small = append(small, j)
+	for l, jobs := range q.jobs {
+		for _, j := range jobs {
+			if j.long == nil {
+				small = append(small, j)
+			}
 		}
+		q.jobs[l] = slices.DeleteFunc(jobs, func(j *Job) bool { return j.long == nil })
 	}
-	q.jobs = slices.DeleteFunc(q.jobs, func(j *Job) bool { return j.long == nil })
 	return small
 }
 
@@ -213,7 +276,7 @@ func (q *jobQueue) dropSmall() (small []*Job) {
 func (q *jobQueue) drain() []*Job {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	left := append(q.jobs, q.fresh...)
-	q.jobs, q.fresh, q.long = nil, nil, 0
+	left := append(slices.Concat(q.jobs[:]...), q.fresh...)
+	q.jobs, q.fresh, q.long = [lanes][]*Job{}, nil, 0
 	return left
 }

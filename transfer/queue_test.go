@@ -89,3 +89,34 @@ func TestHurriedJobsComeFirst(t *testing.T) {
 		t.Errorf("got %+v and %+v, want the small file alone, and then the long one", first, second)
 	}
 }
+
+func smallJob(edit bool) *Job {
+	return &Job{Entry: &merkle.Entry{Attributes: merkle.Attributes{Size: batchBytes}}, Edit: edit}
+}
+
+func TestEditsComeBetweenHurriedJobsAndBulkWork(t *testing.T) {
+	q := newJobQueue()
+	bulk, older, newer, hurried := smallJob(false), smallJob(true), smallJob(true), smallJob(false)
+	film := &Job{Edit: true, long: &longFetch{sources: []*jobQueue{q}, begun: true, todo: make([]int, 10*editBlocks)}}
+	hurried.Hurry()
+	for _, j := range []*Job{bulk, film, hurried, older, newer} {
+		q.put(j)
+	}
+	for i, want := range []*Job{hurried, newer, older, bulk} {
+		if w := q.take(true); !slices.Equal(w.batch, []*Job{want}) {
+			t.Errorf("work %d: got %+v, want %+v", i, w, want)
+		}
+	}
+}
+
+func TestBulkWorkDoesNotStarve(t *testing.T) {
+	q := newJobQueue()
+	bulk := smallJob(false)
+	q.put(bulk)
+	for range maxWindow/batchBytes + 1 {
+		if q.put(smallJob(true)); q.take(true).batch[0] == bulk {
+			return
+		}
+	}
+	t.Error("the bulk file got no turn between the edits")
+}

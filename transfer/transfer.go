@@ -77,6 +77,7 @@ type Job struct {
 	Difference *syncproto.Difference // from an earlier block list to this one; nil: not announced
 	Count      uint64                // the number of blocks; 0: not announced
 	Data       []byte                // the content, if it was announced; also that of a fetched small file
+	Edit       bool                  // it is a recent edit, which precedes bulk work if little has to be fetched
 	Temp       string                // the temporary file; its name changes until the job has ended
 
 	// Patch is set when a job has succeeded with only the blocks that a patch needs. Temp then has these at their

@@ -5,8 +5,8 @@ import "time"
 // The order of a queue takes effect only if little is requested ahead: buffers on the way hold many megabytes, and a
 // file that a program waits for would come behind them all.
 const (
-	windowSlack = 250 * time.Millisecond // beyond two round trips: for the peer's disk, and for uneven compression
-	minWindow   = 512 << 10              // some blocks
+	windowSlack = 100 * time.Millisecond // beyond two round trips: for the peer's disk, and for uneven compression
+	minWindow   = 256 << 10              // some blocks
 	firstWindow = 1 << 20
 	// A line that needs more is not limited: it carries what all streams can request within a few seconds.
 	maxWindow = 8 << 20
@@ -26,14 +26,14 @@ type window struct {
 	filled  bool // work has waited for room, so the line was the limit
 }
 
-// admits reports whether more may be requested. Work that a caller waits for has a window of its own on top. A nil
-// window admits everything.
-func (w *window) admits(hurried bool) bool {
+// admits reports whether more may be requested. Urgent work has a window of its own on top. A nil window admits
+// everything.
+func (w *window) admits(urgent bool) bool {
 	if w == nil || w.size >= maxWindow {
 		return true
 	}
 	w.filled = w.filled || w.inFlight >= w.size
-	return w.inFlight < w.size || hurried && w.inFlight < 2*w.size
+	return w.inFlight < w.size || urgent && w.inFlight < 2*w.size
 }
 
 // share returns how many bytes one stream is to request at a time, given that it would like to request most.
@@ -42,6 +42,14 @@ func (w *window) share(most int64) int64 {
 		return most
 	}
 	return min(most, w.size/2)
+}
+
+// bulkTurn returns after how many bytes of urgent work bulk work gets a turn.
+func (w *window) bulkTurn() int64 {
+	if w == nil {
+		return maxWindow
+	}
+	return 4 * w.size
 }
 
 // request notes that bytes are requested.

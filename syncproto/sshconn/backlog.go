@@ -12,15 +12,31 @@ func (s *Session) Backlog() (bytes, rate int64, known bool) {
 	if bytes, rate = s.control.wire.rates.send.backlog(); bytes > 0 {
 		return bytes, rate, true
 	}
+	_, bytes, rate, known = s.sampleQueues()
+	return bytes, rate, known
+}
+
+// ControlBacklog returns how many bytes of the control connection wait in the kernel, and the bytes a second that the
+// line carries. Either is 0 if unknown.
+func (s *Session) ControlBacklog() (bytes, rate int64) {
+	bytes, _, rate, _ = s.sampleQueues()
+	return bytes, rate
+}
+
+// sampleQueues returns the unsent bytes of the control connection and of all connections, and the rate of the line.
+func (s *Session) sampleQueues() (control, unsent, rate int64, known bool) {
 	var all queueState
 	for _, l := range s.links() {
 		q, ok := sendQueue(l.wire.Conn)
 		if !ok {
-			return 0, 0, false
+			return 0, 0, 0, false
+		}
+		if l == s.control {
+			control = q.unsent
 		}
 		all = queueState{all.unsent + q.unsent, all.acked + q.acked, all.stalled + q.stalled}
 	}
-	return all.unsent, s.drain.sample(all, time.Now()), true
+	return control, all.unsent, s.drain.sample(all, time.Now()), true
 }
 
 // A queueState describes the send queues of TCP connections.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/replica/internal/recent"
 	"resonate/syncproto"
 )
 
@@ -77,8 +78,13 @@ func (s *Manager) forward(from *Peer, queue func(p *Peer)) {
 }
 
 // Announce queues path for all peers except the one that its version came from, which may be nil.
-func (s *Manager) Announce(path string, from *Peer) {
-	s.forward(from, func(p *Peer) { p.Announce(path, true) })
+func (s *Manager) Announce(path string, kind recent.Kind, from *Peer) {
+	edit := s.isEdit(path, kind)
+	s.forward(from, func(p *Peer) {
+		if p.Announce(path, true); edit && !p.SendOnly {
+			p.noteEdit(path)
+		}
+	})
 }
 
 // Announcements are held back while other nodes are expected to bring a peer the same changes: all announcements for an
@@ -119,6 +125,7 @@ func (p *Peer) dropHeld() {
 		return
 	}
 	p.out, p.deferred, p.heldSince, p.DrainedAt = nil, false, time.Time{}, time.Now()
+	p.edits, p.urgent, p.ordered = nil, 0, 0
 	clear(p.queued)
 	clear(p.withFiles)
 }

@@ -6,6 +6,7 @@ import (
 
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/recent"
 	"resonate/syncproto"
 )
 
@@ -18,9 +19,10 @@ type Operation struct {
 
 // AnnounceOperation queues an operation for all peers except the one that it came from.
 func (s *Manager) AnnounceOperation(op *Operation, from *Peer) {
+	edit := s.isEdit(op.From, recent.Changed)
 	s.forward(from, func(p *Peer) {
 		if !p.SendOnly {
-			p.push(outgoing{op: op})
+			p.push(outgoing{op: op, urgent: edit})
 		}
 	})
 }
@@ -91,6 +93,7 @@ func (a *outbox) Unqueue(paths []string) (queued []string) {
 		if _, ok := a.queued[path]; ok {
 			queued = append(queued, path)
 			delete(a.queued, path)
+			a.takeEdit(path)
 		}
 	}
 	if len(queued) > 0 {

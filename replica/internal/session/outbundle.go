@@ -5,6 +5,7 @@ import (
 
 	"resonate/merkle"
 	"resonate/replica/internal/progress"
+	"resonate/replica/internal/recent"
 	"resonate/syncproto"
 )
 
@@ -24,6 +25,9 @@ func (s *Manager) AnnounceBundle(dir string, paths []string, contents [][]byte, 
 	var last *Peer
 	if len(from) > 0 {
 		last = from[len(from)-1]
+	}
+	for _, path := range paths[max(0, len(paths)-recent.Few):] {
+		s.isEdit(path, recent.NewFile) // they count as neighbours of later changes
 	}
 	queued := false
 	s.forward(last, func(p *Peer) {
@@ -91,13 +95,22 @@ func (o *round) addDirectory(dir string) int {
 		p.sent.Announce(dir, progress.OfBundle(a.Files))
 		u.files, u.inlineBytes = a.Files, int(a.Files.Bytes())+len(a.Files)*bundledCost
 		p.unacked[a.Seq] = u
-		p.inlineBytes += u.inlineBytes
-		o.room -= u.inlineBytes
+		o.count(u.inlineBytes)
 	}
-	for _, path := range alone {
-		o.addPath(path, true)
+	for ; len(alone) > 0 && !o.ends(); alone = alone[1:] {
+		o.addPath(alone[0], true)
 	}
+	p.queueFirst(alone)
 	return 1 + len(paths)
+}
+
+// queueFirst puts paths that are not queued at the head of the queue.
+func (a *outbox) queueFirst(paths []string) {
+	items := make([]outgoing, len(paths))
+	for i, path := range paths {
+		items[i].path, a.queued[path] = path, true
+	}
+	a.out = slices.Insert(a.out, 0, items...)
 }
 
 // bundleRoom returns how many bytes of files may go with a directory.
@@ -106,10 +119,11 @@ func (o *round) bundleRoom(dir string) int {
 	if !p.bundles || p.inBatch || o.s.lazy[p.ID] || p.inlineBytes >= most || len(dir) > syncproto.MaxBundlePath {
 		return 0
 	}
-	if most == inlineNear { // it is sent no more until it has room again
-		return min(syncproto.MaxBundleBytes, o.room)
+	room := min(o.room, 2*o.budget) // more than is left of the budget: a whole bundle is cheaper than its parts
+	if p.isNear() {                 // it is sent no more until it has room again
+		return min(syncproto.MaxBundleBytes, room)
 	}
-	return min(most-p.inlineBytes, o.room)
+	return min(most-p.inlineBytes, room)
 }
 
 // contentOf returns the bytes of a file, or none if these are still to be read. ok is false if the file must be

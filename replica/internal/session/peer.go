@@ -49,6 +49,7 @@ type Peer struct {
 	Close     context.CancelCauseFunc
 	Since     time.Time
 	far       bool        // it has FarStreams block streams
+	relayed   bool        // its connections pass a relay
 	helloCut  bool        // the hello had no room for what this node has seen
 	helloRoot merkle.Hash // the root in that hello
 	route
@@ -127,7 +128,7 @@ func (s *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
 	stop := context.AfterFunc(ctx, func() { link.Control().Close() })
 	defer stop()
 	p := &Peer{
-		ID: link.Peer(), Link: link, Close: cancel,
+		ID: link.Peer(), Link: link, Close: cancel, relayed: isRelayed(link),
 		Since: time.Now(), outbox: newAnnouncing(), theirs: make(map[string]merkle.Hash),
 	}
 	p.conn = syncproto.NewConn(heardStream{link.Control(), &p.Silence.heard})

@@ -5,7 +5,8 @@
 //
 //   - Each change of the tree is queued for the peer, announced in order, and acknowledged when the peer has applied
 //     or dropped it (announce.go). Small files, whole directories and moves have cheaper forms (outbundle.go,
-//     operation.go). A peer with a mount first gets notices of the changes that these overtake (notices.go).
+//     operation.go). A peer with a mount first gets notices of the changes that these overtake (notices.go). An edit
+//     does not wait behind bulk work (pace.go).
 //   - When nothing is left to send, each side sends the root hash of its tree (roots.go). If the roots differ, a node
 //     walks the peer's tree and asks for the entries that differ (exchange.go). That repairs whatever was missed.
 //   - Equal roots show that both nodes have seen the same changes. What every member has seen is the horizon, below
@@ -37,6 +38,7 @@ import (
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/problems"
 	"resonate/replica/internal/progress"
+	"resonate/replica/internal/recent"
 	"resonate/syncproto"
 	"resonate/transfer"
 )
@@ -126,6 +128,7 @@ type Options struct {
 
 // A Manager has all sessions of one replica. It belongs to the replica's loop, except where a method says otherwise.
 type Manager struct {
+	recent     recent.Changes
 	Inline     InlineCache // the contents of small files that are about to be announced
 	LastChange time.Time   // when the tree last changed, or a peer last asked for a part of it
 

@@ -62,7 +62,7 @@ func (s *Manager) Outruns(now time.Time) bool {
 	behind := false
 	for _, p := range s.peers {
 		switch {
-		case p.SendOnly || p.maxInline() != inlineNear || s.lazy[p.ID]:
+		case p.SendOnly || !p.isNear() || s.lazy[p.ID]:
 		case len(p.out) == 0:
 			return false
 		default:
