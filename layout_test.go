@@ -81,6 +81,7 @@ var imports = map[string][]string{
 	"node/internal/pass": {"control", "internal/sleep"},
 	"internal/gitrepo":   nil,
 	"internal/idle":      nil,
+	"internal/listorder": nil,
 	"internal/survey":    {"folder", "ignore", "internal/gitrepo", "index", "merkle", "reconcile", "textmerge"},
 	"node": {
 		"folder", "internal/survey", "node/internal/pass",
@@ -105,8 +106,8 @@ var imports = map[string][]string{
 		"replica/internal/oldfolder", "replica/internal/partial", "replica/internal/pause",
 		"replica/internal/permits", "replica/internal/pins", "replica/internal/placer", "replica/internal/progress",
 		"replica/internal/recovery", "replica/internal/renamelog", "replica/internal/renames",
-		"replica/internal/report",
 		"replica/internal/recent",
+		"replica/internal/report", "replica/internal/readahead",
 		"replica/internal/reread", "replica/internal/rollback", "replica/internal/session", "replica/internal/shelf",
 		"replica/internal/spans", "replica/internal/temps", "replica/internal/triage", "syncproto",
 		"syncproto/sshconn", "textmerge", "transfer", "watcher",
@@ -117,7 +118,8 @@ var imports = map[string][]string{
 		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "replica/internal/session",
 		"syncproto",
 	},
-	"replica/internal/boot": nil,
+	"replica/internal/boot":      nil,
+	"replica/internal/readahead": {"internal/listorder", "merkle"},
 	"replica/internal/expected": {
 		"folder", "merkle", "replica/internal/barriers", "replica/internal/loop", "replica/internal/session",
 		"syncproto",
@@ -290,7 +292,7 @@ var imports = map[string][]string{
 	"syncproto":         {"merkle", "wire"},
 	"syncproto/sshconn": {"chores", "durable", "internal/sleep"},
 	"beneath":           nil,
-	"fusefs":            {"beneath", "fusefs/internal/shown", "internal/idle"},
+	"fusefs":            {"beneath", "fusefs/internal/shown", "internal/idle", "internal/listorder"},
 	"fusefs/foldtest":   nil, // for tests alone: no other package may import it
 	"ignore":            nil,
 	"chores":            nil,

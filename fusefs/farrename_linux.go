@@ -88,8 +88,9 @@ func (m *Mount) hasFar(p string) bool { return m.farAt(p) != nil || m.o.Far.FarB
 
 // isEmpty reports whether a directory is empty. It leaves a failure to the rename.
 func (m *Mount) isEmpty(dir string) bool {
+	far := m.o.Far.FarBelow(dir) // first: a file may be downloaded meanwhile
 	entries, _ := m.root.ReadDir(dir)
-	return len(entries) == 0 && !m.o.Far.FarBelow(dir)
+	return len(entries) == 0 && !far
 }
 
 // leavesSync reports whether a rename takes files that are not downloaded to ignored names. The other machines delete

@@ -2,7 +2,6 @@ package fusefs
 
 import (
 	"cmp"
-	"hash/maphash"
 	"slices"
 	"sort"
 	"sync"
@@ -11,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/beneath"
+	"resonate/internal/listorder"
 )
 
 // Each name has a fixed place in the listing of its directory, whatever comes and goes beside it. So a program that
@@ -19,9 +19,7 @@ import (
 // The places of the first two names.
 const dotPlace, dotDotPlace = 1, 2
 
-func placeOf(name string) uint64 { return maphash.String(placeSeed, name)>>2 + dotDotPlace + 1 }
-
-var placeSeed = maphash.MakeSeed()
+func placeOf(name string) uint64 { return listorder.Rank(name)>>2 + dotDotPlace + 1 }
 
 // modeOf maps each kind to its type bits in a listing.
 var modeOf = map[beneath.Kind]uint32{beneath.File: unix.S_IFREG, beneath.Dir: unix.S_IFDIR, beneath.Symlink: unix.S_IFLNK}
@@ -89,7 +87,7 @@ func (s *server) readDir(in *fuse.ReadIn, add func(fuse.DirEntry, *fuse.EntryOut
 // list returns the names after a place.
 func (d directory) list(after uint64) ([]fuse.DirEntry, error) {
 	d.watch()
-	absent := d.expectedFiles() // before the store is listed, so that none is missed that arrives meanwhile
+	absent := append(d.expectedFiles(), d.farNames()...) // before the store is listed, to miss none that arrives
 	entries, err := d.ref.List()
 	if err != nil {
 		return nil, err
@@ -103,15 +101,21 @@ func (d directory) list(after uint64) ([]fuse.DirEntry, error) {
 			list = append(list, fuse.DirEntry{Name: e.Name, Mode: modeOf[e.Kind], Off: placeOf(e.Name)})
 		}
 	}
-	if d.m.o.Far != nil && !ours(d.at) {
-		absent = append(absent, d.m.o.Far.FarIn(d.at)...)
-	}
+	absent = append(absent, d.farNames()...) // nor one that is evicted
 	for _, name := range absent {
 		list = append(list, fuse.DirEntry{Name: name, Mode: unix.S_IFREG, Off: placeOf(name)})
 	}
 	slices.SortFunc(list, func(a, b fuse.DirEntry) int { return cmp.Compare(a.Off, b.Off) })
 	list = slices.CompactFunc(list, func(a, b fuse.DirEntry) bool { return a.Name == b.Name }) // it has come meanwhile
 	return list[sort.Search(len(list), func(i int) bool { return list[i].Off > after }):], nil
+}
+
+// farNames returns the names of the files that are not downloaded.
+func (d directory) farNames() []string {
+	if d.m.o.Far == nil || ours(d.at) {
+		return nil
+	}
+	return d.m.o.Far.FarIn(d.at)
 }
 
 // numberAbove returns the inode number of "..".

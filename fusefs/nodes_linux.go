@@ -226,12 +226,13 @@ func (n *node) lastSeen() (is identity, parent *node, name string) {
 	return n.is, n.parent, n.name
 }
 
-// become gives n another identity, unless another node has that. The caller holds the mutex of n.
+// become gives n another identity, unless another node has that, or the kernel has forgotten n meanwhile: a lookup must
+// not find a node that has ended. The caller holds the mutex of n.
 func (n *node) become(is identity) bool {
 	t := &n.m.nodes
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if other := t.find(is); other != nil && other != n {
+	if other := t.find(is); other != nil && other != n || n.lookups == 0 {
 		return false
 	}
 	t.vacate(is, n)

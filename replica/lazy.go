@@ -21,6 +21,7 @@ import (
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/partial"
 	"resonate/replica/internal/pins"
+	"resonate/replica/internal/readahead"
 )
 
 // With -lazy, a file is fetched when a program reads it through the mount. Until then it is "elsewhere": in the tree
@@ -29,15 +30,27 @@ import (
 
 // A demand is a file whose content programs wait for.
 type demand struct {
-	users int
-	ahead int // those of them that read the file while it is downloaded
-	since time.Time
-	over  chan struct{} // closed when the download ends
-	err   error         // why it failed
+	users   int
+	ahead   int  // those of them that read the file while it is downloaded
+	guessed bool // it began as read-ahead
+	since   time.Time
+	over    chan struct{} // closed when the download ends
+	err     error         // why it failed
+}
+
+// addDemand returns the demand for a file that is elsewhere, and creates it if there is none.
+func (r *Replica) addDemand(path string) *demand {
+	if r.at(path).demand == nil {
+		r.paths.setDemand(path, &demand{since: time.Now(), over: make(chan struct{})})
+		r.cache.Reserve(r.tree.Get(path).Size)
+		r.loop.WakeIn(0)
+	}
+	return r.at(path).demand
 }
 
 func (r *Replica) openCache() (err error) {
 	r.pins, err = pins.Load(r.folder.State, r.log)
+	r.ahead.Walker = readahead.New(walkedFolder{r})
 	r.cache = cache.New(cache.Config{
 		Lazy: r.o.Lazy, Size: r.o.CacheSize, Root: r.root, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions,
 		Pins: r.pins, Parts: r.parts, History: r.keeper, Host: cacheHost{r}, Log: r.log,
@@ -65,11 +78,11 @@ func (r *Replica) mayLack(path string, e *merkle.Entry) bool {
 // for that of an edit.
 func (r *Replica) isDemanded(path string, e *merkle.Entry) bool {
 	d := r.at(path).demand
-	return d != nil && !(d.isReadAhead() && isLaterEdit(r.tree.Get(path), e))
+	return d != nil && !(d.isReadMeanwhile() && isLaterEdit(r.tree.Get(path), e))
 }
 
-// isReadAhead reports whether all programs that want the file read it while it is downloaded.
-func (d *demand) isReadAhead() bool { return d.ahead > 0 && d.ahead == d.users }
+// isReadMeanwhile reports whether all programs that want the file read it while it is downloaded.
+func (d *demand) isReadMeanwhile() bool { return d.ahead > 0 && d.ahead == d.users }
 
 func isLaterEdit(synced, e *merkle.Entry) bool {
 	return reconcile.EditsInPlace(synced, e) && e.Version.Vector.Compare(synced.Version.Vector) == merkle.After
@@ -91,12 +104,9 @@ func (r *Replica) demand(ctx context.Context, path string, ahead int) error {
 		if !r.isElsewhere(path) && r.at(path).demand == nil {
 			return
 		}
-		if d = r.at(path).demand; d == nil {
-			d = &demand{since: time.Now(), over: make(chan struct{})}
-			r.paths.setDemand(path, d)
-			r.cache.Recount()
-		}
+		d = r.addDemand(path)
 		d.users, d.ahead = d.users+1, d.ahead+ahead
+		r.ahead.Read(path, time.Now())
 	})
 	if err != nil || d == nil {
 		return err
@@ -118,12 +128,17 @@ func (r *Replica) demand(ctx context.Context, path string, ahead int) error {
 
 // tendDemands starts and ends the downloads that programs wait for.
 func (r *Replica) tendDemands(now time.Time) {
+	started := false
 	for path, p := range r.paths.with(demanded) {
 		d, queue := p.demand, p.incoming
 		switch {
 		case !r.isElsewhere(path):
 			r.endDemand(path, nil)
-		case d.isReadAhead() && r.isEditedMeanwhile(path, queue):
+		case d.isGuess():
+			if len(queue) == 0 || queue[0].tries > 0 || len(r.peers) == 0 { // it is tried once, and silently
+				r.endDemand(path, ErrElsewhere)
+			}
+		case d.isReadMeanwhile() && r.isEditedMeanwhile(path, queue):
 			r.endDemand(path, partial.ErrEdited)
 			r.loop.WakeIn(0)
 		case len(queue) > 0 && queue[0].noRoom != nil:
@@ -136,7 +151,16 @@ func (r *Replica) tendDemands(now time.Time) {
 			r.loop.WakeIn(peerPatience - now.Sub(d.since))
 		case len(queue) == 0:
 			r.fetchAbsent(path)
+			started = started || r.at(path).is(inbound)
+			fallthrough
+		default:
+			r.hurryAt(path)
 		}
+	}
+	if started { // these are requested first
+		r.loop.WakeIn(0)
+	} else if r.o.Lazy {
+		r.tendReadAhead(now)
 	}
 }
 
@@ -156,6 +180,7 @@ func (r *Replica) endDemand(path string, err error) {
 	r.paths.setDemand(path, nil)
 	d.err = err
 	r.cache.Recount()
+	r.ahead.Ended(path)
 	close(d.over)
 	if err == nil {
 		return
@@ -186,9 +211,8 @@ func (r *Replica) noteMiss(path string) {
 		}
 	}
 	r.paths.setMisses(path, r.at(path).misses+1)
-	if r.at(path).misses%missesToFetch == 0 && r.at(path).demand == nil {
-		r.paths.setDemand(path, &demand{since: time.Now(), over: make(chan struct{})})
-		r.loop.WakeIn(0)
+	if r.at(path).misses%missesToFetch == 0 {
+		r.addDemand(path).guessed = false
 	}
 }
 
@@ -250,9 +274,11 @@ func (r *Replica) asShown(a merkle.Attributes) *Elsewhere {
 	return out
 }
 
-// ElsewhereIn returns the names of the files in a directory whose content is not here.
+// ElsewhereIn returns the names of the files in a directory whose content is not here. Read-ahead takes the call as a
+// sign that a program lists the directory.
 func (r *Replica) ElsewhereIn(dir string) (names []string) {
 	_ = r.loop.Do(r.ctx, func() { // a stopped replica has none
+		r.ahead.Listed(dir, time.Now())
 		for name := range r.tree.Children(dir) {
 			if r.isElsewhere(merkle.Join(dir, name)) {
 				names = append(names, name)
@@ -502,9 +528,6 @@ func (r *Replica) followedName(in *incoming, deletion *merkle.Entry) string {
 	if to == "" || !r.isElsewhere(to) || !r.root.InUse(in.path) {
 		return ""
 	}
-	if r.at(to).demand == nil {
-		r.paths.setDemand(to, &demand{since: time.Now(), over: make(chan struct{})})
-		r.loop.WakeIn(0)
-	}
+	r.addDemand(to).guessed = false
 	return to
 }

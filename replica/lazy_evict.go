@@ -11,9 +11,6 @@ import (
 
 // This file evicts one file for package cache.
 
-// Used notes that a program opens a file.
-func (r *Replica) Used(path string) { r.cache.Used(path) }
-
 // A cacheHost is a replica as package cache needs it.
 type cacheHost struct{ r *Replica }
 
@@ -21,13 +18,17 @@ func (h cacheHost) FetchPinned(path string) { h.r.fetchPinned(path) }
 func (h cacheHost) TempName() string        { return h.r.folder.TempName() }
 func (h cacheHost) Flush() error            { return h.r.flusher.Now() }
 
-func (h cacheHost) Downloading() (bytes int64) {
+func (h cacheHost) Downloading() (needed, ahead int64) {
 	for _, p := range h.r.paths.with(demanded) {
-		if in := p.first(); in != nil {
-			bytes += in.theirs.Size
+		switch in := p.first(); {
+		case in == nil:
+		case p.demand.isGuess():
+			ahead += in.theirs.Size
+		default:
+			needed += in.theirs.Size
 		}
 	}
-	return bytes
+	return needed, ahead
 }
 
 // MayEvict implements cache.Host. A file with attributes that this disk refused stays: only its record has them.

@@ -180,6 +180,7 @@ type Replica struct {
 	expected   *expected.Table
 	files      *fileapi.Server
 	cache      *cache.Cache
+	ahead      readAhead
 	pause      pause.Switch
 	shelf      *shelf.Shelf
 	reporter   *report.Reporter

@@ -1,13 +1,14 @@
 // Package cache keeps the files of a lazy node within its cache size.
 //
-// Above that size, the node evicts the least recently used files. It evicts a file only when a peer that keeps
-// everything has just proved that it has the content. The node saves a record of the file's absence before it touches
-// the disk. So a crash never makes an eviction look like a deletion.
+// Above that size, the node evicts files that were read ahead and never opened, and then the least recently used ones.
+// It evicts a file only when a peer that keeps everything has just proved that it has the content. The node saves a
+// record of the file's absence before it touches the disk. So a crash never makes an eviction look like a deletion.
 package cache
 
 import (
 	"cmp"
 	"log/slog"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -41,8 +42,9 @@ const (
 type Host interface {
 	// FetchPinned begins to download the pinned files at and below a path.
 	FetchPinned(path string)
-	// Downloading returns the size in bytes of the files that are being downloaded for programs.
-	Downloading() int64
+	// Downloading returns the size in bytes of the files that are being downloaded for programs, and of those that are
+	// being read ahead.
+	Downloading() (needed, ahead int64)
 	// MayEvict reports whether the file at a path is exactly its synced version e, and no work on it is pending.
 	MayEvict(path string, e *merkle.Entry) bool
 	// Flush returns when the log of intents is on the disk.
@@ -77,11 +79,12 @@ type Cache struct {
 	took      time.Duration
 	after     time.Time // the earliest time of the next eviction; zero: any time
 	room      int64     // what that count has left for old versions
+	free      int64     // what it has left for read-ahead, less the downloads that have begun since
 	roomDue   bool      // the history has yet to get that limit
 	proving   bool      // peers are being asked to prove that they have the files to evict
 
 	mu   sync.Mutex
-	used map[string]time.Time // when programs have opened files through the mount
+	used map[string]time.Time // when programs have opened files through the mount; zero: it was only read ahead
 }
 
 // New returns a Cache that counts the files at its first Tend.
@@ -91,7 +94,33 @@ func New(c Config) *Cache { return &Cache{Config: c, used: make(map[string]time.
 func (c *Cache) Used(path string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.used[path] = time.Now()
+	if c.Size > 0 {
+		c.used[path] = time.Now()
+	}
+}
+
+// ReadAhead notes that a file is downloaded although no program has asked for it.
+func (c *Cache) ReadAhead(path string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, opened := c.used[path]; !opened && c.Size > 0 {
+		c.used[path] = time.Time{}
+	}
+}
+
+// Reserve notes that a download of some bytes begins.
+func (c *Cache) Reserve(bytes int64) { c.free, c.unchanged = c.free-bytes, false }
+
+// Room returns how many bytes can be read ahead without displacing a file or an old version. It is 0 unless a peer that
+// keeps everything is connected: a lazy one would download the files too.
+func (c *Cache) Room() int64 {
+	switch {
+	case len(c.Keepers()) == 0:
+		return 0
+	case c.Size == 0:
+		return c.History.Spare()
+	}
+	return c.free - c.History.CachedBytes()
 }
 
 // Recount makes the next Tend count the files again.
@@ -118,7 +147,7 @@ type candidate struct {
 	path    string
 	size    int64
 	content merkle.Hash
-	used    int64 // nanoseconds since 1970
+	used    int64 // nanoseconds since 1970; 0: it was only read ahead
 	proved  bool
 }
 
@@ -156,14 +185,15 @@ func (c *Cache) Tend(now time.Time) {
 		return
 	}
 	most := min(c.Size, here+c.History.Spare())
-	here += c.Host.Downloading()
+	needed, ahead := c.Host.Downloading()
+	here += needed
 	here += c.Parts.Limit(max(most-here, most/4, 0))
-	c.room, c.roomDue = most-here, true
+	c.room, c.free, c.roomDue = most-here, most-here-ahead, true
 	c.Loop.WakeIn(0)
 	if here <= most || !c.after.IsZero() {
 		return
 	}
-	list = oldest(list, here-most+most/10) // some more, so that the next file finds room
+	list = victims(list, here-most, most/10) // some more, so that the next file finds room
 	if len(list) == 0 {
 		return // until something changes
 	}
@@ -195,6 +225,7 @@ func (c *Cache) makeRoom(keepers []*session.Peer, list []candidate) {
 func (c *Cache) evictable() (list []candidate, here int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	maps.DeleteFunc(c.used, func(path string, _ time.Time) bool { return !c.Catalog.Tree.Get(path).Live() })
 	for path, rec := range c.Catalog.AllRecords() {
 		if rec.Kind != merkle.File || rec.Ignored {
 			continue
@@ -202,7 +233,9 @@ func (c *Cache) evictable() (list []candidate, here int64) {
 		here += rec.Size
 		if e := c.Catalog.Tree.Get(path); c.Host.MayEvict(path, e) {
 			file := candidate{path: path, size: rec.Size, content: e.Content, used: rec.CTime}
-			if at, ok := c.used[path]; ok {
+			if at, ok := c.used[path]; ok && at.IsZero() {
+				file.used = 0
+			} else if ok {
 				file.used = max(file.used, at.UnixNano())
 			}
 			list = append(list, file)
@@ -211,12 +244,16 @@ func (c *Cache) evictable() (list []candidate, here int64) {
 	return list, here
 }
 
-// oldest returns the least recently used files that add up to bytes, and at most proveMost of them.
-func oldest(list []candidate, bytes int64) []candidate {
+// victims returns the least recently used files that add up to excess and extra bytes, and at most proveMost of them.
+// If the files that were only read ahead cover the excess, it returns no others.
+func victims(list []candidate, excess, extra int64) []candidate {
 	slices.SortFunc(list, func(a, b candidate) int { return cmp.Compare(a.used, b.used) })
 	n := 0
-	for ; n < min(len(list), proveMost) && bytes > 0; n++ {
-		bytes -= list[n].size
+	for ; n < min(len(list), proveMost) && excess+extra > 0; n++ {
+		if excess <= 0 && list[n].used != 0 && list[n-1].used == 0 {
+			break
+		}
+		excess -= list[n].size
 	}
 	return list[:n]
 }

@@ -23,7 +23,7 @@ type fakeHost struct {
 }
 
 func (*fakeHost) FetchPinned(string)                  {}
-func (*fakeHost) Downloading() int64                  { return 0 }
+func (*fakeHost) Downloading() (int64, int64)         { return 0, 0 }
 func (*fakeHost) MayEvict(string, *merkle.Entry) bool { return true }
 func (h *fakeHost) Flush() error                      { return h.flushErr }
 

@@ -1,0 +1,56 @@
+package fusefs
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"resonate/internal/level"
+)
+
+// A landing has one file, f, which is downloaded just when the mount asks for the names that are not downloaded.
+type landing struct {
+	Far
+	store string
+	done  atomic.Bool
+}
+
+func (l *landing) FarAt(string) *FarFile { return nil }
+
+func (l *landing) FarIn(string) []string {
+	if !l.done.Swap(true) {
+		_ = os.WriteFile(filepath.Join(l.store, "f"), []byte("content"), 0o644) // else the test misses it
+	}
+	return nil
+}
+
+func TestListingHasAFileThatIsDownloadedMeanwhile(t *testing.T) {
+	level.E2E(t)
+	m, store, dir := mounted(t, shelf{})
+	must(t, m.Close())
+	m, err := New(Options{Dir: dir, Store: store, Folder: shelf{}, Far: &landing{store: store}, Log: slog.New(slog.DiscardHandler)})
+	must(t, err)
+	defer cutOffAfter(t, dir, 2*time.Minute)()
+	defer m.Close()
+	if names, err := os.ReadDir(dir); err != nil || len(names) != 1 {
+		t.Errorf("got %v, %v, want the file f", names, err)
+	}
+}
+
+// The kernel may forget a node while its file is being downloaded.
+func TestForgottenNodeIsNotFoundAgain(t *testing.T) {
+	m := new(Mount)
+	m.nodes.begin(m, identity{inode: inode{number: 1}, kind: unix.S_IFDIR})
+	far, here := identity{inode: inode{number: farBit}, kind: unix.S_IFREG}, identity{inode: inode{number: 2}, kind: unix.S_IFREG}
+	n := m.nodes.refer(m, far, 2, nil, "")
+	n.forget(1)
+	n.become(here)
+	if found := m.nodes.refer(m, here, 2, nil, ""); m.node(found.id) != found {
+		t.Error("a lookup has found a node that requests cannot name")
+	}
+}
