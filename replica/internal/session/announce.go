@@ -170,9 +170,6 @@ func (s *Manager) Pump(p *Peer) {
 	if p.asksFollow || s.heldBack(p, time.Now()) {
 		return
 	}
-	if len(p.out) > maxRound {
-		s.overtake(p)
-	}
 	s.sendInOrder(p)
 	s.overtake(p)
 	if len(p.out) == 0 {
@@ -189,6 +186,9 @@ func (s *Manager) sendInOrder(p *Peer) {
 	for len(p.out) > 0 && p.loading < maxLoading && !p.Congested() {
 		if s.sendAudience(p); p.noticesDue {
 			s.openNotices(p)
+			continue
+		}
+		if len(p.out) > maxRound && s.overtake(p) {
 			continue
 		}
 		wait, budget := p.pause(time.Now())

@@ -94,6 +94,7 @@ func (a *outbox) Unqueue(paths []string) (queued []string) {
 			queued = append(queued, path)
 			delete(a.queued, path)
 			a.takeEdit(path)
+			a.noteDequeued(path)
 		}
 	}
 	if len(queued) > 0 {

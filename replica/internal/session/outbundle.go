@@ -109,6 +109,7 @@ func (a *outbox) queueFirst(paths []string) {
 	items := make([]outgoing, len(paths))
 	for i, path := range paths {
 		items[i].path, a.queued[path] = path, true
+		a.noteQueued(path)
 	}
 	a.out = slices.Insert(a.out, 0, items...)
 }

@@ -15,10 +15,11 @@ import (
 // Bulk work is announced in order, and no faster than the line carries it. A near peer gets the contents of small files
 // with their announcements, which is the cheapest way. So its queue can be long. When something in the queue is urgent:
 //
-//   - An edit (package recent) overtakes the queue, with its content. The peer could not tell the order anyway: it puts
-//     each file in place when it has the content.
-//   - The order does count for a peer with a mount, after a move or a batch, and for the answer to a barrier. Then all
-//     that is ahead is announced at once, without the contents for which the line has no room. The peer fetches these.
+//   - An edit (package recent) overtakes the queue, with its content. A plain folder gets each file when its content
+//     is there, in no order. A mount keeps the order by the notices of what is overtaken.
+//   - Nothing overtakes a move, a batch, or what a mount has no notice of, and the answer to a barrier overtakes
+//     nothing. Then all that is ahead is announced at once, without the contents for which the line has no room. The
+//     peer fetches these.
 
 // Limits of the announcements that a peer has not acknowledged yet.
 const (
@@ -98,8 +99,12 @@ func (a *pacing) takeEdit(path string) bool {
 // admitsEdits reports whether the peer has acknowledged enough edits for more.
 func (a *pacing) admitsEdits() bool { return a.unackedEdits < maxUnackedEdits }
 
-// editsOvertake reports whether the queued edits may be sent before the rest of the queue.
-func (p *Peer) editsOvertake() bool { return p.ordered == 0 && !p.inBatch && !p.wantsNotices }
+// editsOvertake reports whether the queued edits may be sent before the rest of the queue. The files of a bundle have
+// no notices.
+func (p *Peer) editsOvertake() bool {
+	allNoticed := !p.noticesDue && len(p.noticedQueue) >= len(p.queued) && len(p.withFiles) == 0
+	return p.ordered == 0 && !p.inBatch && (!p.wantsNotices || allNoticed)
+}
 
 // hurried reports whether something urgent waits behind the head of the queue.
 func (p *Peer) hurried() bool {
@@ -108,9 +113,9 @@ func (p *Peer) hurried() bool {
 
 // overtake sends the queued edits ahead of the rest. A directory that the peer has not heard of precedes its file, and
 // stays queued for its other files.
-func (s *Manager) overtake(p *Peer) {
+func (s *Manager) overtake(p *Peer) (sent bool) {
 	if len(p.edits) == 0 || !p.editsOvertake() || !p.admitsEdits() || p.loading >= maxLoading {
-		return
+		return false
 	}
 	o := s.beginRound(p, 0)
 	for _, path := range slices.Clone(p.edits) {
@@ -128,6 +133,7 @@ func (s *Manager) overtake(p *Peer) {
 		}
 	}
 	o.send()
+	return true
 }
 
 // unqueueOne removes the queued announcement of a path, which is probably near the end.
@@ -139,6 +145,7 @@ func (a *outbox) unqueueOne(path string) {
 		}
 	}
 	delete(a.queued, path)
+	a.noteDequeued(path)
 }
 
 // pause returns how long the head of the queue has to wait, or 0. budget is how many bytes the next round may add.
