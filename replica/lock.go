@@ -144,7 +144,7 @@ func (h permitsHost) Arriving(path string) bool   { return h.r.comesNow(path) }
 func (h permitsHost) PublishMove(from, to string) { _ = h.r.publishLateMove(from, to) }
 
 func (h permitsHost) Granted(g *locking.Grant) *barriers.Barrier {
-	return h.r.mountLocks.StartBarrier(g, locking.Scope{})
+	return h.r.mountLocks.StartBarrier(g, locking.Scope{}, false)
 }
 
 func (h permitsHost) Rebasing(covers func(string) bool) (paths []string) {

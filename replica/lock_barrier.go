@@ -31,10 +31,10 @@ func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {
 // A barriersHost is a replica as package barriers needs it.
 type barriersHost struct{ r *Replica }
 
-func (h barriersHost) Send(to *peer, m syncproto.Message) { h.r.sessions.Send(to, m) }
-func (h barriersHost) SendPassed(to *peer, id uint64)     { to.QueuePassed(id) }
-func (h barriersHost) StartDiff(p *peer)                  { h.r.sessions.StartDiff(p) }
-func (h barriersHost) Expect()                            { h.r.mountLocks.ExpectVersions() }
+func (h barriersHost) Send(to *peer, m syncproto.Message)        { h.r.sessions.Send(to, m) }
+func (h barriersHost) SendPassed(to *peer, m *syncproto.Barrier) { to.QueuePassed(m) }
+func (h barriersHost) StartDiff(p *peer)                         { h.r.sessions.StartDiff(p) }
+func (h barriersHost) Expect()                                   { h.r.mountLocks.ExpectVersions() }
 
 func (h barriersHost) Relays(to *peer, path string) bool {
 	return h.r.announcedByOthers(to, path) && h.r.comesNow(path)
@@ -108,7 +108,7 @@ func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.G
 	defer cancel()
 	var b *barriers.Barrier
 	err := r.loop.Do(ctx, func() {
-		b = r.mountLocks.StartBarrier(g, s)
+		b = r.mountLocks.StartBarrier(g, s, true)
 		b.Persist()
 	})
 	if err != nil {

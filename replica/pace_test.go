@@ -87,15 +87,28 @@ func TestAMountHearsOfAnEditInOrder(t *testing.T) {
 }
 
 func TestABarrierWaitsForNoContents(t *testing.T) {
-	t.Parallel()
-	n, l := jammedNode(t)
-	l.send(&syncproto.Barrier{ID: 1})
-	if answer := next[*syncproto.Barrier](l); !answer.Passed {
-		t.Errorf("got %+v, want the barrier passed", answer)
+	for _, row := range []struct {
+		name      string
+		asks      syncproto.Barrier
+		announced int
+	}{
+		{"for all", syncproto.Barrier{Path: "other"}, 1 + queuedFiles},
+		{"for another file", syncproto.Barrier{Path: "other", Only: true}, 0},
+		{"for a queued file", syncproto.Barrier{Path: "bulk/7", Only: true}, 1 + queuedFiles},
+		{"for the folder", syncproto.Barrier{Below: true, Only: true}, 1 + queuedFiles},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			t.Parallel()
+			n, l := jammedNode(t)
+			l.send(&row.asks)
+			if answer := next[*syncproto.Barrier](l); !answer.Passed {
+				t.Errorf("got %+v, want the barrier passed", answer)
+			}
+			n.inLoop(func(r *Replica) {
+				if got := r.peers[l.id].Unacked(); got != row.announced {
+					t.Errorf("%d are announced, want %d", got, row.announced)
+				}
+			})
+		})
 	}
-	n.inLoop(func(r *Replica) {
-		if p := r.peers[l.id]; p.Queued() > 0 || p.Unacked() != 1+queuedFiles {
-			t.Errorf("%d are queued and %d announced, want all announced", p.Queued(), p.Unacked())
-		}
-	})
 }

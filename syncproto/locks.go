@@ -20,6 +20,8 @@ type Barrier struct {
 	Comes  bool
 	Asked  []merkle.NodeID // at most MaxAsked; if empty, the peer answers only for itself
 
+	// Only means that the requester needs no versions but those of Path, and with Below those below it.
+	Only bool
 	// Fence means that the lock's last holder may have vanished without releasing it. The peer first disconnects from
 	// nodes that do not answer, so that changes which they sent under the lock cannot arrive late.
 	Fence bool
@@ -53,6 +55,7 @@ func (m *Barrier) fields(c *wire.Codec) {
 	wire.Uint(c, 8, &m.Lost.Generation)
 	wire.Uint(c, 9, &m.Lost.Index)
 	wire.Bool(c, 10, &m.Later)
+	wire.Bool(c, 11, &m.Only)
 }
 
 func (m *Barrier) check() error {

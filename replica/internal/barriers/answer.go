@@ -33,7 +33,7 @@ func (bs *Set) Answer(p *session.Peer, m *syncproto.Barrier) {
 		if m.Below {
 			about.Kind = locking.Tree
 		}
-		a.on = bs.askOn(Barrier{about: about, passOn: m.Fence}, m.Asked)
+		a.on = bs.askOn(Barrier{about: about, only: m.Only, passOn: m.Fence}, m.Asked)
 	}
 	if a.on == nil {
 		a.on, a.fence = a.fence, nil
@@ -42,7 +42,7 @@ func (bs *Set) Answer(p *session.Peer, m *syncproto.Barrier) {
 		a.paths = bs.host.ToRelay(a.to, a.asks)
 	}
 	if a.on == nil && len(a.paths) == 0 || len(bs.replies) >= session.MaxUnanswered {
-		bs.host.SendPassed(p, m.ID)
+		bs.host.SendPassed(p, m)
 		return
 	}
 	bs.replies = append(bs.replies, a)
@@ -62,7 +62,7 @@ func (bs *Set) SendReplies() {
 			a.paths = a.paths[1:]
 		}
 		if len(a.paths) == 0 {
-			bs.host.SendPassed(a.to, a.asks.ID)
+			bs.host.SendPassed(a.to, a.asks)
 		}
 		return len(a.paths) == 0 || bs.peers[a.to.ID] != a.to
 	})

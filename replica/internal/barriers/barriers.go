@@ -32,8 +32,8 @@ const (
 type Host interface {
 	// Send sends a message at once.
 	Send(to *session.Peer, m syncproto.Message)
-	// SendPassed answers a peer's barrier, behind all announcements that are queued now.
-	SendPassed(to *session.Peer, id uint64)
+	// SendPassed answers a peer's barrier, behind the queued announcements that it asks for.
+	SendPassed(to *session.Peer, asks *syncproto.Barrier)
 	// StartDiff starts to compare a peer's tree with this node's.
 	StartDiff(p *session.Peer)
 	// Expect is called when a barrier begins: versions may arrive soon.
@@ -134,6 +134,7 @@ type Barrier struct {
 	// Peers also wait for versions that they are receiving in this scope, since this node may hear of those through
 	// them alone. Zero: no scope.
 	about locking.Scope
+	only  bool            // the versions outside about are not needed
 	asked []merkle.NodeID // the nodes already asked, which peers skip; nil: peers do not forward it
 	hasty bool            // a change waits for it, so it does not wait for absent peers
 
@@ -159,8 +160,8 @@ func (b *Barrier) Persist() {
 
 // AfterGrant asks every peer to announce all that it has, and what it is receiving in about. It returns nil if this
 // node already has the version that the last lock holder left. If that holder has left nothing and mounted is true,
-// the sessions with absent peers are closed.
-func (bs *Set) AfterGrant(g *locking.Grant, about locking.Scope, mounted bool) *Barrier {
+// the sessions with absent peers are closed. With only, the peers need announce nothing outside about.
+func (bs *Set) AfterGrant(g *locking.Grant, about locking.Scope, only, mounted bool) *Barrier {
 	missing := g.Unknown
 	for _, l := range g.Left {
 		v, err := merkle.DecodeVector([]byte(l.Version))
@@ -171,7 +172,7 @@ func (bs *Set) AfterGrant(g *locking.Grant, about locking.Scope, mounted bool) *
 		return nil
 	}
 	fence := g.Unknown && mounted
-	return bs.askOn(Barrier{about: about, fence: fence, passOn: fence}, nil)
+	return bs.askOn(Barrier{about: about, only: only, fence: fence, passOn: fence}, nil)
 }
 
 // askOn is AskAll for the peers that are not in asked. They ask their own peers in turn: the last lock holder may be
@@ -239,6 +240,7 @@ func (bs *Set) askCompared(b *Barrier) {
 			p.Silence.Asked(time.Now())
 			bs.host.Send(p, &syncproto.Barrier{
 				ID: b.id, Path: b.about.Path, Below: b.about.Kind == locking.Tree, Asked: b.asked, Fence: b.passOn, Lost: b.lost,
+				Only: b.only,
 			})
 		}
 	}

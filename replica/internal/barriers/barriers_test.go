@@ -25,7 +25,9 @@ func (h fakeHost) Send(p *session.Peer, m syncproto.Message) {
 	h.sent[p] = append(h.sent[p], m.(*syncproto.Barrier))
 }
 
-func (h fakeHost) SendPassed(p *session.Peer, id uint64)            { h.passed[p] = append(h.passed[p], id) }
+func (h fakeHost) SendPassed(p *session.Peer, m *syncproto.Barrier) {
+	h.passed[p] = append(h.passed[p], m.ID)
+}
 func (fakeHost) Expect()                                            {}
 func (fakeHost) ToRelay(*session.Peer, *syncproto.Barrier) []string { return nil }
 

@@ -163,9 +163,9 @@ func (m *Manager) Settle(ctx context.Context) {
 }
 
 // StartBarrier is called with each new grant of a lock. See barriers.Set.AfterGrant.
-func (m *Manager) StartBarrier(g *locking.Grant, about locking.Scope) *barriers.Barrier {
+func (m *Manager) StartBarrier(g *locking.Grant, about locking.Scope, only bool) *barriers.Barrier {
 	m.dropLostHolds()
-	return m.Barriers.AfterGrant(g, about, m.settle.Load() != nil)
+	return m.Barriers.AfterGrant(g, about, only, m.settle.Load() != nil)
 }
 
 // Any reports whether there is a hold.

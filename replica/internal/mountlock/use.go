@@ -164,7 +164,7 @@ func (h *Hold) keep(g *locking.Grant) {
 	if len(h.scopes) == 1 {
 		about = h.scopes[0]
 	}
-	if h.barrier = m.StartBarrier(g, about); h.o.Sure {
+	if h.barrier = m.StartBarrier(g, about, false); h.o.Sure {
 		h.barrier.Persist()
 	}
 	m.mu.Lock()

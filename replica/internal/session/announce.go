@@ -1,8 +1,10 @@
 package session
 
 import (
+	"slices"
 	"time"
 
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/replica/internal/progress"
 	"resonate/syncproto"
@@ -138,13 +140,29 @@ func (a *outbox) Announce(path string, inline bool) {
 // MaxUnanswered is how many barriers of a peer may wait for their answers.
 const MaxUnanswered = 256
 
-// QueuePassed queues the answer to a peer's barrier, behind all that is queued now. It drops the answer if very many
-// are queued already: the peer would give up long before it arrives.
-func (a *outbox) QueuePassed(id uint64) {
-	if a.queuedPassed < MaxUnanswered {
-		a.queuedPassed++
-		a.push(outgoing{passed: &syncproto.Barrier{ID: id, Passed: true}, urgent: true})
+// QueuePassed queues the answer to a peer's barrier, behind all that is queued now and that the peer asks for. It drops
+// the answer if very many are queued already: the peer would give up long before it arrives.
+func (p *Peer) QueuePassed(m *syncproto.Barrier) {
+	if p.queuedPassed >= MaxUnanswered {
+		return
 	}
+	p.queuedPassed++
+	answer := outgoing{passed: &syncproto.Barrier{ID: m.ID, Passed: true}, urgent: true}
+	if m.Only && p.mayOvertake() && !p.queuesAt(m.Path, m.Below) {
+		p.count(answer, 1)
+		p.out, p.deferred = slices.Insert(p.out, 0, answer), false
+		return
+	}
+	p.push(answer)
+}
+
+// queuesAt reports whether a version of path is queued, or with below one of a path below it.
+func (a *outbox) queuesAt(path string, below bool) bool {
+	if dir, _ := merkle.SplitPath(path); a.IsQueued(path) || a.withFiles[dir] {
+		return true
+	}
+	covers := folder.Below(path)
+	return below && slices.ContainsFunc(a.out, func(o outgoing) bool { return o.covers(covers) })
 }
 
 // QueueMessage queues a message behind all that is queued now.

@@ -18,8 +18,8 @@ import (
 //   - An edit (package recent) overtakes the queue, with its content. A plain folder gets each file when its content
 //     is there, in no order. A mount keeps the order by the notices of what is overtaken.
 //   - Nothing overtakes a move, a batch, or what a mount has no notice of, and the answer to a barrier overtakes
-//     nothing. Then all that is ahead is announced at once, without the contents for which the line has no room. The
-//     peer fetches these.
+//     nothing that the peer has asked for. Then all that is ahead is announced at once, without the contents for which
+//     the line has no room. The peer fetches these.
 
 // Limits of the announcements that a peer has not acknowledged yet.
 const (
@@ -99,22 +99,22 @@ func (a *pacing) takeEdit(path string) bool {
 // admitsEdits reports whether the peer has acknowledged enough edits for more.
 func (a *pacing) admitsEdits() bool { return a.unackedEdits < maxUnackedEdits }
 
-// editsOvertake reports whether the queued edits may be sent before the rest of the queue. The files of a bundle have
-// no notices.
-func (p *Peer) editsOvertake() bool {
+// mayOvertake reports whether something may be sent before the rest of the queue. The files of a bundle have no
+// notices.
+func (p *Peer) mayOvertake() bool {
 	allNoticed := !p.noticesDue && len(p.noticedQueue) >= len(p.queued) && len(p.withFiles) == 0
 	return p.ordered == 0 && !p.inBatch && (!p.wantsNotices || allNoticed)
 }
 
 // hurried reports whether something urgent waits behind the head of the queue.
 func (p *Peer) hurried() bool {
-	return p.urgent > 0 || len(p.edits) > 0 && p.admitsEdits() && !p.editsOvertake()
+	return p.urgent > 0 || len(p.edits) > 0 && p.admitsEdits() && !p.mayOvertake()
 }
 
 // overtake sends the queued edits ahead of the rest. A directory that the peer has not heard of precedes its file, and
 // stays queued for its other files.
 func (s *Manager) overtake(p *Peer) (sent bool) {
-	if len(p.edits) == 0 || !p.editsOvertake() || !p.admitsEdits() || p.loading >= maxLoading {
+	if len(p.edits) == 0 || !p.mayOvertake() || !p.admitsEdits() || p.loading >= maxLoading {
 		return false
 	}
 	o := s.beginRound(p, 0)
@@ -150,6 +150,9 @@ func (a *outbox) unqueueOne(path string) {
 
 // pause returns how long the head of the queue has to wait, or 0. budget is how many bytes the next round may add.
 func (p *Peer) pause(now time.Time) (wait time.Duration, budget int) {
+	if head := p.out[0]; head.passed != nil || head.other != nil { // the peer does not acknowledge these
+		return 0, 0
+	}
 	if wait := p.awaitAcks(now); wait > 0 {
 		return wait, 0
 	}
