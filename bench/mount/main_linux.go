@@ -1,5 +1,6 @@
 // Command mount compares resonate's mount with a bare folder and go-fuse's loopback example, in the same run. Two
 // daemons sync a folder, each with a mount. Operations between nodes are measured from one mount to the other.
+// The speed of a machine varies, so the places take turns within each case.
 //
 //	go run ./bench/mount -work /dev/shm
 //
@@ -116,15 +117,12 @@ func measureAll(ctx context.Context, o options, places []*place, notes io.Writer
 			if !slices.Contains(o.cases, c.name) {
 				continue
 			}
+			figures, err := measureInTurns(ctx, o, c, n, places)
+			if err != nil {
+				return nil, nil, err
+			}
 			for _, p := range places {
-				if c.pair && p.peerDir == "" {
-					continue
-				}
-				found, err := p.measure(ctx, o, c, n)
-				if err != nil {
-					return nil, nil, fmt.Errorf("%s, %s: %w", c.name, p.name, err)
-				}
-				for _, f := range found {
+				for _, f := range figures[p] {
 					fmt.Fprintf(notes, "%s: %s: %.3g\n", p.name, f.what, f.value)
 					if table[f.what] == nil {
 						table[f.what] = make(map[string][]float64)

@@ -179,11 +179,10 @@ func await(ctx context.Context, holds func() bool) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for !holds() {
-		select {
-		case <-time.After(100 * time.Microsecond):
-		case <-ctx.Done():
+		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
+		_ = unix.Nanosleep(&unix.Timespec{Nsec: 100_000}, nil) // Go's timers would round that up to a millisecond
 	}
 	return nil
 }

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,6 +28,7 @@ type work struct {
 	o                   options
 	dir, store, peerDir string
 	waitIdle            func(ctx context.Context) error // returns when the nodes have nothing to do
+	pause               func()                          // lets the other places have their turns; the nodes must be almost idle
 }
 
 // A bench is something that is measured.
@@ -48,16 +51,58 @@ var cases = []bench{
 	{"sqlite", true, sqlite},
 }
 
+// measureInTurns runs a case for the nth time in all places that have it. One place works at a time, until it pauses.
+func measureInTurns(ctx context.Context, o options, c bench, n int, places []*place) (figures map[*place][]figure, err error) {
+	figures = make(map[*place][]figure)
+	var turns []func() (struct{}, bool)
+	for _, p := range places {
+		if c.pair && p.peerDir == "" {
+			continue
+		}
+		next, stop := iter.Pull(func(yield func(struct{}) bool) {
+			found, failed := p.measure(ctx, o, c, n, func() { yield(struct{}{}) })
+			if figures[p] = found; failed != nil {
+				err = errors.Join(err, fmt.Errorf("%s, %s: %w", c.name, p.name, failed))
+			}
+		})
+		defer stop()
+		turns = append(turns, next)
+	}
+	for len(turns) > 0 {
+		turns = slices.DeleteFunc(turns, func(next func() (struct{}, bool)) bool {
+			_, paused := next()
+			return !paused
+		})
+	}
+	return figures, err
+}
+
 // measure runs a case for the nth time. Its files stay until the end, because nodes ask for approval when many files
 // are deleted at once.
-func (p *place) measure(ctx context.Context, o options, c bench, n int) ([]figure, error) {
+func (p *place) measure(ctx context.Context, o options, c bench, n int, pause func()) ([]figure, error) {
 	name := fmt.Sprint(c.name, n)
-	w := work{o: o, dir: filepath.Join(p.dir, name), store: filepath.Join(p.store, name), peerDir: filepath.Join(p.peerDir, name), waitIdle: p.waitIdle}
+	w := work{
+		o: o, dir: filepath.Join(p.dir, name), store: filepath.Join(p.store, name), peerDir: filepath.Join(p.peerDir, name),
+		waitIdle: p.waitIdle, pause: pause,
+	}
 	if err := errors.Join(os.Mkdir(w.dir, 0o755), p.waitIdle(ctx)); err != nil {
 		return nil, err
 	}
 	out, err := c.do(ctx, w)
 	return out, errors.Join(err, p.waitIdle(ctx))
+}
+
+// sample calls f so many times, each in a turn of its own, and returns the median of its results.
+func (w work) sample(times int, f func() (float64, error)) (float64, error) {
+	values := make([]float64, times)
+	for i := range values {
+		w.pause()
+		var err error
+		if values[i], err = f(); err != nil {
+			return 0, err
+		}
+	}
+	return median(values), nil
 }
 
 // fill writes the large file, opened write-only, as cp and the shell do.
@@ -88,36 +133,71 @@ func warm(size int) error {
 	return unix.Munmap(memory)
 }
 
-func read(ctx context.Context, w work) (out []figure, err error) {
-	if err := errors.Join(fill(filepath.Join(w.store, "f"), w.o.size), w.waitIdle(ctx), warm(w.o.size)); err != nil {
+// largeSamples is how often a run writes the large file, or reads it for the first time.
+const largeSamples = 3
+
+func read(ctx context.Context, w work) ([]figure, error) {
+	stored := filepath.Join(w.store, "f")
+	if err := errors.Join(fill(stored, w.o.size), w.waitIdle(ctx)); err != nil {
 		return nil, err
 	}
 	piece := make([]byte, 1<<20)
-	for _, when := range []string{"the first time", "again", "a third time"} {
+	once := func() (float64, error) {
 		begun := time.Now()
 		f, err := os.Open(filepath.Join(w.dir, "f"))
 		if err != nil {
-			return nil, err
+			return 0, err
 		}
 		for err == nil {
 			_, err = f.Read(piece)
 		}
 		if f.Close(); err != io.EOF {
-			return nil, err
+			return 0, err
 		}
-		out = append(out, figure{"read the large file " + when + ", GB/s", float64(w.o.size) / 1024 / time.Since(begun).Seconds()})
+		return w.rate(begun), nil
 	}
-	return out, os.Remove(filepath.Join(w.store, "f"))
+	first, err := w.sample(largeSamples, func() (float64, error) {
+		if err := errors.Join(w.uncache(), warm(w.o.size)); err != nil {
+			return 0, err
+		}
+		return once()
+	})
+	if err != nil {
+		return nil, err
+	}
+	again, err := w.sample(3*largeSamples, once)
+	out := []figure{{"read the large file the first time, GB/s", first}, {"read the large file again, GB/s", again}}
+	return out, errors.Join(err, os.Remove(stored))
+}
+
+// uncache makes a mount forget the pages of the large file. Those of the stored file stay.
+func (w work) uncache() error {
+	if w.dir == w.store {
+		return nil
+	}
+	f, err := os.Open(filepath.Join(w.dir, "f"))
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())
+}
+
+// rate returns the GB/s of a read or write of the large file that ends now.
+func (w work) rate(begun time.Time) float64 {
+	return float64(w.o.size) / 1024 / time.Since(begun).Seconds()
 }
 
 func write(ctx context.Context, w work) ([]figure, error) {
-	if err := warm(w.o.size); err != nil {
-		return nil, err
-	}
-	begun := time.Now()
-	err := fill(filepath.Join(w.dir, "f"), w.o.size)
-	out := []figure{{"write it, GB/s", float64(w.o.size) / 1024 / time.Since(begun).Seconds()}}
-	return out, errors.Join(err, w.waitIdle(ctx), os.Remove(filepath.Join(w.store, "f")))
+	rate, err := w.sample(largeSamples, func() (float64, error) {
+		if err := warm(w.o.size); err != nil {
+			return 0, err
+		}
+		begun := time.Now()
+		err := fill(filepath.Join(w.dir, "f"), w.o.size)
+		rate := w.rate(begun)
+		return rate, errors.Join(err, w.waitIdle(ctx), os.Remove(filepath.Join(w.store, "f")), w.waitIdle(ctx))
+	})
+	return []figure{{"write it, GB/s", rate}}, err
 }
 
 func files(_ context.Context, w work) ([]figure, error) {
@@ -151,7 +231,8 @@ func gitStatus(ctx context.Context, w work) ([]figure, error) {
 		return nil, err
 	}
 	var times []float64
-	for i := range 9 {
+	for i := range 19 {
+		w.pause()
 		begun := time.Now()
 		if err := git(w.dir, "status", "--porcelain"); err != nil {
 			return nil, err
@@ -170,15 +251,18 @@ func mean(values []float64) (sum float64) {
 	return sum
 }
 
-// each returns the mean time of one call of f, in microseconds.
-func each(times int, f func() error) (float64, error) {
-	begun := time.Now()
-	for range times {
-		if err := f(); err != nil {
-			return 0, err
+// each returns the time of one call of f, in microseconds: the median of the means of some series.
+func (w work) each(f func() error) (float64, error) {
+	const series, calls = 25, 400
+	return w.sample(series, func() (float64, error) {
+		begun := time.Now()
+		for range calls {
+			if err := f(); err != nil {
+				return 0, err
+			}
 		}
-	}
-	return float64(time.Since(begun).Microseconds()) / float64(times), nil
+		return float64(time.Since(begun).Microseconds()) / calls, nil
+	})
 }
 
 func small(ctx context.Context, w work) ([]figure, error) {
@@ -186,7 +270,7 @@ func small(ctx context.Context, w work) ([]figure, error) {
 	if err := errors.Join(os.WriteFile(path, content, 0o644), w.waitIdle(ctx)); err != nil {
 		return nil, err
 	}
-	reading, err := each(5000, func() error { _, err := os.ReadFile(path); return err })
+	reading, err := w.each(func() error { _, err := os.ReadFile(path); return err })
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +278,7 @@ func small(ctx context.Context, w work) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	writing, err := each(5000, func() error { _, err := f.WriteAt(content, 0); return err })
+	writing, err := w.each(func() error { _, err := f.WriteAt(content, 0); return err })
 	return []figure{{"open, read and close a small file, us", reading}, {"write 4 KiB in place, us", writing}}, errors.Join(err, f.Close())
 }
 
@@ -205,7 +289,10 @@ func flock(_ context.Context, w work) ([]figure, error) {
 	}
 	defer f.Close()
 	var times []float64
-	for range 5000 {
+	for i := range 10000 {
+		if i%500 == 0 {
+			w.pause()
+		}
 		begun := time.Now()
 		if err := errors.Join(unix.Flock(int(f.Fd()), unix.LOCK_EX), unix.Flock(int(f.Fd()), unix.LOCK_UN)); err != nil {
 			return nil, err
@@ -218,7 +305,10 @@ func flock(_ context.Context, w work) ([]figure, error) {
 // edit measures the time from writing and closing a file on one node until it is read on the other.
 func edit(ctx context.Context, w work) ([]figure, error) {
 	var times []float64
-	for i := range 300 {
+	for i := range 600 {
+		if i%10 == 0 {
+			w.pause()
+		}
 		name, content := fmt.Sprint("f", i%10), fmt.Sprintf("content %d", i)
 		begun := time.Now()
 		if err := os.WriteFile(filepath.Join(w.dir, name), []byte(content), 0o644); err != nil {
@@ -255,6 +345,9 @@ func handOver(ctx context.Context, w work) ([]figure, error) {
 		return nil, err
 	}
 	for i := range 100 {
+		if i%4 == 0 {
+			w.pause()
+		}
 		holder, waiter := ends[i%2], ends[1-i%2]
 		had := make(chan error, 1)
 		go func() { had <- unix.Flock(int(waiter.Fd()), unix.LOCK_EX) }()
@@ -270,7 +363,7 @@ func handOver(ctx context.Context, w work) ([]figure, error) {
 
 // sqlite has programs on both nodes write to one database.
 func sqlite(ctx context.Context, w work) ([]figure, error) {
-	const each = 300
+	const series, each = 9, 50
 	write := func(dir, text string) *exec.Cmd {
 		cmd := exec.CommandContext(ctx, "sqlite3", "-bail", "-cmd", ".timeout 60000", filepath.Join(dir, "t.db"))
 		cmd.Stdin, cmd.Stderr = strings.NewReader(text), os.Stderr
@@ -279,11 +372,14 @@ func sqlite(ctx context.Context, w work) ([]figure, error) {
 	if err := errors.Join(write(w.dir, "create table t (n integer);").Run(), w.waitIdle(ctx)); err != nil {
 		return nil, fmt.Errorf("sqlite3: %w", err)
 	}
-	one, two := write(w.dir, strings.Repeat("insert into t values (1);\n", each)), write(w.peerDir, strings.Repeat("insert into t values (2);\n", each))
-	begun := time.Now()
-	if err := errors.Join(one.Start(), two.Start()); err != nil {
-		return nil, err
-	}
-	err := errors.Join(one.Wait(), two.Wait())
-	return []figure{{"an SQLite transaction, both nodes at once, ms", time.Since(begun).Seconds() * 1000 / (2 * each)}}, err
+	ms, err := w.sample(series, func() (float64, error) {
+		one, two := write(w.dir, strings.Repeat("insert into t values (1);\n", each)), write(w.peerDir, strings.Repeat("insert into t values (2);\n", each))
+		begun := time.Now()
+		if err := errors.Join(one.Start(), two.Start()); err != nil {
+			return 0, err
+		}
+		err := errors.Join(one.Wait(), two.Wait())
+		return time.Since(begun).Seconds() * 1000 / (2 * each), err
+	})
+	return []figure{{"an SQLite transaction, both nodes at once, ms", ms}}, err
 }
