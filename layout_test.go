@@ -292,7 +292,7 @@ var imports = map[string][]string{
 	"syncproto":         {"merkle", "wire"},
 	"syncproto/sshconn": {"chores", "durable", "internal/sleep"},
 	"beneath":           nil,
-	"fusefs":            {"beneath", "fusefs/internal/shown", "internal/idle", "internal/listorder"},
+	"fusefs":            {"beneath", "fusefs/internal/shown", "internal/idle", "internal/sleep", "internal/listorder"},
 	"fusefs/foldtest":   nil, // for tests alone: no other package may import it
 	"ignore":            nil,
 	"chores":            nil,

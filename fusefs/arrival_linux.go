@@ -1,12 +1,15 @@
 package fusefs
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/sleep"
 )
 
 // arrivalStep is the interval at which a creation that waits for its lock checks whether the file has arrived.
@@ -15,36 +18,25 @@ const arrivalStep = 20 * time.Millisecond
 // holdToCreate is holdName for a name that is to be created. Another machine may have created and locked it. So the
 // wait ends with EEXIST as soon as the name is here.
 func (n *node) holdToCreate(request *fuse.Context, name string, dir bool) (Hold, string, error) {
-	ctx, cancel, claim := waiting(request, n.m.o.NameWait)
-	defer cancel()
-	claim.Dir = dir
 	exists := func() bool {
 		return n.expected(name).isOther() || n.in(func(d directory) error { return d.statName(name, new(unix.Statx_t)) }) == nil
 	}
-	var (
-		mu            sync.Mutex
-		over, arrived bool
-		check         *time.Timer
-	)
-	mu.Lock()
-	check = time.AfterFunc(arrivalStep, func() {
-		mu.Lock()
-		defer mu.Unlock()
-		if over {
-			return
-		}
-		if arrived = exists(); arrived {
+	var arrived bool
+	claim, most := limits(n.m.o.NameWait)
+	claim.Dir = dir
+	ctx, stop := onceWaited(request, func() (context.Context, context.CancelFunc) {
+		ctx, cancel := waitFor(request, most)
+		var checks sync.WaitGroup
+		checks.Go(func() {
+			for !arrived && sleep.For(ctx, arrivalStep) == nil {
+				arrived = exists()
+			}
 			cancel()
-		} else {
-			check.Reset(arrivalStep)
-		}
+		})
+		return ctx, func() { cancel(); checks.Wait() }
 	})
-	mu.Unlock()
 	hold, p, err := n.holdNameIn(ctx, claim, name)
-	mu.Lock()
-	defer mu.Unlock()
-	over = true
-	check.Stop()
+	stop()
 	if err != nil && arrived || errors.Is(err, ErrHeld) && exists() {
 		err = unix.EEXIST
 	}

@@ -10,11 +10,10 @@ import (
 
 // statusOf is the one place where errors become errnos.
 func statusOf(err error) fuse.Status {
-	var errno syscall.Errno
-	switch {
+	switch errno, isErrno := errors.AsType[syscall.Errno](err); {
 	case err == nil:
 		return fuse.OK
-	case errors.As(err, &errno):
+	case isErrno:
 		return fuse.Status(errno)
 	case errors.Is(err, errNameless):
 		return fuse.ENOENT

@@ -138,8 +138,11 @@ func (n *node) awaitNewest(request *fuse.Context, flags uint32, repeated bool) e
 		n.m.stale.found(request.Pid, n)
 		return n.m.stale.note(name)
 	}
+	if outdated || !n.m.expects() {
+		return nil
+	}
 	p, err := n.path()
-	if outdated || err != nil || !n.m.expects() {
+	if err != nil {
 		return nil
 	}
 	if v != nil {
@@ -181,6 +184,7 @@ func (n *node) isExpected(parent *node, name string) bool {
 
 // Refresh implements Refresher.
 func (m *Mount) Refresh(paths []string) {
+	m.invalidator.hurry()
 	dirs := make(map[*node]bool) // whether its listing has changed
 	var files []*node
 	for _, p := range paths {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"errors"
 	"maps"
 	"os"
 	"slices"
@@ -38,18 +37,18 @@ const (
 
 // An invalidator watches the store, and invalidates the kernel's cache of what changes there.
 type invalidator struct {
-	file *os.File // of inotify
-	fd   int
+	fd   int // of inotify; -1: there is none
 	most int
+	pace
 
 	work    sync.WaitGroup
-	reading sync.Mutex // held while events are read and handled
+	reading sync.Mutex     // held while events are read and handled
+	events  [64 << 10]byte // guarded by reading
 
 	mu        sync.Mutex
 	dirs      map[int32]*node
-	marks     map[int32]chan struct{} // closed when all earlier events are handled
-	notifying int                     // goroutines that are sending invalidations
-	quiet     chan struct{}           // closed when there is none; nil: nobody waits for that
+	notifying int           // goroutines that are sending invalidations
+	quiet     chan struct{} // closed when there is none; nil: nobody waits for that
 	closed    bool
 }
 
@@ -74,7 +73,7 @@ var fullyWatched = []int64{unix.TMPFS_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.OVERLA
 
 // newInvalidator starts inotify for the store. If that is unavailable, the kernel caches nothing.
 func newInvalidator(store string) *invalidator {
-	e := &invalidator{dirs: make(map[int32]*node), marks: make(map[int32]chan struct{})}
+	e := &invalidator{fd: -1, pace: newPace(), dirs: make(map[int32]*node)}
 	var st unix.Stat_t
 	var fs unix.Statfs_t
 	if unix.Stat(store, &st) != nil || unix.Statfs(store, &fs) != nil || unix.Major(st.Dev) == 0 && !slices.Contains(fullyWatched, int64(fs.Type)) {
@@ -84,7 +83,7 @@ func newInvalidator(store string) *invalidator {
 	if err != nil {
 		return e
 	}
-	e.file, e.fd = os.NewFile(uintptr(fd), "inotify"), fd
+	e.fd = fd
 	text, _ := os.ReadFile("/proc/sys/fs/inotify/max_user_watches")
 	limit, _ := strconv.Atoi(strings.TrimSpace(string(text)))
 	e.most = limit / watchShare
@@ -96,10 +95,13 @@ func (e *invalidator) close() {
 	e.mu.Lock()
 	e.closed = true
 	e.mu.Unlock()
-	if e.file != nil {
-		e.file.Close()
-	}
+	e.stop()
 	e.work.Wait()
+	e.reading.Lock()
+	defer e.reading.Unlock()
+	if e.fd >= 0 {
+		unix.Close(e.fd)
+	}
 }
 
 // watch starts to watch a directory if it can, and reports whether it is watched.
@@ -107,7 +109,7 @@ func (d directory) watch() bool {
 	n, e := d.node, d.m.invalidator
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if watched := n.kept.watch != 0; watched || e.file == nil || len(e.dirs) >= e.most || d.at == marker {
+	if watched := n.kept.watch != 0; watched || e.fd < 0 || e.closed || len(e.dirs) >= e.most || d.at == marker {
 		return watched
 	}
 	wd, err := unix.InotifyAddWatch(e.fd, d.ref.ProcPath(), watchMask)
@@ -254,35 +256,6 @@ func (n *node) noteCreating(name string, now making) bool {
 	return true
 }
 
-// readEvents handles inotify events until the invalidator is closed.
-func (m *Mount) readEvents() {
-	if m.invalidator.file == nil {
-		return
-	}
-	queue, err := m.invalidator.file.SyscallConn()
-	buf := make([]byte, 64<<10)
-	for err == nil {
-		var failed error
-		err = queue.Read(func(fd uintptr) bool {
-			m.invalidator.reading.Lock()
-			defer m.invalidator.reading.Unlock()
-			size, err := unix.Read(int(fd), buf)
-			if err == unix.EAGAIN {
-				return false
-			}
-			if err != unix.EINTR {
-				failed = err
-			}
-			m.handleEvents(buf[:max(size, 0)])
-			return true
-		})
-		err = errors.Join(err, failed)
-	}
-	if _, closed := m.invalidator.file.Read(nil); !errors.Is(closed, os.ErrClosed) { // err does not show whether the file was closed
-		m.o.Log.Error("the mount no longer sees changes in the folder: restart the daemon", "cause", err)
-	}
-}
-
 // handleEvents handles a buffer of events in the format of inotify(7).
 func (m *Mount) handleEvents(events []byte) {
 	for len(events) >= unix.SizeofInotifyEvent {
@@ -303,10 +276,6 @@ func (m *Mount) handleEvent(wd int32, mask uint32, name string) {
 	e.mu.Lock()
 	n := e.dirs[wd]
 	if mask&unix.IN_IGNORED != 0 {
-		if mark := e.marks[wd]; mark != nil {
-			close(mark)
-			delete(e.marks, wd)
-		}
 		if n != nil {
 			delete(e.dirs, wd)
 			n.kept = kept{}
@@ -356,10 +325,6 @@ func (m *Mount) eventsLost() {
 	for _, n := range e.dirs {
 		names[n] = slices.Collect(maps.Keys(n.kept.absent))
 	}
-	for wd, mark := range e.marks {
-		close(mark)
-		delete(e.marks, wd)
-	}
 	e.mu.Unlock()
 	for n, absent := range names {
 		n.invalidate(true)
@@ -378,14 +343,7 @@ func (m *Mount) awaitInvalidations(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	e := m.invalidator
-	if e.idle() {
-		return
-	}
-	select {
-	case <-e.mark():
-	case <-ctx.Done():
-		return
-	}
+	_ = m.readQueued(ctx) // readEvents reports an error
 	e.mu.Lock()
 	if e.notifying > 0 && e.quiet == nil {
 		e.quiet = make(chan struct{})
@@ -398,35 +356,6 @@ func (m *Mount) awaitInvalidations(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
-}
-
-// idle reports whether no event and no invalidation is pending.
-func (e *invalidator) idle() bool {
-	if e.file == nil {
-		return true
-	}
-	e.reading.Lock()
-	defer e.reading.Unlock()
-	waiting, err := unix.IoctlGetInt(e.fd, unix.TIOCINQ)
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return err == nil && waiting == 0 && e.notifying == 0
-}
-
-// mark returns a channel that is closed when all earlier events are handled. It removes a dummy watch, whose IN_IGNORED
-// event is queued behind them. It needs inotify; without that, the invalidator is always idle.
-func (e *invalidator) mark() <-chan struct{} {
-	seen := make(chan struct{})
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	wd, err := unix.InotifyAddWatch(e.fd, "/proc/self/exe", unix.IN_DELETE_SELF)
-	if err != nil {
-		close(seen)
-		return seen
-	}
-	e.marks[int32(wd)] = seen
-	_, _ = unix.InotifyRmWatch(e.fd, uint32(wd))
-	return seen
 }
 
 // changes schedules the invalidation of a name in the directory n.

@@ -27,7 +27,7 @@ var modeOf = map[beneath.Kind]uint32{beneath.File: unix.S_IFREG, beneath.Dir: un
 // OpenDir implements fuse.RawFileSystem. If it is refused, the kernel opens directories by itself, and caches their
 // listings. That is right only where all changes raise events.
 func (s *server) OpenDir(<-chan struct{}, *fuse.OpenIn, *fuse.OpenOut) fuse.Status {
-	if s.invalidator.file != nil && s.o.Far == nil {
+	if s.invalidator.fd >= 0 && s.o.Far == nil {
 		return fuse.ENOSYS
 	}
 	return fuse.OK

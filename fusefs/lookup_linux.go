@@ -87,18 +87,31 @@ func (s *server) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, 
 			return statusOf(err)
 		}
 	}
-	err := n.in(func(d directory) error {
-		child, err := d.lookup(name, out)
-		if err == nil && s.stale.has(name) {
-			s.stale.found(in.Pid, child)
-		}
-		return err
-	})
-	if err == unix.ENOENT && n.absent(name) {
+	err := error(unix.ENOENT)
+	if !n.surelyLacks(name) {
+		err = n.in(func(d directory) error {
+			child, err := d.lookup(name, out)
+			if err == nil && s.stale.has(name) {
+				s.stale.found(in.Pid, child)
+			}
+			return err
+		})
+	}
+	if n.lacked.Store(err == unix.ENOENT); err == unix.ENOENT && n.absent(name) {
 		out.SetEntryTimeout(keepTime)
 		return fuse.OK
 	}
 	return statusOf(err)
+}
+
+// surelyLacks reports whether a name is missing, if that can be told without the directory's path, which is slow to
+// find. The kernel asks so before each creation. Only a directory in which the last lookup has failed is tried.
+func (n *node) surelyLacks(name string) bool {
+	if !n.lacked.Load() || n.m.o.Far != nil || n.m.expects() || !n.isWatched() {
+		return false
+	}
+	var st unix.Statx_t
+	return n.on(func(dir beneath.Ref) error { return dir.StatName(name, &st) }) == unix.ENOENT
 }
 
 // lookup returns the node of a name, with a reference for the kernel.

@@ -26,6 +26,7 @@ type Mount struct {
 	o        Options
 	expecter Expecter   // o.Folder, if it is one
 	owner    fuse.Owner // of this process
+	umask    uint32     // likewise
 	root     *beneath.Root
 	prefix   string // the kernel's path of the store, with a slash behind it
 	server   *fuse.Server
@@ -72,7 +73,7 @@ func New(o Options) (_ *Mount, err error) {
 	}
 	m := &Mount{
 		o: o, owner: fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())}, closed: make(chan struct{}),
-		mostPinned: mostPinned(), waiting: make(waits),
+		umask: ownUmask(), mostPinned: mostPinned(), waiting: make(waits),
 	}
 	m.expecter, _ = o.Folder.(Expecter)
 	if err := m.openStore(); err != nil {

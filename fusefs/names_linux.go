@@ -180,6 +180,7 @@ func (n *node) createOrOpen(ctx *fuse.Context, in *fuse.CreateIn, name string, o
 func (d directory) create(ctx *fuse.Context, in *fuse.CreateIn, name string, out *fuse.CreateOut) (h *handle, err error) {
 	kept := d.watch()
 	d.makesFile(name)
+	d.m.invalidator.ownChanges.Add(1)
 	defer func() { d.madeFile(name, err == nil) }()
 	if err := d.admit(ctx, name); err != nil {
 		return nil, err

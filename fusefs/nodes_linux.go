@@ -63,6 +63,7 @@ type node struct {
 	lost    atomic.Bool // it was used under a lock that was lost: see fence_linux.go
 	awaited atomic.Bool // a program has waited for its expected version
 	ranged  atomic.Bool // a process has locked it by fcntl
+	lacked  atomic.Bool // the last lookup in this directory has found nothing
 }
 
 func (n *node) isDir() bool  { return n.kind == unix.S_IFDIR }

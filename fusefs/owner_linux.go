@@ -1,6 +1,10 @@
 package fusefs
 
 import (
+	"bytes"
+	"math"
+	"os"
+
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
@@ -20,7 +24,7 @@ const (
 // A creation is the mode and the owner that a new file is to get.
 type creation struct {
 	perm     uint32
-	inherits bool // the directory has a default ACL, which replaces the umask
+	asStored bool // the store masks perm rightly: by the same umask, or by a default ACL, which replaces the umask
 	uid, gid int  // -1: as the store gives it
 }
 
@@ -30,8 +34,7 @@ func (m *Mount) creation(dir beneath.Ref, caller fuse.Caller, mode, umask uint32
 		mode = m.unshown(caller.Pid, mode)
 	}
 	c := creation{perm: mode & 0o7777, uid: -1, gid: -1}
-	size, err := dir.GetXattr(defaultACL, nil)
-	if c.inherits = err == nil && size > 0; !c.inherits {
+	if c.asStored = umask == m.umask || hasDefaultACL(dir); !c.asStored {
 		c.perm &^= umask
 	}
 	var st unix.Statx_t
@@ -45,6 +48,20 @@ func (m *Mount) creation(dir beneath.Ref, caller fuse.Caller, mode, umask uint32
 		c.uid, c.gid = int(caller.Uid), int(caller.Gid)
 	}
 	return c
+}
+
+func hasDefaultACL(dir beneath.Ref) bool {
+	size, err := dir.GetXattr(defaultACL, nil)
+	return err == nil && size > 0
+}
+
+// ownUmask returns the umask of this process, or a number that is no umask. umask(2) cannot tell it without a change.
+func ownUmask() uint32 {
+	status, _ := os.ReadFile("/proc/self/status")
+	if !bytes.Contains(status, []byte("\nUmask:")) {
+		return math.MaxUint32
+	}
+	return uint32(statusField(status, "Umask", 8))
 }
 
 // initial is the mode to create the file with. It gets its privileges when it has its owner.
@@ -64,7 +81,7 @@ func (c creation) finish(ref beneath.Ref, st *unix.Statx_t) error {
 		return err
 	}
 	have, kind := uint32(st.Mode)&0o7777, uint32(st.Mode)&unix.S_IFMT
-	if c.inherits {
+	if c.asStored {
 		perm = perm&^0o777 | have&0o777
 	}
 	if kind == unix.S_IFDIR {

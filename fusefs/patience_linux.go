@@ -16,8 +16,7 @@ import (
 // signals do not end it: a timer's would make a write fail. It costs nothing unless a caller waits on it.
 type patience struct {
 	context.Context // that of the request, without its cancellation
-	request         context.Context
-	most            time.Duration
+	begin           func() (context.Context, context.CancelFunc)
 
 	mu     sync.Mutex
 	over   bool
@@ -27,7 +26,12 @@ type patience struct {
 
 // patient returns a patience that ends after a time without progress.
 func patient(ctx context.Context, most time.Duration) (context.Context, context.CancelFunc) {
-	p := &patience{Context: context.WithoutCancel(ctx), request: ctx, most: most}
+	return onceWaited(ctx, func() (context.Context, context.CancelFunc) { return waitFor(ctx, most) })
+}
+
+// onceWaited returns a patience that calls begin when a caller first waits, and ends with the context that it returns.
+func onceWaited(request context.Context, begin func() (context.Context, context.CancelFunc)) (context.Context, context.CancelFunc) {
+	p := &patience{Context: context.WithoutCancel(request), begin: begin}
 	return p, p.end
 }
 
@@ -45,7 +49,7 @@ func (p *patience) current(waits bool) context.Context {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.waited == nil && (waits || p.over) {
-		p.waited, p.cancel = waitFor(p.request, p.most)
+		p.waited, p.cancel = p.begin()
 		if p.over {
 			p.cancel()
 		}

@@ -46,7 +46,9 @@ func TestPermissionsAreTheFolders(t *testing.T) {
 		must(t, unix.Chmod(in("group"), 0o2777))
 		for _, user := range []syscall.Credential{{Uid: 12, Gid: 34}, {Uid: 90, Gid: 56}} {
 			cmd := exec.Command("sh", "-c", `cd "$1"; umask 027; u=$(id -u); cat closed; echo >> shared;
-				touch $u inherits/$u group/$u; mkdir d$u group/d$u; stat -c '%n %a %u %g' closed $u */$u d$u group/d$u`, "sh", root)
+				touch $u inherits/$u group/$u; mkdir d$u group/d$u; stat -c '%n %a %u %g' closed $u */$u d$u group/d$u;
+				umask $2; touch same$u inherits/same$u; mkdir group/same$u; stat -c '%n %a' same$u */same$u`,
+				"sh", root, fmt.Sprintf("%03o", ownUmask()))
 			cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &user}
 			out, err := cmd.CombinedOutput()
 			must(t, err)

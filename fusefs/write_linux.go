@@ -127,8 +127,14 @@ func (n *node) hold(ctx context.Context, c Claim) (Hold, string, error) {
 
 // waiting returns the context and the claim of a change that waits for some time for a lock that another node uses.
 func waiting(request context.Context, wait time.Duration) (context.Context, context.CancelFunc, Claim) {
-	ctx, cancel := patient(request, max(wait, absentWait))
-	return ctx, cancel, Claim{Wait: max(wait, time.Nanosecond)}
+	claim, most := limits(wait)
+	ctx, cancel := patient(request, most)
+	return ctx, cancel, claim
+}
+
+// limits returns the claim of such a change, and how long it waits at most without progress.
+func limits(wait time.Duration) (c Claim, most time.Duration) {
+	return Claim{Wait: max(wait, time.Nanosecond)}, max(wait, absentWait)
 }
 
 // waitingToWrite is waiting for a write through a file that was opened with some flags.
@@ -136,7 +142,9 @@ func (m *Mount) waitingToWrite(request context.Context, flags uint32) (context.C
 	if flags&unix.O_NONBLOCK == 0 {
 		return waiting(request, m.o.WriteWait)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(request), min(m.o.WriteWait, hastyWait))
+	ctx, cancel := onceWaited(request, func() (context.Context, context.CancelFunc) {
+		return context.WithTimeout(context.WithoutCancel(request), min(m.o.WriteWait, hastyWait))
+	})
 	return ctx, cancel, Claim{}
 }
 
@@ -304,6 +312,7 @@ func (n *node) write(request *fuse.Context, flags uint32, do edit) error {
 	}
 	defer f.release()
 	defer f.endWrite()
+	n.m.invalidator.ownChanges.Add(1)
 	changed, err := do(fd)
 	if err == nil {
 		err = n.m.losePrivileges(request, fd)
