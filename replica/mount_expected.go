@@ -183,7 +183,8 @@ func (r *Replica) noticeOfRead(path string, h *hashState) (n syncproto.Notice, o
 	if !h.event || info.Kind != beneath.File || folder.SameDisk(recorded, info) {
 		return n, false
 	}
-	h.closed = h.closed || !r.busyWriting(path)
+	instant := info.Size <= inlineData && !h.again // it is published in a moment, also if it is still open
+	h.closed = h.closed || instant || !r.busyWriting(path)
 	return syncproto.Notice{
 		Path: path, Kind: merkle.File, Mode: info.Mode, Size: info.Size, MTime: info.MTime, Owner: r.folder.OwnerName(info),
 		Replaces: recorded.Inode != info.Inode,

@@ -12,6 +12,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/mountlock"
 	"resonate/replica/internal/spans"
 	"resonate/syncproto"
 	"resonate/transfer"
@@ -495,6 +496,7 @@ func (r *Replica) Opens(file int) { r.spans.Opens(file) }
 // closes the descriptor that it wrote to.
 func (r *Replica) Written(file int, start, end int64) {
 	r.spans.Written(file, merkle.Span{Start: start, End: end})
+	r.events.Gather(mountlock.WritePause)
 }
 
 // recordedFor returns the blocks that a file had before the mount wrote to it, if the record surely has that state.

@@ -136,21 +136,31 @@ func (w *Watcher) flushing() bool {
 	return false
 }
 
-// Gather lets events accumulate for d, unless Flush is called, so that a series of changes needs fewer checks.
-func (w *Watcher) Gather(d time.Duration) { w.gathers.Store(time.Now().Add(d).UnixNano()) }
+// Gather lets events accumulate for d, unless Flush is called, so that a series of changes needs fewer checks. It
+// does not shorten an earlier period.
+func (w *Watcher) Gather(d time.Duration) {
+	if until := time.Now().Add(d).UnixNano(); until > w.gathers.Load() {
+		w.gathers.Store(until)
+	}
+}
 
-// gather waits for the period that Gather set.
-func (w *Watcher) gather(ctx context.Context) {
+// gather waits for the period that Gather set. It then handles the events of that period, so that they make one batch.
+func (w *Watcher) gather(ctx context.Context) (err error) {
 	wait := time.Until(time.Unix(0, w.gathers.Load()))
 	if wait <= 0 || w.anyFlush() {
-		return
+		return nil
 	}
 	select {
 	case <-time.After(wait):
 	case <-w.asked:
 		signal(w.asked) // pass the signal on to Run
 	case <-ctx.Done():
+		return nil
 	}
+	for left := len(w.feed.events); left > 0 && len(w.feed.events) > 0 && err == nil; left -= drainMax {
+		err = w.drain(<-w.feed.events, true)
+	}
+	return err
 }
 
 // anyFlush reports whether a call of Flush is waiting.

@@ -214,7 +214,9 @@ func (w *Watcher) Run(ctx context.Context) error {
 
 	w.push(".", false)
 	for {
-		w.gather(ctx)
+		if err := w.gather(ctx); err != nil {
+			return err
+		}
 		if err := w.offer(); err != nil {
 			return err
 		}

@@ -93,13 +93,13 @@ func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (
 	if !o.resolves && (h.dropIgnored() || !o.Linked && h.useNow()) {
 		return h, nil
 	}
-	if err := h.awaitRename(ctx); err != nil {
-		return nil, err
-	}
-	for begun := time.Now(); ; {
+	for begun, first := time.Now(), true; ; first = false {
 		var state reconcile.Locks
-		var had, here bool
+		var had, here, renamed bool
 		err := m.Loop.Do(ctx, func() {
+			if renamed = first && h.mayBeRenamed(); renamed {
+				return
+			}
 			state = m.Permits.State(time.Now())
 			h.alone = m.Locks == nil || !m.Host.SharesLocks()
 			h.addOtherNames()
@@ -107,6 +107,11 @@ func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (
 			here = had && h.here()
 			m.allowFastHolds(here)
 		})
+		if err == nil && renamed {
+			h.awaitRename(ctx)
+			begun = time.Now()
+			continue
+		}
 		if err == nil && !had && state == reconcile.LocksGranted {
 			had, err = h.ask(ctx, begun)
 		}
@@ -128,20 +133,17 @@ func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (
 	}
 }
 
-// awaitRename waits for the watcher before a file with an unknown name is locked. The file may just have been renamed
-// in the plain folder, and another node may have locked it under its old name.
-func (h *Hold) awaitRename(ctx context.Context) error {
-	if !h.o.Sure || h.o.resolves {
-		return nil
-	}
-	var unknown bool
-	if err := h.m.Loop.Do(ctx, func() { unknown = h.m.Catalog.CurrentDisk(h.path).Kind == 0 }); err != nil || !unknown {
-		return err
-	}
+// mayBeRenamed reports whether a program locks a file with an unknown name. The file may just have been renamed in the
+// plain folder, and another node may have locked it under its old name.
+func (h *Hold) mayBeRenamed() bool {
+	return h.o.Sure && !h.o.resolves && h.m.Catalog.CurrentDisk(h.path).Kind == 0
+}
+
+// awaitRename waits for the watcher to report such a rename.
+func (h *Hold) awaitRename(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	_ = h.m.Events.Flush(ctx) // without all events, the lock covers the names that are known
-	return nil
 }
 
 // addOtherNames extends the hold of a file to the names that other nodes may know it by: its hard links, and its name

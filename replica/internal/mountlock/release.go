@@ -20,6 +20,8 @@ type released struct {
 	gathers  bool // a timer will call wake
 	flushing bool // the events of the holds that were taken from list are awaited
 
+	scanned string // the file that Wrote has last passed to the loop, until its hold is released
+
 	since   time.Time       // the start of the window in which files are counted
 	files   map[string]bool // changed since
 	rushing bool            // the previous window had many
@@ -32,6 +34,11 @@ const (
 	rushTime  = 100 * time.Millisecond
 	RushFiles = 16 // in that time
 )
+
+// WritePause is how long events gather after a write in the mount, so that a series of writes needs one check. The
+// mount itself reports when the file is closed. The watcher's report then makes the loop read the file again, and must
+// not delay sending it. So the end of its hold, which needs that report, waits as long, unless something else changes.
+const WritePause = 2 * time.Millisecond
 
 // rushes counts a file that was changed, and reports whether many are. The caller holds the mutex.
 func (q *released) rushes(path string, now time.Time) bool {
@@ -49,6 +56,18 @@ func (q *released) unreported() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.list) > 0 || q.flushing
+}
+
+// scansNow reports whether a closed file is to be scanned before the watcher reports it.
+func (q *released) scansNow(path string) bool {
+	unreported := q.unreported()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.rushes(path, time.Now()) || unreported {
+		return false
+	}
+	q.scanned = path
+	return true
 }
 
 // wake wakes EndHolds to end the released holds.
@@ -73,16 +92,30 @@ func (h *Hold) End() {
 	q := &h.m.released
 	q.mu.Lock()
 	q.list = append(q.list, h)
-	later := q.rushes(h.path, time.Now()) && !h.o.Sure && h.section.Load() == nil // another node may wait for what a program has locked
-	gathers := q.gathers
-	q.gathers = gathers || later
+	pause, gathers := q.pauseFor(h), q.gathers
+	q.gathers = gathers || pause == RushPause
 	q.mu.Unlock()
-	if !later {
+	if pause == 0 {
 		q.wake()
 	} else if !gathers {
-		h.m.Events.Gather(RushPause)
-		time.AfterFunc(RushPause, q.wake)
+		h.m.Events.Gather(pause)
+		time.AfterFunc(pause, q.wake)
 	}
+}
+
+// pauseFor returns how long the end of a released hold may wait. The caller holds the mutex.
+func (q *released) pauseFor(h *Hold) time.Duration {
+	rushes, scanned := q.rushes(h.path, time.Now()), q.scanned == h.path
+	q.scanned = ""
+	switch {
+	case h.o.Sure || h.section.Load() != nil: // another node may wait for what a program has locked
+		return 0
+	case rushes:
+		return RushPause
+	case scanned:
+		return WritePause
+	}
+	return 0
 }
 
 // EndHolds ends the released holds, until ctx ends.
@@ -159,10 +192,7 @@ func (m *Manager) awaitsPublication(h *Hold, unsent []string, now time.Time) (wa
 
 // Wrote makes the loop scan a file that a mount has closed. The watcher reports it too, but only after a delay.
 func (m *Manager) Wrote(path string) {
-	m.released.mu.Lock()
-	many := m.released.rushes(path, time.Now())
-	m.released.mu.Unlock()
-	if many || m.released.unreported() {
+	if !m.released.scansNow(path) {
 		return // the watcher reports them all at once, and in order
 	}
 	// If the queue is full, the loop has enough to do until the watcher reports the file.
