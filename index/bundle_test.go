@@ -51,6 +51,31 @@ func TestFileLeavesItsBundleWhenItChanges(t *testing.T) {
 	wantStored(t, x, 0, 0)
 }
 
+func TestFurtherBundles(t *testing.T) {
+	x := open(t, filepath.Join(t.TempDir(), "index"))
+	second, third := bundleOf(7, "e", "f", "g"), bundleOf(7, "m", "n")
+	commitAll(t, x, withBundle("d", bundleOf(7, "a", "b")), withBundle("d", third), withBundle("z", bundleOf(7, "a", "z")))
+	for range 2 {
+		commitAll(t, x, withBundle("d", second))
+		wantStored(t, x, 6, 0) // two directories and four bundles
+	}
+	wantPaths(t, x, "d", "d/a", "d/b", "d/e", "d/f", "d/g", "d/m", "d/n", "z", "z/a", "z/z")
+	wantBlocks(t, x, "d/g", second.Blocks(2))
+	wantBlocks(t, x, "d/n", third.Blocks(1))
+	wantBlocks(t, x, "d/z", nil)
+
+	interleaved := bundleOf(8, "c", "d", "f")
+	commitAll(t, x, withBundle("d", interleaved))
+	wantStored(t, x, 9, 0)
+	wantBlocks(t, x, "d/f", interleaved.Blocks(2))
+	commitAll(t, x, Change{Path: "d/a"}, Change{Path: "d/b"}, Change{Path: "d/c"}, Change{Path: "d/d"}, Change{Path: "d/f"}, Change{Path: "d"})
+	commitAll(t, x, Change{Path: "d/e"}, Change{Path: "d/m"})
+	wantPaths(t, x, "d/g", "d/n", "z", "z/a", "z/z")
+	wantBlocks(t, x, "d/g", second.Blocks(2))
+	commitAll(t, x, Change{Path: "d/g"}, Change{Path: "d/n"})
+	wantStored(t, x, 2, 0)
+}
+
 // TestBundleIsWrittenTwice repeats a commit, like a node that stops before it learns that the commit has finished.
 func TestBundleIsWrittenTwice(t *testing.T) {
 	x := open(t, filepath.Join(t.TempDir(), "index"))
@@ -78,7 +103,10 @@ func TestFormatRisesWithTheFirstBundle(t *testing.T) {
 	for _, step := range []struct {
 		change Change
 		want   uint32
-	}{{put("f", merkle.File, nil), 1}, {withBundle("d", bundleOf(7, "a")), 2}} {
+	}{
+		{put("f", merkle.File, nil), 1}, {withBundle("d", bundleOf(7, "a")), 2},
+		{withBundle("d", bundleOf(7, "b")), 3}, {put("g", merkle.File, nil), 3},
+	} {
 		x := open(t, path)
 		commitAll(t, x, step.change)
 		if err := x.Close(); err != nil {

@@ -3,8 +3,8 @@ package index
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 
@@ -12,8 +12,9 @@ import (
 	"resonate/wire"
 )
 
-// A directory has at most one bundle, stored under its ID. A file in the bundle has no record of its own. The file's
-// first change takes it out of the bundle.
+// The first bundle of a directory is stored under its ID, and each further one under the key of its first file. A file
+// can only be in the bundle with the last key that is not after its own. A file in a bundle has no record of its own.
+// The file's first change takes it out of the bundle.
 
 // An openBundle is a bundle that a transaction is modifying.
 type openBundle struct {
@@ -25,16 +26,45 @@ type openBundle struct {
 // A readBundle is a cached bundle, valid for one transaction ID.
 type readBundle struct {
 	state  int // the ID of the transaction
-	dir    uint64
+	key    string
 	bundle *Bundle
 }
 
-// storedBundle returns the bundle of a directory as it is stored, nil if there is none.
-func (t *table) storedBundle(dir uint64) (*Bundle, error) {
+// bundleKeys yields the keys of the bundles of a directory.
+func (t *table) bundleKeys(dir uint64) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		if t.bundles == nil {
+			return
+		}
+		c, prefix := t.bundles.Cursor(), makeKey(dir, "")
+		for key, _ := c.Seek(prefix); bytes.HasPrefix(key, prefix) && yield(key); key, _ = c.Next() {
+		}
+	}
+}
+
+// bundleKey returns the key of the only bundle that can have the file with a key, nil if there is none.
+func (t *table) bundleKey(file []byte) []byte {
 	if t.bundles == nil {
+		return nil
+	}
+	c := t.bundles.Cursor()
+	key, _ := c.Seek(file)
+	if key == nil {
+		key, _ = c.Last()
+	} else if !bytes.Equal(key, file) {
+		key, _ = c.Prev()
+	}
+	if !bytes.HasPrefix(key, file[:8]) {
+		return nil
+	}
+	return key
+}
+
+// storedBundle returns the bundle with a key as it is stored, nil if there is none.
+func (t *table) storedBundle(key []byte) (*Bundle, error) {
+	if key == nil {
 		return nil, nil
 	}
-	key := makeKey(dir, "")
 	value := t.bundles.Get(key)
 	if value == nil {
 		return nil, nil
@@ -50,16 +80,16 @@ func (t *table) storedBundle(dir uint64) (*Bundle, error) {
 	return b, nil
 }
 
-// bundled finds the file with a key in the bundle of its directory; b is nil if it is not there. Callers often ask for
+// bundled finds the file with a key in the bundles of its directory; b is nil if it is not there. Callers often ask for
 // neighbouring files, so the index caches the last bundle.
 func (x *Index) bundled(t *table, key []byte) (b *Bundle, at int, err error) {
-	dir := binary.BigEndian.Uint64(key)
+	bundleKey := t.bundleKey(key)
 	last := x.lastBundle.Load()
-	if last == nil || last.state != t.tx.ID() || last.dir != dir {
-		if b, err = t.storedBundle(dir); b == nil {
+	if last == nil || last.state != t.tx.ID() || last.key != string(bundleKey) {
+		if b, err = t.storedBundle(bundleKey); b == nil {
 			return nil, 0, err
 		}
-		last = &readBundle{t.tx.ID(), dir, b}
+		last = &readBundle{t.tx.ID(), string(bundleKey), b}
 		x.lastBundle.Store(last)
 	}
 	if at, found := last.bundle.Files.Find(string(key[8:])); found {
@@ -68,16 +98,16 @@ func (x *Index) bundled(t *table, key []byte) (b *Bundle, at int, err error) {
 	return nil, 0, nil
 }
 
-// openBundle returns the bundle of a directory for modification, nil if there is none.
-func (t *table) openBundle(dir uint64) (*openBundle, error) {
-	if o := t.open[dir]; o != nil {
+// openBundle returns the bundle with a key for modification, nil if there is none.
+func (t *table) openBundle(key []byte) (*openBundle, error) {
+	if o := t.open[string(key)]; o != nil {
 		return o, nil
 	}
-	b, err := t.storedBundle(dir)
+	b, err := t.storedBundle(key)
 	if b != nil {
-		t.open[dir] = &openBundle{b, make([]bool, len(b.Files)), len(b.Files)}
+		t.open[string(key)] = &openBundle{b, make([]bool, len(b.Files)), len(b.Files)}
 	}
-	return t.open[dir], err
+	return t.open[string(key)], err
 }
 
 // unbundle moves the file with key out of its bundle, if it is in one, into its own record.
@@ -93,7 +123,7 @@ func (t *table) unbundle(key []byte) error {
 // takeOut removes the file with key from its bundle, and returns the bundle and the file's index, or nil if it was in
 // none.
 func (t *table) takeOut(key []byte) (*openBundle, int, error) {
-	o, err := t.openBundle(binary.BigEndian.Uint64(key))
+	o, err := t.openBundle(t.bundleKey(key))
 	if o == nil {
 		return nil, 0, err
 	}
@@ -125,17 +155,22 @@ func (t *table) removeBundled(path string, key []byte) error {
 	return t.prune(dir)
 }
 
-// putBundle records the files of a bundle in the directory at path.
-func (t *table) putBundle(path string, b *Bundle) (err error) {
+// putBundle records the files of a bundle in the directory at path. A file that has a record keeps one. All get records
+// if their names interleave with those of a stored bundle.
+func (t *table) putBundle(path string, b *Bundle) error {
 	dir, err := t.makeDir(path)
 	if err != nil {
 		return err
 	}
-	if t.hasChildren(dir) { // rare: the directory is usually new
-		if t.hasBundle(dir, b) {
-			return nil
-		}
-		if b, err = t.makeRoom(path, dir, b); err != nil || len(b.Files) == 0 {
+	first, last := makeKey(dir, b.Files[0].Name), makeKey(dir, b.Files[len(b.Files)-1].Name)
+	before := t.bundleKey(last)
+	stored, err := t.openBundle(before)
+	if err != nil || stored != nil && t.isStored(before, stored, b) {
+		return err
+	}
+	interleaves := stored != nil && stored.Files[len(stored.Files)-1].Name >= b.Files[0].Name
+	if next, _ := t.records.Cursor().Seek(first); interleaves || next != nil && bytes.Compare(next, last) <= 0 { // rare
+		if b, err = t.recordApart(path, dir, b, interleaves); err != nil || len(b.Files) == 0 {
 			return err
 		}
 	}
@@ -144,39 +179,36 @@ func (t *table) putBundle(path string, b *Bundle) (err error) {
 			return err
 		}
 	}
-	delete(t.open, dir)
-	return t.storeBundle(dir, b)
+	for range t.bundleKeys(dir) {
+		t.format = furtherFormat
+		return t.storeBundle(first, b)
+	}
+	return t.storeBundle(makeKey(dir, ""), b)
 }
 
-// hasBundle reports whether b is stored for a directory already, as when a commit is repeated.
-func (t *table) hasBundle(dir uint64, b *Bundle) bool {
-	key := makeKey(dir, "")
-	return t.bundles != nil && t.open[dir] == nil && bytes.Equal(t.bundles.Get(key), sealedBundle(key, b))
+// isStored reports whether the bundle o with a key is b, as when a commit is repeated.
+func (t *table) isStored(key []byte, o *openBundle, b *Bundle) bool {
+	return o.left == len(b.Files) && o.left == len(o.Files) && o.Files[0].Name == b.Files[0].Name &&
+		bytes.Equal(t.bundles.Get(key), sealedBundle(key, b))
 }
 
 func sealedBundle(key []byte, b *Bundle) []byte {
 	return seal(key, wire.Append(unsealed(b.size()), b.fields))
 }
 
-// makeRoom prepares for storing b: it turns all files of the directory's old bundle into records. It updates the
-// records that exist for files of b, and returns a bundle of the other files.
-func (t *table) makeRoom(path string, dir uint64, b *Bundle) (*Bundle, error) {
-	old, err := t.openBundle(dir)
-	for i := 0; old != nil && i < len(old.Files) && err == nil; i++ {
-		err = t.unbundle(makeKey(dir, old.Files[i].Name))
-	}
+// recordApart writes records for all files of b, or only for those that have one. It returns a bundle of the others.
+func (t *table) recordApart(path string, dir uint64, b *Bundle, all bool) (_ *Bundle, err error) {
 	recorded := make([]bool, len(b.Files))
 	for i := 0; i < len(b.Files) && err == nil; i++ {
-		if recorded[i] = t.records.Get(makeKey(dir, b.Files[i].Name)) != nil; recorded[i] {
+		if recorded[i] = all || t.records.Get(makeKey(dir, b.Files[i].Name)) != nil; recorded[i] {
 			err = t.apply(Change{Path: merkle.Join(path, b.Files[i].Name), Record: b.record(i), Blocks: b.Blocks(i)})
 		}
 	}
 	return b.without(recorded), err
 }
 
-// storeBundle writes the bundle of a directory; one without files is removed.
-func (t *table) storeBundle(dir uint64, b *Bundle) error {
-	key := makeKey(dir, "")
+// storeBundle writes the bundle with a key; one without files is removed.
+func (t *table) storeBundle(key []byte, b *Bundle) error {
 	if t.bundles.Get(key) != nil {
 		t.bundleCount--
 	}
@@ -190,9 +222,9 @@ func (t *table) storeBundle(dir uint64, b *Bundle) error {
 
 // closeBundles writes the bundles that have lost files.
 func (t *table) closeBundles() error {
-	for _, dir := range slices.Sorted(maps.Keys(t.open)) {
-		if o := t.open[dir]; o.left < len(o.Files) {
-			if err := t.storeBundle(dir, o.without(o.gone)); err != nil {
+	for _, key := range slices.Sorted(maps.Keys(t.open)) {
+		if o := t.open[key]; o.left < len(o.Files) {
+			if err := t.storeBundle([]byte(key), o.without(o.gone)); err != nil {
 				return err
 			}
 		}
@@ -202,8 +234,10 @@ func (t *table) closeBundles() error {
 
 // hasBundled reports whether a file of the directory is in a bundle.
 func (t *table) hasBundled(dir uint64) bool {
-	if o := t.open[dir]; o != nil {
-		return o.left > 0
+	for key := range t.bundleKeys(dir) {
+		if o := t.open[string(key)]; o == nil || o.left > 0 {
+			return true
+		}
 	}
-	return t.bundles != nil && t.bundles.Get(makeKey(dir, "")) != nil
+	return false
 }

@@ -53,7 +53,7 @@ func (x *Index) commit(changes []Change, meta *Meta) error {
 		if !kept.Clean {
 			kept.Reserved = max(kept.Reserved, x.Meta().Reserved)
 		}
-		kept.Format = format
+		kept.Format = max(format, x.Meta().Format)
 		kept.Members = slices.Clone(kept.Members)
 		if _, err := decodeMeta(appendMeta(nil, kept)); err != nil {
 			return fmt.Errorf("commit meta to index %s: %w", x.path, err)

@@ -17,7 +17,8 @@
 // A path that has records below it, but no state of its own, has a record with only an ID.
 //
 // Bucket "bundles" holds, under the ID of a directory, one value for the small plain files that came with it (Bundle).
-// Such a file gets a record of its own when it changes.
+// Further bundles of a directory have the key of their first file. Such a file gets a record of its own when it
+// changes.
 //
 // Bucket "state" holds "meta" (Meta) and "counters" (the last directory ID assigned, the numbers of records and
 // bundles). All values are protobuf messages (block lists: see merkle.BlockList) preceded by the CRC32C of key and
@@ -57,8 +58,9 @@ var (
 
 // Versions of the layout. An index with a higher version is refused.
 const (
-	format       = 1 // until the first bundle is stored, so that earlier releases can open the index
-	bundleFormat = 2
+	format        = 1 // until the first bundle is stored, so that earlier releases can open the index
+	bundleFormat  = 2
+	furtherFormat = 3 // since a directory has had a second bundle
 )
 
 // lockWait is how long Open waits for a process that may be about to exit.

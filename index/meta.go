@@ -111,8 +111,8 @@ func checkFormat(b []byte) error {
 		return err
 	case found == 0 || found > math.MaxUint32:
 		return fmt.Errorf("format %d: %w", found, merkle.ErrFormat)
-	case found > bundleFormat:
-		return fmt.Errorf("%w (format %d, this version supports %d)", ErrNewer, found, bundleFormat)
+	case found > furtherFormat:
+		return fmt.Errorf("%w (format %d, this version supports %d)", ErrNewer, found, furtherFormat)
 	}
 	return nil
 }

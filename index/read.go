@@ -73,8 +73,10 @@ func (t *table) load(each func(path string, r Record) error) error {
 				return err
 			}
 		}
-		if err := l.visitBundle(dir); err != nil {
-			return err
+		for key := range t.bundleKeys(dir.id) {
+			if err := l.visitBundle(dir, key); err != nil {
+				return err
+			}
 		}
 	}
 	if l.visited != t.count || l.bundled != t.bundleCount {
@@ -83,8 +85,8 @@ func (t *table) load(each func(path string, r Record) error) error {
 	return nil
 }
 
-func (l *listing) visitBundle(dir directory) error {
-	b, err := l.storedBundle(dir.id)
+func (l *listing) visitBundle(dir directory, key []byte) error {
+	b, err := l.storedBundle(key)
 	if b == nil {
 		return err
 	}

@@ -46,7 +46,8 @@ type table struct {
 	bundles                *bbolt.Bucket // nil: there never was a bundle
 	counters
 	dirs    map[string]uint64      // cache of directory IDs by path
-	open    map[uint64]*openBundle // by the ID of the directory
+	open    map[string]*openBundle // by key
+	format  uint32                 // the least that what this transaction has written needs
 	decoder decoder
 }
 
@@ -58,7 +59,7 @@ func attach(tx *bbolt.Tx) *table {
 		blocks:  tx.Bucket(blocksBucket),
 		bundles: tx.Bucket(bundlesBucket),
 		dirs:    make(map[string]uint64),
-		open:    make(map[uint64]*openBundle),
+		open:    make(map[string]*openBundle),
 	}
 }
 
@@ -95,10 +96,10 @@ func (t *table) readMeta() (Meta, error) {
 	return m, err
 }
 
-// writeMeta writes m, and sets its format to the one that the index now has.
+// writeMeta writes m, and raises its format to the one that the index now has.
 func (t *table) writeMeta(m *Meta) error {
-	if m.Format = format; t.bundles != nil {
-		m.Format = bundleFormat
+	if m.Format = max(m.Format, format, t.format); t.bundles != nil {
+		m.Format = max(m.Format, bundleFormat)
 	}
 	return t.state.Put(metaKey, seal(metaKey, appendMeta(unsealed(256), *m)))
 }

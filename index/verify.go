@@ -103,8 +103,10 @@ func (v *verification) all(t *table) error {
 				return err
 			}
 		}
-		if err := v.bundle(dir); err != nil {
-			return err
+		for key := range t.bundleKeys(dir.id) {
+			if err := v.bundle(dir, key); err != nil {
+				return err
+			}
 		}
 	}
 	v.unreached()
@@ -155,12 +157,12 @@ func (v *verification) record(path string, key, value []byte) error {
 	return v.each(path, r, list)
 }
 
-// bundle checks the bundle of a directory, and passes its files to each if it is valid.
-func (v *verification) bundle(dir directory) error {
-	b, err := v.storedBundle(dir.id)
+// bundle checks a bundle of a directory, and passes its files to each if it is valid.
+func (v *verification) bundle(dir directory, key []byte) error {
+	b, err := v.storedBundle(key)
 	if err != nil {
 		v.flaw(dir.path, "records of the files in it: %w", err)
-		v.badBundles = append(v.badBundles, makeKey(dir.id, ""))
+		v.badBundles = append(v.badBundles, bytes.Clone(key))
 	}
 	if b == nil {
 		return nil
@@ -179,7 +181,7 @@ func (v *verification) unreachedBundles() {
 	if v.bundles != nil {
 		c := v.bundles.Cursor()
 		for key, _ := c.First(); key != nil; key, _ = c.Next() {
-			if len(key) != 8 || !v.ids[binary.BigEndian.Uint64(key)] {
+			if len(key) < 8 || !v.ids[binary.BigEndian.Uint64(key)] {
 				v.flaw("", "bundle of records: no directory has its ID")
 				v.badBundles = append(v.badBundles, bytes.Clone(key))
 			}
