@@ -15,6 +15,7 @@ import (
 type commitState struct {
 	due      time.Time // when the next group is written; zero: none is scheduled
 	gathered int64     // when the last group was gathered, in nanoseconds since 1970
+	wrote    time.Time // when the last group with changes was gathered
 	running  bool
 	took     time.Duration            // by the last group
 	failed   error                    // why the last group could not be written
@@ -65,7 +66,9 @@ func (cat *Catalog) CommitAt(due time.Time) { cat.commit.due = due }
 // CommitSoon schedules the next group after the usual delay, unless it is due sooner.
 func (cat *Catalog) CommitSoon() {
 	c := &cat.commit
-	if due := time.Now().Add(max(commitDelay, min(commitRest*c.took, commitMost))); c.due.IsZero() || due.Before(c.due) {
+	now := time.Now()
+	untilTurn := commitMost - now.Sub(c.wrote)
+	if due := now.Add(min(max(commitDelay, commitRest*c.took, untilTurn), commitMost)); c.due.IsZero() || due.Before(c.due) {
 		c.due = due
 	}
 }
@@ -95,7 +98,8 @@ func (cat *Catalog) FinalCommit(clean bool) error {
 }
 
 // Changes are committed in groups. A group waits commitRest times as long as the last one took, but at least
-// commitDelay and at most commitMost. So a busy node spends most of its time on its work.
+// commitDelay and at most commitMost. So a busy node spends most of its time on its work. Groups are also commitMost
+// apart: each makes the disk write some 70 KiB, which a series of saves should share.
 const (
 	commitDelay = 100 * time.Millisecond
 	commitRest  = 20
@@ -174,6 +178,9 @@ func (cat *Catalog) gather() []index.Change {
 	}
 	cat.dirty.Clear()
 	cat.commit.due, cat.commit.gathered = time.Time{}, time.Now().UnixNano()
+	if len(changes) > 0 {
+		cat.commit.wrote = time.Now()
+	}
 	return changes
 }
 

@@ -3,6 +3,7 @@ package catalog
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"resonate/index"
@@ -44,6 +45,7 @@ func TestWrittenDownInTime(t *testing.T) {
 	}{
 		{"nothing is due", commitState{}, commitDelay},
 		{"the last took long", commitState{took: time.Minute}, commitMost},
+		{"the last was just written", commitState{wrote: time.Now()}, commitMost},
 		{"a horizon is due later", commitState{due: time.Now().Add(time.Hour)}, commitDelay},
 	} {
 		cat := Catalog{commit: row.c}
@@ -52,4 +54,15 @@ func TestWrittenDownInTime(t *testing.T) {
 			t.Errorf("%s: the change is written down in %v, want %v at most", row.name, late, row.most)
 		}
 	}
+}
+
+func TestSeriesOfChangesSharesGroups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for since, want := range map[time.Duration]time.Duration{0: commitMost, commitDelay: commitMost - commitDelay, commitMost: commitDelay} {
+			cat := Catalog{commit: commitState{wrote: time.Now().Add(-since)}}
+			if cat.CommitSoon(); time.Until(cat.commit.due) != want {
+				t.Errorf("%v after a group: the next is due in %v, want %v", since, time.Until(cat.commit.due), want)
+			}
+		}
+	})
 }
