@@ -47,7 +47,9 @@ func (r *Replica) applyQueued(in *incoming, plan reconcile.Plan) error {
 			return true, nil
 		}
 		in.phase, in.job = phaseFlushing, nil
-		r.flusher.Add(flush.Request{Paths: c.ToFlush(), Bytes: c.Disk().Size, Done: func(err error) { r.flushEnded(in, err) }})
+		r.flusher.Add(flush.Request{
+			Paths: c.ToFlush(), Bytes: c.Disk().Size, Edit: in.edit, Done: func(err error) { r.flushEnded(in, err) },
+		})
 		return false, nil
 	})
 	return err

@@ -3,13 +3,14 @@
 //
 // Requests that arrive together share one flush. A few files are synced one by one and in parallel with the log, so a
 // single edit never waits for what other programs have written. Many files are synced with one syncfs(2), where
-// the system has that call.
+// the system has that call. Recent edits are flushed beside all other groups.
 package flush
 
 import (
 	"errors"
 	"io/fs"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,6 +21,8 @@ const (
 	fewFiles   = 32      // a group of up to this many files is synced file by file
 	editFiles  = 2       // the same during a bulk transfer, where each sync of a file commits a busy journal
 	largeBytes = 8 << 20 // a request of more bytes must not delay a small edit
+	editLanes  = 4       // groups of edits at a time: on a busy disk, waiting for an earlier group doubles the delay
+	turnFiles  = 128     // about how many flushed files the owner is given at a time, so that it can serve edits in between
 )
 
 // bulkPause is how long after a bulk flush a bulk transfer counts as still running.
@@ -51,6 +54,7 @@ type Options struct {
 type Request struct {
 	Paths []string
 	Bytes int64
+	Edit  bool        // it is of a recent edit, which does not join bulk work
 	Done  func(error) // called on the owner's goroutine
 
 	generation uint64 // of the log, when it was added
@@ -61,26 +65,42 @@ type Request struct {
 type Flusher struct {
 	o           Options
 	quick, bulk lane
+	edits       [editLanes]lane
 	bulkEnded   time.Time // when the bulk lane last finished a group
 }
 
 // A lane flushes one group at a time. Requests gather meanwhile.
-type lane struct{ waiting, running []Request }
+type lane struct {
+	waiting, running []Request
+	outcomes         []error // of running, between the turns in which they are reported; otherwise nil
+}
 
 // New returns an idle Flusher.
 func New(o Options) *Flusher { return &Flusher{o: o} }
 
 // Add queues a request for the next Start.
 func (f *Flusher) Add(r Request) {
-	l := &f.quick
-	if r.Bytes > largeBytes || len(r.Paths) > fewFiles {
-		l = &f.bulk
-	}
 	r.generation = f.o.Log.Generation()
+	l := f.laneFor(r)
 	l.waiting = append(l.waiting, r)
 }
 
-// Start begins to flush the queued requests, as far as their lanes are free.
+// laneFor returns the lane in which a request is to wait.
+func (f *Flusher) laneFor(r Request) *lane {
+	if r.Bytes > largeBytes || len(r.Paths) > fewFiles {
+		return &f.bulk
+	}
+	if !r.Edit {
+		return &f.quick
+	}
+	l := &f.edits[max(0, slices.IndexFunc(f.edits[:], func(l lane) bool { return l.running == nil }))]
+	if countPaths(l.waiting)+len(r.Paths) > fewFiles {
+		return &f.quick
+	}
+	return l
+}
+
+// Start begins to flush the queued requests, as far as their lanes are free. The owner calls it after each turn.
 func (f *Flusher) Start() {
 	if f == nil {
 		return
@@ -92,12 +112,19 @@ func (f *Flusher) Start() {
 	if countPaths(f.quick.waiting) > most {
 		f.bulk.waiting, f.quick.waiting = append(f.bulk.waiting, f.quick.waiting...), nil
 	}
+	for i := range f.edits {
+		f.start(&f.edits[i], fewFiles)
+	}
 	f.start(&f.quick, most)
 	f.start(&f.bulk, most)
 }
 
 // start flushes the requests that wait in a lane, if it is free. Up to most files are synced one by one.
 func (f *Flusher) start(l *lane, most int) {
+	if errs := l.outcomes; errs != nil {
+		l.outcomes = nil
+		f.o.Go(func() { f.o.Post(func() { f.report(l, errs) }) })
+	}
 	if l.running != nil || l.waiting == nil {
 		return
 	}
@@ -106,18 +133,30 @@ func (f *Flusher) start(l *lane, most int) {
 	f.o.Go(func() {
 		errs, whole := f.flush(group, most)
 		f.o.Post(func() {
-			l.running = nil
-			if l == &f.bulk {
-				f.bulkEnded = time.Now()
-			}
 			if whole != nil {
 				f.o.Failed()
 			}
-			for i, r := range group {
-				r.Done(errs[i])
-			}
+			f.report(l, errs)
 		})
 	})
+}
+
+// report ends the first requests of the group that a lane has flushed. The next Start continues with the rest.
+func (f *Flusher) report(l *lane, errs []error) {
+	n := 0
+	for files := 0; n < len(l.running) && files < turnFiles; n++ {
+		files += len(l.running[n].Paths)
+	}
+	ended := l.running[:n]
+	if l.running, l.outcomes = l.running[n:], errs[n:]; len(l.running) == 0 {
+		l.running, l.outcomes = nil, nil
+	}
+	if l == &f.bulk {
+		f.bulkEnded = time.Now()
+	}
+	for i, r := range ended {
+		r.Done(errs[i])
+	}
 }
 
 // Now flushes some paths and the log, and waits for that.
@@ -138,8 +177,8 @@ func (f *Flusher) Oldest() uint64 {
 	if f == nil {
 		return oldest
 	}
-	for _, group := range [][]Request{f.quick.running, f.quick.waiting, f.bulk.running, f.bulk.waiting} {
-		for _, r := range group {
+	for _, l := range append([]lane{f.quick, f.bulk}, f.edits[:]...) {
+		for _, r := range slices.Concat(l.running, l.waiting) {
 			oldest = min(oldest, r.generation)
 		}
 	}

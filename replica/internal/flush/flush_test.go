@@ -112,6 +112,58 @@ func TestSmallGroupsOfABulkTransferUseSyncFS(t *testing.T) {
 	})
 }
 
+func TestEditDoesNotJoinBulkWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(nil)
+		r.add(make([]string, 50)...)
+		r.Add(Request{Paths: []string{"edit"}, Edit: true, Done: func(err error) { r.done["edit"] = err }})
+		r.add(make([]string, 50)...)
+		r.turn()
+		if _, done := r.done["edit"]; !done {
+			t.Error("the edit waits for syncfs")
+		}
+		close(r.slow)
+		r.turn()
+	})
+}
+
+func TestEditDoesNotWaitForAnEarlierOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(map[string]error{"first": fs.ErrPermission}) // so that it takes the slow syncfs
+		for _, path := range []string{"first", "second"} {
+			r.Add(Request{Paths: []string{path}, Edit: true, Done: func(err error) { r.done[path] = err }})
+			r.turn()
+		}
+		if _, done := r.done["second"]; !done || len(r.done) != 1 || r.Oldest() != 7 {
+			t.Errorf("done %v, oldest generation %d; want the second edit alone, and 7", r.done, r.Oldest())
+		}
+		close(r.slow)
+		r.turn()
+	})
+}
+
+func TestLargeGroupEndsOverSeveralTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		bad, last := errors.New("bad"), fmt.Sprint(2*turnFiles)
+		r := newRig(map[string]error{last: bad, "all": bad})
+		close(r.slow)
+		for i := range 2*turnFiles + 1 {
+			r.add(fmt.Sprint(i))
+		}
+		for _, want := range []int{turnFiles, 2 * turnFiles, 2*turnFiles + 1} {
+			if r.Oldest() != 7 {
+				t.Errorf("after %d requests: the intents of the others are not kept", len(r.done))
+			}
+			if r.turn(); len(r.done) != want {
+				t.Fatalf("%d requests have ended, want %d", len(r.done), want)
+			}
+		}
+		if !errors.Is(r.done[last], bad) || r.Oldest() == 7 {
+			t.Errorf("the last request got %v, and the oldest generation is %d", r.done[last], r.Oldest())
+		}
+	})
+}
+
 func TestErrors(t *testing.T) {
 	bad := errors.New("bad")
 	for _, row := range []struct {
