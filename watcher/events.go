@@ -79,8 +79,8 @@ func (w *Watcher) handle(ev fsnotify.Event) error {
 // treated as new.
 func (w *Watcher) changed(rel string, op fsnotify.Op, away bool) {
 	if away {
-		if d := w.dirs.byPath[rel]; d != nil && op.Has(fsnotify.Rename) {
-			w.renamedDir = d.id
+		if op.Has(fsnotify.Rename) {
+			w.noteMove(rel)
 		}
 		w.drop(rel)
 	}

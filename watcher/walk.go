@@ -26,18 +26,36 @@ type rescan struct {
 // listMax is how many directory entries are read at a time.
 const listMax = 1024
 
-// A batch is held back until it includes all contents of new directories, up to walkMaxPaths paths or walkMax. The wait
+// A batch is held back until it includes all contents of new directories, up to a number of paths or walkMax. The wait
 // is shorter during a flush, whose caller may be waiting to see whether more was deleted.
+//
+// A save waits for all paths that were found before it. So batches are small, and the walk keeps only one batch ahead
+// of the reader. But if many files may have been moved into the new directories, the reader should find them there
+// soon, or it takes them for deleted.
 const (
-	walkMaxPaths = 4096
-	walkMax      = time.Second
-	walkFlushed  = 50 * time.Millisecond
+	walkMaxPaths   = 1024
+	walkMovedPaths = 4096 // instead of walkMaxPaths, after more than fewMoves
+	fewMoves       = 16   // saves rename files, too
+	walkMax        = time.Second
+	walkFlushed    = 50 * time.Millisecond
 )
+
+// walkReports reports whether the next step of the walk is in a new directory.
+func (w *Watcher) walkReports() bool { return len(w.todo) > 0 && w.todo[len(w.todo)-1].report }
+
+// walkIsAhead reports whether the walk of new directories waits until the reader has taken a batch.
+func (w *Watcher) walkIsAhead() bool {
+	return w.walkReports() && w.out != nil && w.pending.n >= walkMaxPaths && w.moves <= fewMoves
+}
 
 // walkingNewDirs reports whether new directories are being walked, so that some of what is in them is still to be
 // reported.
 func (w *Watcher) walkingNewDirs() bool {
-	if len(w.todo) == 0 || !w.todo[len(w.todo)-1].report || w.pending.n >= walkMaxPaths {
+	most := walkMaxPaths
+	if w.moves > fewMoves {
+		most = walkMovedPaths
+	}
+	if !w.walkReports() || w.pending.n >= most {
 		return false
 	}
 	since := time.Since(w.walking)
@@ -57,6 +75,15 @@ func (w *Watcher) pushMoved(rel string, id identity) {
 	w.push(rel, true)
 	w.todo[len(w.todo)-1].moved = id == w.renamedDir
 	w.renamedDir = identity{}
+}
+
+// noteMove notes that rel was renamed. A directory counts as many files.
+func (w *Watcher) noteMove(rel string) {
+	w.moves++
+	if d := w.dirs.byPath[rel]; d != nil {
+		w.renamedDir = d.id
+		w.moves += fewMoves
+	}
 }
 
 func (w *Watcher) rescanAfterWalk(rel string) {

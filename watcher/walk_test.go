@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/fsnotify/fsnotify"
@@ -139,5 +140,25 @@ func TestFlushCutsABatchShort(t *testing.T) {
 	r.walking = r.walking.Add(-2 * walkFlushed)
 	if err := r.offer(); err != nil || r.out == nil {
 		t.Errorf("after %v: offer %v, batch %v, want one", 2*walkFlushed, err, r.out)
+	}
+}
+
+// The walk of new directories keeps one small batch ahead of the reader, unless it may be finding moved files.
+func TestWalkWaitsForTheReader(t *testing.T) {
+	for moved, ahead := range map[string]bool{"": true, "file": true, "dir": false} {
+		r := walkedRig(t, "mkdir dir\nwrite file")
+		if moved != "" {
+			r.changed(moved, fsnotify.Rename, true)
+		}
+		r.push("new", true)
+		for i := range walkMaxPaths {
+			r.report(strconv.Itoa(i))
+		}
+		if r.walkIsAhead() {
+			t.Errorf("moved %q: the walk waits although no batch is on offer", moved)
+		}
+		if r.out = new(Batch); r.walkIsAhead() != ahead {
+			t.Errorf("moved %q: the walk waits = %v, want %v", moved, !ahead, ahead)
+		}
 	}
 }

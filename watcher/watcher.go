@@ -111,6 +111,7 @@ type Watcher struct {
 	todo       []job     // directories to watch and list; the last one is next
 	walking    time.Time // when the walk of new directories began
 	renamedDir identity  // the directory that was last renamed away
+	moves      int       // renames since a batch last left nothing to walk
 	tally      []tally   // uncovered directories to count, when there is nothing else to do
 	after      []rescan  // to be reported when todo is empty
 	settling   settling
@@ -230,7 +231,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 		if w.out != nil {
 			batches, batch = w.batches, *w.out
 		}
-		if len(w.todo)+len(w.tally) == 0 {
+		if len(w.todo)+len(w.tally) == 0 || w.walkIsAhead() {
 			more = nil
 		}
 		if len(w.settling.files) > 0 {
@@ -286,6 +287,9 @@ func (w *Watcher) offer() error {
 		b := w.pending.take()
 		w.out = &b
 		w.built++
+		if len(w.todo) == 0 {
+			w.moves = 0
+		}
 	}
 	w.release()
 	return nil
