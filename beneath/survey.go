@@ -22,6 +22,7 @@ func (r *Root) Survey() *Survey { return &Survey{root: r, dirs: make(map[string]
 // Lstat is Root.Lstat.
 func (s *Survey) Lstat(path string) (_ Info, err error) {
 	defer wrapError(&err, "lstat", path)
+	s.makeRoom()
 	p, err := s.place(path)
 	if err != nil {
 		return Info{}, err
@@ -32,6 +33,7 @@ func (s *Survey) Lstat(path string) (_ Info, err error) {
 
 // Open is Root.Open.
 func (s *Survey) Open(path string) (*Reader, error) {
+	s.makeRoom()
 	p, err := s.place(path)
 	if err != nil || s.root.spelled != nil { // exact names need the whole path
 		p.close()
@@ -43,6 +45,13 @@ func (s *Survey) Open(path string) (*Reader, error) {
 		return nil, pathError("open", path, err)
 	}
 	return &Reader{fd, path, info}, nil
+}
+
+// makeRoom closes the directories if no more fit: callers go from one directory to the next. No place may be in use.
+func (s *Survey) makeRoom() {
+	if len(s.dirs) == surveyDirs {
+		s.Close()
+	}
 }
 
 func (s *Survey) place(path string) (place, error) {

@@ -91,12 +91,17 @@ func (r *Replica) findRenames() (groups renames.Groups) {
 			groups.Rename(from, path)
 		}
 	}
-	for path, h := range r.paths.hashings() {
-		for _, f := range append(h.unread(), statResult{path, h.info}) {
-			if from, ok := r.originOf(f.path, f.info.Inode); ok && r.mayBeFileOf(from, f) {
-				groups.Rename(from, f.path)
-			}
+	unread := func(f *statResult) {
+		if from, ok := r.originOf(f.path, f.info.Inode); ok && r.mayBeFileOf(from, *f) {
+			groups.Rename(from, f.path)
 		}
+	}
+	for path, h := range r.paths.hashings() {
+		files := h.unread() // thousands in all while a tree is unpacked, so they are not copied
+		for i := range files {
+			unread(&files[i])
+		}
+		unread(&statResult{path, h.info})
 	}
 	return groups
 }
