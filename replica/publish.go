@@ -67,7 +67,9 @@ type publishing struct {
 	evidence     evidence.Tracker
 	filesRead    int // how many times files were read, for tests
 	reports      int // how often the watcher has reported something
+	editReader   chan []hashJob
 	eventLane    lane
+	reported     recent.Changes // the files that events have reported, which tell an edit from bulk work
 	scanLane     lane
 	guard        burstGuard
 	scans        int       // under way
@@ -92,6 +94,7 @@ type burstGuard struct {
 func (p *publishing) init(b reconcile.Burst) {
 	p.rescan = make(map[string]bool)
 	p.guard.Burst = b
+	p.editReader = make(chan []hashJob, 4*recent.Few)
 	p.eventLane = lane{readers: make(chan []hashJob, 64)}
 	p.scanLane = lane{scan: true, readers: make(chan []hashJob, hashers())} // one slot for each, so that the rest gathers
 }

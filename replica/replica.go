@@ -373,6 +373,7 @@ func (r *Replica) Run(ctx context.Context) error {
 		r.loop.Go(func() { r.hashFrom(r.eventLane.readers) })
 		r.loop.Go(func() { r.hashFrom(r.scanLane.readers) })
 	}
+	r.loop.Go(func() { r.hashFrom(r.editReader) })
 	for range smallWriters {
 		r.loop.Go(r.receiver.WriteSmall)
 	}

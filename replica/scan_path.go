@@ -13,6 +13,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/mountlock"
+	"resonate/replica/internal/recent"
 	"resonate/replica/internal/spans"
 	"resonate/syncproto"
 	"resonate/transfer"
@@ -267,7 +268,27 @@ func (r *Replica) hash(path string, info beneath.Info, scan bool) {
 		return
 	}
 	r.paths.setHashing(path, &hashState{event: !scan, info: info, waiting: r.waitsForReading(path, info.Size)})
-	r.queueJobs(hashJob{path: path, size: info.Size, scan: scan, seen: r.reports, recorded: r.recordedFor(path, info)})
+	job := hashJob{path: path, size: info.Size, scan: scan, seen: r.reports, recorded: r.recordedFor(path, info)}
+	if !r.readAsEdit(job) {
+		r.queueJobs(job)
+	}
+}
+
+// readAsEdit hands a job to the reader of edits, if it is a small edit and other files wait for the readers of events.
+func (r *Replica) readAsEdit(job hashJob) bool {
+	kind := recent.NewFile
+	if r.tree.Get(job.path).Live() {
+		kind = recent.Changed
+	}
+	if job.scan || job.size > readBytes || len(r.eventLane.readers) == 0 || !r.reported.Note(job.path, kind, time.Now()) {
+		return false
+	}
+	select {
+	case r.editReader <- []hashJob{job}:
+		return true
+	default:
+		return false
+	}
 }
 
 // queueJobs queues jobs for the readers.

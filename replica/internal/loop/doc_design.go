@@ -9,10 +9,10 @@ package loop
 //
 //   - Hashers (scan_path.go): one for each processor, and at least two, for files that events report. As many again
 //     read the files that scans find, so that an edit does not wait behind a scan. One large file at a time is read on
-//     all processors (merkle.SplitAt).
+//     all processors (merkle.SplitAt). One more hasher reads small edits while the others are busy.
 //   - One scan at a time (scan_walk.go). On Linux, scans and their hashers have the lowest I/O priority
 //     (folder/read_linux.go).
-//   - At most two flushes: one for small edits, and one for large or many files (package flush).
+//   - Up to six flushes: four for recent edits, one for a few other files, and one for large or many (package flush).
 //   - One commit at a time (package catalog), and one goroutine that thins and trims the history (package history).
 //   - For each peer (package session): a reader of messages, block servers, and a reader of the small files that are
 //     sent with announcements. Also four fetchers, or twelve if a round trip takes 20 ms or more. The fetchers of all
