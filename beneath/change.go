@@ -175,17 +175,31 @@ func (r *Root) onExact(l Label, a, b, exact string, do func(a, b place) error) e
 
 // on2 is on for two paths.
 func (r *Root) on2(l Label, a, b string, do func(a, b place) error) error {
+	return r.on2With(r.place, l, a, b, do)
+}
+
+// A finder finds the place of a path. The caller closes it.
+type finder func(path string) (place, error)
+
+// on2With is on2 with a given way to find the places.
+func (r *Root) on2With(find finder, l Label, a, b string, do func(a, b place) error) error {
 	if err := Valid(a); err != nil {
 		return err
 	}
 	if err := r.beforeOp(l, b); err != nil {
 		return err
 	}
-	return r.at(a, func(pa place) error {
-		return r.at(b, func(pb place) error {
-			defer r.unsynced.add(a, b)
-			defer r.spelled.noteRenamed(a, b)
-			return do(pa, pb)
-		})
-	})
+	pa, err := find(a)
+	if err != nil {
+		return err
+	}
+	defer pa.close()
+	pb, err := find(b)
+	if err != nil {
+		return err
+	}
+	defer pb.close()
+	defer r.unsynced.add(a, b)
+	defer r.spelled.noteRenamed(a, b)
+	return do(pa, pb)
 }

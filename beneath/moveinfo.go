@@ -2,9 +2,21 @@ package beneath
 
 // MoveTold is like Move, and also returns the Info of to afterwards, or the zero Info if that is already gone. This
 // saves resolving the path again.
-func (r *Root) MoveTold(l Label, from, to string) (info Info, err error) {
-	err = linkError("move", from, to, r.onExact(l, from, to, from, func(a, b place) error {
-		err := moveNoReplace(a, b)
+func (r *Root) MoveTold(l Label, from, to string) (Info, error) {
+	return r.moveTold(r.place, l, from, to)
+}
+
+// MoveTold is Root.MoveTold.
+func (s *Survey) MoveTold(l Label, from, to string) (Info, error) {
+	return s.root.moveTold(s.place, l, from, to)
+}
+
+func (r *Root) moveTold(find finder, l Label, from, to string) (info Info, err error) {
+	err = linkError("move", from, to, r.on2With(find, l, from, to, func(a, b place) error {
+		err := r.exact(from)
+		if err == nil {
+			err = moveNoReplace(a, b)
+		}
 		if err == nil {
 			info = r.infoAfterRename(b)
 		}

@@ -31,6 +31,19 @@ func TestMovesTell(t *testing.T) {
 	if _, err := r.MoveTold("move", "d/a", "d/b"); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("MoveTold over something that is there: %v", err)
 	}
+	s := r.Survey()
+	defer s.Close()
+	for _, name := range []string{"a", "b"} {
+		info, err := s.MoveTold("move", "d/"+name, name)
+		must(t, err)
+		same("Survey.MoveTold", name, info)
+	}
+	if _, err := s.MoveTold("move", "a", "b"); !errors.Is(err, fs.ErrExist) {
+		t.Errorf("Survey.MoveTold over something that is there: %v", err)
+	}
+	if _, err := s.MoveTold("move", "a", "d/../../a"); err == nil {
+		t.Error("Survey.MoveTold has left the root")
+	}
 }
 
 // An inode keeps the time at which it was made, whatever is done to it.

@@ -9,8 +9,8 @@ import (
 // surveyDirs bounds how many directories a Survey holds open.
 const surveyDirs = 64
 
-// A Survey speeds up Lstat or Open of many paths, by resolving each directory only once. It follows a directory that is
-// moved meanwhile, so keep it only briefly. It is not safe for concurrent use.
+// A Survey speeds up Lstat, Open or MoveTold of many paths, by resolving each directory only once. It follows a
+// directory that is moved meanwhile, so keep it only briefly. It is not safe for concurrent use.
 type Survey struct {
 	root *Root
 	dirs map[string]place // by path; the names are empty
