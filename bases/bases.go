@@ -76,7 +76,12 @@ type location struct {
 type segment struct {
 	number uint32
 	size   int64
+	texts  int
 }
+
+// segmentShare is the part of MaxTexts at which a segment is full. The newest is never evicted, and has room for a
+// hundred thousand short texts.
+const segmentShare = 8
 
 // Open indexes the existing segments. Until it succeeds, the store is empty and Put fails.
 func (s *Store) Open() error {
@@ -121,13 +126,15 @@ func (s *Store) index() (at map[key]location, segments []segment, err error) {
 	}
 	at = make(map[key]location)
 	for _, n := range numbers {
+		texts := 0
 		size, err := scan(segmentPath(s.Dir, n), func(h header) {
+			texts++
 			at[keyOf(h.hash)] = location{segment: n, offset: uint32(h.offset)}
 		})
 		if err != nil {
 			return nil, nil, err
 		}
-		segments = append(segments, segment{n, size})
+		segments = append(segments, segment{n, size, texts})
 	}
 	return at, segments, nil
 }
@@ -222,7 +229,9 @@ func (s *Store) append(out []byte, heads []header) error {
 	if n := len(s.segments); n > 0 {
 		last = s.segments[n-1]
 	}
-	if s.file == nil || last.size+int64(len(out)) > cmp.Or(s.SegmentSize, DefaultSegmentSize) {
+	full := last.size+int64(len(out)) > cmp.Or(s.SegmentSize, DefaultSegmentSize) ||
+		last.texts > cmp.Or(s.MaxTexts, DefaultMaxTexts)/segmentShare
+	if s.file == nil || full {
 		next, err := s.newSegment(last.number + 1)
 		if err != nil {
 			return err
@@ -238,6 +247,7 @@ func (s *Store) append(out []byte, heads []header) error {
 		s.at[keyOf(h.hash)] = location{segment: last.number, offset: uint32(last.size + h.offset)}
 	}
 	s.segments[len(s.segments)-1].size += int64(len(out))
+	s.segments[len(s.segments)-1].texts += len(heads)
 	return s.evict()
 }
 
@@ -252,7 +262,7 @@ func (s *Store) newSegment(number uint32) (segment, error) {
 	if s.file != nil {
 		err = s.file.Close()
 	}
-	begun := segment{number, int64(len(magic))}
+	begun := segment{number: number, size: int64(len(magic))}
 	s.file = f
 	s.mu.Lock()
 	s.segments = append(s.segments, begun)

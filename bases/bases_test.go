@@ -112,7 +112,7 @@ func TestBounds(t *testing.T) {
 	for i := range 1000 {
 		put(t, s, text(t, fmt.Sprintf("small %d", i)))
 	}
-	if n := len(s.at); n > 300+500 { // one segment of small ones is never dropped while it is the newest
+	if n := len(s.at); n > 300 || n < 250 {
 		t.Errorf("%d texts are kept", n)
 	}
 	keeps(t, s, text(t, "small 999"), true)

@@ -171,7 +171,7 @@ func (t *Tree) Bundle(path string) Bundle {
 	}
 	var nodes []*node
 	n.children().each(func(c *node) bool {
-		if c.kind() == File && c.shared.whole == nil && c.size <= MinBlock {
+		if c.kind() == File && c.shared.rare.whole == nil && c.size <= MinBlock {
 			nodes = append(nodes, c)
 		}
 		return true
@@ -180,8 +180,12 @@ func (t *Tree) Bundle(path string) Bundle {
 		slices.SortFunc(nodes, func(a, c *node) int { return strings.Compare(a.name, c.name) })
 	}
 	b := make(Bundle, len(nodes))
+	versions := make(map[*sharedFields]*Version) // files of one operation share a pointer
 	for i, c := range nodes {
-		b[i] = BundledFile{c.name, c.shared.mode, c.size, c.mtime, c.content, &c.shared.version}
+		if versions[c.shared] == nil {
+			versions[c.shared] = new(c.shared.version())
+		}
+		b[i] = BundledFile{c.name, c.shared.mode, c.size, c.mtime, c.content, versions[c.shared]}
 	}
 	return b
 }

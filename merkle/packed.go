@@ -11,11 +11,52 @@ type packed struct {
 
 // sharedFields holds the other fields of an entry, shared by the plain files and directories of one operation. An entry
 // with anything else (a target, extended attributes, an owner, fields of a newer resonate) is stored whole.
+//
+// A file that was changed or deleted by itself shares them with no other. So they take only 80 bytes.
 type sharedFields struct {
-	version Version
-	mode    uint32
-	kind    Kind
-	whole   *Entry // nil: the entry is a plain one
+	vector Vector       // by[:] if it has nothing else
+	by     [1]Component // the author and the stamp
+	token  Token
+	rare   *rareFields // never nil
+	mode   uint32
+	kind   Kind
+	locked LockMark
+}
+
+// rareFields holds the fields that most entries lack.
+type rareFields struct {
+	content, replaced Component
+	doubt             *Doubt
+	whole             *Entry // nil: the entry is a plain one
+}
+
+// noRareFields is never modified.
+var noRareFields rareFields
+
+// newShared returns the shared fields of a plain entry.
+func newShared(e *Entry) *sharedFields {
+	v := &e.Version
+	r := &sharedFields{
+		vector: v.Vector, by: [1]Component{{v.Author, v.Stamp}}, token: v.Token, rare: &noRareFields, mode: e.Mode, kind: e.Kind, locked: v.Locked,
+	}
+	if v.Vector.Equal(r.by[:]) {
+		r.vector = r.by[:]
+	}
+	if rare := (rareFields{content: v.Content, replaced: v.Replaced, doubt: v.Doubt}); rare != noRareFields {
+		r.rare = new(rare)
+	}
+	return r
+}
+
+// version returns the version of the entry.
+func (r *sharedFields) version() Version {
+	if r.rare.whole != nil {
+		return r.rare.whole.Version
+	}
+	return Version{
+		Vector: r.vector, Author: r.by[0].Node, Stamp: r.by[0].Stamp, Token: r.token,
+		Content: r.rare.content, Doubt: r.rare.doubt, Replaced: r.rare.replaced, Locked: r.locked,
+	}
 }
 
 // none reports whether there is no entry.
@@ -35,12 +76,12 @@ func (p *packed) live() bool { return !p.none() && p.shared.kind != Tombstone }
 // value returns the entry; there must be one.
 func (p *packed) value() Entry {
 	r := p.shared
-	if r.whole != nil {
-		return *r.whole
+	if r.rare.whole != nil {
+		return *r.rare.whole
 	}
 	return Entry{
 		Attributes: Attributes{Kind: r.kind, Mode: r.mode, Size: p.size, MTime: p.mtime, Content: p.content},
-		Version:    r.version,
+		Version:    r.version(),
 	}
 }
 
@@ -49,8 +90,8 @@ func (p *packed) entry() *Entry {
 	if p.none() {
 		return nil
 	}
-	if p.shared.whole != nil {
-		return p.shared.whole
+	if p.shared.rare.whole != nil {
+		return p.shared.rare.whole
 	}
 	return new(p.value())
 }
@@ -93,7 +134,7 @@ const maxShared = 1024
 // pack returns e in compact form. It keeps no reference to e itself.
 func (k *packer) pack(e *Entry) packed {
 	if e.Target != "" || len(e.Xattrs) > 0 || e.Owner != "" || !e.Link.IsZero() || e.raw != nil {
-		return packed{shared: &sharedFields{kind: e.Kind, whole: new(*e)}, size: e.Size}
+		return packed{shared: &sharedFields{kind: e.Kind, rare: &rareFields{whole: new(*e)}}, size: e.Size}
 	}
 	if !k.last.fits(e) {
 		k.last = k.intern(e)
@@ -113,7 +154,7 @@ func (k *packer) intern(e *Entry) *sharedFields {
 	case len(k.seen) >= maxShared:
 		clear(k.seen)
 	}
-	r := &sharedFields{version: e.Version, mode: e.Mode, kind: e.Kind}
+	r := newShared(e)
 	k.seen[key] = r
 	return r
 }
@@ -123,7 +164,7 @@ func (r *sharedFields) fits(e *Entry) bool {
 	if r == nil || r.kind != e.Kind || r.mode != e.Mode {
 		return false
 	}
-	v, w := &r.version, &e.Version
+	v, w := r.version(), &e.Version
 	return v.Stamp == w.Stamp && v.Author == w.Author && v.Token == w.Token && v.Content == w.Content &&
 		v.Replaced == w.Replaced && v.Locked == w.Locked && v.Vector.Equal(w.Vector) && v.Doubt.equal(w.Doubt)
 }

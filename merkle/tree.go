@@ -550,9 +550,9 @@ func SplitPath(path string) (dir, name string) {
 // DropTombstones removes the tombstones at or below the horizon, which every member has seen, and returns their paths.
 func (t *Tree) DropTombstones(horizon Vector) []string {
 	var gone []string
-	t.top.children().tombstones("", func(path string, n *node) {
-		if e := n.value(); horizon.Covers(e.Version.Vector) {
-			gone = append(gone, path)
+	t.top.children().tombstones("", func(dir string, n *node) {
+		if horizon.Covers(n.shared.version().Vector) {
+			gone = append(gone, Join(dir, n.name))
 		}
 	})
 	for _, path := range gone {
@@ -561,9 +561,21 @@ func (t *Tree) DropTombstones(horizon Vector) []string {
 	return gone
 }
 
+// UnseenTombstones counts the tombstones that seen does not cover, and returns the lowest of their stamps.
+func (t *Tree) UnseenTombstones(seen Vector) (count int, oldest Stamp) {
+	t.top.children().tombstones("", func(_ string, n *node) {
+		if v := n.shared.version(); !seen.Covers(v.Vector) {
+			if count++; count == 1 || v.Stamp < oldest {
+				oldest = v.Stamp
+			}
+		}
+	})
+	return count, oldest
+}
+
 // tombstones calls each for every tombstone in and below b, a bucket of the directory dir. It skips subtrees without
 // tombstones, because it runs whenever the horizon rises, which is after every edit.
-func (b *bucket) tombstones(dir string, each func(path string, n *node)) {
+func (b *bucket) tombstones(dir string, each func(dir string, n *node)) {
 	if b.sums != nil && b.sums.tombstones == 0 {
 		return
 	}
@@ -575,7 +587,7 @@ func (b *bucket) tombstones(dir string, each func(path string, n *node)) {
 	}
 	for _, n := range b.list {
 		if n.kind() == Tombstone {
-			each(Join(dir, n.name), n)
+			each(dir, n)
 		}
 		if n.below != nil {
 			n.below.tombstones(Join(dir, n.name), each)

@@ -49,6 +49,9 @@ func (r *Replica) addDemand(path string) *demand {
 }
 
 func (r *Replica) openCache() (err error) {
+	if !r.o.Lazy { // else the history would list its versions for a cache that is never trimmed
+		r.o.CacheSize = 0
+	}
 	r.pins, err = pins.Load(r.folder.State, r.log)
 	r.ahead.Walker = readahead.New(walkedFolder{r})
 	r.cache = cache.New(cache.Config{

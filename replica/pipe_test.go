@@ -99,6 +99,7 @@ func (s *stream) Close() error {
 
 // A pipe is one end of a session in memory: a Link.
 type pipe struct {
+	addr    string
 	peer    members.Key // at the other end
 	control *stream
 	accept  chan *stream
@@ -129,7 +130,7 @@ func newPipes(a, b members.Key, count func(int) bool) (atA, atB *pipe) {
 
 func (l *pipe) Peer() merkle.NodeID                 { return merkle.NodeID(l.peer.ID()) }
 func (l *pipe) Key() members.Key                    { return l.peer }
-func (l *pipe) Addr() string                        { return "pipe" }
+func (l *pipe) Addr() string                        { return cmp.Or(l.addr, "pipe") }
 func (l *pipe) Control() io.ReadWriteCloser         { return l.control }
 func (l *pipe) RTT() time.Duration                  { return cmp.Or(l.rtt, time.Millisecond) }
 func (l *pipe) Room() int                           { return math.MaxInt - int(l.taken.Load()) }
@@ -187,6 +188,7 @@ type wire struct {
 	onRead func(total int64) // called while blocks are read; may be nil
 	limit  atomic.Int64      // of blocks: beyond it the wire is cut; 0: none
 	rtt    time.Duration     // as it is told to both; 0: a millisecond
+	addr   string            // the same; at a loopback address nothing is compressed
 }
 
 func newWire(a, b *node) *wire { return &wire{a: a, b: b} }
@@ -249,7 +251,7 @@ func (w *wire) session(ctx context.Context) {
 		}
 		return true
 	})
-	atA.rtt, atB.rtt = w.rtt, w.rtt
+	atA.rtt, atB.rtt, atA.addr, atB.addr = w.rtt, w.rtt, w.addr, w.addr
 	defer context.AfterFunc(ctx, func() { atA.Close(); atB.Close() })()
 	var both sync.WaitGroup
 	for _, end := range []struct {

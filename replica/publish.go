@@ -316,7 +316,9 @@ func (r *Replica) setSyncedSilently(path string, e *merkle.Entry) (old *merkle.E
 // enter puts e into the tree and the indexes of entries. It keeps no reference to e. The caller must save the path.
 func (r *Replica) enter(path string, e *merkle.Entry) {
 	r.catalog.PutEntry(path, e)
-	r.guard.Agreed(path, e.Live())
+	if r.guard.Agreed(path, e.Live()); !e.Live() {
+		r.bases.NoteDeleted(path)
+	}
 	r.links.Synced.Add(path, e)
 	if r.catalog.Expired(e) {
 		r.catalog.PutEntry(path, nil)

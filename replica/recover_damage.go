@@ -16,7 +16,7 @@ import (
 func (r *Replica) holdDamaged(c *change, debris bool) {
 	r.paths.setChange(c.path, nil)
 	r.holdChange(c, heldSuspect, time.Now()).debris = debris
-	r.catalog.Record(c.path).Suspect = true
+	r.catalog.EnsureRecord(c.path).Suspect = true
 	r.emitHeld(c.path)
 	r.reinstate(c.path)
 }

@@ -251,7 +251,9 @@ func (r *Replica) loadPath(path string, from index.Record) {
 	r.worked++
 	r.reportRefused(path, from.Disk)
 	if len(from.Before) > 0 {
-		r.bases.Track(path)
+		if r.bases.Track(path); !from.Entry.Live() {
+			r.bases.NoteDeleted(path)
+		}
 	}
 	r.paths.note(path, onHoldBefore, from.Held)
 	if from.Suspect && from.Unwanted.IsZero() && from.Disk.Kind == merkle.File && from.Disk.Inode != 0 {

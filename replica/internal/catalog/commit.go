@@ -172,6 +172,7 @@ func (cat *Catalog) writeGroup(changes []index.Change, meta *index.Meta, done fu
 func (cat *Catalog) gather() []index.Change {
 	changes := make([]index.Change, 0, cat.dirty.Len())
 	for path := range cat.dirty.All() {
+		cat.dropEmpty(path)
 		c := cat.o.Host.Save(path)
 		c.Bundle = cat.commit.unsaved[path]
 		changes = append(changes, c)

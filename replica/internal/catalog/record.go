@@ -150,6 +150,7 @@ func (cat *Catalog) Load(path string, from index.Record) {
 		cat.NoteStamps(from.Entry.Version.Vector)
 	}
 	cat.PackRecord(path, rec)
+	cat.dropEmpty(path)
 }
 
 // Stored returns the stored form of a path's entry and record. A path with a held change is stored without them, too.

@@ -84,6 +84,13 @@ func (cat *Catalog) SetRecord(path string, rec *Record) {
 	cat.records.loose[path] = rec
 }
 
+// dropEmpty removes the record of a deleted path if that says nothing. It would take more memory than the tombstone.
+func (cat *Catalog) dropEmpty(path string) {
+	if rec := cat.records.loose[path]; rec != nil && *rec == (Record{}) && !cat.Tree.Get(path).Live() {
+		delete(cat.records.loose, path)
+	}
+}
+
 // untag removes the tag of a path, and returns the packed record that it referred to, or nil.
 func (cat *Catalog) untag(path string) *Record {
 	if cat.records.tagged == 0 {

@@ -65,6 +65,7 @@ type Keeper struct {
 	noTexts map[[8]byte]bool // contents that are not text, which no node keeps, by the start of their hashes
 
 	branched   map[string]bool // paths whose records list earlier versions
+	deleted    []string        // those of them that were deleted, the oldest first
 	othersKnow merkle.Stamp    // peers may know this node's versions up to here; none was connected since
 }
 
@@ -158,6 +159,7 @@ func (k *Keeper) KeepLater(path string, e *merkle.Entry) {
 
 // Tend starts the next step of the work in a worker, unless one is running. The loop calls it in each turn.
 func (k *Keeper) Tend(now time.Time) {
+	k.forgetDeleted()
 	if !k.Enabled() || k.working {
 		return
 	}

@@ -14,6 +14,36 @@ func (k *Keeper) SetKnownToPeers() { k.othersKnow = k.catalog.Stamps.Last() }
 // Track notes that the record of a path, which was just loaded, lists earlier versions.
 func (k *Keeper) Track(path string) { k.branched[path] = true }
 
+// MaxDeleted is how many deleted paths keep their earlier versions. They are the base if the file is created again, as
+// by a checkout. While a member is away, nothing else would drop them.
+const MaxDeleted = 1024
+
+// NoteDeleted notes that the synced version of a path is a tombstone.
+func (k *Keeper) NoteDeleted(path string) {
+	if k.branched[path] {
+		k.deleted = append(k.deleted, path)
+	}
+}
+
+// forgetDeleted drops the earlier versions of all but the last deleted paths.
+func (k *Keeper) forgetDeleted() {
+	for ; len(k.deleted) > MaxDeleted; k.deleted = k.deleted[1:] {
+		if path := k.deleted[0]; !k.tree.Get(path).Live() {
+			k.forget(path)
+		}
+	}
+}
+
+// forget drops the earlier versions of a path.
+func (k *Keeper) forget(path string) {
+	delete(k.branched, path)
+	if rec := k.catalog.Record(path); rec != nil && rec.Before() != nil {
+		rec.SetBefore(nil)
+		k.catalog.MarkDirty(path) // if a kill brings them back, they are dropped again
+		k.catalog.CommitLater()
+	}
+}
+
 // Untrack undoes Track, before the record is replaced.
 func (k *Keeper) Untrack(path string) { delete(k.branched, path) }
 
@@ -47,14 +77,10 @@ func (k *Keeper) DropSeen(horizon merkle.Vector) {
 		if rec != nil && e != nil && !horizon.Covers(e.Version.Vector) {
 			continue
 		}
-		delete(k.branched, path)
 		if _, isCopy := reconcile.ParseCopy(path); isCopy {
-			continue // the user's merge tool may still ask for the base
-		}
-		if rec != nil && rec.Before() != nil {
-			rec.SetBefore(nil)
-			k.catalog.MarkDirty(path) // if a kill brings them back, they are dropped again
-			k.catalog.CommitLater()
+			delete(k.branched, path) // the user's merge tool may still ask for the base
+		} else {
+			k.forget(path)
 		}
 	}
 }

@@ -66,9 +66,9 @@ func (r *run) loadLogged(i index.Intent) {
 	switch {
 	case i.KeepBlocks:
 	case i.Blocks == nil && now.Live() && now.Kind == merkle.File:
-		r.Catalog.Record(i.Path).SetBlocks(merkle.BlockList{})
+		r.Catalog.EnsureRecord(i.Path).SetBlocks(merkle.BlockList{})
 	default:
-		r.Catalog.Record(i.Path).SetBlocks(i.Blocks)
+		r.Catalog.EnsureRecord(i.Path).SetBlocks(i.Blocks)
 	}
 	r.Catalog.RecordChanged(i.Path)
 }
