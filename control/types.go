@@ -114,6 +114,10 @@ type Peer struct {
 	NotStored int `json:"not_stored,omitempty"`
 	Refused   int `json:"refused,omitempty"`
 	Held      int `json:"held,omitempty"`
+	// Tombstones counts the deleted paths that this node must remember because the peer, which is not connected, has
+	// not seen their deletion. Remedy is set once they are many or old, and says how to release them.
+	Tombstones int    `json:"tombstones,omitempty"`
+	Remedy     string `json:"remedy,omitempty"`
 	// Paused is set if the peer refuses this node because the peer is paused.
 	Paused bool `json:"paused,omitempty"`
 	// RootSent is set once the peer has sent its root after the hello. It is known only inside the daemon.

@@ -214,6 +214,9 @@ func renderPeers(b *strings.Builder, s control.Status, now time.Time) {
 		if p.Error != "" {
 			fmt.Fprintf(b, "      %s\n", display.Text(p.Error))
 		}
+		if note := health.Absence(p); note != "" {
+			fmt.Fprintf(b, "      %s\n", display.Text(note))
+		}
 		if ahead := time.Duration(p.ClockAheadSeconds) * time.Second; ahead != 0 {
 			way := "ahead of"
 			if ahead < 0 {

@@ -50,13 +50,21 @@ func OfPeer(st control.Status, p control.Peer) Peer {
 	case p.State == "refused":
 		v.Verdict = refused.because(p.Error)
 	case p.State == "connecting":
-		v.Verdict = Verdict{Idle, p.State, "Connecting", ""}
+		v.Verdict = Verdict{Idle, p.State, "Connecting", Absence(p)}
 	case !v.Connected:
-		v.Verdict = offline
+		v.Verdict = offline.because(Absence(p))
 	default:
 		v.Verdict = connected(st, p)
 	}
 	return v
+}
+
+// Absence says what the long absence of a peer costs, and the remedy. It returns "" if that is not worth telling.
+func Absence(p control.Peer) string {
+	if p.Remedy == "" {
+		return ""
+	}
+	return "its absence keeps " + count(p.Tombstones, "deleted path", "deleted paths") + " in memory (tombstones); " + p.Remedy
 }
 
 // connected judges a connected peer. Its InSync means that no work is left, even if the files differ.

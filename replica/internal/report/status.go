@@ -25,11 +25,12 @@ type Reporter struct {
 	folder   *folder.Folder
 	catalog  *catalog.Catalog
 	sessions *session.Manager
+	unseen   map[merkle.NodeID]unseen // by absent member
 }
 
 // New returns the Reporter of a replica.
 func New(f *folder.Folder, cat *catalog.Catalog, sessions *session.Manager) *Reporter {
-	return &Reporter{folder: f, catalog: cat, sessions: sessions}
+	return &Reporter{folder: f, catalog: cat, sessions: sessions, unseen: make(map[merkle.NodeID]unseen)}
 }
 
 // Work is the work in progress in the whole folder.
@@ -55,6 +56,9 @@ func (r *Reporter) Complete(s *control.Status, w Work) {
 	s.Roots = control.Roots{State: root.State.String(), Content: root.Content.String()}
 	s.Files, s.Directories, s.Symlinks, s.Bytes = root.Files, root.Dirs, root.Symlinks, root.Bytes
 	s.Peers = r.peerList(s.Peers, w.ToReceive)
+	for i := range s.Peers {
+		r.addAbsence(&s.Peers[i], time.Now())
+	}
 	if w.Blocked != nil {
 		s.Blocked = w.Blocked.Error()
 		for i := range s.Peers {
