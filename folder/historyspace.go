@@ -30,15 +30,32 @@ type HistoryUse struct {
 }
 
 // MeasureHistory walks the history.
-func (fo *Folder) MeasureHistory() (use HistoryUse, err error) {
-	all, err := fo.storedVersions()
-	for _, v := range all {
-		if use.Space = use.Space.plus(v.space); v.Kind != merkle.Dir.String() {
+func (fo *Folder) MeasureHistory() (HistoryUse, error) { return fo.measureHistory(func(stored) {}) }
+
+// measureHistory is MeasureHistory, and calls each for every version, with the space of its own file. It keeps no list
+// of them: a busy folder has hundreds of thousands.
+func (fo *Folder) measureHistory(each func(stored)) (use HistoryUse, err error) {
+	dirs, linked := make(map[string]*shared), make(map[uint64]bool)
+	err = fo.Kept("", func(k control.Kept) error {
+		info, space := fo.spaceOf(k.File)
+		each(stored{Kept: k, space: space})
+		fo.sharedDir(dirs, path.Dir(k.File))
+		if !linked[info.Inode] {
+			use.Space = use.Space.plus(space)
+		}
+		if info.Kind != beneath.Dir && info.Links > 1 {
+			linked[info.Inode] = true
+		}
+		if k.Kind != merkle.Dir.String() {
 			use.Versions++
 		}
-		if v.Time.After(use.Newest) {
-			use.Newest = v.Time
+		if k.Time.After(use.Newest) {
+			use.Newest = k.Time
 		}
+		return nil
+	})
+	for _, dir := range dirs {
+		use.Space = use.Space.plus(dir.left)
 	}
 	return use, err
 }

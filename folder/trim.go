@@ -26,22 +26,24 @@ func (fo *Folder) TrimHistory(ctx context.Context, now time.Time, maxAge time.Du
 	if maxAge == 0 && maxSize == 0 {
 		return nil
 	}
-	all, err := fo.storedVersions()
+	current := func(v stored) bool { return maxAge == 0 || now.Sub(v.Time) <= maxAge }
+	var expired []stored
+	use, err := fo.measureHistory(func(v stored) {
+		if !current(v) {
+			expired = append(expired, v)
+		}
+	})
 	if err != nil {
 		return err
 	}
-	var expired, rest []stored
-	for _, v := range all {
-		if maxAge > 0 && now.Sub(v.Time) > maxAge {
-			expired = append(expired, v)
-		} else {
-			rest = append(rest, v)
-		}
-	}
 	slices.SortStableFunc(expired, storedByTime)
 	_, failed := fo.drop(ctx, now, expired)
-	if maxSize > 0 {
-		_, err = fo.limit(ctx, now, rest, maxSize, func(v stored) bool { return maxAge == 0 || now.Sub(v.Time) <= maxAge })
+	if maxSize == 0 || use.Bytes <= maxSize { // only the choice among all versions needs a list of them
+		return failed
+	}
+	all, err := fo.storedVersions()
+	if err == nil {
+		_, err = fo.limit(ctx, now, all, maxSize, current)
 	}
 	return cmp.Or(failed, err)
 }
