@@ -171,7 +171,7 @@ func (t *Tree) Bundle(path string) Bundle {
 	}
 	var nodes []*node
 	n.children().each(func(c *node) bool {
-		if c.kind() == File && c.shared.rare.whole == nil && c.size <= MinBlock {
+		if c.fitsBundle() {
 			nodes = append(nodes, c)
 		}
 		return true
@@ -180,12 +180,37 @@ func (t *Tree) Bundle(path string) Bundle {
 		slices.SortFunc(nodes, func(a, c *node) int { return strings.Compare(a.name, c.name) })
 	}
 	b := make(Bundle, len(nodes))
-	versions := make(map[*sharedFields]*Version) // files of one operation share a pointer
+	bundler := t.Bundler()
 	for i, c := range nodes {
-		if versions[c.shared] == nil {
-			versions[c.shared] = new(c.shared.version())
-		}
-		b[i] = BundledFile{c.name, c.shared.mode, c.size, c.mtime, c.content, versions[c.shared]}
+		b[i] = bundler.of(c)
 	}
 	return b
+}
+
+func (n *node) fitsBundle() bool {
+	return n.kind() == File && n.shared.rare.whole == nil && n.size <= MinBlock
+}
+
+// A Bundler takes the files of a bundle from a tree. It is valid until the tree changes.
+type Bundler struct {
+	tree     *Tree
+	versions map[*sharedFields]*Version // files of one operation share a pointer
+}
+
+// Bundler returns a new Bundler.
+func (t *Tree) Bundler() Bundler { return Bundler{t, make(map[*sharedFields]*Version)} }
+
+// File returns the file at path. ok is false if there is none that fits a bundle.
+func (b Bundler) File(path string) (f BundledFile, ok bool) {
+	if n := b.tree.at(path); n != nil && n.fitsBundle() {
+		return b.of(n), true
+	}
+	return f, false
+}
+
+func (b Bundler) of(n *node) BundledFile {
+	if b.versions[n.shared] == nil {
+		b.versions[n.shared] = new(n.shared.version())
+	}
+	return BundledFile{n.name, n.shared.mode, n.size, n.mtime, n.content, b.versions[n.shared]}
 }

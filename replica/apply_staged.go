@@ -44,7 +44,7 @@ type stagedDir struct {
 	err     error
 }
 
-// A stagedPath is one path of a stagedDir.
+// A stagedPath is one path of a stagedDir, or a further bundle for one of its directories.
 type stagedPath struct {
 	in    *incoming
 	mine  *merkle.Entry // the old synced version
@@ -138,15 +138,25 @@ func (r *Replica) beginStaged(in *incoming, plan reconcile.Plan) {
 func (r *Replica) joinStaged(b *stagedDir, in *incoming, plan reconcile.Plan) {
 	in.phase, in.job = phaseStaged, nil // peers that announce it later are not asked for it
 	b.arrived[in.path] = true
-	b.bytes += plan.Entry.Size
-	b.paths = append(b.paths, &stagedPath{in: in, mine: r.tree.Get(in.path), entry: plan.Entry, bundle: in.bundle})
-	if in.bundle != nil {
-		b.bundled += len(in.bundle.files)
-		b.bytes += in.bundle.files.Bytes()
+	b.add(&stagedPath{in: in, mine: r.tree.Get(in.path), entry: plan.Entry, bundle: in.bundle})
+	if !plan.Entry.IsDir() {
+		return
 	}
-	if plan.Entry.IsDir() {
-		r.paths.setStaged(in.path, b)
-		r.resume(in.path) // for the versions that wait for this directory
+	r.paths.setStaged(in.path, b)
+	r.resume(in.path) // for the versions that wait for this directory
+	for _, later := range r.at(in.path).incoming[1:] {
+		if later.further && later.bundle != nil && !later.underWay() {
+			r.gatherFurther(b, later)
+		}
+	}
+}
+
+func (b *stagedDir) add(w *stagedPath) {
+	b.paths = append(b.paths, w)
+	b.bytes += w.entry.Size
+	if w.bundle != nil {
+		b.bundled += len(w.bundle.files)
+		b.bytes += w.bundle.files.Bytes()
 	}
 }
 
@@ -254,7 +264,7 @@ func (r *Replica) writeStaged(b *stagedDir) {
 			return
 		}
 		w.temp = b.temp + w.in.path[len(b.top):]
-		switch w.err = r.writeStagedPath(w, dir); {
+		switch w.err = r.writeStagedPath(w, w == b.paths[0], dir); {
 		case w.err == nil && w.bundle != nil:
 			b.err = r.writeBundle(w, dir)
 		case w.err != nil && !w.entry.IsDir():
@@ -266,7 +276,7 @@ func (r *Replica) writeStaged(b *stagedDir) {
 	}
 	// Directories get their attributes last: a mode may forbid writing in them, and ACLs would be inherited.
 	for i := len(b.paths) - 1; i >= 0; i-- {
-		if w := b.paths[i]; w.entry.IsDir() && w.err == nil {
+		if w := b.paths[i]; w.entry.IsDir() && !w.in.further && w.err == nil {
 			if b.err = r.setStagedMetadata(w, i == 0, dir); b.err != nil {
 				return
 			}
@@ -275,9 +285,11 @@ func (r *Replica) writeStaged(b *stagedDir) {
 	b.err = b.paths[0].err
 }
 
-func (r *Replica) writeStagedPath(w *stagedPath, dir *openDir) (err error) {
+func (r *Replica) writeStagedPath(w *stagedPath, top bool, dir *openDir) (err error) {
 	e, in := w.entry, w.in
 	switch {
+	case in.further && !top: // its directory is written already
+		return nil
 	case e.IsDir():
 		return r.root.Mkdir("build.mkdir", w.temp, 0o700)
 	case e.Kind == merkle.Symlink:

@@ -67,6 +67,11 @@ func (r *Replica) commitStaged(b *stagedDir) {
 
 // checkStaged returns an error if the paths or rules of b have changed since it was planned.
 func (r *Replica) checkStaged(b *stagedDir) error {
+	if b.isFurther() && !r.takesFiles(b.paths[0].in) {
+		return fmt.Errorf("%s, or a file in it: %w", b.top, errChangedHere)
+	} else if b.isFurther() {
+		return nil
+	}
 	dir := dirOf(b.top)
 	if b.spoiled || (dir != "" && r.catalog.CurrentDisk(dir).Kind != merkle.Dir) {
 		return errChangedHere
@@ -74,7 +79,8 @@ func (r *Replica) checkStaged(b *stagedDir) error {
 	for _, w := range b.paths {
 		path := w.in.path
 		rec, mine := r.catalog.Record(path), r.tree.Get(path)
-		if r.at(path).is(unpublished) || (rec != nil && rec.Disk().Kind != 0) || (mine != w.mine && mine.Hash() != w.mine.Hash()) {
+		replaced := !w.in.further && mine != w.mine && mine.Hash() != w.mine.Hash()
+		if r.at(path).is(unpublished) || (rec != nil && rec.Disk().Kind != 0) || replaced {
 			return fmt.Errorf("%s: %w", path, errChangedHere)
 		}
 		if w.bundle != nil && (w.in.bundle != w.bundle || !r.isNewHere(w.in)) {
@@ -95,9 +101,11 @@ func (b *stagedDir) intents() []index.Intent {
 		if w.mine != nil {
 			c.Old = w.mine.Content
 		}
-		if w.entry.IsDir() {
+		switch {
+		case w.in.further:
+		case w.entry.IsDir():
 			intents = append(intents, intent.Dir(c))
-		} else {
+		default:
 			intents = append(intents, intent.Put(c, w.temp, w.disk))
 		}
 		if done := w.written; done != nil && len(done.Files) > 0 {
@@ -109,6 +117,10 @@ func (b *stagedDir) intents() []index.Intent {
 
 // putStaged renames b into place.
 func (r *Replica) putStaged(b *stagedDir) error {
+	if b.isFurther() {
+		r.putFurther(b)
+		return nil
+	}
 	for _, w := range b.paths {
 		if w.err == nil && !w.entry.IsDir() {
 			r.noteOwnWrite(w.in.path, w.disk)
@@ -126,14 +138,19 @@ func (r *Replica) putStaged(b *stagedDir) error {
 func (r *Replica) enterStaged(b *stagedDir) {
 	now := time.Now()
 	for _, w := range b.paths {
-		if w.err == nil {
+		if w.err == nil && !w.in.further {
 			w.disk.Looked = now.UnixNano()
 			r.setDisk(w.in.path, w.disk, w.blocks)
 		}
 	}
 	for _, w := range b.paths {
 		in := w.in
-		in.phase = phaseQueued
+		if in.phase = phaseQueued; in.further {
+			r.enqueueUnwritten(w)
+			r.commitBundle(w)
+			r.resume(in.path)
+			continue
+		}
 		if w.err == nil {
 			r.inheritGroup(in.path, w.entry)
 			r.enqueueUnwritten(w)
@@ -226,6 +243,11 @@ func (r *Replica) dismantleStaged(b *stagedDir) {
 			w.in.content.Take() // it was moved into b, and is fetched again
 		}
 	}
+	r.removeStagedDir(b)
+}
+
+// removeStagedDir removes the temporary directory of b, with what is left in it.
+func (r *Replica) removeStagedDir(b *stagedDir) {
 	if err := r.folder.RemoveTree(b.temp); err != nil && !folder.Absent(err) {
 		r.log.Warn("cannot remove a temporary directory: it will be removed at the next start", "path", b.temp, "cause", err)
 	}

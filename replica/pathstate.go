@@ -117,8 +117,10 @@ func dirOf(path string) string {
 
 // coveredBy reports whether covers matches the path, or a file without its own state that is read or received with it.
 func (p *pathState) coveredBy(covers func(string) bool) bool {
-	if in := p.first(); in != nil && in.bundle != nil && slices.ContainsFunc(in.bundle.paths, covers) {
-		return true
+	for _, in := range p.incoming {
+		if in.bundle != nil && slices.ContainsFunc(in.bundle.paths, covers) {
+			return true
+		}
 	}
 	return covers(p.path) || slices.ContainsFunc(p.hashing.unread(), func(s statResult) bool { return covers(s.path) })
 }

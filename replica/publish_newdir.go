@@ -123,14 +123,14 @@ func (r *Replica) graft(t *subtree, plain []int, token merkle.Token) (left []int
 	return left
 }
 
-// graftDir is graft for the files of one directory. The first small ones that it gets are its bundle.
+// graftDir is graft for the files of one directory. The small ones are a bundle.
 func (r *Replica) graftDir(t *subtree, p portion, jobs []int, op operation) (left []int) {
 	dir := p.path
 	if len(jobs) == 0 || !r.tree.Get(dir).IsDir() || r.catalog.CurrentDisk(dir).Kind != merkle.Dir || r.at(dir).is(changedHere|onHold) {
 		return jobs
 	}
 	slices.SortFunc(jobs, func(i, j int) int { return strings.Compare(t.jobs[i].path, t.jobs[j].path) })
-	b, first := newBundled(len(jobs)), p.first && len(r.tree.Bundle(dir)) == 0 && !r.catalog.HasUnsavedBundle(dir)
+	b, further := newBundled(len(jobs)), !p.first || len(r.tree.Bundle(dir)) > 0
 	version := &op.after(nil, reconcile.Publish(nil, &merkle.Attributes{Kind: merkle.File}, op.by)).Version
 	for _, i := range jobs {
 		path, res := t.jobs[i].path, &t.results[i]
@@ -142,7 +142,7 @@ func (r *Replica) graftDir(t *subtree, p portion, jobs []int, op operation) (lef
 		f := merkle.BundledFile{
 			Name: path[len(dir)+1:], Mode: attrs.Mode, Size: attrs.Size, MTime: attrs.MTime, Content: attrs.Content, Version: version,
 		}
-		if first && attrs.FitsBundle() && b.add(path, f, disk, res.blocks, res.data) {
+		if attrs.FitsBundle() && b.add(path, f, disk, res.blocks, res.data) {
 			continue
 		}
 		e := &merkle.Entry{Attributes: attrs, Version: *version}
@@ -153,14 +153,15 @@ func (r *Replica) graftDir(t *subtree, p portion, jobs []int, op operation) (lef
 	if len(b.Files) > 0 {
 		op.entered()
 		r.enterBundle(dir, b, "published", r.journal.Published)
-		r.sessions.AnnounceBundle(dir, b.paths, b.contents, nil)
+		r.sessions.AnnounceBundle(dir, b.paths, b.contents, further, nil)
 	}
 	return left
 }
 
-// The small plain files of a new directory are a bundle. They have no state of their own, here or at a peer: the
-// directory's announcement, intent and index value carry them, encoded as a merkle.Bundle. A file gets its own state
-// and stored record when something happens to it alone. For incoming bundles, see receive_bundle.go.
+// The small plain files of a new directory are a bundle, or several if they are many. They have no state of their own,
+// here or at a peer: the directory's announcement, intent and index value carry them, encoded as a merkle.Bundle. A
+// file gets its own state and stored record when something happens to it alone. For incoming bundles, see
+// receive_bundle.go.
 
 // A bundled is a bundle with the paths and contents of its files.
 type bundled struct {

@@ -33,6 +33,7 @@ type incoming struct {
 	acks     []ack     // sent when it has been handled
 	inBatch  *inBatch  // its batch; nil: none
 	bundle   *inBundle // of a directory: the files that came with it, while they have no states of their own
+	further  bool      // it repeats the version of a directory, only to hold a further bundle
 
 	aboveHorizon bool // when it was queued
 

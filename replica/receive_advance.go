@@ -112,6 +112,9 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 	for {
 		s := r.decide(&f, now)
 		if in != nil && in.bundle != nil && !in.underWay() && !r.keepsBundle(in, s) {
+			if s.Do == reconcile.DoAgree && r.stageFurther(in) {
+				return false
+			}
 			r.openBundle(in)
 		}
 		switch {

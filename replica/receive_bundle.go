@@ -14,7 +14,8 @@ import (
 )
 
 // A peer's bundle stays with the version of its directory as long as that can be staged, and the files are written
-// straight from it. Otherwise the bundle is opened: each file becomes a separate incoming version.
+// straight from it. Otherwise the bundle is opened: each file becomes a separate incoming version. For a directory with
+// several bundles, see apply_staged_further.go.
 
 // An inBundle is the files that came with a directory.
 type inBundle struct {
@@ -26,10 +27,20 @@ type inBundle struct {
 
 // has reports whether a name is in a bundle, which may be nil.
 func (b *inBundle) has(name string) (found bool) {
-	if b != nil {
+	if b.spans(name, name) {
 		_, found = b.files.Find(name)
 	}
 	return found
+}
+
+// overlaps reports whether b, which may be nil, could have a name in common with c.
+func (b *inBundle) overlaps(c *inBundle) bool {
+	return b.spans(c.files[0].Name, c.files[len(c.files)-1].Name)
+}
+
+// spans reports whether the range of names in b, which may be nil, meets the range from first to last.
+func (b *inBundle) spans(first, last string) bool {
+	return b != nil && b.files[0].Name <= last && first <= b.files[len(b.files)-1].Name
 }
 
 // bundleOf returns the files that an announcement has with it, nil if there are none.
@@ -49,25 +60,30 @@ func bundleOf(p *peer, a *syncproto.Announcement) (*inBundle, error) {
 // carrier returns the version of a directory that has the file at path in its bundle, or nil.
 func (r *Replica) carrier(path string) *incoming {
 	dir, name := merkle.SplitPath(path)
-	if in := r.at(dir).first(); in != nil && in.bundle.has(name) {
-		return in
+	for _, in := range r.at(dir).incoming {
+		if in.bundle.has(name) {
+			return in
+		}
 	}
 	return nil
 }
 
 // enqueueWithBundle is enqueue for a directory with a bundle.
 func (r *Replica) enqueueWithBundle(in *incoming, b *inBundle) {
-	p, first := in.from[0], r.at(in.path).first()
+	p, queue := in.from[0], r.at(in.path).incoming
 	for _, path := range b.paths {
 		p.NoteAnswered(path)
 	}
-	switch {
-	case first == nil && r.tree.Get(in.path) == nil && r.openBatches[p] == nil:
+	same := slices.IndexFunc(queue, func(o *incoming) bool { return o.bundle.equals(b) && merkle.SameEntry(o.theirs, in.theirs) })
+	switch inBatch := r.openBatches[p] != nil; {
+	case len(queue) == 0 && r.tree.Get(in.path) == nil && in.below < maxStaged && !inBatch:
 		r.enqueueAnnounced(in)
 		r.attach(in, b)
-	case first != nil && first.bundle.equals(b) && merkle.SameEntry(first.theirs, in.theirs):
-		first.bundle.from = append(first.bundle.from, p)
+	case same >= 0:
+		queue[same].bundle.from = append(queue[same].bundle.from, p)
 		r.enqueueAnnounced(in)
+	case !inBatch && r.mayQueueFurther(in.path, b):
+		r.enqueueFurther(in, b)
 	default:
 		acks := shareAcks(in.acks, len(b.files))
 		r.enqueueAnnounced(in)
@@ -177,15 +193,10 @@ func (r *Replica) goesInWhole(in *incoming) bool {
 // member has seen is not new either: it may have been deleted long ago.
 func (r *Replica) isNewHere(in *incoming) bool {
 	b := in.bundle
-	for name := range r.tree.Names(in.path) {
-		if b.has(name) {
-			return false
-		}
-	}
 	for i, path := range b.paths {
 		v := b.files[i].Version
 		seen := (i == 0 || v != b.files[i-1].Version) && r.catalog.Horizon().Covers(v.Vector) && r.catalog.Seen().Covers(v.Vector)
-		if seen || r.at(path).is(unpublished) || r.catalog.HasLooseRecord(path) {
+		if seen || r.tree.Get(path) != nil || r.at(path).is(unpublished) || r.catalog.HasLooseRecord(path) {
 			return false
 		}
 	}
@@ -245,7 +256,7 @@ func (r *Replica) commitBundle(w *stagedPath) {
 	}
 	r.received.Announce(progress.OfBundle(done.Files))
 	r.received.Finish(progress.OfBundle(done.Files))
-	r.sessions.AnnounceBundle(in.path, done.paths, done.contents, b.from)
+	r.sessions.AnnounceBundle(in.path, done.paths, done.contents, in.further, b.from)
 }
 
 // bundledElsewhere returns the directory whose bundle brings a content, or "".

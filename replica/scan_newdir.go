@@ -215,7 +215,9 @@ func (l *lane) fitting(t *subtree) (n int) {
 // take adds as many files of a directory as fit, and reports whether that was all of them.
 func (t *subtree) take(d *newDir) bool {
 	p := portion{newDir: d, first: !d.begun}
-	d.begun = true
+	if d.begun = true; p.first { // so that the names of its bundles do not interleave
+		slices.SortFunc(d.files, func(a, b statResult) int { return strings.Compare(a.path, b.path) })
+	}
 	for ; p.count < len(d.files) && t.left < maxStaged && t.bytes+d.files[p.count].info.Size <= maxStagedBytes; p.count++ {
 		t.left++
 		t.bytes += d.files[p.count].info.Size

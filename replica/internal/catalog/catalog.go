@@ -83,7 +83,7 @@ type Catalog struct {
 // New returns an empty catalog.
 func New(o Options) *Catalog {
 	return &Catalog{
-		o: o, highest: make(map[merkle.NodeID]merkle.Stamp), commit: commitState{unsaved: make(map[string]*index.Bundle)},
+		o: o, highest: make(map[merkle.NodeID]merkle.Stamp), commit: commitState{unsaved: make(map[string][]*index.Bundle)},
 	}
 }
 

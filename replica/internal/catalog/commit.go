@@ -17,10 +17,10 @@ type commitState struct {
 	gathered int64     // when the last group was gathered, in nanoseconds since 1970
 	wrote    time.Time // when the last group with changes was gathered
 	running  bool
-	took     time.Duration            // by the last group
-	failed   error                    // why the last group could not be written
-	writing  []index.Change           // the group that is being written
-	unsaved  map[string]*index.Bundle // by directory: the bundles that the index lacks
+	took     time.Duration              // by the last group
+	failed   error                      // why the last group could not be written
+	writing  []index.Change             // the group that is being written
+	unsaved  map[string][]*index.Bundle // by directory: the bundles that the index lacks, oldest first
 	log      writeAheadLog
 }
 
@@ -174,8 +174,12 @@ func (cat *Catalog) gather() []index.Change {
 	for path := range cat.dirty.All() {
 		cat.dropEmpty(path)
 		c := cat.o.Host.Save(path)
-		c.Bundle = cat.commit.unsaved[path]
-		changes = append(changes, c)
+		for _, c.Bundle = range cat.commit.unsaved[path] {
+			changes = append(changes, c)
+		}
+		if c.Bundle == nil {
+			changes = append(changes, c)
+		}
 	}
 	cat.dirty.Clear()
 	cat.commit.due, cat.commit.gathered = time.Time{}, time.Now().UnixNano()
@@ -191,8 +195,8 @@ func (cat *Catalog) commitEnded(err error, changes []index.Change) {
 	cat.o.Host.Committed(err, changes)
 	if err == nil {
 		for _, c := range changes {
-			if c.Bundle != nil && cat.commit.unsaved[c.Path] == c.Bundle {
-				delete(cat.commit.unsaved, c.Path)
+			if c.Bundle != nil {
+				cat.commit.saved(c.Path, c.Bundle)
 			}
 		}
 		if cat.commit.failed != nil {
@@ -258,23 +262,28 @@ func Paths(group []index.Change) iter.Seq[string] {
 	}
 }
 
-// AddBundle logs and commits the bundle of a directory with that directory, which the caller marks as changed.
+// AddBundle logs and commits a bundle of a directory with that directory, which the caller marks as changed.
 func (cat *Catalog) AddBundle(dir string, b *index.Bundle) {
-	cat.commit.unsaved[dir] = b
+	cat.commit.unsaved[dir] = append(cat.commit.unsaved[dir], b)
 	cat.commit.log.addBundle(dir, b)
 }
 
-// HasUnsavedBundle reports whether a directory has a bundle that is not in the index yet.
-func (cat *Catalog) HasUnsavedBundle(dir string) bool { return cat.commit.unsaved[dir] != nil }
+// saved notes that the index has a bundle of a directory.
+func (c *commitState) saved(dir string, b *index.Bundle) {
+	c.unsaved[dir] = slices.DeleteFunc(c.unsaved[dir], func(o *index.Bundle) bool { return o == b })
+	if len(c.unsaved[dir]) == 0 {
+		delete(c.unsaved, dir)
+	}
+}
 
-// UnsavedBundles returns how many bundles are not in the index yet.
+// UnsavedBundles returns how many directories have bundles that are not in the index yet.
 func (cat *Catalog) UnsavedBundles() int { return len(cat.commit.unsaved) }
 
 // UnsavedBundle returns the uncommitted bundle that has the file at path, and the file's position in it. It returns nil
 // if there is none. The file may have changed since.
 func (cat *Catalog) UnsavedBundle(path string) (*index.Bundle, int) {
 	dir, name := merkle.SplitPath(path)
-	if b := cat.commit.unsaved[dir]; b != nil {
+	for _, b := range slices.Backward(cat.commit.unsaved[dir]) {
 		if i, found := b.Files.Find(name); found {
 			return b, i
 		}

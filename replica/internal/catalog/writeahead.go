@@ -87,8 +87,10 @@ func (cat *Catalog) WriteAhead(last ...index.Intent) error {
 	l := &cat.commit.log
 	if !l.begun {
 		l.begun = true
-		for dir, b := range cat.commit.unsaved {
-			l.addBundle(dir, b)
+		for dir, bundles := range cat.commit.unsaved {
+			for _, b := range bundles {
+				l.addBundle(dir, b)
+			}
 		}
 		l.unlogged = append(l.unlogged, slices.Sorted(cat.dirty.All())...)
 		for _, c := range cat.commit.writing {

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -55,6 +56,16 @@ func (a *outbox) push(o outgoing) {
 	a.noteQueued(o.path)
 }
 
+// dequeue takes the path at the head of the queue, and returns how it was queued.
+func (a *outbox) dequeue() (path string, inline, withFiles bool) {
+	path, a.out = a.out[0].path, a.out[1:]
+	inline, withFiles = a.queued[path], a.withFiles[path]
+	delete(a.queued, path)
+	delete(a.withFiles, path)
+	a.noteDequeued(path)
+	return path, inline, withFiles
+}
+
 // outgoing is one item to be sent to a peer: the synced version of a path, a whole operation, the answer to a barrier,
 // the start or end of a batch, or another message that has to follow the announcements before it.
 type outgoing struct {
@@ -63,7 +74,9 @@ type outgoing struct {
 	passed *syncproto.Barrier
 	batch  *syncproto.Batch
 	other  syncproto.Message
-	urgent bool // somebody waits for this message
+
+	further bool // the path is a new file that may go in a further bundle of its directory
+	urgent  bool // somebody waits for this message
 }
 
 // single reports whether o is a message of its own.
@@ -85,6 +98,7 @@ type unacked struct {
 	inlineBytes int           // bytes of content that were sent with it
 	edit        bool          // it was sent as an edit
 	files       merkle.Bundle // that went with a directory
+	counted     string        // the path under which the progress counts these
 	batched     bool          // it is part of a batch, which the peer handles only when complete
 	missed      bool          // the peer has asked for its content, which a user has overwritten
 }
@@ -180,7 +194,7 @@ func (a *outbox) acked(seq uint64) {
 	}
 	delete(a.unacked, seq)
 	a.lastAck = time.Now()
-	a.sent.Finish(u.path, a.lastAck)
+	a.sent.Finish(cmp.Or(u.counted, u.path), a.lastAck)
 }
 
 // Pump sends the queued announcements, as long as the peer and the line keep up.

@@ -19,9 +19,9 @@ func (a *outbox) announceWithFiles(dir string) {
 	}
 }
 
-// AnnounceBundle queues a directory with its bundle for all peers but those that it came from. The contents stay in
-// memory for that.
-func (s *Manager) AnnounceBundle(dir string, paths []string, contents [][]byte, from []*Peer) {
+// AnnounceBundle queues a directory with its first or a further bundle for all peers but those that it came from. The
+// contents stay in memory for that.
+func (s *Manager) AnnounceBundle(dir string, paths []string, contents [][]byte, further bool, from []*Peer) {
 	var last *Peer
 	if len(from) > 0 {
 		last = from[len(from)-1]
@@ -31,9 +31,13 @@ func (s *Manager) AnnounceBundle(dir string, paths []string, contents [][]byte, 
 	}
 	queued := false
 	s.forward(last, func(p *Peer) {
-		if !slices.Contains(from, p) {
+		if slices.Contains(from, p) {
+			return
+		}
+		if queued = true; further {
+			p.announceFurther(paths)
+		} else {
 			p.announceWithFiles(dir)
-			queued = true
 		}
 	})
 	for i := 0; queued && i < len(paths); i++ {
@@ -53,7 +57,7 @@ func (s *Manager) announceSubtree(p *Peer, top string) {
 		if !e.IsDir() {
 			return
 		}
-		if n := len(s.tree.Bundle(path)); n > 0 && n <= merkle.MaxBundle {
+		if len(s.tree.Bundle(path)) > 0 {
 			withFiles[path] = true
 			p.announceWithFiles(path)
 		}
@@ -67,7 +71,7 @@ func (s *Manager) announceSubtree(p *Peer, top string) {
 }
 
 // addDirectory adds a directory to a round, with its small files: in its announcement if the peer can take them so,
-// and else one by one behind it. It returns how many entries these are.
+// and else behind it. It returns how many entries these are.
 func (o *round) addDirectory(dir string) int {
 	s, p := o.s, o.p
 	files := s.tree.Bundle(dir)
@@ -86,16 +90,15 @@ func (o *round) addDirectory(dir string) int {
 				a.Files, a.Contents = files[:0], make([][]byte, 0, len(files)-i)
 			}
 			a.Files, a.Contents = append(a.Files, f), append(a.Contents, data)
-			o.loads = o.loads || len(data) < int(f.Size)
 			room -= int(f.Size) + bundledCost
 		}
 	}
 	if a != nil && len(a.Files) > 0 {
-		u := p.unacked[a.Seq]
-		p.sent.Announce(dir, progress.OfBundle(a.Files))
-		u.files, u.inlineBytes = a.Files, int(a.Files.Bytes())+len(a.Files)*bundledCost
-		p.unacked[a.Seq] = u
-		o.count(u.inlineBytes)
+		o.countBundle(a, dir)
+		if p.takesFurther() && len(alone) >= minFurther {
+			p.queueFirst(alone)
+			return 1 + len(a.Files)
+		}
 	}
 	for ; len(alone) > 0 && !o.ends(); alone = alone[1:] {
 		o.addPath(alone[0], true)
@@ -108,10 +111,22 @@ func (o *round) addDirectory(dir string) int {
 func (a *outbox) queueFirst(paths []string) {
 	items := make([]outgoing, len(paths))
 	for i, path := range paths {
-		items[i].path, a.queued[path] = path, true
+		items[i], a.queued[path] = outgoing{path: path, further: true}, true
 		a.noteQueued(path)
 	}
 	a.out = slices.Insert(a.out, 0, items...)
+}
+
+// countBundle notes that the files of an announcement are in flight. The progress counts them under the given path.
+func (o *round) countBundle(a *syncproto.Announcement, counted string) {
+	u := o.p.unacked[a.Seq]
+	u.files, u.inlineBytes, u.counted = a.Files, int(a.Files.Bytes())+len(a.Files)*bundledCost, counted
+	o.p.unacked[a.Seq] = u
+	o.p.sent.Announce(counted, progress.OfBundle(a.Files))
+	o.count(u.inlineBytes)
+	for i, data := range a.Contents {
+		o.loads = o.loads || len(data) < int(a.Files[i].Size)
+	}
 }
 
 // bundleRoom returns how many bytes of files may go with a directory.

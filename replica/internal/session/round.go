@@ -31,12 +31,9 @@ func (s *Manager) sendRound(p *Peer, budget int) {
 	o := s.beginRound(p, budget)
 	o.list = make([]syncproto.Announcement, 0, min(len(p.out), maxRound))
 	for n := 0; n == 0 || n < maxRound && len(p.out) > 0 && !p.out[0].single() && !o.ends(); {
-		path := p.out[0].path
-		inline, withFiles := p.queued[path], p.withFiles[path]
-		delete(p.queued, path)
-		delete(p.withFiles, path)
-		p.noteDequeued(path)
-		if p.out = p.out[1:]; withFiles {
+		if files := o.addFurther(); files > 0 {
+			n += files
+		} else if path, inline, withFiles := p.dequeue(); withFiles {
 			n += o.addDirectory(path)
 		} else {
 			o.addPath(path, inline)
@@ -67,6 +64,15 @@ func (o *round) send() {
 // addPath adds the synced version of a path to a round. It returns the announcement, which is valid until the next
 // call; nil if the peer needs none.
 func (o *round) addPath(path string, inline bool) *syncproto.Announcement {
+	a := o.addVersion(path, inline)
+	if a != nil && o.s.catalog.Record(path) != nil {
+		o.s.describe(a, a.Entry)
+	}
+	return a
+}
+
+// addVersion is addPath without the details that describe adds.
+func (o *round) addVersion(path string, inline bool) *syncproto.Announcement {
 	s, p := o.s, o.p
 	e, edit := s.tree.Get(path), p.takeEdit(path) && p.admitsEdits()
 	if announced, ok := p.theirs[path]; e == nil || ok && announced == e.Hash() || s.work.Withholds(path, e) {
@@ -76,9 +82,6 @@ func (o *round) addPath(path string, inline bool) *syncproto.Announcement {
 	o.list = append(o.list, syncproto.Announcement{Seq: p.seq, Path: path, Entry: e, Edit: edit})
 	a, u := &o.list[len(o.list)-1], unacked{outgoing: outgoing{path: path}, edit: edit, batched: p.inBatch}
 	u.inlineBytes = o.addContent(a, inline)
-	if s.catalog.Record(path) != nil {
-		s.describe(a, e)
-	}
 	if u.batched {
 		p.batched++
 	}
