@@ -150,7 +150,7 @@ func TestLazyChangesWhatIsElsewhere(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	files := map[string]string{}
-	for _, name := range []string{"renamed", "deleted", "over", "appended", "cut", "mode", "dir/a", "dir/sub/b", "gone/a", "gone/sub/b", "gone/sub/c", "gone/d", "stays", "old/x", "linked", "document", "emptied"} {
+	for _, name := range []string{"renamed", "deleted", "over", "appended", "cut", "mode", "dir/a", "dir/sub/b", "gone/a", "gone/sub/b", "gone/sub/c", "gone/d", "stays", "old/x", "apart/linked", "document", "emptied"} {
 		files[name] = "content of " + name
 	}
 	c, full, lazy := besideFull(t, func(dir string) { putFiles(t, dir, files) })
@@ -186,7 +186,8 @@ func TestLazyChangesWhatIsElsewhere(t *testing.T) {
 		{name: "save as LibreOffice does", do: func() error { return saveAsOffice(at("document"), "edited") }, holds: map[string]string{"document": "edited"}, brings: 1},
 		{name: "change the mode", do: func() error { return os.Chmod(at("mode"), 0o600) }},
 		{name: "change the mtime", do: func() error { return os.Chtimes(at("mode"), time.Time{}, time.Unix(1e9, 5)) }},
-		{name: "link", do: func() error { return os.Link(at("linked"), at("link")) }, holds: map[string]string{"link": files["linked"]}, brings: 2},
+		// In a directory of its own: a third download in this one would start read-ahead.
+		{name: "link", do: func() error { return os.Link(at("apart/linked"), at("link")) }, holds: map[string]string{"link": files["apart/linked"]}, brings: 2},
 	} {
 		before, _ := contents(t, lazy.dir)
 		if err := step.do(); !errors.Is(err, step.want) {
