@@ -70,6 +70,12 @@ func TestRestoreInARenamedDirectory(t *testing.T) {
 		a.write("d/g", "worse")
 		a.remove("d/gone")
 		holds(t, tree{"d/f": "bad", "d/g": "worse", "d/l": "-> f"}, a, b)
+		for _, n := range []*node{a, b} { // while only one has the tombstone, the move is applied file by file
+			until(t, "the tombstone is dropped", func() (dropped bool) {
+				n.inLoop(func(r *Replica) { dropped = r.tree.Get("d/gone") == nil })
+				return dropped
+			})
+		}
 		want := tree{"e/f": "bad", "e/g": "worse", "e/l": "-> f"}
 		a.renames("d", "e", want, b)
 		if local, err := b.replica().History(t.Context(), "e/f"); err != nil || len(local) != 1 || !strings.HasPrefix(local[0].File, folder.HistoryDir+"/d/f~") {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"resonate/merkle"
 	"resonate/syncproto"
 )
 
@@ -111,4 +112,26 @@ func TestABarrierWaitsForNoContents(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestAFileIsDeliveredDuringAFirstSync has fsync in a mount in mind, which must not wait until the trees are equal.
+func TestAFileIsDeliveredDuringAFirstSync(t *testing.T) {
+	t.Parallel()
+	n, l := jammedNode(t)
+	stored := func() (stored bool) {
+		n.inLoop(func(r *Replica) {
+			r.peers[l.id].WasEqual, r.peers[l.id].Root = false, merkle.Hash{1}
+			stored = r.delivery.Stored("bulk/7")
+		})
+		return stored
+	}
+	if stored() {
+		t.Fatal("the file counts as delivered before it was announced")
+	}
+	list := announcedUpTo(l, "bulk/7")
+	if stored() {
+		t.Fatal("the file counts as delivered before it was acknowledged")
+	}
+	l.send(&syncproto.Ack{Seqs: []uint64{list[len(list)-1].Seq}})
+	until(t, "the file counts as delivered", stored)
 }

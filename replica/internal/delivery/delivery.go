@@ -46,6 +46,11 @@ func (t *Tracker) Has(p *session.Peer, path string, since time.Time) bool {
 	return !t.sessions.OwesAt(p, folder.Below(path))
 }
 
+// hasFile is Has for a path that a program waits for. It does not wait for the end of a first sync.
+func (t *Tracker) hasFile(p *session.Peer, path string) bool {
+	return t.Has(p, path, time.Time{}) || !p.WasEqual && t.sessions.Confirms(p, path)
+}
+
 // Present returns the peers that accept changes, and are not absent.
 func (t *Tracker) Present(now time.Time) (list []*session.Peer) {
 	for _, p := range t.peers {
@@ -72,7 +77,7 @@ func (t *Tracker) Stored(path string) bool {
 func (t *Tracker) Among(peers []*session.Peer, path string) (some, all bool) {
 	all = true
 	for _, p := range peers {
-		has := t.Has(p, path, time.Time{})
+		has := t.hasFile(p, path)
 		if some, all = some || has, all && has; !has {
 			t.sessions.FlushHeld(p)
 		}
@@ -115,7 +120,7 @@ func (t *Tracker) MajorityHas(path string, to Recipients) bool {
 		switch {
 		case merkle.NodeID(v) == t.self, to[p] && !t.sessions.OwesAt(p, folder.Below(path)):
 			n++
-		case p != nil && !p.SendOnly && !to[p] && t.Has(p, path, time.Time{}): // of a later session
+		case p != nil && !p.SendOnly && !to[p] && t.hasFile(p, path): // of a later session
 			n++
 		case p != nil:
 			t.sessions.FlushHeld(p)

@@ -63,9 +63,10 @@ type Peer struct {
 	reportAt      time.Time // when it is next told of work on its versions; zero: there is none
 
 	outbox
-	DrainedAt time.Time              // when it had last acknowledged everything, with nothing queued
-	acks      []uint64               // to be sent
-	theirs    map[string]merkle.Hash // versions that the peer has announced since the roots were last equal
+	DrainedAt  time.Time              // when it had last acknowledged everything, with nothing queued
+	acks       []uint64               // to be sent
+	theirs     map[string]merkle.Hash // versions that the peer has announced since the roots were last equal
+	confirming map[string]merkle.Hash // versions that Confirms has announced
 
 	Root     merkle.Hash       // the last that the peer has reported
 	Seen     merkle.Vector     // what the peer had seen then: all of it is in that tree

@@ -1,0 +1,41 @@
+package session
+
+import (
+	"resonate/merkle"
+)
+
+// maxConfirming is how many paths a session remembers for Confirms. One that is forgotten is announced again.
+const maxConfirming = 4096
+
+// Confirms reports whether a peer has acknowledged the synced version of a path in this session. Until the trees were
+// equal once, which may take a whole first sync, nothing else shows that the peer has it. So the first call for a
+// version announces it as an edit. Confirms is false for a directory that has entries.
+func (s *Manager) Confirms(p *Peer, path string) bool {
+	e := s.tree.Get(path)
+	switch {
+	case p.SendOnly || s.tree.HasLive(path) || e != nil && s.work.Withholds(path, e):
+		return false
+	case e == nil:
+		return true
+	case p.confirming[path] == e.Hash():
+		return !p.IsQueued(path) && !p.awaitsAck(path)
+	}
+	if p.confirming == nil || len(p.confirming) >= maxConfirming {
+		p.confirming = make(map[string]merkle.Hash)
+	}
+	p.confirming[path] = e.Hash()
+	p.Announce(path, true)
+	p.noteEdit(path)
+	s.loop.WakeIn(0)
+	return false
+}
+
+// awaitsAck reports whether an announcement of path is not acknowledged yet.
+func (a *outbox) awaitsAck(path string) bool {
+	for _, u := range a.unacked {
+		if u.path == path {
+			return true
+		}
+	}
+	return false
+}
