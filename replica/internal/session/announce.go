@@ -75,7 +75,9 @@ type outgoing struct {
 	batch  *syncproto.Batch
 	other  syncproto.Message
 
-	further bool // the path is a new file that may go in a further bundle of its directory
+	further bool           // the path is a new file that may go in a further bundle of its directory
+	size    progress.Count // see countOf
+	sized   bool
 	urgent  bool // somebody waits for this message
 }
 

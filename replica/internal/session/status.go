@@ -88,8 +88,9 @@ func (s *Manager) ToSend(p *Peer) (send control.Work) {
 			send.Bytes += e.Size
 		}
 	}
-	for _, o := range p.out {
-		count(o.path)
+	for i := range p.out {
+		send.Files++
+		send.Bytes += s.countOf(&p.out[i]).Bytes
 	}
 	for _, u := range p.unacked {
 		count(u.path)
@@ -100,14 +101,23 @@ func (s *Manager) ToSend(p *Peer) (send control.Work) {
 	return send
 }
 
+// countOf returns what a queued item counts in the progress. It asks the tree only once: a long queue is counted often,
+// and the loop must not stall for that.
+func (s *Manager) countOf(o *outgoing) progress.Count {
+	if !o.sized {
+		o.size, o.sized = progress.Of(s.tree.Get(o.path)), true
+	}
+	return o.size
+}
+
 // leftFor counts the files that are still to be announced to a peer, including those that are still to be read.
 func (s *Manager) leftFor(p *Peer) (c progress.Count) {
-	for _, o := range p.out {
+	for i, o := range p.out {
 		if p.withFiles[o.path] && !p.sent.Awaits(o.path) {
 			c = c.Plus(progress.OfBundle(s.tree.Bundle(o.path)))
 		}
 		if o.op != nil || o.path != "" && !p.sent.Awaits(o.path) {
-			c = c.Plus(progress.Of(s.tree.Get(o.path)))
+			c = c.Plus(s.countOf(&p.out[i]))
 		}
 	}
 	return c.Plus(s.work.Unpublished())
