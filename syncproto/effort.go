@@ -35,6 +35,8 @@ const (
 	// fraction of a processor, and leaves the line to others. A measurement counts for slowTime.
 	slowRate = 25e6
 	slowTime = 30 * time.Second
+	// Below verySlowRate a line gets levelBetter. The waiting time does not show that need: senders keep it short.
+	verySlowRate = 8e6
 
 	firstBytes = 2 << 20 // that a stream compresses while the rate is unknown: buffers hide a slow line
 
@@ -106,7 +108,10 @@ func (e *effort) waited(backlog, rate int64, now time.Time) {
 	case e.wait > w.most:
 		e.level++
 	}
-	if known := now.Sub(e.measured) < slowTime; known && e.rate < slowRate || !known && e.tried < firstBytes {
+	switch known := now.Sub(e.measured) < slowTime; {
+	case known && e.rate < verySlowRate:
+		e.level = levelBetter
+	case known && e.rate < slowRate, !known && e.tried < firstBytes:
 		e.level = max(e.level, levelDefault)
 	}
 	if e.in > richGain*e.out {

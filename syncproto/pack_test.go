@@ -261,6 +261,7 @@ func TestEffortWhileNothingWaits(t *testing.T) {
 		{"the first bytes on a fast line", 100e6, 10, 4, levelOff},
 		{"later bytes", 0, 100, 4, levelOff},
 		{"later bytes on a slow line", 10e6, 100, 4, levelDefault},
+		{"later bytes on a very slow line", 4e6, 100, 4, levelBetter},
 		{"very repetitive data", 0, 100, 10, levelFastest},
 	} {
 		e := newEffort()
