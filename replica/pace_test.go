@@ -120,7 +120,8 @@ func TestAFileIsDeliveredDuringAFirstSync(t *testing.T) {
 	n, l := jammedNode(t)
 	stored := func() (stored bool) {
 		n.inLoop(func(r *Replica) {
-			r.peers[l.id].WasEqual, r.peers[l.id].Root = false, merkle.Hash{1}
+			p := r.peers[l.id]
+			p.Compared, p.WasEqual, p.Root = true, false, merkle.Hash{1}
 			stored = r.delivery.Stored("bulk/7")
 		})
 		return stored

@@ -17,7 +17,7 @@ func TestLoadUndoesSave(t *testing.T) {
 	settled(t, n)
 	n.inLoop(func(r *Replica) {
 		e, disk := r.tree.Get("f"), r.catalog.CurrentDisk("f")
-		for bits := range 1 << 8 {
+		for bits := 1; bits < 1<<8; bits++ { // an empty record is not kept
 			has := func(bit int) bool { return bits>>bit&1 == 1 }
 			want := index.Record{Suspect: has(0), Ignored: has(1), Behind: has(2), Held: has(3)}
 			if has(4) {

@@ -9,11 +9,12 @@ const maxConfirming = 4096
 
 // Confirms reports whether a peer has acknowledged the synced version of a path in this session. Until the trees were
 // equal once, which may take a whole first sync, nothing else shows that the peer has it. So the first call for a
-// version announces it as an edit. Confirms is false for a directory that has entries.
+// version announces it as an edit. Confirms is false until the trees were compared, and for a directory that has
+// entries.
 func (s *Manager) Confirms(p *Peer, path string) bool {
 	e := s.tree.Get(path)
 	switch {
-	case p.SendOnly || s.tree.HasLive(path) || e != nil && s.work.Withholds(path, e):
+	case !p.Compared || p.SendOnly || s.tree.HasLive(path) || e != nil && s.work.Withholds(path, e):
 		return false
 	case e == nil:
 		return true
