@@ -76,11 +76,13 @@ func (r *Replica) stageFurther(first *incoming) bool {
 func (r *Replica) takesFiles(in *incoming) bool {
 	inPlace := r.tree.Get(in.path).IsDir() && r.catalog.CurrentDisk(in.path).Kind == merkle.Dir &&
 		!r.at(in.path).is(unpublished|deletePending|leftBehind|noRenames)
-	inGit := func(path string) bool { // a new file may affect the refs that are there
-		_, is := reconcile.GitFile(path)
-		return is
+	// The directory may once have had such a file: after a crash or a restore, only reconcile.Next can tell.
+	recovers := r.lineage.Saved() != nil || r.backups.judging()
+	special := func(path string) bool {
+		_, inGit := reconcile.GitFile(path) // a new file may affect the refs that are there
+		return inGit || r.mountLocks.Withholds(path)
 	}
-	return inPlace && !r.o.Lazy && !r.shelf.Folds() && !slices.ContainsFunc(in.bundle.paths, inGit) && r.goesInWhole(in)
+	return inPlace && !recovers && !r.o.Lazy && !r.shelf.Folds() && !slices.ContainsFunc(in.bundle.paths, special) && r.goesInWhole(in)
 }
 
 // isFurther reports whether b is only a further bundle, for a directory that is in place.
