@@ -52,8 +52,10 @@ func waitWhileBytesFlow(t *testing.T, syncs bool) {
 	writer, reader := a.shell(t), b.shell(t)
 	reader.must("", "exec 3<data") // the lock has to bring the data: this file is not opened again
 	writer.must("", "exec 9<lock; flock 9; head -c 3000000 /dev/urandom | dd of=data conv=notrunc status=none")
-	// A signal that the program handles interrupts the wait.
-	writer.must("Interrupted", `timeout -s INT 0.5 perl -MIO::Handle -e '$SIG{INT} = sub {}; open F, ">>data"; F->sync or print $!'`)
+	// A signal that the program handles interrupts the wait. Its child sends them, so none comes before the handler.
+	writer.must("Interrupted", `perl -MIO::Handle -e '$SIG{INT} = sub {}; $parent = $$;
+		$child = fork or do { select(undef, undef, undef, 0.2) while kill INT => $parent; exit };
+		open F, ">>data"; $error = F->sync ? "" : "$!"; kill KILL => $child; wait; print $error'`)
 	if info, err := os.Stat(filepath.Join(b.dir, "data")); err != nil || info.Size() == 3000000 {
 		t.Errorf("the interrupted fsync has waited for the transfer: %v", err)
 	}
