@@ -74,6 +74,7 @@ func (w *window) release(bytes int64, arrived bool, now time.Time) {
 		return
 	}
 	carried := int64(float64(w.arrived) * (2*rtt + windowSlack).Seconds() / max(took, time.Microsecond).Seconds())
+	carried = min(carried, 2*w.size) // blocks of several streams may end in the same moment, also on a slow line
 	if w.filled || w.inFlight >= maxWindow/2 {
 		w.size = w.size * 3 / 4
 	}

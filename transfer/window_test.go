@@ -34,3 +34,12 @@ func TestWindowFollowsTheLine(t *testing.T) {
 		}
 	}
 }
+
+func TestBlocksThatEndTogetherDoNotOpenTheWindow(t *testing.T) {
+	w := &window{rtt: func() time.Duration { return time.Millisecond }, size: minWindow}
+	now := time.Now()
+	w.request(minWindow, now)
+	if w.release(minWindow, true, now.Add(time.Millisecond)); w.size > 2*minWindow {
+		t.Errorf("got a window of %d, want at most %d", w.size, 2*minWindow)
+	}
+}
