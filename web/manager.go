@@ -95,9 +95,11 @@ type Machine struct {
 
 // A NewFolder is a directory that is about to be synced.
 type NewFolder struct {
-	Path    string   // created if it is missing and its parent exists
+	Path    string   // created if it is missing
 	Exclude []string // ignore patterns that apply from the first scan
 	Merge   bool     // the user has seen the Preview, and agrees
+	// Settings apply from the first scan. A key that is missing keeps its value, or has the default.
+	Settings Settings
 }
 
 // Joined is the result of a join. If Preview is set, the folder is not empty and nothing has changed: show the preview,
@@ -222,7 +224,18 @@ func manageCalls(m Manager) map[string]manageCall {
 }
 
 func newFolderOf(form url.Values) NewFolder {
-	return NewFolder{Path: form.Get("path"), Exclude: form["exclude"], Merge: form.Get("merge") == "true"}
+	return NewFolder{Path: form.Get("path"), Exclude: form["exclude"], Merge: form.Get("merge") == "true", Settings: rulesOf(form)}
+}
+
+// rulesOf returns the settings that a form has for a new folder.
+func rulesOf(form url.Values) Settings {
+	rules := Settings{}
+	for _, key := range []string{"mode", "history-age", "history-size", "mount", "lazy", "cache-size"} {
+		if form.Has(key) {
+			rules[key] = form.Get(key)
+		}
+	}
+	return rules
 }
 
 func (call manageCall) serve(w http.ResponseWriter, r *http.Request) {

@@ -2,12 +2,16 @@ package web
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"html"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"time"
 
 	"resonate/internal/sleep"
@@ -19,26 +23,12 @@ const idleExit = 2 * time.Minute
 // ServeInBrowser opens the page in the user's browser, and is like Serve. It also returns once the page has been closed
 // for a while.
 func (s *Server) ServeInBrowser(ctx context.Context) error {
-	// Other users can read command lines, so the browser gets the link in a private file.
-	dir, err := os.MkdirTemp(browserDir(), "resonate-web-")
+	remove, err := launch(s.Link())
 	if err != nil {
-		return fmt.Errorf("open the browser: %w", err)
+		return err
 	}
-	defer os.RemoveAll(dir)
-	defer time.AfterFunc(idleExit, func() { os.RemoveAll(dir) }).Stop()
-	file := filepath.Join(dir, "open.html")
-	page := `<!doctype html><meta http-equiv="refresh" content="0; url=` + html.EscapeString(s.Link()) + `">`
-	if err := os.WriteFile(file, []byte(page), 0o600); err != nil {
-		return fmt.Errorf("open the browser: %w", err)
-	}
-	opener := exec.Command("xdg-open", file)
-	if runtime.GOOS == "darwin" {
-		opener = exec.Command("open", file)
-	}
-	if err := opener.Start(); err != nil {
-		return fmt.Errorf("open the browser: %w; run resonate web without -open, and open its link", err)
-	}
-	_ = opener.Process.Release() // it may run as long as the browser does
+	defer remove()
+	defer time.AfterFunc(idleExit, remove).Stop()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	served := make(chan error, 1)
@@ -46,6 +36,60 @@ func (s *Server) ServeInBrowser(ctx context.Context) error {
 	s.awaitIdle(ctx)
 	cancel()
 	return <-served
+}
+
+// OpenInBrowser opens a link of another process's Server in the user's browser. It returns once the browser has used it.
+func OpenInBrowser(ctx context.Context, link string) error {
+	remove, err := launch(link)
+	if err != nil {
+		return err
+	}
+	defer remove()
+	ctx, cancel := context.WithTimeoutCause(ctx, idleExit, errors.New("no browser has opened the page: run resonate web without -open, and open its link"))
+	defer cancel()
+	for unused(ctx, link) && sleep.For(ctx, calm) == nil {
+	}
+	return context.Cause(ctx)
+}
+
+// unused reports whether the server of a link says that it is still valid.
+func unused(ctx context.Context, link string) (valid bool) {
+	page, secret, _ := strings.Cut(link, "#")
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, page+"unused", strings.NewReader(secret))
+	if err != nil {
+		return false
+	}
+	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(r) // never through a proxy
+	if err != nil {
+		return false
+	}
+	defer resp.Body.Close()
+	return json.NewDecoder(resp.Body).Decode(&valid) == nil && valid
+}
+
+// launch starts the browser. Other users can read command lines, so it gets the link in a private file, which remove
+// deletes.
+func launch(link string) (remove func(), err error) {
+	dir, err := os.MkdirTemp(browserDir(), "resonate-web-")
+	if err != nil {
+		return nil, fmt.Errorf("open the browser: %w", err)
+	}
+	remove = func() { os.RemoveAll(dir) }
+	file := filepath.Join(dir, "open.html")
+	opener := exec.Command("xdg-open", file)
+	if runtime.GOOS == "darwin" {
+		opener = exec.Command("open", file)
+	}
+	page := `<!doctype html><meta http-equiv="refresh" content="0; url=` + html.EscapeString(link) + `">`
+	if err = os.WriteFile(file, []byte(page), 0o600); err == nil {
+		err = opener.Start()
+	}
+	if err != nil {
+		remove()
+		return nil, fmt.Errorf("open the browser: %w; run resonate web without -open, and open its link", err)
+	}
+	_ = opener.Process.Release() // it may run as long as the browser does
+	return remove, nil
 }
 
 // browserDir returns a directory in which the browser can read files. A browser that is installed as a snap has its

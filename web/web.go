@@ -4,9 +4,9 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/subtle"
 	"embed"
 	"encoding/json"
 	"errors"
@@ -34,6 +34,8 @@ type Options struct {
 	Folders func(ctx context.Context) []Folder
 	// Manager adds, starts, stops and removes folders. If it is nil, the page cannot.
 	Manager Manager
+	// Address is the loopback HOST:PORT of the page. If it is "", a free port is used.
+	Address string
 }
 
 // A Folder is one of the user's synced folders.
@@ -50,10 +52,15 @@ type Folder struct {
 	Forget  string `json:"-"`                  // the command that gives it up
 }
 
-// A Server serves the page on a loopback address. It admits only the first browser that opens its link.
+// A Server serves the page on a loopback address. Each of its links admits the first browser that opens it, until the
+// process exits.
 type Server struct {
-	o  Options
-	ln net.Listener
+	o     Options
+	ln    net.Listener
+	link  string // the first one
+	token string // authenticates the page's requests
+
+	links tickets[struct{}]
 
 	pages atomic.Int32 // how many are open
 
@@ -61,22 +68,30 @@ type Server struct {
 	history   snapshot[control.AllHistory]
 
 	mu     sync.Mutex
-	secret string   // of the link; "" once it is used
-	token  string   // authenticates the page's requests
 	listed []string // the sockets of the folders that were last listed as running
 }
 
-// Listen returns a server on a free loopback port.
+// Listen returns a server on a loopback port.
 func Listen(o Options) (*Server, error) {
-	ln, err := control.ListenLoopback("127.0.0.1:0")
+	ln, err := control.ListenLoopback(cmp.Or(o.Address, "127.0.0.1:0"))
 	if err != nil {
 		return nil, fmt.Errorf("show the page: %w", err)
 	}
-	return &Server{o: o, ln: ln, secret: rand.Text(), token: rand.Text()}, nil
+	s := &Server{o: o, ln: ln, token: rand.Text()}
+	s.link = s.NewLink()
+	return s, nil
 }
 
 // Link returns the one-time URL of the page. The secret is in the fragment, which browsers do not send.
-func (s *Server) Link() string { return fmt.Sprintf("http://%s/#%s", s.ln.Addr(), s.secret) }
+func (s *Server) Link() string { return s.link }
+
+// NewLink returns a further one-time URL, for another browser.
+func (s *Server) NewLink() string {
+	return fmt.Sprintf("http://%s/#%s", s.Address(), s.links.issue(struct{}{}))
+}
+
+// Address returns the HOST:PORT of the page.
+func (s *Server) Address() string { return s.ln.Addr().String() }
 
 // Serve serves the page until ctx is done, which is no error.
 func (s *Server) Serve(ctx context.Context) error {
@@ -94,6 +109,7 @@ func (s *Server) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(files)) // the static files are public
 	mux.HandleFunc("POST /enter", s.enter)
+	mux.HandleFunc("POST /unused", func(w http.ResponseWriter, r *http.Request) { answer(w, http.StatusOK, s.links.valid(secretOf(r))) })
 	mux.HandleFunc("GET /folders", s.known(s.stream))
 	s.folderRoutes(mux)
 	if s.o.Manager != nil {
@@ -106,15 +122,17 @@ func (s *Server) handler() http.Handler {
 
 // enter exchanges the link's one-time secret for the token that all other requests need.
 func (s *Server) enter(w http.ResponseWriter, r *http.Request) {
-	given, err := io.ReadAll(io.LimitReader(r.Body, 256))
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err != nil || s.secret == "" || subtle.ConstantTimeCompare(given, []byte(s.secret)) != 1 {
+	if _, ok := s.links.redeem(secretOf(r)); !ok {
 		refuse(w, http.StatusForbidden, errors.New("this link has already been used: run resonate web again for a new one"))
 		return
 	}
-	s.secret = ""
 	answer(w, http.StatusOK, map[string]string{"token": s.token})
+}
+
+// secretOf returns the secret of a link, which is the body of a request.
+func secretOf(r *http.Request) string {
+	given, _ := io.ReadAll(io.LimitReader(r.Body, 256)) // a part of a secret is a wrong one
+	return string(given)
 }
 
 // answer sends JSON.

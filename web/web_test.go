@@ -103,6 +103,18 @@ func TestLinkServesOnce(t *testing.T) {
 	}
 }
 
+func TestFurtherLinks(t *testing.T) {
+	s, _, _ := open(t)
+	go http.Serve(s.ln, s.handler()) // until the listener is closed
+	for _, link := range []string{s.NewLink(), s.Link(), s.NewLink()} {
+		_, secret, _ := strings.Cut(link, "#")
+		before, status := unused(t.Context(), link), try(s, "POST", "/enter", secret)
+		if after := unused(t.Context(), link); !before || status != 200 || after {
+			t.Errorf("unused before: %v, status %d, unused after: %v; want true, 200, false", before, status, after)
+		}
+	}
+}
+
 func TestOthersAreRefused(t *testing.T) {
 	s, _, token := open(t)
 	own := "http://" + s.ln.Addr().String()
