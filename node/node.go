@@ -45,6 +45,9 @@ type Options struct {
 	MarkLocked bool          // make files that others have locked read-only
 	Discover   bool          // look for members on the local network, and let them find this node
 
+	// Limit is a further limit, which this node shares with others. It may be nil.
+	Limit *sshconn.Limit
+
 	// Relay is the address of the relay to use and remember, RelayOff, or "" for the remembered one.
 	Relay string
 	// RelayConfigured marks a Relay from a configuration file: see ConfigureRelay.
@@ -136,6 +139,7 @@ func (n *Node) connect() (err error) {
 	}
 	n.endpoint, err = n.listen(sshconn.Config{
 		Identity: id, Trusted: n.trusted, MayDial: n.mayDial, Log: n.o.Folder.Log, MaxSend: n.o.MaxSend, MaxRecv: n.o.MaxRecv,
+		Limit:   n.o.Limit,
 		Joining: &sshconn.Joining{Open: n.inviting, Check: n.invited, Serve: n.serveJoin}, List: n.list,
 	})
 	if err != nil {

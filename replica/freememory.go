@@ -2,6 +2,8 @@ package replica
 
 import (
 	"runtime/debug"
+	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -36,9 +38,25 @@ func (r *Replica) freeMemory(now time.Time) {
 	}
 	r.loop.Go(func() {
 		r.index.Unmap()
+		freeOSMemory()
+	})
+}
+
+// freeing lets the replicas of one process share their forced collections, each of which covers the whole heap.
+var freeing struct {
+	sync.Mutex
+	begun atomic.Int64
+}
+
+// freeOSMemory returns when a collection that began after the call has given memory back.
+func freeOSMemory() {
+	before := freeing.begun.Load()
+	freeing.Lock()
+	defer freeing.Unlock()
+	if freeing.begun.CompareAndSwap(before, before+1) {
 		debug.FreeOSMemory()
 		debug.FreeOSMemory() // the second collection empties the sync.Pools
-	})
+	}
 }
 
 // shrunk returns m, or a new map if m is empty: a map never shrinks by itself.

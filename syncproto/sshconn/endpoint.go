@@ -75,6 +75,7 @@ type Config struct {
 	// MaxSend and MaxRecv limit the total rate of all sessions, in bytes per second. The lowest limit is 16 KiB, and 0
 	// means none. Bulk data is throttled; messages are not. SetRates changes them.
 	MaxSend, MaxRecv int64
+	Limit            *Limit // shared with other endpoints; nil: none
 }
 
 // timing holds the durations that tests shorten.
@@ -159,6 +160,7 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 		},
 	}
 	e.SetRates(c.MaxSend, c.MaxRecv)
+	e.rates.share(c.Limit)
 	rand.Read(e.instance[:]) // documented never to fail
 	return e, nil
 }

@@ -20,7 +20,10 @@ const (
 
 // throttle limits the total rate of an endpoint's connections in one direction. Bulk data waits. Small messages never
 // wait, but count against the limit. It is safe for concurrent use.
-type throttle struct{ limiter rate.Limiter }
+type throttle struct {
+	limiter rate.Limiter
+	shared  *throttle // a further limit, for several endpoints together; nil: none
+}
 
 // set sets the limit in bytes per second; 0 means none.
 func (t *throttle) set(limit int64) {
@@ -35,6 +38,9 @@ func (t *throttle) set(limit int64) {
 
 // piece returns how many of n bytes fit into one burst.
 func (t *throttle) piece(n int) int {
+	if t.shared != nil {
+		n = t.shared.piece(n)
+	}
 	if t.limiter.Limit() == rate.Inf {
 		return n
 	}
@@ -47,7 +53,7 @@ func (t *throttle) wait(ctx context.Context, n int) (int, error) {
 		k := t.piece(n)
 		err := t.limiter.WaitN(ctx, k)
 		if err == nil {
-			return k, nil
+			return k, t.shared.waitAll(ctx, k)
 		}
 		if ctx.Err() != nil {
 			return 0, context.Cause(ctx)
@@ -56,8 +62,23 @@ func (t *throttle) wait(ctx context.Context, n int) (int, error) {
 	}
 }
 
+// waitAll blocks until n bytes may pass. A nil throttle has no limit.
+func (t *throttle) waitAll(ctx context.Context, n int) error {
+	for t != nil && n > 0 {
+		k, err := t.wait(ctx, n)
+		if err != nil {
+			return err
+		}
+		n -= k
+	}
+	return nil
+}
+
 // count charges n unthrottled bytes against the limit.
 func (t *throttle) count(n int) {
+	if t.shared != nil {
+		t.shared.count(n)
+	}
 	for now := time.Now(); n > 0; {
 		if limit := t.limiter.Limit(); limit == rate.Inf || t.limiter.TokensAt(now) < -maxDebt*float64(limit) {
 			return
@@ -70,21 +91,28 @@ func (t *throttle) count(n int) {
 
 // room returns how many bytes may pass now without waiting.
 func (t *throttle) room() int {
-	if t.limiter.Limit() == rate.Inf {
-		return math.MaxInt
+	room := math.MaxInt
+	for ; t != nil; t = t.shared {
+		if t.limiter.Limit() != rate.Inf {
+			room = min(room, max(0, int(t.limiter.Tokens())))
+		}
 	}
-	return max(0, int(t.limiter.Tokens()))
+	return room
 }
 
-// backlog returns the limit, and by how many bytes recent writes have used up more than half of a burst.
+// backlog returns by how many bytes recent writes have used up more than half of a burst, and the limit. Of two limits
+// it takes the one that delays them longer.
 func (t *throttle) backlog() (bytes, limit int64) {
-	if t.limiter.Limit() == rate.Inf {
-		return 0, 0
+	for ; t != nil; t = t.shared {
+		if t.limiter.Limit() == rate.Inf {
+			continue
+		}
+		b, l := int64(t.limiter.Burst()/2)-int64(t.limiter.Tokens()), int64(t.limiter.Limit())
+		if b > 0 && (limit == 0 || float64(b)/float64(l) > float64(bytes)/float64(limit)) {
+			bytes, limit = b, l
+		}
 	}
-	if bytes = int64(t.limiter.Burst()/2) - int64(t.limiter.Tokens()); bytes <= 0 {
-		return 0, 0
-	}
-	return bytes, int64(t.limiter.Limit())
+	return bytes, limit
 }
 
 // SetRates changes Config.MaxSend and MaxRecv, for all sessions, at once.
@@ -95,3 +123,26 @@ func (e *Endpoint) SetRates(send, recv int64) {
 
 // rates are the limits of an endpoint, in both directions.
 type rates struct{ send, recv throttle }
+
+// A Limit is a limit on the total rate of several endpoints. It applies in addition to their own.
+type Limit struct{ rates rates }
+
+// NewLimit returns a Limit that does not limit yet.
+func NewLimit() *Limit {
+	l := new(Limit)
+	l.Set(0, 0)
+	return l
+}
+
+// Set changes the limit. The values are those of Config.MaxSend and MaxRecv.
+func (l *Limit) Set(send, recv int64) {
+	l.rates.send.set(send)
+	l.rates.recv.set(recv)
+}
+
+// share puts an endpoint's rates under a limit, which may be nil.
+func (r *rates) share(l *Limit) {
+	if l != nil {
+		r.send.shared, r.recv.shared = &l.rates.send, &l.rates.recv
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"math"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -166,4 +167,29 @@ func TestLimitedSessionEndsAtOnce(t *testing.T) {
 	if err := <-written; err == nil {
 		t.Error("a write outlived its session")
 	}
+}
+
+func TestSharedLimit(t *testing.T) {
+	const limit = 1 << 20
+	synctest.Test(t, func(t *testing.T) {
+		shared := NewLimit()
+		var all [3]rates
+		for i := range all {
+			all[i].send.set(0)
+			all[i].share(shared)
+		}
+		wantAbout(t, "no limit", bulk(t, &all[0].send, 1<<40), 0)
+		shared.Set(limit, 0)
+		var senders sync.WaitGroup
+		for i := range all {
+			senders.Go(func() { wantAbout(t, "one of three", bulk(t, &all[i].send, 2*limit), 6*time.Second) })
+		}
+		senders.Wait()
+		all[0].send.set(limit / 2)
+		wantAbout(t, "with a lower limit of its own", bulk(t, &all[0].send, 2*limit), 4*time.Second)
+		all[1].send.count(limit)
+		if _, rate := all[2].send.backlog(); all[2].send.room() != 0 || rate != limit {
+			t.Errorf("behind another's messages: got room %d and rate %d, want 0 and %d", all[2].send.room(), rate, limit)
+		}
+	})
 }
