@@ -3,7 +3,6 @@ package node
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,7 +16,6 @@ import (
 
 	"resonate/durable"
 	"resonate/internal/relay"
-	"resonate/members"
 )
 
 // reach is the node's stored connection state: whether it listens on all addresses because it has invited or joined,
@@ -25,6 +23,7 @@ import (
 type reach struct {
 	open   bool
 	port   int               // the port that was picked for it; 0: none yet
+	spare  int               // the port that it opens in the host, only while an earlier release may need it
 	joined []string          // HOST:PORT
 	logins []string          // ssh:// and file:// addresses that are dialled even without -peer; one for each node
 	relay  string            // the address of its relay, with the secret; "": none
@@ -58,9 +57,9 @@ func parseReach(text []byte) (r reach, err error) {
 		case "open":
 			r.open = r.open || !hasRest
 		case "port":
-			if p, err := strconv.ParseUint(rest, 10, 16); err == nil {
-				r.port = int(p)
-			}
+			r.port = parsePort(rest, r.port)
+		case "spare":
+			r.spare = parsePort(rest, r.spare)
 		case "relay":
 			if _, err := relay.ParseAddress(rest); err == nil {
 				r.relay = rest
@@ -82,6 +81,13 @@ func parseReach(text []byte) (r reach, err error) {
 	return r, lines.Err()
 }
 
+func parsePort(text string, fallback int) int {
+	if p, err := strconv.ParseUint(text, 10, 16); err == nil {
+		return int(p)
+	}
+	return fallback
+}
+
 // isCommandAddress reports whether addr is a valid ssh:// or file:// address.
 func isCommandAddress(addr string) bool {
 	_, err := LocalPath(addr)
@@ -95,6 +101,9 @@ func (r reach) text() []byte {
 	}
 	if r.port != 0 {
 		fmt.Fprintln(&b, "port", r.port)
+	}
+	if r.spare != 0 {
+		fmt.Fprintln(&b, "spare", r.spare)
 	}
 	if r.relay != "" {
 		fmt.Fprintln(&b, "relay", r.relay)
@@ -131,97 +140,4 @@ func (n *Node) remember(change func(*reach)) error {
 	}
 	n.reach = r
 	return nil
-}
-
-// listenPublicly makes this node listen on all addresses from now on, unless -listen is set. After a join it also
-// stores the address, and the node that answered there.
-func (n *Node) listenPublicly(joined string, inviter members.Key) error {
-	err := n.remember(func(r *reach) {
-		r.open = true
-		if joined == "" {
-			return
-		}
-		if r.met[joined] = inviter.ID().String(); !slices.Contains(r.joined, joined) {
-			r.joined = append(r.joined, joined)
-		}
-	})
-	if err != nil {
-		return err
-	}
-	if err := n.endpoint.ListenOn(n.listenAt()); err != nil {
-		return fmt.Errorf("%w; name an address of this machine with -listen", err)
-	}
-	n.wake()
-	return n.mesh.Load().SetPeers(n.dialled())
-}
-
-// ownAddresses returns the HOST:PORT addresses at which other machines may reach this node; none while it listens on
-// loopback. The source addresses of its routes come first, because it may have hundreds of useless ones for containers.
-func (n *Node) ownAddresses() []string {
-	var out []string
-	for _, a := range n.listensAt() {
-		if addr := a.String(); !a.IP.IsLoopback() && !slices.Contains(out, addr) {
-			out = append(out, addr)
-		}
-	}
-	slices.Sort(out)
-	if len(out) > 1 {
-		ways := routeSources()
-		slices.SortStableFunc(out, func(a, b string) int { return cmp.Compare(rankOf(ways, a), rankOf(ways, b)) })
-	}
-	return out[:min(len(out), maxOwnAddresses)]
-}
-
-// maxOwnAddresses is how many addresses this node announces.
-const maxOwnAddresses = 8
-
-// listensAt returns where this node listens. It expands a wildcard to loopback and the addresses that others may reach.
-func (n *Node) listensAt() []*net.TCPAddr {
-	var out []*net.TCPAddr
-	for _, a := range n.endpoint.Addrs() {
-		tcp, ok := a.(*net.TCPAddr)
-		switch {
-		case !ok:
-		case !tcp.IP.IsUnspecified():
-			out = append(out, tcp)
-		default:
-			for _, ip := range machineAddresses() {
-				out = append(out, &net.TCPAddr{IP: ip, Port: tcp.Port})
-			}
-		}
-	}
-	return out
-}
-
-// machineAddresses returns this machine's addresses, except link-local ones.
-func machineAddresses() []net.IP {
-	all, _ := net.InterfaceAddrs() // on failure, none is announced
-	var out []net.IP
-	for _, a := range all {
-		if ip, ok := a.(*net.IPNet); ok && (ip.IP.IsGlobalUnicast() || ip.IP.IsLoopback()) {
-			out = append(out, ip.IP)
-		}
-	}
-	return out
-}
-
-// routeSources returns the source addresses of this machine's default routes. It sends no packets.
-func routeSources() []net.IP {
-	var out []net.IP
-	for _, far := range []string{"192.0.2.1:9", "[2001:db8::1]:9"} { // reserved for documentation (RFC 5737, RFC 3849)
-		if conn, err := net.Dial("udp", far); err == nil {
-			out = append(out, conn.LocalAddr().(*net.UDPAddr).IP)
-			conn.Close()
-		}
-	}
-	return out
-}
-
-// rankOf returns the position of a HOST:PORT among ways, or the position after the last.
-func rankOf(ways []net.IP, addr string) int {
-	host, _, _ := net.SplitHostPort(addr)
-	if i := slices.IndexFunc(ways, func(ip net.IP) bool { return ip.String() == host }); i >= 0 {
-		return i
-	}
-	return len(ways)
 }
