@@ -13,32 +13,42 @@ import (
 // base is unknown or not a file. The base is the newest of before that theirs has seen, provided that it includes
 // everything that both sides have seen. With an older base, a merge would bring back what one side has reverted since.
 func Base(before []*merkle.Entry, theirs *merkle.Entry) *merkle.Entry {
-	var content *merkle.Entry // the newest whose content theirs has seen, ignoring later metadata changes
+	e, content := newestSeen(before, theirs)
+	if content == nil {
+		return nil
+	}
+	mine := before[len(before)-1]
+	common := mine.Version.Vector.Meet(theirs.Version.Vector)
+	if e.Kind != merkle.File || content.Kind != merkle.File || !content.Version.Vector.Covers(common) {
+		return nil
+	}
+	if movedOver(theirs, content) || movedOver(mine, content) {
+		return nil
+	}
+	if mine.Kind == merkle.File && merkle.SameContent(mine, theirs) {
+		content = mine // both sides have arrived at it independently
+	}
+	if content == e {
+		return e
+	}
+	base := &merkle.Entry{Attributes: e.Attributes, Version: content.Version}
+	base.Size, base.MTime, base.Content = content.Size, content.MTime, content.Content
+	return base
+}
+
+// newestSeen returns the newest of before that theirs has seen, and the newest whose content it has seen. A change of
+// metadata does not keep the version that it replaces, so the second may have to stand for the first. The metadata of
+// theirs then win, as they do in Merge.
+func newestSeen(before []*merkle.Entry, theirs *merkle.Entry) (whole, content *merkle.Entry) {
 	for _, e := range slices.Backward(before) {
 		if content == nil && sawContent(theirs, e) {
 			content = e
 		}
-		if !theirs.Version.Vector.Covers(e.Version.Vector) {
-			continue
+		if theirs.Version.Vector.Covers(e.Version.Vector) {
+			return e, content
 		}
-		common := before[len(before)-1].Version.Vector.Meet(theirs.Version.Vector)
-		if content == nil || e.Kind != merkle.File || content.Kind != merkle.File || !content.Version.Vector.Covers(common) {
-			return nil
-		}
-		if movedOver(theirs, content) || movedOver(before[len(before)-1], content) {
-			return nil
-		}
-		if mine := before[len(before)-1]; mine.Kind == merkle.File && merkle.SameContent(mine, theirs) {
-			content = mine // both sides have arrived at it independently
-		}
-		if content == e {
-			return e
-		}
-		base := &merkle.Entry{Attributes: e.Attributes, Version: content.Version}
-		base.Size, base.MTime, base.Content = content.Size, content.MTime, content.Content
-		return base
 	}
-	return nil
+	return content, content
 }
 
 // movedOver reports whether e is another file with the content of base, that a user has renamed over it. A merge would

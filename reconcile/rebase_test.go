@@ -54,7 +54,8 @@ func TestBaseOfAChangedMode(t *testing.T) {
 		{"a! O1", "c B4 A2 O1", "b!"},
 		{"a O1", "c B4 O1", "a"},
 		{"a O1", "c B4 A3 O1", "b!"},
-		{"", "c B4 A2 O1", "-"},
+		{"", "c B4 A2 O1", "b!"}, // as after "touch" or "git gc": the edit must not become a conflict copy
+		{"", "c B4 O1", "-"},
 	} {
 		if got := word(Base(append(entries(t, tt.before), mine), entry(t, tt.theirs))); got != tt.want {
 			t.Errorf("%s, and then %s: got %s, want %s", tt.before, tt.theirs, got, tt.want)
