@@ -3,6 +3,7 @@ package replica
 import (
 	"iter"
 	"slices"
+	"time"
 
 	"resonate/internal/gitrepo"
 	"resonate/merkle"
@@ -17,7 +18,7 @@ func (h gitHost) Unread(covers func(string) bool) bool {
 }
 
 func (h gitHost) Unsettled(covers func(string) bool) bool {
-	return h.r.busy(scanning|comparing) || h.r.busyAt(flowing, covers)
+	return h.r.busy(scanning|comparing) || h.r.busyAt(flowing, covers) || h.r.sessions.AwaitsVersions(time.Now())
 }
 
 func (h gitHost) Changes() iter.Seq2[string, *merkle.Attributes] {

@@ -203,8 +203,24 @@ func (s *Manager) sendAsks(p *Peer) {
 	}
 	for _, ask := range asks {
 		s.Send(p, ask)
+		p.askedAt = time.Now()
 	}
 	p.entries, p.subtrees = nil, nil
+}
+
+// askedTime is how long a peer may take to announce the versions that it was asked for.
+const askedTime = 2 * time.Second
+
+// AwaitsVersions reports whether versions that a comparison has found may still be on their way. No message says that
+// they are complete, unless the roots become equal.
+func (s *Manager) AwaitsVersions(now time.Time) bool {
+	for _, p := range s.peers {
+		if wait := p.askedAt.Add(askedTime).Sub(now); wait > 0 && p.Root != s.tree.Root().State {
+			s.loop.WakeIn(wait)
+			return true
+		}
+	}
+	return false
 }
 
 // withoutTops removes the tops of subtrees from entries: each comes with its subtree.

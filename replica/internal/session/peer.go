@@ -79,6 +79,7 @@ type Peer struct {
 	sentRootAt        time.Time // when; zero: the roots were compared since
 	diff              *syncproto.Diff
 	entries, subtrees []string      // that diff has found, and that are not asked for yet
+	askedAt           time.Time     // when the last of them were
 	diffed            diffKey       // of the last comparison
 	seenAtDiff        merkle.Vector // what this node had seen when that began
 
