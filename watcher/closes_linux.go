@@ -45,6 +45,7 @@ const (
 
 func openCloses() *closes {
 	c := &closes{ready: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{})}
+	defer instances.add(c, readLimit(instancesLimit))
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
 	if err != nil {
 		return c
@@ -163,11 +164,23 @@ func (c *closes) yield() bool {
 	c.mu.Lock()
 	had := len(c.names) > 0
 	c.mu.Unlock()
-	c.close()
+	c.release()
 	return had
 }
 
 func (c *closes) close() {
+	instances.remove(c)
+	c.release()
+}
+
+func (c *closes) isOpen() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.open
+}
+
+// release closes the inotify instance. Any goroutine may call it.
+func (c *closes) release() {
 	c.mu.Lock()
 	open := c.open
 	c.open, c.names, c.watches = false, nil, nil

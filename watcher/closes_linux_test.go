@@ -83,3 +83,31 @@ func TestClosedFileStopsSettling(t *testing.T) {
 		t.Error("the batch does not have just the file that has no writer left")
 	}
 }
+
+// With many folders, the instances for closes make room for those that the feeds need.
+func TestClosesYieldTheirInstances(t *testing.T) {
+	var n instanceCount
+	var all []*closes
+	open := func() (count int) {
+		for _, c := range all {
+			if c.isOpen() {
+				count++
+			}
+		}
+		return count
+	}
+	for i, want := range []int{1, 2, 3, 3, 2} { // 7 of a limit of 8 are used
+		c := openCloses()
+		defer c.close()
+		if !c.isOpen() {
+			t.Skip("the user's inotify instances are used up")
+		}
+		all = append(all, c)
+		if n.add(c, 8); open() != want {
+			t.Errorf("with %d feeds, %d report closes, want %d", i+1, open(), want)
+		}
+	}
+	if !n.freeOne() || !n.freeOne() || n.freeOne() || open() != 0 {
+		t.Errorf("%d are left, want two to be freed, and then none", open())
+	}
+}

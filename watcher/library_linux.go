@@ -3,6 +3,7 @@
 package watcher
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"strconv"
@@ -21,7 +22,14 @@ const eventBuffer = 1024
 // A library watches single directories.
 type library = fsnotify.Watcher
 
-func openLibrary(sentinel string) (*library, error) { return fsnotify.NewBufferedWatcher(eventBuffer) }
+func openLibrary(sentinel string) (*library, error) {
+	for {
+		l, err := fsnotify.NewBufferedWatcher(eventBuffer)
+		if !errors.Is(err, syscall.EMFILE) || !instances.freeOne() {
+			return l, err
+		}
+	}
+}
 
 // polledFiles returns the number of files in watched directories whose writes raise no event.
 func polledFiles(*library) int { return 0 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"sync"
 
 	"resonate/watcher/internal/kqueue"
 )
@@ -16,9 +17,11 @@ const Mechanism = "kqueue"
 // A library watches single directories.
 type library = kqueue.Watcher
 
-// openLibrary leaves half of the process's descriptors to the rest of the program.
+// budget is shared by all watchers. It leaves half of the process's descriptors to the rest of the program.
+var budget = sync.OnceValue(func() *kqueue.Budget { return &kqueue.Budget{Limit: kqueue.FileLimit() / 2} })
+
 func openLibrary(sentinel string) (*library, error) {
-	return kqueue.New(kqueue.Options{Budget: kqueue.FileLimit() / 2, Interval: defaults.poll, Barrier: sentinel})
+	return kqueue.New(kqueue.Options{Budget: budget(), Interval: defaults.poll, Barrier: sentinel})
 }
 
 // polledFiles returns the number of files in watched directories whose writes raise no event.

@@ -104,7 +104,7 @@ func (w *Watcher) addDir(path string) error {
 		}
 		w.dropDir(old)
 	}
-	if err == nil && !w.makeRoom() {
+	if err == nil && !w.makeRoomForDir() {
 		err = unix.EMFILE
 	}
 	if err == nil {
@@ -116,6 +116,7 @@ func (w *Watcher) addDir(path string) error {
 	}
 	d := &dir{path: path, fd: fd, id: self.id, entries: make(map[string]*entry)}
 	w.dirs[path], w.dirFDs[fd] = d, d
+	w.o.Budget.dirs.Add(1)
 	states, err := d.list()
 	if err != nil {
 		w.dropDir(d)
@@ -136,6 +137,7 @@ func (w *Watcher) dropDir(d *dir) {
 	w.closeUnlinked()
 	delete(w.dirs, d.path)
 	delete(w.dirFDs, d.fd)
+	w.o.Budget.dirs.Add(-1)
 	w.queue.release(d.fd)
 }
 
@@ -211,6 +213,7 @@ func (w *Watcher) appeared(e *entry) {
 
 // poll examines the entries that have no descriptor, and reports the directories that have changed.
 func (w *Watcher) poll() {
+	w.keepFiles(w.o.Budget.forFiles()) // other Watchers may have come, or have more directories
 	for _, d := range w.dirs {
 		if d.stale {
 			w.relist(d)

@@ -17,16 +17,6 @@ type file struct {
 	written bool // it was written while it had no name
 }
 
-func (w *Watcher) hasRoom() bool { return len(w.dirs)+len(w.files) < w.o.Budget }
-
-// makeRoom frees a descriptor of the budget if necessary. It fails if directories have them all.
-func (w *Watcher) makeRoom() bool {
-	if !w.hasRoom() && w.recent.Len() > 0 {
-		w.closeFile(w.recent.Back().Value.(*file))
-	}
-	return w.hasRoom()
-}
-
 // hold gives an entry a descriptor, if it is a regular file that can be opened. Otherwise it stays polled.
 func (w *Watcher) hold(e *entry) {
 	if !e.state.is(unix.S_IFREG) {
@@ -67,6 +57,7 @@ func (w *Watcher) openFile(e *entry) *file {
 	}
 	f := &file{fd: fd, state: s}
 	w.files[s.id], w.fds[fd], f.recent = f, f, w.recent.PushFront(f)
+	w.o.Budget.files.Add(1)
 	return f
 }
 
@@ -80,6 +71,7 @@ func (w *Watcher) closeFile(f *file) {
 	delete(w.files, f.state.id)
 	delete(w.fds, f.fd)
 	w.recent.Remove(f.recent)
+	w.o.Budget.files.Add(-1)
 	w.queue.release(f.fd)
 }
 

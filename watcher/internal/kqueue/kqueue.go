@@ -23,7 +23,7 @@ import (
 
 // Options configure a Watcher.
 type Options struct {
-	Budget   int           // the most descriptors to hold for directories and files
+	Budget   *Budget       // may be shared
 	Interval time.Duration // the least time between two polls
 	// Barrier is a directory, or "". A file that is written there is reported after all changes that preceded it,
 	// including those that only a poll finds.
@@ -67,6 +67,7 @@ func New(o Options) (*Watcher, error) {
 		dirs: make(map[string]*dir), dirFDs: make(map[int]*dir),
 		files: make(map[identity]*file), fds: make(map[int]*file), found: make(map[string]fsnotify.Op),
 	}
+	o.Budget.watchers.Add(1)
 	go w.run()
 	return w, nil
 }
@@ -82,6 +83,7 @@ func (w *Watcher) Close() error {
 		w.dropDir(d)
 	}
 	w.queue.close()
+	w.o.Budget.watchers.Add(-1)
 	return nil
 }
 
@@ -118,7 +120,7 @@ func (w *Watcher) WatchList() []string {
 func (w *Watcher) Polled() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return max(len(w.dirs)+len(w.files)+w.polled-w.o.Budget, 0)
+	return max(len(w.files)+w.polled-w.o.Budget.forFiles(), 0)
 }
 
 // FileLimit returns how many descriptors this process can have open. The machine's total counts only half, because all

@@ -34,6 +34,10 @@ type rig struct {
 }
 
 func newRig(t *testing.T, budget int, interval time.Duration, script string) *rig {
+	return newRigUnder(t, &Budget{Limit: budget}, interval, script)
+}
+
+func newRigUnder(t *testing.T, budget *Budget, interval time.Duration, script string) *rig {
 	r := &rig{t: t, root: t.TempDir()}
 	r.sh("mkdir barrier; " + script)
 	var err error
@@ -177,6 +181,25 @@ func TestBudget(t *testing.T) {
 	r.sh("rm f* g*")
 	r.flush()
 	check(0)
+}
+
+// A Watcher that comes later gets its directories, and its share of the files.
+func TestSharedBudget(t *testing.T) {
+	const script = "for i in $(seq 20); do touch f$i; done"
+	budget := &Budget{Limit: 10}
+	first := newRigUnder(t, budget, time.Hour, script)
+	second := newRigUnder(t, budget, time.Hour, script)
+	for _, r := range []*rig{first, second} {
+		r.sh("echo x >>f1")
+		if got := r.flush(); !got["f1"].Has(write) {
+			t.Errorf("f1: got %v, want a write", got["f1"])
+		}
+		r.mu.Lock()
+		if got := len(r.files); got != 3 {
+			t.Errorf("a watcher holds %d files, want 3", got)
+		}
+		r.mu.Unlock()
+	}
 }
 
 func TestPoll(t *testing.T) {
