@@ -343,7 +343,7 @@ var libraries = map[string][]string{
 	"golang.org/x/sync/errgroup":                    {cli + "localnodes", cli + "server", "node"},
 	"golang.org/x/sys/unix":                         {cli + "terminal", "beneath", "bench/compare", "bench/far", "bench/mount", "control", "folder", "fusefs", "fusefs/foldtest", "internal/relay", "locking/desk", "locking/quorum", "service", "syncproto/sshconn", "watcher", "watcher/internal/kqueue", "watcher/internal/kqueue/standin"},
 	"golang.org/x/term":                             {cli + "server", cli + "terminal"},
-	"golang.org/x/text":                             {"fusefs/foldtest"},
+	"golang.org/x/text":                             {"fusefs/foldtest", "service"},
 	"golang.org/x/time/rate":                        {"internal/relay", "syncproto/sshconn"},
 	"google.golang.org/protobuf/encoding/protowire": {"merkle", "wire"},
 }

@@ -8,6 +8,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"unicode"
+
+	"golang.org/x/text/unicode/norm"
 
 	"resonate/durable"
 )
@@ -76,11 +79,17 @@ func fits(r rune) bool {
 	return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("_.-", r)
 }
 
-// FitName derives a valid name from a folder's path.
+// plainLetters spells out the Latin letters that are more than a plain letter with an accent.
+var plainLetters = strings.NewReplacer(
+	"ß", "ss", "æ", "ae", "Æ", "Ae", "œ", "oe", "Œ", "Oe", "ø", "o", "Ø", "O", "ł", "l", "Ł", "L", "đ", "d", "Đ", "D", "ı", "i",
+)
+
+// FitName derives a valid name from a folder's path. Letters lose their accents.
 func FitName(folder string) string {
 	var b strings.Builder
-	for _, r := range filepath.Base(folder) {
+	for _, r := range plainLetters.Replace(norm.NFD.String(filepath.Base(folder))) {
 		switch {
+		case unicode.Is(unicode.Mn, r):
 		case fits(r):
 			b.WriteRune(r)
 		case !strings.HasSuffix(b.String(), "-"):

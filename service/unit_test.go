@@ -114,7 +114,7 @@ func TestNothingIsInTheWayOfAMount(t *testing.T) {
 func TestNames(t *testing.T) {
 	for folder, want := range map[string]string{
 		"/home/u/shared": "shared", "/home/u/My Files": "My-Files", "/home/u/.hidden": "hidden", "/": "folder", "/x/--": "folder",
-		"/x/ü": "folder", "/x/a@b:c": "a-b-c", "/x/" + strings.Repeat("n", 100): strings.Repeat("n", MaxName), "/x/über  uns.d": "ber-uns.d",
+		"/x/Bücher 2026": "Bucher-2026", "/x/Straße": "Strasse", "/x/фото": "folder", "/x/a@b:c": "a-b-c", "/x/" + strings.Repeat("n", 100): strings.Repeat("n", MaxName), "/x/über  uns.d": "uber-uns.d",
 	} {
 		got := FitName(folder)
 		if got != want {

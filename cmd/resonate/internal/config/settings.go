@@ -43,8 +43,8 @@ type Settings struct {
 	Hold        burst
 	HistoryAge  Duration
 	HistorySize size
-	MaxSend     size
-	MaxRecv     size
+	MaxSend     rate
+	MaxRecv     rate
 	Discover    bool
 	Session     sessionLength
 	Site        siteName

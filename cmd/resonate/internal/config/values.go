@@ -122,6 +122,28 @@ func (s *size) Set(text string) error {
 	return errors.New("want a size such as 500MB or 10GiB")
 }
 
+// rate is a flag value in bytes per second: a size, which may end in /s.
+type rate size
+
+func (r *rate) String() string { return (*size)(r).String() }
+
+func (r *rate) Set(text string) error {
+	if (*size)(r).Set(strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(text), "/s"))) != nil {
+		return errors.New("want a size per second such as 500kB or 2 MB/s; a number without a unit counts bytes")
+	}
+	return nil
+}
+
+// ParseRate returns the bytes per second of a value of -max-send.
+func ParseRate(text string) (int64, error) {
+	var r rate
+	err := r.Set(text)
+	return int64(r), err
+}
+
+// FormatSize formats a number of bytes, so that a flag reads it back exactly.
+func FormatSize(bytes int64) string { return (*size)(&bytes).String() }
+
 // burst is a flag value, FILES/SHARE% or "off". Changes are held if they delete or rewrite more than FILES files and
 // more than SHARE of the folder.
 type burst struct {
