@@ -131,7 +131,8 @@ func (s *server) historyRoutes(d HistoryAsker) {
 
 const routeVersionContent = "/v1/history/content"
 
-// MaxVersionRead is the size in bytes of the largest version that a [VersionReader] reads.
+// MaxVersionRead is the size in bytes of the largest version that the web page holds in memory. A
+// [VersionReader] streams versions of any size, except in earlier releases.
 const MaxVersionRead = 32 << 20
 
 // A VersionReader is a [Daemon] that can show an earlier version without restoring it.

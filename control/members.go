@@ -62,6 +62,12 @@ type Invitation struct {
 	RelayError string `json:"relay_error,omitempty"`
 }
 
+// An Inviter is a Cluster that reports its open invitation.
+type Inviter interface {
+	// InvitedUntil returns when the code expires, or the zero time if none is valid.
+	InvitedUntil() time.Time
+}
+
 const (
 	routeMembers = "/v1/members"
 	routeForget  = "/v1/members/forget"

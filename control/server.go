@@ -177,6 +177,11 @@ func (s *server) status(r *http.Request) (any, error) {
 	if offerer, ok := s.c.(Offerer); ok {
 		st.Offers = offerer.Offers()
 	}
+	if inviter, ok := s.c.(Inviter); ok {
+		if until := inviter.InvitedUntil(); !until.IsZero() {
+			st.InvitedUntil = &until
+		}
+	}
 	s.addLifecycle(&st)
 	// Scripts iterate over these: an empty list is [], never null.
 	st.Peers, st.Held, st.Problems, st.Untaken = notNil(st.Peers), notNil(st.Held), notNil(st.Problems), notNil(st.Untaken)

@@ -70,6 +70,9 @@ type Status struct {
 	// Offers are those of this folder to other machines, and those that this folder's peers have made.
 	Offers []Offer `json:"offers,omitempty"`
 
+	// InvitedUntil is when the open invitation expires. It is nil once its code is used or cancelled.
+	InvitedUntil *time.Time `json:"invited_until,omitempty"`
+
 	Watch    Watch     `json:"watch"`
 	Progress *Progress `json:"progress,omitempty"` // nil when no long work is under way
 }

@@ -38,6 +38,9 @@ func (n *Node) Invite(ctx context.Context, ttl time.Duration) (control.Invitatio
 	return made, nil
 }
 
+// InvitedUntil implements control.Inviter.
+func (n *Node) InvitedUntil() time.Time { return n.invitation.Open(time.Now()) }
+
 // CancelInvitation implements control.Cluster.
 func (n *Node) CancelInvitation(context.Context) (bool, error) {
 	return n.invitation.Cancel(time.Now()), nil

@@ -117,30 +117,9 @@ func (r *Restorer) ReadVersion(ctx context.Context, want control.Version, w io.W
 		return fmt.Errorf("read %s: %s: %w", want.Path, cause, control.ErrNotFound)
 	}
 	v := listed[i]
-	switch {
-	case v.Size > control.MaxVersionRead:
-		return fmt.Errorf("%s is larger than %d MiB: restore it to see it: %w",
-			v.Path, control.MaxVersionRead>>20, control.ErrBadArgument)
-	case v.from != nil:
+	if v.from != nil {
 		_, err = v.from.get(v, w)
 		return err
 	}
-	return r.copyLocal(ctx, v, w)
-}
-
-// copyLocal writes a version of this node to w. It goes through a temporary file, because the version may be stored as
-// a difference.
-func (r *Restorer) copyLocal(ctx context.Context, v version, w io.Writer) error {
-	temp := r.Folder.TempName()
-	if err := r.Folder.CopyKept(ctx, v.Kept, temp); err != nil {
-		return err
-	}
-	defer func() { _ = r.Folder.Root.Remove("restore.remove", temp) }() // else the next start does
-	f, err := r.Folder.Root.OpenFile(temp)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	_, err = io.Copy(w, f)
-	return err
+	return r.Folder.ReadKept(ctx, v.Kept, func(merkle.Attributes) error { return nil }, w)
 }
