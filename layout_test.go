@@ -86,11 +86,12 @@ var imports = map[string][]string{
 	"node": {
 		"folder", "internal/survey", "node/internal/pass",
 		"chores", "control", "discover", "durable", "fusefs", "locker", "locking", "locking/desk", "members", "merkle",
-		"internal/offers", "internal/relay", "replica", "syncproto/sshconn",
+		"internal/machine", "internal/offers", "internal/relay", "replica", "syncproto/sshconn",
 	},
-	"internal/offers": {"control", "durable", "members", "merkle", "syncproto/sshconn"},
-	"internal/relay":  {"chores", "durable", "syncproto/sshconn", "internal/sleep"},
-	"locker":          {"audit", "control", "folder", "fusefs", "locking", "locking/desk", "members", "merkle", "replica", "internal/sleep"},
+	"internal/machine": {"control", "durable", "folder", "members", "merkle", "syncproto/sshconn"},
+	"internal/offers":  {"control", "durable", "members", "merkle", "syncproto/sshconn"},
+	"internal/relay":   {"chores", "durable", "syncproto/sshconn", "internal/sleep"},
+	"locker":           {"audit", "control", "folder", "fusefs", "locking", "locking/desk", "members", "merkle", "replica", "internal/sleep"},
 	"replica": {
 		"audit", "bases", "beneath", "chores", "control", "folder", "ignore", "index", "internal/survey", "locking",
 		"locking/desk", "members", "merkle", "reconcile", "replica/internal/barriers", "replica/internal/batches",
@@ -323,7 +324,7 @@ var imports = map[string][]string{
 
 // libraries says which of our packages may import which library of somebody else, or what lies below it.
 var libraries = map[string][]string{
-	"github.com/BurntSushi/toml":                    {cli + "config"},
+	"github.com/BurntSushi/toml":                    {cli + "config", "internal/machine"},
 	"github.com/VictoriaMetrics/metrics":            {"control"},
 	"github.com/fsnotify/fsnotify":                  {"watcher", "watcher/internal/kqueue"},
 	"github.com/godbus/dbus/v5":                     {"desktop"},

@@ -182,6 +182,9 @@ func (s *server) status(r *http.Request) (any, error) {
 			st.InvitedUntil = &until
 		}
 	}
+	if namer, ok := s.c.(MachineNamer); ok {
+		namer.NameMachines(&st)
+	}
 	s.addLifecycle(&st)
 	// Scripts iterate over these: an empty list is [], never null.
 	st.Peers, st.Held, st.Problems, st.Untaken = notNil(st.Peers), notNil(st.Held), notNil(st.Problems), notNil(st.Untaken)

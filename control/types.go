@@ -10,7 +10,8 @@ type Status struct {
 	Started time.Time `json:"started"`
 	PID     int       `json:"pid"`
 	Folder  Folder    `json:"folder"`
-	Listen  string    `json:"listen"` // HOST:PORT, with the actual port
+	Listen  string    `json:"listen"`            // HOST:PORT, with the actual port
+	Machine string    `json:"machine,omitempty"` // this machine's name
 	// State is one of "in sync", "syncing", "scanning", "no peer connected", "alone" (no member and no -peer), "held",
 	// "paused", "waiting" (for a lock, for a command under one, or for the Problems), "forgotten" (no longer a member),
 	// or "stopped: " with the cause.
@@ -73,6 +74,9 @@ type Status struct {
 	// InvitedUntil is when the open invitation expires. It is nil once its code is used or cancelled.
 	InvitedUntil *time.Time `json:"invited_until,omitempty"`
 
+	// StillShared lists this folder's machines that were forgotten in one folder of the user, but have others.
+	StillShared []StillShared `json:"still_shared,omitempty"`
+
 	Watch    Watch     `json:"watch"`
 	Progress *Progress `json:"progress,omitempty"` // nil when no long work is under way
 }
@@ -108,6 +112,9 @@ type Peer struct {
 	ToReceive Work       `json:"to_receive"`
 	Error     string     `json:"error,omitempty"` // why it is not connected
 
+	// Machine and MachineID are the name and ID of its machine, as resonate machines lists them; "" if unknown.
+	Machine   string `json:"machine,omitempty"`
+	MachineID string `json:"machine_id,omitempty"`
 	// ClockAheadSeconds is how far its clock is ahead of this machine's, or behind if negative. It is 0 below a minute.
 	ClockAheadSeconds int64 `json:"clock_ahead_seconds,omitempty"`
 	// Differs is set if the peer is InSync, but lacks changes of this node because it is send-only.

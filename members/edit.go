@@ -119,7 +119,7 @@ func (s *Set) profile(a about, now time.Time) (changed bool, err error) {
 	defer s.mu.Unlock()
 	v := s.current.Load()
 	old := v.profiles[v.self.ID()]
-	if old != nil && old.name == a.name && slices.Equal(old.addresses, a.addresses) && old.witness == a.witness && old.carried == a.carried {
+	if old != nil && slices.Equal(appendAbout(nil, kindProfile, old.about), appendAbout(nil, kindProfile, a)) {
 		return false, nil
 	}
 	return s.addStatement(kindProfile, a, now)

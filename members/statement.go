@@ -36,6 +36,7 @@ const (
 	signedBody, signedSignature = 1, 2
 
 	aboutWhom, aboutName, aboutAddress, aboutBrought, aboutWitness = 1, 2, 3, 4, 5
+	aboutClaim, aboutMachineName                                   = 6, 7
 )
 
 // The values of the field aboutWitness. Any other means an ordinary node.
@@ -85,6 +86,7 @@ type about struct {
 	witness   bool // the signer has no folder
 	carried   bool // its folder is on a removable disk
 	brought   []ID // the nodes that the forgotten node had admitted, as far as the signer knew
+	claim     claimFields
 }
 
 // size is the length in bytes of what append appends.
@@ -134,6 +136,9 @@ func (a *about) fields(c *wire.Codec, k kind) {
 	}
 	if u, read := c.Varint(aboutWitness, role); read {
 		a.witness, a.carried = u == roleWitness, u == roleCarried
+	}
+	if c.Writing() { // see claimFields for why they are read apart
+		a.claim.fields(c)
 	}
 }
 
@@ -235,6 +240,9 @@ func parseAbout(k kind, may uint64, b []byte) (a about, err error) {
 	}
 	if k == kindAdmit {
 		a.whom = a.key.ID()
+	}
+	if k == kindProfile {
+		a.claim = readClaimFields(b)
 	}
 	return a, err
 }

@@ -24,6 +24,7 @@ type view struct {
 	names     map[ID]*Statement   // the winning rename of each node
 	brought   map[ID]map[ID]bool  // for each forgotten node: the admissions that all its forgetters list
 	admits    map[ID][]*Statement // by signer
+	claims    func() map[ID]Claim // the valid ones in the profiles
 }
 
 // derive computes the view of k for the node with key self.
@@ -33,6 +34,7 @@ func derive(self Key, k kept) *view {
 		forgotten: make(map[ID]*Statement), admitted: make(map[ID]*Statement), profiles: make(map[ID]*Statement),
 		names: make(map[ID]*Statement), brought: make(map[ID]map[ID]bool), admits: make(map[ID][]*Statement),
 	}
+	v.claims = sync.OnceValue(v.verifyClaims)
 	h := sha256.New()
 	h.Write([]byte(setDomain))
 	var renames []*Statement

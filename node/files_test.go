@@ -20,7 +20,7 @@ import (
 )
 
 // put puts content at a path through m.
-func (m *machine) put(q control.FilePut, content string) (control.FileVersion, bool, error) {
+func (m *testNode) put(q control.FilePut, content string) (control.FileVersion, bool, error) {
 	if q.Wait == 0 {
 		q.Wait = 20 * time.Second
 	}
@@ -28,7 +28,7 @@ func (m *machine) put(q control.FilePut, content string) (control.FileVersion, b
 }
 
 // get returns what m says is agreed at a path.
-func (m *machine) get(path string) (content string, v control.FileVersion, err error) {
+func (m *testNode) get(path string) (content string, v control.FileVersion, err error) {
 	f, err := m.Files().Open(m.t.Context(), path)
 	if err != nil {
 		return "", v, err
@@ -39,11 +39,11 @@ func (m *machine) get(path string) (content string, v control.FileVersion, err e
 }
 
 // trio starts three machines that all keep the locks.
-func trio(t *testing.T, tune ...func(*machine)) []*machine {
+func trio(t *testing.T, tune ...func(*testNode)) []*testNode {
 	t.Helper()
 	a := newMachine(t, "a", nil, tune...)
-	dials := func(others ...*machine) []func(*machine) {
-		return append(slices.Clone(tune), func(m *machine) {
+	dials := func(others ...*testNode) []func(*testNode) {
+		return append(slices.Clone(tune), func(m *testNode) {
 			for _, o := range others {
 				m.peers = append(m.peers, o.address())
 			}
@@ -53,7 +53,7 @@ func trio(t *testing.T, tune ...func(*machine)) []*machine {
 	b.joins(a)
 	c := newMachine(t, "c", nil, dials(a, b)...)
 	c.joins(a)
-	ms := []*machine{a, b, c}
+	ms := []*testNode{a, b, c}
 	allKnow(t, "a b c", ms...)
 	settled(t, ms...)
 	eventually(t, "all keep the locks", func() string {
@@ -200,7 +200,7 @@ func TestPutMeetsTheUser(t *testing.T) {
 }
 
 // comesToBe waits until a content is what m has agreed at a path.
-func (m *machine) comesToBe(path, want string) {
+func (m *testNode) comesToBe(path, want string) {
 	m.t.Helper()
 	eventually(m.t, path+" is agreed", func() string {
 		if got, _, err := m.get(path); got != want || err != nil {

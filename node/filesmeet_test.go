@@ -28,9 +28,9 @@ func TestPutsAreNotMerged(t *testing.T) {
 }
 
 func putsMeet(t *testing.T, editor int) {
-	var ms []*machine
+	var ms []*testNode
 	var cuts atomic.Bool
-	ms = trio(t, func(m *machine) {
+	ms = trio(t, func(m *testNode) {
 		m.session = 3 * time.Second
 		m.fault = func(l beneath.Label) error {
 			if l != "history.move" || m.name != "c" || !cuts.CompareAndSwap(true, false) {
@@ -42,7 +42,7 @@ func putsMeet(t *testing.T, editor int) {
 		}
 	})
 	a, b, c := ms[0], ms[1], ms[2]
-	away := newMachine(t, "away", nil, func(m *machine) { m.peers = []string{a.address()} })
+	away := newMachine(t, "away", nil, func(m *testNode) { m.peers = []string{a.address()} })
 	away.joins(a)
 	allKnow(t, "a away b c", ms...)
 	away.end() // it misses the next change, whose base is therefore stored
@@ -68,7 +68,7 @@ func putsMeet(t *testing.T, editor int) {
 	if _, err := c.Replica().Pause(t.Context(), 0); err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range []*machine{a, b} {
+	for _, m := range []*testNode{a, b} {
 		if _, err := m.Replica().Resume(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -6,7 +6,7 @@ import (
 )
 
 // peerStates describes the peers of m.
-func (m *machine) peerStates() (out []string) {
+func (m *testNode) peerStates() (out []string) {
 	m.t.Helper()
 	s, err := m.Replica().Status(m.t.Context())
 	if err != nil {

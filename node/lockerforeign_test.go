@@ -13,7 +13,7 @@ func TestUnlockThroughAnotherNode(t *testing.T) {
 	t.Parallel()
 	var stuck atomic.Bool
 	a, b := pairOf(t, map[string]string{"f": "before"}, stuckWhile(&stuck))
-	for _, pair := range [][2]*machine{{a, b}, {b, a}} {
+	for _, pair := range [][2]*testNode{{a, b}, {b, a}} {
 		holder, other := pair[0], pair[1]
 		held := holder.locks("f", time.Minute)
 		stuck.Store(true)

@@ -20,7 +20,7 @@ type listener struct {
 }
 
 // listens begins to listen on a node, to events of some kinds.
-func (m *machine) listens(kinds ...string) *listener {
+func (m *testNode) listens(kinds ...string) *listener {
 	m.t.Helper()
 	l, begun := &listener{kinds: make(map[string]bool)}, make(chan struct{})
 	for _, k := range kinds {
@@ -82,7 +82,7 @@ func TestLocksAreToldEverywhere(t *testing.T) {
 	t.Parallel()
 	hub, b, c := starOf(t, map[string]string{"f": "base"})
 	var all []*listener
-	for _, m := range []*machine{hub, b, c} {
+	for _, m := range []*testNode{hub, b, c} {
 		all = append(all, m.listens("lock-granted", "lock-released", "lock-expired", "missed"))
 	}
 	b.unlocks(b.locks("f", 10*time.Second))

@@ -19,7 +19,7 @@ import (
 func marks(o *Options) { o.MarkLocked = true }
 
 // modes waits until the files of m have these modes.
-func (m *machine) modes(what string, want map[string]fs.FileMode) {
+func (m *testNode) modes(what string, want map[string]fs.FileMode) {
 	m.t.Helper()
 	eventually(m.t, what, func() string {
 		for path, mode := range want {
@@ -31,7 +31,7 @@ func (m *machine) modes(what string, want map[string]fs.FileMode) {
 	})
 }
 
-func (m *machine) chmod(path string, mode fs.FileMode) {
+func (m *testNode) chmod(path string, mode fs.FileMode) {
 	m.t.Helper()
 	if err := os.Chmod(filepath.Join(m.dir, path), mode); err != nil {
 		m.t.Fatal(err)
@@ -39,7 +39,7 @@ func (m *machine) chmod(path string, mode fs.FileMode) {
 }
 
 // unlocks ends a lock of m's.
-func (m *machine) unlocks(l control.Lock) {
+func (m *testNode) unlocks(l control.Lock) {
 	m.t.Helper()
 	if err := m.Locks().Unlock(m.t.Context(), l.ID); err != nil {
 		m.t.Fatal(err)
@@ -47,7 +47,7 @@ func (m *machine) unlocks(l control.Lock) {
 }
 
 // checks has m verify its folder against its index.
-func (m *machine) checks() {
+func (m *testNode) checks() {
 	m.t.Helper()
 	err := m.Replica().Check(m.t.Context(), control.CheckOptions{Read: true}, func(rep control.CheckReport) error {
 		if d := rep.Difference; d != nil {
@@ -193,7 +193,7 @@ func TestEditUnderAMark(t *testing.T) {
 	b.write("g", "b's g")
 	for _, path := range []string{"f", "g"} {
 		eventually(t, "the edit is set aside", func() string {
-			for _, m := range []*machine{a, b} {
+			for _, m := range []*testNode{a, b} {
 				names := m.names()
 				i := slices.IndexFunc(names, func(n string) bool { return strings.HasPrefix(n, path+".conflict-") && m.read(n) == "b's "+path })
 				if m.read(path) != "base" || i < 0 {

@@ -25,7 +25,7 @@ func lines(others map[int]string) string {
 }
 
 // pairOf starts two machines that share files, and waits until they have locks.
-func pairOf(t *testing.T, files map[string]string, tune ...func(*Options)) (a, b *machine) {
+func pairOf(t *testing.T, files map[string]string, tune ...func(*Options)) (a, b *testNode) {
 	t.Helper()
 	a, b = newMachine(t, "a", files, tuned(tune...)), newMachine(t, "b", nil, tuned(tune...))
 	b.joins(a)
@@ -36,7 +36,7 @@ func pairOf(t *testing.T, files map[string]string, tune ...func(*Options)) (a, b
 }
 
 // keepBases waits until machines have kept what they hold.
-func keepBases(t *testing.T, ms ...*machine) {
+func keepBases(t *testing.T, ms ...*testNode) {
 	t.Helper()
 	eventually(t, "contents are kept", func() string {
 		for _, m := range ms {
@@ -49,7 +49,7 @@ func keepBases(t *testing.T, ms ...*machine) {
 }
 
 // kept reports whether the history of m has a content of a path.
-func (m *machine) kept(path, content string) bool {
+func (m *testNode) kept(path, content string) bool {
 	m.t.Helper()
 	list, err := m.Replica().History(m.t.Context(), path)
 	if err != nil {
@@ -62,7 +62,7 @@ func (m *machine) kept(path, content string) bool {
 }
 
 // letsOut has m write a content, and waits until it has let that out.
-func (m *machine) letsOut(path, content string) {
+func (m *testNode) letsOut(path, content string) {
 	m.t.Helper()
 	before := m.agreed(path)
 	m.write(path, content)
@@ -75,7 +75,7 @@ func (m *machine) letsOut(path, content string) {
 }
 
 // whileOpen has m's user write a content in place, over what happens meanwhile elsewhere: the file is open.
-func (m *machine) whileOpen(path, content string, meanwhile func()) {
+func (m *testNode) whileOpen(path, content string, meanwhile func()) {
 	m.t.Helper()
 	f, err := os.OpenFile(filepath.Join(m.dir, path), os.O_WRONLY, 0)
 	if err != nil {
@@ -99,17 +99,17 @@ func TestChangesOfOneTextAreMerged(t *testing.T) {
 	both := lines(map[int]string{1: "a's", 8: "b's"})
 	for _, row := range []struct {
 		name string
-		edit func(t *testing.T, a, b *machine)
+		edit func(t *testing.T, a, b *testNode)
 	}{
-		{"connected", func(_ *testing.T, a, b *machine) { b.whileOpen("f", bs, func() { a.letsOut("f", as) }) }},
-		{"connected, the other way round", func(_ *testing.T, a, b *machine) { a.whileOpen("f", as, func() { b.letsOut("f", bs) }) }},
-		{"one was stopped", func(_ *testing.T, a, b *machine) {
+		{"connected", func(_ *testing.T, a, b *testNode) { b.whileOpen("f", bs, func() { a.letsOut("f", as) }) }},
+		{"connected, the other way round", func(_ *testing.T, a, b *testNode) { a.whileOpen("f", as, func() { b.letsOut("f", bs) }) }},
+		{"one was stopped", func(_ *testing.T, a, b *testNode) {
 			b.end()
 			b.write("f", bs)
 			a.letsOut("f", as)
 			b.start()
 		}},
-		{"the voter was stopped", func(_ *testing.T, a, b *machine) {
+		{"the voter was stopped", func(_ *testing.T, a, b *testNode) {
 			a.end()
 			a.write("f", as)
 			b.letsOut("f", bs)
@@ -122,11 +122,11 @@ func TestChangesOfOneTextAreMerged(t *testing.T) {
 			a, b := pairOf(t, map[string]string{"f": base})
 			keepBases(t, a, b)
 			row.edit(t, a, b)
-			for _, m := range []*machine{a, b} {
+			for _, m := range []*testNode{a, b} {
 				m.comes("f", both)
 			}
 			settled(t, a, b)
-			for _, m := range []*machine{a, b} {
+			for _, m := range []*testNode{a, b} {
 				if got := m.names(); !slices.Equal(got, []string{"f"}) {
 					t.Errorf("%s has %q", m.name, got)
 				}

@@ -28,7 +28,7 @@ func TestNeighbourAddresses(t *testing.T) {
 // TestNeighboursFindEachOther has three daemons of one user, two of which name the first alone: they go on without it.
 func TestNeighboursFindEachOther(t *testing.T) {
 	first := newMachine(t, "first", map[string]string{"f": "base"})
-	atHome := func(m *machine) { m.home, m.peers = first.home, []string{first.address()} }
+	atHome := func(m *testNode) { m.home, m.peers = first.home, []string{first.address()} }
 	b, c := newMachine(t, "b", nil, atHome), newMachine(t, "c", nil, atHome)
 	eventually(t, "those that do not name each other are connected", func() string {
 		for _, p := range statusOf(t, b).Peers {
@@ -43,7 +43,7 @@ func TestNeighboursFindEachOther(t *testing.T) {
 	settled(t, b, c)
 }
 
-func statusOf(t *testing.T, m *machine) control.Status {
+func statusOf(t *testing.T, m *testNode) control.Status {
 	t.Helper()
 	s, err := m.Replica().Status(t.Context())
 	if err != nil {

@@ -75,6 +75,7 @@ type Node struct {
 	seen       *seen
 	tickets    tickets
 	offers     offering
+	machines   machines
 	local      localPeers
 	carried    bool // see folder.IsCarried
 	desk       *desk.Desk
@@ -109,6 +110,7 @@ func Open(o Options) (_ *Node, err error) {
 		return nil, err
 	}
 	n.carried = folder.IsCarried(o.Folder.Dir)
+	n.openMachines()
 	n.openOffers()
 	if err = n.openDesk(); err == nil {
 		err = n.connect()
@@ -186,7 +188,7 @@ func (n *Node) Run(ctx context.Context) error {
 		}
 		return nil
 	})
-	runs := []func(context.Context) error{n.replica.Run, n.mesh.Load().Run, n.maintain, n.notes.Run, n.locks.ResumeBatches, n.runDesk}
+	runs := []func(context.Context) error{n.replica.Run, n.runMesh, n.maintain, n.notes.Run, n.locks.ResumeBatches, n.runDesk}
 	if n.o.MarkLocked && !n.o.Folder.Witness {
 		runs = append(runs, n.locks.MarkLocked)
 	}
@@ -319,7 +321,7 @@ func (n *Node) resumed() {
 // maintain updates the addresses to dial from the member set, and announces this node's addresses.
 func (n *Node) maintain(ctx context.Context) error {
 	var announced, announcedLocal []string
-	first := true
+	first, announcedName := true, ""
 	for {
 		if own := n.loopbacks(); !slices.Equal(own, announcedLocal) {
 			if err := n.publishLoopbacks(own); err != nil {
@@ -327,11 +329,12 @@ func (n *Node) maintain(ctx context.Context) error {
 			}
 			announcedLocal = own
 		}
-		if own := n.announcedAddresses(); first || !slices.Equal(own, announced) {
-			if err := n.announceProfile(ctx, own); err == nil {
-				announced, first = own, false
+		if own, name := n.announcedAddresses(), n.machines.store.Name(); first || !slices.Equal(own, announced) || name != announcedName {
+			if err := n.announceProfile(ctx, name, own); err == nil {
+				announced, announcedName, first = own, name, false
 			}
 		}
+		n.followMachines(ctx)
 		n.dialMembers()
 		n.noteSeen(false)
 		if err := n.RefreshOffers(); err != nil {
@@ -356,7 +359,7 @@ func (n *Node) noteSeen(end bool) {
 }
 
 // announceProfile announces this node's name and addresses to the members.
-func (n *Node) announceProfile(ctx context.Context, addresses []string) error {
+func (n *Node) announceProfile(ctx context.Context, machineName string, addresses []string) error {
 	err := n.sign(ctx, func(set *members.Set) (bool, error) {
 		if n.carried {
 			return set.CarriedProfile(members.FitName(n.replica.Name()), time.Now())
@@ -364,7 +367,7 @@ func (n *Node) announceProfile(ctx context.Context, addresses []string) error {
 		if self, ok := set.Member(set.Key().ID()); ok && n.o.Passive {
 			addresses = self.Addresses
 		}
-		return set.Profile(members.FitName(n.replica.Name()), addresses, n.o.Folder.Witness, time.Now())
+		return n.signProfile(set, machineName, addresses)
 	})
 	if err != nil && !errors.Is(err, members.ErrForgotten) && ctx.Err() == nil {
 		n.o.Folder.Log.Warn("cannot announce this node's address to the members", "cause", err)
@@ -383,6 +386,7 @@ func (n *Node) dialMembers() {
 	n.mu.Lock()
 	found, dials := n.found, n.dials() // found is only ever replaced
 	n.mu.Unlock()
+	known, _ := n.machines.store.Load() // followMachines reports the error
 	var targets []sshconn.Target
 	for _, m := range set.List() {
 		switch {
@@ -398,7 +402,8 @@ func (n *Node) dialMembers() {
 		default:
 			// Recently discovered addresses come before announced ones.
 			near := slices.Concat(neighbourAt(n.replica.State(), m.ID, machine), found[discover.Key(m.Key)])
-			there := slices.DeleteFunc(slices.Concat(near, m.Addresses), func(addr string) bool { return slices.Contains(here, addr) })
+			there := known.Addresses(own.String(), m.ID.String(), slices.Concat(near, m.Addresses))
+			there = slices.DeleteFunc(there, func(addr string) bool { return slices.Contains(here, addr) })
 			targets = append(targets, sshconn.Target{ID: meshID(m.Key), Addresses: there})
 		}
 	}

@@ -31,8 +31,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// A machine is a node with homes of its own, so that nothing but members makes it known to others.
-type machine struct {
+// A testNode is a node with homes of its own, so that nothing but members makes it known to others.
+type testNode struct {
 	t     testing.TB
 	name  string
 	home  string
@@ -68,7 +68,7 @@ func (l *logBuffer) String() string {
 }
 
 // newMachine starts a node on a folder that holds files.
-func newMachine(t testing.TB, name string, files map[string]string, tune ...func(*machine)) *machine {
+func newMachine(t testing.TB, name string, files map[string]string, tune ...func(*testNode)) *testNode {
 	t.Helper()
 	m := prepareMachine(t, name, files)
 	for _, f := range tune {
@@ -79,12 +79,12 @@ func newMachine(t testing.TB, name string, files map[string]string, tune ...func
 }
 
 // tuned has a machine run with options as tune makes them.
-func tuned(tune ...func(*Options)) func(*machine) { return func(m *machine) { m.tune = tune } }
+func tuned(tune ...func(*Options)) func(*testNode) { return func(m *testNode) { m.tune = tune } }
 
 // prepareMachine is newMachine, but for the start.
-func prepareMachine(t testing.TB, name string, files map[string]string) *machine {
+func prepareMachine(t testing.TB, name string, files map[string]string) *testNode {
 	t.Helper()
-	m := &machine{t: t, name: name, home: t.TempDir()}
+	m := &testNode{t: t, name: name, home: t.TempDir()}
 	m.dir = filepath.Join(m.home, name)
 	if err := os.Mkdir(m.dir, 0o755); err != nil {
 		t.Fatal(err)
@@ -95,7 +95,7 @@ func prepareMachine(t testing.TB, name string, files map[string]string) *machine
 	return m
 }
 
-func (m *machine) start() {
+func (m *testNode) start() {
 	m.t.Helper()
 	n, err := m.open()
 	if err != nil {
@@ -122,7 +122,7 @@ func (m *machine) start() {
 	})
 }
 
-func (m *machine) open() (*Node, error) {
+func (m *testNode) open() (*Node, error) {
 	o := Options{
 		Folder: replica.Options{
 			Dir: m.dir, StateHome: filepath.Join(m.home, "state"), Version: "test",
@@ -137,16 +137,16 @@ func (m *machine) open() (*Node, error) {
 	return Open(o)
 }
 
-func (m *machine) write(path, content string) {
+func (m *testNode) write(path, content string) {
 	m.t.Helper()
 	if err := os.WriteFile(filepath.Join(m.dir, path), []byte(content), 0o644); err != nil {
 		m.t.Fatal(err)
 	}
 }
 
-func (m *machine) address() string { return m.Addr().String() }
+func (m *testNode) address() string { return m.Addr().String() }
 
-func (m *machine) invite() members.Code {
+func (m *testNode) invite() members.Code {
 	m.t.Helper()
 	i, err := m.Invite(m.t.Context(), time.Minute)
 	if err != nil {
@@ -162,7 +162,7 @@ func (m *machine) invite() members.Code {
 func yes(Preview) (bool, error) { return true, nil }
 
 // joins has m join by the invitation of another machine.
-func (m *machine) joins(inviter *machine) {
+func (m *testNode) joins(inviter *testNode) {
 	m.t.Helper()
 	if _, err := m.Join(m.t.Context(), inviter.address(), inviter.invite(), yes); err != nil {
 		m.t.Fatal(err)
@@ -170,7 +170,7 @@ func (m *machine) joins(inviter *machine) {
 }
 
 // knows returns the names of the members, as m knows them; those of forgotten ones in brackets.
-func (m *machine) knows() string {
+func (m *testNode) knows() string {
 	m.t.Helper()
 	list, err := m.Members(m.t.Context())
 	if err != nil {
@@ -205,7 +205,7 @@ func eventually(t testing.TB, what string, cond func() string) {
 }
 
 // settled waits until the machines are connected, have nothing left to do, and have equal trees.
-func settled(t testing.TB, machines ...*machine) {
+func settled(t testing.TB, machines ...*testNode) {
 	t.Helper()
 	var all []settle.Node
 	for _, m := range machines {
@@ -214,7 +214,7 @@ func settled(t testing.TB, machines ...*machine) {
 	settle.Wait(t, all...)
 }
 
-func allKnow(t testing.TB, want string, machines ...*machine) {
+func allKnow(t testing.TB, want string, machines ...*testNode) {
 	t.Helper()
 	eventually(t, "all know the members", func() string {
 		for _, m := range machines {
@@ -362,7 +362,7 @@ func TestSharedFolderDoesNotJoin(t *testing.T) {
 	allKnow(t, "a b", a, b)
 	allKnow(t, "c d", c, d)
 	eventually(t, "both folders are shared", func() string {
-		for _, m := range []*machine{a, c} {
+		for _, m := range []*testNode{a, c} {
 			if s, err := m.Replica().Status(t.Context()); err != nil || !s.Folder.Shared {
 				return fmt.Sprintf("%s is not: %v", m.name, err)
 			}
@@ -418,7 +418,7 @@ func TestForget(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "a deletion does not wait for a forgotten node", func() string {
-		for _, m := range []*machine{a, c} {
+		for _, m := range []*testNode{a, c} {
 			page, err := m.Replica().Tree(t.Context(), control.TreeQuery{Deleted: true})
 			if err != nil {
 				return err.Error()
@@ -521,7 +521,7 @@ func TestMemberWithTheSameAddress(t *testing.T) {
 // TestTrust makes members of two nodes by their keys alone.
 func TestTrust(t *testing.T) {
 	a, b := newMachine(t, "a", map[string]string{"f": "base"}), newMachine(t, "b", nil)
-	for _, pair := range [][2]*machine{{a, b}, {b, a}} {
+	for _, pair := range [][2]*testNode{{a, b}, {b, a}} {
 		if _, err := pair[0].Trust(t.Context(), "# by hand\n"+pair[1].replica.Identity().AuthorizedKey()+" x:"+pair[1].name+"\n"); err != nil {
 			t.Fatal(err)
 		}

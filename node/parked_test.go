@@ -14,7 +14,7 @@ import (
 func TestWrittenOnceMoreWhereLocked(t *testing.T) {
 	t.Parallel()
 	var armed atomic.Bool
-	var a, b *machine
+	var a, b *testNode
 	a, b = pairOf(t, map[string]string{"f": "base"}, func(o *Options) {
 		o.Folder.Fault = func(l beneath.Label) error {
 			if l == "apply.new" && armed.CompareAndSwap(true, false) {
@@ -26,7 +26,7 @@ func TestWrittenOnceMoreWhereLocked(t *testing.T) {
 	a.locks("f", 0)
 	armed.Store(true)
 	b.write("f", "first")
-	for _, m := range []*machine{a, b} {
+	for _, m := range []*testNode{a, b} {
 		eventually(t, "both are beside it at "+m.name, func() string {
 			var beside []string
 			for _, name := range m.names() {

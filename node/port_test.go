@@ -12,7 +12,7 @@ import (
 func TestPortInUse(t *testing.T) {
 	wanted := freePort(t)
 	want := tuned(func(o *Options) { o.Port, o.AnyPort = wanted, true })
-	portOf := func(m *machine) int { return m.endpoint.Addr().(*net.TCPAddr).Port }
+	portOf := func(m *testNode) int { return m.endpoint.Addr().(*net.TCPAddr).Port }
 	a := newMachine(t, "a", nil, want)
 	b := newMachine(t, "b", nil, want)
 	first, second := portOf(a), portOf(b)

@@ -15,7 +15,7 @@ import (
 )
 
 // agreed returns what m has agreed of a path.
-func (m *machine) agreed(path string) *control.Agreed {
+func (m *testNode) agreed(path string) *control.Agreed {
 	m.t.Helper()
 	w, err := m.Replica().Why(m.t.Context(), path)
 	if err != nil {
@@ -25,13 +25,13 @@ func (m *machine) agreed(path string) *control.Agreed {
 }
 
 // read returns what m has at a path, "" if there is nothing.
-func (m *machine) read(path string) string {
+func (m *testNode) read(path string) string {
 	b, _ := os.ReadFile(filepath.Join(m.dir, path))
 	return string(b)
 }
 
 // names returns the paths of all files of m's folder.
-func (m *machine) names() (out []string) {
+func (m *testNode) names() (out []string) {
 	m.t.Helper()
 	err := filepath.WalkDir(m.dir, func(path string, d os.DirEntry, err error) error {
 		switch {
@@ -51,7 +51,7 @@ func (m *machine) names() (out []string) {
 }
 
 // lockable waits until all machines have locks of one table.
-func lockable(t testing.TB, ms ...*machine) {
+func lockable(t testing.TB, ms ...*testNode) {
 	t.Helper()
 	eventually(t, "one lock table", func() string {
 		first := ms[0].desk.Status()
@@ -108,7 +108,7 @@ func TestBothEditTheSameFiles(t *testing.T) {
 	}
 	a, b := pairOf(t, files)
 	var wg sync.WaitGroup
-	for _, m := range []*machine{a, b} {
+	for _, m := range []*testNode{a, b} {
 		wg.Go(func() {
 			for path := range files {
 				m.write(path, m.name+"'s "+path)
@@ -151,7 +151,7 @@ func TestAFirstSyncAsksSeldom(t *testing.T) {
 }
 
 // locks locks a path on m; with a slash at its end, all below it, too.
-func (m *machine) locks(path string, wait time.Duration) control.Lock {
+func (m *testNode) locks(path string, wait time.Duration) control.Lock {
 	m.t.Helper()
 	plain, below := strings.CutSuffix(path, "/")
 	resource := control.Resource{Path: plain, Below: below}
@@ -163,7 +163,7 @@ func (m *machine) locks(path string, wait time.Duration) control.Lock {
 }
 
 // comes waits until m has a content at a path.
-func (m *machine) comes(path, want string) {
+func (m *testNode) comes(path, want string) {
 	m.t.Helper()
 	eventually(m.t, fmt.Sprintf("%s has %s", m.name, path), func() string {
 		if got := m.read(path); got != want {
@@ -190,7 +190,7 @@ func TestManyWritersOnThreeMachines(t *testing.T) {
 	settled(t, a, b, c)
 	lockable(t, a, b, c)
 	var wg sync.WaitGroup
-	for _, m := range []*machine{a, b, c} {
+	for _, m := range []*testNode{a, b, c} {
 		for w := range writers {
 			wg.Go(func() {
 				for i := range rounds {
@@ -213,7 +213,7 @@ func TestManyWritersOnThreeMachines(t *testing.T) {
 		}
 	}
 	sent := func() (n uint64) {
-		for _, m := range []*machine{a, b, c} {
+		for _, m := range []*testNode{a, b, c} {
 			s, err := m.Replica().Status(t.Context())
 			if err != nil {
 				t.Fatal(err)

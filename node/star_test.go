@@ -11,7 +11,7 @@ import (
 )
 
 // starOf starts three machines, of which the last two see each other by way of the first alone.
-func starOf(t *testing.T, files map[string]string, tune ...func(*Options)) (hub, b, c *machine) {
+func starOf(t *testing.T, files map[string]string, tune ...func(*Options)) (hub, b, c *testNode) {
 	t.Helper()
 	hub, b, c = newMachine(t, "hub", files, tuned(tune...)), newMachine(t, "b", nil, tuned(tune...)), newMachine(t, "c", nil, tuned(tune...))
 	b.joins(hub)

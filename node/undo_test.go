@@ -9,7 +9,7 @@ import (
 )
 
 // locksUndoable locks the whole folder for a command that can be undone.
-func (m *machine) locksUndoable() control.Lock {
+func (m *testNode) locksUndoable() control.Lock {
 	m.t.Helper()
 	q := control.LockRequest{Resource: control.Resource{Below: true}, TTL: 30 * time.Second, Wait: time.Minute, Batch: true, Undo: true}
 	held, err := m.Locks().Lock(m.t.Context(), q)

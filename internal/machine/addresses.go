@@ -1,0 +1,106 @@
+package machine
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+)
+
+const (
+	// half is half of the addresses at which a member is dialled. Neither a node's own nor its machine's may displace
+	// all of the others.
+	half = 8
+	// portsOfHost is how many ports of one host are preferred to other hosts. Any port leads to each folder.
+	portsOfHost = 2
+)
+
+// Addresses returns where the local node via dials a node, the likeliest first: at the address that the user has set,
+// at own, which are those that via has for it, and at those that other folders have for its machine.
+func (k *Known) Addresses(via, node string, own []string) []string {
+	m := k.of[node]
+	if m == nil {
+		return own
+	}
+	shared := m.addresses(func(at place) bool { return at.via != via || at.node.ID != node })
+	set := m.setAddress()
+	first := own[:min(len(own), half)]
+	return distinct(slices.Concat(set, withPorts(set, own), first, spread(slices.Concat(shared, withPorts(shared, own))), own))
+}
+
+// Addresses returns all addresses of the machine, the likeliest first.
+func (m *Machine) Addresses() []string {
+	return distinct(slices.Concat(m.setAddress(), spread(m.addresses(func(place) bool { return true }))))
+}
+
+func (m *Machine) setAddress() []string {
+	if m.Address == "" {
+		return nil
+	}
+	return []string{m.Address}
+}
+
+// addresses returns those of some memberships. Host names that were joined come first, because they follow the machine.
+// Then come those that have worked, and then the announced ones, the newest first.
+func (m *Machine) addresses(use func(place) bool) []string {
+	var all []*Membership
+	for at, in := range m.current() {
+		if use(at) {
+			all = append(all, in)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *Membership) int { return b.Time.Compare(a.Time) })
+	var joined, reached, announced []string
+	for _, in := range all {
+		joined, announced = append(joined, in.Joined...), append(announced, in.Announced...)
+		if in.Reached != "" {
+			reached = append(reached, in.Reached)
+		}
+	}
+	named := slices.DeleteFunc(slices.Clone(joined), func(addr string) bool { return !hasName(addr) })
+	return distinct(slices.Concat(named, reached, announced, joined))
+}
+
+func hasName(addr string) bool {
+	_, err := netip.ParseAddrPort(addr)
+	return err != nil
+}
+
+// withPorts combines the host names in addresses with the node's own port. The port that came with a name may be that
+// of a stopped folder, or of an earlier release, which leads to no other.
+func withPorts(addresses, own []string) (combined []string) {
+	if len(own) == 0 {
+		return nil
+	}
+	_, port, _ := net.SplitHostPort(own[0])
+	for _, addr := range addresses {
+		if host, _, err := net.SplitHostPort(addr); err == nil && hasName(addr) {
+			combined = append(combined, net.JoinHostPort(host, port))
+		}
+	}
+	return combined
+}
+
+// spread moves an address to the end if its host already has portsOfHost before it.
+func spread(addresses []string) []string {
+	var first, rest []string
+	ports := map[string]int{}
+	for _, addr := range distinct(addresses) {
+		host, _, _ := net.SplitHostPort(addr)
+		if ports[host]++; ports[host] <= portsOfHost {
+			first = append(first, addr)
+		} else {
+			rest = append(rest, addr)
+		}
+	}
+	return append(first, rest...)
+}
+
+// distinct removes repetitions from a list.
+func distinct(list []string) []string {
+	seen := map[string]bool{}
+	return slices.DeleteFunc(list, func(s string) bool {
+		repeated := seen[s]
+		seen[s] = true
+		return repeated
+	})
+}

@@ -1,0 +1,79 @@
+package machine
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"resonate/control"
+)
+
+// A Removal describes what removing a machine does.
+type Removal struct {
+	ID        string          `json:"id"`
+	Name      string          `json:"name"`
+	Folders   []RemovedFrom   `json:"folders"`
+	Offers    []control.Offer `json:"offers"`    // to and from it, which are cancelled
+	Uncovered []string        `json:"uncovered"` // the access that it may keep, and the remedy
+}
+
+// RemovedFrom is a folder that a machine is removed from.
+type RemovedFrom struct {
+	Share
+	Done  bool   `json:"done"`            // otherwise the folder forgets the node before it next connects
+	Locks string `json:"locks,omitempty"` // why locks are unavailable afterwards
+	Error string `json:"error,omitempty"` // why its daemon has not forgotten the node
+}
+
+// Remove records that each local folder has to forget the machine's nodes, also those that become known later. The
+// machine's name is free again.
+func (m *Machine) Remove(now time.Time) {
+	m.Removed, m.Address = now.UTC(), ""
+	for _, n := range m.Nodes {
+		n.Removed = true
+	}
+}
+
+// Keep records that the machine is meant to keep its folders, although it was forgotten in others.
+func (m *Machine) Keep() {
+	for at, in := range m.memberships() {
+		in.Intended = in.Forgotten || at.node.Removed
+	}
+}
+
+// StillShared returns the machines that were forgotten in a folder, but still have others. A forget never spreads by
+// itself, because any member of one folder can sign it. If via is not "", only the machines count that its folder has,
+// or has had.
+func (s Store) StillShared(k *Known, via string) (list []control.StillShared) {
+	for _, m := range k.Machines {
+		if via != "" && !slices.ContainsFunc(m.Nodes, func(n *Node) bool { return n.In[via] != nil }) || !m.lostFolder() {
+			continue
+		}
+		var folders []string
+		for _, share := range k.Shares(m) {
+			_, err := os.Stat(filepath.Join(filepath.Dir(s.Dir()), share.Via)) // the user may have given the folder up
+			if err == nil && !k.IsRemoved(share.Node) {
+				folders = append(folders, share.Folder)
+			}
+		}
+		if len(folders) > 0 {
+			list = append(list, control.StillShared{Machine: m.Label(), MachineID: m.ID(), Operand: m.Word(), Folders: slices.Compact(folders)})
+		}
+	}
+	return list
+}
+
+// lostFolder reports whether the machine was forgotten in a folder where it has no other node, and the user has not
+// seen to that.
+func (m *Machine) lostFolder() bool {
+	for _, n := range m.Nodes {
+		for via, in := range n.In {
+			stays := func(other *Node) bool { return other.In[via] != nil && !other.In[via].Forgotten && !n.Removed }
+			if in.Forgotten && !in.Intended && !slices.ContainsFunc(m.Nodes, stays) {
+				return true
+			}
+		}
+	}
+	return false
+}

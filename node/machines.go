@@ -1,0 +1,156 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"resonate/control"
+	"resonate/folder"
+	"resonate/internal/machine"
+	"resonate/internal/relay"
+	"resonate/members"
+	"resonate/merkle"
+	"resonate/syncproto/sshconn"
+)
+
+// machines is the node's part in the user's list of machines. A folder runs without it if the store cannot be used.
+type machines struct {
+	store machine.Store
+	key   *sshconn.Identity // nil if there is none
+	place string            // the folder's path
+
+	mu     sync.Mutex
+	known  *machine.Known // with report in it
+	report machine.Report
+	failed bool // the last update has
+}
+
+var _ control.MachineNamer = (*Node)(nil)
+
+// openMachines loads the machine's key. After an upgrade, it first learns from all folders.
+func (n *Node) openMachines() {
+	m := &n.machines
+	m.store = machine.Store{StateHome: n.o.Folder.StateHome, ConfigHome: n.o.ConfigHome}
+	m.place = folder.PlaceOf(n.replica.State())
+	var err error
+	if m.key, err = m.store.Identity(); err != nil {
+		n.o.Folder.Log.Warn("other machines cannot tell that this folder belongs to this one", "cause", err)
+	}
+	if k, err := m.store.Load(); err == nil && len(k.Folders) == 0 && len(n.replica.Members().List()) > 1 {
+		_, _, _ = m.store.Survey() // learnMachines reports what is wrong with the store
+	}
+}
+
+// learnMachines adds this folder's members to the list of machines, and returns that.
+func (n *Node) learnMachines() *machine.Known {
+	m := &n.machines
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	loaded, _ := m.store.Load() // Update reports the error
+	if n.carried {              // its state is on its disk, so it is none of this machine's folders
+		return loaded
+	}
+	report := n.machineReport()
+	if loaded == m.known && reflect.DeepEqual(report, m.report) {
+		return m.known
+	}
+	known, err := m.store.Update(func(k *machine.Known) error {
+		k.Learn(report)
+		return nil
+	})
+	if m.known, m.report = known, report; err != nil && !m.failed {
+		n.o.Folder.Log.Warn("cannot update the list of machines", "cause", err)
+	}
+	m.failed = err != nil
+	return known
+}
+
+// machineReport returns the members, with the addresses that only this folder has for them.
+func (n *Node) machineReport() machine.Report {
+	r := machine.NewReport(n.machines.place, n.replica.Members(), machine.KeyOf(n.machines.key))
+	reached := map[string]string{}
+	for _, p := range n.mesh.Load().Peers() {
+		if p.Session != nil && slices.Contains(p.Addresses, p.Address) && isTCP(p.Address) {
+			reached[shortID(p.ID).String()] = p.Address
+		}
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for i, m := range r.Members {
+		id := m.ID.String()
+		r.Members[i].Reached = reached[id]
+		r.Members[i].Joined = slices.DeleteFunc(slices.Clone(n.reach.joined), func(addr string) bool { return n.reach.met[addr] != id })
+	}
+	return r
+}
+
+func isTCP(addr string) bool {
+	_, _, err := net.SplitHostPort(addr)
+	return err == nil && !IsLogin(addr) && !IsLocal(addr) && !relay.IsAddress(addr)
+}
+
+// removedMembers returns the members that belong to a removed machine.
+func (n *Node) removedMembers(k *machine.Known) []members.Member {
+	set := n.replica.Members()
+	return slices.DeleteFunc(set.List(), func(m members.Member) bool {
+		return m.Forgotten || m.ID == set.Key().ID() || !k.IsRemoved(m.ID.String())
+	})
+}
+
+// runMesh connects to the peers, but first forgets the machines that were removed while this node was stopped. A peer
+// could otherwise pass on the admissions that a thief has signed since, and the forget would confirm them.
+func (n *Node) runMesh(ctx context.Context) error {
+	for _, m := range n.removedMembers(n.learnMachines()) {
+		err := n.sign(ctx, func(set *members.Set) (bool, error) { return set.Forget(m.ID, time.Now()) })
+		if n.logRemoval(ctx, m, err); err != nil && ctx.Err() == nil && !errors.Is(err, members.ErrForgotten) {
+			return fmt.Errorf("forget %s, whose machine was removed: %w", nameOf(m), err)
+		}
+	}
+	return n.mesh.Load().Run(ctx)
+}
+
+// followMachines updates the list of machines, and forgets the nodes of removed ones.
+func (n *Node) followMachines(ctx context.Context) {
+	for _, m := range n.removedMembers(n.learnMachines()) {
+		n.logRemoval(ctx, m, n.forget(ctx, m.ID))
+	}
+}
+
+func (n *Node) logRemoval(ctx context.Context, m members.Member, err error) {
+	if err == nil {
+		n.o.Folder.Log.Info("forgot a node of a removed machine", "name", nameOf(m))
+	} else if ctx.Err() == nil {
+		n.o.Folder.Log.Warn("cannot forget a node of a removed machine", "name", nameOf(m), "cause", err)
+	}
+}
+
+// signProfile states this node's name and addresses, with its machine's claim if there is a key.
+func (n *Node) signProfile(set *members.Set, machineName string, addresses []string) (changed bool, err error) {
+	name := members.FitName(n.replica.Name())
+	if n.machines.key == nil {
+		return set.Profile(name, addresses, n.o.Folder.Witness, time.Now())
+	}
+	return set.ClaimedProfile(n.machines.key.Private(), machineName, name, addresses, n.o.Folder.Witness, time.Now())
+}
+
+// NameMachines implements control.MachineNamer.
+func (n *Node) NameMachines(st *control.Status) {
+	m, set := &n.machines, n.replica.Members()
+	k, _ := m.store.Load() // without it, the peers have only their own names
+	st.Machine, st.StillShared = m.store.Name(), m.store.StillShared(k, set.Key().ID().String())
+	for i, p := range st.Peers {
+		id, _ := merkle.ParseNodeID(p.ID)
+		claim, claimed := set.Claim(members.ID(id))
+		if other := k.Of(p.ID); other != nil {
+			st.Peers[i].Machine, st.Peers[i].MachineID = other.Label(), other.ID()
+		} else if claimed { // this machine, or one that is about to be listed
+			st.Peers[i].Machine, st.Peers[i].MachineID = claim.Name, claim.Machine.ID().String()
+		}
+	}
+}
