@@ -37,6 +37,7 @@ var imports = map[string][]string{
 		cli + "localnodes", cli + "locate", cli + "lockrun", cli + "manage", cli + "onepass", cli + "patterns",
 		cli + "preview", cli + "server", cli + "terminal", "control", "folder", "internal/relay", "internal/survey",
 		"internal/health", "internal/rules", "members", "node", "replica", "selftest", "service", "web",
+		"internal/machine",
 	},
 	cli + "buildinfo": nil,
 	cli + "mounts":    {cli + "locate"},
@@ -69,6 +70,7 @@ var imports = map[string][]string{
 	cli + "manage": {
 		cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns", cli + "server",
 		cli + "terminal", "control", "folder", "internal/offers", "internal/sleep", "members", "node", "service", "web",
+		"internal/machine",
 	},
 	cli + "terminal": {cli + "display", "control", "internal/sleep"},
 

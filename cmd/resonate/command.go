@@ -105,6 +105,7 @@ func commands() []command {
 		conflictsCommand(),
 	)
 	group("Other machines",
+		machinesCommand(),
 		peersCommand(),
 		offerCommand(),
 		offersCommand(),

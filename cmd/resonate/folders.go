@@ -118,9 +118,13 @@ func printFolders(c *call, all []folderStatus) error {
 	for _, f := range all {
 		width = max(width, utf8.RuneCountInString(display.Name(f.Folder)))
 	}
-	return printList(c, all, "no synced folders yet; start one with: resonate start DIR\n", func(f folderStatus) string {
+	err := printList(c, all, "no synced folders yet; start one with: resonate start DIR\n", func(f folderStatus) string {
 		return fmt.Sprintf("%-*s  %s", width, display.Name(f.Folder), f.line())
 	})
+	if notes := machineNotes(c, all); err == nil && !c.asJSON && notes != "" {
+		_, err = fmt.Fprint(c.Out, "\n"+notes)
+	}
+	return err
 }
 
 // showFoldersInstead lists the user's folders for a status that names none. That remains wrong usage, because scripts

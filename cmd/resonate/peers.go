@@ -7,11 +7,14 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
+	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/manage"
 	"resonate/control"
 	"resonate/internal/health"
 )
@@ -30,7 +33,8 @@ is a name, an ID, or at least the first four characters of one.
 
 "forget" removes a node permanently. Members disconnect it and refuse its key, and deletions no longer wait for it.
 It keeps its files, but no longer syncs. To come back, it must join again with -fresh. Its vote on locks
-moves to another node first. If that is impossible, and the others need a take-over, the command says so.
+moves to another node first. If that is impossible, and the others need a take-over, the command says so. It also
+names the other folders that the node's machine still has: resonate machines remove covers them all.
 
 "rename" changes a node's name on all nodes. "id" prints this node's public key in OpenSSH format. "trust" adds the
 keys in KEYFILE ("-" for standard input) as members. To pair two nodes that way, run it on both, and give one of
@@ -55,11 +59,10 @@ them a -peer.`,
 func runPeers(ctx context.Context, c *call, cluster *control.Client, verb string, operands []string) error {
 	switch verb {
 	case "forget":
-		m, err := cluster.Forget(ctx, operands[0])
-		return printChanged(c, "forgotten", m, err)
+		return forgetPeer(ctx, c, cluster, operands[0])
 	case "rename":
 		m, err := cluster.Rename(ctx, operands[0], operands[1])
-		return printChanged(c, "renamed", m, err)
+		return printChanged(c, "renamed", changedMember{Member: m}, err)
 	case "trust":
 		return trustKeys(ctx, c, cluster, operands[0])
 	}
@@ -82,17 +85,45 @@ func runPeers(ctx context.Context, c *call, cluster *control.Client, verb string
 	return errors.New("this node is missing from its own list of members: please report this bug")
 }
 
+// forgetPeer forgets a node, and names the folders that its machine still has.
+func forgetPeer(ctx context.Context, c *call, cluster *control.Client, node string) error {
+	m, err := cluster.Forget(ctx, node)
+	if errors.Is(err, control.ErrNotFound) {
+		st, _ := cluster.Status(ctx) // without it, err stands
+		if of := slices.DeleteFunc(st.Peers, func(p control.Peer) bool { return p.Machine != node || node == "" }); len(of) == 1 {
+			m, err = cluster.Forget(ctx, of[0].ID)
+		}
+	}
+	result := changedMember{Member: m}
+	if h, homesErr := config.FindHomes(c.Env); err == nil && homesErr == nil {
+		var unknown error
+		if result.StillShared, unknown = manage.New(h, c.Env).StillShared(m.ID); unknown != nil {
+			c.warn("its machine may still have other folders: " + unknown.Error())
+		}
+	}
+	return printChanged(c, "forgotten", result, err)
+}
+
+// A changedMember is the output of forget and rename with -json.
+type changedMember struct {
+	control.Member
+	StillShared []control.StillShared `json:"still_shared,omitempty"`
+}
+
 // printChanged prints the result of a change of a member.
-func printChanged(c *call, done string, m control.Member, err error) error {
+func printChanged(c *call, done string, m changedMember, err error) error {
 	switch {
 	case errors.Is(err, control.ErrNotFound):
 		return failure.New("", err, "list the members with: resonate peers")
 	case err != nil:
 		return err
 	}
-	text := done + ": " + memberName(m) + "\n"
+	text := done + ": " + memberName(m.Member) + "\n"
 	if m.Locks != "" {
 		text += display.Text(m.Locks) + "\n"
+	}
+	for _, still := range m.StillShared {
+		text += stillSharedLine(still) + "\n"
 	}
 	return c.print(m, text)
 }

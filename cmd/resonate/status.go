@@ -25,7 +25,8 @@ resonate status -all`,
 		long: `Shows the folder, its root hashes (folders with the same content hash are equal), the peers with the
 changes still to send and receive, the traffic, and how the folder is watched. It lists every held change
 and every path that cannot be synced, with the cause and a remedy. With -all it prints one line for each
-of your folders, stopped and missing ones too; so it does outside a folder, but then exits with 2.`,
+of your folders, stopped and missing ones too, and one for each machine that is not connected; so it does outside a
+folder, but then exits with 2.`,
 		takes: folderOperand,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
@@ -103,6 +104,9 @@ func renderStatus(s control.Status, now time.Time) string {
 	}
 	if s.Locks != "" {
 		line("locks", "%s", display.Text(s.Locks))
+	}
+	for _, still := range s.StillShared {
+		line("warning", "%s", stillSharedLine(still))
 	}
 	if s.Progress != nil {
 		line("", "%s", display.ProgressLine(*s.Progress, 81-len("content    ")))

@@ -113,8 +113,8 @@ var (
 	machineUsers = []string{"anna", "ben", "carl"}
 )
 
-// A machine is a daemon with a shell in its folder.
-type machine struct {
+// A transcriptMachine is a daemon with a shell in its folder.
+type transcriptMachine struct {
 	*daemon
 	t       *testing.T
 	shell   io.Writer   // the shell's input
@@ -130,7 +130,7 @@ var looks = regexp.MustCompile(`^resonate (locks|cluster|status)( \S+)?$`)
 
 // playTranscript runs commands on nodes, and compares the output. With -update it stores the output in each passage.
 func playTranscript(t *testing.T, commands []*passage, nodes []*daemon) {
-	machines := map[string]*machine{}
+	machines := map[string]*transcriptMachine{}
 	prepareFolder(t, nodes)
 	for i := range nodes {
 		machines[machineNames[i]] = openShell(t, i, nodes)
@@ -179,7 +179,7 @@ func prepareFolder(t *testing.T, nodes []*daemon) {
 }
 
 // openShell starts a shell for one of the nodes.
-func openShell(t *testing.T, which int, nodes []*daemon) *machine {
+func openShell(t *testing.T, which int, nodes []*daemon) *transcriptMachine {
 	t.Helper()
 	d := nodes[which]
 	exe, err := os.Executable()
@@ -201,7 +201,7 @@ func openShell(t *testing.T, which int, nodes []*daemon) *machine {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	m := &machine{daemon: d, t: t, shell: in, printed: make(chan string, 1000), names: documentNames(t, which, nodes)}
+	m := &transcriptMachine{daemon: d, t: t, shell: in, printed: make(chan string, 1000), names: documentNames(t, which, nodes)}
 	go func() {
 		defer close(m.printed)
 		for r := bufio.NewReader(out); ; {
@@ -239,7 +239,7 @@ func documentNames(t *testing.T, which int, nodes []*daemon) *strings.Replacer {
 
 // run runs a command, and returns its output with the document's names. It stops and starts the daemon itself, since no
 // service is installed.
-func (m *machine) run(command string) string {
+func (m *transcriptMachine) run(command string) string {
 	m.t.Helper()
 	switch command {
 	case "systemctl --user stop resonate@work":

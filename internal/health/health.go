@@ -5,6 +5,7 @@
 package health
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"time"
@@ -58,7 +59,8 @@ type Facts struct {
 // A Report is the verdict on all folders together, and on its parts.
 type Report struct {
 	Verdict
-	Here      Verdict   `json:"here"` // of this machine's worst folder, whose path is the Detail
+	Machine   string    `json:"machine"` // this one's name; "" if no daemon has reported it
+	Here      Verdict   `json:"here"`    // of this machine's worst folder, whose path is the Detail
 	Folders   []Folder  `json:"folders"`
 	Machines  []Machine `json:"machines"`
 	Problems  []Problem `json:"problems"`  // a cause that several folders share is listed once
@@ -76,6 +78,7 @@ func Judge(all []Facts, now time.Time) Report {
 			r.Here = f.because(f.Path)
 		}
 		if f.Running {
+			r.Machine = cmp.Or(r.Machine, facts.Status.Machine)
 			for _, o := range facts.Status.Offers {
 				if o.Received {
 					offers[o.ID] = true

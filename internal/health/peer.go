@@ -1,10 +1,7 @@
 package health
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
 	"resonate/control"
 )
@@ -40,8 +37,7 @@ func peersOf(st control.Status) []Peer {
 
 // OfPeer returns the verdict on a peer in a status.
 func OfPeer(st control.Status, p control.Peer) Peer {
-	host, _, _ := strings.Cut(p.Name, ":") // a name is HOST:FOLDER, unless the user has chosen another
-	v := Peer{Folder: st.Folder.Path, Machine: cmp.Or(host, p.Name, p.Address, p.ID), Connected: p.State == "connected", Peer: p}
+	v := Peer{Folder: st.Folder.Path, Machine: machineOf(st, p), Connected: p.State == "connected", Peer: p}
 	switch {
 	case st.Paused != nil:
 		v.Verdict = paused.because("waiting until you resume")
@@ -93,38 +89,3 @@ func connected(st control.Status, p control.Peer) Verdict {
 	}
 	return inSync
 }
-
-// A Machine is the verdict on another machine, which is that on its worst folder.
-type Machine struct {
-	Name string `json:"name"`
-	Verdict
-	Shares []Peer `json:"shares"`
-}
-
-// machines groups the peers of all folders by machine.
-func machines(folders []Folder) []Machine {
-	var peers []Peer
-	for _, f := range folders {
-		peers = append(peers, f.Peers...)
-	}
-	all := []Machine{}
-	for _, shares := range groups(peers, func(p Peer) string { return p.Machine }) {
-		m := Machine{Name: shares[0].Machine, Verdict: inSync, Shares: shares}
-		for _, p := range shares {
-			if p.Level.worse(m.Level) {
-				m.Verdict = p.Verdict
-			}
-		}
-		// A machine that is on should be reachable for each of its folders.
-		cut := countOf(shares, Peer.unreachable)
-		if cut > 0 && slices.ContainsFunc(shares, func(p Peer) bool { return p.Connected }) && !m.Level.worse(Warn) {
-			m.Verdict = cutOff.because(fmt.Sprintf("it is on, but not connected for %d of %d folders", cut, len(shares)))
-		}
-		all = append(all, m)
-	}
-	slices.SortFunc(all, func(a, b Machine) int { return strings.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)) })
-	return all
-}
-
-// unreachable reports whether a peer is not connected, although nobody has paused or refused it.
-func (p Peer) unreachable() bool { return !p.Connected && p.Level == Idle && p.State != paused.State }

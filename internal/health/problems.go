@@ -12,7 +12,7 @@ import (
 // A Problem is one cause that needs the user's attention.
 type Problem struct {
 	// Kind tells which action helps: "stopped", "restart", "missing", "moved", "held", "local" (held, and cannot be
-	// approved), "conflicts", "paths" or "other".
+	// approved), "conflicts", "paths", "locks" (they are unavailable), "machine" (it still has folders) or "other".
 	Kind    string   `json:"kind"`
 	Level   Level    `json:"level"`
 	Title   string   `json:"title"`
@@ -22,6 +22,8 @@ type Problem struct {
 	MovedTo string   `json:"moved_to,omitempty"` // with "moved"
 	Paths   []Path   `json:"paths,omitempty"`    // the first of those that it concerns
 	More    int      `json:"more,omitempty"`     // how many Paths omits
+
+	MachineID string `json:"machine_id,omitempty"` // with "machine"
 }
 
 // A Path is a path in a folder that a problem concerns.
@@ -55,6 +57,9 @@ func problemsOf(f Folder, facts Facts, now time.Time) []Problem {
 	case f.Running:
 		st := *facts.Status
 		list = append(list, slices.Concat(ofDaemon(st, facts.Start), ofHeld(st), ofPaths(st), ofDifferences(st, f.Peers), ofNetwork(st, f.Peers, now))...)
+		for _, s := range st.StillShared {
+			list = append(list, OfStillShared(s))
+		}
 	case f.State == failed.State:
 		list = append(list, other(Bad, "Syncing has failed", f.Detail, ""))
 	case f.State == moved.State:
@@ -180,8 +185,8 @@ func ofNetwork(st control.Status, peers []Peer, now time.Time) (list []Problem) 
 		settled = settled && p.Connected && now.Sub(p.Peer.Since) > electionTime
 	}
 	if st.Locks != "" && settled {
-		list = append(list, other(Warn, "Locks are unavailable", strings.TrimPrefix(st.Locks, "unavailable: "),
-			"run resonate cluster in the folder: it lists the voters, and says whether a take-over is needed"))
+		list = append(list, Problem{Kind: "locks", Level: Warn, Title: "Locks are unavailable", Cause: strings.TrimPrefix(st.Locks, "unavailable: "),
+			Remedy: "run resonate cluster in the folder: it lists the voters, and says whether a take-over is needed"})
 	}
 	return list
 }
@@ -207,7 +212,7 @@ func gather(folders []Folder, machines []Machine) []Problem {
 		if m.State != cutOff.State {
 			continue
 		}
-		p := other(Warn, "Cannot reach "+m.Name, m.Detail, "start these folders there, and check that its firewall allows the port of each")
+		p := other(Warn, "Cannot reach "+m.Name, m.Detail, "start these folders there, and check that its firewall allows their ports")
 		for _, share := range m.Shares {
 			if share.unreachable() {
 				p.Folders = append(p.Folders, share.Folder)
@@ -221,8 +226,8 @@ func gather(folders []Folder, machines []Machine) []Problem {
 
 // key is equal for the problems that are listed as one.
 func (p Problem) key() [4]string {
-	if p.Kind == "other" || p.Kind == "stopped" {
-		return [4]string{p.Kind, p.Title, p.Cause}
+	if slices.Contains([]string{"other", "stopped", "locks", "machine"}, p.Kind) {
+		return [4]string{p.Kind, p.Title, p.Cause, p.MachineID}
 	}
 	return [4]string{p.Kind, p.Title, p.Cause, p.Folders[0]}
 }

@@ -44,10 +44,11 @@ type Node struct {
 
 // A Membership is what one local folder knows about a node.
 type Membership struct {
-	Name      string `json:"name,omitempty"` // the node's
-	Witness   bool   `json:"witness,omitempty"`
-	Forgotten bool   `json:"forgotten,omitempty"`
-	Intended  bool   `json:"intended,omitempty"` // its machine is meant to keep its other folders
+	Name       string `json:"name,omitempty"` // the node's
+	Witness    bool   `json:"witness,omitempty"`
+	Forgotten  bool   `json:"forgotten,omitempty"`
+	Intended   bool   `json:"intended,omitempty"` // its machine is meant to keep its other folders
+	AdmittedBy string `json:"admitted_by,omitempty"`
 
 	// From its profile, if that has its machine's claim.
 	Claims    string    `json:"claims,omitempty"` // the machine's name

@@ -84,6 +84,9 @@ func (n *Node) note(via string, member Member, own bool) {
 		*in = Membership{Name: in.Name, Forgotten: true, Intended: in.Intended || left}
 		return
 	}
+	if !member.AdmittedBy.IsZero() {
+		in.AdmittedBy = member.AdmittedBy.String()
+	}
 	if own {
 		in.Claims, in.Announced, in.Time = member.Claim.Name, member.Addresses, member.Claim.Time.UTC()
 	}

@@ -35,6 +35,16 @@ func (m *Machine) Remove(now time.Time) {
 	}
 }
 
+// AdmittedBy reports whether one machine is in a folder because another has admitted it.
+func (k *Known) AdmittedBy(m, admitter *Machine) bool {
+	for _, in := range m.current() {
+		if k.of[in.AdmittedBy] == admitter {
+			return true
+		}
+	}
+	return false
+}
+
 // Keep records that the machine is meant to keep its folders, although it was forgotten in others.
 func (m *Machine) Keep() {
 	for at, in := range m.memberships() {

@@ -1,0 +1,126 @@
+package manage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"resonate/cmd/resonate/internal/display"
+	"resonate/control"
+	"resonate/folder"
+	"resonate/internal/machine"
+	"resonate/internal/offers"
+	"resonate/node"
+)
+
+// forgetTimeout is how long a daemon may take to forget a node. It first moves that node's vote on locks.
+const forgetTimeout = time.Minute
+
+// PlanRemoval returns what RemoveMachine would do.
+func (m *Manager) PlanRemoval(ctx context.Context, wanted string) (machine.Removal, error) {
+	r, err := m.roster()
+	if err != nil {
+		return machine.Removal{}, err
+	}
+	found, err := chooseMachine(r.others, wanted)
+	if err != nil {
+		return machine.Removal{}, err
+	}
+	s := r.known.Summarize(found, m.askFolders(ctx).stateOf)
+	plan := machine.Removal{ID: s.ID, Name: s.Name, Folders: []machine.RemovedFrom{}, Offers: []control.Offer{}, Uncovered: m.uncovered(r, found)}
+	for _, share := range s.Folders {
+		plan.Folders = append(plan.Folders, machine.RemovedFrom{Share: share})
+	}
+	all, _ := m.store().Load() // a damaged store admits nobody
+	for _, o := range all {
+		if r.known.Of(o.Peer) == found && !o.Answered() {
+			plan.Offers = append(plan.Offers, o.Describe())
+		}
+	}
+	return plan, nil
+}
+
+// RemoveMachine has all the user's folders forget a machine's nodes, and cancels the offers to and from it. A daemon
+// that fails to do so is no error: see machine.RemovedFrom.
+func (m *Manager) RemoveMachine(ctx context.Context, wanted string) (machine.Removal, error) {
+	plan, err := m.PlanRemoval(ctx, wanted)
+	if err != nil {
+		return plan, err
+	}
+	ctx = context.WithoutCancel(ctx) // a closed page must not leave the machine half removed
+	folders := m.askFolders(ctx)
+	// The record comes first. From then on each folder forgets the nodes by itself, whatever happens to this process.
+	k, err := m.machineStore().Update(func(k *machine.Known) error {
+		found, err := chooseMachine(m.othersIn(k), plan.ID)
+		if err == nil {
+			found.Remove(time.Now())
+		}
+		return err
+	})
+	if err != nil {
+		return plan, err
+	}
+	if len(plan.Offers) > 0 {
+		err = m.store().Edit(func(o *offers.Offer) bool { return !k.IsRemoved(o.Peer) })
+	}
+	var forgetting sync.WaitGroup
+	for i, f := range plan.Folders {
+		forgetting.Go(func() { folders[f.Folder].forget(ctx, &plan.Folders[i]) })
+	}
+	forgetting.Wait()
+	return plan, err
+}
+
+// forget has the folder's daemon forget a node, if one runs, and records the outcome.
+func (a *folderAnswer) forget(ctx context.Context, f *machine.RemovedFrom) {
+	err := a.call(ctx, forgetTimeout, func(ctx context.Context, client *control.Client) error {
+		forgotten, err := client.Forget(ctx, f.Node)
+		f.Locks = forgotten.Locks
+		return err
+	})
+	if f.Done = err == nil; err != nil && !errors.Is(err, control.ErrNoDaemon) {
+		f.Error = err.Error()
+	}
+}
+
+// uncovered lists the access that a machine may keep after its removal.
+func (m *Manager) uncovered(r roster, removed *machine.Machine) (list []string) {
+	var unclaimed, admitted []string
+	for _, other := range r.others {
+		switch shares := r.known.Shares(other); {
+		case other == removed || len(shares) == 0:
+		case other.Key == "":
+			unclaimed = append(unclaimed, fmt.Sprintf("%s (%.7s)", other.Label(), other.ID()))
+		case r.known.AdmittedBy(other, removed):
+			admitted = append(admitted, other.Label())
+		}
+	}
+	if len(unclaimed) > 0 {
+		list = append(list, "These nodes do not say which machine they are on, and stay members: "+strings.Join(unclaimed, ", ")+
+			". If one is on it, remove that too.")
+	}
+	if len(admitted) > 0 {
+		list = append(list, "It has admitted these machines, which stay members: "+strings.Join(admitted, ", ")+". Remove any that you do not know.")
+	}
+	for _, err := range r.unread {
+		list = append(list, "It may be a member of another "+display.Text(err.Error()))
+	}
+	list = append(list, "Folders that this machine does not have: remove it on the machines that have them.",
+		"Its SSH logins: remove its keys from ~/.ssh/authorized_keys on your machines.")
+	if m.hasRelay(r.known.Shares(removed)) {
+		list = append(list, "It knows the relay's secret, with which it can use the relay, but reach no folder. See: resonate help relay")
+	}
+	return list
+}
+
+// hasRelay reports whether one of these folders uses a relay.
+func (m *Manager) hasRelay(shares []machine.Share) bool {
+	settings, _ := m.machineStore().Settings() // a file that cannot be read has given no folder a relay
+	states := folder.States(m.homes.State)
+	return settings.Relay != "" && settings.Relay != node.RelayOff ||
+		slices.ContainsFunc(shares, func(s machine.Share) bool { return node.RememberedRelay(states[s.Folder]) != "" })
+}

@@ -1,0 +1,228 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/manage"
+	"resonate/cmd/resonate/internal/terminal"
+	"resonate/control"
+	"resonate/internal/health"
+	"resonate/internal/machine"
+)
+
+func machinesCommand() command {
+	return command{
+		name:     "machines",
+		operands: "[list | rename MACHINE NAME | address MACHINE HOST:PORT | remove MACHINE | keep MACHINE] [-json]",
+		verbs:    []string{"list", "rename", "address", "remove", "keep"},
+		short:    "list, rename, re-address or remove other machines, for all folders",
+		example: `resonate machines
+resonate machines address server home.example.net:7373
+resonate machines remove old-laptop`,
+		long: `Lists the machines that your folders are shared with. MACHINE is a name or an ID from that list.
+
+"rename" and "address" apply on this machine only. Each folder then dials the machine at that address first; "none"
+removes it.
+
+"remove" lists the machine's folders and offers, and asks. It then forgets the machine's node in each folder,
+permanently, and cancels the offers. A stopped or missing folder does so before it next connects. The machine keeps
+the files that it has.
+
+If a machine is forgotten in only one folder, resonate status warns that it still has the others. "keep" ends that
+warning.`,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.jsonFlag(set)
+			yes := set.Bool("yes", false, "with remove: do not ask")
+			return func(ctx context.Context, operands []string) error {
+				verb, rest := c.verb(operands)
+				if len(operands) > 0 && operands[0] != verb {
+					return c.usage("want list, rename, address, remove or keep, not " + display.Name(operands[0]))
+				}
+				if n := map[string]int{"rename": 2, "address": 2, "remove": 1, "keep": 1}[verb]; len(rest) != n {
+					return c.usage(verb + " takes " + display.Count(n, "operand", "operands"))
+				}
+				h, err := config.FindHomes(c.Env)
+				if err != nil {
+					return err
+				}
+				if verb == "remove" {
+					return removeMachine(ctx, c, manage.New(h, c.Env), rest[0], *yes)
+				}
+				return runMachines(ctx, c, manage.New(h, c.Env), verb, rest)
+			}
+		},
+	}
+}
+
+// runMachines runs a verb other than remove, with the right number of operands.
+func runMachines(ctx context.Context, c *call, m *manage.Manager, verb string, operands []string) (err error) {
+	var changed machine.Summary
+	switch verb {
+	case "rename":
+		changed, err = m.RenameMachine(ctx, operands[0], operands[1])
+	case "address":
+		if operands[1] == "none" {
+			operands[1] = ""
+		}
+		changed, err = m.SetMachineAddress(ctx, operands[0], operands[1])
+	case "keep":
+		changed, err = m.KeepMachine(ctx, operands[0])
+	default:
+		list, err := m.ListMachines(ctx)
+		if err != nil {
+			return err
+		}
+		return printList(c, list, "no other machines yet; pair one with: resonate invite\n", renderMachine)
+	}
+	if err != nil {
+		return err
+	}
+	return c.print(changed, renderMachine(changed)+"\n")
+}
+
+// addressesShown is how many of a machine's addresses are listed.
+const addressesShown = 3
+
+func renderMachine(m machine.Summary) string {
+	state := fmt.Sprintf("%d of %s connected", m.Connected, display.Count(len(m.Folders), "folder", "folders"))
+	if len(m.Folders) == 0 {
+		state = "no folders"
+	}
+	lines := []string{fmt.Sprintf("%-32s  %s", fmt.Sprintf("%s (%.7s)", display.Text(m.Name), m.ID), state)}
+	if len(m.Addresses) > 0 {
+		shown := strings.Join(m.Addresses[:min(len(m.Addresses), addressesShown)], ", ")
+		if more := len(m.Addresses) - addressesShown; more > 0 {
+			shown += fmt.Sprintf(" and %d more", more)
+		}
+		lines = append(lines, "at "+display.Text(shown))
+	}
+	for _, f := range m.Folders {
+		if m.Connected > 0 && f.State != machine.Connected {
+			lines = append(lines, display.Name(f.Folder)+": "+shareWords[f.State])
+		}
+	}
+	if !m.Claimed {
+		lines = append(lines, "a disk, or a node of an earlier release: its machine is unknown")
+	}
+	return strings.Join(lines, "\n    ")
+}
+
+var shareWords = map[string]string{
+	machine.Connected: "connected", machine.NotConnected: "not connected", machine.Stopped: "stopped here", machine.Missing: "missing here",
+}
+
+// removeMachine asks, unless yes is set, and removes a machine.
+func removeMachine(ctx context.Context, c *call, m *manage.Manager, wanted string, yes bool) error {
+	if !yes {
+		plan, err := m.PlanRemoval(ctx, wanted)
+		if err == nil {
+			err = confirmRemoval(ctx, c, plan)
+		}
+		if err != nil {
+			return err
+		}
+		wanted = plan.ID // its name may change meanwhile
+	}
+	done, err := m.RemoveMachine(ctx, wanted)
+	if err != nil {
+		return err
+	}
+	if err := c.print(done, renderRemoval(done)); err != nil {
+		return err
+	}
+	for _, f := range done.Folders {
+		if f.Error != "" {
+			return failure.New("remove "+display.Text(done.Name), fmt.Errorf("the daemon of %s has not forgotten it", display.Name(f.Folder)),
+				"restart that folder, which then does so by itself")
+		}
+	}
+	return nil
+}
+
+func confirmRemoval(ctx context.Context, c *call, plan machine.Removal) error {
+	text := fmt.Sprintf("%s (%.7s) has %s:\n", display.Text(plan.Name), plan.ID, display.Count(len(plan.Folders), "folder", "folders"))
+	for _, f := range plan.Folders {
+		text += fmt.Sprintf("  %s: %s\n", display.Name(f.Folder), shareWords[f.State])
+	}
+	if err := c.print(plan, text+renderOffersOf(plan, "open")); err != nil {
+		return err
+	}
+	what := "remove " + display.Text(plan.Name)
+	if c.asJSON || !terminal.Is(c.In) {
+		return failure.New(what, errors.New("nothing was changed, because it needs confirmation"), "review the list above, then remove it with -yes")
+	}
+	ok, err := terminal.Confirm(ctx, c.console, "Remove it permanently? It keeps the files that it has. [y/N] ")
+	if err == nil && !ok {
+		err = errors.New(what + ": nothing was changed")
+	}
+	return err
+}
+
+func renderOffersOf(r machine.Removal, state string) (text string) {
+	for _, o := range r.Offers {
+		way := "to"
+		if o.Received {
+			way = "from"
+		}
+		text += fmt.Sprintf("  offer of %s %s it: %s\n", display.Name(o.Folder), way, state)
+	}
+	return text
+}
+
+func renderRemoval(r machine.Removal) string {
+	text := fmt.Sprintf("removed %s (%.7s)\n", display.Text(r.Name), r.ID)
+	for _, f := range r.Folders {
+		outcome := "forgotten"
+		switch {
+		case f.Error != "":
+			outcome = "not yet forgotten: " + f.Error
+		case !f.Done:
+			outcome = "forgotten as soon as this folder starts; until then its other members still sync with the machine"
+		case f.Locks != "":
+			outcome += "; " + f.Locks
+		}
+		text += fmt.Sprintf("  %s: %s\n", display.Name(f.Folder), display.Text(outcome))
+	}
+	text += renderOffersOf(r, "cancelled") + "\nNot covered:\n"
+	for _, access := range r.Uncovered {
+		text += "  " + display.Text(access) + "\n"
+	}
+	return text
+}
+
+// stillSharedLine warns that a machine was forgotten in one folder, but has others.
+func stillSharedLine(s control.StillShared) string {
+	p := health.OfStillShared(s)
+	return display.Text(p.Title + "; " + p.Remedy)
+}
+
+// machineNotes has a line for each machine that some running folder is not connected to, and for each that was
+// forgotten in only some folders.
+func machineNotes(c *call, all []folderStatus) (text string) {
+	var facts []health.Facts
+	for _, f := range all {
+		facts = append(facts, health.Facts{Path: f.Folder, Status: f.Status})
+	}
+	for _, m := range health.Judge(facts, time.Now()).Machines {
+		if m.ID != "" && slices.ContainsFunc(m.Shares, func(p health.Peer) bool { return !p.Connected }) {
+			text += display.Text(strings.TrimSuffix(m.Name+": "+m.State+"; "+m.Detail, "; ")) + "\n"
+		}
+	}
+	if h, err := config.FindHomes(c.Env); err == nil {
+		store := machine.Store{StateHome: h.State, ConfigHome: h.Config}
+		known, _ := store.Load() // resonate machines reports the error
+		for _, still := range store.StillShared(known, "") {
+			text += stillSharedLine(still) + "\n"
+		}
+	}
+	return text
+}
