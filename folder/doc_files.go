@@ -85,7 +85,10 @@ package folder
 //	STATE/resonate/forgotten/NAME          NAME.toml's mtime and folder when that was forgotten; it is then not listed
 //	RUNTIME/resonate/carried/HASH.sock     the same for a carried folder; below STATE if there is no runtime directory
 //	STATE/resonate/carried/HASH            a path at which a carried folder was, so that a missing disk is noticed
+//	CONFIG/resonate/machine/settings.toml  the settings of the whole machine
+//	STATE/resonate/machine/key             the machine's key; "system" names its system, and another has key-TAG
+//	STATE/resonate/machine/known.json      the other machines: their names, nodes and addresses, and which are removed
 //	STATE/resonate/offers.json             folders offered to and by paired machines; exists only while there are some
-//	STATE/resonate/NODE/origins            which peers were paired by an offer, and through whom
+//	STATE/resonate/NODE/origins            from release f2447ab: which peers an offer paired, and through whom
 //	STATE/resonate/logs/NAME.log           the log of a daemon that the web page started without systemd
 //	STATE/resonate/NODE/control.sock       the control socket if there is no runtime directory

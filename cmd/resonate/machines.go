@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -77,16 +78,31 @@ func runMachines(ctx context.Context, c *call, m *manage.Manager, verb string, o
 	case "keep":
 		changed, err = m.KeepMachine(ctx, operands[0])
 	default:
-		list, err := m.ListMachines(ctx)
-		if err != nil {
-			return err
-		}
-		return printList(c, list, "no other machines yet; pair one with: resonate invite\n", renderMachine)
+		return listMachines(ctx, c, m)
 	}
 	if err != nil {
 		return err
 	}
 	return c.print(changed, renderMachine(changed)+"\n")
+}
+
+func listMachines(ctx context.Context, c *call, m *manage.Manager) error {
+	list, err := m.ListMachines(ctx)
+	if err != nil {
+		return err
+	}
+	text := machineLine(m.MachineName(), m.MachineID(), "this machine") + "\n"
+	for _, other := range list {
+		text += renderMachine(other) + "\n"
+	}
+	if len(list) == 0 {
+		text += "no other machines yet; pair one with: resonate invite\n"
+	}
+	return c.print(list, text)
+}
+
+func machineLine(name, id, state string) string {
+	return fmt.Sprintf("%-32s  %s", fmt.Sprintf("%s (%.7s)", display.Text(name), cmp.Or(id, "no key")), state)
 }
 
 // addressesShown is how many of a machine's addresses are listed.
@@ -97,7 +113,7 @@ func renderMachine(m machine.Summary) string {
 	if len(m.Folders) == 0 {
 		state = "no folders"
 	}
-	lines := []string{fmt.Sprintf("%-32s  %s", fmt.Sprintf("%s (%.7s)", display.Text(m.Name), m.ID), state)}
+	lines := []string{machineLine(m.Name, m.ID, state)}
 	if len(m.Addresses) > 0 {
 		shown := strings.Join(m.Addresses[:min(len(m.Addresses), addressesShown)], ", ")
 		if more := len(m.Addresses) - addressesShown; more > 0 {

@@ -107,7 +107,7 @@ func (k *Known) claim(n *Node, member Member, via string) {
 	leads := from.Key == "" && from.Nodes[0] == n
 	n.Claimed = true
 	i := slices.IndexFunc(k.Machines, func(m *Machine) bool { return m.Key == key })
-	if i < 0 && leads {
+	if i < 0 && leads && from.Removed.IsZero() { // a removal without a key has covered only its own nodes
 		from.Key = key
 		return
 	}

@@ -23,6 +23,15 @@ func (m *Manager) machineStore() machine.Store {
 // MachineName returns the name of this machine.
 func (m *Manager) MachineName() string { return m.machineStore().Name() }
 
+// MachineID returns the ID of this machine, or "" if its key cannot be read.
+func (m *Manager) MachineID() string {
+	own, err := m.machineStore().Identity()
+	if err != nil {
+		return ""
+	}
+	return machine.KeyOf(own).ID().String()
+}
+
 // A roster is the other machines, as all the user's folders know them now.
 type roster struct {
 	known  *machine.Known
