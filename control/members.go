@@ -58,6 +58,8 @@ type Invitation struct {
 	Code      string    `json:"code"`
 	Until     time.Time `json:"until"`
 	Addresses []string  `json:"addresses"` // HOST:PORT of this node, the likeliest first; before them, the address of its relay
+	// OwnPort is set if Addresses begin with the machine's port. An earlier release can join only at this one.
+	OwnPort int `json:"own_port,omitempty"`
 	// RelayError is why the node's relay is missing from Addresses.
 	RelayError string `json:"relay_error,omitempty"`
 }

@@ -133,6 +133,9 @@ func (s *server) routes() {
 	if syncer, ok := s.c.(Syncer); ok {
 		s.syncRoute(syncer)
 	}
+	if connector, ok := s.c.(Connector); ok {
+		s.connectRoutes(connector)
+	}
 	s.lifecycleRoutes()
 	s.listingRoute()
 }
@@ -184,6 +187,9 @@ func (s *server) status(r *http.Request) (any, error) {
 	}
 	if namer, ok := s.c.(MachineNamer); ok {
 		namer.NameMachines(&st)
+	}
+	if connector, ok := s.c.(Connector); ok {
+		st.SharedPort = connector.SharesPort()
 	}
 	s.addLifecycle(&st)
 	// Scripts iterate over these: an empty list is [], never null.

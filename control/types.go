@@ -12,6 +12,9 @@ type Status struct {
 	Folder  Folder    `json:"folder"`
 	Listen  string    `json:"listen"`            // HOST:PORT, with the actual port
 	Machine string    `json:"machine,omitempty"` // this machine's name
+	// SharedPort is set if the node is reached at the host's port. Listen is that port, unless the node has opened one
+	// for an earlier release.
+	SharedPort bool `json:"shared_port,omitempty"`
 	// State is one of "in sync", "syncing", "scanning", "no peer connected", "alone" (no member and no -peer), "held",
 	// "paused", "waiting" (for a lock, for a command under one, or for the Problems), "forgotten" (no longer a member),
 	// or "stopped: " with the cause.

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"net"
-	"net/netip"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -20,19 +19,19 @@ const rejectDuplicate ssh.RejectionReason = 0xFE000001
 const maxUnpaired = 8
 
 // admit starts the handshake of an incoming connection, unless its source exceeds the rate limit.
-func (m *Mesh) admit(ctx context.Context, conn net.Conn, source netip.Prefix) {
-	e := m.endpoint
+func (m *Mesh) admit(ctx context.Context, g *pendingConn) {
+	e, conn := m.endpoint, g.wire
 	ctx, cancel := context.WithCancel(ctx)
-	g := &pendingConn{wire: newWire(conn, &e.rates), source: source, evict: cancel}
-	a := e.handshakes.enter(g, time.Now())
+	g.evict = cancel
+	a := e.limiterOf(g).enter(g, time.Now())
 	for a.wait > 0 && ctx.Err() == nil {
 		sleep.For(ctx, a.wait)
-		a = e.handshakes.enter(g, time.Now())
+		a = e.limiterOf(g).enter(g, time.Now())
 	}
-	if a.crowded && e.notices.due("listener", "crowded", time.Now()) {
+	if a.crowded && !g.stray && e.notices.due("listener", "crowded", time.Now()) {
 		e.log.Warn("closed a connection: too many connections are waiting to authenticate", "newest", conn.RemoteAddr().String(), "limit", maxHandshakes, "from one address", maxOfOneSource)
 	}
-	if a.refused && e.notices.due("listener", "flood", time.Now()) {
+	if a.refused && !g.stray && e.notices.due("listener", "flood", time.Now()) {
 		e.log.Warn("closed a connection: too many attempts from its address", "remote", conn.RemoteAddr().String(), "per second", newRate)
 	}
 	if a.refused || a.wait > 0 {
@@ -41,6 +40,14 @@ func (m *Mesh) admit(ctx context.Context, conn net.Conn, source netip.Prefix) {
 		return
 	}
 	m.wg.Go(func() { m.receive(ctx, g) })
+}
+
+// limiterOf returns the limiter that counts g.
+func (e *Endpoint) limiterOf(g *pendingConn) *handshakeLimiter {
+	if g.stray {
+		return &e.strays
+	}
+	return &e.handshakes
 }
 
 // Accept takes ownership of a connection that did not arrive through a listener, such as the standard input and output

@@ -18,7 +18,8 @@ const crashProbe = 400 * time.Millisecond
 // the session came from none of them, a tunnel or router is in between, which proves nothing, and the result is false.
 //
 // A session that needed a relay proves nothing either, even if it was punched: the relay closes connections for reasons
-// of its own, and the firewall that made it necessary may refuse every new one.
+// of its own, and the firewall that made it necessary may refuse every new one. Nor does a forwarded
+// session: the process that died may be the one that forwarded it.
 func (s *Session) Crashed(ctx context.Context, listens []string) bool {
 	if s.Route() != Direct {
 		return false

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -222,6 +223,9 @@ func (m *Mesh) dialSession(ctx context.Context, d *dialler) (*claim, error) {
 		if d.direct = nil; first == nil {
 			first, errs = m.race(ctx, r)
 		}
+		if first == nil && !d.member && errors.Is(errs, ErrUntrusted) {
+			first, errs = m.askForMembers(ctx, r, errs)
+		}
 		if first == nil {
 			failed = append(failed, errs...)
 			break
@@ -252,6 +256,24 @@ func (m *Mesh) dialSession(ctx context.Context, d *dialler) (*claim, error) {
 	return nil, failed
 }
 
+// askForMembers dials a configured address, at which a stranger has answered, for each member by name: the port may be
+// shared. If none is there, it returns the errors of that first attempt.
+func (m *Mesh) askForMembers(ctx context.Context, r race, first attempts) (*link, attempts) {
+	if r.addrs[0].Dial != nil {
+		return nil, first
+	}
+	m.mu.Lock()
+	members := slices.Collect(maps.Keys(m.members))
+	m.mu.Unlock()
+	for _, id := range members {
+		r.want = &id
+		if l, errs := m.race(ctx, r); l != nil || isFinal(errs) {
+			return l, errs
+		}
+	}
+	return nil, first
+}
+
 // isFinal reports whether err makes it pointless to try further addresses.
 func isFinal(err error) bool {
 	return errors.Is(err, errDuplicate) || errors.Is(err, ErrRefused) || errors.Is(err, context.Canceled)
@@ -263,6 +285,9 @@ func (m *Mesh) raceFor(d *dialler) (r race, advice error) {
 	defer m.mu.Unlock()
 	r = race{addrs: slices.Clone(d.addrs), needless: func() bool { return m.currentClaim(d) != nil }}
 	if !d.member {
+		if d.known && m.members[d.id] != nil { // if it has gone, any other trusted node may answer
+			r.addrs[0].To = d.id.Tag()
+		}
 		return r, nil
 	}
 	id := d.id

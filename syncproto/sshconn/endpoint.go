@@ -15,6 +15,9 @@
 //
 // A stranger that was invited authenticates with its key and the secret of its invitation, under a user name of its
 // own, and gets one channel, "join@resonate".
+//
+// Several nodes can share a port. The dialler names the node that it wants in its version line, and Config.Route finds
+// it.
 package sshconn
 
 import (
@@ -53,6 +56,7 @@ const (
 	maxBannerSize        = 500
 	connectTimeout       = 4 * time.Second
 	handshakeTimeout     = 10 * time.Second
+	lineTimeout          = 2 * time.Second
 	commandTimeout       = 30 * time.Second
 	answerTime           = 5 * time.Second
 	settledAfter         = 5 * time.Second
@@ -69,6 +73,7 @@ type Config struct {
 	MayDial   func(ssh.PublicKey) error        // a further check of a trusted key that has dialled; nil: none
 	Joining   *Joining                         // nil: nobody can join
 	List      func(context.Context, io.Writer) // writes the list of files for DialList; nil: there is none
+	Route     Router                           // finds the node for a connection that does not name this one; nil: there is no other
 	Log       *slog.Logger                     // nil: discard
 	Keepalive time.Duration                    // interval of keep-alives; 0 means 15 s
 
@@ -105,7 +110,10 @@ type Endpoint struct {
 	list       func(context.Context, io.Writer)
 	lists      atomic.Int32 // connections that ask for it
 	instance   instance     // identifies this process to peers
+	route      Router
+	lobby      lobby
 	handshakes handshakeLimiter
+	strays     handshakeLimiter // separate, so that the peers of stopped folders do not use up the limits of this node
 	rates      rates
 	joins      chan struct{} // semaphore for joining strangers
 	notices    notices
@@ -142,6 +150,7 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 	e := &Endpoint{
 		identity: c.Identity, trusted: c.Trusted, mayDial: c.MayDial, joining: c.Joining, list: c.List, log: c.Log, keepalive: c.Keepalive,
 		listeners: listeners, readNetState: readNetState,
+		route: c.Route, lobby: lobby{places: make(chan struct{}, maxInLobby)},
 		closed: make(chan struct{}),
 		joins:  make(chan struct{}, maxJoins),
 		timing: timing{

@@ -18,10 +18,11 @@ const (
 	LocksStream  Kind = "locks@resonate"  // requests to the lock table, and its replies and notifications
 	OffersStream Kind = "offers@resonate" // one message about offered folders, and its receipt
 	PassStream   Kind = "pass@resonate"   // a peer's reports during "resonate sync"
+	AcceptStream Kind = "accept@resonate" // a connection to another node, whose folder was offered: see Session.Forward
 )
 
 // maxInbound limits how many streams of each kind a peer may have open, including those that await their handler.
-var maxInbound = map[Kind]int{RaftStream: 8, LocksStream: 4, OffersStream: 2, PassStream: 8}
+var maxInbound = map[Kind]int{RaftStream: 8, LocksStream: 4, OffersStream: 2, PassStream: 8, AcceptStream: 4}
 
 // Handler decides whether to accept a stream that the peer opens. It calls accept at most once, and must then close the
 // stream. If it does not call accept, the peer is refused with the returned error. It must return when the session

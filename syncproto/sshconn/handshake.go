@@ -90,8 +90,12 @@ func (e *Endpoint) accept(ctx context.Context, g *pendingConn) (l *link, joins b
 		defer late.Stop()
 	}
 	v := &serverAuth{endpoint: e, ctx: ctx}
-	c, channels, requests, err := ssh.NewServerConn(w, v.serverConfig())
-	if !e.handshakes.leave(g) && err == nil {
+	config := v.serverConfig()
+	if _, forwarded := w.Conn.(*forwardedConn); forwarded {
+		config.ServerVersion += " " + forwardedWord
+	}
+	c, channels, requests, err := ssh.NewServerConn(w, config)
+	if !e.limiterOf(g).leave(g) && err == nil {
 		err = errors.New("dropped in favour of newer connections")
 	}
 	if err != nil {
@@ -100,7 +104,7 @@ func (e *Endpoint) accept(ctx context.Context, g *pendingConn) (l *link, joins b
 		}
 		w.Close()
 		// No warning: a daemon that does not know our key hangs up in the same way as a paired one that is stopping.
-		if ctx.Err() == nil && !v.refused && e.notices.dueFor(w.RemoteAddr(), "") {
+		if ctx.Err() == nil && !v.refused && !g.stray && e.notices.dueFor(w.RemoteAddr(), "") {
 			e.log.Info("a connection closed before it authenticated: the other side is stopping, or is not paired with this node",
 				"remote", w.RemoteAddr().String(), "err", err)
 		}
@@ -126,7 +130,7 @@ type hostCheck struct {
 func (h *hostCheck) check(_ string, _ net.Addr, key ssh.PublicKey) error {
 	h.got = key
 	if h.want != nil && idOf(key) != *h.want {
-		h.err = fmt.Errorf("another node answered: %s instead of %s", idOf(key), *h.want)
+		h.err = fmt.Errorf("another node answered: %s instead of %s, whose folder may be stopped", idOf(key), *h.want)
 	} else {
 		h.err = h.permit(key)
 	}
@@ -157,7 +161,10 @@ func (e *Endpoint) dial(ctx context.Context, addr Address, want *NodeID) (*link,
 // handshake is the second half of dial. On error the connection is closed.
 func (e *Endpoint) handshake(ctx context.Context, conn net.Conn, addr Address, want *NodeID) (*link, error) {
 	host := hostCheck{want: want, permit: e.permit}
-	l, err := clientHandshake(ctx, newWire(conn, &e.rates), addr.Name, &host, clientConfig(e.identity, memberUser, &host))
+	if want != nil {
+		addr.To = want.Tag()
+	}
+	l, err := clientHandshake(ctx, newWire(conn, &e.rates), addr, &host, clientConfig(e.identity, memberUser, &host))
 	switch {
 	case err == nil:
 		l.addr = addr
@@ -199,18 +206,18 @@ func clientConfig(id *Identity, user string, host *hostCheck) *ssh.ClientConfig 
 			host.banner = printable(message, maxBannerSize)
 			return nil
 		},
-		ClientVersion: softwareVersion,
 	}
 }
 
 // clientHandshake does the client's half of the handshake, until ctx ends. The link is not
 // started. On error the connection is closed.
-func clientHandshake(ctx context.Context, w *wire, addr string, host *hostCheck, config *ssh.ClientConfig) (*link, error) {
+func clientHandshake(ctx context.Context, w *wire, addr Address, host *hostCheck, config *ssh.ClientConfig) (*link, error) {
 	defer context.AfterFunc(ctx, func() { w.Close() })()
 	if deadline, ok := ctx.Deadline(); ok {
 		w.SetDeadline(deadline)
 	}
-	c, channels, requests, err := ssh.NewClientConn(w, addr, config)
+	config.ClientVersion = clientVersion(addr.To)
+	c, channels, requests, err := ssh.NewClientConn(w, addr.Name, config)
 	if err != nil {
 		w.Close()
 		return nil, err

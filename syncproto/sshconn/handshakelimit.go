@@ -31,7 +31,7 @@ const (
 // one at random (OpenSSH's MaxStartups) would lose peers in proportion to the flood.
 //
 // Loopback, which all daemons of a machine share, is subject only to the total limit. A new loopback connection waits
-// briefly in the kernel's queue rather than evict one that has just arrived. So each has time for its handshake, and
+// briefly rather than evict one that has just arrived. So each has time for its handshake, and
 // even with 300 ahead of it, is admitted within a second.
 type handshakeLimiter struct {
 	mu      sync.Mutex
@@ -44,6 +44,7 @@ type pendingConn struct {
 	wire      *wire
 	source    netip.Prefix
 	uncounted bool // passed to Mesh.Accept, so exempt from the limits
+	stray     bool // it names another node, which was not found
 	came      time.Time
 	evict     context.CancelFunc // closes the connection
 }

@@ -39,7 +39,7 @@ func dialJoin(ctx context.Context, at Address, id *Identity, check func(host ssh
 	host := hostCheck{permit: check}
 	config := clientConfig(id, joinUser, &host)
 	config.Auth = append(config.Auth, ssh.Password(string(secret)))
-	l, err := clientHandshake(ctx, newWire(conn, nil), addr, &host, config)
+	l, err := clientHandshake(ctx, newWire(conn, nil), at, &host, config)
 	if err != nil {
 		return nil, nil, fmt.Errorf("join at %s: %w", addr, explainJoin(ctx, &host, err))
 	}

@@ -44,7 +44,7 @@ func DialList(ctx context.Context, addr Address, id *Identity, permit func(ssh.P
 	ctx, cancel = context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	host := hostCheck{permit: permit}
-	l, err := clientHandshake(ctx, newWire(conn, nil), addr.Name, &host, clientConfig(id, listUser, &host))
+	l, err := clientHandshake(ctx, newWire(conn, nil), addr, &host, clientConfig(id, listUser, &host))
 	if err != nil && host.err == nil && host.banner != "" {
 		return nil, fmt.Errorf("%w: %s", ErrRefused, host.banner)
 	}

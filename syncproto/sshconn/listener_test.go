@@ -25,6 +25,7 @@ func dials(t *testing.T, host, port string) bool {
 		return false
 	}
 	defer c.Close()
+	c.Write([]byte("SSH-2.0-test\r\n"))
 	greeting := make([]byte, len(softwareVersion))
 	_, err = c.Read(greeting)
 	return err == nil && string(greeting) == softwareVersion

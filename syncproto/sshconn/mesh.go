@@ -52,7 +52,7 @@ func (m *Mesh) Run(ctx context.Context) error {
 	m.eachDialler(m.launch)
 	m.mu.Unlock()
 	m.wg.Go(func() { m.watchNetwork(ctx) })
-	m.endpoint.accepting(func(conn net.Conn) { m.admit(ctx, conn, sourceOf(conn.RemoteAddr())) })
+	m.endpoint.accepting(func(conn net.Conn) { m.arrive(ctx, conn) })
 	var err error
 	select {
 	case <-ctx.Done():

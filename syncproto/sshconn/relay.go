@@ -35,6 +35,9 @@ const (
 	Direct  Route = "direct"  // made without a relay
 	Punched Route = "punched" // arranged by a relay, but straight through the routers of both sides
 	Relayed Route = "relay"   // every byte passes the relay
+
+	// Forwarded is a direct connection whose bytes another process passes on, on the machine that was dialled.
+	Forwarded Route = "forwarded"
 )
 
 // A RoutedConn is a connection that was made with the help of a relay.
@@ -46,6 +49,9 @@ type RoutedConn interface {
 func (l *link) route() Route {
 	if c, ok := l.wire.Conn.(RoutedConn); ok {
 		return c.Route()
+	}
+	if isForwarded(l.conn.ServerVersion()) {
+		return Forwarded
 	}
 	return Direct
 }
@@ -88,7 +94,7 @@ func (m *Mesh) AcceptCall(conn RoutedConn, caller NodeID) {
 	}
 	source := [16]byte(caller[:])
 	source[0] = 0xff // a multicast address, which no TCP connection comes from
-	m.admit(m.ctx, conn, netip.PrefixFrom(netip.AddrFrom16(source), 128))
+	m.admit(m.ctx, &pendingConn{wire: m.endpoint.wireAfter(conn, nil), source: netip.PrefixFrom(netip.AddrFrom16(source), 128)})
 }
 
 // relayAddress returns the address that calls a node through r.

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -59,10 +58,11 @@ func TestSilentServerIsGivenUp(t *testing.T) {
 	})
 }
 
-// greeted opens a connection, on which nothing is said, and reads the greeting.
+// greeted opens a connection, on which only a version line is sent, and reads the greeting.
 func greeted(t *testing.T, addr string) net.Conn {
 	t.Helper()
 	c := dialTest(t, addr)
+	io.WriteString(c, "SSH-2.0-test\r\n")
 	if line, err := bufio.NewReader(c).ReadString('\n'); err != nil || !strings.HasPrefix(line, softwareVersion) {
 		t.Fatalf("greeting: got %q, %v", line, err)
 	}
@@ -75,10 +75,8 @@ func TestHandshakesAreBounded(t *testing.T) {
 	for range maxHandshakes + 3 {
 		held = append(held, greeted(t, a.addr()))
 	}
-	for i, c := range held[:3] {
-		if _, err := c.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("silent connection %d of %d: got %v, want it closed", i+1, len(held), err)
-		}
+	for _, c := range held[:3] {
+		wantClosed(t, c)
 	}
 	if got := a.handshakes.crowd(); got != maxHandshakes {
 		t.Errorf("connections in their handshake: got %d, want %d", got, maxHandshakes)

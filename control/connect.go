@@ -1,0 +1,144 @@
+package control
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+)
+
+// The calls whose connection carries SSH once they are answered.
+const (
+	routeConnect     = "/v1/connect"
+	routeOfferStream = "/v1/offers/connect"
+)
+
+// A Connection is one that has arrived in another process, and is meant for the daemon's node.
+type Connection struct {
+	Node   string         // the ID of that node; "": whichever the daemon has
+	Local  netip.AddrPort // where it arrived; zero if that was no port
+	Remote netip.AddrPort // zero if unknown
+}
+
+// A Connector is a Cluster whose node takes connections through the control socket. Each method returns the function
+// that gets the caller's connection, and must close it.
+type Connector interface {
+	// TakeConnection prepares to serve c. The error is ErrNotFound if this is another node, or one that does not listen
+	// on that address.
+	TakeConnection(c Connection) (func(net.Conn), error)
+	// CarryConnection prepares to pass a connection to the machine of a peer that has offered a folder. The error is
+	// ErrNotFound if the peer is not connected, or its release cannot do that.
+	CarryConnection(ctx context.Context, peer string) (func(net.Conn), error)
+	// SharesPort reports whether the node has no port of its own.
+	SharesPort() bool
+}
+
+// connectRoutes adds the calls of a Connector. connect takes "node", "local" and "remote"; the other one "peer".
+func (s *server) connectRoutes(c Connector) {
+	s.upgrade(routeConnect, func(r *http.Request) (func(net.Conn), error) {
+		q, conn := r.URL.Query(), Connection{}
+		conn.Node = q.Get("node")
+		if err := errors.Join(conn.Local.UnmarshalText([]byte(q.Get("local"))), conn.Remote.UnmarshalText([]byte(q.Get("remote")))); err != nil {
+			return nil, fmt.Errorf("read address: %w: %w", err, ErrBadArgument)
+		}
+		return c.TakeConnection(conn)
+	})
+	s.upgrade(routeOfferStream, func(r *http.Request) (func(net.Conn), error) {
+		return c.CarryConnection(r.Context(), r.URL.Query().Get("peer"))
+	})
+}
+
+// upgrade adds a call that takes over its connection, unless prepare fails.
+func (s *server) upgrade(route string, prepare func(*http.Request) (func(net.Conn), error)) {
+	s.mux.HandleFunc("POST "+route, func(w http.ResponseWriter, r *http.Request) {
+		serve, err := prepare(r)
+		if err != nil {
+			s.answer(func(*http.Request) (any, error) { return nil, err })(w, r)
+			return
+		}
+		conn, _, err := http.NewResponseController(w).Hijack() // the client sends nothing before the answer
+		if err != nil {
+			conn, _ = net.Pipe()
+			conn.Close() // so that serve releases what it has prepared
+		}
+		_, _ = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ssh\r\n\r\n") // serve meets the error too
+		serve(conn)
+	})
+}
+
+// Connect returns a connection to the node of the daemon at socket, which takes it for c. ctx limits only the call. The
+// error is errors.ErrUnsupported if the daemon is of an earlier release.
+func Connect(ctx context.Context, socket string, c Connection) (net.Conn, error) {
+	local, _ := c.Local.MarshalText() // never fails
+	remote, _ := c.Remote.MarshalText()
+	return upgraded(ctx, socket, routeConnect, url.Values{"node": {c.Node}, "local": {string(local)}, "remote": {string(remote)}})
+}
+
+// Connect is the function Connect for this client's daemon.
+func (c *Client) Connect(ctx context.Context, conn Connection) (net.Conn, error) {
+	return Connect(ctx, c.socket, conn)
+}
+
+// ConnectOffered returns a connection that leads, inside the daemon's session with peer, to the folders that this peer
+// has offered. See [Connector.CarryConnection]. The error is errors.ErrUnsupported if the daemon is of an earlier
+// release.
+func (c *Client) ConnectOffered(ctx context.Context, peer string) (net.Conn, error) {
+	return upgraded(ctx, c.socket, routeOfferStream, url.Values{"peer": {peer}})
+}
+
+// upgraded makes a call that takes over its connection, and returns that.
+func upgraded(ctx context.Context, socket, route string, query url.Values) (net.Conn, error) {
+	conn, err := dial(ctx, socket)
+	if err != nil {
+		return nil, err
+	}
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	rest := bufio.NewReader(conn)
+	_, err = fmt.Fprintf(conn, "POST %s?%s HTTP/1.1\r\nHost: resonate\r\nConnection: Upgrade\r\nUpgrade: ssh\r\n\r\n", route, query.Encode())
+	if err == nil {
+		err = readUpgrade(rest)
+	}
+	if !stop() {
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		conn.Close()
+		return nil, fmt.Errorf("connect through the daemon: %w", err)
+	}
+	return &upgradedConn{conn, rest}, nil
+}
+
+func readUpgrade(r *bufio.Reader) error {
+	resp, err := http.ReadResponse(r, nil)
+	if err != nil || resp.StatusCode == http.StatusSwitchingProtocols {
+		return err
+	}
+	defer resp.Body.Close()
+	var f failure
+	if json.NewDecoder(resp.Body).Decode(&f) != nil {
+		return errors.ErrUnsupported
+	}
+	return decodeError(f)
+}
+
+// An upgradedConn has the bytes that were read with the answer.
+type upgradedConn struct {
+	net.Conn
+	rest *bufio.Reader
+}
+
+func (c *upgradedConn) Read(p []byte) (int, error) { return c.rest.Read(p) }
+
+// CloseWrite lets the daemon read io.EOF.
+func (c *upgradedConn) CloseWrite() error {
+	if unix, ok := c.Conn.(*net.UnixConn); ok {
+		return unix.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
