@@ -15,6 +15,7 @@ import (
 	"resonate/folder"
 	"resonate/internal/relay"
 	"resonate/members"
+	"resonate/merkle"
 	"resonate/syncproto/sshconn"
 )
 
@@ -101,6 +102,9 @@ func (c *Contacts) OpenList(ctx context.Context, addr, id string) (list io.ReadC
 		return nil, false, errNotPaired
 	}
 	at := sshconn.TCP(addr)
+	if node, err := merkle.ParseNodeID(id); err == nil {
+		at.To = sshconn.Tag(node[:])
+	}
 	if addr == sshconn.RelayPrefix {
 		at.Dial = func(ctx context.Context) (net.Conn, error) { return c.call(ctx, id) }
 	}
@@ -116,6 +120,13 @@ func (c *Contacts) OpenList(ctx context.Context, addr, id string) (list io.ReadC
 		}
 		return errNotPaired
 	})
+	if id == "" && errors.Is(err, errNotPaired) { // the port may be shared
+		for _, m := range c.members {
+			if list, member, err := c.OpenList(ctx, addr, m.ID.String()); member {
+				return list, member, err
+			}
+		}
+	}
 	return list, member, err
 }
 

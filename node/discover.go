@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"maps"
-	"net"
 	"net/netip"
 	"slices"
 
@@ -28,14 +27,15 @@ func (n *Node) discover(ctx context.Context) error {
 	})
 }
 
+// listening returns the node's own port, or else the shared one.
 func (n *Node) listening() []netip.AddrPort {
-	var out []netip.AddrPort
-	for _, a := range n.endpoint.Addrs() {
-		if tcp, ok := a.(*net.TCPAddr); ok {
-			out = append(out, tcp.AddrPort())
-		}
+	if own := boundBy(n.endpoint); len(own) > 0 {
+		return own
 	}
-	return out
+	if at := *n.ports.allowed.Load(); at.IsValid() && !at.IsUnspecified() {
+		return n.sharedAt()
+	}
+	return n.sharedPort()
 }
 
 // missing returns the keys of the members that are not connected.

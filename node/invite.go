@@ -21,13 +21,21 @@ func (n *Node) Invite(ctx context.Context, ttl time.Duration) (control.Invitatio
 	if err := n.replica.Refuses(set.Key().ID()); err != nil {
 		return control.Invitation{}, err
 	}
+	now := time.Now()
+	code := n.invitation.New(set.Key(), ttl, now) // first, because it makes the node open a port of its own
 	if err := n.listenPublicly("", members.Key{}); err != nil {
+		n.invitation.Cancel(now)
 		return control.Invitation{}, err
 	}
-	now := time.Now()
-	code := n.invitation.New(set.Key(), ttl, now)
 	n.o.Folder.Log.Info("invitation created: one machine can join", "until", now.Add(ttl).Format(time.DateTime))
-	made := control.Invitation{Code: code.String(), Until: now.Add(ttl), Addresses: n.namedAddresses()}
+	made := control.Invitation{Code: code.String(), Until: now.Add(ttl), Addresses: n.named(public(n.listensAt()))}
+	if shared := public(n.sharedAt()); len(shared) > 0 { // that port is the one that a firewall lets through
+		own := made.Addresses[0]
+		made.Addresses = n.named(shared)
+		if made.OwnPort = portOf(n.endpoint); made.OwnPort != 0 {
+			made.Addresses = append(made.Addresses, own)
+		}
+	}
 	if c := n.relay.client.Load(); c != nil {
 		if err := c.Await(ctx); err != nil {
 			made.RelayError = err.Error()
@@ -43,6 +51,7 @@ func (n *Node) InvitedUntil() time.Time { return n.invitation.Open(time.Now()) }
 
 // CancelInvitation implements control.Cluster.
 func (n *Node) CancelInvitation(context.Context) (bool, error) {
+	defer n.wake() // it may no longer need its port
 	return n.invitation.Cancel(time.Now()), nil
 }
 
@@ -103,11 +112,10 @@ func (t *tickets) of(key members.Key) (secret members.Secret, ticket members.Tic
 // nameTime limits the DNS lookups of this machine's own names.
 const nameTime = 300 * time.Millisecond
 
-// namedAddresses returns the addresses at which others may reach this node, host names first.
-func (n *Node) namedAddresses() []string {
-	own := n.ownAddresses()
+// named returns addresses of this node, with a host name before them if one leads there.
+func (n *Node) named(own []string) []string {
 	if len(own) == 0 { // -listen is a loopback address, for nodes on this machine
-		return []string{n.endpoint.Addr().String()}
+		return []string{n.Addr().String()}
 	}
 	_, port, _ := net.SplitHostPort(own[0])
 	host, err := os.Hostname()

@@ -34,11 +34,17 @@ func (n *Node) Join(ctx context.Context, addr string, code members.Code, decide 
 	return n.join(ctx, sshconn.TCP(addr), code, decide)
 }
 
+// JoinThrough is Join over a connection that dial makes. name stands for its address in messages.
+func (n *Node) JoinThrough(ctx context.Context, name string, dial func(context.Context) (net.Conn, error), code members.Code, decide func(Preview) (bool, error)) (string, error) {
+	return n.join(ctx, sshconn.Address{Name: name, Dial: dial}, code, decide)
+}
+
 func (n *Node) join(ctx context.Context, at sshconn.Address, code members.Code, decide func(Preview) (bool, error)) (string, error) {
 	if err := n.scanShown(ctx, func(p control.Progress) error { n.logScan("scanning this folder", p); return nil }); err != nil {
 		return "", err
 	}
 	addr := at.Name
+	at.To = code.Fingerprint()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var inviter members.Key
@@ -98,7 +104,7 @@ func joinFailed(err error) error {
 	var network net.Error
 	switch {
 	case errors.Is(err, errNotInviter):
-		e.Remedy = "check the address, and each letter of the code"
+		e.Remedy = "check the address, each letter of the code, and that the folder is running there"
 	case errors.Is(err, sshconn.ErrUninvited):
 		e.Remedy = "compare it with the code on the inviting machine, or create a new one there: resonate invite"
 	case errors.Is(err, relay.ErrAbsent):
@@ -175,7 +181,7 @@ func (n *Node) joined(ctx context.Context, at sshconn.Address, inviter members.K
 	if err != nil {
 		return fmt.Errorf("import the members reported by %s: %w", at.Name, err)
 	}
-	if at.Dial != nil { // a relay is no address to dial
+	if at.Dial != nil { // a relay or a session is no address to dial
 		return n.listenPublicly("", inviter)
 	}
 	return n.listenPublicly(at.Name, inviter)
@@ -185,6 +191,9 @@ func (n *Node) joined(ctx context.Context, at sshconn.Address, inviter members.K
 // disconnects first, the code stays valid.
 func (n *Node) serveJoin(ctx context.Context, key sshconn.PublicKey, remote net.Addr, s sshconn.Stream) error {
 	defer context.AfterFunc(ctx, func() { s.Close() })()
+	n.ports.joiners.Add(1)
+	defer n.wake()
+	defer n.ports.joiners.Add(-1)
 	_, ticket := n.tickets.of(keyOf(key))
 	defer n.invitation.GiveBack(ticket)
 	t := newJoinConn(s)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"net/url"
 	"os"
 	"slices"
@@ -288,6 +289,7 @@ func (n *Node) ServeStdio(ctx context.Context, in, out *os.File) error {
 }
 
 // ProxyStdio is ServeStdio for a folder with a running daemon. It passes the key and the connection to that daemon.
+// listen is the daemon's own port, or "" to use the control socket of cluster, which is then a *control.Client.
 func ProxyStdio(ctx context.Context, cluster control.Cluster, listen string, in io.Reader, out io.Writer) error {
 	list, err := cluster.Members(ctx)
 	if err != nil {
@@ -306,7 +308,7 @@ func ProxyStdio(ctx context.Context, cluster control.Cluster, listen string, in 
 	if _, err := cluster.Trust(ctx, sshconn.AuthorizedKey(key)); err != nil {
 		return err
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", listen)
+	conn, err := dialDaemon(ctx, cluster, listen)
 	if err != nil {
 		return fmt.Errorf("reach the daemon: %w", err)
 	}
@@ -314,12 +316,19 @@ func ProxyStdio(ctx context.Context, cluster control.Cluster, listen string, in 
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	go func() { // ends with the process: standard input cannot be closed during a read
 		_, _ = io.Copy(conn, rest)
-		if tcp, ok := conn.(*net.TCPConn); ok {
-			_ = tcp.CloseWrite()
+		if half, ok := conn.(interface{ CloseWrite() error }); ok {
+			_ = half.CloseWrite()
 		}
 	}()
 	_, err = io.Copy(out, conn)
 	return err
+}
+
+func dialDaemon(ctx context.Context, cluster control.Cluster, listen string) (net.Conn, error) {
+	if client, ok := cluster.(*control.Client); ok && listen == "" {
+		return client.Connect(ctx, control.Connection{Remote: netip.MustParseAddrPort(loopbackHost + ":0")})
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", listen)
 }
 
 // stdioConn is a connection over two files.

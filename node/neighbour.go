@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"resonate/durable"
@@ -15,8 +16,12 @@ import (
 
 // A user's daemons on one machine may listen only on loopback. Such addresses mean nothing to other machines, so they
 // are not announced to the members. Instead each daemon writes a file to its state directory, where the others find it.
-// The first line identifies the machine, and each further line is a HOST:PORT.
-const neighbourFile = "loopback"
+// The first line identifies the machine, and each further line is a HOST:PORT, or socketWord and the quoted path of the
+// control socket, through which the others pass on connections.
+const (
+	neighbourFile = "loopback"
+	socketWord    = "socket "
+)
 
 // thisMachine identifies the machine, its boot and this process's network namespace. Several machines may share a home
 // directory, and a container has its own loopback.
@@ -27,23 +32,27 @@ func thisMachine() string {
 	return strings.Join(append(strings.Fields(host+" "+string(boot)), network), " ")
 }
 
-// loopbacks returns this node's loopback addresses.
+// loopbacks returns the lines of this node's file: its loopback addresses, and its socket.
 func (n *Node) loopbacks() []string {
 	var out []string
-	for _, a := range n.listensAt() {
-		if a.IP.IsLoopback() {
+	for _, a := range slices.Concat(n.listensAt(), n.sharedAt()) {
+		if a.Addr().IsLoopback() {
 			out = append(out, a.String())
 		}
 	}
-	return out
+	return append(out, socketWord+strconv.Quote(n.replica.SocketPath()))
 }
 
 // publishLoopbacks publishes this node's addresses to the user's other daemons on this machine. No addresses mean that
 // it is unreachable there.
 func (n *Node) publishLoopbacks(addresses []string) error {
-	path := filepath.Join(n.replica.State(), neighbourFile)
-	if len(addresses) > 0 {
-		return durable.ReplaceFile(path, []byte(strings.Join(append([]string{thisMachine()}, addresses...), "\n")+"\n"))
+	return publishLines(filepath.Join(n.replica.State(), neighbourFile), addresses)
+}
+
+// publishLines writes a file for the other processes of this machine. Without lines it removes the file.
+func publishLines(path string, lines []string) error {
+	if len(lines) > 0 {
+		return durable.ReplaceFile(path, []byte(strings.Join(append([]string{thisMachine()}, lines...), "\n")+"\n"))
 	}
 	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -63,12 +72,26 @@ func neighbourAt(state string, id members.ID, machine string) []string {
 
 // neighbourAddresses parses such a file. It ignores one that another machine wrote.
 func neighbourAddresses(text, machine string) []string {
-	lines := strings.Split(text, "\n")
-	if lines[0] != machine {
-		return nil
-	}
-	return slices.DeleteFunc(lines[1:], func(addr string) bool {
+	return slices.DeleteFunc(linesFor(text, machine), func(addr string) bool {
 		a, err := netip.ParseAddrPort(addr)
 		return err != nil || !a.Addr().IsLoopback()
 	})
+}
+
+// linesFor returns the lines that publishLines has written, if that was on this machine.
+func linesFor(text, machine string) []string {
+	if lines := strings.Split(text, "\n"); lines[0] == machine {
+		return lines[1:]
+	}
+	return nil
+}
+
+// neighbourSocket returns the control socket of the running node with this state directory, or "". It need not check
+// the machine, whose name may have changed: another machine's socket does not answer here.
+func neighbourSocket(state string) string {
+	text, _ := os.ReadFile(filepath.Join(state, neighbourFile)) // a stopped node has none
+	_, rest, _ := strings.Cut(string(text), "\n"+socketWord)
+	quoted, _, _ := strings.Cut(rest, "\n")
+	socket, _ := strconv.Unquote(quoted)
+	return socket
 }

@@ -18,7 +18,7 @@ func (n *Node) network() (string, []control.Peer) {
 		return "", nil
 	}
 	listen := ""
-	if addr := n.endpoint.Addr(); addr != nil {
+	if addr := n.Addr(); addr != nil {
 		listen = addr.String()
 	}
 	out := []control.Peer{}

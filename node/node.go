@@ -12,7 +12,6 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,6 +44,9 @@ type Options struct {
 	MarkLocked bool          // make files that others have locked read-only
 	Discover   bool          // look for members on the local network, and let them find this node
 
+	// Shared is the port of the process. The node is reached there, and opens one of its own only if it needs that. It
+	// may be nil.
+	Shared *Port
 	// Limit is a further limit, which this node shares with others. It may be nil.
 	Limit *sshconn.Limit
 
@@ -69,6 +71,7 @@ type Node struct {
 	replica    *replica.Replica
 	trust      sshconn.TrustFile
 	endpoint   *sshconn.Endpoint
+	ports      ports
 	mesh       atomic.Pointer[sshconn.Mesh]
 	relay      relaying
 	invitation members.Invitation
@@ -139,7 +142,7 @@ func (n *Node) connect() (err error) {
 	if n.seen, err = loadSeen(filepath.Join(n.replica.State(), "seen")); err != nil {
 		return err
 	}
-	n.endpoint, err = n.listen(sshconn.Config{
+	err = n.openPorts(sshconn.Config{
 		Identity: id, Trusted: n.trusted, MayDial: n.mayDial, Log: n.o.Folder.Log, MaxSend: n.o.MaxSend, MaxRecv: n.o.MaxRecv,
 		Limit:   n.o.Limit,
 		Joining: &sshconn.Joining{Open: n.inviting, Check: n.invited, Serve: n.serveJoin}, List: n.list,
@@ -152,6 +155,7 @@ func (n *Node) connect() (err error) {
 		return err
 	}
 	n.mesh.Store(mesh)
+	n.share()
 	if n.o.Passive {
 		n.relayForSync = sync.OnceValue(n.openRelay)
 		return nil
@@ -167,13 +171,12 @@ func (e *ListenError) Unwrap() error { return e.error }
 // Replica returns the folder's replica.
 func (n *Node) Replica() *replica.Replica { return n.replica }
 
-// Addr returns the first address that the node listens on.
-func (n *Node) Addr() net.Addr { return n.endpoint.Addr() }
-
 // Run syncs the folder until ctx is done, which is no error, or until it is unsafe to change the folder. When ctx is
 // done, it first releases the node's locks, while the sessions are still open.
 func (n *Node) Run(ctx context.Context) error {
 	defer n.closeRelay()
+	defer n.unshare()
+	n.dialMembers() // a configured address may have to be tried for each of them
 	asked := ctx
 	ctx, cancel := context.WithCancel(context.WithoutCancel(asked))
 	defer cancel()
@@ -207,6 +210,7 @@ func (n *Node) Run(ctx context.Context) error {
 // Close releases the resources of a node that was never run.
 func (n *Node) Close() error {
 	n.closeRelay()
+	n.unshare()
 	var err error
 	if n.endpoint != nil {
 		err = n.endpoint.Close()
@@ -289,17 +293,6 @@ func (n *Node) addressOf(addr string) (a sshconn.Address, forgotten bool) {
 	return a, forgotten
 }
 
-// listenAt returns where to listen.
-func (n *Node) listenAt() []string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	host := n.o.Listen
-	if host == "" && !n.reach.open && !n.o.Inviting {
-		host = "127.0.0.1"
-	}
-	return []string{net.JoinHostPort(host, strconv.Itoa(n.o.Port))}
-}
-
 // addressInterval is how often this node checks whether its addresses have changed.
 const addressInterval = 8 * time.Second
 
@@ -323,6 +316,7 @@ func (n *Node) maintain(ctx context.Context) error {
 	var announced, announcedLocal []string
 	first, announcedName := true, ""
 	for {
+		n.keepPorts()
 		if own := n.loopbacks(); !slices.Equal(own, announcedLocal) {
 			if err := n.publishLoopbacks(own); err != nil {
 				n.o.Folder.Log.Warn("cannot register this folder's address for other folders on this machine", "cause", err)

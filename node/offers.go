@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -10,6 +12,7 @@ import (
 	"resonate/control"
 	"resonate/internal/offers"
 	"resonate/members"
+	"resonate/merkle"
 	"resonate/syncproto/sshconn"
 )
 
@@ -21,7 +24,7 @@ type offering struct {
 	agent offers.Agent
 
 	mu         sync.Mutex
-	own, named []string // the last result of ownAddresses, and of namedAddresses, which may ask DNS
+	own, named []string // the last result of ownAddresses, and of named, which may ask DNS
 }
 
 var _ control.Offerer = (*Node)(nil)
@@ -29,7 +32,8 @@ var _ control.Offerer = (*Node)(nil)
 func (n *Node) openOffers() {
 	n.offers.agent = offers.Agent{
 		Store: offers.Store{Dir: filepath.Dir(n.replica.State())}, Key: n.replica.Members().Key(), Log: n.o.Folder.Log,
-		Member: n.memberName, Listen: n.listenForOffers, Relay: n.relayAddress,
+		Member: n.memberName, Machine: n.machineOf, Paired: n.machines.store.Link,
+		Listen: n.listenForOffers, Relay: n.relayAddress,
 	}
 }
 
@@ -51,7 +55,19 @@ func (n *Node) memberName(node string) (string, bool) {
 	refused := mesh != nil && slices.ContainsFunc(mesh.Peers(), func(p sshconn.PeerState) bool {
 		return errors.Is(p.Err, sshconn.ErrForgotten) && shortID(p.ID).String() == node
 	})
-	return nameOf(list[i]), !list[i].Forgotten && !set.Forgotten(set.Key().ID()) && !refused
+	known, _ := n.machines.store.Load() // followMachines reports the error
+	return nameOf(list[i]), !list[i].Forgotten && !known.IsRemoved(node) && !set.Forgotten(set.Key().ID()) && !refused
+}
+
+// machineOf returns the name of a node's machine, or "", and whether the node has a claim.
+func (n *Node) machineOf(node string) (name string, claimed bool) {
+	known, _ := n.machines.store.Load() // followMachines reports the error
+	if m := known.Of(node); m != nil {
+		name = m.Label()
+	}
+	id, _ := merkle.ParseNodeID(node)
+	_, claimed = n.replica.Members().Claim(members.ID(id))
+	return name, claimed
 }
 
 // listenForOffers does for an offer what Invite does for a code, and returns the addresses for it. A node without
@@ -67,19 +83,36 @@ func (n *Node) listenForOffers(relay string) ([]string, error) {
 		if err := n.listenPublicly("", members.Key{}); err != nil {
 			return nil, err
 		}
+	} else if err := n.adjustPorts(); err != nil {
+		return nil, err
 	}
 	if own := n.ownAddresses(); o.named == nil || !slices.Equal(own, o.own) {
-		o.own, o.named = own, n.namedAddresses()
+		o.own, o.named = own, n.named(own)
 	}
-	if relay != "" && n.relayAddress() == "" && n.o.Relay != RelayOff {
-		if err := errors.Join(n.switchRelay(relay), n.rememberRelay()); err != nil {
-			return nil, err
-		}
+	if err := n.AdoptRelay(relay); err != nil {
+		return nil, err
 	}
 	if address := n.relayAddress(); address != "" {
 		return append([]string{address}, o.named...), nil
 	}
 	return o.named, nil
+}
+
+// AdoptRelay uses and remembers the relay of an offer, unless address is "", or the node has one or wants none.
+func (n *Node) AdoptRelay(address string) error {
+	if address == "" || n.relayAddress() != "" || n.o.Relay == RelayOff {
+		return nil
+	}
+	return errors.Join(n.switchRelay(address), n.rememberRelay())
+}
+
+// CarryConnection implements control.Connector.
+func (n *Node) CarryConnection(ctx context.Context, peer string) (func(net.Conn), error) {
+	stream, err := n.openStream(ctx, peer, sshconn.AcceptStream)
+	if err != nil {
+		return nil, fmt.Errorf("node %s: %w: %w", peer, err, control.ErrNotFound)
+	}
+	return func(conn net.Conn) { sshconn.Splice(ctx, conn, stream) }, nil
 }
 
 // serve runs a session: the folder's messages, and the offers beside them.
@@ -88,7 +121,7 @@ func (n *Node) serve(ctx context.Context, s *sshconn.Session) error {
 	defer beside.Wait()
 	offersCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	beside.Go(func() { n.offers.agent.Serve(offersCtx, s, shortID(s.Peer()).String()) })
+	beside.Go(func() { n.offers.agent.Serve(offersCtx, s, shortID(s.Peer()).String(), n.ports.router.route) })
 	defer n.noteSeen(false) // a pass is over before the next periodic note
 	return n.replica.Serve(ctx, link{s})
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,7 +11,8 @@ import (
 	"time"
 
 	"resonate/folder"
-	"resonate/syncproto/sshconn"
+	"resonate/internal/machine"
+	"resonate/members"
 )
 
 const (
@@ -23,57 +23,120 @@ const (
 	portsNear = 32
 )
 
-// listen opens the configured port. With AnyPort it opens the folder's previous port, or else the next free one.
-func (n *Node) listen(c sshconn.Config) (*sshconn.Endpoint, error) {
-	if !n.o.AnyPort {
-		return sshconn.Listen(n.listenAt(), c)
+// A portUse says whether a node has a port of its own. An earlier release names no node when it dials, so it reaches a
+// node only there.
+type portUse int
+
+const (
+	ownPort    portUse = iota // always
+	sharedPort                // Options.Shared has the number of its port, and acts as that
+	sparePort                 // only while needsPort
+)
+
+// choosePortUse applies the rule: a folder that has had a port, or whose user has chosen an address, keeps it.
+func (n *Node) choosePortUse() portUse {
+	p, port := n.o.Shared, n.o.Port
+	if n.o.AnyPort {
+		port = n.reach.port
 	}
-	wanted, last := n.o.Port, n.reach.port
-	n.o.Port = cmp.Or(last, wanted)
-	var e *sshconn.Endpoint
-	var err error = syscall.EADDRINUSE
-	reserved := last == 0 && n.isDialledAt(wanted)
-	if !reserved {
-		e, err = sshconn.Listen(n.listenAt(), c)
-	}
-	for begun := time.Now(); last != 0 && errors.Is(err, syscall.EADDRINUSE) && time.Since(begun) < portWait; {
-		time.Sleep(portWait / 60)
-		e, err = sshconn.Listen(n.listenAt(), c)
-	}
-	kept := n.keptPorts()
-	for i := 0; i <= portsNear && errors.Is(err, syscall.EADDRINUSE); i++ {
-		if n.o.Port = wanted + i; i == portsNear {
-			n.o.Port = 0
-		} else if kept[n.o.Port] && (i > 0 || reserved) {
-			continue
+	switch {
+	case p == nil:
+		return ownPort
+	case port == p.number():
+		// Several folders may have had the port. It goes to one that other machines dial.
+		yields := n.o.AnyPort && !n.reach.open && isDialledAt(n.o.Folder.StateHome, port)
+		if !yields && p.owner.CompareAndSwap(nil, n) {
+			return sharedPort
 		}
-		e, err = sshconn.Listen(n.listenAt(), c)
+	case n.o.AnyPort && port == 0 && n.o.Listen == "":
+		return sparePort
 	}
-	if err != nil {
-		return nil, err
-	}
-	if tcp, ok := e.Addr().(*net.TCPAddr); ok {
-		n.o.Port = tcp.Port
-	}
-	if n.o.Port == last {
-		return e, nil
-	}
-	if taken := cmp.Or(last, wanted); n.o.Port != taken {
-		n.o.Folder.Log.Warn(fmt.Sprintf("port %d is in use: this folder uses port %d from now on, unless -port is set", taken, n.o.Port))
-	}
-	if err := n.remember(func(r *reach) { r.port = n.o.Port }); err != nil {
-		return nil, errors.Join(err, e.Close())
-	}
-	return e, nil
+	return ownPort
 }
 
-// isDialledAt reports whether other machines expect one of the user's folders at port. Unlike keptPorts it disregards
-// the state of deleted folders, so that these do not block the default port.
-func (n *Node) isDialledAt(port int) bool {
+// needsPort reports whether an earlier release may have to dial this node.
+func (n *Node) needsPort() bool {
+	// In this order, because a joiner is counted before its invitation closes, and until it is a member.
+	if !n.invitation.Open(time.Now()).IsZero() || n.offers.agent.OpenToOld() || n.ports.joiners.Load() > 0 && portOf(n.endpoint) != 0 {
+		return true
+	}
+	set := n.replica.Members()
+	return slices.ContainsFunc(set.List(), func(m members.Member) bool {
+		_, claimed := set.Claim(m.ID)
+		return !claimed && !m.Forgotten && !m.Carried && m.ID != set.Key().ID()
+	})
+}
+
+// openOwnPort opens the configured port. With AnyPort it opens the folder's previous port, or else the next free one.
+// The caller holds ports.mu.
+func (n *Node) openOwnPort() error {
+	if !n.o.AnyPort {
+		return n.listenOn(n.o.Port)
+	}
+	n.mu.Lock()
+	r := n.reach
+	n.mu.Unlock()
 	home := n.o.Folder.StateHome
-	return port != 0 && slices.ContainsFunc(folder.Folders(home), func(dir string) bool {
-		state, err := folder.StateOf(dir, home)
-		if err != nil {
+	choice := portChoice{states: filepath.Dir(n.replica.State()), wanted: n.o.Port, last: cmp.Or(r.port, r.spare)}
+	choice.reserved = choice.last == 0 && (isDialledAt(home, n.o.Port) || hostHas(home, n.o.Port))
+	if err := choice.open(n.listenOn); err != nil {
+		return err
+	}
+	port, spare := portOf(n.endpoint), 0
+	if n.ports.use == sparePort {
+		port, spare = 0, port
+	} else if taken := cmp.Or(choice.last, n.o.Port); port != taken {
+		n.o.Folder.Log.Warn(fmt.Sprintf("port %d is in use: this folder uses port %d from now on, unless -port is set", taken, port))
+	}
+	if port == r.port && spare == r.spare {
+		return nil
+	}
+	return n.remember(func(r *reach) { r.port, r.spare = port, spare })
+}
+
+// A portChoice finds a port that the user has not set.
+type portChoice struct {
+	states       string // has the state directories of the user's nodes
+	wanted, last int    // last is 0 if there was none
+	reserved     bool   // another folder has wanted, though it may be stopped
+}
+
+// open calls listen with the last port, or else with the wanted one and those after it, until one is free.
+func (c portChoice) open(listen func(port int) error) error {
+	var err error = syscall.EADDRINUSE
+	if !c.reserved {
+		err = listen(cmp.Or(c.last, c.wanted))
+	}
+	for begun := time.Now(); c.last != 0 && errors.Is(err, syscall.EADDRINUSE) && time.Since(begun) < portWait; {
+		time.Sleep(portWait / 60)
+		err = listen(c.last)
+	}
+	if !errors.Is(err, syscall.EADDRINUSE) {
+		return err
+	}
+	kept := keptPorts(c.states)
+	for port := c.wanted; port < c.wanted+portsNear; port++ {
+		if kept[port] && (port > c.wanted || c.reserved) {
+			continue
+		}
+		if err := listen(port); !errors.Is(err, syscall.EADDRINUSE) {
+			return err
+		}
+	}
+	return listen(0)
+}
+
+// isDialledAt reports whether other machines expect one of the user's folders at port, except those named. Unlike
+// keptPorts it disregards the state of deleted folders, so that these do not block the default port.
+func isDialledAt(stateHome string, port int, except ...string) bool {
+	excepted := map[string]bool{}
+	for _, dir := range except {
+		state, _ := folder.StateOf(dir, stateHome) // a missing folder is disregarded anyway
+		excepted[state] = true
+	}
+	return port != 0 && slices.ContainsFunc(folder.Folders(stateHome), func(dir string) bool {
+		state, err := folder.StateOf(dir, stateHome)
+		if err != nil || excepted[state] {
 			return false
 		}
 		r, err := loadReach(filepath.Join(state, reachFile))
@@ -81,14 +144,19 @@ func (n *Node) isDialledAt(port int) bool {
 	})
 }
 
-// keptPorts returns the ports that the user's folders have remembered, whether their daemons run or not.
-func (n *Node) keptPorts() map[int]bool {
-	home := filepath.Dir(n.replica.State())
-	states, _ := os.ReadDir(home) // at worst a stopped folder has to take another port
+// hostHas reports whether the user's Port has kept port, whether it is open or not.
+func hostHas(stateHome string, port int) bool {
+	r, err := loadReach(filepath.Join(machine.Store{StateHome: stateHome}.Dir(), reachFile))
+	return err == nil && port != 0 && r.port == port
+}
+
+// keptPorts returns the ports that the user's folders and Port have remembered, whether they are open or not.
+func keptPorts(states string) map[int]bool {
+	all, _ := os.ReadDir(states) // at worst a stopped folder has to take another port
 	kept := map[int]bool{}
-	for _, state := range states {
-		if r, err := loadReach(filepath.Join(home, state.Name(), reachFile)); err == nil {
-			kept[r.port] = true
+	for _, state := range all {
+		if r, err := loadReach(filepath.Join(states, state.Name(), reachFile)); err == nil {
+			kept[r.port], kept[r.spare] = true, true
 		}
 	}
 	return kept

@@ -12,14 +12,14 @@ import (
 func TestPortInUse(t *testing.T) {
 	wanted := freePort(t)
 	want := tuned(func(o *Options) { o.Port, o.AnyPort = wanted, true })
-	portOf := func(m *testNode) int { return m.endpoint.Addr().(*net.TCPAddr).Port }
+	portOf := func(m *testNode) int { return portOf(m.endpoint) }
 	a := newMachine(t, "a", nil, want)
 	b := newMachine(t, "b", nil, want)
 	first, second := portOf(a), portOf(b)
 	if first != wanted || second == wanted {
 		t.Fatalf("got the ports %d and %d, want %d and another", first, second, wanted)
 	}
-	if err := b.endpoint.ListenOn(b.listenAt()); err != nil || portOf(b) != second { // as after an invitation
+	if err := b.listenOn(0); err != nil || portOf(b) != second { // as after an invitation
 		t.Errorf("when it listens elsewhere, too: got port %d, %v, want %d", portOf(b), err, second)
 	}
 	a.end()
@@ -42,9 +42,9 @@ func TestPortOfAStoppedFolder(t *testing.T) {
 	want := tuned(func(o *Options) { o.Port, o.AnyPort, o.Folder.StateHome = wanted, true, home })
 	newMachine(t, "a", nil, want)
 	b := newMachine(t, "b", nil, want)
-	kept := b.o.Port
+	kept := portOf(b.endpoint)
 	b.end()
-	if c := newMachine(t, "c", nil, want); c.o.Port == kept {
+	if c := newMachine(t, "c", nil, want); portOf(c.endpoint) == kept {
 		t.Errorf("got port %d, which the stopped folder keeps", kept)
 	}
 }
@@ -58,7 +58,7 @@ func TestDefaultPortOfAStoppedFolder(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.end()
-	if b := newMachine(t, "b", nil, want); b.o.Port == wanted {
+	if b := newMachine(t, "b", nil, want); portOf(b.endpoint) == wanted {
 		t.Errorf("got port %d, which the stopped folder keeps", wanted)
 	}
 }

@@ -188,7 +188,7 @@ func (n *Node) joinByRelay(ctx context.Context, address string, code members.Cod
 		return "", errors.New("join: the relay was switched off during the join")
 	}
 	dial := func(ctx context.Context) (net.Conn, error) { return c.CallInviter(ctx, code.Fingerprint()) }
-	name, err := n.join(ctx, sshconn.Address{Name: c.Name(), Dial: dial}, code, decide)
+	name, err := n.JoinThrough(ctx, c.Name(), dial, code, decide)
 	if !n.MayHaveJoined() {
 		undo()
 		return name, err

@@ -59,9 +59,14 @@ func (n *Node) addPeers(addresses []string) (remove func(), err error) {
 
 // openPass is a pass.Opener.
 func (n *Node) openPass(ctx context.Context, id string) (io.ReadWriteCloser, error) {
+	return n.openStream(ctx, id, sshconn.PassStream)
+}
+
+// openStream opens a stream in the session with the node that has this ID.
+func (n *Node) openStream(ctx context.Context, id string, kind sshconn.Kind) (sshconn.Stream, error) {
 	for _, p := range n.mesh.Load().Peers() {
 		if p.Session != nil && shortID(p.ID).String() == id {
-			return p.Session.Open(ctx, sshconn.PassStream)
+			return p.Session.Open(ctx, kind)
 		}
 	}
 	return nil, errors.New("not connected")

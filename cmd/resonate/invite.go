@@ -117,6 +117,9 @@ func (i inviting) invite(ctx context.Context, cluster inviter) error {
 			fmt.Fprintf(i.Out, "  %s\n", addr)
 		}
 	}
+	if made.OwnPort != 0 {
+		fmt.Fprintf(i.Out, "An earlier release of resonate can join only at port %d.\n", made.OwnPort)
+	}
 	return nil
 }
 

@@ -100,7 +100,7 @@ func (j *joining) run(ctx context.Context, s *config.Settings) (err error) {
 		return failure.New("join with folder "+display.Name(j.dir), errors.New("its daemon is running"),
 			"stop it first, with: resonate stop "+display.ShellWord(j.dir))
 	}
-	f.Manager = service.FromEnvironment()
+	f.Manager, f.Portless = service.FromEnvironment(), j.once
 	return f.Run(ctx, j.console, j.join)
 }
 

@@ -15,58 +15,111 @@ import (
 	"resonate/cmd/resonate/internal/manage"
 	"resonate/cmd/resonate/internal/patterns"
 	"resonate/cmd/resonate/internal/server"
+	"resonate/control"
 	"resonate/node"
+	"resonate/replica"
+	"resonate/web"
 )
 
 func offerCommand() command {
 	return command{
 		name:     "offer",
-		operands: "MACHINE [-json]",
+		operands: "MACHINE [-all] [-json]",
 		short:    "offer this folder to a machine that another folder is paired with",
-		example:  "resonate offer desktop -dir ~/photos",
-		long: `MACHINE is a peer of another running folder of yours: its host, its name or its ID, as resonate peers shows them.
-No code is needed. Nothing is shared until the offer is accepted there, with resonate offers accept. An offer is valid for
-30 days, and is delivered when the machine is next connected. The daemon of the offered folder must be running.`,
+		example: `resonate offer desktop -dir ~/photos
+resonate offer laptop -all`,
+		long: `MACHINE is a name from resonate machines, or the name or ID of one of its nodes. No code is needed. Nothing is shared
+until the offer is accepted there, with resonate offers accept. An offer is valid for 30 days, and is delivered when the
+machine is next connected. The offered folder must be running, and so must one that the two machines already share.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
+			all := set.Bool("all", false, "offer each folder that the machine does not have yet")
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) != 1 {
 					return c.usage("want the name of one machine")
 				}
-				top, err := locate.Folder(c.dir)
-				h, homesErr := config.FindHomes(c.Env)
-				if err := cmp.Or(err, homesErr); err != nil {
-					return err
-				}
-				made, err := manage.New(h, c.Env).Offer(ctx, top, operands[0])
+				h, err := config.FindHomes(c.Env)
 				if err != nil {
 					return err
 				}
-				return c.print(made, fmt.Sprintf("offered %s to %s: %s\nTo accept it there:\n\n  resonate offers accept %s -dir %s\n\n",
-					display.Name(top), display.Name(made.Peer), display.OfferState(made), made.ID, fromHome(top, c.Env("HOME"))))
+				if *all {
+					return offerAll(ctx, c, manage.New(h, c.Env), operands[0])
+				}
+				return offerOne(ctx, c, manage.New(h, c.Env), operands[0])
 			}
 		},
 	}
 }
 
+func offerOne(ctx context.Context, c *call, m *manage.Manager, machine string) error {
+	top, err := locate.Folder(c.dir)
+	if err != nil {
+		return err
+	}
+	made, err := m.Offer(ctx, top, machine)
+	if err != nil {
+		return err
+	}
+	return c.print(made, offeredLine(made)+fmt.Sprintf("To accept it there:\n\n  resonate offers accept %s -dir %s\n\n", made.ID, fromHome(top, c.Env("HOME"))))
+}
+
+func offeredLine(o control.Offer) string {
+	return fmt.Sprintf("offered %s to %s: %s\n", display.Name(o.Path), display.Name(cmp.Or(o.Machine, o.Peer)), display.OfferState(o))
+}
+
+func offerAll(ctx context.Context, c *call, m *manage.Manager, machine string) error {
+	if c.dir != "" {
+		return c.usage("-all and -dir exclude each other")
+	}
+	all, err := m.OfferAll(ctx, machine)
+	if err != nil {
+		return err
+	}
+	made, text := []control.Offer{}, ""
+	for _, o := range all {
+		if o.Err != nil {
+			printError(c.Err, withHints(o.Err, c.Env))
+			continue
+		}
+		made, text = append(made, o.Offer), text+offeredLine(o.Offer)
+	}
+	if len(all) == 0 {
+		text = display.Name(machine) + " has all folders already\n"
+	} else if len(made) > 0 {
+		text += "To accept them there, each into a directory of its name:\n\n  resonate offers accept -all -dir ~\n\n"
+	}
+	return cmp.Or(c.print(made, text), someFailed(len(all)-len(made), len(all), "offered"))
+}
+
+// someFailed returns the error of a command that has reported why some folders failed, or nil.
+func someFailed(failed, all int, done string) error {
+	if failed == 0 {
+		return nil
+	}
+	return fmt.Errorf("%d of %s could not be %s", failed, display.Count(all, "folder", "folders"), done)
+}
+
 func offersCommand() command {
 	return command{
 		name:     "offers",
-		operands: "[list | accept OFFER -dir DIR | decline OFFER | withdraw OFFER]",
+		operands: "[list | accept OFFER|-all -dir DIR | decline OFFER | withdraw OFFER]",
 		verbs:    []string{"list", "accept", "decline", "withdraw"},
 		short:    "list, accept or decline the folders that paired machines offer",
 		example: `resonate offers
-resonate offers accept photos -dir ~/photos`,
+resonate offers accept photos -dir ~/photos
+resonate offers accept -all -dir ~/Backup -mode receive`,
 		long: `Lists the offers that you have received and made. OFFER is an ID from the list, or the folder's name. "accept" joins
-the folder as resonate join does, with a preview if DIR is not empty. It then starts the daemon in the background, as a
-service if there is systemd. "withdraw" cancels an offer of yours.`,
+the folder as resonate join does, with a preview if DIR is not empty. It then starts the folder, as resonate start does.
+With -all, each offered folder becomes a directory of its name in DIR. "withdraw" cancels an offer of yours.`,
 		define: func(set *flag.FlagSet, c *call) action {
-			o := &offersOptions{call: c}
+			o := &offersOptions{call: c, settings: web.Settings{}}
 			set.StringVar(&o.dir, "dir", "", "with accept: the `folder` on this machine; it is created if it is missing")
 			set.Func("exclude", "with accept: ignore this `pattern` on this machine; may be repeated", func(p string) error {
 				o.exclude = append(o.exclude, p)
 				return nil
 			})
+			set.BoolVar(&o.all, "all", false, "with accept: accept every offer, into -dir")
+			o.settingFlags(set)
 			set.BoolVar(&o.yes, "yes", false, "with accept: merge a folder that is not empty without asking")
 			set.BoolVar(&o.asJSON, "json", false, "with list: print JSON")
 			return o.run
@@ -77,8 +130,24 @@ service if there is systemd. "withdraw" cancels an offer of yours.`,
 // offersOptions are the flags of the offers command.
 type offersOptions struct {
 	*call
-	exclude []string
-	yes     bool
+	exclude  []string
+	settings web.Settings // of an accepted folder
+	all, yes bool
+}
+
+// settingFlags adds the daemon's flags that must be in force before an accepted folder first syncs.
+func (o *offersOptions) settingFlags(set *flag.FlagSet) {
+	checked := config.New()
+	for _, key := range []string{"mode", "history-age", "history-size", "lazy", "mount", "cache-size"} {
+		f, define := checked.Flags.Lookup(key), set.Func
+		if key == "lazy" {
+			f.Usage, define = "download a file only when a program reads it in the mount, which is at DIR-resonate unless -mount is set", set.BoolFunc
+		}
+		define(key, "with accept: "+f.Usage, func(value string) error {
+			o.settings[key] = value
+			return f.Value.Set(value)
+		})
+	}
 }
 
 func (o *offersOptions) run(ctx context.Context, operands []string) error {
@@ -88,6 +157,10 @@ func (o *offersOptions) run(ctx context.Context, operands []string) error {
 	}
 	m, done := manage.New(h, o.Env), ""
 	switch n := len(operands); {
+	case o.all && n == 1 && operands[0] == "accept":
+		return o.acceptAll(ctx, m)
+	case o.all:
+		return o.usage("-all is for accept, in place of an offer")
 	case n == 0, n == 1 && operands[0] == "list":
 		return o.list(ctx, m)
 	case n == 2 && operands[0] == "accept":
@@ -113,27 +186,70 @@ func (o *offersOptions) list(ctx context.Context, m *manage.Manager) error {
 	return o.print(list, cmp.Or(display.Offers(list), "no offers\n"))
 }
 
-func (o *offersOptions) accept(ctx context.Context, m *manage.Manager, offer string) error {
+// newFolder returns the folder that the flags describe.
+func (o *offersOptions) newFolder() (f web.NewFolder, err error) {
 	if o.dir == "" {
-		return failure.Usage{Command: "offers", Cause: "no folder is named", Remedy: "choose where it goes on this machine with -dir DIR"}
+		return f, failure.Usage{Command: "offers", Cause: "no folder is named", Remedy: "choose where it goes on this machine with -dir DIR"}
 	}
-	top, err := filepath.Abs(o.dir)
+	f.Exclude, f.Settings = o.exclude, o.settings
+	f.Path, err = filepath.Abs(o.dir)
+	return f, err
+}
+
+// decide shows the preview for a folder that is not empty, and asks.
+func (o *offersOptions) decide(ctx context.Context, top string, p node.Preview) (bool, error) {
+	o.warn(server.FirstWarning(top))
+	var mode replica.Mode
+	_ = mode.UnmarshalText([]byte(o.settings["mode"])) // the flag was checked, or is not set
+	return (&joining{call: o.call, yes: o.yes, oneWay: oneWayNotes[mode]}).decide(ctx, p)
+}
+
+func (o *offersOptions) accept(ctx context.Context, m *manage.Manager, offer string) error {
+	f, err := o.newFolder()
 	if err != nil {
 		return err
 	}
-	for i, p := range o.exclude {
-		if o.exclude[i], err = patterns.FromOperand(top, p); err != nil {
+	for i, p := range f.Exclude {
+		if f.Exclude[i], err = patterns.FromOperand(f.Path, p); err != nil {
 			return err
 		}
 	}
-	o.warn(server.FirstWarning(top))
-	asker := &joining{call: o.call, yes: o.yes}
-	peer, err := m.AcceptAsking(ctx, top, o.exclude, offer, func(p node.Preview) (bool, error) { return asker.decide(ctx, p) })
-	if errors.Is(err, node.ErrDeclined) {
+	peer, err := m.AcceptAsking(ctx, f, offer, func(p node.Preview) (bool, error) { return o.decide(ctx, f.Path, p) })
+	return o.report(manage.Accepted{Path: f.Path, Peer: peer, Err: err})
+}
+
+// report prints that an offer was accepted, or returns why it was not.
+func (o *offersOptions) report(a manage.Accepted) error {
+	if errors.Is(a.Err, node.ErrDeclined) {
 		return failure.New("", node.ErrDeclined, "the offer is still valid")
 	}
-	if err == nil {
-		_, err = fmt.Fprintf(o.Out, "joined %s; %s now syncs in the background\n", display.Text(peer), display.Name(top))
+	if a.Err != nil {
+		return a.Err
 	}
+	_, err := fmt.Fprintf(o.Out, "joined %s; %s now syncs in the background\n", display.Text(a.Peer), display.Name(a.Path))
 	return err
+}
+
+func (o *offersOptions) acceptAll(ctx context.Context, m *manage.Manager) error {
+	f, err := o.newFolder()
+	if err != nil {
+		return err
+	}
+	if mount := f.Settings["mount"]; mount != "" && mount != config.MountAuto {
+		return o.usage("with -all, -mount can only be auto")
+	}
+	failed := 0
+	all, err := m.AcceptAll(ctx, f, func(top string, p node.Preview) (bool, error) {
+		fmt.Fprintf(o.Out, "%s:\n", display.Name(top))
+		return o.decide(ctx, top, p)
+	}, func(a manage.Accepted) {
+		if err := o.report(a); err != nil {
+			failed++
+			printError(o.Err, err)
+		}
+	})
+	if err == nil && len(all) == 0 {
+		return failure.New("", errors.New("no folder is offered"), "on the other machine, run: resonate offer MACHINE -all")
+	}
+	return cmp.Or(err, someFailed(failed, len(all), "accepted"))
 }

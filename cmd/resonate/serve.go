@@ -53,6 +53,9 @@ func serveStdio(ctx context.Context, c *call) error {
 		if err != nil {
 			return err
 		}
+		if st.SharedPort { // the peer may name no node
+			st.Listen = ""
+		}
 		return node.ProxyStdio(ctx, client, st.Listen, c.In, c.Out)
 	}
 	err := c.withDaemon(ctx, proxy)

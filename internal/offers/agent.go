@@ -18,6 +18,7 @@ import (
 
 	"resonate/control"
 	"resonate/members"
+	"resonate/merkle"
 	"resonate/syncproto/sshconn"
 )
 
@@ -37,6 +38,10 @@ type Agent struct {
 	Log   *slog.Logger
 	// Member returns the name of a node, and false if it is forgotten.
 	Member func(node string) (name string, ok bool)
+	// Machine returns the name of a node's machine, or "", and whether the node has a claim.
+	Machine func(node string) (name string, claimed bool)
+	// Paired records that an offer to peer has admitted node, which is therefore on the same machine.
+	Paired func(node, peer string) error
 	// Listen makes the node reachable for an invited machine, and returns its addresses. relay is Offer.Relay.
 	Listen func(relay string) ([]string, error)
 	// Relay returns the address of the node's relay, or "".
@@ -93,10 +98,17 @@ func (a *Agent) Refresh() error {
 		if !o.Received() && o.Code == "" {
 			o.Relay = a.Relay()
 		}
-		name, ok := a.Member(o.Peer)
-		o.PeerName = name
-		return ok
+		return a.describePeer(o)
 	})
+}
+
+// describePeer fills in what the carrier knows of the peer of an offer. It returns false if that is forgotten.
+func (a *Agent) describePeer(o *Offer) (ok bool) {
+	if o.PeerName, ok = a.Member(o.Peer); ok {
+		name, claimed := a.Machine(o.Peer)
+		o.Machine, o.Old = name, !claimed
+	}
+	return ok
 }
 
 // notify wakes the senders of all sessions.
@@ -122,6 +134,12 @@ func (a *Agent) nextChange() <-chan struct{} {
 func (a *Agent) Open() bool {
 	all, _ := a.Store.Load() // a damaged store admits nobody
 	return slices.ContainsFunc(all, a.admits)
+}
+
+// OpenToOld reports whether such an offer is for an earlier release, which needs a port of the node's own to accept it.
+func (a *Agent) OpenToOld() bool {
+	all, _ := a.Store.Load() // a damaged store admits nobody
+	return slices.ContainsFunc(all, func(o Offer) bool { return a.admits(o) && o.Old })
 }
 
 // Present reports whether secret belongs to an open offer of this node's folder. If so, guest can Redeem that offer.
@@ -160,16 +178,24 @@ func (a *Agent) Redeem(guest members.Key) (redeemed bool) {
 		return false
 	}
 	if redeemed {
-		if err := a.Store.recordOrigin(a.node(), tag(guest.ID().String()), tag(peer)); err != nil {
+		if err := a.Paired(guest.ID().String(), peer); err != nil {
 			a.Log.Warn("cannot record which machine accepted an offer", "err", err)
 		}
 	}
 	return redeemed
 }
 
-// Serve exchanges offers with the peer of a session, whose node ID is peer, until ctx is done.
-func (a *Agent) Serve(ctx context.Context, s *sshconn.Session, peer string) {
+// Serve exchanges offers with the peer of a session, whose node ID is peer, until ctx is done. route finds the
+// nodes of the offered folders.
+func (a *Agent) Serve(ctx context.Context, s *sshconn.Session, peer string, route sshconn.Router) {
 	p := pair{a.node(), peer}
+	s.Handle(sshconn.AcceptStream, func(accept func() (sshconn.Stream, error)) error {
+		stream, err := accept()
+		if err == nil {
+			s.Forward(stream, a.offeredTo(p, route))
+		}
+		return err
+	})
 	s.Handle(sshconn.OffersStream, func(accept func() (sshconn.Stream, error)) error {
 		stream, err := accept()
 		if err == nil {
@@ -194,6 +220,21 @@ func (a *Agent) Serve(ctx context.Context, s *sshconn.Session, peer string) {
 		case <-changed:
 		case <-retry:
 		}
+	}
+}
+
+// offeredTo limits route to the nodes that have an open offer to the peer. All others seem not to exist.
+func (a *Agent) offeredTo(p pair, route sshconn.Router) sshconn.Router {
+	return func(ctx context.Context, c sshconn.Caller) sshconn.Destination {
+		all, _ := a.Store.Load() // a damaged store admits nobody
+		offered := func(o Offer) bool {
+			node, err := merkle.ParseNodeID(o.Node)
+			return err == nil && sshconn.Tag(node[:]) == c.To && p.has(o) && !o.Answered()
+		}
+		if !slices.ContainsFunc(all, offered) {
+			return sshconn.Destination{}
+		}
+		return route(ctx, c)
 	}
 }
 
@@ -264,8 +305,10 @@ func (a *Agent) receive(stream io.ReadWriter, p pair, remote string) error {
 }
 
 func (a *Agent) store(m message, p pair, remote string) error {
-	var from Offer
-	from.PeerName, _ = a.Member(p.peer)
+	from := Offer{Peer: p.peer}
+	if !a.describePeer(&from) {
+		m.Offers = nil
+	}
 	if at, err := netip.ParseAddrPort(remote); err == nil {
 		from.Host = at.Addr().String()
 	}

@@ -13,8 +13,9 @@ import (
 	"resonate/members"
 )
 
-// MaxOpen is how many unanswered offers one node may have made to another.
-const MaxOpen = 32
+// MaxOpen is how many unanswered offers one node may have made to another. An earlier release takes the first 32,
+// and further ones as those are answered.
+const MaxOpen = 200
 
 const (
 	maxMessage    = 256 << 10

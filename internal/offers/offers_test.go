@@ -59,6 +59,7 @@ func newAgent(t *testing.T) (a *Agent, secret []byte) {
 	t.Helper()
 	a = &Agent{
 		Store: Store{t.TempDir()}, Key: members.Key{1}, Log: slog.New(slog.DiscardHandler),
+		Paired: func(string, string) error { return nil },
 		Listen: func(string) ([]string, error) { return []string{"desktop:7374"}, nil },
 	}
 	for _, node := range []string{a.node(), members.Key{2}.ID().String()} {

@@ -2,7 +2,8 @@
 //
 // An offer is a stored invitation. Two folders take part on the offering machine: the offered folder's node makes the
 // code and admits whoever presents it, and the node of a folder that is already shared, the carrier, sends the code to
-// one of its peers. The other machine stores the offer, and uses the code only when its user accepts.
+// one of its peers. The other machine stores the offer, and uses the code only when its user accepts. The join
+// then runs inside the session of the carriers, so it does not matter which side can dial.
 //
 // The daemons and commands of one user share a Store. Each daemon has an Agent, which does its node's part.
 package offers
@@ -51,10 +52,12 @@ type Offer struct {
 	Carrier  string `json:"carrier"` // this user's node that is connected to Peer
 	Peer     string `json:"peer"`
 	PeerName string `json:"peer_name"`
-	Node     string `json:"node,omitempty"`  // of the offered folder; "" in a received offer
-	Path     string `json:"path,omitempty"`  // likewise
-	Relay    string `json:"relay,omitempty"` // the carrier's relay, which the offered folder uses if it has none
-	Host     string `json:"host,omitempty"`  // where a received offer came from, if that is an IP address
+	Node     string `json:"node,omitempty"`    // of the offered folder; "" in a received offer
+	Path     string `json:"path,omitempty"`    // likewise
+	Relay    string `json:"relay,omitempty"`   // the carrier's relay, which the offered folder uses if it has none
+	Host     string `json:"host,omitempty"`    // where a received offer came from, if that is an IP address
+	Machine  string `json:"machine,omitempty"` // the name of Peer's machine
+	Old      bool   `json:"old,omitempty"`     // Peer has no claim, so it runs an earlier release
 }
 
 // Received reports whether the offer was made by the peer.
@@ -65,7 +68,7 @@ func (o Offer) Answered() bool { return o.State == Accepted || o.State == Declin
 
 // Describe returns the offer for users, without its code.
 func (o Offer) Describe() control.Offer {
-	return control.Offer{ID: o.ID, Received: o.Received(), Folder: o.Folder, Path: o.Path, Peer: o.PeerName, State: o.State, Until: o.Until}
+	return control.Offer{ID: o.ID, Received: o.Received(), Folder: o.Folder, Path: o.Path, Peer: o.PeerName, Machine: o.Machine, State: o.State, Until: o.Until}
 }
 
 // Shown reports whether users see the offer. A received one that is answered is only kept until the peer knows.

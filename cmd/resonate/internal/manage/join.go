@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"resonate/cmd/resonate/internal/config"
@@ -45,7 +47,8 @@ func (m *Manager) joinForPage(ctx context.Context, f web.NewFolder, join joiner)
 	if joined.Path, err = m.absolute(f.Path); err != nil {
 		return joined, err
 	}
-	peer, err := m.join(ctx, joined.Path, f.Exclude, join, func(p node.Preview) (bool, error) {
+	f.Path = joined.Path
+	peer, err := m.join(ctx, f, join, func(p node.Preview) (bool, error) {
 		if !f.Merge {
 			joined.Peer, joined.Preview = p.Inviter, previewOf(p)
 		}
@@ -68,19 +71,47 @@ func previewOf(p node.Preview) *web.Preview {
 	}
 }
 
-// join runs the node of the folder top in this process until it has joined, and then starts its daemon.
-func (m *Manager) join(ctx context.Context, top string, exclude []string, join joiner, decide decider) (peer string, err error) {
+// configure writes settings to the configuration of the folder top. Files on demand get a mount if they have none.
+func (m *Manager) configure(top string, settings web.Settings, steps *rollback) error {
+	if len(settings) == 0 {
+		return nil
+	}
+	draft, err := m.homes.Draft(top, m.env("HOME"))
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		if err == nil {
+			err = draft.Set(key, settings[key])
+		}
+	}
+	if err == nil && draft.Settings().Mount.Lazy && draft.Settings().Mount.Path == "" {
+		err = draft.Set("mount", config.MountAuto)
+	}
+	if err == nil {
+		err = draft.Check()
+	}
+	if err != nil {
+		return err
+	}
+	return save(draft, steps)
+}
+
+// join runs the node of a folder in this process until it has joined, and then starts its daemon. Its path is absolute.
+func (m *Manager) join(ctx context.Context, dir web.NewFolder, join joiner, decide decider) (peer string, err error) {
+	top := dir.Path
 	err = m.act(top, func(steps *rollback) error {
 		if locate.HasDaemon(ctx, top) {
 			return failure.New("join with folder "+display.Name(top), errors.New("its daemon is running"), "stop the folder first, or choose another")
 		}
-		if err := m.create(top, exclude, steps); err != nil {
+		if err := m.create(top, dir.Exclude, steps); err != nil {
+			return err
+		}
+		if err := m.configure(top, dir.Settings, steps); err != nil { // before the node meets a peer
 			return err
 		}
 		f, err := server.Open(top, nil, server.Pairing, m.env)
 		if err != nil {
 			return err
 		}
+		f.Portless, f.Settings.Mount.Path = true, "" // both are for its daemon
 		joined := false
 		quiet := terminal.Console{Out: io.Discard, Err: io.Discard, Env: func(string) string { return "" }}
 		err = f.Run(ctx, quiet, func(ctx context.Context, n *node.Node) (err error) {

@@ -6,22 +6,19 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/machine"
 	"resonate/internal/offers"
 	"resonate/internal/sleep"
-	"resonate/members"
-	"resonate/node"
 	"resonate/web"
 )
 
@@ -43,90 +40,41 @@ func (m *Manager) nodeOf(top string) string {
 
 // Machines implements web.Manager.
 func (m *Manager) Machines(ctx context.Context, path string) ([]web.Machine, error) {
-	peers, err := m.pairedPeers(ctx, path)
-	return distinct(peers, m.store().Origins()), err
-}
-
-// distinct keeps one of the peers that are known to be on the same machine, a connected one if possible.
-func distinct(peers []web.Machine, origins offers.Origins) []web.Machine {
-	kept := []web.Machine{}
-	for _, p := range peers {
-		i := slices.IndexFunc(kept, func(k web.Machine) bool { return origins.Machine(k.ID) == origins.Machine(p.ID) })
-		if i < 0 {
-			kept = append(kept, p)
-		} else if p.Connected && !kept[i].Connected {
-			kept[i] = p
-		}
-	}
-	return kept
-}
-
-// pairedPeers returns the peers of the user's running folders, except those of the folder at path.
-func (m *Manager) pairedPeers(ctx context.Context, path string) ([]web.Machine, error) {
 	top, err := m.known(path)
 	if err != nil {
 		return nil, err
 	}
-	machines := []web.Machine{}
-	for _, via := range locate.Folders(m.homes.State) {
-		if via == top {
-			continue
-		}
-		for _, peer := range membersOf(ctx, via) {
-			if peer.Forgotten == nil && !peer.Witness && !m.store().Has(peer.ID) {
-				name := cmp.Or(peer.Name, peer.Short)
-				machines = append(machines, web.Machine{ID: peer.ID, Name: name, Via: via, Connected: peer.State == "connected"})
-			}
+	all, err := m.ListMachines(ctx)
+	lacking := []web.Machine{}
+	for _, other := range all {
+		if carriers := other.Carriers(); len(carriers) > 0 && !m.isSharedWith(top, other) {
+			c := carriers[0]
+			lacking = append(lacking, web.Machine{ID: c.Node, Name: other.Name, Via: c.Folder, Connected: c.State == machine.Connected})
 		}
 	}
-	return machines, nil
+	return lacking, err
 }
 
-// membersOf returns the members of the folder top, or none if its daemon does not answer.
-func membersOf(ctx context.Context, top string) (list []control.Member) {
-	_ = locate.WithDaemon(ctx, top, func(client *control.Client) (err error) {
-		list, err = client.Members(ctx)
-		return err
-	})
-	return list
+// isSharedWith reports whether a machine has the folder top.
+func (m *Manager) isSharedWith(top string, other machine.Summary) bool {
+	node := m.nodeOf(top)
+	return slices.ContainsFunc(other.Folders, func(s machine.Share) bool { return s.Via == node && !s.Witness })
 }
 
-// pick returns the one machine that the user means by a name, the host in a name, an ID or the start of one. Nodes
-// choose their own names, so two with the same host need not belong to the same machine or user.
-func pick(machines []web.Machine, origins offers.Origins, wanted string) (web.Machine, error) {
-	var found []web.Machine
-	for _, m := range machines {
-		if m.ID == wanted {
-			return m, nil
-		}
-		if host, _, _ := strings.Cut(m.Name, ":"); m.Name == wanted || host == wanted || len(wanted) >= 4 && strings.HasPrefix(m.ID, wanted) {
-			found = append(found, m)
-		}
+// carrierTo returns the share through which to send an offer of the node own, which may be "", to a machine. If the
+// user has named one of the machine's nodes, that gets it.
+func carrierTo(to machine.Summary, wanted, own string) (machine.Share, error) {
+	carriers := slices.DeleteFunc(to.Carriers(), func(s machine.Share) bool { return s.Via == own })
+	if len(carriers) == 0 {
+		return machine.Share{}, failure.New("offer to "+display.Name(to.Name), errors.New("no other running folder is paired with it"),
+			"start a folder that you already share with it, or pair this one with: resonate invite")
 	}
-	what := "offer to " + display.Name(wanted)
-	switch found = distinct(found, origins); {
-	case len(found) == 1:
-		return found[0], nil
-	case len(found) > 1:
-		return web.Machine{}, failure.New(what, errors.New("several peers match, and they may belong to different users"),
-			"give the full name or the ID: "+listed(found))
-	case len(machines) > 0:
-		return web.Machine{}, failure.New(what, errors.New("no paired machine has that name"), "choose from: "+listed(machines))
-	}
-	return web.Machine{}, failure.New(what, errors.New("no other running folder is paired with a machine"),
-		"start the folder that you already share with it, or pair this one with: resonate invite")
-}
-
-func listed(machines []web.Machine) string {
-	var names []string
-	for _, m := range machines {
-		names = append(names, fmt.Sprintf("%s (%.7s)", display.Name(m.Name), m.ID))
-	}
-	return strings.Join(names, ", ")
+	named := slices.IndexFunc(carriers, func(s machine.Share) bool { return s.Node == wanted || s.NodeName == wanted })
+	return carriers[max(named, 0)], nil
 }
 
 // Offer implements web.Manager.
-func (m *Manager) Offer(ctx context.Context, path, machine string) (made control.Offer, err error) {
+func (m *Manager) Offer(ctx context.Context, path, wanted string) (made control.Offer, err error) {
 	top, err := m.absolute(path)
 	if err != nil {
 		return made, err
@@ -134,27 +82,72 @@ func (m *Manager) Offer(ctx context.Context, path, machine string) (made control
 	if !locate.Running(ctx, top) {
 		return made, locate.StoppedError{Folder: top}
 	}
-	machines, err := m.pairedPeers(ctx, top)
+	to, err := m.FindMachine(ctx, wanted)
 	if err != nil {
 		return made, err
 	}
-	to, err := pick(machines, m.store().Origins(), machine)
+	carrier, err := carrierTo(to, wanted, m.nodeOf(top))
 	if err != nil {
 		return made, err
 	}
-	o := offers.Offer{State: offers.Queued, Node: m.nodeOf(top), Path: top, Carrier: m.nodeOf(to.Via), Peer: to.ID, PeerName: to.Name}
+	return m.offer(ctx, top, to, carrier)
+}
+
+// Offered is the result of OfferAll for one folder.
+type Offered struct {
+	Path  string
+	Offer control.Offer
+	Err   error // why it was not offered
+}
+
+// OfferAll offers a machine each folder that it lacks.
+func (m *Manager) OfferAll(ctx context.Context, wanted string) (all []Offered, err error) {
+	to, err := m.FindMachine(ctx, wanted)
+	if err != nil {
+		return nil, err
+	}
+	carrier, err := carrierTo(to, wanted, "")
+	if err != nil {
+		return nil, err
+	}
+	for _, top := range folder.Folders(m.homes.State) {
+		if _, witness := locate.Below(m.homes.WitnessDir(), top); witness || m.isSharedWith(top, to) || ctx.Err() != nil {
+			continue
+		}
+		o := Offered{Path: top}
+		switch {
+		case !locate.HasMarker(top):
+			o.Err = fmt.Errorf("offer %s: the folder is missing", display.Name(top))
+		case !locate.HasDaemon(ctx, top):
+			o.Err = locate.StoppedError{Folder: top}
+		default:
+			o.Offer, o.Err = m.offer(ctx, top, to, carrier)
+		}
+		if all = append(all, o); o.Offer.State == offers.Queued && o.Err == nil {
+			carrier.State = machine.NotConnected // so that the next one is not awaited
+		}
+	}
+	return all, ctx.Err()
+}
+
+// offer offers the running folder top to a machine.
+func (m *Manager) offer(ctx context.Context, top string, to machine.Summary, carrier machine.Share) (control.Offer, error) {
+	o := offers.Offer{
+		State: offers.Queued, Node: m.nodeOf(top), Path: top,
+		Carrier: carrier.Via, Peer: carrier.Node, PeerName: cmp.Or(carrier.NodeName, to.Name), Machine: to.Name,
+	}
 	o.Folder = cmp.Or(strings.Trim(filepath.Base(top), "/"), "root")
 	o.ID, o.Until = strings.ToLower(rand.Text()[:8]), time.Now().Add(offers.Lifetime).Truncate(time.Second)
-	err = m.act(top, func(steps *rollback) error {
-		if err := m.record(&o, steps); err != nil {
+	err := m.act(top, func(steps *rollback) error {
+		if err := m.record(&o, to, steps); err != nil {
 			return err
 		}
-		for _, at := range []string{to.Via, top, to.Via} { // to add the relay, to add the code, and to send it
+		for _, at := range []string{carrier.Folder, top, carrier.Folder} { // to add the relay, to add the code, and to send it
 			if err := refresh(ctx, at); err != nil {
 				return fmt.Errorf("offer %s: the daemon of %s: %w", display.Name(top), display.Name(at), err)
 			}
 		}
-		if to.Connected {
+		if carrier.State == machine.Connected {
 			o.State = m.awaitDelivery(ctx, o.ID)
 		}
 		if o.State == offers.Unsupported {
@@ -166,19 +159,24 @@ func (m *Manager) Offer(ctx context.Context, path, machine string) (made control
 	return o.Describe(), err
 }
 
-// record stores a new offer. If the same offer is open already, it sets o to that one.
-func (m *Manager) record(o *offers.Offer, steps *rollback) error {
+// record stores a new offer. If the folder is on offer to that machine already, it sets o to that offer.
+func (m *Manager) record(o *offers.Offer, to machine.Summary, steps *rollback) error {
+	var nodes []string
+	for _, s := range to.Carriers() {
+		nodes = append(nodes, s.Node)
+	}
 	var full error
 	err := m.store().Update(func(all []offers.Offer) []offers.Offer {
-		same := func(p offers.Offer) bool { return p.Node == o.Node && p.Peer == o.Peer }
+		same := func(p offers.Offer) bool { return p.Node == o.Node && slices.Contains(nodes, p.Peer) }
 		open := 0
 		for _, p := range all {
-			if p.Received() || p.Answered() || p.Peer != o.Peer {
-				continue
-			}
-			if open++; same(p) {
+			switch {
+			case p.Received() || p.Answered():
+			case same(p):
 				*o = p
 				return all
+			case p.Peer == o.Peer:
+				open++
 			}
 		}
 		if open >= offers.MaxOpen {
@@ -248,12 +246,19 @@ func (m *Manager) settle(ctx context.Context, o offers.Offer, state string) erro
 		}
 		return p.State != ""
 	})
+	// A stopped daemon notifies the peer when it next connects.
+	_ = m.withNode(ctx, o.Carrier, func(client *control.Client) error { return client.RefreshOffers(ctx) })
+	return err
+}
+
+// withNode calls do with the daemon of the user's node that has this ID.
+func (m *Manager) withNode(ctx context.Context, id string, do func(*control.Client) error) error {
 	for _, top := range locate.Folders(m.homes.State) {
-		if m.nodeOf(top) == o.Carrier {
-			_ = refresh(ctx, top) // a stopped daemon notifies the peer when it next connects
+		if m.nodeOf(top) == id {
+			return locate.WithDaemon(ctx, top, do)
 		}
 	}
-	return err
+	return fmt.Errorf("node %s: %w", id, control.ErrNoDaemon)
 }
 
 // Decline implements web.Manager.
@@ -272,67 +277,4 @@ func (m *Manager) Withdraw(ctx context.Context, offer string) error {
 		return err
 	}
 	return m.settle(ctx, o, "")
-}
-
-// Accept implements web.Manager.
-func (m *Manager) Accept(ctx context.Context, f web.NewFolder, offer string) (web.Joined, error) {
-	return m.joinForPage(ctx, f, m.acceptor(offer))
-}
-
-// AcceptAsking is Accept for a terminal. It asks decide whether a folder that is not empty may be merged, and returns
-// the peer's name.
-func (m *Manager) AcceptAsking(ctx context.Context, top string, exclude []string, offer string, decide func(node.Preview) (bool, error)) (string, error) {
-	return m.join(ctx, top, exclude, m.acceptor(offer), decide)
-}
-
-// acceptor returns the joiner that accepts an offer.
-func (m *Manager) acceptor(offer string) joiner {
-	return func(ctx context.Context, n *node.Node, decide decider) (string, error) {
-		o, err := m.find(offer, true)
-		if err != nil {
-			return "", err
-		}
-		code, err := members.ParseCode(o.Code)
-		if err != nil {
-			return "", err
-		}
-		peer, err := joinOffered(ctx, n, o, code, decide)
-		if err == nil {
-			// Without this record, the user has to name the peer in full for a further offer.
-			_ = m.store().RecordAccepted(filepath.Base(n.Replica().State()), code, o.Peer)
-			_ = m.settle(ctx, o, offers.Accepted) // otherwise the offer disappears when the peer next sends its list
-		}
-		return peer, err
-	}
-}
-
-// joinOffered tries the addresses of an offer until the offering node answers at one.
-func joinOffered(ctx context.Context, n *node.Node, o offers.Offer, code members.Code, decide decider) (string, error) {
-	var first error
-	for _, address := range addressesOf(o) {
-		peer, err := n.Join(ctx, address, code, decide)
-		failed, unreached := errors.AsType[*node.JoinError](err)
-		if !unreached || ctx.Err() != nil {
-			return peer, err
-		}
-		if errors.Is(err, node.ErrUninvited) {
-			return "", failure.New("accept "+display.Name(o.Folder), errors.New("the offer is no longer valid"), "ask for a new offer")
-		}
-		first = cmp.Or(first, failed.Unwrap())
-	}
-	return "", failure.New(fmt.Sprintf("cannot reach %s on %s", display.Name(o.Folder), display.Name(o.PeerName)), cmp.Or(first, errors.New("the offer has no valid address")),
-		"the offer stays valid; check that the folder is running there, and that its port is open or it has a relay")
-}
-
-// addressesOf returns where the node of a received offer may be. The host that the offer came from is tried early,
-// because this machine is known to have a route to it.
-func addressesOf(o offers.Offer) []string {
-	valid := slices.DeleteFunc(slices.Clone(o.Addresses), func(a string) bool { return config.CheckJoinAddress(a) != nil })
-	i := slices.IndexFunc(valid, func(a string) bool { return config.CheckAddress(a) == nil })
-	if i < 0 || o.Host == "" {
-		return valid
-	}
-	_, port, _ := net.SplitHostPort(valid[i])
-	known := net.JoinHostPort(o.Host, port)
-	return slices.Insert(slices.DeleteFunc(valid, func(a string) bool { return a == known }), i, known)
 }

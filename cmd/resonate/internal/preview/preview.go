@@ -226,7 +226,8 @@ func (l *local) neighbour(ctx context.Context, addr, id string) string {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second) // one of them may be frozen
 	defer cancel()
 	for _, dir := range locate.Folders(l.homes.State) {
-		if s, err := locate.Status(ctx, dir); err == nil && strings.HasSuffix(s.Listen, ":"+port) && cmp.Or(id, s.NodeID) == s.NodeID {
+		s, err := locate.Status(ctx, dir)
+		if err == nil && strings.HasSuffix(s.Listen, ":"+port) && (id == s.NodeID || id == "" && !s.SharedPort) {
 			return dir
 		}
 	}

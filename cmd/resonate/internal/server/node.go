@@ -75,6 +75,9 @@ func (f *Folder) openNode(log *slog.Logger) (*node.Node, error) {
 		ConfigHome: h.Config, Listen: s.Listen.Host(), Port: int(s.Port), AnyPort: s.AnyPort(), Peers: s.Peers,
 		MaxSend: int64(s.MaxSend), MaxRecv: int64(s.MaxRecv), Discover: s.Discover, MarkLocked: s.MarkLocked, Session: time.Duration(s.Session),
 	}
+	if f.Portless && o.AnyPort && o.Listen == "" {
+		o.Listen, o.Port, o.AnyPort = "127.0.0.1", 0, false
+	}
 	o.OverSSH, o.Passive, o.Inviting = f.role == Temporary, f.role.passive(), s.Inviting
 	o.Relay, o.RelayConfigured = string(s.Relay), s.RelayInFile()
 	if err := Instrument(&o.Folder); err != nil {

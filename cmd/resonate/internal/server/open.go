@@ -50,6 +50,8 @@ type Folder struct {
 	Settings *config.Settings // checked, except that the directory may be missing
 	Homes    config.Homes
 	Manager  *service.Manager // is notified of the daemon's state; nil: none
+	// Portless is set if the node runs only to join. It then takes no port, which the folder would have to keep.
+	Portless bool
 
 	role   Role
 	env    func(string) string
