@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"slices"
+	"syscall"
 	"time"
 
 	"resonate/merkle"
@@ -101,7 +102,7 @@ func (s *Stamps) AbovePowerLoss() {
 func writeLastStamp(file string, reserved, last merkle.Stamp) {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 16), uint64(reserved))
 	b = binary.BigEndian.AppendUint64(b, uint64(last))
-	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE, 0o600)
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|syscall.O_NONBLOCK, 0o600) // the flag saves Go four calls
 	if err == nil {
 		_, err = f.WriteAt(b, 0)
 		err = errors.Join(err, f.Close())

@@ -46,6 +46,7 @@ type Config struct {
 type Placer struct {
 	Config
 	root *beneath.Root
+	buf  []byte // for HasOtherContent
 }
 
 // New returns the Placer of a folder.
@@ -111,6 +112,7 @@ func (pl *Placer) HasOtherContent(path string, size int64, want merkle.Hash) boo
 	if size > maxCompared {
 		return false
 	}
-	content, _, err := pl.Folder.ContentOf(path, nil)
+	content, buf, err := pl.Folder.ContentOf(path, pl.buf)
+	pl.buf = buf
 	return err == nil && content != want
 }
