@@ -55,13 +55,14 @@ type Table struct {
 	mu     sync.RWMutex
 	dirs   map[string]map[string]*Version // by directory and name
 	misses misses
+	news   chan struct{} // closed and replaced when dirs has changed
 }
 
 // New returns an empty Table.
 func New(c Config) *Table {
 	return &Table{
 		Config: c, notices: make(map[*session.Peer]*notices), dirty: make(map[string]bool), dormant: make(map[string]bool),
-		dirs: make(map[string]map[string]*Version), misses: make(misses),
+		dirs: make(map[string]map[string]*Version), misses: make(misses), news: make(chan struct{}),
 	}
 }
 
@@ -99,6 +100,10 @@ func (t *Table) Update() {
 		t.set(path, v)
 	}
 	t.any.Store(len(t.dirs)+len(t.misses) > 0)
+	if len(news) > 0 {
+		close(t.news)
+		t.news = make(chan struct{})
+	}
 	t.mu.Unlock()
 	if len(changed) > 0 {
 		slices.Sort(changed)
@@ -198,7 +203,7 @@ const (
 // expected. It waits as long as bytes flow. Any goroutine but the loop may call it.
 func (t *Table) Await(ctx context.Context, path string) error {
 	first := t.At(path)
-	if first == nil {
+	if first == nil || first.Size <= syncproto.MaxInline && t.endsAtOnce(path) {
 		return nil
 	}
 	last, overtaken, worked := first, 0, time.Now()
@@ -225,4 +230,24 @@ func (t *Table) Await(ctx context.Context, path string) error {
 		t.noteMissed(path, first)
 		return true
 	})
+}
+
+// endsAtOnce waits for a moment, and reports whether no version of a path is expected by then. A small file has most
+// often come with its announcement. The loop is then putting it in place, and would take a further turn to say so.
+func (t *Table) endsAtOnce(path string) bool {
+	limit := time.NewTimer(2 * time.Millisecond)
+	defer limit.Stop()
+	for {
+		t.mu.RLock()
+		news := t.news
+		t.mu.RUnlock()
+		if t.At(path) == nil {
+			return true
+		}
+		select {
+		case <-news:
+		case <-limit.C:
+			return false
+		}
+	}
 }
