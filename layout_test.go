@@ -34,7 +34,7 @@ var imports = map[string][]string{
 	// The command line.
 	"cmd/resonate": {
 		cli + "buildinfo", cli + "child", cli + "config", cli + "conflicts", cli + "display", cli + "failure",
-		cli + "localnodes", cli + "locate", cli + "lockrun", cli + "manage", cli + "onepass", cli + "patterns",
+		cli + "host", cli + "localnodes", cli + "locate", cli + "lockrun", cli + "manage", cli + "onepass", cli + "patterns",
 		cli + "preview", cli + "server", cli + "terminal", "control", "folder", "internal/relay", "internal/survey",
 		"internal/health", "internal/rules", "members", "node", "replica", "selftest", "service", "web",
 		"internal/machine",
@@ -53,7 +53,7 @@ var imports = map[string][]string{
 	cli + "child": {cli + "display", cli + "failure", cli + "terminal"},
 	cli + "config": {
 		cli + "display", cli + "failure", cli + "locate", cli + "patterns", "control", "folder", "fusefs", "node",
-		"durable", "internal/relay", "reconcile", "replica", "service",
+		"durable", "internal/machine", "internal/relay", "members", "reconcile", "replica", "service",
 	},
 	cli + "conflicts":  {cli + "display", cli + "failure", "control", "reconcile"},
 	cli + "display":    {"control", "internal/health"},
@@ -65,9 +65,14 @@ var imports = map[string][]string{
 	cli + "server": {
 		cli + "buildinfo", cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns",
 		cli + "terminal", "chores", "control", "desktop", "durable", "folder", "fusefs", "internal/relay",
-		"internal/sleep", "locking", "node", "reconcile", "replica", "service",
+		"internal/sleep", "locking", "node", "reconcile", "replica", "service", "syncproto/sshconn",
+	},
+	cli + "host": {
+		cli + "buildinfo", cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "server",
+		cli + "terminal", "chores", "control", "internal/sleep", "node", "service", "syncproto/sshconn", "web",
 	},
 	cli + "manage": {
+		cli + "host", cli + "mounts",
 		cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns", cli + "server",
 		cli + "terminal", "control", "folder", "internal/offers", "internal/sleep", "members", "node", "service", "web",
 		"internal/machine",
@@ -78,6 +83,7 @@ var imports = map[string][]string{
 	"bases":              {"durable", "merkle"},
 	"bench/compare":      nil,
 	"bench/far":          nil,
+	"bench/host":         nil,
 	"bench/mount":        nil,
 	"bench/relay":        {"internal/relay", "syncproto/sshconn"},
 	"node/internal/pass": {"control", "internal/sleep"},
@@ -345,7 +351,7 @@ var libraries = map[string][]string{
 	"golang.org/x/net":                              {"discover"},
 	"golang.org/x/sync/errgroup":                    {cli + "localnodes", cli + "server", "node"},
 	"golang.org/x/sys/unix":                         {cli + "terminal", "beneath", "bench/compare", "bench/far", "bench/mount", "control", "folder", "fusefs", "fusefs/foldtest", "internal/relay", "locking/desk", "locking/quorum", "service", "syncproto/sshconn", "watcher", "watcher/internal/kqueue", "watcher/internal/kqueue/standin"},
-	"golang.org/x/term":                             {cli + "server", cli + "terminal"},
+	"golang.org/x/term":                             {cli + "terminal"},
 	"golang.org/x/text":                             {"fusefs/foldtest", "service"},
 	"golang.org/x/time/rate":                        {"internal/relay", "syncproto/sshconn"},
 	"google.golang.org/protobuf/encoding/protowire": {"merkle", "wire"},

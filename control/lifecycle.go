@@ -33,6 +33,12 @@ type Reloader interface {
 	Pending() (keys []string, err error)
 }
 
+// A Guest is a Cluster whose node may share its process with other folders.
+type Guest interface {
+	// Hosted reports whether it does.
+	Hosted() bool
+}
+
 // reloaded is the answer to Reload.
 type reloaded struct {
 	Reopens bool `json:"reopens"`
@@ -66,9 +72,12 @@ func (s *server) lifecycleRoutes() {
 	}
 }
 
-// addLifecycle adds to a status whether the node is temporary, and which settings wait.
+// addLifecycle adds to a status whether the node is temporary or hosted, and which settings wait.
 func (s *server) addLifecycle(st *Status) {
 	_, st.Temporary = s.c.(Yielder)
+	if g, ok := s.c.(Guest); ok {
+		st.Hosted = g.Hosted()
+	}
 	if l, ok := s.c.(Reloader); ok {
 		var err error
 		if st.Restart, err = l.Pending(); err != nil {

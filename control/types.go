@@ -26,6 +26,8 @@ type Status struct {
 	Blocked string `json:"blocked,omitempty"`
 	// Temporary is set for a node that runs only for a pass, a login or one command. A daemon that starts replaces it.
 	Temporary bool `json:"temporary,omitempty"`
+	// Hosted is set for a node that runs in the host. Other folders then have the same PID, so stop it by its socket.
+	Hosted bool `json:"hosted,omitempty"`
 	// Restart lists the settings, by key, whose new values in the configuration apply only after a restart.
 	Restart []string `json:"restart,omitempty"`
 	// ConfigError says why the configuration cannot be applied, or is "". The daemon keeps its previous settings.

@@ -93,6 +93,15 @@ func (s *Systemd) Provide(ctx context.Context, t Template, name, program string)
 	return path, err
 }
 
+// Enable is Provide, and enables the unit without starting it.
+func (s *Systemd) Enable(ctx context.Context, t Template, name, program string) error {
+	_, err := s.Provide(ctx, t, name, program)
+	if err == nil {
+		_, err = s.run(ctx, "enable", t.Unit(name))
+	}
+	return err
+}
+
 // Start enables and starts a unit. It returns when the daemon is ready, or has failed.
 func (s *Systemd) Start(ctx context.Context, unit string) error {
 	_, _ = s.run(ctx, "reset-failed", unit) // only if it has failed before
@@ -163,6 +172,21 @@ func (s *Systemd) State(ctx context.Context, unit string) (State, error) {
 	return st, nil
 }
 
+// Customized reports whether the user has changed the unit of a folder: by a drop-in, or by a unit file of their own.
+// Drop-ins for all services, as some distributions have, do not count.
+func (s *Systemd) Customized(ctx context.Context, t Template, name string) (bool, error) {
+	text, err := s.run(ctx, "show", t.Unit(name), "--property=FragmentPath,DropInPaths")
+	if err != nil {
+		return false, err
+	}
+	shown := values(text)
+	if strings.Contains(shown["DropInPaths"], "/"+string(t)+"@") {
+		return true, nil
+	}
+	unit, err := os.ReadFile(shown["FragmentPath"])
+	return err == nil && (!t.ours(unit) || filepath.Base(shown["FragmentPath"]) != t.File()), nil
+}
+
 // Lingers reports whether this user's services continue after a logout.
 func Lingers() bool {
 	me, err := user.Current()
@@ -187,9 +211,15 @@ func Journal(unit string, follow bool) []string {
 // user's $XDG_CONFIG_HOME, and does not ask systemd.
 func Installed(config, name string) (unit string, ok bool) {
 	for _, t := range []Template{Folder, Mount} {
-		if _, err := os.Lstat(filepath.Join(config, "systemd", "user", wants, t.Unit(name))); err == nil {
+		if Enabled(config, t.Unit(name)) {
 			return t.Unit(name), true
 		}
 	}
 	return "", false
+}
+
+// Enabled reports whether a unit is started with the user's session. Like Installed, it does not ask systemd.
+func Enabled(config, unit string) bool {
+	_, err := os.Lstat(filepath.Join(config, "systemd", "user", wants, unit))
+	return err == nil
 }

@@ -22,6 +22,7 @@ type Template string
 const (
 	Folder Template = "resonate"       // for a daemon that syncs a folder
 	Mount  Template = "resonate-mount" // for one that mounts it, too
+	Host   Template = "host"           // for the host; it is a plain unit, without instances
 )
 
 //go:embed units/*.service
@@ -31,10 +32,15 @@ var units embed.FS
 const packagedProgram = "/usr/bin/resonate"
 
 // File is the name of the template's file.
-func (t Template) File() string { return string(t) + "@.service" }
+func (t Template) File() string { return t.Unit("") }
 
 // Unit is the name of the unit for the folder called name.
-func (t Template) Unit(name string) string { return string(t) + "@" + name + ".service" }
+func (t Template) Unit(name string) string {
+	if t == Host {
+		return "resonate.service"
+	}
+	return string(t) + "@" + name + ".service"
+}
 
 // Text returns the template for the program at the given path. It refuses a path that a unit cannot contain.
 func (t Template) Text(program string) (string, error) {

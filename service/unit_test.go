@@ -57,7 +57,7 @@ func TestSystemdTakesTheUnits(t *testing.T) {
 	}
 	// The exposure that systemd counts, in tenths: at most so much. It takes the service for root's, with all of root's
 	// capabilities, which a user's has not.
-	for u, most := range map[Template]string{Folder: "68", Mount: "98"} {
+	for u, most := range map[Template]string{Folder: "68", Host: "68", Mount: "98"} {
 		dir := t.TempDir()
 		unit := filepath.Join(dir, u.Unit("x")) // by its path, an instance needs a file of its own
 		text, err := u.Text("/bin/true")

@@ -76,6 +76,7 @@ func commands() []command {
 		joinCommand(),
 		syncCommand(),
 		serviceCommand(),
+		hostCommand(),
 		demoCommand(),
 		helpCommand(),
 	)

@@ -18,26 +18,35 @@ import (
 func configCommand() command {
 	return command{
 		name:     "config",
-		operands: "[show|check] [NAME...] [-json] | set KEY=VALUE...",
+		operands: "[show|check] [NAME...] [-json] | set [-machine] KEY=VALUE...",
 		verbs:    []string{"show", "check", "set"},
 		short:    "show, check or change the settings of your folders",
 		example: `resonate config check
-resonate config set mode=receive history-age=365d -dir ~/backup`,
+resonate config set mode=receive history-age=365d -dir ~/backup
+resonate config set -machine name=desktop max-send=2MB`,
 		long: `A daemon started with -config NAME reads ~/.config/resonate/NAME.toml. Flags and environment variables
 override the file. "show" prints the settings that a daemon started now would use, and the source of each.
 "check" lists all errors, and exits with 2 if there are any. Both use all configuration files, unless you
 give names or paths.
 
 "set" changes the configuration of one folder, and applies it to its daemon if that is running. The keys are the daemon's
-flags. An empty value restores the default; repeat peer or exclude to set a list.`,
+flags. An empty value restores the default; repeat peer or exclude to set a list.
+
+With -machine, "show" and "set" act on the settings of this machine. They are its name; the host's port and listen; web, the
+port of the host's page; max-send and max-recv, for all folders of the host together; and relay and discover, for those that
+have none of their own.`,
 		settings: true,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
 			c.jsonFlag(set)
+			machine := set.Bool("machine", false, "show or set the settings of this machine, instead of a folder's")
 			set.Lookup("dir").Usage = "the `folder`, instead of the one in the file"
 			return func(ctx context.Context, operands []string) error {
 				verb, operands := c.verb(operands)
-				if verb == "set" {
+				switch {
+				case *machine:
+					return machineConfig(ctx, c, s, verb, operands)
+				case verb == "set":
 					return setConfig(ctx, c, s, operands)
 				}
 				h, err := config.FindHomes(c.Env)
@@ -50,7 +59,8 @@ flags. An empty value restores the default; repeat peer or exclude to set a list
 				}
 				s.NoteOrigins(c.Env)
 				if verb == "check" {
-					return checkConfigs(c, s, files)
+					_, machineErr := h.Machine()
+					return cmp.Or(checkConfigs(c, s, files), machineErr)
 				}
 				return showConfigs(c, s, h, files)
 			}
@@ -111,23 +121,66 @@ func checkConfigs(c *call, s *config.Settings, files []config.File) error {
 	return cmp.Or(c.print(list, ""), config.ProblemsError(problems))
 }
 
-// setConfig changes keys of a folder's configuration, given as KEY=VALUE.
-func setConfig(ctx context.Context, c *call, flags *config.Settings, operands []string) error {
+// machineConfig shows, checks or sets the settings of the machine.
+func machineConfig(ctx context.Context, c *call, flags *config.Settings, verb string, operands []string) error {
+	h, err := config.FindHomes(c.Env)
+	if err != nil {
+		return err
+	}
+	m := manage.New(h, c.Env)
+	if verb == "set" {
+		values, err := assignments(c, flags, "machine", operands)
+		if err != nil {
+			return err
+		}
+		file, err := m.SetMachine(ctx, values)
+		if err != nil {
+			return err
+		}
+		return printSet(c, operands, file)
+	}
+	if _, err := h.Machine(); err != nil || len(operands) > 0 {
+		return cmp.Or(err, c.usage("-machine takes no NAME"))
+	}
+	values, err := m.MachineSettings()
+	text := "# " + display.Name(h.Store().SettingsPath()) + "\n"
+	for _, key := range config.MachineKeys {
+		text += fmt.Sprintf("%-9s %s\n", key, cmp.Or(display.Text(values[key]), "(default)"))
+	}
+	return cmp.Or(err, c.print(values, text))
+}
+
+// assignments parses the KEY=VALUE operands of set, which takes only one flag.
+func assignments(c *call, flags *config.Settings, allowed string, operands []string) (url.Values, error) {
 	for name := range config.GivenFlags(flags.Flags) {
-		if name != "dir" {
-			return c.usage("set takes no flag -" + name + ": write settings as KEY=VALUE")
+		if name != allowed {
+			return nil, c.usage("set takes no flag -" + name + ": write settings as KEY=VALUE")
 		}
 	}
 	values := url.Values{}
 	for _, operand := range operands {
 		key, value, ok := strings.Cut(operand, "=")
 		if !ok {
-			return c.usage("want KEY=VALUE, not " + display.Name(operand))
+			return nil, c.usage("want KEY=VALUE, not " + display.Name(operand))
 		}
 		values.Add(key, value)
 	}
 	if len(values) == 0 {
-		return c.usage("want KEY=VALUE, such as mode=receive")
+		return nil, c.usage("want KEY=VALUE, such as max-send=2MB")
+	}
+	return values, nil
+}
+
+func printSet(c *call, operands []string, file string) error {
+	_, err := fmt.Fprintf(c.Out, "set %s in %s\n", display.Text(strings.Join(operands, ", ")), display.Name(file))
+	return err
+}
+
+// setConfig changes keys of a folder's configuration, given as KEY=VALUE.
+func setConfig(ctx context.Context, c *call, flags *config.Settings, operands []string) error {
+	values, err := assignments(c, flags, "dir", operands)
+	if err != nil {
+		return err
 	}
 	top, err := locate.Folder(flags.Dir)
 	h, homesErr := config.FindHomes(c.Env)
@@ -139,6 +192,5 @@ func setConfig(ctx context.Context, c *call, flags *config.Settings, operands []
 		return err
 	}
 	printChanges(c, saved)
-	_, err = fmt.Fprintf(c.Out, "set %s in %s\n", display.Text(strings.Join(operands, ", ")), display.Name(saved.File))
-	return err
+	return printSet(c, operands, saved.File)
 }

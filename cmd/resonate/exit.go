@@ -11,6 +11,7 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/host"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 	"resonate/folder"
@@ -70,13 +71,7 @@ func printError(w io.Writer, err error) {
 }
 
 // adviceOf returns the remedy that an error carries, or "".
-func adviceOf(err error) string {
-	var a interface{ Advice() string }
-	if errors.As(err, &a) {
-		return a.Advice()
-	}
-	return ""
-}
+func adviceOf(err error) string { return failure.Advice(err) }
 
 // withHints extends the advice of an error with what is known of the user's folders: how to start a stopped one, or
 // which ones exist.
@@ -84,6 +79,9 @@ func withHints(err error, env func(string) string) error {
 	if stopped, ok := errors.AsType[locate.StoppedError](err); ok {
 		if folder.IsCarried(stopped.Folder) {
 			return failure.New("", err, "a carried folder has no daemon; sync it with: "+carriedAdvice(stopped.Folder))
+		}
+		if cause := whyNotHosted(stopped.Folder, env); cause != "" {
+			return failure.New("", err, cause)
 		}
 		return failure.New("", err, "start it with: "+startAdvice(stopped.Folder))
 	}
@@ -102,6 +100,16 @@ func withHints(err error, env func(string) string) error {
 		return err
 	}
 	return failure.New("", err, adviceOf(err)+"\n  your synced folders: "+strings.Join(names, ", "))
+}
+
+// whyNotHosted returns why the host fails to open the folder top, or "".
+func whyNotHosted(top string, env func(string) string) string {
+	h, err := config.FindHomes(env)
+	if err != nil {
+		return ""
+	}
+	hosted, _ := host.Of(h).Status(context.Background()) // there may be no host
+	return hostFailure(hosted, config.Folder{Path: top}, false)
 }
 
 // withoutMkdir replaces the advice to create a missing folder, for a command that needs a synced one.

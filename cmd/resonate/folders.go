@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -14,6 +15,7 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/host"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 	"resonate/folder"
@@ -39,6 +41,7 @@ func userFolders(ctx context.Context, env func(string) string) ([]folderStatus, 
 		return nil, err
 	}
 	found := h.Lister(env("HOME")).List(ctx)
+	hosted, _ := host.Of(h).Status(ctx) // there may be no host
 	all := make([]folderStatus, len(found))
 	var asking sync.WaitGroup
 	for i, f := range found {
@@ -49,6 +52,7 @@ func userFolders(ctx context.Context, env func(string) string) ([]folderStatus, 
 			} else if !errors.Is(err, control.ErrNoDaemon) {
 				facts.Failure = "its daemon does not respond: " + err.Error()
 			}
+			facts.Failure = cmp.Or(hostFailure(hosted, f, facts.Status != nil), facts.Failure)
 			all[i] = folderStatus{f.Path, facts.Status, health.Of(facts).Verdict, f.MovedTo}
 		})
 	}
@@ -69,6 +73,39 @@ func factsOf(f config.Folder) health.Facts {
 		facts.Failure = f.Err.Error()
 	}
 	return facts
+}
+
+// hostFailure returns why the host cannot run a folder that is not missing, or "". If the folder has a daemon, that may
+// be outside the host.
+func hostFailure(hosted host.Status, f config.Folder, hasDaemon bool) string {
+	switch in := hosted.At(f.Path); {
+	case in.State == host.Stuck:
+		return in.Error + "; " + in.Remedy
+	case in.State == host.Failed && !hasDaemon && !f.Missing:
+		return strings.TrimSuffix("the host keeps trying to open it: "+in.Error+"; "+in.Remedy, "; ")
+	}
+	return ""
+}
+
+// outsideLimit returns a note on the running folders that the machine's bandwidth limit does not cover, or "".
+func outsideLimit(env func(string) string, all ...*control.Status) string {
+	h, err := config.FindHomes(env)
+	if err != nil {
+		return ""
+	}
+	if m, err := h.Machine(); err != nil || m.MaxSend == 0 && m.MaxRecv == 0 {
+		return ""
+	}
+	var outside []string
+	for _, st := range all {
+		if st != nil && !st.Hosted && filepath.Dir(st.Folder.Path) != h.WitnessDir() {
+			outside = append(outside, display.Name(st.Folder.Path))
+		}
+	}
+	if len(outside) == 0 {
+		return ""
+	}
+	return "the machine's bandwidth limit does not cover folders outside the host: " + strings.Join(outside, ", ")
 }
 
 // missingNote returns the verdict on the folder c.dir if that is missing, and otherwise "".
@@ -110,6 +147,11 @@ func showFolders(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
+	var running []*control.Status
+	for _, f := range all {
+		running = append(running, f.Status)
+	}
+	defer c.warn(outsideLimit(c.Env, running...))
 	return printFolders(c, all)
 }
 
@@ -161,5 +203,5 @@ func makeFirst(s *config.Settings, h config.Homes) error {
 	if !isFirst(s, h) {
 		return nil // Settings.Check reports what is wrong
 	}
-	return makeMissing(s.Dir)
+	return makeMissing(s.Dir, h)
 }

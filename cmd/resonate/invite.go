@@ -29,7 +29,8 @@ contains a secret, and this node's fingerprint, by which the other machine verif
 replaces the previous one; -cancel revokes it.
 
 After the first invitation the daemon listens on all addresses of this machine, unless you set -listen. If the
-folder has no daemon, one is started in the foreground, with the folder's settings and the daemon's flags. With -relay, the other machine
+folder has no daemon, one is started in the foreground, with the folder's settings and the daemon's flags. But at a
+terminal, without such flags, a host that is running takes the folder instead. With -relay, the other machine
 joins through that relay, and both keep using it.`,
 		takes: folderOperand,
 		define: func(set *flag.FlagSet, c *call) action {
@@ -51,7 +52,12 @@ joins through that relay, and both keep using it.`,
 					return err
 				}
 				if !locate.HasDaemon(ctx, c.dir) {
-					return i.startDaemon(ctx, s)
+					if !goesToHost(ctx, c, c.dir, s, "relay") {
+						return i.startDaemon(ctx, s)
+					}
+					if err := handToHost(ctx, c, c.dir); err != nil {
+						return err
+					}
 				}
 				if len(s.Exclude) > 0 { // the new machine would get the files that the user meant to exclude
 					return failure.Usage{

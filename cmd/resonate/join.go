@@ -6,8 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
 	"runtime"
 	"strings"
 
@@ -15,6 +13,7 @@ import (
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/manage"
 	"resonate/cmd/resonate/internal/server"
 	"resonate/cmd/resonate/internal/terminal"
 	"resonate/members"
@@ -36,7 +35,7 @@ merges them: nothing is deleted, and if a file differs, both versions are kept. 
 with all members, not only the inviter.
 
 After joining, the command runs as the folder's daemon, like resonate -dir DIR and with the same flags. With
--no-daemon it exits instead.`,
+-no-daemon it exits instead. At a terminal, without such flags, a host that is running takes the folder.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
 			j := &joining{call: c}
@@ -83,7 +82,7 @@ func (j *joining) run(ctx context.Context, s *config.Settings) (err error) {
 		return err
 	}
 	undo := locate.Remember(s.Dir, h.State)
-	if err := makeMissing(s.Dir); err != nil {
+	if err := makeMissing(s.Dir, h); err != nil {
 		return err
 	}
 	defer func() {
@@ -100,19 +99,21 @@ func (j *joining) run(ctx context.Context, s *config.Settings) (err error) {
 		return failure.New("join with folder "+display.Name(j.dir), errors.New("its daemon is running"),
 			"stop it first, with: resonate stop "+display.ShellWord(j.dir))
 	}
+	hosted := !j.once && goesToHost(ctx, j.call, j.dir, s)
+	j.once = j.once || hosted
 	f.Manager, f.Portless = service.FromEnvironment(), j.once
-	return f.Run(ctx, j.console, j.join)
+	if err := f.Run(ctx, j.console, j.join); err != nil || !hosted || !j.admitted || ctx.Err() != nil {
+		return err
+	}
+	return handToHost(ctx, j.call, j.dir)
 }
 
 // makeMissing makes a folder that does not exist.
-func makeMissing(dir string) error {
+func makeMissing(dir string, h config.Homes) error {
 	if dir == "" {
 		return failure.Usage{Command: "join", Cause: "no folder was given", Remedy: "specify one with -dir; it is created if necessary"}
 	}
-	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
-		return failure.New("create folder "+display.Name(dir), err, "create its parent directory first, or name another with -dir")
-	}
-	return nil
+	return manage.MakeFolder(dir, h.State)
 }
 
 func (j *joining) join(ctx context.Context, n *node.Node) error {

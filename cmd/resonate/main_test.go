@@ -14,9 +14,9 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"go.uber.org/goleak"
 
+	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/manage"
 	"resonate/cmd/resonate/internal/server"
-	"resonate/folder"
 	"resonate/internal/level"
 )
 
@@ -62,7 +62,7 @@ func TestScripts(t *testing.T) {
 			}
 			e.Setenv("BIN", filepath.Dir(program)) // for scripts that want nothing else in PATH
 			e.Setenv("HOME", e.WorkDir+"/home")
-			e.Defer(func() { stopFolders(e.WorkDir + "/home/.local/state") })
+			e.Defer(func() { stopFolders(e.WorkDir + "/home") })
 			e.Setenv("GORACE", "atexit_sleep_ms=0") // a second for each command otherwise
 			return nil
 		},
@@ -70,11 +70,10 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// stopFolders stops the daemons that a failed script has left in the background.
-func stopFolders(stateHome string) {
-	for _, top := range folder.Folders(stateHome) {
-		_ = manage.Stop(context.Background(), top) // the script may have removed the folder
-	}
+// stopFolders stops the host and the daemons that a test has left in the background.
+func stopFolders(home string) {
+	h := config.Homes{State: home + "/.local/state", Config: home + "/.config"}
+	_, _, _ = manage.New(h, func(string) string { return home }).StopAll(context.Background()) // they may be gone
 }
 
 // exits runs args[1:] and checks that it ends with the code args[0].

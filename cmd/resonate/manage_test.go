@@ -33,11 +33,8 @@ type pageUser struct {
 
 func newPageUser(t *testing.T) *pageUser {
 	u := &pageUser{t: t, home: scratch(t)}
-	t.Cleanup(func() {
-		for _, top := range locate.Folders(u.path(".local/state")) {
-			_ = u.command("stop", top).Run() // it may be stopped already
-		}
-	})
+	u.write(".config/resonate/machine/settings.toml", "port = 0\nweb = 0\n")
+	t.Cleanup(func() { stopFolders(u.home) })
 	u.openPage(u.command("web"))
 	return u
 }
@@ -216,11 +213,11 @@ func TestPageAddsStopsAndRemovesAFolder(t *testing.T) {
 	u.do("POST add", nil, "path", "~/docs", "exclude", "./private")
 	u.fails("already synced", "POST add", "path", "docs")
 	u.fails("forget-folder", "POST add", "path", "docs/inner")
-	u.fails("no such file", "POST add", "path", "missing/below")
+	u.fails("forget-folder", "POST add", "path", "docs/missing/below")
 	u.fails("not a synced folder", "POST start", "path", "other")
-	u.lacks("docs/inner", "missing", "other", ".config/resonate/inner.toml")
+	u.lacks("docs/inner", "docs/missing", "other", ".config/resonate/inner.toml")
 
-	pid := u.status("docs").PID
+	started := u.status("docs").Started
 	u.closePage()
 	u.openPage(u.command("web"))
 	u.fails("invalid value", "POST settings", "path", "docs", "max-send", "fast")
@@ -230,8 +227,8 @@ func TestPageAddsStopsAndRemovesAFolder(t *testing.T) {
 	if u.do("GET log", &log, "path", "docs"); !strings.Contains(strings.Join(log.Lines, "\n"), "changed=max-send") {
 		t.Errorf("got the log %+v, want the new limit in it", log)
 	}
-	if st := u.status("docs"); st.PID != pid {
-		t.Errorf("got pid %d after the page was closed and a limit was set, want %d", st.PID, pid)
+	if st := u.status("docs"); !st.Hosted || !st.Started.Equal(started) {
+		t.Errorf("after the page was closed and a limit was set: got %+v, want the same node in the host", st)
 	}
 	if out, _ := u.command("ignore", "-dir", "docs").Output(); !strings.Contains(string(out), "/private") {
 		t.Errorf("got the patterns %q, want /private", out)
@@ -240,7 +237,7 @@ func TestPageAddsStopsAndRemovesAFolder(t *testing.T) {
 	u.do("POST stop", nil, "path", "docs")
 	u.do("POST start", nil, "path", "docs")
 	var settings web.Settings
-	if u.do("GET settings", &settings, "path", "docs"); settings["max-send"] != "1MiB" || u.status("docs").PID == pid {
+	if u.do("GET settings", &settings, "path", "docs"); settings["max-send"] != "1MiB" || u.status("docs").Started.Equal(started) {
 		t.Errorf("got %v, want a new daemon with the limit of 1MiB", settings)
 	}
 	u.do("POST remove", nil, "path", "docs")

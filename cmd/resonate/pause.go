@@ -1,18 +1,20 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"time"
 
 	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/manage"
 	"resonate/control"
 )
 
 func pauseCommand() command {
 	return command{
 		name:     "pause",
-		operands: "[-for T] [-json]",
+		operands: "[-all] [-for T] [-json]",
 		short:    "pause syncing, until resume or for a time",
 		example:  "resonate pause -for 2h",
 		long: `Disconnects this folder's daemon from its peers, and refuses new connections. Local changes are still
@@ -22,7 +24,16 @@ detected, and are merged with the peers' changes when syncing resumes. A pause p
 			c.folderFlags(set)
 			var length config.Duration
 			set.Var(&length, "for", "resume automatically after this `time`; 0: stay paused until resonate resume")
+			all := set.Bool("all", false, "pause all your running folders")
 			return func(ctx context.Context, operands []string) error {
+				if *all {
+					return withAll(c, operands, func(m *manage.Manager) error {
+						paused, err := m.PauseAll(ctx, time.Duration(length))
+						return cmp.Or(err, printOutcomes(c, paused, func(o manage.Outcome) string {
+							return "paused" + untilWords(*o.Paused, time.Local) + " -all\n"
+						}))
+					})
+				}
 				return c.withDaemon(ctx, func(client *control.Client) error {
 					p, err := client.Pause(ctx, time.Duration(length))
 					if err != nil {
@@ -46,26 +57,36 @@ func untilWords(p control.Paused, zone *time.Location) string {
 func resumeCommand() command {
 	return command{
 		name:     "resume",
-		operands: "[-json]",
+		operands: "[-all] [-json]",
 		short:    "resume syncing after a pause",
 		example:  "resonate resume",
 		long:     `Reconnects to the peers, within half a minute. Changes made on either side during the pause are merged.`,
 		takes:    folderOperand,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
+			all := set.Bool("all", false, "resume all your running folders")
 			return func(ctx context.Context, operands []string) error {
+				if *all {
+					return withAll(c, operands, func(m *manage.Manager) error {
+						resumed, err := m.ResumeAll(ctx)
+						return cmp.Or(err, printOutcomes(c, resumed, func(o manage.Outcome) string { return resumedWords(o.WasPaused) }))
+					})
+				}
 				return c.withDaemon(ctx, func(client *control.Client) error {
 					was, err := client.Resume(ctx)
 					if err != nil {
 						return err
 					}
-					text := "resumed\n"
-					if !was {
-						text = "it was not paused\n"
-					}
-					return c.print(map[string]bool{"was_paused": was}, text)
+					return c.print(map[string]bool{"was_paused": was}, resumedWords(was))
 				})
 			}
 		},
 	}
+}
+
+func resumedWords(wasPaused bool) string {
+	if wasPaused {
+		return "resumed\n"
+	}
+	return "it was not paused\n"
 }

@@ -13,6 +13,7 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/host"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 	"resonate/service"
@@ -21,16 +22,17 @@ import (
 func serviceCommand() command {
 	return command{
 		name:     "service",
-		operands: "install|uninstall|status|logs [-dir DIR] [-name NAME]",
+		operands: "install|uninstall|status|logs [-dir DIR] [-name NAME] [-all]",
 		verbs:    []string{"install", "uninstall", "status", "logs"},
-		short:    "run a folder's daemon in the background, as a systemd service",
-		example: `resonate service install -dir ~/shared
-resonate service logs -dir ~/shared`,
-		long: `"install" creates a systemd user service for the folder, and starts it now and at every login. If the
+		short:    "show or remove the service of a folder, or install one of its own",
+		example: `resonate service status -dir ~/shared
+resonate service logs -all -follow`,
+		long: `"install" creates a systemd user service for this folder alone, outside the host, and starts it now and at every login. If the
 folder has no configuration file, it writes NAME.toml from the flags of its last daemon, and those given here. The
 service takes over from a daemon that is running in a terminal.
 
-"uninstall" stops the service, and removes only the files that install created. The folder and its state stay.
+"uninstall" undoes install or resonate start: it stops the folder for good, and removes only the files that these created.
+The folder and its state stay. With the host's last folder, resonate.service is removed too.
 
 "status" shows the state of the service and the daemon. "logs" runs journalctl. NAME defaults to the name of the
 folder's configuration, or else the name of the folder.`,
@@ -40,6 +42,7 @@ folder's configuration, or else the name of the folder.`,
 			set.Lookup("dir").Usage = "the `folder`; by default the one that contains the working directory"
 			set.StringVar(&o.name, "name", "", "`name` of the service and of its configuration")
 			set.BoolVar(&o.follow, "follow", false, "with logs: keep printing new lines")
+			all := set.Bool("all", false, "with status, logs and uninstall: the host and all its folders")
 			set.BoolVar(&o.asJSON, "json", false, "with status: print JSON")
 			return func(ctx context.Context, operands []string) error {
 				verbs := map[string]func(context.Context) error{
@@ -47,6 +50,9 @@ folder's configuration, or else the name of the folder.`,
 				}
 				if len(operands) != 1 || verbs[operands[0]] == nil {
 					return c.usage("want one of install, uninstall, status and logs")
+				}
+				if *all {
+					return o.onHost(ctx, operands[0])
 				}
 				return verbs[operands[0]](ctx)
 			}
@@ -68,13 +74,17 @@ type served struct {
 	config config.File
 	homes  config.Homes
 	mounts bool // the folder is mounted, too
+	hosted bool // it runs in the host
 }
 
 func (v served) unit() string { return v.template().Unit(v.config.Name) }
 
 // template returns the unit's template. A mount needs the one without restrictions.
 func (v served) template() service.Template {
-	if v.mounts {
+	switch {
+	case v.hosted:
+		return service.Host
+	case v.mounts:
 		return service.Mount
 	}
 	return service.Folder
@@ -87,6 +97,7 @@ func (o serviceOptions) find() (served, error) {
 		s := config.New()
 		s.Fill(v.config, o.Env("HOME"))
 		v.mounts = s.Mount.Path != "" || o.settings.Mount.Path != ""
+		v.hosted = v.homes.IsHosted(v.config.Name) && locate.RealPath(s.Dir) == locate.RealPath(v.folder)
 	}
 	return v, err
 }
@@ -107,20 +118,27 @@ func (o serviceOptions) findConfig() (served, error) {
 		return v, err
 	}
 	folder, err := locate.Folder(o.settings.Dir)
-	if err != nil {
+	f, configured := h.FileOf(folder, o.Env("HOME"))
+	if err != nil && !(configured && errors.Is(err, locate.ErrMissing)) { // the service of a missing folder can be removed
 		return served{}, err
 	}
-	f, _ := h.FileOf(folder, o.Env("HOME"))
 	return served{folder: folder, config: f, homes: h}, nil
 }
 
-// logs replaces this process with journalctl.
-func (o serviceOptions) logs(context.Context) error {
+// logs shows the log of a folder.
+func (o serviceOptions) logs(ctx context.Context) error {
 	v, err := o.find()
 	if err != nil {
 		return err
 	}
-	args := service.Journal(v.unit(), o.follow)
+	if v.hosted {
+		return o.hostLogs(ctx, v.homes, v.config.Name)
+	}
+	return showJournal(service.Journal(v.unit(), o.follow))
+}
+
+// showJournal replaces this process with a command line of journalctl.
+func showJournal(args []string) error {
 	path, err := exec.LookPath(args[0])
 	if errors.Is(err, exec.ErrNotFound) {
 		return failure.New("show the log", errors.New("the systemd journal is unavailable: journalctl is not in PATH"), "see the logs of your service manager")
@@ -139,6 +157,19 @@ func (o serviceOptions) uninstall(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if v.hosted {
+		err = o.release(ctx, v)
+	} else {
+		err = o.removeUnit(ctx, v)
+	}
+	if err != nil {
+		return err
+	}
+	return o.unconfigure(v)
+}
+
+// removeUnit stops and removes the folder's own service.
+func (o serviceOptions) removeUnit(ctx context.Context, v served) error {
 	systemd, err := v.homes.Systemd(ctx)
 	if err != nil {
 		return err
@@ -161,6 +192,11 @@ func (o serviceOptions) uninstall(ctx context.Context) error {
 	if path != "" {
 		fmt.Fprintf(o.Out, "removed %s\n", display.Name(path))
 	}
+	return nil
+}
+
+// unconfigure removes the folder's configuration, unless the user has written or edited it.
+func (o serviceOptions) unconfigure(v served) error {
 	removed, err := v.homes.Unconfigure(v.config, v.folder, o.Env("HOME"))
 	switch _, missing := os.Lstat(v.config.Path); {
 	case err != nil:
@@ -182,6 +218,7 @@ type serviceStatus struct {
 	System  service.State   `json:"systemd"`
 	Lingers bool            `json:"lingers"`
 	Daemon  *control.Status `json:"daemon,omitempty"` // nil: none answers
+	Host    *host.Status    `json:"host,omitempty"`   // nil: the folder is not in the host, or that is not running
 }
 
 // status prints the state of the service and of its daemon.
@@ -190,21 +227,45 @@ func (o serviceOptions) status(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	systemd, err := v.homes.Systemd(ctx)
+	st, err := v.serviceStatus(ctx)
 	if err != nil {
 		return err
 	}
-	st := serviceStatus{Unit: v.unit(), Config: v.config.Path, Folder: v.folder, Lingers: service.Lingers()}
-	if st.System, err = systemd.State(ctx, v.unit()); err != nil {
-		return err
-	}
-	if st.Daemon, err = v.askDaemon(ctx); err != nil {
-		return err
+	if st.hosted().State != host.Stuck {
+		if st.Daemon, err = v.askDaemon(ctx); err != nil {
+			return err
+		}
 	}
 	if err = o.print(st, renderService(st)); err == nil && st.Daemon == nil {
 		err = failure.New(v.unit(), fmt.Errorf("%w on %s", control.ErrNoDaemon, display.Name(v.folder)), st.remedy(v))
 	}
 	return err
+}
+
+// serviceStatus asks systemd and the host. The host needs no systemd.
+func (v served) serviceStatus(ctx context.Context) (serviceStatus, error) {
+	st := serviceStatus{Unit: v.unit(), Config: v.config.Path, Folder: v.folder, Lingers: service.Lingers()}
+	if v.hosted {
+		if running, err := host.Of(v.homes).Status(ctx); err == nil {
+			st.Host = &running
+		}
+	}
+	systemd, err := v.homes.Systemd(ctx)
+	switch {
+	case err == nil:
+		st.System, err = systemd.State(ctx, v.unit())
+	case v.hosted:
+		err = nil
+	}
+	return st, err
+}
+
+// hosted returns the folder's state in the host, or the zero Folder.
+func (s serviceStatus) hosted() host.Folder {
+	if s.Host == nil {
+		return host.Folder{}
+	}
+	return s.Host.At(s.Folder)
 }
 
 // askDaemon returns the status of the folder's daemon, or nil if none runs.
@@ -218,7 +279,10 @@ func (v served) askDaemon(ctx context.Context) (*control.Status, error) {
 
 // remedy explains how to start the daemon.
 func (s serviceStatus) remedy(v served) string {
-	if s.System.File == "" {
+	if remedy := s.hosted().Remedy; remedy != "" {
+		return remedy
+	}
+	if s.System.File == "" && !v.hosted {
 		return "make it a service with: " + startAdvice(v.folder)
 	}
 	return fmt.Sprintf("see: resonate service logs -name %s; start it with: %s", v.config.Name, startAdvice(v.folder))
@@ -244,14 +308,25 @@ func renderService(s serviceStatus) string {
 		}
 	}
 	line("service", "%s: %s", s.Unit, strings.Join(parts, ", "))
+	if h := s.Host; h != nil {
+		line("host", "pid %d, at %s, with the page at %s; %s", h.PID, h.Listen, h.Page, h.Summary())
+	}
 	line("config", "%s", display.Name(s.Config))
-	line("folder", "%s", display.Name(s.Folder))
-	switch d := s.Daemon; {
+	if s.Folder != "" {
+		line("folder", "%s", display.Name(s.Folder))
+	}
+	switch d, in := s.Daemon, s.hosted(); {
+	case s.Folder == "" && s.Host != nil:
+		for _, f := range s.Host.Folders {
+			line("folder", "%s: %s", display.Name(f.Path), strings.TrimSuffix(f.State+": "+f.Error, ": "))
+		}
+	case d == nil && in.State != "":
+		line("daemon", "%s", strings.TrimSuffix(in.State+": "+in.Error, ": "))
 	case d == nil && s.System.Said != "":
 		line("daemon", "not running; its last status: %s", s.System.Said)
 	case d == nil:
 		line("daemon", "none")
-	case d.PID != s.System.PID:
+	case d.PID != s.System.PID && !d.Hosted:
 		line("daemon", "%s; not started by the service: pid %d", display.Summary(*d), d.PID)
 	default:
 		line("daemon", "%s", display.Summary(*d))

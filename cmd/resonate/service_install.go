@@ -44,7 +44,7 @@ func (o serviceOptions) install(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	v.mounts = draft.Settings().Mount.Path != ""
+	v.hosted, v.mounts = false, draft.Settings().Mount.Path != ""
 	other, err := v.otherDaemon(ctx, systemd)
 	if err := cmp.Or(err, manage.CheckTakeOver(other, draft.Settings(), o.settings)); err != nil {
 		return err
@@ -63,11 +63,18 @@ func (o serviceOptions) install(ctx context.Context) error {
 	if path != "" {
 		fmt.Fprintf(o.Out, "wrote %s\n", display.Name(path))
 	}
+	if _, err := manage.New(v.homes, o.Env).Release(ctx, v.config); err != nil {
+		return err
+	}
 	if other != nil {
 		if err := manage.Stop(ctx, v.folder); err != nil {
 			return err
 		}
-		fmt.Fprintf(o.Out, "stopped the daemon with pid %d: the service takes over\n", other.PID)
+		what := fmt.Sprintf("the daemon with pid %d", other.PID)
+		if other.Hosted {
+			what = "the folder in the host"
+		}
+		fmt.Fprintf(o.Out, "stopped %s: the service takes over\n", what)
 	}
 	return o.start(ctx, v, systemd)
 }
@@ -85,7 +92,7 @@ func (o serviceOptions) start(ctx context.Context, v served, systemd *service.Sy
 	fmt.Fprintf(o.Out, "%s is enabled and %s: %s\n", v.unit(), st.Active, display.Text(st.Said))
 	fmt.Fprintf(o.Out, "    status:   resonate service status -name %s\n", v.config.Name)
 	fmt.Fprintf(o.Out, "    log:      resonate service logs -name %s\n", v.config.Name)
-	fmt.Fprintf(o.Out, "    settings: %s; after editing, run: %s\n", display.Name(v.config.Path), startAdvice(v.folder))
+	fmt.Fprintf(o.Out, "    settings: %s; after editing, run: systemctl --user restart %s\n", display.Name(v.config.Path), v.unit())
 	if !service.Lingers() {
 		fmt.Fprintf(o.Out, "The service starts when you log in, and stops when you log "+
 			"out. To run it from boot, without a login:\nloginctl enable-linger\n")

@@ -5,14 +5,17 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/host"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/manage"
 	"resonate/cmd/resonate/internal/server"
+	"resonate/cmd/resonate/internal/terminal"
 )
 
 func startCommand() command {
@@ -23,10 +26,13 @@ func startCommand() command {
 		short:    "sync a folder in the background, and keep its settings",
 		example: `resonate start ~/shared
 resonate start ~/backup -mode receive -history-age 365d`,
-		long: `Starts the folder's daemon with the settings that it had before, and the flags that you add. These are written to
-the folder's configuration file, so they also apply to later starts, to passes and to SSH logins. With systemd the daemon
-runs as a user service, and otherwise until the machine restarts. If the daemon is running, start applies changed
-settings to it.`,
+		long: `Runs the folder in the host from now on, with the settings that it had before, and the flags that you add. These are
+written to the folder's configuration file, so they also apply to later starts, to passes and to SSH logins. With systemd the
+host is the user service resonate.service; otherwise it runs until the machine restarts. If the folder is running, start
+applies changed settings to it.
+
+The host takes over from a daemon in a terminal, and from a resonate@NAME service. A folder with a mount, or whose service you
+have changed, keeps a process of its own.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
 			set.Lookup("dir").Usage = "the `folder` to sync; by default the one that contains the working directory"
@@ -73,15 +79,28 @@ func startFolder(ctx context.Context, c *call, dir string, flags *config.Setting
 	}
 	printChanges(c, started.Saved)
 	c.warn(started.Warnings...)
-	how := "in the background, until this machine restarts"
-	switch {
-	case started.Unit != "":
-		how = "as the service " + started.Unit
-	case started.WasRunning:
-		how = "in the daemon that was running"
+	if started.Replaced != "" {
+		fmt.Fprintf(c.Out, "removed the service %s: the host takes over\n", started.Replaced)
 	}
-	_, err = fmt.Fprintf(c.Out, "%s syncs %s; settings: %s\n", display.Name(top), how, display.Name(started.File))
+	_, err = fmt.Fprintf(c.Out, "%s syncs %s; settings: %s\n", display.Name(top), whereStarted(started), display.Name(started.File))
 	return err
+}
+
+// whereStarted describes the process that runs a folder.
+func whereStarted(s manage.Started) string {
+	where := "in the background, until this machine restarts"
+	switch {
+	case s.Hosted && s.Unit != "":
+		where = "in the service " + s.Unit
+	case s.Unit != "":
+		where = "as the service " + s.Unit
+	case !s.Hosted && s.WasRunning:
+		where = "in the daemon that was running"
+	}
+	if s.Apart != "" {
+		where += " (outside the host: " + s.Apart + ")"
+	}
+	return where
 }
 
 // printChanges shows what a new configuration file has taken from the folder's last daemon.
@@ -128,3 +147,26 @@ func startAll(ctx context.Context, c *call, flags *config.Settings) error {
 
 // startAdvice returns the command that starts the daemon of a folder with its settings.
 func startAdvice(top string) string { return "resonate start " + display.ShellWord(top) }
+
+// goesToHost reports whether invite or join leaves the folder top to the host, instead of running it in the foreground.
+// Scripts rely on the latter, and flags may be meant for one run. So the host must be running, the command must have no
+// settings, and a person must have typed it, unless the folder was started before.
+func goesToHost(ctx context.Context, c *call, top string, flags *config.Settings, except ...string) bool {
+	h, err := config.FindHomes(c.Env)
+	flags.NoteOrigins(c.Env)
+	if err != nil || flags.Fresh || slices.ContainsFunc(flags.GivenKeys(), func(key string) bool { return !slices.Contains(except, key) }) {
+		return false
+	}
+	if _, err := host.Of(h).Status(ctx); err != nil {
+		return false
+	}
+	file, configured := h.FileFor(top, c.Env("HOME"))
+	return configured && h.IsHosted(file.Name) || terminal.Attended(c.console)
+}
+
+// handToHost starts the folder top for invite or join. It reports on standard error, because their output may be JSON.
+func handToHost(ctx context.Context, c *call, top string) error {
+	quiet := *c
+	quiet.Out = c.Err
+	return startFolder(ctx, &quiet, top, config.New(), true)
+}

@@ -1,37 +1,82 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
+	"path/filepath"
 
+	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/manage"
 	"resonate/control"
 )
 
 func stopCommand() command {
 	return command{
 		name:     "stop",
-		operands: "[FOLDER]",
-		short:    "stop the daemon of a folder",
+		operands: "[FOLDER] [-all]",
+		short:    "stop syncing a folder, until it is started again",
 		example:  "resonate stop ~/shared",
-		long: `Stops the daemon cleanly, as Ctrl-C does, and waits until it has released the folder. Changes that are not sent
-yet are sent after the next start. A service stays stopped until resonate start, or until you log in again; to remove it, use
-resonate service uninstall.`,
-		takes: folderOperand,
+		long: `Stops the folder cleanly, as Ctrl-C stops a daemon, and waits until it is released. The host's other folders go on.
+Changes that are not sent yet are sent after the next start. A started folder stays stopped until resonate start, or until
+the host or its service restarts, as at your next login; to stop it for good, use resonate service uninstall.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.dirFlag(set)
+			all := set.Bool("all", false, "stop all your folders, and the host")
 			return func(ctx context.Context, operands []string) error {
+				if *all {
+					return withAll(c, operands, func(m *manage.Manager) error { return stopAll(ctx, c, m) })
+				}
+				if waited, err := stopWaiting(ctx, c, operands); err != nil || waited {
+					return err
+				}
+				if err := folderOperand(set, operands); err != nil {
+					return err
+				}
 				return c.withDaemon(ctx, func(client *control.Client) error {
 					defer c.warnIfSilent()()
 					if err := client.Stop(ctx); err != nil {
-						return failure.New("stop the daemon", err, "send it SIGTERM instead; resonate status shows its pid")
+						return failure.New("stop the daemon", err, manage.StopAdvice)
 					}
-					_, err := fmt.Fprintf(c.Out, "stopped %s; start it with: %s\n", display.Name(c.dir), startAdvice(c.dir))
-					return err
+					return printStopped(c, c.dir)
 				})
 			}
 		},
 	}
+}
+
+func printStopped(c *call, top string) error {
+	_, err := fmt.Fprintf(c.Out, "stopped %s; start it with: %s\n", display.Name(top), startAdvice(top))
+	return err
+}
+
+// stopWaiting stops a folder that the host is trying to open. It may be missing. It reports whether that was all.
+func stopWaiting(ctx context.Context, c *call, operands []string) (bool, error) {
+	h, err := config.FindHomes(c.Env)
+	if err != nil || len(operands) > 1 || len(operands) == 1 && c.dir != "" {
+		return false, nil
+	}
+	top, _ := locate.Enclosing(".")
+	if named := cmp.Or(c.dir, cmp.Or(operands...)); named != "" {
+		top, _ = filepath.Abs(named) // the command reports that later
+	}
+	if waited, err := manage.New(h, c.Env).StopWaiting(ctx, top); err != nil || !waited || locate.Running(ctx, top) {
+		return false, err
+	}
+	return true, printStopped(c, top)
+}
+
+func stopAll(ctx context.Context, c *call, m *manage.Manager) error {
+	others, hostRan, err := m.StopAll(ctx)
+	if hostRan {
+		fmt.Fprintln(c.Out, "stopped the host and its folders; start them with: resonate start -all")
+	}
+	if err != nil || hostRan && len(others) == 0 {
+		return err
+	}
+	return printOutcomes(c, others, func(manage.Outcome) string { return "stopped\n" })
 }

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,11 +24,14 @@ import (
 type userSession struct {
 	t    *testing.T
 	root string // has bin/resonate, and home
-	pid  int    // of a process in the session's namespaces
+	user int32
+	pid  int // of a process in the session's namespaces
 }
 
-// sessionUser is nobody's number.
-const sessionUser = 12321
+// The numbers above sessionUser are nobody's. Each session has its own, because that names its control group.
+const sessionUser = 12320
+
+var sessions atomic.Int32
 
 // newUserSession starts one. It takes root, systemd, and control groups.
 func newUserSession(t *testing.T) *userSession {
@@ -38,7 +42,7 @@ func newUserSession(t *testing.T) *userSession {
 			skip(t, err.Error())
 		}
 	}
-	u := &userSession{t: t, root: scratch(t)}
+	u := &userSession{t: t, root: scratch(t), user: sessionUser + sessions.Add(1)}
 	exe, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -54,7 +58,7 @@ func newUserSession(t *testing.T) *userSession {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	cmd := exec.Command("unshare", "--mount", "sh", "testdata/user-systemd.sh", u.root, fmt.Sprint(sessionUser))
+	cmd := exec.Command("unshare", "--mount", "sh", "testdata/user-systemd.sh", u.root, fmt.Sprint(u.user))
 	cmd.Stderr, cmd.SysProcAttr = log, localnodes.Detached()
 	hold, err1 := cmd.StdinPipe()
 	up, err2 := cmd.StdoutPipe()
@@ -81,9 +85,9 @@ func newUserSession(t *testing.T) *userSession {
 
 // command is a command line of the user.
 func (u *userSession) command(args ...string) *exec.Cmd {
-	cmd := exec.Command("nsenter", "--mount", "-t", fmt.Sprint(u.pid), "setpriv", "--reuid", fmt.Sprint(sessionUser),
-		"--regid", fmt.Sprint(sessionUser), "--clear-groups", "env", "-i", "-C", u.home(), "HOME="+u.home(), "PATH="+u.root+"/bin:/usr/bin:/bin",
-		fmt.Sprintf("XDG_RUNTIME_DIR=/run/user/%d", sessionUser), "GORACE=atexit_sleep_ms=0")
+	cmd := exec.Command("nsenter", "--mount", "-t", fmt.Sprint(u.pid), "setpriv", "--reuid", fmt.Sprint(u.user),
+		"--regid", fmt.Sprint(u.user), "--clear-groups", "env", "-i", "-C", u.home(), "HOME="+u.home(), "PATH="+u.root+"/bin:/usr/bin:/bin",
+		fmt.Sprintf("XDG_RUNTIME_DIR=/run/user/%d", u.user), "GORACE=atexit_sleep_ms=0")
 	cmd.Args = append(cmd.Args, args...)
 	return cmd
 }
@@ -214,7 +218,9 @@ func TestServiceUnderSystemd(t *testing.T) {
 	u.want(0, "resonate stop my+notes", "start it with: resonate start .*my[+]notes'?$")
 	u.becomes(unit, "ActiveState", "^inactive$")
 	u.want(5, "resonate status my+notes", "start it with: resonate start .*my[+]notes'?$")
-	u.want(0, "resonate start my+notes", "syncs as the service "+unit)
+	u.put(".config/systemd/user/"+unit+".d/own.conf", "[Service]\nNice=1\n") // so it does not move into the host
+	u.want(0, "systemctl --user daemon-reload")
+	u.want(0, "resonate start my+notes", "syncs as the service "+unit+" .outside the host: you have changed its unit")
 	u.changesSettings(unit, config, good)
 
 	u.restarts(unit)
@@ -271,20 +277,19 @@ func (u *userSession) mounts(config, text string) {
 	if err := errors.Join(err1, err2); err != nil || own != session {
 		u.t.Errorf("the daemon is in the mount namespace %s, the session in %s: %v", own, session, err)
 	}
-	u.want(0, "systemctl --user restart resonate@* resonate-mount@*") // the upgrade step of docs/install.md
+	u.want(0, "systemctl --user try-restart resonate*") // the upgrade step of docs/install.md
 	if now := u.property(unit, "MainPID"); now == pid || now == "0" {
 		u.t.Errorf("after the restart the daemon is %s, want another than %s", now, pid)
 	}
 	u.want(0, "systemctl --user stop "+unit)
 }
 
-// syncs has another daemon of the user meet the service's, and files go both ways.
-func (u *userSession) syncs(folder string) {
+// meet runs a daemon for the folder dir, which dials the node of another folder.
+func (u *userSession) meet(folder, dir string) {
 	u.t.Helper()
 	out := u.want(0, "resonate status -json -dir "+folder)
 	listen := regexp.MustCompile(`"listen": "([^"]+)"`).FindStringSubmatch(out)
-	u.put("other/b", "b")
-	other := u.command("resonate", "-dir", u.home()+"/other", "-port", "0", "-peer", listen[1])
+	other := u.command("resonate", "-dir", u.home()+"/"+dir, "-port", "0", "-peer", listen[1])
 	other.Args = slices.Insert(other.Args, slices.Index(other.Args, "setpriv")+1, "--pdeathsig", "KILL")
 	if err := other.Start(); err != nil {
 		u.t.Fatal(err)
@@ -293,6 +298,13 @@ func (u *userSession) syncs(folder string) {
 		_ = other.Process.Kill()
 		_ = other.Wait()
 	})
+}
+
+// syncs has another daemon of the user meet the service's, and files go both ways.
+func (u *userSession) syncs(folder string) {
+	u.t.Helper()
+	u.put("other/b", "b")
+	u.meet(folder, "other")
 	u.put("my+notes/c", "c")
 	for _, name := range []string{"my+notes/b", "other/a", "other/c"} {
 		u.until(name, func() error {

@@ -1,14 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"strings"
+	"syscall"
 	"time"
 
 	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/host"
 	"resonate/cmd/resonate/internal/manage"
 	"resonate/control"
 	"resonate/folder"
@@ -18,44 +22,82 @@ import (
 
 func webCommand() command {
 	return command{
-		name:    "web",
-		short:   "show all your folders on a page in the browser",
-		example: "resonate web",
+		name:     "web",
+		operands: "[-open] [-port N]",
+		short:    "show all your folders on a page in the browser",
+		example:  "resonate web",
 		long: `Prints a link, which opens the page once, in one browser on this machine. The page shows all your synced folders,
-stopped and missing ones too, and works until this command exits.`,
+stopped and missing ones too. If the host is running, the page is the host's, at http://127.0.0.1:7372, and the browser
+stays admitted until the host restarts. Otherwise, or with -port, this command serves the page until it exits.`,
 		takes: noOperands,
 		define: func(set *flag.FlagSet, c *call) action {
-			open := set.Bool("open", false, "open the page in the browser, and exit two minutes after it is closed")
+			open := set.Bool("open", false, "open the page in the browser; if this command serves it, exit two minutes after it is closed")
+			var port config.Port
+			set.Var(&port, "port", "serve the page from this command, at this loopback `port`; 0 picks a free one")
 			return func(ctx context.Context, operands []string) error {
 				h, err := config.FindHomes(c.Env)
 				if err != nil {
 					return err
 				}
-				lister := h.Lister(c.Env("HOME"))
-				s, err := web.Listen(web.Options{
-					Sockets: func() []string { return folder.ControlSockets(h.State, h.Runtime) },
-					Past:    pastChanges,
-					Folders: func(ctx context.Context) []web.Folder { return webFolders(ctx, lister) },
-					Manager: manage.New(h, c.Env),
-				})
-				if err != nil {
-					return err
+				if !config.GivenFlags(set)["port"] {
+					if err := linkToHost(ctx, c, h, *open); !errors.Is(err, host.ErrNoHost) {
+						return err
+					}
+					port = 0 // RESONATE_PORT is meant for a daemon
 				}
-				if _, err := fmt.Fprintf(c.Out, "Open this link, which works once; Ctrl-C closes the page:\n\n  %s\n\n", s.Link()); err != nil {
-					return err
-				}
-				if *open {
-					return s.ServeInBrowser(ctx)
-				}
-				return s.Serve(ctx)
+				return servePage(ctx, c, h, port, *open)
 			}
 		},
 	}
 }
 
+// linkToHost prints a link to the page of the host.
+func linkToHost(ctx context.Context, c *call, h config.Homes, open bool) error {
+	link, err := host.Of(h).Link(ctx)
+	if err != nil {
+		return err
+	}
+	if _, err := fmt.Fprintf(c.Out, "Open this link, which works once; the page stays open while the host runs:\n\n  %s\n\n", link); err != nil || !open {
+		return err
+	}
+	return web.OpenInBrowser(ctx, link)
+}
+
+// servePage serves the page from this process.
+func servePage(ctx context.Context, c *call, h config.Homes, port config.Port, open bool) error {
+	o := webOptions(h, c.Env)
+	o.Address = "127.0.0.1:" + port.String()
+	s, err := web.Listen(o)
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return failure.New("", err, "choose another with -port; without -port you get the page of the host, if that is running")
+	}
+	if err != nil {
+		return err
+	}
+	if _, err := fmt.Fprintf(c.Out, "Open this link, which works once; Ctrl-C closes the page:\n\n  %s\n\n", s.Link()); err != nil {
+		return err
+	}
+	if open {
+		return s.ServeInBrowser(ctx)
+	}
+	return s.Serve(ctx)
+}
+
+// webOptions returns what the page shows and manages.
+func webOptions(h config.Homes, env func(string) string) web.Options {
+	lister := h.Lister(env("HOME"))
+	return web.Options{
+		Sockets: func() []string { return folder.ControlSockets(h.State, h.Runtime) },
+		Past:    pastChanges,
+		Folders: func(ctx context.Context) []web.Folder { return webFolders(ctx, h, lister) },
+		Manager: manage.New(h, env),
+	}
+}
+
 // webFolders returns the user's folders, with the start command of those that have no daemon.
-func webFolders(ctx context.Context, lister *config.Lister) []web.Folder {
+func webFolders(ctx context.Context, h config.Homes, lister *config.Lister) []web.Folder {
 	var all []web.Folder
+	hosted, _ := host.Of(h).Status(ctx) // there may be no host
 	for _, found := range lister.List(ctx) {
 		facts := factsOf(found)
 		f := web.Folder{
@@ -68,6 +110,7 @@ func webFolders(ctx context.Context, lister *config.Lister) []web.Folder {
 		} else if !errors.Is(err, control.ErrNoDaemon) {
 			f.Failure = err.Error()
 		}
+		f.Failure = cmp.Or(hostFailure(hosted, found, f.Start == ""), f.Failure)
 		all = append(all, f)
 	}
 	return all

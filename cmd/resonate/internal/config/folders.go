@@ -187,14 +187,15 @@ func (h Homes) Forget(dir, home string) (folder.Forgotten, error) {
 	return was, h.Unlist(top, home)
 }
 
-// Unlist keeps the configuration files of the folder top from listing it, until they change. The files stay, so that
-// their rules apply if the folder is started again.
+// Unlist keeps the configuration files of the folder top from listing it, until they change, and the host from
+// running it. The files stay, so that their rules apply if the folder is started again.
 func (h Homes) Unlist(top, home string) error {
 	files, err := h.Files()
 	for _, f := range files {
 		if dir := f.Folder(home); dir != "" && locate.RealPath(dir) == locate.RealPath(top) {
 			path := h.forgottenPath(f)
-			err = errors.Join(err, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(forgottenText(f, dir)), 0o600))
+			_, hostErr := h.SetHosted(f.Name, false)
+			err = errors.Join(err, hostErr, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(forgottenText(f, dir)), 0o600))
 		}
 	}
 	if err != nil {

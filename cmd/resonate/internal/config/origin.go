@@ -89,3 +89,12 @@ func Variable(name string) string {
 func (s *Settings) Given(flag string) bool {
 	return s.from[flag].from == fromFlag || s.from[flag].from == fromVariable
 }
+
+// Has reports whether a setting has any source, and so is not merely at its default.
+func (s *Settings) Has(flag string) bool { return s.from[flag].from != "" }
+
+// IsVariable reports whether the environment variable with that name is a setting.
+func IsVariable(name string) bool {
+	key, ours := strings.CutPrefix(name, "RESONATE_")
+	return ours && New().Flags.Lookup(strings.ReplaceAll(strings.ToLower(key), "_", "-")) != nil
+}

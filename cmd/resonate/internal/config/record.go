@@ -93,7 +93,7 @@ func (h Homes) UsedByPasses(top, home string) bool {
 func (h Homes) hasService(top, home string) bool {
 	f, configured := h.FileFor(top, home)
 	_, installed := service.Installed(h.Config, f.Name)
-	return configured && installed
+	return configured && (installed || h.IsHosted(f.Name))
 }
 
 // LastPass returns the file with the rules and peers that the last pass had as flags, unless the folder's configuration

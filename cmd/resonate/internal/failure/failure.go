@@ -2,6 +2,7 @@
 package failure
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 )
@@ -76,3 +77,12 @@ type Reworded struct {
 func (e Reworded) Error() string { return e.Text }
 
 func (e Reworded) Unwrap() error { return e.Err }
+
+// Advice returns the remedy that an error carries, or "".
+func Advice(err error) string {
+	var a interface{ Advice() string }
+	if errors.As(err, &a) {
+		return a.Advice()
+	}
+	return ""
+}

@@ -224,16 +224,26 @@ func WasSynced(dir, stateHome string) bool {
 	return slices.ContainsFunc(folder.Folders(stateHome), func(top string) bool { return RealPath(top) == RealPath(dir) })
 }
 
+// Missing returns the absolute path dir and its parents, from the bottom up, as far as they do not exist.
+func Missing(dir string) (missing []string) {
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		missing = append(missing, dir)
+	}
+	return missing
+}
+
 // Remember notes whether dir exists and is a synced folder. The returned function restores that: it removes a node that
-// was created in the meantime and never met a peer, and then dir if it is new and empty. It never touches a node that
-// existed before.
+// was created in the meantime and never met a peer, and then dir and its parents if they are new and empty. It never
+// touches a node that existed before.
 func Remember(dir, stateHome string) (undo func() error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return func() error { return nil }
 	}
-	_, err = os.Lstat(dir)
-	missing := errors.Is(err, fs.ErrNotExist)
+	missing := Missing(dir)
 	synced := HasMarker(dir) || WasSynced(dir, stateHome)
 	return func() error {
 		if text, err := os.ReadFile(filepath.Join(dir, folder.MarkerPath)); err == nil && !synced {
@@ -244,8 +254,8 @@ func Remember(dir, stateHome string) (undo func() error) {
 				return err
 			}
 		}
-		if missing {
-			_ = os.Remove(dir) // fails unless it is empty
+		for _, made := range missing {
+			_ = os.Remove(made) // fails unless it is empty
 		}
 		return nil
 	}

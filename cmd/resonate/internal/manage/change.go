@@ -12,6 +12,7 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/host"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 	"resonate/internal/sleep"
@@ -58,7 +59,7 @@ func (m *Manager) change(ctx context.Context, top string, draft *config.Draft, k
 		return yield(ctx, top, keys)
 	}
 	if !slices.ContainsFunc(slices.Concat(keys, before.Restart), func(key string) bool { return slices.Contains(mountKeys, key) }) {
-		if err := reload(ctx, top, keys, before); !errors.Is(err, errors.ErrUnsupported) {
+		if err := m.reload(ctx, top, keys, before); !errors.Is(err, errors.ErrUnsupported) {
 			return err
 		}
 	}
@@ -92,7 +93,7 @@ func (m *Manager) restartOnFailure(ctx context.Context, top string, steps *rollb
 }
 
 // reload has a running daemon apply its configuration, and waits until it has.
-func reload(ctx context.Context, top string, keys []string, before *control.Status) error {
+func (m *Manager) reload(ctx context.Context, top string, keys []string, before *control.Status) error {
 	var reopens bool
 	err := locate.WithDaemon(ctx, top, func(client *control.Client) (err error) {
 		reopens, err = client.Reload(ctx, keys)
@@ -104,7 +105,7 @@ func reload(ctx context.Context, top string, keys []string, before *control.Stat
 	what := "apply the settings to " + display.Name(top)
 	for {
 		switch now := locate.Daemon(ctx, top); {
-		case now == nil && errors.Is(syscall.Kill(before.PID, 0), syscall.ESRCH):
+		case now == nil && m.hasExited(ctx, before):
 			return failure.New(what, errors.New("its daemon has exited"), "see its log")
 		case now == nil || now.Started.Equal(before.Started):
 		case now.ConfigError != "":
@@ -116,4 +117,13 @@ func reload(ctx context.Context, top string, keys []string, before *control.Stat
 			return fmt.Errorf("%s: its daemon does not answer: %w", what, err)
 		}
 	}
+}
+
+// hasExited reports whether the daemon that gave a status has stopped, and is not merely opening its node again.
+func (m *Manager) hasExited(ctx context.Context, daemon *control.Status) bool {
+	if !daemon.Hosted {
+		return errors.Is(syscall.Kill(daemon.PID, 0), syscall.ESRCH)
+	}
+	st, _ := m.host().Status(ctx) // a host that has exited has no folders
+	return st.At(daemon.Folder.Path).State != host.Running
 }

@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/host"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 	"resonate/service"
@@ -32,10 +34,26 @@ func (m *Manager) Start(ctx context.Context, path string) error {
 
 // Stop implements web.Manager.
 func (m *Manager) Stop(ctx context.Context, path string) error {
-	return m.actOnKnown(path, func(top string, _ *rollback) error { return Stop(ctx, top) })
+	return m.actOnKnown(path, func(top string, _ *rollback) error {
+		_, err := m.StopWaiting(ctx, top)
+		return cmp.Or(err, Stop(ctx, top))
+	})
 }
 
-// start writes the configuration of the folder top, and starts its daemon unless one runs.
+// StopWaiting keeps the host from trying again to open the folder top, and reports whether it would have.
+func (m *Manager) StopWaiting(ctx context.Context, top string) (bool, error) {
+	st, _ := m.host().Status(ctx) // without a host, nothing waits
+	f := st.At(top)
+	if f.State != host.Missing && f.State != host.Failed && f.State != host.Starting {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
+	defer cancel()
+	return true, m.host().Stop(ctx, f.Name)
+}
+
+// start writes the configuration of the folder top, and starts it unless it has a daemon. It runs in the host, except
+// with a mount, or with a unit of its own.
 func (m *Manager) start(ctx context.Context, top string, steps *rollback) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), startTimeout) // the page may be closed meanwhile
 	defer cancel()
@@ -49,15 +67,43 @@ func (m *Manager) start(ctx context.Context, top string, steps *rollback) error 
 	if err := save(draft, steps); err != nil {
 		return err
 	}
-	if systemd, program := m.systemd(ctx); systemd != nil {
-		err = m.startService(ctx, systemd, draft, program)
-	} else {
-		err = m.startDetached(ctx, top, draft.File)
+	mounts := draft.Settings().Mount.Path != ""
+	unit, installed := service.Installed(m.homes.Config, draft.File.Name)
+	if installed && mounts != (templateOf(unit) == service.Mount) { // a mount was added or removed
+		installed, err = false, m.removeUnit(ctx, draft.File, steps)
+	}
+	switch {
+	case err != nil:
+	case mounts || installed:
+		err = m.startAlone(ctx, top, draft.File, mounts, steps)
+	default:
+		err = m.startHosted(ctx, top, draft.File, steps)
 	}
 	if err != nil {
 		return fmt.Errorf("start %s: %w", display.Name(top), err)
 	}
 	return nil
+}
+
+// startAlone starts a folder in a process of its own: as a service if there is a systemd, and otherwise detached.
+func (m *Manager) startAlone(ctx context.Context, top string, file config.File, mounts bool, steps *rollback) error {
+	if m.homes.IsHosted(file.Name) {
+		steps.add(func() error { _, err := m.homes.SetHosted(file.Name, true); return err })
+	}
+	if err := m.release(ctx, file); err != nil {
+		return err
+	}
+	systemd, program := m.systemd(ctx)
+	if systemd == nil {
+		return m.startDetached(ctx, m.logPath(file), func() bool { return locate.HasDaemon(ctx, top) }, "-config", file.Path)
+	}
+	if err := file.CheckServiceName(); err != nil {
+		return err
+	}
+	if mounts {
+		return m.startUnit(ctx, systemd, service.Mount, file.Name, program)
+	}
+	return m.startUnit(ctx, systemd, service.Folder, file.Name, program)
 }
 
 // systemd returns the user's systemd and the path of this program, or nil if daemons cannot run as services.
@@ -78,21 +124,9 @@ func save(draft *config.Draft, steps *rollback) error {
 	return err
 }
 
-// startService installs and starts the unit of a configuration. If that fails, a new unit is uninstalled again.
-func (m *Manager) startService(ctx context.Context, systemd *service.Systemd, draft *config.Draft, program string) error {
-	name, template := draft.File.Name, service.Folder
-	if draft.Settings().Mount.Path != "" {
-		template = service.Mount
-	}
-	if err := draft.File.CheckServiceName(); err != nil {
-		return err
-	}
-	unit, installed := service.Installed(m.homes.Config, name)
-	if installed && unit != template.Unit(name) { // a mount was added or removed
-		if err := uninstall(ctx, systemd, templateOf(unit), name); err != nil {
-			return err
-		}
-	}
+// startUnit installs and starts a unit. If that fails, a new unit is uninstalled again.
+func (m *Manager) startUnit(ctx context.Context, systemd *service.Systemd, template service.Template, name, program string) error {
+	installed := service.Enabled(m.homes.Config, template.Unit(name))
 	_, err := systemd.Provide(ctx, template, name, program)
 	if err == nil {
 		err = systemd.Start(ctx, template.Unit(name))
@@ -108,6 +142,24 @@ func (m *Manager) startService(ctx context.Context, systemd *service.Systemd, dr
 		_ = uninstall(ctx, systemd, template, name) // err is the one that matters
 	}
 	return err
+}
+
+// removeUnit stops and uninstalls the unit of a configuration. It is installed again if the action fails.
+func (m *Manager) removeUnit(ctx context.Context, file config.File, steps *rollback) error {
+	unit, _ := service.Installed(m.homes.Config, file.Name)
+	uninstall, err := m.uninstaller(ctx, file, true)
+	if err != nil {
+		return err
+	}
+	ctx = context.WithoutCancel(ctx)
+	steps.add(func() error {
+		systemd, program := m.systemd(ctx)
+		if systemd == nil {
+			return fmt.Errorf("install %s again: systemd does not respond", unit)
+		}
+		return systemd.Enable(ctx, templateOf(unit), file.Name, program)
+	})
+	return uninstall()
 }
 
 func uninstall(ctx context.Context, systemd *service.Systemd, template service.Template, name string) error {
@@ -137,25 +189,25 @@ func templateOf(unit string) service.Template {
 	return service.Template(template)
 }
 
-// startDetached starts a daemon in a session of its own, and waits until it accepts commands.
-func (m *Manager) startDetached(ctx context.Context, top string, file config.File) error {
+// startDetached starts this program in a session of its own, and waits until it answers.
+func (m *Manager) startDetached(ctx context.Context, logPath string, answers func() bool, args ...string) error {
 	program, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("find the program: %w", err)
 	}
-	log, isNew, err := m.openLog(file)
+	log, isNew, err := openLog(logPath)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
-	cmd := exec.Command(program, "-config", file.Path)
+	cmd := exec.Command(program, args...)
 	cmd.Args[0], cmd.Dir, cmd.Env = "resonate", "/", slices.DeleteFunc(os.Environ(), notInherited)
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, &syscall.SysProcAttr{Setsid: true}
 	if err = cmd.Start(); err == nil {
-		err = awaitStart(ctx, top, cmd, log.Name())
+		err = awaitStart(ctx, answers, cmd, log.Name())
 	}
 	if err != nil && isNew {
-		m.removeLogs(file)
+		removeLogs(logPath)
 	}
 	return err
 }
@@ -164,24 +216,25 @@ func (m *Manager) startDetached(ctx context.Context, top string, file config.Fil
 // this process's service manager.
 func notInherited(variable string) bool {
 	name, _, _ := strings.Cut(variable, "=")
-	key, ours := strings.CutPrefix(name, "RESONATE_")
-	key = strings.ReplaceAll(strings.ToLower(key), "_", "-")
-	return name == "NOTIFY_SOCKET" || ours && config.New().Flags.Lookup(key) != nil
+	return name == "NOTIFY_SOCKET" || config.IsVariable(name)
 }
 
 // awaitStart waits until the daemon that cmd has started answers. If it exits first, the error comes from its log.
-func awaitStart(ctx context.Context, top string, cmd *exec.Cmd, log string) error {
+func awaitStart(ctx context.Context, answers func() bool, cmd *exec.Cmd, log string) error {
 	exited := make(chan error, 1)
 	go func() { exited <- cmd.Wait() }() // reaps the daemon, so it lives as long as the daemon does
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
-		if locate.HasDaemon(ctx, top) {
+		if answers() {
 			return nil
 		}
 		select {
 		case <-tick.C:
 		case err := <-exited:
+			if answers() { // another command has started one at the same time
+				return nil
+			}
 			return loggedFailure(log, fmt.Errorf("the daemon has exited: %v", err))
 		case <-ctx.Done():
 			_ = cmd.Process.Kill() // it may have exited already
@@ -202,6 +255,9 @@ func loggedFailure(log string, fallback error) error {
 	return fallback
 }
 
+// StopAdvice is the remedy for a daemon that does not stop.
+const StopAdvice = "if the folder runs in the host, use resonate stop -all. Otherwise send SIGTERM to the pid that resonate status shows"
+
 // Stop stops the daemon of the folder top, if there is one, and waits until it has released the folder.
 func Stop(ctx context.Context, top string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
@@ -215,7 +271,7 @@ func Stop(ctx context.Context, top string) error {
 	}
 	defer client.Close()
 	if err := client.Stop(ctx); err != nil {
-		return failure.New("stop "+display.Name(top), err, "send the daemon SIGTERM instead; resonate status shows its pid")
+		return failure.New("stop "+display.Name(top), err, StopAdvice)
 	}
 	return nil
 }

@@ -9,11 +9,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/server"
 	"resonate/service"
 	"resonate/web"
 )
@@ -26,9 +29,11 @@ func (m *Manager) logPath(file config.File) string {
 	return filepath.Join(m.homes.State, "resonate", "logs", file.Name+".log")
 }
 
+// HostLogPath returns the log of a detached host.
+func (m *Manager) HostLogPath() string { return filepath.Join(m.homes.Store().Dir(), "host.log") }
+
 // openLog opens a detached daemon's log for appending.
-func (m *Manager) openLog(file config.File) (log *os.File, isNew bool, err error) {
-	path := m.logPath(file)
+func openLog(path string) (log *os.File, isNew bool, err error) {
 	st, missing := os.Stat(path)
 	if missing != nil {
 		err = os.MkdirAll(filepath.Dir(path), 0o700)
@@ -44,8 +49,7 @@ func (m *Manager) openLog(file config.File) (log *os.File, isNew bool, err error
 	return log, missing != nil, nil
 }
 
-func (m *Manager) removeLogs(file config.File) {
-	path := m.logPath(file)
+func removeLogs(path string) {
 	for _, p := range []string{path, path + ".old", filepath.Dir(path)} {
 		_ = os.Remove(p) // the files may be missing, and the directory may have other logs
 	}
@@ -63,6 +67,9 @@ func (m *Manager) Log(ctx context.Context, path string, lines int) (web.Log, err
 	if !configured {
 		return elsewhere, nil
 	}
+	if m.homes.IsHosted(file.Name) {
+		return m.HostLog(ctx, file.Name, lines)
+	}
 	if unit, ok := service.Installed(m.homes.Config, file.Name); ok {
 		return journal(ctx, unit, lines), nil
 	}
@@ -71,6 +78,29 @@ func (m *Manager) Log(ctx context.Context, path string, lines int) (web.Log, err
 		return elsewhere, nil
 	}
 	return web.Log{Lines: found}, err
+}
+
+// hostLines is how many of the host's last lines are searched for those of a folder.
+const hostLines = 10000
+
+// HostLog returns the host's last lines about the configuration with that name, or with "" about anything.
+func (m *Manager) HostLog(ctx context.Context, name string, lines int) (log web.Log, err error) {
+	if st, stopped := m.host().Status(ctx); st.Managed || stopped != nil && m.hostEnabled() {
+		log = journal(ctx, service.Host.File(), hostLines)
+	} else if log.Lines, err = tail(m.HostLogPath(), hostLines); errors.Is(err, fs.ErrNotExist) {
+		return web.Log{Lines: []string{}, Note: "The host was started by a command, and its log goes to that command's output."}, nil
+	}
+	if name != "" {
+		about := regexp.MustCompile(LogPattern(name))
+		log.Lines = slices.DeleteFunc(log.Lines, func(line string) bool { return !about.MatchString(line) })
+	}
+	log.Lines = log.Lines[max(0, len(log.Lines)-lines):]
+	return log, err
+}
+
+// LogPattern returns a regular expression for the host's lines, text or JSON, about the configuration with that name.
+func LogPattern(name string) string {
+	return `[ "]` + server.LogKey + `(="?|":")` + regexp.QuoteMeta(strings.ToValidUTF8(name, "")) + `("| |$)`
 }
 
 // logsElsewhere reports whether the folder's daemon is known to write to another file than log.

@@ -1,14 +1,12 @@
-// Package manage adds, joins, starts, stops, configures and removes the user's folders, and their offers. It runs a
-// folder's daemon as a service if the user has a systemd, and otherwise as a detached process. Either way the daemon
-// reads its settings from a configuration file. An action that fails is undone.
+// Package manage adds, joins, starts, stops, configures and removes the user's folders, and their offers. It runs
+// folders in the host, which is a service if the user has a systemd, and otherwise a detached process. A started folder
+// has its settings in a configuration file. An action that fails is undone.
 package manage
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -113,6 +111,9 @@ func (m *Manager) Add(ctx context.Context, f web.NewFolder) (string, error) {
 		if err := m.create(top, f.Exclude, steps); err != nil {
 			return err
 		}
+		if err := m.configure(top, f.Settings, steps); err != nil {
+			return err
+		}
 		return m.start(ctx, top, steps)
 	})
 }
@@ -124,14 +125,20 @@ func (m *Manager) create(top string, exclude []string, steps *rollback) error {
 		return err
 	}
 	steps.add(locate.Remember(top, m.homes.State))
-	if err := os.Mkdir(top, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
-		return failure.New("create folder "+display.Name(top), errors.Unwrap(err), "choose a path in a directory that exists and that you may write to")
+	if err := MakeFolder(top, m.homes.State); err != nil {
+		return err
 	}
+	return m.makeNode(top, exclude, steps)
+}
+
+// makeNode gives the directory top a node with these ignore patterns, unless it has one.
+func (m *Manager) makeNode(top string, exclude []string, steps *rollback) error {
+	steps.add(locate.Remember(top, m.homes.State))
 	if err := locate.CheckDirectory(top); err != nil {
 		return failure.New("", err, "choose a directory that you may read and write")
 	}
 	h := m.homes
-	err = patterns.Stopped{Dir: top, StateHome: h.State, ConfigHome: h.Config, RuntimeDir: h.Runtime}.BeforeStart(exclude)
+	err := patterns.Stopped{Dir: top, StateHome: h.State, ConfigHome: h.Config, RuntimeDir: h.Runtime}.BeforeStart(exclude)
 	if nested, ok := errors.AsType[*folder.NestedError](err); ok {
 		return failure.New("", errors.New(nested.Cause), nested.Remedy)
 	}
@@ -168,12 +175,15 @@ func (m *Manager) Remove(ctx context.Context, path string) (removed web.Removed,
 			return err
 		}
 		left := leave(ctx, top)
-		if err := errors.Join(uninstall(), Stop(ctx, top)); err != nil {
+		if err = uninstall(); configured {
+			err = errors.Join(err, m.release(ctx, file))
+		}
+		if err := errors.Join(err, Stop(ctx, top)); err != nil {
 			return err
 		}
 		removed = web.Removed{Path: top}
 		if configured {
-			m.removeLogs(file)
+			removeLogs(m.logPath(file))
 			gone, err := m.homes.Unconfigure(file, top, m.env("HOME"))
 			if err != nil {
 				return err

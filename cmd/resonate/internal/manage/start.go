@@ -26,12 +26,15 @@ type Saved struct {
 // Started is the result of StartWith.
 type Started struct {
 	Saved
-	Unit       string // "": the daemon is no service
+	Hosted     bool   // it runs in the host
+	Unit       string // its own, or the host's; "": it runs in no service
+	Replaced   string // the unit that was removed, because the host has taken over; or ""
+	Apart      string // why it has a process of its own, or ""
 	WasRunning bool
 	Warnings   []string
 }
 
-// StartWith writes flags to the configuration of the folder top, and has a daemon in the background run with it.
+// StartWith writes flags to the configuration of the folder top, and has the folder run with it: in the host if it can.
 func (m *Manager) StartWith(ctx context.Context, top string, flags *config.Settings) (started Started, err error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -48,24 +51,73 @@ func (m *Manager) StartWith(ctx context.Context, top string, flags *config.Setti
 			started.Warnings = append(started.Warnings, "the folder's last daemon had "+flag+", and this one does not")
 		}
 		running := locate.Daemon(ctx, top)
-		started.WasRunning = running != nil
 		systemd, _ := m.systemd(ctx)
-		if running != nil && (systemd == nil || m.isService(ctx, systemd, draft.File, running.PID)) {
+		if started.Apart, err = m.whyApart(ctx, systemd, draft); err != nil {
+			return err
+		}
+		if started.WasRunning = running != nil; started.Apart == "" {
+			started.Replaced, _ = service.Installed(m.homes.Config, draft.File.Name)
+		}
+		if m.isInPlace(ctx, systemd, draft.File, running, started) {
 			err = m.change(ctx, top, draft, flags.GivenKeys(), steps)
 		} else {
-			err = m.takeOver(ctx, top, draft, running, flags, steps)
+			err = m.takeOver(ctx, top, draft, running, flags, started.Replaced != "", steps)
 		}
-		if err == nil && systemd != nil {
-			started.Unit, _ = service.Installed(m.homes.Config, draft.File.Name)
-			started.Warnings = append(started.Warnings, m.AgentWarning(ctx, systemd, draft.Settings()))
+		if err == nil {
+			m.describe(ctx, systemd, draft, &started)
 		}
 		return err
 	})
 	return started, err
 }
 
-// takeOver saves a draft, and starts a daemon with it in place of the running one, which may be nil.
-func (m *Manager) takeOver(ctx context.Context, top string, draft *config.Draft, running *control.Status, flags *config.Settings, steps *rollback) error {
+// whyApart returns why a folder cannot run in the host, or "". systemd may be nil.
+func (m *Manager) whyApart(ctx context.Context, systemd *service.Systemd, draft *config.Draft) (string, error) {
+	unit, installed := service.Installed(m.homes.Config, draft.File.Name)
+	switch {
+	case draft.Settings().Mount.Path != "":
+		return "it has a mount", nil
+	case !installed:
+		return "", nil
+	case systemd == nil:
+		return "it has the unit " + unit + ", and systemd does not respond", nil
+	}
+	customized, err := systemd.Customized(ctx, templateOf(unit), draft.File.Name)
+	if customized && templateOf(unit) == service.Folder {
+		return "you have changed its unit", nil
+	}
+	return "", err
+}
+
+// isInPlace reports whether a daemon, which may be nil, runs where start would put it.
+func (m *Manager) isInPlace(ctx context.Context, systemd *service.Systemd, file config.File, running *control.Status, plan Started) bool {
+	switch {
+	case running == nil:
+		return false
+	case plan.Apart == "":
+		return running.Hosted && plan.Replaced == ""
+	}
+	return !running.Hosted && (systemd == nil || m.isService(ctx, systemd, file, running.PID))
+}
+
+// describe adds where a folder runs now.
+func (m *Manager) describe(ctx context.Context, systemd *service.Systemd, draft *config.Draft, started *Started) {
+	started.Hosted = started.Apart == ""
+	if systemd == nil {
+		return
+	}
+	started.Unit, _ = service.Installed(m.homes.Config, draft.File.Name)
+	if st, err := m.host().Status(ctx); started.Hosted && err == nil && st.Managed {
+		started.Unit = service.Host.File()
+	}
+	if started.Unit != "" {
+		started.Warnings = append(started.Warnings, m.AgentWarning(ctx, systemd, draft.Settings()))
+	}
+}
+
+// takeOver saves a draft, and starts the folder with it in place of the running daemon, which may be nil. With move,
+// the host replaces the folder's unit.
+func (m *Manager) takeOver(ctx context.Context, top string, draft *config.Draft, running *control.Status, flags *config.Settings, move bool, steps *rollback) error {
 	if err := cmp.Or(draft.Check(), CheckTakeOver(running, draft.Settings(), flags)); err != nil {
 		return err
 	}
@@ -74,6 +126,11 @@ func (m *Manager) takeOver(ctx context.Context, top string, draft *config.Draft,
 	}
 	if err := save(draft, steps); err != nil {
 		return err
+	}
+	if move {
+		if err := m.removeUnit(ctx, draft.File, steps); err != nil {
+			return err
+		}
 	}
 	if running != nil {
 		if err := Stop(ctx, top); err != nil {

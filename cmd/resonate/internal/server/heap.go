@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync/atomic"
 )
 
 // By default Go lets the heap double between two garbage collections. The tree of a million files is large and stays,
@@ -35,8 +36,16 @@ func (p *heapPacer) percent(live uint64) int {
 	return int(min(max(100*leastGarbage/live, leastPercent), defaultPercent))
 }
 
-// paceHeap applies a heapPacer after each garbage collection, until ctx is done.
-func paceHeap(ctx context.Context) {
+// pacing is set while the process has a pacer.
+var pacing atomic.Bool
+
+// PaceHeap applies a heapPacer after each garbage collection, until ctx is done. It does nothing if GOGC is set, or if
+// the process has a pacer already.
+func PaceHeap(ctx context.Context, env func(string) string) {
+	if env("GOGC") != "" || pacing.Swap(true) {
+		return
+	}
+	context.AfterFunc(ctx, func() { pacing.Store(false) })
 	var pacer heapPacer
 	live, current := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}, defaultPercent
 	var collected func(struct{})

@@ -80,6 +80,7 @@ func (f *Folder) openNode(log *slog.Logger) (*node.Node, error) {
 	}
 	o.OverSSH, o.Passive, o.Inviting = f.role == Temporary, f.role.passive(), s.Inviting
 	o.Relay, o.RelayConfigured = string(s.Relay), s.RelayInFile()
+	f.shareWithHost(&o)
 	if err := Instrument(&o.Folder); err != nil {
 		return nil, err
 	}

@@ -57,6 +57,8 @@ type Folder struct {
 	env    func(string) string
 	source source
 	record config.File // its path is empty if the folder has none
+
+	hosting *Hosting // nil: the folder does not run in the host
 }
 
 // A source is what the caller has said about the settings.
@@ -118,6 +120,9 @@ func (f *Folder) resolve(from source) (s *config.Settings, record config.File, e
 	}
 	if err := s.Validate(); err != nil {
 		return nil, record, err
+	}
+	if f.hosting != nil && s.Mount.Path != "" {
+		return nil, record, errMount(s.Dir)
 	}
 	if f.role.temporary() {
 		s.Mount.Path, s.HTTP = "", ""

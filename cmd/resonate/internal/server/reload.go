@@ -15,8 +15,6 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"golang.org/x/term"
-
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/terminal"
@@ -52,7 +50,7 @@ func newReloader(p *process, n *node.Node, t *notifier, reopen func()) *reloader
 	r.setters = map[string]func(*config.Settings) error{
 		"log-level": func(s *config.Settings) error { p.level.Set(s.LogLevel); return nil },
 		"peer":      func(s *config.Settings) error { return n.SetPeers(s.Peers) },
-		"relay":     func(s *config.Settings) error { return n.ConfigureRelay(string(s.Relay)) },
+		"relay":     func(s *config.Settings) error { return p.configureRelay(n, s) },
 		"max-send":  func(s *config.Settings) error { n.SetRates(int64(s.MaxSend), int64(s.MaxRecv)); return nil },
 		"max-recv":  func(s *config.Settings) error { n.SetRates(int64(s.MaxSend), int64(s.MaxRecv)); return nil },
 	}
@@ -67,10 +65,8 @@ func (r *reloader) run(ctx context.Context, hangups <-chan os.Signal, s *termina
 			return nil
 		case <-hangups:
 		}
-		if s != nil {
-			if _, _, err := term.GetSize(s.FD); err != nil {
-				return nil
-			}
+		if s.Gone() {
+			return nil
 		}
 		done := r.notifier.reloading()
 		done(r.reload())
@@ -195,9 +191,9 @@ func (r *reloader) apply(next *config.Settings, wanted func(key string) bool) (a
 	return applied, later, errors.Join(problems...)
 }
 
-// takeHangups delivers SIGHUP to a channel, instead of stopping the program, until restore is called. If the signal is
+// TakeHangups delivers SIGHUP to a channel, instead of stopping the program, until restore is called. If the signal is
 // ignored, as under nohup(1), the channel is nil.
-func takeHangups() (hangups <-chan os.Signal, restore func()) {
+func TakeHangups() (hangups <-chan os.Signal, restore func()) {
 	if signal.Ignored(syscall.SIGHUP) {
 		return nil, func() {}
 	}

@@ -54,13 +54,13 @@ func (f *Folder) Run(ctx context.Context, c terminal.Console, begin func(context
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if c.Env("GOGC") == "" {
-		paceHeap(ctx)
-	}
+	PaceHeap(ctx, f.env)
 	o, err := p.open(ctx)
-	if err == nil && f.Settings.Config != "" { // catch SIGHUP before the daemon reports that it is ready
+	if f.hosting != nil {
+		p.hangups = f.hosting.Hangups
+	} else if err == nil && f.Settings.Config != "" { // catch SIGHUP before the daemon reports that it is ready
 		var restore func()
-		p.hangups, restore = takeHangups()
+		p.hangups, restore = TakeHangups()
 		defer restore()
 	}
 	for err == nil {
@@ -78,9 +78,15 @@ func (f *Folder) Run(ctx context.Context, c terminal.Console, begin func(context
 	return err
 }
 
+// LogKey is the attribute that names the configuration of a folder in the host's log.
+const LogKey = "folder"
+
 func (p *process) openLog() {
 	p.level.Set(p.Settings.LogLevel)
 	p.log = terminal.NewLogger(p.output, p.level, p.Settings.LogJSON, p.screen != nil)
+	if p.hosting != nil {
+		p.log = p.log.With(LogKey, p.Settings.File.Name)
+	}
 }
 
 // An opened is a node that has not run yet, with its sockets.
@@ -149,7 +155,7 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 	stopped := make(chan struct{})
 	defer close(stopped)
 	stop := &stopper{cancel: cancel, stopped: stopped}
-	var cluster control.Cluster = daemonNode{n, stop, reload}
+	var cluster control.Cluster = daemonNode{n, stop, reload, p.hosting != nil}
 	if p.role.temporary() {
 		cluster = temporaryNode{n, stop}
 	}
@@ -199,7 +205,7 @@ func (p *process) attend(ctx context.Context, n *node.Node, begin func(context.C
 	if err != nil {
 		return err
 	}
-	if p.screen != nil && !p.role.passive() {
+	if p.screen != nil && !p.role.passive() && p.hosting == nil {
 		terminal.ShowStatus(ctx, p.screen, n.Replica())
 	}
 	<-ctx.Done()
@@ -211,7 +217,10 @@ type daemonNode struct {
 	*node.Node
 	control.Stopper
 	*reloader
+	hosted bool
 }
+
+func (d daemonNode) Hosted() bool { return d.hosted }
 
 // temporaryNode is the control.Cluster of a pass, a login or a command.
 type temporaryNode struct {
@@ -221,6 +230,7 @@ type temporaryNode struct {
 
 var (
 	_ control.Configurer = daemonNode{}
+	_ control.Guest      = daemonNode{}
 	_ control.Reloader   = daemonNode{}
 	_ control.Yielder    = temporaryNode{}
 )

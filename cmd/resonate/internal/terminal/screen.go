@@ -99,3 +99,12 @@ func ShowProgress(ctx context.Context, stderr io.Writer, d control.Daemon) (hide
 		line.Wait()
 	}
 }
+
+// Gone reports whether the terminal has been closed. It is false for a nil Screen.
+func (s *Screen) Gone() bool {
+	if s == nil {
+		return false
+	}
+	_, _, err := term.GetSize(s.FD)
+	return err != nil
+}

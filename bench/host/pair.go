@@ -1,0 +1,164 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"time"
+)
+
+// A machine is a home directory with a host.
+type machine struct {
+	home    string
+	program string // a copy of its own, so that PSS does not divide its pages between the two hosts
+}
+
+// A pair is two machines. After its first error, its methods do nothing.
+type pair struct {
+	ctx  context.Context
+	a, b machine
+	err  error
+}
+
+func (p *pair) fail(err error) { p.err = cmp.Or(p.err, err) }
+
+func (p *pair) machine(dir, name string) machine {
+	m := machine{filepath.Join(dir, name), filepath.Join(dir, name, "resonate")}
+	text, err := os.ReadFile(*program)
+	p.fail(errors.Join(err, os.Mkdir(m.home, 0o700), os.WriteFile(m.program, text, 0o700)))
+	p.on(m, "config", "set", "-machine", "name="+name, "listen=127.0.0.1", "port=0", "web=0")
+	return m
+}
+
+// run runs resonate without a systemd.
+func (m machine) run(ctx context.Context, args ...string) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, m.program, args...)
+	var stderr bytes.Buffer
+	cmd.Dir, cmd.Env, cmd.Stderr = m.home, []string{"HOME=" + m.home}, &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("resonate %q: %w: %s", args, err, &stderr)
+	}
+	return out, err
+}
+
+func (p *pair) on(m machine, args ...string) []byte {
+	if p.err != nil {
+		return nil
+	}
+	out, err := m.run(p.ctx, args...)
+	p.fail(err)
+	return out
+}
+
+func (p *pair) close() {
+	for _, m := range []machine{p.a, p.b} {
+		_, _ = m.run(context.Background(), "stop", "-all") // a host also exits when its directory is removed
+	}
+}
+
+func (p *pair) pause(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-p.ctx.Done():
+		p.fail(p.ctx.Err())
+	}
+}
+
+// until waits for a condition, and looks often enough to time an edit.
+func (p *pair) until(condition func() bool) {
+	for end := time.Now().Add(time.Minute); p.err == nil && !condition(); p.pause(200 * time.Microsecond) {
+		if time.Now().After(end) {
+			p.fail(errors.New("a change has not arrived after a minute"))
+		}
+	}
+}
+
+// fill makes a folder of small files on machine a.
+func (p *pair) fill(folder string, n int) {
+	content := make([]byte, 1024)
+	for i := 0; i < n && p.err == nil; i++ {
+		dir := filepath.Join(p.a.home, folder, strconv.Itoa(i/100))
+		if i%100 == 0 {
+			p.fail(os.MkdirAll(dir, 0o755))
+		}
+		rand.Read(content)
+		p.fail(os.WriteFile(filepath.Join(dir, strconv.Itoa(i)), content, 0o644))
+	}
+}
+
+// share starts a folder on a, and brings it to b: the first by an invitation, and the others by offers.
+func (p *pair) share(folder string, first bool) {
+	p.on(p.a, "start", folder)
+	if !first {
+		p.on(p.a, "offer", "b", "-dir", folder)
+		p.on(p.b, "offers", "accept", folder, "-dir", folder, "-yes")
+		return
+	}
+	var made struct {
+		Code      string
+		Addresses []string
+	}
+	if p.fail(json.Unmarshal(p.on(p.a, "invite", "-json", folder), &made)); p.err == nil {
+		p.on(p.b, "join", made.Addresses[0], made.Code, "-dir", folder, "-no-daemon")
+		p.on(p.b, "start", folder)
+		p.until(func() bool { return p.has(folder, 20) })
+	}
+}
+
+// has reports whether the first directory of a folder on b has n files.
+func (p *pair) has(folder string, n int) bool {
+	entries, _ := os.ReadDir(filepath.Join(p.b.home, folder, "0")) // it may not have arrived yet
+	return len(entries) >= n
+}
+
+// awaitFiles returns when b has n files in a folder, and is in sync.
+func (p *pair) awaitFiles(folder string, n int) error {
+	for {
+		if _, err := p.b.run(p.ctx, "wait", "-dir", folder, "-timeout", "10m"); err != nil {
+			return err
+		}
+		var st struct{ Files int }
+		out, err := p.b.run(p.ctx, "status", "-json", folder)
+		if err = cmp.Or(err, json.Unmarshal(out, &st)); err != nil || st.Files >= n {
+			return err
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+// edit saves a file of the first folder on a, and returns how long it takes to reach b.
+func (p *pair) edit() time.Duration {
+	p.pause(20 * time.Millisecond)
+	content, path := []byte(rand.Text()), filepath.Join(name(0), "0", "0")
+	began := time.Now()
+	p.fail(os.WriteFile(filepath.Join(p.a.home, path), content, 0o644))
+	p.until(func() bool {
+		got, _ := os.ReadFile(filepath.Join(p.b.home, path)) // it is replaced meanwhile
+		return bytes.Equal(got, content)
+	})
+	return time.Since(began)
+}
+
+// memory returns the proportional set size of a machine's host, in MiB.
+func (p *pair) memory(m machine) float64 {
+	var st struct{ Host struct{ PID int } }
+	p.fail(json.Unmarshal(p.on(m, "service", "status", "-all", "-json"), &st))
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", st.Host.PID))
+	found := regexp.MustCompile(`(?m)^Pss: +(\d+) kB`).FindSubmatch(text)
+	if found == nil {
+		p.fail(fmt.Errorf("read the host's memory: %v", err))
+		return 0
+	}
+	kib, _ := strconv.ParseFloat(string(found[1]), 64) // it is digits
+	return kib / 1024
+}

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/host"
+	"resonate/cmd/resonate/internal/manage"
+	"resonate/control"
+	"resonate/service"
+)
+
+// onHost runs a verb of the service command with -all.
+func (o serviceOptions) onHost(ctx context.Context, verb string) error {
+	h, err := config.FindHomes(o.Env)
+	switch {
+	case err != nil:
+		return err
+	case verb == "install":
+		return o.usage("install takes one folder; to run all in the host: resonate start -all")
+	case o.name != "" || config.GivenFlags(o.settings.Flags)["dir"]:
+		return o.usage("-all takes no folder")
+	case verb == "logs":
+		return o.hostLogs(ctx, h, "")
+	case verb == "uninstall":
+		return o.releaseAll(ctx, h)
+	}
+	st, err := served{homes: h, hosted: true, config: config.File{Path: h.Store().SettingsPath()}}.serviceStatus(ctx)
+	if err != nil {
+		return err
+	}
+	if err = o.print(st, renderService(st)); err == nil && st.Host == nil {
+		err = failure.New("", failure.Reworded{Text: host.ErrNoHost.Error(), Err: control.ErrNoDaemon}, "start it with: resonate start -all")
+	}
+	return err
+}
+
+// logLines is how much of a detached host's log is shown.
+const logLines = 1000
+
+// hostLogs shows the host's lines about the configuration with that name, or with "" all.
+func (o serviceOptions) hostLogs(ctx context.Context, h config.Homes, name string) error {
+	if service.Enabled(h.Config, service.Host.File()) {
+		args := service.Journal(service.Host.File(), o.follow)
+		if name != "" {
+			args = append(args, "--grep="+manage.LogPattern(name), "--case-sensitive")
+		}
+		return showJournal(args)
+	}
+	m := manage.New(h, o.Env)
+	if o.follow {
+		return o.usage("-follow needs systemd; the host's log is " + display.Name(m.HostLogPath()))
+	}
+	log, err := m.HostLog(ctx, name, logLines)
+	if o.warn(log.Note); err != nil || len(log.Lines) == 0 {
+		return err
+	}
+	_, err = fmt.Fprintln(o.Out, display.Lines(strings.Join(log.Lines, "\n")))
+	return err
+}
+
+// release takes a folder out of the host.
+func (o serviceOptions) release(ctx context.Context, v served) error {
+	last, err := manage.New(v.homes, o.Env).Release(ctx, v.config)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(o.Out, "the host no longer runs %s\n", display.Name(v.folder))
+	if last {
+		fmt.Fprintln(o.Out, "that was its last folder: the host is stopped and disabled")
+	}
+	return nil
+}
+
+// releaseAll removes the host, and takes all folders out of it.
+func (o serviceOptions) releaseAll(ctx context.Context, h config.Homes) error {
+	ctx, cancel := context.WithTimeout(ctx, serviceDeadline)
+	defer cancel()
+	stored, err := h.Store().Settings()
+	if err != nil {
+		return err
+	}
+	if err := manage.New(h, o.Env).RemoveHost(ctx); err != nil {
+		return err
+	}
+	fmt.Fprintln(o.Out, "the host is stopped and disabled")
+	for _, name := range stored.Folders {
+		v := served{homes: h, config: config.File{Name: name, Path: h.Path(name)}}
+		if _, err := h.SetHosted(name, false); err != nil {
+			return err
+		}
+		if v.folder = v.config.Folder(o.Env("HOME")); v.folder == "" {
+			continue
+		}
+		if err := o.unconfigure(v); err != nil {
+			return err
+		}
+	}
+	return nil
+}
