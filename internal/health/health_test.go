@@ -116,3 +116,18 @@ func TestProblemsAreListedByCause(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestMachinesAreToldApartByKey(t *testing.T) {
+	named := func(_ *Facts, s *control.Status) {
+		s.Machine, s.Peers[1].Name = "desktop", laptop.Name
+		s.Peers[0].Machine, s.Peers[0].MachineID, s.Peers[1].Machine, s.Peers[1].MachineID = "laptop", "old", "laptop-2", "new"
+		s.StillShared = []control.StillShared{{Machine: "laptop", MachineID: "old", Operand: "laptop", Folders: []string{"/a", "/b"}}}
+	}
+	r := Judge([]Facts{synced("/a", named), synced("/b", named)}, time.Time{})
+	if len(r.Machines) != 2 || r.Machines[1].ID != "new" || len(r.Machines[1].Shares) != 2 || r.Machine != "desktop" {
+		t.Errorf("got %+v on %q", r.Machines, r.Machine)
+	}
+	if p := r.Problems; len(p) != 1 || p[0].Title != "laptop still has a, b" || p[0].MachineID != "old" || !strings.Contains(p[0].Remedy, "machines remove laptop") {
+		t.Errorf("got the problems %+v", p)
+	}
+}
