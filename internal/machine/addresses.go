@@ -40,7 +40,7 @@ func (m *Machine) setAddress() []string {
 }
 
 // addresses returns those of some memberships. Host names that were joined come first, because they follow the machine.
-// Then come those that have worked, and then the announced ones, the newest first.
+// Then come those of the newest profile, those that have worked, and those of older profiles.
 func (m *Machine) addresses(use func(place) bool) []string {
 	var all []*Membership
 	for at, in := range m.current() {
@@ -49,15 +49,18 @@ func (m *Machine) addresses(use func(place) bool) []string {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b *Membership) int { return b.Time.Compare(a.Time) })
-	var joined, reached, announced []string
-	for _, in := range all {
+	var joined, likely, announced []string
+	for i, in := range all {
 		joined, announced = append(joined, in.Joined...), append(announced, in.Announced...)
 		if in.Reached != "" {
-			reached = append(reached, in.Reached)
+			likely = append(likely, in.Reached)
+		}
+		if i == 0 {
+			likely = append(likely, in.Announced...)
 		}
 	}
 	named := slices.DeleteFunc(slices.Clone(joined), func(addr string) bool { return !hasName(addr) })
-	return distinct(slices.Concat(named, reached, announced, joined))
+	return distinct(slices.Concat(named, likely, announced, joined))
 }
 
 func hasName(addr string) bool {
@@ -65,15 +68,15 @@ func hasName(addr string) bool {
 	return err != nil
 }
 
-// withPorts combines the host names in addresses with the node's own port. The port that came with a name may be that
-// of a stopped folder, or of an earlier release, which leads to no other.
+// withPorts combines the hosts in addresses with the node's own port. The port that came with a host may be that of
+// a stopped folder, or of an earlier release, which leads to no other.
 func withPorts(addresses, own []string) (combined []string) {
 	if len(own) == 0 {
 		return nil
 	}
 	_, port, _ := net.SplitHostPort(own[0])
 	for _, addr := range addresses {
-		if host, _, err := net.SplitHostPort(addr); err == nil && hasName(addr) {
+		if host, _, err := net.SplitHostPort(addr); err == nil {
 			combined = append(combined, net.JoinHostPort(host, port))
 		}
 	}

@@ -206,7 +206,7 @@ func TestAddressesAreShared(t *testing.T) {
 	h.learn("c", on("server", "s:c", "10.0.0.1:3"))
 	k := h.update(func(k *Known) { k.Of(node("s:c")).Address = "10.0.0.5:5" })
 	got := strings.Join(k.Addresses(node("c"), node("s:c"), []string{"10.0.0.1:3"}), " ")
-	if want := "10.0.0.5:5 10.0.0.1:3 example.net:1 10.0.0.7:7 10.0.0.9:2 10.0.0.1:1 example.net:3"; got != want {
+	if want := "10.0.0.5:5 10.0.0.5:3 10.0.0.1:3 example.net:1 10.0.0.7:7 10.0.0.9:2 10.0.0.1:1 example.net:3 10.0.0.7:3 10.0.0.9:3"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	if got := k.Addresses(node("a"), node("x:a"), nil); len(got) != 0 {

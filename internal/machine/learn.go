@@ -88,6 +88,9 @@ func (n *Node) note(via string, member Member, own bool) {
 		in.AdmittedBy = member.AdmittedBy.String()
 	}
 	if own {
+		if !slices.Equal(in.Announced, member.Addresses) {
+			in.Reached = "" // it has moved
+		}
 		in.Claims, in.Announced, in.Time = member.Claim.Name, member.Addresses, member.Claim.Time.UTC()
 	}
 	if len(member.Joined) > 0 {
