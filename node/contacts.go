@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"resonate/folder"
+	"resonate/internal/machine"
 	"resonate/internal/relay"
 	"resonate/members"
 	"resonate/merkle"
@@ -28,7 +29,8 @@ type Contacts struct {
 	identity *sshconn.Identity // nil: the folder has no node yet
 	trust    sshconn.TrustFile
 	reach    reach
-	members  []members.Member // without this node
+	members  []members.Member // without this node; those of removed machines count as forgotten
+	machines *machine.Known
 }
 
 // ReadContacts reads the state directory of a node. If that does not exist, there are no contacts.
@@ -47,6 +49,10 @@ func ReadContacts(state, configHome string) (c *Contacts, err error) {
 		return nil, err
 	}
 	c.members = slices.DeleteFunc(slices.Clone(set.List()), func(m members.Member) bool { return m.ID == set.Key().ID() })
+	c.machines, _ = machine.Store{StateHome: filepath.Dir(filepath.Dir(state))}.Load() // the node runs without it, too
+	for i, m := range c.members {
+		c.members[i].Forgotten = m.Forgotten || c.machines.IsRemoved(m.ID.String())
+	}
 	c.reach, err = loadReach(filepath.Join(state, reachFile))
 	c.Relay = c.reach.relay
 	return c, err
@@ -71,7 +77,8 @@ func (c *Contacts) List(configured []string) (list []Contact) {
 		}
 		met := slices.DeleteFunc(slices.Clone(remembered), func(addr string) bool { return c.Met(addr) != m.ID.String() })
 		near := neighbourAt(c.state, m.ID, thisMachine())
-		addresses := slices.DeleteFunc(slices.Concat(met, near, m.Addresses), relay.IsAddress)
+		dialled := c.machines.Addresses(filepath.Base(c.state), m.ID.String(), slices.Concat(near, m.Addresses))
+		addresses := slices.DeleteFunc(slices.Concat(met, dialled), relay.IsAddress)
 		if relay.IsAddress(c.Relay) {
 			addresses = append(addresses, sshconn.RelayPrefix)
 		}

@@ -21,15 +21,16 @@ func (k *Known) Addresses(via, node string, own []string) []string {
 	if m == nil {
 		return own
 	}
-	shared := m.addresses(func(at place) bool { return at.via != via || at.node.ID != node })
+	shared, spare := spread(m.addresses(func(at place) bool { return at.via != via || at.node.ID != node }))
 	set := m.setAddress()
 	first := own[:min(len(own), half)]
-	return distinct(slices.Concat(set, withPorts(set, own), first, spread(slices.Concat(shared, withPorts(shared, own))), own))
+	return distinct(slices.Concat(set, withPorts(set, own), first, shared, withPorts(shared, own), spare, own))
 }
 
-// Addresses returns all addresses of the machine, the likeliest first.
+// Addresses returns the addresses of the machine, the likeliest first.
 func (m *Machine) Addresses() []string {
-	return distinct(slices.Concat(m.setAddress(), spread(m.addresses(func(place) bool { return true }))))
+	first, spare := spread(m.addresses(func(place) bool { return true }))
+	return distinct(slices.Concat(m.setAddress(), first, spare))
 }
 
 func (m *Machine) setAddress() []string {
@@ -83,19 +84,18 @@ func withPorts(addresses, own []string) (combined []string) {
 	return combined
 }
 
-// spread moves an address to the end if its host already has portsOfHost before it.
-func spread(addresses []string) []string {
-	var first, rest []string
+// spread returns the first portsOfHost addresses of each host, and as many spare ones.
+func spread(addresses []string) (first, spare []string) {
 	ports := map[string]int{}
-	for _, addr := range distinct(addresses) {
+	for _, addr := range addresses {
 		host, _, _ := net.SplitHostPort(addr)
 		if ports[host]++; ports[host] <= portsOfHost {
 			first = append(first, addr)
-		} else {
-			rest = append(rest, addr)
+		} else if ports[host] <= 2*portsOfHost {
+			spare = append(spare, addr)
 		}
 	}
-	return append(first, rest...)
+	return first, spare
 }
 
 // distinct removes repetitions from a list.
