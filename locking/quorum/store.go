@@ -10,7 +10,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
+	"github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/metadb"
+	"github.com/hashicorp/raft-wal/segment"
 
 	"resonate/durable"
 	"resonate/wire"
@@ -82,7 +84,8 @@ func openStore(dir string, log hclog.Logger, fault func(string) error, broken fu
 // Otherwise the next attempt would wait for the lock forever.
 func openWAL(dir string, log hclog.Logger) (*wal.WAL, error) {
 	meta := new(metadb.BoltMetaDB)
-	w, err := wal.Open(dir, wal.WithLogger(log), wal.WithSegmentSize(segmentSize), wal.WithMetaStore(meta))
+	files := wal.WithSegmentFiler(segment.NewFiler(dir, logFiles{fs.New()}))
+	w, err := wal.Open(dir, wal.WithLogger(log), wal.WithSegmentSize(segmentSize), wal.WithMetaStore(meta), files)
 	if err != nil {
 		return nil, errors.Join(err, meta.Close())
 	}

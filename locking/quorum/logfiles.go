@@ -1,0 +1,54 @@
+package quorum
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/hashicorp/raft-wal/fs"
+	"github.com/hashicorp/raft-wal/types"
+
+	"resonate/durable"
+)
+
+// logFiles is the library's access to the log's files, with a cheaper flush. A lock waits for that flush. If it changes
+// a file's size, extents or times, it also waits for the file system's journal, and so for what other programs write.
+// Therefore a new file is filled with zeros, and only its data are flushed.
+type logFiles struct{ *fs.FS }
+
+// Create implements types.VFS.
+func (logFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
+	f, err := os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	if err = fill(f, int64(size)); err == nil {
+		err = errors.Join(f.Sync(), durable.SyncDir(dir))
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close(), os.Remove(f.Name()))
+	}
+	return logFile{f}, nil
+}
+
+// fill writes size zeros. It writes page by page: the kernel would else cache them in larger units, and write a whole
+// unit for each entry.
+func fill(f *os.File, size int64) (err error) {
+	page := make([]byte, os.Getpagesize())
+	for at := int64(0); at < size && err == nil; at += int64(len(page)) {
+		_, err = f.WriteAt(page, at)
+	}
+	return err
+}
+
+// OpenWriter implements types.VFS.
+func (logFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
+	f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
+	if err != nil {
+		return nil, err
+	}
+	return logFile{f}, nil
+}
+
+// A logFile is one file of the log. On Linux it has a Sync of its own.
+type logFile struct{ *os.File }

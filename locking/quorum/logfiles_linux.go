@@ -1,0 +1,16 @@
+package quorum
+
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// Sync flushes the data of the file, and not its times.
+func (s logFile) Sync() error {
+	for {
+		if err := unix.Fdatasync(int(s.Fd())); err != unix.EINTR {
+			return os.NewSyscallError("fdatasync", err)
+		}
+	}
+}
