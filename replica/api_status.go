@@ -27,14 +27,14 @@ func (r *Replica) Status(ctx context.Context) (s control.Status, err error) {
 	if r.o.Witness {
 		s.Mode = "witness"
 	}
-	err = r.loop.Do(ctx, func() { r.status(&s) })
+	err = r.loop.DoFirst(ctx, func() { r.status(&s) })
 	return s, err
 }
 
 func (r *Replica) status(s *control.Status) {
 	s.Locks, s.Paused, s.Held, s.Recovered = r.permits.Warning(), r.pause.Status(), r.heldList(), r.lineage.Notices()
 	s.Progress, s.OnDemand = r.progress(), r.onDemand()
-	s.NotStored = r.copies.NotStored()
+	s.NotStored = r.copies.NotStored(s.Progress != nil)
 	s.Problems = make([]control.Problem, 0, r.paths.count(troubled)+r.paths.count(partlyRefused))
 	for _, path := range r.paths.sorted(troubled) {
 		s.Problems = r.problems.Append(s.Problems, path)

@@ -107,7 +107,7 @@ func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.G
 	ctx, cancel := idle.WithTimeout(ctx, barriers.ContentTime)
 	defer cancel()
 	var b *barriers.Barrier
-	err := r.loop.Do(ctx, func() {
+	err := r.loop.DoFirst(ctx, func() {
 		b = r.mountLocks.StartBarrier(g, s, true)
 		b.Persist()
 	})
@@ -117,7 +117,7 @@ func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.G
 	inside := inScopes(s)
 	comes := func(path string) bool { return inside(path) && !r.at(path).first().undoHasNoSource() }
 	flows := func(in *incoming) bool { return in.underWay() && r.at(in.path).coveredBy(inside) }
-	return r.loop.Await(ctx, func() bool {
+	return r.loop.AwaitFirst(ctx, func() bool {
 		if r.hurry(inside); !b.Passed() || r.anyIncoming(flows) {
 			idle.Reset(ctx)
 		}

@@ -48,12 +48,14 @@ func (r *requests) repeat(ctx context.Context, p *pair) error {
 	return nil
 }
 
-// report adds the slowest request of each kind.
+// report adds the median and the slowest request of each kind.
 func (r *requests) report(add func(string, float64)) {
 	if len(r.status) > 0 {
+		add("status, p50, ms", median(r.status))
 		add("slowest status, ms", slices.Max(r.status))
 	}
 	if len(r.lock) > 0 {
+		add("lock, p50, ms", median(r.lock))
 		add("slowest lock, ms", slices.Max(r.lock))
 	}
 }

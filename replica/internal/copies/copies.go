@@ -163,8 +163,11 @@ func (c *Checker) describe(path string) (q syncproto.Queried) {
 }
 
 // NotStored counts the synced files that this node ignores, cannot store or has not downloaded. In a large folder
-// counting takes a while, so the result may be a few seconds old.
-func (c *Checker) NotStored() int {
+// counting takes a while, so the result may be a few seconds old. During long work it takes far longer, and is put off.
+func (c *Checker) NotStored(working bool) int {
+	if working && c.catalog.RecordCount() > pageSize {
+		return c.notStored
+	}
 	const quick, share = 2 * time.Millisecond, 100 // a slower count takes at most 1/share of the time
 	if begun := time.Now(); !begun.Before(c.recount) {
 		c.notStored = c.catalog.FilesNotHeld()

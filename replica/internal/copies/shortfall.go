@@ -56,7 +56,7 @@ func (c *Checker) leftOut(now time.Time) uint32 {
 	case wait > 0:
 		c.loop.WakeIn(wait)
 	default:
-		s.notStored, s.recount = uint32(c.NotStored()), now.Add(shortfallInterval)
+		s.notStored, s.recount = uint32(c.NotStored(false)), now.Add(shortfallInterval)
 	}
 	return s.notStored
 }

@@ -24,6 +24,7 @@ const PollInterval = 5 * time.Millisecond
 type Loop struct {
 	ctx     context.Context
 	calls   chan func()   // run by the loop, in order
+	urgent  chan func()   // run before those
 	ended   chan struct{} // closed by End
 	endOnce sync.Once
 	workers sync.WaitGroup
@@ -35,7 +36,9 @@ type Loop struct {
 
 // New returns a loop that runs until ctx ends.
 func New(ctx context.Context) *Loop {
-	return &Loop{ctx: ctx, calls: make(chan func(), 256), ended: make(chan struct{}), timer: time.NewTimer(time.Hour)}
+	return &Loop{
+		ctx: ctx, calls: make(chan func(), 256), urgent: make(chan func()), ended: make(chan struct{}), timer: time.NewTimer(time.Hour),
+	}
 }
 
 // Context returns the context that ends the loop.
@@ -51,13 +54,29 @@ func Run[E any](l *Loop, events <-chan E, handle func(E), turn func(now time.Tim
 			return
 		case f := <-l.calls:
 			f()
+		case f := <-l.urgent:
+			f()
 		case e := <-events:
 			handle(e)
 		case <-l.timer.C:
 			l.due = time.Time{}
 		}
+		l.runUrgent()
 		runReady(l, events, handle)
+		l.runUrgent()
 		turn(time.Now())
+	}
+}
+
+// runUrgent runs the calls of DoFirst that wait.
+func (l *Loop) runUrgent() {
+	for {
+		select {
+		case f := <-l.urgent:
+			f()
+		default:
+			return
+		}
 	}
 }
 
@@ -131,11 +150,16 @@ func (l *Loop) TryPost(f func()) bool {
 }
 
 // Do runs f on the loop and waits for it. Once f is queued, the end of ctx no longer ends the wait.
-func (l *Loop) Do(ctx context.Context, f func()) error {
+func (l *Loop) Do(ctx context.Context, f func()) error { return l.do(ctx, l.calls, f) }
+
+// DoFirst is Do for a user who waits. It overtakes the queued functions, such as the results of bulk work.
+func (l *Loop) DoFirst(ctx context.Context, f func()) error { return l.do(ctx, l.urgent, f) }
+
+func (l *Loop) do(ctx context.Context, queue chan<- func(), f func()) error {
 	done := make(chan struct{})
 	call := func() { defer close(done); f() }
 	select {
-	case l.calls <- call:
+	case queue <- call:
 	case <-l.ended:
 		return ErrStopped
 	case <-ctx.Done():
@@ -175,8 +199,17 @@ func (l *Loop) Await(ctx context.Context, cond func() bool) error {
 
 // AwaitEvery is Await for a wait that may be long. An otherwise idle loop checks cond at the given interval.
 func (l *Loop) AwaitEvery(ctx context.Context, every time.Duration, cond func() bool) error {
+	return l.await(ctx, l.calls, every, cond)
+}
+
+// AwaitFirst is Await for a user who waits: cond is checked before the queued functions have run.
+func (l *Loop) AwaitFirst(ctx context.Context, cond func() bool) error {
+	return l.await(ctx, l.urgent, PollInterval, cond)
+}
+
+func (l *Loop) await(ctx context.Context, queue chan<- func(), every time.Duration, cond func() bool) error {
 	c := &condition{cond, every, make(chan struct{})}
-	if err := l.Do(ctx, func() { l.conditions = append(l.conditions, c) }); err != nil {
+	if err := l.do(ctx, queue, func() { l.conditions = append(l.conditions, c) }); err != nil {
 		return err
 	}
 	select {

@@ -89,3 +89,24 @@ func TestCall(t *testing.T) {
 		}
 	})
 }
+
+func TestDoFirstOvertakesQueuedCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		proceed := make(chan struct{})
+		l, stop := start(t, func(time.Time) { <-proceed })
+		defer stop()
+		l.Post(func() {})
+		synctest.Wait() // the loop is in its turn
+		done, before := 0, -1
+		for range 100 {
+			l.Post(func() { done++ })
+		}
+		go l.DoFirst(t.Context(), func() { before = done })
+		synctest.Wait()
+		close(proceed)
+		synctest.Wait()
+		if before < 0 || before > 1 {
+			t.Errorf("%d queued calls ran first, want at most 1", before)
+		}
+	})
+}
