@@ -61,7 +61,7 @@ var imports = map[string][]string{
 	cli + "localnodes": {cli + "config", cli + "display", cli + "failure", cli + "locate", "control", "internal/sleep"},
 	cli + "locate":     {cli + "display", cli + "failure", "control", "folder"},
 	cli + "lockrun":    {cli + "child", cli + "display", cli + "failure", cli + "terminal", "control", "internal/sleep"},
-	cli + "patterns":   {cli + "display", cli + "failure", cli + "locate", "control", "folder", "ignore", "beneath", "internal/rules"},
+	cli + "patterns":   {cli + "display", cli + "failure", cli + "locate", "control", "folder", "ignore", "beneath", "internal/rules", "internal/sleep"},
 	cli + "server": {
 		cli + "buildinfo", cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns",
 		cli + "terminal", "chores", "control", "desktop", "durable", "folder", "fusefs", "internal/relay",
@@ -122,6 +122,12 @@ var imports = map[string][]string{
 		"syncproto/sshconn", "textmerge", "transfer", "watcher",
 		"replica/internal/events", "replica/internal/problems",
 		"internal/gitrepo", "replica/internal/gitsync", "internal/idle", "replica/internal/expected",
+		"replica/internal/selection",
+	},
+	"replica/internal/selection": {
+		"beneath", "control", "durable", "folder", "ignore", "merkle", "replica/internal/catalog",
+		"replica/internal/copies", "replica/internal/loop", "replica/internal/pathlist", "replica/internal/placer",
+		"replica/internal/problems", "replica/internal/session", "replica/internal/temps", "syncproto",
 	},
 	"replica/internal/barriers": {
 		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "replica/internal/session",

@@ -205,17 +205,22 @@ func (fo *Folder) loadIdentity(known bool) error {
 	return fo.WriteMarker()
 }
 
-// keepOwnRules gives a new node the ignore patterns of the folder's previous one, whose state directory may be "".
-// Otherwise it would send what the user has kept private.
+// keepOwnRules gives a new node the ignore patterns and the selection of the folder's previous one, whose state
+// directory may be "". Otherwise it would send what the user has kept private.
 func (fo *Folder) keepOwnRules(previous string) error {
 	if previous == "" {
 		return nil
 	}
-	text, err := os.ReadFile(filepath.Join(previous, ownRules))
-	if err != nil {
-		return IgnoreMissing(err)
+	for _, name := range []string{ownRules, selectionFile} {
+		text, err := os.ReadFile(filepath.Join(previous, name))
+		if err == nil {
+			err = durable.ReplaceFile(filepath.Join(fo.State, name), text)
+		}
+		if IgnoreMissing(err) != nil {
+			return err
+		}
 	}
-	return durable.ReplaceFile(filepath.Join(fo.State, ownRules), text)
+	return nil
 }
 
 // belongsTo reports whether the folder belongs to the node that its marker names, whose state directory is state. It

@@ -27,6 +27,8 @@ package folder
 //	key             the node's SSH key
 //	place           the folder's last path, so that a missing marker is noticed
 //	ignore          this machine's own ignore patterns
+//	selection       the directories that this machine keeps: a word and a quoted path on each line
+//	selection-moves the renames made here that unselected directories have yet to follow: both names, quoted
 //	members         the signed statements that define the cluster's members
 //	reach           whether to listen beyond this machine, the addresses by which this node joined, and the nodes that
 //	                it met there and through SSH logins

@@ -45,6 +45,10 @@ type Rules struct {
 	deepest map[string]bool         // directories at MaxDepth about whose contents a caller has asked
 	own     []string                // the lines of that file
 	unsure  error                   // why the meaning of own is uncertain, or nil
+
+	choice      choice // the selected directories: see selection.go
+	choicePath  string
+	savedChoice []byte // what that file holds
 }
 
 // newRules reads the machine's own patterns. state is the node's state directory, and o names resonate's other
@@ -70,13 +74,18 @@ func newRules(root *beneath.Root, state string, o Options) (*Rules, error) {
 	s.matcher = ignore.New(own, s.load)
 	s.ours = findOurs(root.Name(), o)
 	s.matcher.Reserve(s.reserved)
-	return s, nil
+	return s, s.loadChoice(state)
 }
 
 // Ignored reports whether a path is ignored.
 func (s *Rules) Ignored(path string, isDir bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.choice.synced.LeavesOut(path, isDir) || s.ignoredOtherwise(path, isDir)
+}
+
+// ignoredOtherwise is Ignored without the selection. The caller holds the mutex.
+func (s *Rules) ignoredOtherwise(path string, isDir bool) bool {
 	top, _ := cutAtDepth(path)
 	if s.mountAbove(top) {
 		return true
@@ -122,7 +131,11 @@ func (s *Rules) Mounted(dir string) bool {
 func (s *Rules) Match(path string, isDir bool) (ignore.Rule, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.match(path, isDir)
+	rule, ignored := s.match(path, isDir)
+	if !ignored && s.choice.synced.LeavesOut(path, isDir) {
+		return selectionRule, true
+	}
+	return rule, ignored
 }
 
 // load reads the rules of a directory for the matcher. It leaves errors for Refresh to report. If the file is

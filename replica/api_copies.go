@@ -17,4 +17,6 @@ func (h copiesHost) Differences() (refused, held int) {
 	return h.r.paths.count(partlyRefused), h.r.paths.count(onHold)
 }
 
-func (h copiesHost) Selective() bool { return h.r.o.Lazy || h.r.rules.HasOwn() }
+func (h copiesHost) Selective() bool {
+	return h.r.o.Lazy || h.r.rules.HasOwn() || !h.r.rules.Selection().IsZero()
+}

@@ -37,6 +37,10 @@ func (r *Replica) ignoresIncoming(in *incoming) bool {
 
 // foundIgnored handles an ignored path that exists on disk.
 func (r *Replica) foundIgnored(path string, info beneath.Info, scan bool) {
+	if info.Kind == beneath.Dir && r.selection.Adopt(path) {
+		r.found(path, info, scan)
+		return
+	}
 	if r.rules.Mounted(path) {
 		r.reportOtherDevice(path)
 	} else if len(r.at(path).incoming) == 0 {
@@ -75,6 +79,7 @@ func (r *Replica) markIgnored(path string) {
 // missingIgnored handles a missing path that is or was ignored. It returns false if this is a deletion.
 func (r *Replica) missingIgnored(path string) bool {
 	r.noteLeftShrank(path)
+	r.selection.NoteMissing(path)
 	rec := r.catalog.Record(path)
 	if r.catalog.IgnoresKnown(path) {
 		r.markIgnored(path)
@@ -254,10 +259,18 @@ func (r *Replica) ignoresChange(c *change) bool {
 }
 
 // ignoresPart reports whether a path at or below from is ignored here, or would be after a move to to ("": no move). An
-// operation on the whole subtree is then applied, or announced, path by path.
-func (r *Replica) ignoresPart(from, to string) bool {
+// operation on the whole subtree is then applied, or announced, path by path. What is not selected under either name
+// can follow a peer's move, but not one made here: no peer may have those files under their new names.
+func (r *Replica) ignoresPart(from, to string, byPeer bool) bool {
 	is := func(path string, isDir bool) bool {
-		return r.catalog.IgnoresKnown(path) || (to != "" && r.rules.Ignored(to+path[len(from):], isDir))
+		if to == "" {
+			return r.catalog.IgnoresKnown(path)
+		}
+		there := to + path[len(from):]
+		if byPeer && r.rules.LeftOut(path, isDir) && r.rules.LeftOut(there, isDir) {
+			return false
+		}
+		return r.catalog.IgnoresKnown(path) || r.rules.Ignored(there, isDir)
 	}
 	found := is(from, r.tree.Get(from).IsDir())
 	for path, e := range r.tree.All(from) {

@@ -11,9 +11,9 @@ import (
 	"resonate/syncproto"
 )
 
-// A lazy node can announce a version whose content it does not have, as after a rename. The receiver then searches for
-// the content by its hash: in its own folder and history, and then in those of its peers. It gives the version up when
-// every member that can have the content has answered that it has not.
+// A node that is lazy, or keeps only some directories, can announce a version whose content it does not have, as after
+// a rename. The receiver then searches for the content by its hash: in its own folder and history, and then in those of
+// its peers. It gives the version up when every member that can have the content has answered that it has not.
 
 // searchState is the loop's state of these searches.
 type searchState struct {
@@ -31,7 +31,7 @@ const (
 
 // onlyLazyAnnounced reports whether no node that keeps all contents has announced a version.
 func (r *Replica) onlyLazyAnnounced(in *incoming) bool {
-	return !slices.ContainsFunc(in.from, func(p *peer) bool { return !r.lazy[p.ID] })
+	return !slices.ContainsFunc(in.from, func(p *peer) bool { return !r.lazy[p.ID] && !r.copies.LeavesOut(p) })
 }
 
 // searchContent is called when a fetch has found no source. The version waits until the search has ended.

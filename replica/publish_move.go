@@ -152,7 +152,7 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 		return false
 	case r.catalog.CurrentDisk(to).Kind != 0 || r.tree.Get(to).Live() || r.tree.HasLive(to):
 		return false
-	case r.ignoresPart(from, to):
+	case r.ignoresPart(from, to, false):
 		return false
 	}
 	covers := folder.Below(from, to)

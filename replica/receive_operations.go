@@ -86,6 +86,7 @@ func (r *Replica) handleTreeOp(p *peer, m syncproto.Message) error {
 		return err
 	}
 	op.flushed = r.flushedTreeOp
+	r.selection.RenamedByPeer(op.from, op.to)
 	switch {
 	case !r.derivable(op), r.passesLock(op), op.to != "" && !r.move(op):
 		r.sessions.Send(p, &syncproto.Expand{Seq: op.seq})

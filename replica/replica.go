@@ -19,7 +19,7 @@
 //	apply*     put those in place
 //	recover*   after a crash, a failed write or a restored backup
 //	lock*      the cluster's locks; mount*: those of the mount
-//	lazy*      files on demand
+//	lazy*      files on demand; selection: only some directories
 //	api*       what users and scripts ask for
 package replica
 
@@ -75,6 +75,7 @@ import (
 	"resonate/replica/internal/report"
 	"resonate/replica/internal/reread"
 	"resonate/replica/internal/rollback"
+	"resonate/replica/internal/selection"
 	"resonate/replica/internal/session"
 	"resonate/replica/internal/shelf"
 	"resonate/replica/internal/spans"
@@ -193,6 +194,7 @@ type Replica struct {
 	marks      *marks.Marker
 	permits    *permits.Manager
 	rollback   *rollback.Undoer
+	selection  *selection.Keeper
 	sessions   *session.Manager
 	spans      spans.Tracker
 	temps      *temps.Manager
@@ -282,6 +284,7 @@ func Open(o Options) (*Replica, error) {
 		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Sessions: r.sessions, Delivery: r.delivery,
 		Host: fileHost{r}, Writer: fileHost{r}, Log: r.log,
 	})
+	r.selection = r.newSelection()
 	r.pause = pause.Switch{State: p.State, Name: r.Name, Loop: r.loop, Journal: r.journal, Log: r.log, Resumed: o.Resumed}
 	r.reread = reread.Reader{Folder: p, Catalog: r.catalog, Loop: r.loop, Log: r.log, Reread: func(path string) {
 		r.doubtContent(path)
@@ -297,7 +300,7 @@ func Open(o Options) (*Replica, error) {
 	r.rollback = rollback.New(p, r.catalog, time.Duration(r.tick), r.loop, r.temps, rollbackHost{r}, r.log)
 	r.batches = batches.Load(p.State, r.rollback.Load(), r.log)
 	if err := errors.Join(r.mountLocks.Load(), r.sessions.LoadMembers(), r.marks.Load(), r.openCache(), r.load(), r.pause.Load(), r.renames.Load(p.State),
-		r.unlockedMoves.Load(p.State)); err != nil {
+		r.unlockedMoves.Load(p.State), r.selection.Load()); err != nil {
 		r.Close()
 		return nil, err
 	}

@@ -46,6 +46,9 @@ func (r *Replica) detectMove(path string, info beneath.Info) {
 		r.origins.Forget(info.Inode)
 		return
 	}
+	if info.Kind == beneath.Dir && r.o.Mode == Both {
+		r.selection.RenamedHere(from, path)
+	}
 	r.movedTo(path, info)
 	if rec := r.catalog.Record(path); read && rec != nil && rec.Kind != merkle.Dir && rec.Inode == info.Inode {
 		rec.CTime = info.CTime // to which the rename has set it

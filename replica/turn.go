@@ -104,6 +104,7 @@ func (r *Replica) tidy(now time.Time) {
 	}
 	r.bases.Tend(now)
 	r.git.Tend()
+	r.selection.Tend(now)
 	r.dropOldParts(now)
 	r.marks.Tend(now)
 	r.takeBackMoves(now)

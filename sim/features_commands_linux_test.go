@@ -133,6 +133,20 @@ func (n *node) replicaCommand(ctx context.Context, s step) (result any, err erro
 		return do(ctx, s.args)
 	}
 	switch s.verb {
+	case "select":
+		return nil, r.Select(ctx, control.SelectionChange{Remove: []string{""}, Add: s.args})
+	case "select-add":
+		return nil, r.Select(ctx, control.SelectionChange{Add: s.args})
+	case "select-remove":
+		return nil, r.Select(ctx, control.SelectionChange{Remove: s.args})
+	case "select-all":
+		return nil, r.Select(ctx, control.SelectionChange{Add: []string{""}})
+	case "selected": // "+DIR" for a selected directory, and "-DIR" for an unselected one
+		sel, err := r.Selection(ctx, "")
+		words := func(sign string, dirs []string) []string {
+			return wordsOf(dirs, func(dir string) string { return sign + dir })
+		}
+		return append(words("+", sel.Selected), words("-", sel.Unselected)...), err
 	case "ignored":
 		list, err := r.Ignored(ctx)
 		return wordsOf(list, func(p control.Pattern) string { return p.Pattern }), err

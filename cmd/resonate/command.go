@@ -81,6 +81,7 @@ func commands() []command {
 		helpCommand(),
 	)
 	group("Control",
+		selectCommand(),
 		ignoreCommand(),
 		pauseCommand(),
 		resumeCommand(),

@@ -54,15 +54,21 @@ them all. If a rule overrides a pattern, the command names that rule, and exits 
 				if !locate.IsStopped(err) || verb != "add" && !locate.HasMarker(c.dir) {
 					return err
 				}
-				h, err := config.FindHomes(c.Env)
+				stopped, err := stoppedFolder(c)
 				if err != nil {
 					return err
 				}
-				log := slog.New(terminal.NewHandler(c.Err, slog.LevelWarn))
-				return do(patterns.Stopped{Dir: c.dir, StateHome: h.State, ConfigHome: h.Config, RuntimeDir: h.Runtime, Log: log})
+				return do(stopped)
 			}
 		},
 	}
+}
+
+// stoppedFolder returns the rules of the command's folder, whose daemon is not running.
+func stoppedFolder(c *call) (patterns.Stopped, error) {
+	h, err := config.FindHomes(c.Env)
+	log := slog.New(terminal.NewHandler(c.Err, slog.LevelWarn))
+	return patterns.Stopped{Dir: c.dir, StateHome: h.State, ConfigHome: h.Config, RuntimeDir: h.Runtime, Log: log}, err
 }
 
 // ignoreVerb splits the verb from the patterns. Without a verb, patterns are added, or removed with -remove.

@@ -321,31 +321,39 @@ func (c *Cache) sample(file *candidate) (w syncproto.Want, err error) {
 
 // evictAll evicts the proved files that have not changed since, and returns how many it evicted.
 func (c *Cache) evictAll(list []candidate) (gone int) {
-	list = slices.DeleteFunc(slices.Clone(list), func(file candidate) bool {
-		e := c.Catalog.Tree.Get(file.path)
-		return !file.proved || !c.Host.MayEvict(file.path, e) || e.Content != file.content
-	})
-	if len(list) == 0 {
+	var paths []string
+	for _, file := range list {
+		if e := c.Catalog.Tree.Get(file.path); file.proved && c.Host.MayEvict(file.path, e) && e.Content == file.content {
+			paths = append(paths, file.path)
+		}
+	}
+	return c.Evict(paths, func(string) bool { return true })
+}
+
+// Evict removes synced files from the disk without deleting them elsewhere, and returns how many it removed. The caller
+// knows that a peer stores them. may has the last word on each, after the flush.
+func (c *Cache) Evict(paths []string, may func(path string) bool) (gone int) {
+	if len(paths) == 0 {
 		return 0
 	}
 	// After a crash, a file that is missing without such a record counts as deleted. Disk is for one that is still
 	// there.
-	records := make([]index.Intent, len(list))
-	for i, file := range list {
-		absent := &index.Record{Entry: c.Catalog.Tree.Get(file.path), Before: c.Catalog.Record(file.path).Before()}
-		records[i] = intent.Evict(file.path, absent, c.Catalog.CurrentDisk(file.path), c.Host.TempName())
+	records := make([]index.Intent, len(paths))
+	for i, path := range paths {
+		absent := &index.Record{Entry: c.Catalog.Tree.Get(path), Before: c.Catalog.Record(path).Before()}
+		records[i] = intent.Evict(path, absent, c.Catalog.CurrentDisk(path), c.Host.TempName())
 	}
 	err := cmp.Or(c.Root.At("evict.intent"), c.Catalog.WriteAhead(records...), c.Host.Flush())
-	for i, file := range list {
-		if c.Catalog.RecordChanged(file.path); err != nil {
+	for i, path := range paths {
+		if c.Catalog.RecordChanged(path); err != nil || !may(path) {
 			continue
 		}
-		if err := c.Host.Evict(file.path, records[i].Temp); err != nil {
-			c.Log.Debug("cannot evict a file, although the cache is full", "path", file.path, "cause", err)
+		if err := c.Host.Evict(path, records[i].Temp); err != nil {
+			c.Log.Debug("cannot evict a file", "path", path, "cause", err)
 			continue
 		}
 		c.mu.Lock()
-		delete(c.used, file.path)
+		delete(c.used, path)
 		c.mu.Unlock()
 		gone++
 	}

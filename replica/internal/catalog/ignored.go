@@ -36,3 +36,8 @@ func (cat *Catalog) IgnoresKnown(path string) bool {
 	kind := cat.LastDisk(path).Kind
 	return cat.Ignores(path, kind == merkle.Dir || kind == 0 && cat.Tree.Get(path).IsDir())
 }
+
+// Unselected reports whether the user has chosen not to keep a path on this machine. It may still be synced.
+func (cat *Catalog) Unselected(path string, isDir bool) bool {
+	return cat.o.Rules.Selection().LeavesOut(path, isDir)
+}

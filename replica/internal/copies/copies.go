@@ -28,7 +28,7 @@ type Host interface {
 	Replaced(path string, e *merkle.Entry) bool
 	// Differences counts the paths that this disk cannot store in full, and those with held changes.
 	Differences() (refused, held int)
-	// Selective reports whether this node is lazy, or has ignore patterns of its own.
+	// Selective reports whether this node is lazy, has ignore patterns of its own, or keeps only some directories.
 	Selective() bool
 }
 
@@ -111,7 +111,11 @@ func (c *Checker) examine(q *syncproto.CopyQuery) *syncproto.CopyAnswer {
 		if covered(path) {
 			return
 		}
-		if why := c.Lack(path, e); why != syncproto.LackNone {
+		why := c.Lack(path, e)
+		if e.Live() && c.catalog.Unselected(path, e.IsDir()) { // nobody may count on a copy that is about to be removed
+			why = syncproto.LackIgnored
+		}
+		if why != syncproto.LackNone {
 			a.Lacking, covered = append(a.Lacking, syncproto.Lacking{Path: path, Why: why}), folder.Below(path)
 		}
 	}

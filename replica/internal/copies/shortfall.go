@@ -71,3 +71,6 @@ func (c *Checker) AddShortfalls(list []control.Peer) {
 		}
 	}
 }
+
+// LeavesOut reports whether a peer has said that it does not store some synced files.
+func (c *Checker) LeavesOut(p *session.Peer) bool { return c.shortfalls.received[p].NotStored > 0 }

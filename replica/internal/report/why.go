@@ -111,6 +111,8 @@ func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found beneath.Info, s 
 		say("ignored", r.folder.Rules.Synced(w.Path)+" is "+ownFolder, ownFolderRemedy+r.folder.Rules.Synced(w.Path))
 	case r.folder.Rules.IsTooDeep(w.Path):
 		say("ignored", folder.TooDeepCause, folder.TooDeepRemedy)
+	case w.Ignored != "" && r.isOnlyLeftOut(w.Path):
+		say("ignored", "not among the directories that this machine keeps", "to download it: resonate select add DIR")
 	case w.Ignored != "":
 		say("ignored", "ignored by the rule "+w.Ignored, "change the rule to sync it")
 	case w.Held != nil:
@@ -296,5 +298,14 @@ func (r *Reporter) IgnoreRule(path string) string {
 	if !ignored {
 		return ""
 	}
+	if rule.Line == 0 && r.isOnlyLeftOut(path) {
+		return fmt.Sprintf("%s (%s)", rule.Pattern, rule.Source)
+	}
 	return fmt.Sprintf("%s (%s, line %d)", rule.Pattern, rule.Source, rule.Line)
+}
+
+// isOnlyLeftOut reports whether an ignored path would be synced if its directory were selected.
+func (r *Reporter) isOnlyLeftOut(path string) bool {
+	rules := r.folder.Rules
+	return rules.LeftOut(path, true) && !rules.IgnoredOtherwise(path, true)
 }

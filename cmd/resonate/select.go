@@ -1,0 +1,127 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/patterns"
+	"resonate/control"
+)
+
+func selectCommand() command {
+	return command{
+		name:     "select",
+		operands: "[list|only|add|remove|all|none] [DIR...] [-json]",
+		verbs:    []string{"list", "only", "add", "remove", "all", "none"},
+		short:    "keep only some directories on this machine",
+		example: `resonate select current photos/2026
+resonate select add photos/2025
+resonate select remove photos/2025
+resonate select all`,
+		long: `With directories and no verb, this machine keeps only those. Without either, the command lists the choice. "none"
+keeps only the files at the top of the folder, and "all" returns to everything.
+
+An unselected directory is removed from this disk once another machine has confirmed that it stores the files. Nothing is
+deleted elsewhere. Ignored files stay, and so do files that no other machine has. The choice follows renames, and a
+directory that you make here is selected.
+
+The daemon need not be running, so you can choose before "resonate join" downloads anything.`,
+		takes: dirFromPaths,
+		define: func(set *flag.FlagSet, c *call) action {
+			c.folderFlags(set)
+			return func(ctx context.Context, operands []string) error {
+				if err := c.findFolder(); err != nil {
+					return err
+				}
+				change, err := selectionChange(c, operands)
+				if err != nil {
+					return err
+				}
+				err = c.withDaemon(ctx, func(client *control.Client) error { return runSelect(ctx, c, client, change) })
+				if !locate.IsStopped(err) || change == nil && !locate.HasMarker(c.dir) {
+					return err
+				}
+				stopped, err := stoppedFolder(c)
+				if err != nil {
+					return err
+				}
+				return runSelect(ctx, c, stopped, change)
+			}
+		},
+	}
+}
+
+// selectionChange returns the change that the operands ask for, or nil for a listing.
+func selectionChange(c *call, operands []string) (*control.SelectionChange, error) {
+	verb, names := c.verb(operands)
+	if len(operands) > 0 && operands[0] != verb {
+		verb = "only"
+	}
+	switch takesDirs := verb == "only" || verb == "add" || verb == "remove"; {
+	case takesDirs && len(names) == 0:
+		return nil, c.usage("name a directory")
+	case !takesDirs && len(names) > 0:
+		return nil, failure.Usage{Cause: verb + " takes no directory", Remedy: "for a directory of that name, write ./" + verb}
+	}
+	dirs, everything := make([]string, len(names)), []string{""}
+	for i, name := range names {
+		var err error
+		if dirs[i], err = locate.Path(c.dir, name); err != nil {
+			return nil, err
+		}
+	}
+	return map[string]*control.SelectionChange{
+		"only": {Remove: everything, Add: dirs}, "add": {Add: dirs}, "remove": {Remove: dirs},
+		"all": {Add: everything}, "none": {Remove: everything},
+	}[verb], nil
+}
+
+// runSelect makes a change, if there is one, and prints the result.
+func runSelect(ctx context.Context, c *call, s control.Selector, change *control.SelectionChange) (err error) {
+	var sel control.Selection
+	if change == nil {
+		sel, err = s.Selection(ctx, "")
+	} else if err = s.Select(ctx, *change); err == nil {
+		notice := time.AfterFunc(5*time.Second, func() { c.warn("still freeing the space; the daemon goes on if you press Ctrl-C") })
+		sel, err = patterns.AwaitFreed(ctx, s)
+		notice.Stop()
+	}
+	if err != nil {
+		return err
+	}
+	return c.print(sel, selectionText(sel))
+}
+
+// selectionText describes a choice: the default, the exceptions, and what is still to be freed.
+func selectionText(sel control.Selection) string {
+	var b strings.Builder
+	dirs := slices.Sorted(slices.Values(slices.Concat(sel.Selected, sel.Unselected)))
+	switch {
+	case sel.All && len(dirs) == 0:
+		b.WriteString("this machine keeps all directories\n")
+	case sel.All:
+		b.WriteString("this machine keeps all directories, except:\n")
+	case len(dirs) == 0:
+		b.WriteString("this machine keeps only the files at the top of the folder\n")
+	default:
+		b.WriteString("this machine keeps the files at the top of the folder, and:\n")
+	}
+	for _, dir := range dirs {
+		note := ""
+		if selected := slices.Contains(sel.Selected, dir); selected == sel.All {
+			note = map[bool]string{true: "  but it keeps ", false: "  but not "}[selected]
+		}
+		fmt.Fprintf(&b, "    %s%s\n", note, display.Name(dir))
+	}
+	for _, r := range sel.Remaining {
+		fmt.Fprintf(&b, "%s is still on this disk: %s\n", display.Name(r.Path), display.Text(r.Cause))
+	}
+	return b.String()
+}

@@ -1,0 +1,298 @@
+// Package selection keeps only the directories on this machine that the user has selected.
+//
+// The choice itself is an ignore rule: see folder/selection.go. This package frees the space of unselected directories
+// (free.go, remove.go), and makes the choice follow renames (follow.go, moves.go).
+//
+// Three rules keep that from losing data:
+//
+//   - A file is removed only if it is its synced version, and a peer has said that it stores that. A node never says so
+//     of what it has unselected, and it asks only after saving its own choice. So of two nodes that unselect a
+//     directory at once, at most one gets such an answer. An answer is void once the choice has changed.
+//   - The index says that a path is ignored before that leaves the disk. So its absence is never taken for a deletion,
+//     whenever the node crashes, and whatever is selected afterwards.
+//   - Files that are not here are renamed only while a peer that stores them all has the same tree, so that it can
+//     rename them too. It would otherwise delete the old names, and find no source for the new ones.
+package selection
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/beneath"
+	"resonate/control"
+	"resonate/folder"
+	"resonate/ignore"
+	"resonate/merkle"
+	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/copies"
+	"resonate/replica/internal/loop"
+	"resonate/replica/internal/placer"
+	"resonate/replica/internal/problems"
+	"resonate/replica/internal/session"
+	"resonate/replica/internal/temps"
+)
+
+// A Host is what a Keeper needs of its replica. The loop calls it, except where a method says otherwise.
+type Host interface {
+	// RulesChanged applies a changed ignore rule at and below dir.
+	RulesChanged(dir string)
+	// AwaitFound returns when the loop knows of all changes that were made in the folder so far. A worker calls it.
+	AwaitFound(ctx context.Context) error
+	// Unsent reports whether a local change at or below dir is being read, is held, or is not published yet.
+	Unsent(dir string) bool
+	// MarkIgnored flags the record of a path as ignored.
+	MarkIgnored(path string)
+	// Evict removes synced files from the disk, unless they have changed or are in use, or may refuses them.
+	Evict(paths []string, may func(path string) bool)
+	// Removed notes that a link or directory was removed from the disk.
+	Removed(path string)
+	// MoveUnstored renames a directory that is not here, under its locks, if ready is still true. A worker calls it.
+	MoveUnstored(ctx context.Context, from, to string, ready func() bool) error
+}
+
+// Config has the dependencies of a Keeper.
+type Config struct {
+	SendOnly bool // the node could not download a freed file again
+	Folder   *folder.Folder
+	Catalog  *catalog.Catalog
+	Loop     *loop.Loop
+	Sessions *session.Manager
+	Copies   *copies.Checker
+	Problems *problems.Set
+	Temps    *temps.Manager
+	Placer   func() *placer.Placer
+	Host     Host
+	Log      *slog.Logger
+}
+
+// A Keeper belongs to a replica's loop, except where a method says otherwise.
+type Keeper struct {
+	Config
+	rules *folder.Rules
+	root  *beneath.Root
+	tree  *merkle.Tree
+
+	generation int                // counts the changes of the choice
+	cancel     context.CancelFunc // ends the running round; nil: none runs
+	due        time.Time          // of the next round; zero: nothing is left to do
+	rest       time.Duration      // the pause after the last round
+	peers      []*session.Peer    // the candidates when it began
+	remaining  map[string]remains // what it has left, by directory
+
+	following
+}
+
+// The pause between rounds that leave something to do begins with firstRest, and doubles.
+const (
+	firstRest = 100 * time.Millisecond
+	busyRest  = 2 * time.Second  // up to here, a peer may just be receiving the last changes
+	soonRest  = time.Minute      // the most while a directory is still synced
+	lastRest  = 10 * time.Minute // the most otherwise
+)
+
+const owner problems.Owner = "selection"
+
+// New returns the Keeper of a replica.
+func New(c Config) *Keeper {
+	return &Keeper{Config: c, rules: c.Folder.Rules, root: c.Folder.Root, tree: &c.Catalog.Tree}
+}
+
+// Load reads the saved state, and schedules the work that an earlier run has left.
+func (k *Keeper) Load() error {
+	err := k.loadMoves()
+	if !k.rules.Selection().IsZero() || len(k.moves) > 0 {
+		k.due = time.Now()
+	}
+	return err
+}
+
+// Select changes the choice as the user asks.
+func (k *Keeper) Select(change control.SelectionChange) error {
+	if k.SendOnly && len(change.Remove) > 0 {
+		return fmt.Errorf("the folder is send-only, so it could not download a directory again; change its mode first: %w", control.ErrBadArgument)
+	}
+	for _, dir := range slices.Concat(change.Remove, change.Add) {
+		if err := k.checkDir(dir); err != nil {
+			return err
+		}
+	}
+	changed, err := k.rules.Select(change)
+	if err == nil {
+		k.guesses = nil // the user has the last word
+		k.choiceChanged(changed, "")
+	}
+	return err
+}
+
+// checkDir refuses a name that is probably mistyped: with "only this", it would free everything.
+func (k *Keeper) checkDir(dir string) error {
+	if err := catalog.CheckPath(dir); err != nil || dir == "" {
+		return err
+	}
+	e, onDisk := k.tree.Get(dir), k.Folder.DiskAt(dir).Kind
+	switch {
+	case e.IsDir() || k.tree.HasLive(dir) || onDisk == merkle.Dir:
+		return nil
+	case e.Live() || onDisk != 0:
+		return fmt.Errorf("%s is not a directory; to leave out a file, ignore it: %w", dir, control.ErrBadArgument)
+	case !k.tree.HasLive("") || k.rules.Selection().Names(dir):
+		return nil
+	}
+	return fmt.Errorf("directory %s: %w", dir, control.ErrNotFound)
+}
+
+// choiceChanged voids the running round, and schedules another. rule says whether the ignore rule has changed in dir.
+func (k *Keeper) choiceChanged(rule bool, dir string) {
+	if k.generation++; k.cancel != nil {
+		k.cancel()
+	}
+	if rule {
+		k.Host.RulesChanged(dir)
+	}
+	k.restart()
+}
+
+// restart schedules a round at once.
+func (k *Keeper) restart() {
+	k.due, k.rest = time.Now(), 0
+	k.Loop.WakeIn(0)
+}
+
+// Adopt selects an ignored directory that was found on the disk, if the user has made it. It reports whether it did.
+func (k *Keeper) Adopt(dir string) bool {
+	if !k.rules.AdoptDir(dir) {
+		return false
+	}
+	k.Log.Info("a directory that was made on this machine is selected", "path", dir)
+	parent, _ := merkle.SplitPath(dir)
+	k.choiceChanged(true, parent) // the round saves the choice
+	return true
+}
+
+// NoteMissing notes that a path is not on the disk.
+func (k *Keeper) NoteMissing(path string) {
+	if _, remains := k.remaining[path]; remains {
+		k.restart()
+	}
+}
+
+// candidates returns the connected peers that may be asked whether they store a file. A lazy one may evict it.
+func (k *Keeper) candidates() (list []*session.Peer) {
+	peers := k.Sessions.Peers()
+	for _, id := range merkle.SortedNodes(peers) {
+		if !k.Sessions.LazyMembers()[id] && !k.Sessions.IsWitness(id) {
+			list = append(list, peers[id])
+		}
+	}
+	return list
+}
+
+// Tend starts a round when one is due, and decides about the renames of peers.
+func (k *Keeper) Tend(now time.Time) {
+	k.decideGuesses(now)
+	if k.due.IsZero() || k.cancel != nil || !k.Catalog.Scanned() {
+		return
+	}
+	if peers := k.candidates(); !slices.Equal(peers, k.peers) {
+		k.peers = peers
+		k.restart()
+	}
+	if wait := k.due.Sub(now); wait > 0 {
+		k.Loop.WakeIn(wait)
+		return
+	}
+	ctx, cancel := context.WithCancel(k.Loop.Context())
+	k.cancel, k.due = cancel, time.Time{}
+	r := &round{Keeper: k, ctx: ctx, generation: k.generation, peers: k.peers}
+	k.Loop.Go(func() {
+		defer cancel()
+		err := r.run()
+		k.Loop.Post(func() { k.roundEnded(r, err) })
+	})
+}
+
+// roundEnded reports what a round has left, and schedules the next one.
+func (k *Keeper) roundEnded(r *round, err error) {
+	if k.cancel = nil; r.generation != k.generation {
+		return // another is due
+	}
+	if r.progress && err == nil {
+		k.restart()
+		return
+	}
+	left, most := r.result(err), lastRest
+	for dir := range k.remaining {
+		if !left[dir].unsynced {
+			k.Problems.Clear(owner, dir)
+		}
+	}
+	for _, dir := range slices.Sorted(maps.Keys(left)) {
+		if left[dir].unsynced {
+			k.Problems.Report(owner, dir, "it is not selected, but "+left[dir].cause, "select it again to sync them, or remove them")
+		}
+		if !k.rules.LeftOut(dir, true) {
+			most = soonRest
+		}
+	}
+	if len(k.moves) > 0 || err != nil {
+		most = soonRest
+	} else if len(left) == 0 {
+		most = 0
+	}
+	if k.remaining = left; most > 0 && k.due.IsZero() {
+		k.rest = min(max(2*k.rest, firstRest), most)
+		k.due = time.Now().Add(k.rest)
+	}
+}
+
+// Describe returns the choice, and lists the directories in dir.
+func (k *Keeper) Describe(dir string) control.Selection {
+	out, sel := k.rules.DescribeSelection(), k.rules.Selection()
+	for _, path := range k.rules.Remaining() {
+		left, examined := k.remaining[path]
+		busy := !examined || k.rest == 0 || left.awaitsPeer && len(k.peers) > 0 && k.rest < busyRest
+		if busy {
+			left.cause = "its space is being freed"
+		}
+		out.Remaining = append(out.Remaining, control.RemainingDir{Path: path, Busy: busy, Cause: left.cause})
+	}
+	for path := range k.subdirs(dir) {
+		if k.rules.IgnoredOtherwise(path, true) {
+			continue
+		}
+		sum := k.tree.Below(path)
+		out.Dirs = append(out.Dirs, control.DirChoice{
+			Path: path, State: stateOf(sel, path), Files: sum.Files, Bytes: sum.Bytes, HasDirs: sum.Dirs > 0,
+		})
+	}
+	slices.SortFunc(out.Dirs, func(a, b control.DirChoice) int { return strings.Compare(a.Path, b.Path) })
+	return out
+}
+
+// subdirs yields the directories that the tree has in dir, with or without an entry of their own.
+func (k *Keeper) subdirs(dir string) func(func(string) bool) {
+	return func(yield func(string) bool) {
+		for name := range k.tree.Names(dir) {
+			if path := merkle.Join(dir, name); k.isDir(path) && !yield(path) {
+				return
+			}
+		}
+	}
+}
+
+func (k *Keeper) isDir(path string) bool { return k.tree.Get(path).IsDir() || k.tree.HasLive(path) }
+
+func stateOf(sel ignore.Selection, dir string) string {
+	switch {
+	case sel.Mixed(dir):
+		return control.DirPartly
+	case sel.On(dir):
+		return control.DirSelected
+	}
+	return control.DirUnselected
+}

@@ -1,0 +1,79 @@
+package replica
+
+import (
+	"context"
+	"errors"
+
+	"resonate/control"
+	"resonate/folder"
+	"resonate/locking"
+	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/loop"
+	"resonate/replica/internal/placer"
+	"resonate/replica/internal/selection"
+)
+
+var _ control.Selector = (*Replica)(nil)
+
+// Selection implements control.Selector.
+func (r *Replica) Selection(ctx context.Context, dir string) (control.Selection, error) {
+	return loop.Call(ctx, r.loop, func() (control.Selection, error) {
+		if err := catalog.CheckPath(dir); err != nil {
+			return control.Selection{}, err
+		}
+		return r.selection.Describe(dir), nil
+	})
+}
+
+// Select implements control.Selector.
+func (r *Replica) Select(ctx context.Context, change control.SelectionChange) error {
+	return r.loop.Try(ctx, func() error { return r.selection.Select(change) })
+}
+
+func (r *Replica) newSelection() *selection.Keeper {
+	return selection.New(selection.Config{
+		SendOnly: r.o.Mode == Send, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, Copies: r.copies,
+		Problems: r.problems, Temps: r.temps, Placer: func() *placer.Placer { return r.placer }, Host: selectionHost{r}, Log: r.log,
+	})
+}
+
+// A selectionHost is a replica as package selection needs it.
+type selectionHost struct{ r *Replica }
+
+func (h selectionHost) RulesChanged(dir string) { h.r.rulesChanged(dir) }
+func (h selectionHost) MarkIgnored(path string) { h.r.markIgnored(path) }
+
+func (h selectionHost) Evict(paths []string, may func(string) bool) { h.r.cache.Evict(paths, may) }
+
+func (h selectionHost) AwaitFound(ctx context.Context) error {
+	return h.r.await(ctx, folder.Below(""), stageFound)
+}
+
+func (h selectionHost) Unsent(dir string) bool {
+	return h.r.busyAt(unsent|reconcile.Holding, folder.Below(dir))
+}
+
+func (h selectionHost) Removed(path string) {
+	h.r.dropDisk(path)
+	h.r.rules.Forget(path)
+}
+
+var errMoveWaits = errors.New("the rename waits for a lock, or for a peer's change")
+
+func (h selectionHost) MoveUnstored(ctx context.Context, from, to string, ready func() bool) error {
+	r := h.r
+	ctx, cancel := context.WithTimeout(ctx, repeatTime)
+	defer cancel()
+	hold, err := r.Hold(ctx, []locking.Scope{{Kind: locking.Tree, Path: min(from, to)}, {Kind: locking.Tree, Path: max(from, to)}}, false)
+	if err != nil {
+		return err
+	}
+	defer r.loop.Post(func() { r.mountLocks.Drop(hold) })
+	return r.loop.Try(ctx, func() error {
+		if r.o.Mode != Both || r.paths.any(inbound, folder.Below(from, to)) || !ready() || !r.publishMove(from, to) || r.tree.Get(from).Live() {
+			return errMoveWaits
+		}
+		return nil
+	})
+}
