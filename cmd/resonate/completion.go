@@ -50,7 +50,7 @@ func commandNames(table []command) []string {
 // verbsOf are the words that may follow a command.
 func verbsOf(cmd command, table []command) []string {
 	if cmd.name == "help" {
-		return commandNames(table)
+		return append(commandNames(table), allTopic)
 	}
 	return cmd.verbs
 }

@@ -11,19 +11,37 @@ import (
 	"resonate/cmd/resonate/internal/config"
 )
 
-const overview = `resonate keeps a folder the same on several machines, live, in both directions.
+// overview is the help without a command. It fits a terminal of 24 lines, with the next prompt.
+const overview = `resonate keeps folders the same on several machines, live, in both directions.
 
-    resonate invite -dir ~/shared                   on the first machine
-    resonate join HOST:PORT CODE -dir ~/shared      on the second, as printed
+Share a folder:
+    resonate invite -dir ~/shared                 on the first machine
+    resonate join HOST:PORT CODE -dir ~/shared    on the second, as printed
+    resonate start ~/shared                       on both: keep it running
+    resonate web                                  manage it all in the browser
+
+In a folder:
+    resonate status            show its state, peers and problems
+    resonate restore PATH      bring back a deleted or earlier version
+    resonate conflicts         list and resolve conflicts
+    resonate select DIR...     keep only some directories on this machine
+    resonate offer MACHINE     share it with a machine that is paired already
 
 Or try it on one machine, in two terminals:
-
     mkdir test1; resonate -dir test1 -port 1234 -peer localhost:4321
     mkdir test2; resonate -dir test2 -port 4321 -peer localhost:1234
 
-Usage:
-    resonate -dir DIR [flags]    run the daemon (flags: resonate help daemon)
+More:
+    resonate help all          list all commands, and the exit codes
+    resonate help COMMAND      explain a command, with examples
+`
+
+// allTopic is the operand of help that lists all commands.
+const allTopic = "all"
+
+const usageLines = `Usage:
     resonate COMMAND [flags]     act on the folder that you are in
+    resonate -dir DIR [flags]    run the daemon (flags: resonate help daemon)
     resonate help COMMAND        explain a command, with examples
 `
 
@@ -36,13 +54,16 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not in sync or timed out, 4 locke
 func helpCommand() command {
 	return command{
 		name:     "help",
-		operands: "[COMMAND]",
-		short:    "explain a command",
-		example:  "resonate help restore",
+		operands: "[COMMAND|all]",
+		short:    "explain a command, or list all",
+		example:  "resonate help restore\nresonate help all",
 		define: func(set *flag.FlagSet, c *call) action {
 			return func(_ context.Context, operands []string) error {
 				if len(operands) == 0 {
 					return printOverview(c.Out)
+				}
+				if len(operands) == 1 && operands[0] == allTopic {
+					return printAll(c.Out)
 				}
 				cmd, ok := find(commands(), operands[0])
 				if !ok || len(operands) > 1 {
@@ -56,8 +77,14 @@ func helpCommand() command {
 
 // printOverview writes the help for resonate as a whole.
 func printOverview(w io.Writer) error {
+	_, err := io.WriteString(w, overview)
+	return err
+}
+
+// printAll lists all commands, and what holds for all of them.
+func printAll(w io.Writer) error {
 	var b strings.Builder
-	b.WriteString(overview)
+	b.WriteString(usageLines)
 	group := ""
 	for _, cmd := range commands() {
 		if cmd.group != group {

@@ -14,6 +14,14 @@ func TestHelpFitsATerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 	pages["overview"] = b.String()
+	if lines := strings.Count(b.String(), "\n"); lines > 23 {
+		t.Errorf("the overview has %d lines, want at most 23", lines)
+	}
+	b.Reset()
+	if err := printAll(&b); err != nil {
+		t.Fatal(err)
+	}
+	pages[allTopic] = b.String()
 	for _, cmd := range commands() {
 		b.Reset()
 		if err := printCommand(&b, cmd); err != nil {
