@@ -57,7 +57,8 @@ recovered() {
 	until_true 60 "$1: the folders are equal" in_sync resonate
 	[ "$(listing a)" = "$want" ] || { echo "$1: the changes were not kept" >&2; exit 1; }
 	on machine resonate check -dir b -read
-	if on machine resonate audit -dir b -json | grep -E '"(published|conflict)"'; then exit 1; fi
+	# A directory whose deletion came before that of its contents is removed without an intent. So it may be deleted twice.
+	if on machine resonate audit -dir b | grep -E ' (published|conflict) ' | grep -Ev ' deleted +doomed(/sub)?$'; then exit 1; fi
 	for name in edited edited-too deleted to-dir; do grep -rqx "old $name" b/.resonate/history; done
 	down machine TERM
 }
