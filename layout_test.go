@@ -72,7 +72,7 @@ var imports = map[string][]string{
 		cli + "terminal", "chores", "control", "internal/sleep", "node", "service", "syncproto/sshconn", "web",
 	},
 	cli + "manage": {
-		cli + "host", cli + "mounts",
+		cli + "buildinfo", cli + "host", cli + "mounts",
 		cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns", cli + "server",
 		cli + "terminal", "control", "folder", "internal/offers", "internal/sleep", "members", "node", "service", "web",
 		"internal/machine",

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/cdproto/browser"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -28,7 +29,7 @@ const helpers = `
 	addEventListener("error", e => thrown.push(e.message))
 	addEventListener("unhandledrejection", e => thrown.push(String(e.reason?.stack)))
 	addEventListener("securitypolicyviolation", e => thrown.push(e.violatedDirective))
-	window.target = name => [...(document.querySelector("dialog[open]") ?? document).querySelectorAll("a, button, input, textarea, summary")]
+	window.target = name => [...(document.querySelector("dialog[open]") ?? document).querySelectorAll("a, button, input, select, textarea, summary")]
 		.find(e => e.ariaBusy !== "true" && (e.ariaLabel ?? (e.labels?.[0] ?? e).innerText).trim().startsWith(name))
 	true`
 
@@ -157,6 +158,34 @@ func (p *page) enter(label, text string) {
 		p.click(label)
 	}
 	p.do(chromedp.KeyEvent(text))
+}
+
+// replace types a text over that of a field.
+func (p *page) replace(label, text string) {
+	p.t.Helper()
+	p.enter(label, "")
+	evaluate[bool](p, "document.activeElement.select(), true")
+	p.do(chromedp.KeyEvent(text))
+}
+
+// choose picks the option of a list that starts with a text.
+func (p *page) choose(label, option string) {
+	p.t.Helper()
+	p.reach(label)
+	for range 5 {
+		if strings.HasPrefix(evaluate[string](p, "document.activeElement.selectedOptions[0].text"), option) {
+			return
+		}
+		p.do(chromedp.KeyEvent(kb.ArrowDown))
+	}
+	p.t.Fatalf("%s has no later option %q", label, option)
+}
+
+// downloadsTo has the browser save its downloads in a directory.
+func (p *page) downloadsTo(dir string) {
+	p.t.Helper()
+	_, err := chromedp.Call(p.ctx, browser.SetDownloadBehavior, browser.SetDownloadBehaviorParams{Behavior: "allow", DownloadPath: dir})
+	must(p.t, err)
 }
 
 // look checks that the page fits a phone. If $RESONATE_PICTURES is set, it leaves pictures there: light, dark and

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -16,17 +17,30 @@ var passed = []string{
 	"POST /v1/conflicts/resolve", "POST /v1/conflicts/merged", "GET /v1/held", "POST /v1/held/approve", "POST /v1/held/revert",
 	"POST /v1/ignore/add", "POST /v1/pause", "POST /v1/resume", "POST /v1/restore", "POST /v1/locks/force",
 	"POST /v1/invite", "POST /v1/invite/cancel", "POST /v1/members/forget", "POST /v1/history/restore",
-	"GET /v1/tree", "GET /v1/why", "GET /v1/pins", "POST /v1/pins/add", "POST /v1/pins/remove",
+	"GET /v1/tree", "GET /v1/why", "GET /v1/pins", "POST /v1/pins/add", "POST /v1/pins/remove", "GET /v1/quorum",
+	"GET /v1/selection", "POST /v1/selection/change",
 }
 
 // dial returns a client of the daemon of the folder that a request names. Close it after use.
 func (s *Server) dial(r *http.Request) (*control.Client, error) {
+	return s.dialFolder(r.Context(), r.PathValue("folder"))
+}
+
+func (s *Server) dialFolder(ctx context.Context, key string) (*control.Client, error) {
+	socket, err := s.socketOf(key)
+	if err != nil {
+		return nil, err
+	}
+	return control.Dial(ctx, socket)
+}
+
+func (s *Server) socketOf(key string) (string, error) {
 	for _, socket := range s.sockets() {
-		if keyOf(socket) == r.PathValue("folder") {
-			return control.Dial(r.Context(), socket)
+		if keyOf(socket) == key {
+			return socket, nil
 		}
 	}
-	return nil, fmt.Errorf("%w for this folder: start the folder first", control.ErrNoDaemon)
+	return "", fmt.Errorf("%w for this folder: start the folder first", control.ErrNoDaemon)
 }
 
 // pass forwards a call to the daemon, and returns its response.
@@ -83,8 +97,18 @@ func (s *Server) ask(do call) http.HandlerFunc {
 	})
 }
 
+// takeOver makes this machine the only voter, unless the others have returned while the user was asked.
+func takeOver(r *http.Request, client *control.Client) (any, error) {
+	q, err := client.Quorum(r.Context())
+	if err != nil || q.Majority {
+		return q, err
+	}
+	return client.TakeOver(r.Context())
+}
+
 // folderRoutes adds the routes that concern the content of one running folder.
 func (s *Server) folderRoutes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /folder/{folder}/activity", s.known(s.activity))
 	mux.HandleFunc("GET /folder/{folder}/conflicts", s.ask(s.listConflicts))
 	mux.HandleFunc("POST /folder/{folder}/conflicts", s.ask(resolveConflicts))
 	mux.HandleFunc("GET /folder/{folder}/merge", s.ask(merge))
@@ -92,6 +116,9 @@ func (s *Server) folderRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /folder/{folder}/versions", s.ask(s.browseHistory))
 	mux.HandleFunc("GET /folder/{folder}/content", s.ask(content))
 	mux.HandleFunc("GET /folder/{folder}/diff", s.ask(diff))
+	mux.HandleFunc("POST /folder/{folder}/download", s.ask(s.offerDownload))
+	mux.HandleFunc("GET /download/{ticket}", s.download)
+	mux.HandleFunc("POST /folder/{folder}/take-over", s.ask(takeOver))
 	mux.HandleFunc("GET /folder/{folder}/rules", s.ask(withRules(currentRules)))
 	mux.HandleFunc("POST /folder/{folder}/rules", s.ask(withRules(saveRules)))
 	mux.HandleFunc("POST /folder/{folder}/rules/preview", s.ask(withRules(previewRules)))

@@ -18,19 +18,34 @@ type change struct {
 	All   bool              `json:"all"` // all members store it
 	// NotHere is set if this machine ignores the path, cannot store it or has not downloaded it.
 	NotHere bool `json:"not_here,omitempty"`
+	// Replaced is set if the path has changed again since. Who has this change is then unknown.
+	Replaced bool `json:"replaced,omitempty"`
 }
 
 // changes holds the most recent changes.
 type changes struct{ list []*change } // the newest first
 
-// add records an event if it is a change. It replaces an earlier change of the same path.
+// add records an event if it is a change. Successive edits of a path by one machine count as one.
 func (c *changes) add(e control.Event) {
 	if e.Kind != "published" && e.Kind != "applied" && e.Kind != "conflict" {
 		return
 	}
-	c.list = slices.DeleteFunc(c.list, func(old *change) bool { return old.Event.Path == e.Path && old.Event.Kind != "conflict" })
+	last := slices.IndexFunc(c.list, func(old *change) bool { return old.Event.Path == e.Path && old.Event.Kind != "conflict" })
+	switch {
+	case last < 0:
+	case continues(e, c.list[last].Event):
+		c.list = slices.Delete(c.list, last, last+1)
+	default:
+		c.list[last] = &change{Event: c.list[last].Event, Replaced: true}
+	}
 	c.list = slices.Insert(c.list, 0, &change{Event: e})
 	c.list = c.list[:min(len(c.list), maxChanges)]
+}
+
+// continues reports whether e does to a path what old did, so that old need not be shown too.
+func continues(e, old control.Event) bool {
+	sameAuthor := e.Author == nil || old.Author == nil || e.Author.ID == old.Author.ID
+	return e.Kind == old.Kind && e.What == old.What && old.From == "" && sameAuthor
 }
 
 // addOlder adds events, the newest last, that happened before all that were added so far, or are among them.
@@ -38,19 +53,22 @@ func (c *changes) addOlder(past []control.Event) {
 	newer := c.list
 	c.list = nil
 	for _, e := range past {
-		if !slices.ContainsFunc(newer, func(n *change) bool { return n.Event.Path == e.Path && n.Event.Kind == e.Kind }) {
-			c.add(e)
-		}
+		c.add(e)
 	}
 	for _, n := range slices.Backward(newer) {
-		c.add(n.Event)
+		same := func(e control.Event) bool {
+			return e.Path == n.Event.Path && e.Kind == n.Event.Kind && e.Stamp == n.Event.Stamp
+		}
+		if !slices.ContainsFunc(past, same) {
+			c.add(n.Event)
+		}
 	}
 }
 
 // ask updates which peers have each change, unless all are known to have it.
 func (c *changes) ask(ctx context.Context, client *control.Client) {
 	for _, it := range c.list {
-		if it.All {
+		if it.All || it.Replaced {
 			continue
 		}
 		why, err := client.Why(ctx, it.Event.Path)

@@ -1,20 +1,12 @@
 package web
 
 import (
-	"bytes"
-	"cmp"
 	"errors"
-	"fmt"
-	"io"
-	"io/fs"
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
-	"resonate/beneath"
 	"resonate/control"
-	"resonate/textmerge"
 )
 
 // maxFound is how many versions a search in this machine's history returns.
@@ -109,70 +101,4 @@ func distinct(versions []control.Version) (out []control.Version) {
 		}
 	}
 	return out
-}
-
-// content returns the bytes of the file "path": of the version that "at" and "peer" name, or else the current ones.
-func content(r *http.Request, client *control.Client) (any, error) {
-	if r.FormValue("at") == "" {
-		return currentContent(r, client)
-	}
-	return versionContent(r, client)
-}
-
-func versionContent(r *http.Request, client *control.Client) ([]byte, error) {
-	at, err := time.Parse(time.RFC3339Nano, r.FormValue("at"))
-	if err != nil {
-		return nil, err
-	}
-	var data bytes.Buffer
-	v := control.Version{Kept: control.Kept{Path: r.FormValue("path"), Time: at}, Peer: r.FormValue("peer")}
-	err = client.ReadVersion(r.Context(), v, &data)
-	return data.Bytes(), err
-}
-
-func currentContent(r *http.Request, client *control.Client) ([]byte, error) {
-	path := r.FormValue("path")
-	// The page reads only synced files, and so none of resonate's own.
-	if _, err := client.Tree(r.Context(), control.TreeQuery{Path: path, Limit: 1}); err != nil {
-		return nil, err
-	}
-	st, err := client.Status(r.Context())
-	if err != nil {
-		return nil, err
-	}
-	root, err := beneath.Open(st.Folder.Path)
-	if err != nil {
-		return nil, err
-	}
-	defer root.Close()
-	f, err := root.OpenFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s is not stored on this machine", path)
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, control.MaxVersionRead+1))
-	if len(data) > control.MaxVersionRead {
-		return nil, fmt.Errorf("%s is too large to show", path)
-	}
-	return data, err
-}
-
-// diff returns the unified diff that restoring a version would apply to the current file. The fields are content's.
-func diff(r *http.Request, client *control.Client) (any, error) {
-	now, errNow := currentContent(r, client)
-	if errors.Is(errNow, control.ErrNotFound) { // deleted: every line would be added
-		errNow = nil
-	}
-	then, errThen := versionContent(r, client)
-	if err := cmp.Or(errNow, errThen); err != nil {
-		return nil, err
-	}
-	text, err := textmerge.Unified("current", now, "restored", then)
-	if errors.Is(err, textmerge.ErrBinary) {
-		err = errors.New("only text files can be compared")
-	}
-	return text, err
 }

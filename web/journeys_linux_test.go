@@ -1,7 +1,7 @@
 package web_test
 
 import (
-	"crypto/rand"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,8 +10,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/chromedp/chromedp"
 
 	"resonate/control"
 	"resonate/internal/level"
@@ -36,7 +34,7 @@ func TestJourneys(t *testing.T) {
 	program := build(t)
 	t.Run("mouse", func(t *testing.T) {
 		j := begin(t, program, false)
-		j.run(j.addAndShare, j.ignore, j.override, j.conflicts, j.undoDeletion, j.stopAndStart, j.versions, j.burstAndLock, j.pause, j.offer, j.cutOff, j.unplug, j.syncthing, j.settings, j.relay, j.restart, j.remove)
+		j.run(j.addAndShare, j.ignore, j.override, j.conflicts, j.undoDeletion, j.stopAndStart, j.versions, j.download, j.burstAndLock, j.pause, j.offer, j.cutOff, j.unplug, j.syncthing, j.settings, j.relay, j.restart, j.remove)
 	})
 	if os.Getenv("RESONATE_PICTURES") == "" {
 		t.Run("keyboard", func(t *testing.T) {
@@ -46,16 +44,20 @@ func TestJourneys(t *testing.T) {
 	}
 }
 
-func begin(t *testing.T, program string, keyboard bool) *journey {
-	root := "/home" // pictures show the usual paths
-	if os.Getenv("RESONATE_PICTURES") != "" {
-		must(t, syscall.Mount("tmpfs", root, "tmpfs", 0, "")) // in the test's own namespace
-	} else {
-		var err error
-		root, err = os.MkdirTemp("", "web") // t's own is too long for a socket
-		must(t, err)
-		t.Cleanup(func() { os.RemoveAll(root) })
+// homes returns the directory for the machines' home directories.
+func homes(t *testing.T) string {
+	if os.Getenv("RESONATE_PICTURES") != "" { // pictures show the usual paths
+		must(t, syscall.Mount("tmpfs", "/home", "tmpfs", 0, "")) // in the test's own namespace
+		return "/home"
 	}
+	root, err := os.MkdirTemp("", "web") // t's own is too long for a socket
+	must(t, err)
+	t.Cleanup(func() { os.RemoveAll(root) })
+	return root
+}
+
+func begin(t *testing.T, program string, keyboard bool) *journey {
+	root := homes(t)
 	j := &journey{t: t, program: program, desktop: startMachine(t, program, "desktop", root+"/ann"), laptop: startMachine(t, program, "laptop", root+"/other")}
 	j.here, j.there = openPage(t, j.desktop.link, keyboard), openPage(t, j.laptop.link, keyboard)
 	return j
@@ -112,6 +114,7 @@ func (j *journey) addAndShare() {
 	j.there.sees("dialog", "1 file only on this machine")
 	j.there.look("join")
 	j.there.press("Merge the folders")
+	p.sees("dialog", "laptop has joined. The code is no longer valid")
 	p.press("Close")
 	j.bothHave("todo.txt", "call back\n")
 	j.bothHave(letter(199), "Dear reader\n")
@@ -148,9 +151,7 @@ func (j *journey) override() {
 	p := j.here
 	p.press("Documents", "Ignore rules")
 	save := func(own string) {
-		p.enter("On this machine only", "")
-		evaluate[bool](p, "document.activeElement.select(), true")
-		p.do(chromedp.KeyEvent(own))
+		p.replace("On this machine only", own)
 		p.press("Save the rules")
 	}
 	for _, own := range []string{"*.bak\r!none.bak", "!none.bak\r*.bak"} {
@@ -243,6 +244,8 @@ func (j *journey) undoDeletion() {
 	j.here.press("Restore notes")
 	j.bothHave("notes/shopping.txt", "buy milk\n")
 	j.bothHave("notes/"+oddName, "names are text\n")
+	j.here.press("Activity")
+	j.here.sees("#tab", "deleted by this machine")
 }
 
 func (j *journey) stopAndStart() {
@@ -279,6 +282,22 @@ func (j *journey) versions() {
 	j.bothHave("notes/shopping.txt", "buy milk\n")
 }
 
+func (j *journey) download() {
+	j.t.Log("download a file and a version that are too large for the page's memory")
+	p := j.here
+	large := "the first line\n" + strings.Repeat("and so on, again\n", control.MaxVersionRead/16)
+	j.laptop.write("large.txt", large)
+	must(j.t, os.Rename(j.laptop.home+"/large.txt", j.laptop.home+"/Documents/large.txt"))
+	p.downloadsTo(j.desktop.home + "/Downloads")
+	p.press("Documents", "large.txt")
+	p.sees("dialog", "Only the first 195 KiB are shown")
+	p.press("Download")
+	j.desktop.has("Downloads/large.txt", large)
+	must(j.t, errors.Join(os.Remove(j.desktop.home+"/Downloads/large.txt"), os.Remove(j.desktop.home+"/Documents/large.txt")))
+	p.press("Close", "History", "Download large.txt") // from the laptop's history
+	j.desktop.has("Downloads/large.txt", large)
+}
+
 func (j *journey) burstAndLock() {
 	j.t.Log("undo a burst of deletions, and release a lock")
 	p := j.here
@@ -291,7 +310,7 @@ func (j *journey) burstAndLock() {
 	must(j.t, os.Rename(j.desktop.home+"/Documents/letters", j.desktop.home+"/letters"))
 	p.press("Documents", "Activity")
 	p.sees("#problems", "need approval")
-	p.sees("#tab", "plan.txt locked by ann on")
+	p.sees("#tab", "plan.txt locked by ann on laptop")
 	p.look("activity")
 	p.press("Undo")
 	j.bothHave(letter(199), "newer\n")
@@ -394,9 +413,11 @@ func (j *journey) settings() {
 	j.t.Log("limit the bandwidth, and read the log")
 	p := j.here
 	p.press("Photos", "Settings")
-	p.enter("Upload limit", "2MiB")
+	p.enter("Upload limit", "2")
+	p.replace("Keep old versions for", "90")
 	p.press("Save the settings")
 	p.sees("#notice", "Saved the settings")
+	j.desktop.configured("Photos", `max-send = "2MiB"`, `history-age = "90d"`)
 	p.look("settings")
 	p.press("Log")
 	p.sees("#tab .log", "Photos")
@@ -404,30 +425,6 @@ func (j *journey) settings() {
 	p.press("Machines")
 	p.sees("#tab", "laptop:P")
 	p.look("machines")
-	if os.Getenv("RESONATE_PICTURES") != "" {
-		j.pose()
-	}
-}
-
-// pose arranges the first screen for the manual's picture: a transfer under way, and a conflict.
-func (j *journey) pose() {
-	p := j.here
-	p.press("resonate", "Pause Documents")
-	p.sees("#folders", "Paused")
-	j.desktop.write("Documents/todo.txt", "one\n")
-	j.laptop.write("Documents/todo.txt", "two\n")
-	p.press("Resume Documents")
-	p.sees("#problems", "unresolved conflict")
-	for i := range 60 {
-		data := make([]byte, 3<<20)
-		rand.Read(data)
-		j.desktop.write(fmt.Sprintf("Photos/%d.jpg", i), string(data))
-	}
-	j.laptop.write("Documents/scan.pdf", strings.Repeat(rand.Text(), 1<<17))
-	time.Sleep(40 * time.Second) // the graph fills
-	p.do(chromedp.EmulateViewport(1200, 640))
-	p.picture("web-dark", "dark")
-	p.picture("web-light", "light")
 }
 
 func (j *journey) relay() {

@@ -163,8 +163,19 @@ func (m *machine) has(name, want string) {
 	m.t.Helper()
 	until(m.t, filepath.Join(m.home, name), func() error {
 		if got := m.read(name); got != want {
-			return fmt.Errorf("got %q, want %q", got, want)
+			return fmt.Errorf("got %.200q, want %.200q", got, want)
 		}
 		return nil
 	})
+}
+
+// configured checks that the configuration of a folder has some lines.
+func (m *machine) configured(folder string, lines ...string) {
+	m.t.Helper()
+	text := m.read(".config/resonate/" + folder + ".toml")
+	for _, line := range lines {
+		if !strings.Contains(text, line+"\n") {
+			m.t.Errorf("the configuration of %s lacks %s:\n%s", folder, line, text)
+		}
+	}
 }

@@ -33,6 +33,9 @@ import (
 //	POST /manage/decline   offer                                     {}
 //	POST /manage/withdraw  offer                                     {}
 //
+// Add, join and accept also take the settings mode, history-age, history-size, mount, lazy and cache-size. Join and
+// accept take select=none.
+//
 // The status of a running folder has its offers too, so the page need not poll for them.
 //
 // A failure has status 400 or 500, and the body {"message", "remedy"}. Show both; the remedy may be missing. A request
@@ -85,6 +88,15 @@ type Restarter interface {
 	Restart(ctx context.Context, path string) error
 }
 
+// An Extender is a Manager with further routes below /manage/, such as those for machines.
+type Extender interface {
+	// Calls returns them by method and path.
+	Calls() map[string]Call
+}
+
+// A Call answers one route, given its form values. The answer is sent as JSON.
+type Call func(context.Context, url.Values) (any, error)
+
 // A Machine is a peer of one of the user's folders. Peers that an offer has linked are listed once.
 type Machine struct {
 	ID        string `json:"id"`
@@ -98,6 +110,8 @@ type NewFolder struct {
 	Path    string   // created if it is missing
 	Exclude []string // ignore patterns that apply from the first scan
 	Merge   bool     // the user has seen the Preview, and agrees
+	// NoDirectories leaves out all directories of other machines, until the user selects some.
+	NoDirectories bool
 	// Settings apply from the first scan. A key that is missing keeps its value, or has the default.
 	Settings Settings
 }
@@ -152,11 +166,8 @@ const (
 	maxLogLines     = 2000
 )
 
-// A manageCall answers one route, given its form values.
-type manageCall func(context.Context, url.Values) (any, error)
-
-func manageCalls(m Manager) map[string]manageCall {
-	return map[string]manageCall{
+func manageCalls(m Manager) map[string]Call {
+	return map[string]Call{
 		"GET /manage/warning": func(_ context.Context, form url.Values) (_ any, err error) {
 			var warning string
 			if w, ok := m.(Warner); ok {
@@ -224,7 +235,10 @@ func manageCalls(m Manager) map[string]manageCall {
 }
 
 func newFolderOf(form url.Values) NewFolder {
-	return NewFolder{Path: form.Get("path"), Exclude: form["exclude"], Merge: form.Get("merge") == "true", Settings: rulesOf(form)}
+	return NewFolder{
+		Path: form.Get("path"), Exclude: form["exclude"], Merge: form.Get("merge") == "true",
+		NoDirectories: form.Get("select") == "none", Settings: rulesOf(form),
+	}
 }
 
 // rulesOf returns the settings that a form has for a new folder.
@@ -238,7 +252,7 @@ func rulesOf(form url.Values) Settings {
 	return rules
 }
 
-func (call manageCall) serve(w http.ResponseWriter, r *http.Request) {
+func (call Call) serve(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxManageBody)
 	if err := r.ParseForm(); err != nil {
 		refuse(w, http.StatusBadRequest, fmt.Errorf("read the request: %w", err))

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -31,8 +30,15 @@ type folder struct {
 	Conflicts []control.Conflict `json:"conflicts"`
 	Locks     []control.Lock     `json:"locks"` // without delegations
 	Members   []control.Member   `json:"members"`
-	Changes   []*change          `json:"changes"` // the newest first
-	Rates     []rate             `json:"rates"`   // the oldest first
+	Changes   []*change          `json:"changes"`           // the newest first
+	Reading   bool               `json:"reading,omitempty"` // the earlier Changes are yet to come
+	Rates     []rate             `json:"rates"`             // the oldest first
+}
+
+// detail says which of the costly parts of a folder's state are wanted.
+type detail struct {
+	conflicts bool
+	activity  bool // the locks and the changes
 }
 
 // keyOf returns a folder's key, its node, from the path of its socket.
@@ -45,7 +51,7 @@ func keyOf(socket string) string {
 
 // stream sends server-sent events, at first and after each change: the state of one running folder, the list of "all"
 // folders, and the "report" with the verdicts. It queries the daemons while the page is open. With "brief=true" it
-// omits the lists of conflicts.
+// omits the lists of conflicts, and with "quiet=true" the locks and changes.
 func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 	s.pages.Add(1)
 	defer s.pages.Add(-1)
@@ -53,7 +59,7 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 	defer watchers.Wait()
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	brief := r.FormValue("brief") == "true"
+	want := detail{conflicts: r.FormValue("brief") != "true", activity: r.FormValue("quiet") != "true"}
 	sightings, ended, watched := make(chan sighting), make(chan string), map[string]bool{}
 	b := board{listed: s.list(ctx), daemons: map[string]sighting{}}
 	look := func() {
@@ -61,7 +67,7 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 			if !watched[socket] {
 				watched[socket] = true
 				watchers.Go(func() {
-					s.watch(ctx, socket, brief, sightings)
+					s.watch(ctx, socket, want, sightings)
 					_ = send(ctx, ended, socket) // fails only if the page is closed
 				})
 			}
@@ -71,13 +77,11 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 	tick := time.NewTicker(lookInterval)
 	defer tick.Stop()
 	out := eventWriter{w: w, sent: map[string][]byte{}}
-	for look(); ; {
-		if s.o.Folders != nil {
-			out.update("all", b.listed)
-		}
-		if s.o.Folders != nil || len(b.daemons) > 0 {
-			out.update("report", b.report(time.Now()))
-		}
+	var due <-chan time.Time // one report covers the sightings of a moment, because it judges all folders
+	relist := false
+	look()
+	s.report(out, &b)
+	for {
 		if http.NewResponseController(w).Flush() != nil {
 			return
 		}
@@ -89,13 +93,51 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 		case <-tick.C:
 			b.listed = s.list(ctx)
 			look()
+			s.report(out, &b)
 			fmt.Fprint(w, ": still here\n\n") // a keep-alive for the page
 		case seen := <-sightings:
-			if b.note(seen); seen.status == nil {
-				b.listed = s.list(ctx) // it may have stopped, or lost its disk
-			}
+			b.note(seen)
 			out.write(seen.data)
+			relist = relist || seen.status == nil // it may have stopped, or lost its disk
+			if due == nil {
+				due = time.After(calm)
+			}
+		case <-due:
+			if relist {
+				b.listed = s.list(ctx)
+			}
+			due, relist = nil, false
+			s.report(out, &b)
 		}
+	}
+}
+
+// report sends the list of folders and the verdicts, if they have changed.
+func (s *Server) report(out eventWriter, b *board) {
+	if s.o.Folders != nil {
+		out.update("all", b.listed)
+	}
+	if s.o.Folders != nil || len(b.daemons) > 0 {
+		out.update("report", b.report(time.Now()))
+	}
+}
+
+// activity sends the state of one folder with its locks and changes, as server-sent events, until its daemon stops.
+func (s *Server) activity(w http.ResponseWriter, r *http.Request) {
+	socket, err := s.socketOf(r.PathValue("folder"))
+	if err != nil {
+		refuse(w, http.StatusBadGateway, err)
+		return
+	}
+	sightings := make(chan sighting)
+	go func() {
+		defer close(sightings)
+		s.watch(r.Context(), socket, detail{activity: true}, sightings)
+	}()
+	w.Header().Set("Content-Type", "text/event-stream")
+	for seen := range sightings {
+		eventWriter{w: w}.write(seen.data)
+		_ = http.NewResponseController(w).Flush() // a closed page also ends the watch
 	}
 }
 
@@ -142,109 +184,4 @@ func (s *Server) sockets() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Concat(s.listed, own)
-}
-
-// watch sends the sightings of one daemon until it stops, or ctx is done.
-func (s *Server) watch(ctx context.Context, socket string, brief bool, sightings chan<- sighting) {
-	client, err := control.Dial(ctx, socket)
-	if err != nil {
-		return // the daemon is not running
-	}
-	defer client.Close()
-	var readers sync.WaitGroup
-	defer readers.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	events, past := make(chan control.Event), make(chan []control.Event, 1)
-	readers.Go(func() { // a long audit must not delay the first status
-		list, _ := s.o.Past(ctx, client, maxChanges) // without it the page shows only new changes
-		past <- list
-	})
-	readers.Go(func() {
-		// Without events, polling updates the page.
-		_ = client.Events(ctx, func(e control.Event) error { return send(ctx, events, e) })
-	})
-	var recent changes
-	var traffic rates
-	tick := time.NewTicker(lookInterval)
-	defer tick.Stop()
-	var last []byte
-	for {
-		f, err := look(ctx, client, brief, &recent)
-		f.Key = keyOf(socket)
-		seen := sighting{socket: socket, status: f.Status}
-		switch {
-		case errors.Is(err, control.ErrNoDaemon):
-			seen.data, _ = json.Marshal(folder{Key: f.Key, Ended: true})
-			_ = send(ctx, sightings, seen)
-			return
-		case err != nil:
-			seen.failure = "its daemon does not respond: " + control.Words(err)
-		default:
-			f.Rates = traffic.add(time.Now(), f.Status.BytesSent, f.Status.BytesReceived)
-			if data, _ := json.Marshal(f); !bytes.Equal(data, last) {
-				seen.data, last = data, data
-			}
-		}
-		if send(ctx, sightings, seen) != nil {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		case list := <-past:
-			recent.addOlder(list)
-		case e := <-events:
-			recent.add(e)
-			gather(events, &recent)
-		}
-	}
-}
-
-// send sends v, unless ctx is done first.
-func send[T any](ctx context.Context, to chan<- T, v T) error {
-	select {
-	case to <- v:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-// gather collects the events that closely follow one.
-func gather(events <-chan control.Event, recent *changes) {
-	for end := time.After(calm); ; {
-		select {
-		case e := <-events:
-			recent.add(e)
-		case <-end:
-			return
-		}
-	}
-}
-
-// look queries a daemon for the state of its folder. A stopped daemon, or one without locks, leaves some fields empty.
-func look(ctx context.Context, client *control.Client, brief bool, recent *changes) (folder, error) {
-	f := folder{Conflicts: []control.Conflict{}, Locks: []control.Lock{}, Members: []control.Member{}, Changes: append([]*change{}, recent.list...)}
-	soon, cancel := context.WithTimeout(ctx, answerTime)
-	defer cancel()
-	st, err := client.Status(soon)
-	if err != nil {
-		return f, err
-	}
-	f.Status = &st
-	if st.Conflicts > 0 && !brief {
-		if list, err := client.Conflicts(ctx, ""); err == nil {
-			f.Conflicts = list
-		}
-	}
-	if list, err := client.Locks(ctx, control.Resource{}); err == nil {
-		f.Locks = append(f.Locks, slices.DeleteFunc(list, func(l control.Lock) bool { return l.Delegated })...)
-	}
-	if list, err := client.Members(ctx); err == nil {
-		f.Members = append(f.Members, list...)
-	}
-	recent.ask(ctx, client)
-	return f, nil
 }

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"net"
 	"net/http"
 	"sync"
@@ -60,7 +61,8 @@ type Server struct {
 	link  string // the first one
 	token string // authenticates the page's requests
 
-	links tickets[struct{}]
+	links     tickets[struct{}]
+	downloads tickets[download]
 
 	pages atomic.Int32 // how many are open
 
@@ -113,7 +115,11 @@ func (s *Server) handler() http.Handler {
 	mux.HandleFunc("GET /folders", s.known(s.stream))
 	s.folderRoutes(mux)
 	if s.o.Manager != nil {
-		for route, call := range manageCalls(s.o.Manager) {
+		calls := manageCalls(s.o.Manager)
+		if more, ok := s.o.Manager.(Extender); ok {
+			maps.Copy(calls, more.Calls())
+		}
+		for route, call := range calls {
 			mux.HandleFunc(route, s.known(call.serve))
 		}
 	}

@@ -1,19 +1,35 @@
 // The latest changes of a folder, and its locks.
-import { link, post, Name } from './api.js'
-import { html, Button, Empty, Icon, Note, Path } from './parts.js'
-import { host, sentence, visible, when } from './words.js'
+import { useEffect, useState } from './vendor/hooks.mjs'
+import { events, link, post, Name } from './api.js'
+import { html, sleep, Button, Empty, Graph, Icon, Path, Pending } from './parts.js'
+import { machineOf } from './state.js'
+import { sentence, visible, when } from './words.js'
+import { TakeOver } from './locks.js'
 import { restore } from './viewer.js'
 
-// machine names a node. An offline one is known only by its ID, which the list of members resolves.
-function machine(folder, node) {
-  const member = node.id && folder.members.find(m => m.id.startsWith(node.id) || node.id.startsWith(m.id))
-  return member?.self ? 'this machine' : host(node.name || member?.name || node.id)
+// useActivity returns the locks and the changes of a folder as useLoad does. They are costly, so only this tab gets them.
+function useActivity({ key }) {
+  const [result, set] = useState({})
+  useEffect(() => {
+    const end = new AbortController()
+    ;(async () => {
+      for (; !end.signal.aborted; await sleep(1000)) {
+        try {
+          for await (const batch of events(`/folder/${key}/activity`, end.signal)) if (batch.at(-1)?.status) set({ data: batch.at(-1) })
+        } catch (e) {
+          set({ error: sentence(e.message) })
+        }
+      }
+    })()
+    return () => end.abort()
+  }, [key])
+  return result
 }
 
 function delivery(folder, { all, has, not_here }) {
   const words = p => p.has === 'yes' ? 'received by' : p.has === 'no' && p.knows ? 'not stored on' : 'not confirmed by'
   const part = label => {
-    const names = (has || []).filter(p => words(p) === label).map(p => machine(folder, p)).join(', ')
+    const names = (has || []).filter(p => words(p) === label).map(p => machineOf(folder, p)).join(', ')
     return names && `${label} ${names}`
   }
   return all ? 'on all machines' : [not_here && 'not stored on this machine', ...['received by', 'not stored on', 'not confirmed by'].map(part)].filter(Boolean).join(', ')
@@ -23,16 +39,17 @@ function Change({ folder, change }) {
   const e = change.event, name = Name.of(e)
   const verb = e.kind === 'conflict' ? 'had a conflict' : e.from ? html`moved from <${Path} text=${e.from} />` : e.what === 'deleted' ? 'deleted' : 'changed'
   return html`<li><span class="quiet"><${Icon} name=${e.kind === 'conflict' ? 'conflict' : { deleted: 'close', directory: 'folder' }[e.what] || 'file'} /></span>
-    <span class="text"><${Path} text=${e.path} /> <span class="quiet">${verb}${e.author && e.kind !== 'conflict' && ` by ${machine(folder, e.author)}`}</span></span>
+    <span class="text"><${Path} text=${e.path} /> <span class="quiet">${verb}${e.author && e.kind !== 'conflict' && ` by ${machineOf(folder, e.author)}`}</span></span>
     <span class=${change.all ? 'good' : 'quiet'}>${delivery(folder, change)}</span><span class="time">${when(e.time)}</span>
-    <div class="actions fixed">${verb === 'deleted' && !e.path.includes('.conflict-')
+    <div class="actions fixed">${verb === 'deleted' && !change.replaced && !e.path.includes('.conflict-')
       ? html`<${Button} icon="undo" aria-label=${'Undo the deletion of ' + e.path} act=${() => restore(folder, name)}>Undo<//>`
       : html`<a class="button plain" aria-label=${'History of ' + e.path} href=${link(folder, 'history', name)}>History</a>`}</div></li>`
 }
 
 function Lock({ folder, lock }) {
   const what = lock.resource.replace(/^tree:$/, 'The whole folder').replace(/^tree:(.*)$/s, '$1/').replace(/^(path|name):/, '')
-  const holder = (lock.owner ? `${lock.owner} on ` : '') + (lock.mine ? 'this machine' : host(lock.host))
+  const who = lock.program ? [lock.user, lock.program].filter(Boolean).join(' with ') : lock.owner
+  const holder = (who ? `${visible(who)} on ` : '') + (lock.mine ? 'this machine' : machineOf(folder, { id: lock.node, name: lock.host }))
   const confirm = { title: 'Release this lock?', text: `It is held by ${holder}, who may still be working. Further changes there may conflict.`, yes: 'Release the lock', danger: true }
   return html`<li><span class="quiet"><${Icon} name="lock" /></span>
     <span class="text"><${Path} text=${what} /> <span class="quiet">${lock.state === 'held' ? 'locked' : 'requested'} by ${holder}${lock.mode === 'shared' && ', shared'}${lock.why && ` (${visible(lock.why)})`}</span></span>
@@ -42,10 +59,14 @@ function Lock({ folder, lock }) {
 }
 
 export function Activity({ folder }) {
-  const { locks, changes, status } = folder
-  return html`${status.locks && !status.paused && html`<${Note}>Locks: ${sentence(status.locks)}<//>`}
+  const activity = useActivity(folder), { status } = folder
+  if (!activity.data) return html`<${Pending} of=${activity} />`
+  const { locks, changes, reading } = activity.data
+  const unlisted = status.locks && !status.paused && !folder.problems.some(p => p.kind === 'locks')
+  return html`${unlisted && html`<div class="note"><${Icon} name="lock" /><span class="text">Locks are ${status.locks}.</span><${TakeOver} folders=${[folder]} /></div>`}
     ${locks.length > 0 && html`<h2>Locks</h2><ul class="card rows">${locks.slice(0, 100).map(l => html`<${Lock} key=${l.id || [l.resource, l.owner, l.since].join()} folder=${folder} lock=${l} />`)}
       ${locks.length > 100 && html`<li class="quiet">and ${(locks.length - 100).toLocaleString()} more</li>`}</ul>`}
-    <h2>Latest changes</h2><ul class="card rows">${changes.map(c => html`<${Change} key=${c.event.kind + c.event.time + c.event.path} folder=${folder} change=${c} />`)}
-      ${changes.length === 0 && html`<${Empty} icon="sync" title="No changes in the last day" />`}</ul>`
+    <div class="bar"><h2>Latest changes</h2><${Graph} rates=${folder.rates} /></div>
+    <ul class="card rows">${changes.map(c => html`<${Change} key=${c.event.kind + c.event.time + c.event.path} folder=${folder} change=${c} />`)}
+      ${changes.length === 0 && (reading ? html`<${Pending} of=${{}} />` : html`<${Empty} icon="sync" title="No changes in the last day" />`)}</ul>`
 }

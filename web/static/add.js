@@ -1,13 +1,25 @@
 // Adding a folder, and joining one that another machine shares.
-import { useState } from './vendor/hooks.mjs'
+import { useEffect, useRef, useState } from './vendor/hooks.mjs'
 import { get, manage, post } from './api.js'
-import { html, open, Field, Form, Icon, Path } from './parts.js'
-import { count, host, lines, sentence, size, visible } from './words.js'
+import { html, open, reveal, Check, Field, Form, Icon, Path, Pill } from './parts.js'
+import { count, lines, sentence, size, visible } from './words.js'
+import { below, Chooser } from './chooser.js'
+import { useValues, Direction, HistoryLimits, Storage, Text } from './fields.js'
 
-const Place = ({ suggested }) => html`<${Field} label="Directory on this machine" name="path" required placeholder="~/Documents" defaultValue=${suggested}
-    hint="It is created if it does not exist." />
-  <details><summary>Ignore some files from the start</summary>
-    <${Field} label="Patterns to ignore on this machine" name="exclude" rows="3" placeholder=${'node_modules/\n*.log'} hint="One per line, as in .gitignore." /></details>`
+// What a new folder has unless the user changes it. Only changes are sent.
+const defaults = { mode: 'both', 'history-age': '30d', 'history-size': '10GiB', 'cache-size': '10GiB', mount: '', lazy: 'false', exclude: '' }
+
+const useNewFolder = (path = '') => useValues({ ...defaults, path })
+
+const fieldsOf = ({ values, changed }) => ({ ...changed, path: values.path.trim(), exclude: lines(values.exclude) })
+
+const Place = of => html`<${Chooser} label="Directory on this machine" hint="It is created if it does not exist." value=${of.values.path} set=${path => of.set({ path })} />`
+
+// Options are the settings of a new folder. With joining, its files come from another machine.
+const Options = ({ joining, ...of }) => html`<${Direction} ...${of} /><details><summary>More options</summary><div class="stack">
+  ${joining && html`<${Check} label="Choose the directories first" hint="No directory is downloaded until you tick it, under Directories."
+    onChange=${e => of.set({ select: e.target.checked ? 'none' : undefined })} /><${Storage} ...${of} />`}<${HistoryLimits} ...${of} />
+  <${Text} of=${of} name="exclude" label="Patterns to ignore on this machine" rows="2" placeholder=${'node_modules/\n*.log'} hint="One per line, as in .gitignore." /></div></details>`
 
 // useWarning returns the warning about a directory, and a function that is true if the user has yet to see it.
 function useWarning() {
@@ -17,25 +29,26 @@ function useWarning() {
     show(warning)
     return warning && warning !== shown
   }
-  return [shown && html`<p id="warning" class="note warn" role="alert"><${Icon} name="warn" /><span>${sentence(visible(shown))}</span></p>`, isNew]
+  return [shown && html`<p ref=${reveal} id="warning" class="note warn" role="alert"><${Icon} name="warn" /><span>${sentence(visible(shown))}</span></p>`, isNew]
 }
 
 function Add({ close }) {
   const [warning, warns] = useWarning()
-  const act = async ({ path, exclude }) => {
-    if (await warns(path)) return
-    const added = await post(manage, 'add', { path: path.trim(), exclude: lines(exclude) })
+  const folder = useNewFolder()
+  const act = async () => {
+    if (await warns(folder.values.path)) return
+    const added = await post(manage, 'add', fieldsOf(folder))
     close()
     return `Added ${visible(added.path)}. Share it to sync it with another machine.`
   }
   return html`<${Form} title="Add a folder" submit=${warning ? 'Add the folder anyway' : 'Add the folder'} act=${act} close=${close}>
-    <p class="quiet">Nothing leaves this machine until you share the folder.</p><${Place} />${warning}<//>`
+    <p class="quiet">Nothing leaves this machine until you share the folder.</p><${Place} ...${folder} /><${Options} ...${folder} />${warning}<//>`
 }
 
 const Examples = ({ paths, text }) => paths.count > 0 && html`<li><b>${count(paths.count, 'file')}</b> ${text}<br />
   <small><${Path} text=${(paths.examples || []).join(', ') + (paths.count > paths.examples?.length ? ', …' : '')} /></small></li>`
 
-const Preview = ({ joined: { peer, preview: p } }) => html`<div class="stack" role="alert"><h3>This directory is not empty</h3>
+const Preview = ({ joined: { peer, preview: p } }) => html`<div ref=${reveal} class="stack" role="alert"><h3>This directory is not empty</h3>
   <p>It will be merged with the folder on ${visible(peer)}, which has ${count(p.files, 'file')} (${size(p.bytes)}). Nothing is deleted.</p>
   <ul class="bullets"><${Examples} paths=${p.only_here} text="only on this machine: will be sent." /><${Examples} paths=${p.only_there} text="only there: will be received." />
     <${Examples} paths=${p.differing} text="with different content: both versions are kept, as a conflict." />
@@ -43,18 +56,19 @@ const Preview = ({ joined: { peer, preview: p } }) => html`<div class="stack" ro
 
 // Join asks before it merges two folders that both have files. The approval is void once the user edits a field.
 function Join({ title, call, submit, fixed, suggested, close, children }) {
-  const [previewed, setPreviewed] = useState()
+  const [preview, setPreview] = useState()
   const [warning, warns] = useWarning()
-  const act = async ({ exclude, ...values }) => {
-    if (await warns(values.path)) return
-    const trimmed = Object.fromEntries(Object.entries(values).map(([name, value]) => [name, value.trim()]))
-    const joined = await post(manage, call, { ...trimmed, ...fixed, exclude: lines(exclude), merge: !!previewed })
-    if (joined.preview) return setPreviewed(joined)
+  const folder = useNewFolder(suggested)
+  const previewed = preview?.of === folder.changed && preview.joined
+  const act = async ({ address, code }) => {
+    if (await warns(folder.values.path)) return
+    const joined = await post(manage, call, { address, code, ...fixed, ...fieldsOf(folder), merge: !!previewed })
+    if (joined.preview) return setPreview({ joined, of: folder.changed })
     close()
     return `${visible(joined.path)} now syncs with ${visible(joined.peer)}.`
   }
-  return html`<div onInput=${() => setPreviewed()}><${Form} title=${title} submit=${previewed ? 'Merge the folders' : warning ? submit + ' anyway' : submit} act=${act} close=${close}>
-    ${children}<${Place} suggested=${suggested} />${warning}${previewed && html`<${Preview} joined=${previewed} />`}<//></div>`
+  return html`<div onInput=${() => setPreview()}><${Form} title=${title} submit=${previewed ? 'Merge the folders' : warning ? submit + ' anyway' : submit} act=${act} close=${close}>
+    ${children}<${Place} ...${folder} /><${Options} joining ...${folder} />${warning}${previewed && html`<${Preview} joined=${previewed} />`}<//></div>`
 }
 
 export const addFolder = () => open(Add)
@@ -65,9 +79,55 @@ export const joinFolder = () => open(Join, {
     <${Field} label="Address" name="address" required placeholder="desktop.local:7373" /><${Field} label="Code" name="code" required />`,
 })
 
-// acceptOffer suggests a directory only if the offer's name, which the other machine chose, is a plain one.
+// The other machine chose the name of an offer, so only a plain one becomes a directory's.
+const isPlain = name => /^[\p{L}\p{N}][\p{L}\p{N}\p{M} ._()&+,'-]*$/u.test(name)
+
+export const peerOf = offer => visible(offer.machine || offer.peer)
+
 export const acceptOffer = offer => open(Join, {
   title: `Accept ${visible(offer.folder)}`, call: 'accept', submit: 'Accept the folder', fixed: { offer: offer.id },
-  suggested: /^[\p{L}\p{N}][\p{L}\p{N} ._-]*$/u.test(offer.folder) ? '~/' + offer.folder : '',
-  children: html`<p class="quiet">${host(offer.peer)} will be able to read and change all files in the directory that you choose.</p>`,
+  suggested: isPlain(offer.folder) ? '~/' + offer.folder : '',
+  children: html`<p class="quiet">${peerOf(offer)} will be able to read and change all files in the directory that you choose.</p>`,
 })
+
+const accepting = { level: 'busy', label: 'Accepting…' }, accepted = { level: 'good', label: 'Accepted' }
+const skipped = why => ({ level: 'warn', label: 'Skipped', detail: `${why} Accept this folder by itself.` })
+
+// acceptBelow accepts an offer in a directory with its name, and returns the verdict. It never merges.
+async function acceptBelow(offer, { path, ...fields }) {
+  if (!isPlain(offer.folder)) return skipped('Its name is no plain name of a directory.')
+  try {
+    const joined = await post(manage, 'accept', { ...fields, offer: offer.id, path: below(path, offer.folder) })
+    return joined.preview ? skipped('The directory is not empty.') : accepted
+  } catch (e) {
+    return { level: 'bad', label: 'Failed', detail: sentence(e.message) }
+  }
+}
+
+function AcceptAll({ offers, close }) {
+  const folder = useNewFolder('~')
+  const [verdicts, setVerdicts] = useState({})
+  const shown = useRef(true)
+  useEffect(() => () => { shown.current = false }, [])
+  const act = async () => {
+    let left = 0
+    for (const offer of offers.filter(o => verdicts[o.id] !== accepted)) {
+      if (!shown.current) return // Cancel stops after the current folder
+      const note = verdict => setVerdicts(all => ({ ...all, [offer.id]: verdict }))
+      note(accepting)
+      const verdict = await acceptBelow(offer, fieldsOf(folder))
+      note(verdict)
+      if (verdict !== accepted) left++
+    }
+    if (left > 0) throw new Error(`${count(left, 'folder was', 'folders were')} not accepted: see the list`)
+    close()
+    return `Accepted ${count(offers.length, 'folder')} from ${peerOf(offers[0])}.`
+  }
+  return html`<${Form} title=${`Accept ${offers.length} folders from ${peerOf(offers[0])}`} submit="Accept the folders" act=${act} close=${close}>
+    <${Chooser} label="Put them in" hint="Each folder gets a directory with its name there." value=${folder.values.path} set=${path => folder.set({ path })} />
+    <ul class="card rows scrolling" tabindex="0">${offers.map(({ id, folder: name }) => html`<li key=${id}><span class="text"><${Path} text=${below(folder.values.path, name)} />
+      ${verdicts[id]?.detail && html`<br /><small>${visible(verdicts[id].detail)}</small>`}</span>${verdicts[id] && html`<${Pill} verdict=${verdicts[id]} />`}</li>`)}</ul>
+    <${Options} joining ...${folder} /><//>`
+}
+
+export const acceptAll = offers => open(AcceptAll, { offers })

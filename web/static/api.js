@@ -3,10 +3,12 @@
 const key = 'resonate'
 let token = ''
 
+export const hasSecret = () => /^#[^/]/.test(location.hash)
+
 // enter signs in: with the secret of the one-time link, or with the token that this browser got for it earlier.
 export async function enter() {
-  const secret = location.hash.slice(1)
-  if (secret && !secret.startsWith('/')) {
+  if (hasSecret()) {
+    const secret = location.hash.slice(1)
     history.replaceState(null, '', location.pathname)
     const answer = await fetch('/enter', { method: 'POST', body: secret })
     if (answer.ok) localStorage.setItem(key, (await answer.json()).token)
@@ -22,9 +24,9 @@ async function request(url, options = {}) {
   throw Object.assign(new Error(message), { refused: answer.status === 401 })
 }
 
-// events yields the state of each folder, and again whenever it changes, until the program exits.
-export async function* events() {
-  const answer = await request('/folders?brief=true')
+// events yields lists of the events that have arrived on a stream, until it ends or signal aborts it.
+export async function* events(url, signal) {
+  const answer = await request(url, { signal })
   const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader()
   let rest = ''
   for (;;) {
@@ -32,7 +34,7 @@ export async function* events() {
     if (done) return
     const parts = (rest + value).split('\n\n')
     rest = parts.pop()
-    for (const e of parts) if (e.startsWith('data: ')) yield JSON.parse(e.slice(6))
+    yield parts.filter(e => e.startsWith('data: ')).map(e => JSON.parse(e.slice(6)))
   }
 }
 
@@ -75,6 +77,14 @@ export const post = async (folder, call, fields) => (await request(url(folder, c
 export const upload = async (folder, call, fields, content) => (await request(`${url(folder, call)}?${form(fields)}`, {
   method: 'POST', body: content, headers: { 'Content-Type': 'application/octet-stream' },
 })).json()
+
+// download has the browser save a file or a version. It does not pass through the page, so it may have any size.
+export async function download(folder, file) {
+  const { url } = await post(folder, 'download', { path: Name.of(file), at: file.time, peer: file.peer })
+  Object.assign(document.createElement('a'), { href: url, download: '' }).click()
+}
+
+export const machineLink = machine => `#/machine/${encodeURIComponent(machine.key)}`
 
 // link returns the address of a tab of a folder on this page. route is its reverse.
 export const link = (folder, tab = 'files', name = new Name()) => `#/${encodeURIComponent(folder.path)}/${tab}/${name.encoded}`

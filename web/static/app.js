@@ -1,13 +1,16 @@
-// The page: an overview of all folders, or one folder with its tabs.
+// The page: an overview of all folders, one folder with its tabs, one machine, or the help.
 import { render } from './vendor/preact.mjs'
 import { useEffect, useLayoutEffect, useState } from './vendor/hooks.mjs'
-import { enter, events, route } from './api.js'
-import { html, sleep, Button, Empty, Overlays } from './parts.js'
-import { merge } from './state.js'
-import { sentence } from './words.js'
+import { enter, events, get, hasSecret, manage, route } from './api.js'
+import { html, sleep, useLoad, Button, Empty, Overlays } from './parts.js'
+import { merge, withMachines, Live } from './state.js'
+import { sentence, visible } from './words.js'
 import { addFolder, joinFolder } from './add.js'
 import { Overview } from './overview.js'
 import { Folder } from './folder.js'
+import { Machine } from './machine.js'
+import { ThisMachine } from './settings.js'
+import { Help } from './help.js'
 
 // follow reports the folders for as long as the page is open.
 async function follow(show) {
@@ -16,42 +19,69 @@ async function follow(show) {
     let all = [], report
     try {
       await enter()
-      for await (const e of events()) {
-        if (e.all) all = e.all
-        else if (e.report) report = e.report
-        else if (e.ended) running.delete(e.key)
-        else if (e.status) running.set(e.key, e)
+      for await (const batch of events('/folders?brief=true&quiet=true')) {
+        for (const e of batch) {
+          if (e.all) all = e.all
+          else if (e.report) report = e.report
+          else if (e.ended) running.delete(e.key)
+          else if (e.status) running.set(e.key, e)
+        }
         if (report) show({ report: merge(report, all, [...running.values()]) })
+        await sleep(50) // the events of many folders are drawn together
       }
     } catch (e) {
       if (e.refused) return show({ closed: sentence(e.message) })
     }
-    show({ closed: 'resonate web has exited. Your folders keep syncing. Run it again to get a new link.' })
+    show({ closed: 'The program that served it has exited. Run resonate web to get a new link.' })
   }
 }
 
 function useRoute() {
   const [now, set] = useState(route)
-  useEffect(() => addEventListener('hashchange', () => set(route())), [])
+  // A new link to the same address does not load the page again by itself.
+  useEffect(() => addEventListener('hashchange', () => hasSecret() ? location.reload() : set(route())), [])
   // Keyboard and screen reader users continue at the heading of a new screen.
   useLayoutEffect(() => { document.querySelector('h1')?.focus(); scrollTo(0, 0) }, [now.path])
   return now
 }
 
-function Page() {
+// useLive returns the latest report with the paired machines, or else why the page is closed.
+function useLive() {
   const [{ report, closed }, show] = useState({})
-  const { path, tab, name } = useRoute()
+  const [refreshes, setRefreshes] = useState(0)
   useEffect(() => { follow(show) }, [])
-  const folders = report?.folders, wrong = report?.attention
-  const folder = folders?.find(f => f.path === path)
-  useEffect(() => { document.title = `${wrong ? `(${wrong}) ` : ''}${folder ? folder.name + ' – ' : ''}resonate` }, [wrong, folder?.name])
-  return html`<header><div><a class="brand" href="#/"><img src="icon.svg" alt="" />resonate</a>
-      ${folders && html`<div class="actions"><${Button} icon="join" act=${joinFolder}><span>Join<span class="wide"> a folder</span></span><//>
-        <${Button} icon="plus" class="primary" act=${addFolder}><span>Add<span class="wide"> a folder</span></span><//></div>`}</div></header>
+  const pairing = JSON.stringify([report?.machine, report?.folders.map(f => [f.path, f.verdict.running, f.verdict.peers.map(p => [p.peer.id, p.machine, p.connected])])])
+  const about = useLoad(async () => report && get(manage, 'about'), [!report, refreshes], pairing).data
+  return { closed, live: report && { ...withMachines(report, about), refresh: () => setRefreshes(n => n + 1) } }
+}
+
+// screenOf returns the title and the content of the screen that the address names.
+function screenOf(live, { path, tab, name }) {
+  const folder = live.folders.find(f => f.path === path)
+  const machine = path === 'machine' && live.machines.find(m => m.key === decodeURIComponent(tab))
+  if (folder) return [folder.name, html`<${Folder} key=${path} folder=${folder} tab=${tab} name=${name} />`]
+  if (machine) return [machine.name, html`<${Machine} key=${machine.key} machine=${machine} />`]
+  if (path === 'settings') return ['Settings', html`<${ThisMachine} />`]
+  if (path === 'help') return ['Help', html`<${Help} />`]
+  return ['', html`<${Overview} report=${live} />`]
+}
+
+const Header = ({ live }) => html`<header><div><a class="brand" href="#/"><img src="icon.svg" alt="" /><span class="wide">resonate</span><bdi>${live?.name}</bdi></a>
+  ${live && html`<div class="actions"><a class="button plain wide" href="#/help">Help</a>
+    <${Button} icon="join" act=${joinFolder}><span>Join<span class="wide"> a folder</span></span><//>
+    <${Button} icon="plus" class="primary" act=${addFolder}><span>Add<span class="wide"> a folder</span></span><//></div>`}</div></header>`
+
+function Page() {
+  const { live, closed } = useLive()
+  const place = useRoute()
+  const [heading, screen] = live ? screenOf(live, place) : []
+  const title = (live?.attention ? `(${live.attention}) ` : '') + [heading, live?.name, 'resonate'].filter(Boolean).join(' – ')
+  useEffect(() => { document.title = title }, [title])
+  return html`<${Live.Provider} value=${live}><${Header} live=${live} />
     <main>${closed ? html`<div role="alert"><${Empty} icon="info" title="This page is disconnected"><p>${closed}</p><//></div>`
-      : !folders ? html`<p class="loading" role="status">Loading…</p>`
-      : folder ? html`<${Folder} key=${path} folder=${folder} tab=${tab} name=${name} />` : html`<${Overview} report=${report} />`}</main>
-    <${Overlays} />`
+      : screen || html`<p class="loading" role="status">Loading…</p>`}</main>
+    ${live && html`<footer>resonate ${visible(live.version)} · <a href="#/settings">Machine settings</a> · <a href="#/help">Help</a></footer>`}
+    <${Overlays} /><//>`
 }
 
 render(html`<${Page} />`, document.body)

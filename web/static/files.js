@@ -4,7 +4,7 @@ import { get, link, post, Name } from './api.js'
 import { html, open, useLoad, Button, Empty, Icon, Pager, Path, Pending, Search, Trail } from './parts.js'
 import { version } from './state.js'
 import { size, when } from './words.js'
-import { Viewer } from './viewer.js'
+import { Download, Viewer } from './viewer.js'
 
 const pageSize = 50
 
@@ -24,6 +24,7 @@ function Entry({ folder, entry, pins }) {
       : html`${label} → <${Path} text=${entry.target} />`}</span>
     <span class="size">${size(entry.size)}</span><span class="time">${entry.mtime && when(entry.mtime)}</span>
     <div class="actions">${pins && html`<${Pin} folder=${folder} entry=${entry} pins=${pins} />`}
+      ${entry.kind === 'file' ? html`<${Download} folder=${folder} file=${entry} what=${name.base} />` : html`<span class="spacer" />`}
       <a class="button plain" aria-label=${'History of ' + name.base} href=${link(folder, 'history', name)}>History</a></div></li>`
 }
 

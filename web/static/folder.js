@@ -1,6 +1,6 @@
 // One folder, with its tabs.
 import { link } from './api.js'
-import { html, Empty, Icon, Path, Pill } from './parts.js'
+import { html, Back, Empty, Path, Pill } from './parts.js'
 import { folderNote, offers } from './state.js'
 import { Controls, Progress, facts } from './overview.js'
 import { Offers } from './offers.js'
@@ -10,21 +10,23 @@ import { History } from './history.js'
 import { Conflicts } from './conflicts.js'
 import { Activity } from './activity.js'
 import { Members } from './share.js'
+import { Directories } from './directories.js'
 import { Ignore } from './ignore.js'
 import { Log, Settings } from './settings.js'
 
 const tabs = {
   files: ['Files', Files], history: ['History', History], conflicts: ['Conflicts', Conflicts], activity: ['Activity', Activity],
-  machines: ['Machines', Members], ignore: ['Ignore rules', Ignore], settings: ['Settings', Settings], log: ['Log', Log],
+  machines: ['Machines', Members], directories: ['Directories', Directories], ignore: ['Ignore rules', Ignore], settings: ['Settings', Settings], log: ['Log', Log],
 }
 
 export function Folder({ folder, tab, name }) {
   const { verdict } = folder
   const [title, Tab] = Object.hasOwn(tabs, tab) ? tabs[tab] : tabs.files
   const conflicts = folder.status?.conflicts
-  return html`<a class="back" href="#/"><${Icon} name="left" />All folders</a>
+  return html`<${Back} />
     <div class="title"><div><div class="line"><h1 tabindex="-1"><bdi>${folder.name}</bdi></h1><${Pill} verdict=${verdict} /></div>
-      <p class="quiet"><${Path} text=${folder.path} />${folder.status && ' · ' + facts(folder)}</p></div><${Controls} folder=${folder} /></div>
+      <p class="quiet"><${Path} text=${folder.path} />${folder.status && ' · ' + facts(folder)}</p>
+      ${folder.status && folderNote(folder) && html`<p class="quiet">${folderNote(folder)}</p>`}</div><${Controls} folder=${folder} /></div>
     <${Progress} folder=${folder} />
     <${Problems} list=${folder.problems.filter(p => p.kind !== 'conflicts' && p.kind !== 'stopped')} />
     <${Offers} list=${offers([folder]).filter(o => !o.received)} />

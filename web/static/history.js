@@ -1,9 +1,9 @@
 // The history of a folder, on this machine and its peers: replaced and deleted files, and restoring them.
 import { get, link, Name } from './api.js'
 import { html, open, useList, Button, Empty, Field, Form, Icon, Note, Pages, Path, Pending, Search, Trail } from './parts.js'
-import { version } from './state.js'
-import { count, host, sentence, size, visible, when } from './words.js'
-import { restore, Viewer } from './viewer.js'
+import { machineOf, version } from './state.js'
+import { count, sentence, size, visible, when } from './words.js'
+import { restore, Download, Viewer } from './viewer.js'
 
 function RestoreToTime({ folder, name, close }) {
   const act = async ({ at }) => { const done = await restore(folder, name, new Date(at).toISOString()); close(); return done }
@@ -17,10 +17,11 @@ function Row({ folder, top, row: { version: v, versions, deleted } }) {
   const name = Name.of(v), own = v.path === top.text, dir = v.kind === 'directory'
   const what = own ? `${v.path} of ${when(v.time)}` : v.path
   return html`<li><span class=${dir ? 'busy' : 'quiet'}><${Icon} name=${dir ? 'folder' : 'file'} /></span>
-    <span class="text">${own ? html`Modified ${when(v.mtime)} <span class="quiet">· kept on ${v.peer ? host(v.peer) : 'this machine'}</span>`
+    <span class="text">${own ? html`Modified ${when(v.mtime)} <span class="quiet">· kept on ${v.peer ? machineOf(folder, { name: v.peer }) : 'this machine'}</span>`
       : html`<a href=${link(folder, 'history', name)}><${Path} text=${v.path.slice(top.text.length + !!top.text)} /></a> ${deleted && html`<span class="pill idle">Deleted</span>`}`}</span>
     <span class="size">${own ? size(v.size) : count(versions, 'version')}</span><span class="time" title="When it was replaced or deleted">${own && 'until '}${when(v.time)}</span>
-    <div class="actions fixed">${v.kind === 'file' && html`<button class="plain" aria-label=${'View ' + what} onClick=${() => open(Viewer, { folder, file: v })}>View</button>`}
+    <div class="actions fixed">${v.kind === 'file' && html`<button class="plain" aria-label=${'View ' + what} onClick=${() => open(Viewer, { folder, file: v })}>View</button>
+        <${Download} folder=${folder} file=${v} what=${what} />`}
       ${(own || deleted) && html`<${Button} icon="undo" aria-label=${'Restore ' + what} act=${() => restore(folder, name, own ? v.time : undefined)}>Restore<//>`}</div></li>`
 }
 

@@ -22,6 +22,10 @@ const paths = {
   pin: 'M8 3h8M9.500 3v6L6 14h12l-3.500-5V3M12 14v7',
   lock: 'M5 11h14v9H5zM8 11V8a4 4 0 0 1 8 0v3',
   close: 'M6 6l12 12M18 6 6 18',
+  download: 'M12 4v11M8 11l4 4 4-4M5 20h14',
+  up: 'M12 19V5M6 11l6-6 6 6',
+  right: 'M10 6l6 6-6 6',
+  down: 'M6 10l6 6 6-6',
   left: 'M14 6l-6 6 6 6',
 }
 

@@ -1,18 +1,19 @@
 // Folders that other machines offer to this one, and this machine's offers that are not accepted yet.
+import { useState } from './vendor/hooks.mjs'
 import { manage, post } from './api.js'
 import { html, Button, Icon } from './parts.js'
-import { host, visible } from './words.js'
-import { acceptOffer } from './add.js'
+import { byName, some, visible } from './words.js'
+import { acceptAll, acceptOffer, peerOf } from './add.js'
 
 const states = {
-  pending: 'Accept it on that machine.',
+  pending: 'That machine has yet to accept.',
   queued: 'The offer is delivered when that machine connects.',
   unsupported: 'Its resonate is too old for offers: upgrade it, or use an invitation.',
   declined: 'It was declined.',
 }
 
 function Offer({ offer }) {
-  const name = html`<b><bdi>${visible(offer.folder)}</bdi></b>`, peer = html`<bdi>${host(offer.peer)}</bdi>`
+  const name = html`<b><bdi>${visible(offer.folder)}</bdi></b>`, peer = html`<bdi>${peerOf(offer)}</bdi>`
   const button = (verb, act, kind) => html`<${Button} class=${kind} aria-label=${`${verb} ${offer.folder}`} act=${act}>${verb}<//>`
   const send = call => () => post(manage, call, { offer: offer.id })
   return html`<li><span class="busy"><${Icon} name=${offer.received ? 'join' : 'share'} /></span>
@@ -21,5 +22,23 @@ function Offer({ offer }) {
       : button(offer.state === 'declined' ? 'Dismiss' : 'Withdraw', send('withdraw'))}</div></li>`
 }
 
-export const Offers = ({ list }) => list.length > 0 && html`<ul id="offers" class="card rows" aria-label="Offers">
-  ${list.map(offer => html`<${Offer} key=${offer.id + offer.received} offer=${offer} />`)}</ul>`
+// Several are the offers of one machine, or to one, that have the same state.
+function Several({ offers }) {
+  const [open, setOpen] = useState(false)
+  const [{ received, state }] = offers, peer = html`<bdi>${peerOf(offers[0])}</bdi>`, folders = html`<b>${offers.length} folders</b>`
+  const send = call => async () => { for (const offer of offers) await post(manage, call, { offer: offer.id }) }
+  return html`<li><span class="busy"><${Icon} name=${received ? 'join' : 'share'} /></span>
+      <p class="text">${received ? html`${peer} offers ${folders}: <span class="quiet">${some(offers.map(o => o.name))}</span>`
+        : html`You offered ${folders} to ${peer}. <span class="quiet">${states[state]}</span>`}</p>
+      <div class="actions"><button class="plain" aria-expanded=${open} onClick=${() => setOpen(!open)}>${open ? 'Hide' : 'Show each'}</button>
+        ${received ? html`<${Button} class="plain" act=${send('decline')}>Decline all<//><${Button} class="primary" act=${() => acceptAll(offers)}>Accept all…<//>`
+          : html`<${Button} act=${send('withdraw')}>${state === 'declined' ? 'Dismiss' : 'Withdraw'} all<//>`}</div></li>
+    ${open && offers.map(offer => html`<${Offer} key=${offer.id} offer=${offer} />`)}`
+}
+
+export function Offers({ list }) {
+  const named = list.map(o => ({ ...o, name: visible(o.folder) })).sort(byName)
+  const groups = Map.groupBy(named, o => [o.received, o.state, o.machine_id || o.peer].join())
+  return list.length > 0 && html`<ul id="offers" class="card rows" aria-label="Offers">
+    ${[...groups].map(([key, offers]) => offers.length > 1 ? html`<${Several} key=${key} offers=${offers} />` : html`<${Offer} key=${key} offer=${offers[0]} />`)}</ul>`
+}

@@ -1,23 +1,28 @@
-// The first screen: the problems, all folders and all machines.
-import { link, manage, post } from './api.js'
-import { html, Button, Empty, Graph, Icon, Path, Pill } from './parts.js'
-import { folderNote, offers, peerNote, progress, route, sum } from './state.js'
-import { count, host, size, visible } from './words.js'
+// The first screen: the problems, all folders and all machines, a row for each.
+import { useState } from './vendor/hooks.mjs'
+import { link, machineLink, manage, post } from './api.js'
+import { forAll, html, Button, Empty, Failure, Graph, Icon, Pill, Search } from './parts.js'
+import { folderNote, offers, progress, sum } from './state.js'
+import { count, size, some, visible } from './words.js'
 import { addFolder, joinFolder } from './add.js'
+import { connection } from './machine.js'
 import { Offers } from './offers.js'
 import { Problems } from './problems.js'
 import { share } from './share.js'
 
-// Controls are the buttons that start, stop, pause and share a folder.
-export function Controls({ folder }) {
-  const label = verb => `${verb} ${folder.name}`
-  const paused = folder.status?.paused
-  const [verb, icon] = folder.stopped || folder.status?.temporary ? ['Start', 'play'] : ['Stop', 'stop']
-  return html`<div class="actions">
-    ${folder.status && html`<${Button} icon="share" aria-label=${label('Share')} act=${() => share(folder)}>Share<//>
-      <${Button} icon=${paused ? 'play' : 'pause'} aria-label=${label(paused ? 'Resume' : 'Pause')}
-        act=${() => paused ? post(folder, 'v1/resume') : post(folder, 'v1/pause', { for: '0s' })}>${paused ? 'Resume' : 'Pause'}<//>`}
-    ${(folder.status || folder.stopped && !folder.witness) && html`<${Button} key="run" icon=${icon} aria-label=${label(verb)} act=${() => post(manage, verb.toLowerCase(), { path: folder.path })}>${verb}<//>`}</div>`
+const pause = folder => post(folder, 'v1/pause', { for: '0s' })
+const resume = folder => post(folder, 'v1/resume')
+
+// Controls are the buttons that start, stop, pause and share a folder. With small, they have only their icons.
+export function Controls({ folder, small }) {
+  const button = (key, verb, icon, act) => html`<${Button} key=${key} class=${small && 'plain'} icon=${icon} title=${small && verb}
+    aria-label=${`${verb} ${folder.name}`} act=${act}>${!small && verb}<//>`
+  const run = call => () => post(manage, call, { path: folder.path })
+  const startable = folder.stopped && !folder.witness || folder.status?.temporary
+  return html`<div class="actions controls">
+    ${folder.status && button('share', 'Share', 'share', () => share(folder))}
+    ${folder.status && (folder.status.paused ? button('pause', 'Resume', 'play', () => resume(folder)) : button('pause', 'Pause', 'pause', () => pause(folder)))}
+    ${startable ? button('run', 'Start', 'play', run('start')) : folder.status && button('run', 'Stop', 'stop', run('stop'))}</div>`
 }
 
 export function Progress({ folder }) {
@@ -27,37 +32,52 @@ export function Progress({ folder }) {
     <small>${p.text}</small></div>`
 }
 
-export function facts(folder) {
-  const st = folder.status, names = [...new Set(folder.verdict.peers.map(p => visible(p.machine)))]
-  const mode = { send: 'send only', receive: 'receive only' }[st?.mode]
-  return st ? [count(st.files, 'file'), size(st.bytes), st.not_stored > 0 && `${st.not_stored.toLocaleString()} not stored here`, mode, st.temporary && 'temporary: runs only for a pass, a login or a command', names.length > 0 && 'shared with ' + names.join(', ')].filter(Boolean).join(' · ') : ''
+export function facts({ status: st, verdict }) {
+  const names = [...new Set(verdict.peers.map(p => visible(p.machine)))].sort()
+  return [count(st.files, 'file'), size(st.bytes), st.not_stored > 0 && `${st.not_stored.toLocaleString()} not stored here`,
+    { send: 'send only', receive: 'receive only' }[st.mode], st.temporary && 'temporary: runs only for a pass, a login or a command',
+    names.length > 0 && 'shared with ' + some(names)].filter(Boolean).join(' · ')
 }
 
-function FolderCard({ folder }) {
-  const { verdict } = folder, note = folderNote(folder)
-  return html`<li class="card"><div class="head"><span class=${'tile ' + verdict.level}><${Icon} name="folder" /></span>
-      <div><h3><a href=${link(folder)}><bdi>${folder.name}</bdi></a></h3><small><${Path} text=${folder.path} /></small></div><${Pill} verdict=${verdict} /></div>
-    <p class="quiet">${facts(folder)}${folder.status && note && html`<br />`}${note}</p>
-    <${Progress} folder=${folder} />
-    <div class="foot"><${Controls} folder=${folder} />${folder.status && html`<${Graph} rates=${folder.rates} />`}</div></li>`
+// A Row is a folder or a machine, with a line about it.
+export const Row = ({ icon, href, name, title, note, verdict, children }) => html`<li><span class=${verdict.level}><${Icon} name=${icon} /></span>
+  <div class="about" title=${title}><a href=${href}><bdi>${name}</bdi></a>${typeof note === 'string' ? html`<small>${note}</small>` : note}</div>
+  <${Pill} verdict=${verdict} />${children}</li>`
+
+function FolderRow({ folder, ambiguous }) {
+  const line = [ambiguous && visible(folder.path), folder.status ? facts(folder) : folderNote(folder)].filter(Boolean).join(' · ')
+  const title = [visible(folder.path), folder.status && facts(folder), folderNote(folder)].filter(Boolean).join('\n')
+  return html`<${Row} icon="folder" href=${link(folder)} name=${folder.name} title=${title} verdict=${folder.verdict}
+    note=${progress(folder) ? html`<${Progress} folder=${folder} />` : line}><${Controls} folder=${folder} small /><//>`
 }
 
-const Machine = ({ name, note, verdict, rates, title, children }) => html`<li class="card"><div class="head"><span class=${'tile ' + verdict.level}><${Icon} name="machine" /></span>
-    <div><h3><bdi>${name}</bdi></h3><small>${note}</small></div><${Pill} verdict=${verdict} /></div>
-  ${children}<${Graph} rates=${rates} title=${title} /></li>`
+function PauseAll({ folders }) {
+  const running = folders.filter(f => f.status), paused = running.filter(f => f.status.paused), active = running.filter(f => !f.status.paused)
+  return html`${paused.length > 0 && html`<${Button} key="resume" icon="play" act=${() => forAll(paused, resume)}>Resume all<//>`}
+    ${active.length > 0 && html`<${Button} key="pause" icon="pause" act=${() => forAll(active, pause)}>Pause all<//>`}`
+}
 
-const connection = ({ shares }) => [count(shares.length, 'shared folder'), ...new Set(shares.map(s => route(s.peer)))].filter(Boolean).join(' · ')
+const manyFolders = 12 // more than these get a filter
 
-const ratesWith = ({ shares }) => sum([...new Set(shares.filter(s => s.connected).map(s => s.folder))])
+function Folders({ folders }) {
+  const [search, setSearch] = useState('')
+  const shown = folders.filter(f => `${f.name}\n${f.verdict.label}`.toLowerCase().includes(search.toLowerCase()))
+  return html`<section id="folders" aria-labelledby="folders-title"><div class="bar"><h2 id="folders-title">Folders <span class="quiet">${folders.length}</span></h2>
+      <div class="actions">${(folders.length > manyFolders || search) && html`<${Search} label="Filter by name or state" value=${search} set=${setSearch} />`}
+        ${folders.length > 1 && html`<${PauseAll} folders=${folders} />`}</div></div>
+    <ul class="card compact">${shown.map(f => html`<${FolderRow} key=${f.path} folder=${f} ambiguous=${folders.some(g => g !== f && g.name === f.name)} />`)}
+      ${shown.length === 0 && html`<li class="quiet">No folder matches.</li>`}</ul></section>`
+}
 
-function Machines({ report: { folders, here, machines: others } }) {
-  const self = folders.flatMap(f => f.members || []).find(m => m.self), worst = folders.find(f => f.path === here.detail)
-  return html`<section id="machines" aria-labelledby="machines-title"><h2 id="machines-title">Machines</h2><ul class="cards">
-    <${Machine} name=${self?.name ? host(self.name) : 'This machine'} note=${[self?.name && 'This machine', worst && `state of ${worst.name}`].filter(Boolean).join(' · ')} verdict=${here} rates=${sum(folders)} />
-    ${others.map(m => html`<${Machine} key=${m.name} name=${visible(m.name)} verdict=${m} rates=${ratesWith(m)} note=${connection(m)} title="Transfer rate of the folders that are connected to this machine">
-      <ul class="shares">${m.shares.map(s => html`<li key=${s.folder.path + s.peer.id + s.peer.address}><a href=${link(s.folder, 'machines')}><bdi>${s.folder.name}</bdi></a>
-        <span>${s.level !== 'bad' && peerNote(s) || s.label}</span></li>`)}</ul><//>`)}</ul>
-    ${others.length === 0 && html`<p class="quiet">Other machines appear here while a folder that you share with them is running.</p>`}</section>`
+function Machines({ report: { name, folders, here, machines, failure } }) {
+  const worst = folders.find(f => f.path === here.detail)
+  return html`<section id="machines" aria-labelledby="machines-title"><div class="bar"><h2 id="machines-title">Machines <span class="quiet">${machines.length + 1}</span></h2></div>
+    <ul class="card compact"><${Row} icon="machine" href="#/settings" name=${name || 'This machine'} verdict=${here}
+        note=${'This machine' + (worst ? ` · state of ${worst.name}` : '')} />
+      ${machines.map(m => html`<${Row} key=${m.key} icon="machine" href=${machineLink(m)} name=${m.name} note=${connection(m)} verdict=${m} />`)}
+      <li class="rates"><${Graph} rates=${sum(folders)} /></li></ul>
+    <${Failure} error=${failure} />
+    ${machines.length === 0 && html`<p class="quiet">To pair another machine, share a folder with it.</p>`}</section>`
 }
 
 const Welcome = () => html`<div class="card"><${Empty} icon="folder" title=${html`<h1 tabindex="-1">No folders yet</h1>`}>
@@ -69,7 +89,5 @@ export function Overview({ report }) {
   if (folders.length === 0) return html`<${Welcome} />`
   return html`<h1 class=${'summary ' + level} tabindex="-1" aria-live="polite"><${Icon} name=${{ good: 'ok', warn: 'warn', bad: 'warn', busy: 'sync', idle: 'info' }[level]} /><span>${visible(label)}</span></h1>
     <${Problems} list=${report.problems} named /><${Offers} list=${offers(folders)} />
-    <div class="columns"><section id="folders" aria-labelledby="folders-title"><h2 id="folders-title">Folders</h2>
-      <ul class="cards">${folders.map(f => html`<${FolderCard} key=${f.path} folder=${f} />`)}</ul></section>
-      <${Machines} report=${report} /></div>`
+    <div class="columns overview"><${Machines} report=${report} /><${Folders} folders=${folders} /></div>`
 }

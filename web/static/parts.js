@@ -23,6 +23,7 @@ function Modal({ dialog }) {
   const ref = useRef()
   const result = useRef()
   useLayoutEffect(() => ref.current.showModal(), [])
+  useEffect(() => () => dialog.done(result.current), []) // also if another dialog replaces it
   const closed = () => { showDialog(now => now === dialog ? null : now); dialog.done(result.current) }
   const close = value => { result.current = value; ref.current?.close() }
   return html`<dialog ref=${ref} aria-labelledby="dialog-title" onClose=${closed}><${dialog.Content} ...${dialog.props} close=${close} /></dialog>`
@@ -62,8 +63,15 @@ function useAction(act, failed) {
 
 // Button runs an action. With confirm, the properties of a Question, it asks first. It keeps the focus while it is busy.
 export function Button({ act, confirm, icon, children, ...rest }) {
-  const [busy, run] = useAction(async () => (!confirm || await open(Question, confirm)) && act(), text => notify(text, true))
+  const [busy, run] = useAction(async () => (!confirm || await ask(confirm)) && act(), text => notify(text, true))
   return html`<button type="button" ...${rest} aria-busy=${busy} onClick=${run}>${icon && html`<${Icon} name=${icon} />`}${children}</button>`
+}
+
+// forAll runs an action for each folder, even if some fail. Then it throws the first failure.
+export async function forAll(folders, act) {
+  const results = await Promise.allSettled(folders.map(act))
+  const i = results.findIndex(r => r.reason), others = results.filter(r => r.reason).length - 1
+  if (i >= 0) throw new Error(`${folders[i].name}${others ? ` and ${others} more` : ''}: ${results[i].reason.message}`)
 }
 
 // Form calls act with the values of its fields, and shows a failure in place. With close, it is the content of a dialog.
@@ -78,13 +86,28 @@ export function Form({ title, act, submit, danger, close, children }) {
 
 const Question = ({ title, text, yes, danger, close }) => html`<${Form} title=${title} submit=${yes} danger=${danger} close=${close} act=${() => close(true)}><p>${text}</p><//>`
 
+// ask returns true if the user confirms a Question.
+export const ask = question => open(Question, question)
+
 // Field is a labelled input, or a text area if it has rows.
 export const Field = ({ label, hint, ...rest }) => html`<label class="field"><span>${label}</span>
   <${rest.rows ? 'textarea' : 'input'} spellcheck=${false} autocomplete="off" autocapitalize="off" ...${rest} />${hint && html`<small>${hint}</small>`}</label>`
 
+// Choice is a labelled list. Its options map values to their texts.
+export const Choice = ({ label, hint, options, value, set }) => html`<label class="field"><span>${label}</span>
+  <select value=${value} onChange=${e => set(e.target.value)}>${Object.entries(options).map(([id, text]) => html`<option value=${id}>${text}</option>`)}</select>
+  ${hint && html`<small>${hint}</small>`}</label>`
+
+export const Check = ({ label, hint, ...rest }) => html`<label class="check"><input type="checkbox" ...${rest} /><span>${label}${hint && html`<br /><small>${hint}</small>`}</span></label>`
+
+export const Back = () => html`<a class="back" href="#/"><${Icon} name="left" />Overview</a>`
+
 export const Search = ({ label, value, set }) => html`<input type="search" aria-label=${label} placeholder=${label} value=${value} onInput=${e => set(e.target.value)} />`
 
-export const Failure = ({ error }) => error && html`<p class="note bad" role="alert"><${Icon} name="warn" /><span>${error}</span></p>`
+// reveal, as a ref, scrolls a new message in a dialog into view.
+export const reveal = element => { if (element?.closest('dialog')) element.scrollIntoView({ block: 'nearest' }) }
+
+export const Failure = ({ error }) => error && html`<p ref=${reveal} class="note bad" role="alert"><${Icon} name="warn" /><span>${error}</span></p>`
 
 export const Note = ({ children }) => html`<p class="note"><${Icon} name="info" /><span>${children}</span></p>`
 
@@ -118,6 +141,13 @@ export function useLoad(load, inputs, version) {
     })()
   }, [key, version])
   return result
+}
+
+// useTick returns a version for useLoad that changes every two seconds.
+export function useTick() {
+  const [tick, setTick] = useState(0)
+  useEffect(() => { const timer = setInterval(() => setTick(n => n + 1), 2000); return () => clearInterval(timer) }, [])
+  return tick
 }
 
 // useList loads a page of a long list. The server reuses its snapshot of the list until version changes.

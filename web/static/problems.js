@@ -1,9 +1,12 @@
 // Problems: a line for each cause, with the actions that fix it.
-import { useState } from './vendor/hooks.mjs'
+import { useContext, useState } from './vendor/hooks.mjs'
 import { get, link, manage, post, Name } from './api.js'
-import { html, Button, Icon, Path } from './parts.js'
+import { forAll, html, Button, Icon, Path } from './parts.js'
+import { Live } from './state.js'
+import { TakeOver } from './locks.js'
+import { removeMachine } from './machine.js'
 import { Remove } from './settings.js'
-import { pattern, sentence, visible } from './words.js'
+import { pattern, sentence, some, visible } from './words.js'
 
 // settle approves or reverts the changes that are held for one cause. The status lists only the first of them.
 async function settle(folder, call, cause) {
@@ -12,18 +15,19 @@ async function settle(folder, call, cause) {
   for (let i = 0; i < paths.length; i += batch) await post(folder, call, { path: paths.slice(i, i + batch) })
 }
 
-async function startAll(folders) {
-  const failed = (await Promise.allSettled(folders.map(f => post(manage, 'start', { path: f.path })))).find(r => r.reason)
-  if (failed) throw failed.reason
-}
+const start = folder => post(manage, 'start', { path: folder.path })
 
-function Fix({ problem: { kind, title, folders, cause, moved_to } }) {
+function Fix({ problem: { kind, title, folders, cause, moved_to, machine_id } }) {
+  const machine = useContext(Live).machines.find(m => m.id === machine_id)
   const [folder] = folders
-  if (kind === 'stopped') return html`<${Button} act=${() => startAll(folders)}>${folders.length > 1 ? 'Start all' : 'Start'}<//>`
+  if (kind === 'stopped') return html`<${Button} act=${() => forAll(folders, start)}>${folders.length > 1 ? 'Start all' : 'Start'}<//>`
   if (kind === 'conflicts') return html`<a class="button" href=${link(folder, 'conflicts')}>Resolve</a>`
   if (kind === 'restart') return html`<${Button} act=${() => post(manage, 'restart', { path: folder.path })}>Restart<//>`
-  if (kind === 'moved') return html`<${Button} act=${() => startAll([{ path: moved_to }])}>Continue there<//>`
+  if (kind === 'moved') return html`<${Button} act=${() => start({ path: moved_to })}>Continue there<//>`
   if (kind === 'missing') return html`<${Remove} folder=${folder} />`
+  if (kind === 'locks') return html`<${TakeOver} folders=${folders} />`
+  if (kind === 'machine' && machine) return html`<${Button} class="plain" act=${() => post(manage, 'machine/keep', { machine: machine.id })}>Keep<//>
+    <${Button} class="danger" act=${() => removeMachine(machine.id, machine.name)}>Remove…<//>`
   if (kind !== 'held' && kind !== 'local') return null
   return html`<${Button} act=${() => settle(folder, 'v1/held/revert', cause)}>Undo<//>
     ${kind === 'held' && html`<${Button} act=${() => settle(folder, 'v1/held/approve', cause)}
@@ -41,7 +45,7 @@ function Details({ problem: { folders, remedy, paths = [], more = 0 } }) {
 function Problem({ problem, named }) {
   const [open, setOpen] = useState(false)
   return html`<li><span class=${problem.level}><${Icon} name=${{ conflicts: 'conflict', stopped: 'stop' }[problem.kind] || 'warn'} /></span>
-    <p class=${open ? 'text' : 'text short'}><b>${visible(problem.title)}</b>${named && html`${['stopped', 'missing', 'moved'].includes(problem.kind) ? ': ' : ' in '}<bdi>${problem.folders.map(f => f.name).join(', ')}</bdi>`}
+    <p class=${open ? 'text' : 'text short'}><b>${visible(problem.title)}</b>${named && problem.kind !== 'machine' && html`${['stopped', 'missing', 'moved'].includes(problem.kind) ? ': ' : ' in '}<bdi>${some(problem.folders.map(f => f.name))}</bdi>`}
       ${problem.cause && html` <span class="quiet">– ${visible(problem.cause)}</span>`}</p>
     <div class="actions">${problem.cause && html`<button class="plain" aria-expanded=${open} onClick=${() => setOpen(!open)}>Details</button>`}<${Fix} problem=${problem} /></div>
     ${open && html`<${Details} problem=${problem} />`}</li>`

@@ -1,15 +1,10 @@
-// The settings and the log of a folder. Both work while it is stopped.
-import { useEffect, useLayoutEffect, useRef, useState } from './vendor/hooks.mjs'
+// The settings of this machine, and the settings and the log of a folder, which work while it is stopped.
+import { useContext, useLayoutEffect, useRef, useState } from './vendor/hooks.mjs'
 import { get, manage, post } from './api.js'
-import { html, useLoad, Button, Empty, Field, Form, Icon, Pending, Search } from './parts.js'
-import { sentence, visible } from './words.js'
-
-const limit = { placeholder: 'No limit', hint: 'Bytes per second, such as 500KiB or 2MB, for all machines together.' }
-const fields = {
-  'max-send': { label: 'Upload limit', ...limit },
-  'max-recv': { label: 'Download limit', ...limit },
-  relay: { label: 'Relay', placeholder: 'None', hint: 'The address that resonate relay prints. Machines that cannot reach each other connect through it.' },
-}
+import { html, useLoad, useTick, Back, Button, Check, Empty, Form, Icon, Pending, Search } from './parts.js'
+import { Live } from './state.js'
+import { sentence, some, visible } from './words.js'
+import { useValues, Direction, HistoryLimits, Network, Storage, Text } from './fields.js'
 
 async function remove(folder) {
   const left = await post(manage, 'remove', { path: folder.path })
@@ -23,31 +18,49 @@ export function Remove({ folder }) {
   return html`<${Button} class="danger" confirm=${confirm} act=${() => remove(folder)}>Remove…<//>`
 }
 
-export function Settings({ folder }) {
-  const [saves, setSaves] = useState(0)
-  const settings = useLoad(() => get(manage, 'settings', { path: folder.path }), [saves])
-  const relay = folder.status?.relay
-  const shown = key => /^0\s*B?$/.test(settings.data[key]) ? '' : settings.data[key]
-  const save = async values => {
-    const changes = Object.entries(values).map(([key, value]) => [key, value.trim()]).filter(([key, value]) => value !== shown(key))
-    await post(manage, 'settings', { path: folder.path, ...Object.fromEntries(changes) })
-    setSaves(saves + 1)
+// Stored is a form for the settings at a route of the manager. Its child is a function that returns the fields.
+function Stored({ call, about, children: fields }) {
+  const live = useContext(Live)
+  const loaded = useLoad(() => get(manage, call, about), [])
+  const [saved, setSaved] = useState()
+  const stored = saved || loaded.data, form = useValues(stored)
+  const save = async () => {
+    const changes = Object.entries(form.changed).filter(([key, value]) => value !== stored[key])
+    await post(manage, call, { ...about, ...Object.fromEntries(changes) })
+    setSaved(form.values)
+    live.refresh()
     return 'Saved the settings.'
   }
-  return html`<div class="columns even"><div class="card"><${Pending} of=${settings} />
-      ${settings.data && html`<${Form} title="Network" submit="Save the settings" act=${save}>
-        ${Object.entries(fields).filter(([key]) => key in settings.data).map(([key, field]) => html`<${Field} key=${key} name=${key} defaultValue=${shown(key)} ...${field} />`)}
-        ${relay?.connected && html`<p class="good"><${Icon} name="ok" /> Connected to the relay ${relay.address}.</p>`}<//>`}</div>
-    <div class="card"><h2>Remove this folder</h2><p class="quiet">Stops syncing it on this machine for good. Your files stay where they are.</p>
-      <div class="actions"><${Remove} folder=${folder} /></div></div></div>`
+  return stored ? html`<${Form} submit="Save the settings" act=${save}>${fields(form)}<//>` : html`<${Pending} of=${loaded} />`
+}
+
+export function Settings({ folder }) {
+  const relay = folder.status?.relay
+  return html`<${Stored} call="settings" about=${{ path: folder.path }}>${form => html`<div class="columns even">
+      <div class="card"><h2>Files</h2><${Direction} ...${form} /><${Storage} path=${visible(folder.path)} ...${form} /><${HistoryLimits} ...${form} /></div>
+      <div class="card"><h2>Network</h2><${Network} ...${form} />
+        ${relay?.connected && html`<p class="good"><${Icon} name="ok" /> Connected to the relay ${relay.address}.</p>`}
+        <p class="quiet">These are for this folder alone. See also the <a href="#/settings">settings of this machine</a>.</p></div></div>`}<//>
+    <div class="card bar apart"><div><h2>Remove this folder</h2><p class="quiet">Stops syncing it on this machine for good. Your files stay where they are.</p></div>
+      <${Remove} folder=${folder} /></div>`
+}
+
+export function ThisMachine() {
+  const live = useContext(Live)
+  const apart = live.folders.filter(f => f.status && !f.status.hosted)
+  return html`<${Back} /><div><h1 tabindex="-1"><bdi>${live.name}</bdi></h1><p class="quiet">The settings of this machine, for all its folders together.</p></div>
+    <${Stored} call="this-machine">${form => html`<div class="columns even">
+      <div class="card"><h2>This machine</h2><${Text} of=${form} name="name" label="Name" placeholder="The host name" hint="Machines that pair with this one start with this name." />
+        <${Text} of=${form} name="port" label="Port" type="number" min="1" max="65535" placeholder="7373, or the next free one" hint="Other machines reach all folders through it." />
+        <${Check} label="Find paired machines on the local network" checked=${form.values.discover === 'true'} onChange=${e => form.set({ discover: String(e.target.checked) })} /></div>
+      <div class="card"><h2>Network</h2><${Network} ...${form} />
+        ${apart.length > 0 && html`<p class="quiet">These settings do not cover folders with a process of their own: ${some(apart.map(f => f.name))}.</p>`}</div></div>`}<//>`
 }
 
 export function Log({ folder }) {
-  const [tick, setTick] = useState(0)
   const [search, setSearch] = useState('')
-  const log = useLoad(() => get(manage, 'log', { path: folder.path, lines: 500 }), [], tick)
+  const log = useLoad(() => get(manage, 'log', { path: folder.path, lines: 500 }), [], useTick())
   const sheet = useRef(), following = useRef(true)
-  useEffect(() => { const timer = setInterval(() => setTick(n => n + 1), 2000); return () => clearInterval(timer) }, [])
   useLayoutEffect(() => { if (following.current) sheet.current?.scrollTo(0, sheet.current.scrollHeight) }, [log])
   if (!log.data) return html`<${Pending} of=${log} />`
   if (!log.data.lines?.length) return html`<div class="card"><${Empty} icon="file" title="The log is empty"><p>${sentence(log.data.note)}</p><//></div>`

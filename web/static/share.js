@@ -1,9 +1,10 @@
 // The machines that have a folder, and sharing it with another one.
-import { useState } from './vendor/hooks.mjs'
-import { get, manage, post } from './api.js'
-import { html, open, useLoad, Button, Form, Icon, Pill } from './parts.js'
-import { peerNote, route } from './state.js'
-import { host, sentence, visible, when } from './words.js'
+import { useContext, useRef, useState } from './vendor/hooks.mjs'
+import { machineLink, manage, post } from './api.js'
+import { html, open, Button, Form, Icon, Note, Pill } from './parts.js'
+import { lacking, machineOf, peerNote, route, Live } from './state.js'
+import { sentence, visible, when } from './words.js'
+import { offerAll } from './machine.js'
 
 const quoted = word => /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
 
@@ -23,45 +24,71 @@ function Invitation({ folder, made: { addresses: [address = 'HOST:PORT', ...othe
 }
 
 // Paired offers a folder to the machines that already share another one.
-function Paired({ folder, close }) {
-  const all = useLoad(() => get(manage, 'machines', { path: folder.path }), []).data || []
-  const has = m => folder.members.some(member => !member.self && member.state !== 'forgotten' && host(member.name) === host(m.name))
-  const list = all.filter(m => !has(m))
-  // Peers with the same host may belong to different users, so they are named in full.
-  const name = m => all.some(n => n !== m && host(n.name) === host(m.name)) ? visible(m.name) : host(m.name)
+function Paired({ live, folder, close }) {
+  const list = live.machines.filter(m => m.stored?.folders.some(s => !s.witness) && lacking(live, m).includes(folder))
   const offer = m => async () => {
     await post(manage, 'offer', { path: folder.path, machine: m.id })
     close()
-    return `Offered ${folder.name} to ${name(m)}. It syncs once you accept it there.`
+    return `Offered ${folder.name} to ${m.name}. It syncs once you accept it there.`
   }
   return list.length > 0 && html`<h3>With a machine that is already paired</h3>
     <ul class="card rows">${list.map(m => html`<li key=${m.id}><span class="quiet"><${Icon} name="machine" /></span>
-      <span class="text"><bdi>${name(m)}</bdi>${!m.connected && html` <span class="quiet">offline</span>`}</span>
-      <div class="actions"><${Button} aria-label=${'Offer to ' + name(m)} act=${offer(m)}>Offer<//></div></li>`)}</ul>`
+      <span class="text"><bdi>${m.name}</bdi>${!m.shares.some(s => s.connected) && html` <span class="quiet">offline</span>`}</span>
+      <div class="actions"><${Button} aria-label=${'Offer to ' + m.name} act=${offer(m)}>Offer<//></div></li>`)}</ul>`
 }
 
-function Share({ folder, close }) {
+// useOutcome tells what became of an invitation: whether its code is still valid, and who has joined. The status may
+// not know of a new one yet, and that of an earlier release never does.
+function useOutcome(folder, made) {
+  const seen = useRef()
+  if (!made) return {}
+  const open = folder?.status?.invited_until === made.until
+  if (open) seen.current = made
+  const guest = folder?.members?.find(m => !made.members.includes(m.id))
+  const over = !open && (seen.current === made || guest || new Date(made.until) < new Date())
+  return { valid: !over, guest: over && guest }
+}
+
+function Joined({ live, folder, guest }) {
+  const id = folder.verdict.peers.find(p => p.peer.id === guest.id)?.peer.machine_id
+  const machine = live.machines.find(m => m.stored && m.id === id)
+  return html`<p class="note good"><${Icon} name="ok" /><span><bdi>${machineOf(folder, guest)}</bdi> has joined. The code is no longer valid.</span></p>
+    ${machine && lacking(live, machine).length > 0 && html`<div class="actions"><${Button} class="primary" icon="share" act=${() => offerAll(machine)}>Offer all folders…<//></div>`}`
+}
+
+function Share({ path, name, close }) {
+  const live = useContext(Live), folder = live?.folders.find(f => f.path === path)
   const [made, setMade] = useState()
+  const { valid, guest } = useOutcome(folder, made)
+  if (!folder?.status) return html`<${Form} title=${`Share ${name}`} close=${close}><${Note}>The folder is not running.<//><//>`
+  const invite = async () => setMade({ ...await post(folder, 'v1/invite', { ttl: '10m' }), members: folder.members.map(m => m.id) })
   const cancel = async () => { await post(folder, 'v1/invite/cancel'); setMade() }
-  return html`<${Form} title=${`Share ${folder.name}`} close=${close}>
-    <${Paired} folder=${folder} close=${close} /><h3>With a new machine</h3>
-    <div class="stack" aria-live="polite">${made ? html`<${Invitation} folder=${folder} made=${made} cancel=${cancel} />`
-      : html`<p class="quiet">An invitation lets one machine join. That machine can then read and change all files in the folder.</p>
-        <div class="actions"><${Button} class="primary" act=${async () => setMade(await post(folder, 'v1/invite', { ttl: '10m' }))}>Create an invitation<//></div>`}</div><//>`
+  return html`<${Form} title=${`Share ${name}`} close=${close}>
+    <${Paired} live=${live} folder=${folder} close=${close} /><h3>With a new machine</h3>
+    <div class="stack" aria-live="polite">${valid ? html`<${Invitation} folder=${folder} made=${made} cancel=${cancel} />`
+      : guest ? html`<${Joined} live=${live} folder=${folder} guest=${guest} />`
+      : html`${made && html`<${Note}>The code is no longer valid.<//>`}
+        <p class="quiet">An invitation lets one machine join. That machine can then read and change all files in the folder.</p>
+        <div class="actions"><${Button} class="primary" act=${invite}>Create an invitation<//></div>`}</div><//>`
 }
 
-export const share = folder => open(Share, { folder })
+export const share = folder => open(Share, { path: folder.path, name: folder.name })
 
 function Member({ folder, member }) {
-  const name = visible(member.name || member.short)
+  const live = useContext(Live)
   const verdict = folder.verdict.peers.find(p => p.peer.id === member.id), peer = verdict?.peer
-  const confirm = { title: `Remove ${name}?`, text: 'No machine will sync this folder with it again. It keeps the files that it has.', yes: 'Remove the machine', danger: true }
+  const machine = live.machines.find(m => m.id && m.id === peer?.machine_id)
+  const name = member.self ? live.name : machine?.name || visible(member.name || member.short)
+  const confirm = {
+    title: `Remove ${name} from ${folder.name}?`, yes: 'Remove it from this folder', danger: true,
+    text: 'No machine will sync this folder with it again. It keeps the files that it has, and its other folders. To remove it from all, open the machine.',
+  }
   const remove = async () => {
     const { locks } = await post(folder, 'v1/members/forget', { node: member.id })
     return locks && `Removed ${name}. ${sentence(locks)}`
   }
   return html`<li><span class="quiet"><${Icon} name="machine" /></span>
-    <span class="text"><b><bdi>${name}</bdi></b> <span class="quiet">${[member.witness && 'Witness', peer?.address, route(peer), verdict && peerNote(verdict), !verdict?.detail && peer?.error].filter(Boolean).join(' · ')}</span></span>
+    <span class="text"><b>${machine ? html`<a href=${machineLink(machine)}><bdi>${name}</bdi></a>` : html`<bdi>${name}</bdi>`}</b> <span class="quiet">${[visible(member.name), member.witness && 'Witness', peer?.address, route(peer), verdict && peerNote(verdict), !verdict?.detail && peer?.error].filter(Boolean).join(' · ')}</span></span>
     ${member.self ? html`<span class="pill busy">This machine</span>` : verdict && html`<${Pill} verdict=${verdict} />`}<div class="actions fixed">${!member.self && html`<${Button} class="plain danger" aria-label=${'Remove ' + name} confirm=${confirm}
       act=${remove}>Remove<//>`}</div></li>`
 }

@@ -1,5 +1,9 @@
 // Combines the server's events for display. The server makes all verdicts: a level, a label, and maybe a detail.
-import { count, duration, sentence, size, visible, when } from './words.js'
+import { createContext } from './vendor/preact.mjs'
+import { baseName, byName, count, duration, sentence, size, visible, when } from './words.js'
+
+// Live has the latest result of withMachines, also for a dialog, whose properties do not change.
+export const Live = createContext()
 
 const work = w => `${count(w.files, 'file')} (${size(w.bytes)})`
 
@@ -29,6 +33,13 @@ export function peerNote({ detail, connected, peer }) {
 // route says which way a peer is connected, or '' if it is not.
 export const route = peer => ({ direct: 'direct', punched: 'direct through NAT', relay: 'through the relay' })[peer?.route] || ''
 
+// machineOf names the machine of a folder's node, which is given by its ID, the start of that, or its name.
+export function machineOf(folder, { id, name }) {
+  const is = node => id ? node.id && (node.id.startsWith(id) || id.startsWith(node.id)) : node.name === name
+  const member = folder.members.find(is)
+  return member?.self ? 'this machine' : visible(folder.verdict.peers.find(p => is(p.peer))?.machine || name || member?.name || id || '')
+}
+
 // sum adds up the transfer rates of folders.
 export const sum = folders => Array.from({ length: 60 }, (_, i) => [0, 1].map(way => folders.reduce((n, f) => n + (f.rates?.[i][way] || 0), 0)))
 
@@ -44,11 +55,29 @@ export function merge(report, all, running) {
   const folders = report.folders.map(({ path, ...verdict }) => {
     const daemon = verdict.running && running.find(f => f.status.folder.path === path)
     const witness = all.some(f => f.path === path && f.witness)
-    return { ...daemon, path, verdict, witness, stopped: verdict.state === 'no daemon', name: visible(path.replace(/.*\/(?=.)/s, '')) }
-  }).sort((a, b) => a.name.localeCompare(b.name) || a.path.localeCompare(b.path))
+    return { ...daemon, path, verdict, witness, stopped: verdict.state === 'no daemon', name: baseName(path) }
+  }).sort((a, b) => byName(a, b) || a.path.localeCompare(b.path))
   const at = path => folders.find(f => f.path === path)
-  const linked = problems => problems.map(p => ({ ...p, key: JSON.stringify([p.kind, p.cause, p.kind === 'other' ? p.title : p.folders[0]]), folders: p.folders.map(at) }))
+  const linked = problems => problems.map(p => ({ ...p, key: JSON.stringify([p.kind, p.cause, p.title.replace(/^[\d,]+ /, ''), p.folders[0]]), folders: p.folders.map(at).filter(Boolean) }))
   for (const f of folders) f.problems = linked(f.verdict.problems)
   const machines = report.machines.map(m => ({ ...m, shares: m.shares.map(s => ({ ...s, folder: at(s.folder) })) }))
   return { ...report, folders, machines, problems: linked(report.problems) }
 }
+
+const notConnected = { level: 'idle', label: 'Not connected', shares: [] }
+
+// withMachines adds what is stored about this machine and the paired ones to a result of merge. A machine's shares are
+// the verdicts on the running folders; its folders include the stopped ones.
+export function withMachines(report, { name = '', version = '', home, failure, machines: paired = [] } = {}) {
+  const unjudged = paired.filter(p => !report.machines.some(m => m.id === p.id)).map(p => ({ ...notConnected, id: p.id }))
+  const machines = [...report.machines, ...unjudged].map(m => {
+    const stored = paired.find(p => p.id === m.id)
+    const paths = new Set([...m.shares.map(s => s.folder.path), ...(stored?.folders || []).map(s => s.folder)])
+    return { ...m, stored, key: m.id || m.name, name: visible(stored?.name || m.name), folders: report.folders.filter(f => paths.has(f.path)) }
+  }).sort(byName)
+  return { ...report, machines, name: visible(name), version, home, failure }
+}
+
+// lacking lists the running folders that a machine neither has nor was offered.
+export const lacking = (live, machine) => live.folders.filter(f => f.status && !f.witness && !machine.folders.includes(f) &&
+  !f.status.offers?.some(o => !o.received && o.state !== 'declined' && o.machine_id === machine.id))

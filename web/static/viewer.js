@@ -1,7 +1,8 @@
 // Shows a file, or an earlier version of it with its differences from the current one.
 import { useEffect, useMemo, useState } from './vendor/hooks.mjs'
-import { getBytes, post, Name } from './api.js'
-import { html, useLoad, Form, Note, Path, Pending } from './parts.js'
+import { download, getBytes, post, Name } from './api.js'
+import { html, useLoad, Button, Form, Note, Path, Pending } from './parts.js'
+import { machineOf } from './state.js'
 import { sentence, size, visible, when } from './words.js'
 
 // restore restores a path to a time, or else undoes its last change. It returns the notice to show.
@@ -10,9 +11,16 @@ export async function restore(folder, path, at) {
   return `Restored ${visible(path.text) || folder.name}. ${sentence(done.note)}`
 }
 
+// Download is a button for a file or a version. With what, it has only its icon.
+export const Download = ({ folder, file, what }) => html`<${Button} class=${what && 'plain'} icon="download" title=${what && 'Download'}
+  aria-label=${what && 'Download ' + what} act=${() => download(folder, file)}>${!what && 'Download'}<//>`
+
 // Image types that cannot contain scripts.
 const images = { png: 'png', jpg: 'jpeg', jpeg: 'jpeg', gif: 'gif', webp: 'webp', avif: 'avif' }
 const maxShown = 200_000 // bytes of text
+const maxImage = 32 << 20 // bytes, as control.MaxVersionRead
+
+const imageType = file => file.size <= maxImage && images[file.path.toLowerCase().replace(/.*\./s, '')]
 
 function decode(bytes) {
   const encoding = { '255,254': 'utf-16le', '254,255': 'utf-16be' }[bytes.slice(0, 2).join()]
@@ -21,14 +29,15 @@ function decode(bytes) {
 
 const Cut = ({ bytes }) => bytes.length > maxShown && html`<${Note}>Only the first ${size(maxShown)} are shown.<//>`
 
-function Content({ bytes, name }) {
-  const image = images[name.base.toLowerCase().replace(/.*\./s, '')]
-  const url = useMemo(() => URL.createObjectURL(new Blob([bytes], { type: image ? 'image/' + image : 'application/octet-stream' })), [bytes])
+function Picture({ bytes, file }) {
+  const url = useMemo(() => URL.createObjectURL(new Blob([bytes], { type: 'image/' + imageType(file) })), [bytes])
   useEffect(() => () => URL.revokeObjectURL(url), [url])
+  return html`<img class="picture" src=${url} alt=${file.path} />`
+}
+
+function Text({ bytes }) {
   const text = decode(bytes)
-  return html`${image ? html`<img class="picture" src=${url} alt=${name.base} />`
-    : text === null ? html`<${Note}>This is not a text file.<//>` : html`<pre class="sheet" tabindex="0">${text}</pre><${Cut} bytes=${bytes} />`}
-    <p><a href=${url} download=${name.base}>Download a copy</a></p>`
+  return text === null ? html`<${Note}>The page cannot show this file. Download it to open it.<//>` : html`<pre class="sheet" tabindex="0">${text}</pre><${Cut} bytes=${bytes} />`
 }
 
 function Diff({ bytes }) {
@@ -38,9 +47,10 @@ function Diff({ bytes }) {
     <pre class="sheet diff" tabindex="0">${decode(bytes).split('\n').slice(2, -1).map(line => html`<span class=${kinds[line[0]]}>${line}</span>`)}</pre><${Cut} bytes=${bytes} />`
 }
 
-function Loaded({ folder, call, fields }) {
-  const bytes = useLoad(() => getBytes(folder, call, fields), [])
-  return bytes.data ? html`<${call === 'diff' ? Diff : Content} bytes=${bytes.data} name=${fields.path} />` : html`<${Pending} of=${bytes} />`
+function Loaded({ folder, call, file }) {
+  const View = call === 'diff' ? Diff : imageType(file) ? Picture : Text
+  const bytes = useLoad(() => getBytes(folder, call, { path: Name.of(file), at: file.time, peer: file.peer, first: View === Text ? maxShown + 1 : undefined }), [])
+  return bytes.data ? html`<${View} bytes=${bytes.data} file=${file} />` : html`<${Pending} of=${bytes} />`
 }
 
 // Viewer is a dialog. file is an entry of the tree, or a version from the history, which has a time.
@@ -49,8 +59,8 @@ export function Viewer({ folder, file, close }) {
   const path = Name.of(file)
   const act = async () => { const done = await restore(folder, path, file.time); close(); return done }
   return html`<div class="large"><${Form} title=${html`<${Path} text=${file.path} />`} submit=${file.time && 'Restore this version'} act=${act} close=${close}>
-    <div class="bar"><p class="quiet">${size(file.size)} · modified ${when(file.mtime)}${file.peer && ` · kept on ${visible(file.peer)}`}</p>
-      ${file.time && html`<div class="switch">${[['content', 'Content'], ['diff', 'Differences']].map(([id, title]) => html`
-        <button type="button" aria-pressed=${call === id} onClick=${() => setCall(id)}>${title}</button>`)}</div>`}</div>
-    <${Loaded} key=${call} folder=${folder} call=${call} fields=${{ path, at: file.time, peer: file.peer }} /><//></div>`
+    <div class="bar"><p class="quiet">${size(file.size)} · modified ${when(file.mtime)}${file.peer && ` · kept on ${machineOf(folder, { name: file.peer })}`}</p>
+      <div class="actions">${file.time && html`<div class="switch">${[['content', 'Content'], ['diff', 'Differences']].map(([id, title]) => html`
+        <button type="button" aria-pressed=${call === id} onClick=${() => setCall(id)}>${title}</button>`)}</div>`}<${Download} folder=${folder} file=${file} /></div></div>
+    <${Loaded} key=${call} folder=${folder} call=${call} file=${file} /><//></div>`
 }

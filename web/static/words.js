@@ -22,8 +22,14 @@ export const sentence = text => text ? text.replace(/^[a-z](?=[a-z]* )/, c => c.
 // visible spells out control and direction characters, so that a name cannot hide or reverse its parts.
 export const visible = text => text.replace(/[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, c => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`)
 
-// host is the machine in a node's name, which is HOST:FOLDER unless the user has renamed it.
-export const host = name => visible(name.split(':')[0] || name)
+// some lists the first few names.
+export const some = (names, most = 4) => names.length > most + 1 ? `${names.slice(0, most).join(', ')} and ${names.length - most} more` : names.join(', ')
+
+export const baseName = path => visible(path.replace(/.*\/(?=.)/s, ''))
+
+// byName sorts things with a name, and so "2" before "10".
+const collator = new Intl.Collator([], { numeric: true })
+export const byName = (a, b) => collator.compare(a.name, b.name)
 
 // author names the machine that wrote a version of a conflict.
 export const author = v => v.here ? 'This machine' : visible(v.name || v.node)

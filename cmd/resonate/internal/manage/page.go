@@ -2,16 +2,72 @@ package manage
 
 import (
 	"context"
+	"net/url"
+	"runtime/debug"
 
+	"resonate/cmd/resonate/internal/buildinfo"
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/server"
+	"resonate/control"
 	"resonate/web"
 )
 
 var (
 	_ web.Warner    = (*Manager)(nil)
 	_ web.Restarter = (*Manager)(nil)
+	_ web.Extender  = (*Manager)(nil)
 )
+
+// Calls implements web.Extender. The field "machine" is another machine's ID.
+func (m *Manager) Calls() map[string]web.Call {
+	return map[string]web.Call{
+		"GET /manage/about":           m.about,
+		"GET /manage/directories":     func(_ context.Context, form url.Values) (any, error) { return m.directories(form.Get("path")) },
+		"GET /manage/this-machine":    func(context.Context, url.Values) (any, error) { return m.MachineSettings() },
+		"GET /manage/machine/removal": onMachine(m.PlanRemoval),
+		"POST /manage/machine/remove": onMachine(m.RemoveMachine),
+		"POST /manage/machine/offer":  onMachine(m.offerAllForPage),
+		"POST /manage/machine/keep":   onMachine(m.KeepMachine),
+		"POST /manage/this-machine":   func(ctx context.Context, form url.Values) (any, error) { return m.SetMachine(ctx, form) },
+		"POST /manage/machine/rename": func(ctx context.Context, form url.Values) (any, error) {
+			return m.RenameMachine(ctx, form.Get("machine"), form.Get("name"))
+		},
+		"POST /manage/machine/address": func(ctx context.Context, form url.Values) (any, error) {
+			return m.SetMachineAddress(ctx, form.Get("machine"), form.Get("address"))
+		},
+	}
+}
+
+// onMachine makes a call of an action on a machine. It is completed even if the page is closed meanwhile.
+func onMachine[T any](do func(ctx context.Context, machine string) (T, error)) web.Call {
+	return func(ctx context.Context, form url.Values) (any, error) {
+		return do(context.WithoutCancel(ctx), form.Get("machine"))
+	}
+}
+
+// offerAllForPage counts the folders that it has offered, and lists the others.
+func (m *Manager) offerAllForPage(ctx context.Context, machine string) (any, error) {
+	all, err := m.OfferAll(ctx, machine)
+	failed := []map[string]string{}
+	for _, o := range all {
+		if o.Err != nil {
+			failed = append(failed, map[string]string{"path": o.Path, "cause": control.Words(o.Err)})
+		}
+	}
+	return map[string]any{"offered": len(all) - len(failed), "failed": failed}, err
+}
+
+// about describes this machine, and lists the others. The page shows a failure to list them beside the rest.
+func (m *Manager) about(ctx context.Context, _ url.Values) (any, error) {
+	info, _ := debug.ReadBuildInfo()
+	about := map[string]any{"name": m.MachineName(), "version": buildinfo.Describe(info).Version, "home": m.env("HOME")}
+	if list, err := m.ListMachines(ctx); err != nil {
+		about["failure"] = err.Error()
+	} else {
+		about["machines"] = list
+	}
+	return about, nil
+}
 
 // Warning implements web.Warner.
 func (m *Manager) Warning(path string) (string, error) {

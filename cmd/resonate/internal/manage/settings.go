@@ -16,7 +16,7 @@ import (
 )
 
 // editable lists the configuration keys that the page can change.
-var editable = []string{"max-send", "max-recv", "relay"}
+var editable = []string{"max-send", "max-recv", "relay", "mode", "history-age", "history-size", "mount", "lazy", "cache-size"}
 
 // Settings implements web.Manager.
 func (m *Manager) Settings(_ context.Context, path string) (web.Settings, error) {
@@ -54,7 +54,7 @@ func (m *Manager) rememberedRelay(top string) string {
 
 // Configure implements web.Manager.
 func (m *Manager) Configure(ctx context.Context, path string, changes web.Settings) (now web.Settings, err error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout+startTimeout)
 	defer cancel()
 	err = m.actOnKnown(path, func(top string, steps *rollback) error {
 		draft, err := m.homes.Draft(top, m.env("HOME"))

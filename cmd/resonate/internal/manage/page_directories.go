@@ -1,0 +1,64 @@
+package manage
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/locate"
+)
+
+// maxDirectories is how many directories the chooser shows at once.
+const maxDirectories = 500
+
+// A listing is what the page's directory chooser shows.
+type listing struct {
+	Path        string         `json:"path"` // absolute
+	Directories []subdirectory `json:"directories"`
+	More        int            `json:"more"` // how many are omitted
+}
+
+type subdirectory struct {
+	Name   string `json:"name"`
+	Synced bool   `json:"synced"`
+}
+
+// directories lists the visible directories in a typed path, or in the nearest directory above it that exists.
+func (m *Manager) directories(path string) (listing, error) {
+	dir, err := m.absolute(cmp.Or(strings.TrimSpace(path), "~"))
+	if err != nil {
+		return listing{}, err
+	}
+	for !isDirectory(dir) && dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir)
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return listing{}, fmt.Errorf("list %s: %w", display.Name(dir), errors.Unwrap(err))
+	}
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
+		leadsToOne := e.IsDir() || e.Type() == fs.ModeSymlink && isDirectory(filepath.Join(dir, e.Name()))
+		return !leadsToOne || e.Name()[0] == '.' || !utf8.ValidString(e.Name()) // the page cannot type such a name
+	})
+	slices.SortStableFunc(entries, func(a, b fs.DirEntry) int {
+		return strings.Compare(strings.ToLower(a.Name()), strings.ToLower(b.Name()))
+	})
+	shown := min(len(entries), maxDirectories)
+	l := listing{Path: dir, Directories: []subdirectory{}, More: len(entries) - shown}
+	for _, e := range entries[:shown] {
+		l.Directories = append(l.Directories, subdirectory{e.Name(), locate.HasMarker(filepath.Join(dir, e.Name()))})
+	}
+	return l, nil
+}
+
+func isDirectory(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}

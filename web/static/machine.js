@@ -1,0 +1,113 @@
+// Another machine: its folders, and what is done to it for all of them at once.
+import { useContext } from './vendor/hooks.mjs'
+import { get, link, manage, post } from './api.js'
+import { html, open, useLoad, Back, Button, Field, Form, Note, Pending, Pill } from './parts.js'
+import { lacking, offers, peerNote, route, Live } from './state.js'
+import { baseName, count, sentence, some, visible } from './words.js'
+import { Offers } from './offers.js'
+import { Row } from './overview.js'
+
+// connection sums up how a machine is connected.
+export function connection({ folders, shares }) {
+  const connected = new Set(shares.filter(s => s.connected).map(s => s.folder)).size
+  const partly = connected > 0 && connected < folders.length
+  return [partly ? `${connected} of ${folders.length} folders connected` : count(folders.length, 'shared folder'),
+    ...new Set(shares.map(s => route(s.peer)))].filter(Boolean).join(' · ')
+}
+
+// Edit is a dialog that changes one field of a machine.
+function Edit({ machine, title, submit, call, field, close }) {
+  const live = useContext(Live)
+  const act = async ({ value }) => {
+    await post(manage, 'machine/' + call, { machine: machine.id, [field.key]: value.trim() })
+    live.refresh()
+    close()
+  }
+  return html`<${Form} title=${title} submit=${submit} act=${act} close=${close}><${Field} name="value" ...${field} /><//>`
+}
+
+const rename = machine => open(Edit, {
+  machine, title: `Rename ${machine.name}`, submit: 'Save the name', call: 'rename',
+  field: { key: 'name', label: 'Name', required: true, defaultValue: machine.stored.name, hint: 'Only this machine uses the new name.' },
+})
+
+const setAddress = machine => open(Edit, {
+  machine, title: `Address of ${machine.name}`, submit: 'Save the address', call: 'address',
+  field: {
+    key: 'address', label: 'Address', placeholder: 'home.example.net:7373', defaultValue: machine.stored.address,
+    hint: 'A host name or IP address, and a port. All folders try it first, and then the addresses that the machine announces.',
+  },
+})
+
+const folderNames = shares => some([...new Set(shares.map(s => baseName(s.folder)))], 20)
+
+const Sentences = ({ list }) => html`<ul class="bullets">${list.map(text => html`<li>${sentence(visible(text))}</li>`)}</ul>`
+
+function Removed({ name, removal: { folders, uncovered }, close }) {
+  const done = folders.filter(f => f.done), later = folders.filter(f => !f.done)
+  const notes = folders.filter(f => f.error || f.locks).map(f => `${baseName(f.folder)}: ${f.error || f.locks}`)
+  return html`<${Form} title=${`Removed ${name}`} close=${close}>
+    ${done.length > 0 && html`<p>It is no longer a member of ${count(done.length, 'folder')}: ${folderNames(done)}.</p>`}
+    ${later.length > 0 && html`<p>It is removed from these when they next start, before they connect: ${folderNames(later)}.</p>`}
+    ${notes.length > 0 && html`<div class="warn" role="alert"><${Sentences} list=${notes} /></div>`}
+    ${uncovered?.length > 0 && html`<h3>Left for you to do</h3><${Sentences} list=${uncovered} />`}<//>`
+}
+
+function Removal({ id, name, close }) {
+  const live = useContext(Live)
+  const plan = useLoad(() => get(manage, 'machine/removal', { machine: id }), [])
+  const { folders, offers, uncovered } = plan.data || {}
+  const act = async () => {
+    const removal = await post(manage, 'machine/remove', { machine: id })
+    live.refresh()
+    location.hash = '#/'
+    open(Removed, { name, removal })
+  }
+  return html`<${Form} title=${`Remove ${name} from all folders?`} submit=${plan.data && 'Remove the machine'} danger act=${act} close=${close}><${Pending} of=${plan} />
+    ${plan.data && html`<p>No machine will sync ${folders.length === 1 ? 'this folder' : `these ${folders.length} folders`} with it again: <b>${folderNames(folders)}</b>.
+        ${offers?.length > 0 && ` ${count(offers.length, 'open offer is', 'open offers are')} cancelled.`} It keeps the files that it has.</p>
+      ${uncovered?.length > 0 && html`<h3>This does not cover</h3><${Sentences} list=${uncovered} />`}`}<//>`
+}
+
+export const removeMachine = (id, name) => open(Removal, { id, name })
+
+function OfferAll({ machine, close }) {
+  const live = useContext(Live)
+  const folders = live ? lacking(live, live.machines.find(m => m.id === machine.id) || machine) : []
+  const act = async () => {
+    const { offered, failed } = await post(manage, 'machine/offer', { machine: machine.id })
+    if (failed.length > 0) throw new Error(`Offered ${count(offered, 'folder')}, but not ${some(failed.map(f => baseName(f.path)))}: ${failed[0].cause}`)
+    close()
+    return `Offered ${count(offered, 'folder')} to ${machine.name}. They sync once you accept them there.`
+  }
+  return html`<${Form} title=${`Offer all folders to ${machine.name}?`} submit="Offer the folders" act=${act} close=${close}>
+    <p>It will be able to read and change all files in ${count(folders.length, 'more folder')}: <b>${some(folders.map(f => f.name), 20)}</b>.</p><//>`
+}
+
+export const offerAll = machine => open(OfferAll, { machine })
+
+function Shared({ machine, folder }) {
+  const share = machine.shares.find(s => s.folder === folder)
+  const note = share ? [route(share.peer), peerNote(share)].filter(Boolean).join(' · ') : 'Not running on this machine'
+  return html`<${Row} icon="folder" href=${link(folder, 'machines')} name=${folder.name} verdict=${share || folder.verdict} note=${note} title=${share?.peer.error || note} />`
+}
+
+export function Machine({ machine }) {
+  const live = useContext(Live), { stored } = machine
+  const failure = machine.shares.find(s => !s.connected && !s.detail && s.peer.error)?.peer.error
+  const others = (stored?.addresses || []).filter(a => a !== stored.address)
+  return html`<${Back} /><div class="title"><div><div class="line"><h1 tabindex="-1"><bdi>${machine.name}</bdi></h1><${Pill} verdict=${machine} /></div>
+        <p class="quiet">${connection(machine)}</p></div>
+      ${stored && html`<div class="actions">
+        ${lacking(live, machine).length > 0 && html`<${Button} icon="share" class="primary" act=${() => offerAll(machine)}>Offer all folders…<//>`}
+        <${Button} act=${() => rename(machine)}>Rename…<//><${Button} act=${() => setAddress(machine)}>Set the address…<//>
+        <${Button} class="danger" act=${() => removeMachine(machine.id, machine.name)}>Remove…<//></div>`}</div>
+    ${stored && html`<dl id="addresses" class="card facts"><dt>Address</dt><dd>${visible(stored.address || '') || html`<span class="quiet">Automatic</span>`}</dd>
+      ${others.length > 0 && html`<dt>Known addresses</dt><dd>${visible(some(others))}</dd>`}<dt>ID</dt><dd><code>${stored.id.slice(0, 16)}</code></dd>
+      ${failure && html`<dt>Last attempt</dt><dd class="quiet">${visible(failure)}</dd>`}</dl>`}
+    ${stored?.claimed === false && html`<${Note}>It has not proved which machine it is on: it runs an earlier release, or has not connected since.
+      Its other folders may be listed as other machines.<//>`}
+    <${Offers} list=${offers(live.folders).filter(o => o.machine_id === machine.id)} />
+    <section id="shared" aria-labelledby="shared-title"><h2 id="shared-title">Folders that it has</h2>
+      <ul class="card compact">${machine.folders.map(f => html`<${Shared} key=${f.path} machine=${machine} folder=${f} />`)}</ul></section>`
+}
