@@ -24,7 +24,17 @@ func (k *Known) Addresses(via, node string, own []string) []string {
 	shared, spare := spread(m.addresses(func(at place) bool { return at.via != via || at.node.ID != node }))
 	set := m.setAddress()
 	first := own[:min(len(own), half)]
-	return distinct(slices.Concat(set, withPorts(set, own), first, shared, withPorts(shared, own), spare, own))
+	all := distinct(slices.Concat(set, withPorts(set, own), first, shared, withPorts(shared, own), spare, own))
+	// A node that announces no address listens only on loopback, and has to dial. A pass must not wait for it.
+	if m.node(node).Claimed && len(own) == 0 {
+		return slices.DeleteFunc(all, func(addr string) bool { return !isLoopback(addr) })
+	}
+	return all
+}
+
+func isLoopback(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
 // Addresses returns the addresses of the machine, the likeliest first.

@@ -209,8 +209,11 @@ func TestAddressesAreShared(t *testing.T) {
 	if want := "10.0.0.5:5 10.0.0.5:3 10.0.0.1:3 example.net:1 10.0.0.7:7 10.0.0.9:2 10.0.0.1:1 example.net:3 10.0.0.7:3 10.0.0.9:3"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if got := k.Addresses(node("a"), node("x:a"), nil); len(got) != 0 {
+	if got := k.Addresses(node("a"), node("x:a"), []string{"10.6.6.6:6"}); len(got) != 1 {
 		t.Errorf("a machine of the same name is dialled at %q", got)
+	}
+	if got := h.learn("d", on("server", "s:d")).Addresses(node("d"), node("s:d"), nil); len(got) != 0 {
+		t.Errorf("a node that does not listen is dialled at %q", got)
 	}
 }
 
