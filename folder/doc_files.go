@@ -34,7 +34,7 @@ package folder
 //	                it met there and through SSH logins
 //	accepted        the new nodes that the user has accepted at known addresses; exists until the node has read it
 //	loopback        the machine (name, boot, network) and addresses by which the user's other daemons there find this
-//	                one; exists only while the daemon runs
+//	                one, and its control socket; exists only while the daemon runs
 //	seen            when each member, and each dialled address, was last connected
 //	index.db        entries, records, block lists, and what each node is known to have seen
 //	intents/        the log of swaps that are about to happen
@@ -90,6 +90,7 @@ package folder
 //	CONFIG/resonate/machine/settings.toml  the settings of the whole machine
 //	STATE/resonate/machine/key             the machine's key; "system" names its system, and another has key-TAG
 //	STATE/resonate/machine/known.json      the other machines: their names, nodes and addresses, and which are removed
+//	STATE/resonate/machine/reach           the port that the host keeps; "listening" has its addresses while it runs
 //	STATE/resonate/offers.json             folders offered to and by paired machines; exists only while there are some
 //	STATE/resonate/NODE/origins            from release f2447ab: which peers an offer paired, and through whom
 //	STATE/resonate/logs/NAME.log           the log of a daemon that the web page started without systemd

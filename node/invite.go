@@ -28,14 +28,8 @@ func (n *Node) Invite(ctx context.Context, ttl time.Duration) (control.Invitatio
 		return control.Invitation{}, err
 	}
 	n.o.Folder.Log.Info("invitation created: one machine can join", "until", now.Add(ttl).Format(time.DateTime))
-	made := control.Invitation{Code: code.String(), Until: now.Add(ttl), Addresses: n.named(public(n.listensAt()))}
-	if shared := public(n.sharedAt()); len(shared) > 0 { // that port is the one that a firewall lets through
-		own := made.Addresses[0]
-		made.Addresses = n.named(shared)
-		if made.OwnPort = portOf(n.endpoint); made.OwnPort != 0 {
-			made.Addresses = append(made.Addresses, own)
-		}
-	}
+	made := control.Invitation{Code: code.String(), Until: now.Add(ttl)}
+	made.Addresses, made.OwnPort = n.invitationAddresses()
 	if c := n.relay.client.Load(); c != nil {
 		if err := c.Await(ctx); err != nil {
 			made.RelayError = err.Error()
@@ -48,6 +42,24 @@ func (n *Node) Invite(ctx context.Context, ttl time.Duration) (control.Invitatio
 
 // InvitedUntil implements control.Inviter.
 func (n *Node) InvitedUntil() time.Time { return n.invitation.Open(time.Now()) }
+
+// invitationAddresses returns where a joiner reaches this node. The machine's port comes first, because it stays open
+// and a firewall lets it through. The node's own port is then returned too.
+func (n *Node) invitationAddresses() (addresses []string, ownPort int) {
+	own, shared := n.named(public(n.listensAt())), public(n.sharedAt())
+	switch {
+	case len(shared) > 0:
+		addresses = n.named(shared)
+	case n.SharesPort(): // on loopback
+		addresses = []string{n.o.Shared.Addr().String()}
+	default:
+		return own, 0
+	}
+	if ownPort = portOf(n.endpoint); ownPort != 0 {
+		addresses = append(addresses, own[0])
+	}
+	return addresses, ownPort
+}
 
 // CancelInvitation implements control.Cluster.
 func (n *Node) CancelInvitation(context.Context) (bool, error) {

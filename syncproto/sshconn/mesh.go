@@ -16,6 +16,7 @@ type Mesh struct {
 	endpoint *Endpoint
 	serve    func(ctx context.Context, s *Session) error
 	wg       sync.WaitGroup
+	started  chan struct{} // closed by Run
 
 	mu       sync.Mutex
 	ctx      context.Context // passed to Run; nil until then
@@ -32,7 +33,7 @@ type Mesh struct {
 // ends, and it must then return. When serve returns, the session ends, and the error is sent to the peer.
 func NewMesh(e *Endpoint, peers []Address, serve func(ctx context.Context, s *Session) error) (*Mesh, error) {
 	m := &Mesh{
-		endpoint: e, serve: serve,
+		endpoint: e, serve: serve, started: make(chan struct{}),
 		members: make(map[NodeID]*dialler), claims: make(map[NodeID]*claim), unpaired: make(map[NodeID]int), departed: make(map[NodeID]PeerState),
 	}
 	if err := m.SetPeers(peers); err != nil {
@@ -51,6 +52,7 @@ func (m *Mesh) Run(ctx context.Context) error {
 	m.ctx = ctx
 	m.eachDialler(m.launch)
 	m.mu.Unlock()
+	close(m.started)
 	m.wg.Go(func() { m.watchNetwork(ctx) })
 	m.endpoint.accepting(func(conn net.Conn) { m.arrive(ctx, conn) })
 	var err error

@@ -51,15 +51,22 @@ func (m *Mesh) arrive(ctx context.Context, conn net.Conn) {
 			LimitUnacked(conn)
 			splice(ctx, conn, first, to.Conn)
 		case to.Mesh != nil:
-			to.Mesh.take(conn, first)
+			to.Mesh.take(ctx, conn, first)
 		default:
-			m.take(conn, first)
+			m.take(ctx, conn, first)
 		}
 	})
 }
 
-// take starts the handshake of a connection from which first was read, within the limits of this node.
-func (m *Mesh) take(conn net.Conn, first []byte) {
+// take starts the handshake of a connection from which first was read, within the limits of this node. If Run
+// has not begun yet, it waits for that as a listener's queue would, unless patience is done.
+func (m *Mesh) take(patience context.Context, conn net.Conn, first []byte) {
+	select {
+	case <-m.started:
+	case <-m.endpoint.closed:
+	case <-patience.Done():
+	case <-time.After(m.endpoint.timing.handshake):
+	}
 	m.mu.Lock()
 	ctx := m.ctx
 	running := ctx != nil && ctx.Err() == nil
@@ -89,7 +96,7 @@ func (e *Endpoint) wireAfter(conn net.Conn, first []byte) *wire {
 // AcceptForwarded takes ownership of a connection on which another node passes on that of c. It is limited like one
 // from a listener.
 func (m *Mesh) AcceptForwarded(conn net.Conn, c Caller) {
-	m.take(&forwardedConn{conn, c}, nil)
+	m.take(context.Background(), &forwardedConn{conn, c}, nil)
 }
 
 // A forwardedConn has the addresses of the connection whose bytes it carries.

@@ -136,11 +136,10 @@ func TestUnknownNameGetsThePortsOwnNode(t *testing.T) {
 // The peers of a machine's stopped folders keep dialling. That must not use up the limits of the port's own node.
 func TestUnknownNamesAreLimitedSeparately(t *testing.T) {
 	n := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll).run(t)
-	greeted(t, n.addr()) // the mesh is running
 	greets := func(to Tag) bool {
 		near, far := net.Pipe()
 		defer near.Close()
-		n.mesh.take(&forwardedConn{far, Caller{Remote: netip.MustParseAddrPort("192.0.2.1:1")}}, []byte(clientVersion(to)+"\r\n"))
+		n.mesh.take(t.Context(), &forwardedConn{far, Caller{Remote: netip.MustParseAddrPort("192.0.2.1:1")}}, []byte(clientVersion(to)+"\r\n"))
 		_, err := near.Read(make([]byte, 1))
 		return err == nil
 	}
