@@ -40,12 +40,13 @@ func (c *Client) UseRelay(ctx context.Context, address string) error {
 
 // An Offer is a folder that this machine has offered to a paired one, or that one has offered to it.
 type Offer struct {
-	ID       string `json:"id"`
-	Received bool   `json:"received"`          // the peer has made it
-	Folder   string `json:"folder"`            // its name on the offering machine
-	Path     string `json:"path,omitempty"`    // of the folder, if this machine has made the offer
-	Peer     string `json:"peer"`              // its name
-	Machine  string `json:"machine,omitempty"` // the name of the peer's machine, if that is known
+	ID        string `json:"id"`
+	Received  bool   `json:"received"`          // the peer has made it
+	Folder    string `json:"folder"`            // its name on the offering machine
+	Path      string `json:"path,omitempty"`    // of the folder, if this machine has made the offer
+	Peer      string `json:"peer"`              // its name
+	Machine   string `json:"machine,omitempty"` // the name of the peer's machine, if that is known
+	MachineID string `json:"machine_id,omitempty"`
 	// State is "pending" (it awaits an answer), "queued" (not delivered yet), "unsupported" (the peer's resonate is too
 	// old) or "declined". A received offer is always pending. An accepted offer is not listed.
 	State string    `json:"state"`

@@ -59,15 +59,15 @@ func (n *Node) memberName(node string) (string, bool) {
 	return nameOf(list[i]), !list[i].Forgotten && !known.IsRemoved(node) && !set.Forgotten(set.Key().ID()) && !refused
 }
 
-// machineOf returns the name of a node's machine, or "", and whether the node has a claim.
-func (n *Node) machineOf(node string) (name string, claimed bool) {
+// machineOf returns the name and ID of a node's machine, or "", and whether the node has a claim.
+func (n *Node) machineOf(node string) (name, machineID string, claimed bool) {
 	known, _ := n.machines.store.Load() // followMachines reports the error
 	if m := known.Of(node); m != nil {
-		name = m.Label()
+		name, machineID = m.Label(), m.ID()
 	}
 	id, _ := merkle.ParseNodeID(node)
 	_, claimed = n.replica.Members().Claim(members.ID(id))
-	return name, claimed
+	return name, machineID, claimed
 }
 
 // listenForOffers does for an offer what Invite does for a code, and returns the addresses for it. A node without

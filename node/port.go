@@ -127,21 +127,18 @@ func (c portChoice) open(listen func(port int) error) error {
 }
 
 // isDialledAt reports whether other machines expect one of the user's folders at port, except those named. Unlike
-// keptPorts it disregards the state of deleted folders, so that these do not block the default port.
+// keptPorts it disregards the state of deleted folders, so that these do not block the default port. It looks at no
+// other folder than one with that port, since a disk may hang.
 func isDialledAt(stateHome string, port int, except ...string) bool {
-	excepted := map[string]bool{}
-	for _, dir := range except {
-		state, _ := folder.StateOf(dir, stateHome) // a missing folder is disregarded anyway
-		excepted[state] = true
-	}
-	return port != 0 && slices.ContainsFunc(folder.Folders(stateHome), func(dir string) bool {
-		state, err := folder.StateOf(dir, stateHome)
-		if err != nil || excepted[state] {
-			return false
+	states := filepath.Dir(machine.Store{StateHome: stateHome}.Dir())
+	for state, r := range reaches(states) {
+		if dir := folder.PlaceOf(state); port != 0 && r.open && r.port == port && dir != "" && !slices.Contains(except, dir) {
+			if current, _ := folder.StateOf(dir, stateHome); current == state { // else it is deleted, or has a new node
+				return true
+			}
 		}
-		r, err := loadReach(filepath.Join(state, reachFile))
-		return err == nil && r.open && r.port == port
-	})
+	}
+	return false
 }
 
 // hostHas reports whether the user's Port has kept port, whether it is open or not.
@@ -152,12 +149,22 @@ func hostHas(stateHome string, port int) bool {
 
 // keptPorts returns the ports that the user's folders and Port have remembered, whether they are open or not.
 func keptPorts(states string) map[int]bool {
-	all, _ := os.ReadDir(states) // at worst a stopped folder has to take another port
 	kept := map[int]bool{}
-	for _, state := range all {
-		if r, err := loadReach(filepath.Join(states, state.Name(), reachFile)); err == nil {
-			kept[r.port], kept[r.spare] = true, true
-		}
+	for _, r := range reaches(states) {
+		kept[r.port], kept[r.spare] = true, true
 	}
 	return kept
+}
+
+// reaches returns what the user's nodes and Port have stored, by state directory.
+func reaches(states string) map[string]reach {
+	dirs, _ := os.ReadDir(states) // at worst a stopped folder has to take another port
+	all := map[string]reach{}
+	for _, dir := range dirs {
+		state := filepath.Join(states, dir.Name())
+		if r, err := loadReach(filepath.Join(state, reachFile)); err == nil {
+			all[state] = r
+		}
+	}
+	return all
 }

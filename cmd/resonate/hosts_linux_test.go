@@ -22,6 +22,11 @@ func TestReadmePairing(t *testing.T) {
 	runHosts(t, "readme-pairing.sh")
 }
 
+func TestTenFoldersThroughOnePort(t *testing.T) {
+	level.E2E(t)
+	runHosts(t, "one-port.sh", "ss")
+}
+
 // TestNetworks does to two machines what networks do.
 func TestNetworks(t *testing.T) {
 	level.E2E(t)

@@ -38,8 +38,8 @@ type Agent struct {
 	Log   *slog.Logger
 	// Member returns the name of a node, and false if it is forgotten.
 	Member func(node string) (name string, ok bool)
-	// Machine returns the name of a node's machine, or "", and whether the node has a claim.
-	Machine func(node string) (name string, claimed bool)
+	// Machine returns the name and ID of a node's machine, or "", and whether the node has a claim.
+	Machine func(node string) (name, id string, claimed bool)
 	// Paired records that an offer to peer has admitted node, which is therefore on the same machine.
 	Paired func(node, peer string) error
 	// Listen makes the node reachable for an invited machine, and returns its addresses. relay is Offer.Relay.
@@ -105,8 +105,8 @@ func (a *Agent) Refresh() error {
 // describePeer fills in what the carrier knows of the peer of an offer. It returns false if that is forgotten.
 func (a *Agent) describePeer(o *Offer) (ok bool) {
 	if o.PeerName, ok = a.Member(o.Peer); ok {
-		name, claimed := a.Machine(o.Peer)
-		o.Machine, o.Old = name, !claimed
+		name, id, claimed := a.Machine(o.Peer)
+		o.Machine, o.MachineID, o.Old = name, id, !claimed
 	}
 	return ok
 }

@@ -48,16 +48,17 @@ type Invitation struct {
 // An Offer is an Invitation that this user has made or received. Nodes are named by their IDs.
 type Offer struct {
 	Invitation
-	State    string `json:"state"`
-	Carrier  string `json:"carrier"` // this user's node that is connected to Peer
-	Peer     string `json:"peer"`
-	PeerName string `json:"peer_name"`
-	Node     string `json:"node,omitempty"`    // of the offered folder; "" in a received offer
-	Path     string `json:"path,omitempty"`    // likewise
-	Relay    string `json:"relay,omitempty"`   // the carrier's relay, which the offered folder uses if it has none
-	Host     string `json:"host,omitempty"`    // where a received offer came from, if that is an IP address
-	Machine  string `json:"machine,omitempty"` // the name of Peer's machine
-	Old      bool   `json:"old,omitempty"`     // Peer has no claim, so it runs an earlier release
+	State     string `json:"state"`
+	Carrier   string `json:"carrier"` // this user's node that is connected to Peer
+	Peer      string `json:"peer"`
+	PeerName  string `json:"peer_name"`
+	Node      string `json:"node,omitempty"`    // of the offered folder; "" in a received offer
+	Path      string `json:"path,omitempty"`    // likewise
+	Relay     string `json:"relay,omitempty"`   // the carrier's relay, which the offered folder uses if it has none
+	Host      string `json:"host,omitempty"`    // where a received offer came from, if that is an IP address
+	Machine   string `json:"machine,omitempty"` // the name of Peer's machine
+	MachineID string `json:"machine_id,omitempty"`
+	Old       bool   `json:"old,omitempty"` // Peer has no claim, so it runs an earlier release
 }
 
 // Received reports whether the offer was made by the peer.
@@ -68,7 +69,10 @@ func (o Offer) Answered() bool { return o.State == Accepted || o.State == Declin
 
 // Describe returns the offer for users, without its code.
 func (o Offer) Describe() control.Offer {
-	return control.Offer{ID: o.ID, Received: o.Received(), Folder: o.Folder, Path: o.Path, Peer: o.PeerName, Machine: o.Machine, State: o.State, Until: o.Until}
+	return control.Offer{
+		ID: o.ID, Received: o.Received(), Folder: o.Folder, Path: o.Path, State: o.State, Until: o.Until,
+		Peer: o.PeerName, Machine: o.Machine, MachineID: o.MachineID,
+	}
 }
 
 // Shown reports whether users see the offer. A received one that is answered is only kept until the peer knows.

@@ -134,7 +134,7 @@ func (m *Manager) OfferAll(ctx context.Context, wanted string) (all []Offered, e
 func (m *Manager) offer(ctx context.Context, top string, to machine.Summary, carrier machine.Share) (control.Offer, error) {
 	o := offers.Offer{
 		State: offers.Queued, Node: m.nodeOf(top), Path: top,
-		Carrier: carrier.Via, Peer: carrier.Node, PeerName: cmp.Or(carrier.NodeName, to.Name), Machine: to.Name,
+		Carrier: carrier.Via, Peer: carrier.Node, PeerName: cmp.Or(carrier.NodeName, to.Name), Machine: to.Name, MachineID: to.ID,
 	}
 	o.Folder = cmp.Or(strings.Trim(filepath.Base(top), "/"), "root")
 	o.ID, o.Until = strings.ToLower(rand.Text()[:8]), time.Now().Add(offers.Lifetime).Truncate(time.Second)
