@@ -118,7 +118,7 @@ func (s *ownPaths) wholeDirRule(root *beneath.Root, dir string) *ignore.File {
 	name := filepath.Base(dir)
 	_, notNode := merkle.ParseNodeID(name)
 	switch {
-	case name == programDir && at(sshconn.TrustedKeys), notNode == nil && at("key"):
+	case name == programDir && at(sshconn.TrustedKeys), notNode == nil && at("key"), name == "machine" && at("system") && at("key"):
 		return ignore.Parse(oursSource, []byte("*\n"))
 	case at(MarkerPath) && s.synced(root, dir):
 		return ignore.Parse(dir+"/"+MarkerPath, []byte("*\n"))

@@ -35,6 +35,7 @@ func TestOursStaysHere(t *testing.T) {
 	own := tree{
 		".config/resonate/home.toml": "settings", "x/y/resonate/" + id + "/key": "of another user", "x/z/resonate/" + id + "/index.db": "of a third",
 		"etc/resonate/trusted_keys": "keys", "etc/resonate/it.toml": "settings beside them", "copy/" + id + "/key": "moved away",
+		"x/y/resonate/machine/key": "of that user's machine", "x/y/resonate/machine/system": "its tag",
 		"p/.resonate/history/f": "a copy of a folder's", ".config/systemd/user/resonate@.service": "unit",
 	}
 	synced := tree{
@@ -47,7 +48,7 @@ func TestOursStaysHere(t *testing.T) {
 	a.start()
 	b.start()
 	connect(a, b)
-	for _, dir := range []string{".config/systemd/user/", "copy/" + id + "/", "etc/resonate/", "my/state/", "x/y/resonate/", "x/z/resonate/"} {
+	for _, dir := range []string{".config/systemd/user/", "copy/" + id + "/", "etc/resonate/", "my/state/", "x/y/resonate/", "x/y/resonate/machine/", "x/z/resonate/"} {
 		synced[dir] = "" // which others may use, too
 	}
 	holds(t, synced, b)

@@ -243,7 +243,7 @@ func TestPageAddsStopsAndRemovesAFolder(t *testing.T) {
 	u.do("POST remove", nil, "path", "docs")
 	u.gets("docs/kept", "text")
 	u.gets(".config/resonate/docs.toml", "/another/docs")
-	u.lacks("docs/.resonate", ".config/resonate/docs-2.toml", ".local/state/resonate/*")
+	u.lacks("docs/.resonate", ".config/resonate/docs-2.toml", ".local/state/resonate/*/members", ".local/state/resonate/*/place")
 }
 
 func TestPageJoinsAfterAPreview(t *testing.T) {
@@ -262,7 +262,7 @@ func TestPageJoinsAfterAPreview(t *testing.T) {
 	if p := joined.Preview; p == nil || !slices.Equal(p.OnlyHere.Examples, []string{"from-b"}) || p.OnlyThere.Count != 1 {
 		t.Fatalf("got the preview %+v, want one file on each side", p)
 	}
-	b.lacks("new", "docs/.resonate", "docs/from-a", ".local/state/resonate/*", ".config/resonate/new.toml")
+	b.lacks("new", "docs/.resonate", "docs/from-a", ".local/state/resonate/*/members", ".local/state/resonate/*/place", ".config/resonate/new.toml")
 	b.do("POST join", nil, "path", "docs", "address", address, "code", code, "merge", "true")
 	a.gets("docs/from-b", "b")
 	b.gets("docs/from-a", "a")
