@@ -335,6 +335,7 @@ func (j *journey) pause() {
 func (j *journey) offer() {
 	j.t.Log("offer another folder to the paired machine")
 	j.desktop.write("Photos/first.jpg", "picture")
+	j.desktop.write("Photos/2025/old.jpg", "picture")
 	j.here.press("Add a folder")
 	j.here.enter("Directory", "~/Photos")
 	j.here.press("Add the folder", "Share Photos")
@@ -349,8 +350,12 @@ func (j *journey) offer() {
 	j.here.lacks("#offers")
 	j.there.lacks("#offers")
 	j.here.press("Share Photos", "Offer to laptop")
-	j.there.press("Accept Photos", "Accept the folder")
+	j.there.press("Accept Photos", "More options", "Choose the directories first", "Accept the folder")
 	j.laptop.has("Photos/first.jpg", "picture")
+	j.there.press("Photos", "Directories")
+	j.there.sees("#tab", "left out until you tick them")
+	j.there.press("All directories", "resonate")
+	j.laptop.has("Photos/2025/old.jpg", "picture")
 }
 
 func (j *journey) cutOff() {

@@ -176,11 +176,11 @@ func manageCalls(m Manager) map[string]Call {
 			return map[string]string{"warning": warning}, err
 		},
 		"POST /manage/add": func(ctx context.Context, form url.Values) (any, error) {
-			path, err := m.Add(ctx, newFolderOf(form))
+			path, err := m.Add(ctx, NewFolderOf(form))
 			return map[string]string{"path": path}, err
 		},
 		"POST /manage/join": func(ctx context.Context, form url.Values) (any, error) {
-			return m.Join(ctx, newFolderOf(form), form.Get("address"), form.Get("code"))
+			return m.Join(ctx, NewFolderOf(form), form.Get("address"), form.Get("code"))
 		},
 		"POST /manage/start": func(ctx context.Context, form url.Values) (any, error) {
 			return struct{}{}, m.Start(ctx, form.Get("path"))
@@ -223,7 +223,7 @@ func manageCalls(m Manager) map[string]Call {
 		},
 		"GET /manage/offers": func(ctx context.Context, _ url.Values) (any, error) { return m.Offers(ctx) },
 		"POST /manage/accept": func(ctx context.Context, form url.Values) (any, error) {
-			return m.Accept(ctx, newFolderOf(form), form.Get("offer"))
+			return m.Accept(ctx, NewFolderOf(form), form.Get("offer"))
 		},
 		"POST /manage/decline": func(ctx context.Context, form url.Values) (any, error) {
 			return struct{}{}, m.Decline(ctx, form.Get("offer"))
@@ -234,7 +234,8 @@ func manageCalls(m Manager) map[string]Call {
 	}
 }
 
-func newFolderOf(form url.Values) NewFolder {
+// NewFolderOf reads the fields of a form that describe a new folder.
+func NewFolderOf(form url.Values) NewFolder {
 	return NewFolder{
 		Path: form.Get("path"), Exclude: form["exclude"], Merge: form.Get("merge") == "true",
 		NoDirectories: form.Get("select") == "none", Settings: rulesOf(form),

@@ -79,7 +79,7 @@ export const joinFolder = () => open(Join, {
     <${Field} label="Address" name="address" required placeholder="desktop.local:7373" /><${Field} label="Code" name="code" required />`,
 })
 
-// The other machine chose the name of an offer, so only a plain one becomes a directory's.
+// The other machine chose the name of an offer, so only a plain one is suggested for the directory.
 const isPlain = name => /^[\p{L}\p{N}][\p{L}\p{N}\p{M} ._()&+,'-]*$/u.test(name)
 
 export const peerOf = offer => visible(offer.machine || offer.peer)
@@ -91,14 +91,13 @@ export const acceptOffer = offer => open(Join, {
 })
 
 const accepting = { level: 'busy', label: 'Accepting…' }, accepted = { level: 'good', label: 'Accepted' }
-const skipped = why => ({ level: 'warn', label: 'Skipped', detail: `${why} Accept this folder by itself.` })
+const skipped = { level: 'warn', label: 'Skipped', detail: 'The directory is not empty. Accept this folder by itself.' }
 
 // acceptBelow accepts an offer in a directory with its name, and returns the verdict. It never merges.
-async function acceptBelow(offer, { path, ...fields }) {
-  if (!isPlain(offer.folder)) return skipped('Its name is no plain name of a directory.')
+async function acceptBelow(offer, fields) {
   try {
-    const joined = await post(manage, 'accept', { ...fields, offer: offer.id, path: below(path, offer.folder) })
-    return joined.preview ? skipped('The directory is not empty.') : accepted
+    const joined = await post(manage, 'accept-below', { ...fields, offer: offer.id })
+    return joined.preview ? skipped : accepted
   } catch (e) {
     return { level: 'bad', label: 'Failed', detail: sentence(e.message) }
   }

@@ -107,6 +107,11 @@ func (m *Manager) join(ctx context.Context, dir web.NewFolder, join joiner, deci
 		if err := m.configure(top, dir.Settings, steps); err != nil { // before the node meets a peer
 			return err
 		}
+		if dir.NoDirectories {
+			if err := m.selectNothing(ctx, top); err != nil {
+				return err
+			}
+		}
 		f, err := server.Open(top, nil, server.Pairing, m.env)
 		if err != nil {
 			return err

@@ -1,12 +1,15 @@
 package manage
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"net/url"
 	"runtime/debug"
 
 	"resonate/cmd/resonate/internal/buildinfo"
 	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/server"
 	"resonate/control"
 	"resonate/web"
@@ -24,6 +27,7 @@ func (m *Manager) Calls() map[string]web.Call {
 		"GET /manage/about":           m.about,
 		"GET /manage/directories":     func(_ context.Context, form url.Values) (any, error) { return m.directories(form.Get("path")) },
 		"GET /manage/this-machine":    func(context.Context, url.Values) (any, error) { return m.MachineSettings() },
+		"POST /manage/accept-below":   m.acceptBelow,
 		"GET /manage/machine/removal": onMachine(m.PlanRemoval),
 		"POST /manage/machine/remove": onMachine(m.RemoveMachine),
 		"POST /manage/machine/offer":  onMachine(m.offerAllForPage),
@@ -55,6 +59,20 @@ func (m *Manager) offerAllForPage(ctx context.Context, machine string) (any, err
 		}
 	}
 	return map[string]any{"offered": len(all) - len(failed), "failed": failed}, err
+}
+
+// acceptBelow accepts one offer as AcceptAll does, so that the page can show the progress.
+func (m *Manager) acceptBelow(ctx context.Context, form url.Values) (any, error) {
+	f := web.NewFolderOf(form)
+	parent, err := m.absolute(f.Path)
+	o, findErr := m.find(form.Get("offer"), true)
+	if err := cmp.Or(err, findErr); err != nil {
+		return nil, err
+	}
+	if f.Path, err = placeFor(parent, o.Describe()); err != nil {
+		return nil, failure.New("", cmp.Or(errors.Unwrap(err), err), "accept this folder by itself")
+	}
+	return m.Accept(ctx, f, o.ID)
 }
 
 // about describes this machine, and lists the others. The page shows a failure to list them beside the rest.

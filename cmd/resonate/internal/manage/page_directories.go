@@ -2,6 +2,7 @@ package manage
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,7 +13,11 @@ import (
 	"unicode/utf8"
 
 	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/patterns"
+	"resonate/control"
+	"resonate/folder"
 )
 
 // maxDirectories is how many directories the chooser shows at once.
@@ -61,4 +66,18 @@ func (m *Manager) directories(path string) (listing, error) {
 func isDirectory(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.IsDir()
+}
+
+// selectNothing has a new folder leave out all directories. It refuses one that has some, because they would be freed.
+func (m *Manager) selectNothing(ctx context.Context, top string) error {
+	entries, err := os.ReadDir(top)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.IsDir() && e.Name() != folder.StateDir }) {
+		return failure.New(display.Name(top), errors.New("it has directories already, so they cannot be chosen first"), "join with all of them, and untick some afterwards")
+	}
+	h := m.homes
+	stopped := patterns.Stopped{Dir: top, StateHome: h.State, ConfigHome: h.Config, RuntimeDir: h.Runtime}
+	return stopped.Select(ctx, control.SelectionChange{Remove: []string{""}})
 }
