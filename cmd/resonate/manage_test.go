@@ -254,9 +254,10 @@ func TestPageJoinsAfterAPreview(t *testing.T) {
 	b.write("docs/from-b", "b")
 	a.serve("docs", "-port", "0")
 	address, code := a.invite("docs")
-	a.serve("other", "-port", "0")
+	stranger := newPageUser(t) // any port of a would lead to docs
+	stranger.serve("other", "-port", "0")
 	b.onLoopback("docs")
-	b.fails("code", "POST join", "path", "new", "address", a.status("other").Listen, "code", code)
+	b.fails("code", "POST join", "path", "new", "address", stranger.status("other").Listen, "code", code)
 	var joined web.Joined
 	b.do("POST join", &joined, "path", "docs", "address", address, "code", code)
 	if p := joined.Preview; p == nil || !slices.Equal(p.OnlyHere.Examples, []string{"from-b"}) || p.OnlyThere.Count != 1 {
