@@ -54,13 +54,17 @@ func run(ctx context.Context) error {
 		}
 	}
 	p := &pair{ctx: ctx}
-	defer p.close()
 	p.a, p.b = p.machine(dir, "a"), p.machine(dir, "b")
+	defer p.a.stop()
+	defer p.b.stop()
 	began := time.Now()
+	var names []string
 	for i := range *folders {
+		names = append(names, name(i))
 		p.fill(name(i), 20)
-		p.share(name(i), i == 0)
 	}
+	p.invite(names[0])
+	p.offer(names[1:]...)
 	for i := range *folders {
 		p.until(func() bool { return p.has(name(i), 20) })
 	}
@@ -68,12 +72,25 @@ func run(ctx context.Context) error {
 		return p.err
 	}
 	fmt.Printf("%d CPUs, %s; %d folders, shared in %.1f s\n", runtime.NumCPU(), runtime.Version(), *folders, time.Since(began).Seconds())
-	p.pause(*rest)
-	fmt.Printf("memory (PSS): %.1f MiB where they were offered, %.1f MiB where they were accepted\n", p.memory(p.a), p.memory(p.b))
+	p.showMemory("after the first sync")
+	p.b.stop()
+	p.start(p.b)
+	for _, folder := range names {
+		p.fail(os.WriteFile(filepath.Join(p.a.home, folder, "0", "new"), nil, 0o644))
+	}
+	for _, folder := range names {
+		p.until(func() bool { return p.has(folder, 21) })
+	}
+	p.showMemory("after a restart of b")
 	if *files > 0 {
 		p.timeEdits()
 	}
 	return p.err
+}
+
+func (p *pair) showMemory(when string) {
+	p.pause(*rest)
+	fmt.Printf("%s:\n  a: %s\n  b: %s\n", when, p.memory(p.a), p.memory(p.b))
 }
 
 func name(i int) string { return fmt.Sprintf("folder%03d", i) }
@@ -85,7 +102,7 @@ func (p *pair) timeEdits() {
 		quiet = append(quiet, p.edit())
 	}
 	p.fill("large", *files)
-	p.share("large", false)
+	p.offer("large")
 	began := time.Now()
 	arrived := make(chan error, 1)
 	go func() { arrived <- p.awaitFiles("large", *files) }()

@@ -12,38 +12,67 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
+	"strings"
+	"syscall"
 	"time"
 )
 
 // A machine is a home directory with a host.
 type machine struct {
-	home    string
-	program string // a copy of its own, so that PSS does not divide its pages between the two hosts
+	home string
+	host *exec.Cmd // nil: it is not running
 }
 
 // A pair is two machines. After its first error, its methods do nothing.
 type pair struct {
 	ctx  context.Context
-	a, b machine
+	a, b *machine
 	err  error
 }
 
 func (p *pair) fail(err error) { p.err = cmp.Or(p.err, err) }
 
-func (p *pair) machine(dir, name string) machine {
-	m := machine{filepath.Join(dir, name), filepath.Join(dir, name, "resonate")}
-	text, err := os.ReadFile(*program)
-	p.fail(errors.Join(err, os.Mkdir(m.home, 0o700), os.WriteFile(m.program, text, 0o700)))
+func (p *pair) machine(dir, name string) *machine {
+	m := &machine{home: filepath.Join(dir, name)}
+	p.fail(os.Mkdir(m.home, 0o700))
 	p.on(m, "config", "set", "-machine", "name="+name, "listen=127.0.0.1", "port=0", "web=0")
+	p.start(m)
 	return m
 }
 
-// run runs resonate without a systemd.
-func (m machine) run(ctx context.Context, args ...string) ([]byte, error) {
-	cmd := exec.CommandContext(ctx, m.program, args...)
+// start runs the host of a machine as a child, and waits until it answers.
+func (p *pair) start(m *machine) {
+	if p.err != nil {
+		return
+	}
+	host := m.command(context.Background(), "host")
+	if p.fail(host.Start()); p.err == nil {
+		m.host = host
+	}
+	p.until(func() bool { _, err := m.run(p.ctx, "service", "status", "-all"); return err == nil })
+}
+
+func (m *machine) stop() {
+	if m.host != nil {
+		_ = m.host.Process.Signal(syscall.SIGTERM) // it may have exited
+		_ = m.host.Wait()
+		m.host = nil
+	}
+}
+
+// command is resonate without a systemd.
+func (m *machine) command(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, *program, args...)
+	cmd.Dir, cmd.Env = m.home, []string{"HOME=" + m.home}
+	return cmd
+}
+
+func (m *machine) run(ctx context.Context, args ...string) ([]byte, error) {
 	var stderr bytes.Buffer
-	cmd.Dir, cmd.Env, cmd.Stderr = m.home, []string{"HOME=" + m.home}, &stderr
+	cmd := m.command(ctx, args...)
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		err = fmt.Errorf("resonate %q: %w: %s", args, err, &stderr)
@@ -51,19 +80,13 @@ func (m machine) run(ctx context.Context, args ...string) ([]byte, error) {
 	return out, err
 }
 
-func (p *pair) on(m machine, args ...string) []byte {
+func (p *pair) on(m *machine, args ...string) []byte {
 	if p.err != nil {
 		return nil
 	}
 	out, err := m.run(p.ctx, args...)
 	p.fail(err)
 	return out
-}
-
-func (p *pair) close() {
-	for _, m := range []machine{p.a, p.b} {
-		_, _ = m.run(context.Background(), "stop", "-all") // a host also exits when its directory is removed
-	}
 }
 
 func (p *pair) pause(d time.Duration) {
@@ -96,14 +119,20 @@ func (p *pair) fill(folder string, n int) {
 	}
 }
 
-// share starts a folder on a, and brings it to b: the first by an invitation, and the others by offers.
-func (p *pair) share(folder string, first bool) {
-	p.on(p.a, "start", folder)
-	if !first {
-		p.on(p.a, "offer", "b", "-dir", folder)
-		p.on(p.b, "offers", "accept", folder, "-dir", folder, "-yes")
-		return
+// offer starts new folders on a, and has b accept them.
+func (p *pair) offer(folders ...string) {
+	for some := range slices.Chunk(folders, 100) { // a machine takes only so many open offers
+		for _, folder := range some {
+			p.on(p.a, "start", folder)
+		}
+		p.on(p.a, "offer", "b", "-all")
+		p.on(p.b, "offers", "accept", "-all", "-dir", ".")
 	}
+}
+
+// invite starts a folder on a, and has b join it.
+func (p *pair) invite(folder string) {
+	p.on(p.a, "start", folder)
 	var made struct {
 		Code      string
 		Addresses []string
@@ -149,16 +178,18 @@ func (p *pair) edit() time.Duration {
 	return time.Since(began)
 }
 
-// memory returns the proportional set size of a machine's host, in MiB.
-func (p *pair) memory(m machine) float64 {
-	var st struct{ Host struct{ PID int } }
-	p.fail(json.Unmarshal(p.on(m, "service", "status", "-all", "-json"), &st))
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", st.Host.PID))
-	found := regexp.MustCompile(`(?m)^Pss: +(\d+) kB`).FindSubmatch(text)
-	if found == nil {
-		p.fail(fmt.Errorf("read the host's memory: %v", err))
-		return 0
+// memory describes the memory of a machine's host. PSS divides the program's pages between the two hosts, and RSS does
+// not. Anonymous memory is all but those pages and the mapped index files.
+func (p *pair) memory(m *machine) string {
+	if p.err != nil {
+		return ""
 	}
-	kib, _ := strconv.ParseFloat(string(found[1]), 64) // it is digits
-	return kib / 1024
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", m.host.Process.Pid))
+	p.fail(err)
+	var parts []string
+	for _, found := range regexp.MustCompile(`(?m)^(Rss|Pss|Anonymous): +(\d+) kB`).FindAllSubmatch(text, -1) {
+		kib, _ := strconv.ParseFloat(string(found[2]), 64) // it is digits
+		parts = append(parts, fmt.Sprintf("%s %.1f", found[1], kib/1024))
+	}
+	return strings.Join(parts, ", ") + " MiB"
 }

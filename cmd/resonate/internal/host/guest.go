@@ -16,7 +16,6 @@ import (
 	"resonate/cmd/resonate/internal/server"
 	"resonate/control"
 	"resonate/internal/sleep"
-	"resonate/node"
 )
 
 const (
@@ -49,6 +48,7 @@ func (h *host) admit(name string, previous *guest) *guest {
 		now: Folder{Name: name, Path: h.pathOf(name), State: Starting},
 	}
 	with := server.Hosting{Network: h.port.network, Port: h.port.shared, Limit: h.limit, Hangups: g.hangups}
+	with.Watch = func(ctx context.Context, node server.Statuser) { h.watch(ctx, g, node) }
 	go func() {
 		defer close(g.done)
 		defer cancel()
@@ -99,30 +99,20 @@ func (h *host) attempt(ctx context.Context, g *guest, with server.Hosting) error
 	g.mu.Lock()
 	g.now.Path = f.Settings.Dir
 	g.mu.Unlock()
+	return f.Run(ctx, h.Console, nil)
+}
+
+// watch reports a folder's node as running or stuck, until ctx is done and the node has answered or stopped.
+func (h *host) watch(ctx context.Context, g *guest, node server.Statuser) {
 	within := answerTime
 	if w := h.Manager.Watchdog(); w > 0 {
 		within = w / 4
 	}
-	var probing sync.WaitGroup
-	defer probing.Wait()
-	running, cancel := context.WithCancel(context.WithoutCancel(ctx)) // a folder can also get stuck while it stops
-	defer cancel()
-	return f.Run(ctx, h.Console, func(_ context.Context, n *node.Node) error {
-		g.set(Running, nil)
-		socket := n.Replica().SocketPath()
-		probing.Go(func() { g.probe(running, within, func() error { return askStatus(running, socket) }) })
-		return nil
-	})
-}
-
-func askStatus(ctx context.Context, socket string) error {
-	client, err := control.Dial(ctx, socket)
-	if err != nil {
+	g.set(Running, nil)
+	g.probe(ctx, within, func() error {
+		_, err := node.Status(context.WithoutCancel(ctx))
 		return err
-	}
-	defer client.Close()
-	_, err = client.Status(ctx)
-	return err
+	})
 }
 
 // probe reports a folder as stuck while ask takes too long. That is all that can be done: a goroutine in a frozen disk
@@ -134,7 +124,7 @@ func (g *guest) probe(ctx context.Context, within time.Duration, ask func() erro
 		answered := make(chan error, 1)
 		go func() { answered <- ask() }()
 		select {
-		case <-answered: // an error means that the node is being reopened, or is stopping
+		case <-answered: // an error means that the node has stopped
 		case <-time.After(within):
 			g.set(Stuck, stuck)
 			g.log.Error("the folder is stuck: "+stuck.Error(), "remedy", failure.Advice(stuck))

@@ -61,3 +61,17 @@ func TestStuckFolderIsReportedAndLeftBehind(t *testing.T) {
 		stuck.wantState(t, Running)
 	})
 }
+
+func TestHeapIsTrimmedOnlyAtRest(t *testing.T) {
+	const mib = 1 << 20
+	for now, want := range map[heap]bool{
+		{allocated: mib, live: 60 * mib, held: 120 * mib}:      true,
+		{allocated: 50 * mib, live: 60 * mib, held: 120 * mib}: false,
+		{allocated: mib, live: 60 * mib, held: 65 * mib}:       false,
+		{allocated: 0, live: mib / 2, held: mib}:               false,
+	} {
+		if got := now.isWasteful(heap{}); got != want {
+			t.Errorf("%+v: got %v, want %v", now, got, want)
+		}
+	}
+}

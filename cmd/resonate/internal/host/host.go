@@ -84,6 +84,7 @@ func (h *host) serve(lock *os.File, hangups <-chan os.Signal, screen *terminal.S
 	var parts sync.WaitGroup
 	parts.Go(func() { h.stop(h.answer(ln)) })
 	parts.Go(func() { h.stop(watchLock(h.ctx, lock)) })
+	parts.Go(func() { trimHeap(h.ctx) })
 	if h.Manager != nil {
 		parts.Go(h.notify)
 	}

@@ -169,6 +169,12 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 		part(func() error { return control.ServeREST(ctx, o.scripts, r.Served(), locker, n.Files(), p.log) })
 	}
 	part(func() error { return p.attend(ctx, n, begin) })
+	if p.hosting != nil {
+		part(func() error {
+			p.hosting.Watch(ctx, r)
+			return nil
+		})
+	}
 	if p.Manager != nil {
 		part(func() error { return notify.run(ctx, r) })
 	}
