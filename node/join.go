@@ -21,6 +21,7 @@ type Preview struct {
 	Files    int    // in the inviter's folder
 	Bytes    int64
 	Here     int // files and symbolic links here
+	Held     int // further paths here, which are held and therefore not compared: in a receive-only folder, all new ones
 	Compared Comparison
 }
 
@@ -126,9 +127,9 @@ func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview
 	if err != nil {
 		return w, err
 	}
-	here := status.Files + status.Symlinks
+	here, held := status.Files+status.Symlinks, len(status.Held)+status.HeldMore
 	err = t.send(joinHello{
-		Protocol: joinProtocol, Software: status.Version, Name: n.replica.Name(), Folder: status.Folder.ID, Shared: status.Folder.Shared, List: here > 0,
+		Protocol: joinProtocol, Software: status.Version, Name: n.replica.Name(), Folder: status.Folder.ID, Shared: status.Folder.Shared, List: here+held > 0,
 		Progress: true,
 	})
 	if err == nil {
@@ -139,10 +140,10 @@ func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview
 		return w, err
 	case w.Refused != "":
 		return w, errors.New(w.Refused)
-	case here == 0:
+	case here+held == 0:
 		return w, nil
 	}
-	p := Preview{Inviter: members.FitName(w.Name), Files: w.Files, Bytes: w.Bytes, Here: here}
+	p := Preview{Inviter: members.FitName(w.Name), Files: w.Files, Bytes: w.Bytes, Here: here, Held: held}
 	theirs := func() (page control.TreePage, err error) { err = t.receive(&page); return page, err }
 	if p.Compared, err = compareTrees(n.treePages(ctx), theirs); err != nil {
 		return w, err

@@ -30,6 +30,7 @@ on laptop resonate start photos
 on laptop resonate offer server -dir photos
 mkdir -p "$hosts/server/Backup/photos"
 echo junk >"$hosts/server/Backup/photos/junk"
+{ on server resonate offers accept -all -dir Backup -mode receive 2>&1 </dev/null || true; } | grep "the folder is not empty"
 on server resonate offers accept -all -dir Backup -mode receive -history-age 7d -yes
 until_true 60 "the laptop's folder arrives" grep meow "$hosts/server/Backup/photos/cat"
 on server resonate status Backup/photos | grep receive-only

@@ -174,6 +174,9 @@ func renderPreview(p node.Preview) string {
 			fmt.Fprintf(&b, "           and %d more\n", more)
 		}
 	}
+	if p.Held > 0 {
+		fmt.Fprintf(&b, "  %6d here, but held: not sent, and not compared\n", p.Held)
+	}
 	fmt.Fprintf(&b, "  %6d identical\nNothing is deleted.\n", p.Compared.Same)
 	return b.String()
 }
