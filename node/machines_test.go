@@ -93,7 +93,7 @@ func TestImpostorIsNotLinkedToTheMachine(t *testing.T) {
 		t.Errorf("the namesake is called %s", got)
 	}
 	k := docs.learnMachines()
-	found := machine.Match(k.Machines, "laptop")
+	found := machine.Match(k.Machines, "laptop", "desktop")
 	if len(found) != 1 || len(found[0].Nodes) != 2 || found[0] != k.Of(laptopBank.nodeID()) || k.Of(forger.nodeID()).Key != "" {
 		t.Errorf("got the machines %+v for laptop, and %+v for the forger", found, k.Of(forger.nodeID()))
 	}

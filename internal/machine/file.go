@@ -140,6 +140,7 @@ func (s Store) changed(change func(*Known) error) (before, after parsed, err err
 		return before, before, err
 	}
 	k, _ := parseKnown(before.text) // a copy
+	k.own = s.Name()
 	if err := change(k); err != nil {
 		return before, before, err
 	}

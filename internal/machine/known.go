@@ -18,7 +18,8 @@ type Known struct {
 	Folders  map[string]string `json:"folders"`  // the path of each local node's folder
 	Machines []*Machine        `json:"machines"` // in the order in which they became known
 
-	of map[string]*Machine // by node
+	of  map[string]*Machine // by node
+	own string              // during an update: this machine's name
 }
 
 // A Machine is another machine. One without a key is a node without a claim, with the nodes that its offers have

@@ -49,6 +49,15 @@ type home struct {
 
 func newHome(t *testing.T) home { return home{t, Store{t.TempDir(), t.TempDir()}} }
 
+// named returns a home with a name, so that the host's does not matter.
+func named(t *testing.T, name string) home {
+	h := newHome(t)
+	if err := h.UpdateSettings(func(s *Settings) error { s.Name = name; return nil }); err != nil {
+		t.Fatal(err)
+	}
+	return h
+}
+
 func (h home) update(change func(*Known)) *Known {
 	h.t.Helper()
 	if _, err := h.Update(func(k *Known) error { change(k); return nil }); err != nil {
@@ -100,7 +109,7 @@ func (h home) warns(want string) {
 }
 
 func TestNameBelongsToTheFirstKey(t *testing.T) {
-	h := newHome(t)
+	h := named(t, "here")
 	h.learn("a", forgotten(on("laptop sold", "s:a")), on("laptop", "l:a"), on("Laptop 2", "x:a"), plain("laptop"))
 	h.learn("b", on("laptop", "l:b"), on("laptop 3", "y:b"))
 	unclaimed := " laptop:" + node("laptop")[:7] + "[laptop]"
@@ -128,8 +137,17 @@ func TestNameBelongsToTheFirstKey(t *testing.T) {
 	h.lists("Laptop-2[x:a] mine[l:a other]")
 }
 
+func TestOwnNameIsTaken(t *testing.T) {
+	h := named(t, "laptop")
+	k := h.learn("a", on("laptop", "l:a"))
+	h.lists("laptop-2[l:a]")
+	if got := Match(k.Machines, "laptop", h.Name()); len(got) != 1 {
+		t.Errorf("got %v for this machine's own name, want the namesake", got)
+	}
+}
+
 func TestFirstClaimLinksForGood(t *testing.T) {
-	h := newHome(t)
+	h := named(t, "here")
 	h.learn("a", on("laptop", "l:a", "laptop:1"), on("server", "s:a"))
 	h.learn("a", plain("l:a"), on("server", "s:a"))
 	h.lists("laptop[l:a] server[s:a]")
@@ -144,7 +162,7 @@ func TestFirstClaimLinksForGood(t *testing.T) {
 }
 
 func TestOfferLinksUntilThereIsAClaim(t *testing.T) {
-	h := newHome(t)
+	h := named(t, "here")
 	h.learn("a", plain("l:a"))
 	for _, name := range []string{"l:b", "s:c"} {
 		if err := h.Link(node(name), node("l:a")); err != nil {
@@ -163,7 +181,7 @@ func TestOfferLinksUntilThereIsAClaim(t *testing.T) {
 }
 
 func TestOriginsAreImported(t *testing.T) {
-	h := newHome(t)
+	h := named(t, "here")
 	for _, folder := range []string{"a", "b", "c"} {
 		h.learn(folder, plain("l:"+folder), plain("s:"+folder))
 	}
@@ -182,13 +200,13 @@ func TestOriginsAreImported(t *testing.T) {
 }
 
 func TestMatch(t *testing.T) {
-	k := newHome(t).learn("a", on("laptop", "l:a"), on("laptop 2", "laptop"), on("server", "host:a"), plain("old:a"), plain("old:b"))
+	k := named(t, "here").learn("a", on("laptop", "l:a"), on("laptop 2", "laptop"), on("server", "host:a"), plain("old:a"), plain("old:b"))
 	for wanted, want := range map[string]string{
 		"laptop": "laptop", "LAPTOP-2": "laptop-2", "host:a": "server", node("host:a"): "server", k.Of(node("l:a")).ID()[:7]: "laptop",
 		"old": "old:a old:b", "old:b": "old:b", "host": "", "": "",
 	} {
 		var got []string
-		for _, m := range Match(k.Others(members.Key{}), wanted) {
+		for _, m := range Match(k.Others(members.Key{}), wanted, "here") {
 			got = append(got, m.Label())
 		}
 		if strings.Join(got, " ") != want {
@@ -198,7 +216,7 @@ func TestMatch(t *testing.T) {
 }
 
 func TestAddressesAreShared(t *testing.T) {
-	h := newHome(t)
+	h := named(t, "here")
 	joined, moved := on("server", "s:a", "10.0.0.1:1"), on("server", "s:b", "10.0.0.9:2")
 	joined.Joined, moved.Reached, moved.Claim.Time = []string{"example.net:1"}, "10.0.0.7:7", at(2)
 	h.learn("a", joined, on("server 2", "x:a", "10.6.6.6:6"))
@@ -232,7 +250,7 @@ func TestNewAddressIsNotDisplacedByOldPorts(t *testing.T) {
 }
 
 func TestForgetWarnsButDoesNotSpread(t *testing.T) {
-	h := newHome(t)
+	h := named(t, "here")
 	h.learn("bank", on("laptop", "l:bank"))
 	left := forgotten(on("laptop", "l:left"))
 	left.ForgottenBy = left.ID
@@ -251,7 +269,7 @@ func TestForgetWarnsButDoesNotSpread(t *testing.T) {
 }
 
 func TestRemovalLastsUntilTheMachineIsPairedAgain(t *testing.T) {
-	h := newHome(t)
+	h := named(t, "here")
 	admitted := func(m Member, by string, when int) Member {
 		m.AdmittedBy, m.Since = id(by), at(when)
 		return m
@@ -278,7 +296,7 @@ func TestRemovalLastsUntilTheMachineIsPairedAgain(t *testing.T) {
 }
 
 func TestConcurrentUpdatesLoseNothing(t *testing.T) {
-	h := newHome(t)
+	h := named(t, "here")
 	var all sync.WaitGroup
 	for _, folder := range []string{"a", "b", "c", "d"} {
 		all.Go(func() {
@@ -296,7 +314,7 @@ func TestConcurrentUpdatesLoseNothing(t *testing.T) {
 }
 
 func TestDamagedFileIsNotReplaced(t *testing.T) {
-	h := newHome(t)
+	h := named(t, "here")
 	h.learn("a", on("laptop", "l:a"))
 	if err := os.WriteFile(h.knownPath(), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
@@ -320,7 +338,7 @@ func FuzzKnown(f *testing.F) {
 		}
 		for _, m := range k.Machines {
 			k.Summarize(m, func(Share) string { return Stopped })
-			Match(k.Others(members.Key{}), m.Word())
+			Match(k.Others(members.Key{}), m.Word(), "here")
 		}
 		Store{}.StillShared(k, node("a"))
 		k.Learn(Report{node("a"), "/a", []Member{on("laptop", "s:a"), on("other", "l:x")}})

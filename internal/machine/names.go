@@ -26,9 +26,9 @@ func CheckName(name string) error {
 	return nil
 }
 
-// names returns the names that are taken, in lower case, except by one machine.
+// names returns the names that are taken, in lower case, except by one machine. This machine has one, too.
 func (k *Known) names(except *Machine) map[string]bool {
-	taken := map[string]bool{}
+	taken := map[string]bool{strings.ToLower(k.own): k.own != ""}
 	for _, m := range k.Machines {
 		if m != except && m.Removed.IsZero() && m.Name != "" {
 			taken[strings.ToLower(m.Name)] = true
@@ -104,14 +104,15 @@ func (k *Known) Others(own members.Key) []*Machine {
 const minPrefix = 4
 
 // Match returns those of machines that a user may mean. Nodes choose their own names, so these count only if no machine
-// has the wanted ID or name.
-func Match(machines []*Machine, wanted string) []*Machine {
+// has the wanted ID or name. own is this machine's name, which then means a namesake, such as another user's.
+func Match(machines []*Machine, wanted, own string) []*Machine {
 	starts := func(id string) bool { return len(wanted) >= minPrefix && strings.HasPrefix(id, wanted) }
 	for _, matches := range []func(*Machine) bool{
 		func(m *Machine) bool {
 			return m.ID() == wanted || m.has(func(n *Node, _ string) bool { return n.ID == wanted })
 		},
 		func(m *Machine) bool { return m.Name != "" && strings.EqualFold(m.Name, wanted) || starts(m.ID()) },
+		func(m *Machine) bool { return wanted == own && m.Claims == own && !m.Renamed },
 		func(m *Machine) bool {
 			return m.Label() == wanted || m.Resembles(wanted) || m.has(func(n *Node, name string) bool { return name == wanted || starts(n.ID) })
 		},

@@ -70,7 +70,7 @@ func (m *Manager) FindMachine(ctx context.Context, wanted string) (machine.Summa
 	if err != nil {
 		return machine.Summary{}, err
 	}
-	found, err := chooseMachine(r.others, wanted)
+	found, err := m.chooseMachine(r.others, wanted)
 	if err != nil {
 		return machine.Summary{}, err
 	}
@@ -82,9 +82,9 @@ func (m *Manager) FindMachine(ctx context.Context, wanted string) (machine.Summa
 }
 
 // chooseMachine returns the one machine that the user means.
-func chooseMachine(others []*machine.Machine, wanted string) (*machine.Machine, error) {
+func (m *Manager) chooseMachine(others []*machine.Machine, wanted string) (*machine.Machine, error) {
 	what := "machine " + display.Name(wanted)
-	switch found := machine.Match(others, wanted); {
+	switch found := machine.Match(others, wanted, m.MachineName()); {
 	case len(found) == 1:
 		return found[0], nil
 	case len(found) > 1:
@@ -115,7 +115,7 @@ func (m *Manager) changeMachine(ctx context.Context, wanted string, change func(
 	}
 	var found *machine.Machine
 	k, err := m.machineStore().Update(func(k *machine.Known) (err error) {
-		if found, err = chooseMachine(m.othersIn(k), wanted); err != nil {
+		if found, err = m.chooseMachine(m.othersIn(k), wanted); err != nil {
 			return err
 		}
 		return change(k, found)

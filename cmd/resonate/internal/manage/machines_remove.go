@@ -26,7 +26,7 @@ func (m *Manager) PlanRemoval(ctx context.Context, wanted string) (machine.Remov
 	if err != nil {
 		return machine.Removal{}, err
 	}
-	found, err := chooseMachine(r.others, wanted)
+	found, err := m.chooseMachine(r.others, wanted)
 	if err != nil {
 		return machine.Removal{}, err
 	}
@@ -55,7 +55,7 @@ func (m *Manager) RemoveMachine(ctx context.Context, wanted string) (machine.Rem
 	folders := m.askFolders(ctx)
 	// The record comes first. From then on each folder forgets the nodes by itself, whatever happens to this process.
 	k, err := m.machineStore().Update(func(k *machine.Known) error {
-		found, err := chooseMachine(m.othersIn(k), plan.ID)
+		found, err := m.chooseMachine(m.othersIn(k), plan.ID)
 		if err == nil {
 			found.Remove(time.Now())
 		}
