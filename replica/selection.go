@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"errors"
 
 	"resonate/control"
 	"resonate/folder"
@@ -59,21 +58,15 @@ func (h selectionHost) Removed(path string) {
 	h.r.rules.Forget(path)
 }
 
-var errMoveWaits = errors.New("the rename waits for a lock, or for a peer's change")
-
-func (h selectionHost) MoveUnstored(ctx context.Context, from, to string, ready func() bool) error {
+func (h selectionHost) LockMove(ctx context.Context, from, to string) (release func(), err error) {
 	r := h.r
 	ctx, cancel := context.WithTimeout(ctx, repeatTime)
 	defer cancel()
 	hold, err := r.Hold(ctx, []locking.Scope{{Kind: locking.Tree, Path: min(from, to)}, {Kind: locking.Tree, Path: max(from, to)}}, false)
-	if err != nil {
-		return err
-	}
-	defer r.loop.Post(func() { r.mountLocks.Drop(hold) })
-	return r.loop.Try(ctx, func() error {
-		if r.o.Mode != Both || r.paths.any(inbound, folder.Below(from, to)) || !ready() || !r.publishMove(from, to) || r.tree.Get(from).Live() {
-			return errMoveWaits
-		}
-		return nil
-	})
+	return func() { r.loop.Post(func() { r.mountLocks.Drop(hold) }) }, err
+}
+
+func (h selectionHost) MoveUnstored(from, to string) bool {
+	r := h.r
+	return r.o.Mode == Both && !r.paths.any(inbound, folder.Below(from, to)) && r.publishMove(from, to) && !r.tree.Get(from).Live()
 }

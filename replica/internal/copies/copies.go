@@ -119,8 +119,12 @@ func (c *Checker) examine(q *syncproto.CopyQuery) *syncproto.CopyAnswer {
 			a.Lacking, covered = append(a.Lacking, syncproto.Lacking{Path: path, Why: why}), folder.Below(path)
 		}
 	}
-	if !a.Scanning && q.Path != "" && q.After == "" {
-		look(q.Path, c.catalog.Tree.Get(q.Path))
+	switch top := c.catalog.Tree.Get(q.Path); {
+	case a.Scanning || q.Path == "" || q.After != "":
+	case !top.Live() && (c.catalog.Unselected(q.Path, true) || c.catalog.Ignores(q.Path, true)): // it would not store one there
+		a.Lacking = []syncproto.Lacking{{Path: q.Path, Why: syncproto.LackIgnored}}
+	default:
+		look(q.Path, top)
 	}
 	if a.Scanning || len(a.Lacking) > 0 {
 		return a

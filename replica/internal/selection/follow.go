@@ -33,6 +33,7 @@ type guess struct {
 	rename
 	file  string // the old name of the file that has suggested it; "": the peer has said so
 	since time.Time
+	dir   *merkle.Entry // that of from at that time
 }
 
 const (
@@ -53,7 +54,7 @@ func (k *Keeper) follow(g guess) {
 	if related || folder.Allowed(g.to) != nil || k.isFollowed(g.rename) || !k.copyMarks(g.rename) {
 		return
 	}
-	g.since = time.Now()
+	g.since, g.dir = time.Now(), k.tree.Get(g.from)
 	k.guesses = append(k.guesses, g)
 }
 
@@ -164,9 +165,12 @@ func (k *Keeper) decideGuesses(now time.Time) {
 	})
 }
 
-// wasCopied reports whether the old directory of a guess has kept that file, or most of its files.
+// wasCopied reports whether the old directory of a guess has kept that file, or most of its files. One that was deleted
+// and has come back holds only what the peer that renamed it has not selected.
 func (k *Keeper) wasCopied(g guess) bool {
-	return k.tree.Get(g.file).Live() || k.tree.Below(g.from).Files >= k.tree.Below(g.to).Files
+	now := k.tree.Get(g.from)
+	stayed := now.Live() && merkle.SameEntry(now, g.dir)
+	return k.tree.Get(g.file).Live() || stayed && k.tree.Below(g.from).Files >= k.tree.Below(g.to).Files
 }
 
 func (k *Keeper) isOnDisk(dir string) bool { return k.Folder.DiskAt(dir).Kind == merkle.Dir }

@@ -66,7 +66,7 @@ func (k *Keeper) equalPeers() (list []*session.Peer) {
 	return list
 }
 
-// finishMoves moves the next unselected directory of each rename, or ends the rename.
+// finishMoves moves the next unselected directory, and ends the renames that have none left.
 func (r *round) finishMoves() error {
 	var steps []rename
 	var equal []*session.Peer
@@ -86,7 +86,7 @@ func (r *round) finishMoves() error {
 		}
 		return nil
 	})
-	for i := 0; i < len(steps) && err == nil; i++ {
+	for i := 0; i < len(steps) && err == nil && !r.progress; i++ { // after one, the trees differ
 		err = r.move(steps[i], equal)
 	}
 	return err
@@ -113,29 +113,39 @@ func (k *Keeper) canMove(m rename) bool {
 	return k.tree.Get(m.from).IsDir() && !k.isOnDisk(m.from) && !k.tree.Get(m.to).Live() && !k.tree.HasLive(m.to)
 }
 
-// move renames a directory that is not here, if one of the peers stores all of it as this node knows it. Those had the
-// same tree when the steps were listed.
+// move renames a directory that is not here, if one of the peers can do the same. Those had the same tree when the
+// steps were listed.
 func (r *round) move(m rename, peers []*session.Peer) error {
-	var state merkle.Hash
-	if err := r.do(func() error { state = r.tree.State(m.from); return nil }); err != nil {
-		return err
+	if r.findKeeper(m, peers) == nil { // so that no lock is taken in vain
+		return r.ctx.Err()
+	}
+	release, err := r.Host.LockMove(r.ctx, m.from, m.to)
+	if err != nil {
+		r.Log.Debug("an unselected directory cannot follow its parent yet", "from", m.from, "to", m.to, "cause", err)
+		return r.ctx.Err()
+	}
+	defer release()
+	p := r.findKeeper(m, peers)
+	return r.do(func() error {
+		if slices.Contains(r.equalPeers(), p) && r.canMove(m) && r.Host.MoveUnstored(m.from, m.to) {
+			r.progress = true
+		}
+		return nil
+	})
+}
+
+// findKeeper returns a peer that stores all of a directory, and would also store it under its new name, or nil.
+func (r *round) findKeeper(m rename, peers []*session.Peer) *session.Peer {
+	stores := func(p *session.Peer, dir string) bool {
+		inv, err := r.Copies.Inventory(r.ctx, p, dir, nil)
+		return err == nil && inv.Complete()
 	}
 	for _, p := range peers {
-		if p.SendOnly || !slices.Contains(r.peers, p) {
-			continue
+		if !p.SendOnly && slices.Contains(r.peers, p) && stores(p, m.from) && stores(p, m.to) {
+			return p
 		}
-		if inv, err := r.Copies.Inventory(r.ctx, p, m.from, nil); err != nil || !inv.Complete() {
-			continue
-		}
-		err := r.Host.MoveUnstored(r.ctx, m.from, m.to, func() bool {
-			return r.generation == r.Keeper.generation && r.Sessions.Peers()[p.ID] == p && r.tree.State(m.from) == state && r.canMove(m)
-		})
-		if r.progress = r.progress || err == nil; err != nil {
-			r.Log.Debug("an unselected directory cannot follow its parent yet", "from", m.from, "to", m.to, "cause", err)
-		}
-		break
 	}
-	return r.ctx.Err()
+	return nil
 }
 
 // endMove ends a rename that nothing has to follow any more.

@@ -10,8 +10,8 @@
 //     directory at once, at most one gets such an answer. An answer is void once the choice has changed.
 //   - The index says that a path is ignored before that leaves the disk. So its absence is never taken for a deletion,
 //     whenever the node crashes, and whatever is selected afterwards.
-//   - Files that are not here are renamed only while a peer that stores them all has the same tree, so that it can
-//     rename them too. It would otherwise delete the old names, and find no source for the new ones.
+//   - Files that are not here are renamed only while a peer has the same tree, stores them all, and would store them
+//     under the new name. It then renames them too. It would otherwise delete the old names, and not get the new ones.
 package selection
 
 import (
@@ -51,8 +51,10 @@ type Host interface {
 	Evict(paths []string, may func(path string) bool)
 	// Removed notes that a link or directory was removed from the disk.
 	Removed(path string)
-	// MoveUnstored renames a directory that is not here, under its locks, if ready is still true. A worker calls it.
-	MoveUnstored(ctx context.Context, from, to string, ready func() bool) error
+	// LockMove takes the locks for the rename of a directory. A worker calls it, and release.
+	LockMove(ctx context.Context, from, to string) (release func(), err error)
+	// MoveUnstored publishes the rename of a directory that is not on this disk, and reports whether it could.
+	MoveUnstored(from, to string) bool
 }
 
 // Config has the dependencies of a Keeper.
