@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -35,18 +36,34 @@ func (s Store) Load() (*Known, error) {
 	return p.known, err
 }
 
-func (s Store) load() (parsed, error) {
-	var text []byte
-	var err error
-	if s.StateHome != "" {
-		text, err = os.ReadFile(s.knownPath())
+// buffers keep the file's text from becoming garbage. It grows with the number of folders, and each reads it regularly.
+var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+func readInto(buffer *bytes.Buffer, path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
 	}
+	defer f.Close()
+	_, err = buffer.ReadFrom(f)
+	return err
+}
+
+func (s Store) load() (parsed, error) {
+	buffer := buffers.Get().(*bytes.Buffer)
+	defer buffers.Put(buffer)
+	var err error
+	if buffer.Reset(); s.StateHome != "" {
+		err = readInto(buffer, s.knownPath())
+	}
+	text := buffer.Bytes()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
 		return parsed{known: newKnown()}, fmt.Errorf("read the list of machines: %w", err)
 	}
 	if last := lastParsed.Load(); last != nil && bytes.Equal(last.text, text) {
 		return *last, nil
 	}
+	text = bytes.Clone(text)
 	k, err := parseKnown(text)
 	if err != nil {
 		return parsed{known: newKnown()}, fmt.Errorf("read the list of machines: %s is damaged: %w; "+
