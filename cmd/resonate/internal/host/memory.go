@@ -12,8 +12,10 @@ import (
 // Go keeps as much garbage as live data. A replica gives that back after much work, but many small folders add up to a
 // large heap without any of them doing much. So the host gives it back when all are at rest.
 
-// leastWaste is the number of bytes that are not worth a collection.
-const leastWaste = 1 << 20
+const (
+	leastWaste = 1 << 20  // bytes that are not worth a collection
+	mostAtRest = 32 << 20 // bytes that the periodic work of all folders may allocate between two measurements
+)
 
 // A heap is a measurement of this process's memory, in bytes.
 type heap struct {
@@ -33,8 +35,8 @@ func measureHeap() heap {
 
 // isWasteful reports whether little was allocated since an earlier measurement, and much memory is held for nothing.
 func (now heap) isWasteful(before heap) bool {
-	tolerated := max(now.live/8, leastWaste)
-	return now.allocated-before.allocated < tolerated && now.held > now.live+tolerated
+	atRest := now.allocated-before.allocated < max(min(now.live/2, mostAtRest), leastWaste)
+	return atRest && now.held > now.live+max(now.live/5, leastWaste)
 }
 
 // trimHeap gives memory back whenever the heap is wasteful, until ctx is done.
