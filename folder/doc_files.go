@@ -90,6 +90,8 @@ package folder
 //	CONFIG/resonate/machine/settings.toml  the settings of the whole machine
 //	STATE/resonate/machine/key             the machine's key; "system" names its system, and another has key-TAG
 //	STATE/resonate/machine/known.json      the other machines: their names, nodes and addresses, and which are removed
+//	STATE/resonate/machine/host.*          the host's lock and socket, and its log if it runs without systemd
+//	CONFIG/systemd/user/resonate.service   the host's unit, written by "resonate start"
 //	STATE/resonate/machine/reach           the port that the host keeps; "listening" has its addresses while it runs
 //	STATE/resonate/offers.json             folders offered to and by paired machines; exists only while there are some
 //	STATE/resonate/NODE/origins            from release f2447ab: which peers an offer paired, and through whom

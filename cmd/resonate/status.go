@@ -48,6 +48,7 @@ folder, but then exits with 2.`,
 					if err != nil {
 						return err
 					}
+					defer c.warn(outsideLimit(c.Env, &st))
 					return c.print(judgedStatus{st, health.OfStatus(st).Verdict}, renderStatus(st, time.Now()))
 				})
 				if err != nil && !locate.HasMarker(c.dir) {
