@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"io"
+	"slices"
 
 	"resonate/members"
 	"resonate/merkle"
@@ -20,7 +21,20 @@ func (n *Node) trusted(key sshconn.PublicKey) error {
 	if n.replica.Members().Is(k) {
 		return nil
 	}
-	return n.trust.Check(key)
+	err := n.trust.Check(key)
+	if err != nil && n.isMembersMachine(k) {
+		return sshconn.ErrNotServed
+	}
+	return err
+}
+
+// isMembersMachine reports whether a member claims the machine with a key.
+func (n *Node) isMembersMachine(key members.Key) bool {
+	set := n.replica.Members()
+	return slices.ContainsFunc(set.List(), func(m members.Member) bool {
+		claim, ok := set.Claim(m.ID)
+		return ok && claim.Machine == key
+	})
 }
 
 // keyOf converts a key for package members. A key that is not Ed25519 matches no member.

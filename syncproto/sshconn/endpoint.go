@@ -42,9 +42,17 @@ var (
 	// ErrForgotten is wrapped by errors of Config.Trusted for the key of a former member, which is never valid again.
 	// The key's owner is notified, since pairing again would not help; the error of its dial wraps this too.
 	ErrForgotten = errors.New("node was forgotten")
+	// ErrNotServed is returned by Config.Trusted for the key of a member's machine, under which its port refuses a
+	// connection that it has no node for. It wraps ErrUntrusted, but the peer counts as away.
+	ErrNotServed error = notServed{}
 	// errSelf means that the other end has this node's own key.
 	errSelf = errors.New("the address leads to this node itself, or to another process with the same key")
 )
+
+type notServed struct{}
+
+func (notServed) Error() string { return "its machine answers, but the folder is not running there" }
+func (notServed) Unwrap() error { return ErrUntrusted }
 
 const (
 	defaultKeepalive     = 15 * time.Second

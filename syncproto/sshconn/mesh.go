@@ -134,6 +134,8 @@ func stateAfter(err error) State {
 	switch {
 	case errors.Is(err, errSelf):
 		return Self
+	case errors.Is(err, ErrNotServed):
+		return Away
 	case errors.Is(err, ErrRefused), errors.Is(err, ErrUntrusted), errors.As(err, &ours):
 		return Refused
 	}
@@ -148,7 +150,7 @@ func kindOf(err error) string {
 	switch {
 	case errors.As(err, &ours), errors.As(err, &theirs):
 		return err.Error()
-	case errors.Is(err, ErrUntrusted):
+	case errors.Is(err, ErrUntrusted) && !errors.Is(err, ErrNotServed):
 		return "untrusted"
 	}
 	return string(stateAfter(err))
