@@ -130,7 +130,7 @@ func (m *Manager) joinOffered(ctx context.Context, n *node.Node, o offers.Offer,
 	case !isUnreached(err) || ctx.Err() != nil:
 		return peer, err
 	}
-	return "", failure.New(fmt.Sprintf("cannot reach %s on %s", display.Name(o.Folder), display.Name(o.PeerName)), cmp.Or(first, errors.New("the offer has no valid address")),
+	return "", failure.New(fmt.Sprintf("cannot reach %s on %s", display.Name(o.Folder), display.Name(cmp.Or(o.Machine, o.PeerName))), cmp.Or(first, errors.New("the offer has no valid address")),
 		"the offer stays valid; check that the folder is running there, and that the two machines are connected in another folder")
 }
 
