@@ -58,7 +58,7 @@ function useLive() {
 // screenOf returns the title and the content of the screen that the address names.
 function screenOf(live, { path, tab, name }) {
   const folder = live.folders.find(f => f.path === path)
-  const machine = path === 'machine' && live.machines.find(m => m.key === decodeURIComponent(tab))
+  const machine = path === 'machine' && live.machines.find(m => encodeURIComponent(m.key) === tab)
   if (folder) return [folder.name, html`<${Folder} key=${path} folder=${folder} tab=${tab} name=${name} />`]
   if (machine) return [machine.name, html`<${Machine} key=${machine.key} machine=${machine} />`]
   if (path === 'settings') return ['Settings', html`<${ThisMachine} />`]
