@@ -48,7 +48,7 @@ func TestOursStaysHere(t *testing.T) {
 	a.start()
 	b.start()
 	connect(a, b)
-	for _, dir := range []string{".config/systemd/user/", "copy/" + id + "/", "etc/resonate/", "my/state/", "x/y/resonate/", "x/y/resonate/machine/", "x/z/resonate/"} {
+	for _, dir := range []string{".config/systemd/user/", "copy/" + id + "/", "etc/resonate/", "my/state/", "x/y/resonate/machine/", "x/z/resonate/"} {
 		synced[dir] = "" // which others may use, too
 	}
 	holds(t, synced, b)
