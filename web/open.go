@@ -38,7 +38,8 @@ func (s *Server) ServeInBrowser(ctx context.Context) error {
 	return <-served
 }
 
-// OpenInBrowser opens a link of another process's Server in the user's browser. It returns once the browser has used it.
+// OpenInBrowser opens a link of another process's Server in the user's browser. It returns once the browser
+// has used it.
 func OpenInBrowser(ctx context.Context, link string) error {
 	remove, err := launch(link)
 	if err != nil {
