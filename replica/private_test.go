@@ -67,7 +67,7 @@ func TestOursStaysHere(t *testing.T) {
 	}
 	want := []string{
 		".config/resonate", ".config/systemd/user/resonate@.service", "copy/" + id, "etc/resonate", "my/state/resonate", "p/.resonate",
-		"x/y/resonate/" + id, "x/z/resonate/" + id,
+		"x/y/resonate/" + id, "x/y/resonate/machine", "x/z/resonate/" + id,
 	}
 	if got := a.ours().Own; !slices.Equal(got, want) {
 		t.Errorf("status: got %q, want %q", got, want)
