@@ -168,19 +168,6 @@ func (p *page) replace(label, text string) {
 	p.do(chromedp.KeyEvent(text))
 }
 
-// choose picks the option of a list that starts with a text.
-func (p *page) choose(label, option string) {
-	p.t.Helper()
-	p.reach(label)
-	for range 5 {
-		if strings.HasPrefix(evaluate[string](p, "document.activeElement.selectedOptions[0].text"), option) {
-			return
-		}
-		p.do(chromedp.KeyEvent(kb.ArrowDown))
-	}
-	p.t.Fatalf("%s has no later option %q", label, option)
-}
-
 // downloadsTo has the browser save its downloads in a directory.
 func (p *page) downloadsTo(dir string) {
 	p.t.Helper()
