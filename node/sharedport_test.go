@@ -317,6 +317,22 @@ func TestMemberOfOneFolderGetsNothingOfAnother(t *testing.T) {
 	}
 }
 
+func TestStoppedFolderBehindAnotherOnesPortIsAway(t *testing.T) {
+	t.Parallel()
+	owner, first := newMachine(t, "owner", nil), newMachine(t, "first", nil)
+	photos := newMachine(t, "photos", nil, func(m *testNode) { m.home = owner.home })
+	second := newMachine(t, "second", nil, func(m *testNode) { m.home = first.home })
+	photos.serveControl()
+	first.joins(owner)
+	second.joinsAt(owner.address(), photos)
+	photos.end()
+	eventually(t, "the peer is away", func() string {
+		second.mesh.Load().DialNow()
+		p := second.mesh.Load().Peers()[0]
+		return unless(p.State == sshconn.Away && errors.Is(p.Err, sshconn.ErrNotServed), fmt.Sprint(p))
+	})
+}
+
 func TestHundredFoldersConnectThroughOnePort(t *testing.T) {
 	level.E2E(t)
 	server, laptop := newHost(t, t.TempDir(), PortOptions{}), newHost(t, t.TempDir(), PortOptions{})

@@ -28,12 +28,15 @@ func (n *Node) trusted(key sshconn.PublicKey) error {
 	return err
 }
 
-// isMembersMachine reports whether a member claims the machine with a key.
+// isMembersMachine reports whether a key is that of a member's machine, or of another folder there. Either answers at a
+// port that the member shares, while the member is stopped.
 func (n *Node) isMembersMachine(key members.Key) bool {
 	set := n.replica.Members()
+	known, _ := n.machines.store.Load() // followMachines reports the error
+	other := known.Of(key.ID().String())
 	return slices.ContainsFunc(set.List(), func(m members.Member) bool {
 		claim, ok := set.Claim(m.ID)
-		return ok && claim.Machine == key
+		return ok && claim.Machine == key || other != nil && !m.Forgotten && known.Of(m.ID.String()) == other
 	})
 }
 
