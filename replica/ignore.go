@@ -138,6 +138,21 @@ func (r *Replica) fetchAbsent(path string) {
 	r.enqueue(r.syncedVersion(path))
 }
 
+// fetchRevived queues what is missing in a directory whose entry was before. While that was deleted, nothing in it was
+// wanted here.
+func (r *Replica) fetchRevived(dir string, before *merkle.Entry) {
+	if before == nil || before.Live() {
+		return
+	}
+	for name, e := range r.tree.Children(dir) {
+		path := merkle.Join(dir, name)
+		absent := e.Live() && r.catalog.LastDisk(path).Kind == 0 && !r.at(path).is(unpublished) && !r.isShelved(path)
+		if absent && !r.catalog.IgnoresKnown(path) {
+			r.fetchAbsent(path)
+		}
+	}
+}
+
 // wanted reports whether the synced version of a path belongs here. It does not if its directory was deleted. Such an
 // entry stays live only because the node that deleted the directory ignored it.
 func (r *Replica) wanted(path string) bool {

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"time"
 
 	"resonate/control"
 	"resonate/folder"
@@ -25,8 +26,15 @@ func (r *Replica) Selection(ctx context.Context, dir string) (control.Selection,
 	})
 }
 
+// selectPatience is how long Select waits for the user's last changes to be published.
+const selectPatience = 2 * time.Second
+
 // Select implements control.Selector.
 func (r *Replica) Select(ctx context.Context, change control.SelectionChange) error {
+	// A deletion or rename in a directory that is gone from the disk would be dropped when that is left out.
+	soon, cancel := context.WithTimeout(ctx, selectPatience)
+	defer cancel()
+	_ = r.await(soon, folder.Below(change.Remove...), stagePublished)
 	return r.loop.Try(ctx, func() error { return r.selection.Select(change) })
 }
 
