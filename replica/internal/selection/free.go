@@ -22,9 +22,10 @@ type round struct {
 	generation int
 	peers      []*session.Peer
 
-	dirs     []*directory
-	progress bool   // something has changed, so another round may get further
-	buffer   []byte // for reading files
+	dirs      []*directory
+	progress  bool   // something has changed, so another round may get further
+	postponed bool   // the choice is not fitted to the disk yet
+	buffer    []byte // for reading files
 }
 
 // A directory is one that is leaving or left, as a round has found it.
@@ -102,10 +103,12 @@ func (r *round) run() error {
 	return r.finishMoves()
 }
 
-// begin lists the remaining directories. No peer may be asked before the choice is saved.
+// begin lists the remaining directories. One that the user has renamed or deleted stays synced until that is published.
 func (r *round) begin() error {
-	if err := r.apply(r.rules.Refit()); err != nil {
-		return err
+	if r.postponed = r.Host.Unsent(""); !r.postponed {
+		if err := r.apply(r.rules.Refit()); err != nil {
+			return err
+		}
 	}
 	for _, path := range r.rules.Remaining() {
 		leaving := !r.rules.LeftOut(path, true)

@@ -241,7 +241,7 @@ func (k *Keeper) roundEnded(r *round, err error) {
 			most = soonRest
 		}
 	}
-	if len(k.moves) > 0 || err != nil {
+	if len(k.moves) > 0 || r.postponed || err != nil {
 		most = soonRest
 	} else if len(left) == 0 {
 		most = 0
