@@ -31,7 +31,8 @@ Or try it on one machine, in two terminals:
     mkdir test1; resonate -dir test1 -port 1234 -peer localhost:4321
     mkdir test2; resonate -dir test2 -port 4321 -peer localhost:1234
 
-More:
+Usage:
+    resonate COMMAND [flags]   act on the folder that you are in
     resonate help all          list all commands, and the exit codes
     resonate help COMMAND      explain a command, with examples
 `
