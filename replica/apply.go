@@ -164,7 +164,6 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 	if e.IsDir() {
 		r.endLeft(in.path)
 		r.noteVacated(in.path)
-		r.fetchRevived(in.path, before)
 	}
 	if c, ok := reconcile.ParseCopy(in.path); ok && reconcile.IsCopy(in.path, e) {
 		r.bases.NoteConflict(in.path, c.Path, e)

@@ -292,6 +292,9 @@ func (r *Replica) dropDisk(path string) {
 // live entries is announced only when those are gone (see finishDelete), or a peer might think that a user keeps them.
 func (r *Replica) setSynced(path string, e *merkle.Entry, from *peer) {
 	old := r.setSyncedSilently(path, e)
+	if e.IsDir() {
+		r.fetchRevived(path, old)
+	}
 	if !e.Live() && r.at(path).is(deletePending) && r.hasLive(path) {
 		return
 	}
