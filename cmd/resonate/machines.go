@@ -203,7 +203,8 @@ func renderRemoval(r machine.Removal) string {
 			outcome = "not yet forgotten: " + f.Error
 		case !f.Done:
 			outcome = "forgotten as soon as this folder starts; until then its other members still sync with the machine"
-		case f.Locks != "":
+		}
+		if f.Locks != "" {
 			outcome += "; " + f.Locks
 		}
 		text += fmt.Sprintf("  %s: %s\n", display.Name(f.Folder), display.Text(outcome))

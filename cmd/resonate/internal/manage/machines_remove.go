@@ -85,6 +85,9 @@ func (a *folderAnswer) forget(ctx context.Context, f *machine.RemovedFrom) {
 	if f.Done = err == nil; err != nil && !errors.Is(err, control.ErrNoDaemon) {
 		f.Error = err.Error()
 	}
+	if !f.Done { // a folder that stops hands its vote to a peer
+		f.Locks = "the machine may have the vote on locks: once the folder runs, resonate cluster says whether a take-over is needed"
+	}
 }
 
 // uncovered lists the access that a machine may keep after its removal.

@@ -64,6 +64,10 @@ func (m *Manager) isSharedWith(top string, other machine.Summary) bool {
 // carrierTo returns the share through which to send an offer of the node own, which may be "", to a machine. If the
 // user has named one of the machine's nodes, that gets it.
 func carrierTo(to machine.Summary, wanted, own string) (machine.Share, error) {
+	if len(to.Folders) == 0 {
+		return machine.Share{}, failure.New("offer to "+display.Name(to.Name), errors.New("it no longer shares any folder with this machine"),
+			"if another machine has replaced it, find the name of that with: resonate machines")
+	}
 	carriers := slices.DeleteFunc(to.Carriers(), func(s machine.Share) bool { return s.Via == own })
 	if len(carriers) == 0 {
 		return machine.Share{}, failure.New("offer to "+display.Name(to.Name), errors.New("no other running folder is paired with it"),
