@@ -105,6 +105,7 @@ func (o *outside) check(t testing.TB) {
 	var memory runtime.MemStats
 	if runtime.ReadMemStats(&memory); memory.HeapAlloc > maxHeap { // much of it may be what earlier tests have left
 		runtime.GC()
+		runtime.GC() // the second collection empties the sync.Pools
 		runtime.ReadMemStats(&memory)
 	}
 	if memory.HeapAlloc > maxHeap {

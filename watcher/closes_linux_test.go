@@ -107,7 +107,11 @@ func TestClosesYieldTheirInstances(t *testing.T) {
 			t.Errorf("with %d feeds, %d report closes, want %d", i+1, open(), want)
 		}
 	}
-	if !n.freeOne() || !n.freeOne() || n.freeOne() || open() != 0 {
-		t.Errorf("%d are left, want two to be freed, and then none", open())
+	freed := 0
+	for n.freeOne() {
+		freed++
+	}
+	if freed != 2 || open() != 0 {
+		t.Errorf("%d were freed and %d are left, want 2 and 0", freed, open())
 	}
 }
