@@ -100,7 +100,7 @@ func TestClosesYieldTheirInstances(t *testing.T) {
 		c := openCloses()
 		defer c.close()
 		if !c.isOpen() {
-			t.Skip("the user's inotify instances are used up")
+			t.Fatal("the user's inotify instances are used up")
 		}
 		all = append(all, c)
 		if n.add(c, 8); open() != want {
