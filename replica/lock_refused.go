@@ -16,7 +16,8 @@ import (
 
 // This node does not publish a change while another node holds an explicit lock on its path. It sets an edit aside as a
 // conflict copy, and puts the synced version back. It undoes a deletion, a change of metadata, or a rename
-// (lock_undo.go). A new path is in nobody's way, so it stays and waits until the lock ends.
+// (lock_undo.go). A new path is in nobody's way, so it stays and waits until the lock ends. If it has the locked
+// content, as in a copy of the folder, it changes nothing, and needs no lock.
 //
 // One exception: the change may have overwritten a version that the holder still waits for, and that cannot be put
 // back. Then the change waits until the holder has acknowledged that version, or has failed to fetch it. In the second
@@ -42,11 +43,20 @@ func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []st
 			c.waived, touched, undecided = missed, touched || missed, undecided || !missed
 		} else if r.tree.Get(path).Live() && r.setAside(c, b) {
 			touched = true
+		} else if r.equalsAnnounced(c) {
+			c.waived, touched = true, true
 		} else {
 			fresh = append(fresh, path)
 		}
 	}
 	return fresh, touched, undecided
+}
+
+// equalsAnnounced reports whether c has the content of the newest version that waits behind it.
+func (r *Replica) equalsAnnounced(c *change) bool {
+	queue := r.at(c.path).incoming
+	return len(queue) > 0 && c.attrs != nil && c.attrs.Kind == merkle.File &&
+		merkle.SameContent(queue[len(queue)-1].theirs, &merkle.Entry{Attributes: *c.attrs})
 }
 
 // destroysContent reports whether the content of the synced file is no longer at the path of c.
