@@ -236,7 +236,9 @@ func TestFloodFromOneAddress(t *testing.T) {
 		t.Errorf("connections in their handshake: got %d, want at most %d", got, maxOfOneSource)
 	}
 	for range newBurst {
-		if data, _ := io.ReadAll(io.LimitReader(dialTest(t, net.JoinHostPort(outside, port)), 1)); len(data) == 0 {
+		c := dialTest(t, net.JoinHostPort(outside, port))
+		io.WriteString(c, "SSH-2.0-test\r\n")
+		if data, _ := io.ReadAll(io.LimitReader(c, 1)); len(data) == 0 {
 			closed++
 		}
 	}
