@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"net/netip"
 	"os"
 	"os/exec"
 	"runtime"
@@ -37,7 +38,9 @@ func TestManyAddresses(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			own = (&Node{endpoint: e}).ownAddresses()
+			n := &Node{endpoint: e}
+			n.ports.allowed.Store(new(netip.Addr)) // all addresses
+			own = n.ownAddresses()
 			return e.Close()
 		}()
 	}()
@@ -46,8 +49,8 @@ func TestManyAddresses(t *testing.T) {
 	} else if err != nil {
 		t.Fatal(err)
 	}
-	if want := "192.168.1.20:7373"; len(own) != maxOwnAddresses || own[0] != want {
-		t.Errorf("got %q, want %d with %s first", own, maxOwnAddresses, want)
+	if want := "192.168.1.20:7373"; len(own) != maxOfOnePort || own[0] != want {
+		t.Fatalf("got %q, want %d with %s first", own, maxOfOnePort, want)
 	}
 	if rest := own[1:]; !slices.IsSorted(rest) {
 		t.Errorf("got %q, want the others in order: else each look finds news", own)
