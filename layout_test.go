@@ -319,6 +319,10 @@ var imports = map[string][]string{
 	"examples/payment":  nil,
 	"internal/level":    nil, // for tests alone
 	"internal/sleep":    nil,
+	"internal/errkind":  nil,
+	"internal/flock":    nil,
+	"internal/private":  nil,
+	"internal/userdirs": nil,
 	"internal/settle":   {"control"}, // for tests alone
 	"locking":           {"wire"},
 	"locking/desk":      {"chores", "locking", "locking/quorum", "internal/sleep"},
@@ -335,6 +339,9 @@ var imports = map[string][]string{
 	"watcher/internal/kqueue":         {"watcher/internal/kqueue/standin"},
 	"watcher/internal/kqueue/standin": nil, // for tests alone
 }
+
+// systemSeams hide a difference between operating systems. Every package may import them without an entry above.
+var systemSeams = []string{"internal/errkind", "internal/flock", "internal/private", "internal/userdirs"}
 
 // libraries says which of our packages may import which library of somebody else, or what lies below it.
 var libraries = map[string][]string{
@@ -450,7 +457,7 @@ func TestImportsPointDown(t *testing.T) {
 				continue
 			}
 			used[[2]string{s.pkg, ours}] = true
-			if !slices.Contains(allowed, ours) {
+			if !slices.Contains(allowed, ours) && !slices.Contains(systemSeams, ours) {
 				t.Errorf("%s: %s may not import %s", s.path, s.pkg, ours)
 			}
 		}
@@ -474,6 +481,9 @@ func TestLibrariesStayInTheirPackages(t *testing.T) {
 		for _, p := range s.imported(t) {
 			if first, _, _ := strings.Cut(p, "/"); !strings.Contains(first, ".") || within(s.pkg, simulator) {
 				continue // ours, or the standard library's
+			}
+			if within(p, "golang.org/x/sys/windows") && strings.HasSuffix(s.path, "_windows.go") {
+				continue // there it takes the place of syscall
 			}
 			library := ""
 			for l := range maps.Keys(libraries) {

@@ -1,0 +1,53 @@
+package errkind
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+)
+
+func TestErrorsOfTheSystemMatchTheirUnixNames(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	_, inUse := net.Listen("tcp", ln.Addr().String())
+
+	conn, err := net.Dial("tcp", ln.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	far, err := ln.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, refused := net.Dial("tcp", conn.LocalAddr().String()) // the port is ours, and does not listen
+	far.(*net.TCPConn).SetLinger(0)
+	far.Close()
+	_, reset := conn.Read(make([]byte, 1))
+
+	dir := t.TempDir()
+	if err := os.Mkdir(filepath.Join(dir, "sub"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for kind, err := range map[syscall.Errno]error{
+		syscall.EADDRINUSE:   inUse,
+		syscall.ECONNREFUSED: refused,
+		syscall.ECONNRESET:   reset,
+		syscall.ENOTEMPTY:    os.Remove(dir),
+		syscall.EEXIST:       os.Mkdir(dir, 0o700),
+		syscall.ENOSPC:       fmt.Errorf("write: %w", syscall.ENOSPC),
+	} {
+		if !Is(err, syscall.EXDEV, kind) || !Mentions(fmt.Sprint(err), kind) {
+			t.Errorf("%v is not of the kind %q", err, kind)
+		}
+		if Is(err, syscall.EXDEV) || Is(nil, kind) {
+			t.Errorf("%v matches too much", err)
+		}
+	}
+}
