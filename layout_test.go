@@ -332,10 +332,11 @@ var imports = map[string][]string{
 	"selftest":          {"control", "internal/sleep"},
 	"service":           {"durable"},
 	"textmerge":         nil,
-	"watcher":           {"watcher/internal/kqueue"},
+	"watcher":           {"watcher/internal/dirchanges", "watcher/internal/kqueue"},
 	"wire":              nil,
 
 	"fusefs/internal/shown":           {"durable"},
+	"watcher/internal/dirchanges":     nil,
 	"watcher/internal/kqueue":         {"watcher/internal/kqueue/standin"},
 	"watcher/internal/kqueue/standin": nil, // for tests alone
 }
@@ -347,7 +348,7 @@ var systemSeams = []string{"internal/errkind", "internal/flock", "internal/priva
 var libraries = map[string][]string{
 	"github.com/BurntSushi/toml":                    {cli + "config", "internal/machine"},
 	"github.com/VictoriaMetrics/metrics":            {"control"},
-	"github.com/fsnotify/fsnotify":                  {"watcher", "watcher/internal/kqueue"},
+	"github.com/fsnotify/fsnotify":                  {"watcher", "watcher/internal/dirchanges", "watcher/internal/kqueue"},
 	"github.com/godbus/dbus/v5":                     {"desktop"},
 	"github.com/hanwen/go-fuse/v2":                  {"fusefs", "fusefs/foldtest"},
 	"github.com/hashicorp/go-hclog":                 {"locking/quorum"},

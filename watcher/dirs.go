@@ -1,21 +1,11 @@
 package watcher
 
 import (
-	"io/fs"
 	"path"
-	"syscall"
 )
 
 // identity identifies a directory independently of its name.
 type identity struct{ dev, ino uint64 }
-
-func identify(fi fs.FileInfo) identity {
-	st, ok := fi.Sys().(*syscall.Stat_t)
-	if !ok {
-		return identity{}
-	}
-	return identity{uint64(st.Dev), uint64(st.Ino)}
-}
 
 // dirs is the set of watched directories. Invariants: the parent of a member is a member; everything that fsnotify
 // watches, except the sentinel, is here under the same path; no identity is here twice.

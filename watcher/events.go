@@ -4,10 +4,11 @@ import (
 	"io/fs"
 	"path"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
+
+	"resonate/watcher/internal/dirchanges"
 )
 
 // drain handles an event and what is queued behind it, so that a burst makes one batch.
@@ -40,11 +41,15 @@ func (w *Watcher) drain(ev fsnotify.Event, ok bool) error {
 func canCoalesce(ev, next fsnotify.Event) bool {
 	const away = fsnotify.Remove | fsnotify.Rename
 	both := ev.Op | next.Op
-	return next.Name == ev.Name && both&away == 0 && (both.Has(fsnotify.Write) || ev.Op == next.Op)
+	return next.Name == ev.Name && both&(away|dirchanges.Rescan) == 0 && (both.Has(fsnotify.Write) || ev.Op == next.Op)
 }
 
 func (w *Watcher) handle(ev fsnotify.Event) error {
 	away := ev.Has(fsnotify.Remove) || ev.Has(fsnotify.Rename)
+	if ev.Has(dirchanges.Rescan) {
+		w.aliasChanged(ev.Name)
+		return nil
+	}
 	if ev.Name == w.o.Root {
 		if away {
 			return w.checkRoot()
@@ -70,6 +75,17 @@ func (w *Watcher) handle(ev fsnotify.Event) error {
 		w.pending.noteName(rel, ev.Has(fsnotify.Create), away)
 	}
 	return nil
+}
+
+// aliasChanged rescans a directory in which a path was changed under its short name, on Windows.
+func (w *Watcher) aliasChanged(dir string) {
+	rel, below := strings.CutPrefix(dir, w.prefix)
+	if !below {
+		rel = "."
+	}
+	if w.dirs.has(rel) {
+		w.walkAgain(rel)
+	}
 }
 
 // changed handles an event by examining the path's current state.
@@ -116,14 +132,6 @@ func (w *Watcher) changed(rel string, op fsnotify.Op, away bool) {
 		}
 		w.file(rel, fi, c)
 	}
-}
-
-// links returns how many names a file has.
-func links(fi fs.FileInfo) uint64 {
-	if st, ok := fi.Sys().(*syscall.Stat_t); ok && !fi.IsDir() {
-		return uint64(st.Nlink)
-	}
-	return 1
 }
 
 // file reports a non-directory, or lets it settle if it is a file that is still being written. A file that has been

@@ -13,7 +13,7 @@ type feed struct {
 	library *library
 	events  <-chan fsnotify.Event
 	closes  *closes       // the events that fsnotify omits
-	openErr error         // set if the user's limit of inotify instances is reached; the feed is then silent
+	openErr error         // set at the user's limit of inotify instances, or for errNoEvents; the feed is then silent
 	idle    chan struct{} // can be received from when all errors so far are handled
 	done    chan struct{}
 }
@@ -24,7 +24,7 @@ func (w *Watcher) openFeed() (*feed, error) {
 	if w.o.Sentinel != "" {
 		sentinel = w.abs(w.o.Sentinel)
 	}
-	fsw, err := openLibrary(sentinel)
+	fsw, err := openLibrary(w.o.Root, sentinel)
 	w.library.Store(fsw)
 	switch {
 	case limited(err):

@@ -216,9 +216,7 @@ func (w *Watcher) sentinelLost() {
 	case !w.watchesNothing():
 		w.o.Log.Warn("cannot watch sentinel directory", "path", w.abs(w.o.Sentinel), "err", err)
 	case !before:
-		w.drop(".")
-		w.push(".", false)
-		w.rescanAfterWalk(".")
+		w.walkAgain(".")
 	}
 }
 

@@ -22,7 +22,7 @@ const eventBuffer = 1024
 // A library watches single directories.
 type library = fsnotify.Watcher
 
-func openLibrary(sentinel string) (*library, error) {
+func openLibrary(_, _ string) (*library, error) {
 	for {
 		l, err := fsnotify.NewBufferedWatcher(eventBuffer)
 		if !errors.Is(err, syscall.EMFILE) || !instances.freeOne() {

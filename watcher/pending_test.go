@@ -3,7 +3,7 @@ package watcher
 import (
 	"fmt"
 	"maps"
-	"path/filepath"
+	"path"
 	"slices"
 	"testing"
 )
@@ -11,7 +11,7 @@ import (
 func TestPendingCollapses(t *testing.T) {
 	fill := func(p *pending, dir string, n int) {
 		for i := range n {
-			p.add(filepath.Join(dir, fmt.Sprint(i)), Content)
+			p.add(path.Join(dir, fmt.Sprint(i)), Content)
 		}
 	}
 	tests := []struct {

@@ -2,7 +2,6 @@ package watcher
 
 import (
 	"io/fs"
-	"syscall"
 	"time"
 )
 
@@ -99,12 +98,4 @@ const costMax = 10 * time.Minute
 // its size.
 func (t timing) cost(size int64) time.Duration {
 	return time.Duration(min(float64(size)/float64(t.busyRate), costMax.Seconds()) * float64(time.Second))
-}
-
-// allocatedSize returns a file's size without holes.
-func allocatedSize(fi fs.FileInfo) int64 {
-	if st, ok := fi.Sys().(*syscall.Stat_t); ok {
-		return min(fi.Size(), st.Blocks*512)
-	}
-	return fi.Size()
 }

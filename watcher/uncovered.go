@@ -81,7 +81,7 @@ func (w *Watcher) Status() Status {
 	if limited(worst) {
 		s.Remedy = remedy(worst, missing+polled)
 	} else if errors.Is(worst, os.ErrPermission) {
-		s.Remedy = "chmod u+rx " + quote(w.abs(worstPath))
+		s.Remedy = allowListing(w.abs(worstPath))
 	}
 	return s
 }
@@ -178,9 +178,10 @@ func (w *Watcher) count(t tally) {
 }
 
 // limited reports whether err means that the kernel is out of watches (inotify(7): ENOSPC) or files (kqueue: EMFILE,
-// ENFILE).
+// ENFILE), or has no watches for this file system.
 func limited(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) ||
+		errors.As(err, new(errNoEvents))
 }
 
 // cause describes err. It names the limit, because "no space left on device" would suggest a full disk.
@@ -230,7 +231,7 @@ func readLimit(file string) int {
 
 // withRemedy adds the remedy to an error about a limit.
 func withRemedy(err error) error {
-	if !limited(err) {
+	if !limited(err) || remedy(err, 1) == "" {
 		return err
 	}
 	return fmt.Errorf("%s: %w; remedy: %s", cause(err), err, remedy(err, 1))
@@ -241,5 +242,7 @@ type errInstances struct{ error }
 
 func (e errInstances) Unwrap() error { return e.error }
 
-// quote quotes a path for sh(1).
-func quote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
+// errNoEvents is the error for a file system that cannot report changes, such as some network drives on Windows.
+type errNoEvents struct{ error }
+
+func (e errNoEvents) Unwrap() error { return e.error }

@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"syscall"
 	"time"
 )
 
@@ -178,19 +177,11 @@ func (w *Watcher) movedFrom(rel string, id identity) bool {
 
 // list processes the contents of a directory that has just been watched.
 func (w *Watcher) list(j job, id identity) error {
-	flags := os.O_RDONLY | syscall.O_DIRECTORY
-	if j.path != "." {
-		flags |= syscall.O_NOFOLLOW
-	}
-	f, err := os.OpenFile(w.abs(j.path), flags, 0)
+	f, fi, err := openDir(w.abs(j.path), j.path == ".")
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	fi, err := f.Stat()
-	if err != nil {
-		return err
-	}
 	if identify(fi) != id {
 		w.drop(j.path)
 		return nil
@@ -289,10 +280,15 @@ func (w *Watcher) rechecks() {
 	w.recheck = make(map[string]struct{})
 	w.mu.Unlock()
 	for dir := range dirs {
-		w.drop(dir)
-		w.push(dir, false)
-		w.rescanAfterWalk(dir)
+		w.walkAgain(dir)
 	}
+}
+
+// walkAgain replaces the watches at and below a directory, and then requests a rescan of it.
+func (w *Watcher) walkAgain(dir string) {
+	w.drop(dir)
+	w.push(dir, false)
+	w.rescanAfterWalk(dir)
 }
 
 // overflowed restarts after events were lost. If a move was among them, fsnotify's names are wrong. Replacing all

@@ -155,13 +155,13 @@ func New(o Options) (*Watcher, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	fi, err := os.Stat(o.Root)
+	fi, err := stat(o.Root, true)
 	if err != nil {
 		return nil, fmt.Errorf("watch folder: %w", err)
 	}
 	w := &Watcher{
 		o: o, t: defaults, rootID: identify(fi), remote: remoteKind(o.Root),
-		prefix:    strings.TrimSuffix(o.Root, "/") + "/",
+		prefix:    strings.TrimSuffix(o.Root, string(filepath.Separator)) + "/",
 		batches:   make(chan Batch),
 		ready:     make(chan struct{}),
 		stopped:   make(chan struct{}),
@@ -315,7 +315,7 @@ func (w *Watcher) pendingBatch() uint64 {
 }
 
 func (w *Watcher) checkRoot() error {
-	fi, err := os.Stat(w.o.Root)
+	fi, err := stat(w.o.Root, true)
 	switch {
 	case err != nil:
 		return fmt.Errorf("watch %s: %w (%w)", w.o.Root, ErrRootGone, err)
@@ -334,9 +334,9 @@ func (w *Watcher) abs(rel string) string {
 
 func (w *Watcher) lstat(rel string) (fs.FileInfo, error) {
 	if rel == "." {
-		return os.Stat(w.o.Root)
+		return stat(w.o.Root, true)
 	}
-	fi, err := os.Lstat(w.abs(rel))
+	fi, err := stat(w.abs(rel), false)
 	if errors.Is(err, syscall.ENAMETOOLONG) {
 		fi, err = w.lstatLong(rel)
 	}

@@ -5,7 +5,6 @@ import (
 	"os"
 	"runtime"
 	"strconv"
-	"syscall"
 )
 
 // Parallel lets at least n tests of the package run at once, unless -parallel is given. TestMain calls it in packages
@@ -24,8 +23,7 @@ func Parallel(n int) {
 // all other programs. CI sets TMPDIR for the end-to-end tests and the searches, so that a real disk is tested too.
 func InMemory() {
 	const dir, room = "/dev/shm", 2 << 30
-	var fs syscall.Statfs_t
-	if os.Getenv("TMPDIR") == "" && syscall.Statfs(dir, &fs) == nil && uint64(fs.Bavail)*uint64(fs.Bsize) >= room {
+	if os.Getenv("TMPDIR") == "" && tmpfsSpace(dir) >= room {
 		os.Setenv("TMPDIR", dir)
 	}
 }

@@ -1,3 +1,5 @@
+//go:build unix
+
 // Package kqueue watches directories on FreeBSD and macOS, and reports changes as fsnotify does on Linux.
 //
 // kqueue(2) watches open descriptors. A directory's descriptor says only that some name in it has changed, so the

@@ -1,4 +1,4 @@
-//go:build !linux || portable
+//go:build darwin || freebsd || (linux && portable)
 
 package watcher
 
@@ -20,7 +20,7 @@ type library = kqueue.Watcher
 // budget is shared by all watchers. It leaves half of the process's descriptors to the rest of the program.
 var budget = sync.OnceValue(func() *kqueue.Budget { return &kqueue.Budget{Limit: kqueue.FileLimit() / 2} })
 
-func openLibrary(sentinel string) (*library, error) {
+func openLibrary(_, sentinel string) (*library, error) {
 	return kqueue.New(kqueue.Options{Budget: budget(), Interval: defaults.poll, Barrier: sentinel})
 }
 

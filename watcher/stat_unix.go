@@ -1,0 +1,65 @@
+//go:build unix
+
+package watcher
+
+import (
+	"io/fs"
+	"os"
+	"strings"
+	"syscall"
+)
+
+// stat describes a file. It follows a link at the end of the name only if told to.
+func stat(name string, follow bool) (fs.FileInfo, error) {
+	if follow {
+		return os.Stat(name)
+	}
+	return os.Lstat(name)
+}
+
+// openDir opens a directory for listing, and describes it.
+func openDir(name string, follow bool) (*os.File, fs.FileInfo, error) {
+	flags := os.O_RDONLY | syscall.O_DIRECTORY
+	if !follow {
+		flags |= syscall.O_NOFOLLOW
+	}
+	f, err := os.OpenFile(name, flags, 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	fi, err := f.Stat()
+	if err != nil {
+		f.Close()
+		return nil, nil, err
+	}
+	return f, fi, nil
+}
+
+func identify(fi fs.FileInfo) identity {
+	st, ok := fi.Sys().(*syscall.Stat_t)
+	if !ok {
+		return identity{}
+	}
+	return identity{uint64(st.Dev), uint64(st.Ino)}
+}
+
+// links returns how many names a file has.
+func links(fi fs.FileInfo) uint64 {
+	if st, ok := fi.Sys().(*syscall.Stat_t); ok && !fi.IsDir() {
+		return uint64(st.Nlink)
+	}
+	return 1
+}
+
+// allocatedSize returns a file's size without holes.
+func allocatedSize(fi fs.FileInfo) int64 {
+	if st, ok := fi.Sys().(*syscall.Stat_t); ok {
+		return min(fi.Size(), st.Blocks*512)
+	}
+	return fi.Size()
+}
+
+// allowListing returns the command that lets the user list a directory.
+func allowListing(dir string) string {
+	return "chmod u+rx '" + strings.ReplaceAll(dir, "'", `'\''`) + "'"
+}
