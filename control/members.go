@@ -35,8 +35,9 @@ type Member struct {
 	Key       string     `json:"key"`               // as a line of authorized_keys(5)
 	Self      bool       `json:"self"`              // this node
 	Witness   bool       `json:"witness,omitempty"` // it has no files, and only votes on locks
+	Store     bool       `json:"store,omitempty"`   // it is the folder's encrypted store
 	Addresses []string   `json:"addresses"`         // HOST:PORT, as the node announces them
-	State     string     `json:"state"`             // as Peer.State; "this node", "forgotten", or "" if it was never reached
+	State     string     `json:"state"`             // as Peer.State; "this node", "store", "forgotten", or "" if it was never reached
 	Since     *time.Time `json:"since,omitempty"`   // as Peer.Since; nil if that is unknown
 	Lacks     Work       `json:"lacks"`             // still to send to it
 	Gives     Work       `json:"gives"`             // still to receive from it

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/VictoriaMetrics/metrics"
 )
@@ -96,6 +97,18 @@ func (s *rest) measure(r *http.Request, out *exposition) error {
 		add("peer_awaited_bytes", of, float64(p.ToReceive.Bytes), "Bytes still to receive from the peer.")
 		add("peer_round_trip_seconds", of, p.RTTMillis/1000, "Round-trip time to the peer.")
 	}
+	if store := st.Store; store != nil && store.Joined {
+		add("store_working", "", truth(store.Works()), "1 if the last round with the store has succeeded.")
+		add("store_uploaded", "", truth(store.Uploaded), "1 if the store has all changes of this folder.")
+		add("store_waiting_files", "", float64(store.Waiting.Files), "Files still to upload to the store.")
+		add("store_waiting_bytes", "", float64(store.Waiting.Bytes), "Bytes still to upload to the store.")
+		add("store_missing_files", "", float64(store.Missing), "Files of other machines whose content is not in the store.")
+		add("store_bytes", "", float64(store.Bytes), "Size of the store.")
+		add("store_read_timestamp_seconds", "", unixTime(store.Read), "When the store was last reached; 0: not since the start.")
+		add("store_requests_total", "", float64(store.Requests), "Requests to the store.")
+		add("store_sent_bytes_total", "", float64(store.BytesSent), "Bytes uploaded to the store.")
+		add("store_received_bytes_total", "", float64(store.BytesReceived), "Bytes downloaded from the store.")
+	}
 	q, err := s.l.Quorum(r.Context())
 	if errors.Is(err, ErrNoLocks) {
 		return nil
@@ -130,6 +143,13 @@ func peerLabels(peers []Peer) []string {
 		labels[i] = "{" + l + "}"
 	}
 	return labels
+}
+
+func unixTime(t *time.Time) float64 {
+	if t == nil {
+		return 0
+	}
+	return float64(t.Unix())
 }
 
 func truth(is bool) float64 {

@@ -136,6 +136,9 @@ func (s *server) routes() {
 	if connector, ok := s.c.(Connector); ok {
 		s.connectRoutes(connector)
 	}
+	if u, ok := s.c.(StoreUser); ok {
+		s.storeRoutes(u)
+	}
 	s.lifecycleRoutes()
 	s.listingRoute()
 }
@@ -211,6 +214,9 @@ func (s *server) wait(r *http.Request) (any, error) {
 		defer cancel()
 	}
 	wait := s.d.Wait
+	if u, ok := s.c.(StoreUser); ok {
+		wait = u.WaitStored
+	}
 	if r.Form.Get("majority") == "true" {
 		wait = s.d.WaitMajority
 	}

@@ -43,6 +43,7 @@ type Status struct {
 
 	Peers []Peer `json:"peers"`
 	Relay *Relay `json:"relay,omitempty"` // nil if the node has none
+	Store *Store `json:"store,omitempty"` // nil if the folder has none
 	Sites []Site `json:"sites,omitempty"` // with -site; this node's site is first
 
 	// Traffic since the start, without keep-alives.

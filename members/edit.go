@@ -114,6 +114,11 @@ func (s *Set) CarriedProfile(name string, now time.Time) (changed bool, err erro
 	return s.profile(about{name: name, carried: true}, now)
 }
 
+// StoreProfile is Profile for an encrypted store. Only a holder of its recovery phrase can sign it.
+func (s *Set) StoreProfile(name string, now time.Time) (changed bool, err error) {
+	return s.profile(about{name: name, store: true}, now)
+}
+
 func (s *Set) profile(a about, now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -116,6 +116,7 @@ type Member struct {
 	Addresses []string // HOST:PORT, from its profile; empty if it cannot be dialed
 	Witness   bool     // from its profile: it has no folder, so nobody waits for it to see a change
 	Carried   bool     // from its profile: it is a folder on a removable disk, which neither dials nor votes
+	Store     bool     // from its profile: it is an encrypted store, which is no machine, and neither dials nor votes
 
 	AdmittedBy ID        // its first admitter, by the signers' clocks; for a cluster's first node, the second
 	Since      time.Time // when that was; both are zero for this node until another admits it

@@ -40,7 +40,7 @@ const (
 )
 
 // The values of the field aboutWitness. Any other means an ordinary node.
-const roleWitness, roleCarried = 1, 2
+const roleWitness, roleCarried, roleStore = 1, 2, 3
 
 // aboutFields has a bit mask of the fields that each kind may have.
 var aboutFields = map[kind]uint64{
@@ -85,6 +85,7 @@ type about struct {
 	addresses []string
 	witness   bool // the signer has no folder
 	carried   bool // its folder is on a removable disk
+	store     bool // it is an encrypted store
 	brought   []ID // the nodes that the forgotten node had admitted, as far as the signer knew
 	claim     claimFields
 }
@@ -133,9 +134,11 @@ func (a *about) fields(c *wire.Codec, k kind) {
 		role = roleWitness
 	} else if a.carried {
 		role = roleCarried
+	} else if a.store {
+		role = roleStore
 	}
 	if u, read := c.Varint(aboutWitness, role); read {
-		a.witness, a.carried = u == roleWitness, u == roleCarried
+		a.witness, a.carried, a.store = u == roleWitness, u == roleCarried, u == roleStore
 	}
 	if c.Writing() { // see claimFields for why they are read apart
 		a.claim.fields(c)

@@ -130,7 +130,7 @@ func (v *view) member(id ID) Member {
 		m.Name, m.AdmittedBy, m.Since = s.name, s.by, timeOf(s)
 	}
 	if s := v.profiles[id]; s != nil {
-		m.Addresses, m.Witness, m.Carried = slices.Clone(s.addresses), s.witness, s.carried
+		m.Addresses, m.Witness, m.Carried, m.Store = slices.Clone(s.addresses), s.witness, s.carried, s.store
 		m.Name = cmp.Or(s.name, m.Name)
 	}
 	if s := v.names[id]; s != nil {

@@ -72,7 +72,7 @@ func (c *Contacts) Met(addr string) string { return c.reach.met[addr] }
 func (c *Contacts) List(configured []string) (list []Contact) {
 	remembered := slices.Concat(configured, c.reach.joined, c.reach.logins)
 	for _, m := range c.members {
-		if m.Forgotten || m.Witness {
+		if m.Forgotten || m.Witness || m.Store {
 			continue
 		}
 		met := slices.DeleteFunc(slices.Clone(remembered), func(addr string) bool { return c.Met(addr) != m.ID.String() })

@@ -51,7 +51,7 @@ func (n *Node) missing() []discover.Key {
 	}
 	var out []discover.Key
 	for _, m := range set.List() {
-		if m.ID != own && !m.Forgotten && !connected[meshID(m.Key)] {
+		if m.ID != own && !m.Forgotten && !m.Store && !connected[meshID(m.Key)] {
 			out = append(out, discover.Key(m.Key))
 		}
 	}

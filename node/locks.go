@@ -51,7 +51,11 @@ func (n *Node) handBack(ctx context.Context, id locking.RequestID) {
 
 // met carries lock messages over a session until it closes. It is called once both sides agree on the folder.
 func (n *Node) met(ctx context.Context, l replica.Link) {
-	s, id := l.(link).Session, locking.NodeID(l.Peer())
+	ssh, ok := l.(link)
+	if !ok { // the store, which has neither locks nor passes
+		return
+	}
+	s, id := ssh.Session, locking.NodeID(l.Peer())
 	n.servePasses(ctx, s)
 	if m, _ := n.replica.Members().Member(members.ID(id)); n.carried || m.Carried {
 		return

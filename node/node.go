@@ -388,6 +388,8 @@ func (n *Node) dialMembers() {
 		case m.Forgotten:
 			mesh.Drop(meshID(m.Key), n.replica.Refuses(m.ID))
 			n.desk.Forget(locking.NodeID(m.ID))
+		case m.Store:
+			n.desk.Forget(locking.NodeID(m.ID)) // it is neither dialled nor a voter
 		case m.Carried:
 			n.desk.Forget(locking.NodeID(m.ID)) // it has no vote, so the lock service must never wait for it
 			fallthrough

@@ -63,7 +63,7 @@ func (n *Node) needsPort() bool {
 	set := n.replica.Members()
 	return slices.ContainsFunc(set.List(), func(m members.Member) bool {
 		_, claimed := set.Claim(m.ID)
-		return !claimed && !m.Forgotten && !m.Carried && m.ID != set.Key().ID()
+		return !claimed && !m.Forgotten && !m.Carried && !m.Store && m.ID != set.Key().ID()
 	})
 }
 

@@ -45,7 +45,7 @@ func (n *Node) describe(m members.Member, peers []control.Peer) control.Member {
 	set := n.replica.Members()
 	out := control.Member{
 		ID: m.ID.String(), Short: merkle.NodeID(m.ID).Short(), Name: m.Name, Key: sshconn.AuthorizedKey(m.Key), Addresses: m.Addresses,
-		Self: m.ID == set.Key().ID(), Witness: m.Witness,
+		Self: m.ID == set.Key().ID(), Witness: m.Witness, Store: m.Store,
 	}
 	if out.Addresses == nil {
 		out.Addresses = []string{}
@@ -56,6 +56,10 @@ func (n *Node) describe(m members.Member, peers []control.Peer) control.Member {
 	if m.Forgotten {
 		by, _ := set.Member(m.ForgottenBy)
 		out.State, out.ForgottenBy, out.Forgotten = "forgotten", nameOf(by), &m.ForgottenAt
+		return out
+	}
+	if out.Store {
+		out.State = "store"
 		return out
 	}
 	if out.Self {

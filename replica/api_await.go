@@ -34,6 +34,7 @@ type waiter struct {
 	// Only for stageDelivered.
 	path     string
 	majority *copies.Poll // if not nil, more than half of the nodes must store the path, instead of the connected peers
+	alone    bool         // it is no failure if no peer is connected that accepts changes
 	scanned  bool         // the path was compared with the disk
 	since    time.Time    // when all its changes were published here; zero: not yet
 }

@@ -23,6 +23,9 @@ func (r *Replica) Status(ctx context.Context) (s control.Status, err error) {
 	if r.o.Network != nil {
 		s.Listen, s.Peers = r.o.Network()
 	}
+	if r.o.Store != nil {
+		s.Store = r.o.Store()
+	}
 	s.Version, s.Started, s.Mode, s.History = r.o.Version, r.started, r.o.Mode.String(), r.keeper.Size()
 	if r.o.Witness {
 		s.Mode = "witness"
@@ -45,6 +48,7 @@ func (r *Replica) status(s *control.Status) {
 	r.reporter.Complete(s, report.Work{
 		Blocked: r.blockedAt(""), Watcher: r.watcher.Status(), ToReceive: r.toReceive, Scanned: r.catalog.Scanned(),
 		Holding: r.busy(reconcile.Holding), Moving: r.busy(flowing | comparing), Stuck: r.stuck(), Withheld: r.busy(reconcile.Withheld),
+		Unsent:  r.busy(unsent | reconcile.Settling),
 		Syncing: r.uncertain() || r.reread.Len() > 0 || r.busy(unsettled|reconcile.AnyWork&^reconcile.Withheld),
 	})
 	r.copies.AddShortfalls(s.Peers)

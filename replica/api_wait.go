@@ -18,18 +18,24 @@ import (
 const deliveryInterval = 20 * time.Millisecond
 
 // Wait implements control.Daemon.
-func (r *Replica) Wait(ctx context.Context, path string) error { return r.wait(ctx, path, nil) }
+func (r *Replica) Wait(ctx context.Context, path string) error { return r.wait(ctx, path, nil, false) }
+
+// WaitConnected is Wait for a caller that has another place for the changes: no peer needs to be connected.
+func (r *Replica) WaitConnected(ctx context.Context, path string) error {
+	return r.wait(ctx, path, nil, true)
+}
 
 // WaitMajority implements control.Daemon.
 func (r *Replica) WaitMajority(ctx context.Context, path string) error {
 	asking, cancel := context.WithCancel(ctx)
 	defer cancel()
-	return r.wait(ctx, path, r.copies.Poll(asking, path))
+	hasStore := r.o.Store != nil && r.o.Store() != nil // which may be the only other member
+	return r.wait(ctx, path, r.copies.Poll(asking, path), hasStore)
 }
 
 // wait returns when the changes at and below path are delivered. If ctx ends first, the error says what is missing.
-func (r *Replica) wait(ctx context.Context, path string, majority *copies.Poll) error {
-	w := &waiter{covers: folder.Below(path), upTo: stageDelivered, path: path, majority: majority}
+func (r *Replica) wait(ctx context.Context, path string, majority *copies.Poll, alone bool) error {
+	w := &waiter{covers: folder.Below(path), upTo: stageDelivered, path: path, majority: majority, alone: alone}
 	switch err := r.awaitWith(ctx, w); {
 	case err == nil:
 		r.mountLocks.Settle(ctx)
@@ -81,6 +87,7 @@ func (r *Replica) undelivered(w *waiter) error {
 		}
 	}
 	switch {
+	case w.alone:
 	case len(r.peers) == 0 && (len(r.members) > 0 || r.expectsPeers()):
 		return errors.New("no peer is connected")
 	case len(r.peers) > 0 && !r.sessions.AnyAccepts():

@@ -27,7 +27,9 @@ func (r *Replica) UseLocks(d *desk.Desk) {
 
 // sharesLocks reports whether the cluster has another member, which locks must keep out.
 func (r *Replica) sharesLocks() bool {
-	return slices.ContainsFunc(r.Members().List(), func(m members.Member) bool { return m.ID != members.ID(r.self) && !m.Forgotten })
+	return slices.ContainsFunc(r.Members().List(), func(m members.Member) bool {
+		return m.ID != members.ID(r.self) && !m.Forgotten && !m.Store
+	})
 }
 
 // lockAwaited returns why locks delay the change of a path, or zero.

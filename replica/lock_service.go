@@ -82,7 +82,7 @@ func ForDesk(r *Replica, c desk.Config) desk.Config {
 	c.Leave = r.Left
 	c.Members = func() (ids []locking.NodeID) {
 		for _, m := range r.Members().List() {
-			if !m.Forgotten {
+			if !m.Forgotten && !m.Store {
 				ids = append(ids, locking.NodeID(m.ID))
 			}
 		}

@@ -107,6 +107,8 @@ type Options struct {
 	ConfigHome string
 	RuntimeDir string                                       // $XDG_RUNTIME_DIR, or ""
 	Network    func() (listen string, peers []control.Peer) // for the status; nil: none
+	// Store, if not nil, describes the encrypted store for the status, or returns nil. It must not block.
+	Store func() *control.Store
 	// Met, if not nil, runs on its own goroutine for each accepted session. It must return when ctx ends.
 	Met func(ctx context.Context, link Link)
 	// Resumed, if not nil, is called when a pause has ended. It must not block.

@@ -74,6 +74,10 @@ func Of(facts Facts) Folder {
 // running judges a folder by its daemon's status. The daemon's "in sync" means that no work is left with the connected
 // peers, which is less than that the files are everywhere.
 func running(st control.Status, peers []Peer) Verdict {
+	trouble, troubled := storeTrouble(st)
+	if troubled && (st.State == "no peer connected" || st.State == waiting.State && st.Blocked == "") {
+		return trouble
+	}
 	if v, ok := byState[st.State]; ok {
 		if v == waiting && st.Blocked != "" {
 			return blocked
@@ -95,10 +99,17 @@ func running(st control.Status, peers []Peer) Verdict {
 	if i := slices.IndexFunc(peers, func(p Peer) bool { return p.Connected && p.Level != Good }); i >= 0 {
 		return peers[i].because(peers[i].Machine + ": " + peers[i].Detail)
 	}
-	if away := slices.DeleteFunc(slices.Clone(peers), func(p Peer) bool { return p.Connected }); len(away) > 0 {
-		return partly(away, len(peers))
+	if troubled {
+		return trouble
 	}
-	if onlyHere(st) {
+	if away := slices.DeleteFunc(slices.Clone(peers), func(p Peer) bool { return p.Connected }); len(away) > 0 {
+		v := partly(away, len(peers))
+		if st.Store.Works() && v.Level == Idle {
+			return withStore.because("everything is uploaded; " + v.Detail)
+		}
+		return v
+	}
+	if onlyHere(st) && !st.Store.Works() {
 		return Verdict{Idle, inSync.State + ", without a full copy", "No full copy", "each peer ignores some of the files, or has not downloaded them"}
 	}
 	if st.Temporary {

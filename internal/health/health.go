@@ -118,6 +118,8 @@ func (r Report) headline() (Level, string) {
 		return Idle, "Some changes are waiting"
 	case in(paused) > 0:
 		return Idle, count(in(paused), "folder is", "folders are") + " paused"
+	case folders(func(f Folder) bool { return f.Level == Good || f.State == withStore.State }) == len(r.Folders):
+		return Idle, uploaded.Label
 	case len(away) == 1 && away[0].State == paused.State:
 		return Idle, "Paused on " + away[0].Name
 	case len(away) == 1:

@@ -56,7 +56,7 @@ func problemsOf(f Folder, facts Facts, now time.Time) []Problem {
 	switch {
 	case f.Running:
 		st := *facts.Status
-		list = append(list, slices.Concat(ofDaemon(st, facts.Start), ofHeld(st), ofPaths(st), ofDifferences(st, f.Peers), ofNetwork(st, f.Peers, now))...)
+		list = append(list, slices.Concat(ofDaemon(st, facts.Start), ofHeld(st), ofPaths(st), ofDifferences(st, f.Peers), ofNetwork(st, f.Peers, now), ofStore(st))...)
 		for _, s := range st.StillShared {
 			list = append(list, OfStillShared(s))
 		}

@@ -23,7 +23,8 @@ type Member struct {
 	Reached string        // likewise
 }
 
-// NewReport returns the report of the folder at path. It leaves out the nodes of this machine, whose key is own.
+// NewReport returns the report of the folder at path. It leaves out a store, and the nodes of this machine, whose key
+// is own.
 func NewReport(path string, set *members.Set, own members.Key) Report {
 	self := set.Key().ID()
 	r := Report{Node: self.String(), Path: path}
@@ -31,7 +32,7 @@ func NewReport(path string, set *members.Set, own members.Key) Report {
 		return r // it shares nothing any more
 	}
 	for _, m := range set.List() {
-		if claim, ok := set.Claim(m.ID); m.ID != self && (!ok || claim.Machine != own) {
+		if claim, ok := set.Claim(m.ID); m.ID != self && !m.Store && (!ok || claim.Machine != own) {
 			r.Members = append(r.Members, Member{Member: m, Claim: claim})
 		}
 	}

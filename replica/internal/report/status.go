@@ -44,6 +44,7 @@ type Work struct {
 	Moving   bool // files are being read, sent, received or compared
 	Stuck    bool // work is left, and none of it can be done now
 	Syncing  bool // any work is left that goes on by itself
+	Unsent   bool // local changes are not in the tree yet
 	Withheld bool // changes wait for a lock or a command
 }
 
@@ -56,6 +57,7 @@ func (r *Reporter) Complete(s *control.Status, w Work) {
 	s.Roots = control.Roots{State: root.State.String(), Content: root.Content.String()}
 	s.Files, s.Directories, s.Symlinks, s.Bytes = root.Files, root.Dirs, root.Symlinks, root.Bytes
 	s.Peers = r.peerList(s.Peers, w.ToReceive)
+	r.addStore(s, w)
 	for i := range s.Peers {
 		r.addAbsence(&s.Peers[i], time.Now())
 	}
@@ -93,6 +95,12 @@ func (r *Reporter) stateOf(s *control.Status, w Work) string {
 			away++
 		}
 	}
+	if s.Store.Works() {
+		connected++
+		inSync = inSync && levelWith(s.Store)
+	} else if s.Store != nil {
+		away++
+	}
 	switch {
 	case s.Paused != nil:
 		return "paused"
@@ -106,7 +114,7 @@ func (r *Reporter) stateOf(s *control.Status, w Work) string {
 		return "alone"
 	case connected == 0:
 		return "no peer connected"
-	case w.Stuck, s.Blocked != "" && !w.Moving:
+	case w.Stuck, s.Blocked != "" && !w.Moving, s.Store.Works() && s.Store.Missing > 0 && inSync && !w.Moving:
 		return "waiting"
 	case !inSync || w.Syncing:
 		return "syncing"

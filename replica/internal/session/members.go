@@ -247,5 +247,11 @@ func (s *Manager) IsWitness(id merkle.NodeID) bool {
 	return m.Witness
 }
 
+// IsStore reports whether a member is an encrypted store.
+func (s *Manager) IsStore(id merkle.NodeID) bool {
+	m, _ := s.cluster.Member(members.ID(id))
+	return m.Store
+}
+
 // Compares reports whether this node's tree and a peer's should become equal.
 func (s *Manager) Compares(p *Peer) bool { return !s.o.Witness && !s.IsWitness(p.ID) }

@@ -1,0 +1,224 @@
+package control
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+)
+
+// Store is the state of a folder's encrypted store, as one node sees it. It has no key.
+type Store struct {
+	ID      string `json:"id"`                // as a member
+	Joined  bool   `json:"joined"`            // this node uses it; if not, only other members do
+	Address string `json:"address,omitempty"` // without keys
+
+	// Uploaded is set if the store has all changes of this folder, so that the machine can be turned off.
+	Uploaded bool   `json:"uploaded"`
+	Waiting  Work   `json:"waiting"`            // what is not uploaded yet, as far as it is counted
+	Activity string `json:"activity,omitempty"` // "reading", "uploading", "collecting", "checking", or "" at rest
+	// Progress describes the upload, download or check in progress. It is nil if there is none.
+	Progress *Progress `json:"progress,omitempty"`
+	Missing  int       `json:"missing"`           // files of other machines whose content is not in the store
+	Stopped  bool      `json:"stopped,omitempty"` // it is not used until the user decides: see Problems
+
+	Bytes    int64          `json:"bytes"`
+	Objects  int            `json:"objects"`
+	Read     *time.Time     `json:"read,omitempty"`    // when it was last reached; nil: not since the start
+	Written  *time.Time     `json:"written,omitempty"` // when this node last stored its head
+	Heads    []StoreHead    `json:"heads"`
+	Problems []StoreProblem `json:"problems"`
+
+	// Traffic since the start.
+	Requests      uint64 `json:"requests"`
+	BytesSent     uint64 `json:"bytes_sent"`
+	BytesReceived uint64 `json:"bytes_received"`
+
+	// Root is the Roots.State of this node's head. It is known only inside the daemon.
+	Root string `json:"-"`
+}
+
+// Works reports whether the node uses the store, and nothing has failed.
+func (s *Store) Works() bool { return s != nil && s.Joined && !s.Stopped && len(s.Problems) == 0 }
+
+// A StoreHead is the snapshot that one machine keeps in a store.
+type StoreHead struct {
+	Node   string    `json:"node"`
+	Name   string    `json:"name"`
+	Self   bool      `json:"self"`
+	Number uint64    `json:"number"`
+	Time   time.Time `json:"time"` // by that machine's clock
+}
+
+// A StoreProblem is a failure of a store.
+type StoreProblem struct {
+	Cause  string `json:"cause"`
+	Remedy string `json:"remedy,omitempty"` // "" if the cause includes it
+}
+
+func (p StoreProblem) String() string {
+	if p.Remedy == "" {
+		return p.Cause
+	}
+	return p.Cause + "; " + p.Remedy
+}
+
+// StoreAccess is what a user enters to reach a store. It prints as its address alone.
+type StoreAccess struct {
+	Address              string // a directory's must be absolute
+	AccessKey, SecretKey string // only for S3
+	Phrase               string
+}
+
+func (a StoreAccess) String() string { return a.Address }
+
+// StoreAccessOf reads the fields "address", "access-key", "secret-key" and "phrase" of a form.
+func StoreAccessOf(form url.Values) StoreAccess {
+	return StoreAccess{form.Get("address"), form.Get("access-key"), form.Get("secret-key"), form.Get("phrase")}
+}
+
+func (a StoreAccess) form() url.Values {
+	return url.Values{"address": {a.Address}, "access-key": {a.AccessKey}, "secret-key": {a.SecretKey}, "phrase": {a.Phrase}}
+}
+
+// StoreJoin is the result of joining a store. With a Preview, the folder is not empty, and nothing has changed.
+type StoreJoin struct {
+	Preview *StorePreview `json:"preview,omitempty"`
+}
+
+// A StorePreview describes the merge of a folder with the newest head of a store. A merge deletes nothing.
+type StorePreview struct {
+	Files     int        `json:"files"` // in the store
+	Bytes     int64      `json:"bytes"`
+	Held      int        `json:"held"` // paths here that are held, and therefore not compared
+	Same      int        `json:"same"`
+	OnlyHere  StorePaths `json:"only_here"`
+	OnlyThere StorePaths `json:"only_there"`
+	Differing StorePaths `json:"differing"`
+}
+
+// StorePaths counts files, and names the first few.
+type StorePaths struct {
+	Count    int      `json:"count"`
+	Examples []string `json:"examples"`
+}
+
+// StoreCheck is the result of reading a whole store.
+type StoreCheck struct {
+	Heads    int            `json:"heads"`
+	Segments int            `json:"segments"`
+	Packs    int            `json:"packs"`
+	Files    int            `json:"files"`
+	Bytes    int64          `json:"bytes"`
+	Problems []StoreProblem `json:"problems"`
+}
+
+// A StoreUser is a Cluster whose folder can have an encrypted store. A method that needs one returns ErrNotFound if
+// there is none.
+type StoreUser interface {
+	// Store describes the store. A node that is not syncing with it reads the heads first.
+	Store(ctx context.Context) (Store, error)
+	// PrepareStore checks that a store can be created, and returns a new recovery phrase. It changes nothing.
+	PrepareStore(ctx context.Context, a StoreAccess) (phrase string, err error)
+	// CreateStore creates a store with that phrase. The upload goes on in the background.
+	CreateStore(ctx context.Context, a StoreAccess) error
+	// JoinStore starts to use an existing store, or replaces the address and the keys of the one in use. Without merge
+	// it returns a preview instead, if the folder has files that were never shared with the store's members.
+	JoinStore(ctx context.Context, a StoreAccess, merge bool) (StoreJoin, error)
+	// SyncStore returns when the changes in the store are applied here, and this folder's are stored.
+	SyncStore(ctx context.Context) error
+	// CheckStore reads and verifies every object.
+	CheckStore(ctx context.Context) (StoreCheck, error)
+	// ResumeStore keeps a store that has stopped because one of its writers was removed.
+	ResumeStore(ctx context.Context) error
+	// RemoveStore removes the store from the members for good, and deletes its keys here. Its objects stay.
+	RemoveStore(ctx context.Context) error
+	// WaitStored is Daemon.Wait, followed by SyncStore if the node uses a store. Then no peer needs to be connected.
+	WaitStored(ctx context.Context, path string) error
+}
+
+// The calls of a StoreUser. Keys and phrases are only in the bodies of POST requests.
+const (
+	routeStore        = "/v1/store"
+	routeStorePrepare = "/v1/store/prepare"
+	routeStoreCreate  = "/v1/store/create"
+	routeStoreJoin    = "/v1/store/join"
+	routeStoreSync    = "/v1/store/sync"
+	routeStoreCheck   = "/v1/store/check"
+	routeStoreResume  = "/v1/store/resume"
+	routeStoreRemove  = "/v1/store/remove"
+)
+
+// prepared is the answer to PrepareStore.
+type prepared struct {
+	Phrase string `json:"phrase"`
+}
+
+func (s *server) storeRoutes(u StoreUser) {
+	s.get(routeStore, without(u.Store))
+	s.post(routeStorePrepare, func(r *http.Request) (any, error) {
+		phrase, err := u.PrepareStore(r.Context(), StoreAccessOf(r.PostForm))
+		return prepared{phrase}, err
+	})
+	s.post(routeStoreCreate, func(r *http.Request) (any, error) {
+		return struct{}{}, u.CreateStore(r.Context(), StoreAccessOf(r.PostForm))
+	})
+	s.post(routeStoreJoin, func(r *http.Request) (any, error) {
+		return u.JoinStore(r.Context(), StoreAccessOf(r.PostForm), r.Form.Get("merge") == "true")
+	})
+	s.post(routeStoreCheck, without(u.CheckStore))
+	for route, do := range map[string]func(context.Context) error{
+		routeStoreSync: u.SyncStore, routeStoreResume: u.ResumeStore, routeStoreRemove: u.RemoveStore,
+	} {
+		s.post(route, func(r *http.Request) (any, error) { return struct{}{}, do(r.Context()) })
+	}
+}
+
+var _ StoreUser = (*Client)(nil)
+
+// Store implements [StoreUser].
+func (c *Client) Store(ctx context.Context) (Store, error) {
+	return get[Store](ctx, c, routeStore, nil)
+}
+
+// PrepareStore implements [StoreUser].
+func (c *Client) PrepareStore(ctx context.Context, a StoreAccess) (string, error) {
+	answer, err := post[prepared](ctx, c, routeStorePrepare, a.form())
+	return answer.Phrase, err
+}
+
+// CreateStore implements [StoreUser].
+func (c *Client) CreateStore(ctx context.Context, a StoreAccess) error {
+	return c.call(ctx, http.MethodPost, routeStoreCreate, a.form(), nil)
+}
+
+// JoinStore implements [StoreUser].
+func (c *Client) JoinStore(ctx context.Context, a StoreAccess, merge bool) (StoreJoin, error) {
+	form := a.form()
+	form.Set("merge", strconv.FormatBool(merge))
+	return post[StoreJoin](ctx, c, routeStoreJoin, form)
+}
+
+// SyncStore implements [StoreUser].
+func (c *Client) SyncStore(ctx context.Context) error {
+	return c.call(ctx, http.MethodPost, routeStoreSync, nil, nil)
+}
+
+// CheckStore implements [StoreUser].
+func (c *Client) CheckStore(ctx context.Context) (StoreCheck, error) {
+	return post[StoreCheck](ctx, c, routeStoreCheck, nil)
+}
+
+// ResumeStore implements [StoreUser].
+func (c *Client) ResumeStore(ctx context.Context) error {
+	return c.call(ctx, http.MethodPost, routeStoreResume, nil, nil)
+}
+
+// RemoveStore implements [StoreUser].
+func (c *Client) RemoveStore(ctx context.Context) error {
+	return c.call(ctx, http.MethodPost, routeStoreRemove, nil, nil)
+}
+
+// WaitStored implements [StoreUser]. It is the same request as Wait.
+func (c *Client) WaitStored(ctx context.Context, path string) error { return c.Wait(ctx, path) }

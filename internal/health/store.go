@@ -1,0 +1,78 @@
+package health
+
+import "resonate/control"
+
+var (
+	uploaded     = Verdict{Good, "uploaded", "Everything is uploaded", ""}
+	notUploaded  = Verdict{Busy, "not uploaded yet", "Not uploaded yet", ""}
+	storeFailing = Verdict{Warn, "store failing", "Store failing", ""}
+	storeStopped = Verdict{Bad, "store stopped", "Store stopped", ""}
+	withStore    = Verdict{Idle, inSync.State + " with the store", "In sync with the store", ""}
+)
+
+// OfStore returns the verdict on the store of a folder. It is Good if the machine can be turned off.
+func OfStore(s control.Store, isPaused bool) Verdict {
+	switch {
+	case !s.Joined:
+		return Verdict{Idle, "not used here", "Not used here", "other machines use it; to use it here: resonate store join ADDRESS"}
+	case s.Stopped:
+		return storeStopped.because(firstProblem(s))
+	case isPaused:
+		return paused.because(uploadState(s))
+	case len(s.Problems) > 0:
+		return storeFailing.because(firstProblem(s))
+	case s.Activity == "uploading" && !s.Uploaded:
+		return Verdict{Busy, "uploading", "Uploading", ""}
+	case !s.Uploaded:
+		return notUploaded
+	case s.Missing > 0:
+		return incomplete.because(missingContent(s))
+	}
+	return uploaded
+}
+
+func firstProblem(s control.Store) string {
+	if len(s.Problems) == 0 {
+		return ""
+	}
+	return s.Problems[0].String()
+}
+
+func uploadState(s control.Store) string {
+	if s.Uploaded {
+		return "everything is uploaded"
+	}
+	return "some changes are not uploaded"
+}
+
+func missingContent(s control.Store) string {
+	return "the store lacks the content of " + count(s.Missing, "file", "files") + " from other machines"
+}
+
+// storeTrouble returns the verdict on a folder whose store needs attention, and false for any other.
+func storeTrouble(st control.Status) (Verdict, bool) {
+	if st.Store == nil || st.Paused != nil {
+		return Verdict{}, false
+	}
+	v := OfStore(*st.Store, false)
+	return v, v.Level.worse(Idle)
+}
+
+// ofStore lists the problems of the store.
+func ofStore(st control.Status) (list []Problem) {
+	s := st.Store
+	if s == nil || st.Paused != nil {
+		return nil
+	}
+	for _, p := range s.Problems {
+		if s.Stopped {
+			list = append(list, other(Bad, "The store is stopped", p.Cause, p.Remedy))
+		} else {
+			list = append(list, other(Warn, "Syncing with the store has failed", p.Cause, p.Remedy))
+		}
+	}
+	if s.Missing > 0 {
+		list = append(list, other(Warn, "Some files have not arrived", missingContent(*s), "turn on a machine that has them: it uploads them"))
+	}
+	return list
+}

@@ -1,0 +1,25 @@
+package report
+
+import (
+	"cmp"
+	"slices"
+
+	"resonate/control"
+	"resonate/merkle"
+)
+
+// addStore takes the store out of the peers, where it is while a head is played, and corrects what the store's rounds
+// cannot know: the folder may have changed since their last look at it.
+func (r *Reporter) addStore(s *control.Status, w Work) {
+	s.Peers = slices.DeleteFunc(s.Peers, func(p control.Peer) bool {
+		id, err := merkle.ParseNodeID(p.ID)
+		return err == nil && r.sessions.IsStore(id)
+	})
+	if st := s.Store; st != nil {
+		st.Uploaded = st.Uploaded && st.Root == s.Roots.State && w.Scanned && !w.Unsent && !w.Holding
+		s.Progress = cmp.Or(s.Progress, st.Progress)
+	}
+}
+
+// levelWith reports whether nothing is left to exchange with a store that works.
+func levelWith(st *control.Store) bool { return st.Uploaded && st.Read != nil && st.Progress == nil }
