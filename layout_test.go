@@ -296,6 +296,14 @@ var imports = map[string][]string{
 		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop",
 	},
 
+	"internal/crockford":     nil,
+	"internal/store/backend": {"durable"},
+	"internal/store/connect": {"internal/store/backend"},
+	"internal/store/format": {
+		"beneath", "internal/crockford", "internal/store/backend", "members", "merkle", "syncproto", "wire",
+	},
+	"internal/store/memory": {"internal/store/backend"}, // for tests and the simulator
+
 	"web":             {"beneath", "control", "textmerge", "internal/health", "internal/rules", "internal/sleep"},
 	"internal/health": {"control"},
 	"internal/rules":  {"beneath", "folder", "ignore"},
@@ -346,6 +354,7 @@ var systemSeams = []string{"internal/errkind", "internal/flock", "internal/priva
 
 // libraries says which of our packages may import which library of somebody else, or what lies below it.
 var libraries = map[string][]string{
+	"filippo.io/age":                                {"internal/store/format"},
 	"github.com/BurntSushi/toml":                    {cli + "config", "internal/machine"},
 	"github.com/VictoriaMetrics/metrics":            {"control"},
 	"github.com/fsnotify/fsnotify":                  {"watcher", "watcher/internal/dirchanges", "watcher/internal/kqueue"},
@@ -354,7 +363,7 @@ var libraries = map[string][]string{
 	"github.com/hashicorp/go-hclog":                 {"locking/quorum"},
 	"github.com/hashicorp/raft":                     {"locking/quorum"},
 	"github.com/hashicorp/raft-wal":                 {"locking/quorum"},
-	"github.com/klauspost/compress/zstd":            {"bases", "syncproto"},
+	"github.com/klauspost/compress/zstd":            {"bases", "internal/store/format", "syncproto"},
 	"github.com/pion/logging":                       {"discover"},
 	"github.com/pion/mdns/v2":                       {"discover"},
 	"github.com/urfave/cli/v2":                      {"cmd/resonate"},
@@ -363,7 +372,7 @@ var libraries = map[string][]string{
 	"go.etcd.io/bbolt":                              {"index"},
 	"golang.org/x/crypto/ssh":                       {"internal/relay", "syncproto/sshconn"},
 	"golang.org/x/net":                              {"discover"},
-	"golang.org/x/sync/errgroup":                    {cli + "localnodes", cli + "server", "node"},
+	"golang.org/x/sync/errgroup":                    {cli + "localnodes", cli + "server", "internal/store/backend", "node"},
 	"golang.org/x/sys/unix":                         {cli + "terminal", "beneath", "bench/compare", "bench/far", "bench/mount", "control", "folder", "fusefs", "fusefs/foldtest", "internal/relay", "locking/desk", "locking/quorum", "service", "syncproto/sshconn", "watcher", "watcher/internal/kqueue", "watcher/internal/kqueue/standin"},
 	"golang.org/x/term":                             {cli + "terminal"},
 	"golang.org/x/text":                             {"fusefs/foldtest", "service"},

@@ -1,0 +1,102 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"resonate/durable"
+)
+
+// NewDirectory returns the backend for a directory of this machine. It keeps nothing open between calls, so the disk
+// can be unmounted.
+func NewDirectory(path string, m Meter) Backend { return OnVolume(directory(path), m) }
+
+type directory string
+
+func (d directory) Close() error { return nil }
+
+func (d directory) Use(_ context.Context, create bool, f func(Files) error) error {
+	err := d.use(create, f)
+	var errno syscall.Errno
+	if errors.As(err, &errno) && errnoKinds[errno] != nil {
+		return Because(errnoKinds[errno], err)
+	}
+	return err
+}
+
+func (d directory) use(create bool, f func(Files) error) error {
+	if create {
+		err := os.Mkdir(string(d), 0o777)
+		if err == nil {
+			err = syncDir(filepath.Dir(string(d)))
+		}
+		if info, statErr := os.Stat(string(d)); err != nil && (statErr != nil || !info.IsDir()) {
+			return err
+		}
+	}
+	// With a Root, a symbolic link in the store cannot lead out of it, and a call stays on one disk.
+	root, err := os.OpenRoot(string(d))
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	return f(localFiles{root})
+}
+
+// localFiles are Files on this machine. Their modes are left to the umask: they are encrypted, and the user may have
+// another ID on the next machine that the disk is plugged into.
+type localFiles struct{ *os.Root }
+
+func (l localFiles) Mkdir(name string) error   { return l.Root.Mkdir(name, 0o777) }
+func (l localFiles) SyncDir(name string) error { return syncDir(filepath.Join(l.Name(), name)) }
+
+// syncDir flushes a directory, unless its file system has no such call, as some network file systems have not.
+func syncDir(dir string) error {
+	err := durable.SyncDir(dir)
+	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
+		return nil
+	}
+	return err
+}
+
+func (l localFiles) ReadDir(name string) ([]fs.FileInfo, error) {
+	dir, err := l.Open(name + "/.") // fails for a named pipe, where Open would block
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	infos, err := dir.Readdir(MaxListing + 1)
+	if err == io.EOF {
+		err = nil
+	}
+	return infos, err
+}
+
+func (l localFiles) Read(name string, w io.Writer) error {
+	f, err := l.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	_, err = io.Copy(w, f)
+	return err
+}
+
+func (l localFiles) Write(name string, r io.Reader) error {
+	f, err := l.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+	if err != nil {
+		return err
+	}
+	if _, err = io.Copy(f, r); err == nil {
+		err = f.Sync()
+	}
+	if closeErr := f.Close(); err == nil {
+		err = closeErr
+	}
+	return err
+}
