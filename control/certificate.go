@@ -17,6 +17,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"resonate/internal/private"
 )
 
 // The file names of the certificate and its key. A user's own certificate has the same names.
@@ -38,7 +40,7 @@ func loadCertificate(dir string) (*tls.Certificate, error) {
 		}
 	}
 	key := filepath.Join(dir, keyName)
-	if st, err := os.Stat(key); err == nil && st.Mode().Perm()&0o007 != 0 {
+	if st, err := os.Stat(key); err == nil && private.Ensure(key, st.Mode(), 0o007) != nil {
 		return nil, fmt.Errorf("read the certificate's key: %s has mode %v, so other users can read it: run chmod 600 on it", key, st.Mode())
 	}
 	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, certificateName), key)
@@ -54,7 +56,7 @@ func makeCertificate(dir string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil {
+	if err := private.MkdirAll(filepath.Dir(dir)); err != nil {
 		return err
 	}
 	fresh, err := os.MkdirTemp(filepath.Dir(dir), filepath.Base(dir)+".*") // mode 0700

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"resonate/internal/errkind"
 )
 
 // waitGrace is how much longer the client waits than the daemon, so that it gets the daemon's report of what is
@@ -261,7 +263,7 @@ func dial(ctx context.Context, socket string) (net.Conn, error) {
 
 // absent converts the errors that mean that no daemon listens to ErrNoDaemon.
 func absent(socket string, err error) error {
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) {
+	if errors.Is(err, fs.ErrNotExist) || errkind.Is(err, syscall.ECONNREFUSED) {
 		return fmt.Errorf("%w at %s", ErrNoDaemon, socket)
 	}
 	return fmt.Errorf("reach the daemon at %s: %w", socket, err)

@@ -15,6 +15,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"resonate/internal/private"
 )
 
 // Rights are the parts of the API that a client may use.
@@ -77,7 +79,7 @@ func (c Clients) Add(name string, rights Rights) (token string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if err := os.MkdirAll(string(c), 0o700); err != nil {
+	if err := private.MkdirAll(string(c)); err != nil {
 		return "", fmt.Errorf("create the clients directory: %w", err)
 	}
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, tokenMode)
@@ -137,8 +139,9 @@ func (c Clients) read(name string) (a ClientAccess, hash string, err error) {
 	if err != nil {
 		return a, "", fmt.Errorf("read client %s: %w", name, err)
 	}
+	exposed := private.Ensure(path, st.Mode(), private.NoWrite) != nil
 	rights, hash, _ := strings.Cut(strings.TrimSpace(string(text)), " ")
-	if st.Mode().Perm()&0o022 != 0 || a.Rights.UnmarshalText([]byte(rights)) != nil || len(hash) != hex.EncodedLen(sha256.Size) {
+	if exposed || a.Rights.UnmarshalText([]byte(rights)) != nil || len(hash) != hex.EncodedLen(sha256.Size) {
 		return a, "", fmt.Errorf("read client %s: %s is damaged, or other users can write it: revoke the client, and add it again", name, path)
 	}
 	a.Name, a.Made = name, st.ModTime()

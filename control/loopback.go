@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"resonate/durable"
+	"resonate/internal/private"
 )
 
 // maxConnections limits the connections of scripts, including idle ones.
@@ -75,7 +76,7 @@ func RESTToken(file string) (string, error) {
 		return makeToken(file)
 	case err != nil:
 		return "", fmt.Errorf("read the token for scripts: %w", err)
-	case !st.Mode().IsRegular() || st.Mode().Perm()&0o077 != 0:
+	case !st.Mode().IsRegular() || private.Ensure(file, st.Mode(), private.NoAccess) != nil:
 		return "", fmt.Errorf("read the token for scripts: %s has mode %v, so other users can read it: remove it to get a new token", file, st.Mode())
 	}
 	text, err := os.ReadFile(file)

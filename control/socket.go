@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"resonate/chores"
+	"resonate/internal/private"
 )
 
 // maxSocketPath is the longest path that every unix takes for a socket: sun_path has 104 bytes on the BSDs
@@ -84,7 +85,7 @@ type socketListener struct {
 
 // bind creates the socket, and replaces the previous listener. The caller holds the mutex, unless l is not shared yet.
 func (l *socketListener) bind() error {
-	if err := os.MkdirAll(filepath.Dir(l.path), 0o700); err != nil {
+	if err := private.MkdirAll(filepath.Dir(l.path)); err != nil {
 		return fmt.Errorf("create the directory of the control socket: %w", err)
 	}
 	// The socket is created under a temporary name, so that it is never visible with the wrong mode.

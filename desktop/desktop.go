@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"strings"
 	"syscall"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 
 	"resonate/chores"
 	"resonate/control"
+	"resonate/internal/errkind"
 	"resonate/internal/sleep"
 )
 
@@ -59,7 +59,7 @@ func poll(ctx context.Context, d Source) (s state, err error) {
 	}
 	s.held = len(st.Held) + st.HeldMore
 	for _, p := range st.Problems {
-		s.full = s.full || strings.Contains(p.Cause, syscall.ENOSPC.Error()) || strings.Contains(p.Cause, syscall.EDQUOT.Error())
+		s.full = s.full || errkind.Mentions(p.Cause, syscall.ENOSPC, syscall.EDQUOT)
 	}
 	s.conflicts, err = d.CountConflicts(ctx)
 	return s, err

@@ -11,6 +11,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/durable"
+	"resonate/internal/private"
 )
 
 // A carried folder is on a disk that is taken from one machine to another. Its node's state is in the folder, so it is
@@ -87,7 +88,7 @@ func (fo *Folder) noteCarried() error {
 	case !fo.Carried:
 		return os.Remove(note)
 	}
-	if err := os.MkdirAll(filepath.Dir(note), 0o700); err != nil {
+	if err := private.MkdirAll(filepath.Dir(note)); err != nil {
 		return fmt.Errorf("create state directory: %w", err)
 	}
 	return durable.ReplaceFile(note, []byte(dir+"\n"))

@@ -12,6 +12,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/durable"
+	"resonate/internal/private"
 	"resonate/merkle"
 	"resonate/syncproto/sshconn"
 )
@@ -243,7 +244,7 @@ func (fo *Folder) belongsTo(state string, info beneath.Info, birth int64) bool {
 
 // newIdentity creates a key, and a state directory named after its ID.
 func (fo *Folder) newIdentity(home string) error {
-	if err := os.MkdirAll(home, 0o700); err != nil {
+	if err := private.MkdirAll(home); err != nil {
 		return fmt.Errorf("create state directory: %w", err)
 	}
 	tmp, err := os.MkdirTemp(home, "new-")

@@ -9,13 +9,14 @@ import (
 
 	"resonate/beneath"
 	"resonate/index"
+	"resonate/internal/errkind"
 	"resonate/merkle"
 )
 
 // Absent reports whether err means that a path does not exist. That includes a file or link in place of one of its
 // parent directories.
 func Absent(err error) bool {
-	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, beneath.ErrOutside)
+	return errors.Is(err, fs.ErrNotExist) || errkind.Is(err, syscall.ENOTDIR) || errors.Is(err, beneath.ErrOutside)
 }
 
 // SameDisk reports whether info matches the record d. It ignores the size and mtime of a directory, which change with
@@ -63,7 +64,7 @@ func IgnoreMissing(err error) error {
 }
 
 // NoRoom reports whether err means that the disk is full, or that a quota is used up.
-func NoRoom(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+func NoRoom(err error) bool { return errkind.Is(err, syscall.ENOSPC, syscall.EDQUOT) }
 
 // ContentOf returns the hash of the file at a path. It reads into buf, and returns that for the next call.
 func (p *Folder) ContentOf(name string, buf []byte) (merkle.Hash, []byte, error) {

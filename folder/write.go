@@ -8,6 +8,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/index"
+	"resonate/internal/errkind"
 	"resonate/merkle"
 )
 
@@ -79,7 +80,7 @@ var ErrNoSymlinks = errors.New("this file system does not support symbolic links
 
 // LacksSymlinks reports whether the error of creating a symlink means that the file system has none.
 func LacksSymlinks(err error) bool {
-	return errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.ENOSYS) || errors.Is(err, syscall.EOPNOTSUPP)
+	return errkind.Is(err, syscall.EPERM, syscall.ENOSYS, syscall.EOPNOTSUPP)
 }
 
 // WriteLink creates the symlink temp with the target and metadata of an entry. It may exist even after an error.

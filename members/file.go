@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"resonate/durable"
+	"resonate/internal/private"
 	"resonate/wire"
 )
 
@@ -68,7 +69,11 @@ func (f *File) read() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("stat members %s: %w", f.Path, err)
 	}
-	if info.Mode().Perm()&0o022 != 0 && !durable.IsCarried(f.Path) {
+	switch err := private.Ensure(f.Path, info.Mode(), private.NoWrite); {
+	case err == nil || durable.IsCarried(f.Path):
+	case !errors.Is(err, private.ErrMode):
+		return nil, fmt.Errorf("use members: %w", err)
+	default:
 		return nil, fmt.Errorf("use members %s: mode %04o lets others change it: restore it from a backup, or run chmod 600 %[1]s",
 			f.Path, info.Mode().Perm())
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/errkind"
 	"resonate/internal/relay"
 	"resonate/members"
 	"resonate/syncproto/sshconn"
@@ -110,7 +111,7 @@ func joinFailed(err error) error {
 		e.Remedy = "compare it with the code on the inviting machine, or create a new one there: resonate invite"
 	case errors.Is(err, relay.ErrAbsent):
 		e.Remedy = "check the code, and that resonate status on the inviting machine shows this relay as connected"
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errkind.Is(err, syscall.ECONNREFUSED):
 		e.Remedy = "check that the daemon is running there, and the port that resonate invite printed"
 	case errors.As(err, &network):
 		e.Remedy = "check the address, and that no firewall is in the way; if both machines are behind NAT, see resonate help relay"

@@ -2,7 +2,6 @@ package node
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"resonate/folder"
+	"resonate/internal/errkind"
 	"resonate/internal/machine"
 	"resonate/members"
 )
@@ -107,11 +107,11 @@ func (c portChoice) open(listen func(port int) error) error {
 	if !c.reserved {
 		err = listen(cmp.Or(c.last, c.wanted))
 	}
-	for begun := time.Now(); c.last != 0 && errors.Is(err, syscall.EADDRINUSE) && time.Since(begun) < portWait; {
+	for begun := time.Now(); c.last != 0 && errkind.Is(err, syscall.EADDRINUSE) && time.Since(begun) < portWait; {
 		time.Sleep(portWait / 60)
 		err = listen(c.last)
 	}
-	if !errors.Is(err, syscall.EADDRINUSE) {
+	if !errkind.Is(err, syscall.EADDRINUSE) {
 		return err
 	}
 	kept := keptPorts(c.states)
@@ -119,7 +119,7 @@ func (c portChoice) open(listen func(port int) error) error {
 		if kept[port] && (port > c.wanted || c.reserved) {
 			continue
 		}
-		if err := listen(port); !errors.Is(err, syscall.EADDRINUSE) {
+		if err := listen(port); !errkind.Is(err, syscall.EADDRINUSE) {
 			return err
 		}
 	}

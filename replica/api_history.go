@@ -3,7 +3,6 @@ package replica
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"syscall"
@@ -13,6 +12,7 @@ import (
 	"resonate/beneath"
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/errkind"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/history"
@@ -123,7 +123,7 @@ func (r *Replica) putBack(temp, p string) error {
 
 // swapInOrCopy is swapIn, but if p is on another file system, it swaps in a copy and leaves temp where it is.
 func (r *Replica) swapInOrCopy(remove beneath.Label, temp, p string) (copied bool, err error) {
-	if err = r.inWritable(p, func() error { return r.swapIn(temp, p) }); !errors.Is(err, syscall.EXDEV) {
+	if err = r.inWritable(p, func() error { return r.swapIn(temp, p) }); !errkind.Is(err, syscall.EXDEV) {
 		return false, err
 	}
 	r.paths.mark(dirOf(p), noRenames)

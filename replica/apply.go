@@ -8,6 +8,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/ignore"
+	"resonate/internal/errkind"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/lineage"
@@ -269,7 +270,7 @@ func remedyFor(err error) string {
 		return "free some space; resonate retries automatically"
 	case errors.Is(err, fs.ErrPermission):
 		return "make the directory writable for this user; resonate retries automatically"
-	case errors.Is(err, syscall.EROFS):
+	case errkind.Is(err, syscall.EROFS):
 		return "mount the file system writable; resonate retries automatically"
 	case shelf.MayBeName(err):
 		return "this file system does not allow the name: rename it on the machine that created it"

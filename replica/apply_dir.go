@@ -10,6 +10,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/errkind"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/intent"
@@ -102,7 +103,7 @@ func (r *Replica) commitDirRemoval(p *placer.Prepared) error {
 		r.dropDisk(p.Path)
 	case p.Entry.Live():
 		r.scanChildren(p.Path)
-	case errors.Is(err, syscall.ENOTEMPTY), errors.Is(err, fs.ErrExist):
+	case errkind.Is(err, syscall.ENOTEMPTY), errors.Is(err, fs.ErrExist):
 		r.scanChildren(p.Path)
 		r.deferDeletion(p.Path, p.Expect)
 		return nil

@@ -8,6 +8,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/errkind"
 	"resonate/merkle"
 	"resonate/replica/internal/intent"
 	"resonate/replica/internal/placer"
@@ -114,7 +115,7 @@ func (r *Replica) preparePut(put placer.Put, flush flushFunc) (p placer.Prepared
 func (r *Replica) commitPut(p *placer.Prepared, keep func(placer.Displaced)) error {
 	before := r.catalog.LastDisk(p.Path).Inode
 	err := r.commitSteps(p, keep)
-	if errors.Is(err, syscall.EXDEV) {
+	if errkind.Is(err, syscall.EXDEV) {
 		if err = r.prepareAcrossDevices(p, err); err == nil {
 			err = r.commitSteps(p, keep)
 		}

@@ -1,11 +1,11 @@
 package replica
 
 import (
-	"errors"
 	"slices"
 	"syscall"
 
 	"resonate/folder"
+	"resonate/internal/errkind"
 	"resonate/replica/internal/placer"
 	"resonate/transfer"
 )
@@ -85,7 +85,7 @@ func isInOtherDir(c *placer.Content, path string) bool {
 
 // bringBeside starts a worker that copies the large temporary file of in beside its path, if that would fix cause.
 func (r *Replica) bringBeside(in *incoming, cause error) bool {
-	if !errors.Is(cause, syscall.EXDEV) || !isInOtherDir(&in.content, in.path) {
+	if !errkind.Is(cause, syscall.EXDEV) || !isInOtherDir(&in.content, in.path) {
 		return false
 	}
 	old := in.content.Take()

@@ -11,6 +11,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/errkind"
 	"resonate/merkle"
 	"resonate/replica/internal/mountlock"
 	"resonate/replica/internal/recent"
@@ -155,7 +156,7 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 	case beneath.Symlink:
 		target, err := r.root.Readlink(path)
 		// It was replaced meanwhile, and the watcher reports that.
-		if folder.Absent(err) || errors.Is(err, syscall.EINVAL) {
+		if folder.Absent(err) || errkind.Is(err, syscall.EINVAL) {
 			return
 		}
 		if err != nil {

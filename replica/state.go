@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"sync"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"resonate/audit"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/private"
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -54,7 +54,7 @@ func (r *Replica) load() error {
 	}
 	r.catalog.CommitAt(time.Now()) // the index counts as unclean until the final commit
 	dir := filepath.Join(r.folder.State, "intents")
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := private.MkdirAll(dir); err != nil {
 		return err
 	}
 	intents, left, err := index.OpenIntents(dir)

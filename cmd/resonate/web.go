@@ -16,6 +16,7 @@ import (
 	"resonate/cmd/resonate/internal/manage"
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/errkind"
 	"resonate/replica"
 	"resonate/web"
 )
@@ -68,7 +69,7 @@ func servePage(ctx context.Context, c *call, h config.Homes, port config.Port, o
 	o := webOptions(h, c.Env)
 	o.Address = "127.0.0.1:" + port.String()
 	s, err := web.Listen(o)
-	if errors.Is(err, syscall.EADDRINUSE) {
+	if errkind.Is(err, syscall.EADDRINUSE) {
 		return failure.New("", err, "choose another with -port; without -port you get the page of the host, if that is running")
 	}
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"resonate/durable"
+	"resonate/internal/errkind"
 	"resonate/members"
 	"resonate/merkle"
 )
@@ -57,7 +58,7 @@ func (s Store) load() (parsed, error) {
 		err = readInto(buffer, s.knownPath())
 	}
 	text := buffer.Bytes()
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errkind.Is(err, syscall.ENOTDIR) {
 		return parsed{known: newKnown()}, fmt.Errorf("read the list of machines: %w", err)
 	}
 	if last := lastParsed.Load(); last != nil && bytes.Equal(last.text, text) {

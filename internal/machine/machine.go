@@ -9,11 +9,11 @@ package machine
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
-	"syscall"
-	"time"
+
+	"resonate/internal/flock"
+	"resonate/internal/private"
 )
 
 // A Store is the files of one user's machine. Several processes may use it at once.
@@ -34,29 +34,18 @@ func (s Store) Name() string {
 	return cmp.Or(fitName(settings.Name), fitName(host))
 }
 
-// lockTimeout bounds the wait for another process, which may be suspended.
-const lockTimeout = 10 * time.Second
-
 // locked creates a directory below home, and calls do while no other caller has it locked.
 func locked(home, path string, do func() error) error {
 	if home == "" {
 		return errNoHome
 	}
-	if err := os.MkdirAll(path, 0o700); err != nil {
+	if err := private.MkdirAll(path); err != nil {
 		return err
 	}
-	dir, err := os.Open(path)
+	lock, err := flock.Dir(path)
 	if err != nil {
 		return err
 	}
-	defer dir.Close() // releases the lock
-	for end := time.Now().Add(lockTimeout); ; time.Sleep(5 * time.Millisecond) {
-		err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-		if err == nil {
-			return do()
-		}
-		if !errors.Is(err, syscall.EWOULDBLOCK) || time.Now().After(end) {
-			return fmt.Errorf("lock %s: %w", path, err)
-		}
-	}
+	defer lock.Close()
+	return do()
 }

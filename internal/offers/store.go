@@ -17,11 +17,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
 
 	"resonate/control"
 	"resonate/durable"
+	"resonate/internal/flock"
 )
 
 // Lifetime is how long an offer is valid.
@@ -111,14 +111,11 @@ func (s Store) Load() ([]Offer, error) {
 
 // Update replaces the offers with the result of change, atomically. It writes nothing if they are the same.
 func (s Store) Update(change func([]Offer) []Offer) error {
-	dir, err := os.Open(s.Dir)
+	lock, err := flock.Dir(s.Dir)
 	if err != nil {
 		return fmt.Errorf("lock the offers: %w", err)
 	}
-	defer dir.Close() // releases the lock
-	if err := lock(dir); err != nil {
-		return fmt.Errorf("lock the offers in %s: %w", s.Dir, err)
-	}
+	defer lock.Close()
 	all, err := s.Load()
 	if err != nil {
 		return err
@@ -138,18 +135,6 @@ func (s Store) Update(change func([]Offer) []Offer) error {
 		return fmt.Errorf("store the offers: %w", err)
 	}
 	return nil
-}
-
-// lockTimeout bounds the wait for another process, which may be suspended.
-const lockTimeout = 10 * time.Second
-
-func lock(dir *os.File) error {
-	for end := time.Now().Add(lockTimeout); ; time.Sleep(5 * time.Millisecond) {
-		err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-		if !errors.Is(err, syscall.EWOULDBLOCK) || time.Now().After(end) {
-			return err
-		}
-	}
 }
 
 // Edit calls edit for each offer, and removes those for which it returns false.

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"resonate/internal/errkind"
 )
 
 const (
@@ -103,7 +105,7 @@ func (c *commandConn) Read(p []byte) (int, error) {
 
 func (c *commandConn) Write(p []byte) (int, error) {
 	n, err := c.in.Write(p)
-	if errors.Is(err, syscall.EPIPE) {
+	if errkind.Is(err, syscall.EPIPE) {
 		err = c.exitError()
 	}
 	return n, err

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"resonate/internal/errkind"
 )
 
 // crashProbe bounds the wait for a refusal from the port of a peer that may have crashed.
@@ -33,7 +35,7 @@ func (s *Session) Crashed(ctx context.Context, listens []string) bool {
 		return false
 	}
 	<-s.Done()
-	if err := s.Err(); !errors.Is(err, errLinkLost) || !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
+	if err := s.Err(); !errors.Is(err, errLinkLost) || !errors.Is(err, io.EOF) && !errkind.Is(err, syscall.ECONNRESET) {
 		return false
 	}
 	time.Sleep(lossNoticeTime) // the kernel closes the sockets of a process one by one
@@ -41,5 +43,5 @@ func (s *Session) Crashed(ctx context.Context, listens []string) bool {
 	if err == nil {
 		conn.Close()
 	}
-	return errors.Is(err, syscall.ECONNREFUSED)
+	return errkind.Is(err, syscall.ECONNREFUSED)
 }

@@ -17,9 +17,10 @@ import (
 	"strings"
 
 	"golang.org/x/crypto/ssh"
-	"golang.org/x/sys/unix"
 
 	"resonate/durable"
+	"resonate/internal/flock"
+	"resonate/internal/private"
 )
 
 // PublicKey is an SSH public key. The alias saves other packages from importing the SSH library.
@@ -70,14 +71,14 @@ func LoadOrCreateIdentity(path string) (*Identity, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return id, err
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	if err := private.MkdirAll(filepath.Dir(path)); err != nil {
 		return nil, fmt.Errorf("create key directory: %w", err)
 	}
-	unlock, err := lockFolder(filepath.Dir(path))
+	lock, err := flock.Dir(filepath.Dir(path))
 	if err != nil {
 		return nil, fmt.Errorf("create key %s: %w", path, err)
 	}
-	defer unlock()
+	defer lock.Close()
 	id, err = loadIdentity(path)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return id, err
@@ -102,21 +103,25 @@ func createIdentity(path string) (*Identity, error) {
 
 func loadIdentity(path string) (*Identity, error) {
 	data, mode, err := readKeyFile("key", path, maxKeyFileSize)
-	if mode&0o077 != 0 && !durable.IsCarried(path) {
-		return nil, fmt.Errorf("open key %s: mode %04o lets others use it: run chmod 600 %[1]s", path, mode)
-	}
 	if err != nil {
 		return nil, err
+	}
+	switch err := private.Ensure(path, mode, private.NoAccess); {
+	case err == nil || durable.IsCarried(path):
+	case errors.Is(err, private.ErrMode):
+		return nil, fmt.Errorf("open key %s: mode %04o lets others use it: run chmod 600 %[1]s", path, mode)
+	default:
+		return nil, fmt.Errorf("open key: %w", err)
 	}
 	raw, err := ssh.ParseRawPrivateKey(data)
 	if err != nil {
 		return nil, fmt.Errorf("read key %s: %w: restore it, or move it away to start as a new node", path, err)
 	}
-	private, ok := raw.(*ed25519.PrivateKey)
+	key, ok := raw.(*ed25519.PrivateKey)
 	if !ok {
 		return nil, fmt.Errorf("read key %s: not an Ed25519 key: move it away to start as a new node", path)
 	}
-	return newIdentity(*private)
+	return newIdentity(*key)
 }
 
 func newIdentity(private ed25519.PrivateKey) (*Identity, error) {
@@ -140,27 +145,6 @@ func (i *Identity) PublicKey() ssh.PublicKey { return i.signer.PublicKey() }
 // AUTHORIZED_KEYS FILE FORMAT).
 func (i *Identity) AuthorizedKey() string {
 	return strings.TrimSuffix(string(ssh.MarshalAuthorizedKey(i.signer.PublicKey())), "\n")
-}
-
-// lockFolder takes the exclusive flock(2) of a folder, which serialises the
-// processes that replace files in it, and returns its unlock. The folder and
-// not the file is locked, because replacing gives the file a new inode.
-func lockFolder(dir string) (unlock func(), err error) {
-	f, err := os.Open(dir)
-	if err != nil {
-		return nil, fmt.Errorf("open folder: %w", err)
-	}
-	for {
-		err = unix.Flock(int(f.Fd()), unix.LOCK_EX)
-		if !errors.Is(err, unix.EINTR) {
-			break
-		}
-	}
-	if err != nil {
-		f.Close()
-		return nil, fmt.Errorf("lock folder %s: %w", dir, err)
-	}
-	return func() { f.Close() }, nil
 }
 
 // readKeyFile returns up to limit bytes of a file, and its permissions. what names the file in errors.

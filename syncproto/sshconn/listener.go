@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"resonate/internal/errkind"
 )
 
 // portTries limits the attempts to find a port that is free on all of several addresses.
@@ -66,7 +68,7 @@ func (p listenAddr) bind() (*listener, error) {
 	lc := net.ListenConfig{KeepAlive: networkKeepaliveNone}
 	addr := net.JoinHostPort(p.host, p.port)
 	l, err := lc.Listen(context.Background(), p.network, addr)
-	if errors.Is(err, syscall.EADDRINUSE) {
+	if errkind.Is(err, syscall.EADDRINUSE) {
 		err = portInUse(p.port)
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok {
@@ -93,7 +95,7 @@ func bindAll(at []listenAddr) ([]*listener, error) {
 			return bound, nil
 		}
 		closeAll(bound)
-		if chosen := len(bound) > 0 && at[0].port == "0"; !chosen || !errors.Is(err, syscall.EADDRINUSE) || try == portTries {
+		if chosen := len(bound) > 0 && at[0].port == "0"; !chosen || !errkind.Is(err, syscall.EADDRINUSE) || try == portTries {
 			return nil, err
 		}
 	}
@@ -151,7 +153,7 @@ func (e *Endpoint) ListenOn(addrs []string) error {
 		}
 	}
 	fresh, err := bindAll(want)
-	if errors.Is(err, syscall.EADDRINUSE) && len(stale) > 0 {
+	if errkind.Is(err, syscall.EADDRINUSE) && len(stale) > 0 {
 		closeAll(stale)
 		if fresh, err = bindAll(want); err != nil {
 			var failed error

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"unicode"
@@ -14,6 +13,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"resonate/durable"
+	"resonate/internal/flock"
+	"resonate/internal/private"
 )
 
 // ErrUntrusted is wrapped by errors for a key that is not trusted.
@@ -32,18 +33,18 @@ type TrustFile struct{ Path string }
 // Add appends a key unless it is there, and creates the file (0600) and its
 // folder (0700). Lines that a person wrote stay as they are.
 func (t TrustFile) Add(key ssh.PublicKey, comment string) error {
-	if err := os.MkdirAll(filepath.Dir(t.Path), 0o700); err != nil {
+	if err := private.MkdirAll(filepath.Dir(t.Path)); err != nil {
 		return fmt.Errorf("create directory of trusted keys: %w", err)
 	}
 	path := t.Path
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target // replace the link's target, not the link
 	}
-	unlock, err := lockFolder(filepath.Dir(path))
+	lock, err := flock.Dir(filepath.Dir(path))
 	if err != nil {
 		return fmt.Errorf("add to trusted keys %s: %w", t.Path, err)
 	}
-	defer unlock()
+	defer lock.Close()
 	data, err := t.read()
 	if err != nil || trusts(data, key) {
 		return err
@@ -75,10 +76,13 @@ func (t TrustFile) Check(key ssh.PublicKey) error {
 
 func (t TrustFile) read() ([]byte, error) {
 	data, mode, err := readKeyFile("trusted keys", t.Path, maxTrustFileSize+1)
+	if err == nil {
+		err = private.Ensure(t.Path, mode, private.NoWrite)
+	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
-	case mode&0o022 != 0:
+	case errors.Is(err, private.ErrMode):
 		return nil, fmt.Errorf("use trusted keys %s: mode %04o lets other users add keys: review the file, then run chmod 600 %[1]s",
 			t.Path, mode)
 	case len(data) > maxTrustFileSize:

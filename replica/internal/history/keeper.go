@@ -2,7 +2,6 @@ package history
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"path/filepath"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"resonate/chores"
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/errkind"
 )
 
 const (
@@ -79,7 +79,7 @@ func (k *Keeper) Displaced(size int64) {
 
 // Failed notes that a file of the given size could not be written. If it lacked space, the history frees some.
 func (k *Keeper) Failed(size int64, cause error) {
-	if quota := errors.Is(cause, syscall.EDQUOT); quota || errors.Is(cause, syscall.ENOSPC) {
+	if quota := errkind.Is(cause, syscall.EDQUOT); quota || errkind.Is(cause, syscall.ENOSPC) {
 		k.signal(func() { k.need = need{max(k.need.bytes, size, 1), k.need.quota || quota} })
 	}
 }

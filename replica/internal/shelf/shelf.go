@@ -23,6 +23,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/internal/errkind"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/temps"
@@ -160,7 +161,7 @@ func (s *Shelf) Open(unclean bool) {
 
 // MayBeName reports whether an error may mean that the file system refuses a name.
 func MayBeName(err error) bool {
-	return errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EILSEQ) || errors.Is(err, syscall.ENAMETOOLONG)
+	return errkind.Is(err, syscall.EINVAL, syscall.EILSEQ, syscall.ENAMETOOLONG)
 }
 
 // refusal tries to create a file with the name. It returns the error if the file system refuses the name.
@@ -231,7 +232,7 @@ func (o *NameConflict) Cause() string {
 		return o.Err.Error()
 	case errors.Is(o.Err, errOtherwise):
 		return errRefused.Error() + ": " + o.Err.Error()
-	case errors.Is(o.Err, syscall.ENAMETOOLONG):
+	case errkind.Is(o.Err, syscall.ENAMETOOLONG):
 		return errRefused.Error() + ": it is too long"
 	}
 	return errRefused.Error()

@@ -15,6 +15,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/internal/errkind"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/loop"
@@ -95,7 +96,7 @@ func (m *Manager) ReturnOrRetry(temp, to string) {
 	}
 	switch {
 	case err == nil, folder.Absent(err):
-	case errors.Is(err, syscall.EXDEV): // no retry can help
+	case errkind.Is(err, syscall.EXDEV): // no retry can help
 		m.ArchiveOrRetry(temp, to)
 	default:
 		m.Retry(temp, to, fmt.Errorf("return a changed file to the folder: %w", err))
@@ -147,7 +148,7 @@ func (m *Manager) Recover(path string) {
 // Archive moves the file at from to the history of the path p. Any goroutine may call it.
 func (m *Manager) Archive(from, p string) error {
 	err := m.folder.Keep(from, p)
-	if !errors.Is(err, syscall.EXDEV) || strings.HasPrefix(from, folder.TmpDir+"/") {
+	if !errkind.Is(err, syscall.EXDEV) || strings.HasPrefix(from, folder.TmpDir+"/") {
 		return err
 	}
 	info, err := m.root.Lstat(from) // it cannot be renamed into the history, so it is copied

@@ -17,6 +17,7 @@ import (
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/durable"
 	"resonate/folder"
+	"resonate/internal/private"
 )
 
 // A Draft is the text of a configuration file that is being edited. Edits keep the user's comments and other lines.
@@ -290,7 +291,7 @@ func unchanged(text string) bool {
 
 // Create writes a new file. It fails if the file exists.
 func (f File) Create(text string) error {
-	if err := os.MkdirAll(filepath.Dir(f.Path), 0o700); err != nil {
+	if err := private.MkdirAll(filepath.Dir(f.Path)); err != nil {
 		return fmt.Errorf("create the configuration directory: %w", err)
 	}
 	file, err := os.OpenFile(f.Path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)

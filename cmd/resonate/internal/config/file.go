@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"unicode/utf8"
 
 	"github.com/BurntSushi/toml"
@@ -19,6 +18,7 @@ import (
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/folder"
+	"resonate/internal/private"
 )
 
 // File is the TOML configuration file of one daemon. Its keys are the daemon's flags.
@@ -88,10 +88,10 @@ func (f File) read() (string, []Problem) {
 	case !st.Mode().IsRegular():
 		return "", wrong("it is not a regular file: replace it with one")
 	case f.inState: // it is as safe as the node's key, and its disk may have no modes
-	case st.Mode().Perm()&0o022 != 0:
-		return "", wrong("mode %04o lets other users write it: review it, then run chmod go-w %s", st.Mode().Perm(), display.ShellWord(f.Path))
-	case !ownerTrusted(st):
-		return "", wrong("another user owns it and can write it: review it, then change its owner with chown")
+	default:
+		if err := checkWriters(f.Path, st); err != nil {
+			return "", wrong("%v", err)
+		}
 	}
 	file, err := os.Open(f.Path)
 	if err != nil {
@@ -288,10 +288,16 @@ func expandHome(paths []string, home string) ([]string, error) {
 	return out, nil
 }
 
-// ownerTrusted reports whether a file belongs to this user or to root.
-func ownerTrusted(st fs.FileInfo) bool {
-	sys, ok := st.Sys().(*syscall.Stat_t)
-	return !ok || sys.Uid == 0 || int(sys.Uid) == os.Geteuid()
+// checkWriters returns an error if another user can write a file.
+func checkWriters(path string, st fs.FileInfo) error {
+	err := private.Ensure(path, st.Mode(), private.NoWrite)
+	switch {
+	case errors.Is(err, private.ErrMode):
+		return fmt.Errorf("mode %04o lets other users write it: review it, then run chmod go-w %s", st.Mode().Perm(), display.ShellWord(path))
+	case err == nil && !private.OwnerTrusted(path, st):
+		return errors.New("another user owns it and can write it: review it, then change its owner with chown")
+	}
+	return err
 }
 
 // Folder returns the folder that the file names, or "" if it names none. It does so even if the file has problems:

@@ -16,6 +16,8 @@ import (
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/folder"
+	"resonate/internal/errkind"
+	"resonate/internal/private"
 )
 
 // A Folder is one of the user's folders, as it was found on the disk.
@@ -78,7 +80,7 @@ func (h Homes) examine(f Folder) Folder {
 	switch {
 	case err == nil && f.synced: // else the marker was copied or moved here, and names another directory's daemon
 		f.Socket, _ = folder.ControlSocket(f.Path)
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
+	case errors.Is(err, fs.ErrNotExist), errkind.Is(err, syscall.ENOTDIR):
 		f.Missing = f.synced
 	case err != nil:
 		f.Err = fmt.Errorf("it cannot be read: %w", errors.Unwrap(err))
@@ -195,7 +197,7 @@ func (h Homes) Unlist(top, home string) error {
 		if dir := f.Folder(home); dir != "" && locate.RealPath(dir) == locate.RealPath(top) {
 			path := h.forgottenPath(f)
 			_, hostErr := h.SetHosted(f.Name, false)
-			err = errors.Join(err, hostErr, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(forgottenText(f, dir)), 0o600))
+			err = errors.Join(err, hostErr, private.MkdirAll(filepath.Dir(path)), os.WriteFile(path, []byte(forgottenText(f, dir)), 0o600))
 		}
 	}
 	if err != nil {

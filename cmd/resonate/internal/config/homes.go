@@ -14,6 +14,7 @@ import (
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/folder"
+	"resonate/internal/userdirs"
 	"resonate/service"
 )
 
@@ -63,27 +64,14 @@ type Homes struct {
 	Runtime       string // "" if the system offers none
 }
 
-// FindHomes reads the base directories from the environment. As the specification requires, it ignores relative paths.
+// FindHomes reads the base directories from the environment.
 func FindHomes(env func(string) string) (Homes, error) {
-	home := env("HOME")
-	pick := func(name, fallback string) string {
-		if v := env(name); filepath.IsAbs(v) {
-			return v
-		}
-		if home == "" {
-			return ""
-		}
-		return filepath.Join(home, fallback)
+	d := userdirs.Find(env)
+	if d.State == "" || d.Config == "" {
+		return Homes{}, failure.New("find the state directory", errors.New(userdirs.Variable+" is not set"),
+			"set "+userdirs.Variable+", or both XDG_STATE_HOME and XDG_CONFIG_HOME")
 	}
-	h := Homes{State: pick("XDG_STATE_HOME", ".local/state"), Config: pick("XDG_CONFIG_HOME", ".config")}
-	if v := env("XDG_RUNTIME_DIR"); filepath.IsAbs(v) {
-		h.Runtime = v
-	}
-	if h.State == "" || h.Config == "" {
-		return Homes{}, failure.New("find the state directory", errors.New("HOME is not set"),
-			"set HOME, or both XDG_STATE_HOME and XDG_CONFIG_HOME")
-	}
-	return h, nil
+	return Homes{State: d.State, Config: d.Config, Runtime: d.Runtime}, nil
 }
 
 // Select returns the files with the given names or paths, or all files if names is empty.

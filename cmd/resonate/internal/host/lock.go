@@ -7,12 +7,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"resonate/chores"
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/internal/flock"
+	"resonate/internal/private"
 	"resonate/internal/sleep"
 )
 
@@ -34,11 +35,11 @@ func tryLock(h config.Homes) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the host's lock: %w", err)
 	}
-	if err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
+	if err = flock.Try(f); err == nil {
 		return f, nil
 	}
 	f.Close()
-	if errors.Is(err, syscall.EWOULDBLOCK) {
+	if errors.Is(err, flock.ErrLocked) {
 		err = errLocked
 	}
 	return nil, fmt.Errorf("lock %s: %w", f.Name(), err)
@@ -46,7 +47,7 @@ func tryLock(h config.Homes) (*os.File, error) {
 
 // claim takes the lock, unless another host is running.
 func claim(ctx context.Context, h config.Homes) (*os.File, error) {
-	if err := os.MkdirAll(h.Store().Dir(), 0o700); err != nil {
+	if err := private.MkdirAll(h.Store().Dir()); err != nil {
 		return nil, fmt.Errorf("create the machine's state directory: %w", err)
 	}
 	for deadline := time.Now().Add(claimTime); ; {

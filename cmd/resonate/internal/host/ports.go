@@ -10,6 +10,7 @@ import (
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/internal/errkind"
 	"resonate/node"
 	"resonate/web"
 )
@@ -110,7 +111,7 @@ func (h *host) changePage(number int) error {
 	o := h.Page
 	o.Address = net.JoinHostPort("127.0.0.1", strconv.Itoa(number))
 	server, err := web.Listen(o)
-	if errors.Is(err, syscall.EADDRINUSE) && h.page == nil {
+	if errkind.Is(err, syscall.EADDRINUSE) && h.page == nil {
 		h.log.Warn(fmt.Sprintf("port %d is in use: the page gets another one", number), "remedy", "choose a fixed one with: resonate config set -machine web=PORT")
 		o.Address = ""
 		server, err = web.Listen(o)

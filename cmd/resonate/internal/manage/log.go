@@ -17,6 +17,7 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/server"
+	"resonate/internal/private"
 	"resonate/service"
 	"resonate/web"
 )
@@ -36,7 +37,7 @@ func (m *Manager) HostLogPath() string { return filepath.Join(m.homes.Store().Di
 func openLog(path string) (log *os.File, isNew bool, err error) {
 	st, missing := os.Stat(path)
 	if missing != nil {
-		err = os.MkdirAll(filepath.Dir(path), 0o700)
+		err = private.MkdirAll(filepath.Dir(path))
 	} else if st.Size() > logSize {
 		err = os.Rename(path, path+".old")
 	}

@@ -15,6 +15,7 @@ import (
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 	"resonate/durable"
+	"resonate/internal/private"
 )
 
 // keysPointer is the file in a node's state that records the last -http-keys directory, for commands that lack the
@@ -49,7 +50,7 @@ func listenHTTP(s *config.Settings, state string, log *slog.Logger) (*control.Do
 		}
 	} else {
 		keys = filepath.Join(s.HTTPKeys, locate.MarkerDir) // never synced, wherever it is
-		if err := os.MkdirAll(keys, 0o700); err != nil {
+		if err := private.MkdirAll(keys); err != nil {
 			return nil, fmt.Errorf("create the -http-keys folder: %w", err)
 		}
 		if err := durable.ReplaceFile(pointer, []byte(keys+"\n")); err != nil {

@@ -17,6 +17,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/fusefs"
+	"resonate/internal/errkind"
 	"resonate/node"
 	"resonate/reconcile"
 	"resonate/replica"
@@ -92,7 +93,7 @@ func (f *Folder) openNode(log *slog.Logger) (*node.Node, error) {
 	}
 	if errors.As(err, new(*node.ListenError)) {
 		remedy := "choose an address of this machine with -listen, and a port with -port"
-		if errors.Is(err, syscall.EADDRINUSE) {
+		if errkind.Is(err, syscall.EADDRINUSE) {
 			remedy = "stop the program that uses it, or choose another with -port"
 		}
 		return nil, failure.New("", err, remedy)

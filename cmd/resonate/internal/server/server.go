@@ -19,6 +19,7 @@ import (
 	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
 	"resonate/desktop"
+	"resonate/internal/private"
 	"resonate/node"
 )
 
@@ -258,7 +259,7 @@ func (s *stopper) Stop() <-chan struct{} {
 
 // listenControl opens the control socket.
 func listenControl(socket string) (net.Listener, error) {
-	if err := os.MkdirAll(filepath.Dir(socket), 0o700); err != nil {
+	if err := private.MkdirAll(filepath.Dir(socket)); err != nil {
 		return nil, fmt.Errorf("create the directory of the control socket: %w", err)
 	}
 	return control.Listen(socket)
