@@ -37,7 +37,7 @@ var imports = map[string][]string{
 		cli + "host", cli + "localnodes", cli + "locate", cli + "lockrun", cli + "manage", cli + "onepass", cli + "patterns",
 		cli + "preview", cli + "server", cli + "terminal", "control", "folder", "internal/relay", "internal/survey",
 		"internal/health", "internal/rules", "members", "node", "replica", "selftest", "service", "web",
-		"internal/machine",
+		"internal/machine", "internal/process",
 	},
 	cli + "buildinfo": nil,
 	cli + "mounts":    {cli + "locate"},
@@ -50,7 +50,7 @@ var imports = map[string][]string{
 		cli + "config", cli + "display", cli + "failure", cli + "farside", cli + "locate", cli + "mounts",
 		cli + "server", cli + "terminal", "control", "folder", "internal/survey", "node", "replica",
 	},
-	cli + "child": {cli + "display", cli + "failure", cli + "terminal"},
+	cli + "child": {cli + "display", cli + "failure", cli + "terminal", "internal/process"},
 	cli + "config": {
 		cli + "display", cli + "failure", cli + "locate", cli + "patterns", "control", "folder", "fusefs", "node",
 		"durable", "internal/machine", "internal/relay", "members", "reconcile", "replica", "service",
@@ -58,9 +58,9 @@ var imports = map[string][]string{
 	cli + "conflicts":  {cli + "display", cli + "failure", "control", "reconcile"},
 	cli + "display":    {"control", "internal/health"},
 	cli + "failure":    nil,
-	cli + "localnodes": {cli + "config", cli + "display", cli + "failure", cli + "locate", "control", "internal/sleep"},
+	cli + "localnodes": {cli + "config", cli + "display", cli + "failure", cli + "locate", "control", "internal/process", "internal/sleep"},
 	cli + "locate":     {cli + "display", cli + "failure", "control", "folder"},
-	cli + "lockrun":    {cli + "child", cli + "display", cli + "failure", cli + "terminal", "control", "internal/sleep"},
+	cli + "lockrun":    {cli + "child", cli + "display", cli + "failure", cli + "terminal", "control", "internal/process", "internal/sleep"},
 	cli + "patterns":   {cli + "display", cli + "failure", cli + "locate", "control", "folder", "ignore", "beneath", "internal/rules", "internal/sleep"},
 	cli + "server": {
 		cli + "buildinfo", cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns",
@@ -72,7 +72,7 @@ var imports = map[string][]string{
 		cli + "terminal", "chores", "control", "internal/sleep", "node", "service", "syncproto/sshconn", "web",
 	},
 	cli + "manage": {
-		cli + "buildinfo", cli + "host", cli + "mounts",
+		cli + "buildinfo", cli + "host", cli + "mounts", "internal/process",
 		cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns", cli + "server",
 		cli + "terminal", "control", "folder", "internal/offers", "internal/sleep", "members", "node", "service", "web",
 		"internal/machine",
@@ -331,6 +331,7 @@ var imports = map[string][]string{
 	"internal/flock":    nil,
 	"internal/private":  nil,
 	"internal/userdirs": nil,
+	"internal/process":  nil,
 	"internal/settle":   {"control"}, // for tests alone
 	"locking":           {"wire"},
 	"locking/desk":      {"chores", "locking", "locking/quorum", "internal/sleep"},

@@ -18,10 +18,10 @@ import (
 	"time"
 
 	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/localnodes"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 	"resonate/internal/level"
+	"resonate/internal/process"
 )
 
 // TestClusterRun runs a cluster by the one command, calls it as a client without a node does, and runs it again.
@@ -72,7 +72,7 @@ func runningCluster(t *testing.T, root string) (wants func(status, node int, tok
 	cmd := exec.Command(exe, "cluster", "run", "-dir", root, "-http", "https://127.0.0.1:0")
 	cmd.Args[0] = "resonate" // by this name the test binary is the program
 	cmd.Env = append(os.Environ(), envLocks+"="+clusterLocks, "GORACE=atexit_sleep_ms=0", "DBUS_SESSION_BUS_ADDRESS=")
-	cmd.SysProcAttr = localnodes.Detached()
+	cmd.SysProcAttr = process.Background.Attributes()
 	var errs bytes.Buffer
 	cmd.Stderr = &errs
 	out, err := cmd.StdoutPipe()

@@ -21,6 +21,7 @@ import (
 	"resonate/cmd/resonate/internal/localnodes"
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/process"
 	"resonate/internal/settle"
 )
 
@@ -129,7 +130,7 @@ func (d *daemon) launch(env ...string) {
 		limit := []string{"-c", `ulimit -n "$0" && exec "$@"`, strconv.Itoa(d.maxFiles), d.c.program(exe)}
 		cmd = exec.Command("sh", append(limit, cmd.Args[1:]...)...)
 	}
-	cmd.Env, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = d.environment(), log, log, localnodes.Detached()
+	cmd.Env, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = d.environment(), log, log, process.Background.Attributes()
 	if err := cmd.Start(); err != nil {
 		d.c.t.Fatal(err)
 	}

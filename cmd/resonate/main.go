@@ -21,7 +21,21 @@ func main() {
 	}
 	ctx, restore := signal.NotifyContext(context.Background(), signals...)
 	context.AfterFunc(ctx, restore) // a second signal kills
-	os.Exit(run(ctx, os.Args[1:], console{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Getenv}))
+	c := terminal.OfProcess()
+	if len(os.Args) == 1 && terminal.OwnsWindow() {
+		os.Exit(runByClick(ctx, c))
+	}
+	os.Exit(run(ctx, os.Args[1:], c))
+}
+
+// runByClick opens the page after a double click on the program. The window closes with the process, so an error stays
+// until the user has read it.
+func runByClick(ctx context.Context, c console) int {
+	code := run(ctx, []string{"web", "-open"}, c)
+	if code != exitDone && ctx.Err() == nil {
+		_, _ = terminal.Confirm(ctx, c, "Press Enter to close this window. ")
+	}
+	return code
 }
 
 // console is short for the type that every command takes.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 
 	"resonate/cmd/resonate/internal/conflicts"
@@ -14,6 +13,7 @@ import (
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
+	"resonate/internal/process"
 )
 
 // merge runs the user's merge tool on temporary copies of both versions, and submits the result.
@@ -111,7 +111,7 @@ func (q conflictCall) fetchInto(ctx context.Context, files mergeFiles, one contr
 
 // run runs the tool in the shell, on the terminal. It sets our variables, and those of git's mergetools.
 func (q conflictCall) run(ctx context.Context, tool string, files mergeFiles) error {
-	cmd := exec.CommandContext(ctx, "sh", "-c", tool)
+	cmd := process.Shell(ctx, tool)
 	cmd.Env = append(os.Environ(), "BASE="+files.base, "MINE="+files.mine, "LOCAL="+files.mine, "THEIRS="+files.theirs,
 		"REMOTE="+files.theirs, "MERGED="+files.merged)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = q.In, q.Out, q.Err

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/cmd/resonate/internal/localnodes"
 	"resonate/internal/level"
+	"resonate/internal/process"
 	"resonate/service"
 )
 
@@ -59,7 +59,7 @@ func newUserSession(t *testing.T) *userSession {
 	}
 	defer log.Close()
 	cmd := exec.Command("unshare", "--mount", "sh", "testdata/user-systemd.sh", u.root, fmt.Sprint(u.user))
-	cmd.Stderr, cmd.SysProcAttr = log, localnodes.Detached()
+	cmd.Stderr, cmd.SysProcAttr = log, process.Background.Attributes()
 	hold, err1 := cmd.StdinPipe()
 	up, err2 := cmd.StdoutPipe()
 	if err := errors.Join(err1, err2, cmd.Start()); err != nil {

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/cmd/resonate/internal/localnodes"
 	"resonate/internal/level"
+	"resonate/internal/process"
 )
 
 // locksDoc contains sessions. A line that starts with a machine's name and "$ " is a command, and its output follows.
@@ -187,7 +187,7 @@ func openShell(t *testing.T, which int, nodes []*daemon) *transcriptMachine {
 		t.Fatal(err)
 	}
 	cmd := exec.Command("bash", "--noprofile", "--norc")
-	cmd.Dir, cmd.SysProcAttr = d.dir, localnodes.Detached()
+	cmd.Dir, cmd.SysProcAttr = d.dir, process.Background.Attributes()
 	cmd.Env = append(d.environment(), "PATH="+filepath.Dir(d.c.program(exe))+":"+os.Getenv("PATH"))
 	in, err := cmd.StdinPipe()
 	if err != nil {

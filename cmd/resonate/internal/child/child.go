@@ -16,6 +16,7 @@ import (
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/terminal"
+	"resonate/internal/process"
 )
 
 // Program is a command that is run for the user.
@@ -43,7 +44,8 @@ func Find(argv []string) (Program, error) {
 // A Process is a running program.
 type Process struct {
 	cmd      *exec.Cmd
-	group    bool        // it leads a process group of its own
+	scope    process.Scope
+	group    *process.Group
 	Exited   chan int    // receives the exit code
 	started  chan error  // nil: it runs
 	signaled atomic.Bool // it was asked to exit
@@ -53,12 +55,13 @@ type Process struct {
 // process group, so that job control and input work for both. Otherwise it leads its own group, and signals also reach
 // its children.
 func (p Program) Start(c terminal.Console, env ...string) (*Process, error) {
-	r := &Process{cmd: exec.Command(p.path, p.args...), group: !p.Shared, Exited: make(chan int, 1), started: make(chan error, 1)}
+	r := &Process{cmd: exec.Command(p.path, p.args...), scope: process.Background, Exited: make(chan int, 1), started: make(chan error, 1)}
 	r.cmd.Args[0] = p.Name
 	r.cmd.Env = append(os.Environ(), env...)
 	r.cmd.Stdin, r.cmd.Stdout, r.cmd.Stderr = c.In, c.Out, c.Err
-	r.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: r.group}
-	stopWithParent(r.cmd.SysProcAttr)
+	if p.Shared {
+		r.scope = process.Foreground
+	}
 	go r.wait()
 	if err := <-r.started; err != nil {
 		code := exitCannotRun
@@ -75,7 +78,8 @@ func (p Program) Start(c terminal.Console, env ...string) (*Process, error) {
 func (r *Process) wait() {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	err := r.cmd.Start()
+	var err error
+	r.group, err = process.Start(r.cmd, r.scope)
 	r.started <- err
 	if err != nil {
 		return
@@ -86,44 +90,37 @@ func (r *Process) wait() {
 		code = ExitSignalBase + int(status.Signal())
 	}
 	r.waitForGroup(code)
+	r.group.Close()
 	r.Exited <- code
 }
 
 // waitForGroup waits for the rest of the process group after a request to stop: a shell exits at once, while the server
 // that it started may keep working. Children of a process that exited by itself are left running.
 func (r *Process) waitForGroup(code int) {
-	if !r.group {
-		return
-	}
-	if code == ExitSignalBase+int(syscall.SIGTERM) && !r.signaled.Load() {
+	if code == ExitSignalBase+int(syscall.SIGTERM) && !r.signaled.Load() && r.scope == process.Background {
 		r.Terminate() // someone else sent it, perhaps not to the whole group
 	}
-	for pause := time.Millisecond; r.signaled.Load() && groupRuns(r.cmd.Process.Pid); pause = min(2*pause, 200*time.Millisecond) {
+	for pause := time.Millisecond; r.signaled.Load() && r.group.Runs(); pause = min(2*pause, 200*time.Millisecond) {
 		time.Sleep(pause)
 	}
 }
 
 // Signal forwards a signal. It is no error if the process has just exited.
 func (r *Process) Signal(s os.Signal) {
-	number, ok := s.(syscall.Signal)
-	if number == syscall.SIGTERM || number == syscall.SIGINT || number == syscall.SIGQUIT {
+	if s == syscall.SIGTERM || s == syscall.SIGINT || s == syscall.SIGQUIT {
 		r.signaled.Store(true)
 	}
-	if r.group && ok {
-		_ = syscall.Kill(-r.cmd.Process.Pid, number)
-		return
-	}
-	_ = r.cmd.Process.Signal(s)
+	r.group.Signal(s)
 }
 
-// Terminate sends SIGTERM, and SIGCONT in case the process is stopped.
+// Terminate asks the program to exit. On Windows it ends it.
 func (r *Process) Terminate() {
-	r.Signal(syscall.SIGTERM)
-	r.Signal(syscall.SIGCONT)
+	r.signaled.Store(true)
+	r.group.Terminate()
 }
 
-// Kill sends SIGKILL.
-func (r *Process) Kill() { r.Signal(syscall.SIGKILL) }
+// Kill ends the program.
+func (r *Process) Kill() { r.group.Kill() }
 
 // Signals receives the signals that are meant for the child.
 type Signals struct {
@@ -134,9 +131,8 @@ type Signals struct {
 // TakeSignals catches signals until Restore. If the child shares our terminal, it gets SIGINT and SIGQUIT from there,
 // so these are not forwarded.
 func TakeSignals(shared bool) *Signals {
-	list := []os.Signal{syscall.SIGTERM, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGINT, syscall.SIGQUIT}
 	s := &Signals{C: make(chan os.Signal, 8), keys: make(chan os.Signal, 1)}
-	for _, one := range list {
+	for _, one := range process.Forwarded {
 		ch := s.C
 		if shared && (one == syscall.SIGINT || one == syscall.SIGQUIT) {
 			ch = s.keys

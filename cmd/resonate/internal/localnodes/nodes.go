@@ -14,20 +14,20 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
+	"resonate/internal/process"
 	"resonate/internal/sleep"
 )
 
 const (
 	// startTimeout limits the time until a new daemon answers.
 	startTimeout = time.Minute
-	// stopTimeout is the time between SIGTERM and SIGKILL.
+	// stopTimeout is the time between the request to stop and the kill.
 	stopTimeout = 10 * time.Second
 	// agreePoll is how often the nodes are asked while they are expected to agree.
 	agreePoll = 20 * time.Millisecond
@@ -48,6 +48,7 @@ type node struct {
 	args           []string // besides its folder and peers
 
 	cmd    *exec.Cmd
+	family *process.Group
 	ended  chan struct{} // closed when the child has ended
 	client *control.Client
 	listen string
@@ -91,13 +92,13 @@ func (n *node) start(ctx context.Context, peers, environment []string) error {
 	}
 	n.cmd.Env = environment
 	n.cmd.Stdout, n.cmd.Stderr = log, log
-	n.cmd.SysProcAttr = Detached()
-	if err := n.cmd.Start(); err != nil {
+	if n.family, err = process.Start(n.cmd, process.Background); err != nil {
 		return fmt.Errorf("start node %s: %w", n.name, err)
 	}
 	n.ended = make(chan struct{})
 	go func() { // ends with the child; stop waits for it
 		_ = n.cmd.Wait()
+		n.family.Close()
 		close(n.ended)
 	}()
 	return n.awaitStart(ctx)
@@ -208,29 +209,35 @@ func (d *group) converge(ctx context.Context) error {
 	}
 }
 
-// stop stops the nodes with SIGTERM, and kills those that do not exit in time.
+// stop stops the nodes, and kills those that do not exit in time.
 func (d *group) stop() {
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+	defer cancel()
+	var all sync.WaitGroup
 	for _, n := range d.nodes {
-		if n.client != nil {
-			n.client.Close()
-		}
-		if n.ended != nil {
-			_ = n.cmd.Process.Signal(syscall.SIGTERM) // it may have ended already
-		}
+		all.Go(func() {
+			if n.ended != nil && !n.stop(ctx) {
+				d.printf("node %s did not exit within %v, and was killed; its log is %s", n.name, stopTimeout, display.Name(n.log))
+			}
+		})
 	}
-	late := time.After(stopTimeout)
-	for _, n := range d.nodes {
-		if n.ended == nil {
-			continue
-		}
-		select {
-		case <-n.ended:
-			continue
-		case <-late:
-			late = time.After(0) // all nodes share one deadline
-		}
-		d.printf("node %s did not exit within %v, and was killed; its log is %s", n.name, stopTimeout, display.Name(n.log))
-		_ = n.cmd.Process.Kill()
-		<-n.ended
+	all.Wait()
+}
+
+// stop stops the daemon. It reports false if it had to kill it, because ctx was done first.
+func (n *node) stop(ctx context.Context) bool {
+	if n.client != nil {
+		defer n.client.Close()
 	}
+	if !n.exited() && (n.client == nil || n.client.Stop(ctx) != nil) && !n.exited() {
+		n.family.Terminate()
+	}
+	select {
+	case <-n.ended:
+		return true
+	case <-ctx.Done():
+	}
+	n.family.Kill()
+	<-n.ended
+	return false
 }

@@ -14,6 +14,7 @@ import (
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
+	"resonate/internal/process"
 )
 
 // keepTimeout limits the final renewal of a lock that outlives this process.
@@ -42,7 +43,7 @@ func With(c terminal.Console, locker control.Locker, argv []string, do func(*Gua
 	if err != nil {
 		return err
 	}
-	p.Shared = terminal.Is(c.In) || child.InForeground() // decided now: we may move to the background while we wait
+	p.Shared = terminal.Is(c.In) || process.InForeground() // decided now: we may move to the background while we wait
 	signals := child.TakeSignals(p.Shared)
 	defer signals.Restore()
 	return do(&Guard{Console: c, locker: locker, program: p, signals: signals})

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"syscall"
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
@@ -15,6 +14,7 @@ import (
 	"resonate/cmd/resonate/internal/host"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
+	"resonate/internal/process"
 	"resonate/internal/sleep"
 )
 
@@ -122,7 +122,7 @@ func (m *Manager) reload(ctx context.Context, top string, keys []string, before 
 // hasExited reports whether the daemon that gave a status has stopped, and is not merely opening its node again.
 func (m *Manager) hasExited(ctx context.Context, daemon *control.Status) bool {
 	if !daemon.Hosted {
-		return errors.Is(syscall.Kill(daemon.PID, 0), syscall.ESRCH)
+		return !process.Exists(daemon.PID)
 	}
 	st, _ := m.host().Status(ctx) // a host that has exited has no folders
 	return st.At(daemon.Folder.Path).State != host.Running

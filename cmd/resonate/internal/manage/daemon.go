@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"resonate/cmd/resonate/internal/config"
@@ -18,6 +18,7 @@ import (
 	"resonate/cmd/resonate/internal/host"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
+	"resonate/internal/process"
 	"resonate/service"
 )
 
@@ -199,11 +200,14 @@ func (m *Manager) startDetached(ctx context.Context, logPath string, answers fun
 	if err != nil {
 		return err
 	}
-	defer log.Close()
-	cmd := exec.Command(program, args...)
-	cmd.Args[0], cmd.Dir, cmd.Env = "resonate", "/", slices.DeleteFunc(os.Environ(), notInherited)
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, &syscall.SysProcAttr{Setsid: true}
-	if err = cmd.Start(); err == nil {
+	cmd, err := process.Detach(func() *exec.Cmd {
+		cmd := exec.Command(program, args...)
+		cmd.Args[0], cmd.Dir, cmd.Env = "resonate", rootOf(logPath), slices.DeleteFunc(os.Environ(), notInherited)
+		cmd.Stdout, cmd.Stderr = log, log
+		return cmd
+	})
+	log.Close() // the child has its own
+	if err == nil {
 		err = awaitStart(ctx, answers, cmd, log.Name())
 	}
 	if err != nil && isNew {
@@ -211,6 +215,9 @@ func (m *Manager) startDetached(ctx context.Context, logPath string, answers fun
 	}
 	return err
 }
+
+// rootOf returns the root directory above path. A daemon works there, so that it keeps no other directory in use.
+func rootOf(path string) string { return filepath.VolumeName(path) + string(filepath.Separator) }
 
 // notInherited reports whether a variable of this process would override a daemon's configuration, or connect it to
 // this process's service manager.

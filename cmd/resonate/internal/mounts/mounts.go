@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"resonate/cmd/resonate/internal/locate"
 )
@@ -19,7 +18,13 @@ var usualPlaces = []string{"/media", "/mnt", "/run/media", "/Volumes"}
 func LacksDisk(path string) bool {
 	fstab, _ := os.ReadFile("/etc/fstab") // not every system has one
 	path = locate.RealPath(path)
-	return lacksDisk(path, mountPoint(path), slices.Concat(usualPlaces, listed(string(fstab))))
+	return lacksDrive(path) || lacksDisk(path, mountPoint(path), slices.Concat(usualPlaces, listed(string(fstab))))
+}
+
+// lacksDrive reports whether a path begins with a drive letter or a share that is not there.
+func lacksDrive(path string) bool {
+	_, err := os.Stat(filepath.VolumeName(path) + string(filepath.Separator))
+	return err != nil
 }
 
 func lacksDisk(path, mounted string, places []string) bool {
@@ -50,18 +55,7 @@ func IsMountPoint(dir string) bool {
 // Apart reports whether path is on a file system that has neither other nor the root directory.
 func Apart(path, other string) bool {
 	at := mountPoint(locate.RealPath(path))
-	return at != "/" && at != mountPoint(locate.RealPath(other))
-}
-
-// mountPoint returns the top directory of the file system that has an absolute path without links, or would have it.
-func mountPoint(path string) string {
-	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
-		var here, above syscall.Stat_t
-		if syscall.Stat(path, &here) == nil && syscall.Stat(filepath.Dir(path), &above) == nil && here.Dev != above.Dev {
-			break
-		}
-	}
-	return path
+	return at != systemRoot() && at != mountPoint(locate.RealPath(other))
 }
 
 // IsEmpty reports whether a directory has no entries, or cannot be read.

@@ -70,7 +70,7 @@ func (s *Screen) Width() int {
 // LogOutput returns the writer for log lines, and its Screen if stderr is a terminal.
 func LogOutput(stderr io.Writer) (io.Writer, *Screen) {
 	f, ok := stderr.(*os.File)
-	if !ok || !term.IsTerminal(int(f.Fd())) {
+	if !ok || !Is(f) || !takesEscapes(f) {
 		return stderr, nil
 	}
 	s := &Screen{out: f, FD: int(f.Fd())}

@@ -9,9 +9,7 @@ import (
 	"io"
 	"os"
 	"strings"
-	"syscall"
 
-	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 )
 
@@ -62,9 +60,5 @@ type Console struct {
 // Attended reports whether a person can answer a question on standard error. A job in the background of a shell would
 // be stopped for reading the answer.
 func Attended(c Console) bool {
-	if !Is(c.In) || !Is(c.Err) {
-		return false
-	}
-	foreground, err := unix.IoctlGetInt(int(c.In.(*os.File).Fd()), unix.TIOCGPGRP)
-	return err == nil && foreground == syscall.Getpgrp()
+	return Is(c.In) && Is(c.Err) && inForeground(c.In.(*os.File))
 }

@@ -1,6 +1,6 @@
 //go:build !portable
 
-package child
+package process
 
 import (
 	"bytes"
@@ -10,7 +10,8 @@ import (
 	"syscall"
 )
 
-// stopWithParent makes the process get SIGTERM if we are killed, because nobody renews its lock then.
+// stopWithParent makes the process get SIGTERM if we are killed. It also gets that when the thread that
+// started it exits: see PR_SET_PDEATHSIG in prctl(2).
 func stopWithParent(a *syscall.SysProcAttr) { a.Pdeathsig = syscall.SIGTERM }
 
 // groupRuns reports whether any process of a group is running. kill(2) also finds zombies, which the first process of a

@@ -1,10 +1,10 @@
-//go:build !linux || portable
+//go:build unix && (!linux || portable)
 
-package child
+package process
 
 import "syscall"
 
-// stopWithParent does nothing here: if we are killed, the process keeps running without its lock.
+// stopWithParent does nothing here: if we are killed, the process keeps running.
 func stopWithParent(*syscall.SysProcAttr) {}
 
 // InForeground is unknown here, so a command whose input is no terminal cannot prompt on one.

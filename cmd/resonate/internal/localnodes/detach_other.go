@@ -1,9 +1,0 @@
-//go:build !linux
-
-package localnodes
-
-import "syscall"
-
-// Detached puts a child into its own process group, so that Ctrl-C reaches only the parent, which stops its children in
-// order.
-func Detached() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
