@@ -213,7 +213,7 @@ var imports = map[string][]string{
 		"replica/internal/loop", "replica/internal/pathset", "textmerge", "transfer",
 	},
 	"replica/internal/metadata": {
-		"beneath", "folder", "index", "merkle", "replica/internal/catalog", "replica/internal/fsclock",
+		"beneath", "folder", "index", "internal/macattr", "merkle", "replica/internal/catalog", "replica/internal/fsclock",
 	},
 	"replica/internal/mountlock": {
 		"folder", "index", "locking", "locking/desk", "merkle", "reconcile", "replica/internal/barriers",
@@ -327,6 +327,7 @@ var imports = map[string][]string{
 	"examples/payment":  nil,
 	"internal/level":    nil, // for tests alone
 	"internal/sleep":    nil,
+	"internal/macattr":  nil,
 	"internal/errkind":  nil,
 	"internal/flock":    nil,
 	"internal/private":  nil,

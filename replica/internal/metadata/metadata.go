@@ -116,6 +116,9 @@ func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk
 		}
 		disk.Refused += name + "\x00"
 	}
+	if rewritten && (!sameFile || have.XattrHash == disk.XattrHash) {
+		attrs.Xattrs = withLabels(attrs.Xattrs, mine.Xattrs)
+	}
 	slices.SortFunc(attrs.Xattrs, func(a, b merkle.Xattr) int { return strings.Compare(a.Name, b.Name) })
 	return &attrs
 }
