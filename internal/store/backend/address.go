@@ -96,7 +96,7 @@ func (a *Address) setSFTP(u *url.URL) error {
 	if _, has := u.User.Password(); has {
 		return errors.New("the store's address must not have a password: let ssh log in with a key")
 	}
-	if a.User != "" && !plainWord(strings.ReplaceAll(a.User, "@", "a")) {
+	if a.User != "" && !PlainWord(strings.ReplaceAll(a.User, "@", "a")) {
 		return errors.New("the user in the store's address may have only letters, digits and . _ - @")
 	}
 	if u.Path == "" || u.RawQuery != "" {
@@ -114,11 +114,11 @@ func (a *Address) setS3(u *url.URL) error {
 	}
 	a.Kind = S3
 	a.Bucket, a.Path, _ = strings.Cut(strings.TrimPrefix(path.Clean("/"+u.Path), "/"), "/")
-	if !plainWord(a.Bucket) {
+	if !PlainWord(a.Bucket) {
 		return errors.New("the store's address needs the service's host and a bucket: s3://HOST/BUCKET/PREFIX")
 	}
 	var has bool
-	if a.Region, has = strings.CutPrefix(u.RawQuery, "region="); u.RawQuery != "" && !(has && plainWord(a.Region)) {
+	if a.Region, has = strings.CutPrefix(u.RawQuery, "region="); u.RawQuery != "" && !(has && PlainWord(a.Region)) {
 		return errors.New("the only parameter of an S3 address is ?region=REGION")
 	}
 	return nil
@@ -126,7 +126,7 @@ func (a *Address) setS3(u *url.URL) error {
 
 // checkServer checks the host and the port. Neither can then pass for an option of ssh, or mean anything to a shell.
 func (a *Address) checkServer() error {
-	if !plainWord(a.Host) && net.ParseIP(a.Host) == nil {
+	if !PlainWord(a.Host) && net.ParseIP(a.Host) == nil {
 		return errors.New("the store's address has no valid host: " + addressForms)
 	}
 	if port, err := strconv.ParseUint(a.Port, 10, 16); a.Port != "" && (err != nil || port == 0) {
@@ -135,7 +135,9 @@ func (a *Address) checkServer() error {
 	return nil
 }
 
-func plainWord(s string) bool {
+// PlainWord reports whether s can be a host, a bucket or a region: letters, digits and _, and after the first also
+// dots and dashes.
+func PlainWord(s string) bool {
 	ok, _ := regexp.MatchString(`^\w[\w.-]*$`, s)
 	return ok
 }

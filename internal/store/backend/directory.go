@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"resonate/durable"
+	"resonate/internal/errkind"
 )
 
 // NewDirectory returns the backend for a directory of this machine. It keeps nothing open between calls, so the disk
@@ -21,12 +22,16 @@ type directory string
 func (d directory) Close() error { return nil }
 
 func (d directory) Use(_ context.Context, create bool, f func(Files) error) error {
-	err := d.use(create, f)
-	var errno syscall.Errno
-	if errors.As(err, &errno) && errnoKinds[errno] != nil {
-		return Because(errnoKinds[errno], err)
+	switch err := d.use(create, f); {
+	case errkind.Is(err, syscall.ENOSPC, syscall.EDQUOT):
+		return Because(ErrFull, err)
+	case errkind.Is(err, syscall.EROFS):
+		return Because(ErrReadOnly, err)
+	case errkind.Is(err, syscall.EIO, syscall.ENODEV, syscall.ENXIO, syscall.ENOTCONN, syscall.ESTALE, syscall.EHOSTDOWN):
+		return Because(ErrAway, err)
+	default:
+		return err
 	}
-	return err
 }
 
 func (d directory) use(create bool, f func(Files) error) error {
@@ -58,7 +63,7 @@ func (l localFiles) SyncDir(name string) error { return syncDir(filepath.Join(l.
 // syncDir flushes a directory, unless its file system has no such call, as some network file systems have not.
 func syncDir(dir string) error {
 	err := durable.SyncDir(dir)
-	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
+	if errkind.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
 		return nil
 	}
 	return err

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
+	"unicode"
 )
 
 // The kinds of errors, for errors.Is.
@@ -61,3 +63,10 @@ func (op Op) Failed(name string, err error) error {
 // Because returns an error of the given kind, with the text of its cause. It does not wrap the cause: a directory that
 // does not exist must not pass for a missing object.
 func Because(kind error, cause any) error { return fmt.Errorf("%w (%v)", kind, cause) }
+
+// Quote makes the words of a server fit for a message: one short line without control characters.
+func Quote(text string) string {
+	const most = 300 // characters
+	words := strings.FieldsFunc(strings.ToValidUTF8(text, " "), func(r rune) bool { return !unicode.IsPrint(r) })
+	return fmt.Sprintf("%.*s", most, strings.Join(words, " "))
+}

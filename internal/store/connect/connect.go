@@ -2,23 +2,25 @@
 package connect
 
 import (
-	"fmt"
-
 	"resonate/internal/store/backend"
+	"resonate/internal/store/s3"
+	"resonate/internal/store/sftp"
 )
 
 // Options say how to reach a store.
 type Options struct {
 	Credentials backend.Credentials // for S3
 	Meter       backend.Meter
-	Prompts     bool // ssh may ask questions on the terminal; never for a daemon
 }
 
 // Open returns the backend for an address. It makes no request: a backend connects when it is used, and again after it
 // has lost its connection.
 func Open(a backend.Address, o Options) (backend.Backend, error) {
-	if a.Kind != backend.Directory {
-		return nil, fmt.Errorf("open %s: only a directory can hold a store", a)
+	switch a.Kind {
+	case backend.S3:
+		return s3.New(a, o.Credentials, o.Meter)
+	case backend.SFTP:
+		return sftp.New(a, o.Meter), nil
 	}
 	return backend.NewDirectory(a.Path, o.Meter), nil
 }

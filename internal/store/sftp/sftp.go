@@ -1,0 +1,212 @@
+// Package sftp is the backend for a directory on an SFTP server. It runs the user's ssh program, with the user's
+// configuration and keys, and starts it again when the connection is lost.
+package sftp
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pkg/sftp"
+
+	"resonate/internal/sshlogin"
+	"resonate/internal/store/backend"
+	"resonate/syncproto/sshconn"
+)
+
+const (
+	// cancelGrace is how long a cancelled call may clean up. SFTP cannot cancel a request, so the connection is then
+	// closed.
+	cancelGrace = time.Second
+	// maxReceived is how many bytes the server may send before any call ends. It bounds a listing, which package sftp
+	// collects in memory.
+	maxReceived = 256 << 20
+)
+
+// New returns the backend for an address of the kind SFTP.
+func New(a backend.Address, m backend.Meter) backend.Backend {
+	target := sshlogin.Target{User: a.User, Host: a.Host, Port: a.Port}
+	return newBackend(target, a.Path, m, func(ctx context.Context) (io.ReadWriteCloser, error) {
+		return sshconn.DialCommand(ctx, target.Subsystem("sftp"))
+	})
+}
+
+type dialer func(context.Context) (io.ReadWriteCloser, error)
+
+func newBackend(target sshlogin.Target, dir string, m backend.Meter, dial dialer) backend.Backend {
+	s := &server{target: target, dir: dir, dial: dial, turn: make(chan struct{}, 1)}
+	s.silence.Expired = func() { s.hangUp(backend.ErrSilent) }
+	return backend.OnVolume(s, s.silence.Excuse(m))
+}
+
+// A server is a backend.Volume with at most one session, which all calls share.
+type server struct {
+	target  sshlogin.Target
+	dir     string
+	dial    dialer
+	silence backend.Silence
+
+	turn    chan struct{} // held to start a session
+	current atomic.Pointer[session]
+}
+
+// Use implements backend.Volume.
+func (s *server) Use(ctx context.Context, create bool, f func(backend.Files) error) error {
+	s.silence.Wait()
+	defer s.silence.Done()
+	for first := true; ; first = false {
+		session, fresh, err := s.connect(ctx)
+		if err != nil {
+			return s.explain(ctx, err)
+		}
+		err = session.use(ctx, func() error { return files{session.client, s.dir}.use(create, f) })
+		lost := session.lost()
+		if err == nil || lost == nil {
+			return err
+		}
+		// A connection that was idle may have died long ago, for example while this machine slept.
+		if !first || ctx.Err() != nil || fresh && errors.Is(lost, backend.ErrSilent) {
+			return s.explain(ctx, lost)
+		}
+	}
+}
+
+// explain gives the loss of a connection its kind.
+func (s *server) explain(ctx context.Context, err error) error {
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case errors.Is(err, backend.ErrSilent) || errors.Is(err, backend.ErrTooMany):
+		return err
+	case sshlogin.Refused(err):
+		return backend.Because(backend.ErrDenied, s.target.Explain(err))
+	}
+	return backend.Because(backend.ErrAway, backend.Quote(err.Error()))
+}
+
+// connect returns a session that is not known to be lost, and whether it is new.
+func (s *server) connect(ctx context.Context) (_ *session, fresh bool, err error) {
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return nil, false, ctx.Err()
+	}
+	if old := s.current.Load(); old != nil && old.lost() == nil {
+		return old, false, nil
+	}
+	s.Close()
+	pipe, err := s.dial(ctx)
+	if err != nil {
+		return nil, false, err
+	}
+	n := &session{pipe: pipe, silence: &s.silence}
+	s.current.Store(n)
+	s.silence.Heard() // a new connection has the whole time
+	err = n.use(ctx, func() (err error) {
+		n.client, err = sftp.NewClientPipe(n, n, sftp.UseFstat(true))
+		return err
+	})
+	if err != nil {
+		n.end(err)
+		return nil, false, n.lost()
+	}
+	return n, true, nil
+}
+
+func (s *server) hangUp(cause error) {
+	if session := s.current.Load(); session != nil {
+		session.end(cause)
+	}
+}
+
+// Close implements backend.Volume.
+func (s *server) Close() error {
+	s.hangUp(errClosed)
+	if old := s.current.Swap(nil); old != nil && old.client != nil {
+		old.client.Close() // waits for its goroutine
+	}
+	return nil
+}
+
+var errClosed = errors.New("the connection was closed")
+
+// A session is one run of ssh. It is also the pipe of its client.
+type session struct {
+	pipe     io.ReadWriteCloser
+	silence  *backend.Silence
+	client   *sftp.Client
+	received atomic.Int64 // since a call has ended
+
+	mu    sync.Mutex
+	cause error // why it has ended
+}
+
+// use runs f, and ends the session if f does not return soon after ctx is done.
+func (s *session) use(ctx context.Context, f func() error) error {
+	returned := make(chan struct{})
+	defer close(returned)
+	defer s.received.Store(0)
+	defer context.AfterFunc(ctx, func() {
+		select {
+		case <-returned:
+		case <-time.After(cancelGrace):
+			s.end(errClosed)
+		}
+	})()
+	return f()
+}
+
+// end closes the pipe, and keeps the first cause.
+func (s *session) end(cause error) {
+	s.mu.Lock()
+	if s.cause == nil {
+		s.cause = cause
+	}
+	s.mu.Unlock()
+	s.pipe.Close()
+}
+
+func (s *session) lost() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.cause
+}
+
+func (s *session) Read(p []byte) (int, error) {
+	n, err := s.pipe.Read(p)
+	if n > 0 {
+		s.silence.Heard()
+	}
+	if s.received.Add(int64(n)) > maxReceived {
+		n, err = 0, backend.ErrTooMany
+	}
+	return n, s.check(err)
+}
+
+func (s *session) Write(p []byte) (int, error) {
+	n, err := s.pipe.Write(p)
+	return n, s.check(err)
+}
+
+// check ends the session after an error of the pipe. The client never sees io.EOF from it, which it would take for the
+// end of a file or of a listing.
+func (s *session) check(err error) error {
+	if err == nil {
+		return nil
+	}
+	if err == io.EOF {
+		err = errClosed
+	}
+	s.end(err)
+	return errClosed
+}
+
+// Close is called by the client, when it cannot read or understand an answer.
+func (s *session) Close() error {
+	s.end(errors.New("the server does not speak SFTP, or its login prints text"))
+	return nil
+}
