@@ -1,6 +1,15 @@
 package folder
 
-import "syscall"
+import (
+	"io/fs"
+	"syscall"
+)
 
-// ctimeOf returns when an inode last changed, in nanoseconds since 1970.
-func ctimeOf(st *syscall.Stat_t) int64 { return st.Ctim.Nano() }
+// ctimeOf returns when a file last changed, in nanoseconds since 1970, and its number of names, if fi has them.
+func ctimeOf(fi fs.FileInfo) (ctime int64, links uint64, known bool) {
+	st, known := fi.Sys().(*syscall.Stat_t)
+	if !known {
+		return 0, 0, false
+	}
+	return st.Ctim.Nano(), uint64(st.Nlink), true
+}

@@ -31,12 +31,12 @@ func refuseNested(o Options, dir string) error {
 		}
 		switch {
 		case there == at:
-		case Below(there)(at):
+		case within(there, at):
 			if !ignoresInner(o, there, state, at) {
 				return &NestedError{fmt.Sprintf("folder %s is inside the synced folder %s", dir, other),
 					"move it out, or ignore it there; if that folder is no longer synced: resonate forget-folder " + other}
 			}
-		case Below(at)(there):
+		case within(at, there):
 			if !ignoresInner(o, at, filepath.Join(home, "none"), there) {
 				rel, _ := filepath.Rel(at, there)
 				return &NestedError{fmt.Sprintf("folder %s contains the synced folder %s", dir, rel), fmt.Sprintf(

@@ -4,7 +4,6 @@ import (
 	"io/fs"
 	"maps"
 	"sync"
-	"syscall"
 
 	"resonate/index"
 )
@@ -55,16 +54,16 @@ func (o *OwnWrites) Renamed(path string, ctime int64) {
 // Has reports whether the file at path is still the one that the daemon put there.
 func (o *OwnWrites) Has(path string, inode uint64, fi fs.FileInfo) bool {
 	f, ok := o.at(path)
-	st, _ := fi.Sys().(*syscall.Stat_t)
-	return ok && f.is(inode, fi) && (f.renamed == 0 || st == nil || st.Nlink > 1 || f.renamed == ctimeOf(st))
+	ctime, links, known := ctimeOf(fi)
+	return ok && f.is(inode, fi) && (f.renamed == 0 || !known || links > 1 || f.renamed == ctime)
 }
 
 // Untouched is Has for a file in a directory that was not watched until now. Attribute changes there raised no event,
 // so the ctime must match too. A file keeps its ctime when its directory is moved into place.
 func (o *OwnWrites) Untouched(path string, inode uint64, fi fs.FileInfo) (content, attributes bool) {
 	f, ok := o.at(path)
-	st, _ := fi.Sys().(*syscall.Stat_t)
-	content = ok && f.is(inode, fi) && st != nil && f.ctime == ctimeOf(st)
+	ctime, _, known := ctimeOf(fi)
+	content = ok && f.is(inode, fi) && known && f.ctime == ctime
 	return content, content && !f.racy
 }
 

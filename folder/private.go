@@ -50,24 +50,33 @@ func findOurs(root string, o Options) ownPaths {
 // refuseOurs returns an error if all of dir is resonate's own.
 func refuseOurs(o Options, dir string) error {
 	at := resolved(dir)
-	if i := strings.Index(at+"/", "/"+StateDir+"/"); i >= 0 {
+	if i := strings.Index(filepath.ToSlash(at)+"/", "/"+StateDir+"/"); i >= 0 {
 		return fmt.Errorf("folder %s belongs to resonate itself, which stores the data of %s there: name another folder with -dir", dir, at[:i])
 	}
 	for _, home := range []string{o.StateHome, o.ConfigHome, o.RuntimeDir} {
 		if home == "" {
 			continue
 		}
-		if home = resolved(filepath.Join(home, programDir)); Below(home)(at) {
+		if home = resolved(filepath.Join(home, programDir)); within(home, at) {
 			return fmt.Errorf("folder %s belongs to resonate itself, which keeps its state or settings in %s: name another folder with -dir", dir, home)
 		}
 	}
 	return nil
 }
 
+// within reports whether an absolute path is at or below the directory dir.
+func within(dir, path string) bool {
+	rel, err := filepath.Rel(dir, path)
+	return err == nil && filepath.IsLocal(rel)
+}
+
 // resolved follows the symbolic links in a path, as far as it exists.
 func resolved(path string) string {
-	if at, err := filepath.EvalSymlinks(path); err == nil || filepath.Dir(path) == path {
+	if at, err := filepath.EvalSymlinks(path); err == nil {
 		return at
+	}
+	if filepath.Dir(path) == path { // a drive that is not there
+		return path
 	}
 	return filepath.Join(resolved(filepath.Dir(path)), filepath.Base(path))
 }
@@ -84,7 +93,7 @@ func (s *ownPaths) rule(path, name string) *ignore.Rule {
 	case name == StateDir, s.homes[path]:
 		is = true
 	case name == programDir:
-		is = endsWith(dir, ".config") || endsWith(dir, ".local/state")
+		is = endsWith(dir, ".config") || endsWith(dir, ".local/state") || endsWith(dir, "AppData/Local")
 	case endsWith(dir, programDir):
 		_, err := merkle.ParseNodeID(strings.TrimSuffix(name, ".sock"))
 		is = err == nil || name == sshconn.TrustedKeys

@@ -103,7 +103,7 @@ func (l *Intents) name(generation uint64) string {
 // begin opens the next generation in place of the current one, which it leaves open.
 func (l *Intents) begin() error {
 	next := l.generation + 1
-	f, err := os.OpenFile(l.name(next), os.O_WRONLY|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := os.OpenFile(l.name(next), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) // Windows cannot truncate with O_APPEND
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (l *Intents) begin() error {
 	return nil
 }
 
-// Append appends intents with one write(2), so that they survive the death of the process once it has returned. They
+// Append appends intents with one system call, so that they survive the death of the process once it has returned. They
 // survive a loss of power only after Sync, or syncfs(2) of the file system. After an error none is in the log.
 func (l *Intents) Append(intents ...Intent) error {
 	size := 0
@@ -132,7 +132,7 @@ func (l *Intents) Append(intents ...Intent) error {
 	if l.torn != nil {
 		return fmt.Errorf("append intents: log ends in a torn record: %w", l.torn)
 	}
-	if _, err := l.file.Write(b); err != nil {
+	if _, err := l.file.WriteAt(b, l.size); err != nil {
 		if cut := l.file.Truncate(l.size); cut != nil { // a partial record would hide all later ones
 			l.torn = errors.Join(err, cut)
 		}
@@ -242,7 +242,7 @@ func (l *Intents) SyncEarlier() error {
 }
 
 func syncUnlessEmpty(name string) error {
-	f, err := os.Open(name)
+	f, err := os.OpenFile(name, os.O_WRONLY, 0) // Windows flushes only a file that is open for writing
 	if err != nil {
 		return err
 	}

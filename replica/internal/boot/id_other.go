@@ -1,13 +1,6 @@
-//go:build !darwin && !freebsd
+//go:build !linux && !darwin && !freebsd
 
 package boot
 
-import (
-	"os"
-	"strings"
-)
-
-func systemID() string {
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // only Linux has it
-	return strings.TrimSpace(string(id))
-}
+// systemID returns no ID. Windows has none that is documented, so there a kill counts as a loss of power.
+func systemID() string { return "" }
