@@ -29,9 +29,16 @@ type Searcher interface {
 	Search(path string, content merkle.Hash, size int64) error
 }
 
+// A BriefSource is a Source whose open files may get in the way of other programs.
+type BriefSource interface {
+	// Brief reports whether a file must be closed before Serve waits for the stream or for the next request.
+	Brief() bool
+}
+
 // A server answers one block stream.
 type server struct {
-	src Source
+	src   Source
+	brief bool // see BriefSource
 
 	mu      sync.Mutex  // held while answering a request or closing the cached file
 	idle    *time.Timer // closes the cached file
@@ -55,6 +62,9 @@ const keepOpen = 2 * time.Second
 func Serve(stream io.ReadWriter, src Source) error {
 	s := &server{packer: newPacker(stream, maxBlockFrame), src: src}
 	s.packer.line, _ = stream.(Line)
+	if b, ok := src.(BriefSource); ok {
+		s.brief = b.Brief()
+	}
 	s.pause = time.AfterFunc(burstPause, s.endBurst)
 	defer func() {
 		s.pause.Stop()
@@ -137,6 +147,9 @@ func (s *server) reply(m Message) (err error) {
 }
 
 func (s *server) flush() error {
+	if s.brief {
+		s.close()
+	}
 	frames := s.replies
 	if s.replies = s.replies[:0]; len(frames) == 0 {
 		return nil
