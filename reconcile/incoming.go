@@ -113,7 +113,7 @@ func (f *Facts) Plan() Plan {
 	if f.restores() {
 		return Plan{Entry: f.Place.Agreed}
 	}
-	plan := Merge(f.Path, f.Place.Agreed, f.Told.Entry)
+	plan := keepsMetadata(Merge(f.Path, f.Place.Agreed, f.Told.Entry), f.Place.Agreed, f.Told.Entry)
 	if f.Place.Yields || f.Place.Resolved && plan.Copy != nil {
 		return Plan{Entry: f.Told.Entry}
 	}
@@ -121,7 +121,7 @@ func (f *Facts) Plan() Plan {
 		!mine.IsDir() && !merkle.SameContent(mine, plan.Entry) {
 		plan.Copy, plan.CopyPath = mine, ConflictPath(f.Path, mine)
 	}
-	if plan.Copy != nil && gitNeedsNoCopy(f.Path, f.Place.Agreed, f.Told.Entry) {
+	if a, b := f.Place.Agreed, f.Told.Entry; plan.Copy != nil && (gitNeedsNoCopy(f.Path, a, b) || desktopNeedsNoCopy(f.Path, a, b)) {
 		return Plan{Entry: plan.Entry}
 	}
 	put := f.Place.Put != nil && merkle.SameEntry(f.Place.Put, plan.Copy)

@@ -1,0 +1,24 @@
+package reconcile
+
+import (
+	"slices"
+	"strings"
+
+	"resonate/merkle"
+)
+
+// desktopFiles are what Finder and Explorer write into the directories that they show, on each machine by itself.
+var desktopFiles = []string{".DS_Store", "Thumbs.db", "desktop.ini"}
+
+// isDesktopFile reports whether path names such a file. It is synced like any other, but is never merged, and the loser
+// of a conflict goes to the history. Merge stays as it is, so a node of an earlier release still converges: it makes
+// its copy, which all nodes then get.
+func isDesktopFile(path string) bool {
+	_, name := merkle.SplitPath(path)
+	return slices.ContainsFunc(desktopFiles, func(d string) bool { return strings.EqualFold(d, name) })
+}
+
+// desktopNeedsNoCopy reports whether two conflicting versions of a path are both such files.
+func desktopNeedsNoCopy(path string, a, b *merkle.Entry) bool {
+	return a.Kind == merkle.File && b.Kind == merkle.File && isDesktopFile(path)
+}
