@@ -37,6 +37,7 @@ type Rules struct {
 
 	mu      sync.Mutex
 	mounts  map[string]bool // mount points of other file systems; everything in them is ignored
+	links   map[string]bool // those of mounts that are links: see NoteLink
 	matcher *ignore.Matcher
 	ours    ownPaths
 	files   map[string]*ignore.File // by directory, where there is one
@@ -60,7 +61,7 @@ func newRules(root *beneath.Root, state string, o Options) (*Rules, error) {
 	}
 	s := &Rules{root: root, device: info.Device, mounts: make(map[string]bool), path: filepath.Join(state, ownRules), files: make(map[string]*ignore.File)}
 	s.unread, s.saves = make(map[string]bool), make(map[string]ruleSave)
-	s.deepest = make(map[string]bool)
+	s.deepest, s.links = make(map[string]bool), make(map[string]bool)
 	text, err := os.ReadFile(s.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read this machine's ignore patterns: %w", err)
@@ -120,7 +121,23 @@ func (s *Rules) NoteMount(dir string, device uint64) (news bool) {
 	return true
 }
 
-// Mounted reports whether another file system is mounted at dir.
+// NoteLink records whether path is a link that is left out like a mount, and reports whether that has changed.
+func (s *Rules) NoteLink(path string, is bool) (news bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.links[path] == is {
+		return false
+	}
+	if is {
+		s.links[path], s.mounts[path] = true, true
+	} else {
+		delete(s.links, path)
+		delete(s.mounts, path)
+	}
+	return true
+}
+
+// Mounted reports whether another file system is mounted at dir, or NoteLink has noted a link there.
 func (s *Rules) Mounted(dir string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -293,6 +310,7 @@ func (s *Rules) Forget(dir string) {
 	maps.DeleteFunc(s.unread, func(d string, _ bool) bool { return covers(d) })
 	maps.DeleteFunc(s.saves, func(d string, _ ruleSave) bool { return covers(d) })
 	maps.DeleteFunc(s.mounts, func(d string, _ bool) bool { return covers(d) })
+	maps.DeleteFunc(s.links, func(d string, _ bool) bool { return covers(d) })
 	maps.DeleteFunc(s.deepest, func(d string, _ bool) bool { return covers(d) })
 	s.matcher.Forget(dir)
 }

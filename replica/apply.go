@@ -42,6 +42,7 @@ func (r *Replica) apply(in *incoming, plan reconcile.Plan, flush flushFunc) (don
 func (r *Replica) putOf(in *incoming, e *merkle.Entry, over *change) (placer.Put, error) {
 	put := r.newPut(in.path, e, &in.content, over)
 	put.DirMTime, put.BusySince, put.Away = in.dirMTime, in.busy, in.away
+	put.Shelved = r.shelf.RefusesKind(e)
 	if !put.InPlace {
 		return put, nil
 	}
@@ -72,6 +73,10 @@ func (r *Replica) applyPut(in *incoming, put placer.Put, loser *merkle.Entry, fl
 	in.away = ""
 	if err := r.commitVersion(in, &p, loser); err != nil {
 		return false, err
+	}
+	if put.Shelved {
+		err := r.storeOffDisk(in, put.Entry)
+		return err == nil, err
 	}
 	r.finish(in, put.Entry)
 	return true, nil

@@ -143,7 +143,7 @@ func (r *Replica) commitSteps(p *placer.Prepared, keep func(placer.Displaced)) (
 	case placer.RemoveDir:
 		err = r.commitDirRemoval(p)
 	}
-	if cleared := p.Does == placer.Remove || p.Does == placer.RemoveDir; err != nil || !cleared || !p.Entry.Live() {
+	if cleared := p.Does == placer.Remove || p.Does == placer.RemoveDir; err != nil || !cleared || !p.Entry.Live() || p.Shelved {
 		return err
 	}
 	p.Expect = index.Disk{}

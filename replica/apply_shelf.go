@@ -27,9 +27,12 @@ func (r *Replica) isShelved(path string) bool {
 }
 
 // isAbsent reports whether the error of looking a path up means that nothing is there. A disk may refuse even to look
-// up a name that it cannot store.
+// up a name that it cannot store, and that this node knows only from its peers.
 func (r *Replica) isAbsent(path string, err error) bool {
-	return folder.Absent(err) || shelf.MayBeName(err) && r.isShelved(path)
+	if !shelf.MayBeName(err) || r.catalog.LastDisk(path).Kind != 0 {
+		return folder.Absent(err)
+	}
+	return r.tree.Get(path) != nil || r.tree.HasLive(path) || r.at(path).is(inbound)
 }
 
 // isOffDisk reports whether nothing is on disk at a path: nothing is recorded, or its deletion is being undone.
@@ -193,8 +196,22 @@ func (r *Replica) reportPartial(path, cause, remedy string) {
 	r.log.Warn("only partly synced", "path", path, "cause", cause, "remedy", remedy)
 }
 
-// reportOtherDevice reports a directory on another device: renames cannot reach it, and its inode numbers may clash.
-func (r *Replica) reportOtherDevice(path string) {
+// noteLocalLink notes whether path is a link on a disk where this node cannot create any, such as a junction. Its
+// target means nothing to other machines. So it is left out like a mount, and what it has replaced is not deleted.
+func (r *Replica) noteLocalLink(path string, kind beneath.Kind) {
+	if r.shelf.LacksSymlinks() && r.rules.NoteLink(path, kind == beneath.Symlink) {
+		r.mountChanged(path)
+	}
+}
+
+// reportLeftOut reports such a link, or a directory on another device: renames cannot reach that, and its inode numbers
+// may clash.
+func (r *Replica) reportLeftOut(path string, info beneath.Info) {
+	if info.Kind == beneath.Symlink {
+		r.problem(path, "a link or junction: it is neither synced nor followed on this machine",
+			"replace it with a copy of its target, or leave it: everything else still syncs")
+		return
+	}
 	if mounted, err := r.root.IsMount(path); err == nil && !mounted {
 		r.problem(path, "a separate btrfs subvolume: its contents are not synced", "share it as a separate folder, or copy it to a plain directory")
 		return

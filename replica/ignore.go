@@ -42,7 +42,7 @@ func (r *Replica) foundIgnored(path string, info beneath.Info, scan bool) {
 		return
 	}
 	if r.rules.Mounted(path) {
-		r.reportOtherDevice(path)
+		r.reportLeftOut(path, info)
 	} else if len(r.at(path).incoming) == 0 {
 		r.problem(path, "", "")
 	}
@@ -133,6 +133,10 @@ func (r *Replica) unmarkIgnored(path string, info beneath.Info) bool {
 func (r *Replica) fetchAbsent(path string) {
 	e := r.tree.Get(path)
 	if !e.Live() || len(r.at(path).incoming) > 0 || !r.wanted(path) || r.mayLack(path, e) && r.catalog.LastDisk(path).Kind == 0 && !r.isShelved(path) {
+		return
+	}
+	if r.isStranded(path) { // it moves with its directory, or is tried again when that is back
+		r.paths.setShelved(path, "")
 		return
 	}
 	r.enqueue(r.syncedVersion(path))

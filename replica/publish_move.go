@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/control"
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
@@ -67,6 +68,12 @@ func (r *Replica) publishMove(from, to string) bool {
 	if token == (merkle.Token{}) {
 		r.noteUnlockedMove(from, to)
 	}
+	r.commitMove(from, to, token)
+	return true
+}
+
+// commitMove makes a move in the tree under the lock that has the token, and announces it.
+func (r *Replica) commitMove(from, to string, token merkle.Token) {
 	o, err := r.begin(token)
 	if err == nil {
 		err = r.root.At("publish.move")
@@ -76,7 +83,7 @@ func (r *Replica) publishMove(from, to string) bool {
 	}
 	if err != nil { // the deletions and creations are published one by one later
 		r.log.Debug("a move is published in parts", "from", from, "to", to, "cause", err)
-		return true
+		return
 	}
 	op := &treeOp{from: from, to: to, state: r.tree.State(from), stood: r.tree.State(to), by: o.by}
 	moved := lineage.InIntent(reconcile.Moved(r.tree.Get(from), r.tree.Get(to), o.by), o.by)
@@ -91,7 +98,6 @@ func (r *Replica) publishMove(from, to string) bool {
 	o.entered()
 	r.auditTreeOp(op, nil)
 	r.log.Debug("published a move", "from", from, "to", to)
-	return true
 }
 
 // publishLateMove publishes a move that has waited for its locks, and rescans the changes found at its target. It
@@ -152,7 +158,7 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 		return false
 	case r.catalog.CurrentDisk(to).Kind != 0 || r.tree.Get(to).Live() || r.tree.HasLive(to):
 		return false
-	case r.ignoresPart(from, to, false):
+	case r.ignoresPart(from, to, false), d.Kind == merkle.File && r.metadata.ReplacesFormer(to, d.Inode):
 		return false
 	}
 	covers := folder.Below(from, to)
@@ -162,21 +168,27 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 
 // hasChildOf reports whether the directory at to holds something that was recorded in from. A new directory may reuse
 // the inode of a removed one. For other kinds, size and mtime have already ruled that out. An empty one loses nothing
-// by it.
+// by it, nor does one whose entries are all shelved.
 func (r *Replica) hasChildOf(from, to string, kind merkle.Kind) bool {
 	if kind != merkle.Dir || !r.tree.HasLive(from) {
 		return true
 	}
-	for name := range r.tree.Children(from) {
-		d := r.catalog.CurrentDisk(merkle.Join(from, name))
-		if d.Kind == 0 {
+	shelved, others := false, false
+	for name, e := range r.tree.Children(from) {
+		path := merkle.Join(from, name)
+		if r.isShelved(path) {
+			shelved = true
+			continue
+		}
+		d := r.catalog.CurrentDisk(path)
+		if others = others || e.Live(); d.Kind == 0 {
 			continue
 		}
 		if info, err := r.root.Lstat(merkle.Join(to, name)); err == nil && info.Inode == d.Inode {
 			return true
 		}
 	}
-	return false
+	return shelved && !others
 }
 
 // relocate moves the entries and records of a subtree. It returns the number of live entries.
@@ -230,6 +242,10 @@ func (r *Replica) relocateMarks(path, there string) {
 		r.dropDisk(path)
 		r.paths.mark(there, leavingShelf)
 		r.loop.WakeIn(0)
+	}
+	if p := r.at(path).refusal; p != nil {
+		r.paths.setRefusal(path, nil)
+		r.paths.setRefusal(there, &control.Problem{Path: there, Cause: p.Cause, Remedy: p.Remedy, Since: p.Since})
 	}
 	r.reread.Move(path, there)
 	for _, f := range [...]fact{deletePending, mtimeDue, leftBehind} {

@@ -26,6 +26,9 @@ const maxSetWait = 3 * time.Second
 type renaming struct {
 	origins renames.Origins
 	syncing bool // the watcher is being asked for the events that explain them
+
+	renamedDirs map[string]string // by old name, those that have shelved entries: see moveShelved
+	atStake     bool              // the first scan looks for renames of what this disk stores in part: see missingFirst
 }
 
 // formSets sorts the pending changes into sets.
@@ -161,6 +164,9 @@ func (r *Replica) awaitsEvents(path string) bool {
 
 // awaitsRename reports whether a change waits for the other parts of a rename, or for the proof that it has none.
 func (r *Replica) awaitsRename(c *change) bool {
+	if r.atStake && c.attrs == nil && c.scan && !r.catalog.Scanned() {
+		return true
+	}
 	return c.set != nil && (c.set.whole || c.ofCommand) && c.set.waits || r.awaitsEvents(c.path)
 }
 

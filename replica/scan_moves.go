@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
@@ -15,6 +17,7 @@ import (
 func (r *Replica) noteMissing(path string) {
 	rec := r.catalog.Record(path)
 	r.origins.Emptied(rec.Inode, path)
+	r.metadata.Left(path, time.Now())
 	if r.evidence.MostAt(path) >= watcher.Content && rec.Kind == merkle.File {
 		rec.CTime = written
 	}
@@ -24,6 +27,7 @@ func (r *Replica) noteMissing(path string) {
 func (r *Replica) noteReplaced(path string, recorded index.Disk) {
 	if recorded.Kind == merkle.File || recorded.Kind == merkle.Symlink {
 		r.origins.Replaced(recorded.Inode, path)
+		r.metadata.Left(path, time.Now())
 	}
 }
 
@@ -45,6 +49,9 @@ func (r *Replica) detectMove(path string, info beneath.Info) {
 	if !same {
 		r.origins.Forget(info.Inode)
 		return
+	}
+	if info.Kind == beneath.Dir {
+		r.noteRenamedDir(from, path)
 	}
 	if info.Kind == beneath.Dir && r.o.Mode == Both {
 		r.selection.RenamedHere(from, path)

@@ -111,6 +111,7 @@ func (r *Replica) scanPath(path string, scan bool) {
 	info, err := r.root.Lstat(path)
 	switch {
 	case r.isAbsent(path, err):
+		r.noteLocalLink(path, 0)
 		r.foundMissing(path, scan)
 		r.scanOtherSpelling(path, err, scan)
 	case err != nil:
@@ -124,6 +125,7 @@ func (r *Replica) scanPath(path string, scan bool) {
 func (r *Replica) found(path string, info beneath.Info, scan bool) {
 	r.ownWrites.Drop(path)
 	r.marks.Found(path, info)
+	r.noteLocalLink(path, info.Kind)
 	if info.Kind == beneath.Dir && r.rules.NoteMount(path, info.Device) {
 		r.mountChanged(path)
 	}

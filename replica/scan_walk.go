@@ -68,6 +68,11 @@ func (r *Replica) startScan(dir string, first bool) {
 	r.readAgainNow(folder.Below(dir))
 	begun := time.Now()
 	ready := r.watcher.Ready()
+	var atStake []string
+	if first {
+		atStake = r.dirsAtStake()
+		r.atStake = len(atStake) > 0
+	}
 	r.loop.Go(func() {
 		if first {
 			select { // once all is watched, no change after the scan is missed
@@ -77,6 +82,7 @@ func (r *Replica) startScan(dir string, first bool) {
 			}
 		}
 		s := &scan{r: r, queued: make(chan struct{}, 1)}
+		s.missingFirst(atStake)
 		s.dir(dir)
 		s.send()
 		r.loop.Post(func() { r.scanEnded(dir, first, begun) })

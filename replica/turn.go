@@ -40,6 +40,7 @@ func (r *Replica) tendFolder(now time.Time) {
 		r.checkMarker()
 		if !r.busy(changing) {
 			r.ownWrites.Forget()
+			r.metadata.ForgetFormers(now)
 		}
 		if len(r.members) == 0 { // no member needs the tombstones
 			r.sessions.AdvanceHorizon()
@@ -69,6 +70,7 @@ func (r *Replica) tendOutgoing(now time.Time) {
 	r.resumeMoves(now)
 	r.permits.PublishMoves() // before flush, which would publish their parts one by one
 	r.flush(now)
+	r.moveShelved()
 	r.tendRebases()
 	r.permits.ReleaseDone(now)
 }

@@ -28,11 +28,15 @@ type Rules struct {
 	Catalog   *catalog.Catalog
 	Tick      *fsclock.Tick
 	KeepOwner bool
+
+	formers formers
 }
+
+// everywhere are the mode bits that every node sets. The kernel clears setuid and setgid on other changes.
+const everywhere = 0o1777
 
 // Matches reports whether a record has the metadata of an entry, as far as this node could set them.
 func (r *Rules) Matches(d index.Disk, e *merkle.Entry) bool {
-	const everywhere = 0o1777 // the kernel clears setuid and setgid on other changes
 	switch {
 	case e.Kind != merkle.Symlink && (d.Mode^e.Mode)&everywhere != 0, e.Kind != merkle.Dir && !r.Tick.KeepsMTime(d, e):
 		return false
@@ -70,12 +74,14 @@ func (r *Rules) UnroundedMTime(path string, found *merkle.Attributes, onDisk int
 // If the content has changed, it drops those that a rewrite loses: setuid, setgid and capabilities. It updates
 // disk.Refused. found is nil for a deletion.
 func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk) *merkle.Attributes {
-	mine := r.Catalog.Tree.Get(path)
-	if found == nil || !mine.Live() || mine.Kind != found.Kind {
+	if found == nil {
+		return nil
+	}
+	mine, have := r.predecessor(path, found, *disk)
+	if mine == nil || mine.Kind != found.Kind {
 		return found
 	}
-	have, rewritten := r.Catalog.CurrentDisk(path), found.Content != mine.Content
-	attrs := *found
+	attrs, rewritten := *found, found.Content != mine.Content
 	if attrs.Owner == "" || have.Owner == disk.Owner { // not kept here, or as it was left
 		attrs.Owner = mine.Owner
 	}

@@ -17,6 +17,7 @@ type Put struct {
 	Expect    index.Disk // what is at the path; zero: nothing
 	HasOld    bool       // a file that matches Expect must have the content Old
 	InPlace   bool       // that file or symlink stays, and only gets the entry's metadata
+	Shelved   bool       // the disk cannot store the entry, so the path is only cleared
 	Away      string     // the temporary name for a file that is removed
 	BusySince time.Time  // since when a program's writing has delayed the put; zero: it has not
 }
@@ -39,6 +40,9 @@ const (
 // Action returns what has to be done.
 func (p *Put) Action() Action {
 	want, have := p.Entry.Kind, p.Expect.Kind
+	if p.Shelved {
+		want = merkle.Tombstone
+	}
 	switch {
 	case have == 0 && want == merkle.Tombstone:
 		return Nothing
@@ -105,7 +109,7 @@ func (p *Prepared) prepare() error {
 		}
 		return pl.Intend(intent.Delete(p.Change, p.Away))
 	case RemoveDir:
-		if p.Entry.Live() { // so that the flush covers the file
+		if p.Entry.Live() && !p.Shelved { // so that the flush covers the file
 			return p.intendPut()
 		}
 		return pl.Intend(intent.Delete(p.Change, ""))

@@ -60,6 +60,12 @@ func (s *Shelf) Folds() bool { return s.folds }
 // Refuses reports whether the file system refuses some names.
 func (s *Shelf) Refuses() bool { return s.refuses }
 
+// LacksSymlinks reports whether this node cannot create symbolic links on the file system.
+func (s *Shelf) LacksSymlinks() bool { return s.noLinks }
+
+// IsLimited reports whether the file system is known not to store all names, or no symbolic links.
+func (s *Shelf) IsLimited() bool { return s.folds || s.refuses || s.noLinks }
+
 // Has reports whether a content is on the shelf.
 func (s *Shelf) Has(content merkle.Hash) bool { return s.contents[content] }
 
@@ -196,7 +202,7 @@ func plainName(name string) bool {
 		return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.ContainsRune("-_. ", c)
 	}
 	return len(name) <= 100 && !strings.HasSuffix(name, ".") && !strings.HasSuffix(name, " ") &&
-		!strings.ContainsFunc(name, func(c rune) bool { return !plain(c) })
+		!strings.ContainsFunc(name, func(c rune) bool { return !plain(c) }) && !deviceName.MatchString(name)
 }
 
 // Doubt notes that a path could not be put in place, perhaps because of its name. It returns false if that was
@@ -225,11 +231,13 @@ type NameConflict struct {
 
 // Cause describes o for the user.
 func (o *NameConflict) Cause() string {
-	switch {
+	switch reason := reasonFor(path.Base(o.Path)); {
 	case o.ClashesWith != "":
 		return fmt.Sprintf("%s and %s are the same name on this file system", o.Path, o.ClashesWith)
 	case errors.Is(o.Err, folder.ErrNoSymlinks):
 		return o.Err.Error()
+	case reason != "" && !errors.Is(o.Err, syscall.ENAMETOOLONG):
+		return errRefused.Error() + ": " + reason
 	case errors.Is(o.Err, errOtherwise):
 		return errRefused.Error() + ": " + o.Err.Error()
 	case errkind.Is(o.Err, syscall.ENAMETOOLONG):

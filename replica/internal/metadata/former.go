@@ -1,0 +1,104 @@
+package metadata
+
+import (
+	"maps"
+	"time"
+
+	"resonate/index"
+	"resonate/merkle"
+)
+
+// What a disk cannot store of a file is only in the file's entry. An editor that saves under another name and renames,
+// and a rename that is published as a deletion and a creation, would lose it. So Rules remembers such an entry for a
+// while after its file has left the path, and Complete passes it on to the file's successor.
+
+// formerTime is how long that is at least. Windows passes on a file's creation time for as long.
+const formerTime = 15 * time.Second
+
+// A former is a file or directory that has left its path.
+type former struct {
+	name  string // its last element
+	entry *merkle.Entry
+	disk  index.Disk
+	left  time.Time
+}
+
+// formers has them by their inode, and by the path that they have left.
+type formers struct {
+	byInode map[uint64]*former
+	byPath  map[string]*former
+}
+
+// IsPartial reports whether the entry e has permissions or attributes that the disk, with the record d, has not stored.
+func IsPartial(d index.Disk, e *merkle.Entry) bool {
+	if !e.Live() || d.Kind != e.Kind || e.Kind == merkle.Symlink {
+		return false
+	}
+	return d.Refused != "" || (d.Mode^e.Mode)&everywhere != 0
+}
+
+// Left notes that the recorded file or directory is no longer at path.
+func (r *Rules) Left(path string, now time.Time) {
+	e, d := r.Catalog.Tree.Get(path), r.Catalog.CurrentDisk(path)
+	if !IsPartial(d, e) {
+		return
+	}
+	if r.formers.byPath == nil {
+		r.formers = formers{make(map[uint64]*former), make(map[string]*former)}
+	}
+	_, name := merkle.SplitPath(path)
+	f := &former{name, e, d, now}
+	r.formers.byInode[d.Inode], r.formers.byPath[path] = f, f
+}
+
+// Inherits reports whether a new file at path, with an inode, may be the successor of one that has left.
+func (r *Rules) Inherits(path string, inode uint64) bool {
+	return r.formers.byPath[path] != nil || r.formers.byInode[inode] != nil
+}
+
+// ReplacesFormer reports whether a file that is renamed to path takes the place of another that has just left, and has
+// nothing to pass on itself. Such a rename is a save.
+func (r *Rules) ReplacesFormer(path string, inode uint64) bool {
+	f := r.formers.byPath[path]
+	return f != nil && f.disk.Kind == merkle.File && r.formers.byInode[inode] == nil
+}
+
+// ForgetFormers drops what has left long enough ago. Call it when no local change is pending.
+func (r *Rules) ForgetFormers(now time.Time) {
+	maps.DeleteFunc(r.formers.byInode, func(_ uint64, f *former) bool { return now.Sub(f.left) > formerTime })
+	maps.DeleteFunc(r.formers.byPath, func(_ string, f *former) bool { return now.Sub(f.left) > formerTime })
+	if len(r.formers.byInode)+len(r.formers.byPath) == 0 {
+		r.formers = formers{}
+	}
+}
+
+// predecessor returns the entry and the record that a file found at path continues: its own from another path, the
+// synced ones, or those of the file that has just left this path. The entry is nil if there is none.
+func (r *Rules) predecessor(path string, found *merkle.Attributes, disk index.Disk) (*merkle.Entry, index.Disk) {
+	mine, have := r.Catalog.Tree.Get(path), r.Catalog.CurrentDisk(path)
+	if f := r.formers.byInode[disk.Inode]; f != nil && have.Inode != disk.Inode && r.isSameFile(f, path, found) {
+		return f.entry, f.disk
+	}
+	if mine.Live() {
+		return mine, have
+	}
+	if f := r.formers.byPath[path]; f != nil && f.disk.Kind == merkle.File {
+		return f.entry, f.disk
+	}
+	return nil, have
+}
+
+// isSameFile reports whether what was found at path, with the inode of f, is f and has not merely reused its inode.
+func (r *Rules) isSameFile(f *former, path string, found *merkle.Attributes) bool {
+	if f.entry.Kind != found.Kind {
+		return false
+	}
+	if found.Kind == merkle.File && found.Content == f.entry.Content {
+		return true
+	}
+	if born, err := r.Folder.Root.Born(path); err == nil && born > 0 {
+		return born <= max(f.disk.CTime, f.disk.Checked)
+	}
+	_, name := merkle.SplitPath(path)
+	return name == f.name
+}

@@ -1,0 +1,108 @@
+package replica
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"resonate/folder"
+	"resonate/merkle"
+	"resonate/replica/internal/metadata"
+)
+
+// What this disk cannot store follows a user's rename. If a directory's rename is published as one move, its shelved
+// entries are part of that. This file covers the other cases. The deletion of a directory never deletes shelved
+// entries: the user has not seen them. They keep the directory alive, and it comes back without the other files.
+
+// isStranded reports whether a path is shelved, and a user has just renamed or deleted its directory.
+func (r *Replica) isStranded(path string) bool {
+	dir := path
+	for dir != "" && r.isShelved(dir) {
+		dir = dirOf(dir)
+	}
+	if dir == path || r.catalog.CurrentDisk(dir).Kind != merkle.Dir {
+		return false
+	}
+	_, err := r.root.Lstat(dir)
+	return folder.Absent(err)
+}
+
+// shelvedIn returns the names of the shelved entries directly in a directory.
+func (r *Replica) shelvedIn(dir string) (names []string) {
+	for name, e := range r.tree.Children(dir) {
+		if e.Live() && r.isShelved(merkle.Join(dir, name)) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// noteRenamedDir notes that the directory at to has the inode of from, unless it seems to be a new one.
+func (r *Replica) noteRenamedDir(from, to string) {
+	if r.o.Mode == Receive || len(r.shelvedIn(from)) == 0 || !r.hasChildOf(from, to, merkle.Dir) {
+		return
+	}
+	if r.renamedDirs == nil {
+		r.renamedDirs = make(map[string]string)
+	}
+	r.renamedDirs[from] = to
+}
+
+// moveShelved moves the shelved entries of renamed directories whose new names were published as new directories. It
+// takes no locks: the rename had them, and a peer's concurrent change of such an entry keeps its old name.
+func (r *Replica) moveShelved() {
+	if len(r.renamedDirs) == 0 {
+		return
+	}
+	for _, from := range slices.Sorted(maps.Keys(r.renamedDirs)) {
+		to := r.renamedDirs[from]
+		if r.at(to).is(unpublished) {
+			continue
+		}
+		delete(r.renamedDirs, from)
+		if !r.tree.Get(to).IsDir() || r.catalog.CurrentDisk(to).Kind != merkle.Dir {
+			continue
+		}
+		for _, name := range r.shelvedIn(from) {
+			old, now := merkle.Join(from, name), merkle.Join(to, name)
+			if !r.tree.Get(now).Live() && !r.tree.HasLive(now) && !r.ignoresPart(old, now, false) {
+				r.commitMove(old, now, merkle.Token{})
+			}
+		}
+	}
+}
+
+// dirsAtStake returns the directories that have entries which this disk stores in part or not at all, and those above.
+func (r *Replica) dirsAtStake() []string {
+	if !r.shelf.IsLimited() {
+		return nil
+	}
+	dirs := make(map[string]bool)
+	for path, rec := range r.catalog.AllRecords() {
+		if d := rec.Disk(); !metadata.IsShelved(d) && !metadata.IsPartial(d, r.tree.Get(path)) {
+			continue
+		}
+		for dir := dirOf(path); !dirs[dir]; dir = dirOf(dir) {
+			dirs[dir] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(dirs))
+}
+
+// missingFirst finds what is gone from some directories, before the scan finds anything new. Otherwise what was moved
+// to a directory that is scanned earlier would look like a new file, without what only its entry has.
+func (s *scan) missingFirst(dirs []string) {
+	r := s.r
+	for _, dir := range dirs {
+		entries, err := r.root.ReadDir(cmp.Or(dir, "."))
+		if err != nil {
+			continue // it is missing in its own directory, or the scan reports it
+		}
+		_ = r.loop.Do(r.ctx, func() { // fails only when the replica ends
+			defer r.evidence.UseScan(true)()
+			for _, path := range r.unlisted(dir, entries) {
+				r.scanPath(path, true)
+			}
+		})
+	}
+}
