@@ -27,6 +27,14 @@ func init() {
 		}
 		return all
 	}
+	views["tags"] = func(n *node, _ string) (all []string) {
+		for path, f := range list(n.dir) {
+			if f.tag != "" {
+				all = append(all, path+"="+f.tag)
+			}
+		}
+		return all
+	}
 	views["contents"] = func(n *node, _ string) (all []string) {
 		for _, l := range []listing{list(n.dir), list(n.abs(folder.HistoryDir))} {
 			for _, f := range l {

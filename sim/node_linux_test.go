@@ -71,9 +71,13 @@ func (c *cluster) addNode(s step) {
 	n := &node{c: c, name: s.arg(0), site: s.option("site"), folds: s.has("folds")}
 	n.tick, n.slow = duration(s.option("tick")), duration(s.option("slow"))
 	n.setFlags(s)
+	bare := ""
+	if s.has("bare") {
+		bare = "folder"
+	}
 	n.disk = c.kernel.Mount(n.name, kernel.DiskOptions{
 		Tick: n.tick, FoldsNames: n.folds, RefusesColon: s.has("refuses"), ReusesInodes: s.has("reuses"),
-		NoHardLinks: s.has("nolinks"), MaxEvents: number(s.option("queue")),
+		NoHardLinks: s.has("nolinks"), Bare: bare, MaxEvents: number(s.option("queue")),
 	})
 	n.dir = filepath.Join(n.disk.Path(), "folder")
 	if from := s.option("copy"); from != "" {

@@ -97,7 +97,7 @@ func (l *link) chmod(perm uint32) errno {
 		return err
 	}
 	n.change()
-	n.mode = n.mode&unix.S_IFMT | perm&0o7777
+	n.mode = n.storedMode(n.mode&unix.S_IFMT | perm&0o7777)
 	l.notify(unix.IN_ATTRIB, false)
 	return 0
 }

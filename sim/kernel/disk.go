@@ -23,6 +23,10 @@ type DiskOptions struct {
 	ReusesInodes bool // a new file gets the lowest free inode number, as on ext4
 	MaxEvents    int  // the queue length of an inotify instance; 0 means 16,384
 	MaxWatches   int  // the limit of watches on the disk; 0 means 65,536
+
+	// Bare names a directory at the top in which the disk is like one of Windows: a mode only says whether a file is
+	// read-only, there are no extended attributes, and a symbolic link must have an absolute target, like a junction.
+	Bare string
 }
 
 // A Disk is the file system of one machine.

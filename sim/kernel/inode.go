@@ -15,6 +15,7 @@ type inode struct {
 	disk   *Disk
 	number uint64
 	born   int64
+	bare   bool // see DiskOptions.Bare
 
 	target  string  // of a symbolic link
 	entries []*link // of a directory, sorted by key
@@ -44,6 +45,17 @@ type attributes struct {
 
 func (n *inode) is(kind uint32) bool { return n.mode&unix.S_IFMT == kind }
 func (n *inode) isDir() bool         { return n.is(unix.S_IFDIR) }
+
+// storedMode returns what the disk stores of a mode: see DiskOptions.Bare.
+func (n *inode) storedMode(mode uint32) uint32 {
+	switch kind := mode & unix.S_IFMT; {
+	case n.bare && kind == unix.S_IFDIR:
+		return kind | 0o755
+	case n.bare && kind == unix.S_IFREG:
+		return kind | 0o444 | mode&0o200
+	}
+	return mode
+}
 
 // permit checks the permission bits for R_OK, W_OK and X_OK.
 func (n *inode) permit(want uint32) errno {

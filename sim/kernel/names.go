@@ -40,7 +40,8 @@ func (n *inode) create(name string, mode uint32) (*link, errno) {
 	if mode&unix.S_IFMT == unix.S_IFDIR && !n.disk.hasRoom(1) {
 		return nil, unix.ENOSPC
 	}
-	made := n.disk.newInode(mode)
+	made := n.disk.newInode(n.storedMode(mode))
+	made.bare = n.bare || n == n.disk.root && name == n.disk.options.Bare
 	made.logged = n.disk.kernel.calls
 	l := &link{node: made}
 	if made.isDir() {
@@ -86,6 +87,9 @@ func (k *Kernel) symlinkat(a args) (int, errno) {
 	p, err := k.vacancy(a.int(1), text(a[2]), false)
 	if err != 0 {
 		return 0, err
+	}
+	if p.dir.bare && target[0] != '/' {
+		return 0, unix.EPERM
 	}
 	l, err := p.dir.create(p.name, unix.S_IFLNK|0o777)
 	if err == 0 {

@@ -20,7 +20,7 @@ func (n *inode) findXattr(name string, want uint32) (int, errno) {
 	switch {
 	case name == "" || len(name) > unix.NAME_MAX:
 		return 0, unix.ERANGE
-	case !strings.HasPrefix(name, "user."):
+	case !strings.HasPrefix(name, "user."), n.bare:
 		return 0, unix.EOPNOTSUPP
 	case n.isDir() || n.is(unix.S_IFREG):
 		return slices.IndexFunc(n.xattrs, func(x xattr) bool { return x.name == name }), n.permit(want)
