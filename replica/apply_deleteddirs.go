@@ -73,7 +73,7 @@ func (r *Replica) passedBarrier(now time.Time) bool {
 // moreToCome reports whether peers may still announce something that clears the way for a version. What one peer did in
 // order must not become a conflict on another node.
 func (r *Replica) moreToCome(e *merkle.Entry, came, now time.Time) bool {
-	return now.Sub(came) < maxArrival && (r.busy(comparing) || !r.passedBarrier(now) || r.isAway(e.Version.Author))
+	return now.Sub(came) < maxArrival && (r.busy(comparing) || !r.passedBarrier(now) || r.awaitsAuthor(e.Version))
 }
 
 // deleterIsAway reports whether a directory has to wait for the node that deleted it, which is away. For a directory
@@ -91,7 +91,7 @@ func (r *Replica) deleterIsAway(dir string) bool {
 			e = below
 		}
 	}
-	return e != nil && r.isAway(e.Version.Author)
+	return e != nil && r.awaitsAuthor(e.Version)
 }
 
 // keepsOwnIn reports whether a version by this node is still live in a deleted directory, although the tree has all
@@ -113,6 +113,13 @@ func (r *Replica) keepsOwnIn(dir string) bool {
 func (r *Replica) isAway(n merkle.NodeID) bool {
 	_, member := r.members[n]
 	return member && n != r.self && r.peers[n] == nil
+}
+
+// awaitsAuthor reports whether the author of v is away, and no send-only peer has all that the author did up to v.
+func (r *Replica) awaitsAuthor(v merkle.Version) bool {
+	return r.isAway(v.Author) && !anyKey(r.peers, func(id merkle.NodeID) bool {
+		return r.peers[id].SendOnly && r.peers[id].Seen.Of(v.Author) >= v.Stamp
+	})
 }
 
 // retryDeletes retries the directories that wait for the node that deleted them, as far as due selects them.

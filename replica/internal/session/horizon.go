@@ -14,6 +14,10 @@ func (s *Manager) noteCaughtUp(p *Peer) {
 		return
 	}
 	s.catalog.AddSeen(p.Seen)
+	if s.IsStore(p.ID) && !p.Seen.Covers(s.catalog.Horizon()) { // it has not shown all that this node may have lost
+		s.AdvanceHorizon()
+		return
+	}
 	s.catalog.NoteEqual()
 	s.AdvanceHorizon()
 	s.work.CaughtUp()
@@ -24,7 +28,7 @@ func (s *Manager) HasAllOfMembers() bool {
 	return !slices.ContainsFunc(s.cluster.List(), func(m members.Member) bool {
 		p := s.peers[merkle.NodeID(m.ID)]
 		has := p != nil && s.Compares(p) && (p.Root == s.tree.Root().State || p.SendOnly && p.caughtUp == p.Root)
-		return !has && merkle.NodeID(m.ID) != s.self && !m.Witness && !m.Forgotten
+		return !has && merkle.NodeID(m.ID) != s.self && !m.Witness && !m.Store && !m.Forgotten
 	})
 }
 

@@ -132,6 +132,7 @@ func (s *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
 	p := &Peer{
 		ID: link.Peer(), Link: link, Close: cancel, relayed: isRelayed(link),
 		Since: time.Now(), outbox: newAnnouncing(), theirs: make(map[string]merkle.Hash),
+		oneWay: oneWay{caughtUp: noRoot},
 	}
 	p.conn = syncproto.NewConn(heardStream{link.Control(), &p.Silence.heard})
 	open := func() (io.ReadWriteCloser, error) {
@@ -278,10 +279,12 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 		s.o.Journal.Behind(p.ID, h.Highest)
 	}
 	s.catalog.Stamps.Above(h.Highest)
-	if old == nil {
-		s.o.Journal.Emit(control.Event{Kind: control.EventPeerUp, Peer: s.o.Journal.NodeName(p.ID)})
+	if !s.IsStore(p.ID) {
+		if old == nil {
+			s.o.Journal.Emit(control.Event{Kind: control.EventPeerUp, Peer: s.o.Journal.NodeName(p.ID)})
+		}
+		s.log.Info("connected", "peer", p.ID.Short(), "name", h.Name, "address", p.Link.Addr())
 	}
-	s.log.Info("connected", "peer", p.ID.Short(), "name", h.Name, "address", p.Link.Addr())
 	p.checkClock(s.log, time.Now())
 	p.setRoot(h.Root, h.Members)
 	p.Site, p.rootID.Instance = h.Site, h.Instance
@@ -314,7 +317,7 @@ func (s *Manager) leave(p *Peer, left []*transfer.Job, err error) {
 		return
 	}
 	s.Remove(p)
-	if s.o.Context.Err() == nil {
+	if s.o.Context.Err() == nil && !s.IsStore(p.ID) {
 		cause := disconnectCause(p.Link, err)
 		s.log.Info("disconnected", "peer", p.ID.Short(), "name", p.Name, "cause", cause)
 		s.o.Journal.Emit(control.Event{Kind: control.EventPeerDown, Peer: s.o.Journal.NodeName(p.ID), Cause: cause})

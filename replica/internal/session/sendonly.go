@@ -29,6 +29,9 @@ type oneWay struct {
 	finding, untaken untaken // of the diff under way, and of the last one that has ended
 }
 
+// noRoot is the root of no tree. The zero hash is that of an empty one.
+var noRoot = merkle.Hash{1}
+
 // A rootPair is the two hashes of a tree.
 type rootPair struct{ state, content merkle.Hash }
 
@@ -135,7 +138,7 @@ func (p *Peer) toAsk(found syncproto.Found) []string {
 func (p *Peer) askAgain(path string) {
 	if p.SendOnly {
 		delete(p.theirs, path)
-		p.caughtUp = merkle.Hash{}
+		p.caughtUp = noRoot
 	}
 }
 

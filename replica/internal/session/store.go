@@ -1,0 +1,47 @@
+package session
+
+import (
+	"cmp"
+	"errors"
+
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// An encrypted store is a member that runs no daemon. Package internal/store shows what it holds in short sessions, as
+// a send-only peer, and takes a copy of the tree to write into it.
+
+// CaughtUp reports whether this node has all that a send-only peer has, and says so in its root.
+func (s *Manager) CaughtUp(p *Peer) bool {
+	return (p.WasEqual || p.caughtUp == p.Root) && s.catalog.SeenDurably().Covers(p.Seen)
+}
+
+// ErrWithheld reports that the tree has a version that must not leave this node yet.
+var ErrWithheld = errors.New("a change waits for the outcome of its lock")
+
+// maxCopied is how many entries Export copies in one turn of the loop.
+const maxCopied = 20000
+
+// Export makes mirror equal to the tree, and returns the root that belongs to it. If there is too much to copy at once,
+// it returns nil, and has to be called again. A nil mirror is left alone.
+func (s *Manager) Export(mirror *merkle.Tree) (*syncproto.Root, error) {
+	var paths []string
+	for path := range cmp.Or(mirror, s.tree).Differences(s.tree) {
+		if paths = append(paths, path); len(paths) == maxCopied {
+			break
+		}
+	}
+	for _, path := range paths {
+		if e := s.tree.Get(path); s.work.Withholds(path, e) {
+			return nil, ErrWithheld
+		} else if e == nil {
+			mirror.Remove(path)
+		} else {
+			mirror.Put(path, e)
+		}
+	}
+	if len(paths) == maxCopied {
+		return nil, nil
+	}
+	return s.rootMessage(nil), s.catalog.WriteAhead()
+}
