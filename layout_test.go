@@ -303,6 +303,10 @@ var imports = map[string][]string{
 	"internal/store/sftp":      {"internal/sshlogin", "internal/store/backend", "syncproto/sshconn"},
 	"internal/store/storetest": {"internal/store/backend"}, // for tests alone
 	"internal/sshlogin":        nil,
+	"internal/store": {
+		"chores", "control", "durable", "internal/idle", "internal/sleep", "internal/store/backend", "internal/store/format",
+		"members", "merkle", "reconcile", "replica", "syncproto",
+	},
 	"internal/store/format": {
 		"beneath", "internal/crockford", "internal/store/backend", "members", "merkle", "syncproto", "wire",
 	},

@@ -1,0 +1,83 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+
+	"resonate/internal/store/backend"
+	"resonate/internal/store/format"
+)
+
+// A machine names in its head the objects that it could not read. Their writer then rewrites its head and its segments.
+// The blocks of such a pack no longer count as offered, so every machine that needs them uploads them again.
+
+// suspects returns the objects that some machine could not read.
+func (s *Store) suspects() map[format.Name]bool {
+	all := maps.Clone(s.damaged)
+	for node, v := range s.views {
+		for _, n := range v.head.Damaged {
+			all[n] = all[n] || node != s.self
+		}
+	}
+	return all
+}
+
+// noteDamage notes that an object cannot be read. The caller updates the index.
+func (s *Store) noteDamage(u *unreadable) {
+	if u.name.Kind == format.KindPack {
+		s.failed[u.name] = u.err
+	}
+	if !s.damaged[u.name] && u.name.Node == s.self {
+		s.local.Collected = time.Time{} // so that the head soon stops offering it
+	}
+	s.damaged[u.name] = true
+}
+
+// forgetFailures has missing objects looked for again, if something waits for them. They may have come back.
+func (s *Store) forgetFailures() {
+	clear(s.broken)
+	if s.leftOut() > 0 {
+		maps.DeleteFunc(s.failed, func(_ format.Name, err error) bool { return errors.Is(err, backend.ErrMissing) })
+	}
+}
+
+// survey lists the whole store, and notes the packs and this machine's segments that are missing or cut.
+func (s *Store) survey(ctx context.Context) ([]backend.Object, error) {
+	objects, err := s.o.Backend.List(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	sizes := make(map[string]int64, len(objects))
+	for _, o := range objects {
+		sizes[o.Name] = o.Size
+	}
+	if _, ok := sizes[backend.KeyName]; !ok {
+		return nil, format.ErrNoStore
+	}
+	for id, p := range s.local.loose {
+		if sizes[p.name.String()] != p.size && !s.own().names(p.name) {
+			s.local.dropLoose(id)
+			delete(s.withdrawn, id)
+		}
+	}
+	missing := func(n format.Name) { s.noteDamage(&unreadable{n, fmt.Errorf("%v: %w", n, backend.ErrMissing)}) }
+	for node, v := range s.views {
+		for _, p := range v.packs {
+			if size, ok := sizes[p.name.String()]; !ok {
+				missing(p.name)
+			} else if size != p.size {
+				s.noteDamage(&unreadable{p.name, fmt.Errorf("%v has %d bytes instead of %d", p.name, size, p.size)})
+			}
+		}
+		for _, ref := range v.head.Segments {
+			if n := format.SegmentName(node, ref.ID); node == s.self && sizes[n.String()] == 0 {
+				missing(n)
+			}
+		}
+	}
+	s.reindex()
+	return objects, nil
+}

@@ -1,0 +1,17 @@
+// Package store syncs a folder through an encrypted store, for machines that are never on together.
+//
+// Each machine keeps a head in the store: a signed snapshot of its tree, in segments, with the packs of blocks that it
+// offers. Every object has one writer and is never changed, so there are no locks. A Store works in rounds (round.go):
+//
+//  1. It lists the heads, and reads the new ones (heads.go, view.go).
+//  2. It plays each to the replica, as a send-only peer with the store's ID (play.go, session.go). So package reconcile
+//     decides what becomes of each version, as it does for any peer.
+//  3. It copies the replica's tree, and uploads the blocks that no head offers (upload.go).
+//  4. It writes its head (write.go, segments.go), and lists the heads again.
+//  5. It plays its new head, from which the replica learns what the store has.
+//
+// The store is not trusted to keep anything. A missing object never means a deleted file: what cannot be read is left
+// out of the play, and whoever has the content uploads it again. collect.go deletes what no head needs.
+//
+// The goroutine of Run owns all state. Other goroutines send it requests, or read a copy of the status.
+package store

@@ -1,0 +1,116 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+
+	"resonate/internal/store/format"
+	"resonate/merkle"
+)
+
+// keyOf returns the key of a block in the index: the hash of a content that has only this block. So most files need no
+// block list.
+func keyOf(b merkle.Block) merkle.Hash { return merkle.BlockList{b}.Root() }
+
+// A place is where a block is stored.
+type place struct {
+	pack    *pack
+	at      int32
+	suspect bool // some machine could not read the pack
+}
+
+// An index finds the blocks that heads offer.
+type index struct {
+	places map[merkle.Hash]place
+	packs  map[format.Name]bool // the packs in it; true: suspect
+
+	gains, losses int // count the updates in which blocks may have come, and gone
+}
+
+// offers reports whether a block need not be uploaded.
+func (x *index) offers(key merkle.Hash) bool {
+	p, ok := x.places[key]
+	return ok && !p.suspect
+}
+
+// has reports whether a block can probably be read.
+func (x *index) has(key merkle.Hash) bool { return x.places[key].pack != nil }
+
+// update makes the index that of some packs. Of several places of a block it prefers one that is not suspect. In an
+// index that was empty, all machines then prefer the same one.
+func (x *index) update(packs []*pack, suspects map[format.Name]bool) {
+	kept := 0
+	for _, p := range packs {
+		if suspect, ok := x.packs[p.name]; ok && suspect == suspects[p.name] {
+			kept++
+		}
+	}
+	if kept < len(x.packs) || x.packs == nil {
+		x.places, x.packs = make(map[merkle.Hash]place, len(x.places)), make(map[format.Name]bool)
+		x.losses++
+	}
+	packs = slices.DeleteFunc(packs, func(p *pack) bool { _, ok := x.packs[p.name]; return ok })
+	slices.SortFunc(packs, func(a, b *pack) int { return compareNames(a.name, b.name) })
+	for _, p := range packs {
+		suspect := suspects[p.name]
+		x.packs[p.name] = suspect
+		x.gains++
+		for i, b := range p.blocks {
+			if key := keyOf(b); !x.has(key) || !suspect && !x.offers(key) {
+				x.places[key] = place{p, int32(i), suspect}
+			}
+		}
+	}
+}
+
+func compareNames(a, b format.Name) int {
+	return cmp.Or(bytes.Compare(a.Node[:], b.Node[:]), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Number, b.Number), compareIDs(a.ID, b.ID))
+}
+
+func compareIDs(a, b format.ID) int { return bytes.Compare(a[:], b[:]) }
+
+// reindex updates the index after a change of the heads, of this machine's packs, or of what is known to be damaged.
+func (s *Store) reindex() {
+	packs := slices.Collect(maps.Values(s.offered()))
+	for node, v := range s.views {
+		if node != s.self {
+			packs = slices.AppendSeq(packs, maps.Values(v.packs))
+		}
+	}
+	s.index.update(slices.DeleteFunc(packs, func(p *pack) bool { return s.failed[p.name] != nil }), s.suspects())
+}
+
+// offered returns the packs that this machine's next head offers.
+func (s *Store) offered() map[format.ID]*pack {
+	packs := maps.Clone(s.local.loose)
+	if own := s.own(); own != nil {
+		maps.Copy(packs, own.packs)
+	}
+	maps.DeleteFunc(packs, func(id format.ID, _ *pack) bool { return s.withdrawn[id] })
+	return packs
+}
+
+// list returns the blocks of a content, or nil if the store does not know them. During a play any goroutine may call
+// it.
+func (s *Store) list(content merkle.Hash) merkle.BlockList {
+	if p, ok := s.index.places[content]; ok {
+		return p.pack.blocks[p.at : p.at+1 : p.at+1]
+	}
+	for _, v := range s.views {
+		if list := v.lists[content]; list != nil {
+			return list
+		}
+	}
+	return nil
+}
+
+// all reports whether a test holds for all blocks of an entry. It is false if they are not known.
+func (s *Store) all(e *merkle.Entry, test func(key merkle.Hash) bool) bool {
+	if !hasContent(e) || test(e.Content) {
+		return true
+	}
+	list := s.list(e.Content)
+	return list != nil && !slices.ContainsFunc(list, func(b merkle.Block) bool { return !test(keyOf(b)) })
+}

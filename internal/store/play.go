@@ -1,0 +1,224 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"resonate/internal/store/backend"
+	"resonate/internal/store/format"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica"
+	"resonate/syncproto"
+)
+
+// An outcome is what came of playing a head.
+type outcome struct {
+	tried   bool
+	applied bool   // the replica has all that the play has shown
+	missing int    // files that were left out, because their contents are not in the store
+	example string // one of them
+	gains   int    // of the index, at that time
+}
+
+// playAll plays the heads that are new, and those whose missing contents may have arrived. With retry it also plays
+// those that the replica has not applied, and serves the contents that the replica waits for.
+func (s *Store) playAll(ctx context.Context, retry bool) error {
+	due := slices.DeleteFunc(slices.Collect(maps.Values(s.views)), func(v *view) bool {
+		again := v.missing > 0 && (retry || v.gains != s.index.gains) || retry && (!v.applied || v == s.own() && s.waiting > 0)
+		return v.tried && !again
+	})
+	if len(due) == 0 {
+		return nil
+	}
+	root, _, err := s.o.Replica.Export(ctx, nil)
+	if err != nil {
+		return err
+	}
+	// A machine that was restored from a backup must first get back what it has lost. Otherwise the newest comes first.
+	mine := func(v *view) merkle.Stamp { return max(seen(v.head).Of(s.self), root.Members[0].Seen.Of(s.self)) }
+	slices.SortFunc(due, func(a, b *view) int {
+		return cmp.Or(cmp.Compare(mine(b), mine(a)), b.head.Time.Compare(a.head.Time), compareNames(a.head.Name, b.head.Name))
+	})
+	defer s.begin(reading, 0)()
+	for _, v := range due {
+		if err := s.playHead(ctx, v); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// playHead plays a head. If a pack cannot be read, it plays the head again without the files that need it.
+func (s *Store) playHead(ctx context.Context, v *view) error {
+	for {
+		p, err := s.prepare(ctx, v)
+		if err != nil {
+			return err
+		}
+		applied, err := p.run(ctx)
+		p.restore()
+		if u, ok := errors.AsType[*unreadable](err); ok {
+			s.o.Log.Warn("cannot read a pack of the store", "cause", err)
+			s.noteDamage(u)
+			if s.reindex(); errors.Is(u, backend.ErrMissing) { // it may not be the only one
+				if _, err := s.survey(ctx); err != nil {
+					return err
+				}
+			}
+		} else if !errors.Is(err, errOvertaken) {
+			v.outcome = outcome{tried: err == nil, applied: applied, missing: p.missing, example: p.example, gains: s.index.gains}
+			return err
+		}
+	}
+}
+
+// A play shows one head to the replica.
+type play struct {
+	s       *Store
+	head    *format.Head
+	tree    *merkle.Tree             // the view's, without hidden
+	hidden  map[string]*merkle.Entry // what is left out
+	missing int                      // as in outcome
+	example string
+
+	seen    merkle.Vector     // what the tree is said to include. nil: it proves no deletion
+	known   []syncproto.Known // what each member has seen, by all heads
+	horizon merkle.Vector     // of the replica and all heads
+	current bool              // the head has seen all deletions whose tombstones are dropped
+}
+
+// prepare decides what of a head is shown. Of a head that is not current only its knowledge is passed on: it may have
+// files that were deleted long ago. Its writer replaces it in its next round. If the writer cannot, because the store
+// lacks something, the entries above the horizon are shown.
+func (s *Store) prepare(ctx context.Context, v *view) (*play, error) {
+	root, _, err := s.o.Replica.Export(ctx, &s.mirror)
+	if errors.Is(err, replica.ErrNotExportable) { // the mirror has older versions, which will do
+		root, _, err = s.o.Replica.Export(ctx, nil)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p := &play{s: s, head: v.head, tree: &v.tree, hidden: make(map[string]*merkle.Entry), horizon: root.Horizon}
+	p.learn()
+	p.current = isCurrent(v.head, p.horizon)
+	if !p.current && !v.head.Incomplete || s.o.SendOnly && v != s.own() {
+		p.tree, p.current = new(merkle.Tree), false
+		return p, nil
+	}
+	p.leaveOut()
+	if p.current && p.missing == 0 {
+		p.seen = seen(v.head)
+	}
+	return p, nil
+}
+
+// isCurrent reports whether a head has seen all deletions up to a horizon. A send-only writer sees only its own.
+func isCurrent(h *format.Head, horizon merkle.Vector) bool {
+	if writer := h.Name.Node; h.SendOnly {
+		return seen(h).Of(writer) >= horizon.Of(writer)
+	}
+	return seen(h).Covers(horizon)
+}
+
+// learn joins the horizons of all heads, and what they know of the members, as a peer would that had met all writers.
+func (p *play) learn() {
+	rows := make(map[merkle.NodeID]merkle.Vector)
+	for _, v := range p.s.views {
+		p.horizon = p.horizon.Join(v.head.Horizon)
+		for _, k := range v.head.Known {
+			rows[k.Node] = rows[k.Node].Join(k.Seen)
+		}
+	}
+	delete(rows, p.s.o.Keys.ID())
+	for _, node := range merkle.SortedNodes(rows) {
+		p.known = append(p.known, syncproto.Known{Node: node, Seen: rows[node]})
+	}
+}
+
+// leaveOut hides the entries that the replica must not get, or could not apply.
+func (p *play) leaveOut() {
+	s := p.s
+	contents := sync.OnceValue(func() map[merkle.Hash]bool { // that the replica has
+		all := make(map[merkle.Hash]bool)
+		for _, e := range s.mirror.All("") {
+			all[e.Content] = true
+		}
+		return all
+	})
+	superseded := func(path string, e *merkle.Entry) bool {
+		mine := s.mirror.Get(path)
+		return mine != nil && mine.Version.Vector.Covers(e.Version.Vector)
+	}
+	p.hide(func(path string, e *merkle.Entry) bool {
+		switch old := p.horizon.Covers(e.Version.Vector); {
+		case old && !e.Live():
+			return true
+		case old && !p.current: // a new conflict copy has an old version, which the replica still has under its first name
+			return !reconcile.IsCopy(path, e) || !contents()[e.Content]
+		case superseded(path, e) || s.all(e, s.index.has) || contents()[e.Content]:
+			return false
+		}
+		p.missing, p.example = p.missing+1, cmp.Or(p.example, path)
+		return true
+	})
+}
+
+// hide takes the entries that match out of the tree, until restore is called.
+func (p *play) hide(match func(string, *merkle.Entry) bool) {
+	var paths []string
+	for path, e := range p.tree.All("") {
+		if match(path, e) {
+			p.hidden[path], paths = e, append(paths, path)
+		}
+	}
+	for _, path := range paths {
+		p.tree.Remove(path)
+	}
+}
+
+func (p *play) restore() {
+	for path, e := range p.hidden {
+		p.tree.Put(path, e)
+	}
+}
+
+// errOvertaken ends a play whose head is no longer current.
+var errOvertaken = errors.New("the horizon has passed the head")
+
+// raiseHorizon follows the replica's horizon.
+func (p *play) raiseHorizon(h merkle.Vector) error {
+	if p.horizon.Covers(h) {
+		return nil
+	}
+	if p.horizon = p.horizon.Join(h); p.current && !isCurrent(p.head, p.horizon) {
+		return errOvertaken
+	}
+	if p.tree.Root().Tombstones > 0 {
+		p.hide(func(_ string, e *merkle.Entry) bool { return !e.Live() && p.horizon.Covers(e.Version.Vector) })
+	}
+	return nil
+}
+
+// leftOut returns the most files that were left out of a head.
+func (s *Store) leftOut() (most int) {
+	for _, v := range s.views {
+		most = max(most, v.missing)
+	}
+	return most
+}
+
+// unapplied returns an error if the replica lacks changes of another machine that it was shown.
+func (s *Store) unapplied() error {
+	for _, node := range merkle.SortedNodes(s.views) {
+		if v := s.views[node]; v.tried && !v.applied && node != s.self {
+			return fmt.Errorf("some changes of %s in the store are not applied yet: see resonate status", s.nameOf(node))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,102 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/members"
+	"resonate/merkle"
+)
+
+// A removed machine still has the data key. So a machine that learns of the removal of a writer uploads nothing more,
+// until the user says that the removed one was only retired.
+
+// A stop is the reason why this machine no longer uses the store.
+type stop struct{ Problem }
+
+func (s *stop) Error() string { return s.Cause + ": " + s.Remedy }
+
+// isRemoved reports whether another node is no longer a member.
+func (s *Store) isRemoved(node merkle.NodeID) bool {
+	return node != s.self && s.o.Replica.Members().Forgotten(members.ID(node))
+}
+
+// removedWriters returns the removed nodes that have written to the store, except those that the user has accepted.
+func (s *Store) removedWriters() (nodes []merkle.NodeID) {
+	for _, m := range s.o.Replica.Members().List() {
+		node := merkle.NodeID(m.ID)
+		wrote := s.newest[node].Number > 0 || s.local.Numbers[node.String()] > 0
+		if wrote && s.isRemoved(node) && !slices.Contains(s.local.Retired, node.String()) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+// stopped returns a *stop, or nil if this machine may use the store.
+func (s *Store) stopped() error {
+	set := s.o.Replica.Members()
+	switch removed := s.removedWriters(); {
+	case set.Forgotten(members.ID(s.self)):
+		return &stop{Problem{"this node was removed from the folder, and no longer uses the store", "run resonate store remove"}}
+	case set.Forgotten(members.ID(s.o.Keys.ID())):
+		return &stop{Problem{"the store was removed from the folder", "run resonate store remove"}}
+	case s.cloned:
+		return &stop{Problem{
+			"another machine writes to the store under this node's ID, so this one has stopped: a node's state was copied",
+			"start one of the two with -fresh, then run resonate store resume on the other",
+		}}
+	case len(removed) > 0:
+		return &stop{Problem{
+			s.nameOf(removed[0]) + " was removed, but can still read the store, so nothing more is uploaded",
+			"revoke its credentials, then run resonate store remove and resonate store create; " +
+				"if it was only retired, run resonate store resume on each machine",
+		}}
+	}
+	return nil
+}
+
+// saidLast reports whether a machine that has stopped owes the others no head.
+func (s *Store) saidLast() bool {
+	set := s.o.Replica.Members()
+	if self, _ := set.Member(members.ID(s.self)); s.cloned || self.Forgotten && self.ForgottenBy != self.ID {
+		return true
+	}
+	own := s.own()
+	return own != nil && own.head.Last && bytes.Equal(own.head.Members, set.Encode())
+}
+
+// writeLast writes a head that passes on the removal. Only its members are new, so it reveals nothing of the folder.
+func (s *Store) writeLast(ctx context.Context) error {
+	if s.saidLast() {
+		return nil
+	}
+	h := s.emptyHead()
+	if own := s.own(); own != nil {
+		h = new(*own.head)
+	}
+	h.Last = true
+	return s.putHead(ctx, h)
+}
+
+// accept has the Store go on with the removals, and the heads, that there are now.
+func (s *Store) accept(ctx context.Context) error {
+	if s.cloned {
+		s.cloned, s.started = false, false
+	}
+	if err := s.refresh(ctx); err != nil {
+		return err
+	}
+	for _, node := range s.removedWriters() {
+		s.local.Retired = append(s.local.Retired, node.String())
+	}
+	older := s.older()
+	maps.DeleteFunc(s.local.Numbers, func(id string, _ uint64) bool {
+		return slices.ContainsFunc(older, func(n merkle.NodeID) bool { return n.String() == id })
+	})
+	s.local.Collected = time.Time{}
+	return s.local.save()
+}

@@ -1,0 +1,152 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"resonate/internal/store/format"
+	"resonate/merkle"
+)
+
+// A change names the records that new segments have to hold. Their values are those of the next head.
+type change struct {
+	paths   []string
+	lists   map[merkle.Hash]merkle.BlockList
+	packs   []format.ID
+	present bool // the store's key was just found
+}
+
+// addPacks adds the packs that are in only one of two sets, and reports whether there are any.
+func (c *change) addPacks(old, next map[format.ID]*pack) bool {
+	for id := range old {
+		if next[id] == nil {
+			c.packs = append(c.packs, id)
+		}
+	}
+	for id := range next {
+		if old[id] == nil {
+			c.packs = append(c.packs, id)
+		}
+	}
+	return len(c.packs) > 0
+}
+
+// When a head has maxSmall segments of less than smallSegment bytes, they are joined. An object takes at least
+// minSegment bytes.
+const (
+	maxSmall     = 32
+	smallSegment = 1 << 20
+	minSegment   = 4 << 10
+)
+
+// joinFrom returns the index of the first segment that is joined with a new change; len(refs) if none is. A segment
+// stays if it is larger than all later ones together, so an edit rarely uploads much.
+func joinFrom(refs []format.SegmentRef) int {
+	from, small, later := len(refs), 0, int64(0)
+	for i, ref := range slices.Backward(refs) {
+		size := max(ref.Size, minSegment)
+		if size < smallSegment {
+			if small++; size <= later {
+				from = i
+			}
+		}
+		later += size
+	}
+	if small+1 < maxSmall {
+		return len(refs)
+	}
+	return from
+}
+
+// outweighed reports whether most records in the segments would be replaced ones after a change.
+func (s *Store) outweighed(c *change, offered map[format.ID]*pack) bool {
+	const slack = 256 // records for which a rewrite is not worth its requests
+	root := s.mirror.Root()
+	live := root.Files + root.Dirs + root.Symlinks + root.Tombstones + int(root.Bytes/merkle.MinBlock)
+	for _, p := range offered {
+		live += len(p.blocks)
+	}
+	return s.own().records+len(c.paths) > 2*live+slack
+}
+
+// putSegments stores the segments that a change needs, and returns all segments of the next head.
+func (s *Store) putSegments(ctx context.Context, c *change) ([]format.SegmentRef, error) {
+	refs, offered := s.own().head.Segments, s.offered()
+	from := joinFrom(refs)
+	drops := slices.ContainsFunc(c.packs, func(id format.ID) bool { return offered[id] == nil })
+	if drops || s.hasDamagedSegment() || s.outweighed(c, offered) || s.join(ctx, c, refs[from:]) != nil {
+		from, c = 0, s.everything(c.lists, offered)
+	}
+	refs = slices.Clone(refs[:from])
+	out := format.Splitter{Emit: func(segment *format.Segment) error {
+		name := format.SegmentName(s.self, format.NewID())
+		sealed, ref, err := s.o.Keys.SealSegment(name, segment)
+		if err != nil {
+			return err
+		}
+		refs = append(refs, ref)
+		s.local.cache(s.local.fileOf(segmentsDir, ref.ID), sealed)
+		return s.o.Backend.Put(ctx, name.String(), sealed)
+	}}
+	err := c.emit(&out, &s.mirror, offered)
+	return refs, err
+}
+
+// join adds to c the records of some of this machine's segments.
+func (s *Store) join(ctx context.Context, c *change, refs []format.SegmentRef) error {
+	for _, ref := range refs {
+		segment, err := s.reader().segment(ctx, s.self, ref)
+		if err != nil {
+			return err
+		}
+		for _, e := range segment.Entries {
+			c.paths = append(c.paths, e.Path)
+		}
+		for _, part := range segment.Lists {
+			c.lists[part.Content] = s.own().lists[part.Content]
+		}
+		for _, p := range segment.Packs {
+			c.packs = append(c.packs, p.ID)
+		}
+	}
+	return nil
+}
+
+// everything returns the change that makes the next head out of nothing. fresh are the lists that no segment has yet.
+func (s *Store) everything(fresh map[merkle.Hash]merkle.BlockList, offered map[format.ID]*pack) *change {
+	c := &change{lists: make(map[merkle.Hash]merkle.BlockList), packs: slices.Collect(maps.Keys(offered))}
+	for path, e := range s.mirror.All("") {
+		c.paths = append(c.paths, path)
+		for _, list := range []merkle.BlockList{s.own().lists[e.Content], fresh[e.Content]} {
+			if list != nil {
+				c.lists[e.Content] = list
+			}
+		}
+	}
+	return c
+}
+
+// emit writes the records of a change, with the values of a tree and its packs.
+func (c *change) emit(out *format.Splitter, tree *merkle.Tree, offered map[format.ID]*pack) (err error) {
+	slices.Sort(c.paths)
+	for _, path := range slices.Compact(c.paths) {
+		if err := out.Entry(path, tree.Get(path)); err != nil {
+			return err
+		}
+	}
+	for content, list := range c.lists {
+		if err := out.List(content, list); err != nil {
+			return err
+		}
+	}
+	slices.SortFunc(c.packs, compareIDs)
+	for _, id := range slices.Compact(c.packs) {
+		p := cmp.Or(offered[id], new(pack))
+		if err := out.Pack(format.PackIndex{ID: id, Size: p.size, Blocks: p.blocks}); err != nil {
+			return err
+		}
+	}
+	return out.Flush()
+}

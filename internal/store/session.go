@@ -1,0 +1,238 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"resonate/internal/idle"
+	"resonate/members"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// patience is how long a play lasts in which the replica neither applies nor fetches anything. The replica may wait for
+// 30 seconds before it resolves a conflict.
+const patience = 45 * time.Second
+
+// run serves the play as a session with the replica. It reports whether the replica has applied all of it. The session
+// has the store's ID: under the writer's it would replace a direct session, and answer for a voter.
+func (p *play) run(outer context.Context) (applied bool, _ error) {
+	ctx, end := context.WithCancelCause(outer)
+	defer end(nil)
+	ctx, stop := idle.WithTimeout(ctx, patience)
+	defer stop()
+	near, far := net.Pipe()
+	l := &link{ctx: ctx, key: p.s.o.Keys.Member, control: far, source: newSource(ctx, p.s, end)}
+	c := &conversation{play: p, conn: syncproto.NewConn(near), joined: make(chan struct{})}
+	var refusal error
+	var running sync.WaitGroup
+	running.Go(func() { refusal = p.s.o.Replica.Serve(ctx, l) })
+	running.Go(func() { end(c.answer(ctx)) })
+	var err error
+	select {
+	case <-c.joined:
+		applied, err = p.s.o.Replica.AwaitCaughtUp(ctx, l.Peer())
+	case <-ctx.Done():
+	}
+	err = cmp.Or(context.Cause(ctx), err)
+	end(nil)
+	c.conn.Close()
+	running.Wait()
+	l.close()
+	switch {
+	case applied:
+		return true, nil
+	case outer.Err() != nil:
+		return false, context.Cause(outer)
+	case err == context.DeadlineExceeded: // the replica is busy, or waits for something else
+		return false, nil
+	}
+	return false, cmp.Or(refusal, err)
+}
+
+// A link is the store as the replica's peer.
+type link struct {
+	ctx     context.Context // ends with the play
+	key     members.Key
+	control net.Conn
+	source  *source
+
+	mu      sync.Mutex // held while a stream is added
+	streams sync.WaitGroup
+}
+
+func (l *link) Peer() merkle.NodeID          { return merkle.NodeID(l.key.ID()) }
+func (l *link) Key() members.Key             { return l.key }
+func (l *link) Addr() string                 { return "127.0.0.1:0" } // so that the pipes are not compressed
+func (l *link) Control() io.ReadWriteCloser  { return l.control }
+func (l *link) RTT() time.Duration           { return time.Millisecond }
+func (l *link) Room() int                    { return math.MaxInt }
+func (l *link) Keepalives() (uint64, uint64) { return 0, 0 }
+
+func (l *link) OpenBlocks(context.Context) (io.ReadWriteCloser, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ctx.Err() != nil {
+		return nil, syncproto.ErrClosed
+	}
+	near, far := net.Pipe()
+	l.streams.Go(func() {
+		defer far.Close()
+		defer context.AfterFunc(l.ctx, func() { far.Close() })()
+		_ = syncproto.Serve(far, l.source) // the replica opens another stream
+	})
+	return near, nil
+}
+
+func (l *link) AcceptBlocks(ctx context.Context) (io.ReadWriteCloser, error) {
+	<-ctx.Done()
+	return nil, context.Cause(ctx)
+}
+
+// close waits for the streams of a play that has ended.
+func (l *link) close() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.streams.Wait()
+	l.source.close()
+}
+
+// A conversation is the control stream of a play. It never waits for the store, so a slow one delays no barrier.
+type conversation struct {
+	*play
+	conn   *syncproto.Conn
+	joined chan struct{} // closed when the replica has the session
+	seq    uint64
+}
+
+// answer greets the replica, and answers it until the session ends.
+func (c *conversation) answer(ctx context.Context) error {
+	if err := c.greet(ctx); err != nil {
+		return err
+	}
+	join := sync.OnceFunc(func() { close(c.joined) })
+	for {
+		m, err := c.conn.Receive()
+		switch m := m.(type) {
+		case nil:
+			return fmt.Errorf("the folder has stopped reading from the store: %w", err)
+		case *syncproto.Bye:
+			return errors.New(m.Reason)
+		case *syncproto.Members: // the first message after the handshake
+			join()
+		case *syncproto.Ack:
+			idle.Reset(ctx)
+		case *syncproto.Barrier:
+			err = c.send(ctx, &syncproto.Barrier{ID: m.ID, Passed: true})
+		case *syncproto.Root:
+			if err = c.raiseHorizon(m.Horizon); err == nil {
+				err = c.sendRoot(ctx)
+			}
+		case *syncproto.AskLevels:
+			for _, levels := range syncproto.Answer(c.tree, m) {
+				err = cmp.Or(err, c.send(ctx, levels))
+			}
+		case *syncproto.AskEntries:
+			err = c.announce(ctx, m.Paths)
+		case *syncproto.AskSubtrees:
+			err = c.announce(ctx, c.subtrees(m.Paths))
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// rows returns what each member has seen, beginning with the store.
+func (c *conversation) rows() []syncproto.Known {
+	return append([]syncproto.Known{{Node: c.s.o.Keys.ID(), Seen: c.seen}}, c.known...)
+}
+
+func (c *conversation) greet(ctx context.Context) error {
+	keys := c.s.o.Keys
+	hello := &syncproto.Hello{
+		Protocol: syncproto.Protocol, Node: keys.ID(), Name: "store", Folder: keys.Folder, Shared: true, SendsOnly: true,
+		Members: c.rows(), Horizon: c.horizon, Root: c.tree.Root().State,
+	}
+	for _, k := range c.known {
+		hello.Highest = max(hello.Highest, k.Seen.Of(c.s.self))
+	}
+	hello.Fit() // the root has room for the rest
+	return cmp.Or(c.send(ctx, hello), c.send(ctx, &syncproto.Accept{Folder: keys.Folder}), c.sendRoot(ctx))
+}
+
+func (c *conversation) sendRoot(ctx context.Context) error {
+	root := c.tree.Root()
+	m := &syncproto.Root{State: root.State, Content: root.Content, Members: c.rows(), Horizon: c.horizon}
+	m.Fit()
+	return c.send(ctx, m)
+}
+
+// maxQueued is how many bytes may wait for the replica.
+const maxQueued = 4 << 20
+
+func (c *conversation) send(ctx context.Context, m syncproto.Message) error {
+	for c.conn.Queued() > maxQueued {
+		select {
+		case <-c.conn.Drained():
+			idle.Reset(ctx)
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return c.conn.Send(m)
+}
+
+// subtrees returns the paths at and below tops.
+func (c *conversation) subtrees(tops []string) (paths []string) {
+	for _, top := range tops {
+		paths = append(paths, top)
+		for path := range c.tree.All(top) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// announceAtOnce is how many announcements are made at a time.
+const announceAtOnce = 1024
+
+// announce announces the live paths, and then the deleted ones, a directory after its contents. So the replica never
+// lacks both names of a moved file.
+func (c *conversation) announce(ctx context.Context, paths []string) error {
+	var live, gone []string
+	for _, path := range paths {
+		if e := c.tree.Get(path); e.Live() {
+			live = append(live, path)
+		} else if e != nil {
+			gone = append(gone, path)
+		}
+	}
+	slices.Reverse(gone)
+	for paths := range slices.Chunk(append(live, gone...), announceAtOnce) {
+		list, bytes := make([]syncproto.Announcement, len(paths)), int64(0)
+		for i, path := range paths {
+			c.seq++
+			e := c.tree.Get(path)
+			if list[i] = (syncproto.Announcement{Seq: c.seq, Path: path, Entry: e}); hasContent(e) {
+				list[i].SetBlocks(c.s.list(e.Content))
+				bytes += e.Size
+			}
+		}
+		c.s.update(func(status *Status) { status.Total += bytes })
+		for m := range syncproto.SplitAnnouncements(list, syncproto.FrameTarget) {
+			if err := c.send(ctx, m); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
