@@ -322,7 +322,7 @@ var imports = map[string][]string{
 	"index":             {"durable", "merkle", "wire"},
 	"syncproto":         {"merkle", "wire"},
 	"syncproto/sshconn": {"chores", "durable", "internal/sleep"},
-	"beneath":           nil,
+	"beneath":           {"internal/winfs"},
 	"fusefs":            {"beneath", "fusefs/internal/shown", "internal/idle", "internal/sleep", "internal/listorder"},
 	"fusefs/foldtest":   nil, // for tests alone: no other package may import it
 	"ignore":            nil,
@@ -330,7 +330,8 @@ var imports = map[string][]string{
 	"control":           {"chores", "durable"},
 	"desktop":           {"chores", "control", "internal/sleep"},
 	"discover":          nil,
-	"durable":           nil,
+	"durable":           {"internal/winfs"},
+	"internal/winfs":    nil,
 	"control/locktest":  {"control"}, // for tests alone, as foldtest
 	"examples/payment":  nil,
 	"internal/level":    nil, // for tests alone

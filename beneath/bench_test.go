@@ -11,10 +11,7 @@ func BenchmarkDepth4(b *testing.B) {
 	dir := b.TempDir()
 	const path = "one/two/three/file"
 	write(b, dir+"/"+path, "x")
-	for _, way := range []struct {
-		name string
-		open opener
-	}{{"platform", openBeneath}, {"walk", walkBeneath}} {
+	for _, way := range openers {
 		r := openTest(b, dir, way.open)
 		b.Run("Lstat/"+way.name, func(b *testing.B) {
 			b.ReportAllocs()

@@ -8,6 +8,9 @@
 // in between has no effect. One race remains: if a directory is moved out of the root during an operation, the
 // operation still acts on it. Mounts below the root are crossed.
 //
+// On Windows a descriptor is a handle, and the walk uses NtCreateFile. Its errors are translated to those of Unix, and
+// Limits reports what it cannot store. Handles share reading, writing and deleting with other programs.
+//
 // os.Root is not used, even where openat2 is lacking: it follows links inside the root, has neither exchange nor
 // no-replace, and cannot set the times of a link.
 //
@@ -27,8 +30,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 )
 
 // Label names a risky operation in its context, such as "apply.swap".
@@ -51,7 +53,10 @@ func (k Kind) String() string { return cmp.Or(kindNames[k], "unknown") }
 
 // Info holds the relevant results of lstat(2).
 type Info struct {
-	Kind   Kind
+	Kind Kind
+	// CloudOnly means that the content of a file is not on this disk, and that reading it would download it.
+	CloudOnly bool
+
 	Mode   uint32 // permission bits with setuid, setgid and sticky: 07777
 	Size   int64  // bytes
 	MTime  int64  // nanoseconds since 1970, clamped to the range of int64: see Far
@@ -107,29 +112,26 @@ func Open(dir string) (*Root, error) {
 
 func openRoot(dir string, open opener) (*Root, error) {
 	if dir == "" {
-		return nil, pathError("open", dir, unix.ENOENT)
+		return nil, pathError("open", dir, syscall.ENOENT)
 	}
 	abs, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, pathError("open", dir, err)
 	}
-	// Not O_PATH: syncfs and fsync want a real descriptor.
-	fd, err := retryEINTRInt(func() (int, error) {
-		return unix.Open(abs, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
-	})
+	fd, err := openTop(abs)
 	if err != nil {
 		return nil, pathError("open", dir, err)
 	}
 	probe, err := open(fd, ".", dirFlags, 0)
 	if err != nil {
-		unix.Close(fd)
+		closeFD(fd)
 		// Container filters older than openat2 answer EPERM for calls that they do not know.
-		if err == unix.ENOSYS || err == unix.EPERM {
+		if err == syscall.ENOSYS || err == syscall.EPERM {
 			err = fmt.Errorf("openat2(2) is not available (it needs Linux 5.6, and a container that permits it): %w", errors.ErrUnsupported)
 		}
 		return nil, pathError("open", dir, err)
 	}
-	unix.Close(probe)
+	closeFD(probe)
 	return &Root{name: dir, abs: abs, fd: fd, open: open}, nil
 }
 
@@ -141,7 +143,7 @@ func (r *Root) Close() error {
 	fd := r.fd
 	r.fd = -1
 	r.pins.close()
-	return pathError("close", r.name, unix.Close(fd))
+	return pathError("close", r.name, closeFD(fd))
 }
 
 // Name returns the path that was given to Open.
@@ -163,15 +165,14 @@ func (r *Root) InPlace() error {
 	if err != nil {
 		return err
 	}
-	var st unix.Stat_t
-	err = retryEINTR(func() error { return unix.Stat(r.abs, &st) })
+	there, err := statPath(r.abs, true)
 	switch {
-	case err == unix.ENOENT || err == unix.ENOTDIR:
+	case err == syscall.ENOENT || err == syscall.ENOTDIR:
 		return pathError("stat", r.name, ErrReplaced)
 	case err != nil:
 		return pathError("stat", r.name, err)
 	}
-	if there := infoOf(&st); there.Inode != here.Inode || there.Device != here.Device {
+	if there.Inode != here.Inode || there.Device != here.Device {
 		return pathError("stat", r.name, ErrReplaced)
 	}
 	return nil

@@ -1,4 +1,4 @@
-//go:build !linux || portable
+//go:build unix && (!linux || portable)
 
 package beneath
 
@@ -73,5 +73,5 @@ func freeBytes(st *unix.Statfs_t) uint64 {
 
 func blockSize(st *unix.Statfs_t) uint64 { return uint64(st.Bsize) }
 
-// StartWriting does nothing on this system.
-func StartWriting(*os.File) {}
+// InUse always returns false: this system cannot report whether a file is open elsewhere.
+func (r *Root) InUse(string) bool { return false }

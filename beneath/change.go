@@ -3,8 +3,7 @@ package beneath
 import (
 	"os"
 	"strings"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 )
 
 // Create creates a new file, open for reading and writing, with exactly the permission bits perm (07777) regardless of
@@ -16,16 +15,16 @@ func (r *Root) Create(l Label, path string, perm uint32) (_ *os.File, err error)
 		return nil, err
 	}
 	// Keep the file private until its mode is set.
-	fd, err := r.openIn(r.fd, path, unix.O_CREAT|unix.O_EXCL|unix.O_RDWR|unix.O_NOFOLLOW, perm&0o600)
+	fd, err := r.openIn(r.fd, path, syscall.O_CREAT|syscall.O_EXCL|syscall.O_RDWR|oNoFollow, perm&0o600)
 	if err != nil {
 		return nil, err
 	}
 	if perm != 0o600 { // otherwise the umask may have removed bits, which is harmless
-		err = retryEINTR(func() error { return unix.Fchmod(fd, perm) })
+		err = fchmod(fd, perm)
 	}
 	// The file is ours: EPERM can only mean that its file system has no such bits.
-	if err != nil && err != unix.EPERM {
-		unix.Close(fd)
+	if err != nil && err != syscall.EPERM {
+		closeFD(fd)
 		return nil, err
 	}
 	return r.file(fd, path), nil
@@ -34,14 +33,6 @@ func (r *Root) Create(l Label, path string, perm uint32) (_ *os.File, err error)
 // Mkdir creates a new directory with exactly the permission bits perm (07777), as Create does.
 func (r *Root) Mkdir(l Label, path string, perm uint32) error {
 	return pathError("mkdir", path, r.change(l, path, func(p place) error { return p.mkdir(perm) }))
-}
-
-// mkdir passes the full mode to the system call, so that a crash leaves no other mode, unless the umask removes bits.
-func (p place) mkdir(perm uint32) error {
-	if err := unix.Mkdirat(p.fd, p.name, perm&0o777); err != nil {
-		return err
-	}
-	return ignoring(unix.EPERM, p.chmod(perm))
 }
 
 // MkdirAll creates the directory path and any missing parents, with the permission bits perm. Existing directories are
@@ -54,14 +45,14 @@ func (r *Root) MkdirAll(l Label, path string, perm uint32) (err error) {
 	if err := r.At(l); err != nil {
 		return err
 	}
-	if err := r.isDir(path); err != unix.ENOENT {
+	if err := r.isDir(path); err != syscall.ENOENT {
 		return err
 	}
 	// Open each directory from its parent: a path may have tens of thousands of elements.
 	at := place{fd: r.fd}
 	for more := true; more; {
 		at.name, path, more = strings.Cut(path, "/")
-		if err := at.mkdir(perm); err != nil && err != unix.EEXIST {
+		if err := at.mkdir(perm); err != nil && err != syscall.EEXIST {
 			at.close()
 			return err
 		}
@@ -79,15 +70,16 @@ func (r *Root) MkdirAll(l Label, path string, perm uint32) (err error) {
 func (r *Root) isDir(path string) error {
 	fd, err := r.openIn(r.fd, path, dirFlags, 0)
 	if err == nil {
-		unix.Close(fd)
+		closeFD(fd)
 	}
 	return err
 }
 
 // Symlink creates a symbolic link at path, which must not exist. target may be anything: no Root ever follows it.
+// On Windows the error is ErrNoSymlinks.
 func (r *Root) Symlink(l Label, target, path string) error {
 	return pathError("symlink", path, r.change(l, path, func(p place) error {
-		return unix.Symlinkat(target, p.fd, p.name)
+		return p.symlink(target)
 	}))
 }
 
@@ -101,20 +93,21 @@ func (r *Root) Link(l Label, from, to string) error {
 		if err != nil {
 			return err
 		}
-		return unix.Linkat(a.fd, a.name, b.fd, b.name, 0)
+		return link(a, b)
 	}))
 }
 
 // Move renames from to to. If to exists, the error is fs.ErrExist. If the kernel or the file system cannot do that
-// atomically, see moveByLink.
+// atomically, see moveByLink. On Windows, see moveEntries for a directory that is in use.
 func (r *Root) Move(l Label, from, to string) error {
-	return linkError("move", from, to, r.onExact(l, from, to, from, moveNoReplace))
+	return linkError("move", from, to, r.onExact(l, from, to, from, func(a, b place) error { return r.move(l, a, b) }))
 }
 
 // Exchange swaps a and b, which must both exist and may be of any kind. If the kernel or the file system cannot do that
-// atomically, see exchangeByMoves: for that case a should be our file, and b the user's.
+// atomically, see exchangeByMoves: for that case a should be our file, and b the user's. That is always so on
+// Windows, where a also gets b's ACL and hidden attribute, and the error is ErrInUse while a program writes to b.
 func (r *Root) Exchange(l Label, a, b string) error {
-	return linkError("exchange", a, b, r.onExact(l, a, b, b, exchange))
+	return linkError("exchange", a, b, r.onExact(l, a, b, b, func(a, b place) error { return r.exchange(l, a, b) }))
 }
 
 // Remove removes path, which must not be a directory.
@@ -133,7 +126,7 @@ func (r *Root) RemoveDir(l Label, path string) error {
 		if err := r.exact(path); err != nil {
 			return err
 		}
-		return unix.Unlinkat(p.fd, p.name, unix.AT_REMOVEDIR)
+		return p.rmdir()
 	}))
 }
 
@@ -142,7 +135,7 @@ func (r *Root) SyncDir(path string) error {
 	fd, err := r.openDir(path)
 	if err == nil {
 		err = retryEINTR(func() error { return fullSync(fd) })
-		unix.Close(fd)
+		closeFD(fd)
 	}
 	return pathError("sync", path, err)
 }

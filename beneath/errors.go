@@ -4,8 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 )
 
 // Errors that callers test for with errors.Is, besides fs.ErrNotExist, fs.ErrExist, fs.ErrPermission and fs.ErrClosed.
@@ -18,12 +17,25 @@ var (
 	ErrNotRegular = errors.New("not a regular file")
 	// ErrReplaced means that the root's path now leads elsewhere or nowhere.
 	ErrReplaced = errors.New("the directory was moved, removed or replaced")
+	// ErrCloudOnly means that the content of a file is not on this disk: see Info.CloudOnly.
+	ErrCloudOnly = errors.New("its content is only in the cloud")
+	// ErrNoSymlinks means that symbolic links are neither created nor read on this system. It matches EOPNOTSUPP.
+	ErrNoSymlinks error = &kindError{"symbolic links and junctions are not synced on this system", []error{syscall.EOPNOTSUPP}}
 )
+
+// A kindError has its own text, and matches some other errors.
+type kindError struct {
+	text  string
+	kinds []error
+}
+
+func (e *kindError) Error() string   { return e.text }
+func (e *kindError) Unwrap() []error { return e.kinds }
 
 // retryEINTR retries an idempotent call while it fails with EINTR.
 func retryEINTR(call func() error) error {
 	for {
-		if err := call(); err != unix.EINTR {
+		if err := call(); err != syscall.EINTR {
 			return err
 		}
 	}
@@ -32,7 +44,7 @@ func retryEINTR(call func() error) error {
 // retryEINTRInt is retryEINTR for calls that return a descriptor or a count.
 func retryEINTRInt(call func() (int, error)) (int, error) {
 	for {
-		if n, err := call(); err != unix.EINTR {
+		if n, err := call(); err != syscall.EINTR {
 			return n, err
 		}
 	}

@@ -12,3 +12,6 @@ func CloneRange(_, _ *os.File, _, _ int64) bool { return false }
 
 // HoleEnd always returns at on this system, so holes are read.
 func HoleEnd(_ int, at int64) int64 { return at }
+
+// StartWriting does nothing on this system.
+func StartWriting(*os.File) {}

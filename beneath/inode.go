@@ -3,8 +3,6 @@ package beneath
 import (
 	"errors"
 	"io/fs"
-
-	"golang.org/x/sys/unix"
 )
 
 // ErrOtherInode means that a path names another file or directory than the expected one.
@@ -24,7 +22,7 @@ func (r *Root) Expect(path string, number uint64) Inode { return Inode{r, path, 
 // Chmod is Root.Chmod. A file that cannot be opened is changed by name, without the inode check.
 func (i Inode) Chmod(l Label, perm uint32) error {
 	return pathError("chmod", i.path, i.root.onDir(l, i.path, func(p place) error {
-		err := i.onOpen(func(fd int) error { return retryEINTR(func() error { return unix.Fchmod(fd, perm) }) })
+		err := i.onOpen(func(fd int) error { return fchmod(fd, perm) })
 		if errors.Is(err, fs.ErrPermission) {
 			return p.chmod(perm)
 		}

@@ -16,15 +16,14 @@ func TestExpectLeavesAnotherInodeAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	expected := r.Expect("a", a.Inode)
-	if err := expected.Chmod("test", 0o400); err != nil {
+	if err := expected.Chmod("test", 0o444); err != nil {
 		t.Fatal(err)
 	}
-	if now, _ := r.Lstat("a"); now.Mode != 0o400 {
-		t.Errorf("the expected file has the mode %o, want 400", now.Mode)
+	if now, _ := r.Lstat("a"); now.Mode != 0o444 {
+		t.Errorf("the expected file has the mode %o, want 444", now.Mode)
 	}
-	if err := os.Rename(dir+"/b", dir+"/a"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, expected.Chmod("test", 0o644)) // Windows replaces no read-only file
+	must(t, os.Rename(dir+"/b", dir+"/a"))
 	if err := expected.Chmod("test", 0o700); !errors.Is(err, ErrOtherInode) {
 		t.Errorf("Chmod of another file: %v, want ErrOtherInode", err)
 	}

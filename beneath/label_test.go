@@ -36,7 +36,7 @@ func operations(r *Root) map[string]func() error {
 		"ExchangeTold": func() error { _, _, err := r.ExchangeTold("ExchangeTold", "d/b", "c"); return err },
 		"Remove":       func() error { return r.Remove("Remove", "d/gone") },
 		"RemoveDir":    func() error { return r.RemoveDir("RemoveDir", "empty") },
-		"Chmod":        func() error { return r.Chmod("Chmod", "c", 0o600) },
+		"Chmod":        func() error { return r.Chmod("Chmod", "c", 0o444) },
 		"SetMTime":     func() error { return r.SetMTime("SetMTime", "d/b", 1) },
 		"Link":         func() error { return r.Link("Link", "d/b", "d/second") },
 	}
@@ -58,7 +58,7 @@ func snapshot(t *testing.T, dir string) map[string]string {
 		if err != nil {
 			return err
 		}
-		info, err := d.Info()
+		info, err := os.Lstat(path) // a listing of Windows may be out of date
 		if err != nil {
 			return err
 		}
@@ -78,6 +78,9 @@ func TestFault(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			r := openTest(t, dir, openBeneath)
+			if name == "Symlink" && r.Limits().NoSymlinks {
+				return
+			}
 			layLabels(t, dir)
 			before := snapshot(t, dir)
 

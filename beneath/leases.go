@@ -5,7 +5,8 @@ import (
 	"os"
 )
 
-// ErrInUse means that some process has the file open or mapped.
+// ErrInUse means that some process has the file open or mapped. On Windows any operation may fail so, after
+// trying for two seconds.
 var ErrInUse = errors.New("a program has it open")
 
 // A Leased is a regular file, open for reading and writing under a write lease (F_SETLEASE of fcntl(2)). Nobody else

@@ -10,9 +10,6 @@ import (
 // TryLeases does nothing: this system has no leases.
 func (r *Root) TryLeases(Label, string) error { return nil }
 
-// InUse always returns false: only Linux can report whether a file is open elsewhere.
-func (r *Root) InUse(string) bool { return false }
-
 func takeLease(*os.File) error { return errors.ErrUnsupported }
 
 func endLease(*os.File) {}

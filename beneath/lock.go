@@ -3,8 +3,9 @@ package beneath
 import (
 	"errors"
 	"os"
+	"syscall"
 
-	"golang.org/x/sys/unix"
+	"resonate/internal/flock"
 )
 
 // ErrLocked means that another process holds the lock on a file.
@@ -13,21 +14,22 @@ var ErrLocked = errors.New("locked by another process")
 // Lock locks the regular file at path with flock(2), until the returned file is closed. It opens the file for writing
 // if permitted, because NFS and SMB emulate flock with a byte-range lock, which requires that.
 func (r *Root) Lock(l Label, path string) (*os.File, error) {
-	fd, err := r.openBlocking(path, unix.O_RDWR)
-	if err == unix.EACCES || err == unix.EPERM || err == unix.EROFS {
-		fd, err = r.openBlocking(path, unix.O_RDONLY)
+	fd, err := r.openBlocking(path, syscall.O_RDWR)
+	if err == syscall.EACCES || err == syscall.EPERM || err == syscall.EROFS {
+		fd, err = r.openBlocking(path, syscall.O_RDONLY)
 	}
 	if err != nil {
 		return nil, pathError("open", path, err)
 	}
+	f := r.file(fd, path)
 	if err = r.At(l); err == nil {
-		err = retryEINTR(func() error { return unix.Flock(fd, unix.LOCK_EX|unix.LOCK_NB) })
+		err = flock.Try(f)
 	}
 	if err == nil {
-		return r.file(fd, path), nil
+		return f, nil
 	}
-	unix.Close(fd)
-	if errors.Is(err, unix.EWOULDBLOCK) {
+	f.Close()
+	if errors.Is(err, flock.ErrLocked) {
 		err = ErrLocked
 	}
 	return nil, pathError("lock", path, err)

@@ -1,3 +1,5 @@
+//go:build unix
+
 package beneath
 
 import (
@@ -39,14 +41,4 @@ func TestLongPaths(t *testing.T) {
 			must(t, r.Remove("t", path+"/moved"))
 		}
 	})
-}
-
-func TestErrorsOfHugePathsAreShort(t *testing.T) {
-	r := openTest(t, t.TempDir(), openBeneath)
-	huge := strings.Repeat("n/", MaxPath) + "n"
-	_, err := r.Lstat(huge)
-	wantError(t, "beyond MaxPath", err, ErrInvalidPath)
-	if n := len(err.Error()); n > 1000 {
-		t.Errorf("the error for a path of %d bytes is %d bytes long", len(huge), n)
-	}
 }

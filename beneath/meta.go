@@ -3,8 +3,6 @@ package beneath
 import (
 	"os"
 	"runtime"
-
-	"golang.org/x/sys/unix"
 )
 
 // Chmod sets the permission bits (07777) of a file or directory. It never follows a link. For a link, Linux returns
@@ -15,23 +13,24 @@ func (r *Root) Chmod(l Label, path string, perm uint32) error {
 
 // SetMTime sets the mtime, in nanoseconds since 1970, without following a link. The atime is unchanged.
 func (r *Root) SetMTime(l Label, path string, ns int64) error {
-	return pathError("set the time of", path, r.onDir(l, path, func(p place) error {
-		times := mtimeOnly(ns)
-		return retryEINTR(func() error { return unix.UtimesNanoAt(p.fd, p.name, times[:], unix.AT_SYMLINK_NOFOLLOW) })
-	}))
+	return pathError("set the time of", path, r.onDir(l, path, func(p place) error { return p.setMTime(ns) }))
 }
 
 // Chown sets owner and group, without following a link. It clears a file's setuid and setgid bits and capabilities.
 func (r *Root) Chown(l Label, path string, uid, gid uint32) error {
-	return pathError("chown", path, r.onDir(l, path, func(p place) error {
-		return retryEINTR(func() error { return unix.Fchownat(p.fd, p.name, int(uid), int(gid), unix.AT_SYMLINK_NOFOLLOW) })
-	}))
+	return pathError("chown", path, r.onDir(l, path, func(p place) error { return p.chown(uid, gid) }))
+}
+
+// Hide hides a file or directory whose name starts with a dot from the user's listings. Only Windows needs an attribute
+// for that.
+func (r *Root) Hide(l Label, path string) error {
+	return pathError("hide", path, r.hide(l, path))
 }
 
 // Fchown is Chown for an open file that is not in place yet.
 func Fchown(f *os.File, uid, gid uint32) error {
 	defer runtime.KeepAlive(f)
-	return pathError("chown", f.Name(), retryEINTR(func() error { return unix.Fchown(int(f.Fd()), int(uid), int(gid)) }))
+	return pathError("chown", f.Name(), fchown(int(f.Fd()), uid, gid))
 }
 
 // onDir is change for an operation that may be on the root itself.
@@ -51,13 +50,8 @@ func (r *Root) onDir(l Label, path string, do func(place) error) error {
 func FchmodMTime(f *os.File, perm uint32, mtime int64) error {
 	defer runtime.KeepAlive(f)
 	fd := int(f.Fd())
-	if err := retryEINTR(func() error { return unix.Fchmod(fd, perm) }); err != nil {
+	if err := fchmod(fd, perm); err != nil {
 		return pathError("chmod", f.Name(), err)
 	}
 	return pathError("set the time of", f.Name(), retryEINTR(func() error { return futimens(fd, mtime) }))
-}
-
-// mtimeOnly is the argument of utimensat(2) that leaves the time of last access alone.
-func mtimeOnly(ns int64) [2]unix.Timespec {
-	return [2]unix.Timespec{{Nsec: utimeOmit}, unix.NsecToTimespec(ns)}
 }

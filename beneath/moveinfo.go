@@ -15,7 +15,7 @@ func (r *Root) moveTold(find finder, l Label, from, to string) (info Info, err e
 	err = linkError("move", from, to, r.on2With(find, l, from, to, func(a, b place) error {
 		err := r.exact(from)
 		if err == nil {
-			err = moveNoReplace(a, b)
+			err = r.move(l, a, b)
 		}
 		if err == nil {
 			info = r.infoAfterRename(b)
@@ -28,7 +28,7 @@ func (r *Root) moveTold(find finder, l Label, from, to string) (info Info, err e
 // ExchangeTold is like Exchange, and also returns the Info of both paths afterwards, as MoveTold does.
 func (r *Root) ExchangeTold(l Label, a, b string) (atA, atB Info, err error) {
 	err = linkError("exchange", a, b, r.onExact(l, a, b, b, func(pa, pb place) error {
-		err := exchange(pa, pb)
+		err := r.exchange(l, pa, pb)
 		if err == nil {
 			atB, atA = r.infoAfterRename(pb), r.infoAfterRename(pa)
 		}

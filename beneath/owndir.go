@@ -1,7 +1,5 @@
 package beneath
 
-import "golang.org/x/sys/unix"
-
 // An OwnDir is a directory that the caller has created and holds open, so that files can be written into it without
 // resolving their paths from the root. It follows the directory if that is moved. It is not safe for concurrent use.
 type OwnDir struct {
@@ -44,4 +42,4 @@ func (d *OwnDir) Finish(l Label, perm uint32, mtime int64) (_ Info, err error) {
 }
 
 // Close closes the directory.
-func (d *OwnDir) Close() { unix.Close(d.fd) }
+func (d *OwnDir) Close() { closeFD(d.fd) }

@@ -3,8 +3,6 @@ package beneath
 import (
 	"sync"
 	"sync/atomic"
-
-	"golang.org/x/sys/unix"
 )
 
 // A pin is a directory that is held open, so that operations on names in it need not find it again each time.
@@ -25,10 +23,10 @@ func (p *pins) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if now := p.now.Swap(nil); now != nil {
-		unix.Close(now.fd)
+		closeFD(now.fd)
 	}
 	for _, fd := range p.used {
-		unix.Close(fd)
+		closeFD(fd)
 	}
 	p.used = nil
 }
@@ -48,12 +46,12 @@ func (r *Root) Pin(dir string) error {
 	}
 	info, err := fstat(fd)
 	if err != nil {
-		unix.Close(fd)
+		closeFD(fd)
 		return pathError("stat", dir, err)
 	}
 	old := r.pins.now.Load()
 	if old != nil && old.dir == dir && old.info.Inode == info.Inode && old.info.Device == info.Device {
-		unix.Close(fd)
+		closeFD(fd)
 		return nil
 	}
 	r.pins.now.Store(&pin{dir, fd, info})

@@ -4,8 +4,7 @@ import (
 	"cmp"
 	"os"
 	"runtime"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 )
 
 // Lstat describes the file at path, without following a symbolic link.
@@ -33,11 +32,11 @@ func (r *Root) Allocated(path string) (_ Info, bytes int64, err error) {
 		return Info{}, 0, err
 	}
 	defer p.close()
-	var st unix.Stat_t
-	if err := cmp.Or(p.fstatat(&st), r.exact(path)); err != nil {
+	info, bytes, err := p.allocated()
+	if err := cmp.Or(err, r.exact(path)); err != nil {
 		return Info{}, 0, err
 	}
-	return r.seen(infoOf(&st)), int64(st.Blocks) * 512, nil
+	return r.seen(info), bytes, nil
 }
 
 func (r *Root) seen(info Info) Info {
@@ -50,8 +49,8 @@ func (r *Root) seen(info Info) Info {
 // lstatAt describes the file at p, which is the place of path.
 func (r *Root) lstatAt(p place, path string) (Info, error) {
 	info, err := p.lstat()
-	if err == nil {
-		err = r.exact(path)
+	if _, refused := err.(*NameError); err == nil || refused { // a short name is another spelling too
+		err = cmp.Or(r.exact(path), err)
 	}
 	if err != nil {
 		return Info{}, err
@@ -74,7 +73,7 @@ func (r *Root) openDir(path string) (int, error) {
 	if err := validDir(path); err != nil {
 		return -1, err
 	}
-	return r.openIn(r.fd, path, unix.O_RDONLY|unix.O_DIRECTORY, 0)
+	return r.openIn(r.fd, path, syscall.O_RDONLY|oDirectory, 0)
 }
 
 // A Stat is a name in a directory, with its Info or the error of lstat(2).
@@ -92,20 +91,23 @@ func (r *Root) StatDir(path string) (_ []Stat, err error) {
 	if err != nil {
 		return nil, err
 	}
-	at, err := retryEINTRInt(func() (int, error) { return unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0) })
+	at, err := dupFD(fd)
 	if err != nil {
-		unix.Close(fd)
+		closeFD(fd)
 		return nil, err
 	}
-	defer unix.Close(at)
+	defer closeFD(at)
 	entries, err := readEntries(fd)
 	if err != nil {
 		return nil, err
 	}
 	stats := make([]Stat, 0, len(entries))
 	for _, e := range entries {
-		s := Stat{Name: e.Name}
-		if s.Info, s.Err = (place{fd: at, name: e.Name}).lstat(); s.Err != unix.ENOENT {
+		s := Stat{Name: e.Name, Err: CheckName(e.Name)}
+		if s.Err == nil {
+			s.Info, s.Err = place{fd: at, name: e.Name}.lstat()
+		}
+		if s.Err != syscall.ENOENT {
 			s.Info = r.seen(s.Info)
 			stats = append(stats, s)
 		}
@@ -113,7 +115,8 @@ func (r *Root) StatDir(path string) (_ []Stat, err error) {
 	return stats, nil
 }
 
-// Readlink returns the target of a symbolic link; for anything else the error is EINVAL.
+// Readlink returns the target of a symbolic link; for anything else the error is EINVAL. On Windows, a link or a
+// junction gives ErrNoSymlinks.
 func (r *Root) Readlink(path string) (_ string, err error) {
 	defer wrapError(&err, "readlink", path)
 	if err := Valid(path); err != nil {
@@ -124,22 +127,13 @@ func (r *Root) Readlink(path string) (_ string, err error) {
 		return "", err
 	}
 	defer p.close()
-	for size := 256; ; size *= 4 {
-		b := make([]byte, size)
-		n, err := retryEINTRInt(func() (int, error) { return unix.Readlinkat(p.fd, p.name, b) })
-		if err != nil {
-			return "", err
-		}
-		if n < size {
-			return string(b[:n]), nil
-		}
-	}
+	return p.readlink()
 }
 
 // OpenFile opens a regular file for reading. It never blocks on a pipe or another process. A link gives ErrOutside, and
-// any other non-regular file ErrNotRegular.
+// any other non-regular file ErrNotRegular. A file whose content is not on this disk gives ErrCloudOnly.
 func (r *Root) OpenFile(path string) (*os.File, error) {
-	fd, err := r.openBlocking(path, unix.O_RDONLY)
+	fd, err := r.openBlocking(path, syscall.O_RDONLY)
 	if err != nil {
 		return nil, pathError("open", path, err)
 	}
@@ -151,4 +145,16 @@ func Fstat(f *os.File) (Info, error) {
 	defer runtime.KeepAlive(f)
 	info, err := fstat(int(f.Fd()))
 	return info, pathError("stat", f.Name(), err)
+}
+
+// LstatPath describes the file at a path of the process, without following a link in its last element.
+func LstatPath(path string) (Info, error) {
+	info, err := statPath(path, false)
+	return info, pathError("lstat", path, err)
+}
+
+// StatPath is LstatPath, but follows links.
+func StatPath(path string) (Info, error) {
+	info, err := statPath(path, true)
+	return info, pathError("stat", path, err)
 }

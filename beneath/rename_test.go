@@ -1,9 +1,10 @@
+//go:build unix
+
 package beneath
 
 import (
 	"io/fs"
 	"os"
-	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -81,13 +82,4 @@ func TestExchange(t *testing.T) {
 		wantContent(t, dir+"/a/file", "two")
 		wantNoHold(t, dir)
 	})
-}
-
-func wantNoHold(t *testing.T, dir string) {
-	t.Helper()
-	for path := range snapshot(t, dir) {
-		if strings.Contains(path, holdPrefix) {
-			t.Errorf("left behind: %s", path)
-		}
-	}
 }

@@ -2,8 +2,7 @@ package beneath
 
 import (
 	"os"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 )
 
 // Reopen opens an existing regular file for reading and writing, to continue work on one of our own files. It never
@@ -13,7 +12,7 @@ func (r *Root) Reopen(l Label, path string) (_ *os.File, err error) {
 	if err := r.beforeOp(l, path); err != nil {
 		return nil, err
 	}
-	fd, err := r.openBlocking(path, unix.O_RDWR)
+	fd, err := r.openBlocking(path, syscall.O_RDWR)
 	if err != nil {
 		return nil, err
 	}
@@ -26,7 +25,7 @@ func (r *Root) openRegular(dir int, path string, mode int) (fd int, info Info, e
 		return -1, info, err
 	}
 	fd, err = r.openUnknown(dir, path, mode)
-	if mode == unix.O_RDWR && err == unix.EISDIR {
+	if mode == syscall.O_RDWR && err == syscall.EISDIR {
 		return -1, info, ErrNotRegular
 	}
 	if err != nil {
@@ -37,7 +36,7 @@ func (r *Root) openRegular(dir int, path string, mode int) (fd int, info Info, e
 		err = ErrNotRegular
 	}
 	if err != nil {
-		unix.Close(fd)
+		closeFD(fd)
 		return -1, info, err
 	}
 	return fd, info, nil
@@ -45,8 +44,8 @@ func (r *Root) openRegular(dir int, path string, mode int) (fd int, info Info, e
 
 // openUnknown opens the valid path, which may be of any type except a link or a socket.
 func (r *Root) openUnknown(dir int, path string, mode int) (int, error) {
-	fd, err := r.openIn(dir, path, mode|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_NOCTTY, 0)
-	if err == unix.ENXIO || err == unix.EOPNOTSUPP { // a socket
+	fd, err := r.openIn(dir, path, mode|oNoFollow|oNoBlock, 0)
+	if err == syscall.ENXIO || err == syscall.EOPNOTSUPP { // a socket
 		return -1, ErrNotRegular
 	}
 	return fd, err
@@ -58,8 +57,8 @@ func (r *Root) openBlocking(path string, mode int) (int, error) {
 	if err != nil {
 		return -1, err
 	}
-	if _, err := unix.FcntlInt(uintptr(fd), unix.F_SETFL, 0); err != nil {
-		unix.Close(fd)
+	if err := setBlocking(fd); err != nil {
+		closeFD(fd)
 		return -1, err
 	}
 	return fd, nil

@@ -2,8 +2,7 @@ package beneath
 
 import (
 	"strings"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 )
 
 // surveyDirs bounds how many directories a Survey holds open.
@@ -40,11 +39,11 @@ func (s *Survey) Open(path string) (*Reader, error) {
 		return s.root.Open(path)
 	}
 	defer p.close()
-	fd, info, err := s.root.openRegular(p.fd, p.name, unix.O_RDONLY)
+	fd, info, err := s.root.openRegular(p.fd, p.name, syscall.O_RDONLY)
 	if err != nil {
 		return nil, pathError("open", path, err)
 	}
-	return &Reader{fd, path, info}, nil
+	return s.root.reader(fd, path, info), nil
 }
 
 // makeRoom closes the directories if no more fit: callers go from one directory to the next. No place may be in use.

@@ -9,8 +9,7 @@ import (
 	"path"
 	"slices"
 	"sync"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 )
 
 const (
@@ -24,14 +23,19 @@ const (
 // isBulk reports whether so many paths are synced with SyncFS.
 func isBulk(paths int) bool { return SyncFSWaits && paths > fewPaths }
 
+// errReadOnly means that a file cannot be flushed because it is read-only, as on Windows. This package flushes a file
+// there before it makes it read-only.
+var errReadOnly = errors.New("it is read-only")
+
 // These are replaced in tests.
-var fsync, flushDrive, syncAll = unix.Fsync, fullSync, syncFS
+var fsync, flushDrive, syncAll = syncFile, fullSync, syncFS
 
 // SyncPaths puts on stable storage the files and directories at some paths, the directories above them, and the other
 // paths that this Root has moved, linked, created with Mkdir, Symlink or WriteFile, or given new metadata. A path need
 // not exist. A symbolic link is synced through its directory.
 //
 // It syncs the paths one by one. It calls SyncFS instead if one cannot be opened, and on Linux if they are many.
+// Windows has no SyncFS, and skips a file that it cannot open for writing: see SyncAndReport.
 func (r *Root) SyncPaths(paths iter.Seq[string]) error {
 	_, err := r.SyncAndIdentify(paths)
 	return err
@@ -40,6 +44,20 @@ func (r *Root) SyncPaths(paths iter.Seq[string]) error {
 // SyncAndIdentify is SyncPaths, and also returns the inode of each regular file that it has synced, by path. That shows
 // whether a program had moved a file away. The map is nil if the whole file system was synced.
 func (r *Root) SyncAndIdentify(paths iter.Seq[string]) (inodes map[string]uint64, err error) {
+	synced, err := r.SyncAndReport(paths)
+	return synced.Inodes, err
+}
+
+// Synced is the result of SyncAndReport.
+type Synced struct {
+	Inodes map[string]uint64 // as from SyncAndIdentify
+	// Skipped lists the paths that could not be flushed on a system without SyncFS, because they are in use, read-only
+	// or forbidden. A power loss may change their contents. Those that could be identified are in Inodes too.
+	Skipped []string
+}
+
+// SyncAndReport is SyncAndIdentify, and also reports the paths that it has skipped.
+func (r *Root) SyncAndReport(paths iter.Seq[string]) (_ Synced, err error) {
 	r.unsynced.syncing.Lock()
 	defer r.unsynced.syncing.Unlock()
 	changed := r.unsynced.take()
@@ -50,14 +68,14 @@ func (r *Root) SyncAndIdentify(paths iter.Seq[string]) (inodes map[string]uint64
 	}()
 	names, dirs := withParents(slices.Values(changed), paths)
 	if isBulk(len(names) + len(dirs)) {
-		return nil, r.SyncFS()
+		return Synced{}, r.SyncFS()
 	}
 	g := syncGroup{root: r}
-	inodes, err = g.syncFilesThenDirs(names, dirs)
-	if err = cmp.Or(err, g.finish()); err == nil && g.unreachable {
-		return nil, r.SyncFS()
+	inodes, err := g.syncFilesThenDirs(names, dirs)
+	if err = cmp.Or(err, g.finish()); err == nil && len(g.skipped) > 0 && HasSyncFS {
+		return Synced{}, r.SyncFS()
 	}
-	return inodes, err
+	return Synced{inodes, g.skipped}, err
 }
 
 // withParents returns the directories above some paths, and the remaining paths. It stops once they count as bulk.
@@ -94,7 +112,7 @@ func (r *Root) SyncEach(paths []string) []error {
 		p := cmp.Or(paths[i], ".")
 		err := r.At("flush")
 		if err == nil {
-			err = g.open(p, g.sync)
+			err = ignoring(errReadOnly, whileInUse(p, func() error { return g.open(p, g.sync) }))
 		}
 		errs[i] = pathError("sync", p, err)
 	})
@@ -124,9 +142,9 @@ func inParallel(n int, do func(i int)) {
 type syncGroup struct {
 	root *Root
 
-	mu          sync.Mutex
-	drives      map[uint64]int // by device, an open file through which finish flushes the drive's cache
-	unreachable bool           // a path exists, but could not be opened
+	mu      sync.Mutex
+	drives  map[uint64]int // by device, an open file through which finish flushes the drive's cache
+	skipped []string       // paths that exist, but could not be opened
 }
 
 // syncFilesThenDirs syncs names and dirs, and returns the inodes of the regular files among them. The directories come
@@ -161,13 +179,13 @@ func (g *syncGroup) syncFilesThenDirs(names, dirs []string) (map[string]uint64, 
 // open calls do with the file or directory at path.
 func (g *syncGroup) open(path string, do func(fd int, info Info) error) error {
 	fd, err := g.root.openDir(path)
-	if err == unix.ENOTDIR {
-		fd, err = g.root.openUnknown(g.root.fd, path, unix.O_RDONLY)
+	if err == syscall.ENOTDIR {
+		fd, err = g.root.openUnknown(g.root.fd, path, oMetadata)
 	}
 	if err != nil {
 		return err
 	}
-	defer unix.Close(fd)
+	defer closeFD(fd)
 	info, err := fstat(fd)
 	if err != nil {
 		return err
@@ -184,10 +202,13 @@ func (g *syncGroup) openIfPossible(path string, do func(fd int, info Info) error
 		failed = do(fd, info)
 		return nil
 	})
+	if cannotOpenToSync(failed) {
+		err, failed = failed, nil
+	}
 	if err != nil && !hasNothingToSync(err) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		g.unreachable = true
+		g.skipped = append(g.skipped, path)
 	}
 	return pathError("sync", path, failed)
 }
@@ -195,7 +216,7 @@ func (g *syncGroup) openIfPossible(path string, do func(fd int, info Info) error
 // hasNothingToSync reports whether an error means that a path is neither a file nor a directory, or is impossible here.
 func hasNothingToSync(err error) bool {
 	return slices.ContainsFunc([]error{
-		fs.ErrNotExist, unix.ENOTDIR, unix.ENAMETOOLONG, unix.EILSEQ, unix.EINVAL, ErrOutside, ErrNotRegular,
+		fs.ErrNotExist, syscall.ENOTDIR, syscall.ENAMETOOLONG, syscall.EILSEQ, syscall.EINVAL, ErrOutside, ErrNotRegular,
 	}, func(e error) bool { return errors.Is(err, e) })
 }
 
@@ -209,7 +230,7 @@ func (g *syncGroup) sync(fd int, info Info) error {
 	if _, known := g.drives[info.Device]; known {
 		return nil
 	}
-	kept, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
+	kept, err := dupFD(fd)
 	if err != nil {
 		return err
 	}
@@ -224,7 +245,7 @@ func (g *syncGroup) sync(fd int, info Info) error {
 func (g *syncGroup) finish() (err error) {
 	for _, fd := range g.drives {
 		err = cmp.Or(err, syncWith(flushDrive, fd))
-		unix.Close(fd)
+		closeFD(fd)
 	}
 	return pathError("flush the drive of", g.root.name, err)
 }

@@ -1,3 +1,5 @@
+//go:build unix
+
 package beneath
 
 import (
@@ -32,7 +34,7 @@ func spyOnSyncs(t *testing.T, r *Root) *syncSpy {
 	}
 	flushDrive = func(int) error { s.drives++; return nil }
 	syncAll = func(int) error { s.wholly++; return nil }
-	t.Cleanup(func() { fsync, flushDrive, syncAll = unix.Fsync, fullSync, syncFS })
+	t.Cleanup(func() { fsync, flushDrive, syncAll = syncFile, fullSync, syncFS })
 	return s
 }
 

@@ -3,12 +3,12 @@ package beneath
 import (
 	"io/fs"
 	"strings"
-
-	"golang.org/x/sys/unix"
+	"time"
 )
 
 // SyncFS flushes the root's file system to disk with syncfs(2), and waits for that. Only Linux has this call.
-// Elsewhere, sync(2) starts the writing and may return before it has ended: prefer SyncPaths or SyncTree.
+// Elsewhere, sync(2) starts the writing and may return before it has ended: prefer SyncPaths or SyncTree. On
+// Windows the error is errors.ErrUnsupported: see HasSyncFS.
 func (r *Root) SyncFS() error {
 	if r.fd < 0 {
 		return pathError("syncfs", r.name, fs.ErrClosed)
@@ -16,37 +16,48 @@ func (r *Root) SyncFS() error {
 	return pathError("syncfs", r.name, retryEINTR(func() error { return syncAll(r.fd) }))
 }
 
+// Limits lists what a system cannot store on any file system. A file system, such as FAT, may have further limits.
+type Limits struct {
+	// NoModes means that a file's mode is 0644, or 0444 if it is read-only, and that a directory's is 0755.
+	NoModes    bool
+	NoSymlinks bool
+	NoOwners   bool
+	NoXattrs   bool
+	TimeStep   time.Duration // times are rounded down to a multiple of it; 0 if they are exact
+}
+
+// Limits returns the limits of this system.
+func (*Root) Limits() Limits { return systemLimits }
+
+// A volume describes a file system.
+type volume struct {
+	free, capacity     uint64 // bytes
+	freeInodes, inodes uint64
+	readOnly, inMemory bool
+}
+
 // Free returns how many bytes an unprivileged user may still write to the root's file system.
 func (r *Root) Free() (bytes uint64, err error) {
-	st, err := r.statfs()
-	return freeBytes(&st), pathError("statfs", r.name, err)
+	v, err := r.volume()
+	return v.free, pathError("statfs", r.name, err)
 }
 
 // Capacity returns the size in bytes of the root's file system.
 func (r *Root) Capacity() (bytes uint64, err error) {
-	st, err := r.statfs()
-	return uint64(st.Blocks) * blockSize(&st), pathError("statfs", r.name, err)
+	v, err := r.volume()
+	return v.capacity, pathError("statfs", r.name, err)
 }
 
 // Inodes returns how many inodes of the root's file system are free, and how many it has. Both are 0 without a limit.
 func (r *Root) Inodes() (free, capacity uint64, err error) {
-	st, err := r.statfs()
-	return uint64(max(int64(st.Ffree), 0)), uint64(st.Files), pathError("statfs", r.name, err)
+	v, err := r.volume()
+	return v.freeInodes, v.inodes, pathError("statfs", r.name, err)
 }
 
 // ReadOnly reports whether the root's file system, or its mount, is read-only.
 func (r *Root) ReadOnly() (bool, error) {
-	st, err := r.statfs()
-	return uint64(st.Flags)&mountReadOnly != 0, pathError("statfs", r.name, err)
-}
-
-// statfs describes the root's file system. After an error, st is zero.
-func (r *Root) statfs() (st unix.Statfs_t, err error) {
-	if r.fd < 0 {
-		return st, fs.ErrClosed
-	}
-	err = retryEINTR(func() error { return unix.Fstatfs(r.fd, &st) })
-	return st, err
+	v, err := r.volume()
+	return v.readOnly, pathError("statfs", r.name, err)
 }
 
 // Sync puts a file or a directory on stable storage. It does nothing if the file system has no such call for it.
@@ -54,8 +65,8 @@ func (r *Root) Sync(path string) error { return r.SyncEach([]string{path})[0] }
 
 // InMemory reports whether the root is on a file system that keeps nothing over a power cut, such as tmpfs.
 func (r *Root) InMemory() bool {
-	st, err := r.statfs()
-	return err == nil && inMemory(&st)
+	v, err := r.volume()
+	return err == nil && v.inMemory
 }
 
 // SyncTree is SyncPaths for a path and everything below it.

@@ -2,8 +2,7 @@ package beneath
 
 import (
 	"cmp"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 )
 
 // WriteFile creates a new file with the given data, exactly the permission bits perm (07777) and mtime (nanoseconds
@@ -29,18 +28,18 @@ type plainFile struct {
 
 // writeFileIn makes a file below an open directory.
 func (r *Root) writeFileIn(l Label, dir int, path string, f plainFile) (Info, error) {
-	fd, err := r.openIn(dir, path, unix.O_CREAT|unix.O_EXCL|unix.O_RDWR|unix.O_NOFOLLOW, f.perm)
+	fd, err := r.openIn(dir, path, syscall.O_CREAT|syscall.O_EXCL|syscall.O_RDWR|oNoFollow, f.perm)
 	if err != nil {
 		return Info{}, err
 	}
 	info, err := r.fill(l, fd, f)
-	return r.seen(info), cmp.Or(err, unix.Close(fd))
+	return r.seen(info), cmp.Or(err, closeFD(fd))
 }
 
 // fill writes the data and metadata of a new file, as described at WriteFile.
 func (r *Root) fill(l Label, fd int, f plainFile) (Info, error) {
 	for data := f.data; len(data) > 0; {
-		n, err := retryEINTRInt(func() (int, error) { return unix.Write(fd, data) })
+		n, err := retryEINTRInt(func() (int, error) { return writeFD(fd, data) })
 		if err != nil {
 			return Info{}, err
 		}
@@ -59,7 +58,7 @@ func (r *Root) fill(l Label, fd int, f plainFile) (Info, error) {
 		return info, err
 	}
 	// The umask or an inherited ACL removed bits.
-	if err := retryEINTR(func() error { return unix.Fchmod(fd, f.perm) }); err != nil {
+	if err := fchmod(fd, f.perm); err != nil {
 		return Info{}, err
 	}
 	return fstat(fd)

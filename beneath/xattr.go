@@ -6,8 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 )
 
 // MaxXattrs bounds the extended attributes of one file or directory that are read: names and values together, in bytes.
@@ -84,16 +83,16 @@ func (r *Root) FSetXattrs(l Label, f *os.File, want []Xattr) (refused []RefusedX
 	return refused, pathError("set the extended attributes of", f.Name(), err)
 }
 
-// onOpen calls do with a descriptor of the file or directory at path, open for reading.
+// onOpen calls do with a descriptor of the file or directory at path, open for its metadata.
 func (r *Root) onOpen(path string, do func(fd int) error) error {
 	if err := validDir(path); err != nil {
 		return err
 	}
-	fd, err := r.openUnknown(r.fd, path, unix.O_RDONLY)
+	fd, err := r.openUnknown(r.fd, path, oMetadata)
 	if err != nil {
 		return err
 	}
-	defer unix.Close(fd)
+	defer closeFD(fd)
 	info, err := fstat(fd)
 	if err != nil {
 		return err
@@ -177,7 +176,7 @@ func (r *Root) writeXattrs(l Label, fd int, want []Xattr) (refused []RefusedXatt
 // disk or the kernel failed.
 func isXattrRefusal(err error) bool {
 	switch err {
-	case ErrPrivilege, unix.EPERM, unix.EACCES, unix.EOPNOTSUPP, unix.ENOSYS, unix.ENOSPC, unix.EDQUOT, unix.E2BIG, unix.ERANGE, unix.EINVAL:
+	case ErrPrivilege, syscall.EPERM, syscall.EACCES, syscall.EOPNOTSUPP, syscall.ENOSYS, syscall.ENOSPC, syscall.EDQUOT, syscall.E2BIG, syscall.ERANGE, syscall.EINVAL:
 		return true
 	}
 	return false

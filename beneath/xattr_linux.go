@@ -8,6 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+const hasXattrs = true
+
 // errNoXattr is the error for getting or removing an attribute that does not exist.
 const errNoXattr = unix.ENODATA
 

@@ -1,9 +1,12 @@
 // Package durable replaces small files atomically: after a power loss, a file has either its old or its new contents.
-// It also lists the numbered files of a log.
+// It also lists the numbered files of a log, and opens, renames and removes state files in spite of the virus scanners
+// of Windows.
 package durable
 
 import (
 	"errors"
+	"io"
+	"io/fs"
 	"math/bits"
 	"os"
 	"path/filepath"
@@ -24,22 +27,41 @@ func ReplaceFile(path string, data []byte) error {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
+		err = Rename(f.Name(), path)
 	}
 	if err != nil {
-		os.Remove(f.Name())
+		Remove(f.Name())
 		return err
 	}
 	return SyncDir(dir)
 }
 
-// SyncDir flushes a directory's entries to disk.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
+// SyncDir flushes a directory's entries to disk. If Windows refuses that, it is logged once, and is no error.
+func SyncDir(dir string) error { return syncDir(dir) }
+
+// Rename is os.Rename. On Windows it waits up to two seconds while a file is in use, and replaces a read-only file too.
+func Rename(from, to string) error { return rename(from, to) }
+
+// Remove is os.Remove. On Windows it waits up to two seconds while the file is in use.
+func Remove(path string) error { return remove(path) }
+
+// OpenFile is os.OpenFile. On Windows it waits up to two seconds while the file is in use, and the open file can be
+// renamed and removed.
+func OpenFile(path string, flag int, perm fs.FileMode) (*os.File, error) {
+	return openFile(path, flag, perm)
+}
+
+// Open is OpenFile for reading.
+func Open(path string) (*os.File, error) { return OpenFile(path, os.O_RDONLY, 0) }
+
+// ReadFile is os.ReadFile, but opens the file as Open does.
+func ReadFile(path string) ([]byte, error) {
+	f, err := Open(path)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return errors.Join(d.Sync(), d.Close())
+	defer f.Close()
+	return io.ReadAll(f)
 }
 
 // Numbered returns, in ascending order, the numbers of the regular files in dir whose names are prefix and a decimal

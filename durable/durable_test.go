@@ -3,6 +3,7 @@ package durable
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"testing"
 )
@@ -18,7 +19,7 @@ func TestReplaceFile(t *testing.T) {
 			t.Errorf("got %q, %v, want %q", got, err, text)
 		}
 	}
-	if info, err := os.Stat(path); err != nil || info.Mode() != 0o600 {
+	if info, err := os.Stat(path); err != nil || info.Mode() != 0o600 && runtime.GOOS != "windows" {
 		t.Errorf("got %v, %v, want mode 0600", info.Mode(), err)
 	}
 	if err := ReplaceFile(filepath.Join(dir, "none", "f"), nil); err == nil {

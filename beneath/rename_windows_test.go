@@ -1,0 +1,146 @@
+package beneath
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+	"syscall"
+	"testing"
+	"testing/synctest"
+
+	"golang.org/x/sys/windows"
+)
+
+func TestExchangeKinds(t *testing.T) {
+	r, dir := rootWith(t, "file", "d/f")
+	must(t, r.Exchange("t", "file", "d"))
+	wantContent(t, dir+"/d", "file")
+	wantContent(t, dir+"/file/f", "d/f")
+	must(t, errors.Join(r.Link("t", "d", "same"), r.Exchange("t", "same", "d")))
+	wantNames(t, r, ".", "d", "file", "same")
+}
+
+// At each label a crash would leave a state that recovery knows, and an error undoes the swap.
+func TestExchangeAtEachLabel(t *testing.T) {
+	fault := errors.New("fault")
+	for stop, atPath := range map[Label]string{"swap.held": "", "swap.placed": "tmp/new"} {
+		r, dir := rootWith(t, "tmp/new", "old")
+		r.SetFault(func(l Label) error {
+			if l != stop {
+				return nil
+			}
+			entries, _ := r.ReadDir("tmp")
+			held := slices.IndexFunc(entries, func(e Entry) bool { return IsHoldingName(e.Name) })
+			if held < 0 || lstat(t, r, "tmp/"+entries[held].Name).Size != int64(len("old")) {
+				t.Errorf("%s: the old file is not among %v", l, entries)
+			}
+			if info, _ := r.Lstat("old"); info.Size != int64(len(atPath)) {
+				t.Errorf("%s: the path has %+v, want %q", l, info, atPath)
+			}
+			return fault
+		})
+		wantError(t, string(stop), r.Exchange("swap", "tmp/new", "old"), fault)
+		wantContent(t, dir+"/old", "old")
+		wantContent(t, dir+"/tmp/new", "tmp/new")
+		wantNoHold(t, dir)
+	}
+}
+
+func TestExchangeExcludesWritersAndReplacesNothing(t *testing.T) {
+	r, dir := rootWith(t, "tmp/new", "old")
+	r.SetFault(func(l Label) error {
+		if l == "swap.held" {
+			entries, _ := r.ReadDir("tmp")
+			held := entries[slices.IndexFunc(entries, func(e Entry) bool { return IsHoldingName(e.Name) })].Name
+			wantError(t, "a writer", errorOf(tryOpen(dir+"/tmp/"+held, windows.GENERIC_WRITE, 7)), windows.ERROR_SHARING_VIOLATION)
+			write(t, dir+"/old", "saved meanwhile")
+		}
+		return nil
+	})
+	wantError(t, "Exchange", r.Exchange("swap", "tmp/new", "old"), fs.ErrExist)
+	wantContent(t, dir+"/old", "saved meanwhile")
+	if entries, _ := r.ReadDir("tmp"); len(entries) != 2 {
+		t.Errorf("got %v, want the new and the old file", entries)
+	}
+}
+
+func TestExchangeCarriesOver(t *testing.T) {
+	r, dir := rootWith(t, "new", "old")
+	acl := func(path string) string {
+		sd, err := windows.GetNamedSecurityInfo(dir+path, windows.SE_FILE_OBJECT, windows.DACL_SECURITY_INFORMATION)
+		must(t, err)
+		return sd.String()
+	}
+	user, err := windows.GetCurrentProcessToken().GetTokenUser()
+	must(t, err)
+	sd, err := windows.SecurityDescriptorFromString("D:P(A;;FA;;;" + user.User.Sid.String() + ")")
+	must(t, err)
+	h, err := tryOpen(dir+"/old", windows.WRITE_DAC, 7)
+	must(t, err)
+	must(t, errors.Join(windows.SetKernelObjectSecurity(h, windows.DACL_SECURITY_INFORMATION, sd), windows.CloseHandle(h)))
+	must(t, r.Hide("t", "old"))
+	want := acl("/old")
+	if want == acl("/new") {
+		t.Fatal("the ACL has not changed")
+	}
+	must(t, r.Exchange("t", "new", "old"))
+	wantContent(t, dir+"/old", "new")
+	if got := acl("/old"); got != want || !isHidden(t, dir+"/old") {
+		t.Errorf("the new version has the ACL %s, want %s, and the hidden attribute", got, want)
+	}
+}
+
+// refuseRenames makes the directories at some paths act as if a program had something open in them.
+func refuseRenames(t *testing.T, r *Root, paths ...string) {
+	refused, actual := make(map[uint64]bool), renameOpen
+	for _, path := range paths {
+		refused[lstat(t, r, path).Inode] = true
+	}
+	replace(t, &renameOpen, func(fd int, to place) error {
+		if _, inode, _ := identify(fd); refused[inode] {
+			return syscall.EACCES
+		}
+		return actual(fd, to)
+	})
+}
+
+func TestMoveEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		files := []string{"d/a", "d/free/b", "d/shown/c", "d/shown/e"}
+		r, dir := rootWith(t, files...)
+		refuseRenames(t, r, "d", "d/shown")
+		unchanged := func() {
+			t.Helper()
+			wantNames(t, r, ".", "d")
+			for _, path := range files {
+				wantContent(t, dir+"/"+path, path)
+			}
+		}
+		wantError(t, "into itself", r.Move("t", "d", "d/shown/x"), syscall.EINVAL)
+		release := holdOpen(t, dir+"/d/shown/e", windows.GENERIC_READ, windows.FILE_SHARE_READ)
+		wantError(t, "with a file in use", r.Move("t", "d", "to"), ErrInUse)
+		release()
+		unchanged()
+
+		fault, left := errors.New("fault"), 2
+		r.SetFault(func(l Label) error {
+			if l == "t.entry" {
+				if left--; left == 0 {
+					return fault
+				}
+			}
+			return nil
+		})
+		wantError(t, "with an error half way", r.Move("t", "d", "to"), fault)
+		unchanged()
+
+		holdOpen(t, dir+"/d/shown", windows.GENERIC_READ, windows.FILE_SHARE_READ) // as a working directory
+		must(t, r.Move("t", "d", "to"))
+		for _, path := range files {
+			wantContent(t, dir+"/to"+path[1:], path)
+			wantError(t, path, errorOf(os.Lstat(dir+"/"+path)), fs.ErrNotExist)
+		}
+		wantNames(t, r, "d", "shown")
+	})
+}
