@@ -92,7 +92,7 @@ var imports = map[string][]string{
 	"internal/listorder": nil,
 	"internal/survey":    {"folder", "ignore", "internal/gitrepo", "index", "merkle", "reconcile", "textmerge"},
 	"node": {
-		"folder", "internal/survey", "node/internal/pass",
+		"folder", "internal/sshlogin", "internal/survey", "node/internal/pass",
 		"chores", "control", "discover", "durable", "fusefs", "locker", "locking", "locking/desk", "members", "merkle",
 		"internal/machine", "internal/offers", "internal/relay", "replica", "syncproto/sshconn",
 	},
@@ -346,7 +346,7 @@ var imports = map[string][]string{
 	"locking":           {"wire"},
 	"locking/desk":      {"chores", "locking", "locking/quorum", "internal/sleep"},
 	"locking/quorum":    {"chores", "durable", "wire", "internal/sleep"},
-	"members":           {"durable", "wire"},
+	"members":           {"durable", "internal/crockford", "wire"},
 	"merkle":            {"wire"},
 	"selftest":          {"control", "internal/sleep"},
 	"service":           {"durable"},

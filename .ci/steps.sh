@@ -61,7 +61,7 @@ install_tools() {
 		sftp:openssh-client sshd:openssh-server rsync:rsync pgrep:procps systemd-analyze:systemd mke2fs:e2fsprogs \
 		mkfs.xfs:xfsprogs mkfs.btrfs:btrfs-progs sqlite3:sqlite3 stress-ng:stress-ng fio:fio chromium:chromium \
 		unshare:util-linux setpriv:util-linux fusermount3:fuse3 mount.exfat-fuse:exfat-fuse mkfs.exfat:exfatprogs \
-		ntfs-3g:ntfs-3g; do
+		curl:curl ntfs-3g:ntfs-3g; do
 		command -v "${pair%:*}" >/dev/null || packages+=("${pair#*:}")
 	done
 	[ "$(id -u)" = 0 ] || sudo=(sudo)

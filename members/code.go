@@ -1,13 +1,10 @@
 package members
 
 import (
-	"bytes"
 	"crypto/rand"
-	"encoding/base32"
 	"fmt"
-	"slices"
-	"strings"
-	"unicode"
+
+	"resonate/internal/crockford"
 )
 
 const (
@@ -15,7 +12,6 @@ const (
 	secretSize      = 10 // bytes of a code that are secret
 
 	codeLetters = (fingerprintSize + secretSize) * 8 / 5
-	codeGroup   = 4
 	maxCodeText = 1024 // the longest input that ParseCode accepts, in bytes
 )
 
@@ -50,14 +46,9 @@ func (c Code) Of(key Key) bool {
 // Fingerprint returns the start of the SHA-256 of the inviter's key, by which a relay finds that node.
 func (c Code) Fingerprint() [10]byte { return c.fingerprint }
 
-const crockford = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
-
-var codeAlphabet = base32.NewEncoding(crockford)
-
 // String returns the code as it is read out: 8 groups of 4, joined by '-'.
 func (c Code) String() string {
-	letters := codeAlphabet.AppendEncode(nil, append(c.fingerprint[:], c.Secret[:]...))
-	return string(bytes.Join(slices.Collect(slices.Chunk(letters, codeGroup)), []byte("-")))
+	return crockford.Grouped(crockford.Encoding.AppendEncode(nil, append(c.fingerprint[:], c.Secret[:]...)))
 }
 
 // ParseCode parses a code as people type it: in either case, with or without spaces and dashes, with O for 0, and I or
@@ -66,32 +57,15 @@ func ParseCode(text string) (c Code, err error) {
 	if len(text) > maxCodeText {
 		return Code{}, fmt.Errorf("code of %d bytes, want %d letters and digits", len(text), codeLetters)
 	}
-	var letters []byte
-	for _, r := range text {
-		if unicode.IsSpace(r) || unicode.Is(unicode.Dash, r) {
-			continue
-		}
-		letters = append(letters, byte(digitOf(r)))
-		if !strings.ContainsRune(crockford, digitOf(r)) {
-			return Code{}, fmt.Errorf("invalid code: character %d is %q: compare it with the code on the inviting machine", len(letters), r)
-		}
+	letters, bad, ok := crockford.Letters(text)
+	if !ok {
+		return Code{}, fmt.Errorf("invalid code: character %d is %q: compare it with the code on the inviting machine", len(letters)+1, bad)
 	}
 	if len(letters) != codeLetters {
 		return Code{}, fmt.Errorf("the code has %d letters and digits, want %d: compare it with the code on the inviting machine", len(letters), codeLetters)
 	}
-	raw, _ := codeAlphabet.AppendDecode(nil, letters) // the letters are valid
+	raw, _ := crockford.Encoding.AppendDecode(nil, letters) // the letters are valid
 	copy(c.fingerprint[:], raw)
 	copy(c.Secret[:], raw[fingerprintSize:])
 	return c, nil
-}
-
-// digitOf normalizes a typed character to its base32 digit.
-func digitOf(r rune) rune {
-	switch r = unicode.ToUpper(r); r {
-	case 'O':
-		return '0'
-	case 'I', 'L':
-		return '1'
-	}
-	return r
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/sshlogin"
 	"resonate/members"
 	"resonate/syncproto/sshconn"
 )
@@ -89,30 +90,15 @@ const (
 // command returns the command line that connects to the node there.
 func (l login) command() []string { return l.script(farServe + `-stdio -dir "$1"`) }
 
-// sshOptions override what the user has configured for interactive logins, as scp does.
-var sshOptions = []string{
-	"BatchMode=yes",
-	"ClearAllForwardings=yes", // ssh would fail on a port that is already forwarded
-	"ControlMaster=no",        // the user's later logins would share this connection, and end with it
-	"PermitLocalCommand=no",
-	"RemoteCommand=none",
+func (l login) target() sshlogin.Target {
+	return sshlogin.Target{User: l.user, Host: l.host, Port: l.port}
 }
 
 // script returns the command line that runs a script there.
 func (l login) script(script string) []string {
-	argv := []string{"ssh", "-T", "-a", "-x", "-e", "none"}
-	for _, option := range sshOptions {
-		argv = append(argv, "-o", option)
-	}
-	if l.port != "" {
-		argv = append(argv, "-p", l.port)
-	}
-	if l.user != "" {
-		argv = append(argv, "-l", l.user)
-	}
 	// Inside single quotes, csh still expands "!", and fish a backslash.
 	quoted := "'" + strings.NewReplacer(`'`, `'\''`, `!`, `'\!'`, `\`, `'\\'`).Replace(l.path) + "'"
-	return append(argv, "--", l.host, "exec sh -c '"+farPath+script+"' sh "+quoted)
+	return l.target().Command("exec sh -c '" + farPath + script + "' sh " + quoted)
 }
 
 // greetingTime bounds the exchange of keys, the login included.
@@ -157,20 +143,7 @@ func (n *Node) introduce(ctx context.Context, conn net.Conn, addr namedAddr) (ne
 }
 
 // explain adds a remedy if ssh has failed for lack of an answer from the user, whom it cannot ask.
-func (l login) explain(err error) error {
-	text := err.Error()
-	if !strings.Contains(text, "Host key verification failed") && !strings.Contains(text, "Permission denied (") {
-		return err
-	}
-	target := l.host
-	if l.user != "" {
-		target = l.user + "@" + target
-	}
-	if l.port != "" {
-		target = "-p " + l.port + " " + target
-	}
-	return fmt.Errorf("%w Run \"ssh %s\" once: it must log in without a prompt", cmp.Or(errors.Unwrap(err), err), target)
-}
+func (l login) explain(err error) error { return l.target().Explain(err) }
 
 // greet exchanges node keys. The returned reader has any data that was read beyond the greeting.
 func (n *Node) greet(ctx context.Context, conn io.ReadWriteCloser) (members.Key, *bufio.Reader, error) {
