@@ -32,7 +32,7 @@ type ListPart struct {
 	Blocks  merkle.BlockList
 }
 
-// A PackIndex lists the blocks of one of the writer's packs. Without blocks, it says that the pack is no longer offered.
+// A PackIndex lists the blocks of one of the writer's packs. Without blocks, the pack is no longer offered.
 type PackIndex struct {
 	ID     ID
 	Size   int64 // of the stored object

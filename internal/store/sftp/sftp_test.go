@@ -1,0 +1,118 @@
+package sftp
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pkg/sftp"
+
+	"resonate/internal/sshlogin"
+	"resonate/internal/store/backend"
+	"resonate/internal/store/storetest"
+)
+
+var want = storetest.Want
+
+// A mock is a server in memory, whose connections can break or fall silent.
+type mock struct {
+	files  sftp.Handlers
+	dials  atomic.Int64
+	budget atomic.Int64 // bytes that it sends before the connection breaks, if that is positive
+	silent atomic.Int64 // the connections up to this number send nothing
+}
+
+type mockConn struct {
+	net.Conn
+	*mock
+	number int64
+}
+
+func (c mockConn) Write(p []byte) (int, error) {
+	if c.number <= c.silent.Load() {
+		return len(p), nil
+	}
+	if c.budget.Load() > 0 && c.budget.Add(-int64(len(p))) <= 0 {
+		c.Close()
+	}
+	return c.Conn.Write(p)
+}
+
+// readers hide the files of sftp.InMemHandler, which would stay broken after a lost connection.
+type readers struct{ sftp.FileReader }
+
+func (r readers) Fileread(req *sftp.Request) (io.ReaderAt, error) {
+	file, err := r.FileReader.Fileread(req)
+	return struct{ io.ReaderAt }{file}, err
+}
+
+func openMock(t *testing.T, meter backend.Meter) (*mock, backend.Backend) {
+	m := &mock{files: sftp.InMemHandler()}
+	m.files.FileGet = readers{m.files.FileGet}
+	b := newBackend(sshlogin.Target{Host: "mock"}, "/store", meter, func(context.Context) (io.ReadWriteCloser, error) {
+		near, far := net.Pipe()
+		go sftp.NewRequestServer(mockConn{far, m, m.dials.Add(1)}, m.files).Serve()
+		return near, nil
+	})
+	t.Cleanup(func() { b.Close() })
+	want(t, b.Put(t.Context(), backend.KeyName, nil), nil)
+	return m, b
+}
+
+func TestALostConnectionIsMadeAgain(t *testing.T) {
+	m, b := openMock(t, backend.Meter{})
+	data := storetest.Random(100_000)
+	want(t, b.Put(t.Context(), "a/b", data), nil)
+	for budget := int64(1); budget < 400; budget += 9 { // it breaks in each answer: none may pass for the end
+		m.budget.Store(budget)
+		if got, err := b.List(t.Context(), "a"); len(got) != 1 {
+			t.Fatalf("after %d bytes: got %v and %v", budget, got, err)
+		}
+		m.budget.Store(budget * 250)
+		if got, err := b.Get(t.Context(), "a/b", 100_000); !bytes.Equal(got, data) {
+			t.Fatalf("after %d bytes: got %d bytes and %v", budget*250, len(got), err)
+		}
+	}
+}
+
+func TestOnlySilenceTimesOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, b := openMock(t, backend.Meter{Send: func(context.Context, int) error { time.Sleep(time.Hour); return nil }})
+		want(t, b.Put(t.Context(), "a", []byte{1}), nil)
+		time.Sleep(time.Hour)
+		want(t, b.Delete(t.Context(), "a"), nil)
+		if m.dials.Load() != 1 {
+			t.Errorf("connected %d times, want once", m.dials.Load())
+		}
+
+		m.silent.Store(1) // the old connection is dead, and a new one works
+		want(t, b.Delete(t.Context(), "a"), nil)
+		m.silent.Store(100)
+		want(t, b.Delete(t.Context(), "a"), backend.ErrSilent)
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		start := time.Now()
+		if want(t, b.Delete(ctx, "a"), context.DeadlineExceeded); time.Since(start) > time.Second+cancelGrace {
+			t.Errorf("a cancelled call took %v", time.Since(start))
+		}
+	})
+}
+
+func TestFailuresOfSSH(t *testing.T) {
+	for words, kind := range map[string]error{
+		"Host key verification failed.": backend.ErrDenied,
+		"Connection refused":            backend.ErrAway,
+	} {
+		b := newBackend(sshlogin.Target{Host: "mock"}, "/", backend.Meter{}, func(context.Context) (io.ReadWriteCloser, error) {
+			return nil, errors.New(words)
+		})
+		want(t, b.Delete(t.Context(), "a"), kind)
+	}
+}
