@@ -37,7 +37,7 @@ var imports = map[string][]string{
 		cli + "host", cli + "localnodes", cli + "locate", cli + "lockrun", cli + "manage", cli + "onepass", cli + "patterns",
 		cli + "preview", cli + "server", cli + "terminal", "control", "folder", "internal/relay", "internal/survey",
 		"internal/health", "internal/rules", "members", "node", "replica", "selftest", "service", "web",
-		"internal/machine", "internal/process",
+		"internal/machine", "internal/process", "internal/store/backend", "internal/store/format",
 	},
 	cli + "buildinfo": nil,
 	cli + "mounts":    {cli + "locate"},
@@ -92,9 +92,13 @@ var imports = map[string][]string{
 	"internal/listorder": nil,
 	"internal/survey":    {"folder", "ignore", "internal/gitrepo", "index", "merkle", "reconcile", "textmerge"},
 	"node": {
-		"folder", "internal/sshlogin", "internal/survey", "node/internal/pass",
+		"folder", "internal/sshlogin", "internal/survey", "node/internal/pass", "node/internal/storeclient", "internal/sleep",
 		"chores", "control", "discover", "durable", "fusefs", "locker", "locking", "locking/desk", "members", "merkle",
 		"internal/machine", "internal/offers", "internal/relay", "replica", "syncproto/sshconn",
+	},
+	"node/internal/storeclient": {
+		"control", "durable", "internal/store", "internal/store/backend", "internal/store/connect", "internal/store/format",
+		"members", "merkle", "replica",
 	},
 	"internal/machine": {"control", "durable", "folder", "members", "merkle", "syncproto/sshconn"},
 	"internal/offers":  {"control", "durable", "members", "merkle", "syncproto/sshconn"},

@@ -12,13 +12,14 @@ import (
 type Store struct {
 	ID      string `json:"id"`                // as a member
 	Joined  bool   `json:"joined"`            // this node uses it; if not, only other members do
+	Running bool   `json:"running"`           // it syncs with it, which a node for a login or a command does not
 	Address string `json:"address,omitempty"` // without keys
 
 	// Uploaded is set if the store has all changes of this folder, so that the machine can be turned off.
 	Uploaded bool   `json:"uploaded"`
 	Waiting  Work   `json:"waiting"`            // what is not uploaded yet, as far as it is counted
 	Activity string `json:"activity,omitempty"` // "reading", "uploading", "collecting", "checking", or "" at rest
-	// Progress describes the upload, download or check in progress. It is nil if there is none.
+	// Progress describes the upload or check in progress. It is nil if there is none.
 	Progress *Progress `json:"progress,omitempty"`
 	Missing  int       `json:"missing"`           // files of other machines whose content is not in the store
 	Stopped  bool      `json:"stopped,omitempty"` // it is not used until the user decides: see Problems
@@ -39,8 +40,8 @@ type Store struct {
 	Root string `json:"-"`
 }
 
-// Works reports whether the node uses the store, and nothing has failed.
-func (s *Store) Works() bool { return s != nil && s.Joined && !s.Stopped && len(s.Problems) == 0 }
+// Works reports whether the node syncs with the store, and nothing has failed.
+func (s *Store) Works() bool { return s != nil && s.Running && !s.Stopped && len(s.Problems) == 0 }
 
 // A StoreHead is the snapshot that one machine keeps in a store.
 type StoreHead struct {

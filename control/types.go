@@ -209,7 +209,7 @@ type Watch struct {
 
 // Progress describes long work in progress. A total of 0, or a negative SecondsLeft, is unknown.
 type Progress struct {
-	What           string  `json:"what"` // "scan", "receive", "send", "check", "reread"
+	What           string  `json:"what"` // "scan", "receive", "send", "check", "reread", "upload"
 	Files          int     `json:"files"`
 	FilesTotal     int     `json:"files_total"`
 	Bytes          int64   `json:"bytes"`

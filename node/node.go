@@ -26,6 +26,7 @@ import (
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/members"
+	"resonate/node/internal/storeclient"
 	"resonate/replica"
 	"resonate/syncproto/sshconn"
 )
@@ -78,6 +79,7 @@ type Node struct {
 	seen       *seen
 	tickets    tickets
 	offers     offering
+	store      *storeclient.Client
 	machines   machines
 	local      localPeers
 	carried    bool // see folder.IsCarried
@@ -108,14 +110,17 @@ func Open(o Options) (_ *Node, err error) {
 	}
 	n.trust.Path = filepath.Join(o.ConfigHome, "resonate", sshconn.TrustedKeys)
 	n.o.Folder.Network, n.o.Folder.MembersChanged, n.o.Folder.Resumed, n.o.Folder.Met = n.network, n.wake, n.resumed, n.met
-	n.o.Folder.Restoring = n.openDisks
+	n.o.Folder.Restoring, n.o.Folder.Store = n.openDisks, n.storeStatus
 	if n.replica, err = replica.Open(n.o.Folder); err != nil {
 		return nil, err
 	}
 	n.carried = folder.IsCarried(o.Folder.Dir)
 	n.openMachines()
 	n.openOffers()
-	if err = n.openDesk(); err == nil {
+	if err = n.openStore(); err == nil {
+		err = n.openDesk()
+	}
+	if err == nil {
 		err = n.connect()
 	}
 	if err != nil {
@@ -172,7 +177,8 @@ func (e *ListenError) Unwrap() error { return e.error }
 func (n *Node) Replica() *replica.Replica { return n.replica }
 
 // Run syncs the folder until ctx is done, which is no error, or until it is unsafe to change the folder. When ctx is
-// done, it first releases the node's locks, while the sessions are still open.
+// done, it first releases the node's locks, while the sessions are still open, and uploads its last changes to the
+// store.
 func (n *Node) Run(ctx context.Context) error {
 	defer n.closeRelay()
 	defer n.unshare()
@@ -185,13 +191,15 @@ func (n *Node) Run(ctx context.Context) error {
 		defer cancel()
 		select {
 		case <-asked.Done():
+			n.publishForStore(ctx)
 			n.desk.LetGo()
 			n.notes.Flush()
+			n.store.Flush(ctx)
 		case <-ctx.Done():
 		}
 		return nil
 	})
-	runs := []func(context.Context) error{n.replica.Run, n.runMesh, n.maintain, n.notes.Run, n.locks.ResumeBatches, n.runDesk}
+	runs := []func(context.Context) error{n.replica.Run, n.runMesh, n.maintain, n.notes.Run, n.locks.ResumeBatches, n.runDesk, n.store.Run}
 	if n.o.MarkLocked && !n.o.Folder.Witness {
 		runs = append(runs, n.locks.MarkLocked)
 	}
@@ -308,6 +316,7 @@ func (n *Node) wake() {
 func (n *Node) resumed() {
 	if mesh := n.mesh.Load(); mesh != nil { // nil: the pause was over before the start
 		mesh.DialNow()
+		n.store.Wake()
 	}
 }
 

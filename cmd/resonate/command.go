@@ -112,6 +112,7 @@ func commands() []command {
 		offerCommand(),
 		offersCommand(),
 		leaveCommand(),
+		storeCommand(),
 		relayCommand(),
 		serveCommand(),
 	)

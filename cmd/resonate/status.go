@@ -130,6 +130,9 @@ func renderStatus(s control.Status, now time.Time) string {
 	if s.Relay != nil {
 		line("relay", "%s", relayLine(*s.Relay))
 	}
+	if s.Store != nil {
+		storeLines(*s.Store, health.OfStore(*s.Store, s.Paused != nil), now, line)
+	}
 	line("traffic", "sent %s (%s), received %s (%s), keep-alives %s and %s",
 		display.Count(s.MessagesSent, "message", "messages"), display.Bytes(int64(s.BytesSent)),
 		display.Count(s.MessagesReceived, "message", "messages"), display.Bytes(int64(s.BytesReceived)),

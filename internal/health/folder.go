@@ -75,7 +75,7 @@ func Of(facts Facts) Folder {
 // peers, which is less than that the files are everywhere.
 func running(st control.Status, peers []Peer) Verdict {
 	trouble, troubled := storeTrouble(st)
-	if troubled && (st.State == "no peer connected" || st.State == waiting.State && st.Blocked == "") {
+	if troubled && st.State == "no peer connected" {
 		return trouble
 	}
 	if v, ok := byState[st.State]; ok {

@@ -5,7 +5,7 @@ import "resonate/control"
 var (
 	uploaded     = Verdict{Good, "uploaded", "Everything is uploaded", ""}
 	notUploaded  = Verdict{Busy, "not uploaded yet", "Not uploaded yet", ""}
-	storeFailing = Verdict{Warn, "store failing", "Store failing", ""}
+	storeFailing = Verdict{Warn, "problem with the store", "Problem with the store", ""}
 	storeStopped = Verdict{Bad, "store stopped", "Store stopped", ""}
 	withStore    = Verdict{Idle, inSync.State + " with the store", "In sync with the store", ""}
 )
@@ -21,12 +21,12 @@ func OfStore(s control.Store, isPaused bool) Verdict {
 		return paused.because(uploadState(s))
 	case len(s.Problems) > 0:
 		return storeFailing.because(firstProblem(s))
+	case !s.Running:
+		return Verdict{Idle, "not syncing", "Not syncing", uploadState(s)}
 	case s.Activity == "uploading" && !s.Uploaded:
 		return Verdict{Busy, "uploading", "Uploading", ""}
 	case !s.Uploaded:
 		return notUploaded
-	case s.Missing > 0:
-		return incomplete.because(missingContent(s))
 	}
 	return uploaded
 }
@@ -39,14 +39,13 @@ func firstProblem(s control.Store) string {
 }
 
 func uploadState(s control.Store) string {
-	if s.Uploaded {
+	switch {
+	case s.Uploaded:
 		return "everything is uploaded"
+	case s.Read == nil:
+		return "the store has not been read yet"
 	}
 	return "some changes are not uploaded"
-}
-
-func missingContent(s control.Store) string {
-	return "the store lacks the content of " + count(s.Missing, "file", "files") + " from other machines"
 }
 
 // storeTrouble returns the verdict on a folder whose store needs attention, and false for any other.
@@ -68,11 +67,8 @@ func ofStore(st control.Status) (list []Problem) {
 		if s.Stopped {
 			list = append(list, other(Bad, "The store is stopped", p.Cause, p.Remedy))
 		} else {
-			list = append(list, other(Warn, "Syncing with the store has failed", p.Cause, p.Remedy))
+			list = append(list, other(Warn, "Not in sync with the store", p.Cause, p.Remedy))
 		}
-	}
-	if s.Missing > 0 {
-		list = append(list, other(Warn, "Some files have not arrived", missingContent(*s), "turn on a machine that has them: it uploads them"))
 	}
 	return list
 }

@@ -114,7 +114,7 @@ func (r *Reporter) stateOf(s *control.Status, w Work) string {
 		return "alone"
 	case connected == 0:
 		return "no peer connected"
-	case w.Stuck, s.Blocked != "" && !w.Moving, s.Store.Works() && s.Store.Missing > 0 && inSync && !w.Moving:
+	case w.Stuck, s.Blocked != "" && !w.Moving:
 		return "waiting"
 	case !inSync || w.Syncing:
 		return "syncing"

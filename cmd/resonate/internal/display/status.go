@@ -104,6 +104,7 @@ func renderProgress(p control.Progress, bar int) string {
 // activities are the words for the values of control.Progress.What.
 var activities = map[string]string{
 	"scan": "scanning", "receive": "receiving", "send": "sending", "reread": "re-reading", "check": "checking",
+	"upload": "uploading",
 }
 
 // fraction returns the share of the work that is done, from 0 to 1. It counts files and bytes, as far as their totals

@@ -27,6 +27,7 @@ func (m *Manager) Calls() map[string]web.Call {
 		"GET /manage/about":           m.about,
 		"GET /manage/directories":     func(_ context.Context, form url.Values) (any, error) { return m.directories(form.Get("path")) },
 		"GET /manage/this-machine":    func(context.Context, url.Values) (any, error) { return m.MachineSettings() },
+		"POST /manage/join-store":     m.joinStore,
 		"POST /manage/accept-below":   m.acceptBelow,
 		"GET /manage/machine/removal": onMachine(m.PlanRemoval),
 		"POST /manage/machine/remove": onMachine(m.RemoveMachine),

@@ -1,0 +1,218 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/manage"
+	"resonate/cmd/resonate/internal/server"
+	"resonate/cmd/resonate/internal/terminal"
+	"resonate/control"
+	"resonate/internal/store/backend"
+	"resonate/internal/store/format"
+	"resonate/node"
+)
+
+// The only variables from which the keys of an S3 store are read.
+const (
+	accessKeyVariable = "RESONATE_S3_ACCESS_KEY"
+	secretKeyVariable = "RESONATE_S3_SECRET_KEY"
+)
+
+// A beginning is one call of store create or store join.
+type beginning struct {
+	*storing
+	access control.StoreAccess
+	joined bool // the node is a member of the store, so it must be kept
+	status control.Status
+}
+
+// begin creates or joins a store, and syncs with it. If it fails before that, a new folder is not left behind.
+func (s *storing) begin(ctx context.Context, verb, address string) (err error) {
+	b := &beginning{storing: s}
+	at, err := backend.ParseAddress(address)
+	if err != nil {
+		return s.usage(err.Error())
+	}
+	h, err := config.FindHomes(s.Env)
+	if err != nil {
+		return err
+	}
+	if s.dir, err = locate.Folder(s.flags.Dir); err != nil && (verb == "create" || !errors.Is(err, locate.ErrMissing)) {
+		return err
+	}
+	undo := locate.Remember(s.dir, h.State)
+	defer func() {
+		if !b.joined {
+			err = errors.Join(err, undo())
+		}
+	}()
+	if err := cmp.Or(manage.MakeFolder(s.dir, h.State), b.open(ctx)); err != nil {
+		return err
+	}
+	if b.access.Address = at.String(); at.Kind == backend.S3 {
+		if err := b.askKeys(ctx); err != nil {
+			return err
+		}
+	}
+	done, do := "created", b.create
+	if verb == "join" {
+		done, do = "joined", b.join
+	}
+	return b.report(done, do(ctx))
+}
+
+func (b *beginning) open(ctx context.Context) (err error) {
+	if b.folder, err = server.Open(b.dir, b.flags, server.Pass, b.Env); err != nil {
+		return err
+	}
+	s := b.folder.Settings
+	if (s.Fresh || s.Given("mode") || s.Given("exclude") || s.Given("lazy")) && locate.HasDaemon(ctx, b.dir) {
+		return failure.New("", errors.New("-fresh, -mode, -exclude and -lazy cannot be applied to the running daemon"),
+			"stop it first: resonate stop "+display.ShellWord(b.dir))
+	}
+	b.warn(server.FirstWarning(b.dir))
+	return nil
+}
+
+// step does one step in the folder's node. Questions are asked between steps, where no status line is in their way.
+func (b *beginning) step(ctx context.Context, do func(*control.Client) error) error {
+	defer func() { b.folder.Settings.Fresh = false }() // the next step has the same node
+	return b.withNode(ctx, true, do)
+}
+
+// sync makes the first rounds with a store that the node has just joined.
+func (b *beginning) sync(ctx context.Context, client *control.Client) (err error) {
+	b.joined = true
+	if err = client.SyncStore(ctx); err == nil {
+		b.status, err = client.Status(ctx)
+	}
+	return err
+}
+
+// report prints the outcome. done says what was done with the store.
+func (b *beginning) report(done string, err error) error {
+	if !b.joined {
+		return err
+	}
+	if errors.Is(err, context.Canceled) {
+		err = errors.New("interrupted")
+	}
+	if err != nil {
+		err = failure.New(done+" the store, but the folder is not in sync with it", err, "go on with: resonate sync "+display.ShellWord(b.dir))
+		return failure.Exit{Code: exitTimeout, Err: err}
+	}
+	fmt.Fprintf(b.Err, "%s the store at %s; in sync with it: %s, %s\n", done, display.Name(b.access.Address),
+		display.Count(b.status.Files, "file", "files"), display.Bytes(b.status.Bytes))
+	if b.status.Temporary {
+		fmt.Fprintf(b.Err, "To keep syncing in the background: %s\n", startAdvice(b.dir))
+	}
+	return nil
+}
+
+// askKeys gets the keys of an S3 store.
+func (b *beginning) askKeys(ctx context.Context) (err error) {
+	a := &b.access
+	a.AccessKey, a.SecretKey = b.Env(accessKeyVariable), b.Env(secretKeyVariable)
+	if (a.AccessKey == "" || a.SecretKey == "") && !terminal.Is(b.In) {
+		return failure.Usage{
+			Cause: "an S3 store needs keys, and there is no terminal to ask for them", Remedy: "set " + accessKeyVariable + " and " + secretKeyVariable,
+		}
+	}
+	if a.AccessKey == "" {
+		a.AccessKey, err = terminal.Ask(ctx, b.console, "Access key: ", false)
+	}
+	if a.SecretKey == "" && err == nil {
+		a.SecretKey, err = terminal.Ask(ctx, b.console, "Secret key: ", true)
+	}
+	return err
+}
+
+// phraseTries is how often a person may type a phrase.
+const phraseTries = 3
+
+// askPhrase reads a recovery phrase. If shown is not empty, it has to be that one.
+func (b *beginning) askPhrase(ctx context.Context, question, shown string) error {
+	for try := 1; ; try++ {
+		text, err := terminal.Ask(ctx, b.console, question, shown == "")
+		if errors.Is(err, io.EOF) {
+			return errors.New("standard input has ended before the recovery phrase")
+		}
+		if err != nil {
+			return err
+		}
+		phrase, err := format.ParsePhrase(text)
+		if err == nil && shown != "" && phrase.Text() != shown {
+			err = errors.New("that is the phrase of another store")
+		}
+		if err == nil || try == phraseTries || !terminal.Is(b.In) {
+			b.access.Phrase = text
+			return err
+		}
+		b.warn(err.Error())
+	}
+}
+
+const phraseWarning = `This is the store's recovery phrase. Write it down, and keep it safe: it is not stored, and cannot be shown again.
+Another machine needs it to join. Whoever has it, and access to the store, can read and change all files.
+`
+
+func (b *beginning) create(ctx context.Context) error {
+	err := b.step(ctx, func(client *control.Client) (err error) {
+		b.access.Phrase, err = client.PrepareStore(ctx, b.access)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	fmt.Fprint(b.Err, phraseWarning)
+	if _, err := fmt.Fprintln(b.Out, b.access.Phrase); err != nil {
+		return err
+	}
+	if !b.yes {
+		if err := b.askPhrase(ctx, "Type it from your copy: ", b.access.Phrase); err != nil {
+			return failure.New("no store was created", err, "try again, with a new phrase; a script that saves the output can use -yes")
+		}
+	}
+	return b.step(ctx, func(client *control.Client) error {
+		if err := client.CreateStore(ctx, b.access); err != nil {
+			return fmt.Errorf("no store was created, so the phrase is of no use: %w", err)
+		}
+		return b.sync(ctx, client)
+	})
+}
+
+func (b *beginning) join(ctx context.Context) error {
+	if err := b.askPhrase(ctx, "Recovery phrase: ", ""); err != nil {
+		return err
+	}
+	preview, err := b.tryJoin(ctx, false)
+	if preview == nil || err != nil {
+		return err
+	}
+	asking := joining{call: b.call, yes: b.yes, oneWay: oneWayNotes[b.folder.Settings.Mode]}
+	if yes, err := asking.decide(ctx, node.PreviewOf(*preview)); !yes || err != nil {
+		return cmp.Or(err, node.ErrDeclined)
+	}
+	_, err = b.tryJoin(ctx, true)
+	return err
+}
+
+// tryJoin joins and syncs, or returns the preview of a merge.
+func (b *beginning) tryJoin(ctx context.Context, merge bool) (*control.StorePreview, error) {
+	var j control.StoreJoin
+	err := b.step(ctx, func(client *control.Client) (err error) {
+		if j, err = client.JoinStore(ctx, b.access, merge); err != nil || j.Preview != nil {
+			return err
+		}
+		return b.sync(ctx, client)
+	})
+	return j.Preview, err
+}

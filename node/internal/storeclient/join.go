@@ -1,0 +1,244 @@
+package storeclient
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"resonate/control"
+	"resonate/internal/store"
+	"resonate/internal/store/backend"
+	"resonate/internal/store/format"
+	"resonate/members"
+	"resonate/merkle"
+)
+
+// memberName is the name of every store among the members.
+const memberName = "store"
+
+var errHasStore = errors.New("the folder already has a store, and can have only one: see resonate store; to replace it, run resonate store remove first")
+
+// A target is a store that a user has named, with an open backend.
+type target struct {
+	backend.Backend
+	access // without keys until the store is unlocked
+	phrase format.Phrase
+}
+
+// open checks what a user has entered. Close the result after use.
+func (c *Client) open(given control.StoreAccess, withPhrase bool) (t *target, err error) {
+	if c.c.Refusal != nil {
+		return nil, c.c.Refusal
+	}
+	t = new(target)
+	t.address, err = backend.ParseAddress(given.Address)
+	switch {
+	case err != nil:
+	case t.address.Kind == backend.Directory && !filepath.IsAbs(given.Address):
+		err = errors.New("the store's directory must be an absolute path")
+	case t.address.Kind == backend.Directory && isInside(t.address.Path, c.c.Folder):
+		err = errors.New("the store's directory must be outside the folder")
+	case t.address.Kind == backend.S3 && (given.AccessKey == "" || given.SecretKey == ""):
+		err = errors.New("an S3 store needs an access key and a secret key")
+	case withPhrase:
+		t.phrase, err = format.ParsePhrase(given.Phrase)
+	}
+	if err != nil {
+		return nil, kindError{err.Error(), control.ErrBadArgument}
+	}
+	if t.address.Kind == backend.S3 {
+		t.credentials = backend.Credentials{AccessKey: given.AccessKey, SecretKey: given.SecretKey}
+	}
+	t.Backend, err = c.connect(t.address, t.credentials)
+	return t, err
+}
+
+// isInside reports whether path, which need not exist, is the directory top or below it.
+func isInside(path, top string) bool {
+	wanted, err := os.Stat(top)
+	if err != nil {
+		return false
+	}
+	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
+		if real, err := filepath.EvalSymlinks(path); err == nil {
+			path = real
+		}
+		if info, err := os.Stat(path); err == nil && os.SameFile(info, wanted) {
+			return true
+		}
+	}
+	return false
+}
+
+// Prepare checks that a store can be created, and returns a new recovery phrase.
+func (c *Client) Prepare(ctx context.Context, given control.StoreAccess) (string, error) {
+	t, err := c.open(given, false)
+	if err != nil {
+		return "", err
+	}
+	defer t.Close()
+	if !c.id().IsZero() {
+		return "", errHasStore
+	}
+	if err := format.Vacant(ctx, t); err != nil {
+		return "", fmt.Errorf("create a store at %s: %w", t.address, err)
+	}
+	return format.NewPhrase().Text(), nil
+}
+
+// Create creates a store, and begins to use it.
+func (c *Client) Create(ctx context.Context, given control.StoreAccess) error {
+	t, err := c.open(given, true)
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.id().IsZero() {
+		return errHasStore
+	}
+	folder, _, err := c.folderID(ctx)
+	if err == nil {
+		t.keys, err = format.Create(ctx, t, t.phrase, folder)
+	}
+	if err != nil {
+		return fmt.Errorf("create a store at %s: %w", t.address, err)
+	}
+	return c.adopt(ctx, t)
+}
+
+// folderID returns the folder's ID, and whether that is final.
+func (c *Client) folderID(ctx context.Context) (id [16]byte, shared bool, err error) {
+	status, err := c.c.Replica.Status(ctx)
+	if err == nil {
+		_, err = hex.Decode(id[:], []byte(status.Folder.ID))
+	}
+	return id, status.Folder.Shared, err
+}
+
+// A Decider says whether a folder that was never shared may be merged with the tree in a store, which peek reads.
+type Decider func(peek func() (*merkle.Tree, error)) (bool, error)
+
+// Join begins to use an existing store, unless decide says no. If the node already uses that store, Join replaces its
+// address and credentials.
+func (c *Client) Join(ctx context.Context, given control.StoreAccess, decide Decider) error {
+	t, err := c.open(given, true)
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	if t.keys, err = format.Unlock(ctx, t, t.phrase); err != nil {
+		return fmt.Errorf("join the store at %s: %w", t.address, err)
+	}
+	shared, err := c.mayJoin(ctx, t.keys)
+	if err != nil {
+		return err
+	}
+	if !shared {
+		if yes, err := decide(func() (*merkle.Tree, error) { return store.Peek(ctx, t, t.keys) }); !yes || err != nil {
+			return err
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, err := c.mayJoin(ctx, t.keys); err != nil { // the user may have taken long
+		return err
+	}
+	return c.adopt(ctx, t)
+}
+
+// mayJoin checks that a store fits the folder, and reports whether the folder is already shared.
+func (c *Client) mayJoin(ctx context.Context, keys *format.Keys) (shared bool, err error) {
+	folder, shared, err := c.folderID(ctx)
+	switch id := keys.Member.ID(); {
+	case err != nil:
+	case c.c.Replica.Members().Forgotten(id):
+		err = errors.New("this store was removed from the folder, which is permanent: create a new one at another address")
+	case !c.id().IsZero() && c.id() != id:
+		err = errHasStore
+	case shared && folder != keys.Folder:
+		err = errors.New("the store belongs to another folder, and this one is already shared: join with an empty folder, " +
+			"or with -fresh to leave this folder's current members")
+	}
+	return shared, err
+}
+
+// adopt has the store and this node admit each other, saves the keys, and begins the rounds. If it is interrupted, Join
+// completes it. The caller holds the mutex.
+func (c *Client) adopt(ctx context.Context, t *target) error {
+	err := c.c.Replica.ChangeMembers(ctx, func(set *members.Set) error {
+		return admitBoth(set, members.New(t.phrase.MemberKey()), members.FitName(c.c.Replica.Name()), time.Now())
+	})
+	if err != nil {
+		return fmt.Errorf("make the store a member: %w", err)
+	}
+	if err := t.save(c.dir); err != nil {
+		return err
+	}
+	c.halt()
+	c.current.Store(&use{access: &t.access})
+	c.c.Log.Info("using a store", "address", t.address.String())
+	_, err = c.begin()
+	return err
+}
+
+// admitBoth adds to a node's set its admission of the store, and the store's profile and admission of the node, which
+// has that name.
+func admitBoth(node, asStore *members.Set, name string, now time.Time) error {
+	if _, err := node.Admit(asStore.Key(), memberName, now); err != nil {
+		return err
+	}
+	err := merge(asStore, node) // so that the store repeats no statement
+	if err == nil {
+		_, err = asStore.StoreProfile(memberName, now)
+	}
+	if err == nil {
+		_, err = asStore.Admit(node.Key(), name, now)
+	}
+	if err != nil {
+		return err
+	}
+	return merge(node, asStore)
+}
+
+func merge(into, from *members.Set) error {
+	statements, err := members.Decode(from.Encode())
+	if err == nil {
+		_, err = into.Merge(statements)
+	}
+	return err
+}
+
+// Remove forgets the store as a member, tells the other machines through it if it can, and deletes this node's keys.
+func (c *Client) Remove(ctx context.Context) error {
+	id := c.id()
+	if id.IsZero() && !c.InUse() {
+		return errNone
+	}
+	err := c.c.Replica.ChangeMembers(ctx, func(set *members.Set) error {
+		_, err := set.Forget(id, time.Now())
+		return err
+	})
+	if err != nil && !errors.Is(err, members.ErrForgotten) && !errors.Is(err, members.ErrUnknown) {
+		return fmt.Errorf("remove the store from the members: %w", err)
+	}
+	c.TellRemoval(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.halt()
+	// The keys go last: a new store must not find the records of this one.
+	err = os.RemoveAll(filepath.Join(c.dir, roundsDir))
+	if err == nil {
+		err = os.RemoveAll(c.dir)
+	}
+	if err != nil {
+		return fmt.Errorf("delete the store's keys: %w", err)
+	}
+	c.current.Store(nil)
+	return nil
+}
