@@ -72,7 +72,7 @@ var imports = map[string][]string{
 		cli + "terminal", "chores", "control", "internal/sleep", "node", "service", "syncproto/sshconn", "web",
 	},
 	cli + "manage": {
-		cli + "buildinfo", cli + "host", cli + "mounts", "internal/process",
+		cli + "buildinfo", cli + "host", cli + "mounts", "internal/process", "durable",
 		cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns", cli + "server",
 		cli + "terminal", "control", "folder", "internal/offers", "internal/sleep", "members", "node", "service", "web",
 		"internal/machine",
@@ -353,7 +353,7 @@ var imports = map[string][]string{
 	"members":           {"durable", "internal/crockford", "wire"},
 	"merkle":            {"wire"},
 	"selftest":          {"control", "internal/sleep"},
-	"service":           {"durable"},
+	"service":           {"durable", "internal/process", "internal/sleep"},
 	"textmerge":         nil,
 	"watcher":           {"watcher/internal/dirchanges", "watcher/internal/kqueue"},
 	"wire":              nil,

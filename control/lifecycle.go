@@ -39,6 +39,12 @@ type Guest interface {
 	Hosted() bool
 }
 
+// A FileLogger is a Cluster whose daemon may log to a file.
+type FileLogger interface {
+	// LogFile returns the file's path, or "".
+	LogFile() string
+}
+
 // reloaded is the answer to Reload.
 type reloaded struct {
 	Reopens bool `json:"reopens"`
@@ -77,6 +83,9 @@ func (s *server) addLifecycle(st *Status) {
 	_, st.Temporary = s.c.(Yielder)
 	if g, ok := s.c.(Guest); ok {
 		st.Hosted = g.Hosted()
+	}
+	if l, ok := s.c.(FileLogger); ok {
+		st.LogFile = l.LogFile()
 	}
 	if l, ok := s.c.(Reloader); ok {
 		var err error

@@ -28,6 +28,8 @@ type Status struct {
 	Temporary bool `json:"temporary,omitempty"`
 	// Hosted is set for a node that runs in the host. Other folders then have the same PID, so stop it by its socket.
 	Hosted bool `json:"hosted,omitempty"`
+	// LogFile is the log of a daemon that was started in the background with a file of its own; otherwise "".
+	LogFile string `json:"log_file,omitempty"`
 	// Restart lists the settings, by key, whose new values in the configuration apply only after a restart.
 	Restart []string `json:"restart,omitempty"`
 	// ConfigError says why the configuration cannot be applied, or is "". The daemon keeps its previous settings.

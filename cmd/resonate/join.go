@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"runtime"
 	"strings"
 
 	"resonate/cmd/resonate/internal/config"
@@ -132,7 +131,7 @@ func (j *joining) join(ctx context.Context, n *node.Node) error {
 	if j.once {
 		return server.ErrDone
 	}
-	if runtime.GOOS == "linux" && terminal.Is(j.In) { // the service is systemd's
+	if terminal.Is(j.In) {
 		fmt.Fprintf(j.Out, "Ctrl-C stops syncing. To keep syncing in the background, run in another terminal:\n  %s\n", startAdvice(j.dir))
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/host"
 	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/manage"
 	"resonate/control"
 	"resonate/service"
 )
@@ -29,12 +30,13 @@ func serviceCommand() command {
 resonate service logs -all -follow`,
 		long: `"install" creates a systemd user service for this folder alone, outside the host, and starts it now and at every login. If the
 folder has no configuration file, it writes NAME.toml from the flags of its last daemon, and those given here. The
-service takes over from a daemon that is running in a terminal.
+service takes over from a daemon that is running in a terminal. On Windows and macOS, "install" starts the folder in the host
+instead, and restarts that with this program; -all does only the latter, as after an upgrade.
 
 "uninstall" undoes install or resonate start: it stops the folder for good, and removes only the files that these created.
 The folder and its state stay. With the host's last folder, resonate.service is removed too.
 
-"status" shows the state of the service and the daemon. "logs" runs journalctl. NAME defaults to the name of the
+"status" shows the state of the service and the daemon. "logs" shows its log. NAME defaults to the name of the
 folder's configuration, or else the name of the folder.`,
 		settings: true,
 		define: func(set *flag.FlagSet, c *call) action {
@@ -42,7 +44,7 @@ folder's configuration, or else the name of the folder.`,
 			set.Lookup("dir").Usage = "the `folder`; by default the one that contains the working directory"
 			set.StringVar(&o.name, "name", "", "`name` of the service and of its configuration")
 			set.BoolVar(&o.follow, "follow", false, "with logs: keep printing new lines")
-			all := set.Bool("all", false, "with status, logs and uninstall: the host and all its folders")
+			all := set.Bool("all", false, "with status, logs and uninstall, and on Windows and macOS with install: the host and all its folders")
 			set.BoolVar(&o.asJSON, "json", false, "with status: print JSON")
 			return func(ctx context.Context, operands []string) error {
 				verbs := map[string]func(context.Context) error{
@@ -134,7 +136,14 @@ func (o serviceOptions) logs(ctx context.Context) error {
 	if v.hosted {
 		return o.hostLogs(ctx, v.homes, v.config.Name)
 	}
+	if o.isNative() {
+		return errNotStarted(v)
+	}
 	return showJournal(service.Journal(v.unit(), o.follow))
+}
+
+func errNotStarted(v served) error {
+	return failure.New(display.Name(v.folder), errors.New("the folder does not run in the host"), "start it with: "+startAdvice(v.folder))
 }
 
 // showJournal replaces this process with a command line of journalctl.
@@ -157,9 +166,12 @@ func (o serviceOptions) uninstall(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if v.hosted {
+	switch {
+	case v.hosted:
 		err = o.release(ctx, v)
-	} else {
+	case o.isNative():
+		err = errNotStarted(v)
+	default:
 		err = o.removeUnit(ctx, v)
 	}
 	if err != nil {
@@ -219,6 +231,8 @@ type serviceStatus struct {
 	Lingers bool            `json:"lingers"`
 	Daemon  *control.Status `json:"daemon,omitempty"` // nil: none answers
 	Host    *host.Status    `json:"host,omitempty"`   // nil: the folder is not in the host, or that is not running
+
+	native bool // System is not about systemd
 }
 
 // status prints the state of the service and of its daemon.
@@ -227,7 +241,7 @@ func (o serviceOptions) status(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	st, err := v.serviceStatus(ctx)
+	st, err := v.serviceStatus(ctx, o.Env)
 	if err != nil {
 		return err
 	}
@@ -237,25 +251,36 @@ func (o serviceOptions) status(ctx context.Context) error {
 		}
 	}
 	if err = o.print(st, renderService(st)); err == nil && st.Daemon == nil {
-		err = failure.New(v.unit(), fmt.Errorf("%w on %s", control.ErrNoDaemon, display.Name(v.folder)), st.remedy(v))
+		err = failure.New(st.Unit, fmt.Errorf("%w on %s", control.ErrNoDaemon, display.Name(v.folder)), st.remedy(v))
 	}
 	return err
 }
 
-// serviceStatus asks systemd and the host. The host needs no systemd.
-func (v served) serviceStatus(ctx context.Context) (serviceStatus, error) {
-	st := serviceStatus{Unit: v.unit(), Config: v.config.Path, Folder: v.folder, Lingers: service.Lingers()}
+// serviceStatus asks the service manager and the host. The host needs no service manager.
+func (v served) serviceStatus(ctx context.Context, env func(string) string) (serviceStatus, error) {
+	starter, native := manage.New(v.homes, env).Starter()
+	if !native {
+		starter = service.UnitStarter(v.homes.Config, v.template(), v.config.Name, v.homes.Systemd)
+	}
+	st := serviceStatus{Unit: starter.Name(), Config: v.config.Path, Folder: v.folder, Lingers: service.Lingers(), native: native}
 	if v.hosted {
 		if running, err := host.Of(v.homes).Status(ctx); err == nil {
 			st.Host = &running
 		}
+	} else if native {
+		return st, nil
 	}
-	systemd, err := v.homes.Systemd(ctx)
+	err := starter.Check(ctx)
 	switch {
 	case err == nil:
-		st.System, err = systemd.State(ctx, v.unit())
+		st.System, err = starter.State(ctx)
 	case v.hosted:
 		err = nil
+	}
+	if y := &st.System; native {
+		if y.Active, y.Sub = "inactive", "dead"; st.Host != nil {
+			y.Active, y.Sub, y.PID = "active", "running", st.Host.PID
+		}
 	}
 	return st, err
 }
@@ -331,7 +356,7 @@ func renderService(s serviceStatus) string {
 	default:
 		line("daemon", "%s", display.Summary(*d))
 	}
-	if s.System.Enabled && !s.Lingers {
+	if s.System.Enabled && !s.Lingers && !s.native {
 		line("logout", "stops the service; loginctl enable-linger keeps it running")
 	}
 	return b.String()

@@ -20,16 +20,18 @@ func (o serviceOptions) onHost(ctx context.Context, verb string) error {
 	switch {
 	case err != nil:
 		return err
-	case verb == "install":
+	case verb == "install" && !o.isNative():
 		return o.usage("install takes one folder; to run all in the host: resonate start -all")
 	case o.name != "" || config.GivenFlags(o.settings.Flags)["dir"]:
 		return o.usage("-all takes no folder")
+	case verb == "install":
+		return o.installHost(ctx, h)
 	case verb == "logs":
 		return o.hostLogs(ctx, h, "")
 	case verb == "uninstall":
 		return o.releaseAll(ctx, h)
 	}
-	st, err := served{homes: h, hosted: true, config: config.File{Path: h.Store().SettingsPath()}}.serviceStatus(ctx)
+	st, err := served{homes: h, hosted: true, config: config.File{Path: h.Store().SettingsPath()}}.serviceStatus(ctx, o.Env)
 	if err != nil {
 		return err
 	}
@@ -37,6 +39,45 @@ func (o serviceOptions) onHost(ctx context.Context, verb string) error {
 		err = failure.New("", failure.Reworded{Text: host.ErrNoHost.Error(), Err: control.ErrNoDaemon}, "start it with: resonate start -all")
 	}
 	return err
+}
+
+// isNative reports whether the system has one service, for the host, in place of systemd's units.
+func (o serviceOptions) isNative() bool {
+	h, _ := config.FindHomes(o.Env) // the verbs report that
+	_, native := manage.New(h, o.Env).Starter()
+	return native
+}
+
+// installHost makes this program the host's service.
+func (o serviceOptions) installHost(ctx context.Context, h config.Homes) error {
+	if err := manage.New(h, o.Env).InstallHost(ctx); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(o.Out, "the host runs this program, now and from each login on")
+	return err
+}
+
+// installInHost is install where a folder cannot have a service of its own.
+func (o serviceOptions) installInHost(ctx context.Context) error {
+	h, err := config.FindHomes(o.Env)
+	if err != nil {
+		return err
+	}
+	if o.name != "" {
+		return o.usage("-name needs systemd; on this system all folders run in the host")
+	}
+	m := manage.New(h, o.Env)
+	starter, _ := m.Starter()
+	if err := starter.Check(ctx); err != nil {
+		return err
+	}
+	if m.HostAnswers(ctx) { // otherwise the start installs it
+		if err := o.installHost(ctx, h); err != nil {
+			return err
+		}
+	}
+	o.settings.NoteOrigins(o.Env)
+	return startFolder(ctx, o.call, o.settings.Dir, o.settings, false)
 }
 
 // logLines is how much of a detached host's log is shown.

@@ -28,6 +28,9 @@ func (o serviceOptions) install(ctx context.Context) error {
 	if o.settings.Fresh {
 		return o.usage(freshOnce)
 	}
+	if o.isNative() {
+		return o.installInHost(ctx)
+	}
 	v, err := o.find()
 	if err != nil {
 		return err

@@ -28,7 +28,7 @@ func startCommand() command {
 resonate start ~/backup -mode receive -history-age 365d`,
 		long: `Runs the folder in the host from now on, with the settings that it had before, and the flags that you add. These are
 written to the folder's configuration file, so they also apply to later starts, to passes and to SSH logins. With systemd the
-host is the user service resonate.service; otherwise it runs until the machine restarts. If the folder is running, start
+host is the user service resonate.service. On Windows and macOS it starts at each login, too; elsewhere it runs until the machine restarts. If the folder is running, start
 applies changed settings to it.
 
 The host takes over from a daemon in a terminal, and from a resonate@NAME service. A folder with a mount, or whose service you
@@ -90,6 +90,8 @@ func startFolder(ctx context.Context, c *call, dir string, flags *config.Setting
 func whereStarted(s manage.Started) string {
 	where := "in the background, until this machine restarts"
 	switch {
+	case s.AtLogin:
+		where = "in the background, from each login on"
 	case s.Hosted && s.Unit != "":
 		where = "in the service " + s.Unit
 	case s.Unit != "":

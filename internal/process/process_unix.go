@@ -74,3 +74,6 @@ func Shell(ctx context.Context, line string) *exec.Cmd {
 
 // Forwarded are the signals that a program passes on to a command that it runs for the user.
 var Forwarded = []os.Signal{syscall.SIGTERM, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGINT, syscall.SIGQUIT}
+
+// Terminate sends SIGTERM to one process.
+func Terminate(p *os.Process) error { return p.Signal(syscall.SIGTERM) }

@@ -164,3 +164,6 @@ func InForeground() bool { return true }
 // Forwarded are the signals that a program passes on to a command that it runs for the user. SIGTERM means that the
 // window is being closed, or the user logs out.
 var Forwarded = []os.Signal{syscall.SIGTERM, syscall.SIGINT}
+
+// Terminate ends one process.
+func Terminate(p *os.Process) error { return p.Kill() }

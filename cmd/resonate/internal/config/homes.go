@@ -23,7 +23,7 @@ func (h Homes) Dir() string { return filepath.Join(h.Config, "resonate") }
 
 // File returns the file that a value of -config refers to: a name, or a path that has a slash or ends in .toml.
 func (h Homes) File(name string) (File, error) {
-	if strings.ContainsRune(name, filepath.Separator) || strings.HasSuffix(name, configExt) {
+	if strings.Contains(filepath.ToSlash(name), "/") || strings.HasSuffix(name, configExt) {
 		abs, err := filepath.Abs(name)
 		if err != nil {
 			return File{}, fmt.Errorf("find configuration %s: %w", display.Name(name), err)
@@ -39,6 +39,11 @@ func (h Homes) File(name string) (File, error) {
 
 // Path returns the path of the configuration with that name.
 func (h Homes) Path(name string) string { return filepath.Join(h.Dir(), name+configExt) }
+
+// LogPath returns the log of a detached daemon with that configuration.
+func (h Homes) LogPath(f File) string {
+	return filepath.Join(h.State, "resonate", "logs", f.Name+".log")
+}
 
 // Files returns all configuration files of the user, sorted by name.
 func (h Homes) Files() ([]File, error) {
@@ -171,7 +176,7 @@ func Installable() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("find the program: %w", err)
 	}
-	if strings.Contains(program, "/go-build") && filepath.Base(filepath.Dir(program)) == "exe" {
+	if strings.Contains(filepath.ToSlash(program), "/go-build") && filepath.Base(filepath.Dir(program)) == "exe" {
 		return "", failure.New("install a service", errors.New("go run deletes this program when it exits"), "install it first: go install ./cmd/resonate")
 	}
 	return program, nil

@@ -94,17 +94,18 @@ func (m *Manager) startAlone(ctx context.Context, top string, file config.File, 
 	if err := m.release(ctx, file); err != nil {
 		return err
 	}
-	systemd, program := m.systemd(ctx)
-	if systemd == nil {
-		return m.startDetached(ctx, m.logPath(file), func() bool { return locate.HasDaemon(ctx, top) }, "-config", file.Path)
+	unit := m.unit(service.Folder, file.Name)
+	if mounts {
+		unit = m.unit(service.Mount, file.Name)
+	}
+	program, err := programFor(ctx, unit)
+	if err != nil {
+		return m.startDetached(ctx, m.homes.LogPath(file), func() bool { return locate.HasDaemon(ctx, top) }, "-config", file.Path)
 	}
 	if err := file.CheckServiceName(); err != nil {
 		return err
 	}
-	if mounts {
-		return m.startUnit(ctx, systemd, service.Mount, file.Name, program)
-	}
-	return m.startUnit(ctx, systemd, service.Folder, file.Name, program)
+	return startService(ctx, unit, program, func() error { return nil }) // systemd has waited
 }
 
 // systemd returns the user's systemd and the path of this program, or nil if daemons cannot run as services.
@@ -121,26 +122,6 @@ func save(draft *config.Draft, steps *rollback) error {
 	undo, err := draft.Save()
 	if err == nil {
 		steps.add(undo)
-	}
-	return err
-}
-
-// startUnit installs and starts a unit. If that fails, a new unit is uninstalled again.
-func (m *Manager) startUnit(ctx context.Context, systemd *service.Systemd, template service.Template, name, program string) error {
-	installed := service.Enabled(m.homes.Config, template.Unit(name))
-	_, err := systemd.Provide(ctx, template, name, program)
-	if err == nil {
-		err = systemd.Start(ctx, template.Unit(name))
-	}
-	if err == nil {
-		return nil
-	}
-	ctx = context.WithoutCancel(ctx)
-	if st, _ := systemd.State(ctx, template.Unit(name)); st.Said != "" {
-		err = errors.New(strings.TrimPrefix(st.Said, "failed: "))
-	}
-	if !installed {
-		_ = uninstall(ctx, systemd, template, name) // err is the one that matters
 	}
 	return err
 }
@@ -163,14 +144,6 @@ func (m *Manager) removeUnit(ctx context.Context, file config.File, steps *rollb
 	return uninstall()
 }
 
-func uninstall(ctx context.Context, systemd *service.Systemd, template service.Template, name string) error {
-	if err := systemd.Stop(ctx, template.Unit(name)); err != nil {
-		return err
-	}
-	_, err := systemd.Withdraw(ctx, template)
-	return err
-}
-
 // uninstaller returns the function that removes the service of a configuration, if it has one. It fails if systemd
 // cannot be reached: the service would sync the folder again at the next login.
 func (m *Manager) uninstaller(ctx context.Context, file config.File, exists bool) (func() error, error) {
@@ -178,11 +151,11 @@ func (m *Manager) uninstaller(ctx context.Context, file config.File, exists bool
 	if !exists || !installed {
 		return func() error { return nil }, nil
 	}
-	systemd, err := m.homes.Systemd(ctx)
-	if err != nil {
+	s := m.unit(templateOf(unit), file.Name)
+	if err := s.Check(ctx); err != nil {
 		return nil, fmt.Errorf("remove the service %s: %w", unit, err)
 	}
-	return func() error { return uninstall(ctx, systemd, templateOf(unit), file.Name) }, nil
+	return func() error { return s.Remove(ctx) }, nil
 }
 
 func templateOf(unit string) service.Template {
@@ -196,7 +169,7 @@ func (m *Manager) startDetached(ctx context.Context, logPath string, answers fun
 	if err != nil {
 		return fmt.Errorf("find the program: %w", err)
 	}
-	log, isNew, err := openLog(logPath)
+	log, isNew, err := service.OpenLog(logPath)
 	if err != nil {
 		return err
 	}
@@ -263,7 +236,7 @@ func loggedFailure(log string, fallback error) error {
 }
 
 // StopAdvice is the remedy for a daemon that does not stop.
-const StopAdvice = "if the folder runs in the host, use resonate stop -all. Otherwise send SIGTERM to the pid that resonate status shows"
+const StopAdvice = "if the folder runs in the host, use resonate stop -all. Otherwise end the process whose pid resonate status shows"
 
 // Stop stops the daemon of the folder top, if there is one, and waits until it has released the folder.
 func Stop(ctx context.Context, top string) error {

@@ -15,7 +15,6 @@ import (
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/internal/machine"
 	"resonate/internal/sleep"
-	"resonate/service"
 )
 
 func (m *Manager) host() host.Client { return host.Of(m.homes) }
@@ -55,18 +54,19 @@ func (m *Manager) startHosted(ctx context.Context, top string, file config.File,
 	}
 }
 
-// startHost starts the host unless it is running: as a service if there is a systemd, and otherwise detached.
+// startHost starts the host unless it is running: as a service if the system has them, and otherwise detached.
 func (m *Manager) startHost(ctx context.Context, steps *rollback) error {
+	starter, _ := m.Starter()
 	st, err := m.host().Status(ctx)
 	running := err == nil
-	if !errors.Is(err, host.ErrNoHost) && (!running || !st.Managed || m.hostEnabled()) {
+	if !errors.Is(err, host.ErrNoHost) && (!running || !st.Managed || starter.Enabled()) {
 		return err
 	}
-	switch systemd, program := m.systemd(ctx); {
-	case systemd != nil:
-		err = m.startUnit(ctx, systemd, service.Host, "", program)
+	switch program, unusable := programFor(ctx, starter); {
+	case unusable == nil:
+		err = m.startHostService(ctx, starter, program)
 	case !running:
-		err = m.startDetached(ctx, m.HostLogPath(), func() bool { _, err := m.host().Status(ctx); return err == nil }, "host")
+		err = m.startDetached(ctx, m.HostLogPath(), func() bool { return m.HostAnswers(ctx) }, "host")
 	}
 	if err != nil {
 		return fmt.Errorf("start the host: %w", err)
@@ -76,8 +76,6 @@ func (m *Manager) startHost(ctx context.Context, steps *rollback) error {
 	}
 	return nil
 }
-
-func (m *Manager) hostEnabled() bool { return service.Enabled(m.homes.Config, service.Host.File()) }
 
 // release stops a folder if the host has it, and takes it out of the host for good.
 func (m *Manager) release(ctx context.Context, file config.File) error {
@@ -109,13 +107,9 @@ func (m *Manager) Release(ctx context.Context, file config.File) (last bool, err
 
 // RemoveHost stops the host, and uninstalls its service. The list of its folders stays.
 func (m *Manager) RemoveHost(ctx context.Context) error {
-	if m.hostEnabled() {
-		systemd, err := m.homes.Systemd(ctx)
-		if err == nil {
-			err = uninstall(ctx, systemd, service.Host, "")
-		}
-		if err != nil {
-			return fmt.Errorf("remove the service %s: %w", service.Host.File(), err)
+	if s, _ := m.Starter(); s.Enabled() {
+		if err := s.Remove(ctx); err != nil {
+			return fmt.Errorf("remove the service %s: %w", s.Name(), err)
 		}
 	}
 	return ifRunning(m.host().Exit(ctx))

@@ -14,41 +14,15 @@ import (
 	"strconv"
 	"strings"
 
-	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/server"
-	"resonate/internal/private"
+	"resonate/durable"
 	"resonate/service"
 	"resonate/web"
 )
 
-// logSize is the size above which a log is rotated when its daemon starts, and the most that is read from its end.
-const logSize = 1 << 20
-
-// logPath returns the log of a detached daemon with that configuration.
-func (m *Manager) logPath(file config.File) string {
-	return filepath.Join(m.homes.State, "resonate", "logs", file.Name+".log")
-}
-
-// HostLogPath returns the log of a detached host.
+// HostLogPath returns the log of a host that systemd does not run.
 func (m *Manager) HostLogPath() string { return filepath.Join(m.homes.Store().Dir(), "host.log") }
-
-// openLog opens a detached daemon's log for appending.
-func openLog(path string) (log *os.File, isNew bool, err error) {
-	st, missing := os.Stat(path)
-	if missing != nil {
-		err = private.MkdirAll(filepath.Dir(path))
-	} else if st.Size() > logSize {
-		err = os.Rename(path, path+".old")
-	}
-	if err == nil {
-		log, err = os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	}
-	if err != nil {
-		return nil, false, fmt.Errorf("open the log: %w", err)
-	}
-	return log, missing != nil, nil
-}
 
 func removeLogs(path string) {
 	for _, p := range []string{path, path + ".old", filepath.Dir(path)} {
@@ -74,8 +48,8 @@ func (m *Manager) Log(ctx context.Context, path string, lines int) (web.Log, err
 	if unit, ok := service.Installed(m.homes.Config, file.Name); ok {
 		return journal(ctx, unit, lines), nil
 	}
-	found, err := tail(m.logPath(file), lines)
-	if errors.Is(err, fs.ErrNotExist) || logsElsewhere(ctx, top, m.logPath(file)) {
+	found, err := tail(m.homes.LogPath(file), lines)
+	if errors.Is(err, fs.ErrNotExist) || logsElsewhere(ctx, top, m.homes.LogPath(file)) {
 		return elsewhere, nil
 	}
 	return web.Log{Lines: found}, err
@@ -86,7 +60,7 @@ const hostLines = 10000
 
 // HostLog returns the host's last lines about the configuration with that name, or with "" about anything.
 func (m *Manager) HostLog(ctx context.Context, name string, lines int) (log web.Log, err error) {
-	if st, stopped := m.host().Status(ctx); st.Managed || stopped != nil && m.hostEnabled() {
+	if st, stopped := m.host().Status(ctx); st.Managed || stopped != nil && service.Enabled(m.homes.Config, service.Host.File()) {
 		log = journal(ctx, service.Host.File(), hostLines)
 	} else if log.Lines, err = tail(m.HostLogPath(), hostLines); errors.Is(err, fs.ErrNotExist) {
 		return web.Log{Lines: []string{}, Note: "The host was started by a command, and its log goes to that command's output."}, nil
@@ -107,11 +81,11 @@ func LogPattern(name string) string {
 // logsElsewhere reports whether the folder's daemon is known to write to another file than log.
 func logsElsewhere(ctx context.Context, top, log string) bool {
 	st, err := locate.Status(ctx, top)
-	if err != nil {
+	if err != nil || st.LogFile == log {
 		return false
 	}
-	target, err := os.Readlink(fmt.Sprintf("/proc/%d/fd/2", st.PID))
-	return err == nil && target != locate.RealPath(log)
+	target, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/2", st.PID)) // an earlier release does not report its log
+	return target != locate.RealPath(log)
 }
 
 // journal returns the last lines that a unit has logged.
@@ -127,13 +101,13 @@ func journal(ctx context.Context, unit string, lines int) web.Log {
 
 // tail returns at most n lines from the end of a file.
 func tail(path string, n int) ([]string, error) {
-	f, err := os.Open(path)
+	f, err := durable.OpenFile(path, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, fmt.Errorf("read the log: %w", err)
 	}
 	defer f.Close()
-	_, short := f.Seek(-logSize, io.SeekEnd) // fails if the file is shorter
-	data, err := io.ReadAll(io.LimitReader(f, logSize))
+	_, short := f.Seek(-service.LogSize, io.SeekEnd) // fails if the file is shorter
+	data, err := io.ReadAll(io.LimitReader(f, service.LogSize))
 	if err != nil {
 		return nil, fmt.Errorf("read the log: %w", err)
 	}

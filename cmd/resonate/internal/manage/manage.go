@@ -1,5 +1,5 @@
 // Package manage adds, joins, starts, stops, configures and removes the user's folders, and their offers. It runs
-// folders in the host, which is a service if the user has a systemd, and otherwise a detached process. A started folder
+// folders in the host, which is a service if the system has them, and otherwise a detached process. A started folder
 // has its settings in a configuration file. An action that fails is undone.
 package manage
 
@@ -183,7 +183,7 @@ func (m *Manager) Remove(ctx context.Context, path string) (removed web.Removed,
 		}
 		removed = web.Removed{Path: top}
 		if configured {
-			removeLogs(m.logPath(file))
+			removeLogs(m.homes.LogPath(file))
 			gone, err := m.homes.Unconfigure(file, top, m.env("HOME"))
 			if err != nil {
 				return err

@@ -28,6 +28,7 @@ type Started struct {
 	Saved
 	Hosted     bool   // it runs in the host
 	Unit       string // its own, or the host's; "": it runs in no service
+	AtLogin    bool   // the host runs by a start-up entry or a launchd agent
 	Replaced   string // the unit that was removed, because the host has taken over; or ""
 	Apart      string // why it has a process of its own, or ""
 	WasRunning bool
@@ -103,6 +104,9 @@ func (m *Manager) isInPlace(ctx context.Context, systemd *service.Systemd, file 
 // describe adds where a folder runs now.
 func (m *Manager) describe(ctx context.Context, systemd *service.Systemd, draft *config.Draft, started *Started) {
 	started.Hosted = started.Apart == ""
+	if s, native := m.Starter(); native {
+		started.AtLogin = started.Hosted && s.Enabled()
+	}
 	if systemd == nil {
 		return
 	}

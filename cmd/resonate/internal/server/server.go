@@ -90,6 +90,20 @@ func (p *process) openLog() {
 	}
 }
 
+// logFile returns the path of the folder's own log, if the output goes there.
+func (p *process) logFile() string {
+	out, isFile := p.output.(*os.File)
+	if !isFile {
+		return ""
+	}
+	path := p.Homes.LogPath(p.Settings.File)
+	actual, _ := out.Stat() // nil is the same as no file
+	if log, err := os.Stat(path); err != nil || !os.SameFile(actual, log) {
+		return ""
+	}
+	return path
+}
+
 // An opened is a node that has not run yet, with its sockets.
 type opened struct {
 	node    *node.Node
@@ -156,7 +170,7 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 	stopped := make(chan struct{})
 	defer close(stopped)
 	stop := &stopper{cancel: cancel, stopped: stopped}
-	var cluster control.Cluster = daemonNode{n, stop, reload, p.hosting != nil}
+	var cluster control.Cluster = daemonNode{n, stop, reload, p.hosting != nil, p.logFile()}
 	if p.role.temporary() {
 		cluster = temporaryNode{n, stop}
 	}
@@ -224,8 +238,11 @@ type daemonNode struct {
 	*node.Node
 	control.Stopper
 	*reloader
-	hosted bool
+	hosted  bool
+	logFile string
 }
+
+func (d daemonNode) LogFile() string { return d.logFile }
 
 func (d daemonNode) Hosted() bool { return d.hosted }
 
@@ -237,6 +254,7 @@ type temporaryNode struct {
 
 var (
 	_ control.Configurer = daemonNode{}
+	_ control.FileLogger = daemonNode{}
 	_ control.Guest      = daemonNode{}
 	_ control.Reloader   = daemonNode{}
 	_ control.Yielder    = temporaryNode{}

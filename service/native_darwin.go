@@ -1,0 +1,12 @@
+package service
+
+import "os/user"
+
+// Native returns the system's own Starter for the host.
+func Native(p Places) Starter {
+	agent := LaunchAgent{Log: p.Log}
+	if me, err := user.Current(); err == nil {
+		agent.Home = me.HomeDir
+	}
+	return p.ifUsual(agent, agent.Home)
+}
