@@ -2,6 +2,7 @@ package main
 
 import (
 	"archive/tar"
+	"archive/zip"
 	"bytes"
 	"compress/gzip"
 	"errors"
@@ -34,12 +35,16 @@ func (r *release) gather(host string) error {
 	if err != nil {
 		return err
 	}
+	licences := []byte(licenceTexts(r.modules))
+	if r.os == "windows" {
+		r.files = []file{{archive: "resonate.exe", data: program, mode: 0o755}, {archive: "LICENSES.txt", data: licences, mode: 0o644}}
+		return r.copyDocs()
+	}
 	commands, err := os.ReadFile("docs/commands.md")
 	if err != nil {
 		return err
 	}
 	page := manual(string(commands), r.version)
-	licences := []byte(licenceTexts(r.modules))
 	r.files = []file{
 		{archive: "resonate", pack: "/usr/bin/resonate", data: program, mode: 0o755},
 		{archive: "man/resonate.1", data: page, mode: 0o644},
@@ -65,7 +70,17 @@ func (r *release) gather(host string) error {
 		}
 		r.files = append(r.files, f)
 	}
-	return errors.Join(r.copyDocs(), r.copyUnits(), r.copyDesktopEntry())
+	return errors.Join(r.copyDocs(), r.copyUnits(), r.copyDesktopEntry(), r.copyRCScript())
+}
+
+// copyRCScript adds the start script of FreeBSD.
+func (r *release) copyRCScript() error {
+	if r.os != "freebsd" {
+		return nil
+	}
+	script, err := os.ReadFile("service/rc.d/resonate")
+	r.files = append(r.files, file{archive: "rc.d/resonate", data: script, mode: 0o755})
+	return err
 }
 
 // copyDesktopEntry adds the menu entry that opens the web page, and its icon.
@@ -159,6 +174,27 @@ func (r *release) writeArchive(out string) error {
 		return err
 	}
 	return os.WriteFile(filepath.Join(out, r.name()+".tar.gz"), zipped(b.Bytes()), 0o644)
+}
+
+// writeZip writes the release as a zip. It has no folder of its own, because Windows unpacks it into a new one.
+func (r *release) writeZip(out string) error {
+	var b bytes.Buffer
+	w := zip.NewWriter(&b)
+	for _, f := range r.files {
+		header := &zip.FileHeader{Name: f.archive, Method: zip.Deflate, Modified: r.time.UTC()}
+		header.SetMode(f.mode)
+		entry, err := w.CreateHeader(header)
+		if err == nil {
+			_, err = entry.Write(f.data)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := w.Close(); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(out, r.name()+".zip"), b.Bytes(), 0o644)
 }
 
 // writePackages writes the release as packages of Linux distributions.

@@ -24,6 +24,8 @@ var targets = []target{
 	{"linux", "arm64", true},
 	{"freebsd", "amd64", false},
 	{"darwin", "arm64", false},
+	{"windows", "amd64", true}, // under Wine
+	{"windows", "arm64", false},
 }
 
 type target struct {
@@ -136,7 +138,11 @@ func run(env []string, name string, args ...string) (string, error) {
 
 // write writes the archive of a release, its packages and its SBOM.
 func (r *release) write(out string) error {
-	err := errors.Join(r.writeArchive(out), r.writeParts(out))
+	writeArchive := r.writeArchive
+	if r.os == "windows" {
+		writeArchive = r.writeZip
+	}
+	err := errors.Join(writeArchive(out), r.writeParts(out))
 	if r.os == "linux" {
 		err = errors.Join(err, r.writePackages(out))
 	}
