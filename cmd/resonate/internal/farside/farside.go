@@ -64,10 +64,30 @@ const (
 // Probe logs in and reports what is there. It changes nothing.
 func Probe(ctx context.Context, addr string) (Facts, error) {
 	out, err := run(ctx, addr, probeScript, nil)
-	if err != nil {
-		return Facts{}, err
+	var facts Facts
+	if err == nil {
+		facts, err = parseProbe(out)
 	}
-	return parseProbe(out)
+	if err != nil && ctx.Err() == nil && !errors.As(err, new(loginError)) && isWindows(ctx, addr) {
+		err = ErrWindows
+	}
+	return facts, err
+}
+
+// ErrWindows means that the login has a shell of Windows.
+var ErrWindows = errors.New("that machine runs Windows, and a login over ssh needs sh there")
+
+// systemQuestion prints Windows_NT in cmd.exe and in PowerShell, whose error messages depend on the language.
+const systemQuestion = "echo %OS% $env:OS"
+
+func isWindows(ctx context.Context, addr string) bool {
+	argv, err := node.LoginCommand(addr, "")
+	if err != nil {
+		return false
+	}
+	argv[len(argv)-1] = systemQuestion
+	out, _ := login(ctx, addr, argv, nil) // a failure prints nothing
+	return strings.Contains(out, "Windows_NT")
 }
 
 // parseProbe finds the probe's line among whatever else a login prints.
@@ -150,6 +170,19 @@ func run(ctx context.Context, addr, script string, input io.Reader) (string, err
 	if err != nil {
 		return "", err
 	}
+	return login(ctx, addr, argv, input)
+}
+
+// A loginError means that ssh itself has failed, so that nothing has run there.
+type loginError struct{ error }
+
+func (e loginError) Unwrap() error { return e.error }
+
+// exitSSH is the exit code of ssh for its own errors.
+const exitSSH = 255
+
+// login is run for a command line of ssh.
+func login(ctx context.Context, addr string, argv []string, input io.Reader) (string, error) {
 	if input == nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, commandTime, fmt.Errorf("ssh: no answer for %v", commandTime))
@@ -159,17 +192,22 @@ func run(ctx context.Context, addr, script string, input io.Reader) (string, err
 	cmd := exec.CommandContext(ctx, argv[0], append([]string{"-o", "ServerAliveInterval=10"}, argv[1:]...)...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = input, &out, &words
 	cmd.WaitDelay = time.Second / 4 // a master for shared connections may keep the pipes open
-	err = cmd.Run()
+	err := cmd.Run()
 	lines := strings.Split(strings.TrimSpace(string(words)), "\n")
 	switch last := lines[len(lines)-1]; {
 	case err == nil || errors.Is(err, exec.ErrWaitDelay):
 		return string(out), nil
 	case ctx.Err() != nil:
-		return "", context.Cause(ctx)
+		return "", loginError{context.Cause(ctx)}
 	case last != "":
-		return "", node.ExplainLogin(addr, errors.New(last))
+		err = node.ExplainLogin(addr, errors.New(strings.TrimSpace(last)))
+	default:
+		err = fmt.Errorf("ssh: %w", err)
 	}
-	return "", fmt.Errorf("ssh: %w", err)
+	if cmd.ProcessState == nil || cmd.ProcessState.ExitCode() == exitSSH {
+		err = loginError{err}
+	}
+	return "", err
 }
 
 // maxOutput is how many bytes a tail keeps.

@@ -117,6 +117,8 @@ func (c Contact) prepare(ctx context.Context, l *local, peer node.Contact) error
 	addr := peer.Name
 	facts, err := farside.Probe(ctx, addr)
 	switch {
+	case errors.Is(err, farside.ErrWindows):
+		return failure.New("sync with "+display.Name(addr), err, "pair without ssh: run resonate invite on one machine, and the command that it prints on the other")
 	case err != nil && (c.mustAsk(l, peer) || ctx.Err() != nil):
 		return noPreview(addr, err)
 	case err != nil:
