@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/durable"
 	"resonate/internal/sleep"
 )
 
@@ -106,9 +107,9 @@ func (t *Tester) edit(name string, rename bool) (began time.Time, err error) {
 			return began, err
 		}
 		began = time.Now()
-		return began, os.Rename(t.onDisk(draftName), t.onDisk(name))
+		return began, durable.Rename(t.onDisk(draftName), t.onDisk(name))
 	}
-	f, err := os.OpenFile(t.onDisk(name), os.O_WRONLY|os.O_APPEND, 0)
+	f, err := durable.OpenFile(t.onDisk(name), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return began, err
 	}

@@ -5,12 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"html"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"runtime"
 	"strings"
 	"time"
 
@@ -68,40 +63,8 @@ func unused(ctx context.Context, link string) (valid bool) {
 	return json.NewDecoder(resp.Body).Decode(&valid) == nil && valid
 }
 
-// launch starts the browser. Other users can read command lines, so it gets the link in a private file, which remove
-// deletes.
-func launch(link string) (remove func(), err error) {
-	dir, err := os.MkdirTemp(browserDir(), "resonate-web-")
-	if err != nil {
-		return nil, fmt.Errorf("open the browser: %w", err)
-	}
-	remove = func() { os.RemoveAll(dir) }
-	file := filepath.Join(dir, "open.html")
-	opener := exec.Command("xdg-open", file)
-	if runtime.GOOS == "darwin" {
-		opener = exec.Command("open", file)
-	}
-	page := `<!doctype html><meta http-equiv="refresh" content="0; url=` + html.EscapeString(link) + `">`
-	if err = os.WriteFile(file, []byte(page), 0o600); err == nil {
-		err = opener.Start()
-	}
-	if err != nil {
-		remove()
-		return nil, fmt.Errorf("open the browser: %w; run resonate web without -open, and open its link", err)
-	}
-	_ = opener.Process.Release() // it may run as long as the browser does
-	return remove, nil
-}
-
-// browserDir returns a directory in which the browser can read files. A browser that is installed as a snap has its
-// own /tmp, and cannot read hidden directories.
-func browserDir() string {
-	if home, err := os.UserHomeDir(); err == nil {
-		if _, err := os.Stat(filepath.Join(home, "snap")); err == nil {
-			return home
-		}
-	}
-	return os.TempDir()
+func errNoBrowser(err error) error {
+	return fmt.Errorf("open the browser: %w; run resonate web without -open, and open its link", err)
 }
 
 // awaitIdle returns when no page has been open for idleExit, or ctx is done.

@@ -194,7 +194,7 @@ func (f folderStatus) line() string {
 // ssh, and was never synced before. A folder that was may be on a disk that is not mounted.
 func isFirst(s *config.Settings, h config.Homes) bool {
 	fillable := slices.ContainsFunc(s.Peers, func(peer string) bool { return node.IsLogin(peer) || node.IsLocal(peer) })
-	dir, err := filepath.Abs(s.Dir)
+	dir, err := locate.Abs(s.Dir)
 	return s.Dir != "" && fillable && err == nil && !slices.Contains(folder.Folders(h.State), dir)
 }
 

@@ -95,7 +95,9 @@ func (f *fault) reached(l beneath.Label) error {
 		return nil
 	}
 	if f.err == nil {
-		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
+		if self, err := os.FindProcess(os.Getpid()); err == nil {
+			_ = self.Kill()
+		}
 		select {} // the signal is on its way: nothing more may happen
 	}
 	return fmt.Errorf("fault asked for at %s: %w", l, f.err)

@@ -1,9 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"resonate/cmd/resonate/internal/config"
@@ -133,6 +136,9 @@ func (i inviting) invite(ctx context.Context, cluster inviter) error {
 func fromHome(folder, home string) string {
 	if rel, ok := locate.Below(home, folder); ok && home != "" && rel != "" {
 		return "~/" + display.ShellWord(rel)
+	}
+	if filepath.VolumeName(folder) != "" { // the other machine may have no such drive
+		return "~/" + display.ShellWord(cmp.Or(strings.Trim(filepath.Base(folder), `\`), "shared"))
 	}
 	return display.ShellWord(folder)
 }

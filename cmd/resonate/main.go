@@ -11,6 +11,7 @@ import (
 
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/terminal"
 )
 
@@ -25,7 +26,7 @@ func main() {
 	if len(os.Args) == 1 && terminal.OwnsWindow() {
 		os.Exit(runByClick(ctx, c))
 	}
-	os.Exit(run(ctx, os.Args[1:], c))
+	os.Exit(run(ctx, locate.ExpandArguments(os.Args[1:], c.Env("HOME")), c))
 }
 
 // runByClick opens the page after a double click on the program. The window closes with the process, so an error stays

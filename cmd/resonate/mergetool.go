@@ -63,7 +63,7 @@ func mergeDir(folder string) (string, error) {
 	}
 	if _, inside := locate.Below(locate.RealPath(folder), locate.RealPath(dir)); inside {
 		return "", errors.Join(failure.New("create a temporary directory",
-			fmt.Errorf("%s is inside the synced folder", display.Name(os.TempDir())), "set TMPDIR to a directory outside it"), os.Remove(dir))
+			fmt.Errorf("%s is inside the synced folder", display.Name(os.TempDir())), "set TMPDIR to a directory outside it; on Windows, set TMP"), os.Remove(dir))
 	}
 	return dir, nil
 }

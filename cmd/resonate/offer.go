@@ -6,7 +6,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"path/filepath"
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
@@ -192,7 +191,7 @@ func (o *offersOptions) newFolder() (f web.NewFolder, err error) {
 		return f, failure.Usage{Command: "offers", Cause: "no folder is named", Remedy: "choose where it goes on this machine with -dir DIR"}
 	}
 	f.Exclude, f.Settings = o.exclude, o.settings
-	f.Path, err = filepath.Abs(o.dir)
+	f.Path, err = locate.Abs(o.dir)
 	return f, err
 }
 

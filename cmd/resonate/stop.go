@@ -5,7 +5,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"path/filepath"
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
@@ -62,7 +61,7 @@ func stopWaiting(ctx context.Context, c *call, operands []string) (bool, error) 
 	}
 	top, _ := locate.Enclosing(".")
 	if named := cmp.Or(c.dir, cmp.Or(operands...)); named != "" {
-		top, _ = filepath.Abs(named) // the command reports that later
+		top, _ = locate.Abs(named) // the command reports that later
 	}
 	if waited, err := manage.New(h, c.Env).StopWaiting(ctx, top); err != nil || !waited || locate.Running(ctx, top) {
 		return false, err

@@ -25,7 +25,7 @@ export const visible = text => text.replace(/[\p{Cc}\u202a-\u202e\u2066-\u2069]/
 // some lists the first few names.
 export const some = (names, most = 4) => names.length > most + 1 ? `${names.slice(0, most).join(', ')} and ${names.length - most} more` : names.join(', ')
 
-export const baseName = path => visible(path.replace(/.*\/(?=.)/s, ''))
+export const baseName = path => visible(path.replace(isWindows(path) ? /.*\\(?=.)/s : /.*\/(?=.)/s, ''))
 
 // byName sorts things with a name, and so "2" before "10".
 const collator = new Intl.Collator([], { numeric: true })
@@ -41,3 +41,6 @@ export const edited = v => v.mtime || v.time
 export const pattern = path => '/' + path.replace(/[\\*?[\] ]/g, '\\$&')
 
 export const lines = text => text.split('\n').filter(line => line.trim())
+
+// isWindows reports whether a path starts with a drive letter or a share.
+export const isWindows = path => /^([A-Za-z]:|\\\\)/.test(path)

@@ -17,6 +17,7 @@ import (
 
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/folder"
 	"resonate/internal/private"
 )
@@ -95,7 +96,7 @@ func (f File) read() (string, []Problem) {
 	}
 	file, err := os.Open(f.Path)
 	if err != nil {
-		return "", wrong("%v: give yourself access with chmod u+r %s", errors.Unwrap(err), display.ShellWord(f.Path))
+		return "", wrong("%v: give yourself access with %s", errors.Unwrap(err), locate.AccessAdvice("r", f.Path))
 	}
 	defer file.Close()
 	text, err := io.ReadAll(io.LimitReader(file, maxConfigSize+1))
@@ -274,11 +275,11 @@ func keysOf(set *flag.FlagSet) []string {
 func expandHome(paths []string, home string) ([]string, error) {
 	var out []string
 	for _, p := range paths {
-		if p == "~" || strings.HasPrefix(p, "~/") {
+		if rest, ok := locate.CutHome(p); ok {
 			if home == "" {
 				return nil, errors.New("HOME is not set: use an absolute path")
 			}
-			p = filepath.Join(home, p[1:])
+			p = filepath.Join(home, rest)
 		}
 		if !filepath.IsAbs(p) {
 			return nil, fmt.Errorf("invalid value %q: want an absolute path, or one that starts with ~/", p)

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/node"
 )
 
@@ -118,13 +119,13 @@ func hasRelativePeer(list string) bool {
 
 // isRelative reports whether an address is a path that starts at the working directory.
 func isRelative(addr string) bool {
-	first, _, _ := strings.Cut(addr, "/")
+	first, _, _ := strings.Cut(filepath.ToSlash(addr), "/")
 	return first == "." || first == ".."
 }
 
 // isLocal reports whether an address names a folder on this machine.
 func isLocal(addr string) bool {
-	return node.IsLocal(addr) || filepath.IsAbs(addr) || strings.HasPrefix(addr, "~/") || isRelative(addr)
+	return node.IsLocal(addr) || filepath.IsAbs(addr) || strings.HasPrefix(filepath.ToSlash(addr), "~/") || isRelative(addr)
 }
 
 // localURL converts such an address to a file:// URL.
@@ -136,7 +137,7 @@ func localURL(addr string) (dir string, err error) {
 		dir, err = os.UserHomeDir()
 		dir += addr[1:]
 	default:
-		dir, err = filepath.Abs(addr)
+		dir, err = locate.Abs(addr)
 	}
 	if err != nil {
 		return "", err

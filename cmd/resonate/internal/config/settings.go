@@ -125,11 +125,13 @@ func (s *Settings) Check() error {
 	if err := s.Resolve(); err != nil {
 		return err
 	}
-	return cmp.Or(s.checkOwner(os.Geteuid()), locate.CheckDirectory(s.Dir), s.checkMount())
+	return cmp.Or(s.checkSystem(), s.checkOwner(os.Geteuid()), locate.CheckDirectory(s.Dir), s.checkMount())
 }
 
 // Validate checks the settings, but not whether the folder exists. Call it after Resolve.
-func (s *Settings) Validate() error { return cmp.Or(s.checkOwner(os.Geteuid()), s.checkMount()) }
+func (s *Settings) Validate() error {
+	return cmp.Or(s.checkSystem(), s.checkOwner(os.Geteuid()), s.checkMount())
+}
 
 // Resolve makes the settings independent of the working directory.
 func (s *Settings) Resolve() error {
@@ -148,7 +150,7 @@ func (s *Settings) Resolve() error {
 		if *path == "" {
 			continue
 		}
-		abs, err := filepath.Abs(*path)
+		abs, err := locate.Abs(*path)
 		if err != nil {
 			return fmt.Errorf("find folder %s: %w", display.Name(*path), err)
 		}

@@ -108,22 +108,6 @@ func Text(text string) string {
 	}, text)
 }
 
-// ShellWord quotes a name for a command line that the user may copy. Unprintable characters are written as escapes
-// in $'...'.
-func ShellWord(name string) string {
-	safe := func(r rune) bool {
-		return r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r)) || strings.ContainsRune("/._-+:@%,=", r)
-	}
-	if name != "" && !strings.ContainsFunc(name, func(r rune) bool { return !safe(r) }) {
-		return name
-	}
-	if utf8.ValidString(name) && Text(name) == name {
-		return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
-	}
-	name = strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(name)
-	return "$'" + escape(name, unicode.IsPrint) + "'"
-}
-
 // Lines makes the contents of a text file safe for a terminal. It keeps tabs and line ends, and shows other control
 // characters as escapes.
 func Lines(text string) string {

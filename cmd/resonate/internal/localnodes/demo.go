@@ -201,7 +201,7 @@ func programName() string {
 	if err != nil {
 		return name
 	}
-	return display.ShellWord(exe)
+	return display.ShellProgram(exe)
 }
 
 // watch prints a line whenever the nodes agree on a new state, until ctx is done or a node exits.

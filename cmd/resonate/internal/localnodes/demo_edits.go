@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"resonate/cmd/resonate/internal/display"
+	"resonate/durable"
 )
 
 const (
@@ -107,7 +108,7 @@ func (d *demo) measure(ctx context.Context, e edit) (time.Duration, error) {
 // apply makes the edit. It returns the file's new content, and the time just before the edit became visible.
 func (d *demo) apply(e edit) (content []byte, began time.Time, err error) {
 	path := filepath.Join(e.node.dir, e.path)
-	old, err := os.ReadFile(path)
+	old, err := durable.ReadFile(path)
 	if err != nil {
 		return nil, began, err
 	}
@@ -127,9 +128,9 @@ func (d *demo) apply(e edit) (content []byte, began time.Time, err error) {
 			return nil, began, err
 		}
 		began = time.Now()
-		return content, began, os.Rename(draft, path)
+		return content, began, durable.Rename(draft, path)
 	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+	f, err := durable.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return nil, began, err
 	}
@@ -144,7 +145,7 @@ func hasContent(path string, content []byte) bool {
 	if err != nil || st.Size() != int64(len(content)) {
 		return false
 	}
-	got, err := os.ReadFile(path)
+	got, err := durable.ReadFile(path)
 	return err == nil && bytes.Equal(got, content)
 }
 

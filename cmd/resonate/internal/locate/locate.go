@@ -30,7 +30,7 @@ var ErrMissing = errors.New("it does not exist")
 // directory.
 func Folder(dir string) (string, error) {
 	if dir != "" {
-		abs, err := filepath.Abs(dir)
+		abs, err := Abs(dir)
 		if err != nil {
 			return "", fmt.Errorf("find folder %s: %w", display.Name(dir), err)
 		}
@@ -56,7 +56,7 @@ func (e OutsideError) Unwrap() error { return e.error }
 
 // Enclosing returns the nearest synced folder at or above path.
 func Enclosing(path string) (top string, ok bool) {
-	at, err := filepath.Abs(path)
+	at, err := Abs(path)
 	for ; err == nil && !HasMarker(at); at = filepath.Dir(at) {
 		if at == filepath.Dir(at) {
 			return "", false
@@ -84,7 +84,7 @@ func CheckDirectory(dir string) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return failure.New(what, ErrMissing, "create it first (mkdir "+display.ShellWord(dir)+"), or choose another with -dir")
 	case errors.Is(err, fs.ErrPermission):
-		return failure.New(what, errors.New("permission denied"), "give yourself access (chmod u+rwx "+display.ShellWord(dir)+"), or run as its owner")
+		return failure.New(what, errors.New("permission denied"), "give yourself access ("+AccessAdvice("rwx", dir)+"), or run as its owner")
 	case err != nil:
 		return failure.New(what, err, "choose another folder with -dir")
 	case !st.IsDir():
@@ -132,7 +132,7 @@ func Path(top, operand string) (string, error) {
 	if operand == "" {
 		return "", failure.Usage{Cause: "the path is empty"}
 	}
-	abs, err := filepath.Abs(operand)
+	abs, err := Abs(operand)
 	if err != nil {
 		return "", fmt.Errorf("find %s: %w", display.Name(operand), err)
 	}
@@ -151,6 +151,14 @@ func Path(top, operand string) (string, error) {
 		}
 	}
 	return "", failure.Usage{Cause: fmt.Sprintf("%s is not in the folder %s", display.Name(operand), display.Name(top)), Remedy: "name a path inside the folder"}
+}
+
+// CutHome returns the rest of a path that starts with ~ for the home directory.
+func CutHome(path string) (rest string, ok bool) {
+	if path == "~" || strings.HasPrefix(filepath.ToSlash(path), "~/") {
+		return path[1:], true
+	}
+	return path, false
 }
 
 // insideFolder reports whether the working directory is in the folder.
@@ -239,7 +247,7 @@ func Missing(dir string) (missing []string) {
 // was created in the meantime and never met a peer, and then dir and its parents if they are new and empty. It never
 // touches a node that existed before.
 func Remember(dir, stateHome string) (undo func() error) {
-	dir, err := filepath.Abs(dir)
+	dir, err := Abs(dir)
 	if err != nil {
 		return func() error { return nil }
 	}

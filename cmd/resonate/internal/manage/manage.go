@@ -68,17 +68,16 @@ func (m *Manager) actOnKnown(path string, action func(top string, steps *rollbac
 // absolute resolves a path that the user has typed. A page has no working directory, so the home directory is used.
 func (m *Manager) absolute(path string) (string, error) {
 	home := m.env("HOME")
-	switch {
+	switch path = tidyPath(path); {
 	case strings.TrimSpace(path) == "":
 		return "", failure.New("", errors.New("no folder is named"), "enter a path, such as ~/shared")
 	case filepath.IsAbs(path):
-		return filepath.Clean(path), nil
+		return locate.Abs(path)
 	case home == "":
 		return "", failure.New(display.Name(path), errors.New("HOME is not set"), "enter an absolute path")
-	case path == "~":
-		return home, nil
 	}
-	return filepath.Join(home, strings.TrimPrefix(path, "~/")), nil
+	rest, _ := locate.CutHome(path)
+	return locate.Abs(filepath.Join(home, rest))
 }
 
 // known returns the synced folder that path names. Its directory may be missing.
@@ -149,7 +148,7 @@ func (m *Manager) makeNode(top string, exclude []string, steps *rollback) error 
 func patternsOf(top string, typed []string) ([]string, error) {
 	var all []string
 	for _, p := range typed {
-		if p = strings.TrimSpace(p); p == "" {
+		if p = patterns.WithSlashes(strings.TrimSpace(p)); p == "" {
 			continue
 		}
 		if rel, ok := locate.Below(top, p); ok && rel != "" {

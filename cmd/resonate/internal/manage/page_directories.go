@@ -25,7 +25,9 @@ const maxDirectories = 500
 
 // A listing is what the page's directory chooser shows.
 type listing struct {
-	Path        string         `json:"path"` // absolute
+	Path        string         `json:"path"`             // absolute
+	Parent      string         `json:"parent"`           // "" at a root
+	Drives      []string       `json:"drives,omitempty"` // the roots, on Windows
 	Directories []subdirectory `json:"directories"`
 	More        int            `json:"more"` // how many are omitted
 }
@@ -45,18 +47,21 @@ func (m *Manager) directories(path string) (listing, error) {
 		dir = filepath.Dir(dir)
 	}
 	entries, err := os.ReadDir(dir)
-	if err != nil {
+	if err != nil && isDirectory(dir) { // otherwise the drive is missing, and another can be chosen
 		return listing{}, fmt.Errorf("list %s: %w", display.Name(dir), errors.Unwrap(err))
 	}
 	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
 		leadsToOne := e.IsDir() || e.Type() == fs.ModeSymlink && isDirectory(filepath.Join(dir, e.Name()))
-		return !leadsToOne || e.Name()[0] == '.' || !utf8.ValidString(e.Name()) // the page cannot type such a name
+		return !leadsToOne || isHidden(e) || !utf8.ValidString(e.Name()) // the page cannot type such a name
 	})
 	slices.SortStableFunc(entries, func(a, b fs.DirEntry) int {
 		return strings.Compare(strings.ToLower(a.Name()), strings.ToLower(b.Name()))
 	})
 	shown := min(len(entries), maxDirectories)
-	l := listing{Path: dir, Directories: []subdirectory{}, More: len(entries) - shown}
+	l := listing{Path: dir, Drives: drives(), Directories: []subdirectory{}, More: len(entries) - shown}
+	if parent := filepath.Dir(dir); parent != dir {
+		l.Parent = parent
+	}
 	for _, e := range entries[:shown] {
 		l.Directories = append(l.Directories, subdirectory{e.Name(), locate.HasMarker(filepath.Join(dir, e.Name()))})
 	}

@@ -21,11 +21,13 @@ import (
 //
 // Everything else is a pattern already.
 func FromOperand(top, operand string) (string, error) {
+	operand = WithSlashes(operand)
 	text, negated := strings.CutPrefix(operand, "!")
 	path, dirOnly := strings.CutSuffix(text, "/")
 	first, _, hasSlash := strings.Cut(path, "/")
 	dotted := first == "." || first == ".."
-	if !dotted && (!hasSlash || first == "**" || first == "" && exists(filepath.Join(top, path))) {
+	anchored := first == "" && (!filepath.IsAbs(path) || exists(filepath.Join(top, path)))
+	if !dotted && (!hasSlash || first == "**" || anchored) {
 		return operand, nil
 	}
 	rel, err := locate.Path(top, path)
@@ -41,7 +43,7 @@ func FromOperand(top, operand string) (string, error) {
 		return operand, nil
 	}
 	// Wildcards count only in the part that the user typed, and only if no file has that very name.
-	typed := filepath.Clean(path)
+	typed := filepath.ToSlash(filepath.Clean(path))
 	for strings.HasPrefix(typed, "../") {
 		typed = typed[len("../"):]
 	}
@@ -59,6 +61,14 @@ func FromOperand(top, operand string) (string, error) {
 		pattern = "!" + pattern
 	}
 	return pattern, nil
+}
+
+// WithSlashes converts the backslashes of a path on Windows. In an operand with a slash they are a pattern's escapes.
+func WithSlashes(operand string) string {
+	if strings.Contains(operand, "/") {
+		return operand
+	}
+	return filepath.ToSlash(operand)
 }
 
 // Outside reports whether a pattern looks like the absolute path of a file outside the folder. One name alone, such as
