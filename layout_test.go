@@ -149,7 +149,7 @@ var imports = map[string][]string{
 		"syncproto", "transfer",
 	},
 	"replica/internal/catalog": {
-		"beneath", "control", "folder", "ignore", "index", "merkle", "reconcile", "replica/internal/intent",
+		"beneath", "control", "durable", "folder", "ignore", "index", "merkle", "reconcile", "replica/internal/intent",
 		"replica/internal/loop", "replica/internal/pathset",
 	},
 	"replica/internal/check": {

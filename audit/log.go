@@ -224,7 +224,7 @@ func (l *Log) open() error {
 		case err != nil:
 			return err
 		case last && e.good == 0 && e.broken == nil: // a crash before its head was written: it is empty
-			if err := os.Remove(segmentPath(l.Dir, n)); err != nil {
+			if err := durable.Remove(segmentPath(l.Dir, n)); err != nil {
 				return err
 			}
 			segments = segments[:i]
@@ -238,7 +238,7 @@ func (l *Log) open() error {
 		if !last || e.broken != nil {
 			break
 		}
-		f, err := os.OpenFile(segmentPath(l.Dir, n), os.O_RDWR, 0)
+		f, err := durable.OpenFile(segmentPath(l.Dir, n), os.O_RDWR, 0)
 		if err != nil {
 			return err
 		}
@@ -257,7 +257,7 @@ type end struct {
 
 // endOf reads a segment to its end.
 func endOf(name string) (e end, err error) {
-	f, err := os.Open(name)
+	f, err := durable.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		return e, err
 	}
@@ -290,13 +290,13 @@ func (l *Log) rotate() error {
 // begin creates the next segment. After an error, the current one stays in use.
 func (l *Log) begin() error {
 	name := segmentPath(l.Dir, l.number+1)
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := durable.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
 	b := head{first: l.count + 1, before: l.head}.append(nil)
 	if _, err := f.Write(b); err != nil {
-		return errors.Join(err, f.Close(), os.Remove(name))
+		return errors.Join(err, f.Close(), durable.Remove(name))
 	}
 	l.file, l.number, l.size, l.torn, l.begun = f, l.number+1, int64(len(b)), false, l.now()
 	return nil
@@ -327,7 +327,7 @@ func (l *Log) drop() error {
 		return err
 	}
 	for _, n := range segments[:gone] {
-		if err := os.Remove(segmentPath(l.Dir, n)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := durable.Remove(segmentPath(l.Dir, n)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
@@ -353,7 +353,7 @@ func (l *Log) tooMuch(segments []uint64) (gone int) {
 
 // headOf reads the head of a segment.
 func headOf(name string) (head, error) {
-	f, err := os.Open(name)
+	f, err := durable.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		return head{}, err
 	}

@@ -81,7 +81,7 @@ func (w *walk) breaks(record uint64, cause string) {
 }
 
 func (w *walk) file(path string, each func(Item) error) error {
-	f, err := os.Open(path)
+	f, err := durable.OpenFile(path, os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) && w.first == 0 {
 		return nil // it was dropped just now
 	}

@@ -96,7 +96,7 @@ func (s *Store) Open() error {
 	}
 	if n := len(segments); n > 0 && segments[n-1].size > 0 {
 		last := segments[n-1]
-		if s.file, err = os.OpenFile(segmentPath(s.Dir, last.number), os.O_WRONLY, 0o600); err != nil {
+		if s.file, err = durable.OpenFile(segmentPath(s.Dir, last.number), os.O_WRONLY, 0o600); err != nil {
 			return err
 		}
 		if err := s.file.Truncate(last.size); err != nil { // remove a record truncated by a crash
@@ -162,7 +162,7 @@ func (s *Store) Get(h merkle.Hash) ([]byte, error) {
 	if !ok {
 		return nil, ErrAbsent
 	}
-	f, err := os.Open(segmentPath(s.Dir, p.segment))
+	f, err := durable.OpenFile(segmentPath(s.Dir, p.segment), os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) { // evicted since the lookup
 		return nil, ErrAbsent
 	}
@@ -252,7 +252,7 @@ func (s *Store) append(out []byte, heads []header) error {
 }
 
 func (s *Store) newSegment(number uint32) (segment, error) {
-	f, err := os.OpenFile(segmentPath(s.Dir, number), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := durable.OpenFile(segmentPath(s.Dir, number), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return segment{}, err
 	}
@@ -283,7 +283,7 @@ func (s *Store) evict() error {
 		oldest := s.segments[0]
 		s.segments = s.segments[1:]
 		maps.DeleteFunc(s.at, func(_ key, p location) bool { return p.segment == oldest.number })
-		if err := os.Remove(segmentPath(s.Dir, oldest.number)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := durable.Remove(segmentPath(s.Dir, oldest.number)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}

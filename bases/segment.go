@@ -11,6 +11,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"resonate/durable"
 	"resonate/merkle"
 )
 
@@ -48,7 +49,7 @@ func segmentPath(dir string, number uint32) string {
 // scan calls each for every record header in a segment, and returns the offset at which the valid records end. It stops
 // at the first invalid record, since a crash may have truncated the last one. A file without the magic string is empty.
 func scan(name string, each func(header)) (size int64, err error) {
-	f, err := os.Open(name)
+	f, err := durable.OpenFile(name, os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}

@@ -136,7 +136,7 @@ func (fo *Folder) setAttributes(l Labels, path string, e *merkle.Entry, info ben
 		return nil, err
 	}
 	file := fo.Root.Expect(path, info.Inode)
-	if mode := e.Mode & fo.AppliedMode(); info.Mode&fo.AppliedMode() != mode {
+	if mode := e.Mode & fo.AppliedMode(); (info.Mode^mode)&fo.StoredMode(e.Kind) != 0 {
 		if err := file.Chmod(l.Chmod, mode); err != nil {
 			return nil, err
 		}
@@ -176,6 +176,18 @@ func (fo *Folder) AppliedMode() uint32 {
 		return 0o7777
 	}
 	return 0o1777
+}
+
+// StoredMode returns the bits of AppliedMode that this system can store for a kind of entry. Where files have only a
+// read-only attribute, that stands for the owner's write permission.
+func (fo *Folder) StoredMode(kind merkle.Kind) uint32 {
+	switch {
+	case !fo.Root.Limits().NoModes:
+		return fo.AppliedMode()
+	case kind == merkle.File:
+		return 0o200
+	}
+	return 0
 }
 
 // EntryXattrs converts extended attributes from the disk to those of an entry.

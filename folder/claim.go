@@ -110,7 +110,7 @@ func (fo *Folder) recordPlace() error {
 // recordedPlace returns the folder path stored in a state directory. The path identifies a folder better than the
 // device number, which may change at each boot.
 func recordedPlace(state string) string {
-	text, _ := os.ReadFile(filepath.Join(state, placeFile)) // an unreadable one records nothing
+	text, _ := durable.ReadFile(filepath.Join(state, placeFile)) // an unreadable one records nothing
 	return strings.TrimSuffix(string(text), "\n")
 }
 
@@ -120,6 +120,9 @@ func (fo *Folder) prepare() error {
 		if err := fo.Root.MkdirAll("place.mkdir", d, 0o700); err != nil {
 			return err
 		}
+	}
+	if err := fo.Root.Hide("place.hide", StateDir); err != nil {
+		fo.o.Log.Debug("cannot hide resonate's directory", "dir", fo.Root.Name(), "cause", err)
 	}
 	if err := fo.hideFromGit(); err != nil {
 		return err
@@ -213,7 +216,7 @@ func (fo *Folder) keepOwnRules(previous string) error {
 		return nil
 	}
 	for _, name := range []string{ownRules, selectionFile} {
-		text, err := os.ReadFile(filepath.Join(previous, name))
+		text, err := durable.ReadFile(filepath.Join(previous, name))
 		if err == nil {
 			err = durable.ReplaceFile(filepath.Join(fo.State, name), text)
 		}
@@ -255,7 +258,7 @@ func (fo *Folder) newIdentity(home string) error {
 		return err
 	}
 	fo.State = filepath.Join(home, nodeID(fo.Identity.ID()).String())
-	return os.Rename(tmp, fo.State)
+	return durable.Rename(tmp, fo.State)
 }
 
 // replaceSmall atomically replaces one of resonate's own small files with text.

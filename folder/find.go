@@ -3,10 +3,11 @@ package folder
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"resonate/durable"
 )
 
 // controlSocket names the daemon's socket in the state directory. It is used if there is no runtime directory.
@@ -14,7 +15,7 @@ const controlSocket = "control.sock"
 
 // ControlSocket returns where the daemon of the folder dir listens for commands, whether it still runs or not.
 func ControlSocket(dir string) (string, error) {
-	text, err := os.ReadFile(filepath.Join(dir, controlPath))
+	text, err := durable.ReadFile(filepath.Join(dir, controlPath))
 	socket := strings.TrimSuffix(string(text), "\n")
 	if err == nil && IsCarried(dir) {
 		err = checkCarriedSocket(dir, socket)
@@ -52,7 +53,7 @@ func WasHere(dir, stateHome string) bool {
 
 // StateOf returns the state directory of the node that has the folder dir, whether it runs or not.
 func StateOf(dir, stateHome string) (string, error) {
-	text, err := os.ReadFile(filepath.Join(dir, MarkerPath))
+	text, err := durable.ReadFile(filepath.Join(dir, MarkerPath))
 	if err != nil {
 		return "", fmt.Errorf("read the folder's marker: %w", err)
 	}

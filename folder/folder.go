@@ -8,6 +8,7 @@ package folder
 import (
 	"cmp"
 	"crypto/rand"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -86,6 +87,10 @@ func open(o Options, enter func(fo *Folder, dir string) error) (*Folder, error) 
 	fo := &Folder{o: o, Turn: CurrentIOPriority(), unlike: make(map[string]bool), Carried: IsCarried(dir) && !o.Fresh}
 	if fo.Root, err = beneath.Open(dir); err != nil {
 		return nil, err
+	}
+	if o.KeepOwner && fo.Root.Limits().NoOwners {
+		fo.Close()
+		return nil, fmt.Errorf("folder %s: this system cannot store owners: remove -keep-owner; other machines still keep theirs", dir)
 	}
 	rand.Read(fo.run[:])
 	fo.Root.SetFault(o.Fault)

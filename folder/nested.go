@@ -2,11 +2,11 @@ package folder
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
 	"resonate/beneath"
+	"resonate/durable"
 	"resonate/ignore"
 )
 
@@ -58,7 +58,7 @@ func statesIn(home string) []string {
 }
 
 func hasMarkerOf(dir, node string) bool {
-	text, readErr := os.ReadFile(filepath.Join(dir, MarkerPath))
+	text, readErr := durable.ReadFile(filepath.Join(dir, MarkerPath))
 	m, err := ParseMarker(string(text))
 	return readErr == nil && err == nil && m.Node.String() == node
 }

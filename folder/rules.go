@@ -7,11 +7,11 @@ import (
 	"io"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"sync"
 
 	"resonate/beneath"
+	"resonate/durable"
 	"resonate/ignore"
 	"resonate/merkle"
 	"resonate/syncproto/sshconn"
@@ -62,7 +62,7 @@ func newRules(root *beneath.Root, state string, o Options) (*Rules, error) {
 	s := &Rules{root: root, device: info.Device, mounts: make(map[string]bool), path: filepath.Join(state, ownRules), files: make(map[string]*ignore.File)}
 	s.unread, s.saves = make(map[string]bool), make(map[string]ruleSave)
 	s.deepest, s.links = make(map[string]bool), make(map[string]bool)
-	text, err := os.ReadFile(s.path)
+	text, err := durable.ReadFile(s.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read this machine's ignore patterns: %w", err)
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -82,7 +81,7 @@ func parseChoice(text []byte) (c choice, _ error) {
 // loadChoice reads the choice from a state directory, and fits it to the disk without saving it.
 func (s *Rules) loadChoice(state string) error {
 	s.choicePath = filepath.Join(state, selectionFile)
-	text, err := os.ReadFile(s.choicePath)
+	text, err := durable.ReadFile(s.choicePath)
 	if err == nil {
 		s.choice, err = parseChoice(text)
 	}

@@ -1,11 +1,11 @@
 package folder
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 
 	"resonate/beneath"
+	"resonate/durable"
 )
 
 // stateNotePath is the file that names the node's state directory.
@@ -32,7 +32,7 @@ func StateElsewhere(dir, stateHome string) string {
 	if err != nil || recordedPlace(expected) != "" || IsCarried(dir) {
 		return ""
 	}
-	text, _ := os.ReadFile(filepath.Join(dir, stateNotePath)) // an earlier release has written none
+	text, _ := durable.ReadFile(filepath.Join(dir, stateNotePath)) // an earlier release has written none
 	state := strings.TrimSuffix(string(text), "\n")
 	if !filepath.IsAbs(state) || filepath.Base(state) != filepath.Base(expected) {
 		return ""

@@ -121,7 +121,7 @@ func (x *Index) open() error {
 		NoStatistics: true,
 		ReadOnly:     x.readOnly,
 		OpenFile: func(name string, flag int, mode os.FileMode) (file *os.File, err error) {
-			file, err = os.OpenFile(name, flag, mode)
+			file, err = durable.OpenFile(name, flag, mode)
 			x.file = file
 			return file, err
 		},

@@ -47,7 +47,7 @@ const intentsName = "intents."
 // generations stay on disk until the first Rotate is done.
 func OpenIntents(dir string) (*Intents, []Intent, error) {
 	l := &Intents{dir: dir}
-	left, err := l.readEarlier(os.Remove)
+	left, err := l.readEarlier(durable.Remove)
 	if err == nil {
 		err = l.begin()
 	}
@@ -84,7 +84,7 @@ func (l *Intents) readEarlier(drop func(name string) error) (left []Intent, _ er
 }
 
 func readGeneration(name string) (found []Intent, empty bool, err error) {
-	f, err := os.Open(name)
+	f, err := durable.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, false, err
 	}
@@ -103,7 +103,7 @@ func (l *Intents) name(generation uint64) string {
 // begin opens the next generation in place of the current one, which it leaves open.
 func (l *Intents) begin() error {
 	next := l.generation + 1
-	f, err := os.OpenFile(l.name(next), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) // Windows cannot truncate with O_APPEND
+	f, err := durable.OpenFile(l.name(next), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) // Windows cannot truncate with O_APPEND
 	if err != nil {
 		return err
 	}
@@ -199,7 +199,7 @@ func (l *Intents) removeBefore(current uint64) error {
 		if g >= current {
 			break
 		}
-		if err := os.Remove(l.name(g)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := durable.Remove(l.name(g)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("remove old intents: %w", err)
 		}
 	}
@@ -242,7 +242,7 @@ func (l *Intents) SyncEarlier() error {
 }
 
 func syncUnlessEmpty(name string) error {
-	f, err := os.OpenFile(name, os.O_WRONLY, 0) // Windows flushes only a file that is open for writing
+	f, err := durable.OpenFile(name, os.O_WRONLY, 0) // Windows flushes only a file that is open for writing
 	if err != nil {
 		return err
 	}

@@ -56,7 +56,7 @@ func blocks(r *Replica, path, at string) bool {
 		return overlaps(dirOf(path))
 	case p.is(inbound):
 		return overlaps(path)
-	case !r.unreadable(path) || !overlaps(path):
+	case !r.unreadable(path) && !r.inUse(path) || !overlaps(path):
 		return false
 	case path == lostAndFound:
 		return false
@@ -74,6 +74,8 @@ func (r *Replica) retryBlocked(now time.Time) {
 	for _, path := range r.paths.sorted(troubled) {
 		if r.at(path).is(badRules) {
 			r.refreshRules(dirOf(path))
+		} else if r.inUse(path) && !r.at(path).is(inbound) { // a peer's version has its own retries
+			r.scanPath(path, false)
 		} else if r.unreadable(path) {
 			if n := now.Sub(r.problems.First(path).Since) / markerInterval; n > 0 && n&(n-1) == 0 {
 				r.scanPath(path, true)

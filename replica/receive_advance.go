@@ -326,6 +326,8 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 		in.pause(reconcile.ForSource, now.Add(30*time.Second))
 	case shelf.MayBeName(err) && r.shelf.Doubt(in.path): // this disk may refuse the name
 		in.pause(reconcile.ForRetry, now)
+	case errors.Is(err, beneath.ErrInUse):
+		r.waitWhileInUse(in, now)
 	case errors.Is(err, placer.ErrBusy):
 		if in.busy.IsZero() {
 			in.busy = now

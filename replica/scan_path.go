@@ -447,7 +447,7 @@ func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
 		r.scanPath(job.path, job.scan)
 	case res.err != nil:
 		if r.ctx.Err() == nil {
-			r.problem(job.path, "cannot be read: "+res.err.Error(), makeReadable)
+			r.reportUnread(job.path, res.err)
 		}
 	case r.restsForRewrite(job.path, res.info):
 	case !res.stable && r.letRest(job, h, time.Since(time.Unix(0, res.begun))):

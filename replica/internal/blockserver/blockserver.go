@@ -143,3 +143,6 @@ func (s source) List(path string, content merkle.Hash) (list merkle.BlockList, e
 func (s source) Search(_ string, content merkle.Hash, size int64) error {
 	return s.server.o.Host.Search(content, size)
 }
+
+// Brief implements syncproto.BriefSource.
+func (source) Brief() bool { return beneath.HandlesBlock }

@@ -13,10 +13,10 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"os"
 	"time"
 
 	"resonate/beneath"
+	"resonate/durable"
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
@@ -136,5 +136,5 @@ func (cat *Catalog) ListPage(ctx context.Context, part *merkle.Listing, n int, e
 func SetAside(path string, cause error, log *slog.Logger) error {
 	aside := fmt.Sprintf("%s.damaged-%s", path, time.Now().UTC().Format("20060102T150405"))
 	log.Error("the index is damaged: it is set aside and rebuilt; no files are deleted", "cause", cause, "aside", aside)
-	return os.Rename(path, aside)
+	return durable.Rename(path, aside)
 }

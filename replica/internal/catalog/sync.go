@@ -3,6 +3,7 @@ package catalog
 import (
 	"iter"
 
+	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
@@ -17,6 +18,10 @@ const maxPostponed = 2
 // A small group is synced path by path, so that it does not wait for the data of other programs. That misses a file
 // which a program has just moved elsewhere. SyncFolder then returns ErrChanged: the next group will have the new path.
 // If that keeps happening, or no group follows, it syncs the whole file system.
+//
+// Windows can do neither that, nor flush a file that a program keeps to itself. Such a file does not fail the commit.
+// It is a user's, since incoming files were flushed before their rename, and package reread reads it after any unclean
+// exit there.
 func (cat *Catalog) SyncFolder(group []index.Change) error {
 	inodes, err := cat.o.Root.SyncAndIdentify(func(yield func(string) bool) {
 		if yield(folder.GenerationPath) {
@@ -31,7 +36,9 @@ func (cat *Catalog) SyncFolder(group []index.Change) error {
 		cat.postponed++
 		return ErrChanged
 	}
-	cat.postponed = 0
+	if cat.postponed = 0; !beneath.HasSyncFS {
+		return nil
+	}
 	return cat.o.Root.SyncFS()
 }
 

@@ -208,7 +208,8 @@ func (f *Flusher) flush(group []Request, most int) (errs []error, whole error) {
 	return errs, whole
 }
 
-// syncEach syncs the paths one by one. It returns false if the mode of one forbids opening it.
+// syncEach syncs the paths one by one. It returns false if the mode of one forbids opening it, and SyncFS can
+// make up for that. On a system without SyncFS, that is the error of its request.
 func (f *Flusher) syncEach(group []Request, errs []error) (all bool) {
 	var paths []string
 	for _, r := range group {
@@ -217,7 +218,7 @@ func (f *Flusher) syncEach(group []Request, errs []error) (all bool) {
 	outcomes, all := f.o.Disk.SyncEach(paths), true
 	for i, r := range group {
 		for _, err := range outcomes[:len(r.Paths)] {
-			if errors.Is(err, fs.ErrPermission) {
+			if errors.Is(err, fs.ErrPermission) && beneath.HasSyncFS {
 				all = false
 			} else if err != nil {
 				errs[i] = err

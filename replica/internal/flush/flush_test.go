@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -128,6 +129,9 @@ func TestEditDoesNotJoinBulkWork(t *testing.T) {
 }
 
 func TestEditDoesNotWaitForAnEarlierOne(t *testing.T) {
+	if !beneath.HasSyncFS {
+		t.Skip("this system has no syncfs")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(map[string]error{"first": fs.ErrPermission}) // so that it takes the slow syncfs
 		for _, path := range []string{"first", "second"} {
@@ -166,17 +170,22 @@ func TestLargeGroupEndsOverSeveralTurns(t *testing.T) {
 
 func TestErrors(t *testing.T) {
 	bad := errors.New("bad")
-	for _, row := range []struct {
+	type errorCase struct {
 		name   string
 		fails  map[string]error
 		a, b   error
 		failed int
-	}{
+	}
+	rows := []errorCase{
 		{"one file", map[string]error{"a": bad}, bad, nil, 0},
 		{"the log", map[string]error{"log": bad}, bad, bad, 0},
 		{"a file that cannot be opened", map[string]error{"a": fs.ErrPermission}, nil, nil, 0},
 		{"syncfs in its place", map[string]error{"a": fs.ErrPermission, "all": bad}, bad, bad, 1},
-	} {
+	}
+	if !beneath.HasSyncFS {
+		rows = append(rows[:2], errorCase{"a file, without syncfs", map[string]error{"a": fs.ErrPermission, "all": bad}, fs.ErrPermission, nil, 0})
+	}
+	for _, row := range rows {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(row.fails)
 			close(r.slow)
@@ -186,5 +195,36 @@ func TestErrors(t *testing.T) {
 				t.Errorf("%s fails: got %v and the calls %v", row.name, r.done, r.calls)
 			}
 		})
+	}
+}
+
+// TestEachFileIsFlushed counts the flushes of real files, also of one that is read-only. Without syncfs, a large group
+// is flushed file by file too.
+func TestEachFileIsFlushed(t *testing.T) {
+	root, err := beneath.Open(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer root.Close()
+	paths := make([]string, fewFiles)
+	if !beneath.SyncFSWaits {
+		paths = make([]string, fewFiles+8)
+	}
+	for i := range paths {
+		paths[i] = fmt.Sprint(i)
+		if _, err := root.WriteFile("write", paths[i], []byte("content"), []uint32{0o644, 0o444}[i%2], 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var flushes atomic.Int64
+	root.SetFault(func(l beneath.Label) error {
+		if l == "flush" {
+			flushes.Add(1)
+		}
+		return nil
+	})
+	r := newRig(nil)
+	if err := New(Options{Disk: root, Log: rigLog{r}}).Now(paths...); err != nil || int(flushes.Load()) != len(paths) || r.calls["log"] != 1 {
+		t.Errorf("got %v, %d flushes of files and %d of the log; want %d and 1", err, flushes.Load(), r.calls["log"], len(paths))
 	}
 }

@@ -29,6 +29,9 @@ const (
 	probing     = 40 * time.Millisecond  // how long Measure waits; kernels have ticks of 10 ms at most
 )
 
+// finestStep is the precision of NTFS in nanoseconds, the finest of the file systems that do not store them all.
+const finestStep = 100
+
 // Measure measures a tick: it changes a temporary file until its ctime changes. It adds the lag of the file system's
 // clock, which may be a server's.
 func Measure(f *folder.Folder, temps *temps.Manager, log *slog.Logger) Tick {
@@ -75,9 +78,11 @@ func (t Tick) MayHideWrite(d index.Disk) bool {
 	return t.IsCoarse() && (read && t.ReadInTick(d) || t.Racy(d))
 }
 
-// KeepsMTime reports whether a record has the mtime of an entry. A disk with a coarse clock rounds it.
+// KeepsMTime reports whether a record has the mtime of an entry. A disk with a coarse clock rounds it, and NTFS
+// cuts it to finestStep.
 func (t Tick) KeepsMTime(d index.Disk, e *merkle.Entry) bool {
-	return d.MTime == e.MTime || t.IsCoarse() && t.Within(d.MTime, e.MTime)
+	cut := d.MTime%finestStep == 0 && Tick(finestStep).Within(d.MTime, e.MTime)
+	return d.MTime == e.MTime || cut || t.IsCoarse() && t.Within(d.MTime, e.MTime)
 }
 
 // Within reports whether two times are less than a tick apart.

@@ -37,8 +37,9 @@ const everywhere = 0o1777
 
 // Matches reports whether a record has the metadata of an entry, as far as this node could set them.
 func (r *Rules) Matches(d index.Disk, e *merkle.Entry) bool {
+	stored := everywhere & r.Folder.StoredMode(e.Kind)
 	switch {
-	case e.Kind != merkle.Symlink && (d.Mode^e.Mode)&everywhere != 0, e.Kind != merkle.Dir && !r.Tick.KeepsMTime(d, e):
+	case e.Kind != merkle.Symlink && (d.Mode^e.Mode)&stored != 0, e.Kind != merkle.Dir && !r.Tick.KeepsMTime(d, e):
 		return false
 	case d.Looked == 0 || d.Refused != "":
 		return true
@@ -82,6 +83,9 @@ func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk
 		return found
 	}
 	attrs, rewritten := *found, found.Content != mine.Content
+	if added := Refused(*disk); rewritten && len(added) > 0 { // by an earlier call for the same change
+		attrs.Xattrs = slices.DeleteFunc(slices.Clone(attrs.Xattrs), func(x merkle.Xattr) bool { return slices.Contains(added, x.Name) })
+	}
 	if attrs.Owner == "" || have.Owner == disk.Owner { // not kept here, or as it was left
 		attrs.Owner = mine.Owner
 	}

@@ -9,11 +9,12 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/fixture"
+	"resonate/replica/internal/fixture"
 	"resonate/replica/internal/fsclock"
 )
 
 func TestMatches(t *testing.T) {
-	r := Rules{Tick: new(fsclock.Tick)}
+	r := Rules{Tick: new(fsclock.Tick), Folder: fixture.New(t).Folder}
 	e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Mode: 0o4755, MTime: 5, Xattrs: []merkle.Xattr{{Name: "user.a"}}}}
 	for _, row := range []struct {
 		name   string
@@ -23,6 +24,7 @@ func TestMatches(t *testing.T) {
 		{"without setuid", func(d *index.Disk) { d.Mode = 0o755 }, true},
 		{"another mode", func(d *index.Disk) { d.Mode = 0o4750 }, false},
 		{"another mtime", func(d *index.Disk) { d.MTime++ }, false},
+		{"the mtime as NTFS cuts it", func(d *index.Disk) { d.MTime = 0 }, true},
 		{"without the attribute", func(d *index.Disk) { d.XattrHash = merkle.Hash{} }, false},
 		{"the attribute was refused", func(d *index.Disk) { d.XattrHash, d.Refused = merkle.Hash{}, "user.a\x00" }, true},
 	} {

@@ -39,7 +39,7 @@ func Put(f *folder.Folder, l Labels, path string, e *merkle.Entry, attributes bo
 
 // HasMode reports whether mode is that of e, in the bits that f sets on disk.
 func HasMode(f *folder.Folder, mode uint32, e *merkle.Entry) bool {
-	return e.Kind == merkle.Symlink || (mode^e.Mode)&f.AppliedMode() == 0
+	return e.Kind == merkle.Symlink || (mode^e.Mode)&f.StoredMode(e.Kind) == 0
 }
 
 func putMode(f *folder.Folder, l Labels, path string, e *merkle.Entry, disk *index.Disk) error {

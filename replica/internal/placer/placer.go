@@ -99,6 +99,15 @@ func (pl *Placer) NotBusy(path string, since time.Time) error {
 	return nil
 }
 
+// mayDisplace is NotBusy, and returns beneath.ErrInUse where a program's handle would make the rename fail. The rename
+// would find that too, but only after a flush and its retries, during which the loop does nothing else.
+func (pl *Placer) mayDisplace(path string, since time.Time) error {
+	if beneath.HandlesBlock && pl.root.InUse(path) {
+		return beneath.ErrInUse
+	}
+	return pl.NotBusy(path, since)
+}
+
 func (pl *Placer) isBusy(path string) bool {
 	busy, err := pl.root.BusyWriting(path)
 	return busy && err == nil

@@ -91,7 +91,7 @@ func (p *Prepared) prepare() error {
 	pl := p.pl
 	switch p.Does {
 	case Swap:
-		if err := pl.NotBusy(p.Path, p.BusySince); err != nil {
+		if err := pl.mayDisplace(p.Path, p.BusySince); err != nil {
 			return err
 		}
 		if err := pl.dropPartialSuffix(p.Content); err != nil {
@@ -101,7 +101,7 @@ func (p *Prepared) prepare() error {
 	case Create:
 		return p.intendPut()
 	case Remove:
-		if err := pl.NotBusy(p.Path, p.BusySince); err != nil {
+		if err := pl.mayDisplace(p.Path, p.BusySince); err != nil {
 			return err
 		}
 		if p.Entry.IsDir() {
@@ -140,7 +140,7 @@ func (p *Prepared) intendMetadata() error {
 		return pl.Intend(intent.Dir(p.Change))
 	}
 	goal.MTime = e.MTime
-	if applied := pl.Folder.AppliedMode(); e.Kind == merkle.File {
+	if applied := pl.Folder.StoredMode(e.Kind); e.Kind == merkle.File {
 		goal.Mode = goal.Mode&^applied | e.Mode&applied
 	}
 	if p.attributes {

@@ -202,7 +202,7 @@ func plainName(name string) bool {
 		return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.ContainsRune("-_. ", c)
 	}
 	return len(name) <= 100 && !strings.HasSuffix(name, ".") && !strings.HasSuffix(name, " ") &&
-		!strings.ContainsFunc(name, func(c rune) bool { return !plain(c) }) && !deviceName.MatchString(name)
+		!strings.ContainsFunc(name, func(c rune) bool { return !plain(c) }) && beneath.CheckName(name) == nil
 }
 
 // Doubt notes that a path could not be put in place, perhaps because of its name. It returns false if that was
@@ -231,13 +231,14 @@ type NameConflict struct {
 
 // Cause describes o for the user.
 func (o *NameConflict) Cause() string {
-	switch reason := reasonFor(path.Base(o.Path)); {
+	// Windows has the strictest rules, and its file systems bring them to other systems.
+	switch named, _ := errors.AsType[*beneath.NameError](errors.Join(o.Err, beneath.CheckWindowsName(path.Base(o.Path)))); {
 	case o.ClashesWith != "":
 		return fmt.Sprintf("%s and %s are the same name on this file system", o.Path, o.ClashesWith)
 	case errors.Is(o.Err, folder.ErrNoSymlinks):
 		return o.Err.Error()
-	case reason != "" && !errors.Is(o.Err, syscall.ENAMETOOLONG):
-		return errRefused.Error() + ": " + reason
+	case named != nil && !errkind.Is(o.Err, syscall.ENAMETOOLONG):
+		return errRefused.Error() + ": " + named.Reason
 	case errors.Is(o.Err, errOtherwise):
 		return errRefused.Error() + ": " + o.Err.Error()
 	case errkind.Is(o.Err, syscall.ENAMETOOLONG):
@@ -260,15 +261,20 @@ func (s *Shelf) NameConflict(path string) *NameConflict {
 		return nil
 	}
 	var other *beneath.OtherSpelling
-	if _, err := s.root.Lstat(path); errors.As(err, &other) && s.offDisk(other.Asked) {
+	_, lookup := s.root.Lstat(path)
+	if errors.As(lookup, &other) && s.offDisk(other.Asked) {
 		return &NameConflict{Path: other.Asked, ClashesWith: other.Found}
 	}
+	named, _ := errors.AsType[*beneath.NameError](lookup) // it may be refused only in its directory, as an alias
 	if !s.refuses {
 		return nil
 	}
 	end := -1
 	for name := range strings.SplitSeq(path, "/") {
 		end += 1 + len(name)
+		if named != nil && named.Name == name {
+			return &NameConflict{Path: path[:end], Err: named}
+		}
 		if s.catalog.CurrentDisk(path[:end]).Kind != 0 || plainName(name) && !s.doubted[name] {
 			continue
 		}

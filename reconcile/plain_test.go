@@ -1,0 +1,40 @@
+package reconcile
+
+import (
+	"testing"
+
+	"resonate/merkle"
+)
+
+// newFileBy returns the first version of a file, which a node has made with a stamp.
+func newFileBy(node byte, stamp merkle.Stamp, content string, mode uint32) *merkle.Entry {
+	attrs := &merkle.Attributes{Kind: merkle.File, Mode: mode, Size: 1, Content: merkle.HashBlock([]byte(content))}
+	return Publish(nil, attrs, Author{Node: merkle.NodeID{node}, Stamp: stamp})
+}
+
+func planOf(path string, mine, theirs *merkle.Entry) Plan {
+	f := Facts{Path: path, Place: Place{Agreed: mine}, Told: Told{Entry: theirs}}
+	return f.Plan()
+}
+
+func TestPlainMetadataLoseAtAFirstContact(t *testing.T) {
+	script, plain := newFileBy(1, 1, "x", 0o755), newFileBy(2, 2, "x", 0o644)
+	here, there := planOf("f", script, plain).Entry, planOf("f", plain, script).Entry
+	if here.Mode != 0o755 || here.Hash() != there.Hash() {
+		t.Fatalf("the nodes get %+v and %+v, want the script on both", here, there)
+	}
+	old := Merge("f", plain, script).Entry // as an earlier release joins them
+	atNew, atOld := planOf("f", here, old), Merge("f", old, here)
+	if (atNew.Entry == nil) == (atOld.Entry == nil) || atNew.Copy != nil || atOld.Copy != nil {
+		t.Errorf("with an earlier release: got %+v and %+v, want one of them to yield", atNew, atOld)
+	}
+}
+
+func TestDesktopFilesConvergeWithEarlierReleases(t *testing.T) {
+	a, b := newFileBy(1, 1, "a", 0o644), newFileBy(2, 2, "b", 0o644)
+	for path, copies := range map[string]bool{".DS_Store": false, "d/thumbs.db": false, "d/desktop.ini": false, "my.DS_Store": true} {
+		if got, old := planOf(path, a, b), Merge(path, b, a); (got.Copy != nil) != copies || got.Entry.Hash() != old.Entry.Hash() {
+			t.Errorf("%s: got %+v, and an earlier release %+v", path, got, old)
+		}
+	}
+}
