@@ -325,13 +325,13 @@ var imports = map[string][]string{
 	"reconcile":         {"internal/gitrepo", "merkle", "textmerge"},
 	"index":             {"durable", "merkle", "wire"},
 	"syncproto":         {"merkle", "wire"},
-	"syncproto/sshconn": {"chores", "durable", "internal/sleep"},
+	"syncproto/sshconn": {"chores", "durable", "internal/process", "internal/sleep"},
 	"beneath":           {"internal/winfs"},
 	"fusefs":            {"beneath", "fusefs/internal/shown", "internal/idle", "internal/sleep", "internal/listorder"},
 	"fusefs/foldtest":   nil, // for tests alone: no other package may import it
 	"ignore":            nil,
 	"chores":            nil,
-	"control":           {"chores", "durable"},
+	"control":           {"chores", "control/internal/portfile", "durable"},
 	"desktop":           {"chores", "control", "internal/sleep"},
 	"discover":          nil,
 	"durable":           {"internal/winfs"},
@@ -345,11 +345,12 @@ var imports = map[string][]string{
 	"internal/flock":    nil,
 	"internal/private":  nil,
 	"internal/userdirs": nil,
+	"internal/sockopt":  nil,
 	"internal/process":  nil,
 	"internal/settle":   {"control"}, // for tests alone
 	"locking":           {"wire"},
 	"locking/desk":      {"chores", "locking", "locking/quorum", "internal/sleep"},
-	"locking/quorum":    {"chores", "durable", "wire", "internal/sleep"},
+	"locking/quorum":    {"beneath", "chores", "durable", "wire", "internal/sleep"},
 	"members":           {"durable", "internal/crockford", "wire"},
 	"merkle":            {"wire"},
 	"selftest":          {"control", "durable", "internal/sleep"},
@@ -358,6 +359,7 @@ var imports = map[string][]string{
 	"watcher":           {"watcher/internal/dirchanges", "watcher/internal/kqueue"},
 	"wire":              nil,
 
+	"control/internal/portfile":       {"durable"},
 	"fusefs/internal/shown":           {"durable"},
 	"watcher/internal/dirchanges":     nil,
 	"watcher/internal/kqueue":         {"watcher/internal/kqueue/standin"},
@@ -365,7 +367,7 @@ var imports = map[string][]string{
 }
 
 // systemSeams hide a difference between operating systems. Every package may import them without an entry above.
-var systemSeams = []string{"internal/errkind", "internal/flock", "internal/private", "internal/userdirs"}
+var systemSeams = []string{"internal/errkind", "internal/flock", "internal/private", "internal/sockopt", "internal/userdirs"}
 
 // libraries says which of our packages may import which library of somebody else, or what lies below it.
 var libraries = map[string][]string{
@@ -390,7 +392,7 @@ var libraries = map[string][]string{
 	"golang.org/x/crypto/ssh":                       {"internal/relay", "syncproto/sshconn"},
 	"golang.org/x/net":                              {"discover"},
 	"golang.org/x/sync/errgroup":                    {cli + "localnodes", cli + "server", "internal/store/backend", "internal/store/storetest", "node"},
-	"golang.org/x/sys/unix":                         {cli + "terminal", "beneath", "bench/compare", "bench/far", "bench/mount", "control", "folder", "fusefs", "fusefs/foldtest", "internal/relay", "locking/desk", "locking/quorum", "service", "syncproto/sshconn", "watcher", "watcher/internal/kqueue", "watcher/internal/kqueue/standin"},
+	"golang.org/x/sys/unix":                         {cli + "terminal", "beneath", "bench/compare", "bench/far", "bench/mount", "control", "folder", "fusefs", "fusefs/foldtest", "internal/sockopt", "locking/desk", "locking/quorum", "service", "syncproto/sshconn", "watcher", "watcher/internal/kqueue", "watcher/internal/kqueue/standin"},
 	"golang.org/x/term":                             {cli + "terminal"},
 	"golang.org/x/text":                             {"fusefs/foldtest", "service"},
 	"golang.org/x/time/rate":                        {"internal/relay", "syncproto/sshconn"},

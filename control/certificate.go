@@ -65,7 +65,7 @@ func makeCertificate(dir string) error {
 	}
 	defer os.RemoveAll(fresh)
 	err = errors.Join(os.WriteFile(filepath.Join(fresh, certificateName), certificate, 0o644),
-		os.WriteFile(filepath.Join(fresh, keyName), key, tokenMode))
+		os.WriteFile(filepath.Join(fresh, keyName), key, 0o600))
 	if err != nil {
 		return err
 	}

@@ -37,14 +37,14 @@ var _ Daemon = (*Client)(nil)
 
 // Dial returns a client of the daemon that answers at the socket, or ErrNoDaemon. Close it after use.
 func Dial(ctx context.Context, socket string) (*Client, error) {
-	conn, err := dial(ctx, socket)
+	conn, err := DialSocket(ctx, socket)
 	if err != nil {
 		return nil, err
 	}
 	conn.Close()
 	c := &Client{socket: socket}
 	c.http.Transport = &http.Transport{
-		DialContext:         func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx, socket) },
+		DialContext:         func(ctx context.Context, _, _ string) (net.Conn, error) { return DialSocket(ctx, socket) },
 		MaxIdleConnsPerHost: maxIdle,
 	}
 	return c, nil
@@ -247,14 +247,9 @@ func (c *Client) transportError(err error) error {
 	return fmt.Errorf("ask the daemon at %s: %w", c.socket, err)
 }
 
-// dial opens one connection to the socket.
-func dial(ctx context.Context, socket string) (net.Conn, error) {
-	near, release, err := reach(socket)
-	if err != nil {
-		return nil, absent(socket, err)
-	}
-	defer release()
-	conn, err := new(net.Dialer).DialContext(ctx, "unix", near)
+// DialSocket opens one connection to a control socket, for HTTP. The error is ErrNoDaemon if nobody listens.
+func DialSocket(ctx context.Context, socket string) (net.Conn, error) {
+	conn, err := connectSocket(ctx, socket)
 	if err != nil {
 		return nil, absent(socket, err)
 	}

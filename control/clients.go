@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"resonate/durable"
 	"resonate/internal/private"
 )
 
@@ -82,7 +83,7 @@ func (c Clients) Add(name string, rights Rights) (token string, err error) {
 	if err := private.MkdirAll(string(c)); err != nil {
 		return "", fmt.Errorf("create the clients directory: %w", err)
 	}
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, tokenMode)
+	f, err := private.Create(path)
 	if err != nil {
 		return "", fmt.Errorf("add client %s: %w", name, err)
 	}
@@ -101,7 +102,7 @@ func (c Clients) Revoke(name string) error {
 	if err != nil {
 		return err
 	}
-	err = os.Remove(path)
+	err = durable.Remove(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("client %s: %w", name, ErrNotFound)
 	}

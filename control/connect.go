@@ -94,7 +94,7 @@ func (c *Client) ConnectOffered(ctx context.Context, peer string) (net.Conn, err
 
 // upgraded makes a call that takes over its connection, and returns that.
 func upgraded(ctx context.Context, socket, route string, query url.Values) (net.Conn, error) {
-	conn, err := dial(ctx, socket)
+	conn, err := DialSocket(ctx, socket)
 	if err != nil {
 		return nil, err
 	}
@@ -137,8 +137,8 @@ func (c *upgradedConn) Read(p []byte) (int, error) { return c.rest.Read(p) }
 
 // CloseWrite lets the daemon read io.EOF.
 func (c *upgradedConn) CloseWrite() error {
-	if unix, ok := c.Conn.(*net.UnixConn); ok {
-		return unix.CloseWrite()
+	if conn, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return conn.CloseWrite()
 	}
 	return errors.ErrUnsupported
 }

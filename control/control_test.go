@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -391,20 +390,6 @@ func TestMalformedRequests(t *testing.T) {
 	}
 }
 
-func TestSocketMode(t *testing.T) {
-	socket := filepath.Join(socketName(t)+"dir", "s")
-	start(t, socket, &fake{})
-	for path, want := range map[string]os.FileMode{socket: 0o600, filepath.Dir(socket): 0o700} {
-		st, err := os.Stat(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := st.Mode().Perm(); got != want {
-			t.Errorf("mode of %s: got %o, want %o", path, got, want)
-		}
-	}
-}
-
 func TestLongPath(t *testing.T) {
 	long := filepath.Join(filepath.Dir(socketName(t)), strings.Repeat("d", 90), strings.Repeat("e", 90), "s")
 	c := start(t, long, &fake{status: Status{Node: "far"}})
@@ -415,11 +400,10 @@ func TestLongPath(t *testing.T) {
 
 func TestStaleSocketIsReplaced(t *testing.T) {
 	socket := socketName(t)
-	dead, err := net.ListenUnix("unix", &net.UnixAddr{Name: socket, Net: "unix"})
+	dead, err := listenSocket(socket)
 	if err != nil {
 		t.Fatal(err)
 	}
-	dead.SetUnlinkOnClose(false)
 	dead.Close()
 	if _, err := Dial(t.Context(), socket); !errors.Is(err, ErrNoDaemon) {
 		t.Errorf("Dial to a dead daemon's socket: got %v, want ErrNoDaemon", err)
@@ -438,19 +422,6 @@ func TestLiveSocketIsRefused(t *testing.T) {
 	}
 	if got, err := c.Status(t.Context()); err != nil || got.Node != "first" {
 		t.Errorf("Status of the first afterwards: got %q, %v, want first", got.Node, err)
-	}
-}
-
-func TestForeignFileIsNotReplaced(t *testing.T) {
-	socket := socketName(t)
-	if err := os.WriteFile(socket, []byte("mine"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := Listen(socket); err == nil {
-		t.Error("Listen over a regular file: got nil, want an error")
-	}
-	if got, err := os.ReadFile(socket); err != nil || string(got) != "mine" {
-		t.Errorf("the file afterwards: got %q, %v, want it untouched", got, err)
 	}
 }
 

@@ -12,6 +12,8 @@ import (
 	"net/netip"
 	"path/filepath"
 	"strings"
+
+	"resonate/internal/sockopt"
 )
 
 // The files in the key directory of OpenDoor.
@@ -72,7 +74,7 @@ func OpenDoor(address, keys string) (*Door, error) {
 		return nil, err
 	}
 	d.Certificate, d.Fingerprint = filepath.Join(keys, CertificateFile), fingerprint(first)
-	ln, err := net.Listen("tcp", secure)
+	ln, err := sockopt.Listen(net.ListenConfig{}, "tcp", secure)
 	if err != nil {
 		return nil, fmt.Errorf("listen for HTTP clients: %w", err)
 	}

@@ -71,7 +71,7 @@ func TestClientsHaveTheirRights(t *testing.T) {
 		}
 		tokens[name] = token
 		file := filepath.Join(string(clients), name)
-		if st, err := os.Stat(file); err != nil || st.Mode() != 0o600 {
+		if st, err := os.Stat(file); err != nil || hasModes && st.Mode() != 0o600 {
 			t.Errorf("%s: got %v, %v; want mode 0600", file, st, err)
 		}
 		if text, err := os.ReadFile(file); err != nil || strings.Contains(string(text), token[len(name)+1:]) {
@@ -132,6 +132,9 @@ func TestCertificateIsKept(t *testing.T) {
 	if resp, err := s.client.Get(s.base + "/health"); err == nil {
 		resp.Body.Close()
 		t.Error("with another certificate: who trusts the first one got an answer, want none")
+	}
+	if !hasModes {
+		return
 	}
 	if err := os.Chmod(filepath.Join(keys, "tls", "key.pem"), 0o644); err != nil {
 		t.Fatal(err)

@@ -182,7 +182,7 @@ func TestServerSentEvents(t *testing.T) {
 	start(t, socket, f)
 	client := http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
-		DialContext:       func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx, socket) },
+		DialContext:       func(ctx context.Context, _, _ string) (net.Conn, error) { return DialSocket(ctx, socket) },
 	}}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

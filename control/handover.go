@@ -10,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"resonate/internal/sockopt"
 )
 
 // A lock outlives the connection that requested it. If the response never reaches the client, nobody would release the
@@ -143,16 +145,7 @@ func (c *client) revokeIfLost() {
 // wasReset reports whether the response reached a closed socket. Over TCP, the reset arrives after the client's EOF.
 func (c *client) wasReset() bool {
 	s, ok := unwrap[syscall.Conn](c.Conn)
-	if !ok {
-		return false
-	}
-	raw, err := s.SyscallConn()
-	if err != nil {
-		return false
-	}
-	code := 0
-	err = raw.Control(func(fd uintptr) { code, _ = syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_ERROR) })
-	return err == nil && code != 0
+	return ok && sockopt.Failed(s)
 }
 
 // lingerTime is how long a client that makes no further call may take to read its response.

@@ -14,6 +14,7 @@ import (
 
 	"resonate/durable"
 	"resonate/internal/private"
+	"resonate/internal/sockopt"
 )
 
 // maxConnections limits the connections of scripts, including idle ones.
@@ -47,7 +48,7 @@ func ListenLoopback(address string) (net.Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen for HTTP clients at %s: %w", address, err)
 	}
-	ln, err := net.Listen("tcp", at)
+	ln, err := sockopt.Listen(net.ListenConfig{}, "tcp", at)
 	if err != nil {
 		return nil, fmt.Errorf("listen for HTTP clients: %w", err)
 	}
@@ -63,10 +64,7 @@ func OwnHost(host string) bool {
 	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
-const (
-	tokenBytes = 32 // enough to be unguessable
-	tokenMode  = 0o600
-)
+const tokenBytes = 32 // enough to be unguessable
 
 // RESTToken returns the token for scripts, and creates its file if necessary. It refuses a file that others can read.
 func RESTToken(file string) (string, error) {

@@ -23,7 +23,7 @@ type oneConnection struct {
 func (c *oneConnection) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx := req.Context()
 	if c.conn == nil {
-		conn, err := dial(ctx, c.socket)
+		conn, err := DialSocket(ctx, c.socket)
 		if err != nil {
 			return nil, err
 		}

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -182,8 +183,7 @@ func TestREST(t *testing.T) {
 		_, socket := socketClient(t, locktest.New("nas"))
 		s := &script{T: t, base: "http://localhost", client: &http.Client{Transport: &http.Transport{
 			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-				var d net.Dialer
-				return d.DialContext(ctx, "unix", socket)
+				return control.DialSocket(ctx, socket)
 			},
 		}}}
 		defer s.client.CloseIdleConnections()
@@ -342,13 +342,16 @@ func TestLoopbackOnly(t *testing.T) {
 	}
 }
 
+// hasModes is false where an ACL keeps files private.
+const hasModes = runtime.GOOS != "windows"
+
 func TestRESTToken(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "rest-token")
 	one, err := control.RESTToken(file)
 	if err != nil || len(one) != 43 {
 		t.Fatalf("got %q, %v; want 43 characters", one, err)
 	}
-	if st, err := os.Stat(file); err != nil || st.Mode() != 0o600 {
+	if st, err := os.Stat(file); err != nil || hasModes && st.Mode() != 0o600 {
 		t.Errorf("got %v, %v; want mode 0600", st.Mode(), err)
 	}
 	if two, err := control.RESTToken(file); err != nil || two != one {
@@ -360,7 +363,7 @@ func TestRESTToken(t *testing.T) {
 	if err := os.Chmod(file, 0o640); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := control.RESTToken(file); err == nil || !strings.Contains(err.Error(), "remove it") {
+	if _, err := control.RESTToken(file); hasModes && (err == nil || !strings.Contains(err.Error(), "remove it")) {
 		t.Errorf("readable by others: got %v, want an error with the remedy", err)
 	}
 	if err := errors.Join(os.Chmod(file, 0o600), os.WriteFile(file, []byte("guess me\n"), 0)); err != nil {

@@ -12,15 +12,9 @@ import (
 	"time"
 
 	"resonate/chores"
+	"resonate/durable"
 	"resonate/internal/private"
 )
-
-// maxSocketPath is the longest path that every unix takes for a socket: sun_path has 104 bytes on the BSDs
-// and macOS, 108 on Linux, with the final NUL (unix(4), unix(7)).
-const maxSocketPath = 103
-
-// errTooLong means that the path does not fit into a socket address.
-var errTooLong = errors.New("path is too long for a unix socket")
 
 // staging is the suffix of the socket's name until it is ready.
 const staging = ".new"
@@ -28,6 +22,8 @@ const staging = ".new"
 // Listen creates the control socket at path with mode 0600, and a missing directory with mode 0700. It replaces a dead
 // daemon's socket, and returns ErrInUse for a live one. The listener recreates the socket if it is removed, and removes
 // it on Close. The caller ensures that only one process listens for a folder.
+//
+// On Windows the socket is a TCP port on loopback, and path is a private file with the port and a token.
 func Listen(path string) (net.Listener, error) {
 	if err := refuseLive(path); err != nil {
 		return nil, err
@@ -42,12 +38,12 @@ func Listen(path string) (net.Listener, error) {
 
 // refuseLive fails if a daemon listens at path, or if path is not a socket.
 func refuseLive(path string) error {
-	if st, err := os.Lstat(path); err == nil && st.Mode().Type() != os.ModeSocket {
+	if st, err := os.Lstat(path); err == nil && st.Mode().Type() != socketType {
 		return fmt.Errorf("create control socket %s: another file is in the way; move it away", path)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	conn, err := dial(ctx, path)
+	conn, err := DialSocket(ctx, path)
 	switch {
 	case err == nil:
 		conn.Close()
@@ -59,16 +55,14 @@ func refuseLive(path string) error {
 	return fmt.Errorf("create control socket %s: %w", path, ErrInUse)
 }
 
-// settle sets the new socket's mode, and renames it into place.
+// settle renames the new socket into place.
 func settle(fresh, path string) (os.FileInfo, error) {
-	if err := os.Chmod(fresh, 0o600); err != nil {
-		return nil, err
-	}
 	st, err := os.Lstat(fresh)
 	if err != nil {
 		return nil, err
 	}
-	return st, os.Rename(fresh, path)
+	os.SameFile(st, st) // on Windows, the first comparison looks up the file's ID by its name
+	return st, durable.Rename(fresh, path)
 }
 
 // socketListener removes its socket on Close, unless another has replaced it.
@@ -78,7 +72,7 @@ type socketListener struct {
 	watching sync.WaitGroup
 
 	mu     sync.Mutex
-	bound  *net.UnixListener
+	bound  net.Listener
 	made   os.FileInfo // of the socket
 	closed bool
 }
@@ -93,16 +87,11 @@ func (l *socketListener) bind() error {
 	if err := os.Remove(fresh); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove an old control socket: %w", err)
 	}
-	near, release, err := reach(fresh)
+	bound, err := listenSocket(fresh)
 	if err != nil {
+		os.Remove(fresh)
 		return fmt.Errorf("create control socket %s: %w", l.path, err)
 	}
-	defer release()
-	bound, err := net.ListenUnix("unix", &net.UnixAddr{Name: near, Net: "unix"})
-	if err != nil {
-		return fmt.Errorf("create control socket %s: %w", l.path, err)
-	}
-	bound.SetUnlinkOnClose(false) // it would unlink the temporary name
 	made, err := settle(fresh, l.path)
 	if err != nil {
 		bound.Close()
@@ -137,7 +126,7 @@ func (l *socketListener) watch() {
 	}
 }
 
-func (l *socketListener) current() *net.UnixListener {
+func (l *socketListener) current() net.Listener {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.bound

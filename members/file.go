@@ -60,7 +60,7 @@ func (f *File) Load(private ed25519.PrivateKey) (*Set, error) {
 }
 
 func (f *File) read() ([]byte, error) {
-	file, err := os.Open(f.Path)
+	file, err := durable.OpenFile(f.Path, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open members: %w", err)
 	}

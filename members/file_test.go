@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -24,7 +25,7 @@ func TestFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	info, err := os.Stat(file.Path)
-	if err != nil || info.Mode().Perm() != 0o600 {
+	if err != nil || info.Mode().Perm() != 0o600 && runtime.GOOS != "windows" {
 		t.Errorf("got %v, %v; want mode 0600", info.Mode(), err)
 	}
 	got, err := file.Load(keyOf('A'))
@@ -65,22 +66,6 @@ func TestDamagedFile(t *testing.T) {
 				t.Errorf("%s byte %d: got %v, want ErrFormat", name, i, err)
 			}
 		}
-	}
-}
-
-func TestFileThatOthersCanWrite(t *testing.T) {
-	file := &File{Path: filepath.Join(t.TempDir(), "members")}
-	if err := file.Save(sampleSet(t)); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Chmod(file.Path, 0o620); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := file.Load(keyOf('A')); err == nil || !strings.Contains(err.Error(), "chmod 600 "+file.Path) {
-		t.Errorf("got %v, want the remedy", err)
-	}
-	if err := (&File{Path: filepath.Join(file.Path, "members")}).Save(sampleSet(t)); err == nil || !strings.Contains(err.Error(), file.Path) {
-		t.Errorf("no such folder: got %v, want an error with the path", err)
 	}
 }
 

@@ -27,13 +27,19 @@ func IsLocal(addr string) bool { return strings.HasPrefix(addr, localScheme) }
 
 // LocalAddress returns the address of the folder at an absolute path. It has no space and no comma.
 func LocalAddress(dir string) string {
-	u := url.URL{Path: filepath.Clean(dir)}
+	u := url.URL{Path: filepath.ToSlash(filepath.Clean(dir))}
+	if filepath.VolumeName(dir) != "" && u.Path[0] != '/' { // a drive, as in file:///E:/shared
+		u.Path = "/" + u.Path
+	}
 	return localScheme + strings.ReplaceAll(u.EscapedPath(), ",", "%2C")
 }
 
 // LocalPath returns the path in a file:// address.
 func LocalPath(addr string) (string, error) {
 	dir, err := url.PathUnescape(strings.TrimPrefix(addr, localScheme))
+	if drive, ok := strings.CutPrefix(dir, "/"); ok && strings.HasSuffix(filepath.VolumeName(drive), ":") {
+		dir = drive
+	}
 	switch {
 	case err != nil:
 	case !IsLocal(addr) || !filepath.IsAbs(dir) || strings.ContainsRune(dir, 0):

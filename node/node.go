@@ -103,6 +103,9 @@ var _ control.Cluster = (*Node)(nil)
 
 // Open claims the folder, registers this node with the user's other daemons, and listens.
 func Open(o Options) (_ *Node, err error) {
+	if err := discover.Available(); o.Discover && err != nil {
+		return nil, err
+	}
 	o.Folder.ConfigHome = o.ConfigHome
 	n := &Node{o: o, peers: o.Peers, changed: make(chan struct{}, 1)}
 	if err := RefuseCarried(o.Folder.Dir, o.Folder.Fresh); err != nil && !o.Passive {

@@ -41,7 +41,7 @@ func (s Store) Load() (*Known, error) {
 var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 func readInto(buffer *bytes.Buffer, path string) error {
-	f, err := os.Open(path)
+	f, err := durable.OpenFile(path, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}

@@ -127,7 +127,7 @@ func (s Store) Update(change func([]Offer) []Offer) error {
 	case after != nil:
 		err = durable.ReplaceFile(s.path(), after)
 	default:
-		if err = os.Remove(s.path()); err == nil {
+		if err = durable.Remove(s.path()); err == nil {
 			err = durable.SyncDir(s.Dir) // a code must not become valid again after a power loss
 		}
 	}

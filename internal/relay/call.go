@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"time"
 
+	"resonate/internal/sockopt"
 	"resonate/syncproto/sshconn"
 )
 
@@ -169,7 +170,7 @@ func present(pair io.ReadWriter, t ticket) (netip.AddrPort, error) {
 func dial(ctx context.Context, to string, from *net.TCPAddr) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: connectTime, KeepAlive: -time.Second} // all connections have keep-alives of their own
 	if from != nil {
-		dialer.LocalAddr, dialer.Control = from, sharePort
+		dialer.LocalAddr, dialer.Control = from, sockopt.SharePort
 	}
 	conn, err := sshconn.DialTCP(ctx, dialer, to)
 	if err != nil {

@@ -7,10 +7,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"resonate/internal/sleep"
 	"resonate/syncproto/sshconn"
@@ -148,12 +145,4 @@ func leadsToPeer(conn net.Conn, ours, theirs offer) bool {
 		_, err = io.ReadFull(conn, got)
 	}
 	return err == nil && bytes.Equal(got, theirs.nonce[:])
-}
-
-// sharePort lets a socket be bound to a port that another one has. Where that fails, only punching fails.
-func sharePort(_, _ string, raw syscall.RawConn) error {
-	return raw.Control(func(fd uintptr) {
-		unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
-		unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEPORT, 1)
-	})
 }

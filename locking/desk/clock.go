@@ -1,22 +1,9 @@
 package desk
 
 import (
-	"fmt"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
-
-// bootTime returns the time since boot, including suspend where the system can. Go's monotonic clock stops during
-// suspend, so with it a node would rely on a lease that has long expired for the others.
-func bootTime() (time.Duration, error) {
-	var t unix.Timespec
-	if err := unix.ClockGettime(bootClock, &t); err != nil {
-		return 0, fmt.Errorf("read the clock: %w", err)
-	}
-	return time.Duration(t.Nano()), nil
-}
 
 // now returns the time since boot, including suspend.
 func (d *Desk) now() time.Duration {

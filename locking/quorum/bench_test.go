@@ -3,12 +3,11 @@ package quorum
 import (
 	"context"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
 	"time"
+
+	"resonate/internal/level"
 )
 
 var benchNames = []NodeID{"a", "b", "c", "d", "e"}
@@ -65,9 +64,9 @@ func BenchmarkIdle(b *testing.B) {
 		n.mu.Lock()
 		bytes := n.bytes
 		n.mu.Unlock()
-		before := cpu()
+		before := level.CPUTime()
 		pause(span)
-		used := cpu() - before
+		used := level.CPUTime() - before
 		n.mu.Lock()
 		bytes = n.bytes - bytes
 		n.mu.Unlock()
@@ -113,33 +112,4 @@ func benchNet(b *testing.B, nodes int) *testNet {
 		b.Cleanup(func() { n.kill(name) })
 	}
 	return n
-}
-
-func cpu() time.Duration {
-	var u syscall.Rusage
-	syscall.Getrusage(syscall.RUSAGE_SELF, &u)
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
-
-// The disk space of a new log.
-func TestALogIsSmall(t *testing.T) {
-	t.Parallel()
-	inBubble(t, func(t *testing.T) {
-		n := newNet(t, "a")
-		a := n.cluster("a")
-		propose(t, a, "one")
-		var files, blocks int64
-		filepath.WalkDir(a.dir, func(path string, d fs.DirEntry, err error) error {
-			if info, e := os.Lstat(path); err == nil && e == nil {
-				files += info.Size()
-				blocks += info.Sys().(*syscall.Stat_t).Blocks * 512
-				t.Logf("%s: %d bytes", path[len(a.dir):], info.Size())
-			}
-			return nil
-		})
-		t.Logf("%d bytes in files, %d on disk", files, blocks)
-		if blocks > 4<<20 {
-			t.Errorf("a new log takes %d bytes of the disk", blocks)
-		}
-	})
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/hashicorp/raft-wal/fs"
+	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/types"
 
 	"resonate/durable"
@@ -18,7 +19,7 @@ type logFiles struct{ *fs.FS }
 
 // Create implements types.VFS.
 func (logFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	f, err := os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o644)
+	f, err := durable.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o644)
 	if err != nil {
 		return nil, err
 	}
@@ -43,11 +44,44 @@ func fill(f *os.File, size int64) (err error) {
 
 // OpenWriter implements types.VFS.
 func (logFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
-	f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
+	f, err := durable.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
 	}
 	return logFile{f}, nil
+}
+
+// OpenReader implements types.VFS.
+func (logFiles) OpenReader(dir, name string) (types.ReadableFile, error) {
+	f, err := durable.OpenFile(filepath.Join(dir, name), os.O_RDONLY, 0)
+	if err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+// Delete implements types.VFS. The library's own way to flush a directory fails on Windows.
+func (logFiles) Delete(dir, name string) error {
+	if err := durable.Remove(filepath.Join(dir, name)); err != nil {
+		return err
+	}
+	return durable.SyncDir(dir)
+}
+
+// logMeta is the library's database for the votes and the list of the log's files.
+type logMeta struct{ metadb.BoltMetaDB }
+
+// Load implements types.MetaStore. The last step of creating the database is to flush its directory, through a handle
+// that Windows does not allow that. Load then completes this step, and opens the database.
+func (m *logMeta) Load(dir string) (types.PersistentState, error) {
+	state, err := m.BoltMetaDB.Load(dir)
+	if failed, ok := errors.AsType[*os.PathError](err); !ok || failed.Op != "sync" || !errors.Is(err, os.ErrPermission) {
+		return state, err
+	}
+	if err := durable.SyncDir(dir); err != nil {
+		return state, err
+	}
+	return m.BoltMetaDB.Load(dir)
 }
 
 // A logFile is one file of the log. On Linux it has a Sync of its own.

@@ -5,7 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
+
+	"resonate/beneath"
 )
 
 // place identifies the file in which a log stores its votes. A copy of the log has a different place.
@@ -25,12 +26,11 @@ func logDir(dir string, id LogID) string { return filepath.Join(dir, logPrefix+i
 
 // placeOf returns the place of the log in dir.
 func placeOf(dir string) (place, error) {
-	info, err := os.Stat(filepath.Join(dir, votesFile))
+	info, err := beneath.StatPath(filepath.Join(dir, votesFile))
 	if err != nil {
 		return place{}, fmt.Errorf("inspect lock log: %w", err)
 	}
-	st := info.Sys().(*syscall.Stat_t)
-	return place{uint64(st.Dev), uint64(st.Ino)}, nil
+	return place{info.Device, info.Inode}, nil
 }
 
 // sweep removes all logs in dir except keep. They belong to discarded tables, or are old copies.

@@ -9,8 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
+	"resonate/beneath"
 	"resonate/durable"
 	"resonate/wire"
 )
@@ -36,12 +35,11 @@ func (s stamp) name() string { return stampPrefix + hex.EncodeToString(s.id[:]) 
 
 // stat returns s with the current inode and ctime of its file in dir.
 func (s stamp) stat(dir string) (stamp, error) {
-	var st unix.Stat_t
-	path := filepath.Join(dir, s.name())
-	if err := unix.Stat(path, &st); err != nil {
-		return stamp{}, &fs.PathError{Op: "stat", Path: path, Err: err}
+	info, err := beneath.StatPath(filepath.Join(dir, s.name()))
+	if err != nil {
+		return stamp{}, err
 	}
-	return stamp{s.id, uint64(st.Ino), st.Ctim.Nano()}, nil
+	return stamp{s.id, info.Inode, info.CTime}, nil
 }
 
 // copied reports whether dir is a copy of the directory in which s was made.

@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/fs"
-	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
 
 	"resonate/durable"
@@ -83,7 +82,7 @@ func openStore(dir string, log hclog.Logger, fault func(string) error, broken fu
 // openWAL opens the log's files. If raft-wal fails, it leaves its database open and locked, so openWAL closes that.
 // Otherwise the next attempt would wait for the lock forever.
 func openWAL(dir string, log hclog.Logger) (*wal.WAL, error) {
-	meta := new(metadb.BoltMetaDB)
+	meta := new(logMeta)
 	files := wal.WithSegmentFiler(segment.NewFiler(dir, logFiles{fs.New()}))
 	w, err := wal.Open(dir, wal.WithLogger(log), wal.WithSegmentSize(segmentSize), wal.WithMetaStore(meta), files)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"resonate/internal/errkind"
+	"resonate/internal/process"
 )
 
 const (
@@ -42,7 +43,6 @@ func DialProgram(ctx context.Context, argv, env []string, patience time.Duration
 	}
 	c := &commandConn{cmd: exec.Command(argv[0], argv[1:]...), patience: patience, reaped: make(chan struct{})}
 	c.cmd.Env = env
-	c.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	c.cmd.Stderr = &c.stderr
 	c.cmd.WaitDelay = commandGrace // its children may hold standard error open
 	if err := c.start(); err != nil {
@@ -55,7 +55,9 @@ func DialProgram(ctx context.Context, argv, env []string, patience time.Duration
 // commandConn is a connection over a command's standard input and output.
 type commandConn struct {
 	cmd     *exec.Cmd
-	in, out *os.File // our ends: in is written, out is read
+	group   *process.Group
+	in, out pipeEnd // our ends: in is written, out is read
+	drained func()  // see withDeadlines
 	stderr  tail
 	closing sync.Once
 
@@ -65,7 +67,14 @@ type commandConn struct {
 	ended  error // valid once reaped is closed
 }
 
-// start creates the pipes and starts the command. It uses os.Pipe, because those pipes support deadlines.
+// A pipeEnd is one end of a pipe that has deadlines.
+type pipeEnd interface {
+	io.ReadWriteCloser
+	SetReadDeadline(time.Time) error
+	SetWriteDeadline(time.Time) error
+}
+
+// start creates the pipes and starts the command.
 func (c *commandConn) start() error {
 	theirIn, in, err := os.Pipe()
 	if err != nil {
@@ -79,19 +88,20 @@ func (c *commandConn) start() error {
 	}
 	defer theirOut.Close()
 	c.cmd.Stdin, c.cmd.Stdout = theirIn, theirOut
-	if err := c.cmd.Start(); err != nil {
+	if c.group, err = process.Start(c.cmd, process.Session); err != nil {
 		in.Close()
 		out.Close()
 		return err
 	}
-	c.in, c.out = in, out
+	c.in, c.out, c.drained = withDeadlines(in, out)
 	return nil
 }
 
 // reap waits for the command, and kills any processes left in its process group.
 func (c *commandConn) reap() {
 	c.ended = c.cmd.Wait()
-	syscall.Kill(-c.cmd.Process.Pid, syscall.SIGKILL) // the PID is not reused this soon
+	c.group.Kill() // the PID is not reused this soon
+	c.group.Close()
 	close(c.reaped)
 }
 
@@ -105,7 +115,7 @@ func (c *commandConn) Read(p []byte) (int, error) {
 
 func (c *commandConn) Write(p []byte) (int, error) {
 	n, err := c.in.Write(p)
-	if errkind.Is(err, syscall.EPIPE) {
+	if errkind.Is(err, syscall.EPIPE) || errors.Is(err, io.ErrClosedPipe) {
 		err = c.exitError()
 	}
 	return n, err
@@ -136,12 +146,12 @@ func (c *commandConn) Close() error {
 		case <-c.reaped:
 		case <-time.After(c.patience):
 		}
-		for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+		for _, end := range []func(){c.group.Terminate, c.group.Kill} {
 			select {
 			case <-c.reaped:
 				return // its PID may have been reused
 			default:
-				syscall.Kill(-c.cmd.Process.Pid, sig) // the process group of its session
+				end()
 			}
 			select {
 			case <-c.reaped:
@@ -150,6 +160,7 @@ func (c *commandConn) Close() error {
 		}
 	})
 	<-c.reaped
+	c.drained()
 	return nil
 }
 

@@ -17,7 +17,6 @@ import (
 	"runtime"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -87,14 +86,12 @@ func (x *exchanges) take() report {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	var usage syscall.Rusage
-	syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	r := x.report
 	x.report.Worst = 0
 	r.Goroutines, r.Heap = runtime.NumGoroutine(), m.HeapAlloc
-	r.CPU = time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+	r.CPU = level.CPUTime()
 	return r
 }
 

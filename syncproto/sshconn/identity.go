@@ -149,7 +149,7 @@ func (i *Identity) AuthorizedKey() string {
 
 // readKeyFile returns up to limit bytes of a file, and its permissions. what names the file in errors.
 func readKeyFile(what, path string, limit int64) ([]byte, fs.FileMode, error) {
-	f, err := os.Open(path)
+	f, err := durable.OpenFile(path, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, 0, fmt.Errorf("open %s: %w", what, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -33,6 +34,9 @@ func TestIdentityIsCreatedOnce(t *testing.T) {
 			t.Errorf("ID: got %s, want %s", id.ID(), ids[0].ID())
 		}
 	}
+	if runtime.GOOS == "windows" {
+		return // it has no modes, and a file for the lock
+	}
 	info, err := os.Stat(path)
 	if err != nil {
 		t.Fatal(err)
@@ -59,6 +63,9 @@ func TestIdentityRefusals(t *testing.T) {
 	}
 	for _, row := range rows {
 		t.Run(row.name, func(t *testing.T) {
+			if row.want == "chmod 600" && runtime.GOOS == "windows" {
+				return
+			}
 			path := filepath.Join(t.TempDir(), "key")
 			if _, err := LoadOrCreateIdentity(path); err != nil {
 				t.Fatal(err)

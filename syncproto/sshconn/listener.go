@@ -1,7 +1,6 @@
 package sshconn
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"resonate/internal/errkind"
+	"resonate/internal/sockopt"
 )
 
 // portTries limits the attempts to find a port that is free on all of several addresses.
@@ -67,7 +67,7 @@ func (p listenAddr) bind() (*listener, error) {
 	// Sessions send their own keep-alives, which cost less traffic than TCP's.
 	lc := net.ListenConfig{KeepAlive: networkKeepaliveNone}
 	addr := net.JoinHostPort(p.host, p.port)
-	l, err := lc.Listen(context.Background(), p.network, addr)
+	l, err := sockopt.Listen(lc, p.network, addr)
 	if errkind.Is(err, syscall.EADDRINUSE) {
 		err = portInUse(p.port)
 	}
