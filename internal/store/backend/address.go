@@ -57,7 +57,7 @@ func ParseAddress(text string) (Address, error) {
 		return directoryAddress(text)
 	}
 	u, err := url.Parse(text)
-	if err != nil || u.Fragment != "" || !printable(u.Path) {
+	if err != nil || u.Fragment != "" || !printable(u.Path) || strings.Contains(u.Path+"/", "/../") {
 		return Address{}, errors.New("the store's address is malformed: " + addressForms)
 	}
 	a := Address{Host: u.Hostname(), Port: u.Port(), PlainHTTP: u.Scheme == "s3+http"}

@@ -32,6 +32,7 @@ func TestAddresses(t *testing.T) {
 		"", "a\nb", "host:dir", "s3:bucket", "ftp://host/x", "s3://bucket", "s3://host/bucket?secret=SECRET",
 		"s3://key:SECRET@host/bucket", "s3://key:SECRET/x@host/bucket", "sftp://me:SECRET@host/x", "sftp://host",
 		"sftp://-option/x", "sftp://-l@host/x", "sftp://a;b/x", "sftp://host:0/x", "sftp://host/a%00", "sftp://host/a#b",
+		"sftp://host/~/../x",
 	} {
 		if _, err := ParseAddress(text); err == nil || strings.Contains(err.Error(), "SECRET") {
 			t.Errorf("%q: got %v, want an error without the secret", text, err)

@@ -36,9 +36,9 @@ type Head struct {
 	Segments []SegmentRef
 
 	Damaged    []Name // objects that the writer could not read; SealHead keeps the first MaxDamaged
-	SendOnly   bool   // the writer does not read the other heads' trees
+	SendOnly   bool   // the writer accepts no changes
 	Last       bool   // the writer has stopped using the store, and this head has only the members
-	Incomplete bool   // some content of the tree is not in the store
+	Incomplete bool   // the writer has not seen all up to the horizon, but has applied all that it could read
 
 	store merkle.NodeID
 }
