@@ -9,7 +9,6 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/fixture"
-	"resonate/replica/internal/fixture"
 	"resonate/replica/internal/fsclock"
 )
 
