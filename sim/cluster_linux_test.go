@@ -40,6 +40,7 @@ type cluster struct {
 	clients sync.WaitGroup // steps that are taken beside the script
 	log     *strings.Builder
 	holding *holding    // nil: no user has a long lock
+	bucket  *bucket     // nil: the nodes have no store
 	feature *featureRun // nil: the script is one for the judge
 }
 
@@ -49,6 +50,7 @@ type settings struct {
 	locker    bool          // with locks: the daemons run package locker, too
 	chain     bool          // each node is joined to the one before it alone
 	star      bool          // each node is joined to the first alone
+	apart     bool          // the nodes have no cables
 	lag       time.Duration // what a cable adds to its delay at most, as between busy machines
 	lateness  time.Duration // of the events of inotify, at most
 	yieldEach int           // of so many system calls, one lets other goroutines run first; 0: none
@@ -58,6 +60,10 @@ func (c *cluster) configure(s step) {
 	c.settings = settings{
 		locks: s.has("locks"), locker: s.has("locker"), chain: s.has("chain"), star: s.has("star"),
 		lag: duration(s.option("lag")), lateness: duration(s.option("events")), yieldEach: number(s.option("yield")),
+		apart: s.has("store") && !s.has("cables"),
+	}
+	if s.has("store") {
+		c.bucket = newBucket(c, s)
 	}
 }
 
@@ -158,7 +164,7 @@ func (c *cluster) node(name string) *node {
 // connect lays the cables of a new node.
 func (c *cluster) connect(n *node) {
 	for i, other := range c.nodes {
-		if c.chain && i < len(c.nodes)-1 || c.star && i > 0 {
+		if c.chain && i < len(c.nodes)-1 || c.star && i > 0 || c.apart {
 			continue
 		}
 		w := &cable{a: other, b: n, delay: nearDelay + upTo(nearDelay+c.lag)}

@@ -66,6 +66,9 @@ func (c *cluster) awaitCalm() {
 }
 
 func (c *cluster) awaitRest() error {
+	if c.bucket != nil {
+		return c.bucket.awaitRest()
+	}
 	var before uint64
 	var since time.Time // all are in sync, and have sent nothing
 	for begun := time.Now(); ; {

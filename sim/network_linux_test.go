@@ -54,7 +54,7 @@ const redialTime = 200 * time.Millisecond
 
 func (w *cable) run(ctx context.Context) {
 	for sleep(ctx.Done(), upTo(redialTime)+min(w.downTime(), 10*time.Second)) {
-		if a, b := w.a.daemon, w.b.daemon; w.downTime() == 0 && a.serving && b.serving {
+		if a, b := w.a.daemon, w.b.daemon; w.downTime() == 0 && a.serving && b.serving && w.a.hasFolderID && w.b.hasFolderID {
 			var session context.Context
 			session, w.end = context.WithCancel(ctx)
 			w.serve(session, a, b)

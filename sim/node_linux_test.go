@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/internal/store"
 	"resonate/locker"
 	"resonate/locking"
 	"resonate/locking/desk"
@@ -50,6 +51,8 @@ type node struct {
 	full        bool
 	failing     kernel.Faults
 	backup      *backup
+	off         bool // it waits for its turn with the store
+	hasFolderID bool // it has met the store, if there is one, so it may meet other nodes
 	joined      bool // its state knows of the other nodes, and of their lock table
 }
 
@@ -58,6 +61,7 @@ type daemon struct {
 	replica *replica.Replica // nil: it has not opened the folder
 	desk    *desk.Desk       // nil: the cluster has no locks
 	locker  *locker.Locker   // nil: the cluster has no option "locker"
+	store   *store.Store     // nil: the cluster has none
 	process *kernel.Process
 	kernel  lockstep.Kernel
 	ctx     context.Context // ends when it is told to stop, or is killed
@@ -87,6 +91,10 @@ func (c *cluster) addNode(s step) {
 		c.must(os.Mkdir(n.dir, 0o755))
 	}
 	n.disk.Sync()
+	if n.hasFolderID = c.bucket == nil; c.bucket != nil && c.bucket.turns {
+		n.turnOthersOff(false)
+		c.bucket.only = n
+	}
 	n.daemon = n.newDaemon()
 	c.ledger.disturbed = true
 	c.connect(n)
@@ -133,6 +141,8 @@ func (n *node) keepUp() {
 		d.kill()
 		n.orphanLocks()
 		for time.Now().Before(n.downUntil) && sleep(n.c.ctx.Done(), time.Until(n.downUntil)) {
+		}
+		for n.off && sleep(n.c.ctx.Done(), offPoll) {
 		}
 		if n.c.ctx.Err() != nil {
 			return
@@ -196,7 +206,8 @@ func (n *node) run(d *daemon) (err error) {
 	log := n.log(d)
 	d.replica, err = replica.Open(replica.Options{
 		Dir: n.dir, StateHome: filepath.Join(n.disk.Path(), "state"), Site: n.site, Burst: n.burst,
-		Mode: n.mode, Policy: n.policy, Lazy: n.lazy, CacheSize: n.cache, Log: log, Met: d.met,
+		Mode: n.mode, Policy: n.policy, Lazy: n.lazy, CacheSize: n.cache, Log: log,
+		Met: func(ctx context.Context, l replica.Link) { n.hasFolderID = true; d.met(ctx, l) },
 		Fault: func(l beneath.Label) error {
 			if !d.killed {
 				n.beforeLabel(l)
@@ -213,6 +224,14 @@ func (n *node) run(d *daemon) (err error) {
 	runs := []func(context.Context) error{d.replica.Run}
 	if n.lazy || n.c.locker { // as for a mount
 		runs = append(runs, func(ctx context.Context) error { d.replica.EndHolds(ctx); return nil })
+	}
+	if n.c.bucket != nil {
+		rounds, err := n.c.bucket.open(n, d, log)
+		if err != nil {
+			d.replica.Close()
+			return err
+		}
+		runs = append(runs, rounds)
 	}
 	if n.c.locks {
 		if d.desk, err = n.openDesk(d, log); err != nil {
@@ -255,8 +274,8 @@ func (n *node) openDesk(d *daemon, log *slog.Logger) (*desk.Desk, error) {
 }
 
 func (d *daemon) met(ctx context.Context, l replica.Link) {
-	if d.desk != nil {
-		d.desk.Meet(ctx, locking.NodeID(l.Peer()), l.(*link).openLocks)
+	if l, direct := l.(*link); direct && d.desk != nil {
+		d.desk.Meet(ctx, locking.NodeID(l.Peer()), l.openLocks)
 	}
 }
 

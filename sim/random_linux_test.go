@@ -27,6 +27,9 @@ var (
 	simLogs    = flag.Bool("sim-logs", false, "print the steps of a run and the logs of its nodes")
 )
 
+// A drawer returns the script of a seed, without some verbs, options and plots.
+type drawer func(seed uint64, without []string) script
+
 // A search runs the scripts of seed after seed.
 type search struct {
 	mu             sync.Mutex
@@ -35,6 +38,7 @@ type search struct {
 	timed          uint64 // runs in which a change was held to the rule of time
 	faults         int
 	steps, excused int                // see outcome
+	draw           drawer             // nil: that of TestRandomClusters
 	more           func(*search) bool // whether to go on; called with mu held
 }
 
@@ -53,7 +57,9 @@ func (s *search) run(w *worker, found func(script, fault)) {
 			return
 		}
 		drawn := draw(seed, strings.Split(*simWithout, ","))
-		if *simLazy {
+		if s.draw != nil {
+			drawn = s.draw(seed, strings.Split(*simWithout, ","))
+		} else if *simLazy {
 			drawn = drawLazy(seed, strings.Split(*simWithout, ","))
 		}
 		out := w.run(order{drawn, *simLogs})
@@ -79,8 +85,15 @@ func TestRandomClusters(t *testing.T) {
 	if os.Getenv(workerVariable) != "" {
 		serveOrders(t)
 	}
+	if s := searchSeeds(t, nil); s.runs >= 100 && s.timed < s.runs/4 && !*simLazy {
+		t.Errorf("%d of %d runs have a change without a fault before it: too few for the rule of time", s.timed, s.runs)
+	}
+}
+
+// searchSeeds runs the search that the flags describe.
+func searchSeeds(t *testing.T, draw drawer) *search {
 	begun := time.Now()
-	s := &search{next: *simSeed, more: func(s *search) bool {
+	s := &search{next: *simSeed, draw: draw, more: func(s *search) bool {
 		return s.faults < *simFaults && (*simTime == 0 && s.runs < *simRuns || time.Since(begun) < *simTime)
 	}}
 	var workers sync.WaitGroup
@@ -105,9 +118,7 @@ func TestRandomClusters(t *testing.T) {
 	t.Logf("%d runs from seed %d: %d failed, %d were timed; %.1f s, and %.1f s of a processor",
 		s.runs, *simSeed, s.faults, s.timed, time.Since(begun).Seconds(), time.Duration(spent.Load()).Seconds())
 	t.Logf("%d of %d steps of users (%d%%) were excused from the mirror", s.excused, s.steps, 100*s.excused/max(s.steps, 1))
-	if s.runs >= 100 && s.timed < s.runs/4 && !*simLazy {
-		t.Errorf("%d of %d runs have a change without a fault before it: too few for the rule of time", s.timed, s.runs)
-	}
+	return s
 }
 
 // TestOneSeedOneRun runs a third of -sim-runs seeds in two processes, in opposite orders. So each seed follows other

@@ -130,6 +130,9 @@ func parseStep(text string) step {
 // do takes a step of the whole cluster.
 func (c *cluster) do(s step) {
 	c.note("%s", s)
+	if c.bucket == nil && (s.verb == "store" || s.verb == "recover") {
+		panic(misspelling("the cluster has no store"))
+	}
 	switch s.verb {
 	case "cluster":
 		c.configure(s)
@@ -141,6 +144,10 @@ func (c *cluster) do(s step) {
 		c.agree()
 	case "expect":
 		c.expect(s.args)
+	case "store":
+		c.bucket.do(s)
+	case "recover":
+		c.bucket.recover()
 	default:
 		panic(misspelling("no such step"))
 	}
@@ -163,6 +170,10 @@ func (n *node) do(s step) {
 		n.c.ledger.disturbed = true
 		n.c.noteMishap()
 		mishap(n, s)
+		return
+	}
+	if do, ok := storeSteps[s.verb]; ok && n.c.bucket != nil {
+		do(n, s)
 		return
 	}
 	switch s.verb {

@@ -97,7 +97,7 @@ func (c *cluster) timeWait(what string) (end func()) {
 func (c *cluster) healthy() bool {
 	sites := slices.ContainsFunc(c.nodes, func(n *node) bool { return n.site != "" })
 	mesh := len(c.cables) == len(c.nodes)*(len(c.nodes)-1)/2
-	return mesh && !c.hasLazy() && !c.ledger.disturbed && time.Now().After(c.healthyFrom) &&
+	return mesh && c.bucket == nil && !c.hasLazy() && !c.ledger.disturbed && time.Now().After(c.healthyFrom) &&
 		(!sites || time.Since(c.begun) > sitesTime)
 }
 
