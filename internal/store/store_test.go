@@ -1,10 +1,20 @@
 package store_test
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"os"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"resonate/control"
+	"resonate/internal/store"
+	"resonate/internal/store/backend"
+	"resonate/internal/store/format"
 	"resonate/internal/store/memory"
+	"resonate/replica"
 )
 
 func TestMachinesThatAreNeverOnTogether(t *testing.T) {
@@ -44,5 +54,146 @@ func TestIdleMachinesOnlyList(t *testing.T) {
 		if calls := m.takeCalls(); len(calls) != 1 || calls[0].Op != memory.List {
 			t.Errorf("%s has made the requests %v, want one listing", m.name, calls)
 		}
+	}
+}
+
+func TestInterruptedUploadContinues(t *testing.T) {
+	w := newWorld(t)
+	a := w.join("a")
+	large := noise("large", 1, 2*format.MaxPack+1<<20)
+	a.write(large)
+	var puts atomic.Int32
+	a.setHook(func(_ context.Context, c memory.Call, do func() error) error {
+		if c.Op == memory.Put && puts.Add(1) > 2 {
+			return backend.ErrAway
+		}
+		return do()
+	})
+	if a.try() == nil {
+		t.Fatal("the round has succeeded")
+	}
+	if s := a.Status(); s.Uploaded || s.Waiting.Files != 1 || s.Waiting.Bytes <= 0 || s.Waiting.Bytes > 10<<20 {
+		t.Errorf("the status is %+v", s)
+	}
+	a.stop()
+	a.setHook(nil)
+	a.takeCalls()
+	a.start()
+	a.sync()
+	if calls := a.takeCalls(); count(calls, memory.Put, "packs") != 1 {
+		t.Errorf("the requests were %v, want one more pack", calls)
+	}
+	b := w.join("b")
+	b.has(large)
+	if calls := b.takeCalls(); count(calls, memory.Get, "packs") != 3 {
+		t.Errorf("the requests were %v, want each pack once", calls)
+	}
+}
+
+func TestSegmentsAreJoined(t *testing.T) {
+	w := newWorld(t)
+	var files []string
+	for i := range 100 {
+		files = append(files, fmt.Sprint("f", i, "=one"))
+	}
+	a := w.join("a", files...)
+	for i := range 35 {
+		files[i] = fmt.Sprint("f", i, "=", i)
+		a.write(files[i])
+		if a.sync(); len(w.names("trees")) >= 32 {
+			t.Fatalf("after %d edits the store has %d segments", i, len(w.names("trees")))
+		}
+	}
+	w.join("b").has(files...)
+}
+
+// The replica does not wait for the author of the file, which never connects.
+func TestFileReplacesADirectoryWithNewContents(t *testing.T) {
+	w := newWorld(t)
+	a, b := w.join("a", "d/f=one"), w.join("b")
+	w.must(os.RemoveAll(a.path("d")))
+	a.write("d=two")
+	a.sync()
+	b.write("d/g=three")
+	b.publish()
+	ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
+	defer cancel()
+	w.must(b.Sync(ctx))
+	if files := b.files(); len(files) != 2 {
+		t.Errorf("b has %v, want both new files", files)
+	}
+}
+
+func TestSendOnlyNodeOnlyWrites(t *testing.T) {
+	w := newWorld(t)
+	a := w.join("a", "f=one")
+	a.write("g=two") // its head has a horizon that the sender never sees
+	a.sync()
+	sender := w.machine("sender")
+	sender.mode = replica.Send
+	sender.write("s=three", "t=four")
+	sender.start()
+	sender.sync()
+	a.sync()
+	w.must(os.Remove(sender.path("t")))
+	sender.sync()
+	a.sync()
+	sender.has("s=three")
+	a.has("f=one", "g=two", "s=three")
+	if calls := sender.takeCalls(); count(calls, memory.Get, "packs") > 0 {
+		t.Errorf("the sender has made the requests %v", calls)
+	}
+}
+
+func TestReceiveOnlyNodeRevertsFromTheStore(t *testing.T) {
+	w := newWorld(t)
+	a := w.join("a", "f=one")
+	b := w.machine("b")
+	b.mode = replica.Receive
+	b.start()
+	b.sync()
+	b.write("f=local", "g=local")
+	b.sync()
+	a.sync()
+	a.has("f=one")
+	_, err := b.replica.Revert(t.Context(), []string{"f"})
+	w.must(err)
+	w.must(b.Sync(t.Context()))
+	b.has("f=one", "g=local")
+}
+
+func TestIgnoredFilesComeFromTheStoreLater(t *testing.T) {
+	w := newWorld(t)
+	a, b := w.join("a"), w.join("b")
+	_, err := b.replica.Ignore(t.Context(), []string{"*.iso"})
+	w.must(err)
+	a.write("f.iso=one")
+	a.sync()
+	b.sync()
+	b.has()
+	b.reports("")
+	_, err = b.replica.Unignore(t.Context(), []string{"*.iso"})
+	w.must(err)
+	b.sync()
+	b.has("f.iso=one")
+}
+
+func TestPausedNodeMakesNoRequest(t *testing.T) {
+	w := newWorld(t)
+	a := w.join("a")
+	_, err := a.replica.Pause(t.Context(), 0)
+	w.must(err)
+	a.takeCalls()
+	if err := a.Sync(t.Context()); !errors.Is(err, control.ErrPaused) || len(a.takeCalls()) > 0 {
+		t.Errorf("Sync: %v", err)
+	}
+	a.reports("")
+}
+
+func TestPeek(t *testing.T) {
+	w := newWorld(t)
+	w.join("a", "f=one", "d/g=two")
+	if tree, err := store.Peek(t.Context(), w.objects, w.keys); err != nil || tree.Root().Files != 2 {
+		t.Errorf("Peek: %v", err)
 	}
 }
