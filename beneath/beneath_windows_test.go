@@ -113,6 +113,14 @@ func TestErrorsAreThoseOfUnix(t *testing.T) {
 	}
 }
 
+func TestLostDriveIsNoDeletion(t *testing.T) {
+	for _, status := range []error{windows.STATUS_BAD_NETWORK_PATH, windows.STATUS_NO_SUCH_DEVICE, windows.STATUS_REDIRECTOR_NOT_STARTED} {
+		if errors.Is(translate(status), fs.ErrNotExist) {
+			t.Errorf("%v counts as a missing file", status)
+		}
+	}
+}
+
 func TestInfo(t *testing.T) {
 	r, dir := rootWith(t)
 	const mtime = 1_000_000_000_123_456_789

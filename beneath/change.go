@@ -107,7 +107,7 @@ func (r *Root) Move(l Label, from, to string) error {
 // atomically, see exchangeByMoves: for that case a should be our file, and b the user's. That is always so on
 // Windows, where a also gets b's ACL and hidden attribute, and the error is ErrInUse while a program writes to b.
 func (r *Root) Exchange(l Label, a, b string) error {
-	return linkError("exchange", a, b, r.onExact(l, a, b, b, func(a, b place) error { return r.exchange(l, a, b) }))
+	return linkError("exchange", a, b, r.onExact(l, a, b, b, func(a, b place) error { return r.exchange(l, a, b, nil) }))
 }
 
 // Remove removes path, which must not be a directory.

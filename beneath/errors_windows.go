@@ -1,6 +1,8 @@
 package beneath
 
 import (
+	"errors"
+	"io/fs"
 	"syscall"
 
 	"golang.org/x/sys/windows"
@@ -13,11 +15,14 @@ var errInUse error = &kindError{ErrInUse.Error(), []error{ErrInUse, windows.ERRO
 
 // unixErrors translates the errors of Windows. It lists a status where the error code for it says less.
 var unixErrors = map[error]error{
-	windows.STATUS_DELETE_PENDING:      syscall.ENOENT,
-	windows.STATUS_FILE_DELETED:        syscall.ENOENT,
-	windows.STATUS_FILE_IS_A_DIRECTORY: syscall.EISDIR,
-	windows.STATUS_NO_MORE_FILES:       syscall.ENOENT,
-	windows.STATUS_CANNOT_DELETE:       errInUse, // it is mapped, or runs
+	windows.STATUS_OBJECT_NAME_NOT_FOUND: syscall.ENOENT,
+	windows.STATUS_OBJECT_PATH_NOT_FOUND: syscall.ENOENT,
+	windows.STATUS_NO_SUCH_FILE:          syscall.ENOENT,
+	windows.STATUS_DELETE_PENDING:        syscall.ENOENT,
+	windows.STATUS_FILE_DELETED:          syscall.ENOENT,
+	windows.STATUS_FILE_IS_A_DIRECTORY:   syscall.EISDIR,
+	windows.STATUS_NO_MORE_FILES:         syscall.ENOENT,
+	windows.STATUS_CANNOT_DELETE:         errInUse, // it is mapped, or runs
 
 	windows.ERROR_PATH_NOT_FOUND:        syscall.ENOENT,
 	windows.ERROR_DIRECTORY:             syscall.ENOTDIR,
@@ -48,7 +53,8 @@ func translate(err error) error {
 	if known, ok := unixErrors[err]; ok {
 		return known
 	}
-	if status, ok := err.(windows.NTStatus); ok {
+	// Go takes a lost server or drive for a missing file. Such a status stays as it is, or files would count as deleted.
+	if status, ok := err.(windows.NTStatus); ok && !errors.Is(status.Errno(), fs.ErrNotExist) {
 		return translate(status.Errno())
 	}
 	return err

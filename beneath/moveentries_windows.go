@@ -16,13 +16,27 @@ func (r *Root) moveEntries(l Label, from, to place) error {
 		err = checkMovable(from, target)
 	}
 	if err == nil {
-		err = to.mkdir(0)
+		err = mkdirLike(from, to)
 	}
 	if err != nil {
 		return err
 	}
 	if err := drain(from, to, func() error { return r.At(l + ".entry") }); err != nil {
 		return errors.Join(err, drain(to, from, func() error { return nil }))
+	}
+	return nil
+}
+
+// mkdirLike creates the directory to, with the ACL and the hidden attribute of from.
+func mkdirLike(from, to place) error {
+	if err := to.mkdir(0); err != nil {
+		return err
+	}
+	err := from.with(request{}, func(old int) error {
+		return to.with(request{}, func(fresh int) error { return carryOver(old, fresh) })
+	})
+	if err != nil {
+		return errors.Join(err, to.rmdir())
 	}
 	return nil
 }
@@ -49,6 +63,8 @@ func (p place) eachEntry(do func(place) error) error {
 func checkMovable(p place, target Info) error {
 	info, err := p.lstat()
 	switch {
+	case CheckName(p.name) != nil: // it can move only with its directory
+		return errInUse
 	case err != nil:
 		return ignoring(syscall.ENOENT, err)
 	case sameFile(info, target):
@@ -98,7 +114,7 @@ func drainEntry(from, to place, before func() error) error {
 			return nil
 		}
 	}
-	if err := ignoring(syscall.EEXIST, to.mkdir(0)); err != nil {
+	if err := ignoring(syscall.EEXIST, mkdirLike(from, to)); err != nil {
 		return err
 	}
 	return drain(from, to, before)

@@ -27,8 +27,15 @@ func (r *Root) moveTold(find finder, l Label, from, to string) (info Info, err e
 
 // ExchangeTold is like Exchange, and also returns the Info of both paths afterwards, as MoveTold does.
 func (r *Root) ExchangeTold(l Label, a, b string) (atA, atB Info, err error) {
+	return r.ExchangeIf(l, a, b, nil)
+}
+
+// ExchangeIf is ExchangeTold for a caller that would swap back unless b is the expected file. Windows can keep programs
+// from changing b, so there it asks expected first, unless that is nil, and fails with ErrOtherInode if that refuses.
+// Other systems cannot, and do not ask: the caller must still check what it has displaced.
+func (r *Root) ExchangeIf(l Label, a, b string, expected func(Info) bool) (atA, atB Info, err error) {
 	err = linkError("exchange", a, b, r.onExact(l, a, b, b, func(pa, pb place) error {
-		err := r.exchange(l, pa, pb)
+		err := r.exchange(l, pa, pb, expected)
 		if err == nil {
 			atB, atA = r.infoAfterRename(pb), r.infoAfterRename(pa)
 		}

@@ -39,15 +39,21 @@ var takeOplock = func(fd int) oplock {
 		cacheRead, cacheHandle = 1, 2
 		flagRequest            = 1
 	)
-	h, _, _ := reOpenFile.Call(uintptr(fd), windows.FILE_READ_DATA, winfs.ShareAll,
+	h, _, _ := reOpenFile.Call(uintptr(fd), windows.FILE_READ_DATA|windows.SYNCHRONIZE, winfs.ShareAll,
 		windows.FILE_FLAG_OVERLAPPED|windows.FILE_FLAG_OPEN_REPARSE_POINT)
 	o := &handleOplock{file: windows.Handle(h)}
 	if o.file == windows.InvalidHandle {
 		return nil
 	}
+	event, err := windows.CreateEvent(nil, 1, 0, nil)
+	if err != nil {
+		windows.CloseHandle(o.file)
+		return nil
+	}
+	o.pending.HEvent = event
 	o.request.version, o.request.size = 1, uint16(unsafe.Sizeof(o.request))
 	o.request.level, o.request.flags = cacheRead|cacheHandle, flagRequest
-	err := windows.DeviceIoControl(o.file, fsctlRequestOplock, (*byte)(unsafe.Pointer(&o.request)), uint32(o.request.size),
+	err = windows.DeviceIoControl(o.file, fsctlRequestOplock, (*byte)(unsafe.Pointer(&o.request)), uint32(o.request.size),
 		(*byte)(unsafe.Pointer(&o.reply)), uint32(unsafe.Sizeof(o.reply)), new(uint32), &o.pending)
 	if err != windows.ERROR_IO_PENDING {
 		o.close()
@@ -56,9 +62,11 @@ var takeOplock = func(fd int) oplock {
 	return o
 }
 
-// wait waits on the handle itself, which has no other request.
 func (o *handleOplock) wait() { _ = windows.GetOverlappedResult(o.file, &o.pending, new(uint32), true) }
 
 func (o *handleOplock) cancel() { _ = windows.CancelIoEx(o.file, &o.pending) } // it fails if the oplock has broken
 
-func (o *handleOplock) close() { windows.CloseHandle(o.file) }
+func (o *handleOplock) close() {
+	windows.CloseHandle(o.file)
+	windows.CloseHandle(o.pending.HEvent)
+}

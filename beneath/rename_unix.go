@@ -12,7 +12,7 @@ import (
 
 func (*Root) move(_ Label, from, to place) error { return moveNoReplace(from, to) }
 
-func (*Root) exchange(_ Label, a, b place) error { return exchange(a, b) }
+func (*Root) exchange(_ Label, a, b place, _ func(Info) bool) error { return exchange(a, b) }
 
 func moveNoReplace(from, to place) error {
 	if err := renameNoReplace(from, to); !unsupported(err) {

@@ -21,6 +21,20 @@ func TestExchangeKinds(t *testing.T) {
 	wantNames(t, r, ".", "d", "file", "same")
 }
 
+func TestExchangeComparesFirst(t *testing.T) {
+	r, dir := rootWith(t, "new", "old")
+	seen := lstat(t, r, "old")
+	unchanged := func(now Info) bool { return now.Inode == seen.Inode && now.Size == seen.Size }
+	write(t, dir+"/old", "edited")
+	_, _, err := r.ExchangeIf("t", "new", "old", unchanged)
+	wantError(t, "after an edit", err, ErrOtherInode)
+	wantContent(t, dir+"/old", "edited")
+	seen = lstat(t, r, "old")
+	_, _, err = r.ExchangeIf("t", "new", "old", unchanged)
+	must(t, err)
+	wantContent(t, dir+"/old", "new")
+}
+
 // At each label a crash would leave a state that recovery knows, and an error undoes the swap.
 func TestExchangeAtEachLabel(t *testing.T) {
 	fault := errors.New("fault")
@@ -110,6 +124,7 @@ func TestMoveEntries(t *testing.T) {
 		files := []string{"d/a", "d/free/b", "d/shown/c", "d/shown/e"}
 		r, dir := rootWith(t, files...)
 		refuseRenames(t, r, "d", "d/shown")
+		must(t, r.Hide("t", "d/shown"))
 		unchanged := func() {
 			t.Helper()
 			wantNames(t, r, ".", "d")
@@ -142,5 +157,8 @@ func TestMoveEntries(t *testing.T) {
 			wantError(t, path, errorOf(os.Lstat(dir+"/"+path)), fs.ErrNotExist)
 		}
 		wantNames(t, r, "d", "shown")
+		if !isHidden(t, dir+"/to/shown") {
+			t.Error("the new directory is not hidden")
+		}
 	})
 }

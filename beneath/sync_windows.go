@@ -36,11 +36,19 @@ func syncFile(fd int) error {
 	return err
 }
 
+// flushAgain flushes through a second handle. An oplock makes a program that saves the file meanwhile wait for that.
 func flushAgain(fd int, t windowsType) error {
-	if t.kind() == File && t.attributes&attrReadOnly != 0 {
-		return errReadOnly
+	if t.kind() == File {
+		if t.attributes&attrReadOnly != 0 {
+			return errReadOnly
+		}
+		if o := takeOplock(fd); o != nil {
+			defer o.close()
+			defer o.wait()
+			defer o.cancel()
+		}
 	}
-	fd, err := openAgain(fd, request{access: windows.FILE_WRITE_DATA})
+	fd, err := openAgain(fd, request{access: windows.FILE_WRITE_DATA, options: windows.FILE_COMPLETE_IF_OPLOCKED})
 	if err != nil {
 		return err
 	}

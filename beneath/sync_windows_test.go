@@ -85,3 +85,15 @@ func TestFlushErrors(t *testing.T) {
 	wantError(t, "SyncDir", r.SyncDir("d"), windows.ERROR_IO_DEVICE)
 	wantError(t, "SyncPaths", r.SyncPaths(slices.Values([]string{"d/f"})), windows.ERROR_IO_DEVICE)
 }
+
+func TestFlushHoldsAnOplock(t *testing.T) {
+	r, _ := rootWith(t, "f")
+	o := &fakeOplock{broken: make(chan struct{}), closed: make(chan struct{})}
+	replace(t, &takeOplock, func(int) oplock { return o })
+	must(t, r.Sync("f"))
+	select {
+	case <-o.closed:
+	default:
+		t.Error("the oplock was not taken and released")
+	}
+}
