@@ -165,7 +165,7 @@ func (r *Root) InPlace() error {
 	if err != nil {
 		return err
 	}
-	there, err := statPath(r.abs, true)
+	there, err := statPath(r.abs)
 	switch {
 	case err == syscall.ENOENT || err == syscall.ENOTDIR:
 		return pathError("stat", r.name, ErrReplaced)

@@ -353,15 +353,3 @@ func skip(t *testing.T, why string) {
 	}
 	t.Skip(why)
 }
-
-func TestDescribe(t *testing.T) {
-	path := t.TempDir() + "/f"
-	write(t, path, "four")
-	fi, err := os.Lstat(path)
-	must(t, err)
-	want, err := LstatPath(path)
-	must(t, err)
-	if got, ok := Describe(path, fi); !ok || got != want || got.Size != 4 {
-		t.Errorf("Describe = %+v, %v, want %+v", got, ok, want)
-	}
-}

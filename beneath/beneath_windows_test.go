@@ -131,10 +131,8 @@ func TestInfo(t *testing.T) {
 	}
 	must(t, r.Link("t", "f", "second"))
 	info := lstat(t, r, "second")
-	fi, err := os.Lstat(dir + "/f")
-	must(t, err)
-	if byPath, ok := Describe(dir+"/f", fi); !ok || byPath != info || info.Inode != made.Inode || info.Links != 2 {
-		t.Errorf("Describe = %+v, Lstat of a link = %+v", byPath, info)
+	if byPath, err := StatPath(dir + "/f"); err != nil || byPath != info || info.Inode != made.Inode || info.Links != 2 {
+		t.Errorf("StatPath = %+v, Lstat of a link = %+v", byPath, info)
 	}
 	if stats, err := r.StatDir("."); err != nil || len(stats) != 2 || stats[0].Info != info {
 		t.Errorf("StatDir = %+v, %v", stats, err)

@@ -53,7 +53,7 @@ func translate(err error) error {
 	if known, ok := unixErrors[err]; ok {
 		return known
 	}
-	// Go takes a lost server or drive for a missing file. Such a status stays as it is, or files would count as deleted.
+	// Go takes a lost server or drive for a missing file. Keep such a status, or files would count as deleted.
 	if status, ok := err.(windows.NTStatus); ok && !errors.Is(status.Errno(), fs.ErrNotExist) {
 		return translate(status.Errno())
 	}

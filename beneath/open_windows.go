@@ -210,14 +210,14 @@ func openThroughFilter(point int, q request) (int, error) {
 }
 
 // openPath opens a path of the process.
-func openPath(path string, access, flags uint32) (int, error) {
-	h, err := winfs.Open(path, access, windows.OPEN_EXISTING, flags)
+func openPath(path string, access uint32) (int, error) {
+	h, err := winfs.Open(path, access, windows.OPEN_EXISTING, 0)
 	return int(h), translate(err)
 }
 
 // openTop opens the directory of a Root.
 func openTop(path string) (int, error) {
-	fd, err := openPath(path, windows.FILE_TRAVERSE|windows.FILE_READ_ATTRIBUTES, 0)
+	fd, err := openPath(path, windows.FILE_TRAVERSE|windows.FILE_READ_ATTRIBUTES)
 	if err != nil {
 		return -1, err
 	}

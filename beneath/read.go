@@ -147,14 +147,8 @@ func Fstat(f *os.File) (Info, error) {
 	return info, pathError("stat", f.Name(), err)
 }
 
-// LstatPath describes the file at a path of the process, without following a link in its last element.
-func LstatPath(path string) (Info, error) {
-	info, err := statPath(path, false)
-	return info, pathError("lstat", path, err)
-}
-
-// StatPath is LstatPath, but follows links.
+// StatPath describes the file at a path of the process. It follows links.
 func StatPath(path string) (Info, error) {
-	info, err := statPath(path, true)
+	info, err := statPath(path)
 	return info, pathError("stat", path, err)
 }

@@ -12,15 +12,15 @@ import (
 
 // basicInfo is FILE_BASIC_INFO. When it is set, a zero field changes nothing.
 type basicInfo struct {
-	created, accessed, written, changed fileTime
-	attributes                          uint32
+	created, _, written, changed fileTime
+	attributes                   uint32
 }
 
 // standardInfo is FILE_STANDARD_INFO.
 type standardInfo struct {
-	allocated, size          int64
-	links                    uint32
-	deletePending, directory bool
+	allocated, size int64
+	links           uint32
+	_               [2]bool
 }
 
 // A fileTime counts steps of 100 ns since 1601.
@@ -129,12 +129,8 @@ func (p place) readlink() (string, error) {
 	return "", cmp.Or(err, ErrNoSymlinks)
 }
 
-func statPath(path string, follow bool) (Info, error) {
-	flags := uint32(windows.FILE_FLAG_OPEN_REPARSE_POINT)
-	if follow {
-		flags = 0
-	}
-	fd, err := openPath(path, windows.FILE_READ_ATTRIBUTES, flags)
+func statPath(path string) (Info, error) {
+	fd, err := openPath(path, windows.FILE_READ_ATTRIBUTES)
 	if err != nil {
 		return Info{}, err
 	}
@@ -142,18 +138,11 @@ func statPath(path string, follow bool) (Info, error) {
 	return fstat(fd)
 }
 
-// Describe returns the Info of the file at a path of the process, for which os.Lstat has returned fi. That lacks the
-// file ID and the change time, so Describe opens the path. It fails if the file no longer matches fi.
-func Describe(path string, fi fs.FileInfo) (_ Info, ok bool) {
-	info, err := statPath(path, false)
-	return info, err == nil && info.MTime == fi.ModTime().UnixNano() && (info.Kind != File || info.Size == fi.Size())
-}
-
 // Birth returns about the creation time of the file at path in nanoseconds since 1970, or 0 if the file system does not
 // report it. Programs such as robocopy give a copy the same creation time, so Birth adds a part of a second that
 // depends on the file ID. Birth follows links.
 func Birth(path string) int64 {
-	fd, err := openPath(path, windows.FILE_READ_ATTRIBUTES, 0)
+	fd, err := openPath(path, windows.FILE_READ_ATTRIBUTES)
 	if err != nil {
 		return 0
 	}

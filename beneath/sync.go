@@ -35,7 +35,7 @@ var fsync, flushDrive, syncAll = syncFile, fullSync, syncFS
 // not exist. A symbolic link is synced through its directory.
 //
 // It syncs the paths one by one. It calls SyncFS instead if one cannot be opened, and on Linux if they are many.
-// Windows has no SyncFS, and skips a file that it cannot open for writing: see SyncAndReport.
+// Windows has no SyncFS, and skips a file that it cannot open for writing. A power loss may damage that one.
 func (r *Root) SyncPaths(paths iter.Seq[string]) error {
 	_, err := r.SyncAndIdentify(paths)
 	return err
@@ -44,20 +44,6 @@ func (r *Root) SyncPaths(paths iter.Seq[string]) error {
 // SyncAndIdentify is SyncPaths, and also returns the inode of each regular file that it has synced, by path. That shows
 // whether a program had moved a file away. The map is nil if the whole file system was synced.
 func (r *Root) SyncAndIdentify(paths iter.Seq[string]) (inodes map[string]uint64, err error) {
-	synced, err := r.SyncAndReport(paths)
-	return synced.Inodes, err
-}
-
-// Synced is the result of SyncAndReport.
-type Synced struct {
-	Inodes map[string]uint64 // as from SyncAndIdentify
-	// Skipped lists the paths that could not be flushed on a system without SyncFS, because they are in use, read-only
-	// or forbidden. A power loss may change their contents. Those that could be identified are in Inodes too.
-	Skipped []string
-}
-
-// SyncAndReport is SyncAndIdentify, and also reports the paths that it has skipped.
-func (r *Root) SyncAndReport(paths iter.Seq[string]) (_ Synced, err error) {
 	r.unsynced.syncing.Lock()
 	defer r.unsynced.syncing.Unlock()
 	changed := r.unsynced.take()
@@ -68,14 +54,14 @@ func (r *Root) SyncAndReport(paths iter.Seq[string]) (_ Synced, err error) {
 	}()
 	names, dirs := withParents(slices.Values(changed), paths)
 	if isBulk(len(names) + len(dirs)) {
-		return Synced{}, r.SyncFS()
+		return nil, r.SyncFS()
 	}
 	g := syncGroup{root: r}
-	inodes, err := g.syncFilesThenDirs(names, dirs)
-	if err = cmp.Or(err, g.finish()); err == nil && len(g.skipped) > 0 && HasSyncFS {
-		return Synced{}, r.SyncFS()
+	inodes, err = g.syncFilesThenDirs(names, dirs)
+	if err = cmp.Or(err, g.finish()); err == nil && g.unreachable && HasSyncFS {
+		return nil, r.SyncFS()
 	}
-	return Synced{inodes, g.skipped}, err
+	return inodes, err
 }
 
 // withParents returns the directories above some paths, and the remaining paths. It stops once they count as bulk.
@@ -142,9 +128,9 @@ func inParallel(n int, do func(i int)) {
 type syncGroup struct {
 	root *Root
 
-	mu      sync.Mutex
-	drives  map[uint64]int // by device, an open file through which finish flushes the drive's cache
-	skipped []string       // paths that exist, but could not be opened
+	mu          sync.Mutex
+	drives      map[uint64]int // by device, an open file through which finish flushes the drive's cache
+	unreachable bool           // a path exists, but could not be opened
 }
 
 // syncFilesThenDirs syncs names and dirs, and returns the inodes of the regular files among them. The directories come
@@ -208,7 +194,7 @@ func (g *syncGroup) openIfPossible(path string, do func(fd int, info Info) error
 	if err != nil && !hasNothingToSync(err) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		g.skipped = append(g.skipped, path)
+		g.unreachable = true
 	}
 	return pathError("sync", path, failed)
 }

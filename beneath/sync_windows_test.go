@@ -44,9 +44,9 @@ func TestEveryPathIsFlushed(t *testing.T) {
 	if n := len(flushed()); n != 4 {
 		t.Errorf("%d flushes, want 3 files and a directory", n)
 	}
-	synced, err := r.SyncAndReport(slices.Values(paths))
-	if n := len(flushed()); err != nil || n != len(paths)+2 || len(synced.Inodes) != len(paths) || synced.Skipped != nil {
-		t.Errorf("%d flushes, %v, skipped %q; want %d files and 2 directories", n, err, synced.Skipped, len(paths))
+	inodes, err := r.SyncAndIdentify(slices.Values(paths))
+	if n := len(flushed()); err != nil || n != len(paths)+2 || len(inodes) != len(paths) {
+		t.Errorf("%d flushes, %v; want %d files and 2 directories", n, err, len(paths))
 	}
 	wantError(t, "SyncFS", r.SyncFS(), errors.ErrUnsupported)
 }
@@ -70,9 +70,10 @@ func TestSyncSkipsWhatItCannotWrite(t *testing.T) {
 	r, dir := rootWith(t, "held", "free", "read-only")
 	must(t, r.Chmod("t", "read-only", 0o444))
 	holdOpen(t, dir+"/held", windows.GENERIC_READ, windows.FILE_SHARE_READ)
-	synced, err := r.SyncAndReport(slices.Values([]string{"held", "free", "aux.c", "none"}))
-	if slices.Sort(synced.Skipped); err != nil || !slices.Equal(synced.Skipped, []string{"held", "read-only"}) || len(synced.Inodes) != 3 {
-		t.Errorf("got %+v, %v, want three inodes, of which two were skipped", synced, err)
+	flushed := countFlushes(t)
+	inodes, err := r.SyncAndIdentify(slices.Values([]string{"held", "free", "aux.c", "none"}))
+	if n := len(flushed()); err != nil || n != 2 || len(inodes) != 3 {
+		t.Errorf("got %v, %v and %d flushes, want three inodes, and flushes of free and the root", inodes, err, n)
 	}
 }
 

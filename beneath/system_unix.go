@@ -5,8 +5,6 @@ package beneath
 import (
 	"io/fs"
 	"math"
-	"syscall"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -33,24 +31,12 @@ var systemLimits = Limits{NoXattrs: !hasXattrs}
 // CheckName returns a *NameError if this system refuses a path element on every file system. Unix refuses none.
 func CheckName(string) error { return nil }
 
-// Describe returns the Info of the file at a path of the process, for which os.Lstat has returned fi.
-func Describe(_ string, fi fs.FileInfo) (_ Info, ok bool) {
-	st, ok := fi.Sys().(*syscall.Stat_t)
-	if !ok {
-		return Info{}, false
-	}
-	return infoOf((*unix.Stat_t)(unsafe.Pointer(st))), true // both are the kernel's struct stat
-}
-
 // openTop opens the directory of a Root. It does not use O_PATH, because syncfs and fsync want a real descriptor.
 func openTop(path string) (int, error) {
 	return retryEINTRInt(func() (int, error) { return unix.Open(path, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0) })
 }
 
-func statPath(path string, follow bool) (Info, error) {
-	if !follow {
-		return place{fd: unix.AT_FDCWD, name: path}.lstat()
-	}
+func statPath(path string) (Info, error) {
 	var st unix.Stat_t
 	if err := retryEINTR(func() error { return unix.Stat(path, &st) }); err != nil {
 		return Info{}, err

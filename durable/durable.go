@@ -51,12 +51,9 @@ func OpenFile(path string, flag int, perm fs.FileMode) (*os.File, error) {
 	return openFile(path, flag, perm)
 }
 
-// Open is OpenFile for reading.
-func Open(path string) (*os.File, error) { return OpenFile(path, os.O_RDONLY, 0) }
-
-// ReadFile is os.ReadFile, but opens the file as Open does.
+// ReadFile is os.ReadFile, but opens the file as OpenFile does.
 func ReadFile(path string) ([]byte, error) {
-	f, err := Open(path)
+	f, err := OpenFile(path, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, err
 	}
