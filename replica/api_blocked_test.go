@@ -106,7 +106,7 @@ func TestUnreadableBlocksAndPipeDoesNot(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"d/": ""}), startNode(t, "b", nil)
 	connect(a, b)
-	if err := syscall.Mkfifo(a.path("pipe"), 0o600); err != nil {
+	if err := mkfifo(t, a.path("pipe")); err != nil {
 		t.Fatal(err)
 	}
 	until(t, "the pipe is reported", func() bool { return len(a.status().Problems) == 1 })

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -115,7 +114,7 @@ func (n *node) wantWhy(p, state, cause string, known bool) control.Why {
 
 func TestWhyOfWhatIsNotSynced(t *testing.T) {
 	a := startNode(t, "a", tree{"f": "x", "d/g": "y", "l": "-> d"})
-	if err := syscall.Mkfifo(a.path("pipe"), 0o600); err != nil {
+	if err := mkfifo(t, a.path("pipe")); err != nil {
 		t.Fatal(err)
 	}
 	settled(t, a)

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/flock"
 	"resonate/merkle"
 )
 
@@ -95,7 +95,7 @@ func (n *node) stopNode() {
 			n.t.Fatal(err)
 		}
 		defer lock.Close()
-		if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+		if err := flock.Try(lock); err != nil {
 			return err.Error()
 		}
 		return ""

@@ -123,7 +123,7 @@ func runAsNobody(t testing.TB) {
 	cmd := exec.Command(copied, "-test.run=^"+t.Name()+"$", "-test.v")
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "TMPDIR="+dir, "HOME="+dir)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
+	cmd.SysProcAttr = asUser(t, nobody)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("as another user: %v\n%s", err, out)
 	}

@@ -5,10 +5,10 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
+	"resonate/beneath"
 	"resonate/locking"
 )
 
@@ -24,9 +24,8 @@ func (n *node) hardLink(p, q string) {
 func (n *node) identities() string {
 	names := map[uint64][]string{}
 	for p := range n.tree() {
-		if info, err := os.Lstat(n.path(p)); err == nil && info.Mode().IsRegular() {
-			inode := uint64(info.Sys().(*syscall.Stat_t).Ino)
-			names[inode] = append(names[inode], p)
+		if info, err := beneath.LstatPath(n.path(p)); err == nil && info.Kind == beneath.File {
+			names[info.Inode] = append(names[info.Inode], p)
 		}
 	}
 	var out []string

@@ -1,16 +1,21 @@
 package replica
 
 import (
-	"os"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
+
+	"resonate/beneath"
 )
 
 func inodeOf(t testing.TB, full string) uint64 {
 	t.Helper()
-	return uint64(lstat(t, full).Sys().(*syscall.Stat_t).Ino)
+	info, err := beneath.LstatPath(full)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return info.Inode
 }
 
 // TestDiskThatHasLostWrites has a sync fail once. That the next succeeds says nothing of what was written before: it is
@@ -68,7 +73,7 @@ func TestDiskThatHasLostWrites(t *testing.T) {
 			}
 			until(t, "what was lost is written again", func() bool {
 				for _, p := range []string{"lost", "long", "own"} { // an emulated swap leaves the name absent for a moment
-					if fi, err := os.Lstat(a.path(p)); err != nil || uint64(fi.Sys().(*syscall.Stat_t).Ino) == inodes[p] {
+					if info, err := beneath.LstatPath(a.path(p)); err != nil || info.Inode == inodes[p] {
 						return false
 					}
 				}

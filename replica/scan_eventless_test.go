@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
 )
 
@@ -24,11 +23,7 @@ func TestWaitLooksAtTheDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	mapped, err := syscall.Mmap(int(f.Fd()), 0, 1, syscall.PROT_WRITE, syscall.MAP_SHARED)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer syscall.Munmap(mapped)
+	mapped := mapFirstByte(t, f)
 	for i, row := range []struct{ write, wait string }{{"linked", "d/linked"}, {"linked", "d"}, {"linked", ""}, {"mapped", "d/mapped"}} {
 		want := fmt.Sprint(i + 1)
 		if row.write == "mapped" {

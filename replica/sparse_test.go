@@ -7,23 +7,12 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
 	"time"
 
 	"resonate/folder"
 	"resonate/merkle"
 )
-
-// allocated returns how many bytes a file takes on disk.
-func allocated(t testing.TB, full string) int64 {
-	t.Helper()
-	info, err := os.Stat(full)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return info.Sys().(*syscall.Stat_t).Blocks * 512
-}
 
 // hasHoles skips a test where the file system for tests allocates what was never written.
 func hasHoles(t testing.TB) {
