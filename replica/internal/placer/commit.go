@@ -69,10 +69,11 @@ func (p *Prepared) swap() (res Result, err error) {
 	pl, temp := p.pl, p.Content.temp
 	var now beneath.Info
 	err = pl.InWritable(p.Path, func() (err error) {
-		_, now, err = pl.root.ExchangeTold("apply.swap", temp, p.Path)
+		expected := func(old beneath.Info) bool { return folder.SameDisk(p.Expect, old) }
+		_, now, err = pl.root.ExchangeIf("apply.swap", temp, p.Path, expected)
 		return err
 	})
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, beneath.ErrOtherInode) {
 		return Result{Rescan: true}, catalog.ErrChanged
 	}
 	if err != nil {
