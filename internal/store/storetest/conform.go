@@ -121,11 +121,15 @@ func listing(t *testing.T, b backend.Backend) {
 
 // longListing needs two pages of S3. Its writers also race to make the directories.
 func longListing(t *testing.T, b backend.Backend) {
+	count := 1100
+	if testing.Short() {
+		count = 44
+	}
 	var names []string
 	var group errgroup.Group
 	group.SetLimit(16)
-	for i := range 1100 {
-		name := fmt.Sprintf("packs/node/%02x/%04d", i/1050, i)
+	for i := range count {
+		name := fmt.Sprintf("packs/node/%02x/%04d", i/(count-10), i)
 		names = append(names, name)
 		group.Go(func() error { return b.Put(t.Context(), name, []byte{1}) })
 	}
