@@ -309,7 +309,7 @@ var imports = map[string][]string{
 	"internal/sshlogin":        nil,
 	"internal/store": {
 		"chores", "control", "durable", "internal/idle", "internal/sleep", "internal/store/backend", "internal/store/format",
-		"members", "merkle", "reconcile", "replica", "syncproto",
+		"members", "merkle", "replica", "syncproto",
 	},
 	"internal/store/format": {
 		"beneath", "internal/crockford", "internal/store/backend", "members", "merkle", "syncproto", "wire",

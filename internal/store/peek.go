@@ -20,7 +20,7 @@ func Peek(ctx context.Context, b backend.Backend, keys *format.Keys) (*merkle.Tr
 	}
 	r := reader{backend: b, keys: keys}
 	var heads []*format.Head
-	var horizon merkle.Vector
+	all := newKnowledge()
 	var damage error
 	for _, name := range newest {
 		h, err := r.head(ctx, name)
@@ -28,10 +28,11 @@ func Peek(ctx context.Context, b backend.Backend, keys *format.Keys) (*merkle.Tr
 			return nil, err
 		}
 		if damage = cmp.Or(damage, err); err == nil {
-			heads, horizon = append(heads, h), horizon.Join(h.Horizon)
+			heads = append(heads, h)
+			all.add(h.Known, h.Horizon)
 		}
 	}
-	heads = slices.DeleteFunc(heads, func(h *format.Head) bool { return len(h.Segments) == 0 || !isCurrent(h, horizon) })
+	heads = slices.DeleteFunc(heads, func(h *format.Head) bool { return len(h.Segments) == 0 || !all.isCurrent(h) })
 	slices.SortFunc(heads, func(a, b *format.Head) int { return b.Time.Compare(a.Time) })
 	for _, h := range heads {
 		v, err := r.view(ctx, h, nil)

@@ -12,7 +12,6 @@ import (
 	"resonate/internal/store/backend"
 	"resonate/internal/store/format"
 	"resonate/merkle"
-	"resonate/reconcile"
 	"resonate/replica"
 	"resonate/syncproto"
 )
@@ -87,15 +86,14 @@ type play struct {
 	missing int                      // as in outcome
 	example string
 
-	seen    merkle.Vector     // what the tree is said to include. nil: it proves no deletion
-	known   []syncproto.Known // what each member has seen, by all heads
-	horizon merkle.Vector     // of the replica and all heads
-	current bool              // the head has seen all deletions whose tombstones are dropped
+	*knowledge
+	reported map[merkle.NodeID]merkle.Vector // what each member has seen, by the heads alone
+	shown    bool                            // tree is the head's, and not an empty one
+	seen     merkle.Vector                   // what the tree is said to include. nil: it proves no deletion
 }
 
-// prepare decides what of a head is shown. Of a head that is not current only its knowledge is passed on: it may have
-// files that were deleted long ago. Its writer replaces it in its next round. If the writer cannot, because the store
-// lacks something, the entries above the horizon are shown.
+// prepare decides what of a head is shown. Of one that is not current only the knowledge is passed on. Its writer
+// replaces it in its next round.
 func (s *Store) prepare(ctx context.Context, v *view) (*play, error) {
 	root, _, err := s.o.Replica.Export(ctx, &s.mirror)
 	if errors.Is(err, replica.ErrNotExportable) { // the mirror has older versions, which will do
@@ -104,44 +102,25 @@ func (s *Store) prepare(ctx context.Context, v *view) (*play, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &play{s: s, head: v.head, tree: &v.tree, hidden: make(map[string]*merkle.Entry), horizon: root.Horizon}
-	p.learn()
-	p.current = isCurrent(v.head, p.horizon)
-	if !p.current && !v.head.Incomplete || s.o.SendOnly && v != s.own() {
-		p.tree, p.current = new(merkle.Tree), false
-		return p, nil
+	p := &play{s: s, head: v.head, tree: new(merkle.Tree), hidden: make(map[string]*merkle.Entry), knowledge: newKnowledge()}
+	for node := range s.newest { // tombstones also wait for a writer whose head cannot be read
+		p.add([]syncproto.Known{{Node: node}}, nil)
 	}
-	p.leaveOut()
-	if p.current && p.missing == 0 {
-		p.seen = seen(v.head)
+	for _, other := range s.views {
+		p.add(other.head.Known, other.head.Horizon)
+	}
+	p.reported = maps.Clone(p.seenBy)
+	p.add(root.Members, root.Horizon)
+	if p.shown = p.isCurrent(v.head) && (!s.o.SendOnly || v == s.own()); p.shown {
+		p.tree = &v.tree
+		if p.leaveOut(); p.missing == 0 {
+			p.seen = seen(v.head)
+		}
 	}
 	return p, nil
 }
 
-// isCurrent reports whether a head has seen all deletions up to a horizon. A send-only writer sees only its own.
-func isCurrent(h *format.Head, horizon merkle.Vector) bool {
-	if writer := h.Name.Node; h.SendOnly {
-		return seen(h).Of(writer) >= horizon.Of(writer)
-	}
-	return seen(h).Covers(horizon)
-}
-
-// learn joins the horizons of all heads, and what they know of the members, as a peer would that had met all writers.
-func (p *play) learn() {
-	rows := make(map[merkle.NodeID]merkle.Vector)
-	for _, v := range p.s.views {
-		p.horizon = p.horizon.Join(v.head.Horizon)
-		for _, k := range v.head.Known {
-			rows[k.Node] = rows[k.Node].Join(k.Seen)
-		}
-	}
-	delete(rows, p.s.o.Keys.ID())
-	for _, node := range merkle.SortedNodes(rows) {
-		p.known = append(p.known, syncproto.Known{Node: node, Seen: rows[node]})
-	}
-}
-
-// leaveOut hides the entries that the replica must not get, or could not apply.
+// leaveOut hides the expired tombstones, and the files whose contents the replica could not get.
 func (p *play) leaveOut() {
 	s := p.s
 	contents := sync.OnceValue(func() map[merkle.Hash]bool { // that the replica has
@@ -156,17 +135,20 @@ func (p *play) leaveOut() {
 		return mine != nil && mine.Version.Vector.Covers(e.Version.Vector)
 	}
 	p.hide(func(path string, e *merkle.Entry) bool {
-		switch old := p.horizon.Covers(e.Version.Vector); {
-		case old && !e.Live():
-			return true
-		case old && !p.current: // a new conflict copy has an old version, which the replica still has under its first name
-			return !reconcile.IsCopy(path, e) || !contents()[e.Content]
-		case superseded(path, e) || s.all(e, s.index.has) || contents()[e.Content]:
+		switch {
+		case !e.Live():
+			return p.isExpired(path, e)
+		case s.all(e, s.index.has) || superseded(path, e) || contents()[e.Content]:
 			return false
 		}
 		p.missing, p.example = p.missing+1, cmp.Or(p.example, path)
 		return true
 	})
+}
+
+// isExpired reports whether e is a tombstone that the replica would drop.
+func (p *play) isExpired(_ string, e *merkle.Entry) bool {
+	return !e.Live() && p.horizon.Covers(e.Version.Vector)
 }
 
 // hide takes the entries that match out of the tree, until restore is called.
@@ -191,16 +173,16 @@ func (p *play) restore() {
 // errOvertaken ends a play whose head is no longer current.
 var errOvertaken = errors.New("the horizon has passed the head")
 
-// raiseHorizon follows the replica's horizon.
-func (p *play) raiseHorizon(h merkle.Vector) error {
-	if p.horizon.Covers(h) {
+// follow follows the replica's horizon.
+func (p *play) follow(root *syncproto.Root) error {
+	if p.horizon.Covers(root.Horizon) {
 		return nil
 	}
-	if p.horizon = p.horizon.Join(h); p.current && !isCurrent(p.head, p.horizon) {
+	if p.add(root.Members, root.Horizon); p.shown && !p.isCurrent(p.head) {
 		return errOvertaken
 	}
 	if p.tree.Root().Tombstones > 0 {
-		p.hide(func(_ string, e *merkle.Entry) bool { return !e.Live() && p.horizon.Covers(e.Version.Vector) })
+		p.hide(p.isExpired)
 	}
 	return nil
 }

@@ -133,7 +133,7 @@ func (c *conversation) answer(ctx context.Context) error {
 		case *syncproto.Barrier:
 			err = c.send(ctx, &syncproto.Barrier{ID: m.ID, Passed: true})
 		case *syncproto.Root:
-			if err = c.raiseHorizon(m.Horizon); err == nil {
+			if err = c.follow(m); err == nil {
 				err = c.sendRoot(ctx)
 			}
 		case *syncproto.AskLevels:
@@ -153,7 +153,13 @@ func (c *conversation) answer(ctx context.Context) error {
 
 // rows returns what each member has seen, beginning with the store.
 func (c *conversation) rows() []syncproto.Known {
-	return append([]syncproto.Known{{Node: c.s.o.Keys.ID(), Seen: c.seen}}, c.known...)
+	rows := []syncproto.Known{{Node: c.s.o.Keys.ID(), Seen: c.seen}}
+	for _, node := range merkle.SortedNodes(c.reported) {
+		if node != rows[0].Node {
+			rows = append(rows, syncproto.Known{Node: node, Seen: c.reported[node]})
+		}
+	}
+	return rows
 }
 
 func (c *conversation) greet(ctx context.Context) error {
@@ -162,8 +168,8 @@ func (c *conversation) greet(ctx context.Context) error {
 		Protocol: syncproto.Protocol, Node: keys.ID(), Name: "store", Folder: keys.Folder, Shared: true, SendsOnly: true,
 		Members: c.rows(), Horizon: c.horizon, Root: c.tree.Root().State,
 	}
-	for _, k := range c.known {
-		hello.Highest = max(hello.Highest, k.Seen.Of(c.s.self))
+	for _, seen := range c.reported {
+		hello.Highest = max(hello.Highest, seen.Of(c.s.self))
 	}
 	hello.Fit() // the root has room for the rest
 	return cmp.Or(c.send(ctx, hello), c.send(ctx, &syncproto.Accept{Folder: keys.Folder}), c.sendRoot(ctx))

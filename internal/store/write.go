@@ -136,25 +136,19 @@ func (s *Store) notOffered(paths []string, lists map[merkle.Hash]merkle.BlockLis
 
 // emptyHead returns a head that says only that this machine is a member.
 func (s *Store) emptyHead() *format.Head {
-	return &format.Head{
-		Name: format.HeadName(s.self, 0), Folder: s.o.Keys.Folder, Known: []syncproto.Known{{Node: s.self}}, SendOnly: s.o.SendOnly,
-	}
+	return &format.Head{Name: format.HeadName(s.self, 0), Folder: s.o.Keys.Folder, Known: []syncproto.Known{{Node: s.self}}}
 }
 
 // introduce writes a machine's first head, before it reads anything. From then on the others keep their tombstones for
 // it, however long its first download takes.
 func (s *Store) introduce(ctx context.Context) error { return s.putHead(ctx, s.emptyHead()) }
 
-// maxDamaged is how many damaged objects a head names.
-const maxDamaged = 1024
-
 // nextHead returns the head of the mirror, without its segments.
 func (s *Store) nextHead(root *syncproto.Root) *format.Head {
 	h := s.emptyHead()
 	h.Root, h.Known, h.Horizon, h.Members = root.State, root.Members, root.Horizon, s.o.Replica.Members().Encode()
-	h.Incomplete = !isCurrent(h, h.Horizon) && s.unapplied() == nil // it has all that it could read
 	for _, n := range slices.SortedFunc(maps.Keys(s.damaged), compareNames) {
-		if replaced := n.Node == s.self && n.Kind != format.KindPack; !replaced && len(h.Damaged) < maxDamaged {
+		if replaced := n.Node == s.self && n.Kind != format.KindPack; !replaced && len(h.Damaged) < format.MaxDamaged {
 			h.Damaged = append(h.Damaged, n)
 		}
 	}
@@ -164,8 +158,7 @@ func (s *Store) nextHead(root *syncproto.Root) *format.Head {
 // differs reports whether a head says something that other machines need, apart from its tree. What its writer knows of
 // the others does not count: two idle machines would answer each other for ever.
 func differs(h, old *format.Head) bool {
-	return !seen(h).Equal(seen(old)) || !bytes.Equal(h.Members, old.Members) || !slices.Equal(h.Damaged, old.Damaged) ||
-		h.SendOnly != old.SendOnly || h.Incomplete != old.Incomplete || old.Last
+	return !seen(h).Equal(seen(old)) || !bytes.Equal(h.Members, old.Members) || !slices.Equal(h.Damaged, old.Damaged) || old.Last
 }
 
 // mustReplace reports whether other machines cannot read this machine's head.
