@@ -53,7 +53,7 @@ var imports = map[string][]string{
 	cli + "child": {cli + "display", cli + "failure", cli + "terminal", "internal/process"},
 	cli + "config": {
 		cli + "display", cli + "failure", cli + "locate", cli + "patterns", "control", "folder", "fusefs", "node",
-		"durable", "internal/machine", "internal/relay", "members", "reconcile", "replica", "service",
+		"discover", "durable", "internal/machine", "internal/relay", "members", "reconcile", "replica", "service",
 	},
 	cli + "conflicts":  {cli + "display", cli + "failure", "control", "reconcile"},
 	cli + "display":    {"control", "internal/health"},
@@ -326,7 +326,7 @@ var imports = map[string][]string{
 	"index":             {"durable", "merkle", "wire"},
 	"syncproto":         {"merkle", "wire"},
 	"syncproto/sshconn": {"chores", "durable", "internal/process", "internal/sleep"},
-	"beneath":           {"internal/winfs"},
+	"beneath":           {"internal/macattr", "internal/winfs"},
 	"fusefs":            {"beneath", "fusefs/internal/shown", "internal/idle", "internal/sleep", "internal/listorder"},
 	"fusefs/foldtest":   nil, // for tests alone: no other package may import it
 	"ignore":            nil,

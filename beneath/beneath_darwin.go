@@ -1,6 +1,10 @@
 package beneath
 
-import "golang.org/x/sys/unix"
+import (
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
 
 // utimeOmit is UTIME_OMIT of sys/stat.h, which x/sys does not name for Darwin.
 const utimeOmit = -2
@@ -13,9 +17,21 @@ func renameExchange(a, b place) error {
 	return unix.RenameatxNp(a.fd, a.name, b.fd, b.name, unix.RENAME_SWAP)
 }
 
-// futimens sets the mtime in microseconds only, because x/sys lacks the real call. It has to read and restore the
-// atime.
+// futimens sets the mtime by fsetattrlist(2), as the C library's futimens does. x/sys has neither function.
 func futimens(fd int, ns int64) error {
+	const sysFsetattrlist = 229 // sys/syscall.h
+	which := unix.Attrlist{Bitmapcount: unix.ATTR_BIT_MAP_COUNT, Commonattr: unix.ATTR_CMN_MODTIME}
+	mtime := unix.NsecToTimespec(ns)
+	_, _, errno := unix.Syscall6(sysFsetattrlist, uintptr(fd), uintptr(unsafe.Pointer(&which)),
+		uintptr(unsafe.Pointer(&mtime)), unsafe.Sizeof(mtime), 0, 0)
+	if errno != 0 { // not every file system has it
+		return futimes(fd, ns)
+	}
+	return nil
+}
+
+// futimes sets the mtime in microseconds. It has to read and restore the atime.
+func futimes(fd int, ns int64) error {
 	var st unix.Stat_t
 	if err := unix.Fstat(fd, &st); err != nil {
 		return err

@@ -16,8 +16,6 @@ import (
 	"resonate/internal/level"
 )
 
-func sameTime(got, want int64) bool { return got == want }
-
 func TestReadOnly(t *testing.T) {
 	level.E2E(t)
 	dir := t.TempDir()

@@ -82,7 +82,7 @@ func TestFchmodMTime(t *testing.T) {
 	for _, ns := range times {
 		for _, perm := range []uint32{0o444, 0o6755} {
 			must(t, FchmodMTime(f, perm, ns))
-			if got, err := Fstat(f); err != nil || got.Mode != perm || !sameTime(got.MTime, ns) {
+			if got, err := Fstat(f); err != nil || got.Mode != perm || got.MTime != ns {
 				t.Errorf("Fstat = mode %o mtime %d, %v, want %o %d", got.Mode, got.MTime, err, perm, ns)
 			}
 		}

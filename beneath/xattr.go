@@ -12,6 +12,9 @@ import (
 // MaxXattrs bounds the extended attributes of one file or directory that are read: names and values together, in bytes.
 const MaxXattrs = 512 << 10
 
+// XattrsAreNew is true on a system where earlier releases did not read extended attributes.
+const XattrsAreNew = runtime.GOOS == "darwin"
+
 // An Xattr is one extended attribute.
 type Xattr struct {
 	Name  string
@@ -48,7 +51,7 @@ func OwnXattr(name string) bool {
 
 // Xattrs returns the extended attributes (see OwnXattr) of a file or directory, in ascending order of name. Attributes
 // beyond MaxXattrs are omitted, and named in over. The list is empty on file systems without such attributes, and
-// outside Linux.
+// on systems other than Linux and macOS. Package macattr says how those of macOS are named.
 func (r *Root) Xattrs(path string) (list []Xattr, over []string, err error) {
 	err = r.onOpen(path, func(fd int) (err error) {
 		list, over, err = readXattrs(fd)
@@ -116,10 +119,10 @@ func readXattrs(fd int) (list []Xattr, over []string, err error) {
 		if err == errNoXattr { // just removed
 			continue
 		}
-		if err != nil {
+		if err != nil && err != syscall.E2BIG { // a resource fork
 			return nil, nil, err
 		}
-		if size := len(name) + len(value); size <= room {
+		if size := len(name) + len(value); size <= room && err == nil {
 			room -= size
 			list = append(list, Xattr{name, value})
 		} else {
@@ -175,9 +178,11 @@ func (r *Root) writeXattrs(l Label, fd int, want []Xattr) (refused []RefusedXatt
 // isXattrRefusal reports whether an error means that the attribute is not supported or permitted, rather than that the
 // disk or the kernel failed.
 func isXattrRefusal(err error) bool {
-	switch err {
-	case ErrPrivilege, syscall.EPERM, syscall.EACCES, syscall.EOPNOTSUPP, syscall.ENOSYS, syscall.ENOSPC, syscall.EDQUOT, syscall.E2BIG, syscall.ERANGE, syscall.EINVAL:
-		return true
-	}
-	return false
+	return slices.Contains(xattrRefusals, err)
+}
+
+var xattrRefusals = []error{
+	ErrPrivilege, syscall.EPERM, syscall.EACCES, syscall.EOPNOTSUPP, syscall.ENOSYS, syscall.ENOSPC, syscall.EDQUOT,
+	syscall.E2BIG, syscall.ERANGE, syscall.EINVAL,
+	syscall.ENOTSUP, syscall.ENAMETOOLONG, syscall.EILSEQ, // macOS: a name has at most 127 bytes of UTF-8
 }

@@ -1,11 +1,10 @@
-//go:build !linux || portable
+//go:build !darwin && (!linux || portable)
 
 package beneath
 
 import "syscall"
 
-// Extended attributes are synced only on Linux, because other systems have different names and rules. Attributes from a
-// peer are refused.
+// Extended attributes are synced only on Linux and macOS. Attributes from a peer are refused.
 
 const hasXattrs = false
 

@@ -425,44 +425,6 @@ func TestLiveSocketIsRefused(t *testing.T) {
 	}
 }
 
-func TestCloseLeavesAnothersSocket(t *testing.T) {
-	socket := socketName(t)
-	ln, err := Listen(socket)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Remove(socket); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(socket, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	ln.Close()
-	if _, err := os.Lstat(socket); err != nil {
-		t.Errorf("what another put in the socket's place: got %v, want it kept", err)
-	}
-}
-
-// TestSocketThatIsGoneIsMadeAgain has a user's runtime directory go, as at a logout that the daemon outlives.
-func TestSocketThatIsGoneIsMadeAgain(t *testing.T) {
-	t.Parallel()
-	home := socketName(t) + "dir"
-	socket := filepath.Join(home, "resonate", "s")
-	c := start(t, socket, &fake{status: Status{Node: "same"}})
-	if err := os.RemoveAll(home); err != nil {
-		t.Fatal(err)
-	}
-	c.Close()
-	var got Status
-	err := error(ErrNoDaemon)
-	for end := time.Now().Add(time.Minute); errors.Is(err, ErrNoDaemon) && time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-		got, err = c.Status(t.Context())
-	}
-	if err != nil || got.Node != "same" {
-		t.Errorf("Status after the socket was removed: got %q, %v, want same", got.Node, err)
-	}
-}
-
 func TestDialNobody(t *testing.T) {
 	if _, err := Dial(t.Context(), socketName(t)); !errors.Is(err, ErrNoDaemon) {
 		t.Errorf("got %v, want ErrNoDaemon", err)

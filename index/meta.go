@@ -33,6 +33,8 @@ type Meta struct {
 	Delivered  merkle.Stamp // this node's last stamp when a peer last had the same tree
 	Mismatch   Mismatch     // between the folder and this index
 
+	XattrsSince int64 // records from before then lack the extended attributes; 0 if no release has ignored them
+
 	Written int64  // when the records were saved, in nanoseconds since 1970; 0: by an earlier release
 	Crash   *Crash // nil if no peer can have a version that this node made and lost
 }
@@ -71,6 +73,7 @@ func (m *Meta) fields(c *wire.Codec) {
 	wire.Fixed(c, 23, &m.Synced)
 	wire.Message(c, 24, m.Mismatch.fields)
 	wire.Uint(c, 25, &m.Delivered)
+	wire.Fixed(c, 26, &m.XattrsSince)
 	wire.Fixed(c, 9, &m.Written)
 	wire.Optional(c, 10, &m.Crash, (*Crash).fields)
 }

@@ -5,6 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
+
+	"resonate/index"
 )
 
 func TestASaveThatReplacesAFileKeepsTheFindersTags(t *testing.T) {
@@ -32,4 +35,25 @@ func TestASaveThatReplacesAFileKeepsTheFindersTags(t *testing.T) {
 
 	b.setXattr("file", tags, "")
 	until(t, "the tag is removed", func() bool { return len(a.entry("file").Xattrs) == 0 })
+}
+
+func TestTagsThatAnEarlierReleaseIgnoredAreRead(t *testing.T) {
+	withXattrs(t)
+	n := startNode(t, "n", tree{"file": "content"})
+	until(t, "the file is known", func() bool { return n.entry("file") != nil })
+	settled(t, n)
+	n.end()
+	n.setXattr("file", "user.tag", "Red")
+	n.tune = func(r *Replica) {
+		info, err := r.root.Lstat("file")
+		if err != nil {
+			t.Error(err)
+		}
+		// The record looks as if it had been made after the tag was set.
+		rec := r.catalog.Record("file")
+		rec.CTime, rec.Looked = info.CTime, time.Now().UnixNano()
+		r.metadata.Begin(index.Meta{XattrsSince: rec.Looked + 1})
+	}
+	n.start()
+	until(t, "the tag is published", func() bool { return len(n.entry("file").Xattrs) == 1 })
 }

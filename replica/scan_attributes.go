@@ -17,7 +17,7 @@ func (r *Replica) attributesStale(d index.Disk, info beneath.Info, event bool) b
 	if event || r.tick.IsCoarse() || r.interrupted && !r.catalog.Scanned() {
 		slack = max(evidence.Racy, time.Duration(r.tick))
 	}
-	return evidence.AttributesStale(d, info, slack, r.o.KeepOwner)
+	return evidence.AttributesStale(d, info, slack, r.o.KeepOwner) || r.metadata.Unread(d)
 }
 
 // lookedAfter returns when the attributes count as read, for a file that was put in place since then. If the put was

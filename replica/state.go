@@ -42,6 +42,7 @@ func (r *Replica) load() error {
 		r.catalog.Stamps.AbovePowerLoss()
 	}
 	r.reread.Begin(meta, r.unclean)
+	r.metadata.Begin(meta)
 	r.lineage = lineage.New(r.self, r.root, r.log, meta.Crash)
 	r.backups = newBackupGuard(r, meta)
 	if meta.Crash != nil { // the last run may have issued no stamp, and new versions must not fall into their own gap
@@ -150,6 +151,7 @@ func (r *Replica) meta(clean bool) *index.Meta {
 		Seen: r.catalog.Seen(), Horizon: r.catalog.Horizon(), Written: r.catalog.Gathered(),
 	}
 	r.reread.Save(m)
+	r.metadata.Save(m)
 	r.lineage.Save(m)
 	r.backups.Save(m)
 	if clean { // no more stamps are issued, so the next run need not skip a minute ahead

@@ -15,6 +15,7 @@ import (
 	"net/netip"
 	"os"
 	"syscall"
+	"time"
 
 	"resonate/durable"
 	"resonate/internal/errkind"
@@ -97,9 +98,20 @@ func (l *listener) Close() error {
 	return l.Listener.Close()
 }
 
+// open waits briefly after a denial, which Windows reports for a removed file until its last handle is closed.
+func open(path string) (*os.File, error) {
+	for tries := 20; ; tries-- {
+		f, err := durable.OpenFile(path, os.O_RDONLY, 0)
+		if tries == 0 || !errors.Is(err, os.ErrPermission) {
+			return f, err
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
 // find reads the file of a live listener. As for a Unix socket, the error is ECONNREFUSED if there is none.
 func find(path string) (address, error) {
-	f, err := durable.OpenFile(path, os.O_RDONLY, 0)
+	f, err := open(path)
 	if err != nil {
 		return address{}, err
 	}

@@ -30,6 +30,8 @@ type Rules struct {
 	KeepOwner bool
 
 	formers formers
+
+	xattrsSince int64 // see index.Meta
 }
 
 // everywhere are the mode bits that every node sets. The kernel clears setuid and setgid on other changes.

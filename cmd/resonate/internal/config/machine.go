@@ -9,6 +9,7 @@ import (
 
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/discover"
 	"resonate/internal/machine"
 	"resonate/members"
 )
@@ -109,6 +110,8 @@ func SetMachine(s *machine.Settings, key, value string) (err error) {
 	case "discover":
 		if s.Discover, err = strconv.ParseBool(cmp.Or(value, "false")); err != nil {
 			err = errors.New("want true or false")
+		} else if s.Discover {
+			err = discover.Available()
 		}
 	default:
 		return fmt.Errorf("a machine has no setting %s", display.Name(key))

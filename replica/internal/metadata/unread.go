@@ -1,0 +1,24 @@
+package metadata
+
+import (
+	"time"
+
+	"resonate/beneath"
+	"resonate/index"
+)
+
+// An earlier release has recorded files on macOS without their extended attributes. Unless they are read once, a peer's
+// edit would replace a file whose tags nobody knows of.
+
+// Begin takes the stored state of the last run.
+func (r *Rules) Begin(last index.Meta) {
+	if r.xattrsSince = last.XattrsSince; r.xattrsSince == 0 && beneath.XattrsAreNew {
+		r.xattrsSince = time.Now().UnixNano()
+	}
+}
+
+// Save adds to the stored state.
+func (r *Rules) Save(m *index.Meta) { m.XattrsSince = r.xattrsSince }
+
+// Unread reports whether a record is from a release that did not read extended attributes.
+func (r *Rules) Unread(d index.Disk) bool { return d.Looked < r.xattrsSince }
