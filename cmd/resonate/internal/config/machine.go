@@ -72,6 +72,7 @@ func checkMachine(stored machine.Settings) (Machine, error) {
 			problems = append(problems, s.Set(key, value))
 		}
 	}
+	problems = append(problems, s.checkSystem())
 	network := Network{Port: int(s.Port), AnyPort: stored.Port == nil, Listen: s.Listen.Host(), Relay: string(s.Relay), Discover: s.Discover}
 	return Machine{network, int(web), int64(s.MaxSend), int64(s.MaxRecv), stored.Folders}, cmp.Or(problems...)
 }
