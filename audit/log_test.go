@@ -213,6 +213,9 @@ func TestTornTail(t *testing.T) {
 			if cut > 0 && cut < len(whole)-2*frame || zeros > 0 && cut > 0 && whole[cut-1] == 0 {
 				continue
 			}
+			if testing.Short() && cut%11 != 0 {
+				continue
+			}
 			dir := filepath.Join(base, fmt.Sprint(cut, zeros))
 			if err := os.Mkdir(dir, 0o700); err != nil {
 				t.Fatal(err)

@@ -90,7 +90,7 @@ func (h *keptImage) wantAll() {
 		got, err := os.ReadFile(h.full(temp))
 		info, statErr := os.Stat(h.full(temp))
 		h.must(errors.Join(err, statErr, os.Remove(h.full(temp))))
-		if !bytes.Equal(got, want) || k.Size != int64(len(want)) || info.Mode() != 0o640 || !info.ModTime().Equal(k.Time.Add(-time.Hour)) {
+		if !bytes.Equal(got, want) || k.Size != int64(len(want)) || info.Mode() != 0o640 && !h.Root.Limits().NoModes || !info.ModTime().Equal(k.Time.Add(-time.Hour)) {
 			h.t.Errorf("%s: listed with %d bytes; restored with %d, %v, %v; want the %d that were kept", k.File, k.Size, len(got), info.Mode(), info.ModTime(), len(want))
 		}
 	}
@@ -129,6 +129,9 @@ func TestWhatMayStillChangeStaysWhole(t *testing.T) {
 
 // TestTrimKeepsWhatOlderVersionsNeed removes versions in the middle, and then the whole one.
 func TestTrimKeepsWhatOlderVersionsNeed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it writes many large files")
+	}
 	h := keepImage(t, 5)
 	h.must(h.ThinHistory(t.Context(), thinNow))
 	for _, i := range []int{2, 1, 2} {
@@ -140,6 +143,9 @@ func TestTrimKeepsWhatOlderVersionsNeed(t *testing.T) {
 }
 
 func TestDifferencesCountWithTheirRoom(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it writes many large files")
+	}
 	h := keepImage(t, 4)
 	h.must(h.ThinHistory(t.Context(), thinNow))
 	use, err := h.MeasureHistory()
@@ -155,6 +161,9 @@ func TestDifferencesCountWithTheirRoom(t *testing.T) {
 
 // TestThinningThatIsCutShort has every file operation fail from the nth on, as after a kill.
 func TestThinningThatIsCutShort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it writes many large files")
+	}
 	for n := 0; ; n++ {
 		h, calls := keepImage(t, 2), 0
 		h.fault = func(beneath.Label) error {

@@ -7,11 +7,13 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"runtime"
 	"syscall"
 	"testing"
 
 	"go.etcd.io/bbolt"
 
+	"resonate/durable"
 	"resonate/merkle"
 )
 
@@ -53,10 +55,20 @@ func used(t *testing.T, b []byte) int {
 // readAll opens an index with the given bytes and reads all of it.
 func readAll(t *testing.T, b []byte) (map[string]Record, merkle.BlockList, error) {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "index")
+	dir, err := os.MkdirTemp("", "index-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir) // a broken index stays mapped, and Windows cannot remove it then
+	path := filepath.Join(dir, "index")
 	if err := os.WriteFile(path, b, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	defer func() {
+		if err := durable.Rename(path, path+".damaged"); err != nil {
+			t.Errorf("the index cannot be set aside: %v", err)
+		}
+	}()
 	x, err := Open(path)
 	if err != nil {
 		return nil, nil, err
@@ -70,17 +82,37 @@ func readAll(t *testing.T, b []byte) (map[string]Record, merkle.BlockList, error
 	return got, list, err
 }
 
+// stride returns how many cases a test advances at a time.
+func stride() int {
+	if testing.Short() {
+		return 7
+	}
+	return 1
+}
+
+// cutToNothing truncates the file of an open index.
+func cutToNothing(t *testing.T, path string) {
+	t.Helper()
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows does not truncate a mapped file")
+	}
+	if err := os.Truncate(path, 0); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestCutShort(t *testing.T) {
 	whole, records := sample(t)
 	end := used(t, whole)
 	page := os.Getpagesize()
-	for size := 0; size < end; size += page / 2 {
+	for size := 0; size < end; size += stride() * page / 2 {
 		got, _, err := readAll(t, whole[:size])
 		switch {
 		case size == 0: // bbolt makes an empty file a database
 			if err != nil || len(got) != 0 {
 				t.Errorf("empty file: %d records, %v, want an empty index", len(got), err)
 			}
+		case runtime.GOOS == "windows" && err == nil && reflect.DeepEqual(got, records): // bbolt fills it up with zeros
 		case !errors.Is(err, ErrDamaged):
 			t.Errorf("file cut to %d of %d bytes: error %v, want %v", size, end, err, ErrDamaged)
 		}
@@ -95,9 +127,7 @@ func TestCutWhileOpen(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "index")
 	x := open(t, path)
 	fill(t, x, 300)
-	if err := os.Truncate(path, 0); err != nil {
-		t.Fatal(err)
-	}
+	cutToNothing(t, path)
 	for range 2 {
 		if err := x.Load(func(string, Record) error { return nil }); !errors.Is(err, ErrDamaged) {
 			t.Errorf("Load: error %v, want %v", err, ErrDamaged)
@@ -112,9 +142,7 @@ func TestCutBeforeCommit(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "index")
 	x := open(t, path)
 	fill(t, x, 300)
-	if err := os.Truncate(path, 0); err != nil {
-		t.Fatal(err)
-	}
+	cutToNothing(t, path)
 	if err := x.Commit([]Change{put("a", merkle.File, nil)}, nil); !errors.Is(err, ErrDamaged) {
 		t.Errorf("Commit: error %v, want %v", err, ErrDamaged)
 	}
@@ -140,7 +168,7 @@ func TestGarbledPages(t *testing.T) {
 	}
 	told := 0
 	// Pages 0 and 1 hold the two newest states: without one bbolt falls back to the other, rightly.
-	for at := 2 * page; at < end; at += page {
+	for at := 2 * page; at < end; at += stride() * page {
 		garbled := append([]byte(nil), whole[:end]...)
 		for i := range page {
 			garbled[at+i] = 0xa5
@@ -153,7 +181,7 @@ func TestGarbledPages(t *testing.T) {
 		t.Error("no garbled page was noticed")
 	}
 	r := rand.New(rand.NewPCG(3, 4))
-	for range 200 {
+	for range 200 / stride() {
 		at := 2*page + r.IntN(end-2*page)
 		garbled := append([]byte(nil), whole[:end]...)
 		garbled[at] ^= 1 << r.IntN(8)
@@ -182,8 +210,10 @@ func TestNoIndex(t *testing.T) {
 	}{
 		{"zeros", text, ErrDamaged},
 		{"database of another program", other, ErrDamaged},
-		{"directory", dir, syscall.EISDIR},
 		{"missing directory", filepath.Join(dir, "missing", "index"), fs.ErrNotExist},
+	}
+	if _, err := Open(dir); err == nil || errors.Is(err, ErrDamaged) {
+		t.Errorf("directory: error %v, want that of the system", err)
 	}
 	for _, row := range rows {
 		for range 2 { // the second Open finds no lock left behind

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -119,7 +120,7 @@ func TestOpen(t *testing.T) {
 	}
 	wantPaths(t, x)
 	info, err := os.Stat(path)
-	if err != nil || info.Mode() != 0o600 {
+	if err != nil || info.Mode() != 0o600 && runtime.GOOS != "windows" {
 		t.Errorf("mode of the file %v, %v, want 0600", info.Mode(), err)
 	}
 	if _, err := Open(path); !errors.Is(err, ErrInUse) {

@@ -116,14 +116,17 @@ func TestCrashBetween(t *testing.T) {
 	appendPaths(t, l, "a")
 	rotate(t, l)
 	appendPaths(t, l, "b")
+	crash := func(l *Intents) { _ = l.Close() } // it only closes the files, as the end of a process does
+	crash(l)
 	for range 3 { // each leaves an empty generation behind
-		openLog(t, dir, "a", "b")
+		crash(openLog(t, dir, "a", "b"))
 		if got := logFiles(t, dir); len(got) != 3 {
 			t.Errorf("files %q, want two generations and an empty one", got)
 		}
 	}
 	l = openLog(t, dir, "a", "b")
 	appendPaths(t, l, "c")
+	crash(l)
 	l = openLog(t, dir, "a", "b", "c")
 	if err := rotate(t, l)(); err != nil {
 		t.Fatal(err)
