@@ -1,3 +1,5 @@
+//go:build unix
+
 // Command compare runs the same workloads under resonate and under other tools that sync two folders, and prints a
 // table of the results.
 //
