@@ -25,6 +25,7 @@ type mock struct {
 	files  sftp.Handlers
 	dials  atomic.Int64
 	budget atomic.Int64 // bytes that it sends before the connection breaks, if that is positive
+	writes atomic.Int64 // which write of the client finds that ssh has exited, if that is positive
 	silent atomic.Int64 // the connections up to this number send nothing
 }
 
@@ -44,6 +45,18 @@ func (c mockConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
+type clientConn struct {
+	net.Conn
+	*mock
+}
+
+func (c clientConn) Write(p []byte) (int, error) {
+	if c.writes.Add(-1) == 0 {
+		return 0, io.EOF // as sshconn has it for a program that has exited without a word
+	}
+	return c.Conn.Write(p)
+}
+
 // readers hide the files of sftp.InMemHandler, which would stay broken after a lost connection.
 type readers struct{ sftp.FileReader }
 
@@ -58,7 +71,7 @@ func openMock(t *testing.T, meter backend.Meter) (*mock, backend.Backend) {
 	b := newBackend(sshlogin.Target{Host: "mock"}, "/store", meter, func(context.Context) (io.ReadWriteCloser, error) {
 		near, far := net.Pipe()
 		go sftp.NewRequestServer(mockConn{far, m, m.dials.Add(1)}, m.files).Serve()
-		return near, nil
+		return clientConn{near, m}, nil
 	})
 	t.Cleanup(func() { b.Close() })
 	want(t, b.Put(t.Context(), backend.KeyName, nil), nil)
@@ -77,6 +90,17 @@ func TestALostConnectionIsMadeAgain(t *testing.T) {
 		m.budget.Store(budget * 250)
 		if got, err := b.Get(t.Context(), "a/b", 100_000); !bytes.Equal(got, data) {
 			t.Fatalf("after %d bytes: got %d bytes and %v", budget*250, len(got), err)
+		}
+	}
+}
+
+func TestTheExitOfSSHIsNotTheEndOfAFile(t *testing.T) {
+	m, b := openMock(t, backend.Meter{})
+	want(t, b.Put(t.Context(), "a", []byte("data")), nil)
+	for write := range int64(8) {
+		m.writes.Store(write)
+		if got, err := b.Get(t.Context(), "a", 10); string(got) != "data" {
+			t.Fatalf("at write %d: got %q and %v", write, got, err)
 		}
 	}
 }
