@@ -86,6 +86,7 @@ var imports = map[string][]string{
 	"bench/host":         nil,
 	"bench/mount":        nil,
 	"bench/relay":        {"internal/relay", "syncproto/sshconn"},
+	"bench/store":        {"internal/sleep"},
 	"node/internal/pass": {"control", "internal/sleep"},
 	"internal/gitrepo":   nil,
 	"internal/idle":      nil,

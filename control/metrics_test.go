@@ -16,6 +16,7 @@ func (measured) Status(context.Context) (control.Status, error) {
 	return control.Status{
 		Node: "abc", Version: "v1", State: "syncing", Folder: control.Folder{Path: "/a\n\"b\"\xff"}, Files: 3, Bytes: 4000, BytesSent: 50,
 		Held: make([]control.Held, 2), HeldMore: 5, Problems: make([]control.Problem, 1),
+		Store: &control.Store{Joined: true, Running: true, Requests: 9},
 		Peers: []control.Peer{{Name: "nas", State: "connected", RTTMillis: 5, ToSend: control.Work{Files: 2, Bytes: 700}}, {Address: "far:7373", State: "away"}},
 	}, nil
 }
@@ -33,7 +34,7 @@ func TestMetrics(t *testing.T) {
 			`resonate_info{version="v1",node="abc",folder="/a\n\"b\"` + "\uFFFD" + `"} 1`, "resonate_in_sync 0", "resonate_files 3", "resonate_bytes 4000",
 			"resonate_conflicts 6", "resonate_held 7", "resonate_problems 1", "resonate_sent_bytes_total 50",
 			`resonate_peer_connected{peer="nas"} 1`, `resonate_peer_connected{peer="far:7373"} 0`, `resonate_peer_lacks_bytes{peer="nas"} 700`,
-			`resonate_peer_round_trip_seconds{peer="nas"} 0.005`,
+			`resonate_peer_round_trip_seconds{peer="nas"} 0.005`, "resonate_store_working 1", "resonate_store_uploaded 0", "resonate_store_requests_total 9",
 		}, "resonate_locks"},
 	} {
 		w := httptest.NewRecorder()

@@ -63,6 +63,11 @@ package folder
 //	locks/copy      the long-lived locks of a sole voter, or the whole table as it was handed over
 //	locks/log-ID/   a voter's log (2 MiB at first, later up to about 10 MiB) and its last snapshot
 //
+// For an encrypted store:
+//
+//	store/access    its address, the S3 keys, its data key and its public key, as JSON; never the recovery phrase
+//	store/rounds/   this node's records of the store, and its cache of segments
+//
 // For -http:
 //
 //	rest-token      the token that scripts must present

@@ -65,6 +65,11 @@ type Contact struct {
 	Addresses []string // none if it has to dial this node
 }
 
+// HasStore reports whether an encrypted store is among the members.
+func (c *Contacts) HasStore() bool {
+	return slices.ContainsFunc(c.members, func(m members.Member) bool { return m.Store && !m.Forgotten })
+}
+
 // Met returns the ID of the node that this one has met at an address, or "".
 func (c *Contacts) Met(addr string) string { return c.reach.met[addr] }
 

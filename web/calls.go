@@ -19,6 +19,8 @@ var passed = []string{
 	"POST /v1/invite", "POST /v1/invite/cancel", "POST /v1/members/forget", "POST /v1/history/restore",
 	"GET /v1/tree", "GET /v1/why", "GET /v1/pins", "POST /v1/pins/add", "POST /v1/pins/remove", "GET /v1/quorum",
 	"GET /v1/selection", "POST /v1/selection/change",
+	"POST /v1/store/prepare", "POST /v1/store/create", "POST /v1/store/join", "POST /v1/store/sync", "POST /v1/store/check",
+	"POST /v1/store/resume", "POST /v1/store/remove",
 }
 
 // dial returns a client of the daemon of the folder that a request names. Close it after use.

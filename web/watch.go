@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -52,7 +53,8 @@ func (s *Server) watch(ctx context.Context, socket string, want detail, sighting
 		case err != nil:
 			seen.failure = "its daemon does not respond: " + control.Words(err)
 		default:
-			f.Rates = traffic.add(time.Now(), f.Status.BytesSent, f.Status.BytesReceived)
+			store := cmp.Or(f.Status.Store, new(control.Store))
+			f.Rates = traffic.add(time.Now(), f.Status.BytesSent+store.BytesSent, f.Status.BytesReceived+store.BytesReceived)
 			if data, _ := json.Marshal(f); !bytes.Equal(data, last) {
 				seen.data, last = data, data
 			}

@@ -40,7 +40,7 @@ sftp://USER@HOST/PATH or s3://HOST/BUCKET/PREFIX. S3 keys are asked for, or read
 standard input. If the folder has files, it shows how they differ, and asks before it merges them. Join again to change the
 address or the keys. Flags of the daemon apply only to this first sync.
 
-"check" reads and verifies every object. "resume" keeps a store that has stopped because a machine was removed. "remove" ends
+"check" reads and verifies every object, and deletes unused ones. "resume" keeps a store that has stopped because a machine was removed. "remove" ends
 the use of the store on all machines, for good; its objects are not deleted.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := &storing{call: c, flags: config.Define(set)}

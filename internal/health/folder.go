@@ -14,7 +14,8 @@ type Folder struct {
 	Verdict
 	Running  bool      `json:"running"` // its daemon has answered
 	Peers    []Peer    `json:"peers"`
-	Problems []Problem `json:"problems"` // only in a Report
+	Store    *Verdict  `json:"store,omitempty"` // nil if it has none
+	Problems []Problem `json:"problems"`        // only in a Report
 }
 
 var (
@@ -63,6 +64,9 @@ func Of(facts Facts) Folder {
 	case facts.Status != nil:
 		f.Running, f.Peers = true, peersOf(*facts.Status)
 		f.Verdict = running(*facts.Status, f.Peers)
+		if s := facts.Status.Store; s != nil {
+			f.Store = new(OfStore(*s, facts.Status.Paused != nil))
+		}
 	case facts.Asking:
 		f.Verdict = asking
 	default:

@@ -1,8 +1,9 @@
 // Adding a folder, and joining one that another machine shares.
 import { useEffect, useRef, useState } from './vendor/hooks.mjs'
 import { get, manage, post } from './api.js'
-import { html, open, reveal, Check, Field, Form, Icon, Path, Pill } from './parts.js'
+import { html, open, reveal, Button, Check, Field, Form, Icon, Path, Pill } from './parts.js'
 import { count, lines, sentence, size, visible } from './words.js'
+import { StoreFields } from './store.js'
 import { below, Chooser } from './chooser.js'
 import { useValues, Direction, HistoryLimits, Storage, Text } from './fields.js'
 
@@ -48,7 +49,7 @@ function Add({ close }) {
 const Examples = ({ paths, text }) => paths.count > 0 && html`<li><b>${count(paths.count, 'file')}</b> ${text}<br />
   <small><${Path} text=${(paths.examples || []).join(', ') + (paths.count > paths.examples?.length ? ', …' : '')} /></small></li>`
 
-const Preview = ({ joined: { peer, preview: p } }) => html`<div ref=${reveal} class="stack" role="alert"><h3>This directory is not empty</h3>
+export const Preview = ({ joined: { peer, preview: p } }) => html`<div ref=${reveal} class="stack" role="alert"><h3>This directory is not empty</h3>
   <p>It will be merged with the folder on ${visible(peer)}, which has ${count(p.files, 'file')} (${size(p.bytes)}). Nothing is deleted.</p>
   <ul class="bullets"><${Examples} paths=${p.only_here} text="only on this machine: will be sent." /><${Examples} paths=${p.only_there} text="only there: will be received." />
     <${Examples} paths=${p.differing} text="with different content: both versions are kept, as a conflict." />
@@ -60,9 +61,9 @@ function Join({ title, call, submit, fixed, suggested, close, children }) {
   const [warning, warns] = useWarning()
   const folder = useNewFolder(suggested)
   const previewed = preview?.of === folder.changed && preview.joined
-  const act = async ({ address, code }) => {
+  const act = async ({ address, code, phrase, 'access-key': access, 'secret-key': secret }) => {
     if (await warns(folder.values.path)) return
-    const joined = await post(manage, call, { address, code, ...fixed, ...fieldsOf(folder), merge: !!previewed })
+    const joined = await post(manage, call, { address, code, phrase, 'access-key': access, 'secret-key': secret, ...fixed, ...fieldsOf(folder), merge: !!previewed })
     if (joined.preview) return setPreview({ joined, of: folder.changed })
     close()
     return `${visible(joined.path)} now syncs with ${visible(joined.peer)}.`
@@ -73,10 +74,16 @@ function Join({ title, call, submit, fixed, suggested, close, children }) {
 
 export const addFolder = () => open(Add)
 
+const joinStore = () => open(Join, {
+  title: 'Join a store', call: 'join-store', submit: 'Join the store',
+  children: html`<p class="quiet">The folder's files come from an encrypted store. No other machine has to be on.</p><${StoreFields} phrase />`,
+})
+
 export const joinFolder = () => open(Join, {
   title: 'Join a folder', call: 'join', submit: 'Join the folder',
   children: html`<p class="quiet">On the machine that has the folder, choose <b>Share</b> to get an address and a code.</p>
-    <${Field} label="Address" name="address" required placeholder="desktop.local:7373" /><${Field} label="Code" name="code" required />`,
+    <${Field} label="Address" name="address" required placeholder="desktop.local:7373" /><${Field} label="Code" name="code" required />
+    <div class="actions"><${Button} class="plain" icon="store" act=${joinStore}>Join a store instead<//></div>`,
 })
 
 // The other machine chose the name of an offer, so only a plain one is suggested for the directory.

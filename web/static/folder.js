@@ -10,13 +10,14 @@ import { History } from './history.js'
 import { Conflicts } from './conflicts.js'
 import { Activity } from './activity.js'
 import { Members } from './share.js'
+import { Store } from './store.js'
 import { Directories } from './directories.js'
 import { Ignore } from './ignore.js'
 import { Log, Settings } from './settings.js'
 
 const tabs = {
   files: ['Files', Files], history: ['History', History], conflicts: ['Conflicts', Conflicts], activity: ['Activity', Activity],
-  machines: ['Machines', Members], directories: ['Directories', Directories], ignore: ['Ignore rules', Ignore], settings: ['Settings', Settings], log: ['Log', Log],
+  machines: ['Machines', Members], store: ['Store', Store], directories: ['Directories', Directories], ignore: ['Ignore rules', Ignore], settings: ['Settings', Settings], log: ['Log', Log],
 }
 
 export function Folder({ folder, tab, name }) {

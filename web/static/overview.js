@@ -36,7 +36,7 @@ export function facts({ status: st, verdict }) {
   const names = [...new Set(verdict.peers.map(p => visible(p.machine)))].sort()
   return [count(st.files, 'file'), size(st.bytes), st.not_stored > 0 && `${st.not_stored.toLocaleString()} not stored here`,
     { send: 'send only', receive: 'receive only' }[st.mode], st.temporary && 'temporary: runs only for a pass, a login or a command',
-    names.length > 0 && 'shared with ' + some(names)].filter(Boolean).join(' · ')
+    names.length > 0 && 'shared with ' + some(names), st.store?.running && (st.store.uploaded ? 'uploaded to the store' : 'not uploaded yet')].filter(Boolean).join(' · ')
 }
 
 // A Row is a folder or a machine, with a line about it.

@@ -95,4 +95,4 @@ function Member({ folder, member }) {
 
 export const Members = ({ folder }) => html`<div class="bar"><p class="quiet">These machines have the folder.</p>
     <${Button} icon="plus" act=${() => share(folder)}>Add a machine<//></div>
-  <ul class="card rows">${folder.members.filter(m => m.state !== 'forgotten').map(m => html`<${Member} key=${m.id} folder=${folder} member=${m} />`)}</ul>`
+  <ul class="card rows">${folder.members.filter(m => m.state !== 'forgotten' && !m.store).map(m => html`<${Member} key=${m.id} folder=${folder} member=${m} />`)}</ul>`

@@ -17,8 +17,9 @@ export function folderNote({ verdict, status, stopped }) {
 export function progress(f) {
   const p = f.status?.progress
   if (!p || f.status.paused) return null
-  const verb = { scan: 'Scanning', receive: 'Receiving', send: 'Sending', check: 'Checking' }[p.what] || 'Reading'
-  const files = p.files_total ? `${p.files.toLocaleString()} of ${count(p.files_total, 'file')}` : count(p.files, 'file')
+  const verb = { scan: 'Scanning', receive: 'Receiving', send: 'Sending', check: 'Checking', upload: 'Uploading' }[p.what] || 'Reading'
+  const files = p.bytes_total && !p.files_total ? `${size(p.bytes)} of ${size(p.bytes_total)}`
+    : p.files_total ? `${p.files.toLocaleString()} of ${count(p.files_total, 'file')}` : count(p.files, 'file')
   const share = p.bytes_total ? p.bytes / p.bytes_total : p.files_total ? p.files / p.files_total : undefined
   return { share, text: `${verb} ${files}${p.seconds_left > 0 ? `, ${duration(p.seconds_left)} left` : ''}` }
 }

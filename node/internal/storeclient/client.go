@@ -211,6 +211,7 @@ func (c *Client) Flush(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lastTime)
 	defer cancel()
+	defer time.AfterFunc(time.Second, func() { c.c.Log.Info("uploading the last changes to the store", "at most", lastTime) }).Stop()
 	if err := s.Flush(ctx); err != nil && !errors.Is(err, control.ErrPaused) && !errors.Is(err, replica.ErrStopped) {
 		c.c.Log.Warn("stopping before everything is uploaded to the store", "cause", err, "remedy", "start the folder again, or run resonate sync")
 	}
@@ -235,13 +236,18 @@ func (c *Client) Resume(ctx context.Context) error {
 	return s.Resume(ctx)
 }
 
-// Check reads and verifies every object.
+// Check reads and verifies every object. A round then repairs what this node can, and collects the garbage.
 func (c *Client) Check(ctx context.Context) (control.StoreCheck, error) {
 	s, err := c.rounds()
 	if err != nil {
 		return control.StoreCheck{}, err
 	}
-	r, err := s.Check(ctx, func(int64, int64) {}) // the status shows the progress
+	r, err := s.Check(ctx, nil)
+	if err == nil {
+		if err := s.Collect(ctx); err != nil {
+			r.Problems = append(r.Problems, store.Problem{Cause: err.Error()})
+		}
+	}
 	return control.StoreCheck{
 		Heads: r.Heads, Segments: r.Segments, Packs: r.Packs, Files: r.Files, Bytes: r.Bytes, Problems: problemsOf(r.Problems),
 	}, err

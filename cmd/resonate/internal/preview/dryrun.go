@@ -36,6 +36,10 @@ func DryRun(ctx context.Context, f *server.Folder, env func(string) string, name
 			return err
 		}
 	}
+	hasStore := l.contacts.HasStore()
+	if hasStore && len(named) == 0 {
+		defer done(Outcome{Peer: node.StoreName, Err: errStore, Optional: true})
+	}
 	for _, peer := range l.peers(named) {
 		here, err := l.list(ctx)
 		if err != nil {
@@ -44,6 +48,9 @@ func DryRun(ctx context.Context, f *server.Folder, env func(string) string, name
 		o := Outcome{Peer: peer.Name, Counts: map[survey.Action]int{}, Optional: len(peer.Addresses) == 0}
 		if s := f.Settings; s.Given("mode") && s.Mode.String() != here.Mode {
 			o.Notes = append(o.Notes, "here: the running node has the mode "+here.Mode+", and so has this list")
+		}
+		if hasStore {
+			o.Notes = append(o.Notes, errStore.Error()+"; a sync may bring further changes from it")
 		}
 		compare := func(there survey.Listing) error { return o.compare(here, there) }
 		o.Err = l.withRemote(ctx, peer, compare)
@@ -57,6 +64,8 @@ func DryRun(ctx context.Context, f *server.Folder, env func(string) string, name
 	}
 	return nil
 }
+
+var errStore = errors.New("a dry run does not read the store")
 
 // oldPeer is the note on a listing of an earlier release.
 const oldPeer = "resonate is of an earlier release; its list does not show what it holds, ignores or can merge, nor whether it was restored from a backup"
