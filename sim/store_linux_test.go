@@ -43,7 +43,9 @@ type bucket struct {
 	snapshot  *memory.Snapshot
 	failUntil time.Time // some requests fail
 	awayUntil time.Time // all do
-	writes    int       // puts and deletes
+	hangUntil time.Time // none is answered before
+	lists     int
+	writes    int // puts and deletes
 }
 
 func newBucket(c *cluster, s step) *bucket {
@@ -99,12 +101,17 @@ func (b *bucket) request(ctx context.Context, n *node, d *daemon, call memory.Ca
 	if d.killed || b.only != nil && b.only != n || time.Now().Before(b.awayUntil) || fails && oneIn(2) {
 		return backend.ErrAway
 	}
+	if !sleep(ctx.Done(), time.Until(b.hangUntil)) {
+		return backend.ErrAway
+	}
 	time.Sleep(upTo(storeDelay))
 	err := do()
 	if call.Op == memory.Put || call.Op == memory.Delete {
 		b.writes++
 	}
-	if call.Op != memory.List {
+	if call.Op == memory.List {
+		b.lists++
+	} else {
 		b.c.note("    %s %s %s %v", n.name, requestNames[call.Op], call.Name, err)
 	}
 	if !d.killed {
@@ -123,6 +130,8 @@ func (b *bucket) do(s step) {
 		b.failUntil = time.Now().Add(duration(s.arg(1)))
 	case "away":
 		b.awayUntil = time.Now().Add(duration(s.arg(1)))
+	case "hang":
+		b.hangUntil = time.Now().Add(duration(s.arg(1)))
 	case "snapshot":
 		b.snapshot = new(b.objects.Snapshot())
 	case "rollback":
@@ -216,7 +225,7 @@ func (n *node) turnOthersOff(abrupt bool) {
 func (b *bucket) awaitRest() (err error) {
 	const tries = 12
 	nodes := b.c.nodes
-	time.Sleep(max(time.Until(b.failUntil), time.Until(b.awayUntil)))
+	time.Sleep(max(time.Until(b.failUntil), time.Until(b.awayUntil), time.Until(b.hangUntil)))
 	for try := range tries {
 		before, roots := b.writes, make(map[string]bool)
 		if err = nil; !b.turns {

@@ -10,7 +10,7 @@ import (
 func TestRandomStores(t *testing.T) { searchSeeds(t, drawStore) }
 
 var (
-	storeMishaps = []string{"fail", "away", "lose", "lose", "alter", "cut", "rollback", "rollback"}
+	storeMishaps = []string{"fail", "away", "hang", "lose", "lose", "alter", "cut", "rollback", "rollback"}
 
 	// storeLabels are the requests at which traps lie.
 	storeLabels = []string{
@@ -164,7 +164,7 @@ func (a *storeAuthor) interrupt(node string, labels []string) {
 func (a *storeAuthor) fault() string {
 	words := []string{"store", pick(a.author, a.faults...)}
 	switch words[1] {
-	case "fail", "away":
+	case "fail", "away", "hang":
 		words = append(words, a.upTo(3*storePoll))
 	case "rollback":
 		words[1] = pick(a.author, "rollback", "rollback", "snapshot")

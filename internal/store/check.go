@@ -73,6 +73,7 @@ func (c *check) run(ctx context.Context) error {
 		c.checkFiles(s.views[node])
 	}
 	if c.report.Problems = append(c.report.Problems, s.headProblems()...); len(c.report.Problems) > 0 {
+		s.retryAt = time.Time{}
 		s.Wake()
 	}
 	return nil

@@ -49,6 +49,7 @@ func (s *Store) needed() (keys map[merkle.Hash]bool, complete bool) {
 // the packs that are not worth keeping. sweep deletes those.
 func (s *Store) collect(ctx context.Context) error {
 	defer s.begin(collecting, 0)()
+	s.local.Collected = time.Now().Add(-(collectPolls - recollectPolls) * s.o.Poll) // in case it fails
 	objects, err := s.survey(ctx)
 	if err != nil {
 		return err

@@ -17,9 +17,9 @@ import (
 // suspects returns the objects that some machine could not read.
 func (s *Store) suspects() map[format.Name]bool {
 	all := maps.Clone(s.damaged)
-	for node, v := range s.views {
-		for _, n := range v.head.Damaged {
-			all[n] = all[n] || node != s.self
+	for _, h := range s.signed() {
+		for _, n := range h.Damaged {
+			all[n] = all[n] || h.Name.Node != s.self
 		}
 	}
 	return all

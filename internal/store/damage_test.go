@@ -160,15 +160,25 @@ func TestFullStoreIsStillRead(t *testing.T) {
 	a.write("f=one")
 	a.sync()
 	b.write("g=two")
-	b.setHook(func(_ context.Context, c memory.Call, do func() error) error {
+	full := func(_ context.Context, c memory.Call, do func() error) error {
 		if c.Op == memory.Put {
 			return backend.ErrFull
 		}
 		return do()
-	})
+	}
+	b.setHook(full)
 	if err := b.try(); !errors.Is(err, backend.ErrFull) || b.Status().Uploaded {
 		t.Errorf("Sync: %v, and the status is %+v", err, b.Status())
 	}
 	b.reports(backend.ErrFull.Error())
 	b.has("f=one", "g=two")
+	c := w.machine("c")
+	c.setHook(full)
+	c.start()
+	if err := c.try(); !errors.Is(err, backend.ErrFull) {
+		t.Errorf("Sync of a new machine: %v", err)
+	}
+	c.has("f=one")
+	b.setHook(nil)
+	b.sync()
 }

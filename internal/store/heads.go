@@ -17,11 +17,12 @@ import (
 
 // heads is what a Store knows of the heads in the store.
 type heads struct {
-	present bool                          // the store's key was found, and nothing has failed since
-	started bool                          // this machine's head from before the start was looked for
-	cloned  bool                          // another process writes under this node's ID
-	listed  []format.Name                 // all heads
-	newest  map[merkle.NodeID]format.Name // of each writer
+	present  bool                          // the store's key was found, and nothing has failed since
+	keyFound bool                          // and that was since the last listing
+	started  bool                          // this machine's head from before the start was looked for
+	cloned   bool                          // another process writes under this node's ID
+	listed   []format.Name                 // all heads
+	newest   map[merkle.NodeID]format.Name // of each writer
 
 	views     map[merkle.NodeID]*view        // of the heads that count. This machine's is there even if the store lost it
 	broken    map[merkle.NodeID]*brokenHead  // the newest heads that cannot be read
@@ -33,7 +34,8 @@ type heads struct {
 
 // A brokenHead is a head that cannot be read, because of itself or of a segment.
 type brokenHead struct {
-	head  format.Name
+	name  format.Name
+	head  *format.Head // nil: it is the cause
 	cause *unreadable
 }
 
@@ -47,6 +49,29 @@ func newHeads() heads {
 
 // own returns the view of this machine's head, or nil.
 func (s *Store) own() *view { return s.views[s.self] }
+
+// signed returns the heads of members, including those whose segments cannot be read.
+func (s *Store) signed() (list []*format.Head) {
+	for _, v := range s.views {
+		list = append(list, v.head)
+	}
+	for _, b := range s.broken {
+		if b.head != nil {
+			list = append(list, b.head)
+		}
+	}
+	return list
+}
+
+// findKey checks that the store is there, and is this one, unless that was done since the last listing. Nothing is
+// written without it.
+func (s *Store) findKey(ctx context.Context) (err error) {
+	if !s.keyFound {
+		err = s.o.Keys.Present(ctx, s.o.Backend)
+	}
+	s.keyFound = err == nil
+	return err
+}
 
 // listHeads returns the names of all heads, and the newest of each writer.
 func listHeads(ctx context.Context, b backend.Backend) (all []format.Name, newest map[merkle.NodeID]format.Name, _ error) {
@@ -99,8 +124,8 @@ func (s *Store) readHeads(ctx context.Context, last bool) (err error) {
 		return err
 	}
 	vanished := slices.ContainsFunc(merkle.SortedNodes(s.views), func(n merkle.NodeID) bool { return newest[n].Number == 0 })
-	if !s.present || vanished {
-		if err := s.o.Keys.Present(ctx, s.o.Backend); err != nil {
+	if s.keyFound = false; !s.present || vanished {
+		if err := s.findKey(ctx); err != nil {
 			return err
 		}
 		s.present = true
@@ -109,7 +134,7 @@ func (s *Store) readHeads(ctx context.Context, last bool) (err error) {
 		return errReplaced
 	}
 	s.listed, s.newest = listed, newest
-	maps.DeleteFunc(s.broken, func(n merkle.NodeID, b *brokenHead) bool { return b.head != newest[n] })
+	maps.DeleteFunc(s.broken, func(n merkle.NodeID, b *brokenHead) bool { return b.name != newest[n] })
 	maps.DeleteFunc(s.strangers, func(n merkle.NodeID, h *format.Head) bool { return h.Name != newest[n] })
 	maps.DeleteFunc(s.views, func(n merkle.NodeID, _ *view) bool { return n != s.self && newest[n].Number == 0 })
 	for _, node := range merkle.SortedNodes(newest) {
@@ -119,7 +144,7 @@ func (s *Store) readHeads(ctx context.Context, last bool) (err error) {
 		h, err := s.reader().head(ctx, newest[node])
 		switch {
 		case err != nil:
-			if err := s.noteBroken(newest[node], err, last); err != nil {
+			if err := s.noteBroken(newest[node], nil, err, last); err != nil {
 				return err
 			}
 		case node == s.self && s.started:
@@ -140,7 +165,7 @@ func (s *Store) isNew(n format.Name) bool {
 }
 
 // noteBroken notes why a head cannot be read. It returns an error if that may pass.
-func (s *Store) noteBroken(head format.Name, err error, last bool) error {
+func (s *Store) noteBroken(name format.Name, h *format.Head, err error, last bool) error {
 	u, ok := errors.AsType[*unreadable](err)
 	switch {
 	case !ok:
@@ -148,9 +173,9 @@ func (s *Store) noteBroken(head format.Name, err error, last bool) error {
 	case errors.Is(err, backend.ErrMissing) && !last:
 		return errReplaced
 	}
-	s.broken[head.Node], s.damaged[u.name] = &brokenHead{head, u}, true
-	if head.Node != s.self {
-		delete(s.views, head.Node)
+	s.broken[name.Node], s.damaged[u.name] = &brokenHead{name, h, u}, true
+	if name.Node != s.self {
+		delete(s.views, name.Node)
 	}
 	return nil
 }
@@ -182,7 +207,7 @@ func (s *Store) admitAll(ctx context.Context, last bool) error {
 		delete(s.views, node)
 		if v, err := s.reader().view(ctx, h, old); err == nil {
 			s.views[node] = v
-		} else if err := s.noteBroken(h.Name, err, last); err != nil {
+		} else if err := s.noteBroken(h.Name, h, err, last); err != nil {
 			return err
 		}
 	}

@@ -53,6 +53,9 @@ func (p *packer) send() {
 		_, _, p.err = p.s.o.Replica.Export(p.ctx, nil) // it fails if the user has paused the node
 	}
 	if p.err == nil {
+		p.err = p.s.findKey(p.ctx)
+	}
+	if p.err == nil {
 		p.running++
 		go func() {
 			stored, err := p.s.putPack(p.ctx, full)

@@ -106,8 +106,8 @@ func (s *Store) prepare(ctx context.Context, v *view) (*play, error) {
 	for node := range s.newest { // tombstones also wait for a writer whose head cannot be read
 		p.add([]syncproto.Known{{Node: node}}, nil)
 	}
-	for _, other := range s.views {
-		p.add(other.head.Known, other.head.Horizon)
+	for _, h := range s.signed() {
+		p.add(h.Known, h.Horizon)
 	}
 	p.reported = maps.Clone(p.seenBy)
 	p.add(root.Members, root.Horizon)

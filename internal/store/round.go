@@ -1,17 +1,21 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
 
 	"resonate/control"
+	"resonate/internal/store/backend"
 )
 
-// What has failed is tried again after retryPolls polls. Garbage is collected after collectPolls.
+// What has failed is tried again after retryPolls polls. Garbage is collected after collectPolls, and if that fails,
+// after recollectPolls.
 const (
-	retryPolls   = 10
-	collectPolls = 24 * 60
+	retryPolls     = 10
+	collectPolls   = 24 * 60
+	recollectPolls = 60
 )
 
 // round exchanges changes with the store, and collects garbage when that is due. At rest it makes one request.
@@ -35,6 +39,12 @@ func (s *Store) round(ctx context.Context) error {
 		s.present = false
 	}
 	return err
+}
+
+// fullRound is a round for which a user waits. It tries everything again.
+func (s *Store) fullRound(ctx context.Context) error {
+	s.retryAt = time.Time{}
+	return s.round(ctx)
 }
 
 func (s *Store) work(ctx context.Context, retry bool) error {
@@ -63,17 +73,12 @@ const maxHeads = 8
 func (s *Store) exchange(ctx context.Context, retry bool) error {
 	first := true
 	for written := 0; written < maxHeads; {
-		var wrote bool
-		var err error
-		switch stop := s.stopped(); {
-		case stop != nil:
-			return errors.Join(stop, s.writeLast(ctx))
-		case s.own() == nil:
-			wrote, err = true, s.introduce(ctx)
-		default:
-			if err = s.playAll(ctx, retry); err == nil {
-				wrote, err = s.write(ctx, first, retry)
-			}
+		introduced := s.own() != nil
+		wrote, err := s.step(ctx, first, retry)
+		if s.refusal = nil; isRefusal(err) {
+			s.refusal = err
+		}
+		if introduced {
 			first, retry = false, false
 		}
 		if err != nil || !wrote {
@@ -88,4 +93,28 @@ func (s *Store) exchange(ctx context.Context, retry bool) error {
 		s.publish()
 	}
 	return errors.New("the store does not keep what is written to it: check its disk or its provider")
+}
+
+// step plays what is due, and writes at most one head. first and retry are as for write.
+func (s *Store) step(ctx context.Context, first, retry bool) (wrote bool, err error) {
+	switch stop := s.stopped(); {
+	case stop != nil:
+		return false, errors.Join(stop, s.writeLast(ctx))
+	case s.refusal != nil && !retry: // each try would send whole packs in vain
+		return false, cmp.Or(s.playAll(ctx, false), s.refusal)
+	case s.own() == nil:
+		if err = s.introduce(ctx); isRefusal(err) { // the files can still be recovered
+			err = cmp.Or(s.playAll(ctx, retry), err)
+		}
+		return true, err
+	}
+	if err := s.playAll(ctx, retry); err != nil {
+		return false, err
+	}
+	return s.write(ctx, first, retry)
+}
+
+// isRefusal reports whether an error says that the store takes no objects, although it may be read.
+func isRefusal(err error) bool {
+	return errors.Is(err, backend.ErrFull) || errors.Is(err, backend.ErrReadOnly) || errors.Is(err, backend.ErrDenied)
 }

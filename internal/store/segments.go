@@ -12,10 +12,9 @@ import (
 
 // A change names the records that new segments have to hold. Their values are those of the next head.
 type change struct {
-	paths   []string
-	lists   map[merkle.Hash]merkle.BlockList
-	packs   []format.ID
-	present bool // the store's key was just found
+	paths []string
+	lists map[merkle.Hash]merkle.BlockList
+	packs []format.ID
 }
 
 // addPacks adds the packs that are in only one of two sets, and reports whether there are any.

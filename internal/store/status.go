@@ -24,8 +24,8 @@ type Status struct {
 	Done, Total int64  // bytes of that activity; Total may be 0, or grow
 
 	Root     merkle.Hash // the State of the replica's tree for which the stored head stands
-	Uploaded bool        // the store has that tree, and all of its contents that this machine has
-	Waiting  Amount      // what is being uploaded
+	Uploaded bool        // the store has that tree, and all of its contents
+	Waiting  Amount      // the contents that it lacks
 
 	Size            int64 // bytes of the packs that heads offer, as stored
 	Objects         int
@@ -149,7 +149,7 @@ func (s *Store) problems() (list []Problem) {
 			})
 		}
 	}
-	if len(s.lacking) > 0 && !s.unfinished {
+	if len(s.lacking) > 0 && !s.unfinished && time.Since(s.lackingSince) > s.o.Poll/2 { // else it is just being saved
 		list = append(list, Problem{
 			"cannot upload " + someFiles(len(s.lacking), s.lacking[0]) + ": the synced content is changing, held, ignored or not selected here",
 			"wait, or use the store on a machine that has the content",

@@ -98,9 +98,10 @@ func (s *Store) awaitWork(ctx context.Context, since time.Time) request {
 	defer watching.Wait()
 	defer cancel()
 	changed := make(chan struct{})
-	if s.failure == nil { // a store that fails is tried only at each poll
+	if own := s.own(); own != nil && s.failure == nil { // a store that fails is tried only at each poll
+		stamp := seen(own.head).Of(s.self)
 		watching.Go(func() {
-			if s.awaitChange(ctx, since) == nil {
+			if s.awaitChange(ctx, since, stamp) == nil {
 				close(changed)
 			}
 		})
@@ -118,15 +119,21 @@ func (s *Store) awaitWork(ctx context.Context, since time.Time) request {
 	return request{do: s.round}
 }
 
-// awaitChange returns nil when the folder is quiet, and has another tree than the stored head.
-func (s *Store) awaitChange(ctx context.Context, since time.Time) error {
+// awaitChange returns nil when the folder is quiet, and this node has made a change that the stored head lacks. stamp is
+// its last one there. The changes of direct peers wait for the poll: their authors are probably uploading them.
+func (s *Store) awaitChange(ctx context.Context, since time.Time, stamp merkle.Stamp) error {
 	for {
 		if err := s.o.Replica.AwaitChange(ctx, since, s.o.Quiet); err != nil {
 			return err
 		}
 		since = time.Now()
-		if root, _, err := s.o.Replica.Export(ctx, nil); err != nil || root.State != s.Status().Root {
+		root, _, err := s.o.Replica.Export(ctx, nil)
+		if err != nil {
 			return err
+		}
+		// A node does not count its changes as seen until it has once caught up.
+		if last := root.Members[0].Seen.Of(s.self); root.State != s.Status().Root && (last == 0 || last != stamp) {
+			return nil
 		}
 	}
 }
@@ -158,10 +165,7 @@ func (s *Store) Wake() {
 // Sync runs a round. It returns nil when the replica has all that can be read from the store, and the store has this
 // machine's head. That has the changes that were published before the call.
 func (s *Store) Sync(ctx context.Context) error {
-	return s.call(ctx, func(ctx context.Context) error {
-		s.retryAt = time.Time{}
-		return cmp.Or(s.round(ctx), s.unapplied())
-	})
+	return s.call(ctx, func(ctx context.Context) error { return cmp.Or(s.fullRound(ctx), s.unapplied()) })
 }
 
 // Flush runs a round if the store lacks a change. Otherwise it makes no request.
@@ -170,14 +174,14 @@ func (s *Store) Flush(ctx context.Context) error {
 	if status := s.Status(); err != nil || status.Uploaded && status.Root == root.State {
 		return err
 	}
-	return s.call(ctx, s.round)
+	return s.call(ctx, s.fullRound)
 }
 
 // Collect runs a round with the daily collection of garbage.
 func (s *Store) Collect(ctx context.Context) error {
 	return s.call(ctx, func(ctx context.Context) error {
 		s.local.Collected = time.Time{}
-		return s.round(ctx)
+		return s.fullRound(ctx)
 	})
 }
 
@@ -188,6 +192,6 @@ func (s *Store) Resume(ctx context.Context) error {
 		if err := s.accept(ctx); err != nil {
 			return err
 		}
-		return s.round(ctx)
+		return s.fullRound(ctx)
 	})
 }

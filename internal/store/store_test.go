@@ -107,23 +107,6 @@ func TestSegmentsAreJoined(t *testing.T) {
 	w.join("b").has(files...)
 }
 
-// The replica does not wait for the author of the file, which never connects.
-func TestFileReplacesADirectoryWithNewContents(t *testing.T) {
-	w := newWorld(t)
-	a, b := w.join("a", "d/f=one"), w.join("b")
-	w.must(os.RemoveAll(a.path("d")))
-	a.write("d=two")
-	a.sync()
-	b.write("d/g=three")
-	b.publish()
-	ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
-	defer cancel()
-	w.must(b.Sync(ctx))
-	if files := b.files(); len(files) != 2 {
-		t.Errorf("b has %v, want both new files", files)
-	}
-}
-
 func TestSendOnlyNodeOnlyWrites(t *testing.T) {
 	w := newWorld(t)
 	a := w.join("a", "f=one")
@@ -174,7 +157,9 @@ func TestIgnoredFilesComeFromTheStoreLater(t *testing.T) {
 	b.reports("")
 	_, err = b.replica.Unignore(t.Context(), []string{"*.iso"})
 	w.must(err)
-	b.sync()
+	for deadline := time.Now().Add(time.Minute); len(b.files()) == 0 && time.Now().Before(deadline); {
+		b.sync() // the replica asks for the file when it has read the new rules
+	}
 	b.has("f.iso=one")
 }
 

@@ -18,12 +18,14 @@ import (
 
 // writing is the state of this machine's side of the store.
 type writing struct {
-	mirror     merkle.Tree        // a copy of the replica's tree
-	lacking    []string           // the files of the stored tree whose contents are not offered
-	checked    int                // the losses of the index when that was found out
-	unfinished bool               // the last upload has stopped for a head
-	total      int64              // bytes of the upload, since it began
-	withdrawn  map[format.ID]bool // the packs that are to be deleted
+	mirror       merkle.Tree        // a copy of the replica's tree
+	lacking      []string           // the files of the stored tree whose contents are not offered
+	lackingSince time.Time          // when the first of them was found
+	refusal      error              // why the store took nothing in the last round: it is full, or read-only
+	checked      int                // the losses of the index when lacking was made
+	unfinished   bool               // the last upload has stopped for a head
+	total        int64              // bytes of the upload, since it began
+	withdrawn    map[format.ID]bool // the packs that are to be deleted
 }
 
 // errNotRecovered keeps a machine that was restored from a backup from replacing a head that has more than it has.
@@ -60,13 +62,25 @@ func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ err
 			return false, err
 		}
 	}
+	s.noteStored(root.State, lacking, finished)
+	return wrote, nil
+}
+
+// noteStored notes that the store has the mirror, except for the contents of some files.
+func (s *Store) noteStored(root merkle.Hash, lacking []string, finished bool) {
+	if len(s.lacking) == 0 || !slices.Contains(lacking, s.lacking[0]) {
+		s.lackingSince = time.Now()
+	}
 	s.lacking, s.unfinished, s.checked = lacking, !finished, s.index.losses
+	var left Amount
+	for _, path := range lacking {
+		left.add(s.mirror.Get(path))
+	}
 	s.update(func(status *Status) {
-		if status.Root, status.Uploaded = root.State, finished; finished {
-			status.Waiting = Amount{}
+		if status.Root, status.Uploaded = root, len(lacking) == 0; finished {
+			status.Waiting = left
 		}
 	})
-	return wrote, nil
 }
 
 // A tree that cannot be exported is tried exportTries times, every exportPause.
@@ -103,10 +117,6 @@ func (s *Store) supply(ctx context.Context, c *change, retry bool) (lacking []st
 	}
 	lacking, finished = s.notOffered(paths, c.lists), true
 	if len(lacking) > 0 {
-		if err := s.o.Keys.Present(ctx, s.o.Backend); err != nil {
-			return nil, false, err
-		}
-		c.present = true
 		if finished, err = s.upload(ctx, lacking, c.lists); err != nil {
 			return nil, false, err
 		}
@@ -174,10 +184,8 @@ func (s *Store) hasDamagedSegment() bool {
 
 // commit stores the segments of a change, and then the head.
 func (s *Store) commit(ctx context.Context, h *format.Head, c *change) (err error) {
-	if !c.present {
-		if err := s.o.Keys.Present(ctx, s.o.Backend); err != nil {
-			return err
-		}
+	if err := s.findKey(ctx); err != nil {
+		return err
 	}
 	if h.Segments, err = s.putSegments(ctx, c); err != nil {
 		return err
@@ -188,6 +196,9 @@ func (s *Store) commit(ctx context.Context, h *format.Head, c *change) (err erro
 // putHead stores a head under the next number, and deletes what it replaces. Numbers follow the clock, so that they
 // still grow after both this machine and the store have gone back to a backup.
 func (s *Store) putHead(ctx context.Context, h *format.Head) error {
+	if err := s.findKey(ctx); err != nil {
+		return err
+	}
 	number := max(s.local.Numbers[s.self.String()]+1, uint64(max(time.Now().Unix(), 0)))
 	h.Name, h.Time = format.HeadName(s.self, number), time.Now()
 	if h.Last || h.Members == nil {
