@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"resonate/internal/store/backend"
 	"resonate/internal/store/format"
