@@ -61,7 +61,7 @@ install_tools() {
 		sftp:openssh-client sshd:openssh-server rsync:rsync pgrep:procps systemd-analyze:systemd mke2fs:e2fsprogs \
 		mkfs.xfs:xfsprogs mkfs.btrfs:btrfs-progs sqlite3:sqlite3 stress-ng:stress-ng fio:fio chromium:chromium \
 		unshare:util-linux setpriv:util-linux fusermount3:fuse3 mount.exfat-fuse:exfat-fuse mkfs.exfat:exfatprogs \
-		curl:curl ntfs-3g:ntfs-3g; do
+		curl:curl unzip:unzip ntfs-3g:ntfs-3g; do
 		command -v "${pair%:*}" >/dev/null || packages+=("${pair#*:}")
 	done
 	[ "$(id -u)" = 0 ] || sudo=(sudo)
@@ -78,6 +78,11 @@ install_tools() {
 report() {
 	gotestsum --format pkgname --format-hide-empty-pkg --hide-summary skipped \
 		--jsonfile "$(mktemp "$work/tests.XXXXXX")" --raw-command -- "$@" -count=1 -json
+}
+
+# under_wine ARGUMENT...: runs "go test" for Windows. With -trimpath it shares what is compiled with packaging/check.
+under_wine() {
+	report .ci/with-wine sh -c 'GOOS=windows exec go test -trimpath -vet=off -short -exec "$RESONATE_TEST_WINE" "$@"' - "$@"
 }
 
 # level LEVEL: runs the tests that are marked as e2e or soak, and no others. Their files are on a disk: see InMemory in

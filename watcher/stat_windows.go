@@ -11,8 +11,8 @@ import (
 	"resonate/watcher/internal/dirchanges"
 )
 
-// dirInfo describes a directory that was opened to learn its identity. Files are never opened, because a handle can make
-// a program's save fail.
+// dirInfo describes a directory that was opened to learn its identity. Files are never opened, because a handle can
+// make a program's save fail.
 type dirInfo struct {
 	fs.FileInfo
 	id identity

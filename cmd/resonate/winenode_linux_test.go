@@ -31,7 +31,7 @@ const envWine = "RESONATE_TEST_WINE"
 // windowsPrograms builds resonate.exe and user.exe in Wine's drive, and returns their directory.
 var windowsPrograms = sync.OnceValues(func() (string, error) {
 	dir := filepath.Join(os.Getenv("WINEPREFIX"), "drive_c", "resonate")
-	build := exec.Command("go", "test", "-c", "-vet=off", "-o", dir+"/resonate.exe", ".")
+	build := exec.Command("go", "test", "-c", "-vet=off", "-trimpath", "-o", dir+"/resonate.exe", ".")
 	build.Env = append(os.Environ(), "GOOS=windows", "GOARCH=amd64")
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build for Windows: %w\n%s", err, out)

@@ -6,8 +6,8 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// A queue keeps the reader from waiting for the receiver, which may itself be waiting in Add. Unlike a large channel, it
-// takes no memory while it is empty.
+// A queue keeps the reader from waiting for the receiver, which may itself be waiting in Add. Unlike a large channel,
+// it takes no memory while it is empty.
 type queue struct {
 	mu     sync.Mutex
 	events []fsnotify.Event

@@ -18,7 +18,7 @@ const (
 	dirBuffer     = 4 << 10
 )
 
-// changes are the kinds that a watch asks for. Without the time of the last write, an edit that keeps the size is missed.
+// changes are the kinds that a watch asks for. Without the time of the last write, an edit of equal size is missed.
 const changes = windows.FILE_NOTIFY_CHANGE_FILE_NAME | windows.FILE_NOTIFY_CHANGE_DIR_NAME | windows.FILE_NOTIFY_CHANGE_SIZE |
 	windows.FILE_NOTIFY_CHANGE_ATTRIBUTES | windows.FILE_NOTIFY_CHANGE_LAST_WRITE
 

@@ -212,7 +212,7 @@ func (w *Watcher) deliver(events ...fsnotify.Event) {
 	}
 }
 
-// lost reports that events were lost. Those from before the first Add do not matter, and nobody would receive the error.
+// lost reports that events were lost. Those from before the first Add do not matter, and nobody receives errors yet.
 func (w *Watcher) lost() {
 	if len(w.dirs) > 0 {
 		w.Errors <- fsnotify.ErrEventOverflow
