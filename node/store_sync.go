@@ -58,6 +58,9 @@ func (n *Node) passWithStore(ctx context.Context) ([]control.PeerSync, error) {
 		return nil, cmp.Or(failure, ctx.Err())
 	}
 	present, results := n.sortPeers(ctx, begun.Add(firstDialTime))
+	if failure != nil { // their absence is not the cause
+		results = slices.DeleteFunc(results, func(p control.PeerSync) bool { return p.Optional })
+	}
 	if len(present) > 0 && ctx.Err() == nil {
 		direct, err := pass.Run(ctx, presentPeers{passFolder{n.replica}, present}, n.openPass, nil)
 		if err != nil {

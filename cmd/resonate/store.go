@@ -162,7 +162,7 @@ func renderStore(s judgedStore, now time.Time) string {
 		if h.Self {
 			name += " (this node)"
 		}
-		fmt.Fprintf(&b, "  %s  written %s ago, number %d\n", name, display.Span(max(0, now.Sub(h.Time))), h.Number)
+		fmt.Fprintf(&b, "  %s  written %s ago\n", name, display.Span(now.Sub(h.Time)))
 	}
 	return b.String()
 }

@@ -78,6 +78,17 @@ func (w *storeWorld) expect(d *daemon, code int, text string, args ...string) st
 	return out
 }
 
+// await repeats a command until it succeeds and prints a text.
+func (w *storeWorld) await(d *daemon, text string, args ...string) {
+	w.t.Helper()
+	w.until(time.Minute, func() error {
+		if out, errs, code := w.try(d, nil, args...); code != 0 || !strings.Contains(out, text) {
+			return fmt.Errorf("%s on %s: got exit code %d, want %q:\n%s%s", args, d.name, code, text, out, errs)
+		}
+		return nil
+	})
+}
+
 func (w *storeWorld) create(d *daemon) {
 	w.t.Helper()
 	w.phrase = strings.TrimSpace(w.expect(d, 0, "created the store", "store", "create", w.address, "-yes"))
@@ -154,8 +165,8 @@ func (w *storeWorld) neverTogether() {
 	a.start(w.env...)
 	w.must(errors.Join(os.Remove(a.dir+"/deleted"), os.Rename(a.dir+"/old", a.dir+"/new")))
 	w.expect(a, 0, "", "wait")
-	w.expect(a, 0, "everything is uploaded", "status")
-	w.expect(a, 0, `"uploaded": true`, "status", "-json")
+	w.await(a, "everything is uploaded", "status")
+	w.await(a, `"uploaded": true`, "status", "-json")
 	w.expect(a, 0, w.address, "store")
 	w.expect(a, 0, "", "config")
 	a.kill()
@@ -304,7 +315,7 @@ func (w *storeWorld) awaitStatus(d *daemon, what string, is func(control.Status)
 	})
 }
 
-// TestStoreAsOnlyPeer follows the state of a daemon through a slow upload, and a missing disk.
+// TestStoreAsOnlyPeer follows the state of a daemon through a slow upload, a missing disk and its last round.
 func TestStoreAsOnlyPeer(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -335,7 +346,11 @@ func TestStoreAsOnlyPeer(t *testing.T) {
 	w.expect(a, 0, "state      problem with the store", "status")
 	w.must(os.Rename(w.address+"-away", w.address))
 	w.expect(a, 0, "", "wait")
+
+	w.put(a, map[string]string{"last": "last"})
+	w.awaitStatus(a, "the last file", func(s control.Status) bool { return s.Files == 3 })
 	a.stop()
+	w.expect(a, 0, "everything is uploaded", "store")
 	w.expect(a, exitFailed, "-lazy cannot use a store", "-lazy", "-mount", filepath.Join(w.root, "mount"))
 }
 
@@ -363,7 +378,7 @@ func TestStoreBesidePeers(t *testing.T) {
 
 	w.must(os.RemoveAll(w.address))
 	w.expect(a, exitTimeout, "not in sync with the store", "sync")
-	w.expect(a, 0, "", "lock", "from-far")
+	w.await(a, "", "lock", "from-far")
 	w.expect(a, 0, "", "unlock", "from-far")
 	w.holds(a, want)
 }

@@ -22,7 +22,7 @@ func OfStore(s control.Store, isPaused bool) Verdict {
 	case len(s.Problems) > 0:
 		return storeFailing.because(firstProblem(s))
 	case !s.Running:
-		return Verdict{Idle, "not syncing", "Not syncing", uploadState(s)}
+		return Verdict{Idle, stopped.State, stopped.Label, uploadState(s)}
 	case s.Activity == "uploading" && !s.Uploaded:
 		return Verdict{Busy, "uploading", "Uploading", ""}
 	case !s.Uploaded:

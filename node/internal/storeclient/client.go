@@ -40,7 +40,7 @@ type Client struct {
 
 	requests, sent, received atomic.Uint64
 	pace                     pace
-	failed                   atomic.Pointer[time.Time] // when a call of Sync last failed
+	failed                   atomic.Pointer[time.Time] // when the last call of Sync failed; nil: it did not
 
 	mu      sync.Mutex // held while current is replaced
 	closed  bool
@@ -192,6 +192,7 @@ func (c *Client) Sync(ctx context.Context) error {
 		c.failed.Store(new(time.Now()))
 		return err
 	}
+	c.failed.Store(nil)
 	var problems []error
 	for _, p := range problemsOf(s.Status().Problems) {
 		problems = append(problems, errors.New(p.String()))
