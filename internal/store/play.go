@@ -85,6 +85,7 @@ type play struct {
 	hidden  map[string]*merkle.Entry // what is left out
 	missing int                      // as in outcome
 	example string
+	feeds   bool // new directories are announced with the contents of their small files
 
 	*knowledge
 	reported map[merkle.NodeID]merkle.Vector // what each member has seen, by the heads alone
@@ -112,12 +113,19 @@ func (s *Store) prepare(ctx context.Context, v *view) (*play, error) {
 	p.reported = maps.Clone(p.seenBy)
 	p.add(root.Members, root.Horizon)
 	if p.shown = p.isCurrent(v.head) && (!s.o.SendOnly || v == s.own()); p.shown {
-		p.tree = &v.tree
+		p.tree, p.feeds = &v.tree, s.wantsAll(ctx)
 		if p.leaveOut(); p.missing == 0 {
 			p.seen = seen(v.head)
 		}
 	}
 	return p, nil
+}
+
+// wantsAll reports whether this machine stores every file, so that none is downloaded in vain.
+func (s *Store) wantsAll(ctx context.Context) bool {
+	patterns, _ := s.o.Replica.Ignored(ctx)
+	selection, err := s.o.Replica.Selection(ctx, "")
+	return err == nil && len(patterns) == 0 && selection.All && len(selection.Unselected) == 0
 }
 
 // leaveOut hides the expired tombstones, and the files whose contents the replica could not get.
@@ -137,6 +145,7 @@ func (p *play) leaveOut() {
 	p.hide(func(path string, e *merkle.Entry) bool {
 		switch {
 		case !e.Live():
+			p.feeds = p.feeds && !s.mirror.Get(path).Live()
 			return p.isExpired(path, e)
 		case s.all(e, s.index.has) || superseded(path, e) || contents()[e.Content]:
 			return false

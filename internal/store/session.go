@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"resonate/internal/idle"
+	"resonate/internal/sleep"
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -31,15 +32,16 @@ func (p *play) run(outer context.Context) (applied bool, _ error) {
 	defer stop()
 	near, far := net.Pipe()
 	l := &link{ctx: ctx, key: p.s.o.Keys.Member, control: far, source: newSource(ctx, p.s, end)}
-	c := &conversation{play: p, conn: syncproto.NewConn(near), joined: make(chan struct{})}
+	c := &conversation{play: p, conn: syncproto.NewConn(near), joined: make(chan struct{}), feed: newFeed()}
 	var refusal error
 	var running sync.WaitGroup
 	running.Go(func() { refusal = p.s.o.Replica.Serve(ctx, l) })
 	running.Go(func() { end(c.answer(ctx)) })
+	running.Go(func() { end(c.feed.run(ctx, l.source, c.conn)) })
 	var err error
 	select {
 	case <-c.joined:
-		applied, err = p.s.o.Replica.AwaitCaughtUp(ctx, l.Peer())
+		applied, err = c.awaitEnd(ctx)
 	case <-ctx.Done():
 	}
 	err = cmp.Or(context.Cause(ctx), err)
@@ -110,12 +112,27 @@ type conversation struct {
 	*play
 	conn   *syncproto.Conn
 	joined chan struct{} // closed when the replica has the session
+	feed   *feed
 	seq    uint64
+}
+
+// awaitEnd waits until the replica has applied all that it can, and reports whether that is everything.
+func (c *conversation) awaitEnd(ctx context.Context) (applied bool, err error) {
+	for {
+		feeding := c.feed.busy()
+		applied, err = c.s.o.Replica.AwaitCaughtUp(ctx, c.s.o.Keys.ID())
+		if applied || err != nil || !feeding && !c.feed.busy() {
+			return applied, err
+		}
+		if err := sleep.For(ctx, time.Second); err != nil {
+			return false, err
+		}
+	}
 }
 
 // answer greets the replica, and answers it until the session ends.
 func (c *conversation) answer(ctx context.Context) error {
-	if err := c.greet(ctx); err != nil {
+	if err := c.greet(); err != nil {
 		return err
 	}
 	join := sync.OnceFunc(func() { close(c.joined) })
@@ -130,20 +147,21 @@ func (c *conversation) answer(ctx context.Context) error {
 			join()
 		case *syncproto.Ack:
 			idle.Reset(ctx)
+			c.feed.acked(m.Seqs)
 		case *syncproto.Barrier:
-			err = c.send(ctx, &syncproto.Barrier{ID: m.ID, Passed: true})
+			err = c.conn.Send(&syncproto.Barrier{ID: m.ID, Passed: true})
 		case *syncproto.Root:
 			if err = c.follow(m); err == nil {
-				err = c.sendRoot(ctx)
+				err = c.sendRoot()
 			}
 		case *syncproto.AskLevels:
 			for _, levels := range syncproto.Answer(c.tree, m) {
-				err = cmp.Or(err, c.send(ctx, levels))
+				err = cmp.Or(err, c.conn.Send(levels))
 			}
 		case *syncproto.AskEntries:
-			err = c.announce(ctx, m.Paths)
+			err = c.announce(ctx, c.feed.without(m.Paths))
 		case *syncproto.AskSubtrees:
-			err = c.announce(ctx, c.subtrees(m.Paths))
+			err = c.announceSubtrees(ctx, c.feed.without(m.Paths))
 		}
 		if err != nil {
 			return err
@@ -162,7 +180,7 @@ func (c *conversation) rows() []syncproto.Known {
 	return rows
 }
 
-func (c *conversation) greet(ctx context.Context) error {
+func (c *conversation) greet() error {
 	keys := c.s.o.Keys
 	hello := &syncproto.Hello{
 		Protocol: syncproto.Protocol, Node: keys.ID(), Name: "store", Folder: keys.Folder, Shared: true, SendsOnly: true,
@@ -172,29 +190,50 @@ func (c *conversation) greet(ctx context.Context) error {
 		hello.Highest = max(hello.Highest, seen.Of(c.s.self))
 	}
 	hello.Fit() // the root has room for the rest
-	return cmp.Or(c.send(ctx, hello), c.send(ctx, &syncproto.Accept{Folder: keys.Folder}), c.sendRoot(ctx))
+	return cmp.Or(c.conn.Send(hello), c.conn.Send(&syncproto.Accept{Folder: keys.Folder}), c.sendRoot())
 }
 
-func (c *conversation) sendRoot(ctx context.Context) error {
+func (c *conversation) sendRoot() error {
 	root := c.tree.Root()
 	m := &syncproto.Root{State: root.State, Content: root.Content, Members: c.rows(), Horizon: c.horizon}
 	m.Fit()
-	return c.send(ctx, m)
+	return c.conn.Send(m)
 }
 
-// maxQueued is how many bytes may wait for the replica.
+// maxQueued is how many bytes of announcements may wait for the replica.
 const maxQueued = 4 << 20
 
-func (c *conversation) send(ctx context.Context, m syncproto.Message) error {
-	for c.conn.Queued() > maxQueued {
+// send sends a message when there is room for it.
+func send(ctx context.Context, conn *syncproto.Conn, m syncproto.Message) error {
+	for conn.Queued() > maxQueued {
 		select {
-		case <-c.conn.Drained():
+		case <-conn.Drained():
 			idle.Reset(ctx)
+		case <-time.After(time.Second): // another goroutine may have taken the signal
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
 	}
-	return c.conn.Send(m)
+	return conn.Send(m)
+}
+
+func sendAll(ctx context.Context, conn *syncproto.Conn, list []syncproto.Announcement) error {
+	for m := range syncproto.SplitAnnouncements(list, syncproto.FrameTarget) {
+		if err := send(ctx, conn, m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *conversation) announceSubtrees(ctx context.Context, tops []string) error {
+	if !c.feeds {
+		return c.announce(ctx, c.subtrees(tops))
+	}
+	for _, top := range tops {
+		c.feedSubtree(top)
+	}
+	return nil
 }
 
 // subtrees returns the paths at and below tops.
@@ -224,21 +263,32 @@ func (c *conversation) announce(ctx context.Context, paths []string) error {
 	}
 	slices.Reverse(gone)
 	for paths := range slices.Chunk(append(live, gone...), announceAtOnce) {
-		list, bytes := make([]syncproto.Announcement, len(paths)), int64(0)
+		list := make([]syncproto.Announcement, len(paths))
 		for i, path := range paths {
-			c.seq++
-			e := c.tree.Get(path)
-			if list[i] = (syncproto.Announcement{Seq: c.seq, Path: path, Entry: e}); hasContent(e) {
-				list[i].SetBlocks(c.s.list(e.Content))
-				bytes += e.Size
-			}
+			list[i] = c.announcement(path, c.tree.Get(path))
 		}
-		c.s.update(func(status *Status) { status.Total += bytes })
-		for m := range syncproto.SplitAnnouncements(list, syncproto.FrameTarget) {
-			if err := c.send(ctx, m); err != nil {
-				return err
-			}
+		c.expect(list)
+		if err := sendAll(ctx, c.conn, list); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+func (c *conversation) announcement(path string, e *merkle.Entry) syncproto.Announcement {
+	c.seq++
+	a := syncproto.Announcement{Seq: c.seq, Path: path, Entry: e}
+	if hasContent(e) {
+		a.SetBlocks(c.s.list(e.Content))
+	}
+	return a
+}
+
+// expect adds some announcements to the total of the download.
+func (c *conversation) expect(list []syncproto.Announcement) {
+	var bytes int64
+	for i := range list {
+		bytes += list[i].Entry.Size + list[i].Files.Bytes()
+	}
+	c.s.update(func(status *Status) { status.Total += bytes })
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"resonate/internal/idle"
+	"resonate/internal/sleep"
 	"resonate/internal/store/format"
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -99,6 +100,21 @@ func (f *storedFile) ReadAt(p []byte, off int64) (n int, _ error) {
 	return n, nil
 }
 
+// readBundle adds the contents of its files to an announcement.
+func (src *source) readBundle(a *syncproto.Announcement) error {
+	all := make([]byte, a.Files.Bytes())
+	for _, f := range a.Files {
+		data := all[:f.Size:f.Size]
+		if a.Contents, all = append(a.Contents, data), all[f.Size:]; f.Size > 0 {
+			if err := src.read(src.s.index.places[f.Content], data); err != nil {
+				return err
+			}
+		}
+	}
+	src.s.advance(a.Files.Bytes())
+	return nil
+}
+
 // read reads a block into p. Its pack is downloaded once, however many streams ask for it.
 func (src *source) read(at place, p []byte) error {
 	for src.ctx.Err() == nil {
@@ -135,7 +151,7 @@ func (src *source) use(name format.Name) (f *fetchedPack, isNew bool) {
 // download fills f, or ends the play.
 func (src *source) download(f *fetchedPack, p *pack) {
 	defer close(f.ready)
-	blocks, err := src.s.reader().pack(src.ctx, p)
+	blocks, err := src.get(p)
 	if err != nil {
 		src.fail(err)
 		return
@@ -154,6 +170,21 @@ func (src *source) download(f *fetchedPack, p *pack) {
 	src.mu.Lock()
 	defer src.mu.Unlock()
 	f.file, f.offsets = file, offsetsOf(p.blocks)
+}
+
+// get reads a pack. The play does not time out meanwhile: the backend knows better whether bytes arrive.
+func (src *source) get(p *pack) ([][]byte, error) {
+	ctx, cancel := context.WithCancel(src.ctx)
+	var waiting sync.WaitGroup
+	defer waiting.Wait()
+	defer cancel()
+	waiting.Go(func() {
+		for sleep.For(ctx, patience/3) == nil {
+			idle.Reset(ctx)
+		}
+	})
+	idle.Reset(ctx)
+	return src.s.reader().pack(ctx, p)
 }
 
 // readFetched reads block i of a pack. It returns false if the pack is not on disk.
