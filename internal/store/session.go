@@ -33,6 +33,7 @@ func (p *play) run(outer context.Context) (applied bool, _ error) {
 	near, far := net.Pipe()
 	l := &link{ctx: ctx, key: p.s.o.Keys.Member, control: far, source: newSource(ctx, p.s, end)}
 	c := &conversation{play: p, conn: syncproto.NewConn(near), joined: make(chan struct{}), feed: newFeed()}
+	c.conn.Plain = func() bool { return true }
 	var refusal error
 	var running sync.WaitGroup
 	running.Go(func() { refusal = p.s.o.Replica.Serve(ctx, l) })
