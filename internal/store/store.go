@@ -119,8 +119,8 @@ func (s *Store) awaitWork(ctx context.Context, since time.Time) request {
 	return request{do: s.round}
 }
 
-// awaitChange returns nil when the folder is quiet, and this node has made a change that the stored head lacks. stamp is
-// its last one there. The changes of direct peers wait for the poll: their authors are probably uploading them.
+// awaitChange returns nil when the folder is quiet, and this node has made a change that the stored head lacks. stamp
+// is its last one there. The changes of direct peers wait for the poll: their authors are probably uploading them.
 func (s *Store) awaitChange(ctx context.Context, since time.Time, stamp merkle.Stamp) error {
 	for {
 		if err := s.o.Replica.AwaitChange(ctx, since, s.o.Quiet); err != nil {

@@ -97,8 +97,8 @@ func (u *upload) addFile(path string, e *merkle.Entry) error {
 	return nil
 }
 
-// blocksOf returns the blocks of a file, or nil if it does not have the content of e. It reads a small file at once, and
-// also returns its verified bytes.
+// blocksOf returns the blocks of a file, or nil if it does not have the content of e. It reads a small file at once,
+// and also returns its verified bytes.
 func (u *upload) blocksOf(path string, e *merkle.Entry, f syncproto.Content) (list merkle.BlockList, whole []byte) {
 	if e.Size <= merkle.MaxBlock {
 		whole = u.read(f, 0, int(e.Size))
