@@ -21,7 +21,7 @@ func demoCommand() command {
 		short:    "run three nodes on this machine and watch them",
 		example:  "resonate demo -for 20s",
 		long: `Starts three daemons on ./resonate-demo/a, b and c, and copies a tree into one of them (Go's sources, if
-they are installed). It edits files on all three, and shows how long each edit takes to sync. Then it
+they are installed; on Windows a small one). It edits files on all three, and shows how long each edit takes to sync. Then it
 keeps running until Ctrl-C, so that you can experiment. With -for it edits for that long, and exits with 0
 only if the three folders are equal. State and keys are stored in ./resonate-demo/state; your own are not
 used. The files remain afterwards, until the next run deletes them.`,

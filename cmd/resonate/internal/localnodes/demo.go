@@ -118,7 +118,7 @@ func (d *demo) claim() error {
 
 // fill copies the tree into node a, and waits until all nodes have it.
 func (d *demo) fill(ctx context.Context) error {
-	source := goSources(ctx)
+	source, files := chooseTree(ctx)
 	began := time.Now()
 	ctx, cancel := context.WithTimeoutCause(ctx, syncTimeout, errors.New("timed out waiting for the tree to sync"))
 	defer cancel()
@@ -127,7 +127,7 @@ func (d *demo) fill(ctx context.Context) error {
 	work.Go(func() (err error) {
 		defer close(copied)
 		if source == "" {
-			d.tree, err = generateTree(ctx, d.nodes[0].dir)
+			d.tree, err = generateTree(ctx, d.nodes[0].dir, files)
 		} else {
 			d.tree, err = copyTree(ctx, d.nodes[0].dir, source)
 		}

@@ -31,7 +31,7 @@ func TestCompareFoldersSeesEveryDifference(t *testing.T) {
 	}
 	root := t.TempDir()
 	a := filepath.Join(root, "a")
-	if _, err := generateTree(t.Context(), a); err != nil {
+	if _, err := generateTree(t.Context(), a, generatedFiles); err != nil {
 		t.Fatal(err)
 	}
 	for i := 2; i < 40; i++ { // a small part of it is enough

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"resonate/cmd/resonate/internal/display"
@@ -17,6 +18,18 @@ import (
 
 // generatedFiles is the size of the generated tree, which is used if Go is not installed.
 const generatedFiles = 3000
+
+// windowsFiles is the size of the tree on Windows. The demo is a quick check of the machine there, and each file is
+// flushed by itself, and read by the virus scanner.
+const windowsFiles = 300
+
+// chooseTree returns the directory to copy, or "" and the number of files to generate.
+func chooseTree(ctx context.Context) (source string, files int) {
+	if runtime.GOOS == "windows" {
+		return "", windowsFiles
+	}
+	return goSources(ctx), generatedFiles
+}
 
 // editable bounds the size of the files that the demo edits.
 const editable = 256 << 10
@@ -86,14 +99,14 @@ func copyFile(dst, src string, info fs.FileInfo) error {
 }
 
 // generateTree writes a tree that resembles source code: many small files, some large ones, a few levels deep.
-func generateTree(ctx context.Context, dir string) (demoTree, error) {
+func generateTree(ctx context.Context, dir string, files int) (demoTree, error) {
 	random := rand.New(rand.NewPCG(1, 2))
-	p := demoTree{files: generatedFiles}
-	for i := range generatedFiles {
+	p, parts := demoTree{files: files}, files/75
+	for i := range files {
 		if ctx.Err() != nil {
 			return demoTree{}, ctx.Err()
 		}
-		rel := filepath.Join(fmt.Sprintf("part%02d", i%40), fmt.Sprintf("section%d", i%7), fmt.Sprintf("file%04d.txt", i))
+		rel := filepath.Join(fmt.Sprintf("part%02d", i%parts), fmt.Sprintf("section%d", i%7), fmt.Sprintf("file%04d.txt", i))
 		if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, rel)), 0o755); err != nil {
 			return demoTree{}, fmt.Errorf("generate the tree: %w", err)
 		}
