@@ -42,6 +42,7 @@ type round struct {
 	killed     bool           // a daemon was killed, and may not know which version its user saw
 	disturbed  bool           // there was a mishap
 	copied     bool           // a node has begun with a copy, so it tells of each path as if its user had just made it
+	rolledBack bool           // the store has gone back to a snapshot
 	table      quorum.TableID // of the last explicit lock
 	claims     []*deed        // the explicit locks
 	restored   []*node        // they have gone back to a backup
@@ -282,8 +283,16 @@ func (l *ledger) doubtRound(n *node) {
 func (l *ledger) noteRestored(n *node) {
 	l.restored = append(l.restored, n)
 	remembers := func(n *node) bool { return !n.lazy && !slices.Contains(l.restored, n) }
-	if l.copied || len(l.agreed) > 0 && !slices.ContainsFunc(l.agreed, remembers) {
+	if l.copied || l.rolledBack || len(l.agreed) > 0 && !slices.ContainsFunc(l.agreed, remembers) {
 		l.doubtAll(n)
+	}
+}
+
+// noteRollback is for a store that has gone back. If a node has too, the two show each other the same old state, and
+// nothing can tell it from the present. Files that were deleted since may come back.
+func (l *ledger) noteRollback() {
+	if l.rolledBack = true; len(l.restored) > 0 {
+		l.doubtAll(l.restored[0])
 	}
 }
 

@@ -137,6 +137,7 @@ func (b *bucket) do(s step) {
 	case "rollback":
 		if b.snapshot != nil {
 			b.objects.Restore(*b.snapshot)
+			b.c.ledger.noteRollback()
 		}
 	case "lose":
 		b.each(s, b.objects.Lose)

@@ -71,6 +71,7 @@ func (s *Store) playHead(ctx context.Context, v *view) error {
 				}
 			}
 		} else if !errors.Is(err, errOvertaken) {
+			s.caughtUp = s.caughtUp || applied && p.seen != nil
 			v.outcome = outcome{tried: err == nil, applied: applied, missing: p.missing, example: p.example, gains: s.index.gains}
 			return err
 		}
@@ -114,12 +115,16 @@ func (s *Store) prepare(ctx context.Context, v *view) (*play, error) {
 	p.add(root.Members, root.Horizon)
 	if p.shown = p.isCurrent(v.head) && (!s.o.SendOnly || v == s.own()); p.shown {
 		p.tree, p.feeds = &v.tree, s.wantsAll(ctx)
-		if p.leaveOut(); p.missing == 0 {
+		if p.leaveOut(); p.missing == 0 && (v != s.own() || s.trustsOwn()) {
 			p.seen = seen(v.head)
 		}
 	}
 	return p, nil
 }
+
+// trustsOwn reports whether this machine's head may show the replica that it has all of its own changes. After a start
+// the machine may have been restored from a backup, and a head that the store has lost may be the only one to show it.
+func (s *Store) trustsOwn() bool { return s.caughtUp || len(s.broken)+len(s.older()) == 0 }
 
 // wantsAll reports whether this machine stores every file, so that none is downloaded in vain.
 func (s *Store) wantsAll(ctx context.Context) bool {

@@ -42,9 +42,10 @@ type Store struct {
 	heads
 	index index
 	writing
-	retryAt time.Time // when the next round tries again what has failed
-	waiting int       // paths that waited for a content in the last round
-	failure error     // of the last round
+	caughtUp bool      // the replica has applied a whole head since the start
+	retryAt  time.Time // when the next round tries again what has failed
+	waiting  int       // paths that waited for a content in the last round
+	failure  error     // of the last round
 
 	mu     sync.Mutex
 	status Status
