@@ -85,16 +85,16 @@ func TestRandomClusters(t *testing.T) {
 	if os.Getenv(workerVariable) != "" {
 		serveOrders(t)
 	}
-	if s := searchSeeds(t, nil); s.runs >= 100 && s.timed < s.runs/4 && !*simLazy {
+	if s := searchSeeds(t, nil, *simRuns); s.runs >= 100 && s.timed < s.runs/4 && !*simLazy {
 		t.Errorf("%d of %d runs have a change without a fault before it: too few for the rule of time", s.timed, s.runs)
 	}
 }
 
-// searchSeeds runs the search that the flags describe.
-func searchSeeds(t *testing.T, draw drawer) *search {
+// searchSeeds runs so many seeds, or as the other flags say.
+func searchSeeds(t *testing.T, draw drawer, runs uint64) *search {
 	begun := time.Now()
 	s := &search{next: *simSeed, draw: draw, more: func(s *search) bool {
-		return s.faults < *simFaults && (*simTime == 0 && s.runs < *simRuns || time.Since(begun) < *simTime)
+		return s.faults < *simFaults && (*simTime == 0 && s.runs < runs || time.Since(begun) < *simTime)
 	}}
 	var workers sync.WaitGroup
 	var spent atomic.Int64

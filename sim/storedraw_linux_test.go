@@ -1,13 +1,22 @@
 package sim
 
 import (
+	"flag"
 	"slices"
 	"strings"
 	"testing"
 )
 
 // TestRandomStores is TestRandomClusters for nodes that sync through an encrypted store.
-func TestRandomStores(t *testing.T) { searchSeeds(t, drawStore) }
+func TestRandomStores(t *testing.T) {
+	runs := uint64(15) // they take longer
+	flag.Visit(func(f *flag.Flag) {
+		if f.Name == "sim-runs" {
+			runs = *simRuns
+		}
+	})
+	searchSeeds(t, drawStore, runs)
+}
 
 var (
 	storeMishaps = []string{"fail", "away", "hang", "lose", "lose", "alter", "cut", "rollback", "rollback"}

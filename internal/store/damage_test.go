@@ -85,6 +85,9 @@ func TestContentThatIsLostForGood(t *testing.T) {
 	w.objects.Lose(lost)
 	b := w.join("b", "new=four")
 	b.reports(`lacks the content of the file "lost"`)
+	if root, _, err := b.replica.Export(t.Context(), nil); err != nil || root.Members[0].Seen.Of(a.replica.Node()) != 0 {
+		t.Errorf("b claims to have seen changes that it lacks: %v, %v", root, err)
+	}
 	w.join("c").has("kept=two", "later=three", "new=four")
 }
 
