@@ -10,6 +10,7 @@ import (
 	"resonate/control"
 	"resonate/internal/sleep"
 	"resonate/node/internal/pass"
+	"resonate/replica"
 )
 
 const (
@@ -112,6 +113,9 @@ func (f presentPeers) Status(ctx context.Context) (control.Status, error) {
 func (n *Node) storeResult(ctx context.Context, begun time.Time, failure error) control.PeerSync {
 	s := cmp.Or(n.store.Status(), new(control.Store))
 	result := control.PeerSync{Name: StoreName, Address: s.Address, InSync: failure == nil}
+	if n.o.Folder.Mode == replica.Send {
+		result.Name += " (upload only)"
+	}
 	if failure != nil && ctx.Err() != nil {
 		result.Cause = errStoreBehind.Error()
 	} else if failure != nil {

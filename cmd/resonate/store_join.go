@@ -109,10 +109,16 @@ func (b *beginning) report(done string, err error) error {
 		err = failure.New(done+" the store, but the folder is not in sync with it", err, "go on with: resonate sync "+display.ShellWord(b.dir))
 		return failure.Exit{Code: exitTimeout, Err: err}
 	}
-	fmt.Fprintf(b.Err, "%s the store at %s; in sync with it: %s, %s\n", done, display.Name(b.access.Address),
+	state, start := "in sync with it", startAdvice(b.dir)
+	if b.status.Mode != "both" {
+		state, start = "synced one way", start+" -mode "+b.status.Mode
+	} else if n := len(b.status.Problems) + b.status.ProblemsMore; n > 0 {
+		state = "synced, except for " + display.Count(n, "path", "paths")
+	}
+	fmt.Fprintf(b.Err, "%s the store at %s; %s: %s, %s\n", done, display.Name(b.access.Address), state,
 		display.Count(b.status.Files, "file", "files"), display.Bytes(b.status.Bytes))
 	if b.status.Temporary {
-		fmt.Fprintf(b.Err, "To keep syncing in the background: %s\n", startAdvice(b.dir))
+		fmt.Fprintf(b.Err, "To keep syncing in the background: %s\n", start)
 	}
 	return nil
 }
