@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"resonate/beneath"
 	"resonate/locking"
 )
 
@@ -24,8 +23,9 @@ func (n *node) hardLink(p, q string) {
 func (n *node) identities() string {
 	names := map[uint64][]string{}
 	for p := range n.tree() {
-		if info, err := beneath.LstatPath(n.path(p)); err == nil && info.Kind == beneath.File {
-			names[info.Inode] = append(names[info.Inode], p)
+		if info, err := os.Lstat(n.path(p)); err == nil && info.Mode().IsRegular() {
+			inode := inodeIn(n.t, info)
+			names[inode] = append(names[inode], p)
 		}
 	}
 	var out []string

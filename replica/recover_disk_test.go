@@ -1,21 +1,16 @@
 package replica
 
 import (
+	"os"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
-
-	"resonate/beneath"
 )
 
 func inodeOf(t testing.TB, full string) uint64 {
 	t.Helper()
-	info, err := beneath.LstatPath(full)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return info.Inode
+	return inodeIn(t, lstat(t, full))
 }
 
 // TestDiskThatHasLostWrites has a sync fail once. That the next succeeds says nothing of what was written before: it is
@@ -73,7 +68,7 @@ func TestDiskThatHasLostWrites(t *testing.T) {
 			}
 			until(t, "what was lost is written again", func() bool {
 				for _, p := range []string{"lost", "long", "own"} { // an emulated swap leaves the name absent for a moment
-					if info, err := beneath.LstatPath(a.path(p)); err != nil || info.Inode == inodes[p] {
+					if fi, err := os.Lstat(a.path(p)); err != nil || inodeIn(t, fi) == inodes[p] {
 						return false
 					}
 				}

@@ -10,6 +10,8 @@ import (
 
 func mkfifo(_ testing.TB, path string) error { return syscall.Mkfifo(path, 0o600) }
 
+func inodeIn(_ testing.TB, info os.FileInfo) uint64 { return uint64(info.Sys().(*syscall.Stat_t).Ino) }
+
 // asUser returns the attributes of a process that runs with an ID as its user and group.
 func asUser(_ testing.TB, id uint32) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: id, Gid: id}}
