@@ -344,7 +344,7 @@ var imports = map[string][]string{
 	"internal/macattr":  nil,
 	"internal/errkind":  nil,
 	"internal/flock":    nil,
-	"internal/private":  nil,
+	"internal/private":  {"durable"},
 	"internal/userdirs": nil,
 	"internal/sockopt":  nil,
 	"internal/process":  nil,

@@ -242,7 +242,10 @@ func portOf(e *sshconn.Endpoint) int {
 
 // machineAddresses returns this machine's addresses, except link-local ones.
 func machineAddresses() []net.IP {
-	all, _ := net.InterfaceAddrs() // on failure, none is announced
+	all, err := net.InterfaceAddrs()
+	if err != nil { // as under Wine
+		return []net.IP{net.IPv4(127, 0, 0, 1)}
+	}
 	var out []net.IP
 	for _, a := range all {
 		if ip, ok := a.(*net.IPNet); ok && (ip.IP.IsGlobalUnicast() || ip.IP.IsLoopback()) {

@@ -54,7 +54,7 @@ func publishLines(path string, lines []string) error {
 	if len(lines) > 0 {
 		return durable.ReplaceFile(path, []byte(strings.Join(append([]string{thisMachine()}, lines...), "\n")+"\n"))
 	}
-	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+	if err := durable.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -4,11 +4,11 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/server"
+	"resonate/internal/private"
 	"resonate/node"
 	"resonate/service"
 )
@@ -52,7 +52,7 @@ func runWitness(ctx context.Context, s *config.Settings, operands []string, c *c
 		return err
 	}
 	s.Witness, s.Dir = true, filepath.Join(h.WitnessDir(), s.Port.String())
-	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
+	if err := private.MkdirAll(s.Dir); err != nil {
 		return fmt.Errorf("create the witness's state: %w", err)
 	}
 	f, err := server.Open("", s, server.Daemon, c.Env)

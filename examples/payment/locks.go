@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 )
 
@@ -29,6 +30,9 @@ func newNode(where, tokenFile string) (*node, error) {
 			return nil, fmt.Errorf("read the token for %s: %w", where, err)
 		}
 		return &node{base: strings.TrimSuffix(where, "/"), auth: "Bearer " + strings.TrimSpace(string(token))}, nil
+	}
+	if runtime.GOOS == "windows" {
+		return nil, fmt.Errorf("reach the daemon of %s: Windows has no Unix socket: start it with -http, and give its http:// address", where)
 	}
 	socket, err := os.ReadFile(filepath.Join(where, ".resonate", "control"))
 	if err != nil {

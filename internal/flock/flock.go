@@ -1,5 +1,5 @@
-// Package flock takes exclusive locks on files and directories. A lock excludes other processes, and other opens in this
-// one. It ends when its file is closed or the process exits, and never keeps anybody from reading or writing.
+// Package flock takes exclusive locks on files and directories. A lock excludes other processes, and other opens in
+// this one. It ends when its file is closed or the process exits, and never blocks reading or writing.
 package flock
 
 import (

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
+	"resonate/durable"
 	"resonate/internal/errkind"
 )
 
@@ -58,11 +59,15 @@ func long(path string) string {
 	return `\\?\` + abs
 }
 
-// withACL calls do with the name of path, and an ACL for the user alone.
+// withACL calls do with the name of path, and an ACL for the user alone. The state of a carried folder gets none,
+// because the same person is another user on the next machine.
 func withACL(op, path, flags string, do func(*uint16, *windows.SecurityAttributes) error) error {
 	acl, err := userAlone(flags)
 	if err != nil {
 		return err
+	}
+	if durable.IsCarried(path) {
+		acl = nil
 	}
 	name, err := windows.UTF16PtrFromString(long(path))
 	if err == nil {
@@ -107,6 +112,9 @@ func create(path string) (f *os.File, err error) {
 // ensure sets the ACL. It does not read it, because Wine reports another one than was set.
 func ensure(path string, _, _ fs.FileMode) error {
 	err := withACL("restrict", path, forFile, func(name *uint16, acl *windows.SecurityAttributes) error {
+		if acl == nil {
+			return nil
+		}
 		h, err := windows.CreateFile(name, windows.READ_CONTROL|windows.WRITE_DAC, shareAll, nil, windows.OPEN_EXISTING, 0, 0)
 		if err != nil {
 			return err

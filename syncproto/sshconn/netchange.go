@@ -52,6 +52,9 @@ func (now netState) lost(addr net.Addr) bool {
 	if !ok || tcp.IP.IsLoopback() { // all loopback addresses are local, but only one is listed
 		return false
 	}
+	if len(now.addrs) == 0 { // the system does not list them
+		return false
+	}
 	for a := range now.addrs {
 		if ip, _, err := net.ParseCIDR(a); err == nil && ip.Equal(tcp.IP) {
 			return false

@@ -45,11 +45,15 @@ func TestNewsOfSurroundings(t *testing.T) {
 
 func TestLookAround(t *testing.T) {
 	s := readNetState()
-	if len(s.addrs) == 0 || s.awake <= 0 || s.up+time.Second < s.awake {
+	_, err := net.InterfaceAddrs() // fails under Wine
+	if len(s.addrs) == 0 && err == nil || s.awake <= 0 || s.up+time.Second < s.awake {
 		t.Errorf("got %d addresses, up %v, awake %v", len(s.addrs), s.up, s.awake)
 	}
 	if news := readNetState().changeSince(s); news != "" {
 		t.Errorf("at once after: got %q", news)
+	}
+	if (netState{}).lost(&net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)}) {
+		t.Error("an address counts as lost although none could be listed")
 	}
 }
 

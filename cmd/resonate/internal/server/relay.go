@@ -18,6 +18,7 @@ import (
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/terminal"
 	"resonate/internal/relay"
+	"resonate/internal/sockopt"
 	"resonate/service"
 )
 
@@ -39,7 +40,7 @@ func RunRelay(ctx context.Context, s RelaySettings, manager *service.Manager, c 
 	if err != nil {
 		return err
 	}
-	ln, err := (&net.ListenConfig{KeepAlive: -time.Second}).Listen(ctx, "tcp", s.Listen)
+	ln, err := sockopt.Listen(net.ListenConfig{KeepAlive: -time.Second}, "tcp", s.Listen)
 	if err != nil {
 		return failure.New("", err, "choose another address or port with -listen")
 	}
@@ -51,7 +52,7 @@ func RunRelay(ctx context.Context, s RelaySettings, manager *service.Manager, c 
 	server := relay.NewServer(keys, s.Limits, log)
 	parts, ctx := errgroup.WithContext(ctx)
 	if s.Metrics != "" {
-		metrics, err := net.Listen("tcp", s.Metrics)
+		metrics, err := sockopt.Listen(net.ListenConfig{}, "tcp", s.Metrics)
 		if err != nil {
 			return failure.New("", err, "choose another address or port with -metrics")
 		}
