@@ -1,6 +1,6 @@
-// Package service runs the daemon from each login on: by systemd's units, by a launchd agent on macOS, and by a start-up
-// entry with a supervisor on Windows. It also sends the notifications of sd_notify(3). The daemon must report itself
-// ready and alive only while it answers commands.
+// Package service runs the daemon from each login on: by systemd's units, by a launchd agent on macOS, and by a
+// start-up entry with a supervisor on Windows. It also sends the notifications of sd_notify(3). The daemon must report
+// itself ready and alive only while it answers commands.
 package service
 
 import (
