@@ -8,7 +8,8 @@ import (
 	"resonate/merkle"
 )
 
-// parallelPacks is how many packs are sealed and uploaded while the next one is filled.
+// parallelPacks is how many packs are sealed and uploaded while the next one is filled, and how many are
+// downloaded at once. Each takes about 24 MiB of memory.
 const parallelPacks = 2
 
 // A packer puts blocks into packs, and uploads these. They become loose packs.

@@ -23,9 +23,10 @@ const maxFetched = 96
 
 // A source serves the contents in the store to the replica, during one play. It is safe for concurrent use.
 type source struct {
-	ctx  context.Context
-	s    *Store
-	fail func(error) // ends the play
+	ctx   context.Context
+	s     *Store
+	fail  func(error)   // ends the play
+	slots chan struct{} // has a value for each pack in memory
 
 	mu      sync.Mutex
 	fetched []*fetchedPack // the last used one last
@@ -40,7 +41,7 @@ type fetchedPack struct {
 }
 
 func newSource(ctx context.Context, s *Store, fail func(error)) *source {
-	return &source{ctx: ctx, s: s, fail: fail}
+	return &source{ctx: ctx, s: s, fail: fail, slots: make(chan struct{}, parallelPacks)}
 }
 
 // List implements syncproto.Source.
@@ -151,6 +152,8 @@ func (src *source) use(name format.Name) (f *fetchedPack, isNew bool) {
 // download fills f, or ends the play.
 func (src *source) download(f *fetchedPack, p *pack) {
 	defer close(f.ready)
+	src.slots <- struct{}{}
+	defer func() { <-src.slots }()
 	blocks, err := src.get(p)
 	if err != nil {
 		src.fail(err)
