@@ -8,8 +8,8 @@ import (
 	"resonate/merkle"
 )
 
-// parallelPacks is how many packs are sealed and uploaded while the next one is filled, and how many are
-// downloaded at once. Each takes about 24 MiB of memory.
+// parallelPacks is how many packs are uploaded at once, or downloaded. One is sealed at a time, while the next one is
+// filled. More would cost much memory.
 const parallelPacks = 2
 
 // A packer puts blocks into packs, and uploads these. They become loose packs.
@@ -17,6 +17,7 @@ type packer struct {
 	ctx     context.Context
 	s       *Store
 	filling *format.Pack
+	spare   chan *format.Pack    // the other buffer, unless it is being sealed
 	added   map[merkle.Hash]bool // keys
 	results chan uploaded
 	running int
@@ -25,13 +26,17 @@ type packer struct {
 
 // uploaded is the result of uploading a pack.
 type uploaded struct {
-	buffer *format.Pack
-	pack   *pack
-	err    error
+	pack *pack
+	err  error
 }
 
 func (s *Store) newPacker(ctx context.Context) *packer {
-	return &packer{ctx: ctx, s: s, filling: new(format.Pack), added: make(map[merkle.Hash]bool), results: make(chan uploaded)}
+	p := &packer{
+		ctx: ctx, s: s, filling: new(format.Pack), spare: make(chan *format.Pack, 1), added: make(map[merkle.Hash]bool),
+		results: make(chan uploaded),
+	}
+	p.spare <- new(format.Pack)
+	return p
 }
 
 // add adds a block. It waits while too many packs are being uploaded, and fails if one has failed.
@@ -46,34 +51,35 @@ func (p *packer) add(b merkle.Block, data []byte) error {
 
 // send starts the upload of the pack that is being filled.
 func (p *packer) send() {
-	full, next := p.filling, new(format.Pack)
 	if p.running == parallelPacks {
-		next = p.receive()
+		p.receive()
 	}
-	if p.filling = next; p.err == nil {
+	if p.err == nil {
 		_, _, p.err = p.s.o.Replica.Export(p.ctx, nil) // it fails if the user has paused the node
 	}
 	if p.err == nil {
 		p.err = p.s.findKey(p.ctx)
 	}
-	if p.err == nil {
-		p.running++
-		go func() {
-			stored, err := p.s.putPack(p.ctx, full)
-			p.results <- uploaded{full, stored, err}
-		}()
+	if p.err != nil {
+		p.filling.Reset()
+		return
 	}
+	full := p.filling
+	p.filling = <-p.spare
+	p.running++
+	go func() {
+		stored, err := p.put(full)
+		p.results <- uploaded{stored, err}
+	}()
 }
 
-// receive waits for the end of an upload, and returns its empty buffer.
-func (p *packer) receive() *format.Pack {
+// receive waits for the end of an upload.
+func (p *packer) receive() {
 	r := <-p.results
 	p.running--
 	if p.err = cmp.Or(p.err, r.err); r.err == nil {
 		p.s.local.loose[r.pack.name.ID] = r.pack
 	}
-	r.buffer.Reset()
-	return r.buffer
 }
 
 // close uploads the rest, and waits for all uploads. It must be called.
@@ -88,17 +94,18 @@ func (p *packer) close() error {
 	return p.err
 }
 
-// putPack uploads a pack, and notes it on disk. Any goroutine may call it.
-func (s *Store) putPack(ctx context.Context, blocks *format.Pack) (*pack, error) {
-	name := format.PackName(s.self, format.NewID())
-	sealed, err := s.o.Keys.SealPack(name, blocks)
-	if err != nil {
+// put seals a pack, uploads it, and notes it on disk. It has a goroutine of its own.
+func (p *packer) put(full *format.Pack) (*pack, error) {
+	s, name := p.s, format.PackName(p.s.self, format.NewID())
+	sealed, err := s.o.Keys.SealPack(name, full)
+	stored := &pack{name, int64(len(sealed)), full.Blocks()}
+	full.Reset()
+	if p.spare <- full; err != nil {
 		return nil, err
 	}
-	p := &pack{name, int64(len(sealed)), blocks.Blocks()}
-	if err := s.o.Backend.Put(ctx, name.String(), sealed); err != nil {
+	if err := s.o.Backend.Put(p.ctx, name.String(), sealed); err != nil {
 		return nil, err
 	}
-	s.advance(p.blocks.Size())
-	return p, s.local.noteLoose(p)
+	s.advance(stored.blocks.Size())
+	return stored, s.local.noteLoose(stored)
 }
