@@ -182,3 +182,21 @@ func TestPeek(t *testing.T) {
 		t.Errorf("Peek: %v", err)
 	}
 }
+
+// With polls this short, the upload stops for a head after each pack.
+func TestLongUploadIsDividedAmongHeads(t *testing.T) {
+	w := newWorld(t)
+	a := w.machine("a")
+	a.poll = time.Millisecond
+	files := []string{noise("large", 1, 2*format.MaxPack+2<<20), "small=one"}
+	a.write(files...)
+	a.start()
+	a.sync()
+	a.stop()
+	calls := a.takeCalls()
+	t.Logf("%d heads", count(calls, memory.Put, "heads"))
+	if s := a.Status(); !s.Uploaded || s.Waiting.Files > 0 || w.objects.Size() > 20<<20 {
+		t.Errorf("the store has %d bytes, and the status is %+v", w.objects.Size(), s)
+	}
+	w.join("b").has(files...)
+}
