@@ -7,16 +7,8 @@
 // can deadlock.
 package foldtest
 
-import (
-	"golang.org/x/text/cases"
-	"golang.org/x/text/unicode/norm"
-)
-
 // Options say how names are taken.
 type Options struct {
 	Refuse   string // names with any of these characters cannot be made (EINVAL)
 	Numbered bool   // a file has another inode number under each spelling of its name
 }
-
-// key is what two names have in common that the file system takes for one.
-func key(name string) string { return norm.NFD.String(cases.Fold().String(norm.NFD.String(name))) }
