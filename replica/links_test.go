@@ -91,20 +91,6 @@ func TestModeOfALinkAfterAKill(t *testing.T) {
 	}
 }
 
-// stays checks that an event at p, and a scan, are no change.
-func (n *node) stays(p string) {
-	n.t.Helper()
-	before := n.entry(p)
-	n.inLoop(func(r *Replica) {
-		r.scanPath(p, false)
-		r.scanPath(p, true)
-	})
-	settled(n.t, n)
-	if after := n.entry(p); after.Hash() != before.Hash() {
-		n.t.Errorf("%s: a look at %s was a change: %+v became %+v", n.name, p, before, after)
-	}
-}
-
 // TestLastNameIsKept has a user take away all names of a file of which another was just made here, and is not needed:
 // nobody but that name has the content any more.
 func TestLastNameIsKept(t *testing.T) {

@@ -435,12 +435,6 @@ func (b *logBuffer) Write(p []byte) (int, error) {
 	return b.buf.Write(p)
 }
 
-func (b *logBuffer) reset() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.buf.Reset()
-}
-
 func (b *logBuffer) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()

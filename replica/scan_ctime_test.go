@@ -12,13 +12,6 @@ import (
 	"resonate/watcher"
 )
 
-// filesRead returns how many files a node has read since it was started.
-func (n *node) filesRead() (files int) {
-	n.t.Helper()
-	n.inLoop(func(r *Replica) { files = r.filesRead })
-	return files
-}
-
 // comparedAll has a node compare its whole folder, and waits until all that this has led to is done.
 func (n *node) comparedAll() {
 	n.t.Helper()
