@@ -275,5 +275,6 @@ func (s *Manager) AskAgain(path string) {
 // wasDeleted reports whether a peer lacks e because every member has seen its deletion.
 func (s *Manager) wasDeleted(p *Peer, path string, e *merkle.Entry) bool {
 	horizon := s.catalog.Horizon()
-	return reconcile.Forgotten(path, e, p.seenAtDiff, p.Seen, horizon) && reconcile.Counted(e, p.Reported(s.self), horizon)
+	counted := reconcile.Counted(e, p.Reported(s.self), horizon) || s.cameFromStore(p, e)
+	return counted && reconcile.Forgotten(path, e, p.seenAtDiff, p.Seen, horizon)
 }

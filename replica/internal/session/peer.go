@@ -82,6 +82,7 @@ type Peer struct {
 	askedAt           time.Time     // when the last of them were
 	diffed            diffKey       // of the last comparison
 	seenAtDiff        merkle.Vector // what this node had seen when that began
+	seenEarlier       merkle.Vector // what the peer was known to have seen before this session
 
 	oneWay
 	audiences
@@ -301,6 +302,7 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 		s.SendRoot(p)
 	}
 	s.membersChanged()
+	p.seenEarlier = s.members[p.ID]
 	s.learn(h.Members, h.Horizon, p)
 	if p.Root != s.tree.Root().State && !s.leavesToOthers(p) {
 		s.StartDiff(p)

@@ -16,6 +16,13 @@ func (s *Manager) CaughtUp(p *Peer) bool {
 	return (p.WasEqual || p.caughtUp == p.Root) && s.catalog.SeenDurably().Covers(p.Seen)
 }
 
+// cameFromStore reports whether p is a store that had e in an earlier session. The horizon has then waited for e's
+// deletion to reach the store, even if the members did not know this node: it may have joined while the store was
+// read-only, or showed an old state.
+func (s *Manager) cameFromStore(p *Peer, e *merkle.Entry) bool {
+	return s.IsStore(p.ID) && p.seenEarlier.Covers(e.Version.Vector)
+}
+
 // ErrWithheld reports that the tree has a version that must not leave this node yet.
 var ErrWithheld = errors.New("a change waits for the outcome of its lock")
 
