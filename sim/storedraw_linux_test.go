@@ -112,6 +112,10 @@ func (a *storeAuthor) round() {
 	}
 	if len(a.nodes) < 4 && a.oneIn(10) && a.allows("join") {
 		a.join()
+		if a.turns { // it reads the store before the others can repair it
+			a.turn(a.on)
+		}
+		a.visit(a.on)
 	}
 	a.say("agree")
 	a.on = a.nodes[len(a.nodes)-1]
