@@ -38,7 +38,7 @@ sftp://USER@HOST/PATH or s3://HOST/BUCKET/PREFIX. S3 keys are asked for, or read
 
 "create" shows a recovery phrase once, asks for it back, and uploads the folder. "join" asks for that phrase, or reads it from
 standard input. If the folder has files, it shows how they differ, and asks before it merges them. Join again to change the
-address or the keys. Flags of the daemon apply only to this first sync.
+address or the keys. Flags of the daemon, such as -mode, are kept for later syncs.
 
 "check" reads and verifies every object, and deletes unused ones. "resume" keeps a store that has stopped because a machine was removed. "remove" ends
 the use of the store on all machines, for good; its objects are not deleted.`,
@@ -59,6 +59,7 @@ type storing struct {
 	flags  *config.Settings
 	yes    bool
 	folder *server.Folder
+	state  string // the state directory of the last temporary node; "" if a daemon has done the work
 }
 
 func (s *storing) run(ctx context.Context, operands []string) error {
@@ -105,6 +106,7 @@ func (s *storing) withNode(ctx context.Context, hasLine bool, do func(*control.C
 		return do(client)
 	}
 	return s.folder.Use(ctx, s.console, shown, func(_ context.Context, n *node.Node) error {
+		s.state = n.Replica().State()
 		client, err := control.Dial(ctx, n.Replica().SocketPath()) // the folder may not name it yet
 		if err != nil {
 			return err

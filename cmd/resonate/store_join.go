@@ -90,7 +90,11 @@ func (b *beginning) step(ctx context.Context, do func(*control.Client) error) er
 
 // sync makes the first rounds with a store that the node has just joined.
 func (b *beginning) sync(ctx context.Context, client *control.Client) (err error) {
-	b.joined = true
+	if b.joined = true; b.state != "" {
+		if err := b.folder.RememberAsJoined(b.state); err != nil {
+			return fmt.Errorf("store the flags: %w", err)
+		}
+	}
 	if err = client.SyncStore(ctx); err == nil {
 		b.status, err = client.Status(ctx)
 	}
@@ -109,16 +113,16 @@ func (b *beginning) report(done string, err error) error {
 		err = failure.New(done+" the store, but the folder is not in sync with it", err, "go on with: resonate sync "+display.ShellWord(b.dir))
 		return failure.Exit{Code: exitTimeout, Err: err}
 	}
-	state, start := "in sync with it", startAdvice(b.dir)
+	state := "in sync with it"
 	if b.status.Mode != "both" {
-		state, start = "synced one way", start+" -mode "+b.status.Mode
+		state = "synced one way"
 	} else if n := len(b.status.Problems) + b.status.ProblemsMore; n > 0 {
 		state = "synced, except for " + display.Count(n, "path", "paths")
 	}
 	fmt.Fprintf(b.Err, "%s the store at %s; %s: %s, %s\n", done, display.Name(b.access.Address), state,
 		display.Count(b.status.Files, "file", "files"), display.Bytes(b.status.Bytes))
 	if b.status.Temporary {
-		fmt.Fprintf(b.Err, "To keep syncing in the background: %s\n", start)
+		fmt.Fprintf(b.Err, "To keep syncing in the background: %s\n", startAdvice(b.dir))
 	}
 	return nil
 }

@@ -192,11 +192,11 @@ func (m *Manager) startDetached(ctx context.Context, logPath string, answers fun
 // rootOf returns the root directory above path. A daemon works there, so that it keeps no other directory in use.
 func rootOf(path string) string { return filepath.VolumeName(path) + string(filepath.Separator) }
 
-// notInherited reports whether a variable of this process would override a daemon's configuration, or connect it to
-// this process's service manager.
+// notInherited reports whether a variable of this process would override a daemon's configuration, connect it to
+// this process's service manager, or leave the keys of a store in its environment.
 func notInherited(variable string) bool {
 	name, _, _ := strings.Cut(variable, "=")
-	return name == "NOTIFY_SOCKET" || config.IsVariable(name)
+	return name == "NOTIFY_SOCKET" || config.IsVariable(name) || strings.HasPrefix(name, "RESONATE_S3_")
 }
 
 // awaitStart waits until the daemon that cmd has started answers. If it exits first, the error comes from its log.

@@ -168,6 +168,16 @@ func (f *Folder) remember(state string) error {
 	return config.RecordLogin(state)
 }
 
+// RememberAsJoined adds the flags of a temporary node to the record, as join does. state is the node's state directory.
+func (f *Folder) RememberAsJoined(state string) (err error) {
+	joined := *f
+	joined.role = Pairing
+	if joined.Settings, joined.record, err = joined.resolve(f.source); err != nil {
+		return err
+	}
+	return joined.remember(state)
+}
+
 // FirstWarning returns what the user should know before the folder top first meets a peer, or "".
 func FirstWarning(top string) string {
 	text, _ := os.ReadFile(filepath.Join(top, folder.MarkerPath)) // a new folder has none
