@@ -2,9 +2,12 @@ package replica
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"time"
 
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica/internal/session"
 	"resonate/syncproto"
 )
@@ -57,7 +60,23 @@ func (r *Replica) AwaitCaughtUp(ctx context.Context, id merkle.NodeID) (caughtUp
 	err = r.loop.Await(ctx, func() bool {
 		p := r.peers[id]
 		caughtUp = p != nil && r.sessions.CaughtUp(p) && !r.busy(unsettled)
-		return p == nil || caughtUp || time.Since(p.Since) > time.Second && r.stuck() && !r.busy(flowing)
+		return p == nil || caughtUp || time.Since(p.Since) > time.Second && (r.stuck() && !r.busy(flowing) || r.awaitsUser())
 	})
 	return caughtUp, err
+}
+
+// awaitsUser reports whether versions have arrived at held paths, and all other work is done or waits for them.
+func (r *Replica) awaitsUser() bool {
+	if r.busy(scanning|comparing|reconcile.Hashing|reconcile.Publishing) || time.Since(r.sessions.LastChange) < time.Second {
+		return false
+	}
+	held := r.paths.sorted(onHold)
+	waits := false
+	for p := range r.pending(reconcile.Receiving, nil) {
+		if !slices.ContainsFunc(held, func(path string) bool { return path == p.path || strings.HasPrefix(path, p.path+"/") }) {
+			return false
+		}
+		waits = true
+	}
+	return waits
 }
