@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,12 +107,15 @@ func (n *Node) removedMembers(k *machine.Known) []members.Member {
 // runMesh connects to the peers, but first forgets the machines that were removed while this node was stopped. A peer
 // could otherwise pass on the admissions that a thief has signed since, and the forget would confirm them.
 func (n *Node) runMesh(ctx context.Context) error {
-	for _, m := range n.removedMembers(n.learnMachines()) {
-		err := n.sign(ctx, func(set *members.Set) (bool, error) { return set.Forget(m.ID, time.Now()) })
+	known := n.learnMachines()
+	for _, m := range n.removedMembers(known) {
+		at := cmp.Or(known.Of(m.ID.String()).Removed, time.Now()) // what it has uploaded to a store since does not count
+		err := n.sign(ctx, func(set *members.Set) (bool, error) { return set.Forget(m.ID, at) })
 		if n.logRemoval(ctx, m, err); err != nil && ctx.Err() == nil && !errors.Is(err, members.ErrForgotten) {
 			return fmt.Errorf("forget %s, whose machine was removed: %w", nameOf(m), err)
 		}
 	}
+	n.store.Ready()
 	return n.mesh.Load().Run(ctx)
 }
 

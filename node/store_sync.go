@@ -10,6 +10,7 @@ import (
 	"resonate/control"
 	"resonate/internal/sleep"
 	"resonate/node/internal/pass"
+	"resonate/node/internal/storeclient"
 	"resonate/replica"
 )
 
@@ -32,18 +33,20 @@ func (n *Node) SyncStore(ctx context.Context) error {
 	publishing, cancel := context.WithTimeout(ctx, publishTime)
 	defer cancel()
 	unpublished := f.Publish(publishing)
-	if err := n.store.Sync(ctx); err != nil {
-		return err
+	failure := n.store.Sync(ctx)
+	if failure == nil {
+		_ = n.replica.AwaitBases(ctx) // the node may exit next; a missing base only turns a merge into a conflict copy
 	}
-	_ = n.replica.AwaitBases(ctx) // the node may exit next; a missing base only turns a merge into a conflict copy
 	status, err := n.replica.Status(ctx)
 	switch {
-	case err != nil:
-		return err
+	case failure != nil && !errors.Is(failure, storeclient.ErrNotApplied), err != nil:
+		return cmp.Or(failure, err)
 	case status.State == "held":
 		return errors.New("changes are held and need approval (see: resonate held)")
 	case status.Blocked != "":
 		return errors.New(status.Blocked)
+	case failure != nil:
+		return failure
 	case unpublished != nil && status.Store != nil && !status.Store.Uploaded:
 		return errors.New("some changes still wait, as for a lock (see: resonate status)")
 	}

@@ -85,7 +85,7 @@ func (s *Store) deleteOrphans(ctx context.Context, objects []backend.Object, com
 		case n.Node == s.self:
 			orphan = !s.own().names(n) && s.local.loose[n.ID] == nil && (complete || n.Kind != format.KindPack)
 		default:
-			orphan = complete && s.isRemoved(n.Node)
+			orphan = complete && s.isRemoved(n.Node) && s.isSpent(n.Node)
 		}
 		if orphan {
 			if err := s.o.Backend.Delete(ctx, o.Name); err != nil {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,7 @@ type heads struct {
 	views     map[merkle.NodeID]*view        // of the heads that count. This machine's is there even if the store lost it
 	broken    map[merkle.NodeID]*brokenHead  // the newest heads that cannot be read
 	strangers map[merkle.NodeID]*format.Head // the newest heads whose signers are not members
+	formers   map[merkle.NodeID]*former      // the newest heads of removed writers
 
 	failed  map[format.Name]error // the packs that are not read again for now
 	damaged map[format.Name]bool  // the objects that this machine names in its head
@@ -42,13 +44,16 @@ type brokenHead struct {
 func newHeads() heads {
 	return heads{
 		views: make(map[merkle.NodeID]*view), broken: make(map[merkle.NodeID]*brokenHead),
-		strangers: make(map[merkle.NodeID]*format.Head),
-		failed:    make(map[format.Name]error), damaged: make(map[format.Name]bool),
+		strangers: make(map[merkle.NodeID]*format.Head), formers: make(map[merkle.NodeID]*former),
+		failed: make(map[format.Name]error), damaged: make(map[format.Name]bool),
 	}
 }
 
 // own returns the view of this machine's head, or nil.
 func (s *Store) own() *view { return s.views[s.self] }
+
+// allViews returns the views of the members' heads, and of the removed writers'.
+func (s *Store) allViews() []*view { return slices.AppendSeq(s.formerViews(), maps.Values(s.views)) }
 
 // signed returns the heads of members, including those whose segments cannot be read.
 func (s *Store) signed() (list []*format.Head) {
@@ -100,6 +105,12 @@ func (s *Store) refresh(ctx context.Context) (err error) {
 	err = errReplaced
 	for try := 1; errors.Is(err, errReplaced); try++ {
 		err = s.readHeads(ctx, try == listTries)
+	}
+	if err == nil {
+		s.readFormers(ctx)
+	}
+	if ctx.Err() == nil && s.settleRemovals(err == nil) {
+		err = cmp.Or(err, s.local.save())
 	}
 	if err != nil {
 		return err
@@ -295,7 +306,7 @@ func (s *Store) prune() {
 		return !s.views[n.Node].names(n) && s.local.loose[n.ID] == nil && (b == nil || b.cause.name != n)
 	})
 	used := make(map[format.ID]bool)
-	for _, v := range s.views {
+	for _, v := range s.allViews() {
 		for _, ref := range v.head.Segments {
 			used[ref.ID] = true
 		}

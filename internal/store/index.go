@@ -18,7 +18,7 @@ func keyOf(b merkle.Block) merkle.Hash { return merkle.BlockList{b}.Root() }
 type place struct {
 	pack    *pack
 	at      int32
-	suspect bool // some machine could not read the pack
+	suspect bool // some machine could not read the pack, or its writer was removed
 }
 
 // An index finds the blocks that heads offer.
@@ -74,12 +74,18 @@ func compareIDs(a, b format.ID) int { return bytes.Compare(a[:], b[:]) }
 // reindex updates the index after a change of the heads, of this machine's packs, or of what is known to be damaged.
 func (s *Store) reindex() {
 	packs := slices.Collect(maps.Values(s.offered()))
-	for node, v := range s.views {
-		if node != s.self {
+	for _, v := range s.allViews() {
+		if v != s.own() {
 			packs = slices.AppendSeq(packs, maps.Values(v.packs))
 		}
 	}
-	s.index.update(slices.DeleteFunc(packs, func(p *pack) bool { return s.failed[p.name] != nil }), s.suspects())
+	suspects := s.suspects()
+	for _, v := range s.formerViews() {
+		for _, p := range v.packs {
+			suspects[p.name] = true
+		}
+	}
+	s.index.update(slices.DeleteFunc(packs, func(p *pack) bool { return s.failed[p.name] != nil }), suspects)
 }
 
 // offered returns the packs that this machine's next head offers.
@@ -101,6 +107,11 @@ func (s *Store) list(content merkle.Hash) merkle.BlockList {
 	for _, v := range s.views {
 		if list := v.lists[content]; list != nil {
 			return list
+		}
+	}
+	for _, f := range s.formers {
+		if f.view != nil && f.view.lists[content] != nil {
+			return f.view.lists[content]
 		}
 	}
 	return nil

@@ -29,6 +29,7 @@ const (
 type record struct {
 	Numbers   map[string]uint64 `json:"numbers"`           // the highest head of each writer, by node ID
 	Retired   []string          `json:"retired,omitempty"` // the removed writers after which the user has resumed
+	Final     map[string][]byte `json:"final,omitempty"`   // the hash of each removed writer's final head; nil: none
 	Collected time.Time         `json:"collected"`
 }
 
@@ -60,6 +61,9 @@ func openLocal(dir string, self merkle.NodeID) (*local, error) {
 	}
 	if l.Numbers == nil {
 		l.Numbers = make(map[string]uint64)
+	}
+	if l.Final == nil {
+		l.Final = make(map[string][]byte)
 	}
 	return l, l.readLoose(self)
 }

@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"resonate/internal/store/format"
 	"resonate/merkle"
@@ -11,6 +12,9 @@ import (
 // parallelPacks is how many packs are uploaded at once, or downloaded. One is sealed at a time, while the next one is
 // filled. More would cost much memory.
 const parallelPacks = 2
+
+// firstRate is the speed of one upload, in bytes a second, that is assumed until one is measured.
+const firstRate = 128 << 10
 
 // A packer puts blocks into packs, and uploads these. They become loose packs.
 type packer struct {
@@ -27,6 +31,7 @@ type packer struct {
 // uploaded is the result of uploading a pack.
 type uploaded struct {
 	pack *pack
+	took time.Duration
 	err  error
 }
 
@@ -39,9 +44,16 @@ func (s *Store) newPacker(ctx context.Context) *packer {
 	return p
 }
 
+// isFull reports whether a block of some size belongs in the next pack. On a slow line packs are smaller, so that each
+// takes about a quarter of a poll.
+func (p *packer) isFull(size int) bool {
+	enough := max(smallPack, cmp.Or(p.s.rate, firstRate)*p.s.o.Poll.Seconds()/4)
+	return !p.filling.Fits(size) || float64(p.filling.Size()) >= enough
+}
+
 // add adds a block. It waits while too many packs are being uploaded, and fails if one has failed.
 func (p *packer) add(b merkle.Block, data []byte) error {
-	if !p.filling.Fits(len(data)) {
+	if p.isFull(len(data)) {
 		p.send()
 	}
 	p.filling.Add(b.Hash, data)
@@ -68,8 +80,9 @@ func (p *packer) send() {
 	p.filling = <-p.spare
 	p.running++
 	go func() {
+		begun := time.Now()
 		stored, err := p.put(full)
-		p.results <- uploaded{stored, err}
+		p.results <- uploaded{stored, time.Since(begun), err}
 	}()
 }
 
@@ -79,6 +92,9 @@ func (p *packer) receive() {
 	p.running--
 	if p.err = cmp.Or(p.err, r.err); r.err == nil {
 		p.s.local.loose[r.pack.name.ID] = r.pack
+		if size := r.pack.blocks.Size(); size >= smallPack {
+			p.s.rate = float64(size) / max(r.took, time.Millisecond).Seconds()
+		}
 	}
 }
 

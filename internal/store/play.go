@@ -28,6 +28,14 @@ type outcome struct {
 // playAll plays the heads that are new, and those whose missing contents may have arrived. With retry it also plays
 // those that the replica has not applied, and serves the contents that the replica waits for.
 func (s *Store) playAll(ctx context.Context, retry bool) error {
+	if err := s.playMembers(ctx, retry); err != nil {
+		return err
+	}
+	return s.playFinal(ctx, retry)
+}
+
+// playMembers is playAll for the heads of members.
+func (s *Store) playMembers(ctx context.Context, retry bool) error {
 	due := slices.DeleteFunc(slices.Collect(maps.Values(s.views)), func(v *view) bool {
 		again := v.missing > 0 && (retry || v.gains != s.index.gains) || retry && (!v.applied || v == s.own() && s.waiting > 0)
 		return v.tried && !again
@@ -97,10 +105,7 @@ type play struct {
 // prepare decides what of a head is shown. Of one that is not current only the knowledge is passed on. Its writer
 // replaces it in its next round.
 func (s *Store) prepare(ctx context.Context, v *view) (*play, error) {
-	root, _, err := s.o.Replica.Export(ctx, &s.mirror)
-	if errors.Is(err, replica.ErrNotExportable) { // the mirror has older versions, which will do
-		root, _, err = s.o.Replica.Export(ctx, nil)
-	}
+	root, err := s.exportLatest(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -120,6 +125,21 @@ func (s *Store) prepare(ctx context.Context, v *view) (*play, error) {
 		}
 	}
 	return p, nil
+}
+
+// exportLatest updates the mirror as far as it can, and returns the replica's root.
+func (s *Store) exportLatest(ctx context.Context) (*syncproto.Root, error) {
+	root, _, err := s.o.Replica.Export(ctx, &s.mirror)
+	if errors.Is(err, replica.ErrNotExportable) { // the mirror has older versions, which will do
+		root, _, err = s.o.Replica.Export(ctx, nil)
+	}
+	return root, err
+}
+
+// supersedes reports whether the mirror has a version of a path, or a later one.
+func (s *Store) supersedes(path string, e *merkle.Entry) bool {
+	mine := s.mirror.Get(path)
+	return mine != nil && mine.Version.Vector.Covers(e.Version.Vector)
 }
 
 // trustsOwn reports whether this machine's head may show the replica that it has all of its own changes. After a start
@@ -143,16 +163,12 @@ func (p *play) leaveOut() {
 		}
 		return all
 	})
-	superseded := func(path string, e *merkle.Entry) bool {
-		mine := s.mirror.Get(path)
-		return mine != nil && mine.Version.Vector.Covers(e.Version.Vector)
-	}
 	p.hide(func(path string, e *merkle.Entry) bool {
 		switch {
 		case !e.Live():
 			p.feeds = p.feeds && !s.mirror.Get(path).Live()
 			return p.isExpired(path, e)
-		case s.all(e, s.index.has) || superseded(path, e) || contents()[e.Content]:
+		case s.all(e, s.index.has) || s.supersedes(path, e) || contents()[e.Content]:
 			return false
 		}
 		p.missing, p.example = p.missing+1, cmp.Or(p.example, path)
@@ -209,11 +225,14 @@ func (s *Store) leftOut() (most int) {
 	return most
 }
 
+// ErrNotApplied reports that the replica has not taken all that the store has.
+var ErrNotApplied = errors.New("not applied yet: see resonate status")
+
 // unapplied returns an error if the replica lacks changes of another machine that it was shown.
 func (s *Store) unapplied() error {
 	for _, node := range merkle.SortedNodes(s.views) {
 		if v := s.views[node]; v.tried && !v.applied && node != s.self {
-			return fmt.Errorf("some changes of %s in the store are not applied yet: see resonate status", s.nameOf(node))
+			return fmt.Errorf("some changes of %s in the store are %w", s.nameOf(node), ErrNotApplied)
 		}
 	}
 	return nil

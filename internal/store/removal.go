@@ -82,6 +82,22 @@ func (s *Store) writeLast(ctx context.Context) error {
 	return s.putHead(ctx, h)
 }
 
+// mayRead reports whether a machine that has stopped can still fetch from the store.
+func (s *Store) mayRead() bool {
+	set := s.o.Replica.Members()
+	return !s.cloned && !set.Forgotten(members.ID(s.self)) && !set.Forgotten(members.ID(s.o.Keys.ID()))
+}
+
+// playLast fetches what was uploaded before this machine stopped: the store may be replaced next.
+func (s *Store) playLast(ctx context.Context, retry bool) error {
+	if !s.mayRead() {
+		return nil
+	}
+	err := s.playAll(ctx, retry)
+	s.readLast = err == nil && s.unapplied() == nil && len(s.formerProblems()) == 0
+	return err
+}
+
 // accept has the Store go on with the removals, and the heads, that there are now.
 func (s *Store) accept(ctx context.Context) error {
 	if s.cloned {
@@ -92,7 +108,9 @@ func (s *Store) accept(ctx context.Context) error {
 	}
 	for _, node := range s.removedWriters() {
 		s.local.Retired = append(s.local.Retired, node.String())
+		s.makeFinal(node)
 	}
+	s.readLast = false
 	older := s.older()
 	maps.DeleteFunc(s.local.Numbers, func(id string, _ uint64) bool {
 		return slices.ContainsFunc(older, func(n merkle.NodeID) bool { return n.String() == id })

@@ -1,6 +1,8 @@
 package store_test
 
 import (
+	"context"
+	"errors"
 	"os"
 	"testing"
 	"time"
@@ -87,4 +89,77 @@ func TestCloneStopsAMachine(t *testing.T) {
 	a.reports("a node's state was copied")
 	w.must(a.Resume(t.Context()))
 	w.join("b").has()
+}
+
+// lostLaptop returns a machine, and another that has uploaded work which the first has not fetched.
+func lostLaptop(w *world) (a, laptop *machine) {
+	a, laptop = w.join("a", "thesis=one"), w.join("laptop")
+	a.sync()
+	laptop.write("thesis=two", "chapter=new")
+	laptop.sync()
+	return a, laptop
+}
+
+func TestUploadsBeforeARemovalAreKept(t *testing.T) {
+	w := newWorld(t)
+	b := w.join("b")
+	a, laptop := lostLaptop(w)
+	a.forget(laptop)
+	for _, m := range []*machine{a, b} {
+		if m.try() == nil {
+			t.Fatalf("%s goes on", m.name)
+		}
+		m.has("thesis=two", "chapter=new")
+	}
+	w.must(a.Resume(t.Context()))
+	a.reports("")
+	if left := w.names("packs/" + laptop.replica.Node().String()); len(left) > 0 {
+		t.Errorf("the store still has %v", left)
+	}
+	w.join("c").has("thesis=two", "chapter=new")
+}
+
+func TestUploadsAfterARemovalDoNotCount(t *testing.T) {
+	w := newWorld(t)
+	a, laptop := lostLaptop(w)
+	a.forget(laptop)
+	laptop.write("thesis=three")
+	laptop.sync()
+	_ = a.try()
+	a.reports("after its removal")
+	w.must(a.Resume(t.Context()))
+	a.has("thesis=one")
+}
+
+func TestRemovalWhileTheStoreIsAwayLeavesTheChoice(t *testing.T) {
+	w := newWorld(t)
+	a, laptop := lostLaptop(w)
+	a.forget(laptop)
+	a.setHook(func(context.Context, memory.Call, func() error) error { return errors.New("away") })
+	_ = a.try()
+	a.setHook(nil)
+	_ = a.try()
+	a.has("thesis=one")
+	a.reports("nobody has fetched the changes to 2 files")
+	w.must(a.Resume(t.Context()))
+	a.has("thesis=two", "chapter=new")
+}
+
+// The machine that removes the laptop does not store one of its files.
+func TestPacksOfARemovedMachineStayWhileTheyAreNeeded(t *testing.T) {
+	w := newWorld(t)
+	b := w.join("b")
+	_, err := b.replica.Ignore(t.Context(), []string{"chapter"})
+	w.must(err)
+	a, laptop := lostLaptop(w)
+	b.sync()
+	b.forget(laptop)
+	_ = b.try()
+	b.reports("may be only in the store")
+	w.must(b.Resume(t.Context()))
+	b.collect()
+	_ = a.try()
+	if !a.files()["chapter=new"] {
+		t.Errorf("a has only %v", a.files())
+	}
 }

@@ -48,7 +48,7 @@ func (s *Store) fullRound(ctx context.Context) error {
 }
 
 func (s *Store) work(ctx context.Context, retry bool) error {
-	if err := s.stopped(); err != nil && s.saidLast() {
+	if err := s.stopped(); err != nil && s.saidLast() && (s.readLast || !s.mayRead()) {
 		return err
 	}
 	if err := s.refresh(ctx); err != nil {
@@ -99,7 +99,7 @@ func (s *Store) exchange(ctx context.Context, retry bool) error {
 func (s *Store) step(ctx context.Context, first, retry bool) (wrote bool, err error) {
 	switch stop := s.stopped(); {
 	case stop != nil:
-		return false, errors.Join(stop, s.writeLast(ctx))
+		return false, errors.Join(stop, s.writeLast(ctx), s.playLast(ctx, retry))
 	case s.refusal != nil && !retry: // each try would send whole packs in vain
 		return false, cmp.Or(s.playAll(ctx, false), s.refusal)
 	case s.own() == nil:

@@ -34,6 +34,7 @@ type Status struct {
 	Missing         int  // files of other machines that are not applied, because the store lacks their contents
 	Stopped         bool // Problems says why
 	Problems        []Problem
+	Stranded        []Problem // those of them that name work of removed machines, which would be lost with the store
 }
 
 // An Amount counts files.
@@ -116,7 +117,8 @@ func (s *Store) publish() {
 			Self: node == s.self, Played: node == s.self || v.applied && v.missing == 0,
 		})
 	}
-	problems, old := s.problems(), s.Status().Problems
+	stranded := s.formerProblems()
+	problems, old := append(s.problems(), stranded...), s.Status().Problems
 	for _, p := range problems {
 		if !slices.Contains(old, p) {
 			s.o.Log.Warn("problem with the store", "cause", p.Cause, "remedy", p.Remedy)
@@ -126,7 +128,7 @@ func (s *Store) publish() {
 	stopped, missing := s.stopped() != nil, s.leftOut()
 	s.update(func(status *Status) {
 		status.Heads, status.Problems, status.Size, status.Objects = heads, problems, size, objects
-		status.Stopped, status.Missing = stopped, missing
+		status.Stopped, status.Missing, status.Stranded = stopped, missing, stranded
 		if own := s.own(); own != nil {
 			status.Written = own.head.Time
 		}

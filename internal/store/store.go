@@ -43,6 +43,7 @@ type Store struct {
 	index index
 	writing
 	caughtUp bool      // the replica has applied a whole head since the start
+	readLast bool      // it has stopped, and has then fetched all that the store has
 	retryAt  time.Time // when the next round tries again what has failed
 	waiting  int       // paths that waited for a content in the last round
 	failure  error     // of the last round

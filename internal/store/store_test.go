@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -199,4 +202,53 @@ func TestLongUploadIsDividedAmongHeads(t *testing.T) {
 		t.Errorf("the store has %d bytes, and the status is %+v", w.objects.Size(), s)
 	}
 	w.join("b").has(files...)
+}
+
+// A play ends when what is left waits for the user. It would otherwise last as long as the store's patience.
+func TestRoundEndsWhileAChangeIsHeld(t *testing.T) {
+	w := newWorld(t)
+	a := w.join("a", "keep=one", "dir/gone=one")
+	a.stop()
+	backup := filepath.Join(a.root, "backup")
+	w.must(os.CopyFS(backup, os.DirFS(a.path(""))))
+	a.start()
+	w.must(os.RemoveAll(a.path("dir")))
+	a.write("new=one")
+	a.sync()
+	a.stop()
+	w.must(os.RemoveAll(a.path("")))
+	w.must(os.Rename(backup, a.path("")))
+	a.start()
+	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second)
+	defer cancel()
+	err := a.Sync(ctx)
+	if status, _ := a.replica.Status(t.Context()); errors.Is(err, context.DeadlineExceeded) || len(status.Held) == 0 {
+		t.Errorf("the round gives %v, and %v is held", err, status.Held)
+	}
+}
+
+// The file changes while the first pack of a long upload is under way.
+func TestSmallChangeOvertakesALongUpload(t *testing.T) {
+	w := newWorld(t)
+	a := w.machine("a")
+	a.poll = time.Millisecond
+	a.write(noise("large", 1, format.MaxPack+1), "note=one")
+	arrived, proceed := make(chan bool), make(chan bool)
+	pause := sync.OnceFunc(func() { close(arrived); <-proceed })
+	a.setHook(func(ctx context.Context, c memory.Call, do func() error) error {
+		if c.Op == memory.Put && strings.HasPrefix(c.Name, "packs") {
+			if pause(); w.objects.Size() > 5<<20 {
+				return errors.New("the lid is closed")
+			}
+		}
+		return do()
+	})
+	a.start()
+	<-arrived
+	a.write("note=two")
+	a.publish()
+	close(proceed)
+	_ = a.try()
+	a.stop()
+	w.join("b").has("note=two")
 }

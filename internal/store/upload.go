@@ -12,11 +12,9 @@ import (
 	"resonate/syncproto"
 )
 
-// uploadPolls is after how many polls a long upload stops for a head. So other machines get what is complete, and
-// changes of both sides need not wait for the rest.
-const uploadPolls = 5
-
-// An upload stores the blocks of some files of the mirror that no head offers.
+// An upload stores the blocks of some files of the mirror that no head offers. After half a poll it finishes its packs,
+// which takes up to another half, and stops for a head. So other machines get what is complete, and changes of both
+// sides need not wait for the rest.
 type upload struct {
 	s      *Store
 	packer *packer
@@ -48,7 +46,7 @@ func (s *Store) upload(ctx context.Context, paths []string, lists map[merkle.Has
 	defer s.begin(uploading, s.total)()
 	s.update(func(status *Status) { status.Uploaded, status.Waiting, status.Done = false, left, s.total-left.Bytes })
 	u := &upload{
-		s: s, packer: s.newPacker(ctx), files: s.o.Replica.Contents(), lists: lists, until: time.Now().Add(uploadPolls * s.o.Poll),
+		s: s, packer: s.newPacker(ctx), files: s.o.Replica.Contents(), lists: lists, until: time.Now().Add(s.o.Poll / 2),
 	}
 	for _, path := range append(small, large...) {
 		if err = cmp.Or(context.Cause(ctx), u.addFile(path, s.mirror.Get(path))); err != nil {
@@ -81,7 +79,7 @@ func (u *upload) addFile(path string, e *merkle.Entry) error {
 		case u.s.index.offers(key) || u.packer.added[key]:
 			u.s.advance(int64(b.Size))
 			continue
-		case len(u.packer.added) > 0 && !u.packer.filling.Fits(int(b.Size)) && time.Now().After(u.until):
+		case len(u.packer.added) > 0 && u.packer.isFull(int(b.Size)) && time.Now().After(u.until):
 			return errOutOfTime
 		case whole != nil:
 			data = whole[at:offset]

@@ -28,6 +28,7 @@ type view struct {
 	records int                              // entries and blocks in the segments, including those that are replaced
 
 	outcome
+	unfetched []string // of a removed writer: the paths whose versions the replica has never had
 }
 
 // seen returns what the writer of a head had seen.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -25,12 +26,13 @@ type writing struct {
 	checked      int                // the losses of the index when lacking was made
 	unfinished   bool               // the last upload has stopped for a head
 	total        int64              // bytes of the upload, since it began
+	rate         float64            // bytes of blocks a second, of the last large pack; zero: unknown
 	withdrawn    map[format.ID]bool // the packs that are to be deleted
 }
 
 // errNotRecovered keeps a machine that was restored from a backup from replacing a head that has more than it has.
-var errNotRecovered = errors.New("the store has changes that this machine made before it was restored from a backup, " +
-	"and they are not applied yet: see resonate status")
+var errNotRecovered = fmt.Errorf("the store has changes that this machine made before it was restored from a backup, "+
+	"and they are %w", ErrNotApplied)
 
 // write uploads what the store lacks, and then writes a head if the last one is out of date. Unless first is set, it
 // leaves new changes of the folder to the next round. With retry it tries again to read the files that it could not.
@@ -57,7 +59,7 @@ func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ err
 		return false, err
 	}
 	h := s.nextHead(root)
-	if wrote = c.addPacks(own.packs, s.offered()) || news || len(c.lists) > 0 || differs(h, own.head) || s.mustReplace(); wrote {
+	if wrote = c.addPacks(own.packs, s.offered()) || news || len(c.lists) > 0 || differs(h, own.head) || s.hasNewFinal() || s.mustReplace(); wrote {
 		if err := s.commit(ctx, h, c); err != nil {
 			return false, err
 		}
@@ -200,7 +202,7 @@ func (s *Store) putHead(ctx context.Context, h *format.Head) error {
 		return err
 	}
 	number := max(s.local.Numbers[s.self.String()]+1, uint64(max(time.Now().Unix(), 0)))
-	h.Name, h.Time = format.HeadName(s.self, number), time.Now()
+	h.Name, h.Time, h.Final = format.HeadName(s.self, number), time.Now(), s.finalHeads()
 	if h.Last || h.Members == nil {
 		h.Members = s.o.Replica.Members().Encode()
 	}

@@ -62,7 +62,7 @@ func sampleHead() *Head {
 		Name: HeadName(node, 7), Folder: [16]byte{1}, Time: time.UnixMicro(1e15), Members: []byte("members"),
 		Root: merkle.Hash{2}, Known: []syncproto.Known{{Node: node, Seen: seen}}, Horizon: seen,
 		Segments: []SegmentRef{{ID{3}, [32]byte{4}, 5}}, Damaged: []Name{PackName(node, ID{6}), HeadName(node, 1)},
-		SendOnly: true, Last: true, Incomplete: true,
+		Last: true, Final: []merkle.Hash{{7}},
 	}
 }
 

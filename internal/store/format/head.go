@@ -35,10 +35,9 @@ type Head struct {
 	Horizon  merkle.Vector
 	Segments []SegmentRef
 
-	Damaged    []Name // objects that the writer could not read; SealHead keeps the first MaxDamaged
-	SendOnly   bool   // the writer accepts no changes
-	Last       bool   // the writer has stopped using the store, and this head has only the members
-	Incomplete bool   // the writer has not seen all up to the horizon, but has applied all that it could read
+	Damaged []Name        // objects that the writer could not read; SealHead keeps the first MaxDamaged
+	Last    bool          // the writer has stopped using the store, and this head has only the members
+	Final   []merkle.Hash // SHA-256 of the stored heads of removed writers that still count
 
 	store merkle.NodeID
 }
@@ -51,7 +50,6 @@ func (h *Head) fields(c *wire.Codec) {
 	if micros, read := c.Varint(5, uint64(max(0, h.Time.UnixMicro()))); read {
 		h.Time = time.UnixMicro(int64(micros))
 	}
-	wire.Bool(c, 6, &h.SendOnly)
 	wire.Bytes(c, 7, &h.Members)
 	wire.Array(c, 8, h.Root[:])
 	wire.List(c, 9, &h.Known, maxKnown, knownFields)
@@ -59,7 +57,7 @@ func (h *Head) fields(c *wire.Codec) {
 	wire.List(c, 11, &h.Segments, MaxSegments, (*SegmentRef).fields)
 	wire.List(c, 12, &h.Damaged, MaxDamaged, func(n *Name, c *wire.Codec) { n.field(c, 1) })
 	wire.Bool(c, 13, &h.Last)
-	wire.Bool(c, 14, &h.Incomplete)
+	wire.List(c, 14, &h.Final, maxKnown, func(hash *merkle.Hash, c *wire.Codec) { wire.Array(c, 1, hash[:]) })
 }
 
 func knownFields(k *syncproto.Known, c *wire.Codec) {

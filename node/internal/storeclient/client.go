@@ -42,6 +42,8 @@ type Client struct {
 	pace                     pace
 	failed                   atomic.Pointer[time.Time] // when the last call of Sync failed; nil: it did not
 
+	ready chan struct{} // closed by Ready
+
 	mu      sync.Mutex // held while current is replaced
 	closed  bool
 	current atomic.Pointer[use] // nil: this node has no store
@@ -61,6 +63,9 @@ const roundsDir = "rounds"
 // errNone is the error of a call that needs a store.
 var errNone = kindError{"this machine uses no store for the folder: see resonate help store", control.ErrNotFound}
 
+// ErrNotApplied is the kind of error from Sync whose cause is in the folder.
+var ErrNotApplied = store.ErrNotApplied
+
 // A kindError is an error of package control with another text.
 type kindError struct {
 	text string
@@ -72,7 +77,7 @@ func (e kindError) Unwrap() error { return e.kind }
 
 // Open reads the node's keys for its store. It makes no request.
 func Open(c Config) (*Client, error) {
-	client := &Client{c: c, dir: filepath.Join(c.Replica.State(), "store")}
+	client := &Client{c: c, dir: filepath.Join(c.Replica.State(), "store"), ready: make(chan struct{})}
 	a, err := loadAccess(client.dir)
 	if a == nil && err == nil {
 		return client, nil
@@ -98,6 +103,10 @@ func (c *Client) Run(ctx context.Context) error {
 	c.halt()
 	return nil
 }
+
+// Ready lets the rounds begin. The node calls it once, when it has forgotten the machines that were removed while it
+// was stopped: what they have written since must not be read as a member's.
+func (c *Client) Ready() { close(c.ready) }
 
 // InUse reports whether this node has a store.
 func (c *Client) InUse() bool { return c.current.Load() != nil }
@@ -139,6 +148,10 @@ func (c *Client) begin() (*store.Store, error) {
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer b.Close()
+		select {
+		case <-c.ready:
+		case <-ctx.Done():
+		}
 		_ = s.Run(ctx) // its failures are in its status
 	})
 	c.current.Store(&use{access: u.access, rounds: s, stop: func() { cancel(); running.Wait() }})

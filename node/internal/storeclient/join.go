@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"resonate/control"
@@ -214,11 +215,39 @@ func merge(into, from *members.Set) error {
 	return err
 }
 
+// warnedFile, in roundsDir, has the last warning that has refused a removal.
+const warnedFile = "warned"
+
+// warnOnce reads the store a last time. It fails if work of a removed machine would be lost with it, unless the user
+// was told so before.
+func (c *Client) warnOnce(ctx context.Context) error {
+	if !slices.ContainsFunc(c.c.Replica.Members().List(), func(m members.Member) bool { return m.Forgotten && !m.Store }) {
+		return nil
+	}
+	c.TellRemoval(ctx)
+	s := c.running()
+	if s == nil {
+		return nil
+	}
+	var warning string
+	for _, p := range problemsOf(s.Status().Stranded) {
+		warning += p.String() + ". "
+	}
+	path := filepath.Join(c.dir, roundsDir, warnedFile)
+	if told, _ := os.ReadFile(path); warning == "" || string(told) == warning {
+		return nil
+	}
+	return errors.Join(fmt.Errorf("the store was not removed: %sTo remove it anyway, ask again", warning), os.WriteFile(path, []byte(warning), 0o600))
+}
+
 // Remove forgets the store as a member, tells the other machines through it if it can, and deletes this node's keys.
 func (c *Client) Remove(ctx context.Context) error {
 	id := c.id()
 	if id.IsZero() && !c.InUse() {
 		return errNone
+	}
+	if err := c.warnOnce(ctx); err != nil {
+		return err
 	}
 	err := c.c.Replica.ChangeMembers(ctx, func(set *members.Set) error {
 		_, err := set.Forget(id, time.Now())
