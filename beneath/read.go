@@ -68,6 +68,15 @@ func (r *Root) ReadDir(path string) (_ []Entry, err error) {
 	return readEntries(fd)
 }
 
+// KindAt returns the kind of the entry e of a listing, which is at path. It is 0 if that cannot be found out.
+func (r *Root) KindAt(path string, e Entry) Kind {
+	if e.Kind != 0 {
+		return e.Kind
+	}
+	info, _ := r.Lstat(path)
+	return info.Kind
+}
+
 // openDir opens a directory to be listed.
 func (r *Root) openDir(path string) (int, error) {
 	if err := validDir(path); err != nil {

@@ -37,7 +37,7 @@ func (fo *Folder) versions(file string) (files []string, err error) {
 	base, _, _ := parseKept(name)
 	entries, err := fo.Root.ReadDir(path.Clean(dir))
 	for _, e := range entries {
-		if other, _, ok := parseKept(e.Name); ok && other == base && fo.isFile(dir, e) {
+		if other, _, ok := parseKept(e.Name); ok && other == base && fo.Root.KindAt(dir+e.Name, e) == beneath.File {
 			files = append(files, dir+e.Name)
 		}
 	}
@@ -48,15 +48,6 @@ func (fo *Folder) versions(file string) (files []string, err error) {
 		}
 	}
 	return files, err
-}
-
-// isFile reports whether the entry e of dir is a regular file.
-func (fo *Folder) isFile(dir string, e beneath.Entry) bool {
-	if e.Kind != 0 {
-		return e.Kind == beneath.File
-	}
-	info, err := fo.Root.Lstat(dir + e.Name)
-	return err == nil && info.Kind == beneath.File
 }
 
 // indexOf returns the block index of a version in the history. For a whole version it reads the entire file.

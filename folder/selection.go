@@ -101,7 +101,7 @@ func (s *Rules) onDisk(sel ignore.Selection, dir string) (dirs []string) {
 	entries, _ := s.root.ReadDir(cmp.Or(dir, ".")) // a scan reports one that cannot be read
 	for _, e := range entries {
 		switch path := merkle.Join(dir, e.Name); {
-		case e.Kind != beneath.Dir || s.ignoredOtherwise(path, true):
+		case s.root.KindAt(path, e) != beneath.Dir || s.ignoredOtherwise(path, true):
 		case sel.LeavesOut(path, true):
 			dirs = append(dirs, path)
 		default:

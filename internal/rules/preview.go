@@ -66,7 +66,7 @@ func walk(ctx context.Context, root *beneath.Root, skip []string, visit func(nam
 			if e.Name == folder.StateDir || slices.Contains(skip, name) {
 				continue
 			}
-			if dir := isDir(root, name, e); visit(name, dir) && dir {
+			if dir := root.KindAt(name, e) == beneath.Dir; visit(name, dir) && dir {
 				dirs = append(dirs, name)
 			}
 		}
@@ -88,14 +88,6 @@ func (p *Preview) note(before, after *ignore.Matcher, name string, dir bool) boo
 		p.Included.add(name, dir, oldRule)
 	}
 	return was || is
-}
-
-func isDir(root *beneath.Root, name string, e beneath.Entry) bool {
-	if e.Kind == 0 { // the file system does not report it
-		info, _ := root.Lstat(name)
-		e.Kind = info.Kind
-	}
-	return e.Kind == beneath.Dir
 }
 
 // matcher returns the rules of a set and of the ignore files in subdirectories. The own patterns have no Source.
