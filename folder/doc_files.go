@@ -29,6 +29,7 @@ package folder
 //	ignore          this machine's own ignore patterns
 //	selection       the directories that this machine keeps: a word and a quoted path on each line
 //	selection-moves the renames made here that unselected directories have yet to follow: both names, quoted
+//	history-modes   on a disk without modes: the attributes of the versions in the history; also history-modes.old
 //	members         the signed statements that define the cluster's members
 //	reach           whether to listen beyond this machine, the addresses by which this node joined, and the nodes that
 //	                it met there and through SSH logins

@@ -91,10 +91,11 @@ func (h historyHost) ReadAudit(each func(audit.Item) error) (audit.Verdict, erro
 }
 
 // Put implements history.Host.
-func (h historyHost) Put(ctx context.Context, temp, path string) error {
+func (h historyHost) Put(ctx context.Context, temp, path string, attrs *merkle.Attributes) error {
 	return h.r.loop.Try(context.WithoutCancel(ctx), func() error {
 		err := h.r.putBack(temp, path)
 		if err == nil {
+			h.noteRestored(path, attrs)
 			h.r.scanPath(path, false)
 		}
 		return err
@@ -102,14 +103,28 @@ func (h historyHost) Put(ctx context.Context, temp, path string) error {
 }
 
 // Mkdir implements history.Host.
-func (h historyHost) Mkdir(ctx context.Context, path string, mode uint32) error {
+func (h historyHost) Mkdir(ctx context.Context, path string, mode uint32, attrs *merkle.Attributes) error {
 	return h.r.loop.Try(ctx, func() error {
 		err := h.r.inWritable(path, func() error { return h.r.root.Mkdir("restore.mkdir", path, mode) })
 		if err == nil {
 			h.r.inheritGroup(path, nil)
+			h.noteRestored(path, attrs)
 		}
 		return err
 	})
+}
+
+func (h historyHost) noteRestored(path string, attrs *merkle.Attributes) {
+	if attrs != nil && h.r.restorer.Modes.Needed {
+		h.r.metadata.Restored(path, *attrs, time.Now())
+	}
+}
+
+// writeModes saves the modes of the versions that have gone to the history.
+func (r *Replica) writeModes() {
+	if err := r.restorer.Modes.Write(); err != nil {
+		r.log.Warn("cannot save the modes of versions in the history: a restore will not bring those back", "cause", err)
+	}
 }
 
 // putBack moves temp to p, and the old file at p to the history. If that fails, it removes temp.

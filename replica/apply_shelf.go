@@ -13,6 +13,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica/internal/metadata"
 	"resonate/replica/internal/shelf"
 )
@@ -145,6 +146,11 @@ func (r *Replica) retryShelved() {
 			r.fetchAbsent(path)
 		}
 	}
+}
+
+// awaitsSave reports whether a shelved entry would take a name that a user has only just freed.
+func (r *Replica) awaitsSave(in *incoming, f *reconcile.Facts, now time.Time) bool {
+	return f.Place.Shelved && !f.Place.Refused && in.theirs.Live() && r.shelf.IsReserved(r.at(in.path).clashesWith, now)
 }
 
 // retryClashing queues the shelved entries for which in has made room. in is acknowledged when they are in place.

@@ -308,6 +308,7 @@ func (r *Replica) setSyncedSilently(path string, e *merkle.Entry) (old *merkle.E
 	if old != nil && old.Link != e.Link {
 		r.links.Synced.Remove(path, old)
 	}
+	r.restorer.Modes.Note(path, old, e)
 	r.enter(path, e)
 	if old == nil {
 		r.bases.CountNew(1, r.sessions.LastChange)

@@ -298,6 +298,7 @@ func Open(o Options) (*Replica, error) {
 	r.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)
 	r.underway = make(map[merkle.Hash]string)
 	r.shelf.Probe()
+	r.restorer.Modes = &history.Modes{Dir: p.State, Needed: r.shelf.MayLackModes()}
 	r.tick = fsclock.Measure(p, r.temps, r.log)
 	r.rollback = rollback.New(p, r.catalog, time.Duration(r.tick), r.loop, r.temps, rollbackHost{r}, r.log)
 	r.batches = batches.Load(p.State, r.rollback.Load(), r.log)

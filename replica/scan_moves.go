@@ -18,6 +18,9 @@ func (r *Replica) noteMissing(path string) {
 	rec := r.catalog.Record(path)
 	r.origins.Emptied(rec.Inode, path)
 	r.metadata.Left(path, time.Now())
+	if r.paths.count(shelvedName) > 0 {
+		r.shelf.NoteFreed(path, time.Now())
+	}
 	if r.evidence.MostAt(path) >= watcher.Content && rec.Kind == merkle.File {
 		rec.CTime = written
 	}

@@ -25,6 +25,7 @@ func (r *Replica) turn(now time.Time) {
 	r.sessions.EndTurn(now)
 	r.readSubtrees(now) // when the peers have been sent the last ones
 	r.expireFlushes()
+	r.writeModes()
 	r.flusher.Start()
 	r.catalog.CommitWhenDue(now)
 	r.journal.WriteWhenDue(now)
@@ -38,6 +39,7 @@ func (r *Replica) tendFolder(now time.Time) {
 	if !now.Before(r.nextMarker) {
 		r.nextMarker = now.Add(chores.Next(markerInterval))
 		r.checkMarker()
+		r.shelf.ForgetFreed(now)
 		if !r.busy(changing) {
 			r.ownWrites.Forget()
 			r.metadata.ForgetFormers(now)

@@ -64,6 +64,13 @@ func TestEverydayWorkUnderWine(t *testing.T) {
 	w.run("conflicts", "resolve", "both", "-keep", "mine")
 	linux.holds("both", "Windows")
 	w.mustAgree()
+
+	said := w.run("select", "remove", "papers")
+	if left := w.contents(w.dir); left["papers/notes.txt"] != nil {
+		t.Errorf("the unselected directory is still there, and select said %q", said)
+	}
+	w.run("select", "all")
+	w.holds("papers/by-command", "locked\r\n")
 }
 
 // unrepresentable fills a directory with what Windows cannot store.
@@ -128,6 +135,12 @@ func TestWindowsChangesNothingThatItCannotRepresentUnderWine(t *testing.T) {
 	if got := attributesOf(linux.dir + "/third/script"); !strings.Contains(got, "user.tag") {
 		t.Errorf("the edited script has the attributes %q, want its tag", got)
 	}
+
+	w.must(os.Remove(linux.dir + "/third/private"))
+	w.mustAgree()
+	w.run("restore", `third\private`)
+	linux.holds("third/private", "content of private")
+	mustHaveMode(t, linux.dir+"/third/private", 0o600)
 }
 
 func mustHaveMode(t *testing.T, path string, want fs.FileMode) {

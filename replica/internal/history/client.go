@@ -126,18 +126,18 @@ func (c *client) list(p string) (out []version, err error) {
 	return out, nil
 }
 
-// fetch writes a listed file or link to temp, with its attributes.
-func (c *client) fetch(fo *folder.Folder, v version, temp string) error {
+// fetch writes a listed file or link to temp, with its attributes. It returns those of a file.
+func (c *client) fetch(fo *folder.Folder, v version, temp string) (*merkle.Attributes, error) {
 	if v.kind == merkle.Symlink {
 		e, err := c.get(v, io.Discard)
 		if err == nil {
 			_, err = fo.WriteLink(temp, e)
 		}
-		return err
+		return nil, err
 	}
 	f, err := fo.Root.Create("restore.create", temp+folder.Partial, 0o600)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	e, err := c.get(v, folder.SparseWriter(f))
 	if err == nil {
@@ -148,8 +148,9 @@ func (c *client) fetch(fo *folder.Folder, v version, temp string) error {
 	}
 	if err != nil {
 		_ = fo.Root.Remove("restore.remove", temp+folder.Partial) // else the next start does
+		return nil, err
 	}
-	return err
+	return &e.Attributes, nil
 }
 
 // get writes the content of a listed version to w, and returns its attributes.

@@ -25,10 +25,11 @@ type Host interface {
 	Settle(ctx context.Context, path string, patience time.Duration) (Settled, error)
 	// ReadAudit calls each with all records of the audit so far.
 	ReadAudit(each func(audit.Item) error) (audit.Verdict, error)
-	// Put moves the file temp to path, and what is there to the history. It removes temp if it fails.
-	Put(ctx context.Context, temp, path string) error
-	// Mkdir makes a directory whose parent exists.
-	Mkdir(ctx context.Context, path string, mode uint32) error
+	// Put moves the file temp to path, and what is there to the history. It removes temp if it fails. The
+	// file is published with those of attrs that the disk cannot store. attrs is nil if they are unknown.
+	Put(ctx context.Context, temp, path string, attrs *merkle.Attributes) error
+	// Mkdir makes a directory whose parent exists. attrs is as for Put.
+	Mkdir(ctx context.Context, path string, mode uint32, attrs *merkle.Attributes) error
 }
 
 // Settled is the state of a node after Host.Settle.
@@ -57,6 +58,7 @@ type Unsent struct {
 type Restorer struct {
 	Folder *folder.Folder
 	Host   Host
+	Modes  *Modes
 	Log    *slog.Logger
 	// ReceiveOnly says that the history may hold local changes, which must not leave this machine.
 	ReceiveOnly bool

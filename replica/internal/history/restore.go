@@ -31,6 +31,7 @@ type restoring struct {
 	top      string
 	at       time.Time
 	versions map[string][]version // by path, the newest first; also those that are stored under other names
+	modes    notedModes
 	made     []madeDir
 	dirs     map[string]bool // that are known to exist
 	done     []version
@@ -76,6 +77,9 @@ func (r *Restorer) RestoreVersion(ctx context.Context, p string, at time.Time) (
 	job.failed.Unasked = s.unasked
 	for path, list := range s.renamed {
 		job.versions[path] = slices.SortedStableFunc(slices.Values(slices.Concat(job.versions[path], list)), byPathAndAge)
+	}
+	if job.modes, err = r.Modes.read(slices.Concat(slices.Collect(maps.Values(job.versions))...)); err != nil {
+		return control.Version{}, fmt.Errorf("read the modes of the versions: %w", err)
 	}
 	if at.IsZero() {
 		return job.run(ctx, c.latest())
@@ -220,11 +224,11 @@ func (j *restoring) restoreFile(ctx context.Context, w wish) (failed error) {
 			return unnamedError(v.File)
 		}
 		temp := j.Folder.TempName()
-		accepted, err := j.fetch(ctx, &w, v, temp)
+		attrs, accepted, err := j.fetch(ctx, &w, v, temp)
 		if err == nil && accepted {
 			dir, _ := merkle.SplitPath(w.path)
 			if err = j.makeDir(ctx, dir); err == nil {
-				return j.put(ctx, v, temp)
+				return j.put(ctx, v, temp, attrs)
 			}
 		}
 		_ = j.Folder.Root.Remove("restore.remove", temp) // else the next start does
@@ -235,26 +239,26 @@ func (j *restoring) restoreFile(ctx context.Context, w wish) (failed error) {
 	return cmp.Or(failed, errNotKept)
 }
 
-func (j *restoring) put(ctx context.Context, v version, temp string) error {
-	err := j.Host.Put(ctx, temp, v.Path)
+func (j *restoring) put(ctx context.Context, v version, temp string, attrs *merkle.Attributes) error {
+	err := j.Host.Put(ctx, temp, v.Path, attrs)
 	if err == nil {
 		j.done = append(j.done, v)
 	}
 	return err
 }
 
-// fetch copies a candidate to temp, and reports whether it is the wanted version.
-func (j *restoring) fetch(ctx context.Context, w *wish, v version, temp string) (accepted bool, err error) {
+// fetch copies a candidate to temp, and reports whether it is the wanted version. attrs is as for Host.Put.
+func (j *restoring) fetch(ctx context.Context, w *wish, v version, temp string) (attrs *merkle.Attributes, accepted bool, err error) {
 	if v.from == nil {
-		err = j.Folder.CopyKept(ctx, v.Kept, temp)
-	} else if err = v.from.fetch(j.Folder, v, temp); err != nil {
+		attrs, err = j.modes.of(v), j.Folder.CopyKept(ctx, v.Kept, temp)
+	} else if attrs, err = v.from.fetch(j.Folder, v, temp); err != nil {
 		err = fmt.Errorf("fetch it from %s: %w", v.Peer, err)
 	}
 	var content audit.ContentHash
 	if err == nil && v.kind == merkle.File && w.states != nil {
 		content, err = j.contentOf(ctx, temp)
 	}
-	return err == nil && w.accepts(v, content), err
+	return attrs, err == nil && w.accepts(v, content), err
 }
 
 // contentOf hashes a file as the audit does.
@@ -289,7 +293,7 @@ func (j *restoring) makeDir(ctx context.Context, path string) error {
 		if attrs != nil {
 			mode = attrs.Mode & j.Folder.AppliedMode()
 		}
-		if err := j.Host.Mkdir(ctx, path, mode|0o700); err != nil {
+		if err := j.Host.Mkdir(ctx, path, mode|0o700, attrs); err != nil {
 			return err
 		}
 		if attrs != nil {
@@ -315,7 +319,8 @@ func (j *restoring) dirAttributes(path string) *merkle.Attributes {
 	}
 	switch {
 	case best == nil:
-		return nil
+		gone := control.Kept{Path: path, Time: cmp.Or(j.at, time.Now())}
+		return j.modes.of(version{Version: control.Version{Kept: gone}, kind: merkle.Dir})
 	case best.from != nil:
 		return best.dir
 	}
@@ -323,5 +328,6 @@ func (j *restoring) dirAttributes(path string) *merkle.Attributes {
 	if err != nil { // it was trimmed meanwhile
 		return nil
 	}
+	attrs = j.modes.complete(*best, attrs)
 	return &attrs
 }

@@ -18,6 +18,7 @@ type serving struct {
 	conn   *conn
 	listed []version // a peer can ask only for these
 	past   *past
+	modes  notedModes
 }
 
 // Serve answers a peer's requests on a history stream until that ends.
@@ -60,6 +61,9 @@ func (s *serving) list(p string) (err error) {
 	if err != nil {
 		return err
 	}
+	if s.modes, err = s.Modes.read(all); err != nil {
+		return err
+	}
 	for _, v := range all {
 		if !s.shares(v) {
 			continue
@@ -69,6 +73,7 @@ func (s *serving) list(p string) (err error) {
 			if m.attrs, err = s.Folder.KeptAttributes(v.Kept); err != nil {
 				continue // it was trimmed meanwhile
 			}
+			m.attrs = s.modes.complete(v, m.attrs)
 		}
 		if err := s.conn.write(m); err != nil {
 			return err
@@ -108,7 +113,8 @@ func (s *serving) get(ctx context.Context, number uint64) error {
 			return err
 		}
 	}
-	return s.Folder.ReadKept(ctx, v.Kept, func(a merkle.Attributes) error { return s.conn.send(message{attrs: a}) }, s)
+	begin := func(a merkle.Attributes) error { return s.conn.send(message{attrs: s.modes.complete(v, a)}) }
+	return s.Folder.ReadKept(ctx, v.Kept, begin, s)
 }
 
 // wasSynced fails unless the audit shows that a path once had the content of a version.

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 )
@@ -12,8 +13,8 @@ import (
 // and a rename that is published as a deletion and a creation, would lose it. So Rules remembers such an entry for a
 // while after its file has left the path, and Complete passes it on to the file's successor.
 
-// formerTime is how long that is at least. Windows passes on a file's creation time for as long.
-const formerTime = 15 * time.Second
+// SaveTime is how long a save may leave a name free. Windows passes on a file's creation time for as long.
+const SaveTime = 15 * time.Second
 
 // A former is a file or directory that has left its path.
 type former struct {
@@ -43,12 +44,32 @@ func (r *Rules) Left(path string, now time.Time) {
 	if !IsPartial(d, e) {
 		return
 	}
+	f := r.addFormer(path, e, d, now)
+	r.formers.byPath[path] = f
+}
+
+// Restored notes that the file or directory at path has just been restored, and had attrs before.
+func (r *Rules) Restored(path string, attrs merkle.Attributes, now time.Time) {
+	info, err := r.Folder.Root.Lstat(path)
+	if err != nil {
+		return // it is gone again
+	}
+	d := folder.DiskOf(info)
+	for _, x := range attrs.Xattrs {
+		d.Refused += x.Name + "\x00"
+	}
+	r.addFormer(path, &merkle.Entry{Attributes: attrs}, d, now)
+}
+
+// addFormer remembers an entry by the inode of its record.
+func (r *Rules) addFormer(path string, e *merkle.Entry, d index.Disk, now time.Time) *former {
 	if r.formers.byPath == nil {
 		r.formers = formers{make(map[uint64]*former), make(map[string]*former)}
 	}
 	_, name := merkle.SplitPath(path)
 	f := &former{name, e, d, now}
-	r.formers.byInode[d.Inode], r.formers.byPath[path] = f, f
+	r.formers.byInode[d.Inode] = f
+	return f
 }
 
 // Inherits reports whether a new file at path, with an inode, may be the successor of one that has left.
@@ -65,8 +86,8 @@ func (r *Rules) ReplacesFormer(path string, inode uint64) bool {
 
 // ForgetFormers drops what has left long enough ago. Call it when no local change is pending.
 func (r *Rules) ForgetFormers(now time.Time) {
-	maps.DeleteFunc(r.formers.byInode, func(_ uint64, f *former) bool { return now.Sub(f.left) > formerTime })
-	maps.DeleteFunc(r.formers.byPath, func(_ string, f *former) bool { return now.Sub(f.left) > formerTime })
+	maps.DeleteFunc(r.formers.byInode, func(_ uint64, f *former) bool { return now.Sub(f.left) > SaveTime })
+	maps.DeleteFunc(r.formers.byPath, func(_ string, f *former) bool { return now.Sub(f.left) > SaveTime })
 	if len(r.formers.byInode)+len(r.formers.byPath) == 0 {
 		r.formers = formers{}
 	}

@@ -16,16 +16,19 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"path"
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/internal/errkind"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/metadata"
 	"resonate/replica/internal/temps"
 )
 
@@ -42,6 +45,7 @@ type Shelf struct {
 	refuses   bool                 // it refuses some names
 	noLinks   bool                 // it has no symbolic links
 	doubted   map[string]bool      // names that it may refuse although they look plain
+	reserved  map[string]time.Time // until when: see IsReserved
 	contents  map[merkle.Hash]bool // what is on the shelf
 	cluttered bool                 // some of that may not be needed any more
 }
@@ -50,7 +54,7 @@ type Shelf struct {
 func New(f *folder.Folder, cat *catalog.Catalog, t *temps.Manager, offDisk func(path string) bool, log *slog.Logger) *Shelf {
 	return &Shelf{
 		folder: f, root: f.Root, catalog: cat, temps: t, offDisk: offDisk, log: log,
-		doubted: make(map[string]bool), contents: make(map[merkle.Hash]bool),
+		doubted: make(map[string]bool), reserved: make(map[string]time.Time), contents: make(map[merkle.Hash]bool),
 	}
 }
 
@@ -63,11 +67,32 @@ func (s *Shelf) Refuses() bool { return s.refuses }
 // LacksSymlinks reports whether this node cannot create symbolic links on the file system.
 func (s *Shelf) LacksSymlinks() bool { return s.noLinks }
 
+// MayLackModes reports whether the file system is not one of Unix. Those without symbolic links seldom store modes.
+func (s *Shelf) MayLackModes() bool {
+	return s.noLinks || s.folder.Modeless() || s.root.Limits().NoModes
+}
+
 // IsLimited reports whether the file system is known not to store all names, or no symbolic links.
 func (s *Shelf) IsLimited() bool { return s.folds || s.refuses || s.noLinks }
 
 // Has reports whether a content is on the shelf.
 func (s *Shelf) Has(content merkle.Hash) bool { return s.contents[content] }
+
+// NoteFreed notes that a user has renamed or deleted the file at path. It may be one step of a save.
+func (s *Shelf) NoteFreed(path string, now time.Time) {
+	if s.folds {
+		s.reserved[path] = now.Add(metadata.SaveTime)
+	}
+}
+
+// IsReserved reports whether a user has freed a name so recently that no other spelling may take it. A program that
+// writes to the name again would overwrite that other file.
+func (s *Shelf) IsReserved(path string, now time.Time) bool { return now.Before(s.reserved[path]) }
+
+// ForgetFreed drops the names that are no longer reserved.
+func (s *Shelf) ForgetFreed(now time.Time) {
+	maps.DeleteFunc(s.reserved, func(path string, _ time.Time) bool { return !s.IsReserved(path, now) })
+}
 
 // Changed notes that the set of shelved paths has changed, so that the next Clear looks for unneeded contents.
 func (s *Shelf) Changed() { s.cluttered = true }
