@@ -130,7 +130,8 @@ func (v verb) doIn(dir string, s step) error {
 }
 
 func (l *ledger) newDeed(n *node, paths []string) *deed {
-	d := &deed{node: n, by: n, at: time.Now(), doubtful: l.copied || slices.Contains(l.distrusted, n)}
+	late := l.c.bucket != nil && len(l.agreed) > 0 && !slices.Contains(l.agreed, n) // it may not have read the store yet
+	d := &deed{node: n, by: n, at: time.Now(), doubtful: l.copied || late || slices.Contains(l.distrusted, n)}
 	for _, path := range paths {
 		d.paths = append(d.paths, strings.ToLower(path))
 	}
