@@ -33,7 +33,7 @@ import (
 
 // Options select the folder, and how it connects.
 type Options struct {
-	Folder     replica.Options // without Network, MembersChanged and Resumed
+	Folder     replica.Options // without Network, MembersChanged, Resumed and Reverted
 	ConfigHome string          // $XDG_CONFIG_HOME
 	Listen     string          // the address without port; "": loopback until another machine is invited or joined, then all
 	Port       int             // 0: any
@@ -114,6 +114,7 @@ func Open(o Options) (_ *Node, err error) {
 	n.trust.Path = filepath.Join(o.ConfigHome, "resonate", sshconn.TrustedKeys)
 	n.o.Folder.Network, n.o.Folder.MembersChanged, n.o.Folder.Resumed, n.o.Folder.Met = n.network, n.wake, n.resumed, n.met
 	n.o.Folder.Restoring, n.o.Folder.Store = n.openDisks, n.storeStatus
+	n.o.Folder.Reverted = func() { n.store.Wake() }
 	if n.replica, err = replica.Open(n.o.Folder); err != nil {
 		return nil, err
 	}

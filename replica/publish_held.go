@@ -353,6 +353,9 @@ func (r *Replica) Approve(ctx context.Context, paths []string) (n int, err error
 // Revert implements control.Daemon.
 func (r *Replica) Revert(ctx context.Context, paths []string) (n int, err error) {
 	err = r.loop.Do(ctx, func() { n = r.revert(paths) })
+	if err == nil && n > 0 && r.o.Reverted != nil {
+		r.o.Reverted()
+	}
 	return n, err
 }
 

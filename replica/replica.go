@@ -113,6 +113,8 @@ type Options struct {
 	Met func(ctx context.Context, link Link)
 	// Resumed, if not nil, is called when a pause has ended. It must not block.
 	Resumed func()
+	// Reverted, if not nil, is called when held changes are being undone, which may need contents. It must not block.
+	Reverted func()
 	// Restoring, if set, is called before a restore asks the peers. That calls end when it is over.
 	Restoring func(ctx context.Context) (end func())
 	// MembersChanged, if not nil, is called by the loop when the set of members has changed. It must not block.

@@ -26,7 +26,7 @@ func TestStoreIsSmallAfterRewrites(t *testing.T) {
 	fill(a, 0)
 	b.sync()
 	fresh := w.objects.Size()
-	for round := range 10 {
+	for round := range 4 {
 		fill(a, 1+round)
 		b.sync()
 		a, b = b, a

@@ -147,7 +147,7 @@ func (s *Store) problems() (list []Problem) {
 		if v := s.views[node]; v.missing > 0 {
 			list = append(list, Problem{
 				fmt.Sprintf("the store lacks the content of %s of %s", someFiles(v.missing, v.example), s.nameOf(node)),
-				"run a machine that has the content and does not ignore it: it is then uploaded",
+				"that machine may still be uploading; otherwise run one that has the content and does not ignore it",
 			})
 		}
 	}

@@ -191,14 +191,14 @@ func TestLongUploadIsDividedAmongHeads(t *testing.T) {
 	w := newWorld(t)
 	a := w.machine("a")
 	a.poll = time.Millisecond
-	files := []string{noise("large", 1, 2*format.MaxPack+2<<20), "small=one"}
+	files := []string{noise("large", 1, 3<<20), "small=one"}
 	a.write(files...)
 	a.start()
 	a.sync()
 	a.stop()
 	calls := a.takeCalls()
 	t.Logf("%d heads", count(calls, memory.Put, "heads"))
-	if s := a.Status(); !s.Uploaded || s.Waiting.Files > 0 || w.objects.Size() > 20<<20 {
+	if s := a.Status(); !s.Uploaded || s.Waiting.Files > 0 || w.objects.Size() > 4<<20 {
 		t.Errorf("the store has %d bytes, and the status is %+v", w.objects.Size(), s)
 	}
 	w.join("b").has(files...)
@@ -251,4 +251,19 @@ func TestSmallChangeOvertakesALongUpload(t *testing.T) {
 	_ = a.try()
 	a.stop()
 	w.join("b").has("note=two")
+}
+
+func TestSmallFilesAreStoredBeforeALargeOneBegins(t *testing.T) {
+	w := newWorld(t)
+	a := w.join("a")
+	a.write(noise("large", 1, format.MaxPack+1), "note=one")
+	var packs atomic.Int32
+	a.setHook(func(_ context.Context, c memory.Call, do func() error) error {
+		if c.Op == memory.Put && strings.HasPrefix(c.Name, "packs") && packs.Add(1) > 1 {
+			return backend.ErrAway
+		}
+		return do()
+	})
+	_ = a.try()
+	w.join("b").has("note=one")
 }

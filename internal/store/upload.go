@@ -48,7 +48,11 @@ func (s *Store) upload(ctx context.Context, paths []string, lists map[merkle.Has
 	u := &upload{
 		s: s, packer: s.newPacker(ctx), files: s.o.Replica.Contents(), lists: lists, until: time.Now().Add(s.o.Poll / 2),
 	}
-	for _, path := range append(small, large...) {
+	for i, path := range append(small, large...) {
+		if i == len(small) && len(u.packer.added) > 0 && !s.unfinished { // even a short pass stores the small files
+			err = errOutOfTime
+			break
+		}
 		if err = cmp.Or(context.Cause(ctx), u.addFile(path, s.mirror.Get(path))); err != nil {
 			break
 		}

@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"errors"
+	"slices"
 
 	"filippo.io/age"
 
@@ -107,11 +108,39 @@ func Create(ctx context.Context, b backend.Backend, p Phrase, folder [16]byte) (
 	if err != nil {
 		return nil, err
 	}
+	return (&Keys{Folder: folder, data: data}).put(ctx, b, p)
+}
+
+// Restore writes the object "key" again, after it was lost or damaged. The phrase must be that of k, and the backend
+// must have a head of this store. Otherwise it returns nil, and no error.
+func (k *Keys) Restore(ctx context.Context, b backend.Backend, p Phrase) (*Keys, error) {
+	if !p.MemberKey().Public().(ed25519.PublicKey).Equal(ed25519.PublicKey(k.Member[:])) {
+		return nil, nil
+	}
+	heads, err := b.List(ctx, HeadsDir)
+	isOwn := func(o backend.Object) bool {
+		name, ok := ParseName(o.Name)
+		sealed, err := b.Get(ctx, o.Name, MaxObject)
+		if ok && err == nil {
+			_, err = k.OpenHead(name, sealed)
+		}
+		return ok && err == nil
+	}
+	if err != nil || !slices.ContainsFunc(heads, isOwn) {
+		return nil, nil // the caller reports why the store cannot be unlocked
+	}
+	if err := b.Delete(ctx, backend.KeyName); err != nil {
+		return nil, err
+	}
+	return k.put(ctx, b, p)
+}
+
+// put writes the object "key", and returns the keys that it then gives.
+func (k *Keys) put(ctx context.Context, b backend.Backend, p Phrase) (*Keys, error) {
 	e, err := p.envelope()
 	if err != nil {
 		return nil, err
 	}
-	k := &Keys{Folder: folder, data: data}
 	sealed, err := e.seal(backend.KeyName, wire.Append(nil, k.storedFields))
 	if err != nil {
 		return nil, err

@@ -133,7 +133,7 @@ func (c *Client) Join(ctx context.Context, given control.StoreAccess, decide Dec
 		return err
 	}
 	defer t.Close()
-	if t.keys, err = format.Unlock(ctx, t, t.phrase); err != nil {
+	if t.keys, err = c.unlock(ctx, t); err != nil {
 		return fmt.Errorf("join the store at %s: %w", t.address, err)
 	}
 	shared, err := c.mayJoin(ctx, t.keys)
@@ -151,6 +151,18 @@ func (c *Client) Join(ctx context.Context, given control.StoreAccess, decide Dec
 		return err
 	}
 	return c.adopt(ctx, t)
+}
+
+// unlock reads a store's keys. If this node uses the store, and that has lost its key, unlock writes it again.
+func (c *Client) unlock(ctx context.Context, t *target) (*format.Keys, error) {
+	keys, err := format.Unlock(ctx, t, t.phrase)
+	lost := errors.Is(err, format.ErrNoStore) || errors.Is(err, format.ErrWrongPhrase) || format.Damaged(err)
+	if u := c.current.Load(); lost && u != nil && u.access != nil {
+		if keys, err := u.keys.Restore(ctx, t, t.phrase); keys != nil || err != nil {
+			return keys, err
+		}
+	}
+	return keys, err
 }
 
 // mayJoin checks that a store fits the folder, and reports whether the folder is already shared.
@@ -218,26 +230,40 @@ func merge(into, from *members.Set) error {
 // warnedFile, in roundsDir, has the last warning that has refused a removal.
 const warnedFile = "warned"
 
-// warnOnce reads the store a last time. It fails if work of a removed machine would be lost with it, unless the user
-// was told so before.
-func (c *Client) warnOnce(ctx context.Context) error {
-	if !slices.ContainsFunc(c.c.Replica.Members().List(), func(m members.Member) bool { return m.Forgotten && !m.Store }) {
-		return nil
+// removalWarning reads the store a last time, and says what work of removed machines may be lost with it.
+func (c *Client) removalWarning(ctx context.Context) (warning string) {
+	ctx, cancel := context.WithTimeout(ctx, lastTime)
+	defer cancel()
+	select {
+	case <-c.ready:
+	case <-ctx.Done():
 	}
-	c.TellRemoval(ctx)
-	s := c.running()
-	if s == nil {
-		return nil
+	set := c.c.Replica.Members()
+	if set.Forgotten(c.id()) || !slices.ContainsFunc(set.List(), func(m members.Member) bool { return m.Forgotten && !m.Store }) {
+		return ""
 	}
-	var warning string
+	s, err := c.rounds()
+	if err != nil {
+		return ""
+	}
+	if _ = s.Sync(ctx); ctx.Err() != nil || s.Status().Listed.IsZero() { // a store that has stopped always fails
+		return "it could not be read to the end, and may have work of a removed machine; run resonate sync first. "
+	}
 	for _, p := range problemsOf(s.Status().Stranded) {
 		warning += p.String() + ". "
 	}
+	return warning
+}
+
+// warnOnce fails with the removalWarning, unless the user was told so before.
+func (c *Client) warnOnce(ctx context.Context) error {
+	warning := c.removalWarning(ctx)
 	path := filepath.Join(c.dir, roundsDir, warnedFile)
 	if told, _ := os.ReadFile(path); warning == "" || string(told) == warning {
 		return nil
 	}
-	return errors.Join(fmt.Errorf("the store was not removed: %sTo remove it anyway, ask again", warning), os.WriteFile(path, []byte(warning), 0o600))
+	refusal := fmt.Errorf("the store was not removed: %sTo remove it anyway, ask again", warning)
+	return errors.Join(refusal, os.WriteFile(path, []byte(warning), 0o600))
 }
 
 // Remove forgets the store as a member, tells the other machines through it if it can, and deletes this node's keys.
