@@ -35,7 +35,7 @@ var (
 	ErrExists      = errors.New("there is a store at this address already: join it, or choose another address")
 	ErrWrongPhrase = errors.New("the recovery phrase does not open this store: check the phrase and the address")
 	ErrOtherStore  = errors.New("the store at this address is not the one that this folder uses, or its key is " +
-		"damaged: check the disk or the address")
+		"damaged: check the disk or the address; resonate store join repairs the key")
 )
 
 // Damaged reports whether err says that an object was read, and is not what its writer stored.
