@@ -8,6 +8,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/evidence"
+	"resonate/replica/internal/metadata"
 	"resonate/watcher"
 )
 
@@ -19,7 +20,7 @@ func (r *Replica) noteMissing(path string) {
 	r.origins.Emptied(rec.Inode, path)
 	r.metadata.Left(path, time.Now())
 	if r.paths.count(shelvedName) > 0 {
-		r.shelf.NoteFreed(path, time.Now())
+		r.shelf.Reserve(path, time.Now().Add(metadata.SaveTime))
 	}
 	if r.evidence.MostAt(path) >= watcher.Content && rec.Kind == merkle.File {
 		rec.CTime = written

@@ -28,7 +28,6 @@ import (
 	"resonate/internal/errkind"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
-	"resonate/replica/internal/metadata"
 	"resonate/replica/internal/temps"
 )
 
@@ -78,10 +77,10 @@ func (s *Shelf) IsLimited() bool { return s.folds || s.refuses || s.noLinks }
 // Has reports whether a content is on the shelf.
 func (s *Shelf) Has(content merkle.Hash) bool { return s.contents[content] }
 
-// NoteFreed notes that a user has renamed or deleted the file at path. It may be one step of a save.
-func (s *Shelf) NoteFreed(path string, now time.Time) {
+// Reserve keeps a name free until a time. A user has renamed or deleted its file, perhaps as one step of a save.
+func (s *Shelf) Reserve(path string, until time.Time) {
 	if s.folds {
-		s.reserved[path] = now.Add(metadata.SaveTime)
+		s.reserved[path] = until
 	}
 }
 
