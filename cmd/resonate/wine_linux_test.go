@@ -141,6 +141,14 @@ func TestWindowsChangesNothingThatItCannotRepresentUnderWine(t *testing.T) {
 	w.run("restore", `third\private`)
 	linux.holds("third/private", "content of private")
 	mustHaveMode(t, linux.dir+"/third/private", 0o600)
+
+	w.mustAgree()
+	w.stop()
+	w.rename("third/private", "third/renamed")
+	w.write("third/renamed", "edited")
+	w.start()
+	linux.holds("third/renamed", "edited")
+	mustHaveMode(t, linux.dir+"/third/renamed", 0o600)
 }
 
 func mustHaveMode(t *testing.T, path string, want fs.FileMode) {

@@ -97,8 +97,9 @@ func (r *Rules) ForgetFormers(now time.Time) {
 // synced ones, or those of the file that has just left this path. The entry is nil if there is none.
 func (r *Rules) predecessor(path string, found *merkle.Attributes, disk index.Disk) (*merkle.Entry, index.Disk) {
 	mine, have := r.Catalog.Tree.Get(path), r.Catalog.CurrentDisk(path)
-	if f := r.formers.byInode[disk.Inode]; f != nil && have.Inode != disk.Inode && r.isSameFile(f, path, found) {
-		return f.entry, f.disk
+	moved := r.formers.byInode[disk.Inode]
+	if moved != nil && have.Inode != disk.Inode && r.isSameFile(moved, path, found) {
+		return moved.entry, moved.disk
 	}
 	if mine.Live() {
 		return mine, have
@@ -106,7 +107,24 @@ func (r *Rules) predecessor(path string, found *merkle.Attributes, disk index.Di
 	if f := r.formers.byPath[path]; f != nil && f.disk.Kind == merkle.File {
 		return f.entry, f.disk
 	}
+	if moved != nil && have.Inode != disk.Inode && r.mayPassMode(moved, path, found) {
+		return moved.modeOnly(found.Owner)
+	}
 	return nil, have
+}
+
+// mayPassMode reports whether f has a mode that the disk lacks, and nothing proves that what was found at path has
+// only reused its inode. A private file must stay private if it is renamed and edited at once.
+func (r *Rules) mayPassMode(f *former, path string, found *merkle.Attributes) bool {
+	born, _ := r.Folder.Root.Born(path) // 0 if the disk cannot tell
+	return born == 0 && f.entry.Kind == found.Kind && (f.disk.Mode^f.entry.Mode)&everywhere != 0
+}
+
+// modeOnly returns an entry and a record with what does no harm to another file: the mode of f, without more permission
+// to write than the disk has shown.
+func (f *former) modeOnly(owner string) (*merkle.Entry, index.Disk) {
+	mode := f.entry.Mode & 0o777 &^ (0o022 &^ f.disk.Mode)
+	return &merkle.Entry{Attributes: merkle.Attributes{Kind: f.entry.Kind, Mode: mode, Owner: owner}}, index.Disk{Kind: f.disk.Kind, Mode: f.disk.Mode}
 }
 
 // isSameFile reports whether what was found at path, with the inode of f, is f and has not merely reused its inode.
