@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"io/fs"
 	"time"
 
 	"resonate/beneath"
@@ -112,9 +113,7 @@ func (r *Replica) vacant(path string, e *merkle.Entry) bool {
 	switch {
 	case e == nil || rec != nil && (rec.Kind != 0 || rec.Ignored || rec.Behind):
 		return false
-	case r.shelf.Folds() || r.isShelved(path): // two of its names may clash on this disk
-		return false
-	case r.at(path).is(deletePending|leftBehind|troubled) || r.carrier(path) != nil:
+	case r.isShelved(path) || r.at(path).is(deletePending|leftBehind|troubled) || r.carrier(path) != nil:
 		return false
 	}
 	return e.Kind != merkle.File || e.Size <= maxStagedFile && e.Link.IsZero()
@@ -267,6 +266,8 @@ func (r *Replica) writeStaged(b *stagedDir) {
 		switch w.err = r.writeStagedPath(w, w == b.paths[0], dir); {
 		case w.err == nil && w.bundle != nil:
 			b.err = r.writeBundle(w, dir)
+		case namesClash(w.err):
+			b.err = w.err
 		case w.err != nil && !w.entry.IsDir():
 			b.err = r.removeStagedFile(w.temp)
 		}
@@ -284,6 +285,10 @@ func (r *Replica) writeStaged(b *stagedDir) {
 	}
 	b.err = b.paths[0].err
 }
+
+// namesClash reports whether a staged path could not be written because this disk takes its name for that of another.
+// Then nothing of the directory is staged: applied one by one, the second name is shelved.
+func namesClash(err error) bool { return errors.Is(err, fs.ErrExist) }
 
 func (r *Replica) writeStagedPath(w *stagedPath, top bool, dir *openDir) (err error) {
 	e, in := w.entry, w.in
@@ -331,7 +336,8 @@ var stagedLabels = folder.Labels{Owner: "build.owner", Xattrs: "build.xattrs", C
 func (r *Replica) setStagedMetadata(w *stagedPath, top bool, dir *openDir) (err error) {
 	const writable = 0o700
 	w.late = top && w.entry.Mode&writable != writable
-	if !w.late && w.in.dirMTime != 0 && r.folder.IsPlain(w.entry, nil) && dir.enter(w.temp) == nil {
+	plain := r.folder.IsPlain(w.entry, nil) && !r.shelf.MayLackModes()
+	if !w.late && w.in.dirMTime != 0 && plain && dir.enter(w.temp) == nil {
 		w.disk, err = r.folder.FinishPlain(dir.OwnDir, w.entry, w.in.dirMTime)
 		return err
 	}

@@ -176,13 +176,13 @@ func (r *Replica) keepsBundle(in *incoming, s reconcile.Step) bool {
 // goesInWhole reports whether reconcile.Next would stage each file of a bundle with its directory.
 func (r *Replica) goesInWhole(in *incoming) bool {
 	b := in.bundle
-	if b.contents == nil || r.o.KeepOwner || r.shelf.Refuses() || r.rollback.CoversBelow(in.path) {
+	if b.contents == nil || r.o.KeepOwner || r.rollback.CoversBelow(in.path) {
 		return false
 	}
 	for i, path := range b.paths {
 		name := b.files[i].Name
 		_, isCopy := reconcile.ParseCopy(name)
-		if isCopy || folder.RulesDependOn(name) || !r.isIdle(path, 0) || r.rules.Ignored(path, false) {
+		if isCopy || r.shelf.MayRefuse(name) || folder.RulesDependOn(name) || !r.isIdle(path, 0) || r.rules.Ignored(path, false) {
 			return false
 		}
 	}
@@ -216,6 +216,9 @@ func (r *Replica) writeBundle(w *stagedPath, dir *openDir) error {
 		}
 		if err == nil && w.written.add(b.paths[i], b.files[i], disk, blocks, b.contents[i]) {
 			continue
+		}
+		if namesClash(err) {
+			return err
 		}
 		r.log.Debug("file was not applied with its directory", "path", b.paths[i], "cause", err)
 		w.unwritten = append(w.unwritten, b.paths[i])

@@ -60,8 +60,8 @@ func New(f *folder.Folder, cat *catalog.Catalog, t *temps.Manager, offDisk func(
 // Folds reports whether the file system treats different spellings as one name.
 func (s *Shelf) Folds() bool { return s.folds }
 
-// Refuses reports whether the file system refuses some names.
-func (s *Shelf) Refuses() bool { return s.refuses }
+// MayRefuse reports whether only a try can tell if the file system accepts a name.
+func (s *Shelf) MayRefuse(name string) bool { return s.refuses && (!plainName(name) || s.doubted[name]) }
 
 // LacksSymlinks reports whether this node cannot create symbolic links on the file system.
 func (s *Shelf) LacksSymlinks() bool { return s.noLinks }
@@ -299,7 +299,7 @@ func (s *Shelf) NameConflict(path string) *NameConflict {
 		if named != nil && named.Name == name {
 			return &NameConflict{Path: path[:end], Err: named}
 		}
-		if s.catalog.CurrentDisk(path[:end]).Kind != 0 || plainName(name) && !s.doubted[name] {
+		if s.catalog.CurrentDisk(path[:end]).Kind != 0 || !s.MayRefuse(name) {
 			continue
 		}
 		if err := s.refusal(name); err != nil {
