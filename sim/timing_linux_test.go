@@ -146,7 +146,8 @@ func (c *cluster) checkArrived(a *action, limit time.Duration) {
 	for _, n := range c.nodes[1:] {
 		got := list(n.dir)
 		for _, path := range got.differences(want) {
-			if joined(area(path)) && !n.shelves(path, want) {
+			reserved := (n.folds || first.folds) && area(path) == twinName // a freed name waits for the rest of a save
+			if joined(area(path)) && !n.shelves(path, want) && !reserved {
 				c.failAt("late", path, "%v after %q, %s has %v at %s, and %s has %v",
 					limit, a.what, n.name, got[path], path, first.name, want[path])
 				return
