@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 	"syscall"
 	"time"
@@ -260,6 +261,9 @@ func DialSocket(ctx context.Context, socket string) (net.Conn, error) {
 func absent(socket string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) || errkind.Is(err, syscall.ECONNREFUSED) {
 		return fmt.Errorf("%w at %s", ErrNoDaemon, socket)
+	}
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
+		err = ErrTimeout
 	}
 	return fmt.Errorf("reach the daemon at %s: %w", socket, err)
 }

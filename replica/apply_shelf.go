@@ -42,6 +42,17 @@ func (r *Replica) isOffDisk(path string) bool {
 	return r.catalog.CurrentDisk(path).Kind == 0 || h != nil && h.reinstated && h.attrs == nil
 }
 
+// isRefused reports whether something keeps e off this disk. While its directory is on its way, no other name can be
+// there, so the disk is not asked: thousands of versions may wait for that directory, and each is retried every second.
+func (r *Replica) isRefused(path string, e *merkle.Entry) bool {
+	dir := dirOf(path)
+	dirIsComing := dir != "" && r.at(dir).is(inbound) && r.catalog.CurrentDisk(dir).Kind == 0 && !r.isShelved(dir)
+	if dirIsComing && !r.shelf.MayRefuse(strings.TrimPrefix(path, dir+"/")) && !r.shelf.RefusesKind(e) {
+		return false
+	}
+	return e.Live() && r.isOffDisk(path) && r.shelf.Obstacle(path, e) != nil
+}
+
 // storeOffDisk shelves e: it adds it to the tree, although this disk cannot store its name.
 func (r *Replica) storeOffDisk(in *incoming, e *merkle.Entry) error {
 	o := r.shelf.Obstacle(in.path, e)

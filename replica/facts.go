@@ -116,7 +116,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	}
 	dir := dirOf(path)
 	p.MayLack, p.Shelved = r.mayLack(path, cmp.Or(plan.Entry, mine)), r.isShelved(path)
-	p.Refused, p.OnShelf = plan.Entry.Live() && r.isOffDisk(path) && r.shelf.Obstacle(path, plan.Entry) != nil, r.shelf.Has(in.theirs.Content)
+	p.Refused, p.OnShelf = r.isRefused(path, plan.Entry), r.shelf.Has(in.theirs.Content)
 	p.StaleLink, p.Content = r.linkIsStale(in, plan), !r.needsContent(in, mine, plan)
 	p.Twin = r.awaitedCopy(in, mine)
 	p.DirReady = dir == "" || !in.theirs.Live() || !r.at(dir).held.local() && r.catalog.LastDisk(dir).Kind == merkle.Dir

@@ -211,6 +211,7 @@ func TestRoundEndsWhileAChangeIsHeld(t *testing.T) {
 	a.stop()
 	backup := filepath.Join(a.root, "backup")
 	w.must(os.CopyFS(backup, os.DirFS(a.path(""))))
+	w.must(os.Chtimes(filepath.Join(backup, "dir/gone"), time.Time{}, time.Now().Add(-time.Hour))) // as a backup keeps it
 	a.start()
 	w.must(os.RemoveAll(a.path("dir")))
 	a.write("new=one")
