@@ -190,7 +190,9 @@ func (u *windowsUser) Remove(c *windowsCall, r *windowsResult) error {
 	return root.Remove(c.Path)
 }
 
-func (u *windowsUser) Mkdir(c *windowsCall, _ *windowsResult) error { return os.MkdirAll(u.at(c.Path), 0o755) }
+func (u *windowsUser) Mkdir(c *windowsCall, _ *windowsResult) error {
+	return os.MkdirAll(u.at(c.Path), 0o755)
+}
 
 // Hold keeps a file open, as Word or a virus scanner does: others may only read it.
 func (u *windowsUser) Hold(c *windowsCall, _ *windowsResult) error {

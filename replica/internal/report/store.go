@@ -22,4 +22,6 @@ func (r *Reporter) addStore(s *control.Status, w Work) {
 }
 
 // levelWith reports whether nothing is left to exchange with a store that works.
-func levelWith(st *control.Store) bool { return st.Uploaded && st.Read != nil && st.Activity != "reading" }
+func levelWith(st *control.Store) bool {
+	return st.Uploaded && st.Read != nil && st.Activity != "reading"
+}

@@ -61,7 +61,9 @@ func New(f *folder.Folder, cat *catalog.Catalog, t *temps.Manager, offDisk func(
 func (s *Shelf) Folds() bool { return s.folds }
 
 // MayRefuse reports whether only a try can tell if the file system accepts a name.
-func (s *Shelf) MayRefuse(name string) bool { return s.refuses && (!plainName(name) || s.doubted[name]) }
+func (s *Shelf) MayRefuse(name string) bool {
+	return s.refuses && (!plainName(name) || s.doubted[name])
+}
 
 // LacksSymlinks reports whether this node cannot create symbolic links on the file system.
 func (s *Shelf) LacksSymlinks() bool { return s.noLinks }
