@@ -9,9 +9,10 @@ import (
 
 func TestTranslate(t *testing.T) {
 	dirs := dirSet{}
-	for _, dir := range []string{".", "Docs", "Docs/Long name", "Docs/REAL~1"} {
+	for _, dir := range []string{".", "Docs", "Docs/Long name", "Docs/REAL~1", "build"} {
 		dirs.add(dir)
 	}
+	dirs.remove("build")
 	type events = []fsnotify.Event
 	for _, tt := range []struct {
 		name   string
