@@ -18,6 +18,7 @@ const SaveTime = 15 * time.Second
 
 // A former is a file or directory that has left its path.
 type former struct {
+	path  string
 	name  string // its last element
 	entry *merkle.Entry
 	disk  index.Disk
@@ -67,7 +68,7 @@ func (r *Rules) addFormer(path string, e *merkle.Entry, d index.Disk, now time.T
 		r.formers = formers{make(map[uint64]*former), make(map[string]*former)}
 	}
 	_, name := merkle.SplitPath(path)
-	f := &former{name, e, d, now}
+	f := &former{path, name, e, d, now}
 	r.formers.byInode[d.Inode] = f
 	return f
 }
@@ -117,7 +118,14 @@ func (r *Rules) predecessor(path string, found *merkle.Attributes, disk index.Di
 // only reused its inode. A private file must stay private if it is renamed and edited at once.
 func (r *Rules) mayPassMode(f *former, path string, found *merkle.Attributes) bool {
 	born, _ := r.Folder.Root.Born(path) // 0 if the disk cannot tell
-	return born == 0 && f.entry.Kind == found.Kind && (f.disk.Mode^f.entry.Mode)&everywhere != 0
+	return born == 0 && f.entry.Kind == found.Kind && (f.disk.Mode^f.entry.Mode)&everywhere != 0 && r.isGone(f)
+}
+
+// isGone reports whether nothing is at the path of f. Otherwise its inode proves little: some disks have new inode
+// numbers at each mount.
+func (r *Rules) isGone(f *former) bool {
+	_, err := r.Folder.Root.Lstat(f.path)
+	return err != nil
 }
 
 // modeOnly returns an entry and a record with what does no harm to another file: the mode of f, without more permission
@@ -139,5 +147,5 @@ func (r *Rules) isSameFile(f *former, path string, found *merkle.Attributes) boo
 		return born <= max(f.disk.CTime, f.disk.Checked)
 	}
 	_, name := merkle.SplitPath(path)
-	return name == f.name
+	return name == f.name && r.isGone(f)
 }
