@@ -20,6 +20,7 @@ echo laptop >"$hosts/laptop/shared/from-laptop"
 rm "$hosts/laptop/shared/from-desktop"
 
 exchange() {
+	on desktop resonate wait -dir shared # it refuses the office until it has read the store
 	on office resonate sync shared && on desktop resonate wait -dir shared && same desktop laptop && same desktop office &&
 		[ "$(ls "$hosts/office/shared" | xargs)" = "from-laptop from-office" ]
 }
