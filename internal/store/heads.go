@@ -30,7 +30,7 @@ type heads struct {
 	strangers map[merkle.NodeID]*format.Head // the newest heads whose signers are not members
 	formers   map[merkle.NodeID]*former      // the newest heads of removed writers
 
-	failed  map[format.Name]error // the packs that are not read again for now
+	failed  map[format.Name]error // the packs that could not be read: see forgetFailures
 	damaged map[format.Name]bool  // the objects that this machine names in its head
 }
 
