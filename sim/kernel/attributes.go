@@ -43,6 +43,9 @@ func statx(l *link, a args) (int, errno) {
 		Size: uint64(n.size), Blksize: pageSize, Blocks: uint64(n.blocks) * (pageSize / 512),
 		Atime: stamp(n.atime), Btime: stamp(n.born), Ctime: stamp(n.ctime), Mtime: stamp(n.mtime),
 	}
+	if n.bare { // Windows lets programs set the time of creation
+		st.Mask, st.Btime = unix.STATX_BASIC_STATS, unix.StatxTimestamp{}
+	}
 	if n == n.disk.root {
 		st.Attributes = unix.STATX_ATTR_MOUNT_ROOT
 	}

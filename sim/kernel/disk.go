@@ -25,7 +25,8 @@ type DiskOptions struct {
 	MaxWatches   int  // the limit of watches on the disk; 0 means 65,536
 
 	// Bare names a directory at the top in which the disk is like one of Windows: a mode only says whether a file is
-	// read-only, there are no extended attributes, and a symbolic link must have an absolute target, like a junction.
+	// read-only, there are no extended attributes or times of birth, and a symbolic link must have an absolute target,
+	// like a junction.
 	Bare string
 }
 

@@ -19,7 +19,6 @@ const SaveTime = 15 * time.Second
 // A former is a file or directory that has left its path.
 type former struct {
 	path  string
-	name  string // its last element
 	entry *merkle.Entry
 	disk  index.Disk
 	left  time.Time
@@ -67,8 +66,7 @@ func (r *Rules) addFormer(path string, e *merkle.Entry, d index.Disk, now time.T
 	if r.formers.byPath == nil {
 		r.formers = formers{make(map[uint64]*former), make(map[string]*former)}
 	}
-	_, name := merkle.SplitPath(path)
-	f := &former{path, name, e, d, now}
+	f := &former{path, e, d, now}
 	r.formers.byInode[d.Inode] = f
 	return f
 }
@@ -147,5 +145,6 @@ func (r *Rules) isSameFile(f *former, path string, found *merkle.Attributes) boo
 		return born <= max(f.disk.CTime, f.disk.Checked)
 	}
 	_, name := merkle.SplitPath(path)
-	return name == f.name && r.isGone(f)
+	_, formerName := merkle.SplitPath(f.path)
+	return path == f.path || name == formerName && r.isGone(f)
 }
