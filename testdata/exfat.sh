@@ -3,6 +3,8 @@
 # pulled during a pass. Run it as root on Linux, with exfat-fuse and exfatprogs:
 #   RESONATE=$(which resonate) testdata/exfat.sh
 set -euo pipefail
+# A mount namespace that another program makes meanwhile would copy the disk's mount, and keep the device busy.
+[ "${1:-}" = -inside ] || exec unshare --mount bash "$0" -inside
 work=$(mktemp -d)
 cd "$work"
 mkdir -p bin a/d a/usb b/stick
@@ -86,6 +88,9 @@ kill -KILL $driver 2>/dev/null || true # it may have died by itself, which is as
 unplug -l a/usb
 wait $pass && fail "no error although the disk was pulled"
 diff -r -x .resonate before a/d
+blockdev --flushbufs "$loop"
+losetup -d "$loop"
+loop=$(losetup -f --show image) # a disk that is plugged in again is a new device
 fsck.exfat -y "$loop" >/dev/null || true # it reports repairs by its exit code
 pass_a
 pass_b
