@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/folder"
 	"resonate/internal/level"
 )
 
@@ -118,7 +119,8 @@ func (w *wineNode) operation(u *user) bool {
 
 // change makes a call, and tells the judge what it has replaced and written.
 func (w *wineNode) change(u *user, method string, c windowsCall) bool {
-	if strings.EqualFold(c.Path, c.To) {
+	// Wine deletes the target before it finds that a directory cannot be moved into itself.
+	if folder.Below(strings.ToLower(c.Path))(strings.ToLower(c.To)) {
 		return false
 	}
 	r, err := w.try(method, c)
