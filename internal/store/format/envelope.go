@@ -43,16 +43,7 @@ type envelope struct {
 	recipient age.Recipient
 	identity  age.Identity
 
-	encoders, decoders, buffers sync.Pool
-}
-
-// buffer returns an empty buffer for a decrypted object. The caller returns it to the pool.
-func (e *envelope) buffer(size int) *[]byte {
-	b, ok := e.buffers.Get().(*[]byte)
-	if !ok || cap(*b) < size {
-		b = new(make([]byte, 0, padded(size)))
-	}
-	return b
+	encoders, decoders sync.Pool
 }
 
 // seal returns the object with the given name and message.
@@ -60,9 +51,7 @@ func (e *envelope) seal(name string, message []byte) ([]byte, error) {
 	if len(message) > maxMessage {
 		return nil, backend.Put.Failed(name, fmt.Errorf("%d bytes do not fit into one object", len(message)))
 	}
-	buffer := e.buffer(len(message) + len(message)>>10 + minPadded)
-	defer e.buffers.Put(buffer)
-	plain, err := e.pack(*buffer, name, message)
+	plain, err := e.pack(make([]byte, 0, padded(len(message)+len(message)>>10+minPadded)), name, message)
 	if err != nil {
 		return nil, err
 	}
@@ -107,9 +96,7 @@ func (e *envelope) open(name string, sealed []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	buffer := e.buffer(size)
-	defer e.buffers.Put(buffer)
-	plain := (*buffer)[:size]
+	plain := make([]byte, size)
 	if err := e.decrypt(plain, sealed); err != nil {
 		return nil, err
 	}
