@@ -101,7 +101,7 @@ func (g *Guard) Assess(meta index.Meta, unclean bool, members map[merkle.NodeID]
 		g.Log.Warn("the state is older than the folder: was it restored from a backup? Files are compared with a peer's before they are sent")
 	default:
 		g.Mismatch = found
-		g.Log.Warn(oldFolderWarning)
+		g.Log.Warn(oldFolderWarning, "generation", number, "expected", meta.Generation)
 	}
 	return number
 }
