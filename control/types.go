@@ -61,6 +61,8 @@ type Status struct {
 	HeldMore     int       `json:"held_more"`
 	Problems     []Problem `json:"problems"`
 	ProblemsMore int       `json:"problems_more"`
+	// Refused counts those of the problems that block nothing: the disk cannot store a name or an attribute.
+	Refused int `json:"refused,omitempty"`
 	// Recovered lists what was done to files after a crash or a disk failure, since the daemon started.
 	Recovered []Problem `json:"recovered,omitempty"`
 	// Untaken lists the peers' changes that a send-only node does not apply. It is truncated too.

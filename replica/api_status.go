@@ -38,7 +38,8 @@ func (r *Replica) status(s *control.Status) {
 	s.Locks, s.Paused, s.Held, s.Recovered = r.permits.Warning(), r.pause.Status(), r.heldList(), r.lineage.Notices()
 	s.Progress, s.OnDemand = r.progress(), r.onDemand()
 	s.NotStored = r.copies.NotStored(s.Progress != nil)
-	s.Problems = make([]control.Problem, 0, r.paths.count(troubled)+r.paths.count(partlyRefused))
+	s.Refused = r.paths.count(partlyRefused)
+	s.Problems = make([]control.Problem, 0, r.paths.count(troubled)+s.Refused)
 	for _, path := range r.paths.sorted(troubled) {
 		s.Problems = r.problems.Append(s.Problems, path)
 	}

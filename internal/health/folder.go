@@ -29,6 +29,7 @@ var (
 	waiting    = Verdict{Warn, "waiting", "Waiting", "some changes are waiting for a lock"}
 	blocked    = Verdict{Bad, "waiting", "Blocked", ""}
 	incomplete = Verdict{Warn, "incomplete", "Incomplete", ""}
+	excepted   = Verdict{Warn, "in sync, with exceptions", "In sync, with exceptions", ""}
 	differs    = Verdict{Warn, "differs", "Differs", ""}
 	missing    = Verdict{Bad, "missing", "Missing", ""}
 	moved      = Verdict{Bad, "moved", "Moved", ""}
@@ -91,7 +92,7 @@ func running(st control.Status, peers []Peer) Verdict {
 	if st.State != inSync.State {
 		return Verdict{Bad, st.State, failed.Label, ""}
 	}
-	if n := len(st.Problems) + st.ProblemsMore; n > 0 {
+	if n := len(st.Problems) + st.ProblemsMore; n > st.Refused {
 		return incomplete.because(count(n, "path", "paths") + " cannot be synced")
 	}
 	if n := len(st.Held) + st.HeldMore; n > 0 {
@@ -100,8 +101,8 @@ func running(st control.Status, peers []Peer) Verdict {
 	if n := len(st.Untaken) + st.UntakenMore; n > 0 {
 		return differs.because(count(n, "change from peers is", "changes from peers are") + " not applied")
 	}
-	if i := slices.IndexFunc(peers, func(p Peer) bool { return p.Connected && p.Level != Good }); i >= 0 {
-		return peers[i].because(peers[i].Machine + ": " + peers[i].Detail)
+	if v, ok := firstConnected(peers, func(v Verdict) bool { return v.Level != Good && v.State != excepted.State }); ok {
+		return v
 	}
 	if troubled {
 		return trouble
@@ -113,6 +114,12 @@ func running(st control.Status, peers []Peer) Verdict {
 		}
 		return v
 	}
+	if st.Refused > 0 {
+		return excepted.because(count(st.Refused, "path", "paths") + " cannot be stored here in full")
+	}
+	if v, ok := firstConnected(peers, func(v Verdict) bool { return v.Level != Good }); ok {
+		return v
+	}
 	if onlyHere(st) && !st.Store.Works() {
 		return Verdict{Idle, inSync.State + ", without a full copy", "No full copy", "each peer ignores some of the files, or has not downloaded them"}
 	}
@@ -120,6 +127,16 @@ func running(st control.Status, peers []Peer) Verdict {
 		return Verdict{Idle, inSync.State, "In sync, without a daemon", ""}
 	}
 	return inSync
+}
+
+// firstConnected returns the first verdict on a connected peer that matches, with the peer's name.
+func firstConnected(peers []Peer, match func(Verdict) bool) (Verdict, bool) {
+	for _, p := range peers {
+		if p.Connected && match(p.Verdict) {
+			return p.because(p.Machine + ": " + p.Detail), true
+		}
+	}
+	return Verdict{}, false
 }
 
 // onlyHere reports whether each peer with a folder stores fewer files than this node.

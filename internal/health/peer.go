@@ -80,10 +80,12 @@ func connected(st control.Status, p control.Peer) Verdict {
 		return differs.because("it does not apply the changes made here")
 	case p.Held > 0:
 		return differs.because(count(p.Held, "change is", "changes are") + " held there")
-	case p.Refused > 0:
-		return incomplete.because(count(p.Refused, "path", "paths") + " cannot be stored there in full")
-	case len(st.Problems) > 0:
+	case len(st.Problems)+st.ProblemsMore > st.Refused:
 		return incomplete.because("some paths cannot be synced here")
+	case p.Refused > 0:
+		return excepted.because(count(p.Refused, "path", "paths") + " cannot be stored there in full")
+	case st.Refused > 0:
+		return excepted.because("some paths cannot be stored here in full")
 	case p.NotStored > 0:
 		return inSync.because("it leaves out " + count(p.NotStored, "file", "files"))
 	}
