@@ -8,10 +8,13 @@ import (
 
 // A node that crashes may lose versions that its peers already have. Its next stamp is greater than theirs, so by its
 // vector the next version of such a path has seen them. That version therefore lists the lost stamps as a gap, and a
-// node that holds a version from the gap keeps it as a conflict copy.
+// node that holds a version from the gap keeps it as a conflict copy. A store cannot, so its reader does.
 
 // Missed reports whether a was made without the content of b, although its vector may say otherwise.
 func Missed(a, b *merkle.Entry) bool { return a.Version.Missed(b.Version.Origin()) }
+
+// isLostTo reports whether e is in a gap of the later version, and has content that would vanish without a copy.
+func isLostTo(e, later *merkle.Entry) bool { return Missed(later, e) && needsCopy(later, e) }
 
 // Outranks reports whether e is a real file, and debris is what a crash has left in its place: an empty or zeroed file
 // that is not newer. The real file then keeps the name, whatever the vectors say, and there is no conflict copy.

@@ -182,6 +182,7 @@ type Place struct {
 	Unwanted  bool          // the synced version is ignored here, or its directory is deleted
 	LostSave  bool          // it was saved here, and the disk lost it in a crash
 	Forked    bool          // it comes from a clone of this node, and has not seen the synced content
+	FromStore bool          // only the store has announced the version
 	Resolved  bool          // the synced version is from a backup, and their conflict has since been resolved
 	Yields    bool          // the synced version was made under a lost lock, and yields to any other
 	Fits      bool          // the disk has all the synced metadata that it can store

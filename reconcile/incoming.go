@@ -121,6 +121,9 @@ func (f *Facts) Plan() Plan {
 		!mine.IsDir() && !merkle.SameContent(mine, plan.Entry) {
 		plan.Copy, plan.CopyPath = mine, ConflictPath(f.Path, mine)
 	}
+	if theirs := f.Told.Entry; f.Place.FromStore && plan == (Plan{}) && isLostTo(theirs, f.Place.Agreed) {
+		plan.Copy, plan.CopyPath = theirs, ConflictPath(f.Path, theirs)
+	}
 	if a, b := f.Place.Agreed, f.Told.Entry; plan.Copy != nil && (gitNeedsNoCopy(f.Path, a, b) || desktopNeedsNoCopy(f.Path, a, b)) {
 		return Plan{Entry: plan.Entry}
 	}

@@ -124,7 +124,7 @@ func Merge(path string, mine, theirs *merkle.Entry) Plan {
 	switch order := theirs.Version.Vector.Compare(mine.Version.Vector); {
 	case order == merkle.Same && theirs.Hash() == mine.Hash(), order == merkle.Before:
 		return Plan{}
-	case order == merkle.After && Missed(theirs, mine) && needsCopy(theirs, mine):
+	case order == merkle.After && isLostTo(mine, theirs):
 		return Plan{Entry: theirs, Copy: mine, CopyPath: ConflictPath(path, mine)}
 	case order == merkle.After:
 		return Plan{Entry: theirs}

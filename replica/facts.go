@@ -101,6 +101,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!r.wanted(path) || r.rules.Ignored(path, mine.IsDir()))
 	p.Fits = in.own && mine != nil && r.metadata.Matches(r.catalog.CurrentDisk(path), mine) && !r.links.MustLeave(path)
 	p.Forked = len(in.from) > 0 && r.lineage.Forked(mine, in.theirs)
+	p.FromStore = len(in.from) == 1 && r.sessions.IsStore(in.from[0].ID)
 	p.Yields = r.mountLocks.Yields(path)
 	p.Resolved = r.backups.ResolvedBefore(in.path, mine, in.theirs, in.from)
 	plan := f.Plan()
