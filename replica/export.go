@@ -43,6 +43,9 @@ func (r *Replica) Contents() syncproto.Source {
 	return r.blocks.For(reader)
 }
 
+// Ignores reports whether a rule or a pattern keeps a file from being synced here. The selection does not count.
+func (r *Replica) Ignores(path string) bool { return r.rules.IgnoredOtherwise(path, false) }
+
 // AwaitChange returns when the tree may have changed since a time, and has then been unchanged for quiet.
 func (r *Replica) AwaitChange(ctx context.Context, since time.Time, quiet time.Duration) error {
 	return r.loop.AwaitEvery(ctx, time.Hour, func() bool {

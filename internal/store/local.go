@@ -27,10 +27,11 @@ const (
 
 // A record is what a machine remembers of the store.
 type record struct {
-	Numbers   map[string]uint64 `json:"numbers"`           // the highest head of each writer, by node ID
-	Retired   []string          `json:"retired,omitempty"` // the removed writers after which the user has resumed
-	Final     map[string][]byte `json:"final,omitempty"`   // the hash of each removed writer's final head; nil: none
-	Collected time.Time         `json:"collected"`
+	Numbers    map[string]uint64 `json:"numbers"`           // the highest head of each writer, by node ID
+	Retired    []string          `json:"retired,omitempty"` // the removed writers after which the user has resumed
+	Final      map[string][]byte `json:"final,omitempty"`   // the hash of each removed writer's final head; nil: none
+	Collected  time.Time         `json:"collected"`
+	Incomplete bool              `json:"incomplete,omitempty"` // this machine's head has files that it has not uploaded
 }
 
 // local is what this machine keeps of the store on its own disk.
@@ -90,6 +91,22 @@ func (l *local) save() error {
 		return fmt.Errorf("save the record of the store: %w", err)
 	}
 	return nil
+}
+
+// noteIncomplete saves Incomplete, if it has changed.
+func (l *local) noteIncomplete(incomplete bool) error {
+	if l.Incomplete == incomplete {
+		return nil
+	}
+	l.Incomplete = incomplete
+	return l.save()
+}
+
+// IsIncomplete reports whether the last round that ran with dir as Options.Dir has left files to upload.
+func IsIncomplete(dir string) bool {
+	var r record
+	data, err := os.ReadFile(filepath.Join(dir, recordFile))
+	return err == nil && json.Unmarshal(data, &r) == nil && r.Incomplete
 }
 
 // readLoose reads the notes of the loose packs. It removes those that it cannot use, whose packs are then orphans.

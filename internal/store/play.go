@@ -78,7 +78,7 @@ func (s *Store) playHead(ctx context.Context, v *view) error {
 					return err
 				}
 			}
-		} else if !errors.Is(err, errOvertaken) {
+		} else if !errors.Is(err, errOvertaken) && !p.broughtRule() {
 			s.caughtUp = s.caughtUp || applied && p.seen != nil
 			v.outcome = outcome{tried: err == nil, applied: applied, missing: p.missing, example: p.example, gains: s.index.gains}
 			return err
@@ -127,6 +127,9 @@ func (s *Store) prepare(ctx context.Context, v *view) (*play, error) {
 	return p, nil
 }
 
+// broughtRule reports whether a file that was left out is ignored by now, so that it need not be.
+func (p *play) broughtRule() bool { return p.missing > 0 && p.s.o.Replica.Ignores(p.example) }
+
 // exportLatest updates the mirror as far as it can, and returns the replica's root.
 func (s *Store) exportLatest(ctx context.Context) (*syncproto.Root, error) {
 	root, _, err := s.o.Replica.Export(ctx, &s.mirror)
@@ -153,7 +156,7 @@ func (s *Store) wantsAll(ctx context.Context) bool {
 	return err == nil && len(patterns) == 0 && selection.All && len(selection.Unselected) == 0
 }
 
-// leaveOut hides the expired tombstones, and the files whose contents the replica could not get.
+// leaveOut hides the expired tombstones, and the files whose contents the replica would want and could not get.
 func (p *play) leaveOut() {
 	s := p.s
 	contents := sync.OnceValue(func() map[merkle.Hash]bool { // that the replica has
@@ -168,7 +171,7 @@ func (p *play) leaveOut() {
 		case !e.Live():
 			p.feeds = p.feeds && !s.mirror.Get(path).Live()
 			return p.isExpired(path, e)
-		case s.all(e, s.index.has) || s.supersedes(path, e) || contents()[e.Content]:
+		case s.all(e, s.index.has) || s.supersedes(path, e) || s.o.Replica.Ignores(path) || contents()[e.Content]:
 			return false
 		}
 		p.missing, p.example = p.missing+1, cmp.Or(p.example, path)

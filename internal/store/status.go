@@ -151,11 +151,8 @@ func (s *Store) problems() (list []Problem) {
 			})
 		}
 	}
-	if len(s.lacking) > 0 && !s.unfinished && time.Since(s.lackingSince) > s.o.Poll/2 { // else it is just being saved
-		list = append(list, Problem{
-			"cannot upload " + someFiles(len(s.lacking), s.lacking[0]) + ": the synced content is changing, held, ignored or not selected here",
-			"wait, or use the store on a machine that has the content",
-		})
+	if len(s.due) > 0 && !s.unfinished && time.Since(s.dueSince) > s.o.Poll/2 { // else it is just being saved
+		list = append(list, s.notUploaded())
 	}
 	return list
 }

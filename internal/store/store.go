@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/chores"
+	"resonate/internal/sleep"
 	"resonate/internal/store/backend"
 	"resonate/internal/store/format"
 	"resonate/merkle"
@@ -164,10 +165,23 @@ func (s *Store) Wake() {
 	}
 }
 
+// uploadTries is how many rounds Sync runs for a file that changes while it is uploaded.
+const uploadTries = 5
+
 // Sync runs a round. It returns nil when the replica has all that can be read from the store, and the store has this
-// machine's head. That has the changes that were published before the call.
+// machine's head with its contents. That has the changes that were published before the call.
 func (s *Store) Sync(ctx context.Context) error {
-	return s.call(ctx, func(ctx context.Context) error { return cmp.Or(s.fullRound(ctx), s.unapplied()) })
+	return s.call(ctx, func(ctx context.Context) error {
+		for try := 1; ; try++ {
+			if err := cmp.Or(s.fullRound(ctx), s.unapplied()); err != nil || len(s.due) == 0 {
+				return err
+			}
+			if try == uploadTries || sleep.For(ctx, exportPause) != nil {
+				p := s.notUploaded()
+				return errors.New(p.Cause + "; " + p.Remedy)
+			}
+		}
+	})
 }
 
 // Flush runs a round if the store lacks a change. Otherwise it makes no request.

@@ -19,15 +19,16 @@ import (
 
 // writing is the state of this machine's side of the store.
 type writing struct {
-	mirror       merkle.Tree        // a copy of the replica's tree
-	lacking      []string           // the files of the stored tree whose contents are not offered
-	lackingSince time.Time          // when the first of them was found
-	refusal      error              // why the store took nothing in the last round: it is full, or read-only
-	checked      int                // the losses of the index when lacking was made
-	unfinished   bool               // the last upload has stopped for a head
-	total        int64              // bytes of the upload, since it began
-	rate         float64            // bytes of blocks a second, of the last large pack; zero: unknown
-	withdrawn    map[format.ID]bool // the packs that are to be deleted
+	mirror     merkle.Tree        // a copy of the replica's tree
+	lacking    []string           // the files of the stored tree whose contents are not offered
+	due        []string           // those of them that are not ignored here
+	dueSince   time.Time          // when the first of them was found
+	refusal    error              // why the store took nothing in the last round: it is full, or read-only
+	checked    int                // the losses of the index when lacking was made
+	unfinished bool               // the last upload has stopped for a head
+	total      int64              // bytes of the upload, since it began
+	rate       float64            // bytes of blocks a second, of the last large pack; zero: unknown
+	withdrawn  map[format.ID]bool // the packs that are to be deleted
 }
 
 // errNotRecovered keeps a machine that was restored from a backup from replacing a head that has more than it has.
@@ -64,25 +65,40 @@ func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ err
 			return false, err
 		}
 	}
-	s.noteStored(root.State, lacking, finished)
-	return wrote, nil
+	return wrote, s.noteStored(root.State, lacking, finished)
 }
 
 // noteStored notes that the store has the mirror, except for the contents of some files.
-func (s *Store) noteStored(root merkle.Hash, lacking []string, finished bool) {
-	if len(s.lacking) == 0 || !slices.Contains(lacking, s.lacking[0]) {
-		s.lackingSince = time.Now()
+func (s *Store) noteStored(root merkle.Hash, lacking []string, finished bool) error {
+	due := s.withoutIgnored(lacking)
+	if len(s.due) == 0 || !slices.Contains(due, s.due[0]) {
+		s.dueSince = time.Now()
 	}
-	s.lacking, s.unfinished, s.checked = lacking, !finished, s.index.losses
+	s.lacking, s.due, s.unfinished, s.checked = lacking, due, !finished, s.index.losses
 	var left Amount
-	for _, path := range lacking {
+	for _, path := range due {
 		left.add(s.mirror.Get(path))
 	}
 	s.update(func(status *Status) {
-		if status.Root, status.Uploaded = root, len(lacking) == 0; finished {
+		if status.Root, status.Uploaded = root, len(due) == 0; finished {
 			status.Waiting = left
 		}
 	})
+	return s.local.noteIncomplete(len(due) > 0)
+}
+
+// withoutIgnored returns the paths that may be uploaded. A file is in the tree although it is ignored if this machine
+// has found it before the rule arrived.
+func (s *Store) withoutIgnored(paths []string) []string {
+	return slices.DeleteFunc(slices.Clone(paths), s.o.Replica.Ignores)
+}
+
+// notUploaded is the problem of the files in s.due.
+func (s *Store) notUploaded() Problem {
+	return Problem{
+		"cannot upload " + someFiles(len(s.due), s.due[0]) + ": the synced content is changing, held or not selected here",
+		"wait, or use the store on a machine that has the content",
+	}
 }
 
 // A tree that cannot be exported is tried exportTries times, every exportPause.
@@ -118,8 +134,8 @@ func (s *Store) supply(ctx context.Context, c *change, retry bool) (lacking []st
 		paths, known = slices.Concat(paths, known), nil
 	}
 	lacking, finished = s.notOffered(paths, c.lists), true
-	if len(lacking) > 0 {
-		if finished, err = s.upload(ctx, lacking, c.lists); err != nil {
+	if due := s.withoutIgnored(lacking); len(due) > 0 {
+		if finished, err = s.upload(ctx, due, c.lists); err != nil {
 			return nil, false, err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -84,7 +85,7 @@ func (c *Client) Describe(ctx context.Context) (control.Store, error) {
 		if err := c.look(ctx, u.access, &out); err != nil {
 			out.Problems = append(out.Problems, control.StoreProblem{Cause: err.Error()})
 		}
-		out.Uploaded = out.Root == status.Roots.State && len(status.Held) == 0
+		out.Uploaded = out.Root == status.Roots.State && len(status.Held) == 0 && !store.IsIncomplete(filepath.Join(c.dir, roundsDir))
 	}
 	return out, nil
 }
