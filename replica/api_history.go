@@ -58,7 +58,7 @@ func (h historyHost) peers(covers func(string) bool) (out []history.Peer) {
 	r := h.r
 	ids := slices.Concat(merkle.SortedNodes(r.peers), slices.DeleteFunc(merkle.SortedNodes(r.members), func(id merkle.NodeID) bool { return r.peers[id] != nil }))
 	for _, id := range ids {
-		if id == r.self || r.sessions.IsWitness(id) {
+		if id == r.self || r.sessions.IsWitness(id) || r.sessions.IsStore(id) { // those have no history
 			continue
 		}
 		one := history.Peer{Name: cmp.Or(r.sessions.MemberName(id), id.Short())}
