@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"syscall"
 	"time"
 )
 
@@ -51,7 +52,7 @@ func (w *Watcher) await(ctx context.Context, f *flush) error {
 	}()
 
 	file := w.abs(path.Join(w.o.Sentinel, name))
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
+	if err := touch(file); err != nil {
 		return fmt.Errorf("flush watcher: %w", err)
 	}
 	defer os.Remove(file)
@@ -67,11 +68,20 @@ func (w *Watcher) await(ctx context.Context, f *flush) error {
 		case <-w.stopped:
 			return fmt.Errorf("flush watcher: %w", errStopped)
 		case <-again.C:
-			if err := os.WriteFile(file, nil, 0o600); err != nil {
+			if err := touch(file); err != nil {
 				return fmt.Errorf("flush watcher: %w", err)
 			}
 		}
 	}
+}
+
+// touch creates a sentinel file. With O_NONBLOCK, package os makes no system calls to prepare it for its poller.
+func touch(file string) error {
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|syscall.O_NONBLOCK, 0o600)
+	if err != nil {
+		return err
+	}
+	return f.Close()
 }
 
 // reached marks the flush whose sentinel file was seen, and rescans the unwatched directories for it.

@@ -17,8 +17,8 @@ type released struct {
 	mu       sync.Mutex
 	list     []*Hold
 	more     chan struct{}
-	gathers  bool // a timer will call wake
-	flushing bool // the events of the holds that were taken from list are awaited
+	gathers  bool    // a timer will call wake
+	flushing []*Hold // those that were taken from list, and whose events are awaited
 
 	scanned string // the file that Wrote has last passed to the loop, until its hold is released
 
@@ -38,7 +38,7 @@ const (
 // WritePause is how long events gather after a write in the mount, so that a series of writes needs one check. The
 // mount itself reports when the file is closed. The watcher's report then makes the loop read the file again, and must
 // not delay sending it. So the end of its hold, which needs that report, waits as long, unless something else changes.
-const WritePause = 2 * time.Millisecond
+const WritePause = 4 * time.Millisecond
 
 // rushes counts a file that was changed, and reports whether many are. The caller holds the mutex.
 func (q *released) rushes(path string, now time.Time) bool {
@@ -51,16 +51,19 @@ func (q *released) rushes(path string, now time.Time) bool {
 }
 
 // unreported reports whether the watcher may not have reported the change under a released hold yet. A later change
-// must not be scanned before it.
-func (q *released) unreported() bool {
+// must not be scanned before it. An earlier change of the one file that is to be scanned does not count.
+func (q *released) unreported(scanned ...string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return len(q.list) > 0 || q.flushing
+	other := func(h *Hold) bool {
+		return len(scanned) != 1 || len(h.scopes) != 1 || h.scopes[0] != onePath(scanned[0])
+	}
+	return slices.ContainsFunc(q.list, other) || slices.ContainsFunc(q.flushing, other)
 }
 
 // scansNow reports whether a closed file is to be scanned before the watcher reports it.
 func (q *released) scansNow(path string) bool {
-	unreported := q.unreported()
+	unreported := q.unreported(path)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.rushes(path, time.Now()) || unreported {
@@ -123,7 +126,7 @@ func (m *Manager) EndHolds(ctx context.Context) {
 	for {
 		m.released.mu.Lock()
 		fresh := m.released.list
-		m.released.list, m.released.flushing = nil, len(fresh) > 0
+		m.released.list, m.released.flushing = nil, fresh
 		m.released.mu.Unlock()
 		if len(fresh) > 0 {
 			short, cancel := context.WithTimeout(ctx, publishMost)
@@ -131,7 +134,7 @@ func (m *Manager) EndHolds(ctx context.Context) {
 			_ = m.Events.Flush(short)
 			cancel()
 			m.released.mu.Lock()
-			m.released.flushing = false
+			m.released.flushing = nil
 			m.released.mu.Unlock()
 			for _, h := range fresh {
 				h.until = time.Now().Add(publishMost)

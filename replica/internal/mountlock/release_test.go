@@ -3,6 +3,8 @@ package mountlock
 import (
 	"testing"
 	"time"
+
+	"resonate/locking"
 )
 
 func TestOnlyTheHoldOfAScannedFileEndsLater(t *testing.T) {
@@ -24,6 +26,20 @@ func TestOnlyTheHoldOfAScannedFileEndsLater(t *testing.T) {
 		}
 		if got := q.pauseFor(&Hold{path: "f"}); got != 0 {
 			t.Errorf("after %s: the next hold waits %v, want 0", c.name, got)
+		}
+	}
+}
+
+func TestOnlyChangesOfOtherFilesAreReportedFirst(t *testing.T) {
+	file, rename := &Hold{scopes: []locking.Scope{onePath("f")}}, &Hold{scopes: []locking.Scope{onePath("f"), onePath("g")}}
+	for _, c := range []struct {
+		hold    *Hold
+		scanned []string
+		want    bool
+	}{{file, []string{"f"}, false}, {file, []string{"g"}, true}, {file, []string{"f", "g"}, true}, {rename, []string{"f"}, true}} {
+		waiting, flushing := released{list: []*Hold{c.hold}}, released{flushing: []*Hold{c.hold}}
+		if waiting.unreported(c.scanned...) != c.want || flushing.unreported(c.scanned...) != c.want {
+			t.Errorf("a scan of %q after a change of %v: want unreported %v", c.scanned, c.hold.scopes, c.want)
 		}
 	}
 }
