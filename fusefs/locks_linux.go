@@ -14,9 +14,11 @@ import (
 
 const (
 	// A program that locks and unlocks a file again and again keeps the cluster's lock for lockRest in between, but no
-	// longer than lockTurn in all: some transactions of a database. Each hand-over costs half of one.
+	// longer than lockTurn in all: some transactions of a database. Each hand-over costs half of one. A lock that
+	// has lasted for longLock is no such transaction, and is handed over at once.
 	lockRest = time.Millisecond
-	lockTurn = 20 * time.Millisecond
+	lockTurn = 50 * time.Millisecond
+	longLock = 20 * time.Millisecond
 
 	// tryWait is how long a program that does not want to wait for a lock does so at most. Another node may have kept
 	// the lock, and gives it back when it is asked.
@@ -283,6 +285,7 @@ func (n *node) setLocks(held rangeLocks) {
 func (n *node) unlock(f func(rangeLocks) rangeLocks) {
 	k := &n.locks
 	k.mu.Lock()
+	long := slices.ContainsFunc(k.held, func(l rangeLock) bool { return time.Since(l.since) > longLock })
 	n.setLocks(f(k.held))
 	var claim *writing
 	if len(k.held) == 0 {
@@ -293,7 +296,7 @@ func (n *node) unlock(f func(rangeLocks) rangeLocks) {
 		return
 	}
 	rest := lockRest
-	if hold, _ := claim.held(); time.Since(claim.since) > lockTurn || !hold.Sure() || isShared(hold) {
+	if hold, _ := claim.held(); long || time.Since(claim.since) > lockTurn || !hold.Sure() || isShared(hold) {
 		rest = 0
 		claim.writeBackMaps()
 	}
