@@ -52,8 +52,9 @@ func (e *Endpoint) limiterOf(g *pendingConn) *handshakeLimiter {
 
 // Accept takes ownership of a connection that did not arrive through a listener, such as the standard input and output
 // of a process started by sshd. The peer is authenticated as usual, but the caller must limit the number of such
-// connections. If Run is not running, Accept closes the connection and fails.
+// connections. Accept waits for Run to begin. If Run has ended, Accept closes the connection and fails.
 func (m *Mesh) Accept(conn net.Conn) error {
+	m.awaitRun(context.Background())
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.ctx == nil || m.ctx.Err() != nil {

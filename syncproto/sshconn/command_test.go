@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"resonate/internal/process"
@@ -109,14 +110,32 @@ func TestSessionThroughACommand(t *testing.T) {
 
 func pidOf(l *link) int { return l.wire.Conn.(*commandConn).cmd.Process.Pid }
 
+// The node of a login may have its connection before its mesh runs.
+func TestAcceptWaitsForRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, err := Listen(nil, Config{Identity: newTestIdentity(t), Trusted: trustAll})
+		if err != nil {
+			t.Fatal(err)
+		}
+		mesh, err := NewMesh(e, nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		near, far := net.Pipe()
+		defer far.Close()
+		accepted := make(chan error, 1)
+		go func() { accepted <- mesh.Accept(near) }()
+		synctest.Wait()
+		go mesh.Run(t.Context())
+		if err := <-accepted; err != nil {
+			t.Errorf("a connection before Run: %v", err)
+		}
+	})
+}
+
 func TestAcceptIsBounded(t *testing.T) {
 	a := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll, func(n *node) { n.timing.handshake = 200 * time.Millisecond }).run(t)
 	addr := by(t, a)
-	eventually(t, "the mesh to run", func() bool {
-		a.mesh.mu.Lock()
-		defer a.mesh.mu.Unlock()
-		return a.mesh.ctx != nil
-	})
 	began := time.Now()
 	wantClosed(t, dialTest(t, addr))
 	if took := time.Since(began); took < 200*time.Millisecond {

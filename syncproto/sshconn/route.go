@@ -58,15 +58,19 @@ func (m *Mesh) arrive(ctx context.Context, conn net.Conn) {
 	})
 }
 
-// take starts the handshake of a connection from which first was read, within the limits of this node. If Run
-// has not begun yet, it waits for that as a listener's queue would, unless patience is done.
-func (m *Mesh) take(patience context.Context, conn net.Conn, first []byte) {
+// awaitRun holds a connection back until Run has begun, as a listener's queue would, unless patience is done.
+func (m *Mesh) awaitRun(patience context.Context) {
 	select {
 	case <-m.started:
 	case <-m.endpoint.closed:
 	case <-patience.Done():
 	case <-time.After(m.endpoint.timing.handshake):
 	}
+}
+
+// take starts the handshake of a connection from which first was read, within the limits of this node.
+func (m *Mesh) take(patience context.Context, conn net.Conn, first []byte) {
+	m.awaitRun(patience)
 	m.mu.Lock()
 	ctx := m.ctx
 	running := ctx != nil && ctx.Err() == nil
