@@ -2,6 +2,7 @@ package errkind
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -9,14 +10,8 @@ import (
 	"testing"
 )
 
-func TestErrorsOfTheSystemMatchTheirUnixNames(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
-	_, inUse := net.Listen("tcp", ln.Addr().String())
-
+// errorsOfAConnection returns the errors of a dial that is refused, and of a read after a reset.
+func errorsOfAConnection(t *testing.T, ln net.Listener) (refused, reset error) {
 	conn, err := net.Dial("tcp", ln.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -26,10 +21,25 @@ func TestErrorsOfTheSystemMatchTheirUnixNames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, refused := net.Dial("tcp", conn.LocalAddr().String()) // the port is ours, and does not listen
+	_, refused = net.Dial("tcp", conn.LocalAddr().String()) // the port is ours, and does not listen
 	far.(*net.TCPConn).SetLinger(0)
 	far.Close()
-	_, reset := conn.Read(make([]byte, 1))
+	_, reset = conn.Read(make([]byte, 1))
+	return refused, reset
+}
+
+func TestErrorsOfTheSystemMatchTheirUnixNames(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	_, inUse := net.Listen("tcp", ln.Addr().String())
+
+	refused, reset := errorsOfAConnection(t, ln)
+	for try := 0; reset == io.EOF && try < 100; try++ { // Wine now and then reports a reset as the end of the stream
+		refused, reset = errorsOfAConnection(t, ln)
+	}
 
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "sub"), 0o700); err != nil {
