@@ -23,6 +23,9 @@ const ownRules = "ignore"
 // errTooLong means that a rule file exceeds ignore.MaxSize.
 var errTooLong = errors.New("longer than 1 MiB")
 
+// errLinked means that a rule file is a link. Its target may be missing or different on other machines.
+var errLinked = errors.New("it is a symbolic link")
+
 // ErrBeingWritten means that a program is saving a rule file, which may be empty for a moment.
 var ErrBeingWritten = errors.New("it is being written")
 
@@ -167,7 +170,7 @@ func (s *Rules) load(dir string) *ignore.File {
 		delete(s.unread, dir)
 	}
 	if path := merkle.Join(dir, ignore.Name); err != nil && file == nil && s.files[dir] == nil {
-		if info, err := s.root.Lstat(path); err == nil && info.Kind == beneath.File {
+		if info, err := s.root.Lstat(path); err == nil && (info.Kind == beneath.File || info.Kind == beneath.Symlink) {
 			file = ignore.Parse(path, []byte("*\n!/"+ignore.Name+"\n"))
 			s.unread[dir] = true
 		}
@@ -205,17 +208,20 @@ func RulesProblem(err error) (cause, remedy string) {
 		return "its patterns are ambiguous: " + err.Error(), "save it in UTF-8; until then, every path that they could match is ignored"
 	}
 	return "its rules cannot be used: " + err.Error(),
-		"make it a readable file of at most 1 MiB; until then its last known rules apply, or else nothing in its directory is synced"
+		"make it a readable, regular file of at most 1 MiB; until then its last known rules apply, or else nothing in its directory is synced"
 }
 
-// read parses a directory's rule file. A symbolic link counts as no file. It returns rules even with an unsureError or
-// ErrBeingWritten. A directory that is resonate's own as a whole has no rules of its own.
+// read parses a directory's rule file. It returns rules even with an unsureError or ErrBeingWritten.
+// A directory that is resonate's own as a whole has no rules of its own.
 func (s *Rules) read(dir string) (v ruleVersion, _ error) {
 	if all := s.ours.wholeDirRule(s.root, dir); all != nil {
 		return ruleVersion{file: all}, nil
 	}
 	path := merkle.Join(dir, ignore.Name)
 	f, err := s.root.Open(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && s.isLink(path) {
+		return v, errLinked
+	}
 	if Absent(err) || errors.Is(err, beneath.ErrNotRegular) {
 		return ruleVersion{doubtful: s.files[dir].Source() == path}, nil // editors and git remove it before they write it
 	}
@@ -237,7 +243,7 @@ func (s *Rules) read(dir string) (v ruleVersion, _ error) {
 	after, err := f.Stat()
 	busy = busy || err != nil || after != v.info
 	file, unsure := ignore.Read(path, text)
-	v.file, v.doubtful = file, busy || !sure
+	v.file, v.doubtful = s.withCopies(dir, file), busy || !sure
 	switch {
 	case busy:
 		return v, ErrBeingWritten
@@ -247,9 +253,14 @@ func (s *Rules) read(dir string) (v ruleVersion, _ error) {
 	return v, nil
 }
 
+func (s *Rules) isLink(path string) bool {
+	info, err := s.root.Lstat(path)
+	return err == nil && info.Kind == beneath.Symlink
+}
+
 // RulesDependOn reports whether a file of that name affects the rules of its directory.
 func RulesDependOn(name string) bool {
-	return name == ignore.Name || name == StateDir || name == sshconn.TrustedKeys
+	return HoldsRules(name) || name == StateDir || name == sshconn.TrustedKeys
 }
 
 // MayDiffer reports whether the rules of a directory must be read again, given the names in it. They must if a file

@@ -7,7 +7,6 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
-	"resonate/ignore"
 	"resonate/internal/errkind"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -163,7 +162,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 	if in.dirMTime != 0 && e.IsDir() {
 		r.noteDirMTime(in.path, in.dirMTime)
 	}
-	if dir, name := merkle.SplitPath(in.path); name == ignore.Name {
+	if dir, name := merkle.SplitPath(in.path); folder.HoldsRules(name) {
 		r.followRules(dir, r.rules.Adopt)
 	}
 	r.noteArrived(in.path, e)

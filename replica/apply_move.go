@@ -21,7 +21,8 @@ func (r *Replica) derivable(op *treeOp) bool {
 	} else if len(r.reread.Below(op.from)) > 0 {
 		return false
 	}
-	return !r.paths.any(inbound, covers) && !r.paths.any(onHold, covers) && !r.ignoresPart(op.from, op.to, true) && !r.rollback.CoversBelow(op.from, op.to)
+	return !r.paths.any(inbound, covers) && !r.paths.any(onHold, covers) && !r.ignoresPart(op.from, op.to, true) &&
+		!r.rollback.CoversBelow(op.from, op.to) && (op.to == "" || !r.exposesIgnored(op.from, op.to))
 }
 
 // move renames op.from to op.to if that is free. Unpublished changes below it are published under their new names.

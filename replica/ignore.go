@@ -59,6 +59,16 @@ func (r *Replica) foundIgnored(path string, info beneath.Info, scan bool) {
 	r.resume(path)
 }
 
+// hidesIgnoredDir reports, also to the user, whether a file has the name of a synced directory that is ignored here.
+// The file cannot be sent: a directory wins a conflict, and this node would not apply that.
+func (r *Replica) hidesIgnoredDir(path string, info beneath.Info) bool {
+	if info.Kind == beneath.Dir || !r.tree.Get(path).IsDir() || !r.ignores(path, true) {
+		return false
+	}
+	r.problem(path, "other machines have a directory of this name, which is ignored or not selected here", "rename this file")
+	return true
+}
+
 // markIgnored marks a path as ignored. It drops an unpublished change there, and later changes do not count.
 func (r *Replica) markIgnored(path string) {
 	r.paths.setChange(path, nil)
@@ -196,7 +206,9 @@ func (r *Replica) applyIgnored(in *incoming, plan reconcile.Plan) {
 		r.markChanged(in.path)
 	}
 	in.dirMTime = 0
-	r.finish(in, plan.Entry)
+	if r.finish(in, plan.Entry); mine.IsDir() && !plan.Entry.Live() && r.folder.DiskAt(in.path).Kind != merkle.Dir {
+		r.scanPath(in.path, true) // see hidesIgnoredDir
+	}
 }
 
 // refreshRules rereads a directory's rule file. If that may be half saved, it delays its publishing and returns true.
@@ -302,6 +314,12 @@ func (r *Replica) ignoresPart(from, to string, byPeer bool) bool {
 		r.rules.Forget(to) // a moved directory brings its own rules
 	}
 	return found
+}
+
+// exposesIgnored reports whether a peer's move would take an ignored file along to a name that is not ignored.
+func (r *Replica) exposesIgnored(from, to string) bool {
+	defer r.rules.Forget(to)
+	return r.rules.Exposes(from, to, func(path string) bool { return r.tree.Get(path).Live() })
 }
 
 // hasLive reports whether a directory holds a live entry that is not ignored here. Only such an entry keeps it alive.

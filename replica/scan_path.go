@@ -133,7 +133,7 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 		r.foundIgnored(path, info, scan)
 		return
 	}
-	if r.unmarkIgnored(path, info) {
+	if r.hidesIgnoredDir(path, info) || r.unmarkIgnored(path, info) {
 		return
 	}
 	rec := r.catalog.Record(path)

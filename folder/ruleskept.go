@@ -1,0 +1,66 @@
+package folder
+
+import (
+	"cmp"
+	"io"
+	"strings"
+
+	"resonate/beneath"
+	"resonate/ignore"
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// A file that was sent cannot be called back. So syncing must not take a pattern away from a file that a user has
+// ignored: not by a conflict between two versions of a rule file, and not by the rename of a directory.
+
+// HoldsRules reports whether a name is that of a rule file, or of its conflict copy.
+func HoldsRules(name string) bool {
+	if !strings.HasPrefix(name, ignore.Name) {
+		return false
+	}
+	c, isCopy := reconcile.ParseCopy(name)
+	return name == ignore.Name || isCopy && c.Path == ignore.Name
+}
+
+// withCopies returns the rules of a directory's rule file, and the patterns that only its conflict copies have.
+func (s *Rules) withCopies(dir string, file *ignore.File) *ignore.File {
+	entries, _ := s.root.ReadDir(cmp.Or(dir, ".")) // a scan reports one that cannot be read
+	for _, e := range entries {
+		if e.Name == ignore.Name || !HoldsRules(e.Name) {
+			continue
+		}
+		path := merkle.Join(dir, e.Name)
+		if f, err := s.root.Open(path); err == nil {
+			text, _ := io.ReadAll(io.LimitReader(f, ignore.MaxSize))
+			f.Close()
+			lost, _ := ignore.Read(path, text)
+			file = file.Plus(lost)
+		}
+	}
+	return file
+}
+
+// Exposes reports whether renaming a directory would put something that is ignored now under a name that is not.
+// synced reports the files that need no look. The caller must Forget the new name afterwards.
+func (s *Rules) Exposes(from, to string, synced func(path string) bool) bool {
+	movesAlong := Below(from)
+	for dirs := []string{from}; len(dirs) > 0; dirs = dirs[1:] {
+		entries, _ := s.root.ReadDir(dirs[0]) // a file has none
+		for _, e := range entries {
+			path := merkle.Join(dirs[0], e.Name)
+			isDir := s.root.KindAt(path, e) == beneath.Dir
+			if !isDir && synced(path) || s.Mounted(path) {
+				continue
+			}
+			switch rule, ignored := s.Match(path, isDir); {
+			case !ignored && isDir:
+				dirs = append(dirs, path)
+			case !ignored, rule == selectionRule, movesAlong(rule.Source):
+			case !s.IgnoredOtherwise(to+path[len(from):], isDir):
+				return true
+			}
+		}
+	}
+	return false
+}
