@@ -112,8 +112,8 @@ func (g *backupGuard) settle() {
 	case m.Kind == 0 || g.Restoring() || r.busy(scanning|reconcile.Hashing):
 		return
 	case m.Kind == index.OldState && r.equalToAny():
-		g.publishForgotten()
-		g.End()
+		g.decideForgotten()
+		*m = index.Mismatch{Kind: index.Together} // until the deletions that it has held are decided
 	case m.Kind == index.OldState:
 		return
 	case !m.Scanned:
@@ -128,10 +128,16 @@ func (g *backupGuard) settle() {
 	r.loop.WakeIn(0)
 }
 
-// publishForgotten sends the files of which a peer with the same tree has announced no newer version.
-func (g *backupGuard) publishForgotten() {
+// decideForgotten sends the files of which a peer with the same tree has announced no newer version. It leaves the
+// missing ones to the user: the state may have forgotten that they were unselected, ignored or evicted.
+func (g *backupGuard) decideForgotten() {
 	for path, h := range g.r.paths.holds() {
-		if h.awaitsPeer() {
+		switch {
+		case !h.awaitsPeer():
+		case h.attrs == nil:
+			g.r.holdChange(h.change, heldCopy, h.since)
+			g.r.markChanged(path)
+		default:
 			g.r.release(path).old = true
 		}
 	}

@@ -81,7 +81,7 @@ func judgeOldState(m index.Mismatch, d Difference) Verdict {
 	if m.Restored > 0 { // a copy has new ctimes
 		changed = d.Disk.MTime
 	}
-	if d.Have == nil || d.alike() || d.Have.Kind == merkle.Dir || changed >= m.AsOf {
+	if d.Have != nil && (d.alike() || d.Have.Kind == merkle.Dir || changed >= m.AsOf) {
 		return Edit
 	}
 	return Forgotten

@@ -7,6 +7,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/index"
+	"resonate/internal/gitrepo"
 	"resonate/merkle"
 )
 
@@ -131,11 +132,26 @@ func (s *sample) count() census {
 		if info.MTime > f.MTime {
 			c.redated++
 		}
-		if c.unchanged < manyCopied && s.hasSyncedContent(f, info) {
+		if c.unchanged < manyCopied && !s.isRewrittenByGit(f.path) && s.hasSyncedContent(f, info) {
 			c.unchanged++
 		}
 	}
 	return c
+}
+
+// isRewrittenByGit reports whether git may give a file a new date and its old content: a checkout or a rebase does that
+// in a work tree, and to the objects. A copy over a repository shows in the other files of the git directory.
+func (s *sample) isRewrittenByGit(path string) bool {
+	if f, inGitDir := gitrepo.Locate(path); inGitDir {
+		return f.Role == gitrepo.Object
+	}
+	for path != "" {
+		path, _ = merkle.SplitPath(path)
+		if _, err := s.Folder.Root.Lstat(merkle.Join(path, ".git")); err == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // severalWentBack reports whether more than one of the newest files now has another content with an earlier date.

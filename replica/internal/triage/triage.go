@@ -98,7 +98,7 @@ func (r *Rules) afterBackup(c Change, synced *merkle.Entry) oldfolder.Verdict {
 	rec, have := r.Catalog.Record(c.Path), r.completed(c)
 	restoring := synced.Live() && rec != nil && rec.Suspect
 	switch {
-	case judgedBefore && restoring && (c.Attrs == nil || c.Disk.MTime < m.Restored):
+	case judgedBefore && restoring && (c.Attrs == nil || c.Disk.MTime < m.Restored || isUnwanted(c, rec)):
 		return oldfolder.Outdated // the last run had begun to restore it
 	case judgedBefore && (c.Attrs == nil || !synced.Live() || Replaces(synced, c.Attrs)):
 		return oldfolder.Unclear
