@@ -41,7 +41,7 @@ func (h checkHost) RepairChange(it check.Item) (done string, mended bool) {
 	h.r.scanPath(it.Path, false)
 	p := h.r.at(it.Path)
 	if p.held.local() {
-		return "held: it was created here, and this node is receive-only", p.is(unpublished)
+		return "held: it was changed here, and this node is receive-only", p.is(unpublished)
 	}
 	return "sent as a change", p.is(unpublished)
 }

@@ -255,7 +255,7 @@ func (h *heldChange) item(path string) control.Held {
 	item := control.Held{Path: path, Kind: h.kind, Since: h.since}
 	switch h.kind {
 	case heldLocal:
-		item.Cause = "created here, and this node is receive-only"
+		item.Cause = "changed here, and this node is receive-only"
 		item.Remedy = "resonate held revert, or to send such changes: resonate config set mode=both"
 		if h.awaitsPeer() {
 			item.Cause, item.Remedy = h.cause, "wait for a peer, or resonate held approve"
@@ -278,7 +278,10 @@ func (h *heldChange) item(path string) control.Held {
 	}
 	if h.reinstated && h.kind != heldSuspect {
 		item.Cause = "being reverted: waiting for a peer that has it"
-		item.Remedy = "wait for one, or send the local version with resonate held approve " + path
+		item.Remedy = "wait for one"
+		if !h.local() {
+			item.Remedy += ", or send the local version with resonate held approve " + path
+		}
 	}
 	return item
 }
@@ -302,12 +305,14 @@ func (r *Replica) approve(paths []string) (n int, err error) {
 	return len(approved), nil
 }
 
-// release turns the held change at a path into an ordinary one, and returns it.
+// release turns the held change at a path into an ordinary one, and returns it. A receive-only node drops it instead,
+// and holds it again when it next scans the path.
 func (r *Replica) release(path string) *change {
 	c := r.at(path).held.change
 	c.judged = true
-	r.leaveToUser(path)
-	r.paths.setChange(path, c)
+	if r.leaveToUser(path); r.o.Mode != Receive {
+		r.paths.setChange(path, c)
+	}
 	return c
 }
 

@@ -83,7 +83,7 @@ func TestReceiverHoldsWhatIsDoneHere(t *testing.T) {
 		t.Errorf("at the peer: %s", d)
 	}
 	h := b.status().Held[0]
-	if h.Cause != "created here, and this node is receive-only" || !strings.Contains(h.Remedy, "resonate held revert") || !strings.Contains(h.Remedy, "mode=both") {
+	if h.Cause != "changed here, and this node is receive-only" || !strings.Contains(h.Remedy, "resonate held revert") || !strings.Contains(h.Remedy, "mode=both") {
 		t.Errorf("held: got %+v, want cause and remedy", h)
 	}
 	if _, err := b.replica().Approve(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "receive-only") {
