@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/locking"
 	"resonate/merkle"
@@ -73,7 +74,7 @@ func (r *Replica) setApart(t *subtree) (plain []int) {
 
 // isPlain reports whether a file is unchanged since it was read, and nothing else is known of its path or inode.
 func (r *Replica) isPlain(job hashJob, res *hashResult, survey *beneath.Survey) bool {
-	missing := r.origins.Has(res.info.Inode) || r.metadata.Inherits(job.path, res.info.Inode)
+	missing := r.origins.Has(res.info.Inode) || r.metadata.Inherits(job.path, folder.DiskOf(res.info))
 	if !res.stable || res.open || len(res.Over) > 0 || res.info.Links > 1 || missing || r.marks.Has(res.info.Inode) ||
 		r.catalog.Record(job.path) != nil || r.ignores(job.path, false) {
 		return false

@@ -24,10 +24,22 @@ type former struct {
 	left  time.Time
 }
 
-// formers has them by their inode, and by the path that they have left.
+// formers has them by their inode, by the path that they have left, and the files by their likeness.
 type formers struct {
-	byInode map[uint64]*former
-	byPath  map[string]*former
+	byInode    map[uint64]*former
+	byPath     map[string]*former
+	byLikeness map[likeness]*former
+}
+
+// A likeness is what the rename of a directory keeps of a file in it, on a disk with new inode numbers at each mount.
+type likeness struct {
+	name        string
+	size, mtime int64
+}
+
+func likenessOf(path string, d index.Disk) likeness {
+	_, name := merkle.SplitPath(path)
+	return likeness{name, d.Size, d.MTime}
 }
 
 // IsPartial reports whether the entry e has permissions or attributes that the disk, with the record d, has not stored.
@@ -46,6 +58,9 @@ func (r *Rules) Left(path string, now time.Time) {
 	}
 	f := r.addFormer(path, e, d, now)
 	r.formers.byPath[path] = f
+	if d.Kind == merkle.File {
+		r.formers.byLikeness[likenessOf(path, d)] = f
+	}
 }
 
 // Restored notes that the file or directory at path has just been restored, and had attrs before.
@@ -64,16 +79,16 @@ func (r *Rules) Restored(path string, attrs merkle.Attributes, now time.Time) {
 // addFormer remembers an entry by the inode of its record.
 func (r *Rules) addFormer(path string, e *merkle.Entry, d index.Disk, now time.Time) *former {
 	if r.formers.byPath == nil {
-		r.formers = formers{make(map[uint64]*former), make(map[string]*former)}
+		r.formers = formers{make(map[uint64]*former), make(map[string]*former), make(map[likeness]*former)}
 	}
 	f := &former{path, e, d, now}
 	r.formers.byInode[d.Inode] = f
 	return f
 }
 
-// Inherits reports whether a new file at path, with an inode, may be the successor of one that has left.
-func (r *Rules) Inherits(path string, inode uint64) bool {
-	return r.formers.byPath[path] != nil || r.formers.byInode[inode] != nil
+// Inherits reports whether a new file at path may be the successor of one that has left.
+func (r *Rules) Inherits(path string, d index.Disk) bool {
+	return r.formers.byPath[path] != nil || r.formers.byInode[d.Inode] != nil || r.formers.byLikeness[likenessOf(path, d)] != nil
 }
 
 // ReplacesFormer reports whether a file that is renamed to path takes the place of another that has just left, and has
@@ -87,6 +102,7 @@ func (r *Rules) ReplacesFormer(path string, inode uint64) bool {
 func (r *Rules) ForgetFormers(now time.Time) {
 	maps.DeleteFunc(r.formers.byInode, func(_ uint64, f *former) bool { return now.Sub(f.left) > SaveTime })
 	maps.DeleteFunc(r.formers.byPath, func(_ string, f *former) bool { return now.Sub(f.left) > SaveTime })
+	maps.DeleteFunc(r.formers.byLikeness, func(_ likeness, f *former) bool { return now.Sub(f.left) > SaveTime })
 	if len(r.formers.byInode)+len(r.formers.byPath) == 0 {
 		r.formers = formers{}
 	}
@@ -104,6 +120,9 @@ func (r *Rules) predecessor(path string, found *merkle.Attributes, disk index.Di
 		return mine, have
 	}
 	if f := r.formers.byPath[path]; f != nil && f.disk.Kind == merkle.File {
+		return f.entry, f.disk
+	}
+	if f := r.formers.byLikeness[likenessOf(path, disk)]; f != nil && found.Kind == merkle.File && found.Content == f.entry.Content {
 		return f.entry, f.disk
 	}
 	if moved != nil && have.Inode != disk.Inode && r.mayPassMode(moved, path, found) {

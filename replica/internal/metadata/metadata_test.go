@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"resonate/beneath"
 	"resonate/index"
@@ -54,6 +55,25 @@ func TestCompleteKeepsRefusedAttributes(t *testing.T) {
 		}
 		if cause, _ := Problem(disk); !strings.Contains(cause, "user.a") {
 			t.Errorf("the problem is %q, want it to name user.a", cause)
+		}
+	}
+}
+
+// exFAT has other inode numbers after each mount, so only a file's name, date and content show where it was moved.
+func TestRenamedDirectoryKeepsModesWithNewInodes(t *testing.T) {
+	f := fixture.New(t)
+	r := Rules{Folder: f.Folder, Catalog: f.Catalog, Tick: new(fsclock.Tick)}
+	synced := fixture.File("key", merkle.NodeID{1}, 1)
+	synced.Mode = 0o600
+	f.Catalog.PutEntry("old/id", synced)
+	f.Catalog.EnsureRecord("old/id").SetDisk(index.Disk{Kind: merkle.File, Mode: 0o644, Inode: 5, Size: 3, MTime: 7})
+	r.Left("old/id", time.Now())
+	for content, want := range map[string]uint32{"key": 0o600, "new": 0o644} {
+		found := fixture.File(content, merkle.NodeID{2}, 1).Attributes
+		found.Mode = 0o644
+		disk := index.Disk{Kind: merkle.File, Mode: 0o644, Inode: 9, Size: 3, MTime: 7}
+		if got := r.Complete("new/id", &found, &disk).Mode; uint32(got) != want || !r.Inherits("new/id", disk) {
+			t.Errorf("with the content %q: got mode %o, want %o", content, got, want)
 		}
 	}
 }
