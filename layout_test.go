@@ -310,7 +310,7 @@ var imports = map[string][]string{
 	"internal/sshlogin":        nil,
 	"internal/store": {
 		"chores", "control", "durable", "internal/idle", "internal/sleep", "internal/store/backend", "internal/store/format",
-		"members", "merkle", "replica", "syncproto",
+		"members", "merkle", "reconcile", "replica", "syncproto",
 	},
 	"internal/store/format": {
 		"beneath", "internal/crockford", "internal/store/backend", "members", "merkle", "syncproto", "wire",

@@ -57,6 +57,18 @@ func (r *Replica) AwaitChange(ctx context.Context, since time.Time, quiet time.D
 	})
 }
 
+// AwaitOwnChanges returns when the first scan has ended, and the changes that were found are in the tree. After that
+// scan it waits no longer than most: a program may keep writing.
+func (r *Replica) AwaitOwnChanges(ctx context.Context, most time.Duration) error {
+	if err := r.loop.Await(ctx, r.catalog.Scanned); err != nil {
+		return err
+	}
+	soon, cancel := context.WithTimeout(ctx, most)
+	defer cancel()
+	_ = r.loop.Await(soon, func() bool { return !r.busy(reconcile.Hashing | reconcile.Publishing) })
+	return ctx.Err()
+}
+
 // AwaitCaughtUp returns true when this node has all that a connected send-only peer has. It returns false when the
 // session has ended, or when all that is left has a problem.
 func (r *Replica) AwaitCaughtUp(ctx context.Context, id merkle.NodeID) (caughtUp bool, err error) {

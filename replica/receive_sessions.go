@@ -231,7 +231,7 @@ func (h sessionHost) TakeDeleted(p *peer, path string, e *merkle.Entry) {
 
 func (h sessionHost) RootsEqual() {
 	for id, p := range h.r.peers {
-		if p.Root == h.r.tree.Root().State {
+		if p.Root == h.r.tree.Root().State && !h.r.sessions.IsStore(id) { // a store shows the heads of several machines
 			h.r.git.NoteEqual(id)
 		}
 	}

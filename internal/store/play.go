@@ -43,6 +43,9 @@ func (s *Store) playMembers(ctx context.Context, retry bool) error {
 	if len(due) == 0 {
 		return nil
 	}
+	if err := s.o.Replica.AwaitOwnChanges(ctx, ownChangesTime); err != nil {
+		return err
+	}
 	root, _, err := s.o.Replica.Export(ctx, nil)
 	if err != nil {
 		return err
@@ -120,7 +123,7 @@ func (s *Store) prepare(ctx context.Context, v *view) (*play, error) {
 	p.add(root.Members, root.Horizon)
 	if p.shown = p.isCurrent(v.head) && (!s.o.SendOnly || v == s.own()); p.shown {
 		p.tree, p.feeds = &v.tree, s.wantsAll(ctx)
-		if p.leaveOut(); p.missing == 0 && (v != s.own() || s.trustsOwn()) {
+		if p.leaveOut(); p.missing == 0 && (v != s.own() || s.trustsOwn()) && !p.mayNeedDeleted(root.Members[0].Seen) {
 			p.seen = seen(v.head)
 		}
 	}
@@ -177,6 +180,7 @@ func (p *play) leaveOut() {
 		p.missing, p.example = p.missing+1, cmp.Or(p.example, path)
 		return true
 	})
+	p.leaveOutRepositories()
 }
 
 // isExpired reports whether e is a tombstone that the replica would drop.
