@@ -108,7 +108,33 @@ func (r *Replica) lastAnnounced(path string) (last *incoming, arrives bool) {
 
 // Unannounced implements session.Work.
 func (h sessionHost) Unannounced(p *peer) iter.Seq[syncproto.Notice] {
-	r := h.r
+	return func(yield func(syncproto.Notice) bool) {
+		for n := range h.r.unannounced(p) {
+			if !h.r.dirWaitsForOthers(n.Path) && !yield(n) {
+				return
+			}
+		}
+	}
+}
+
+// dirWaitsForOthers reports whether a directory above path waits for a lock or a user. What is in it then waits too.
+func (r *Replica) dirWaitsForOthers(path string) bool {
+	for dir := dirOf(path); dir != ""; dir = dirOf(dir) {
+		if p := r.at(dir); p.is(changedHere|onHold) && r.waitsForOthers(dir, p) {
+			return true
+		}
+	}
+	return false
+}
+
+// waitsForOthers reports whether the change of a path waits for more than this node's own work.
+func (r *Replica) waitsForOthers(path string, p *pathState) bool {
+	awaited := r.lockAwaited(path)
+	return awaited != 0 && awaited != reconcile.ForNewest || p.is(onHold|unsteady)
+}
+
+// unannounced yields the notices of the changes that are on their way to p, from this node or through it.
+func (r *Replica) unannounced(p *peer) iter.Seq[syncproto.Notice] {
 	return func(yield func(syncproto.Notice) bool) {
 		for n := range r.expected.ToRelay(p) {
 			if !r.at(n.Path).is(unpublished) && !n.In(r.forwardedTo(p, n.Path)) && !yield(n) {
@@ -162,7 +188,7 @@ func (r *Replica) unpublishedSoon() iter.Seq[syncproto.Notice] {
 
 // noticeAt returns the notice of the newest such change of a path.
 func (r *Replica) noticeAt(p *pathState) (n syncproto.Notice, ok bool) {
-	if awaited := r.lockAwaited(p.path); awaited != 0 && awaited != reconcile.ForNewest || p.is(onHold|unsteady) {
+	if r.waitsForOthers(p.path, p) {
 		return n, false
 	}
 	if p.is(beingRead) {

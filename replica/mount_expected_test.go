@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -103,6 +104,25 @@ func TestNoticesPrecedeALaterChange(t *testing.T) {
 	if slices.Sort(noticed); !slices.Equal(noticed, slices.Sorted(slices.Values(want))) {
 		t.Errorf("before the first announcement: got notices of %v, want %v", noticed, want)
 	}
+}
+
+// A peer that holds the lock of a directory would wait for ever for what is noticed in it.
+func TestNoNoticesBelowADirectoryThatWaits(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n", nil)
+	settled(t, n)
+	n.inLoop(func(r *Replica) {
+		dir := &change{path: "held", attrs: &merkle.Attributes{Kind: merkle.Dir}}
+		r.holdChange(dir, heldCopy, time.Now())
+		defer r.paths.setHeld("held", nil)
+		for _, path := range []string{"held/sub/f", "other/f"} {
+			r.paths.setChange(path, &change{path: path, attrs: new(file("x"))})
+			defer r.paths.setChange(path, nil)
+		}
+		if got := slices.Collect(sessionHost{r}.Unannounced(nil)); len(got) != 1 || got[0].Path != "other/f" {
+			t.Errorf("got the notices %+v, want only that of other/f", got)
+		}
+	})
 }
 
 // TestSaveAfterReadingAnOldVersion has a program read a file whose newer version nobody can supply, and save it after
