@@ -83,6 +83,7 @@ package folder
 //	                rename: both names on a line, quoted
 //	history-cached  which versions in the history count as cache
 //	inodes          the inode numbers and ctimes that the mount shows
+//	mount-lockers   the processes that hold locks in the mount: a line for each, with its ID and the mount's device
 
 // Elsewhere:
 //

@@ -77,6 +77,9 @@ func (w *writing) stopDeclaring() {
 // declare declares the oldest lock of the file.
 func (w *writing) declare() {
 	l, ok := w.oldestLock()
+	if ok {
+		w.n.m.saveLockers()
+	}
 	hold, _ := w.held()
 	if d, can := hold.(Declarer); ok && can {
 		hold, ok = w.declareAs(d, l)

@@ -41,7 +41,7 @@ type lockers struct {
 	any atomic.Bool
 
 	mu        sync.Mutex
-	byProcess map[uint32]map[*writing]bool
+	byProcess map[uint32][]*writing
 	processes map[*writing][]uint32
 	lineages  lineages
 }
@@ -51,18 +51,17 @@ func (l *lockers) set(w *writing, processes []uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.byProcess == nil {
-		l.byProcess, l.processes = make(map[uint32]map[*writing]bool), make(map[*writing][]uint32)
+		l.byProcess, l.processes = make(map[uint32][]*writing), make(map[*writing][]uint32)
 	}
 	for _, pid := range l.processes[w] {
-		if delete(l.byProcess[pid], w); len(l.byProcess[pid]) == 0 {
+		if rest := slices.DeleteFunc(l.byProcess[pid], func(o *writing) bool { return o == w }); len(rest) > 0 {
+			l.byProcess[pid] = rest
+		} else {
 			delete(l.byProcess, pid)
 		}
 	}
 	for _, pid := range processes {
-		if l.byProcess[pid] == nil {
-			l.byProcess[pid] = make(map[*writing]bool)
-		}
-		l.byProcess[pid][w] = true
+		l.byProcess[pid] = append(l.byProcess[pid], w)
 	}
 	if l.processes[w] = processes; len(processes) == 0 {
 		delete(l.processes, w)
@@ -86,7 +85,7 @@ func (l *lockers) of(thread uint32) (list []*writing) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, pid := range lineage {
-		for w := range l.byProcess[pid] {
+		for _, w := range l.byProcess[pid] {
 			if !slices.Contains(list, w) {
 				list = append(list, w)
 			}
@@ -104,7 +103,7 @@ func (m *Mount) sections(thread uint32, n *node) ([]*writing, error) {
 			list = append(list, own)
 		}
 	}
-	if slices.ContainsFunc(list, (*writing).isBroken) || n != nil && n.lost.Load() {
+	if slices.ContainsFunc(list, (*writing).isBroken) || n != nil && n.lost.Load() || m.hasLostLock(thread) {
 		return nil, unix.EIO
 	}
 	return list, nil

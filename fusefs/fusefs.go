@@ -131,6 +131,7 @@ type Options struct {
 	Folder     Folder
 	Far        Far    // nil: all files are in Store
 	Inodes     string // with Far: the file that keeps inode numbers and ctimes between mounts; "": none
+	Lockers    string // the file that tells the next mount which processes have held locks; "": none
 	ReadOnly   bool
 	AllowOther bool
 	WriteWait  time.Duration // how long a write waits for another node's lock

@@ -40,6 +40,7 @@ type Mount struct {
 	stale       staleNames
 	steady      steady
 	lockers     lockers
+	former      formerLockers
 	unsynced    unsynced
 	keeping     nodeSet // nodes that show an old version to some readers
 	rewriting   nodeSet // nodes with a rewrite
@@ -82,7 +83,9 @@ func New(o Options) (_ *Mount, err error) {
 	if o.Far != nil && o.Inodes != "" {
 		m.steady.table.Load(o.Inodes)
 	}
+	m.loadFormerLockers()
 	m.invalidator = newInvalidator(o.Store)
+	defer protectMountPoint(o.Dir)()
 	if m.server, err = fuse.NewServer(preparing{&server{fuse.NewDefaultRawFileSystem(), m}}, o.Dir, mountOptions(o)); err != nil {
 		m.closeStore()
 		return nil, cannotMount(o.Dir, err)
@@ -99,7 +102,11 @@ func New(o Options) (_ *Mount, err error) {
 		return nil, cannotMount(o.Dir, errors.Join(err, m.Close()))
 	}
 	var st unix.Stat_t
-	if unix.Stat(o.Dir, &st) == nil { // only root may, and others read a file for the first time at two thirds of the speed
+	if unix.Stat(o.Dir, &st) == nil {
+		m.former.mu.Lock()
+		m.former.device = st.Dev
+		m.former.mu.Unlock()
+		// Only root may, and others read a file for the first time at two thirds of the speed.
 		_ = os.WriteFile(fmt.Sprintf("/sys/class/bdi/%d:%d/read_ahead_kb", unix.Major(st.Dev), unix.Minor(st.Dev)), []byte("1024"), 0)
 	}
 	return m, nil
@@ -181,9 +188,26 @@ func prepare(dir string) error {
 	case err != nil:
 		return fmt.Errorf("mount at %s: %w", dir, err)
 	case len(entries) > 0:
-		return fmt.Errorf("mount at %s: the directory is not empty, and the mount would hide %s\nMove that away, or name another -mount", dir, entries[0].Name())
+		return fmt.Errorf("mount at %s: the directory is not empty, and the mount would hide %s.\nMove that away, or name another -mount", dir, entries[0].Name())
 	}
 	return nil
+}
+
+// protectMountPoint makes the directory writable, as fusermount3 demands, and returns a function that takes that away
+// again below the mount. While no daemon runs, programs would otherwise lock and write files there that nobody sees.
+func protectMountPoint(dir string) (mounted func()) {
+	f, err := os.Open(dir)
+	if err != nil {
+		return func() {} // mounting reports the cause
+	}
+	var st unix.Stat_t
+	known := unix.Fstat(int(f.Fd()), &st) == nil && unix.Fchmod(int(f.Fd()), st.Mode&0o7777|0o200) == nil
+	return func() {
+		if known { // another user's directory stays as it is
+			_ = unix.Fchmod(int(f.Fd()), st.Mode&0o7555)
+		}
+		f.Close()
+	}
 }
 
 func unmountDead(dir string) error {
@@ -225,6 +249,7 @@ const unmountTime = 3 * time.Second
 
 // Close unmounts. Programs that still use the mount get errors from now on; they are named in the log.
 func (m *Mount) Close() error {
+	m.saveLockers()
 	defer m.saveInodes()
 	select {
 	case <-m.closed:

@@ -134,6 +134,11 @@ func (h mountHold) Sync(ctx context.Context, paths []string) error {
 // InodesFile returns the path for fusefs.Options.Inodes.
 func (f *MountedFolder) InodesFile() string { return filepath.Join(f.n.replica.State(), "inodes") }
 
+// LockersFile returns the path for fusefs.Options.Lockers.
+func (f *MountedFolder) LockersFile() string {
+	return filepath.Join(f.n.replica.State(), "mount-lockers")
+}
+
 // FarAt implements fusefs.Far.
 func (f *MountedFolder) FarAt(path string) *fusefs.FarFile {
 	e := f.n.replica.Elsewhere(path)

@@ -125,6 +125,37 @@ func TestMountFencesALostLock(t *testing.T) {
 	}
 }
 
+// TestMountFencesALockThroughARestart has a program go on by path after its daemon has restarted, while it still counts
+// on its lock. In between, nothing can be written to the bare mount point.
+func TestMountFencesALockThroughARestart(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
+	for name, end := range map[string]func(*daemon){"stop": (*daemon).stop, "kill": (*daemon).kill} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c, voter, d := mountedPair(t)
+			d.mustPrint("", "touch lock; echo first >data")
+			program, data := d.shell(t), d.mount()+"/data"
+			program.must("", "exec 7<lock; flock 7")
+			c.until(time.Minute, func() error {
+				if !strings.Contains(voter.mustRun("locks"), "bash") {
+					return errors.New("the lock is not declared")
+				}
+				return nil
+			})
+			end(d)
+			program.must(data+": ", "echo stale >"+data)
+			d.startMounted()
+			program.must("Input/output error", "echo stale >"+data)
+			d.mustPrint("first", "cat data")
+			program.must("", "exec 7<&-; echo second >"+data)
+		})
+	}
+}
+
 // TestMountFencesAWriteThatWasNotSeen freezes a node before its watcher reports a write to a file that the peer has.
 // The peer deletes the file under the lock, and it stays deleted.
 func TestMountFencesAWriteThatWasNotSeen(t *testing.T) {

@@ -35,7 +35,7 @@ func serveMount(ctx context.Context, s *config.Settings, n *node.Node, log *slog
 		far = folder
 	}
 	m, err := fusefs.New(fusefs.Options{
-		Dir: at, Store: s.Dir, Folder: folder, Far: far, Inodes: folder.InodesFile(),
+		Dir: at, Store: s.Dir, Folder: folder, Far: far, Inodes: folder.InodesFile(), Lockers: folder.LockersFile(),
 		ReadOnly: s.Mount.ReadOnly, AllowOther: s.Mount.AllowOther,
 		WriteWait: time.Duration(s.Mount.Wait), NameWait: cmp.Or(min(NameWait, time.Duration(s.Mount.Wait)), NameWait), Log: log,
 	})
