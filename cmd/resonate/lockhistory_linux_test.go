@@ -27,7 +27,7 @@ var (
 	lockSites     = flag.Bool("lock-sites", false, "all runs have sites, not each fourth")
 	onlyHandOvers = flag.Bool("hand-overs", false, "all runs have two nodes that hand the vote over, and no other faults")
 	lockSeed      = flag.Uint64("lock-seed", 1, "seed of the first run")
-	oldRelease    = flag.String("old-release", "", "in each run of locks, one node is this `program` of an earlier release")
+	oldRelease    = flag.String("old-release", "", "in the searches of locks and combinations, some nodes are this `program` of an earlier release")
 )
 
 // Times of a run. A lock expires lockTTL after its request, unless it is renewed.
