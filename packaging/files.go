@@ -97,7 +97,7 @@ func (r *release) copyDesktopEntry() error {
 func (r *release) changelog() []byte {
 	version := strings.Replace(r.version, "-", "~", 1) // as in the package: a prerelease sorts before its release
 	return fmt.Appendf(nil, "resonate (%s) unstable; urgency=medium\n\n"+
-		"  * Build of this version. The git log lists the changes, and\n    docs/install.md describes how to upgrade.\n\n -- %s  %s\n",
+		"  * Build of this version. The git log lists the changes, and\n    docs/upgrade.md describes how to upgrade.\n\n -- %s  %s\n",
 		version, r.maintainer, r.time.Format(time.RFC1123Z))
 }
 

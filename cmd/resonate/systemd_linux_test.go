@@ -277,7 +277,7 @@ func (u *userSession) mounts(config, text string) {
 	if err := errors.Join(err1, err2); err != nil || own != session {
 		u.t.Errorf("the daemon is in the mount namespace %s, the session in %s: %v", own, session, err)
 	}
-	u.want(0, "systemctl --user try-restart resonate*") // the upgrade step of docs/install.md
+	u.want(0, "systemctl --user try-restart resonate*") // the upgrade step of docs/upgrade.md
 	if now := u.property(unit, "MainPID"); now == pid || now == "0" {
 		u.t.Errorf("after the restart the daemon is %s, want another than %s", now, pid)
 	}
