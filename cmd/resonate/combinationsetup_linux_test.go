@@ -71,7 +71,7 @@ func drawFeatures(r *rand.Rand, withOld bool) []features {
 		f := &all[i]
 		f.old = f.old && withOld && !f.stores
 		f.old = f.old && (f.transport != byLogin || f.mode == "both") // its logins are always two-way
-		f.mounts = f.mounts && !f.old && f.transport != byLogin // a temporary node has no mount
+		f.mounts = f.mounts && !f.old && f.transport != byLogin       // a temporary node has no mount
 		f.lazy = f.lazy && f.mounts && !f.stores && f.mode == "both"
 		f.hosted = f.hosted && !f.mounts && !f.old
 	}
