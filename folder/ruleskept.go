@@ -12,7 +12,7 @@ import (
 )
 
 // A file that was sent cannot be called back. So syncing must not take a pattern away from a file that a user has
-// ignored: not by a conflict between two versions of a rule file, and not by the rename of a directory.
+// ignored: not by a conflict between two versions of a rule file, nor by renaming or replacing a directory.
 
 // HoldsRules reports whether a name is that of a rule file, or of its conflict copy.
 func HoldsRules(name string) bool {
@@ -45,7 +45,20 @@ func (s *Rules) withCopies(dir string, file *ignore.File) *ignore.File {
 // synced reports the files that need no look. The caller must Forget the new name afterwards.
 func (s *Rules) Exposes(from, to string, synced func(path string) bool) bool {
 	movesAlong := Below(from)
-	for dirs := []string{from}; len(dirs) > 0; dirs = dirs[1:] {
+	return s.anyIgnored(from, synced, func(path string, isDir bool, by ignore.Rule) bool {
+		return by != selectionRule && !movesAlong(by.Source) && !s.IgnoredOtherwise(to+path[len(from):], isDir)
+	})
+}
+
+// InUse reports whether a rule file ignores something that is on the disk. synced is as for Exposes.
+func (s *Rules) InUse(file string, synced func(path string) bool) bool {
+	dir, _ := merkle.SplitPath(file)
+	return s.anyIgnored(dir, synced, func(_ string, _ bool, by ignore.Rule) bool { return by.Source == file })
+}
+
+// anyIgnored reports whether match is true for one of the outermost ignored paths on the disk below top.
+func (s *Rules) anyIgnored(top string, synced func(string) bool, match func(path string, isDir bool, by ignore.Rule) bool) bool {
+	for dirs := []string{top}; len(dirs) > 0; dirs = dirs[1:] {
 		entries, _ := s.root.ReadDir(dirs[0]) // a file has none
 		for _, e := range entries {
 			path := merkle.Join(dirs[0], e.Name)
@@ -53,12 +66,10 @@ func (s *Rules) Exposes(from, to string, synced func(path string) bool) bool {
 			if !isDir && synced(path) || s.Mounted(path) {
 				continue
 			}
-			switch rule, ignored := s.Match(path, isDir); {
-			case !ignored && isDir:
-				dirs = append(dirs, path)
-			case !ignored, rule == selectionRule, movesAlong(rule.Source):
-			case !s.IgnoredOtherwise(to+path[len(from):], isDir):
+			if rule, ignored := s.Match(path, isDir); ignored && match(path, isDir, rule) {
 				return true
+			} else if !ignored && isDir {
+				dirs = append(dirs, path)
 			}
 		}
 	}

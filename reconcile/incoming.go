@@ -71,7 +71,7 @@ func (f *Facts) receive() Step {
 }
 
 // keepsSynced reports whether the path should stay as it is on the disk, although the announced version may be newer.
-// That version is then a save that the disk has lost, crash debris, or the deletion of what a commit may need.
+// That version is then a save that the disk has lost, crash debris, or the deletion of what is still needed.
 func (f *Facts) keepsSynced() bool {
 	p, theirs := &f.Place, f.Told.Entry
 	if f.Told.Own || f.Held != NotHeld || p.Yields || p.Ignored || p.Agreed.Live() && p.OnDisk == 0 {
@@ -79,7 +79,7 @@ func (f *Facts) keepsSynced() bool {
 	}
 	undoesDeletion := isDebris(theirs) && p.Agreed != nil && !p.Agreed.Live() && Concurrent(p.Agreed, theirs)
 	outranks := Outranks(p.Agreed, theirs) && !p.Agreed.Version.Vector.Covers(theirs.Version.Vector)
-	return p.LostSave || p.GitNeeds || undoesDeletion || outranks
+	return p.LostSave || p.GitNeeds || p.RulesNeeded || undoesDeletion || outranks
 }
 
 // ruleFileDelay returns how much longer the deletion of a rule file must wait.

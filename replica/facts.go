@@ -19,11 +19,18 @@ func (r *Replica) facts(path string, p *pathState, now time.Time) reconcile.Fact
 	f := r.localFacts(path, p, now)
 	if in := p.first(); in != nil {
 		f.Told = r.incomingFacts(p, in, now)
-		f.Node.Complete = f.Told.Lost && !anyKey(r.members, func(n merkle.NodeID) bool {
-			return r.isAway(n) && (len(r.peers) == 0 || r.members[n].Covers(in.theirs.Version.Vector))
-		})
+		f.Node.Complete = f.Told.Lost && r.allWereAsked(in, p.held)
 	}
 	return f
+}
+
+// allWereAsked reports whether each member that may have the content of a version has been asked for it. What an absent
+// member is known to have seen lags behind, so a user's revert waits for all. An old copy never replaces a version
+// without the user's approval.
+func (r *Replica) allWereAsked(in *incoming, h *heldChange) bool {
+	return !h.ofCopy() && in.tries-in.triesAtJoin > len(r.peers) && !anyKey(r.members, func(n merkle.NodeID) bool {
+		return r.isAway(n) && (len(r.peers) == 0 || h.isReverted() && !h.local() || r.members[n].Covers(in.theirs.Version.Vector))
+	})
 }
 
 // localFacts is facts without the incoming versions.
@@ -61,7 +68,7 @@ func (r *Replica) incomingFacts(p *pathState, in *incoming, now time.Time) recon
 	t := reconcile.Told{
 		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: catalog.IsRuleFile(in.path), Age: now.Sub(in.came),
 		Followed: len(p.incoming) > 1, Orphaned: !in.content.Ready() && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
-		Untold: len(in.from) == 0, Lost: lost, Sourceless: lost && r.hasNoSource(in),
+		Untold: len(in.from) == 0, Lost: lost, Sourceless: lost && !p.held.ofCopy() && r.hasNoSource(in),
 		Fetching: in.underWay(), Fetched: in.content.Ready(), Along: int64(len(in.data)) == in.theirs.Size,
 		Alone: in.alone, Unmerged: in.unmerged, Due: p.is(runnable), Awaits: in.awaits,
 		Pause: in.after.Sub(now), Hinders: cmp.Or(in.hinders, reconcile.ForRetry), Failed: in.tries > 0, Known: p.is(troubled),
@@ -115,6 +122,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	if from, ok := in.sender(); ok {
 		p.GitUnread, p.GitNeeds = r.git.Examine(path, in.theirs, from)
 	}
+	p.RulesNeeded = r.needsRuleFile(in)
 	dir := dirOf(path)
 	p.MayLack, p.Shelved = r.mayLack(path, cmp.Or(plan.Entry, mine)), r.isShelved(path)
 	p.Refused, p.OnShelf = r.isRefused(path, plan.Entry), r.shelf.Has(in.theirs.Content)

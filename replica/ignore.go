@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"resonate/beneath"
@@ -319,7 +320,24 @@ func (r *Replica) ignoresPart(from, to string, byPeer bool) bool {
 // exposesIgnored reports whether a peer's move would take an ignored file along to a name that is not ignored.
 func (r *Replica) exposesIgnored(from, to string) bool {
 	defer r.rules.Forget(to)
-	return r.rules.Exposes(from, to, func(path string) bool { return r.tree.Get(path).Live() })
+	return r.rules.Exposes(from, to, r.isLive)
+}
+
+func (r *Replica) isLive(path string) bool { return r.tree.Get(path).Live() }
+
+// needsRuleFile reports whether in deletes a rule file only because a file or link replaces a directory above it, which
+// has to stay for what the rules ignore.
+func (r *Replica) needsRuleFile(in *incoming) bool {
+	if in.theirs.Live() || !catalog.IsRuleFile(in.path) {
+		return false
+	}
+	replaces := func(next *incoming) bool { return next.theirs.Live() && !next.theirs.IsDir() }
+	for dir := dirOf(in.path); dir != ""; dir = dirOf(dir) {
+		if slices.ContainsFunc(r.at(dir).incoming, replaces) {
+			return r.rules.InUse(in.path, r.isLive)
+		}
+	}
+	return false
 }
 
 // hasLive reports whether a directory holds a live entry that is not ignored here. Only such an entry keeps it alive.

@@ -13,7 +13,8 @@ import (
 
 // A node that is lazy, or keeps only some directories, can announce a version whose content it does not have, as after
 // a rename. The receiver then searches for the content by its hash: in its own folder and history, and then in those of
-// its peers. It gives the version up when every member that can have the content has answered that it has not.
+// its peers. It gives the version up when every member that can have the content has answered that it has not. A revert
+// searches likewise: it may just have moved the only copy to the history, under another name.
 
 // searchState is the loop's state of these searches.
 type searchState struct {
@@ -36,7 +37,7 @@ func (r *Replica) onlyLazyAnnounced(in *incoming) bool {
 
 // searchContent is called when a fetch has found no source. The version waits until the search has ended.
 func (r *Replica) searchContent(in *incoming) {
-	if r.search.noSearch || !r.onlyLazyAnnounced(in) || len(in.from) == 0 && !r.o.Lazy {
+	if r.search.noSearch || !r.onlyLazyAnnounced(in) || len(in.from) == 0 && !r.o.Lazy && !r.at(in.path).held.isReverted() {
 		return
 	}
 	e, failed := in.theirs, in.kept

@@ -171,6 +171,11 @@ func (h *heldChange) undoing() bool {
 	return h != nil && h.reinstated && (h.kind == heldDeleted || h.kind == heldRewritten || h.kind == heldSuspect)
 }
 
+// isReverted reports whether a held change is being undone, and is neither damage nor was refused by a lock.
+func (h *heldChange) isReverted() bool {
+	return h != nil && h.reinstated && h.kind != heldSuspect && h.kind != heldLocked
+}
+
 // endHeld ends a hold when the synced version is back. It marks an undone path as reverted while others are held.
 func (r *Replica) endHeld(path string) {
 	undone := r.at(path).held.undoing()

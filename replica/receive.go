@@ -53,6 +53,8 @@ type incoming struct {
 	away    string                       // the temporary name for a file that it removes
 	onFetch func(temp string, err error) // for a version in no queue: the loop calls it when the fetch ends
 
+	triesAtJoin int // how many tries had failed when the last peer connected
+
 	// The results of earlier tries.
 	alone    bool              // it cannot be staged with its directory
 	unmerged bool              // it was not merged under a lock, and is reconciled like any other version

@@ -162,7 +162,7 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 		errors.Is(err, syncproto.ErrWrongHash) && in.tries < announcerTries: // the peer may not have noticed the write yet
 		in.tries++
 		// the peer has another version by now, and will announce it
-		in.pause(reconcile.ForSource, time.Now().Add(askAgainAfter(in.tries, time.Since(in.came))))
+		in.pause(reconcile.ForSource, time.Now().Add(askAgainAfter(in.tries-in.triesAtJoin, time.Since(in.came))))
 		r.searchContent(in)
 		if in.tries > triesToReport && r.ctx.Err() == nil {
 			r.problem(in.path, "no connected peer has its content", remedyNoContent)

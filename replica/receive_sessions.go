@@ -110,6 +110,11 @@ func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 	}
 	r.received.Expect(p.ID, nil)
 	r.retryDeletes(func(string) bool { return true })
+	for _, queue := range r.paths.queues() {
+		for _, in := range queue {
+			in.triesAtJoin = in.tries
+		}
+	}
 	r.inquiries.Joined(p.ID, r.querySender(p, hello))
 }
 

@@ -139,11 +139,11 @@ func (s *sample) count() census {
 	return c
 }
 
-// isRewrittenByGit reports whether git may give a file a new date and its old content: a checkout or a rebase does that
-// in a work tree, and to the objects. A copy over a repository shows in the other files of the git directory.
+// isRewrittenByGit reports whether git may give a file a new date and its old content: a checkout does that in a work
+// tree, and gc in the git directory. A copy over a repository shows in the files that only users edit, such as hooks.
 func (s *sample) isRewrittenByGit(path string) bool {
 	if f, inGitDir := gitrepo.Locate(path); inGitDir {
-		return f.Role == gitrepo.Object
+		return f.Role != gitrepo.Other
 	}
 	for path != "" {
 		path, _ = merkle.SplitPath(path)
