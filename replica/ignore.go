@@ -194,12 +194,13 @@ func (r *Replica) applyIgnored(in *incoming, plan reconcile.Plan) {
 	case mine.Version.Author == r.self:
 		return // it may be a rename that no peer knows of yet
 	}
+	loses := plan.Copy != nil && merkle.SameEntry(plan.Copy, mine)
 	if plan = plan.LeftToOthers(in.theirs); plan.Entry == nil {
 		return
 	}
 	switch {
 	case rec == nil || rec.Disk().Kind == 0 || mine.ContentHash() == plan.Entry.ContentHash():
-	case plan.Entry.Kind != rec.Disk().Kind:
+	case plan.Entry.Kind != rec.Disk().Kind, loses: // it may be the only copy, so it counts as a new file from now on
 		r.dropDisk(in.path)
 	case rec.Disk().Kind != merkle.Dir:
 		rec.Ignored, rec.Behind = true, true

@@ -121,6 +121,10 @@ func (s *Store) playFinal(ctx context.Context, retry bool) error {
 			if err = s.playHead(ctx, f.view); err == nil {
 				err = s.noteUnfetched(ctx, f.view)
 			}
+			if v := f.view; err == nil && v.missing > 0 {
+				s.o.Log.Warn("a removed machine had not finished its upload", "machine", s.nameOf(node),
+					"missing", someFiles(v.missing, v.example), "remedy", "copy that from the machine, if you still have it")
+			}
 		}
 		if err != nil {
 			return err
@@ -129,7 +133,8 @@ func (s *Store) playFinal(ctx context.Context, retry bool) error {
 	return nil
 }
 
-// noteUnfetched finds the versions in a head that the replica has never had.
+// noteUnfetched finds the versions in a head that the replica has never had. Those that a play has left out for lack
+// of content do not count, if all heads could be read: nobody will upload it.
 func (s *Store) noteUnfetched(ctx context.Context, v *view) error {
 	root, err := s.exportLatest(ctx)
 	if err != nil {
@@ -137,6 +142,9 @@ func (s *Store) noteUnfetched(ctx context.Context, v *view) error {
 	}
 	v.unfetched = nil
 	for path := range v.tree.Differences(&s.mirror) {
+		if v.tried && v.hidden[path] != nil && len(s.broken) == 0 {
+			continue
+		}
 		if e := v.tree.Get(path); e.Live() && !s.supersedes(path, e) && !root.Members[0].Seen.Covers(e.Version.Vector) {
 			v.unfetched = append(v.unfetched, path)
 		}

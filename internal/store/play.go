@@ -23,6 +23,8 @@ type outcome struct {
 	missing int    // files that were left out, because their contents are not in the store
 	example string // one of them
 	gains   int    // of the index, at that time
+
+	hidden map[string]*merkle.Entry // all that was left out
 }
 
 // playAll plays the heads that are new, and those whose missing contents may have arrived. With retry it also plays
@@ -83,7 +85,7 @@ func (s *Store) playHead(ctx context.Context, v *view) error {
 			}
 		} else if !errors.Is(err, errOvertaken) && !p.broughtRule() {
 			s.caughtUp = s.caughtUp || applied && p.seen != nil
-			v.outcome = outcome{tried: err == nil, applied: applied, missing: p.missing, example: p.example, gains: s.index.gains}
+			v.outcome = outcome{tried: err == nil, applied: applied, missing: p.missing, example: p.example, gains: s.index.gains, hidden: p.hidden}
 			return err
 		}
 	}

@@ -147,7 +147,7 @@ func OnlyAnswers(ctx context.Context, dir string, env func(string) string) bool 
 	}
 	defer l.close()
 	peers := l.peers(nil)
-	return len(peers) > 0 && !slices.ContainsFunc(peers, func(c node.Contact) bool { return len(c.Addresses) > 0 })
+	return len(peers) > 0 && !l.contacts.HasStore() && !slices.ContainsFunc(peers, func(c node.Contact) bool { return len(c.Addresses) > 0 })
 }
 
 // errNoParent means that a pass would not create a peer's folder.

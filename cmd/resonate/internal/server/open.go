@@ -175,7 +175,7 @@ func (f *Folder) RememberAsJoined(state string) (err error) {
 	if joined.Settings, joined.record, err = joined.resolve(f.source); err != nil {
 		return err
 	}
-	return joined.remember(state)
+	return errors.Join(joined.remember(state), f.remember(state)) // its last user is still the temporary node
 }
 
 // FirstWarning returns what the user should know before the folder top first meets a peer, or "".
