@@ -35,7 +35,7 @@ func TestFeatures(t *testing.T) { runFeatures(t, 0, 1) }
 
 func TestFeaturesWithMoreSeeds(t *testing.T) {
 	level.E2E(t)
-	runFeatures(t, 1, 3)
+	runFeatures(t, 1, 2)
 }
 
 // runFeatures runs each script in testdata/features with a range of seeds. A line "== NAME" begins a script, and the

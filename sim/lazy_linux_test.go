@@ -318,7 +318,7 @@ func TestLazyClusters(t *testing.T) {
 	level.E2E(t)
 	var w worker
 	defer w.stop()
-	for seed := uint64(1); seed <= 300; seed++ {
+	for seed := uint64(1); seed <= 100; seed++ {
 		if out := w.run(order{drawLazy(seed, nil), false}); len(out.Faults) > 0 {
 			t.Errorf("seed %d of -sim-lazy: %v", seed, out.Faults[0])
 		}

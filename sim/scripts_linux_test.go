@@ -12,8 +12,12 @@ import (
 
 var simScriptSeeds = flag.Int("sim-script-seeds", 1, "run the script of -sim-script with so many seeds, counted from its own")
 
-// scriptSeeds is how many seeds a script of testdata is run with. A change of the product changes the course of each.
-const scriptSeeds = 10
+// The gate and the searches run a script of testdata with so many seeds. A change of the product changes the course of
+// each.
+const (
+	scriptSeeds = 4
+	soakSeeds   = 20
+)
 
 // TestScripts runs the scripts in testdata.
 func TestScripts(t *testing.T) {
@@ -27,6 +31,12 @@ func TestScripts(t *testing.T) {
 func TestScriptsWithMoreSeeds(t *testing.T) {
 	level.E2E(t)
 	runScripts(t, "testdata/*.txt", firstSeeds, scriptSeeds)
+}
+
+func TestScriptsWithManySeeds(t *testing.T) {
+	level.Soak(t)
+	runScripts(t, "testdata/*.txt", scriptSeeds, soakSeeds)
+	runFeatures(t, 2, 6)
 }
 
 // knownFaultSeeds is how many seeds a script in testdata/failing gets to show its fault.

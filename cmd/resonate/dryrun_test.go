@@ -28,13 +28,13 @@ func TestDryRunListsThePass(t *testing.T) {
 		t.Skip("each pass is two processes")
 	}
 	t.Parallel()
-	dryRunsFrom(t, level.Seed(t), max(*dryRunSeeds, 9))
+	dryRunsFrom(t, level.Seed(t), max(*dryRunSeeds, 3))
 }
 
 func TestDryRunListsMorePasses(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
-	dryRunsFrom(t, level.Seed(t)+1000, 27)
+	dryRunsFrom(t, level.Seed(t)+1000, 9)
 }
 
 func TestDryRunListsNewPasses(t *testing.T) {

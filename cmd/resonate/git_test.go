@@ -223,26 +223,29 @@ func TestGitInPasses(t *testing.T) {
 		t.Skip("each pass is two processes")
 	}
 	t.Parallel()
-	quick := slices.DeleteFunc(slices.Clone(gitCases), func(c gitCase) bool { return !c.quick })
-	eachGitCase(t, quick, []int{2}, gitInPasses)
+	eachGitCase(t, gitCasesThat(func(c gitCase) bool { return c.quick }), []int{2}, gitInPasses)
+}
+
+func gitCasesThat(match func(gitCase) bool) []gitCase {
+	return slices.DeleteFunc(slices.Clone(gitCases), func(c gitCase) bool { return !match(c) })
 }
 
 func TestMoreGitInPasses(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
-	eachGitCase(t, gitCases, []int{2, 3}, gitInPasses)
+	eachGitCase(t, gitCasesThat(func(c gitCase) bool { return !c.quick }), []int{3}, gitInPasses)
 }
 
 func TestGitWithDaemons(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
-	eachGitCase(t, gitCases, []int{1}, gitWithDaemons)
+	eachGitCase(t, gitCasesThat(func(c gitCase) bool { return c.quick || strings.Contains(c.name, "packed") }), []int{1}, gitWithDaemons)
 }
 
-func TestGitInOtherOrders(t *testing.T) {
+func TestGitInAllOrders(t *testing.T) {
 	level.Soak(t)
-	eachGitCase(t, gitCases, []int{0, 1}, gitInPasses)
-	eachGitCase(t, gitCases, []int{0, 2, 3}, gitWithDaemons)
+	eachGitCase(t, gitCases, []int{0, 1, 2, 3}, gitInPasses)
+	eachGitCase(t, gitCases, []int{0, 1, 2, 3}, gitWithDaemons)
 }
 
 // gitInPasses changes the repository while no daemon runs, and compares the pass with its dry run.

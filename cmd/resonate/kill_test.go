@@ -198,8 +198,9 @@ func labelsReached(t *testing.T, receiver bool) []string {
 	return labels
 }
 
-// TestKillAtEveryLabel kills each of two nodes at every risky file operation in turn; and fails it at each. Whatever
-// happens, after the next start both folders are equal, with nothing lost, nothing left over, and nothing echoed.
+// TestKillAtEveryLabel kills each of two nodes at every risky file operation in turn; with -other-strikes it fails
+// the operation. Whatever happens, after the next start both folders are equal, with nothing lost, nothing left over,
+// and nothing echoed.
 func TestKillAtEveryLabel(t *testing.T) {
 	level.E2E(t)
 	if testing.Short() {
@@ -211,7 +212,7 @@ func TestKillAtEveryLabel(t *testing.T) {
 			labels := labelsReached(t, role == "receiver")
 			t.Logf("%d labels: %v", len(labels), labels)
 			for _, label := range labels {
-				for _, strike := range strikes(label, role == "receiver") {
+				for _, strike := range strikes(label) {
 					t.Run(strike, func(t *testing.T) {
 						t.Parallel()
 						strikeAt(t, role == "receiver", strike)
@@ -223,21 +224,14 @@ func TestKillAtEveryLabel(t *testing.T) {
 	t.Run("patch", strikePatches)
 }
 
-var otherStrikes = flag.Bool("other-strikes", false, "strike labels in the other ways: by a full disk, and the second time that they are reached")
+var otherStrikes = flag.Bool("other-strikes", false, "strike labels in the other ways: by an I/O error, by a full disk, and the second time that they are reached")
 
-// strikes are the ways in which a label is struck. The receiver meets nearly all of the publisher's labels, too: errors
-// at the publisher are among the other ways, for which CI has a step of its own.
-func strikes(label string, receiver bool) []string {
-	kill, fail := label+":1:kill", label+":1:EIO"
-	switch others := []string{label + ":1:ENOSPC", label + ":2:kill"}; {
-	case *otherStrikes && receiver:
-		return others
-	case *otherStrikes:
-		return append(others, fail)
-	case receiver:
-		return []string{kill, fail}
+// strikes are the ways in which a label is struck. The search "strikes" of .ci/soak has the other ways.
+func strikes(label string) []string {
+	if *otherStrikes {
+		return []string{label + ":1:EIO", label + ":1:ENOSPC", label + ":2:kill"}
 	}
-	return []string{kill}
+	return []string{label + ":1:kill"}
 }
 
 func strikeAt(t *testing.T, receiver bool, strike string) {
