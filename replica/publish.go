@@ -309,7 +309,9 @@ func (r *Replica) setSyncedSilently(path string, e *merkle.Entry) (old *merkle.E
 		r.links.Synced.Remove(path, old)
 	}
 	r.restorer.Modes.Note(path, old, e)
-	r.enter(path, e)
+	if r.enter(path, e); !old.Live() {
+		r.moveJournalAlong(path, e)
+	}
 	if old == nil {
 		r.bases.CountNew(1, r.sessions.LastChange)
 	}
