@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -31,19 +32,20 @@ type featureRun struct {
 	flocked   *replica.Hold
 }
 
-func TestFeatures(t *testing.T) { runFeatures(t, 0, 1) }
+// TestSomeFeatures runs the first scripts of each file.
+func TestSomeFeatures(t *testing.T) { runFeatures(t, 0, 1, 2) }
 
-func TestFeaturesWithMoreSeeds(t *testing.T) {
+func TestFeatures(t *testing.T) {
 	level.E2E(t)
-	runFeatures(t, 1, 2)
+	runFeatures(t, 0, 2, math.MaxInt)
 }
 
-// runFeatures runs each script in testdata/features with a range of seeds. A line "== NAME" begins a script, and the
-// lines before the first one are the start of each script of that file.
-func runFeatures(t *testing.T, from, to uint64) {
+// runFeatures runs so many scripts of each file in testdata/features with a range of seeds. A line "== NAME" begins a
+// script, and the lines before the first one are the start of each script of that file.
+func runFeatures(t *testing.T, from, to uint64, most int) {
 	eachScript(t, "testdata/features/*.txt", func(t *testing.T, file script) {
 		parts := strings.Split("\n"+strings.Join(file.Lines, "\n"), "\n== ")
-		for _, part := range parts[1:] {
+		for _, part := range parts[1:][:min(most, len(parts)-1)] {
 			title, body, _ := strings.Cut(part, "\n")
 			name, rows, _ := strings.Cut(title, ": ")
 			t.Run(name, func(t *testing.T) {

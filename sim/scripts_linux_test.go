@@ -2,6 +2,7 @@ package sim
 
 import (
 	"flag"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -36,7 +37,7 @@ func TestScriptsWithMoreSeeds(t *testing.T) {
 func TestScriptsWithManySeeds(t *testing.T) {
 	level.Soak(t)
 	runScripts(t, "testdata/*.txt", scriptSeeds, soakSeeds)
-	runFeatures(t, 2, 6)
+	runFeatures(t, 2, 6, math.MaxInt)
 }
 
 // knownFaultSeeds is how many seeds a script in testdata/failing gets to show its fault.
