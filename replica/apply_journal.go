@@ -8,8 +8,9 @@ import (
 	"resonate/reconcile"
 )
 
-// SQLite applies the journal beside a database to whatever file has that name. So when this node's version of a database
-// loses a conflict, the journal of its unfinished transaction has to go with it. It would undo the winner's commits.
+// SQLite applies the journal beside a database to whatever file has that name. So when this node's version of a
+// database loses a conflict, the journal of its unfinished transaction has to go with it. It would undo the winner's
+// commits.
 
 const (
 	journalSuffix = "-journal"

@@ -65,7 +65,7 @@ func (r *Replica) AwaitOwnChanges(ctx context.Context, most time.Duration) error
 	}
 	soon, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
-	_ = r.loop.Await(soon, func() bool { return !r.busy(reconcile.Hashing | reconcile.Publishing) })
+	_ = r.loop.Await(soon, func() bool { return !r.busy(reconcile.Hashing | reconcile.Publishing | reconcile.Withheld) })
 	return ctx.Err()
 }
 
