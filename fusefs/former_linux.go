@@ -11,8 +11,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-
-	"golang.org/x/sys/unix"
 )
 
 // A program's lock ends with the mount, and the program is not told. It can go on to write by path in the next mount,
@@ -94,12 +92,11 @@ func (m *Mount) hasLostLock(thread uint32) bool {
 	return slices.ContainsFunc(f.list, related)
 }
 
-// hasFileOpen reports whether the process has a descriptor in that mount. It sends no request to any file system.
+// hasFileOpen reports whether the process has a descriptor in that mount.
 func (l formerLocker) hasFileOpen() bool {
 	links, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", l.pid))
 	return slices.ContainsFunc(links, func(link string) bool {
-		var st unix.Statx_t
-		err := unix.Statx(unix.AT_FDCWD, link, unix.AT_STATX_DONT_SYNC, 0, &st)
-		return err == nil && unix.Mkdev(st.Dev_major, st.Dev_minor) == l.device
+		device, err := deviceOf(link)
+		return err == nil && device == l.device
 	})
 }

@@ -101,15 +101,22 @@ func New(o Options) (_ *Mount, err error) {
 	if err := m.server.WaitMount(); err != nil {
 		return nil, cannotMount(o.Dir, errors.Join(err, m.Close()))
 	}
-	var st unix.Stat_t
-	if unix.Stat(o.Dir, &st) == nil {
+	if device, err := deviceOf(o.Dir); err == nil {
 		m.former.mu.Lock()
-		m.former.device = st.Dev
+		m.former.device = device
 		m.former.mu.Unlock()
 		// Only root may, and others read a file for the first time at two thirds of the speed.
-		_ = os.WriteFile(fmt.Sprintf("/sys/class/bdi/%d:%d/read_ahead_kb", unix.Major(st.Dev), unix.Minor(st.Dev)), []byte("1024"), 0)
+		_ = os.WriteFile(fmt.Sprintf("/sys/class/bdi/%d:%d/read_ahead_kb", unix.Major(device), unix.Minor(device)), []byte("1024"), 0)
 	}
 	return m, nil
+}
+
+// deviceOf returns the device number of a path, without a request to its file system. A daemon that is killed while it
+// waits for its own mount would never exit.
+func deviceOf(path string) (uint64, error) {
+	var st unix.Statx_t
+	err := unix.Statx(unix.AT_FDCWD, path, unix.AT_STATX_DONT_SYNC, 0, &st)
+	return unix.Mkdev(st.Dev_major, st.Dev_minor), err
 }
 
 func mountOptions(o Options) *fuse.MountOptions {

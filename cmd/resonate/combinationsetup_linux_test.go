@@ -246,7 +246,7 @@ func (m *station) command(args ...string) string {
 	cmd := exec.CommandContext(m.w.t.Context(), m.program, append(args, "-dir", m.dir)...)
 	cmd.Env, cmd.Stdin, cmd.Stderr = append(m.environment(), m.variables()...), strings.NewReader(m.w.phrase), &errs
 	out, err := cmd.Output()
-	if err != nil {
+	if behind := args[0] == "store" && cmd.ProcessState.ExitCode() == 3; err != nil && !behind { // its daemon catches up
 		m.w.t.Fatalf("%s on %s: %v\n%s%s", args, m.name, err, out, errs.String())
 	}
 	return string(out)
