@@ -99,9 +99,7 @@ func (w *combination) synchronize() {
 	w.until(2*time.Minute, w.connected)
 	for range 3 {
 		for _, m := range w.machines {
-			if !m.stopped {
-				m.command("wait", "-timeout", "3m")
-			}
+			m.command("wait", "-timeout", "3m")
 		}
 	}
 }
