@@ -2,7 +2,6 @@ package fusefs
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -63,7 +62,11 @@ func (m *Mount) saveLockers() {
 		return
 	}
 	temp := m.o.Lockers + ".new"
-	if err := cmp.Or(os.WriteFile(temp, text, 0o600), os.Rename(temp, m.o.Lockers)); err != nil {
+	err := os.WriteFile(temp, text, 0o600)
+	if err == nil {
+		err = os.Rename(temp, m.o.Lockers)
+	}
+	if err != nil {
 		m.o.Log.Warn("cannot record which programs hold locks", "cause", err)
 		return
 	}
