@@ -6,17 +6,15 @@ import (
 	"resonate/beneath"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/sqlitefile"
 )
 
 // SQLite applies the journal beside a database to whatever file has that name. So when this node's version of a
 // database loses a conflict, the journal of its unfinished transaction has to go with it. It would undo the winner's
 // commits.
 
-const (
-	journalSuffix = "-journal"
-	// journalLag is how much later than its database a journal may have been written. A later one is the winner's.
-	journalLag = time.Minute
-)
+// journalLag is how much later than its database a journal may have been written. A later one is the winner's.
+const journalLag = time.Minute
 
 // moveJournalAlong is called with each path that is new in the tree. The rename is found and published like a user's.
 func (r *Replica) moveJournalAlong(path string, e *merkle.Entry) {
@@ -24,7 +22,7 @@ func (r *Replica) moveJournalAlong(path string, e *merkle.Entry) {
 	if !isCopy || e.Kind != merkle.File || c.Node != r.self.Short() || r.o.Mode != Both {
 		return
 	}
-	journal := c.Path + journalSuffix
+	journal := sqlitefile.Journal(c.Path)
 	info, err := r.root.Lstat(journal)
 	if err != nil || info.Kind != beneath.File || info.MTime > e.MTime+int64(journalLag) {
 		return
@@ -32,7 +30,7 @@ func (r *Replica) moveJournalAlong(path string, e *merkle.Entry) {
 	if synced := r.tree.Get(journal); synced.Live() && synced.Version.Author != r.self && synced.MTime == info.MTime {
 		return
 	}
-	if err := r.root.Move("journal.aside", journal, path+journalSuffix); err != nil {
+	if err := r.root.Move("journal.aside", journal, sqlitefile.Journal(path)); err != nil {
 		r.log.Warn("cannot move the journal of a database to its conflict copy", "path", journal, "cause", err,
 			"remedy", "move it away before you open the database")
 	}

@@ -22,6 +22,7 @@ import (
 	"resonate/replica/internal/partial"
 	"resonate/replica/internal/pins"
 	"resonate/replica/internal/readahead"
+	"resonate/replica/internal/sqlitefile"
 )
 
 // With -lazy, a file is fetched when a program reads it through the mount. Until then it is "elsewhere": in the tree
@@ -68,13 +69,14 @@ var ErrElsewhere = errors.New("its content is only on machines that are unreacha
 const peerPatience = 2 * time.Second
 
 // mayLack reports whether a synced file need not be downloaded until a program reads it. Rule files are needed at once,
-// hard links share their content, and empty files take no room.
+// hard links share their content, and empty files take no room. A journal is never shown without its content: if its
+// writer dies before that is sent, the database could not be opened.
 func (r *Replica) mayLack(path string, e *merkle.Entry) bool {
 	if !r.o.Lazy || !e.Live() || e.Kind != merkle.File || e.Size == 0 || !e.Link.IsZero() || r.isDemanded(path, e) {
 		return false
 	}
 	_, name := merkle.SplitPath(path)
-	return !folder.RulesDependOn(name) && !r.pins.Covers(path)
+	return !folder.RulesDependOn(name) && !sqlitefile.IsJournal(name) && !r.pins.Covers(path)
 }
 
 // isDemanded reports whether programs wait for the content of e. Those that read a file during its download do not wait

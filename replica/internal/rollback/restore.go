@@ -2,7 +2,9 @@ package rollback
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io"
 	"path"
 	"slices"
 	"strconv"
@@ -10,6 +12,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/locking"
 	"resonate/merkle"
 )
 
@@ -25,11 +28,13 @@ type restorer struct {
 }
 
 // all restores a scope: it clears what is new, and puts back what is in list.
-func (b *restorer) all(scope string, list []savedPath) {
+func (b *restorer) all(parts []locking.Scope, list []savedPath) {
 	for i := range list {
 		b.was[string(list[i].Path)] = &list[i]
 	}
-	b.clear(scope)
+	for _, part := range parts {
+		b.clear(part.Path)
+	}
 	b.each(list, b.put)
 	dirs := slices.DeleteFunc(slices.Clone(list), func(one savedPath) bool { return one.Copy != 0 })
 	slices.Reverse(dirs)
@@ -136,7 +141,37 @@ func (b *restorer) put(one *savedPath) error {
 		return nil // it went there in an earlier run
 	}
 	b.changed++
+	if !linked && err == nil && now.Kind == beneath.File && now.Inode == one.Info.Inode && un.root.InUse(p) {
+		return un.overwrite(p, temp, one.Info)
+	}
 	return un.host.Swap(temp, p)
+}
+
+// overwrite restores a file that a program has open, from the copy at temp. After a swap, the program would go on with
+// the command's content, and its later writes would be lost. The copy stays, so that the next run can repeat this.
+func (un *Undoer) overwrite(p, temp string, was beneath.Info) error {
+	aside := un.folder.TempName() + folder.Partial
+	if _, err := un.folder.CopyFile(p, aside); err != nil {
+		return err
+	}
+	if err := un.temps.Archive(aside, p); err != nil {
+		return err
+	}
+	from, err := un.root.OpenFile(temp)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	to, err := un.root.Reopen("undo.overwrite", p)
+	if err != nil {
+		return err
+	}
+	defer to.Close()
+	if _, err := io.Copy(to, from); err != nil {
+		return err
+	}
+	// It is cut last, because a program may have it mapped.
+	return errors.Join(to.Truncate(was.Size), un.copyAttributes(to, from, was), to.Sync())
 }
 
 // finishDir restores the attributes of a directory, after its contents are back.

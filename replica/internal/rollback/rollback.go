@@ -244,15 +244,17 @@ func (un *Undoer) undoCommand(id locking.RequestID, u *command) error {
 	if err := un.loop.Await(un.ctx, un.catalog.Scanned); err != nil {
 		return err
 	}
-	_, list, err := un.readList(path.Join(u.dir, beforeList))
+	saved, list, err := un.readList(path.Join(u.dir, beforeList))
 	if err != nil {
 		un.log.Error("cannot roll back a command's changes: they are kept", "scope", u.scope.String(), "cause", err)
 		return errors.Join(err, un.loop.Do(un.ctx, func() { un.drop(id, u) }))
 	}
 	b := &restorer{un: un, dir: u.dir, was: make(map[string]*savedPath, len(list)), first: make(map[int]string)}
-	b.all(u.scope.Path, list)
-	if err := un.host.Rescan(u.scope); err != nil {
-		return err // the node ends: the next run continues
+	b.all(saved.parts(), list)
+	for _, part := range saved.parts() {
+		if err := un.host.Rescan(part); err != nil {
+			return err // the node ends: the next run continues
+		}
 	}
 	for err := un.markOver(u); err != nil; err = un.markOver(u) {
 		un.log.Warn("cannot save that a command was rolled back: changes at that path are not sent until this succeeds", "scope", u.scope.String(), "cause", err)
@@ -281,8 +283,8 @@ func (un *Undoer) Load() map[locking.RequestID]locking.Scope {
 		s, _, err := un.readList(path.Join(dir, beforeList))
 		id, idErr := hex.DecodeString(e.Name)
 		if err == nil && idErr == nil && len(id) == len(locking.RequestID{}) {
-			un.commands[locking.RequestID(id)] = &command{scope: s, dir: dir}
-			scopes[locking.RequestID(id)] = s
+			un.commands[locking.RequestID(id)] = &command{scope: s.scope(), dir: dir}
+			scopes[locking.RequestID(id)] = s.scope()
 			continue
 		}
 		if folder.Absent(err) {

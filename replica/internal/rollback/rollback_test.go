@@ -24,18 +24,43 @@ func (h fakeHost) Swap(temp, path string) error {
 	return errors.Join(folder.IgnoreMissing(h.Keep(path, path)), h.Root.Move("undo.move", temp, path))
 }
 
+func newUndoer(f *fixture.Fixture) *Undoer {
+	return New(f.Folder, f.Catalog, 0, f.Loop, temps.New(f.Folder, f.Loop, nil), fakeHost{f.Folder}, f.Log)
+}
+
+// rollBack runs a command in a scope, and undoes it.
+func rollBack(t *testing.T, f *fixture.Fixture, s locking.Scope, command func()) {
+	t.Helper()
+	un, id := newUndoer(f), locking.RequestID{1}
+	if err := un.Begin(t.Context(), id, s); err != nil {
+		t.Fatal(err)
+	}
+	command()
+	if err := un.Undo(t.Context(), id); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestJournalIsRolledBackOnlyWithADatabase(t *testing.T) {
+	for content, want := range map[string]string{"SQLite format 3\x00": "", "a text": "new"} {
+		f := fixture.New(t)
+		f.Write("x", content)
+		rollBack(t, f, locking.Scope{Kind: locking.OnePath, Path: "x"}, func() { f.Write("x-journal", "new") })
+		if got := f.Read("x-journal"); got != want {
+			t.Errorf("beside %q, x-journal = %q, want %q", content, got, want)
+		}
+	}
+}
+
 func TestNextRunUndoesACommand(t *testing.T) {
 	f, id, all := fixture.New(t), locking.RequestID{1}, locking.Scope{Kind: locking.Tree}
-	start := func() *Undoer {
-		return New(f.Folder, f.Catalog, 0, f.Loop, temps.New(f.Folder, f.Loop, nil), fakeHost{f.Folder}, f.Log)
-	}
 	f.Write("edited", "before")
-	if err := start().Begin(t.Context(), id, all); err != nil {
+	if err := newUndoer(f).Begin(t.Context(), id, all); err != nil {
 		t.Fatal(err)
 	}
 	f.Write("edited", "by the command")
 	f.Write("new", "by the command")
-	un := start()
+	un := newUndoer(f)
 	f.Do(func() {
 		if scopes := un.Load(); scopes[id] != all || !un.Covers("new") {
 			t.Errorf("the next run finds the commands %v, want the one in %v", scopes, all)

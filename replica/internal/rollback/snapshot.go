@@ -17,6 +17,7 @@ import (
 	"resonate/internal/sleep"
 	"resonate/locking"
 	"resonate/merkle"
+	"resonate/replica/internal/sqlitefile"
 )
 
 // The whole scope is copied before the command begins. Otherwise a write in place would destroy the old content. The
@@ -45,8 +46,22 @@ type savedPath struct {
 
 // A savedScope is the first line of the list: the scope of the command.
 type savedScope struct {
-	Kind locking.ScopeKind `json:"kind"`
-	Path []byte            `json:"path"`
+	Kind     locking.ScopeKind `json:"kind"`
+	Path     []byte            `json:"path"`
+	Database bool              `json:"database,omitempty"` // the scope is one SQLite file
+}
+
+func (s savedScope) scope() locking.Scope { return locking.Scope{Kind: s.Kind, Path: string(s.Path)} }
+
+// parts returns all that is saved and restored. A journal that stayed beside a restored database would damage it.
+func (s savedScope) parts() []locking.Scope {
+	parts := []locking.Scope{s.scope()}
+	if s.Database {
+		for _, p := range sqlitefile.Companions(string(s.Path)) {
+			parts = append(parts, locking.Scope{Kind: locking.OnePath, Path: p})
+		}
+	}
+	return parts
 }
 
 // A snapshot is the copying of all files in a scope.
@@ -67,8 +82,11 @@ func (un *Undoer) save(ctx context.Context, s locking.Scope, dir string) error {
 	if err := un.root.MkdirAll("before.mkdir", dir, 0o700); err != nil {
 		return err
 	}
-	if err := v.addTree(s.Path); err != nil {
-		return err
+	saved := savedScope{Kind: s.Kind, Path: []byte(s.Path), Database: un.isDatabase(s.Path)}
+	for _, part := range saved.parts() {
+		if err := v.addTree(part.Path); err != nil {
+			return err
+		}
 	}
 	if err := v.checkLinks(); err != nil {
 		return err
@@ -78,10 +96,20 @@ func (un *Undoer) save(ctx context.Context, s locking.Scope, dir string) error {
 			return err
 		}
 	}
-	if err := v.write(s); err != nil {
+	if err := v.write(saved); err != nil {
 		return err
 	}
 	return un.root.SyncTree(dir)
+}
+
+// isDatabase reports whether p is an SQLite file.
+func (un *Undoer) isDatabase(p string) bool {
+	f, err := un.root.OpenFile(p)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return sqlitefile.IsDatabase(f)
 }
 
 // checkLinks fails if a file has a hard link outside the scope, through which peers would see the command's writes.
@@ -142,6 +170,8 @@ func (v *snapshot) add(p string, info beneath.Info) (err error) {
 		return nil
 	case info.Kind == beneath.Dir:
 		one.Xattrs, _, err = v.un.root.Xattrs(p)
+	case sqlitefile.IsSharedMemory(p) && v.un.root.InUse(p): // the mount's cache of a mapped file cannot be restored
+		err = errors.New("a program has its database open in WAL mode; close that first")
 	case known:
 		one.Copy, one.Inode = v.list[first].Copy, v.list[first].Inode
 	default:
@@ -217,6 +247,11 @@ func (un *Undoer) fillAs(to, from *os.File, info beneath.Info) error {
 			return err
 		}
 	}
+	return un.copyAttributes(to, from, info)
+}
+
+// copyAttributes gives a file all attributes of another one, whose stat is info.
+func (un *Undoer) copyAttributes(to, from *os.File, info beneath.Info) error {
 	_ = beneath.Fchown(to, info.UID, info.GID) // a user who may not do this rarely has files of other users
 	xattrs, _, err := beneath.FXattrs(from)
 	if err != nil {
@@ -237,14 +272,14 @@ func (un *Undoer) ownAs(p string, info beneath.Info) {
 }
 
 // write stores the list. From then on, the command can be undone.
-func (v *snapshot) write(s locking.Scope) error {
+func (v *snapshot) write(s savedScope) error {
 	temp := v.dir + "/" + beforeList + folder.Partial
 	f, err := v.un.root.Create("before.create", temp, 0o600)
 	if err != nil {
 		return err
 	}
 	enc := json.NewEncoder(f)
-	err = enc.Encode(savedScope{s.Kind, []byte(s.Path)})
+	err = enc.Encode(s)
 	for i := range v.list {
 		err = errors.Join(err, enc.Encode(&v.list[i]))
 	}
@@ -255,17 +290,14 @@ func (v *snapshot) write(s locking.Scope) error {
 }
 
 // readList reads a list of saved paths.
-func (un *Undoer) readList(file string) (s locking.Scope, list []savedPath, err error) {
+func (un *Undoer) readList(file string) (s savedScope, list []savedPath, err error) {
 	f, err := un.root.OpenFile(file)
 	if err != nil {
 		return s, nil, err
 	}
 	defer f.Close()
 	dec := json.NewDecoder(f)
-	var in savedScope
-	if err = dec.Decode(&in); err == nil {
-		s = locking.Scope{Kind: in.Kind, Path: string(in.Path)}
-	}
+	err = dec.Decode(&s)
 	for err == nil {
 		var one savedPath
 		if err = dec.Decode(&one); err == nil {
@@ -273,7 +305,7 @@ func (un *Undoer) readList(file string) (s locking.Scope, list []savedPath, err 
 			list = append(list, one)
 		}
 	}
-	if err != io.EOF || len(in.Path) == 0 && in.Kind != locking.Tree {
+	if err != io.EOF || len(s.Path) == 0 && s.Kind != locking.Tree {
 		return s, nil, fmt.Errorf("read %s: %w", file, err)
 	}
 	return s, list, nil

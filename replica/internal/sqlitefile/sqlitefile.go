@@ -1,0 +1,37 @@
+// Package sqlitefile knows the files that SQLite keeps beside a database. SQLite applies them to whatever file
+// has the database's name, so they must stay with the content that they were written for.
+package sqlitefile
+
+import (
+	"io"
+	"strings"
+)
+
+// IsDatabase reports whether a file begins like an SQLite database.
+func IsDatabase(file io.Reader) bool {
+	const magic = "SQLite format 3\x00"
+	head, _ := io.ReadAll(io.LimitReader(file, int64(len(magic))))
+	return string(head) == magic
+}
+
+const (
+	journalSuffix = "-journal"
+	logSuffix     = "-wal"
+	indexSuffix   = "-shm"
+)
+
+// Journal returns the path of a database's rollback journal.
+func Journal(database string) string { return database + journalSuffix }
+
+// IsJournal reports whether a name is that of a rollback journal or a write-ahead log.
+func IsJournal(name string) bool {
+	return strings.HasSuffix(name, journalSuffix) || strings.HasSuffix(name, logSuffix)
+}
+
+// IsSharedMemory reports whether a name is that of the file that all connections in WAL mode map.
+func IsSharedMemory(name string) bool { return strings.HasSuffix(name, indexSuffix) }
+
+// Companions returns the paths of all files that may belong to a database.
+func Companions(database string) []string {
+	return []string{database + journalSuffix, database + logSuffix, database + indexSuffix}
+}
