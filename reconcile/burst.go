@@ -65,6 +65,7 @@ type Waiting struct {
 	Deletions, Rewrites int
 	Again               int       // how many of them are of files for which Counted is true
 	Fleeting            int       // how many of the deletions are of files for which Fleeting is true
+	Unselected          int       // how many of the deletions are in directories that the user has unselected
 	Held                int       // held changes of other files that belong to the same burst: see Lately
 	Last                time.Time // when the last one of them was seen
 	Total               int       // synced files in the folder, before the waiting and held changes
@@ -100,6 +101,7 @@ func (g *Guard) judge(w Waiting, now time.Time) (Verdict, time.Duration) {
 	quiet := now.Sub(g.grown)
 	sum := waiting - w.Again + before + w.Held
 	burst := sum > g.Burst.Files && float64(sum) > g.Burst.Share*float64(w.Total+g.gone)
+	burst = burst || w.Unselected > 0 // the user may only want the space, and believe that syncing has ended there
 	switch {
 	case waiting == 0:
 		return Go, 0

@@ -120,9 +120,13 @@ func (r *Replica) toJudge(guarded []*change, now time.Time) reconcile.Waiting {
 	}
 	root := r.tree.Root()
 	w := reconcile.Waiting{Last: r.guard.lastFound, Total: root.Files + root.Symlinks, Held: r.heldWith(guarded, now)}
+	selection := r.rules.Selection()
 	for _, c := range guarded {
 		if c.attrs == nil {
 			w.Deletions++
+			if selection.LeavesOut(c.path, false) {
+				w.Unselected++
+			}
 			if r.guard.Fleeting(c.path) {
 				w.Fleeting++
 			}

@@ -35,7 +35,7 @@ type heldChange struct {
 	kind       string
 	since      time.Time
 	reinstated bool   // it is being undone
-	cause      string // of heldLocked; of heldLocal on a node that also sends
+	cause      string // of heldLocked; of heldLocal on a node that also sends; of a burst
 	file       bool   // a file was deleted or rewritten: directories that went with it do not count
 	debris     bool   // of heldSuspect: a crash has left the file empty or all zeros
 }
@@ -111,7 +111,7 @@ func (r *Replica) withhold(c *change) bool {
 	case triage.Repair, triage.Outdated, triage.Unclear, triage.OldState:
 		r.backups.take(c, verdict)
 	case triage.Again:
-		r.holdChange(c, burstKind(c), time.Now())
+		r.holdChange(c, burstKind(c), time.Now()).cause = r.burstCause(c)
 	case triage.Damaged, triage.Debris:
 		r.holdDamaged(c, verdict == triage.Debris)
 	case triage.Local:
@@ -137,13 +137,14 @@ func (r *Replica) acquit(path string) {
 
 // holdBurst holds a burst until the user decides. files counts its files, without the directories.
 func (r *Replica) holdBurst(burst []*change, files int, now time.Time) {
+	cause := r.burstCause(burst...)
 	for _, c := range burst {
-		r.holdChange(c, burstKind(c), now)
+		r.holdChange(c, burstKind(c), now).cause = cause
 		r.markChanged(c.path) // so that the hold survives a restart
 		r.paths.setChange(c.path, nil)
 	}
-	r.journal.Emit(control.Event{Kind: control.EventHeld, Count: uint64(files), Cause: heldAsBurst})
-	r.log.Warn("many files were deleted or rewritten at once: held, not sent to any peer",
+	r.journal.Emit(control.Event{Kind: control.EventHeld, Count: uint64(files), Cause: cause})
+	r.log.Warn(cause+": held, not sent to any peer",
 		"files", files, "remedy", "review them with resonate held, then run resonate held approve or resonate held revert")
 }
 
@@ -242,8 +243,14 @@ func (r *Replica) notMoved(guarded []*change) (out []*change) {
 	return out
 }
 
-// heldAsBurst is why a burst is held.
-const heldAsBurst = "many files were deleted or rewritten at once"
+// burstCause says why the changes of a burst are held.
+func (r *Replica) burstCause(burst ...*change) string {
+	selection := r.rules.Selection()
+	if slices.ContainsFunc(burst, func(c *change) bool { return c.attrs == nil && selection.LeavesOut(c.path, false) }) {
+		return "files were deleted in a directory that is unselected, but still synced"
+	}
+	return "many files were deleted or rewritten at once"
+}
 
 // heldList returns what is held, for the user.
 func (r *Replica) heldList() []control.Held {
@@ -278,7 +285,7 @@ func (h *heldChange) item(path string) control.Held {
 		item.Cause += "; the peers' version replaces it as soon as one is connected"
 		item.Remedy = "wait for a peer, or resonate held approve " + path
 	default:
-		item.Cause = heldAsBurst
+		item.Cause = h.cause
 		item.Remedy = "resonate held approve, or resonate held revert"
 	}
 	if h.reinstated && h.kind != heldSuspect {

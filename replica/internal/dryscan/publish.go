@@ -66,7 +66,7 @@ func (s *Scan) publish(ctx context.Context) {
 
 // judgeBurst returns the verdict on all deletions and rewrites. By then the new files are published.
 func (s *Scan) judgeBurst() reconcile.Verdict {
-	root := s.tree.Root()
+	root, selection := s.tree.Root(), s.Folder.Rules.Selection()
 	w := reconcile.Waiting{Total: root.Files + root.Symlinks}
 	for _, c := range s.changes {
 		_, moved := s.names[triage.FileOf(s.catalog.CurrentDisk(c.Path))]
@@ -81,6 +81,9 @@ func (s *Scan) judgeBurst() reconcile.Verdict {
 			w.Rewrites++
 		case !moved:
 			w.Deletions++
+			if selection.LeavesOut(c.Path, false) {
+				w.Unselected++
+			}
 		case s.isMove(c):
 			w.Total--
 		}
