@@ -49,7 +49,8 @@ func renderForgotten(was folder.Forgotten) string {
 		text += fmt.Sprintf("deleted and replaced files are still in %s: remove it when you no longer need them\n", display.Name(was.Kept))
 	}
 	if was.Shared {
-		text += fmt.Sprintf("to remove this node from the members, run on another one: resonate peers forget %s\n", was.Node)
+		text += fmt.Sprintf("unless the folder was a copy of one that is still synced, remove its node from the members:\n"+
+			"  on another machine, run resonate peers forget %s\n", was.Node)
 	}
 	return text
 }
