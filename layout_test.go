@@ -127,7 +127,7 @@ var imports = map[string][]string{
 		"syncproto/sshconn", "textmerge", "transfer", "watcher",
 		"replica/internal/events", "replica/internal/problems",
 		"internal/gitrepo", "replica/internal/gitsync", "internal/idle", "replica/internal/expected",
-		"replica/internal/selection", "replica/internal/sqlitefile",
+		"replica/internal/selection", "internal/sqlitefile",
 	},
 	"replica/internal/selection": {
 		"beneath", "control", "durable", "folder", "ignore", "merkle", "replica/internal/catalog",
@@ -262,9 +262,9 @@ var imports = map[string][]string{
 	"replica/internal/progress": {"beneath", "control", "merkle", "syncproto", "transfer"},
 	"replica/internal/rollback": {
 		"beneath", "folder", "internal/sleep", "locking", "merkle", "replica/internal/loop", "replica/internal/temps",
-		"replica/internal/catalog", "replica/internal/sqlitefile",
+		"replica/internal/catalog", "internal/sqlitefile",
 	},
-	"replica/internal/sqlitefile": nil,
+	"internal/sqlitefile": nil,
 	"replica/internal/shelf": {
 		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/temps",
 	},

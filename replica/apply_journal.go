@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/internal/sqlitefile"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/sqlitefile"
 )
 
 // SQLite applies the journal beside a database to whatever file has that name. So when this node's version of a

@@ -13,6 +13,7 @@ import (
 
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/sqlitefile"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/cache"
@@ -22,7 +23,6 @@ import (
 	"resonate/replica/internal/partial"
 	"resonate/replica/internal/pins"
 	"resonate/replica/internal/readahead"
-	"resonate/replica/internal/sqlitefile"
 )
 
 // With -lazy, a file is fetched when a program reads it through the mount. Until then it is "elsewhere": in the tree

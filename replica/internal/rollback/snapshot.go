@@ -15,9 +15,9 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/internal/sleep"
+	"resonate/internal/sqlitefile"
 	"resonate/locking"
 	"resonate/merkle"
-	"resonate/replica/internal/sqlitefile"
 )
 
 // The whole scope is copied before the command begins. Otherwise a write in place would destroy the old content. The

@@ -24,8 +24,15 @@ const (
 func Journal(database string) string { return database + journalSuffix }
 
 // IsJournal reports whether a name is that of a rollback journal or a write-ahead log.
-func IsJournal(name string) bool {
-	return strings.HasSuffix(name, journalSuffix) || strings.HasSuffix(name, logSuffix)
+func IsJournal(name string) bool { return DatabaseOf(name) != name }
+
+// DatabaseOf returns the path of the database that a rollback journal or a write-ahead log is for. It returns any other
+// path unchanged.
+func DatabaseOf(path string) string {
+	if database, ok := strings.CutSuffix(path, journalSuffix); ok {
+		return database
+	}
+	return strings.TrimSuffix(path, logSuffix)
 }
 
 // IsSharedMemory reports whether a name is that of the file that all connections in WAL mode map.
