@@ -198,7 +198,7 @@ var imports = map[string][]string{
 	"replica/internal/hardlinks": {"merkle", "replica/internal/catalog"},
 	"replica/internal/history": {
 		"audit", "beneath", "chores", "control", "durable", "folder", "index", "merkle", "replica/internal/catalog",
-		"replica/internal/pathlist", "replica/internal/temps", "wire",
+		"internal/sqlitefile", "replica/internal/pathlist", "replica/internal/temps", "wire",
 	},
 	"replica/internal/inquiry": {"merkle", "reconcile", "syncproto"},
 	"replica/internal/journal": {
@@ -283,7 +283,7 @@ var imports = map[string][]string{
 		"replica/internal/session", "syncproto", "transfer",
 	},
 	"replica/internal/triage": {
-		"index", "merkle", "reconcile", "replica/internal/catalog",
+		"ignore", "index", "merkle", "reconcile", "replica/internal/catalog",
 		"replica/internal/metadata", "replica/internal/oldfolder",
 	},
 	"replica/internal/dryscan": {
@@ -311,7 +311,7 @@ var imports = map[string][]string{
 	"internal/sshlogin":        nil,
 	"internal/store": {
 		"chores", "control", "durable", "internal/idle", "internal/sleep", "internal/store/backend", "internal/store/format",
-		"members", "merkle", "reconcile", "replica", "syncproto",
+		"internal/sqlitefile", "members", "merkle", "reconcile", "replica", "syncproto",
 	},
 	"internal/store/format": {
 		"beneath", "internal/crockford", "internal/store/backend", "members", "merkle", "syncproto", "wire",

@@ -87,7 +87,7 @@ func (c *check) readAll(ctx context.Context, v *view) error {
 	if err := c.note(ctx, v.head.Name, err, &c.report.Heads); err != nil {
 		return err
 	}
-	for _, ref := range v.head.Segments {
+	for _, ref := range v.head.AllSegments() {
 		_, err := r.segment(ctx, writer, ref)
 		if err := c.note(ctx, format.SegmentName(writer, ref.ID), err, &c.report.Segments); err != nil {
 			return err

@@ -29,17 +29,23 @@ func (s *Store) knowsAllHeads() bool {
 // needed returns the keys of the blocks that some head's tree needs, and whether they are all offered.
 func (s *Store) needed() (keys map[merkle.Hash]bool, complete bool) {
 	keys, complete = make(map[merkle.Hash]bool), true
+	need := func(e *merkle.Entry) {
+		if !hasContent(e) || keys[e.Content] {
+			return
+		}
+		keys[e.Content], complete = true, complete && s.all(e, s.index.offers)
+		if list := s.list(e.Content); len(list) > 1 {
+			for _, b := range list {
+				keys[keyOf(b)] = true
+			}
+		}
+	}
 	for _, v := range s.views {
 		for _, e := range v.tree.All("") {
-			if !hasContent(e) || keys[e.Content] {
-				continue
-			}
-			keys[e.Content], complete = true, complete && s.all(e, s.index.offers)
-			if list := s.list(e.Content); len(list) > 1 {
-				for _, b := range list {
-					keys[keyOf(b)] = true
-				}
-			}
+			need(e)
+		}
+		for _, e := range v.standIns.entries {
+			need(e)
 		}
 	}
 	return keys, complete

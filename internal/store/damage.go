@@ -72,7 +72,7 @@ func (s *Store) survey(ctx context.Context) ([]backend.Object, error) {
 				s.noteDamage(&unreadable{p.name, fmt.Errorf("%v has %d bytes instead of %d", p.name, size, p.size)})
 			}
 		}
-		for _, ref := range v.head.Segments {
+		for _, ref := range v.head.AllSegments() {
 			if n := format.SegmentName(node, ref.ID); node == s.self && sizes[n.String()] == 0 {
 				missing(n)
 			}

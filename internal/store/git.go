@@ -19,12 +19,12 @@ func gitDirOf(path string) string {
 	return f.Dir
 }
 
-// leaveOutRepositories hides the git directories in which a file is left out. A branch would otherwise arrive without
+// leaveOutRepositories hides the git directories of the missing files. A branch would otherwise arrive without
 // its commit, or the deletion of objects without the pack that replaces them.
-func (p *play) leaveOutRepositories() {
+func (p *play) leaveOutRepositories(missing []string) {
 	partial := make(map[string]bool)
-	for path, e := range p.hidden {
-		if dir := gitDirOf(path); dir != "" && e.Live() {
+	for _, path := range missing {
+		if dir := gitDirOf(path); dir != "" {
 			partial[dir] = true
 		}
 	}

@@ -233,7 +233,10 @@ func (s *Store) admits(h *format.Head) bool {
 		return true
 	}
 	trial := members.New(s.o.Replica.Identity().Private())
-	return mergeEncoded(trial, set.Encode()) == nil && mergeEncoded(trial, h.Members) == nil && trial.Is(h.Writer)
+	if mergeEncoded(trial, set.Encode()) != nil || mergeEncoded(trial, h.Members) != nil {
+		return false
+	}
+	return trial.Is(h.Writer) || trial.Forgotten(h.Writer.ID()) // it may have joined and left since the last listing
 }
 
 func (s *Store) mergeMembers(ctx context.Context, h *format.Head) error {
@@ -307,7 +310,7 @@ func (s *Store) prune() {
 	})
 	used := make(map[format.ID]bool)
 	for _, v := range s.allViews() {
-		for _, ref := range v.head.Segments {
+		for _, ref := range v.head.AllSegments() {
 			used[ref.ID] = true
 		}
 	}

@@ -105,13 +105,13 @@ func (s *Store) list(content merkle.Hash) merkle.BlockList {
 		return p.pack.blocks[p.at : p.at+1 : p.at+1]
 	}
 	for _, v := range s.views {
-		if list := v.lists[content]; list != nil {
+		if list := v.list(content); list != nil {
 			return list
 		}
 	}
 	for _, f := range s.formers {
-		if f.view != nil && f.view.lists[content] != nil {
-			return f.view.lists[content]
+		if f.view != nil && f.view.list(content) != nil {
+			return f.view.list(content)
 		}
 	}
 	return nil

@@ -96,7 +96,7 @@ type play struct {
 	s       *Store
 	head    *format.Head
 	tree    *merkle.Tree             // the view's, without hidden
-	hidden  map[string]*merkle.Entry // what is left out
+	hidden  map[string]*merkle.Entry // what is left out, or has a stand-in
 	missing int                      // as in outcome
 	example string
 	feeds   bool // new directories are announced with the contents of their small files
@@ -125,7 +125,7 @@ func (s *Store) prepare(ctx context.Context, v *view) (*play, error) {
 	p.add(root.Members, root.Horizon)
 	if p.shown = p.isCurrent(v.head) && (!s.o.SendOnly || v == s.own()); p.shown {
 		p.tree, p.feeds = &v.tree, s.wantsAll(ctx)
-		if p.leaveOut(); p.missing == 0 && (v != s.own() || s.trustsOwn()) && !p.mayNeedDeleted(root.Members[0].Seen) {
+		if p.leaveOut(v.standIns); p.missing == 0 && (v != s.own() || s.trustsOwn()) && !p.mayNeedDeleted(root.Members[0].Seen) {
 			p.seen = seen(v.head)
 		}
 	}
@@ -161,8 +161,9 @@ func (s *Store) wantsAll(ctx context.Context) bool {
 	return err == nil && len(patterns) == 0 && selection.All && len(selection.Unselected) == 0
 }
 
-// leaveOut hides the expired tombstones, and the files whose contents the replica would want and could not get.
-func (p *play) leaveOut() {
+// leaveOut hides the expired tombstones, and the files whose contents the replica would want and could not get. If
+// there are such files, it shows the stand-ins.
+func (p *play) leaveOut(earlier standIns) {
 	s := p.s
 	contents := sync.OnceValue(func() map[merkle.Hash]bool { // that the replica has
 		all := make(map[merkle.Hash]bool)
@@ -171,18 +172,21 @@ func (p *play) leaveOut() {
 		}
 		return all
 	})
-	p.hide(func(path string, e *merkle.Entry) bool {
-		switch {
-		case !e.Live():
-			p.feeds = p.feeds && !s.mirror.Get(path).Live()
-			return p.isExpired(path, e)
-		case s.all(e, s.index.has) || s.supersedes(path, e) || s.o.Replica.Ignores(path) || contents()[e.Content]:
-			return false
+	isMissing := func(path string, e *merkle.Entry) bool {
+		return e.Live() && !s.all(e, s.index.has) && !s.supersedes(path, e) && !s.o.Replica.Ignores(path) && !contents()[e.Content]
+	}
+	for path, e := range p.tree.All("") {
+		if p.feeds = p.feeds && (e.Live() || !s.mirror.Get(path).Live()); isMissing(path, e) {
+			p.missing, p.example = p.missing+1, cmp.Or(p.example, path)
 		}
-		p.missing, p.example = p.missing+1, cmp.Or(p.example, path)
-		return true
-	})
-	p.leaveOutRepositories()
+	}
+	if p.missing > 0 {
+		p.standIn(earlier)
+		p.leaveOutRepositories(p.hide(isMissing))
+	}
+	if p.tree.Root().Tombstones > 0 {
+		p.hide(p.isExpired)
+	}
 }
 
 // isExpired reports whether e is a tombstone that the replica would drop.
@@ -190,17 +194,17 @@ func (p *play) isExpired(_ string, e *merkle.Entry) bool {
 	return !e.Live() && p.horizon.Covers(e.Version.Vector)
 }
 
-// hide takes the entries that match out of the tree, until restore is called.
-func (p *play) hide(match func(string, *merkle.Entry) bool) {
-	var paths []string
+// hide takes the entries that match out of the tree, until restore is called. It returns their paths.
+func (p *play) hide(match func(string, *merkle.Entry) bool) (paths []string) {
 	for path, e := range p.tree.All("") {
 		if match(path, e) {
-			p.hidden[path], paths = e, append(paths, path)
+			p.hidden[path], paths = cmp.Or(p.hidden[path], e), append(paths, path)
 		}
 	}
 	for _, path := range paths {
 		p.tree.Remove(path)
 	}
+	return paths
 }
 
 func (p *play) restore() {

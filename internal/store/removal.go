@@ -70,6 +70,7 @@ func (s *Store) saidLast() bool {
 }
 
 // writeLast writes a head that passes on the removal. Only its members are new, so it reveals nothing of the folder.
+// It keeps the time of its snapshot, which would not count if it were dated after this machine's own removal.
 func (s *Store) writeLast(ctx context.Context) error {
 	if s.saidLast() {
 		return nil

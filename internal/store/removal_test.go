@@ -163,3 +163,16 @@ func TestPacksOfARemovedMachineStayWhileTheyAreNeeded(t *testing.T) {
 		t.Errorf("a has only %v", a.files())
 	}
 }
+
+func TestWorkOfAMachineThatHasLeftCounts(t *testing.T) {
+	w := newWorld(t)
+	a := w.join("a", "f=draft")
+	b := w.join("b")
+	b.write("f=final")
+	b.sync()
+	b.forget(b)
+	_ = b.try() // it writes its last head, and stops
+	_ = a.try()
+	w.must(a.Resume(t.Context()))
+	a.has("f=final")
+}

@@ -78,7 +78,12 @@ func (s *Store) putSegments(ctx context.Context, c *change) ([]format.SegmentRef
 	if drops || s.hasDamagedSegment() || s.outweighed(c, offered) || s.join(ctx, c, refs[from:]) != nil {
 		from, c = 0, s.everything(c.lists, offered)
 	}
-	refs = slices.Clone(refs[:from])
+	added, err := s.putChange(ctx, c, s.mirror.Get, offered)
+	return slices.Concat(refs[:from], added), err
+}
+
+// putChange stores the records of a change in new segments. entry and offered give their values.
+func (s *Store) putChange(ctx context.Context, c *change, entry func(path string) *merkle.Entry, offered map[format.ID]*pack) (refs []format.SegmentRef, err error) {
 	out := format.Splitter{Emit: func(segment *format.Segment) error {
 		name := format.SegmentName(s.self, format.NewID())
 		sealed, ref, err := s.o.Keys.SealSegment(name, segment)
@@ -89,7 +94,7 @@ func (s *Store) putSegments(ctx context.Context, c *change) ([]format.SegmentRef
 		s.local.cache(s.local.fileOf(segmentsDir, ref.ID), sealed)
 		return s.o.Backend.Put(ctx, name.String(), sealed)
 	}}
-	err := c.emit(&out, &s.mirror, offered)
+	err = c.emit(&out, entry, offered)
 	return refs, err
 }
 
@@ -128,10 +133,10 @@ func (s *Store) everything(fresh map[merkle.Hash]merkle.BlockList, offered map[f
 }
 
 // emit writes the records of a change, with the values of a tree and its packs.
-func (c *change) emit(out *format.Splitter, tree *merkle.Tree, offered map[format.ID]*pack) (err error) {
+func (c *change) emit(out *format.Splitter, entry func(path string) *merkle.Entry, offered map[format.ID]*pack) (err error) {
 	slices.Sort(c.paths)
 	for _, path := range slices.Compact(c.paths) {
-		if err := out.Entry(path, tree.Get(path)); err != nil {
+		if err := out.Entry(path, entry(path)); err != nil {
 			return err
 		}
 	}

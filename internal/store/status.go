@@ -97,7 +97,7 @@ func (s *Store) advance(bytes int64) {
 // packBytes returns the stored size of the packs that heads offer, and the number of all objects that heads name.
 func (s *Store) packBytes() (bytes int64, objects int) {
 	for _, v := range s.views {
-		objects += 1 + len(v.head.Segments) + len(v.packs)
+		objects += 1 + len(v.head.AllSegments()) + len(v.packs)
 		for _, p := range v.packs {
 			bytes += p.size
 		}

@@ -27,6 +27,7 @@ type view struct {
 	packs   map[format.ID]*pack              // that the head offers
 	records int                              // entries and blocks in the segments, including those that are replaced
 
+	standIns standIns
 	outcome
 	unfetched []string // of a removed writer: the paths whose versions the replica has never had
 }
@@ -124,7 +125,33 @@ func (r reader) view(ctx context.Context, h *format.Head, old *view) (*view, err
 	if v.tree.Root().State != h.Root {
 		return nil, &unreadable{h.Name, fmt.Errorf("%v does not match its segments", h.Name)}
 	}
+	var err error
+	if v.standIns, err = r.standIns(ctx, h); err != nil {
+		return nil, err
+	}
 	return v, nil
+}
+
+// addLists adds the block lists that end in a segment.
+func addLists(lists map[merkle.Hash]merkle.BlockList, segment *format.Segment, parts *format.Joiner) error {
+	for _, part := range segment.Lists {
+		list, err := parts.Add(part)
+		if err != nil {
+			return err
+		}
+		if list != nil {
+			lists[part.Content] = list
+		}
+	}
+	return nil
+}
+
+// list returns the blocks of a content that has several, or nil.
+func (v *view) list(content merkle.Hash) merkle.BlockList {
+	if list := v.lists[content]; list != nil {
+		return list
+	}
+	return v.standIns.lists[content]
 }
 
 func (v *view) apply(segment *format.Segment, parts *format.Joiner) error {
@@ -138,13 +165,6 @@ func (v *view) apply(segment *format.Segment, parts *format.Joiner) error {
 	}
 	for _, part := range segment.Lists {
 		v.records += len(part.Blocks)
-		list, err := parts.Add(part)
-		if err != nil {
-			return err
-		}
-		if list != nil {
-			v.lists[part.Content] = list
-		}
 	}
 	for _, p := range segment.Packs {
 		if v.records += len(p.Blocks); len(p.Blocks) == 0 {
@@ -153,7 +173,7 @@ func (v *view) apply(segment *format.Segment, parts *format.Joiner) error {
 			v.packs[p.ID] = &pack{format.PackName(v.head.Name.Node, p.ID), p.Size, p.Blocks}
 		}
 	}
-	return nil
+	return addLists(v.lists, segment, parts)
 }
 
 // names reports whether an object is the head of v, one of its segments, or a pack that it offers. v may be nil.
@@ -164,7 +184,7 @@ func (v *view) names(n format.Name) bool {
 	case n.Kind == format.KindPack:
 		return v.packs[n.ID] != nil
 	case n.Kind == format.KindSegment:
-		return slices.ContainsFunc(v.head.Segments, func(ref format.SegmentRef) bool { return ref.ID == n.ID })
+		return slices.ContainsFunc(v.head.AllSegments(), func(ref format.SegmentRef) bool { return ref.ID == n.ID })
 	}
 	return n == v.head.Name
 }

@@ -59,9 +59,10 @@ func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ err
 	if err != nil {
 		return false, err
 	}
-	h := s.nextHead(root)
-	if wrote = c.addPacks(own.packs, s.offered()) || news || len(c.lists) > 0 || differs(h, own.head) || s.hasNewFinal() || s.mustReplace(); wrote {
-		if err := s.commit(ctx, h, c); err != nil {
+	h, earlier := s.nextHead(root), s.nextStandIns(changed, s.withoutIgnored(lacking), finished)
+	news = c.addPacks(own.packs, s.offered()) || news || len(c.lists) > 0 || !earlier.equal(own.standIns)
+	if wrote = news || differs(h, own.head) || s.hasNewFinal() || s.mustReplace(); wrote {
+		if err := s.commit(ctx, h, c, earlier); err != nil {
 			return false, err
 		}
 	}
@@ -164,7 +165,9 @@ func (s *Store) notOffered(paths []string, lists map[merkle.Hash]merkle.BlockLis
 
 // emptyHead returns a head that says only that this machine is a member.
 func (s *Store) emptyHead() *format.Head {
-	return &format.Head{Name: format.HeadName(s.self, 0), Folder: s.o.Keys.Folder, Known: []syncproto.Known{{Node: s.self}}}
+	return &format.Head{
+		Name: format.HeadName(s.self, 0), Folder: s.o.Keys.Folder, Time: time.Now(), Known: []syncproto.Known{{Node: s.self}},
+	}
 }
 
 // introduce writes a machine's first head, before it reads anything. From then on the others keep their tombstones for
@@ -197,15 +200,18 @@ func (s *Store) mustReplace() bool {
 
 func (s *Store) hasDamagedSegment() bool {
 	suspects := s.suspects()
-	return slices.ContainsFunc(s.own().head.Segments, func(ref format.SegmentRef) bool { return suspects[format.SegmentName(s.self, ref.ID)] })
+	return slices.ContainsFunc(s.own().head.AllSegments(), func(ref format.SegmentRef) bool { return suspects[format.SegmentName(s.self, ref.ID)] })
 }
 
 // commit stores the segments of a change, and then the head.
-func (s *Store) commit(ctx context.Context, h *format.Head, c *change) (err error) {
+func (s *Store) commit(ctx context.Context, h *format.Head, c *change, earlier standIns) (err error) {
 	if err := s.findKey(ctx); err != nil {
 		return err
 	}
 	if h.Segments, err = s.putSegments(ctx, c); err != nil {
+		return err
+	}
+	if h.StandIns, err = s.putStandIns(ctx, earlier); err != nil {
 		return err
 	}
 	return s.putHead(ctx, h)
@@ -218,7 +224,7 @@ func (s *Store) putHead(ctx context.Context, h *format.Head) error {
 		return err
 	}
 	number := max(s.local.Numbers[s.self.String()]+1, uint64(max(time.Now().Unix(), 0)))
-	h.Name, h.Time, h.Final = format.HeadName(s.self, number), time.Now(), s.finalHeads()
+	h.Name, h.Final = format.HeadName(s.self, number), s.finalHeads()
 	if h.Last || h.Members == nil {
 		h.Members = s.o.Replica.Members().Encode()
 	}
@@ -258,9 +264,9 @@ func (s *Store) putHead(ctx context.Context, h *format.Head) error {
 // replacedBy returns this machine's other heads, and the segments of its last one that h does not have.
 func (s *Store) replacedBy(h *format.Head) []format.Name {
 	names := slices.DeleteFunc(slices.Clone(s.listed), func(n format.Name) bool { return n.Node != s.self || n == h.Name })
-	if own := s.own(); own != nil {
-		for _, ref := range own.head.Segments {
-			if !slices.Contains(h.Segments, ref) {
+	if own, kept := s.own(), h.AllSegments(); own != nil {
+		for _, ref := range own.head.AllSegments() {
+			if !slices.Contains(kept, ref) {
 				names = append(names, format.SegmentName(s.self, ref.ID))
 			}
 		}

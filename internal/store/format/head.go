@@ -3,6 +3,7 @@ package format
 import (
 	"crypto/ed25519"
 	"errors"
+	"slices"
 	"time"
 
 	"resonate/internal/store/backend"
@@ -27,13 +28,14 @@ type Head struct {
 	Name    Name
 	Writer  members.Key // set by SealHead
 	Folder  [16]byte
-	Time    time.Time // by the writer's clock, in microseconds; for display only
+	Time    time.Time // of the snapshot, by the writer's clock, in microseconds
 	Members []byte    // from members.Set.Encode
 
 	Root     merkle.Hash       // the state hash of the tree
 	Known    []syncproto.Known // what each member has seen, the writer first
 	Horizon  merkle.Vector
 	Segments []SegmentRef
+	StandIns []SegmentRef // the earlier versions of paths whose new ones are not completely uploaded
 
 	Damaged []Name        // objects that the writer could not read; SealHead keeps the first MaxDamaged
 	Last    bool          // the writer has stopped using the store, and this head has only the members
@@ -58,7 +60,11 @@ func (h *Head) fields(c *wire.Codec) {
 	wire.List(c, 12, &h.Damaged, MaxDamaged, func(n *Name, c *wire.Codec) { n.field(c, 1) })
 	wire.Bool(c, 13, &h.Last)
 	wire.List(c, 14, &h.Final, maxKnown, func(hash *merkle.Hash, c *wire.Codec) { wire.Array(c, 1, hash[:]) })
+	wire.List(c, 15, &h.StandIns, MaxSegments, (*SegmentRef).fields)
 }
+
+// AllSegments returns every segment that a head names.
+func (h *Head) AllSegments() []SegmentRef { return slices.Concat(h.Segments, h.StandIns) }
 
 func knownFields(k *syncproto.Known, c *wire.Codec) {
 	wire.Array(c, 1, k.Node[:])
@@ -93,7 +99,7 @@ func (s *signedHead) signed() []byte { return append([]byte(headContext), s.head
 // SealHead signs a head with the key of its writer, and returns its object.
 func (k *Keys) SealHead(h *Head, private ed25519.PrivateKey) ([]byte, error) {
 	h.Writer = members.Key(private.Public().(ed25519.PublicKey))
-	if !h.namedForWriter() || len(h.Segments) > MaxSegments || len(h.Known) > maxKnown {
+	if !h.namedForWriter() || max(len(h.Segments), len(h.StandIns)) > MaxSegments || len(h.Known) > maxKnown {
 		return nil, backend.Put.Failed(h.Name.String(), errors.New("the head has a wrong name, or is too large"))
 	}
 	own := *h
