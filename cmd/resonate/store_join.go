@@ -79,7 +79,7 @@ func (b *beginning) open(ctx context.Context) (err error) {
 			"stop it first: resonate stop "+display.ShellWord(b.dir))
 	}
 	b.warn(server.FirstWarning(b.dir))
-	return nil
+	return b.folder.CheckKeepsRules()
 }
 
 // step does one step in the folder's node. Questions are asked between steps, where no status line is in their way.

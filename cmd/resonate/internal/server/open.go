@@ -178,6 +178,21 @@ func (f *Folder) RememberAsJoined(state string) (err error) {
 	return errors.Join(joined.remember(state), f.remember(state)) // its last user is still the temporary node
 }
 
+// CheckKeepsRules fails if a flag contradicts a rule in the configuration file, so that it would not outlast this run.
+func (f *Folder) CheckKeepsRules() error {
+	if f.record.Name == "" {
+		return nil
+	}
+	s := f.Settings
+	for _, key := range s.Overrides(f.record, f.env("HOME")) {
+		if config.IsRule(key) {
+			return failure.New("", fmt.Errorf("-%s differs from the folder's configuration in %s", key, display.Name(f.record.Path)),
+				"change that first: resonate config set "+display.ShellWord(key+"="+s.Value(key))+" -dir "+display.ShellWord(s.Dir))
+		}
+	}
+	return nil
+}
+
 // FirstWarning returns what the user should know before the folder top first meets a peer, or "".
 func FirstWarning(top string) string {
 	text, _ := os.ReadFile(filepath.Join(top, folder.MarkerPath)) // a new folder has none
