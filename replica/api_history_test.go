@@ -360,3 +360,14 @@ func TestClockOfAPeerIsReported(t *testing.T) {
 		t.Error("the log does not name the clock")
 	}
 }
+
+func TestRestoreOfADirectoryLeavesASpentJournalOut(t *testing.T) {
+	a, b, _ := sharing(t, tree{"d/letter": "text", "d/x.db-journal": "undo"})
+	committed := strings.Repeat("page", 128)
+	a.write("d/x.db", committed)
+	a.remove("d/x.db-journal")
+	a.remove("d/letter")
+	holds(t, tree{"d/x.db": committed}, a, b)
+	a.restores("d", time.Time{})
+	holds(t, tree{"d/letter": "text", "d/x.db": committed}, a, b)
+}

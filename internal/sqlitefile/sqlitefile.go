@@ -20,6 +20,12 @@ const (
 	indexSuffix   = "-shm"
 )
 
+// HasDatabaseSize reports whether a file consists of whole pages. It is a guess, for a file that cannot be read.
+func HasDatabaseSize(bytes int64) bool {
+	const smallestPage = 512
+	return bytes > 0 && bytes%smallestPage == 0
+}
+
 // Journal returns the path of a database's rollback journal.
 func Journal(database string) string { return database + journalSuffix }
 
