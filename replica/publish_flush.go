@@ -10,6 +10,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/mountlock"
 	"resonate/replica/internal/session"
+	"resonate/replica/internal/triage"
 )
 
 // This file carries out the steps of reconcile.Next for local changes. All changes of a turn share one verdict on
@@ -118,9 +119,8 @@ func (r *Replica) toJudge(guarded []*change, now time.Time) reconcile.Waiting {
 	if len(guarded) == 0 {
 		return reconcile.Waiting{} // not worth counting the folder's files
 	}
-	root := r.tree.Root()
-	w := reconcile.Waiting{Last: r.guard.lastFound, Total: root.Files + root.Symlinks, Held: r.heldWith(guarded, now)}
 	selection := r.rules.Selection()
+	w := reconcile.Waiting{Last: r.guard.lastFound, Total: triage.FilesHere(r.tree, selection), Held: r.heldWith(guarded, now)}
 	for _, c := range guarded {
 		if c.attrs == nil {
 			w.Deletions++

@@ -66,8 +66,8 @@ func (s *Scan) publish(ctx context.Context) {
 
 // judgeBurst returns the verdict on all deletions and rewrites. By then the new files are published.
 func (s *Scan) judgeBurst() reconcile.Verdict {
-	root, selection := s.tree.Root(), s.Folder.Rules.Selection()
-	w := reconcile.Waiting{Total: root.Files + root.Symlinks}
+	selection := s.Folder.Rules.Selection()
+	w := reconcile.Waiting{Total: triage.FilesHere(s.tree, selection)}
 	for _, c := range s.changes {
 		_, moved := s.names[triage.FileOf(s.catalog.CurrentDisk(c.Path))]
 		switch synced := c.item.Entry; {

@@ -4,6 +4,7 @@
 package triage
 
 import (
+	"resonate/ignore"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -152,6 +153,22 @@ func Fingerprint(a *merkle.Attributes) merkle.Hash {
 		b = append(append(append(b, byte(a.Kind)), a.Content[:]...), a.Target...)
 	}
 	return merkle.HashBlock(b)
+}
+
+// FilesHere counts the synced files and links that this machine has selected. A burst is a share of those.
+func FilesHere(tree *merkle.Tree, selection ignore.Selection) int {
+	root := tree.Root()
+	n := root.Files + root.Symlinks
+	for _, dir := range selection.Marks() {
+		parent, _ := merkle.SplitPath(dir)
+		switch below, inherited := tree.Below(dir), dir == "" || selection.On(parent); {
+		case inherited && !selection.On(dir):
+			n -= below.Files + below.Symlinks
+		case !inherited && selection.On(dir):
+			n += below.Files + below.Symlinks
+		}
+	}
+	return n
 }
 
 // A File identifies a file across renames. The deletion of one that has another name is no part of a burst.
