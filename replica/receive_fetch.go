@@ -180,7 +180,8 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 	r.resume(in.path)
 }
 
-const remedyNoContent = "connect a peer that has it and does not ignore it, or remove a member that is gone for good: resonate peers forget"
+const remedyNoContent = "connect a peer that has it and does not ignore it, or remove a member that is gone for good: " +
+	"resonate peers forget; to give the file up, create a file of that name here, and delete it"
 
 // smallWriters is the number of workers that write files whose bytes came with their announcements.
 const smallWriters = 2
