@@ -228,7 +228,7 @@ var imports = map[string][]string{
 	},
 	"replica/internal/oldfolder": {
 		"audit", "beneath", "folder", "index", "internal/gitrepo", "merkle", "reconcile", "replica/internal/catalog",
-		"replica/internal/journal", "replica/internal/lineage", "replica/internal/session",
+		"replica/internal/journal", "replica/internal/lineage", "replica/internal/session", "internal/sqlitefile",
 	},
 	"replica/internal/partial": {
 		"folder", "merkle", "replica/internal/loop", "replica/internal/session", "transfer",

@@ -83,6 +83,9 @@ func (r *Replica) applyPut(in *incoming, put placer.Put, loser *merkle.Entry, fl
 
 // commitVersion is commitPut for an incoming version.
 func (r *Replica) commitVersion(in *incoming, p *placer.Prepared, loser *merkle.Entry) error {
+	if err := r.dismissJournals(p); err != nil {
+		return err
+	}
 	if r.isHiddenDownload(in) || !in.own && p.Does == placer.Create && r.noteFarVersion(in.path, p.Entry) {
 		done := r.beginDownload(in.path)
 		defer func() { done(r.catalog.LastDisk(in.path).Kind == merkle.File) }()

@@ -113,6 +113,8 @@ func (r *Replica) changed(c *change) {
 		}
 	}
 	switch h := r.at(c.path).held; {
+	case h.awaitsPeer(): // an event of its directory finds the same difference again
+		c.scan = c.scan || c.sameContentAs(h.change)
 	case h == nil, h.staysHeld():
 	case h.reinstated:
 		if r.undoesToo(h, c) {
@@ -310,7 +312,7 @@ func (r *Replica) setSyncedSilently(path string, e *merkle.Entry) (old *merkle.E
 	}
 	r.restorer.Modes.Note(path, old, e)
 	if r.enter(path, e); !old.Live() {
-		r.moveJournalAlong(path, e)
+		r.moveJournalsAlong(path, e)
 	}
 	if old == nil {
 		r.bases.CountNew(1, r.sessions.LastChange)

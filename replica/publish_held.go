@@ -35,7 +35,7 @@ type heldChange struct {
 	kind       string
 	since      time.Time
 	reinstated bool   // it is being undone
-	cause      string // of heldLocked; of heldLocal on a node that also sends; of a burst
+	cause      string // of heldLocked; of heldLocal after a backup was restored; of a burst
 	file       bool   // a file was deleted or rewritten: directories that went with it do not count
 	debris     bool   // of heldSuspect: a crash has left the file empty or all zeros
 }
@@ -108,7 +108,7 @@ func (r *Replica) withhold(c *change) bool {
 		r.paths.unmark(c.path, onHoldBefore)
 	}
 	switch verdict {
-	case triage.Repair, triage.Outdated, triage.Unclear, triage.OldState:
+	case triage.Repair, triage.Outdated, triage.Unclear, triage.OldState, triage.Evicted, triage.LocalCopy:
 		r.backups.take(c, verdict)
 	case triage.Again:
 		r.holdChange(c, burstKind(c), time.Now()).cause = r.burstCause(c)
@@ -271,6 +271,8 @@ func (h *heldChange) item(path string) control.Held {
 		item.Remedy = "resonate held revert, or to send such changes: resonate config set mode=both"
 		if h.awaitsPeer() {
 			item.Cause, item.Remedy = h.cause, "wait for a peer, or resonate held approve"
+		} else if h.ofCopy() {
+			item.Cause, item.Remedy = h.cause, "resonate held revert"
 		}
 	case heldCopy:
 		item.Cause, item.Remedy = oldFolderCause, "run resonate held revert to get the peers' version, or resonate held approve to send this one"

@@ -29,7 +29,8 @@ type backupGuard struct {
 
 func newBackupGuard(r *Replica, meta index.Meta) backupGuard {
 	return backupGuard{r: r, Guard: oldfolder.New(oldfolder.Config{
-		OneWay: r.o.Mode != Both, Folder: r.folder, Index: r.index, Catalog: r.catalog, Sessions: r.sessions, Lineage: r.lineage, Log: r.log,
+		SendOnly: r.o.Mode == Send, Lazy: r.o.Lazy,
+		Folder: r.folder, Index: r.index, Catalog: r.catalog, Sessions: r.sessions, Lineage: r.lineage, Log: r.log,
 		Idle: func() bool { return r.paths.count(onHold) == 0 && !r.busy(scanning|unsent) },
 	}, meta)}
 }
@@ -81,11 +82,21 @@ func (g *backupGuard) take(c *change, verdict triage.Verdict) {
 		r.recordAsFound(c)
 	case triage.OldState:
 		r.holdChange(c, heldLocal, time.Now()).cause = oldStateCause
+	case triage.Evicted:
+		r.dropDisk(c.path)
+		r.fetchAbsent(c.path) // if it is pinned, or is needed at once
+	case triage.LocalCopy:
+		r.acquit(c.path)
+		r.holdLocal(c)
+		r.at(c.path).held.cause = oldFolderCause
+		r.markChanged(c.path)
 	default:
 		r.holdChange(c, heldCopy, time.Now())
 		r.markChanged(c.path)
-		if verdict == triage.Outdated {
+		if verdict == triage.Outdated && r.tree.Get(c.path).Live() {
 			r.reinstate(c.path)
+		} else if verdict == triage.Outdated {
+			r.dismiss(c.path)
 		}
 	}
 	r.resume(c.path)
@@ -158,8 +169,10 @@ func (g *backupGuard) report() {
 	}
 }
 
-// ofCopy reports whether a change is held because the folder is an older copy.
-func (h *heldChange) ofCopy() bool { return h != nil && h.kind == heldCopy }
+// ofCopy reports whether a change is held because the folder is an older copy, or would be if the node sent.
+func (h *heldChange) ofCopy() bool {
+	return h != nil && (h.kind == heldCopy || h.cause == oldFolderCause)
+}
 
 // awaitsPeer reports whether a change is held because the state is older than the folder.
 func (h *heldChange) awaitsPeer() bool { return h.staysHeld() && h.cause == oldStateCause }

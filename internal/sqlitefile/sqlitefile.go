@@ -29,6 +29,9 @@ func HasDatabaseSize(bytes int64) bool {
 // Journal returns the path of a database's rollback journal.
 func Journal(database string) string { return database + journalSuffix }
 
+// Journals returns the paths of a database's rollback journal and write-ahead log.
+func Journals(database string) []string { return []string{Journal(database), database + logSuffix} }
+
 // IsJournal reports whether a name is that of a rollback journal or a write-ahead log.
 func IsJournal(name string) bool { return DatabaseOf(name) != name }
 
@@ -46,5 +49,5 @@ func IsSharedMemory(name string) bool { return strings.HasSuffix(name, indexSuff
 
 // Companions returns the paths of all files that may belong to a database.
 func Companions(database string) []string {
-	return []string{database + journalSuffix, database + logSuffix, database + indexSuffix}
+	return append(Journals(database), database+indexSuffix)
 }

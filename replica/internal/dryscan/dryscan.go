@@ -96,7 +96,7 @@ func (s *Scan) use(meta index.Meta) {
 		ReceiveOnly: s.ReceiveOnly, Burst: s.Burst, Catalog: s.catalog,
 		Metadata: &metadata.Rules{Folder: s.Folder, Catalog: s.catalog, Tick: &s.tick, KeepOwner: s.KeepOwner},
 		Backups: oldfolder.New(oldfolder.Config{
-			OneWay: s.ReceiveOnly || s.SendOnly, Folder: s.Folder, Catalog: s.catalog, Log: discard,
+			SendOnly: s.SendOnly, Lazy: s.Lazy, Folder: s.Folder, Catalog: s.catalog, Log: discard,
 			Lineage: lineage.New(s.Folder.Marker.Node, s.Folder.Root, discard, meta.Crash),
 		}, meta),
 	}

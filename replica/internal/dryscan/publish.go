@@ -21,14 +21,19 @@ type change struct {
 
 // holds maps the verdicts that keep a change from being published to their holds.
 var holds = map[triage.Verdict]survey.Hold{
-	triage.Local: survey.HeldLocal, triage.Again: survey.HeldBurst, triage.Unclear: survey.HeldOldCopy, triage.OldState: survey.HeldOldState,
+	triage.Local: survey.HeldLocal, triage.LocalCopy: survey.HeldLocal,
+	triage.Again: survey.HeldBurst, triage.Unclear: survey.HeldOldCopy, triage.OldState: survey.HeldOldState,
 	triage.Damaged: survey.HeldUndo, triage.Debris: survey.HeldUndo, triage.Repair: survey.HeldUndo, triage.Outdated: survey.HeldUndo,
 }
 
 // changed judges what was found at a path that differs from its record.
 func (s *Scan) changed(it *survey.Item, at place, c triage.Change) {
 	c.Path, c.Scan, c.HeldBefore, c.DirUnclear = at.path, true, s.held[at.path], at.dirUnclear
-	hold := holds[s.rules.Judge(c)]
+	verdict := s.rules.Judge(c)
+	if verdict == triage.Evicted {
+		return
+	}
+	hold := holds[verdict]
 	c.Attrs = s.rules.Metadata.Complete(c.Path, c.Attrs, &c.Disk)
 	if hold == "" && reconcile.Publish(s.basis(c), c.Attrs, s.by) == nil {
 		return

@@ -2,8 +2,10 @@ package oldfolder
 
 import (
 	"resonate/audit"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/internal/gitrepo"
+	"resonate/internal/sqlitefile"
 	"resonate/merkle"
 	"resonate/replica/internal/journal"
 )
@@ -19,8 +21,22 @@ func (g *Guard) Difference(path string, have *merkle.Attributes, disk index.Disk
 			d.Hides = g.newer(merkle.Join(f.Dir, gitrepo.PackedRefsName))
 		}
 		d.Earlier = IsGuess(g.Mismatch) && !d.alike() && g.wasSynced(path, have)
+		d.Obsolete = have.Kind == merkle.File && sqlitefile.IsJournal(path) && g.isUpdated(sqlitefile.DatabaseOf(path), have.MTime)
+	} else if g.Lazy && synced.Live() && synced.Kind == merkle.File {
+		dir, _ := merkle.SplitPath(path)
+		d.MayLack = dir == "" || g.Folder.DiskAt(dir).Kind == merkle.Dir
 	}
 	return d
+}
+
+// isUpdated reports whether the disk has the synced version of a file, and that is newer than both the copy and mtime.
+func (g *Guard) isUpdated(path string, mtime int64) bool {
+	e, recorded := g.Catalog.Tree.Get(path), g.Catalog.CurrentDisk(path)
+	if !e.Live() || e.Kind != merkle.File || e.MTime <= mtime || !Postdates(g.Mismatch, e, recorded) {
+		return false
+	}
+	info, err := g.Folder.Root.Lstat(path)
+	return err == nil && folder.SameDisk(recorded, info)
 }
 
 // newer reports whether the synced version of a path, or of one below it, came after the copy was made.

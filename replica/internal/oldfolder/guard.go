@@ -18,7 +18,8 @@ import (
 
 // Config has the dependencies of a Guard.
 type Config struct {
-	OneWay   bool // the node only sends, or only receives
+	SendOnly bool
+	Lazy     bool
 	Folder   *folder.Folder
 	Index    *index.Index
 	Catalog  *catalog.Catalog
@@ -90,7 +91,7 @@ func (g *Guard) Assess(meta index.Meta, unclean bool, members map[merkle.NodeID]
 	switch {
 	case found.Kind == 0:
 	case len(members) == 0 && found.Kind != index.Together: // without peers, nobody has anything newer
-	case found.Kind == index.OldState && g.OneWay:
+	case found.Kind == index.OldState && g.SendOnly && !g.Lazy: // its folder counts, unless that lacks evicted files
 	case unfinished && (found.Kind == index.OldFiles || IsGuess(found)): // the last run knew more
 	case IsGuess(found):
 		g.Mismatch = found

@@ -30,20 +30,20 @@ func config(t *testing.T, f *fixture.Fixture) Config {
 
 func TestDetectCommitsWhatItFinds(t *testing.T) {
 	for _, row := range []struct {
-		name          string
-		folder, state uint64 // their generations
-		alone, oneWay bool
-		want          index.Mismatch // only its kind
+		name            string
+		folder, state   uint64 // their generations
+		alone, sendOnly bool
+		want            index.Mismatch // only its kind
 	}{
 		{name: "an old folder", folder: 3, state: 7, want: index.Mismatch{Kind: index.OldFolder}},
 		{name: "an old folder without peers", folder: 3, state: 7, alone: true},
 		{name: "an old state", folder: 7, state: 3, want: index.Mismatch{Kind: index.OldState}},
-		{name: "an old state of a one-way node", folder: 7, state: 3, oneWay: true},
+		{name: "an old state of a send-only node", folder: 7, state: 3, sendOnly: true},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			f := fixture.New(t)
 			c, meta := config(t, f), index.Meta{Node: f.Folder.Marker.Node, Generation: row.state}
-			if c.OneWay = row.oneWay; !row.alone {
+			if c.SendOnly = row.sendOnly; !row.alone {
 				fakepeer.Add(c.Sessions, "peer", nil)
 			}
 			if err := WriteNow(f.Folder.Root, row.folder, 0); err != nil {

@@ -17,6 +17,7 @@ const (
 	RepairMetadata                // the same, and only the metadata differ
 	Unclear                       // the user decides
 	Forgotten                     // it was synced, and the state has forgotten that: the peers' version counts
+	Evicted                       // the state has forgotten that the file is not downloaded
 )
 
 // A Difference is what the first scan has found at a path.
@@ -32,6 +33,8 @@ type Difference struct {
 	Hides     bool // Have is a loose git ref, which hides its name in a packed-refs that is newer than the copy
 	Created   bool // Have was created since the records were saved
 	Earlier   bool // Have was synced once: its content, or for other kinds than files its path. Only set for a guess
+	MayLack   bool // the node is lazy, and a file is missing from a directory that is still there
+	Obsolete  bool // Have is the journal of a database that has been updated on this disk since
 }
 
 // alike reports whether Have differs from the synced version in its metadata at most.
@@ -77,6 +80,9 @@ func Judge(m index.Mismatch, d Difference) (v Verdict) {
 }
 
 func judgeOldState(m index.Mismatch, d Difference) Verdict {
+	if d.MayLack {
+		return Evicted
+	}
 	changed := d.Disk.CTime
 	if m.Restored > 0 { // a copy has new ctimes
 		changed = d.Disk.MTime
@@ -110,7 +116,7 @@ func judgeOldFolder(m index.Mismatch, d Difference) Verdict {
 	fromCopy := have != nil && (m.Restored == index.Undated || d.Disk.MTime < m.Restored)
 	switch {
 	case !synced.Live():
-		return choose(false, fromCopy || d.Hides || have != nil && d.InUnclear)
+		return choose(fromCopy && d.Obsolete, fromCopy || d.Hides || have != nil && d.InUnclear)
 	case have == nil:
 		return choose(d.Newer && sure, true)
 	case alike && (d.Newer || guess) && sure:

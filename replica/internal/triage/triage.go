@@ -18,16 +18,18 @@ type Verdict uint8
 
 // The verdicts.
 const (
-	Publish  Verdict = iota // it is an edit
-	Nothing                 // the node only receives, and the path has its synced version
-	Local                   // the node only receives: it is held
-	Again                   // the last run held it as part of a burst, and it stays held
-	Damaged                 // an earlier run has begun to replace it: the synced version is restored
-	Debris                  // a crash has left the file empty or all zeros: the synced version is restored
-	Repair                  // it comes from an old copy, and gets the synced metadata again
-	Outdated                // it comes from an old copy: the synced version is restored
-	Unclear                 // it may come from an old copy: it is held for the user's decision
-	OldState                // the state is older than the folder: it is held until it is compared with a peer's version
+	Publish   Verdict = iota // it is an edit
+	Nothing                  // the node only receives, and the path has its synced version
+	Local                    // the node only receives: it is held
+	Again                    // the last run held it as part of a burst, and it stays held
+	Damaged                  // an earlier run has begun to replace it: the synced version is restored
+	Debris                   // a crash has left the file empty or all zeros: the synced version is restored
+	Repair                   // it comes from an old copy, and gets the synced metadata again
+	Outdated                 // it comes from an old copy: the synced version, or its absence, is restored
+	Unclear                  // it may come from an old copy: it is held for the user's decision
+	OldState                 // the state is older than the folder: it is held until it is compared with a peer's version
+	Evicted                  // the state is older than the folder: the missing file counts as not downloaded
+	LocalCopy                // it is Local, and stays held as Unclear if the node begins to send
 )
 
 // A Change is a difference between a path on disk and its record.
@@ -56,14 +58,18 @@ type Rules struct {
 // Judge returns the verdict on a change.
 func (r *Rules) Judge(c Change) Verdict {
 	synced := r.Catalog.Tree.Get(c.Path)
-	switch v := r.afterBackup(c, synced); {
-	case v == oldfolder.RepairMetadata:
+	restored := r.afterBackup(c, synced)
+	switch {
+	case restored == oldfolder.RepairMetadata:
 		return Repair
-	case v == oldfolder.Outdated:
+	case restored == oldfolder.Outdated:
 		return Outdated
-	case v == oldfolder.Forgotten:
+	case restored == oldfolder.Evicted:
+		return Evicted
+	case r.ReceiveOnly: // a peer's version must not wait for the user
+	case restored == oldfolder.Forgotten:
 		return OldState
-	case v == oldfolder.Unclear && !r.ReceiveOnly:
+	case restored == oldfolder.Unclear:
 		return Unclear
 	}
 	holdsBursts := !r.ReceiveOnly && r.Burst != reconcile.Burst{}
@@ -73,11 +79,13 @@ func (r *Rules) Judge(c Change) Verdict {
 	if v := r.damage(c, synced); v != Publish || !r.ReceiveOnly || c.Cause == reconcile.Implied {
 		return v
 	}
-	attrs := r.completed(c)
-	if reconcile.Unseen(synced, r.Catalog.CurrentDisk(c.Path).Kind, attrs) || differs(synced, attrs) {
-		return Local
+	switch attrs := r.completed(c); {
+	case !reconcile.Unseen(synced, r.Catalog.CurrentDisk(c.Path).Kind, attrs) && !differs(synced, attrs):
+		return Nothing
+	case restored != oldfolder.Edit:
+		return LocalCopy
 	}
-	return Nothing
+	return Local
 }
 
 // completed returns the attributes of a change with the synced ones that this disk cannot store.
@@ -92,7 +100,9 @@ func differs(synced *merkle.Entry, have *merkle.Attributes) bool {
 // afterBackup judges a change that was found after the folder or the state was restored from a backup.
 func (r *Rules) afterBackup(c Change, synced *merkle.Entry) oldfolder.Verdict {
 	m := r.Backups.Mismatch
-	if m.Kind == 0 || c.Cause != reconcile.Edited || !c.Scan && !r.Backups.Restores(synced, c.Attrs, c.Disk) {
+	// An event of a directory reveals its missing files, perhaps before the first scan does.
+	scan := c.Scan || m.Kind == index.OldState && c.Attrs == nil && !r.Catalog.Scanned()
+	if m.Kind == 0 || c.Cause != reconcile.Edited || !scan && !r.Backups.Restores(synced, c.Attrs, c.Disk) {
 		return oldfolder.Edit
 	}
 	judgedBefore := c.HeldBefore && (m.Scanned || oldfolder.IsGuess(m))
