@@ -39,7 +39,7 @@ func (d Divergence) Advice() []Step {
 		steps = append(steps, Step{
 			"Merge the other side's commits into " + strings.TrimPrefix(branch, branches) + ". Uncommitted changes stay " +
 				"in the files. If git reports conflicts, resolve them and commit: until then git keeps those changes aside.",
-			d.git("add -A", "merge --autostash --no-edit "+name, "reset -q", "branch -d "+name),
+			d.git("add -u", stageFilesOf(name), "merge --autostash --no-edit "+name, "reset -q", "branch -d "+name),
 		})
 	}
 	if len(rest) == 0 {
@@ -59,6 +59,13 @@ func (d Divergence) Advice() []Step {
 		}
 	}
 	return append(steps, Step{text, "resonate conflicts resolve " + quote(d.Dir) + " -keep both"})
+}
+
+// stageFilesOf returns the arguments that stage the files which a branch has added or changed. Untracked, they would be
+// in the way of its merge. No other untracked file may be added: resonate may ignore it, but would sync its object.
+func stageFilesOf(branch string) string {
+	return "diff -z --name-only --no-renames --diff-filter=d HEAD..." + branch +
+		" | git update-index -z --add --remove --stdin"
 }
 
 const branches = "refs/heads/"

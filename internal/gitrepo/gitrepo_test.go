@@ -166,7 +166,9 @@ func TestPrecedes(t *testing.T) {
 func TestAdvice(t *testing.T) {
 	const resolve = `resonate conflicts resolve '/it'\''s/.git' -keep both`
 	const reset = `git -C '/it'\''s' reset -q`
-	const merge = `(cd '/it'\''s' && git add -A && git merge --autostash --no-edit main.c && git reset -q && git branch -d main.c)`
+	const merge = `(cd '/it'\''s' && git add -u && ` +
+		`git diff -z --name-only --no-renames --diff-filter=d HEAD...main.c | git update-index -z --add --remove --stdin && ` +
+		`git merge --autostash --no-edit main.c && git reset -q && git branch -d main.c)`
 	for _, c := range []struct {
 		name, copies string
 		files        map[string]string
