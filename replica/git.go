@@ -21,6 +21,8 @@ func (h gitHost) Unsettled(covers func(string) bool) bool {
 	return h.r.busy(scanning|comparing) || h.r.busyAt(flowing, covers) || h.r.sessions.AwaitsVersions(time.Now())
 }
 
+func (h gitHost) Unsent(e *merkle.Entry) bool { return h.r.lineage.Unsent(e) }
+
 func (h gitHost) Changes() iter.Seq2[string, *merkle.Attributes] {
 	return func(yield func(string, *merkle.Attributes) bool) {
 		for path, c := range h.r.paths.changes() {
@@ -60,7 +62,15 @@ func (in *incoming) sender() (s reconcile.Sender, ok bool) {
 
 // beforeGitChange protects a git repository from the effects of a step that puts a peer's version in place.
 func (r *Replica) beforeGitChange(in *incoming, s reconcile.Step) error {
-	if from, ok := in.sender(); ok && (s.Do == reconcile.DoPut || s.Do == reconcile.DoPack) {
+	if s.Do != reconcile.DoPut && s.Do != reconcile.DoPack {
+		return nil
+	}
+	if r.at(in.path).held.ofCopy() {
+		if err := r.git.BeforeRestore(in.path, in.content.Temp(), r.backups.Mismatch.Restored); err != nil {
+			return err
+		}
+	}
+	if from, ok := in.sender(); ok {
 		return r.git.BeforePut(in.path, in.content.Temp(), in.theirs, from)
 	}
 	return nil

@@ -33,6 +33,8 @@ type Host interface {
 	Changes() iter.Seq2[string, *merkle.Attributes]
 	// Unsettled reports whether covered paths may be about to change, here or by peers' versions.
 	Unsettled(covers func(string) bool) bool
+	// Unsent reports whether this node has made e, and no peer is known to have got it. See lineage.Lineage.Unsent.
+	Unsent(e *merkle.Entry) bool
 	// UndoHeld undoes the selected deletions that wait for the user's approval.
 	UndoHeld(deletes func(path string) bool)
 	// Decided scans a path that was just changed. The change does not count towards a burst.

@@ -18,6 +18,9 @@ import (
 // "git gc" moves each loose ref into packed-refs. If another machine has moved that ref meanwhile, its loose ref hides
 // the packed one, although no file has a conflict. The hidden value is then written as the conflict copy that it would
 // have become without the gc.
+//
+// After a backup was restored, a node has lost versions that its vectors and its peers say that it has seen. The order
+// of the stamps then shows what was made without what.
 
 // beforePacked keeps the new values in a peer's packed-refs that are hidden by loose refs which the peer has not seen.
 func (g *Guard) beforePacked(dir, temp string, theirs *merkle.Entry, from reconcile.Sender) error {
@@ -27,7 +30,8 @@ func (g *Guard) beforePacked(dir, temp string, theirs *merkle.Entry, from reconc
 		changed[path] = gitrepo.RoleOf(path) == gitrepo.Ref && g.isNewContent(path, attrs)
 	}
 	for _, tip := range packed.ChangedSince(g.packed(dir)) {
-		if path := merkle.Join(dir, tip.Ref); !changed[path] && !from.Missed(g.tree.Get(path)) {
+		path := merkle.Join(dir, tip.Ref)
+		if e := g.tree.Get(path); !changed[path] && !from.Missed(e) && !g.lostBefore(theirs, e) {
 			continue
 		}
 		if loose := g.loose(dir, tip.Ref); loose != "" {
@@ -39,25 +43,64 @@ func (g *Guard) beforePacked(dir, temp string, theirs *merkle.Entry, from reconc
 	return nil
 }
 
+// lostBefore reports whether this node has made the announced version theirs, lost it, and then made mine.
+func (g *Guard) lostBefore(theirs, mine *merkle.Entry) bool {
+	return theirs.Version.Origin().Node == g.o.Folder.Marker.Node && g.o.Host.Unsent(mine) && isOlder(theirs, mine)
+}
+
+// isOlder reports whether the content of a was made before that of b, by the clocks of their authors.
+func isOlder(a, b *merkle.Entry) bool { return a.Version.Origin().Stamp < b.Version.Origin().Stamp }
+
 // beforeLoose keeps the packed value of a ref, if this node has packed it and a peer has moved it meanwhile. The peer
-// cannot do that if it got packed-refs earlier, or is of an earlier release.
+// cannot do that if it got packed-refs earlier, does not know that this node was restored, or is of an earlier release.
 func (g *Guard) beforeLoose(f gitrepo.File, path, temp string, theirs *merkle.Entry) error {
 	mine, packed := g.tree.Get(path), g.tree.Get(merkle.Join(f.Dir, gitrepo.PackedRefsName))
 	packedHere := mine != nil && !mine.Live() && mine.Version.Author == g.o.Folder.Marker.Node && packed.Live()
-	if !packedHere || !reconcile.Concurrent(mine, theirs) {
+	// The vector alone proves nothing: the peer may have joined its version with the deletion already.
+	builtOn := func(e *merkle.Entry) bool {
+		return theirs.Version.Vector.Covers(e.Version.Vector) && !isOlder(theirs, e)
+	}
+	if !packedHere || builtOn(mine) {
 		return nil
 	}
 	tip := gitrepo.Tip{Ref: f.Name, ID: g.packed(f.Dir).ID(f.Name)}
 	loose, _ := gitrepo.ParseRef(g.Read(temp))
-	if tip.ID == "" || loose == "" || g.hadValue(path, tip, theirs.Version.Vector.Covers) {
+	if tip.ID == "" || loose == "" || g.hadValue(path, tip, builtOn) {
 		return nil
 	}
 	return g.writeCopy(f.Dir, tip, loose, packed)
 }
 
+// BeforeRestore is called before a file that is missing in an old copy of the folder is fetched again. temp has its
+// content, and restored is Mismatch.Restored. If the file is a loose ref that was packed in that copy since, its packed
+// value is kept.
+func (g *Guard) BeforeRestore(path, temp string, restored int64) error {
+	f, _ := gitrepo.Locate(path)
+	if !g.o.TwoWay || f.Role != gitrepo.Ref || f.WorkTree != "" || temp == "" || g.loose(f.Dir, f.Name) != "" {
+		return nil
+	}
+	packedPath := merkle.Join(f.Dir, gitrepo.PackedRefsName)
+	disk := g.o.Folder.DiskAt(packedPath)
+	repacked := disk.MTime >= restored
+	if synced := g.tree.Get(packedPath); restored <= 0 && synced.Live() { // the dates tell nothing
+		repacked = transfer.BlocksIn(g.Read(packedPath)).Root() != synced.Content
+	}
+	if !repacked {
+		return nil
+	}
+	tip := gitrepo.Tip{Ref: f.Name, ID: g.packed(f.Dir).ID(f.Name)}
+	loose, _ := gitrepo.ParseRef(g.Read(temp))
+	if tip.ID == "" || loose == "" {
+		return nil
+	}
+	// The file may be unread or held, so that no version of it can give the copy its name.
+	made := merkle.Version{Author: g.o.Folder.Marker.Node, Stamp: merkle.Stamp(time.Unix(0, disk.MTime).UnixMicro())}
+	return g.keep(f.Dir, tip, loose, &merkle.Entry{Attributes: merkle.Attributes{Mode: disk.Mode}, Version: made})
+}
+
 // keep is writeCopy for a value that the loose ref here has never had.
 func (g *Guard) keep(dir string, tip gitrepo.Tip, current string, packed *merkle.Entry) error {
-	if g.hadValue(merkle.Join(dir, tip.Ref), tip, func(merkle.Vector) bool { return true }) {
+	if g.hadValue(merkle.Join(dir, tip.Ref), tip, func(*merkle.Entry) bool { return true }) {
 		return nil
 	}
 	return g.writeCopy(dir, tip, current, packed)
@@ -192,14 +235,14 @@ func (g *Guard) rememberValue(path string, theirs *merkle.Entry) {
 	}
 }
 
-// hadValue reports whether the loose ref at path had the value of tip, in a version whose vector passes the test.
-func (g *Guard) hadValue(path string, tip gitrepo.Tip, test func(merkle.Vector) bool) bool {
+// hadValue reports whether the loose ref at path had the value of tip, in a version that passes the test.
+func (g *Guard) hadValue(path string, tip gitrepo.Tip, test func(*merkle.Entry) bool) bool {
 	versions := []*merkle.Entry{g.tree.Get(path)}
 	if rec := g.o.Catalog.Record(path); rec != nil {
 		versions = append(versions, rec.Before()...)
 	}
 	content := transfer.BlocksIn(tip.Text()).Root()
-	return slices.ContainsFunc(versions, func(e *merkle.Entry) bool { return e.Live() && e.Content == content && test(e.Version.Vector) })
+	return slices.ContainsFunc(versions, func(e *merkle.Entry) bool { return e.Live() && e.Content == content && test(e) })
 }
 
 // precedes reports whether a reflog of either side shows that a ref has moved on from old to next.
