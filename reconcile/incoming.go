@@ -198,19 +198,26 @@ func (f *Facts) needsSynced(plan Plan) bool {
 	return stays || plan.Copy == mine && !p.CopyKnown
 }
 
+// Conflicts reports whether a plan makes a conflict copy, or joins two versions and may drop a change of metadata.
+func (f *Facts) Conflicts(plan Plan) bool {
+	return plan.Copy != nil || plan.Entry != nil && plan.Entry != f.Told.Entry && MayCombine(f.Place.Agreed, f.Told.Entry)
+}
+
 // MayMerge reports whether a plan is a conflict that a node may resolve under a lock. Only then does Next need
 // Place.Conflict, and a current Node.Locks.
 func (f *Facts) MayMerge(plan Plan) bool {
 	mine, theirs := f.Place.Agreed, f.Told.Entry
 	switch {
-	case plan.Copy == nil || f.Told.Unmerged || f.policy() == KeepCopy || !f.Place.Merges || f.Held != NotHeld:
+	case !f.Conflicts(plan) || f.Told.Unmerged || !f.Place.Merges || f.Held != NotHeld:
 		return false
 	case f.Place.OnDisk != mine.Kind || mine.IsDir() || theirs.IsDir():
 		return false
 	case Missed(mine, theirs) || Missed(theirs, mine): // the file that the disk had after a crash stays as it is
 		return false
+	case MayCombine(mine, theirs): // whatever the policy and the content
+		return true
 	}
-	return f.policy() == KeepLatest || mergeable(&mine.Attributes, theirs) && Related(mine, theirs)
+	return f.policy() == KeepLatest || f.policy() != KeepCopy && mergeable(&mine.Attributes, theirs) && Related(mine, theirs)
 }
 
 // resolveConflict continues follow for a conflict, which waits for the lock under which this node resolves it. If this
@@ -222,18 +229,20 @@ func (f *Facts) resolveConflict(plan Plan) (s Step, waits bool) {
 		delay := min(mergePollInterval, mergeTimeout-t.Age)
 		return waitUpTo(r, delay), delay > 0
 	}
-	switch {
-	case !f.MayMerge(plan):
+	if !f.MayMerge(plan) {
 		return s, false
+	}
+	latest, combines := f.policy() == KeepLatest && plan.Copy != nil, MayCombine(f.Place.Agreed, t.Entry)
+	switch {
 	case f.Node.Locks != LocksGranted: // a node that was alone until now has no locks yet
 		return patiently(ForMajority)
-	case f.policy() == KeepLatest:
+	case latest && !combines:
 	case c.Base != nil && (c.Base.Content == f.Place.Agreed.Content || c.Base.Content == t.Entry.Content):
-	case c.Binary: // no node has kept a base
+	case c.Binary && !combines: // no node has kept the content of a base
 		return s, false
 	case c.Base == nil && c.Authors.Due:
 		return do(DoInquire), true
-	case c.Base == nil:
+	case c.Base == nil && (c.Authors.Wait > 0 || !latest):
 		return waitUpTo(ForMerge, c.Authors.Wait), c.Authors.Wait > 0
 	case !c.StoreOpen && t.Age < mergeTimeout:
 		return patiently(ForMerge)

@@ -36,9 +36,9 @@ func Base(before []*merkle.Entry, theirs *merkle.Entry) *merkle.Entry {
 	return base
 }
 
-// newestSeen returns the newest of before that theirs has seen, and the newest whose content it has seen. A change of
-// metadata does not keep the version that it replaces, so the second may have to stand for the first. The metadata of
-// theirs then win, as they do in Merge.
+// newestSeen returns the newest of before that theirs has seen, and the newest whose content it has seen. Not every
+// replaced version is kept, so the second may have to stand for the first. The metadata of theirs then win, as they do
+// in Merge.
 func newestSeen(before []*merkle.Entry, theirs *merkle.Entry) (whole, content *merkle.Entry) {
 	for _, e := range slices.Backward(before) {
 		if content == nil && sawContent(theirs, e) {
@@ -113,6 +113,21 @@ func MergeMetadata(base, mine, theirs *merkle.Attributes) merkle.Attributes {
 // base must keep that change.
 func ChangesOnlyMetadata(base, e *merkle.Entry) bool {
 	return base != nil && e.Kind == merkle.File && base.Content == e.Content && !SameMetadata(&base.Attributes, &e.Attributes)
+}
+
+// MayCombine reports whether two concurrent files may be a change of only metadata and an edit. Merge keeps the
+// metadata of one of them. Only their base tells which side has changed them, so a node that has it rebases the two.
+func MayCombine(a, b *merkle.Entry) bool {
+	plain := func(e *merkle.Entry) bool { return e.Live() && e.Kind == merkle.File && e.Link.IsZero() }
+	missedMetadata := func(edit, e *merkle.Entry) bool { return sawContent(edit, e) && !sawOperation(edit, e) }
+	return plain(a) && plain(b) && a.Content != b.Content && !SameMetadata(&a.Attributes, &b.Attributes) &&
+		Concurrent(a, b) && (missedMetadata(a, b) || missedMetadata(b, a))
+}
+
+// Combines reports whether the base of two versions shows that one of them has changed only metadata, which must be
+// added to the other.
+func Combines(base, mine, theirs *merkle.Entry) bool {
+	return ChangesOnlyMetadata(base, theirs) || ChangesOnlyMetadata(base, mine) && MayCombine(mine, theirs)
 }
 
 // SameMetadata reports whether two files have the same mode, owner and extended attributes.

@@ -133,10 +133,10 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p.Replaced = mine != nil && slices.ContainsFunc(r.at(path).incoming[1:], func(later *incoming) bool {
 		return later.theirs.Version.Vector.Compare(mine.Version.Vector) == merkle.After
 	})
-	if plan.Copy == nil {
+	if !f.Conflicts(plan) {
 		return
 	}
-	p.CopyKnown = r.tree.Get(plan.CopyPath) != nil
+	p.CopyKnown = plan.Copy != nil && r.tree.Get(plan.CopyPath) != nil
 	// A carried folder has no locks. Like a node without the base, it lets the authors merge before it makes a copy.
 	onlyAsks := r.folder.Carried && r.o.Policy != reconcile.KeepLatest
 	p.Merges = r.o.Mode == Both && (onlyAsks || r.locks != nil && r.sharesLocks())

@@ -139,10 +139,10 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 		if e == nil || in.own || in.forgottenBy != nil || slices.ContainsFunc(queue[i+1:], seen) {
 			continue
 		}
-		if plan := reconcile.Merge(c.path, e, in.theirs); plan.Copy != nil || plan.Entry != nil && r.onlyMetadataChanged(c.path, in.theirs) {
+		plan, base := reconcile.Merge(c.path, e, in.theirs), r.bases.Common(c.path, in.theirs)
+		if plan.Copy != nil || plan.Entry != nil && reconcile.Combines(base, e, in.theirs) {
 			in.hurry()
 			in.after = time.Time{} // others wait for the lock
-			base := r.bases.Common(c.path, in.theirs)
 			if base != nil && base.Content == c.attrs.Content && r.replacesFile(c) {
 				base = nil // a different file, which must not count as unchanged
 			}
@@ -150,11 +150,6 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 		}
 	}
 	return nil
-}
-
-// onlyMetadataChanged reports whether a peer's version differs from its base only in metadata, which an edit must keep.
-func (r *Replica) onlyMetadataChanged(path string, theirs *merkle.Entry) bool {
-	return theirs.Kind == merkle.File && reconcile.ChangesOnlyMetadata(r.bases.Common(path, theirs), theirs)
 }
 
 // rival returns the facts of a rebase.

@@ -140,7 +140,8 @@ func (p *pass) advance(r *row, s *side, f reconcile.Facts) {
 		}
 	case reconcile.DoMeet:
 		// A version that only a clone's stamps put in conflict is no rival under the lock.
-		if rivals := reconcile.Merge(r.path, me.Entry, theirs).Copy != nil; !rivals || !p.rebase(r, s, f, step.Plan) {
+		rivals := reconcile.Merge(r.path, me.Entry, theirs).Copy != nil || reconcile.Combines(f.Place.Conflict.Base, me.Entry, theirs)
+		if !rivals || !p.rebase(r, s, f, step.Plan) {
 			f.Told.Unmerged = true
 			p.advance(r, s, f)
 		}

@@ -58,7 +58,10 @@ func (k *Keeper) Moved(from, to string) {
 // NoteReplaced remembers the synced version old, which the local change now is about to replace. It skips a version
 // that no peer ever had: that is no peer's base, and would only displace one that is.
 func (k *Keeper) NoteReplaced(path string, old, now *merkle.Entry) {
-	if !k.host.HasMembers() || !old.Live() || old.Kind != merkle.File || merkle.SameContent(old, now) {
+	if !k.host.HasMembers() || !old.Live() || old.Kind != merkle.File {
+		return
+	}
+	if merkle.SameContent(old, now) && !reconcile.ChangesOnlyMetadata(old, now) {
 		return
 	}
 	if !k.host.HasPeers() && old.Version.Author == k.self && old.Version.Stamp > k.othersKnow {
