@@ -400,7 +400,7 @@ func (n *node) sync(request *fuse.Context) error {
 	n.closeWriter()
 	p, err := n.path()
 	if err != nil || f.download != nil { // no peer is to have it
-		return nil
+		return n.refuseDisplaced(f)
 	}
 	done := n.syncsName()
 	if err := n.m.send(request, sections, p); err != nil {

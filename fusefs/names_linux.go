@@ -226,6 +226,7 @@ func (s *server) Tmpfile(cancel <-chan struct{}, in *fuse.CreateIn, out *fuse.Cr
 		}
 		_, err = c.open(request(cancel, &in.InHeader), ref, in.Flags, out, func(st *unix.Statx_t) *node {
 			n := s.nodes.refer(s.Mount, identityOf(st), s.numberOf(st), nil, "")
+			n.removed.Store(true)
 			n.describe(&out.EntryOut, st)
 			out.Nlink = 1 // the kernel takes one away
 			return n
@@ -247,6 +248,7 @@ func (s *server) Unlink(cancel <-chan struct{}, in *fuse.InHeader, name string) 
 		}
 		if err == nil && child != nil {
 			d.dropChild(name, child)
+			child.removed.Store(true)
 			child.endRest()
 		}
 		return err

@@ -61,6 +61,7 @@ type node struct {
 	known   atomic.Bool // the kernel may have its attributes; set before they are read
 	paged   atomic.Bool // it is open, and the kernel may have pages of it
 	lost    atomic.Bool // it was used under a lock that was lost: see fence_linux.go
+	removed atomic.Bool // a program has taken its name in this mount, or created it without one
 	awaited atomic.Bool // a program has waited for its expected version
 	ranged  atomic.Bool // a process has locked it by fcntl
 	lacked  atomic.Bool // the last lookup in this directory has found nothing
@@ -175,6 +176,7 @@ func (t *table) link(n, parent *node, name string) {
 		parent.children = make(map[string]*node)
 	}
 	n.parent, n.name, parent.children[name] = parent, name, n
+	n.removed.Store(false)
 }
 
 // unlink forgets where n was seen.
@@ -211,6 +213,7 @@ func (n *node) renamed(moved *node, name string, to, other *node, newName string
 	defer t.mu.Unlock()
 	if other != nil {
 		t.unlink(other)
+		other.removed.Store(true)
 	}
 	if moved != nil {
 		t.link(moved, to, newName)

@@ -194,3 +194,49 @@ func TestCreateOfALockedFile(t *testing.T) {
 		t.Errorf("with O_EXCL: got %v, want %v", err, unix.EEXIST)
 	}
 }
+
+// TestFileInTheHistoryRefusesWrites moves open files to the history, as the folder does for a peer's deletion.
+func TestFileInTheHistoryRefusesWrites(t *testing.T) {
+	level.E2E(t)
+	for _, row := range []struct {
+		name    string
+		removed string // in the mount, before the move
+		moved   string
+		expires bool
+		want    error
+	}{
+		{name: "the file", moved: "d/f", want: unix.ESTALE},
+		{name: "its directory", moved: "d", want: unix.ESTALE},
+		{name: "and it expires", moved: "d/f", expires: true, want: unix.ESTALE},
+		{name: "the directory of a scratch file", removed: "d/f", moved: "d"},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			_, store, dir := mounted(t, shelf{})
+			old := filepath.Join(store, marker, "history", "old")
+			must(t, os.MkdirAll(filepath.Dir(old), 0o755))
+			must(t, os.Mkdir(filepath.Join(dir, "d"), 0o755))
+			f, err := os.Create(filepath.Join(dir, "d/f"))
+			must(t, err)
+			defer f.Close()
+			_, err = f.WriteString("before")
+			must(t, err)
+			if row.removed != "" {
+				must(t, os.Remove(filepath.Join(dir, row.removed)))
+			}
+			must(t, os.Rename(filepath.Join(store, row.moved), old))
+			if row.expires {
+				must(t, os.Remove(old))
+			}
+			_, err = f.WriteString(" after")
+			for call, got := range map[string]error{"write": err, "ftruncate": f.Truncate(6), "fsync": f.Sync()} {
+				if !errors.Is(got, row.want) {
+					t.Errorf("%s: got %v, want %v", call, got, row.want)
+				}
+			}
+			got := make([]byte, 6)
+			if _, err := f.ReadAt(got, 0); err != nil || string(got) != "before" {
+				t.Errorf("read: got %q, %v, want the old content", got, err)
+			}
+		})
+	}
+}

@@ -158,6 +158,20 @@ func (m *Mount) pathOf(ref beneath.Ref, is identity) (string, bool) {
 	return p, true
 }
 
+// refuseDisplaced returns ESTALE, as NFS does, if the folder has moved f, the file of n, to its history. A peer has
+// then deleted or replaced it, or has renamed it in a way that looks alike. Writes would reach no folder, and spoil an
+// old version. A file that was removed in this mount stays writable, wherever its directory goes.
+func (n *node) refuseDisplaced(f *file) error {
+	if f.download != nil || n.removed.Load() {
+		return nil
+	}
+	whole, err := f.ref.Path()
+	if p, inside := strings.CutPrefix(whole, n.m.prefix); err != nil || !inside || !hidden(p) {
+		return nil
+	}
+	return unix.ESTALE
+}
+
 // pin gives a directory its descriptor, unless too many have one.
 func (n *node) pin(parent beneath.Ref, name string) {
 	n.mu.Lock()

@@ -312,6 +312,9 @@ func (n *node) write(request *fuse.Context, flags uint32, do edit) error {
 	}
 	defer f.release()
 	defer f.endWrite()
+	if err := n.refuseDisplaced(f); err != nil { // from here on the folder sees the writer
+		return err
+	}
 	n.m.invalidator.ownChanges.Add(1)
 	changed, err := do(fd)
 	if err == nil {

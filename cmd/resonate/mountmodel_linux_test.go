@@ -375,6 +375,7 @@ func (m *model) useFile(p *openPair) {
 	switch draw := m.random.IntN(14); {
 	case draw == 0:
 		m.close(p)
+	case draw < 6 && local.Nlink == 0: // see TestFileInTheHistoryRefusesWrites in fusefs
 	case draw < 4:
 		m.change(p.node, fmt.Sprint(p.name, ": pwrite at ", at), func(side int) (any, error) { return unix.Pwrite(p.fd[side], text, at) })
 	case draw == 4:
@@ -388,7 +389,7 @@ func (m *model) useFile(p *openPair) {
 	case draw < 8 && local.Nlink > 0 && !m.offline:
 		m.flock(p, unix.LOCK_EX|unix.LOCK_NB)
 	case draw < 10 && local.Size > 0:
-		m.useMap(p, int(min(local.Size, mapSize)))
+		m.useMap(p, int(min(local.Size, mapSize)), local.Nlink > 0)
 	default:
 		from := at - at%mapSize
 		m.compare(fmt.Sprint(p.name, ": fstat, pread at ", from), func(side int) (any, error) {
@@ -408,7 +409,7 @@ func (m *model) flock(p *openPair, how int) {
 	}
 }
 
-func (m *model) useMap(p *openPair, size int) {
+func (m *model) useMap(p *openPair, size int, writable bool) {
 	m.compare(p.name+": size", func(side int) (any, error) { // as a program must, which uses a map of a file that grows
 		var st unix.Stat_t
 		err := unix.Fstat(p.fd[side], &st)
@@ -420,7 +421,7 @@ func (m *model) useMap(p *openPair, size int) {
 			p.mapped[side], err = unix.Mmap(p.fd[side], 0, mapSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 			return nil, err
 		})
-	case m.random.IntN(2) == 0:
+	case m.random.IntN(2) == 0 && writable:
 		m.change(p.node, fmt.Sprint(p.name, ": store at ", at), func(side int) (any, error) {
 			p.mapped[side][at] = letter
 			return nil, unix.Msync(p.mapped[side], unix.MS_SYNC)
