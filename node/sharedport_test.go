@@ -327,14 +327,19 @@ func TestStoppedFolderBehindAnotherOnesPortIsAway(t *testing.T) {
 	second.joinsAt(owner.address(), photos)
 	photos.end()
 	eventually(t, "the peer is away", func() string {
-		second.mesh.Load().DialNow()
 		p := second.mesh.Load().Peers()[0]
-		return unless(p.State == sshconn.Away && errors.Is(p.Err, sshconn.ErrNotServed), fmt.Sprint(p))
+		if p.State == sshconn.Away && errors.Is(p.Err, sshconn.ErrNotServed) {
+			return ""
+		}
+		if p.State == sshconn.Away { // during an attempt it would start the next, before the result can be seen
+			second.mesh.Load().DialNow()
+		}
+		return fmt.Sprint(p)
 	})
 }
 
 func TestHundredFoldersConnectThroughOnePort(t *testing.T) {
-	level.E2E(t)
+	level.Soak(t)
 	server, laptop := newHost(t, t.TempDir(), PortOptions{}), newHost(t, t.TempDir(), PortOptions{})
 	var there, here []*testNode
 	for range 100 {
