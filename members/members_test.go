@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"resonate/internal/level"
 )
 
 // keyOf makes the private key of the node that tests call by a letter: always the same one.
@@ -512,6 +514,7 @@ func TestInvitationIsGivenBack(t *testing.T) {
 // gone, as containers are. Whom that one has brought in stays when it is forgotten itself, also by way of one that was
 // forgotten before.
 func TestManyComeAndGo(t *testing.T) {
+	level.E2E(t)
 	c := newCluster(t, "ABXY")
 	c.join('A', 'B')
 	c.join('A', 'X')

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"resonate/internal/level"
 	"resonate/wire"
 )
 
@@ -281,6 +282,7 @@ func TestUnknownKindsAreKeptAndRelayed(t *testing.T) {
 }
 
 func TestFullSetStillForgets(t *testing.T) {
+	level.E2E(t)
 	s := New(keyOf('A'))
 	name := strings.Repeat("n", MaxName)
 	var in []*Statement

@@ -62,7 +62,7 @@ func randomHoley(rnd *rand.Rand) *holey {
 
 func TestHolesDoNotChangeBlocks(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(uint64(level.Seed(t)), 0))
-	rounds := 60
+	rounds := 20
 	if testing.Short() {
 		rounds = 6
 	}

@@ -135,7 +135,7 @@ func TestBothEditTheSameFiles(t *testing.T) {
 // TestAFirstSyncAsksSeldom runs a first sync of many files. Files that are found while the first lock is being granted
 // are sent under that same lock.
 func TestAFirstSyncAsksSeldom(t *testing.T) {
-	level.E2E(t)
+	level.Soak(t)
 	if testing.Short() {
 		t.Skip("makes 10,000 files")
 	}

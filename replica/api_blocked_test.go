@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/ignore"
+	"resonate/internal/level"
 )
 
 // isBlocked waits until status and wait both name a cause.
@@ -74,6 +75,7 @@ func TestRuleFileOpenAtThePeerBlocksBoth(t *testing.T) {
 }
 
 func TestBlockEndsWithItsDirectory(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"d/" + ignore.Name: tooManyRules}), startNode(t, "b", nil)
 	connect(a, b)

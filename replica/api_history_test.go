@@ -16,6 +16,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/ignore"
+	"resonate/internal/level"
 )
 
 // sharing returns two connected nodes that hold a tree.
@@ -232,6 +233,7 @@ func TestRestoreAmongThreeNodes(t *testing.T) {
 }
 
 func TestRestoreADifferenceFromAPeer(t *testing.T) {
+	level.E2E(t)
 	needsLinux(t, "leases")
 	t.Parallel()
 	data := make([]byte, folder.MinThinned+1<<20)

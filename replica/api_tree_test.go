@@ -9,6 +9,7 @@ import (
 
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/level"
 	"resonate/syncproto"
 )
 
@@ -190,6 +191,7 @@ func TestWhyOfWhatIsAgreed(t *testing.T) {
 
 // TestWhyOfWhatIsOnItsWay has a version wait for its content, and then for the peer that has it.
 func TestWhyOfWhatIsOnItsWay(t *testing.T) {
+	level.E2E(t)
 	a := startNode(t, "a", tree{"f": "old"})
 	settled(t, a)
 	l := newLiar(a, 1)

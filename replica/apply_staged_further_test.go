@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"resonate/internal/level"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -149,6 +150,7 @@ func TestFurtherBundleIsOvertaken(t *testing.T) {
 
 // TestFurtherBundleReplacesNoFile has a user create a file after the last check, just before the renames.
 func TestFurtherBundleReplacesNoFile(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	tr := largeDirectory()
 	a, b := startNode(t, "a", nil), startNode(t, "b", nil)
@@ -167,6 +169,7 @@ func TestFurtherBundleReplacesNoFile(t *testing.T) {
 
 // TestKilledAmidAFurtherBundle: the files that were renamed count as the peer's, and the others come again.
 func TestKilledAmidAFurtherBundle(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	tr := largeDirectory()
 	a, b := startNode(t, "a", nil), startNode(t, "b", nil)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"resonate/folder"
+	"resonate/internal/level"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -218,6 +219,7 @@ func TestWaitForABundledFile(t *testing.T) {
 // TestKilledWithABundleInTheLog kills both nodes before their indexes have the bundle. A file is deleted meanwhile:
 // a node that had forgotten it would get it back from the other.
 func TestKilledWithABundleInTheLog(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	for victim := range 2 {
 		nodes := []*node{startNode(t, "a", nil), startNode(t, "b", nil)}

@@ -13,6 +13,7 @@ import (
 	"resonate/beneath"
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/level"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -61,6 +62,7 @@ func TestCopyQueryOutsideItsPathEndsTheSession(t *testing.T) {
 }
 
 func TestLastFileOfALargeDirectoryIsIgnored(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	files := tree{"d/z": "1"}
 	for i := range 4200 {

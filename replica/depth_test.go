@@ -29,6 +29,7 @@ func (n *node) contains(path, want string) {
 }
 
 func TestTooDeepIsReportedAndLeftAlone(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	last, below := deepest+"-file", deepest+"/e/f"
 	a, b := newNode(t, "a", tree{last: "synced", below: "too deep"}), newNode(t, "b", nil)
@@ -54,7 +55,7 @@ func TestTooDeepIsReportedAndLeftAlone(t *testing.T) {
 
 // Node a has synced the deep paths under an earlier release, b still runs that, and c is new.
 func TestTooDeepWasSyncedBefore(t *testing.T) {
-	level.E2E(t)
+	level.Soak(t)
 	t.Parallel()
 	below := deepest + "/e/f"
 	a, b, c := newNode(t, "a", tree{below: "old"}), newNode(t, "b", nil), newNode(t, "c", nil)

@@ -6,10 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/level"
 	"resonate/reconcile"
 )
 
 func TestLargeDirectoryIsDeletedInOneStep(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	tr := newDirectory(100)
 	maps.Copy(tr, tree{"stays": "1"})

@@ -48,7 +48,7 @@ func churn(t *testing.T, a, b *node, from, n int) int {
 
 // TestMemoryOfTombstones measures two nodes that never rest, so that freeMemory does not help them.
 func TestMemoryOfTombstones(t *testing.T) {
-	level.E2E(t)
+	level.Soak(t)
 	const warmUp, measured = mergebase.MaxDeleted + 226, 4000
 	for _, row := range []struct {
 		name string

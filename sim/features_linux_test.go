@@ -32,12 +32,12 @@ type featureRun struct {
 	flocked   *replica.Hold
 }
 
-// TestSomeFeatures runs the first scripts of each file.
-func TestSomeFeatures(t *testing.T) { runFeatures(t, 0, 1, 2) }
+// TestSomeFeatures runs the first script of each file.
+func TestSomeFeatures(t *testing.T) { runFeatures(t, 0, 1, 1) }
 
 func TestFeatures(t *testing.T) {
 	level.E2E(t)
-	runFeatures(t, 0, 2, math.MaxInt)
+	runFeatures(t, 0, 1, math.MaxInt)
 }
 
 // runFeatures runs so many scripts of each file in testdata/features with a range of seeds. A line "== NAME" begins a

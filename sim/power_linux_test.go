@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"resonate/internal/level"
 )
 
 // powerSeeds is how many seeds a test of a power cut is run with: the seed decides what the disk loses.
@@ -27,6 +29,7 @@ func afterPowerCuts(t *testing.T, lines string, wanted []string, check func(*clu
 
 // TestReceiverLosesPower cuts the power at each step of a receiver. It has whole files only, and no conflict follows.
 func TestReceiverLosesPower(t *testing.T) {
+	level.E2E(t)
 	for _, work := range []string{"A: save a new", "A: save a new long", "A: mkdir d\nA: create d/a x\nA: create d/b y long"} {
 		for _, point := range []string{"flush", "apply.swap +1", "build.land +1", "commit."} {
 			lines := "node A\nnode B\nA: create a old\nagree\nB at " + point + ": power 1s\n" + work + "\nsleep 500ms"
@@ -70,6 +73,7 @@ func TestLostSave(t *testing.T) {
 // TestEditOverALostSave has the user edit the older file while no peer is connected. The edit has not seen the save,
 // which reaches the other nodes by way of a third one.
 func TestEditOverALostSave(t *testing.T) {
+	level.E2E(t)
 	const lines = "node A\nnode B\nnode C\nA: create a old\nagree\nB: cut 5s\nA: save a new\nsleep 30ms\nC: stop 10s\nA: power 1s"
 	afterPowerCuts(t, lines, []string{"old"}, func(c *cluster) string {
 		has := list(c.node("A").dir)["a"].summary()
@@ -85,6 +89,7 @@ func TestEditOverALostSave(t *testing.T) {
 
 // TestMoveOverALostSave has the user rename the older file before the daemon runs again. The save must stay.
 func TestMoveOverALostSave(t *testing.T) {
+	level.E2E(t)
 	const lines = "node A\nnode B\nA: create a old\nagree\nA: save a new\nsleep 30ms\nA: power 1s"
 	afterPowerCuts(t, lines, []string{"old"}, func(c *cluster) string {
 		has := list(c.node("A").dir)["a"].summary()
@@ -101,6 +106,7 @@ func TestMoveOverALostSave(t *testing.T) {
 // TestFileThatOnlyAPeerHas cuts the power when a peer has a new file that the disk has not. It gets its name again if
 // the disk has lost it. It must not if it was deleted, as the journal of a database is.
 func TestFileThatOnlyAPeerHas(t *testing.T) {
+	level.E2E(t)
 	const lines = "node A\nnode B\nA: create db old\nagree\nsleep 1s\nB: create other x\nagree\nA: mkdir d\nagree\nsleep 1s\n" +
 		"B: create third y\nagree\nA: create d/log new\nsleep 30ms\n"
 	for deletion, want := range map[string]string{"": "d/log", "A: remove d/log\n": "d/log.conflict"} {

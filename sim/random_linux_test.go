@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	simRuns    = flag.Uint64("sim-runs", 100, "simulate so many clusters")
+	simRuns    = flag.Uint64("sim-runs", 30, "simulate so many clusters")
 	simTime    = flag.Duration("sim-time", 0, "simulate clusters for so long, however many they are")
 	simSeed    = flag.Uint64("sim-seed", 1, "the seed of the first cluster")
 	simWorkers = flag.Int("sim-workers", 1, "simulate in so many processes at once; 0: in this one, for a profile")
@@ -121,11 +121,11 @@ func searchSeeds(t *testing.T, draw drawer, runs uint64) *search {
 	return s
 }
 
-// TestOneSeedOneRun runs a third of -sim-runs seeds in two processes, in opposite orders. So each seed follows other
+// TestOneSeedOneRun runs -sim-runs seeds in two processes, in opposite orders. So each seed follows other
 // runs in each, and the first and the last follow none in one of them.
 func TestOneSeedOneRun(t *testing.T) {
 	level.E2E(t)
-	seeds := int(*simRuns / 3)
+	seeds := int(*simRuns)
 	var forth, back worker
 	defer forth.stop()
 	defer back.stop()

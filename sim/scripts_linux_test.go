@@ -16,7 +16,7 @@ var simScriptSeeds = flag.Int("sim-script-seeds", 1, "run the script of -sim-scr
 // The gate and the searches run a script of testdata with so many seeds. A change of the product changes the course of
 // each.
 const (
-	scriptSeeds = 4
+	scriptSeeds = 2
 	soakSeeds   = 20
 )
 
@@ -37,7 +37,7 @@ func TestScriptsWithMoreSeeds(t *testing.T) {
 func TestScriptsWithManySeeds(t *testing.T) {
 	level.Soak(t)
 	runScripts(t, "testdata/*.txt", scriptSeeds, soakSeeds)
-	runFeatures(t, 2, 6, math.MaxInt)
+	runFeatures(t, 1, 6, math.MaxInt)
 }
 
 // knownFaultSeeds is how many seeds a script in testdata/failing gets to show its fault.

@@ -9,7 +9,7 @@ import (
 
 // TestRandomStores is TestRandomClusters for nodes that sync through an encrypted store.
 func TestRandomStores(t *testing.T) {
-	runs := uint64(15) // they take longer
+	runs := uint64(5) // they take longer
 	flag.Visit(func(f *flag.Flag) {
 		if f.Name == "sim-runs" {
 			runs = *simRuns

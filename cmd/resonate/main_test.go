@@ -48,13 +48,21 @@ func (n noLeaks) Run() int {
 
 // TestScripts runs the command line as users do; see testdata/script. "exits N CMD..." runs a command and
 // demands its exit code; "waitfor FILE" waits until a file is there.
-func TestScripts(t *testing.T) {
+func TestScripts(t *testing.T) { runScripts(t, "testdata/script") }
+
+// TestLongScripts runs the scripts that take seconds, because they start many nodes.
+func TestLongScripts(t *testing.T) {
+	level.E2E(t)
+	runScripts(t, "testdata/script/e2e")
+}
+
+func runScripts(t *testing.T, dir string) {
 	if testing.Short() {
 		t.Skip("hundreds of commands, each a process")
 	}
 	t.Parallel()
 	testscript.Run(t, testscript.Params{
-		Dir: "testdata/script",
+		Dir: dir,
 		Setup: func(e *testscript.Env) error {
 			program, err := exec.LookPath("resonate")
 			if err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/level"
 	"resonate/internal/sleep"
 )
 
@@ -205,6 +206,7 @@ func TestPassWaitsForTheBasesOfBothSides(t *testing.T) {
 }
 
 func TestLongListsFitALine(t *testing.T) {
+	level.E2E(t)
 	for _, length := range []int{10, 2000, 64 << 10} {
 		side := control.PassSide{DifferencesMore: 7}
 		for range control.MaxPassList {

@@ -1,7 +1,6 @@
 package localnodes
 
 import (
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -31,13 +30,8 @@ func TestCompareFoldersSeesEveryDifference(t *testing.T) {
 	}
 	root := t.TempDir()
 	a := filepath.Join(root, "a")
-	if _, err := generateTree(t.Context(), a, generatedFiles); err != nil {
+	if _, err := generateTree(t.Context(), a, 150); err != nil {
 		t.Fatal(err)
-	}
-	for i := 2; i < 40; i++ { // a small part of it is enough
-		if err := os.RemoveAll(filepath.Join(a, fmt.Sprintf("part%02d", i))); err != nil {
-			t.Fatal(err)
-		}
 	}
 	for _, row := range rows {
 		b := filepath.Join(root, "b")
