@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"resonate/internal/level"
 )
 
 func TestSocketMode(t *testing.T) {
@@ -57,6 +59,7 @@ func TestCloseLeavesAnothersSocket(t *testing.T) {
 
 // TestSocketThatIsGoneIsMadeAgain has a user's runtime directory go, as at a logout that the daemon outlives.
 func TestSocketThatIsGoneIsMadeAgain(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	home := socketName(t) + "dir"
 	socket := filepath.Join(home, "resonate", "s")

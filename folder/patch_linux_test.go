@@ -126,6 +126,7 @@ func (h *patchedImage) wantVersions() {
 }
 
 func TestPatches(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("restores a large file many times")
 	}

@@ -13,6 +13,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/internal/level"
 	"resonate/merkle"
 )
 
@@ -161,6 +162,7 @@ func TestDifferencesCountWithTheirRoom(t *testing.T) {
 
 // TestThinningThatIsCutShort has every file operation fail from the nth on, as after a kill.
 func TestThinningThatIsCutShort(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("it writes many large files")
 	}

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"resonate/internal/level"
 )
 
 // A randomRun lets nodes do whatever they may, and thieves whatever they can.
@@ -167,6 +169,7 @@ func (r *randomRun) settle() {
 }
 
 func TestNodesAgree(t *testing.T) {
+	level.E2E(t)
 	seeds := uint64(8)
 	if testing.Short() {
 		seeds = 3

@@ -7,11 +7,14 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"resonate/internal/level"
 )
 
 // TestShortCutsKeepHashes changes a tree in runs of neighbours, and sums and compacts it in between. Its root must be
 // that of a tree which got only the last entries.
 func TestShortCutsKeepHashes(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("computes for seconds in one goroutine")
 	}

@@ -131,6 +131,7 @@ func (p *patchPair) earlier() []string { return p.versions[:len(p.versions)-1] }
 
 // TestPatchedImage edits a disk image, which a user of the receiver then destroys.
 func TestPatchedImage(t *testing.T) {
+	level.E2E(t)
 	p := newPatchPair(t)
 	p.wantPatches(0)
 	p.edit(3 << 20)

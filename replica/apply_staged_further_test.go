@@ -23,6 +23,7 @@ func largeDirectory() tree {
 
 // TestLargeDirectoryGoesInBundles also restarts the nodes, which load the bundles from their indexes.
 func TestLargeDirectoryGoesInBundles(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	for _, late := range []bool{false, true} {
 		t.Run(fmt.Sprint("connected late: ", late), func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/folder"
+	"resonate/internal/level"
 )
 
 // From linux/ioprio.h.
@@ -64,6 +65,7 @@ func (n *node) long(p string, size int64) { n.t.Helper(); n.write(p, strings.Rep
 
 // What a scan reads comes last at the disk; what an event tells of does not.
 func TestScansReadAtIdlePriority(t *testing.T) { // not in parallel: it looks at all threads of the process
+	level.E2E(t)
 	if folder.CurrentIOPriority().Fixed {
 		skip(t, "this process's priority at the disk cannot be lowered")
 	}

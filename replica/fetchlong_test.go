@@ -68,6 +68,7 @@ var longAgo = time.Now().Add(-48 * time.Hour)
 
 // TestOnlyWhatIsNewIsSent has a change arrive that shares blocks with what is on the receiver's disk.
 func TestOnlyWhatIsNewIsSent(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	old, large := noise(1, 3<<20), noise(2, 12<<20) // the list of the second is not announced
 	for _, row := range []struct {

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"resonate/internal/level"
 )
 
 // stallingPair connects a node that has tr with a lazy one. Once still is set, the streams that download whole files
@@ -55,6 +57,7 @@ func TestEditDoesNotWaitForADownload(t *testing.T) {
 
 // TestWantedRangesComeFirst reads the end of a long file, and some of its middle, while nothing else of it comes.
 func TestWantedRangesComeFirst(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	long := noise(1, 40<<20)
 	a, b, still, release := stallingPair(t, tree{"f": long, "short": "short"})

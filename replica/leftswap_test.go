@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"resonate/folder"
+	"resonate/internal/level"
 )
 
 // TestKilledInASwapOfThreeMoves stops a swap after each step that a file system without an exchange takes. The node
 // then starts without a peer, and has a whole file at the path.
 func TestKilledInASwapOfThreeMoves(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	for steps, want := range map[int]string{1: "old", 2: "new", 3: "new", 4: "new"} {
 		a, b := startNode(t, "a", tree{"f": "old"}), startNode(t, "b", nil)

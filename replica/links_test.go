@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/level"
 	"resonate/locking"
 )
 
@@ -58,6 +59,7 @@ func identical(t testing.TB, want string, nodes ...*node) {
 // TestModeOfALinkAfterAKill kills the receiver when it has set the mode of a file with two names, of which one is to
 // become another file: that was no user of the other name.
 func TestModeOfALinkAfterAKill(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	other := strings.Repeat("another file ", 50_000)
 	a, b := newNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil)
@@ -163,6 +165,7 @@ func TestNameThatWaitsIsLookedBeyond(t *testing.T) {
 // TestMetadataBesideAWrite has a peer change the metadata of one name of a file that a user has written to, while the
 // other name waits for a lock to be let out with that.
 func TestMetadataBesideAWrite(t *testing.T) {
+	level.E2E(t)
 	a, b := newNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil)
 	a.hardLink("f", "g")
 	a.start()
@@ -186,6 +189,7 @@ func TestMetadataBesideAWrite(t *testing.T) {
 
 // TestLinksAreForgotten sees that nothing is left of files that had several names.
 func TestLinksAreForgotten(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"stays": "s"}), startNode(t, "b", nil)
 	connect(a, b)

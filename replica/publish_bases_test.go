@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"resonate/bases"
+	"resonate/internal/level"
 	"resonate/merkle"
 	"resonate/replica/internal/mergebase"
 )
@@ -42,6 +43,7 @@ func TestOtherBytesAreNotJudged(t *testing.T) {
 // TestTextsAreKept has nodes keep what small texts they have, and what these were before; nothing else, and nothing
 // when alone.
 func TestTextsAreKept(t *testing.T) {
+	level.E2E(t)
 	large := strings.Repeat("a line of text\n", bases.MaxText/15+1)
 	files := tree{"f": "first\n", "no text": "first\x00", "large": large, "empty": ""}
 	for i := range 3 * mergebase.FilesPerStep {

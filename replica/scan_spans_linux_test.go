@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/level"
 	"resonate/merkle"
 )
 
@@ -113,6 +114,7 @@ func TestMountedWriteIsReadAlone(t *testing.T) {
 // TestMountAndOthersWrite changes a file through the mount and past it, in any order, and compares what is known of it
 // with what it holds.
 func TestMountAndOthersWrite(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	const size = 3 << 20
 	random := rand.New(rand.NewPCG(3, 4))

@@ -8,11 +8,13 @@ import (
 	"sync"
 	"testing"
 
+	"resonate/internal/level"
 	"resonate/internal/store/backend"
 	"resonate/internal/store/memory"
 )
 
 func TestStoreIsSmallAfterRewrites(t *testing.T) {
+	level.E2E(t)
 	w := newWorld(t)
 	var files []string
 	fill := func(m *machine, round int) {

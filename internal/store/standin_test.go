@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"resonate/internal/level"
 	"resonate/internal/store/format"
 	"resonate/internal/store/memory"
 )
@@ -34,6 +35,7 @@ func (m *machine) breakOff() {
 }
 
 func TestUnfinishedUploadLeavesTheLastStoredVersions(t *testing.T) {
+	level.E2E(t)
 	repository := []string{"r/.git/HEAD=ref: refs/heads/main", "r/.git/objects/pack/old.pack=old"}
 	for name, c := range map[string]struct {
 		before, small []string

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/level"
 	"resonate/internal/store"
 	"resonate/internal/store/backend"
 	"resonate/internal/store/format"
@@ -94,6 +95,7 @@ func TestInterruptedUploadContinues(t *testing.T) {
 }
 
 func TestSegmentsAreJoined(t *testing.T) {
+	level.E2E(t)
 	w := newWorld(t)
 	var files []string
 	for i := range 100 {

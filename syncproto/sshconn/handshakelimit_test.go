@@ -208,6 +208,7 @@ func flood(t *testing.T, addr string, connections int, say string) {
 // TestFloodDisplacesItself: 100 connections that come again as soon as they are
 // closed, from the very address from which a member comes.
 func TestFloodDisplacesItself(t *testing.T) {
+	level.E2E(t)
 	for name, say := range map[string]string{"silent": "", "greeting": "SSH-2.0-OpenSSH_9.2\r\n"} {
 		t.Run(name, func(t *testing.T) {
 			a := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll).run(t)

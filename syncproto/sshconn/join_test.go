@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"resonate/internal/level"
 	"resonate/internal/sleep"
 )
 
@@ -346,6 +347,7 @@ func TestJoinEndsInTime(t *testing.T) {
 // TestJoinOverALineThatBreaksUnseen has a joiner's line go dead, as when its machine falls asleep: its place is free
 // soon, and whoever waits at either end hears of it.
 func TestJoinOverALineThatBreaksUnseen(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	const keepalive = 500 * time.Millisecond // a busy machine must not look dead
 	i := listenInviter(t, keepaliveOf(keepalive))
