@@ -27,8 +27,11 @@ func (r *Replica) moveJournalsAlong(path string, e *merkle.Entry) {
 	if !isCopy || e.Kind != merkle.File || c.Node != r.self.Short() || r.o.Mode != Both {
 		return
 	}
-	latest := e.MTime + int64(journalLag)
-	if db := r.tree.Get(c.Path); db.Live() && (db.Version.Author != r.self || merkle.SameContent(db, e)) {
+	db, latest := r.tree.Get(c.Path), e.MTime+int64(journalLag)
+	if db.Live() && db.Version.Origin().Node == r.self && !merkle.SameContent(db, e) {
+		return // the copy is a save that a crash has lost, and the journals are those of the file on disk
+	}
+	if db.Live() {
 		latest = max(latest, r.catalog.CurrentDisk(c.Path).CTime-1)
 	}
 	for _, journal := range sqlitefile.Journals(c.Path) {
