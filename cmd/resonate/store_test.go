@@ -125,11 +125,13 @@ func (w *storeWorld) put(d *daemon, files map[string]string) {
 func (w *storeWorld) contents(dir string) map[string]string {
 	w.t.Helper()
 	files := map[string]string{}
-	w.must(fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
+	// Not os.DirFS, which refuses names that are not UTF-8.
+	w.must(filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if err == nil && e.Type().IsRegular() {
 			var data []byte
-			data, err = os.ReadFile(filepath.Join(dir, name))
-			files[name] = string(data)
+			data, err = os.ReadFile(path)
+			name, _ := filepath.Rel(dir, path)
+			files[filepath.ToSlash(name)] = string(data)
 		}
 		return err
 	}))
