@@ -176,3 +176,19 @@ func TestWorkOfAMachineThatHasLeftCounts(t *testing.T) {
 	w.must(a.Resume(t.Context()))
 	a.has("f=final")
 }
+
+func TestStrangerCannotPassForAMachineThatHasLeft(t *testing.T) {
+	w := newWorld(t)
+	a := w.join("a")
+	key := format.NewPhrase().MemberKey()
+	stranger := members.New(key)
+	_, _ = stranger.Admit(a.replica.Members().Key(), "", time.Now())
+	_, err := stranger.Forget(stranger.Key().ID(), time.Now())
+	w.must(err)
+	h := &format.Head{Name: format.HeadName([16]byte(stranger.Key().ID()), 1), Members: stranger.Encode(), Last: true}
+	sealed, err := w.keys.SealHead(h, key)
+	w.must(err)
+	w.objects.Set(h.Name.String(), sealed)
+	a.sync()
+	a.reports("its writer is not a member")
+}
