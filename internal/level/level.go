@@ -28,7 +28,7 @@ func E2E(t testing.TB) {
 	}
 }
 
-// Soak marks a search: a long test that may find something new in each run.
+// Soak marks a search: a long test that may find something new in each run, or that works at a large scale.
 func Soak(t testing.TB) {
 	t.Helper()
 	if name != "soak" {

@@ -26,11 +26,10 @@ func HasDatabaseSize(bytes int64) bool {
 	return bytes > 0 && bytes%smallestPage == 0
 }
 
-// Journal returns the path of a database's rollback journal.
-func Journal(database string) string { return database + journalSuffix }
-
 // Journals returns the paths of a database's rollback journal and write-ahead log.
-func Journals(database string) []string { return []string{Journal(database), database + logSuffix} }
+func Journals(database string) []string {
+	return []string{database + journalSuffix, database + logSuffix}
+}
 
 // IsJournal reports whether a name is that of a rollback journal or a write-ahead log.
 func IsJournal(name string) bool { return DatabaseOf(name) != name }
