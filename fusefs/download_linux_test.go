@@ -1,12 +1,10 @@
 package fusefs
 
 import (
-	"log/slog"
 	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -33,10 +31,7 @@ func TestListingHasAFileThatIsDownloadedMeanwhile(t *testing.T) {
 	level.E2E(t)
 	m, store, dir := mounted(t, shelf{})
 	must(t, m.Close())
-	m, err := New(Options{Dir: dir, Store: store, Folder: shelf{}, Far: &landing{store: store}, Log: slog.New(slog.DiscardHandler)})
-	must(t, err)
-	defer cutOffAfter(t, dir, 2*time.Minute)()
-	defer m.Close()
+	mountedWith(t, Options{Dir: dir, Store: store, Folder: shelf{}, Far: &landing{store: store}})
 	if names, err := os.ReadDir(dir); err != nil || len(names) != 1 {
 		t.Errorf("got %v, %v, want the file f", names, err)
 	}

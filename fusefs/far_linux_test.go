@@ -2,7 +2,6 @@ package fusefs
 
 import (
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -34,10 +33,7 @@ func TestFileGoesAndComes(t *testing.T) {
 	m, store, dir := mounted(t, shelf{}) // which skips, or tells what is lacking
 	must(t, m.Close())
 	far := new(cloud)
-	m, err := New(Options{Dir: dir, Store: store, Folder: shelf{}, Far: far, WriteWait: time.Hour, NameWait: time.Hour, Log: slog.New(slog.DiscardHandler)})
-	must(t, err)
-	defer cutOffAfter(t, dir, 2*time.Minute)()
-	defer m.Close()
+	mountedWith(t, Options{Dir: dir, Store: store, Folder: shelf{}, Far: far, WriteWait: time.Hour, NameWait: time.Hour})
 	shows := func(want int64) {
 		t.Helper()
 		until(t, func() error {

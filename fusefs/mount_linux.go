@@ -68,6 +68,9 @@ func request(cancel <-chan struct{}, in *fuse.InHeader) *fuse.Context {
 }
 
 // New mounts a folder. A mountpoint that a dead daemon has left is cleared first.
+//
+// The mount is for other processes: one that is killed while it waits for its own mount never exits. So New does not
+// call go-fuse's WaitMount, which opens a file there. On Linux the mount is ready without it.
 func New(o Options) (_ *Mount, err error) {
 	if err := prepare(o.Dir); err != nil {
 		return nil, err
@@ -98,9 +101,6 @@ func New(o Options) (_ *Mount, err error) {
 		m.server.Serve()
 		m.closeStore() // not earlier: requests may still be served when Close returns
 	}()
-	if err := m.server.WaitMount(); err != nil {
-		return nil, cannotMount(o.Dir, errors.Join(err, m.Close()))
-	}
 	if device, err := deviceOf(o.Dir); err == nil {
 		m.former.mu.Lock()
 		m.former.device = device
@@ -111,8 +111,7 @@ func New(o Options) (_ *Mount, err error) {
 	return m, nil
 }
 
-// deviceOf returns the device number of a path, without a request to its file system. A daemon that is killed while it
-// waits for its own mount would never exit.
+// deviceOf returns the device number of a path, without a request to its file system.
 func deviceOf(path string) (uint64, error) {
 	var st unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, path, unix.AT_STATX_DONT_SYNC, 0, &st)

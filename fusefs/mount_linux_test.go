@@ -31,7 +31,7 @@ func (shelf) Wrote(string)                              {}
 func (shelf) Sync(context.Context, string) error        { return nil }
 func (shelf) Shown(View)                                {}
 
-// mounted mounts a new folder, and returns both. A mount that hangs is cut off, or nothing would ever end it.
+// mounted mounts a new folder, and returns both.
 func mounted(t *testing.T, folder Folder) (m *Mount, store, dir string) {
 	t.Helper()
 	if _, err := os.Stat("/dev/fuse"); err != nil || os.Geteuid() != 0 {
@@ -41,18 +41,40 @@ func mounted(t *testing.T, folder Folder) (m *Mount, store, dir string) {
 		t.Skip("needs root and /dev/fuse")
 	}
 	store, dir = t.TempDir(), t.TempDir()
-	m, err := New(Options{Dir: dir, Store: store, Folder: folder, AllowOther: true, WriteWait: time.Hour, NameWait: time.Hour, Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	stop := cutOffAfter(t, dir, 2*time.Minute)
+	return mountedWith(t, Options{Dir: dir, Store: store, Folder: folder, AllowOther: true, WriteWait: time.Hour, NameWait: time.Hour}), store, dir
+}
+
+// mountedWith mounts a folder for use by this process. A mount that hangs is cut off, or nothing would ever end it.
+func mountedWith(t *testing.T, o Options) *Mount {
+	t.Helper()
+	o.Log = slog.New(slog.DiscardHandler)
+	m, err := New(o)
+	must(t, err)
+	must(t, m.server.WaitMount()) // turns off poll requests, which Go's runtime would wait for in os.Open
+	stop := cutOffAfter(t, o.Dir, 2*time.Minute)
 	t.Cleanup(func() {
 		if err := m.Close(); err != nil {
 			t.Error(err)
 		}
 		stop()
 	})
-	return m, store, dir
+	return m
+}
+
+// A daemon that is killed during a request to its own mount never exits. Any access makes the kernel ask for the root's
+// attributes, and until then it has no time for the root.
+func TestMountingMakesNoRequestToTheMount(t *testing.T) {
+	level.E2E(t)
+	m, store, dir := mounted(t, shelf{})
+	must(t, m.Close())
+	m, err := New(Options{Dir: dir, Store: store, Folder: shelf{}, Log: slog.New(slog.DiscardHandler)})
+	must(t, err)
+	defer m.Close()
+	var st unix.Statx_t
+	must(t, unix.Statx(unix.AT_FDCWD, dir, unix.AT_STATX_DONT_SYNC, unix.STATX_MTIME, &st))
+	if st.Mtime.Sec != 0 {
+		t.Error("the kernel has the root's attributes, so New has accessed its own mount")
+	}
 }
 
 // cutOffAfter has all requests to a mount fail once it has taken too long.
