@@ -122,6 +122,7 @@ func TestLogGoesOnWhereItEnded(t *testing.T) {
 
 // TestEveryByteIsProven changes each byte of a log.
 func TestEveryByteIsProven(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	l, _ := newLog(t, dir)
 	add(t, l, "x", 25)
@@ -202,6 +203,7 @@ func TestWhatIsTakenOutIsTold(t *testing.T) {
 // TestTornTail cuts a log, or has it end in zeros, at each byte of its last two records: that is no forgery, and the
 // next run goes on.
 func TestTornTail(t *testing.T) {
+	t.Parallel()
 	base := t.TempDir()
 	l, _ := newLog(t, filepath.Join(base, "whole"))
 	add(t, l, "x", 5)

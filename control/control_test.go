@@ -361,6 +361,7 @@ func eventually(t *testing.T, ok func() bool) {
 }
 
 func TestMalformedRequests(t *testing.T) {
+	t.Parallel()
 	c := start(t, socketName(t), &fake{})
 	rows := []struct {
 		name, method, route, body string

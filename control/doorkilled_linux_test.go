@@ -16,6 +16,7 @@ import (
 
 // TestClientKilledWithLock has clients of other machines end with and without having read that they have a lock.
 func TestClientKilledWithLock(t *testing.T) {
+	t.Parallel()
 	for _, scheme := range []string{"", "https://"} {
 		for _, header := range []string{"", "Connection: close\r\n"} {
 			for _, reads := range []bool{false, true} {

@@ -47,6 +47,7 @@ func answerIsThere(t *testing.T, conn syscall.Conn) {
 
 // TestLockOfNobody has clients end in the moment in which they are granted a lock.
 func TestLockOfNobody(t *testing.T) {
+	t.Parallel()
 	const ask, form = `{"resource":"x","ttl":3600}`, "resource=name:x&permits=0&ttl=1h&wait=0s"
 	const typed, last = "Content-Type: application/x-www-form-urlencoded\r\n", "Connection: close\r\n"
 	for _, row := range []struct {

@@ -213,6 +213,7 @@ func TestDelegatedHasNoTime(t *testing.T) {
 
 // An invalid request is reported, and changes nothing.
 func TestRESTRefuses(t *testing.T) {
+	t.Parallel()
 	table := locktest.New("nas")
 	s := scriptTo(t, table)
 	for _, row := range []struct {

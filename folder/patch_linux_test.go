@@ -156,6 +156,7 @@ func TestPatches(t *testing.T) {
 }
 
 func TestWhatIsNotPatched(t *testing.T) {
+	t.Parallel()
 	h := newPatchedImage(t)
 	spare, next := h.full(h.list()[0].File), flipped(h.now, 5<<20)
 	refuses := func(what string, next []byte) {
@@ -179,6 +180,7 @@ func TestWhatIsNotPatched(t *testing.T) {
 
 // TestSpareThatIsChanged changes the version in the history when its blocks are known, and puts its date back.
 func TestSpareThatIsChanged(t *testing.T) {
+	t.Parallel()
 	h := newPatchedImage(t)
 	k, next := h.list()[0], flipped(h.now, 5<<20)
 	change := func(at int) {
@@ -204,6 +206,7 @@ func TestSpareThatIsChanged(t *testing.T) {
 
 // TestSpareThatIsOpenedUnderTheLease has the kernel send SIGIO to this process, too.
 func TestSpareThatIsOpenedUnderTheLease(t *testing.T) {
+	t.Parallel()
 	h := newPatchedImage(t)
 	spare, next, read := h.full(h.list()[0].File), flipped(h.now, 5<<20), make(chan []byte)
 	h.fault = func(l beneath.Label) error {
@@ -294,6 +297,7 @@ func TestPatchOnAFullDisk(t *testing.T) {
 
 // TestKillAfterAWriteInTheInstantOfTheSwap leaves what came out to the replica, which takes it for the user's.
 func TestKillAfterAWriteInTheInstantOfTheSwap(t *testing.T) {
+	t.Parallel()
 	h := newPatchedImage(t)
 	next, users := flipped(h.now, 5<<20), ""
 	_ = h.patch(next, func(temp string) error {

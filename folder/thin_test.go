@@ -98,6 +98,7 @@ func (h *keptImage) wantAll() {
 }
 
 func TestEarlierVersionsBecomeDifferences(t *testing.T) {
+	t.Parallel()
 	h := keepImage(t, 5)
 	stale := h.list()[0]
 	h.must(h.ThinHistory(t.Context(), thinNow))
@@ -109,6 +110,7 @@ func TestEarlierVersionsBecomeDifferences(t *testing.T) {
 }
 
 func TestWhatMayStillChangeStaysWhole(t *testing.T) {
+	t.Parallel()
 	for name, hinder := range map[string]func(h *keptImage, newest string) time.Time{
 		"just kept": func(h *keptImage, _ string) time.Time { return h.times[1].Add(time.Second) },
 		"another name": func(h *keptImage, newest string) time.Time {
@@ -130,6 +132,7 @@ func TestWhatMayStillChangeStaysWhole(t *testing.T) {
 
 // TestTrimKeepsWhatOlderVersionsNeed removes versions in the middle, and then the whole one.
 func TestTrimKeepsWhatOlderVersionsNeed(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("it writes many large files")
 	}
@@ -144,6 +147,7 @@ func TestTrimKeepsWhatOlderVersionsNeed(t *testing.T) {
 }
 
 func TestDifferencesCountWithTheirRoom(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("it writes many large files")
 	}
@@ -188,6 +192,7 @@ func TestThinningThatIsCutShort(t *testing.T) {
 }
 
 func TestDifferenceWithoutItsBase(t *testing.T) {
+	t.Parallel()
 	h := keepImage(t, 2)
 	h.must(h.ThinHistory(t.Context(), thinNow))
 	all := h.list()

@@ -222,6 +222,7 @@ func randomPiece(rnd *rand.Rand) string {
 // TestAgreesWithGit compares some thousand random paths with git check-ignore: the verdict, and the rule that git
 // names.
 func TestAgreesWithGit(t *testing.T) {
+	t.Parallel()
 	needGit(t)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	asked, ignored := 0, 0
@@ -240,6 +241,7 @@ func TestAgreesWithGit(t *testing.T) {
 
 // TestClassesAgreeWithGit asks about every byte that a name may hold, for every class.
 func TestClassesAgreeWithGit(t *testing.T) {
+	t.Parallel()
 	needGit(t)
 	c := &gitCase{rules: map[string]string{}}
 	names := []string{"[!-~]", "[\x01-\xff]", "[^a-z]", "?", "[!\x80-\xff]"}

@@ -144,6 +144,7 @@ func TestWorkIsBounded(t *testing.T) {
 // TestAgreesWithTryingEverything compares the matcher, which tries little, with one that tries everything, on short
 // texts.
 func TestAgreesWithTryingEverything(t *testing.T) {
+	t.Parallel()
 	rnd := rand.New(rand.NewPCG(3, 4))
 	pick := func(alphabet string, most int) string {
 		b := make([]byte, rnd.IntN(most)+1)

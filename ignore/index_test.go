@@ -24,6 +24,7 @@ func agree(t *testing.T, f *File, path string) (found bool) {
 }
 
 func TestIndexAgreesWithTryingEachRule(t *testing.T) {
+	t.Parallel()
 	rnd := rand.New(rand.NewPCG(uint64(level.Seed(t)), 0))
 	found, asked := 0, 0
 	for range 4000 {
@@ -78,6 +79,7 @@ func manyRules(form string, n int) *File {
 }
 
 func TestFewRulesAreTried(t *testing.T) {
+	t.Parallel()
 	for _, form := range forms {
 		f, path := manyRules(form[0], 10000), fmt.Sprintf(form[1], 4711)
 		_, name := split(path)

@@ -153,6 +153,7 @@ func TestCutBeforeCommit(t *testing.T) {
 
 // TestGarbledPages overwrites each page, and flips single bytes. Each read is correct, or reports damage.
 func TestGarbledPages(t *testing.T) {
+	t.Parallel()
 	whole, records := sample(t)
 	end, page := used(t, whole), os.Getpagesize()
 	check := func(what string, at int, garbled []byte) bool {

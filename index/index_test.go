@@ -113,6 +113,7 @@ func wantStored(t *testing.T, x *Index, records, lists int) {
 }
 
 func TestOpen(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "index")
 	x := open(t, path)
 	if got, want := x.Meta(), (Meta{Format: format}); !reflect.DeepEqual(got, want) {
@@ -165,6 +166,7 @@ func TestMetaIsKept(t *testing.T) {
 }
 
 func TestBlocks(t *testing.T) {
+	t.Parallel()
 	x := open(t, filepath.Join(t.TempDir(), "index"))
 	commitAll(t, x, put("d/none", merkle.File, nil), put("d/one", merkle.File, blocks(1)), put("d/many", merkle.File, blocks(5000)))
 	wantStored(t, x, 4, 1)
@@ -329,6 +331,7 @@ func TestLoadHandsOnErrorsAndPanics(t *testing.T) {
 
 // TestRandomCommits compares the index with a map through random commits, and opens it again now and then.
 func TestRandomCommits(t *testing.T) {
+	t.Parallel()
 	seed := uint64(1)
 	r := rand.New(rand.NewPCG(seed, 2))
 	file := filepath.Join(t.TempDir(), "index")

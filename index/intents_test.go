@@ -271,6 +271,7 @@ func fixChecksum(b []byte) []byte {
 }
 
 func TestIntentBounds(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	l := openLog(t, dir)
 	list := make(merkle.BlockList, maxIntentBlocks+1)

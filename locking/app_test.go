@@ -355,6 +355,7 @@ func (j *judge) verdict() {
 }
 
 func TestSimulation(t *testing.T) {
+	t.Parallel()
 	for n := range *simRuns {
 		seed := *simSeed + uint64(n)
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

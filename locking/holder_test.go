@@ -524,6 +524,7 @@ func newStraight(t *testing.T) *straight {
 // The versions of many paths may not fit in a command. The delegation is still released, and the next holder asks all
 // peers.
 func TestADelegationOfManyPathsIsGivenUp(t *testing.T) {
+	t.Parallel()
 	s := newStraight(t)
 	var paths []Scope
 	var left []Left

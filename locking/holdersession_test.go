@@ -209,6 +209,7 @@ func TestASharedLockIsSharedAfterARestart(t *testing.T) {
 
 // Each new leader restarts all TTLs. A lock of several days still expires.
 func TestALongTTLDoesNotBeginAnewWithEachLeader(t *testing.T) {
+	t.Parallel()
 	q := newQuiet(t)
 	const ttl = 3 * time.Hour
 	begin := q.now

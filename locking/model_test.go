@@ -113,6 +113,7 @@ type play struct {
 }
 
 func TestTheTableDoesAsItsModel(t *testing.T) {
+	t.Parallel()
 	for seed := range *tableRuns {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

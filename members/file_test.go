@@ -41,6 +41,7 @@ func TestFile(t *testing.T) {
 }
 
 func TestDamagedFile(t *testing.T) {
+	t.Parallel()
 	file := &File{Path: filepath.Join(t.TempDir(), "members")}
 	whole := sampleSet(t).store()
 	check := func(name string, b []byte, by byte) {

@@ -100,6 +100,7 @@ func TestGolden(t *testing.T) {
 
 // Whatever bit is changed on the way, the statement is not taken.
 func TestTamperedStatementsAreRefused(t *testing.T) {
+	t.Parallel()
 	s := New(keyOf('Z'))
 	for _, name := range []byte("AB") {
 		if _, err := s.Admit(public(name), "", at(0)); err != nil {

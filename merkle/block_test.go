@@ -42,6 +42,7 @@ func (r randomReader) Read(b []byte) (int, error) {
 }
 
 func TestSplitEqualsCut(t *testing.T) {
+	t.Parallel()
 	long := slices.Concat(noise(1, 1<<20), make([]byte, 2*MaxBlock), noise(2, 12345))
 	readers := map[string]func(io.Reader) io.Reader{
 		"whole":        func(r io.Reader) io.Reader { return r },

@@ -104,6 +104,7 @@ func edit(r *rand.Rand, m model, n int) model {
 }
 
 func TestDiffOfRandomTrees(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("computes for seconds in one goroutine")
 	}
@@ -170,6 +171,7 @@ func TestDiffOfShapes(t *testing.T) {
 
 // TestDiffAsksForFewLevels counts what one edit costs.
 func TestDiffAsksForFewLevels(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("computes for seconds in one goroutine")
 	}

@@ -61,6 +61,7 @@ func randomHoley(rnd *rand.Rand) *holey {
 }
 
 func TestHolesDoNotChangeBlocks(t *testing.T) {
+	t.Parallel()
 	rnd := rand.New(rand.NewPCG(uint64(level.Seed(t)), 0))
 	rounds := 20
 	if testing.Short() {
@@ -87,6 +88,7 @@ func TestHolesDoNotChangeBlocks(t *testing.T) {
 }
 
 func TestHolesAreNotRead(t *testing.T) {
+	t.Parallel()
 	const size = 128 << 20
 	h := &holey{content: make([]byte, size), data: []Span{{size / 3, size/3 + MaxBlock}}, unit: 4096}
 	_, _ = rand.NewChaCha8([32]byte{}).Read(h.content[size/3:][:MaxBlock])

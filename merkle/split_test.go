@@ -17,6 +17,7 @@ func periodic(n int) []byte {
 }
 
 func TestSplitAtEqualsSplit(t *testing.T) {
+	t.Parallel()
 	for _, row := range []struct {
 		name string
 		data []byte
@@ -42,6 +43,7 @@ func TestSplitAtEqualsSplit(t *testing.T) {
 }
 
 func TestSplitAtTellsWhatEndsEarly(t *testing.T) {
+	t.Parallel()
 	data := noise(1, 3*minRegion)
 	for _, size := range []int{len(data) + 1, 2 * len(data), 8 * len(data)} {
 		if l, err := SplitAt(bytes.NewReader(data), int64(size), 2, nil); l != nil || !errors.Is(err, io.ErrUnexpectedEOF) {

@@ -90,6 +90,7 @@ func randomVector(r *rand.Rand) (v Vector) {
 }
 
 func TestVectorLaws(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("computes for seconds in one goroutine")
 	}

@@ -8,6 +8,7 @@ import (
 // TestCachedIsUnderADelegation has a node that has changed a file take its lock again and again, and another one that
 // has not.
 func TestCachedIsUnderADelegation(t *testing.T) {
+	t.Parallel()
 	a, b := pairOf(t, nil)
 	a.write("f", "of a")
 	settled(t, a, b)

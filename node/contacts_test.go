@@ -11,6 +11,7 @@ import (
 )
 
 func TestListingIsForMembersOnly(t *testing.T) {
+	t.Parallel()
 	a, b, stranger := newMachine(t, "a", map[string]string{"f": "1"}), newMachine(t, "b", nil), newMachine(t, "c", nil)
 	b.joins(a)
 	settled(t, a, b)

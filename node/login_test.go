@@ -103,6 +103,7 @@ func TestLoginFindsProgram(t *testing.T) {
 
 // TestMeet has another node answer at an address than before.
 func TestMeet(t *testing.T) {
+	t.Parallel()
 	a, b, c := newMachine(t, "a", nil), newMachine(t, "b", nil), newMachine(t, "c", nil)
 	const addr = "ssh://host/dir"
 	for range 2 {

@@ -65,6 +65,7 @@ func (m *testNode) forgot(other *testNode) bool {
 
 // A member of one folder takes the laptop's name, and then tries to make a claim of the laptop's key.
 func TestImpostorIsNotLinkedToTheMachine(t *testing.T) {
+	t.Parallel()
 	desktop, laptop := newComputer(t, "desktop"), newComputer(t, "laptop")
 	docs, bank, laptopDocs, laptopBank := desktop.folder("docs"), desktop.folder("bank"), laptop.folder("docs"), laptop.folder("bank")
 	docs.joins(laptopDocs)
@@ -126,6 +127,7 @@ func TestFolderRunsWithoutTheMachinesDirectory(t *testing.T) {
 }
 
 func TestRemovalReachesRunningAndStoppedFolders(t *testing.T) {
+	t.Parallel()
 	desktop, laptop := newComputer(t, "desktop"), newComputer(t, "laptop")
 	docs, bank, laptopDocs, laptopBank := desktop.folder("docs"), desktop.folder("bank"), laptop.folder("docs"), laptop.folder("bank")
 	server, accomplice := newMachine(t, "server", nil), newMachine(t, "accomplice", nil)
@@ -153,6 +155,7 @@ func TestRemovalReachesRunningAndStoppedFolders(t *testing.T) {
 }
 
 func TestReceivedForgetOnlyWarns(t *testing.T) {
+	t.Parallel()
 	desktop, laptop := newComputer(t, "desktop"), newComputer(t, "laptop")
 	docs, bank, laptopDocs, laptopBank := desktop.folder("docs"), desktop.folder("bank"), laptop.folder("docs"), laptop.folder("bank")
 	server := newMachine(t, "server", nil)
@@ -179,6 +182,7 @@ func TestReceivedForgetOnlyWarns(t *testing.T) {
 
 // The server's port has changed, and it cannot dial. The address that the user sets is dialled, and never announced.
 func TestMachinesAddressIsDialled(t *testing.T) {
+	t.Parallel()
 	desktop := newComputer(t, "desktop")
 	docs, server := desktop.folder("docs"), newMachine(t, "server", nil)
 	docs.joins(server)

@@ -228,6 +228,7 @@ func allKnow(t testing.TB, want string, machines ...*testNode) {
 
 // TestJoin has a second machine join the first, and a third the second: all know each other, and have everything.
 func TestJoin(t *testing.T) {
+	t.Parallel()
 	port := freePort(t) // c knows no other way to b, which listens on loopback
 	a := newMachine(t, "a", map[string]string{"f": "a's", "same": "same"})
 	b := newMachine(t, "b", map[string]string{"f": "b's", "same": "same", "only b": "b's"},
@@ -275,6 +276,7 @@ func TestJoinsAfterReading(t *testing.T) {
 
 // TestCodeServesOnce shows a code twice, a wrong one, one of another node, and one that was cancelled.
 func TestCodeServesOnce(t *testing.T) {
+	t.Parallel()
 	a, b, c := newMachine(t, "a", nil), newMachine(t, "b", nil), newMachine(t, "c", nil)
 	used := a.invite()
 	if _, err := b.Join(t.Context(), a.address(), used, yes); err != nil {
@@ -303,6 +305,7 @@ func TestCodeServesOnce(t *testing.T) {
 
 // TestDeclinedJoin declines after the preview. Nothing changes, and the code stays valid.
 func TestDeclinedJoin(t *testing.T) {
+	t.Parallel()
 	a := newMachine(t, "a", map[string]string{"f": "a's"})
 	b := newMachine(t, "b", map[string]string{"g": "b's"})
 	code := a.invite()
@@ -324,6 +327,7 @@ func TestDeclinedJoin(t *testing.T) {
 // TestJoinAgain drops the connection during the question, unnoticed by the inviter. The code works again for the same
 // machine, and then for nobody.
 func TestJoinAgain(t *testing.T) {
+	t.Parallel()
 	a := newMachine(t, "a", map[string]string{"f": "a's"})
 	b, c := newMachine(t, "b", map[string]string{"g": "b's"}), newMachine(t, "c", nil)
 	code := a.invite()
@@ -356,6 +360,7 @@ func TestJoinAgain(t *testing.T) {
 
 // TestSharedFolderDoesNotJoin has a machine join that shares its folder with another already.
 func TestSharedFolderDoesNotJoin(t *testing.T) {
+	t.Parallel()
 	a, b, c, d := newMachine(t, "a", nil), newMachine(t, "b", nil), newMachine(t, "c", nil), newMachine(t, "d", nil)
 	b.joins(a)
 	d.joins(c)
@@ -377,6 +382,7 @@ func TestSharedFolderDoesNotJoin(t *testing.T) {
 // TestForget has one member forget another. Its sessions close, all refuse it with the reason, and its changes are not
 // synced. It rejoins as a new node.
 func TestForget(t *testing.T) {
+	t.Parallel()
 	a, b, c := newMachine(t, "a", map[string]string{"f": "base"}), newMachine(t, "b", nil), newMachine(t, "c", nil)
 	b.joins(a)
 	c.joins(a)
@@ -468,6 +474,7 @@ func TestForgottenWhileAway(t *testing.T) {
 
 // TestLeave has a node leave, and the others learn of it.
 func TestLeave(t *testing.T) {
+	t.Parallel()
 	a, b, c := newMachine(t, "a", map[string]string{"f": "base"}), newMachine(t, "b", nil), newMachine(t, "c", nil)
 	b.joins(a)
 	c.joins(a)

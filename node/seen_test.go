@@ -108,6 +108,7 @@ func TestSinceWhenOutlivesTheProcess(t *testing.T) {
 
 // A session that ends between two periodic notes, as that of a pass does, still counts.
 func TestShortSessionIsSeen(t *testing.T) {
+	t.Parallel()
 	a, b := newMachine(t, "a", nil), newMachine(t, "b", nil)
 	b.joins(a)
 	allKnow(t, "a b", a, b)

@@ -189,6 +189,7 @@ func TestWorkThatIsLeft(t *testing.T) {
 
 // TestNextKeepsItsInvariants tries combinations of facts that nobody has thought of.
 func TestNextKeepsItsInvariants(t *testing.T) {
+	t.Parallel()
 	chance, words := rand.New(rand.NewPCG(1, 1)), slices.Sorted(maps.Keys(factWords))
 	pick := func(of ...string) string { return of[chance.IntN(len(of))] }
 	for range 200_000 {

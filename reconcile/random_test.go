@@ -214,6 +214,7 @@ func (m *model) lost() (n int) {
 }
 
 func TestNodesAgreeAndLoseNothing(t *testing.T) {
+	t.Parallel()
 	const runs = 3000
 	conflicts := 0
 	for seed := range uint64(runs) {

@@ -214,6 +214,7 @@ func TestPatchesBesideAMap(t *testing.T) {
 }
 
 func TestFileWithTwoNamesIsNotPatched(t *testing.T) {
+	t.Parallel()
 	skipLongPatches(t)
 	p := newPatchPair(t)
 	other := t.TempDir() + "/other"
@@ -227,6 +228,7 @@ func TestFileWithTwoNamesIsNotPatched(t *testing.T) {
 }
 
 func TestPatchAfterARestart(t *testing.T) {
+	t.Parallel()
 	skipLongPatches(t)
 	p := newPatchPair(t)
 	p.must(p.b.end())

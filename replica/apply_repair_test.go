@@ -45,6 +45,7 @@ func TestWrittenUnderANameThatGoes(t *testing.T) {
 
 // TestConflictOfLinkedFiles has a file with two names written on both sides: its copies are one file, everywhere.
 func TestConflictOfLinkedFiles(t *testing.T) {
+	t.Parallel()
 	a, b := newNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil)
 	a.hardLink("f", "g")
 	a.start()

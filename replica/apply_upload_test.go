@@ -58,6 +58,7 @@ func (n *node) put(q control.FilePut, content string) (v control.FileVersion, cr
 // A node is killed the moment that a put was answered: what was put is what is agreed after the restart, and no edit of
 // somebody.
 func TestPutSurvivesAKill(t *testing.T) {
+	t.Parallel()
 	a := newNode(t, "a", tree{"f": "old"})
 	withLocks(a)
 	a.start()

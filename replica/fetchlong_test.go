@@ -194,6 +194,7 @@ func TestResume(t *testing.T) {
 
 // TestFetchFromTwo has two peers announce a file before any of it is fetched.
 func TestFetchFromTwo(t *testing.T) {
+	t.Parallel()
 	want := tree{"f": noise(4, 12<<20)}
 	a, b, c := startNode(t, "a", want), startNode(t, "b", nil), startNode(t, "c", nil)
 	ac := connect(a, c)
@@ -226,6 +227,7 @@ func waitsFor(other *wire) func(int64) {
 
 // TestLiarAmongSources has a peer that serves wrong blocks announce what an honest one has, too.
 func TestLiarAmongSources(t *testing.T) {
+	t.Parallel()
 	want := tree{"f": noise(5, 4<<20)}
 	a, b := startNode(t, "a", want), startNode(t, "b", nil)
 	settled(t, a)
@@ -256,6 +258,7 @@ func (n *node) bothTold(path string) {
 
 // TestSourceChangesWhileSent has a file change when some of it is through.
 func TestSourceChangesWhileSent(t *testing.T) {
+	t.Parallel()
 	first, second := noise(6, 4<<20), noise(7, 4<<20)
 	a, b := startNode(t, "a", nil), startNode(t, "b", nil)
 	w := newWire(a, b)

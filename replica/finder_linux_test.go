@@ -11,6 +11,7 @@ import (
 )
 
 func TestASaveThatReplacesAFileKeepsTheFindersTags(t *testing.T) {
+	t.Parallel()
 	withXattrs(t)
 	const tags = "user.com.apple.metadata:_kMDItemUserTags"
 	a, b := startNode(t, "a", tree{"file": "old"}), startNode(t, "b", nil)

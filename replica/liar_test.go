@@ -151,6 +151,7 @@ func (n *node) wantServesOthers() {
 }
 
 func TestLiesEndTheSession(t *testing.T) {
+	t.Parallel()
 	announce := func(path string) func(l *liar) {
 		return func(l *liar) {
 			l.tells(syncproto.Announcement{Path: path, Entry: l.entry(file("x")), Data: []byte("x")})
@@ -282,6 +283,7 @@ func (l *liar) raw(b []byte) {
 }
 
 func TestHandshakeRefusals(t *testing.T) {
+	t.Parallel()
 	for _, row := range []struct {
 		name string
 		say  func(l *liar)
@@ -317,6 +319,7 @@ func TestHandshakeRefusals(t *testing.T) {
 }
 
 func TestNodeItselfIsRefused(t *testing.T) {
+	t.Parallel()
 	for _, row := range []struct {
 		name  string
 		other bool // another process
@@ -384,6 +387,7 @@ func (lies) List(string, merkle.Hash) (merkle.BlockList, error) {
 }
 
 func TestLiesAboutContent(t *testing.T) {
+	t.Parallel()
 	long := strings.Repeat("long", 1<<14)
 	blocks, _, err := merkle.Split(strings.NewReader(long), nil)
 	if err != nil {

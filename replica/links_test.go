@@ -96,6 +96,7 @@ func TestModeOfALinkAfterAKill(t *testing.T) {
 // TestLastNameIsKept has a user take away all names of a file of which another was just made here, and is not needed:
 // nobody but that name has the content any more.
 func TestLastNameIsKept(t *testing.T) {
+	t.Parallel()
 	for _, gone := range []bool{false, true} {
 		n := newNode(t, "a", tree{"f": "linked"})
 		n.hardLink("f", "g")

@@ -49,6 +49,7 @@ func (n *node) ruin() {
 
 // TestUndo undoes all that a command did: nobody has seen any of it, and the history has what it wrote.
 func TestUndo(t *testing.T) {
+	t.Parallel()
 	a, b := startNode(t, "a", installed), startNode(t, "b", nil)
 	connect(a, b)
 	holds(t, installed, a, b)
@@ -83,6 +84,7 @@ func (n *node) awaitRead() {
 // TestUndoableIsOfferedToNobody has a command write a long file: peers do not fetch it before it is let out, as they do
 // of others.
 func TestUndoableIsOfferedToNobody(t *testing.T) {
+	t.Parallel()
 	a, b := newNode(t, "a", tree{"f": "before"}), startNode(t, "b", nil)
 	a.tune = func(r *Replica) { r.blocks.OfferPause = 0 }
 	a.start()

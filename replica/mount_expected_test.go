@@ -128,6 +128,7 @@ func TestNoNoticesBelowADirectoryThatWaits(t *testing.T) {
 // TestSaveAfterReadingAnOldVersion has a program read a file whose newer version nobody can supply, and save it after
 // that version has arrived.
 func TestSaveAfterReadingAnOldVersion(t *testing.T) {
+	t.Parallel()
 	for _, readsAgain := range []bool{false, true} {
 		t.Run(fmt.Sprint("reads again: ", readsAgain), func(t *testing.T) {
 			t.Parallel()

@@ -50,6 +50,7 @@ func (n *node) temporary() []os.DirEntry {
 
 // TestPrefetch has all of a file fetched before it is announced; then only that is told.
 func TestPrefetch(t *testing.T) {
+	t.Parallel()
 	content := noise(11, 10<<20)
 	a, b := offering(t, "a", nil), startNode(t, "b", nil)
 	w := connect(a, b)
@@ -83,6 +84,7 @@ func TestPrefetch(t *testing.T) {
 
 // TestPrefetchGoesOn announces a file when some of it has come.
 func TestPrefetchGoesOn(t *testing.T) {
+	t.Parallel()
 	content := noise(12, 10<<20) + strings.Repeat("\x00", 3<<20) + noise(12, 1<<20) // a hole, and what occurs twice
 	a, b := offering(t, "a", nil), startNode(t, "b", nil)
 	w := newWire(a, b)
@@ -108,6 +110,7 @@ func TestPrefetchGoesOn(t *testing.T) {
 
 // TestOfferedFileChanges writes to a file that was offered, before it is announced.
 func TestOfferedFileChanges(t *testing.T) {
+	t.Parallel()
 	content := noise(13, 10<<20)
 	a, b := offering(t, "a", nil), startNode(t, "b", nil)
 	w := connect(a, b)
@@ -125,6 +128,7 @@ func TestOfferedFileChanges(t *testing.T) {
 
 // TestOfferedFileIsRenamed renames a file that was offered, before it is announced.
 func TestOfferedFileIsRenamed(t *testing.T) {
+	t.Parallel()
 	content := noise(17, 10<<20)
 	a, b := offering(t, "a", nil), startNode(t, "b", nil)
 	w := connect(a, b)
@@ -142,6 +146,7 @@ func TestOfferedFileIsRenamed(t *testing.T) {
 
 // TestSessionEndsWhilePrefetching cuts the session, and announces in the next.
 func TestSessionEndsWhilePrefetching(t *testing.T) {
+	t.Parallel()
 	content := noise(14, 10<<20)
 	a, b := offering(t, "a", nil), startNode(t, "b", nil)
 	w := newWire(a, b)
@@ -199,6 +204,7 @@ func TestNotOffered(t *testing.T) {
 
 // TestLyingOffers sees offers of what is none refused, or cost no more than the prefetch.
 func TestLyingOffers(t *testing.T) {
+	t.Parallel()
 	real := blocksOf(t, noise(16, 2<<20))
 	short := merkle.Block{Hash: merkle.Hash{1}, Size: 1}
 	for _, row := range []struct {

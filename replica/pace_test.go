@@ -88,6 +88,7 @@ func TestAMountHearsOfAnEditInOrder(t *testing.T) {
 }
 
 func TestABarrierWaitsForNoContents(t *testing.T) {
+	t.Parallel()
 	for _, row := range []struct {
 		name      string
 		asks      syncproto.Barrier

@@ -259,6 +259,7 @@ func TestAttributesOfWhatIsReadOnly(t *testing.T) {
 
 // TestScanSeesAttributes has an attribute changed while nobody watches; nothing else is opened at the next start.
 func TestScanSeesAttributes(t *testing.T) {
+	t.Parallel()
 	withXattrs(t)
 	a, b := startNode(t, "a", tree{"made": "here", "dir/made": "here"}), startNode(t, "b", nil)
 	w := connect(a, b)

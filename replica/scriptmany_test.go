@@ -57,6 +57,7 @@ var (
 
 // TestPutTogether changes several files as one: if one is not as is wanted, none; and a peer has all in one moment.
 func TestPutTogether(t *testing.T) {
+	t.Parallel()
 	a, b := newNode(t, "a", ledger), startNode(t, "b", nil)
 	withLocks(a)
 	a.start()
@@ -90,6 +91,7 @@ func (n *node) entryHash(p string) string { return n.entry(p).Content.String() }
 
 // TestPutTogetherOrNot fails each step once: all that was done until then is taken back, also for a later start.
 func TestPutTogetherOrNot(t *testing.T) {
+	t.Parallel()
 	for _, label := range []beneath.Label{"apply.swap", "apply.new", "apply.away"} {
 		t.Run(string(label), func(t *testing.T) {
 			t.Parallel()
@@ -114,6 +116,7 @@ func TestPutTogetherOrNot(t *testing.T) {
 
 // TestPutTogetherSurvivesAKill kills the node at each step: its next run has all or nothing.
 func TestPutTogetherSurvivesAKill(t *testing.T) {
+	t.Parallel()
 	for _, label := range []beneath.Label{"apply.intent", "apply.swap", "apply.new", "apply.away", "history.move"} {
 		t.Run(string(label), func(t *testing.T) {
 			t.Parallel()

@@ -100,6 +100,7 @@ func TestIsHole(t *testing.T) {
 // TestSparseFile has a file of 8 MiB with 128 KiB of data travel: it takes no more on the other side's disk, and next
 // to no more on the way. So does what is restored from the history.
 func TestSparseFile(t *testing.T) {
+	t.Parallel()
 	hasHoles(t)
 	a, b := newNode(t, "a", nil), startNode(t, "b", nil)
 	const size, some = 8 << 20, 128 << 10

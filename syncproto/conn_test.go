@@ -155,6 +155,7 @@ func TestConnCloseIsBounded(t *testing.T) {
 }
 
 func TestConnSlowPeer(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		a, b := net.Pipe()
 		defer b.Close()

@@ -113,6 +113,7 @@ func runDiff(t *testing.T, mine, theirs *merkle.Tree, r *rand.Rand) (found Found
 }
 
 func TestDiffFindsEverythingOnce(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("computes for seconds in one goroutine")
 	}
@@ -243,6 +244,7 @@ func TestDiffEndlessTrie(t *testing.T) {
 
 // Questions stay below the bound of a frame, however long the paths.
 func TestDiffLongPaths(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("computes for seconds in one goroutine")
 	}

@@ -155,6 +155,7 @@ func randomData(seed uint64, n int) []byte {
 }
 
 func TestFetchBlocks(t *testing.T) {
+	t.Parallel()
 	src := newMemSource()
 	var wants []Want
 	var all []byte
@@ -242,6 +243,7 @@ func TestFetchRefusesMalformedWants(t *testing.T) {
 
 // An error of the callback ends everything, with requests and replies still under way.
 func TestFetchAborted(t *testing.T) {
+	t.Parallel()
 	src := newMemSource()
 	wants := src.add(t, "large", randomData(1, 12<<20))
 	enough := errors.New("enough")
@@ -338,6 +340,7 @@ func TestFetchIsPipelined(t *testing.T) {
 }
 
 func TestFetchList(t *testing.T) {
+	t.Parallel()
 	src := newMemSource()
 	old := randomData(1, 3<<20)
 	edited := bytes.Clone(old)
@@ -389,6 +392,7 @@ func (s *listSource) List(_ string, content merkle.Hash) (merkle.BlockList, erro
 }
 
 func TestFetchLongList(t *testing.T) {
+	t.Parallel()
 	base := manyBlocks(3*MaxBlocks + 5)
 	for i := range base {
 		base[i].Size = merkle.MinBlock + 1

@@ -26,6 +26,7 @@ func allocatedBy(f func()) uint64 {
 }
 
 func TestFrames(t *testing.T) {
+	t.Parallel()
 	sizes := []int{0, 1, 127, 128, streamBuffer - 1, streamBuffer, streamBuffer + 1, 1 << 20, MaxFrame, 3, 200000}
 	var stream []byte
 	for i, n := range sizes {

@@ -108,6 +108,7 @@ func TestUnknownFieldsAreSkipped(t *testing.T) {
 }
 
 func TestTruncatedIsMalformed(t *testing.T) {
+	t.Parallel()
 	for _, s := range samples() {
 		frame := envelope(t, s.m)
 		for n := 0; n < len(frame); n += 1 + n/200 {

@@ -108,6 +108,7 @@ type three [3][]byte
 // TestMergeIsThatOfGit compares random merges with those of "git merge-file -p": the text where they are clean, and the
 // verdict.
 func TestMergeIsThatOfGit(t *testing.T) {
+	t.Parallel()
 	need(t, "git")
 	need(t, "sh")
 	all := randomThrees(*seed, *cases)
@@ -136,6 +137,7 @@ const (
 // TestMergeIsAsRecorded compares with git's recorded results. Each line has a hash of the three texts, and a hash of
 // the result or the word conflict. -update runs git again.
 func TestMergeIsAsRecorded(t *testing.T) {
+	t.Parallel()
 	all := randomThrees(recordedSeed, recorded)
 	if *update {
 		var out strings.Builder
@@ -312,6 +314,7 @@ func edited(r *rand.Rand, lines []string, word func() string, edits int) []strin
 // TestDiffIsThatOfGit compares the diffs of texts that differ in thousands of lines, where the search gives up on a
 // minimal diff.
 func TestDiffIsThatOfGit(t *testing.T) {
+	t.Parallel()
 	need(t, "git")
 	r := rand.New(rand.NewPCG(*seed, 1))
 	dir := t.TempDir()

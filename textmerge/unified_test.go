@@ -57,6 +57,7 @@ func TestHeadName(t *testing.T) {
 
 // TestPatchApplies has patch(1) and "git apply" make the one text of the other.
 func TestPatchApplies(t *testing.T) {
+	t.Parallel()
 	need(t, "patch")
 	need(t, "git")
 	r := rand.New(rand.NewPCG(*seed, 2))

@@ -162,6 +162,7 @@ func TestModel(t *testing.T) {
 		{"limit and overflows", true, 12},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
 			seed := level.Seed(t)
 			rnd := rand.New(rand.NewPCG(seed, 0))
 			r := newRig(t, nil, func(w *Watcher) {

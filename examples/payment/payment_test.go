@@ -152,6 +152,7 @@ func (r *race) others(t *testing.T, but string) []entry {
 
 // One is killed when it has the lock: another pays when that one's time is over, and the third finds it paid.
 func TestKilled(t *testing.T) {
+	t.Parallel()
 	r := start(t, syscall.SIGKILL)
 	first := <-r.had
 	if err := r.cmds[first].Wait(); err == nil {
@@ -166,6 +167,7 @@ func TestKilled(t *testing.T) {
 // One is stopped when it has the lock and has seen that nothing was paid. It goes on when another has paid, and then
 // cannot.
 func TestStopped(t *testing.T) {
+	t.Parallel()
 	r := start(t, syscall.SIGSTOP)
 	first := <-r.had
 	made := r.others(t, first)

@@ -188,6 +188,7 @@ func TestAVoterThatIsBackGetsEntriesAtOnce(t *testing.T) {
 // During the change from one voter to three, each node dies at each of its writes. The table survives, unless the only
 // voter dies before any node knows of other voters.
 func TestOneVoterBecomesThreeInOneStep(t *testing.T) {
+	t.Parallel()
 	names := []NodeID{"a", "b", "c"}
 	for _, victim := range names {
 		for nth, died := int32(1), true; died; nth++ {

@@ -21,6 +21,7 @@ func shell(script string) Address {
 }
 
 func TestCommandThatFails(t *testing.T) {
+	t.Parallel()
 	for name, row := range map[string]struct {
 		addr Address
 		want string

@@ -3,6 +3,7 @@ package sshconn
 import "testing"
 
 func TestCrashed(t *testing.T) {
+	t.Parallel()
 	const closedPort = "127.0.0.1:0" // nobody can listen there
 	killed := func(s *Session) { s.control.close() }
 	for _, row := range []struct {

@@ -150,6 +150,7 @@ func TestJoinWithoutInvitation(t *testing.T) {
 }
 
 func TestJoinWithWrongSecret(t *testing.T) {
+	t.Parallel()
 	const delay = 200 * time.Millisecond
 	i := listenInviter(t)
 	i.pause = delay

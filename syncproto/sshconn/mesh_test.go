@@ -119,6 +119,7 @@ func TestRestartBehindDeadConnection(t *testing.T) {
 // TestCopyOfANode: two processes with one key dial a third node. Who came first
 // stays, whichever ID is smaller, and the other is told what to do.
 func TestCopyOfANode(t *testing.T) {
+	t.Parallel()
 	small, big := orderedIdentities(t)
 	for name, ids := range map[string][2]*Identity{"greater one copied": {small, big}, "smaller one copied": {big, small}} {
 		t.Run(name, func(t *testing.T) {
@@ -137,6 +138,7 @@ func TestCopyOfANode(t *testing.T) {
 }
 
 func TestUntrusted(t *testing.T) {
+	t.Parallel()
 	trustNone := func(t *testing.T) func(ssh.PublicKey) error {
 		return TrustFile{filepath.Join(t.TempDir(), "trusted_keys")}.Check
 	}

@@ -207,6 +207,7 @@ func TestMemberGetsStreamsAlone(t *testing.T) {
 
 // TestSessionGivesStreamsAlone: on either connection, whoever dialled it.
 func TestSessionGivesStreamsAlone(t *testing.T) {
+	t.Parallel()
 	_, _, sa, sb := connected(t)
 	for _, s := range []*Session{sa, sb} {
 		wantNothingElse(t, s.control.conn, controlChannel, blockChannel, joinChannel)

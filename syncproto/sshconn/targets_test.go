@@ -123,6 +123,7 @@ func TestMemberThatDialsIsNotDialled(t *testing.T) {
 }
 
 func TestMemberThatIsTakenOutIsNotDialledAgain(t *testing.T) {
+	t.Parallel()
 	id := newTestIdentity(t)
 	a := listenTest(t, id, "127.0.0.1:0", trustAll).run(t)
 	b := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll).run(t, deadAddr(t))

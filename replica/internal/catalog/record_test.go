@@ -35,6 +35,7 @@ func TestRecordHoldsAll(t *testing.T) {
 
 // TestRecordTable does random things to a table and its tree, and compares it with a map after each.
 func TestRecordTable(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("computes for seconds in one goroutine")
 	}

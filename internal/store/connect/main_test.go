@@ -1,0 +1,12 @@
+package connect_test
+
+import (
+	"testing"
+
+	"resonate/internal/level"
+)
+
+func TestMain(m *testing.M) {
+	level.InMemory()
+	m.Run()
+}
