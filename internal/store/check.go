@@ -134,7 +134,7 @@ func (c *check) checkFiles(v *view) {
 	var missing int
 	var example string
 	for path, e := range v.tree.All("") {
-		if !c.s.all(e, c.s.index.has) && !c.s.o.Replica.Ignores(path) {
+		if !c.s.all(e, c.s.index.has) && !v.withheld[path] && !c.s.o.Replica.Ignores(path) {
 			missing, example = missing+1, cmp.Or(example, path)
 		}
 	}

@@ -22,6 +22,7 @@ type outcome struct {
 	applied bool   // the replica has all that the play has shown
 	missing int    // files that were left out, because their contents are not in the store
 	example string // one of them
+	partial bool   // files were left out, as missing or as withheld
 	gains   int    // of the index, at that time
 
 	hidden map[string]*merkle.Entry // all that was left out
@@ -39,7 +40,7 @@ func (s *Store) playAll(ctx context.Context, retry bool) error {
 // playMembers is playAll for the heads of members.
 func (s *Store) playMembers(ctx context.Context, retry bool) error {
 	due := slices.DeleteFunc(slices.Collect(maps.Values(s.views)), func(v *view) bool {
-		again := v.missing > 0 && (retry || v.gains != s.index.gains) || retry && (!v.applied || v == s.own() && s.waiting > 0)
+		again := v.partial && (retry || v.gains != s.index.gains) || retry && (!v.applied || v == s.own() && s.waiting > 0)
 		return v.tried && !again
 	})
 	if len(due) == 0 {
@@ -85,7 +86,10 @@ func (s *Store) playHead(ctx context.Context, v *view) error {
 			}
 		} else if !errors.Is(err, errOvertaken) && !p.broughtRule() {
 			s.caughtUp = s.caughtUp || applied && p.seen != nil
-			v.outcome = outcome{tried: err == nil, applied: applied, missing: p.missing, example: p.example, gains: s.index.gains, hidden: p.hidden}
+			v.outcome = outcome{
+				tried: err == nil, applied: applied, missing: p.missing, example: p.example, partial: p.isPartial(),
+				gains: s.index.gains, hidden: p.hidden,
+			}
 			return err
 		}
 	}
@@ -93,13 +97,14 @@ func (s *Store) playHead(ctx context.Context, v *view) error {
 
 // A play shows one head to the replica.
 type play struct {
-	s       *Store
-	head    *format.Head
-	tree    *merkle.Tree             // the view's, without hidden
-	hidden  map[string]*merkle.Entry // what is left out, or has a stand-in
-	missing int                      // as in outcome
-	example string
-	feeds   bool // new directories are announced with the contents of their small files
+	s        *Store
+	head     *format.Head
+	tree     *merkle.Tree             // the view's, without hidden
+	hidden   map[string]*merkle.Entry // what is left out, or has a stand-in
+	missing  int                      // as in outcome
+	example  string
+	withheld string // one of the withheld files that are left out. They do not count as missing
+	feeds    bool   // new directories are announced with the contents of their small files
 
 	*knowledge
 	reported map[merkle.NodeID]merkle.Vector // what each member has seen, by the heads alone
@@ -125,15 +130,20 @@ func (s *Store) prepare(ctx context.Context, v *view) (*play, error) {
 	p.add(root.Members, root.Horizon)
 	if p.shown = p.isCurrent(v.head) && (!s.o.SendOnly || v == s.own()); p.shown {
 		p.tree, p.feeds = &v.tree, s.wantsAll(ctx)
-		if p.leaveOut(v.standIns); p.missing == 0 && (v != s.own() || s.trustsOwn()) && !p.mayNeedDeleted(root.Members[0].Seen) {
+		if p.leaveOut(v); !p.isPartial() && (v != s.own() || s.trustsOwn()) && !p.mayNeedDeleted(root.Members[0].Seen) {
 			p.seen = seen(v.head)
 		}
 	}
 	return p, nil
 }
 
+// isPartial reports whether files are left out. Their absence must not pass for a deletion.
+func (p *play) isPartial() bool { return p.missing > 0 || p.withheld != "" }
+
 // broughtRule reports whether a file that was left out is ignored by now, so that it need not be.
-func (p *play) broughtRule() bool { return p.missing > 0 && p.s.o.Replica.Ignores(p.example) }
+func (p *play) broughtRule() bool {
+	return p.isPartial() && p.s.o.Replica.Ignores(cmp.Or(p.example, p.withheld))
+}
 
 // exportLatest updates the mirror as far as it can, and returns the replica's root.
 func (s *Store) exportLatest(ctx context.Context) (*syncproto.Root, error) {
@@ -162,8 +172,8 @@ func (s *Store) wantsAll(ctx context.Context) bool {
 }
 
 // leaveOut hides the expired tombstones, and the files whose contents the replica would want and could not get. If
-// there are such files, it shows the stand-ins.
-func (p *play) leaveOut(earlier standIns) {
+// some of these are not withheld, it shows the stand-ins.
+func (p *play) leaveOut(v *view) {
 	s := p.s
 	contents := sync.OnceValue(func() map[merkle.Hash]bool { // that the replica has
 		all := make(map[merkle.Hash]bool)
@@ -175,13 +185,22 @@ func (p *play) leaveOut(earlier standIns) {
 	isMissing := func(path string, e *merkle.Entry) bool {
 		return e.Live() && !s.all(e, s.index.has) && !s.supersedes(path, e) && !s.o.Replica.Ignores(path) && !contents()[e.Content]
 	}
+	groups := make(map[string]bool) // of the withheld files
 	for path, e := range p.tree.All("") {
-		if p.feeds = p.feeds && (e.Live() || !s.mirror.Get(path).Live()); isMissing(path, e) {
+		p.feeds = p.feeds && (e.Live() || !s.mirror.Get(path).Live())
+		switch {
+		case !isMissing(path, e):
+		case v.withheld[path]:
+			p.withheld, groups[groupOf(path)] = path, true
+		default:
 			p.missing, p.example = p.missing+1, cmp.Or(p.example, path)
 		}
 	}
+	if len(groups) > 0 {
+		p.hide(func(path string, _ *merkle.Entry) bool { return v.withheld[path] && groups[groupOf(path)] })
+	}
 	if p.missing > 0 {
-		p.standIn(earlier)
+		p.standIn(v.standIns)
 		p.leaveOutRepositories(p.hide(isMissing))
 	}
 	if p.tree.Root().Tombstones > 0 {

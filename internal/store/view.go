@@ -28,6 +28,7 @@ type view struct {
 	records int                              // entries and blocks in the segments, including those that are replaced
 
 	standIns standIns
+	withheld map[string]bool // paths
 	outcome
 	unfetched []string // of a removed writer: the paths whose versions the replica has never had
 }
@@ -127,6 +128,9 @@ func (r reader) view(ctx context.Context, h *format.Head, old *view) (*view, err
 	}
 	var err error
 	if v.standIns, err = r.standIns(ctx, h); err != nil {
+		return nil, err
+	}
+	if v.withheld, err = r.withheld(ctx, h); err != nil {
 		return nil, err
 	}
 	return v, nil

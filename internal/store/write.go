@@ -60,9 +60,11 @@ func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ err
 		return false, err
 	}
 	h, earlier := s.nextHead(root), s.nextStandIns(changed, s.withoutIgnored(lacking), finished)
-	news = c.addPacks(own.packs, s.offered()) || news || len(c.lists) > 0 || !earlier.equal(own.standIns)
+	withheld := s.nextWithheld(lacking)
+	news = news || !earlier.equal(own.standIns) || !maps.Equal(withheld, own.withheld)
+	news = c.addPacks(own.packs, s.offered()) || news || len(c.lists) > 0
 	if wrote = news || differs(h, own.head) || s.hasNewFinal() || s.mustReplace(); wrote {
-		if err := s.commit(ctx, h, c, earlier); err != nil {
+		if err := s.commit(ctx, h, c, earlier, withheld); err != nil {
 			return false, err
 		}
 	}
@@ -204,7 +206,7 @@ func (s *Store) hasDamagedSegment() bool {
 }
 
 // commit stores the segments of a change, and then the head.
-func (s *Store) commit(ctx context.Context, h *format.Head, c *change, earlier standIns) (err error) {
+func (s *Store) commit(ctx context.Context, h *format.Head, c *change, earlier standIns, withheld map[string]bool) (err error) {
 	if err := s.findKey(ctx); err != nil {
 		return err
 	}
@@ -212,6 +214,9 @@ func (s *Store) commit(ctx context.Context, h *format.Head, c *change, earlier s
 		return err
 	}
 	if h.StandIns, err = s.putStandIns(ctx, earlier); err != nil {
+		return err
+	}
+	if h.Withheld, err = s.putWithheld(ctx, withheld); err != nil {
 		return err
 	}
 	return s.putHead(ctx, h)

@@ -36,6 +36,7 @@ type Head struct {
 	Horizon  merkle.Vector
 	Segments []SegmentRef
 	StandIns []SegmentRef // the earlier versions of paths whose new ones are not completely uploaded
+	Withheld []SegmentRef // the paths that the writer ignores, and will not upload
 
 	Damaged []Name        // objects that the writer could not read; SealHead keeps the first MaxDamaged
 	Last    bool          // the writer has stopped using the store, and this head has only the members
@@ -61,10 +62,11 @@ func (h *Head) fields(c *wire.Codec) {
 	wire.Bool(c, 13, &h.Last)
 	wire.List(c, 14, &h.Final, maxKnown, func(hash *merkle.Hash, c *wire.Codec) { wire.Array(c, 1, hash[:]) })
 	wire.List(c, 15, &h.StandIns, MaxSegments, (*SegmentRef).fields)
+	wire.List(c, 16, &h.Withheld, MaxSegments, (*SegmentRef).fields)
 }
 
 // AllSegments returns every segment that a head names.
-func (h *Head) AllSegments() []SegmentRef { return slices.Concat(h.Segments, h.StandIns) }
+func (h *Head) AllSegments() []SegmentRef { return slices.Concat(h.Segments, h.StandIns, h.Withheld) }
 
 func knownFields(k *syncproto.Known, c *wire.Codec) {
 	wire.Array(c, 1, k.Node[:])
@@ -99,7 +101,7 @@ func (s *signedHead) signed() []byte { return append([]byte(headContext), s.head
 // SealHead signs a head with the key of its writer, and returns its object.
 func (k *Keys) SealHead(h *Head, private ed25519.PrivateKey) ([]byte, error) {
 	h.Writer = members.Key(private.Public().(ed25519.PublicKey))
-	if !h.namedForWriter() || max(len(h.Segments), len(h.StandIns)) > MaxSegments || len(h.Known) > maxKnown {
+	if !h.namedForWriter() || max(len(h.Segments), len(h.StandIns), len(h.Withheld)) > MaxSegments || len(h.Known) > maxKnown {
 		return nil, backend.Put.Failed(h.Name.String(), errors.New("the head has a wrong name, or is too large"))
 	}
 	own := *h
