@@ -131,11 +131,20 @@ func (s *Store) repack(ctx context.Context, needed map[merkle.Hash]bool) error {
 	if len(small)+len(sparse) > 1 {
 		sparse = append(sparse, small...)
 	}
+	defer s.reindex()
+	before := maps.Clone(s.local.loose)
 	copied, err := s.copyUsed(ctx, sparse, needed)
+	if errors.Is(err, backend.ErrFull) { // the unused packs can still go, and the next head needs the room of the copies
+		copied, err = nil, nil
+		for _, id := range slices.SortedFunc(maps.Keys(s.local.loose), compareIDs) {
+			if before[id] == nil {
+				err = cmp.Or(err, s.deletePack(ctx, s.local.loose[id]))
+			}
+		}
+	}
 	if err != nil {
 		return err
 	}
-	defer s.reindex()
 	for _, p := range append(unused, copied...) {
 		if err := s.local.noteLoose(p); err != nil {
 			return err
@@ -168,6 +177,13 @@ func (s *Store) copyUsed(ctx context.Context, packs []*pack, needed map[merkle.H
 	return copied, nil
 }
 
+// deletePack deletes one of this machine's packs. The caller updates the index.
+func (s *Store) deletePack(ctx context.Context, p *pack) error {
+	delete(s.withdrawn, p.name.ID)
+	s.local.dropLoose(p.name.ID) // first: if the answer is lost, the pack must not be offered again
+	return s.o.Backend.Delete(ctx, p.name.String())
+}
+
 // sweep writes a head without the withdrawn packs, and lists the heads. It then deletes each pack, or offers it again
 // if a tree needs a block that only this pack has.
 func (s *Store) sweep(ctx context.Context) error {
@@ -188,8 +204,7 @@ func (s *Store) sweep(ctx context.Context) error {
 			kept = true
 			continue
 		}
-		s.local.dropLoose(id) // first: if the answer is lost, the pack must not be offered again
-		if err := s.o.Backend.Delete(ctx, p.name.String()); err != nil {
+		if err := s.deletePack(ctx, p); err != nil {
 			return err
 		}
 	}

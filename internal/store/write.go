@@ -57,7 +57,7 @@ func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ err
 	c := &change{paths: changed, lists: make(map[merkle.Hash]merkle.BlockList)}
 	lacking, finished, err := s.supply(ctx, c, retry || s.unfinished)
 	if err != nil {
-		return false, err
+		return s.writeFailed(ctx, err, c.lists)
 	}
 	h, earlier := s.nextHead(root), s.nextStandIns(changed, s.withoutIgnored(lacking), finished)
 	withheld := s.nextWithheld(lacking)
@@ -65,7 +65,7 @@ func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ err
 	news = c.addPacks(own.packs, s.offered()) || news || len(c.lists) > 0
 	if wrote = news || differs(h, own.head) || s.hasNewFinal() || s.mustReplace(); wrote {
 		if err := s.commit(ctx, h, c, earlier, withheld); err != nil {
-			return false, err
+			return s.writeFailed(ctx, err, c.lists)
 		}
 	}
 	return wrote, s.noteStored(root.State, lacking, finished)

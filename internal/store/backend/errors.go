@@ -12,7 +12,7 @@ import (
 var (
 	ErrMissing  error = missing{}
 	ErrTooLarge       = errors.New("the object is larger than any that resonate writes")
-	ErrFull           = errors.New("the store is full: free some space there, or raise the quota")
+	ErrFull           = errors.New("the store is full: give it more space, or move the files that do not fit out of the folder; then run resonate sync")
 	ErrReadOnly       = errors.New("the store is read-only: check the permissions, and that it is not write-protected")
 	ErrDenied         = errors.New("the store refuses access: check the keys or the login, and their permissions")
 	ErrAway           = errors.New("the store cannot be reached: check its address, and the disk or the network")
