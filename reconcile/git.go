@@ -34,6 +34,10 @@ type Sender struct {
 	Author merkle.NodeID // of the version
 	Peer   merkle.NodeID
 	Seen   merkle.Vector // by the peer
+
+	// Earlier covers the changes that this node had before its session with the peer. Their authors may have lost them
+	// since, with a restored backup.
+	Earlier merkle.Vector
 }
 
 // Missed reports whether the announced version may have been made without the content of e, which is at another path.
@@ -43,7 +47,8 @@ func (s Sender) Missed(e *merkle.Entry) bool {
 		return false
 	}
 	origin := e.Version.Origin()
-	return origin.Node != s.Author && origin.Node != s.Peer && s.Seen.Of(origin.Node) < origin.Stamp
+	justMade := (origin.Node == s.Author || origin.Node == s.Peer) && origin.Stamp > s.Earlier.Of(origin.Node)
+	return !justMade && s.Seen.Of(origin.Node) < origin.Stamp
 }
 
 // IsGitData reports whether commits in a git repository may need the file at path. A conflict copy is not needed.

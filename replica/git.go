@@ -8,6 +8,7 @@ import (
 	"resonate/internal/gitrepo"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/syncproto"
 )
 
 // A gitHost is a replica as package gitsync needs it.
@@ -50,6 +51,20 @@ func (h gitHost) UndoHeld(deletes func(string) bool) {
 		h.r.reinstate(path)
 		h.r.loop.WakeIn(0)
 	}
+}
+
+// gitJoined tells package gitsync what a peer has at the start of a session. A store shows another head each time.
+func (r *Replica) gitJoined(p *peer, hello *syncproto.Hello) {
+	if r.sessions.IsStore(p.ID) {
+		return
+	}
+	var seen merkle.Vector
+	for _, k := range hello.Members {
+		if k.Node == p.ID {
+			seen = k.Seen
+		}
+	}
+	r.git.Joined(p.ID, seen, r.members[p.ID], hello.Highest)
 }
 
 // sender returns the peer that has announced a version first. ok is false if none has.

@@ -115,6 +115,7 @@ func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 			in.triesAtJoin = in.tries
 		}
 	}
+	r.gitJoined(p, hello)
 	r.inquiries.Joined(p.ID, r.querySender(p, hello))
 }
 

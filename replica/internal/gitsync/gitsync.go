@@ -67,6 +67,7 @@ type Guard struct {
 
 	origins merkle.Vector                   // of the files in the tree that name objects
 	shared  map[merkle.NodeID]merkle.Vector // see shared.go
+	earlier map[merkle.NodeID]merkle.Vector // origins, when the last session with a peer began
 }
 
 // A question is about the changes in a git directory that a sender has missed. Its answer is valid for one turn, in
@@ -84,6 +85,7 @@ func New(o Config) *Guard {
 		Indexes: Indexes{Folder: o.Folder}, o: o, tree: &o.Catalog.Tree,
 		indexes: make(map[string]bool), copies: make(map[string]bool), changed: make(map[string]bool),
 		answers: make(map[question]answer), shared: make(map[merkle.NodeID]merkle.Vector),
+		earlier: make(map[merkle.NodeID]merkle.Vector),
 	}
 }
 

@@ -34,8 +34,22 @@ func (g *Guard) sharedWith(peer merkle.NodeID) merkle.Vector {
 
 // complete adds what the sender is known to have to what it reports.
 func (g *Guard) complete(from reconcile.Sender) reconcile.Sender {
-	from.Seen = from.Seen.Join(g.sharedWith(from.Peer))
+	from.Seen, from.Earlier = from.Seen.Join(g.sharedWith(from.Peer)), g.earlier[from.Peer]
 	return from
+}
+
+// Joined notes that a session begins. The peer has now seen what is in seen, and was known to have seen before. highest
+// is the last stamp of this node that it knows.
+//
+// A peer that reports less than it had was restored from a backup, and what is stored about it no longer holds. Neither
+// highest nor its report of its own changes lags behind.
+func (g *Guard) Joined(peer merkle.NodeID, seen, before merkle.Vector, highest merkle.Stamp) {
+	g.earlier[peer] = g.origins
+	shared := g.sharedWith(peer)
+	wentBack := !seen.Covers(before) || seen.Of(peer) < shared.Of(peer) || highest < shared.Of(g.o.Folder.Marker.Node)
+	if wentBack && len(shared) > 0 {
+		g.setShared(peer, nil)
+	}
 }
 
 // NoteEqual notes that a peer has the same tree as this node.
@@ -43,8 +57,12 @@ func (g *Guard) NoteEqual(peer merkle.NodeID) {
 	if len(g.origins) == 0 || g.sharedWith(peer).Covers(g.origins) {
 		return
 	}
-	g.shared[peer] = g.shared[peer].Join(g.origins)
-	if err := writeState(sharedFile(g.o.Folder, peer), merkle.EncodeVector(g.shared[peer])); err != nil {
+	g.setShared(peer, g.shared[peer].Join(g.origins))
+}
+
+func (g *Guard) setShared(peer merkle.NodeID, v merkle.Vector) {
+	g.shared[peer] = v
+	if err := writeState(sharedFile(g.o.Folder, peer), merkle.EncodeVector(v)); err != nil {
 		g.o.Log.Debug("cannot store which git changes a peer has", "cause", err)
 	}
 }
