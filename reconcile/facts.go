@@ -204,6 +204,8 @@ type Place struct {
 	GitUnread bool // its effect on a git repository depends on files there that are still to be read
 	GitNeeds  bool // it deletes data of a git repository in which its sender has missed a change
 
+	OldDatabase string // it changes the journal of this database, which is held or may yet be; or ""
+
 	RulesNeeded bool // it deletes a rule file with its directory, which stays for the files that the rules ignore
 
 	Merges   bool // this node takes locks, and both sends and receives

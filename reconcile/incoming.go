@@ -57,6 +57,8 @@ func (f *Facts) receive() Step {
 		return do(DoDrop)
 	case t.Own && t.Followed && t.Lost && f.Node.Complete && f.Held == NotHeld && f.Place.OnDisk == 0:
 		return do(DoDelete) // no node has it any more, so only the next queued version is left
+	case f.Place.OldDatabase != "":
+		return waitAt(f.Place.OldDatabase)
 	case f.Place.GitUnread:
 		return waitUpTo(ForRepository, mergePollInterval)
 	case f.keepsSynced(), t.Sourceless && f.Held == NotHeld:

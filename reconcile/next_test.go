@@ -94,6 +94,7 @@ var factWords = map[string]func(*Facts){
 	"stale-link": func(f *Facts) { f.Place.StaleLink = true },
 	"copy-known": func(f *Facts) { f.Place.CopyKnown = true },
 	"replaced":   func(f *Facts) { f.Place.Replaced = true },
+	"olddb":      func(f *Facts) { f.Place.OldDatabase = "db" },
 	"twin":       func(f *Facts) { f.Place.Twin = "other" },
 	"content":    func(f *Facts) { f.Place.Content = true },
 	"no-dir":     func(f *Facts) { f.Place.DirReady = false },

@@ -69,6 +69,9 @@ func (r *Replica) dismissJournals(p *placer.Prepared) error {
 // dismissJournal moves a held file to the history, unless it has the synced content. The synced version comes later.
 func (r *Replica) dismissJournal(path string) error {
 	h, synced := r.at(path).held, r.tree.Get(path).Live()
+	if h.ofCopy() && h.attrs == nil && synced {
+		r.reinstate(path)
+	}
 	if h == nil || h.attrs == nil || h.attrs.Kind != merkle.File || synced && !r.holdsNew(h.change) {
 		return nil
 	}

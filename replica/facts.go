@@ -122,6 +122,9 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	if from, ok := in.sender(); ok {
 		p.GitUnread, p.GitNeeds = r.git.Examine(path, in.theirs, from)
 	}
+	if mine.Live() || in.theirs.Live() {
+		p.OldDatabase = r.awaitedDatabase(path)
+	}
 	p.RulesNeeded = r.needsRuleFile(in)
 	dir := dirOf(path)
 	p.MayLack, p.Shelved = r.mayLack(path, cmp.Or(plan.Entry, mine)), r.isShelved(path)

@@ -99,7 +99,7 @@ func (r *Replica) withhold(c *change) bool {
 	before := r.at(c.path).is(onHoldBefore)
 	verdict := rules.Judge(triage.Change{
 		Path: c.path, Attrs: c.attrs, Disk: c.disk, Blocks: c.blocks, Cause: c.cause, Scan: c.scan, Judged: c.judged,
-		HeldBefore: before, DirUnclear: r.at(dirOf(c.path)).held.ofCopy(),
+		HeldBefore: before, DirUnclear: r.at(dirOf(c.path)).held.ofCopy(), OldDatabase: r.heldDatabase(c.path) != nil,
 	})
 	if r.at(c.path).held.awaitsPeer() {
 		r.paths.setHeld(c.path, nil)
@@ -305,12 +305,19 @@ func (r *Replica) approve(paths []string) (n int, err error) {
 	if r.o.Mode == Receive {
 		return 0, errOnlyReceives
 	}
-	approved := make(map[*change]bool)
+	chosen := make(map[string]bool)
 	for path, h := range r.paths.holds() {
 		reverting := h.reinstated && h.kind != heldSuspect && len(paths) == 0
 		if selects(paths, path) && !reverting {
-			approved[r.release(path)] = true
+			chosen[path] = true
 		}
+	}
+	if err := r.chooseJournals(chosen); err != nil {
+		return 0, err
+	}
+	approved := make(map[*change]bool)
+	for path := range chosen {
+		approved[r.release(path)] = true
 	}
 	if len(approved) > 0 {
 		r.guard.Decided()

@@ -170,6 +170,7 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 func (r *Replica) pauseVersion(in *incoming, s reconcile.Step, now time.Time) {
 	switch {
 	case s.For == reconcile.ForPath:
+		r.undoLocalDatabase(in.path)
 		r.blocked(in, waitError{s.Path}, now)
 	case s.Delay > 0:
 		r.retryAt(in.path, now.Add(s.Delay), now)

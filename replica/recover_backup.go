@@ -69,8 +69,10 @@ func (g *backupGuard) look(now time.Time) {
 	}
 }
 
-// delays reports whether a change waits because a restore may have begun.
-func (g *backupGuard) delays(c *change) bool { return !c.judged && g.Delays(c.attrs, c.disk) }
+// delays reports whether a change waits because a restore may have begun, or its database may come from one.
+func (g *backupGuard) delays(c *change) bool {
+	return !c.judged && (g.Delays(c.attrs, c.disk) || g.r.isDatabaseUnjudged(c.path))
+}
 
 // take acts on a change that does not come from a user, or may not.
 func (g *backupGuard) take(c *change, verdict triage.Verdict) {
@@ -98,6 +100,7 @@ func (g *backupGuard) take(c *change, verdict triage.Verdict) {
 		} else if verdict == triage.Outdated {
 			r.dismiss(c.path)
 		}
+		r.holdJournals(c.path)
 	}
 	r.resume(c.path)
 }

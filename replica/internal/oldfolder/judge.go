@@ -35,6 +35,7 @@ type Difference struct {
 	Earlier   bool // Have was synced once: its content, or for other kinds than files its path. Only set for a guess
 	MayLack   bool // the node is lazy, and a file is missing from a directory that is still there
 	Obsolete  bool // Have is the journal of a database that has been updated on this disk since
+	Logged    bool // Have is a database whose synced journal is newer than the copy
 }
 
 // alike reports whether Have differs from the synced version in its metadata at most.
@@ -127,9 +128,9 @@ func judgeOldFolder(m index.Mismatch, d Difference) Verdict {
 		return Unclear
 	case guess:
 		older := fromCopy && have.MTime < synced.MTime
-		return choose(older && sure, older || d.Newer)
+		return choose(older && sure, older || d.Newer || d.Logged)
 	}
-	return choose(d.Newer && fromCopy, d.Newer || fromCopy)
+	return choose(d.Newer && fromCopy, d.Newer || fromCopy || d.Logged)
 }
 
 func choose(outdated, unclear bool) Verdict {

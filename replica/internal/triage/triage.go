@@ -44,6 +44,8 @@ type Change struct {
 	Judged     bool // the user has approved it, or it is known not to be part of a burst
 	HeldBefore bool // the last run held a change of the path
 	DirUnclear bool // its directory is held as Unclear or Outdated
+
+	OldDatabase bool // it is the journal of a database whose content is held as Unclear or Outdated
 }
 
 // Rules has what the verdicts depend on.
@@ -70,6 +72,8 @@ func (r *Rules) Judge(c Change) Verdict {
 	case restored == oldfolder.Forgotten:
 		return OldState
 	case restored == oldfolder.Unclear:
+		return Unclear
+	case c.OldDatabase && (reconcile.Destroys(synced, c.Attrs) || IsNewFile(synced, c.Attrs)):
 		return Unclear
 	}
 	holdsBursts := !r.ReceiveOnly && r.Burst != reconcile.Burst{}
@@ -125,6 +129,11 @@ func (r *Rules) afterBackup(c Change, synced *merkle.Entry) oldfolder.Verdict {
 // Replaces reports whether have replaces the synced version by another content or kind.
 func Replaces(synced *merkle.Entry, have *merkle.Attributes) bool {
 	return have != nil && synced.Live() && (have.Kind != synced.Kind || reconcile.Destroys(synced, have))
+}
+
+// IsNewFile reports whether have is a file whose content is not the synced one.
+func IsNewFile(synced *merkle.Entry, have *merkle.Attributes) bool {
+	return have != nil && have.Kind == merkle.File && (!synced.Live() || Replaces(synced, have))
 }
 
 // Files on disk belong to the user, even after a crash. The synced version replaces one only if it is crash debris, or
