@@ -4,11 +4,15 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"sync"
 
+	"resonate/audit"
 	"resonate/beneath"
 	"resonate/index"
 	"resonate/internal/gitrepo"
+	"resonate/internal/sqlitefile"
 	"resonate/merkle"
+	"resonate/replica/internal/journal"
 )
 
 // A backup without resonate's own files leaves the generation as it is. A sample of the user's files then shows what
@@ -19,6 +23,8 @@ const (
 	newestSize = 64      // how many of the newest files are compared too: a backup most likely predates those
 	manyCopied = 8       // so many files that were rewritten with their own content show a copy over a part of the folder
 	maxRead    = 1 << 20 // the size of the largest file that is read for that
+
+	maxDatabase = 64 << 20 // the size of the largest database or journal that is compared with its earlier versions
 )
 
 // A recorded is a synced file with its record.
@@ -71,6 +77,9 @@ func (s Start) compareFiles() index.Mismatch {
 		}
 		return suspect
 	case files.severalWentBack():
+		return suspect
+	case c.touched == c.present && !s.Unclean && files.hasEarlierDatabase():
+		suspect.Restored = index.Undated
 		return suspect
 	}
 	return index.Mismatch{}
@@ -154,7 +163,8 @@ func (s *sample) isRewrittenByGit(path string) bool {
 	return false
 }
 
-// severalWentBack reports whether more than one of the newest files now has another content with an earlier date.
+// severalWentBack reports whether more than one of the newest files now has another content with an earlier date. A
+// database with its journal counts as two.
 func (s *sample) severalWentBack() bool {
 	n := 0
 	for _, f := range s.newest {
@@ -164,10 +174,32 @@ func (s *sample) severalWentBack() bool {
 		}
 		backdated := info.MTime < f.MTime && info.CTime > f.CTime // a loss of power brings back the old ctime too
 		if backdated && (info.Inode == f.Inode || s.isNew(f, info)) && !s.hasSyncedContent(f, info) {
-			n++
+			if n++; s.isPaired(f.path) {
+				return true
+			}
 		}
 	}
 	return n > 1
+}
+
+// isPaired reports whether the disk has a database with a journal, and path is one of the two.
+func (s *sample) isPaired(path string) bool {
+	isFile := func(path string) bool { return s.Folder.DiskAt(path).Kind == merkle.File }
+	database := sqlitefile.DatabaseOf(path)
+	return isFile(database) && slices.ContainsFunc(sqlitefile.Journals(database), isFile)
+}
+
+// hasEarlierDatabase reports whether a database with a journal, or that journal, has a content that was synced before
+// the current one. SQLite's counters and salts keep it from writing the same bytes again.
+func (s *sample) hasEarlierDatabase() bool {
+	earlier := sync.OnceValue(func() *earlierVersions { return readEarlier(journal.Dir(s.Folder.State)) })
+	return slices.ContainsFunc(s.newest, func(f recorded) bool {
+		if size := s.Folder.DiskAt(f.path).Size; size == 0 || size > maxDatabase || !s.isPaired(f.path) {
+			return false
+		}
+		content, _, err := s.Folder.ContentOf(f.path, nil)
+		return err == nil && content != s.Tree.Get(f.path).Content && earlier().contents[audit.ContentHash(content[:])]
+	})
 }
 
 // isNew reports whether a file was created since it was recorded. Inode numbers are reused, so the time of birth
