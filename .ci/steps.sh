@@ -10,7 +10,8 @@ readonly AT_LEVEL=-ldflags=-X=resonate/internal/level.name=
 
 work=$(mktemp -d)
 trap 'jobs -p | xargs -r kill 2>/dev/null || true; rm -rf "$work"' EXIT
-PATH=$work/bin:$PATH:/usr/sbin:/sbin
+tools=${XDG_CACHE_HOME:-$HOME/.cache}/resonate/bin # go install links a tool only if it has changed
+PATH=$tools:$PATH:/usr/sbin:/sbin
 failed=()
 
 # step NAME COMMAND...: runs a command under a heading, and notes how long it took and whether it failed.
@@ -31,6 +32,7 @@ step() {
 in_idle_time() {
 	(
 		chrt --idle --pid 0 "$BASHPID"
+		export GOGC=400 # the compiler and the linters trade memory for time
 		failed=()
 		"$1"
 		[ ${#failed[@]} = 0 ] || printf '%s\n' "${failed[@]}" >&3
@@ -86,8 +88,8 @@ install_tools() {
 		"${sudo[@]}" apt-get update -q && "${sudo[@]}" apt-get install -q -y --no-install-recommends "${packages[@]}" || return
 	fi
 	go version &&
-		GOBIN=$work/bin go install honnef.co/go/tools/cmd/staticcheck@v0.8.2 &&
-		GOBIN=$work/bin go install gotest.tools/gotestsum@v1.13.0
+		GOBIN=$tools go install honnef.co/go/tools/cmd/staticcheck@v0.8.2 &&
+		GOBIN=$tools go install gotest.tools/gotestsum@v1.13.0
 }
 
 # report COMMAND...: runs a command that ends in a "go test", and prints a line for each package and the output of each
