@@ -238,7 +238,7 @@ var imports = map[string][]string{
 		"beneath", "folder", "internal/sleep", "locking", "merkle", "replica/internal/loop", "replica/internal/temps",
 		"replica/internal/catalog", "internal/sqlitefile",
 	},
-	"internal/sqlitefile": nil,
+	"internal/sqlitefile": {"beneath"},
 	"replica/internal/shelf": {
 		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/temps",
 	},

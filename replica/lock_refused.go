@@ -5,6 +5,7 @@ import (
 
 	"resonate/audit"
 	"resonate/folder"
+	"resonate/internal/sqlitefile"
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -73,6 +74,10 @@ func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 		return true
 	}
 	r.leaveToUser(c.path)
+	if h.ofCopy() && sqlitefile.IsJournal(c.path) { // it has to hold back the database that will be written from it
+		r.holdChange(c, heldCopy, h.since)
+		return true
+	}
 	if h.attrs == nil || h.debris || h.ofCopy() {
 		r.dropDisk(c.path)
 	}

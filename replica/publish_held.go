@@ -99,7 +99,7 @@ func (r *Replica) withhold(c *change) bool {
 	before := r.at(c.path).is(onHoldBefore)
 	verdict := rules.Judge(triage.Change{
 		Path: c.path, Attrs: c.attrs, Disk: c.disk, Blocks: c.blocks, Cause: c.cause, Scan: c.scan, Judged: c.judged,
-		HeldBefore: before, DirUnclear: r.at(dirOf(c.path)).held.ofCopy(), OldDatabase: r.heldDatabase(c.path) != nil,
+		HeldBefore: before, DirUnclear: r.at(dirOf(c.path)).held.ofCopy(), Derived: r.backups.isDerived(c),
 	})
 	if r.at(c.path).held.awaitsPeer() {
 		r.paths.setHeld(c.path, nil)

@@ -3,10 +3,13 @@ package replica
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"resonate/control"
 	"resonate/index"
+	"resonate/internal/gitrepo"
+	"resonate/internal/sqlitefile"
 	"resonate/reconcile"
 	"resonate/replica/internal/oldfolder"
 	"resonate/replica/internal/triage"
@@ -72,6 +75,24 @@ func (g *backupGuard) look(now time.Time) {
 // delays reports whether a change waits because a restore may have begun, or its database may come from one.
 func (g *backupGuard) delays(c *change) bool {
 	return !c.judged && (g.Delays(c.attrs, c.disk) || g.r.isDatabaseUnjudged(c.path))
+}
+
+// isDerived reports whether a program has based a change on another file that is still an old copy. SQLite writes a
+// database and its journal from each other, and git deletes what its refs do not need.
+func (g *backupGuard) isDerived(c *change) bool {
+	r := g.r
+	if g.Mismatch.Kind == 0 {
+		return false
+	}
+	isOld := func(path string) bool {
+		h, synced := r.at(path).held, r.tree.Get(path)
+		return h.ofCopy() && synced.Live() && (h.attrs == nil || triage.Replaces(synced, h.attrs))
+	}
+	if f, ok := gitrepo.Locate(c.path); ok && c.attrs == nil && !c.judged {
+		inside := f.Dir + "/"
+		return r.paths.any(onHold, func(path string) bool { return strings.HasPrefix(path, inside) && isOld(path) })
+	}
+	return r.heldDatabase(c.path) != nil || slices.ContainsFunc(sqlitefile.Journals(c.path), isOld)
 }
 
 // take acts on a change that does not come from a user, or may not.

@@ -5,10 +5,17 @@ package sqlitefile
 import (
 	"io"
 	"strings"
+
+	"resonate/beneath"
 )
 
 // IsDatabase reports whether a file begins like an SQLite database.
-func IsDatabase(file io.Reader) bool {
+func IsDatabase(root *beneath.Root, path string) bool {
+	file, err := root.OpenFile(path)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
 	const magic = "SQLite format 3\x00"
 	head, _ := io.ReadAll(io.LimitReader(file, int64(len(magic))))
 	return string(head) == magic

@@ -24,6 +24,7 @@ func (g *Guard) Difference(path string, have *merkle.Attributes, disk index.Disk
 		}
 		d.Earlier = IsGuess(g.Mismatch) && !d.alike() && g.wasSynced(path, have)
 		d.Obsolete = have.Kind == merkle.File && sqlitefile.IsJournal(path) && g.isUpdated(sqlitefile.DatabaseOf(path), have.MTime)
+		d.Database = IsGuess(g.Mismatch) && have.Kind == merkle.File && sqlitefile.IsDatabase(g.Folder.Root, path)
 		d.Logged = slices.ContainsFunc(sqlitefile.Journals(path), g.newer)
 	} else if g.Lazy && synced.Live() && synced.Kind == merkle.File {
 		dir, _ := merkle.SplitPath(path)

@@ -36,6 +36,7 @@ type Difference struct {
 	MayLack   bool // the node is lazy, and a file is missing from a directory that is still there
 	Obsolete  bool // Have is the journal of a database that has been updated on this disk since
 	Logged    bool // Have is a database whose synced journal is newer than the copy
+	Database  bool // Have is an SQLite database, to which a mere reader gives a new date and content. Only set for a guess
 }
 
 // alike reports whether Have differs from the synced version in its metadata at most.
@@ -103,7 +104,7 @@ func judgeGuess(m index.Mismatch, d Difference) Verdict {
 	case d.alike():
 		return Edit
 	case d.Synced.Live():
-		return choose(false, d.older() || undated && d.Earlier)
+		return choose(false, d.older() || undated && d.Earlier || d.Database)
 	}
 	cameBack := d.Earlier && d.Created && (undated || d.Disk.MTime < m.AsOf)
 	return choose(false, cameBack || d.InUnclear)

@@ -82,7 +82,7 @@ func (un *Undoer) save(ctx context.Context, s locking.Scope, dir string) error {
 	if err := un.root.MkdirAll("before.mkdir", dir, 0o700); err != nil {
 		return err
 	}
-	saved := savedScope{Kind: s.Kind, Path: []byte(s.Path), Database: un.isDatabase(s.Path)}
+	saved := savedScope{Kind: s.Kind, Path: []byte(s.Path), Database: sqlitefile.IsDatabase(un.root, s.Path)}
 	for _, part := range saved.parts() {
 		if err := v.addTree(part.Path); err != nil {
 			return err
@@ -100,16 +100,6 @@ func (un *Undoer) save(ctx context.Context, s locking.Scope, dir string) error {
 		return err
 	}
 	return un.root.SyncTree(dir)
-}
-
-// isDatabase reports whether p is an SQLite file.
-func (un *Undoer) isDatabase(p string) bool {
-	f, err := un.root.OpenFile(p)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	return sqlitefile.IsDatabase(f)
 }
 
 // checkLinks fails if a file has a hard link outside the scope, through which peers would see the command's writes.

@@ -45,7 +45,7 @@ type Change struct {
 	HeldBefore bool // the last run held a change of the path
 	DirUnclear bool // its directory is held as Unclear or Outdated
 
-	OldDatabase bool // it is the journal of a database whose content is held as Unclear or Outdated
+	Derived bool // a program has based it on another file, whose content is held as Unclear or Outdated
 }
 
 // Rules has what the verdicts depend on.
@@ -73,7 +73,7 @@ func (r *Rules) Judge(c Change) Verdict {
 		return OldState
 	case restored == oldfolder.Unclear:
 		return Unclear
-	case c.OldDatabase && (reconcile.Destroys(synced, c.Attrs) || IsNewFile(synced, c.Attrs)):
+	case c.Derived && (c.Attrs == nil && synced.Live() || reconcile.Destroys(synced, c.Attrs) || IsNewFile(synced, c.Attrs)):
 		return Unclear
 	}
 	holdsBursts := !r.ReceiveOnly && r.Burst != reconcile.Burst{}
