@@ -27,17 +27,22 @@ step() {
 	fi
 }
 
-# in_idle_time FUNCTION: takes the steps of a function in the background. They get only the processor time that other
-# steps leave, so they delay no timers, and must have none themselves. finish waits for them, and prints their output.
-in_idle_time() {
+# start_steps FUNCTION: takes the steps of a function in the background.
+declare -A started
+start_steps() {
 	(
-		chrt --idle --pid 0 "$BASHPID"
-		export GOGC=400 # the compiler and the linters trade memory for time
 		failed=()
 		"$1"
 		[ ${#failed[@]} = 0 ] || printf '%s\n' "${failed[@]}" >&3
-	) >"$work/idle.log" 2>&1 3>"$work/idle.failed" &
-	idle=$!
+	) >"$work/$1.log" 2>&1 3>"$work/$1.failed" &
+	started[$1]=$!
+}
+
+# await_steps FUNCTION: waits for those steps, prints their output, and notes those that have failed.
+await_steps() {
+	wait "${started[$1]}" || failed+=("$1")
+	cat "$work/$1.log"
+	mapfile -t -O ${#failed[@]} failed <"$work/$1.failed"
 }
 
 # failed_tests prints each test that failed, with the last of its messages. The end of a long log is all that some show.
@@ -53,11 +58,6 @@ failed_tests() {
 
 # finish prints the 20 slowest tests and what failed, and exits.
 finish() {
-	if [ -n "${idle:-}" ]; then
-		wait "$idle" || failed+=('the steps in idle time')
-		cat "$work/idle.log"
-		mapfile -t -O ${#failed[@]} failed <"$work/idle.failed"
-	fi
 	if compgen -G "$work/tests.*" >/dev/null; then
 		printf '\n=== the 20 slowest tests\n'
 		sed -nE 's/.*"Package":"([^"]*)","Test":"([^"/]*)","Elapsed":([0-9.]+).*/\3 \1 \2/p' "$work"/tests.* | sort -rn |

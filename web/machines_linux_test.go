@@ -85,7 +85,7 @@ func must(t *testing.T, err error) {
 func build(t *testing.T) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "resonate")
-	if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", program, "../cmd/resonate").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-w", "-o", program, "../cmd/resonate").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	return program

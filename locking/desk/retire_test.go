@@ -259,6 +259,8 @@ func TestRemovalsKeepLocks(t *testing.T) {
 
 func TestRemovalsInManyOrders(t *testing.T) {
 	level.E2E(t)
+	t.Setenv("TMPDIR", "") // in simulated time a real disk shows nothing, and takes a minute
+	level.InMemory()
 	for size, nth := range map[int]int{3: 1, 4: 5, 5: 37} {
 		runRemovals(t, size, nth)
 	}
