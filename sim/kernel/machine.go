@@ -22,7 +22,7 @@ var procFiles = map[string]func(*Disk) string{
 	"/proc/sys/kernel/random/boot_id":         func(d *Disk) string { return d.boot },
 	"/proc/sys/fs/inotify/max_user_watches":   func(d *Disk) string { return strconv.Itoa(d.options.MaxWatches) },
 	"/proc/sys/fs/inotify/max_queued_events":  func(d *Disk) string { return strconv.Itoa(d.options.MaxEvents) },
-	"/proc/sys/fs/inotify/max_user_instances": func(*Disk) string { return "128" },
+	"/proc/sys/fs/inotify/max_user_instances": func(*Disk) string { return "8192" }, // package watcher counts those of all machines together
 }
 
 // openText opens an unnamed file that contains one line.
