@@ -5,13 +5,11 @@ package sqlitefile
 import (
 	"io"
 	"strings"
-
-	"resonate/beneath"
 )
 
 // IsDatabase reports whether a file begins like an SQLite database.
-func IsDatabase(root *beneath.Root, path string) bool {
-	file, err := root.OpenFile(path)
+func IsDatabase[F io.ReadCloser](open func(path string) (F, error), path string) bool {
+	file, err := open(path)
 	if err != nil {
 		return false
 	}

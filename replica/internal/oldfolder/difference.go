@@ -17,6 +17,7 @@ func (g *Guard) Difference(path string, have *merkle.Attributes, disk index.Disk
 	synced := g.Catalog.Tree.Get(path)
 	d := Difference{Synced: synced, Have: have, Disk: disk, Newer: g.newer(path)}
 	d.Own = synced != nil && synced.Version.Author == g.Folder.Marker.Node
+	d.ByGit = IsGuess(g.Mismatch) && g.supersedesInGit(path)
 	if have != nil {
 		d.Created = g.isCreated(path, disk)
 		if f, _ := gitrepo.Locate(path); f.Role == gitrepo.Ref && have.Kind == merkle.File {
@@ -24,13 +25,21 @@ func (g *Guard) Difference(path string, have *merkle.Attributes, disk index.Disk
 		}
 		d.Earlier = IsGuess(g.Mismatch) && !d.alike() && g.wasSynced(path, have)
 		d.Obsolete = have.Kind == merkle.File && sqlitefile.IsJournal(path) && g.isUpdated(sqlitefile.DatabaseOf(path), have.MTime)
-		d.Database = IsGuess(g.Mismatch) && have.Kind == merkle.File && sqlitefile.IsDatabase(g.Folder.Root, path)
+		d.Database = IsGuess(g.Mismatch) && have.Kind == merkle.File && sqlitefile.IsDatabase(g.Folder.Root.OpenFile, path)
 		d.Logged = slices.ContainsFunc(sqlitefile.Journals(path), g.newer)
 	} else if g.Lazy && synced.Live() && synced.Kind == merkle.File {
 		dir, _ := merkle.SplitPath(path)
 		d.MayLack = dir == "" || g.Folder.DiskAt(dir).Kind == merkle.Dir
 	}
 	return d
+}
+
+// supersedesInGit reports whether a change at path replaces something that a git repository has synced. A new loose ref
+// does that to a packed one.
+func (g *Guard) supersedesInGit(path string) bool {
+	f, inGitDir := gitrepo.Locate(path)
+	isSynced := func(path string) bool { return g.Catalog.Tree.Get(path).Live() }
+	return inGitDir && (isSynced(path) || f.Role == gitrepo.Ref && isSynced(merkle.Join(f.Dir, gitrepo.PackedRefsName)))
 }
 
 // isUpdated reports whether the disk has the synced version of a file, and that is newer than both the copy and mtime.

@@ -37,6 +37,7 @@ type Difference struct {
 	Obsolete  bool // Have is the journal of a database that has been updated on this disk since
 	Logged    bool // Have is a database whose synced journal is newer than the copy
 	Database  bool // Have is an SQLite database, to which a mere reader gives a new date and content. Only set for a guess
+	ByGit     bool // it replaces data of a repository, and git may have derived it from old refs. Only set for a guess
 }
 
 // alike reports whether Have differs from the synced version in its metadata at most.
@@ -99,10 +100,12 @@ func judgeOldState(m index.Mismatch, d Difference) Verdict {
 func judgeGuess(m index.Mismatch, d Difference) Verdict {
 	undated := m.Restored == index.Undated
 	switch {
-	case d.Have == nil:
-		return choose(false, m.Kind == index.Recreated)
 	case d.alike():
 		return Edit
+	case d.ByGit:
+		return Unclear
+	case d.Have == nil:
+		return choose(false, m.Kind == index.Recreated)
 	case d.Synced.Live():
 		return choose(false, d.older() || undated && d.Earlier || d.Database)
 	}

@@ -82,7 +82,7 @@ func (un *Undoer) save(ctx context.Context, s locking.Scope, dir string) error {
 	if err := un.root.MkdirAll("before.mkdir", dir, 0o700); err != nil {
 		return err
 	}
-	saved := savedScope{Kind: s.Kind, Path: []byte(s.Path), Database: sqlitefile.IsDatabase(un.root, s.Path)}
+	saved := savedScope{Kind: s.Kind, Path: []byte(s.Path), Database: sqlitefile.IsDatabase(un.root.OpenFile, s.Path)}
 	for _, part := range saved.parts() {
 		if err := v.addTree(part.Path); err != nil {
 			return err
