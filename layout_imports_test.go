@@ -238,7 +238,7 @@ var imports = map[string][]string{
 		"beneath", "folder", "internal/sleep", "locking", "merkle", "replica/internal/loop", "replica/internal/temps",
 		"replica/internal/catalog", "internal/sqlitefile",
 	},
-	"internal/sqlitefile": {"beneath"},
+	"internal/sqlitefile": nil,
 	"replica/internal/shelf": {
 		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/temps",
 	},
@@ -305,7 +305,7 @@ var imports = map[string][]string{
 	"beneath":           {"internal/macattr", "internal/winfs"},
 	"fusefs":            {"beneath", "fusefs/internal/shown", "internal/idle", "internal/sleep", "internal/listorder"},
 	"fusefs/foldtest":   nil, // for tests alone: no other package may import it
-	"ignore":            nil,
+	"ignore":            {"internal/sqlitefile"},
 	"chores":            nil,
 	"control":           {"chores", "control/internal/portfile", "durable"},
 	"desktop":           {"chores", "control", "internal/sleep"},

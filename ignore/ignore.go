@@ -1,10 +1,10 @@
 // Package ignore decides which paths of a folder are not synced, by patterns in the syntax of gitignore(5). The
 // patterns come from rule files in any directory, and from a machine-local list with the lowest priority.
 //
-// It matches git exactly, quirks included: the tests compare both the verdict and the deciding line with git
-// check-ignore. Each pattern is compiled once into a list of steps, and matching takes at most time proportional to the
-// pattern's length times the path's. A file with many rules is indexed, so that only a few are tried for a path. The
-// package is pure: the caller reads the files.
+// It matches as git does, quirks included, except for the journals of databases: see Matcher.Match. The tests compare
+// both the verdict and the deciding line with git check-ignore. Each pattern is compiled once into a list of steps, and
+// matching takes at most time proportional to the pattern's length times the path's. A file with many rules is indexed,
+// so that only a few are tried for a path. The package is pure: the caller reads the files.
 package ignore
 
 import (

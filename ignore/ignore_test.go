@@ -47,6 +47,12 @@ func TestMatch(t *testing.T) {
 		{"rules in an ignored directory do not", files{"/": "a/", "/a": "!x"}, "a/x", true, ".resonateignore:1:a/"},
 		{"a rule file may be ignored", files{"/": ".*"}, ".resonateignore", true, ".resonateignore:1:.*"},
 		{"comments, blank lines and ends of lines", files{"/": "\xef\xbb\xbf# x\r\n\r\n\\#x\r\nz  "}, "z", true, ".resonateignore:4:z"},
+		{"a log goes with its database", files{"/": "*.db"}, "a/x.db-wal", true, ".resonateignore:1:*.db"},
+		{"so does a journal", files{"own": "/a/Cookies"}, "a/Cookies-journal", true, "own:1:/a/Cookies"},
+		{"unless a rule includes it", files{"/": "!x-journal\nx"}, "x-journal", false, ".resonateignore:1:!x-journal"},
+		{"a directory is no journal", files{"/": "x"}, "x-journal/", false, "::"},
+		{"a directory is no database", files{"/": "x/"}, "x-journal", false, "::"},
+		{"the log of an included database", files{"/": "*.db\n!x.db"}, "x.db-wal", false, "::"},
 		{"an escaped space", files{"/": "x\\ "}, "x ", true, ".resonateignore:1:x\\ "},
 	}
 	for _, row := range rows {

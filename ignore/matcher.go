@@ -3,6 +3,8 @@ package ignore
 import (
 	"slices"
 	"strings"
+
+	"resonate/internal/sqlitefile"
 )
 
 // A Matcher holds the rules of a folder. It loads a directory's rules when a path in it is first matched, and never for
@@ -63,6 +65,9 @@ func (m *Matcher) Forget(dir string) {
 
 // Match reports whether a path is ignored, and returns the deciding rule: the path's own, or that of its topmost
 // ignored ancestor. A negated rule means that the path is not ignored. The zero Rule means that none matches.
+//
+// Unlike in git, a file that no rule matches is ignored if it is named like the journal of an ignored SQLite database.
+// Synced alone, it would reveal the database's content, and corrupt the version that a peer has.
 func (m *Matcher) Match(path string, isDir bool) (by Rule, ignored bool) {
 	dir, name := split(path)
 	d := m.at(dir)
@@ -71,6 +76,11 @@ func (m *Matcher) Match(path string, isDir bool) (by Rule, ignored bool) {
 	}
 	if r := m.decides(d, path, name, isDir); r != nil {
 		return *r, !r.Negated
+	}
+	if database := sqlitefile.DatabaseOf(name); !isDir && database != name && database != "" {
+		if r := m.decides(d, sqlitefile.DatabaseOf(path), database, false); r != nil && !r.Negated {
+			return *r, true
+		}
 	}
 	return Rule{}, false
 }

@@ -55,3 +55,14 @@ func TestWithheldFileHoldsBackOnlyTheIgnoredFilesOfItsGroup(t *testing.T) {
 	b.has(append(before, "r/.git/description=text")...)
 	b.reports("")
 }
+
+func TestLogOfAWithheldDatabaseStaysBehind(t *testing.T) {
+	w := newWorld(t)
+	a, b := w.join("a", "db=old", "db-wal=log"), w.join("b")
+	a.write("db=new", "db-wal=later")
+	a.ignore("db")
+	a.sync()
+	b.sync()
+	b.has("db=old", "db-wal=log")
+	b.reports("")
+}
