@@ -99,8 +99,9 @@ func (s *Store) withoutIgnored(paths []string) []string {
 // notUploaded is the problem of the files in s.due.
 func (s *Store) notUploaded() Problem {
 	return Problem{
-		"cannot upload " + someFiles(len(s.due), s.due[0]) + ": the synced content is changing, held or not selected here",
-		"wait, or use the store on a machine that has the content",
+		"cannot upload " + someFiles(len(s.due), s.due[0]) + " because the synced content is changing, held, " +
+			"not selected or deleted here",
+		"wait, or use the store on a machine that has the content; if none has, create a file of that name and delete it",
 	}
 }
 
