@@ -441,7 +441,6 @@ func swap(t testing.TB, n *node) {
 // TestHostileMember has a member say what it likes, while a user swaps a directory and a link that leads out. No other
 // test runs meanwhile: how much memory is in use is looked at, too.
 func TestHostileMember(t *testing.T) {
-	t.Parallel()
 	rounds := 4
 	if testing.Short() {
 		rounds = 1
