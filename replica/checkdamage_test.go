@@ -54,7 +54,7 @@ func (n *node) check(o control.CheckOptions) (found []string, sum control.CheckS
 	if n.cancel != nil {
 		err = n.replica().Check(n.t.Context(), o, report)
 	} else {
-		err = CheckAlone(n.t.Context(), n.o, o, report)
+		err = n.onceReleased(func() error { return CheckAlone(n.t.Context(), n.o, o, report) })
 	}
 	if err != nil {
 		n.t.Fatalf("check of %s: %v", n.name, err)

@@ -65,12 +65,14 @@ func TestMarksAfterAKill(t *testing.T) {
 	settled(t, a)
 	a.kill()
 	a.hasModes("still marked", marked)
-	err := CheckAlone(t.Context(), Options{Dir: a.o.Dir, StateHome: a.o.StateHome, Log: a.o.Log}, control.CheckOptions{Read: true}, func(rep control.CheckReport) error {
+	o := Options{Dir: a.o.Dir, StateHome: a.o.StateHome, Log: a.o.Log}
+	report := func(rep control.CheckReport) error {
 		if rep.Difference != nil {
 			t.Errorf("found: %+v", rep.Difference)
 		}
 		return nil
-	})
+	}
+	err := a.onceReleased(func() error { return CheckAlone(t.Context(), o, control.CheckOptions{Read: true}, report) })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -112,16 +112,22 @@ func startNode(t testing.TB, name string, tr tree) *node {
 // start opens and runs the replica.
 func (n *node) start() {
 	n.t.Helper()
-	eventually(n.t, "the folder is given back", func() string { // a run that had to end may not have waited for the disk
-		err := n.tryStart()
-		if err != nil && strings.Contains(err.Error(), "in use by another resonate") {
+	if err := n.onceReleased(n.tryStart); err != nil {
+		n.t.Fatalf("open %s: %v", n.name, err)
+	}
+}
+
+// onceReleased calls open until the folder is not in use. A run that had to end may not have waited for the disk, and a
+// child that another test is starting has the folder's lock until it executes its program.
+func (n *node) onceReleased(open func() error) (err error) {
+	n.t.Helper()
+	eventually(n.t, "the folder is released", func() string {
+		if err = open(); err != nil && strings.Contains(err.Error(), folder.ErrInUse.Error()) {
 			return err.Error()
-		}
-		if err != nil {
-			n.t.Fatalf("open %s: %v", n.name, err)
 		}
 		return ""
 	})
+	return err
 }
 
 func (n *node) tryStart() error {
