@@ -104,15 +104,21 @@ under_wine() {
 	report .ci/with-wine sh -c 'GOOS=windows exec go test -trimpath -vet=off -short -exec "$RESONATE_TEST_WINE" "$@"' - "$@"
 }
 
-# level LEVEL: runs the tests that are marked as e2e or soak, and no others. Their files are on a disk: see InMemory in
-# internal/level. The daemons of cmd/resonate fill the processors and would stall other tests, so it runs alone.
-# The slow packages are late in the alphabet. They start first, so that none runs alone at the end.
+# marked LEVEL PACKAGE...: runs the tests of some packages that are marked as e2e or soak, and no others. Their files are
+# on a disk: see InMemory in internal/level.
+marked() {
+	local names
+	names=$(.ci/levels "$1" | cut -d' ' -f2 | paste -sd'|') || return
+	TMPDIR=${TMPDIR:-/tmp} report go test -vet=off "$AT_LEVEL$1" -timeout 60m -run "^($names)\$" "${@:2}"
+}
+
+# level LEVEL [PACKAGE]: runs the marked tests of all packages, except one. The daemons of cmd/resonate fill the processors
+# and would stall other tests, so it runs alone. The slow packages are late in the alphabet. They start first, so that
+# none runs alone at the end.
 level() {
-	local list names packages code=0
-	list=$(.ci/levels "$1") || return
-	names=$(cut -d' ' -f2 <<<"$list" | paste -sd'|')
-	for packages in ./cmd/resonate "$(cut -d' ' -f1 <<<"$list" | sort -ru | grep -vx ./cmd/resonate)"; do
-		TMPDIR=${TMPDIR:-/tmp} report go test -vet=off "$AT_LEVEL$1" -timeout 60m -run "^($names)\$" $packages || code=1
-	done
+	local others code=0
+	others=$(.ci/levels "$1" | cut -d' ' -f1 | sort -ru | grep -vxF -e ./cmd/resonate -e "${2:-}") || return
+	marked "$1" ./cmd/resonate || code=1
+	marked "$1" $others || code=1
 	return "$code"
 }
