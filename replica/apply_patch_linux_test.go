@@ -239,13 +239,28 @@ func TestPatchAfterARestart(t *testing.T) {
 	p.wantKept(p.earlier())
 }
 
+// writeDuringAPatch returns a pair in which the user of b has written when the patch of an edit of a reached a label. If
+// the kernel refuses the lease on the spare, b copies the file and may not reach the label, so a new pair is made.
+func writeDuringAPatch(t *testing.T, label beneath.Label) *patchPair {
+	for range 3 {
+		p := newPatchPair(t)
+		before := p.b.entry("f").Content
+		reached := p.b.once(label, func() { p.writeAt(p.b, 5<<20, "of b") })
+		p.writeAt(p.a, 3<<20, "of a")
+		until(t, "the edit arrives", func() bool { return reached() || p.b.entry("f").Content != before })
+		if reached() {
+			return p
+		}
+	}
+	t.Fatalf("no patch has reached %s", label)
+	return nil
+}
+
 // TestUserMeetsAPatch writes to the file while the patch is made, and in the instant of its swap.
 func TestUserMeetsAPatch(t *testing.T) {
 	level.E2E(t)
 	for _, label := range []beneath.Label{"patch.write", "apply.swap"} {
-		p := newPatchPair(t)
-		p.b.once(label, func() { p.writeAt(p.b, 5<<20, "of b") })
-		p.writeAt(p.a, 3<<20, "of a")
+		p := writeDuringAPatch(t, label)
 		until(t, "a conflict copy", func() bool { // without opening f: a patch that has a reader is not undone
 			copies, _ := filepath.Glob(p.b.path("f.conflict-*"))
 			return len(copies) == 1
