@@ -239,8 +239,8 @@ func TestPatchAfterARestart(t *testing.T) {
 	p.wantKept(p.earlier())
 }
 
-// writeDuringAPatch returns a pair in which the user of b has written when the patch of an edit of a reached a label. If
-// the kernel refuses the lease on the spare, b copies the file and may not reach the label, so a new pair is made.
+// writeDuringAPatch returns a pair in which the user of b has written when the patch of an edit of a reached a label.
+// If the kernel refuses the lease on the spare, b copies the file and may not reach the label, so a new pair is made.
 func writeDuringAPatch(t *testing.T, label beneath.Label) *patchPair {
 	for range 3 {
 		p := newPatchPair(t)
