@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -176,6 +177,24 @@ func TestExactNamesWhileADirectoryFills(t *testing.T) {
 	}
 	if n := r.spelled.listings.Load(); n > 2 {
 		t.Errorf("%d listings for %d files, want at most 2", n, files)
+	}
+}
+
+// After a disk is pulled, the kernel still answers lookups from its cache, also for a name that has another spelling.
+func TestExactNamesWithoutAListing(t *testing.T) {
+	level.E2E(t)
+	for failAt := 1; failAt <= 3; failAt++ {
+		dir, r := folding(t, foldtest.Options{})
+		must(t, os.Mkdir(dir+"/New", 0o755))
+		open, calls := r.spelled.open, 0
+		r.spelled.open = func(root int, path string, flags int, perm uint32) (int, error) {
+			if calls++; calls >= failAt {
+				return -1, syscall.ENOTCONN
+			}
+			return open(root, path, flags, perm)
+		}
+		_, err := r.Lstat("new")
+		wantError(t, fmt.Sprint("Lstat, if the disk fails at step ", failAt), err, syscall.ENOTCONN)
 	}
 }
 

@@ -67,7 +67,7 @@ func (r *Root) checkSpelling(path string) error {
 		end += 1 + len(name)
 		there, err := r.listed(dir, name)
 		if err != nil {
-			return nil // the caller's own operation will hit and report the same error
+			return ignoring(unix.ENOENT, err)
 		}
 		if !there {
 			return r.findSpelling(dir, path[:end], name)
@@ -135,25 +135,25 @@ func (r *Root) list(fd int, dir string, info Info, name string) (bool, error) {
 }
 
 // findSpelling handles a name that its directory does not list. If a lookup finds a file anyway, it returns an
-// OtherSpelling with that file's real name, and otherwise nil.
+// OtherSpelling with that file's real name.
 func (r *Root) findSpelling(dir, path, name string) error {
 	fd, err := r.spelled.open(r.fd, dir, dirFlags, 0)
 	if err != nil {
-		return nil
+		return ignoring(unix.ENOENT, err)
 	}
 	at := place{fd: fd, name: name, owned: true}
 	defer at.close()
 	info, err := at.lstat()
 	if err != nil {
-		return nil
+		return ignoring(unix.ENOENT, err)
 	}
 	fd, err = r.spelled.open(r.fd, dir, unix.O_RDONLY|unix.O_DIRECTORY, 0)
 	if err != nil {
-		return nil
+		return ignoring(unix.ENOENT, err)
 	}
 	entries, err := readEntries(fd)
 	if err != nil {
-		return nil
+		return ignoring(unix.ENOENT, err)
 	}
 	found, alike, folded := "", "", false
 	for _, e := range entries {
@@ -162,7 +162,9 @@ func (r *Root) findSpelling(dir, path, name string) error {
 		}
 		other, err := (place{fd: at.fd, name: e.Name}).lstat()
 		switch {
+		case err == unix.ENOENT:
 		case err != nil:
+			return err
 		case other.Inode == info.Inode && other.Device == info.Device:
 			if found == "" || strings.EqualFold(e.Name, name) { // a hard link may have many names
 				found = e.Name
