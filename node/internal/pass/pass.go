@@ -195,15 +195,28 @@ func (p *peer) step(s snapshot, now time.Time) {
 		idle := now.Sub(p.active) >= patience || now.Sub(p.blocked) >= patience && !p.here.Queued && !there.Queued
 		p.over = idle && (patience == lockTime || now.Sub(p.unsent) >= problemTime) // what was just published is sent first
 	default:
-		p.blocked = time.Time{}
-		p.cause = fmt.Sprintf("files left to send: %d, to receive: %d", p.ToSend.Files, p.ToReceive.Files)
-		if !p.here.Scanned || !there.Scanned {
-			p.cause = "the scan has not finished"
-		}
+		p.blocked, p.cause = time.Time{}, p.workLeft(there)
 		if p.over = now.Sub(p.active) >= stallTime; p.over {
 			p.cause = "no progress for a minute; " + p.cause
 		}
 	}
+}
+
+// workLeft says what the pass with a connected peer waits for, if neither side has a problem.
+func (p *peer) workLeft(there report) string {
+	switch {
+	case !p.here.Scanned || !there.Scanned:
+		return "the scan has not finished"
+	case p.here.Queued:
+		return fmt.Sprintf("files left to send: %d, to receive: %d", p.ToSend.Files, p.ToReceive.Files)
+	case p.there.Load() == nil && !p.old.Load():
+		return "it is connected, but has not reported its state"
+	case p.here.Unsent:
+		return "changes are still being read, or wait for a lock"
+	case there.Unsent:
+		return "on that machine: changes are still being read, or wait for a lock"
+	}
+	return "no files are left to send or receive, but the folders are not confirmed to be equal yet"
 }
 
 // guess makes up the report of a peer of an earlier release. Such a peer sends its root once it has scanned its folder

@@ -100,9 +100,14 @@ func TestRun(t *testing.T) {
 			took: time.Hour,
 		},
 		"a stalled transfer": {
-			here: func(_ time.Duration, _ *control.Status, p *control.Peer) { p.InSync = false },
-			took: stallTime, cause: "no progress",
+			here: func(_ time.Duration, _ *control.Status, p *control.Peer) { p.InSync, p.ToSend.Files = false, 3 },
+			took: stallTime, cause: "no progress for a minute; files left to send: 3",
 		},
+		"trees that stay different": {
+			here: func(_ time.Duration, _ *control.Status, p *control.Peer) { p.InSync = false },
+			took: stallTime, cause: "not confirmed to be equal",
+		},
+		"a peer that never publishes": {publish: time.Hour, took: stallTime, cause: "on that machine: changes are still being read"},
 		"changes held at the peer": {
 			there: func(_ time.Duration, s *control.Status, _ *control.Peer) { s.State = "held" },
 			took:  problemTime, cause: "on that machine: changes are held",
