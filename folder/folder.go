@@ -64,7 +64,9 @@ type Folder struct {
 	NewNode  bool // the identity was made at this start
 	Carried  bool // State is in the folder: see IsCarried
 
-	NoHardLinks bool // the file system refuses them; a node probes that at its start
+	// NoHardLinks is set if the file system refuses them; a node probes that at its start. Such a file system may store
+	// no inode numbers, so a file can get another number at any time.
+	NoHardLinks bool
 
 	o         Options
 	rulesIn   string       // from Peek: the state directory with the patterns that a new node would keep

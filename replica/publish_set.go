@@ -206,7 +206,7 @@ func (r *Replica) replacesFile(c *change) bool {
 		return false // a restore gives each file a new inode
 	}
 	queue := r.at(c.path).incoming
-	if i := slices.IndexFunc(queue, func(in *incoming) bool { return !in.theirs.Live() }); i >= 0 {
+	if i := slices.IndexFunc(queue, func(in *incoming) bool { return !in.theirs.Live() }); i >= 0 && !r.folder.NoHardLinks {
 		// A peer's deletion waits. It may have found the other file here, before the user renamed this one back.
 		return recorded.Inode != c.disk.Inode || queue[i].local > 0
 	}

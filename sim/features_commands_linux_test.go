@@ -76,6 +76,8 @@ func (n *node) machineStep(s step) (result any, err error) {
 	case "same-inode":
 		info, err := os.Lstat(n.abs(s.arg(0)))
 		return err == nil && os.SameFile(info, f.inode), err
+	case "renumber":
+		n.disk.Renumber()
 	case "logged":
 		return strings.Contains(n.c.log.String(), strings.Join(s.args, " ")), nil
 	case "flags":

@@ -88,6 +88,24 @@ func (d *Disk) SetFree(bytes int64) {
 	d.capacity = d.used + bytes/pageSize
 }
 
+// Renumber gives new inode numbers to all that is not in use, without an event. FAT and exFAT store none, so Linux makes
+// up a new one whenever it has dropped an inode from its cache.
+func (d *Disk) Renumber() {
+	d.kernel.mu.Lock()
+	defer d.kernel.mu.Unlock()
+	d.renumberBelow(d.root)
+}
+
+func (d *Disk) renumberBelow(dir *inode) {
+	for _, l := range dir.entries {
+		if n := l.node; n.handles == 0 && len(n.watches) == 0 { // else it stays in the cache
+			d.highest++
+			n.number = d.highest
+		}
+		d.renumberBelow(l.node)
+	}
+}
+
 func (d *Disk) hasRoom(pages int64) bool { return d.used+pages <= d.capacity }
 
 // Faults set how often calls fail with EIO: one call in n, or never if n is 0.
