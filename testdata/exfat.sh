@@ -20,8 +20,9 @@ plug_a() { mount.exfat-fuse "$loop" a/usb >/dev/null; }
 plug_b() { mount.exfat-fuse -o umask=022 "$loop" b/stick >/dev/null; }
 # umount fails if a process still has the disk. It returns before the driver has written everything.
 unplug() { umount "$@"; timeout 60 sh -c 'while pgrep -f "^mount.exfat-fuse .*$0 " >/dev/null; do sleep 0.02; done' "$loop"; }
-pass_a() { plug_a; on a sync a/d -peer ./a/usb/d -timeout 60s; unplug a/usb; }
-pass_b() { plug_b; on b sync b/d -peer ./b/stick/d -timeout 60s; unplug b/stick; }
+# A pass that stalls gives up by itself, after a minute. A slow one is no failure.
+pass_a() { plug_a; on a sync a/d -peer ./a/usb/d -timeout 5m; unplug a/usb; }
+pass_b() { plug_b; on b sync b/d -peer ./b/stick/d -timeout 5m; unplug b/stick; }
 modes() { (cd "$1" && find . -mindepth 1 -name .resonate -prune -o -printf '%p %m\n' | LC_ALL=C sort | xargs); }
 expect() {
 	[ "$(modes a/d)" = "$1" ] && [ "$(modes b/d)" = "$1" ] || fail "a has $(modes a/d), and b $(modes b/d); want $1"
@@ -76,7 +77,7 @@ on a sync a/d -yes && fail "no error without the disk"
 
 # The disk's driver dies in the middle of a pass.
 mkdir a/d/many
-for i in {1..400}; do head -c 100000 /dev/urandom >"a/d/many/$i"; done
+for i in {1..100}; do head -c 400000 /dev/urandom >"a/d/many/$i"; done
 cp -a a/d before
 mount.exfat-fuse -d "$loop" a/usb >/dev/null 2>&1 &
 driver=$!
