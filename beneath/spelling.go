@@ -52,8 +52,8 @@ func (r *Root) ExactNames(except string) {
 }
 
 // exact returns an OtherSpelling if ExactNames is on and an element of path is spelled differently on disk. A missing
-// element is not an error here. A directory that cannot be listed is one, because a lookup may still succeed: the kernel
-// answers it from its cache, even if the disk has gone.
+// element is not an error here. A directory that cannot be listed is one, because a lookup may still succeed: the
+// kernel answers it from its cache, even if the disk has gone.
 func (r *Root) exact(path string) error {
 	s := r.spelled
 	if s == nil || path == "" || path == "." || path == s.except || strings.HasPrefix(path, s.except+"/") {

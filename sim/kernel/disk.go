@@ -88,8 +88,8 @@ func (d *Disk) SetFree(bytes int64) {
 	d.capacity = d.used + bytes/pageSize
 }
 
-// Renumber gives new inode numbers to all that is not in use, without an event. FAT and exFAT store none, so Linux makes
-// up a new one whenever it has dropped an inode from its cache.
+// Renumber gives new inode numbers to all that is not in use, without an event. FAT and exFAT store none, so Linux
+// makes up a new one whenever it has dropped an inode from its cache.
 func (d *Disk) Renumber() {
 	d.kernel.mu.Lock()
 	defer d.kernel.mu.Unlock()
