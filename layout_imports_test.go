@@ -63,6 +63,7 @@ var imports = map[string][]string{
 	"bench/store":        {"internal/sleep"},
 	"node/internal/pass": {"control", "internal/sleep"},
 	"internal/gitrepo":   nil,
+	"internal/unit":      {"internal/gitrepo"},
 	"internal/idle":      nil,
 	"internal/listorder": nil,
 	"internal/survey":    {"folder", "ignore", "internal/gitrepo", "index", "merkle", "reconcile", "textmerge"},
