@@ -61,6 +61,10 @@ type Status struct {
 	HeldMore     int       `json:"held_more"`
 	Problems     []Problem `json:"problems"`
 	ProblemsMore int       `json:"problems_more"`
+
+	// Warnings are about paths that sync, but perhaps not as the user has intended.
+	Warnings []Problem `json:"warnings,omitempty"`
+
 	// Refused counts those of the problems that block nothing: the disk cannot store a name or an attribute.
 	Refused int `json:"refused,omitempty"`
 	// Recovered lists what was done to files after a crash or a disk failure, since the daemon started.
