@@ -41,7 +41,7 @@ saved beside it as a conflict copy, NAME.conflict-NODE-TIME.EXT. PATH is the fil
     -keep both      keep both; the copy gets a plain name, such as NAME-NODE.EXT
     -merge-cmd CMD  the shell runs CMD with the two versions at $MINE and
                     $THEIRS, and their common ancestor, or an empty file, at
-                    $BASE; if CMD exits with 0, the file at $MERGED is kept
+                    $BASE; if CMD saves $MERGED and exits with 0, that is kept
 
 With -keep, PATH may be a directory, or . for the whole folder: every conflict in it is resolved.
 Versions that are not kept go to the history, where "resonate restore" finds them. If this machine wrote neither

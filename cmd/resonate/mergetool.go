@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"resonate/cmd/resonate/internal/conflicts"
 	"resonate/cmd/resonate/internal/display"
@@ -40,12 +41,16 @@ func (q conflictCall) merge(ctx context.Context, tool string) error {
 	if err := q.fetchInto(ctx, files, one); err != nil {
 		return fmt.Errorf("merge %s: %w", display.Name(one.Path), err)
 	}
+	unsaved, err := backdate(files.merged)
+	if err != nil {
+		return fmt.Errorf("merge %s: %w", display.Name(one.Path), err)
+	}
 	if err := q.run(ctx, tool, files); err != nil {
 		return failure.New("merge "+display.Name(one.Path), fmt.Errorf("%s: %w", display.Name(tool), err), "nothing was changed; the merge command must exit with 0")
 	}
-	merged, err := os.Open(files.merged)
+	merged, err := openSaved(files.merged, unsaved)
 	if err != nil {
-		return failure.New("merge "+display.Name(one.Path), err, "nothing was changed; the merge command must write its result to $MERGED")
+		return failure.New("merge "+display.Name(one.Path), err, "nothing was changed; the merge command must write its result to $MERGED before it exits")
 	}
 	defer merged.Close()
 	done, err := q.client.ResolveMerged(ctx, one, merged)
@@ -53,6 +58,26 @@ func (q conflictCall) merge(ctx context.Context, tool string) error {
 		return err
 	}
 	return q.print(done, renderResolved(done))
+}
+
+// backdate gives a file an earlier mtime, and returns that. Any save then changes it, also on a coarse clock.
+func backdate(path string) (time.Time, error) {
+	if err := os.Chtimes(path, time.Time{}, time.Now().Add(-time.Hour)); err != nil {
+		return time.Time{}, err
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return info.ModTime(), nil
+}
+
+// openSaved opens the result of a tool. It fails if that still has the mtime unsaved.
+func openSaved(path string, unsaved time.Time) (*os.File, error) {
+	if info, err := os.Stat(path); err == nil && info.ModTime().Equal(unsaved) {
+		return nil, errors.New("the merge command saved nothing")
+	}
+	return os.Open(path)
 }
 
 // mergeDir creates a temporary directory outside the folder, so that it is not synced.
