@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"slices"
 
+	"resonate/internal/structured"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/textmerge"
 )
 
 // This file gathers the facts of a path for reconcile.Next, and takes its steps in memory.
@@ -320,7 +320,7 @@ func (s *side) mergeTexts(r *row, base *merkle.Entry) ([]byte, reconcile.Text) {
 		return nil, reconcile.TextFailed
 	}
 	r.unknown = ""
-	text, err := textmerge.Merge(texts[2], texts[0], texts[1])
+	text, err := structured.Merge(r.path, texts[2], texts[0], texts[1])
 	if err != nil {
 		return nil, reconcile.TextClashes
 	}

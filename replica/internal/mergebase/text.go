@@ -9,6 +9,7 @@ import (
 	"resonate/bases"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/structured"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
@@ -87,7 +88,7 @@ func (k *Keeper) Merge(path string, attrs *merkle.Attributes, v *merkle.Entry, t
 	if err != nil {
 		return m, err
 	}
-	text, err := textmerge.Merge(base, mine, other)
+	text, err := structured.Merge(path, base, mine, other)
 	if err != nil {
 		return m, err
 	}
