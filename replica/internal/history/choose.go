@@ -15,8 +15,6 @@ import (
 const (
 	// pauseOfDeletion is the pause after which a deletion counts as a separate one.
 	pauseOfDeletion = 5 * time.Second
-	// mtimesDiffer is the most by which the clocks that set mtimes are assumed to be wrong.
-	mtimesDiffer = time.Minute
 	// listedTo is the precision of the times that history prints. Such a time names a version.
 	listedTo = time.Millisecond
 	// triesPerNode bounds how many versions of a path are read from each history in search of a content.
@@ -35,14 +33,20 @@ type wish struct {
 	states  timeline
 	content audit.ContentHash // zero: not known
 	since   time.Time         // when the version came to the path
+	at      time.Time         // the time to restore; zero: the version is chosen otherwise
 }
 
 // accepts reports whether a candidate with the given content is the wanted version. What was displaced here after that
-// version came, and was never synced, counts as well: it is later work of the user.
+// version came, and was never synced, counts as well: it is later work of the user. It does not count for a
+// point in time, because nothing proves when it was written.
 func (w *wish) accepts(v version, content audit.ContentHash) bool {
 	unknown := w.content == audit.ContentHash{}
 	switch {
-	case w.states == nil, !unknown && content == w.content:
+	case !unknown && content == w.content:
+		return true
+	case !w.at.IsZero() && (!unknown || v.datedAfter(w.at)):
+		return false
+	case w.states == nil:
 		return true
 	case v.StoredAs != "" && !unknown, v.kind == merkle.File && w.states.had(content):
 		return false
@@ -51,6 +55,9 @@ func (w *wish) accepts(v version, content audit.ContentHash) bool {
 	}
 	return unknown && v.Time.After(w.since.Add(-skewStep))
 }
+
+// datedAfter reports whether the mtime of a file or link is after a time. An earlier one proves nothing.
+func (v version) datedAfter(at time.Time) bool { return v.kind != merkle.Dir && v.MTime.After(at) }
 
 // A chooser has what is known of the paths at and below top.
 type chooser struct {
@@ -185,11 +192,6 @@ func beginOfLastRun(all []wish) (begun time.Time) {
 	return begun
 }
 
-// datedBefore reports whether the mtime of the version is well before a time. Then it counts as existing by that time.
-func (w *wish) datedBefore(when time.Time) bool {
-	return len(w.candidates) > 0 && w.kind != merkle.Dir && w.candidates[0].MTime.Before(when.Add(-mtimesDiffer))
-}
-
 // asOf chooses what was there at a time, and is not now.
 func (c *chooser) asOf(at time.Time) []wish {
 	var all []wish
@@ -212,30 +214,44 @@ func (c *chooser) versionAt(path string, at time.Time) (w wish, ok bool) {
 	if former, renamed := c.past.formerState(l, path, at); renamed && !wasThere {
 		return c.underFormerName(path, at, l[former:], c.past.timelineOf(l))
 	}
-	w = wish{path: path, candidates: c.displacedFrom(path, at)}
-	audited := len(states) > 0 && at.After(c.past.begins)
-	madeLater := i >= 0 || audited && c.past.complete && states[0].live()
+	w = wish{path: path, at: at, candidates: c.displacedFrom(path, at)}
 	switch {
-	case wasThere && i == len(states)-1: // only a change that was never synced can have been there
-		w.candidates = slices.DeleteFunc(w.candidates, func(v version) bool { return v.from != nil })
-	case wasThere:
+	case wasThere && i < len(states)-1:
 		w.states, w.candidates = states, append(w.candidates, c.displacedJustBefore(path, at)...)
 		c.wantEnded(&w, ref{path, i})
 		return w, !c.isBack(w)
-	case i < 0 && audited && !c.past.complete: // it is older than the audit
+	case i >= 0: // it has not changed since, or it did not exist
+		return w, false
+	case len(states) > 0 && !c.past.complete && at.After(c.past.begins): // it is older than the audit
 		w.states = states
 		c.wantEnded(&w, ref{path, beforeAudit})
 		return w, len(w.candidates) > 0 || !states[0].live()
-	case madeLater && path != c.top:
-		if w.narrow(); !w.datedBefore(at) {
-			return w, false
-		}
 	}
+	return c.unaudited(w, states)
+}
+
+// unaudited completes the wish for a time before the first state of its path.
+func (c *chooser) unaudited(w wish, states timeline) (_ wish, ok bool) {
+	firstIsKnown := c.past.complete && len(states) > 0 && states[0].live()
+	if firstIsKnown && w.at.After(c.past.begins) {
+		return w, false // it was created later
+	}
+	duringAudit := func(v version) bool { return !c.past.begins.IsZero() && v.Time.After(c.past.begins) }
+	w.candidates = slices.DeleteFunc(w.candidates, func(v version) bool {
+		neverSynced := len(states) == 0 && v.from == nil && duringAudit(v)
+		return neverSynced || v.datedAfter(w.at)
+	})
 	if w.narrow(); len(w.candidates) == 0 {
 		return w, false
 	}
 	w.when = w.candidates[0].Time
-	return w, true
+	if len(states) > 0 && duringAudit(w.candidates[0]) {
+		w.states = states
+		if firstIsKnown { // no other content can be older than the audit
+			w.want(states[0])
+		}
+	}
+	return w, !c.isBack(w)
 }
 
 // listedAt returns the wish for the version that history lists with a time. It has no candidates if there is none.
@@ -278,7 +294,7 @@ func (c *chooser) underFormerName(path string, at time.Time, since lineage, stat
 	if !topIsNew || first < 0 || since[first].path != path || c.past.current(since[0]) == path {
 		return w, false
 	}
-	w = wish{path: path, states: states, candidates: c.displacedFrom(path, at)}
+	w = wish{path: path, at: at, states: states, candidates: c.displacedFrom(path, at)}
 	c.wantEnded(&w, since[0])
 	return w, !c.isBack(w) && (since[0].i != beforeAudit || len(w.candidates) > 0)
 }
