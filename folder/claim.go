@@ -215,7 +215,7 @@ func (fo *Folder) keepOwnRules(previous string) error {
 	if previous == "" {
 		return nil
 	}
-	for _, name := range []string{ownRules, selectionFile} {
+	for _, name := range []string{ownRules, lastRulesFile, selectionFile} {
 		text, err := durable.ReadFile(filepath.Join(previous, name))
 		if err == nil {
 			err = durable.ReplaceFile(filepath.Join(fo.State, name), text)

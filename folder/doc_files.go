@@ -27,6 +27,8 @@ package folder
 //	key             the node's SSH key
 //	place           the folder's last path, so that a missing marker is noticed
 //	ignore          this machine's own ignore patterns
+//	rule-files      the last known patterns of each rule file, a line each: its directory (quoted) with inode and creation
+//	                time, the patterns (quoted), whether they outlast the file, and whether the directory has that path
 //	selection       the directories that this machine keeps: a word and a quoted path on each line
 //	selection-moves the renames made here that unselected directories have yet to follow: both names, quoted
 //	history-modes   on a disk without modes: the attributes of the versions in the history; also history-modes.old

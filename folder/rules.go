@@ -12,6 +12,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/durable"
+	"resonate/folder/internal/lastrules"
 	"resonate/ignore"
 	"resonate/merkle"
 	"resonate/syncproto/sshconn"
@@ -50,6 +51,10 @@ type Rules struct {
 	own     []string                // the lines of that file
 	unsure  error                   // why the meaning of own is uncertain, or nil
 
+	last      *lastrules.Store
+	missing   map[string]string // directories whose rules are from last, each with a path that they ignore, or ""
+	otherCase map[string]bool   // paths that a pattern misses only by its letter case
+
 	choice      choice // the selected directories: see selection.go
 	choicePath  string
 	savedChoice []byte // what that file holds
@@ -65,6 +70,10 @@ func newRules(root *beneath.Root, state string, o Options) (*Rules, error) {
 	s := &Rules{root: root, device: info.Device, mounts: make(map[string]bool), path: filepath.Join(state, ownRules), files: make(map[string]*ignore.File)}
 	s.unread, s.saves = make(map[string]bool), make(map[string]ruleSave)
 	s.deepest, s.links = make(map[string]bool), make(map[string]bool)
+	s.missing, s.otherCase = make(map[string]string), make(map[string]bool)
+	if s.last, err = lastrules.Open(root, filepath.Join(state, lastRulesFile)); err != nil {
+		return nil, err
+	}
 	text, err := durable.ReadFile(s.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read this machine's ignore patterns: %w", err)
@@ -94,7 +103,12 @@ func (s *Rules) ignoredOtherwise(path string, isDir bool) bool {
 	if s.mountAbove(top) {
 		return true
 	}
-	_, ignored := s.match(path, isDir)
+	by, ignored := s.match(path, isDir)
+	if ignored {
+		s.noteIgnored(path, isDir, by)
+	} else {
+		s.noteSynced(path, isDir)
+	}
 	return ignored
 }
 
@@ -168,6 +182,9 @@ func (s *Rules) load(dir string) *ignore.File {
 	}
 	if file != nil {
 		delete(s.unread, dir)
+		s.remember(dir, file)
+	} else if v.absent && s.files[dir] == nil {
+		file = s.recall(dir)
 	}
 	if path := merkle.Join(dir, ignore.Name); err != nil && file == nil && s.files[dir] == nil {
 		if info, err := s.root.Lstat(path); err == nil && (info.Kind == beneath.File || info.Kind == beneath.Symlink) {
@@ -223,7 +240,8 @@ func (s *Rules) read(dir string) (v ruleVersion, _ error) {
 		return v, errLinked
 	}
 	if Absent(err) || errors.Is(err, beneath.ErrNotRegular) {
-		return ruleVersion{doubtful: s.files[dir].Source() == path}, nil // editors and git remove it before they write it
+		justGone := s.files[dir].Source() == path && !s.isMissing(dir) // editors and git remove it before they write it
+		return ruleVersion{absent: true, doubtful: justGone}, nil
 	}
 	if err != nil {
 		return v, err
@@ -295,6 +313,10 @@ func (s *Rules) refresh(dir string, complete bool) (changed bool, err error) {
 	}
 	delete(s.unread, dir)
 	delete(s.saves, dir)
+	if v.absent {
+		return s.keepOrDrop(dir), nil
+	}
+	s.remember(dir, v.file)
 	return s.use(dir, v.file), err
 }
 
@@ -320,6 +342,7 @@ func (s *Rules) Forget(dir string) {
 	maps.DeleteFunc(s.files, func(d string, _ *ignore.File) bool { return covers(d) })
 	maps.DeleteFunc(s.unread, func(d string, _ bool) bool { return covers(d) })
 	maps.DeleteFunc(s.saves, func(d string, _ ruleSave) bool { return covers(d) })
+	maps.DeleteFunc(s.missing, func(d, _ string) bool { return covers(d) })
 	maps.DeleteFunc(s.mounts, func(d string, _ bool) bool { return covers(d) })
 	maps.DeleteFunc(s.links, func(d string, _ bool) bool { return covers(d) })
 	maps.DeleteFunc(s.deepest, func(d string, _ bool) bool { return covers(d) })

@@ -25,6 +25,7 @@ var ErrUnsettled = errors.New("it may not be completely saved")
 type ruleVersion struct {
 	file     *ignore.File // nil: there is none, or it is unusable
 	info     beneath.Info // zero: there is none
+	absent   bool         // the directory has no rule file
 	doubtful bool         // a program may not have finished saving it
 }
 

@@ -44,12 +44,18 @@ func (s *Rules) assumeOwn(patterns []string) {
 	s.useOwn(lines)
 }
 
-// RemoveOwn removes patterns from the machine's own, and returns how many were removed.
+// RemoveOwn removes patterns from the machine's own, and returns how many were removed. Any other pattern that is the
+// path of a missing rule file removes the rules that were kept of that file.
 func (s *Rules) RemoveOwn(patterns []string) (int, error) {
-	return s.changeOwn(func(lines []string) ([]string, int) {
+	kept := s.removeKept(patterns)
+	n, err := s.changeOwn(func(lines []string) ([]string, int) {
 		left := without(lines, patterns)
 		return left, len(lines) - len(left)
 	})
+	if kept > 0 && err == nil {
+		err = s.Save()
+	}
+	return kept + n, err
 }
 
 // changeOwn replaces the file of the machine's own patterns, and then puts them into effect. change returns the new

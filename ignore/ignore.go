@@ -1,17 +1,21 @@
 // Package ignore decides which paths of a folder are not synced, by patterns in the syntax of gitignore(5). The
 // patterns come from rule files in any directory, and from a machine-local list with the lowest priority.
 //
-// It matches as git does, quirks included, except for the journals of databases: see Matcher.Match. The tests compare
-// both the verdict and the deciding line with git check-ignore. Each pattern is compiled once into a list of steps, and
-// matching takes at most time proportional to the pattern's length times the path's. A file with many rules is indexed,
-// so that only a few are tried for a path. The package is pure: the caller reads the files.
+// It matches as git does, quirks included, except that patterns and names are compared in Unicode's composed form
+// (NFC), and except for the journals of databases (see Matcher.Match) and for Windows paths (see Read). The tests
+// compare both the verdict and the deciding line with git check-ignore. Each pattern is compiled once into a list of
+// steps, and matching takes at most time proportional to the pattern's length times the path's. A file with many rules
+// is indexed, so that only a few are tried for a path. The package is pure: the caller reads the files.
 package ignore
 
 import (
 	"bytes"
+	"iter"
 	"slices"
 	"strings"
 	"sync"
+
+	"golang.org/x/text/unicode/norm"
 )
 
 // Name is the name of a rule file, in any directory.
@@ -34,11 +38,15 @@ type File struct {
 
 	indexed      sync.Once // by the first lookup: most files are only parsed to see whether they have changed
 	names, paths *index
+
+	lowered sync.Once
+	lower   *File // see lowerCase
 }
 
 // A rule is a compiled Rule.
 type rule struct {
 	Rule
+	text    string // the line that was compiled
 	dirOnly bool
 	base    bool   // has no slash, so it matches only the last element of a path
 	prefix  string // the literal prefix; the whole pattern if exact is set
@@ -51,21 +59,46 @@ type rule struct {
 // nothing. A leading byte order mark is skipped. Lines end with LF or CRLF.
 func Parse(source string, data []byte) *File {
 	f := &File{}
-	data = bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))
-	for number := 1; len(data) > 0; number++ {
-		var line []byte
-		line, data, _ = bytes.Cut(data, []byte("\n"))
-		if len(line) == 0 || line[0] == '#' {
-			continue
-		}
-		text, _, _ := strings.Cut(strings.TrimSuffix(string(line), "\r"), "\x00") // git's lines are C strings
-		text = trimSpaces(text)
-		if r, ok := parseRule(text); ok {
+	for number, line := range patternLines(data) {
+		if r, ok := parseRule(line); ok {
 			r.Source, r.Line = source, number
 			f.rules = append(f.rules, r)
 		}
 	}
 	return f
+}
+
+// patternLines yields the lines of a rule file that are no comments, with their numbers.
+func patternLines(data []byte) iter.Seq2[int, string] {
+	return func(yield func(int, string) bool) {
+		rest := bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))
+		for number := 1; len(rest) > 0; number++ {
+			var line []byte
+			line, rest, _ = bytes.Cut(rest, []byte("\n"))
+			if len(line) == 0 || line[0] == '#' {
+				continue
+			}
+			text, _, _ := strings.Cut(strings.TrimSuffix(string(line), "\r"), "\x00") // git's lines are C strings
+			if !yield(number, trimSpaces(text)) {
+				return
+			}
+		}
+	}
+}
+
+// Text returns a rule file from which Read gets the same rules, at the same lines if they are from one file.
+func (f *File) Text() string {
+	var lines []string
+	for i, r := range f.all() {
+		if i > 0 && r.Rule == f.rules[i-1].Rule {
+			continue // another reading of the same line
+		}
+		for len(lines) < r.Line-1 {
+			lines = append(lines, "\n")
+		}
+		lines = append(lines, r.Pattern+"\r\n") // the pattern may end in a CR
+	}
+	return strings.Join(lines, "")
 }
 
 // Len returns the number of rules.
@@ -104,8 +137,8 @@ func trimSpaces(line string) string {
 
 // parseRule compiles a line. It returns false if the line can match nothing.
 func parseRule(line string) (rule, bool) {
-	r := rule{Rule: Rule{Pattern: line}}
-	text, negated := strings.CutPrefix(line, "!")
+	r := rule{Rule: Rule{Pattern: line}, text: norm.NFC.String(line)}
+	text, negated := strings.CutPrefix(r.text, "!")
 	r.Negated = negated
 	text, r.dirOnly = strings.CutSuffix(text, "/")
 	r.base = !strings.Contains(text, "/")
@@ -148,15 +181,31 @@ func (r *rule) matches(rel, name string, isDir bool) bool {
 	return strings.HasPrefix(text, r.prefix) && r.glob.match(text[len(r.prefix):])
 }
 
-// find returns the last rule that matches a path, or nil.
+// find returns the last rule that matches a path in NFC, or nil. If none does, a rule can still ignore the path as it
+// is stored: "cafe*" ignores a decomposed "café", as it does in git.
 func (f *File) find(rel, name string, isDir bool) *rule {
+	composed := norm.NFC.String(rel)
+	if composed == rel {
+		return f.findBytes(rel, name, isDir)
+	}
+	if r := f.findBytes(composed, norm.NFC.String(name), isDir); r != nil {
+		return r
+	}
+	if r := f.findBytes(rel, name, isDir); r != nil && !r.Negated {
+		return r
+	}
+	return nil
+}
+
+// findBytes is find without normalization.
+func (f *File) findBytes(rel, name string, isDir bool) *rule {
 	if len(f.rules) < minIndexed {
 		return f.tryAll(rel, name, isDir)
 	}
 	return f.lookUp(rel, name, isDir)
 }
 
-// lookUp is find by way of the indexes.
+// lookUp is findBytes by way of the indexes.
 func (f *File) lookUp(rel, name string, isDir bool) *rule {
 	f.indexed.Do(func() { f.names, f.paths = newIndex(f.rules, true), newIndex(f.rules, false) })
 	last := int32(-1)
@@ -178,7 +227,7 @@ func (f *File) lookUp(rel, name string, isDir bool) *rule {
 	return &f.rules[last]
 }
 
-// tryAll is find without the indexes.
+// tryAll is findBytes without the indexes.
 func (f *File) tryAll(rel, name string, isDir bool) *rule {
 	for i := len(f.rules) - 1; i >= 0; i-- {
 		if r := &f.rules[i]; r.matches(rel, name, isDir) {

@@ -38,6 +38,13 @@ func New(own *File, load func(dir string) *File) *Matcher {
 	return &Matcher{load: load, own: own, dirs: make(map[string]*directory)}
 }
 
+// WithFiles returns a Matcher like m that gets the rules of directories from load.
+func (m *Matcher) WithFiles(load func(dir string) *File) *Matcher {
+	other := New(m.own, load)
+	other.reserved = m.reserved
+	return other
+}
+
 // Reserve sets a function that is consulted first for each path, with the path's last element. If it returns a rule,
 // the path is ignored, and no other rule can include it again. Call Reserve before the first Match.
 func (m *Matcher) Reserve(is func(path, name string) *Rule) { m.reserved = is }

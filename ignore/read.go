@@ -2,6 +2,7 @@ package ignore
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,15 +16,24 @@ var errMixed = errors.New("it is partly in UTF-16, as after >> in PowerShell")
 // Read is like Parse, but first decodes the file as editors save it, whereas git takes the raw bytes. unsure explains
 // why the meaning of some line is uncertain. Such a line ignores everything that it might mean, so that nothing is
 // published by mistake. The result depends only on the file, so it is the same on all machines.
+//
+// A line such as `Private\tax` matches what it does in git, and also the path that it is on Windows.
 func Read(source string, data []byte) (f *File, unsure error) {
 	text, sure := Decode(data)
 	if !sure {
 		unsure = errMixed
 	}
 	f = Parse(source, text)
-	if utf8.Valid(text) {
-		return f, unsure
+	f.rules = append(f.rules, windowsRules(source, text)...)
+	if !utf8.Valid(text) {
+		unsure = cmp.Or(unsure, f.addLegacy(source, text))
 	}
+	slices.SortStableFunc(f.rules, func(a, b rule) int { return a.Line - b.Line })
+	return f, unsure
+}
+
+// addLegacy adds rules for all that the lines in a legacy encoding might mean. The error names the first such line.
+func (f *File) addLegacy(source string, text []byte) (unsure error) {
 	lines := bytes.Split(text, []byte("\n"))
 	for _, meaning := range []string{folded(string(text)), folded(pairs(string(text)))} {
 		for _, r := range Parse(source, []byte(meaning)).rules {
@@ -39,8 +49,7 @@ func Read(source string, data []byte) (f *File, unsure error) {
 			}
 		}
 	}
-	slices.SortStableFunc(f.rules, func(a, b rule) int { return a.Line - b.Line })
-	return f, unsure
+	return unsure
 }
 
 // widened returns a rule for a folded pattern. It matches any non-ASCII characters wherever the original line has some.

@@ -33,6 +33,9 @@ func (r *Replica) AfterPass(ctx context.Context, id string, since time.Time) (si
 			side.Differences = append(side.Differences, control.PassDifference{Path: path, Kind: "refused", Cause: r.shelf.Explain(path).Cause()})
 		}
 		side.Differences = append(side.Differences, r.notSent()...)
+		for _, w := range r.rules.OtherCase() {
+			r.log.Warn(w.Cause, "path", w.Path, "remedy", w.Remedy)
+		}
 		for _, path := range r.journal.MergedSince(since) {
 			side.Merged = append(side.Merged, control.PassMerge{Path: path})
 		}
@@ -74,6 +77,9 @@ func (r *Replica) notSent() (list []control.PassDifference) {
 		if !filepath.IsAbs(path) && !folder.IsOurs(path) && path != lostAndFound {
 			list = append(list, control.PassDifference{Path: path, Kind: "problem", Cause: r.problems.First(path).Cause})
 		}
+	}
+	for _, p := range r.rules.Missing(&r.catalog.Tree) {
+		list = append(list, control.PassDifference{Path: p.Path, Kind: "problem", Cause: p.Cause + " (" + p.Remedy + ")"})
 	}
 	return list
 }

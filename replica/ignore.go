@@ -242,7 +242,25 @@ func (r *Replica) followRules(dir string, read func(dir string) (bool, error)) (
 	if changed {
 		r.rulesChanged(dir)
 	}
+	r.saveRules()
 	return unsettled
+}
+
+// saveRules stores the last known rules in the background, if they have changed.
+func (r *Replica) saveRules() {
+	if !r.rules.Unsaved() {
+		return
+	}
+	r.loop.Go(func() {
+		err := r.rules.Save()
+		r.loop.Post(func() {
+			if err != nil {
+				r.problems.Report(rulesOwner, folder.StateDir, err.Error(), "free space on the disk of "+r.folder.State)
+			} else if !r.rules.Unsaved() {
+				r.problems.Clear(rulesOwner, folder.StateDir)
+			}
+		})
+	})
 }
 
 // mountChanged follows a change of the mounts in the folder. Files that a mount hides were not deleted, and files that

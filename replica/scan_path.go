@@ -126,8 +126,11 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 	r.ownWrites.Drop(path)
 	r.marks.Found(path, info)
 	r.noteLocalLink(path, info.Kind)
-	if info.Kind == beneath.Dir && r.rules.NoteMount(path, info.Device) {
-		r.mountChanged(path)
+	if info.Kind == beneath.Dir {
+		r.rules.NoteDir(path, info.Inode)
+		if r.rules.NoteMount(path, info.Device) {
+			r.mountChanged(path)
+		}
 	}
 	if r.ignores(path, info.Kind == beneath.Dir) {
 		r.foundIgnored(path, info, scan)

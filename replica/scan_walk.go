@@ -98,6 +98,8 @@ func (r *Replica) scanEnded(dir string, first bool, begun time.Time) {
 		r.lastScan, r.lastScanTook = time.Now(), time.Since(begun)
 		r.evidence.FullScanEnded()
 		r.retryLeftBehind()
+		r.rules.Prune()
+		r.saveRules()
 	}
 	r.scanHeld(dir)
 	if first {
@@ -143,6 +145,7 @@ func (s *scan) dir(dir string) {
 			s.failed(path, e.Err)
 		}
 		if e.Info.Kind == beneath.Dir && !folder.IsOurs(path) {
+			s.r.rules.NoteDir(path, e.Info.Inode)
 			if s.r.rules.NoteMount(path, e.Info.Device) {
 				s.r.loop.Post(func() { s.r.mountChanged(path) })
 			}

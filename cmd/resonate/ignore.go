@@ -34,7 +34,10 @@ A path such as ./private, src/out or ~/shared/secret means that one path, seen f
 The daemon need not be running, so you can add patterns before the first start.
 
 Of this machine's patterns the later one wins, so adding one again moves it to the end. A .resonateignore wins over
-them all. If a rule overrides a pattern, the command names that rule, and exits with 1.`,
+them all. If a rule overrides a pattern, the command names that rule, and exits with 1.
+
+If a .resonateignore vanishes, the files that it ignored stay ignored. To sync them, remove its rules by its path:
+resonate ignore remove /app/.resonateignore`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
@@ -104,6 +107,9 @@ func changePatterns(ctx context.Context, c *call, list patterns.List, verb strin
 		if slices.Contains(stored, control.Pattern{Pattern: operand}) {
 			continue // remove it as it is listed
 		}
+		if verb == "remove" && operand == ".resonateignore" {
+			operand = "./" + operand // the missing rule file of the working directory
+		}
 		if all[i], err = patterns.FromOperand(c.dir, operand); err != nil {
 			return err
 		}
@@ -120,6 +126,12 @@ func changePatterns(ctx context.Context, c *call, list patterns.List, verb strin
 	}
 	if verb == "remove" {
 		c.warn(comebacks(c, all)...)
+	} else {
+		warnings, err := patterns.CaseWarnings(ctx, c.dir, list, all)
+		if err != nil {
+			return err
+		}
+		c.warn(warnings...)
 	}
 	overrides, err := patterns.Overrides(ctx, c.dir, list, wishes(all))
 	if err != nil {

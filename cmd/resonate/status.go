@@ -151,6 +151,7 @@ func renderStatus(s control.Status, now time.Time) string {
 	renderHeld(&b, s.Held, s.HeldMore)
 	renderUntaken(&b, s.Untaken, s.UntakenMore)
 	renderProblems(&b, "not synced", s.Problems, s.ProblemsMore)
+	renderProblems(&b, "warnings", s.Warnings, 0)
 	renderProblems(&b, "recovered", s.Recovered, 0)
 	return b.String()
 }

@@ -121,7 +121,7 @@ func ofHeld(st control.Status) (list []Problem) {
 	return list
 }
 
-// ofPaths lists conflicts, and the paths that cannot be synced by cause.
+// ofPaths lists conflicts, the paths that cannot be synced by cause, and warnings.
 func ofPaths(st control.Status) (list []Problem) {
 	if st.Conflicts > 0 {
 		list = append(list, Problem{Kind: "conflicts", Level: Warn, Title: count(st.Conflicts, "unresolved conflict", "unresolved conflicts")})
@@ -140,6 +140,9 @@ func ofPaths(st control.Status) (list []Problem) {
 	}
 	if len(causes) > 1 && st.ProblemsMore > 0 {
 		list = append(list, other(Bad, count(st.ProblemsMore, "more path", "more paths")+" cannot be synced", "", ""))
+	}
+	for _, w := range st.Warnings {
+		list = append(list, other(Warn, "Check "+w.Path, w.Cause, w.Remedy))
 	}
 	return list
 }

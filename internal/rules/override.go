@@ -64,7 +64,7 @@ func Removing(patterns []string) []Wish {
 func Overrides(ctx context.Context, root *beneath.Root, s Set, wishes []Wish) []Override {
 	c := checker{rules: s.matcher(root), wishes: wishes}
 	for i, w := range wishes {
-		c.matching = append(c.matching, ignore.New(ignore.Parse("", []byte(positive(w.Pattern))), func(string) *ignore.File { return nil }))
+		c.matching = append(c.matching, ignore.New(parse("", positive(w.Pattern)), func(string) *ignore.File { return nil }))
 		c.tryExample(root, i)
 	}
 	if len(wishes) > 0 {
@@ -78,6 +78,20 @@ func Overrides(ctx context.Context, root *beneath.Root, s Set, wishes []Wish) []
 		})
 	}
 	return c.found
+}
+
+// OtherCase returns, for each of the patterns, the first synced path on the disk that it misses only by its letter
+// case. It searches until ctx ends.
+func OtherCase(ctx context.Context, root *beneath.Root, s Set, patterns []string) (missed []Match) {
+	m, left := s.matcher(root), slices.Clone(patterns)
+	walk(ctx, root, nil, func(path string, dir bool) bool {
+		by, is := m.OtherCase(path, dir)
+		if i := slices.Index(left, by.Pattern); is && i >= 0 {
+			missed, left = append(missed, Match{path, dir, by.Pattern}), slices.Delete(left, i, i+1)
+		}
+		return len(left) > 0 && !m.Ignored(path, dir)
+	})
+	return missed
 }
 
 // A checker collects overrides.

@@ -92,13 +92,18 @@ func (p *Preview) note(before, after *ignore.Matcher, name string, dir bool) boo
 
 // matcher returns the rules of a set and of the ignore files in subdirectories. The own patterns have no Source.
 func (s Set) matcher(root *beneath.Root) *ignore.Matcher {
-	return ignore.New(ignore.Parse("", []byte(strings.Join(s.Own, "\n"))), func(dir string) *ignore.File {
+	return ignore.New(parse("", strings.Join(s.Own, "\n")), func(dir string) *ignore.File {
 		if dir == "" {
-			return ignore.Parse(ignore.Name, []byte(s.Shared))
+			return parse(ignore.Name, s.Shared)
 		}
 		name := path.Join(dir, ignore.Name)
 		data, _ := read(root, name) // the status reports an unreadable one
-		file, _ := ignore.Read(name, data)
-		return file
+		return parse(name, string(data))
 	})
+}
+
+// parse reads rules as the daemon does, whose status reports an uncertain line.
+func parse(source, text string) *ignore.File {
+	file, _ := ignore.Read(source, []byte(text))
+	return file
 }

@@ -255,7 +255,7 @@ func (p *pass) write(r *row, s *side, a *merkle.Attributes, text []byte) {
 	me := &r.at[s.index]
 	if !sameContent(me.Found, a) {
 		me.discarded = me.discarded || isFile(me.Found) && me.Held != ""
-		s.setRules(r, text)
+		p.setRules(r, s, text, a == nil)
 	}
 	me.Found = a
 }

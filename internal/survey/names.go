@@ -2,6 +2,7 @@ package survey
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"resonate/ignore"
@@ -25,11 +26,31 @@ func (p *pass) rulesIn(s *side, dir string, before bool) *ignore.File {
 	return rules
 }
 
-// setRules notes the new text of a path, if that is a file of ignore rules.
-func (s *side) setRules(r *row, text []byte) {
-	if dir, name := merkle.SplitPath(r.path); name == ignore.Name {
+// setRules notes the new text of a path, if that is a file of ignore rules. The rules of a deleted one stay if they
+// alone ignore something on the disk, as in folder.Rules.
+func (p *pass) setRules(r *row, s *side, text []byte, deleted bool) {
+	dir, name := merkle.SplitPath(r.path)
+	if name != ignore.Name {
+		return
+	}
+	use := func(text []byte) {
 		r.at[s.index].Rules = text
 		s.rules.Forget(dir)
+	}
+	if !deleted {
+		use(text)
+		return
+	}
+	var private []*row
+	for _, other := range p.rows {
+		if me := &other.at[s.index]; me.Ignored && me.Found != nil && s.ignores(other, nil) {
+			private = append(private, other)
+		}
+	}
+	last := r.at[s.index].Rules
+	use(nil)
+	if slices.ContainsFunc(private, func(other *row) bool { return !s.ignores(other, nil) }) {
+		use(last)
 	}
 }
 

@@ -72,6 +72,10 @@ func (r *Reporter) Complete(s *control.Status, w Work) {
 	s.Held, s.HeldMore = cutTo(s.Held, maxListed)
 	s.Untaken, s.UntakenMore = r.sessions.Untaken()
 	s.Problems, s.ProblemsMore = cutTo(append(s.Problems, r.addOwn(s)...), maxListed)
+	for _, w := range r.folder.Rules.OtherCase() {
+		w.Since = s.Started
+		s.Warnings = append(s.Warnings, w)
+	}
 	s.Watch = watchStatus(w.Watcher)
 	s.State = r.stateOf(s, w)
 }
@@ -174,7 +178,7 @@ func watchStatus(w watcher.Status) control.Watch {
 }
 
 // addOwn adds resonate's own files in the folder to a status. It returns a problem for each nested synced folder,
-// and for each directory whose contents are too deep.
+// each directory whose contents are too deep, and each missing rule file.
 func (r *Reporter) addOwn(s *control.Status) (problems []control.Problem) {
 	own, folders := r.folder.Rules.Apart()
 	for _, path := range own {
@@ -185,7 +189,7 @@ func (r *Reporter) addOwn(s *control.Status) (problems []control.Problem) {
 	for _, dir := range folders {
 		problems = append(problems, control.Problem{Path: dir, Cause: ownFolder, Remedy: ownFolderRemedy + dir, Since: s.Started})
 	}
-	for _, p := range r.folder.Rules.TooDeep(&r.catalog.Tree) {
+	for _, p := range append(r.folder.Rules.TooDeep(&r.catalog.Tree), r.folder.Rules.Missing(&r.catalog.Tree)...) {
 		p.Since = s.Started
 		problems = append(problems, p)
 	}

@@ -100,6 +100,7 @@ func seenOf(d index.Disk) *control.Seen {
 // judge sets the state of a path, with its cause and remedy.
 func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found beneath.Info, s *PathState) {
 	say := func(state, cause, remedy string) { w.State, w.Cause, w.Remedy = state, cause, remedy }
+	missingRules := r.folder.Rules.MissingRemedy(w.Path, found.Kind == beneath.Dir || found.Kind == 0)
 	switch {
 	case folder.IsOurs(w.Path) && strings.HasPrefix(w.Path, folder.TmpDir+"/"):
 		say("own", "one of resonate's temporary files, which are never synced", "")
@@ -113,6 +114,8 @@ func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found beneath.Info, s 
 		say("ignored", folder.TooDeepCause, folder.TooDeepRemedy)
 	case w.Ignored != "" && r.isOnlyLeftOut(w.Path):
 		say("ignored", "not among the directories that this machine keeps", "to download it: resonate select add DIR")
+	case w.Ignored != "" && missingRules != "":
+		say("ignored", "still ignored by the rule "+w.Ignored+", whose file is missing", missingRules)
 	case w.Ignored != "":
 		say("ignored", "ignored by the rule "+w.Ignored, "change the rule to sync it")
 	case w.Held != nil:

@@ -18,14 +18,33 @@ import (
 const checkTime = 5 * time.Second
 
 // Overrides returns the rules in the folder top that defeat the wishes. list has its own patterns.
-func Overrides(ctx context.Context, top string, list List, wishes []rules.Wish) ([]rules.Override, error) {
+func Overrides(ctx context.Context, top string, list List, wishes []rules.Wish) (found []rules.Override, err error) {
+	err = inspect(ctx, top, list, func(ctx context.Context, root *beneath.Root, set rules.Set) {
+		found = rules.Overrides(ctx, root, set, wishes)
+	})
+	return found, err
+}
+
+// CaseWarnings returns a warning for each added pattern that misses a path in the folder top only by its letter case.
+func CaseWarnings(ctx context.Context, top string, list List, added []string) (warnings []string, err error) {
+	err = inspect(ctx, top, list, func(ctx context.Context, root *beneath.Root, set rules.Set) {
+		for _, m := range rules.OtherCase(ctx, root, set, added) {
+			warnings = append(warnings, fmt.Sprintf("%s is still synced: the pattern %s has another letter case; add it in this spelling too",
+				display.Name(m.Path), display.Name(m.Pattern)))
+		}
+	})
+	return warnings, err
+}
+
+// inspect calls check with the folder top and its rules, and gives it checkTime.
+func inspect(ctx context.Context, top string, list List, check func(context.Context, *beneath.Root, rules.Set)) error {
 	own, err := list.Ignored(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	root, err := beneath.Open(top)
 	if err != nil {
-		return nil, fmt.Errorf("check the effect of the patterns: %w", err)
+		return fmt.Errorf("check the effect of the patterns: %w", err)
 	}
 	defer root.Close()
 	var set rules.Set
@@ -35,7 +54,8 @@ func Overrides(ctx context.Context, top string, list List, wishes []rules.Wish) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
-	return rules.Overrides(ctx, root, set, wishes), nil
+	check(ctx, root, set)
+	return nil
 }
 
 // Explain returns an error that names overrides in the folder top, and what to do. It returns nil for none.

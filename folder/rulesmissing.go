@@ -1,0 +1,224 @@
+package folder
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"resonate/beneath"
+	"resonate/control"
+	"resonate/ignore"
+	"resonate/merkle"
+)
+
+// A rule file can vanish although nobody wants its files sent, as in a checkout of an older commit. If it alone ignored
+// something on this disk, its last known rules are kept until it returns, or until the user removes them. Each node
+// decides that for its own disk, and the deletion of the file is synced like any other.
+
+// lastRulesFile, in the state directory, holds the last known rules.
+const lastRulesFile = "rule-files"
+
+// recall returns the last known rules of a directory that has no rule file, or nil. The caller holds the mutex.
+func (s *Rules) recall(dir string) *ignore.File {
+	last, ok := s.last.Find(dir)
+	if !ok {
+		return nil
+	}
+	if !s.isMissing(dir) {
+		s.missing[dir] = merkle.Join(dir, ignore.Name) // an invalid example, so that a real one is searched
+	}
+	file, _ := ignore.Read(merkle.Join(dir, ignore.Name), []byte(last.Text))
+	return file
+}
+
+func (s *Rules) isMissing(dir string) bool {
+	_, is := s.missing[dir]
+	return is
+}
+
+// remember records the rules that a directory's file has. The caller holds the mutex.
+func (s *Rules) remember(dir string, file *ignore.File) {
+	delete(s.missing, dir)
+	if _, name := merkle.SplitPath(file.Source()); HoldsRules(name) {
+		s.last.Put(dir, file.Text(), false)
+	} else if file.Len() == 0 {
+		s.last.Remove(dir)
+	}
+}
+
+// keepOrDrop decides on the rules of a directory that has no rule file, and reports whether they have changed. The
+// caller holds the mutex.
+func (s *Rules) keepOrDrop(dir string) (changed bool) {
+	changed = s.use(dir, s.recall(dir))
+	last, ok := s.last.Find(dir)
+	if ok && !last.Kept {
+		s.missing[dir] = s.findProtected(dir)
+	}
+	if ok && (last.Kept || s.missing[dir] != "") {
+		s.last.Put(dir, last.Text, true)
+		return changed
+	}
+	s.remember(dir, nil)
+	return s.use(dir, nil) || changed
+}
+
+// protects reports whether only the rules of dir keep a path ignored. The caller holds the mutex.
+func (s *Rules) protects(dir, path string, isDir bool) bool {
+	if _, ignored := s.match(path, isDir); !ignored {
+		return false
+	}
+	others := s.matcher.WithFiles(func(d string) *ignore.File {
+		if d == dir || s.isMissing(d) && len(d) < len(dir) { // of two missing files, the deeper one counts
+			return nil
+		}
+		return s.files[d]
+	})
+	return !others.Ignored(path, isDir)
+}
+
+// protectsOnDisk is protects for a path that has to exist, and to be no empty directory.
+func (s *Rules) protectsOnDisk(dir, path string) bool {
+	info, err := s.root.Lstat(path)
+	if err != nil || IsOurs(path) || !s.protects(dir, path, info.Kind == beneath.Dir) {
+		return false
+	}
+	entries, err := s.root.ReadDir(path)
+	return err != nil || len(entries) > 0
+}
+
+// findProtected returns a path on the disk that only the rules of dir ignore, or "". The caller holds the mutex.
+func (s *Rules) findProtected(dir string) string {
+	for dirs := []string{dir}; len(dirs) > 0; dirs = dirs[1:] {
+		entries, _ := s.root.ReadDir(cmp.Or(dirs[0], ".")) // a scan reports one that cannot be read
+		for _, e := range entries {
+			path := merkle.Join(dirs[0], e.Name)
+			isDir := s.root.KindAt(path, e) == beneath.Dir
+			switch ignored := s.ignoredOtherwise(path, isDir); {
+			case ignored && s.protectsOnDisk(dir, path):
+				return path
+			case !ignored && isDir && !IsOurs(path):
+				dirs = append(dirs, path)
+			}
+		}
+	}
+	return ""
+}
+
+// noteIgnored gives a missing rule file an example, if it has none. The caller holds the mutex.
+func (s *Rules) noteIgnored(path string, isDir bool, by ignore.Rule) {
+	dir, _ := merkle.SplitPath(by.Source)
+	if example, missing := s.missing[dir]; missing && example == "" && s.protects(dir, path, isDir) {
+		s.missing[dir] = path
+	}
+}
+
+// NoteDir gives a directory that was renamed without its rule file the rules that it had before.
+func (s *Rules) NoteDir(dir string, inode uint64) {
+	if !s.last.HasInode(inode) {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.files[dir] == nil {
+		s.matcher.Forget(dir)
+	}
+}
+
+// Kept returns the text of the rules that stay in effect although the rule file of dir is missing, or nil. It is for a
+// dry run.
+func (s *Rules) Kept(dir string) []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.match(merkle.Join(dir, ignore.Name), false) // loads the directory's rules
+	if !s.isMissing(dir) {
+		return nil
+	}
+	if s.keepOrDrop(dir); !s.isMissing(dir) {
+		return nil
+	}
+	return []byte(s.files[dir].Text())
+}
+
+// Missing returns a problem for each missing rule file that keeps a path ignored, on this disk or in the tree.
+func (s *Rules) Missing(tree *merkle.Tree) (problems []control.Problem) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, dir := range slices.Sorted(maps.Keys(s.missing)) {
+		if s.missing[dir] = s.example(dir, tree); s.missing[dir] != "" {
+			file := merkle.Join(dir, ignore.Name)
+			cause := fmt.Sprintf("it is missing, and the paths that it ignored stay ignored, such as %s", s.missing[dir])
+			problems = append(problems, control.Problem{Path: file, Cause: cause, Remedy: missingRemedy(file)})
+		}
+	}
+	return problems
+}
+
+// example returns a path that the missing rule file of dir keeps ignored, or "". It searches only if the last example
+// has become invalid.
+func (s *Rules) example(dir string, tree *merkle.Tree) string {
+	inTree := func(path string, e *merkle.Entry) bool { return e.Live() && s.protects(dir, path, e.IsDir()) }
+	if last := s.missing[dir]; last == "" || s.protectsOnDisk(dir, last) || inTree(last, tree.Get(last)) {
+		return last
+	}
+	if path := s.findProtected(dir); path != "" {
+		return path
+	}
+	for path, e := range tree.All(dir) {
+		if inTree(path, e) {
+			return path
+		}
+	}
+	return ""
+}
+
+// MissingRemedy returns what the user can do if the rules of a missing file ignore a path, and otherwise "".
+func (s *Rules) MissingRemedy(path string, isDir bool) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	by, ignored := s.match(path, isDir)
+	if dir, name := merkle.SplitPath(by.Source); ignored && name == ignore.Name && s.isMissing(dir) {
+		return missingRemedy(by.Source)
+	}
+	return ""
+}
+
+func missingRemedy(file string) string {
+	word := "/" + file
+	if strings.ContainsAny(word, " \t\n!\"#$&'()*,;<>?[\\]^`{|}") {
+		word = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	}
+	return "restore the rule file; or, to sync what it ignored: resonate ignore remove " + word
+}
+
+// removeKept removes the kept rules of the missing files that patterns name, and returns how many rules those had.
+func (s *Rules) removeKept(patterns []string) (n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	unescape := strings.NewReplacer(`\\`, `\`, `\`, "")
+	for _, p := range without(patterns, s.own) {
+		for _, file := range []string{p, unescape.Replace(p)} {
+			dir, name := merkle.SplitPath(strings.TrimPrefix(file, "/"))
+			if name != ignore.Name {
+				continue
+			}
+			if v, _ := s.read(dir); v.absent {
+				n += s.recall(dir).Len()
+				s.remember(dir, nil)
+				s.use(dir, nil)
+				delete(s.saves, dir)
+			}
+		}
+	}
+	return n
+}
+
+// Unsaved reports whether Save has something to write.
+func (s *Rules) Unsaved() bool { return s.last.Unsaved() }
+
+// Save stores the last known rules of all rule files. Other methods do not wait for it.
+func (s *Rules) Save() error { return s.last.Save() }
+
+// Prune forgets the last known rules of deleted directories. Call it after each scan of the whole folder.
+func (s *Rules) Prune() { s.last.Prune() }
