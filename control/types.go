@@ -174,6 +174,10 @@ type Held struct {
 	Cause  string    `json:"cause"`
 	Remedy string    `json:"remedy"`
 	Since  time.Time `json:"since"`
+
+	// What approving and reverting would each do. Daemons of earlier releases do not say.
+	Approve string `json:"approve,omitempty"`
+	Revert  string `json:"revert,omitempty"`
 }
 
 // Problem is a path that cannot be synced at present.

@@ -45,8 +45,8 @@ package folder
 //	audit/          hash-chained records of published and applied changes, their senders, and granted locks
 //	bases/          synced contents of small text files, for merges; at most 64 MiB; may be deleted while no daemon runs
 //	git/            for each git index, named by the hash of its path: the content hash of the synced version, and the
-//	                digest of what that stages; shared-NODE: the vector of the changes of refs and indexes that a
-//	                peer is known to have; written without a sync, and may be deleted
+//	                digest of what that stages; HASH-names: the names of its files; shared-NODE: the vector of the
+//	                changes of refs and indexes that a peer is known to have; written without a sync, and may be deleted
 //	history-clock   jumps of the clock, which do not age the history
 //	settings.toml   the settings of the last daemon, which apply unless the folder has a configuration file
 //	passes.toml     exists while passes and logins use the folder instead of a daemon; has the last pass's rule flags

@@ -136,12 +136,12 @@ type MismatchKind uint8
 // The kinds of mismatches. Zero is none.
 const (
 	OldFolder   MismatchKind = iota + 1 // the folder, with resonate's own files in it
-	OldFiles                            // apparently only the user's files
+	OldFiles                            // a guess of earlier releases, which is dropped: only the user's files
 	OldState                            // the index
 	NewDisk                             // apparently nothing: the folder is an up-to-date copy
 	Together                            // the folder and the index, from one backup
-	Overwritten                         // perhaps the user's files, by writing into them; AsOf is when the last run saved its records
-	Recreated                           // the same, by a tool that makes new files and may delete others
+	Overwritten                         // likewise a guess: the user's files, by writing into them
+	Recreated                           // likewise a guess: the user's files, by a tool that makes new ones
 )
 
 // Undated is Mismatch.Restored for a copy that has not kept the mtimes of its files.

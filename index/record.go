@@ -43,11 +43,12 @@ type Record struct {
 	Before []*merkle.Entry
 	// Unwanted identifies, in a suspect record, what Entry is to replace. Zero: a file of the size and mtime in Disk.
 	Unwanted merkle.Hash
+	Hold     Hold // why the local change is held. Earlier releases store only Held and Suspect
 }
 
 func (r *Record) zero() bool {
 	return r.Entry == nil && r.Disk == (Disk{}) && r.Hint == 0 && !r.Suspect && !r.Ignored && !r.Behind && !r.Held &&
-		len(r.Before) == 0
+		len(r.Before) == 0 && r.Hold == Hold{}
 }
 
 // MaxBefore is the most earlier versions in a record.
@@ -95,6 +96,7 @@ func (r *Record) fields(c *wire.Codec, p *storageInfo, needed part) {
 	r.beforeField(c, 11)
 	flagField(c, 12, &r.Held)
 	wire.Array(c, 13, r.Unwanted[:])
+	wire.Message(c, 14, r.Hold.fields)
 	p.record = c.Seen()&^(1<<recordDir|1<<recordBlock|1<<recordSeparateBlocks) != 0
 }
 

@@ -1,6 +1,9 @@
 package reconcile
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // A Burst sets how many simultaneous deletions and rewrites need the user's approval: more than Files, and more than
 // Share of the folder's files. The zero Burst holds nothing back.
@@ -67,6 +70,7 @@ type Waiting struct {
 	Fleeting            int       // how many of the deletions are of files for which Fleeting is true
 	Unselected          int       // how many of the deletions are in directories that the user has unselected
 	Held                int       // held changes of other files that belong to the same burst: see Lately
+	HeldEarlier         int       // other held changes of a burst that a first scan has found again; they count if many are waiting
 	Last                time.Time // when the last one of them was seen
 	Total               int       // synced files in the folder, before the waiting and held changes
 }
@@ -100,6 +104,9 @@ func (g *Guard) judge(w Waiting, now time.Time) (Verdict, time.Duration) {
 	}
 	quiet := now.Sub(g.grown)
 	sum := waiting - w.Again + before + w.Held
+	if waiting > g.few() {
+		sum += w.HeldEarlier
+	}
 	burst := sum > g.Burst.Files && float64(sum) > g.Burst.Share*float64(w.Total+g.gone)
 	burst = burst || w.Unselected > 0 // the user may only want the space, and believe that syncing has ended there
 	switch {
@@ -111,7 +118,7 @@ func (g *Guard) judge(w Waiting, now time.Time) (Verdict, time.Duration) {
 		return Hold, 0
 	case now.Sub(g.since) >= burstMemory:
 		return Go, 0
-	case waiting+recent > g.Burst.Files/8 && quiet < burstQuiet:
+	case waiting+recent > g.few() && quiet < burstQuiet:
 		return Wait, burstQuiet - quiet
 	case w.Deletions > w.Fleeting && quiet < burstPause:
 		return Wait, burstPause - quiet
@@ -119,12 +126,42 @@ func (g *Guard) judge(w Waiting, now time.Time) (Verdict, time.Duration) {
 	return Go, 0
 }
 
+// few is how many changes are published without waiting for more.
+func (g *Guard) few() int { return g.Burst.Files / 8 }
+
+// Many reports whether the waiting and the recently published changes are enough to matter for a later burst.
+func (g *Guard) Many(w Waiting) bool {
+	return g.Burst != Burst{} && w.Deletions+w.Rewrites+len(g.counted) > g.few()
+}
+
+// Recent returns the paths of the published changes that still count.
+func (g *Guard) Recent() (paths []string) {
+	for _, p := range g.published {
+		paths = append(paths, p.files...)
+	}
+	return paths
+}
+
+// Excuse stops counting the published changes of some files, which have turned out to be harmless.
+func (g *Guard) Excuse(harmless map[string]bool) {
+	for i, p := range g.published {
+		g.published[i].files = slices.DeleteFunc(p.files, func(path string) bool { return harmless[path] })
+	}
+	for path := range harmless {
+		g.uncount(path)
+	}
+}
+
+func (g *Guard) uncount(path string) {
+	g.Agreed(path, true)
+	delete(g.counted, path)
+}
+
 // forget drops the changes that were published too long ago to count.
 func (g *Guard) forget(now time.Time) {
 	for len(g.published) > 0 && now.Sub(g.published[0].at) > burstMemory {
 		for _, path := range g.published[0].files {
-			g.Agreed(path, true)
-			delete(g.counted, path)
+			g.uncount(path)
 		}
 		g.published = g.published[1:]
 	}

@@ -84,7 +84,7 @@ type Change struct {
 
 	Judged    bool   // it is not part of a burst, or the user has approved it
 	InCommand bool   // a command runs under its lock
-	Together  bool   // such a command made it, and has exited
+	Together  bool   // it is judged with others: those of such a command that has exited, a rename, or the first scan
 	Gathers   bool   // it is in a new directory of which some files are still being read
 	Awaits    Reason // the lock, or the versions that come with it; zero if it waits for nothing
 	Old       bool   // it was found in an earlier turn, and the disk may have changed since
@@ -93,6 +93,7 @@ type Change struct {
 	Lock  Lock
 	Order Order
 
+	Early     bool // it was made before the start, and is judged together with all that the first scan finds
 	Backdated bool // it may come from a backup whose restore has just begun
 }
 
@@ -204,7 +205,7 @@ type Place struct {
 	GitUnread bool // its effect on a git repository depends on files there that are still to be read
 	GitNeeds  bool // it deletes data of a git repository in which its sender has missed a change
 
-	OldDatabase string // it changes the journal of this database, which is held or may yet be; or ""
+	OldDatabase string // a file of the same database or repository, which is held or may yet be; or ""
 
 	RulesNeeded bool // it deletes a rule file with its directory, which stays for the files that the rules ignore
 

@@ -20,6 +20,8 @@ func (f *Facts) publish() Step {
 		return do(DoHold)
 	case c.Gathers:
 		return wait(ForDirectory)
+	case c.Early:
+		return wait(ForScan)
 	case c.Backdated:
 		return wait(ForRestore)
 	case c.Awaits != 0:

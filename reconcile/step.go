@@ -84,7 +84,7 @@ const (
 	ForNearer                       // a nearer peer that has it
 	ForMerge                        // a merge, here or on another node
 	ForBatch                        // the rest of its batch
-	ForScan                         // the first scan after a crash or a restored backup
+	ForScan                         // the end of the first scan
 	ForRules                        // the deletion of the rule file's directory
 	ForRetry                        // the next try
 	ForShelf                        // a name that the disk cannot store
@@ -165,7 +165,7 @@ var reasonTexts = [...]string{
 	ForNearer:     "it waits for a closer peer to get its content first",
 	ForMerge:      "it is waiting for a merge with another version",
 	ForBatch:      "it will be applied with the rest of its batch, which is being fetched",
-	ForScan:       "the folder is scanned first, after a crash or a restored backup",
+	ForScan:       "the first scan of the folder has to end first",
 	ForRestore:    "files have gone back to earlier dates: it waits briefly, in case a backup is being restored",
 	ForRules:      "its directory may be deleted too: until then its rules apply",
 	ForSettling:   "it waits until all changes from the peers are received and applied",

@@ -62,7 +62,7 @@ func (r *Replica) noteConflict(in *incoming, copyPath string, loser *merkle.Entr
 
 // emitHeld sends the event for a change that is held by itself, not as part of a burst.
 func (r *Replica) emitHeld(path string) {
-	r.journal.Emit(control.Event{Kind: control.EventHeld, Path: path, Cause: r.at(path).held.item(path).Cause})
+	r.journal.Emit(control.Event{Kind: control.EventHeld, Path: path, Cause: r.describe(r.at(path).held).Cause})
 }
 
 // Events implements control.Daemon.

@@ -2,12 +2,13 @@ package replica
 
 import (
 	"context"
-	"time"
 
 	"resonate/control"
 	"resonate/folder"
+	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/check"
+	"resonate/replica/internal/hold"
 )
 
 // Check implements control.Daemon.
@@ -60,7 +61,7 @@ func (h checkHost) RepairContent(it check.Item) (done string, mended bool) {
 	}
 	attrs := it.Entry.Attributes
 	attrs.Content = it.Content.Root()
-	r.holdChange(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, scan: true}, heldSuspect, time.Now())
+	r.holdChange(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, scan: true}, hold.Hold{Reason: index.HeldDamaged})
 	rec.Distrust()
 	r.markChanged(it.Path)
 	r.reinstate(it.Path)

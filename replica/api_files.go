@@ -136,7 +136,7 @@ func (h fileHost) Writable(path string, together bool) error {
 	case r.ignores(path, false):
 		return fmt.Errorf("%s is ignored by the rule %s: %w", path, r.reporter.IgnoreRule(path), control.ErrNotSynced)
 	case held != nil:
-		return fmt.Errorf("%s was changed here, and is held: %s: %w", path, held.item(path).Cause, control.ErrNotSynced)
+		return fmt.Errorf("%s was changed here, and is held: %s: %w", path, r.describe(held).Cause, control.ErrNotSynced)
 	}
 	return r.awaitRest(path)
 }

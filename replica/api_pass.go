@@ -67,8 +67,8 @@ func notApplied(ctx context.Context, r *Replica, id string) (list []control.Pass
 // notSent lists the held changes, and the user's paths that have a problem.
 func (r *Replica) notSent() (list []control.PassDifference) {
 	for path, h := range r.paths.holds() {
-		cause := h.item(path).Cause
-		if h.local() && r.o.Mode == Receive && !h.reinstated {
+		cause := r.describe(h).Cause
+		if h.local() && r.o.Mode == Receive && !h.Reverting {
 			cause = changeWord(r.tree.Get(path).Live(), h.attrs != nil) + " locally, and this node is receive-only"
 		}
 		list = append(list, control.PassDifference{Path: path, Kind: "held", Cause: cause})

@@ -175,7 +175,7 @@ func (r *Replica) stateAt(path string) *report.PathState {
 		s.Shelved = r.shelf.Explain(path)
 	}
 	if p.held != nil {
-		item := p.held.item(path)
+		item := r.describe(p.held)
 		s.Held = &item
 	}
 	add := func(in *incoming, waits string) {

@@ -7,6 +7,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/index"
 	"resonate/internal/errkind"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -144,7 +145,7 @@ func (r *Replica) applyOwn(in *incoming, plan reconcile.Plan, op operation, flus
 // finish makes e, which is now in place, the synced version.
 func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 	h, before := r.at(in.path).held, r.tree.Get(in.path)
-	if h != nil && h.debris && e.Live() || r.lineage.Replaces(e, before) {
+	if h != nil && h.Reason == index.HeldDebris && e.Live() || r.lineage.Replaces(e, before) {
 		r.lineage.Report(in.path, lineage.Debris)
 	}
 	if h != nil {

@@ -46,7 +46,7 @@ func (r *Replica) newPut(path string, e *merkle.Entry, content *placer.Content, 
 		put.Expect, put.Old = over.disk, over.attrs.Content
 	case held != nil:
 		put.Expect = r.folder.DiskAt(path)
-		if held.reinstated && put.Expect.Kind == merkle.File && held.disk.Kind == merkle.File {
+		if held.Reverting && put.Expect.Kind == merkle.File && held.disk.Kind == merkle.File {
 			put.Expect = held.disk // so that an edit since asUndone is detected
 		}
 	}
@@ -299,7 +299,7 @@ func (r *Replica) keepSuperseded(d placer.Displaced, by *merkle.Entry) {
 // repairsDamage reports whether e is the synced version of path, and replaces a file that may be damaged.
 func (r *Replica) repairsDamage(path string, e *merkle.Entry) bool {
 	h := r.at(path).held
-	return h != nil && h.kind == heldSuspect && !h.debris && merkle.SameEntry(r.tree.Get(path), e)
+	return h != nil && h.Reason == index.HeldDamaged && merkle.SameEntry(r.tree.Get(path), e)
 }
 
 // keepUsersMetadata copies the mode and attributes that a user set on the damaged file at temp to the repaired one. The

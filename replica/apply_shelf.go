@@ -39,7 +39,7 @@ func (r *Replica) isAbsent(path string, err error) bool {
 // isOffDisk reports whether nothing is on disk at a path: nothing is recorded, or its deletion is being undone.
 func (r *Replica) isOffDisk(path string) bool {
 	h := r.at(path).held
-	return r.catalog.CurrentDisk(path).Kind == 0 || h != nil && h.reinstated && h.attrs == nil
+	return r.catalog.CurrentDisk(path).Kind == 0 || h != nil && h.Reverting && h.attrs == nil
 }
 
 // isRefused reports whether something keeps e off this disk. While its directory is on its way, no other name can be

@@ -29,7 +29,7 @@ func (r *Replica) facts(path string, p *pathState, now time.Time) reconcile.Fact
 // without the user's approval.
 func (r *Replica) allWereAsked(in *incoming, h *heldChange) bool {
 	return !h.ofCopy() && in.tries-in.triesAtJoin > len(r.peers) && !anyKey(r.members, func(n merkle.NodeID) bool {
-		return r.isAway(n) && (len(r.peers) == 0 || h.isReverted() && !h.local() || r.members[n].Covers(in.theirs.Version.Vector))
+		return r.isAway(n) && (len(r.peers) == 0 || h.why().IsReverted() && !h.local() || r.members[n].Covers(in.theirs.Version.Vector))
 	})
 }
 
@@ -52,9 +52,9 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 	}
 	if c := p.change; c != nil {
 		f.Change = reconcile.Change{
-			Found: true, Attrs: c.attrs, Cause: c.cause, Judged: c.judged, InCommand: r.batches.Covers(path), Together: c.set != nil,
+			Found: true, Attrs: c.attrs, Cause: c.cause, Judged: c.judged, InCommand: r.batches.Covers(path), Together: c.set != nil || c.early,
 			Gathers: c.gathers(), Awaits: r.lockAwaited(path), Old: c.old, Waived: c.waived,
-			Backdated: r.backups.delays(c),
+			Early: r.awaitsReview(c), Backdated: r.backups.delays(c),
 		}
 	}
 	return f
@@ -123,7 +123,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 		p.GitUnread, p.GitNeeds = r.git.Examine(path, in.theirs, from)
 	}
 	if mine.Live() || in.theirs.Live() {
-		p.OldDatabase = r.awaitedDatabase(path)
+		p.OldDatabase = r.awaitedInUnit(in)
 	}
 	p.RulesNeeded = r.needsRuleFile(in)
 	dir := dirOf(path)

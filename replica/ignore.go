@@ -73,12 +73,10 @@ func (r *Replica) hidesIgnoredDir(path string, info beneath.Info) bool {
 // markIgnored marks a path as ignored. It drops an unpublished change there, and later changes do not count.
 func (r *Replica) markIgnored(path string) {
 	r.paths.setChange(path, nil)
-	r.paths.unmark(path, onHoldBefore)
-	if h := r.at(path).held; h != nil {
-		r.paths.setHeld(path, nil)
-		if h.reinstated {
-			r.withdraw(path)
-		}
+	reverting := r.at(path).held.why().Reverting
+	r.dropHold(path)
+	if reverting {
+		r.withdraw(path)
 	}
 	if rec := r.catalog.Record(path); rec != nil && rec.Disk().Kind != 0 && !rec.Ignored {
 		rec.Ignored = true

@@ -37,7 +37,7 @@ func (r *Replica) onlyLazyAnnounced(in *incoming) bool {
 
 // searchContent is called when a fetch has found no source. The version waits until the search has ended.
 func (r *Replica) searchContent(in *incoming) {
-	if r.search.noSearch || !r.onlyLazyAnnounced(in) || len(in.from) == 0 && !r.o.Lazy && !r.at(in.path).held.isReverted() {
+	if r.search.noSearch || !r.onlyLazyAnnounced(in) || len(in.from) == 0 && !r.o.Lazy && !r.at(in.path).held.why().IsReverted() {
 		return
 	}
 	e, failed := in.theirs, in.kept

@@ -1,14 +1,14 @@
 package replica
 
 import (
-	"time"
-
 	"resonate/audit"
 	"resonate/folder"
-	"resonate/internal/sqlitefile"
+	"resonate/index"
+	"resonate/internal/unit"
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/hold"
 	"resonate/replica/internal/intent"
 	"resonate/replica/internal/journal"
 	"resonate/replica/internal/permits"
@@ -70,15 +70,16 @@ func (c *change) destroysContent(synced *merkle.Entry) bool {
 func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 	if !r.holdsNew(c) || h.attrs != nil && merkle.SameContent(&merkle.Entry{Attributes: *h.attrs}, &merkle.Entry{Attributes: *c.attrs}) {
 		h.note(c)
+		r.markChanged(c.path) // the index has its fingerprint
 		r.resume(c.path)
 		return true
 	}
 	r.leaveToUser(c.path)
-	if h.ofCopy() && sqlitefile.IsJournal(c.path) { // it has to hold back the database that will be written from it
-		r.holdChange(c, heldCopy, h.since)
+	if _, role := r.heldUnits.Of(c.path); role == unit.Journal && h.ofCopy() { // it has to hold back the database that will be written from it
+		r.holdChange(c, hold.New(h.Reason, h.Began()))
 		return true
 	}
-	if h.attrs == nil || h.debris || h.ofCopy() {
+	if h.attrs == nil || h.Reason == index.HeldDebris || h.ofCopy() {
 		r.dropDisk(c.path)
 	}
 	return false
@@ -92,7 +93,7 @@ func (r *Replica) holdsNew(c *change) bool {
 // asUndone checks that nothing new was written at a path whose change is being undone.
 func (r *Replica) asUndone(path string) error {
 	h := r.at(path).held
-	if h == nil || !h.reinstated {
+	if h == nil || !h.Reverting {
 		return nil
 	}
 	if info, err := r.root.Lstat(path); err != nil || folder.SameDisk(h.disk, info) {
@@ -104,7 +105,7 @@ func (r *Replica) asUndone(path string) error {
 
 // setAside undoes c, which another node's lock blocks, and keeps new content as a conflict copy. It reports success.
 func (r *Replica) setAside(c *change, b *locking.Claim) bool {
-	mine, now := r.tree.Get(c.path), time.Now()
+	mine := r.tree.Get(c.path)
 	rec := journal.RecordOf(audit.Conflict, c.path, mine)
 	rec.Cause = permits.LockedBy(b)
 	if r.holdsNew(c) {
@@ -127,8 +128,7 @@ func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 		}
 		c = &change{path: c.path}
 	}
-	r.paths.setChange(c.path, nil)
-	r.holdChange(c, heldLocked, now).cause = permits.LockedBy(b)
+	r.holdChange(c, hold.Hold{Reason: index.HeldLocked, Detail: permits.LockedBy(b)})
 	r.log.Warn("changed here while another node holds a lock on it: undone", "path", c.path, "kept", rec.Other, "cause", permits.LockedBy(b), "remedy", permits.RemedyFor(b))
 	r.journal.Add(rec)
 	r.reinstate(c.path)

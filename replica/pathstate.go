@@ -8,6 +8,7 @@ import (
 	"resonate/beneath"
 	"resonate/control"
 	"resonate/merkle"
+	"resonate/replica/internal/hold"
 )
 
 // A pathState is the work in progress at a path. Only the methods of pathTable change it: they update the indexes.
@@ -26,6 +27,7 @@ type pathState struct {
 type pathExtra struct {
 	refusal     *control.Problem // partlyRefused
 	rereadAt    time.Time        // rereadDue
+	heldBefore  hold.Hold        // onHoldBefore
 	rebase      *rebase          // beingRebased
 	retryAt     time.Time        // retrying
 	awaitedBy   []string         // blocking
@@ -60,7 +62,7 @@ const (
 	beingRebased // that change is being combined with a peer's version
 	approved     // the user has decided about the file while it was being read
 	onHold       // a change needs approval, or is being undone
-	onHoldBefore // the last run held a burst here, and this one has not scanned it yet
+	onHoldBefore // the last run held a change here, and this one has not scanned it yet
 	reverted     // it was held and is restored, while others are still being undone
 
 	// Incoming versions.
@@ -145,6 +147,10 @@ func (t *pathTable) setChange(path string, v *change) {
 
 func (t *pathTable) setHeld(path string, v *heldChange) {
 	t.note(path, onHold, v != nil).held = v
+}
+
+func (t *pathTable) setHeldBefore(path string, v hold.Hold) {
+	t.noteExtra(path, onHoldBefore, v.Reason != 0).heldBefore = v
 }
 
 func (t *pathTable) setRebase(path string, v *rebase) {

@@ -13,7 +13,9 @@ import (
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/conflicts"
 	"resonate/replica/internal/evidence"
+	"resonate/replica/internal/firstscan"
 	"resonate/replica/internal/fsclock"
+	"resonate/replica/internal/hold"
 	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/recent"
 )
@@ -33,6 +35,7 @@ type change struct {
 	renamed    bool // its file was recorded at another path
 
 	old       bool // it was found in an earlier turn, and may be stale
+	early     bool // it is judged with all that the first scan finds
 	judged    bool // it is not part of a burst, or the user has approved it
 	joined    bool // joinLinks has handled the other names of its file
 	ofCommand bool // a command has made it under its lock
@@ -72,6 +75,8 @@ type publishing struct {
 	reported     recent.Changes // the files that events have reported, which tell an edit from bulk work
 	scanLane     lane
 	guard        burstGuard
+	review       firstscan.Review
+	heldUnits    hold.Units
 	scans        int       // under way
 	interrupted  bool      // the last run did not exit cleanly
 	lastScan     time.Time // when the whole folder was last seen
@@ -116,12 +121,12 @@ func (r *Replica) changed(c *change) {
 	case h.awaitsPeer(): // an event of its directory finds the same difference again
 		c.scan = c.scan || c.sameContentAs(h.change)
 	case h == nil, h.staysHeld():
-	case h.reinstated:
+	case h.Reverting:
 		if r.undoesToo(h, c) {
 			return
 		}
 	case r.isBack(h, c):
-		r.paths.setHeld(c.path, nil)
+		r.dropHold(c.path)
 	default:
 		h.note(c)
 		return
@@ -134,10 +139,12 @@ func (r *Replica) changed(c *change) {
 		c.scan = c.scan && before.scan // else an event reported it, so a program made it
 		c.renamed, c.inSetSince = before.renamed && before.disk.Inode == c.disk.Inode, before.inSetSince
 		c.judged = c.judged || before.judged && before.sameContentAs(c)
+		c.early = before.early && before.sameContentAs(c)
 	}
 	if r.withhold(c) {
 		return
 	}
+	reviewHost{r}.note(c)
 	if r.isDestructive(c) {
 		r.guard.lastFound = time.Now()
 	}

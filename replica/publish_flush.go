@@ -10,7 +10,6 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/mountlock"
 	"resonate/replica/internal/session"
-	"resonate/replica/internal/triage"
 )
 
 // This file carries out the steps of reconcile.Next for local changes. All changes of a turn share one verdict on
@@ -29,6 +28,9 @@ func (r *Replica) flush(now time.Time) {
 	if r.awaitsVerdict(now) {
 		return
 	}
+	if r.backups.Restoring() {
+		r.holdUnits()
+	}
 	r.joinLinks()
 	r.formSets(now)
 	guarded := r.changesToDo(reconcile.DoJudge, reconcile.Unjudged, now)
@@ -37,7 +39,7 @@ func (r *Replica) flush(now time.Time) {
 		return
 	}
 	if verdict == reconcile.Hold {
-		r.holdBurst(r.changesToDo(reconcile.DoHold, verdict, now), len(guarded), now)
+		r.holdBurst(r.changesToDo(reconcile.DoHold, verdict, now), now)
 		counted = slices.DeleteFunc(slices.Clone(counted), func(c *change) bool { return r.at(c.path).is(onHold) })
 		verdict = reconcile.Go
 	}
@@ -45,11 +47,7 @@ func (r *Replica) flush(now time.Time) {
 		for _, c := range guarded {
 			c.judged = true
 		}
-		passed := make([]string, len(counted))
-		for i, c := range counted {
-			passed[i] = c.path
-		}
-		r.guard.Passed(passed, now)
+		r.guard.Passed(pathsOf(counted), now)
 		r.pruneDirs()
 	}
 	r.publishChanges(verdict, nil)
@@ -76,68 +74,15 @@ func (r *Replica) awaitsVerdict(now time.Time) bool {
 // changesToDo returns the changes whose next step is an action, given a verdict.
 func (r *Replica) changesToDo(do reconcile.Action, verdict reconcile.Verdict, now time.Time) (found []*change) {
 	for path, p := range r.paths.with(changedHere) {
+		if r.awaitsReview(p.change) { // thousands may, for many turns
+			continue
+		}
 		f := r.localFacts(path, p, now)
 		if f.Node.Burst = verdict; r.decide(&f, now).Do == do {
 			found = append(found, p.change)
 		}
 	}
 	return found
-}
-
-// judgeBurst returns the verdict on deletions and rewrites, and those of them that count towards a burst.
-func (r *Replica) judgeBurst(guarded []*change, now time.Time) (_ reconcile.Verdict, counted []*change) {
-	counted = guarded
-	waiting := r.toJudge(counted, now)
-	verdict, again := r.guard.Judge(waiting, now)
-	if verdict == reconcile.Hold { // unless the files were only moved
-		counted = r.notMoved(guarded)
-		waiting = r.toJudge(counted, now)
-		verdict, again = r.guard.Judge(waiting, now)
-	}
-	if r.guard.judgeAt = (time.Time{}); verdict == reconcile.Wait {
-		r.guard.judgeAt = now.Add(again)
-	}
-	switch {
-	case r.guard.Burst == reconcile.Burst{}:
-	case !r.catalog.Scanned() && slices.ContainsFunc(guarded, r.awaitsScan): // judged together after the first scan
-		verdict, again = reconcile.Wait, time.Second
-	case verdict == reconcile.Go && waiting.Deletions > waiting.Fleeting && !r.drained(r.guard.lastFound):
-		verdict, again = reconcile.Wait, maxDrain
-	}
-	if verdict == reconcile.Wait {
-		r.loop.WakeIn(again)
-	}
-	return verdict, counted
-}
-
-// awaitsScan reports whether a deletion or rewrite is judged only after the first scan. A rewrite that an event
-// reported is judged at once. A deletion may be half of a move.
-func (r *Replica) awaitsScan(c *change) bool { return c.scan || c.attrs == nil || r.unclean }
-
-// toJudge sums up changes for the guard.
-func (r *Replica) toJudge(guarded []*change, now time.Time) reconcile.Waiting {
-	if len(guarded) == 0 {
-		return reconcile.Waiting{} // not worth counting the folder's files
-	}
-	selection := r.rules.Selection()
-	w := reconcile.Waiting{Last: r.guard.lastFound, Total: triage.FilesHere(r.tree, selection), Held: r.heldWith(guarded, now)}
-	for _, c := range guarded {
-		if c.attrs == nil {
-			w.Deletions++
-			if selection.LeavesOut(c.path, false) {
-				w.Unselected++
-			}
-			if r.guard.Fleeting(c.path) {
-				w.Fleeting++
-			}
-		} else {
-			w.Rewrites++
-		}
-		if r.guard.Counted(c.path, now) {
-			w.Again++
-		}
-	}
-	return w
 }
 
 // ageChanges marks the remaining changes as old, and limits how much file content they keep in memory.
@@ -179,7 +124,7 @@ func (r *Replica) publishChanges(verdict reconcile.Verdict, only func(*change) b
 	o := &round{r: r, now: time.Now(), lost: r.lostDirs(), survey: r.root.Survey()}
 	r.permits.State(o.now)
 	for path, p := range r.paths.with(changedHere) {
-		if only != nil && !only(p.change) {
+		if only != nil && !only(p.change) || r.awaitsReview(p.change) {
 			continue
 		}
 		f := r.localFacts(path, p, o.now)

@@ -1,8 +1,10 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -10,78 +12,65 @@ import (
 	"resonate/beneath"
 	"resonate/control"
 	"resonate/folder"
+	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/evidence"
+	"resonate/replica/internal/hold"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/triage"
 )
 
 // A burst of deletions and rewrites is held for approval. A change that is being undone is held until it is replaced.
 
-// The kinds of held changes, as the user sees them.
-const (
-	heldDeleted   = "deleted"   // by a burst
-	heldRewritten = "rewritten" // by a burst
-	heldSuspect   = "suspect"   // crash debris, found damaged, or being undone since an earlier run
-	heldLocal     = "local"     // made on a node that only receives
-	heldLocked    = "locked"    // made while somebody else holds a lock, and being undone
-	heldCopy      = "old-copy"  // it may come from an older copy of the folder
-)
-
 // A heldChange is a change that needs approval, or is being undone.
 type heldChange struct {
 	*change
-	kind       string
-	since      time.Time
-	reinstated bool   // it is being undone
-	cause      string // of heldLocked; of heldLocal after a backup was restored; of a burst
-	file       bool   // a file was deleted or rewritten: directories that went with it do not count
-	debris     bool   // of heldSuspect: a crash has left the file empty or all zeros
+	hold.Hold
+	file bool // a file was deleted or rewritten: directories that went with it do not count
 }
 
-// holdChange holds a change until the user decides.
-func (r *Replica) holdChange(c *change, kind string, now time.Time) *heldChange {
-	h := &heldChange{kind: kind, since: now, file: r.isDestructive(c)}
+// holdChange holds a change instead of publishing it. A hold without a time begins now.
+func (r *Replica) holdChange(c *change, why hold.Hold) *heldChange {
+	why.Since = cmp.Or(why.Since, time.Now().UnixNano())
+	h := &heldChange{Hold: why, file: r.isDestructive(c)}
 	h.note(c)
+	r.paths.setChange(c.path, nil)
 	r.paths.setHeld(c.path, h)
+	r.heldUnits.Note(c.path, why)
+	r.markChanged(c.path)
 	return h
+}
+
+// dropHold forgets the hold of a path, here and in the index.
+func (r *Replica) dropHold(path string) {
+	if r.at(path).is(onHold | onHoldBefore) {
+		r.paths.setHeld(path, nil)
+		r.paths.setHeldBefore(path, hold.Hold{})
+		r.markChanged(path)
+	}
 }
 
 // note stores the latest change of a held path.
 func (h *heldChange) note(c *change) {
 	c.data = nil // it is not sent, and many changes may be held for long
 	h.change = c
-	if h.ofBurst() {
-		h.kind = burstKind(c)
-	}
 }
 
-// burstKind returns the kind of a held change in a burst.
-func burstKind(c *change) string {
-	if c.attrs == nil {
-		return heldDeleted
+// why returns the hold, or the zero Hold if h is nil. The following methods accept nil, too.
+func (h *heldChange) why() hold.Hold {
+	if h == nil {
+		return hold.Hold{}
 	}
-	return heldRewritten
+	return h.Hold
 }
 
-// ofBurst reports whether a held change is part of a burst that needs approval.
-func (h *heldChange) ofBurst() bool {
-	return h != nil && (h.kind == heldDeleted || h.kind == heldRewritten) && !h.reinstated
-}
-
-// fact returns what reconcile has to know of a held change.
-func (h *heldChange) fact() reconcile.Held {
-	switch {
-	case h == nil:
-		return reconcile.NotHeld
-	case h.reinstated:
-		return reconcile.Undoing
-	case h.kind == heldLocal:
-		return reconcile.HeldLocal
-	}
-	return reconcile.HeldForWord
-}
+func (h *heldChange) fact() reconcile.Held { return h.why().Fact() }
+func (h *heldChange) ofBurst() bool        { return h.why().Is(hold.Burst) && !h.Reverting }
+func (h *heldChange) ofCopy() bool         { return h.why().Is(hold.OldCopy) }
+func (h *heldChange) local() bool          { return h.why().Is(hold.Yields) }
+func (h *heldChange) staysHeld() bool      { return h.fact() == reconcile.HeldLocal }
+func (h *heldChange) awaitsPeer() bool     { return h.staysHeld() && h.Reason == index.HeldOldState }
 
 // isBack reports whether the user has restored the synced version of a file that a burst deleted or rewrote.
 func (r *Replica) isBack(h *heldChange, c *change) bool {
@@ -89,42 +78,63 @@ func (r *Replica) isBack(h *heldChange, c *change) bool {
 	return (h.ofBurst() || h.ofCopy()) && c.attrs != nil && mine.Live() && c.attrs.Kind == mine.Kind && !r.isDestructive(c)
 }
 
+// triage returns the rules that judge local changes.
+func (r *Replica) triage() triage.Rules {
+	return triage.Rules{
+		ReceiveOnly: r.o.Mode == Receive, Burst: r.guard.Burst,
+		Catalog: r.catalog, Metadata: &r.metadata, Backups: r.backups.Guard, Units: &r.heldUnits,
+	}
+}
+
+func (r *Replica) forTriage(c *change) triage.Change {
+	return triage.Change{
+		Path: c.path, Attrs: c.attrs, Disk: c.disk, Blocks: c.blocks, Cause: c.cause, Scan: c.scan, Judged: c.judged,
+		Before: r.at(c.path).heldBefore, DirUnclear: r.at(dirOf(c.path)).held.ofCopy(),
+	}
+}
+
 // withhold acts on the verdict of package triage, and reports whether that keeps a change from being published.
 func (r *Replica) withhold(c *change) bool {
 	r.backups.noteChange(c)
-	rules := triage.Rules{
-		ReceiveOnly: r.o.Mode == Receive, Burst: r.guard.Burst,
-		Catalog: r.catalog, Metadata: &r.metadata, Backups: r.backups.Guard,
+	rules := r.triage()
+	v := rules.Judge(r.forTriage(c))
+	if p := r.at(c.path); p.is(onHoldBefore) || p.held.awaitsPeer() || v.Do == triage.Nothing {
+		r.dropHold(c.path)
 	}
-	before := r.at(c.path).is(onHoldBefore)
-	verdict := rules.Judge(triage.Change{
-		Path: c.path, Attrs: c.attrs, Disk: c.disk, Blocks: c.blocks, Cause: c.cause, Scan: c.scan, Judged: c.judged,
-		HeldBefore: before, DirUnclear: r.at(dirOf(c.path)).held.ofCopy(), Derived: r.backups.isDerived(c),
-	})
-	if r.at(c.path).held.awaitsPeer() {
-		r.paths.setHeld(c.path, nil)
-	}
-	if before {
-		r.paths.unmark(c.path, onHoldBefore)
-	}
-	switch verdict {
-	case triage.Repair, triage.Outdated, triage.Unclear, triage.OldState, triage.Evicted, triage.LocalCopy:
-		r.backups.take(c, verdict)
-	case triage.Again:
-		r.holdChange(c, burstKind(c), time.Now()).cause = r.burstCause(c)
-	case triage.Damaged, triage.Debris:
-		r.holdDamaged(c, verdict == triage.Debris)
-	case triage.Local:
-		r.acquit(c.path)
-		r.holdLocal(c)
-	case triage.Nothing:
-		r.paths.setHeld(c.path, nil)
-		fallthrough
-	case triage.Publish:
+	switch v.Do {
+	case triage.Publish, triage.Nothing:
 		r.acquit(c.path)
 		return false
+	case triage.Withhold:
+		r.beginHold(c, v.Hold)
+	case triage.Repair: // a record that differs from its entry gets the synced metadata again
+		r.recordAsFound(c)
+	case triage.Evict:
+		r.dropDisk(c.path)
+		r.fetchAbsent(c.path) // if it is pinned, or is needed at once
 	}
+	if v.Do != triage.Withhold || v.Hold.Is(hold.OldCopy) {
+		r.backups.NoteRestored(time.Now())
+	}
+	r.paths.setChange(c.path, nil)
+	r.resume(c.path)
 	return true
+}
+
+// beginHold holds a change, and starts to undo it if the hold says so.
+func (r *Replica) beginHold(c *change, why hold.Hold) {
+	if r.o.Mode == Receive && !why.Reverting {
+		r.holdLocal(c, why)
+		return
+	}
+	r.holdChange(c, why).Reverting = false
+	if why.Is(hold.Damage) {
+		r.catalog.EnsureRecord(c.path).Suspect = true
+		r.emitHeld(c.path)
+	}
+	if why.Reverting {
+		r.undo([]string{c.path})
+	}
 }
 
 // acquit notes that the file at a path is a user's work after all.
@@ -135,52 +145,18 @@ func (r *Replica) acquit(path string) {
 	}
 }
 
-// holdBurst holds a burst until the user decides. files counts its files, without the directories.
-func (r *Replica) holdBurst(burst []*change, files int, now time.Time) {
-	cause := r.burstCause(burst...)
-	for _, c := range burst {
-		r.holdChange(c, burstKind(c), now).cause = cause
-		r.markChanged(c.path) // so that the hold survives a restart
-		r.paths.setChange(c.path, nil)
-	}
-	r.journal.Emit(control.Event{Kind: control.EventHeld, Count: uint64(files), Cause: cause})
-	r.log.Warn(cause+": held, not sent to any peer",
+// reportHeld logs and announces that so many files have been held, and need the user.
+func (r *Replica) reportHeld(why hold.Hold, files int) {
+	r.journal.Emit(control.Event{Kind: control.EventHeld, Count: uint64(files), Cause: why.Cause()})
+	r.log.Warn(why.Cause()+": held, not sent to any peer",
 		"files", files, "remedy", "review them with resonate held, then run resonate held approve or resonate held revert")
-}
-
-// heldWith counts the held files that belong with the waiting changes. These are the files of a burst that goes on. The
-// files of a burst that is being undone count too, if a restored file has changed again.
-func (r *Replica) heldWith(guarded []*change, now time.Time) (n int) {
-	undoing := 0
-	for _, h := range r.paths.holds() {
-		switch {
-		case !h.file:
-		case h.ofBurst() && r.guard.Lately(h.since, now):
-			n++
-		case h.undoing():
-			undoing++
-		}
-	}
-	if slices.ContainsFunc(guarded, func(c *change) bool { return r.at(c.path).is(reverted) }) {
-		n += undoing
-	}
-	return n
-}
-
-// undoing reports whether a held change is being undone at the user's request. After a restart its kind is suspect.
-func (h *heldChange) undoing() bool {
-	return h != nil && h.reinstated && (h.kind == heldDeleted || h.kind == heldRewritten || h.kind == heldSuspect)
-}
-
-// isReverted reports whether a held change is being undone, and is neither damage nor was refused by a lock.
-func (h *heldChange) isReverted() bool {
-	return h != nil && h.reinstated && h.kind != heldSuspect && h.kind != heldLocked
 }
 
 // endHeld ends a hold when the synced version is back. It marks an undone path as reverted while others are held.
 func (r *Replica) endHeld(path string) {
-	undone := r.at(path).held.undoing()
-	r.paths.setHeld(path, nil)
+	why := r.at(path).held.why()
+	undone := why.Is(hold.Burst) && why.Reverting
+	r.dropHold(path)
 	if r.paths.count(onHold) == 0 {
 		r.paths.unmarkAll(reverted)
 	} else if undone {
@@ -188,116 +164,38 @@ func (r *Replica) endHeld(path string) {
 	}
 }
 
-// maxDrain bounds how long deletions wait for what the watcher has not handed over yet.
-const maxDrain = 100 * time.Millisecond
-
-// drained reports whether the loop has seen all events up to a time. If not, it flushes the watcher, which may lag.
-func (r *Replica) drained(upTo time.Time) bool {
-	if r.guard.drainedUpTo.After(upTo) {
-		return true
-	}
-	if r.guard.draining {
-		return false
-	}
-	r.guard.draining = true
-	begun := time.Now()
-	left, _ := r.origins.LastUnexplained()
-	r.loop.Go(func() {
-		ctx, cancel := context.WithTimeout(r.ctx, maxDrain)
-		defer cancel()
-		if err := r.watcher.Flush(ctx); err != nil {
-			r.log.Debug("evaluating deletions before all events have arrived", "cause", err)
-		}
-		r.loop.Post(func() {
-			r.guard.draining, r.guard.drainedUpTo = false, begun
-			r.origins.ExplainUpTo(left) // so the deletions that the guard passes together are also published together
-		})
-	})
-	return false
-}
-
-// notMoved returns guarded without the deletions of files that are there under another name.
-func (r *Replica) notMoved(guarded []*change) (out []*change) {
-	there := make(map[triage.File]bool)
-	for path, rec := range r.catalog.AllRecords() {
-		if c := r.at(path).change; rec.Disk().Kind != merkle.Dir && (c == nil || c.attrs != nil) {
-			there[triage.FileOf(rec.Disk())] = true
-		}
-	}
-	for _, c := range r.paths.changes() {
-		if c.attrs != nil {
-			there[triage.FileOf(c.disk)] = true
-		}
-	}
-	for _, h := range r.paths.hashings() {
-		there[triage.FileOf(folder.DiskOf(h.info))] = true
-		for _, s := range h.unread() {
-			there[triage.FileOf(folder.DiskOf(s.info))] = true
-		}
-	}
-	for _, c := range guarded {
-		if c.attrs != nil || !there[triage.FileOf(r.catalog.CurrentDisk(c.path))] {
-			out = append(out, c)
-		}
-	}
-	return out
-}
-
-// burstCause says why the changes of a burst are held.
-func (r *Replica) burstCause(burst ...*change) string {
-	selection := r.rules.Selection()
-	if slices.ContainsFunc(burst, func(c *change) bool { return c.attrs == nil && selection.LeavesOut(c.path, false) }) {
-		return "files were deleted in a directory that is unselected, but still synced"
-	}
-	return "many files were deleted or rewritten at once"
-}
-
 // heldList returns what is held, for the user.
 func (r *Replica) heldList() []control.Held {
 	out := make([]control.Held, 0, r.paths.count(onHold))
-	for path, h := range r.paths.holds() {
-		out = append(out, h.item(path))
+	for _, h := range r.paths.holds() {
+		out = append(out, r.describe(h))
 	}
 	slices.SortFunc(out, func(a, b control.Held) int { return strings.Compare(a.Path, b.Path) })
 	return out
 }
 
-// item describes what is held at path, for the user.
-func (h *heldChange) item(path string) control.Held {
-	item := control.Held{Path: path, Kind: h.kind, Since: h.since}
-	switch h.kind {
-	case heldLocal:
-		item.Cause = "changed here, and this node is receive-only"
-		item.Remedy = "resonate held revert, or to send such changes: resonate config set mode=both"
-		if h.awaitsPeer() {
-			item.Cause, item.Remedy = h.cause, "wait for a peer, or resonate held approve"
-		} else if h.ofCopy() {
-			item.Cause, item.Remedy = h.cause, "resonate held revert"
-		}
-	case heldCopy:
-		item.Cause, item.Remedy = oldFolderCause, "run resonate held revert to get the peers' version, or resonate held approve to send this one"
-	case heldLocked:
-		item.Cause, item.Remedy = "being undone: "+h.cause, "wait for a peer that has it"
-		return item
-	case heldSuspect:
-		item.Cause = "the file is damaged, or a change of it was being undone when the daemon exited"
-		if h.debris {
-			item.Cause = "the crash left this file empty or all zeros"
-		}
-		item.Cause += "; the peers' version replaces it as soon as one is connected"
-		item.Remedy = "wait for a peer, or resonate held approve " + path
-	default:
-		item.Cause = h.cause
-		item.Remedy = "resonate held approve, or resonate held revert"
+// describe returns a held change as the user sees it.
+func (r *Replica) describe(h *heldChange) control.Held {
+	effect := hold.Changed
+	if h.attrs == nil {
+		effect = hold.Deleted
+	} else if !r.tree.Get(h.path).Live() {
+		effect = hold.Created
 	}
-	if h.reinstated && h.kind != heldSuspect {
-		item.Cause = "being reverted: waiting for a peer that has it"
-		item.Remedy = "wait for one"
-		if !h.local() {
-			item.Remedy += ", or send the local version with resonate held approve " + path
+	return h.Describe(h.path, effect, r.o.Mode == Receive)
+}
+
+// choose returns the held paths at and below the given ones, with the rest of their units. Without paths it returns all
+// that need not be named.
+func (r *Replica) choose(paths []string) map[string]bool {
+	chosen, covers := make(map[string]bool), folder.Below(paths...)
+	for path, h := range r.paths.holds() {
+		if len(paths) == 0 && !h.NeedsPath() || len(paths) > 0 && covers(path) {
+			chosen[path] = true
 		}
 	}
-	return item
+	r.heldUnits.Complete(chosen, r.paths.sorted(onHold))
+	return chosen
 }
 
 // approve publishes held changes: those at and below the given paths, or all that are not being reverted.
@@ -305,14 +203,8 @@ func (r *Replica) approve(paths []string) (n int, err error) {
 	if r.o.Mode == Receive {
 		return 0, errOnlyReceives
 	}
-	chosen := make(map[string]bool)
-	for path, h := range r.paths.holds() {
-		reverting := h.reinstated && h.kind != heldSuspect && len(paths) == 0
-		if selects(paths, path) && !reverting {
-			chosen[path] = true
-		}
-	}
-	if err := r.chooseJournals(chosen); err != nil {
+	chosen := r.choose(paths)
+	if err := r.checkJournals(chosen); err != nil {
 		return 0, err
 	}
 	approved := make(map[*change]bool)
@@ -337,48 +229,64 @@ func (r *Replica) release(path string) *change {
 	return c
 }
 
-// revert undoes held changes. It restores the synced versions, and moves the local files to the history.
-func (r *Replica) revert(paths []string) (n int) {
-	var which, anew []string
-	for path, h := range r.paths.holds() {
-		switch {
-		case !selects(paths, path):
-		case r.tree.Get(path).Live():
-			which = append(which, path)
-		case h.local(), h.ofCopy():
-			anew = append(anew, path)
-		}
+// revert undoes the held changes at and below the given paths, or all.
+func (r *Replica) revert(paths []string) int {
+	if len(paths) == 0 {
+		paths = []string{""}
 	}
-	n = r.dismissAll(anew) // first: they may be in a directory that becomes a file again
-	slices.Sort(which)
-	for _, path := range which {
-		r.reinstate(path)
-	}
-	if len(which) > 0 {
+	n := r.undo(slices.Sorted(maps.Keys(r.choose(paths))))
+	if n > 0 {
 		r.guard.Decided()
+		_ = r.catalog.WriteAhead() // so that a kill does not cancel it
 	}
-	return n + len(which)
+	return n
 }
 
-// selects reports whether path is at or below one of paths. An empty list selects all.
-func selects(paths []string, path string) bool {
-	return len(paths) == 0 || folder.Below(paths...)(path)
+// undo restores the synced versions of held paths, which are sorted, and moves the local files to the history.
+func (r *Replica) undo(paths []string) (n int) {
+	var synced, created []string
+	for _, path := range paths {
+		if r.tree.Get(path).Live() {
+			synced = append(synced, path)
+		} else if !r.at(path).held.Reverting {
+			created = append(created, path)
+		}
+	}
+	n = r.dismissAll(created) // first: they may be in a directory that becomes a file again
+	for _, path := range synced {
+		r.reinstate(path)
+	}
+	return n + len(synced)
+}
+
+// withHolds runs f in the loop, once the first scan has found the changes that the last run held.
+func (r *Replica) withHolds(ctx context.Context, f func()) error {
+	found := func() bool { return r.paths.count(onHoldBefore) == 0 || r.catalog.Scanned() && !r.review.Open() }
+	if err := r.loop.AwaitEvery(ctx, loop.PollInterval, found); err != nil {
+		return err
+	}
+	return r.loop.Do(ctx, f)
 }
 
 // Held implements control.Daemon.
 func (r *Replica) Held(ctx context.Context) (out []control.Held, err error) {
-	err = r.loop.Do(ctx, func() { out = r.heldList() })
+	err = r.withHolds(ctx, func() { out = r.heldList() })
 	return out, err
 }
 
 // Approve implements control.Daemon.
-func (r *Replica) Approve(ctx context.Context, paths []string) (n int, err error) {
-	return loop.Call(ctx, r.loop, func() (int, error) { return r.approve(paths) })
+func (r *Replica) Approve(ctx context.Context, paths []string) (int, error) {
+	var n int
+	var refusal error
+	if err := r.withHolds(ctx, func() { n, refusal = r.approve(paths) }); err != nil {
+		return 0, err
+	}
+	return n, refusal
 }
 
 // Revert implements control.Daemon.
 func (r *Replica) Revert(ctx context.Context, paths []string) (n int, err error) {
-	err = r.loop.Do(ctx, func() { n = r.revert(paths) })
+	err = r.withHolds(ctx, func() { n = r.revert(paths) })
 	if err == nil && n > 0 && r.o.Reverted != nil {
 		r.o.Reverted()
 	}
@@ -391,23 +299,20 @@ func (r *Replica) Revert(ctx context.Context, paths []string) (n int, err error)
 
 var errOnlyReceives = errors.New("this node is receive-only, and sends no changes: undo them with resonate held revert, or change that with resonate config set mode=both")
 
-// staysHeld reports whether a change stays held until the user reverts it. Nothing waits for that.
-func (h *heldChange) staysHeld() bool { return h != nil && h.kind == heldLocal && !h.reinstated }
-
-// local reports whether a held change is one that was made on a node that only receives.
-func (h *heldChange) local() bool { return h != nil && h.kind == heldLocal }
-
 // holdLocal holds a change on a receive-only node.
-func (r *Replica) holdLocal(c *change) {
+func (r *Replica) holdLocal(c *change, why hold.Hold) {
+	r.acquit(c.path)
 	r.completeChange(c)
-	h := r.at(c.path).held
-	if h == nil {
-		h = r.holdChange(c, heldLocal, time.Now())
+	switch h := r.at(c.path).held; {
+	case h == nil:
+		r.holdChange(c, why)
 		r.emitHeld(c.path)
 		r.log.Debug("local change is held: this node is receive-only", "path", c.path)
+	case why.Is(hold.OldCopy) && !h.ofCopy():
+		r.holdChange(c, why)
+	default:
+		h.note(c)
 	}
-	h.note(c)
-	r.resume(c.path) // a waiting version of a peer replaces it
 }
 
 // holdsAsFound reports whether a file is as it was when its change was held. Then it need not be read again.
@@ -443,7 +348,7 @@ func (r *Replica) undoInWay(dir string) bool {
 	case len(r.at(dir).incoming) > 0:
 		return true
 	case isDir:
-		r.paths.setHeld(dir, nil)
+		r.dropHold(dir)
 		return false
 	}
 	return !r.dismiss(dir)
@@ -487,8 +392,7 @@ func (r *Replica) dismiss(path string) bool {
 		r.log.Warn("the held local change is kept", "path", path, "cause", err)
 		return false
 	}
-	r.paths.setHeld(path, nil)
-	r.markChanged(path)
+	r.dropHold(path)
 	r.problem(path, "", "")
 	r.noteLeftShrank(path)
 	r.resume(path)
@@ -499,7 +403,7 @@ func (r *Replica) dismiss(path string) bool {
 func (r *Replica) scanHeld(dir string) {
 	covers := folder.Below(dir)
 	for path, h := range r.paths.holds() {
-		if (h.staysHeld() || h.ofCopy()) && h.attrs != nil && covers(path) {
+		if (!h.Reverting || h.ofCopy()) && h.attrs != nil && covers(path) {
 			if _, err := r.root.Lstat(path); folder.Absent(err) {
 				r.scanPath(path, true)
 			}

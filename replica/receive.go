@@ -216,10 +216,10 @@ func (r *Replica) enqueue(in *incoming) {
 // reinstate restores the synced version of a held path. The local file goes to the history.
 func (r *Replica) reinstate(path string) {
 	h := r.at(path).held
-	if h == nil || h.reinstated {
+	if h == nil || h.Reverting {
 		return
 	}
-	h.reinstated = true
+	h.Reverting = true
 	r.markChanged(path)
 	r.fetchFirst(path, nil)
 }

@@ -3,22 +3,13 @@ package replica
 import (
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	"resonate/control"
 	"resonate/index"
-	"resonate/internal/gitrepo"
-	"resonate/internal/sqlitefile"
+	"resonate/internal/unit"
 	"resonate/reconcile"
+	"resonate/replica/internal/hold"
 	"resonate/replica/internal/oldfolder"
-	"resonate/replica/internal/triage"
-)
-
-// The causes shown for changes that are held after a backup was restored.
-const (
-	oldFolderCause = "the folder seems to be an older copy, so this may be an old version rather than your change"
-	oldStateCause  = "this node's state is older than its folder: waiting to compare the file with a peer's"
 )
 
 // A backupGuard acts on the changes that a scan finds after a backup was restored. The loop owns it.
@@ -74,56 +65,16 @@ func (g *backupGuard) look(now time.Time) {
 
 // delays reports whether a change waits because a restore may have begun, or its database may come from one.
 func (g *backupGuard) delays(c *change) bool {
-	return !c.judged && (g.Delays(c.attrs, c.disk) || g.r.isDatabaseUnjudged(c.path))
+	return !c.judged && (g.Delays(c.attrs, c.disk) || g.readsDatabaseOf(c.path))
 }
 
-// isDerived reports whether a program has based a change on another file that is still an old copy. SQLite writes a
-// database and its journal from each other, and git deletes what its refs do not need.
-func (g *backupGuard) isDerived(c *change) bool {
-	r := g.r
-	if g.Mismatch.Kind == 0 {
+// readsDatabaseOf reports whether path is the journal of a database that is being read during a restore.
+func (g *backupGuard) readsDatabaseOf(path string) bool {
+	if !g.Restoring() {
 		return false
 	}
-	isOld := func(path string) bool {
-		h, synced := r.at(path).held, r.tree.Get(path)
-		return h.ofCopy() && synced.Live() && (h.attrs == nil || triage.Replaces(synced, h.attrs))
-	}
-	if f, ok := gitrepo.Locate(c.path); ok && c.attrs == nil && !c.judged {
-		inside := f.Dir + "/"
-		return r.paths.any(onHold, func(path string) bool { return strings.HasPrefix(path, inside) && isOld(path) })
-	}
-	return r.heldDatabase(c.path) != nil || slices.ContainsFunc(sqlitefile.Journals(c.path), isOld)
-}
-
-// take acts on a change that does not come from a user, or may not.
-func (g *backupGuard) take(c *change, verdict triage.Verdict) {
-	r := g.r
-	r.paths.setChange(c.path, nil)
-	g.NoteRestored(time.Now())
-	switch verdict {
-	case triage.Repair: // a record that differs from its entry gets the synced metadata again
-		r.recordAsFound(c)
-	case triage.OldState:
-		r.holdChange(c, heldLocal, time.Now()).cause = oldStateCause
-	case triage.Evicted:
-		r.dropDisk(c.path)
-		r.fetchAbsent(c.path) // if it is pinned, or is needed at once
-	case triage.LocalCopy:
-		r.acquit(c.path)
-		r.holdLocal(c)
-		r.at(c.path).held.cause = oldFolderCause
-		r.markChanged(c.path)
-	default:
-		r.holdChange(c, heldCopy, time.Now())
-		r.markChanged(c.path)
-		if verdict == triage.Outdated && r.tree.Get(c.path).Live() {
-			r.reinstate(c.path)
-		} else if verdict == triage.Outdated {
-			r.dismiss(c.path)
-		}
-		r.holdJournals(c.path)
-	}
-	r.resume(c.path)
+	u, role := unit.Of(path, unit.ByName)
+	return role == unit.Journal && g.r.at(u.Root).is(beingRead)
 }
 
 // tend does the timed work. It runs after the changes of a turn were published.
@@ -170,8 +121,7 @@ func (g *backupGuard) decideForgotten() {
 		switch {
 		case !h.awaitsPeer():
 		case h.attrs == nil:
-			g.r.holdChange(h.change, heldCopy, h.since)
-			g.r.markChanged(path)
+			g.r.holdChange(h.change, hold.New(index.HeldOldCopy, h.Began()))
 		default:
 			g.r.release(path).old = true
 		}
@@ -182,21 +132,11 @@ func (g *backupGuard) decideForgotten() {
 func (g *backupGuard) report() {
 	n := 0
 	for _, h := range g.r.paths.holds() {
-		if h.ofCopy() && !h.reinstated {
+		if h.ofCopy() && !h.Reverting && h.Reason != index.HeldGoneBack {
 			n++
 		}
 	}
 	if n > 0 {
-		g.r.journal.Emit(control.Event{Kind: control.EventHeld, Count: uint64(n), Cause: oldFolderCause})
-		g.r.log.Warn("some differences may come from an older copy of the folder: held, not sent to any peer", "paths", n,
-			"remedy", "review them with resonate held, then run resonate held revert or resonate held approve")
+		g.r.reportHeld(hold.Hold{Reason: index.HeldOldCopy}, n)
 	}
 }
-
-// ofCopy reports whether a change is held because the folder is an older copy, or would be if the node sent.
-func (h *heldChange) ofCopy() bool {
-	return h != nil && (h.kind == heldCopy || h.cause == oldFolderCause)
-}
-
-// awaitsPeer reports whether a change is held because the state is older than the folder.
-func (h *heldChange) awaitsPeer() bool { return h.staysHeld() && h.cause == oldStateCause }

@@ -3,27 +3,18 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/check"
+	"resonate/replica/internal/hold"
 )
-
-// holdDamaged holds a change that is not a user's work, and fetches the synced version.
-func (r *Replica) holdDamaged(c *change, debris bool) {
-	r.paths.setChange(c.path, nil)
-	r.holdChange(c, heldSuspect, time.Now()).debris = debris
-	r.catalog.EnsureRecord(c.path).Suspect = true
-	r.emitHeld(c.path)
-	r.reinstate(c.path)
-}
 
 // leaveToUser ends the hold on a path that a user has written to, and cancels restoring its synced version.
 func (r *Replica) leaveToUser(path string) {
-	r.paths.setHeld(path, nil)
+	r.dropHold(path)
 	r.withdraw(path)
 	r.catalog.EnsureRecord(path).Acquit()
 	r.markChanged(path)
@@ -148,8 +139,8 @@ func (r *Replica) judgeDoubt(it *check.Doubt) {
 	r.log.Error("the disk lost data written to a file: the synced version is applied again", "path", it.Path)
 	attrs := it.Entry.Attributes
 	attrs.Content = it.Content.Root()
-	h := r.holdChange(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, scan: true}, heldSuspect, time.Now())
-	h.reinstated = true
+	r.holdChange(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, scan: true},
+		hold.Hold{Reason: index.HeldDamaged, Reverting: true})
 	rec.Distrust()
 	r.trust(it.Path)
 	r.emitHeld(it.Path)

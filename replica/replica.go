@@ -54,11 +54,13 @@ import (
 	"resonate/replica/internal/events"
 	"resonate/replica/internal/expected"
 	"resonate/replica/internal/fileapi"
+	"resonate/replica/internal/firstscan"
 	"resonate/replica/internal/flush"
 	"resonate/replica/internal/fsclock"
 	"resonate/replica/internal/gitsync"
 	"resonate/replica/internal/hardlinks"
 	"resonate/replica/internal/history"
+	"resonate/replica/internal/hold"
 	"resonate/replica/internal/inquiry"
 	"resonate/replica/internal/journal"
 	"resonate/replica/internal/lineage"
@@ -80,6 +82,7 @@ import (
 	"resonate/replica/internal/shelf"
 	"resonate/replica/internal/spans"
 	"resonate/replica/internal/temps"
+	"resonate/replica/internal/triage"
 	"resonate/syncproto/sshconn"
 	"resonate/transfer"
 	"resonate/watcher"
@@ -309,6 +312,7 @@ func Open(o Options) (*Replica, error) {
 		r.Close()
 		return nil, err
 	}
+	r.review = firstscan.Begin(triage.FilesHere(r.tree, r.rules.Selection()), p, r.catalog, r.loop, reviewHost{r})
 	r.shelf.Open(r.unclean)
 	r.pins.Follow(r.tree, time.Now()) // before any peer has renamed their files
 	return r, nil
@@ -327,6 +331,7 @@ func (r *Replica) initState() {
 	r.temps = temps.New(r.folder, r.loop, tempsHost{r})
 	r.journal = journal.New(r.folder, r.catalog, r.loop, r.problems, journalHost{r}, r.log)
 	r.publishing.init(r.o.Burst)
+	r.heldUnits = hold.Units{Folder: r.folder, Tree: r.tree, At: r.heldAt}
 	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
 	r.bases = mergebase.New(merges, r.folder, r.catalog, r.loop, basesHost{r}, r.log)
 	r.git = gitsync.New(gitsync.Config{

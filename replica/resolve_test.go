@@ -243,7 +243,7 @@ func TestResolveBesideABurst(t *testing.T) {
 			settled(t, a)
 			settled(t, a, b)
 			a.moveOut("all")
-			a.wantHeld(heldDeleted, 200)
+			a.wantHeld("deleted", 200)
 			if _, err := a.replica().Resolve(t.Context(), "f", keep); err != nil {
 				t.Fatal(err)
 			}

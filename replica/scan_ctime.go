@@ -2,6 +2,7 @@ package replica
 
 import (
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
@@ -83,6 +84,9 @@ func (r *Replica) rescanStale(c *change) {
 		defer r.evidence.UseOwn()()
 	}
 	r.scanPath(c.path, false)
+	if h := r.at(c.path).hashing; c.judged && h != nil && folder.SameDisk(c.disk, h.info) { // as after a new hard link
+		r.paths.mark(c.path, approved)
+	}
 }
 
 // linkedTo notes that a file was put in place as a hard link. That has changed the ctime of all its names.

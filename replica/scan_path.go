@@ -248,12 +248,8 @@ func (r *Replica) modeChanged(path string, info beneath.Info) bool {
 // unchanged notes that path matches its record, and drops any pending change.
 func (r *Replica) unchanged(path string) {
 	r.paths.setChange(path, nil)
-	if rec := r.catalog.Record(path); rec != nil && (rec.Suspect || r.at(path).held != nil || r.at(path).is(onHoldBefore)) {
-		rec.Acquit()
-		r.markChanged(path)
-	}
-	r.paths.setHeld(path, nil)
-	r.paths.unmark(path, onHoldBefore)
+	r.acquit(path)
+	r.dropHold(path)
 	unlisted := r.unreadable(path) && r.catalog.CurrentDisk(path).Kind == merkle.Dir // only a listing ends that problem
 	if !r.at(path).is(leftBehind) && !unlisted {
 		r.problem(path, "", "")

@@ -6,7 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/hold"
 )
 
 // TestReadAndGone has a file removed, or moved, after a scan has had it read: nothing is published under a name that is
@@ -44,7 +46,7 @@ func TestVersionGoesOnAfterARead(t *testing.T) {
 		r.paths.setHashing("f", &hashState{})
 		b.remove("f")
 		r.dropDisk("f")
-		r.holdChange(&change{path: "f"}, heldLocked, time.Now())
+		r.holdChange(&change{path: "f"}, hold.Hold{Reason: index.HeldLocked})
 		r.reinstate("f")
 	})
 	if err := b.replica().events.Flush(t.Context()); err != nil {

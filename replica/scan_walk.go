@@ -103,7 +103,8 @@ func (r *Replica) scanEnded(dir string, first bool, begun time.Time) {
 	}
 	r.scanHeld(dir)
 	if first {
-		if r.unclean || r.backups.judging() {
+		reviewHost{r}.scanned()
+		if r.unclean || r.backups.judging() || r.review.Open() {
 			r.retryAll() // incoming versions have waited for this scan
 		}
 		r.catalog.SetScanned(true)

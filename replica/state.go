@@ -16,6 +16,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/hold"
 	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/triage"
 )
@@ -257,7 +258,7 @@ func (r *Replica) loadPath(path string, from index.Record) {
 			r.bases.NoteDeleted(path)
 		}
 	}
-	r.paths.note(path, onHoldBefore, from.Held)
+	r.paths.setHeldBefore(path, hold.Stored(from, r.index.Meta))
 	if from.Suspect && from.Unwanted.IsZero() && from.Disk.Kind == merkle.File && from.Disk.Inode != 0 {
 		r.paths.mark(path, inDoubt)
 	}
@@ -270,9 +271,10 @@ func (r *Replica) loadPath(path string, from index.Record) {
 // savePath returns what the index is to hold of a path.
 func (r *Replica) savePath(path string) index.Change {
 	p := r.at(path)
-	c := r.catalog.Stored(path, p.held.ofCopy() || p.is(onHoldBefore))
+	c := r.catalog.Stored(path, p.is(onHold|onHoldBefore))
 	if to := c.Record; to != nil {
-		to.Held, to.Suspect = to.Held || p.held.ofBurst(), to.Suspect || p.is(inDoubt)
+		cmp.Or(p.held.why(), p.heldBefore).Store(to)
+		to.Suspect = to.Suspect || p.is(inDoubt)
 		if p.held.fact() == reconcile.Undoing {
 			to.Suspect, to.Unwanted = true, triage.Fingerprint(p.held.attrs)
 		}

@@ -48,7 +48,7 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 	const path = "all/d1/f001"
 	burst := func(_, b *node) {
 		b.moveOut("all")
-		b.wantHeld(heldDeleted, 200)
+		b.wantHeld("deleted", 200)
 	}
 	for _, row := range []struct {
 		name, ask, state string

@@ -53,6 +53,7 @@ func (r *Replica) tendFolder(now time.Time) {
 	}
 	r.loop.WakeIn(r.nextMarker.Sub(now))
 	r.rescanWhenDue(now)
+	r.review.Tend()
 	if r.catalog.Scanned() && r.unclean && !r.busy(reconcile.Hashing) {
 		r.unclean = false
 		r.catalog.CommitAt(now)

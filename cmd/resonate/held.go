@@ -26,9 +26,10 @@ func heldCommand() command {
 		example: `resonate held
 resonate held revert photos`,
 		long: `The daemon holds back a burst that deletes or rewrites a large part of the folder (see its flag -hold),
-and files that a crash may have damaged. "approve" sends them to the peers. "revert" fetches the previous
-versions from a peer; "resonate wait" returns when that is done. Without paths, both apply to all held
-changes.
+files that may come from a backup, and files that a crash may have damaged. The list says why, and what
+each command would do. "approve" sends them to the peers. "revert" fetches the previous versions from a
+peer; "resonate wait" returns when that is done. Without paths, both apply to all held changes. A path in
+a git directory or of an SQLite database stands for all of its held files.
 
 On a receive-only node all local changes are held, and cannot be approved. "revert" undoes them, and moves new files
 to the history.`,
@@ -110,7 +111,11 @@ func renderHeldList(held []control.Held, zone *time.Location) string {
 	}
 	var b strings.Builder
 	for _, group := range byCause(held) {
-		fmt.Fprintf(&b, "%s; %s\n", display.Text(group[0].Cause), display.Text(group[0].Remedy))
+		first := group[0]
+		fmt.Fprintf(&b, "%s; %s\n", display.Text(first.Cause), display.Text(first.Remedy))
+		if first.Approve != "" {
+			fmt.Fprintf(&b, "  approve %s\n  revert %s\n", display.Text(first.Approve), display.Text(first.Revert))
+		}
 		for _, h := range group {
 			fmt.Fprintf(&b, "    %s  %-9s  %s\n", h.Since.In(zone).Format(time.DateTime), h.Kind, display.Name(h.Path))
 		}
@@ -118,13 +123,13 @@ func renderHeldList(held []control.Held, zone *time.Location) string {
 	return b.String()
 }
 
-// byCause groups changes by cause and remedy, in the order of first appearance.
+// byCause groups changes by cause, remedy and effect, in the order of first appearance.
 func byCause(held []control.Held) [][]control.Held {
-	type why struct{ cause, remedy string }
+	type why struct{ cause, remedy, revert string }
 	place := map[why]int{}
 	var groups [][]control.Held
 	for _, h := range held {
-		w := why{h.Cause, h.Remedy}
+		w := why{h.Cause, h.Remedy, h.Revert}
 		i, known := place[w]
 		if !known {
 			i = len(groups)

@@ -167,7 +167,7 @@ func (cat *Catalog) Stored(path string, held bool) index.Change {
 		Path: path,
 		Record: &index.Record{
 			Entry: e, Disk: rec.Disk(), Hint: rec.DirMTime(), Ignored: rec.Ignored, Behind: rec.Behind, Before: rec.Before(),
-			Suspect: rec.Suspect, Held: held, Unwanted: rec.Unwanted(),
+			Suspect: rec.Suspect, Unwanted: rec.Unwanted(),
 		},
 		Blocks:     blocks,
 		KeepBlocks: blocks == nil && e.Live() && e.Kind == merkle.File && e.Size > 0,

@@ -27,6 +27,7 @@ import (
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/fsclock"
 	"resonate/replica/internal/gitsync"
+	"resonate/replica/internal/hold"
 	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/mergebase"
 	"resonate/replica/internal/metadata"
@@ -50,17 +51,19 @@ type Config struct {
 // List.
 type Scan struct {
 	Config
-	catalog  *catalog.Catalog
-	tree     *merkle.Tree
-	meta     index.Meta
-	tick     fsclock.Tick
-	rules    triage.Rules
-	bases    *mergebase.Keeper
-	indexes  gitsync.Indexes
-	inMemory map[merkle.Hash][]byte // merge bases that a running node has not stored yet
-	held     map[string]bool        // the paths whose changes were held so far
-	inexact  bool                   // the records have only size and mtime
-	notes    []string
+	catalog        *catalog.Catalog
+	tree           *merkle.Tree
+	meta           index.Meta
+	tick           fsclock.Tick
+	rules          triage.Rules
+	bases          *mergebase.Keeper
+	indexes        gitsync.Indexes
+	inMemory       map[merkle.Hash][]byte // merge bases that a running node has not stored yet
+	held           map[string]hold.Hold   // as stored
+	holds          map[string]*change     // the changes that this scan holds
+	first, unclean bool                   // it is the first scan of a run; after a loss of power
+	inexact        bool                   // the records have only size and mtime
+	notes          []string
 
 	by      reconcile.Author
 	items   []*survey.Item
@@ -71,7 +74,10 @@ type Scan struct {
 
 // New returns the scan of a folder without state.
 func New(c Config) *Scan {
-	s := &Scan{Config: c, held: make(map[string]bool), names: make(map[triage.File]turn), inMemory: make(map[merkle.Hash][]byte)}
+	s := &Scan{
+		Config: c, held: make(map[string]hold.Hold), holds: make(map[string]*change),
+		names: make(map[triage.File]turn), inMemory: make(map[merkle.Hash][]byte),
+	}
 	s.catalog = catalog.New(catalog.Options{Self: c.Folder.Marker.Node, Rules: c.Folder.Rules, LeftBehind: func(dir string) bool {
 		return s.catalog.LastDisk(dir).Kind == merkle.Dir && !s.tree.Get(dir).Live()
 	}})
@@ -94,6 +100,7 @@ func (s *Scan) use(meta index.Meta) {
 	s.catalog.Stamps.Above(meta.Reserved)
 	s.rules = triage.Rules{
 		ReceiveOnly: s.ReceiveOnly, Burst: s.Burst, Catalog: s.catalog,
+		Units:    &hold.Units{Folder: s.Folder, Tree: s.tree, At: s.heldAt},
 		Metadata: &metadata.Rules{Folder: s.Folder, Catalog: s.catalog, Tick: &s.tick, KeepOwner: s.KeepOwner},
 		Backups: oldfolder.New(oldfolder.Config{
 			SendOnly: s.SendOnly, Lazy: s.Lazy, Folder: s.Folder, Catalog: s.catalog, Log: discard,
@@ -104,8 +111,8 @@ func (s *Scan) use(meta index.Meta) {
 
 // Load adds the stored form of a path.
 func (s *Scan) Load(path string, rec index.Record) {
-	if rec.Held {
-		s.held[path] = true
+	if h := hold.Stored(rec, func() index.Meta { return s.meta }); h.Reason != 0 {
+		s.held[path] = h
 	}
 	s.catalog.Load(path, rec)
 }
@@ -140,6 +147,7 @@ func (s *Scan) FromIndex(ctx context.Context, boot string) error {
 		return err
 	}
 	defer x.Close()
+	s.meta = x.Meta()
 	if err := x.Load(func(path string, rec index.Record) error { s.Load(path, rec); return ctx.Err() }); err != nil {
 		return err
 	}
@@ -157,6 +165,7 @@ func (s *Scan) FromIndex(ctx context.Context, boot string) error {
 	for _, k := range meta.Members {
 		members[k.Node] = k.Seen
 	}
+	s.first, s.unclean = true, unclean
 	s.rules.Backups.Assess(meta, unclean, members)
 	return nil
 }

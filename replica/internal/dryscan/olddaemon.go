@@ -8,6 +8,7 @@ import (
 	"resonate/index"
 	"resonate/internal/survey"
 	"resonate/merkle"
+	"resonate/replica/internal/hold"
 )
 
 // FromOldDaemon asks a daemon of an earlier release for its state. It has locked the index, and shows only its tree.
@@ -29,7 +30,7 @@ func (s *Scan) FromOldDaemon(ctx context.Context, d control.Daemon) error {
 	}
 	held, err := d.Held(ctx)
 	for _, h := range held {
-		s.held[h.Path] = true
+		s.held[h.Path] = hold.New(index.HeldBurst, h.Since)
 	}
 	return err
 }

@@ -5,9 +5,12 @@ import (
 	"slices"
 	"time"
 
+	"resonate/index"
 	"resonate/internal/survey"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/firstscan"
+	"resonate/replica/internal/hold"
 	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/triage"
 )
@@ -17,29 +20,77 @@ type change struct {
 	triage.Change
 	item    *survey.Item
 	listing turn // as in place
-}
-
-// holds maps the verdicts that keep a change from being published to their holds.
-var holds = map[triage.Verdict]survey.Hold{
-	triage.Local: survey.HeldLocal, triage.LocalCopy: survey.HeldLocal,
-	triage.Again: survey.HeldBurst, triage.Unclear: survey.HeldOldCopy, triage.OldState: survey.HeldOldState,
-	triage.Damaged: survey.HeldUndo, triage.Debris: survey.HeldUndo, triage.Repair: survey.HeldUndo, triage.Outdated: survey.HeldUndo,
+	hold    hold.Hold
 }
 
 // changed judges what was found at a path that differs from its record.
 func (s *Scan) changed(it *survey.Item, at place, c triage.Change) {
-	c.Path, c.Scan, c.HeldBefore, c.DirUnclear = at.path, true, s.held[at.path], at.dirUnclear
+	c.Path, c.Scan, c.Before, c.DirUnclear = at.path, true, s.held[at.path], at.dirUnclear
 	verdict := s.rules.Judge(c)
-	if verdict == triage.Evicted {
-		return
-	}
-	hold := holds[verdict]
 	c.Attrs = s.rules.Metadata.Complete(c.Path, c.Attrs, &c.Disk)
-	if hold == "" && reconcile.Publish(s.basis(c), c.Attrs, s.by) == nil {
+	found := &change{Change: c, item: it, listing: at.listing}
+	switch {
+	case verdict.Do == triage.Repair:
+		it.Held = survey.HeldUndo
+	case verdict.Do == triage.Withhold:
+		s.withhold(found, verdict.Hold)
+	case verdict.Do == triage.Evict, reconcile.Publish(s.basis(c), c.Attrs, s.by) == nil:
 		return
 	}
-	it.Found, it.Edited, it.Held = c.Attrs, true, hold
-	s.changes = append(s.changes, &change{Change: c, item: it, listing: at.listing})
+	it.Found, it.Edited = c.Attrs, true
+	s.changes = append(s.changes, found)
+}
+
+// withhold holds a change.
+func (s *Scan) withhold(c *change, h hold.Hold) {
+	c.hold, s.holds[c.Path] = h, c
+	s.rules.Units.Note(c.Path, h)
+	switch {
+	case h.Reverting:
+		c.item.Held = survey.HeldUndo
+	case h.Reason == index.HeldOldState:
+		c.item.Held = survey.HeldOldState
+	case h.Is(hold.Yields):
+		c.item.Held = survey.HeldLocal
+	case h.Is(hold.Burst):
+		c.item.Held = survey.HeldBurst
+	default:
+		c.item.Held = survey.HeldOldCopy
+	}
+}
+
+// heldAt is hold.Units.At.
+func (s *Scan) heldAt(path string) (hold.Hold, *merkle.Attributes) {
+	if c := s.holds[path]; c != nil {
+		return c.hold, c.Attrs
+	}
+	return hold.Hold{}, nil
+}
+
+// holdGoneBack holds the files that have gone back to earlier versions.
+func (s *Scan) holdGoneBack() {
+	var files []firstscan.File
+	byPath := make(map[string]*change)
+	for _, c := range s.changes {
+		if f, ok := firstscan.Candidate(s.catalog, c.Path, c.Attrs, c.Disk, s.unclean); ok && c.item.Held == "" {
+			files, byPath[c.Path] = append(files, f), c
+		}
+	}
+	for _, f := range firstscan.GoneBack(s.Folder, files) {
+		s.withhold(byPath[f.Path], hold.Hold{Reason: index.HeldGoneBack})
+	}
+}
+
+// holdUnits holds the changes that were found before another file of their unit was held.
+func (s *Scan) holdUnits() {
+	for before := 0; before != len(s.holds); {
+		before = len(s.holds)
+		for _, c := range s.changes {
+			if h := s.rules.Joins(c.Change); h.Reason != 0 && c.item.Held == "" {
+				s.withhold(c, h)
+			}
+		}
+	}
 }
 
 // basis returns the synced version on which a change was made, or nil.
@@ -50,17 +101,15 @@ func (s *Scan) basis(c triage.Change) *merkle.Entry {
 	return nil
 }
 
-// publish holds the changes that are a burst, and makes versions of the others.
+// publish judges the changes as a whole, and makes versions of those that are not held.
 func (s *Scan) publish(ctx context.Context) {
-	verdict := s.judgeBurst()
+	if s.first && len(s.meta.Members) > 0 {
+		s.holdGoneBack()
+	}
+	s.holdUnits()
+	s.holdBurst()
+	s.holdUnits()
 	for _, c := range s.changes {
-		f := reconcile.Facts{
-			Path: c.Path, Examined: true, Node: reconcile.Node{Burst: verdict}, Place: reconcile.Place{Agreed: c.item.Entry},
-			Change: reconcile.Change{Found: true, Attrs: c.Attrs, Judged: s.isMove(c)},
-		}
-		if c.item.Held == "" && reconcile.Next(f).Do == reconcile.DoHold {
-			c.item.Held = survey.HeldBurst
-		}
 		s.setEntry(c.item, c.Change)
 		if c.Attrs != nil && c.Attrs.Kind == merkle.File && c.Blocks == nil {
 			c.item.Read = func(it *survey.Item) { s.readNew(ctx, it, c.Change) }
@@ -69,32 +118,60 @@ func (s *Scan) publish(ctx context.Context) {
 	s.changes, s.names = nil, nil
 }
 
-// judgeBurst returns the verdict on all deletions and rewrites. By then the new files are published.
-func (s *Scan) judgeBurst() reconcile.Verdict {
-	selection := s.Folder.Rules.Selection()
-	w := reconcile.Waiting{Total: triage.FilesHere(s.tree, selection)}
+// holdBurst holds the deletions and rewrites if they are a burst.
+func (s *Scan) holdBurst() {
+	if s.judgeBurst(nil) != reconcile.Hold {
+		return
+	}
+	var paths []string
 	for _, c := range s.changes {
-		_, moved := s.names[triage.FileOf(s.catalog.CurrentDisk(c.Path))]
-		switch synced := c.item.Entry; {
-		case c.item.Held == survey.HeldBurst && reconcile.Destroys(synced, c.Attrs):
+		if c.item.Held == "" && reconcile.Destroys(c.item.Entry, c.Attrs) && !s.Folder.Rules.Selection().LeavesOut(c.Path, false) {
+			paths = append(paths, c.Path)
+		}
+	}
+	routine, _ := s.indexes.Routine(s.tree, paths)
+	verdict := s.judgeBurst(routine)
+	for _, c := range s.changes {
+		f := reconcile.Facts{
+			Path: c.Path, Examined: true, Node: reconcile.Node{Burst: verdict}, Place: reconcile.Place{Agreed: c.item.Entry},
+			Change: reconcile.Change{Found: true, Attrs: c.Attrs, Judged: routine[c.Path] || s.isMove(c)},
+		}
+		if c.item.Held == "" && reconcile.Next(f).Do == reconcile.DoHold {
+			s.withhold(c, hold.Hold{Reason: index.HeldBurst})
+		}
+	}
+}
+
+// judgeBurst returns the verdict on all deletions and rewrites, except git's routine ones.
+func (s *Scan) judgeBurst(routine map[string]bool) reconcile.Verdict {
+	selection, guard, now := s.Folder.Rules.Selection(), reconcile.Guard{Burst: s.Burst}, time.Now()
+	w := reconcile.Waiting{Total: triage.FilesHere(s.tree, selection)}
+	moves := triage.NewMoves()
+	for _, c := range s.changes {
+		if c.Attrs != nil {
+			moves.Add(c.Disk, c.Attrs.Content, !c.item.Entry.Live())
+		}
+	}
+	for _, c := range s.changes {
+		recorded := s.catalog.CurrentDisk(c.Path)
+		_, hasName := s.names[triage.FileOf(recorded)]
+		switch {
+		case !reconcile.Destroys(c.item.Entry, c.Attrs), routine[c.Path]:
+		case c.item.Held == survey.HeldBurst && guard.Lately(c.hold.Began(), now):
 			w.Held++
+		case c.item.Held == survey.HeldBurst:
+			w.HeldEarlier++
 		case c.item.Held != "":
-		case !synced.Live() && c.Attrs != nil && c.Attrs.Kind != merkle.Dir:
-			w.Total++
-		case !reconcile.Destroys(synced, c.Attrs):
 		case c.Attrs != nil:
 			w.Rewrites++
-		case !moved:
+		case !moves.Claim(recorded, c.item.Entry.Content) && !hasName:
 			w.Deletions++
 			if selection.LeavesOut(c.Path, false) {
 				w.Unselected++
 			}
-		case s.isMove(c):
-			w.Total--
 		}
 	}
-	guard := reconcile.Guard{Burst: s.Burst}
-	verdict, _ := guard.Judge(w, time.Now())
+	verdict, _ := guard.Judge(w, now)
 	return verdict
 }
 

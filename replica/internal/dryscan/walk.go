@@ -15,8 +15,8 @@ import (
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/evidence"
+	"resonate/replica/internal/firstscan"
 	"resonate/replica/internal/metadata"
-	"resonate/replica/internal/oldfolder"
 	"resonate/replica/internal/triage"
 )
 
@@ -157,7 +157,7 @@ func (s *Scan) present(ctx context.Context, at place, info beneath.Info) *survey
 		}
 		return it
 	}
-	judgedByContent := s.rules.Backups.Lineage.Saved() != nil || oldfolder.IsGuess(s.rules.Backups.Mismatch)
+	judgedByContent := s.rules.Backups.Lineage.Saved() != nil || firstscan.Overrides(at.path)
 	c, err := s.examine(ctx, at.path, info, it.Entry.Live() || judgedByContent)
 	switch {
 	case err != nil:

@@ -3,9 +3,9 @@ package gitsync
 import (
 	"bytes"
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"resonate/folder"
 	"resonate/internal/gitrepo"
@@ -15,7 +15,8 @@ import (
 )
 
 // Indexes tells a refresh of a git index from a real change. By then git has replaced the synced version, so the digest
-// of that is stored in the state directory. It is not flushed: without it, a refresh counts as a change.
+// of that is stored in the state directory, with the names of its files. Neither is flushed: without them, a refresh
+// counts as a change, and the files that a checkout deletes count towards a burst.
 type Indexes struct {
 	Folder *folder.Folder
 
@@ -71,21 +72,42 @@ func (x *Indexes) stored(path string, content merkle.Hash) (s gitrepo.Staged, ok
 	return gitrepo.Staged(data), true
 }
 
-// store stores the digest of e, the synced version of the index at path, if that is on the disk.
+// namesSuffix makes the name of the file that lists an index's files, each ended by a zero byte.
+const namesSuffix = "-names"
+
+// tracked returns the stored names of the files in the index at path.
+func (x *Indexes) tracked(path string) map[string]bool {
+	data, _ := os.ReadFile(x.fileFor(path) + namesSuffix)
+	names := make(map[string]bool)
+	for name := range strings.SplitSeq(string(data), "\x00") {
+		names[name] = true
+	}
+	return names
+}
+
+// store stores the digest and the names of e, the synced version of the index at path, if that is on the disk.
 func (x *Indexes) store(path string, e *merkle.Entry) error {
 	file := x.fileFor(path)
 	if !e.Live() || e.Kind != merkle.File {
-		if err := os.Remove(file); !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		return nil
+		return errors.Join(folder.IgnoreMissing(os.Remove(file)), folder.IgnoreMissing(os.Remove(file+namesSuffix)))
 	}
-	if _, ok := x.stored(path, e.Content); ok {
+	_, err := os.Stat(file + namesSuffix)
+	hasNames := err == nil
+	if _, ok := x.stored(path, e.Content); ok && hasNames {
 		return nil
 	}
 	staged, ok := x.parse(path, e.Content)
 	if !ok {
 		return nil
+	}
+	if before, _ := os.ReadFile(file); !hasNames || !bytes.HasSuffix(before, staged[:]) { // a refresh changes no name
+		var names []byte
+		for name := range gitrepo.IndexFiles(read(x.Folder, path)) {
+			names = append(append(names, name...), 0)
+		}
+		if err := writeState(file+namesSuffix, names); err != nil {
+			return err
+		}
 	}
 	return writeState(file, append(e.Content[:], staged[:]...))
 }

@@ -1,34 +1,26 @@
 package oldfolder
 
 import (
-	"cmp"
-	"iter"
 	"os"
 	"path/filepath"
 
 	"resonate/folder"
 	"resonate/index"
-	"resonate/merkle"
 )
 
 // A Start is what is known when the daemon starts.
 type Start struct {
-	Folder   *folder.Folder
-	Meta     index.Meta // as the last run left it
-	Unclean  bool       // the machine may have lost power
-	Tree     *merkle.Tree
-	Recorded iter.Seq2[string, index.Disk] // the synced files that are on the disk
+	Folder  *folder.Folder
+	Meta    index.Meta // as the last run left it
+	Unclean bool       // the machine may have lost power
 }
 
-// Detect compares the folder with the index. It returns how they mismatch, if they do, and the generation that the
+// Detect compares the folder's generation with the index. It returns how they mismatch, if they do, and the generation that the
 // folder has.
 func Detect(s Start) (index.Mismatch, uint64) {
 	g, number := read(s.Folder.Root), s.Meta.Generation
 	if g.Number == 0 || number == 0 {
-		if number == 0 && s.Meta.Written != 0 { // the index has no records yet
-			return index.Mismatch{}, g.Number
-		}
-		return s.compareFiles(), g.Number
+		return index.Mismatch{}, g.Number
 	}
 	lostWrite := s.Unclean && !g.touched && number-g.Number == 1 // by a disk that ignores flushes
 	leftByCrash := g.Number == number+1 && !s.Meta.Clean && !g.touched
@@ -39,10 +31,8 @@ func Detect(s Start) (index.Mismatch, uint64) {
 		return g.oldState(), g.Number
 	case g.replaced, g.rounded(), g.undated() && s.stateIsUndated():
 		return s.currentCopy(g), g.Number
-	case g.touched: // by a copy in place, or by chmod -R
-		return cmp.Or(s.compareFiles(), index.Mismatch{Kind: index.Together}), g.Number
 	}
-	return s.compareFiles(), g.Number
+	return index.Mismatch{}, g.Number
 }
 
 // currentCopy describes a copy of the folder that fits the state. The mismatch is stored, because the new inodes must

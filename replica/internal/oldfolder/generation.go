@@ -3,7 +3,7 @@
 // work on all other nodes.
 //
 // The folder and the index both store a generation, which grows with each commit. A backup of either brings back an
-// older one. If only the user's files were replaced, their inodes show it.
+// older one. That is the only evidence: package firstscan deals with a backup of the user's files alone.
 package oldfolder
 
 import (

@@ -35,9 +35,8 @@ type Guard struct {
 	Mismatch index.Mismatch // between the folder and the state; the replica resets it when all differences are settled
 
 	live
-	synced  int64            // when a peer last had all changes of this node
-	earlier *earlierVersions // nil: not read
-	written atomic.Uint64    // the generation that the folder had at the start, or that was written since
+	synced  int64         // when a peer last had all changes of this node
+	written atomic.Uint64 // the generation that the folder had at the start, or that was written since
 
 	// unsynced is the time of the last commit with changes, or 0 once the folder's generation says that a peer has
 	// them. The goroutine that commits owns it.
@@ -49,7 +48,12 @@ const oldFolderWarning = "the folder is older than its state: was it restored fr
 
 // New returns a Guard that continues what the last run, which saved meta, had not finished.
 func New(c Config, meta index.Meta) *Guard {
-	return &Guard{Config: c, Mismatch: meta.Mismatch, synced: meta.Synced}
+	g := &Guard{Config: c, Mismatch: meta.Mismatch, synced: meta.Synced}
+	switch g.Mismatch.Kind {
+	case index.OldFiles, index.Overwritten, index.Recreated: // an earlier release has guessed; what it held stays held
+		g.End()
+	}
+	return g
 }
 
 // Detect compares the folder with the recovered records. It commits the result before it overwrites the evidence.
@@ -77,24 +81,11 @@ func (g *Guard) Assess(meta index.Meta, unclean bool, members map[merkle.NodeID]
 	if !g.Folder.NewNode {
 		g.Lineage.Restarted(g.Catalog.Seen().Of(g.Folder.Marker.Node), meta, members)
 	}
-	found, number := Detect(Start{
-		Folder: g.Folder, Meta: meta, Unclean: unclean, Tree: &g.Catalog.Tree,
-		Recorded: func(yield func(string, index.Disk) bool) {
-			for path, rec := range g.Catalog.RecordsWhere((*catalog.Record).HoldsSyncedFile) {
-				if !yield(path, rec.Disk()) {
-					return
-				}
-			}
-		},
-	})
-	unfinished := g.Mismatch.Kind != 0 && !g.Mismatch.Scanned
+	found, number := Detect(Start{Folder: g.Folder, Meta: meta, Unclean: unclean})
 	switch {
 	case found.Kind == 0:
 	case len(members) == 0 && found.Kind != index.Together: // without peers, nobody has anything newer
 	case found.Kind == index.OldState && g.SendOnly && !g.Lazy: // its folder counts, unless that lacks evicted files
-	case unfinished && (found.Kind == index.OldFiles || IsGuess(found)): // the last run knew more
-	case IsGuess(found):
-		g.Mismatch = found
 	case found.Kind == index.NewDisk, found.Kind == index.Together:
 		g.Mismatch = cmp.Or(g.Mismatch, found)
 	case found.Kind == index.OldState:
@@ -152,7 +143,7 @@ func (g *Guard) write(number uint64, meta *index.Meta) bool {
 }
 
 // End ends the mismatch.
-func (g *Guard) End() { g.Mismatch, g.earlier = index.Mismatch{}, nil }
+func (g *Guard) End() { g.Mismatch = index.Mismatch{} }
 
 // views returns what this node and p have seen.
 func (g *Guard) views(p *session.Peer) reconcile.Views {

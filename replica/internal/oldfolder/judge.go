@@ -25,19 +25,13 @@ type Difference struct {
 	Synced *merkle.Entry
 	Have   *merkle.Attributes // nil: nothing is there
 	Disk   index.Disk         // of Have
-	Own    bool               // this node made the synced version
 	// Newer is true if the synced version is newer than the copy: see Postdates. For a directory it is also true if
 	// something below it is.
 	Newer     bool
 	InUnclear bool // the directory that it is in is Unclear, and is not synced
-	Hides     bool // Have is a loose git ref, which hides its name in a packed-refs that is newer than the copy
 	Created   bool // Have was created since the records were saved
-	Earlier   bool // Have was synced once: its content, or for other kinds than files its path. Only set for a guess
 	MayLack   bool // the node is lazy, and a file is missing from a directory that is still there
 	Obsolete  bool // Have is the journal of a database that has been updated on this disk since
-	Logged    bool // Have is a database whose synced journal is newer than the copy
-	Database  bool // Have is an SQLite database, to which a mere reader gives a new date and content. Only set for a guess
-	ByGit     bool // it replaces data of a repository, and git may have derived it from old refs. Only set for a guess
 }
 
 // alike reports whether Have differs from the synced version in its metadata at most.
@@ -51,14 +45,8 @@ func (d *Difference) older() bool {
 	return isFile && d.Synced.Live() && !d.alike() && d.Have.MTime < d.Synced.MTime
 }
 
-// IsGuess reports whether a mismatch may as well come from ordinary work, such as a chmod -R that changes nothing.
-func IsGuess(m index.Mismatch) bool { return m.Kind == index.Overwritten || m.Kind == index.Recreated }
-
 // Postdates reports whether a synced version, with its record, came after the copy was made.
 func Postdates(m index.Mismatch, e *merkle.Entry, recorded index.Disk) bool {
-	if m.Kind == index.OldFiles { // only the dates of the copy's files tell its age
-		return e.Kind != merkle.Dir && e.MTime > m.AsOf
-	}
 	return recorded.CTime > m.AsOf && e.Kind != merkle.Dir || time.UnixMicro(int64(e.Version.Stamp)).After(time.Unix(0, m.AsOf))
 }
 
@@ -71,8 +59,6 @@ func Judge(m index.Mismatch, d Difference) (v Verdict) {
 		v = choose(false, d.older())
 	case index.OldState:
 		v = judgeOldState(m, d)
-	case index.Overwritten, index.Recreated:
-		v = judgeGuess(m, d)
 	default:
 		v = judgeOldFolder(m, d)
 	}
@@ -96,45 +82,22 @@ func judgeOldState(m index.Mismatch, d Difference) Verdict {
 	return Forgotten
 }
 
-// judgeGuess holds what would take the peers back to an earlier version. It undoes nothing by itself.
-func judgeGuess(m index.Mismatch, d Difference) Verdict {
-	undated := m.Restored == index.Undated
-	switch {
-	case d.alike():
-		return Edit
-	case d.ByGit:
-		return Unclear
-	case d.Have == nil:
-		return choose(false, m.Kind == index.Recreated)
-	case d.Synced.Live():
-		return choose(false, d.older() || undated && d.Earlier || d.Database)
-	}
-	cameBack := d.Earlier && d.Created && (undated || d.Disk.MTime < m.AsOf)
-	return choose(false, cameBack || d.InUnclear)
-}
-
 func judgeOldFolder(m index.Mismatch, d Difference) Verdict {
 	synced, have, alike := d.Synced, d.Have, d.alike()
-	// Without a generation, the replaced files may also be this user's own work, such as an unpacked archive.
-	guess := m.Kind == index.OldFiles
-	sure := !guess || !d.Own && m.Restored != index.Undated
 	fromCopy := have != nil && (m.Restored == index.Undated || d.Disk.MTime < m.Restored)
 	switch {
 	case !synced.Live():
-		return choose(fromCopy && d.Obsolete, fromCopy || d.Hides || have != nil && d.InUnclear)
+		return choose(fromCopy && d.Obsolete, fromCopy || have != nil && d.InUnclear)
 	case have == nil:
-		return choose(d.Newer && sure, true)
-	case alike && (d.Newer || guess) && sure:
+		return choose(d.Newer, true)
+	case alike && d.Newer:
 		return RepairMetadata
 	case alike:
 		return Edit
 	case have.Kind == merkle.Dir || m.Restored == index.Undated:
 		return Unclear
-	case guess:
-		older := fromCopy && have.MTime < synced.MTime
-		return choose(older && sure, older || d.Newer || d.Logged)
 	}
-	return choose(d.Newer && fromCopy, d.Newer || fromCopy || d.Logged)
+	return choose(d.Newer && fromCopy, d.Newer || fromCopy)
 }
 
 func choose(outdated, unclear bool) Verdict {

@@ -20,7 +20,7 @@ const (
 // judgeMetadata decides whether the copy or a user has changed the metadata of a path with the synced content.
 func judgeMetadata(m index.Mismatch, d Difference) Verdict {
 	synced, have := &d.Synced.Attributes, d.Have
-	undated := lostDate(m, d)
+	undated := m.Restored == index.Undated
 	rounded := isRounded(have.MTime, synced.MTime)
 	inexact := undated || rounded || m.Rounded
 	lostBits := synced.Mode &^ have.Mode
@@ -33,12 +33,6 @@ func judgeMetadata(m index.Mismatch, d Difference) Verdict {
 		return RepairMetadata
 	}
 	return choose(false, lostBits&^usualUmask == 0 || inexact && lostBits&^anyUmask == 0)
-}
-
-// lostDate reports whether the mtime of a path is that of its copying. Where the copy is not proved, it may be a touch.
-func lostDate(m index.Mismatch, d Difference) bool {
-	proved := m.Kind != index.OldFiles && !IsGuess(m) || m.Kind == index.Recreated && d.Created
-	return proved && m.Restored == index.Undated
 }
 
 // gains reports whether have has a permission or an extended attribute that synced lacks. No copy adds those.

@@ -37,7 +37,6 @@ func TestWhatACopyLosesIsNoEdit(t *testing.T) {
 		{"cp -a and chmod 600", cpA, 0o600, exact, tag, false, Edit},
 		{"cp -a and a new attribute", cpA, 0o664, exact, []merkle.Xattr{{Name: "user.other"}}, false, Edit},
 		{"chmod -R", cpA, 0o644, exact, tag, true, Edit},
-		{"touch of all files", index.Mismatch{Kind: index.Overwritten, Restored: index.Undated}, 0o664, later, tag, true, Edit},
 	} {
 		have := &merkle.Attributes{Kind: merkle.File, Mode: row.mode, MTime: row.mtime, Xattrs: row.xattrs}
 		if got := Judge(row.mismatch, Difference{Synced: synced, Have: have, Created: !row.inPlace}); got != row.want {

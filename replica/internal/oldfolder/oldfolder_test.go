@@ -2,7 +2,6 @@ package oldfolder
 
 import (
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,11 +19,8 @@ func TestJudge(t *testing.T) {
 	var (
 		folder  = index.Mismatch{Kind: index.OldFolder, AsOf: backup, Restored: restored}
 		undated = index.Mismatch{Kind: index.OldFolder, AsOf: backup, Restored: index.Undated}
-		files   = index.Mismatch{Kind: index.OldFiles, AsOf: backup, Restored: restored}
 		state   = index.Mismatch{Kind: index.OldState, AsOf: restored}
 		disk    = index.Mismatch{Kind: index.NewDisk}
-		over    = index.Mismatch{Kind: index.Overwritten, AsOf: restored}
-		again   = index.Mismatch{Kind: index.Recreated, AsOf: restored}
 	)
 	file := func(content string, mtime int64) *merkle.Attributes {
 		return &merkle.Attributes{Kind: merkle.File, Content: merkle.HashBlock([]byte(content)), MTime: mtime}
@@ -34,33 +30,24 @@ func TestJudge(t *testing.T) {
 		name         string
 		mismatch     index.Mismatch
 		synced, have *merkle.Attributes
-		own          bool
 		want         Verdict
 	}{
-		{"older version", folder, current, old, true, Outdated},
-		{"made since", folder, current, nil, true, Outdated},
-		{"missing, and older than the copy", folder, old, nil, false, Unclear},
-		{"deleted since", folder, nil, old, false, Unclear},
-		{"made after restoring", folder, nil, edited, false, Edit},
-		{"edited after restoring", folder, old, edited, false, Edit},
-		{"edited on both sides", folder, current, edited, false, Unclear},
-		{"older metadata", folder, current, file("current", backup), false, RepairMetadata},
-		{"no dates: other content", undated, old, edited, false, Unclear},
-		{"no dates: unknown file", undated, nil, edited, false, Unclear},
-		{"files alone: a peer's newer version", files, current, old, false, Outdated},
-		{"files alone: this user's newer version", files, current, old, true, Unclear},
-		{"files alone: an archive with fixed dates", files, old, file("other", backup), false, Edit},
-		{"old state: synced since", state, old, current, false, Forgotten},
-		{"old state: edited while stopped", state, old, edited, false, Edit},
-		{"new disk: deleted", disk, current, nil, false, Edit},
-		{"new disk: older version", disk, current, old, false, Unclear},
-		{"overwritten: older version", over, current, old, false, Unclear},
-		{"overwritten: edited", over, current, edited, false, Edit},
-		{"overwritten: deleted", over, current, nil, false, Edit},
-		{"overwritten: touched", over, current, file("current", backup), false, Edit},
-		{"recreated: missing", again, current, nil, false, Unclear},
+		{"older version", folder, current, old, Outdated},
+		{"made since", folder, current, nil, Outdated},
+		{"missing, and older than the copy", folder, old, nil, Unclear},
+		{"deleted since", folder, nil, old, Unclear},
+		{"made after restoring", folder, nil, edited, Edit},
+		{"edited after restoring", folder, old, edited, Edit},
+		{"edited on both sides", folder, current, edited, Unclear},
+		{"older metadata", folder, current, file("current", backup), RepairMetadata},
+		{"no dates: other content", undated, old, edited, Unclear},
+		{"no dates: unknown file", undated, nil, edited, Unclear},
+		{"old state: synced since", state, old, current, Forgotten},
+		{"old state: edited while stopped", state, old, edited, Edit},
+		{"new disk: deleted", disk, current, nil, Edit},
+		{"new disk: older version", disk, current, old, Unclear},
 	} {
-		d := Difference{Have: row.have, Own: row.own}
+		d := Difference{Have: row.have}
 		if row.synced != nil {
 			d.Synced, d.Newer = &merkle.Entry{Attributes: *row.synced}, row.synced.MTime > backup
 		}
@@ -85,7 +72,7 @@ func TestFolderOneGenerationAhead(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer root.Close()
-	start := Start{Folder: &folder.Folder{Root: root}, Tree: new(merkle.Tree), Meta: index.Meta{Generation: 2}, Recorded: maps.All(map[string]index.Disk{})}
+	start := Start{Folder: &folder.Folder{Root: root}, Meta: index.Meta{Generation: 2}}
 	if err := WriteNow(root, 3, 1); err != nil {
 		t.Fatal(err)
 	}

@@ -6,31 +6,38 @@ package triage
 import (
 	"resonate/ignore"
 	"resonate/index"
+	"resonate/internal/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/hold"
 	"resonate/replica/internal/metadata"
 	"resonate/replica/internal/oldfolder"
 )
 
 // A Verdict says what becomes of a change.
-type Verdict uint8
+type Verdict struct {
+	Do   Action
+	Hold hold.Hold // for Withhold. Since is 0 if it begins now
+}
 
-// The verdicts.
+// An Action is the kind of a Verdict.
+type Action uint8
+
+// The actions.
 const (
-	Publish   Verdict = iota // it is an edit
-	Nothing                  // the node only receives, and the path has its synced version
-	Local                    // the node only receives: it is held
-	Again                    // the last run held it as part of a burst, and it stays held
-	Damaged                  // an earlier run has begun to replace it: the synced version is restored
-	Debris                   // a crash has left the file empty or all zeros: the synced version is restored
-	Repair                   // it comes from an old copy, and gets the synced metadata again
-	Outdated                 // it comes from an old copy: the synced version, or its absence, is restored
-	Unclear                  // it may come from an old copy: it is held for the user's decision
-	OldState                 // the state is older than the folder: it is held until it is compared with a peer's version
-	Evicted                  // the state is older than the folder: the missing file counts as not downloaded
-	LocalCopy                // it is Local, and stays held as Unclear if the node begins to send
+	Publish  Action = iota // it is an edit
+	Nothing                // the node only receives, and the path has its synced version
+	Withhold               // it is held, and perhaps undone
+	Repair                 // it comes from an old copy, and gets the synced metadata again
+	Evict                  // the state is older than the folder: the missing file counts as not downloaded
 )
+
+func withhold(reason index.HoldReason) Verdict { return Verdict{Withhold, hold.Hold{Reason: reason}} }
+
+func undo(reason index.HoldReason) Verdict {
+	return Verdict{Withhold, hold.Hold{Reason: reason, Reverting: true}}
+}
 
 // A Change is a difference between a path on disk and its record.
 type Change struct {
@@ -42,10 +49,9 @@ type Change struct {
 
 	Scan       bool // a scan has found it, not an event
 	Judged     bool // the user has approved it, or it is known not to be part of a burst
-	HeldBefore bool // the last run held a change of the path
-	DirUnclear bool // its directory is held as Unclear or Outdated
+	DirUnclear bool // its directory is held as an old copy
 
-	Derived bool // a program has based it on another file, whose content is held as Unclear or Outdated
+	Before hold.Hold // what the last run has stored for the path
 }
 
 // Rules has what the verdicts depend on.
@@ -55,41 +61,104 @@ type Rules struct {
 	Catalog     *catalog.Catalog
 	Metadata    *metadata.Rules
 	Backups     *oldfolder.Guard
+	Units       *hold.Units
 }
 
 // Judge returns the verdict on a change.
 func (r *Rules) Judge(c Change) Verdict {
 	synced := r.Catalog.Tree.Get(c.Path)
+	if h, ok := r.resumed(c, synced); ok {
+		return Verdict{Withhold, h}
+	}
+	v := r.judgeNew(c, synced)
+	if v.Hold.Reason == c.Before.Reason {
+		v.Hold.Since = c.Before.Since
+	}
+	return v
+}
+
+// resumed returns the stored hold of a path, if it still applies. A hold that yields is judged again with each change.
+func (r *Rules) resumed(c Change, synced *merkle.Entry) (h hold.Hold, ok bool) {
+	h = c.Before
+	if h.Reason == 0 || c.Cause != reconcile.Edited {
+		return h, false
+	}
+	if h.Reverting {
+		// Recovery acquits the record of a revert that was completed.
+		rec := r.Catalog.Record(c.Path)
+		if rec == nil || !rec.Suspect || !synced.Live() || c.Judged {
+			return h, false
+		}
+		if isUnwanted(c, rec) {
+			return h, differs(synced, r.completed(c))
+		}
+		if !h.Is(hold.OldCopy) {
+			return h, false
+		}
+		h.Reverting = c.Attrs == nil // else a user has edited the old copy
+	}
+	switch {
+	case !changesContent(synced, c.Attrs):
+		return h, false
+	case h.Is(hold.Burst):
+		return h, !r.ReceiveOnly && r.Burst != reconcile.Burst{}
+	case h.Is(hold.OldCopy) && r.ReceiveOnly:
+		h.Reason = index.HeldLocalCopy
+	case h.Reason == index.HeldLocalCopy:
+		h.Reason = index.HeldOldCopy
+	}
+	return h, h.Is(hold.OldCopy)
+}
+
+// judgeNew is Judge for a change that no stored hold covers.
+func (r *Rules) judgeNew(c Change, synced *merkle.Entry) Verdict {
 	restored := r.afterBackup(c, synced)
 	switch {
 	case restored == oldfolder.RepairMetadata:
-		return Repair
+		return Verdict{Do: Repair}
 	case restored == oldfolder.Outdated:
-		return Outdated
+		return undo(index.HeldOldCopy)
 	case restored == oldfolder.Evicted:
-		return Evicted
+		return Verdict{Do: Evict}
 	case r.ReceiveOnly: // a peer's version must not wait for the user
 	case restored == oldfolder.Forgotten:
-		return OldState
+		return withhold(index.HeldOldState)
 	case restored == oldfolder.Unclear:
-		return Unclear
-	case c.Derived && (c.Attrs == nil && synced.Live() || reconcile.Destroys(synced, c.Attrs) || IsNewFile(synced, c.Attrs)):
-		return Unclear
+		return withhold(index.HeldOldCopy)
 	}
-	holdsBursts := !r.ReceiveOnly && r.Burst != reconcile.Burst{}
-	if c.HeldBefore && holdsBursts && (c.Attrs == nil || reconcile.Destroys(synced, c.Attrs)) {
-		return Again // by now such changes may be too few for a burst
+	if reason := r.damage(c, synced); reason != 0 {
+		return undo(reason)
 	}
-	if v := r.damage(c, synced); v != Publish || !r.ReceiveOnly || c.Cause == reconcile.Implied {
-		return v
+	if h := r.Joins(c); h.Reason != 0 {
+		return Verdict{Withhold, h}
+	}
+	if !r.ReceiveOnly || c.Cause == reconcile.Implied {
+		return Verdict{Do: Publish}
 	}
 	switch attrs := r.completed(c); {
 	case !reconcile.Unseen(synced, r.Catalog.CurrentDisk(c.Path).Kind, attrs) && !differs(synced, attrs):
-		return Nothing
+		return Verdict{Do: Nothing}
 	case restored != oldfolder.Edit:
-		return LocalCopy
+		return withhold(index.HeldLocalCopy)
 	}
-	return Local
+	return withhold(index.HeldLocal)
+}
+
+// Joins returns the hold that a change shares with another file of its repository or database, or the zero Hold.
+func (r *Rules) Joins(c Change) hold.Hold {
+	isDir := c.Attrs != nil && c.Attrs.Kind == merkle.Dir
+	if r.ReceiveOnly || c.Cause != reconcile.Edited || isDir {
+		return hold.Hold{}
+	}
+	h := r.Units.Joins(c.Path, c.Attrs == nil)
+	if h.Reason == 0 || !changesContent(r.Catalog.Tree.Get(c.Path), c.Attrs) {
+		return hold.Hold{}
+	}
+	u, _ := unit.InRepository(c.Path)
+	if oldDatabase := u.Kind != unit.Git && h.Is(hold.OldCopy); c.Judged && !oldDatabase {
+		return hold.Hold{}
+	}
+	return h
 }
 
 // completed returns the attributes of a change with the synced ones that this disk cannot store.
@@ -109,15 +178,8 @@ func (r *Rules) afterBackup(c Change, synced *merkle.Entry) oldfolder.Verdict {
 	if m.Kind == 0 || c.Cause != reconcile.Edited || !scan && !r.Backups.Restores(synced, c.Attrs, c.Disk) {
 		return oldfolder.Edit
 	}
-	judgedBefore := c.HeldBefore && (m.Scanned || oldfolder.IsGuess(m))
-	rec, have := r.Catalog.Record(c.Path), r.completed(c)
-	restoring := synced.Live() && rec != nil && rec.Suspect
-	switch {
-	case judgedBefore && restoring && (c.Attrs == nil || c.Disk.MTime < m.Restored || isUnwanted(c, rec)):
-		return oldfolder.Outdated // the last run had begun to restore it
-	case judgedBefore && (c.Attrs == nil || !synced.Live() || Replaces(synced, c.Attrs)):
-		return oldfolder.Unclear
-	case m.Scanned && !c.HeldBefore, !differs(synced, have):
+	have := r.completed(c)
+	if m.Scanned && !c.Before.Is(hold.OldCopy) || !differs(synced, have) {
 		return oldfolder.Edit
 	}
 	dir, _ := merkle.SplitPath(c.Path)
@@ -131,27 +193,27 @@ func Replaces(synced *merkle.Entry, have *merkle.Attributes) bool {
 	return have != nil && synced.Live() && (have.Kind != synced.Kind || reconcile.Destroys(synced, have))
 }
 
-// IsNewFile reports whether have is a file whose content is not the synced one.
-func IsNewFile(synced *merkle.Entry, have *merkle.Attributes) bool {
-	return have != nil && have.Kind == merkle.File && (!synced.Live() || Replaces(synced, have))
+// changesContent reports whether have creates, replaces or deletes something, and does not only change metadata.
+func changesContent(synced *merkle.Entry, have *merkle.Attributes) bool {
+	return synced.Live() != (have != nil) || Replaces(synced, have)
 }
 
 // Files on disk belong to the user, even after a crash. The synced version replaces one only if it is crash debris, or
 // if an earlier run had begun to replace this very content: because a failed write-back or a check proved it damaged,
 // the user asked for a revert, or it was changed under another node's lock.
 
-// damage returns Debris or Damaged for a change that is not a user's work, and Publish for any other.
-func (r *Rules) damage(c Change, synced *merkle.Entry) Verdict {
+// damage returns the reason to undo a change that is not a user's work, and 0 for any other.
+func (r *Rules) damage(c Change, synced *merkle.Entry) index.HoldReason {
 	rec := r.Catalog.Record(c.Path)
 	switch {
 	case rec == nil || !synced.Live() || c.Judged || c.Attrs != nil && !Replaces(synced, c.Attrs):
-		return Publish
+		return 0
 	case rec.Kind == merkle.File && synced.Size > 0 && r.Backups.Lineage.IsDebris(c.Disk, c.Blocks) && c.Attrs.MTime <= synced.MTime:
-		return Debris
+		return index.HeldDebris
 	case rec.Suspect && isUnwanted(c, rec):
-		return Damaged
+		return index.HeldDamaged
 	}
-	return Publish
+	return 0
 }
 
 // isUnwanted reports whether c is what a suspect record wants replaced. Without a fingerprint, that is a file whose
@@ -189,12 +251,3 @@ func FilesHere(tree *merkle.Tree, selection ignore.Selection) int {
 	}
 	return n
 }
-
-// A File identifies a file across renames. The deletion of one that has another name is no part of a burst.
-type File struct {
-	Inode       uint64
-	Size, MTime int64
-}
-
-// FileOf returns the File that a record describes.
-func FileOf(d index.Disk) File { return File{d.Inode, d.Size, d.MTime} }
