@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"resonate/internal/level"
 )
 
 func noise(seed uint64, n int) []byte {
@@ -252,6 +254,9 @@ func TestDecodeBlockListRefuses(t *testing.T) {
 }
 
 func FuzzDecodeBlockList(f *testing.F) {
+	if level.RanAlone(f) {
+		return
+	}
 	f.Add([]byte{})
 	f.Add(cutAll(noise(7, 300<<10)).Append(nil))
 	f.Add(BlockList{{Hash{1}, 0}}.Append(nil))

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"resonate/internal/level"
 )
 
 func testVersion(stamps ...Stamp) Version {
@@ -256,6 +258,9 @@ func allocated(f func()) uint64 {
 }
 
 func FuzzDecodeEntry(f *testing.F) {
+	if level.RanAlone(f) {
+		return
+	}
 	for _, s := range samples() {
 		f.Add(s.entry.Append(nil))
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/index"
+	"resonate/internal/level"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/hardlinks"
@@ -79,6 +80,9 @@ func fileMemory(n int) float64 {
 }
 
 func TestMemoryOfFiles(t *testing.T) {
+	if level.RanAlone(t) {
+		return
+	}
 	if got := fileMemory(20_000); got > maxFileMemory {
 		t.Errorf("a file takes %.0f bytes of memory, want at most %d", got, maxFileMemory)
 	}

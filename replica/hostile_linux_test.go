@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"resonate/folder"
+	"resonate/internal/level"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -441,6 +442,9 @@ func swap(t testing.TB, n *node) {
 // TestHostileMember has a member say what it likes, while a user swaps a directory and a link that leads out. No other
 // test runs meanwhile: how much memory is in use is looked at, too.
 func TestHostileMember(t *testing.T) {
+	if level.RanAlone(t) {
+		return
+	}
 	rounds := 4
 	if testing.Short() {
 		rounds = 1
@@ -462,6 +466,9 @@ func TestHostileMember(t *testing.T) {
 
 // FuzzHostileMember does the same by the fuzzer's bytes, on one node for each of its processes.
 func FuzzHostileMember(f *testing.F) {
+	if level.RanAlone(f) {
+		return
+	}
 	for seed := range 8 {
 		data := make([]byte, 100)
 		rand.NewChaCha8(sha256.Sum256([]byte{1, byte(seed)})).Read(data)

@@ -206,6 +206,9 @@ func TestLiesEndTheSession(t *testing.T) {
 // TestAsksForOneSubtreeManyTimes has one message ask for the same directory as often as fits in: it costs no more than
 // once. It counts the allocations of the whole process, so it runs alone.
 func TestAsksForOneSubtreeManyTimes(t *testing.T) {
+	if level.RanAlone(t) {
+		return
+	}
 	files := make(tree)
 	for i := range 1000 {
 		files[fmt.Sprintf("d/%d", i)] = ""

@@ -103,7 +103,7 @@ func (o *outside) check(t testing.TB) {
 	}
 	o.checkInside(t)
 	var memory runtime.MemStats
-	if runtime.ReadMemStats(&memory); memory.HeapAlloc > maxHeap { // much of it may be what earlier tests have left
+	if runtime.ReadMemStats(&memory); memory.HeapAlloc > maxHeap { // much of it may be garbage
 		runtime.GC()
 		runtime.GC() // the second collection empties the sync.Pools
 		runtime.ReadMemStats(&memory)

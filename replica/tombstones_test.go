@@ -49,6 +49,9 @@ func churn(t *testing.T, a, b *node, from, n int) int {
 // TestMemoryOfTombstones measures two nodes that never rest, so that freeMemory does not help them.
 func TestMemoryOfTombstones(t *testing.T) {
 	level.Soak(t)
+	if level.RanAlone(t) {
+		return
+	}
 	const warmUp, measured = mergebase.MaxDeleted + 226, 4000
 	for _, row := range []struct {
 		name string

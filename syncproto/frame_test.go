@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	testlevel "resonate/internal/level"
 	"resonate/merkle"
 )
 
@@ -91,6 +92,9 @@ func TestFrameTooLong(t *testing.T) {
 
 // A length alone costs no memory.
 func TestFrameAllocation(t *testing.T) {
+	if testlevel.RanAlone(t) {
+		return
+	}
 	stream := append(binary.AppendUvarint(nil, MaxFrame), make([]byte, 100<<10)...)
 	got := allocatedBy(func() {
 		if _, err := newFrameReader(bytes.NewReader(stream)).next(MaxFrame); !errors.Is(err, io.ErrUnexpectedEOF) {

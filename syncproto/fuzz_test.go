@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"testing"
 
+	testlevel "resonate/internal/level"
 	"resonate/merkle"
 )
 
@@ -45,6 +46,9 @@ func seed(f *testing.F, samples []sample) {
 }
 
 func FuzzDecodeControl(f *testing.F) {
+	if testlevel.RanAlone(f) {
+		return
+	}
 	seed(f, append(controlSamples(), treeSamples()...))
 	f.Fuzz(func(t *testing.T, frame []byte) { fuzzDecode(t, frame, newControl) })
 }
@@ -52,6 +56,9 @@ func FuzzDecodeControl(f *testing.F) {
 // FuzzDecodeBlockStream takes bytes for a message of a block stream, for requests to a server, and for the replies of
 // one.
 func FuzzDecodeBlockStream(f *testing.F) {
+	if testlevel.RanAlone(f) {
+		return
+	}
 	seed(f, blockSamples())
 	f.Add(frames(&BlockReply{Status: OK, Data: []byte("the truth")}, &BlockReply{Status: Gone}))
 	f.Add(frames(&BlockReply{Status: OK, Data: zstdOf(f, []byte("the truth")), Codec: codecZstd}, &BlockReply{Status: Gone}))

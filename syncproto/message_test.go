@@ -15,6 +15,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	testlevel "resonate/internal/level"
 	"resonate/merkle"
 	"resonate/wire"
 )
@@ -229,6 +230,9 @@ func TestRefused(t *testing.T) {
 
 // An element of a list may be refused only for its number, so a peer can send it as often as the frame has room.
 func TestListsAreBoundedWhileDecoding(t *testing.T) {
+	if testlevel.RanAlone(t) {
+		return
+	}
 	rows := map[Kind][]byte{
 		KindAnnouncements: {announcementsItem<<3 | 2, 0},
 		KindAskEntries:    {askPath<<3 | 2, 1, 'a'},

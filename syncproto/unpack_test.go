@@ -9,6 +9,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	testlevel "resonate/internal/level"
 	"resonate/merkle"
 )
 
@@ -24,6 +25,9 @@ func zstdOf(t testing.TB, data []byte) []byte {
 }
 
 func TestUnpackRefuses(t *testing.T) {
+	if testlevel.RanAlone(t) {
+		return
+	}
 	const size = 146_000
 	good := make([]byte, size)
 	bomb := zstdOf(t, make([]byte, 64<<20))
@@ -112,6 +116,9 @@ func badPacked(t testing.TB) map[string][]byte {
 }
 
 func TestPackedIsRefused(t *testing.T) {
+	if testlevel.RanAlone(t) {
+		return
+	}
 	for name, stream := range badPacked(t) {
 		var err error
 		if n := allocatedBy(func() { err = readAll(t, stream) }); n > 2*maxWindow {

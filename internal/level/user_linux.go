@@ -1,11 +1,9 @@
 package level
 
 import (
-	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 )
 
@@ -21,24 +19,9 @@ func RanAsUser(t *testing.T) bool {
 		return false
 	}
 	home, program := usersHome(t)
-	args := []string{"--mount", "sh", "-c", asNobody, t.TempDir(), program}
-	flag.Visit(func(f *flag.Flag) {
-		if !strings.HasPrefix(f.Name, "test.") || f.Name == "test.short" || f.Name == "test.timeout" {
-			args = append(args, "-"+f.Name+"="+f.Value.String())
-		}
-	})
-	cmd := exec.Command("unshare", append(args, "-test.v", "-test.run=^"+t.Name()+"$")...)
+	cmd := exec.Command("unshare", "--mount", "sh", "-c", asNobody, t.TempDir(), program)
 	cmd.Dir, cmd.Env = home, append(os.Environ(), "HOME="+home, "GOCACHE="+home+"/cache", "GOPATH="+home+"/go")
-	out, err := cmd.CombinedOutput()
-	text := "\t" + strings.ReplaceAll(string(out), "\n", "\n\t")
-	switch {
-	case err != nil:
-		t.Errorf("as nobody: %v\n%s", err, text)
-	case !strings.Contains(string(out), "--- PASS: "+t.Name()+" "):
-		t.Skipf("as nobody:\n%s", text)
-	case testing.Verbose():
-		t.Logf("as nobody:\n%s", text)
-	}
+	runIn(t, cmd, "as nobody")
 	return true
 }
 

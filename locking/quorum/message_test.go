@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"resonate/internal/level"
 	"resonate/wire"
 )
 
@@ -85,6 +86,9 @@ func TestMalformedRequestsAreRefused(t *testing.T) {
 
 // Decoding allocates no memory for data that has not arrived, nor for many small items in a maximal message.
 func TestWhatPeersSendIsBounded(t *testing.T) {
+	if level.RanAlone(t) {
+		return
+	}
 	long := protowire.AppendVarint(nil, maxRequest+1)
 	if _, err := readFrame(bufio.NewReader(bytes.NewReader(long)), maxRequest); err == nil || !strings.Contains(err.Error(), "the limit is") {
 		t.Errorf("a frame that is too long: got %v", err)
