@@ -198,9 +198,9 @@ func labelsReached(t *testing.T, receiver bool) []string {
 	return labels
 }
 
-// TestKillAtEveryLabel kills each of two nodes at every risky file operation in turn; with -other-strikes it fails
-// the operation. Whatever happens, after the next start both folders are equal, with nothing lost, nothing left over,
-// and nothing echoed.
+// TestKillAtEveryLabel kills each of two nodes at every risky file operation in turn, and fails each operation with an
+// I/O error. Whatever happens, after the next start both folders are equal, with nothing lost, nothing left over, and
+// nothing echoed.
 func TestKillAtEveryLabel(t *testing.T) {
 	level.E2E(t)
 	if testing.Short() {
@@ -224,14 +224,14 @@ func TestKillAtEveryLabel(t *testing.T) {
 	t.Run("patch", strikePatches)
 }
 
-var otherStrikes = flag.Bool("other-strikes", false, "strike labels in the other ways: by an I/O error, by a full disk, and the second time that they are reached")
+var otherStrikes = flag.Bool("other-strikes", false, "strike labels in the other ways: by a full disk, and the second time that they are reached")
 
 // strikes are the ways in which a label is struck. The search "strikes" of .ci/soak has the other ways.
 func strikes(label string) []string {
 	if *otherStrikes {
-		return []string{label + ":1:EIO", label + ":1:ENOSPC", label + ":2:kill"}
+		return []string{label + ":1:ENOSPC", label + ":2:kill"}
 	}
-	return []string{label + ":1:kill"}
+	return []string{label + ":1:kill", label + ":1:EIO"}
 }
 
 func strikeAt(t *testing.T, receiver bool, strike string) {
