@@ -109,7 +109,7 @@ under_wine() {
 marked() {
 	local names
 	names=$(.ci/levels "$1" | cut -d' ' -f2 | paste -sd'|') || return
-	TMPDIR=${TMPDIR:-/tmp} report go test -vet=off "$AT_LEVEL$1" -timeout 60m -run "^($names)\$" "${@:2}"
+	TMPDIR=${TMPDIR:-/tmp} report go test -vet=off -tags browser "$AT_LEVEL$1" -timeout 60m -run "^($names)\$" "${@:2}"
 }
 
 # level LEVEL [PACKAGE]: runs the marked tests of all packages, except one. The daemons of cmd/resonate fill the processors
