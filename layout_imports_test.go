@@ -66,7 +66,7 @@ var imports = map[string][]string{
 	"internal/unit":      {"internal/gitrepo"},
 	"internal/idle":      nil,
 	"internal/listorder": nil,
-	"internal/survey":    {"folder", "ignore", "internal/gitrepo", "index", "merkle", "reconcile", "textmerge"},
+	"internal/survey":    {"folder", "ignore", "internal/gitrepo", "index", "internal/structured", "merkle", "reconcile", "textmerge"},
 	"node": {
 		"folder", "internal/sshlogin", "internal/survey", "node/internal/pass", "node/internal/storeclient", "internal/sleep",
 		"chores", "control", "discover", "durable", "fusefs", "locker", "locking", "locking/desk", "members", "merkle",
@@ -187,7 +187,7 @@ var imports = map[string][]string{
 	},
 	"replica/internal/mergebase": {
 		"bases", "folder", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/fresh",
-		"replica/internal/loop", "replica/internal/pathset", "textmerge", "transfer",
+		"replica/internal/loop", "replica/internal/pathset", "internal/structured", "textmerge", "transfer",
 	},
 	"replica/internal/metadata": {
 		"beneath", "folder", "index", "internal/macattr", "merkle", "replica/internal/catalog", "replica/internal/fsclock",
@@ -298,7 +298,10 @@ var imports = map[string][]string{
 	"internal/health": {"control"},
 	"internal/rules":  {"beneath", "folder", "ignore"},
 
-	"folder":            {"beneath", "control", "durable", "ignore", "index", "merkle", "reconcile", "syncproto/sshconn"},
+	"folder/internal/lastrules": {"beneath", "durable"},
+	"internal/structured":       {"textmerge"},
+
+	"folder":            {"beneath", "control", "durable", "folder/internal/lastrules", "ignore", "index", "merkle", "reconcile", "syncproto/sshconn"},
 	"transfer":          {"beneath", "folder", "index", "merkle", "syncproto", "internal/sleep"},
 	"reconcile":         {"internal/gitrepo", "merkle", "textmerge"},
 	"index":             {"durable", "merkle", "wire"},

@@ -43,6 +43,7 @@ var libraries = map[string][]string{
 	"github.com/hashicorp/raft-wal":                 {"locking/quorum"},
 	"github.com/klauspost/compress/zstd":            {"bases", "internal/store/format", "syncproto"},
 	"github.com/minio/minio-go/v7":                  {"internal/store/s3"},
+	"github.com/pelletier/go-toml/v2":               {"internal/structured"},
 	"github.com/pkg/sftp":                           {"internal/store/sftp"},
 	"github.com/pion/logging":                       {"discover"},
 	"github.com/pion/mdns/v2":                       {"discover"},
@@ -50,12 +51,13 @@ var libraries = map[string][]string{
 	"github.com/xrash/smetrics":                     {"cmd/resonate"}, // as cli needs it, for what was probably meant
 	"github.com/zeebo/blake3":                       {"merkle"},
 	"go.etcd.io/bbolt":                              {"index"},
+	"go.yaml.in/yaml/v3":                            {"internal/structured"},
 	"golang.org/x/crypto/ssh":                       {"internal/relay", "syncproto/sshconn"},
 	"golang.org/x/net":                              {"discover"},
 	"golang.org/x/sync/errgroup":                    {cli + "localnodes", cli + "server", "internal/store/backend", "internal/store/storetest", "node"},
 	"golang.org/x/sys/unix":                         {cli + "terminal", "beneath", "bench/compare", "bench/far", "bench/mount", "control", "folder", "fusefs", "fusefs/foldtest", "internal/sockopt", "locking/desk", "locking/quorum", "service", "syncproto/sshconn", "watcher", "watcher/internal/kqueue", "watcher/internal/kqueue/standin"},
 	"golang.org/x/term":                             {cli + "terminal"},
-	"golang.org/x/text":                             {"fusefs/foldtest", "service"},
+	"golang.org/x/text":                             {"fusefs/foldtest", "ignore", "service"},
 	"golang.org/x/time/rate":                        {"internal/relay", "syncproto/sshconn"},
 	"google.golang.org/protobuf/encoding/protowire": {"merkle", "wire"},
 }

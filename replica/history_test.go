@@ -13,11 +13,11 @@ import (
 	"resonate/folder"
 )
 
-// unit is the size of a version in these tests. It is large enough that directories hardly count, and small enough that
+// sizeUnit is the size of a version in these tests. It is large enough that directories hardly count, and small enough that
 // all versions count as equally large.
-const unit = 48 << 10
+const sizeUnit = 48 << 10
 
-var oneUnit = strings.Repeat("x", unit)
+var oneUnit = strings.Repeat("x", sizeUnit)
 
 func TestTrimHistory(t *testing.T) {
 	t.Parallel()
@@ -31,8 +31,8 @@ func TestTrimHistory(t *testing.T) {
 	}{
 		{"no bounds", 0, 0, []string{"d/new", "d/old", "mid"}},
 		{"by age", 90 * time.Minute, 0, []string{"d/new"}},
-		{"by size, oldest first", 0, 5 * unit / 2, []string{"d/new", "mid"}},
-		{"by both", 150 * time.Minute, 3 * unit / 2, []string{"d/new"}},
+		{"by size, oldest first", 0, 5 * sizeUnit / 2, []string{"d/new", "mid"}},
+		{"by both", 150 * time.Minute, 3 * sizeUnit / 2, []string{"d/new"}},
 		{"nothing fits", 0, 1, nil},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -87,7 +87,7 @@ func TestTrimWhatStoodBriefly(t *testing.T) {
 	for i := range time.Duration(120) {
 		put("log", 3*time.Hour-i*time.Minute, 3*time.Hour-i*time.Minute-time.Second)
 	}
-	r.o.HistorySize = 9 * unit / 2
+	r.o.HistorySize = 9 * sizeUnit / 2
 	if err := r.folder.TrimHistory(t.Context(), now, r.o.HistoryAge, r.o.HistorySize); err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +152,7 @@ func TestTrimHistoryPastWhatStays(t *testing.T) {
 		}
 		return nil
 	})
-	r.o.HistorySize = 5 * unit / 2
+	r.o.HistorySize = 5 * sizeUnit / 2
 	if err := r.folder.TrimHistory(t.Context(), now, r.o.HistoryAge, r.o.HistorySize); !errors.Is(err, fs.ErrPermission) {
 		t.Errorf("trim: got %v, want that something cannot be removed", err)
 	}

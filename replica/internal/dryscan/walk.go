@@ -38,6 +38,10 @@ func (s *Scan) directory(ctx context.Context, at place, list []beneath.Stat) err
 	for name := range s.tree.Names(dir) {
 		positions[name] = -1
 	}
+	keptRules := s.Folder.Rules.Kept(dir)
+	if keptRules != nil {
+		positions[ignore.Name] = -1
+	}
 	for i, stat := range list {
 		positions[stat.Name] = i
 	}
@@ -49,7 +53,9 @@ func (s *Scan) directory(ctx context.Context, at place, list []beneath.Stat) err
 			s.add(s.synced(at.path)).Problem = cause(list[i].Err)
 			s.keepBelow(at.path)
 		case i < 0 || folder.KindOf(list[i].Info.Kind) == 0:
-			s.missing(at)
+			if it := s.missing(at); name == ignore.Name {
+				it.Rules = keptRules
+			}
 			s.missingBelow(at)
 		default:
 			if err := s.found(ctx, at, list[i].Info, i); err != nil {
