@@ -99,7 +99,7 @@ var imports = map[string][]string{
 		"syncproto/sshconn", "textmerge", "transfer", "watcher", "replica/internal/events",
 		"replica/internal/problems", "internal/gitrepo", "replica/internal/gitsync", "internal/idle",
 		"replica/internal/expected", "replica/internal/selection", "internal/sqlitefile", "internal/unit",
-		"replica/internal/firstscan", "replica/internal/hold",
+		"replica/internal/firstscan", "replica/internal/hold", "replica/internal/inuse",
 	},
 	"replica/internal/selection": {
 		"beneath", "control", "durable", "folder", "ignore", "merkle", "replica/internal/catalog",
@@ -181,6 +181,7 @@ var imports = map[string][]string{
 	"replica/internal/loop":     nil,
 	"replica/internal/events":   {"replica/internal/loop", "watcher"},
 	"replica/internal/problems": {"control"},
+	"replica/internal/inuse":    {"beneath", "internal/unit", "merkle", "replica/internal/problems"},
 	"replica/internal/marks": {
 		"beneath", "folder", "locking", "merkle", "replica/internal/catalog", "replica/internal/loop",
 		"replica/internal/pathset",

@@ -138,6 +138,8 @@ type Peer struct {
 	NotStored int `json:"not_stored,omitempty"`
 	Refused   int `json:"refused,omitempty"`
 	Held      int `json:"held,omitempty"`
+	// InUse counts the open files for which versions wait on the peer. Status.Problems names them.
+	InUse int `json:"in_use,omitempty"`
 	// Tombstones counts the deleted paths that this node must remember because the peer, which is not connected, has
 	// not seen their deletion. Remedy is set once they are many or old, and says how to release them.
 	Tombstones int    `json:"tombstones,omitempty"`

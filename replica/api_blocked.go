@@ -54,7 +54,7 @@ func blocks(r *Replica, path, at string) bool {
 		return true
 	case p.is(badRules):
 		return overlaps(dirOf(path))
-	case p.is(inbound):
+	case p.is(inbound), r.isWaiting(path):
 		return overlaps(path)
 	case !r.unreadable(path) && !r.inUse(path) || !overlaps(path):
 		return false

@@ -15,6 +15,7 @@ type conflictsHost struct{ r *Replica }
 
 func (h conflictsHost) Unpublished(path string) bool    { return h.r.at(path).is(unpublished) }
 func (h conflictsHost) Replace(temp, path string) error { return h.r.putBack(temp, path) }
+func (h conflictsHost) CheckClosed(path string) error   { return h.r.probe().CheckForUser(path) }
 
 func (h conflictsHost) NodeName(short string) string {
 	for _, m := range h.r.Members().List() {

@@ -20,3 +20,5 @@ func (h copiesHost) Differences() (refused, held int) {
 func (h copiesHost) Selective() bool {
 	return h.r.o.Lazy || h.r.rules.HasOwn() || !h.r.rules.Selection().IsZero()
 }
+
+func (h copiesHost) InUse() []string { return h.r.waits.Files() }

@@ -129,6 +129,10 @@ func (r *Replica) writeModes() {
 
 // putBack moves temp to p, and the old file at p to the history. If that fails, it removes temp.
 func (r *Replica) putBack(temp, p string) error {
+	if err := r.probe().CheckForUser(p); err != nil {
+		r.temps.RemoveOrRetry("restore.remove", temp)
+		return err
+	}
 	copied, err := r.swapInOrCopy("restore.remove", temp, p)
 	if copied || err != nil {
 		r.temps.RemoveOrRetry("restore.remove", temp)

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/folder"
+	"resonate/internal/unit"
+	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/copies"
@@ -46,9 +49,12 @@ func (r *Replica) status(s *control.Status) {
 	for _, path := range r.paths.sorted(partlyRefused) {
 		s.Problems = append(s.Problems, *r.at(path).refusal)
 	}
+	atPeers := r.copies.InUseAtPeers()
+	s.Problems = append(s.Problems, atPeers...)
 	r.reporter.Complete(s, report.Work{
 		Blocked: r.blockedAt(""), Watcher: r.watcher.Status(), ToReceive: r.toReceive, Scanned: r.catalog.Scanned(),
-		Holding: r.busy(reconcile.Holding), Moving: r.busy(flowing | comparing), Stuck: r.stuck(), Withheld: r.busy(reconcile.Withheld),
+		Holding: r.busy(reconcile.Holding), Moving: r.busy(flowing | comparing), Withheld: r.busy(reconcile.Withheld),
+		Stuck:   r.stuck() || len(atPeers) > 0 && r.awaitsOnly(atPeers),
 		Unsent:  r.busy(unsent | reconcile.Settling),
 		Syncing: r.uncertain() || r.reread.Len() > 0 || r.busy(unsettled|reconcile.AnyWork&^reconcile.Withheld),
 	})
@@ -68,6 +74,17 @@ func (r *Replica) stuck() bool {
 		}
 	}
 	return left > 0
+}
+
+// awaitsOnly reports whether no work is left but the files that are in use at peers.
+func (r *Replica) awaitsOnly(inUse []control.Problem) bool {
+	isOther := func(path string) bool {
+		return !slices.ContainsFunc(inUse, func(p control.Problem) bool {
+			return folder.Below(path)(p.Path) || slices.Contains(unit.Companions(p.Path), path)
+		})
+	}
+	owes := func(id merkle.NodeID) bool { return r.sessions.OwesAt(r.peers[id], isOther) }
+	return !r.busy(flowing|comparing) && !anyKey(r.peers, owes)
 }
 
 // toReceive counts what is still to be received from a peer.

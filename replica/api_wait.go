@@ -99,7 +99,13 @@ func (r *Replica) undelivered(w *waiter) error {
 	if w.majority != nil {
 		return r.delivery.LackingCopies(w.path, w.since, w.majority.Lacks)
 	}
-	return r.delivery.Lacking(w.path, w.since)
+	err := r.delivery.Lacking(w.path, w.since)
+	for _, p := range r.copies.InUseAtPeers() {
+		if err != nil && w.covers(p.Path) {
+			return fmt.Errorf("%w: %s: %s", err, p.Path, p.Cause)
+		}
+	}
+	return err
 }
 
 // whyUnsent returns why the covered changes are not sent yet. It names one, preferably one with a problem.

@@ -23,6 +23,9 @@ func (r *Replica) apply(in *incoming, plan reconcile.Plan, flush flushFunc) (don
 	if err := r.asRecorded(in.path, in.theirs); err != nil {
 		return false, err
 	}
+	if plan, err = r.withDatabaseCopy(in, plan); err != nil {
+		return false, err
+	}
 	if plan.Copy != nil && plan.Copy == in.theirs {
 		return r.applyCopyOfTheirs(in, plan, flush)
 	}
@@ -41,7 +44,7 @@ func (r *Replica) apply(in *incoming, plan reconcile.Plan, flush flushFunc) (don
 // putOf is newPut for e, which is made of an incoming version. It decides whether a file with the right content stays.
 func (r *Replica) putOf(in *incoming, e *merkle.Entry, over *change) (placer.Put, error) {
 	put := r.newPut(in.path, e, &in.content, over)
-	put.DirMTime, put.BusySince, put.Away = in.dirMTime, in.busy, in.away
+	put.DirMTime, put.Away = in.dirMTime, in.away
 	put.Shelved = r.shelf.RefusesKind(e)
 	if !put.InPlace {
 		return put, nil
@@ -109,7 +112,8 @@ func (r *Replica) keepLoser(in *incoming, d placer.Displaced, loser *merkle.Entr
 	if !copied {
 		return
 	}
-	if r.tree.Get(d.CopyPath) == nil {
+	r.moveJournals(d.Path, d.CopyPath, r.isOwnJournal)
+	if r.tree.Get(d.CopyPath) == nil && reconcile.IsCopy(d.CopyPath, loser) {
 		r.recordPlaced(&d.Disk, info)
 		r.setDisk(d.CopyPath, d.Disk, r.indexedBlocks(d.Path, loser))
 		r.setSynced(d.CopyPath, loser, nil)

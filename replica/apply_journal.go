@@ -2,14 +2,16 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"resonate/beneath"
 	"resonate/folder"
-	"resonate/internal/sqlitefile"
+	"resonate/internal/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/inuse"
 	"resonate/replica/internal/placer"
 )
 
@@ -24,7 +26,7 @@ const journalLag = time.Minute
 // moveJournalsAlong is called with each path that is new in the tree. A rename is found and published like a user's.
 func (r *Replica) moveJournalsAlong(path string, e *merkle.Entry) {
 	c, isCopy := reconcile.ParseCopy(path)
-	if !isCopy || e.Kind != merkle.File || c.Node != r.self.Short() || r.o.Mode != Both {
+	if !isCopy || e.Kind != merkle.File || c.Node != r.self.Short() {
 		return
 	}
 	db, latest := r.tree.Get(c.Path), e.MTime+int64(journalLag)
@@ -34,19 +36,161 @@ func (r *Replica) moveJournalsAlong(path string, e *merkle.Entry) {
 	if db.Live() {
 		latest = max(latest, r.catalog.CurrentDisk(c.Path).CTime-1)
 	}
-	for _, journal := range sqlitefile.Journals(c.Path) {
+	r.moveJournals(c.Path, path, func(journal string, info beneath.Info) bool {
+		return info.MTime <= latest && r.isOwnJournal(journal, info)
+	})
+}
+
+// moveJournals renames the chosen journals of a database to those of its conflict copy, unless a program uses them.
+func (r *Replica) moveJournals(database, copyPath string, chosen func(journal string, info beneath.Info) bool) {
+	for _, journal := range unit.Journals(database) {
 		info, err := r.root.Lstat(journal)
-		if err != nil || info.Kind != beneath.File || info.MTime > latest {
+		if err != nil || !chosen(journal, info) {
 			continue
 		}
-		if synced := r.tree.Get(journal); synced.Live() && synced.Version.Author != r.self && synced.MTime == info.MTime {
-			continue
+		if !r.isDatabaseFile(copyPath) && !r.isDatabaseFile(database) || r.probe().Check(journal) != nil {
+			return
 		}
-		if err := r.root.Move("journal.aside", journal, path+strings.TrimPrefix(journal, c.Path)); err != nil {
+		if err := r.root.Move("journal.aside", journal, copyPath+strings.TrimPrefix(journal, database)); err != nil {
 			r.log.Warn("cannot move the journal of a database to its conflict copy", "path", journal, "cause", err,
 				"remedy", "move it away before you open the database")
 		}
 	}
+}
+
+// isOwnJournal reports whether a journal was last written on this machine, and is to be sent from here.
+func (r *Replica) isOwnJournal(journal string, info beneath.Info) bool {
+	synced := r.tree.Get(journal)
+	received := synced.Live() && synced.Version.Author != r.self && synced.MTime == info.MTime
+	return info.Kind == beneath.File && !received && r.o.Mode == Both
+}
+
+func (r *Replica) isDatabaseFile(path string) bool { return unit.IsDatabase(r.root.OpenFile)(path) }
+
+// databaseOf returns the database on this disk whose journal or shared memory is at path, or "".
+func (r *Replica) databaseOf(path string) string {
+	u, _ := unit.Of(path, func(database string) bool { return database != path && r.isDatabaseFile(database) })
+	if u.Kind != unit.SQLite {
+		return ""
+	}
+	return u.Root
+}
+
+// inOpenDatabase reports whether path belongs to a database that a program has open in the plain folder.
+func (r *Replica) inOpenDatabase(path string) bool {
+	u, _ := unit.Of(path, r.isDatabaseFile)
+	return u.Kind == unit.SQLite && r.probe().CheckEdit(path) != nil
+}
+
+// checkJournal returns why a version of a database's journal or shared memory has to wait.
+func (r *Replica) checkJournal(in *incoming, database string, step reconcile.Action) error {
+	mine := r.tree.Get(in.path)
+	if !mine.Live() && !in.theirs.Live() {
+		return nil
+	}
+	if err := r.checkUnused(in.path, in.theirs); err != nil || r.mountLocks.Yields(in.path) {
+		return err
+	}
+	if r.at(database).is(inbound) && (step == reconcile.DoFetch || step == reconcile.DoPack) {
+		return nil // the database waits for its content
+	}
+	if p := r.senderWithOther(in, database); p != nil {
+		// If the sender's database loses the conflict, its journal moves away with it, and cannot be fetched any more.
+		in.data = nil
+		r.unfetch(in)
+		return inuse.Reason{File: database, Peer: p.Name}
+	}
+	if mine.Live() && reconcile.Concurrent(mine, in.theirs) && r.at(database).is(inbound) { // see hasUnseenJournal
+		return waitError{database}
+	}
+	return nil
+}
+
+// senderWithOther returns the sender of a journal if it lacks a change that was made to the database here, or nil. That
+// lasts as long as a program has the database open there.
+func (r *Replica) senderWithOther(in *incoming, database string) *peer {
+	p, db := in.announcer(), r.tree.Get(database)
+	if p == nil || !in.theirs.Live() || r.o.Mode != Both || r.at(database).is(onHold) || r.ignores(database, false) {
+		return nil
+	}
+	var lacks bool
+	switch mine := r.tree.Get(in.path); {
+	case p.SendOnly && !r.sessions.IsStore(p.ID): // it never gets the change
+	case r.asRecorded(database, in.theirs) != nil:
+		lacks = true
+	case !db.Live() || db.Version.Origin().Node != r.self:
+	case p.SendOnly: // a store acknowledges nothing, but the journal shows that its author has missed a checkpoint
+		lacks = mine != nil && !mine.Live() && reconcile.Concurrent(mine, in.theirs)
+	default:
+		has, _ := r.delivery.Among([]*peer{p}, database)
+		lacks = !has
+	}
+	if !lacks {
+		return nil
+	}
+	return p
+}
+
+// hasUnseenJournal reports whether the database that in replaces has a journal with commits that the peer lacks: the
+// peer has changed an earlier version of the journal, or none while a program kept the database open here. Such a
+// journal remains if the program ends without closing the database.
+func (r *Replica) hasUnseenJournal(in *incoming) bool {
+	if in.own || r.at(in.path).is(onHold) || r.mountLocks.Yields(in.path) {
+		return false
+	}
+	waited := !in.busy.IsZero() && in.tries > 0
+	return slices.ContainsFunc(unit.Journals(in.path), func(journal string) bool {
+		p, mine := r.at(journal), r.tree.Get(journal)
+		if !waited && !p.is(inbound) || p.is(onHold) {
+			return false
+		}
+		info, err := r.root.Lstat(journal)
+		if err != nil || info.Size == 0 || !r.isOwnJournal(journal, info) || !r.isDatabaseFile(in.path) {
+			return false
+		}
+		seen := func(v *incoming) bool { return v.theirs.Version.Vector.Covers(mine.Version.Vector) }
+		return mine == nil || !folder.SameDisk(r.catalog.CurrentDisk(journal), info) || !slices.ContainsFunc(p.incoming, seen)
+	})
+}
+
+// withDatabaseCopy completes a plan, so that a journal which loses a conflict keeps the database that it was written
+// for, although that has no conflict itself.
+func (r *Replica) withDatabaseCopy(in *incoming, plan reconcile.Plan) (reconcile.Plan, error) {
+	if plan.Copy != nil && plan.Copy.Size > 0 && r.o.Mode == Both {
+		if u, role := unit.Of(in.path, r.isDatabaseFile); role == unit.Journal {
+			copyPath := reconcile.ConflictPath(u.Root, plan.Copy)
+			plan.CopyPath = copyPath + strings.TrimPrefix(in.path, u.Root)
+			return plan, r.copyDatabase(u.Root, copyPath)
+		}
+	}
+	mine := r.tree.Get(in.path)
+	displaces := mine.Live() && plan.Entry != nil && !merkle.SameContent(mine, plan.Entry)
+	makesCopy := plan.Copy != nil && r.tree.Get(plan.CopyPath) == nil
+	if displaces && !makesCopy && r.hasUnseenJournal(in) {
+		plan.Copy, plan.CopyPath = mine, reconcile.OwnCopyPath(in.path, r.self, r.catalog.Stamps.Spend())
+	}
+	return plan, nil
+}
+
+// copyDatabase makes a copy of a closed database, unless this node or a peer has made it already.
+func (r *Replica) copyDatabase(database, copyPath string) error {
+	if r.tree.Get(copyPath) != nil || r.folder.DiskAt(copyPath).Kind != 0 {
+		return nil
+	}
+	temp := r.tempAt(copyPath) + folder.Partial
+	_, err := r.folder.CopyFile(database, temp)
+	if err == nil {
+		err = r.flusher.Now(temp)
+	}
+	if err == nil {
+		err = r.inWritable(copyPath, func() error { return r.root.Move("journal.database", temp, copyPath) })
+	}
+	if err != nil {
+		r.temps.RemoveOrRetry("journal.unneeded", temp)
+		return fmt.Errorf("copy the database %s for its conflicting journal: %w", database, err)
+	}
+	r.scanPath(copyPath, false)
+	return nil
 }
 
 // dismissJournals moves the held journals of a file to the history, before p gives that file another content.
@@ -55,7 +199,10 @@ func (r *Replica) dismissJournals(p *placer.Prepared) error {
 	if !replaces || r.paths.count(onHold) == 0 && r.backups.Mismatch.Kind == 0 {
 		return nil
 	}
-	for _, path := range sqlitefile.Companions(p.Path) {
+	if !r.isDatabaseFile(p.Path) && !r.isDatabaseFile(p.Content.Temp()) {
+		return nil
+	}
+	for _, path := range unit.Companions(p.Path) {
 		if r.backups.Mismatch.Kind != 0 && r.at(path).is(beingRead) { // it may yet be held
 			return waitError{path}
 		}

@@ -36,6 +36,8 @@ func (r *Replica) move(op *treeOp) bool {
 		return false
 	case rec == nil || rec.Disk().Kind != r.tree.Get(op.from).Kind || (dir != "" && r.catalog.CurrentDisk(dir).Kind != merkle.Dir):
 		return false
+	case rec.Kind == merkle.File && (r.inOpenDatabase(op.from) || r.inOpenDatabase(op.to)): // SQLite finds them by name
+		return false
 	}
 	info, err := r.root.Lstat(op.from)
 	if err != nil || folder.KindOf(info.Kind) != rec.Disk().Kind || info.Inode != rec.Disk().Inode {

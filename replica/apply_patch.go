@@ -31,7 +31,7 @@ func (r *Replica) mayPatch(in *incoming) bool {
 	case !e.Link.IsZero() || !mine.Link.IsZero() || e.Mode&folder.Unlocked != folder.Unlocked:
 	default:
 		info, err := r.root.Lstat(in.path)
-		return err == nil && info.Links == 1 && !r.busyWriting(in.path)
+		return err == nil && info.Links == 1 && r.checkUnused(in.path, e) == nil && !r.hasUnseenJournal(in)
 	}
 	return false
 }
@@ -61,11 +61,9 @@ func (r *Replica) putPatched(in *incoming, j *transfer.Job, temp string, disk in
 	if err != nil || !r.mayPatch(in) || !j.Patch.Follows(info) || !r.knownAt(in.path).Is(info) {
 		return errChangedHere
 	}
-	busy := in.busy
 	in.phase, in.content = phaseFlushed, placer.Written(temp, disk, j.Blocks)
-	in.busy = time.Time{} // a file that is still being written cannot be a spare
 	if err := r.applyPatched(in); err != nil {
-		in.phase, in.content, in.busy = phasePatching, placer.Content{}, busy // until the patch is undone
+		in.phase, in.content = phasePatching, placer.Content{} // until the patch is undone
 		return err
 	}
 	r.log.Debug("patched", "path", in.path)

@@ -84,6 +84,9 @@ func (r *Replica) put(put placer.Put) error {
 
 // preparePut logs the intent of a put, and calls flush if it needs one. ready reports whether it may be committed now.
 func (r *Replica) preparePut(put placer.Put, flush flushFunc) (p placer.Prepared, ready bool, err error) {
+	if err := r.checkPut(&put); err != nil {
+		return placer.Prepared{Put: put}, false, err
+	}
 	switch path := put.Path; put.Action() {
 	case placer.Remove:
 		if put.Away == "" {

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"time"
 
+	"resonate/beneath"
 	"resonate/control"
 	"resonate/folder"
 	"resonate/ignore"
@@ -82,7 +83,7 @@ func (c *scriptPart) prepare() error {
 		err = r.asRecorded(c.Path, c.New)
 	}
 	if err == nil && c.was.Kind == merkle.File {
-		err = r.placer.NotBusy(c.Path, c.BusySince)
+		err = r.checkUnused(c.Path, c.New)
 	}
 	return err
 }
@@ -120,7 +121,6 @@ func (r *Replica) putParts(work []*scriptPart, by reconcile.Author) error {
 // put puts the change in place. The file that it displaces stays in c.displaced, so that undo can return it.
 func (c *scriptPart) put(flush flushFunc) error {
 	put := c.r.newPut(c.Path, c.New, &c.content, nil)
-	put.BusySince = c.BusySince
 	put.InPlace = put.InPlace && !c.r.replacesInMount(c.Path, c.New)
 	p, ready, err := c.r.preparePut(put, flush)
 	if ready {
@@ -210,10 +210,7 @@ func (c *scriptPart) failed(err error) error {
 		return fileapi.LaterError{Why: "another operation is in progress at " + wait.path}
 	case errors.Is(err, errChangedHere):
 		return fileapi.LaterError{Why: "it was changed here just now"}
-	case errors.Is(err, placer.ErrBusy):
-		if c.BusySince.IsZero() {
-			c.BusySince = time.Now()
-		}
+	case errors.Is(err, beneath.ErrInUse):
 		return fileapi.LaterError{Why: "a program has it open for writing"}
 	case errors.Is(err, errIgnoredInTheWay):
 		return fmt.Errorf("%s: an ignored file is in the way: %w", c.Path, control.ErrNotSynced)

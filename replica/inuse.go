@@ -3,40 +3,133 @@ package replica
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"time"
 
 	"resonate/beneath"
+	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/inuse"
+	"resonate/replica/internal/placer"
 )
 
-// On Windows, a program or a virus scanner can keep others from reading, replacing or deleting a file, and no event
-// reports when that ends. Such a file is reported and tried again. It never counts as deleted.
+// This file connects package inuse to the incoming versions. On Windows, a program or a virus scanner can also keep
+// others from reading a file. Such a file is reported and tried again. It never counts as deleted.
 
-const (
-	inUseCause  = "in use by another program"
-	inUseRemedy = "close it in that program; resonate retries automatically"
+// An inUseHost is a replica as package inuse needs it.
+type inUseHost struct{ r *Replica }
 
-	inUseQuiet = 2 * time.Second // how long a peer's version is retried often, and not reported
-	inUseOften = 50 * time.Millisecond
-	inUsePause = time.Second
-)
+func (h inUseHost) IsOpen(file string) bool { return h.r.probe().IsOpen(file) }
 
-// waitWhileInUse delays a version whose path is in use.
-func (r *Replica) waitWhileInUse(in *incoming, now time.Time) {
-	if in.busy = cmp.Or(in.busy, now); now.Sub(in.busy) < inUseQuiet {
-		in.pause(reconcile.ForRetry, now.Add(inUseOften))
+func (h inUseHost) Awaits(path string, version merkle.Vector) bool {
+	e := h.r.tree.Get(path)
+	return h.r.at(path).is(inbound) || e == nil || !e.Version.Vector.Covers(version)
+}
+
+func (r *Replica) probe() inuse.Probe {
+	mount, _ := editorAs[inuse.Mount](r)
+	return inuse.Probe{Root: r.root, Mount: mount}
+}
+
+// checkUnused returns an error if putting e at path would take a file from a program.
+func (r *Replica) checkUnused(path string, e *merkle.Entry) error {
+	if renamed := !e.Live() && r.arrivedAs(path, e) != ""; renamed || reconcile.EditsInPlace(r.tree.Get(path), e) {
+		return r.probe().CheckEdit(path)
+	}
+	return r.probe().Check(path)
+}
+
+// checkPut is checkUnused for a put.
+func (r *Replica) checkPut(put *placer.Put) error {
+	switch does := put.Action(); {
+	case does == placer.Swap && put.CopyPath == "":
+		return r.checkUnused(put.Path, put.Entry)
+	case does == placer.Swap, does == placer.Remove, does == placer.Create && r.databaseOf(put.Path) != "":
+		return r.probe().Check(put.Path)
+	}
+	return nil
+}
+
+// checkStep returns why a version has to wait before its put is prepared. A program that keeps writing would otherwise
+// cause a download or a conflict copy for each version.
+func (r *Replica) checkStep(in *incoming, s reconcile.Step) error {
+	switch s.Do {
+	case reconcile.DoFetch, reconcile.DoInquire, reconcile.DoMeet, reconcile.DoPack, reconcile.DoPut:
+	default:
+		return nil
+	}
+	switch database := r.databaseOf(in.path); {
+	case database != "":
+		return r.checkJournal(in, database, s.Do)
+	case s.Plan.Copy != nil, s.Do == reconcile.DoMeet:
+		return r.probe().Check(in.path)
+	case s.Do == reconcile.DoFetch && r.isWaiting(in.path):
+		return r.checkUnused(in.path, in.theirs)
+	}
+	return nil
+}
+
+// isWaiting reports whether the status shows that a version of path waits for a program.
+func (r *Replica) isWaiting(path string) bool {
+	_, ok := r.waits.Reported(path)
+	return ok
+}
+
+// waitWhileInUse delays a version, however long.
+func (r *Replica) waitWhileInUse(in *incoming, why inuse.Reason, now time.Time) {
+	hinders := reconcile.ForRetry
+	if why.Peer == "" {
+		in.busy, hinders = cmp.Or(in.busy, now), reconcile.ForWriter
+	}
+	in.pause(hinders, r.waits.Note(in.path, in.theirs.Version.Vector, why, now))
+	if !r.isWaiting(in.path) {
 		return
 	}
 	in.tries = max(in.tries, 1)
-	in.pause(reconcile.ForRetry, now.Add(inUsePause))
-	r.problem(in.path, inUseCause+": the peer's version waits", inUseRemedy)
+	in.acknowledgeEarlier()
+	if b := in.inBatch; b != nil {
+		delete(b.parts, in)
+		in.inBatch = nil
+	}
+}
+
+// acknowledgeEarlier answers all but the last announcement of each peer, so that they do not fill its window.
+func (in *incoming) acknowledgeEarlier() {
+	last := make(map[*peer]uint64)
+	for _, a := range in.acks {
+		last[a.to] = max(last[a.to], a.seq)
+	}
+	in.acks = slices.DeleteFunc(in.acks, func(a ack) bool {
+		earlier := a.left == nil && a.seq < last[a.to]
+		if earlier {
+			a.to.Ack(a.seq)
+		}
+		return earlier
+	})
+}
+
+// staysInUse is isWaiting for path and the other files of its database. A lock does not wait for these. It must bring
+// their versions if they have just been closed, so those are retried at once.
+func (r *Replica) staysInUse(path string) bool {
+	if r.waits.Len() == 0 {
+		return false
+	}
+	files := r.probe().Files(path)
+	for _, file := range files {
+		if in := r.at(file).first(); in != nil && r.isWaiting(file) && r.waits.EndIfClosed(file) {
+			in.after = time.Time{}
+			r.resume(file)
+			r.loop.WakeIn(0)
+		}
+	}
+	return slices.ContainsFunc(files, r.isWaiting)
 }
 
 // reportUnread reports why a file cannot be read.
 func (r *Replica) reportUnread(path string, err error) {
 	switch {
 	case errors.Is(err, beneath.ErrInUse):
-		r.problem(path, inUseCause+": it cannot be read", inUseRemedy)
+		r.problem(path, inuse.Cause+": it cannot be read", inuse.Remedy)
 	case errors.Is(err, beneath.ErrCloudOnly): // it is left out by design, and blocks nothing
 		r.problem(path, "its content is only in the cloud, and resonate does not download it",
 			`choose "Always keep on this device" for it, or leave it: everything else still syncs`)
@@ -45,8 +138,8 @@ func (r *Replica) reportUnread(path string, err error) {
 	}
 }
 
-// inUse reports whether a path was in use when last tried.
+// inUse reports whether a path could not be read because it was in use.
 func (r *Replica) inUse(path string) bool {
 	p := r.problems.Of(syncOwner, path)
-	return p != nil && p.Remedy == inUseRemedy
+	return p != nil && p.Remedy == inuse.Remedy
 }

@@ -115,7 +115,9 @@ func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.G
 		return err
 	}
 	inside := inScopes(s)
-	comes := func(path string) bool { return inside(path) && !r.at(path).first().undoHasNoSource() }
+	comes := func(path string) bool {
+		return inside(path) && !r.at(path).first().undoHasNoSource() && !r.staysInUse(path)
+	}
 	flows := func(in *incoming) bool { return in.underWay() && r.at(in.path).coveredBy(inside) }
 	return r.loop.AwaitFirst(ctx, func() bool {
 		if r.hurry(inside); !b.Passed() || r.anyIncoming(flows) {

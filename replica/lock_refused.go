@@ -109,6 +109,9 @@ func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 	rec := journal.RecordOf(audit.Conflict, c.path, mine)
 	rec.Cause = permits.LockedBy(b)
 	if r.holdsNew(c) {
+		if r.probe().Check(c.path) != nil { // it stays with its program, and waits until the lock ends
+			return false
+		}
 		op, err := r.begin(merkle.Token{}) // only for the name of the copy
 		if err != nil {
 			return false

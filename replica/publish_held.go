@@ -386,6 +386,9 @@ func (r *Replica) dismiss(path string) bool {
 		if r.folder.DiskAt(path).Kind == merkle.Dir {
 			return r.root.RemoveDir("revert.rmdir", path)
 		}
+		if err := r.probe().Check(path); err != nil {
+			return err
+		}
 		return r.temps.Archive(path, path)
 	})
 	if folder.IgnoreMissing(err) != nil {

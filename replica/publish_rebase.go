@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/bases"
+	"resonate/beneath"
 	"resonate/folder"
 	"resonate/locking"
 	"resonate/merkle"
@@ -125,6 +126,9 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 	queue := r.at(c.path).incoming
 	if len(queue) == 0 || r.o.Mode != Both || c.attrs == nil || c.links > 1 || !mine.Live() || mine.IsDir() ||
 		r.at(c.path).held != nil || r.unseenHere(c) || token == (merkle.Token{}) || r.lineage.IsDebris(c.disk, c.blocks) {
+		return nil
+	}
+	if r.isWaiting(c.path) && r.probe().Check(c.path) != nil { // each write would fetch and merge in vain
 		return nil
 	}
 	r.completeChange(c)
@@ -270,19 +274,16 @@ func (r *Replica) publishRebased(c *change, op operation) bool {
 	if rebased && b.outcome != reconcile.AsFound && op.by.Token != (merkle.Token{}) {
 		err := r.putRebased(b, op)
 		switch {
-		case errors.Is(err, placer.ErrBusy):
-			if b.in.busy.IsZero() {
-				b.in.busy = time.Now()
-			}
-			r.paths.setChange(c.path, c)
-			r.loop.WakeIn(rebaseAgain)
-			return true
 		case errors.Is(err, errChangedHere): // the new state becomes a separate change
 			r.yieldToUser(b.in, time.Now())
 			fallthrough
 		case err == nil:
 			r.endRebase(c.path)
 			return true
+		case errors.Is(err, beneath.ErrInUse): // the two versions meet again when it is closed
+			r.endRebase(c.path)
+			r.resume(c.path)
+			return lockedMerge
 		}
 		r.log.Warn("cannot write the merged file: both versions are kept", "path", c.path, "cause", err)
 	}
@@ -316,9 +317,7 @@ func (r *Replica) putRebased(b *rebase, op operation) error {
 	case reconcile.OnTop, reconcile.Redressed:
 		err = r.putMetadataOver(b, e)
 	case reconcile.Merged:
-		put := r.newPut(c.path, e, &b.made, c)
-		put.BusySince = in.busy
-		err = r.put(put)
+		err = r.put(r.newPut(c.path, e, &b.made, c))
 	case reconcile.Theirs, reconcile.TheirContent:
 		e, err = r.putTheirs(b, mine, op)
 	}

@@ -128,8 +128,8 @@ func (r *Replica) removed(dir string, by reconcile.Author) (n int) {
 	return n
 }
 
-// matchesRecords reports whether the directory at holds exactly what is recorded below dir. A program that has a file
-// there open for writing goes on writing to the file in the history.
+// matchesRecords reports whether the directory at holds exactly what is recorded below dir, and no program has a file
+// there open for writing.
 func (r *Replica) matchesRecords(dir, at string) bool {
 	stats, err := r.root.StatDir(at)
 	if err != nil {
@@ -144,6 +144,9 @@ func (r *Replica) matchesRecords(dir, at string) bool {
 	for _, s := range stats {
 		path := merkle.Join(dir, s.Name)
 		if s.Err != nil || !folder.SameDisk(r.catalog.CurrentDisk(path), s.Info) {
+			return false
+		}
+		if s.Info.Kind == beneath.File && r.probe().IsOpen(merkle.Join(at, s.Name)) {
 			return false
 		}
 		if s.Info.Kind == beneath.Dir && !r.matchesRecords(path, merkle.Join(at, s.Name)) {

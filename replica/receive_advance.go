@@ -11,8 +11,8 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/inuse"
 	"resonate/replica/internal/lineage"
-	"resonate/replica/internal/placer"
 	"resonate/replica/internal/shelf"
 	"resonate/transfer"
 )
@@ -70,6 +70,7 @@ func (r *Replica) advanceAll(now time.Time) {
 	for r.applyWholeBatch(now) {
 		r.advanceRunnable(now)
 	}
+	r.waits.Tend(now)
 	if r.paths.count(inbound) == 0 {
 		r.received.Idle()
 	}
@@ -146,6 +147,10 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 			return false
 		case r.awaitsSave(in, &f, now):
 			r.retryAt(path, now.Add(waitAgain), now)
+			return false
+		}
+		if err := r.checkStep(in, s); err != nil {
+			r.blocked(in, err, now)
 			return false
 		}
 		again, err := r.prepare(in, s, &f)
@@ -331,12 +336,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 	case shelf.MayBeName(err) && r.shelf.Doubt(in.path): // this disk may refuse the name
 		in.pause(reconcile.ForRetry, now)
 	case errors.Is(err, beneath.ErrInUse):
-		r.waitWhileInUse(in, now)
-	case errors.Is(err, placer.ErrBusy):
-		if in.busy.IsZero() {
-			in.busy = now
-		}
-		in.pause(reconcile.ForWriter, now.Add(20*time.Millisecond))
+		r.waitWhileInUse(in, inuse.ReasonOf(err, in.path), now)
 	default:
 		in.tries++
 		in.pause(reconcile.ForRetry, now.Add(min(200*time.Millisecond<<min(in.tries, 8), 30*time.Second)))
@@ -356,6 +356,9 @@ func (r *Replica) awaitPath(in *incoming, path string, now time.Time) {
 	other := r.at(path)
 	if first := other.first(); first != nil && first.tries > 0 {
 		in.tries = max(in.tries, 1) // as stuck as that
+	}
+	if why, ok := r.waits.Reported(path); ok && path != in.path {
+		r.waits.Note(in.path, in.theirs.Version.Vector, why, now)
 	}
 	if !slices.Contains(other.awaitedBy, in.path) {
 		r.paths.setAwaitedBy(path, append(other.awaitedBy, in.path))

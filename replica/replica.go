@@ -62,6 +62,7 @@ import (
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/hold"
 	"resonate/replica/internal/inquiry"
+	"resonate/replica/internal/inuse"
 	"resonate/replica/internal/journal"
 	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/loop"
@@ -161,6 +162,7 @@ type Replica struct {
 	watcher  *watcher.Watcher // set by Run: only the loop and its workers may use it
 	events   *events.Source   // the watcher, for all other goroutines
 	problems *problems.Set
+	waits    *inuse.Waits
 	receiver *transfer.Receiver
 	self     merkle.NodeID
 	started  time.Time
@@ -322,6 +324,7 @@ func Open(o Options) (*Replica, error) {
 func (r *Replica) initState() {
 	r.events = events.New(r.loop)
 	r.problems = problems.New(func(path string, has bool) { r.paths.note(path, troubled, has) }, r.log)
+	r.waits = inuse.NewWaits(inUseHost{r}, r.problems)
 	r.catalog = catalog.New(catalog.Options{
 		Self: r.self, SendOnly: r.o.Mode == Send, Root: r.root, Rules: r.rules, Loop: r.loop, Host: catalogHost{r}, Log: r.log,
 		LeftBehind: func(dir string) bool { return r.at(dir).is(leftBehind) }, Changed: r.noteRecord,

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"fmt"
 	"os"
 	"sync"
 	"syscall"
@@ -9,7 +8,6 @@ import (
 	"time"
 
 	"resonate/beneath"
-	"resonate/replica/internal/placer"
 )
 
 // TestUserWritesInAReadOnlyDirectory has a user write to a file in the instant of a swap. The swap has to be undone in
@@ -65,29 +63,15 @@ func TestWriterDelaysTheSwap(t *testing.T) {
 	}
 	defer f.Close()
 	a.write("f", "the peer's")
-	var in *incoming
-	until(t, "the version waits for the writer", func() (waits bool) {
-		b.inLoop(func(r *Replica) {
-			if queue := r.at("f").incoming; len(queue) > 0 && !queue[0].busy.IsZero() {
-				in, waits = queue[0], true
-			}
-		})
+	until(t, "the wait is reported", func() (waits bool) {
+		b.inLoop(func(r *Replica) { waits = r.isWaiting("f") })
 		return waits
 	})
 	if got := b.tree()["f"]; got != "base" {
 		t.Fatalf("while the writer has it open: got %q, want it untouched", got)
 	}
-	b.inLoop(func(*Replica) { in.busy = in.busy.Add(-placer.MaxBusy) }) // the patience is over
-	until(t, "the version goes in all the same", func() bool { return b.tree()["f"] == "the peer's" })
-	if _, err := f.WriteString("late"); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "what the writer wrote is kept", func() string {
-		if b.keeps("late") {
-			return ""
-		}
-		return fmt.Sprintf("tree %v, history %v", b.tree(), b.history())
-	})
+	f.Close()
+	holds(t, tree{"f": "the peer's"}, a, b)
 }
 
 // TestWriterThatEndsLetsTheSwapGo closes the file instead.

@@ -1,6 +1,8 @@
 package syncproto
 
 import (
+	"strings"
+
 	"resonate/merkle"
 	"resonate/wire"
 )
@@ -38,6 +40,24 @@ type Shortfall struct {
 	Held    uint32 // they have local changes that are not sent
 	// NotStored counts the files that are not on its disk, if it is lazy or has ignore patterns of its own.
 	NotStored uint32
+
+	inUse string // paths, separated by zero bytes, so that a Shortfall is comparable
+}
+
+// maxInUse is how many open files a Shortfall names.
+const maxInUse = 16
+
+// InUse returns the files that programs have open on the sender's machine, while versions wait for them.
+func (m *Shortfall) InUse() []string {
+	if m.inUse == "" {
+		return nil
+	}
+	return strings.SplitN(m.inUse, "\x00", maxInUse)
+}
+
+// SetInUse sets the result of InUse, or its start if there are many files.
+func (m *Shortfall) SetInUse(files []string) {
+	m.inUse = strings.Join(files[:min(len(files), maxInUse)], "\x00")
 }
 
 // A Lacking is a synced path that a node does not store.
@@ -125,9 +145,10 @@ func (m *Shortfall) fields(c *wire.Codec) {
 	wire.Uint(c, 1, &m.Refused)
 	wire.Uint(c, 2, &m.Held)
 	wire.Uint(c, 3, &m.NotStored)
+	wire.String(c, 4, &m.inUse)
 }
 
-func (m *Shortfall) check() error { return nil }
+func (m *Shortfall) check() error { return checkPaths(m.InUse()) }
 
 // checkOptionalPaths checks the paths that are not empty.
 func checkOptionalPaths(paths ...string) error {

@@ -104,6 +104,7 @@ type openPair struct {
 	name   string
 	node   int
 	fd     [2]int
+	locks  bool   // it has asked for a lock
 	inode  uint64 // in the mount, when it was opened
 	dir    bool
 	mapped [2][]byte
@@ -142,6 +143,7 @@ func (m *model) change(node int, what string, call func(side int) (any, error)) 
 		}
 	}
 	if ok = m.compare(what, call); ok && !m.offline {
+		m.closeAwaited(1 - node)
 		for _, d := range []*daemon{m.c.daemons[node], m.c.daemons[1-node]} {
 			if err := d.wait(time.Minute); err != nil {
 				m.t.Fatalf("after %s: %v", what, err)
@@ -150,6 +152,17 @@ func (m *model) change(node int, what string, call func(side int) (any, error)) 
 		m.closeSharedOrphans()
 	}
 	return ok
+}
+
+// closeAwaited closes the files of a node that the other has deleted or replaced, and that were never locked. The
+// change waits for that.
+func (m *model) closeAwaited(node int) {
+	for _, p := range slices.Clone(m.open) {
+		var st unix.Stat_t
+		if p.node == node && !p.dir && !p.locks && unix.Fstat(p.fd[1], &st) == nil && st.Nlink == 0 {
+			m.close(p)
+		}
+	}
 }
 
 // closeSharedOrphans closes a deleted file on one node if both have it open: each has a file of its own from then on.
@@ -404,6 +417,7 @@ func (m *model) useFile(p *openPair) {
 }
 
 func (m *model) flock(p *openPair, how int) {
+	p.locks = p.locks || how != unix.LOCK_UN
 	if m.compare(fmt.Sprint(p.name, ": flock ", how), func(side int) (any, error) { return nil, unix.Flock(p.fd[side], how) }) {
 		p.locked = how != unix.LOCK_UN
 	}

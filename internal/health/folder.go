@@ -87,6 +87,9 @@ func running(st control.Status, peers []Peer) Verdict {
 		if v == waiting && st.Blocked != "" {
 			return blocked
 		}
+		if inUse, ok := firstConnected(peers, func(p Verdict) bool { return p.State == waiting.State }); ok && v == waiting {
+			return inUse
+		}
 		return v
 	}
 	if st.State != inSync.State {

@@ -43,6 +43,8 @@ type Host interface {
 	Decided(path string)
 	// Replace moves temp to path, and the old file there to the history. If that fails, it removes temp.
 	Replace(temp, path string) error
+	// CheckClosed returns an error if a program has the file at path open for writing.
+	CheckClosed(path string) error
 }
 
 // Config has the dependencies of a Resolver.

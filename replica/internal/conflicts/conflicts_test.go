@@ -1,6 +1,7 @@
 package conflicts
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
@@ -14,10 +15,13 @@ import (
 type fakeHost struct {
 	Host
 	decided []string
+	open    map[string]error
 }
 
 func (*fakeHost) NodeName(string) string { return "other" }
 func (h *fakeHost) Decided(path string)  { h.decided = append(h.decided, path) }
+
+func (h *fakeHost) CheckClosed(path string) error { return h.open[path] }
 
 func TestKeepTheirs(t *testing.T) {
 	f := fixture.New(t)
@@ -28,6 +32,13 @@ func TestKeepTheirs(t *testing.T) {
 	if n, err := r.CountConflicts(t.Context()); n != 1 || err != nil {
 		t.Errorf("CountConflicts = %d, %v, want 1", n, err)
 	}
+	for _, path := range []string{"f", copyPath} {
+		host.open = map[string]error{path: errors.New("in use")}
+		if _, err := r.Resolve(t.Context(), "f", control.KeepTheirs); err == nil || f.Read("f") != "mine" {
+			t.Errorf("while %s is open: got %v and %q, want an error and mine", path, err, f.Read("f"))
+		}
+	}
+	*host = fakeHost{}
 	if _, err := r.Resolve(t.Context(), "f", control.KeepTheirs); err != nil {
 		t.Fatal(err)
 	}

@@ -64,6 +64,9 @@ func (r *Resolver) resolve(c control.Conflict, v control.ConflictVersion, keep c
 	if err := r.copyThere(v.Path); err != nil {
 		return "", err
 	}
+	if err := r.o.Host.CheckClosed(v.Path); err != nil {
+		return "", err
+	}
 	switch f, _ := r.gitFile(c.Path); {
 	case f.Role == gitrepo.PackedRefs:
 		err = r.o.Git.MergePacked(v.Path)
@@ -85,6 +88,9 @@ func (r *Resolver) resolve(c control.Conflict, v control.ConflictVersion, keep c
 // a crash half-way loses neither.
 func (r *Resolver) putCopy(file string, c control.Conflict) error {
 	path := c.Path
+	if err := r.o.Host.CheckClosed(path); err != nil {
+		return err
+	}
 	info, err := r.o.Folder.Root.Lstat(path)
 	switch {
 	case folder.Absent(err):
@@ -177,7 +183,7 @@ func (r *Resolver) stillIs(path, hash string) error {
 	if err != nil || !e.Live() || e.Kind != merkle.File || e.Content.String() != hash || r.o.Host.Unpublished(path) || !folder.SameDisk(r.o.Catalog.CurrentDisk(path), info) {
 		return fmt.Errorf("%s has changed in the meantime, so nothing was done: review it again", path)
 	}
-	return nil
+	return r.o.Host.CheckClosed(path)
 }
 
 // writeMerged writes the merged text to a temporary file, with the attributes of the file at path.

@@ -30,6 +30,8 @@ type Host interface {
 	Differences() (refused, held int)
 	// Selective reports whether this node is lazy, has ignore patterns of its own, or keeps only some directories.
 	Selective() bool
+	// InUse returns the open files for which versions wait, sorted.
+	InUse() []string
 }
 
 // A Checker belongs to a replica's loop, except where a method says otherwise.

@@ -27,6 +27,7 @@ func (c *Checker) Report(now time.Time) {
 	s := &c.shortfalls
 	refused, held := c.host.Differences()
 	own := syncproto.Shortfall{Refused: uint32(refused), Held: uint32(held), NotStored: c.leftOut(now)}
+	own.SetInUse(c.host.InUse())
 	if own == (syncproto.Shortfall{}) && len(s.sent) == 0 {
 		return
 	}
@@ -67,6 +68,7 @@ func (c *Checker) AddShortfalls(list []control.Peer) {
 		for i := range list {
 			if list[i].ID == p.ID.String() && c.connected(p) {
 				list[i].Refused, list[i].Held, list[i].NotStored = int(short.Refused), int(short.Held), int(short.NotStored)
+				list[i].InUse = len(short.InUse())
 			}
 		}
 	}
@@ -74,3 +76,19 @@ func (c *Checker) AddShortfalls(list []control.Peer) {
 
 // LeavesOut reports whether a peer has said that it does not store some synced files.
 func (c *Checker) LeavesOut(p *session.Peer) bool { return c.shortfalls.received[p].NotStored > 0 }
+
+// InUseAtPeers returns a problem for each file that keeps a connected peer from applying a version.
+func (c *Checker) InUseAtPeers() (list []control.Problem) {
+	peers := c.sessions.Peers()
+	for _, id := range merkle.SortedNodes(peers) {
+		p := peers[id]
+		short := c.shortfalls.received[p]
+		for _, file := range short.InUse() {
+			list = append(list, control.Problem{
+				Path: file, Cause: "in use by a program on " + p.Name + ": a newer version waits there", Since: p.Since,
+				Remedy: "close it in that program; resonate retries automatically",
+			})
+		}
+	}
+	return list
+}

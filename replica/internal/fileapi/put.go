@@ -35,8 +35,6 @@ type Change struct {
 
 	// These are set for each attempt.
 	Old, New *merkle.Entry // Old is nil if the path has never existed
-
-	BusySince time.Time // when a program was first found to have the file open for writing
 }
 
 // Put makes all changes, or none. Without together there is one change, and it is not sent as a batch.

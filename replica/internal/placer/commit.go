@@ -141,8 +141,10 @@ func (p *Prepared) checkDisplaced(temp string) (rewritten bool, err error) {
 		return false, catalog.ErrChanged
 	case p.HasOld && p.pl.Tick.Racy(p.Expect) && p.pl.HasOtherContent(temp, p.Expect.Size, p.Old):
 		return true, catalog.ErrChanged
+	case p.pl.isBusy(temp):
+		return false, beneath.ErrInUse
 	}
-	return false, p.pl.NotBusy(temp, p.BusySince)
+	return false, nil
 }
 
 var removeLabels = AwayLabels{Away: "apply.away", Back: "apply.back"}

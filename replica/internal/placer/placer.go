@@ -9,7 +9,6 @@ package placer
 import (
 	"errors"
 	"log/slog"
-	"time"
 
 	"resonate/beneath"
 	"resonate/folder"
@@ -22,14 +21,9 @@ import (
 	"resonate/replica/internal/temps"
 )
 
-// Besides these errors, a Placer returns catalog.ErrChanged if a path is not as expected.
-var (
-	ErrBusy     = errors.New("open for writing")
-	ErrOccupied = errors.New("something else is there")
-)
-
-// MaxBusy is how long a put waits for a program to close the file that it replaces.
-const MaxBusy = 10 * time.Second
+// ErrOccupied reports that a new path exists already. A Placer also returns catalog.ErrChanged if a path is not as
+// expected, and beneath.ErrInUse if a program has its file open for writing.
+var ErrOccupied = errors.New("something else is there")
 
 // Config has the dependencies of a Placer.
 type Config struct {
@@ -91,21 +85,13 @@ func (pl *Placer) ReadBackMode(dir string, was beneath.Info) {
 	}
 }
 
-// NotBusy returns ErrBusy while a program has path open for writing, until MaxBusy after since, unless that is zero.
-func (pl *Placer) NotBusy(path string, since time.Time) error {
-	if (since.IsZero() || time.Since(since) <= MaxBusy) && pl.isBusy(path) {
-		return ErrBusy
-	}
-	return nil
-}
-
-// mayDisplace is NotBusy, and returns beneath.ErrInUse where a program's handle would make the rename fail. The rename
-// would find that too, but only after a flush and its retries, during which the loop does nothing else.
-func (pl *Placer) mayDisplace(path string, since time.Time) error {
+// mayDisplace returns beneath.ErrInUse where a program's handle would make the rename fail. The rename would find that
+// too, but only after a flush and its retries, during which the loop does nothing else.
+func (pl *Placer) mayDisplace(path string) error {
 	if beneath.HandlesBlock && pl.root.InUse(path) {
 		return beneath.ErrInUse
 	}
-	return pl.NotBusy(path, since)
+	return nil
 }
 
 func (pl *Placer) isBusy(path string) bool {

@@ -1,8 +1,6 @@
 package placer
 
 import (
-	"time"
-
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/intent"
@@ -14,12 +12,11 @@ type Put struct {
 	intent.Change
 	Content *Content // for a file; for a symlink, Prepare fills it. nil: there is none
 
-	Expect    index.Disk // what is at the path; zero: nothing
-	HasOld    bool       // a file that matches Expect must have the content Old
-	InPlace   bool       // that file or symlink stays, and only gets the entry's metadata
-	Shelved   bool       // the disk cannot store the entry, so the path is only cleared
-	Away      string     // the temporary name for a file that is removed
-	BusySince time.Time  // since when a program's writing has delayed the put; zero: it has not
+	Expect  index.Disk // what is at the path; zero: nothing
+	HasOld  bool       // a file that matches Expect must have the content Old
+	InPlace bool       // that file or symlink stays, and only gets the entry's metadata
+	Shelved bool       // the disk cannot store the entry, so the path is only cleared
+	Away    string     // the temporary name for a file that is removed
 }
 
 // An Action is what the commit of a Put does. Between a directory and another kind, that is only the removal: the
@@ -91,7 +88,7 @@ func (p *Prepared) prepare() error {
 	pl := p.pl
 	switch p.Does {
 	case Swap:
-		if err := pl.mayDisplace(p.Path, p.BusySince); err != nil {
+		if err := pl.mayDisplace(p.Path); err != nil {
 			return err
 		}
 		if err := pl.dropPartialSuffix(p.Content); err != nil {
@@ -101,7 +98,7 @@ func (p *Prepared) prepare() error {
 	case Create:
 		return p.intendPut()
 	case Remove:
-		if err := pl.mayDisplace(p.Path, p.BusySince); err != nil {
+		if err := pl.mayDisplace(p.Path); err != nil {
 			return err
 		}
 		if p.Entry.IsDir() {
