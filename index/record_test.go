@@ -94,6 +94,7 @@ func TestRecordRoundTrip(t *testing.T) {
 		{"ignored alone", Record{Ignored: true}, storageInfo{record: true}},
 		{"with earlier versions", Record{Before: []*merkle.Entry{entry(merkle.File, 3), entry(merkle.File, 5)}}, storageInfo{record: true}},
 		{"ignored, and behind", Record{Ignored: true, Behind: true, Disk: fullDisk}, storageInfo{record: true}},
+		{"a hold alone", Record{Hold: Hold{Reason: HeldLocked, Reverting: true, Since: 7, Detail: "locked by b"}}, storageInfo{record: true}},
 		{"held alone", Record{Held: true}, storageInfo{record: true}},
 		{"hint alone", Record{Hint: 1}, storageInfo{record: true}},
 		{"disk alone, negative size", Record{Disk: Disk{Size: -1, Mode: 1<<32 - 1, Kind: 255}}, storageInfo{record: true}},

@@ -189,3 +189,16 @@ func TestFleetingFileGoesAtOnce(t *testing.T) {
 		t.Error("it is remembered for good")
 	}
 }
+
+func TestExcusedChangesDoNotCount(t *testing.T) {
+	g, now := Guard{Burst: Burst{Files: 2}}, time.Now()
+	g.Passed([]string{"a", "b"}, now)
+	one := Waiting{Rewrites: 1, Total: 3}
+	if got, _ := g.Judge(one, now); got != Hold {
+		t.Fatalf("got verdict %d, want Hold", got)
+	}
+	g.Excuse(map[string]bool{"a": true})
+	if got, _ := g.Judge(one, now); got != Go || len(g.Recent()) != 1 {
+		t.Errorf("got verdict %d with %q counted, want Go with b", got, g.Recent())
+	}
+}

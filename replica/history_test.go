@@ -13,8 +13,8 @@ import (
 	"resonate/folder"
 )
 
-// sizeUnit is the size of a version in these tests. It is large enough that directories hardly count, and small enough that
-// all versions count as equally large.
+// sizeUnit is the size of a version in these tests. It is large enough that directories hardly count, and small enough
+// that all versions count as equally large.
 const sizeUnit = 48 << 10
 
 var oneUnit = strings.Repeat("x", sizeUnit)

@@ -104,6 +104,21 @@ func TestOnlyARefreshKeepsTheDigest(t *testing.T) {
 	}
 }
 
+func TestIndexFiles(t *testing.T) {
+	for _, x := range []index{{version: 2, idSize: 20}, {version: 3, idSize: 32, intendsToAddEntry: true}, {version: 4, idSize: 20}} {
+		x.name, x.blob, x.stat = "d/file", 0xaa, 1
+		const word = 0x01010101
+		want := map[string]Stat{"d/file": {Time{word, word}, Time{word, word}, word}}
+		if got := IndexFiles(x.bytes()); !reflect.DeepEqual(got, want) {
+			t.Errorf("version %d: got %v, want %v", x.version, got, want)
+		}
+		x.extension = "link"
+		if got := IndexFiles(x.bytes()); got != nil {
+			t.Errorf("version %d: got %v for a split index, want nil", x.version, got)
+		}
+	}
+}
+
 // packed returns the packed refs that text lists as in "heads/main=1 tags/v=2".
 func packed(t *testing.T, text string) Packed {
 	t.Helper()
@@ -208,7 +223,11 @@ func TestAdvice(t *testing.T) {
 func FuzzParseIndex(f *testing.F) {
 	f.Add(index{version: 2, idSize: 20, name: "a", extension: "TREE"}.bytes())
 	f.Add(index{version: 4, idSize: 32, name: "a", intendsToAddEntry: true}.bytes())
-	f.Fuzz(func(t *testing.T, data []byte) { ParseIndex(data) })
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if _, ok := ParseIndex(data); IndexFiles(data) != nil && !ok {
+			t.Error("a malformed index has files")
+		}
+	})
 }
 
 func FuzzParseRefs(f *testing.F) {
