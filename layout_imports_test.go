@@ -66,7 +66,9 @@ var imports = map[string][]string{
 	"internal/unit":      {"internal/gitrepo"},
 	"internal/idle":      nil,
 	"internal/listorder": nil,
-	"internal/survey":    {"folder", "ignore", "internal/gitrepo", "index", "internal/structured", "merkle", "reconcile", "textmerge"},
+	"internal/survey": {
+		"folder", "ignore", "index", "internal/structured", "merkle", "reconcile", "textmerge", "internal/unit",
+	},
 	"node": {
 		"folder", "internal/sshlogin", "internal/survey", "node/internal/pass", "node/internal/storeclient", "internal/sleep",
 		"chores", "control", "discover", "durable", "fusefs", "locker", "locking", "locking/desk", "members", "merkle",
@@ -97,9 +99,9 @@ var imports = map[string][]string{
 		"replica/internal/reread", "replica/internal/rollback", "replica/internal/session", "replica/internal/shelf",
 		"replica/internal/spans", "replica/internal/temps", "replica/internal/triage", "syncproto",
 		"syncproto/sshconn", "textmerge", "transfer", "watcher", "replica/internal/events",
-		"replica/internal/problems", "internal/gitrepo", "replica/internal/gitsync", "internal/idle",
-		"replica/internal/expected", "replica/internal/selection", "internal/sqlitefile", "internal/unit",
-		"replica/internal/firstscan", "replica/internal/hold", "replica/internal/inuse",
+		"replica/internal/problems", "replica/internal/gitsync", "internal/idle", "replica/internal/expected",
+		"replica/internal/selection", "internal/unit", "replica/internal/firstscan", "replica/internal/hold",
+		"replica/internal/inuse", "replica/internal/unitorder",
 	},
 	"replica/internal/selection": {
 		"beneath", "control", "durable", "folder", "ignore", "merkle", "replica/internal/catalog",
@@ -170,7 +172,7 @@ var imports = map[string][]string{
 	"replica/internal/hardlinks": {"merkle", "replica/internal/catalog"},
 	"replica/internal/history": {
 		"audit", "beneath", "chores", "control", "durable", "folder", "index", "merkle", "replica/internal/catalog",
-		"internal/sqlitefile", "replica/internal/pathlist", "replica/internal/temps", "wire",
+		"replica/internal/pathlist", "replica/internal/temps", "wire", "internal/unit",
 	},
 	"replica/internal/inquiry": {"merkle", "reconcile", "syncproto"},
 	"replica/internal/journal": {
@@ -235,9 +237,8 @@ var imports = map[string][]string{
 	"replica/internal/progress": {"beneath", "control", "merkle", "syncproto", "transfer"},
 	"replica/internal/rollback": {
 		"beneath", "folder", "internal/sleep", "locking", "merkle", "replica/internal/loop", "replica/internal/temps",
-		"replica/internal/catalog", "internal/sqlitefile",
+		"replica/internal/catalog", "internal/unit",
 	},
-	"internal/sqlitefile": nil,
 	"replica/internal/shelf": {
 		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/temps",
 	},
@@ -259,7 +260,8 @@ var imports = map[string][]string{
 		"audit", "folder", "index", "internal/unit", "merkle", "replica/internal/catalog", "replica/internal/gitsync",
 		"replica/internal/journal", "replica/internal/loop",
 	},
-	"replica/internal/hold": {"control", "folder", "index", "internal/unit", "merkle", "reconcile"},
+	"replica/internal/hold":      {"control", "folder", "index", "internal/unit", "merkle", "reconcile"},
+	"replica/internal/unitorder": {"internal/unit", "merkle"},
 	"replica/internal/triage": {
 		"ignore", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/metadata",
 		"replica/internal/oldfolder", "internal/unit", "replica/internal/hold",
@@ -287,8 +289,8 @@ var imports = map[string][]string{
 	"internal/store/storetest": {"internal/store/backend"}, // for tests alone
 	"internal/sshlogin":        nil,
 	"internal/store": {
-		"chores", "control", "durable", "internal/idle", "internal/sleep", "internal/store/backend", "internal/store/format",
-		"internal/sqlitefile", "members", "merkle", "reconcile", "replica", "syncproto",
+		"chores", "control", "durable", "internal/idle", "internal/sleep", "internal/store/backend",
+		"internal/store/format", "members", "merkle", "reconcile", "replica", "syncproto", "internal/unit",
 	},
 	"internal/store/format": {
 		"beneath", "internal/crockford", "internal/store/backend", "members", "merkle", "syncproto", "wire",
@@ -309,9 +311,11 @@ var imports = map[string][]string{
 	"syncproto":         {"merkle", "wire"},
 	"syncproto/sshconn": {"chores", "durable", "internal/process", "internal/sleep"},
 	"beneath":           {"internal/macattr", "internal/winfs"},
-	"fusefs":            {"beneath", "fusefs/internal/shown", "internal/idle", "internal/sleep", "internal/listorder"},
+	"fusefs": {
+		"beneath", "fusefs/internal/shown", "internal/idle", "internal/sleep", "internal/listorder", "internal/unit",
+	},
 	"fusefs/foldtest":   nil, // for tests alone: no other package may import it
-	"ignore":            {"internal/sqlitefile"},
+	"ignore":            {"internal/unit"},
 	"chores":            nil,
 	"control":           {"chores", "control/internal/portfile", "durable"},
 	"desktop":           {"chores", "control", "internal/sleep"},

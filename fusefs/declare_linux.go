@@ -6,8 +6,9 @@ import (
 	"os/user"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
+
+	"resonate/internal/unit"
 )
 
 // A lock that lasts is declared to the cluster, with its user and program. If the file is only read under it, the lock
@@ -166,7 +167,6 @@ func (n *node) isShared() bool {
 // still writes to it. Its exclusive lock on the -shm file keeps other machines out, but they would wait for that with a
 // shared lock on the database, and block the checkpoint.
 func (n *node) isWALDatabase() bool {
-	const magic, versionAt, wal = "SQLite format 3\x00", 18, 2
 	n.mu.Lock()
 	f := n.file
 	if f != nil {
@@ -177,9 +177,9 @@ func (n *node) isWALDatabase() bool {
 		return false
 	}
 	defer f.release()
-	var header [versionAt + 1]byte
+	var header unit.Header
 	_, err := readAt(int(f.ref), header[:], 0)
-	return err == nil && strings.HasPrefix(string(header[:]), magic) && header[versionAt] == wal
+	return err == nil && header.UsesLog()
 }
 
 // String returns the owner of l, as a Declarer wants it.

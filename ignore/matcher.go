@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"resonate/internal/sqlitefile"
+	"resonate/internal/unit"
 )
 
 // A Matcher holds the rules of a folder. It loads a directory's rules when a path in it is first matched, and never for
@@ -84,8 +84,8 @@ func (m *Matcher) Match(path string, isDir bool) (by Rule, ignored bool) {
 	if r := m.decides(d, path, name, isDir); r != nil {
 		return *r, !r.Negated
 	}
-	if database := sqlitefile.DatabaseOf(name); !isDir && database != name && database != "" {
-		if r := m.decides(d, sqlitefile.DatabaseOf(path), database, false); r != nil && !r.Negated {
+	if u, role := unit.Of(name, unit.ByName); !isDir && role == unit.Journal {
+		if r := m.decides(d, path[:len(path)-len(name)]+u.Root, u.Root, false); r != nil && !r.Negated {
 			return *r, true
 		}
 	}

@@ -151,6 +151,9 @@ type Told struct {
 	Alone    bool // it could not be applied with its directory
 	Unmerged bool // this node has tried to merge it under a lock
 
+	Early bool   // other changes of its repository or database have to come first
+	After string // one of them, if it is known
+
 	Due     bool          // something has happened since it was last examined
 	Awaits  string        // the path at which something has to happen first, or ""
 	Pause   time.Duration // until it is tried again

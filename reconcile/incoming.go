@@ -72,6 +72,18 @@ func (f *Facts) receive() Step {
 	return s
 }
 
+// inTurn returns s, unless that would let a version into the tree ahead of others of its repository or database. This
+// also holds for a version that is not stored here: peers take it from the tree.
+func (f *Facts) inTurn(s Step) Step {
+	switch s.Do {
+	case DoPut, DoSkip, DoShelve, DoMeet, DoDelete:
+		if f.Told.Early {
+			return Step{Do: DoWait, For: ForUnit, Path: f.Told.After}
+		}
+	}
+	return s
+}
+
 // keepsSynced reports whether the path should stay as it is on the disk, although the announced version may be newer.
 // That version is then a save that the disk has lost, crash debris, or the deletion of what is still needed.
 func (f *Facts) keepsSynced() bool {
@@ -256,7 +268,7 @@ func (f *Facts) resolveConflict(plan Plan) (s Step, waits bool) {
 func (f *Facts) put(plan Plan) Step {
 	p, t := &f.Place, &f.Told
 	lacks := !p.Content && !t.Fetched
-	joins := p.Vacant && plan.Entry.Live() && plan.Copy == nil && !t.Alone && !t.Own && f.Held == NotHeld
+	joins := p.Vacant && plan.Entry.Live() && plan.Copy == nil && !t.Alone && !t.Early && !t.Own && f.Held == NotHeld
 	switch {
 	case t.Batch == BatchOpen && lacks:
 		return Step{Do: DoFetch, For: ForBatch}

@@ -41,7 +41,7 @@ func (f *Facts) next() Step {
 	// From here on, the disk matches the record, or has a held change that a peer's version may displace.
 	switch {
 	case t.Entry != nil:
-		return f.receive()
+		return f.inTurn(f.receive())
 	case f.Held == Undoing && !f.Examined:
 		return do(DoExamine)
 	case f.Held == Undoing && f.Place.Agreed.Live():

@@ -9,7 +9,7 @@ import (
 type Step struct {
 	Do    Action
 	For   Reason        // what DoWait waits for, or what DoFetch fetches for
-	Path  string        // for ForPath
+	Path  string        // for ForPath, and for ForUnit if it is known
 	Delay time.Duration // when to ask again after DoWait; zero means when something has happened
 
 	Plan     Plan    // for the actions that change the synced version
@@ -92,6 +92,7 @@ const (
 	ForFence                        // whether another node has changed it after a lock was lost
 	ForRepository                   // the refs and the index of its git repository to be read
 	ForRestore                      // whether a backup is being restored
+	ForUnit                         // other changes of its repository or database
 )
 
 // Work is a set of the kinds of work that remain at a path.
@@ -169,6 +170,7 @@ var reasonTexts = [...]string{
 	ForRestore:    "files have gone back to earlier dates: it waits briefly, in case a backup is being restored",
 	ForRules:      "its directory may be deleted too: until then its rules apply",
 	ForSettling:   "it waits until all changes from the peers are received and applied",
+	ForUnit:       "it waits for the other changes of its repository or database",
 	ForRepository: "its git repository is checked for local changes first",
 }
 
@@ -177,7 +179,7 @@ func (s Step) String() string {
 	switch {
 	case s.Do != DoWait:
 		return actionTexts[s.Do]
-	case s.For == ForPath:
+	case s.For == ForPath, s.For == ForUnit && s.Path != "":
 		return "it is waiting for " + s.Path + " to change first"
 	case s.For == ForRetry:
 		return fmt.Sprintf("the next retry is in %v", s.Delay.Round(time.Millisecond))

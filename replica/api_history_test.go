@@ -363,9 +363,19 @@ func TestClockOfAPeerIsReported(t *testing.T) {
 	}
 }
 
+func TestRestoreOfADirectoryTakesNoTextForADatabase(t *testing.T) {
+	a, b, _ := sharing(t, tree{"d/travel-journal": "diary"})
+	text := strings.Repeat("page", 128)
+	a.write("d/travel", text)
+	a.remove("d/travel-journal")
+	holds(t, tree{"d/travel": text}, a, b)
+	a.restores("d", time.Time{})
+	holds(t, tree{"d/travel": text, "d/travel-journal": "diary"}, a, b)
+}
+
 func TestRestoreOfADirectoryLeavesASpentJournalOut(t *testing.T) {
 	a, b, _ := sharing(t, tree{"d/letter": "text", "d/x.db-journal": "undo"})
-	committed := strings.Repeat("page", 128)
+	committed := "SQLite format 3\x00pages"
 	a.write("d/x.db", committed)
 	a.remove("d/x.db-journal")
 	a.remove("d/letter")

@@ -56,6 +56,9 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 			Gathers: c.gathers(), Awaits: r.lockAwaited(path), Old: c.old, Waived: c.waived,
 			Early: r.awaitsReview(c), Backdated: r.backups.delays(c),
 		}
+		if r.at(c.order.Awaited).is(unsteady) { // that may take long
+			f.Change.Awaits = cmp.Or(f.Change.Awaits, reconcile.ForUnit)
+		}
 	}
 	return f
 }
@@ -77,6 +80,9 @@ func (r *Replica) incomingFacts(p *pathState, in *incoming, now time.Time) recon
 		order := next.theirs.Version.Vector.Compare(in.theirs.Version.Vector)
 		t.Overtaken = t.Overtaken || order == merkle.After && in.phase != phaseFlushed // else a file that keeps changing is never applied
 		t.Doubled = t.Doubled || order == merkle.Same && in.missed()
+	}
+	if in.order != nil {
+		unitVersion{r, in}.amend(&t)
 	}
 	switch {
 	case in.packed():

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"resonate/internal/gitrepo"
+	"resonate/internal/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/syncproto"
@@ -93,6 +93,14 @@ func (r *Replica) beforeGitChange(in *incoming, s reconcile.Step) error {
 
 // deletesInGit reports whether op is a recursive deletion in a git directory. Each file then needs its own decision.
 func (op *treeOp) deletesInGit() bool {
-	_, ok := gitrepo.Locate(op.from)
-	return ok && op.to == ""
+	u, _ := unit.InRepository(op.from)
+	return u.Kind == unit.Git && op.to == ""
+}
+
+// movesInGit reports whether op is a move to a file that has to wait for git objects, such as a ref.
+func (op *treeOp) movesInGit() bool { return isGitPointer(op.to) }
+
+func isGitPointer(path string) bool {
+	_, role := unit.InRepository(path)
+	return role == unit.Pointer
 }

@@ -13,7 +13,7 @@ import (
 
 	"resonate/folder"
 	"resonate/index"
-	"resonate/internal/sqlitefile"
+	"resonate/internal/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/cache"
@@ -76,7 +76,8 @@ func (r *Replica) mayLack(path string, e *merkle.Entry) bool {
 		return false
 	}
 	_, name := merkle.SplitPath(path)
-	return !folder.RulesDependOn(name) && !sqlitefile.IsJournal(name) && !r.pins.Covers(path)
+	_, role := unit.Of(path, unit.ByName)
+	return !folder.RulesDependOn(name) && role != unit.Journal && !r.pins.Covers(path)
 }
 
 // isDemanded reports whether programs wait for the content of e. Those that read a file during its download do not wait

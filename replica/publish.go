@@ -18,6 +18,7 @@ import (
 	"resonate/replica/internal/hold"
 	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/recent"
+	"resonate/replica/internal/unitorder"
 )
 
 // A change is a difference between a path on disk and its record.
@@ -45,6 +46,7 @@ type change struct {
 
 	set        *changeSet // nil: it is published by itself
 	inSetSince time.Time  // since when it waits for the other changes of a rename
+	order      unitorder.Ticket
 
 	under   *change   // of the directory that it is in, where that has changed, too
 	reading int       // of a new directory: how many files in it are being read, for which it waits

@@ -108,6 +108,7 @@ type round struct {
 	uses    []locking.Scope // delegations that are in use until the round ends
 	need    []*change       // locks are to be asked for
 	stale   []*change       // the disk has changed since
+	inUnits bool            // some changes wait for others of their repository or database
 }
 
 // A cleared change can be published, unless it has to follow another one.
@@ -129,7 +130,7 @@ func (r *Replica) publishChanges(verdict reconcile.Verdict, only func(*change) b
 		}
 		f := r.localFacts(path, p, o.now)
 		f.Node.Burst, f.Change.Gathers = verdict, f.Change.Gathers && only == nil
-		f.Change.Gathers = f.Change.Gathers || r.awaitsRename(p.change)
+		f.Change.Gathers = f.Change.Gathers || r.awaitsRename(p.change) || o.awaitsRepository(p.change)
 		o.advance(p.change, &f)
 	}
 	o.survey.Close()
@@ -228,8 +229,9 @@ func (o *round) publish() {
 	list := o.cleared
 	for before := -1; len(list) != before; { // a change that waits may make others wait
 		before = len(list)
-		list = o.r.inOrder(o.r.withholdParts(list), time.Now())
+		list = o.r.inOrder(o.withholdDatabases(o.r.withholdParts(list)), time.Now())
 	}
+	o.wakeForUnits(len(list))
 	var sets []*changeSet
 	parts := make(map[*changeSet][]cleared)
 	var locked, unlocked []*change

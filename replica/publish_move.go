@@ -150,6 +150,8 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 		return false
 	case r.rollback.Covers(from) || r.rollback.Covers(to): // its batch begins a moment later
 		return false
+	case isGitPointer(to): // it would pass its objects
+		return false
 	case r.mountLocks.Withholds(from) || r.mountLocks.Withholds(to):
 		return false
 	case d.Kind != folder.KindOf(info.Kind) || d.Kind != e.Kind || d.Inode != info.Inode:

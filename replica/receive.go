@@ -11,6 +11,7 @@ import (
 	"resonate/replica/internal/inquiry"
 	"resonate/replica/internal/placer"
 	"resonate/replica/internal/progress"
+	"resonate/replica/internal/unitorder"
 	"resonate/syncproto"
 	"resonate/transfer"
 )
@@ -34,6 +35,8 @@ type incoming struct {
 	inBatch  *inBatch  // its batch; nil: none
 	bundle   *inBundle // of a directory: the files that came with it, while they have no states of their own
 	further  bool      // it repeats the version of a directory, only to hold a further bundle
+
+	order *unitorder.Item // its place among the versions of its repository or database, or nil
 
 	aboveHorizon bool // when it was queued
 
@@ -195,17 +198,20 @@ func (r *Replica) enqueue(in *incoming) {
 			}
 			r.resume(in.path)
 			return
-		case order == merkle.After && !last.underWay() && !last.content.Ready():
+		case order == merkle.After && !last.underWay() && !last.content.Ready() && !(unitVersion{r, last}).stays():
 			r.openBundle(last)
 			in.acks, in.counted = append(in.acks, last.acks...), last.counted
 			queue[n-1] = in
 			r.arrives(last, false)
 			r.arrives(in, true)
+			r.joinUnit(in)
+			r.leaveUnit(last)
 			r.resume(in.path)
 			return
 		}
 	}
 	r.paths.setIncoming(in.path, append(queue, in))
+	r.joinUnit(in)
 	r.arrives(in, true)
 	if in.counted = in.own || !merkle.SameEntry(r.tree.Get(in.path), in.theirs); in.counted { // a peer may announce it twice
 		r.received.Announce(progress.Of(in.theirs))
@@ -300,6 +306,7 @@ func (r *Replica) drop(in *incoming) {
 		r.links.Incoming.Remove(in.path, in.theirs)
 	}
 	r.paths.setIncoming(in.path, queue)
+	r.leaveUnit(in)
 }
 
 func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error {

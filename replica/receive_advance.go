@@ -177,6 +177,8 @@ func (r *Replica) pauseVersion(in *incoming, s reconcile.Step, now time.Time) {
 	case s.For == reconcile.ForPath:
 		r.undoLocalDatabase(in.path)
 		r.blocked(in, waitError{s.Path}, now)
+	case s.For == reconcile.ForUnit:
+		in.order.Park()
 	case s.Delay > 0:
 		r.retryAt(in.path, now.Add(s.Delay), now)
 	}

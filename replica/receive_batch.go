@@ -11,6 +11,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/flush"
 	"resonate/replica/internal/intent"
@@ -115,6 +116,8 @@ func (r *Replica) fetchForBatch(in *incoming, plan reconcile.Plan) error {
 func (r *Replica) holdsUp(in *incoming, now time.Time) bool {
 	queue := r.at(in.path).incoming
 	switch {
+	case in.order.Unproven() && now.Sub(in.came) < barriers.AnswerTime: // no longer: the answer may wait for a batch, too
+		return true
 	case !slices.Contains(queue, in) || in.packed():
 		return false
 	case in.underWay() || queue[0].underWay() || in.inBatch.parts[in] == partExpected || r.rollback.Covers(in.path):

@@ -6,9 +6,11 @@ import (
 
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/progress"
+	"resonate/replica/internal/unitorder"
 	"resonate/syncproto"
 	"resonate/transfer"
 )
@@ -21,8 +23,9 @@ import (
 type inBundle struct {
 	files    merkle.Bundle
 	paths    []string
-	contents [][]byte // nil: they are to be fetched
-	from     []*peer  // that have announced just these files
+	contents [][]byte        // nil: they are to be fetched
+	from     []*peer         // that have announced just these files
+	order    *unitorder.Item // if they are in a repository
 }
 
 // has reports whether a name is in a bundle, which may be nil.
@@ -75,14 +78,15 @@ func (r *Replica) enqueueWithBundle(in *incoming, b *inBundle) {
 		p.NoteAnswered(path)
 	}
 	same := slices.IndexFunc(queue, func(o *incoming) bool { return o.bundle.equals(b) && merkle.SameEntry(o.theirs, in.theirs) })
-	switch inBatch := r.openBatches[p] != nil; {
-	case len(queue) == 0 && r.tree.Get(in.path) == nil && in.below < maxStaged && !inBatch:
+	apart := r.openBatches[p] != nil || slices.ContainsFunc(b.paths, unit.MayFollow) // each file may have to wait
+	switch {
+	case len(queue) == 0 && r.tree.Get(in.path) == nil && in.below < maxStaged && !apart:
 		r.enqueueAnnounced(in)
 		r.attach(in, b)
 	case same >= 0:
 		queue[same].bundle.from = append(queue[same].bundle.from, p)
 		r.enqueueAnnounced(in)
-	case !inBatch && r.mayQueueFurther(in.path, b):
+	case !apart && r.mayQueueFurther(in.path, b):
 		r.enqueueFurther(in, b)
 	default:
 		acks := shareAcks(in.acks, len(b.files))
@@ -103,6 +107,9 @@ func (b *inBundle) equals(c *inBundle) bool {
 // attach makes a bundle part of a version that is queued.
 func (r *Replica) attach(in *incoming, b *inBundle) {
 	in.bundle = b
+	if u, _ := unit.InRepository(b.paths[0]); u.Kind == unit.Git {
+		b.order = r.inbox.Add(u, unit.WriteData, unitVersion{r, in})
+	}
 	r.bundlesIn[in] = true
 	r.bundledContents = nil
 	r.received.Announce(progress.OfBundle(b.files))
@@ -117,6 +124,7 @@ func (r *Replica) attach(in *incoming, b *inBundle) {
 func (r *Replica) detach(in *incoming) *inBundle {
 	b := in.bundle
 	in.bundle = nil
+	b.order.Remove(true) // or enqueueEach follows
 	delete(r.bundlesIn, in)
 	r.bundledContents = nil
 	r.received.Withdraw(progress.OfBundle(b.files))
@@ -144,6 +152,9 @@ func shareAcks(acks []ack, n int) []ack {
 
 // enqueueEach queues some files of a bundle one by one.
 func (r *Replica) enqueueEach(b *inBundle, paths []string, acks []ack) {
+	if b.order != nil {
+		r.inbox.Doubt(b.paths[0])
+	}
 	for _, path := range paths {
 		in := b.version(path)
 		in.acks = slices.Clone(acks)

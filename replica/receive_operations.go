@@ -88,9 +88,10 @@ func (r *Replica) handleTreeOp(p *peer, m syncproto.Message) error {
 	op.flushed = r.flushedTreeOp
 	r.selection.RenamedByPeer(op.from, op.to)
 	switch {
-	case !r.derivable(op), r.passesLock(op), op.to != "" && !r.move(op):
+	case !r.derivable(op), r.passesLock(op), op.movesInGit(), op.to != "" && !r.move(op):
 		r.sessions.Send(p, &syncproto.Expand{Seq: op.seq})
 		if op.to != "" {
+			r.inbox.Doubt(op.to)
 			r.expected.AskedToExpand(p, op.to, merkle.Component{Node: op.by.Node, Stamp: op.by.Stamp})
 		}
 	case op.deletesInGit(), op.to == "" && !r.removeWhole(op):

@@ -84,6 +84,7 @@ import (
 	"resonate/replica/internal/spans"
 	"resonate/replica/internal/temps"
 	"resonate/replica/internal/triage"
+	"resonate/replica/internal/unitorder"
 	"resonate/syncproto/sshconn"
 	"resonate/transfer"
 	"resonate/watcher"
@@ -208,7 +209,9 @@ type Replica struct {
 	spans      spans.Tracker
 	temps      *temps.Manager
 
-	git *gitsync.Guard
+	git    *gitsync.Guard
+	inbox  *unitorder.Inbox
+	outbox *unitorder.Outbox
 
 	own           documents.Own
 	unlockedMoves documents.Unlocked
@@ -341,6 +344,7 @@ func (r *Replica) initState() {
 		TwoWay: r.o.Mode == Both, Folder: r.folder, Catalog: r.catalog, Temps: r.temps, Bases: r.bases,
 		Host: gitHost{conflictsHost{r}}, Log: r.log,
 	})
+	r.inbox, r.outbox = unitorder.NewInbox(r.askAboutUnit), unitorder.NewOutbox(&r.catalog.Tree, unitChanges{r})
 	r.applying.init()
 	r.metadata = metadata.Rules{Folder: r.folder, Catalog: r.catalog, Tick: &r.tick, KeepOwner: r.o.KeepOwner}
 	r.contents = contents.New(r.catalog, longFile)

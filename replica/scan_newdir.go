@@ -7,6 +7,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/internal/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
@@ -67,7 +68,8 @@ func (r *Replica) mayReadWhole(dir string) bool {
 
 // add adds a path that is not a directory.
 func (d *newDir) add(r *Replica, s statResult) {
-	if s.info.Kind != beneath.File || s.info.Size > maxStagedFile || s.info.Links > 1 || catalog.IsRuleFile(s.path) || r.ignores(s.path, false) {
+	plain := s.info.Kind == beneath.File && s.info.Size <= maxStagedFile && s.info.Links <= 1
+	if !plain || catalog.IsRuleFile(s.path) || unit.MayFollow(s.path) || r.ignores(s.path, false) {
 		d.others = append(d.others, s)
 		return
 	}

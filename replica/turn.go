@@ -73,6 +73,7 @@ func (r *Replica) tendOutgoing(now time.Time) {
 	r.resumeMoves(now)
 	r.permits.PublishMoves() // before flush, which would publish their parts one by one
 	r.flush(now)
+	r.outbox.Tend()
 	r.moveShelved()
 	r.tendRebases()
 	r.permits.ReleaseDone(now)
@@ -92,6 +93,10 @@ func (r *Replica) tendIncoming(now time.Time) {
 	}
 
 	r.advanceAll(now)
+	r.inbox.Tend()
+	if r.paths.count(runnable) > 0 {
+		r.loop.WakeIn(0)
+	}
 
 	// These wait for versions to be applied.
 	r.permits.TendLoans()

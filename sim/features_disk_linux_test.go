@@ -110,8 +110,13 @@ func (n *node) diskStep(s step) (result any, err error) {
 		}
 		return len(seen) == 1, nil
 	case "guard":
+		has := func(word string) bool {
+			path, want, exact := strings.Cut(word, "=")
+			got := n.read(path)
+			return got == want && exact || got != "" && !exact
+		}
 		n.fault = func(l beneath.Label) error {
-			if n.read(s.arg(0)) == "" && n.read(s.arg(1)) == "" {
+			if !has(s.arg(0)) && !has(s.arg(1)) {
 				n.c.fail("lost", "at %s, %s has neither %s nor %s", l, n.name, s.arg(0), s.arg(1))
 			}
 			return nil

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -19,6 +20,8 @@ type flush struct {
 	ended  bool   // that work has finished, and its results are in a batch
 	batch  uint64 // the last such batch
 	doneCh chan struct{}
+
+	dirs func(string) bool // of SyncDirs
 }
 
 // touchAgain is how long Flush waits before it raises another event. It is needed only when the sentinel directory was
@@ -35,6 +38,20 @@ func (w *Watcher) Flush(ctx context.Context) error { return w.await(ctx, new(flu
 // Sync is like Flush, but waits only for the events that the kernel has queued. It does not wait for files that are
 // being written, or rescan directories that are not watched, and it does not end the period of Gather.
 func (w *Watcher) Sync(ctx context.Context) error { return w.await(ctx, &flush{quick: true}) }
+
+// SyncDirs is like Sync, but also waits for rescans, and for the contents of the new directories that covers selects.
+func (w *Watcher) SyncDirs(ctx context.Context, covers func(dir string) bool) error {
+	return w.await(ctx, &flush{quick: true, dirs: covers})
+}
+
+// walksFor reports whether a call of SyncDirs waits for the walk.
+func (w *Watcher) walksFor(f *flush) bool {
+	if f.dirs == nil {
+		return false
+	}
+	return slices.ContainsFunc(w.after, func(r rescan) bool { return r.epoch <= f.epoch }) ||
+		slices.ContainsFunc(w.todo, func(j job) bool { return j.epoch <= f.epoch && f.dirs(j.path) })
+}
 
 func (w *Watcher) await(ctx context.Context, f *flush) error {
 	if w.o.Sentinel == "" {
@@ -96,7 +113,7 @@ func (w *Watcher) reached(name string) {
 	if len(w.overflow) > 0 {
 		return // Earlier events were lost; the flush ends with the rescan for them.
 	}
-	if f.quick {
+	if f.quick && f.dirs == nil {
 		f.seen = true
 		return
 	}
@@ -190,7 +207,7 @@ func (w *Watcher) release() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for name, f := range w.flushes {
-		if !f.seen || !f.quick && w.epochs.open(f.epoch) {
+		if !f.seen || !f.quick && w.epochs.open(f.epoch) || w.walksFor(f) {
 			continue
 		}
 		if !f.ended {

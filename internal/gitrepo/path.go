@@ -135,6 +135,19 @@ func (f File) Essential() bool {
 	return f.Role == Object || f.WorkTree == "" && (f.Role == Head || f.Role == PackedRefs || f.Name == "config")
 }
 
+// IsData reports whether other files name this one by a hash: an object, a pack, a file of git-lfs, or a shared index.
+func (f File) IsData() bool {
+	return f.Role == Object || strings.HasPrefix(f.Name, "lfs/objects/") || strings.HasPrefix(f.Name, "sharedindex.")
+}
+
+// MayNameData reports whether git may look for data that the file names.
+func (f File) MayNameData() bool {
+	if f.Role == Other {
+		return f.Name == "shallow" || strings.HasPrefix(f.Name, "reftable/")
+	}
+	return f.Role != Object && !strings.HasSuffix(f.Name, ".lock")
+}
+
 // Names of files in a git directory.
 const (
 	HeadName       = "HEAD"

@@ -2,9 +2,11 @@ package store
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 
+	"resonate/internal/unit"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -23,10 +25,16 @@ type feed struct {
 	queued  map[string]bool          // their paths, and those of their files
 	unacked map[uint64]int64         // bytes, by sequence number
 	bytes   int64                    // their sum
+
+	lastOf   map[string]uint64 // by git directory: the last of its announcements that is not sent yet
+	barriers map[uint64]uint64 // by ID: the announcement that the answer has to follow
 }
 
 func newFeed() *feed {
-	return &feed{changed: make(chan struct{}, 1), queued: make(map[string]bool), unacked: make(map[uint64]int64)}
+	return &feed{
+		changed: make(chan struct{}, 1), queued: make(map[string]bool), unacked: make(map[uint64]int64),
+		lastOf: make(map[string]uint64), barriers: make(map[uint64]uint64),
+	}
 }
 
 // update changes the feed, and wakes its goroutine.
@@ -44,7 +52,40 @@ func (f *feed) add(list []syncproto.Announcement) {
 	f.update(func() {
 		f.queue = append(f.queue, list...)
 		f.mark(list, true)
+		for i := range list {
+			if u, _ := unit.InRepository(list[i].Path + "/"); u.Kind == unit.Git {
+				f.lastOf[u.Root] = list[i].Seq
+			}
+		}
 	})
+}
+
+// postpone takes over the answer to a barrier for a repository of which files are queued, and reports whether it has.
+// The replica applies the refs when it has that answer, and the objects that preceded it.
+func (f *feed) postpone(m *syncproto.Barrier) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	seq, queued := f.lastOf[m.Path]
+	if queued {
+		f.barriers[m.ID] = seq
+	}
+	return queued
+}
+
+// sent notes that some announcements are sent. It returns the barriers that have waited for them.
+func (f *feed) sent(list []syncproto.Announcement) (passed []uint64) {
+	last := list[len(list)-1].Seq
+	f.update(func() {
+		f.mark(list, false)
+		maps.DeleteFunc(f.lastOf, func(_ string, seq uint64) bool { return seq <= last })
+		for id, seq := range f.barriers {
+			if seq <= last {
+				passed = append(passed, id)
+				delete(f.barriers, id)
+			}
+		}
+	})
+	return passed
 }
 
 // mark notes whether the paths of some announcements are queued.
@@ -115,18 +156,23 @@ func (f *feed) run(ctx context.Context, src *source, conn *syncproto.Conn) error
 		if err := sendAll(ctx, conn, list); err != nil {
 			return err
 		}
-		f.update(func() { f.mark(list, false) })
+		for _, id := range f.sent(list) {
+			if err := conn.Send(&syncproto.Barrier{ID: id, Passed: true}); err != nil {
+				return err
+			}
+		}
 	}
 }
 
-// bundles divides the small files of a directory among announcements. It leaves out those that are not in the store.
+// bundles divides the small files of a directory among announcements. It leaves out those that are not in the store,
+// and those that the replica may acknowledge only after later announcements.
 func (c *conversation) bundles(dir string) (all []merkle.Bundle) {
 	if len(dir) > syncproto.MaxBundlePath {
 		return nil
 	}
 	var bytes int64
 	for _, f := range c.tree.Bundle(dir) {
-		if f.Size > 0 && !c.s.index.has(f.Content) {
+		if f.Size > 0 && !c.s.index.has(f.Content) || unit.MayFollow(merkle.Join(dir, f.Name)) {
 			continue
 		}
 		if bytes += f.Size; all == nil || bytes > syncproto.MaxBundleBytes || len(all[len(all)-1]) == merkle.MaxBundle {

@@ -11,6 +11,7 @@ import (
 
 	"resonate/internal/store/backend"
 	"resonate/internal/store/format"
+	"resonate/internal/unit"
 	"resonate/merkle"
 	"resonate/replica"
 	"resonate/syncproto"
@@ -185,27 +186,40 @@ func (p *play) leaveOut(v *view) {
 	isMissing := func(path string, e *merkle.Entry) bool {
 		return e.Live() && !s.all(e, s.index.has) && !s.supersedes(path, e) && !s.o.Replica.Ignores(path) && !contents()[e.Content]
 	}
-	groups := make(map[string]bool) // of the withheld files
+	units := make(map[unit.Unit]bool) // of the withheld files
 	for path, e := range p.tree.All("") {
 		p.feeds = p.feeds && (e.Live() || !s.mirror.Get(path).Live())
 		switch {
 		case !isMissing(path, e):
 		case v.withheld[path]:
-			p.withheld, groups[groupOf(path)] = path, true
+			p.withheld, units[unit.Named(path)] = path, true
 		default:
 			p.missing, p.example = p.missing+1, cmp.Or(p.example, path)
 		}
 	}
-	if len(groups) > 0 {
-		p.hide(func(path string, _ *merkle.Entry) bool { return v.withheld[path] && groups[groupOf(path)] })
+	if len(units) > 0 {
+		p.hide(func(path string, _ *merkle.Entry) bool { return v.withheld[path] && units[unit.Named(path)] })
 	}
 	if p.missing > 0 {
 		p.standIn(v.standIns)
-		p.leaveOutRepositories(p.hide(isMissing))
+		p.leaveOutUnits(p.hide(isMissing))
 	}
 	if p.tree.Root().Tombstones > 0 {
 		p.hide(p.isExpired)
 	}
+}
+
+// leaveOutUnits hides the repositories and databases of the missing files. The replica cannot wait for data that it is
+// not shown.
+func (p *play) leaveOutUnits(missing []string) {
+	partial := make(map[unit.Unit]bool)
+	for _, path := range missing {
+		partial[unit.Named(path)] = true
+	}
+	p.hide(func(path string, e *merkle.Entry) bool {
+		u := unit.Named(path)
+		return partial[u] && (u.Kind == unit.Git || !e.IsDir())
+	})
 }
 
 // isExpired reports whether e is a tombstone that the replica would drop.

@@ -108,7 +108,8 @@ func (l *link) close() {
 	l.source.close()
 }
 
-// A conversation is the control stream of a play. It never waits for the store, so a slow one delays no barrier.
+// A conversation is the control stream of a play. It never waits for the store, so a slow one delays no barrier but
+// that for a repository.
 type conversation struct {
 	*play
 	conn   *syncproto.Conn
@@ -150,7 +151,8 @@ func (c *conversation) answer(ctx context.Context) error {
 			idle.Reset(ctx)
 			c.feed.acked(m.Seqs)
 		case *syncproto.Barrier:
-			err = c.conn.Send(&syncproto.Barrier{ID: m.ID, Passed: true})
+			later := c.feed.postpone(m)
+			err = c.conn.Send(&syncproto.Barrier{ID: m.ID, Passed: !later, Comes: later})
 		case *syncproto.Root:
 			if err = c.follow(m); err == nil {
 				err = c.sendRoot()

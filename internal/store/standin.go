@@ -1,13 +1,12 @@
 package store
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
 
-	"resonate/internal/sqlitefile"
 	"resonate/internal/store/format"
+	"resonate/internal/unit"
 	"resonate/merkle"
 )
 
@@ -20,27 +19,24 @@ type standIns struct {
 	lists   map[merkle.Hash]merkle.BlockList
 }
 
-// groupOf returns the same name for all files that are of use only together: a git directory, or a database.
-func groupOf(path string) string { return cmp.Or(gitDirOf(path), sqlitefile.DatabaseOf(path)) }
-
 // nextStandIns returns the stand-ins for the next head. changed are the paths that differ from the last head, and due
 // those that are not uploaded. Deletions wait for the end of an upload, which may have the files under other names.
 func (s *Store) nextStandIns(changed, due []string, finished bool) standIns {
-	own, incomplete := s.own(), make(map[string]bool)
+	own, incomplete := s.own(), make(map[unit.Unit]bool)
 	for _, path := range due {
-		incomplete[groupOf(path)] = true
+		incomplete[unit.Named(path)] = true
 	}
 	next := standIns{make(map[string]*merkle.Entry), make(map[merkle.Hash]merkle.BlockList)}
 	for _, path := range slices.AppendSeq(slices.Clone(changed), maps.Keys(own.standIns.entries)) {
-		now, group := s.mirror.Get(path), groupOf(path)
-		if now == nil || !incomplete[group] && (finished || now.Live()) {
+		now, u := s.mirror.Get(path), unit.Named(path)
+		if now == nil || !incomplete[u] && (finished || now.Live()) {
 			continue
 		}
 		earlier, kept := own.standIns.entries[path]
 		if !kept {
 			earlier = own.tree.Get(path)
 		}
-		if earlier == nil && group == path { // a new file is simply left out
+		if earlier == nil && u.Root == path { // a new file is simply left out
 			continue
 		}
 		if next.entries[path] = earlier; hasContent(earlier) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"resonate/internal/store/format"
+	"resonate/internal/unit"
 	"resonate/merkle"
 )
 
@@ -13,19 +14,19 @@ import (
 // withheld. Other machines leave it out like a missing file, and do not wait for it.
 
 // nextWithheld returns the withheld paths of the next head: the lacking files that are ignored, and the other ignored
-// files of their groups.
+// files of their units.
 func (s *Store) nextWithheld(lacking []string) map[string]bool {
-	groups, withheld := make(map[string]bool), make(map[string]bool)
+	units, withheld := make(map[unit.Unit]bool), make(map[string]bool)
 	for _, path := range lacking {
 		if s.o.Replica.Ignores(path) {
-			groups[groupOf(path)] = true
+			units[unit.Named(path)] = true
 		}
 	}
-	if len(groups) == 0 {
+	if len(units) == 0 {
 		return nil
 	}
 	for path, e := range s.mirror.All("") {
-		if !e.IsDir() && groups[groupOf(path)] && s.o.Replica.Ignores(path) {
+		if !e.IsDir() && units[unit.Named(path)] && s.o.Replica.Ignores(path) {
 			withheld[path] = true
 		}
 	}

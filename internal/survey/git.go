@@ -1,7 +1,7 @@
 package survey
 
 import (
-	"resonate/internal/gitrepo"
+	"resonate/internal/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
 )
@@ -24,10 +24,14 @@ func (p *pass) examineRepositories() {
 		}
 	}
 	for _, r := range p.rows {
-		f, _ := gitrepo.Locate(r.path)
-		bothChanged := p.sides[0].gitChanged[f.Dir] && p.sides[1].gitChanged[f.Dir]
-		if f.Role == gitrepo.PackedRefs && bothChanged && !alike(r.at[0].Found, r.at[1].Found) {
-			for _, open := range []*row{r, p.byPath[merkle.Join(f.Dir, gitrepo.RefsName)]} {
+		repo, _ := unit.InRepository(r.path)
+		if repo.Kind == unit.None {
+			continue
+		}
+		loose, packed := repo.Refs()
+		bothChanged := p.sides[0].gitChanged[repo.Root] && p.sides[1].gitChanged[repo.Root]
+		if r.path == packed && bothChanged && !alike(r.at[0].Found, r.at[1].Found) {
+			for _, open := range []*row{r, p.byPath[loose]} {
 				if open != nil {
 					open.unknown = packedRefsText
 				}
@@ -35,7 +39,7 @@ func (p *pass) examineRepositories() {
 		}
 		for _, s := range p.sides {
 			me := &r.at[s.index]
-			if me.Held == HeldBurst && me.Found == nil && reconcile.IsGitData(r.path) && s.isTwoWay() && s.peer.gitChanged[f.Dir] {
+			if me.Held == HeldBurst && me.Found == nil && reconcile.IsGitData(r.path) && s.isTwoWay() && s.peer.gitChanged[repo.Root] {
 				me.Held = HeldUndo
 			}
 		}

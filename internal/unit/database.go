@@ -46,6 +46,12 @@ func IsDatabase[F io.ReadCloser](open func(path string) (F, error)) func(path st
 // file which only has the name of a journal.
 func ByName(string) bool { return true }
 
+// Named returns the unit that a path belongs to by its name. An unrelated file is a unit by itself.
+func Named(path string) Unit {
+	u, _ := Of(path, ByName)
+	return u
+}
+
 // Journals returns the paths of a database's rollback journal and write-ahead log.
 func Journals(database string) []string {
 	return []string{database + journalSuffix, database + logSuffix}

@@ -25,7 +25,7 @@ type Role uint8
 
 // The roles.
 const (
-	Other   Role = iota // independent of the data: git's configuration and hooks, SQLite's shared memory
+	Other   Role = iota // independent of the data: git's configuration, hooks and lock files, SQLite's shared memory
 	Data                // a git object or pack, or a database
 	Pointer             // may name git objects: a ref, a reflog, the index, a cache, the state of a command
 	Journal             // a rollback journal or a write-ahead log
@@ -50,17 +50,19 @@ func InRepository(path string) (Unit, Role) {
 		return Unit{}, Other
 	}
 	u := Unit{f.Dir, Git}
-	switch f.Role {
-	case gitrepo.Object:
+	switch {
+	case f.IsData():
 		return u, Data
-	case gitrepo.Other:
-		return u, Other
+	case f.MayNameData():
+		return u, Pointer
 	}
-	return u, Pointer
+	return u, Other
 }
 
 // Contains reports whether the file at path belongs to u. A submodule is a unit of its own.
-func (u Unit) Contains(path string) bool {
-	of, _ := Of(path, ByName)
-	return of == u
+func (u Unit) Contains(path string) bool { return Named(path) == u }
+
+// Refs returns where a repository has its refs: the directory of the loose ones, and the file of the others.
+func (u Unit) Refs() (loose, packed string) {
+	return u.Root + "/" + gitrepo.RefsName, u.Root + "/" + gitrepo.PackedRefsName
 }

@@ -1,15 +1,16 @@
 package history
 
 import (
+	"context"
 	"slices"
 
-	"resonate/internal/sqlitefile"
+	"resonate/internal/unit"
 	"resonate/merkle"
 )
 
 // withoutSpentJournals drops the journals that are no newer than their databases. SQLite has deleted those after a
 // commit, and would undo that if they came back. A journal that the user names is restored.
-func (j *restoring) withoutSpentJournals(wishes []wish) []wish {
+func (j *restoring) withoutSpentJournals(ctx context.Context, wishes []wish) []wish {
 	restored := make(map[string]version)
 	for _, w := range wishes {
 		if len(w.candidates) > 0 {
@@ -17,15 +18,27 @@ func (j *restoring) withoutSpentJournals(wishes []wish) []wish {
 		}
 	}
 	return slices.DeleteFunc(wishes, func(w wish) bool {
-		path := sqlitefile.DatabaseOf(w.path)
-		if path == w.path || w.path == j.top {
+		u, role := unit.Of(w.path, unit.ByName)
+		if role != unit.Journal || w.path == j.top {
 			return false
 		}
-		database, exists := restored[path]
+		database, exists := restored[u.Root]
 		if !exists {
-			database, exists = j.inFolder(path)
+			database, exists = j.inFolder(u.Root)
 		}
-		return exists && database.kind == merkle.File && sqlitefile.HasDatabaseSize(database.Size) &&
-			!restored[w.path].MTime.After(database.MTime)
+		spent := exists && database.kind == merkle.File && !restored[w.path].MTime.After(database.MTime)
+		return spent && j.mayBeDatabase(ctx, database)
 	})
+}
+
+// mayBeDatabase reports whether a version has the header of a database, or cannot be had.
+func (j *restoring) mayBeDatabase(ctx context.Context, v version) bool {
+	isDatabase := unit.IsDatabase(j.Folder.Root.OpenFile)
+	if v.from == nil && isDatabase(v.File) {
+		return true
+	}
+	temp := j.Folder.TempName()                                         // a peer has it, or it may be stored as a difference
+	defer func() { _ = j.Folder.Root.Remove("restore.remove", temp) }() // else the next start does
+	_, _, err := j.fetch(ctx, new(wish), v, temp)
+	return err != nil || isDatabase(temp)
 }

@@ -121,7 +121,7 @@ func (r *Restorer) inFolder(path string) (v version, ok bool) {
 // run restores all that it can, the files first. A failure does not stop the others.
 func (j *restoring) run(ctx context.Context, wishes []wish) (control.Version, error) {
 	j.failed.NotKept = true
-	if wishes = j.withoutSpentJournals(wishes); len(wishes) == 0 {
+	if wishes = j.withoutSpentJournals(ctx, wishes); len(wishes) == 0 {
 		return control.Version{}, j.nothingToDo()
 	}
 	for _, dirs := range []bool{false, true} {

@@ -15,7 +15,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/internal/sleep"
-	"resonate/internal/sqlitefile"
+	"resonate/internal/unit"
 	"resonate/locking"
 	"resonate/merkle"
 )
@@ -57,7 +57,7 @@ func (s savedScope) scope() locking.Scope { return locking.Scope{Kind: s.Kind, P
 func (s savedScope) parts() []locking.Scope {
 	parts := []locking.Scope{s.scope()}
 	if s.Database {
-		for _, p := range sqlitefile.Companions(string(s.Path)) {
+		for _, p := range unit.Companions(string(s.Path)) {
 			parts = append(parts, locking.Scope{Kind: locking.OnePath, Path: p})
 		}
 	}
@@ -82,7 +82,7 @@ func (un *Undoer) save(ctx context.Context, s locking.Scope, dir string) error {
 	if err := un.root.MkdirAll("before.mkdir", dir, 0o700); err != nil {
 		return err
 	}
-	saved := savedScope{Kind: s.Kind, Path: []byte(s.Path), Database: sqlitefile.IsDatabase(un.root.OpenFile, s.Path)}
+	saved := savedScope{Kind: s.Kind, Path: []byte(s.Path), Database: unit.IsDatabase(un.root.OpenFile)(s.Path)}
 	for _, part := range saved.parts() {
 		if err := v.addTree(part.Path); err != nil {
 			return err
@@ -160,7 +160,7 @@ func (v *snapshot) add(p string, info beneath.Info) (err error) {
 		return nil
 	case info.Kind == beneath.Dir:
 		one.Xattrs, _, err = v.un.root.Xattrs(p)
-	case sqlitefile.IsSharedMemory(p) && v.un.root.InUse(p): // the mount's cache of a mapped file cannot be restored
+	case p == unit.SharedMemory(unit.Named(p).Root) && v.un.root.InUse(p): // the mount's cache of a mapped file cannot be restored
 		err = errors.New("a program has its database open in WAL mode; close that first")
 	case known:
 		one.Copy, one.Inode = v.list[first].Copy, v.list[first].Inode

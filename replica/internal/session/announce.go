@@ -164,21 +164,27 @@ func (p *Peer) QueuePassed(m *syncproto.Barrier) {
 	}
 	p.queuedPassed++
 	answer := outgoing{passed: &syncproto.Barrier{ID: m.ID, Passed: true}, urgent: true}
-	if m.Only && p.mayOvertake() && !p.queuesAt(m.Path, m.Below) {
+	if m.Only && p.mayOvertake() {
 		p.count(answer, 1)
-		p.out, p.deferred = slices.Insert(p.out, 0, answer), false
+		p.out, p.deferred = slices.Insert(p.out, p.behind(m.Path, m.Below), answer), false
 		return
 	}
 	p.push(answer)
 }
 
-// queuesAt reports whether a version of path is queued, or with below one of a path below it.
-func (a *outbox) queuesAt(path string, below bool) bool {
-	if dir, _ := merkle.SplitPath(path); a.IsQueued(path) || a.withFiles[dir] {
-		return true
+// behind returns the place in the queue that follows the versions of path, and with below those of the paths below it.
+func (a *outbox) behind(path string, below bool) int {
+	dir, _ := merkle.SplitPath(path)
+	bundled, covers := a.withFiles[dir], folder.Below(path)
+	if !below && !bundled && !a.IsQueued(path) {
+		return 0
 	}
-	covers := folder.Below(path)
-	return below && slices.ContainsFunc(a.out, func(o outgoing) bool { return o.covers(covers) })
+	for i, o := range slices.Backward(a.out) {
+		if o.covers(covers) || bundled && o.path == dir {
+			return i + 1
+		}
+	}
+	return 0
 }
 
 // QueueMessage queues a message behind all that is queued now.

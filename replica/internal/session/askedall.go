@@ -1,0 +1,13 @@
+package session
+
+// NeedsComparison reports whether no comparison with p's tree has begun in this session, or since AskAgain.
+func (p *Peer) NeedsComparison() bool { return p.diffed == diffKey{} }
+
+// HasAskedAll reports whether p was asked for all that it does not announce by itself: what it had before the session,
+// and what this node has dropped since. If not, it starts the comparison that finds those.
+func (s *Manager) HasAskedAll(p *Peer) bool {
+	if p.NeedsComparison() {
+		s.StartDiff(p)
+	}
+	return !p.Comparing()
+}

@@ -1,0 +1,134 @@
+package replica
+
+import (
+	"iter"
+	"slices"
+	"sync"
+	"time"
+
+	"resonate/folder"
+	"resonate/internal/unit"
+	"resonate/merkle"
+	"resonate/replica/internal/unitorder"
+)
+
+// This file connects unitorder.Outbox to the local changes.
+
+// awaitsRepository reports whether a change waits for others of its git repository.
+func (o *round) awaitsRepository(c *change) bool {
+	r := o.r
+	u, role := unit.InRepository(c.path)
+	rank := role.Rank(c.attrs == nil)
+	if !rank.Follows() || c.ofCommand || c.attrs != nil && c.attrs.Kind == merkle.Dir {
+		return false
+	}
+	if c.attrs == nil && r.reshapes(u.Root) { // the whole repository is deleted
+		return false
+	}
+	waits := r.outbox.AwaitsWrites(&c.order, u, rank, o.now)
+	o.inUnits = o.inUnits || waits
+	return waits
+}
+
+// withholdDatabases returns list without the files of databases that have another change left. In the mount, the
+// program's own locks and syncs decide when they are published.
+func (o *round) withholdDatabases(list []cleared) []cleared {
+	r := o.r
+	paths := sync.OnceValue(func() map[string]bool {
+		all := make(map[string]bool, len(list))
+		for _, c := range list {
+			all[c.path] = true
+		}
+		return all
+	})
+	along := func(path string) bool { return paths()[path] }
+	waiting := make(map[*change]bool)
+	for _, c := range list {
+		u, role := r.unitOf(c.path)
+		if u.Kind != unit.SQLite || role == unit.Other {
+			continue
+		}
+		if inMount, _ := r.mountLocks.Covers(c.path); !inMount && r.outbox.AwaitsDatabase(&c.order, u, along, o.now) {
+			r.paths.setChange(c.path, c.change)
+			waiting[c.change], o.inUnits = true, true
+		}
+	}
+	return slices.DeleteFunc(list, func(c cleared) bool { return waiting[c.change] })
+}
+
+// wakeForUnits schedules the next round for the changes that wait for their units.
+func (o *round) wakeForUnits(published int) {
+	switch {
+	case !o.inUnits:
+	case published > 0:
+		o.r.loop.WakeIn(0)
+	default:
+		o.r.loop.WakeIn(waitAgain)
+	}
+}
+
+// unitChanges is a replica as unitorder.Outbox needs it.
+type unitChanges struct{ r *Replica }
+
+func (h unitChanges) Find(found func()) {
+	r := h.r
+	inRepository := func(dir string) bool {
+		u, _ := unit.InRepository(dir + "/")
+		return u.Kind == unit.Git
+	}
+	r.loop.Go(func() {
+		if err := r.watcher.SyncDirs(r.ctx, inRepository); err != nil {
+			r.log.Debug("publishing a repository before all events have arrived", "cause", err)
+		}
+		w := &waiter{upTo: stageFound}
+		if r.loop.AwaitEvery(r.ctx, time.Second, func() bool { return r.missingFor(w) == nil }) == nil {
+			r.loop.Post(found)
+		}
+	})
+}
+
+func (h unitChanges) Writes() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for path, c := range h.r.paths.changes() {
+			// A file that replaces a directory waits for the deletions below it.
+			if c.attrs != nil && !h.r.reshapes(path) && !yield(path) {
+				return
+			}
+		}
+		for path, reading := range h.r.paths.hashings() {
+			if !h.r.tree.Get(path).IsDir() && !yield(path) {
+				return
+			}
+			for _, f := range reading.unread() {
+				if !yield(f.path) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (h unitChanges) State(path string) unitorder.State {
+	switch p := h.r.at(path); {
+	case p.is(beingRead), h.r.inUnreadDir(path):
+		return unitorder.Reading
+	case p.change == nil:
+		return unitorder.Settled
+	case p.change.attrs == nil:
+		return unitorder.Deleted
+	}
+	return unitorder.Written
+}
+
+func (h unitChanges) Check(path string) {
+	r := h.r
+	recorded := r.catalog.CurrentDisk(path)
+	info, err := r.root.Lstat(path)
+	differs := err == nil && !folder.SameDisk(recorded, info) || folder.Absent(err) && recorded.Kind != 0
+	if differs && !r.at(path).is(onHold|troubled) {
+		r.scanPath(path, false)
+	}
+	if r.at(path).is(changedHere) {
+		r.loop.WakeIn(0)
+	}
+}
