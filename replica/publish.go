@@ -96,6 +96,9 @@ type burstGuard struct {
 	judgeAt     time.Time // when to ask the guard again about waiting changes; zero: none waits
 	draining    bool      // a flush of the watcher is running
 	drainedUpTo time.Time // all events up to then have been seen
+
+	waits       bool         // the last verdict was to wait
+	stampBefore merkle.Stamp // the last one that was issued before the changes began to wait
 }
 
 func (p *publishing) init(b reconcile.Burst) {

@@ -18,6 +18,9 @@ import (
 
 // judgeBurst returns the verdict on deletions and rewrites, and those of them that count towards a burst.
 func (r *Replica) judgeBurst(guarded []*change, now time.Time) (_ reconcile.Verdict, counted []*change) {
+	if !r.guard.waits {
+		r.guard.stampBefore = r.catalog.Stamps.Last()
+	}
 	counted = guarded
 	waiting := r.toJudge(counted, now)
 	verdict, again := r.guard.Judge(waiting, now)
@@ -37,7 +40,8 @@ func (r *Replica) judgeBurst(guarded []*change, now time.Time) (_ reconcile.Verd
 	if verdict == reconcile.Go && mayGrow && !r.drained(r.guard.lastFound) {
 		verdict, again = reconcile.Wait, maxDrain
 	}
-	if verdict == reconcile.Wait {
+	r.guard.waits = verdict == reconcile.Wait
+	if r.guard.waits {
 		r.loop.WakeIn(again)
 	} else if verdict == reconcile.Go {
 		counted = r.stillCounting(counted, waiting)
@@ -166,7 +170,7 @@ func (r *Replica) notMoved(guarded []*change) (out []*change) {
 	for path, rec := range r.catalog.AllRecords() {
 		if e := r.tree.Get(path); e.Live() && e.Kind != merkle.Dir && rec.Kind != 0 && !r.foundGone(path) {
 			sinceStart, _ := r.catalog.Stamps.Issued(e.Version.Stamp)
-			moves.Add(rec.Disk(), e.Content, early && sinceStart)
+			moves.Add(rec.Disk(), e.Content, sinceStart && (early || e.Version.Stamp > r.guard.stampBefore))
 		}
 	}
 	for path, c := range r.paths.changes() {

@@ -337,7 +337,7 @@ func (r *Replica) initState() {
 	r.temps = temps.New(r.folder, r.loop, tempsHost{r})
 	r.journal = journal.New(r.folder, r.catalog, r.loop, r.problems, journalHost{r}, r.log)
 	r.publishing.init(r.o.Burst)
-	r.heldUnits = hold.Units{Folder: r.folder, Tree: r.tree, At: r.heldAt}
+	r.heldUnits = hold.Units{Folder: r.folder, Tree: r.tree, At: r.heldAt, Any: func() bool { return r.paths.count(onHold) > 0 }}
 	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
 	r.bases = mergebase.New(merges, r.folder, r.catalog, r.loop, basesHost{r}, r.log)
 	r.git = gitsync.New(gitsync.Config{

@@ -100,7 +100,7 @@ func (s *Scan) use(meta index.Meta) {
 	s.catalog.Stamps.Above(meta.Reserved)
 	s.rules = triage.Rules{
 		ReceiveOnly: s.ReceiveOnly, Burst: s.Burst, Catalog: s.catalog,
-		Units:    &hold.Units{Folder: s.Folder, Tree: s.tree, At: s.heldAt},
+		Units:    &hold.Units{Folder: s.Folder, Tree: s.tree, At: s.heldAt, Any: func() bool { return len(s.holds) > 0 }},
 		Metadata: &metadata.Rules{Folder: s.Folder, Catalog: s.catalog, Tick: &s.tick, KeepOwner: s.KeepOwner},
 		Backups: oldfolder.New(oldfolder.Config{
 			SendOnly: s.SendOnly, Lazy: s.Lazy, Folder: s.Folder, Catalog: s.catalog, Log: discard,

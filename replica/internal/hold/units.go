@@ -15,6 +15,8 @@ type Units struct {
 	Tree   *merkle.Tree
 	// At returns the hold of a path or the zero Hold, and what is on the disk there: nil for a deletion.
 	At func(path string) (Hold, *merkle.Attributes)
+	// Any reports whether anything is held.
+	Any func() bool
 
 	repositories map[unit.Unit]map[string]bool // their synced files that are or were held as old copies
 }
@@ -98,6 +100,17 @@ func (x *Units) Joins(path string, deleted bool) Hold {
 		_, h = x.member(path, Hold.NeedsUser)
 	}
 	return Hold{Reason: h.Reason}
+}
+
+// Below returns the hold that the removal of a directory has to share, or the zero Hold. The peers still have a held
+// file in it, and would create the directory again.
+func (x *Units) Below(dir string) Hold {
+	for path, e := range x.Tree.All(dir) {
+		if h, _ := x.At(path); e.Live() && h.NeedsUser() {
+			return Hold{Reason: h.Reason}
+		}
+	}
+	return Hold{}
 }
 
 // Awaited returns the held file that an incoming version of path has to wait for, or "".

@@ -14,39 +14,34 @@ type File struct {
 // FileOf returns the File that a record describes.
 func FileOf(d index.Disk) File { return File{d.Inode, d.Size, d.MTime} }
 
-// A rewritten identifies a file across renames, and writes that leave its content.
-type rewritten struct {
-	inode   uint64
-	content merkle.Hash
-}
-
-// Moves finds the deleted files that are still there under another name, which are no part of a burst.
+// Moves finds the deleted files that are still there under another name, which are no part of a burst. A new file may be
+// a deleted one under another inode: after cp and rm, after a save by rename, or after each mount of a FAT disk.
 type Moves struct {
-	files     map[File]bool
-	rewritten map[rewritten]bool
-	copies    map[File]int // without their inodes
+	files    map[File]bool
+	copies   map[File]int        // the new files, without their inodes
+	contents map[merkle.Hash]int // of those that are read
 }
 
 // NewMoves returns a Moves that knows no file.
 func NewMoves() Moves {
-	return Moves{make(map[File]bool), make(map[rewritten]bool), make(map[File]int)}
+	return Moves{make(map[File]bool), make(map[File]int), make(map[merkle.Hash]int)}
 }
 
-// Add adds a file that is on the disk. content is zero if it is not read yet. A new file may be the copy of a deleted
-// one: a move by cp and rm changes the inode, and so does each mount of a FAT disk.
+// Add adds a file that is on the disk. content is zero if it is not read yet.
 func (m Moves) Add(d index.Disk, content merkle.Hash, isNew bool) {
 	m.files[FileOf(d)] = true
-	if !content.IsZero() {
-		m.rewritten[rewritten{d.Inode, content}] = true
-	}
 	if isNew {
 		m.copies[File{Size: d.Size, MTime: d.MTime}]++
 	}
+	if isNew && !content.IsZero() {
+		m.contents[content]++
+	}
 }
 
-// Claim reports whether a deleted file is among those that were added. Each copy stands for one deleted file.
+// Claim reports whether a deleted file is among those that were added. Each new file stands for one deleted file.
 func (m Moves) Claim(d index.Disk, content merkle.Hash) bool {
 	copied := File{Size: d.Size, MTime: d.MTime}
 	m.copies[copied]--
-	return m.copies[copied] >= 0 || m.files[FileOf(d)] || m.rewritten[rewritten{d.Inode, content}]
+	m.contents[content]--
+	return m.files[FileOf(d)] || m.copies[copied] >= 0 || m.contents[content] >= 0
 }

@@ -144,13 +144,17 @@ func (r *Rules) judgeNew(c Change, synced *merkle.Entry) Verdict {
 	return withhold(index.HeldLocal)
 }
 
-// Joins returns the hold that a change shares with another file of its repository or database, or the zero Hold.
+// Joins returns the hold that a change shares with another file of its repository or database, or with one in the
+// directory that it removes; or the zero Hold.
 func (r *Rules) Joins(c Change) hold.Hold {
 	isDir := c.Attrs != nil && c.Attrs.Kind == merkle.Dir
-	if r.ReceiveOnly || c.Cause != reconcile.Edited || isDir {
+	if r.ReceiveOnly || c.Cause != reconcile.Edited || isDir || !r.Units.Any() {
 		return hold.Hold{}
 	}
 	h := r.Units.Joins(c.Path, c.Attrs == nil)
+	if h.Reason == 0 {
+		h = r.Units.Below(c.Path)
+	}
 	if h.Reason == 0 || !changesContent(r.Catalog.Tree.Get(c.Path), c.Attrs) {
 		return hold.Hold{}
 	}
