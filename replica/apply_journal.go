@@ -106,7 +106,7 @@ func (r *Replica) checkJournal(in *incoming, database string, step reconcile.Act
 	return nil
 }
 
-// senderWithOther returns the sender of a journal if it lacks a change that was made to the database here, or nil. That
+// senderWithOther returns the sender of a journal if it lacks a change of the database that this node has, or nil. That
 // lasts as long as a program has the database open there.
 func (r *Replica) senderWithOther(in *incoming, database string) *peer {
 	p, db := in.announcer(), r.tree.Get(database)
@@ -116,7 +116,7 @@ func (r *Replica) senderWithOther(in *incoming, database string) *peer {
 	var lacks bool
 	switch mine := r.tree.Get(in.path); {
 	case p.SendOnly && !r.sessions.IsStore(p.ID): // it never gets the change
-	case r.asRecorded(database, in.theirs) != nil:
+	case r.copies.HasOpen(p, database), r.asRecorded(database, in.theirs) != nil:
 		lacks = true
 	case !db.Live() || db.Version.Origin().Node != r.self:
 	case p.SendOnly: // a store acknowledges nothing, but the journal shows that its author has missed a checkpoint

@@ -62,7 +62,12 @@ func (r *Replica) checkStep(in *incoming, s reconcile.Step) error {
 	case database != "":
 		return r.checkJournal(in, database, s.Do)
 	case s.Plan.Copy != nil, s.Do == reconcile.DoMeet:
-		return r.probe().Check(in.path)
+		if err := r.probe().Check(in.path); err != nil {
+			return err
+		}
+		if p := in.announcer(); r.copies.HasOpen(p, in.path) {
+			return inuse.Reason{File: in.path, Peer: p.Name}
+		}
 	case s.Do == reconcile.DoFetch && r.isWaiting(in.path):
 		return r.checkUnused(in.path, in.theirs)
 	}

@@ -128,7 +128,7 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 		r.at(c.path).held != nil || r.unseenHere(c) || token == (merkle.Token{}) || r.lineage.IsDebris(c.disk, c.blocks) {
 		return nil
 	}
-	if r.isWaiting(c.path) && r.probe().Check(c.path) != nil { // each write would fetch and merge in vain
+	if r.probe().CheckEdit(c.path) != nil || r.isWaiting(c.path) && r.probe().IsOpen(c.path) { // each write would make a copy
 		return nil
 	}
 	r.completeChange(c)

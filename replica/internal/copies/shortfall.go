@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"slices"
 	"time"
 
 	"resonate/control"
@@ -76,6 +77,12 @@ func (c *Checker) AddShortfalls(list []control.Peer) {
 
 // LeavesOut reports whether a peer has said that it does not store some synced files.
 func (c *Checker) LeavesOut(p *session.Peer) bool { return c.shortfalls.received[p].NotStored > 0 }
+
+// HasOpen reports whether a version waits at p, which may be nil, because a program has the file open.
+func (c *Checker) HasOpen(p *session.Peer, file string) bool {
+	short := c.shortfalls.received[p]
+	return slices.Contains(short.InUse(), file) && c.connected(p)
+}
 
 // InUseAtPeers returns a problem for each file that keeps a connected peer from applying a version.
 func (c *Checker) InUseAtPeers() (list []control.Problem) {

@@ -18,7 +18,7 @@ const Cause = "in use by another program"
 
 // A Reason says what a version waits for. As an error it matches beneath.ErrInUse.
 type Reason struct {
-	File string // the open file, or the database of which Peer has another version
+	File string // the open file, or the one of which Peer has another version
 	Peer string // "": a program on this machine
 }
 
@@ -44,7 +44,7 @@ func (r Reason) explain(path string) (cause, remedy string) {
 	const waits = ": the peer's version waits"
 	switch {
 	case r.Peer != "":
-		return r.Error() + waits, "close the database on that machine; resonate retries automatically"
+		return r.Error() + waits, "close the file on the machine that has it open; resonate retries automatically"
 	case r.File != path:
 		return r.Error() + waits, Remedy
 	}
