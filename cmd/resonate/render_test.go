@@ -187,6 +187,18 @@ func TestRenderHeldList(t *testing.T) {
 	golden(t, "held", renderHeldList(held, time.UTC)+renderHeldList(nil, time.UTC))
 }
 
+func TestHeldListSaysWhatEachCommandDoes(t *testing.T) {
+	got := renderHeldList([]control.Held{
+		{Path: "a", Cause: "a burst", Approve: "sends it", Revert: "replaces it"},
+		{Path: "b", Cause: "a burst", Approve: "deletes it", Revert: "downloads it"},
+	}, time.UTC)
+	for _, want := range []string{"  approve sends it\n  revert replaces it\n", "  approve deletes it\n  revert downloads it\n"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q in it", got, want)
+		}
+	}
+}
+
 func TestHeldBelow(t *testing.T) {
 	held := []control.Held{{Path: "a"}, {Path: "a/b"}, {Path: "ab"}}
 	rows := []struct {

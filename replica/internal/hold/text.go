@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"resonate/control"
+	"resonate/internal/unit"
 )
 
 // An Effect is what a held change has done to its path.
@@ -35,6 +36,10 @@ func (h Hold) Describe(path string, e Effect, receiveOnly bool) control.Held {
 	item := control.Held{
 		Path: path, Kind: cmp.Or(r.kind, effect.kind), Since: h.Began(),
 		Cause: h.Cause(), Remedy: r.remedy, Approve: effect.approve, Revert: effect.revert,
+	}
+	if u, _ := unit.InRepository(path); u.Kind == unit.Git && !h.Reverting {
+		item.Approve = "sends all held files of the repository; the other machines' branches lose the commits that it lacks"
+		item.Revert = "takes the other machines' state of the repository; the branches here lose the commits that were not sent"
 	}
 	if h.IsReverted() {
 		item.Cause, item.Remedy = "being reverted: waiting for a peer that has it", "wait for one"

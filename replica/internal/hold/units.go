@@ -7,9 +7,9 @@ import (
 	"resonate/reconcile"
 )
 
-// Units holds a repository or a database as a whole. While one of its files is an old copy, this node and its peers have
-// different versions of the unit, and what is written for one would corrupt the other. So no change passes in either
-// direction, except new git objects, which replace nothing.
+// Units holds a repository or a database as a whole. While one of its files is an old copy, this node and its peers
+// have different versions of the unit, and what is written for one would corrupt the other. So no change passes in
+// either direction, except new git objects, which replace nothing.
 type Units struct {
 	Folder *folder.Folder
 	Tree   *merkle.Tree
@@ -43,8 +43,8 @@ func (x *Units) Of(path string) (unit.Unit, unit.Role) {
 	})
 }
 
-// Binds returns the hold of a file if it concerns the rest of its unit: the file has another content than the peers have.
-// A journal that the peers lack concerns nothing, because it leaves before its database is replaced.
+// Binds returns the hold of a file if it concerns the rest of its unit: the file has another content than the peers
+// have. A journal that the peers lack concerns nothing, because it leaves before its database is replaced.
 func (x *Units) Binds(path string) (h Hold, ok bool) {
 	h, have := x.At(path)
 	if !h.Is(OldCopy | Burst) {

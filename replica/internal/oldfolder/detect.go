@@ -15,8 +15,8 @@ type Start struct {
 	Unclean bool       // the machine may have lost power
 }
 
-// Detect compares the folder's generation with the index. It returns how they mismatch, if they do, and the generation that the
-// folder has.
+// Detect compares the folder's generation with the index. It returns how they mismatch, if they do, and the generation
+// that the folder has.
 func Detect(s Start) (index.Mismatch, uint64) {
 	g, number := read(s.Folder.Root), s.Meta.Generation
 	if g.Number == 0 || number == 0 {

@@ -14,8 +14,8 @@ type File struct {
 // FileOf returns the File that a record describes.
 func FileOf(d index.Disk) File { return File{d.Inode, d.Size, d.MTime} }
 
-// Moves finds the deleted files that are still there under another name, which are no part of a burst. A new file may be
-// a deleted one under another inode: after cp and rm, after a save by rename, or after each mount of a FAT disk.
+// Moves finds the deleted files that are still there under another name, which are no part of a burst. A new file may
+// be a deleted one under another inode: after cp and rm, after a save by rename, or after each mount of a FAT disk.
 type Moves struct {
 	files    map[File]bool
 	copies   map[File]int        // the new files, without their inodes
