@@ -131,25 +131,27 @@ func (r *Replica) senderWithOther(in *incoming, database string) *peer {
 	return p
 }
 
-// hasUnseenJournal reports whether the database that in replaces has a journal with commits that the peer lacks: the
-// peer has changed an earlier version of the journal, or none while a program kept the database open here. Such a
-// journal remains if the program ends without closing the database.
+// hasUnseenJournal reports whether the database that in replaces has a journal with commits that the peer lacks. Such a
+// journal remains if a program ends without closing the database.
 func (r *Replica) hasUnseenJournal(in *incoming) bool {
-	if in.own || r.at(in.path).is(onHold) || r.mountLocks.Yields(in.path) {
+	waited := !in.busy.IsZero() && in.tries > 0
+	announced := waited || in.order.Proven() // all versions that the peer has of the journals
+	if !announced || in.own || r.at(in.path).is(onHold) || r.mountLocks.Yields(in.path) {
 		return false
 	}
-	waited := !in.busy.IsZero() && in.tries > 0
 	return slices.ContainsFunc(unit.Journals(in.path), func(journal string) bool {
 		p, mine := r.at(journal), r.tree.Get(journal)
-		if !waited && !p.is(inbound) || p.is(onHold) {
-			return false
-		}
 		info, err := r.root.Lstat(journal)
-		if err != nil || info.Size == 0 || !r.isOwnJournal(journal, info) || !r.isDatabaseFile(in.path) {
+		switch {
+		case err != nil || info.Size == 0 || p.is(onHold) || !r.isOwnJournal(journal, info) || !r.isDatabaseFile(in.path):
 			return false
+		case mine == nil || !folder.SameDisk(r.catalog.CurrentDisk(journal), info):
+			return true
+		case waited || p.is(inbound):
+			return !slices.ContainsFunc(p.incoming, func(v *incoming) bool { return v.theirs.Version.Vector.Covers(mine.Version.Vector) })
 		}
-		seen := func(v *incoming) bool { return v.theirs.Version.Vector.Covers(mine.Version.Vector) }
-		return mine == nil || !folder.SameDisk(r.catalog.CurrentDisk(journal), info) || !slices.ContainsFunc(p.incoming, seen)
+		acknowledged, _ := r.delivery.Among(in.from, journal)
+		return !acknowledged && !slices.ContainsFunc(in.from, func(from *peer) bool { return from.Seen.Covers(mine.Version.Vector) })
 	})
 }
 

@@ -41,10 +41,11 @@ func (r *Replica) checkUnused(path string, e *merkle.Entry) error {
 
 // checkPut is checkUnused for a put.
 func (r *Replica) checkPut(put *placer.Put) error {
-	switch does := put.Action(); {
-	case does == placer.Swap && put.CopyPath == "":
+	does := put.Action()
+	switch displaces := does == placer.Swap || does == placer.Remove; {
+	case displaces && put.CopyPath == "":
 		return r.checkUnused(put.Path, put.Entry)
-	case does == placer.Swap, does == placer.Remove, does == placer.Create && r.databaseOf(put.Path) != "":
+	case displaces, does == placer.Create && r.databaseOf(put.Path) != "":
 		return r.probe().Check(put.Path)
 	}
 	return nil
