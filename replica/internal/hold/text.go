@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"resonate/control"
+	"resonate/index"
 	"resonate/internal/unit"
 )
 
@@ -40,6 +41,9 @@ func (h Hold) Describe(path string, e Effect, receiveOnly bool) control.Held {
 	if u, _ := unit.InRepository(path); u.Kind == unit.Git && !h.Reverting {
 		item.Approve = "sends all held files of the repository; the other machines' branches lose the commits that it lacks"
 		item.Revert = "takes the other machines' state of the repository; the branches here lose the commits that were not sent"
+	}
+	if h.Reason == index.HeldBurst {
+		item.Revert += " (for files that were sent before the hold began, use resonate restore -at)"
 	}
 	if h.IsReverted() {
 		item.Cause, item.Remedy = "being reverted: waiting for a peer that has it", "wait for one"
