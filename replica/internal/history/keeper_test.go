@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	day  = 24 * time.Hour
-	unit = 256 << 10 // bytes; beside it, a directory hardly counts
+	day      = 24 * time.Hour
+	sizeUnit = 256 << 10 // bytes; beside it, a directory hardly counts
 )
 
 func claim(t testing.TB) *folder.Folder {
@@ -32,7 +32,7 @@ func claim(t testing.TB) *folder.Folder {
 func keep(t *testing.T, fo *folder.Folder, p string, at time.Time) string {
 	t.Helper()
 	file := filepath.Join(fo.Root.Name(), folder.KeptPath(p, at))
-	if err := os.WriteFile(file, bytes.Repeat([]byte{1}, unit), 0o600); err != nil {
+	if err := os.WriteFile(file, bytes.Repeat([]byte{1}, sizeUnit), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return file
@@ -102,11 +102,11 @@ func TestGivingWayTakesTheOldest(t *testing.T) {
 	k := NewKeeper(fo, Bounds{Reserve: 1 << 30}, slog.New(slog.DiscardHandler))
 	others := int64(0)
 	k.space = func() (free, capacity folder.Space, err error) {
-		return folder.Space{Bytes: 10*unit - others - k.measure().Bytes}, folder.Space{Bytes: 10 * unit}, nil
+		return folder.Space{Bytes: 10*sizeUnit - others - k.measure().Bytes}, folder.Space{Bytes: 10 * sizeUnit}, nil
 	}
 	k.giveWay(t.Context(), need{})
 	wantKept(t, fo, "with 4 units free", "a", "b", "c", "d", "e", "linked")
-	others = 3 * unit
+	others = 3 * sizeUnit
 	part := filepath.Join(fo.Root.Name(), fo.TempName()+folder.Partial)
 	if err := os.WriteFile(part, make([]byte, others), 0o600); err != nil {
 		t.Fatal(err)
@@ -118,9 +118,9 @@ func TestGivingWayTakesTheOldest(t *testing.T) {
 	}
 	k.giveWay(t.Context(), need{})
 	wantKept(t, fo, "with 1 unit free", "b", "c", "d", "linked")
-	k.giveWay(t.Context(), need{bytes: 50 * unit})
+	k.giveWay(t.Context(), need{bytes: 50 * sizeUnit})
 	wantKept(t, fo, "for a file that cannot fit", "b", "c", "d", "linked")
-	k.giveWay(t.Context(), need{bytes: 3*unit - unit/10})
+	k.giveWay(t.Context(), need{bytes: 3*sizeUnit - sizeUnit/10})
 	wantKept(t, fo, "for a file that can", "c", "linked")
 }
 
