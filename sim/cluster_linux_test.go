@@ -42,6 +42,7 @@ type cluster struct {
 	holding *holding    // nil: no user has a long lock
 	bucket  *bucket     // nil: the nodes have no store
 	feature *featureRun // nil: the script is one for the judge
+	writer  *writer     // nil: any node may have a user
 }
 
 // settings are what the step "cluster" says.

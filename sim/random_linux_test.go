@@ -90,6 +90,16 @@ func TestRandomClusters(t *testing.T) {
 	}
 }
 
+// runsOr returns -sim-runs, with another default for a search whose runs take longer.
+func runsOr(runs uint64) uint64 {
+	flag.Visit(func(f *flag.Flag) {
+		if f.Name == "sim-runs" {
+			runs = *simRuns
+		}
+	})
+	return runs
+}
+
 // searchSeeds runs so many seeds, or as the other flags say.
 func searchSeeds(t *testing.T, draw drawer, runs uint64) *search {
 	begun := time.Now()

@@ -141,7 +141,15 @@ func (c *cluster) do(s step) {
 	case "sleep":
 		time.Sleep(duration(s.arg(0)))
 	case "agree":
-		c.agree()
+		if c.writer != nil {
+			c.writer.agree()
+		} else {
+			c.agree()
+		}
+	case "writer":
+		c.beginWriter(s)
+	case "work":
+		c.writer.work(s)
 	case "expect":
 		c.expect(s.args)
 	case "store":

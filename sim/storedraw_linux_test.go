@@ -1,22 +1,13 @@
 package sim
 
 import (
-	"flag"
 	"slices"
 	"strings"
 	"testing"
 )
 
 // TestRandomStores is TestRandomClusters for nodes that sync through an encrypted store.
-func TestRandomStores(t *testing.T) {
-	runs := uint64(5) // they take longer
-	flag.Visit(func(f *flag.Flag) {
-		if f.Name == "sim-runs" {
-			runs = *simRuns
-		}
-	})
-	searchSeeds(t, drawStore, runs)
-}
+func TestRandomStores(t *testing.T) { searchSeeds(t, drawStore, runsOr(5)) }
 
 var (
 	storeMishaps = []string{"fail", "away", "hang", "lose", "lose", "alter", "cut", "rollback", "rollback"}
