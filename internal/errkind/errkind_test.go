@@ -2,15 +2,15 @@ package errkind
 
 import (
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 )
 
-// errorsOfAConnection returns the errors of a dial that is refused, and of a read after a reset.
+// errorsOfAConnection returns the errors of a dial that is refused, and of a write after a reset.
 func errorsOfAConnection(t *testing.T, ln net.Listener) (refused, reset error) {
 	conn, err := net.Dial("tcp", ln.Addr().String())
 	if err != nil {
@@ -24,7 +24,11 @@ func errorsOfAConnection(t *testing.T, ln net.Listener) (refused, reset error) {
 	_, refused = net.Dial("tcp", conn.LocalAddr().String()) // the port is ours, and does not listen
 	far.(*net.TCPConn).SetLinger(0)
 	far.Close()
-	_, reset = conn.Read(make([]byte, 1))
+	// Wine may report a reset that arrives during a read as the end of the stream. A write has no such result.
+	conn.SetWriteDeadline(time.Now().Add(time.Minute))
+	for reset == nil {
+		_, reset = conn.Write([]byte{0})
+	}
 	return refused, reset
 }
 
@@ -37,9 +41,6 @@ func TestErrorsOfTheSystemMatchTheirUnixNames(t *testing.T) {
 	_, inUse := net.Listen("tcp", ln.Addr().String())
 
 	refused, reset := errorsOfAConnection(t, ln)
-	for try := 0; reset == io.EOF && try < 100; try++ { // Wine now and then reports a reset as the end of the stream
-		refused, reset = errorsOfAConnection(t, ln)
-	}
 
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "sub"), 0o700); err != nil {
