@@ -215,7 +215,7 @@ func (w *writer) mayHold(h control.Held) bool {
 	switch h.Kind {
 	case "old-copy":
 		for name := range w.putBack {
-			if goesWith(h.Path, name) {
+			if w.goesWith(h.Path, name) {
 				return true
 			}
 		}
@@ -226,10 +226,14 @@ func (w *writer) mayHold(h control.Held) bool {
 	return false
 }
 
-// goesWith reports whether a path is a certain file, or a part of that file's database or git directory.
-func goesWith(name, file string) bool {
+// goesWith reports whether a path is a certain file, or a part of that file's database or repository. Of a work
+// tree, only the files with an earlier content go with the git directory.
+func (w *writer) goesWith(name, file string) bool {
 	if workTree, _, ok := strings.Cut(name, "/.git"); ok {
 		return strings.HasPrefix(file, workTree+"/")
+	}
+	if workTree, _, ok := strings.Cut(file, "/.git/"); ok {
+		return strings.HasPrefix(name, workTree+"/") && w.superseded[pathContent{name, w.last[name]}]
 	}
 	database := strings.NewReplacer("-journal", "", "-wal", "").Replace
 	return database(name) == database(file)

@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -77,8 +78,10 @@ func (sh *shell) gitStage(repo string, tree gitTree) {
 			ID                  [sha1.Size]byte
 			NameLength          uint16
 		}{Mode: 0o100644, Size: uint32(len(tree[name])), ID: blobID(tree[name]), NameLength: uint16(len(name))}
-		if info, err := os.Lstat(sh.abs(repo + "/" + name)); err == nil {
-			entry.Modified = [2]uint32{uint32(info.ModTime().Unix()), uint32(info.ModTime().Nanosecond())}
+		var st syscall.Stat_t
+		if file := repo + "/" + name; sh.read(file) == tree[name] && syscall.Lstat(sh.abs(file), &st) == nil {
+			entry.Changed = [2]uint32{uint32(st.Ctim.Sec), uint32(st.Ctim.Nsec)}
+			entry.Modified = [2]uint32{uint32(st.Mtim.Sec), uint32(st.Mtim.Nsec)}
 		}
 		index, _ = binary.Append(index, binary.BigEndian, entry) // its size is fixed
 		index = append(index, name+strings.Repeat("\x00", 8-(binary.Size(entry)+len(name))%8)...)
