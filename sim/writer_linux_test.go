@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 	"maps"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -27,22 +26,23 @@ type writer struct {
 	begun      time.Time              // when it began
 
 	// These are about the work since the last "agree".
-	putBack   map[string]bool // files with a superseded content and an old date
-	replaced  map[string]bool // paths that were deleted, or got another content
-	destroyed map[string]bool // the files among them that were not merely rearranged
-	fewest    int             // the smallest number of files, counting the destroyed ones
+	putBack    map[string]bool // files with a superseded content and an old date
+	replaced   map[string]bool // paths that were deleted, or got another content
+	destroyed  map[string]bool // the files among them that were not merely rearranged
+	checkedOut map[string]bool // the files among them that git has written, and can vouch for until they are touched
+	fewest     int             // the smallest number of files, counting the destroyed ones
 }
 
 type pathContent struct{ path, content string }
 
 type writtenFile struct {
 	file
-	inode uint64
-	mtime int64 // 0 unless it is a regular file
+	inode        uint64
+	mtime, ctime int64 // 0 unless it is a regular file
 }
 
 func (f writtenFile) String() string {
-	return fmt.Sprintf("%v (inode %d, mtime %d)", f.file, f.inode, f.mtime)
+	return fmt.Sprintf("%v (inode %d, mtime %d, ctime %d)", f.file, f.inode, f.mtime, f.ctime)
 }
 
 // beginWriter takes the step "writer A B LAYOUT": B makes the files, and from then on only A's user works.
@@ -67,7 +67,7 @@ func (w *writer) beginRound() {
 	time.Sleep(11 * time.Second)
 	w.checkUntouched()
 	w.putBack, w.replaced, w.destroyed = map[string]bool{}, map[string]bool{}, map[string]bool{}
-	w.fewest = w.countFiles()
+	w.checkedOut, w.fewest = map[string]bool{}, w.countFiles()
 }
 
 // work takes the step "work WORKFLOW DIR".
@@ -94,13 +94,11 @@ func (w *writer) letDaemonsRun(length time.Duration) {
 func (w *writer) look() map[string]writtenFile {
 	all := make(map[string]writtenFile)
 	for name, f := range list(w.dir) {
-		info, err := os.Lstat(w.abs(name))
-		if err != nil {
-			panic(err) // it was just listed
-		}
-		found := writtenFile{file: f, inode: info.Sys().(*syscall.Stat_t).Ino}
+		var st syscall.Stat_t
+		w.node.c.must(syscall.Lstat(w.abs(name), &st))
+		found := writtenFile{file: f, inode: st.Ino}
 		if f.mode.IsRegular() {
-			found.mtime = info.ModTime().UnixNano()
+			found.mtime, found.ctime = st.Mtim.Nano(), st.Ctim.Nano()
 		}
 		all[name] = found
 	}
@@ -112,10 +110,15 @@ func (w *writer) noteWork() {
 	before := w.left
 	w.left = w.look()
 	for name, old := range before {
-		if now, ok := w.left[name]; ok && now.content == old.content {
+		now, ok := w.left[name]
+		byGit := w.workflow.on == repoDir
+		if w.checkedOut[name] && now != old && !byGit {
+			w.destroyed[name] = true
+		}
+		if ok && now.content == old.content {
 			continue
 		}
-		w.replaced[name] = true
+		w.replaced[name], w.checkedOut[name] = true, byGit && !old.mode.IsDir()
 		if !old.mode.IsDir() && !w.workflow.rearranges {
 			w.destroyed[name] = true
 		}
