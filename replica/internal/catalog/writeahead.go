@@ -30,9 +30,14 @@ type writeAheadLog struct {
 func (cat *Catalog) WriteAheadSeen(seen merkle.Hash) {
 	if seen == cat.commit.log.seen {
 		_ = cat.WriteAhead()
-	} else if cat.WriteAhead(intent.Seen(cat.o.Host.Meta(false))) == nil {
+	} else if cat.WriteAheadMeta() == nil {
 		cat.commit.log.seen = seen
 	}
+}
+
+// WriteAheadMeta is WriteAhead, and also logs the replica's metadata, which says what it has seen.
+func (cat *Catalog) WriteAheadMeta() error {
+	return cat.WriteAhead(intent.Seen(cat.o.Host.Meta(false)))
 }
 
 // Replay reads the log of an earlier run. It calls load with the last logged state of each path. It returns the

@@ -68,6 +68,7 @@ type Guard struct {
 	origins merkle.Vector                   // of the files in the tree that name objects
 	shared  map[merkle.NodeID]merkle.Vector // see shared.go
 	earlier map[merkle.NodeID]merkle.Vector // origins, when the last session with a peer began
+	logged  merkle.Stamp                    // this node's part of origins, at the last logOwnChanges
 }
 
 // A question is about the changes in a git directory that a sender has missed. Its answer is valid for one turn, in
@@ -112,6 +113,7 @@ func (g *Guard) Note(path string) {
 // Tend does the work that Note has found. The loop calls it in each turn.
 func (g *Guard) Tend() {
 	clear(g.answers)
+	g.logOwnChanges()
 	for path := range g.indexes {
 		e := g.tree.Get(path)
 		if e.Live() && g.o.Catalog.CurrentDisk(path).Kind == 0 { // it may be downloaded later

@@ -52,6 +52,15 @@ func (g *Guard) Joined(peer merkle.NodeID, seen, before merkle.Vector, highest m
 	}
 }
 
+// logOwnChanges makes sure that this node still reports its own changes of refs as seen after a kill. Otherwise its
+// peers would assume that it has lost them, and would send back the objects that it deletes next.
+func (g *Guard) logOwnChanges() {
+	if own := g.origins.Of(g.o.Folder.Marker.Node); own > g.logged {
+		g.logged = own
+		_ = g.o.Catalog.WriteAheadMeta() // on failure, more objects may be kept than needed
+	}
+}
+
 // NoteEqual notes that a peer has the same tree as this node.
 func (g *Guard) NoteEqual(peer merkle.NodeID) {
 	if len(g.origins) == 0 || g.sharedWith(peer).Covers(g.origins) {
