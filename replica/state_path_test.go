@@ -20,6 +20,9 @@ func TestLoadUndoesSave(t *testing.T) {
 		for bits := 1; bits < 1<<8; bits++ { // an empty record is not kept
 			has := func(bit int) bool { return bits>>bit&1 == 1 }
 			want := index.Record{Suspect: has(0), Ignored: has(1), Behind: has(2), Held: has(3)}
+			if want.Held {
+				want.Hold = index.Hold{Reason: index.HeldGoneBack, Reverting: want.Suspect, Since: 7}
+			}
 			if has(4) {
 				want.Entry = e
 			}
