@@ -30,6 +30,7 @@ func playPatch(t *testing.T, env ...string) string {
 	kept := time.Now().Add(-time.Hour)
 	spare := filepath.Join(b.dir, folder.KeptPath("image", kept))
 	p.must(errors.Join(os.WriteFile(a.dir+"/image", second, 0o644), os.MkdirAll(filepath.Dir(spare), 0o700), os.WriteFile(spare, first, 0o644)))
+	p.must(os.Chtimes(spare, kept, kept.Add(-time.Hour))) // a version is not restored for a time before it was written
 	a.start()
 	b.start(env...)
 	p.mustAgree()
