@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A release sets up ten folders on two machines, each folder with its unit, and leaves an offer open. The machines are
+# A release sets up ten folders on two machines, with units of their own, and leaves an offer open. The machines are
 # upgraded one at a time, and their units move into the host. No folder may have to be paired again. .ci/upgrade runs it.
 # It needs root, and systemd:
 #   OLD=/tmp/released RESONATE=$(which resonate) testdata/upgrade-host.sh
@@ -63,8 +63,9 @@ for upgraded in laptop desktop; do
 	install "$RESONATE" "$hosts/$upgraded/bin/new"
 	mv "$hosts/$upgraded"/bin/{new,resonate}
 	if [ "$upgraded" = laptop ]; then # the desktop moves its units while these still run the release
-		as "$upgraded" systemctl --user restart 'resonate@*'
-		[ "$(field "$upgraded" pid | sort -u | wc -l)" = 10 ] # an upgrade moves nothing
+		processes=$(field "$upgraded" pid | sort -u | wc -l) # fewer than ten if the release has a host
+		as "$upgraded" systemctl --user restart 'resonate*.service'
+		[ "$(field "$upgraded" pid | sort -u | wc -l)" = "$processes" ] # an upgrade moves nothing
 		exchange "units-$upgraded"
 	fi
 	as "$upgraded" resonate start -all
