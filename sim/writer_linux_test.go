@@ -1,15 +1,19 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"resonate/control"
+	"resonate/folder"
 	"resonate/reconcile"
 )
 
@@ -20,10 +24,11 @@ type writer struct {
 	*shell
 	node       *node
 	left       map[string]writtenFile // the folder as the user has left it
-	superseded map[pathContent]bool   // what a path had before it got another content
-	last       map[string]string      // the latest content of each path, also of a deleted one
-	workflow   workflow               // the current one
-	begun      time.Time              // when it began
+	leftAt     time.Time
+	superseded map[pathContent]bool // what a path had before it got another content
+	last       map[string]string    // the latest content of each path, also of a deleted one
+	workflow   workflow             // the current one
+	begun      time.Time            // when it began
 
 	// These are about the work since the last "agree".
 	putBack    map[string]bool // files with a superseded content and an old date
@@ -38,7 +43,7 @@ type pathContent struct{ path, content string }
 type writtenFile struct {
 	file
 	inode        uint64
-	mtime, ctime int64 // 0 unless it is a regular file
+	mtime, ctime int64 // 0 for a directory
 }
 
 func (f writtenFile) String() string {
@@ -76,7 +81,7 @@ func (w *writer) work(s step) {
 		panic(misspelling("no writer, or no such workflow"))
 	}
 	w.checkUntouched()
-	w.workflow, w.begun, w.err = workflows[s.arg(0)], time.Now(), nil
+	w.workflow, w.begun, w.err, w.breaks = workflows[s.arg(0)], time.Now(), nil, 0
 	w.workflow.do(w.shell, s.arg(1))
 	if w.err != nil {
 		w.node.c.note("a command has failed: %v", w.err) // earlier work has removed what it needs
@@ -91,24 +96,35 @@ func (w *writer) letDaemonsRun(length time.Duration) {
 	w.checkUntouched()
 }
 
+// look lists the folder. It runs at each pause, so it reads only the files that may have changed since the last one.
 func (w *writer) look() map[string]writtenFile {
-	all := make(map[string]writtenFile)
-	for name, f := range list(w.dir) {
+	all := make(map[string]writtenFile, len(w.left))
+	w.node.c.must(filepath.WalkDir(w.dir, func(full string, entry fs.DirEntry, err error) error {
 		var st syscall.Stat_t
-		w.node.c.must(syscall.Lstat(w.abs(name), &st))
-		found := writtenFile{file: f, inode: st.Ino}
-		if f.mode.IsRegular() {
-			found.mtime, found.ctime = st.Mtim.Nano(), st.Ctim.Nano()
+		if err := cmp.Or(err, syscall.Lstat(full, &st)); err != nil {
+			return err
 		}
-		all[name] = found
-	}
+		name := strings.TrimPrefix(full[len(w.dir):], "/")
+		known := w.left[name]
+		switch {
+		case name == folder.StateDir:
+			return fs.SkipDir
+		case entry.IsDir():
+			all[name] = writtenFile{file: file{mode: fs.ModeDir | fs.FileMode(st.Mode).Perm()}, inode: st.Ino}
+		case known.inode == st.Ino && known.ctime == st.Ctim.Nano() && known.ctime < w.leftAt.Add(-w.node.tick).UnixNano():
+			all[name] = known
+		default:
+			all[name] = writtenFile{list(full)[""], st.Ino, st.Mtim.Nano(), st.Ctim.Nano()}
+		}
+		return nil
+	}))
 	return all
 }
 
 // noteWork records what the user has done since the last pause.
 func (w *writer) noteWork() {
 	before := w.left
-	w.left = w.look()
+	w.left, w.leftAt = w.look(), time.Now()
 	for name, old := range before {
 		now, ok := w.left[name]
 		byGit := w.workflow.on == repoDir

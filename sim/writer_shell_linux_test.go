@@ -18,6 +18,7 @@ type shell struct {
 	dir     string
 	pause   func(time.Duration)
 	err     error // of the first command that has failed. Later ones still run
+	breaks  int   // pauses within the commands of this workflow. Each makes the next one rarer
 	serial  int
 	commits map[string]gitTree // of all repositories, by ID
 }
@@ -31,7 +32,8 @@ func (sh *shell) abs(name string) string { return filepath.Join(sh.dir, name) }
 // done records the result of a file operation. Now and then it pauses, so that daemons see half of a command.
 func (sh *shell) done(err error) {
 	sh.err = cmp.Or(sh.err, err)
-	if oneIn(80) {
+	if oneIn(40 << sh.breaks) {
+		sh.breaks++
 		sh.pause(upTo(5 * time.Millisecond))
 	}
 }
