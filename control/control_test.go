@@ -200,7 +200,7 @@ func fullStatus() Status {
 		Peers: []Peer{{ID: "p", Name: "nas", Address: "h:1", State: "away", Since: at, NextTry: &at, RTTMillis: 0.5,
 			InSync: true, ToSend: Work{1, 2}, ToReceive: Work{3, 4}, Error: "refused"}},
 		MessagesSent: 1, MessagesReceived: 2, BytesSent: 3, BytesReceived: 4, KeepalivesSent: 5, KeepalivesReceived: 6,
-		Held: []Held{{"a\xff", "deleted", "burst", "approve", at}}, HeldMore: 7,
+		Held: []Held{{Path: "a\xff", Kind: "deleted", Cause: "burst", Remedy: "approve", Since: at}}, HeldMore: 7,
 		Problems: []Problem{{"b\xfe", "no permission", "chmod", at}}, ProblemsMore: 8, Conflicts: 12,
 		Untaken: []Untaken{{"c\xfd", "nas"}}, UntakenMore: 11, Mode: "send", Paused: &Paused{at, &at},
 		Watch:    Watch{Mode: "mixed", Directories: 9, Uncovered: []string{"x"}, Cause: "limit", Remedy: "sysctl", Overflows: 10},
@@ -213,7 +213,7 @@ func TestRoundTrip(t *testing.T) {
 	f := &fake{
 		status: fullStatus(),
 		kept:   []Kept{{"n\xc3.txt", at, 7, at, "deleted", ".resonate/history/n\xc3.txt"}},
-		held:   []Held{{"a", "rewritten", "c", "r", at}},
+		held:   []Held{{Path: "a", Kind: "rewritten", Cause: "c", Remedy: "r", Since: at}},
 
 		patterns: []Pattern{{"*.log"}, {"\xff/"}},
 		paused:   Paused{at, &at},
