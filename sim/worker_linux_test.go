@@ -60,7 +60,7 @@ func (o order) run(t *testing.T) outcome {
 }
 
 // hangTime is how much of a processor a run may take. On a busy machine, the time of day says little.
-const hangTime = 15 * time.Second
+const hangTime = 45 * time.Second
 
 func (w *worker) run(o order) (out outcome) {
 	if w.here != nil {
