@@ -48,7 +48,7 @@ func (r *Replica) moveJournals(database, copyPath string, chosen func(journal st
 		if err != nil || !chosen(journal, info) {
 			continue
 		}
-		if !r.isDatabaseFile(copyPath) && !r.isDatabaseFile(database) || r.probe().Check(journal) != nil {
+		if !r.IsDatabase(copyPath) && !r.IsDatabase(database) || r.probe().Check(journal) != nil {
 			return
 		}
 		if err := r.root.Move("journal.aside", journal, copyPath+strings.TrimPrefix(journal, database)); err != nil {
@@ -65,11 +65,9 @@ func (r *Replica) isOwnJournal(journal string, info beneath.Info) bool {
 	return info.Kind == beneath.File && !received && r.o.Mode == Both
 }
 
-func (r *Replica) isDatabaseFile(path string) bool { return unit.IsDatabase(r.root.OpenFile)(path) }
-
 // databaseOf returns the database on this disk whose journal or shared memory is at path, or "".
 func (r *Replica) databaseOf(path string) string {
-	u, _ := unit.Of(path, func(database string) bool { return database != path && r.isDatabaseFile(database) })
+	u, _ := unit.Of(path, func(database string) bool { return database != path && r.IsDatabase(database) })
 	if u.Kind != unit.SQLite {
 		return ""
 	}
@@ -78,7 +76,7 @@ func (r *Replica) databaseOf(path string) string {
 
 // inOpenDatabase reports whether path belongs to a database that a program has open in the plain folder.
 func (r *Replica) inOpenDatabase(path string) bool {
-	u, _ := unit.Of(path, r.isDatabaseFile)
+	u, _ := unit.Of(path, r.IsDatabase)
 	return u.Kind == unit.SQLite && r.probe().CheckEdit(path) != nil
 }
 
@@ -114,13 +112,12 @@ func (r *Replica) senderWithOther(in *incoming, database string) *peer {
 		return nil
 	}
 	var lacks bool
-	switch mine := r.tree.Get(in.path); {
+	switch {
 	case p.SendOnly && !r.sessions.IsStore(p.ID): // it never gets the change
 	case r.copies.HasOpen(p, database), r.asRecorded(database, in.theirs) != nil:
 		lacks = true
 	case !db.Live() || db.Version.Origin().Node != r.self:
-	case p.SendOnly: // a store acknowledges nothing, but the journal shows that its author has missed a checkpoint
-		lacks = mine != nil && !mine.Live() && reconcile.Concurrent(mine, in.theirs)
+	case p.SendOnly: // a store leaves such a journal out
 	default:
 		has, _ := r.delivery.Among([]*peer{p}, database)
 		lacks = !has
@@ -143,7 +140,7 @@ func (r *Replica) hasUnseenJournal(in *incoming) bool {
 		p, mine := r.at(journal), r.tree.Get(journal)
 		info, err := r.root.Lstat(journal)
 		switch {
-		case err != nil || info.Size == 0 || p.is(onHold) || !r.isOwnJournal(journal, info) || !r.isDatabaseFile(in.path):
+		case err != nil || info.Size == 0 || p.is(onHold) || !r.isOwnJournal(journal, info) || !r.IsDatabase(in.path):
 			return false
 		case mine == nil || !folder.SameDisk(r.catalog.CurrentDisk(journal), info):
 			return true
@@ -159,7 +156,7 @@ func (r *Replica) hasUnseenJournal(in *incoming) bool {
 // for, although that has no conflict itself.
 func (r *Replica) withDatabaseCopy(in *incoming, plan reconcile.Plan) (reconcile.Plan, error) {
 	if plan.Copy != nil && plan.Copy.Size > 0 && r.o.Mode == Both {
-		if u, role := unit.Of(in.path, r.isDatabaseFile); role == unit.Journal {
+		if u, role := unit.Of(in.path, r.IsDatabase); role == unit.Journal {
 			copyPath := reconcile.ConflictPath(u.Root, plan.Copy)
 			plan.CopyPath = copyPath + strings.TrimPrefix(in.path, u.Root)
 			return plan, r.copyDatabase(u.Root, copyPath)
@@ -201,7 +198,7 @@ func (r *Replica) dismissJournals(p *placer.Prepared) error {
 	if !replaces || r.paths.count(onHold) == 0 && r.backups.Mismatch.Kind == 0 {
 		return nil
 	}
-	if !r.isDatabaseFile(p.Path) && !r.isDatabaseFile(p.Content.Temp()) {
+	if !r.IsDatabase(p.Path) && !r.IsDatabase(p.Content.Temp()) {
 		return nil
 	}
 	for _, path := range unit.Companions(p.Path) {

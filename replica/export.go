@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"resonate/internal/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/session"
@@ -45,6 +46,9 @@ func (r *Replica) Contents() syncproto.Source {
 
 // Ignores reports whether a rule or a pattern keeps a file from being synced here. The selection does not count.
 func (r *Replica) Ignores(path string) bool { return r.rules.IgnoredOtherwise(path, false) }
+
+// IsDatabase reports whether the file at path is an SQLite database.
+func (r *Replica) IsDatabase(path string) bool { return unit.IsDatabase(r.root.OpenFile)(path) }
 
 // AwaitChange returns when the tree may have changed since a time, and has then been unchanged for quiet.
 func (r *Replica) AwaitChange(ctx context.Context, since time.Time, quiet time.Duration) error {

@@ -187,9 +187,12 @@ func (p *play) leaveOut(v *view) {
 		return e.Live() && !s.all(e, s.index.has) && !s.supersedes(path, e) && !s.o.Replica.Ignores(path) && !contents()[e.Content]
 	}
 	units := make(map[unit.Unit]bool) // of the withheld files
+	misfits := make(map[string]bool)
 	for path, e := range p.tree.All("") {
 		p.feeds = p.feeds && (e.Live() || !s.mirror.Get(path).Live())
 		switch {
+		case p.isMisfit(path, e):
+			p.withheld, misfits[path] = path, true
 		case !isMissing(path, e):
 		case v.withheld[path]:
 			p.withheld, units[unit.Named(path)] = path, true
@@ -204,9 +207,26 @@ func (p *play) leaveOut(v *view) {
 		p.standIn(v.standIns)
 		p.leaveOutUnits(p.hide(isMissing))
 	}
+	if len(misfits) > 0 {
+		p.hide(func(path string, _ *merkle.Entry) bool { return misfits[path] })
+	}
 	if p.tree.Root().Tombstones > 0 {
 		p.hide(p.isExpired)
 	}
+}
+
+// isMisfit reports whether e is a journal whose writer lacked a change of the database that the replica has. SQLite
+// would apply it to the wrong content. That writer resolves the conflict, and its next head has the result.
+func (p *play) isMisfit(path string, e *merkle.Entry) bool {
+	u, role := unit.Of(path, unit.ByName)
+	if role != unit.Journal || !e.Live() || p.s.supersedes(path, e) || p.s.o.Replica.Ignores(path) {
+		return false
+	}
+	mine, theirs := p.s.mirror.Get(u.Root), p.tree.Get(u.Root)
+	if !mine.Live() || !theirs.Live() || merkle.SameContent(mine, theirs) {
+		return false
+	}
+	return !theirs.Version.Vector.Covers(mine.Version.Vector) && p.s.o.Replica.IsDatabase(u.Root)
 }
 
 // leaveOutUnits hides the repositories and databases of the missing files. The replica cannot wait for data that it is
