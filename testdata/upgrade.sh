@@ -62,7 +62,7 @@ pass "$OLD" "$RESONATE" third
 
 mkdir "$hosts/laptop/backup"
 in_background laptop laptop.log released -dir backup -mode receive
-until_true 60 "the release records its flags" grep -r receive "$hosts/laptop/.local/state" --include flags.toml
+until_true 60 "the release records its flags" grep -r receive "$hosts/laptop/.local/state" --include flags.toml --include settings.toml
 down laptop TERM
 on laptop resonate serve -list -dir backup | grep '"mode":"receive"'
 on laptop resonate start backup | grep 'mode = "receive"'
