@@ -234,7 +234,8 @@ func (w *writer) mayHold(h control.Held) bool {
 	switch h.Kind {
 	case "old-copy":
 		for name := range w.putBack {
-			if w.goesWith(h.Path, name) {
+			removedWithIt := strings.HasPrefix(name, h.Path+"/") && !w.exists(h.Path)
+			if removedWithIt || w.goesWith(h.Path, name) {
 				return true
 			}
 		}
