@@ -18,7 +18,7 @@ func FileOf(d index.Disk) File { return File{d.Inode, d.Size, d.MTime} }
 // be a deleted one under another inode: after cp and rm, after a save by rename, or after each mount of a FAT disk.
 type Moves struct {
 	files    map[File]bool
-	copies   map[File]int        // the new files, without their inodes
+	copies   map[File]int        // the new files that are not read, without their inodes
 	contents map[merkle.Hash]int // of those that are read
 }
 
@@ -30,10 +30,10 @@ func NewMoves() Moves {
 // Add adds a file that is on the disk. content is zero if it is not read yet.
 func (m Moves) Add(d index.Disk, content merkle.Hash, isNew bool) {
 	m.files[FileOf(d)] = true
-	if isNew {
+	switch {
+	case isNew && content.IsZero():
 		m.copies[File{Size: d.Size, MTime: d.MTime}]++
-	}
-	if isNew && !content.IsZero() {
+	case isNew:
 		m.contents[content]++
 	}
 }
@@ -41,7 +41,13 @@ func (m Moves) Add(d index.Disk, content merkle.Hash, isNew bool) {
 // Claim reports whether a deleted file is among those that were added. Each new file stands for one deleted file.
 func (m Moves) Claim(d index.Disk, content merkle.Hash) bool {
 	copied := File{Size: d.Size, MTime: d.MTime}
-	m.copies[copied]--
-	m.contents[content]--
-	return m.files[FileOf(d)] || m.copies[copied] >= 0 || m.contents[content] >= 0
+	switch {
+	case m.contents[content] > 0:
+		m.contents[content]--
+	case m.copies[copied] > 0:
+		m.copies[copied]--
+	default:
+		return m.files[FileOf(d)]
+	}
+	return true
 }
