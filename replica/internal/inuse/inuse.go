@@ -5,6 +5,7 @@ package inuse
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"resonate/beneath"
 	"resonate/internal/unit"
@@ -80,10 +81,11 @@ func (p Probe) CheckForUser(path string) error {
 	return nil
 }
 
-// CheckEdit is Check for an edit in place or a rename. A program in the mount keeps its file through these.
+// CheckEdit is Check for an edit in place or a rename. A program in the mount keeps its file through these. It reads a
+// header only if a file with the name of a companion is open.
 func (p Probe) CheckEdit(path string) error {
-	for _, file := range p.Files(path) {
-		if p.hasWriter(file) {
+	for _, file := range filesOf(path, unit.ByName) {
+		if p.hasWriter(file) && (file == path || slices.Contains(p.Files(path), file)) {
 			return Reason{File: file}
 		}
 	}
@@ -91,8 +93,10 @@ func (p Probe) CheckEdit(path string) error {
 }
 
 // Files returns the paths of the database that path belongs to, or else only path.
-func (p Probe) Files(path string) []string {
-	if u, _ := unit.Of(path, unit.IsDatabase(p.Root.OpenFile)); u.Kind == unit.SQLite {
+func (p Probe) Files(path string) []string { return filesOf(path, unit.IsDatabase(p.Root.OpenFile)) }
+
+func filesOf(path string, isDatabase func(string) bool) []string {
+	if u, _ := unit.Of(path, isDatabase); u.Kind == unit.SQLite {
 		return unit.DatabaseFiles(u.Root)
 	}
 	return []string{path}
