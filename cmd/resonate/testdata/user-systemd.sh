@@ -12,10 +12,10 @@ chmod 700 "/run/user/$uid" "$dir/home"
 groups=
 for root in /sys/fs/cgroup/systemd /sys/fs/cgroup/unified /sys/fs/cgroup; do
 	[ -f "$root/cgroup.procs" ] || continue
-	mkdir -p "$root/resonate-test-$uid"
-	chown -R "$uid:$uid" "$root/resonate-test-$uid"
-	echo $$ >"$root/resonate-test-$uid/cgroup.procs"
-	groups="$groups $root/resonate-test-$uid"
+	mkdir -p "$root/resonate-test-$$"
+	chown -R "$uid:$uid" "$root/resonate-test-$$"
+	echo $$ >"$root/resonate-test-$$/cgroup.procs"
+	groups="$groups $root/resonate-test-$$"
 done
 [ -n "$groups" ] || { echo 'no control groups are mounted' >&2; exit 1; }
 cd "$dir/home"
