@@ -35,7 +35,8 @@ export function Overlays() {
   showDialog = setDialog
   showNotice = setNotice
   useEffect(() => {
-    const timer = notice && !notice.failed && setTimeout(setNotice, 8000)
+    const expire = () => setNotice(shown => shown === notice ? undefined : shown) // a newer one may come before the cleanup
+    const timer = notice && !notice.failed && setTimeout(expire, 8000)
     return () => clearTimeout(timer)
   }, [notice])
   return html`${dialog && html`<${Modal} key=${dialog.done} dialog=${dialog} />`}
