@@ -50,6 +50,9 @@ func (c *cluster) agree() {
 
 // awaitCalm gives the traps their last chance, and waits for the end of all that the script has begun.
 func (c *cluster) awaitCalm() {
+	for _, w := range c.cables {
+		w.parted = false
+	}
 	if slices.ContainsFunc(c.nodes, func(n *node) bool { return len(n.traps) > 0 }) {
 		time.Sleep(restTime)
 	}

@@ -23,6 +23,8 @@ type cable struct {
 	stalledUntil time.Time
 	sent         int                // bytes, both ways
 	end          context.CancelFunc // of the last session; nil: there was none
+	parted       bool               // no session begins
+	begun        func()             // is called when a session begins; may be nil
 }
 
 // cut ends the session, and allows no other for a time. What is on its way is lost.
@@ -54,9 +56,15 @@ const redialTime = 200 * time.Millisecond
 
 func (w *cable) run(ctx context.Context) {
 	for sleep(ctx.Done(), upTo(redialTime)+min(w.downTime(), 10*time.Second)) {
+		if w.parted {
+			continue
+		}
 		if a, b := w.a.daemon, w.b.daemon; w.downTime() == 0 && a.serving && b.serving && w.a.hasFolderID && w.b.hasFolderID {
 			var session context.Context
 			session, w.end = context.WithCancel(ctx)
+			if w.begun != nil {
+				w.begun()
+			}
 			w.serve(session, a, b)
 			w.end()
 		}

@@ -146,6 +146,11 @@ func (c *cluster) do(s step) {
 		} else {
 			c.agree()
 		}
+		if s.has("tidy") {
+			c.checkTidy(list(c.nodes[0].dir))
+		}
+	case "part":
+		c.part()
 	case "writer":
 		c.beginWriter(s)
 	case "work":
@@ -187,6 +192,8 @@ func (n *node) do(s step) {
 	switch s.verb {
 	case "sleep":
 		time.Sleep(duration(s.arg(0)))
+	case "meet":
+		n.meet(n.c.node(s.arg(0)), duration(s.arg(1)))
 	case "backup":
 		if s.has("stopped") {
 			n.stopForBackup()
