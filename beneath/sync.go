@@ -57,11 +57,20 @@ func (r *Root) SyncAndIdentify(paths iter.Seq[string]) (inodes map[string]uint64
 		return nil, r.SyncFS()
 	}
 	g := syncGroup{root: r}
+	r.unsynced.opening.Lock()
 	inodes, err = g.syncFilesThenDirs(names, dirs)
+	r.unsynced.opening.Unlock()
 	if err = cmp.Or(err, g.finish()); err == nil && g.unreachable && HasSyncFS {
 		return nil, r.SyncFS()
 	}
 	return inodes, err
+}
+
+// PauseSyncs waits until SyncPaths has no file open, and keeps it from opening any until resume is called. SyncPaths
+// opens each file that this Root has just moved, which prevents or breaks a lease as any program would.
+func (r *Root) PauseSyncs() (resume func()) {
+	r.unsynced.opening.Lock()
+	return r.unsynced.opening.Unlock
 }
 
 // withParents returns the directories above some paths, and the remaining paths. It stops once they count as bulk.
@@ -247,6 +256,7 @@ func syncWith(sync func(fd int) error, fd int) error {
 // unsynced holds the paths that a Root has changed since its last SyncPaths.
 type unsynced struct {
 	syncing sync.Mutex // held by SyncPaths, so that none returns while another is still syncing the paths that it took
+	opening sync.Mutex // held while it has those paths open
 
 	mu    sync.Mutex
 	paths map[string]bool

@@ -148,6 +148,7 @@ func (fo *Folder) patchSpare(ctx context.Context, p *Patch, n patchNote, fetched
 
 // takeSpare moves a spare out of the history, where nobody can open it any more, and returns it under a lease.
 func (fo *Folder) takeSpare(s *spare, n patchNote) (beneath.Leased, error) {
+	defer fo.Root.PauseSyncs()()
 	f, err := fo.Root.Lease("patch.lease", s.file)
 	if err != nil {
 		return f, err

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/control"
 	"resonate/index"
 	"resonate/internal/level"
 	"resonate/merkle"
@@ -310,5 +311,20 @@ func TestKillAfterAWriteInTheInstantOfTheSwap(t *testing.T) {
 	h.wantVersions()
 	if got, err := os.ReadFile(h.full(users)); string(got) != "mine" {
 		t.Errorf("what came out has %.20q (%v), want what the user wrote", got, err)
+	}
+}
+
+// TestPatchBesideACommit has the spare synced all the time. The commit of the index does that once, after each patch.
+func TestPatchBesideACommit(t *testing.T) {
+	h := newPatchedImage(t)
+	for i := range 3 {
+		kept, next := h.list(), flipped(h.now, (2+i)<<20)
+		spare := kept[slices.IndexFunc(kept, func(k control.Kept) bool { return !isDifference(k.File) })].File
+		patched := make(chan error, 1)
+		go func() { patched <- h.patch(next, h.swapIn(next)) }()
+		for len(patched) == 0 && h.exists(spare) {
+			h.must(h.Root.SyncPaths(slices.Values([]string{spare})))
+		}
+		h.must(<-patched)
 	}
 }

@@ -178,6 +178,7 @@ func (fo *Folder) keepCopy(p string) error {
 // reclaimPatched takes a patched spare back from the temporary files. It may have been in the folder for an instant. If
 // somebody has opened it there, it goes to the history as it is.
 func (fo *Folder) reclaimPatched(n patchNote) error {
+	defer fo.Root.PauseSyncs()()
 	f, err := fo.Root.Lease("patch.undo", n.patched())
 	if err != nil {
 		fo.o.Log.Debug("cannot undo a patch", "path", n.path, "cause", err)

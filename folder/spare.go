@@ -116,6 +116,7 @@ func (fo *Folder) spareUnchanged(s *spare) bool {
 func (fo *Folder) tryLease(s *spare) error {
 	fo.thinning.RLock()
 	defer fo.thinning.RUnlock()
+	defer fo.Root.PauseSyncs()()
 	f, err := fo.Root.Lease("patch.try", s.file)
 	if err != nil {
 		return err

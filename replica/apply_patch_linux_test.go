@@ -100,6 +100,8 @@ func (p *patchPair) arrives() {
 	p.versions = append(p.versions, want)
 }
 
+// wantPatches counts the patches. A test that wants any must not be parallel: a child process of another test has all
+// descriptors until its exec, and one of the spare prevents the lease.
 func (p *patchPair) wantPatches(want int) {
 	p.t.Helper()
 	if got := strings.Count(p.b.log.String(), "msg=patched"); got != want {
@@ -228,7 +230,6 @@ func TestFileWithTwoNamesIsNotPatched(t *testing.T) {
 }
 
 func TestPatchAfterARestart(t *testing.T) {
-	t.Parallel()
 	skipLongPatches(t)
 	p := newPatchPair(t)
 	p.must(p.b.end())
@@ -240,20 +241,16 @@ func TestPatchAfterARestart(t *testing.T) {
 }
 
 // writeDuringAPatch returns a pair in which the user of b has written when the patch of an edit of a reached a label.
-// If the kernel refuses the lease on the spare, b copies the file and may not reach the label, so a new pair is made.
 func writeDuringAPatch(t *testing.T, label beneath.Label) *patchPair {
-	for range 3 {
-		p := newPatchPair(t)
-		before := p.b.entry("f").Content
-		reached := p.b.once(label, func() { p.writeAt(p.b, 5<<20, "of b") })
-		p.writeAt(p.a, 3<<20, "of a")
-		until(t, "the edit arrives", func() bool { return reached() || p.b.entry("f").Content != before })
-		if reached() {
-			return p
-		}
+	p := newPatchPair(t)
+	before := p.b.entry("f").Content
+	reached := p.b.once(label, func() { p.writeAt(p.b, 5<<20, "of b") })
+	p.writeAt(p.a, 3<<20, "of a")
+	until(t, "the edit arrives", func() bool { return reached() || p.b.entry("f").Content != before })
+	if !reached() {
+		t.Fatalf("no patch has reached %s", label)
 	}
-	t.Fatalf("no patch has reached %s", label)
-	return nil
+	return p
 }
 
 // TestUserMeetsAPatch writes to the file while the patch is made, and in the instant of its swap.
