@@ -17,9 +17,11 @@ const maxListed = 1000
 // Claims asks the leader for the held and queued claims in s; the name "" selects all named claims. It returns at most
 // maxListed claims, and only one scope of each delegation. The error is ErrNoLeader if no majority is reachable.
 func (d *Desk) Claims(ctx context.Context, s locking.Scope) ([]locking.Claim, error) {
-	a, err := d.ask(ctx, append([]byte{byte(s.Kind)}, s.Path...))
+	a, err := d.ask(ctx, questionOf(s))
 	return a.claims, err
 }
+
+func questionOf(s locking.Scope) []byte { return append([]byte{byte(s.Kind)}, s.Path...) }
 
 // Claim returns the claim of a request, whichever node made it. If there is none, it returns nil and, if known, how the
 // request ended. The error is ErrNoLeader if no majority is reachable.
@@ -42,10 +44,15 @@ const askRequest byte = 0
 
 // ask sends the leader a query, which is a scope or a request ID. If there is no leader, it waits for one for a while.
 func (d *Desk) ask(ctx context.Context, question []byte) (answer, error) {
+	return d.askPatiently(ctx, func(ctx context.Context) (answer, error) { return d.askOnce(ctx, question) })
+}
+
+// askPatiently repeats a query for a while, until it reaches a leader.
+func (d *Desk) askPatiently(ctx context.Context, ask func(context.Context) (answer, error)) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for {
-		a, err := d.askOnce(ctx, question)
+		a, err := ask(ctx)
 		if !errors.Is(err, ErrNoLeader) || !d.pause(ctx, retryPause) {
 			return a, err
 		}
@@ -109,6 +116,14 @@ func listed(claims []locking.Claim, s locking.Scope) []locking.Claim {
 
 // claimsOf sends a query over l and waits for the answer.
 func (d *Desk) claimsOf(ctx context.Context, l *line, question []byte) (answer, error) {
+	return d.awaitAnswer(ctx, l, func(number uint64) {
+		l.send(frameAsk, append(binary.BigEndian.AppendUint64(nil, number), question...))
+	})
+}
+
+// awaitAnswer numbers a query, and has send repeat it until it is answered. It gives up when l, which may be nil, is no
+// longer the line towards the leader.
+func (d *Desk) awaitAnswer(ctx context.Context, l *line, send func(number uint64)) (answer, error) {
 	came := make(chan answer, 1)
 	d.mu.Lock()
 	d.asked++
@@ -120,12 +135,11 @@ func (d *Desk) claimsOf(ctx context.Context, l *line, question []byte) (answer, 
 		delete(d.queries, number)
 		d.mu.Unlock()
 	}()
-	question = append(binary.BigEndian.AppendUint64(nil, number), question...)
 	look := time.NewTicker(lookInterval)
 	defer look.Stop()
 	for n := 0; ; n++ {
 		if n%looksToAskAgain == 0 {
-			l.send(frameAsk, question)
+			send(number)
 		}
 		select {
 		case a := <-came:
@@ -212,7 +226,8 @@ func (d *Desk) handleClaims(id locking.NodeID, content []byte) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if came := d.queries[number]; came != nil && d.speaksFor(id) {
+	sought := d.keeper == nil && d.towardsLeader() == nil && d.sharesTable(id)
+	if came := d.queries[number]; came != nil && (d.speaksFor(id) || sought) {
 		trySend(came, answer{claims, locking.Reason(rest[0])})
 	}
 	return nil

@@ -87,6 +87,8 @@ const (
 	frameRetire  byte = 19 // the requester (16 bytes), the node that it is about to remove from the members (16 bytes)
 	frameRetired byte = 20 // from the leader: a node (16 bytes) whose removal need not wait any longer
 
+	frameSeek byte = 21 // number (8 bytes), count (1 byte), the nodes that have the query, the query as in frameAsk
+
 	maxFrame = locking.MaxMessage + 1 + uint32(len(locking.NodeID{}))
 	maxOut   = 256 // length of the send queue; further frames are dropped, and resent later
 )
@@ -99,6 +101,13 @@ func (d *Desk) lineTo(id locking.NodeID) *line {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.lines[id]
+}
+
+// Alone reports whether no member is connected.
+func (d *Desk) Alone() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.lines) == 0
 }
 
 func frameOf(kind byte, content []byte) []byte {
@@ -258,6 +267,7 @@ var handlers = map[byte]func(*Desk, locking.NodeID, []byte) error{
 	frameVouch:    (*Desk).handleVouch,
 	frameRetire:   (*Desk).handleRetire,
 	frameRetired:  (*Desk).handleRetired,
+	frameSeek:     (*Desk).handleSeek,
 }
 
 // handleMessage handles a holder's message if this node is the leader, and otherwise a message from the leader.

@@ -133,16 +133,21 @@ func (d *Desk) carriesQuestion(id locking.NodeID, number uint64, question []byte
 	if d.keeper != nil || l == nil || d.closed {
 		return false
 	}
+	d.relayAnswer(id, number, func(ctx context.Context) (answer, error) { return d.claimsOf(ctx, l, question) })
+	return true
+}
+
+// relayAnswer runs ask in the background, and sends its answer to a member. The caller holds the mutex.
+func (d *Desk) relayAnswer(id locking.NodeID, number uint64, ask func(context.Context) (answer, error)) {
 	if !trySend(d.asking, struct{}{}) {
-		return true // the member will retry
+		return // the member will retry
 	}
 	d.wg.Go(func() {
 		defer func() { <-d.asking }()
 		ctx, cancel := context.WithTimeout(d.ctx, patience)
 		defer cancel()
-		if a, err := d.claimsOf(ctx, l, question); err == nil {
+		if a, err := ask(ctx); err == nil {
 			d.answerTo(id, number, a)
 		}
 	})
-	return true
 }
