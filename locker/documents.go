@@ -45,7 +45,8 @@ type document struct {
 	saved  bool              // it has a file: see store.go
 
 	moved     time.Time          // when it was last renamed
-	queued    bool               // its request for a new name has its place in the table, so the rename need not wait
+	queued    bool               // the rename need not wait: its request has its place in the table, or cannot get one
+	stranded  time.Time          // since when it has waited for the voters while peers were connected; zero: it has not
 	following bool               // a goroutine runs follow
 	interrupt context.CancelFunc // makes that goroutine look again
 }

@@ -139,6 +139,7 @@ func (ds *documents) lockNewName(ctx context.Context, d, state *document, name s
 		if time.Now().After(state.until) {
 			ds.l.lost(state.id, &desk.Ended{Cause: locking.Expired})
 		}
+		ds.noteStranded(d)
 		_ = sleep.For(ctx, min(max(followRetry, time.Since(state.moved)/10), saveTime))
 		return
 	}
@@ -195,6 +196,25 @@ func (ds *documents) noteQueued(d, state *document) {
 	}
 }
 
+// noteStranded is called while locks are unavailable. It lets the rename of d be published once this node has had peers
+// for followWait. The voters may be lost for good, and files have to sync without them.
+func (ds *documents) noteStranded(d *document) {
+	alone := ds.l.desk.Alone()
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	switch {
+	case alone:
+		d.stranded = time.Time{}
+	case d.stranded.IsZero():
+		d.stranded = time.Now()
+	case time.Since(d.stranded) >= followWait && ds.lists(d) && d.waits():
+		ds.l.log.Warn("locks are unavailable: a rename is sent before its lock has followed", "name", d.name(),
+			"remedy", "see resonate cluster; the lock follows when the voters are reachable")
+		d.queued = true
+		ds.changed(d)
+	}
+}
+
 // stay makes d keep a name that it has locked.
 func (ds *documents) stay(d, state *document) {
 	ds.mu.Lock()
@@ -210,7 +230,7 @@ func (ds *documents) granted(d, state *document, c claim, ended *desk.Ended, ttl
 	ds.mu.Lock()
 	listed, until := ds.lists(d), d.until
 	if listed {
-		d.claims, d.queued = append(slices.Clip(d.claims), c), false
+		d.claims, d.queued, d.stranded = append(slices.Clip(d.claims), c), false, time.Time{}
 		ds.changed(d)
 	}
 	ds.mu.Unlock()
