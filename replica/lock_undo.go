@@ -57,12 +57,21 @@ func (h permitsHost) UndoRenames(paths map[string]bool, b *locking.Claim) (undon
 	return undone
 }
 
-// isSurelyRenamed is isRenamed without the case that a coarse clock leaves open: a new file that has reused the inode
-// within the tick has the same times, and must keep its name.
+// isSurelyRenamed is isRenamed for a caller that undoes the rename. On a coarse clock, a new file that has reused the
+// inode within the tick has the same times, and must keep its name. So the content decides there.
 func (r *Replica) isSurelyRenamed(from, to string) bool {
 	was := r.catalog.CurrentDisk(from)
 	ambiguous := was.Kind != merkle.Dir && r.tick.IsCoarse() && r.tick.Within(was.Checked, was.MTime)
-	return !ambiguous && r.isRenamed(from, to, was)
+	return r.isRenamed(from, to, was) && (!ambiguous || r.hasContentOf(to, r.tree.Get(from)))
+}
+
+// hasContentOf reads the file at path, and reports whether it has the content of e, which may be nil.
+func (r *Replica) hasContentOf(path string, e *merkle.Entry) bool {
+	if !e.Live() || e.Kind != merkle.File {
+		return false
+	}
+	content, _, err := r.folder.ContentOf(path, nil)
+	return err == nil && content == e.Content
 }
 
 // newNames finds inodes that have left their paths, and returns their new names by the old ones. A file that has
