@@ -25,6 +25,9 @@ type Author struct {
 	Token merkle.Token
 
 	Uncertain Uncertainty
+	// Behind is for a move. It has the nodes of which the author may lack changes, with the stamp up to which it has all.
+	// It is nil if there are none.
+	Behind *merkle.Vector
 }
 
 // An Uncertainty says that an author may have made versions that it has lost, in a crash or with a restored backup. Its
@@ -69,13 +72,14 @@ func Reassert(e *merkle.Entry, by Author) *merkle.Entry {
 // result has seen both. The content counts as new at this path, because a version there that has seen the content's
 // stamp need not have seen the content. Every node that knows the same e and stood derives the same bytes.
 func Moved(e, stood *merkle.Entry, by Author) *merkle.Entry {
-	seen := e.Version.Vector
+	var target merkle.Vector
 	if stood != nil {
-		seen = seen.Join(stood.Version.Vector)
+		target = stood.Version.Vector
 	}
-	return e.WithVersion(merkle.Version{
-		Vector: seen.With(by.Node, by.Stamp), Author: by.Node, Stamp: by.Stamp, Token: by.Token,
+	moved := e.WithVersion(merkle.Version{
+		Vector: e.Version.Vector.Join(target).With(by.Node, by.Stamp), Author: by.Node, Stamp: by.Stamp, Token: by.Token,
 	})
+	return WithDoubt(moved, merkle.Doubt{Gaps: gapsOfMove(e.Version.Vector, target, by)})
 }
 
 // MovedOver is Moved for a rename that peers receive as a new version of the destination. The source's stamps belong to

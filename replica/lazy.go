@@ -417,7 +417,7 @@ func (r *Replica) renameNow(from, to string) (bool, error) {
 	}
 	here := !r.isElsewhere(from)
 	if here {
-		op, err := r.begin(merkle.Token{})
+		op, err := r.beginMove(from, merkle.Token{})
 		if err != nil {
 			return false, err
 		}

@@ -30,6 +30,15 @@ func (r *Replica) begin(token merkle.Token) (operation, error) {
 	return operation{r: r, by: by}, nil
 }
 
+// beginMove is begin for a move of the subtree at from.
+func (r *Replica) beginMove(from string, token merkle.Token) (operation, error) {
+	o, err := r.begin(token)
+	if r.catalog.IsBehind() {
+		o.by.Behind = reconcile.Behind(r.tree, from, r.self, r.catalog.Seen())
+	}
+	return o, err
+}
+
 // version completes e, which may be nil, with its gaps and its lock mark. Call it before e is written to an intent.
 func (o operation) version(e *merkle.Entry, from lineage.Source) *merkle.Entry {
 	if o.locked && e.Live() {

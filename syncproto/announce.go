@@ -76,7 +76,8 @@ type Move struct {
 	Stamp    merkle.Stamp
 	Token    merkle.Token
 
-	Uncertain *Uncertain // nil: the derived entries get no new gaps
+	Uncertain *Uncertain     // nil: the derived entries get no gaps for the author's stamps
+	Behind    *merkle.Vector // nil: nor for those of other nodes. See reconcile.Author
 }
 
 // A RemoveAll announces that one operation deleted a path and everything below it. It works like Move.
@@ -236,6 +237,7 @@ func (m *Move) fields(c *wire.Codec) {
 	wire.Uint(c, 8, &m.Token.Index)
 	wire.Array(c, 9, m.Stood[:])
 	wire.Optional(c, 10, &m.Uncertain, (*Uncertain).fields)
+	wire.Optional(c, 11, &m.Behind, func(v *merkle.Vector, c *wire.Codec) { merkle.VectorField(c, 1, v) })
 }
 
 func (u *Uncertain) fields(c *wire.Codec) {

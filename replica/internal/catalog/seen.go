@@ -27,6 +27,16 @@ func (cat *Catalog) SetHorizon(h merkle.Vector) { cat.horizon = h }
 // Highest returns the highest stamp of a node that NoteStamps was given.
 func (cat *Catalog) Highest(node merkle.NodeID) merkle.Stamp { return cat.highest[node] }
 
+// IsBehind reports whether the tree may have a change of another node, and lack an earlier one.
+func (cat *Catalog) IsBehind() bool {
+	for node, stamp := range cat.highest {
+		if node != cat.o.Self && stamp > cat.seen.Of(node) {
+			return true
+		}
+	}
+	return false
+}
+
 // NoteStamps remembers the highest stamp of every node in v. This node's own stamps continue above its highest.
 func (cat *Catalog) NoteStamps(v merkle.Vector) {
 	for _, c := range v {

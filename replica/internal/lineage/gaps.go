@@ -47,7 +47,7 @@ func (l *Lineage) Mark(e *merkle.Entry, by reconcile.Author, from Source, horizo
 		return nil
 	}
 	gaps := inheritedGaps(from.Old, horizon)
-	if d := e.Version.Doubt; d != nil { // from a peer's version that e replaces too
+	if d := e.Version.Doubt; d != nil { // from a move, or from a peer's version that e replaces too
 		gaps = append(gaps, d.Gaps...)
 	}
 	if l.missesOld(e, from) {
@@ -108,19 +108,34 @@ func stampIn(e *merkle.Entry, node merkle.NodeID) merkle.Stamp {
 }
 
 // InIntent returns e, the top entry of a move or a recursive deletion, as the intent of that operation stores it. The
-// entry only stands for its author, whose uncertainty takes the place of a gap.
+// entry only stands for its author, whose Uncertain and Behind take the place of its gaps.
 func InIntent(e *merkle.Entry, by reconcile.Author) *merkle.Entry {
-	if u := by.Uncertain; u.First != 0 {
-		return reconcile.WithDoubt(e, merkle.Doubt{Gaps: []merkle.Gap{{Node: by.Node, After: u.Since, Last: u.First}}})
+	var gaps []merkle.Gap
+	if by.Behind != nil {
+		for _, c := range *by.Behind {
+			gaps = append(gaps, merkle.Gap{Node: c.Node, After: c.Stamp})
+		}
 	}
-	return e
+	if u := by.Uncertain; u.First != 0 {
+		gaps = append(gaps, merkle.Gap{Node: by.Node, After: u.Since, Last: u.First})
+	}
+	return reconcile.WithDoubt(e, merkle.Doubt{Gaps: gaps})
 }
 
 // AuthorOf returns the author that InIntent has stored.
 func AuthorOf(v merkle.Version) reconcile.Author {
 	by := reconcile.Author{Node: v.Author, Stamp: v.Stamp, Token: v.Token}
-	if d := v.Doubt; d != nil && len(d.Gaps) == 1 && d.Gaps[0].Node == v.Author {
-		by.Uncertain = reconcile.Uncertainty{Since: d.Gaps[0].After, First: d.Gaps[0].Last}
+	if v.Doubt == nil {
+		return by
+	}
+	var behind merkle.Vector
+	for _, g := range v.Doubt.Gaps {
+		if g.Node == v.Author {
+			by.Uncertain = reconcile.Uncertainty{Since: g.After, First: g.Last}
+		} else {
+			behind = behind.With(g.Node, g.After)
+			by.Behind = &behind
+		}
 	}
 	return by
 }

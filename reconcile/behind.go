@@ -1,0 +1,46 @@
+package reconcile
+
+import "resonate/merkle"
+
+// A moved entry takes the stamps of its old path along. At the new path they seem to cover every earlier version by
+// the same nodes. But changes arrive in any order, and a session may end between two of them. So the mover may have a
+// node's later version of the source, and lack its earlier version of the target. The moved entry gets a gap for that.
+
+// Behind returns the value of Author.Behind for a move of the subtree at from. seen is what the mover has seen without
+// gaps.
+func Behind(tree *merkle.Tree, from string, mover merkle.NodeID, seen merkle.Vector) *merkle.Vector {
+	const maxNodes = merkle.MaxGaps - 1 // one gap is for the mover's own lost versions
+	var behind merkle.Vector
+	check := func(e *merkle.Entry) {
+		if !e.Live() {
+			return
+		}
+		for _, c := range e.Version.Vector {
+			// A vector cannot hold the stamp 0, and no version has the stamp 1.
+			if upTo := max(seen.Of(c.Node), 1); c.Node != mover && c.Stamp > upTo && len(behind) < maxNodes {
+				behind = behind.With(c.Node, upTo)
+			}
+		}
+	}
+	check(tree.Get(from))
+	for _, e := range tree.All(from) {
+		check(e)
+	}
+	if behind == nil {
+		return nil
+	}
+	return &behind
+}
+
+// gapsOfMove returns the stamps that only the vector of a move's source covers at its target.
+func gapsOfMove(source, target merkle.Vector, by Author) (gaps []merkle.Gap) {
+	if by.Behind == nil {
+		return nil
+	}
+	for _, c := range *by.Behind {
+		if after, last := max(c.Stamp, target.Of(c.Node)), source.Of(c.Node); after < last {
+			gaps = append(gaps, merkle.Gap{Node: c.Node, After: after, Last: last})
+		}
+	}
+	return gaps
+}
