@@ -216,7 +216,7 @@ var imports = map[string][]string{
 	"replica/internal/permits": {
 		"folder", "locking", "locking/desk", "merkle", "reconcile", "replica/internal/barriers",
 		"replica/internal/catalog", "replica/internal/loop", "replica/internal/session", "syncproto",
-		"replica/internal/problems",
+		"replica/internal/problems", "replica/internal/renames",
 	},
 	"replica/internal/pins": {"durable", "merkle", "replica/internal/pathlist"},
 	"replica/internal/recovery": {

@@ -42,7 +42,7 @@ func (r *Replica) lockAwaited(path string) reconcile.Reason {
 		return reconcile.ForFence
 	case r.permits.IsLent(path), r.own.Delays(path, r.locksUnavailable()):
 		return reconcile.ForLock
-	case held && r.permits.MovePending(path):
+	case r.moves.Covers(path):
 		return reconcile.ForLock // or the move would be sent in parts
 	case ready:
 		return 0
@@ -50,11 +50,6 @@ func (r *Replica) lockAwaited(path string) reconcile.Reason {
 		return reconcile.ForNewest
 	}
 	return r.permits.Awaited(path)
-}
-
-// awaitsOwnLock reports whether the change of a path waits for a command, or for a lock that it has requested.
-func (r *Replica) awaitsOwnLock(path string) bool {
-	return r.batches.Covers(path) || r.permits.Pending(path)
 }
 
 // awaitsNewest reports whether the change of a path has its lock, and waits for peers' versions.
@@ -98,7 +93,7 @@ func (r *Replica) admitMove(from, to string, now time.Time) (token merkle.Token,
 		t, used, ok := r.lockOf(s, from)
 		if !ok && !r.mount.unlocked {
 			r.permits.EndUses(uses)
-			return token, nil, false
+			return merkle.Token{}, nil, r.foundGone(from) && (r.at(from).change.waived || r.waivesLocks())
 		}
 		if token = mountlock.Higher(token, t); used {
 			uses = append(uses, s)
@@ -107,12 +102,15 @@ func (r *Replica) admitMove(from, to string, now time.Time) (token merkle.Token,
 	return token, uses, true
 }
 
+// waivesLocks reports whether changes go without the locks that they lack, because no node would answer a request.
+func (r *Replica) waivesLocks() bool { return r.permits.LeaderAbsent() && r.o.Partition != ReadOnly }
+
 // askLocks requests the locks of several changes with one request.
 func (r *Replica) askLocks(need []*change, now time.Time) {
 	if len(need) == 0 {
 		return
 	}
-	if r.permits.LeaderAbsent() && r.o.Partition != ReadOnly {
+	if r.waivesLocks() {
 		for _, c := range need {
 			c.waived = true
 		}
@@ -126,24 +124,14 @@ func (r *Replica) askLocks(need []*change, now time.Time) {
 	r.permits.Ask(paths, now)
 }
 
-// askMove requests the locks of a move. All changes below its paths wait for them. If it cannot, the move is published
-// in parts, and each part requests its own lock.
-func (r *Replica) askMove(from, to string, now time.Time) {
-	r.noteUnlockedMove(from, to)
-	if r.permits.MayAskMove(now) && !r.awaitsOwnLock(from) && !r.awaitsOwnLock(to) {
-		r.permits.AskMove(from, to, r.movedScopes(from, to), now)
-	}
-}
-
 // A permitsHost is a replica as package permits needs it. See also lock_refused.go and lock_undo.go.
 type permitsHost struct{ r *Replica }
 
-func (h permitsHost) SharesLocks() bool           { return h.r.sharesLocks() }
-func (h permitsHost) Requested()                  { h.r.mountLocks.ExpectVersions() }
-func (h permitsHost) Resume(path string)          { h.r.resume(path) }
-func (h permitsHost) Busy(path string) bool       { return h.r.anyNameChanges(path) }
-func (h permitsHost) Arriving(path string) bool   { return h.r.comesNow(path) }
-func (h permitsHost) PublishMove(from, to string) { _ = h.r.publishLateMove(from, to) }
+func (h permitsHost) SharesLocks() bool         { return h.r.sharesLocks() }
+func (h permitsHost) Requested()                { h.r.mountLocks.ExpectVersions() }
+func (h permitsHost) Resume(path string)        { h.r.resume(path) }
+func (h permitsHost) Busy(path string) bool     { return h.r.anyNameChanges(path) }
+func (h permitsHost) Arriving(path string) bool { return h.r.comesNow(path) }
 
 func (h permitsHost) Granted(g *locking.Grant) *barriers.Barrier {
 	return h.r.mountLocks.StartBarrier(g, locking.Scope{}, false)

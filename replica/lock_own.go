@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"slices"
-	"time"
 
 	"resonate/beneath"
 	"resonate/folder"
@@ -82,15 +81,6 @@ func (r *Replica) isRenamed(from, to string, was index.Disk) bool {
 
 // locksUnavailable reports whether changes have stopped waiting for the lock service.
 func (r *Replica) locksUnavailable() bool { return r.permits.LastState() == reconcile.NoLocks }
-
-// resumeMoves continues the moves that have waited for a lock to follow them.
-func (r *Replica) resumeMoves(now time.Time) {
-	for _, m := range r.own.DueMoves(r.locksUnavailable()) {
-		if r.publishLateMove(m[0], m[1]) {
-			r.askMove(m[0], m[1], now)
-		}
-	}
-}
 
 // rankByLocks returns the operation under which a change is published, so that the holder of an explicit lock keeps the
 // name. The holder's own change is marked, and has the lock's token even while this node is cut off. Any other change

@@ -18,6 +18,7 @@ import (
 	"resonate/replica/internal/hold"
 	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/recent"
+	"resonate/replica/internal/renames"
 	"resonate/replica/internal/unitorder"
 )
 
@@ -86,6 +87,9 @@ type publishing struct {
 	unclean      bool   // after an unclean boot, until the first scan has ended
 	before       string // the ID of that boot
 	rescan       map[string]bool
+	nextFlush    time.Time       // see flushRests
+	moves        renames.Pending // that wait
+	splitMoves   renames.Pending // that are published in parts, while their targets are examined
 	renaming
 }
 

@@ -18,6 +18,27 @@ import (
 // Up to fewChanges changes are examined in each turn of the loop; more are examined at intervals.
 const fewChanges = 100
 
+// While more than manyChanges wait for the first scan or for moves, flushes are restPerChange apart for each of them.
+const (
+	manyChanges   = 1000
+	restPerChange = 10 * time.Microsecond
+)
+
+// flushRests reports whether this turn publishes nothing. A flush walks all changes, and the number of turns grows with
+// the folder too. A lock that was granted must be used in its turn.
+func (r *Replica) flushRests(now time.Time) bool {
+	n := r.paths.count(changedHere)
+	if n <= manyChanges || r.moves.Len() == 0 && !r.review.Open() || r.permits.AnyReady() {
+		return false
+	}
+	if wait := r.nextFlush.Sub(now); wait > 0 {
+		r.loop.WakeIn(wait)
+		return true
+	}
+	r.nextFlush = now.Add(time.Duration(n) * restPerChange)
+	return false
+}
+
 // flush publishes the pending changes that need not wait.
 func (r *Replica) flush(now time.Time) {
 	if r.paths.count(changedHere) == 0 {
@@ -74,7 +95,7 @@ func (r *Replica) awaitsVerdict(now time.Time) bool {
 // changesToDo returns the changes whose next step is an action, given a verdict.
 func (r *Replica) changesToDo(do reconcile.Action, verdict reconcile.Verdict, now time.Time) (found []*change) {
 	for path, p := range r.paths.with(changedHere) {
-		if r.awaitsReview(p.change) { // thousands may, for many turns
+		if r.awaitsReview(p.change) || r.moves.Covers(path) { // thousands may, for many turns
 			continue
 		}
 		f := r.localFacts(path, p, now)
@@ -125,7 +146,7 @@ func (r *Replica) publishChanges(verdict reconcile.Verdict, only func(*change) b
 	o := &round{r: r, now: time.Now(), lost: r.lostDirs(), survey: r.root.Survey()}
 	r.permits.State(o.now)
 	for path, p := range r.paths.with(changedHere) {
-		if only != nil && !only(p.change) || r.awaitsReview(p.change) {
+		if only != nil && !only(p.change) || r.awaitsReview(p.change) || r.moves.Covers(path) {
 			continue
 		}
 		f := r.localFacts(path, p, o.now)

@@ -5,30 +5,49 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/index"
 	"resonate/merkle"
-	"resonate/reconcile"
+	"resonate/replica/internal/renames"
 )
 
-// movedTo publishes a move if the inode at path has gone from another path. What is below it is scanned separately.
+// movedTo publishes a move if the inode at path has gone from another path, or lets it wait (publish_movewait.go). What
+// is below it is scanned separately.
 func (r *Replica) movedTo(path string, info beneath.Info) {
 	from, ok := r.origins.Of(info.Inode)
-	if !ok || r.awaitsOwnLock(from) || r.awaitsOwnLock(path) { // it moved with its directory
+	if !ok || !r.foundGone(from) || r.moves.Includes(from, path) || r.splitMoves.Includes(from, path) {
 		return
 	}
-	if !r.hasMoved(from, path) { // info may be stale
+	gone := r.at(from).change
+	m := &renames.Move{From: from, To: path, Scan: gone.scan || gone.early, Edited: isEdited(r.catalog.CurrentDisk(from), info)}
+	if r.at(path).change != nil || !r.hasMoved(from, path, m.Scan && m.Edited && r.review.Open()) { // info may be stale
 		return
 	}
-	// The target directory may be among these changes.
-	r.publishChanges(reconcile.Go, func(c *change) bool { return c.attrs != nil && c.set == nil && !r.isDestructive(c) })
-	if !r.own.DelaysMove(from, path, r.locksUnavailable()) && !r.publishMove(from, path) {
-		r.askMove(from, path, time.Now())
+	if m.Scan || r.moves.Covers(from) || r.moves.Covers(path) || !r.publishAtOnce(m) {
+		r.moves.Add(m)
 	}
 }
 
-// hasMoved reports whether the synced file or directory at from is now at to.
-func (r *Replica) hasMoved(from, to string) bool {
+// publishAtOnce publishes a move that was just found, unless it has to wait.
+func (r *Replica) publishAtOnce(m *renames.Move) bool {
+	if r.moves.Len() == 0 { // otherwise they are published for all moves together
+		r.publishParents(m)
+	}
+	return r.changeBefore(m) == "" && !r.own.DelaysMove(m.To, r.locksUnavailable()) && r.publishMove(m.From, m.To)
+}
+
+// isEdited reports whether a file or symlink has another size or mtime than its record.
+func isEdited(d index.Disk, info beneath.Info) bool {
+	return d.Kind != merkle.Dir && (d.Size != info.Size || d.MTime != info.MTime)
+}
+
+// hasMoved reports whether the synced file or directory at from is now at to. With orEdited, a file may have been
+// written to, if its birth time proves that it is the same.
+func (r *Replica) hasMoved(from, to string, orEdited bool) bool {
 	now, err := r.root.Lstat(to)
-	return err == nil && r.movable(from, to, now)
+	if err != nil || !r.movable(from, to, now) {
+		return false
+	}
+	return !isEdited(r.catalog.CurrentDisk(from), now) || orEdited && r.bornBefore(to, from)
 }
 
 // publishMove publishes a move as one operation. It returns false if it or its target directory waits for locks.
@@ -48,30 +67,14 @@ func (r *Replica) publishMove(from, to string) bool {
 	return true
 }
 
-// publishLateMove publishes a move that has waited for its locks, and rescans the changes found at its target. It
-// reports whether the move still lacks a lock.
-func (r *Replica) publishLateMove(from, to string) (waits bool) {
-	found := r.takeChanges(to)
-	if moved := r.hasMoved(from, to); !moved || !r.publishMove(from, to) {
-		r.giveChanges(found)
-		return moved
-	}
-	covers := folder.Below(to)
-	for path, h := range r.paths.hashings() {
-		if covers(path) && folder.SameDisk(r.catalog.CurrentDisk(path), h.info) {
-			r.dropHashing(path)
-			wasRead(h.waiting)
-		}
-	}
-	for path := range found {
-		r.scanPath(path, false)
-	}
-	return false
-}
-
 // takeChanges removes the unpublished changes at and below a path, and returns them.
 func (r *Replica) takeChanges(path string) map[string]*change {
 	covers, taken := folder.Below(path), make(map[string]*change)
+	if r.foundGone(path) && r.catalog.CurrentDisk(path).Kind != merkle.Dir { // thousands of files may have been renamed
+		taken[path] = r.at(path).change
+		r.paths.setChange(path, nil)
+		return taken
+	}
 	for at, c := range r.paths.changes() {
 		if covers(at) {
 			taken[at] = c
@@ -79,13 +82,6 @@ func (r *Replica) takeChanges(path string) map[string]*change {
 		}
 	}
 	return taken
-}
-
-// giveChanges undoes takeChanges.
-func (r *Replica) giveChanges(taken map[string]*change) {
-	for path, c := range taken {
-		r.paths.setChange(path, c)
-	}
 }
 
 // movable reports whether info, found at to, is the synced file or directory that has gone from from.
@@ -104,16 +100,15 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 		return false
 	case d.Kind != folder.KindOf(info.Kind) || d.Kind != e.Kind || d.Inode != info.Inode:
 		return false
-	case d.Kind != merkle.Dir && (d.Size != info.Size || d.MTime != info.MTime):
-		return false
 	case r.catalog.CurrentDisk(to).Kind != 0 || r.tree.Get(to).Live() || r.tree.HasLive(to):
 		return false
 	case r.ignoresPart(from, to, false), d.Kind == merkle.File && r.metadata.ReplacesFormer(to, d.Inode):
 		return false
 	}
-	covers := folder.Below(from, to)
-	return !r.paths.any(inbound, covers) && !r.paths.any(onHold, covers) && r.at(to).change == nil && r.hasChildOf(from, to, d.Kind) &&
-		r.checkMarker()
+	if r.paths.any(inbound, folder.Below(to)) || r.paths.any(onHold, folder.Below(from, to)) {
+		return false
+	}
+	return (r.hasChildOf(from, to, d.Kind) || r.bornBefore(to, from)) && r.checkMarker()
 }
 
 // hasChildOf reports whether the directory at to holds something that was recorded in from. A new directory may reuse

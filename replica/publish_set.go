@@ -28,7 +28,6 @@ type renaming struct {
 	syncing bool // the watcher is being asked for the events that explain them
 
 	renamedDirs map[string]string // by old name, those that have shelved entries: see moveShelved
-	atStake     bool              // the first scan looks for renames of what this disk stores in part: see missingFirst
 }
 
 // formSets sorts the pending changes into sets.
@@ -164,7 +163,7 @@ func (r *Replica) awaitsEvents(path string) bool {
 
 // awaitsRename reports whether a change waits for the other parts of a rename, or for the proof that it has none.
 func (r *Replica) awaitsRename(c *change) bool {
-	if r.atStake && c.attrs == nil && c.scan && !r.catalog.Scanned() {
+	if c.attrs == nil && c.scan && !r.catalog.Scanned() {
 		return true
 	}
 	return c.set != nil && (c.set.whole || c.ofCommand) && c.set.waits || r.awaitsEvents(c.path)

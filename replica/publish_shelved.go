@@ -1,13 +1,11 @@
 package replica
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
 	"resonate/folder"
 	"resonate/merkle"
-	"resonate/replica/internal/metadata"
 )
 
 // What this disk cannot store follows a user's rename. If a directory's rename is published as one move, its shelved
@@ -69,40 +67,5 @@ func (r *Replica) moveShelved() {
 				r.commitMove(old, now, merkle.Token{})
 			}
 		}
-	}
-}
-
-// dirsAtStake returns the directories that have entries which this disk stores in part or not at all, and those above.
-func (r *Replica) dirsAtStake() []string {
-	if !r.shelf.IsLimited() {
-		return nil
-	}
-	dirs := make(map[string]bool)
-	for path, rec := range r.catalog.AllRecords() {
-		if d := rec.Disk(); !metadata.IsShelved(d) && !metadata.IsPartial(d, r.tree.Get(path)) {
-			continue
-		}
-		for dir := dirOf(path); !dirs[dir]; dir = dirOf(dir) {
-			dirs[dir] = true
-		}
-	}
-	return slices.Sorted(maps.Keys(dirs))
-}
-
-// missingFirst finds what is gone from some directories, before the scan finds anything new. Otherwise what was moved
-// to a directory that is scanned earlier would look like a new file, without what only its entry has.
-func (s *scan) missingFirst(dirs []string) {
-	r := s.r
-	for _, dir := range dirs {
-		entries, err := r.root.ReadDir(cmp.Or(dir, "."))
-		if err != nil {
-			continue // it is missing in its own directory, or the scan reports it
-		}
-		_ = r.loop.Do(r.ctx, func() { // fails only when the replica ends
-			defer r.evidence.UseScan(true)()
-			for _, path := range r.unlisted(dir, entries) {
-				r.scanPath(path, true)
-			}
-		})
 	}
 }

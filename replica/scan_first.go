@@ -46,8 +46,13 @@ func (h reviewHost) scanned() {
 			r.scanPath(path, true)
 		}
 	}
-	for path := range r.paths.with(beingRead) {
-		r.review.NoteUnread(path)
+	h.noteUnread()
+}
+
+// noteUnread makes the review wait for the files that are being read.
+func (h reviewHost) noteUnread() {
+	for path := range h.r.paths.with(beingRead) {
+		h.r.review.NoteUnread(path)
 	}
 }
 

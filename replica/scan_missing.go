@@ -49,11 +49,11 @@ func (r *Replica) missing(path string, scan bool) {
 }
 
 // foundGoneIn finds the known paths in a directory that are gone. New ones have their own events.
-func (r *Replica) foundGoneIn(dir string) {
+func (r *Replica) foundGoneIn(dir string, scan bool) {
 	entries, _ := r.root.ReadDir(cmp.Or(dir, ".")) // a stat of each name would cost three system calls
 	for _, path := range r.unlisted(dir, entries) {
 		if _, err := r.root.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-			r.foundMissing(path, false)
+			r.foundMissing(path, scan)
 		}
 	}
 }

@@ -60,10 +60,10 @@ func (r *Replica) detectMove(path string, info beneath.Info) {
 	if info.Kind == beneath.Dir && r.o.Mode == Both {
 		r.selection.RenamedHere(from, path)
 	}
-	r.movedTo(path, info)
-	if rec := r.catalog.Record(path); read && rec != nil && rec.Kind != merkle.Dir && rec.Inode == info.Inode {
+	if rec := r.catalog.Record(from); read && rec != nil && rec.Kind != merkle.Dir && rec.Inode == info.Inode {
 		rec.CTime = info.CTime // to which the rename has set it
 	}
+	r.movedTo(path, info)
 }
 
 // isMovedFile reports whether info, found at path, is the file that went missing at from. read says that its content is

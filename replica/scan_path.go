@@ -64,7 +64,7 @@ func (r *Replica) observe(b watcher.Batch) {
 	defer survey.Close()
 	for _, path := range b.Paths { // missing paths first: they may have been moved
 		if path == "." {
-			r.foundGoneIn("")
+			r.foundGoneIn("", false)
 		}
 		if path == "." || lost.scanAbove(path) {
 			continue
@@ -152,7 +152,7 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 	switch info.Kind {
 	case beneath.Dir:
 		if !scan && r.evidence.MostAt(path) != watcher.Attributes && !r.asStaged(path, info) {
-			r.foundGoneIn(path) // it was not watched until now, or is another directory than before
+			r.foundGoneIn(path, false) // it was not watched until now, or is another directory than before
 		}
 		if r.unreadable(path) {
 			r.startScan(path, false) // perhaps it can be listed by now
@@ -178,7 +178,7 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 }
 
 func (r *Replica) foundFile(path string, info beneath.Info, scan bool) {
-	if r.holdsAsFound(path, info, scan) || scan && r.beingRead(path, info) {
+	if r.holdsAsFound(path, info, scan) || scan && r.beingRead(path, info) || r.awaitsMove(path, info, scan) {
 		return
 	}
 	rec, disk := r.catalog.Record(path), r.catalog.LastDisk(path)

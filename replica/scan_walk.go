@@ -11,6 +11,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/check"
 )
 
@@ -68,10 +69,9 @@ func (r *Replica) startScan(dir string, first bool) {
 	r.readAgainNow(folder.Below(dir))
 	begun := time.Now()
 	ready := r.watcher.Ready()
-	var atStake []string
+	s := &scan{r: r, queued: make(chan struct{}, 1)}
 	if first {
-		atStake = r.dirsAtStake()
-		r.atStake = len(atStake) > 0
+		s.known = r.recordedDirs()
 	}
 	r.loop.Go(func() {
 		if first {
@@ -81,10 +81,11 @@ func (r *Replica) startScan(dir string, first bool) {
 				return
 			}
 		}
-		s := &scan{r: r, queued: make(chan struct{}, 1)}
-		s.missingFirst(atStake)
 		s.dir(dir)
 		s.send()
+		if first {
+			s.postponed()
+		}
 		r.loop.Post(func() { r.scanEnded(dir, first, begun) })
 	})
 }
@@ -126,6 +127,45 @@ type scan struct {
 	batch   []listing
 	entries int
 	queued  chan struct{} // has a token while a batch waits for the loop
+
+	// The first scan finds all that is missing before it examines anything else. Otherwise what was moved to a directory
+	// that is listed earlier would look new.
+	known     map[string]bool // the recorded directories; nil: nothing is postponed
+	newDirs   []string        // to be listed later
+	differing []statResult    // to be examined later; the loop adds to it
+}
+
+// recordedDirs returns the paths that are recorded as directories.
+func (r *Replica) recordedDirs() map[string]bool {
+	dirs := make(map[string]bool)
+	for path := range r.catalog.RecordsWhere(func(rec *catalog.Record) bool { return rec.Kind == merkle.Dir }) {
+		dirs[path] = true
+	}
+	return dirs
+}
+
+// postponed examines the paths that differ from their records, and then scans the new directories.
+func (s *scan) postponed() {
+	r := s.r
+	for more := true; more; {
+		err := r.loop.Do(r.ctx, func() {
+			defer r.evidence.UseScan(true)()
+			n := min(len(s.differing), scanBatch)
+			for _, found := range s.differing[:n] {
+				r.examineListed(found)
+			}
+			s.differing = s.differing[n:]
+			more = len(s.differing) > 0
+		})
+		if err != nil {
+			return
+		}
+	}
+	s.known, s.differing = nil, nil
+	for _, dir := range s.newDirs {
+		s.dir(dir)
+	}
+	s.send()
 }
 
 // dir lists one directory, and then those in it.
@@ -162,7 +202,11 @@ func (s *scan) dir(dir string) {
 		s.send()
 	}
 	for _, d := range dirs {
-		s.dir(d)
+		if s.known == nil || s.known[d] {
+			s.dir(d)
+		} else {
+			s.newDirs = append(s.newDirs, d)
+		}
 	}
 }
 
@@ -205,17 +249,20 @@ func (s *scan) send() {
 	case <-s.r.loop.Ended():
 		return
 	}
+	examine := s.r.examineListed
+	if s.known != nil {
+		examine = func(found statResult) { s.differing = append(s.differing, found) }
+	}
 	s.r.loop.Post(func() {
 		<-s.queued
 		for _, l := range batch {
-			s.r.compare(l)
+			s.r.compare(l, examine)
 		}
 	})
 }
 
-// compare compares a listing with the records. It looks again at each path that differs, because the listing may be
-// stale. A new file needs no second stat: it is opened in any case.
-func (r *Replica) compare(l listing) {
+// compare compares a listing with the records. It finds what is missing, and passes what differs to examine.
+func (r *Replica) compare(l listing, examine func(statResult)) {
 	if r.unreadable(l.dir) {
 		r.problem(l.dir, "", "")
 	}
@@ -243,12 +290,20 @@ func (r *Replica) compare(l listing) {
 			r.temps.Recover(path)
 		case r.ignores(path, e.Info.Kind == beneath.Dir):
 			r.foundIgnored(path, e.Info, true)
-		case rec == nil && e.Info.Kind == beneath.File:
-			r.found(path, e.Info, true)
-		case e.Info.Kind == beneath.Dir && r.defersScan(path):
 		case rec == nil || rec.Ignored || rec.Behind || !folder.SameDisk(rec.Disk(), e.Info) || r.inodeChanged(rec, e.Info) || r.attributesStale(rec.Disk(), e.Info, false):
-			r.scanPath(path, true)
+			examine(statResult{path, e.Info})
 		}
+	}
+}
+
+// examineListed looks again at a path that differs from its record, because its listing may be stale. A new file needs
+// no second stat: it is opened in any case.
+func (r *Replica) examineListed(s statResult) {
+	switch {
+	case s.info.Kind == beneath.File && r.catalog.Record(s.path) == nil:
+		r.found(s.path, s.info, true)
+	case s.info.Kind != beneath.Dir || !r.defersScan(s.path):
+		r.scanPath(s.path, true)
 	}
 }
 

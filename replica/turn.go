@@ -53,8 +53,10 @@ func (r *Replica) tendFolder(now time.Time) {
 	}
 	r.loop.WakeIn(r.nextMarker.Sub(now))
 	r.rescanWhenDue(now)
-	r.review.Tend()
-	if r.catalog.Scanned() && r.unclean && !r.busy(reconcile.Hashing) {
+	if !r.movesDueSoon() {
+		r.review.Tend()
+	}
+	if r.catalog.Scanned() && r.unclean && !r.movesDueSoon() && !r.busy(reconcile.Hashing) {
 		r.unclean = false
 		r.catalog.CommitAt(now)
 	}
@@ -70,9 +72,10 @@ func (r *Replica) tendOutgoing(now time.Time) {
 	r.barriers.Tend(now)
 	r.mountLocks.Tend(now)
 	r.permits.Tend(now)
-	r.resumeMoves(now)
-	r.permits.PublishMoves() // before flush, which would publish their parts one by one
-	r.flush(now)
+	if !r.flushRests(now) {
+		r.tendMoves(now)
+		r.flush(now)
+	}
 	r.outbox.Tend()
 	r.moveShelved()
 	r.tendRebases()

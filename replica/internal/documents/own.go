@@ -8,7 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"resonate/folder"
 	"resonate/index"
 	"resonate/locking"
 	"resonate/merkle"
@@ -33,8 +32,6 @@ type Own struct {
 	waiting []*Lock
 	watched map[string]*watch  // the locked paths, and the directories above them
 	byInode map[uint64][]Trace // nil: it has to be built
-
-	delayed map[string]string // moves that wait for a lock to follow: the new name, by the old one
 }
 
 // A watch is a path whose rename takes locks along.
@@ -186,39 +183,10 @@ func (o *Own) follows(s locking.Scope, unavailable bool) bool {
 
 // Delays reports whether the change of a path waits until a lock has followed a rename.
 func (o *Own) Delays(path string, unavailable bool) bool {
-	for from, to := range o.delayed {
-		if folder.Below(from, to)(path) {
-			return true
-		}
-	}
 	return o.follows(locking.Scope{Kind: locking.OnePath, Path: path}, unavailable)
 }
 
-// DelaysMove reports whether a move has to wait until a lock has followed it. DueMoves returns it then, unless it is a
-// part of another move.
-func (o *Own) DelaysMove(from, to string, unavailable bool) bool {
-	for dir := range o.delayed {
-		if dir != from && folder.Below(dir)(from) {
-			return true
-		}
-	}
-	if !o.follows(locking.Scope{Kind: locking.Tree, Path: to}, unavailable) {
-		return false
-	}
-	if o.delayed == nil {
-		o.delayed = make(map[string]string)
-	}
-	o.delayed[from] = to
-	return true
-}
-
-// DueMoves removes and returns the delayed moves that need not wait any more, each as its old and its new name.
-func (o *Own) DueMoves(unavailable bool) (due [][2]string) {
-	for from, to := range o.delayed {
-		if !o.follows(locking.Scope{Kind: locking.Tree, Path: to}, unavailable) {
-			due = append(due, [2]string{from, to})
-			delete(o.delayed, from)
-		}
-	}
-	return due
+// DelaysMove reports whether a move has to wait until a lock has followed it to its new name.
+func (o *Own) DelaysMove(to string, unavailable bool) bool {
+	return o.follows(locking.Scope{Kind: locking.Tree, Path: to}, unavailable)
 }

@@ -75,7 +75,7 @@ func (pm *Manager) holderAbsent(id locking.NodeID, since, now time.Time) bool {
 }
 
 // waive lets the changes that wait for p be published without a lock. None of them is known to be under an explicit
-// lock, or p would be waiting for that one. A move is published in parts.
+// lock, or p would be waiting for that one.
 func (pm *Manager) waive(p *permit) {
 	pm.o.Host.Waive(p.covers)
 	pm.cancel(p)

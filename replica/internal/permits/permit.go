@@ -27,6 +27,8 @@ type permit struct {
 	apart    bool            // it has waited long for one path that another node uses
 	from, to string          // of the move that it is for; "": none
 
+	manyMoves bool // it is for the tree around moves, whose names are its paths
+
 	grant   *locking.Grant    // nil: not yet
 	loan    *borrowing        // nil: the lock table was asked
 	barrier *barriers.Barrier // nil: the newest versions are here

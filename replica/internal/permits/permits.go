@@ -47,8 +47,6 @@ type Host interface {
 	Rebasing(covers func(path string) bool) []string
 	// Waive lets the covered changes be published without a lock.
 	Waive(covers func(path string) bool)
-	// PublishMove publishes a move whose locks are granted.
-	PublishMove(from, to string)
 	// UndoMove reverts a rename, if the lock b of another node covers any part of what was renamed.
 	UndoMove(from, to string, b *locking.Claim)
 	// UndoRenames is UndoMove for a rename that is published in parts, of which paths has a deletion. It reports

@@ -13,6 +13,9 @@ import (
 // Len returns the number of permits.
 func (pm *Manager) Len() int { return len(pm.permits) }
 
+// AnyReady reports whether a lock that was requested can be used now.
+func (pm *Manager) AnyReady() bool { return slices.ContainsFunc(pm.permits, (*permit).ready) }
+
 // LastState returns the last result of State.
 func (pm *Manager) LastState() reconcile.Locks { return pm.granting }
 
@@ -41,7 +44,7 @@ func (pm *Manager) Pending(path string) bool {
 
 // MovePending is Pending for the locks of moves alone.
 func (pm *Manager) MovePending(path string) bool {
-	return slices.ContainsFunc(pm.permits, func(p *permit) bool { return p.moves() && !p.ready() && p.covers(path) })
+	return slices.ContainsFunc(pm.permits, func(p *permit) bool { return (p.moves() || p.manyMoves) && !p.ready() && p.covers(path) })
 }
 
 // AwaitsNewest reports whether the lock of a path is granted, and the peers' versions are not here yet.

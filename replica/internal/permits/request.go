@@ -6,8 +6,8 @@ import (
 
 	"resonate/locking"
 	"resonate/locking/desk"
-	"resonate/reconcile"
 	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/renames"
 )
 
 // Ask asks for the locks of the changes at paths, with one request. It does nothing if earlier requests are too recent
@@ -27,16 +27,29 @@ func (pm *Manager) Ask(paths []string, now time.Time) {
 	}
 }
 
-// MayAskMove reports whether AskMove may be called now.
-func (pm *Manager) MayAskMove(now time.Time) bool {
-	return pm.State(now) == reconcile.LocksGranted && !pm.LeaderAbsent() && !pm.crowded()
-}
-
-// AskMove asks for scopes, which are the locks of a move. All changes below its two paths wait for them.
-func (pm *Manager) AskMove(from, to string, scopes []locking.Scope, now time.Time) {
-	p := &permit{paths: map[string]bool{from: true, to: true}, scopes: scopes, from: from, to: to}
-	slices.SortFunc(p.scopes, locking.Scope.Compare)
-	pm.ask(p, now)
+// AskMoves asks for the locks of moves, and marks those that get a request of their own. For the others, the caller
+// asks again in a later turn. Many moves first try one request for the tree around them.
+func (pm *Manager) AskMoves(moves []*renames.Move, scopesOf func(from, to string) []locking.Scope, now time.Time) {
+	if len(moves) > maxPermits && now.After(pm.narrowUntil) && !pm.denied && !pm.crowded() {
+		p := &permit{paths: make(map[string]bool), manyMoves: true}
+		for _, m := range moves {
+			p.paths[m.From], p.paths[m.To] = true, true
+			p.scopes = append(p.scopes, scopesOf(m.From, m.To)...)
+		}
+		slices.SortFunc(p.scopes, locking.Scope.Compare)
+		p.scopes = []locking.Scope{locking.Around(p.scopes)}
+		pm.ask(p, now)
+		return
+	}
+	for _, m := range moves {
+		if pm.crowded() {
+			return
+		}
+		p := &permit{paths: map[string]bool{m.From: true, m.To: true}, scopes: scopesOf(m.From, m.To), from: m.From, to: m.To}
+		slices.SortFunc(p.scopes, locking.Scope.Compare)
+		m.Asked = true
+		pm.ask(p, now)
+	}
 }
 
 // unanswered returns how many recent requests are not granted yet. Blocked requests do not count.
@@ -148,7 +161,10 @@ func (pm *Manager) Tend(now time.Time) {
 			pm.yieldToProgram(p)
 		case p.program != nil:
 			pm.tendBehindProgram(p, now)
-		case p.queued && (pm.refusesUnder(p, now) || pm.split(p, now)):
+		case p.manyMoves && p.blocker != nil && (p.blocker.Firm() || waited >= lockAgain):
+			pm.narrowUntil = now.Add(narrowTime)
+			pm.cancel(p)
+		case p.queued && !p.manyMoves && (pm.refusesUnder(p, now) || pm.split(p, now)):
 		case p.blocked(now) && !p.parked && p.isNeedless(pm.Locks):
 			pm.cancel(p)
 		case pm.awaitsAbsentNode(p, now):
@@ -161,15 +177,6 @@ func (pm *Manager) Tend(now time.Time) {
 			pm.cancel(p)
 		default:
 			pm.o.Loop.WakeIn(shrinkAfter)
-		}
-	}
-}
-
-// PublishMoves publishes the moves that have their locks by now.
-func (pm *Manager) PublishMoves() {
-	for _, p := range pm.permits {
-		if p.moves() && p.ready() {
-			pm.o.Host.PublishMove(p.from, p.to)
 		}
 	}
 }
