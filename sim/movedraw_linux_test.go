@@ -82,6 +82,8 @@ func (a *moveAuthor) round() {
 	}
 	for range pick(a.author, 4, 8, 12, 24) {
 		switch user, n := pick(a.author, a.users...), a.IntN(20); {
+		case n == 0 && len(a.users) > 1 && !a.turns:
+			a.overtake()
 		case n < 5:
 			a.meeting()
 		case n < 7 && len(a.mishaps) > 0:
@@ -105,8 +107,7 @@ func (a *moveAuthor) round() {
 
 // tidyRound has one user rename directories, while another changes the files in them. All changes have to follow.
 func (a *moveAuthor) tidyRound() {
-	order := a.Perm(len(a.nodes))
-	mover, editor := a.nodes[order[0]], a.nodes[order[1]]
+	mover, editor := a.pair()
 	if a.say("part"); a.turns {
 		a.visit(mover)
 	}
@@ -125,8 +126,7 @@ func (a *moveAuthor) mishap() string {
 
 // meeting has two nodes exchange their changes, or a part of them.
 func (a *moveAuthor) meeting() {
-	order := a.Perm(len(a.nodes))
-	node, peer := a.nodes[order[0]], a.nodes[order[1]]
+	node, peer := a.pair()
 	if len(a.mishaps) > 0 && a.oneIn(3) {
 		a.say(node, a.point(moveLabels...)+":", a.mishap())
 	}
@@ -143,6 +143,24 @@ func (a *moveAuthor) meeting() {
 		a.say(node+":", "meet", peer, "1s")
 	}
 	a.share(node, peer)
+}
+
+// overtake cuts a session when a small file has passed a long one. The receiver renames it to the name of the other.
+func (a *moveAuthor) overtake() {
+	writer, mover := a.pair()
+	long, small := a.newName(writer, false), a.newName(writer, false)
+	a.say("part")
+	a.say(mover, "at fetch.: sleep 1s")
+	a.do(writer, "create", long, a.word(), "long")
+	a.do(writer, "create", small, a.word())
+	a.say(writer+":", "meet", mover, "300ms")
+	a.say("sleep", a.upTo(3*time.Second))
+	a.do(mover, "move", small, long)
+}
+
+func (a *moveAuthor) pair() (one, other string) {
+	order := a.Perm(len(a.nodes))
+	return a.nodes[order[0]], a.nodes[order[1]]
 }
 
 func (a *moveAuthor) rename(user string) {
