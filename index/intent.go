@@ -25,6 +25,7 @@ type Intent struct {
 	From   string           // for a move, the source path; Disk then describes the moved file
 	Batch  bool             // applied with others, or alone after a crash; another intent marks when it starts
 	LetOut bool             // a local change that was announced; Disk is of the file at Path, or formerly at From
+	Note   *merkle.Entry    // of a move that follows a note, which says how the entries are derived
 
 	// Known is the record that the index should have for the path. With it, only Path, Blocks, KeepBlocks and More are
 	// set, and Disk and Temp if the file that Disk describes is about to be evicted.
@@ -74,6 +75,7 @@ func (i *Intent) fields(c *wire.Codec) {
 		c.Fail(err)
 	}
 	wire.Optional(c, 16, &i.Bundle, (*Bundle).fields)
+	merkle.EntryField(c, 17, &i.Note)
 }
 
 // appendUnbundled appends i to list, expanding a bundle into one intent per file.

@@ -137,6 +137,7 @@ type Told struct {
 	Followed  bool // other versions are queued behind it
 	Overtaken bool // a later one in the queue has seen it
 	Doubled   bool // a later one has the same vector, and no peer had this one's content
+	Renamed   bool // its path has been moved here, and its peers will have it under the new name
 	Orphaned  bool // all peers that announced it have gone, and its content is not here
 
 	Lost bool // the peers have been asked for its content for seconds, and none has it

@@ -18,6 +18,8 @@ func (f *Facts) next() Step {
 		return do(DoDrop)
 	case t.Doubled: // joining versions in different orders can give one vector two contents, of which nodes keep one
 		return do(DoAskAgain)
+	case t.Renamed:
+		return do(DoAskAgain)
 	// A peer that crashed before it committed the version may have lost it.
 	case !t.Own && (t.Orphaned || f.Node.Paused):
 		return do(DoAskAgain)

@@ -67,7 +67,7 @@ func (r *Replica) stuck() bool {
 	if r.busy(reconcile.Hashing | reconcile.Publishing | reconcile.Settling | reconcile.Expected | comparing) {
 		return false
 	}
-	left := r.paths.count(inbound)
+	left := r.paths.count(inbound) + r.notes.Due.Len()
 	for _, p := range r.peers {
 		if left += p.Unacked(); p.Queued() > 0 || !p.AllUnacked(r.catalog.IgnoresKnown) {
 			return false

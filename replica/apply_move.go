@@ -15,37 +15,61 @@ func (r *Replica) derivable(op *treeOp) bool {
 	if r.unclean || !r.catalog.Scanned() || op.by.Node == r.self || r.tree.State(op.from) != op.state || !r.tree.Get(op.from).Live() {
 		return false
 	}
-	covers := folder.Below(op.from)
-	if op.to != "" {
-		covers = folder.Below(op.from, op.to)
-	} else if len(r.reread.Below(op.from)) > 0 {
+	if op.to == "" && len(r.reread.Below(op.from)) > 0 {
 		return false
 	}
-	return !r.paths.any(inbound, covers) && !r.paths.any(onHold, covers) && !r.ignoresPart(op.from, op.to, true) &&
+	return !r.paths.any(inbound, op.covers()) && r.mayApplyWhole(op)
+}
+
+// mayApplyWhole reports whether no hold, ignore rule or command sets a part of an operation apart.
+func (r *Replica) mayApplyWhole(op *treeOp) bool {
+	return !r.paths.any(onHold, op.covers()) && !r.ignoresPart(op.from, op.to, true) &&
 		!r.rollback.CoversBelow(op.from, op.to) && (op.to == "" || !r.exposesIgnored(op.from, op.to))
 }
 
+// covers returns a function that matches the paths which an operation changes.
+func (o *treeOp) covers() func(string) bool {
+	if o.to == "" {
+		return folder.Below(o.from)
+	}
+	return folder.Below(o.from, o.to)
+}
+
+// moveAsTold is move for a live message, from which the entries follow only if the target is as the mover had it.
+func (r *Replica) moveAsTold(op *treeOp) bool {
+	if r.tree.State(op.to) != op.stood {
+		return false
+	}
+	err := r.move(op)
+	return err == nil || r.notDoneAsOne(op, err)
+}
+
+var (
+	errTargetTaken = errors.New("the new name is taken")
+	errNotOnDisk   = errors.New("the old name, or the directory of the new one, is not on this disk")
+)
+
 // move renames op.from to op.to if that is free. Unpublished changes below it are published under their new names.
-func (r *Replica) move(op *treeOp) bool {
+func (r *Replica) move(op *treeOp) error {
 	rec := r.catalog.Record(op.from)
 	dir := dirOf(op.to)
 	switch {
-	case folder.Below(op.from)(op.to), folder.Below(op.to)(op.from), r.tree.State(op.to) != op.stood:
-		return false
+	case folder.Below(op.from)(op.to), folder.Below(op.to)(op.from):
+		return errTargetTaken
 	case r.tree.Get(op.to).Live(), r.tree.HasLive(op.to), r.catalog.CurrentDisk(op.to).Kind != 0, r.at(op.to).is(unpublished):
-		return false
+		return errTargetTaken
 	case rec == nil || rec.Disk().Kind != r.tree.Get(op.from).Kind || (dir != "" && r.catalog.CurrentDisk(dir).Kind != merkle.Dir):
-		return false
+		return errNotOnDisk
 	case rec.Kind == merkle.File && (r.inOpenDatabase(op.from) || r.inOpenDatabase(op.to)): // SQLite finds them by name
-		return false
+		return beneath.ErrInUse
 	}
 	info, err := r.root.Lstat(op.from)
 	if err != nil || folder.KindOf(info.Kind) != rec.Disk().Kind || info.Inode != rec.Disk().Inode {
-		return false
+		return errChangedHere
 	}
 	intent, err := op.intend(r)
 	if err != nil {
-		return r.notDoneAsOne(op, err)
+		return err
 	}
 	if r.ownWrites.Drop(op.from); r.tree.HasLive(op.from) { // a user may undo the move: those events must count
 		r.ownWrites.DropBelow(op.from)
@@ -57,9 +81,9 @@ func (r *Replica) move(op *treeOp) bool {
 		return r.inWritable(op.to, func() error { return r.rename(op, intent.Temp) })
 	})
 	if err != nil {
-		return r.notDoneAsOne(op, err)
+		return err
 	}
-	op.entries = r.relocate(op.from, op.to, op.by)
+	r.relocate(op)
 	r.noteOwnCtime(op.to, info)
 	r.catalog.NoteStamps(intent.Entry.Version.Vector)
 	r.noteNameChanged(op.from)
@@ -71,7 +95,7 @@ func (r *Replica) move(op *treeOp) bool {
 	}
 	r.resume(op.from)
 	r.resume(op.to)
-	return true
+	return nil
 }
 
 // notDoneAsOne logs why an operation is applied in parts, and returns false. The parts report their own problems.

@@ -18,6 +18,9 @@ import (
 // ErrNotExportable reports that Export has to be tried again later.
 var ErrNotExportable = session.ErrWithheld
 
+// ErrSessionOutdated is the result of Serve for a store whose head has to be shown again, with the latest moves.
+var ErrSessionOutdated = session.ErrOutdated
+
 // Export makes mirror, which may be nil, equal to the tree. It returns the root that belongs to it, and how many paths
 // wait for a version or its content. It fails while the node is paused.
 func (r *Replica) Export(ctx context.Context, mirror *merkle.Tree) (root *syncproto.Root, waiting int, err error) {

@@ -73,7 +73,7 @@ func (r *Replica) incomingFacts(p *pathState, in *incoming, now time.Time) recon
 		Followed: len(p.incoming) > 1, Orphaned: !in.content.Ready() && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
 		Untold: len(in.from) == 0, Lost: lost, Sourceless: lost && !p.held.ofCopy() && r.hasNoSource(in),
 		Fetching: in.underWay(), Fetched: in.content.Ready(), Along: int64(len(in.data)) == in.theirs.Size,
-		Alone: in.alone, Unmerged: in.unmerged, Due: p.is(runnable), Awaits: in.awaits,
+		Renamed: in.renamed, Alone: in.alone, Unmerged: in.unmerged, Due: p.is(runnable), Awaits: in.awaits,
 		Pause: in.after.Sub(now), Hinders: cmp.Or(in.hinders, reconcile.ForRetry), Failed: in.tries > 0, Known: p.is(troubled),
 	}
 	for _, next := range p.incoming[1:] {
@@ -272,5 +272,5 @@ func (r *Replica) busyAt(kinds reconcile.Work, covers func(string) bool) bool {
 	for range r.pending(kinds, covers) {
 		return true
 	}
-	return false
+	return r.notes.Work(covers)&kinds != 0
 }

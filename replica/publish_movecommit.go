@@ -23,11 +23,17 @@ type treeOp struct {
 	entries      int           // the number of live entries that it affected, once it is done
 	seq          uint64        // of a peer's operation: the number to acknowledge
 	flushed      *index.Intent // of a peer's operation: its intent, if that is durable already
+
+	noted   bool                // it is a move that leaves a note
+	note    *reconcile.Note     // nil: not known yet, and the source is as the mover had it
+	carried []reconcile.NewPath // once it is done: the changes that the mover had not seen, at their old names
 }
 
 // announceTreeOp sends an operation to all peers but the one that it came from.
 func (r *Replica) announceTreeOp(op *treeOp, from *peer) {
-	r.sessions.AnnounceOperation(&session.Operation{From: op.from, To: op.to, State: op.state, Replaced: op.stood, By: op.by}, from)
+	r.sessions.AnnounceOperation(&session.Operation{
+		From: op.from, To: op.to, State: op.state, Replaced: op.stood, By: op.by, Noted: op.noted,
+	}, from)
 }
 
 // commitMove makes a move in the tree under the lock that has the token, and announces it.
@@ -43,7 +49,7 @@ func (r *Replica) commitMove(from, to string, token merkle.Token) {
 		r.log.Debug("a move is published in parts", "from", from, "to", to, "cause", err)
 		return
 	}
-	op := &treeOp{from: from, to: to, state: r.tree.State(from), stood: r.tree.State(to), by: o.by}
+	op := &treeOp{from: from, to: to, state: r.tree.State(from), stood: r.tree.State(to), by: o.by, noted: r.leavesNote(from, to)}
 	moved := lineage.InIntent(reconcile.Moved(r.tree.Get(from), r.tree.Get(to), o.by), o.by)
 	_ = r.catalog.WriteAhead(intent.AnnouncedMove(from, to, moved, r.catalog.CurrentDisk(from)))
 	r.takeChanges(from)
@@ -52,15 +58,49 @@ func (r *Replica) commitMove(from, to string, token merkle.Token) {
 	for _, p := range r.peers {
 		r.sessions.Pump(p) // at once: a peer needs less time to show the move than this node needs for the rest
 	}
-	op.entries = r.relocate(from, to, o.by)
+	r.enterOwnMove(op)
 	o.entered()
 	r.auditTreeOp(op, nil)
 	r.log.Debug("published a move", "from", from, "to", to)
 }
 
-// relocate moves the entries and records of a subtree. It returns the number of live entries.
-func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
-	op, paths := operation{r: r, by: by}, []string{from}
+// leavesNote reports whether a move of this node gets a note. Git's own files arrive in an order, and not by renames.
+func (r *Replica) leavesNote(from, to string) bool {
+	_, fromGit := reconcile.GitFile(from)
+	_, toGit := reconcile.GitFile(to)
+	return len(r.members) > 0 && !fromGit && !toGit && !reconcile.IsNotePath(from) && !reconcile.IsNotePath(to)
+}
+
+// enterOwnMove makes a user's move in the tree, with its note.
+func (r *Replica) enterOwnMove(op *treeOp) {
+	if op.noted {
+		op.note = r.notes.NewNote(op.from, op.to, op.by, false)
+		r.notes.Add(op.note)
+	}
+	r.relocate(op)
+}
+
+// relocate moves the entries and records of a subtree.
+func (r *Replica) relocate(op *treeOp) {
+	n := op.note
+	if n == nil {
+		n = reconcile.ExactNote(op.from, op.to, op.by)
+	}
+	r.notes.Carry(n, func(c *reconcile.Carrier) {
+		for _, path := range r.pathsFrom(op.from) {
+			r.relocatePath(op, path, c.Carry(path))
+		}
+	})
+	r.dropRenamed(n)
+	r.pins.Move(op.from, op.to, r.tree.Get(op.to).IsDir())
+	r.noteMovedFar(op.from, op.to)
+	r.rules.Forget(op.from)
+	r.rules.Forget(op.to)
+}
+
+// pathsFrom returns the paths at and below a path, with the directories that are only implied.
+func (r *Replica) pathsFrom(from string) []string {
+	paths := []string{from}
 	for path := range r.tree.All(from) {
 		dir := dirOf(path)
 		for dir != from && r.tree.Get(dir) == nil && !slices.Contains(paths[max(0, len(paths)-64):], dir) { // implied
@@ -69,36 +109,52 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 		}
 		paths = append(paths, path)
 	}
-	for _, path := range paths {
-		there := to + path[len(from):]
-		e := r.tree.Get(path)
-		rec := r.catalog.Record(path)
-		if e.Live() && e.Kind == merkle.File && rec != nil && rec.Blocks() == nil && e.Size > 0 {
-			// The index has them under the old name. Those of a file that is not downloaded may be outdated.
-			if list, _ := r.catalog.BlockList(path); rec.Disk().Kind != 0 || list.Root() == e.Content {
-				rec.SetBlocks(list)
-			}
+	return paths
+}
+
+func (r *Replica) relocatePath(op *treeOp, path string, carried reconcile.Carried) {
+	there := op.to + path[len(op.from):]
+	e := r.tree.Get(path)
+	rec := r.catalog.Record(path)
+	if e.Live() && e.Kind == merkle.File && rec != nil && rec.Blocks() == nil && e.Size > 0 {
+		// The index has them under the old name. Those of a file that is not downloaded may be outdated.
+		if list, _ := r.catalog.BlockList(path); rec.Disk().Kind != 0 || list.Root() == e.Content {
+			rec.SetBlocks(list)
 		}
-		if e.Live() {
-			stood := r.tree.Get(there)
-			r.setSyncedSilently(there, op.after(stood, reconcile.Moved(e, stood, by)))
-			r.setSyncedSilently(path, op.deletion(e))
-			n++
-		}
-		if rec != nil && rec.Disk().Kind != 0 {
-			r.catalog.SetRecord(there, rec)
-			r.catalog.SetRecord(path, new(catalog.Record))
-			r.ownWrites.Drop(path)
-			r.markChanged(there)
-			r.markChanged(path)
-		}
-		r.relocateMarks(path, there)
 	}
-	r.pins.Move(from, to, r.tree.Get(to).IsDir())
-	r.noteMovedFar(from, to)
-	r.rules.Forget(from)
-	r.rules.Forget(to)
-	return n
+	if carried.Moved {
+		carried.New = r.withMoversGaps(op, r.tree.Get(there), carried.New)
+	}
+	if carried.Source != nil {
+		carried.Old = r.withMoversGaps(op, carried.Source, carried.Old)
+	}
+	if carried.New != nil {
+		r.setSyncedSilently(there, carried.New)
+	}
+	if carried.Old != nil {
+		r.setSyncedSilently(path, carried.Old)
+		op.entries++
+	}
+	if carried.Unseen {
+		op.carried = append(op.carried, reconcile.NewPath{Path: path, Entry: e})
+	}
+	if rec != nil && rec.Disk().Kind != 0 {
+		r.catalog.SetRecord(there, rec)
+		r.catalog.SetRecord(path, new(catalog.Record))
+		r.ownWrites.Drop(path)
+		r.markChanged(there)
+		r.markChanged(path)
+	}
+	r.relocateMarks(path, there)
+}
+
+// withMoversGaps is operation.after as it was for the mover, whose horizon may have been lower.
+func (r *Replica) withMoversGaps(op *treeOp, old, e *merkle.Entry) *merkle.Entry {
+	horizon := r.catalog.Horizon()
+	if op.note != nil && !op.note.Exact {
+		horizon = op.note.Floor
+	}
+	return r.lineage.Mark(e, op.by, lineage.Source{Old: old}, horizon)
 }
 
 // relocateMarks moves the state of a path that is not in its record.

@@ -38,6 +38,7 @@ type incoming struct {
 
 	order *unitorder.Item // its place among the versions of its repository or database, or nil
 
+	renamed      bool // its path was moved meanwhile: see dropRenamed
 	aboveHorizon bool // when it was queued
 
 	// Or it is this node's synced version.
@@ -188,7 +189,7 @@ func (r *Replica) enqueue(in *incoming) {
 	if n := len(queue); n > 0 {
 		last := queue[n-1]
 		switch order := in.theirs.Version.Vector.Compare(last.theirs.Version.Vector); {
-		case r.undoes(last), last.own && in.forgottenBy != nil:
+		case r.undoes(last), last.renamed, last.own && in.forgottenBy != nil:
 		case order == merkle.Same && in.theirs.Hash() == last.theirs.Hash(), order == merkle.Before:
 			last.acks = append(last.acks, in.acks...)
 			if order == merkle.Same {
@@ -315,6 +316,16 @@ func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error
 		a := &m.List[i]
 		if err := folder.Allowed(a.Path); err != nil {
 			return err
+		}
+		if n := reconcile.ParseNote(a.Path, a.Entry); n != nil {
+			if err := r.notes.Announced(p, a.Seq, n); err != nil {
+				return err
+			}
+			continue
+		}
+		if r.sessions.WillMove(p, a.Path, a.Entry) {
+			p.Ack(a.Seq)
+			continue
 		}
 		files, err := bundleOf(p, a)
 		if err != nil {

@@ -133,8 +133,10 @@ func (r *Replica) detach(in *incoming) *inBundle {
 
 // openBundle makes each file of a bundle a separate version. A stagedDir with that directory is then dissolved.
 func (r *Replica) openBundle(in *incoming) {
-	if in.bundle != nil {
-		b := r.detach(in)
+	if in.bundle == nil {
+		return
+	}
+	if b := r.detach(in); !in.renamed {
 		r.enqueueEach(b, b.paths, shareAcks(in.acks, len(b.files)))
 	}
 }

@@ -68,6 +68,7 @@ func treeOpOf(p *peer, m syncproto.Message) (op *treeOp, err error) {
 	case *syncproto.Move:
 		if err = errors.Join(folder.Allowed(m.From), folder.Allowed(m.To)); err == nil {
 			op = &treeOp{seq: m.Seq, from: m.From, to: m.To, state: m.State, stood: m.Stood, by: author(p, m.Author, m.Stamp, m.Token)}
+			op.noted = m.Noted
 			op.setUncertain(m.Uncertain)
 		}
 	case *syncproto.RemoveAll:
@@ -88,8 +89,12 @@ func (r *Replica) handleTreeOp(p *peer, m syncproto.Message) error {
 	op.flushed = r.flushedTreeOp
 	r.selection.RenamedByPeer(op.from, op.to)
 	switch {
-	case !r.derivable(op), r.passesLock(op), op.movesInGit(), op.to != "" && !r.move(op):
-		r.sessions.Send(p, &syncproto.Expand{Seq: op.seq})
+	case !r.derivable(op), r.passesLock(op), op.movesInGit(), op.to != "" && !r.moveAsTold(op):
+		if op.noted {
+			r.notes.AwaitNote(p, op.seq, op.by)
+		} else {
+			r.sessions.Send(p, &syncproto.Expand{Seq: op.seq})
+		}
 		if op.to != "" {
 			r.inbox.Doubt(op.to)
 			r.expected.AskedToExpand(p, op.to, merkle.Component{Node: op.by.Node, Stamp: op.by.Stamp})
@@ -97,13 +102,18 @@ func (r *Replica) handleTreeOp(p *peer, m syncproto.Message) error {
 	case op.deletesInGit(), op.to == "" && !r.removeWhole(op):
 		r.enqueueDeletions(p, op)
 	default:
-		r.expected.Touch(op.from)
-		r.expected.Touch(op.to)
-		r.auditTreeOp(op, p)
-		r.announceTreeOp(op, p)
+		r.appliedTreeOp(op, p)
 		p.Ack(op.seq)
 	}
 	return nil
+}
+
+// appliedTreeOp audits and forwards an operation that was carried out as one. from is the peer that has sent it.
+func (r *Replica) appliedTreeOp(op *treeOp, from *peer) {
+	r.expected.Touch(op.from)
+	r.expected.Touch(op.to)
+	r.auditTreeOp(op, from)
+	r.announceTreeOp(op, from)
 }
 
 // add queues an operation. One that depends on an earlier one is not known well enough for an intent yet.
@@ -150,7 +160,11 @@ func (o *treeOp) intent(r *Replica) index.Intent {
 		via = r.folder.TempName()
 	}
 	moved := lineage.InIntent(reconcile.Moved(from, r.tree.Get(o.to), o.by), o.by)
-	return intent.Move(o.from, o.to, moved, r.catalog.LastDisk(o.from), via)
+	i := intent.Move(o.from, o.to, moved, r.catalog.LastDisk(o.from), via)
+	if o.note != nil {
+		i.Note = o.note.Entry
+	}
+	return i
 }
 
 // intend logs the intent of an operation that is about to be carried out, and ensures that one is durable.

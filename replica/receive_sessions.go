@@ -19,6 +19,7 @@ import (
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/inquiry"
 	"resonate/replica/internal/mountlock"
+	"resonate/replica/internal/moves"
 	"resonate/replica/internal/progress"
 	"resonate/replica/internal/report"
 	"resonate/replica/internal/session"
@@ -65,13 +66,17 @@ func (r *Replica) AwaitAlone(ctx context.Context) error {
 
 // initSessions makes the manager of sessions and the block server.
 func (r *Replica) initSessions() {
-	o := r.o
+	o, notes, due := r.o, new(reconcile.Notes), new(reconcile.Notes)
 	r.sessions = session.New(session.Options{
 		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Journal: r.journal, Receiver: r.receiver,
 		Problems: r.problems, Host: sessionHost{r}, Work: sessionHost{r}, Log: r.log, OldLists: &r.oldLists,
 		StoredBlocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 		SendOnly:     o.Mode == Send, ReceiveOnly: o.Mode == Receive, Witness: o.Witness, Lazy: o.Lazy,
-		Site: o.Site, Version: o.Version, Met: o.Met, MembersChanged: o.MembersChanged,
+		Site: o.Site, Version: o.Version, Met: o.Met, MembersChanged: o.MembersChanged, Notes: notes, DueNotes: due,
+	})
+	r.notes = moves.New(moves.Config{
+		Self: r.self, Notes: notes, Due: due, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, Waits: r.waits,
+		Host: movesHost{r}, Log: r.log,
 	})
 	r.peers, r.members, r.lazy = r.sessions.Peers(), r.sessions.SeenByMembers(), r.sessions.LazyMembers()
 	r.delivery = delivery.New(r.self, r.catalog, r.sessions)
@@ -87,11 +92,16 @@ func (r *Replica) initSessions() {
 // A sessionHost is a replica as package session needs it.
 type sessionHost struct{ r *Replica }
 
-func (h sessionHost) Changing() bool                 { return h.r.busy(changing) }
-func (h sessionHost) Unsettled() bool                { return h.r.busy(unsettled) }
-func (h sessionHost) Returned()                      { h.r.expected.Reconsider() }
-func (h sessionHost) RetryIncoming()                 { h.r.retryAll() }
-func (h sessionHost) DropSeen(horizon merkle.Vector) { h.r.bases.DropSeen(horizon) }
+func (h sessionHost) Changing() bool          { return h.r.busy(changing) }
+func (h sessionHost) Unsettled() bool         { return h.r.busy(unsettled) }
+func (h sessionHost) Returned()               { h.r.expected.Reconsider() }
+func (h sessionHost) RetryIncoming()          { h.r.retryAll() }
+func (h sessionHost) NotesAwaitChanges() bool { return h.r.notes.AwaitsChanges() }
+
+func (h sessionHost) DropSeen(horizon merkle.Vector) {
+	h.r.bases.DropSeen(horizon)
+	h.r.notes.DropSeen(horizon)
+}
 
 func (h sessionHost) MarkerWritten(err error) {
 	if err == nil {
@@ -136,6 +146,7 @@ func (h sessionHost) Parted(p *peer) {
 func (h sessionHost) Closed(p *peer) {
 	delete(h.r.openBatches, p)
 	h.r.copies.Closed(p)
+	h.r.notes.Closed(p)
 	h.r.expected.Closed(p)
 	if j := h.r.prefetches[p]; j != nil {
 		h.r.endPrefetch(j)
@@ -224,7 +235,7 @@ func (h sessionHost) Withholds(path string, e *merkle.Entry) bool {
 }
 
 func (h sessionHost) Receiving(p *peer) bool {
-	return h.r.anyIncoming(func(in *incoming) bool { return slices.Contains(in.from, p) })
+	return h.r.notes.Receiving(p) || h.r.anyIncoming(func(in *incoming) bool { return slices.Contains(in.from, p) })
 }
 
 func (h sessionHost) Applying(p *peer) bool {

@@ -22,13 +22,26 @@ type recoveryHost struct{ r *Replica }
 func (h recoveryHost) SetDisk(path string, d index.Disk, b merkle.BlockList) { h.r.setDisk(path, d, b) }
 func (h recoveryHost) DropDisk(path string)                                  { h.r.dropDisk(path) }
 func (h recoveryHost) RecordOtherNames(path string, d index.Disk)            { h.r.recordOtherNames(path, d) }
-func (h recoveryHost) Moved(from, to string, by reconcile.Author)            { h.r.relocate(from, to, by) }
 func (h recoveryHost) Removed(path string, by reconcile.Author)              { h.r.removed(path, by) }
 func (h recoveryHost) KeepsMTime(d index.Disk, e *merkle.Entry) bool {
 	return h.r.tick.KeepsMTime(d, e)
 }
 func (h recoveryHost) MatchesRecords(dir, at string) bool           { return h.r.matchesRecords(dir, at) }
 func (h recoveryHost) InWritable(path string, f func() error) error { return h.r.inWritable(path, f) }
+
+func (h recoveryHost) Moved(from, to string, by reconcile.Author, note *merkle.Entry) {
+	r, op := h.r, &treeOp{from: from, to: to, by: by}
+	if note != nil {
+		op.note = reconcile.NoteIn(note)
+	}
+	if op.note == nil {
+		op.noted = by.Node == r.self && r.leavesNote(from, to)
+		r.enterOwnMove(op)
+		return
+	}
+	r.relocate(op)
+	r.notes.Add(op.note)
+}
 
 func (h recoveryHost) Load(path string, rec index.Record) {
 	r := h.r

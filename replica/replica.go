@@ -70,6 +70,7 @@ import (
 	"resonate/replica/internal/mergebase"
 	"resonate/replica/internal/metadata"
 	"resonate/replica/internal/mountlock"
+	"resonate/replica/internal/moves"
 	"resonate/replica/internal/pause"
 	"resonate/replica/internal/permits"
 	"resonate/replica/internal/pins"
@@ -206,6 +207,7 @@ type Replica struct {
 	rollback   *rollback.Undoer
 	selection  *selection.Keeper
 	sessions   *session.Manager
+	notes      *moves.Keeper
 	spans      spans.Tracker
 	temps      *temps.Manager
 

@@ -70,6 +70,7 @@ func (r *Replica) load() error {
 		return err
 	}
 	r.journal.Open(r.o.Version)
+	r.notes.Load()
 	if err := r.recoverFrom(left); err != nil {
 		return err
 	}
@@ -79,6 +80,7 @@ func (r *Replica) load() error {
 		return err
 	}
 	r.catalog.DropTombstones(r.catalog.Horizon())
+	r.notes.Load()
 	r.findLeft()
 	if len(left) > 0 || len(r.links.Synced) > 0 { // readIndex knows neither what was recovered nor which names are one file
 		r.findMetadataDiffs(r.tree.Paths(), time.Now())

@@ -85,6 +85,7 @@ func (r *Replica) tendOutgoing(now time.Time) {
 // tendIncoming applies peers' versions, and synced versions that are missing on disk.
 func (r *Replica) tendIncoming(now time.Time) {
 	// These queue or resume versions.
+	r.notes.Tend(now)
 	r.retryShelved()
 	r.closeStagedDirs(now)
 	r.repairMetadata(now)

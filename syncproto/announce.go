@@ -78,6 +78,7 @@ type Move struct {
 
 	Uncertain *Uncertain     // nil: the derived entries get no gaps for the author's stamps
 	Behind    *merkle.Vector // nil: nor for those of other nodes. See reconcile.Author
+	Noted     bool           // the announcement of the move's note follows
 }
 
 // A RemoveAll announces that one operation deleted a path and everything below it. It works like Move.
@@ -238,6 +239,7 @@ func (m *Move) fields(c *wire.Codec) {
 	wire.Array(c, 9, m.Stood[:])
 	wire.Optional(c, 10, &m.Uncertain, (*Uncertain).fields)
 	wire.Optional(c, 11, &m.Behind, func(v *merkle.Vector, c *wire.Codec) { merkle.VectorField(c, 1, v) })
+	wire.Bool(c, 12, &m.Noted)
 }
 
 func (u *Uncertain) fields(c *wire.Codec) {

@@ -13,6 +13,8 @@ import (
 // Both trees may change meanwhile, so a Diff may miss differences or report stale ones. The next comparison of the
 // roots reveals that.
 type Diff struct {
+	Filter func(*merkle.Step) // if not nil, it may change the result of each level
+
 	asked   map[merkle.Place]bool // requested and not yet answered
 	pending []merkle.Place        // still to request; a stack, so it grows with the trees' depth, not their size
 }
@@ -47,6 +49,9 @@ func (d *Diff) Take(t *merkle.Tree, levels *Levels) (Found, error) {
 		}
 		delete(d.asked, l.Place)
 		step := t.Compare(l)
+		if d.Filter != nil {
+			d.Filter(&step)
+		}
 		found.Entries = append(found.Entries, step.Entries...)
 		found.Subtrees = append(found.Subtrees, step.Subtrees...)
 		found.Absent = append(found.Absent, step.Absent...)

@@ -33,6 +33,7 @@ type Hello struct {
 	MergeQueries bool // the sender answers a MergeQuery
 	Packed       bool // the sender understands packed messages
 	CopyQueries  bool // the sender answers a CopyQuery and an EntryQuery
+	MoveNotes    bool // the sender follows the notes of moves
 
 	Time int64 // the sender's clock, in microseconds since 1970; 0 if not sent
 
@@ -125,6 +126,7 @@ func (m *Hello) fields(c *wire.Codec) {
 	wire.Bool(c, 19, &m.MergeQueries)
 	wire.Bool(c, 20, &m.Packed)
 	wire.Bool(c, 21, &m.CopyQueries)
+	wire.Bool(c, 22, &m.MoveNotes)
 }
 
 func (m *Hello) check() error {

@@ -85,7 +85,7 @@ func (s *Store) playHead(ctx context.Context, v *view) error {
 					return err
 				}
 			}
-		} else if !errors.Is(err, errOvertaken) && !p.broughtRule() {
+		} else if !errors.Is(err, errOvertaken) && !errors.Is(err, replica.ErrSessionOutdated) && !p.broughtRule() {
 			s.caughtUp = s.caughtUp || applied && p.seen != nil
 			v.outcome = outcome{
 				tried: err == nil, applied: applied, missing: p.missing, example: p.example, partial: p.isPartial(),
@@ -102,6 +102,7 @@ type play struct {
 	head     *format.Head
 	tree     *merkle.Tree             // the view's, without hidden
 	hidden   map[string]*merkle.Entry // what is left out, or has a stand-in
+	unmoved  map[string]*merkle.Entry // what followMoves has replaced; nil: there was nothing
 	missing  int                      // as in outcome
 	example  string
 	withheld string // one of the withheld files that are left out. They do not count as missing
@@ -131,7 +132,9 @@ func (s *Store) prepare(ctx context.Context, v *view) (*play, error) {
 	p.add(root.Members, root.Horizon)
 	if p.shown = p.isCurrent(v.head) && (!s.o.SendOnly || v == s.own()); p.shown {
 		p.tree, p.feeds = &v.tree, s.wantsAll(ctx)
-		if p.leaveOut(v); !p.isPartial() && (v != s.own() || s.trustsOwn()) && !p.mayNeedDeleted(root.Members[0].Seen) {
+		p.leaveOut(v)
+		p.followMoves()
+		if !p.isPartial() && (v != s.own() || s.trustsOwn()) && !p.mayNeedDeleted(root.Members[0].Seen) {
 			p.seen = seen(v.head)
 		}
 	}
@@ -251,16 +254,26 @@ func (p *play) isExpired(_ string, e *merkle.Entry) bool {
 func (p *play) hide(match func(string, *merkle.Entry) bool) (paths []string) {
 	for path, e := range p.tree.All("") {
 		if match(path, e) {
-			p.hidden[path], paths = cmp.Or(p.hidden[path], e), append(paths, path)
+			paths = append(paths, path)
 		}
 	}
 	for _, path := range paths {
+		if _, moved := p.unmoved[path]; !moved {
+			p.hidden[path] = cmp.Or(p.hidden[path], p.tree.Get(path))
+		}
 		p.tree.Remove(path)
 	}
 	return paths
 }
 
 func (p *play) restore() {
+	for path, e := range p.unmoved {
+		if e == nil {
+			p.tree.Remove(path)
+		} else {
+			p.tree.Put(path, e)
+		}
+	}
 	for path, e := range p.hidden {
 		p.tree.Put(path, e)
 	}

@@ -137,6 +137,9 @@ func (c *conversation) answer(ctx context.Context) error {
 	if err := c.greet(); err != nil {
 		return err
 	}
+	if err := c.announceNotes(ctx); err != nil {
+		return err
+	}
 	join := sync.OnceFunc(func() { close(c.joined) })
 	for {
 		m, err := c.conn.Receive()

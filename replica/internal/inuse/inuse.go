@@ -21,6 +21,8 @@ const Cause = "in use by another program"
 type Reason struct {
 	File string // the open file, or the one of which Peer has another version
 	Peer string // "": a program on this machine
+
+	NewName string // of a rename that waits; "": a version waits
 }
 
 // ReasonOf returns the reason in an error about path that matches beneath.ErrInUse.
@@ -44,6 +46,8 @@ func (r Reason) Unwrap() error { return beneath.ErrInUse }
 func (r Reason) explain(path string) (cause, remedy string) {
 	const waits = ": the peer's version waits"
 	switch {
+	case r.NewName != "":
+		return Cause + ": the peer's rename to " + r.NewName + " waits", Remedy
 	case r.Peer != "":
 		return r.Error() + waits, "close the file on the machine that has it open; resonate retries automatically"
 	case r.File != path:

@@ -8,6 +8,7 @@ import (
 	"resonate/index"
 	"resonate/members"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica/internal/intent"
 )
 
@@ -46,6 +47,9 @@ func (r *run) replayProved(intents []index.Intent) {
 		if mine := r.tree.Get(i.Path); mine != nil && !e.Version.Vector.Covers(mine.Version.Vector) {
 			continue
 		}
+		if n := reconcile.ParseNote(i.Path, e); n != nil && !n.Withdrawn() { // it enters with its move, if that has lasted
+			continue
+		}
 		info, err := r.root.Lstat(i.Path)
 		absent := folder.Absent(err) && (disk.Kind == 0 || i.Known.Unwanted == r.Deletion)
 		disk.Inode = info.Inode // a restored backup has other ones
@@ -59,7 +63,7 @@ func (r *run) replayProved(intents []index.Intent) {
 // loadLogged loads the logged state of one path.
 func (r *run) loadLogged(i index.Intent) {
 	before, now := r.tree.Get(i.Path), i.Known.Entry
-	if now != nil && (before == nil || before.Hash() != now.Hash()) {
+	if now != nil && !reconcile.IsNotePath(i.Path) && (before == nil || before.Hash() != now.Hash()) {
 		r.Journal.Recovered(i.Path, "", now)
 	}
 	r.Records.Load(i.Path, *i.Known)

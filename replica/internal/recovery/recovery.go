@@ -28,7 +28,7 @@ import (
 // A Host is what recovery needs of its replica.
 type Host interface {
 	// Moved and Removed change the tree as a move or a recursive deletion has changed the disk.
-	Moved(from, to string, by reconcile.Author)
+	Moved(from, to string, by reconcile.Author, note *merkle.Entry)
 	Removed(path string, by reconcile.Author)
 	// MatchesRecords reports whether the directory at holds exactly what is recorded below dir.
 	MatchesRecords(dir, at string) bool

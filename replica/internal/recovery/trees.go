@@ -70,7 +70,7 @@ func (r *run) enterMove(i index.Intent) {
 	unnumbered := isFileOrLink(from.Kind) && from.Inode == 0 // as recoverEntry leaves it after a power loss
 	alike := from.Size == i.Disk.Size && from.MTime == i.Disk.MTime
 	if from.Inode == i.Disk.Inode || unnumbered && alike {
-		r.Host.Moved(i.From, i.Path, lineage.AuthorOf(i.Entry.Version))
+		r.Host.Moved(i.From, i.Path, lineage.AuthorOf(i.Entry.Version), i.Note)
 		r.Journal.Recovered(i.Path, i.From, i.Entry)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"resonate/control"
 	"resonate/merkle"
+	"resonate/reconcile"
 )
 
 // A tombstone is kept until all members have seen it. So a member that stays away costs memory on all others.
@@ -46,6 +47,11 @@ func (r *Reporter) addAbsence(p *control.Peer, now time.Time) {
 	if !now.Before(u.valid) {
 		began := time.Now()
 		count, oldest := r.catalog.Tree.UnseenTombstones(seen)
+		for _, note := range r.catalog.Tree.All(reconcile.NotesDir) {
+			if !note.Live() && !seen.Covers(note.Version.Vector) {
+				count--
+			}
+		}
 		u = unseen{count, time.UnixMicro(int64(oldest)), now.Add(countShare * time.Since(began))}
 		r.unseen[id] = u
 	}

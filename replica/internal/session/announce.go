@@ -39,6 +39,7 @@ type outbox struct {
 	deferredAt   time.Time // when the last of it was added
 	sent         progress.Outgoing
 	noticing
+	noting
 	pacing
 }
 
@@ -200,6 +201,7 @@ func (a *outbox) acked(seq uint64) {
 		a.unackedEdits--
 		a.editBytes -= u.inlineBytes
 	}
+	a.HasNote(u.path)
 	delete(a.unacked, seq)
 	a.lastAck = time.Now()
 	a.sent.Finish(cmp.Or(u.counted, u.path), a.lastAck)

@@ -59,9 +59,7 @@ func (s *Manager) Handle(p *Peer, m syncproto.Message) error {
 			s.CompareRoots(p)
 		}
 	case *syncproto.AskLevels:
-		for _, answer := range syncproto.Answer(s.tree, m) {
-			s.Send(p, answer)
-		}
+		s.sendLevels(p, m)
 	case *syncproto.Levels:
 		err = s.handleLevels(p, m)
 	case *syncproto.AskEntries:
@@ -147,12 +145,14 @@ func (s *Manager) StartDiff(p *Peer) {
 		p.caughtUp = p.Root
 		return
 	}
-	if p.diff != nil || p.diffed == key || (p.SendOnly && p.caughtUp == p.Root) {
+	if p.diff != nil || p.diffed == key && !p.NeedsComparison() || (p.SendOnly && p.caughtUp == p.Root) {
 		return
 	}
 	p.diffed = key
 	p.lacking, p.askedSubtrees = make(map[string]bool), false
 	p.diff, p.seenAtDiff = syncproto.NewDiff(), s.catalog.Seen()
+	p.diff.Filter = func(step *merkle.Step) { s.withoutMoving(p, step) }
+	p.postponed, p.comparesDue = time.Time{}, false
 	s.Send(p, p.diff.Start())
 }
 
@@ -173,7 +173,7 @@ func (s *Manager) handleLevels(p *Peer, m *syncproto.Levels) error {
 		s.askFor(p, found)
 	}
 	if found.Done {
-		p.diff, p.Compared = nil, true
+		p.diff, p.Compared = nil, p.Compared || p.postponed.IsZero()
 		s.LastChange = time.Now()
 	}
 	return nil
@@ -250,6 +250,7 @@ func (s *Manager) EndTurn(now time.Time) {
 			p.acks = p.acks[n:]
 		}
 		s.reportWork(p, now)
+		s.comparePostponed(p, now)
 		s.catchUp(p)
 		s.sendRoot(p, now, parts)
 	}

@@ -66,7 +66,8 @@ func (s *Manager) hello(p *Peer) *syncproto.Hello {
 		Protocol: syncproto.Protocol, Node: s.self, Instance: s.boot, Name: name[:min(len(name), syncproto.MaxText)], Software: "resonate " + s.o.Version,
 		Folder: syncproto.FolderID(m.ID), Shared: m.Shared, Highest: s.catalog.Highest(p.ID),
 		Members: s.known(), Horizon: s.catalog.Horizon(), Root: s.tree.Root().State, SendsOnly: s.o.SendOnly, Lazy: s.o.Lazy, Site: s.o.Site,
-		Bundles: true, History: true, MergeQueries: true, Packed: true, CopyQueries: true, Time: time.Now().UnixMicro(),
+		Bundles: true, History: true, MergeQueries: true, Packed: true, CopyQueries: true, MoveNotes: true,
+		Time: time.Now().UnixMicro(),
 	}
 	if m.Shared {
 		h.SharedAt = m.Since.Unix()

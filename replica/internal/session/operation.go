@@ -15,6 +15,7 @@ type Operation struct {
 	From, To        string      // To is empty for a deletion
 	State, Replaced merkle.Hash // of the subtrees at From and To, before the operation
 	By              reconcile.Author
+	Noted           bool // its note follows
 }
 
 // AnnounceOperation queues an operation for all peers except the one that it came from.
@@ -40,7 +41,7 @@ func (o *Operation) message(seq uint64) syncproto.Message {
 	}
 	return &syncproto.Move{
 		Seq: seq, From: o.From, To: o.To, State: state, Stood: o.Replaced, Author: by.Node, Stamp: by.Stamp, Token: by.Token,
-		Uncertain: uncertain,
+		Uncertain: uncertain, Noted: o.Noted,
 	}
 }
 

@@ -103,7 +103,7 @@ func (a *pacing) admitsEdits() bool { return a.unackedEdits < maxUnackedEdits }
 // notices.
 func (p *Peer) mayOvertake() bool {
 	allNoticed := !p.noticesDue && len(p.noticedQueue) >= len(p.queued) && len(p.withFiles) == 0
-	return p.ordered == 0 && !p.inBatch && (!p.wantsNotices || allNoticed)
+	return p.ordered == 0 && !p.inBatch && !p.IsQueued(p.lastNote) && (!p.wantsNotices || allNoticed)
 }
 
 // hurried reports whether something urgent waits behind the head of the queue.

@@ -198,7 +198,8 @@ func (s *Manager) serve(ctx context.Context, p *Peer, hello *syncproto.Hello, de
 		p.conn.Send(&syncproto.Bye{Reason: err.Error()})
 		return err
 	}
-	if cause := context.Cause(ctx); errors.Is(cause, errRetry) || errors.As(cause, new(*ForgottenError)) || errors.Is(cause, ErrPaused) {
+	if cause := context.Cause(ctx); errors.Is(cause, errRetry) || errors.As(cause, new(*ForgottenError)) || errors.Is(cause, ErrPaused) ||
+		errors.Is(cause, ErrOutdated) {
 		return cause
 	}
 	return nil
@@ -273,7 +274,7 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 	}
 	s.peers[p.ID], s.met[p.ID] = p, true
 	p.SendOnly, p.bundles = h.SendsOnly, h.Bundles
-	p.ServesHistory = h.History
+	p.ServesHistory, p.FollowsNotes = h.History, h.MoveNotes
 	s.lazy[p.ID] = h.Lazy
 	s.host.Joined(p, old, h)
 	if h.Highest > s.catalog.Stamps.Last() {
@@ -304,6 +305,7 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 	s.membersChanged()
 	p.seenEarlier = s.members[p.ID]
 	s.learn(h.Members, h.Horizon, p)
+	s.announceNotes(p)
 	if p.Root != s.tree.Root().State && !s.leavesToOthers(p) {
 		s.StartDiff(p)
 	}

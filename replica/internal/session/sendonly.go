@@ -152,7 +152,7 @@ func (s *Manager) catchUp(p *Peer) {
 		return
 	case p.caughtUp == p.Root || p.diff != nil || p.diffed.theirs != p.Root || p.askedSubtrees || len(p.lacking) > 0:
 		return
-	case s.work.Receiving(p):
+	case s.work.Receiving(p), !p.postponed.IsZero():
 		return
 	}
 	p.caughtUp = p.Root

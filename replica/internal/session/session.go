@@ -6,7 +6,7 @@
 //   - Each change of the tree is queued for the peer, announced in order, and acknowledged when the peer has applied
 //     or dropped it (announce.go). Small files, whole directories and moves have cheaper forms (outbundle.go,
 //     operation.go). A peer with a mount first gets notices of the changes that these overtake (notices.go). An edit
-//     does not wait behind bulk work (pace.go).
+//     does not wait behind bulk work (pace.go). The notes of moves go first (notes.go).
 //   - When nothing is left to send, each side sends the root hash of its tree (roots.go). If the roots differ, a node
 //     walks the peer's tree and asks for the entries that differ (exchange.go). That repairs whatever was missed.
 //   - Equal roots show that both nodes have seen the same changes. What every member has seen is the horizon, below
@@ -33,6 +33,7 @@ import (
 
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/journal"
 	"resonate/replica/internal/loop"
@@ -84,6 +85,8 @@ type Work interface {
 	Receiving(p *Peer) bool
 	// Applying reports whether such a version is being fetched or flushed.
 	Applying(p *Peer) bool
+	// NotesAwaitChanges reports whether the note of a move waits for local changes, which may wait for a barrier.
+	NotesAwaitChanges() bool
 	// RetryIncoming retries all incoming versions at once, because there is a new source.
 	RetryIncoming()
 	// TakeDeleted deletes the version e of path, because p has deleted it and has dropped the tombstone.
@@ -115,6 +118,8 @@ type Options struct {
 	Host     Host
 	Work     Work
 	Log      *slog.Logger
+
+	Notes, DueNotes *reconcile.Notes // of moves: those in the tree, and those that are still to be followed
 
 	OldLists     *transfer.OldLists                          // the block lists of replaced versions
 	StoredBlocks func(path string) (merkle.BlockList, error) // reads a block list from the index

@@ -52,3 +52,6 @@ func (s *Manager) Export(mirror *merkle.Tree) (*syncproto.Root, error) {
 	}
 	return s.rootMessage(nil), s.catalog.WriteAhead()
 }
+
+// ErrOutdated ends the session with a store that shows names which this node has just moved.
+var ErrOutdated = errors.New("a directory or file was renamed while it was read from the store")

@@ -1,0 +1,188 @@
+package reconcile
+
+import (
+	"slices"
+
+	"resonate/merkle"
+)
+
+// A Carrier derives the versions of a subtree under its new name.
+//
+// It takes no new stamp. So all followers derive the same from the same version, a later edit stays later than an
+// earlier one that another follower has carried, and the reader of a store gets what the writer will make.
+//
+// The price is that a carried edit looks older than all that its author does later at the new name, even if the
+// author has not followed. So the tombstone at the old name does not cover the edit: an author that has not followed
+// keeps it there. One that has followed says so with a tombstone of its own.
+type Carrier struct {
+	Follower
+	note       *Note
+	equal      bool // the source is as the mover had it
+	recent     map[pathKey]*merkle.Entry
+	recentLive int
+	floor      merkle.Entry // stands for the mover's version of each other path
+}
+
+// Carrier returns the carrier for a move. Call it before the tree changes.
+func (f Follower) Carrier(n *Note) *Carrier {
+	c := &Carrier{Follower: f, note: n, equal: n.State.IsZero() || f.Tree.State(n.From) == n.State}
+	if c.equal {
+		return c
+	}
+	c.floor.Version.Vector, c.recent = n.Floor, make(map[pathKey]*merkle.Entry)
+	for _, r := range n.recent {
+		for key := range slices.Chunk(r.paths, len(pathKey{})) {
+			if c.recent[pathKey(key)] = r.entry; r.entry.Live() {
+				c.recentLive++
+			}
+		}
+	}
+	return c
+}
+
+// moversVersion returns the version that the mover had at a path, where the follower has v.
+func (c *Carrier) moversVersion(path string, v *merkle.Entry) *merkle.Entry {
+	if c.equal {
+		return v
+	}
+	if m := c.recent[keyOf(path[len(c.note.From):])]; m != nil {
+		return m
+	}
+	return &c.floor
+}
+
+// relate returns the relation of the follower's version v to the mover's.
+func (c *Carrier) relate(v, m *merkle.Entry) merkle.Order {
+	order := v.Version.Vector.Compare(m.Version.Vector)
+	switch {
+	case m != &c.floor && order == merkle.After && Missed(v, m):
+		return merkle.Concurrent
+	case m != &c.floor:
+		return order
+	case order == merkle.Same, order == merkle.Before:
+		return merkle.Same
+	case missesOneBelow(v, c.note.Floor):
+		return merkle.Concurrent
+	}
+	return merkle.After
+}
+
+// missesOneBelow reports whether v was written without the content of the version before it, which floor covers.
+func missesOneBelow(v *merkle.Entry, floor merkle.Vector) bool {
+	return v.Version.Doubt != nil && slices.ContainsFunc(v.Version.Doubt.Gaps, func(g merkle.Gap) bool {
+		return g.After == g.Last-1 && g.Last <= floor.Of(g.Node)
+	})
+}
+
+// Carried is what becomes of one path. A nil entry leaves its name as it is.
+type Carried struct {
+	New, Old *merkle.Entry // at the new name, and at the old one
+
+	// Source is the version from which the mover has derived Old, or nil. If Moved is set, that goes for New too.
+	// These get the gaps that they have got there.
+	Source *merkle.Entry
+	Moved  bool
+
+	Unseen bool // New is a change that the mover had not seen
+}
+
+// Carry returns the versions for a path at or below the source.
+func (c *Carrier) Carry(path string) Carried {
+	n, v := c.note, c.Tree.Get(path)
+	if v == nil {
+		return Carried{}
+	}
+	m, stood := c.moversVersion(path, v), c.Tree.Get(n.NewName(path))
+	relation := c.relate(v, m)
+	if !v.Live() {
+		return c.carryDeletion(relation, v, stood)
+	}
+	if relation == merkle.Same {
+		return Carried{New: Moved(v, stood, n.By), Old: Publish(v, nil, n.By), Source: v, Moved: true}
+	}
+	out := Carried{Old: m, Unseen: relation != merkle.Before}
+	if m == &c.floor {
+		out.Old = tombstoneAfter(v.Version.Vector.Meet(n.Floor), n.By)
+	} else if m.Live() {
+		out.Old, out.Source = Publish(m, nil, n.By), m
+	}
+	version := v.Version
+	if origin := version.Content; origin.Stamp != 0 && m.Version.Vector.Of(origin.Node) < origin.Stamp {
+		version.Content = merkle.Component{} // that stamp belongs to the old name
+	}
+	switch relation {
+	case merkle.Before:
+		out.New = standIn(v)
+	case merkle.After:
+		out.New = v.WithVersion(c.afterMove(version))
+	default:
+		out.New = v.WithVersion(version)
+	}
+	out.New = replacing(out.New, stood)
+	return out
+}
+
+// carryDeletion is Carry for a tombstone. The mover's go along too: they delete what a follower still had.
+func (c *Carrier) carryDeletion(relation merkle.Order, v, stood *merkle.Entry) Carried {
+	// A deletion that has arrived ahead of other changes may be one half of another move.
+	author := v.Version.Author
+	whole := author == c.Self || author == c.note.By.Node || c.Seen.Of(author) >= v.Version.Stamp
+	switch {
+	case !whole, stood.Live(), c.note.SeenBy(v):
+	case relation == merkle.Same:
+		return Carried{New: Merge("", stood, v).Entry}
+	case relation == merkle.After:
+		return Carried{New: Merge("", stood, v.WithVersion(c.afterMove(v.Version))).Entry, Unseen: true}
+	}
+	return Carried{}
+}
+
+// afterMove returns v as if it had been made at the new name.
+func (c *Carrier) afterMove(v merkle.Version) merkle.Version {
+	by := c.note.By
+	if v.Vector = v.Vector.With(by.Node, by.Stamp); v.Content.Stamp != 0 {
+		v.Content = merkle.Component{Node: by.Node, Stamp: by.Stamp}
+	}
+	return v
+}
+
+// replacing returns e so that it has seen stood, which may be nil.
+func replacing(e, stood *merkle.Entry) *merkle.Entry {
+	if stood == nil {
+		return e
+	}
+	v := e.Version
+	v.Vector = v.Vector.Join(stood.Version.Vector)
+	return e.WithVersion(v)
+}
+
+// standIn marks an outdated version, which keeps its place until the mover's arrives. The gaps of that are about the
+// new name, and may include its stamp. The mark is a gap for its own content, which no other version has.
+func standIn(v *merkle.Entry) *merkle.Entry {
+	if isStandIn(v) {
+		return v
+	}
+	origin := v.Version.Origin()
+	return WithDoubt(v, merkle.Doubt{Gaps: []merkle.Gap{{Node: origin.Node, After: origin.Stamp - 1, Last: origin.Stamp}}})
+}
+
+func isStandIn(e *merkle.Entry) bool {
+	origin, d := e.Version.Origin(), e.Version.Doubt
+	return d != nil && slices.Contains(d.Gaps, merkle.Gap{Node: origin.Node, After: origin.Stamp - 1, Last: origin.Stamp})
+}
+
+func (c *Carrier) carryAll(put func(path string, e *merkle.Entry)) {
+	var paths []string
+	for path := range subtree(c.Tree, c.note.From) {
+		paths = append(paths, path)
+	}
+	for _, path := range paths {
+		carried := c.Carry(path)
+		if carried.New != nil {
+			put(c.note.NewName(path), carried.New)
+		}
+		if carried.Old != nil {
+			put(path, carried.Old)
+		}
+	}
+}

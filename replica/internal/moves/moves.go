@@ -1,0 +1,154 @@
+// Package moves makes a rename a rename on each node, whenever that hears of it.
+//
+// A move leaves a note in the tree (reconcile.Note). A Keeper writes the notes of this node's moves, and withdraws
+// those that a user has overtaken. It queues the notes of peers, and carries each out once, before it enters the tree:
+// reconcile.Follow decides, and the replica renames. Meanwhile the peers' versions of the two names wait.
+//
+// Everything here belongs to the replica's loop.
+package moves
+
+import (
+	"log/slog"
+	"slices"
+
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/inuse"
+	"resonate/replica/internal/loop"
+	"resonate/replica/internal/session"
+)
+
+// A Host is what a Keeper needs of its replica.
+type Host interface {
+	// PutNote puts a note into the tree.
+	PutNote(n *reconcile.Note)
+	// KnowsFolder reports whether the changes from before the start were found.
+	KnowsFolder() bool
+	// Delays reports whether work at the names of a note should end first.
+	Delays(n *reconcile.Note) bool
+	// MakeParent has a peer's directory created.
+	MakeParent(dir reconcile.NewPath, from *session.Peer)
+	// Prepare makes the intents of some renames durable, with one flush.
+	Prepare(notes []*reconcile.Note) error
+	// Rename carries out a plan. An error that matches beneath.ErrInUse makes the note wait.
+	Rename(n *reconcile.Note, plan reconcile.MovePlan, prepared bool, from *session.Peer) error
+	// Resume resumes the versions that wait for a path.
+	Resume(path string)
+}
+
+// Config has the dependencies of a Keeper.
+type Config struct {
+	Self     merkle.NodeID
+	Notes    *reconcile.Notes // for those in the tree; empty
+	Due      *reconcile.Notes // for those that are queued; empty
+	Catalog  *catalog.Catalog
+	Loop     *loop.Loop
+	Sessions *session.Manager
+	Waits    *inuse.Waits
+	Host     Host
+	Log      *slog.Logger
+}
+
+// A Keeper has the notes of one replica.
+type Keeper struct {
+	Config
+
+	queue    map[string]*queued // by the path of the note, as in Due
+	messages []message
+	complete map[string]bool // the notes of which this run knows that the tree has all that they have moved
+	carrying *reconcile.Note // whose versions are entering the tree
+}
+
+// New returns a Keeper without notes.
+func New(c Config) *Keeper {
+	return &Keeper{Config: c, queue: make(map[string]*queued), complete: make(map[string]bool)}
+}
+
+// Load reads the notes in the tree.
+func (k *Keeper) Load() { *k.Notes = *reconcile.NotesOf(&k.Catalog.Tree) }
+
+// DropSeen forgets the notes that the tree has dropped at a horizon.
+func (k *Keeper) DropSeen(horizon merkle.Vector) {
+	for n := range k.Notes.All() {
+		if horizon.Covers(n.Entry.Version.Vector) {
+			k.Notes.Remove(n.Path)
+			delete(k.complete, n.Path)
+		}
+	}
+}
+
+func (k *Keeper) follower() reconcile.Follower {
+	return reconcile.Follower{Self: k.Self, Tree: &k.Catalog.Tree, Notes: k.Notes, Seen: k.Catalog.Seen()}
+}
+
+// NewNote returns the note of a move that this node is about to make in the tree.
+func (k *Keeper) NewNote(from, to string, by reconcile.Author, gaveWay bool) *reconcile.Note {
+	floor := k.Catalog.Horizon().Meet(k.Catalog.Seen()) // a new or restored node may lack what the others have
+	return reconcile.NewNote(&k.Catalog.Tree, from, to, by, floor, gaveWay)
+}
+
+// Carry calls enter, which has to put the versions of a move into the tree.
+func (k *Keeper) Carry(n *reconcile.Note, enter func(*reconcile.Carrier)) {
+	k.carrying = n
+	enter(k.follower().Carrier(n))
+	k.carrying = nil
+}
+
+// Add merges a note into the tree, and announces it to all peers but those that it came from.
+func (k *Keeper) Add(n *reconcile.Note, from ...*session.Peer) {
+	e := reconcile.Merge(n.Path, k.Catalog.Tree.Get(n.Path), n.Entry).Entry
+	if e == nil || k.Catalog.Expired(e) {
+		return
+	}
+	if e != n.Entry {
+		merged := reconcile.ParseNote(n.Path, e)
+		if merged == nil {
+			merged = n
+		}
+		n, from = merged, nil
+	}
+	k.Notes.Put(n)
+	k.Host.PutNote(n)
+	k.Sessions.AnnounceNote(n, from)
+	if n.By.Node == k.Self && len(from) == 0 {
+		k.complete[n.Path] = true
+	}
+	k.keepRivals(n.From)
+}
+
+// keepRivals keeps the earlier moves of a source from expiring before the latest.
+func (k *Keeper) keepRivals(source string) {
+	rivals := k.Notes.From(source)
+	if len(rivals) < 2 {
+		return
+	}
+	latest := slices.MaxFunc(rivals, reconcile.CompareNotes)
+	for _, n := range rivals {
+		if n.By.Node != latest.By.Node && !latest.SeenBy(n.Entry) {
+			k.Add(n.Awaiting(latest))
+		}
+	}
+}
+
+// Entering is called before the version e of path enters the tree. If this node's user has used the old name of a move
+// again, or has deleted the new one, it withdraws the note.
+func (k *Keeper) Entering(path string, e *merkle.Entry) {
+	if k.Notes.Len() == 0 || e.Version.Author != k.Self || e.Version.Stamp != k.Catalog.Stamps.Last() {
+		return
+	}
+	var overtaken []*reconcile.Note
+	switch tree, move := &k.Catalog.Tree, k.carrying; {
+	case move != nil && move.By.Node != k.Self, tree.Get(path).Live() == e.Live():
+	case e.Live():
+		overtaken = slices.DeleteFunc(k.Notes.From(path), func(n *reconcile.Note) bool {
+			renamedBack, implied := move != nil && move.From == n.To, tree.HasLive(path)
+			return renamedBack || implied
+		})
+	case move == nil:
+		overtaken = k.Notes.To(path)
+	}
+	for _, n := range overtaken {
+		k.Add(n.Withdraw(e.Version))
+	}
+}

@@ -1,0 +1,271 @@
+package moves
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/inuse"
+	"resonate/replica/internal/session"
+)
+
+const (
+	// patience is how long a note waits for other work at its names. That work may in turn wait for the note.
+	patience = 10 * time.Second
+	// saveTime is how long an edited file waits before it follows. An editor that saves by way of a backup name
+	// withdraws the note meanwhile.
+	saveTime = 500 * time.Millisecond
+)
+
+// A queued note is one that is not in the tree yet.
+type queued struct {
+	*reconcile.Note
+	from []*session.Peer
+	seqs []uint64 // of their announcements
+
+	came, tried time.Time // tried: for the first time
+	retry       time.Time
+	waitsFor    obstacle
+	asked       bool // its parents are queued
+	prepared    bool // its intent is durable
+}
+
+// An obstacle is what a note waits for.
+type obstacle uint8
+
+const (
+	nothing obstacle = iota
+	aMoment
+	localChanges
+	aProgram // and that is reported
+)
+
+// Announced takes a note that a peer has announced under a number.
+func (k *Keeper) Announced(p *session.Peer, seq uint64, n *reconcile.Note) error {
+	if err := errors.Join(folder.Allowed(n.From), folder.Allowed(n.To)); err != nil {
+		return err
+	}
+	p.NoteVersion(n.Path, n.Entry)
+	p.NoteAnswered(n.Path)
+	p.HasNote(n.Path)
+	q := k.queue[n.Path]
+	if q == nil {
+		q = &queued{Note: n, came: time.Now()}
+	} else if n.Withdrawn() {
+		q.Note = n
+	}
+	q.from, q.seqs = append(q.from, p), append(q.seqs, seq)
+	if k.isNews(n) {
+		k.queue[n.Path] = q
+		k.Due.Put(q.Note)
+	} else {
+		k.finish(q)
+	}
+	return nil
+}
+
+// isNews reports whether a note may have to be followed. It is not if the live message has come first.
+func (k *Keeper) isNews(n *reconcile.Note) bool {
+	tree := &k.Catalog.Tree
+	return !n.Withdrawn() && tree.Get(n.Path) == nil && !k.Catalog.Expired(n.Entry) && !n.SeenBy(tree.Get(n.From))
+}
+
+// Closed drops what only a session that has ended has announced. The next session brings it again.
+func (k *Keeper) Closed(p *session.Peer) {
+	k.messages = slices.DeleteFunc(k.messages, func(m message) bool { return m.from == p })
+	for _, q := range k.queue {
+		for i := slices.Index(q.from, p); i >= 0; i = slices.Index(q.from, p) {
+			q.from, q.seqs = slices.Delete(q.from, i, i+1), slices.Delete(q.seqs, i, i+1)
+		}
+		if len(q.from) == 0 {
+			k.unqueue(q)
+		}
+	}
+}
+
+func (k *Keeper) unqueue(q *queued) {
+	delete(k.queue, q.Path)
+	k.Due.Remove(q.Path)
+	k.Host.Resume(q.From)
+	k.Sessions.CompareAfterNote()
+}
+
+// finish puts a note that was dealt with into the tree.
+func (k *Keeper) finish(q *queued) {
+	k.unqueue(q)
+	k.Add(q.Note, q.from...)
+	for i, p := range q.from {
+		p.Ack(q.seqs[i])
+	}
+}
+
+// Tend carries out the queued notes in their order. One that waits delays the later ones of the same names.
+func (k *Keeper) Tend(now time.Time) {
+	if len(k.queue) > 0 && k.Host.KnowsFolder() {
+		due, blocked := k.Due.Sorted(), make(names)
+		k.prepare(due)
+		for _, n := range due {
+			q := k.queue[n.Path]
+			if behind := max(blocked.at(n.From), blocked.at(n.To)); behind != nothing {
+				q.waitsFor = behind
+			} else {
+				q.waitsFor = k.try(q, now)
+			}
+			if q.waitsFor == nothing {
+				k.finish(q)
+			} else {
+				blocked.add(n.From, q.waitsFor)
+				blocked.add(n.To, q.waitsFor)
+			}
+		}
+	}
+	k.answerMessages(now)
+}
+
+// prepare lets the renames of many notes share a flush.
+func (k *Keeper) prepare(due []*reconcile.Note) {
+	fresh := slices.DeleteFunc(slices.Clone(due), func(n *reconcile.Note) bool {
+		return k.queue[n.Path].prepared || !k.Catalog.Tree.Get(n.From).Live()
+	})
+	if len(fresh) > 1 && k.Host.Prepare(fresh) == nil {
+		for _, n := range fresh {
+			k.queue[n.Path].prepared = true
+		}
+	}
+}
+
+// try carries out a note, or returns what it has to wait for.
+func (k *Keeper) try(q *queued, now time.Time) obstacle {
+	if now.Before(q.retry) {
+		k.Loop.WakeIn(q.retry.Sub(now))
+		return q.waitsFor
+	}
+	if q.tried.IsZero() {
+		q.tried = now
+	}
+	left := patience - now.Sub(q.tried)
+	if left > 0 && k.Host.Delays(q.Note) {
+		k.Loop.WakeIn(left)
+		return localChanges
+	}
+	plan := reconcile.Follow(q.Note, k.follower())
+	switch saved := q.came.Add(saveTime); {
+	case plan.Verdict == reconcile.MergeInParts:
+		k.inParts(q, plan.Cause)
+		return nothing
+	case len(plan.Parents) > 0 && !q.asked:
+		for _, dir := range plan.Parents {
+			k.Host.MakeParent(dir, q.from[0])
+		}
+		q.asked = true
+		return k.retryAt(q, now, now)
+	case now.Before(saved) && !k.Catalog.Tree.Get(plan.From).IsDir() && (plan.Changed || plan.Verdict == reconcile.GiveWay):
+		return k.retryAt(q, saved, now)
+	}
+	switch err := k.Host.Rename(q.Note, plan, q.prepared, q.from[0]); {
+	case errors.Is(err, beneath.ErrInUse):
+		return k.awaitProgram(q, plan, err, now)
+	case err != nil:
+		k.inParts(q, err.Error())
+	default:
+		k.complete[q.Path] = plan.Complete
+	}
+	return nothing
+}
+
+func (k *Keeper) inParts(q *queued, cause string) {
+	if cause != "" {
+		k.Log.Debug("a move is applied in parts", "from", q.From, "to", q.To, "cause", cause)
+	}
+}
+
+func (k *Keeper) retryAt(q *queued, at, now time.Time) obstacle {
+	q.retry = at
+	k.Loop.WakeIn(at.Sub(now))
+	return aMoment
+}
+
+// awaitProgram makes a note wait, however long, for the program that keeps its source from being renamed.
+func (k *Keeper) awaitProgram(q *queued, plan reconcile.MovePlan, err error, now time.Time) obstacle {
+	why := inuse.ReasonOf(err, plan.From)
+	why.NewName = q.To
+	k.retryAt(q, k.Waits.Note(q.From, q.Entry.Version.Vector, why, now), now)
+	if _, reported := k.Waits.Reported(q.From); reported {
+		return aProgram
+	}
+	return aMoment
+}
+
+// names has the names of the notes that wait. A directory that leads to one is listed with a slash at its end.
+type names map[string]obstacle
+
+func (s names) add(name string, o obstacle) {
+	s[name] = o
+	for dir, _ := merkle.SplitPath(name); dir != ""; dir, _ = merkle.SplitPath(dir) {
+		s[dir+"/"] = max(s[dir+"/"], o)
+	}
+}
+
+// at returns the worst obstacle at, above or below a name.
+func (s names) at(name string) obstacle {
+	o := s[name+"/"]
+	for ; name != ""; name, _ = merkle.SplitPath(name) {
+		o = max(o, s[name])
+	}
+	return o
+}
+
+// Awaited returns the source of the queued move for which a peer's version e of path has to wait, or "". stalled says
+// that the move waits for a program.
+func (k *Keeper) Awaited(path string, e *merkle.Entry) (source string, stalled bool) {
+	if len(k.queue) == 0 {
+		return "", false
+	}
+	for n := range k.Due.ToAbove(path) {
+		return n.From, k.queue[n.Path].waitsFor == aProgram
+	}
+	for n := range k.Due.FromAbove(path) {
+		if n.SeenBy(e) {
+			return n.From, k.queue[n.Path].waitsFor == aProgram
+		}
+	}
+	return "", false
+}
+
+// Work returns the kinds of work that are left of the moves whose names covers matches. With nil, all count.
+func (k *Keeper) Work(covers func(string) bool) (w reconcile.Work) {
+	for _, q := range k.queue {
+		switch {
+		case covers != nil && !covers(q.From) && !covers(q.To):
+		case q.waitsFor == aProgram:
+			w |= reconcile.Stalled
+		default:
+			return w | reconcile.Receiving | reconcile.Expected
+		}
+	}
+	return w
+}
+
+// AwaitsChanges reports whether a note waits for local changes.
+func (k *Keeper) AwaitsChanges() bool {
+	for _, q := range k.queue {
+		if q.waitsFor == localChanges {
+			return true
+		}
+	}
+	return false
+}
+
+// Receiving reports whether a note of a peer is queued.
+func (k *Keeper) Receiving(p *session.Peer) bool {
+	for _, q := range k.queue {
+		if slices.Contains(q.from, p) {
+			return true
+		}
+	}
+	return false
+}

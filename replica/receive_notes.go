@@ -1,0 +1,207 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"resonate/folder"
+	"resonate/index"
+	"resonate/internal/unit"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/recent"
+	"resonate/replica/internal/session"
+)
+
+// A movesHost is a replica as package moves needs it.
+type movesHost struct{ r *Replica }
+
+func (h movesHost) Resume(path string) { h.r.resume(path) }
+
+func (h movesHost) PutNote(n *reconcile.Note) {
+	r := h.r
+	r.catalog.PutEntry(n.Path, n.Entry)
+	r.catalog.NoteStamps(n.Entry.Version.Vector)
+	r.catalog.MarkChanged(n.Path)
+	r.sessions.NoteChange(n.Path)
+}
+
+func (h movesHost) KnowsFolder() bool { return h.r.catalog.Scanned() && !h.r.unclean }
+
+// Delays lets local changes be published first if the decision depends on them: a deletion may be a part of another
+// move. An edit in a directory can just as well be published under its new name.
+func (h movesHost) Delays(n *reconcile.Note) bool {
+	r := h.r
+	for dir := dirOf(n.To); dir != ""; dir = dirOf(dir) {
+		if r.at(dir).is(inbound|changedHere) && !r.tree.Get(dir).IsDir() {
+			return true
+		}
+	}
+	source := r.tree.Get(n.From)
+	if !source.Live() {
+		return false
+	}
+	if info, _ := r.root.Lstat(n.From); info.Kind == 0 && r.catalog.CurrentDisk(n.From).Kind != 0 && !r.at(n.From).is(onHold) {
+		return true
+	}
+	if !source.IsDir() {
+		return h.delaysAt(r.at(n.From), true)
+	}
+	inSource := folder.Below(n.From)
+	for _, f := range [...]fact{changedHere, beingRead, inbound} {
+		for path, p := range r.paths.with(f) {
+			if inSource(path) && h.delaysAt(p, n.Exact) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (h movesHost) delaysAt(p *pathState, editsCount bool) bool {
+	switch c, in := p.change, p.first(); {
+	case c != nil:
+		return editsCount || c.attrs == nil || c.set != nil || h.r.awaitsReview(c)
+	case p.is(beingRead):
+		return !p.is(unsteady) && (editsCount || h.r.review.Open())
+	default:
+		return in != nil && in.underWay() && (len(in.from) == 0 || in.phase == phasePatching)
+	}
+}
+
+func (h movesHost) MakeParent(dir reconcile.NewPath, from *session.Peer) {
+	h.r.enqueue(&incoming{path: dir.Path, theirs: dir.Entry, from: []*peer{from}})
+}
+
+func (h movesHost) Prepare(notes []*reconcile.Note) error {
+	for _, n := range notes {
+		if err := h.r.placer.Intend(treeOpOfNote(n).intent(h.r)); err != nil {
+			return err
+		}
+	}
+	return h.r.flusher.Now()
+}
+
+func treeOpOfNote(n *reconcile.Note) *treeOp {
+	return &treeOp{from: n.From, to: n.To, state: n.State, stood: n.Stood, by: n.By, noted: true, note: n}
+}
+
+func (h movesHost) Rename(n *reconcile.Note, plan reconcile.MovePlan, prepared bool, from *session.Peer) error {
+	r, op := h.r, treeOpOfNote(n)
+	if plan.Verdict == reconcile.GiveWay {
+		return h.giveWay(plan.From, n.To)
+	}
+	if plan.Changed && h.partsDatabase(n.From) {
+		return errors.New("a database would be parted from its journal")
+	}
+	if prepared {
+		op.flushed = new(index.Intent)
+	}
+	if err := h.rename(op, from); err != nil {
+		return err
+	}
+	r.notes.Add(n, from)
+	h.publishCarried(op)
+	return nil
+}
+
+// partsDatabase reports whether path is a database with a journal, or the journal of one.
+func (h movesHost) partsDatabase(path string) bool {
+	return h.r.databaseOf(path) != "" || slices.ContainsFunc(unit.Journals(path), h.r.isLive)
+}
+
+// giveWay renames what this node has moved once more, as a move of its own.
+func (h movesHost) giveWay(from, to string) error {
+	r := h.r
+	o, err := r.begin(merkle.Token{})
+	if err != nil {
+		return err
+	}
+	op := treeOpOfNote(r.notes.NewNote(from, to, o.by, true))
+	if err := h.rename(op, nil); err != nil {
+		return err
+	}
+	o.entered()
+	r.notes.Add(op.note)
+	return nil
+}
+
+func (h movesHost) rename(op *treeOp, from *peer) error {
+	r, covers := h.r, folder.Below(op.from, op.to)
+	r.selection.RenamedByPeer(op.from, op.to)
+	switch {
+	case r.passesLock(op):
+		return errors.New("it is locked here")
+	case !r.mayApplyWhole(op), r.anyIncoming(func(in *incoming) bool { return len(in.from) == 0 && covers(in.path) }):
+		return errors.New("a part of it is held, ignored or being restored here")
+	}
+	if err := r.move(op); err != nil {
+		return err
+	}
+	r.appliedTreeOp(op, from)
+	return nil
+}
+
+// publishCarried audits and announces the changes that have followed a move. It also withdraws this node's own from
+// their old names: see reconcile.Carrier.
+func (h movesHost) publishCarried(op *treeOp) {
+	r := h.r
+	var own []reconcile.NewPath
+	for _, old := range op.carried {
+		path := op.note.NewName(old.Path)
+		if e := r.tree.Get(path); e != nil {
+			r.journal.Published(path, e)
+			r.sessions.Announce(path, recent.Changed, nil)
+		}
+		if old.Entry.Live() && old.Entry.Version.Author == r.self {
+			own = append(own, old)
+		}
+	}
+	if len(own) == 0 {
+		return
+	}
+	o, err := r.begin(merkle.Token{})
+	if err != nil { // at worst, a peer brings the old names back
+		return
+	}
+	o.entered()
+	for _, old := range own {
+		r.setSynced(old.Path, o.after(old.Entry, reconcile.Keep(r.tree.Get(old.Path), old.Entry, o.by)), nil)
+	}
+}
+
+// dropRenamed drops the peers' versions that were on their way to a name which has just been moved. A peer that
+// follows has them at the new name, and the next comparison finds them at either.
+func (r *Replica) dropRenamed(n *reconcile.Note) {
+	covers := folder.Below(n.From)
+	for path, queue := range r.paths.queues() {
+		for _, in := range queue {
+			if !covers(path) || n.SeenBy(in.theirs) {
+				continue
+			}
+			for _, p := range in.announcers() {
+				in.renamed = true
+				if r.sessions.Postpone(p); r.sessions.IsStore(p.ID) && n.By.Node == r.self {
+					p.Close(ErrSessionOutdated)
+				}
+			}
+			if b := r.at(path).staged; b != nil {
+				b.spoiled = true
+			}
+			r.resume(path)
+		}
+	}
+}
+
+// awaitsMove makes a peer's version wait if a move of its path comes first.
+func (r *Replica) awaitsMove(in *incoming, now time.Time) bool {
+	source, stalled := r.notes.Awaited(in.path, in.theirs)
+	if source == "" || len(in.from) == 0 {
+		return false
+	}
+	if r.awaitPath(in, source, now); stalled {
+		in.tries = max(in.tries, 1)
+	}
+	return true
+}
