@@ -101,7 +101,7 @@ var imports = map[string][]string{
 		"syncproto/sshconn", "textmerge", "transfer", "watcher", "replica/internal/events",
 		"replica/internal/problems", "replica/internal/gitsync", "internal/idle", "replica/internal/expected",
 		"replica/internal/selection", "internal/unit", "replica/internal/firstscan", "replica/internal/hold",
-		"replica/internal/inuse", "replica/internal/unitorder",
+		"replica/internal/inuse", "replica/internal/unitorder", "replica/internal/moves",
 	},
 	"replica/internal/selection": {
 		"beneath", "control", "durable", "folder", "ignore", "merkle", "replica/internal/catalog",
@@ -225,11 +225,11 @@ var imports = map[string][]string{
 		"replica/internal/lineage", "replica/internal/metadata", "replica/internal/session",
 		"replica/internal/temps", "transfer",
 	},
-	"replica/internal/renames":   nil,
+	"replica/internal/renames":   {"merkle"},
 	"replica/internal/renamelog": {"folder", "replica/internal/pathlist"},
 	"replica/internal/report": {
 		"beneath", "control", "folder", "index", "members", "merkle", "replica/internal/catalog",
-		"replica/internal/check", "replica/internal/session", "replica/internal/shelf", "watcher",
+		"replica/internal/check", "replica/internal/session", "replica/internal/shelf", "watcher", "reconcile",
 	},
 	"replica/internal/reread": {
 		"control", "folder", "index", "merkle", "replica/internal/catalog", "replica/internal/loop",
@@ -262,6 +262,10 @@ var imports = map[string][]string{
 	},
 	"replica/internal/hold":      {"control", "folder", "index", "internal/unit", "merkle", "reconcile"},
 	"replica/internal/unitorder": {"internal/unit", "merkle"},
+	"replica/internal/moves": {
+		"beneath", "folder", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/inuse",
+		"replica/internal/loop", "replica/internal/session", "syncproto",
+	},
 	"replica/internal/triage": {
 		"ignore", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/metadata",
 		"replica/internal/oldfolder", "internal/unit", "replica/internal/hold",
@@ -306,7 +310,7 @@ var imports = map[string][]string{
 
 	"folder":            {"beneath", "control", "durable", "folder/internal/lastrules", "ignore", "index", "merkle", "reconcile", "syncproto/sshconn"},
 	"transfer":          {"beneath", "folder", "index", "merkle", "syncproto", "internal/sleep"},
-	"reconcile":         {"internal/gitrepo", "merkle", "textmerge"},
+	"reconcile":         {"internal/gitrepo", "merkle", "textmerge", "wire"},
 	"index":             {"durable", "merkle", "wire"},
 	"syncproto":         {"merkle", "wire"},
 	"syncproto/sshconn": {"chores", "durable", "internal/process", "internal/sleep"},

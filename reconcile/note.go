@@ -194,6 +194,7 @@ func (n *Note) fields(c *wire.Codec) {
 		wire.Uint(c, 1, &p.length)
 		merkle.EntryField(c, 2, &p.entry)
 	})
+	wire.Optional(c, 16, &n.By.Behind, func(v *merkle.Vector, c *wire.Codec) { merkle.VectorField(c, 1, v) })
 }
 
 func (n *Note) check() error {

@@ -38,7 +38,7 @@ func (r *Replica) announceTreeOp(op *treeOp, from *peer) {
 
 // commitMove makes a move in the tree under the lock that has the token, and announces it.
 func (r *Replica) commitMove(from, to string, token merkle.Token) {
-	o, err := r.begin(token)
+	o, err := r.beginMove(from, token)
 	if err == nil {
 		err = r.root.At("publish.move")
 	}

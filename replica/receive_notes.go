@@ -11,6 +11,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/recent"
+	"resonate/replica/internal/renames"
 	"resonate/replica/internal/session"
 )
 
@@ -42,6 +43,9 @@ func (h movesHost) Delays(n *reconcile.Note) bool {
 	if !source.Live() {
 		return false
 	}
+	if r.moves.Covers(n.From) || r.moves.Covers(n.To) {
+		return true
+	}
 	if info, _ := r.root.Lstat(n.From); info.Kind == 0 && r.catalog.CurrentDisk(n.From).Kind != 0 && !r.at(n.From).is(onHold) {
 		return true
 	}
@@ -49,6 +53,9 @@ func (h movesHost) Delays(n *reconcile.Note) bool {
 		return h.delaysAt(r.at(n.From), true)
 	}
 	inSource := folder.Below(n.From)
+	if slices.ContainsFunc(r.moves.All(), func(m *renames.Move) bool { return inSource(m.From) || inSource(m.To) }) {
+		return true
+	}
 	for _, f := range [...]fact{changedHere, beingRead, inbound} {
 		for path, p := range r.paths.with(f) {
 			if inSource(path) && h.delaysAt(p, n.Exact) {
@@ -114,7 +121,7 @@ func (h movesHost) partsDatabase(path string) bool {
 // giveWay renames what this node has moved once more, as a move of its own.
 func (h movesHost) giveWay(from, to string) error {
 	r := h.r
-	o, err := r.begin(merkle.Token{})
+	o, err := r.beginMove(from, merkle.Token{})
 	if err != nil {
 		return err
 	}
@@ -194,8 +201,8 @@ func (r *Replica) dropRenamed(n *reconcile.Note) {
 	}
 }
 
-// awaitsMove makes a peer's version wait if a move of its path comes first.
-func (r *Replica) awaitsMove(in *incoming, now time.Time) bool {
+// awaitsNote makes a peer's version wait if a move of its path comes first.
+func (r *Replica) awaitsNote(in *incoming, now time.Time) bool {
 	source, stalled := r.notes.Awaited(in.path, in.theirs)
 	if source == "" || len(in.from) == 0 {
 		return false

@@ -70,6 +70,7 @@ func treeOpOf(p *peer, m syncproto.Message) (op *treeOp, err error) {
 			op = &treeOp{seq: m.Seq, from: m.From, to: m.To, state: m.State, stood: m.Stood, by: author(p, m.Author, m.Stamp, m.Token)}
 			op.noted = m.Noted
 			op.setUncertain(m.Uncertain)
+			op.by.Behind = m.Behind
 		}
 	case *syncproto.RemoveAll:
 		if err = folder.Allowed(m.Path); err == nil {

@@ -41,7 +41,7 @@ func (o *Operation) message(seq uint64) syncproto.Message {
 	}
 	return &syncproto.Move{
 		Seq: seq, From: o.From, To: o.To, State: state, Stood: o.Replaced, Author: by.Node, Stamp: by.Stamp, Token: by.Token,
-		Uncertain: uncertain, Noted: o.Noted,
+		Uncertain: uncertain, Behind: by.Behind, Noted: o.Noted,
 	}
 }
 
