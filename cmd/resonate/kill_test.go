@@ -43,6 +43,19 @@ func newPair(t *testing.T, strikesReceiver bool) *pair {
 func (p *pair) play(env ...string) {
 	p.t.Helper()
 	p.before()
+	p.startBoth(env...)
+	p.mustAgree()
+	p.meanwhile()
+	p.mustAgree()
+	p.mustNotEcho()
+	p.mustAgree() // still, whenever it died
+	if lost := p.j.lost(p.t, p.dirs()); len(lost) > 0 {
+		p.t.Errorf("lost %d of %d contents:\n%s", len(lost), len(p.j.written), strings.Join(lost, "\n"))
+	}
+}
+
+// startBoth starts the daemons, the struck one with env.
+func (p *pair) startBoth(env ...string) {
 	for _, d := range []*daemon{p.publisher, p.receiver} {
 		if d != p.struck {
 			d.start()
@@ -52,14 +65,6 @@ func (p *pair) play(env ...string) {
 			d.kill() // its remains
 			d.start()
 		}
-	}
-	p.mustAgree()
-	p.meanwhile()
-	p.mustAgree()
-	p.mustNotEcho()
-	p.mustAgree() // still, whenever it died
-	if lost := p.j.lost(p.t, p.dirs()); len(lost) > 0 {
-		p.t.Errorf("lost %d of %d contents:\n%s", len(lost), len(p.j.written), strings.Join(lost, "\n"))
 	}
 }
 

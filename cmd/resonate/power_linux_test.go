@@ -36,6 +36,12 @@ const envBootFile = "RESONATE_TEST_BOOT_FILE"
 // must agree, and both must have all data that was confirmed as durable.
 func TestPowerCuts(t *testing.T) {
 	level.E2E(t)
+	name := func(i int) string { return powerWorks[i%4].name }
+	eachPowerCut(t, name, func(o *outage, i int, victims string) { o.play(powerWorks[i%4].new(), victims) })
+}
+
+// eachPowerCut calls play with two new machines for each cut, and with its number.
+func eachPowerCut(t *testing.T, name func(i int) string, play func(o *outage, i int, victims string)) {
 	t.Parallel()
 	if os.Getenv(envBootFile) == "" {
 		runInOwnMounts(t)
@@ -45,14 +51,14 @@ func TestPowerCuts(t *testing.T) {
 		t.Fatalf("mount a boot ID: %v", err)
 	}
 	for i := *powerFirst; i < *powerFirst+*powerCuts; i++ {
-		disk, work := []string{"ext4", "xfs", "btrfs"}[i%3], powerWorks[i%4]
+		disk := []string{"ext4", "xfs", "btrfs"}[i%3]
 		victims := []string{"sender", "both", "receiver"}[(i/3+i/12)%3]
-		t.Run(fmt.Sprintf("%d-%s-%s-%s", i, disk, work.name, victims), func(t *testing.T) {
+		t.Run(fmt.Sprintf("%d-%s-%s-%s", i, disk, name(i), victims), func(t *testing.T) {
 			t.Parallel()
 			o := &outage{cluster: newCluster(t), random: rand.New(rand.NewPCG(level.Seed(t), uint64(i)))}
 			o.sender = o.addComputer("sender", disk)
 			o.receiver = o.addComputer("receiver", disk)
-			o.play(work.new(), victims)
+			play(o, i, victims)
 		})
 	}
 }
@@ -90,7 +96,6 @@ type outage struct {
 
 // play lets the user work, cuts the power of the victims, boots them again, and checks the folders.
 func (o *outage) play(w powerWork, victims string) {
-	down := map[string][]*computer{"sender": {o.sender}, "receiver": {o.receiver}, "both": {o.sender, o.receiver}}[victims]
 	o.must(w.prepare(o))
 	o.must(syncDisk(o.sender.disk))
 	o.must(syncDisk(o.receiver.disk))
@@ -102,17 +107,7 @@ func (o *outage) play(w powerWork, victims string) {
 	late := time.Duration(o.random.IntN(30_000)) * time.Microsecond
 	stopWork := w.start(o)
 	<-time.After(late) // where in a step the power goes
-	o.cut.Store(true)
-	for _, m := range down {
-		m.freeze()
-	}
-	for _, m := range down {
-		m.losePower()
-	}
-	stopWork()
-	for _, m := range down {
-		m.reboot()
-	}
+	down := o.cutPower(victims, stopWork)
 	before := o.read(o.sender.dir)
 	for _, m := range down {
 		m.startDaemon()
@@ -129,6 +124,23 @@ func (o *outage) play(w powerWork, victims string) {
 	if o.t.Failed() {
 		o.explain()
 	}
+}
+
+// cutPower cuts the power of the victims, and returns them with their disks mounted again.
+func (o *outage) cutPower(victims string, stopWork func()) []*computer {
+	down := map[string][]*computer{"sender": {o.sender}, "receiver": {o.receiver}, "both": {o.sender, o.receiver}}[victims]
+	o.cut.Store(true)
+	for _, m := range down {
+		m.freeze()
+	}
+	for _, m := range down {
+		m.losePower()
+	}
+	stopWork()
+	for _, m := range down {
+		m.reboot()
+	}
+	return down
 }
 
 // wantUsersFiles checks that the sender still has the files from before its daemon restarted. After a power loss,
