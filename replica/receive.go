@@ -65,9 +65,10 @@ type incoming struct {
 	baseless bool              // a merge has found that this node lacks the content of the base
 	question *inquiry.Question // whether its authors merge it; nil: not asked
 	tries    int
-	lacking  []merkle.NodeID  // the peers that have searched for its content, and do not have it
-	noRoom   error            // the disk was full
-	local    int              // how often it met a change made here
+	lacking  []merkle.NodeID // the peers that have searched for its content, and do not have it
+	noRoom   error           // the disk was full
+	local    int             // how often it met a change made here
+	futile   futileTries
 	awaits   string           // the path at which something has to happen first
 	after    time.Time        // the earliest time of the next try
 	hinders  reconcile.Reason // why
@@ -302,6 +303,7 @@ func (r *Replica) drop(in *incoming) {
 	r.expected.Touch(in.path)
 	r.arrives(in, false)
 	r.forgetUnderway(in)
+	r.endFutile(in)
 	queue := slices.DeleteFunc(r.at(in.path).incoming, func(o *incoming) bool { return o == in })
 	if !slices.ContainsFunc(queue, func(o *incoming) bool { return o.theirs.Link == in.theirs.Link }) {
 		r.links.Incoming.Remove(in.path, in.theirs)

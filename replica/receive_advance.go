@@ -330,10 +330,12 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 			in.content.Take()
 		}
 		r.yieldToUser(in, now)
+		r.countFutile(in, err, now)
 	case r.bringBeside(in, err):
 		return
 	case errors.Is(err, errChangedHere):
 		r.yieldToUser(in, now)
+		r.countFutile(in, err, now)
 	case errors.Is(err, transfer.ErrNoSource): // a new session has it tried again
 		in.tries++
 		in.pause(reconcile.ForSource, now.Add(30*time.Second))
