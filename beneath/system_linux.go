@@ -25,6 +25,16 @@ func inMemory(st *unix.Statfs_t) bool {
 	return uint32(st.Type) == unix.TMPFS_MAGIC || uint32(st.Type) == unix.RAMFS_MAGIC
 }
 
+func mayLackIDs(st *unix.Statfs_t) bool {
+	const vboxsf = 0x786f4256
+	switch uint32(st.Type) {
+	case unix.MSDOS_SUPER_MAGIC, unix.EXFAT_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC, unix.V9FS_MAGIC, vboxsf,
+		unix.SMB_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC:
+		return true
+	}
+	return false
+}
+
 // fullSync puts an open file on stable storage.
 func fullSync(fd int) error { return unix.Fsync(fd) }
 

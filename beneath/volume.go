@@ -34,6 +34,7 @@ type volume struct {
 	free, capacity     uint64 // bytes
 	freeInodes, inodes uint64
 	readOnly, inMemory bool
+	mayLackIDs         bool
 }
 
 // Free returns how many bytes an unprivileged user may still write to the root's file system.
@@ -67,6 +68,13 @@ func (r *Root) Sync(path string) error { return r.SyncEach([]string{path})[0] }
 func (r *Root) InMemory() bool {
 	v, err := r.volume()
 	return err == nil && v.inMemory
+}
+
+// MayLackIDs reports whether the root's file system is of a type that stores no inode numbers, such as FAT, or that may
+// hide such a one, such as FUSE.
+func (r *Root) MayLackIDs() bool {
+	v, err := r.volume()
+	return err == nil && v.mayLackIDs
 }
 
 // SyncTree is SyncPaths for a path and everything below it.

@@ -121,7 +121,6 @@ func (fo *Folder) findModeless() {
 	}
 	info, err := fo.Root.Lstat(MarkerPath)
 	fo.Shown.modeless = err == nil && info.Mode&0o777 != 0o600
-	fo.NoHardLinks = fo.Shown.modeless // a guess, for a dry run
 }
 
 // Modeless reports whether the folder is carried on a disk that stores no modes.

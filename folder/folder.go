@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 
 	"resonate/beneath"
+	"resonate/internal/samefile"
 	"resonate/syncproto/sshconn"
 )
 
@@ -64,9 +65,10 @@ type Folder struct {
 	NewNode  bool // the identity was made at this start
 	Carried  bool // State is in the folder: see IsCarried
 
-	// NoHardLinks is set if the file system refuses them; a node probes that at its start. Such a file system may store
-	// no inode numbers, so a file can get another number at any time.
+	// NoHardLinks is set if the file system refuses them; a node probes that at its start.
 	NoHardLinks bool
+	// Volume says what a file's ID proves here. It follows from the file system's type, until a node probes it.
+	Volume samefile.Volume
 
 	o         Options
 	rulesIn   string       // from Peek: the state directory with the patterns that a new node would keep
@@ -94,6 +96,7 @@ func open(o Options, enter func(fo *Folder, dir string) error) (*Folder, error) 
 		fo.Close()
 		return nil, fmt.Errorf("folder %s: this system cannot store owners: remove -keep-owner; other machines still keep theirs", dir)
 	}
+	fo.Volume.Renumbers = fo.Root.MayLackIDs()
 	rand.Read(fo.run[:])
 	fo.Root.SetFault(o.Fault)
 	fo.Root.Capabilities = o.KeepOwner // like setuid bits

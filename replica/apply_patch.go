@@ -26,6 +26,7 @@ func (r *Replica) mayPatch(in *incoming) bool {
 	p, e, mine := r.at(in.path), in.theirs, r.tree.Get(in.path)
 	switch {
 	case p.first() != in || in.own || in.inBatch != nil || r.o.Lazy || r.at(dirOf(in.path)).is(noRenames):
+	case r.folder.Volume.Positional: // the note of a patch knows its two files by their IDs
 	case p.is(unpublished|beingRebased) || r.uncertain() || r.knownAt(in.path) == nil:
 	case e.Version.Vector.Compare(mine.Version.Vector) != merkle.After:
 	case !e.Link.IsZero() || !mine.Link.IsZero() || e.Mode&folder.Unlocked != folder.Unlocked:

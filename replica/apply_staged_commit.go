@@ -143,6 +143,7 @@ func (r *Replica) enterStaged(b *stagedDir) {
 			r.setDisk(w.in.path, w.disk, w.blocks)
 		}
 	}
+	r.noteNewID(b.top)
 	for _, w := range b.paths {
 		in := w.in
 		if in.phase = phaseQueued; in.further {

@@ -139,7 +139,7 @@ func (c *scriptPart) put(flush flushFunc) error {
 func (r *Replica) putRest(work []*scriptPart, cause error) error {
 	for _, c := range work {
 		now, err := r.root.Lstat(c.Path)
-		if c.File == nil && folder.Absent(err) || c.File != nil && err == nil && now.Inode == c.File.Disk.Inode {
+		if c.File == nil && folder.Absent(err) || c.File != nil && err == nil && now.Inode == r.folder.AfterMove(c.File.Disk, now).Inode {
 			c.publish()
 			continue
 		}
@@ -158,7 +158,8 @@ func (c *scriptPart) undo() error {
 	r := c.r
 	defer r.scanPath(c.Path, false)
 	now, err := r.root.Lstat(c.Path)
-	if err == nil && now.Inode == c.was.Inode { // it has the same content, and got another time
+	inPlace := err == nil && r.folder.SameMoved(c.was, folder.DiskOf(now)).Or(c.displaced.Temp == "")
+	if inPlace { // it has the same content, and got another time
 		return r.root.SetMTime("put.back", c.Path, c.was.MTime)
 	}
 	kept := c.displaced.Temp

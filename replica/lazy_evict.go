@@ -56,14 +56,14 @@ func (h cacheHost) Evict(path, temp string) error {
 // isAsSynced reports whether the file that was moved from path to temp has no change that is still unreported.
 func (r *Replica) isAsSynced(path, temp string, recorded index.Disk) bool {
 	info, err := r.root.Lstat(temp)
-	if err != nil || !folder.SameDisk(recorded, info) || info.Links != 1 {
+	if err != nil || !folder.SameDisk(r.folder.AfterMove(recorded, info), info) || info.Links != 1 {
 		return false
 	}
 	a, err := r.folder.AttributesAt(temp)
 	e := r.tree.Get(path)
 	sameXattrs := merkle.XattrHash(a.Xattrs) == recorded.XattrHash || merkle.SameXattrs(a.Xattrs, e.Xattrs)
 	sameOwner := recorded.Owner == "" || a.Owner == recorded.Owner
-	rewritten := r.tick.Racy(recorded) && r.placer.HasOtherContent(temp, info.Size, e.Content)
+	rewritten := r.placer.MayHideChange(recorded, info) && r.placer.HasOtherContent(temp, info.Size, e.Content)
 	return err == nil && sameXattrs && sameOwner && !rewritten
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"resonate/folder"
+	"resonate/internal/samefile"
 	"resonate/merkle"
 	"resonate/replica/internal/renames"
 )
@@ -117,18 +119,20 @@ func (r *Replica) originOf(path string, inode uint64) (from string, ok bool) {
 // isFileOf reports whether c has the file that was recorded at from, and not a new one that reuses its inode.
 func (r *Replica) isFileOf(from string, c *change) bool {
 	e := r.tree.Get(from)
-	return e.Live() && c.sameContentAs(&change{attrs: &e.Attributes}) || r.bornBefore(c.path, from)
+	sameContent := e.Live() && c.sameContentAs(&change{attrs: &e.Attributes})
+	return r.folder.Same(r.catalog.CurrentDisk(from), c.path, c.disk).Or(sameContent)
 }
 
 // mayBeFileOf is isFileOf for a file that is not read yet.
 func (r *Replica) mayBeFileOf(from string, f statResult) bool {
-	return f.info.Size == r.catalog.CurrentDisk(from).Size || r.bornBefore(f.path, from)
+	was := r.catalog.CurrentDisk(from)
+	return r.folder.Same(was, f.path, folder.DiskOf(f.info)).Or(f.info.Size == was.Size)
 }
 
-// bornBefore reports whether the file at path existed already when from was recorded, if the disk can tell.
+// bornBefore reports whether the disk proves that what is at path was recorded at from.
 func (r *Replica) bornBefore(path, from string) bool {
-	born, err := r.root.Born(path)
-	return err == nil && born > 0 && born < recordedSince(r.catalog.CurrentDisk(from))
+	info, err := r.root.Lstat(path)
+	return err == nil && r.folder.Same(r.catalog.CurrentDisk(from), path, folder.DiskOf(info)) == samefile.Yes
 }
 
 // tendOrigins forgets the inodes whose paths have no pending change, and asks the watcher where the others have gone.
@@ -204,10 +208,10 @@ func (r *Replica) replacesFile(c *change) bool {
 	if c.scan || recorded.Kind != merkle.File || recorded.Inode == 0 {
 		return false // a restore gives each file a new inode
 	}
-	queue := r.at(c.path).incoming
-	if i := slices.IndexFunc(queue, func(in *incoming) bool { return !in.theirs.Live() }); i >= 0 && !r.folder.NoHardLinks {
+	match, queue := r.folder.SameMoved(recorded, c.disk), r.at(c.path).incoming
+	if i := slices.IndexFunc(queue, func(in *incoming) bool { return !in.theirs.Live() }); i >= 0 && r.folder.Volume.StableIDs() {
 		// A peer's deletion waits. It may have found the other file here, before the user renamed this one back.
-		return recorded.Inode != c.disk.Inode || queue[i].local > 0
+		return match == samefile.No || queue[i].local > 0
 	}
-	return c.renamed && recorded.Inode != c.disk.Inode
+	return c.renamed && match != samefile.Yes
 }

@@ -308,7 +308,7 @@ func (r *Replica) resumeBatch(intents []index.Intent) {
 func (r *Replica) claimTemp(i index.Intent) string {
 	for _, temp := range []string{i.Temp, strings.TrimSuffix(i.Temp, folder.Partial)} {
 		info, err := r.root.Lstat(temp)
-		if !strings.HasPrefix(temp, folder.TmpDir+"/") || err != nil || !folder.SameDisk(i.Disk, info) {
+		if !strings.HasPrefix(temp, folder.TmpDir+"/") || err != nil || !folder.SameDisk(r.folder.AfterMove(i.Disk, info), info) {
 			continue
 		}
 		if hash, _, err := r.folder.ContentOf(temp, nil); i.Entry.Kind == merkle.File && (err != nil || hash != i.Entry.Content) {

@@ -178,7 +178,8 @@ func (r *Replica) readAgainNow(covers func(path string) bool) {
 // may have written to it before that stat and reset its mtime, so the record makes the write's event cause a read. A
 // large file is exempt: no program does that so quickly, and a needless read is slow.
 func (r *Replica) recordPlaced(disk *index.Disk, info beneath.Info) {
-	if info.Inode != disk.Inode || info.Size != disk.Size || info.MTime != disk.MTime {
+	*disk = r.folder.AfterMove(*disk, info)
+	if folder.ChangedSince(*disk, info) {
 		disk.CTime = written // a program has written to it since: the event is on its way
 		return
 	}

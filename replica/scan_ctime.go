@@ -100,15 +100,28 @@ func (r *Replica) linkedTo(e *merkle.Entry, disk index.Disk) {
 }
 
 // noteOwnCtime notes that this node has renamed a file to path, or changed its mode. had is the stat from before: only
-// the ctime differs.
+// the ctime differs, and on some disks the ID.
 func (r *Replica) noteOwnCtime(path string, had beneath.Info) {
+	r.noteNewID(path)
 	rec := r.catalog.Record(path)
 	if rec == nil || rec.Kind == merkle.Dir || rec.CTime != had.CTime {
 		return
 	}
-	if info, err := r.root.Lstat(path); err == nil && info.Inode == had.Inode && info.Size == had.Size && info.MTime == had.MTime {
+	if info, err := r.root.Lstat(path); err == nil && !folder.ChangedSince(r.folder.AfterMove(folder.DiskOf(had), info), info) {
 		rec.CTime = info.CTime
 		r.catalog.MarkDirty(path)
 		r.catalog.CommitLater()
+	}
+}
+
+// noteNewID records the ID that a file or directory has got when this node moved it to path.
+func (r *Replica) noteNewID(path string) {
+	rec := r.catalog.Record(path)
+	if rec == nil || !r.folder.Volume.Positional {
+		return
+	}
+	if info, err := r.root.Lstat(path); err == nil {
+		rec.Inode = r.folder.AfterMove(rec.Disk(), info).Inode
+		r.markChanged(path)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/samefile"
 	"resonate/merkle"
 	"resonate/replica/internal/evidence"
 	"resonate/replica/internal/metadata"
@@ -70,23 +71,22 @@ func (r *Replica) detectMove(path string, info beneath.Info) {
 // known to be the same. Otherwise the file is read after the move is announced.
 func (r *Replica) isMovedFile(from, path string, info beneath.Info) (same, read bool) {
 	d, e := r.catalog.CurrentDisk(from), r.tree.Get(from)
-	since := recordedSince(d)
-	born, err := r.root.Born(path)
+	match := r.folder.Same(d, path, folder.DiskOf(info))
 	switch {
-	case err != nil || !e.Live():
+	case match == samefile.No || !e.Live():
 		return false, false
 	case d.Kind == merkle.Dir:
-		return born <= since, false
+		return true, false // movable looks at its entries
 	case d.Kind == merkle.Symlink:
 		target, err := r.root.Readlink(path)
 		return err == nil && target == e.Target, true
-	case born > 0 && born < since && d.CTime > 0:
+	case match == samefile.Yes && d.CTime > 0: // and it has had no write event
 		return true, true
 	case info.Size <= readBytes:
 		content, _, err := r.folder.ContentOf(path, nil)
 		return err == nil && content == e.Content, true
 	}
-	return born > 0 && born < since || born == 0 && r.evidence.MostAt(path) < watcher.Content, false
+	return match.Or(r.evidence.MostAt(path) < watcher.Content), false
 }
 
 // recordedSince returns a time, in nanoseconds, at which the file of a record existed.

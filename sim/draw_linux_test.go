@@ -20,6 +20,7 @@ type author struct {
 	calm    bool // nothing goes wrong, and users change the same paths at once
 	locks   bool
 	large   bool // a user makes a large directory
+	fat     bool // some disks have the file IDs of FAT under Windows
 	holds   bool // a user holds a lock throughout, if there are locks
 	paths   []string
 	verbs   []string // each as many times as it is likely
@@ -60,6 +61,10 @@ var (
 // calmEach is of how many seeds one draws a script without faults. The rule of time holds for all its changes.
 const calmEach = 6
 
+// fatEach is of how many seeds one draws disks on which a file's ID changes when it moves. They have no hard links, a
+// lock cannot follow a rename there, and without times of birth a restored backup looks like a loss of power.
+const fatEach = 7
+
 // draw returns the script of a seed. It leaves out the verbs, options and plots that are named.
 func draw(seed uint64, without []string) script { return newAuthor(seed, without).script(seed) }
 
@@ -67,6 +72,9 @@ func newAuthor(seed uint64, without []string) *author {
 	a := &author{Rand: rand.New(rand.NewPCG(seed, 1)), without: without, isDir: make(map[string]bool)}
 	if a.calm = seed%calmEach == 0 && a.allows("calm") || !a.allows("faults"); a.calm {
 		a.without = slices.Concat(without, allMishaps, []string{"absence"})
+	}
+	if a.fat = seed%fatEach == 0 && a.allows("fat"); a.fat {
+		a.without = slices.Concat(a.without, []string{"link", "hold", "restore"})
 	}
 	a.paths = slices.Clone(allPaths[:pick(a, 1, 2, 2, 3, 4, 4, 6, 8, len(allPaths))])
 	a.verbs = append(a.some(otherVerbs, 2), basicVerbs...)
@@ -188,6 +196,9 @@ func (a *author) node(options ...string) {
 	a.nodes = append(a.nodes, name)
 	if a.large { // the judge knows nothing of bursts
 		options = append(options, "burst=500")
+	}
+	if a.fat {
+		options = append(options, a.maybe(2, "fat"))
 	}
 	a.say("node", name, strings.Join(options, " "), a.maybe(3, "tick=4ms", "tick=1s", "tick=2s"), a.maybe(3, "reuses"),
 		a.maybe(4, "slow=5ms", "slow=200ms"), a.maybe(20, "queue=4"))

@@ -13,7 +13,7 @@ func assign[T uint32 | uint64](field *T, value uint32) { *field = T(value) }
 
 func (n *inode) stat(st *unix.Stat_t) {
 	*st = unix.Stat_t{
-		Dev: n.disk.device, Ino: n.number, Mode: n.mode, Uid: n.uid, Gid: n.gid,
+		Dev: n.disk.device, Ino: n.id(), Mode: n.mode, Uid: n.uid, Gid: n.gid,
 		Size: n.size, Blksize: pageSize, Blocks: n.blocks * (pageSize / 512),
 		Atim: unix.NsecToTimespec(n.atime), Mtim: unix.NsecToTimespec(n.mtime), Ctim: unix.NsecToTimespec(n.ctime),
 	}
@@ -38,12 +38,12 @@ func statx(l *link, a args) (int, errno) {
 	n, st := l.node, pointer[unix.Statx_t](a[4])
 	*st = unix.Statx_t{
 		Mask: unix.STATX_BASIC_STATS | unix.STATX_BTIME, Attributes_mask: unix.STATX_ATTR_MOUNT_ROOT,
-		Dev_major: unix.Major(n.disk.device), Dev_minor: unix.Minor(n.disk.device), Ino: n.number,
+		Dev_major: unix.Major(n.disk.device), Dev_minor: unix.Minor(n.disk.device), Ino: n.id(),
 		Mode: uint16(n.mode), Nlink: n.links, Uid: n.uid, Gid: n.gid,
 		Size: uint64(n.size), Blksize: pageSize, Blocks: uint64(n.blocks) * (pageSize / 512),
 		Atime: stamp(n.atime), Btime: stamp(n.born), Ctime: stamp(n.ctime), Mtime: stamp(n.mtime),
 	}
-	if n.bare { // Windows lets programs set the time of creation
+	if n.bare || n.disk.options.PositionalIDs { // Windows lets programs set the time of creation
 		st.Mask, st.Btime = unix.STATX_BASIC_STATS, unix.StatxTimestamp{}
 	}
 	if n == n.disk.root {
@@ -60,6 +60,9 @@ func statfs(l *link, a args) (int, errno) {
 		Type: unix.EXT4_SUPER_MAGIC, Bsize: pageSize, Frsize: pageSize, Namelen: unix.NAME_MAX, Flags: unix.ST_NOATIME,
 		Blocks: uint64(d.capacity), Bfree: free, Bavail: free, Files: inodes, Ffree: inodes,
 		Fsid: unix.Fsid{Val: [2]int32{int32(d.salt), int32(d.salt >> 32)}},
+	}
+	if d.options.NoHardLinks {
+		pointer[unix.Statfs_t](a[1]).Type = unix.EXFAT_SUPER_MAGIC
 	}
 	return 0, 0
 }

@@ -19,10 +19,15 @@ type DiskOptions struct {
 	Tick         time.Duration
 	FoldsNames   bool // names are case-insensitive and case-preserving
 	RefusesColon bool // a name with a colon cannot be created, as on exFAT
-	NoHardLinks  bool // a file cannot get a second name, as on exFAT
+	NoHardLinks  bool // a file cannot get a second name, and statfs reports exFAT
+	NoExchange   bool // two names cannot be swapped in one step
 	ReusesInodes bool // a new file gets the lowest free inode number, as on ext4
 	MaxEvents    int  // the queue length of an inotify instance; 0 means 16,384
 	MaxWatches   int  // the limit of watches on the disk; 0 means 65,536
+
+	// PositionalIDs makes a file's inode number its directory and its place in that, as on FAT under Windows. Each
+	// rename changes it, and the next new name gets the old one. It needs NoHardLinks.
+	PositionalIDs bool
 
 	// Bare names a directory at the top in which the disk is like one of Windows: a mode only says whether a file is
 	// read-only, there are no extended attributes or times of birth, and a symbolic link must have an absolute target,

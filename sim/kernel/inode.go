@@ -40,6 +40,7 @@ type attributes struct {
 	storedSize            int64 // as of the last sync or truncation: ext4 may write the rest much later
 	reserved              int64 // this many pages from the start are allocated, written or not
 	atime, mtime, ctime   int64
+	place                 uint64  // see DiskOptions.PositionalIDs
 	xattrs                []xattr // never changed in place
 }
 
@@ -179,6 +180,9 @@ func (n *inode) attach(l *link, name string) {
 	n.modify()
 	if l.node.isDir() {
 		n.links++
+	}
+	if l.node.place == 0 {
+		l.node.place = n.freePlace()
 	}
 	old := l.dir
 	n.insert(l, strings.Clone(name))

@@ -239,6 +239,8 @@ func (k *Kernel) renameat2(a args) (int, errno) {
 	}
 	exchange := flags == unix.RENAME_EXCHANGE
 	switch {
+	case exchange && from.dir.disk.options.NoExchange:
+		return 0, unix.EINVAL
 	case to.link == from.link && !exchange && to.name != from.link.name:
 		to.link = nil // a case-insensitive disk adopts the new spelling
 	case to.link != nil && to.link.node == from.link.node:
@@ -301,8 +303,9 @@ func checkRenameFiles(from, to place, exchange bool) errno {
 }
 
 func (k *Kernel) move(l *link, to place) {
-	dir, name := l.dir, l.name
+	dir, name, place := l.dir, l.name, to.dir.freePlace()
 	l.detach()
+	l.node.place = place
 	if to.link != nil {
 		to.link.unlink()
 	}
@@ -317,6 +320,7 @@ func (k *Kernel) exchange(a, b *link) {
 	dir, name := a.dir, a.name
 	a.detach()
 	b.detach()
+	a.node.place, b.node.place = b.node.place, a.node.place
 	b.dir.attach(a, b.name)
 	dir.attach(b, name)
 	k.notifyMove(a, dir, name, nil)
@@ -358,7 +362,7 @@ func (f *file) getdents(a args) (int, errno) {
 		}
 		entry := out[filled : filled+length]
 		clear(entry)
-		binary.NativeEndian.PutUint64(entry, l.node.number)
+		binary.NativeEndian.PutUint64(entry, l.node.id())
 		binary.NativeEndian.PutUint64(entry[8:], uint64(f.offset+1))
 		binary.NativeEndian.PutUint16(entry[16:], uint16(length))
 		entry[18] = byte(l.node.mode >> 12)

@@ -114,6 +114,7 @@ func (t *Tree) fill(l *link) errno {
 		return unix.ENOSPC
 	}
 	a := t.attributes
+	a.place = n.place
 	a.links, a.ctime, a.reserved, a.storedSize = n.links, n.ctime, 0, a.size
 	a.atime, a.mtime = n.disk.round(a.atime), n.disk.round(a.mtime)
 	n.attributes, n.target = a, t.target

@@ -21,6 +21,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/samefile"
 	"resonate/internal/survey"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -68,7 +69,7 @@ type Scan struct {
 	by      reconcile.Author
 	items   []*survey.Item
 	changes []*change
-	names   map[triage.File]turn // the files on disk that may have been moved, and when they are found
+	names   map[samefile.Key]turn // the files on disk that may have been moved, and when they are found
 	buf     []byte
 }
 
@@ -76,7 +77,7 @@ type Scan struct {
 func New(c Config) *Scan {
 	s := &Scan{
 		Config: c, held: make(map[string]hold.Hold), holds: make(map[string]*change),
-		names: make(map[triage.File]turn), inMemory: make(map[merkle.Hash][]byte),
+		names: make(map[samefile.Key]turn), inMemory: make(map[merkle.Hash][]byte),
 	}
 	s.catalog = catalog.New(catalog.Options{Self: c.Folder.Marker.Node, Rules: c.Folder.Rules, LeftBehind: func(dir string) bool {
 		return s.catalog.LastDisk(dir).Kind == merkle.Dir && !s.tree.Get(dir).Live()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"resonate/index"
+	"resonate/internal/samefile"
 	"resonate/internal/survey"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -154,7 +155,7 @@ func (s *Scan) judgeBurst(routine map[string]bool) reconcile.Verdict {
 	}
 	for _, c := range s.changes {
 		recorded := s.catalog.CurrentDisk(c.Path)
-		_, hasName := s.names[triage.FileOf(recorded)]
+		_, hasName := s.names[samefile.KeyOf(recorded)]
 		switch {
 		case !reconcile.Destroys(c.item.Entry, c.Attrs), routine[c.Path]:
 		case c.item.Held == survey.HeldBurst && guard.Lately(c.hold.Began(), now):
@@ -178,7 +179,7 @@ func (s *Scan) judgeBurst(routine map[string]bool) reconcile.Verdict {
 // isMove reports whether a deletion is published with the file's new name, before any burst is judged. That is so if
 // the scan misses the old name first.
 func (s *Scan) isMove(c *change) bool {
-	listing, found := s.names[triage.FileOf(s.catalog.CurrentDisk(c.Path))]
+	listing, found := s.names[samefile.KeyOf(s.catalog.CurrentDisk(c.Path))]
 	return c.Attrs == nil && found && slices.Compare(listing, c.listing) >= 0
 }
 

@@ -11,6 +11,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/ignore"
+	"resonate/internal/samefile"
 	"resonate/internal/survey"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
@@ -159,7 +160,7 @@ func (s *Scan) present(ctx context.Context, at place, info beneath.Info) *survey
 		s.catalog.SetRecord(at.path, new(catalog.Record))
 	case rec != nil && it.Entry.Live() && s.isAsRecorded(rec, info):
 		if info.Links > 1 {
-			s.names[triage.FileOf(rec.Disk())] = nil
+			s.names[samefile.KeyOf(rec.Disk())] = nil
 		}
 		return it
 	}
@@ -171,7 +172,7 @@ func (s *Scan) present(ctx context.Context, at place, info beneath.Info) *survey
 	case rec != nil && !it.Entry.Live() && isSameDir(rec, c): // it stayed behind when a peer deleted it
 		it.Found = c.Attrs
 	default:
-		s.names[triage.FileOf(c.Disk)] = at.listing
+		s.names[samefile.KeyOf(c.Disk)] = at.listing
 		s.changed(it, at, c)
 	}
 	return it

@@ -33,7 +33,7 @@ const (
 const finestStep = 100
 
 // Measure measures a tick: it changes a temporary file until its ctime changes. It adds the lag of the file system's
-// clock, which may be a server's.
+// clock, which may be a server's. It also notes the result in f.Volume.
 func Measure(f *folder.Folder, temps *temps.Manager, log *slog.Logger) Tick {
 	tick := longestTick
 	name := f.TempName() + folder.Partial
@@ -52,6 +52,7 @@ func Measure(f *folder.Folder, temps *temps.Manager, log *slog.Logger) Tick {
 		log.Debug("cannot determine this file system's timestamp precision", "dir", f.Root.Name(), "cause", err)
 	}
 	temps.RemoveOrRetry("tick.remove", name)
+	f.Volume.Tick = tick
 	return Tick(tick)
 }
 

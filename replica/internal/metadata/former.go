@@ -6,6 +6,7 @@ import (
 
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/samefile"
 	"resonate/merkle"
 )
 
@@ -33,13 +34,13 @@ type formers struct {
 
 // A likeness is what the rename of a directory keeps of a file in it, on a disk with new inode numbers at each mount.
 type likeness struct {
-	name        string
-	size, mtime int64
+	name string
+	samefile.Likeness
 }
 
 func likenessOf(path string, d index.Disk) likeness {
 	_, name := merkle.SplitPath(path)
-	return likeness{name, d.Size, d.MTime}
+	return likeness{name, samefile.LikenessOf(d)}
 }
 
 // IsPartial reports whether the entry e has permissions or attributes that the disk, with the record d, has not stored.
@@ -112,8 +113,11 @@ func (r *Rules) ForgetFormers(now time.Time) {
 // synced ones, or those of the file that has just left this path. The entry is nil if there is none.
 func (r *Rules) predecessor(path string, found *merkle.Attributes, disk index.Disk) (*merkle.Entry, index.Disk) {
 	mine, have := r.Catalog.Tree.Get(path), r.Catalog.CurrentDisk(path)
-	moved := r.formers.byInode[disk.Inode]
-	if moved != nil && have.Inode != disk.Inode && r.isSameFile(moved, path, found) {
+	moved, match := r.formers.byInode[disk.Inode], samefile.No
+	if moved != nil && have.Inode != disk.Inode {
+		match = r.Folder.Same(moved.disk, path, disk)
+	}
+	if match == samefile.Yes || match == samefile.Maybe && r.resembles(moved, path, found) {
 		return moved.entry, moved.disk
 	}
 	if mine.Live() {
@@ -125,17 +129,16 @@ func (r *Rules) predecessor(path string, found *merkle.Attributes, disk index.Di
 	if f := r.formers.byLikeness[likenessOf(path, disk)]; f != nil && found.Kind == merkle.File && found.Content == f.entry.Content {
 		return f.entry, f.disk
 	}
-	if moved != nil && have.Inode != disk.Inode && r.mayPassMode(moved, path, found) {
+	if match == samefile.Maybe && r.mayPassMode(moved) {
 		return moved.modeOnly(found.Owner)
 	}
 	return nil, have
 }
 
-// mayPassMode reports whether f has a mode that the disk lacks, and nothing proves that what was found at path has
-// only reused its inode. A private file must stay private if it is renamed and edited at once.
-func (r *Rules) mayPassMode(f *former, path string, found *merkle.Attributes) bool {
-	born, _ := r.Folder.Root.Born(path) // 0 if the disk cannot tell
-	return born == 0 && f.entry.Kind == found.Kind && (f.disk.Mode^f.entry.Mode)&everywhere != 0 && r.isGone(f)
+// mayPassMode reports whether f is gone, and has a mode that the disk lacks. A private file must stay private if it is
+// renamed and edited at once.
+func (r *Rules) mayPassMode(f *former) bool {
+	return (f.disk.Mode^f.entry.Mode)&everywhere != 0 && r.isGone(f)
 }
 
 // isGone reports whether nothing is at the path of f. Otherwise its inode proves little: some disks have new inode
@@ -152,16 +155,10 @@ func (f *former) modeOnly(owner string) (*merkle.Entry, index.Disk) {
 	return &merkle.Entry{Attributes: merkle.Attributes{Kind: f.entry.Kind, Mode: mode, Owner: owner}}, index.Disk{Kind: f.disk.Kind, Mode: f.disk.Mode}
 }
 
-// isSameFile reports whether what was found at path, with the inode of f, is f and has not merely reused its inode.
-func (r *Rules) isSameFile(f *former, path string, found *merkle.Attributes) bool {
-	if f.entry.Kind != found.Kind {
-		return false
-	}
+// resembles reports whether what was found at path has the content or the name of f.
+func (r *Rules) resembles(f *former, path string, found *merkle.Attributes) bool {
 	if found.Kind == merkle.File && found.Content == f.entry.Content {
 		return true
-	}
-	if born, err := r.Folder.Root.Born(path); err == nil && born > 0 {
-		return born <= max(f.disk.CTime, f.disk.Checked)
 	}
 	_, name := merkle.SplitPath(path)
 	_, formerName := merkle.SplitPath(f.path)

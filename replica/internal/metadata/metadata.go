@@ -92,8 +92,8 @@ func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk
 		attrs.Owner = mine.Owner
 	}
 	attrs.MTime = r.UnroundedMTime(path, found, disk.MTime)
-	// On a disk without hard links, no user has separated the names. It may number its inodes again at each mount.
-	sameFile := have.Inode == disk.Inode || r.Folder.NoHardLinks && !rewritten
+	// On a disk without hard links, no user has separated the names.
+	sameFile := r.Folder.SameMoved(have, *disk).Or(!rewritten || have.Inode == disk.Inode) || r.Folder.NoHardLinks && !rewritten
 	if attrs.Kind == merkle.File && attrs.Link.IsZero() && sameFile {
 		attrs.Link = mine.Link
 	}

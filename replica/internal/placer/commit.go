@@ -103,7 +103,7 @@ func (p *Prepared) undoSwap() (beside string, err error) {
 	info, err := pl.root.Lstat(temp)
 	switch {
 	case err != nil:
-	case folder.ChangedSince(c.disk, info) || pl.isBusy(temp) || p.editedInItsTick():
+	case folder.ChangedSince(pl.Folder.AfterMove(c.disk, info), info) || pl.isBusy(temp) || p.differsUnseen(info):
 		c.Take()
 		err = pl.swapAgain(temp, p.Path)
 		beside = pl.keepBeside(temp, p.Path)
@@ -124,11 +124,11 @@ func (pl *Placer) swapAgain(temp, path string) error {
 	})
 }
 
-// editedInItsTick reports whether a small file that was briefly in place differs from its entry, despite its times.
-func (p *Prepared) editedInItsTick() bool {
+// differsUnseen reports whether a small file that was briefly in place differs from its entry, although info matches.
+func (p *Prepared) differsUnseen(info beneath.Info) bool {
 	c := p.Content
-	recent := p.Entry.Kind == merkle.File && p.pl.Tick.Within(time.Now().UnixNano(), c.disk.MTime)
-	return recent && p.pl.HasOtherContent(c.temp, c.disk.Size, p.Entry.Content)
+	unsure := p.pl.Tick.Within(time.Now().UnixNano(), c.disk.MTime) || p.pl.MayHideChange(c.disk, info)
+	return p.Entry.Kind == merkle.File && unsure && p.pl.HasOtherContent(c.temp, c.disk.Size, p.Entry.Content)
 }
 
 // checkDisplaced checks that a displaced file is the expected one, and that no program has it open for writing.
@@ -137,9 +137,9 @@ func (p *Prepared) checkDisplaced(temp string) (rewritten bool, err error) {
 	switch {
 	case err != nil:
 		return false, err
-	case !folder.SameDisk(p.Expect, info):
+	case !folder.SameDisk(p.pl.Folder.AfterMove(p.Expect, info), info):
 		return false, catalog.ErrChanged
-	case p.HasOld && p.pl.Tick.Racy(p.Expect) && p.pl.HasOtherContent(temp, p.Expect.Size, p.Old):
+	case p.HasOld && p.pl.MayHideChange(p.Expect, info) && p.pl.HasOtherContent(temp, p.Expect.Size, p.Old):
 		return true, catalog.ErrChanged
 	case p.pl.isBusy(temp):
 		return false, beneath.ErrInUse

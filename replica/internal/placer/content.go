@@ -82,7 +82,7 @@ func (pl *Placer) Discard(c *Content, path string) {
 // IsOutdated reports whether the file of c is gone, or was changed through another name.
 func (pl *Placer) IsOutdated(c *Content) bool {
 	info, err := pl.root.Lstat(c.temp)
-	return err != nil || !folder.SameDisk(c.disk, info) || pl.hasOtherMetadata(c, info)
+	return err != nil || !folder.SameDisk(pl.Folder.AfterMove(c.disk, info), info) || pl.hasOtherMetadata(c, info)
 }
 
 // hasOtherMetadata reports whether the file of c, which info describes, has other metadata than it was given.

@@ -13,6 +13,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/samefile"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/fsclock"
@@ -97,6 +98,12 @@ func (pl *Placer) mayDisplace(path string) error {
 func (pl *Placer) isBusy(path string) bool {
 	busy, err := pl.root.BusyWriting(path)
 	return busy && err == nil
+}
+
+// MayHideChange reports whether a moved file may have other content, although info matches its record: it may have been
+// written within one tick, or be another file.
+func (pl *Placer) MayHideChange(was index.Disk, info beneath.Info) bool {
+	return pl.Tick.Racy(was) || was.Kind == merkle.File && pl.Folder.SameMoved(was, folder.DiskOf(info)) != samefile.Yes
 }
 
 // maxCompared is the size in bytes of the largest file that is read to find a write which its times do not show.

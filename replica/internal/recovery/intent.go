@@ -100,7 +100,7 @@ func (r *run) recoverBatchPart(i index.Intent) {
 func (r *run) recoverWritable(i index.Intent, dir string, info beneath.Info) {
 	disk := r.Catalog.CurrentDisk(dir)
 	unlocked := info.Mode|folder.SetGroup == i.Disk.Mode|0o300|folder.SetGroup // a chmod may clear the setgid bit
-	if info.Inode != i.Disk.Inode || !unlocked || disk.Mode != i.Disk.Mode {
+	if !r.resembles(i.Disk, info) || !unlocked || disk.Mode != i.Disk.Mode {
 		return
 	}
 	if err := r.root.Chmod("recover.relock", dir, i.Disk.Mode); err != nil {
@@ -114,7 +114,7 @@ func (r *run) recoverWritable(i index.Intent, dir string, info beneath.Info) {
 // recoverSetAside continues to undo a change that another node's lock blocked. The empty path is not a deletion.
 func (r *run) recoverSetAside(i index.Intent, info beneath.Info) {
 	kept, err := r.root.Lstat(i.Kept)
-	if info.Kind == 0 && err == nil && kept.Inode == i.Disk.Inode && r.tree.Get(i.Path).Live() {
+	if info.Kind == 0 && err == nil && r.resembles(i.Disk, kept) && r.tree.Get(i.Path).Live() {
 		r.Catalog.EnsureRecord(i.Path).Condemn(r.Deletion)
 		r.Catalog.RecordChanged(i.Path)
 	}

@@ -74,7 +74,7 @@ func (r *run) undoPut(i index.Intent) error {
 	if err != nil {
 		return err
 	}
-	if folder.ChangedSince(i.Disk, info) {
+	if !r.isIncoming(i, i.Path, info) {
 		return errChanged
 	}
 	if i.Old.IsZero() {

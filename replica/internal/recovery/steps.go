@@ -5,6 +5,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/samefile"
 	"resonate/merkle"
 	"resonate/reconcile"
 )
@@ -39,8 +40,7 @@ func (r *run) recoverClearFile(i index.Intent, info beneath.Info) {
 		info = r.makeDir(i)
 	}
 	if info.Kind == 0 && before.Kind != 0 {
-		away, err := r.root.Lstat(i.Temp)
-		if err == nil && folder.SameDisk(before, away) && r.root.Move("recover.back", i.Temp, i.Path) == nil {
+		if r.isDisplaced(i, before, i.Temp) && r.root.Move("recover.back", i.Temp, i.Path) == nil {
 			return
 		}
 	}
@@ -93,13 +93,11 @@ func (r *run) makeDir(i index.Intent) (info beneath.Info) {
 func (r *run) wasKept(i index.Intent, before index.Disk) bool {
 	found := false
 	err := r.Folder.Kept(i.Path, func(k control.Kept) error {
-		kept, err := r.root.Lstat(k.File)
-		found = found || (err == nil && k.Path == i.Path && folder.SameDisk(before, kept))
+		found = found || k.Path == i.Path && r.isDisplaced(i, before, k.File)
 		return nil
 	})
 	if folder.Allowed(i.Kept) == nil {
-		kept, err := r.root.Lstat(i.Kept)
-		found = found || (err == nil && folder.SameDisk(before, kept))
+		found = found || r.isDisplaced(i, before, i.Kept)
 	}
 	return found && err == nil
 }
@@ -107,19 +105,19 @@ func (r *run) wasKept(i index.Intent, before index.Disk) bool {
 // wasPut reports whether info describes the file or symlink that an intent was to put in place. After an unclean boot
 // the content decides if the inode differs: a restored backup has other inodes.
 func (r *run) wasPut(i index.Intent, info beneath.Info) bool {
-	sameInode := info.Inode == i.Disk.Inode
+	match := r.same(i.Disk, info)
 	switch {
-	case folder.KindOf(info.Kind) != i.Entry.Kind, !sameInode && !r.Unclean:
+	case folder.KindOf(info.Kind) != i.Entry.Kind, match == samefile.No && !r.Unclean:
 		return false
 	case i.Temp == "": // only its metadata were to change
 		return info.Size == i.Disk.Size && r.Host.KeepsMTime(folder.DiskOf(info), i.Entry) && info.Mode == i.Disk.Mode
 	}
-	if !sameInode {
+	if match != samefile.Yes {
 		return info.MTime == i.Disk.MTime && r.holdsEntry(i.Path, info, i.Entry)
 	}
-	born, _ := r.root.Born(i.Path) // a user's file may have got the inode of a temporary file that was removed
-	reused := i.Disk.CTime > 0 && born > i.Disk.CTime
-	return !reused && r.hasLeft(i.Temp, info.Inode) || info.Size == i.Disk.Size && info.MTime == i.Disk.MTime
+	now := folder.DiskOf(info)
+	reused := r.Folder.Same(i.Disk, i.Path, now) == samefile.No // the temporary file may have been removed
+	return !reused && r.hasLeft(i) || samefile.Alike(i.Disk, now)
 }
 
 // holdsEntry reports whether the path that info describes has the kind and the content of e.
@@ -138,9 +136,9 @@ func (r *run) holdsEntry(path string, info beneath.Info, e *merkle.Entry) bool {
 }
 
 // hasLeft reports whether a file has left its temporary name. Then it was put in place, whatever was written since.
-func (r *run) hasLeft(temp string, inode uint64) bool {
-	info, err := r.root.Lstat(temp)
-	return folder.Absent(err) || err == nil && info.Inode != inode
+func (r *run) hasLeft(i index.Intent) bool {
+	info, err := r.root.Lstat(i.Temp)
+	return folder.Absent(err) || err == nil && r.same(i.Disk, info) != samefile.Yes
 }
 
 // recoverEntry adds the outcome of a swap to the tree, unless the index has something newer.
@@ -174,7 +172,7 @@ func (r *run) recordFile(i index.Intent, info beneath.Info, mine *merkle.Entry) 
 		if blocks == nil {
 			blocks = merkle.BlockList{}
 		}
-		r.Records.SetDisk(i.Path, i.Disk, blocks)
+		r.Records.SetDisk(i.Path, r.Folder.AfterMove(i.Disk, info), blocks)
 	} else {
 		if len(blocks) == 0 || blocks.Root() != i.Entry.Content { // the content is as before
 			blocks = r.Catalog.EnsureRecord(i.Path).Blocks()
@@ -194,8 +192,7 @@ func (r *run) recoverCopy(i index.Intent, loser *merkle.Entry, before index.Disk
 	if folder.Allowed(i.Kept) != nil || !loser.Live() || reconcile.ConflictPath(i.Path, loser) != i.Kept || r.tree.Get(i.Kept) != nil {
 		return
 	}
-	info, err := r.root.Lstat(i.Kept)
-	if err != nil || !folder.SameDisk(before, info) {
+	if !r.isDisplaced(i, before, i.Kept) {
 		return
 	}
 	r.Journal.Recovered(i.Kept, "", loser)

@@ -9,6 +9,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/samefile"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/intent"
@@ -27,11 +28,11 @@ func (r *run) recoverTemp(i index.Intent, before index.Disk, suspect bool) error
 	}
 	switch {
 	case strings.HasSuffix(i.Temp, folder.Partial), // it was never at the path
-		r.Unclean && info.Inode == i.Disk.Inode && info.MTime == i.Disk.MTime, // its flush had not ended
-		r.Unclean && r.holdsEntry(i.Temp, info, i.Entry),                      // a restored backup has other inodes
-		i.Disk.Inode != 0 && !folder.ChangedSince(i.Disk, info):               // else a program wrote to it while it was in place
+		r.Unclean && r.same(i.Disk, info) == samefile.Yes && info.MTime == i.Disk.MTime, // its flush had not ended
+		r.Unclean && r.holdsEntry(i.Temp, info, i.Entry),                                // a restored backup has other inodes
+		r.isIncoming(i, i.Temp, info):                                                   // else a program wrote to it while it was in place
 		return r.root.Remove("recover.remove", i.Temp)
-	case before.Kind != 0 && !folder.SameDisk(before, info) && !r.displaces(i):
+	case before.Kind != 0 && !r.isDisplaced(i, before, i.Temp) && !r.displaces(i):
 		if r.root.Move("recover.back", i.Temp, i.Path) == nil {
 			return nil
 		}
@@ -75,7 +76,7 @@ func (r *run) recoverLeft(i index.Intent) error {
 		return nil
 	}
 	info, err := r.root.Lstat(i.Temp)
-	if err == nil && i.Disk.Inode != 0 && !folder.ChangedSince(i.Disk, info) {
+	if err == nil && r.isIncoming(i, i.Temp, info) {
 		err = r.root.Remove("recover.remove", i.Temp)
 	} else if err == nil {
 		err = r.Temps.Archive(i.Temp, i.Path)
@@ -193,6 +194,15 @@ func heldFiles(root *beneath.Root) (held []string) {
 	return held
 }
 
+// isHeldFor reports whether the file with a holding name, which info describes, was at the path of an intent.
+func (r *run) isHeldFor(i index.Intent, name string, info beneath.Info) bool {
+	before := r.Catalog.CurrentDisk(i.Path)
+	if r.same(i.Disk, info) == samefile.Yes {
+		return false
+	}
+	return r.same(before, info) == samefile.Yes || r.isDisplaced(i, before, name) || r.holdsOld(i, name)
+}
+
 // endSwap undoes or completes such a swap, if one of held is the old file of an intent. The folder is then as before or
 // after an atomic swap.
 func (r *run) endSwap(i index.Intent, held []string) error {
@@ -201,7 +211,7 @@ func (r *run) endSwap(i index.Intent, held []string) error {
 	}
 	for _, name := range held {
 		old, err := r.root.Lstat(name)
-		if err != nil || old.Inode == i.Disk.Inode || old.Inode != r.Catalog.CurrentDisk(i.Path).Inode && !r.holdsOld(i, name) {
+		if err != nil || !r.isHeldFor(i, name, old) {
 			continue
 		}
 		now, err := r.root.Lstat(i.Path)

@@ -7,6 +7,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/samefile"
 	"resonate/replica/internal/intent"
 	"resonate/replica/internal/lineage"
 )
@@ -20,7 +21,7 @@ func (r *run) whereNow(path string, later []index.Intent) string {
 			continue
 		}
 		info, err := r.root.Lstat(r.whereNow(i.Path, later[n+1:]))
-		if err == nil && isMoved(i, info) {
+		if err == nil && r.resembles(i.Disk, info) {
 			path = i.Path + path[len(i.From):]
 		}
 	}
@@ -30,14 +31,9 @@ func (r *run) whereNow(path string, later []index.Intent) string {
 // replacedByMove reports whether one of the intents has renamed what info describes to path, where the index still has
 // something else. A move needs a free path, so that was deleted.
 func (r *run) replacedByMove(path string, info beneath.Info, intents []index.Intent) bool {
-	return r.Catalog.CurrentDisk(path).Inode != info.Inode && slices.ContainsFunc(intents, func(i index.Intent) bool {
-		return i.Path == path && intent.KindOf(i).IsMove() && isMoved(i, info)
+	return !r.resembles(r.Catalog.CurrentDisk(path), info) && slices.ContainsFunc(intents, func(i index.Intent) bool {
+		return i.Path == path && intent.KindOf(i).IsMove() && r.resembles(i.Disk, info)
 	})
-}
-
-// isMoved reports whether info describes what a move was to rename.
-func isMoved(i index.Intent, info beneath.Info) bool {
-	return folder.KindOf(info.Kind) == i.Disk.Kind && info.Inode == i.Disk.Inode
 }
 
 // recoverMove applies a move to the tree if it has happened on disk.
@@ -46,7 +42,7 @@ func (r *run) recoverMove(i index.Intent, info beneath.Info) {
 		info, _ = r.root.Lstat(i.Path)
 	}
 	alike := folder.KindOf(info.Kind) == i.Disk.Kind && info.Size == i.Disk.Size && info.MTime == i.Disk.MTime
-	arrived := info.Kind != 0 && (isMoved(i, info) || r.Unclean && alike) // see wasPut
+	arrived := info.Kind != 0 && (r.resembles(i.Disk, info) || r.Unclean && alike) // see wasPut
 	if _, err := r.root.Lstat(i.From); arrived && folder.Absent(err) {
 		r.enterMove(i)
 	}
@@ -68,8 +64,7 @@ func (r *run) enterMove(i index.Intent) {
 	}
 	from := r.Catalog.CurrentDisk(i.From)
 	unnumbered := isFileOrLink(from.Kind) && from.Inode == 0 // as recoverEntry leaves it after a power loss
-	alike := from.Size == i.Disk.Size && from.MTime == i.Disk.MTime
-	if from.Inode == i.Disk.Inode || unnumbered && alike {
+	if r.isRecorded(i, i.From) || unnumbered && samefile.Alike(from, i.Disk) {
 		r.Host.Moved(i.From, i.Path, lineage.AuthorOf(i.Entry.Version), i.Note)
 		r.Journal.Recovered(i.Path, i.From, i.Entry)
 	}
@@ -80,7 +75,7 @@ func (r *run) finishCaseRename(i index.Intent) bool {
 	if i.Temp == "" {
 		return false
 	}
-	if info, err := r.root.Lstat(i.Temp); err == nil && info.Inode == i.Disk.Inode {
+	if info, err := r.root.Lstat(i.Temp); err == nil && r.same(i.Disk, info) != samefile.No {
 		if err := r.root.Move("recover.respell", i.Temp, i.Path); err != nil {
 			r.Log.Warn("cannot complete a move", "from", i.From, "to", i.Path, "cause", err)
 		}
@@ -93,7 +88,7 @@ func (r *run) recoverRemoveTree(i index.Intent, info beneath.Info) {
 	if info.Kind != 0 || !strings.HasPrefix(i.Temp, folder.HistoryDir+"/") {
 		return
 	}
-	if away, err := r.root.Lstat(i.Temp); err != nil || away.Inode != i.Disk.Inode {
+	if away, err := r.root.Lstat(i.Temp); err != nil || r.same(i.Disk, away) == samefile.No {
 		return
 	}
 	// A kill may have come before the check that finds a user's write. After a power loss the records prove nothing.
@@ -112,7 +107,7 @@ func (r *run) recoverAnnouncedRemoval(i index.Intent) {
 
 // enterRemoval applies a recursive deletion to the tree, unless the index has it already.
 func (r *run) enterRemoval(i index.Intent) {
-	if r.tree.Get(i.Path).Live() && r.Catalog.CurrentDisk(i.Path).Inode == i.Disk.Inode {
+	if r.tree.Get(i.Path).Live() && r.isRecorded(i, i.Path) {
 		r.Host.Removed(i.Path, lineage.AuthorOf(i.Entry.Version))
 		r.Journal.Recovered(i.Path, "", i.Entry)
 	}

@@ -117,7 +117,7 @@ func (s *Shelf) Obstacle(path string, e *merkle.Entry) *NameConflict {
 	return o
 }
 
-// Probe tests how the file system treats names, and whether it has leases and links. If a probe fails, it
+// Probe tests how the file system treats names and IDs, and whether it has leases and links. If a probe fails, it
 // assumes that the file system behaves well.
 func (s *Shelf) Probe() {
 	if err := s.root.TryLeases("lease.probe", folder.TmpDir); err != nil {
@@ -139,22 +139,28 @@ func (s *Shelf) Probe() {
 	if s.noLinks = folder.LacksSymlinks(err); err == nil {
 		s.temps.RemoveOrRetry("shelf.probe", link)
 	}
-	s.folder.NoHardLinks = (s.folds || s.noLinks) && s.lacksHardLinks()
+	if s.folds || s.noLinks || s.folder.Volume.Renumbers {
+		s.probeHardLinks()
+	}
+	if err := s.folder.ProbeIDs(); err != nil {
+		s.log.Debug("cannot determine whether a file keeps its ID when it moves", "dir", s.root.Name(), "cause", err)
+	}
 }
 
-// lacksHardLinks reports whether the file system refuses a second name for a new file.
-func (s *Shelf) lacksHardLinks() bool {
+// probeHardLinks tries to give a new file a second name. A file system that can do that has inodes, whatever its type.
+func (s *Shelf) probeHardLinks() {
 	file, link := s.folder.TempName()+folder.Partial, s.folder.TempName()+folder.Partial
 	f, err := s.root.Create("shelf.probe", file, 0o600)
 	if err != nil {
-		return false
+		return
 	}
 	_ = f.Close() // nothing was written
 	defer s.temps.RemoveOrRetry("shelf.probe", file)
 	if err = s.root.Link("shelf.probe", file, link); err == nil {
+		s.folder.Volume.Renumbers = false
 		s.temps.RemoveOrRetry("shelf.probe", link)
 	}
-	return folder.LacksSymlinks(err) // the same errors mean that for hard links
+	s.folder.NoHardLinks = folder.LacksSymlinks(err) // the same errors mean that for hard links
 }
 
 // ExactNames returns a function that reports whether the file at a path has exactly that spelling. Any goroutine may

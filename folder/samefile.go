@@ -1,0 +1,58 @@
+package folder
+
+import (
+	"errors"
+
+	"resonate/beneath"
+	"resonate/index"
+	"resonate/internal/samefile"
+	"resonate/merkle"
+)
+
+// This file gathers the evidence for package samefile.
+
+// Same reports whether the file at path, which now describes, is the one that was recorded as was.
+func (fo *Folder) Same(was index.Disk, path string, now index.Disk) samefile.Match {
+	earlier, later := samefile.Sighting{Disk: was}, samefile.Sighting{Disk: now}
+	if m := fo.Volume.Same(earlier, later); m != samefile.Maybe {
+		return m
+	}
+	later.Born, _ = fo.Root.Born(path) // 0 if the disk cannot tell
+	return fo.Volume.Same(earlier, later)
+}
+
+// SameMoved is Same for a file that may have been moved, but not deleted. With stable IDs it never returns Maybe.
+func (fo *Folder) SameMoved(was, now index.Disk) samefile.Match {
+	return fo.Volume.Same(samefile.Sighting{Disk: was, Exists: true}, samefile.Sighting{Disk: now})
+}
+
+// AfterMove returns the record of a file that this node has moved, with the ID that it has got by that. info describes
+// its new path. If that is another file, or may be and looks different, the record stays as it is, and does not match.
+func (fo *Folder) AfterMove(was index.Disk, info beneath.Info) index.Disk {
+	if now := DiskOf(info); fo.SameMoved(was, now).Or(was.Kind == merkle.Dir || samefile.Alike(was, now)) {
+		was.Inode = info.Inode
+	}
+	return was
+}
+
+// ProbeIDs finds out whether a file keeps its ID when it moves to another directory, and sets Volume.Positional.
+func (fo *Folder) ProbeIDs() (err error) {
+	const label = "id.probe"
+	dir := fo.TempName() + Partial
+	if err := fo.Root.Mkdir(label, dir, 0o700); err != nil {
+		return err
+	}
+	from, to := fo.TempName()+Partial, dir+"/moved"
+	defer func() {
+		err = errors.Join(err, IgnoreMissing(fo.Root.Remove(label, from)), IgnoreMissing(fo.Root.Remove(label, to)), fo.Root.RemoveDir(label, dir))
+	}()
+	before, err := fo.Root.WriteFile(label, from, nil, 0o600, 0)
+	if err != nil {
+		return err
+	}
+	after, err := fo.Root.MoveTold(label, from, to)
+	if after.Kind != 0 {
+		fo.Volume.Positional = after.Inode != before.Inode
+	}
+	return err
+}
