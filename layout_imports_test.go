@@ -83,6 +83,7 @@ var imports = map[string][]string{
 	"internal/relay":   {"chores", "durable", "syncproto/sshconn", "internal/sleep"},
 	"locker":           {"audit", "control", "folder", "fusefs", "locking", "locking/desk", "members", "merkle", "replica", "internal/sleep"},
 	"replica": {
+		"internal/samefile",
 		"audit", "bases", "beneath", "chores", "control", "folder", "ignore", "index", "internal/survey", "locking",
 		"locking/desk", "members", "merkle", "reconcile", "replica/internal/barriers", "replica/internal/batches",
 		"replica/internal/blockserver", "replica/internal/boot", "replica/internal/cache", "replica/internal/catalog",
@@ -193,6 +194,7 @@ var imports = map[string][]string{
 		"replica/internal/loop", "replica/internal/pathset", "internal/structured", "textmerge", "transfer",
 	},
 	"replica/internal/metadata": {
+		"internal/samefile",
 		"beneath", "folder", "index", "internal/macattr", "merkle", "replica/internal/catalog", "replica/internal/fsclock",
 	},
 	"replica/internal/mountlock": {
@@ -220,6 +222,7 @@ var imports = map[string][]string{
 	},
 	"replica/internal/pins": {"durable", "merkle", "replica/internal/pathlist"},
 	"replica/internal/recovery": {
+		"internal/samefile",
 		"beneath", "control", "folder", "index", "members", "merkle", "reconcile", "replica/internal/catalog",
 		"replica/internal/fileapi", "replica/internal/intent", "replica/internal/journal",
 		"replica/internal/lineage", "replica/internal/metadata", "replica/internal/session",
@@ -267,10 +270,12 @@ var imports = map[string][]string{
 		"replica/internal/loop", "replica/internal/session", "syncproto",
 	},
 	"replica/internal/triage": {
+		"internal/samefile",
 		"ignore", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/metadata",
 		"replica/internal/oldfolder", "internal/unit", "replica/internal/hold",
 	},
 	"replica/internal/dryscan": {
+		"internal/samefile",
 		"replica/internal/gitsync", "beneath", "control", "folder", "ignore", "index", "internal/survey", "merkle",
 		"reconcile", "replica/internal/catalog", "replica/internal/lineage", "replica/internal/evidence",
 		"replica/internal/fsclock", "replica/internal/mergebase", "replica/internal/metadata",
@@ -278,6 +283,7 @@ var imports = map[string][]string{
 	},
 	"replica/internal/intent": {"index", "merkle"},
 	"replica/internal/placer": {
+		"internal/samefile",
 		"beneath", "folder", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/fsclock",
 		"replica/internal/intent", "replica/internal/metadata", "replica/internal/temps",
 	},
@@ -301,14 +307,15 @@ var imports = map[string][]string{
 	},
 	"internal/store/memory": {"internal/store/backend"}, // for tests and the simulator
 
-	"web":             {"beneath", "control", "textmerge", "internal/health", "internal/rules", "internal/sleep"},
-	"internal/health": {"control"},
-	"internal/rules":  {"beneath", "folder", "ignore"},
+	"web":               {"beneath", "control", "textmerge", "internal/health", "internal/rules", "internal/sleep"},
+	"internal/health":   {"control"},
+	"internal/samefile": {"index"},
+	"internal/rules":    {"beneath", "folder", "ignore"},
 
 	"folder/internal/lastrules": {"beneath", "durable"},
 	"internal/structured":       {"textmerge"},
 
-	"folder":            {"beneath", "control", "durable", "folder/internal/lastrules", "ignore", "index", "merkle", "reconcile", "syncproto/sshconn"},
+	"folder":            {"internal/samefile", "beneath", "control", "durable", "folder/internal/lastrules", "ignore", "index", "merkle", "reconcile", "syncproto/sshconn"},
 	"transfer":          {"beneath", "folder", "index", "merkle", "syncproto", "internal/sleep"},
 	"reconcile":         {"internal/gitrepo", "merkle", "textmerge", "wire"},
 	"index":             {"durable", "merkle", "wire"},

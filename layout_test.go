@@ -64,7 +64,7 @@ var libraries = map[string][]string{
 
 // pure are the packages that decide and do not act; impure is what they therefore cannot need.
 var (
-	pure   = []string{"ignore", "internal/gitrepo", "internal/health", "internal/unit", "locking", "merkle", "reconcile", "replica/internal/renames", "textmerge", "wire"}
+	pure   = []string{"ignore", "internal/gitrepo", "internal/health", "internal/samefile", "internal/unit", "locking", "merkle", "reconcile", "replica/internal/renames", "textmerge", "wire"}
 	impure = []string{"context", "io/fs", "log", "log/slog", "math/rand", "math/rand/v2", "net", "os", "path/filepath", "syscall"}
 )
 

@@ -7,6 +7,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/samefile"
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -61,22 +62,29 @@ func (r *Replica) noteSeen(path string, info beneath.Info) {
 	r.own.Saw(path, seen)
 }
 
-// isRenamed reports whether nothing is at from, and what was there is at to. Its content may have changed since. A new
-// file may reuse the inode of a removed one.
+// isRenamed reports whether nothing is at from, and what was there is at to. Its content may have changed since.
 func (r *Replica) isRenamed(from, to string, was index.Disk) bool {
+	return r.matchRenamed(from, to, was) != samefile.No
+}
+
+// matchRenamed is isRenamed with its certainty. Maybe is left only for what looks as it did at from.
+func (r *Replica) matchRenamed(from, to string, was index.Disk) samefile.Match {
 	if _, err := r.root.Lstat(from); !folder.Absent(err) {
-		return false
+		return samefile.No
 	}
 	info, err := r.root.Lstat(to)
-	if err != nil || info.Inode != was.Inode || folder.KindOf(info.Kind) != was.Kind {
-		return false
+	if err != nil {
+		return samefile.No
 	}
-	born, _ := r.root.Born(to) // 0 if the disk cannot tell
-	older := born > 0 && born < recordedSince(was)
+	now := folder.DiskOf(info)
+	alike := samefile.Alike(was, now)
 	if was.Kind == merkle.Dir {
-		return older || born <= recordedSince(was) && r.hasChildOf(from, to, merkle.Dir)
+		alike = r.hasChildOf(from, to, merkle.Dir)
 	}
-	return older || info.Size == was.Size && info.MTime == was.MTime
+	if match := r.folder.Same(was, to, now); match.Or(alike) {
+		return match
+	}
+	return samefile.No
 }
 
 // locksUnavailable reports whether changes have stopped waiting for the lock service.

@@ -10,6 +10,7 @@ import (
 	"resonate/audit"
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/internal/samefile"
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -62,7 +63,11 @@ func (h permitsHost) UndoRenames(paths map[string]bool, b *locking.Claim) (undon
 func (r *Replica) isSurelyRenamed(from, to string) bool {
 	was := r.catalog.CurrentDisk(from)
 	ambiguous := was.Kind != merkle.Dir && r.tick.IsCoarse() && r.tick.Within(was.Checked, was.MTime)
-	return r.isRenamed(from, to, was) && (!ambiguous || r.hasContentOf(to, r.tree.Get(from)))
+	match := r.matchRenamed(from, to, was)
+	if match == samefile.Maybe && ambiguous {
+		return r.hasContentOf(to, r.tree.Get(from))
+	}
+	return match != samefile.No
 }
 
 // hasContentOf reads the file at path, and reports whether it has the content of e, which may be nil.

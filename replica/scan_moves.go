@@ -8,7 +8,6 @@ import (
 	"resonate/index"
 	"resonate/internal/samefile"
 	"resonate/merkle"
-	"resonate/replica/internal/evidence"
 	"resonate/replica/internal/metadata"
 	"resonate/watcher"
 )
@@ -87,12 +86,4 @@ func (r *Replica) isMovedFile(from, path string, info beneath.Info) (same, read 
 		return err == nil && content == e.Content, true
 	}
 	return match.Or(r.evidence.MostAt(path) < watcher.Content), false
-}
-
-// recordedSince returns a time, in nanoseconds, at which the file of a record existed.
-func recordedSince(d index.Disk) int64 {
-	if d.CTime > 0 {
-		return d.CTime
-	}
-	return d.Checked - int64(evidence.Racy)
 }
