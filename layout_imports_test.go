@@ -224,7 +224,7 @@ var imports = map[string][]string{
 	"replica/internal/recovery": {
 		"internal/samefile",
 		"beneath", "control", "folder", "index", "members", "merkle", "reconcile", "replica/internal/catalog",
-		"replica/internal/fileapi", "replica/internal/intent", "replica/internal/journal",
+		"replica/internal/fileapi", "replica/internal/fsclock", "replica/internal/intent", "replica/internal/journal",
 		"replica/internal/lineage", "replica/internal/metadata", "replica/internal/session",
 		"replica/internal/temps", "transfer",
 	},

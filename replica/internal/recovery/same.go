@@ -6,6 +6,7 @@ import (
 	"resonate/index"
 	"resonate/internal/samefile"
 	"resonate/merkle"
+	"resonate/replica/internal/fsclock"
 )
 
 // This file recognizes the files that the last run has moved. Where their IDs cannot tell, their contents do.
@@ -32,13 +33,14 @@ func (r *run) isIncoming(i index.Intent, name string, info beneath.Info) bool {
 }
 
 // isDisplaced reports whether the file at name is the one that was at the path of an intent, and still matches before,
-// its record.
+// its record. A write in the tick of that record leaves the times as they are.
 func (r *run) isDisplaced(i index.Intent, before index.Disk, name string) bool {
 	info, err := r.root.Lstat(name)
 	if err != nil || !folder.SameDisk(r.Folder.AfterMove(before, info), info) {
 		return false
 	}
-	return r.same(before, info) == samefile.Yes || before.Kind != merkle.File || r.holdsOld(i, name)
+	mayHideWrite := !i.Old.IsZero() && fsclock.Guess(info.CTime).Racy(before)
+	return r.same(before, info) == samefile.Yes && !mayHideWrite || before.Kind != merkle.File || r.holdsOld(i, name)
 }
 
 // isRecorded reports whether the index has at path what an intent was to move or delete.
