@@ -64,11 +64,14 @@ func (r *Replica) commitMove(from, to string, token merkle.Token) {
 	r.log.Debug("published a move", "from", from, "to", to)
 }
 
-// leavesNote reports whether a move of this node gets a note. Git's own files arrive in an order, and not by renames.
+// leavesNote reports whether a move of this node gets a note. Git's own files have to arrive in their order, and a
+// rule file may have to stay for what it ignores on the other node.
 func (r *Replica) leavesNote(from, to string) bool {
-	_, fromGit := reconcile.GitFile(from)
-	_, toGit := reconcile.GitFile(to)
-	return len(r.members) > 0 && !fromGit && !toGit && !reconcile.IsNotePath(from) && !reconcile.IsNotePath(to)
+	special := func(path string) bool {
+		_, inGit := reconcile.GitFile(path)
+		return inGit || catalog.IsRuleFile(path) || reconcile.IsNotePath(path)
+	}
+	return len(r.members) > 0 && !special(from) && !special(to)
 }
 
 // enterOwnMove makes a user's move in the tree, with its note.

@@ -16,7 +16,7 @@ import (
 const (
 	// patience is how long a note waits for other work at its names. That work may in turn wait for the note.
 	patience = 10 * time.Second
-	// saveTime is how long an edited file waits before it follows. An editor that saves by way of a backup name
+	// saveTime is how long an edit waits before it follows. An editor that saves by way of a backup name
 	// withdraws the note meanwhile.
 	saveTime = 500 * time.Millisecond
 )
@@ -163,7 +163,7 @@ func (k *Keeper) try(q *queued, now time.Time) obstacle {
 		}
 		q.asked = true
 		return k.retryAt(q, now, now)
-	case now.Before(saved) && !k.Catalog.Tree.Get(plan.From).IsDir() && (plan.Changed || plan.Verdict == reconcile.GiveWay):
+	case now.Before(saved) && k.mayBeMidSave(q, plan):
 		return k.retryAt(q, saved, now)
 	}
 	switch err := k.Host.Rename(q.Note, plan, q.prepared, q.from[0]); {
@@ -173,8 +173,18 @@ func (k *Keeper) try(q *queued, now time.Time) obstacle {
 		k.inParts(q, err.Error())
 	default:
 		k.complete[q.Path] = plan.Complete
+		k.Log.Debug("followed a move", "from", plan.From, "to", q.To)
 	}
 	return nothing
+}
+
+// mayBeMidSave reports whether a plan takes work of this node along that should stay if the note is withdrawn in a
+// moment. That is rare for a directory, so it counts only if the mover is connected.
+func (k *Keeper) mayBeMidSave(q *queued, plan reconcile.MovePlan) bool {
+	if !plan.Changed && plan.Verdict != reconcile.GiveWay {
+		return false
+	}
+	return !k.Catalog.Tree.Get(plan.From).IsDir() || slices.ContainsFunc(k.messages, func(m message) bool { return m.note == q.Path })
 }
 
 func (k *Keeper) inParts(q *queued, cause string) {

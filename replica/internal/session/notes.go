@@ -33,7 +33,7 @@ func (s *Manager) announceNotes(p *Peer) {
 		return
 	}
 	for _, n := range s.o.Notes.Sorted() {
-		if !n.In(p.Seen) {
+		if !p.Seen.Covers(n.Entry.Version.Vector) {
 			p.announceNote(n)
 		}
 	}

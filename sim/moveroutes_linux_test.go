@@ -1,0 +1,78 @@
+package sim
+
+import (
+	"strings"
+	"testing"
+
+	"resonate/internal/level"
+)
+
+// A moveOutcome is what two users do without knowing of each other, first A and then B, and what all must have then.
+type moveOutcome struct {
+	name, a, b string
+	want       string
+	checks     string // further lines
+}
+
+const (
+	moveStart  = "D/a=a D/b=b D/S/c=c E/d=d f=f"
+	unchangedD = "D/a=a D/b=b D/S/c=c "
+	renamedD   = "N/a=a N/b=b N/S/c=c "
+)
+
+var moveOutcomes = []moveOutcome{
+	{"rename", "move D N", "sleep 1ms", renamedD + "E/d=d f=f", "B: same-inode N/b\nA,B: history"},
+	{"chain", "move D N; mkdir P; move N P/N; move P Q", "sleep 1ms", "Q/N/a=a Q/N/b=b Q/N/S/c=c E/d=d f=f",
+		"B: same-inode Q/N/b\nA,B: history"},
+	{"ignored files", "move D N", "write D/S/x.tmp=x", renamedD + "!D/* ...", "B: files N/S/x.tmp=x ...\nA: files !*.tmp=x ..."},
+	{"changes inside", "move D N", "write D/a=1 D/n=n; rm D/b", "N/a=1 N/n=n N/S/c=c E/d=d f=f", ""},
+	{"changes inside a chain", "move D/S D/T; move D N; move N E/N", "write D/S/c=1; rm D/a", "E/N/b=b E/N/T/c=1 E/d=d f=f", ""},
+	{"renames inside", "move D N", "move D/a a; move f D/f; move D/S D/T", "a=a N/b=b N/f=f N/T/c=c E/d=d", ""},
+	{"a file is saved", "move f E/f", "move f f.bak; write f=1; rm f.bak", unchangedD + "E/d=d E/f=1", ""},
+	{"both change others", "write D/a=1; rm D/S; move D N", "write D/b=2; rm D/a", "N/a=1 N/b=2 E/d=d f=f", ""},
+	{"both edit before", "write D/a=1; move D N", "write D/a=2", "N/a*=1 N/a*=2 N/b=b N/S/c=c E/d=d f=f", ""},
+	{"both edit after", "move D N; write N/a=1", "write D/a=2", "N/a*=1 N/a*=2 N/b=b N/S/c=c E/d=d f=f", ""},
+	{"renamed and back", "move D N; move N D", "write D/a=1", "D/a=1 D/b=b D/S/c=c E/d=d f=f", ""},
+	{"both rename", "move D N", "move D M", "M/a=a M/b=b M/S/c=c E/d=d f=f", ""},
+	{"deleted as a whole", "move D N", "rm D", renamedD + "E/d=d f=f", ""},
+	{"vim", "move f f.bak; write f=1; rm f.bak", "write f=2", unchangedD + "E/d=d f*=1 f*=2", ""},
+	{"Word", "write new=1; move f old; move new f; rm old", "write f=2", unchangedD + "E/d=d f*=1 f*=2", ""},
+	{"rotation", "move f g; write f=1", "write f=2", unchangedD + "E/d=d g=f f*=1 f*=2", ""},
+	{"swap", "move D T; move E D; move T E", "write E/d=1", "D/d=d E/a=a E/b=b E/S/c=c E/d=1 f=f", ""},
+	{"moved and copied back", "move E O; cp O E", "write E/n=n", unchangedD + "E/d=d E/n=n O/d=d f=f", ""},
+	{"trash", "mkdir .Trash-1000; move E .Trash-1000/E", "write E/d=1", unchangedD + "E/d=1 .Trash-1000/E/d=d f=f", ""},
+	{"each into the other", "move D E/D", "move E D/E", "D/E/d=d E/D/a=a E/D/b=b E/D/S/c=c f=f", ""},
+	{"maildir", "move f E/f.S", "move f E/f.F", unchangedD + "E/d=d E/f.F=f", ""},
+	{"two directories of one name", "write U/x=x; move U N", "write U/y=y", unchangedD + "E/d=d f=f N/x=x U/y=y", ""},
+}
+
+// moveRoutes are the ways in which the nodes hear of each other. $A and $B stand for the steps of the users.
+var moveRoutes = []struct{ name, cluster, script string }{
+	{"connected", "node A\nnode B", "A: stall 2s\nA: do $A\nB: do $B"},
+	{"away", "node A\nnode B", "A: cut 1m\nA: do $A\nB: do $B"},
+	{"away with locks", "cluster locks\nnode A\nnode B", "B: stop 1m\nsleep 20s\nA: do $A\nB: do $B"},
+	{"third node after the mover", "cluster chain\nnode A\nnode C\nnode B", "B: cut 1m\nA: do $A\nB: do $B\nsleep 5s\nA: cut 90s"},
+	{"third node before the mover", "cluster chain\nnode A\nnode C\nnode B", "A: cut 1m\nA: do $A\nB: do $B\nsleep 5s\nB: cut 90s"},
+	{"passes", "node A\nnode B", "A: stop 10s\nB: stop 10100ms\nsleep 2s\nA: do $A\nB: do $B"},
+	{"store, mover first", "cluster store\nnode A\nnode B", "B: stop 1m\nsleep 2s\nA: do $A\nB: do $B\nsleep 20s\nA: stop 90s"},
+	{"store, mover last", "cluster store\nnode A\nnode B",
+		"store away 10s\nA: do $A\nA: kill 1m\nB: do $B\nsleep 40s\nB: sync\nB: stop 90s"},
+}
+
+// TestMoveOutcomes wants the same result by each route.
+func TestMoveOutcomes(t *testing.T) {
+	level.E2E(t)
+	for _, o := range moveOutcomes {
+		for _, route := range moveRoutes {
+			t.Run(o.name+"/"+route.name, func(t *testing.T) {
+				slowly := func(steps string) string { return strings.ReplaceAll(steps+";", ";", "; sleep 200ms;") + " sleep 1ms" }
+				text := strings.Join([]string{
+					route.cluster, "A: write " + moveStart, "A,B: ignore *.tmp", "rest", "sleep 20s", "B: inode D/b",
+					strings.NewReplacer("$A", slowly(o.a), "$B", slowly(o.b)).Replace(route.script),
+					"rest", "A,B: files " + o.want, "A,B: deleted", o.checks,
+				}, "\n")
+				report(t, simulate(t, 1, *simLogs, func(c *cluster) { c.playFeature(text) }))
+			})
+		}
+	}
+}
