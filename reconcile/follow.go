@@ -144,15 +144,16 @@ func (c *Carrier) plan() MovePlan {
 // obstacle returns why the version v cannot be carried, or "". m is the mover's, and stood is at the new name.
 func (c *Carrier) obstacle(relation merkle.Order, v, m, stood *merkle.Entry) string {
 	n, unseen := c.note, relation == merkle.After || relation == merkle.Concurrent
+	moved := m.Version.Vector.With(n.By.Node, n.By.Stamp)
 	switch {
 	case !v.Live():
 	case n.SeenBy(v), n.SeenBy(stood):
 		return "was merged with a part of the move"
-	case relation == merkle.Before && Missed(m, v), unseen && m.Version.Vector.Of(n.By.Node) < v.Version.Vector.Of(n.By.Node):
+	case relation == merkle.Before && Missed(m, v), unseen && moved.Covers(v.Version.Vector):
 		return "has a version that the mover has lost"
 	case unseen && v.Version.Locked != 0 && n.By.Token == (merkle.Token{}):
 		return "was changed under a lock"
-	case (relation == merkle.Before || relation == merkle.Concurrent) && stood != nil && sawOperation(stood, v):
+	case relation != merkle.Same && stood != nil && sawOperation(stood, v):
 		return "would pass for deleted at its new name"
 	}
 	return ""

@@ -89,8 +89,12 @@ func (r *Replica) relocate(op *treeOp) {
 	if n == nil {
 		n = reconcile.ExactNote(op.from, op.to, op.by)
 	}
+	paths := r.pathsFrom(op.from)
+	if op.noted {
+		r.sessions.UnqueueMoved(paths)
+	}
 	r.notes.Carry(n, func(c *reconcile.Carrier) {
-		for _, path := range r.pathsFrom(op.from) {
+		for _, path := range paths {
 			r.relocatePath(op, path, c.Carry(path))
 		}
 	})

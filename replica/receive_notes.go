@@ -150,30 +150,27 @@ func (h movesHost) rename(op *treeOp, from *peer) error {
 	return nil
 }
 
-// publishCarried audits and announces the changes that have followed a move. It also withdraws this node's own from
-// their old names: see reconcile.Carrier.
+// publishCarried audits and announces the changes that have followed a move.
 func (h movesHost) publishCarried(op *treeOp) {
 	r := h.r
-	var own []reconcile.NewPath
 	for _, old := range op.carried {
 		path := op.note.NewName(old.Path)
 		if e := r.tree.Get(path); e != nil {
 			r.journal.Published(path, e)
 			r.sessions.Announce(path, recent.Changed, nil)
 		}
-		if old.Entry.Live() && old.Entry.Version.Author == r.self {
-			own = append(own, old)
-		}
+		r.notes.Carried(old)
 	}
-	if len(own) == 0 {
-		return
-	}
+}
+
+func (h movesHost) Retire(versions []reconcile.NewPath) {
+	r := h.r
 	o, err := r.begin(merkle.Token{})
 	if err != nil { // at worst, a peer brings the old names back
 		return
 	}
 	o.entered()
-	for _, old := range own {
+	for _, old := range versions {
 		r.setSynced(old.Path, o.after(old.Entry, reconcile.Keep(r.tree.Get(old.Path), old.Entry, o.by)), nil)
 	}
 }

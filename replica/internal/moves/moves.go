@@ -33,6 +33,8 @@ type Host interface {
 	Prepare(notes []*reconcile.Note) error
 	// Rename carries out a plan. An error that matches beneath.ErrInUse makes the note wait.
 	Rename(n *reconcile.Note, plan reconcile.MovePlan, prepared bool, from *session.Peer) error
+	// Retire publishes tombstones that cover some versions, whose paths are deleted already.
+	Retire(versions []reconcile.NewPath)
 	// Resume resumes the versions that wait for a path.
 	Resume(path string)
 }
@@ -56,8 +58,9 @@ type Keeper struct {
 
 	queue    map[string]*queued // by the path of the note, as in Due
 	messages []message
-	complete map[string]bool // the notes of which this run knows that the tree has all that they have moved
-	carrying *reconcile.Note // whose versions are entering the tree
+	complete map[string]bool     // the notes of which this run knows that the tree has all that they have moved
+	carrying *reconcile.Note     // whose versions are entering the tree
+	carried  []reconcile.NewPath // this node's own changes that have followed, at their old names
 }
 
 // New returns a Keeper without notes.
@@ -93,6 +96,22 @@ func (k *Keeper) Carry(n *reconcile.Note, enter func(*reconcile.Carrier)) {
 	k.carrying = n
 	enter(k.follower().Carrier(n))
 	k.carrying = nil
+}
+
+// Carried notes that a change has followed a move. old has its old name.
+func (k *Keeper) Carried(old reconcile.NewPath) {
+	if old.Entry.Live() && old.Entry.Version.Author == k.Self {
+		k.carried = append(k.carried, old)
+	}
+}
+
+// retireCarried takes this node's carried changes from their old names on all nodes: see reconcile.Carrier. It comes
+// after the last queued note, which may have led back there.
+func (k *Keeper) retireCarried() {
+	left := slices.DeleteFunc(k.carried, func(old reconcile.NewPath) bool { return k.Catalog.Tree.Get(old.Path).Live() })
+	if k.carried = nil; len(left) > 0 {
+		k.Host.Retire(left)
+	}
 }
 
 // Add merges a note into the tree, and announces it to all peers but those that it came from.

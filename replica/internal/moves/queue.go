@@ -123,6 +123,9 @@ func (k *Keeper) Tend(now time.Time) {
 			}
 		}
 	}
+	if len(k.queue) == 0 {
+		k.retireCarried()
+	}
 	k.answerMessages(now)
 }
 

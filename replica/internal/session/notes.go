@@ -180,3 +180,15 @@ func (s *Manager) comparePostponed(p *Peer, now time.Time) {
 	}
 	p.Compared = p.Compared || !p.NeedsComparison() && (wait <= 0 || s.work.NotesAwaitChanges())
 }
+
+// UnqueueMoved removes the queued announcements of paths that are being moved. They would go out as deletions, ahead of
+// the move. A peer that lacks their versions asks for the parts of the move.
+func (s *Manager) UnqueueMoved(paths []string) {
+	for _, p := range s.peers {
+		if p.FollowsNotes && len(p.queued) > 0 {
+			for _, path := range p.Unqueue(paths) {
+				delete(p.withFiles, path)
+			}
+		}
+	}
+}
