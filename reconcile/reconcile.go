@@ -25,7 +25,7 @@ type Author struct {
 	Token merkle.Token
 
 	Uncertain Uncertainty
-	// Behind is for a move. It has the nodes of which the author may lack changes, with the stamp up to which it has all.
+	// Behind has the nodes of which the author of a move may lack changes, with the stamp up to which it has all.
 	// It is nil if there are none.
 	Behind *merkle.Vector
 }

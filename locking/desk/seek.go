@@ -10,7 +10,7 @@ import (
 )
 
 // A node that is more than one member away from the leader gets no locks, but its users can still list them. It sends
-// its query to all its peers, and each passes it on until one can ask the leader. The query names the nodes that have it
+// its query to all its peers, and each passes it on until one can ask the leader. The query names those that have it
 // already, so it makes no circles, and is not passed on at all where all nodes are connected.
 
 // maxSought bounds the nodes that a frameSeek names.
