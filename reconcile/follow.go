@@ -149,7 +149,7 @@ func (c *Carrier) obstacle(relation merkle.Order, v, m, stood *merkle.Entry) str
 	case !v.Live():
 	case n.SeenBy(v), n.SeenBy(stood):
 		return "was merged with a part of the move"
-	case relation == merkle.Before && Missed(m, v), unseen && moved.Covers(v.Version.Vector):
+	case relation == merkle.Before && Missed(m, v), unseen && m != &c.floor && moved.Covers(v.Version.Vector):
 		return "has a version that the mover has lost"
 	case unseen && v.Version.Locked != 0 && n.By.Token == (merkle.Token{}):
 		return "was changed under a lock"

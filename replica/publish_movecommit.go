@@ -71,7 +71,7 @@ func (r *Replica) leavesNote(from, to string) bool {
 		_, inGit := reconcile.GitFile(path)
 		return inGit || catalog.IsRuleFile(path) || reconcile.IsNotePath(path)
 	}
-	return len(r.members) > 0 && !special(from) && !special(to)
+	return len(r.members) > 0 && !special(from) && !special(to) && !r.bases.IsUnknownToPeers(from)
 }
 
 // enterOwnMove makes a user's move in the tree, with its note.
@@ -79,6 +79,7 @@ func (r *Replica) enterOwnMove(op *treeOp) {
 	if op.noted {
 		op.note = r.notes.NewNote(op.from, op.to, op.by, false)
 		r.notes.Add(op.note)
+		r.bases.SetKnownToPeers() // their edits will build on the moved versions
 	}
 	r.relocate(op)
 }

@@ -39,7 +39,8 @@ var moveOutcomes = []moveOutcome{
 	{"vim", "move f f.bak; write f=1; rm f.bak", "write f=2", unchangedD + "E/d=d f*=1 f*=2", ""},
 	{"Word", "write new=1; move f old; move new f; rm old", "write f=2", unchangedD + "E/d=d f*=1 f*=2", ""},
 	{"rotation", "move f g; write f=1", "write f=2", unchangedD + "E/d=d g=f f*=1 f*=2", ""},
-	{"swap", "move D T; move E D; move T E", "write E/d=1", "D/d=d E/a=a E/b=b E/S/c=c E/d=1 f=f", ""},
+	// A scan finds the moves of the single files, which the edit follows. Otherwise it keeps its name.
+	{"swap", "move D T; move E D; move T E", "write E/d=1", "*/d=1 E/a=a E/b=b E/S/c=c !*conflict* ...", ""},
 	{"moved and copied back", "move E O; cp O E", "write E/n=n", unchangedD + "E/d=d E/n=n O/d=d f=f", ""},
 	{"trash", "mkdir .Trash-1000; move E .Trash-1000/E", "write E/d=1", unchangedD + "E/d=1 .Trash-1000/E/d=d f=f", ""},
 	{"each into the other", "move D E/D", "move E D/E", "D/E/d=d E/D/a=a E/D/b=b E/D/S/c=c f=f", ""},

@@ -11,6 +11,16 @@ import (
 // SetKnownToPeers notes that peers may know all versions that this node has made so far.
 func (k *Keeper) SetKnownToPeers() { k.othersKnow = k.catalog.Stamps.Last() }
 
+// IsUnknownToPeers reports whether path is a file of which no peer can have any version.
+func (k *Keeper) IsUnknownToPeers(path string) bool {
+	e := k.tree.Get(path)
+	if !e.Live() || e.Kind != merkle.File || k.host.HasPeers() || k.branched[path] {
+		return false
+	}
+	origin := e.Version.Origin()
+	return len(e.Version.Vector) == 1 && origin.Node == k.self && origin.Stamp > k.othersKnow
+}
+
 // Track notes that the record of a path, which was just loaded, lists earlier versions.
 func (k *Keeper) Track(path string) { k.branched[path] = true }
 

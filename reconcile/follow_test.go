@@ -1,0 +1,177 @@
+package reconcile
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"resonate/merkle"
+)
+
+// A movingNode has a tree without a disk. Upper-case names are directories.
+type movingNode struct {
+	Follower
+	clock *merkle.Stamp
+}
+
+// movingPair returns two nodes that have both seen D/a, D/b and f.
+func movingPair() (a, b *movingNode) {
+	clock := new(merkle.Stamp(10))
+	a = &movingNode{Follower{Self: merkle.NodeID{1}, Tree: new(merkle.Tree), Notes: new(Notes)}, clock}
+	b = &movingNode{Follower{Self: merkle.NodeID{2}, Tree: new(merkle.Tree), Notes: new(Notes)}, clock}
+	a.do("put D; put D/a; put D/b; put f")
+	for path, e := range a.Tree.All("") {
+		b.Tree.Put(path, e)
+	}
+	a.Seen = merkle.Vector{{Node: a.Self, Stamp: *clock}}
+	b.Seen = a.Seen
+	return a, b
+}
+
+func (n *movingNode) do(steps string) (last *Note) {
+	for step := range strings.SplitSeq(steps, ";") {
+		*n.clock++
+		by := Author{Node: n.Self, Stamp: *n.clock}
+		switch words := append(strings.Fields(step), ""); words[0] {
+		case "put":
+			have := merkle.Attributes{Kind: merkle.File, Content: merkle.Hash{byte(by.Stamp)}}
+			if words[1] == strings.ToUpper(words[1]) {
+				have = merkle.Attributes{Kind: merkle.Dir}
+			}
+			n.Tree.Put(words[1], Publish(n.Tree.Get(words[1]), &have, by))
+		case "rm":
+			n.Tree.Put(words[1], Publish(n.Tree.Get(words[1]), nil, by))
+		case "mv":
+			made := NewNote(n.Tree, words[1], words[2], by, n.Seen, false)
+			last = ParseNote(made.Path, made.Entry)
+			n.Carrier(last).carryAll(n.Tree.Put)
+			n.Notes.Put(last)
+		}
+	}
+	return last
+}
+
+func TestFollowDecides(t *testing.T) {
+	for _, c := range []struct {
+		name, mover, follower string
+		want                  MovePlan
+	}{
+		{"equal", "mv D N", "", MovePlan{Verdict: Rename, From: "D", Complete: true}},
+		{"edited here", "mv D N", "put D/a", MovePlan{Verdict: Rename, From: "D", Complete: true, Changed: true}},
+		{"edited there", "put D/a; mv D N", "", MovePlan{Verdict: Rename, From: "D"}},
+		{"created there", "put D/n; mv D N", "", MovePlan{Verdict: Rename, From: "D"}},
+		{"renamed here before", "mv D N", "mv D M", MovePlan{Verdict: GiveWay, From: "M"}},
+		{"deleted", "mv f g", "rm f", MovePlan{}},
+		{"target taken", "mv f g", "put g", MovePlan{}},
+		{"parent moved", "mv f D/f", "mv D M", MovePlan{}},
+		{"trashed", "put .TRASH; mv f .TRASH/f", "put f", MovePlan{}},
+		{"another directory", "put U; mv U N", "put U", MovePlan{}},
+		{"another file", "put u; mv u n", "put u", MovePlan{}},
+	} {
+		a, b := movingPair()
+		b.do(c.follower)
+		got := Follow(a.do(c.mover), b.Follower)
+		if got.Cause = ""; fmt.Sprint(got) != fmt.Sprint(c.want) {
+			t.Errorf("%s: got %+v, want %+v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestFollowNeedsTheFloor(t *testing.T) {
+	a, b := movingPair()
+	b.do("put D/a")
+	b.Seen = nil
+	if plan := Follow(a.do("mv D N"), b.Follower); plan.Verdict != MergeInParts {
+		t.Errorf("a node that may lack the mover's version gets %+v", plan)
+	}
+}
+
+// TestCarriedVersions compares the follower's version of N/a with the mover's.
+func TestCarriedVersions(t *testing.T) {
+	for _, c := range []struct {
+		mover, follower string
+		want            merkle.Order
+	}{
+		{"mv D N", "put D/b", merkle.Same},
+		{"mv D N", "put D/a", merkle.After},
+		{"mv D N", "rm D/a", merkle.After},
+		{"put P; mv D P/D; mv P/D N", "put D/a; put D/n", merkle.After},
+		{"put D/a; mv D N", "", merkle.Before},
+		{"rm D/a; mv D N", "", merkle.Before},
+		{"put D/a; mv D N", "put D/a", merkle.Concurrent},
+		{"mv D N; put N/a", "put D/a", merkle.Concurrent},
+		{"rm D/a; mv D N", "put D/a", merkle.Concurrent},
+	} {
+		a, b := movingPair()
+		a.do(c.mover)
+		b.do(c.follower)
+		before := b.Tree.Get("D/a")
+		FollowAll(a.Notes.Sorted(), b.Follower, b.Tree.Put)
+		mine, theirs := b.Tree.Get("N/a"), a.Tree.Get("N/a")
+		if mine == nil || !merkle.SameContent(mine, before) || b.Tree.HasLive("D") {
+			t.Fatalf("%+v: the version has not moved", c)
+		}
+		if got := mine.Version.Vector.Compare(theirs.Version.Vector); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+		if before.Live() && before.Version.Author == b.Self && sawOperation(b.Tree.Get("D/a"), before) {
+			t.Errorf("%+v: the old name's tombstone would delete the edit on a node that does not follow", c)
+		}
+	}
+}
+
+func TestWithdrawnNote(t *testing.T) {
+	a, b := movingPair()
+	n := a.do("mv f g; put f")
+	withdrawn := n.Withdraw(a.Tree.Get("f").Version)
+	merged := ParseNote(n.Path, Merge(n.Path, n.Awaiting(b.do("mv D M")).Entry, withdrawn.Entry).Entry)
+	if n.Withdrawn() || !merged.Withdrawn() || Follow(merged, b.Follower).Verdict != MergeInParts {
+		t.Errorf("the withdrawal has not won: %+v", merged)
+	}
+}
+
+func TestLargeNoteIsExact(t *testing.T) {
+	a, _ := movingPair()
+	for i := range maxRecent {
+		a.do(fmt.Sprint("put D/n", i))
+	}
+	if n := a.do("put D/a; mv D N"); !n.Exact || len(n.Entry.Append(nil)) > 1000 {
+		t.Errorf("the note has %d bytes", len(n.Entry.Append(nil)))
+	}
+}
+
+func FuzzNote(f *testing.F) {
+	for _, steps := range []string{"mv f g", "put D/a; rm D/b; put P; mv D P/D"} {
+		a, _ := movingPair()
+		f.Add(a.do(steps).Entry.Append(nil))
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		e, err := merkle.DecodeEntry(data)
+		if err != nil || NoteIn(e) == nil {
+			return
+		}
+		_, b := movingPair()
+		b.do("put D/a")
+		before := contentsOf(b.Tree)
+		FollowAll([]*Note{NoteIn(e)}, b.Follower, b.Tree.Put)
+		if after := contentsOf(b.Tree); !slices.Equal(before, after) {
+			t.Errorf("the contents were %v, and are %v", before, after)
+		}
+		for path, e := range b.Tree.All("") {
+			if _, err := merkle.DecodeEntry(e.Append(nil)); err != nil {
+				t.Errorf("%s has an invalid version: %v", path, err)
+			}
+		}
+	})
+}
+
+func contentsOf(t *merkle.Tree) (list []byte) {
+	for _, e := range t.All("") {
+		if e.Kind == merkle.File {
+			list = append(list, e.Content[0])
+		}
+	}
+	slices.Sort(list)
+	return list
+}
