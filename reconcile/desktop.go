@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"resonate/internal/gitrepo"
 	"resonate/merkle"
 )
 
@@ -21,4 +22,10 @@ func isDesktopFile(path string) bool {
 // desktopNeedsNoCopy reports whether two conflicting versions of a path are both such files.
 func desktopNeedsNoCopy(path string, a, b *merkle.Entry) bool {
 	return a.Kind == merkle.File && b.Kind == merkle.File && isDesktopFile(path)
+}
+
+// IsByProduct reports whether e is a file that programs write when a user only looks at its directory, and that is of
+// no use without the other files there: a desktop file, or git's index. It does not keep a deleted directory alive.
+func IsByProduct(path string, e *merkle.Entry) bool {
+	return e.Kind == merkle.File && (isDesktopFile(path) || gitrepo.RoleOf(path) == gitrepo.Index)
 }

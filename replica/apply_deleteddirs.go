@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -149,6 +150,14 @@ func (r *Replica) finishDelete(dir string) {
 		r.leaveDir(dir)
 		return
 	}
+	if err := r.deleteByProducts(dir); errors.Is(err, errChangedHere) {
+		r.paths.mark(dir, deletePending)
+		return
+	} else if err != nil {
+		r.log.Debug("directory is kept", "path", dir, "cause", err)
+		r.leaveDir(dir)
+		return
+	}
 	if r.hasLive(dir) {
 		if r.deleterIsAway(dir) {
 			r.paths.mark(dir, deleterAway)
@@ -177,6 +186,36 @@ func (r *Replica) finishDelete(dir string) {
 	r.noteLeftShrank(dir)
 	r.resume(dir)
 	r.removeEmptied(dirOf(dir))
+}
+
+// deleteByProducts deletes the files in a deleted directory if all are by-products. They go to the history. These are
+// ordinary deletions by this node, so nodes of all releases converge.
+func (r *Replica) deleteByProducts(dir string) error {
+	var paths []string
+	for path, e := range r.tree.All(dir) {
+		switch {
+		case !e.Live() || r.ignores(path, e.IsDir()):
+		case reconcile.IsByProduct(path, e) && !r.at(path).is(unpublished|shelvedName):
+			paths = append(paths, path)
+		default:
+			return nil
+		}
+	}
+	if len(paths) == 0 || r.o.Mode != Both || r.deleterIsAway(dir) || r.paths.any(inbound, folder.Below(dir)) {
+		return nil
+	}
+	op, err := r.begin(merkle.Token{})
+	if err != nil {
+		return err
+	}
+	for _, path := range paths {
+		gone := op.deletion(r.tree.Get(path))
+		// A scan that finds the file missing publishes the same, so this needs no flush.
+		if err := r.applyOwn(&incoming{path: path, theirs: gone}, reconcile.Plan{Entry: gone}, op, noFlush); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // announceDeletedDir announces a directory's deletion, which was withheld while it was pending.
