@@ -69,16 +69,25 @@ func (r *Replica) publishMove(from, to string) bool {
 
 // takeChanges removes the unpublished changes at and below a path, and returns them.
 func (r *Replica) takeChanges(path string) map[string]*change {
-	covers, taken := folder.Below(path), make(map[string]*change)
-	if r.foundGone(path) && r.catalog.CurrentDisk(path).Kind != merkle.Dir { // thousands of files may have been renamed
-		taken[path] = r.at(path).change
-		r.paths.setChange(path, nil)
-		return taken
-	}
-	for at, c := range r.paths.changes() {
-		if covers(at) {
+	taken := make(map[string]*change)
+	take := func(at string) {
+		if c := r.at(at).change; c != nil {
 			taken[at] = c
 			r.paths.setChange(at, nil)
+		}
+	}
+	// Thousands of moves must not each walk all changes. scanTargets sees to the paths that the tree lacks.
+	if r.foundGone(path) && (r.moves.Leaving(path) != nil || r.catalog.CurrentDisk(path).Kind != merkle.Dir) {
+		take(path)
+		for at := range r.tree.All(path) {
+			take(at)
+		}
+		return taken
+	}
+	covers := folder.Below(path)
+	for at := range r.paths.with(changedHere) {
+		if covers(at) {
+			take(at)
 		}
 	}
 	return taken

@@ -167,6 +167,7 @@ func (r *Replica) scanTargets(ended *renames.Pending) {
 			byScan[path] = c.scan
 			r.paths.setChange(path, nil)
 		} else if ended.Leaving(path) != nil {
+			c.old = true               // a new file may have left with its directory
 			c.inSetSince = time.Time{} // the parts begin to wait for each other
 		}
 	}
