@@ -22,9 +22,21 @@ func (r *Replica) movedTo(path string, info beneath.Info) {
 	if r.at(path).change != nil || !r.hasMoved(from, path, m.Scan && m.Edited && r.review.Open()) { // info may be stale
 		return
 	}
-	if m.Scan || r.moves.Covers(from) || r.moves.Covers(path) || !r.publishAtOnce(m) {
+	waits := m.Scan || r.moves.Covers(from) || r.moves.Covers(path) || !r.publishAtOnce(m)
+	if waits && !r.leftWithSelection(from) {
 		r.moves.Add(m)
 	}
+}
+
+// leftWithSelection reports whether a path has gone with a directory that is only partly selected, and so cannot move
+// as a whole. It is published together with the new directory, by which the peers' selections recognise the rename.
+func (r *Replica) leftWithSelection(path string) bool {
+	for dir := dirOf(path); r.foundGone(dir) && r.moves.Leaving(dir) == nil; dir = dirOf(dir) {
+		if r.rules.Selection().Names(dir) {
+			return true
+		}
+	}
+	return false
 }
 
 // publishAtOnce publishes a move that was just found, unless it has to wait.
