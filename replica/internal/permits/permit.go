@@ -8,6 +8,7 @@ import (
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/renames"
 )
 
 // A permit is a lock that changes wait for, or that a caller of Await waits for.
@@ -27,7 +28,8 @@ type permit struct {
 	apart    bool            // it has waited long for one path that another node uses
 	from, to string          // of the move that it is for; "": none
 
-	manyMoves bool // it is for the tree around moves, whose names are its paths
+	move      *renames.Move // that it was requested for; nil: none
+	manyMoves bool          // it is for the tree around moves, whose names are its paths
 
 	grant   *locking.Grant    // nil: not yet
 	loan    *borrowing        // nil: the lock table was asked

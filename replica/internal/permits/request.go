@@ -47,7 +47,7 @@ func (pm *Manager) AskMoves(moves []*renames.Move, scopesOf func(from, to string
 		}
 		p := &permit{paths: map[string]bool{m.From: true, m.To: true}, scopes: scopesOf(m.From, m.To), from: m.From, to: m.To}
 		slices.SortFunc(p.scopes, locking.Scope.Compare)
-		m.Asked = true
+		p.move, m.Asked = m, true
 		pm.ask(p, now)
 	}
 }
@@ -133,6 +133,9 @@ func (pm *Manager) answered(p *permit, a desk.Asked) {
 	case p.over:
 	case a.Grant != nil:
 		p.grant, p.barrier = a.Grant, pm.o.Host.Granted(a.Grant)
+		if p.move != nil { // it asks again if an overlapping grant makes this one useless
+			p.move.Asked = false
+		}
 		if p.blocker != nil {
 			delete(pm.away, p.blocker.Session.Node)
 		}

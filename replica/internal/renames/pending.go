@@ -12,7 +12,7 @@ type Move struct {
 	From, To string
 	Scan     bool      // a scan has found it, not an event
 	Edited   bool      // its file was also written to before that
-	Asked    bool      // its locks were requested
+	Asked    bool      // its locks were requested, and not granted
 	Since    time.Time // since when it waits for other changes; zero: it does not
 }
 
