@@ -22,7 +22,8 @@ func (r *Replica) noteMissing(path string) {
 	if r.paths.count(shelvedName) > 0 {
 		r.shelf.Reserve(path, time.Now().Add(metadata.SaveTime))
 	}
-	if r.evidence.MostAt(path) >= watcher.Content && rec.Kind == merkle.File {
+	// The first scan goes by ctimes, which the move of a directory leaves as they are.
+	if r.catalog.Scanned() && r.evidence.MostAt(path) >= watcher.Content && rec.Kind == merkle.File {
 		rec.CTime = written
 	}
 }
@@ -48,6 +49,9 @@ func (r *Replica) detectMove(path string, info beneath.Info) {
 	from, ok := r.origins.Of(info.Inode)
 	if !ok || !r.foundGone(from) || r.catalog.CurrentDisk(from).Kind != folder.KindOf(info.Kind) {
 		return
+	}
+	if d := r.catalog.CurrentDisk(from); r.at(from).change.early && d.Kind == merkle.File && d.CTime != info.CTime && !isEdited(d, info) {
+		r.doubtContent(from) // no event tells whether it was only renamed
 	}
 	same, read := r.isMovedFile(from, path, info)
 	if !same {
