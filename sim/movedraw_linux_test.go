@@ -36,7 +36,7 @@ func drawMoves(seed uint64, without []string) script {
 	a.mishaps = a.some([]string{"kill", "kill", "stop", "power", "cut"}, 2)
 	a.cluster()
 	a.populate()
-	if a.oneIn(4) && a.allows("tidy") {
+	if a.oneIn(4) && a.allows("tidy") && !a.fat { // without stable IDs, nothing shows that a user has renamed
 		a.tidyRound()
 	}
 	for range pick(a.author, 1, 1, 1, 2) {

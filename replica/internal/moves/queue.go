@@ -3,6 +3,7 @@ package moves
 import (
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"resonate/beneath"
@@ -31,7 +32,6 @@ type queued struct {
 	retry       time.Time
 	waitsFor    obstacle
 	asked       bool // its parents are queued
-	prepared    bool // its intent is durable
 }
 
 // An obstacle is what a note waits for.
@@ -107,13 +107,13 @@ func (k *Keeper) finish(q *queued) {
 func (k *Keeper) Tend(now time.Time) {
 	if len(k.queue) > 0 && k.Host.KnowsFolder() {
 		due, blocked := k.Due.Sorted(), make(names)
-		k.prepare(due)
+		prepared := sync.OnceValue(func() map[string]bool { return k.prepare(due, now) })
 		for _, n := range due {
 			q := k.queue[n.Path]
 			if behind := max(blocked.at(n.From), blocked.at(n.To)); behind != nothing {
 				q.waitsFor = behind
 			} else {
-				q.waitsFor = k.try(q, now)
+				q.waitsFor = k.try(q, prepared, now)
 			}
 			if q.waitsFor == nothing {
 				k.finish(q)
@@ -129,20 +129,24 @@ func (k *Keeper) Tend(now time.Time) {
 	k.answerMessages(now)
 }
 
-// prepare lets the renames of many notes share a flush.
-func (k *Keeper) prepare(due []*reconcile.Note) {
-	fresh := slices.DeleteFunc(slices.Clone(due), func(n *reconcile.Note) bool {
-		return k.queue[n.Path].prepared || !k.Catalog.Tree.Get(n.From).Live()
+// prepare lets the renames of one turn share a flush. It returns the paths of the notes whose intents are durable.
+func (k *Keeper) prepare(due []*reconcile.Note, now time.Time) map[string]bool {
+	likely := slices.DeleteFunc(slices.Clone(due), func(n *reconcile.Note) bool {
+		q := k.queue[n.Path]
+		return q == nil || now.Before(q.retry) || q.waitsFor == aProgram || !k.Catalog.Tree.Get(n.From).Live()
 	})
-	if len(fresh) > 1 && k.Host.Prepare(fresh) == nil {
-		for _, n := range fresh {
-			k.queue[n.Path].prepared = true
-		}
+	if len(likely) < 2 || k.Host.Prepare(likely) != nil {
+		return nil
 	}
+	paths := make(map[string]bool, len(likely))
+	for _, n := range likely {
+		paths[n.Path] = true
+	}
+	return paths
 }
 
 // try carries out a note, or returns what it has to wait for.
-func (k *Keeper) try(q *queued, now time.Time) obstacle {
+func (k *Keeper) try(q *queued, prepared func() map[string]bool, now time.Time) obstacle {
 	if now.Before(q.retry) {
 		k.Loop.WakeIn(q.retry.Sub(now))
 		return q.waitsFor
@@ -169,7 +173,7 @@ func (k *Keeper) try(q *queued, now time.Time) obstacle {
 	case now.Before(saved) && k.mayBeMidSave(q, plan):
 		return k.retryAt(q, saved, now)
 	}
-	switch err := k.Host.Rename(q.Note, plan, q.prepared, q.from[0]); {
+	switch err := k.Host.Rename(q.Note, plan, prepared()[q.Path], q.from[0]); {
 	case errors.Is(err, beneath.ErrInUse):
 		return k.awaitProgram(q, plan, err, now)
 	case err != nil:

@@ -28,9 +28,9 @@ func (r *run) recoverTemp(i index.Intent, before index.Disk, suspect bool) error
 	}
 	switch {
 	case strings.HasSuffix(i.Temp, folder.Partial), // it was never at the path
-		r.Unclean && r.same(i.Disk, info) == samefile.Yes && info.MTime == i.Disk.MTime, // its flush had not ended
-		r.Unclean && r.holdsEntry(i.Temp, info, i.Entry),                                // a restored backup has other inodes
-		r.isIncoming(i, i.Temp, info):                                                   // else a program wrote to it while it was in place
+		r.Unclean && r.same(i.Disk, info).Or(r.standsAt(i.Path)) && info.MTime == i.Disk.MTime, // its flush had not ended
+		r.Unclean && r.holdsEntry(i.Temp, info, i.Entry),                                       // a restored backup has other inodes
+		r.isIncoming(i, i.Temp, info):                                                          // else a program wrote to it while it was in place
 		return r.root.Remove("recover.remove", i.Temp)
 	case before.Kind != 0 && !r.isDisplaced(i, before, i.Temp) && !r.displaces(i):
 		if r.root.Move("recover.back", i.Temp, i.Path) == nil {
