@@ -98,7 +98,7 @@ func (r *Root) Link(l Label, from, to string) error {
 }
 
 // Move renames from to to. If to exists, the error is fs.ErrExist. If the kernel or the file system cannot do that
-// atomically, see moveByLink. On Windows, see moveEntries for a directory that is in use.
+// atomically, see moveByLink. On Windows the error is ErrInUse while a program holds from, or anything below it.
 func (r *Root) Move(l Label, from, to string) error {
 	return linkError("move", from, to, r.onExact(l, from, to, from, func(a, b place) error { return r.move(l, a, b) }))
 }

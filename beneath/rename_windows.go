@@ -75,22 +75,16 @@ func link(from, to place) error {
 }
 
 // move renames without replacing anything.
-func (r *Root) move(l Label, from, to place) error {
+func (*Root) move(_ Label, from, to place) error {
 	if differInCase(from, to) {
 		return from.with(toRename, func(fd int) error { return changeCase(fd, from, to) })
 	}
-	err := from.with(toRename, func(fd int) error {
+	return from.with(toRename, func(fd int) error {
 		if err := to.isFree(); err != nil {
 			return err
 		}
 		return rename(fd, to)
 	})
-	if err == errInUse {
-		if info, e := from.lstat(); e == nil && info.Kind == Dir {
-			return r.moveEntries(l, from, to)
-		}
-	}
-	return err
 }
 
 // differInCase reports whether to is only another spelling of the existing name from.

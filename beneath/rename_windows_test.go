@@ -3,7 +3,6 @@ package beneath
 import (
 	"errors"
 	"io/fs"
-	"os"
 	"slices"
 	"syscall"
 	"testing"
@@ -119,46 +118,16 @@ func refuseRenames(t *testing.T, r *Root, paths ...string) {
 	})
 }
 
-func TestMoveEntries(t *testing.T) {
+func TestMoveDirectoryInUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		files := []string{"d/a", "d/free/b", "d/shown/c", "d/shown/e"}
-		r, dir := rootWith(t, files...)
-		refuseRenames(t, r, "d", "d/shown")
-		must(t, r.Hide("t", "d/shown"))
-		unchanged := func() {
-			t.Helper()
-			wantNames(t, r, ".", "d")
-			for _, path := range files {
-				wantContent(t, dir+"/"+path, path)
-			}
-		}
-		wantError(t, "into itself", r.Move("t", "d", "d/shown/x"), syscall.EINVAL)
-		release := holdOpen(t, dir+"/d/shown/e", windows.GENERIC_READ, windows.FILE_SHARE_READ)
-		wantError(t, "with a file in use", r.Move("t", "d", "to"), ErrInUse)
+		r, dir := rootWith(t, "shown/f", "current/f")
+		refuseRenames(t, r, "shown")
+		wantError(t, "with something open in it", r.Move("t", "shown", "to"), ErrInUse)
+		release := holdOpen(t, dir+"/current", windows.GENERIC_READ, windows.FILE_SHARE_READ)
+		wantError(t, "as a working directory", r.Move("t", "current", "to"), ErrInUse)
+		wantNames(t, r, ".", "current", "shown")
 		release()
-		unchanged()
-
-		fault, left := errors.New("fault"), 2
-		r.SetFault(func(l Label) error {
-			if l == "t.entry" {
-				if left--; left == 0 {
-					return fault
-				}
-			}
-			return nil
-		})
-		wantError(t, "with an error half way", r.Move("t", "d", "to"), fault)
-		unchanged()
-
-		holdOpen(t, dir+"/d/shown", windows.GENERIC_READ, windows.FILE_SHARE_READ) // as a working directory
-		must(t, r.Move("t", "d", "to"))
-		for _, path := range files {
-			wantContent(t, dir+"/to"+path[1:], path)
-			wantError(t, path, errorOf(os.Lstat(dir+"/"+path)), fs.ErrNotExist)
-		}
-		wantNames(t, r, "d", "shown")
-		if !isHidden(t, dir+"/to/shown") {
-			t.Error("the new directory is not hidden")
-		}
+		must(t, r.Move("t", "current", "to"))
+		wantContent(t, dir+"/to/f", "current/f")
 	})
 }

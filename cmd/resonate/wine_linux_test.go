@@ -2,12 +2,14 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -196,5 +198,43 @@ func TestTroublesUnderWine(t *testing.T) {
 	left := w.contents(linux.dir)
 	if (left["Both"] == nil) == (left["both"] == nil) || left["case"] != nil {
 		t.Errorf("Linux has %q, want one of Both and both, and Case alone", left)
+	}
+}
+
+func TestRenameWaitsUnderWine(t *testing.T) {
+	linux, w := startWithWine(t, func(d *daemon) {
+		d.write("draft/offer", "first")
+		d.write("letter", "text")
+	})
+	for _, c := range [][2]string{{"letter", "sent"}, {"draft", "client"}} {
+		w.do("Hold", windowsCall{Path: c[0]})
+		w.must(os.Rename(linux.dir+"/"+c[0], linux.dir+"/"+c[1]))
+		w.reports("rename to " + c[1] + " waits")
+	}
+	w.write("draft/offer", "saved")
+	linux.write("from-linux", "new")
+	w.write("from-windows", "new")
+	w.holds("from-linux", "new")
+	linux.holds("from-windows", "new")
+	w.c.until(time.Minute, func() error {
+		here := linux.wait(time.Second)
+		there, err := w.try("Run", windowsCall{Args: []string{"wait", "-timeout", "1s"}})
+		if !strings.Contains(fmt.Sprint(here), "in use") || there.Code != exitTimeout || !strings.Contains(there.Output, "in use") {
+			return fmt.Errorf("wait says %q on Linux and %q on Windows (%v), want a path in use", here, there.Output, err)
+		}
+		return nil
+	})
+	if got := w.contents(w.dir); got["sent"] != nil || got["client/offer"] != nil {
+		t.Errorf("Windows has %q, want no copies under the new names", got)
+	}
+
+	w.do("Release", windowsCall{Path: "letter"})
+	w.do("Release", windowsCall{Path: "draft"})
+	linux.holds("client/offer", "saved")
+	w.mustAgree()
+	for _, old := range []string{"letter", "draft"} {
+		if _, err := os.Lstat(linux.dir + "/" + old); err == nil {
+			t.Errorf("%s has come back", old)
+		}
 	}
 }

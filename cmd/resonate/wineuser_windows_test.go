@@ -194,10 +194,10 @@ func (u *windowsUser) Mkdir(c *windowsCall, _ *windowsResult) error {
 	return os.MkdirAll(u.at(c.Path), 0o755)
 }
 
-// Hold keeps a file open, as Word or a virus scanner does: others may only read it.
+// Hold keeps a file or a directory open, as Word, a virus scanner or a shell does: others may only read it.
 func (u *windowsUser) Hold(c *windowsCall, _ *windowsResult) error {
 	h, err := windows.CreateFile(windows.StringToUTF16Ptr(u.at(c.Path)), windows.GENERIC_READ, windows.FILE_SHARE_READ, nil,
-		windows.OPEN_EXISTING, 0, 0)
+		windows.OPEN_EXISTING, windows.FILE_FLAG_BACKUP_SEMANTICS, 0)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.held[c.Path] = h
