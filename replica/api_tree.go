@@ -6,6 +6,7 @@ import (
 
 	"resonate/control"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/loop"
 )
@@ -25,12 +26,15 @@ func (r *Replica) treePage(q control.TreeQuery) (page control.TreePage, err erro
 	if q.After == "" {
 		top := r.tree.Get(q.Path)
 		listed := top.Live() || r.tree.HasLive(q.Path) || (q.Deleted && (top != nil || r.tree.Below(q.Path) != merkle.Summary{}))
-		if q.Path != "" && !listed {
+		if q.Path != "" && !listed || r.isOnlyNotes(q.Path, top) {
 			return page, fmt.Errorf("%s: nothing is synced at that path: %w", q.Path, control.ErrNotFound)
 		}
 		page.Entries = append(page.Entries, r.catalog.Describe(q.Path, top))
 	}
 	for path, e := range r.tree.List(merkle.Listing{Path: q.Path, After: q.After, Depth: q.Depth, Deleted: q.Deleted}) {
+		if r.isOnlyNotes(path, e) {
+			continue
+		}
 		if len(page.Entries) >= q.Limit {
 			page.More = true
 			break
@@ -38,4 +42,9 @@ func (r *Replica) treePage(q control.TreeQuery) (page control.TreePage, err erro
 		page.Entries = append(page.Entries, r.catalog.DescribeFor(q, path, e))
 	}
 	return page, nil
+}
+
+// isOnlyNotes reports whether a path with the entry e is the note of a move, or their directory. No user has deleted it.
+func (r *Replica) isOnlyNotes(path string, e *merkle.Entry) bool {
+	return reconcile.IsNotePath(path) && !e.Live() && !r.tree.HasLive(path)
 }
