@@ -76,10 +76,17 @@ func (r *Replica) stuck() bool {
 	return left > 0
 }
 
-// awaitsOnly reports whether no work is left but the files that are in use at peers.
+// awaitsOnly reports whether no work is left but the files that are in use at peers, and their renames.
 func (r *Replica) awaitsOnly(inUse []control.Problem) bool {
+	var renames []string
+	for _, p := range inUse {
+		for _, n := range r.notes.Notes.From(p.Path) {
+			renames = append(renames, n.Path, n.From, n.To)
+		}
+	}
+	inRename := folder.Below(renames...)
 	isOther := func(path string) bool {
-		return !slices.ContainsFunc(inUse, func(p control.Problem) bool {
+		return !inRename(path) && !slices.ContainsFunc(inUse, func(p control.Problem) bool {
 			return folder.Below(path)(p.Path) || slices.Contains(unit.Companions(p.Path), path)
 		})
 	}
