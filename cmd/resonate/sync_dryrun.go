@@ -31,6 +31,8 @@ type dryRunPeer struct {
 type dryRunChange struct {
 	Path      string        `json:"path"`
 	PathBytes []byte        `json:"path_base64,omitempty"` // if the path is not UTF-8
+	To        string        `json:"to,omitempty"`          // the new name, for a rename
+	ToBytes   []byte        `json:"to_base64,omitempty"`
 	Directory bool          `json:"directory,omitempty"`
 	Action    survey.Action `json:"action"`
 	Side      string        `json:"side,omitempty"`
@@ -61,9 +63,12 @@ func dryRunPeerOf(o preview.Outcome) dryRunPeer {
 		peer.Error, peer.Optional, peer.Counts = o.Err.Error(), o.Optional, map[survey.Action]int{}
 	}
 	for _, c := range o.Changes {
-		change := dryRunChange{Path: c.Path, Directory: c.Dir, Action: c.Action, Side: c.Side, Reason: c.Reason}
+		change := dryRunChange{Path: c.Path, To: c.To, Directory: c.Dir, Action: c.Action, Side: c.Side, Reason: c.Reason}
 		if !utf8.ValidString(c.Path) {
 			change.PathBytes = []byte(c.Path)
+		}
+		if !utf8.ValidString(c.To) {
+			change.ToBytes = []byte(c.To)
 		}
 		peer.Changes = append(peer.Changes, change)
 	}
@@ -74,10 +79,14 @@ func dryRunPeerOf(o preview.Outcome) dryRunPeer {
 func renderOutcome(o preview.Outcome) string {
 	var b strings.Builder
 	for _, c := range o.Changes {
+		var slash string
 		if c.Dir {
-			c.Path += "/"
+			slash = "/"
 		}
-		fmt.Fprintf(&b, "%-12s  %s", c.Action, display.Name(c.Path))
+		fmt.Fprintf(&b, "%-12s  %s", c.Action, display.Name(c.Path+slash))
+		if c.To != "" {
+			fmt.Fprintf(&b, " -> %s", display.Name(c.To+slash))
+		}
 		if c.Reason != "" {
 			fmt.Fprintf(&b, "  (%s)", display.Text(strings.TrimPrefix(c.Side+": "+c.Reason, ": ")))
 		}
@@ -95,6 +104,7 @@ var totals = []struct {
 	action survey.Action
 	words  string
 }{
+	{survey.RenameHere, "to rename here"}, {survey.RenameThere, "to rename there"},
 	{survey.Send, "to send"}, {survey.Receive, "to receive"}, {survey.DeleteHere, "to delete here"}, {survey.DeleteThere, "to delete there"},
 	{survey.Merge, "to merge"}, {survey.Conflict, "changed on both sides"}, {survey.Overwrite, "with local changes to overwrite"},
 	{survey.Held, "held"}, {survey.Differs, "left different"}, {survey.Refused, "refused"}, {survey.Unreadable, "unreadable"},

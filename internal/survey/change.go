@@ -19,6 +19,10 @@ const (
 	Conflict    Action = "conflict" // changed on both sides, and one version becomes a conflict copy
 	Merge       Action = "merge"    // changed on both sides, and the texts are merged
 
+	// These have a new name, under which the other changes are listed.
+	RenameHere  Action = "rename here"
+	RenameThere Action = "rename there"
+
 	// These have a reason.
 	Overwrite  Action = "overwrite"  // an unsent local change goes to the history; it follows another action
 	Held       Action = "held"       // a local change is not sent
@@ -33,6 +37,7 @@ const (
 // below it has the same action.
 type Change struct {
 	Path   string
+	To     string // the new name, for a rename
 	Dir    bool
 	Action Action
 	Side   string // "here" or "there": the folder that Reason is about, or ""
@@ -49,6 +54,7 @@ var (
 	sideNames = [2]string{"here", "there"}
 	writes    = [2]Action{Receive, Send}
 	deletes   = [2]Action{DeleteHere, DeleteThere}
+	renames   = [2]Action{RenameHere, RenameThere}
 )
 
 // reason explains a hold to the user.

@@ -13,8 +13,9 @@ import (
 // ErrOtherFolder means that two folders cannot be synced with each other.
 var ErrOtherFolder = errors.New("each folder is already shared with other machines, and two such folders are never merged")
 
-// Compare calls each with what a pass between two folders would do. Files that are the same come in any order. All
-// other changes come in the order of their paths, and a path may have several.
+// Compare calls each with what a pass between two folders would do. Files that are the same come in any order. Renames
+// come in the order in which they are made. All other changes follow in the order of their paths, and a path may have
+// several.
 func Compare(here, there Listing, each func(Change) error) error {
 	if here.Folder != "" && there.Folder != "" && here.Folder != there.Folder {
 		return ErrOtherFolder
@@ -30,7 +31,7 @@ func Compare(here, there Listing, each func(Change) error) error {
 		return err
 	}
 	p.play()
-	for _, c := range p.changes() {
+	for _, c := range append(p.renamed, p.changes()...) {
 		if err := each(c); err != nil {
 			return err
 		}
@@ -75,6 +76,8 @@ type pass struct {
 	rows   []*row // in the order of their paths
 	byPath map[string]*row
 	moved  bool // an entry has changed in this sweep over the rows
+
+	renamed []Change
 }
 
 // A side is one of the two folders.
@@ -93,9 +96,10 @@ type side struct {
 
 // A row is one path. Files that both folders have as synced get none.
 type row struct {
-	path   string
-	parent *row
-	at     [2]place
+	path     string
+	parent   *row
+	children []*row
+	at       [2]place
 
 	keeps    bool   // it is a directory with a file that has no row
 	conflict bool   // a conflict copy is made
@@ -117,7 +121,7 @@ func newPass(here, there Header) *pass {
 	p := &pass{byPath: make(map[string]*row)}
 	for i, h := range []Header{here, there} {
 		s := &side{Header: h, index: i, old: h.Node == nil, names: make(map[string]string)}
-		s.Node = cmp.Or(h.Node, &Node{ID: unknownNode, Stamp: 1})
+		s.Node = new(*cmp.Or(h.Node, &Node{ID: unknownNode, Stamp: 1}))
 		own, _ := ignore.Read("", s.Node.Patterns) // an uncertain line ignores all that it may mean
 		s.rules = ignore.New(own, func(dir string) *ignore.File { return p.rulesIn(s, dir, false) })
 		s.first = ignore.New(own, func(dir string) *ignore.File { return p.rulesIn(s, dir, true) })
@@ -182,6 +186,9 @@ func (p *pass) row(path string) *row {
 		dir, _ := merkle.SplitPath(path)
 		r = &row{path: path, parent: p.row(dir)}
 		p.byPath[path], p.rows = r, append(p.rows, r)
+		if r.parent != nil {
+			r.parent.children = append(r.parent.children, r)
+		}
 	}
 	return r
 }
@@ -193,6 +200,7 @@ const maxSweeps = 4
 // play takes all steps of the pass.
 func (p *pass) play() {
 	p.findReserved()
+	p.followMoves()
 	p.examineRepositories()
 	p.moved = true
 	for sweep := 0; sweep < maxSweeps && p.moved; sweep++ {

@@ -340,6 +340,8 @@ func (p *pass) publishLate(r *row) {
 		switch {
 		case me.Held != "" && s.ignores(r, nil):
 			me.Held, me.Ignored = "", true
+		case me.Held == HeldOldState && me.Found == nil: // the state may have forgotten that it was left out
+			me.Held = HeldOldCopy
 		case me.Held == HeldOldState:
 			me.Held = ""
 			p.enter(me, reconcile.Publish(me.Entry, me.Found, s.author()))

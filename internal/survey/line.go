@@ -88,6 +88,9 @@ func lineOf(it Item, budget *int) line {
 	if it.Entry != nil {
 		l.Entry = it.Entry.Append(nil)
 	}
+	if reconcile.IsNotePath(it.Path) && len(l.Entry) > maxLineTexts { // its move is listed in parts
+		l.Entry = nil
+	}
 	if len(it.Rules) <= maxLineTexts {
 		l.Rules = it.Rules
 	}

@@ -93,6 +93,8 @@ func (p *pass) unignore(r *row, s *side) {
 		me.Ignored, me.Lacking = false, me.Entry.Live()
 	case isDir(me.Found) || me.Entry.Live() || other.Entry.Live() || other.Found != nil:
 		r.unknown = "new ignore rules no longer ignore it, so it is synced too"
+	case r.parent != nil && r.parent.at[s.index].Held == HeldOldCopy:
+		r.unknown = "new ignore rules no longer ignore it, but its directory is held"
 	case s.Mode == modeReceive:
 		me.Ignored, me.Held = false, HeldLocal
 	default:

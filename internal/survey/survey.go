@@ -38,6 +38,7 @@ type Node struct {
 	Policy   reconcile.Policy `json:"conflict"`
 	Lazy     bool             `json:"lazy,omitempty"`
 	Folds    bool             `json:"folds,omitempty"`   // its disk ignores the case of names
+	Moves    bool             `json:"moves,omitempty"`   // it exchanges the notes of moves first, and follows them
 	Patterns []byte           `json:"exclude,omitempty"` // the machine's own ignore patterns, one a line
 
 	Seen    Vector            `json:"seen,omitempty"`

@@ -229,7 +229,7 @@ const maxExamples = 10
 
 // count adds a file to a preview, if the pass would sync it.
 func count(p *node.Preview, c survey.Change) {
-	if c.Dir || c.Reason != "" {
+	if c.Dir || c.Reason != "" || c.To != "" {
 		return
 	}
 	if c.There != nil {
