@@ -44,7 +44,7 @@ func (r *Replica) treePage(q control.TreeQuery) (page control.TreePage, err erro
 	return page, nil
 }
 
-// isOnlyNotes reports whether a path with the entry e is the note of a move, or their directory. No user has deleted it.
+// isOnlyNotes reports whether a path with the entry e is the note of a move, or their directory.
 func (r *Replica) isOnlyNotes(path string, e *merkle.Entry) bool {
 	return reconcile.IsNotePath(path) && !e.Live() && !r.tree.HasLive(path)
 }

@@ -194,7 +194,12 @@ func (o *outage) addComputer(name, fileSystem string) *computer {
 	m.image, m.disk = m.dir+".image", m.dir
 	m.dir = filepath.Join(m.disk, "folder")
 	o.must(errors.Join(os.WriteFile(m.image, nil, 0o600), os.Truncate(m.image, 1<<30)))
-	m.run("mkfs."+fileSystem, "-q", m.image)
+	o.until(time.Minute, func() error { // mkfs.btrfs fails if another cut detaches its loop device meanwhile
+		if out, err := exec.Command("mkfs."+fileSystem, "-q", m.image).CombinedOutput(); err != nil {
+			return fmt.Errorf("mkfs.%s: %w: %s", fileSystem, err, out)
+		}
+		return nil
+	})
 	m.run("mount", "-o", "loop", m.image, m.disk)
 	o.t.Cleanup(func() {
 		m.kill()
