@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -99,7 +100,7 @@ func (h movesHost) Rename(n *reconcile.Note, plan reconcile.MovePlan, prepared b
 	if plan.Verdict == reconcile.GiveWay {
 		return h.giveWay(plan.From, n.To)
 	}
-	if plan.Changed && h.partsDatabase(n.From) {
+	if h.partsDatabase(n.From) {
 		return errors.New("a database would be parted from its journal")
 	}
 	if prepared {
@@ -113,9 +114,20 @@ func (h movesHost) Rename(n *reconcile.Note, plan reconcile.MovePlan, prepared b
 	return nil
 }
 
-// partsDatabase reports whether path is a database with a journal, or the journal of one.
+// partsDatabase reports whether path belongs to a database with a journal, and one of these is not as it was moved.
+// Then none follows. Each has its own note, and a journal corrupts any version but the one that it was written for.
 func (h movesHost) partsDatabase(path string) bool {
-	return h.r.databaseOf(path) != "" || slices.ContainsFunc(unit.Journals(path), h.r.isLive)
+	r := h.r
+	database := cmp.Or(r.databaseOf(path), path)
+	var hasJournal, differs bool
+	for _, file := range append(unit.Journals(database), database) {
+		notes := append(r.notes.Due.From(file), r.notes.Notes.From(file)...)
+		hasJournal = hasJournal || file != database && (r.isLive(file) || len(notes) > 0)
+		differs = differs || r.at(file).is(unpublished) || slices.ContainsFunc(notes, func(n *reconcile.Note) bool {
+			return n.State != r.tree.State(file) && (r.isLive(file) || !n.SeenBy(r.tree.Get(file)))
+		})
+	}
+	return hasJournal && differs
 }
 
 // giveWay renames what this node has moved once more, as a move of its own.
