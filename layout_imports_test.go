@@ -275,6 +275,7 @@ var imports = map[string][]string{
 		"replica/internal/oldfolder", "internal/unit", "replica/internal/hold",
 	},
 	"replica/internal/dryscan": {
+		"replica/internal/moves",
 		"internal/samefile",
 		"replica/internal/gitsync", "beneath", "control", "folder", "ignore", "index", "internal/survey", "merkle",
 		"reconcile", "replica/internal/catalog", "replica/internal/lineage", "replica/internal/evidence",

@@ -10,6 +10,7 @@ import (
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/intent"
 	"resonate/replica/internal/lineage"
+	"resonate/replica/internal/moves"
 	"resonate/replica/internal/session"
 	"resonate/syncproto"
 )
@@ -64,14 +65,9 @@ func (r *Replica) commitMove(from, to string, token merkle.Token) {
 	r.log.Debug("published a move", "from", from, "to", to)
 }
 
-// leavesNote reports whether a move of this node gets a note. Git's own files have to arrive in their order, and a
-// rule file may have to stay for what it ignores on the other node.
+// leavesNote reports whether a move of this node gets a note.
 func (r *Replica) leavesNote(from, to string) bool {
-	special := func(path string) bool {
-		_, inGit := reconcile.GitFile(path)
-		return inGit || catalog.IsRuleFile(path) || reconcile.IsNotePath(path)
-	}
-	return len(r.members) > 0 && !special(from) && !special(to) && !r.bases.IsUnknownToPeers(from)
+	return len(r.members) > 0 && moves.LeavesNote(from, to) && !r.bases.IsUnknownToPeers(from)
 }
 
 // enterOwnMove makes a user's move in the tree, with its note.

@@ -328,6 +328,9 @@ func (p *folderPair) change(bursts bool) {
 		for range p.random.IntN(5) {
 			s.changeOne()
 		}
+		for range p.random.IntN(3) {
+			s.renameOne()
+		}
 		if _, err := os.Stat(s.dir + "/many/0"); err == nil && bursts && p.random.IntN(8) == 0 {
 			s.burst()
 		}
@@ -365,6 +368,18 @@ func (s *pairSide) changeOne() {
 		rules := []string{"*.log\n", "build/\n", "*.log\nbuild/\n", "# none\n"}[random.IntN(4)]
 		p.tell("%s: ignore %q", s.word, rules)
 		s.write(ignore.Name, rules)
+	}
+}
+
+// renameOne gives a path a name that none has had, perhaps in a new directory.
+func (s *pairSide) renameOne() {
+	p := s.p
+	name := []string{"a.txt", "b.txt", "p", "p", "p/q", "p/a.txt", "r"}[p.random.IntN(7)]
+	p.written++
+	to := fmt.Sprintf([]string{"new%d", "new%d", "new%d/in"}[p.random.IntN(3)], p.written) + path.Ext(name)
+	if s.disk()[name].kind != "" {
+		p.tell("%s: rename %s to %s", s.word, name, to)
+		p.check(os.Rename(filepath.Join(s.dir, name), s.vacate(to)))
 	}
 }
 

@@ -6,8 +6,10 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"io/fs"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -40,6 +42,38 @@ func TestDryRunListsMorePasses(t *testing.T) {
 func TestDryRunListsNewPasses(t *testing.T) {
 	level.Soak(t)
 	dryRunsFrom(t, level.Seed(t), 270)
+}
+
+func TestDryRunListsRenames(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	for _, daemon := range []bool{false, true} {
+		p := newFolderPair(t, nil)
+		p.policy = "merge"
+		p.configure("both", "both")
+		here, there := p.sides[0], p.sides[1]
+		for _, name := range []string{"thesis/edited", "thesis/deleted", "thesis/kept", "letter"} {
+			here.write(name, p.newText())
+		}
+		p.pass()
+		p.check(os.Rename(there.dir+"/thesis", there.vacate("done/final")))
+		p.check(os.Rename(here.dir+"/letter", here.dir+"/sent"))
+		here.write("thesis/edited", p.newText())
+		here.vacate("thesis/deleted")
+		if daemon {
+			there.startDaemon()
+		}
+		const want = `rename here   thesis/ -> done/final/
+rename there  letter -> sent
+receive       done/
+delete there  done/final/deleted
+send          done/final/edited
+dry run with `
+		if got := here.run([]int{0}, "sync", "d", "-peer", farFolder, "-dry-run"); !strings.HasPrefix(got, want) {
+			t.Errorf("with a daemon: %v; got:\n%swant:\n%s", daemon, got, want)
+		}
+		p.compareDryRun()
+	}
 }
 
 func dryRunsFrom(t *testing.T, first uint64, n int) {
@@ -95,14 +129,70 @@ func (p *folderPair) compareDryRun() bool {
 	if now := p.fingerprint(); now != untouched {
 		p.t.Errorf("the dry run has changed files. Before:\n%s\nafter:\n%s", untouched, now)
 	}
+	var files [2]map[string]fs.FileInfo
+	for i, s := range p.sides {
+		files[i] = s.files()
+		s.renameAsListed(report.Peers[0], before[i], files[i])
+	}
 	p.pass()
 	listed, done := listedLines(report.Peers[0]), p.doneLines(before, p.disks())
+	for i, s := range p.sides {
+		s.addWrongRenames(done, before[i], files[i])
+	}
 	p.allowRaces(listed, done)
 	if onlyListed, onlyDone := listed.without(done), done.without(listed); len(onlyListed)+len(onlyDone) > 0 {
 		p.t.Errorf("the dry run and the pass differ\nonly listed: %q\nonly done:   %q\n%s\n%s",
 			onlyListed, onlyDone, strings.Join(p.story, "\n"), strings.Join(listed.without(nil), "; "))
 	}
 	return !p.t.Failed()
+}
+
+// files returns the regular files of a folder.
+func (s *pairSide) files() map[string]fs.FileInfo {
+	files := make(map[string]fs.FileInfo)
+	for name, f := range s.disk() {
+		if f.kind == "file" {
+			info, err := os.Lstat(path.Join(s.dir, name))
+			s.p.check(err)
+			files[name] = info
+		}
+	}
+	return files
+}
+
+// renameAsListed makes the renames of a dry run in the descriptions of a disk.
+func (s *pairSide) renameAsListed(peer dryRunPeer, disk diskState, files map[string]fs.FileInfo) {
+	for _, c := range peer.Changes {
+		if string(c.Action) != "rename "+s.word {
+			continue
+		}
+		s.p.tell("listed: %s %s to %s", c.Action, c.Path, c.To)
+		for _, name := range slices.Collect(maps.Keys(disk)) {
+			if folder.Below(c.Path)(name) {
+				to := c.To + name[len(c.Path):]
+				disk[to], files[to], s.p.seen[to] = disk[name], files[name], true
+				delete(disk, name)
+				delete(files, name)
+			}
+		}
+	}
+}
+
+// addWrongRenames adds a line for each unchanged file that is not where the listed renames have put it.
+func (s *pairSide) addWrongRenames(done lineSet, before diskState, files map[string]fs.FileInfo) {
+	after := s.disk()
+	for name, now := range s.files() {
+		_, isCopy := reconcile.ParseCopy(name)
+		for listedName, was := range files {
+			switch same := os.SameFile(was, now); {
+			case isCopy, before[listedName] != after[name], !was.ModTime().Equal(now.ModTime()):
+			case same && listedName != name:
+				done[listLine{"renamed", s.word, name}] = false
+			case !same && listedName == name:
+				done[listLine{"copied", s.word, name}] = false
+			}
+		}
+	}
 }
 
 // A listLine is a line of a dry run, without its reason.
@@ -133,7 +223,9 @@ func listedLines(peer dryRunPeer) lineSet {
 		if c.Action == survey.Differs {
 			c.Side = ""
 		}
-		lines[listLine{c.Action, c.Side, c.Path}] = c.Directory
+		if c.To == "" {
+			lines[listLine{c.Action, c.Side, c.Path}] = c.Directory
+		}
 	}
 	return lines
 }

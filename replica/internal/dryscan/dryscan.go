@@ -69,7 +69,8 @@ type Scan struct {
 	by      reconcile.Author
 	items   []*survey.Item
 	changes []*change
-	names   map[samefile.Key]turn // the files on disk that may have been moved, and when they are found
+	names   map[samefile.Key]bool // the files on disk that may have been moved, and whether their names are new
+	moves   *reconcile.Notes      // those in the tree
 	buf     []byte
 }
 
@@ -77,7 +78,7 @@ type Scan struct {
 func New(c Config) *Scan {
 	s := &Scan{
 		Config: c, held: make(map[string]hold.Hold), holds: make(map[string]*change),
-		names: make(map[samefile.Key]turn), inMemory: make(map[merkle.Hash][]byte),
+		names: make(map[samefile.Key]bool), inMemory: make(map[merkle.Hash][]byte),
 	}
 	s.catalog = catalog.New(catalog.Options{Self: c.Folder.Marker.Node, Rules: c.Folder.Rules, LeftBehind: func(dir string) bool {
 		return s.catalog.LastDisk(dir).Kind == merkle.Dir && !s.tree.Get(dir).Live()
@@ -185,10 +186,18 @@ func (s *Scan) List(ctx context.Context) (survey.Listing, error) {
 	if err != nil {
 		return survey.Listing{}, fmt.Errorf("list %s: %w", s.Folder.Root.Name(), err)
 	}
-	if err := s.directory(ctx, place{listing: turn{0}}, root); err != nil {
-		return survey.Listing{}, err
+	s.moves = reconcile.NotesOf(s.tree)
+	first := s.by.Stamp
+	for again := true; again; again = s.enterMoves() {
+		s.items, s.changes = nil, nil
+		clear(s.holds)
+		clear(s.names)
+		if err := s.directory(ctx, place{}, root); err != nil {
+			return survey.Listing{}, err
+		}
 	}
 	s.publish(ctx)
+	s.finishNotes(first)
 	return survey.Listing{Header: s.header(root), Items: func(yield func(survey.Item, error) bool) {
 		for _, it := range s.items {
 			if err := ctx.Err(); !yield(s.finished(*it), err) || err != nil {
@@ -203,7 +212,7 @@ func (s *Scan) header(root []beneath.Stat) survey.Header {
 	h := survey.Header{Name: s.Name, Mode: s.Mode, Notes: s.notes, Node: &survey.Node{
 		ID: s.by.Node, Stamp: s.by.Stamp, Lost: s.rules.Backups.Lineage.LostUpTo(), Policy: s.Policy, Lazy: s.Lazy, Folds: s.foldsNames(root),
 		Seen: survey.Vector(s.meta.Seen), Horizon: survey.Vector(s.meta.Horizon), Members: make(map[string]survey.Vector),
-		GitSeen:  make(map[string]survey.Vector),
+		GitSeen: make(map[string]survey.Vector), Moves: !s.inexact,
 		Patterns: []byte(strings.Join(slices.Concat(s.Folder.Rules.OwnPatterns(), s.Exclude), "\n")),
 	}}
 	for _, k := range s.meta.Members {

@@ -2,7 +2,6 @@ package dryscan
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"resonate/index"
@@ -19,9 +18,8 @@ import (
 // A change is a difference that is published, unless it is part of a burst.
 type change struct {
 	triage.Change
-	item    *survey.Item
-	listing turn // as in place
-	hold    hold.Hold
+	item *survey.Item
+	hold hold.Hold
 }
 
 // changed judges what was found at a path that differs from its record.
@@ -29,7 +27,7 @@ func (s *Scan) changed(it *survey.Item, at place, c triage.Change) {
 	c.Path, c.Scan, c.Before, c.DirUnclear = at.path, true, s.held[at.path], at.dirUnclear
 	verdict := s.rules.Judge(c)
 	c.Attrs = s.rules.Metadata.Complete(c.Path, c.Attrs, &c.Disk)
-	found := &change{Change: c, item: it, listing: at.listing}
+	found := &change{Change: c, item: it}
 	switch {
 	case verdict.Do == triage.Repair:
 		it.Held = survey.HeldUndo
@@ -176,11 +174,9 @@ func (s *Scan) judgeBurst(routine map[string]bool) reconcile.Verdict {
 	return verdict
 }
 
-// isMove reports whether a deletion is published with the file's new name, before any burst is judged. That is so if
-// the scan misses the old name first.
+// isMove reports whether a deletion is published with the file's new name, before any burst is judged.
 func (s *Scan) isMove(c *change) bool {
-	listing, found := s.names[samefile.KeyOf(s.catalog.CurrentDisk(c.Path))]
-	return c.Attrs == nil && found && slices.Compare(listing, c.listing) >= 0
+	return c.Attrs == nil && s.names[samefile.KeyOf(s.catalog.CurrentDisk(c.Path))]
 }
 
 // setEntry gives an item the version that its change becomes, unless that is held.

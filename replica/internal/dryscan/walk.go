@@ -21,14 +21,9 @@ import (
 	"resonate/replica/internal/triage"
 )
 
-// A turn says when a real scan lists a directory: it has the position in the parent's list of each directory on the
-// way. Turns are ordered by slices.Compare.
-type turn []int
-
 // A place is a path that the walk has reached.
 type place struct {
 	path       string
-	listing    turn // of the directory in which it, or one above it, was found or missed
 	dirUnclear bool // as in triage.Change
 }
 
@@ -59,7 +54,7 @@ func (s *Scan) directory(ctx context.Context, at place, list []beneath.Stat) err
 			}
 			s.missingBelow(at)
 		default:
-			if err := s.found(ctx, at, list[i].Info, i); err != nil {
+			if err := s.found(ctx, at, list[i].Info); err != nil {
 				return err
 			}
 		}
@@ -67,8 +62,8 @@ func (s *Scan) directory(ctx context.Context, at place, list []beneath.Stat) err
 	return ctx.Err()
 }
 
-// found adds a path that is on disk, and all below it. position is its index in the directory's list.
-func (s *Scan) found(ctx context.Context, at place, info beneath.Info, position int) error {
+// found adds a path that is on disk, and all below it.
+func (s *Scan) found(ctx context.Context, at place, info beneath.Info) error {
 	isDir := info.Kind == beneath.Dir
 	if isDir {
 		s.Folder.Rules.NoteMount(at.path, info.Device)
@@ -93,9 +88,7 @@ func (s *Scan) found(ctx context.Context, at place, info beneath.Info, position 
 		s.keepBelow(at.path)
 		return nil
 	}
-	return s.directory(ctx, place{
-		path: at.path, listing: append(slices.Clip(at.listing), position), dirUnclear: it.Held == survey.HeldOldCopy || it.Held == survey.HeldUndo,
-	}, list)
+	return s.directory(ctx, place{path: at.path, dirUnclear: it.Held == survey.HeldOldCopy || it.Held == survey.HeldUndo}, list)
 }
 
 func (s *Scan) add(it survey.Item) *survey.Item {
@@ -160,7 +153,7 @@ func (s *Scan) present(ctx context.Context, at place, info beneath.Info) *survey
 		s.catalog.SetRecord(at.path, new(catalog.Record))
 	case rec != nil && it.Entry.Live() && s.isAsRecorded(rec, info):
 		if info.Links > 1 {
-			s.names[samefile.KeyOf(rec.Disk())] = nil
+			s.names[samefile.KeyOf(rec.Disk())] = false
 		}
 		return it
 	}
@@ -172,7 +165,7 @@ func (s *Scan) present(ctx context.Context, at place, info beneath.Info) *survey
 	case rec != nil && !it.Entry.Live() && isSameDir(rec, c): // it stayed behind when a peer deleted it
 		it.Found = c.Attrs
 	default:
-		s.names[samefile.KeyOf(c.Disk)] = at.listing
+		s.names[samefile.KeyOf(c.Disk)] = true
 		s.changed(it, at, c)
 	}
 	return it

@@ -156,18 +156,10 @@ func (k *Keeper) Entering(path string, e *merkle.Entry) {
 	if k.Notes.Len() == 0 || e.Version.Author != k.Self || e.Version.Stamp != k.Catalog.Stamps.Last() {
 		return
 	}
-	var overtaken []*reconcile.Note
-	switch tree, move := &k.Catalog.Tree, k.carrying; {
-	case move != nil && move.By.Node != k.Self, tree.Get(path).Live() == e.Live():
-	case e.Live():
-		overtaken = slices.DeleteFunc(k.Notes.From(path), func(n *reconcile.Note) bool {
-			renamedBack, implied := move != nil && move.From == n.To, tree.HasLive(path)
-			return renamedBack || implied
-		})
-	case move == nil:
-		overtaken = k.Notes.To(path)
+	if k.carrying != nil && k.carrying.By.Node != k.Self {
+		return
 	}
-	for _, n := range overtaken {
+	for _, n := range Overtaken(k.Notes, &k.Catalog.Tree, path, e, k.carrying) {
 		k.Add(n.Withdraw(e.Version))
 	}
 }
