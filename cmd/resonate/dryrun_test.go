@@ -328,7 +328,8 @@ func (p *folderPair) allowRaces(listed, done lineSet) {
 	for _, lines := range []lineSet{listed, done} {
 		maps.DeleteFunc(lines, func(l listLine, _ bool) bool {
 			related := folder.Below(open...)(l.path) || slices.ContainsFunc(open, folder.Below(l.path))
-			return related || l.action == survey.Differs && mayBeIgnored(l.path) || l.action == survey.Overwrite && p.restored
+			afterRestore := p.restored && (l.action == survey.Overwrite || l.action == "renamed")
+			return related || l.action == survey.Differs && mayBeIgnored(l.path) || afterRestore
 		})
 	}
 }
