@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"slices"
 
 	"resonate/control"
@@ -56,8 +57,12 @@ func (r *Replica) commitMove(from, to string, token merkle.Token) {
 	r.takeChanges(from)
 	r.mountLocks.ReserveNewNames(from, to)
 	r.announceTreeOp(op, nil)
-	for _, p := range r.peers {
-		r.sessions.Pump(p) // at once: a peer needs less time to show the move than this node needs for the rest
+	if m := r.moves.Leaving(from); len(r.peers) == 0 || m != nil && m.Scan {
+		r.lateMoves = true
+	} else {
+		for _, p := range r.peers {
+			r.sessions.Pump(p) // at once: a peer needs less time to show the move than this node needs for the rest
+		}
 	}
 	r.enterOwnMove(op)
 	o.entered()
@@ -68,6 +73,18 @@ func (r *Replica) commitMove(from, to string, token merkle.Token) {
 // leavesNote reports whether a move of this node gets a note.
 func (r *Replica) leavesNote(from, to string) bool {
 	return len(r.members) > 0 && moves.LeavesNote(from, to) && !r.bases.IsUnknownToPeers(from)
+}
+
+// flushLateMoves makes the moves that were made apart durable, before a peer takes its changes along. After a power
+// loss this node would publish them again under new stamps, which those changes have not seen.
+func (r *Replica) flushLateMoves() {
+	if !r.lateMoves || len(r.peers) == 0 {
+		return
+	}
+	r.lateMoves = false
+	if err := errors.Join(r.catalog.WriteAhead(), r.flusher.Now()); err != nil {
+		r.log.Debug("cannot flush the latest moves", "cause", err)
+	}
 }
 
 // enterOwnMove makes a user's move in the tree, with its note.

@@ -128,8 +128,8 @@ type scan struct {
 	entries int
 	queued  chan struct{} // has a token while a batch waits for the loop
 
-	// The first scan finds all that is missing before it examines anything else. Otherwise what was moved to a directory
-	// that is listed earlier would look new.
+	// The first scan finds all that is missing before it examines anything else. Otherwise what was moved to a
+	// directory that is listed earlier would look new.
 	known     map[string]bool // the recorded directories; nil: nothing is postponed
 	newDirs   []string        // to be listed later
 	differing []statResult    // to be examined later; the loop adds to it

@@ -79,6 +79,7 @@ func (r *Replica) tendOutgoing(now time.Time) {
 	r.outbox.Tend()
 	r.moveShelved()
 	r.tendRebases()
+	r.flushLateMoves()
 	r.permits.ReleaseDone(now)
 }
 

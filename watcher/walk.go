@@ -172,6 +172,7 @@ func (w *Watcher) movedFrom(rel string, id identity) bool {
 		return false
 	}
 	w.drop(rel)
+	w.report(rel) // its event may come only after this batch, and the reader would take the directory for a new one
 	return true
 }
 
