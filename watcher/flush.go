@@ -44,10 +44,10 @@ func (w *Watcher) SyncDirs(ctx context.Context, covers func(dir string) bool) er
 	return w.await(ctx, &flush{quick: true, dirs: covers})
 }
 
-// walksFor reports whether a call of SyncDirs waits for the walk.
+// walksFor reports whether a flush waits for the walk. Even Sync waits for the new name of a directory.
 func (w *Watcher) walksFor(f *flush) bool {
 	if f.dirs == nil {
-		return false
+		return f.quick && !f.ended && slices.ContainsFunc(w.todo, func(j job) bool { return j.moved })
 	}
 	return slices.ContainsFunc(w.after, func(r rescan) bool { return r.epoch <= f.epoch }) ||
 		slices.ContainsFunc(w.todo, func(j job) bool { return j.epoch <= f.epoch && f.dirs(j.path) })

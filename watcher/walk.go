@@ -99,7 +99,7 @@ func (w *Watcher) step() {
 			// Report it only once it is watched, or the reader could see a state that then changes unnoticed.
 			w.report(j.path)
 		}
-		if j.moved {
+		if j.moved && n == 1 { // else the others may have been moved too
 			w.walking = time.Time{}
 		}
 		w.epochs.end(j.epoch)
