@@ -95,7 +95,7 @@ var imports = map[string][]string{
 		"replica/internal/loop", "replica/internal/marks", "replica/internal/mergebase", "replica/internal/metadata",
 		"replica/internal/mountlock", "replica/internal/oldfolder", "replica/internal/partial",
 		"replica/internal/pause", "replica/internal/permits", "replica/internal/pins", "replica/internal/placer",
-		"replica/internal/progress", "replica/internal/recovery", "replica/internal/renamelog",
+		"replica/internal/progress", "replica/internal/recovery", "replica/internal/splits",
 		"replica/internal/renames", "replica/internal/recent", "replica/internal/report", "replica/internal/readahead",
 		"replica/internal/reread", "replica/internal/rollback", "replica/internal/session", "replica/internal/shelf",
 		"replica/internal/spans", "replica/internal/temps", "replica/internal/triage", "syncproto",
@@ -107,7 +107,7 @@ var imports = map[string][]string{
 	"replica/internal/selection": {
 		"beneath", "control", "durable", "folder", "ignore", "merkle", "replica/internal/catalog",
 		"replica/internal/copies", "replica/internal/loop", "replica/internal/pathlist", "replica/internal/placer",
-		"replica/internal/problems", "replica/internal/session", "replica/internal/temps", "syncproto",
+		"replica/internal/problems", "replica/internal/session", "replica/internal/temps", "reconcile",
 	},
 	"replica/internal/barriers": {
 		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "replica/internal/session",
@@ -228,8 +228,10 @@ var imports = map[string][]string{
 		"replica/internal/lineage", "replica/internal/metadata", "replica/internal/session",
 		"replica/internal/temps", "transfer",
 	},
-	"replica/internal/renames":   {"merkle"},
-	"replica/internal/renamelog": {"folder", "replica/internal/pathlist"},
+	"replica/internal/renames": {"merkle"},
+	"replica/internal/splits": {
+		"durable", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/loop", "replica/internal/pathlist",
+	},
 	"replica/internal/report": {
 		"beneath", "control", "folder", "index", "members", "merkle", "replica/internal/catalog",
 		"replica/internal/check", "replica/internal/session", "replica/internal/shelf", "watcher", "reconcile",
@@ -253,7 +255,7 @@ var imports = map[string][]string{
 		"syncproto/sshconn", "transfer",
 		"replica/internal/problems", "replica/internal/recent",
 	},
-	"replica/internal/documents": {"folder", "index", "locking", "merkle", "replica/internal/pathlist"},
+	"replica/internal/documents": {"folder", "index", "locking", "merkle", "reconcile"},
 	"replica/internal/batches":   {"locking", "replica/internal/pathlist"},
 	"replica/internal/blockserver": {
 		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop",
@@ -266,8 +268,8 @@ var imports = map[string][]string{
 	"replica/internal/hold":      {"control", "folder", "index", "internal/unit", "merkle", "reconcile"},
 	"replica/internal/unitorder": {"internal/unit", "merkle"},
 	"replica/internal/moves": {
-		"beneath", "folder", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/inuse",
-		"replica/internal/loop", "replica/internal/session", "syncproto",
+		"beneath", "folder", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/inuse",
+		"replica/internal/loop", "replica/internal/pathlist", "replica/internal/session", "syncproto",
 	},
 	"replica/internal/triage": {
 		"internal/samefile",

@@ -253,3 +253,15 @@ func (l *Lock) UnmarshalJSON(data []byte) error {
 	}
 	return err
 }
+
+// MarshalJSON adds "from_base64" and "to_base64" for text that is not UTF-8.
+func (s Split) MarshalJSON() ([]byte, error) {
+	type plain Split
+	return marshalNames(plain(s), named{"from", &s.From}, named{"to", &s.To})
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (s *Split) UnmarshalJSON(data []byte) error {
+	type plain Split
+	return unmarshalNames(data, (*plain)(s), named{"from", &s.From}, named{"to", &s.To})
+}

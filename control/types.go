@@ -80,7 +80,7 @@ type Status struct {
 
 	History *HistorySize `json:"history,omitempty"` // nil: it is not measured yet
 
-	Conflicts int `json:"conflicts"` // files and git repositories that have conflict copies
+	Conflicts int `json:"conflicts"` // files and git repositories that have conflict copies, and splits
 
 	// Offers are those of this folder to other machines, and those that this folder's peers have made.
 	Offers []Offer `json:"offers,omitempty"`

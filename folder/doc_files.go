@@ -55,7 +55,9 @@ package folder
 //	batches         the locks of running commands whose changes are published together: one line "ID KIND PATH" each;
 //	                KIND is 1 for a path, and 2 for a directory with its contents
 //	held-locks/     a file for each long lock that outlives the daemon, with the names that it has and had
-//	renamed-unlocked  the renames that were made without a lock, until all members have seen them
+//	splits          what renames have left under two names, a line each: whether that is still to be seen; then, quoted,
+//	                the name before the rename, the two names, and the paths of their notes
+//	renamed, renamed-unlocked  logs of renames from earlier releases; turned into notes and removed at the start
 //	puts/           a file for each unanswered request of a script: one line "HASH PATH" for each content, PATH quoted
 //	fences          the paths that programs have changed under flock or fcntl in the mount
 //
@@ -81,8 +83,6 @@ package folder
 // For -lazy:
 //
 //	pinned          the paths that are always kept on this disk: one a line, quoted
-//	renamed         files that were renamed without being downloaded, until a peer that stores everything has the
-//	                rename: both names on a line, quoted
 //	history-cached  which versions in the history count as cache
 //	inodes          the inode numbers and ctimes that the mount shows
 //	mount-lockers   the processes that hold locks in the mount: a line for each, with its ID and the mount's device

@@ -50,7 +50,7 @@ func Follow(n *Note, f Follower) MovePlan {
 	source, target := f.Tree.Get(n.From), f.Tree.Get(n.To)
 	parents, reachable := f.parentsFor(n)
 	switch {
-	case n.Withdrawn(), n.By.Node == f.Self, n.SeenBy(source):
+	case n.Kind != Whole, n.Withdrawn(), n.By.Node == f.Self, n.SeenBy(source):
 		return MovePlan{}
 	case target.Live(), f.Tree.HasLive(n.To), n.SeenBy(target):
 		return MovePlan{Cause: "the new name is taken"}

@@ -22,6 +22,7 @@ type Note struct {
 	Path  string        // in the tree
 	Entry *merkle.Entry // the same
 
+	Kind         NoteKind
 	From, To     string
 	By           Author
 	State, Stood merkle.Hash // of the subtrees at From and To, before the move
@@ -195,6 +196,7 @@ func (n *Note) fields(c *wire.Codec) {
 		merkle.EntryField(c, 2, &p.entry)
 	})
 	wire.Optional(c, 16, &n.By.Behind, func(v *merkle.Vector, c *wire.Codec) { merkle.VectorField(c, 1, v) })
+	wire.Uint(c, 17, &n.Kind)
 }
 
 func (n *Note) check() error {
@@ -231,6 +233,7 @@ func (n *Note) Withdrawn() bool {
 // Withdraw returns the note that replaces n because of the version v.
 func (n *Note) Withdraw(v merkle.Version) *Note {
 	w := ExactNote(n.From, n.To, n.By)
+	w.Kind = n.Kind
 	w.encode(tombstoneAfter(n.Entry.Version.Vector, Author{Node: v.Author, Stamp: v.Stamp}).Version)
 	return w
 }

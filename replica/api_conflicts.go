@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica/internal/conflicts"
 )
 
@@ -13,9 +14,11 @@ type resolver = conflicts.Resolver
 // A conflictsHost is a replica as package conflicts needs it.
 type conflictsHost struct{ r *Replica }
 
-func (h conflictsHost) Unpublished(path string) bool    { return h.r.at(path).is(unpublished) }
-func (h conflictsHost) Replace(temp, path string) error { return h.r.putBack(temp, path) }
-func (h conflictsHost) CheckClosed(path string) error   { return h.r.probe().CheckForUser(path) }
+func (h conflictsHost) Unpublished(path string) bool     { return h.r.at(path).is(unpublished) }
+func (h conflictsHost) Replace(temp, path string) error  { return h.r.putBack(temp, path) }
+func (h conflictsHost) CheckClosed(path string) error    { return h.r.probe().CheckForUser(path) }
+func (h conflictsHost) Splits() []reconcile.Split        { return h.r.splits.All() }
+func (h conflictsHost) KeepBoth(s reconcile.Split) error { return h.r.notes.KeepBoth(s) }
 
 func (h conflictsHost) NodeName(short string) string {
 	for _, m := range h.r.Members().List() {

@@ -165,7 +165,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 		r.setSynced(in.path, e, in.source(e))
 	}
 	if r.at(in.path).is(missed) {
-		r.endMisses(in.path, before, e)
+		r.paths.setMisses(in.path, 0)
 	}
 	if in.dirMTime != 0 && e.IsDir() {
 		r.noteDirMTime(in.path, in.dirMTime)

@@ -58,6 +58,9 @@ func (r *Replica) move(op *treeOp) error {
 		return errTargetTaken
 	case r.tree.Get(op.to).Live(), r.tree.HasLive(op.to), r.catalog.CurrentDisk(op.to).Kind != 0, r.at(op.to).is(unpublished):
 		return errTargetTaken
+	case r.movesInTreeOnly(op):
+		r.moveInTree(op)
+		return nil
 	case rec == nil || rec.Disk().Kind != r.tree.Get(op.from).Kind || (dir != "" && r.catalog.CurrentDisk(dir).Kind != merkle.Dir):
 		return errNotOnDisk
 	case rec.Kind == merkle.File && (r.inOpenDatabase(op.from) || r.inOpenDatabase(op.to)): // SQLite finds them by name

@@ -222,17 +222,6 @@ func (r *Replica) noteMiss(path string) {
 	}
 }
 
-// endMisses is called when a version was applied to a path that peers have requested without success.
-func (r *Replica) endMisses(path string, before, e *merkle.Entry) {
-	// A peer that gives a version up puts back what was there. One that finds the content asks less often.
-	origin := e.Version.Origin()
-	undone := !e.Live() || before != nil && !merkle.SameContent(before, e) && before.Version.Vector.Of(origin.Node) >= origin.Stamp
-	if undone && r.at(path).misses > triesToReport-missesToFetch {
-		r.repeatRename(path)
-	}
-	r.paths.setMisses(path, 0)
-}
-
 // holders names the members that are known to have the synced version of a path.
 func (r *Replica) holders(path string) string {
 	e := r.tree.Get(path)

@@ -56,7 +56,7 @@ func (h partialHost) Job(path string, content merkle.Hash) *transfer.Job {
 func (h partialHost) Locations(path string) (places []transfer.Location) {
 	r := h.r
 	for _, id := range slices.SortedStableFunc(slices.Values(merkle.SortedNodes(r.peers)), r.lazyLast) {
-		for _, name := range r.renames.FormerNames(path) {
+		for _, name := range r.formerNames(path) {
 			places = append(places, transfer.Location{Source: r.peers[id].Source, Path: name})
 		}
 	}

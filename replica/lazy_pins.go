@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"resonate/control"
 	"resonate/replica/internal/loop"
@@ -47,7 +46,6 @@ func (r *Replica) changePins(ctx context.Context, paths []string, pinned bool, c
 			}
 		}
 		n, err := r.pins.Change(paths, pinned)
-		r.pins.Follow(r.tree, time.Now())
 		r.cache.Recount()
 		for _, path := range paths {
 			r.fetchPinned(path)

@@ -127,9 +127,9 @@ func (t *renameOver) moveOnDisk(here, far string) error {
 func (t *renameOver) renameFile(op operation) error {
 	r, from, to := t.r, t.from, t.to
 	source, target, targetHere := r.tree.Get(from), r.tree.Get(to), !r.isElsewhere(to)
-	err := r.noteRename(from, to)
+	var err error
 	switch {
-	case err != nil || !targetHere:
+	case !targetHere:
 	case t.via != "":
 		err = t.moveOnDisk(to, from)
 	default:
@@ -153,6 +153,7 @@ func (t *renameOver) renameFile(op operation) error {
 		r.notifyMovedFar(to, from, target)
 		r.notifyMovedFar(t.via, to, source)
 	}
+	r.notes.AddPlain(reconcile.FormerName, from, to, op.by)
 	_ = r.catalog.WriteAhead() // on failure it is logged with what comes next
 	if t.via != "" {
 		r.pins.Move(to, from, r.tree.Get(from).IsDir())

@@ -1,8 +1,12 @@
 package replica
 
 import (
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // TestRenamedElsewhere renames what a lazy node does not have while its peer is away. Then the peer has it under the
@@ -49,7 +53,7 @@ func TestRenamedElsewhere(t *testing.T) {
 			eventually(t, "the peer has all of it under the new names", func() string { return a.tree().diff(want) })
 			settled(t, a, b)
 			until(t, "the old names are forgotten", func() (none bool) {
-				b.inLoop(func(r *Replica) { none = r.renames.Len() == 0 })
+				b.inLoop(func(r *Replica) { none = len(r.notes.Own()) == 0 })
 				return none
 			})
 		})
@@ -76,4 +80,41 @@ func TestRenamedElsewhereComesFromTheHistory(t *testing.T) {
 	settled(t, a)
 	w.restore()
 	holds(t, tree{"f2": "one", "g2": "two", "long2": long}, a)
+}
+
+// The logs of an earlier release become notes, which survive a kill. A line that was cut short is skipped.
+func TestLogsOfRenamesAreImported(t *testing.T) {
+	t.Parallel()
+	a, b := startNode(t, "a", tree{"f": "one"}), startLazy(t, "b")
+	w := connect(a, b)
+	settled(t, a, b)
+	w.cut()
+	state := b.replica().State()
+	b.kill()
+	logs := map[string]string{"renamed": `"a b" "c\n"` + "\n" + `"c\n" "d"` + "\n" + `"cut`, "renamed-unlocked": `7 "dir" "new"` + "\n"}
+	for name, text := range logs {
+		if err := os.WriteFile(filepath.Join(state, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	b.start()
+	b.kill()
+	b.start()
+	b.inLoop(func(r *Replica) {
+		var got []string
+		for _, n := range r.notes.Own() {
+			got = append(got, n.From, n.To)
+		}
+		if want := []string{"dir", "new", "a b", "c\n", "c\n", "d"}; !slices.Equal(got, want) {
+			t.Errorf("the notes have the names %q, want %q", got, want)
+		}
+		r.unlockedMoves.Kept("dir", time.Now())
+		r.unlockedMoves.Kept("a b", time.Now())
+		if got, want := r.unlockedMoves.TakeKept(), [][2]string{{"dir", "new"}}; !slices.Equal(got, want) {
+			t.Errorf("would take back %q, want %q", got, want)
+		}
+	})
+	w.restore()
+	settled(t, a, b)
+	holds(t, tree{"f": "one"}, a)
 }

@@ -156,21 +156,11 @@ func (r *Replica) undoneRename(from, to, cause, remedy string) {
 	}
 }
 
-// noteUnlockedMove remembers a move that may be published without its locks.
-func (r *Replica) noteUnlockedMove(from, to string) {
-	if r.locks == nil || !r.sharesLocks() {
-		return
-	}
-	if err := r.unlockedMoves.Add(r.catalog.Stamps.Last(), from, to); err != nil {
-		r.log.Debug("cannot save a rename that was made without a lock", "path", from, "cause", err)
-	}
-}
-
 // noteKept is called before a peer's version is queued. It notes a version that was made under an explicit lock, and
 // has not seen that this node has deleted or renamed the file.
 func (r *Replica) noteKept(in *incoming) {
 	v := in.theirs.Version
-	if v.Locked == 0 || v.Author == r.self || !r.unlockedMoves.Any() {
+	if v.Locked == 0 || v.Author == r.self || r.locks == nil {
 		return
 	}
 	mine := r.tree.Get(in.path)
@@ -190,9 +180,6 @@ func (r *Replica) takeBackMoves(now time.Time) {
 	since := r.unlockedMoves.KeptSince()
 	switch {
 	case since.IsZero():
-		if r.unlockedMoves.Any() && r.paths.count(inbound)+r.paths.count(changedHere) == 0 {
-			r.unlockedMoves.Prune(r.catalog.Horizon().Of(r.self))
-		}
 		return
 	case now.Sub(since) < keptQuiet || r.busy(comparing|reconcile.Receiving):
 		r.loop.WakeIn(keptQuiet)

@@ -340,6 +340,7 @@ func (r *Replica) setSyncedSilently(path string, e *merkle.Entry) (old *merkle.E
 // enter puts e into the tree and the indexes of entries. It keeps no reference to e. The caller must save the path.
 func (r *Replica) enter(path string, e *merkle.Entry) {
 	r.notes.Entering(path, e)
+	r.splits.Entering(path, e)
 	r.catalog.PutEntry(path, e)
 	if r.guard.Agreed(path, e.Live()); !e.Live() {
 		r.bases.NoteDeleted(path)

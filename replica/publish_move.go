@@ -20,6 +20,9 @@ func (r *Replica) movedTo(path string, info beneath.Info) {
 	gone := r.at(from).change
 	m := &renames.Move{From: from, To: path, Scan: gone.scan || gone.early, Edited: isEdited(r.catalog.CurrentDisk(from), info)}
 	if r.at(path).change != nil || !r.hasMoved(from, path, m.Scan && m.Edited && r.review.Open()) { // info may be stale
+		if info.Kind == beneath.Dir && r.ignoresPart(from, path, false) && r.hasChildOf(from, path, merkle.Dir) {
+			r.noteMoveInParts(from, path)
+		}
 		return
 	}
 	waits := m.Scan || r.moves.Covers(from) || r.moves.Covers(path) || !r.publishAtOnce(m)
@@ -72,9 +75,6 @@ func (r *Replica) publishMove(from, to string) bool {
 		return false
 	}
 	defer r.permits.EndUses(uses)
-	if token == (merkle.Token{}) {
-		r.noteUnlockedMove(from, to)
-	}
 	r.commitMove(from, to, token)
 	return true
 }

@@ -44,9 +44,6 @@ func (r *Replica) commitMove(from, to string, token merkle.Token) {
 	if err == nil {
 		err = r.root.At("publish.move")
 	}
-	if err == nil {
-		err = r.noteRename(from, to)
-	}
 	if err != nil { // the deletions and creations are published one by one later
 		r.log.Debug("a move is published in parts", "from", from, "to", to, "cause", err)
 		return
@@ -93,6 +90,8 @@ func (r *Replica) enterOwnMove(op *treeOp) {
 		op.note = r.notes.NewNote(op.from, op.to, op.by, false)
 		r.notes.Add(op.note)
 		r.bases.SetKnownToPeers() // their edits will build on the moved versions
+	} else if op.by.Node == r.self && r.o.Lazy && (r.isElsewhere(op.from) || r.elsewhereBelow(op.from)) {
+		r.notes.AddPlain(reconcile.FormerName, op.from, op.to, op.by)
 	}
 	r.relocate(op)
 }

@@ -58,7 +58,7 @@ func (r *Replica) tendMoves(now time.Time) {
 			r.foundGoneBelow(m.To, m.Scan)
 		}
 		if outcome != movePublished && r.foundGone(m.From) {
-			r.noteUnlockedMove(m.From, m.To)
+			r.noteMoveInParts(m.From, m.To)
 		}
 		r.moves.Remove(m)
 		ended.Add(m)

@@ -313,7 +313,6 @@ func (r *Replica) drop(in *incoming) {
 }
 
 func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error {
-	r.selection.Announced(m.List)
 	for i := range m.List {
 		a := &m.List[i]
 		if err := folder.Allowed(a.Path); err != nil {

@@ -21,7 +21,7 @@ import (
 
 // fetch starts to fetch a version's content: a small file from the last peer that announced it, a large one from all.
 func (r *Replica) fetch(in *incoming) error {
-	e, names := in.theirs, r.renames.FormerNames(in.path)
+	e, names := in.theirs, r.formerNames(in.path)
 	job := r.newJob(in, r.folder.TempName())
 	job.Named, job.Blocks, job.Data = names[in.tries%len(names)], in.blocks, in.data
 	if e.Size == 0 || int64(len(in.data)) == e.Size {

@@ -27,6 +27,7 @@ func (h movesHost) PutNote(n *reconcile.Note) {
 	r.catalog.NoteStamps(n.Entry.Version.Vector)
 	r.catalog.MarkChanged(n.Path)
 	r.sessions.NoteChange(n.Path)
+	r.splits.Noted(n)
 }
 
 func (h movesHost) KnowsFolder() bool { return h.r.catalog.Scanned() && !h.r.unclean }
@@ -138,6 +139,7 @@ func (h movesHost) giveWay(from, to string) error {
 		return err
 	}
 	op := treeOpOfNote(r.notes.NewNote(from, to, o.by, true))
+	r.selection.RenamedByPeer(from, to, o.by)
 	if err := h.rename(op, nil); err != nil {
 		return err
 	}
@@ -148,7 +150,6 @@ func (h movesHost) giveWay(from, to string) error {
 
 func (h movesHost) rename(op *treeOp, from *peer) error {
 	r, covers := h.r, folder.Below(op.from, op.to)
-	r.selection.RenamedByPeer(op.from, op.to)
 	switch {
 	case r.passesLock(op):
 		return errors.New("it is locked here")

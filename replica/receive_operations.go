@@ -88,7 +88,7 @@ func (r *Replica) handleTreeOp(p *peer, m syncproto.Message) error {
 		return err
 	}
 	op.flushed = r.flushedTreeOp
-	r.selection.RenamedByPeer(op.from, op.to)
+	r.selection.RenamedByPeer(op.from, op.to, op.by)
 	switch {
 	case !r.derivable(op), r.passesLock(op), op.movesInGit(), op.to != "" && !r.moveAsTold(op):
 		if op.noted {

@@ -100,6 +100,7 @@ func (h sessionHost) NotesAwaitChanges() bool { return h.r.notes.AwaitsChanges()
 
 func (h sessionHost) DropSeen(horizon merkle.Vector) {
 	h.r.bases.DropSeen(horizon)
+	h.r.splits.Expiring(horizon)
 	h.r.notes.DropSeen(horizon)
 }
 

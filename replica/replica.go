@@ -75,7 +75,6 @@ import (
 	"resonate/replica/internal/permits"
 	"resonate/replica/internal/pins"
 	"resonate/replica/internal/problems"
-	"resonate/replica/internal/renamelog"
 	"resonate/replica/internal/report"
 	"resonate/replica/internal/reread"
 	"resonate/replica/internal/rollback"
@@ -83,6 +82,7 @@ import (
 	"resonate/replica/internal/session"
 	"resonate/replica/internal/shelf"
 	"resonate/replica/internal/spans"
+	"resonate/replica/internal/splits"
 	"resonate/replica/internal/temps"
 	"resonate/replica/internal/triage"
 	"resonate/replica/internal/unitorder"
@@ -199,7 +199,7 @@ type Replica struct {
 	links      *hardlinks.Index
 	reread     reread.Reader
 	batches    *batches.List
-	renames    renamelog.Log
+	splits     *splits.List
 	metadata   metadata.Rules
 	journal    *journal.Journal
 	marks      *marks.Marker
@@ -299,6 +299,10 @@ func Open(o Options) (*Replica, error) {
 		Host: fileHost{r}, Writer: fileHost{r}, Log: r.log,
 	})
 	r.selection = r.newSelection()
+	r.splits = splits.New(splits.Config{
+		Self: r.self, State: p.State, Notes: r.notes.Notes, Members: r.members, Catalog: r.catalog, Loop: r.loop, Log: r.log,
+	})
+	r.unlockedMoves.Own = r.notes.Own
 	r.pause = pause.Switch{State: p.State, Name: r.Name, Loop: r.loop, Journal: r.journal, Log: r.log, Resumed: o.Resumed}
 	r.reread = reread.Reader{Folder: p, Catalog: r.catalog, Loop: r.loop, Log: r.log, Reread: func(path string) {
 		r.doubtContent(path)
@@ -314,14 +318,16 @@ func Open(o Options) (*Replica, error) {
 	r.tick = fsclock.Measure(p, r.temps, r.log)
 	r.rollback = rollback.New(p, r.catalog, time.Duration(r.tick), r.loop, r.temps, rollbackHost{r}, r.log)
 	r.batches = batches.Load(p.State, r.rollback.Load(), r.log)
-	if err := errors.Join(r.mountLocks.Load(), r.sessions.LoadMembers(), r.marks.Load(), r.openCache(), r.load(), r.pause.Load(), r.renames.Load(p.State),
-		r.unlockedMoves.Load(p.State), r.selection.Load()); err != nil {
+	err = errors.Join(r.mountLocks.Load(), r.sessions.LoadMembers(), r.marks.Load(), r.openCache(), r.load(), r.pause.Load(), r.selection.Load())
+	if err == nil { // these need the tree
+		err = errors.Join(r.splits.Load(), r.notes.ImportLogs(p.State, r.index))
+	}
+	if err != nil {
 		r.Close()
 		return nil, err
 	}
 	r.review = firstscan.Begin(triage.FilesHere(r.tree, r.rules.Selection()), p, r.catalog, r.loop, reviewHost{r})
 	r.shelf.Open(r.unclean)
-	r.pins.Follow(r.tree, time.Now()) // before any peer has renamed their files
 	return r, nil
 }
 
@@ -408,6 +414,7 @@ func (r *Replica) Run(ctx context.Context) error {
 		r.marks.UndoAll()
 	}
 	r.dropFetched()
+	r.splits.Check()
 	err = context.Cause(r.ctx)
 	if ctx.Err() != nil {
 		err = nil

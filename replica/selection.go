@@ -66,9 +66,12 @@ func (h selectionHost) Removed(path string) {
 	h.r.rules.Forget(path)
 }
 
+// moveLockTime is how long LockMove waits.
+const moveLockTime = 10 * time.Second
+
 func (h selectionHost) LockMove(ctx context.Context, from, to string) (release func(), err error) {
 	r := h.r
-	ctx, cancel := context.WithTimeout(ctx, repeatTime)
+	ctx, cancel := context.WithTimeout(ctx, moveLockTime)
 	defer cancel()
 	hold, err := r.Hold(ctx, []locking.Scope{{Kind: locking.Tree, Path: min(from, to)}, {Kind: locking.Tree, Path: max(from, to)}}, false)
 	return func() { r.loop.Post(func() { r.mountLocks.Drop(hold) }) }, err

@@ -23,6 +23,7 @@ func (r *Replica) turn(now time.Time) {
 	r.inquiries.Answer(func(m *syncproto.MergeQuery) bool { return r.mayResolve(m, now) })
 	r.copies.Report(now)
 	r.sessions.EndTurn(now)
+	r.splits.Tend(now)
 	r.readSubtrees(now) // when the peers have been sent the last ones
 	r.expireFlushes()
 	r.writeModes()
@@ -93,9 +94,6 @@ func (r *Replica) tendIncoming(now time.Time) {
 	r.tendDemands(now)
 	r.sessions.TendSites(now)
 	r.cache.Tend(now)
-	if r.renames.Len() > 0 && r.cache.KeeperHasAll() {
-		r.renames.Clear()
-	}
 
 	r.advanceAll(now)
 	r.inbox.Tend()

@@ -37,7 +37,13 @@ var views = map[string]func(n *node, path string) []string{
 		all := query(n, func(r *replica.Replica, ctx context.Context) ([]control.Kept, error) { return r.History(ctx, "") })
 		return wordsOf(all, func(k control.Kept) string { return k.Path + "=" + n.spell(list(n.abs(k.File))[""]) })
 	},
-	"why": func(n *node, path string) []string { return fields(n.why(path)) },
+	"splits": func(n *node, _ string) []string {
+		all := query(n, func(r *replica.Replica, ctx context.Context) ([]control.Conflict, error) { return r.Conflicts(ctx, "") })
+		all = slices.DeleteFunc(all, func(c control.Conflict) bool { return c.Split == nil })
+		return wordsOf(all, func(c control.Conflict) string { return c.Path + "=" + c.Split.To })
+	},
+	"pinned": func(n *node, _ string) []string { return query(n, (*replica.Replica).Pinned) },
+	"why":    func(n *node, path string) []string { return fields(n.why(path)) },
 }
 
 // check compares a view with the operands of a step. A patient check lets a second pass, and then up to two minutes

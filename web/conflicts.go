@@ -109,6 +109,13 @@ func (ch choice) resolve(ctx context.Context, d control.Resolver, c control.Conf
 	if c.Repository != nil && ch.keep != "both" { // file by file, the index and the branches could be of different sides
 		return errors.New("it is a git repository: follow the steps that are listed with it")
 	}
+	if c.Split != nil {
+		if ch.keep != "both" {
+			return errors.New("a rename has left it under two names: delete one of them, or keep both")
+		}
+		_, err := d.Resolve(ctx, c.Path, control.KeepBoth)
+		return err
+	}
 	winner, others := c.Path, control.KeepBoth
 	if ch.keep != "both" {
 		var err error

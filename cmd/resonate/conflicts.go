@@ -48,7 +48,9 @@ Versions that are not kept go to the history, where "resonate restore" finds the
 version, mine is the current file and theirs is the copy. With several copies, "theirs" and CMD need a copy's path.
 
 A git repository that was changed on two machines is one conflict, listed with the commands that join the two sides.
-Resolving it never discards a commit: a branch that is not kept gets another name.`,
+Resolving it never discards a commit: a branch that is not kept gets another name.
+
+A file or directory that a rename has left under two names is listed as split. Delete one name, or use -keep both.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
@@ -142,7 +144,8 @@ func (q conflictCall) diff(ctx context.Context) error {
 // resolve resolves the conflict of a file, or all conflicts below a directory.
 func (q conflictCall) resolve(ctx context.Context, keep control.Keep) error {
 	one, err := q.client.Conflict(ctx, q.path)
-	if errors.Is(err, control.ErrNotFound) {
+	meansContents := one.Split != nil && one.Split.Directory && keep != control.KeepBoth
+	if errors.Is(err, control.ErrNotFound) || meansContents {
 		return q.resolveAll(ctx, keep)
 	}
 	if err != nil {
@@ -238,6 +241,10 @@ func renderConflicts(list []control.Conflict, zone *time.Location) string {
 		b.WriteString(text + "\n")
 	}
 	for _, c := range list {
+		if c.Split != nil {
+			b.WriteString(renderSplit(c))
+			continue
+		}
 		if c.Repository != nil {
 			b.WriteString(renderRepository(c))
 			continue
@@ -260,6 +267,9 @@ func by(v control.ConflictVersion) string { return display.Text(cmp.Or(v.Name, v
 
 // renderConflict formats the details of one conflict.
 func renderConflict(c control.Conflict, zone *time.Location) string {
+	if c.Split != nil {
+		return renderSplit(c)
+	}
 	if c.Repository != nil {
 		return renderConflicts(append([]control.Conflict{c}, c.Files()...), zone)
 	}

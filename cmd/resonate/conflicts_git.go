@@ -27,8 +27,11 @@ func renderRepository(c control.Conflict) string {
 	return b.String()
 }
 
-// renderResolution is renderResolved for a conflict that may be a git repository's.
+// renderResolution is renderResolved for a conflict that may be a git repository's, or a split.
 func renderResolution(c control.Conflict, done control.Resolved) string {
+	if c.Split != nil {
+		return fmt.Sprintf("kept both %s and %s\n", display.Name(c.Path), display.Name(c.Split.To))
+	}
 	if c.Repository == nil {
 		return renderResolved(done)
 	}

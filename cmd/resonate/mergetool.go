@@ -24,6 +24,8 @@ func (q conflictCall) merge(ctx context.Context, tool string) error {
 		return err
 	}
 	switch {
+	case one.Split != nil:
+		return conflicts.SplitError(one)
 	case len(one.Copies) > 1:
 		return failure.Usage{Cause: fmt.Sprintf("%s has %d conflict copies", display.Name(one.Path), len(one.Copies)),
 			Remedy: "name the copy to merge; list them with: resonate conflicts list " + display.ShellWord(one.Path)}

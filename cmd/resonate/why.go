@@ -139,6 +139,8 @@ func renderWhyConflicts(path, operand string, list []control.Conflict) string {
 	switch {
 	case len(list) > 1 || strings.HasPrefix(c.Path, path+"/"):
 		text, verb = display.Count(len(list), "conflict", "conflicts")+" at or below it", "list"
+	case c.Split != nil:
+		text, verb = "a rename has left both "+display.Name(c.Path)+" and "+display.Name(c.Split.To), "list"
 	case c.Path != path:
 		text = "it is a conflict copy of " + display.Name(c.Path)
 	}

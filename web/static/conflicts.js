@@ -40,6 +40,18 @@ function Repository({ folder, conflict }) {
       act=${() => resolve(folder, { path: Name.of(conflict), count: 1, keep: 'both' })}>Remove the copies<//></div></li>`
 }
 
+// Split shows a file or directory that a rename has left under two names.
+function Split({ folder, conflict }) {
+  const { path, split: { from, to } } = conflict
+  const name = text => html`<b><bdi>${visible(text)}</bdi></b>`
+  return html`<li class="repository"><${Path} text=${path} />
+    <p>${from === path ? html`It was renamed to ${name(to)}, but changes from another machine have kept the old name.`
+      : html`${name(from)} was renamed to ${name(path)} on one machine, and to ${name(to)} on another.`}</p>
+    <p>Bring what you need from ${name(path)} into ${name(to)}, and delete ${name(path)}.</p>
+    <div class="actions"><${Button} class="plain" aria-label=${`Keep both ${path} and ${to}`}
+      act=${() => resolve(folder, { path: Name.of(conflict), count: 1, keep: 'both' })}>Keep both<//></div></li>`
+}
+
 // Bulk resolves the selected conflicts, or else all that match the search.
 function Bulk({ folder, list, selected, done }) {
   const n = selected.length || list.data.total
@@ -65,9 +77,9 @@ export function Conflicts({ folder }) {
   return html`<div class="bar">${rows.length > 0 && html`<${Bulk} folder=${folder} list=${list} selected=${selected.map(c => Name.of(c))} done=${() => setTicked([])} />`}
       <${Search} label="Filter by path" value=${list.search} set=${list.setSearch} /></div>
     ${rows.length === 0 ? html`<div class="card"><${Empty} icon="conflict" title=${`No conflicts match “${visible(list.data.search)}”`} /></div>`
-      : html`<ul class="card rows conflicts" style=${{ '--machines': authors.length }}>
+      : html`<ul class="card rows conflicts" style=${{ '--machines': Math.max(authors.length, 1) }}>
         <li class="heads"><label class="file"><input type="checkbox" aria-label="Select this page" checked=${selected.length === rows.length}
           onChange=${e => setTicked(e.target.checked ? rows.map(c => c.path) : [])} />File</label>${authors.map(a => html`<bdi key=${a.node} class="cell">${author(a)}</bdi>`)}</li>
-        ${rows.map(c => html`<${c.repository ? Repository : Conflict} key=${c.path} folder=${folder} conflict=${c} authors=${authors} checked=${ticked.includes(c.path)} toggle=${toggle(c)} />`)}</ul>`}
+        ${rows.map(c => html`<${c.repository ? Repository : c.split ? Split : Conflict} key=${c.path} folder=${folder} conflict=${c} authors=${authors} checked=${ticked.includes(c.path)} toggle=${toggle(c)} />`)}</ul>`}
     <${Pages} list=${list} />`
 }

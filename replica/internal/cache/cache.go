@@ -159,7 +159,7 @@ func (c *Cache) Tend(now time.Time) {
 	} else if !c.after.IsZero() {
 		c.Loop.WakeIn(c.after.Sub(now))
 	}
-	if c.unchanged && c.roomDue && c.KeeperHasAll() { // so no peer needs this history
+	if c.unchanged && c.roomDue && c.keeperHasAll() { // so no peer needs this history
 		c.History.LimitCached(c.room)
 		c.roomDue = false
 	}
@@ -176,7 +176,6 @@ func (c *Cache) Tend(now time.Time) {
 		return
 	}
 	c.unchanged, c.counted = true, now
-	c.Pins.Follow(&c.Catalog.Tree, now)
 	for _, pin := range c.Pins.List() { // a rename may have brought files there
 		c.Host.FetchPinned(pin)
 	}
@@ -269,8 +268,8 @@ func (c *Cache) Keepers() (out []*session.Peer) {
 	return out
 }
 
-// KeeperHasAll reports whether a peer that keeps everything has the same tree.
-func (c *Cache) KeeperHasAll() bool {
+// keeperHasAll reports whether a peer that keeps everything has the same tree.
+func (c *Cache) keeperHasAll() bool {
 	return slices.ContainsFunc(c.Keepers(), func(p *session.Peer) bool { return p.Root == c.Catalog.Tree.Root().State })
 }
 

@@ -6,7 +6,8 @@
 // A conflict is resolved as a user would do it: by renames in the folder. So the result is published as ordinary
 // changes, and a crash half-way leaves both versions where a user finds them.
 //
-// The conflict copies in a git directory are one conflict (repository.go).
+// The conflict copies in a git directory are one conflict (repository.go). So are the two names that a rename has left
+// (splits.go).
 package conflicts
 
 import (
@@ -45,6 +46,10 @@ type Host interface {
 	Replace(temp, path string) error
 	// CheckClosed returns an error if a program has the file at path open for writing.
 	CheckClosed(path string) error
+	// Splits returns what renames have left under two names, sorted.
+	Splits() []reconcile.Split
+	// KeepBoth ends a split on all nodes, and changes no file.
+	KeepBoth(s reconcile.Split) error
 }
 
 // Config has the dependencies of a Resolver.
@@ -97,7 +102,7 @@ func (r *Resolver) Conflicts(ctx context.Context, path string) ([]control.Confli
 			}
 		}
 		slices.SortFunc(list, byPath)
-		list = r.joinRepositories(list, covers)
+		list = r.withSplits(r.joinRepositories(list, covers), covers)
 	})
 	slices.SortFunc(list, byPath)
 	return list, err
@@ -105,7 +110,7 @@ func (r *Resolver) Conflicts(ctx context.Context, path string) ([]control.Confli
 
 func byPath(a, b control.Conflict) int { return cmp.Compare(a.Path, b.Path) }
 
-// CountConflicts returns how many files and git repositories have conflict copies. The first call searches the tree.
+// CountConflicts returns how many paths have conflict copies or are split. The first call searches the tree.
 // From then on, Note keeps the list current.
 func (r *Resolver) CountConflicts(ctx context.Context) (n int, err error) {
 	known := false
@@ -137,6 +142,9 @@ func (r *Resolver) CountConflicts(ctx context.Context) (n int, err error) {
 			} else if c, ok := reconcile.ParseCopy(path); ok {
 				of[r.copyOf(c)] = true
 			}
+		}
+		for _, s := range r.o.Host.Splits() {
+			of[s.Old] = true
 		}
 		n = len(of)
 	})
@@ -235,6 +243,9 @@ func (r *Resolver) find(ctx context.Context, path string) (control.Conflict, err
 			return c, nil
 		}
 	}
+	if i := slices.IndexFunc(list, func(c control.Conflict) bool { return c.Split != nil && c.Split.To == path }); i >= 0 {
+		return list[i], nil
+	}
 	return control.Conflict{}, fmt.Errorf("%s has no conflict copy; list the conflicts with resonate conflicts: %w", path, control.ErrNotFound)
 }
 
@@ -301,6 +312,9 @@ func (r *Resolver) ConflictDiff(ctx context.Context, path string, w io.Writer) e
 	}
 	if c.Repository != nil {
 		return fmt.Errorf("%s is a git repository: compare its branches with git, or name one of its files: %w", path, control.ErrBadArgument)
+	}
+	if c.Split != nil {
+		c = asVersions(c)
 	}
 	name, mine := "/dev/null", []byte(nil)
 	if c.Mine != nil {

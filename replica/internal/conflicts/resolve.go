@@ -24,7 +24,7 @@ const maxPlainNames = 1000
 // Resolve resolves the conflict that path belongs to, by keeping one version or both.
 func (r *Resolver) Resolve(ctx context.Context, path string, keep control.Keep) (control.Resolved, error) {
 	c, err := r.find(ctx, path)
-	if err == nil && keep == control.KeepTheirs {
+	if err == nil && keep == control.KeepTheirs && c.Split == nil {
 		err = oneCopy(c)
 	}
 	done := control.Resolved{Path: c.Path, Keep: string(keep), Copies: []control.ResolvedCopy{}}
@@ -32,6 +32,9 @@ func (r *Resolver) Resolve(ctx context.Context, path string, keep control.Keep) 
 		return done, err
 	}
 	err = r.o.Loop.Try(ctx, func() error {
+		if c.Split != nil {
+			return r.resolveSplit(c, keep)
+		}
 		for _, file := range c.Files() {
 			for _, v := range file.Copies {
 				now, err := r.resolve(file, v, keep)
@@ -147,7 +150,7 @@ func (r *Resolver) ResolveMerged(ctx context.Context, c control.Conflict, merged
 	}
 	theirs := c.Copies[0]
 	known, err := r.find(ctx, theirs.Path)
-	if err == nil && known.Path != c.Path {
+	if err == nil && (known.Path != c.Path || known.Split != nil) {
 		err = fmt.Errorf("%s is not a conflict copy of %s: %w", theirs.Path, c.Path, control.ErrBadArgument)
 	}
 	done := control.Resolved{Path: c.Path, Keep: "merged", Copies: []control.ResolvedCopy{{Path: theirs.Path}}}

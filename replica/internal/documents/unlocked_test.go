@@ -4,6 +4,9 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"resonate/merkle"
+	"resonate/reconcile"
 )
 
 func TestTakeKept(t *testing.T) {
@@ -15,16 +18,14 @@ func TestTakeKept(t *testing.T) {
 		"its directory":    {pairs{{"d", "e"}, {"e/doc", "e/x"}}, pairs{{"d", "e"}, {"d/doc", "e/x"}}},
 		"again, once back": {pairs{{"d", "e"}, {"d", "f"}}, pairs{{"d", "e"}, {"d", "f"}, {"d/doc", "e/doc"}, {"d/doc", "f/doc"}}},
 	} {
-		var u Unlocked
-		if err := u.Load(t.TempDir()); err != nil {
-			t.Fatal(err)
+		var notes []*reconcile.Note
+		for i, r := range c.renames {
+			notes = append(notes, reconcile.ExactNote(r[0], r[1], reconcile.Author{Stamp: merkle.Stamp(i + 1)}))
 		}
-		for _, r := range c.renames {
-			if err := u.Add(0, r[0], r[1]); err != nil {
-				t.Fatal(err)
-			}
-		}
+		notes = append(notes, reconcile.ExactNote("d", "locked", reconcile.Author{Stamp: 9, Token: merkle.Token{Index: 1}}))
+		u := Unlocked{Own: func() []*reconcile.Note { return notes }}
 		u.Kept("d/doc", time.Now())
+		notes = nil // they expire
 		if got := u.TakeKept(); !slices.Equal(got, c.want) {
 			t.Errorf("%s: takes back %v, want %v", name, got, c.want)
 		}

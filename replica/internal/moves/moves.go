@@ -23,6 +23,8 @@ import (
 type Host interface {
 	// PutNote puts a note into the tree.
 	PutNote(n *reconcile.Note)
+	// Heard is called when a peer announces a rename that this node has not seen, whether it can be followed or not.
+	Heard(n *reconcile.Note)
 	// KnowsFolder reports whether the changes from before the start were found.
 	KnowsFolder() bool
 	// Delays reports whether work at the names of a note should end first.
@@ -61,15 +63,18 @@ type Keeper struct {
 	complete map[string]bool     // the notes of which this run knows that the tree has all that they have moved
 	carrying *reconcile.Note     // whose versions are entering the tree
 	carried  []reconcile.NewPath // this node's own changes that have followed, at their old names
+
+	own  []*reconcile.Note               // the result of Own; nil: outdated
+	knew map[merkle.NodeID]merkle.Vector // see noteKnowledge
 }
 
 // New returns a Keeper without notes.
 func New(c Config) *Keeper {
-	return &Keeper{Config: c, queue: make(map[string]*queued), complete: make(map[string]bool)}
+	return &Keeper{Config: c, queue: make(map[string]*queued), complete: make(map[string]bool), knew: make(map[merkle.NodeID]merkle.Vector)}
 }
 
 // Load reads the notes in the tree.
-func (k *Keeper) Load() { *k.Notes = *reconcile.NotesOf(&k.Catalog.Tree) }
+func (k *Keeper) Load() { *k.Notes, k.own = *reconcile.NotesOf(&k.Catalog.Tree), nil }
 
 // DropSeen forgets the notes that the tree has dropped at a horizon.
 func (k *Keeper) DropSeen(horizon merkle.Vector) {
@@ -77,6 +82,7 @@ func (k *Keeper) DropSeen(horizon merkle.Vector) {
 		if horizon.Covers(n.Entry.Version.Vector) {
 			k.Notes.Remove(n.Path)
 			delete(k.complete, n.Path)
+			k.own = nil
 		}
 	}
 }
@@ -128,6 +134,7 @@ func (k *Keeper) Add(n *reconcile.Note, from ...*session.Peer) {
 		n, from = merged, nil
 	}
 	k.Notes.Put(n)
+	k.own = nil
 	k.Host.PutNote(n)
 	k.Sessions.AnnounceNote(n, from)
 	if n.By.Node == k.Self && len(from) == 0 {
@@ -153,6 +160,7 @@ func (k *Keeper) keepRivals(source string) {
 // Entering is called before the version e of path enters the tree. If this node's user has used the old name of a move
 // again, or has deleted the new one, it withdraws the note.
 func (k *Keeper) Entering(path string, e *merkle.Entry) {
+	k.withdrawForRelease(path, e)
 	if k.Notes.Len() == 0 || e.Version.Author != k.Self || e.Version.Stamp != k.Catalog.Stamps.Last() {
 		return
 	}

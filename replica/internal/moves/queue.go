@@ -53,6 +53,9 @@ func (k *Keeper) Announced(p *session.Peer, seq uint64, n *reconcile.Note) error
 	p.NoteAnswered(n.Path)
 	p.HasNote(n.Path)
 	q := k.queue[n.Path]
+	if q == nil && k.isUnheard(n) {
+		k.Host.Heard(n)
+	}
 	if q == nil {
 		q = &queued{Note: n, came: time.Now()}
 	} else if n.Withdrawn() {
@@ -71,7 +74,14 @@ func (k *Keeper) Announced(p *session.Peer, seq uint64, n *reconcile.Note) error
 // isNews reports whether a note may have to be followed. It is not if the live message has come first.
 func (k *Keeper) isNews(n *reconcile.Note) bool {
 	tree := &k.Catalog.Tree
-	return !n.Withdrawn() && tree.Get(n.Path) == nil && !k.Catalog.Expired(n.Entry) && !n.SeenBy(tree.Get(n.From))
+	return n.Kind == reconcile.Whole && !n.Withdrawn() && tree.Get(n.Path) == nil && !k.Catalog.Expired(n.Entry) && !n.SeenBy(tree.Get(n.From))
+}
+
+// isUnheard reports whether a note tells of a rename of what this node has, or has had, under the old name.
+func (k *Keeper) isUnheard(n *reconcile.Note) bool {
+	source := k.Catalog.Tree.Get(n.From)
+	known := k.Notes.Get(n.Path) != nil || n.In(k.Catalog.Seen()) || source.Live() && n.SeenBy(source)
+	return !known && n.Kind != reconcile.KeptBoth
 }
 
 // Closed drops what only a session that has ended has announced. The next session brings it again.
@@ -105,6 +115,7 @@ func (k *Keeper) finish(q *queued) {
 
 // Tend carries out the queued notes in their order. One that waits delays the later ones of the same names.
 func (k *Keeper) Tend(now time.Time) {
+	k.noteKnowledge()
 	if len(k.queue) > 0 && k.Host.KnowsFolder() {
 		due, blocked := k.Due.Sorted(), make(names)
 		prepared := sync.OnceValue(func() map[string]bool { return k.prepare(due, now) })

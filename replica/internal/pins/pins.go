@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"resonate/durable"
 	"resonate/merkle"
@@ -22,30 +21,14 @@ const fileName, lineFormat = "pinned", "%q\n"
 type Set struct {
 	file string
 	log  *slog.Logger
-	pins map[string]*pin
+	pins map[string]bool
 }
-
-// A pin remembers some of its files, to recognize them under another name.
-type pin struct {
-	samples []sample
-	gone    time.Time // since when its path does not exist; zero: it does
-}
-
-type sample struct {
-	below string // the path without that of the pin
-	entry *merkle.Entry
-}
-
-const (
-	mostSamples = 8
-	searchTime  = 10 * time.Minute // for how long a deleted pin is looked for
-)
 
 // Load reads the pins from a state directory. It returns an empty Set with any error.
 func Load(state string, log *slog.Logger) (*Set, error) {
-	s := &Set{file: filepath.Join(state, fileName), log: log, pins: make(map[string]*pin)}
+	s := &Set{file: filepath.Join(state, fileName), log: log, pins: make(map[string]bool)}
 	var path string
-	if err := pathlist.Read(s.file, lineFormat, func() { s.pins[path] = new(pin) }, &path); err != nil {
+	if err := pathlist.Read(s.file, lineFormat, func() { s.pins[path] = true }, &path); err != nil {
 		return s, fmt.Errorf("read the pins: %w", err)
 	}
 	return s, nil
@@ -58,7 +41,7 @@ func (s *Set) Len() int { return len(s.pins) }
 func (s *Set) List() []string { return slices.Sorted(maps.Keys(s.pins)) }
 
 // Has reports whether the path itself is pinned.
-func (s *Set) Has(path string) bool { return s.pins[path] != nil }
+func (s *Set) Has(path string) bool { return s.pins[path] }
 
 // Covers reports whether a path is pinned, or a directory above it.
 func (s *Set) Covers(path string) bool {
@@ -74,8 +57,8 @@ func (s *Set) Change(paths []string, pinned bool) (int, error) {
 	for _, path := range paths {
 		if !pinned {
 			delete(s.pins, path)
-		} else if !s.Has(path) {
-			s.pins[path] = new(pin)
+		} else {
+			s.pins[path] = true
 		}
 	}
 	if err := s.save(); err != nil {
@@ -101,11 +84,10 @@ func (s *Set) save() error {
 func (s *Set) Move(from, to string, isDir bool) {
 	moved := slices.DeleteFunc(s.List(), func(path string) bool { return path != from && !strings.HasPrefix(path, from+"/") })
 	for _, path := range moved {
-		p := s.pins[path]
-		if s.pins[path] = new(pin); isDir {
+		if isDir {
 			delete(s.pins, path)
 		}
-		s.pins[to+path[len(from):]] = &pin{samples: p.samples}
+		s.pins[to+path[len(from):]] = true
 	}
 	if len(moved) == 0 {
 		return
@@ -113,59 +95,4 @@ func (s *Set) Move(from, to string, isDir bool) {
 	if err := s.save(); err != nil {
 		s.log.Warn("cannot save a renamed pin: it is lost at the next start", "path", to, "cause", err)
 	}
-}
-
-// Follow finds the renames that have arrived as deletions and new files, as after time offline. It has to see the tree
-// before such a rename, and again after it.
-func (s *Set) Follow(tree *merkle.Tree, now time.Time) {
-	for _, path := range s.List() {
-		switch p := s.pins[path]; {
-		case p == nil || path == "": // it has moved with another one
-		case tree.Get(path).Live() || tree.HasLive(path):
-			p.gone = time.Time{}
-			p.sample(tree, path)
-		case p.gone.IsZero() || now.Sub(p.gone) < searchTime:
-			if p.gone.IsZero() {
-				p.gone = now
-			}
-			if to := p.find(tree); to != "" {
-				s.Move(path, to, p.samples[0].below != "")
-			}
-		}
-	}
-}
-
-// sample remembers some files of the pin. It keeps the old ones if there are none, because a deletion may be under way.
-func (p *pin) sample(tree *merkle.Tree, top string) {
-	var samples []sample
-	add := func(path string, e *merkle.Entry) {
-		if e.Live() && e.Kind == merkle.File && e.Size > 0 {
-			samples = append(samples, sample{path[len(top):], e})
-		}
-	}
-	add(top, tree.Get(top))
-	for path, e := range tree.All(top) {
-		if add(path, e); len(samples) == mostSamples {
-			break
-		}
-	}
-	if samples != nil {
-		p.samples = samples
-	}
-}
-
-// find returns the path below which a sample has appeared since it was taken, or "".
-func (p *pin) find(tree *merkle.Tree) string {
-	if p.samples == nil {
-		return ""
-	}
-	for path, e := range tree.All("") {
-		for _, was := range p.samples {
-			same := e.Live() && e.Content == was.entry.Content && e.MTime == was.entry.MTime
-			if top, ok := strings.CutSuffix(path, was.below); ok && same && e.Version.Stamp > was.entry.Version.Stamp {
-				return top
-			}
-		}
-	}
-	return ""
 }

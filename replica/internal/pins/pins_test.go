@@ -5,10 +5,6 @@ import (
 	"os"
 	"slices"
 	"testing"
-	"time"
-
-	"resonate/merkle"
-	"resonate/replica/internal/fixture"
 )
 
 // pinned loads the set in a state directory, and pins more paths.
@@ -46,25 +42,5 @@ func TestUnsavedChangeIsUndone(t *testing.T) {
 	}
 	if _, err := s.Change([]string{"new"}, true); err == nil || !slices.Equal(s.List(), []string{"old"}) {
 		t.Errorf("got %v and the pins %q, want an error and the old pin", err, s.List())
-	}
-}
-
-func TestFollowFindsAnOfflineRename(t *testing.T) {
-	for _, row := range []struct {
-		name  string
-		stamp merkle.Stamp // of the file under its new name
-		after time.Duration
-		want  string
-	}{{"renamed", 6, time.Second, "new"}, {"an older copy", 4, time.Second, "old"}, {"too late", 6, searchTime, "old"}} {
-		s, now := pinned(t, t.TempDir(), "old"), time.Now()
-		var before, after merkle.Tree
-		before.Put("old/f", fixture.File("content", merkle.NodeID{1}, 5))
-		s.Follow(&before, now)
-		s.Follow(&after, now)
-		after.Put("new/f", fixture.File("content", merkle.NodeID{1}, row.stamp))
-		s.Follow(&after, now.Add(row.after))
-		if got := s.List(); !slices.Equal(got, []string{row.want}) {
-			t.Errorf("%s: got %q, want %q", row.name, got, row.want)
-		}
 	}
 }

@@ -6,61 +6,62 @@ import (
 
 	"resonate/folder"
 	"resonate/merkle"
-	"resonate/syncproto"
+	"resonate/reconcile"
 )
 
 // This file follows the renames of peers. The new name gets the marks of the old one before anything is downloaded.
-//
-// A rename that was made while this node was away arrives as new files and deletions. It is guessed from a new file in
-// a new directory that equals one below a mark. A copy looks the same at first, so the guess is checked when all has
-// arrived.
+// The old name loses them when it is gone.
 
 // following is the state of the renames.
 type following struct {
-	moves   []rename // made here: see moves.go
-	guesses []guess
-
-	deleted   map[string]*merkle.Entry // files below marks that peers have lately deleted: the new names may come later
-	deletedAt time.Time
-	lastDir   string // of the last file that was tried
-	tried     int    // how many files in it
+	moves    []rename // made here: see moves.go
+	followed []peerRename
 }
 
 type rename struct{ from, to string }
 
-// A guess is a rename that a peer has made, or may have made.
-type guess struct {
+// A peerRename is a peer's rename whose two names both have the marks.
+type peerRename struct {
 	rename
-	file  string // the old name of the file that has suggested it; "": the peer has said so
-	since time.Time
-	dir   *merkle.Entry // that of from at that time
+	by   reconcile.Author
+	seen time.Time // since when the tree includes it
 }
 
-const (
-	mostDeleted = 4096
-	triesPerDir = 3                // so that a first sync does not pay for each file
-	guessTime   = 10 * time.Minute // after which a guess is checked, even if the peers are still busy
-)
+// partsTime is how long the old name may take to go after that, as when a rename is published in parts.
+const partsTime = 10 * time.Minute
 
-// RenamedByPeer is called before a peer's move is applied. to is "" for a deletion.
-func (k *Keeper) RenamedByPeer(from, to string) {
-	if to != "" && k.rules.Selection().Names(from) && k.isDir(from) && !k.isDir(to) {
-		k.follow(guess{rename: rename{from, to}})
-	}
-}
-
-func (k *Keeper) follow(g guess) {
-	related := folder.Below(g.from)(g.to) || folder.Below(g.to)(g.from)
-	if related || folder.Allowed(g.to) != nil || k.isFollowed(g.rename) || !k.copyMarks(g.rename) {
+// RenamedByPeer is called with a peer's move or its note, before that is applied. to is "" for a deletion.
+func (k *Keeper) RenamedByPeer(from, to string, by reconcile.Author) {
+	m := peerRename{rename: rename{from, to}, by: by}
+	related := folder.Below(from)(to) || folder.Below(to)(from)
+	if related || !k.rules.Selection().Names(from) || !k.isKnown(from) || !k.mayMark(m) || !k.copyMarks(m.rename) {
 		return
 	}
-	g.since, g.dir = time.Now(), k.tree.Get(g.from)
-	k.guesses = append(k.guesses, g)
+	for _, earlier := range k.followed { // the marks of their old names were copied too
+		if earlier.from != from && folder.Below(from)(earlier.from) {
+			k.followed = append(k.followed, peerRename{rename: rename{to + earlier.from[len(from):], to}, by: by})
+		}
+	}
+	replaced := func(earlier peerRename) bool { return earlier.from == to || earlier.rename == m.rename }
+	k.followed = append(slices.DeleteFunc(k.followed, replaced), m)
 }
 
-// isFollowed reports whether a rename is one that is followed already, or a part of it.
-func (k *Keeper) isFollowed(m rename) bool {
-	return slices.ContainsFunc(k.guesses, func(g guess) bool { return g.includes(m) })
+// isKnown reports whether the tree has or had a directory, or is about to get it by a rename.
+func (k *Keeper) isKnown(dir string) bool {
+	brings := func(m peerRename) bool { return folder.Below(m.to)(dir) || folder.Below(dir)(m.to) }
+	e := k.tree.Get(dir)
+	return k.isDir(dir) || e != nil && !e.Live() || slices.ContainsFunc(k.followed, brings)
+}
+
+// mayMark reports whether the new name of a rename is to get the marks. Another directory of that name keeps its own.
+func (k *Keeper) mayMark(m peerRename) bool {
+	undone := func(earlier peerRename) bool { return earlier.rename == rename{m.to, m.from} }
+	if !k.isDir(m.to) || slices.ContainsFunc(k.followed, undone) {
+		return true
+	}
+	e := k.tree.Get(m.to) // an earlier release may relay it ahead of the note
+	cameFirst := e != nil && e.Version.Author == m.by.Node && e.Version.Stamp == m.by.Stamp
+	return cameFirst && !slices.ContainsFunc(k.followed, func(earlier peerRename) bool { return earlier.includes(m.rename) })
 }
 
 func (m rename) includes(part rename) bool {
@@ -78,100 +79,29 @@ func (k *Keeper) copyMarks(m rename) bool {
 	return true
 }
 
-// Announced looks for renames in a peer's announcements, before they are queued.
-func (k *Keeper) Announced(list []syncproto.Announcement) {
-	sel := k.rules.Selection()
-	marks := slices.DeleteFunc(sel.Marks(), func(dir string) bool { return dir == "" })
-	if len(marks) == 0 {
-		return
+// endFollowed drops the marks of the old names that are gone, or those of new names that have never come.
+func (k *Keeper) endFollowed(now time.Time) {
+	for i, m := range k.followed {
+		if m.seen.IsZero() && k.Catalog.Seen().Of(m.by.Node) >= m.by.Stamp {
+			k.followed[i].seen = now
+		}
 	}
-	for _, a := range list {
+	k.followed = slices.DeleteFunc(k.followed, func(m peerRename) bool {
 		switch {
-		case !a.Entry.Live():
-			k.noteDeleted(a.Path, marks)
-		case a.Entry.Kind == merkle.File:
-			k.try(marks, a.Path, merkle.BundledFile{Size: a.Entry.Size, MTime: a.Entry.MTime, Content: a.Entry.Content, Version: &a.Entry.Version})
-		}
-		for _, f := range a.Files[:min(len(a.Files), triesPerDir)] {
-			k.try(marks, merkle.Join(a.Path, f.Name), f)
-		}
-	}
-}
-
-func (k *Keeper) noteDeleted(path string, marks []string) {
-	e := k.tree.Get(path)
-	if !e.Live() || e.Kind != merkle.File || len(k.deleted) == mostDeleted || !folder.Below(marks...)(path) {
-		return
-	}
-	if k.deleted == nil {
-		k.deleted = make(map[string]*merkle.Entry)
-	}
-	k.deleted[path], k.deletedAt = e, time.Now()
-}
-
-// try guesses a rename if the file f, which is new at path, was at the same place below a mark.
-func (k *Keeper) try(marks []string, path string, f merkle.BundledFile) {
-	if f.Size == 0 || k.tree.Get(path).Live() {
-		return
-	}
-	dir, _ := merkle.SplitPath(path)
-	if dir != k.lastDir {
-		k.lastDir, k.tried = dir, 0
-	}
-	if k.tried++; k.tried > triesPerDir {
-		return
-	}
-	for _, from := range marks { // the outer ones first
-		for to := dir; to != "" && k.cameWith(to, f.Version); to, _ = merkle.SplitPath(to) {
-			old := from + path[len(to):]
-			e := k.tree.Get(old)
-			if !e.Live() {
-				e = k.deleted[old]
-			}
-			if e != nil && e.Content == f.Content && e.MTime == f.MTime {
-				k.follow(guess{rename: rename{from, to}, file: old})
-				return
-			}
-		}
-	}
-}
-
-// cameWith reports whether a directory is new, or was made by the same operation as the version v.
-func (k *Keeper) cameWith(dir string, v *merkle.Version) bool {
-	e := k.tree.Get(dir)
-	return !e.Live() || e.Version.Author == v.Author && e.Version.Stamp == v.Stamp
-}
-
-// decideGuesses drops the marks of the old names, or those of the new ones if that was no rename.
-func (k *Keeper) decideGuesses(now time.Time) {
-	if k.deleted != nil && now.Sub(k.deletedAt) > guessTime {
-		k.deleted = nil
-	}
-	k.guesses = slices.DeleteFunc(k.guesses, func(g guess) bool {
-		complete := k.isDir(g.to) && len(k.equalPeers()) > 0
-		if wait := guessTime - now.Sub(g.since); !complete && wait > 0 {
-			k.Loop.WakeIn(wait)
+		case m.seen.IsZero():
 			return false
-		}
-		switch {
-		case !k.isDir(g.to), g.file != "" && k.wasCopied(g):
-			k.forget(g.to)
-		case !k.isDir(g.from) && !k.isOnDisk(g.from):
-			k.forget(g.from)
-		case !k.isDir(g.from) && now.Sub(g.since) < time.Minute: // its removal may be under way
+		case k.isGone(m.from):
+			k.forget(m.from)
+		case now.Sub(m.seen) < partsTime:
 			return false
+		case k.isGone(m.to):
+			k.forget(m.to)
 		}
 		return true
 	})
 }
 
-// wasCopied reports whether the old directory of a guess has kept that file, or most of its files. One that was deleted
-// and has come back holds only what the peer that renamed it has not selected.
-func (k *Keeper) wasCopied(g guess) bool {
-	now := k.tree.Get(g.from)
-	stayed := now.Live() && merkle.SameEntry(now, g.dir)
-	return k.tree.Get(g.file).Live() || stayed && k.tree.Below(g.from).Files >= k.tree.Below(g.to).Files
-}
+func (k *Keeper) isGone(dir string) bool { return !k.isDir(dir) && !k.isOnDisk(dir) }
 
 func (k *Keeper) isOnDisk(dir string) bool { return k.Folder.DiskAt(dir).Kind == merkle.Dir }
 

@@ -155,7 +155,7 @@ func (k *Keeper) endMove(m rename) {
 	}
 	k.moves = slices.DeleteFunc(k.moves, func(o rename) bool { return o == m })
 	k.saveMoves()
-	if !k.isDir(m.from) && !k.isOnDisk(m.from) {
+	if k.isGone(m.from) {
 		k.forget(m.from)
 	}
 }

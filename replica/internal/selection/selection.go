@@ -125,7 +125,7 @@ func (k *Keeper) Select(change control.SelectionChange) error {
 	}
 	changed, err := k.rules.Select(change)
 	if err == nil {
-		k.guesses = nil // the user has the last word
+		k.followed = nil // the user has the last word
 		k.choiceChanged(changed, "")
 	}
 	return err
@@ -194,9 +194,9 @@ func (k *Keeper) candidates() (list []*session.Peer) {
 	return list
 }
 
-// Tend starts a round when one is due, and decides about the renames of peers.
+// Tend starts a round when one is due, and ends the renames of peers.
 func (k *Keeper) Tend(now time.Time) {
-	k.decideGuesses(now)
+	k.endFollowed(now)
 	if k.due.IsZero() || k.cancel != nil || !k.Catalog.Scanned() {
 		return
 	}

@@ -50,6 +50,8 @@ func Resolve(
 	}
 	way, own := keep, OwnCopies(c)
 	switch {
+	case c.Split != nil && keep != control.KeepBoth:
+		return control.Resolved{}, SplitError(c)
 	case keep == KeepNewer:
 		newest, err := newestOf(c)
 		if err != nil {
@@ -77,6 +79,12 @@ func Resolve(
 	}
 	done.Keep = string(keep)
 	return done, err
+}
+
+// SplitError is the error for an attempt to keep only one name of a split, or to merge the two.
+func SplitError(c control.Conflict) error {
+	return failure.New(display.Name(c.Path), errors.New("a rename has left both it and "+display.Name(c.Split.To)),
+		"delete one of the two yourself, or resolve it with -keep both")
 }
 
 // resolveRepository resolves each file of a git repository.

@@ -1,0 +1,20 @@
+package main
+
+import (
+	"fmt"
+
+	"resonate/cmd/resonate/internal/display"
+	"resonate/control"
+)
+
+// renderSplit formats a file or directory that a rename has left under two names, with what to do.
+func renderSplit(c control.Conflict) string {
+	old, other := display.Name(c.Path), display.Name(c.Split.To)
+	cause := fmt.Sprintf("it was renamed to %s, but changes from another machine have kept the old name", other)
+	if c.Split.From != c.Path {
+		cause = fmt.Sprintf("%s was renamed to %s on one machine, and to %s on another", display.Name(c.Split.From), old, other)
+	}
+	return fmt.Sprintf("%s\n    split: %s\n", old, cause) +
+		fmt.Sprintf("    Bring what you need from %s into %s, and delete %s.\n", old, other, old) +
+		fmt.Sprintf("    To keep both: resonate conflicts resolve %s -keep both\n", display.ShellWord(c.Path))
+}

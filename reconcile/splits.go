@@ -1,0 +1,106 @@
+package reconcile
+
+import (
+	"slices"
+
+	"resonate/merkle"
+)
+
+// A Split is two names of one file or directory, of which a move should have left one.
+type Split struct {
+	Source   string    // the name before the move
+	Old, New string    // Old is Source, or the target of an earlier move of it
+	Notes    [2]string // the paths of the notes that have led to Old, if any, and to New
+}
+
+// In reports whether a tree has both names, as the same kind of thing.
+func (s Split) In(t *merkle.Tree) bool {
+	kind := kindAt(t, s.Old)
+	return kind != 0 && kind == kindAt(t, s.New)
+}
+
+// EndedBy reports whether a note says that a user wants both names.
+func (s Split) EndedBy(n *Note) bool {
+	return n.Withdrawn() && slices.Contains(s.Notes[:], n.Path) || n.Kind == KeptBoth && pairOf(n.From, n.To) == pairOf(s.Old, s.New)
+}
+
+// kindAt returns the kind of what a tree has at a path, or zero.
+func kindAt(t *merkle.Tree, path string) merkle.Kind {
+	switch e := t.Get(path); {
+	case e.Live():
+		return e.Kind
+	case t.HasLive(path):
+		return merkle.Dir
+	}
+	return 0
+}
+
+func pairOf(a, b string) [2]string { return [2]string{min(a, b), max(a, b)} }
+
+// Splits returns the splits that the moves can cause whose notes match. The caller checks which are In the tree.
+func (s *Notes) Splits(t *merkle.Tree, match func(*Note) bool) (list []Split) {
+	var latest map[[2]string]*Note
+	add := func(split Split, since *Note) {
+		if latest == nil {
+			latest = s.latestByNames()
+		}
+		last := latest[pairOf(split.Old, split.New)]
+		overtaken := last != nil && CompareNotes(last, since) > 0 // as by a rename back
+		nested := isBelow(split.Old, split.New) || isBelow(split.New, split.Old)
+		if !overtaken && !nested && !inTrash(split.Old) && !inTrash(split.New) {
+			list = append(list, split)
+		}
+	}
+	for source, notes := range s.bySource {
+		for _, n := range notes {
+			if match(n) && n.hasVacated(t) {
+				add(Split{source, source, s.lastName(t, n), [2]string{"", n.Path}}, n)
+			}
+			for _, earlier := range notes {
+				if earlier.isRivalOf(n) && (match(n) || match(earlier)) {
+					add(Split{source, s.lastName(t, earlier), s.lastName(t, n), [2]string{earlier.Path, n.Path}}, earlier)
+				}
+			}
+		}
+	}
+	return list
+}
+
+// latestByNames returns the last note between each two names, in either direction.
+func (s *Notes) latestByNames() map[[2]string]*Note {
+	latest := make(map[[2]string]*Note)
+	for n := range s.All() {
+		if names := pairOf(n.From, n.To); latest[names] == nil || CompareNotes(n, latest[names]) > 0 {
+			latest[names] = n
+		}
+	}
+	return latest
+}
+
+// hasVacated reports whether the mover has deleted the old name. After a move in parts that may be yet to come. For a
+// file it may never come, because a program has saved a new one there.
+func (n *Note) hasVacated(t *merkle.Tree) bool {
+	source := t.Get(n.From)
+	return n.Kind == Whole || n.Kind == InParts && kindAt(t, n.To) == merkle.Dir && (!source.Live() || n.SeenBy(source))
+}
+
+// isRivalOf reports whether n is an earlier move of the same source by another node.
+func (n *Note) isRivalOf(later *Note) bool {
+	return n.Kind == Whole && later.Kind == Whole && n.By.Node != later.By.Node && CompareNotes(n, later) < 0
+}
+
+// lastName returns the name that the target of n has after the later moves.
+func (s *Notes) lastName(t *merkle.Tree, n *Note) string {
+	name := n.To
+	for kindAt(t, name) == 0 {
+		later := slices.DeleteFunc(slices.Collect(s.FromAbove(name)), func(k *Note) bool {
+			return k.Kind == KeptBoth || CompareNotes(k, n) <= 0
+		})
+		if len(later) == 0 {
+			break
+		}
+		n = slices.MinFunc(later, CompareNotes)
+		name = n.NewName(name)
+	}
+	return name
+}
