@@ -11,9 +11,9 @@ import (
 // It takes no new stamp. So all followers derive the same from the same version, a later edit stays later than an
 // earlier one that another follower has carried, and the reader of a store gets what the writer will make.
 //
-// The price is that a carried edit looks older than all that its author does later at the new name, even if the
-// author has not followed. So the tombstone at the old name does not cover the edit: an author that has not followed
-// keeps it there. One that has followed says so with a tombstone of its own.
+// The price is that any version at the new name with a later stamp of the edit's author seems to have seen the edit.
+// So the tombstone at the old name does not cover it, and an author that does not follow keeps it there. An author
+// that follows calls Restamp, unless a peer has carried the edit, and then covers it at the old name.
 type Carrier struct {
 	Follower
 	note       *Note
@@ -144,6 +144,13 @@ func (c *Carrier) afterMove(v merkle.Version) merkle.Version {
 		v.Content = merkle.Component{Node: by.Node, Stamp: by.Stamp}
 	}
 	return v
+}
+
+// Restamp returns a carried version as a new one of its author.
+func Restamp(e *merkle.Entry, by Author) *merkle.Entry {
+	v := e.Version
+	v.Vector, v.Author, v.Stamp = v.Vector.With(by.Node, by.Stamp), by.Node, by.Stamp
+	return e.WithVersion(v)
 }
 
 // replacing returns e so that it has seen stood, which may be nil.

@@ -253,6 +253,9 @@ func (n *Note) SeenBy(e *merkle.Entry) bool { return e != nil && n.In(e.Version.
 // In reports whether a vector includes the move.
 func (n *Note) In(v merkle.Vector) bool { return v.Of(n.By.Node) >= n.By.Stamp }
 
+// Vacated reports whether nothing is left at the old name in a tree.
+func (n *Note) Vacated(t *merkle.Tree) bool { return !t.Get(n.From).Live() && !t.HasLive(n.From) }
+
 // NewName returns the name after the move of a path at or below From.
 func (n *Note) NewName(path string) string { return n.To + path[len(n.From):] }
 

@@ -319,7 +319,7 @@ func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error
 			return err
 		}
 		if n := reconcile.ParseNote(a.Path, a.Entry); n != nil {
-			if err := r.notes.Announced(p, a.Seq, n); err != nil {
+			if err := r.notes.Announced(p, a, n); err != nil {
 				return err
 			}
 			continue

@@ -96,23 +96,19 @@ func treeOpOfNote(n *reconcile.Note) *treeOp {
 	return &treeOp{from: n.From, to: n.To, state: n.State, stood: n.Stood, by: n.By, noted: true, note: n}
 }
 
-func (h movesHost) Rename(n *reconcile.Note, plan reconcile.MovePlan, prepared bool, from *session.Peer) error {
-	r, op := h.r, treeOpOfNote(n)
+func (h movesHost) Rename(n *reconcile.Note, plan reconcile.MovePlan, prepared bool, from *peer) ([]reconcile.NewPath, error) {
+	op := treeOpOfNote(n)
 	if plan.Verdict == reconcile.GiveWay {
-		return h.giveWay(plan.From, n.To)
+		return nil, h.giveWay(plan.From, n.To)
 	}
 	if h.partsDatabase(n.From) {
-		return errors.New("a database would be parted from its journal")
+		return nil, errors.New("a database would be parted from its journal")
 	}
 	if prepared {
 		op.flushed = new(index.Intent)
 	}
-	if err := h.rename(op, from); err != nil {
-		return err
-	}
-	r.notes.Add(n, from)
-	h.publishCarried(op)
-	return nil
+	err := h.rename(op, from)
+	return op.carried, err
 }
 
 // partsDatabase reports whether path belongs to a database with a journal, and one of these is not as it was moved.
@@ -163,16 +159,28 @@ func (h movesHost) rename(op *treeOp, from *peer) error {
 	return nil
 }
 
-// publishCarried audits and announces the changes that have followed a move.
-func (h movesHost) publishCarried(op *treeOp) {
+func (h movesHost) Publish(plain, stamped []string) {
 	r := h.r
-	for _, old := range op.carried {
-		path := op.note.NewName(old.Path)
+	if len(stamped) > 0 {
+		h.restamp(stamped)
+	}
+	for _, path := range slices.Sorted(slices.Values(append(plain, stamped...))) {
 		if e := r.tree.Get(path); e != nil {
 			r.journal.Published(path, e)
 			r.sessions.Announce(path, recent.Changed, nil)
 		}
-		r.notes.Carried(old)
+	}
+}
+
+func (h movesHost) restamp(paths []string) {
+	r := h.r
+	o, err := r.begin(merkle.Token{})
+	if err != nil { // then Retire fails too, and peers keep what they have under the old names
+		return
+	}
+	o.entered()
+	for _, path := range paths {
+		r.setSyncedSilently(path, reconcile.Restamp(r.tree.Get(path), o.by))
 	}
 }
 

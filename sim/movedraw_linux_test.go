@@ -108,6 +108,7 @@ func (a *moveAuthor) round() {
 // tidyRound has one user rename directories, while another changes the files in them. All changes have to follow.
 func (a *moveAuthor) tidyRound() {
 	mover, editor := a.pair()
+	a.say("sleep 2s") // until each node has stored what it has seen
 	if a.say("part"); a.turns {
 		a.visit(mover)
 	}

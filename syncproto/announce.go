@@ -27,6 +27,7 @@ type Announcement struct {
 	Below      uint64           // number of live entries below a directory; 0 if not sent
 	Difference *Difference      // optional, for a file whose block list is omitted
 	Edit       bool             // a recent edit and no bulk work, so its content should be fetched first
+	Vacated    bool             // of the note of a move: the sender has nothing left at the old name
 
 	// Files are announced together with their directory, if the peer's Hello has Bundles set. The directory's Ack
 	// covers them too.
@@ -134,6 +135,7 @@ func (a *Announcement) fields(c *wire.Codec) {
 		c.Fail(a.cutContents(all))
 	}
 	wire.Bool(c, 12, &a.Edit)
+	wire.Bool(c, 13, &a.Vacated)
 }
 
 func (a *Announcement) appendContents(b []byte) []byte {

@@ -45,7 +45,9 @@ func (c *conversation) announceNotes(ctx context.Context) error {
 	var list []syncproto.Announcement
 	for _, n := range reconcile.NotesOf(c.tree).Sorted() {
 		if !c.s.supersedes(n.Path, n.Entry) {
-			list = append(list, c.announcement(n.Path, n.Entry))
+			a := c.announcement(n.Path, n.Entry)
+			a.Vacated = n.Vacated(c.tree)
+			list = append(list, a)
 		}
 	}
 	return sendAll(ctx, c.conn, list)

@@ -33,8 +33,10 @@ type Host interface {
 	MakeParent(dir reconcile.NewPath, from *session.Peer)
 	// Prepare makes the intents of some renames durable, with one flush.
 	Prepare(notes []*reconcile.Note) error
-	// Rename carries out a plan. An error that matches beneath.ErrInUse makes the note wait.
-	Rename(n *reconcile.Note, plan reconcile.MovePlan, prepared bool, from *session.Peer) error
+	// Rename carries out a plan, and returns the changes that have followed. beneath.ErrInUse makes the note wait.
+	Rename(n *reconcile.Note, plan reconcile.MovePlan, prepared bool, from *session.Peer) ([]reconcile.NewPath, error)
+	// Publish audits and announces the versions of some paths. Those of stamped first get a new stamp.
+	Publish(plain, stamped []string)
 	// Retire publishes tombstones that cover some versions, whose paths are deleted already.
 	Retire(versions []reconcile.NewPath)
 	// Resume resumes the versions that wait for a path.
@@ -104,11 +106,23 @@ func (k *Keeper) Carry(n *reconcile.Note, enter func(*reconcile.Carrier)) {
 	k.carrying = nil
 }
 
-// Carried notes that a change has followed a move. old has its old name.
-func (k *Keeper) Carried(old reconcile.NewPath) {
-	if old.Entry.Live() && old.Entry.Version.Author == k.Self {
-		k.carried = append(k.carried, old)
+// publishCarried publishes the changes that have followed a move, which are given at their old names. This node's own
+// get a new stamp, unless a peer has carried them already: see reconcile.Carrier.
+func (k *Keeper) publishCarried(q *queued, changes []reconcile.NewPath) {
+	var plain, stamped []string
+	for _, old := range changes {
+		v, path := old.Entry.Version, q.NewName(old.Path)
+		own := old.Entry.Live() && v.Author == k.Self
+		if own {
+			k.carried = append(k.carried, old)
+		}
+		if own && q.carried.Of(k.Self) < v.Stamp {
+			stamped = append(stamped, path)
+		} else {
+			plain = append(plain, path)
+		}
 	}
+	k.Host.Publish(plain, stamped)
 }
 
 // retireCarried takes this node's carried changes from their old names on all nodes: see reconcile.Carrier. It comes

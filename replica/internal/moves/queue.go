@@ -12,6 +12,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/inuse"
 	"resonate/replica/internal/session"
+	"resonate/syncproto"
 )
 
 const (
@@ -27,6 +28,8 @@ type queued struct {
 	*reconcile.Note
 	from []*session.Peer
 	seqs []uint64 // of their announcements
+
+	carried merkle.Vector // a peer has taken the changes up to here to the new name
 
 	came, tried time.Time // tried: for the first time
 	retry       time.Time
@@ -44,8 +47,8 @@ const (
 	aProgram // and that is reported
 )
 
-// Announced takes a note that a peer has announced under a number.
-func (k *Keeper) Announced(p *session.Peer, seq uint64, n *reconcile.Note) error {
+// Announced takes a note that a peer has announced in a.
+func (k *Keeper) Announced(p *session.Peer, a *syncproto.Announcement, n *reconcile.Note) error {
 	if err := errors.Join(folder.Allowed(n.From), folder.Allowed(n.To)); err != nil {
 		return err
 	}
@@ -61,7 +64,10 @@ func (k *Keeper) Announced(p *session.Peer, seq uint64, n *reconcile.Note) error
 	} else if n.Withdrawn() {
 		q.Note = n
 	}
-	q.from, q.seqs = append(q.from, p), append(q.seqs, seq)
+	q.from, q.seqs = append(q.from, p), append(q.seqs, a.Seq)
+	if a.Vacated {
+		q.carried = q.carried.Join(p.Seen)
+	}
 	if k.isNews(n) {
 		k.queue[n.Path] = q
 		k.Due.Put(q.Note)
@@ -184,13 +190,16 @@ func (k *Keeper) try(q *queued, prepared func() map[string]bool, now time.Time) 
 	case now.Before(saved) && k.mayBeMidSave(q, plan):
 		return k.retryAt(q, saved, now)
 	}
-	switch err := k.Host.Rename(q.Note, plan, prepared()[q.Path], q.from[0]); {
+	changes, err := k.Host.Rename(q.Note, plan, prepared()[q.Path], q.from[0])
+	switch {
 	case errors.Is(err, beneath.ErrInUse):
 		return k.awaitProgram(q, plan, err, now)
 	case err != nil:
 		k.inParts(q, err.Error())
 	default:
 		k.complete[q.Path] = plan.Complete
+		k.Add(q.Note, q.from...)
+		k.publishCarried(q, changes)
 		k.Log.Debug("followed a move", "from", plan.From, "to", q.To)
 	}
 	return nothing
