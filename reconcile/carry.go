@@ -122,6 +122,17 @@ func (c *Carrier) Carry(path string) Carried {
 	return out
 }
 
+// Bases returns the earlier versions of a path that a merge may start from, as they are at the new name.
+func (c *Carrier) Bases(path string, before []*merkle.Entry) []*merkle.Entry {
+	carried := slices.Clone(before)
+	for i, base := range before {
+		if relation := c.relate(base, c.moversVersion(path, base)); relation == merkle.Same || relation == merkle.After {
+			carried[i] = base.WithVersion(c.afterMove(base.Version))
+		}
+	}
+	return carried
+}
+
 // carryDeletion is Carry for a tombstone. The mover's go along too: they delete what a follower still had.
 func (c *Carrier) carryDeletion(relation merkle.Order, v, stood *merkle.Entry) Carried {
 	// A deletion that has arrived ahead of other changes may be one half of another move.

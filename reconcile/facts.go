@@ -182,29 +182,30 @@ type Place struct {
 	BelowUnjudged bool // a parent directory has replaced a file, which may be part of a burst
 
 	// These are about the announced version.
-	Bygone    bool          // every member has seen it deleted
-	Put       *merkle.Entry // what a script put there without getting an answer, or nil
-	Unwanted  bool          // the synced version is ignored here, or its directory is deleted
-	LostSave  bool          // it was saved here, and the disk lost it in a crash
-	Forked    bool          // it comes from a clone of this node, and has not seen the synced content
-	FromStore bool          // only the store has announced the version
-	Resolved  bool          // the synced version is from a backup, and their conflict has since been resolved
-	Yields    bool          // the synced version was made under a lost lock, and yields to any other
-	Fits      bool          // the disk has all the synced metadata that it can store
-	Ignored   bool          // an ignore rule matches it
-	MayLack   bool          // the content need not be here until somebody reads it
-	Shelved   bool          // the synced version cannot be stored on this disk
-	Refused   bool          // the disk cannot store this name now
-	OnShelf   bool          // the content is already in the shelf directory
-	StaleLink bool          // the link made by an earlier attempt is no longer usable
-	CopyKnown bool          // the conflict copy's path has a synced version
-	Replaced  bool          // a later version in the queue replaces the synced one
-	Twin      string        // the path that is about to get the content that it deletes, or ""
-	Content   bool          // the plan needs no content that is not already in place
-	DirReady  bool          // its directory exists on disk
-	InBuild   bool          // its directory is new, and is being assembled
-	Vacant    bool          // the path never had an entry, and the version is small enough to be assembled
-	Gathers   bool          // it is a directory with few enough entries to be assembled
+	Bygone     bool          // every member has seen it deleted
+	Put        *merkle.Entry // what a script put there without getting an answer, or nil
+	Unwanted   bool          // the synced version is ignored here, or its directory is deleted
+	LostSave   bool          // it was saved here, and the disk lost it in a crash
+	Forked     bool          // it comes from a clone of this node, and has not seen the synced content
+	FromStore  bool          // only the store has announced the version
+	Resolved   bool          // the synced version is from a backup, and their conflict has since been resolved
+	Superseded *merkle.Entry // the synced or the announced version, if two moves have met: see Notes.Superseded
+	Yields     bool          // the synced version was made under a lost lock, and yields to any other
+	Fits       bool          // the disk has all the synced metadata that it can store
+	Ignored    bool          // an ignore rule matches it
+	MayLack    bool          // the content need not be here until somebody reads it
+	Shelved    bool          // the synced version cannot be stored on this disk
+	Refused    bool          // the disk cannot store this name now
+	OnShelf    bool          // the content is already in the shelf directory
+	StaleLink  bool          // the link made by an earlier attempt is no longer usable
+	CopyKnown  bool          // the conflict copy's path has a synced version
+	Replaced   bool          // a later version in the queue replaces the synced one
+	Twin       string        // the path that is about to get the content that it deletes, or ""
+	Content    bool          // the plan needs no content that is not already in place
+	DirReady   bool          // its directory exists on disk
+	InBuild    bool          // its directory is new, and is being assembled
+	Vacant     bool          // the path never had an entry, and the version is small enough to be assembled
+	Gathers    bool          // it is a directory with few enough entries to be assembled
 
 	GitUnread bool // its effect on a git repository depends on files there that are still to be read
 	GitNeeds  bool // it deletes data of a git repository in which its sender has missed a change

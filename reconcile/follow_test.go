@@ -43,7 +43,7 @@ func (n *movingNode) do(steps string) (last *Note) {
 		case "rm":
 			n.Tree.Put(words[1], Publish(n.Tree.Get(words[1]), nil, by))
 		case "mv":
-			made := NewNote(n.Tree, words[1], words[2], by, n.Seen, false)
+			made := NewNote(n.Tree, words[1], words[2], by, n.Seen, n.Seen, false)
 			last = ParseNote(made.Path, made.Entry)
 			n.Carrier(last).carryAll(n.Tree.Put)
 			n.Notes.Put(last)
@@ -118,6 +118,17 @@ func TestCarriedVersions(t *testing.T) {
 		if before.Live() && before.Version.Author == b.Self && sawOperation(b.Tree.Get("D/a"), before) {
 			t.Errorf("%+v: the old name's tombstone would delete the edit on a node that does not follow", c)
 		}
+	}
+}
+
+func TestCarriedEditKeepsItsBase(t *testing.T) {
+	a, b := movingPair()
+	n, base := a.do("mv D N; put N/a"), b.Tree.Get("D/a")
+	b.do("put D/a")
+	c := b.Carrier(n)
+	before := append(c.Bases("D/a", []*merkle.Entry{base}), c.Carry("D/a").New)
+	if got := Base(before, a.Tree.Get("N/a")); got == nil || !merkle.SameContent(got, base) {
+		t.Errorf("the base is %+v", got)
 	}
 }
 

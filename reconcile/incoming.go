@@ -127,6 +127,13 @@ func (f *Facts) Plan() Plan {
 	if f.restores() {
 		return Plan{Entry: f.Place.Agreed}
 	}
+	switch mine, theirs := f.Place.Agreed, f.Told.Entry; f.Place.Superseded {
+	case nil:
+	case theirs:
+		return Plan{Entry: join(mine, theirs)}
+	default:
+		return Plan{Entry: join(theirs, mine)}
+	}
 	plan := keepsMetadata(Merge(f.Path, f.Place.Agreed, f.Told.Entry), f.Place.Agreed, f.Told.Entry)
 	if f.Place.Yields || f.Place.Resolved && plan.Copy != nil {
 		return Plan{Entry: f.Told.Entry}

@@ -30,7 +30,8 @@ type Note struct {
 
 	// An exact note applies only to a subtree that equals State. It has no floor and no recent versions.
 	Exact   bool
-	Floor   merkle.Vector // the mover had all changes up to here, and so had every member
+	Floor   merkle.Vector // every member had all changes up to here
+	Seen    merkle.Vector // the mover had all changes up to here
 	recent  []recentVersion
 	parents []parent
 }
@@ -64,7 +65,8 @@ const (
 )
 
 // NewNote returns the note of a move that is about to be made in t.
-func NewNote(t *merkle.Tree, from, to string, by Author, floor merkle.Vector, gaveWay bool) *Note {
+func NewNote(t *merkle.Tree, from, to string, by Author, seen, horizon merkle.Vector, gaveWay bool) *Note {
+	floor := horizon.Meet(seen) // a new or restored node may lack what the others have
 	n := ExactNote(from, to, by)
 	n.State, n.Stood, n.GaveWay = t.State(from), t.State(to), gaveWay
 	bare := *n
@@ -75,7 +77,7 @@ func NewNote(t *merkle.Tree, from, to string, by Author, floor merkle.Vector, ga
 	}
 	exact := *n
 	if !inTrash(to) { // an edit must not follow its file there
-		n.Exact, n.Floor, n.recent = false, floor, recentVersions(t, from, floor)
+		n.Exact, n.Floor, n.Seen, n.recent = false, floor, seen, recentVersions(t, from, floor)
 	}
 	version := tombstoneAfter(nil, Author{Node: by.Node, Stamp: by.Stamp}).Version
 	switch {
@@ -197,6 +199,7 @@ func (n *Note) fields(c *wire.Codec) {
 	})
 	wire.Optional(c, 16, &n.By.Behind, func(v *merkle.Vector, c *wire.Codec) { merkle.VectorField(c, 1, v) })
 	wire.Uint(c, 17, &n.Kind)
+	merkle.VectorField(c, 18, &n.Seen)
 }
 
 func (n *Note) check() error {

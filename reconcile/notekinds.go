@@ -13,6 +13,8 @@ const (
 	FormerName
 	// KeptBoth says that a user wants both names of a Split.
 	KeptBoth
+	// Over is the rename of a file over another, which was published as a deletion and a new version.
+	Over
 )
 
 // PlainNote returns a note of any kind but Whole, or nil if a note cannot have these names.

@@ -81,7 +81,8 @@ func (s *Notes) latestByNames() map[[2]string]*Note {
 // file it may never come, because a program has saved a new one there.
 func (n *Note) hasVacated(t *merkle.Tree) bool {
 	source := t.Get(n.From)
-	return n.Kind == Whole || n.Kind == InParts && kindAt(t, n.To) == merkle.Dir && (!source.Live() || n.SeenBy(source))
+	return n.Kind == Whole || n.Kind == Over ||
+		n.Kind == InParts && kindAt(t, n.To) == merkle.Dir && (!source.Live() || n.SeenBy(source))
 }
 
 // isRivalOf reports whether n is an earlier move of the same source by another node.

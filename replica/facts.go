@@ -115,6 +115,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p.Fits = in.own && mine != nil && r.metadata.Matches(r.catalog.CurrentDisk(path), mine) && !r.links.MustLeave(path)
 	p.Forked = len(in.from) > 0 && r.lineage.Forked(mine, in.theirs)
 	p.FromStore = len(in.from) == 1 && r.sessions.IsStore(in.from[0].ID)
+	p.Superseded = r.notes.Notes.Superseded(path, mine, in.theirs)
 	p.Yields = r.mountLocks.Yields(path)
 	p.Resolved = r.backups.ResolvedBefore(in.path, mine, in.theirs, in.from)
 	plan := f.Plan()

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -24,6 +26,30 @@ func (r *Replica) noteMoveInParts(from, to string) {
 	needed := r.tree.Get(from).IsDir() || r.locks != nil && r.sharesLocks()
 	if needed && r.o.Mode != Receive && r.leavesNote(from, to) {
 		r.notes.InParts(from, to)
+	}
+}
+
+// temporaryAge is how long a file that not all members have may still be the temporary file of a save.
+const temporaryAge = time.Minute
+
+// markRenamedOver marks the deletion of a file that has replaced another, if a peer may have edited it.
+func (r *Replica) markRenamedOver(from, to string) {
+	e := r.tree.Get(from)
+	if !e.Live() || !r.foundGone(from) || !r.tree.Get(to).Live() || !r.leavesNote(from, to) {
+		return
+	}
+	if r.catalog.Horizon().Covers(e.Version.Vector) || time.Since(time.Unix(0, e.MTime)) > temporaryAge {
+		r.at(from).change.movedOver = to
+	}
+}
+
+// noteRenamedOver leaves a note of such a deletion once it is published, so that a split is listed.
+func (r *Replica) noteRenamedOver(c *change) {
+	if c.movedOver == "" || r.tree.Get(c.path).Live() {
+		return
+	}
+	if err := r.notes.Record(reconcile.Over, c.path, c.movedOver); err != nil {
+		r.log.Debug("a move leaves no note", "from", c.path, "to", c.movedOver, "cause", err)
 	}
 }
 

@@ -45,6 +45,7 @@ type change struct {
 	asked     bool // its lock was requested
 	waived    bool // the holder of its lock is gone: it is sent without the lock
 
+	movedOver  string     // of a deletion: the file that it has replaced
 	set        *changeSet // nil: it is published by itself
 	inSetSince time.Time  // since when it waits for the other changes of a rename
 	order      unitorder.Ticket
@@ -209,6 +210,7 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 		r.publishEach(out, op)
 	}
 	for _, c := range out {
+		r.noteRenamedOver(c)
 		r.resume(c.path)
 	}
 }

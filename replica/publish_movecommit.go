@@ -108,7 +108,7 @@ func (r *Replica) relocate(op *treeOp) {
 	}
 	r.notes.Carry(n, func(c *reconcile.Carrier) {
 		for _, path := range paths {
-			r.relocatePath(op, path, c.Carry(path))
+			r.relocatePath(op, path, c)
 		}
 	})
 	r.dropRenamed(n)
@@ -132,8 +132,8 @@ func (r *Replica) pathsFrom(from string) []string {
 	return paths
 }
 
-func (r *Replica) relocatePath(op *treeOp, path string, carried reconcile.Carried) {
-	there := op.to + path[len(op.from):]
+func (r *Replica) relocatePath(op *treeOp, path string, c *reconcile.Carrier) {
+	there, carried := op.to+path[len(op.from):], c.Carry(path)
 	e := r.tree.Get(path)
 	rec := r.catalog.Record(path)
 	if e.Live() && e.Kind == merkle.File && rec != nil && rec.Blocks() == nil && e.Size > 0 {
@@ -159,6 +159,9 @@ func (r *Replica) relocatePath(op *treeOp, path string, carried reconcile.Carrie
 		op.carried = append(op.carried, reconcile.NewPath{Path: path, Entry: e})
 	}
 	if rec != nil && rec.Disk().Kind != 0 {
+		if carried.Unseen {
+			rec.SetBefore(c.Bases(path, rec.Before()))
+		}
 		r.catalog.SetRecord(there, rec)
 		r.catalog.SetRecord(path, new(catalog.Record))
 		r.ownWrites.Drop(path)

@@ -94,6 +94,7 @@ func (r *Replica) findRenames() (groups renames.Groups) {
 	for path, c := range r.paths.changes() {
 		if from, ok := r.originOf(path, c.disk.Inode); ok && c.attrs != nil && r.isFileOf(from, c) {
 			c.renamed = true
+			r.markRenamedOver(from, path)
 			groups.Rename(from, path)
 		}
 	}

@@ -78,6 +78,7 @@ func (r *Replica) initSessions() {
 		Self: r.self, Notes: notes, Due: due, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, Waits: r.waits,
 		Host: movesHost{r}, Log: r.log,
 	})
+	r.journal.Moved = r.notes.Concerns
 	r.peers, r.members, r.lazy = r.sessions.Peers(), r.sessions.SeenByMembers(), r.sessions.LazyMembers()
 	r.delivery = delivery.New(r.self, r.catalog, r.sessions)
 	r.copies = copies.New(r.catalog, r.loop, r.sessions, copiesHost{r})

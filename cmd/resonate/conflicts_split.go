@@ -14,7 +14,11 @@ func renderSplit(c control.Conflict) string {
 	if c.Split.From != c.Path {
 		cause = fmt.Sprintf("%s was renamed to %s on one machine, and to %s on another", display.Name(c.Split.From), old, other)
 	}
+	hidden := ""
+	if c.Split.Directory {
+		hidden = "    Check its hidden files first: a .git there may have commits that the other name lacks.\n"
+	}
 	return fmt.Sprintf("%s\n    split: %s\n", old, cause) +
-		fmt.Sprintf("    Bring what you need from %s into %s, and delete %s.\n", old, other, old) +
+		fmt.Sprintf("    Bring what you need from %s into %s, and delete %s.\n", old, other, old) + hidden +
 		fmt.Sprintf("    To keep both: resonate conflicts resolve %s -keep both\n", display.ShellWord(c.Path))
 }

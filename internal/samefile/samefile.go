@@ -72,11 +72,13 @@ const minTick = 20 * time.Millisecond
 
 // seenBetween returns the bounds of a time, by the disk's clock, at which the file of a record existed.
 func (v Volume) seenBetween(d index.Disk) (earliest, latest int64) {
+	tick := int64(max(v.Tick, minTick))
 	switch {
+	case d.CTime > 0 && v.StableIDs() && d.Looked > d.CTime+tick: // it has outlasted the tick of its last change
+		return d.CTime + 1, d.CTime + 1
 	case d.CTime > 0 && v.StableIDs(): // FAT has no ctime, and shows the mtime instead
 		return d.CTime, d.CTime
 	case d.Checked > 0:
-		tick := int64(max(v.Tick, minTick))
 		return d.Checked - tick, max(d.Checked+tick, d.CTime)
 	}
 	return 0, 0

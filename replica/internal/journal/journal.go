@@ -32,6 +32,9 @@ type Host interface {
 // A Journal is the audit and the event feed of one folder. It belongs to the replica's loop, except where a method says
 // otherwise. Until Open is called, it keeps no records.
 type Journal struct {
+	// Moved, if not nil, reports whether a path is part of a move. Peers derive versions there in this node's name.
+	Moved func(path string) bool
+
 	self     merkle.NodeID
 	folder   *folder.Folder
 	catalog  *catalog.Catalog

@@ -68,6 +68,9 @@ func (j *Journal) claim(path string, mine, e *merkle.Entry) audit.Claim {
 	if yes, _ := j.catalog.Stamps.Issued(v.Stamp); v.Author != j.self || !yes || reconcile.IsCopy(path, e) {
 		return claim
 	}
+	if j.Moved != nil && j.Moved(path) {
+		return claim
+	}
 	if mine == nil && j.catalog.Horizon().Covers(v.Vector) { // deleted so long ago that it is not known any more
 		return claim
 	}

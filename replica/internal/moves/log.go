@@ -62,7 +62,7 @@ func (k *Keeper) Own() []*reconcile.Note {
 	if k.own == nil {
 		k.own = []*reconcile.Note{}
 		for n := range k.Notes.All() {
-			if n.By.Node == k.Self && n.Kind != reconcile.KeptBoth {
+			if n.By.Node == k.Self && n.Kind != reconcile.KeptBoth && n.Kind != reconcile.Over {
 				k.own = append(k.own, n)
 			}
 		}

@@ -95,8 +95,12 @@ func (k *Keeper) follower() reconcile.Follower {
 
 // NewNote returns the note of a move that this node is about to make in the tree.
 func (k *Keeper) NewNote(from, to string, by reconcile.Author, gaveWay bool) *reconcile.Note {
-	floor := k.Catalog.Horizon().Meet(k.Catalog.Seen()) // a new or restored node may lack what the others have
-	return reconcile.NewNote(&k.Catalog.Tree, from, to, by, floor, gaveWay)
+	return reconcile.NewNote(&k.Catalog.Tree, from, to, by, k.Catalog.Seen(), k.Catalog.Horizon(), gaveWay)
+}
+
+// Concerns reports whether a path is at or below a name of a move.
+func (k *Keeper) Concerns(path string) bool {
+	return len(slices.AppendSeq(slices.Collect(k.Notes.FromAbove(path)), k.Notes.ToAbove(path))) > 0
 }
 
 // Carry calls enter, which has to put the versions of a move into the tree.
