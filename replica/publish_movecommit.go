@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"runtime"
 	"slices"
 
 	"resonate/control"
@@ -60,6 +61,7 @@ func (r *Replica) commitMove(from, to string, token merkle.Token) {
 		for _, p := range r.peers {
 			r.sessions.Pump(p) // at once: a peer needs less time to show the move than this node needs for the rest
 		}
+		runtime.Gosched() // the connections' writers would wait for this goroutine
 	}
 	r.enterOwnMove(op)
 	o.entered()
