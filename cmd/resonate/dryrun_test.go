@@ -186,7 +186,7 @@ func (s *pairSide) addWrongRenames(done lineSet, before diskState, files map[str
 		for listedName, was := range files {
 			switch same := os.SameFile(was, now); {
 			case isCopy, before[listedName] != after[name], !was.ModTime().Equal(now.ModTime()):
-			case same && listedName != name:
+			case same && !os.SameFile(files[name], now): // else it is another hard link
 				done[listLine{"renamed", s.word, name}] = false
 			case !same && listedName == name:
 				done[listLine{"copied", s.word, name}] = false

@@ -59,7 +59,11 @@ func TestUnfinishedUploadLeavesTheLastStoredVersions(t *testing.T) {
 			a.breakOff()
 			want := append(slices.Clone(c.before), "note=complete")
 			_ = b.try() // it reports the missing file
-			b.has(want...)
+			if c.renames { // that needs no content
+				b.has("r2"+want[0][1:], "r2"+want[1][1:], "note=complete")
+			} else {
+				b.has(want...)
+			}
 			b.stop()
 			w.objects.Lose(w.names("heads/" + b.replica.Node().String())[0]) // so only a's head has the files
 			fresh := w.machine("c")
