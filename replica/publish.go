@@ -210,6 +210,9 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 		r.publishEach(out, op)
 	}
 	for _, c := range out {
+		if c.renamed && len(r.peers) == 0 {
+			r.noteLateMove(c.path)
+		}
 		r.noteRenamedOver(c)
 		r.resume(c.path)
 	}

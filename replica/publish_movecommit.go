@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"runtime"
 	"slices"
@@ -56,7 +57,7 @@ func (r *Replica) commitMove(from, to string, token merkle.Token) {
 	r.mountLocks.ReserveNewNames(from, to)
 	r.announceTreeOp(op, nil)
 	if m := r.moves.Leaving(from); len(r.peers) == 0 || m != nil && m.Scan {
-		r.lateMoves = true
+		r.noteLateMove(to)
 	} else {
 		for _, p := range r.peers {
 			r.sessions.Pump(p) // at once: a peer needs less time to show the move than this node needs for the rest
@@ -74,16 +75,24 @@ func (r *Replica) leavesNote(from, to string) bool {
 	return len(r.members) > 0 && moves.LeavesNote(from, to) && !r.bases.IsUnknownToPeers(from)
 }
 
-// flushLateMoves makes the moves that were made apart durable, before a peer takes its changes along. After a power
-// loss this node would publish them again under new stamps, which those changes have not seen.
+// noteLateMove notes the target of a rename that was made while no peer was connected.
+func (r *Replica) noteLateMove(to string) { r.lateDirs = append(r.lateDirs, cmp.Or(dirOf(to), ".")) }
+
+// flushLateMoves makes such renames durable before a peer hears of them. After a power loss this node would publish a
+// move again under a new stamp, which the changes that have followed it have not seen. And the halves of a rename over
+// a file arrive one by one: its deletion could come back to a disk that has lost the rename.
 func (r *Replica) flushLateMoves() {
-	if !r.lateMoves || len(r.peers) == 0 {
+	if committed := r.catalog.DirtyCount() == 0 && !r.catalog.Committing(); committed {
+		r.lateDirs = nil
+	}
+	if len(r.lateDirs) == 0 || len(r.peers) == 0 {
 		return
 	}
-	r.lateMoves = false
-	if err := errors.Join(r.catalog.WriteAhead(), r.flusher.Now()); err != nil {
+	slices.Sort(r.lateDirs)
+	if err := errors.Join(r.catalog.WriteAhead(), r.flusher.Now(slices.Compact(r.lateDirs)...)); err != nil {
 		r.log.Debug("cannot flush the latest moves", "cause", err)
 	}
+	r.lateDirs = nil
 }
 
 // enterOwnMove makes a user's move in the tree, with its note.
