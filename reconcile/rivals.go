@@ -14,6 +14,10 @@ func (s *Notes) Superseded(path string, a, b *merkle.Entry) *merkle.Entry {
 	if s.Len() < 2 || a == nil || merkle.SameContent(a, b) || !Concurrent(a, b) {
 		return nil
 	}
+	// A file that has moved on is not replaced. Each version could otherwise yield at the name that the other has left.
+	for range s.FromAbove(path) {
+		return nil
+	}
 	switch aIs, bIs := s.isSuperseded(path, a, b), s.isSuperseded(path, b, a); {
 	case aIs == bIs:
 		return nil
@@ -35,7 +39,8 @@ func (s *Notes) isSuperseded(path string, e, other *merkle.Entry) bool {
 		}
 		m := k.versionAt(source)
 		had := k.Seen.Join(m.Version.Vector).Covers(original.Version.Vector) && !Missed(m, original)
-		if had && (k.SeenBy(other) || !m.Live() && other.Version.Vector.Covers(m.Version.Vector)) {
+		edited, deletedBefore := other.Live() && k.SeenBy(other), !m.Live() && other.Version.Vector.Equal(m.Version.Vector)
+		if had && (edited || deletedBefore) {
 			return true
 		}
 	}

@@ -58,7 +58,7 @@ func TestUnfinishedUploadLeavesTheLastStoredVersions(t *testing.T) {
 			a.write(append(c.small, "note=complete", noise(c.large, 1, format.MaxPack+1))...)
 			a.breakOff()
 			want := append(slices.Clone(c.before), "note=complete")
-			_ = b.try() // it reports the missing file
+			_ = b.try()    // it reports the missing file
 			if c.renames { // that needs no content
 				b.has("r2"+want[0][1:], "r2"+want[1][1:], "note=complete")
 			} else {
