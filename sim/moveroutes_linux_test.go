@@ -36,7 +36,7 @@ var moveOutcomes = []moveOutcome{
 	{"renamed and back", "move D N; move N D", "write D/a=1", "D/a=1 D/b=b D/S/c=c E/d=d f=f", ""},
 	{"both rename", "move D N", "move D M", "M/a=a M/b=b M/S/c=c E/d=d f=f", ""},
 	{"both change and rename", "write D/a=1; move D N", "move D M; write M/b=2", "M/a=1 M/b=2 M/S/c=c !N/* ...", ""},
-	{"both choose one name", "write D/a=1; rm D/S; move D N", "move D N; write N/b=2", "N/a=1 N/b=2 E/d=d f=f", ""},
+	{"both choose one name", "write D/a=1; move D N", "move D N; write N/b=2", "N/a=1 N/b=2 N/S/c=c E/d=d f=f", ""},
 	{"both edit and rename", "write D/a=1; move D N", "write D/a=2; move D N", "N/a*=1 N/a*=2 N/b=b N/S/c=c E/d=d f=f", ""},
 	{"each ends at a name of the other", "move D N; move N M", "move D M; move M N", "*/a=a */b=b */S/c=c ...", ""},
 	{"deleted as a whole", "move D N", "rm D", renamedD + "E/d=d f=f", ""},
