@@ -173,6 +173,9 @@ func (r *Replica) relocatePath(op *treeOp, path string, c *reconcile.Carrier) {
 		if carried.Unseen {
 			rec.SetBefore(c.Bases(path, rec.Before()))
 		}
+		if rec.Kind == merkle.File && r.tick.MayHideWrite(rec.Disk()) {
+			r.readOnceMore(there, rec.Disk()) // that of the old name finds nothing
+		}
 		r.catalog.SetRecord(there, rec)
 		r.catalog.SetRecord(path, new(catalog.Record))
 		r.ownWrites.Drop(path)
