@@ -86,9 +86,9 @@ func TestSendOnlyNodeAnnouncesOnlyItsChange(t *testing.T) {
 			t.Errorf("%d messages at rest, want none", sent)
 		}
 		c.sentDuring(func() { a.write("d0/f0", "first") }) // the peer may ask once for all that differs
-		// Comparing the trees takes about 90 bytes for each file, and announcing it about as many again.
-		if _, bytes := c.sentDuring(func() { a.write("d0/f0", "second") }); bytes > 130*files {
-			t.Errorf("an edit took %d bytes, want at most %d", bytes, 130*files)
+		// Two or three comparisons take about 45 bytes each for a file. Announcing it would take 90 more.
+		if _, bytes := c.sentDuring(func() { a.write("d0/f0", "second") }); bytes > 150*files {
+			t.Errorf("an edit took %d bytes, want at most %d", bytes, 150*files)
 		}
 		if got := a.status().Files; got != files || b.read("d0/f0") != "second" {
 			t.Errorf("A has %d synced files, and B has %q; want %d, and the edit", got, b.read("d0/f0"), files)

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -62,7 +63,11 @@ func TestMessagesForOneChange(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			after, _ := c.inSync()
 			t.Logf("%s: %d messages among %d nodes", row.step, after-before, len(nodes))
-			if most := uint64(perNode * len(nodes)); after-before > most {
+			most := uint64(perNode * len(nodes))
+			if strings.HasPrefix(row.step, "move") { // its note, and the acknowledgement of that
+				most += uint64(2 * len(nodes))
+			}
+			if after-before > most {
 				t.Errorf("%s: %d messages, want at most %d", row.step, after-before, most)
 			}
 		}

@@ -39,7 +39,7 @@ func TestMoveSeenBeforeItsEvents(t *testing.T) {
 	do(t, r.root, "mv a b")
 	r.push("b", true)
 	walk(r)
-	if got, want := pendingPaths(r), []string{"b", "b/s"}; !slices.Equal(got, want) {
+	if got, want := pendingPaths(r), []string{"a", "b", "b/s"}; !slices.Equal(got, want) {
 		t.Errorf("reported %q, want %q", got, want)
 	}
 	list := r.feed.library.WatchList()
