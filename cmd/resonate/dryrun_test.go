@@ -180,13 +180,13 @@ func (s *pairSide) renameAsListed(peer dryRunPeer, disk diskState, files map[str
 
 // addWrongRenames adds a line for each unchanged file that is not where the listed renames have put it.
 func (s *pairSide) addWrongRenames(done lineSet, before diskState, files map[string]fs.FileInfo) {
-	after := s.disk()
-	for name, now := range s.files() {
+	after, filesAfter := s.disk(), s.files()
+	for name, now := range filesAfter {
 		_, isCopy := reconcile.ParseCopy(name)
 		for listedName, was := range files {
 			switch same := os.SameFile(was, now); {
 			case isCopy, before[listedName] != after[name], !was.ModTime().Equal(now.ModTime()):
-			case same && !os.SameFile(files[name], now): // else it is another hard link
+			case same && !os.SameFile(files[name], now) && !os.SameFile(was, filesAfter[listedName]): // else a hard link
 				done[listLine{"renamed", s.word, name}] = false
 			case !same && listedName == name:
 				done[listLine{"copied", s.word, name}] = false
