@@ -126,7 +126,7 @@ func (c *Carrier) plan() MovePlan {
 	for path, v := range subtree(c.Tree, n.From) {
 		m := c.moversVersion(path, v)
 		relation := c.relate(v, m)
-		if cause := c.obstacle(relation, v, m, c.Tree.Get(n.NewName(path))); cause != "" {
+		if cause := c.obstacle(path, relation, v, m, c.Tree.Get(n.NewName(path))); cause != "" {
 			return MovePlan{Cause: path + " " + cause}
 		}
 		plan.Changed = plan.Changed || relation == merkle.After || relation == merkle.Concurrent
@@ -142,14 +142,14 @@ func (c *Carrier) plan() MovePlan {
 }
 
 // obstacle returns why the version v cannot be carried, or "". m is the mover's, and stood is at the new name.
-func (c *Carrier) obstacle(relation merkle.Order, v, m, stood *merkle.Entry) string {
+func (c *Carrier) obstacle(path string, relation merkle.Order, v, m, stood *merkle.Entry) string {
 	n, unseen := c.note, relation == merkle.After || relation == merkle.Concurrent
 	moved := m.Version.Vector.With(n.By.Node, n.By.Stamp)
 	switch {
 	case !v.Live():
 	case n.SeenBy(v), n.SeenBy(stood):
 		return "was merged with a part of the move"
-	case relation == merkle.Before && Missed(m, v), unseen && m != &c.floor && moved.Covers(v.Version.Vector):
+	case relation == merkle.Before && Missed(m, v), unseen && !IsCopy(path, v) && moved.Covers(v.Version.Vector):
 		return "has a version that the mover has lost"
 	case unseen && v.Version.Locked != 0 && n.By.Token == (merkle.Token{}):
 		return "was changed under a lock"
