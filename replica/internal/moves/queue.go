@@ -3,7 +3,6 @@ package moves
 import (
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"resonate/beneath"
@@ -124,9 +123,10 @@ func (k *Keeper) Tend(now time.Time) {
 	k.noteKnowledge()
 	if len(k.queue) > 0 && k.Host.KnowsFolder() {
 		due, blocked := k.Due.Sorted(), make(names)
-		prepared := sync.OnceValue(func() map[string]bool { return k.prepare(due, now) })
-		for _, n := range due {
+		durable := make(map[string]bool)
+		for i, n := range due {
 			q := k.queue[n.Path]
+			prepared := func() bool { return k.prepare(due[i:], durable, now) }
 			if behind := max(blocked.at(n.From), blocked.at(n.To)); behind != nothing {
 				q.waitsFor = behind
 			} else {
@@ -146,24 +146,37 @@ func (k *Keeper) Tend(now time.Time) {
 	k.answerMessages(now)
 }
 
-// prepare lets the renames of one turn share a flush. It returns the paths of the notes whose intents are durable.
-func (k *Keeper) prepare(due []*reconcile.Note, now time.Time) map[string]bool {
-	likely := slices.DeleteFunc(slices.Clone(due), func(n *reconcile.Note) bool {
-		q := k.queue[n.Path]
-		return q == nil || now.Before(q.retry) || q.waitsFor == aProgram || !k.Catalog.Tree.Get(n.From).Live()
-	})
-	if len(likely) < 2 || k.Host.Prepare(likely) != nil {
-		return nil
+// prepare reports whether the intent of the first of some notes is durable. The next ones share its flush, up to one
+// that depends on another: recovery needs those in their order. durable has the answers so far, by the notes' paths.
+func (k *Keeper) prepare(due []*reconcile.Note, durable map[string]bool, now time.Time) bool {
+	if is, known := durable[due[0].Path]; known {
+		return is
 	}
-	paths := make(map[string]bool, len(likely))
-	for _, n := range likely {
-		paths[n.Path] = true
+	var likely []*reconcile.Note
+	used := make(names)
+	for _, n := range due {
+		if max(used.at(n.From), used.at(n.To)) != nothing {
+			break
+		}
+		used.add(n.From, aMoment)
+		used.add(n.To, aMoment)
+		durable[n.Path] = false
+		if q := k.queue[n.Path]; q != nil && q.isReady(now) && k.Catalog.Tree.Get(n.From).Live() {
+			likely = append(likely, n)
+		}
 	}
-	return paths
+	if len(likely) > 1 && k.Host.Prepare(likely) == nil {
+		for _, n := range likely {
+			durable[n.Path] = true
+		}
+	}
+	return durable[due[0].Path]
 }
 
+func (q *queued) isReady(now time.Time) bool { return !now.Before(q.retry) && q.waitsFor != aProgram }
+
 // try carries out a note, or returns what it has to wait for.
-func (k *Keeper) try(q *queued, prepared func() map[string]bool, now time.Time) obstacle {
+func (k *Keeper) try(q *queued, prepared func() bool, now time.Time) obstacle {
 	if now.Before(q.retry) {
 		k.Loop.WakeIn(q.retry.Sub(now))
 		return q.waitsFor
@@ -190,7 +203,7 @@ func (k *Keeper) try(q *queued, prepared func() map[string]bool, now time.Time) 
 	case now.Before(saved) && k.mayBeMidSave(q, plan):
 		return k.retryAt(q, saved, now)
 	}
-	changes, err := k.Host.Rename(q.Note, plan, prepared()[q.Path], q.from[0])
+	changes, err := k.Host.Rename(q.Note, plan, prepared(), q.from[0])
 	switch {
 	case errors.Is(err, beneath.ErrInUse):
 		return k.awaitProgram(q, plan, err, now)
