@@ -338,7 +338,7 @@ func (r *Replica) initState() {
 	r.waits = inuse.NewWaits(inUseHost{r}, r.problems)
 	r.catalog = catalog.New(catalog.Options{
 		Self: r.self, SendOnly: r.o.Mode == Send, Root: r.root, Rules: r.rules, Loop: r.loop, Host: catalogHost{r}, Log: r.log,
-		LeftBehind: func(dir string) bool { return r.at(dir).is(leftBehind) }, Changed: r.noteRecord,
+		LeftBehind: func(dir string) bool { return r.at(dir).is(leftBehind) }, Changed: r.noteRecord, Lazy: r.o.Lazy,
 	})
 	r.tree = &r.catalog.Tree
 	r.marks = marks.New(r.folder, r.catalog, r.loop, marksHost{r}, r.log)

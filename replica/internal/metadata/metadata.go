@@ -20,7 +20,7 @@ import (
 )
 
 // RefusedName, in a record's list of refused names, says that this disk cannot store the path itself.
-const RefusedName = "name"
+const RefusedName = catalog.RefusedName
 
 // Rules knows what one disk can store. It belongs to a replica's loop.
 type Rules struct {
@@ -144,7 +144,7 @@ func Refused(d index.Disk) []string {
 }
 
 // IsShelved reports whether a disk has refused the name of a path.
-func IsShelved(d index.Disk) bool { return slices.Contains(Refused(d), RefusedName) }
+func IsShelved(d index.Disk) bool { return catalog.RefusesName(d) }
 
 // Problem explains which metadata of a file this disk or other machines cannot store. cause is "" if there are none.
 func Problem(d index.Disk) (cause, remedy string) {
