@@ -17,7 +17,7 @@ type Status struct {
 	SharedPort bool `json:"shared_port,omitempty"`
 	// State is one of "in sync", "syncing", "scanning", "no peer connected", "alone" (no member and no -peer), "held",
 	// "paused", "waiting" (for a lock, for a command under one, or for the Problems), "forgotten" (no longer a member),
-	// or "stopped: " with the cause.
+	// "checking" (a peer has not answered, as after a sleep), or "stopped: " with the cause.
 	State  string  `json:"state"`
 	Mode   string  `json:"mode"` // "both", "send" or "receive"
 	Paused *Paused `json:"paused,omitempty"`
@@ -131,6 +131,8 @@ type Peer struct {
 	MachineID string `json:"machine_id,omitempty"`
 	// ClockAheadSeconds is how far its clock is ahead of this machine's, or behind if negative. It is 0 below a minute.
 	ClockAheadSeconds int64 `json:"clock_ahead_seconds,omitempty"`
+	// Checking is set if the peer has not answered since this machine slept, or has long owed an answer.
+	Checking bool `json:"checking,omitempty"`
 	// Differs is set if the peer is InSync, but lacks changes of this node because it is send-only.
 	Differs bool `json:"differs,omitempty"`
 	// Refused counts the paths that the peer's disk cannot store in full, and Held those with changes that it does not

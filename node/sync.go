@@ -97,3 +97,5 @@ func (f passFolder) Scan(ctx context.Context) error {
 func (f passFolder) Publish(ctx context.Context) error {
 	return f.AwaitPublished(ctx, []locking.Scope{{Kind: locking.Tree}})
 }
+
+func (f passFolder) Wait(ctx context.Context, path string) error { return f.WaitSent(ctx, path) }

@@ -9,6 +9,7 @@ import (
 	"resonate/replica/internal/copies"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/mountlock"
+	"resonate/replica/internal/rollcall"
 )
 
 // This file has the one way to wait for the changes that were made in the folder so far. The mount's fsync does not use
@@ -33,10 +34,12 @@ type waiter struct {
 
 	// Only for stageDelivered.
 	path     string
-	majority *copies.Poll // if not nil, more than half of the nodes must store the path, instead of the connected peers
-	alone    bool         // it is no failure if no peer is connected that accepts changes
-	scanned  bool         // the path was compared with the disk
-	since    time.Time    // when all its changes were published here; zero: not yet
+	majority *copies.Poll   // if not nil, more than half of the nodes must store the path, instead of the connected peers
+	alone    bool           // it is no failure if no peer is connected that accepts changes
+	oneWay   bool           // the peers are not asked for their changes
+	call     *rollcall.Call // the question to the peers; nil: it is not asked
+	scanned  bool           // the path was compared with the disk
+	since    time.Time      // when all its changes were published here; zero: not yet
 }
 
 // What a waiter may wait for.
@@ -65,7 +68,7 @@ func (r *Replica) awaitWith(ctx context.Context, w *waiter) error {
 		if err := r.loop.Do(ctx, func() { r.waiters++; r.scanForWaiter(w) }); err != nil {
 			return err
 		}
-		defer r.loop.Post(func() { r.waiters-- })
+		defer r.loop.Post(func() { r.waiters--; w.call.End() })
 		every = deliveryInterval
 	}
 	err := r.loop.AwaitEvery(ctx, every, func() bool {

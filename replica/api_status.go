@@ -49,11 +49,13 @@ func (r *Replica) status(s *control.Status) {
 	for _, path := range r.paths.sorted(partlyRefused) {
 		s.Problems = append(s.Problems, *r.at(path).refusal)
 	}
+	r.rollcall.Tend(time.Now()) // after a sleep, this may come before the first turn
 	atPeers := r.copies.InUseAtPeers()
 	s.Problems = append(s.Problems, atPeers...)
 	r.reporter.Complete(s, report.Work{
 		Blocked: r.blockedAt(""), Watcher: r.watcher.Status(), ToReceive: r.toReceive, Scanned: r.catalog.Scanned(),
 		Holding: r.busy(reconcile.Holding), Moving: r.busy(flowing | comparing), Withheld: r.busy(reconcile.Withheld),
+		Checking: r.rollcall.Checking, Woke: r.rollcall.Woke(),
 		Stuck:   r.stuck() || len(atPeers) > 0 && r.awaitsOnly(atPeers),
 		Unsent:  r.busy(unsent | reconcile.Settling),
 		Syncing: r.uncertain() || r.reread.Len() > 0 || r.busy(unsettled|reconcile.AnyWork&^reconcile.Withheld),

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,20 +10,27 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/reconcile"
-	"resonate/replica/internal/copies"
 )
 
-// This file has the last stage of a wait (api_await.go): peers have the changes.
+// This file has the last stage of a wait (api_await.go): peers have the changes, and confirm that this
+// node has theirs.
 
 // deliveryInterval is how often an idle loop checks for a waiter whether they have.
 const deliveryInterval = 20 * time.Millisecond
 
 // Wait implements control.Daemon.
-func (r *Replica) Wait(ctx context.Context, path string) error { return r.wait(ctx, path, nil, false) }
+func (r *Replica) Wait(ctx context.Context, path string) error {
+	return r.wait(ctx, &waiter{path: path})
+}
+
+// WaitSent is Wait for a caller that asks the peers about their side itself.
+func (r *Replica) WaitSent(ctx context.Context, path string) error {
+	return r.wait(ctx, &waiter{path: path, oneWay: true})
+}
 
 // WaitConnected is Wait for a caller that has another place for the changes: no peer needs to be connected.
 func (r *Replica) WaitConnected(ctx context.Context, path string) error {
-	return r.wait(ctx, path, nil, true)
+	return r.wait(ctx, &waiter{path: path, alone: true})
 }
 
 // WaitMajority implements control.Daemon.
@@ -30,12 +38,12 @@ func (r *Replica) WaitMajority(ctx context.Context, path string) error {
 	asking, cancel := context.WithCancel(ctx)
 	defer cancel()
 	hasStore := r.o.Store != nil && r.o.Store() != nil // which may be the only other member
-	return r.wait(ctx, path, r.copies.Poll(asking, path), hasStore)
+	return r.wait(ctx, &waiter{path: path, majority: r.copies.Poll(asking, path), alone: hasStore})
 }
 
-// wait returns when the changes at and below path are delivered. If ctx ends first, the error says what is missing.
-func (r *Replica) wait(ctx context.Context, path string, majority *copies.Poll, alone bool) error {
-	w := &waiter{covers: folder.Below(path), upTo: stageDelivered, path: path, majority: majority, alone: alone}
+// wait returns when the changes at and below w.path are delivered. If ctx ends first, the error says what is missing.
+func (r *Replica) wait(ctx context.Context, w *waiter) error {
+	w.covers, w.upTo = folder.Below(w.path), stageDelivered
 	switch err := r.awaitWith(ctx, w); {
 	case err == nil:
 		r.mountLocks.Settle(ctx)
@@ -81,6 +89,11 @@ func (r *Replica) undelivered(w *waiter) error {
 			return err
 		}
 		w.since = time.Now()
+		if w.majority != nil {
+			w.call = r.rollcall.ForAnswer(w.path)
+		} else {
+			w.call = r.rollcall.ForChanges(w.path)
+		}
 		for _, p := range r.peers {
 			r.sessions.FlushHeld(p)
 			r.sessions.Pump(p)
@@ -97,7 +110,7 @@ func (r *Replica) undelivered(w *waiter) error {
 		return fmt.Errorf("sync is blocked: %w", err)
 	}
 	if w.majority != nil {
-		return r.delivery.LackingCopies(w.path, w.since, w.majority.Lacks)
+		return r.delivery.LackingCopies(w.path, w.since, w.lacks)
 	}
 	err := r.delivery.Lacking(w.path, w.since)
 	for _, p := range r.copies.InUseAtPeers() {
@@ -105,7 +118,22 @@ func (r *Replica) undelivered(w *waiter) error {
 			return fmt.Errorf("%w: %s: %s", err, p.Path, p.Cause)
 		}
 	}
-	return err
+	if w.oneWay {
+		return err
+	}
+	return cmp.Or(err, w.call.Missing())
+}
+
+// lacks returns why a node does not count for a majority, or "". p is nil for this node.
+func (w *waiter) lacks(p *peer) string {
+	why := w.majority.Lacks(p)
+	if p == nil {
+		return why
+	}
+	if err := w.call.MissingFrom(p); err != nil {
+		return cmp.Or(why, err.Error())
+	}
+	return why
 }
 
 // whyUnsent returns why the covered changes are not sent yet. It names one, preferably one with a problem.

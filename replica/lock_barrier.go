@@ -18,6 +18,11 @@ import (
 func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {
 	if m.Passed || m.Comes {
 		r.barriers.TakeAnswer(p, m)
+		r.rollcall.TakeAnswer(p, m)
+		return
+	}
+	if m.Confirm {
+		r.rollcall.Answer(p, m)
 		return
 	}
 	r.announcePuts() // the peer relies on having heard of all versions

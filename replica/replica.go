@@ -78,6 +78,7 @@ import (
 	"resonate/replica/internal/report"
 	"resonate/replica/internal/reread"
 	"resonate/replica/internal/rollback"
+	"resonate/replica/internal/rollcall"
 	"resonate/replica/internal/selection"
 	"resonate/replica/internal/session"
 	"resonate/replica/internal/shelf"
@@ -183,6 +184,7 @@ type Replica struct {
 
 	// The features that have packages of their own. Each says which of its methods only the loop may call.
 	barriers   *barriers.Set
+	rollcall   *rollcall.Caller
 	bases      *mergebase.Keeper
 	blocks     *blockserver.Server
 	inquiries  *inquiry.Sessions
@@ -279,6 +281,7 @@ func Open(o Options) (*Replica, error) {
 	})
 	r.initSessions()
 	r.barriers = barriers.New(r.self, r.catalog, r.loop, r.peers, barriersHost{r})
+	r.rollcall = rollcall.New(r.loop, r.sessions, rollcallHost{r})
 	r.permits = permits.New(permits.Options{
 		Self: r.self, Started: r.started, ReadOnly: o.Partition == ReadOnly, Site: o.Site, TwoWay: o.Mode == Both,
 		Catalog: r.catalog, Barriers: r.barriers, Loop: r.loop, Sessions: r.sessions, Problems: r.problems,

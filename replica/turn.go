@@ -21,6 +21,7 @@ func (r *Replica) turn(now time.Time) {
 	r.tidy(now)
 	r.barriers.SendReplies()
 	r.inquiries.Answer(func(m *syncproto.MergeQuery) bool { return r.mayResolve(m, now) })
+	r.rollcall.Tend(now)
 	r.copies.Report(now)
 	r.sessions.EndTurn(now)
 	r.splits.Tend(now)

@@ -1,6 +1,8 @@
 package syncproto
 
 import (
+	"strings"
+
 	"resonate/merkle"
 	"resonate/wire"
 )
@@ -29,6 +31,21 @@ type Barrier struct {
 	// means that the peer lost the lock under a later token, and still withholds its changes.
 	Lost  merkle.Token
 	Later bool
+
+	// Confirm asks the peer to reply only when the requester has all the peer's changes at and below Path, including
+	// those that it has yet to read. The reply has Confirm set, except from earlier releases, which ignore it.
+	Confirm bool
+	// Obstacle, in such a reply, is why the peer cannot confirm that now. It has at most MaxReason bytes.
+	Obstacle string
+}
+
+// Reason returns the text of an error for a message, cut to MaxReason bytes. It returns "" for nil.
+func Reason(err error) string {
+	if err == nil {
+		return ""
+	}
+	text := err.Error()
+	return strings.ToValidUTF8(text[:min(len(text), MaxReason)], "?")
 }
 
 // MaxAsked is the most nodes in Barrier.Asked.
@@ -56,9 +73,14 @@ func (m *Barrier) fields(c *wire.Codec) {
 	wire.Uint(c, 9, &m.Lost.Index)
 	wire.Bool(c, 10, &m.Later)
 	wire.Bool(c, 11, &m.Only)
+	wire.Bool(c, 12, &m.Confirm)
+	wire.String(c, 13, &m.Obstacle)
 }
 
 func (m *Barrier) check() error {
+	if len(m.Obstacle) > MaxReason {
+		return malformed("obstacle of %d bytes", len(m.Obstacle))
+	}
 	if m.Path == "" {
 		return nil
 	}

@@ -21,6 +21,7 @@ type Folder struct {
 var (
 	inSync     = Verdict{Good, "in sync", "In sync", ""}
 	syncing    = Verdict{Busy, "syncing", "Syncing", ""}
+	checking   = Verdict{Busy, "checking", "Checking", ""}
 	asking     = Verdict{Busy, "loading", "Loading…", ""}
 	paused     = Verdict{Idle, "paused", "Paused", ""}
 	alone      = Verdict{Idle, "alone", "Not shared", "no other machine has this folder yet"}
@@ -40,6 +41,7 @@ var (
 // byState has the verdicts that follow from control.Status.State alone.
 var byState = map[string]Verdict{
 	"syncing":           syncing,
+	"checking":          checking.because("asking for changes that were made elsewhere"),
 	"scanning":          {Busy, "scanning", "Scanning", ""},
 	"paused":            paused,
 	"alone":             alone,

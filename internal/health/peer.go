@@ -68,6 +68,8 @@ func connected(st control.Status, p control.Peer) Verdict {
 	switch {
 	case st.Blocked != "" && p.ToSend.Files+p.ToReceive.Files == 0:
 		return Verdict{Bad, "sync is blocked here", blocked.Label, ""}
+	case p.Checking:
+		return checking.because("it has not answered yet")
 	case p.InUse > 0:
 		return waiting.because(count(p.InUse, "file is", "files are") + " in use there")
 	case !p.InSync:

@@ -70,6 +70,12 @@ func (bs *Set) except(nodes ...merkle.NodeID) []*session.Peer {
 	return slices.DeleteFunc(slices.Collect(maps.Values(bs.peers)), func(p *session.Peer) bool { return slices.Contains(nodes, p.ID) })
 }
 
+// NewID returns the number for a new barrier.
+func (bs *Set) NewID() uint64 {
+	bs.lastID++
+	return bs.lastID
+}
+
 // Len returns how many barriers of this node are open.
 func (bs *Set) Len() int { return len(bs.open) }
 
@@ -204,8 +210,7 @@ func (bs *Set) begin(b Barrier, peers ...*session.Peer) *Barrier {
 		return nil
 	}
 	bs.host.Expect()
-	bs.lastID++
-	b.id, b.silent, b.since, b.until = bs.lastID, make(map[*session.Peer]bool), now, now.Add(AnswerTime)
+	b.id, b.silent, b.since, b.until = bs.NewID(), make(map[*session.Peer]bool), now, now.Add(AnswerTime)
 	bs.open[b.id] = &b
 	for _, p := range peers {
 		if p.Indirect && !p.Compared { // the comparison does not start by itself
@@ -296,8 +301,7 @@ func (bs *Set) watchSilence(p *session.Peer, now time.Time) {
 	}
 	s.Shared = true
 	others := slices.DeleteFunc(slices.Collect(maps.Keys(bs.peers)), func(id merkle.NodeID) bool { return id == p.ID })
-	bs.lastID++
-	ask := &syncproto.Barrier{ID: bs.lastID, Asked: append(slices.Clone(others), bs.self)}
+	ask := &syncproto.Barrier{ID: bs.NewID(), Asked: append(slices.Clone(others), bs.self)}
 	for _, id := range others {
 		bs.host.Send(bs.peers[id], ask)
 	}

@@ -27,7 +27,12 @@ func (s *Source) Start(w *watcher.Watcher) {
 
 // Flush returns when the loop has been given the events of all changes made so far. It does not wait for the scans
 // that those events start, nor for the first one. The loop must not call it.
-func (s *Source) Flush(ctx context.Context) error {
+func (s *Source) Flush(ctx context.Context) error { return s.await(ctx, (*watcher.Watcher).Flush) }
+
+// Sync is Flush, but does not wait for files that are being written.
+func (s *Source) Sync(ctx context.Context) error { return s.await(ctx, (*watcher.Watcher).Sync) }
+
+func (s *Source) await(ctx context.Context, flush func(*watcher.Watcher, context.Context) error) error {
 	select {
 	case <-s.loop.Ended():
 		return loop.ErrStopped
@@ -35,7 +40,7 @@ func (s *Source) Flush(ctx context.Context) error {
 	}
 	select {
 	case <-s.started:
-		return s.watcher.Flush(ctx)
+		return flush(s.watcher, ctx)
 	case <-s.loop.Ended():
 		return loop.ErrStopped
 	case <-ctx.Done():

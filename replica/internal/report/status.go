@@ -38,6 +38,8 @@ type Work struct {
 	Blocked   error // why the sync cannot complete, or nil
 	Watcher   watcher.Status
 	ToReceive func(*session.Peer) control.Work
+	Checking  func(*session.Peer) bool // what is known of the peer may be out of date
+	Woke      time.Time                // when the last sleep of this machine ended
 
 	Scanned  bool // the first scan has ended
 	Holding  bool // changes wait for the user's approval
@@ -56,7 +58,7 @@ func (r *Reporter) Complete(s *control.Status, w Work) {
 	s.Folder = control.Folder{Path: r.folder.Root.Name(), ID: fmt.Sprintf("%x", id.ID), Shared: id.Shared}
 	s.Roots = control.Roots{State: root.State.String(), Content: root.Content.String()}
 	s.Files, s.Directories, s.Symlinks, s.Bytes = root.Files, root.Dirs, root.Symlinks, root.Bytes
-	s.Peers = r.peerList(s.Peers, w.ToReceive)
+	s.Peers = r.peerList(s.Peers, w)
 	r.addStore(s, w)
 	for i := range s.Peers {
 		r.addAbsence(&s.Peers[i], time.Now())
@@ -90,16 +92,18 @@ func cutTo[T any](list []T, most int) ([]T, int) {
 // stateOf sums up a status in a word.
 func (r *Reporter) stateOf(s *control.Status, w Work) string {
 	connected, away := 0, 0
-	inSync := true
+	inSync, checking := true, false
 	for _, p := range s.Peers {
 		if p.State == "connected" {
 			connected++
-			inSync = inSync && p.InSync
+			inSync = inSync && (p.InSync || p.Checking)
+			checking = checking || p.Checking
 		} else if p.State != "self" {
 			away++
 		}
 	}
 	if s.Store.Works() {
+		checking = checking || connected == 0 && s.Store.Read != nil && s.Store.Read.Before(w.Woke)
 		connected++
 		inSync = inSync && levelWith(s.Store)
 	} else if s.Store != nil {
@@ -124,12 +128,14 @@ func (r *Reporter) stateOf(s *control.Status, w Work) string {
 		return "syncing"
 	case w.Withheld:
 		return "waiting"
+	case checking:
+		return "checking"
 	}
 	return "in sync"
 }
 
 // peerList joins what the network knows of peers with what the sessions do.
-func (r *Reporter) peerList(network []control.Peer, toReceive func(*session.Peer) control.Work) []control.Peer {
+func (r *Reporter) peerList(network []control.Peer, w Work) []control.Peer {
 	out := make([]control.Peer, 0, len(network))
 	listed := make(map[string]bool)
 	for _, n := range network {
@@ -153,9 +159,10 @@ func (r *Reporter) peerList(network []control.Peer, toReceive func(*session.Peer
 		c.State, c.Name, c.Error = "connected", p.Name, ""
 		c.RTTMillis = float64(p.Link.RTT().Microseconds()) / 1000
 		c.ClockAheadSeconds = int64(p.Skew.Much(time.Now()).Round(time.Second).Seconds())
-		c.ToSend, c.ToReceive = r.sessions.ToSend(p), toReceive(p)
+		c.ToSend, c.ToReceive = r.sessions.ToSend(p), w.ToReceive(p)
 		c.SendsOnly, c.Witness, c.RootSent = p.SendOnly, r.sessions.IsWitness(p.ID), p.RootSent
-		c.InSync = r.sessions.InSync(p) && c.ToSend.Files == 0 && c.ToReceive.Files == 0
+		c.Checking = w.Checking(p)
+		c.InSync = !c.Checking && r.sessions.InSync(p) && c.ToSend.Files == 0 && c.ToReceive.Files == 0
 		c.Differs = c.InSync && p.SendOnly && r.sessions.Compares(p) && !r.sessions.SameFiles(p)
 	}
 	return out

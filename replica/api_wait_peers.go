@@ -1,0 +1,81 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"resonate/folder"
+	"resonate/reconcile"
+	"resonate/syncproto"
+)
+
+// This file has the other side of a peer's wait.
+
+// A rollcallHost is a replica as package rollcall needs it.
+type rollcallHost struct{ r *Replica }
+
+func (h rollcallHost) Send(to *peer, m syncproto.Message) { h.r.sessions.Send(to, m) }
+
+func (h rollcallHost) NewBarrierID() uint64      { return h.r.barriers.NewID() }
+func (h rollcallHost) Arriving(path string) bool { return h.r.busyAt(arriving, folder.Below(path)) }
+
+// writerPatience is how long a peer's wait is delayed by files that programs are writing here.
+const writerPatience = 500 * time.Millisecond
+
+// AwaitTaken leaves out the changes that wait for a lock or a command: the peer's user may hold that lock.
+func (h rollcallHost) AwaitTaken(ctx context.Context, p *peer, path string) error {
+	r := h.r
+	flushing, cancel := context.WithTimeout(ctx, writerPatience)
+	defer cancel()
+	if r.events.Flush(flushing) != nil {
+		_ = r.events.Sync(ctx) // on a full disk both fail, and the events still arrive
+	}
+	if ctx.Err() != nil {
+		return errScanning
+	}
+	w := &waiter{covers: folder.Below(path), upTo: stageRead, path: path, why: errUnread}
+	_ = r.loop.AwaitEvery(ctx, deliveryInterval, func() bool {
+		if w.why = h.needsUser(w); w.why != nil {
+			return true
+		}
+		w.why = h.untaken(w, p)
+		return w.why == nil
+	})
+	return w.why
+}
+
+// needsUser returns what keeps the covered paths from being in sync until a user acts here, in words for the peer.
+func (h rollcallHost) needsUser(w *waiter) error {
+	if err := h.r.blockedAt(w.path); err != nil {
+		return fmt.Errorf("sync is blocked there: %w", err)
+	}
+	if h.r.busyAt(reconcile.Holding, w.covers) {
+		return errors.New("changes are held there (run there: resonate held)")
+	}
+	return nil
+}
+
+// untaken returns why p does not have the covered changes yet, or nil.
+func (h rollcallHost) untaken(w *waiter, p *peer) error {
+	r := h.r
+	if p.SendOnly {
+		return nil
+	}
+	if w.since.IsZero() {
+		if err := r.missingFor(w); err != nil {
+			return err
+		}
+		if r.busyAt(reconcile.Publishing, w.covers) {
+			return errUnsent
+		}
+		w.since = time.Now()
+		r.sessions.FlushHeld(p)
+		r.sessions.Pump(p)
+	}
+	if !r.delivery.Has(p, w.path, w.since) {
+		return errors.New("it is still sending its changes")
+	}
+	return nil
+}
