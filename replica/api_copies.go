@@ -5,12 +5,9 @@ import "resonate/merkle"
 // A copiesHost is a replica as package copies needs it.
 type copiesHost struct{ r *Replica }
 
-func (h copiesHost) Shelved(path string) bool   { return h.r.isShelved(path) }
-func (h copiesHost) Elsewhere(path string) bool { return h.r.isElsewhere(path) }
-
 func (h copiesHost) Replaced(path string, e *merkle.Entry) bool {
-	held := h.r.at(path).held
-	return held != nil && !held.sameContentAs(&change{attrs: &e.Attributes})
+	p, synced := h.r.at(path), &change{attrs: &e.Attributes}
+	return p.held != nil && !p.held.sameContentAs(synced) || p.change != nil && !p.change.sameContentAs(synced)
 }
 
 func (h copiesHost) Differences() (refused, held int) {

@@ -122,7 +122,7 @@ func (r *Replica) senderWithOther(in *incoming, database string) *peer {
 	case !db.Live() || db.Version.Origin().Node != r.self:
 	case p.SendOnly: // a store leaves such a journal out
 	default:
-		has, _ := r.delivery.Among([]*peer{p}, database)
+		has, _ := r.copies.Among([]*peer{p}, database)
 		lacks = !has
 	}
 	if !lacks {
@@ -150,7 +150,7 @@ func (r *Replica) hasUnseenJournal(in *incoming) bool {
 		case waited || p.is(inbound):
 			return !slices.ContainsFunc(p.incoming, func(v *incoming) bool { return v.theirs.Version.Vector.Covers(mine.Version.Vector) })
 		}
-		acknowledged, _ := r.delivery.Among(in.from, journal)
+		acknowledged, _ := r.copies.Among(in.from, journal)
 		return !acknowledged && !slices.ContainsFunc(in.from, func(from *peer) bool { return from.Seen.Covers(mine.Version.Vector) })
 	})
 }

@@ -20,7 +20,7 @@ import (
 func (r *Replica) UseLocks(d *desk.Desk) {
 	r.locks = d
 	r.permits.Locks = d
-	r.delivery.Locks = d
+	r.copies.Locks = d
 	r.files.Locks = d
 	r.mountLocks.Locks = d
 }

@@ -104,6 +104,6 @@ func awaitPeer(ctx context.Context, r *Replica, id merkle.NodeID) error {
 		}
 		r.sessions.FlushHeld(p)
 		r.sessions.Pump(p)
-		return r.delivery.Has(p, "", since)
+		return r.copies.Has(p, "", since)
 	})
 }

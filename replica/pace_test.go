@@ -123,7 +123,7 @@ func TestAFileIsDeliveredDuringAFirstSync(t *testing.T) {
 		n.inLoop(func(r *Replica) {
 			p := r.peers[l.id]
 			p.Compared, p.WasEqual, p.Root = true, false, merkle.Hash{1}
-			stored = r.delivery.Stored("bulk/7")
+			stored = r.copies.Stored("bulk/7")
 		})
 		return stored
 	}

@@ -11,11 +11,16 @@ import (
 // a peer has a file. These messages ask it. They are sent only to a peer whose Hello has CopyQueries set.
 
 // A CopyQuery asks which synced paths a peer does not store. The peer examines a limited number of paths, and sends a
-// CopyAnswer at once.
+// CopyAnswer.
 type CopyQuery struct {
 	ID    uint64 // chosen by the asker
 	Path  string // this path, and all below it; "": the whole folder
 	After string // the Next of the previous answer; "": begin with Path
+
+	// With Await, Path is a file, and the peer delays its answer until its tree has seen this version of it. So the
+	// answer arrives with the acknowledgement. With Fetch too, a lazy peer first downloads the file.
+	Await merkle.Vector
+	Fetch bool
 }
 
 // An EntryQuery asks what a peer's tree has at some paths. The peer sends its Root, and then a CopyAnswer with Entries.
@@ -31,6 +36,12 @@ type CopyAnswer struct {
 	Lacking  []Lacking // at most MaxLacking; a directory stands for its contents
 	Next     string    // the last path that was examined; "": none is left
 	Entries  []Queried // for each path of an EntryQuery
+
+	// Exact says that the sender had seen the version in Await, or has set Why in Entries. Earlier releases do neither.
+	Exact bool
+	// Complete, in the answer to a query with Await, says that the sender stores all files of its tree, and each one
+	// that it acknowledges from now on. An answer with the ID 0 withdraws that.
+	Complete bool
 }
 
 // A Shortfall counts the paths at which the sender's folder differs from its tree for a lasting reason. It is sent
@@ -78,12 +89,15 @@ const (
 	LackName          Lack = 3 // the disk refuses the name, or treats it as another
 	LackLink          Lack = 4 // the disk has no symbolic links
 	LackNotDownloaded Lack = 5
-	LackChanged       Lack = 6 // the file on disk is damaged, or has a change that is held
+	LackChanged       Lack = 6 // the file on disk is damaged, or has a change that is not sent
+	LackUnselected    Lack = 7
+	LackLeaving       Lack = 8 // it is still on the disk, but unselected
 )
 
 // A Queried describes the entry of a path.
 type Queried struct {
 	Attributes merkle.Hash // its merkle.Entry.ContentHash; zero if the path has no live entry
+	Why        Lack        // why the sender does not store it
 }
 
 // Limits of the lists in these messages.
@@ -98,6 +112,8 @@ func (m *CopyQuery) fields(c *wire.Codec) {
 	wire.Uint(c, 1, &m.ID)
 	wire.String(c, 2, &m.Path)
 	wire.String(c, 3, &m.After)
+	merkle.VectorField(c, 4, &m.Await)
+	wire.Bool(c, 5, &m.Fetch)
 }
 
 func (m *CopyQuery) check() error { return checkOptionalPaths(m.Path, m.After) }
@@ -126,7 +142,12 @@ func (m *CopyAnswer) fields(c *wire.Codec) {
 		wire.Uint(c, 2, &l.Why)
 	})
 	wire.String(c, 4, &m.Next)
-	wire.List(c, 5, &m.Entries, MaxQueried, func(q *Queried, c *wire.Codec) { wire.Array(c, 1, q.Attributes[:]) })
+	wire.List(c, 5, &m.Entries, MaxQueried, func(q *Queried, c *wire.Codec) {
+		wire.Array(c, 1, q.Attributes[:])
+		wire.Uint(c, 2, &q.Why)
+	})
+	wire.Bool(c, 6, &m.Exact)
+	wire.Bool(c, 7, &m.Complete)
 }
 
 func (m *CopyAnswer) check() error {

@@ -39,19 +39,19 @@ var (
 
 // Check asks peers whether they store what is synced at and below a path. Their trees must be known to have those
 // versions. It does not wait long for a silent peer. The loop must not call it.
-func (c *Checker) Check(ctx context.Context, peers []*session.Peer, path string) []Verdict {
+func (t *Tracker) Check(ctx context.Context, peers []*session.Peer, path string) []Verdict {
 	verdicts := make([]Verdict, len(peers))
 	var wg sync.WaitGroup
 	for i, p := range peers {
-		wg.Go(func() { verdicts[i] = c.judge(ctx, inquiry{peer: p, path: path, hurried: true}) })
+		wg.Go(func() { verdicts[i] = t.judge(ctx, inquiry{peer: p, path: path, hurried: true}) })
 	}
 	wg.Wait()
 	return verdicts
 }
 
 // CheckSelf is Check for this node.
-func (c *Checker) CheckSelf(ctx context.Context, path string) Verdict {
-	return c.judge(ctx, inquiry{path: path})
+func (t *Tracker) CheckSelf(ctx context.Context, path string) Verdict {
+	return t.judge(ctx, inquiry{path: path})
 }
 
 // An inquiry is about one node and one path.
@@ -62,15 +62,15 @@ type inquiry struct {
 }
 
 // judge makes an inquiry. The loop must not call it.
-func (c *Checker) judge(ctx context.Context, in inquiry) Verdict {
+func (t *Tracker) judge(ctx context.Context, in inquiry) Verdict {
 	if in.peer != nil && !in.peer.AnswersCopyQueries {
-		return c.probe(ctx, in)
+		return t.probe(ctx, in)
 	}
 	for after := ""; ; {
-		a, err := c.page(ctx, in, syncproto.CopyQuery{Path: in.path, After: after})
+		a, err := t.page(ctx, in, syncproto.CopyQuery{Path: in.path, After: after})
 		var lacking *syncproto.Lacking
 		if err == nil {
-			lacking, err = loop.Call(ctx, c.loop, func() (*syncproto.Lacking, error) { return c.firstThatCounts(in.path, a.Lacking), nil })
+			lacking, err = loop.Call(ctx, t.loop, func() (*syncproto.Lacking, error) { return t.firstThatCounts(in.path, a.Lacking), nil })
 		}
 		switch {
 		case err != nil:
@@ -89,9 +89,9 @@ func (c *Checker) judge(ctx context.Context, in inquiry) Verdict {
 }
 
 // firstThatCounts returns the first of a node's lacking paths that matters for a question about top, or nil.
-func (c *Checker) firstThatCounts(top string, list []syncproto.Lacking) *syncproto.Lacking {
+func (t *Tracker) firstThatCounts(top string, list []syncproto.Lacking) *syncproto.Lacking {
 	for _, l := range list {
-		if c.counts(top, l.Path, c.catalog.Tree.Get(l.Path)) {
+		if t.counts(top, l.Path, t.tree.Get(l.Path)) {
 			return &l
 		}
 	}
@@ -100,18 +100,18 @@ func (c *Checker) firstThatCounts(top string, list []syncproto.Lacking) *syncpro
 
 // counts reports whether a question about top includes a path with the entry e. What this node ignores is not part of
 // its directories. Else no node would count as a copy after a shared rule has begun to ignore a synced file.
-func (c *Checker) counts(top, path string, e *merkle.Entry) bool {
-	return e.Live() && (path == top || c.Lack(path, e) != syncproto.LackIgnored)
+func (t *Tracker) counts(top, path string, e *merkle.Entry) bool {
+	return e.Live() && (path == top || !isExcluded(t.Lack(path, e)))
 }
 
 // page gets the answer to one query of an inquiry.
-func (c *Checker) page(ctx context.Context, in inquiry, q syncproto.CopyQuery) (*syncproto.CopyAnswer, error) {
+func (t *Tracker) page(ctx context.Context, in inquiry, q syncproto.CopyQuery) (*syncproto.CopyAnswer, error) {
 	if in.peer == nil {
-		return loop.Call(ctx, c.loop, func() (*syncproto.CopyAnswer, error) { return c.examine(&q), nil })
+		return loop.Call(ctx, t.loop, func() (*syncproto.CopyAnswer, error) { return t.examine(&q), nil })
 	}
 	var a *syncproto.CopyAnswer
-	err := c.patiently(ctx, in, func(ctx context.Context) (err error) {
-		a, err = c.ask(ctx, in.peer, func(id uint64) syncproto.Message { q.ID = id; return &q })
+	err := t.patiently(ctx, in, func(ctx context.Context) (err error) {
+		a, err = t.ask(ctx, in.peer, func(id uint64) syncproto.Message { q.ID = id; return &q })
 		return err
 	})
 	return a, err
@@ -119,11 +119,11 @@ func (c *Checker) page(ctx context.Context, in inquiry, q syncproto.CopyQuery) (
 
 // patiently runs one exchange with the peer of an inquiry. In a hurried inquiry it limits the time, and leaves out a
 // peer that has just been silent: the web page asks about many paths in a row.
-func (c *Checker) patiently(ctx context.Context, in inquiry, exchange func(context.Context) error) error {
+func (t *Tracker) patiently(ctx context.Context, in inquiry, exchange func(context.Context) error) error {
 	if !in.hurried {
 		return exchange(ctx)
 	}
-	if silent, _ := loop.Call(ctx, c.loop, func() (bool, error) { return time.Now().Before(c.silent[in.peer]), nil }); silent {
+	if silent, _ := loop.Call(ctx, t.loop, func() (bool, error) { return time.Now().Before(t.silent[in.peer]), nil }); silent {
 		return errSilent
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, patience, errSilent)
@@ -132,15 +132,15 @@ func (c *Checker) patiently(ctx context.Context, in inquiry, exchange func(conte
 	if err == nil || !errors.Is(context.Cause(ctx), errSilent) {
 		return err
 	}
-	c.loop.Post(func() {
-		if c.connected(in.peer) {
-			c.silent[in.peer] = time.Now().Add(silentRest)
+	t.loop.Post(func() {
+		if t.connected(in.peer) {
+			t.silent[in.peer] = time.Now().Add(silentRest)
 		}
 	})
 	return errSilent
 }
 
-func (c *Checker) connected(p *session.Peer) bool { return c.sessions.Peers()[p.ID] == p }
+func (t *Tracker) connected(p *session.Peer) bool { return t.sessions.Peers()[p.ID] == p }
 
 // A question is a query that awaits its answer.
 type question struct {
@@ -149,16 +149,16 @@ type question struct {
 }
 
 // ask sends a peer the query that is made for a new ID, and waits for the answer. The loop must not call it.
-func (c *Checker) ask(ctx context.Context, p *session.Peer, query func(id uint64) syncproto.Message) (*syncproto.CopyAnswer, error) {
+func (t *Tracker) ask(ctx context.Context, p *session.Peer, query func(id uint64) syncproto.Message) (*syncproto.CopyAnswer, error) {
 	q := question{p, make(chan *syncproto.CopyAnswer, 1)}
-	id, err := loop.Call(ctx, c.loop, func() (uint64, error) {
-		if !c.connected(p) {
+	id, err := loop.Call(ctx, t.loop, func() (uint64, error) {
+		if !t.connected(p) {
 			return 0, errDisconnected
 		}
-		c.lastID++
-		c.pending[c.lastID] = q
-		c.sessions.Send(p, query(c.lastID))
-		return c.lastID, nil
+		t.lastID++
+		t.pending[t.lastID] = q
+		t.sessions.Send(p, query(t.lastID))
+		return t.lastID, nil
 	})
 	if err != nil {
 		return nil, err
@@ -169,30 +169,30 @@ func (c *Checker) ask(ctx context.Context, p *session.Peer, query func(id uint64
 			return nil, errDisconnected
 		}
 		return a, nil
-	case <-c.loop.Ended():
+	case <-t.loop.Ended():
 		return nil, loop.ErrStopped
 	case <-ctx.Done():
-		c.loop.Post(func() { delete(c.pending, id) })
+		t.loop.Post(func() { delete(t.pending, id) })
 		return nil, context.Cause(ctx)
 	}
 }
 
-func (c *Checker) answered(p *session.Peer, a *syncproto.CopyAnswer) {
-	delete(c.silent, p)
-	if q := c.pending[a.ID]; q.peer == p {
-		delete(c.pending, a.ID)
+func (t *Tracker) answered(p *session.Peer, a *syncproto.CopyAnswer) {
+	delete(t.silent, p)
+	if q := t.pending[a.ID]; q.peer == p {
+		delete(t.pending, a.ID)
 		q.answer <- a
 	}
 }
 
 // Closed ends the questions to a peer whose session has ended.
-func (c *Checker) Closed(p *session.Peer) {
-	delete(c.shortfalls.sent, p)
-	delete(c.shortfalls.received, p)
-	delete(c.silent, p)
-	for id, q := range c.pending {
+func (t *Tracker) Closed(p *session.Peer) {
+	delete(t.shortfalls.sent, p)
+	delete(t.shortfalls.received, p)
+	delete(t.silent, p)
+	for id, q := range t.pending {
 		if q.peer == p {
-			delete(c.pending, id)
+			delete(t.pending, id)
 			q.answer <- nil
 		}
 	}

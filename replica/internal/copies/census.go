@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/session"
 	"resonate/syncproto"
@@ -18,23 +19,23 @@ type Census struct {
 }
 
 // Census applies Lack to the whole tree. The loop must not call it.
-func (c *Checker) Census(ctx context.Context) (sum Census, err error) {
+func (t *Tracker) Census(ctx context.Context) (sum Census, err error) {
 	refused := func(why syncproto.Lack) bool { return why == syncproto.LackName || why == syncproto.LackLink }
 	count := func(path string, e *merkle.Entry) {
-		switch why := c.Lack(path, e); {
-		case why == syncproto.LackIgnored && !e.IsDir():
+		switch why := t.Lack(path, e); {
+		case isExcluded(why) && !e.IsDir():
 			sum.Ignored++
 		case why == syncproto.LackNotDownloaded:
 			sum.NotDownloaded++
 		case refused(why):
-			if dir, _ := merkle.SplitPath(path); dir == "" || !c.host.Shelved(dir) {
+			if dir, _ := merkle.SplitPath(path); dir == "" || t.catalog.Presence(dir) != catalog.Shelved {
 				sum.Refused = append(sum.Refused, path)
 			}
 		}
 	}
 	var part merkle.Listing
 	for more := true; more && err == nil; {
-		more, err = c.catalog.ListPage(ctx, &part, pageSize, count)
+		more, err = t.catalog.ListPage(ctx, &part, pageSize, count)
 	}
 	return sum, err
 }
@@ -51,21 +52,21 @@ const compareTime = 10 * time.Second
 // Untaken lists, on a send-only node, the paths at which a peer's folder differs now. more counts further ones. It
 // leaves out paths of which only the versions differ, such as a file that the peer has created and deleted again. The
 // loop must not call it.
-func (c *Checker) Untaken(ctx context.Context, p *session.Peer) (list []Untaken, more int, err error) {
-	if _, err := c.entries(ctx, p, nil); err != nil { // for its current root
+func (t *Tracker) Untaken(ctx context.Context, p *session.Peer) (list []Untaken, more int, err error) {
+	if _, err := t.entries(ctx, p, nil); err != nil { // for its current root
 		return nil, 0, err
 	}
 	comparing, cancel := context.WithTimeout(ctx, compareTime)
 	defer cancel()
-	_ = c.loop.Await(comparing, func() bool { return !c.connected(p) || c.sessions.CompareNow(p) })
+	_ = t.loop.Await(comparing, func() bool { return !t.connected(p) || t.sessions.CompareNow(p) })
 	var paths []string
-	if err := c.loop.Do(ctx, func() { paths, more = p.Untaken() }); err != nil {
+	if err := t.loop.Do(ctx, func() { paths, more = p.Untaken() }); err != nil {
 		return nil, 0, err
 	}
 	for some := range slices.Chunk(paths, queriedAtOnce) {
-		theirs, err := c.entries(ctx, p, some)
+		theirs, err := t.entries(ctx, p, some)
 		if err == nil {
-			list, err = loop.Call(ctx, c.loop, func() ([]Untaken, error) { return append(list, c.differing(some, theirs)...), nil })
+			list, err = loop.Call(ctx, t.loop, func() ([]Untaken, error) { return append(list, t.differing(some, theirs)...), nil })
 		}
 		if err != nil {
 			return nil, 0, err
@@ -78,11 +79,11 @@ func (c *Checker) Untaken(ctx context.Context, p *session.Peer) (list []Untaken,
 const queriedAtOnce = syncproto.MaxFrame/syncproto.MaxPath - 1
 
 // entries asks a peer what it has at some paths. It returns nil for a peer of an earlier release.
-func (c *Checker) entries(ctx context.Context, p *session.Peer, paths []string) ([]syncproto.Queried, error) {
+func (t *Tracker) entries(ctx context.Context, p *session.Peer, paths []string) ([]syncproto.Queried, error) {
 	if !p.AnswersCopyQueries {
 		return nil, nil
 	}
-	a, err := c.ask(ctx, p, func(id uint64) syncproto.Message { return &syncproto.EntryQuery{ID: id, Paths: paths} })
+	a, err := t.ask(ctx, p, func(id uint64) syncproto.Message { return &syncproto.EntryQuery{ID: id, Paths: paths} })
 	if err != nil {
 		return nil, err
 	}
@@ -90,12 +91,12 @@ func (c *Checker) entries(ctx context.Context, p *session.Peer, paths []string) 
 }
 
 // differing returns those paths at which this node does not have what a peer has described, or that it has not.
-func (c *Checker) differing(paths []string, theirs []syncproto.Queried) (list []Untaken) {
+func (t *Tracker) differing(paths []string, theirs []syncproto.Queried) (list []Untaken) {
 	for i, path := range paths {
-		switch mine := c.describe(path); {
+		switch mine := t.describe(path); {
 		case i >= len(theirs):
 			list = append(list, Untaken{path, true, true})
-		case mine != theirs[i]:
+		case mine.Attributes != theirs[i].Attributes:
 			list = append(list, Untaken{path, !mine.Attributes.IsZero(), !theirs[i].Attributes.IsZero()})
 		}
 	}

@@ -1,9 +1,15 @@
-// Package copies finds out whether a node stores the synced version of a path.
+// Package copies tracks which nodes store the synced version of a path.
 //
-// A tree also has the paths that its node ignores, cannot store or has not downloaded. So package delivery can only
-// tell that a peer knows a version. Whether the file is on its disk, each node decides for itself by one rule, Lack.
-// This file applies the rule to this node, and answers the peers' queries. ask.go asks the peers, and poll.go repeats
-// that for a caller that waits. shortfall.go reports lasting differences unasked.
+// A tree also has the paths that its node ignores, has not selected, cannot store or has not downloaded. So there are
+// three degrees of evidence:
+//
+//   - A peer knows a version if its tree has it. Acknowledgements and roots show that (known.go).
+//   - It stores the version if it says so. Each node decides that for itself by one rule, Lack. Writers wait for this
+//     (stored.go, answer.go), and so do commands (ask.go, poll.go, sole.go).
+//   - It has proved that if it has also sent some bytes of the file. A node needs this, of one of its Keepers, before
+//     it removes its own copy (confirm.go).
+//
+// shortfall.go reports lasting differences unasked.
 package copies
 
 import (
@@ -11,6 +17,7 @@ import (
 	"time"
 
 	"resonate/folder"
+	"resonate/locking/desk"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/loop"
@@ -18,13 +25,9 @@ import (
 	"resonate/syncproto"
 )
 
-// A Host is what a Checker needs of its replica. The loop calls it.
+// A Host is what a Tracker needs of its replica. The loop calls it.
 type Host interface {
-	// Shelved reports whether this disk cannot store a synced path.
-	Shelved(path string) bool
-	// Elsewhere reports whether a file is downloaded only when a program reads it, and is not here.
-	Elsewhere(path string) bool
-	// Replaced reports whether a held change has deleted a path, or given it another content than that of e.
+	// Replaced reports whether an unsent change has deleted a path, or given it another content than that of e.
 	Replaced(path string, e *merkle.Entry) bool
 	// Differences counts the paths that this disk cannot store in full, and those with held changes.
 	Differences() (refused, held int)
@@ -34,8 +37,13 @@ type Host interface {
 	InUse() []string
 }
 
-// A Checker belongs to a replica's loop, except where a method says otherwise.
-type Checker struct {
+// A Tracker belongs to a replica's loop, except where a method says otherwise.
+type Tracker struct {
+	Locks *desk.Desk // knows the voters; the methods about a majority need it
+
+	self     merkle.NodeID
+	tree     *merkle.Tree
+	peers    map[merkle.NodeID]*session.Peer
 	catalog  *catalog.Catalog
 	loop     *loop.Loop
 	sessions *session.Manager
@@ -51,38 +59,60 @@ type Checker struct {
 	recount   time.Time // when that expires
 }
 
-// New returns the Checker of a replica.
-func New(cat *catalog.Catalog, l *loop.Loop, sessions *session.Manager, host Host) *Checker {
-	return &Checker{
-		catalog: cat, loop: l, sessions: sessions, host: host,
+// Checker is the former name of Tracker.
+type Checker = Tracker
+
+// New returns the Tracker of a replica.
+func New(self merkle.NodeID, cat *catalog.Catalog, l *loop.Loop, sessions *session.Manager, host Host) *Tracker {
+	return &Tracker{
+		self: self, tree: &cat.Tree, peers: sessions.Peers(), catalog: cat, loop: l, sessions: sessions, host: host,
 		pending: make(map[uint64]question), silent: make(map[*session.Peer]time.Time),
 		shortfalls: shortfalls{sent: map[*session.Peer]syncproto.Shortfall{}, received: map[*session.Peer]syncproto.Shortfall{}},
 	}
 }
 
 // Lack returns why this node does not store e, the synced version of a path. A deletion needs no storing.
-func (c *Checker) Lack(path string, e *merkle.Entry) syncproto.Lack {
-	if !e.Live() {
+func (t *Tracker) Lack(path string, e *merkle.Entry) syncproto.Lack {
+	switch presence := t.catalog.Presence(path); {
+	case presence == catalog.NoVersion:
 		return syncproto.LackNone
-	}
-	dir, _ := merkle.SplitPath(path)
-	// What is not here, and whose directory is deleted, is live only because the node that deleted that ignored it.
-	orphan := dir != "" && !c.catalog.Tree.Get(dir).Live() && c.catalog.CurrentDisk(dir).Kind != merkle.Dir && !c.host.Shelved(path)
-	switch rec := c.catalog.Record(path); {
-	case orphan || c.catalog.Ignores(path, e.IsDir()):
-		return syncproto.LackIgnored
-	case c.host.Shelved(path) && e.Kind == merkle.Symlink:
+	case presence == catalog.Unselected:
+		return syncproto.LackUnselected
+	case presence == catalog.Shelved && e.Kind == merkle.Symlink:
 		return syncproto.LackLink
-	case c.host.Shelved(path):
+	case presence == catalog.Shelved:
 		return syncproto.LackName
-	case c.host.Replaced(path, e), rec != nil && rec.Suspect:
+	case presence == catalog.Ignored, t.isOrphan(path):
+		return syncproto.LackIgnored
+	case t.host.Replaced(path, e), presence == catalog.Here && t.catalog.Record(path).Suspect:
 		return syncproto.LackChanged
-	case c.host.Elsewhere(path):
+	case presence == catalog.Evicted:
 		return syncproto.LackNotDownloaded
-	case rec == nil || rec.Kind != e.Kind || rec.Ignored || rec.Behind:
+	case presence != catalog.Here:
 		return syncproto.LackMissing
 	}
 	return syncproto.LackNone
+}
+
+// isOrphan reports whether the directory of a path is deleted. The path is then live only because the node that deleted
+// the directory ignored it.
+func (t *Tracker) isOrphan(path string) bool {
+	dir, _ := merkle.SplitPath(path)
+	return dir != "" && !t.tree.Get(dir).Live() && t.catalog.CurrentDisk(dir).Kind != merkle.Dir
+}
+
+// lackForPeers is Lack as this node reports it. Nobody may count on a copy that is about to be freed.
+func (t *Tracker) lackForPeers(path string, e *merkle.Entry) syncproto.Lack {
+	why := t.Lack(path, e)
+	if why == syncproto.LackNone && e.Live() && t.catalog.Unselected(path, e.IsDir()) {
+		return syncproto.LackLeaving
+	}
+	return why
+}
+
+// isExcluded reports whether a node lacks a path by its user's choice.
+func isExcluded(why syncproto.Lack) bool {
+	return why == syncproto.LackIgnored || why == syncproto.LackUnselected
 }
 
 // explain says why a node does not count as a copy.
@@ -90,6 +120,8 @@ func explain(l syncproto.Lacking) string {
 	switch l.Why {
 	case syncproto.LackIgnored:
 		return "it ignores " + l.Path
+	case syncproto.LackUnselected, syncproto.LackLeaving:
+		return "it has not selected " + l.Path
 	case syncproto.LackName:
 		return "its file system cannot store the name " + l.Path
 	case syncproto.LackLink:
@@ -106,24 +138,20 @@ func explain(l syncproto.Lacking) string {
 const pageSize = 4096
 
 // examine answers a query about this node.
-func (c *Checker) examine(q *syncproto.CopyQuery) *syncproto.CopyAnswer {
-	a := &syncproto.CopyAnswer{ID: q.ID, Scanning: !c.catalog.Scanned()}
+func (t *Tracker) examine(q *syncproto.CopyQuery) *syncproto.CopyAnswer {
+	a := &syncproto.CopyAnswer{ID: q.ID, Scanning: !t.catalog.Scanned()}
 	covered := folder.Below()
 	look := func(path string, e *merkle.Entry) {
 		if covered(path) {
 			return
 		}
-		why := c.Lack(path, e)
-		if e.Live() && c.catalog.Unselected(path, e.IsDir()) { // nobody may count on a copy that is about to be removed
-			why = syncproto.LackIgnored
-		}
-		if why != syncproto.LackNone {
+		if why := t.lackForPeers(path, e); why != syncproto.LackNone {
 			a.Lacking, covered = append(a.Lacking, syncproto.Lacking{Path: path, Why: why}), folder.Below(path)
 		}
 	}
-	switch top := c.catalog.Tree.Get(q.Path); {
+	switch top := t.tree.Get(q.Path); {
 	case a.Scanning || q.Path == "" || q.After != "":
-	case !top.Live() && (c.catalog.Unselected(q.Path, true) || c.catalog.Ignores(q.Path, true)): // it would not store one there
+	case !top.Live() && (t.catalog.Unselected(q.Path, true) || t.catalog.Ignores(q.Path, true)): // it would not store one there
 		a.Lacking = []syncproto.Lacking{{Path: q.Path, Why: syncproto.LackIgnored}}
 	default:
 		look(q.Path, top)
@@ -132,7 +160,7 @@ func (c *Checker) examine(q *syncproto.CopyQuery) *syncproto.CopyAnswer {
 		return a
 	}
 	n := 0
-	for path, e := range c.catalog.Tree.List(merkle.Listing{Path: q.Path, After: q.After}) {
+	for path, e := range t.tree.List(merkle.Listing{Path: q.Path, After: q.After}) {
 		look(path, e)
 		if n++; n == pageSize || len(a.Lacking) == syncproto.MaxLacking {
 			a.Next = path
@@ -143,47 +171,47 @@ func (c *Checker) examine(q *syncproto.CopyQuery) *syncproto.CopyAnswer {
 }
 
 // Handle handles a peer's query, or its answer to one. An error is a protocol violation.
-func (c *Checker) Handle(p *session.Peer, m syncproto.Message) error {
+func (t *Tracker) Handle(p *session.Peer, m syncproto.Message) error {
 	switch m := m.(type) {
 	case *syncproto.CopyQuery:
 		if m.After != "" && !folder.Below(m.Path)(m.After) {
 			return fmt.Errorf("query for %.200q continues outside it: %w", m.Path, merkle.ErrFormat)
 		}
-		c.sessions.Send(p, c.examine(m))
+		t.sessions.Send(p, t.examine(m))
 	case *syncproto.EntryQuery:
-		a := &syncproto.CopyAnswer{ID: m.ID}
+		a := &syncproto.CopyAnswer{ID: m.ID, Scanning: !t.catalog.Scanned(), Exact: true}
 		for _, path := range m.Paths {
-			a.Entries = append(a.Entries, c.describe(path))
+			a.Entries = append(a.Entries, t.describe(path))
 		}
-		c.sessions.SendRoot(p)
-		c.sessions.Send(p, a)
+		t.sessions.SendRoot(p)
+		t.sessions.Send(p, a)
 	case *syncproto.CopyAnswer:
-		c.answered(p, m)
+		t.answered(p, m)
 	case *syncproto.Shortfall:
-		c.shortfalls.received[p] = *m
+		t.shortfalls.received[p] = *m
 	}
 	return nil
 }
 
-func (c *Checker) describe(path string) (q syncproto.Queried) {
-	if e := c.catalog.Tree.Get(path); e.Live() {
-		q.Attributes = e.ContentHash()
+func (t *Tracker) describe(path string) (q syncproto.Queried) {
+	if e := t.tree.Get(path); e.Live() {
+		q.Attributes, q.Why = e.ContentHash(), t.lackForPeers(path, e)
 	}
 	return q
 }
 
 // NotStored counts the synced files that this node ignores, cannot store or has not downloaded. In a large folder
 // counting takes a while, so the result may be a few seconds old. During long work it takes far longer, and is put off.
-func (c *Checker) NotStored(working bool) int {
-	if working && c.catalog.RecordCount() > pageSize {
-		return c.notStored
+func (t *Tracker) NotStored(working bool) int {
+	if working && t.catalog.RecordCount() > pageSize {
+		return t.notStored
 	}
 	const quick, share = 2 * time.Millisecond, 100 // a slower count takes at most 1/share of the time
-	if begun := time.Now(); !begun.Before(c.recount) {
-		c.notStored = c.catalog.FilesNotHeld()
-		if took := time.Since(begun); took > quick && c.catalog.RecordCount() > pageSize {
-			c.recount = begun.Add(share * took)
+	if begun := time.Now(); !begun.Before(t.recount) {
+		t.notStored = t.catalog.FilesNotHeld()
+		if took := time.Since(begun); took > quick && t.catalog.RecordCount() > pageSize {
+			t.recount = begun.Add(share * took)
 		}
 	}
-	return c.notStored
+	return t.notStored
 }

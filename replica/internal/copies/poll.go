@@ -15,7 +15,7 @@ const (
 
 // A Poll asks nodes about one path until they store it. It belongs to the loop.
 type Poll struct {
-	checker *Checker
+	tracker *Tracker
 	ctx     context.Context
 	path    string
 	nodes   map[*session.Peer]*polled
@@ -29,8 +29,8 @@ type polled struct {
 }
 
 // Poll returns a Poll for what is synced at and below a path. Its questions end with ctx. Any goroutine may call it.
-func (c *Checker) Poll(ctx context.Context, path string) *Poll {
-	return &Poll{checker: c, ctx: ctx, path: path, nodes: make(map[*session.Peer]*polled)}
+func (t *Tracker) Poll(ctx context.Context, path string) *Poll {
+	return &Poll{tracker: t, ctx: ctx, path: path, nodes: make(map[*session.Peer]*polled)}
 }
 
 // Lacks returns why a node does not count as a copy so far, or "" if it does. It asks the node if that is due. p is nil
@@ -43,10 +43,10 @@ func (o *Poll) Lacks(p *session.Peer) string {
 	}
 	if n.lacks != "" && !n.asking && !time.Now().Before(n.next) {
 		n.asking = true
-		o.checker.loop.Go(func() {
-			v := o.checker.judge(o.ctx, inquiry{peer: p, path: o.path})
+		o.tracker.loop.Go(func() {
+			v := o.tracker.judge(o.ctx, inquiry{peer: p, path: o.path})
 			if o.ctx.Err() == nil {
-				o.checker.loop.Post(func() { n.take(v) })
+				o.tracker.loop.Post(func() { n.take(v) })
 			}
 		})
 	}

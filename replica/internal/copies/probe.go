@@ -17,11 +17,11 @@ import (
 const maxProbes = 1024
 
 // probe is judge for a peer of an earlier release.
-func (c *Checker) probe(ctx context.Context, in inquiry) Verdict {
-	wants, err := loop.Call(ctx, c.loop, func() ([]syncproto.Want, error) { return c.probes(in), nil })
+func (t *Tracker) probe(ctx context.Context, in inquiry) Verdict {
+	wants, err := loop.Call(ctx, t.loop, func() ([]syncproto.Want, error) { return t.probes(in), nil })
 	var refused string
 	if err == nil && len(wants) > 0 {
-		err = c.patiently(ctx, in, func(ctx context.Context) (err error) {
+		err = t.patiently(ctx, in, func(ctx context.Context) (err error) {
 			refused, err = firstRefused(ctx, in.peer, wants)
 			return err
 		})
@@ -36,22 +36,22 @@ func (c *Checker) probe(ctx context.Context, in inquiry) Verdict {
 }
 
 // probes returns requests for the first byte of the files that an inquiry is about.
-func (c *Checker) probes(in inquiry) (wants []syncproto.Want) {
+func (t *Tracker) probes(in inquiry) (wants []syncproto.Want) {
 	most := maxProbes
-	switch lazy := c.sessions.LazyMembers()[in.peer.ID]; {
+	switch lazy := t.sessions.LazyMembers()[in.peer.ID]; {
 	case lazy && in.hurried: // it downloads what it is asked for repeatedly
 		return nil
 	case lazy || in.hurried:
 		most = 1
 	}
 	add := func(path string, e *merkle.Entry) {
-		if c.counts(in.path, path, e) && e.Kind == merkle.File && e.Size > 0 {
+		if t.counts(in.path, path, e) && e.Kind == merkle.File && e.Size > 0 {
 			wants = append(wants, syncproto.Want{Path: path, Content: e.Content, Block: merkle.Block{Size: 1}})
 		}
 	}
-	add(in.path, c.catalog.Tree.Get(in.path))
+	add(in.path, t.tree.Get(in.path))
 	n := 0
-	for path, e := range c.catalog.Tree.List(merkle.Listing{Path: in.path}) {
+	for path, e := range t.tree.List(merkle.Listing{Path: in.path}) {
 		if n++; n > pageSize || len(wants) == most {
 			break
 		}
@@ -62,18 +62,10 @@ func (c *Checker) probes(in inquiry) (wants []syncproto.Want) {
 
 // firstRefused returns the path of the first request that a peer cannot serve, or "".
 func firstRefused(ctx context.Context, p *session.Peer, wants []syncproto.Want) (path string, err error) {
-	stream, err := p.Link.OpenBlocks(ctx)
-	if err != nil {
-		return "", err
-	}
-	fetcher := syncproto.NewFetcher(stream)
-	defer fetcher.Close()
-	defer context.AfterFunc(ctx, func() { fetcher.Close() })()
-	err = fetcher.Blocks(wants, func(i int, _ []byte, err error) error {
+	err = requestBlocks(ctx, p, wants, func(i int, err error) {
 		if path == "" && errors.Is(err, syncproto.ErrGone) { // the byte itself does not matter
 			path = wants[i].Path
 		}
-		return nil
 	})
 	return path, err
 }

@@ -24,50 +24,50 @@ type shortfalls struct {
 
 // Report sends this node's shortfall to the peers for which it is news. Without it, a peer would show this node as in
 // sync while its files are missing here.
-func (c *Checker) Report(now time.Time) {
-	s := &c.shortfalls
-	refused, held := c.host.Differences()
-	own := syncproto.Shortfall{Refused: uint32(refused), Held: uint32(held), NotStored: c.leftOut(now)}
-	own.SetInUse(c.host.InUse())
+func (t *Tracker) Report(now time.Time) {
+	s := &t.shortfalls
+	refused, held := t.host.Differences()
+	own := syncproto.Shortfall{Refused: uint32(refused), Held: uint32(held), NotStored: t.leftOut(now)}
+	own.SetInUse(t.host.InUse())
 	if own == (syncproto.Shortfall{}) && len(s.sent) == 0 {
 		return
 	}
-	wait, peers := s.next.Sub(now), c.sessions.Peers()
+	wait, peers := s.next.Sub(now), t.sessions.Peers()
 	for _, id := range merkle.SortedNodes(peers) {
 		switch p := peers[id]; {
 		case !p.AnswersCopyQueries || s.sent[p] == own:
 		case wait > 0:
-			c.loop.WakeIn(wait)
+			t.loop.WakeIn(wait)
 			return
 		default:
 			if s.sent[p] = own; own == (syncproto.Shortfall{}) {
 				delete(s.sent, p)
 			}
 			s.next = now.Add(shortfallInterval)
-			c.sessions.Send(p, new(own))
+			t.sessions.Send(p, new(own))
 		}
 	}
 }
 
 // leftOut counts the files that a selective node does not store. The count follows a change within shortfallInterval.
-func (c *Checker) leftOut(now time.Time) uint32 {
-	s := &c.shortfalls
+func (t *Tracker) leftOut(now time.Time) uint32 {
+	s := &t.shortfalls
 	switch wait := s.recount.Sub(now); {
-	case !c.host.Selective() || !c.catalog.Scanned():
+	case !t.host.Selective() || !t.catalog.Scanned():
 		s.notStored = 0
 	case wait > 0:
-		c.loop.WakeIn(wait)
+		t.loop.WakeIn(wait)
 	default:
-		s.notStored, s.recount = uint32(c.NotStored(false)), now.Add(shortfallInterval)
+		s.notStored, s.recount = uint32(t.NotStored(false)), now.Add(shortfallInterval)
 	}
 	return s.notStored
 }
 
 // AddShortfalls adds what the connected peers have reported to their entries in a status.
-func (c *Checker) AddShortfalls(list []control.Peer) {
-	for p, short := range c.shortfalls.received {
+func (t *Tracker) AddShortfalls(list []control.Peer) {
+	for p, short := range t.shortfalls.received {
 		for i := range list {
-			if list[i].ID == p.ID.String() && c.connected(p) {
+			if list[i].ID == p.ID.String() && t.connected(p) {
 				list[i].Refused, list[i].Held, list[i].NotStored = int(short.Refused), int(short.Held), int(short.NotStored)
 				list[i].InUse = len(short.InUse())
 			}
@@ -76,20 +76,20 @@ func (c *Checker) AddShortfalls(list []control.Peer) {
 }
 
 // LeavesOut reports whether a peer has said that it does not store some synced files.
-func (c *Checker) LeavesOut(p *session.Peer) bool { return c.shortfalls.received[p].NotStored > 0 }
+func (t *Tracker) LeavesOut(p *session.Peer) bool { return t.shortfalls.received[p].NotStored > 0 }
 
 // HasOpen reports whether a version waits at p, which may be nil, because a program has the file open.
-func (c *Checker) HasOpen(p *session.Peer, file string) bool {
-	short := c.shortfalls.received[p]
-	return slices.Contains(short.InUse(), file) && c.connected(p)
+func (t *Tracker) HasOpen(p *session.Peer, file string) bool {
+	short := t.shortfalls.received[p]
+	return slices.Contains(short.InUse(), file) && t.connected(p)
 }
 
 // InUseAtPeers returns a problem for each file that keeps a connected peer from applying a version.
-func (c *Checker) InUseAtPeers() (list []control.Problem) {
-	peers := c.sessions.Peers()
+func (t *Tracker) InUseAtPeers() (list []control.Problem) {
+	peers := t.sessions.Peers()
 	for _, id := range merkle.SortedNodes(peers) {
 		p := peers[id]
-		short := c.shortfalls.received[p]
+		short := t.shortfalls.received[p]
 		for _, file := range short.InUse() {
 			list = append(list, control.Problem{
 				Path: file, Cause: "in use by a program on " + p.Name + ": a newer version waits there", Since: p.Since,

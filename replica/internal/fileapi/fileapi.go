@@ -30,7 +30,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/catalog"
-	"resonate/replica/internal/delivery"
+	"resonate/replica/internal/copies"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/session"
 	"resonate/replica/internal/temps"
@@ -72,7 +72,7 @@ type Config struct {
 	Loop     *loop.Loop
 	Temps    *temps.Manager
 	Sessions *session.Manager
-	Delivery *delivery.Tracker
+	Copies   *copies.Tracker
 	Locks    *desk.Desk // only puts need it. It may be set until the loop runs
 	Host     Host
 	Writer   Writer

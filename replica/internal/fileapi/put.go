@@ -12,7 +12,7 @@ import (
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/delivery"
+	"resonate/replica/internal/copies"
 )
 
 const (
@@ -58,7 +58,7 @@ func (s *Server) Put(ctx context.Context, changes []*Change, together bool) ([]c
 
 // putWhenFree makes all changes as soon as none of them has to wait.
 // recipients are the peers that they are announced to.
-func (s *Server) putWhenFree(ctx context.Context, changes []*Change, together bool) (versions []control.FileVersion, recipients delivery.Recipients, err error) {
+func (s *Server) putWhenFree(ctx context.Context, changes []*Change, together bool) (versions []control.FileVersion, recipients copies.Recipients, err error) {
 	err = retry(ctx, func() error {
 		err := s.Loop.Try(ctx, func() error { return s.mayPutAll(changes, together) })
 		for _, c := range changes {
@@ -73,7 +73,7 @@ func (s *Server) putWhenFree(ctx context.Context, changes []*Change, together bo
 			if err := s.putNow(changes, together); err != nil {
 				return err
 			}
-			versions, recipients = s.versions(changes), s.Delivery.Recipients()
+			versions, recipients = s.versions(changes), s.Copies.Recipients()
 			return nil
 		})
 	})
@@ -110,7 +110,7 @@ func (s *Server) mayPut(q control.FilePut, together bool) (*merkle.Entry, error)
 			compared = append(compared, id)
 		}
 	}
-	if err := s.Delivery.NeedMajority(compared); err != nil {
+	if err := s.Copies.NeedMajority(compared); err != nil {
 		return nil, err
 	}
 	for dir, _ := merkle.SplitPath(q.Path); dir != ""; dir, _ = merkle.SplitPath(dir) {
@@ -192,7 +192,7 @@ func (s *Server) askMajority(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err = s.Delivery.NeedMajority(heard); err == nil || time.Now().After(end) {
+		if err = s.Copies.NeedMajority(heard); err == nil || time.Now().After(end) {
 			return err
 		}
 		if sleep.For(ctx, askAgain) != nil {
@@ -203,13 +203,13 @@ func (s *Server) askMajority(ctx context.Context) error {
 
 // awaitMajority waits until a majority of the voters has the synced versions of the changes' paths. It fails if a lock
 // is lost first. recipients holds the peers to which those versions were announced.
-func (s *Server) awaitMajority(ctx context.Context, recipients delivery.Recipients, changes ...*Change) error {
+func (s *Server) awaitMajority(ctx context.Context, recipients copies.Recipients, changes ...*Change) error {
 	lost := false
 	err := s.Loop.Await(ctx, func() bool {
 		all := true
 		for _, c := range changes {
 			lost = lost || !s.hasLock(c)
-			all = all && s.Delivery.MajorityHas(c.Path, recipients)
+			all = all && s.Copies.MajorityHas(c.Path, recipients)
 		}
 		return lost || all
 	})
@@ -228,10 +228,10 @@ func (s *Server) tooLate(ctx context.Context, changes []*Change, err error) erro
 		return err
 	}
 	c := changes[slices.IndexFunc(changes, func(c *Change) bool { return c.Path == changed.Path })]
-	var recipients delivery.Recipients // nil: a majority has it
+	var recipients copies.Recipients // nil: a majority has it
 	reachErr := s.Loop.Do(ctx, func() {
-		if s.Catalog.Tree.Get(c.Path) != nil && !s.Delivery.MajorityHas(c.Path, nil) {
-			recipients = s.Delivery.AnnounceToVoters(c.Path)
+		if s.Catalog.Tree.Get(c.Path) != nil && !s.Copies.MajorityHas(c.Path, nil) {
+			recipients = s.Copies.AnnounceToVoters(c.Path)
 		}
 	})
 	if reachErr == nil && recipients != nil {

@@ -76,7 +76,7 @@ func (m *Manager) Tend(now time.Time) {
 		if m.Local.Work(path).unsent() {
 			return false
 		}
-		return m.Delivery.Stored(path) || len(m.Sessions.Peers()) == 0 && m.Locks.Status().Leading
+		return m.Copies.Stored(path) || len(m.Sessions.Peers()) == 0 && m.Locks.Status().Leading
 	})
 	if m.failed(err); more {
 		m.Loop.WakeIn(time.Second)
@@ -322,7 +322,7 @@ func (m *Manager) mayEnd(h *Hold, now time.Time) bool {
 		h.delivery.progressed = now
 	}
 	waited := now.Sub(h.delivery.progressed)
-	return (waited > deliverMost || waited > session.SilentTime && len(m.Delivery.Storing(now)) == 0) && m.Locks.Unheard() < permits.ProbeAgain
+	return (waited > deliverMost || waited > session.SilentTime && len(m.Copies.Storing(now)) == 0) && m.Locks.Unheard() < permits.ProbeAgain
 }
 
 // isDelivered reports whether the next holder of a lock finds a path that was changed under it. It waits by itself only
@@ -331,7 +331,7 @@ func (m *Manager) isDelivered(h *Hold, path string, now time.Time) bool {
 	if m.Local.Work(path).unsent() {
 		return false
 	}
-	peers := m.Delivery.Present(now)
-	_, all := m.Delivery.Among(peers, path)
-	return all && len(peers) > 0 || !h.Shared() && h.covers(path) && m.Delivery.Stored(path)
+	peers := m.Copies.Present(now)
+	_, all := m.Copies.Among(peers, path)
+	return all && len(peers) > 0 || !h.Shared() && h.covers(path) && m.Copies.Stored(path)
 }

@@ -24,7 +24,7 @@ import (
 	"resonate/merkle"
 	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/catalog"
-	"resonate/replica/internal/delivery"
+	"resonate/replica/internal/copies"
 	"resonate/replica/internal/events"
 	"resonate/replica/internal/fence"
 	"resonate/replica/internal/loop"
@@ -100,7 +100,7 @@ type Config struct {
 	Events   *events.Source
 	Problems *problems.Set
 	Sessions *session.Manager
-	Delivery *delivery.Tracker
+	Copies   *copies.Tracker
 	Barriers *barriers.Set
 	Permits  *permits.Manager
 	Locks    *desk.Desk // nil: no change needs a lock. It may be set until the loop runs

@@ -57,9 +57,9 @@ func (m *Manager) awaitReach(ctx context.Context, paths []string, reach Reach, s
 				return true
 			}
 			if reach == ReachMost {
-				return !m.Host.SharesLocks() || !m.Delivery.MajorityHas(path, nil)
+				return !m.Host.SharesLocks() || !m.Copies.MajorityHas(path, nil)
 			}
-			return !m.Delivery.Stored(path)
+			return !m.Copies.Stored(path)
 		})
 		if !reached && m.delivers(paths, now) {
 			idle.Reset(ctx)
@@ -76,8 +76,8 @@ func (m *Manager) awaitReach(ctx context.Context, paths []string, reach Reach, s
 
 // onlyLazyPeersKnow reports whether no present peer stores files, and those with -lazy know the versions of paths.
 func (m *Manager) onlyLazyPeersKnow(paths []string, now time.Time) bool {
-	return len(m.Delivery.Storing(now)) == 0 && !slices.ContainsFunc(paths, func(path string) bool {
-		_, all := m.Delivery.Among(m.Delivery.Present(now), path)
+	return len(m.Copies.Storing(now)) == 0 && !slices.ContainsFunc(paths, func(path string) bool {
+		_, all := m.Copies.Among(m.Copies.Present(now), path)
 		return !all
 	})
 }
@@ -87,7 +87,7 @@ func (m *Manager) delivers(paths []string, now time.Time) bool {
 	if slices.ContainsFunc(paths, func(path string) bool { return m.Local.Work(path).progresses() }) {
 		return true
 	}
-	return slices.ContainsFunc(m.Delivery.Present(now), func(p *session.Peer) bool {
+	return slices.ContainsFunc(m.Copies.Present(now), func(p *session.Peer) bool {
 		return p.Progressing(now) && m.Sessions.OwesAt(p, folder.Below(paths...))
 	})
 }

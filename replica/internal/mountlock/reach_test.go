@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"resonate/replica/internal/delivery"
+	"resonate/replica/internal/copies"
 	"resonate/replica/internal/fixture"
 	"resonate/replica/internal/fixture/fakepeer"
 )
@@ -54,7 +54,7 @@ func TestFsyncWaitsOnlyForWhatCanArrive(t *testing.T) {
 			set, _, _ := fakepeer.OpenBarrier(t)
 			m := New(Config{
 				Folder: f.Folder, Catalog: f.Catalog, Loop: f.Loop, Sessions: sessions, Barriers: set,
-				Delivery: delivery.New(f.Folder.Marker.Node, f.Catalog, sessions), Host: new(workHost),
+				Copies: copies.New(f.Folder.Marker.Node, f.Catalog, f.Loop, sessions, nil), Host: new(workHost),
 				Local: &workHost{work: row.work, giveUp: cancel},
 			})
 			if err := m.Load(); err != nil {

@@ -1,7 +1,6 @@
 package selection
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/replica/internal/copies"
 	"resonate/replica/internal/session"
 )
 
@@ -175,25 +175,22 @@ func (r *round) compare(d *directory, files []*file) {
 
 // ask notes which files a peer stores.
 func (r *round) ask(d *directory, p *session.Peer) {
-	paths := make([]string, len(d.files))
+	files := make([]copies.File, len(d.files))
 	for i, f := range d.files {
-		paths[i] = f.path
+		files[i] = copies.File{Path: f.path, Entry: f.entry}
 	}
-	inv, err := r.Copies.Inventory(r.ctx, p, d.path, paths)
+	answers, err := r.Copies.Prove(r.ctx, p, r.root, files)
 	if err != nil {
 		d.lacks = p.Name + ": " + err.Error()
 		return
 	}
 	knowsAll, storesSome := true, false
 	for i, f := range d.files {
-		why := inv.Lacks(f.path)
-		if inv.Entries[i] != f.entry.ContentHash() {
-			knowsAll, why = false, cmp.Or(why, "it does not have this version of "+f.path+" yet")
-		}
-		if why == "" {
+		knowsAll = knowsAll && answers[i].Knows
+		if answers[i].Stores() {
 			f.stored, storesSome = true, true
 		} else if !f.stored {
-			d.lacks = p.Name + ": " + why
+			d.lacks = p.Name + ": " + answers[i].Explain(f.path)
 		}
 	}
 	d.covered = d.covered || knowsAll && storesSome

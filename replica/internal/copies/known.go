@@ -1,7 +1,4 @@
-// Package delivery reports which peers have received the synced version of a path: one of them, all of them, or a
-// majority of the voters. Asking also sends a peer the announcements that were held back, so a caller that waits gets
-// its answer soon. A peer has received a version when its tree has it; package copies tells whether it stores the file.
-package delivery
+package copies
 
 import (
 	"fmt"
@@ -11,26 +8,12 @@ import (
 
 	"resonate/control"
 	"resonate/folder"
-	"resonate/locking/desk"
 	"resonate/merkle"
-	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/session"
 )
 
-// A Tracker answers from the state of the sessions. It belongs to the replica's loop.
-type Tracker struct {
-	Locks *desk.Desk // knows the voters; the methods about a majority need it
-
-	self     merkle.NodeID
-	tree     *merkle.Tree
-	sessions *session.Manager
-	peers    map[merkle.NodeID]*session.Peer
-}
-
-// New returns the Tracker of a node.
-func New(self merkle.NodeID, cat *catalog.Catalog, sessions *session.Manager) *Tracker {
-	return &Tracker{self: self, tree: &cat.Tree, sessions: sessions, peers: sessions.Peers()}
-}
+// This file tells from the state of the sessions which peers know a version: their trees have it. Asking also sends a
+// peer the announcements that were held back, so a caller that waits gets its answer soon.
 
 // Has reports whether a peer has all that is synced at and below a path. For the whole folder, "", it is enough that
 // the peer has acknowledged all announcements at some time after since.

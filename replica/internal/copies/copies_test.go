@@ -1,4 +1,4 @@
-package delivery
+package copies
 
 import (
 	"strings"
@@ -15,7 +15,7 @@ func TestOnlyAPresentPeerWithContentsStores(t *testing.T) {
 	f := fixture.New(t)
 	f.Sync("f", "content")
 	sessions := fakepeer.Sessions(t, f)
-	tr, p := New(f.Folder.Marker.Node, f.Catalog, sessions), fakepeer.Add(sessions, "peer", nil)
+	tr, p := New(f.Folder.Marker.Node, f.Catalog, f.Loop, sessions, nil), fakepeer.Add(sessions, "peer", nil)
 	want := func(when string, want bool) {
 		t.Helper()
 		if got := tr.Stored("f"); got != want {
@@ -36,7 +36,7 @@ func TestLacking(t *testing.T) {
 	f, since := fixture.New(t), time.Now()
 	f.Sync("f", "content")
 	sessions := fakepeer.Sessions(t, f)
-	tr := New(f.Folder.Marker.Node, f.Catalog, sessions)
+	tr := New(f.Folder.Marker.Node, f.Catalog, f.Loop, sessions, nil)
 	lacks := make(map[*session.Peer]string)
 	want := func(when string, most bool, named string) {
 		t.Helper()
