@@ -15,7 +15,6 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/blockserver"
 	"resonate/replica/internal/copies"
-	"resonate/replica/internal/delivery"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/inquiry"
 	"resonate/replica/internal/mountlock"
@@ -80,8 +79,8 @@ func (r *Replica) initSessions() {
 	})
 	r.journal.Moved = r.notes.Concerns
 	r.peers, r.members, r.lazy = r.sessions.Peers(), r.sessions.SeenByMembers(), r.sessions.LazyMembers()
-	r.delivery = delivery.New(r.self, r.catalog, r.sessions)
-	r.copies = copies.New(r.catalog, r.loop, r.sessions, copiesHost{r})
+	r.copies = copies.New(r.self, r.catalog, r.loop, r.sessions, copiesHost{r})
+	r.delivery = r.copies
 	r.reporter = report.New(r.folder, r.catalog, r.sessions)
 	r.inquiries = inquiry.New(r.self)
 	r.blocks = blockserver.New(blockserver.Options{

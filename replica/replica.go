@@ -49,7 +49,6 @@ import (
 	"resonate/replica/internal/conflicts"
 	"resonate/replica/internal/contents"
 	"resonate/replica/internal/copies"
-	"resonate/replica/internal/delivery"
 	"resonate/replica/internal/documents"
 	"resonate/replica/internal/events"
 	"resonate/replica/internal/expected"
@@ -188,8 +187,8 @@ type Replica struct {
 	bases      *mergebase.Keeper
 	blocks     *blockserver.Server
 	inquiries  *inquiry.Sessions
-	delivery   *delivery.Tracker
-	copies     *copies.Checker
+	delivery   *copies.Tracker
+	copies     *copies.Tracker
 	mountLocks *mountlock.Manager
 	expected   *expected.Table
 	files      *fileapi.Server
@@ -294,11 +293,11 @@ func Open(o Options) (*Replica, error) {
 	r.expected = r.newExpected()
 	r.mountLocks = mountlock.New(mountlock.Config{
 		Self: r.self, ReadOnly: o.Partition == ReadOnly, Folder: p, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions,
-		Delivery: r.delivery, Barriers: r.barriers, Permits: r.permits, Events: r.events, Problems: r.problems,
+		Copies: r.copies, Barriers: r.barriers, Permits: r.permits, Events: r.events, Problems: r.problems,
 		Host: mountLockHost{r}, Local: mountLockHost{r}, Files: mountLockHost{r},
 	})
 	r.files = fileapi.New(fileapi.Config{
-		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Sessions: r.sessions, Delivery: r.delivery,
+		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Sessions: r.sessions, Copies: r.copies,
 		Host: fileHost{r}, Writer: fileHost{r}, Log: r.log,
 	})
 	r.selection = r.newSelection()
