@@ -42,6 +42,7 @@ type cluster struct {
 	holding *holding    // nil: no user has a long lock
 	bucket  *bucket     // nil: the nodes have no store
 	feature *featureRun // nil: the script is one for the judge
+	mixed   *census     // nil: all nodes keep or show the whole folder
 	writer  *writer     // nil: any node may have a user
 }
 
@@ -62,6 +63,9 @@ func (c *cluster) configure(s step) {
 		locks: s.has("locks"), locker: s.has("locker"), chain: s.has("chain"), star: s.has("star"),
 		lag: duration(s.option("lag")), lateness: duration(s.option("events")), yieldEach: number(s.option("yield")),
 		apart: s.has("store") && !s.has("cables"),
+	}
+	if s.has("mixed") {
+		c.mixed = newCensus(c)
 	}
 	if s.has("store") {
 		c.bucket = newBucket(c, s)

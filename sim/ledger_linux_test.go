@@ -78,6 +78,10 @@ func (l *ledger) act(n *node, v verb, s step) {
 
 // actBy is act for a step that do takes. before is what the user sees at its last path.
 func (l *ledger) actBy(n *node, v verb, s step, before listing, do func() error) {
+	if l.c.mixed != nil {
+		l.c.mixed.act(n, v, s, before, do)
+		return
+	}
 	paths := v.paths(s)
 	last := paths[len(paths)-1]
 	informed := len(before) > 0 && maps.Equal(before, list(filepath.Join(l.mirror, last)))

@@ -61,8 +61,10 @@ func (n *node) losePower(down time.Duration) {
 	n.kill(down)
 	before := n.onDisk()
 	n.disk.PowerLoss()
-	n.c.ledger.distrust(n)
-	n.c.ledger.forgive(n, before)
+	if n.c.mixed == nil {
+		n.c.ledger.distrust(n)
+		n.c.ledger.forgive(n, before)
+	}
 }
 
 // silenceNoticed is how long a session outlasts a peer that says nothing.

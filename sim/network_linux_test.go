@@ -56,10 +56,10 @@ const redialTime = 200 * time.Millisecond
 
 func (w *cable) run(ctx context.Context) {
 	for sleep(ctx.Done(), upTo(redialTime)+min(w.downTime(), 10*time.Second)) {
-		if w.parted {
+		if w.parted || w.a.alone || w.b.alone {
 			continue
 		}
-		if a, b := w.a.daemon, w.b.daemon; w.downTime() == 0 && a.serving && b.serving && w.a.hasFolderID && w.b.hasFolderID {
+		if a, b := w.a.daemon, w.b.daemon; w.downTime() == 0 && a.serving && b.serving && w.sharesFolderID() {
 			var session context.Context
 			session, w.end = context.WithCancel(ctx)
 			if w.begun != nil {
@@ -69,6 +69,12 @@ func (w *cable) run(ctx context.Context) {
 			w.end()
 		}
 	}
+}
+
+// sharesFolderID reports whether both nodes have the folder's ID, or one without a store can get it from the other.
+func (w *cable) sharesFolderID() bool {
+	gives := func(from, to *node) bool { return from.hasFolderID && (to.hasFolderID || to.noStore) }
+	return gives(w.a, w.b) || gives(w.b, w.a)
 }
 
 // downTime tells for how long no session can begin, as far as that is known now.

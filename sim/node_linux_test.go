@@ -38,6 +38,10 @@ type node struct {
 	traps []*trap
 	calls int // of its daemons
 
+	share        // in a mixed cluster
+	noStore bool // it does not use the store of its cluster
+	alone   bool // it reaches no peer and no store
+
 	// Scenarios may set these.
 	mode   replica.Mode              // of its next daemon
 	policy reconcile.Policy          // likewise
@@ -72,7 +76,7 @@ type daemon struct {
 
 // addNode starts one more node, and lays its cables.
 func (c *cluster) addNode(s step) {
-	n := &node{c: c, name: s.arg(0), site: s.option("site"), folds: s.has("folds")}
+	n := &node{c: c, name: s.arg(0), site: s.option("site"), folds: s.has("folds"), noStore: s.has("nostore")}
 	n.tick, n.slow = duration(s.option("tick")), duration(s.option("slow"))
 	n.setFlags(s)
 	bare := ""
@@ -226,7 +230,7 @@ func (n *node) run(d *daemon) (err error) {
 	if n.lazy || n.c.locker { // as for a mount
 		runs = append(runs, func(ctx context.Context) error { d.replica.EndHolds(ctx); return nil })
 	}
-	if n.c.bucket != nil {
+	if n.c.bucket != nil && !n.noStore {
 		rounds, err := n.c.bucket.open(n, d, log)
 		if err != nil {
 			d.replica.Close()

@@ -143,6 +143,8 @@ func (c *cluster) do(s step) {
 	case "agree":
 		if c.writer != nil {
 			c.writer.agree()
+		} else if c.mixed != nil {
+			c.mixed.agree(s.has("all"))
 		} else {
 			c.agree()
 		}
@@ -168,7 +170,7 @@ func (c *cluster) do(s step) {
 
 // do takes a step at one node.
 func (n *node) do(s step) {
-	if n.c.feature != nil && n.featureStep(s) {
+	if n.c.feature != nil && n.featureStep(s) || n.c.mixed != nil && n.mixedStep(s) {
 		return
 	}
 	if v, ok := verbs[s.verb]; ok && n.lazy {
@@ -185,7 +187,7 @@ func (n *node) do(s step) {
 		mishap(n, s)
 		return
 	}
-	if do, ok := storeSteps[s.verb]; ok && n.c.bucket != nil {
+	if do, ok := storeSteps[s.verb]; ok && n.c.bucket != nil && !n.noStore {
 		do(n, s)
 		return
 	}

@@ -43,7 +43,7 @@ func (s *shrinker) dropWords() {
 		}
 		words := strings.Fields(s.script.Lines[i])
 		for at, word := range words {
-			if words[0] == "cluster" && at > 0 || words[0] == "node" && at > 1 || paddings[word] != "" {
+			if words[0] == "cluster" && at > 0 && word != "mixed" || words[0] == "node" && at > 1 || paddings[word] != "" {
 				replace(strings.Replace(s.script.Lines[i], " "+word, "", 1))
 			}
 		}

@@ -98,7 +98,7 @@ func (b *bucket) request(ctx context.Context, n *node, d *daemon, call memory.Ca
 		n.atLabel(beneath.Label("store." + label))
 	}
 	fails := time.Now().Before(b.failUntil) && oneIn(3)
-	if d.killed || b.only != nil && b.only != n || time.Now().Before(b.awayUntil) || fails && oneIn(2) {
+	if d.killed || n.alone || b.only != nil && b.only != n || time.Now().Before(b.awayUntil) || fails && oneIn(2) {
 		return backend.ErrAway
 	}
 	if !sleep(ctx.Done(), time.Until(b.hangUntil)) {
