@@ -94,11 +94,11 @@ func newRules(root *beneath.Root, state string, o Options) (*Rules, error) {
 func (s *Rules) Ignored(path string, isDir bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.choice.synced.LeavesOut(path, isDir) || s.ignoredOtherwise(path, isDir)
+	return s.ignored(path, isDir)
 }
 
-// ignoredOtherwise is Ignored without the selection. The caller holds the mutex.
-func (s *Rules) ignoredOtherwise(path string, isDir bool) bool {
+// ignored is Ignored for a caller that holds the mutex.
+func (s *Rules) ignored(path string, isDir bool) bool {
 	top, _ := cutAtDepth(path)
 	if s.mountAbove(top) {
 		return true
@@ -165,11 +165,7 @@ func (s *Rules) Mounted(dir string) bool {
 func (s *Rules) Match(path string, isDir bool) (ignore.Rule, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	rule, ignored := s.match(path, isDir)
-	if !ignored && s.choice.synced.LeavesOut(path, isDir) {
-		return selectionRule, true
-	}
-	return rule, ignored
+	return s.match(path, isDir)
 }
 
 // load reads the rules of a directory for the matcher. It leaves errors for Refresh to report. If the file is

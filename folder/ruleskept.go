@@ -46,7 +46,7 @@ func (s *Rules) withCopies(dir string, file *ignore.File) *ignore.File {
 func (s *Rules) Exposes(from, to string, synced func(path string) bool) bool {
 	movesAlong := Below(from)
 	return s.anyIgnored(from, synced, func(path string, isDir bool, by ignore.Rule) bool {
-		return by != selectionRule && !movesAlong(by.Source) && !s.IgnoredOtherwise(to+path[len(from):], isDir)
+		return !movesAlong(by.Source) && !s.Ignored(to+path[len(from):], isDir)
 	})
 }
 

@@ -95,7 +95,7 @@ func (s *Rules) findProtected(dir string) string {
 		for _, e := range entries {
 			path := merkle.Join(dirs[0], e.Name)
 			isDir := s.root.KindAt(path, e) == beneath.Dir
-			switch ignored := s.ignoredOtherwise(path, isDir); {
+			switch ignored := s.ignored(path, isDir); {
 			case ignored && s.protectsOnDisk(dir, path):
 				return path
 			case !ignored && isDir && !IsOurs(path):

@@ -16,83 +16,104 @@ import (
 	"resonate/merkle"
 )
 
-// A machine may keep only some directories. The others are ignored, by a rule that no pattern overrides. A directory
-// that is on the disk when the user unselects it passes through two states before it is gone:
-//
-//   - leaving: it is still synced, until a peer has its files
-//   - left: it is ignored, and its files are removed as far as that is safe
-//
-// Package replica/internal/selection takes it through them. Any other directory on the disk that the rule would ignore
-// was made or moved there by the user, and is selected: else a rename would look like a deletion to the peers.
+// A machine may keep only some directories. What is in the others is not downloaded. Whatever is on the disk there is
+// synced like any other file. Package replica/internal/selection frees a directory once, when it is unselected.
 
 // selectionFile, in the state directory, holds a choice. It exists only once the user has made one.
 const selectionFile = "selection"
 
-// selectionRule ignores the directories that are left out.
-var selectionRule = ignore.Rule{Source: "resonate select", Pattern: "not selected"}
-
 // A choice is the state of a machine's selection.
 type choice struct {
-	wanted ignore.Selection // what the user has chosen
-	synced ignore.Selection // wanted, and the directories that are leaving
-	left   []string         // sorted; they may be gone from the disk
+	wanted  ignore.Selection // what the user has chosen
+	freeing []string         // the unselected directories whose files are still to be removed; sorted
+	unsent  []string         // those that an earlier release ignored, until they have been scanned; sorted
 }
 
-// The words that begin the lines of selectionFile: for the marks of wanted and of synced, and for left.
+// The words that begin the lines of selectionFile. Earlier releases ignore what the marks of syncedWords leave out.
 var (
 	wantedWords = map[bool]string{true: "select", false: "unselect"}
 	syncedWords = map[bool]string{true: "sync", false: "skip"}
 )
 
-const leftWord = "free"
+const freeWord = "free"
+
+// formatLine means nothing to earlier releases, which never write it. The directories to free that come before it are
+// those that such a release ignored.
+const formatLine = "sync \"\"\n"
 
 func (c choice) text() (text []byte) {
+	line := func(word, dir string) { text = fmt.Appendf(text, "%s %q\n", word, dir) }
+	for _, dir := range c.unsent {
+		line(freeWord, dir)
+	}
+	text = append(text, formatLine...)
 	for _, dir := range c.wanted.Marks() {
-		text = fmt.Appendf(text, "%s %q\n", wantedWords[c.wanted.On(dir)], dir)
+		line(wantedWords[c.wanted.On(dir)], dir)
+		line(syncedWords[c.wanted.On(dir)], dir)
 	}
-	for _, dir := range c.synced.Marks() {
-		text = fmt.Appendf(text, "%s %q\n", syncedWords[c.synced.On(dir)], dir)
-	}
-	for _, dir := range c.left {
-		text = fmt.Appendf(text, "%s %q\n", leftWord, dir)
+	for _, dir := range c.freeing {
+		line(freeWord, dir)
 	}
 	return text
 }
 
-func parseChoice(text []byte) (c choice, _ error) {
-	wanted, synced := make(map[string]bool), make(map[string]bool)
+// parseChoice reads selectionFile. If an earlier release wrote it, synced is what that release did not ignore.
+func parseChoice(text []byte) (c choice, synced *ignore.Selection, _ error) {
+	wantedMarks, syncedMarks, current := make(map[string]bool), make(map[string]bool), false
 	for line := range strings.Lines(string(text)) {
 		word, quoted, _ := strings.Cut(strings.TrimSpace(line), " ")
 		dir, err := strconv.Unquote(quoted)
 		switch valid := err == nil && (dir == "" || Allowed(dir) == nil); {
+		case line == formatLine:
+			current = true
 		case valid && (word == wantedWords[true] || word == wantedWords[false]):
-			wanted[dir] = word == wantedWords[true]
+			wantedMarks[dir] = word == wantedWords[true]
 		case valid && (word == syncedWords[true] || word == syncedWords[false]):
-			synced[dir] = word == syncedWords[true]
-		case valid && word == leftWord && dir != "":
-			c.left = append(c.left, dir)
+			syncedMarks[dir] = word == syncedWords[true]
+		case valid && word == freeWord && dir != "" && current:
+			c.freeing = append(c.freeing, dir)
+		case valid && word == freeWord && dir != "":
+			c.unsent = append(c.unsent, dir)
 		default:
-			return c, fmt.Errorf("invalid line %.200q", line)
+			return c, nil, fmt.Errorf("invalid line %.200q", line)
 		}
 	}
-	return choice{ignore.NewSelection(wanted), ignore.NewSelection(synced), Outermost(c.left)}, nil
+	if !current {
+		synced = new(ignore.NewSelection(syncedMarks))
+	}
+	return choice{ignore.NewSelection(wantedMarks), Outermost(c.freeing), Outermost(c.unsent)}, synced, nil
 }
 
-// loadChoice reads the choice from a state directory, and fits it to the disk without saving it.
+// loadChoice reads the choice from a state directory.
 func (s *Rules) loadChoice(state string) error {
 	s.choicePath = filepath.Join(state, selectionFile)
+	var synced *ignore.Selection
 	text, err := durable.ReadFile(s.choicePath)
 	if err == nil {
-		s.choice, err = parseChoice(text)
+		s.choice, synced, err = parseChoice(text)
 	}
 	if IgnoreMissing(err) != nil {
 		return fmt.Errorf("read the selected directories from %s: %w; remove that file to keep all directories", s.choicePath, err)
 	}
-	s.savedChoice, s.choice = text, s.adopting(s.choice)
+	s.savedChoice = text
+	if synced != nil {
+		s.upgradeChoice(*synced)
+	}
 	return nil
 }
 
-// onDisk returns the outermost directories on the disk that sel leaves out, and that nothing else ignores. The caller
+// upgradeChoice goes on freeing what an earlier release had begun to free. It still synced some of that.
+func (s *Rules) upgradeChoice(synced ignore.Selection) {
+	c := &s.choice
+	for _, dir := range slices.Concat(s.onDisk(c.wanted, ""), c.wanted.Marks(), synced.Marks()) {
+		if c.wanted.LeavesOut(dir, true) && !synced.LeavesOut(dir, true) {
+			c.freeing = append(c.freeing, dir)
+		}
+	}
+	c.freeing = Outermost(append(c.freeing, c.unsent...))
+}
+
+// onDisk returns the outermost directories on the disk that sel leaves out, and that no rule ignores. The caller
 // holds the mutex.
 func (s *Rules) onDisk(sel ignore.Selection, dir string) (dirs []string) {
 	if sel.On(dir) && !sel.Mixed(dir) {
@@ -101,7 +122,7 @@ func (s *Rules) onDisk(sel ignore.Selection, dir string) (dirs []string) {
 	entries, _ := s.root.ReadDir(cmp.Or(dir, ".")) // a scan reports one that cannot be read
 	for _, e := range entries {
 		switch path := merkle.Join(dir, e.Name); {
-		case s.root.KindAt(path, e) != beneath.Dir || s.ignoredOtherwise(path, true):
+		case s.root.KindAt(path, e) != beneath.Dir || s.ignored(path, true):
 		case sel.LeavesOut(path, true):
 			dirs = append(dirs, path)
 		default:
@@ -112,39 +133,32 @@ func (s *Rules) onDisk(sel ignore.Selection, dir string) (dirs []string) {
 	return dirs
 }
 
-// adopting returns c with the directories selected that the user has made. The caller holds the mutex.
-func (s *Rules) adopting(c choice) choice {
-	for _, dir := range s.onDisk(c.synced, "") {
-		if !Below(c.left...)(dir) {
-			c.wanted, c.synced = c.wanted.With(dir, true), c.synced.With(dir, true)
+// wanting returns c with another selection. It frees the directories on the disk that this leaves out, if they were
+// selected or were being freed, or if again covers them. The caller holds the mutex.
+func (s *Rules) wanting(c choice, wanted ignore.Selection, again ...string) choice {
+	freeing, covered := slices.Clone(c.freeing), Below(slices.Concat(c.freeing, again)...)
+	for _, dir := range s.onDisk(wanted, "") {
+		if covered(dir) || !c.wanted.LeavesOut(dir, true) {
+			freeing = append(freeing, dir)
 		}
 	}
-	return c
+	return choice{wanted, freeing, c.unsent}
 }
 
-// wanting returns the choice that follows c when the user wants another selection. The caller holds the mutex.
-func (s *Rules) wanting(c choice, wanted ignore.Selection) choice {
-	synced := wanted
-	for _, dir := range s.onDisk(wanted, "") {
-		synced = synced.Graft(dir, c.synced, dir)
-	}
-	return choice{wanted, synced, c.left}
-}
-
-// changeChoice saves a changed choice, and then puts it into effect. It reports whether the rule has changed.
+// changeChoice saves a changed choice, and then puts it into effect. It reports whether the selection has changed.
 func (s *Rules) changeChoice(change func(choice) choice) (changed bool, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := change(s.adopting(s.choice))
-	left := slices.DeleteFunc(slices.Clone(c.left), func(dir string) bool { return !c.synced.LeavesOut(dir, true) })
-	c.left = Outermost(append(left, s.onDisk(c.synced, "")...))
+	c := change(s.choice)
+	selected := func(dir string) bool { return !c.wanted.LeavesOut(dir, true) }
+	c.freeing = Outermost(slices.DeleteFunc(slices.Clone(c.freeing), selected))
 	if text := c.text(); !bytes.Equal(text, s.savedChoice) {
 		if err := durable.ReplaceFile(s.choicePath, text); err != nil {
 			return false, fmt.Errorf("save the selected directories: %w", err)
 		}
 		s.savedChoice = text
 	}
-	changed = !c.synced.Equal(s.choice.synced)
+	changed = !c.wanted.Equal(s.choice.wanted)
 	s.choice = c
 	return changed, nil
 }
@@ -164,37 +178,30 @@ func (s *Rules) Select(change control.SelectionChange) (changed bool, _ error) {
 		for _, dir := range change.Add {
 			wanted = wanted.With(dir, true)
 		}
-		return s.wanting(c, wanted)
+		next := s.wanting(c, wanted, change.Remove...)
+		// Also one that is gone: if the user has deleted it while the daemon was stopped, that is held.
+		for _, dir := range slices.Concat(change.Remove, c.wanted.Marks()) {
+			if !c.wanted.LeavesOut(dir, true) || slices.Contains(change.Remove, dir) {
+				next.freeing = append(next.freeing, dir)
+			}
+		}
+		return next
 	})
-}
-
-// Refit drops the leaving directories that are gone, and saves the choice if AdoptDir has changed it.
-func (s *Rules) Refit() (changed bool, _ error) {
-	return s.changeChoice(func(c choice) choice { return s.wanting(c, c.wanted) })
-}
-
-// AdoptDir selects a directory that was found on the disk, if it is left out and the user has made it. It reports
-// whether it did. It does not save the choice: the next start would find the directory again.
-func (s *Rules) AdoptDir(dir string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if c := s.choice; !c.synced.LeavesOut(dir, true) || Below(c.left...)(dir) || s.ignoredOtherwise(dir, true) {
-		return false
-	}
-	s.choice = s.adopting(s.choice)
-	return !s.choice.synced.LeavesOut(dir, true)
 }
 
 // CopySelection gives the directory to, and all below it, the state of from.
 func (s *Rules) CopySelection(from, to string) (changed bool, _ error) {
 	return s.changeChoice(func(c choice) choice {
-		left := slices.Clone(c.left)
-		for _, dir := range c.left {
-			if Below(from)(dir) {
-				left = append(left, to+dir[len(from):])
+		moved := func(dirs []string) []string {
+			all := slices.Clone(dirs)
+			for _, dir := range dirs {
+				if Below(from)(dir) {
+					all = append(all, to+dir[len(from):])
+				}
 			}
+			return Outermost(all)
 		}
-		return choice{c.wanted.Graft(to, c.wanted, from), c.synced.Graft(to, c.synced, from), left}
+		return choice{c.wanted.Graft(to, c.wanted, from), moved(c.freeing), moved(c.unsent)}
 	})
 }
 
@@ -203,22 +210,36 @@ func (s *Rules) ForgetSelection(dir string) (changed bool, _ error) {
 	return s.changeChoice(func(c choice) choice { return s.wanting(c, c.wanted.Without(dir)) })
 }
 
-// StopSyncing makes leaving directories left ones.
-func (s *Rules) StopSyncing(dirs []string) (changed bool, _ error) {
+// Freed notes that nothing is left to remove in some directories. What is put there afterwards stays.
+func (s *Rules) Freed(dirs []string) (changed bool, _ error) {
 	return s.changeChoice(func(c choice) choice {
-		for _, dir := range dirs {
-			c.synced = c.synced.With(dir, false)
-		}
+		c.freeing = slices.DeleteFunc(slices.Clone(c.freeing), Below(dirs...))
 		return c
 	})
 }
 
-// Freed notes that left directories are gone from the disk. That must be durable: one that came back would be selected.
-func (s *Rules) Freed(dirs []string) (changed bool, _ error) {
-	return s.changeChoice(func(c choice) choice {
-		c.left = slices.DeleteFunc(slices.Clone(c.left), Below(dirs...))
+// Freeing returns the outermost directories whose files are still to be removed, sorted. Do not change the result.
+func (s *Rules) Freeing() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.choice.freeing
+}
+
+// LeftUnsent returns the unselected directories whose changes an earlier release did not send, until ForgetUnsent is
+// called. Do not change the result.
+func (s *Rules) LeftUnsent() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.choice.unsent
+}
+
+// ForgetUnsent notes that the index has the holds of those changes.
+func (s *Rules) ForgetUnsent() error {
+	_, err := s.changeChoice(func(c choice) choice {
+		c.unsent = nil
 		return c
 	})
+	return err
 }
 
 // Selection returns what the user has chosen.
@@ -228,11 +249,11 @@ func (s *Rules) Selection() ignore.Selection {
 	return s.choice.wanted
 }
 
-// Remaining returns the outermost directories that are leaving or left, sorted.
+// Remaining returns the outermost unselected directories that are on the disk, sorted.
 func (s *Rules) Remaining() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return Outermost(append(s.onDisk(s.choice.wanted, ""), s.choice.left...))
+	return s.onDisk(s.choice.wanted, "")
 }
 
 // DescribeSelection returns what the user has chosen, without the parts that only a daemon knows.
@@ -251,16 +272,5 @@ func (s *Rules) DescribeSelection() control.Selection {
 	return out
 }
 
-// LeftOut reports whether the selection ignores a path. That of a leaving directory it does not yet.
-func (s *Rules) LeftOut(path string, isDir bool) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.choice.synced.LeavesOut(path, isDir)
-}
-
-// IgnoredOtherwise reports whether a path would be ignored if it were selected.
-func (s *Rules) IgnoredOtherwise(path string, isDir bool) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.ignoredOtherwise(path, isDir)
-}
+// LeftOut reports whether a path is outside the selection, even if it is on the disk.
+func (s *Rules) LeftOut(path string, isDir bool) bool { return s.Selection().LeavesOut(path, isDir) }

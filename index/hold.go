@@ -16,7 +16,7 @@ type HoldReason uint8
 // The reasons. Zero is none.
 const (
 	HeldBurst      HoldReason = iota + 1 // many files were deleted or rewritten at once
-	HeldUnselected                       // files were deleted in a directory that is unselected, but still synced
+	HeldUnselected                       // files were deleted in a directory that is unselected
 	HeldLocal                            // the node only receives
 	HeldLocalCopy                        // the same; it becomes HeldOldCopy if the node begins to send
 	HeldOldCopy                          // the folder or the state was restored from a backup
@@ -25,6 +25,7 @@ const (
 	HeldDamaged                          // the disk has lost or changed the content
 	HeldDebris                           // a crash has left the file empty or all zeros
 	HeldLocked                           // another node had the lock
+	HeldUnsent                           // an earlier release did not send it, because its directory is unselected
 )
 
 func (h *Hold) fields(c *wire.Codec) {

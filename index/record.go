@@ -44,11 +44,12 @@ type Record struct {
 	// Unwanted identifies, in a suspect record, what Entry is to replace. Zero: a file of the size and mtime in Disk.
 	Unwanted merkle.Hash
 	Hold     Hold // why the local change is held. Earlier releases store only Held and Suspect
+	StandIn  bool // a user made this directory while the synced one was not downloaded
 }
 
 func (r *Record) zero() bool {
 	return r.Entry == nil && r.Disk == (Disk{}) && r.Hint == 0 && !r.Suspect && !r.Ignored && !r.Behind && !r.Held &&
-		len(r.Before) == 0 && r.Hold == Hold{}
+		len(r.Before) == 0 && r.Hold == Hold{} && !r.StandIn
 }
 
 // MaxBefore is the most earlier versions in a record.
@@ -97,6 +98,7 @@ func (r *Record) fields(c *wire.Codec, p *storageInfo, needed part) {
 	flagField(c, 12, &r.Held)
 	wire.Array(c, 13, r.Unwanted[:])
 	wire.Message(c, 14, r.Hold.fields)
+	flagField(c, 15, &r.StandIn)
 	p.record = c.Seen()&^(1<<recordDir|1<<recordBlock|1<<recordSeparateBlocks) != 0
 }
 

@@ -69,7 +69,7 @@ func DeletesGitData(path string, mine, theirs *merkle.Entry) bool {
 // policy returns the policy for the path. Neither a merge by lines nor the time can decide between git's own files.
 func (f *Facts) policy() Policy {
 	role := gitrepo.RoleOf(f.Path)
-	if isDesktopFile(f.Path) && f.Node.Policy == KeepMerged {
+	if IsDesktopFile(f.Path) && f.Node.Policy == KeepMerged {
 		return KeepCopy // which makes none: see Plan
 	}
 	if role == gitrepo.Other || role.Mergeable() && f.Node.Policy == KeepMerged {

@@ -110,7 +110,7 @@ func (h fileHost) Storable(path string) bool {
 }
 
 func (h fileHost) IgnoreRule(path string) string {
-	if !h.r.ignores(path, false) {
+	if !h.r.ignores(path, false) && !h.r.isOutOfReach(path) {
 		return ""
 	}
 	return h.r.reporter.IgnoreRule(path)
@@ -133,7 +133,7 @@ func (h fileHost) Writable(path string, together bool) error {
 		return fmt.Errorf("this node runs with -mode %s: %w", r.o.Mode, control.ErrNotSynced)
 	case r.pause.On():
 		return control.ErrPaused
-	case r.ignores(path, false):
+	case r.ignores(path, false), r.isOutOfReach(path):
 		return fmt.Errorf("%s is ignored by the rule %s: %w", path, r.reporter.IgnoreRule(path), control.ErrNotSynced)
 	case held != nil:
 		return fmt.Errorf("%s was changed here, and is held: %s: %w", path, r.describe(held).Cause, control.ErrNotSynced)

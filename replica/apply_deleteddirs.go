@@ -103,7 +103,7 @@ func (r *Replica) keepsOwnIn(dir string) bool {
 		return false
 	}
 	for path, e := range r.tree.All(dir) {
-		if e.Live() && e.Version.Author == r.self && !r.ignores(path, e.IsDir()) {
+		if e.Live() && e.Version.Author == r.self && !r.catalog.Skips(path, e.IsDir()) {
 			return true
 		}
 	}
@@ -194,7 +194,7 @@ func (r *Replica) deleteByProducts(dir string) error {
 	var paths []string
 	for path, e := range r.tree.All(dir) {
 		switch {
-		case !e.Live() || r.ignores(path, e.IsDir()):
+		case !e.Live() || r.catalog.Skips(path, e.IsDir()):
 		case reconcile.IsByProduct(path, e) && !r.at(path).is(unpublished|shelvedName):
 			paths = append(paths, path)
 		default:

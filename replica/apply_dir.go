@@ -122,7 +122,7 @@ func (r *Replica) deferDeletion(path string, have index.Disk) {
 // stuckDeletion returns a live path below dir if peers have deleted all such paths, and each removal has failed.
 func (r *Replica) stuckDeletion(dir string) (last string) {
 	for path, e := range r.tree.All(dir) {
-		if !e.Live() || r.ignores(path, e.IsDir()) {
+		if !e.Live() || r.catalog.Skips(path, e.IsDir()) {
 			continue
 		}
 		queue := r.at(path).incoming

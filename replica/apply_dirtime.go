@@ -80,7 +80,7 @@ func (r *Replica) isLaterFile(in *incoming, e *merkle.Entry) bool {
 func (r *Replica) noteNameChanged(path string) {
 	dir := dirOf(path)
 	r.forgetDirMTime(dir)
-	if r.o.Lazy && r.catalog.LastDisk(path).Kind == 0 && !r.ignores(path, false) {
+	if r.o.Lazy && r.catalog.LastDisk(path).Kind == 0 && !r.catalog.Skips(path, false) {
 		r.setDirMTime(cmp.Or(dir, "."), time.Now().UnixNano())
 	}
 }

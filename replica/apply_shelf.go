@@ -14,6 +14,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/metadata"
 	"resonate/replica/internal/shelf"
 )
@@ -23,8 +24,7 @@ import (
 
 // isShelved reports whether this disk cannot store the name of a synced path.
 func (r *Replica) isShelved(path string) bool {
-	rec := r.catalog.Record(path)
-	return rec != nil && rec.Disk().Kind == 0 && metadata.IsShelved(rec.Disk())
+	return r.catalog.Record(path).IsShelved()
 }
 
 // isAbsent reports whether the error of looking a path up means that nothing is there. A disk may refuse even to look
@@ -74,7 +74,7 @@ func (r *Replica) storeOffDisk(in *incoming, e *merkle.Entry) error {
 	case mine == nil || mine.Content != e.Content:
 		rec.SetBlocks(nil)
 	}
-	rec.SetDisk(index.Disk{Refused: metadata.RefusedName + "\x00"})
+	rec.SetDisk(index.Disk{Refused: catalog.RefusedName + "\x00"})
 	rec.Acquit()
 	rec.Ignored, rec.Behind = false, false
 	r.markChanged(in.path)
@@ -181,7 +181,7 @@ func (r *Replica) retryClashing(in *incoming) {
 
 // reportRefused reports once which attributes of a path this disk cannot store, or clears that report.
 func (r *Replica) reportRefused(path string, d index.Disk) {
-	switch shelved := metadata.IsShelved(d); {
+	switch shelved := catalog.RefusesName(d); {
 	case shelved && d.Kind == 0:
 		r.shelf.Doubt(path) // an earlier run may have found that the disk refuses a name that looks plain
 		return              // reportShelved reports it, with the cause

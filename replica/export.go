@@ -48,7 +48,7 @@ func (r *Replica) Contents() syncproto.Source {
 }
 
 // Ignores reports whether a rule or a pattern keeps a file from being synced here. The selection does not count.
-func (r *Replica) Ignores(path string) bool { return r.rules.IgnoredOtherwise(path, false) }
+func (r *Replica) Ignores(path string) bool { return r.rules.Ignored(path, false) }
 
 // IsDatabase reports whether the file at path is an SQLite database.
 func (r *Replica) IsDatabase(path string) bool { return unit.IsDatabase(r.root.OpenFile)(path) }

@@ -111,7 +111,7 @@ func (r *Replica) examine(f *reconcile.Facts, now time.Time) {
 func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p, mine, path := &f.Place, f.Place.Agreed, f.Path
 	p.Bygone = r.isObsolete(in, mine)
-	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!r.wanted(path) || r.rules.Ignored(path, mine.IsDir()))
+	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!r.wanted(path) || r.catalog.Skips(path, mine.IsDir()))
 	p.Fits = in.own && mine != nil && r.metadata.Matches(r.catalog.CurrentDisk(path), mine) && !r.links.MustLeave(path)
 	p.Forked = len(in.from) > 0 && r.lineage.Forked(mine, in.theirs)
 	p.FromStore = len(in.from) == 1 && r.sessions.IsStore(in.from[0].ID)

@@ -28,20 +28,16 @@ var errIgnoredInTheWay = errors.New("an ignored file is in the way, and is never
 
 func (r *Replica) ignores(path string, isDir bool) bool { return r.catalog.Ignores(path, isDir) }
 
-// ignoresIncoming reports whether the path of a peer's version is ignored here.
+// ignoresIncoming reports whether the path of a peer's version is ignored or left out here.
 func (r *Replica) ignoresIncoming(in *incoming) bool {
 	if in.theirs.Live() {
-		return r.rules.Ignored(in.path, in.theirs.IsDir())
+		return r.leavesOut(in) || r.rules.Ignored(in.path, in.theirs.IsDir())
 	}
 	return r.catalog.IgnoresKnown(in.path)
 }
 
 // foundIgnored handles an ignored path that exists on disk.
 func (r *Replica) foundIgnored(path string, info beneath.Info, scan bool) {
-	if info.Kind == beneath.Dir && r.selection.Adopt(path) {
-		r.found(path, info, scan)
-		return
-	}
 	if r.rules.Mounted(path) {
 		r.reportLeftOut(path, info)
 	} else if len(r.at(path).incoming) == 0 {
@@ -66,7 +62,7 @@ func (r *Replica) hidesIgnoredDir(path string, info beneath.Info) bool {
 	if info.Kind == beneath.Dir || !r.tree.Get(path).IsDir() || !r.ignores(path, true) {
 		return false
 	}
-	r.problem(path, "other machines have a directory of this name, which is ignored or not selected here", "rename this file")
+	r.problem(path, "other machines have a directory of this name, which is ignored here", "rename this file")
 	return true
 }
 
@@ -85,10 +81,11 @@ func (r *Replica) markIgnored(path string) {
 	}
 }
 
-// missingIgnored handles a missing path that is or was ignored. It returns false if this is a deletion.
+// missingIgnored handles a missing path that is left out, or is or was ignored. It returns false if this is a deletion.
 func (r *Replica) missingIgnored(path string) bool {
 	r.noteLeftShrank(path)
 	r.selection.NoteMissing(path)
+	r.leaveToOthers(path)
 	rec := r.catalog.Record(path)
 	if r.catalog.IgnoresKnown(path) {
 		r.markIgnored(path)
@@ -316,8 +313,13 @@ func (r *Replica) ignoresPart(from, to string, byPeer bool) bool {
 			return r.catalog.IgnoresKnown(path)
 		}
 		there := to + path[len(from):]
-		if byPeer && r.rules.LeftOut(path, isDir) && r.rules.LeftOut(there, isDir) {
-			return false
+		if byPeer && r.rules.LeftOut(there, isDir) {
+			if !r.rules.LeftOut(path, isDir) {
+				return true // it leaves this disk
+			}
+			if r.catalog.LeavesOut(path, isDir) {
+				return false
+			}
 		}
 		return r.catalog.IgnoresKnown(path) || r.rules.Ignored(there, isDir)
 	}
@@ -357,13 +359,13 @@ func (r *Replica) needsRuleFile(in *incoming) bool {
 	return false
 }
 
-// hasLive reports whether a directory holds a live entry that is not ignored here. Only such an entry keeps it alive.
+// hasLive reports whether a directory holds a live entry that is not skipped here. Only such an entry keeps it alive.
 func (r *Replica) hasLive(dir string) bool {
 	if !r.tree.HasLive(dir) {
 		return false
 	}
 	for path, e := range r.tree.All(dir) {
-		if e.Live() && !r.ignores(path, e.IsDir()) {
+		if e.Live() && !r.catalog.Skips(path, e.IsDir()) {
 			return true
 		}
 	}

@@ -81,7 +81,7 @@ func (h expectedHost) Incoming(path string) (*merkle.Entry, bool) {
 func (h expectedHost) Accepts(path string, isDir bool) bool {
 	r := h.r
 	return !r.at(path).is(changedHere|onHold|unsteady) && !r.isShelved(path) && !r.mountLocks.Defers(path) && !r.rollback.Covers(path) &&
-		!r.rules.Ignored(path, isDir)
+		!r.catalog.Skips(path, isDir)
 }
 
 func (h expectedHost) Hurry(path string) bool {

@@ -62,9 +62,8 @@ func inRepository(c *change) bool {
 func (r *Replica) notRoutine(guarded []*change) (rest []*change, busy bool) {
 	routine, busy := r.git.Indexes.Routine(r.tree, append(pathsOf(guarded), r.guard.Recent()...))
 	r.guard.Excuse(routine)
-	selection := r.rules.Selection()
 	for _, c := range guarded {
-		if c.judged = routine[c.path] && !selection.LeavesOut(c.path, false); !c.judged {
+		if c.judged = routine[c.path] && !r.catalog.MayMeanFreeing(c.path); !c.judged {
 			rest = append(rest, c)
 		}
 	}
@@ -76,14 +75,13 @@ func (r *Replica) toJudge(guarded []*change, now time.Time) reconcile.Waiting {
 	if len(guarded) == 0 {
 		return reconcile.Waiting{} // not worth counting the folder's files
 	}
-	selection := r.rules.Selection()
-	w := reconcile.Waiting{Last: r.guard.lastFound, Total: triage.FilesHere(r.tree, selection)}
+	w := reconcile.Waiting{Last: r.guard.lastFound, Total: triage.FilesHere(r.tree, r.rules.Selection())}
 	early, again := false, false
 	for _, c := range guarded {
 		early, again = early || c.early, again || r.at(c.path).is(reverted)
 		if c.attrs == nil {
 			w.Deletions++
-			if selection.LeavesOut(c.path, false) {
+			if r.catalog.MayMeanFreeing(c.path) {
 				w.Unselected++
 			}
 			if r.guard.Fleeting(c.path) {
@@ -114,8 +112,8 @@ func (r *Replica) toJudge(guarded []*change, now time.Time) reconcile.Waiting {
 
 // holdBurst holds a burst until the user decides.
 func (r *Replica) holdBurst(burst []*change, now time.Time) {
-	why, selection := hold.New(index.HeldBurst, now), r.rules.Selection()
-	if slices.ContainsFunc(burst, func(c *change) bool { return c.attrs == nil && selection.LeavesOut(c.path, false) }) {
+	why := hold.New(index.HeldBurst, now)
+	if slices.ContainsFunc(burst, func(c *change) bool { return c.attrs == nil && r.catalog.MayMeanFreeing(c.path) }) {
 		why.Reason = index.HeldUnselected
 	}
 	files := 0

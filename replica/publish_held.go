@@ -112,8 +112,12 @@ func (r *Replica) withhold(c *change) bool {
 	case triage.Evict:
 		r.dropDisk(c.path)
 		r.fetchAbsent(c.path) // if it is pinned, or is needed at once
+	case triage.Record:
+		r.recordAsDownloaded(c)
+	case triage.SetAside:
+		r.giveUpName(c)
 	}
-	if v.Do != triage.Withhold || v.Hold.Is(hold.OldCopy) {
+	if v.Do == triage.Repair || v.Do == triage.Evict || v.Hold.Is(hold.OldCopy) {
 		r.backups.NoteRestored(time.Now())
 	}
 	r.paths.setChange(c.path, nil)
@@ -223,7 +227,12 @@ func (r *Replica) approve(paths []string) (n int, err error) {
 func (r *Replica) release(path string) *change {
 	c := r.at(path).held.change
 	c.judged = true
-	if r.leaveToUser(path); r.o.Mode != Receive {
+	r.leaveToUser(path)
+	switch rules := r.triage(); {
+	case r.o.Mode == Receive:
+	case rules.TakesName(r.forTriage(c)):
+		r.giveUpName(c)
+	default:
 		r.paths.setChange(path, c)
 	}
 	return c
@@ -246,7 +255,7 @@ func (r *Replica) revert(paths []string) int {
 func (r *Replica) undo(paths []string) (n int) {
 	var synced, created []string
 	for _, path := range paths {
-		if r.tree.Get(path).Live() {
+		if r.tree.Get(path).Live() && !r.catalog.IsLeftOut(path) {
 			synced = append(synced, path)
 		} else if !r.at(path).held.Reverting {
 			created = append(created, path)

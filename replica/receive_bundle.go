@@ -195,7 +195,7 @@ func (r *Replica) goesInWhole(in *incoming) bool {
 	for i, path := range b.paths {
 		name := b.files[i].Name
 		_, isCopy := reconcile.ParseCopy(name)
-		if isCopy || r.shelf.MayRefuse(name) || folder.RulesDependOn(name) || !r.isIdle(path, 0) || r.rules.Ignored(path, false) {
+		if isCopy || r.shelf.MayRefuse(name) || folder.RulesDependOn(name) || !r.isIdle(path, 0) || r.catalog.Skips(path, false) {
 			return false
 		}
 	}

@@ -52,7 +52,7 @@ func (r *Replica) handleOffer(p *peer, m *syncproto.Offer) error {
 // and the disk has room for twice its size.
 func (r *Replica) wantsOffer(m *syncproto.Offer) bool {
 	if r.o.Lazy || r.at(m.Path).prefetch != nil || r.parts.Has(m.Path) || len(r.at(m.Path).incoming) > 0 ||
-		r.tree.Get(m.Path).Live() || r.rules.Ignored(m.Path, false) {
+		r.tree.Get(m.Path).Live() || r.catalog.Skips(m.Path, false) {
 		return false
 	}
 	// The file may be a copy of a version in the history.

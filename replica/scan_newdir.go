@@ -63,7 +63,8 @@ type lane struct {
 // mayReadWhole reports whether a directory is new, and nobody needs to know of each file in it.
 func (r *Replica) mayReadWhole(dir string) bool {
 	return r.unknown(dir) && r.at(dir).hashing == nil && !r.origins.AnyEmptied() && r.lineage.Saved() == nil && !r.anyHold() &&
-		!r.backups.judging() && !r.mayHoldIn(dir) && !r.ignores(dir, true)
+		!r.backups.judging() && !r.mayHoldIn(dir) && !r.ignores(dir, true) &&
+		!r.catalog.IsLeftOut(dir) && !r.catalog.WasLeftUnsent(dir)
 }
 
 // add adds a path that is not a directory.

@@ -142,6 +142,7 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 	rec := r.catalog.Record(path)
 	if info.Kind != beneath.Dir && rec != nil && rec.Disk().Kind == merkle.Dir {
 		r.foundMissingBelow(path, scan)
+		r.leaveToOthers(path)
 	}
 	if rec != nil && rec.Inode != info.Inode {
 		r.noteReplaced(path, rec.Disk())

@@ -6,7 +6,9 @@ import (
 
 	"resonate/control"
 	"resonate/folder"
+	"resonate/index"
 	"resonate/locking"
+	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/loop"
@@ -31,7 +33,7 @@ const selectPatience = 2 * time.Second
 
 // Select implements control.Selector.
 func (r *Replica) Select(ctx context.Context, change control.SelectionChange) error {
-	// A deletion or rename in a directory that is gone from the disk would be dropped when that is left out.
+	// A deletion in a directory that is being freed would be held.
 	soon, cancel := context.WithTimeout(ctx, selectPatience)
 	defer cancel()
 	_ = r.await(soon, folder.Below(change.Remove...), stagePublished)
@@ -41,7 +43,7 @@ func (r *Replica) Select(ctx context.Context, change control.SelectionChange) er
 func (r *Replica) newSelection() *selection.Keeper {
 	return selection.New(selection.Config{
 		SendOnly: r.o.Mode == Send, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, Copies: r.copies,
-		Problems: r.problems, Temps: r.temps, Placer: func() *placer.Placer { return r.placer }, Host: selectionHost{r}, Log: r.log,
+		Temps: r.temps, Placer: func() *placer.Placer { return r.placer }, Host: selectionHost{r}, Log: r.log,
 	})
 }
 
@@ -49,7 +51,13 @@ func (r *Replica) newSelection() *selection.Keeper {
 type selectionHost struct{ r *Replica }
 
 func (h selectionHost) RulesChanged(dir string) { h.r.rulesChanged(dir) }
-func (h selectionHost) MarkIgnored(path string) { h.r.markIgnored(path) }
+func (h selectionHost) Flush() error            { return h.r.flusher.Now() }
+func (h selectionHost) Busy(path string) bool {
+	return h.r.at(path).is(unpublished | inbound | inDoubt)
+}
+func (h selectionHost) Reading(dirs []string) bool {
+	return h.r.busyAt(reconcile.Hashing|reconcile.Resting, folder.Below(dirs...))
+}
 
 func (h selectionHost) Evict(paths []string, may func(string) bool) { h.r.cache.Evict(paths, may) }
 
@@ -80,4 +88,10 @@ func (h selectionHost) LockMove(ctx context.Context, from, to string) (release f
 func (h selectionHost) MoveUnstored(from, to string) bool {
 	r := h.r
 	return r.o.Mode == Both && !r.paths.any(inbound, folder.Below(from, to)) && r.publishMove(from, to) && !r.tree.Get(from).Live()
+}
+
+// DeleteUnstored records the directory as being here, so that its absence is an ordinary deletion.
+func (h selectionHost) DeleteUnstored(dir string) {
+	h.r.setDisk(dir, index.Disk{Kind: merkle.Dir, Mode: h.r.tree.Get(dir).Mode}, nil)
+	h.r.scanPath(dir, false)
 }

@@ -43,13 +43,14 @@ type folderPair struct {
 
 // A pairSide is one machine of a folderPair.
 type pairSide struct {
-	p         *folderPair
-	word      string // "here" or "there"
-	home, dir string
-	mode      string
-	daemon    bool
-	heldFiles map[string]bool // while it is receive-only: the paths that differ from what it has received
-	received  diskState
+	p          *folderPair
+	word       string // "here" or "there"
+	home, dir  string
+	mode       string
+	daemon     bool
+	unselected []string
+	heldFiles  map[string]bool // while it is receive-only: the paths that differ from what it has received
+	received   diskState
 }
 
 const farFolder = "user@there:d"

@@ -92,6 +92,13 @@ func dryRunsOf(t *testing.T, seed uint64) {
 	p := newFolderPair(t, random)
 	p.policy = []string{"merge", "merge", "merge", "copy", "latest"}[random.IntN(5)]
 	p.configure("both", "both")
+	if seed%4 == 3 {
+		s := p.sides[random.IntN(2)]
+		s.unselected = []string{[]string{"p", "p/q", "r"}[random.IntN(3)]}
+		p.tell("%s: unselect %s", s.word, s.unselected)
+		s.run([]int{0}, "select", "remove", "-dir", "d", s.unselected[0])
+		p.pass()
+	}
 	var restore func()
 	if p.fill(); random.IntN(9) > 0 {
 		p.pass()
@@ -329,7 +336,8 @@ func (p *folderPair) allowRaces(listed, done lineSet) {
 		maps.DeleteFunc(lines, func(l listLine, _ bool) bool {
 			related := folder.Below(open...)(l.path) || slices.ContainsFunc(open, folder.Below(l.path))
 			afterRestore := p.restored && (l.action == survey.Overwrite || l.action == "renamed")
-			return related || l.action == survey.Differs && mayBeIgnored(l.path) || afterRestore
+			unselected := folder.Below(slices.Concat(p.sides[0].unselected, p.sides[1].unselected)...)(l.path)
+			return related || l.action == survey.Differs && (mayBeIgnored(l.path) || unselected) || afterRestore
 		})
 	}
 }

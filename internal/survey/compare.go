@@ -91,6 +91,8 @@ type side struct {
 	first *ignore.Matcher   // as they were before it
 	names map[string]string // on a disk that folds names: the paths that it keeps, by their folded forms
 
+	selection  ignore.Selection
+	byPath     map[string]*row // that of the pass
 	gitChanged map[string]bool // git directories with changes that the peer has not seen
 }
 
@@ -125,6 +127,7 @@ func newPass(here, there Header) *pass {
 		own, _ := ignore.Read("", s.Node.Patterns) // an uncertain line ignores all that it may mean
 		s.rules = ignore.New(own, func(dir string) *ignore.File { return p.rulesIn(s, dir, false) })
 		s.first = ignore.New(own, func(dir string) *ignore.File { return p.rulesIn(s, dir, true) })
+		s.selection, s.byPath = selectionOf(s.Node.Selection), p.byPath
 		p.sides[i] = s
 	}
 	for i, s := range p.sides {
@@ -155,7 +158,8 @@ func (p *pass) add(a, b Item) bool {
 		b.Entry = EntryOf(a.Found, b.Synced)
 	}
 	dir, name := merkle.SplitPath(a.Path)
-	if a.isPlainFile() && b.isPlainFile() && a.Entry.Version.Vector.Equal(b.Entry.Version.Vector) && alike(a.Found, b.Found) && name != ignore.Name {
+	decidesOthers := name == ignore.Name || p.sides[0].isUnselected(a.Path) || p.sides[1].isUnselected(a.Path)
+	if a.isPlainFile() && b.isPlainFile() && a.Entry.Version.Vector.Equal(b.Entry.Version.Vector) && alike(a.Found, b.Found) && !decidesOthers {
 		if parent := p.row(dir); parent != nil {
 			parent.keeps = true
 		}
@@ -165,6 +169,7 @@ func (p *pass) add(a, b Item) bool {
 		return false
 	}
 	r := p.row(a.Path)
+	r.conflict = a.Aside || b.Aside
 	for i, it := range []Item{a, b} {
 		if e := it.Entry; e != nil && !e.Live() && p.sides[i].views.Horizon.Covers(e.Version.Vector) {
 			it.Entry = nil // the peer's horizon drops it

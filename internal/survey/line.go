@@ -37,6 +37,7 @@ type line struct {
 	Ignored bool     `json:"ignored,omitempty"`
 	Refused bool     `json:"refused,omitempty"`
 	Unsent  bool     `json:"unsent,omitempty"`
+	Aside   bool     `json:"aside,omitempty"`
 	Problem string   `json:"problem,omitempty"`
 	Rules   []byte   `json:"rules,omitempty"`
 	Bases   [][]byte `json:"bases,omitempty"`
@@ -73,7 +74,7 @@ func lineOf(it Item, budget *int) line {
 	l := line{
 		Path: []byte(it.Path), Version: merkle.EncodeVector(it.Synced), Edited: it.Edited, Held: it.Held,
 		Lacking: it.Lacking, Ignored: it.Ignored, Refused: it.Refused, Unsent: it.Unsent, Problem: it.Problem,
-		Unlisted: it.Unlisted,
+		Unlisted: it.Unlisted, Aside: it.Aside,
 	}
 	disk := cmp.Or(it.Found, &merkle.Attributes{Kind: merkle.Tombstone})
 	switch {
@@ -140,7 +141,7 @@ func (l *line) addBases(it Item, budget *int) {
 func (l *line) item(budget *int) (it Item, err error) {
 	it = Item{
 		Path: string(l.Path), Edited: l.Edited, Held: l.Held, Lacking: l.Lacking, Ignored: l.Ignored, Refused: l.Refused,
-		Unsent: l.Unsent, Problem: l.Problem, Rules: l.Rules, Unlisted: l.Unlisted,
+		Unsent: l.Unsent, Problem: l.Problem, Rules: l.Rules, Unlisted: l.Unlisted, Aside: l.Aside,
 	}
 	if err := folder.Allowed(it.Path); err != nil {
 		return it, err

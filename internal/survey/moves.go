@@ -32,6 +32,7 @@ func (p *pass) followMoves() {
 		for _, n := range notes[f.peer.index] {
 			if f.Mode != modeSend && f.Notes.Get(n.Path) == nil {
 				f.markRivals(n)
+				f.followSelection(n)
 				f.follow(n)
 				f.Notes.Put(n)
 			}
@@ -104,7 +105,9 @@ func (f *follower) mayRename(from, to string) bool {
 		rule, ignored := f.rules.Match(r.path, dir)
 		ignoredThere := f.rules.Ignored(to+r.path[len(from):], dir)
 		if me.Entry.Live() {
-			return r.keeps || me.Held != "" || ignored || ignoredThere
+			changesState := f.selection.LeavesOut(r.path, dir) != f.selection.LeavesOut(to+r.path[len(from):], dir)
+			arrivesWhole := me.Found != nil && f.selection.LeavesOut(r.path, dir)
+			return r.keeps || me.Held != "" || ignored || ignoredThere || changesState && !arrivesWhole
 		}
 		exposed := me.Found != nil && ignored && !ignoredThere && !folder.Below(from)(rule.Source)
 		return me.Held != "" || exposed

@@ -64,10 +64,12 @@ func (p *pass) findReserved() {
 	}
 }
 
-// ignores reports whether s ignores a path if it has the kind of e. If e is not live, the kind is the one that s has.
+// ignores reports whether s ignores or leaves out a path if it has the kind of e. If e is not live, the kind is the one
+// that s has.
 func (s *side) ignores(r *row, e *merkle.Entry) bool {
 	me := &r.at[s.index]
-	return me.reserved || s.rules.Ignored(r.path, isDir(cmp.Or(attributesOf(e), me.Found, attributesOf(me.Entry))))
+	dir := isDir(cmp.Or(attributesOf(e), me.Found, attributesOf(me.Entry)))
+	return me.reserved || s.rules.Ignored(r.path, dir) || s.leavesOut(r, dir)
 }
 
 // racesWithRules reports whether e, which s ignores, may still be applied: the rules that ignore it come in the same
@@ -75,7 +77,10 @@ func (s *side) ignores(r *row, e *merkle.Entry) bool {
 func (s *side) racesWithRules(r *row, e *merkle.Entry) bool {
 	me := &r.at[s.index]
 	dir := isDir(cmp.Or(attributesOf(e), me.Found))
-	rule, _ := s.rules.Match(r.path, dir)
+	rule, ignored := s.rules.Match(r.path, dir)
+	if !ignored || s.leavesOut(r, dir) {
+		return false
+	}
 	home := r
 	for home != nil && merkle.Join(home.path, ignore.Name) != rule.Source {
 		home = home.parent

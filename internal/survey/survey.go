@@ -41,6 +41,8 @@ type Node struct {
 	Moves    bool             `json:"moves,omitempty"`   // it exchanges the notes of moves first, and follows them
 	Patterns []byte           `json:"exclude,omitempty"` // the machine's own ignore patterns, one a line
 
+	Selection []Mark `json:"selection,omitempty"`
+
 	Seen    Vector            `json:"seen,omitempty"`
 	Horizon Vector            `json:"horizon,omitempty"`
 	Members map[string]Vector `json:"members,omitempty"`  // what each has seen, by ID
@@ -57,6 +59,7 @@ const (
 	HeldLocal    Hold = "local"     // the node only receives
 	HeldOldState Hold = "old-state" // it is published if the peer has no newer version
 	HeldUndo     Hold = "undo"      // the synced version is to be restored
+	HeldUnsent   Hold = "unsent"    // an earlier release left it in an unselected directory; it needs approval
 )
 
 // fact returns what reconcile has to know of a hold. One of a later release waits for approval.
@@ -86,6 +89,7 @@ type Item struct {
 	Ignored bool   // the scan leaves the path alone
 	Refused bool   // the disk has refused the name
 	Unsent  bool   // this node made the content of Entry, and no peer is known to have it
+	Aside   bool   // Entry is not selected, and what a user has put at the path becomes a conflict copy
 	Problem string // why the file cannot be read, or the directory cannot be listed
 
 	Rules []byte          // the text of a file of ignore rules

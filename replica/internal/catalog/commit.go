@@ -45,6 +45,16 @@ func (cat *Catalog) MarkDirty(path string) { cat.dirty.Add(path) }
 // IsDirty reports whether a path waits for the next group.
 func (cat *Catalog) IsDirty(path string) bool { return cat.dirty.Has(path) }
 
+// IsSaved reports whether the index has the state of all paths that covers matches.
+func (cat *Catalog) IsSaved(covers func(path string) bool) bool {
+	for path := range cat.dirty.All() {
+		if covers(path) {
+			return false
+		}
+	}
+	return !cat.commit.running // it may fail, which makes its paths dirty again
+}
+
 // DirtyCount returns how many paths wait for the next group.
 func (cat *Catalog) DirtyCount() int { return cat.dirty.Len() }
 

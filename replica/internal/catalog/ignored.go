@@ -31,13 +31,13 @@ func (cat *Catalog) staysBehind(path string) bool {
 // IsLeftBehind reports whether a directory stays on disk, although a peer has deleted it.
 func (cat *Catalog) IsLeftBehind(dir string) bool { return cat.o.LeftBehind(dir) }
 
-// IgnoresKnown reports whether a path is ignored. It takes the kind from the record, or else from the entry.
-func (cat *Catalog) IgnoresKnown(path string) bool {
-	kind := cat.LastDisk(path).Kind
-	return cat.Ignores(path, kind == merkle.Dir || kind == 0 && cat.Tree.Get(path).IsDir())
+// Skips reports whether the synced version of a path is kept off this disk: it is ignored, or left out.
+func (cat *Catalog) Skips(path string, isDir bool) bool {
+	return cat.LeavesOut(path, isDir) || cat.Ignores(path, isDir)
 }
 
-// Unselected reports whether the user has chosen not to keep a path on this machine. It may still be synced.
-func (cat *Catalog) Unselected(path string, isDir bool) bool {
-	return cat.o.Rules.Selection().LeavesOut(path, isDir)
+// IgnoresKnown is Skips with the kind of the record, or else of the entry.
+func (cat *Catalog) IgnoresKnown(path string) bool {
+	kind := cat.LastDisk(path).Kind
+	return cat.Skips(path, kind == merkle.Dir || kind == 0 && cat.Tree.Get(path).IsDir())
 }

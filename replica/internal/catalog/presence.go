@@ -13,7 +13,7 @@ type Presence uint8
 
 const (
 	NoVersion  Presence = iota // the path is deleted, or was never synced
-	Here                       // it is on the disk; in an unselected directory only until it is freed
+	Here                       // it is on the disk; in an unselected directory it may be freed
 	Behind                     // the path was ignored: what is on the disk is older, or has not been scanned since
 	Ignored                    // a rule ignores the path, whatever is on the disk
 	Unselected                 // it is not downloaded, because its directory is not selected
@@ -33,10 +33,10 @@ func (cat *Catalog) Presence(path string) Presence {
 	switch {
 	case !e.Live():
 		return NoVersion
-	case !onDisk && cat.Unselected(path, e.IsDir()) && !cat.o.Rules.IgnoredOtherwise(path, e.IsDir()):
-		return Unselected
 	case cat.Ignores(path, e.IsDir()):
 		return Ignored
+	case cat.LeavesOut(path, e.IsDir()):
+		return Unselected
 	case onDisk && (rec.Ignored || rec.Behind):
 		return Behind
 	case onDisk && rec.Kind == e.Kind:

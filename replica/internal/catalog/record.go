@@ -31,6 +31,7 @@ type recordExtra struct {
 	blocks         merkle.BlockList // of a file; nil if the list is only in the index
 	before         []*merkle.Entry  // as in index.Record
 	unwanted       merkle.Hash      // as in index.Record
+	standIn        bool             // as in index.Record
 }
 
 // Disk returns what the path looks like on disk.
@@ -84,6 +85,13 @@ func (rec *Record) SetBefore(list []*merkle.Entry) {
 	rec.setMore(more)
 }
 
+// SetStandIn notes whether a user made the directory while the synced one was not downloaded.
+func (rec *Record) SetStandIn(is bool) {
+	more := rec.more()
+	more.standIn = is
+	rec.setMore(more)
+}
+
 // Condemn marks the record as suspect, and notes the fingerprint of the content that is to be replaced.
 func (rec *Record) Condemn(fingerprint merkle.Hash) {
 	more := rec.more()
@@ -108,7 +116,7 @@ func (rec *Record) more() recordExtra {
 func (rec *Record) setMore(more recordExtra) {
 	switch {
 	case more.xattrHash.IsZero() && more.refused == "" && more.owner == "" && more.dirMTime == 0 && more.blocks == nil && more.before == nil &&
-		more.unwanted.IsZero():
+		more.unwanted.IsZero() && !more.standIn:
 		rec.extra = nil
 	case rec.extra == nil:
 		rec.extra = new(more) // not its address: every call would allocate
@@ -145,6 +153,7 @@ func (cat *Catalog) Load(path string, from index.Record) {
 	rec.SetDisk(from.Disk)
 	rec.SetDirMTime(from.Hint)
 	rec.SetBefore(from.Before)
+	rec.SetStandIn(from.StandIn)
 	if from.Entry != nil {
 		cat.PutEntry(path, from.Entry)
 		cat.NoteStamps(from.Entry.Version.Vector)
@@ -167,7 +176,7 @@ func (cat *Catalog) Stored(path string, held bool) index.Change {
 		Path: path,
 		Record: &index.Record{
 			Entry: e, Disk: rec.Disk(), Hint: rec.DirMTime(), Ignored: rec.Ignored, Behind: rec.Behind, Before: rec.Before(),
-			Suspect: rec.Suspect, Unwanted: rec.Unwanted(),
+			Suspect: rec.Suspect, Unwanted: rec.Unwanted(), StandIn: rec.more().standIn,
 		},
 		Blocks:     blocks,
 		KeepBlocks: blocks == nil && e.Live() && e.Kind == merkle.File && e.Size > 0,

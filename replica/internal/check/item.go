@@ -11,7 +11,6 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
-	"resonate/replica/internal/metadata"
 )
 
 // Recorded returns what a catalog has of a path.
@@ -20,7 +19,7 @@ func Recorded(cat *catalog.Catalog, path string) Item {
 	if rec := cat.Record(path); rec != nil {
 		it.Disk, it.Suspect = rec.Disk(), rec.Suspect
 	}
-	it.Ignored = cat.IgnoresKnown(path) || it.Disk.Kind == 0 && metadata.IsShelved(it.Disk)
+	it.Ignored = cat.IgnoresKnown(path) || cat.Presence(path) == catalog.Shelved
 	it.HasBelow = it.Entry.IsDir() || it.Disk.Kind == merkle.Dir || cat.Tree.HasLive(path)
 	return it
 }
@@ -31,7 +30,7 @@ type Item struct {
 	Entry    *merkle.Entry
 	Disk     index.Disk // as recorded
 	Suspect  bool
-	Ignored  bool             // or shelved
+	Ignored  bool             // or left out, or shelved
 	Left     bool             // a directory that stays although it was deleted elsewhere
 	HasBelow bool             // something may be recorded below it
 	Info     beneath.Info     // on disk; zero: nothing is there

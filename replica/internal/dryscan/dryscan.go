@@ -80,9 +80,10 @@ func New(c Config) *Scan {
 		Config: c, held: make(map[string]hold.Hold), holds: make(map[string]*change),
 		names: make(map[samefile.Key]bool), inMemory: make(map[merkle.Hash][]byte),
 	}
-	s.catalog = catalog.New(catalog.Options{Self: c.Folder.Marker.Node, Rules: c.Folder.Rules, LeftBehind: func(dir string) bool {
-		return s.catalog.LastDisk(dir).Kind == merkle.Dir && !s.tree.Get(dir).Live()
-	}})
+	s.catalog = catalog.New(catalog.Options{
+		Self: c.Folder.Marker.Node, Rules: c.Folder.Rules, Lazy: c.Lazy,
+		LeftBehind: func(dir string) bool { return s.catalog.LastDisk(dir).Kind == merkle.Dir && !s.tree.Get(dir).Live() },
+	})
 	s.tree, s.indexes.Folder = &s.catalog.Tree, c.Folder
 	s.bases = mergebase.New(false, c.Folder, s.catalog, nil, nil, discard)
 	if info, err := c.Folder.Root.Info(); err == nil {
@@ -213,8 +214,14 @@ func (s *Scan) header(root []beneath.Stat) survey.Header {
 		ID: s.by.Node, Stamp: s.by.Stamp, Lost: s.rules.Backups.Lineage.LostUpTo(), Policy: s.Policy, Lazy: s.Lazy, Folds: s.foldsNames(root),
 		Seen: survey.Vector(s.meta.Seen), Horizon: survey.Vector(s.meta.Horizon), Members: make(map[string]survey.Vector),
 		GitSeen: make(map[string]survey.Vector), Moves: !s.inexact,
-		Patterns: []byte(strings.Join(slices.Concat(s.Folder.Rules.OwnPatterns(), s.Exclude), "\n")),
+		Patterns:  []byte(strings.Join(slices.Concat(s.Folder.Rules.OwnPatterns(), s.Exclude), "\n")),
+		Selection: survey.MarksOf(s.Folder.Rules.Selection()),
 	}}
+	for _, dir := range s.Folder.Rules.Freeing() {
+		if s.Folder.DiskAt(dir).Kind == merkle.Dir {
+			h.Notes = append(h.Notes, dir+" is not selected, so the pass may also free its space")
+		}
+	}
 	for _, k := range s.meta.Members {
 		h.Node.Members[k.Node.String()] = survey.Vector(k.Seen)
 		if v := gitsync.SharedWith(s.Folder, k.Node); v != nil {

@@ -33,7 +33,10 @@ func (s *Scan) changed(it *survey.Item, at place, c triage.Change) {
 		it.Held = survey.HeldUndo
 	case verdict.Do == triage.Withhold:
 		s.withhold(found, verdict.Hold)
-	case verdict.Do == triage.Evict, reconcile.Publish(s.basis(c), c.Attrs, s.by) == nil:
+	case verdict.Do == triage.SetAside:
+		it.Found, it.Ignored, it.Lacking, it.Aside = nil, true, true, true
+		return
+	case verdict.Do == triage.Evict, verdict.Do == triage.Record, reconcile.Publish(s.basis(c), c.Attrs, s.by) == nil:
 		return
 	}
 	it.Found, it.Edited = c.Attrs, true
@@ -49,6 +52,8 @@ func (s *Scan) withhold(c *change, h hold.Hold) {
 		c.item.Held = survey.HeldUndo
 	case h.Reason == index.HeldOldState:
 		c.item.Held = survey.HeldOldState
+	case h.Reason == index.HeldUnsent:
+		c.item.Held = survey.HeldUnsent
 	case h.Is(hold.Yields):
 		c.item.Held = survey.HeldLocal
 	case h.Is(hold.Burst):
@@ -124,7 +129,7 @@ func (s *Scan) holdBurst() {
 	}
 	var paths []string
 	for _, c := range s.changes {
-		if c.item.Held == "" && reconcile.Destroys(c.item.Entry, c.Attrs) && !s.Folder.Rules.Selection().LeavesOut(c.Path, false) {
+		if c.item.Held == "" && reconcile.Destroys(c.item.Entry, c.Attrs) && !s.catalog.MayMeanFreeing(c.Path) {
 			paths = append(paths, c.Path)
 		}
 	}
@@ -165,7 +170,7 @@ func (s *Scan) judgeBurst(routine map[string]bool) reconcile.Verdict {
 			w.Rewrites++
 		case !moves.Claim(recorded, c.item.Entry.Content) && !hasName:
 			w.Deletions++
-			if selection.LeavesOut(c.Path, false) {
+			if s.catalog.MayMeanFreeing(c.Path) {
 				w.Unselected++
 			}
 		}

@@ -17,7 +17,6 @@ import (
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/evidence"
 	"resonate/replica/internal/firstscan"
-	"resonate/replica/internal/metadata"
 	"resonate/replica/internal/triage"
 )
 
@@ -67,6 +66,8 @@ func (s *Scan) found(ctx context.Context, at place, info beneath.Info) error {
 	isDir := info.Kind == beneath.Dir
 	if isDir {
 		s.Folder.Rules.NoteMount(at.path, info.Device)
+	} else {
+		s.leaveToOthers(at.path)
 	}
 	var it *survey.Item
 	if s.catalog.Ignores(at.path, isDir) {
@@ -124,22 +125,28 @@ func (s *Scan) missingBelow(at place) {
 
 // missing adds a path that the scan does not find.
 func (s *Scan) missing(at place) *survey.Item {
+	s.leaveToOthers(at.path)
 	it, rec := s.add(s.synced(at.path)), s.catalog.Record(at.path)
-	onDisk := s.catalog.LastDisk(at.path)
-	switch {
-	case !it.Entry.Live():
-	case s.catalog.IgnoresKnown(at.path):
+	switch presence := s.catalog.Presence(at.path); {
+	case presence == catalog.NoVersion, presence == catalog.Evicted:
+	case presence == catalog.Ignored, presence == catalog.Unselected:
 		it.Found, it.Ignored, it.Lacking = nil, true, s.catalog.CurrentDisk(at.path).Kind == 0
-	case metadata.IsShelved(onDisk) && onDisk.Kind == 0:
+	case presence == catalog.Shelved:
 		_, err := s.Folder.Root.Lstat(at.path) // it is found if it only clashes with a name, which may go
 		it.Found, it.Refused, it.Lacking = nil, err != nil, err == nil
-	case onDisk.Kind == 0 && s.Lazy && it.Entry.Kind == merkle.File: // it is not downloaded
-	case onDisk.Kind == 0 || rec.Ignored:
+	case presence == catalog.Missing, rec.Ignored:
 		it.Found, it.Lacking = nil, true
 	default:
 		s.changed(it, at, triage.Change{})
 	}
 	return it
+}
+
+// leaveToOthers is called for a path that is no directory on the disk. One that stood for more is not deleted.
+func (s *Scan) leaveToOthers(path string) {
+	if s.catalog.LastDisk(path).Kind == merkle.Dir && s.catalog.StandsForMore(path) {
+		s.catalog.SetRecord(path, nil)
+	}
 }
 
 // present adds a path that is on disk, and is not ignored.

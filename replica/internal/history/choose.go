@@ -7,6 +7,7 @@ import (
 
 	"resonate/audit"
 	"resonate/folder"
+	"resonate/ignore"
 	"resonate/merkle"
 )
 
@@ -61,27 +62,28 @@ func (v version) datedAfter(at time.Time) bool { return v.kind != merkle.Dir && 
 
 // A chooser has what is known of the paths at and below top.
 type chooser struct {
-	top      string
-	past     *renames
-	versions map[string][]version     // by the path under which they are stored, the newest first
-	renamed  map[string][]version     // by path: those that are stored under other names, the newest first
-	onDisk   func(string) merkle.Kind // 0: nothing is there
-	inFolder func(string) (version, bool)
-	ignored  func(path string, isDir bool) bool
+	top       string
+	past      *renames
+	versions  map[string][]version     // by the path under which they are stored, the newest first
+	renamed   map[string][]version     // by path: those that are stored under other names, the newest first
+	onDisk    func(string) merkle.Kind // 0: nothing is there
+	selection ignore.Selection
+	inFolder  func(string) (version, bool)
+	ignored   func(path string, isDir bool) bool
 }
 
 // paths returns all paths in question, in order. What is ignored here counts only if it is kept here.
 func (c *chooser) paths() []string {
 	set, below := make(map[string]bool), folder.Below(c.top)
-	for path := range c.versions {
-		if below(path) {
+	for path, versions := range c.versions {
+		if below(path) && !c.leavesOut(path, versions[0].kind == merkle.Dir) {
 			set[path] = true
 		}
 	}
 	top, _ := c.past.find(c.top)
 	top.walk(c.top, func(path string, n *node) {
 		isDir := slices.ContainsFunc(n.states, func(s state) bool { return s.kind == merkle.Dir })
-		if len(n.states) > 0 && !c.ignored(path, isDir) {
+		if len(n.states) > 0 && !c.ignored(path, isDir) && !c.leavesOut(path, isDir) {
 			set[path] = true
 		}
 	})
@@ -365,4 +367,14 @@ func consistent(all []wish, wins func(a, b time.Time) bool) []wish {
 		}
 	}
 	return slices.DeleteFunc(all, func(w wish) bool { return lost[w.path] })
+}
+
+// leavesOut reports whether a path is absent, and stays so because it is not selected. One that was deleted is restored
+// if the user has named something outside the selection.
+func (c *chooser) leavesOut(path string, isDir bool) bool {
+	if !c.selection.LeavesOut(path, isDir) || c.onDisk(path) != 0 {
+		return false
+	}
+	last, known := c.past.of(path).last()
+	return known && last.live() || !c.selection.LeavesOut(c.top, true)
 }

@@ -67,7 +67,7 @@ func (r *Restorer) RestoreVersion(ctx context.Context, p string, at time.Time) (
 	}
 	c := chooser{
 		top: p, past: s.renames, versions: make(map[string][]version), renamed: s.renamed,
-		onDisk: r.onDisk, inFolder: r.inFolder, ignored: r.Folder.Rules.Ignored,
+		onDisk: r.onDisk, inFolder: r.inFolder, ignored: r.Folder.Rules.Ignored, selection: r.Folder.Rules.Selection(),
 	}
 	slices.SortStableFunc(s.versions, byPathAndAge)
 	for _, v := range s.versions {

@@ -48,7 +48,8 @@ const (
 
 var rules = map[index.HoldReason]rule{
 	index.HeldBurst:      {Burst, "", "many files were deleted or rewritten at once", decide},
-	index.HeldUnselected: {Burst, "", "files were deleted in a directory that is unselected, but still synced", decide},
+	index.HeldUnselected: {Burst, "", "files were deleted in a directory that is not selected here", decide},
+	index.HeldUnsent:     {0, "", "changed in an unselected directory, where the previous release sent no changes", decide},
 	index.HeldLocal: {
 		Yields, "local", "changed here, and this node is receive-only",
 		"resonate held revert, or to send such changes: resonate config set mode=both",

@@ -68,7 +68,7 @@ func KindOf(i index.Intent) Kind {
 		return KindSeen
 	case i.Bundle != nil:
 		return KindBundle
-	case i.Known != nil && i.Disk.Kind == merkle.File:
+	case i.Known != nil && i.Disk.Kind != 0:
 		return KindEvict
 	case i.Known != nil:
 		return KindRecord

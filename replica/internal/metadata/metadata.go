@@ -1,8 +1,8 @@
 // Package metadata compares the mode, times, owner and extended attributes of files with those of their entries.
 //
 // The entry of a path keeps even those synced attributes that this disk cannot store. The record lists them by the
-// names of the extended attributes, and by the pseudo-names folder.RefusedOwner and RefusedName. The user sees a
-// problem for as long as the list is not empty.
+// names of the extended attributes, and by the pseudo-names folder.RefusedOwner and catalog.RefusedName. The user
+// sees a problem for as long as the list is not empty.
 package metadata
 
 import (
@@ -18,9 +18,6 @@ import (
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/fsclock"
 )
-
-// RefusedName, in a record's list of refused names, says that this disk cannot store the path itself.
-const RefusedName = catalog.RefusedName
 
 // Rules knows what one disk can store. It belongs to a replica's loop.
 type Rules struct {
@@ -142,9 +139,6 @@ func Refused(d index.Disk) []string {
 	}
 	return strings.Split(strings.TrimSuffix(d.Refused, "\x00"), "\x00")
 }
-
-// IsShelved reports whether a disk has refused the name of a path.
-func IsShelved(d index.Disk) bool { return catalog.RefusesName(d) }
 
 // Problem explains which metadata of a file this disk or other machines cannot store. cause is "" if there are none.
 func Problem(d index.Disk) (cause, remedy string) {

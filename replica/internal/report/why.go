@@ -30,7 +30,6 @@ type PathState struct {
 	Unpublished   bool // it has a local change that no peer knows
 	Unsent        bool // that change is being published
 	Arriving      bool // a peer's version is on its way in
-	NotDownloaded bool
 	DeletePending bool // a peer has deleted the directory, and it is not empty yet
 }
 
@@ -47,6 +46,9 @@ type Incoming struct {
 func (r *Reporter) Why(path string, s *PathState) (w control.Why, ask []*session.Peer) {
 	w = control.Why{Path: path, Ignored: r.IgnoreRule(path), Problem: s.Problem, Next: s.Next, Held: s.Held}
 	e, rec := r.catalog.Tree.Get(path), r.catalog.Record(path)
+	if w.Ignored == notSelected && e != nil && r.catalog.Presence(path) != catalog.Unselected {
+		w.Ignored = "" // it was deleted, or is absent for another reason
+	}
 	w.Agreed = r.synced(path, e)
 	if rec != nil && rec.Disk().Kind != 0 {
 		w.Recorded = seenOf(rec.Disk())
@@ -100,6 +102,7 @@ func seenOf(d index.Disk) *control.Seen {
 // judge sets the state of a path, with its cause and remedy.
 func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found beneath.Info, s *PathState) {
 	say := func(state, cause, remedy string) { w.State, w.Cause, w.Remedy = state, cause, remedy }
+	presence := r.catalog.Presence(w.Path)
 	missingRules := r.folder.Rules.MissingRemedy(w.Path, found.Kind == beneath.Dir || found.Kind == 0)
 	switch {
 	case folder.IsOurs(w.Path) && strings.HasPrefix(w.Path, folder.TmpDir+"/"):
@@ -112,7 +115,7 @@ func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found beneath.Info, s 
 		say("ignored", r.folder.Rules.Synced(w.Path)+" is "+ownFolder, ownFolderRemedy+r.folder.Rules.Synced(w.Path))
 	case r.folder.Rules.IsTooDeep(w.Path):
 		say("ignored", folder.TooDeepCause, folder.TooDeepRemedy)
-	case w.Ignored != "" && r.isOnlyLeftOut(w.Path):
+	case w.Ignored == notSelected:
 		say("ignored", "not among the directories that this machine keeps", "to download it: resonate select add DIR")
 	case w.Ignored != "" && missingRules != "":
 		say("ignored", "still ignored by the rule "+w.Ignored+", whose file is missing", missingRules)
@@ -128,9 +131,11 @@ func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found beneath.Info, s 
 		say("changed", "changed here: "+w.Next, "")
 	case s.Arriving:
 		say("incoming", "a peer has another version: "+w.Next, "")
-	case s.NotDownloaded:
+	case presence == catalog.Evicted:
 		say("elsewhere", "it is not downloaded: it is fetched when it is read in the mount", "to keep it downloaded: resonate pin")
-	case !e.Live():
+	case presence == catalog.Missing && found.Kind == 0:
+		say("not here", "the synced version has not been downloaded", "if that does not change: resonate check -repair")
+	case presence == catalog.NoVersion:
 		r.judgeNothing(w, e, found, s, say)
 	case !sameSeen(w.Recorded, w.Found):
 		say("changed", "the file on disk differs from the index: the change will be detected soon", "if it is not: resonate check -repair")
@@ -290,6 +295,9 @@ func (r *Reporter) FileVersion(e *merkle.Entry) *control.FileVersion {
 	return out
 }
 
+// notSelected takes the place of a rule for an absent path outside the selection.
+const notSelected = "not selected (resonate select)"
+
 // IgnoreRule returns the rule that ignores path, with its file and line, or "" if there is none. It tries an absent
 // path as a file, and then as a directory. Any goroutine may call it.
 func (r *Reporter) IgnoreRule(path string) string {
@@ -298,17 +306,11 @@ func (r *Reporter) IgnoreRule(path string) string {
 	if !ignored && folder.Absent(err) {
 		rule, ignored = r.folder.Rules.Match(path, true)
 	}
-	if !ignored {
+	switch {
+	case !ignored && folder.Absent(err) && r.folder.Rules.LeftOut(path, true):
+		return notSelected
+	case !ignored:
 		return ""
 	}
-	if rule.Line == 0 && r.isOnlyLeftOut(path) {
-		return fmt.Sprintf("%s (%s)", rule.Pattern, rule.Source)
-	}
 	return fmt.Sprintf("%s (%s, line %d)", rule.Pattern, rule.Source, rule.Line)
-}
-
-// isOnlyLeftOut reports whether an ignored path would be synced if its directory were selected.
-func (r *Reporter) isOnlyLeftOut(path string) bool {
-	rules := r.folder.Rules
-	return rules.LeftOut(path, true) && !rules.IgnoredOtherwise(path, true)
 }

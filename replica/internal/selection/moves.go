@@ -9,6 +9,7 @@ import (
 	"resonate/durable"
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/pathlist"
 	"resonate/replica/internal/session"
 )
@@ -42,7 +43,11 @@ func (k *Keeper) saveMoves() {
 // RenamedHere is called when the user has renamed a directory, before that is published.
 func (k *Keeper) RenamedHere(from, to string) {
 	m := rename{from, to}
-	if !k.rules.Selection().Names(from) || slices.ContainsFunc(k.moves, func(known rename) bool { return known.includes(m) }) {
+	leavesSelection := !k.rules.LeftOut(from, true) && k.rules.LeftOut(to, true)
+	if !k.rules.Selection().Names(from) && !leavesSelection || k.wouldDownload(to) {
+		return
+	}
+	if slices.ContainsFunc(k.moves, func(known rename) bool { return known.includes(m) }) {
 		return
 	}
 	for i, earlier := range k.moves {
@@ -53,6 +58,16 @@ func (k *Keeper) RenamedHere(from, to string) {
 	k.moves = append(slices.DeleteFunc(k.moves, func(m rename) bool { return m.from == m.to }), m)
 	k.saveMoves()
 	k.copyMarks(m)
+}
+
+// wouldDownload reports whether a mark at dir could select files that the user has left out.
+func (k *Keeper) wouldDownload(dir string) bool {
+	for ; k.rules.LeftOut(dir, true); dir, _ = merkle.SplitPath(dir) {
+		if k.Catalog.StandsForMore(dir) {
+			return true
+		}
+	}
+	return false
 }
 
 // equalPeers returns the connected peers that have the same tree as this node.
@@ -92,14 +107,14 @@ func (r *round) finishMoves() error {
 	return err
 }
 
-// leftBehind returns the renames of the outermost unselected directories that are still below the old name.
+// leftBehind returns the renames of the outermost paths that are left out, and are still below the old name.
 func (k *Keeper) leftBehind(m rename) (steps []rename) {
 	if !k.tree.Get(m.to).IsDir() {
 		return nil
 	}
-	for from := range k.subdirs(m.from) {
-		switch step := (rename{from, m.to + from[len(m.from):]}); {
-		case !k.rules.LeftOut(from, true):
+	for name := range k.tree.Names(m.from) {
+		switch step := (rename{merkle.Join(m.from, name), merkle.Join(m.to, name)}); {
+		case k.tree.Get(step.to).IsDir(): // a part of it was on this disk
 			steps = append(steps, k.leftBehind(step)...)
 		case k.canMove(step):
 			steps = append(steps, step)
@@ -110,7 +125,7 @@ func (k *Keeper) leftBehind(m rename) (steps []rename) {
 }
 
 func (k *Keeper) canMove(m rename) bool {
-	return k.tree.Get(m.from).IsDir() && !k.isOnDisk(m.from) && !k.tree.Get(m.to).Live() && !k.tree.HasLive(m.to)
+	return k.Catalog.IsLeftOut(m.from) && k.Folder.DiskAt(m.from).Kind == 0 && !k.tree.Get(m.to).Live() && !k.tree.HasLive(m.to)
 }
 
 // move renames a directory that is not here, if one of the peers can do the same. Those had the same tree when the
@@ -136,10 +151,7 @@ func (r *round) move(m rename, peers []*session.Peer) error {
 
 // findKeeper returns a peer that stores all of a directory, and would also store it under its new name, or nil.
 func (r *round) findKeeper(m rename, peers []*session.Peer) *session.Peer {
-	stores := func(p *session.Peer, dir string) bool {
-		inv, err := r.Copies.Inventory(r.ctx, p, dir, nil)
-		return err == nil && inv.Complete()
-	}
+	stores := func(p *session.Peer, path string) bool { return r.Copies.StoresAll(r.ctx, p, path) }
 	for _, p := range peers {
 		if !p.SendOnly && slices.Contains(r.peers, p) && stores(p, m.from) && stores(p, m.to) {
 			return p
@@ -150,7 +162,7 @@ func (r *round) findKeeper(m rename, peers []*session.Peer) *session.Peer {
 
 // endMove ends a rename that nothing has to follow any more.
 func (k *Keeper) endMove(m rename) {
-	if k.removeRevived(m.from) {
+	if k.deleteEmptied(m) || k.removeRevived(m.from) {
 		return // it is examined again when the peers have the deletions
 	}
 	k.moves = slices.DeleteFunc(k.moves, func(o rename) bool { return o == m })
@@ -171,4 +183,19 @@ func (k *Keeper) removeRevived(dir string) (removed bool) {
 		return removed
 	}
 	return k.root.RemoveDir("evict.revived", dir) == nil || removed
+}
+
+// deleteEmptied deletes the directories that are left out, and whose contents have followed one by one. It reports
+// whether it has deleted any.
+func (k *Keeper) deleteEmptied(m rename) (deleted bool) {
+	for _, from := range slices.Collect(k.subdirs(m.from)) {
+		step := rename{from, m.to + from[len(m.from):]}
+		if k.tree.HasLive(from) {
+			deleted = k.deleteEmptied(step) || deleted
+		} else if k.Catalog.Presence(from) == catalog.Unselected && k.tree.Get(step.to).IsDir() && !k.isOnDisk(from) {
+			k.Host.DeleteUnstored(from)
+			deleted = true
+		}
+	}
+	return deleted
 }

@@ -4,17 +4,18 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"time"
 
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/ignore"
+	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/intent"
 	"resonate/replica/internal/placer"
 )
 
-// This file removes the files that a peer stores from the directories that are left.
+// This file removes the files that a peer stores from the directories that are being freed.
 
 // So many files, or bytes, are read and then removed at a time. Each group costs a flush.
 const (
@@ -22,65 +23,50 @@ const (
 	groupBytes = 1 << 30
 )
 
-// commitPoll is how often an idle loop checks whether the index is written.
-const commitPoll = 20 * time.Millisecond
-
+// removeAll removes what it may, and ends the freeing of the directories in which nothing else is synced.
 func (r *round) removeAll() error {
-	left := slices.DeleteFunc(slices.Clone(r.dirs), func(d *directory) bool { return d.leaving })
-	if err := r.markIgnored(left); err != nil {
-		return err
+	for _, d := range r.dirs {
+		if d.covered {
+			if err := r.remove(d); err != nil {
+				return err
+			}
+			unconfirmed := slices.ContainsFunc(d.files, func(f *file) bool { return !f.stored })
+			d.done = !unconfirmed && len(d.changed) == 0 && len(d.occupied) == 0
+		}
 	}
-	var gone []string
-	for _, d := range left {
-		if err := r.remove(d); err != nil {
-			return err
-		}
-		if !d.gone {
-			continue
-		}
-		parent, _ := merkle.SplitPath(d.path)
-		if err := r.root.SyncDir(cmp.Or(parent, ".")); err != nil && !folder.Absent(err) {
-			return err
-		}
-		gone = append(gone, d.path)
-	}
-	if len(gone) == 0 {
+	if len(r.dirs) == 0 {
 		return nil
 	}
-	return r.do(func() error { return r.apply(r.rules.Freed(gone)) })
-}
-
-// markIgnored flags all records in the directories as ignored, and returns when the index has that.
-func (r *round) markIgnored(dirs []*directory) error {
-	var unsaved []string
-	mark := func(path string) {
-		if r.Host.MarkIgnored(path); r.Catalog.IsDirty(path) {
-			unsaved = append(unsaved, path)
-		}
+	// A deletion that the user has made meanwhile must be held, and a file that was just arriving must go too.
+	if err := r.Host.AwaitFound(r.ctx); err != nil {
+		return err
 	}
-	for _, d := range dirs {
-		err := r.do(func() error {
-			mark(d.path)
-			for path := range r.tree.All(d.path) {
-				mark(path)
+	return r.do(func() error {
+		var done []string
+		for _, d := range r.dirs {
+			if d.done && (r.Host.Unsent(d.path) || r.hasFiles(d.path)) {
+				d.done, d.unsent = false, true
+			} else if d.done {
+				done = append(done, d.path)
 			}
-			return nil
-		})
-		if err != nil {
-			return err
 		}
-	}
-	return r.Loop.AwaitEvery(r.ctx, commitPoll, func() bool {
-		if len(dirs) > 0 && r.Catalog.Committing() { // it may fail, which makes its paths dirty again
-			return false
-		}
-		unsaved = slices.DeleteFunc(unsaved, func(path string) bool { return !r.Catalog.IsDirty(path) })
-		return len(unsaved) == 0
+		_, err := r.rules.Freed(done)
+		return err
 	})
 }
 
+// hasFiles reports whether a synced file other than a rule file is on the disk below dir.
+func (r *round) hasFiles(dir string) bool {
+	for path, e := range r.tree.All(dir) {
+		if p := r.Catalog.Presence(path); !e.IsDir() && !catalog.IsRuleFile(path) && (p == catalog.Here || p == catalog.Behind) {
+			return true
+		}
+	}
+	return false
+}
+
 // remove removes the confirmed files of a directory, and then its empty directories. A rule file goes only as the last
-// one in its directory: what it ignores would otherwise be sent when that is selected again.
+// one in its directory: what it ignores would otherwise be sent.
 func (r *round) remove(d *directory) error {
 	var group []*file
 	var bytes int64
@@ -100,15 +86,14 @@ func (r *round) remove(d *directory) error {
 			group, bytes = nil, 0
 		}
 	}
-	err := r.removeFiles(d, group)
-	for i := 0; i < len(d.subdirs) && err == nil; i++ {
-		err = r.removeDir(d, d.subdirs[i], ruleFiles[merkle.Join(d.subdirs[i], ignore.Name)])
+	if err := r.removeFiles(d, group); err != nil {
+		return err
 	}
-	return err
+	return r.removeDirs(d, ruleFiles)
 }
 
-// removeFiles reads files once more, and removes those that have their synced content. No watcher reports a change in
-// an ignored directory, and a program may have kept the size and the mtime.
+// removeFiles reads files once more, and removes those that have their synced content. A program may have kept the
+// size and the mtime.
 func (r *round) removeFiles(d *directory, files []*file) error {
 	var equal []*file
 	for _, f := range files {
@@ -127,16 +112,17 @@ func (r *round) removeFiles(d *directory, files []*file) error {
 		return nil
 	}
 	return r.do(func() error {
-		regular := make(map[string]*file)
+		regular, links := make(map[string]*file), make(map[string]*file)
 		for _, f := range equal {
 			switch {
 			case !r.isUntouched(f):
 			case f.info.Kind == beneath.Symlink:
-				r.removeLink(f)
+				links[f.path] = f
 			default:
 				regular[f.path] = f
 			}
 		}
+		r.evict(slices.Sorted(maps.Keys(links)), func(path, away string) bool { return r.removeLink(links[path], away) })
 		r.Host.Evict(slices.Sorted(maps.Keys(regular)), func(path string) bool { return r.isUntouched(regular[path]) })
 		for _, f := range equal {
 			if r.Catalog.LastDisk(f.path).Kind == 0 {
@@ -170,16 +156,15 @@ func (r *round) hasSyncedContent(f *file) (bool, error) {
 // isUntouched reports whether a file, its entry and its record are as they were before the file was read.
 func (r *round) isUntouched(f *file) bool {
 	rec := r.Catalog.Record(f.path)
-	if rec == nil || !rec.Ignored || rec.Behind || !merkle.SameEntry(r.tree.Get(f.path), f.entry) {
+	if r.Catalog.Presence(f.path) != catalog.Here || r.Host.Busy(f.path) || !merkle.SameEntry(r.tree.Get(f.path), f.entry) {
 		return false
 	}
 	now, err := r.root.Lstat(f.path)
-	return err == nil && folder.SameDisk(rec.Disk(), now) && now.CTime == f.info.CTime && !r.rules.IgnoredOtherwise(f.path, false)
+	return err == nil && folder.SameDisk(rec.Disk(), now) && now.CTime == f.info.CTime
 }
 
 // removeLink removes a symbolic link. A user may put a file in its place in the same instant.
-func (r *round) removeLink(f *file) {
-	away := r.Folder.TempName()
+func (r *round) removeLink(f *file, away string) bool {
 	_, err := r.Placer().MoveAway(placer.AwayLabels{Away: "evict.move", Back: "evict.back"}, f.path, away, func() error {
 		if target, err := r.root.Readlink(away); err != nil || target != f.entry.Target {
 			return catalog.ErrChanged
@@ -187,30 +172,63 @@ func (r *round) removeLink(f *file) {
 		return nil
 	})
 	if err == nil {
-		r.Host.Removed(f.path)
 		r.Temps.RemoveOrRetry("evict.remove", away)
 	}
+	return err == nil
 }
 
-// removeDir removes a directory of d if it is empty, or holds only its confirmed rule file, which may be nil.
-func (r *round) removeDir(d *directory, dir string, ruleFile *file) error {
-	if ruleFile != nil {
-		if entries, err := r.root.ReadDir(dir); err != nil || len(entries) > 1 {
-			return nil
+// removeDirs removes the directories of d that are empty, or hold only a confirmed rule file.
+func (r *round) removeDirs(d *directory, ruleFiles map[string]*file) error {
+	var group []string
+	for _, dir := range d.subdirs {
+		ruleFile := ruleFiles[merkle.Join(dir, ignore.Name)]
+		if ruleFile != nil || len(group) == groupFiles {
+			if err := r.removeEmpty(group); err != nil {
+				return err
+			}
+			group = nil
 		}
-		if err := r.removeFiles(d, []*file{ruleFile}); err != nil {
-			return err
+		if ruleFile != nil && r.holdsOne(dir) {
+			if err := r.removeFiles(d, []*file{ruleFile}); err != nil {
+				return err
+			}
 		}
+		group = append(group, dir)
 	}
+	return r.removeEmpty(group)
+}
+
+func (r *round) holdsOne(dir string) bool {
+	entries, err := r.root.ReadDir(dir)
+	return err == nil && len(entries) == 1
+}
+
+// removeEmpty removes those of some synced directories that are empty, in order.
+func (r *round) removeEmpty(dirs []string) error {
 	return r.do(func() error {
-		rec := r.Catalog.Record(dir)
-		if rec != nil && rec.Kind != 0 && !rec.Ignored {
-			return nil
-		}
-		if r.Placer().InWritable(dir, func() error { return r.root.RemoveDir("evict.rmdir", dir) }) == nil {
-			r.Host.Removed(dir)
-			r.progress, d.gone = true, dir == d.path
-		}
+		unsynced := func(dir string) bool { return r.Catalog.Presence(dir) != catalog.Here || r.Host.Busy(dir) }
+		r.evict(slices.DeleteFunc(dirs, unsynced), func(dir, _ string) bool {
+			return r.Placer().InWritable(dir, func() error { return r.root.RemoveDir("evict.rmdir", dir) }) == nil
+		})
 		return nil
 	})
+}
+
+// evict is Host.Evict for links and directories. remove may move its path to away, and reports whether it is gone.
+func (r *round) evict(paths []string, remove func(path, away string) bool) {
+	if len(paths) == 0 {
+		return
+	}
+	intents := make([]index.Intent, len(paths))
+	for i, path := range paths {
+		absent := &index.Record{Entry: r.tree.Get(path)}
+		intents[i] = intent.Evict(path, absent, r.Catalog.CurrentDisk(path), r.Folder.TempName())
+	}
+	err := cmp.Or(r.Catalog.WriteAhead(intents...), r.Host.Flush())
+	for i, path := range paths {
+		if r.Catalog.RecordChanged(path); err == nil && remove(path, intents[i].Temp) {
+			r.Host.Removed(path)
+			r.progress = true
+		}
+	}
 }

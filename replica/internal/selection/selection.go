@@ -1,14 +1,14 @@
 // Package selection keeps only the directories on this machine that the user has selected.
 //
-// The choice itself is an ignore rule: see folder/selection.go. This package frees the space of unselected directories
-// (free.go, remove.go), and makes the choice follow renames (follow.go, moves.go).
+// The choice itself is in folder/selection.go, and what it means in catalog/unselected.go. This package frees the space
+// of unselected directories (free.go, remove.go), and makes the choice follow renames (follow.go, moves.go).
 //
 // Three rules keep that from losing data:
 //
 //   - A file is removed only if it is its synced version, and a peer has said that it stores that. A node never says so
 //     of what it has unselected, and it asks only after saving its own choice. So of two nodes that unselect a
 //     directory at once, at most one gets such an answer. An answer is void once the choice has changed.
-//   - The index says that a path is ignored before that leaves the disk. So its absence is never taken for a deletion,
+//   - The log says that a path is absent before that leaves the disk. So its absence is never taken for a deletion,
 //     whenever the node crashes, and whatever is selected afterwards.
 //   - Files that are not here are renamed only while a peer has the same tree, stores them all, and would store them
 //     under the new name. It then renames them too. It would otherwise delete the old names, and not get the new ones.
@@ -18,7 +18,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -32,21 +31,24 @@ import (
 	"resonate/replica/internal/copies"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/placer"
-	"resonate/replica/internal/problems"
 	"resonate/replica/internal/session"
 	"resonate/replica/internal/temps"
 )
 
 // A Host is what a Keeper needs of its replica. The loop calls it, except where a method says otherwise.
 type Host interface {
-	// RulesChanged applies a changed ignore rule at and below dir.
+	// RulesChanged applies a changed selection at and below dir.
 	RulesChanged(dir string)
 	// AwaitFound returns when the loop knows of all changes that were made in the folder so far. A worker calls it.
 	AwaitFound(ctx context.Context) error
 	// Unsent reports whether a local change at or below dir is being read, is held, or is not published yet.
 	Unsent(dir string) bool
-	// MarkIgnored flags the record of a path as ignored.
-	MarkIgnored(path string)
+	// Reading reports whether a file at or below dirs is being read.
+	Reading(dirs []string) bool
+	// Busy reports whether a change of a path is on its way in or out.
+	Busy(path string) bool
+	// Flush makes the log of intents durable.
+	Flush() error
 	// Evict removes synced files from the disk, unless they have changed or are in use, or may refuses them.
 	Evict(paths []string, may func(path string) bool)
 	// Removed notes that a link or directory was removed from the disk.
@@ -55,6 +57,8 @@ type Host interface {
 	LockMove(ctx context.Context, from, to string) (release func(), err error)
 	// MoveUnstored publishes the rename of a directory that is not on this disk, and reports whether it could.
 	MoveUnstored(from, to string) bool
+	// DeleteUnstored publishes the deletion of an empty directory that is not on this disk.
+	DeleteUnstored(dir string)
 }
 
 // Config has the dependencies of a Keeper.
@@ -64,8 +68,7 @@ type Config struct {
 	Catalog  *catalog.Catalog
 	Loop     *loop.Loop
 	Sessions *session.Manager
-	Copies   *copies.Checker
-	Problems *problems.Set
+	Copies   *copies.Tracker
 	Temps    *temps.Manager
 	Placer   func() *placer.Placer
 	Host     Host
@@ -83,7 +86,7 @@ type Keeper struct {
 	cancel     context.CancelFunc // ends the running round; nil: none runs
 	due        time.Time          // of the next round; zero: nothing is left to do
 	rest       time.Duration      // the pause after the last round
-	peers      []*session.Peer    // the candidates when it began
+	peers      []*session.Peer    // the keepers when it began
 	remaining  map[string]remains // what it has left, by directory
 
 	following
@@ -93,11 +96,9 @@ type Keeper struct {
 const (
 	firstRest = 100 * time.Millisecond
 	busyRest  = 2 * time.Second  // up to here, a peer may just be receiving the last changes
-	soonRest  = time.Minute      // the most while a directory is still synced
+	soonRest  = time.Minute      // the most while a directory waits for a peer to catch up
 	lastRest  = 10 * time.Minute // the most otherwise
 )
-
-const owner problems.Owner = "selection"
 
 // New returns the Keeper of a replica.
 func New(c Config) *Keeper {
@@ -107,7 +108,7 @@ func New(c Config) *Keeper {
 // Load reads the saved state, and schedules the work that an earlier run has left.
 func (k *Keeper) Load() error {
 	err := k.loadMoves()
-	if !k.rules.Selection().IsZero() || len(k.moves) > 0 {
+	if !k.rules.Selection().IsZero() || len(k.moves) > 0 || len(k.rules.LeftUnsent()) > 0 {
 		k.due = time.Now()
 	}
 	return err
@@ -148,7 +149,7 @@ func (k *Keeper) checkDir(dir string) error {
 	return fmt.Errorf("directory %s: %w", dir, control.ErrNotFound)
 }
 
-// choiceChanged voids the running round, and schedules another. rule says whether the ignore rule has changed in dir.
+// choiceChanged voids the running round, and schedules another. rule says whether the selection has changed in dir.
 func (k *Keeper) choiceChanged(rule bool, dir string) {
 	if k.generation++; k.cancel != nil {
 		k.cancel()
@@ -165,33 +166,11 @@ func (k *Keeper) restart() {
 	k.Loop.WakeIn(0)
 }
 
-// Adopt selects an ignored directory that was found on the disk, if the user has made it. It reports whether it did.
-func (k *Keeper) Adopt(dir string) bool {
-	if !k.rules.AdoptDir(dir) {
-		return false
-	}
-	k.Log.Info("a directory that was made on this machine is selected", "path", dir)
-	parent, _ := merkle.SplitPath(dir)
-	k.choiceChanged(true, parent) // the round saves the choice
-	return true
-}
-
 // NoteMissing notes that a path is not on the disk.
 func (k *Keeper) NoteMissing(path string) {
 	if _, remains := k.remaining[path]; remains {
 		k.restart()
 	}
-}
-
-// candidates returns the connected peers that may be asked whether they store a file. A lazy one may evict it.
-func (k *Keeper) candidates() (list []*session.Peer) {
-	peers := k.Sessions.Peers()
-	for _, id := range merkle.SortedNodes(peers) {
-		if !k.Sessions.LazyMembers()[id] && !k.Sessions.IsWitness(id) {
-			list = append(list, peers[id])
-		}
-	}
-	return list
 }
 
 // Tend starts a round when one is due, and ends the renames of peers.
@@ -200,7 +179,7 @@ func (k *Keeper) Tend(now time.Time) {
 	if k.due.IsZero() || k.cancel != nil || !k.Catalog.Scanned() {
 		return
 	}
-	if peers := k.candidates(); !slices.Equal(peers, k.peers) {
+	if peers := k.Copies.Keepers(); !slices.Equal(peers, k.peers) {
 		k.peers = peers
 		k.restart()
 	}
@@ -228,20 +207,10 @@ func (k *Keeper) roundEnded(r *round, err error) {
 		return
 	}
 	left, most := r.result(err), lastRest
-	for dir := range k.remaining {
-		if !left[dir].unsynced {
-			k.Problems.Clear(owner, dir)
-		}
+	if slices.ContainsFunc(r.dirs, func(d *directory) bool { return !d.done && !d.covered }) {
+		most = soonRest
 	}
-	for _, dir := range slices.Sorted(maps.Keys(left)) {
-		if left[dir].unsynced {
-			k.Problems.Report(owner, dir, "it is not selected, but "+left[dir].cause, "select it again to sync them, or remove them")
-		}
-		if !k.rules.LeftOut(dir, true) {
-			most = soonRest
-		}
-	}
-	if len(k.moves) > 0 || r.postponed || err != nil {
+	if len(k.moves) > 0 || err != nil {
 		most = soonRest
 	} else if len(left) == 0 {
 		most = 0
@@ -252,10 +221,22 @@ func (k *Keeper) roundEnded(r *round, err error) {
 	}
 }
 
+// keptCause says why a directory that is not being freed is on the disk.
+const keptCause = "it holds ignored files, or what was put there on this machine"
+
 // Describe returns the choice, and lists the directories in dir.
 func (k *Keeper) Describe(dir string) control.Selection {
 	out, sel := k.rules.DescribeSelection(), k.rules.Selection()
+	freeing := k.rules.Freeing()
 	for _, path := range k.rules.Remaining() {
+		if !slices.Contains(freeing, path) {
+			out.Remaining = append(out.Remaining, control.RemainingDir{Path: path, Cause: keptCause})
+		}
+	}
+	for _, path := range freeing {
+		if !k.isOnDisk(path) {
+			continue
+		}
 		left, examined := k.remaining[path]
 		busy := !examined || k.rest == 0 || left.awaitsPeer && len(k.peers) > 0 && k.rest < busyRest
 		if busy {
@@ -264,7 +245,7 @@ func (k *Keeper) Describe(dir string) control.Selection {
 		out.Remaining = append(out.Remaining, control.RemainingDir{Path: path, Busy: busy, Cause: left.cause})
 	}
 	for path := range k.subdirs(dir) {
-		if k.rules.IgnoredOtherwise(path, true) {
+		if k.rules.Ignored(path, true) {
 			continue
 		}
 		sum := k.tree.Below(path)

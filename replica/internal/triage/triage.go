@@ -31,6 +31,8 @@ const (
 	Withhold               // it is held, and perhaps undone
 	Repair                 // it comes from an old copy, and gets the synced metadata again
 	Evict                  // the state is older than the folder: the missing file counts as not downloaded
+	Record                 // it equals a version that is not selected: it counts as downloaded, and gets the synced metadata
+	SetAside               // it has the name of another version that is not selected, and becomes a conflict copy
 )
 
 func withhold(reason index.HoldReason) Verdict { return Verdict{Withhold, hold.Hold{Reason: reason}} }
@@ -67,14 +69,31 @@ type Rules struct {
 // Judge returns the verdict on a change.
 func (r *Rules) Judge(c Change) Verdict {
 	synced := r.Catalog.Tree.Get(c.Path)
+	leftOut := c.Attrs != nil && r.Catalog.IsLeftOut(c.Path)
+	if leftOut && !Replaces(synced, c.Attrs) {
+		return Verdict{Do: Record}
+	}
 	if h, ok := r.resumed(c, synced); ok {
 		return Verdict{Withhold, h}
 	}
 	v := r.judgeNew(c, synced)
+	if v.Do == Publish && r.TakesName(c) {
+		v.Do = SetAside
+	}
 	if v.Hold.Reason == c.Before.Reason {
 		v.Hold.Since = c.Before.Since
 	}
 	return v
+}
+
+// TakesName reports whether a change would replace a version that this machine has left out. A file manager would
+// write its own files again and again, so those may.
+func (r *Rules) TakesName(c Change) bool {
+	if !r.Catalog.IsLeftOut(c.Path) {
+		return false
+	}
+	synced := r.Catalog.Tree.Get(c.Path)
+	return Replaces(synced, c.Attrs) && !reconcile.IsDesktopFile(c.Path)
 }
 
 // resumed returns the stored hold of a path, if it still applies. A hold that yields is judged again with each change.
@@ -100,6 +119,8 @@ func (r *Rules) resumed(c Change, synced *merkle.Entry) (h hold.Hold, ok bool) {
 	switch {
 	case !changesContent(synced, c.Attrs):
 		return h, false
+	case h.Reason == index.HeldUnsent:
+		return h, !r.ReceiveOnly
 	case h.Is(hold.Burst):
 		return h, !r.ReceiveOnly && r.Burst != reconcile.Burst{}
 	case h.Is(hold.OldCopy) && r.ReceiveOnly:
@@ -125,6 +146,8 @@ func (r *Rules) judgeNew(c Change, synced *merkle.Entry) Verdict {
 		return withhold(index.HeldOldState)
 	case restored == oldfolder.Unclear:
 		return withhold(index.HeldOldCopy)
+	case r.Catalog.WasLeftUnsent(c.Path) && c.Cause == reconcile.Edited && !c.Judged && changesContent(synced, c.Attrs):
+		return withhold(index.HeldUnsent)
 	}
 	if reason := r.damage(c, synced); reason != 0 {
 		return undo(reason)

@@ -1,0 +1,70 @@
+package replica
+
+import (
+	"time"
+
+	"resonate/audit"
+	"resonate/beneath"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/journal"
+)
+
+// This file carries out the rules of catalog/unselected.go.
+
+// leavesOut reports whether a live version is not downloaded, because it is not selected.
+func (r *Replica) leavesOut(in *incoming) bool {
+	if !r.catalog.LeavesOut(in.path, in.theirs.IsDir()) || r.at(in.path).is(onHold) {
+		return false
+	}
+	return r.catalog.IsLeftOut(in.path) || r.catalog.LastDisk(reconcile.Accompanies(in.path)).Kind == 0
+}
+
+// isOutOfReach reports whether a file or its directory is left out, so that scripts cannot replace it here.
+func (r *Replica) isOutOfReach(path string) bool {
+	return r.catalog.IsLeftOut(path) || r.catalog.LeavesOut(dirOf(path), true)
+}
+
+// leaveToOthers is called for a directory that is gone from the disk. That is no deletion if it stands for more.
+func (r *Replica) leaveToOthers(dir string) {
+	if r.catalog.LastDisk(dir).Kind == merkle.Dir && r.catalog.StandsForMore(dir) {
+		r.dropDisk(dir)
+	}
+}
+
+// recordAsDownloaded takes what a user has made for the equal version that was left out.
+func (r *Replica) recordAsDownloaded(c *change) {
+	r.dropHold(c.path)
+	r.recordAsFound(c)
+	r.catalog.Record(c.path).SetStandIn(c.attrs.Kind == merkle.Dir)
+}
+
+// asideRest is how long a file that cannot be set aside is left alone.
+const asideRest = time.Second
+
+// giveUpName renames what a user has put at the name of a version that is left out. It is sent as a conflict copy.
+func (r *Replica) giveUpName(c *change) {
+	copyPath := reconcile.OwnCopyPath(c.path, r.self, r.catalog.Stamps.Spend())
+	err := r.inWritable(c.path, func() error {
+		if c.attrs.Kind == merkle.File && r.probe().IsOpen(c.path) {
+			return errInUse
+		}
+		return r.root.Move("unselected.aside", c.path, copyPath)
+	})
+	if err != nil {
+		cause := "other machines have another file of this name, and this one cannot become a conflict copy: "
+		r.problem(c.path, cause+err.Error(), "close or rename it")
+		r.rest(c.path, &hashState{}, asideRest)
+		return
+	}
+	r.problem(c.path, "", "")
+	r.moveJournals(c.path, copyPath, func(string, beneath.Info) bool { return true })
+	r.log.Info("conflict with a file that is not downloaded: both versions are kept", "path", c.path, "copy", copyPath)
+	rec := journal.RecordOf(audit.Conflict, c.path, r.tree.Get(c.path))
+	rec.Other = copyPath
+	r.journal.Add(rec)
+	if c.judged {
+		r.paths.mark(copyPath, approved)
+	}
+	r.scanPath(copyPath, false)
+}
