@@ -195,7 +195,7 @@ func (r *Replica) stateAt(path string) *report.PathState {
 	p, next := r.at(path), r.next(path, time.Now())
 	s := &report.PathState{
 		Next: next.String(), Problem: r.problems.First(path), Scanned: r.catalog.Scanned(), Unpublished: p.is(unpublished), Unsent: next.Left&unsent != 0,
-		Arriving: next.Left&arriving != 0, NotDownloaded: r.isElsewhere(path), DeletePending: p.is(deletePending),
+		Arriving: next.Left&arriving != 0, DeletePending: p.is(deletePending),
 	}
 	if r.isShelved(path) {
 		s.Shelved = r.shelf.Explain(path)

@@ -17,6 +17,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/cache"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/intent"
 	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/loop"
@@ -75,6 +76,9 @@ func (r *Replica) mayLack(path string, e *merkle.Entry) bool {
 	if !r.o.Lazy || !e.Live() || e.Kind != merkle.File || e.Size == 0 || !e.Link.IsZero() || r.isDemanded(path, e) {
 		return false
 	}
+	if r.catalog.Unselected(path, false) { // the mount would no longer show it
+		return false
+	}
 	_, name := merkle.SplitPath(path)
 	_, role := unit.Of(path, unit.ByName)
 	return !folder.RulesDependOn(name) && role != unit.Journal && !r.pins.Covers(path)
@@ -96,8 +100,7 @@ func isLaterEdit(synced, e *merkle.Entry) bool {
 
 // isElsewhere reports whether the content of a path is only on other machines, and may stay there.
 func (r *Replica) isElsewhere(path string) bool {
-	e := r.tree.Get(path)
-	return r.o.Lazy && e.Live() && e.Kind == merkle.File && r.catalog.LastDisk(path).Kind == 0 && !r.at(path).is(unpublished) && !r.isShelved(path) && !r.ignores(path, false)
+	return r.o.Lazy && r.catalog.Presence(path) == catalog.Evicted && !r.at(path).is(unpublished)
 }
 
 // Fetch returns when the synced content of a path is on this disk, or can no longer be fetched.
@@ -360,9 +363,9 @@ func (r *Replica) WouldIgnore(from, to string) (would bool) {
 	err := r.loop.Do(r.ctx, func() {
 		defer r.rules.Forget(to) // a moved directory brings its own rules
 		_, name := merkle.SplitPath(to)
-		would = r.rules.Ignored(to, r.tree.Get(from).IsDir()) || folder.RulesDependOn(name) // rules must be on the disk, too
+		would = r.catalog.Skips(to, r.tree.Get(from).IsDir()) || folder.RulesDependOn(name) // rules must be on the disk, too
 		for path, e := range r.tree.All(from) {
-			would = would || e.Live() && !r.catalog.IgnoresKnown(path) && r.rules.Ignored(to+path[len(from):], e.IsDir())
+			would = would || e.Live() && !r.catalog.IgnoresKnown(path) && r.catalog.Skips(to+path[len(from):], e.IsDir())
 		}
 	})
 	return would || err != nil

@@ -13,7 +13,7 @@ import (
 	"resonate/replica/internal/session"
 )
 
-// This file finds out which files of the unselected directories may be removed, and stops syncing those directories.
+// This file finds out which files of the unselected directories may be removed.
 
 // A round takes each remaining directory as far as it can. It runs on a worker.
 type round struct {
@@ -22,20 +22,17 @@ type round struct {
 	generation int
 	peers      []*session.Peer
 
-	dirs      []*directory
-	progress  bool   // something has changed, so another round may get further
-	postponed bool   // the choice is not fitted to the disk yet
-	buffer    []byte // for reading files
+	dirs     []*directory
+	progress bool   // something has changed, so another round may get further
+	buffer   []byte // for reading files
 }
 
-// A directory is one that is leaving or left, as a round has found it.
+// A directory is one that is being freed, as a round has found it.
 type directory struct {
 	path    string
-	leaving bool
-	gone    bool
-	stamp   merkle.Stamp // this node's last one before the files were listed
-	files   []*file      // and links; only those that are as synced
-	subdirs []string     // and itself, each after those in it
+	done    bool     // nothing is left to remove
+	files   []*file  // and links; only those that are as synced
+	subdirs []string // and itself, each after those in it
 
 	covered bool   // a peer knows the versions of all files, and stores at least one
 	lacks   string // why a file is not confirmed
@@ -55,7 +52,6 @@ type file struct {
 type remains struct {
 	cause      string
 	awaitsPeer bool
-	unsynced   bool // it has changes that no peer gets
 }
 
 // errVoid ends a round because the choice has changed.
@@ -74,16 +70,11 @@ func (r *round) do(f func() error) error {
 	})
 }
 
-// apply follows a change of the choice that the round has made itself.
-func (r *round) apply(changed bool, err error) error {
-	if changed {
-		r.Host.RulesChanged("")
-	}
-	return err
-}
-
 func (r *round) run() error {
 	if err := r.Host.AwaitFound(r.ctx); err != nil {
+		return err
+	}
+	if err := r.finishUpgrade(); err != nil {
 		return err
 	}
 	if err := r.do(r.begin); err != nil {
@@ -94,25 +85,16 @@ func (r *round) run() error {
 			return err
 		}
 	}
-	if err := r.stopSyncing(); err != nil {
-		return err
-	}
 	if err := r.removeAll(); err != nil {
 		return err
 	}
 	return r.finishMoves()
 }
 
-// begin lists the remaining directories. One that the user has renamed or deleted stays synced until that is published.
+// begin lists the directories that are being freed.
 func (r *round) begin() error {
-	if r.postponed = r.Host.Unsent(""); !r.postponed {
-		if err := r.apply(r.rules.Refit()); err != nil {
-			return err
-		}
-	}
-	for _, path := range r.rules.Remaining() {
-		leaving := !r.rules.LeftOut(path, true)
-		r.dirs = append(r.dirs, &directory{path: path, leaving: leaving, unsent: leaving && r.Host.Unsent(path), stamp: r.Catalog.Stamps.Last()})
+	for _, path := range r.rules.Freeing() {
+		r.dirs = append(r.dirs, &directory{path: path, unsent: r.Host.Unsent(path)})
 	}
 	return nil
 }
@@ -123,7 +105,7 @@ func (r *round) examine(d *directory) error {
 		return nil
 	}
 	if info, err := r.root.Lstat(d.path); folder.Absent(err) || err == nil && info.Kind != beneath.Dir {
-		d.gone = !d.leaving
+		d.done = true
 		return nil
 	}
 	var found []*file
@@ -142,7 +124,7 @@ func (r *round) examine(d *directory) error {
 	return r.ctx.Err()
 }
 
-// list adds the files below dir to found, and its directories to d. It leaves out what is ignored for another reason.
+// list adds the files below dir to found, and its directories to d. It leaves out what is ignored.
 func (r *round) list(d *directory, dir string, found *[]*file) {
 	stats, err := r.root.StatDir(dir)
 	if err != nil || r.ctx.Err() != nil {
@@ -151,7 +133,7 @@ func (r *round) list(d *directory, dir string, found *[]*file) {
 	}
 	for _, s := range stats {
 		switch path, isDir := merkle.Join(dir, s.Name), s.Info.Kind == beneath.Dir; {
-		case s.Err != nil, r.rules.IgnoredOtherwise(path, isDir), isDir && !r.rules.Holds(s.Info.Device):
+		case s.Err != nil, r.rules.Ignored(path, isDir), isDir && !r.rules.Holds(s.Info.Device):
 		case isDir:
 			r.list(d, path, found)
 		default:
@@ -196,53 +178,17 @@ func (r *round) ask(d *directory, p *session.Peer) {
 	d.covered = d.covered || knowsAll && storesSome
 }
 
-// stopSyncing ignores the leaving directories that a peer covers, unless the user has changed them meanwhile.
-func (r *round) stopSyncing() error {
-	ready := slices.DeleteFunc(slices.Clone(r.dirs), func(d *directory) bool { return !d.leaving || !d.covered })
-	if len(ready) == 0 {
-		return nil
-	}
-	if err := r.Host.AwaitFound(r.ctx); err != nil {
-		return err
-	}
-	return r.do(func() error {
-		var paths []string
-		for _, d := range ready {
-			if d.unsent = r.Host.Unsent(d.path) || r.publishedSince(d); !d.unsent {
-				paths = append(paths, d.path)
-			}
-		}
-		if err := r.apply(r.rules.StopSyncing(paths)); err != nil {
-			return err
-		}
-		for _, d := range ready {
-			d.leaving, r.progress = d.unsent, r.progress || !d.unsent
-		}
-		return nil
-	})
-}
-
-// publishedSince reports whether this node has published a change in a directory since its files were listed.
-func (r *round) publishedSince(d *directory) bool {
-	for _, e := range r.tree.All(d.path) {
-		if e.Version.Author == r.Folder.Marker.Node && e.Version.Stamp > d.stamp {
-			return true
-		}
-	}
-	return false
-}
-
 // result says why each directory remains. err is the error that has ended the round, or nil.
 func (r *round) result(err error) map[string]remains {
 	left := make(map[string]remains)
 	if err != nil {
-		for _, path := range r.rules.Remaining() {
+		for _, path := range r.rules.Freeing() {
 			left[path] = remains{cause: err.Error()}
 		}
 		return left
 	}
 	for _, d := range r.dirs {
-		if !d.gone {
+		if !d.done {
 			left[d.path] = r.whyHere(d)
 		}
 	}
@@ -256,16 +202,14 @@ func (r *round) whyHere(d *directory) remains {
 		return remains{cause: "the folder is send-only, so it could not download the files again"}
 	case d.unsent:
 		return remains{cause: "it has changes that are not sent yet", awaitsPeer: true}
-	case !d.leaving && len(d.changed) > 0:
-		return remains{cause: "it has files that differ from the synced ones: " + examples(d.changed), unsynced: true}
+	case len(d.changed) > 0:
+		return remains{cause: "it has files that differ from the synced ones: " + examples(d.changed), awaitsPeer: true}
 	case unconfirmed && len(r.peers) == 0:
 		return remains{cause: "no machine that stores its files is connected", awaitsPeer: true}
-	case unconfirmed || d.leaving:
+	case unconfirmed || !d.covered:
 		return remains{cause: "no connected machine stores all its files (" + d.lacks + ")", awaitsPeer: true}
-	case len(d.occupied) > 0:
-		return remains{cause: "some files are in use, are hard links, or cannot be removed: " + examples(d.occupied)}
 	}
-	return remains{cause: "it holds ignored files, which are never removed"}
+	return remains{cause: "some files are in use, are hard links, or cannot be removed: " + examples(d.occupied)}
 }
 
 // examples names one of some paths, and counts the others.
