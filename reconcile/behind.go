@@ -1,6 +1,10 @@
 package reconcile
 
-import "resonate/merkle"
+import (
+	"slices"
+
+	"resonate/merkle"
+)
 
 // A moved entry takes the stamps of its old path along. At the new path they seem to cover every earlier version by
 // the same nodes. But changes arrive in any order, and a session may end between two of them. So the mover may have a
@@ -43,4 +47,24 @@ func gapsOfMove(source, target merkle.Vector, by Author) (gaps []merkle.Gap) {
 		}
 	}
 	return gaps
+}
+
+// withFollowersGaps does the same for a change that a follower carries: that may lack earlier versions of the new name
+// by the change's authors. stood is what it has there, or nil.
+func (c *Carrier) withFollowersGaps(e, stood *merkle.Entry) *merkle.Entry {
+	known := c.Seen
+	if stood != nil {
+		known = known.Join(stood.Version.Vector)
+	}
+	var doubt merkle.Doubt
+	if e.Version.Doubt != nil {
+		doubt = *e.Version.Doubt
+	}
+	for _, author := range e.Version.Vector {
+		gap := merkle.Gap{Node: author.Node, After: known.Of(author.Node), Last: author.Stamp - 1}
+		if gap.Node != c.Self && gap.Node != c.note.By.Node && gap.After < gap.Last {
+			doubt.Gaps = append(slices.Clip(doubt.Gaps), gap)
+		}
+	}
+	return WithDoubt(e, doubt)
 }

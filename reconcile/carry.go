@@ -118,6 +118,9 @@ func (c *Carrier) Carry(path string) Carried {
 	default:
 		out.New = v.WithVersion(version)
 	}
+	if out.Unseen {
+		out.New = c.withFollowersGaps(out.New, stood)
+	}
 	out.New = replacing(out.New, stood)
 	return out
 }
@@ -135,17 +138,21 @@ func (c *Carrier) Bases(path string, before []*merkle.Entry) []*merkle.Entry {
 
 // carryDeletion is Carry for a tombstone. The mover's go along too: they delete what a follower still had.
 func (c *Carrier) carryDeletion(relation merkle.Order, v, stood *merkle.Entry) Carried {
-	// A deletion that has arrived ahead of other changes may be one half of another move.
-	author := v.Version.Author
-	whole := author == c.Self || author == c.note.By.Node || c.Seen.Of(author) >= v.Version.Stamp
 	switch {
-	case !whole, stood.Live(), c.note.SeenBy(v):
+	case c.cameEarly(v): // it may be one half of another move
+	case stood.Live(), c.note.SeenBy(v):
 	case relation == merkle.Same:
 		return Carried{New: Merge("", stood, v).Entry}
 	case relation == merkle.After:
 		return Carried{New: Merge("", stood, v.WithVersion(c.afterMove(v.Version))).Entry, Unseen: true}
 	}
 	return Carried{}
+}
+
+// cameEarly reports whether v is by a third node, and the follower may lack earlier changes of that node.
+func (c *Carrier) cameEarly(v *merkle.Entry) bool {
+	author := v.Version.Author
+	return author != c.Self && author != c.note.By.Node && c.Seen.Of(author) < v.Version.Stamp
 }
 
 // afterMove returns v as if it had been made at the new name.

@@ -121,6 +121,18 @@ func TestCarriedVersions(t *testing.T) {
 	}
 }
 
+func TestCarriedEditHidesNoUnseenVersionOfItsNewName(t *testing.T) {
+	mover, follower := movingPair()
+	_, author := movingPair()
+	author.Self, author.clock = merkle.NodeID{3}, mover.clock
+	author.do("put N; put N/a; put u; put D/a")
+	follower.Tree.Put("D/a", author.Tree.Get("D/a")) // the session ends before N arrives
+	carried := follower.Carrier(mover.do("mv D N")).Carry("D/a").New
+	if plan := Merge("N/a", author.Tree.Get("N/a"), carried); plan.Copy == nil {
+		t.Errorf("the author's N/a is replaced without a conflict copy: %+v", plan)
+	}
+}
+
 func TestCarriedEditKeepsItsBase(t *testing.T) {
 	a, b := movingPair()
 	n, base := a.do("mv D N; put N/a"), b.Tree.Get("D/a")
