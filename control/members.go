@@ -100,6 +100,9 @@ func (s *server) clusterRoutes(c Cluster) {
 		there, err := c.CancelInvitation(r.Context())
 		return cancelled{there}, err
 	})
+	if f, ok := c.(CopyFinder); ok {
+		s.get(routeLastCopies, with("node", f.LastCopies))
+	}
 	s.post(routeForget, with("node", c.Forget))
 	s.post(routeRename, func(r *http.Request) (any, error) {
 		return c.Rename(r.Context(), r.Form.Get("node"), r.Form.Get("name"))

@@ -131,8 +131,15 @@ type Peer struct {
 	MachineID string `json:"machine_id,omitempty"`
 	// ClockAheadSeconds is how far its clock is ahead of this machine's, or behind if negative. It is 0 below a minute.
 	ClockAheadSeconds int64 `json:"clock_ahead_seconds,omitempty"`
-	// Checking is set if the peer has not answered since this machine slept, or has long owed an answer.
+	// Checking is set if the peer has not answered since this machine slept, has long owed an answer, or is
+	// Scanning its folder after a start.
 	Checking bool `json:"checking,omitempty"`
+	Scanning bool `json:"scanning,omitempty"`
+	// Blocked is the peer's Status.Blocked. Earlier releases do not report it.
+	Blocked string `json:"blocked,omitempty"`
+	// Partial is set if all nodes leave files out, and the peer lacks some that this node keeps although its NotStored
+	// is no higher.
+	Partial bool `json:"partial,omitempty"`
 	// Differs is set if the peer is InSync, but lacks changes of this node because it is send-only.
 	Differs bool `json:"differs,omitempty"`
 	// Refused counts the paths that the peer's disk cannot store in full, and Held those with changes that it does not

@@ -21,8 +21,29 @@ import (
 
 var _ control.Daemon = (*Replica)(nil)
 
+// fullCopyTime is how long a status waits for peers to say whether they have a full copy.
+const fullCopyTime = 500 * time.Millisecond
+
 // Status implements control.Daemon.
-func (r *Replica) Status(ctx context.Context) (s control.Status, err error) {
+func (r *Replica) Status(ctx context.Context) (control.Status, error) {
+	s, settled, err := r.statusNow(ctx)
+	if err != nil || settled {
+		return s, err
+	}
+	asking, cancel := context.WithTimeout(ctx, fullCopyTime)
+	defer cancel()
+	_ = r.loop.Await(asking, r.fullCopies.Settled) // a later status shows a late answer
+	s, _, err = r.statusNow(ctx)
+	return s, err
+}
+
+func (r *Replica) hasFullCopy(ctx context.Context, p *peer) (full, answered bool) {
+	v := r.copies.Check(ctx, []*peer{p}, "")[0]
+	return v.Has == copies.Yes, v.Has != copies.Unknown
+}
+
+// statusNow returns the status, and whether it lacks no answer of a peer.
+func (r *Replica) statusNow(ctx context.Context) (s control.Status, settled bool, err error) {
 	if r.o.Network != nil {
 		s.Listen, s.Peers = r.o.Network()
 	}
@@ -33,8 +54,12 @@ func (r *Replica) Status(ctx context.Context) (s control.Status, err error) {
 	if r.o.Witness {
 		s.Mode = "witness"
 	}
-	err = r.loop.DoFirst(ctx, func() { r.status(&s) })
-	return s, err
+	err = r.loop.DoFirst(ctx, func() {
+		r.status(&s)
+		r.fullCopies.Mark(&s)
+		settled = r.fullCopies.Settled()
+	})
+	return s, settled, err
 }
 
 func (r *Replica) status(s *control.Status) {
@@ -55,12 +80,11 @@ func (r *Replica) status(s *control.Status) {
 	r.reporter.Complete(s, report.Work{
 		Blocked: r.blockedAt(""), Watcher: r.watcher.Status(), ToReceive: r.toReceive, Scanned: r.catalog.Scanned(),
 		Holding: r.busy(reconcile.Holding), Moving: r.busy(flowing | comparing), Withheld: r.busy(reconcile.Withheld),
-		Checking: r.rollcall.Checking, Woke: r.rollcall.Woke(),
+		Checking: r.rollcall.Checking, Woke: r.rollcall.Woke(), AddReports: r.copies.AddShortfalls,
 		Stuck:   r.stuck() || len(atPeers) > 0 && r.awaitsOnly(atPeers),
 		Unsent:  r.busy(unsent | reconcile.Settling),
 		Syncing: r.uncertain() || r.reread.Len() > 0 || r.busy(unsettled|reconcile.AnyWork&^reconcile.Withheld),
 	})
-	r.copies.AddShortfalls(s.Peers)
 }
 
 // stuck reports whether work with peers is left and none of it can proceed. Then each incoming version has a reported

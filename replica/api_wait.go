@@ -110,9 +110,9 @@ func (r *Replica) undelivered(w *waiter) error {
 		return fmt.Errorf("sync is blocked: %w", err)
 	}
 	if w.majority != nil {
-		return r.delivery.LackingCopies(w.path, w.since, w.lacks)
+		return r.copies.LackingCopies(w.path, w.since, w.lacks)
 	}
-	err := r.delivery.Lacking(w.path, w.since)
+	err := r.copies.Lacking(w.path, w.since)
 	for _, p := range r.copies.InUseAtPeers() {
 		if err != nil && w.covers(p.Path) {
 			return fmt.Errorf("%w: %s: %s", err, p.Path, p.Cause)

@@ -74,7 +74,7 @@ func (h rollcallHost) untaken(w *waiter, p *peer) error {
 		r.sessions.FlushHeld(p)
 		r.sessions.Pump(p)
 	}
-	if !r.delivery.Has(p, w.path, w.since) {
+	if !r.copies.Has(p, w.path, w.since) {
 		return errors.New("it is still sending its changes")
 	}
 	return nil

@@ -184,10 +184,10 @@ type Replica struct {
 	// The features that have packages of their own. Each says which of its methods only the loop may call.
 	barriers   *barriers.Set
 	rollcall   *rollcall.Caller
+	fullCopies report.FullCopies
 	bases      *mergebase.Keeper
 	blocks     *blockserver.Server
 	inquiries  *inquiry.Sessions
-	delivery   *copies.Tracker
 	copies     *copies.Tracker
 	mountLocks *mountlock.Manager
 	expected   *expected.Table
@@ -281,6 +281,7 @@ func Open(o Options) (*Replica, error) {
 	r.initSessions()
 	r.barriers = barriers.New(r.self, r.catalog, r.loop, r.peers, barriersHost{r})
 	r.rollcall = rollcall.New(r.loop, r.sessions, rollcallHost{r})
+	r.fullCopies = report.FullCopies{Loop: r.loop, Peers: r.peers, Ask: r.hasFullCopy}
 	r.permits = permits.New(permits.Options{
 		Self: r.self, Started: r.started, ReadOnly: o.Partition == ReadOnly, Site: o.Site, TwoWay: o.Mode == Both,
 		Catalog: r.catalog, Barriers: r.barriers, Loop: r.loop, Sessions: r.sessions, Problems: r.problems,

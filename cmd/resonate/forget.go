@@ -4,25 +4,34 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/lastcopy"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/control"
 	"resonate/folder"
 )
 
 func forgetFolderCommand() command {
 	return command{
 		name:     "forget-folder",
-		operands: "[FOLDER] [-json]",
+		operands: "[FOLDER] [-yes] [-json]",
 		short:    "stop syncing a folder permanently, and keep its files",
 		example:  "resonate forget-folder ~/shared",
 		long: `Removes the folder's marker, and this node's key and state. All files stay, and so does the history in
 FOLDER/.resonate. The folder can then be inside another synced folder, or contain one. Stop its daemon
 first, and remove its service (resonate service uninstall), which would otherwise start syncing it again.
-FOLDER need not exist any more. Its configuration file stays, but resonate status -all no longer lists it.`,
+FOLDER need not exist any more. Its configuration file stays, but resonate status -all no longer lists it.
+
+A stopped folder cannot ask its peers for their copies. So for a shared one it warns, and asks on a terminal. To see
+what only this machine stores, run resonate leave before you stop the daemon.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
-			return func(_ context.Context, operands []string) error {
+			yes := set.Bool("yes", false, "do not ask")
+			return func(ctx context.Context, operands []string) error {
 				if len(operands) > 1 || len(operands) == 1 && c.dir != "" {
 					return c.usage("want one folder")
 				}
@@ -33,6 +42,9 @@ FOLDER need not exist any more. Its configuration file stays, but resonate statu
 				if err != nil {
 					return err
 				}
+				if err := c.confirmLastCopies(ctx, uncheckedCopies(ctx, c.dir), "Forget the folder anyway?", *yes); err != nil {
+					return err
+				}
 				was, err := h.Forget(c.dir, c.Env("HOME"))
 				if err != nil {
 					return err
@@ -41,6 +53,21 @@ FOLDER need not exist any more. Its configuration file stays, but resonate statu
 			}
 		},
 	}
+}
+
+// uncheckedCopies returns the warning for a shared folder that is stopped, and nil for any other.
+func uncheckedCopies(ctx context.Context, dir string) *control.LastCopies {
+	top, err := locate.Folder(dir)
+	if err != nil || locate.Running(ctx, top) {
+		return nil
+	}
+	text, _ := os.ReadFile(filepath.Join(top, folder.MarkerPath)) // without a marker it is not shared
+	if m, err := folder.ParseMarker(string(text)); err != nil || !m.Folder.Shared {
+		return nil
+	}
+	last := lastcopy.Describe("", control.LastCopies{}, control.ErrNoDaemon)
+	last.Warning += " While the folder runs, resonate leave names them."
+	return last
 }
 
 func renderForgotten(was folder.Forgotten) string {

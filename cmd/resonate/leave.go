@@ -6,26 +6,30 @@ import (
 	"flag"
 
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/lastcopy"
 	"resonate/control"
 )
 
 func leaveCommand() command {
 	return command{
 		name:     "leave",
-		operands: "[-json]",
+		operands: "[-yes] [-json]",
 		short:    "remove this node from the folder's members",
 		example:  "resonate leave -dir ~/shared",
 		long: `The files stay, but changes are no longer synced. Members that are offline learn of it from the others. If
 no member is connected, run "resonate peers forget" on another node instead. To rejoin, stop the daemon,
 and join again with -fresh.
 
+It first names the files that only this machine stores. If there are any, it asks on a terminal.
+
 This node's vote on locks moves to another node first. If that is impossible, and the others need a take-over, the
 command says so.`,
 		takes: noOperands,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
+			yes := set.Bool("yes", false, "do not ask")
 			return func(ctx context.Context, operands []string) error {
-				return c.withDaemon(ctx, func(client *control.Client) error { return leave(ctx, c, client) })
+				return c.withDaemon(ctx, func(client *control.Client) error { return leave(ctx, c, client, *yes) })
 			}
 		},
 	}
@@ -35,10 +39,17 @@ command says so.`,
 type leaveResult struct {
 	Left          bool `json:"left"`
 	NeedsTakeOver bool `json:"needs_take_over,omitempty"` // as in control.Quorum
+
+	LastCopies *control.LastCopies `json:"last_copies,omitempty"`
 }
 
-func leave(ctx context.Context, c *call, client *control.Client) error {
-	err := client.Leave(ctx)
+func leave(ctx context.Context, c *call, client *control.Client, yes bool) error {
+	found, err := askLastCopies(ctx, client, "")
+	last := lastcopy.Describe("", found, err)
+	if err := c.confirmLastCopies(ctx, last, "Leave anyway?", yes); err != nil {
+		return err
+	}
+	err = client.Leave(ctx)
 	unanswered := errors.Is(err, control.ErrTimeout)
 	if err != nil && !unanswered {
 		return err
@@ -53,5 +64,5 @@ func leave(ctx context.Context, c *call, client *control.Client) error {
 	if unanswered {
 		return failure.New("leave", errors.New("this node has left, but not all connected members have answered"), remedy)
 	}
-	return c.print(leaveResult{true, q.NeedsTakeOver}, text)
+	return c.print(leaveResult{true, q.NeedsTakeOver, last}, text)
 }

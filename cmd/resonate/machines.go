@@ -36,7 +36,7 @@ removes it.
 
 "remove" lists the machine's folders and offers, and asks. It then forgets the machine's node in each folder,
 permanently, and cancels the offers. A stopped or missing folder does so before it next connects. The machine keeps
-the files that it has.
+the files that it has. The command names those that no other machine stores.
 
 If a machine is forgotten in only one folder, resonate status warns that it still has the others. "keep" ends that
 warning.`,
@@ -155,6 +155,9 @@ func removeMachine(ctx context.Context, c *call, m *manage.Manager, wanted strin
 	if err := c.print(done, renderRemoval(done)); err != nil {
 		return err
 	}
+	if yes {
+		warnOfLastCopies(c, done)
+	}
 	for _, f := range done.Folders {
 		if f.Error != "" {
 			return failure.New("remove "+display.Text(done.Name), fmt.Errorf("the daemon of %s has not forgotten it", display.Name(f.Folder)),
@@ -172,6 +175,7 @@ func confirmRemoval(ctx context.Context, c *call, plan machine.Removal) error {
 	if err := c.print(plan, text+renderOffersOf(plan, "open")); err != nil {
 		return err
 	}
+	warnOfLastCopies(c, plan)
 	what := "remove " + display.Text(plan.Name)
 	if c.asJSON || !terminal.Is(c.In) {
 		return failure.New(what, errors.New("nothing was changed, because it needs confirmation"), "review the list above, then remove it with -yes")
@@ -181,6 +185,14 @@ func confirmRemoval(ctx context.Context, c *call, plan machine.Removal) error {
 		err = errors.New(what + ": nothing was changed")
 	}
 	return err
+}
+
+func warnOfLastCopies(c *call, r machine.Removal) {
+	for _, f := range r.Folders {
+		if f.LastCopies != nil {
+			c.warn(display.Name(f.Folder) + ": " + f.LastCopies.Warning)
+		}
+	}
 }
 
 func renderOffersOf(r machine.Removal, state string) (text string) {

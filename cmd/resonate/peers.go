@@ -14,6 +14,7 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/lastcopy"
 	"resonate/cmd/resonate/internal/manage"
 	"resonate/control"
 	"resonate/internal/health"
@@ -34,13 +35,15 @@ is a name, an ID, or at least the first four characters of one.
 "forget" removes a node permanently. Members disconnect it and refuse its key, and deletions no longer wait for it.
 It keeps its files, but no longer syncs. To come back, it must join again with -fresh. Its vote on locks
 moves to another node first. If that is impossible, and the others need a take-over, the command says so. It also
-names the other folders that the node's machine still has: resonate machines remove covers them all.
+names the other folders that the node's machine still has: resonate machines remove covers them all. It first names
+the files that only that node stores. If there are any, it asks on a terminal.
 
 "rename" changes a node's name on all nodes. "id" prints this node's public key in OpenSSH format. "trust" adds the
 keys in KEYFILE ("-" for standard input) as members. To pair two nodes that way, run it on both, and give one of
 them a -peer.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
+			yes := set.Bool("yes", false, "with forget: do not ask")
 			return func(ctx context.Context, operands []string) error {
 				verb, rest := c.verb(operands)
 				if len(operands) > 0 && operands[0] != verb {
@@ -49,17 +52,17 @@ them a -peer.`,
 				if n := map[string]int{"forget": 1, "rename": 2, "trust": 1}[verb]; len(rest) != n {
 					return c.usage(verb + " takes " + display.Count(n, "operand", "operands"))
 				}
-				return c.withDaemon(ctx, func(client *control.Client) error { return runPeers(ctx, c, client, verb, rest) })
+				return c.withDaemon(ctx, func(client *control.Client) error { return runPeers(ctx, c, client, verb, rest, *yes) })
 			}
 		},
 	}
 }
 
 // runPeers runs a verb with the right number of operands.
-func runPeers(ctx context.Context, c *call, cluster *control.Client, verb string, operands []string) error {
+func runPeers(ctx context.Context, c *call, cluster *control.Client, verb string, operands []string, yes bool) error {
 	switch verb {
 	case "forget":
-		return forgetPeer(ctx, c, cluster, operands[0])
+		return forgetPeer(ctx, c, cluster, operands[0], yes)
 	case "rename":
 		m, err := cluster.Rename(ctx, operands[0], operands[1])
 		return printChanged(c, "renamed", changedMember{Member: m}, err)
@@ -86,28 +89,40 @@ func runPeers(ctx context.Context, c *call, cluster *control.Client, verb string
 }
 
 // forgetPeer forgets a node, and names the folders that its machine still has.
-func forgetPeer(ctx context.Context, c *call, cluster *control.Client, node string) error {
-	m, err := cluster.Forget(ctx, node)
+func forgetPeer(ctx context.Context, c *call, cluster *control.Client, node string, yes bool) error {
+	result, err := confirmAndForget(ctx, c, cluster, node, yes)
 	if errors.Is(err, control.ErrNotFound) {
 		st, _ := cluster.Status(ctx) // without it, err stands
 		if of := slices.DeleteFunc(st.Peers, func(p control.Peer) bool { return p.Machine != node || node == "" }); len(of) == 1 {
-			m, err = cluster.Forget(ctx, of[0].ID)
+			result, err = confirmAndForget(ctx, c, cluster, of[0].ID, yes)
 		}
 	}
-	result := changedMember{Member: m}
 	if h, homesErr := config.FindHomes(c.Env); err == nil && homesErr == nil {
 		var unknown error
-		if result.StillShared, unknown = manage.New(h, c.Env).StillShared(m.ID); unknown != nil {
+		if result.StillShared, unknown = manage.New(h, c.Env).StillShared(result.ID); unknown != nil {
 			c.warn("its machine may still have other folders: " + unknown.Error())
 		}
 	}
 	return printChanged(c, "forgotten", result, err)
 }
 
+func confirmAndForget(ctx context.Context, c *call, cluster *control.Client, node string, yes bool) (m changedMember, _ error) {
+	found, err := askLastCopies(ctx, cluster, node)
+	if misnamed := errors.Is(err, control.ErrNotFound) || errors.Is(err, control.ErrBadArgument); !misnamed { // Forget reports that
+		m.LastCopies = lastcopy.Describe(node, found, err)
+	}
+	if err := c.confirmLastCopies(ctx, m.LastCopies, "Forget it anyway?", yes); err != nil {
+		return m, err
+	}
+	m.Member, err = cluster.Forget(ctx, node)
+	return m, err
+}
+
 // A changedMember is the output of forget and rename with -json.
 type changedMember struct {
 	control.Member
 	StillShared []control.StillShared `json:"still_shared,omitempty"`
+	LastCopies  *control.LastCopies   `json:"last_copies,omitempty"`
 }
 
 // printChanged prints the result of a change of a member.

@@ -27,6 +27,9 @@ the node has peers, at least one must be connected. With -majority, it returns w
 nodes, including this one, store it: a node that ignores a file, cannot store its name or has not downloaded it
 does not count.
 
+Without -majority, each connected peer must also confirm that this node has its changes. A peer that is blocked, or
+holds changes for approval, does not.
+
 On timeout it lists the missing changes and peers, and exits with 3; on a paused node it does so immediately. If
 PATH is unknown or not synced, it exits with 1.`,
 		takes: dirFromPaths,

@@ -89,8 +89,8 @@ func running(st control.Status, peers []Peer) Verdict {
 		if v == waiting && st.Blocked != "" {
 			return blocked
 		}
-		if inUse, ok := firstConnected(peers, func(p Verdict) bool { return p.State == waiting.State }); ok && v == waiting {
-			return inUse
+		if there, ok := firstConnected(peers, func(p Verdict) bool { return p.State == waiting.State }); ok && v == waiting {
+			return there
 		}
 		return v
 	}
@@ -144,10 +144,10 @@ func firstConnected(peers []Peer, match func(Verdict) bool) (Verdict, bool) {
 	return Verdict{}, false
 }
 
-// onlyHere reports whether each peer with a folder stores fewer files than this node.
+// onlyHere reports whether each peer with a folder lacks some of the files that this node keeps.
 func onlyHere(st control.Status) bool {
 	peers := slices.DeleteFunc(slices.Clone(st.Peers), func(p control.Peer) bool { return p.Witness || p.State == "self" })
-	return len(peers) > 0 && !slices.ContainsFunc(peers, func(p control.Peer) bool { return p.NotStored <= st.NotStored })
+	return len(peers) > 0 && !slices.ContainsFunc(peers, func(p control.Peer) bool { return p.NotStored <= st.NotStored && !p.Partial })
 }
 
 // partly judges a folder that is in sync with the peers that are connected.

@@ -65,6 +65,9 @@ func TestOneFolderSpoilsEverything(t *testing.T) {
 		{"a name that a peer refuses", func(_ *Facts, s *s) { s.Peers[1].Refused = 1 }, Warn, "in sync, with exceptions", "1 thing needs your attention"},
 		{"one peer leaves files out", func(_ *Facts, s *s) { s.Peers[0].NotStored = 6 }, Good, "in sync", "Everything is in sync"},
 		{"all peers do", func(_ *Facts, s *s) { s.Peers[0].NotStored, s.Peers[1].NotStored = 6, 6 }, Idle, "in sync, without a full copy", "Not everything is in sync"},
+		{"all leave out the same", func(_ *Facts, s *s) { s.NotStored, s.Peers[0].NotStored, s.Peers[1].NotStored = 6, 6, 6 }, Good, "in sync", "Everything is in sync"},
+		{"different halves", func(_ *Facts, s *s) { s.Peers[0].Partial, s.Peers[1].Partial = true, true }, Idle, "in sync, without a full copy", "Not everything is in sync"},
+		{"a blocked peer", func(_ *Facts, s *s) { s.State, s.Peers[1].Blocked = "waiting", "f: unreadable" }, Bad, "waiting", "1 thing needs your attention"},
 		{"temporary", func(_ *Facts, s *s) { s.Temporary = true }, Idle, "in sync", "Not everything is in sync"},
 		{"waits for a restart", func(_ *Facts, s *s) { s.Restart = []string{"mode"} }, Good, "in sync", "1 thing needs your attention"},
 	} {

@@ -68,10 +68,14 @@ func connected(st control.Status, p control.Peer) Verdict {
 	switch {
 	case st.Blocked != "" && p.ToSend.Files+p.ToReceive.Files == 0:
 		return Verdict{Bad, "sync is blocked here", blocked.Label, ""}
+	case p.Scanning:
+		return checking.because("it is scanning its folder")
 	case p.Checking:
 		return checking.because("it has not answered yet")
 	case p.InUse > 0:
 		return waiting.because(count(p.InUse, "file is", "files are") + " in use there")
+	case p.Blocked != "":
+		return blocked.because("sync is blocked there: " + p.Blocked)
 	case !p.InSync:
 		return syncing
 	case p.Witness:

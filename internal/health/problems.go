@@ -147,7 +147,7 @@ func ofPaths(st control.Status) (list []Problem) {
 	return list
 }
 
-// ofDifferences lists what a one-way mode leaves different.
+// ofDifferences lists what a one-way mode or a peer leaves different.
 func ofDifferences(st control.Status, peers []Peer) (list []Problem) {
 	if len(st.Untaken) > 0 {
 		p := Problem{Kind: "paths", Level: Warn, Cause: "this machine is send-only", More: st.UntakenMore,
@@ -159,6 +159,9 @@ func ofDifferences(st control.Status, peers []Peer) (list []Problem) {
 		list = append(list, p)
 	}
 	for _, p := range peers {
+		if p.Peer.Blocked != "" && p.Peer.InUse == 0 { // files in use are listed as paths
+			list = append(list, other(Bad, "Sync is blocked on "+p.Machine, p.Peer.Blocked, "run there: resonate status"))
+		}
 		if p.Peer.Differs {
 			list = append(list, other(Warn, "Changes do not reach "+p.Machine, "it is send-only", "undo them, or set the folder's mode to both on that machine"))
 		}

@@ -24,6 +24,8 @@ type RemovedFrom struct {
 	Done  bool   `json:"done"`            // otherwise the folder forgets the node before it next connects
 	Locks string `json:"locks,omitempty"` // why locks are unavailable afterwards
 	Error string `json:"error,omitempty"` // why its daemon has not forgotten the node
+
+	LastCopies *control.LastCopies `json:"last_copies,omitempty"` // nil: others store all that the node has
 }
 
 // Remove records that each local folder has to forget the machine's nodes, also those that become known later. The

@@ -4,6 +4,7 @@ import { get, link, manage, post } from './api.js'
 import { html, open, useLoad, Back, Button, Field, Form, Note, Pending, Pill } from './parts.js'
 import { lacking, offers, peerNote, route, Live } from './state.js'
 import { baseName, count, sentence, some, visible } from './words.js'
+import { LastCopies } from './lastcopies.js'
 import { Offers } from './offers.js'
 import { Row } from './overview.js'
 
@@ -66,6 +67,7 @@ function Removal({ id, name, close }) {
   return html`<${Form} title=${`Remove ${name} from all folders?`} submit=${plan.data && 'Remove the machine'} danger act=${act} close=${close}><${Pending} of=${plan} />
     ${plan.data && html`<p>No machine will sync ${folders.length === 1 ? 'this folder' : `these ${folders.length} folders`} with it again: <b>${folderNames(folders)}</b>.
         ${offers?.length > 0 && ` ${count(offers.length, 'open offer is', 'open offers are')} cancelled.`} It keeps the files that it has.</p>
+      ${folders.map(f => html`<${LastCopies} of=${f.last_copies} label=${baseName(f.folder)} />`)}
       ${uncovered?.length > 0 && html`<h3>This does not cover</h3><${Sentences} list=${uncovered} />`}`}<//>`
 }
 

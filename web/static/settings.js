@@ -5,6 +5,7 @@ import { html, useLoad, useTick, Back, Button, Check, Empty, Form, Icon, Pending
 import { Live } from './state.js'
 import { sentence, some, visible } from './words.js'
 import { useValues, Direction, HistoryLimits, Network, Storage, Text } from './fields.js'
+import { askToRemove } from './lastcopies.js'
 
 async function remove(folder) {
   const left = await post(manage, 'remove', { path: folder.path })
@@ -14,8 +15,8 @@ async function remove(folder) {
 }
 
 export function Remove({ folder }) {
-  const confirm = { title: `Remove ${folder.name}?`, text: 'This machine stops syncing the folder. No files are deleted, here or elsewhere. To sync it again, you have to join it again.', yes: 'Remove the folder', danger: true }
-  return html`<${Button} class="danger" confirm=${confirm} act=${() => remove(folder)}>Remove…<//>`
+  const question = { folder, title: `Remove ${folder.name}?`, text: 'This machine stops syncing the folder. No files are deleted, here or elsewhere. To sync it again, you have to join it again.', yes: 'Remove the folder' }
+  return html`<${Button} class="danger" act=${async () => await askToRemove(question) && remove(folder)}>Remove…<//>`
 }
 
 // Stored is a form for the settings at a route of the manager. Its child is a function that returns the fields.

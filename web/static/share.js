@@ -5,6 +5,7 @@ import { html, open, Button, Form, Icon, Note, Pill } from './parts.js'
 import { lacking, machineOf, peerNote, route, Live } from './state.js'
 import { sentence, visible, when } from './words.js'
 import { offerAll } from './machine.js'
+import { askToRemove } from './lastcopies.js'
 
 const quoted = word => /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
 
@@ -79,17 +80,18 @@ function Member({ folder, member }) {
   const verdict = folder.verdict.peers.find(p => p.peer.id === member.id), peer = verdict?.peer
   const machine = live.machines.find(m => m.id && m.id === peer?.machine_id)
   const name = member.self ? live.name : machine?.name || visible(member.name || member.short)
-  const confirm = {
-    title: `Remove ${name} from ${folder.name}?`, yes: 'Remove it from this folder', danger: true,
+  const question = {
+    folder, node: member.id, title: `Remove ${name} from ${folder.name}?`, yes: 'Remove it from this folder',
     text: 'No machine will sync this folder with it again. It keeps the files that it has, and its other folders. To remove it from all, open the machine.',
   }
   const remove = async () => {
+    if (!await askToRemove(question)) return
     const { locks } = await post(folder, 'v1/members/forget', { node: member.id })
     return locks && `Removed ${name}. ${sentence(locks)}`
   }
   return html`<li><span class="quiet"><${Icon} name="machine" /></span>
     <span class="text"><b>${machine ? html`<a href=${machineLink(machine)}><bdi>${name}</bdi></a>` : html`<bdi>${name}</bdi>`}</b> <span class="quiet">${[visible(member.name), member.witness && 'Witness', peer?.address, route(peer), verdict && peerNote(verdict), !verdict?.detail && peer?.error].filter(Boolean).join(' · ')}</span></span>
-    ${member.self ? html`<span class="pill busy">This machine</span>` : verdict && html`<${Pill} verdict=${verdict} />`}<div class="actions fixed">${!member.self && html`<${Button} class="plain danger" aria-label=${'Remove ' + name} confirm=${confirm}
+    ${member.self ? html`<span class="pill busy">This machine</span>` : verdict && html`<${Pill} verdict=${verdict} />`}<div class="actions fixed">${!member.self && html`<${Button} class="plain danger" aria-label=${'Remove ' + name}
       act=${remove}>Remove<//>`}</div></li>`
 }
 

@@ -35,11 +35,12 @@ func New(f *folder.Folder, cat *catalog.Catalog, sessions *session.Manager) *Rep
 
 // Work is the work in progress in the whole folder.
 type Work struct {
-	Blocked   error // why the sync cannot complete, or nil
-	Watcher   watcher.Status
-	ToReceive func(*session.Peer) control.Work
-	Checking  func(*session.Peer) bool // what is known of the peer may be out of date
-	Woke      time.Time                // when the last sleep of this machine ended
+	Blocked    error // why the sync cannot complete, or nil
+	Watcher    watcher.Status
+	ToReceive  func(*session.Peer) control.Work
+	Checking   func(*session.Peer) bool // what is known of the peer may be out of date
+	Woke       time.Time                // when the last sleep of this machine ended
+	AddReports func([]control.Peer)     // adds what the connected peers have said about themselves
 
 	Scanned  bool // the first scan has ended
 	Holding  bool // changes wait for the user's approval
@@ -92,12 +93,13 @@ func cutTo[T any](list []T, most int) ([]T, int) {
 // stateOf sums up a status in a word.
 func (r *Reporter) stateOf(s *control.Status, w Work) string {
 	connected, away := 0, 0
-	inSync, checking := true, false
+	inSync, checking, blocked := true, false, s.Blocked != ""
 	for _, p := range s.Peers {
 		if p.State == "connected" {
 			connected++
 			inSync = inSync && (p.InSync || p.Checking)
 			checking = checking || p.Checking
+			blocked = blocked || p.Blocked != "" && !p.Checking
 		} else if p.State != "self" {
 			away++
 		}
@@ -122,7 +124,7 @@ func (r *Reporter) stateOf(s *control.Status, w Work) string {
 		return "alone"
 	case connected == 0:
 		return "no peer connected"
-	case w.Stuck, s.Blocked != "" && !w.Moving:
+	case w.Stuck, blocked && !w.Moving:
 		return "waiting"
 	case !inSync || w.Syncing:
 		return "syncing"
@@ -161,8 +163,9 @@ func (r *Reporter) peerList(network []control.Peer, w Work) []control.Peer {
 		c.ClockAheadSeconds = int64(p.Skew.Much(time.Now()).Round(time.Second).Seconds())
 		c.ToSend, c.ToReceive = r.sessions.ToSend(p), w.ToReceive(p)
 		c.SendsOnly, c.Witness, c.RootSent = p.SendOnly, r.sessions.IsWitness(p.ID), p.RootSent
-		c.Checking = w.Checking(p)
-		c.InSync = !c.Checking && r.sessions.InSync(p) && c.ToSend.Files == 0 && c.ToReceive.Files == 0
+		w.AddReports(out[at : at+1])
+		c.Checking = c.Scanning || w.Checking(p)
+		c.InSync = !c.Checking && c.Blocked == "" && r.sessions.InSync(p) && c.ToSend.Files == 0 && c.ToReceive.Files == 0
 		c.Differs = c.InSync && p.SendOnly && r.sessions.Compares(p) && !r.sessions.SameFiles(p)
 	}
 	return out

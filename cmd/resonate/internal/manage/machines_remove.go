@@ -30,11 +30,17 @@ func (m *Manager) PlanRemoval(ctx context.Context, wanted string) (machine.Remov
 	if err != nil {
 		return machine.Removal{}, err
 	}
-	s := r.known.Summarize(found, m.askFolders(ctx).stateOf)
+	folders := m.askFolders(ctx)
+	s := r.known.Summarize(found, folders.stateOf)
 	plan := machine.Removal{ID: s.ID, Name: s.Name, Folders: []machine.RemovedFrom{}, Offers: []control.Offer{}, Uncovered: m.uncovered(r, found)}
 	for _, share := range s.Folders {
 		plan.Folders = append(plan.Folders, machine.RemovedFrom{Share: share})
 	}
+	var asking sync.WaitGroup
+	for i, f := range plan.Folders {
+		asking.Go(func() { plan.Folders[i].LastCopies = folders[f.Folder].lastCopies(ctx, f.Node) })
+	}
+	asking.Wait()
 	all, _ := m.store().Load() // a damaged store admits nobody
 	for _, o := range all {
 		if r.known.Of(o.Peer) == found && !o.Answered() {
@@ -49,6 +55,9 @@ func (m *Manager) PlanRemoval(ctx context.Context, wanted string) (machine.Remov
 func (m *Manager) RemoveMachine(ctx context.Context, wanted string) (machine.Removal, error) {
 	plan, err := m.PlanRemoval(ctx, wanted)
 	if err != nil {
+		return plan, err
+	}
+	if err := ctx.Err(); err != nil { // Ctrl-C while the peers were asked
 		return plan, err
 	}
 	ctx = context.WithoutCancel(ctx) // a closed page must not leave the machine half removed

@@ -26,6 +26,7 @@ func (m *Manager) Calls() map[string]web.Call {
 	return map[string]web.Call{
 		"GET /manage/about":           m.about,
 		"GET /manage/directories":     func(_ context.Context, form url.Values) (any, error) { return m.directories(form.Get("path")) },
+		"GET /manage/last-copies":     m.lastCopiesForPage,
 		"GET /manage/this-machine":    func(context.Context, url.Values) (any, error) { return m.MachineSettings() },
 		"POST /manage/join-store":     m.joinStore,
 		"POST /manage/accept-below":   m.acceptBelow,

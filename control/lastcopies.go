@@ -1,0 +1,40 @@
+package control
+
+import (
+	"context"
+	"net/url"
+)
+
+// LastCopies describes what the other members would lack without one node.
+type LastCopies struct {
+	Files  int     `json:"files"` // synced files and symbolic links that no other member is known to store
+	Bytes  int64   `json:"bytes"`
+	Places []Place `json:"places,omitempty"` // where they are; truncated
+
+	Unsent      int      `json:"unsent,omitempty"`       // paths with changes that the node has not sent
+	UnsentPaths []string `json:"unsent_paths,omitempty"` // the first of them, if it is this node
+
+	Presumed bool     `json:"presumed,omitempty"` // the node could not be asked, so it may lack the files too
+	Unasked  []string `json:"unasked,omitempty"`  // other members that could not be asked, and may have copies
+	Unknown  string   `json:"unknown,omitempty"`  // why nothing could be found out
+	Warning  string   `json:"warning,omitempty"`  // all this in words; set by the commands, not by the daemon
+}
+
+// A Place is one file, or the innermost directory that contains several.
+type Place struct {
+	Path  string `json:"path"`
+	Files int    `json:"files"`
+}
+
+// A CopyFinder is a Cluster that can tell what the removal of a member would cost.
+type CopyFinder interface {
+	// LastCopies asks the connected members. node is as for Forget, or "" for this node.
+	LastCopies(ctx context.Context, node string) (LastCopies, error)
+}
+
+const routeLastCopies = "/v1/members/last-copies"
+
+// LastCopies implements [CopyFinder].
+func (c *Client) LastCopies(ctx context.Context, node string) (LastCopies, error) {
+	return get[LastCopies](ctx, c, routeLastCopies, url.Values{"node": {node}})
+}
