@@ -80,7 +80,6 @@ func (r *Replica) initSessions() {
 	r.journal.Moved = r.notes.Concerns
 	r.peers, r.members, r.lazy = r.sessions.Peers(), r.sessions.SeenByMembers(), r.sessions.LazyMembers()
 	r.copies = copies.New(r.self, r.catalog, r.loop, r.sessions, copiesHost{r})
-	r.delivery = r.copies
 	r.reporter = report.New(r.folder, r.catalog, r.sessions)
 	r.inquiries = inquiry.New(r.self)
 	r.blocks = blockserver.New(blockserver.Options{

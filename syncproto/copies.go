@@ -52,6 +52,9 @@ type Shortfall struct {
 	// NotStored counts the files that are not on its disk, if it is lazy or has ignore patterns of its own.
 	NotStored uint32
 
+	Blocked  string // the first problem that blocks its sync, at most MaxReason bytes
+	Scanning bool   // its first scan has not ended
+
 	inUse string // paths, separated by zero bytes, so that a Shortfall is comparable
 }
 
@@ -167,9 +170,16 @@ func (m *Shortfall) fields(c *wire.Codec) {
 	wire.Uint(c, 2, &m.Held)
 	wire.Uint(c, 3, &m.NotStored)
 	wire.String(c, 4, &m.inUse)
+	wire.String(c, 5, &m.Blocked)
+	wire.Bool(c, 6, &m.Scanning)
 }
 
-func (m *Shortfall) check() error { return checkPaths(m.InUse()) }
+func (m *Shortfall) check() error {
+	if len(m.Blocked) > MaxReason {
+		return malformed("problem of %d bytes", len(m.Blocked))
+	}
+	return checkPaths(m.InUse())
+}
 
 // checkOptionalPaths checks the paths that are not empty.
 func checkOptionalPaths(paths ...string) error {

@@ -20,14 +20,18 @@ type shortfalls struct {
 
 	notStored uint32    // the last count
 	recount   time.Time // when the files may be counted again
+
+	blocked string    // the last result of blockage
+	recheck time.Time // when that may be looked for again
 }
 
 // Report sends this node's shortfall to the peers for which it is news. Without it, a peer would show this node as in
-// sync while its files are missing here.
-func (t *Tracker) Report(now time.Time) {
+// sync while its files are missing here. blockedAt returns what blocks the sync at or below a path.
+func (t *Tracker) Report(now time.Time, blockedAt func(string) error) {
 	s := &t.shortfalls
 	refused, held := t.host.Differences()
 	own := syncproto.Shortfall{Refused: uint32(refused), Held: uint32(held), NotStored: t.leftOut(now)}
+	own.Blocked, own.Scanning = t.blockage(blockedAt), !t.catalog.Scanned()
 	own.SetInUse(t.host.InUse())
 	if own == (syncproto.Shortfall{}) && len(s.sent) == 0 {
 		return
@@ -36,9 +40,8 @@ func (t *Tracker) Report(now time.Time) {
 	for _, id := range merkle.SortedNodes(peers) {
 		switch p := peers[id]; {
 		case !p.AnswersCopyQueries || s.sent[p] == own:
-		case wait > 0:
+		case wait > 0 && s.sent[p].Scanning == own.Scanning:
 			t.loop.WakeIn(wait)
-			return
 		default:
 			if s.sent[p] = own; own == (syncproto.Shortfall{}) {
 				delete(s.sent, p)
@@ -47,6 +50,18 @@ func (t *Tracker) Report(now time.Time) {
 			t.sessions.Send(p, new(own))
 		}
 	}
+}
+
+// blockage returns what blocks the sync, or "". Among many problems that takes long to find, and is done less often.
+func (t *Tracker) blockage(blockedAt func(string) error) string {
+	const quick = 200 * time.Microsecond
+	s, begun := &t.shortfalls, time.Now()
+	if wait := s.recheck.Sub(begun); wait > 0 {
+		t.loop.WakeIn(wait)
+	} else if s.blocked = syncproto.Reason(blockedAt("")); time.Since(begun) > quick {
+		s.recheck = begun.Add(shortfallInterval)
+	}
+	return s.blocked
 }
 
 // leftOut counts the files that a selective node does not store. The count follows a change within shortfallInterval.
@@ -70,6 +85,7 @@ func (t *Tracker) AddShortfalls(list []control.Peer) {
 			if list[i].ID == p.ID.String() && t.connected(p) {
 				list[i].Refused, list[i].Held, list[i].NotStored = int(short.Refused), int(short.Held), int(short.NotStored)
 				list[i].InUse = len(short.InUse())
+				list[i].Blocked, list[i].Scanning = short.Blocked, short.Scanning
 			}
 		}
 	}
@@ -77,6 +93,9 @@ func (t *Tracker) AddShortfalls(list []control.Peer) {
 
 // LeavesOut reports whether a peer has said that it does not store some synced files.
 func (t *Tracker) LeavesOut(p *session.Peer) bool { return t.shortfalls.received[p].NotStored > 0 }
+
+// UnsentAt returns how many changes a peer has said that it holds.
+func (t *Tracker) UnsentAt(p *session.Peer) int { return int(t.shortfalls.received[p].Held) }
 
 // HasOpen reports whether a version waits at p, which may be nil, because a program has the file open.
 func (t *Tracker) HasOpen(p *session.Peer, file string) bool {

@@ -2,8 +2,11 @@ package copies
 
 import (
 	"context"
+	"strings"
 	"time"
 
+	"resonate/control"
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/replica/internal/session"
 	"resonate/syncproto"
@@ -15,6 +18,27 @@ type Sole struct {
 	Bytes   int64
 	Paths   []string // the first maxSolePaths of them
 	Unasked []string // the names of the other members that are not connected or gave no answer; they may have copies
+
+	Places   []control.Place // at most maxSolePaths, one for each name at the top of the folder
+	Presumed bool            // the node itself could not be asked
+}
+
+// place adds a file to Places.
+func (s *Sole) place(path string) {
+	top, _, _ := strings.Cut(path, "/")
+	inTop := folder.Below(top)
+	for i := range s.Places {
+		if p := &s.Places[i]; inTop(p.Path) {
+			for !folder.Below(p.Path)(path) {
+				p.Path, _ = merkle.SplitPath(p.Path)
+			}
+			p.Files++
+			return
+		}
+	}
+	if len(s.Places) < maxSolePaths {
+		s.Places = append(s.Places, control.Place{Path: path, Files: 1})
+	}
 }
 
 const (
@@ -47,6 +71,7 @@ func (t *Tracker) OnlyAt(ctx context.Context, node merkle.NodeID) (Sole, error) 
 			s.Unasked = append(s.Unasked, p.Name)
 		}
 	}
+	s.Presumed = node != t.self && (s.peer == nil || s.failed[s.peer])
 	return s.Sole, ctx.Err()
 }
 
@@ -104,6 +129,7 @@ func (s *soleSearch) add(ctx context.Context, files []File) {
 	files = s.without(ctx, s.peer, files, func(a Answer) bool { return !a.Knows || !hasContent(a.why) })
 	for _, f := range files {
 		s.Files++
+		s.place(f.Path)
 		s.Bytes += f.Entry.Size
 		if len(s.Paths) < maxSolePaths {
 			s.Paths = append(s.Paths, f.Path)
