@@ -138,3 +138,9 @@ type Options struct {
 	NameWait   time.Duration // the same for a change of a name, which blocks its directory meanwhile
 	Log        *slog.Logger
 }
+
+// A BatchSyncer is a Folder that can wait for several paths in one round trip.
+type BatchSyncer interface {
+	// SyncAll is Sync for each of paths.
+	SyncAll(ctx context.Context, paths []string) error
+}

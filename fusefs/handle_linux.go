@@ -414,19 +414,22 @@ func (n *node) sync(request *fuse.Context) error {
 func (m *Mount) send(request *fuse.Context, sections []*writing, paths ...string) error {
 	ctx, cancel := patient(request, max(m.o.WriteWait, absentWait))
 	defer cancel()
-	for _, path := range paths {
-		if err := m.sendOne(ctx, sections, path); err != nil {
+	for some := range slices.Chunk(paths, sentAtOnce) {
+		if err := m.sendTogether(ctx, sections, some); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (m *Mount) sendOne(ctx context.Context, sections []*writing, path string) error {
+// sentAtOnce is how many paths share one wait for the peers.
+const sentAtOnce = 128
+
+func (m *Mount) sendTogether(ctx context.Context, sections []*writing, paths []string) error {
 	sent := false
 	for _, w := range sections {
 		if s := w.section(); s != nil {
-			if err := s.Sync(ctx, []string{path}); err != nil {
+			if err := s.Sync(ctx, paths); err != nil {
 				return err
 			}
 			sent = true
@@ -435,7 +438,15 @@ func (m *Mount) sendOne(ctx context.Context, sections []*writing, path string) e
 	if sent {
 		return nil
 	}
-	return m.o.Folder.Sync(ctx, path)
+	if folder, ok := m.o.Folder.(BatchSyncer); ok {
+		return folder.SyncAll(ctx, paths)
+	}
+	for _, path := range paths {
+		if err := m.o.Folder.Sync(ctx, path); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 const (

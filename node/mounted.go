@@ -80,10 +80,23 @@ func (f *MountedFolder) Wrote(path string) { f.n.replica.Wrote(path) }
 
 // Sync implements fusefs.Folder.
 func (f *MountedFolder) Sync(ctx context.Context, path string) error {
-	if f.reach != replica.ReachLocal && f.n.replica.AwaitsCommand(ctx, path) { // it must not be sent yet
+	return f.SyncAll(ctx, []string{path})
+}
+
+// SyncAll implements fusefs.BatchSyncer.
+func (f *MountedFolder) SyncAll(ctx context.Context, paths []string) error {
+	if paths = f.sendable(ctx, paths, f.n.replica.AwaitsCommand); len(paths) == 0 {
 		return nil
 	}
-	return f.n.replica.AwaitReach(ctx, path, f.reach)
+	return f.n.replica.AwaitReachAll(ctx, paths, f.reach)
+}
+
+// sendable returns paths without those that must not be sent yet.
+func (f *MountedFolder) sendable(ctx context.Context, paths []string, waits func(context.Context, string) bool) []string {
+	if f.reach == replica.ReachLocal {
+		return paths
+	}
+	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return waits(ctx, path) })
 }
 
 // Shown implements fusefs.Folder.
@@ -125,7 +138,7 @@ func (h mountHold) Share(owner string, since time.Time) fusefs.Hold {
 }
 
 func (h mountHold) Sync(ctx context.Context, paths []string) error {
-	if f := h.folder; f.reach != replica.ReachLocal && f.n.replica.Withheld(ctx, paths[0]) {
+	if paths = h.folder.sendable(ctx, paths, h.folder.n.replica.Withheld); len(paths) == 0 {
 		return nil
 	}
 	return h.Hold.Sync(ctx, paths, h.folder.reach)

@@ -19,3 +19,11 @@ func (h copiesHost) Selective() bool {
 }
 
 func (h copiesHost) InUse() []string { return h.r.waits.Files() }
+
+func (h copiesHost) Verifying() bool { return h.r.uncertain() || h.r.reread.Len() > 0 }
+
+func (h copiesHost) Download(path string) {
+	if h.r.isElsewhere(path) {
+		h.r.addDemand(path).guessed = false
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"resonate/merkle"
+	"resonate/replica/internal/copies"
 	"resonate/syncproto"
 )
 
@@ -123,7 +124,7 @@ func TestAFileIsDeliveredDuringAFirstSync(t *testing.T) {
 		n.inLoop(func(r *Replica) {
 			p := r.peers[l.id]
 			p.Compared, p.WasEqual, p.Root = true, false, merkle.Hash{1}
-			stored = r.copies.Stored("bulk/7")
+			stored, _ = r.copies.Stored(copies.Need{Path: "bulk/7"})
 		})
 		return stored
 	}

@@ -55,6 +55,14 @@ func TestPeerIsAskedOnceItIsCompared(t *testing.T) {
 	}
 }
 
+func TestWitnessThatIsNeverComparedHoldsNothingUp(t *testing.T) {
+	witness := &session.Peer{ID: merkle.NodeID{1}}
+	witness.SendOnly = true
+	if bs, _ := newSet(t, witness); !bs.AskAll(locking.Scope{}).Passed() {
+		t.Error("the barrier waits for the witness")
+	}
+}
+
 func TestSilentPeerIsGivenUp(t *testing.T) {
 	bs, _ := newSet(t, &session.Peer{ID: merkle.NodeID{1}, Compared: true})
 	b := bs.AskAll(locking.Scope{})

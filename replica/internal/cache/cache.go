@@ -1,16 +1,16 @@
 // Package cache keeps the files of a lazy node within its cache size.
 //
 // Above that size, the node evicts files that were read ahead and never opened, and then the least recently used ones.
-// It evicts a file only when a peer that keeps everything has just proved that it has the content. The node saves a
+// It evicts a file only when a peer that is not lazy has just proved that it stores the file. The node saves a
 // record of the file's absence before it touches the disk. So a crash never makes an eviction look like a deletion.
 package cache
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"maps"
 	"math"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -20,12 +20,12 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/copies"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/intent"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/pins"
 	"resonate/replica/internal/session"
-	"resonate/syncproto"
 	"resonate/transfer"
 )
 
@@ -34,8 +34,7 @@ const (
 	countShare = 20               // counting takes at most 1/countShare of the time
 	proofRest  = 10 * time.Second // the pause after a round in which no file could be evicted
 	proveMost  = 4096             // files evicted at a time
-	proofBytes = 64               // bytes of each file that a peer is asked for
-	proofTime  = time.Minute      // for its answer
+	lastRest   = time.Minute      // the longest pause before the keepers are asked again about files that they lack
 )
 
 // A Host is what a Cache needs of its replica. The loop calls it.
@@ -55,19 +54,26 @@ type Host interface {
 	TempName() string
 }
 
+// A Tracker knows who stores a file. *copies.Tracker is one.
+type Tracker interface {
+	Keepers() []*session.Peer
+	Mirrored() bool
+	Prove(context.Context, *session.Peer, *beneath.Root, []copies.File) ([]copies.Answer, error)
+}
+
 // Config has the dependencies and the settings of a Cache.
 type Config struct {
-	Lazy     bool  // if false, nothing is ever evicted
-	Size     int64 // in bytes; 0: any
-	Root     *beneath.Root
-	Catalog  *catalog.Catalog
-	Loop     *loop.Loop
-	Sessions *session.Manager
-	Pins     *pins.Set
-	Parts    *transfer.Parts
-	History  *history.Keeper
-	Host     Host
-	Log      *slog.Logger
+	Lazy    bool  // if false, nothing is ever evicted
+	Size    int64 // in bytes; 0: any
+	Root    *beneath.Root
+	Catalog *catalog.Catalog
+	Loop    *loop.Loop
+	Copies  Tracker
+	Pins    *pins.Set
+	Parts   *transfer.Parts
+	History *history.Keeper
+	Host    Host
+	Log     *slog.Logger
 }
 
 // A Cache decides which files to evict. It belongs to the replica's loop, except for Used.
@@ -83,12 +89,19 @@ type Cache struct {
 	roomDue   bool      // the history has yet to get that limit
 	proving   bool      // peers are being asked to prove that they have the files to evict
 
+	// Files that no keeper stores are passed over for a while, so that others are evicted instead.
+	unproved map[string]bool
+	retry    time.Time     // when that ends
+	rest     time.Duration // how long it lasts; it doubles while no file is evicted
+
 	mu   sync.Mutex
 	used map[string]time.Time // when programs have opened files through the mount; zero: it was only read ahead
 }
 
 // New returns a Cache that counts the files at its first Tend.
-func New(c Config) *Cache { return &Cache{Config: c, used: make(map[string]time.Time)} }
+func New(c Config) *Cache {
+	return &Cache{Config: c, used: make(map[string]time.Time), unproved: make(map[string]bool)}
+}
 
 // Used notes that a program opens a file.
 func (c *Cache) Used(path string) {
@@ -115,7 +128,7 @@ func (c *Cache) Reserve(bytes int64) { c.free, c.unchanged = c.free-bytes, false
 // keeps everything is connected: a lazy one would download the files too.
 func (c *Cache) Room() int64 {
 	switch {
-	case len(c.Keepers()) == 0:
+	case len(c.Copies.Keepers()) == 0:
 		return 0
 	case c.Size == 0:
 		return c.History.Spare()
@@ -125,9 +138,6 @@ func (c *Cache) Room() int64 {
 
 // Recount makes the next Tend count the files again.
 func (c *Cache) Recount() { c.unchanged = false }
-
-// Stalled reports whether the cache is too full, and the last round could evict nothing.
-func (c *Cache) Stalled() bool { return !c.after.IsZero() && !c.proving }
 
 // Usage describes the cache for the status. It leaves out the downloads that are under way.
 func (c *Cache) Usage() *control.OnDemand {
@@ -144,11 +154,11 @@ func (c *Cache) Usage() *control.OnDemand {
 
 // A candidate is a file that may be evicted.
 type candidate struct {
-	path    string
-	size    int64
-	content merkle.Hash
-	used    int64 // nanoseconds since 1970; 0: it was only read ahead
-	proved  bool
+	path   string
+	size   int64
+	entry  *merkle.Entry
+	used   int64 // nanoseconds since 1970; 0: it was only read ahead
+	proved bool
 }
 
 // Tend downloads pinned files, and evicts others when they exceed the cache size.
@@ -159,14 +169,15 @@ func (c *Cache) Tend(now time.Time) {
 	} else if !c.after.IsZero() {
 		c.Loop.WakeIn(c.after.Sub(now))
 	}
-	if c.unchanged && c.roomDue && c.keeperHasAll() { // so no peer needs this history
+	c.retryUnproved(now)
+	if c.unchanged && c.roomDue && c.Copies.Mirrored() { // so no peer needs this history
 		c.History.LimitCached(c.room)
 		c.roomDue = false
 	}
 	if !c.Lazy || c.Size == 0 && c.Pins.Len() == 0 || c.unchanged || c.proving || !c.Catalog.Scanned() {
 		return
 	}
-	keepers := c.Keepers()
+	keepers := c.Copies.Keepers()
 	if len(keepers) == 0 {
 		c.Parts.Limit(cmp.Or(c.Size, math.MaxInt64))
 		return // until one connects
@@ -200,8 +211,21 @@ func (c *Cache) Tend(now time.Time) {
 	c.Loop.Go(func() { c.makeRoom(keepers, list) })
 }
 
+// retryUnproved makes the files that were passed over candidates again, when that is due.
+func (c *Cache) retryUnproved(now time.Time) {
+	switch wait := c.retry.Sub(now); {
+	case len(c.unproved) == 0:
+	case wait > 0:
+		c.Loop.WakeIn(wait)
+	default:
+		clear(c.unproved)
+		c.unchanged = false
+	}
+}
+
 // makeRoom evicts the files that a peer proves to have. It runs on a worker, and hands the loop a few at a time.
 func (c *Cache) makeRoom(keepers []*session.Peer, list []candidate) {
+	slices.SortStableFunc(keepers, func(a, b *session.Peer) int { return cmp.Compare(a.Link.RTT(), b.Link.RTT()) })
 	for _, p := range keepers {
 		c.prove(p, list)
 	}
@@ -212,12 +236,28 @@ func (c *Cache) makeRoom(keepers []*session.Peer, list []candidate) {
 		}
 	}
 	c.Log.Debug("evicted files from the cache", "files", gone, "of", len(list))
-	c.Loop.Post(func() {
-		c.proving, c.unchanged = false, false // there may be more
-		if gone == 0 {
-			c.after = time.Now().Add(proofRest)
+	c.Loop.Post(func() { c.endRound(list, gone) })
+}
+
+// endRound schedules what follows a round that has evicted so many files of a list.
+func (c *Cache) endRound(list []candidate, gone int) {
+	c.proving, c.unchanged = false, false // there may be more
+	if gone > 0 {
+		c.rest = 0
+	}
+	before := len(c.unproved)
+	for _, file := range list {
+		if !file.proved {
+			c.unproved[file.path] = true
 		}
-	})
+	}
+	switch passedOver := len(c.unproved) > before; {
+	case passedOver && before == 0:
+		c.rest = min(max(2*c.rest, proofRest), lastRest)
+		c.retry = time.Now().Add(c.rest)
+	case !passedOver && gone == 0:
+		c.after = time.Now().Add(proofRest)
+	}
 }
 
 // evictable returns the files that may be evicted, and the total size of all files on disk.
@@ -230,8 +270,8 @@ func (c *Cache) evictable() (list []candidate, here int64) {
 			continue
 		}
 		here += rec.Size
-		if e := c.Catalog.Tree.Get(path); c.Host.MayEvict(path, e) {
-			file := candidate{path: path, size: rec.Size, content: e.Content, used: rec.CTime}
+		if e := c.Catalog.Tree.Get(path); !c.unproved[path] && c.Host.MayEvict(path, e) {
+			file := candidate{path: path, size: rec.Size, entry: e, used: rec.CTime}
 			if at, ok := c.used[path]; ok && at.IsZero() {
 				file.used = 0
 			} else if ok {
@@ -257,72 +297,29 @@ func victims(list []candidate, excess, extra int64) []candidate {
 	return list[:n]
 }
 
-// Keepers returns the connected peers that keep everything, the nearest first.
-func (c *Cache) Keepers() (out []*session.Peer) {
-	for id, p := range c.Sessions.Peers() {
-		if !c.Sessions.LazyMembers()[id] && !c.Sessions.IsWitness(id) {
-			out = append(out, p)
-		}
-	}
-	slices.SortFunc(out, func(a, b *session.Peer) int { return cmp.Compare(a.Link.RTT(), b.Link.RTT()) })
-	return out
-}
-
-// keeperHasAll reports whether a peer that keeps everything has the same tree.
-func (c *Cache) keeperHasAll() bool {
-	return slices.ContainsFunc(c.Keepers(), func(p *session.Peer) bool { return p.Root == c.Catalog.Tree.Root().State })
-}
-
-// prove asks a peer for some bytes of each file that is not proved yet, and compares them with the local ones. It runs
-// on a worker.
+// prove asks a keeper to prove that it stores the files that are not proved yet. It runs on a worker.
 func (c *Cache) prove(p *session.Peer, list []candidate) {
-	var wants []syncproto.Want
+	var files []copies.File
 	var whose []*candidate
 	for i := range list {
 		if file := &list[i]; !file.proved {
-			if w, err := c.sample(file); err == nil {
-				wants, whose = append(wants, w), append(whose, file)
-			}
+			files, whose = append(files, copies.File{Path: file.path, Entry: file.entry}), append(whose, file)
 		}
 	}
-	if len(wants) == 0 {
-		return
-	}
-	stream, err := p.Source.Open()
-	if err != nil {
-		return
-	}
-	fetcher := syncproto.NewFetcher(stream)
-	defer fetcher.Close()
-	defer time.AfterFunc(proofTime, func() { fetcher.Close() }).Stop()
-	err = fetcher.Blocks(wants, func(i int, _ []byte, err error) error {
-		whose[i].proved = err == nil
-		return nil
-	})
+	answers, err := c.Copies.Prove(c.Loop.Context(), p, c.Root, files)
 	if err != nil {
 		c.Log.Debug("a peer did not confirm that it has the file", "peer", p.ID.Short(), "cause", err)
 	}
-}
-
-// sample returns a request for a few bytes at a random offset of a local file.
-func (c *Cache) sample(file *candidate) (w syncproto.Want, err error) {
-	f, err := c.Root.Open(file.path)
-	if err != nil {
-		return w, err
+	for i, a := range answers {
+		whose[i].proved = a.Stores()
 	}
-	defer f.Close()
-	data := make([]byte, min(proofBytes, file.size))
-	w = syncproto.Want{Path: file.path, Content: file.content, Offset: rand.Int64N(file.size - int64(len(data)) + 1)}
-	_, err = f.ReadAt(data, w.Offset)
-	w.Block = merkle.Block{Hash: merkle.HashBlock(data), Size: uint32(len(data))}
-	return w, err
 }
 
 // evictAll evicts the proved files that have not changed since, and returns how many it evicted.
 func (c *Cache) evictAll(list []candidate) (gone int) {
 	var paths []string
 	for _, file := range list {
-		if e := c.Catalog.Tree.Get(file.path); file.proved && c.Host.MayEvict(file.path, e) && e.Content == file.content {
+		if e := c.Catalog.Tree.Get(file.path); file.proved && c.Host.MayEvict(file.path, e) && e.Content == file.entry.Content {
 			paths = append(paths, file.path)
 		}
 	}

@@ -1,17 +1,20 @@
 package cache
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
 	"testing"
 
+	"resonate/beneath"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/copies"
 	"resonate/replica/internal/fixture"
-	"resonate/replica/internal/fixture/fakepeer"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/pins"
+	"resonate/replica/internal/session"
 	"resonate/transfer"
 )
 
@@ -37,29 +40,30 @@ func (h *fakeHost) Evict(path, _ string) error {
 
 // The cache has room for two and a half of the files a, b and c. The oldest is a, but it has just been used.
 func TestEviction(t *testing.T) {
-	files := fakepeer.Files{"a": strings.Repeat("a", 100), "b": strings.Repeat("b", 100), "c": strings.Repeat("c", 100)}
+	files := fakeTracker{"a", "b", "c"}
 	for _, row := range []struct {
 		name     string
-		atPeer   fakepeer.Files
+		atPeer   fakeTracker
 		flushErr error
 		want     []string
 	}{
 		{"the least recently used file goes", files, nil, []string{"b"}},
-		{"the peer has another content", fakepeer.Files{"b": "other"}, nil, nil},
+		{"the peer lacks that one", fakeTracker{"a", "c"}, nil, []string{"c"}},
+		{"the peer lacks all", nil, nil, nil},
 		{"the log cannot be flushed", files, errors.New("I/O error"), nil},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			f := fixture.New(t)
 			for i, path := range []string{"a", "b", "c"} {
-				f.Sync(path, files[path])
+				f.Sync(path, strings.Repeat(path, 100))
 				f.Catalog.Record(path).CTime = int64(i + 1)
 			}
 			host := &fakeHost{Fixture: f, flushErr: row.flushErr}
 			c := newCache(t, host, 250)
-			fakepeer.Add(c.Sessions, "keeper", row.atPeer)
+			c.Copies = row.atPeer
 			c.Used("a")
 			f.EachTurn(c.Tend)
-			f.Until(func() bool { return c.Stalled() || len(host.evicted) > 0 })
+			f.Until(func() bool { return !c.after.IsZero() || len(c.unproved) == len(files) || len(host.evicted) > 0 })
 			f.Do(func() {
 				if !slices.Equal(host.evicted, row.want) {
 					t.Errorf("evicted %q, want %q", host.evicted, row.want)
@@ -69,13 +73,17 @@ func TestEviction(t *testing.T) {
 	}
 }
 
-func TestLazyPeerIsNoKeeper(t *testing.T) {
-	c := newCache(t, &fakeHost{Fixture: fixture.New(t)}, 1)
-	keeper, lazy := fakepeer.Add(c.Sessions, "keeper", nil), fakepeer.Add(c.Sessions, "lazy", nil)
-	c.Sessions.LazyMembers()[lazy.ID] = true
-	if got := c.Keepers(); len(got) != 1 || got[0] != keeper {
-		t.Errorf("got %d keepers, want only the peer that is not lazy", len(got))
+// A fakeTracker has one keeper, which stores the files with these names.
+type fakeTracker []string
+
+func (fakeTracker) Keepers() []*session.Peer { return []*session.Peer{{}} }
+func (fakeTracker) Mirrored() bool           { return false }
+
+func (t fakeTracker) Prove(_ context.Context, _ *session.Peer, _ *beneath.Root, files []copies.File) (list []copies.Answer, _ error) {
+	for _, f := range files {
+		list = append(list, copies.Answer{Knows: slices.Contains(t, f.Path)})
 	}
+	return list, nil
 }
 
 func newCache(t *testing.T, h *fakeHost, size int64) *Cache {
@@ -88,7 +96,7 @@ func newCache(t *testing.T, h *fakeHost, size int64) *Cache {
 	t.Cleanup(func() { intents.Close() })
 	h.Catalog.UseIntents(intents)
 	return New(Config{
-		Lazy: true, Size: size, Root: h.Folder.Root, Catalog: h.Catalog, Loop: h.Loop, Sessions: fakepeer.Sessions(t, h.Fixture), Pins: pinned,
+		Lazy: true, Size: size, Root: h.Folder.Root, Catalog: h.Catalog, Loop: h.Loop, Pins: pinned,
 		Parts: transfer.NewParts(h.Folder.Root, nil), History: history.NewKeeper(h.Folder, history.Bounds{}, h.Log), Host: h, Log: h.Log,
 	})
 }

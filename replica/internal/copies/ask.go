@@ -3,6 +3,7 @@ package copies
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -18,6 +19,8 @@ type Verdict struct {
 	Cause string
 	// Presumed is set, with Unknown, for a peer of an earlier release of which nothing to the contrary was found.
 	Presumed bool
+
+	premature bool // the peer has answered an early inquiry before it knew the version
 }
 
 // The values of Verdict.Has, as in control.PeerHas.
@@ -59,6 +62,11 @@ type inquiry struct {
 	peer    *session.Peer // nil: this node
 	path    string
 	hurried bool // a silent peer is given up
+
+	// For a writer: see syncproto.CopyQuery.
+	await merkle.Vector
+	fetch bool
+	early bool // the peer has not acknowledged that version yet
 }
 
 // judge makes an inquiry. The loop must not call it.
@@ -67,7 +75,7 @@ func (t *Tracker) judge(ctx context.Context, in inquiry) Verdict {
 		return t.probe(ctx, in)
 	}
 	for after := ""; ; {
-		a, err := t.page(ctx, in, syncproto.CopyQuery{Path: in.path, After: after})
+		a, err := t.page(ctx, in, syncproto.CopyQuery{Path: in.path, After: after, Await: in.await, Fetch: in.fetch})
 		var lacking *syncproto.Lacking
 		if err == nil {
 			lacking, err = loop.Call(ctx, t.loop, func() (*syncproto.Lacking, error) { return t.firstThatCounts(in.path, a.Lacking), nil })
@@ -75,9 +83,14 @@ func (t *Tracker) judge(ctx context.Context, in inquiry) Verdict {
 		switch {
 		case err != nil:
 			return Verdict{Has: Unknown, Cause: err.Error()}
+		case in.early && !a.Exact:
+			return Verdict{Has: Unknown, premature: true}
 		case a.Scanning:
 			return Verdict{Has: Unknown, Cause: "it is still scanning its folder"}
 		case lacking != nil:
+			if in.fetch && !a.Exact { // an earlier release downloads what it is asked for repeatedly
+				t.probe(ctx, in)
+			}
 			return Verdict{Has: No, Cause: explain(*lacking)}
 		case a.Next == "":
 			return Verdict{Has: Yes, Cause: "it has confirmed that it is on its disk"}
@@ -179,6 +192,9 @@ func (t *Tracker) ask(ctx context.Context, p *session.Peer, query func(id uint64
 
 func (t *Tracker) answered(p *session.Peer, a *syncproto.CopyAnswer) {
 	delete(t.silent, p)
+	if a.Complete || a.ID == 0 {
+		t.receiptsOf(p).complete = a.Complete
+	}
 	if q := t.pending[a.ID]; q.peer == p {
 		delete(t.pending, a.ID)
 		q.answer <- a
@@ -190,6 +206,9 @@ func (t *Tracker) Closed(p *session.Peer) {
 	delete(t.shortfalls.sent, p)
 	delete(t.shortfalls.received, p)
 	delete(t.silent, p)
+	delete(t.receipts, p)
+	t.delayed = slices.DeleteFunc(t.delayed, func(q *delayedQuery) bool { return q.from == p })
+	t.promised = slices.DeleteFunc(t.promised, func(o *session.Peer) bool { return o == p })
 	for id, q := range t.pending {
 		if q.peer == p {
 			delete(t.pending, id)

@@ -51,15 +51,20 @@ type File struct {
 // An Answer is what a peer has said about a File.
 type Answer struct {
 	Knows bool // its tree has the version
-	why   syncproto.Lack
+	// Differs is set if it has said that it stores the file, but has not sent the bytes that the file here has.
+	Differs bool
+	why     syncproto.Lack
 }
 
 // Stores reports whether the version is on the peer's disk.
-func (a Answer) Stores() bool { return a.Knows && a.why == syncproto.LackNone }
+func (a Answer) Stores() bool { return a.Knows && a.why == syncproto.LackNone && !a.Differs }
 
 // Explain says why the peer does not store the file.
 func (a Answer) Explain(path string) string {
-	if a.why == syncproto.LackNone {
+	switch {
+	case a.Differs:
+		return "its copy of " + path + " could not be verified against the one here"
+	case a.why == syncproto.LackNone:
 		return "it does not have this version of " + path + " yet"
 	}
 	return explain(syncproto.Lacking{Path: path, Why: a.why})
@@ -124,7 +129,7 @@ func (t *Tracker) confirm(ctx context.Context, p *session.Peer, files []File) ([
 	}
 	answers := make([]Answer, len(files))
 	for i := range min(len(files), len(a.Entries)) {
-		answers[i] = Answer{a.Entries[i].Attributes == files[i].Entry.ContentHash(), a.Entries[i].Why}
+		answers[i] = Answer{Knows: a.Entries[i].Attributes == files[i].Entry.ContentHash(), why: a.Entries[i].Why}
 	}
 	if a.Exact {
 		return answers, nil
@@ -179,16 +184,12 @@ func compareSamples(ctx context.Context, p *session.Peer, root *beneath.Root, fi
 		if !answers[i].Stores() || f.Entry.Kind != merkle.File || f.Entry.Size == 0 {
 			continue
 		}
-		answers[i].why = syncproto.LackMissing
+		answers[i].Differs = true
 		if w, err := sample(root, f); err == nil {
 			wants, whose = append(wants, w), append(whose, &answers[i])
 		}
 	}
-	return requestBlocks(ctx, p, wants, func(i int, err error) {
-		if err == nil {
-			whose[i].why = syncproto.LackNone
-		}
-	})
+	return requestBlocks(ctx, p, wants, func(i int, err error) { whose[i].Differs = err != nil })
 }
 
 // sample returns a request for a few bytes at a random offset of a local file.

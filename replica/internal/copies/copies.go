@@ -35,6 +35,10 @@ type Host interface {
 	Selective() bool
 	// InUse returns the open files for which versions wait, sorted.
 	InUse() []string
+	// Verifying reports whether files are being read again, because a crash or a failed write may have damaged them.
+	Verifying() bool
+	// Download makes a lazy node download a file.
+	Download(path string)
 }
 
 // A Tracker belongs to a replica's loop, except where a method says otherwise.
@@ -53,20 +57,22 @@ type Tracker struct {
 	pending map[uint64]question         // this node's, by ID
 	silent  map[*session.Peer]time.Time // until when a peer that did not answer in time is not asked by Check
 
+	receipts map[*session.Peer]*receipts
+	dropped  time.Time // when the old ones were last dropped
+
+	answering
 	shortfalls shortfalls
 
 	notStored int       // the last result of NotStored
 	recount   time.Time // when that expires
 }
 
-// Checker is the former name of Tracker.
-type Checker = Tracker
-
 // New returns the Tracker of a replica.
 func New(self merkle.NodeID, cat *catalog.Catalog, l *loop.Loop, sessions *session.Manager, host Host) *Tracker {
 	return &Tracker{
 		self: self, tree: &cat.Tree, peers: sessions.Peers(), catalog: cat, loop: l, sessions: sessions, host: host,
 		pending: make(map[uint64]question), silent: make(map[*session.Peer]time.Time),
+		receipts:   make(map[*session.Peer]*receipts),
 		shortfalls: shortfalls{sent: map[*session.Peer]syncproto.Shortfall{}, received: map[*session.Peer]syncproto.Shortfall{}},
 	}
 }
@@ -177,7 +183,11 @@ func (t *Tracker) Handle(p *session.Peer, m syncproto.Message) error {
 		if m.After != "" && !folder.Below(m.Path)(m.After) {
 			return fmt.Errorf("query for %.200q continues outside it: %w", m.Path, merkle.ErrFormat)
 		}
-		t.sessions.Send(p, t.examine(m))
+		if len(m.Await) > 0 {
+			t.delay(p, m)
+		} else {
+			t.sessions.Send(p, t.examine(m))
+		}
 	case *syncproto.EntryQuery:
 		a := &syncproto.CopyAnswer{ID: m.ID, Scanning: !t.catalog.Scanned(), Exact: true}
 		for _, path := range m.Paths {

@@ -9,6 +9,7 @@ import (
 	"resonate/replica/internal/fixture"
 	"resonate/replica/internal/fixture/fakepeer"
 	"resonate/replica/internal/session"
+	"resonate/syncproto"
 )
 
 func TestOnlyAPresentPeerWithContentsStores(t *testing.T) {
@@ -18,10 +19,11 @@ func TestOnlyAPresentPeerWithContentsStores(t *testing.T) {
 	tr, p := New(f.Folder.Marker.Node, f.Catalog, f.Loop, sessions, nil), fakepeer.Add(sessions, "peer", nil)
 	want := func(when string, want bool) {
 		t.Helper()
-		if got := tr.Stored("f"); got != want {
+		if got, _ := tr.Stored(Need{Path: "f"}); got != want {
 			t.Errorf("%s: Stored = %v, want %v", when, got, want)
 		}
 	}
+	tr.answered(p, &syncproto.CopyAnswer{ID: 1, Complete: true})
 	want("before the trees were compared", false)
 	p.Root = f.Catalog.Tree.Root().State
 	want("with equal trees", true)

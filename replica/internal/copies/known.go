@@ -44,18 +44,6 @@ func (t *Tracker) Present(now time.Time) (list []*session.Peer) {
 	return list
 }
 
-// Storing returns the present peers that store contents.
-func (t *Tracker) Storing(now time.Time) []*session.Peer {
-	lazy := t.sessions.LazyMembers()
-	return slices.DeleteFunc(t.Present(now), func(p *session.Peer) bool { return lazy[p.ID] })
-}
-
-// Stored reports whether a present peer stores the synced version of a path.
-func (t *Tracker) Stored(path string) bool {
-	some, _ := t.Among(t.Storing(time.Now()), path)
-	return some
-}
-
 // Among reports whether some of the peers have the synced version of a path, and whether all have.
 func (t *Tracker) Among(peers []*session.Peer, path string) (some, all bool) {
 	all = true
@@ -92,24 +80,6 @@ func (t *Tracker) AnnounceToVoters(path string) Recipients {
 		}
 	}
 	return to
-}
-
-// MajorityHas reports whether a majority of the voters has the synced version of a path. to may be nil.
-func (t *Tracker) MajorityHas(path string, to Recipients) bool {
-	voters, all := t.Locks.Voters()
-	n := 0
-	for _, v := range voters {
-		p := t.peers[merkle.NodeID(v)]
-		switch {
-		case merkle.NodeID(v) == t.self, to[p] && !t.sessions.OwesAt(p, folder.Below(path)):
-			n++
-		case p != nil && !p.SendOnly && !to[p] && t.hasFile(p, path): // of a later session
-			n++
-		case p != nil:
-			t.sessions.FlushHeld(p)
-		}
-	}
-	return IsMajority(n, all)
 }
 
 // NeedMajority fails unless this node and the nodes in heard are a majority of the voters. Any goroutine may call it.

@@ -201,15 +201,15 @@ func (s *Server) askMajority(ctx context.Context) error {
 	}
 }
 
-// awaitMajority waits until a majority of the voters has the synced versions of the changes' paths. It fails if a lock
-// is lost first. recipients holds the peers to which those versions were announced.
+// awaitMajority waits until a majority of the voters stores the synced versions of the changes' paths. It fails if a
+// lock is lost first. recipients holds the peers to which those versions were announced.
 func (s *Server) awaitMajority(ctx context.Context, recipients copies.Recipients, changes ...*Change) error {
-	lost := false
+	lost, since := false, time.Now()
 	err := s.Loop.Await(ctx, func() bool {
 		all := true
 		for _, c := range changes {
 			lost = lost || !s.hasLock(c)
-			all = all && s.Copies.MajorityHas(c.Path, recipients)
+			all = s.Copies.MajorityStores(copies.Need{Path: c.Path, Since: since, To: recipients}) && all
 		}
 		return lost || all
 	})
@@ -230,7 +230,7 @@ func (s *Server) tooLate(ctx context.Context, changes []*Change, err error) erro
 	c := changes[slices.IndexFunc(changes, func(c *Change) bool { return c.Path == changed.Path })]
 	var recipients copies.Recipients // nil: a majority has it
 	reachErr := s.Loop.Do(ctx, func() {
-		if s.Catalog.Tree.Get(c.Path) != nil && !s.Copies.MajorityHas(c.Path, nil) {
+		if s.Catalog.Tree.Get(c.Path) != nil && !s.Copies.MajorityStores(copies.Need{Path: c.Path, Since: time.Now()}) {
 			recipients = s.Copies.AnnounceToVoters(c.Path)
 		}
 	})

@@ -76,7 +76,7 @@ func (m *Manager) Tend(now time.Time) {
 		if m.Local.Work(path).unsent() {
 			return false
 		}
-		return m.Copies.Stored(path) || len(m.Sessions.Peers()) == 0 && m.Locks.Status().Leading
+		return m.isStored(path) || len(m.Sessions.Peers()) == 0 && m.Locks.Status().Leading
 	})
 	if m.failed(err); more {
 		m.Loop.WakeIn(time.Second)
@@ -322,7 +322,12 @@ func (m *Manager) mayEnd(h *Hold, now time.Time) bool {
 		h.delivery.progressed = now
 	}
 	waited := now.Sub(h.delivery.progressed)
-	return (waited > deliverMost || waited > session.SilentTime && len(m.Copies.Storing(now)) == 0) && m.Locks.Unheard() < permits.ProbeAgain
+	mayStore := func(path string) bool {
+		_, may := m.Copies.Stored(m.need(path, time.Time{}))
+		return may
+	}
+	useless := waited > deliverMost || waited > session.SilentTime && !slices.ContainsFunc(lacking, mayStore)
+	return useless && m.Locks.Unheard() < permits.ProbeAgain
 }
 
 // isDelivered reports whether the next holder of a lock finds a path that was changed under it. It waits by itself only
@@ -333,5 +338,5 @@ func (m *Manager) isDelivered(h *Hold, path string, now time.Time) bool {
 	}
 	peers := m.Copies.Present(now)
 	_, all := m.Copies.Among(peers, path)
-	return all && len(peers) > 0 || !h.Shared() && h.covers(path) && m.Copies.Stored(path)
+	return all && len(peers) > 0 || !h.Shared() && h.covers(path) && m.isStored(path)
 }

@@ -8,6 +8,7 @@ import (
 	"resonate/replica/internal/copies"
 	"resonate/replica/internal/fixture"
 	"resonate/replica/internal/fixture/fakepeer"
+	"resonate/syncproto"
 )
 
 // A workHost reports the same work for ever. It ends a wait that has asked for that many times.
@@ -44,8 +45,13 @@ func TestFsyncWaitsOnlyForWhatCanArrive(t *testing.T) {
 			f := fixture.New(t)
 			f.Sync("f", "content")
 			sessions := fakepeer.Sessions(t, f)
+			tracker := copies.New(f.Folder.Marker.Node, f.Catalog, f.Loop, sessions, nil)
 			if row.peer {
-				if p := fakepeer.Add(sessions, "peer", nil); row.equal {
+				p := fakepeer.Add(sessions, "peer", nil)
+				if err := tracker.Handle(p, &syncproto.CopyAnswer{ID: 1, Complete: true}); err != nil {
+					t.Fatal(err)
+				}
+				if row.equal {
 					p.Root = f.Catalog.Tree.Root().State
 				}
 			}
@@ -54,14 +60,14 @@ func TestFsyncWaitsOnlyForWhatCanArrive(t *testing.T) {
 			set, _, _ := fakepeer.OpenBarrier(t)
 			m := New(Config{
 				Folder: f.Folder, Catalog: f.Catalog, Loop: f.Loop, Sessions: sessions, Barriers: set,
-				Copies: copies.New(f.Folder.Marker.Node, f.Catalog, f.Loop, sessions, nil), Host: new(workHost),
+				Copies: tracker, Host: new(workHost),
 				Local: &workHost{work: row.work, giveUp: cancel},
 			})
 			if err := m.Load(); err != nil {
 				t.Fatal(err)
 			}
 			defer m.Close()
-			if err := m.AwaitReach(ctx, "f", ReachPeer); errors.Is(err, context.Canceled) != row.waits || !row.waits && err != nil {
+			if err := m.AwaitReach(ctx, []string{"f"}, ReachPeer); errors.Is(err, context.Canceled) != row.waits || !row.waits && err != nil {
 				t.Errorf("got %v, want it to wait: %v", err, row.waits)
 			}
 		})

@@ -169,13 +169,23 @@ func (r *round) ask(d *directory, p *session.Peer) {
 	knowsAll, storesSome := true, false
 	for i, f := range d.files {
 		knowsAll = knowsAll && answers[i].Knows
-		if answers[i].Stores() {
+		switch {
+		case answers[i].Stores():
 			f.stored, storesSome = true, true
-		} else if !f.stored {
+		case f.stored, slices.Contains(d.changed, f.path):
+		case answers[i].Differs && r.isRewritten(f):
+			d.changed = append(d.changed, f.path)
+		default:
 			d.lacks = p.Name + ": " + answers[i].Explain(f.path)
 		}
 	}
 	d.covered = d.covered || knowsAll && storesSome
+}
+
+// isRewritten reports whether a file has another content than its size and mtime suggest.
+func (r *round) isRewritten(f *file) bool {
+	same, err := r.hasSyncedContent(f)
+	return err == nil && !same
 }
 
 // result says why each directory remains. err is the error that has ended the round, or nil.

@@ -1,0 +1,62 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"resonate/replica"
+)
+
+// fsync waits as that call does in the mount, and returns how long it took.
+func (n *node) fsync(t *testing.T, reach replica.Reach, paths ...string) time.Duration {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(n.c.ctx, time.Minute)
+	defer cancel()
+	begun := time.Now()
+	n.daemon.on(func() {
+		if err := n.daemon.replica.AwaitReachAll(ctx, paths, reach); err != nil {
+			t.Errorf("fsync of %s: %v", paths[0], err)
+		}
+	})
+	return time.Since(begun)
+}
+
+// The announcement and its acknowledgement take one round trip. To learn that the peer stores the file takes no other.
+func TestFsyncTakesOneRoundTrip(t *testing.T) {
+	const trip = 100 * time.Millisecond
+	for _, row := range []struct {
+		name, setup string
+		reach       replica.Reach
+		late        int // round trips for files that the peers have long acknowledged
+	}{
+		{"peer", "rest", replica.ReachPeer, 0},
+		{"majority", "rest", replica.ReachMost, 0},
+		{"selective peer", "B,C: ignore other", replica.ReachPeer, 0},
+		{"selective majority", "B,C: ignore other", replica.ReachMost, 1},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			scenario(t, "cluster locks\nnode A\nnode B\nnode C", func(c *cluster) {
+				a := c.nodes[0]
+				want := func(trips int, paths ...string) {
+					t.Helper()
+					if took := a.fsync(t, row.reach, paths...); took.Round(trip) != time.Duration(trips)*trip {
+						t.Errorf("fsync of %q took %v, want %d round trips of %v", paths, took, trips, trip)
+					}
+				}
+				for _, w := range c.cables {
+					w.delay = trip / 2
+				}
+				c.playFeature(row.setup + "\nA,B,C: restart\nsleep 1m\nA: write f=first g{0..3}=old\nrest")
+				for i := range 3 {
+					a.write("f", fmt.Sprint("edit ", i))
+					want(1, "f")
+					want(0, "f")
+				}
+				want(row.late, "g0", "g1", "g2", "g3")
+				c.playFeature("rest\nsilence")
+			})
+		})
+	}
+}
