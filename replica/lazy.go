@@ -57,7 +57,7 @@ func (r *Replica) openCache() (err error) {
 	r.pins, err = pins.Load(r.folder.State, r.log)
 	r.ahead.Walker = readahead.New(walkedFolder{r})
 	r.cache = cache.New(cache.Config{
-		Lazy: r.o.Lazy, Size: r.o.CacheSize, Root: r.root, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions,
+		Lazy: r.o.Lazy, Size: r.o.CacheSize, Root: r.root, Catalog: r.catalog, Loop: r.loop, Copies: r.copies,
 		Pins: r.pins, Parts: r.parts, History: r.keeper, Host: cacheHost{r}, Log: r.log,
 	})
 	return err

@@ -64,7 +64,12 @@ func (r *Replica) ShowIn(settle func(context.Context)) { r.mountLocks.ShowIn(set
 // AwaitReach returns when the version of a path has reached the given nodes. With ReachPeer, a deadline ends the wait
 // for a slow peer without an error: the file is on this disk.
 func (r *Replica) AwaitReach(ctx context.Context, path string, reach Reach) error {
-	return r.mountLocks.AwaitReach(ctx, path, reach)
+	return r.AwaitReachAll(ctx, []string{path}, reach)
+}
+
+// AwaitReachAll is AwaitReach for several paths at once.
+func (r *Replica) AwaitReachAll(ctx context.Context, paths []string, reach Reach) error {
+	return r.mountLocks.AwaitReach(ctx, paths, reach)
 }
 
 // AwaitsCommand reports whether the change of a path is sent only when a command under a lock has ended.

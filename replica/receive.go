@@ -286,6 +286,7 @@ func (r *Replica) endIncoming(in *incoming) {
 	}
 	r.noteDirectArrival(in)
 	r.retryClashing(in)
+	r.copies.Applied(in.path)
 	in.acknowledge()
 	r.drop(in)
 	if r.mountLocks.Yields(in.path) && !r.lacksSynced(in) {

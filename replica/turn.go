@@ -22,6 +22,7 @@ func (r *Replica) turn(now time.Time) {
 	r.barriers.SendReplies()
 	r.inquiries.Answer(func(m *syncproto.MergeQuery) bool { return r.mayResolve(m, now) })
 	r.rollcall.Tend(now)
+	r.copies.Tend(now)
 	r.copies.Report(now, r.blockedAt)
 	r.sessions.EndTurn(now)
 	r.splits.Tend(now)

@@ -150,7 +150,7 @@ func controlSamples() []sample {
 		{"copy-answer", &CopyAnswer{ID: 1, Lacking: []Lacking{{"d/b", LackIgnored}}, Next: "d/c"}},
 		{"shortfall", &Shortfall{Refused: 1, Held: 300, NotStored: 7}},
 		{"copy-answer-scanning", &CopyAnswer{ID: 1, Scanning: true}},
-		{"copy-answer-entries", &CopyAnswer{ID: 1, Entries: []Queried{{}, {hash(1)}}}},
+		{"copy-answer-entries", &CopyAnswer{ID: 1, Entries: []Queried{{}, {Attributes: hash(1)}}}},
 		{"notices-wanted", &Notices{Wanted: true}},
 		{"notices", &Notices{More: true, List: []Notice{{Path: "d/a"}, {
 			Path: "d/b", Kind: merkle.File, Mode: 0o644, Size: 1 << 33, MTime: -5, Owner: "ann:staff", Replaces: true,

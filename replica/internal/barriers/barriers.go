@@ -205,6 +205,7 @@ func (bs *Set) AskAll(about locking.Scope) *Barrier {
 // begin starts the barrier b with the given peers.
 func (bs *Set) begin(b Barrier, peers ...*session.Peer) *Barrier {
 	now := time.Now()
+	peers = slices.DeleteFunc(peers, hasNothing)
 	peers = slices.DeleteFunc(peers, func(p *session.Peer) bool { return b.hasty && p.Silence.Absent(now) && b.giveUp(bs, p, now) })
 	if len(peers) == 0 {
 		return nil
@@ -224,6 +225,9 @@ func (bs *Set) begin(b Barrier, peers ...*session.Peer) *Barrier {
 	bs.loop.WakeIn(ProbeAfter) // Tend finds out when it ends
 	return &b
 }
+
+// hasNothing reports whether a peer is not compared, has no files and takes none. A witness stays so.
+func hasNothing(p *session.Peer) bool { return !p.Compared && p.SendOnly && p.Root.IsZero() }
 
 // errSilent ends the session with a peer that may have lost a lock.
 var errSilent = errors.New("it does not respond, and may have lost a lock")
