@@ -106,6 +106,9 @@ func (s *server) routes() {
 	s.post(routeUnignore, counting("pattern", s.d.Unignore))
 	s.resolverRoutes(s.d)
 	s.pinRoutes(s.d)
+	if d, ok := s.d.(LossKeeper); ok {
+		s.lostRoutes(d)
+	}
 	if d, ok := s.d.(Selector); ok {
 		s.selectionRoutes(d)
 	}

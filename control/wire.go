@@ -61,6 +61,7 @@ var codes = []struct {
 	{ErrTimeout, "timeout", http.StatusGatewayTimeout},
 	{context.DeadlineExceeded, "timeout", http.StatusGatewayTimeout},
 	{ErrPaused, "paused", http.StatusConflict},
+	{ErrContentLost, "content_lost", http.StatusConflict},
 	{ErrBusy, "busy", http.StatusServiceUnavailable},
 	{ErrBadArgument, "bad_argument", http.StatusBadRequest},
 	{ErrHeldElsewhere, codeHeld, http.StatusConflict},

@@ -80,6 +80,10 @@ package folder
 //	tls/            the certificate, cert.pem, and its key, key.pem
 //	http-keys       where those three are instead: .resonate of the folder that -http-keys named last
 //
+// While a content cannot be fetched:
+//
+//	lost            a line for each change of the list of "resonate lost": path, hash of the entry, size and state
+//
 // For -lazy:
 //
 //	pinned          the paths that are always kept on this disk: one a line, quoted

@@ -142,8 +142,11 @@ type Told struct {
 
 	Lost bool // the peers have been asked for its content for seconds, and none has it
 	// Sourceless says that it is Lost for good: only lazy nodes know it, and no absent member can have its content.
+	// Or the user has given it up.
 	Sourceless bool
 	Untold     bool // no peer has announced it
+
+	Uploading bool // only its writer has its content, and is sending it to a second machine
 
 	Fetching bool // or being collected with its new directory
 	Fetched  bool // its content is in a temporary file

@@ -170,6 +170,8 @@ func (f *Facts) follow(plan Plan) Step {
 		return do(DoSkip)
 	case lazy && !p.DirReady:
 		return do(DoMakeWay)
+	case lazy && f.Told.Uploading && plan == Plan{Entry: f.Told.Entry}:
+		return wait(ForUpload)
 	case lazy:
 		return do(DoSkip)
 	case p.StaleLink:

@@ -93,6 +93,7 @@ const (
 	ForRepository                   // the refs and the index of its git repository to be read
 	ForRestore                      // whether a backup is being restored
 	ForUnit                         // other changes of its repository or database
+	ForUpload                       // a second machine to have its content
 )
 
 // Work is a set of the kinds of work that remain at a path.
@@ -171,6 +172,7 @@ var reasonTexts = [...]string{
 	ForRules:      "its directory may be deleted too: until then its rules apply",
 	ForSettling:   "it waits until all changes from the peers are received and applied",
 	ForUnit:       "it waits for the other changes of its repository or database",
+	ForUpload:     "its writer is still sending it to a machine without -lazy",
 	ForRepository: "its git repository is checked for local changes first",
 }
 

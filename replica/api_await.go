@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"resonate/control"
 	"resonate/locking"
 	"resonate/replica/internal/copies"
 	"resonate/replica/internal/loop"
@@ -77,7 +78,7 @@ func (r *Replica) awaitWith(ctx context.Context, w *waiter) error {
 			return true
 		}
 		w.why = r.missingFor(w)
-		return w.why == nil
+		return w.why == nil || errors.Is(w.why, control.ErrContentLost)
 	})
 	if err != nil {
 		return err

@@ -106,6 +106,9 @@ func (r *Replica) undelivered(w *waiter) error {
 	case len(r.peers) > 0 && !r.sessions.AnyAccepts():
 		return errors.New("no connected peer accepts changes: all are send-only")
 	}
+	if err := r.lostAt(w.covers); err != nil {
+		return err
+	}
 	if err := r.blockedAt(w.path); err != nil {
 		return fmt.Errorf("sync is blocked: %w", err)
 	}

@@ -158,14 +158,16 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 		r.markChanged(in.path)
 	}
 	if !in.own {
+		r.dropSeekers(in.path, func(*peer) bool { return true })
 		if r.catalog.LastDisk(in.path).Kind == 0 {
 			r.noteFarVersion(in.path, e)
+			r.notePrevious(in.path, before, e)
 		}
 		r.auditIncoming(in, e)
 		r.setSynced(in.path, e, in.source(e))
 	}
-	if r.at(in.path).is(missed) {
-		r.paths.setMisses(in.path, 0)
+	if len(r.at(in.path).incoming) <= 1 {
+		r.search.lost.Resolve(in.path)
 	}
 	if in.dirMTime != 0 && e.IsDir() {
 		r.noteDirMTime(in.path, in.dirMTime)

@@ -72,18 +72,20 @@ func (r *Replica) incomingFacts(p *pathState, in *incoming, now time.Time) recon
 		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: catalog.IsRuleFile(in.path), Age: now.Sub(in.came),
 		Followed: len(p.incoming) > 1, Orphaned: !in.content.Ready() && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
 		Untold: len(in.from) == 0, Lost: lost, Sourceless: lost && !p.held.ofCopy() && r.hasNoSource(in),
-		Fetching: in.underWay(), Fetched: in.content.Ready(), Along: int64(len(in.data)) == in.theirs.Size,
+		Uploading: r.awaitsUpload(in, now),
+		Fetching:  in.underWay(), Fetched: in.content.Ready(), Along: int64(len(in.data)) == in.theirs.Size,
 		Renamed: in.renamed, Alone: in.alone, Unmerged: in.unmerged, Due: p.is(runnable), Awaits: in.awaits,
 		Pause: in.after.Sub(now), Hinders: cmp.Or(in.hinders, reconcile.ForRetry), Failed: in.tries > 0, Known: p.is(troubled),
 	}
 	for _, next := range p.incoming[1:] {
 		order := next.theirs.Version.Vector.Compare(in.theirs.Version.Vector)
-		t.Overtaken = t.Overtaken || order == merkle.After && in.phase != phaseFlushed // else a file that keeps changing is never applied
+		t.Overtaken = t.Overtaken || order == merkle.After && !next.letsPass && in.phase != phaseFlushed // else a file that keeps changing is never applied
 		t.Doubled = t.Doubled || order == merkle.Same && in.missed()
 	}
 	if in.order != nil {
 		unitVersion{r, in}.amend(&t)
 	}
+	t.Sourceless = t.Sourceless || in.givenUp && !t.Fetched || in.dependent
 	switch {
 	case in.packed():
 		t.Batch = reconcile.BatchPacked
@@ -134,7 +136,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	}
 	p.RulesNeeded = r.needsRuleFile(in)
 	dir := dirOf(path)
-	p.MayLack, p.Shelved = r.mayLack(path, cmp.Or(plan.Entry, mine)), r.isShelved(path)
+	p.MayLack, p.Shelved = r.mayLack(path, cmp.Or(plan.Entry, mine)) && !in.opened, r.isShelved(path)
 	p.Refused, p.OnShelf = r.isRefused(path, plan.Entry), r.shelf.Has(in.theirs.Content)
 	p.StaleLink, p.Content = r.linkIsStale(in, plan), !r.needsContent(in, mine, plan)
 	p.Twin = r.awaitedCopy(in, mine)

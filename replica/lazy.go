@@ -21,6 +21,7 @@ import (
 	"resonate/replica/internal/intent"
 	"resonate/replica/internal/lineage"
 	"resonate/replica/internal/loop"
+	"resonate/replica/internal/lost"
 	"resonate/replica/internal/partial"
 	"resonate/replica/internal/pins"
 	"resonate/replica/internal/readahead"
@@ -54,6 +55,10 @@ func (r *Replica) openCache() (err error) {
 	if !r.o.Lazy { // else the history would list its versions for a cache that is never trimmed
 		r.o.CacheSize = 0
 	}
+	if r.search.lost, err = lost.Load(r.folder.State); err != nil {
+		return err
+	}
+	r.search.previous = previousVersions{known: make(map[string]previous), read: make(map[string]bool)}
 	r.pins, err = pins.Load(r.folder.State, r.log)
 	r.ahead.Walker = readahead.New(walkedFolder{r})
 	r.cache = cache.New(cache.Config{
@@ -137,6 +142,7 @@ func (r *Replica) demand(ctx context.Context, path string, ahead int) error {
 
 // tendDemands starts and ends the downloads that programs wait for.
 func (r *Replica) tendDemands(now time.Time) {
+	r.tendPrevious()
 	started := false
 	for path, p := range r.paths.with(demanded) {
 		d, queue := p.demand, p.incoming
@@ -154,10 +160,14 @@ func (r *Replica) tendDemands(now time.Time) {
 			r.endDemand(path, fmt.Errorf("download %s: %w", path, queue[0].noRoom))
 		case len(r.peers) == 0 && now.Sub(d.since) >= peerPatience, len(queue) > 0 && queue[0].tries > triesToReport:
 			has := r.holders(path)
-			r.log.Warn("a program cannot read a file that is not downloaded: connect a machine that has it", "path", path, "machines", has)
+			if d.users > 0 {
+				r.log.Warn("a program cannot read a file that is not downloaded: connect a machine that has it", "path", path, "machines", has)
+			}
 			r.endDemand(path, fmt.Errorf("%s: %w: %s", path, ErrElsewhere, has))
 		case len(r.peers) == 0:
 			r.loop.WakeIn(peerPatience - now.Sub(d.since))
+		case len(queue) > 0 && !queue[0].own && r.fromAbsent(queue[0], now):
+			r.putAhead(r.syncedVersion(path))
 		case len(queue) == 0:
 			r.fetchAbsent(path)
 			started = started || r.at(path).is(inbound)
@@ -194,34 +204,25 @@ func (r *Replica) endDemand(path string, err error) {
 	if err == nil {
 		return
 	}
+	r.dropSeekers(path, func(p *peer) bool { return r.lazy[p.ID] }) // else two lazy nodes would keep asking each other
 	if !r.at(path).is(onHold) && !r.pins.Covers(path) {
 		r.withdraw(path)
 	}
 	r.problem(path, "", "")
 }
 
-// lazyLast sorts lazy nodes last: a lazy node may have announced a file that it does not have.
-func (r *Replica) lazyLast(a, b merkle.NodeID) int { return trueLast(r.lazy[a], r.lazy[b]) }
-
-// missesToFetch is how often a peer must ask for a file that is elsewhere before this node fetches it for the peer.
-const missesToFetch = 3
-
-// maxMissed limits the number of files whose requests are counted.
-const maxMissed = 1 << 16
-
-// noteMiss counts a request for a file that is elsewhere. Usually another node has it; if not, this one fetches it.
-func (r *Replica) noteMiss(path string) {
-	if !r.isElsewhere(path) {
-		return
-	}
-	if r.paths.count(missed) > maxMissed {
-		for other := range r.paths.with(missed) {
-			r.paths.setMisses(other, 0)
-		}
-	}
-	r.paths.setMisses(path, r.at(path).misses+1)
-	if r.at(path).misses%missesToFetch == 0 {
+// fetchFor downloads a file for a peer that has found no other source, and has asked this node to search for it. The
+// peer may not be connected with the nodes that have it.
+func (r *Replica) fetchFor(p *peer, path string) {
+	if r.isElsewhere(path) && len(r.peers) > 1 && slices.Contains(r.at(path).seekers, p) {
 		r.addDemand(path).guessed = false
+	}
+}
+
+// dropSeekers forgets the searches for a file by the peers that match.
+func (r *Replica) dropSeekers(path string, match func(*peer) bool) {
+	if p := r.at(path); p.is(sought) {
+		r.paths.setSeekers(path, slices.DeleteFunc(p.seekers, match))
 	}
 }
 
@@ -250,7 +251,7 @@ type Elsewhere struct {
 func (r *Replica) Elsewhere(path string) (out *Elsewhere) {
 	err := r.loop.Do(r.ctx, func() {
 		if r.isElsewhere(path) {
-			out = &Elsewhere{Attributes: r.tree.Get(path).Attributes}
+			out = &Elsewhere{Attributes: cmp.Or(r.standIn(path), r.tree.Get(path)).Attributes}
 		}
 	})
 	if err != nil || out == nil {

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"slices"
 
 	"resonate/merkle"
 	"resonate/replica/internal/partial"
@@ -37,14 +36,22 @@ func (h partialHost) Missing(path string) *merkle.Attributes {
 }
 
 // Fits reports whether a file that a program reads is to be stored: it is pinned, or fits into the cache and the disk.
+// A stand-in is never stored.
 func (h partialHost) Fits(ctx context.Context, path string, size int64) bool {
 	r := h.r
-	if free, err := r.root.Free(); err == nil && uint64(size+size/16) > free {
-		return false
+	var pinned, standsIn bool
+	if r.loop.Do(ctx, func() { pinned, standsIn = r.pins.Covers(path), r.readsPrevious(path) }) != nil {
+		return true // the download reports the error
 	}
-	pinned := false
-	return r.o.CacheSize == 0 || size <= r.o.CacheSize || r.loop.Do(ctx, func() { pinned = r.pins.Covers(path) }) != nil || pinned
+	return !standsIn && r.fitsDisk(size) && (pinned || r.fitsCache(size))
 }
+
+func (r *Replica) fitsDisk(size int64) bool {
+	free, err := r.root.Free()
+	return err != nil || uint64(size+size/16) <= free
+}
+
+func (r *Replica) fitsCache(size int64) bool { return r.o.CacheSize == 0 || size <= r.o.CacheSize }
 
 func (h partialHost) Job(path string, content merkle.Hash) *transfer.Job {
 	if in := h.r.at(path).first(); in != nil && in.underWay() && in.theirs.Content == content {
@@ -55,9 +62,9 @@ func (h partialHost) Job(path string, content merkle.Hash) *transfer.Job {
 
 func (h partialHost) Locations(path string) (places []transfer.Location) {
 	r := h.r
-	for _, id := range slices.SortedStableFunc(slices.Values(merkle.SortedNodes(r.peers)), r.lazyLast) {
+	for _, p := range r.likelySources() {
 		for _, name := range r.formerNames(path) {
-			places = append(places, transfer.Location{Source: r.peers[id].Source, Path: name})
+			places = append(places, transfer.Location{Source: p.Source, Path: name})
 		}
 	}
 	return places

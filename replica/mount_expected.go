@@ -86,6 +86,7 @@ func (h expectedHost) Accepts(path string, isDir bool) bool {
 
 func (h expectedHost) Hurry(path string) bool {
 	r := h.r
+	r.noteOpened(path)
 	r.hurryAt(path)
 	if b := r.openStaged(path); b != nil {
 		r.closeStaged(b)
@@ -103,7 +104,7 @@ func (r *Replica) lastAnnounced(path string) (last *incoming, arrives bool) {
 	if last.own || last.forgottenBy != nil {
 		return nil, false
 	}
-	return last, !r.at(path).is(troubled) && first.busy.IsZero() && !last.fromAbsent(time.Now())
+	return last, !r.at(path).is(troubled) && first.busy.IsZero() && !r.fromAbsent(last, time.Now())
 }
 
 // Unannounced implements session.Work.

@@ -128,7 +128,7 @@ func (h mountLockHost) AwaitsVersion(covers func(string) bool, retried, all bool
 	r, now := h.r, time.Now()
 	return r.paths.any(inbound, func(path string) bool {
 		p := r.at(path)
-		comes := r.comesNow(path) && !p.first().fromAbsent(now)
+		comes := (r.comesNow(path) || p.first().uploader != nil && p.is(runnable)) && !r.fromAbsent(p.first(), now)
 		if !p.coveredBy(covers) {
 			return all && comes
 		}

@@ -37,7 +37,7 @@ type pathExtra struct {
 	attempts    attempts         // repairTried
 	clashesWith string           // shelvedName: the name that it clashes with; "": the name is refused
 	demand      *demand          // demanded
-	misses      int              // missed: how often
+	seekers     []*peer          // sought
 	prefetch    *prefetch        // beingPrefetched
 	put         *merkle.Entry    // unansweredPut
 }
@@ -92,7 +92,7 @@ const (
 
 	// Contents that are wanted.
 	demanded        // programs wait for it
-	missed          // peers have asked for it, and it is elsewhere
+	sought          // it was elsewhere when peers searched for its content
 	beingPrefetched // a peer has offered it
 
 	// Recovery.
@@ -189,8 +189,8 @@ func (t *pathTable) setDemand(path string, v *demand) {
 	t.noteExtra(path, demanded, v != nil).demand = v
 }
 
-func (t *pathTable) setMisses(path string, v int) {
-	t.noteExtra(path, missed, v > 0).misses = v
+func (t *pathTable) setSeekers(path string, v []*peer) {
+	t.noteExtra(path, sought, len(v) > 0).seekers = v
 }
 
 func (t *pathTable) setPrefetch(path string, v *prefetch) {

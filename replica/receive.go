@@ -30,7 +30,7 @@ type incoming struct {
 	below    uint64    // of a directory: how many entries live below it at the peer
 	edit     bool      // it is a recent edit, and no bulk work
 	came     time.Time // when
-	from     []*peer   // the peers that have it, the newest last
+	from     []*peer   // the peers that have announced it, the newest last
 	acks     []ack     // sent when it has been handled
 	inBatch  *inBatch  // its batch; nil: none
 	bundle   *inBundle // of a directory: the files that came with it, while they have no states of their own
@@ -50,6 +50,7 @@ type incoming struct {
 	isCopy bool
 
 	// Its content.
+	supply
 	relayWait
 	phase   phase
 	job     *transfer.Job // the last one that fetched it
@@ -58,6 +59,12 @@ type incoming struct {
 	onFetch func(temp string, err error) // for a version in no queue: the loop calls it when the fetch ends
 
 	triesAtJoin int // how many tries had failed when the last peer connected
+
+	// If its content cannot be had.
+	reported  bool      // the user was told
+	givenUp   bool      // the user has accepted that
+	dependent bool      // it is given up with another version of its repository or database
+	earlier   *incoming // the last version before it that a peer can supply, or nil
 
 	// The results of earlier tries.
 	alone    bool              // it cannot be staged with its directory
@@ -189,12 +196,20 @@ func (r *Replica) enqueue(in *incoming) {
 	queue := r.at(in.path).incoming
 	if n := len(queue); n > 0 {
 		last := queue[n-1]
-		switch order := in.theirs.Version.Vector.Compare(last.theirs.Version.Vector); {
+		order := in.theirs.Version.Vector.Compare(last.theirs.Version.Vector)
+		switch order {
+		case merkle.Before:
+			last.noteEarlier(in)
+		case merkle.After:
+			in.noteEarlier(last.earlier)
+			in.noteEarlier(last)
+		}
+		switch {
 		case r.undoes(last), last.renamed, last.own && in.forgottenBy != nil:
 		case order == merkle.Same && in.theirs.Hash() == last.theirs.Hash(), order == merkle.Before:
 			last.acks = append(last.acks, in.acks...)
 			if order == merkle.Same {
-				last.from = append(last.from, in.from...)
+				last.addAnnouncers(in)
 				r.addSources(last)
 				last.after = time.Time{}
 			}
@@ -305,6 +320,9 @@ func (r *Replica) drop(in *incoming) {
 	r.arrives(in, false)
 	r.forgetUnderway(in)
 	r.endFutile(in)
+	if in.reported && (len(in.from) == 0 || slices.ContainsFunc(in.from, r.isConnected)) { // else it comes back
+		r.search.lost.Resolve(in.path)
+	}
 	queue := slices.DeleteFunc(r.at(in.path).incoming, func(o *incoming) bool { return o == in })
 	if !slices.ContainsFunc(queue, func(o *incoming) bool { return o.theirs.Link == in.theirs.Link }) {
 		r.links.Incoming.Remove(in.path, in.theirs)
@@ -336,7 +354,7 @@ func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error
 		in := &incoming{
 			path: a.Path, theirs: a.Entry, dirMTime: a.Hint, blocks: a.Blocks, data: a.Data, below: a.Below,
 			count: a.BlockCount, differ: a.Difference, edit: a.Edit,
-			from: []*peer{p}, acks: []ack{{to: p, seq: a.Seq}},
+			from: []*peer{p}, acks: []ack{{to: p, seq: a.Seq}}, supply: r.supplyOf(p, a),
 		}
 		if files == nil {
 			r.enqueueAnnounced(in)
@@ -344,6 +362,9 @@ func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error
 			r.enqueueWithBundle(in, files)
 		}
 		r.addToBatch(p, in)
+	}
+	if m.UploadsEnded {
+		r.endUploads(p)
 	}
 	r.expected.Update() // before any of them is in the folder
 	return nil
@@ -354,6 +375,9 @@ func (r *Replica) enqueueAnnounced(in *incoming) {
 	for _, p := range in.from {
 		p.NoteVersion(in.path, in.theirs)
 		p.NoteAnswered(in.path)
+	}
+	if r.o.Lazy && r.hasSupplier(in) {
+		r.notePrevious(in.path, in.theirs, r.tree.Get(in.path))
 	}
 	r.lineage.Announced(in.path, in.theirs)
 	_ = r.awaitPrefetch(in.path, in.theirs.Content) // a version that needs it waits later
@@ -389,10 +413,4 @@ func (r *Replica) anyIncoming(match func(*incoming) bool) bool {
 		}
 	}
 	return false
-}
-
-// fromAbsent reports whether all peers that have announced a version are absent. in may be nil.
-func (in *incoming) fromAbsent(now time.Time) bool {
-	return in != nil && len(in.from) > 0 && !in.content.Ready() &&
-		!slices.ContainsFunc(in.from, func(p *peer) bool { return !p.Silence.Absent(now) })
 }

@@ -297,6 +297,9 @@ func (r *Replica) deleteForgotten(in *incoming) error {
 
 // republishLocal replaces a lost save, debris or a version without content by a new version of what is on this disk.
 func (r *Replica) republishLocal(in *incoming) error {
+	if in.own && in.givenUp {
+		return r.replaceSynced(in)
+	}
 	if err := r.asRecorded(in.path, in.theirs); err != nil {
 		return err
 	}
@@ -339,6 +342,9 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 	case errors.Is(err, transfer.ErrNoSource): // a new session has it tried again
 		in.tries++
 		in.pause(reconcile.ForSource, now.Add(30*time.Second))
+		if r.isLost(in) {
+			r.reportMissing(in)
+		}
 	case shelf.MayBeName(err) && r.shelf.Doubt(in.path): // this disk may refuse the name
 		in.pause(reconcile.ForRetry, now)
 	case errors.Is(err, beneath.ErrInUse):

@@ -94,7 +94,7 @@ func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*tr
 
 // addSources adds to a long fetch the peers that have announced the file since it began.
 func (r *Replica) addSources(in *incoming) {
-	if in.underWay() && in.job.IsLong() {
+	if in.underWay() && in.job.IsLong() && r.hasSupplier(in) {
 		for _, p := range r.sources(in) {
 			in.job.AddSource(p.Source)
 		}
@@ -104,26 +104,38 @@ func (r *Replica) addSources(in *incoming) {
 // announcerTries is how often the peers that announced a content are asked before others are asked too.
 const announcerTries = 3
 
-// sources returns the connected peers that announced a version, the latest first. Silent and lazy peers come last. If
-// there are none, or they have failed too often, it returns any one peer.
+// sources returns the connected suppliers of a version, the latest first, and silent ones last. Without any, it returns
+// its other announcers, which may have got it since. If those have failed too often, it returns any one peer.
 func (r *Replica) sources(in *incoming) []*peer {
+	from := in.from
+	if r.hasSupplier(in) {
+		from = in.suppliers()
+	}
 	var out []*peer
-	for _, p := range slices.Backward(in.from) {
-		if r.peers[p.ID] == p && !slices.Contains(out, p) {
+	for _, p := range slices.Backward(from) {
+		if r.isConnected(p) && !slices.Contains(out, p) {
 			out = append(out, p)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b *peer) int {
-		return cmp.Or(r.lazyLast(a.ID, b.ID), transfer.SilentLast(a.Source, b.Source))
-	})
-	if len(out) > 0 && in.tries <= announcerTries || len(r.peers) == 0 {
+	slices.SortStableFunc(out, func(a, b *peer) int { return transfer.SilentLast(a.Source, b.Source) })
+	if len(out) > 0 && in.tries-in.triesAtSupply <= announcerTries || len(r.peers) == 0 {
 		return nearFirst(out)
 	}
-	nodes := merkle.SortedNodes(r.peers) // another may have it by now; a different one at each try
-	slices.SortStableFunc(nodes, func(a, b merkle.NodeID) int {
-		return cmp.Or(r.lazyLast(a, b), trueLast(r.peers[a].Indirect, r.peers[b].Indirect))
+	all := r.likelySources() // another may have it by now; a different one at each try
+	return []*peer{all[in.tries%len(all)]}
+}
+
+// likelySources returns all peers, in the order in which they are asked for a content that none has offered.
+func (r *Replica) likelySources() (all []*peer) {
+	for _, id := range merkle.SortedNodes(r.peers) {
+		all = append(all, r.peers[id])
+	}
+	now := time.Now()
+	slices.SortStableFunc(all, func(a, b *peer) int {
+		return cmp.Or(trueLast(a.Silence.Absent(now), b.Silence.Absent(now)), trueLast(r.lazy[a.ID], r.lazy[b.ID]),
+			trueLast(a.Indirect, b.Indirect))
 	})
-	return []*peer{r.peers[nodes[in.tries%len(nodes)]]}
+	return all
 }
 
 // triesToReport is after how many failed fetches, or about five seconds, the status shows a problem.
@@ -159,13 +171,14 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 		in.content = placer.Written(j.Temp, disk, j.Blocks)
 		r.bases.Keep(in.path, j.Entry.Content, data)
 	case errors.Is(err, syncproto.ErrGone), errors.Is(err, context.Canceled),
+		errors.Is(err, syncproto.ErrWrongHash) && len(in.from) > 0 && !r.hasSupplier(in),
 		errors.Is(err, syncproto.ErrWrongHash) && in.tries < announcerTries: // the peer may not have noticed the write yet
 		in.tries++
 		// the peer has another version by now, and will announce it
 		in.pause(reconcile.ForSource, time.Now().Add(askAgainAfter(in.tries-in.triesAtJoin, time.Since(in.came))))
 		r.searchContent(in)
-		if in.tries > triesToReport && r.ctx.Err() == nil {
-			r.problem(in.path, "no connected peer has its content", remedyNoContent)
+		if (in.tries > triesToReport || in.givenUp) && r.ctx.Err() == nil {
+			r.reportMissing(in)
 		}
 	case errors.Is(err, transfer.ErrOtherBytes): // it changed during the announcement: it is fetched, or announced again
 	case errors.Is(err, transfer.ErrNotBegun): // another peer is asked
@@ -179,9 +192,6 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 	}
 	r.resume(in.path)
 }
-
-const remedyNoContent = "connect a peer that has it and does not ignore it, or remove a member that is gone for good: " +
-	"resonate peers forget; to give the file up, create a file of that name here, and delete it"
 
 // smallWriters is the number of workers that write files whose bytes came with their announcements.
 const smallWriters = 2
@@ -363,9 +373,9 @@ func (r *Replica) hurryAt(path string) {
 	}
 }
 
-// hurry ends the wait for a nearer peer, and reports whether there was one.
+// hurry ends the wait for a nearer peer or for an upload, and reports whether there was one.
 func (in *incoming) hurry() bool {
-	waits := in.viaRelay && !in.hurried
+	waits := (in.viaRelay || in.uploader != nil) && !in.hurried
 	if in.hurried = true; waits {
 		in.after = time.Time{}
 	}

@@ -72,6 +72,7 @@ func (r *Replica) initSessions() {
 		StoredBlocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 		SendOnly:     o.Mode == Send, ReceiveOnly: o.Mode == Receive, Witness: o.Witness, Lazy: o.Lazy,
 		Site: o.Site, Version: o.Version, Met: o.Met, MembersChanged: o.MembersChanged, Notes: notes, DueNotes: due,
+		Supplies: sessionHost{r}.supplies,
 	})
 	r.notes = moves.New(moves.Config{
 		Self: r.self, Notes: notes, Due: due, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, Waits: r.waits,
@@ -111,6 +112,11 @@ func (h sessionHost) MarkerWritten(err error) {
 	h.r.problems.Report(markerOwner, folder.MarkerPath, "cannot be written: "+err.Error(), remedyFor(err))
 }
 
+func (h sessionHost) supplies(path string, e *merkle.Entry) bool {
+	lack := h.r.copies.Lack(path, e)
+	return lack == syncproto.LackNone || lack == syncproto.LackName // the shelf has the content
+}
+
 func (h sessionHost) Paused() error { return h.r.pause.Refusal() }
 
 func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
@@ -123,6 +129,7 @@ func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 	for _, queue := range r.paths.queues() {
 		for _, in := range queue {
 			in.triesAtJoin = in.tries
+			in.lacking = slices.DeleteFunc(in.lacking, func(id merkle.NodeID) bool { return id == p.ID })
 		}
 	}
 	r.gitJoined(p, hello)
@@ -148,6 +155,9 @@ func (h sessionHost) Closed(p *peer) {
 	h.r.copies.Closed(p)
 	h.r.notes.Closed(p)
 	h.r.expected.Closed(p)
+	for path := range h.r.paths.with(sought) {
+		h.r.dropSeekers(path, func(seeker *peer) bool { return seeker == p })
+	}
 	if j := h.r.prefetches[p]; j != nil {
 		h.r.endPrefetch(j)
 	}
@@ -255,6 +265,8 @@ func (h sessionHost) RootsEqual() {
 	h.r.lineage.Delivered(h.r.catalog.Stamps.Last())
 	if h.r.paths.count(inbound) == 0 {
 		h.r.parts.DropSettled(time.Now())
+		h.r.forgetResolved()
+		h.r.forgetPrevious()
 	}
 }
 
@@ -296,6 +308,9 @@ func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at strin
 		to.NoteMissed(path)
 		has = false
 	}
+	if held := r.at(path).held; has && held.staysHeld() && held.destroysContent(e) {
+		has = held.attrs != nil && held.attrs.Size > e.Size // it may only have been appended to
+	}
 	if e != nil && e.Content != content { // it may not know that, if the newer version came from itself
 		r.sessions.Reannounce(to, path, false)
 	}
@@ -303,8 +318,8 @@ func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at strin
 	if e == nil && to.Owes() && to.Root == r.tree.Root().State {
 		r.sessions.SendRoot(to)
 	}
-	if !has {
-		r.noteMiss(path)
+	if !has && e.Live() && e.Content == content {
+		r.fetchFor(to, path)
 	}
 	if file := r.search.searched[content]; !has && file != "" {
 		now := r.tree.Get(file)

@@ -17,6 +17,7 @@ import (
 	"resonate/beneath"
 	"resonate/control"
 	"resonate/locking"
+	"resonate/members"
 	"resonate/replica"
 	"resonate/sim/kernel"
 )
@@ -177,6 +178,26 @@ func (n *node) replicaCommand(ctx context.Context, s step) (result any, err erro
 		return nil, err
 	case "reach": // as fsync in the mount waits for a peer that keeps the content
 		return nil, r.AwaitReach(ctx, path, replica.ReachPeer)
+	case "stream": // as the mount reads a file that is not stored
+		c, err := r.FetchAhead(ctx, path)
+		if c == nil {
+			return "downloaded", err
+		}
+		defer c.Close()
+		data := make([]byte, c.Size())
+		_, err = c.ReadAt(ctx, data, 0)
+		return string(data), err
+	case "lost":
+		list, err := r.Lost(ctx)
+		return wordsOf(list, func(f control.LostFile) string { return f.Path + ":" + f.State }), err
+	case "accept-lost", "force-lost":
+		return r.AcceptLost(ctx, s.args, s.verb == "force-lost")
+	case "forget":
+		id := n.c.node(path).daemon.replica.Members().Key().ID()
+		return nil, r.ChangeMembers(ctx, func(set *members.Set) error {
+			_, err := set.Forget(id, time.Now())
+			return err
+		})
 	case "far-rm":
 		return r.RemoveElsewhere(path)
 	case "far-truncate":

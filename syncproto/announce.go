@@ -12,7 +12,10 @@ import (
 )
 
 // Announcements is a message that sends entries to a peer.
-type Announcements struct{ List []Announcement }
+type Announcements struct {
+	List         []Announcement
+	UploadsEnded bool // SupplyUploading no longer holds for any earlier announcement
+}
 
 // An Announcement carries the entry at a path, and optional details that save the receiver a round trip. This package
 // does not verify the details against the entry; the receiver must.
@@ -28,6 +31,7 @@ type Announcement struct {
 	Difference *Difference      // optional, for a file whose block list is omitted
 	Edit       bool             // a recent edit and no bulk work, so its content should be fetched first
 	Vacated    bool             // of the note of a move: the sender has nothing left at the old name
+	Supply     Supply           // of a file that is not empty
 
 	// Files are announced together with their directory, if the peer's Hello has Bundles set. The directory's Ack
 	// covers them too.
@@ -113,6 +117,7 @@ func (m *Announcements) kind() Kind { return KindAnnouncements }
 
 func (m *Announcements) fields(c *wire.Codec) {
 	wire.CheckedList(c, 1, &m.List, (*Announcement).fields, (*Announcement).check)
+	wire.Bool(c, 2, &m.UploadsEnded)
 }
 
 func (m *Announcements) check() error { return checkEach(m.List, (*Announcement).check) }
@@ -136,6 +141,7 @@ func (a *Announcement) fields(c *wire.Codec) {
 	}
 	wire.Bool(c, 12, &a.Edit)
 	wire.Bool(c, 13, &a.Vacated)
+	wire.Uint(c, 14, &a.Supply)
 }
 
 func (a *Announcement) appendContents(b []byte) []byte {
@@ -214,7 +220,7 @@ func SplitAnnouncements(list []Announcement, maxBytes int) iter.Seq[*Announcemen
 				n += wire.Size(11, int(bare.Files.Bytes()))
 			}
 			if i > start && size+n > maxBytes {
-				if !yield(&Announcements{list[start:i:i]}) {
+				if !yield(&Announcements{List: list[start:i:i]}) {
 					return
 				}
 				start, size = i, envelope
@@ -222,7 +228,7 @@ func SplitAnnouncements(list []Announcement, maxBytes int) iter.Seq[*Announcemen
 			size += n
 		}
 		if start < len(list) {
-			yield(&Announcements{list[start:]})
+			yield(&Announcements{List: list[start:]})
 		}
 	}
 }

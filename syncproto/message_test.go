@@ -142,7 +142,7 @@ func TestRefused(t *testing.T) {
 	one := merkle.Block{Size: 1}
 	big := fileEntry(hash(1), 1, 1)
 	big.Xattrs = []merkle.Xattr{{Name: "user.x", Value: make([]byte, merkle.MaxEntry)}}
-	announce := func(a Announcement) Message { return &Announcements{[]Announcement{a}} }
+	announce := func(a Announcement) Message { return &Announcements{List: []Announcement{a}} }
 	level := func(l merkle.Level) Message { return &Levels{[]merkle.Level{l}} }
 	items := func(names ...string) (l merkle.Level) {
 		for _, n := range names {

@@ -139,7 +139,7 @@ func TestAnnouncementsAreCompressed(t *testing.T) {
 						data := similarFile(i)
 						size += len(data)
 						entry := fileEntry(hash(1), int64(len(data)), 1)
-						pass(from, to, &Announcements{[]Announcement{{Path: fmt.Sprint(i), Entry: entry, Data: data}}})
+						pass(from, to, &Announcements{List: []Announcement{{Path: fmt.Sprint(i), Entry: entry, Data: data}}})
 						pass(from, to, &Expand{Seq: 1}) // too short to be compressed
 					}
 					time.Sleep(2 * burstPause)

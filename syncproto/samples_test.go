@@ -76,21 +76,24 @@ func controlSamples() []sample {
 		{"accept-least", &Accept{}},
 		{"accept", &Accept{FolderID(node(3))}},
 		{"announcements-least", &Announcements{}},
-		{"announcements", &Announcements{[]Announcement{
+		{"announcements", &Announcements{List: []Announcement{
 			{Seq: 1, Path: "a/b", Entry: fileEntry(hash(1), 5, 7), Data: []byte("hello")},
 			{Seq: 2, Path: "c", Entry: odd, Blocks: merkle.BlockList{{Hash: hash(2), Size: 3}}, BlockCount: 1},
 			{Seq: 3, Path: "d", Entry: hint, Hint: -1, Below: 300},
 			{Path: "e", Entry: fileEntry(hash(3), math.MaxInt64, math.MaxUint64), BlockCount: math.MaxUint64},
 		}}},
-		{"announcements-difference", &Announcements{[]Announcement{{
+		{"announcements-supply", &Announcements{UploadsEnded: true, List: []Announcement{
+			{Seq: 1, Path: "a", Entry: fileEntry(hash(1), 5, 7), Supply: SupplyNone},
+		}}},
+		{"announcements-difference", &Announcements{List: []Announcement{{
 			Seq: 5, Path: "a", Entry: fileEntry(hash(1), 5, 7), BlockCount: 3,
 			Difference: &Difference{Base: hash(2), Edits: []Edit{{Index: 1, Count: 2}, {New: merkle.BlockList{{Hash: hash(3), Size: 4}}}}},
 		}}}},
-		{"announcements-bundle", &Announcements{[]Announcement{
+		{"announcements-bundle", &Announcements{List: []Announcement{
 			{Seq: 1, Path: "d", Entry: hint, Below: 2, Files: twoFiles(), Contents: [][]byte{[]byte("hello"), {}}},
 			{Seq: 2, Path: "e", Entry: hint, Files: twoFiles()},
 		}}},
-		{"announcements-extreme", &Announcements{[]Announcement{{
+		{"announcements-extreme", &Announcements{List: []Announcement{{
 			Seq: math.MaxUint64, Path: longest, Entry: odd, Hint: math.MinInt64, Blocks: manyBlocks(MaxBlocks),
 			BlockCount: MaxBlocks, Data: make([]byte, MaxInline),
 		}}}},

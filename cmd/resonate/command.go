@@ -104,6 +104,7 @@ func commands() []command {
 		historyCommand(),
 		restoreCommand(),
 		heldCommand(),
+		lostCommand(),
 		conflictsCommand(),
 	)
 	group("Other machines",

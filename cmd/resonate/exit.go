@@ -48,7 +48,7 @@ func exitCode(err error) int {
 		return end.Code
 	case errors.As(err, new(failure.Usage)), errors.Is(err, control.ErrBadArgument):
 		return exitUsage
-	case errors.Is(err, control.ErrTimeout), errors.Is(err, control.ErrPaused):
+	case errors.Is(err, control.ErrTimeout), errors.Is(err, control.ErrPaused), errors.Is(err, control.ErrContentLost):
 		return exitTimeout
 	case errors.Is(err, control.ErrHeldElsewhere):
 		return exitHeld

@@ -101,7 +101,7 @@ func (s *Store) notUploaded() Problem {
 	return Problem{
 		"cannot upload " + someFiles(len(s.due), s.due[0]) + " because the synced content is changing, held, " +
 			"not selected or deleted here",
-		"wait, or use the store on a machine that has the content; if none has, create a file of that name and delete it",
+		"wait, or use the store on a machine that has the content; if none has, run: resonate lost accept -force PATH",
 	}
 }
 

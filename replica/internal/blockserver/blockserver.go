@@ -22,8 +22,8 @@ type Host interface {
 	// Locate returns the path of a file with the content that a peer has asked for, and whether there is one. flush is
 	// true if the peer may be about to evict its own copy, so that the file must be durable first.
 	Locate(to *session.Peer, path string, content merkle.Hash) (at string, found, flush bool)
-	// Search looks for a content under any name. Locate finds it afterwards.
-	Search(content merkle.Hash, size int64) error
+	// Search looks for a content under any name, for a peer that needs it at path. Locate finds it afterwards.
+	Search(to *session.Peer, path string, content merkle.Hash, size int64) error
 	// MayOffer reports whether a file that is being read is worth offering.
 	MayOffer(path string, info beneath.Info) bool
 	// MayUndo reports whether a change of path is undone if its command fails. It is then not offered.
@@ -140,8 +140,8 @@ func (s source) List(path string, content merkle.Hash) (list merkle.BlockList, e
 }
 
 // Search implements syncproto.Searcher.
-func (s source) Search(_ string, content merkle.Hash, size int64) error {
-	return s.server.o.Host.Search(content, size)
+func (s source) Search(path string, content merkle.Hash, size int64) error {
+	return s.server.o.Host.Search(s.to, path, content, size)
 }
 
 // Brief implements syncproto.BriefSource.

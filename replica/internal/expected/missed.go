@@ -1,6 +1,9 @@
 package expected
 
-import "resonate/merkle"
+import (
+	"resonate/merkle"
+	"resonate/syncproto"
+)
 
 // A program may read the old version of a file because nobody could supply the new one. If the new one arrives before
 // the program saves, the save would replace a version that its user has never seen, and without a trace. So this file
@@ -58,6 +61,14 @@ func (t *Table) Reads(path string) {
 		m.read = true
 		t.misses[path] = m
 	}
+}
+
+// ReadsOlder notes that a program gets an earlier version of a file than the synced one.
+func (t *Table) ReadsOlder(path string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.misses[path] = miss{Version: new(syncproto.NoticeOf(path, t.Tree.Get(path))), arrived: true, read: true}
+	t.any.Store(true)
 }
 
 // Unseen reports whether programs have read a file only before its synced version arrived, which they had to miss.

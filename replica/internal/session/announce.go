@@ -38,6 +38,7 @@ type outbox struct {
 	deferred     bool      // all of out is deferred: see forward.go
 	deferredAt   time.Time // when the last of it was added
 	sent         progress.Outgoing
+	uploads      uploads
 	noticing
 	noting
 	pacing

@@ -242,6 +242,7 @@ func (s *Manager) EndTurn(now time.Time) {
 		if m := p.sent.Update(now, p.Owes() || reading && !p.SendOnly, func() progress.Count { return s.leftFor(p) }); m != nil {
 			s.Send(p, m)
 		}
+		s.endUploads(p, now)
 		s.Pump(p)
 		s.closeNotices(p)
 		for len(p.acks) > 0 {

@@ -84,6 +84,7 @@ func (o *round) addVersion(path string, inline bool) *syncproto.Announcement {
 	if n := s.o.Notes.Get(path); n != nil {
 		a.Vacated = n.Vacated(s.tree)
 	}
+	a.Supply = s.supplyOf(p, a)
 	u.inlineBytes = o.addContent(a, inline)
 	if u.batched {
 		p.batched++

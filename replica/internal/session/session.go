@@ -119,6 +119,9 @@ type Options struct {
 	Work     Work
 	Log      *slog.Logger
 
+	// Supplies reports whether this node can serve e, the synced version of a file. If it is nil, it can serve all.
+	Supplies func(path string, e *merkle.Entry) bool
+
 	Notes, DueNotes *reconcile.Notes // of moves: those in the tree, and those that are still to be followed
 
 	OldLists     *transfer.OldLists                          // the block lists of replaced versions

@@ -1,0 +1,206 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"resonate/control"
+	"resonate/folder"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/lost"
+)
+
+// This file connects package lost to the incoming versions. A content is lost when every member has searched for it in
+// vain (lazy_search.go). If the user accepts that, the last version that can be had replaces it.
+
+const (
+	causeLost  = "its content is lost: no member has it"
+	remedyLost = "put the file back from a backup, or keep the last good version with: resonate lost accept"
+
+	causeUnavailable  = "no connected peer has its content"
+	remedyUnavailable = "connect a peer that has it and does not ignore it, or remove a member that is gone for good: " +
+		"resonate peers forget; to give this version up, see: resonate lost"
+	remedyNoUndo = "connect a peer that has it, or keep what is on this disk with: resonate held approve"
+)
+
+// unasked returns the members that have not answered that they lack the content of a version.
+func (r *Replica) unasked(in *incoming) []merkle.NodeID {
+	return slices.DeleteFunc(merkle.SortedNodes(r.members), func(id merkle.NodeID) bool {
+		return id == r.self || r.sessions.IsWitness(id) || slices.Contains(in.lacking, id)
+	})
+}
+
+// isLost reports whether no member has the content of a version, and only the user can end the wait for it.
+func (r *Replica) isLost(in *incoming) bool {
+	endsByItself := r.undoes(in) || r.hasNoSource(in) && (in.order == nil || !in.order.Needed())
+	return !endsByItself && in.kept == "" && len(r.unasked(in)) == 0
+}
+
+// reportMissing reports a version whose content cannot be fetched. It carries out the user's decision, if there is one.
+func (r *Replica) reportMissing(in *incoming) {
+	if !slices.Contains(r.at(in.path).incoming, in) {
+		return
+	}
+	switch in.reported = true; {
+	case r.undoes(in):
+		r.problem(in.path, causeUnavailable, remedyNoUndo)
+	case r.search.lost.StateOf(in.path, in.theirs) == lost.Accepted:
+		r.abandonContent(in)
+	case r.isLost(in):
+		r.search.lost.Note(in.path, in.theirs, lost.Lost)
+		r.problem(in.path, causeLost, remedyLost)
+	default:
+		r.search.lost.Note(in.path, in.theirs, lost.Unavailable)
+		r.problem(in.path, causeUnavailable, remedyUnavailable)
+	}
+}
+
+// noteEarlier remembers a version that in replaces, if it is the latest such version that a peer can supply.
+func (in *incoming) noteEarlier(old *incoming) {
+	if old == nil || in.theirs.Kind != merkle.File || old.missed() || len(old.suppliers()) == 0 {
+		return
+	}
+	if in.earlier == nil || old.theirs.Version.Vector.Covers(in.earlier.theirs.Version.Vector) {
+		in.earlier = &incoming{path: old.path, theirs: old.theirs, from: old.suppliers(), aboveHorizon: old.aboveHorizon}
+	}
+}
+
+// abandonContent has a version replaced by the last good one, which may have to be fetched first.
+func (r *Replica) abandonContent(in *incoming) {
+	if old := in.earlier; old != nil && !in.own && !in.givenUp {
+		old.came = time.Now()
+		r.putAhead(old)
+	}
+	if in.order != nil {
+		r.abandonDependents(in)
+	}
+	in.givenUp, in.after = true, time.Time{}
+	r.resume(in.path)
+}
+
+// abandonDependents gives up the versions of the same repository or database that wait for their turn. Without the
+// lost one, they would damage what is here.
+func (r *Replica) abandonDependents(in *incoming) {
+	of, _ := r.unitOf(in.path)
+	for path, queue := range r.paths.queues() {
+		for _, other := range queue {
+			if other == in || other.order == nil || !other.order.Waits() {
+				continue
+			}
+			if u, _ := r.unitOf(path); u == of {
+				other.dependent = true
+				r.resume(path)
+			}
+		}
+	}
+}
+
+// replaceSynced gives up the synced version of a path for a peer's earlier version. Without one it is deleted, and an
+// older file that is still on the disk is published as a new one.
+func (r *Replica) replaceSynced(in *incoming) error {
+	op, err := r.begin(merkle.Token{})
+	if err != nil {
+		return err
+	}
+	var good *merkle.Entry
+	if in.earlier != nil {
+		good = in.earlier.theirs
+	}
+	op.commit(newVersion{path: in.path, entry: op.after(in.theirs, reconcile.Keep(good, in.theirs, op.by))})
+	if good.Live() {
+		r.putAhead(r.syncedVersion(in.path))
+	} else {
+		r.dropDisk(in.path)
+		r.scanPath(in.path, false)
+	}
+	return nil
+}
+
+// forgetResolved is called when nothing is incoming, and a peer has the same tree. If all members have, no listed
+// version can come back.
+func (r *Replica) forgetResolved() {
+	if list := r.search.lost.All(); len(list) > 0 && r.catalog.Scanned() && r.sessions.HasAllOfMembers() {
+		for _, v := range list {
+			r.search.lost.Resolve(v.Path)
+		}
+	}
+}
+
+// lostAt returns an error if a lost content keeps a covered path from being synced.
+func (r *Replica) lostAt(covers func(string) bool) error {
+	for _, v := range r.search.lost.All() {
+		if in := r.at(v.Path).first(); v.State == lost.Lost && covers(v.Path) && in.awaitsSource() && in.reported {
+			return fmt.Errorf("%s: %w (%s)", v.Path, control.ErrContentLost, remedyLost)
+		}
+	}
+	return nil
+}
+
+// awaitsSource reports whether in, which may be nil, has found no peer with its content.
+func (in *incoming) awaitsSource() bool {
+	return in != nil && in.hinders == reconcile.ForSource && !in.content.Ready()
+}
+
+// withLost runs f in the loop, with the list brought up to date. That includes what no peer is connected for.
+func (r *Replica) withLost(ctx context.Context, f func() error) error {
+	if err := r.loop.Await(ctx, r.catalog.Scanned); err != nil {
+		return err
+	}
+	return r.loop.Try(ctx, func() error {
+		for _, path := range r.paths.sorted(inbound) {
+			if in := r.at(path).first(); in.awaitsSource() && (in.reported || len(r.peers) == 0) {
+				r.reportMissing(in)
+			}
+		}
+		return f()
+	})
+}
+
+// Lost implements control.LossKeeper.
+func (r *Replica) Lost(ctx context.Context) (list []control.LostFile, err error) {
+	list = []control.LostFile{}
+	err = r.withLost(ctx, func() error {
+		for _, v := range r.search.lost.All() {
+			f := control.LostFile{Path: v.Path, Size: v.Size, State: string(v.State)}
+			if in := r.at(v.Path).first(); in != nil {
+				for _, id := range r.unasked(in) {
+					f.MayHave = append(f.MayHave, r.sessions.MemberName(id))
+				}
+			}
+			list = append(list, f)
+		}
+		return nil
+	})
+	return list, err
+}
+
+var errCannotAccept = errors.New("this node is receive-only, and cannot replace a version: run the command on " +
+	"another machine, or change that with resonate config set mode=both")
+
+// AcceptLost implements control.LossKeeper.
+func (r *Replica) AcceptLost(ctx context.Context, paths []string, force bool) (n int, err error) {
+	if r.o.Mode == Receive {
+		return 0, errCannotAccept
+	}
+	covers := folder.Below(paths...)
+	err = r.withLost(ctx, func() error {
+		for _, v := range r.search.lost.All() {
+			if len(paths) > 0 && !covers(v.Path) || v.State == lost.Unavailable && !force {
+				continue
+			}
+			if err := r.search.lost.Accept(v); err != nil {
+				return fmt.Errorf("give up %s: %w", v.Path, err)
+			}
+			if in := r.at(v.Path).first(); in.awaitsSource() && in.reported {
+				r.reportMissing(in)
+			}
+			n++
+		}
+		return nil
+	})
+	return n, err
+}
