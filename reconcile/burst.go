@@ -68,7 +68,7 @@ type Waiting struct {
 	Deletions, Rewrites int
 	Again               int       // how many of them are of files for which Counted is true
 	Fleeting            int       // how many of the deletions are of files for which Fleeting is true
-	Unselected          int       // how many of the deletions are in directories that the user has unselected
+	Unselected          int       // how many of the deletions may only be meant to free an unselected directory
 	Held                int       // held changes of other files that belong to the same burst: see Lately
 	HeldEarlier         int       // other held changes of a burst that a first scan has found again; they count if many are waiting
 	Last                time.Time // when the last one of them was seen

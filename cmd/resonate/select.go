@@ -29,8 +29,8 @@ resonate select all`,
 keeps only the files at the top of the folder, and "all" returns to everything.
 
 An unselected directory is removed from this disk once another machine has confirmed that it stores the files. Nothing is
-deleted elsewhere. Ignored files stay, and so do files that no other machine has. The choice follows renames, and a
-directory that you make here is selected.
+deleted elsewhere. Ignored files stay, and so do files that no other machine has. The choice follows renames. What
+you later put into an unselected directory is sent, and stays on this disk.
 
 The daemon need not be running, so you can choose before "resonate join" downloads anything.`,
 		takes: dirFromPaths,
