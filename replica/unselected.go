@@ -43,14 +43,10 @@ func (r *Replica) recordAsDownloaded(c *change) {
 const asideRest = time.Second
 
 // giveUpName renames what a user has put at the name of a version that is left out. It is sent as a conflict copy.
+// It does not wait for a writer to close the file: in the mount, that may be waiting in fsync.
 func (r *Replica) giveUpName(c *change) {
 	copyPath := reconcile.OwnCopyPath(c.path, r.self, r.catalog.Stamps.Spend())
-	err := r.inWritable(c.path, func() error {
-		if c.attrs.Kind == merkle.File && r.probe().IsOpen(c.path) {
-			return errInUse
-		}
-		return r.root.Move("unselected.aside", c.path, copyPath)
-	})
+	err := r.inWritable(c.path, func() error { return r.root.Move("unselected.aside", c.path, copyPath) })
 	if err != nil {
 		cause := "other machines have another file of this name, and this one cannot become a conflict copy: "
 		r.problem(c.path, cause+err.Error(), "close or rename it")

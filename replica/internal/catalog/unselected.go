@@ -11,7 +11,7 @@ import (
 
 // Unselected reports whether a path is outside the selection. It may still be on the disk.
 func (cat *Catalog) Unselected(path string, isDir bool) bool {
-	return cat.o.Rules != nil && cat.o.Rules.LeftOut(path, isDir)
+	return cat.o.Rules.LeftOut(path, isDir)
 }
 
 // LeavesOut reports whether a path is unselected, and nothing is recorded there.
