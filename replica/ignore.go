@@ -33,6 +33,9 @@ func (r *Replica) ignoresIncoming(in *incoming) bool {
 	if in.theirs.Live() {
 		return r.leavesOut(in) || r.rules.Ignored(in.path, in.theirs.IsDir())
 	}
+	if h := r.at(in.path).held; h != nil && r.catalog.Unselected(in.path, true) { // it may have no record
+		return r.ignoresChange(h.change)
+	}
 	return r.catalog.IgnoresKnown(in.path)
 }
 

@@ -139,6 +139,7 @@ func (p *folderPair) pass() {
 	for i, s := range p.sides {
 		s.awaitExit()
 		s.noteReceived(before[i])
+		s.noteUnselected()
 	}
 }
 
@@ -171,6 +172,16 @@ func (s *pairSide) noteReceived(before diskState) {
 			s.received[name] = f
 		}
 	}
+}
+
+// noteUnselected adds the names that the unselected directories have by now.
+func (s *pairSide) noteUnselected() {
+	if len(s.unselected) == 0 {
+		return
+	}
+	var now control.Selection
+	s.p.check(json.Unmarshal([]byte(s.run([]int{0}, "select", "-dir", "d", "-json")), &now))
+	s.unselected = append(s.unselected, now.Unselected...)
 }
 
 // held returns the paths whose changes are held.

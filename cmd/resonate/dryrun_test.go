@@ -100,7 +100,7 @@ func dryRunsOf(t *testing.T, seed uint64) {
 		p.pass()
 	}
 	var restore func()
-	if p.fill(); random.IntN(9) > 0 {
+	if p.fill(); random.IntN(9) > 0 || p.met {
 		p.pass()
 		if random.IntN(3) == 0 {
 			restore = p.sides[random.IntN(2)].backUp()

@@ -91,6 +91,9 @@ func (r *Resolver) resolve(c control.Conflict, v control.ConflictVersion, keep c
 // a crash half-way loses neither.
 func (r *Resolver) putCopy(file string, c control.Conflict) error {
 	path := c.Path
+	if r.o.Catalog.IsLeftOut(path) {
+		return fmt.Errorf("%s is not downloaded: select its directory first, or keep both", path)
+	}
 	if err := r.o.Host.CheckClosed(path); err != nil {
 		return err
 	}
