@@ -29,7 +29,13 @@ const (
 
 // unasked returns the members that have not answered that they lack the content of a version.
 func (r *Replica) unasked(in *incoming) []merkle.NodeID {
-	return slices.DeleteFunc(merkle.SortedNodes(r.members), func(id merkle.NodeID) bool {
+	all := merkle.SortedNodes(r.members)
+	for _, m := range r.sessions.Members().List() { // r.members learns of a distant one only with a peer's root
+		if id := merkle.NodeID(m.ID); !m.Forgotten && !m.Store && !slices.Contains(all, id) {
+			all = append(all, id)
+		}
+	}
+	return slices.DeleteFunc(all, func(id merkle.NodeID) bool {
 		return id == r.self || r.sessions.IsWitness(id) || slices.Contains(in.lacking, id)
 	})
 }
