@@ -16,7 +16,6 @@ import (
 type Sole struct {
 	Files   int
 	Bytes   int64
-	Paths   []string // the first maxSolePaths of them
 	Unasked []string // the names of the other members that are not connected or gave no answer; they may have copies
 
 	Places   []control.Place // at most maxSolePaths, one for each name at the top of the folder
@@ -131,9 +130,6 @@ func (s *soleSearch) add(ctx context.Context, files []File) {
 		s.Files++
 		s.place(f.Path)
 		s.Bytes += f.Entry.Size
-		if len(s.Paths) < maxSolePaths {
-			s.Paths = append(s.Paths, f.Path)
-		}
 	}
 }
 
