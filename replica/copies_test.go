@@ -29,6 +29,15 @@ func (oneByte) OpenContent(string, merkle.Hash) (syncproto.Content, error) {
 	return openText{strings.NewReader("1")}, nil
 }
 
+// passBarriers answers each barrier, as every release does, until the session ends.
+func (l *liar) passBarriers() {
+	for m, err := l.conn.Receive(); err == nil; m, err = l.conn.Receive() {
+		if b, ok := m.(*syncproto.Barrier); ok && !b.Passed {
+			_ = l.conn.Send(&syncproto.Barrier{ID: b.ID, Passed: true}) // on failure the next Receive fails too
+		}
+	}
+}
+
 func TestPeerOfAnEarlierReleaseAsACopy(t *testing.T) {
 	t.Parallel()
 	for has, files := range map[string]syncproto.Source{"not known": oneByte{}, "no": noContents{}} {
@@ -38,6 +47,7 @@ func TestPeerOfAnEarlierReleaseAsACopy(t *testing.T) {
 		l.meet()
 		l.isMet()
 		l.serve(files)
+		go l.passBarriers()
 		if w, err := n.replica().Why(t.Context(), "d/f"); err != nil || w.Peers[0].Has != has || !w.Peers[0].Knows {
 			t.Errorf("why: got %+v, %v, want %q", w.Peers, err, has)
 		}

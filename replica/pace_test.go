@@ -120,6 +120,7 @@ func TestABarrierWaitsForNoContents(t *testing.T) {
 func TestAFileIsDeliveredDuringAFirstSync(t *testing.T) {
 	t.Parallel()
 	n, l := jammedNode(t)
+	l.serve(oneByte{}) // it answers no query, so it is asked for a byte
 	stored := func() (stored bool) {
 		n.inLoop(func(r *Replica) {
 			p := r.peers[l.id]

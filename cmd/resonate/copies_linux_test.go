@@ -43,6 +43,7 @@ var copyUsers = []struct {
 }{
 	{"verdict", actReads, (*copyTrial).verdict},
 	{"why", actReads, (*copyTrial).why},
+	{"leave", actReads, (*copyTrial).mayLeave},
 	{"wait", actReads, (*copyTrial).waitForMajority},
 	{"fsync-unchanged", actSyncs, func(o *copyTrial, ctx context.Context) bool { return o.inMount(ctx, "sync "+o.path) }},
 	{"fsync", actWrites, func(o *copyTrial, ctx context.Context) bool { return o.inMount(ctx, o.writer()) }},
@@ -130,7 +131,7 @@ func TestWhoCountsAsACopy(t *testing.T) {
 			for i, user := range copyUsers {
 				o := &copyTrial{node: node, peer: peer, path: paths[i], content: user.name + content}
 				want, patience := state.storesFor != 0 && user.act >= state.storesFor, refusalTime
-				if want || user.name == "verdict" {
+				if want || user.name == "verdict" || user.name == "leave" {
 					patience = time.Minute
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -171,6 +172,14 @@ func (o *copyTrial) why(ctx context.Context) bool {
 		}
 		return slices.ContainsFunc(w.Peers, func(p control.PeerHas) bool { return p.Has == "yes" })
 	})
+}
+
+func (o *copyTrial) mayLeave(ctx context.Context) bool {
+	last, err := o.node.locks().LastCopies(ctx, "")
+	if err != nil {
+		o.node.c.t.Errorf("last copies: %v", err)
+	}
+	return !slices.ContainsFunc(last.Places, func(p control.Place) bool { return strings.HasPrefix(o.path, p.Path) })
 }
 
 func (o *copyTrial) waitForMajority(ctx context.Context) bool {
