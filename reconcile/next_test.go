@@ -89,6 +89,7 @@ var factWords = map[string]func(*Facts){
 	"fits":       func(f *Facts) { f.Place.Fits = true },
 	"ignored":    func(f *Facts) { f.Place.Ignored = true },
 	"lazy":       func(f *Facts) { f.Place.MayLack = true },
+	"uploading":  func(f *Facts) { f.Told.Uploading = true },
 	"refused":    func(f *Facts) { f.Place.Refused = true },
 	"on-shelf":   func(f *Facts) { f.Place.OnShelf = true },
 	"stale-link": func(f *Facts) { f.Place.StaleLink = true },

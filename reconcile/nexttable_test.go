@@ -149,6 +149,7 @@ var nextTable = []struct {
 	{"a O1", "-", "c B2 O1", "ignored", do(DoSkip)},
 	{"-", "-", "c B1", "lazy", do(DoSkip)},
 	{"-", "-", "c B1", "lazy no-dir", do(DoMakeWay)},
+	{"-", "-", "c B1", "lazy uploading", wait(ForUpload)},
 	{"a O1", "-", "c B2 O1", "lazy", do(DoFetch)}, // it was read here
 	{"-", "-", "c B1", "refused", fetchFor(ForShelf)},
 	{"-", "-", "c B1", "refused fetched", do(DoShelve)},
