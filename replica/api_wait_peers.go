@@ -24,7 +24,7 @@ func (h rollcallHost) Arriving(path string) bool { return h.r.busyAt(arriving, f
 // writerPatience is how long a peer's wait is delayed by files that programs are writing here.
 const writerPatience = 500 * time.Millisecond
 
-// AwaitTaken leaves out the changes that wait for a lock or a command: the peer's user may hold that lock.
+// AwaitTaken leaves out the changes that wait for a command, or for the holder of a lock: that may be the peer's user.
 func (h rollcallHost) AwaitTaken(ctx context.Context, p *peer, path string) error {
 	r := h.r
 	flushing, cancel := context.WithTimeout(ctx, writerPatience)
@@ -57,6 +57,17 @@ func (h rollcallHost) needsUser(w *waiter) error {
 	return nil
 }
 
+// isLocking reports whether a covered change waits for a lock that nobody is known to keep, as when the peer has slept.
+func (h rollcallHost) isLocking(w *waiter) bool {
+	locks := h.r.permits
+	for p := range h.r.pending(reconcile.Withheld, w.covers) {
+		if locks.Awaited(p.path) != 0 && !locks.AwaitsHolder(p.path) && !locks.IsParked(p.path) {
+			return true
+		}
+	}
+	return false
+}
+
 // untaken returns why p does not have the covered changes yet, or nil.
 func (h rollcallHost) untaken(w *waiter, p *peer) error {
 	r := h.r
@@ -67,7 +78,7 @@ func (h rollcallHost) untaken(w *waiter, p *peer) error {
 		if err := r.missingFor(w); err != nil {
 			return err
 		}
-		if r.busyAt(reconcile.Publishing, w.covers) {
+		if r.busyAt(reconcile.Publishing, w.covers) || h.isLocking(w) {
 			return errUnsent
 		}
 		w.since = time.Now()
