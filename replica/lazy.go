@@ -202,6 +202,9 @@ func (r *Replica) endDemand(path string, err error) {
 	r.ahead.Ended(path)
 	close(d.over)
 	if err == nil {
+		for _, p := range r.at(path).seekers {
+			r.sessions.Reannounce(p, path, false)
+		}
 		return
 	}
 	r.dropSeekers(path, func(p *peer) bool { return r.lazy[p.ID] }) // else two lazy nodes would keep asking each other
@@ -217,6 +220,17 @@ func (r *Replica) fetchFor(p *peer, path string) {
 	if r.isElsewhere(path) && len(r.peers) > 1 && slices.Contains(r.at(path).seekers, p) {
 		r.addDemand(path).guessed = false
 	}
+}
+
+// passOnTime is how long a file that was downloaded for a peer stays at least. A lazy peer acknowledges it at once.
+const passOnTime = 5 * time.Second
+
+// isPassedOn reports whether a file was downloaded for a peer that may not have fetched it yet.
+func (r *Replica) isPassedOn(path string) bool {
+	recent := time.Since(time.Unix(0, r.catalog.LastDisk(path).CTime)) < passOnTime
+	return slices.ContainsFunc(r.at(path).seekers, func(p *peer) bool {
+		return r.lazy[p.ID] && recent || r.sessions.OwesAt(p, folder.Below(path))
+	})
 }
 
 // dropSeekers forgets the searches for a file by the peers that match.

@@ -72,7 +72,7 @@ var errInUse = errors.New("a program has it open")
 
 // evict removes a file that a peer has from the disk, by way of temp, which its intent names.
 func (r *Replica) evict(path, temp string) error {
-	if r.root.InUse(path) || r.inOpenDatabase(path) {
+	if r.root.InUse(path) || r.inOpenDatabase(path) || r.isPassedOn(path) {
 		return errInUse
 	}
 	rec := r.catalog.Record(path)
