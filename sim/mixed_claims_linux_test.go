@@ -84,6 +84,9 @@ func (m *census) awaitRest(all bool) error {
 			if all && len(s.Held) > 0 {
 				n.order(step{"approve", wordsOf(s.Held, func(h control.Held) string { return h.Path })})
 			}
+			if all && strings.Contains(troubles(s), "content is lost") {
+				n.acceptLost()
+			}
 			if s.State != "in sync" {
 				err = errors.Join(err, fmt.Errorf("%s is %q%s", n.name, s.State, troubles(s)))
 			}
@@ -158,11 +161,13 @@ func (n *node) checkPresence(disks map[*node]listing) {
 	}
 	for _, path := range n.treePaths(false) {
 		why := n.why(path)
-		if why.Agreed == nil || why.Agreed.Kind != "file" {
+		changed := func(n *node) bool { return n.read(path) != disks[n][path].content } // a cache is trimmed at any time
+		if why.Agreed == nil || why.Agreed.Kind != "file" || slices.ContainsFunc(n.c.nodes, changed) {
 			continue
 		}
 		stores := func(n *node) bool { return !n.ignores(path) && hashOf(disks[n][path]) == why.Agreed.Hash }
-		if stores(n) != (why.NotStored == "") {
+		mayBeFreed := stores(n) && n.selection.LeavesOut(path, false) && why.Recorded != nil // so it is no copy
+		if stores(n) != (why.NotStored == "" || mayBeFreed) {
 			n.c.failAt("presence", path, "%s has %v at %s, and says %q: %q", n.name, disks[n][path], path, why.State, why.NotStored)
 		}
 		for _, peer := range n.c.nodes {
@@ -242,7 +247,7 @@ func (n *node) checkDelivered(claim string, peer *node, upTo time.Time) {
 func (n *node) judgeMajority(s step) {
 	known := 1
 	for _, p := range n.status().Peers {
-		if slices.ContainsFunc(n.c.nodes, func(peer *node) bool { return peer != n && peer.hasID(p.ID) }) {
+		if slices.ContainsFunc(n.c.nodes, func(peer *node) bool { return peer.mode != replica.Send && peer.hasID(p.ID) }) {
 			known++
 		}
 	}
@@ -262,7 +267,7 @@ func (n *node) judgeFsync(s step) {
 
 // checkMajority wants a file that the user has just saved on more than half of so many disks, if a command succeeds.
 func (n *node) checkMajority(s step, of int, command func(*replica.Replica, context.Context) error) {
-	path := s.arg(0)
+	path, begun := s.arg(0), time.Now()
 	t, _ := parseText(n.read(path))
 	line := t.lines()[0]
 	if d := n.c.ledger.owed[line]; d == nil || d.node != n || n.ignores(path) || !n.ask(command) {
@@ -270,7 +275,7 @@ func (n *node) checkMajority(s step, of int, command func(*replica.Replica, cont
 	}
 	disks := 1
 	for _, peer := range n.c.nodes {
-		if peer != n && peer.onDisk().lines()[line] {
+		if peer != n && (peer.onDisk().lines()[line] || peer.lazy && peer.evicted.After(begun)) {
 			disks++
 		}
 	}

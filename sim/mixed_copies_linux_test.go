@@ -214,7 +214,7 @@ func (m *census) checkArrivals(n *node, files listing) {
 		stock.had[path] = true
 		followed := m.dirMoved || m.isMoved(files[path]) || stock.had[conflictTag.ReplaceAllString(path, "")] && conflictTag.MatchString(path)
 		switch {
-		case n.lazy && !n.demands:
+		case n.lazy && !n.demands && !m.c.chain: // in a chain it passes files on
 			m.c.failAt("unasked", path, "the lazy %s has downloaded %s, and its user has done nothing", n.name, path)
 		case n.selection.LeavesOut(path, false) && stock.widened.IsZero() && !followed:
 			m.c.failAt("unasked", path, "%s has downloaded %s, which it has not selected", n.name, path)

@@ -133,6 +133,15 @@ func (n *node) revertHeld(s step) {
 	}
 }
 
+// acceptLost is "resonate lost accept". It cancels no debt: a content that is on some disk is not lost.
+func (n *node) acceptLost() {
+	n.c.note("%s: lost accept", n.name)
+	n.call(func(ctx context.Context, r *replica.Replica) error {
+		_, err := r.AcceptLost(ctx, nil, false)
+		return err
+	})
+}
+
 // makeParents creates the directories for a step that puts a file somewhere, as "mkdir -p" does.
 func (n *node) makeParents(v verb, s step) {
 	if paths := v.paths(s); s.verb == "save" || s.verb == "create" || s.verb == "move" && len(list(n.abs(paths[0]))) > 0 {

@@ -49,7 +49,8 @@ type node struct {
 	fault  func(beneath.Label) error // fails a file operation
 	onCall func(kernel.Call)         // runs before each system call
 
-	daemon      *daemon // the last one that was started
+	daemon      *daemon   // the last one that was started
+	evicted     time.Time // when a daemon last evicted a file
 	downUntil   time.Time
 	ailingUntil time.Time // its disk is full or fails, so its daemon may give up
 	full        bool
@@ -192,6 +193,9 @@ func (n *node) beforeCall(call kernel.Call) syscall.Errno {
 func (n *node) beforeLabel(l beneath.Label) {
 	if l == "tick.probe" && n.tick > 0 { // the daemon spins until the disk's clock has ticked
 		time.Sleep(min(n.tick/4, 10*time.Millisecond))
+	}
+	if l == "evict.move" {
+		n.evicted = time.Now()
 	}
 	n.atLabel(l)
 }
