@@ -127,6 +127,12 @@ func (r *Replica) relocate(op *treeOp) {
 	r.noteMovedFar(op.from, op.to)
 	r.rules.Forget(op.from)
 	r.rules.Forget(op.to)
+	for _, path := range paths { // what was still to be downloaded, as after a change of the selection
+		there := op.to + path[len(op.from):]
+		if r.catalog.Scanned() && r.at(path).is(inbound) && r.catalog.Presence(there) == catalog.Missing {
+			r.fetchAbsent(there)
+		}
+	}
 }
 
 // pathsFrom returns the paths at and below a path, with the directories that are only implied.
