@@ -8,10 +8,11 @@ var imports = map[string][]string{
 	// The command line.
 	"cmd/resonate": {
 		cli + "buildinfo", cli + "child", cli + "config", cli + "conflicts", cli + "display", cli + "failure",
-		cli + "host", cli + "localnodes", cli + "locate", cli + "lockrun", cli + "manage", cli + "onepass", cli + "patterns",
-		cli + "preview", cli + "server", cli + "terminal", "control", "folder", "internal/relay", "internal/survey",
-		"internal/health", "internal/rules", "members", "node", "replica", "selftest", "service", "web",
-		"internal/machine", "internal/process", "internal/store/backend", "internal/store/format",
+		cli + "host", cli + "localnodes", cli + "locate", cli + "lockrun", cli + "manage", cli + "onepass",
+		cli + "patterns", cli + "preview", cli + "server", cli + "terminal", "control", "folder", "internal/relay",
+		"internal/survey", "internal/health", "internal/rules", "members", "node", "replica", "selftest", "service",
+		"web", "internal/machine", "internal/process", "internal/store/backend", "internal/store/format",
+		cli + "lastcopy",
 	},
 	cli + "buildinfo": nil,
 	cli + "mounts":    {cli + "locate"},
@@ -46,10 +47,10 @@ var imports = map[string][]string{
 		cli + "terminal", "chores", "control", "internal/sleep", "node", "service", "syncproto/sshconn", "web",
 	},
 	cli + "manage": {
-		cli + "buildinfo", cli + "host", cli + "mounts", "internal/process", "durable",
-		cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns", cli + "server",
-		cli + "terminal", "control", "folder", "internal/offers", "internal/sleep", "members", "node", "service", "web",
-		"internal/machine",
+		cli + "buildinfo", cli + "host", cli + "mounts", "internal/process", "durable", cli + "config",
+		cli + "display", cli + "failure", cli + "locate", cli + "patterns", cli + "server", cli + "terminal",
+		"control", "folder", "internal/offers", "internal/sleep", "members", "node", "service", "web",
+		"internal/machine", cli + "lastcopy",
 	},
 	cli + "terminal": {cli + "display", "control", "internal/sleep"},
 
@@ -62,6 +63,7 @@ var imports = map[string][]string{
 	"bench/relay":        {"internal/relay", "syncproto/sshconn"},
 	"bench/store":        {"internal/sleep"},
 	"node/internal/pass": {"control", "internal/sleep"},
+	cli + "lastcopy":     {cli + "display", "control"},
 	"internal/gitrepo":   nil,
 	"internal/unit":      {"internal/gitrepo"},
 	"internal/idle":      nil,
@@ -83,14 +85,13 @@ var imports = map[string][]string{
 	"internal/relay":   {"chores", "durable", "syncproto/sshconn", "internal/sleep"},
 	"locker":           {"audit", "control", "folder", "fusefs", "locking", "locking/desk", "members", "merkle", "replica", "internal/sleep"},
 	"replica": {
-		"internal/samefile",
-		"audit", "bases", "beneath", "chores", "control", "folder", "ignore", "index", "internal/survey", "locking",
-		"locking/desk", "members", "merkle", "reconcile", "replica/internal/barriers", "replica/internal/batches",
-		"replica/internal/blockserver", "replica/internal/boot", "replica/internal/cache", "replica/internal/catalog",
-		"replica/internal/check", "replica/internal/conflicts", "replica/internal/contents", "replica/internal/copies",
-		"replica/internal/delivery", "replica/internal/documents", "replica/internal/dryscan",
-		"replica/internal/evidence", "replica/internal/fileapi", "replica/internal/flush", "replica/internal/fresh",
-		"replica/internal/fsclock", "replica/internal/hardlinks", "replica/internal/history",
+		"internal/samefile", "audit", "bases", "beneath", "chores", "control", "folder", "ignore", "index",
+		"internal/survey", "locking", "locking/desk", "members", "merkle", "reconcile", "replica/internal/barriers",
+		"replica/internal/batches", "replica/internal/blockserver", "replica/internal/boot", "replica/internal/cache",
+		"replica/internal/catalog", "replica/internal/check", "replica/internal/conflicts",
+		"replica/internal/contents", "replica/internal/copies", "replica/internal/documents",
+		"replica/internal/dryscan", "replica/internal/evidence", "replica/internal/fileapi", "replica/internal/flush",
+		"replica/internal/fresh", "replica/internal/fsclock", "replica/internal/hardlinks", "replica/internal/history",
 		"replica/internal/inquiry", "replica/internal/intent", "replica/internal/journal", "replica/internal/lineage",
 		"replica/internal/loop", "replica/internal/marks", "replica/internal/mergebase", "replica/internal/metadata",
 		"replica/internal/mountlock", "replica/internal/oldfolder", "replica/internal/partial",
@@ -102,12 +103,13 @@ var imports = map[string][]string{
 		"syncproto/sshconn", "textmerge", "transfer", "watcher", "replica/internal/events",
 		"replica/internal/problems", "replica/internal/gitsync", "internal/idle", "replica/internal/expected",
 		"replica/internal/selection", "internal/unit", "replica/internal/firstscan", "replica/internal/hold",
-		"replica/internal/inuse", "replica/internal/unitorder", "replica/internal/moves",
+		"replica/internal/inuse", "replica/internal/unitorder", "replica/internal/moves", "replica/internal/lost",
+		"replica/internal/rollcall",
 	},
 	"replica/internal/selection": {
 		"beneath", "control", "durable", "folder", "ignore", "merkle", "replica/internal/catalog",
 		"replica/internal/copies", "replica/internal/loop", "replica/internal/pathlist", "replica/internal/placer",
-		"replica/internal/problems", "replica/internal/session", "replica/internal/temps", "reconcile",
+		"replica/internal/session", "replica/internal/temps", "reconcile", "index", "replica/internal/intent",
 	},
 	"replica/internal/barriers": {
 		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "replica/internal/session",
@@ -122,16 +124,16 @@ var imports = map[string][]string{
 	"replica/internal/cache": {
 		"beneath", "control", "index", "merkle", "replica/internal/catalog", "replica/internal/history",
 		"replica/internal/intent", "replica/internal/loop", "replica/internal/pins", "replica/internal/session",
-		"syncproto", "transfer",
+		"transfer", "replica/internal/copies",
 	},
 	"replica/internal/catalog": {
 		"beneath", "control", "durable", "folder", "ignore", "index", "merkle", "reconcile", "replica/internal/intent",
-		"replica/internal/loop", "replica/internal/pathset",
+		"replica/internal/loop", "replica/internal/pathset", "internal/unit",
 	},
 	"replica/internal/check": {
 		"beneath", "control", "folder", "index", "internal/sleep", "merkle", "replica/internal/catalog",
 		"replica/internal/events", "replica/internal/evidence", "replica/internal/intent", "replica/internal/loop",
-		"replica/internal/marks", "replica/internal/metadata", "transfer",
+		"replica/internal/marks", "transfer",
 	},
 	"replica/internal/conflicts": {
 		"bases", "beneath", "control", "folder", "merkle", "reconcile", "replica/internal/catalog",
@@ -144,20 +146,17 @@ var imports = map[string][]string{
 	},
 	"replica/internal/contents": {"merkle", "replica/internal/catalog"},
 	"replica/internal/copies": {
-		"control", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop",
-		"replica/internal/session", "syncproto",
+		"control", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop", "replica/internal/session",
+		"syncproto", "beneath", "locking/desk",
 	},
-	"replica/internal/lineage": {"beneath", "control", "folder", "index", "merkle", "reconcile"},
-	"replica/internal/delivery": {
-		"control", "folder", "locking/desk", "merkle", "replica/internal/catalog", "replica/internal/session",
-	},
+	"replica/internal/lineage":  {"beneath", "control", "folder", "index", "merkle", "reconcile"},
 	"replica/internal/evidence": {"beneath", "folder", "index", "merkle", "watcher"},
 	"replica/internal/fence":    {"durable", "merkle"},
 	"replica/internal/fileapi": {
 		"beneath", "control", "folder", "index", "locking", "locking/desk", "merkle", "reconcile",
-		"replica/internal/barriers", "replica/internal/catalog", "replica/internal/delivery", "replica/internal/loop",
-		"replica/internal/session", "replica/internal/temps", "syncproto", "transfer", "internal/sleep",
-		"replica/internal/pathlist",
+		"replica/internal/barriers", "replica/internal/catalog", "replica/internal/loop", "replica/internal/session",
+		"replica/internal/temps", "syncproto", "transfer", "internal/sleep", "replica/internal/pathlist",
+		"replica/internal/copies",
 	},
 	"replica/internal/fixture/fakepeer": {
 		"merkle", "replica/internal/barriers", "replica/internal/fixture", "replica/internal/loop",
@@ -173,7 +172,7 @@ var imports = map[string][]string{
 	"replica/internal/hardlinks": {"merkle", "replica/internal/catalog"},
 	"replica/internal/history": {
 		"audit", "beneath", "chores", "control", "durable", "folder", "index", "merkle", "replica/internal/catalog",
-		"replica/internal/pathlist", "replica/internal/temps", "wire", "internal/unit",
+		"replica/internal/pathlist", "replica/internal/temps", "wire", "internal/unit", "ignore",
 	},
 	"replica/internal/inquiry": {"merkle", "reconcile", "syncproto"},
 	"replica/internal/journal": {
@@ -199,9 +198,9 @@ var imports = map[string][]string{
 	},
 	"replica/internal/mountlock": {
 		"folder", "index", "locking", "locking/desk", "merkle", "reconcile", "replica/internal/barriers",
-		"replica/internal/catalog", "replica/internal/delivery", "replica/internal/fence", "replica/internal/loop",
-		"replica/internal/permits", "replica/internal/session", "syncproto", "internal/sleep", "internal/idle",
-		"replica/internal/events", "replica/internal/problems",
+		"replica/internal/catalog", "replica/internal/fence", "replica/internal/loop", "replica/internal/permits",
+		"replica/internal/session", "syncproto", "internal/sleep", "internal/idle", "replica/internal/events",
+		"replica/internal/problems", "replica/internal/copies",
 	},
 	"replica/internal/oldfolder": {
 		"beneath", "folder", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/lineage",
@@ -235,6 +234,7 @@ var imports = map[string][]string{
 	"replica/internal/report": {
 		"beneath", "control", "folder", "index", "members", "merkle", "replica/internal/catalog",
 		"replica/internal/check", "replica/internal/session", "replica/internal/shelf", "watcher", "reconcile",
+		"replica/internal/loop",
 	},
 	"replica/internal/reread": {
 		"control", "folder", "index", "merkle", "replica/internal/catalog", "replica/internal/loop",
@@ -271,6 +271,8 @@ var imports = map[string][]string{
 		"beneath", "folder", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/inuse",
 		"replica/internal/loop", "replica/internal/pathlist", "replica/internal/session", "syncproto",
 	},
+	"replica/internal/lost":     {"durable", "folder", "merkle", "replica/internal/pathlist"},
+	"replica/internal/rollcall": {"merkle", "replica/internal/loop", "replica/internal/session", "syncproto"},
 	"replica/internal/triage": {
 		"internal/samefile",
 		"ignore", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/metadata",
@@ -320,7 +322,7 @@ var imports = map[string][]string{
 
 	"folder":            {"internal/samefile", "beneath", "control", "durable", "folder/internal/lastrules", "ignore", "index", "merkle", "reconcile", "syncproto/sshconn"},
 	"transfer":          {"beneath", "folder", "index", "merkle", "syncproto", "internal/sleep"},
-	"reconcile":         {"internal/gitrepo", "merkle", "textmerge", "wire"},
+	"reconcile":         {"internal/gitrepo", "merkle", "textmerge", "wire", "internal/unit"},
 	"index":             {"durable", "merkle", "wire"},
 	"syncproto":         {"merkle", "wire"},
 	"syncproto/sshconn": {"chores", "durable", "internal/process", "internal/sleep"},
