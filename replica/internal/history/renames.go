@@ -99,12 +99,19 @@ func (r *renames) renamedTo(from ref) (out []ref) {
 }
 
 // follow returns at, and the states to which its file was renamed, directly or in steps.
-func (r *renames) follow(at ref) []ref {
+func (r *renames) follow(at ref) []ref { return r.followUnseen(at, make(map[ref]bool)) }
+
+// followUnseen is follow without what earlier calls with the same set have returned.
+func (r *renames) followUnseen(at ref, seen map[ref]bool) []ref {
+	if seen[at] {
+		return nil
+	}
+	seen[at] = true
 	out := []ref{at}
 	for i := 0; i < len(out); i++ {
 		for _, to := range r.renamedTo(out[i]) {
-			if !slices.Contains(out, to) {
-				out = append(out, to)
+			if !seen[to] {
+				seen[to], out = true, append(out, to)
 			}
 		}
 	}
@@ -163,10 +170,11 @@ func baseName(path string) string {
 	return name
 }
 
-// firstOfFile returns the index of the first state of the file that a path has had, or has lost, at a ref.
-func (r *renames) firstOfFile(at ref) int {
+// firstOfFile returns the index of the first state of the file that a path has had, or has lost, at a ref. It does
+// not go back into the states that were seen.
+func (r *renames) firstOfFile(at ref, seen map[ref]bool) int {
 	for ; at.i > 0; at.i-- {
-		if before := (ref{at.path, at.i - 1}); !r.state(before).live() && !r.isSave(before) {
+		if before := (ref{at.path, at.i - 1}); seen[before] || !r.state(before).live() && !r.isSave(before) {
 			return at.i
 		}
 	}
@@ -198,7 +206,7 @@ func (r *renames) lineageOf(path string) (out lineage) {
 			}
 			seen[at] = true
 			if from, ok := r.renamedFrom(at); ok {
-				add(r.firstOfFile(from), from)
+				add(r.firstOfFile(from, seen), from)
 			}
 			out = append(out, at)
 		}
@@ -249,9 +257,9 @@ func (r *renames) elsewhere(path string) (out []ref) {
 		if !r.state(own).live() {
 			continue
 		}
-		for _, at := range r.follow(own) {
-			if at.path != path && !seen[at] {
-				seen[at], out = true, append(out, at)
+		for _, at := range r.followUnseen(own, seen) {
+			if at.path != path {
+				out = append(out, at)
 			}
 		}
 	}

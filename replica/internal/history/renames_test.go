@@ -42,18 +42,19 @@ func TestPreviousVersionAcrossRenames(t *testing.T) {
 		want          []string // the previous version of path, under each of its names
 		incomplete    bool
 	}{
-		"a save by rename":              {records: "f=1 f>f~ f=2 f~=", path: "f", want: []string{"f=1", "f~=1"}},
-		"a save that is sent in parts":  {records: "f=1 pause f~=1 f=2 f~=", path: "f", want: []string{"f=1", "f~=1"}},
-		"a save over an older backup":   {records: "f=1 f~=0 pause f= f~=1 f=2", path: "f", want: []string{"f=1", "f~=1"}},
-		"a save from a temporary file":  {records: "f=1 t=h t=2 f= t>f", path: "f", want: []string{"f=1"}},
-		"a file older than the audit":   {records: "f>f~ f=2 f~=", path: "f", want: []string{"f=", "f~="}, incomplete: true},
-		"a renamed directory":           {records: "d/f=1 d/f=2 d>e", path: "e/f", want: []string{"d/f=1"}},
-		"one that is sent in parts":     {records: "d/f=1 d/f=2 d/g=2 pause e/f=2 e/g=2 d/f= d/g=", path: "e/f", want: []string{"d/f=1"}},
-		"a deletion before the rename":  {records: "d/f=1 d/f= d>e e>h", path: "h/f", want: []string{"d/f=1"}},
-		"there and back":                {records: "d/f=1 d>e e/f=2 e/f=3 e>d", path: "d/f", want: []string{"e/f=2"}},
-		"a temporary name that recurs":  {records: "t=1 t>a t=2 t>b", path: "b"},
-		"a copy":                        {records: "f=1 f=2 g=2", path: "g"},
-		"an equal file that came later": {records: "f=1 f=2 f= pause g=2", path: "g"},
+		"a save by rename":               {records: "f=1 f>f~ f=2 f~=", path: "f", want: []string{"f=1", "f~=1"}},
+		"a save that is sent in parts":   {records: "f=1 pause f~=1 f=2 f~=", path: "f", want: []string{"f=1", "f~=1"}},
+		"a save over an older backup":    {records: "f=1 f~=0 pause f= f~=1 f=2", path: "f", want: []string{"f=1", "f~=1"}},
+		"a save from a temporary file":   {records: "f=1 t=h t=2 f= t>f", path: "f", want: []string{"f=1"}},
+		"a file older than the audit":    {records: "f>f~ f=2 f~=", path: "f", want: []string{"f=", "f~="}, incomplete: true},
+		"a renamed directory":            {records: "d/f=1 d/f=2 d>e", path: "e/f", want: []string{"d/f=1"}},
+		"one that is sent in parts":      {records: "d/f=1 d/f=2 d/g=2 pause e/f=2 e/g=2 d/f= d/g=", path: "e/f", want: []string{"d/f=1"}},
+		"a deletion before the rename":   {records: "d/f=1 d/f= d>e e>h", path: "h/f", want: []string{"d/f=1"}},
+		"there and back":                 {records: "d/f=1 d>e e/f=2 e/f=3 e>d", path: "d/f", want: []string{"e/f=2"}},
+		"a temporary name that recurs":   {records: "t=1 t>a t=2 t>b", path: "b"},
+		"a directory that is used again": {records: "d/s/f=1 d>a d/g=2 d>b d/s/f=3 d/s/f=4 d>c", path: "c/s/f", want: []string{"d/s/f=3"}},
+		"a copy":                         {records: "f=1 f=2 g=2", path: "g"},
+		"an equal file that came later":  {records: "f=1 f=2 f= pause g=2", path: "g"},
 	} {
 		r := replayed(!row.incomplete, row.records)
 		var got []string

@@ -51,7 +51,20 @@ type node struct {
 	states   timeline
 	children map[string]*node
 	whole    bool // it was moved or deleted with all below it, which the audit may never have listed
+
+	isDue [sweeps]bool     // it is in its parent's due
+	due   [sweeps][]string // the children that the next sweep has to visit
 }
+
+// A sweep is an operation on a whole directory. It visits only what was mentioned since the last one of its kind: a
+// directory that is filled and emptied again and again has had many more names than it has.
+type sweep int
+
+const (
+	removing sweep = iota
+	moving
+	sweeps
+)
 
 // readPast replays the audit for the paths at and below scope.
 func readPast(h Host, scope string) (*past, error) {
@@ -83,7 +96,7 @@ func (p *past) replay(rec *audit.Record) {
 	case rec.Count > 0:
 		top := p.make(rec.Path)
 		top.whole = true
-		top.walk(rec.Path, func(path string, n *node) {
+		top.sweep(removing, rec.Path, func(path string, n *node) {
 			if n == top || len(n.states) > 0 {
 				p.add(path, n, s)
 			}
@@ -96,7 +109,7 @@ func (p *past) replay(rec *audit.Record) {
 // move replays a move with all below it. s is the new state of to, without its content.
 func (p *past) move(from, to string, s state) {
 	var paths []string
-	p.make(from).walk(from, func(path string, _ *node) { paths = append(paths, path) })
+	p.make(from).sweep(moving, from, func(path string, _ *node) { paths = append(paths, path) })
 	for _, path := range paths {
 		target := to + path[len(from):]
 		switch last, ok := p.of(path).last(); {
@@ -121,7 +134,7 @@ func (p *past) rename(path, target string, s state) {
 
 // carryDeletion makes what was deleted at path count as deleted at target, where its directory has moved.
 func (p *past) carryDeletion(path, target string) {
-	states := p.of(path)
+	states := p.make(path).states // the next move carries it, too
 	deleted := &states[len(states)-1]
 	there, known := p.of(target).last()
 	if isNewer := known && (there.live() || there.since.After(deleted.since)); isNewer || !p.inScope(target) {
@@ -144,19 +157,35 @@ func (p *past) add(path string, n *node, s state) {
 	}
 }
 
-// make returns the node of a path, and adds it if need be.
+// make returns the node of a path, and adds it if need be. The next sweeps will visit it.
 func (p *past) make(path string) *node {
 	n := &p.root
 	for name := range strings.SplitSeq(path, "/") {
-		if n.children[name] == nil {
-			if n.children == nil {
-				n.children = make(map[string]*node)
-			}
-			n.children[strings.Clone(name)] = new(node)
-		}
-		n = n.children[name]
+		n = n.mention(name)
 	}
 	return n
+}
+
+// mention is past.make for a child of n.
+func (n *node) mention(name string) *node {
+	child := n.children[name]
+	if child != nil && child.isDue[removing] && child.isDue[moving] {
+		return child
+	}
+	name = strings.Clone(name)
+	if child == nil {
+		if n.children == nil {
+			n.children = make(map[string]*node)
+		}
+		child = new(node)
+		n.children[name] = child
+	}
+	for s := range sweeps {
+		if !child.isDue[s] {
+			child.isDue[s], n.due[s] = true, append(n.due[s], name)
+		}
+	}
+	return child
 }
 
 // find returns the node of a path, or an empty one. whole is set if a directory above it was moved or deleted as one.
@@ -185,6 +214,17 @@ func (n *node) walk(path string, visit func(string, *node)) {
 	for name, child := range n.children {
 		child.walk(merkle.Join(path, name), visit)
 	}
+}
+
+// sweep is like walk, but below n it visits only what is due.
+func (n *node) sweep(s sweep, path string, visit func(string, *node)) {
+	visit(path, n)
+	for _, name := range n.due[s] {
+		child := n.children[name]
+		child.isDue[s] = false
+		child.sweep(s, merkle.Join(path, name), visit)
+	}
+	n.due[s] = nil
 }
 
 func (t timeline) last() (state, bool) {
