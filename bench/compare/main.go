@@ -8,7 +8,8 @@
 // is trusted. Each tool watches, connects and polls as installed. A tool that is not installed is skipped with a note.
 // Everything runs on one machine. As root, it runs in its own network namespace, so that all bytes on the loopback
 // interface are the tool's. The workloads line-* put the second folder behind a rate-limited line. The workloads
-// save-* time the saves of a document while something else goes on, with a disk for each side.
+// save-* time the saves of a document while something else goes on, with a disk for each side. The workloads of
+// catching up are in catchup.go. A pass is timed until it exits, and where the folders begin equal, resonate is asked.
 //
 //	go run ./bench/compare -work /dev/shm -runs 3
 package main
@@ -53,10 +54,12 @@ type options struct {
 	work, resonate   string
 	before           string // another binary of resonate; "": none
 	tools, workloads []string
-	runs             int
+	tree             string // "": the sources of Go
+	runs, scale      int
 	files, nodes     []int
 	rates            []int // Mbit/s
 	quick, brief     bool
+	slow             bool
 }
 
 func parse(args []string, errors io.Writer) (options, error) {
@@ -69,6 +72,9 @@ func parse(args []string, errors io.Writer) (options, error) {
 	flags.IntVar(&o.runs, "runs", 1, "run everything so many times, and print medians")
 	flags.BoolVar(&o.quick, "quick", false, "a fraction of every size, to see that all of it works")
 	flags.BoolVar(&o.brief, "brief", false, "end the workloads source, small and flat after the first sync")
+	flags.StringVar(&o.tree, "tree", "", "use the files in `DIR` instead of the sources of Go")
+	flags.IntVar(&o.scale, "scale", 1, "so many times the files in the workloads return, equal, moves and pass-*")
+	flags.BoolVar(&o.slow, "slow", false, "run the workloads return, equal, moves and pass-ssh over a line of 20 Mbit/s")
 	tools := flags.String("tools", strings.Join(titles(toolbox), ","), "the `TOOLS`, with commas between")
 	cases := flags.String("cases", strings.Join(titles(workloads), ","), "the `WORKLOADS`, with commas between")
 	files := flags.String("files", "100000", "the `NUMBERS` of files of the workloads small and flat, with commas between")
@@ -79,6 +85,9 @@ func parse(args []string, errors io.Writer) (options, error) {
 	}
 	if flags.NArg() > 0 {
 		return o, fmt.Errorf("unknown operand %q: there are only flags", flags.Arg(0))
+	}
+	if o.scale < 1 {
+		return o, fmt.Errorf("-scale %d: want at least 1", o.scale)
 	}
 	o.tools, o.workloads = strings.Split(*tools, ","), strings.Split(*cases, ",")
 	var err error

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -28,11 +29,12 @@ type processGroup struct {
 type process struct {
 	cmd   *exec.Cmd
 	ended chan struct{} // closed when it has exited
+	side  string        // near or far, if it can be stopped alone
 }
 
 // spawn starts a long-running process.
 func (c *processGroup) spawn(program string, args ...string) error {
-	p := &process{exec.Command(program, args...), make(chan struct{})}
+	p := &process{cmd: exec.Command(program, args...), ended: make(chan struct{})}
 	p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr = c.env, c.log, c.log
 	// Only this program gets Ctrl-C, and stops the others in order.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -114,6 +116,15 @@ func (c *processGroup) stop() error {
 	}
 	c.running = nil
 	return errors.Join(errs...)
+}
+
+// stopSide is stop for the processes of one side.
+func (c *processGroup) stopSide(side string) error {
+	others := slices.DeleteFunc(slices.Clone(c.running), func(p *process) bool { return p.side == side })
+	c.running = slices.DeleteFunc(c.running, func(p *process) bool { return p.side != side })
+	err := c.stop()
+	c.running = others
+	return err
 }
 
 // family returns the running processes and all that descend from them.

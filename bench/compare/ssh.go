@@ -32,7 +32,7 @@ func prepareSSHD(ctx context.Context, p *pair) error {
 		fmt.Sprintf("Port %d", p.ports[0]), "ListenAddress " + p.line.far(), "HostKey " + p.state("host-key"),
 		"AuthorizedKeysFile " + p.state("user-key.pub"), "StrictModes no", "UsePAM no", "PasswordAuthentication no",
 		"PidFile none", "UseDNS no",
-		fmt.Sprintf("SetEnv HOME=%s PATH=%s UNISON=%s", p.state("home"), os.Getenv("PATH"), p.state("unison-far")),
+		fmt.Sprintf("SetEnv HOME=%s PATH=%s UNISON=%s", p.state("home"), p.searchPath(), p.state("unison-far")),
 	}
 	client := []string{
 		fmt.Sprintf("Port %d", p.ports[0]), "IdentityFile " + p.state("user-key"), "IdentitiesOnly yes",
@@ -58,7 +58,7 @@ func startSSHD(ctx context.Context, p *pair) error {
 			return err
 		}
 	}
-	if err := p.spawnFar(server, "-D", "-e", "-f", p.state("sshd_config")); err != nil {
+	if err := p.spawnAt(far, server, "-D", "-e", "-f", p.state("sshd_config")); err != nil {
 		return err
 	}
 	return p.await(ctx, startTime, pollFast, func() bool { return listening(p.line.far(), p.ports[0]) })
@@ -66,9 +66,7 @@ func startSSHD(ctx context.Context, p *pair) error {
 
 // pushRsync returns a push that runs rsync with these flags.
 func pushRsync(flags string) func(context.Context, *pair) error {
-	return func(ctx context.Context, p *pair) error {
-		return p.procs.call(ctx, "rsync", flags, "--delete", "-e", "ssh -F "+p.state("ssh_config"), p.a+"/", p.line.far()+":"+p.b+"/")
-	}
+	return func(ctx context.Context, p *pair) error { return passRsync(flags)(ctx, p, passOverSSH) }
 }
 
 func prepareUnison(ctx context.Context, p *pair) error {

@@ -84,14 +84,15 @@ func configured(text, dir, ids, devices, address string) (string, error) {
 // startSyncthing starts the far side first and waits for it to listen: a near side that finds nobody tries again only
 // after seconds.
 func startSyncthing(ctx context.Context, p *pair) error {
-	serve := func(side string) []string {
-		return []string{"serve", "--home=" + p.state(side), "--no-browser", "--no-restart"}
-	}
-	if err := p.spawnFar("syncthing", serve(far)...); err != nil {
+	if err := serveSyncthing(p, far); err != nil {
 		return err
 	}
 	if err := p.await(ctx, startTime, pollFast, func() bool { return listening(p.line.far(), p.ports[1]) }); err != nil {
 		return err
 	}
-	return p.procs.spawn("syncthing", serve(near)...)
+	return serveSyncthing(p, near)
+}
+
+func serveSyncthing(p *pair, side string) error {
+	return p.spawnAt(side, "syncthing", "serve", "--home="+p.state(side), "--no-browser", "--no-restart")
 }

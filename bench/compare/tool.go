@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"time"
 )
 
 // An ability says what a tool can do.
@@ -30,6 +31,11 @@ type tool struct {
 	prepare  func(ctx context.Context, p *pair) error // may be nil
 	start    func(ctx context.Context, p *pair) error // starts what keeps running; may be nil
 	push     func(ctx context.Context, p *pair) error // copies from a to b now; nil if the tool does that by itself
+
+	// For the workloads of catching up. Each may be nil.
+	daemon func(p *pair, side string) error                              // starts one side
+	pass   func(ctx context.Context, p *pair, r route) error             // syncs once, and exits
+	wait   func(ctx context.Context, p *pair, limit time.Duration) error // until the far daemon has compared all
 }
 
 func (t tool) title() string { return t.name }
@@ -39,19 +45,22 @@ const before = "before"
 
 // toolbox holds all tools, in the order of the table's columns.
 var toolbox = []tool{
-	{name: "resonate", ability: keepsMany, prepare: prepareResonate, start: startResonate},
+	{
+		name: "resonate", ability: keepsMany, prepare: prepareResonate, start: startResonate,
+		daemon: func(p *pair, side string) error { return startDaemon(p, side) }, pass: passResonate, wait: waitResonate,
+	},
 	{name: "cp", program: "cp", ability: copies, push: pushCp},
 	{
 		name: "rsync", program: "rsync", ability: updates,
-		prepare: prepareSSHD, start: startSSHD, push: pushRsync("-a"),
+		prepare: prepareSSHD, start: startSSHD, push: pushRsync("-a"), pass: passRsync("-a"),
 	},
 	{
 		name: "rsync-z", program: "rsync", ability: updates, lineOnly: true,
-		prepare: prepareSSHD, start: startSSHD, push: pushRsync("-az"),
+		prepare: prepareSSHD, start: startSSHD, push: pushRsync("-az"), pass: passRsync("-az"),
 	},
 	{
 		name: "unison", program: "unison", ability: keepsTwo,
-		prepare: prepareUnison, start: startUnison,
+		prepare: prepareUnison, start: startUnison, pass: passUnison,
 	},
 	{
 		name: "mutagen", program: "mutagen", ability: keepsTwo,
@@ -59,7 +68,7 @@ var toolbox = []tool{
 	},
 	{
 		name: "syncthing", program: "syncthing", ability: keepsTwo,
-		prepare: prepareSyncthing, start: startSyncthing,
+		prepare: prepareSyncthing, start: startSyncthing, daemon: serveSyncthing,
 	},
 }
 
@@ -204,23 +213,39 @@ func startResonate(_ context.Context, p *pair) error { return startDaemons(p) }
 
 // startDaemons starts resonate in both folders, with more flags in the first.
 func startDaemons(p *pair, first ...string) error {
-	hosts := []string{p.line.far(), p.line.near()}
-	args := func(i int, side, dir string) []string {
-		return []string{
-			p.stateHome(side), p.resonate,
-			"-dir", dir, "-listen", hosts[i], "-port", fmt.Sprint(p.ports[i]), "-peer", fmt.Sprintf("%s:%d", hosts[1-i], p.ports[1-i]),
-		}
-	}
-	if err := p.spawnFar("env", args(0, far, p.b)...); err != nil { // the daemons may start in any order
+	if err := startDaemon(p, far); err != nil { // the daemons may start in any order
 		return err
 	}
-	return p.procs.spawn("env", append(args(1, near, p.a), first...)...)
+	return startDaemon(p, near, first...)
 }
 
-// spawnFar starts a long-running process on the side of folder b.
-func (p *pair) spawnFar(program string, args ...string) error {
-	command := p.line.atFarEnd(append([]string{program}, args...)...)
-	return p.procs.spawn(command[0], command[1:]...)
+func startDaemon(p *pair, side string, more ...string) error {
+	hosts := []string{p.line.far(), p.line.near()}
+	i, dir := 0, p.b
+	if side == near {
+		i, dir = 1, p.a
+	}
+	return p.spawnAt(side, "env", append([]string{
+		p.stateHome(side), p.resonate,
+		"-dir", dir, "-listen", hosts[i], "-port", fmt.Sprint(p.ports[i]), "-peer", fmt.Sprintf("%s:%d", hosts[1-i], p.ports[1-i]),
+	}, more...)...)
+}
+
+func waitResonate(ctx context.Context, p *pair, limit time.Duration) error {
+	return p.procs.call(ctx, p.resonate, "wait", "-dir", p.b, "-timeout", limit.String())
+}
+
+// spawnAt starts a long-running process on one side.
+func (p *pair) spawnAt(side, program string, args ...string) error {
+	command := append([]string{program}, args...)
+	if side == far {
+		command = p.line.atFarEnd(command...)
+	}
+	if err := p.procs.spawn(command[0], command[1:]...); err != nil {
+		return err
+	}
+	p.procs.running[len(p.procs.running)-1].side = side
+	return nil
 }
 
 func pushCp(ctx context.Context, p *pair) error {

@@ -129,13 +129,18 @@ type result struct {
 	wired bool // sent is known
 }
 
+// meterOf returns the meter of the traffic between the sides of a pair.
+func (s *series) meterOf(p *pair) meter {
+	if p.line != nil {
+		return lineTraffic
+	}
+	return s.traffic
+}
+
 // timed runs act, and waits until all conditions have held. Then it compares the folders; as long as they differ, the
 // clock keeps running.
 func (s *series) timed(ctx context.Context, p *pair, limit time.Duration, act func() error, want ...condition) (result, error) {
-	traffic := s.traffic
-	if p.line != nil {
-		traffic = lineTraffic
-	}
+	traffic := s.meterOf(p)
 	before, wired := traffic()
 	cpu := p.procs.past + p.procs.cpu()
 	begin := time.Now()

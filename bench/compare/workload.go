@@ -23,6 +23,7 @@ type workload struct {
 	line  bool    // it runs over a line, once for each of -rates
 	slow  bool    // it runs over a line of slowRate
 	disks bool    // each side has a disk of its own
+	route route   // of a workload of catching up; else 0
 	run   func(ctx context.Context, s *series, p *pair) error
 }
 
@@ -43,6 +44,11 @@ var workloads = []workload{
 	{name: "both", needs: keepsTwo, run: bothSides},
 	{name: "conflicts", needs: keepsTwo, run: conflicts},
 	{name: "nodes", needs: keepsMany, run: manyNodes},
+	betweenDaemons.workload("return", (*catchUp).returns),
+	betweenDaemons.workload("equal", (*catchUp).joinsEqual),
+	betweenDaemons.workload("moves", (*catchUp).movesEach),
+	passToDisk.workload("pass-disk", (*catchUp).passes),
+	passOverSSH.workload("pass-ssh", (*catchUp).passes),
 	overLine("line-source", "Sources of Go", copySources),
 	overLine("line-json", "JSON files", makeJSON),
 	overLine("line-log", "A log", makeLog),
@@ -72,13 +78,14 @@ type sizes struct {
 	conflictTimeout time.Duration // time limit for conflicts, which some tools leave to the user
 	leadIn          time.Duration // how long a scene goes on before the first save
 	sceneTimeout    time.Duration // time limit for all saves of a scene
+	notice          time.Duration // how long a daemon may wait before it scans a change
 }
 
 var (
 	fullSize = sizes{
 		large: 1 << 30, source: "src", edits: 30, moved: 5000, stays: 16000, created: 2000, conflicts: 20, shrink: 1,
 		idle: 30 * time.Second, stepTimeout: 15 * time.Minute, conflictTimeout: time.Minute,
-		leadIn: 2 * time.Second, sceneTimeout: 30 * time.Second,
+		leadIn: 2 * time.Second, sceneTimeout: 30 * time.Second, notice: 7 * time.Second,
 	}
 	quickSize = sizes{
 		large: 16 << 20, source: "src/go", edits: 3, moved: 200, stays: 700, created: 100, conflicts: 5, shrink: 100,
@@ -99,7 +106,9 @@ type series struct {
 
 // runAll has one tool do one workload, in all its sizes.
 func (s *series) runAll(ctx context.Context, w workload, t tool) error {
-	if t.ability < w.needs || t.lineOnly && !w.line {
+	slowed := s.o.slow && (w.route == betweenDaemons || w.route == passOverSSH)
+	unable := t.ability < w.needs || w.route != 0 && !t.takes(w.route)
+	if unable || t.lineOnly && !w.line && !slowed {
 		return nil
 	}
 	if t.missing() {
@@ -110,12 +119,12 @@ func (s *series) runAll(ctx context.Context, w workload, t tool) error {
 		return nil
 	}
 	switch _, private := s.traffic(); {
-	case !private && (w.line || w.disks):
+	case !private && (w.line || w.disks || slowed):
 		s.report.fail(t.name, w.name, errors.New("lines and disks need Linux and root"))
 		return nil
 	case w.line:
 		return s.runOverLines(ctx, w, t, s.o.rates, fastBucket)
-	case w.slow:
+	case w.slow || slowed:
 		return s.runOverLines(ctx, w, t, []int{slowRate}, slowBucket)
 	}
 	numbers := s.o.files
@@ -197,8 +206,7 @@ func (s *series) syncOnce(ctx context.Context, p *pair, title string, bytes bool
 
 // measure is like stepResult, but does not wait until the tool is idle.
 func (s *series) measure(ctx context.Context, p *pair, row string, bytes bool, act func() error, want ...condition) (result, error) {
-	syscall.Sync() // a tool that syncs the file system must not pay for what was written in preparation
-	if err := warm(); err != nil {
+	if err := s.readyMachine(); err != nil {
 		return result{}, err
 	}
 	r, err := s.timed(ctx, p, s.size.stepTimeout, act, want...)
@@ -215,6 +223,15 @@ func (s *series) measure(ctx context.Context, p *pair, row string, bytes bool, a
 	return r, nil
 }
 
+// readyMachine keeps earlier work from slowing down a measurement. A quick run goes without.
+func (s *series) readyMachine() error {
+	if s.o.quick {
+		return nil
+	}
+	syscall.Sync() // a tool that syncs the file system must not pay for what was written in preparation
+	return warm()
+}
+
 // firstFile starts on empty folders.
 func firstFile(ctx context.Context, s *series, p *pair) error {
 	content := []byte("first")
@@ -226,8 +243,11 @@ func firstFile(ctx context.Context, s *series, p *pair) error {
 	}, reads(filepath.Join(p.b, "first"), 0, content))
 }
 
-// findSources returns the directory with the sources of Go.
+// findSources returns the directory with the sources of Go, or that of -tree.
 func findSources(ctx context.Context, s *series) (string, error) {
+	if s.o.tree != "" {
+		return s.o.tree, nil
+	}
 	goroot, err := exec.CommandContext(ctx, "go", "env", "GOROOT").Output()
 	if err != nil {
 		return "", fmt.Errorf("find the sources of Go: %w", err)
