@@ -145,7 +145,7 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 		case s.Do == reconcile.DoWait:
 			r.pauseVersion(in, s, now)
 			return false
-		case r.awaitsNote(in, now):
+		case r.awaitsNote(in, now), s.Do == reconcile.DoPut && r.awaitsOtherCopy(in, now):
 			return false
 		case r.awaitsSave(in, &f, now):
 			r.retryAt(path, now.Add(waitAgain), now)

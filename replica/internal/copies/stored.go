@@ -71,6 +71,16 @@ func (t *Tracker) Stored(n Need) (is, may bool) {
 	return false, may
 }
 
+// StoredOrFetched reports whether a keeper or a certain lazy node stores the synced version of a path. If no keeper
+// will, it asks that node to download the file.
+func (t *Tracker) StoredOrFetched(n Need, lazy merkle.NodeID) bool {
+	if is, may := t.Stored(n); is || may {
+		return is
+	}
+	p := t.peers[lazy]
+	return p != nil && t.standingOf(p, n) == stored
+}
+
 // MajorityStores reports whether a majority of the voters stores the synced version of a path. If there can be none
 // without lazy voters, it asks as many of those to download the file.
 func (t *Tracker) MajorityStores(n Need) bool {

@@ -1,0 +1,30 @@
+package moves
+
+import (
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// NewName returns the name that moves have given the version e of a path, and the note of the last one. That is nil
+// unless gone, which deletes the path, comes from a move.
+func (k *Keeper) NewName(path string, e, gone *merkle.Entry) (name string, last *reconcile.Note) {
+	follows := func(n *reconcile.Note) bool {
+		if last == nil {
+			return n.SeenBy(gone) && !n.SeenBy(e)
+		}
+		return reconcile.CompareNotes(last, n) < 0
+	}
+	for {
+		var next *reconcile.Note
+		for n := range k.Notes.FromAbove(path) {
+			moves := !n.Withdrawn() && n.Kind != reconcile.KeptBoth && follows(n)
+			if moves && (next == nil || reconcile.CompareNotes(n, next) < 0) {
+				next = n
+			}
+		}
+		if next == nil {
+			return path, last
+		}
+		path, last = next.To+path[len(next.From):], next
+	}
+}
