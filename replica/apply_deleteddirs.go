@@ -158,7 +158,7 @@ func (r *Replica) finishDelete(dir string) {
 		r.leaveDir(dir)
 		return
 	}
-	if r.hasLive(dir) {
+	if r.hasLive(dir) || r.lacksContentIn(dir) {
 		if r.deleterIsAway(dir) {
 			r.paths.mark(dir, deleterAway)
 			r.announceDeletedDir(dir) // other nodes wait for the same peer
@@ -186,6 +186,13 @@ func (r *Replica) finishDelete(dir string) {
 	r.noteLeftShrank(dir)
 	r.resume(dir)
 	r.removeEmptied(dirOf(dir))
+}
+
+// lacksContentIn reports whether a peer's file in a directory has long been waiting for its content. The nodes on the
+// way here do not download it while the directory is deleted.
+func (r *Replica) lacksContentIn(dir string) bool {
+	covers := folder.Below(dir)
+	return r.anyIncoming(func(in *incoming) bool { return in.reported && in.awaitsSource() && covers(in.path) })
 }
 
 // deleteByProducts deletes the files in a deleted directory if all are by-products. They go to the history. These are
