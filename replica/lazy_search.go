@@ -35,6 +35,9 @@ const (
 	maxSearched = 1024 // entries of searchState.searched
 )
 
+// dialPatience is how long a node with the content may take to connect, before a lazy one is made to download it.
+const dialPatience = time.Second
+
 // mayBeNameOnly reports whether a version may be no more than a new name for a content that its author never had.
 func (r *Replica) mayBeNameOnly(in *incoming) bool {
 	if len(in.from) == 0 {
@@ -61,6 +64,9 @@ func (r *Replica) searchContent(in *incoming) {
 	}
 	var ask []*peer
 	for _, p := range r.likelySources() { // a lazy one is asked only if no other has it
+		if r.lazy[p.ID] && time.Since(in.came) < dialPatience {
+			continue
+		}
 		if in.tries >= searchTries && !slices.Contains(in.lacking, p.ID) || in.tries%searchAgain == 0 {
 			ask = append(ask, p)
 		}
