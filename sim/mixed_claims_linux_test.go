@@ -256,9 +256,12 @@ func (n *node) judgeMajority(s step) {
 	})
 }
 
-// judgeFsync is fsync in a mount with -publish majority.
+// judgeFsync is fsync in a mount with -publish majority. It may ask a lazy voter to download the file.
 func (n *node) judgeFsync(s step) {
 	if d := n.daemon; d.desk != nil {
+		for _, voter := range n.c.nodes {
+			voter.demands = true
+		}
 		n.checkMajority(s, len(d.desk.Status().Voters), func(r *replica.Replica, ctx context.Context) error {
 			return r.AwaitReach(ctx, s.arg(0), replica.ReachMost)
 		})

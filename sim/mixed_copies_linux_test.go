@@ -214,12 +214,27 @@ func (m *census) checkArrivals(n *node, files listing) {
 		stock.had[path] = true
 		followed := m.dirMoved || m.isMoved(files[path]) || stock.had[conflictTag.ReplaceAllString(path, "")] && conflictTag.MatchString(path)
 		switch {
-		case n.lazy && !n.demands && !m.c.chain: // in a chain it passes files on
+		case n.lazy && !n.demands && !m.mayBePassedOn(files[path]):
 			m.c.failAt("unasked", path, "the lazy %s has downloaded %s, and its user has done nothing", n.name, path)
 		case n.selection.LeavesOut(path, false) && stock.widened.IsZero() && !followed:
 			m.c.failAt("unasked", path, "%s has downloaded %s, which it has not selected", n.name, path)
 		}
 	}
+}
+
+// mayBePassedOn reports whether a node may have had no way to a file but through a lazy one, for longer than a dial.
+func (m *census) mayBePassedOn(f file) bool {
+	var written time.Time
+	for line := range (listing{"": f}).lines() {
+		if d := m.c.ledger.owed[line]; d != nil && d.at.After(written) {
+			written = d.at
+		}
+	}
+	due := written.Add(2 * redialTime)
+	broken := func(w *cable) bool {
+		return w.since.IsZero() || w.since.After(due) || w.stalledUntil.After(due)
+	}
+	return len(m.c.nodes) > 2 && (m.c.chain || slices.ContainsFunc(m.c.cables, broken))
 }
 
 func (m *census) isMoved(f file) bool {

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -98,6 +99,9 @@ func (a *mixedAuthor) round(plots []string) {
 
 func (a *mixedAuthor) plot(plot, node string) {
 	user, file, dir := node+":", a.any(a.paths...), a.any(a.dirs...)
+	if len(a.lazyNodes) > 0 && strings.HasPrefix(plot, "move") && a.oneIn(2) { // it need not have what it renames
+		user = a.any(a.lazyNodes...) + ":"
+	}
 	switch plot {
 	case "deed":
 		a.work(node)

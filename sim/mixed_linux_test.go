@@ -21,7 +21,7 @@ import (
 type share struct {
 	ignored   []string // names, at any depth
 	selection ignore.Selection
-	demands   bool // the user has read, pinned or changed a file
+	demands   bool // the user has read, pinned or changed a file, or a peer has called fsync
 }
 
 func (s *share) ignores(path string) bool {

@@ -23,6 +23,7 @@ type cable struct {
 	stalledUntil time.Time
 	sent         int                // bytes, both ways
 	end          context.CancelFunc // of the last session; nil: there was none
+	since        time.Time          // when the session began; zero: there is none
 	parted       bool               // no session begins
 	begun        func()             // is called when a session begins; may be nil
 }
@@ -65,7 +66,9 @@ func (w *cable) run(ctx context.Context) {
 			if w.begun != nil {
 				w.begun()
 			}
+			w.since = time.Now()
 			w.serve(session, a, b)
+			w.since = time.Time{}
 			w.end()
 		}
 	}
