@@ -19,7 +19,7 @@ type CopyQuery struct {
 
 	// With Await, Path is a file, and the peer delays its answer until its tree has seen this version of it. So the
 	// answer arrives with the acknowledgement. With Fetch too, a lazy peer first downloads the file.
-	Await merkle.Vector
+	Await *merkle.Vector
 	Fetch bool
 }
 
@@ -115,7 +115,7 @@ func (m *CopyQuery) fields(c *wire.Codec) {
 	wire.Uint(c, 1, &m.ID)
 	wire.String(c, 2, &m.Path)
 	wire.String(c, 3, &m.After)
-	merkle.VectorField(c, 4, &m.Await)
+	wire.Optional(c, 4, &m.Await, func(v *merkle.Vector, c *wire.Codec) { merkle.VectorField(c, 1, v) })
 	wire.Bool(c, 5, &m.Fetch)
 }
 

@@ -52,7 +52,7 @@ func (t *Tracker) Tend(now time.Time) {
 // answer answers a query unless that has to wait, and reports whether it did.
 func (t *Tracker) answer(q *delayedQuery, now time.Time) bool {
 	e := t.tree.Get(q.Path)
-	seen := e != nil && e.Version.Vector.Covers(q.Await) && t.catalog.Scanned()
+	seen := e != nil && e.Version.Vector.Covers(*q.Await) && t.catalog.Scanned()
 	downloads := seen && q.Fetch && t.Lack(q.Path, e) == syncproto.LackNotDownloaded
 	if downloads && !q.fetching {
 		q.fetching = true

@@ -64,7 +64,7 @@ type inquiry struct {
 	hurried bool // a silent peer is given up
 
 	// For a writer: see syncproto.CopyQuery.
-	await merkle.Vector
+	await *merkle.Vector
 	fetch bool
 	early bool // the peer has not acknowledged that version yet
 }

@@ -187,7 +187,7 @@ func (t *Tracker) Handle(p *session.Peer, m syncproto.Message) error {
 		if m.After != "" && !folder.Below(m.Path)(m.After) {
 			return fmt.Errorf("query for %.200q continues outside it: %w", m.Path, merkle.ErrFormat)
 		}
-		if len(m.Await) > 0 {
+		if m.Await != nil {
 			t.delay(p, m)
 		} else {
 			t.sessions.Send(p, t.examine(m))

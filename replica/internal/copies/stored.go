@@ -191,7 +191,7 @@ func (t *Tracker) byReceipt(p *session.Peer, n Need, knows bool) standing {
 		s, due = lacking, due && !n.Since.IsZero() && !now.Before(r.next)
 	}
 	if due && !r.asking && all.asking < maxAwaited {
-		t.request(r, inquiry{peer: p, path: n.Path, await: e.Version.Vector, early: !knows, fetch: !t.isKeeper(p)})
+		t.request(r, inquiry{peer: p, path: n.Path, await: &e.Version.Vector, early: !knows, fetch: !t.isKeeper(p)})
 	}
 	return s
 }
