@@ -142,11 +142,22 @@ func (c *Carrier) carryDeletion(relation merkle.Order, v, stood *merkle.Entry) C
 	case c.cameEarly(v): // it may be one half of another move
 	case stood.Live(), c.note.SeenBy(v):
 	case relation == merkle.Same:
-		return Carried{New: Merge("", stood, v).Entry}
+		return Carried{New: deletionOver(v, stood)}
 	case relation == merkle.After:
-		return Carried{New: Merge("", stood, v.WithVersion(c.afterMove(v.Version))).Entry, Unseen: true}
+		return Carried{New: deletionOver(v.WithVersion(c.afterMove(v.Version)), stood), Unseen: true}
 	}
 	return Carried{}
+}
+
+// deletionOver merges a carried tombstone with stood, the one at its new name, which may be nil. Its gaps are about the
+// old name, so they must not cover what stood has seen.
+func deletionOver(e, stood *merkle.Entry) *merkle.Entry {
+	if stood != nil && e.Version.Doubt != nil {
+		certain := e.Version
+		certain.Doubt = nil
+		e = WithDoubt(e.WithVersion(certain), joinDoubts(stood.Version, e.Version))
+	}
+	return Merge("", stood, e).Entry
 }
 
 // cameEarly reports whether v is by a third node, and the follower may lack earlier changes of that node.

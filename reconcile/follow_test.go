@@ -133,6 +133,17 @@ func TestCarriedEditHidesNoUnseenVersionOfItsNewName(t *testing.T) {
 	}
 }
 
+func TestCarriedDeletionHasSeenWhatWasAtItsNewName(t *testing.T) {
+	a, b := movingPair()
+	a.do("put E; put E/a; rm D/a; rm D/b; rm D; rm E/a")
+	afterRestart := merkle.Doubt{Gaps: []merkle.Gap{{Node: a.Self, After: 1, Last: *a.clock - 2}}}
+	a.Tree.Put("E/a", WithDoubt(a.Tree.Get("E/a"), afterRestart))
+	a.do("mv E D")
+	if plan := Merge("D/a", b.Tree.Get("D/a"), a.Tree.Get("D/a")); plan.Copy != nil {
+		t.Errorf("a file that the mover has deleted is kept as %s", plan.CopyPath)
+	}
+}
+
 func TestCarriedEditKeepsItsBase(t *testing.T) {
 	a, b := movingPair()
 	n, base := a.do("mv D N; put N/a"), b.Tree.Get("D/a")
