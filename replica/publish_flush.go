@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"iter"
 	"slices"
 	"time"
 
@@ -143,9 +144,14 @@ type cleared struct {
 // selects, and these do not wait for the rest of their directories.
 func (r *Replica) publishChanges(verdict reconcile.Verdict, only func(*change) bool) {
 	r.joinLinks()
+	r.publishAmong(r.paths.with(changedHere), verdict, only)
+}
+
+// publishAmong is publishChanges for some paths. Their hard links must have been joined.
+func (r *Replica) publishAmong(paths iter.Seq2[string, *pathState], verdict reconcile.Verdict, only func(*change) bool) {
 	o := &round{r: r, now: time.Now(), lost: r.lostDirs(), survey: r.root.Survey()}
 	r.permits.State(o.now)
-	for path, p := range r.paths.with(changedHere) {
+	for path, p := range paths {
 		if only != nil && !only(p.change) || r.awaitsReview(p.change) || r.moves.Covers(path) {
 			continue
 		}

@@ -128,16 +128,17 @@ func (r *Replica) changeBefore(m *renames.Move) string {
 
 // publishParents publishes the new directories above the targets of moves, without their other contents.
 func (r *Replica) publishParents(moves ...*renames.Move) {
-	parents := make(map[*change]bool)
+	parents, paths := make(map[*change]bool), make(map[string]*pathState)
 	for _, m := range moves {
 		for dir := r.precedingDir(m.To); dir != ""; dir = r.precedingDir(dir) {
 			if c := r.at(dir).change; !c.ofCommand && !r.unjudged(c) {
 				c.set, parents[c] = nil, true
+				paths[dir] = r.at(dir)
 			}
 		}
 	}
 	if len(parents) > 0 {
-		r.publishChanges(reconcile.Go, func(c *change) bool { return parents[c] })
+		r.publishAmong(maps.All(paths), reconcile.Go, func(c *change) bool { return parents[c] })
 	}
 }
 
