@@ -30,7 +30,7 @@ type pathExtra struct {
 	heldBefore  hold.Hold        // onHoldBefore
 	rebase      *rebase          // beingRebased
 	retryAt     time.Time        // retrying
-	awaitedBy   []string         // blocking
+	awaitedBy   map[string]bool  // blocking
 	timed       *beneath.Info    // mtimeSet: the directory's stat after it was staged
 	staged      *stagedDir       // beingStaged
 	repairAt    time.Time        // metadataDiffers
@@ -165,7 +165,7 @@ func (t *pathTable) setRetryAt(path string, v time.Time) {
 	t.noteExtra(path, retrying, !v.IsZero()).retryAt = v
 }
 
-func (t *pathTable) setAwaitedBy(path string, v []string) {
+func (t *pathTable) setAwaitedBy(path string, v map[string]bool) {
 	t.noteExtra(path, blocking, len(v) > 0).awaitedBy = v
 }
 

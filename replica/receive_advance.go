@@ -40,7 +40,7 @@ func (r *Replica) resume(path string) {
 	if waiting != nil {
 		r.paths.setAwaitedBy(path, nil)
 	}
-	for _, w := range waiting {
+	for w := range waiting {
 		r.paths.mark(w, runnable)
 	}
 }
@@ -372,8 +372,10 @@ func (r *Replica) awaitPath(in *incoming, path string, now time.Time) {
 	if why, ok := r.waits.Reported(path); ok && path != in.path {
 		r.waits.Note(in.path, in.theirs.Version.Vector, why, now)
 	}
-	if !slices.Contains(other.awaitedBy, in.path) {
-		r.paths.setAwaitedBy(path, append(other.awaitedBy, in.path))
+	if other.awaitedBy == nil {
+		r.paths.setAwaitedBy(path, map[string]bool{in.path: true})
+	} else {
+		other.awaitedBy[in.path] = true
 	}
 	if !r.at(in.path).is(retrying) { // that change may have happened already
 		r.retryAt(in.path, now.Add(waitAgain), now)
