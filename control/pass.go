@@ -13,8 +13,9 @@ const MaxPassList = 100
 type PassSide struct {
 	Differences     []PassDifference `json:"differences"`
 	DifferencesMore int              `json:"differences_more"`
-	Ignored         int              `json:"ignored"`        // synced files that this side ignores
-	NotDownloaded   int              `json:"not_downloaded"` // synced files that it fetches only on demand
+	Ignored         int              `json:"ignored"`                // synced files that this side ignores
+	NotSelected     int              `json:"not_selected,omitempty"` // those of Ignored that it has not selected
+	NotDownloaded   int              `json:"not_downloaded"`         // synced files that it fetches only on demand
 	Merged          []PassMerge      `json:"merged"`
 	MergedMore      int              `json:"merged_more"`
 }

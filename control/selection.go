@@ -77,3 +77,6 @@ func (c *Client) Select(ctx context.Context, change SelectionChange) error {
 	_, err := post[struct{}](ctx, c, routeSelect, url.Values{"remove": change.Remove, "add": change.Add})
 	return err
 }
+
+// NotSelectedCause is the Cause in the Why of a path that is not selected. Its State is "ignored".
+const NotSelectedCause = "not among the directories that this machine keeps"

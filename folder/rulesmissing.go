@@ -185,11 +185,15 @@ func (s *Rules) MissingRemedy(path string, isDir bool) string {
 }
 
 func missingRemedy(file string) string {
-	word := "/" + file
+	return "restore the rule file; or, to sync what it ignored: resonate ignore remove " + ShellWord("/"+file)
+}
+
+// ShellWord quotes a path for the command in a remedy, if a shell needs that.
+func ShellWord(word string) string {
 	if strings.ContainsAny(word, " \t\n!\"#$&'()*,;<>?[\\]^`{|}") {
 		word = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 	}
-	return "restore the rule file; or, to sync what it ignored: resonate ignore remove " + word
+	return word
 }
 
 // removeKept removes the kept rules of the missing files that patterns name, and returns how many rules those had.

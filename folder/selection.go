@@ -205,9 +205,10 @@ func (s *Rules) CopySelection(from, to string) (changed bool, _ error) {
 	})
 }
 
-// ForgetSelection makes a directory, and all below it, follow its parent.
+// ForgetSelection makes a directory, and all below it, follow its parent. It frees nothing: a directory that only led
+// to this one may hold what the user has just put there.
 func (s *Rules) ForgetSelection(dir string) (changed bool, _ error) {
-	return s.changeChoice(func(c choice) choice { return s.wanting(c, c.wanted.Without(dir)) })
+	return s.changeChoice(func(c choice) choice { return choice{c.wanted.Without(dir), c.freeing, c.unsent} })
 }
 
 // Freed notes that nothing is left to remove in some directories. What is put there afterwards stays.

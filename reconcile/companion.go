@@ -5,18 +5,21 @@ import (
 	"resonate/merkle"
 )
 
-// Accompanies returns the file that is incomplete without the one at path, or "": the HEAD of its repository, the
-// database of a journal, or the original of a conflict copy. A node that has that file downloads new versions of path,
-// even in an unselected directory.
-func Accompanies(path string) string {
-	if c, ok := ParseCopy(path); ok {
-		return c.Path
+// Accompanies reports whether a node has something that is incomplete without path: the original of a conflict copy,
+// the database of a journal, or the repository of a git directory or work tree. It then downloads new versions of path,
+// even in an unselected directory. In a work tree whose top is selected, the selection decides.
+func Accompanies(path string, unselected func(path string, isDir bool) bool, has func(path string) bool) bool {
+	if c, ok := ParseCopy(path); ok && has(c.Path) {
+		return true
 	}
-	switch u, role := unit.Of(path, unit.ByName); {
-	case u.Kind == unit.Git:
-		return merkle.Join(u.Root, "HEAD")
-	case role == unit.Journal:
-		return u.Root
+	switch u := unit.Named(path); {
+	case u.Kind == unit.Git && has(merkle.Join(u.Root, "HEAD")), u.Kind == unit.SQLite && has(u.Root):
+		return true
 	}
-	return ""
+	for dir, _ := merkle.SplitPath(path); unselected(dir, true); dir, _ = merkle.SplitPath(dir) {
+		if has(merkle.Join(dir, ".git/HEAD")) {
+			return true
+		}
+	}
+	return false
 }

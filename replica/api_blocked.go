@@ -54,6 +54,8 @@ func blocks(r *Replica, path, at string) bool {
 		return true
 	case p.is(badRules):
 		return overlaps(dirOf(path))
+	case r.hasClash(path):
+		return overlaps(dirOf(path))
 	case p.is(inbound), r.isWaiting(path):
 		return overlaps(path)
 	case !r.unreadable(path) && !r.inUse(path) || !overlaps(path):
@@ -72,6 +74,7 @@ func blocks(r *Replica, path, at string) bool {
 // is called every markerInterval. The pauses for a file or directory double, because reading it may take long.
 func (r *Replica) retryBlocked(now time.Time) {
 	for _, path := range r.paths.sorted(troubled) {
+		r.reviewClash(path)
 		if r.at(path).is(badRules) {
 			r.refreshRules(dirOf(path))
 		} else if r.inUse(path) && !r.at(path).is(inbound) { // a peer's version has its own retries

@@ -24,7 +24,7 @@ func (r *Replica) AfterPass(ctx context.Context, id string, since time.Time) (si
 	if err != nil {
 		return side, err
 	}
-	side.Ignored, side.NotDownloaded = census.Ignored, census.NotDownloaded
+	side.Ignored, side.NotSelected, side.NotDownloaded = census.Ignored, census.NotSelected, census.NotDownloaded
 	if side.Differences, side.DifferencesMore, err = notApplied(ctx, r, id); err != nil {
 		return side, err
 	}

@@ -13,6 +13,7 @@ const (
 	stampsOwner  problems.Owner = "stamps"  // no stamp can be reserved
 	historyOwner problems.Owner = "history" // displaced files cannot be archived
 	markerOwner  problems.Owner = "marker"  // the folder's marker cannot be written
+	clashOwner   problems.Owner = "clash"   // see catalog.Clash
 )
 
 // problem reports why a path cannot be synced. An empty cause says that the path was examined again, and clears that.

@@ -89,6 +89,7 @@ func (r *Replica) missingIgnored(path string) bool {
 	r.noteLeftShrank(path)
 	r.selection.NoteMissing(path)
 	r.leaveToOthers(path)
+	r.reviewClash(path)
 	rec := r.catalog.Record(path)
 	if r.catalog.IgnoresKnown(path) {
 		r.markIgnored(path)
@@ -321,7 +322,7 @@ func (r *Replica) ignoresPart(from, to string, byPeer bool) bool {
 				return true // it leaves this disk
 			}
 			if r.catalog.LeavesOut(path, isDir) {
-				return false
+				return r.accompanies(there) // it comes to this disk
 			}
 		}
 		return r.catalog.IgnoresKnown(path) || r.rules.Ignored(there, isDir)

@@ -114,6 +114,8 @@ func (r *Replica) withhold(c *change) bool {
 		r.fetchAbsent(c.path) // if it is pinned, or is needed at once
 	case triage.Record:
 		r.recordAsDownloaded(c)
+	case triage.Clash:
+		r.reportClash(c.path)
 	case triage.SetAside:
 		r.giveUpName(c)
 	}
@@ -230,6 +232,8 @@ func (r *Replica) release(path string) *change {
 	r.leaveToUser(path)
 	switch rules := r.triage(); {
 	case r.o.Mode == Receive:
+	case c.attrs != nil && r.catalog.Clash(path) != "":
+		r.reportClash(path)
 	case rules.TakesName(r.forTriage(c)):
 		r.giveUpName(c)
 	default:

@@ -54,7 +54,7 @@ func (r *Replica) detectMove(path string, info beneath.Info) {
 		r.doubtContent(from) // no event tells whether it was only renamed
 	}
 	same, read := r.isMovedFile(from, path, info)
-	if !same {
+	if !same || r.catalog.Clash(path) != "" {
 		r.origins.Forget(info.Inode)
 		return
 	}

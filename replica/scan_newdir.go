@@ -64,7 +64,7 @@ type lane struct {
 func (r *Replica) mayReadWhole(dir string) bool {
 	return r.unknown(dir) && r.at(dir).hashing == nil && !r.origins.AnyEmptied() && r.lineage.Saved() == nil && !r.anyHold() &&
 		!r.backups.judging() && !r.mayHoldIn(dir) && !r.ignores(dir, true) &&
-		!r.catalog.IsLeftOut(dir) && !r.catalog.WasLeftUnsent(dir)
+		!r.catalog.IsLeftOut(dir) && !r.catalog.WasLeftUnsent(dir) && r.catalog.Clash(dir) == ""
 }
 
 // add adds a path that is not a directory.

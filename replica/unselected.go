@@ -1,23 +1,30 @@
 package replica
 
 import (
+	"cmp"
 	"time"
 
 	"resonate/audit"
-	"resonate/beneath"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/journal"
 )
 
-// This file carries out the rules of catalog/unselected.go.
+// This file carries out the rules of catalog/unselected.go and catalog/clash.go.
 
 // leavesOut reports whether a live version is not downloaded, because it is not selected.
 func (r *Replica) leavesOut(in *incoming) bool {
 	if !r.catalog.LeavesOut(in.path, in.theirs.IsDir()) || r.at(in.path).is(onHold) {
 		return false
 	}
-	return r.catalog.IsLeftOut(in.path) || r.catalog.LastDisk(reconcile.Accompanies(in.path)).Kind == 0
+	return r.catalog.IsLeftOut(in.path) || !r.accompanies(in.path)
+}
+
+// accompanies reports whether an unselected path belongs to something that is here.
+func (r *Replica) accompanies(path string) bool {
+	has := func(path string) bool { return r.catalog.LastDisk(path).Kind != 0 }
+	return reconcile.Accompanies(path, r.catalog.Unselected, has)
 }
 
 // isOutOfReach reports whether a file or its directory is left out, so that scripts cannot replace it here.
@@ -54,7 +61,6 @@ func (r *Replica) giveUpName(c *change) {
 		return
 	}
 	r.problem(c.path, "", "")
-	r.moveJournals(c.path, copyPath, func(string, beneath.Info) bool { return true })
 	r.log.Info("conflict with a file that is not downloaded: both versions are kept", "path", c.path, "copy", copyPath)
 	rec := journal.RecordOf(audit.Conflict, c.path, r.tree.Get(c.path))
 	rec.Other = copyPath
@@ -63,4 +69,22 @@ func (r *Replica) giveUpName(c *change) {
 		r.paths.mark(copyPath, approved)
 	}
 	r.scanPath(copyPath, false)
+}
+
+// reportClash reports the repository or database that keeps a path from being sent.
+func (r *Replica) reportClash(path string) {
+	r.dropHold(path)
+	r.problems.Report(clashOwner, cmp.Or(r.catalog.Clash(path), path), catalog.ClashCause, catalog.ClashRemedy)
+}
+
+func (r *Replica) hasClash(path string) bool {
+	return r.at(path).is(troubled) && r.problems.Of(clashOwner, path) != nil
+}
+
+// reviewClash clears a reported clash that has ended, and scans what that has kept from being sent.
+func (r *Replica) reviewClash(path string) {
+	if r.hasClash(path) && !r.catalog.StillClashes(path) {
+		r.problems.Clear(clashOwner, path)
+		r.watcher.Recheck(cmp.Or(dirOf(path), "."))
+	}
 }

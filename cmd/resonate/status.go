@@ -120,7 +120,7 @@ func renderStatus(s control.Status, now time.Time) string {
 	if s.OnDemand != nil {
 		line("here", "%s", onDemandLine(*s.OnDemand, s.Files, s.Bytes))
 	} else if s.NotStored > 0 {
-		line("", "%s not stored here: ignored, refused by this disk, or not received yet", display.Count(s.NotStored, "of the files is", "of the files are"))
+		line("", "%s not stored here: not selected, ignored, refused by this disk, or not received yet", display.Count(s.NotStored, "of the files is", "of the files are"))
 	}
 	if h := s.History; h != nil {
 		line("history", "%s", historyLine(*h))

@@ -134,7 +134,8 @@ func (p passPeer) exceptions() string {
 		}
 	}
 	for _, side := range p.sides() {
-		add(side.Ignored, "ignored "+side.where)
+		add(side.NotSelected, "not selected "+side.where)
+		add(side.Ignored-side.NotSelected, "ignored "+side.where)
 		add(side.NotDownloaded, "not downloaded "+side.where)
 	}
 	switch {

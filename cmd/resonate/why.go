@@ -83,6 +83,9 @@ func renderWhy(w control.Why, zone *time.Location) string {
 		fmt.Fprintf(&b, "%-10s %s\n", label, display.Text(fmt.Sprintf(format, args...)))
 	}
 	line("path", "%s", display.Name(w.Path))
+	if w.Cause == control.NotSelectedCause {
+		w.State = "not selected"
+	}
 	line("state", "%s: %s", w.State, w.Cause)
 	if w.Remedy != "" {
 		line("", "%s", w.Remedy)

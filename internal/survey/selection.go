@@ -39,8 +39,8 @@ func (s *side) leavesOut(r *row, dir bool) bool {
 	if !s.selection.LeavesOut(r.path, dir) || me.Found != nil || me.Held != "" {
 		return false
 	}
-	main := s.byPath[reconcile.Accompanies(r.path)]
-	return me.Entry.Live() || main == nil || main.at[s.index].Found == nil
+	has := func(path string) bool { return s.byPath[path] != nil && s.byPath[path].at[s.index].Found != nil }
+	return me.Entry.Live() || !reconcile.Accompanies(r.path, s.selection.LeavesOut, has)
 }
 
 // followSelection gives the new name of a directory that the peer has renamed the marks of the old one.

@@ -42,6 +42,12 @@ func IsDatabase[F io.ReadCloser](open func(path string) (F, error)) func(path st
 	}
 }
 
+// IsDatabaseSize reports whether a database can have that size, which is a whole number of pages.
+func IsDatabaseSize(size int64) bool {
+	const smallestPage = 512
+	return size > 0 && size%smallestPage == 0
+}
+
 // ByName takes every file for a database. It is for rules that have no content to look at, and that do no harm to a
 // file which only has the name of a journal.
 func ByName(string) bool { return true }

@@ -48,7 +48,7 @@ type Options struct {
 	Self     merkle.NodeID
 	SendOnly bool          // the node takes no changes from peers
 	Lazy     bool          // the node downloads files on demand
-	Root     *beneath.Root // for the labels at which tests inject faults
+	Root     *beneath.Root // for Clash, and the labels at which tests inject faults
 	Rules    *folder.Rules
 	Loop     *loop.Loop
 	Host     Host

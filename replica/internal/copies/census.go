@@ -15,6 +15,7 @@ import (
 // A Census sums up what this node does not store.
 type Census struct {
 	Ignored, NotDownloaded int      // files and symbolic links
+	NotSelected            int      // a part of Ignored
 	Refused                []string // the topmost paths that this disk cannot store
 }
 
@@ -25,6 +26,9 @@ func (t *Tracker) Census(ctx context.Context) (sum Census, err error) {
 		switch why := t.Lack(path, e); {
 		case isExcluded(why) && !e.IsDir():
 			sum.Ignored++
+			if why == syncproto.LackUnselected {
+				sum.NotSelected++
+			}
 		case why == syncproto.LackNotDownloaded:
 			sum.NotDownloaded++
 		case refused(why):

@@ -81,7 +81,7 @@ func New(c Config) *Scan {
 		names: make(map[samefile.Key]bool), inMemory: make(map[merkle.Hash][]byte),
 	}
 	s.catalog = catalog.New(catalog.Options{
-		Self: c.Folder.Marker.Node, Rules: c.Folder.Rules, Lazy: c.Lazy,
+		Self: c.Folder.Marker.Node, Root: c.Folder.Root, Rules: c.Folder.Rules, Lazy: c.Lazy,
 		LeftBehind: func(dir string) bool { return s.catalog.LastDisk(dir).Kind == merkle.Dir && !s.tree.Get(dir).Live() },
 	})
 	s.tree, s.indexes.Folder = &s.catalog.Tree, c.Folder

@@ -9,6 +9,7 @@ import (
 	"resonate/internal/survey"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/firstscan"
 	"resonate/replica/internal/hold"
 	"resonate/replica/internal/lineage"
@@ -33,6 +34,12 @@ func (s *Scan) changed(it *survey.Item, at place, c triage.Change) {
 		it.Held = survey.HeldUndo
 	case verdict.Do == triage.Withhold:
 		s.withhold(found, verdict.Hold)
+	case verdict.Do == triage.Clash:
+		it.Found, it.Ignored, it.Lacking = nil, true, it.Entry.Live()
+		if s.catalog.Clash(c.Path) == c.Path {
+			it.Problem = catalog.ClashCause
+		}
+		return
 	case verdict.Do == triage.SetAside:
 		it.Found, it.Ignored, it.Lacking, it.Aside = nil, true, true, true
 		return

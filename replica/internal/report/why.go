@@ -116,11 +116,13 @@ func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found beneath.Info, s 
 	case r.folder.Rules.IsTooDeep(w.Path):
 		say("ignored", folder.TooDeepCause, folder.TooDeepRemedy)
 	case w.Ignored == notSelected:
-		say("ignored", "not among the directories that this machine keeps", "to download it: resonate select add DIR")
+		say("ignored", control.NotSelectedCause, selectRemedy(w.Path, e))
 	case w.Ignored != "" && missingRules != "":
 		say("ignored", "still ignored by the rule "+w.Ignored+", whose file is missing", missingRules)
 	case w.Ignored != "":
 		say("ignored", "ignored by the rule "+w.Ignored, "change the rule to sync it")
+	case found.Kind != 0 && r.catalog.Clash(w.Path) != "":
+		say("not synced", catalog.ClashCause, catalog.ClashRemedy)
 	case w.Held != nil:
 		say("held", w.Held.Cause, w.Held.Remedy)
 	case s.Shelved != nil:
@@ -297,6 +299,14 @@ func (r *Reporter) FileVersion(e *merkle.Entry) *control.FileVersion {
 
 // notSelected takes the place of a rule for an absent path outside the selection.
 const notSelected = "not selected (resonate select)"
+
+// selectRemedy says how to download a path that is not selected.
+func selectRemedy(path string, e *merkle.Entry) string {
+	if dir, _ := merkle.SplitPath(path); dir != "" && !e.IsDir() {
+		path = dir
+	}
+	return "to download it, run at the top of the folder: resonate select add " + folder.ShellWord(path)
+}
 
 // IgnoreRule returns the rule that ignores path, with its file and line, or "" if there is none. It tries an absent
 // path as a file, and then as a directory. Any goroutine may call it.

@@ -33,6 +33,7 @@ const (
 	Evict                  // the state is older than the folder: the missing file counts as not downloaded
 	Record                 // it equals a version that is not selected: it counts as downloaded, and gets the synced metadata
 	SetAside               // it has the name of another version that is not selected, and becomes a conflict copy
+	Clash                  // it is reported, and left alone: see catalog.Clash
 )
 
 func withhold(reason index.HoldReason) Verdict { return Verdict{Withhold, hold.Hold{Reason: reason}} }
@@ -68,6 +69,9 @@ type Rules struct {
 
 // Judge returns the verdict on a change.
 func (r *Rules) Judge(c Change) Verdict {
+	if c.Attrs != nil && r.Catalog.Clash(c.Path) != "" {
+		return Verdict{Do: Clash}
+	}
 	synced := r.Catalog.Tree.Get(c.Path)
 	leftOut := c.Attrs != nil && r.Catalog.IsLeftOut(c.Path)
 	if leftOut && !Replaces(synced, c.Attrs) {
