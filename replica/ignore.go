@@ -155,10 +155,13 @@ func (r *Replica) fetchAbsent(path string) {
 // fetchRevived queues what is missing in a directory whose entry was before. While that was deleted, nothing in it was
 // wanted here.
 func (r *Replica) fetchRevived(dir string, before *merkle.Entry) {
-	if before == nil || before.Live() {
+	if before.Live() {
 		return
 	}
 	for name, e := range r.tree.Children(dir) {
+		if before == nil && !r.catalog.Seen().Covers(e.Version.Vector) { // else it has outlasted the tombstone
+			continue
+		}
 		path := merkle.Join(dir, name)
 		absent := e.Live() && r.catalog.LastDisk(path).Kind == 0 && !r.at(path).is(unpublished) && !r.isShelved(path)
 		if absent && !r.catalog.IgnoresKnown(path) {
