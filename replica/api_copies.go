@@ -10,7 +10,12 @@ func (h copiesHost) Replaced(path string, e *merkle.Entry) bool {
 	return p.held != nil && !p.held.sameContentAs(synced) || p.change != nil && !p.change.sameContentAs(synced)
 }
 
-func (h copiesHost) Receiving(path string) bool { return h.r.at(path).is(inbound) }
+func (h copiesHost) MayHaveMissed(path string) bool {
+	for range h.r.notes.Notes.FromAbove(path) {
+		return true
+	}
+	return h.r.at(path).is(inbound)
+}
 
 func (h copiesHost) Differences() (refused, held int) {
 	return h.r.paths.count(partlyRefused), h.r.paths.count(onHold)

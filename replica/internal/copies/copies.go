@@ -29,8 +29,9 @@ import (
 type Host interface {
 	// Replaced reports whether an unsent change has deleted a path, or given it another content than that of e.
 	Replaced(path string, e *merkle.Entry) bool
-	// Receiving reports whether a version of a path waits to be applied.
-	Receiving(path string) bool
+	// MayHaveMissed reports whether a version of a path may be acknowledged and not in the tree: it is a part of a
+	// move that waits to be applied, or was dropped because the path has been renamed.
+	MayHaveMissed(path string) bool
 	// Differences counts the paths that this disk cannot store in full, and those with held changes.
 	Differences() (refused, held int)
 	// Selective reports whether this node is lazy, has ignore patterns of its own, or keeps only some directories.
@@ -161,7 +162,7 @@ func (t *Tracker) examine(q *syncproto.CopyQuery) *syncproto.CopyAnswer {
 	case a.Scanning || q.Path == "" || q.After != "":
 	case !top.Live() && (t.catalog.Unselected(q.Path, true) || t.catalog.Ignores(q.Path, true)): // it would not store one there
 		a.Lacking = []syncproto.Lacking{{Path: q.Path, Why: syncproto.LackIgnored}}
-	case !top.Live() && t.host.Receiving(q.Path): // a move is acknowledged before its parts are applied
+	case !top.Live() && t.host.MayHaveMissed(q.Path):
 		a.Lacking = []syncproto.Lacking{{Path: q.Path, Why: syncproto.LackMissing}}
 	default:
 		look(q.Path, top)
