@@ -14,7 +14,7 @@ type LastCopies struct {
 	Unsent      int      `json:"unsent,omitempty"`       // paths with changes that the node has not sent
 	UnsentPaths []string `json:"unsent_paths,omitempty"` // the first of them, if it is this node
 
-	Presumed bool     `json:"presumed,omitempty"` // the node could not be asked, so it may lack the files too
+	Presumed bool     `json:"presumed,omitempty"` // the node could not be asked: it may lack these, or have more
 	Unasked  []string `json:"unasked,omitempty"`  // other members that could not be asked, and may have copies
 	Unknown  string   `json:"unknown,omitempty"`  // why nothing could be found out
 	Warning  string   `json:"warning,omitempty"`  // all this in words; set by the commands, not by the daemon

@@ -23,6 +23,8 @@ import (
 // Contacts are the peers that a node remembers. They are read from its state, whether it runs or not, and nothing there
 // is changed.
 type Contacts struct {
+	Forgotten bool // this node has left, or knows that it was removed
+
 	Relay string // the address of the relay through which to call members, if any; at first the remembered one
 
 	state    string
@@ -48,6 +50,7 @@ func ReadContacts(state, configHome string) (c *Contacts, err error) {
 	if err != nil {
 		return nil, err
 	}
+	c.Forgotten = set.Forgotten(set.Key().ID())
 	c.members = slices.DeleteFunc(slices.Clone(set.List()), func(m members.Member) bool { return m.ID == set.Key().ID() })
 	c.machines, _ = machine.Store{StateHome: filepath.Dir(filepath.Dir(state))}.Load() // the node runs without it, too
 	for i, m := range c.members {

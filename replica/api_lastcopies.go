@@ -25,18 +25,21 @@ func (r *Replica) LastCopies(ctx context.Context, node merkle.NodeID) (last cont
 	defer cancel()
 	_ = r.WaitConnected(arriving, "") // what has not arrived is listed
 
+	var silent, hasFolder bool
 	// These come first: a change that is published meanwhile is then found in the tree.
 	err = r.loop.Do(ctx, func() {
+		hasFolder = !r.sessions.IsWitness(node) && !r.sessions.IsStore(node)
 		if node == r.self {
 			paths := unsentPaths(r)
 			last.Unsent, last.UnsentPaths = len(paths), paths[:min(len(paths), maxUnsentPaths)]
 		} else if p := r.peers[node]; p != nil {
 			last.Unsent = r.copies.UnsentAt(p) + r.toReceive(p).Files
+			silent = p.Silence.Absent(time.Now())
 		}
 	})
 	sole, askErr := r.copies.OnlyAt(ctx, node)
 	last.Files, last.Bytes, last.Places = sole.Files, sole.Bytes, sole.Places
-	last.Presumed, last.Unasked = sole.Presumed, sole.Unasked
+	last.Presumed, last.Unasked = hasFolder && (sole.Presumed || silent), sole.Unasked
 	return last, errors.Join(err, askErr)
 }
 

@@ -13,6 +13,7 @@ import (
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 	"resonate/folder"
+	"resonate/node"
 )
 
 func forgetFolderCommand() command {
@@ -42,7 +43,7 @@ what only this machine stores, run resonate leave before you stop the daemon.`,
 				if err != nil {
 					return err
 				}
-				if err := c.confirmLastCopies(ctx, uncheckedCopies(ctx, c.dir), "Forget the folder anyway?", *yes); err != nil {
+				if err := c.confirmLastCopies(ctx, uncheckedCopies(ctx, h, c.dir), "Forget the folder anyway?", *yes); err != nil {
 					return err
 				}
 				was, err := h.Forget(c.dir, c.Env("HOME"))
@@ -56,7 +57,7 @@ what only this machine stores, run resonate leave before you stop the daemon.`,
 }
 
 // uncheckedCopies returns the warning for a shared folder that is stopped, and nil for any other.
-func uncheckedCopies(ctx context.Context, dir string) *control.LastCopies {
+func uncheckedCopies(ctx context.Context, h config.Homes, dir string) *control.LastCopies {
 	top, err := locate.Folder(dir)
 	if err != nil || locate.Running(ctx, top) {
 		return nil
@@ -66,8 +67,20 @@ func uncheckedCopies(ctx context.Context, dir string) *control.LastCopies {
 		return nil
 	}
 	last := lastcopy.Describe("", control.LastCopies{}, control.ErrNoDaemon)
-	last.Warning += " While the folder runs, resonate leave names them."
+	if !hasLeft(h, top) {
+		last.Warning += " While the folder runs, resonate leave names them."
+	}
 	return last
+}
+
+// hasLeft reports whether the node of a stopped folder knows that it is no longer a member.
+func hasLeft(h config.Homes, top string) bool {
+	state, err := folder.StateOf(top, h.State)
+	if err != nil {
+		return false
+	}
+	contacts, err := node.ReadContacts(state, h.Config)
+	return err == nil && contacts.Forgotten
 }
 
 func renderForgotten(was folder.Forgotten) string {

@@ -67,7 +67,11 @@ func TestLastCopiesAreNamed(t *testing.T) {
 	desktop.stop()
 	declineOnTerminal(t, desktop, "not known which files only this machine stores", "forget-folder")
 	declineOnTerminal(t, laptop, "may be on this machine: work/todo. These could not be asked", "leave")
+	declineOnTerminal(t, laptop, "may have changes that it has not sent", "peers", "forget", st.NodeID)
 	script(laptop, "may be on that machine: 2 in photos/wedding.", "peers", "forget", st.NodeID)
 	script(laptop, `"path": "work/todo"`, "leave", "-json")
-	script(desktop, "not known which files", "forget-folder")
+	script(laptop, "this node has left the folder", "status")
+	script(desktop, "resonate leave names them", "forget-folder")
+	laptop.stop()
+	script(laptop, "are stored elsewhere.\n", "forget-folder")
 }

@@ -53,7 +53,11 @@ func TestRemovalsKeepLocks(t *testing.T) {
 		}
 		return nil
 	})
-	if err := json.Unmarshal([]byte(joined.mustRun("peers", "forget", "-json", id)), &m); err != nil || !m.NeedsTakeOver {
+	stdout, err := joined.command("peers", "forget", "-json", "-dir", joined.dir, id).Output() // without the warning
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := json.Unmarshal(stdout, &m); err != nil || !m.NeedsTakeOver {
 		t.Errorf("forgetting the only voter: got %+v, %v; want that a take-over is needed", m, err)
 	}
 	if out := joined.mustRun("peers", "forget", id); !strings.Contains(out, "resonate cluster take-over") {

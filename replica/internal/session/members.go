@@ -37,13 +37,22 @@ type membership struct {
 type ForgottenError struct {
 	Node, By string // names for people
 	Self     bool   // it is this node
+	Left     bool   // it has removed itself
+}
+
+// how says how the node has ceased to be a member.
+func (e *ForgottenError) how() string {
+	if e.Left {
+		return "has left the folder"
+	}
+	return "was forgotten by " + e.By
 }
 
 func (e *ForgottenError) Error() string {
 	if e.Self {
-		return "this node was forgotten by " + e.By + ": local changes are no longer synced; to rejoin, stop the daemon and join again with -fresh"
+		return "this node " + e.how() + ": local changes are no longer synced; to rejoin, stop the daemon and join again with -fresh"
 	}
-	return "node " + e.Node + " was forgotten by " + e.By + ": to rejoin, it must join again with -fresh"
+	return "node " + e.Node + " " + e.how() + ": to rejoin, it must join again with -fresh"
 }
 
 // Is matches sshconn.ErrForgotten if the other node is the forgotten one.
@@ -144,7 +153,7 @@ func (s *Manager) saveMembers() {
 // reportForgotten reports a problem if this node is forgotten.
 func (s *Manager) reportForgotten() {
 	if e, ok := errors.AsType[*ForgottenError](forgottenIn(s.cluster, members.ID(s.self))); ok {
-		s.o.Problems.Report(forgottenOwner, folder.StateDir, "this node was forgotten by "+e.By+": local changes are no longer synced", "to rejoin, stop the daemon and join again with -fresh")
+		s.o.Problems.Report(forgottenOwner, folder.StateDir, "this node "+e.how()+": local changes are no longer synced", "to rejoin, stop the daemon and join again with -fresh")
 	}
 }
 
@@ -173,7 +182,7 @@ func forgottenIn(set *members.Set, id members.ID) error {
 		return nil
 	}
 	by, _ := set.Member(m.ForgottenBy)
-	return &ForgottenError{Node: nameOf(m), By: nameOf(by), Self: id == set.Key().ID()}
+	return &ForgottenError{Node: nameOf(m), By: nameOf(by), Self: id == set.Key().ID(), Left: m.ForgottenBy == id}
 }
 
 // nameOf returns a member's name, or else its short ID.

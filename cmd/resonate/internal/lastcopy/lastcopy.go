@@ -37,6 +37,9 @@ func Describe(node string, last control.LastCopies, err error) *control.LastCopi
 	if last.Unsent > 0 {
 		sentences = append(sentences, unsentAt(who, last))
 	}
+	if last.Presumed {
+		sentences = append(sentences, "That machine could not be asked, and may have changes that it has not sent.")
+	}
 	if len(sentences) == 0 {
 		return nil
 	}
