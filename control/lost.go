@@ -26,6 +26,8 @@ type LostFile struct {
 	Size    int64    `json:"size"`
 	State   string   `json:"state"`              // "lost", "unavailable" or "accepted"
 	MayHave []string `json:"may_have,omitempty"` // the members that have not answered that they lack it
+
+	NoEarlier bool `json:"no_earlier,omitempty"` // no earlier version is known, so giving it up deletes the file
 }
 
 const (

@@ -124,7 +124,18 @@ func (r *Replica) undelivered(w *waiter) error {
 	if w.oneWay {
 		return err
 	}
-	return cmp.Or(err, w.call.Missing())
+	return cmp.Or(err, w.call.Missing(), r.undownloaded(w.covers))
+}
+
+// undownloaded returns an error if a covered path is in the tree and belongs on this disk, but has not arrived, as
+// after a pin. No peer knows of such a download.
+func (r *Replica) undownloaded(covers func(string) bool) error {
+	for path, p := range r.paths.with(inbound) {
+		if in := p.first(); in.own && covers(path) && !r.isOnlyDemanded(in) {
+			return fmt.Errorf("%s is not downloaded yet", path)
+		}
+	}
+	return nil
 }
 
 // lacks returns why a node does not count for a majority, or "". p is nil for this node.

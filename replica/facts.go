@@ -71,7 +71,7 @@ func (r *Replica) incomingFacts(p *pathState, in *incoming, now time.Time) recon
 	t := reconcile.Told{
 		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: catalog.IsRuleFile(in.path), Age: now.Sub(in.came),
 		Followed: len(p.incoming) > 1, Orphaned: !in.content.Ready() && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
-		Untold: len(in.from) == 0, Lost: lost, Sourceless: lost && !p.held.ofCopy() && r.hasNoSource(in),
+		Untold: len(in.from) == 0 && !in.givenUp, Lost: lost, Sourceless: lost && !p.held.ofCopy() && r.hasNoSource(in),
 		Uploading: r.awaitsUpload(in, now),
 		Fetching:  in.underWay(), Fetched: in.content.Ready(), Along: int64(len(in.data)) == in.theirs.Size,
 		Renamed: in.renamed, Alone: in.alone, Unmerged: in.unmerged, Due: p.is(runnable), Awaits: in.awaits,

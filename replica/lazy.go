@@ -86,7 +86,18 @@ func (r *Replica) mayLack(path string, e *merkle.Entry) bool {
 	}
 	_, name := merkle.SplitPath(path)
 	_, role := unit.Of(path, unit.ByName)
-	return !folder.RulesDependOn(name) && role != unit.Journal && !r.pins.Covers(path)
+	return !folder.RulesDependOn(name) && role != unit.Journal && !r.staysWanted(path, e)
+}
+
+// staysWanted reports whether a lazy node wants a version even if no program waits for it. One that a read has found to
+// be lost stays wanted, and so reported, until it is back or given up.
+func (r *Replica) staysWanted(path string, e *merkle.Entry) bool {
+	return r.pins.Covers(path) || r.search.lost.IsLost(path, e)
+}
+
+// isOnlyDemanded reports whether a download ends with the demand for it.
+func (r *Replica) isOnlyDemanded(in *incoming) bool {
+	return in.own && r.at(in.path).is(demanded) && !r.staysWanted(in.path, in.theirs)
 }
 
 // isDemanded reports whether programs wait for the content of e. Those that read a file during its download do not wait
@@ -146,6 +157,7 @@ func (r *Replica) tendDemands(now time.Time) {
 	started := false
 	for path, p := range r.paths.with(demanded) {
 		d, queue := p.demand, p.incoming
+		offline := len(r.peers) == 0 && len(r.otherMembers()) > 0
 		switch {
 		case !r.isElsewhere(path):
 			r.endDemand(path, nil)
@@ -158,13 +170,15 @@ func (r *Replica) tendDemands(now time.Time) {
 			r.loop.WakeIn(0)
 		case len(queue) > 0 && queue[0].noRoom != nil:
 			r.endDemand(path, fmt.Errorf("download %s: %w", path, queue[0].noRoom))
-		case len(r.peers) == 0 && now.Sub(d.since) >= peerPatience, len(queue) > 0 && queue[0].tries > triesToReport:
+		case r.staysLost(p.first()) && queue[0].own:
+			r.endDemand(path, r.lostError(queue[0]))
+		case offline && now.Sub(d.since) >= peerPatience, len(queue) > 0 && queue[0].tries > triesToReport:
 			has := r.holders(path)
 			if d.users > 0 {
-				r.log.Warn("a program cannot read a file that is not downloaded: connect a machine that has it", "path", path, "machines", has)
+				r.log.Warn("a program cannot read a file that is not downloaded: connect a machine that has it", "path", path, "may_have", has)
 			}
 			r.endDemand(path, fmt.Errorf("%s: %w: %s", path, ErrElsewhere, has))
-		case len(r.peers) == 0:
+		case offline:
 			r.loop.WakeIn(peerPatience - now.Sub(d.since))
 		case len(queue) > 0 && !queue[0].own && r.fromAbsent(queue[0], now):
 			r.putAhead(r.syncedVersion(path))
@@ -208,6 +222,9 @@ func (r *Replica) endDemand(path string, err error) {
 		return
 	}
 	r.dropSeekers(path, func(p *peer) bool { return r.lazy[p.ID] }) // else two lazy nodes would keep asking each other
+	if r.search.lost.IsLost(path, r.tree.Get(path)) {
+		return
+	}
 	if !r.at(path).is(onHold) && !r.pins.Covers(path) {
 		r.withdraw(path)
 	}
@@ -240,12 +257,15 @@ func (r *Replica) dropSeekers(path string, match func(*peer) bool) {
 	}
 }
 
-// holders names the members that are known to have the synced version of a path.
+// holders names the members that know the synced version of a path, and have not answered that they lack its content.
 func (r *Replica) holders(path string) string {
-	e := r.tree.Get(path)
+	e, members := r.tree.Get(path), r.otherMembers()
+	if in := r.at(path).first(); in != nil && in.own {
+		members = r.unasked(in)
+	}
 	var names []string
-	for _, id := range merkle.SortedNodes(r.members) {
-		if id != r.self && !r.lazy[id] && !r.sessions.IsWitness(id) && r.members[id].Covers(e.Version.Vector) {
+	for _, id := range members {
+		if !r.lazy[id] && r.members[id].Covers(e.Version.Vector) {
 			names = append(names, r.sessions.MemberName(id))
 		}
 	}
@@ -338,6 +358,9 @@ func (r *Replica) RemoveElsewhere(path string) (was bool, err error) {
 // false if there is no such file, or if its content is on its way.
 func (r *Replica) EmptyElsewhere(path string) (was bool, err error) {
 	return loop.Call(r.ctx, r.loop, func() (bool, error) {
+		if in := r.at(path).first(); r.isElsewhere(path) && in.awaitsSource() && r.search.lost.IsLost(path, in.theirs) {
+			r.withdraw(path)
+		}
 		if !r.isElsewhere(path) || len(r.at(path).incoming) > 0 || r.at(path).demand != nil {
 			return false, nil
 		}

@@ -79,6 +79,7 @@ type newVersion struct {
 func (o operation) commit(v newVersion) {
 	r := o.r
 	o.entered()
+	r.reviewLost(v)
 	r.bases.NoteReplaced(v.path, v.base, v.entry)
 	r.bases.NoteReplaced(v.path, v.merged, v.entry)
 	r.bases.Keep(v.path, v.entry.Content, v.data)

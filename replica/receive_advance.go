@@ -342,8 +342,8 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 	case errors.Is(err, transfer.ErrNoSource): // a new session has it tried again
 		in.tries++
 		in.pause(reconcile.ForSource, now.Add(30*time.Second))
-		if r.isLost(in) {
-			r.reportMissing(in)
+		if !r.undoes(in) && len(r.unasked(in)) == 0 {
+			r.searchOwnDisk(in)
 		}
 	case shelf.MayBeName(err) && r.shelf.Doubt(in.path): // this disk may refuse the name
 		in.pause(reconcile.ForRetry, now)

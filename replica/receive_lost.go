@@ -20,6 +20,7 @@ import (
 const (
 	causeLost  = "its content is lost: no member has it"
 	remedyLost = "put the file back from a backup, or keep the last good version with: resonate lost accept"
+	remedyGone = "put the file back from a backup, or delete it on all machines with: resonate lost accept"
 
 	causeUnavailable  = "no connected peer has its content"
 	remedyUnavailable = "connect a peer that has it and does not ignore it, or remove a member that is gone for good: " +
@@ -29,15 +30,18 @@ const (
 
 // unasked returns the members that have not answered that they lack the content of a version.
 func (r *Replica) unasked(in *incoming) []merkle.NodeID {
+	return slices.DeleteFunc(r.otherMembers(), func(id merkle.NodeID) bool { return slices.Contains(in.lacking, id) })
+}
+
+// otherMembers returns the other members that can store files.
+func (r *Replica) otherMembers() []merkle.NodeID {
 	all := merkle.SortedNodes(r.members)
 	for _, m := range r.sessions.Members().List() { // r.members learns of a distant one only with a peer's root
 		if id := merkle.NodeID(m.ID); !m.Forgotten && !m.Store && !slices.Contains(all, id) {
 			all = append(all, id)
 		}
 	}
-	return slices.DeleteFunc(all, func(id merkle.NodeID) bool {
-		return id == r.self || r.sessions.IsWitness(id) || slices.Contains(in.lacking, id)
-	})
+	return slices.DeleteFunc(all, func(id merkle.NodeID) bool { return id == r.self || r.sessions.IsWitness(id) })
 }
 
 // isLost reports whether no member has the content of a version, and only the user can end the wait for it.
@@ -51,6 +55,12 @@ func (r *Replica) reportMissing(in *incoming) {
 	if !slices.Contains(r.at(in.path).incoming, in) {
 		return
 	}
+	if r.isOnlyDemanded(in) && (r.at(in.path).demand.users == 0 || !r.isLost(in)) {
+		return // tendDemands ends it, and leaves nothing to decide
+	}
+	if old, ok := r.search.previous.known[in.path]; ok && in.own && in.earlier == nil && old.synced == in.theirs.Content {
+		in.earlier = &incoming{path: in.path, theirs: old.entry}
+	}
 	switch in.reported = true; {
 	case r.undoes(in):
 		r.problem(in.path, causeUnavailable, remedyNoUndo)
@@ -58,11 +68,27 @@ func (r *Replica) reportMissing(in *incoming) {
 		r.abandonContent(in)
 	case r.isLost(in):
 		r.search.lost.Note(in.path, in.theirs, lost.Lost)
-		r.problem(in.path, causeLost, remedyLost)
+		r.problem(in.path, causeLost, r.remedyForLost(in.path))
 	default:
 		r.search.lost.Note(in.path, in.theirs, lost.Unavailable)
 		r.problem(in.path, causeUnavailable, remedyUnavailable)
 	}
+}
+
+// hasLastGood reports whether a file is known to remain if the listed version of a path is given up.
+func (r *Replica) hasLastGood(path string) bool {
+	if in := r.at(path).first(); in != nil && in.earlier != nil {
+		return in.earlier.theirs.Live()
+	}
+	synced := r.tree.Get(path)
+	return r.catalog.LastDisk(path).Kind != 0 || synced.Live() && r.search.lost.StateOf(path, synced) == ""
+}
+
+func (r *Replica) remedyForLost(path string) string {
+	if r.hasLastGood(path) {
+		return remedyLost
+	}
+	return remedyGone
 }
 
 // noteEarlier remembers a version that in replaces, if it is the latest such version that a peer can supply.
@@ -136,14 +162,31 @@ func (r *Replica) forgetResolved() {
 	}
 }
 
+// isOver reports whether the listed version of a path is no longer awaited: it was put back while no daemon ran, or no
+// member is left to announce it again.
+func (r *Replica) isOver(path string) bool {
+	isBack := r.search.lost.StateOf(path, r.tree.Get(path)) != "" && r.catalog.CurrentDisk(path).Kind == merkle.File
+	return !r.at(path).is(inbound|unpublished) && (isBack || len(r.otherMembers()) == 0)
+}
+
 // lostAt returns an error if a lost content keeps a covered path from being synced.
 func (r *Replica) lostAt(covers func(string) bool) error {
 	for _, v := range r.search.lost.All() {
-		if in := r.at(v.Path).first(); v.State == lost.Lost && covers(v.Path) && in.awaitsSource() && in.reported {
-			return fmt.Errorf("%s: %w (%s)", v.Path, control.ErrContentLost, remedyLost)
+		if in := r.at(v.Path).first(); covers(v.Path) && r.staysLost(in) {
+			return r.lostError(in)
 		}
 	}
 	return nil
+}
+
+// staysLost reports whether in, which may be nil, is reported as lost, and no news has ended its pause since.
+func (r *Replica) staysLost(in *incoming) bool {
+	paused := in.awaitsSource() && !in.after.IsZero() && in.kept == ""
+	return paused && in.reported && r.search.lost.StateOf(in.path, in.theirs) == lost.Lost
+}
+
+func (r *Replica) lostError(in *incoming) error {
+	return fmt.Errorf("%s: %w (%s)", in.path, control.ErrContentLost, r.remedyForLost(in.path))
 }
 
 // awaitsSource reports whether in, which may be nil, has found no peer with its content.
@@ -162,6 +205,11 @@ func (r *Replica) withLost(ctx context.Context, f func() error) error {
 				r.reportMissing(in)
 			}
 		}
+		for _, v := range r.search.lost.All() {
+			if r.isOver(v.Path) {
+				r.search.lost.Resolve(v.Path)
+			}
+		}
 		return f()
 	})
 }
@@ -171,7 +219,7 @@ func (r *Replica) Lost(ctx context.Context) (list []control.LostFile, err error)
 	list = []control.LostFile{}
 	err = r.withLost(ctx, func() error {
 		for _, v := range r.search.lost.All() {
-			f := control.LostFile{Path: v.Path, Size: v.Size, State: string(v.State)}
+			f := control.LostFile{Path: v.Path, Size: v.Size, State: string(v.State), NoEarlier: !r.hasLastGood(v.Path)}
 			if in := r.at(v.Path).first(); in != nil {
 				for _, id := range r.unasked(in) {
 					f.MayHave = append(f.MayHave, r.sessions.MemberName(id))

@@ -501,8 +501,10 @@ func (r *Replica) contentRead(path string, res *hashResult) (merkle.Attributes, 
 	if res.open && !r.tick.IsCoarse() { // a program that has it mapped may write again without changing its times
 		disk.Checked = min(res.begun, info.CTime)
 	}
+	content := res.blocks.Root()
+	r.offerContent(path, content, res.blocks)
 	return merkle.Attributes{
-		Kind: merkle.File, Mode: info.Mode, Size: info.Size, MTime: info.MTime, Content: res.blocks.Root(),
+		Kind: merkle.File, Mode: info.Mode, Size: info.Size, MTime: info.MTime, Content: content,
 		Xattrs: res.Xattrs, Owner: r.folder.OwnerName(info),
 	}, disk
 }

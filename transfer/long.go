@@ -254,6 +254,22 @@ func (r *Receiver) prepareLong(q *jobQueue, f *syncproto.Fetcher, j *Job) error 
 	return nil
 }
 
+// CopyLocal runs a long job that has no sources. The job ends with ErrNoSource unless all its blocks are on the local
+// disk. CopyLocal may call Options.Post.
+func (r *Receiver) CopyLocal(j *Job) {
+	l := j.long
+	l.mu.Lock()
+	taken := l.begun || l.ended // by a source that was added, or by Cancel
+	if !taken {
+		l.begun = true
+		l.active++
+	}
+	l.mu.Unlock()
+	if !taken {
+		_ = r.prepareLong(nil, nil, j) // there is no stream that could fail
+	}
+}
+
 // streamError returns err if the stream has failed, and nil if the peer has only refused one file.
 func streamError(err error) error {
 	if errors.Is(err, syncproto.ErrGone) || errors.Is(err, syncproto.ErrFailed) || errors.Is(err, syncproto.ErrWrongHash) {
@@ -262,7 +278,7 @@ func streamError(err error) error {
 	return err
 }
 
-// listLong finds the job's block list on this node, or else asks the peer for it.
+// listLong finds the job's block list on this node, or else asks the peer for it. f is nil without a peer.
 func (r *Receiver) listLong(f *syncproto.Fetcher, j *Job) (err error) {
 	own := &j.long.own
 	if own.Base == nil {
@@ -280,6 +296,9 @@ func (r *Receiver) listLong(f *syncproto.Fetcher, j *Job) (err error) {
 		j.Blocks = j.listFromDifference()
 	}
 	if len(j.Blocks) == 0 {
+		if f == nil {
+			return ErrNoSource
+		}
 		if j.Blocks, err = f.List(j.Named, j.Entry.Content, j.Entry.Size, own.Base); err != nil {
 			return err
 		}

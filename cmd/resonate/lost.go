@@ -65,25 +65,52 @@ func renderLost(f control.LostFile) string {
 	if len(f.MayHave) > 0 {
 		line += "; may be on " + display.Text(strings.Join(f.MayHave, ", "))
 	}
+	if f.NoEarlier {
+		line += "; no earlier version"
+	}
 	return line
 }
 
+// An acceptResult is the output of lost accept -json.
+type acceptResult struct {
+	Accepted int      `json:"accepted"`
+	Deleted  []string `json:"deleted,omitempty"`
+}
+
+// printAccepted prints that n versions are given up, and which files that deletes.
+func printAccepted(ctx context.Context, c *call, client *control.Client, n int, list []control.LostFile) error {
+	result := acceptResult{Accepted: n}
+	label, advice := "deleted", ""
+	if st, err := client.Status(ctx); err == nil && st.Temporary {
+		label = "to be deleted, unless a peer has an earlier version"
+		advice = fmt.Sprintf("the next pass completes that: %s\n", passAdvice(ctx, c))
+	}
+	lines := []string{"accepted " + display.Count(n, "lost version", "lost versions")}
+	for _, f := range list {
+		if f.NoEarlier {
+			result.Deleted = append(result.Deleted, f.Path)
+			lines = append(lines, label+": "+display.Name(f.Path))
+		}
+	}
+	return c.print(result, strings.Join(lines, "\n")+"\n"+advice)
+}
+
 func acceptLost(ctx context.Context, c *call, client *control.Client, paths []string, force bool) error {
+	list, err := lostBelow(ctx, client, paths)
+	if err != nil {
+		return err
+	}
 	n, err := client.AcceptLost(ctx, paths, force)
 	if err != nil {
 		return err
 	}
 	if n > 0 {
-		if st, err := client.Status(ctx); err == nil && st.Temporary && !c.asJSON {
-			defer fmt.Fprintf(c.Out, "the next pass completes that: %s\n", passAdvice(ctx, c))
-		}
-		return c.printCount("accepted", n, "lost version")
+		stays := func(f control.LostFile) bool { return f.State == "unavailable" && !force }
+		return printAccepted(ctx, c, client, n, slices.DeleteFunc(list, stays))
 	}
-	switch left, err := lostBelow(ctx, client, paths); {
-	case err != nil:
-		return err
-	case len(left) > 0:
-		return failure.New(display.Name(left[0].Path), errors.New("another member may still have its content"),
+	switch {
+	case len(list) > 0:
+		return failure.New(display.Name(list[0].Path), errors.New("another member may still have its content"),
 			"connect all members, or give it up anyway with: resonate lost accept -force PATH")
 	case len(paths) > 0:
 		return failure.New(display.Name(strings.Join(paths, " ")), errors.New("nothing is lost at that path"),

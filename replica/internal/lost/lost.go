@@ -80,10 +80,22 @@ func hashOf(e *merkle.Entry) string {
 
 // StateOf returns the state of the version e of a path, or "" if it is not listed.
 func (l *List) StateOf(path string, e *merkle.Entry) State {
-	if v, ok := l.versions[path]; ok && v.hash == hashOf(e) {
+	if v, ok := l.versions[path]; ok && e != nil && v.hash == hashOf(e) {
 		return v.State
 	}
 	return ""
+}
+
+// IsLost reports whether the version e of a path is lost, or counts as lost because the user has given it up.
+func (l *List) IsLost(path string, e *merkle.Entry) bool {
+	s := l.StateOf(path, e)
+	return s == Lost || s == Accepted
+}
+
+// At returns the listed version of a path.
+func (l *List) At(path string) (v Version, ok bool) {
+	v, ok = l.versions[path]
+	return v, ok
 }
 
 // Note lists the version e of a path. One that is accepted stays so.
