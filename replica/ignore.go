@@ -159,11 +159,14 @@ func (r *Replica) fetchRevived(dir string, before *merkle.Entry) {
 		return
 	}
 	for name, e := range r.tree.Children(dir) {
+		if !e.Live() {
+			continue
+		}
 		if before == nil && !r.catalog.Seen().Covers(e.Version.Vector) { // else it has outlasted the tombstone
 			continue
 		}
 		path := merkle.Join(dir, name)
-		absent := e.Live() && r.catalog.LastDisk(path).Kind == 0 && !r.at(path).is(unpublished) && !r.isShelved(path)
+		absent := r.catalog.LastDisk(path).Kind == 0 && !r.at(path).is(unpublished) && !r.isShelved(path)
 		if absent && !r.catalog.IgnoresKnown(path) {
 			r.fetchAbsent(path)
 		}
