@@ -192,7 +192,17 @@ const frameRoom = 16
 
 // Put stores texts in order, so the last is evicted last. It skips texts that are already stored or too large. It does
 // not verify the hashes.
-func (s *Store) Put(texts []Text) error {
+func (s *Store) Put(texts []Text) error { return s.put(texts, false) }
+
+// PutFast is Put for a caller that somebody waits for. It does not compress while the store is less than half full.
+func (s *Store) PutFast(texts []Text) error {
+	s.mu.Lock()
+	plain := s.size() < cmp.Or(s.MaxSize, DefaultMaxSize)/2
+	s.mu.Unlock()
+	return s.put(texts, plain)
+}
+
+func (s *Store) put(texts []Text, plain bool) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	if !s.Opened() {
@@ -207,12 +217,9 @@ func (s *Store) Put(texts []Text) error {
 		if len(t.Data) > MaxText || s.Has(t.Hash) || slices.ContainsFunc(heads, func(h header) bool { return h.hash == t.Hash }) {
 			continue
 		}
-		if s.enc == nil {
-			s.enc = newEncoder()
-		}
 		h := header{hash: t.Hash, size: uint32(len(t.Data)), offset: int64(len(out))}
 		out = append(out, make([]byte, headerSize)...)
-		out = s.enc.EncodeAll(t.Data, out)
+		out = s.appendFrame(out, t.Data, plain)
 		h.packed = uint32(len(out) - int(h.offset) - headerSize)
 		h.put(out[h.offset:])
 		heads = append(heads, h)
@@ -221,6 +228,17 @@ func (s *Store) Put(texts []Text) error {
 		return nil
 	}
 	return s.append(out, heads)
+}
+
+// appendFrame appends a text to out, as a zstd frame.
+func (s *Store) appendFrame(out, text []byte, plain bool) []byte {
+	if plain {
+		return appendPlain(out, text)
+	}
+	if s.enc == nil {
+		s.enc = newEncoder()
+	}
+	return s.enc.EncodeAll(text, out)
 }
 
 // append writes the records encoded by Put to the newest segment, or to a new one if that is full.
@@ -270,14 +288,18 @@ func (s *Store) newSegment(number uint32) (segment, error) {
 	return begun, err
 }
 
+// size returns the bytes of all segments. s.mu must be held.
+func (s *Store) size() (bytes int64) {
+	for _, g := range s.segments {
+		bytes += g.size
+	}
+	return bytes
+}
+
 // evict removes the oldest segments, but never the newest, until the store is within its limits. s.mu must be held.
 func (s *Store) evict() error {
 	for len(s.segments) > 1 {
-		size := int64(0)
-		for _, g := range s.segments {
-			size += g.size
-		}
-		if size <= cmp.Or(s.MaxSize, DefaultMaxSize) && len(s.at) <= cmp.Or(s.MaxTexts, DefaultMaxTexts) {
+		if s.size() <= cmp.Or(s.MaxSize, DefaultMaxSize) && len(s.at) <= cmp.Or(s.MaxTexts, DefaultMaxTexts) {
 			return nil
 		}
 		oldest := s.segments[0]

@@ -116,6 +116,25 @@ func damaged(cause error) error {
 	return fmt.Errorf("damaged, and treated as missing: %w: %w", cause, ErrAbsent)
 }
 
+// appendPlain appends a zstd frame of uncompressed blocks (RFC 8878, section 3.1.1). The encoder has no such level.
+func appendPlain(out, text []byte) []byte {
+	const (
+		frameStart = "\x28\xb5\x2f\xfd\xa0" // the magic number; a single segment, whose size follows in four bytes
+		maxBlock   = 128 << 10
+	)
+	out = binary.LittleEndian.AppendUint32(append(out, frameStart...), uint32(len(text)))
+	for last := false; !last; {
+		n := min(len(text), maxBlock)
+		head := n << 3
+		if last = n == len(text); last {
+			head |= 1
+		}
+		out = append(out, byte(head), byte(head>>8), byte(head>>16))
+		out, text = append(out, text[:n]...), text[n:]
+	}
+	return out
+}
+
 // newEncoder returns an encoder for whole texts. It starts no goroutine.
 func newEncoder() *zstd.Encoder {
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),

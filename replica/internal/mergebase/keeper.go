@@ -223,6 +223,10 @@ func (k *Keeper) read(files []file) {
 // pack starts a worker that stores texts, and the contents of those files that are text.
 func (k *Keeper) pack(texts []bases.Text, files []file) {
 	k.working = true
+	put := k.Store.Put
+	if k.awaited > 0 {
+		put = k.Store.PutFast
+	}
 	k.loop.Go(func() {
 		all, end := slices.Clone(texts), k.folder.Turn.Last()
 		for i, data := range k.readTexts(files) {
@@ -230,7 +234,7 @@ func (k *Keeper) pack(texts []bases.Text, files []file) {
 				all = append(all, bases.Text{Hash: files[i].content, Data: data})
 			}
 		}
-		err := k.Store.Put(all)
+		err := put(all)
 		end()
 		k.loop.Post(func() {
 			if k.working = false; err != nil {
