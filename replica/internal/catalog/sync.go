@@ -25,7 +25,7 @@ const maxPostponed = 2
 func (cat *Catalog) SyncFolder(group []index.Change) error {
 	inodes, err := cat.o.Root.SyncAndIdentify(func(yield func(string) bool) {
 		if yield(folder.GenerationPath) {
-			Paths(group)(yield)
+			cat.changedPaths(group)(yield)
 		}
 	})
 	if err != nil || inodes == nil || !cat.missedFile(group, inodes) {
@@ -40,6 +40,36 @@ func (cat *Catalog) SyncFolder(group []index.Change) error {
 		return nil
 	}
 	return cat.o.Root.SyncFS()
+}
+
+// changedPaths is Paths without the directories that were only examined again.
+func (cat *Catalog) changedPaths(group []index.Change) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for i, c := range group {
+			if cat.isUnchangedDir(c) {
+				continue
+			}
+			for path := range Paths(group[i : i+1]) {
+				if !yield(path) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// isUnchangedDir reports whether c only notes that a directory was found as the index describes it.
+func (cat *Catalog) isUnchangedDir(c index.Change) bool {
+	if c.Record == nil || c.Record.Disk.Kind != merkle.Dir || c.Bundle != nil {
+		return false
+	}
+	old, _, err := cat.index.Read(c.Path)
+	if err != nil || old == nil {
+		return false
+	}
+	disk := c.Record.Disk
+	disk.Looked, disk.CTime = old.Disk.Looked, old.Disk.CTime
+	return disk == old.Disk && c.Record.Hint == old.Hint && merkle.SameEntry(c.Record.Entry, old.Entry)
 }
 
 // missedFile reports whether a group records a file that was synced neither now, as one of inodes, nor before.

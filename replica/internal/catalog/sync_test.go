@@ -5,11 +5,13 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/merkle"
 	"resonate/replica/internal/loop"
 )
 
@@ -53,6 +55,16 @@ func TestSyncFolderNoticesAMovedFile(t *testing.T) {
 	cat.postponed = 0
 	must(x.Commit(group, nil))
 	want("synced by an earlier group", nil)
+
+	seen := index.Record{Disk: index.Disk{Kind: merkle.Dir, Mode: 0o755, Inode: 7}}
+	must(x.Commit([]index.Change{{Path: "same", Record: &seen}, {Path: "chmod", Record: &seen}}, nil))
+	seen.Disk.Looked, seen.Disk.CTime = 2, 1
+	private := seen
+	private.Disk.Mode = 0o700
+	dirs := []index.Change{{Path: "same", Record: &seen}, {Path: "chmod", Record: &private}, {Path: "new", Record: &seen}}
+	if got := slices.Collect(cat.changedPaths(dirs)); !slices.Equal(got, []string{"chmod", "new"}) {
+		t.Errorf("got %q synced, want only the directories that have changed", got)
+	}
 
 	group[0].Record.Disk.MTime++
 	stop()
