@@ -56,6 +56,8 @@ func (l link) Peer() merkle.NodeID { return shortID(l.Session.Peer()) }
 
 func (l link) Key() members.Key { return keyOf(l.PeerKey()) }
 
+func (l link) LeadsToDisk() bool { return IsLocal(l.Addr()) }
+
 func (l link) Control() io.ReadWriteCloser { return l.Session.Control() }
 
 func (l link) OpenBlocks(ctx context.Context) (io.ReadWriteCloser, error) {

@@ -241,8 +241,9 @@ func (r *Replica) asRecorded(path string, e *merkle.Entry) error {
 		return errChangedHere
 	}
 	have := r.catalog.LastDisk(path)
-	if have.Kind == 0 && r.catalog.Scanned() && (e.Kind == merkle.File || e.Kind == merkle.Symlink) {
-		return nil // The put replaces nothing. Before the first scan, though, the same file may already be there.
+	examined := r.catalog.Scanned() && !r.inUnreadDir(path)
+	if have.Kind == 0 && examined && (e.Kind == merkle.File || e.Kind == merkle.Symlink) {
+		return nil // The put replaces nothing. Until the path is examined, though, the same file may already be there.
 	}
 	info, err := r.root.Lstat(path)
 	sameDir := have.Kind == merkle.Dir && info.Kind == beneath.Dir && have.Mode == info.Mode // with any inode

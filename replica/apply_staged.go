@@ -115,6 +115,8 @@ func (r *Replica) vacant(path string, e *merkle.Entry) bool {
 		return false
 	case r.isShelved(path) || r.at(path).is(deletePending|leftBehind|troubled) || r.carrier(path) != nil:
 		return false
+	case e.IsDir() && !r.catalog.Scanned() && r.folder.DiskAt(path).Kind == merkle.Dir: // it may have the same files
+		return false
 	}
 	return e.Kind != merkle.File || e.Size <= maxStagedFile && e.Link.IsZero()
 }

@@ -321,7 +321,8 @@ func (r *Replica) setSynced(path string, e *merkle.Entry, from *peer) {
 	if !e.Live() && r.at(path).is(deletePending) && r.hasLive(path) {
 		return
 	}
-	r.sessions.Announce(path, recent.KindOf(old, e), from)
+	newContent := !old.Live() || old.Content != e.Content
+	r.sessions.Announce(path, recent.KindOf(old, e), newContent, from)
 }
 
 // setSyncedSilently is setSynced without the announcement, for a part of a larger operation. It returns the entry

@@ -66,7 +66,7 @@ func (r *Replica) newJob(in *incoming, temp string) *transfer.Job {
 // planFetch makes job a long one if it has several blocks, or they may be on this disk. It returns the job's source.
 func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*transfer.Source, error) {
 	e := in.theirs
-	same := cmp.Or(in.kept, r.sameContent(e))
+	same := cmp.Or(in.kept, r.sameContent(e), r.contents.FindSmall(in.path, e))
 	if same != "" && job.Blocks == nil {
 		job.Blocks = r.catalog.BlocksOf(same, e.Content)
 	}

@@ -98,6 +98,10 @@ func (h sessionHost) Returned()               { h.r.expected.Reconsider() }
 func (h sessionHost) RetryIncoming()          { h.r.retryAll() }
 func (h sessionHost) NotesAwaitChanges() bool { return h.r.notes.AwaitsChanges() }
 
+func (h sessionHost) IsCopy(path string, e *merkle.Entry) bool {
+	return h.r.contents.FindSmall(path, e) != ""
+}
+
 func (h sessionHost) DropSeen(horizon merkle.Vector) {
 	h.r.bases.DropSeen(horizon)
 	h.r.splits.Expiring(horizon)

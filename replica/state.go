@@ -75,6 +75,7 @@ func (r *Replica) load() error {
 		return err
 	}
 	r.loadPuts()
+	r.sessions.Loaded()
 	r.reread.Load()
 	if err := r.backups.Detect(meta, r.unclean, func() *index.Meta { return r.meta(false) }); err != nil {
 		return err

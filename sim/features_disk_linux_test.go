@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -92,13 +93,16 @@ func (n *node) diskStep(s step) (result any, err error) {
 		}
 		return nil, errors.Join(n.writeEntry(s.arg(0)), os.Chtimes(n.abs(path), info.ModTime(), info.ModTime()))
 	case "noise":
-		path, word, _ := strings.Cut(s.arg(0), "=")
-		var seed [32]byte
-		copy(seed[:], word)
-		data := make([]byte, number(s.arg(1)))
-		_, _ = rand.NewChaCha8(seed).Read(data) // never fails
-		f.spellings[string(data)] = word
-		err = errors.Join(os.MkdirAll(n.abs(path+"/.."), 0o755), os.WriteFile(n.abs(path), data, 0o644))
+		for _, arg := range s.args[:len(s.args)-1] {
+			path, word, _ := strings.Cut(arg, "=")
+			word = cmp.Or(word, path)
+			var seed [32]byte
+			copy(seed[:], word)
+			data := make([]byte, number(s.arg(len(s.args)-1)))
+			_, _ = rand.NewChaCha8(seed).Read(data) // never fails
+			f.spellings[string(data)] = word
+			err = errors.Join(err, os.MkdirAll(n.abs(path+"/.."), 0o755), os.WriteFile(n.abs(path), data, 0o644))
+		}
 	case "same-metadata":
 		seen := make(map[string]bool)
 		for _, other := range n.c.nodes {

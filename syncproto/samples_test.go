@@ -147,6 +147,7 @@ func controlSamples() []sample {
 		{"audience", &Audience{Nodes: []merkle.NodeID{node(1), node(2)}}},
 		{"root-hub", &Root{Hub: node(1), Serial: 7, Agree: []RootID{{Instance: [16]byte{2}, Serial: 3}}, Ask: true}},
 		{"total", &Total{Files: 50003, Bytes: 1 << 33}},
+		{"hello-unread", &Hello{Node: node(1), Local: true, Unread: []DirTag{TagOf(""), TagOf("src")}}},
 		{"hello-copy-queries", &Hello{Node: node(1), CopyQueries: true}},
 		{"copy-query", &CopyQuery{ID: 1, Path: "d", After: "d/a"}},
 		{"copy-query-await", &CopyQuery{ID: 1, Path: "a", Await: &merkle.Vector{{Node: node(1), Stamp: 7}}, Fetch: true}},

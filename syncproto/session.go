@@ -1,6 +1,7 @@
 package syncproto
 
 import (
+	"hash/crc32"
 	"strings"
 
 	"resonate/merkle"
@@ -38,7 +39,19 @@ type Hello struct {
 	Time int64 // the sender's clock, in microseconds since 1970; 0 if not sent
 
 	Site string // the sender's site, at most MaxText bytes; "" means it syncs with every node
+
+	Local  bool     // the sender has started the receiver's end of the link, on its own machine
+	Unread []DirTag // the top-level directories of a new node that it is still reading; at most MaxUnread
 }
+
+// MaxUnread is the most directories that a hello names.
+const MaxUnread = 256
+
+// A DirTag stands for the name of a directory, which may be too long for a hello.
+type DirTag uint32
+
+// TagOf returns the tag of a name.
+func TagOf(name string) DirTag { return DirTag(crc32.ChecksumIEEE([]byte(name))) }
 
 // A Known lists the stamps that a member is known to have seen.
 type Known struct {
@@ -127,6 +140,8 @@ func (m *Hello) fields(c *wire.Codec) {
 	wire.Bool(c, 20, &m.Packed)
 	wire.Bool(c, 21, &m.CopyQueries)
 	wire.Bool(c, 22, &m.MoveNotes)
+	wire.Bool(c, 23, &m.Local)
+	wire.List(c, 24, &m.Unread, MaxUnread, func(t *DirTag, c *wire.Codec) { wire.Uint(c, 1, t) })
 }
 
 func (m *Hello) check() error {

@@ -6,7 +6,7 @@ import (
 	"resonate/replica/internal/catalog"
 )
 
-// MinSize is the least size in bytes of a file that is indexed. Smaller files are not worth the memory.
+// MinSize is the least size in bytes of a file that is found under any name. For smaller files, see FindSmall.
 const MinSize = 64 << 10
 
 // An Index is built when it is first asked. It belongs to a replica's loop.
@@ -17,6 +17,9 @@ type Index struct {
 	paths map[merkle.Hash]string // a path for each content; nil: not built
 	sizes map[int64]bool         // of the long files
 	stale int                    // how many of paths may be outdated
+
+	small      *smallIndex // nil: not built
+	smallLimit int         // the size beyond the number of records at which it is dropped
 }
 
 // New returns the Index of a catalog. HasSize knows the files of long bytes or more.
@@ -28,12 +31,16 @@ func (x *Index) Find(e *merkle.Entry) string {
 		return ""
 	}
 	x.build()
-	path := x.paths[e.Content]
-	there := x.catalog.Tree.Get(path)
-	if path == "" || !there.Live() || there.Kind != merkle.File || there.Content != e.Content || x.catalog.CurrentDisk(path).Kind != merkle.File {
-		return ""
+	if path := x.paths[e.Content]; path != "" && x.holds(path, e) {
+		return path
 	}
-	return path
+	return ""
+}
+
+// holds reports whether path has the content of e on disk.
+func (x *Index) holds(path string, e *merkle.Entry) bool {
+	there := x.catalog.Tree.Get(path)
+	return there.Live() && there.Kind == merkle.File && there.Content == e.Content && x.catalog.CurrentDisk(path).Kind == merkle.File
 }
 
 // HasSize reports whether a long file of that size is synced.
@@ -54,6 +61,7 @@ func (x *Index) build() {
 
 // Note records that path has the content of e from now on.
 func (x *Index) Note(path string, e *merkle.Entry) {
+	x.noteSmall(path, e)
 	if x.paths == nil || e.Kind != merkle.File || e.Size < MinSize {
 		return
 	}

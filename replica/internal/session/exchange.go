@@ -164,6 +164,7 @@ func (s *Manager) handleLevels(p *Peer, m *syncproto.Levels) error {
 	if err != nil {
 		return err
 	}
+	s.findOverlap(p, found)
 	if found.Ask != nil {
 		s.Send(p, found.Ask)
 	}
@@ -238,6 +239,9 @@ func (s *Manager) EndTurn(now time.Time) {
 	s.spreadMembers(now)
 	parts := rootParts{sync.OnceValue(s.Knowledge), sync.OnceValue(s.agreement)}
 	reading := s.work.Reading()
+	if s.catalog.Scanned() && !reading {
+		s.unread.Store(false)
+	}
 	for _, p := range s.peers {
 		if m := p.sent.Update(now, p.Owes() || reading && !p.SendOnly, func() progress.Count { return s.leftFor(p) }); m != nil {
 			s.Send(p, m)

@@ -77,11 +77,12 @@ func (s *Manager) forward(from *Peer, queue func(p *Peer)) {
 	}
 }
 
-// Announce queues path for all peers except the one that its version came from, which may be nil.
-func (s *Manager) Announce(path string, kind recent.Kind, from *Peer) {
+// Announce queues path for all peers except the one that its version came from, which may be nil. Without
+// newContent, the peers have the content from the previous version.
+func (s *Manager) Announce(path string, kind recent.Kind, newContent bool, from *Peer) {
 	edit := s.isEdit(path, kind)
 	s.forward(from, func(p *Peer) {
-		if p.Announce(path, true); edit && !p.SendOnly {
+		if p.Announce(path, newContent); edit && !p.SendOnly {
 			p.noteEdit(path)
 		}
 	})

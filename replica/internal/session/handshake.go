@@ -26,7 +26,8 @@ func (s *Manager) handshake(ctx context.Context, p *Peer) (_ *syncproto.Hello, e
 			err = fmt.Errorf("peer %s sent no greeting within %v: %w", p.ID.Short(), handshakeTime, err)
 		}
 	}()
-	mine, err := loop.Call(ctx, s.loop, func() (*syncproto.Hello, error) { return s.hello(p), s.host.Paused() })
+	unread := s.unreadDirs()
+	mine, err := loop.Call(ctx, s.loop, func() (*syncproto.Hello, error) { return s.hello(p, unread), s.host.Paused() })
 	if err != nil {
 		return nil, err
 	}
@@ -37,6 +38,8 @@ func (s *Manager) handshake(ctx context.Context, p *Peer) (_ *syncproto.Hello, e
 	if err := s.checkHello(p, theirs); err != nil {
 		return nil, err
 	}
+	p.onDisk.Store(mine.Local || theirs.Local)
+	p.overlap = overlapOf(mine, theirs)
 	return theirs, s.negotiateFolder(ctx, p, mine, theirs)
 }
 
@@ -58,7 +61,7 @@ func exchange[M syncproto.Message](p *Peer, mine M, kind string) (none M, _ erro
 	return none, &protocolError{p.ID.Short(), fmt.Errorf("%T instead of %s: %w", m, kind, merkle.ErrFormat)}
 }
 
-func (s *Manager) hello(p *Peer) *syncproto.Hello {
+func (s *Manager) hello(p *Peer, unread []syncproto.DirTag) *syncproto.Hello {
 	s.catalog.WriteAheadSeen(s.Knowledge())
 	name := Name(s.folder)
 	m := s.folder.Marker.Folder
@@ -67,7 +70,7 @@ func (s *Manager) hello(p *Peer) *syncproto.Hello {
 		Folder: syncproto.FolderID(m.ID), Shared: m.Shared, Highest: s.catalog.Highest(p.ID),
 		Members: s.known(), Horizon: s.catalog.Horizon(), Root: s.tree.Root().State, SendsOnly: s.o.SendOnly, Lazy: s.o.Lazy, Site: s.o.Site,
 		Bundles: true, History: true, MergeQueries: true, Packed: true, CopyQueries: true, MoveNotes: true,
-		Time: time.Now().UnixMicro(),
+		Time: time.Now().UnixMicro(), Local: p.onDisk.Load(), Unread: unread,
 	}
 	if m.Shared {
 		h.SharedAt = m.Since.Unix()

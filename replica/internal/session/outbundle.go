@@ -12,6 +12,9 @@ import (
 // bundledCost is how many bytes a file in a bundle counts beside its content, among those in flight.
 const bundledCost = 64
 
+// bareCost is what it counts without its content. The peer then keeps a state for each file, which maxHeardOf bounds.
+const bareCost = inlineNear / maxHeardOf
+
 // announceWithFiles queues a directory for announcement, and all files in it that fit a bundle.
 func (a *outbox) announceWithFiles(dir string) {
 	if a.Announce(dir, true); !a.SendOnly {
@@ -121,6 +124,9 @@ func (a *outbox) queueFirst(paths []string) {
 func (o *round) countBundle(a *syncproto.Announcement, counted string) {
 	u := o.p.unacked[a.Seq]
 	u.files, u.inlineBytes, u.counted = a.Files, int(a.Files.Bytes())+len(a.Files)*bundledCost, counted
+	if o.s.mayHaveBundle(o.p, a.Path, a.Files) {
+		a.Contents, u.inlineBytes = nil, len(a.Files)*bareCost
+	}
 	o.p.unacked[a.Seq] = u
 	o.p.sent.Announce(counted, progress.OfBundle(a.Files))
 	o.count(u.inlineBytes)

@@ -227,8 +227,9 @@ func (p *Peer) full() bool {
 // isNear reports whether p gets nearly all small files with their announcements. A relay has buffers of its own, whose
 // backlog this node cannot see.
 func (p *Peer) isNear() bool {
-	rtt := p.Link.RTT()
-	return rtt > 0 && rtt < nearRTT && !p.Indirect && !p.relayed
+	rtt := p.leastRTT()
+	short := p.onDisk.Load() || rtt > 0 && rtt < nearRTT
+	return short && !p.Indirect && !p.relayed
 }
 
 func isRelayed(l Link) bool {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -53,6 +52,7 @@ type Peer struct {
 	helloCut  bool        // the hello had no room for what this node has seen
 	helloRoot merkle.Hash // the root in that hello
 	route
+	distance
 
 	AnswersCopyQueries bool // it never changes, so any goroutine may read it
 
@@ -84,16 +84,10 @@ type Peer struct {
 	seenAtDiff        merkle.Vector // what this node had seen when that began
 	seenEarlier       merkle.Vector // what the peer was known to have seen before this session
 
+	overlap
 	oneWay
 	audiences
 	hubState
-}
-
-// isLocal reports whether the peer runs on this machine: then the processors are the limit, never the line. A local
-// address may lead to a tunnel, so the round trip must be short, too.
-func (p *Peer) isLocal() bool {
-	at, err := netip.ParseAddrPort(p.Link.Addr())
-	return err == nil && at.Addr().Unmap().IsLoopback() && p.Link.RTT() < farRTT
 }
 
 // Backlog implements syncproto.Line, for a link that does.
@@ -135,6 +129,7 @@ func (s *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
 		Since: time.Now(), outbox: newAnnouncing(), theirs: make(map[string]merkle.Hash),
 		oneWay: oneWay{caughtUp: noRoot},
 	}
+	p.onDisk.Store(leadsToDisk(link))
 	p.conn = syncproto.NewConn(heardStream{link.Control(), &p.Silence.heard})
 	open := func() (io.ReadWriteCloser, error) {
 		stream, err := link.OpenBlocks(ctx)
@@ -380,7 +375,7 @@ const (
 // widenIfFar adds streams for a peer that turns out to be far. It opens them all at once: opening one on first use
 // would cost a round trip.
 func (s *Manager) widenIfFar(p *Peer) {
-	if p.far || p.Link.RTT() < farRTT {
+	if p.far || p.onDisk.Load() || p.Link.RTT() < farRTT {
 		return
 	}
 	p.far = true

@@ -112,7 +112,7 @@ func (o *round) count(bytes int) {
 func (o *round) addContent(a *syncproto.Announcement, read bool) int {
 	s, p, e := o.s, o.p, a.Entry
 	room := 0
-	if p.inlineBytes < p.maxInline() && o.bytes < o.budget {
+	if dir, _ := merkle.SplitPath(a.Path); p.inlineBytes < p.maxInline() && o.bytes < o.budget && !p.mayHaveFiles(dir) {
 		room = o.room
 	}
 	if a.Edit && !p.Indirect && e.Size > int64(room) {
@@ -120,6 +120,7 @@ func (o *round) addContent(a *syncproto.Announcement, read bool) int {
 	}
 	switch data := s.Inline.data[a.Path]; {
 	case s.lazy[p.ID] && e.Version.Vector.Of(p.ID) == 0: // it keeps what it uses: only files that it once wrote are sent unasked
+	case !a.Edit && room > 0 && s.hasCopy(p, a.Path, e):
 	case len(data) > 0 && len(data) <= room:
 		a.Data = data
 		return len(data)

@@ -81,6 +81,8 @@ type Work interface {
 	BurstPause(changes int) time.Duration
 	// Withholds reports whether the version e of path must not be announced yet. With nil, any version counts.
 	Withholds(path string, e *merkle.Entry) bool
+	// IsCopy reports whether another directory has the small file e under the same name.
+	IsCopy(path string, e *merkle.Entry) bool
 	// Receiving reports whether a version that p has announced is not applied yet.
 	Receiving(p *Peer) bool
 	// Applying reports whether such a version is being fetched or flushed.
@@ -167,6 +169,7 @@ type Manager struct {
 	serial     uint64              // of the last root that was sent with a hub
 	serialRoot merkle.Hash         // that root
 
+	unread    atomic.Bool  // this node is new, and has yet to read its folder
 	sentBytes atomic.Int64 // of blocks; any goroutine adds to it
 	past      traffic      // of sessions that have ended
 }

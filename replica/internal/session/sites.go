@@ -44,10 +44,9 @@ type siteState struct {
 type route struct {
 	Site      string
 	Rank      syncproto.Site
-	minRTT    time.Duration // the shortest round trip; 0: not known
-	Indirect  bool          // changes go to it, and come from it, through other nodes
-	flushing  bool          // though indirect, it gets announcements now
-	heldSince time.Time     // since when announcements are held back; zero: none are
+	Indirect  bool      // changes go to it, and come from it, through other nodes
+	flushing  bool      // though indirect, it gets announcements now
+	heldSince time.Time // since when announcements are held back; zero: none are
 }
 
 // outranks reports whether node a is a better speaker for a site than b.
@@ -105,11 +104,9 @@ func (s *Manager) rankNow() syncproto.Site {
 			continue
 		}
 		own.Nodes++
-		if rtt := p.Link.RTT(); rtt > 0 && (p.minRTT == 0 || rtt < p.minRTT) { // one sample says little on a busy machine
-			p.minRTT = rtt
-		}
-		if least, known := nearest[p.Site]; !known || p.minRTT < least {
-			nearest[p.Site] = p.minRTT
+		rtt := p.leastRTT()
+		if least, known := nearest[p.Site]; !known || rtt < least {
+			nearest[p.Site] = rtt
 		}
 	}
 	if own.Sites = uint32(len(nearest)); own.Sites == 0 {
