@@ -76,8 +76,11 @@ func (r *Replica) databaseOf(path string) string {
 
 // inOpenDatabase reports whether path belongs to a database that a program has open in the plain folder.
 func (r *Replica) inOpenDatabase(path string) bool {
+	if r.probe().CheckEdit(path) == nil {
+		return false
+	}
 	u, _ := unit.Of(path, r.IsDatabase)
-	return u.Kind == unit.SQLite && r.probe().CheckEdit(path) != nil
+	return u.Kind == unit.SQLite
 }
 
 // checkJournal returns why a version of a database's journal or shared memory has to wait.
