@@ -51,6 +51,9 @@ func (h recoveryHost) Load(path string, rec index.Record) {
 		r.catalog.PutEntry(path, nil)
 	}
 	r.loadPath(path, rec)
+	if n := reconcile.ParseNote(path, rec.Entry); n != nil { // a recovered move may have to withdraw it
+		r.notes.Notes.Put(n)
+	}
 }
 
 func (h recoveryHost) PutEntry(path string, e *merkle.Entry) {

@@ -179,13 +179,19 @@ func (k *Keeper) keepRivals(source string) {
 // again, or has deleted the new one, it withdraws the note.
 func (k *Keeper) Entering(path string, e *merkle.Entry) {
 	k.withdrawForRelease(path, e)
-	if k.Notes.Len() == 0 || e.Version.Author != k.Self || e.Version.Stamp != k.Catalog.Stamps.Last() {
-		return
-	}
-	if k.carrying != nil && k.carrying.By.Node != k.Self {
+	if k.Notes.Len() == 0 || !k.isBeingMade(e.Version) {
 		return
 	}
 	for _, n := range Overtaken(k.Notes, &k.Catalog.Tree, path, e, k.carrying) {
 		k.Add(n.Withdraw(e.Version))
 	}
+}
+
+// isBeingMade reports whether v belongs to this node's current operation. A move that is recovered has an old stamp.
+func (k *Keeper) isBeingMade(v merkle.Version) bool {
+	by := reconcile.Author{Node: k.Self, Stamp: k.Catalog.Stamps.Last()}
+	if k.carrying != nil {
+		by = k.carrying.By
+	}
+	return by.Node == k.Self && v.Author == k.Self && v.Stamp == by.Stamp
 }
