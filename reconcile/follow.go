@@ -111,7 +111,7 @@ func (c *Carrier) isSameThing(source *merkle.Entry) bool {
 		return true
 	}
 	related := len(source.Version.Vector.Meet(moved.Version.Vector)) > 0
-	for k := range listedAbove(c.Notes.withdrawn, c.note.From) {
+	for k := range c.Notes.WithdrawnAbove(c.note.From) {
 		if k.SeenBy(source) && !k.SeenBy(moved) && c.Tree.Get(k.To).Live() { // the file that was moved is there now
 			return false
 		}

@@ -86,6 +86,9 @@ func unlist(lists map[string][]*Note, name string, n *Note) {
 	}
 }
 
+// WithdrawnAbove yields the withdrawn notes whose source is path, or a directory above it.
+func (s *Notes) WithdrawnAbove(path string) iter.Seq[*Note] { return listedAbove(s.withdrawn, path) }
+
 // The following methods leave out withdrawn notes.
 
 // From returns the notes whose source is path.

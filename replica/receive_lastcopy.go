@@ -10,7 +10,7 @@ import (
 )
 
 // A lazy node renames files without having them. If this node does not keep the new name, the deletion of the old one
-// may remove the last copy. So it waits until another node stores the file.
+// may remove the last copy, and so may a new file there. So that waits until another node stores the file.
 
 const (
 	copyPatience = 5 * time.Second // after which that wait is reported
@@ -18,13 +18,13 @@ const (
 	copyPollMax  = 10 * time.Second
 )
 
-// awaitsOtherCopy makes such a deletion wait.
+// awaitsOtherCopy makes such a version wait.
 func (r *Replica) awaitsOtherCopy(in *incoming, now time.Time) bool {
 	mine, mover := r.tree.Get(in.path), in.theirs.Version.Author
-	if in.theirs.Live() || !r.mayBeOfLazyNode(in) || r.catalog.Presence(in.path) != catalog.Here {
+	if !r.mayBeOfLazyNode(in) || r.catalog.Presence(in.path) != catalog.Here {
 		return false
 	}
-	if mine.Kind != merkle.File || mine.Size == 0 {
+	if mine.Kind != merkle.File || mine.Size == 0 || merkle.SameContent(mine, in.theirs) {
 		return false
 	}
 	to, last := r.notes.NewName(in.path, mine, in.theirs)

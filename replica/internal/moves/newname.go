@@ -1,12 +1,14 @@
 package moves
 
 import (
+	"slices"
+
 	"resonate/merkle"
 	"resonate/reconcile"
 )
 
 // NewName returns the name that moves have given the version e of a path, and the note of the last one. That is nil
-// unless gone, which deletes the path, comes from a move.
+// unless gone, which deletes or replaces e, has seen a move.
 func (k *Keeper) NewName(path string, e, gone *merkle.Entry) (name string, last *reconcile.Note) {
 	follows := func(n *reconcile.Note) bool {
 		if last == nil {
@@ -16,8 +18,8 @@ func (k *Keeper) NewName(path string, e, gone *merkle.Entry) (name string, last 
 	}
 	for {
 		var next *reconcile.Note
-		for n := range k.Notes.FromAbove(path) {
-			moves := !n.Withdrawn() && n.Kind != reconcile.KeptBoth && follows(n)
+		for _, n := range slices.AppendSeq(slices.Collect(k.Notes.FromAbove(path)), k.Notes.WithdrawnAbove(path)) {
+			moves := n.Kind != reconcile.KeptBoth && follows(n)
 			if moves && (next == nil || reconcile.CompareNotes(n, next) < 0) {
 				next = n
 			}
