@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,7 +41,7 @@ func (h rollcallHost) AwaitTaken(ctx context.Context, p *peer, path string) erro
 		if w.why = h.needsUser(w); w.why != nil {
 			return true
 		}
-		w.why = h.untaken(w, p)
+		w.why = cmp.Or(h.untaken(w, p), r.undownloaded(w.covers))
 		return w.why == nil
 	})
 	return w.why
