@@ -208,7 +208,7 @@ func within(path, dir string) bool {
 }
 
 // conflictTag is what the name of a conflict copy has beyond that of its file.
-var conflictTag = regexp.MustCompile(`\.conflict-[^/]*`)
+var conflictTag = regexp.MustCompile(`\.conflict-[^/.]*`)
 
 // contested returns a function that tells whether more than one outcome is right at a path.
 func (l *ledger) contested() func(path string) bool {
