@@ -107,7 +107,7 @@ func (f Follower) earlierMove(n *Note) *Note {
 // isSameThing reports whether the source is the file or directory that was moved, and not another of that name.
 func (c *Carrier) isSameThing(source *merkle.Entry) bool {
 	moved := c.moversVersion(c.note.From, source)
-	if sawOperation(moved, source) {
+	if sawOperation(moved, source) || source.IsDir() && sawContent(moved, source) { // only its attributes are new
 		return true
 	}
 	related := len(source.Version.Vector.Meet(moved.Version.Vector)) > 0
