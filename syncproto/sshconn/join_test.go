@@ -299,7 +299,7 @@ func TestJoinsAreBounded(t *testing.T) {
 func TestJoinEndsInTime(t *testing.T) {
 	t.Parallel()
 	t.Run("without a channel", func(t *testing.T) {
-		i := listenInviter(t, func(n *node) { n.timing.handshake = 300 * time.Millisecond })
+		i := listenInviter(t, func(n *node) { n.timing.handshake = 2 * time.Second })
 		i.run(t)
 		client := joinClient(t, i)
 		ended := make(chan error, 1)
