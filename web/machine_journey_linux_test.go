@@ -84,9 +84,12 @@ func (h *household) addFolders() {
 		p.lacks("dialog")
 	}
 	p.sees("header", "desktop")
-	if title := evaluate[string](p, "document.title"); title != "desktop – resonate" {
-		h.t.Errorf("the title is %q", title)
-	}
+	until(h.t, "the title counts no problem", func() error {
+		if title := evaluate[string](p, "document.title"); title != "desktop – resonate" {
+			return fmt.Errorf("it is %q", title)
+		}
+		return nil
+	})
 }
 
 // pair starts a laptop, and gives it all folders.
