@@ -208,8 +208,9 @@ func (r *Replica) withholdParts(list []cleared) []cleared {
 // are alike. Otherwise a peer's version of this path, with the deletion of the other name, would leave no name for it.
 func (r *Replica) replacesFile(c *change) bool {
 	recorded := r.catalog.CurrentDisk(c.path)
-	if c.scan || recorded.Kind != merkle.File || recorded.Inode == 0 {
-		return false // a restore gives each file a new inode
+	mayBeRestored := c.scan && !c.renamed // that gives each file a new inode
+	if mayBeRestored || recorded.Kind != merkle.File || recorded.Inode == 0 {
+		return false
 	}
 	match, queue := r.folder.SameMoved(recorded, c.disk), r.at(c.path).incoming
 	if i := slices.IndexFunc(queue, func(in *incoming) bool { return !in.theirs.Live() }); i >= 0 && r.folder.Volume.StableIDs() {

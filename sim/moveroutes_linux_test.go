@@ -73,16 +73,34 @@ var moveRoutes = []struct{ name, cluster, script string }{
 func TestMoveOutcomes(t *testing.T) {
 	level.E2E(t)
 	for _, o := range moveOutcomes {
-		for _, route := range moveRoutes {
-			t.Run(o.name+"/"+route.name, func(t *testing.T) {
-				slowly := func(steps string) string { return strings.ReplaceAll(steps+";", ";", "; sleep 200ms;") + " sleep 1ms" }
-				text := strings.Join([]string{
-					route.cluster, "A: write " + moveStart, "A,B: ignore *.tmp", "rest", "sleep 20s", "B: inode D/b",
-					strings.NewReplacer("$A", slowly(o.a), "$B", slowly(o.b)).Replace(route.script),
-					"rest", "A,B: files " + o.want, "A,B: deleted", o.checks,
-				}, "\n")
-				report(t, simulate(t, 1, *simLogs, func(c *cluster) { c.playFeature(text) }))
-			})
-		}
+		o.playRoutes(t, moveStart)
+	}
+}
+
+// TestRenameOverAnEqualFile has two files with one content and date. Only its inode shows that the target has changed.
+func TestRenameOverAnEqualFile(t *testing.T) {
+	level.E2E(t)
+	for _, o := range []moveOutcome{
+		{"alone", "move D/b f", "sleep 1ms", "D/ f=b", ""},
+		{"the target is deleted", "move D/b f", "rm f", "D/ f=b", ""},
+		{"the target is edited", "move D/b f", "write f=1", "D/ f*=b f*=1", ""},
+		{"each over the other", "move D/b f", "move f D/b", "D/b=b f=b", ""},
+	} {
+		o.playRoutes(t, "D/b=b f=b")
+	}
+}
+
+// playRoutes runs a subtest for each route. The nodes begin with the files of start.
+func (o moveOutcome) playRoutes(t *testing.T, start string) {
+	slowly := func(steps string) string { return strings.ReplaceAll(steps+";", ";", "; sleep 200ms;") + " sleep 1ms" }
+	for _, route := range moveRoutes {
+		t.Run(o.name+"/"+route.name, func(t *testing.T) {
+			text := strings.Join([]string{
+				route.cluster, "A: write " + start, "A,B: ignore *.tmp", "rest", "sleep 20s", "B: inode D/b",
+				strings.NewReplacer("$A", slowly(o.a), "$B", slowly(o.b)).Replace(route.script),
+				"rest", "A,B: files " + o.want, "A,B: deleted", o.checks,
+			}, "\n")
+			report(t, simulate(t, 1, *simLogs, func(c *cluster) { c.playFeature(text) }))
+		})
 	}
 }
