@@ -312,6 +312,9 @@ func (d *daemon) cleanup() {
 			d.c.t.Errorf("%s in the log of %s:\n%s", bad, d.name, log[i:min(len(log), i+6000)])
 		}
 	}
+	if d.c.t.Failed() {
+		d.c.t.Logf("the log of %s ends with:\n%s", d.name, d.lastLines(10))
+	}
 	keepLog(d.c.t, d.name, log)
 }
 

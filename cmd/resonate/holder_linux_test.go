@@ -66,20 +66,6 @@ func (h *delegated) alone() {
 	}
 }
 
-// pause stops a daemon; SIGCONT has it go on.
-func (h *delegated) pause(d *daemon) {
-	h.c.t.Helper()
-	h.signal(d, syscall.SIGSTOP)
-	h.c.until(time.Minute, func() error { return stopped(d.cmd.Process.Pid) })
-}
-
-func (h *delegated) signal(d *daemon, s syscall.Signal) {
-	h.c.t.Helper()
-	if err := d.cmd.Process.Signal(s); err != nil {
-		h.c.t.Fatal(err)
-	}
-}
-
 // TestEditOnAnothersDelegation has a node edit what another has the delegation of.
 func TestEditOnAnothersDelegation(t *testing.T) {
 	level.E2E(t)
@@ -97,10 +83,10 @@ func TestEditOnAnothersDelegation(t *testing.T) {
 	t.Run("while that is paused", func(t *testing.T) {
 		t.Parallel()
 		h := newDelegated(t)
-		h.pause(h.holder)
+		h.holder.freeze()
 		h.write(h.editor, "the editor's\n")
 		h.has("the editor's\n", h.leader) // after the session
-		h.signal(h.holder, syscall.SIGCONT)
+		h.holder.signal(syscall.SIGCONT)
 		h.has("the editor's\n", h.holder)
 		h.alone()
 	})
@@ -136,12 +122,12 @@ func TestEditOnAnothersDelegation(t *testing.T) {
 	t.Run("of which a third alone has the last version", func(t *testing.T) {
 		t.Parallel()
 		h := newDelegated(t)
-		h.pause(h.editor) // it misses the next version
+		h.editor.freeze() // it misses the next version
 		h.write(h.holder, "the holder's last\n")
 		h.has("the holder's last\n", h.leader)
 		h.holder.stop()
 		h.write(h.editor, "the editor's\n")
-		h.signal(h.editor, syscall.SIGCONT)
+		h.editor.signal(syscall.SIGCONT)
 		h.has("the editor's\n", h.editor, h.leader)
 		h.holder.start(envLocks + "=" + clusterLocks)
 		h.c.mustAgree()

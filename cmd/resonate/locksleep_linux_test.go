@@ -142,7 +142,7 @@ func (p *sleepPlay) run(seed uint64) {
 func (p *sleepPlay) sleep() {
 	d, length := p.daemons[p.r.IntN(len(p.daemons))], lockSession+time.Duration(1+p.r.IntN(6))*time.Second
 	p.note("%s sleeps for %v", d.name, length)
-	d.signal(syscall.SIGSTOP)
+	d.freeze()
 	pause(length)
 	d.signal(syscall.SIGCONT)
 }

@@ -93,7 +93,7 @@ func (l *fakeLogind) sleep(d *daemon, last func()) {
 	l.must(pipe[0].SetReadDeadline(time.Now().Add(time.Minute)))
 	_, err := io.ReadAll(pipe[0])
 	l.must(err)
-	d.signal(syscall.SIGSTOP)
+	d.freeze()
 }
 
 func (l *fakeLogind) wake(d *daemon) {

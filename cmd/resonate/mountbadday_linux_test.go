@@ -96,7 +96,7 @@ func TestMountFencesALostLock(t *testing.T) {
 			if fault == "kill" {
 				other.kill()
 			} else {
-				other.signal(syscall.SIGSTOP)
+				other.freeze()
 			}
 			voter.kill()
 			voter.startMounted()
@@ -105,7 +105,7 @@ func TestMountFencesALostLock(t *testing.T) {
 				return err
 			})
 			if fault == "kill" {
-				voter.signal(syscall.SIGSTOP) // until another program has opened the stale file
+				voter.freeze() // until another program has opened the stale file
 				other.startMounted()
 				program = other.shell(t)
 				program.must("", "exec 8>>data")
@@ -177,7 +177,7 @@ func TestMountFencesAWriteThatWasNotSeen(t *testing.T) {
 	if err := journal.Sync(); err != nil {
 		t.Fatal(err)
 	}
-	other.signal(syscall.SIGSTOP)
+	other.freeze()
 	program.must("", "flock -w 60 lock rm journal || echo not locked")
 	// A map raises no event until it is closed.
 	stored, err := os.OpenFile(filepath.Join(other.dir, "journal"), os.O_RDWR, 0)
@@ -384,7 +384,7 @@ func TestMountWithAnAbsentPeer(t *testing.T) {
 	c, voter, other := mountedPair(t, "-lock-timeout", "1s")
 	voter.mustPrint("", "echo first > f")
 	c.mustAgree()
-	voter.signal(syscall.SIGSTOP)
+	voter.freeze()
 	t.Cleanup(voter.kill)
 	other.mustPrint("first\nsecond", "mkdir d; echo second | dd of=f oflag=append conv=notrunc,fsync status=none; flock -s f cat f")
 	if err := other.flocks("f"); !errors.Is(err, unix.ENOLCK) {
@@ -406,7 +406,7 @@ func TestMountConfirmsALocalLock(t *testing.T) {
 	c, voter, other := mountedPair(t)
 	voter.mustPrint("", "touch first second; flock first true")
 	c.mustAgree()
-	voter.signal(syscall.SIGSTOP)
+	voter.freeze()
 	t.Cleanup(voter.kill)
 	program := other.shell(t)
 	program.must("", "exec 7<first 8<second; flock -s -w 20 7 || echo not locked")

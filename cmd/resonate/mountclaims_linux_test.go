@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -209,7 +208,7 @@ func TestMountLocksNoIgnoredFile(t *testing.T) {
 	if err := os.Rename(filepath.Join(other.mount(), "target/new"), filepath.Join(other.mount(), "source")); !errors.Is(err, unix.EBUSY) {
 		t.Errorf("rename over a locked file: got %v, want %v", err, unix.EBUSY)
 	}
-	voter.signal(syscall.SIGSTOP)
+	voter.freeze()
 	t.Cleanup(voter.kill)
 	other.mustPrint("built", "rm -r target; mkdir target; flock -n target/lock sh -c 'echo built > target/a; mv target/a target/b; cat target/b'")
 }

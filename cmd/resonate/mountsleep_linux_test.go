@@ -54,7 +54,7 @@ func TestMountLocksAfterASleep(t *testing.T) {
 	}
 	c.mustAgree()
 	for round := range 2 {
-		laptop.signal(syscall.SIGSTOP)
+		laptop.freeze()
 		voter.awaitListed("idle.lock", false)
 		for _, p := range programs {
 			if round == 0 {
@@ -91,7 +91,7 @@ func TestMountLocksWhileTheVoterSleeps(t *testing.T) {
 	holder.must("", "exec 7>>held; flock 7; echo before >&7")
 	voter.awaitListed("held", true)
 	voter.mustPrint("", "flock wanted true")
-	voter.signal(syscall.SIGSTOP)
+	voter.freeze()
 	begun := time.Now()
 	waiter.must("No locks available", "flock -w 60 wanted true")
 	laptop.logs("cannot be granted or renewed", "no majority")
@@ -122,7 +122,7 @@ func TestMountKeepsNoCopyOfSharedMemory(t *testing.T) {
 	program.must("1", "coproc sqlite3 db; echo 'insert into t values (1); select 1;' >&${COPROC[1]}; read -r n <&${COPROC[0]}; echo $n")
 	voter.awaitProgram("db-shm", "exclusive")
 	c.mustAgree()
-	laptop.signal(syscall.SIGSTOP)
+	laptop.freeze()
 	voter.awaitListed("sqlite3", false)
 	voter.mustPrint("", "sqlite3 -cmd '.timeout 60000' db 'insert into t values (2)'")
 	laptop.write("db-shm", "pages that the kernel has written back")

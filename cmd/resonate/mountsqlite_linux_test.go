@@ -164,7 +164,7 @@ func (s *sharedDatabase) fault(random *rand.Rand) *daemon {
 		time.Sleep(length)
 		d.startMounted()
 	case "freeze":
-		d.signal(syscall.SIGSTOP)
+		d.freeze()
 		time.Sleep(length)
 		d.signal(syscall.SIGCONT)
 	default:

@@ -177,7 +177,7 @@ func (p *lockPlay) remove(d, by *daemon, how string) error {
 	case "killed":
 		d.kill()
 	case "stopped":
-		d.signal(syscall.SIGSTOP)
+		d.freeze()
 		defer d.signal(syscall.SIGCONT)
 	}
 	m, err := by.locks().Forget(ctx, id)
