@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/internal/testkit/level"
+	"resonate/locking"
 	"resonate/replica"
 )
 
@@ -61,4 +62,32 @@ func TestFsyncTakesOneRoundTrip(t *testing.T) {
 			})
 		})
 	}
+}
+
+// SQLite reports an I/O error if fsync fails. A slow peer is no reason for that while the lock is held.
+func TestFsyncUnderALockOutlastsASlowPeer(t *testing.T) {
+	scenario(t, "cluster locks\nnode A\nnode B", func(c *cluster) {
+		c.playFeature("A: write f=old\nrest\nsleep 20s")
+		a, paths := c.nodes[0], []string{"f"}
+		var hold *replica.Hold
+		var err error
+		a.daemon.on(func() {
+			if hold, err = a.daemon.replica.Hold(c.ctx, []locking.Scope{{Kind: locking.OnePath, Path: "f"}}, true); err == nil {
+				err = hold.Add(paths)
+			}
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.playFeature("B: stall 1s")
+		a.write("f", "new")
+		a.daemon.on(func() {
+			defer hold.End()
+			ctx, cancel := context.WithTimeout(c.ctx, 100*time.Millisecond)
+			defer cancel()
+			if err := hold.Sync(ctx, paths, replica.ReachPeer); err != nil || ctx.Err() == nil {
+				t.Errorf("got %v, and the wait has ended with %v; want a time-out that is no error", err, ctx.Err())
+			}
+		})
+	})
 }

@@ -333,7 +333,7 @@ func (h *Hold) sync(ctx context.Context, paths []string, reach Reach) error {
 	case reached:
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, confirmTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), confirmTime) // the wait may have used up ctx
 	defer cancel()
 	if m.Permits.LeaderAbsent() {
 		return errUndelivered

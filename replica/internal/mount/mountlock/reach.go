@@ -29,11 +29,7 @@ const (
 // idle) is reset while the file is read or transferred. With ReachPeer, a time-out is no error: the file is on this
 // disk.
 func (m *Manager) AwaitReach(ctx context.Context, paths []string, reach Reach) error {
-	err := m.awaitReach(ctx, paths, reach, nil)
-	if reach == ReachPeer && errors.Is(err, context.DeadlineExceeded) {
-		return nil
-	}
-	return err
+	return m.awaitReach(ctx, paths, reach, nil)
 }
 
 // awaitReach is AwaitReach. The loop calls stop, if that is not nil, with whether peers store all the files.
@@ -70,8 +66,11 @@ func (m *Manager) awaitReach(ctx context.Context, paths []string, reach Reach, s
 			return m.awaitsPeer(m.need(path, since), stop != nil, now)
 		})
 	})
-	if err == nil && refused {
+	switch {
+	case err == nil && refused:
 		return errRefused
+	case reach == ReachPeer && errors.Is(err, context.DeadlineExceeded):
+		return nil
 	}
 	return err
 }
