@@ -123,10 +123,23 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 	case r.ignoresPart(from, to, false), d.Kind == merkle.File && r.metadata.ReplacesFormer(to, d.Inode):
 		return false
 	}
-	if r.paths.any(inbound, folder.Below(to)) {
+	if r.receivesAt(to) {
 		return false
 	}
 	return (r.hasChildOf(from, to, d.Kind) || r.bornBefore(to, from)) && r.checkMarker()
+}
+
+// receivesAt reports whether versions are on their way to the target of a move. Those that wait for a note do not
+// count: a peer has made the same move, and its note waits for this one.
+func (r *Replica) receivesAt(to string) bool {
+	covers := folder.Below(to)
+	return r.anyIncoming(func(in *incoming) bool {
+		if !covers(in.path) {
+			return false
+		}
+		source, _ := r.notes.Awaited(in.path, in.theirs)
+		return source == "" || len(in.from) == 0 || in.underWay()
+	})
 }
 
 // hasChildOf reports whether the directory at to holds something that was recorded in from. A new directory may reuse
