@@ -217,8 +217,8 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 	}
 	for _, c := range out {
 		mayBeRenamed := c.renamed || c.attrs == nil && r.folder.Volume.Positional // there a rename changes the ID
-		if mayBeRenamed && len(r.peers) == 0 {
-			r.noteLateMove(c.path)
+		if mayBeRenamed {
+			r.unflushed.add(c.path, len(r.peers) == 0)
 		}
 		r.noteRenamedOver(c)
 		r.resume(c.path)

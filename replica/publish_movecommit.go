@@ -1,10 +1,7 @@
 package replica
 
 import (
-	"cmp"
-	"errors"
 	"runtime"
-	"slices"
 
 	"resonate/index"
 	"resonate/merkle"
@@ -60,13 +57,11 @@ func (r *Replica) commitMove(from, to string, token merkle.Token) {
 	r.mountLocks.ReserveNewNames(from, to)
 	r.announceTreeOp(op, nil)
 	m := r.moves.Leaving(from)
-	late := len(r.peers) == 0 || m != nil && m.Scan
-	if late && len(r.peers) > 0 && m.Unlisted { // a large tree is worth a flush of its own
-		late = r.flusher.Now(cmp.Or(dirOf(to), ".")) != nil || len(r.lateDirs) > 0
+	r.unflushed.add(to, len(r.peers) == 0 || m != nil && m.Scan)
+	if m != nil && m.Unlisted && len(r.peers) > 0 { // a large tree is worth a flush of its own
+		r.flushRenames()
 	}
-	if late {
-		r.noteLateMove(to)
-	} else {
+	if !r.unflushed.late {
 		for _, p := range r.peers {
 			r.sessions.Pump(p) // at once: a peer needs less time to show the move than this node needs for the rest
 		}
@@ -81,28 +76,6 @@ func (r *Replica) commitMove(from, to string, token merkle.Token) {
 // leavesNote reports whether a move of this node gets a note.
 func (r *Replica) leavesNote(from, to string) bool {
 	return len(r.members) > 0 && moves.LeavesNote(from, to) && !r.bases.IsUnknownToPeers(from)
-}
-
-// noteLateMove notes a name of a rename that was made while no peer was connected: the new one, if that is known.
-func (r *Replica) noteLateMove(path string) {
-	r.lateDirs = append(r.lateDirs, cmp.Or(dirOf(path), "."))
-}
-
-// flushLateMoves makes such renames durable before a peer hears of them. After a power loss this node would publish a
-// move again under a new stamp, which the changes that have followed it have not seen. And the halves of a rename over
-// a file arrive one by one: its deletion could come back to a disk that has lost the rename.
-func (r *Replica) flushLateMoves() {
-	if committed := r.catalog.DirtyCount() == 0 && !r.catalog.Committing(); committed {
-		r.lateDirs = nil
-	}
-	if len(r.lateDirs) == 0 || len(r.peers) == 0 {
-		return
-	}
-	slices.Sort(r.lateDirs)
-	if err := errors.Join(r.catalog.WriteAhead(), r.flusher.Now(slices.Compact(r.lateDirs)...)); err != nil {
-		r.log.Debug("cannot flush the latest moves", "cause", err)
-	}
-	r.lateDirs = nil
 }
 
 // enterOwnMove makes a user's move in the tree, with its note.

@@ -29,7 +29,7 @@ type renaming struct {
 	origins renames.Origins
 	syncing bool // the watcher is being asked for the events that explain them
 
-	lateDirs []string // see flushLateMoves
+	unflushed unflushedRenames
 
 	renamedDirs map[string]string // by old name, those that have shelved entries: see moveShelved
 }

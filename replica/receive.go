@@ -39,7 +39,7 @@ type incoming struct {
 	order    *unitorder.Item // its place among the versions of its repository or database, or nil
 	database merkle.Hash     // as announced: see unitorder.Digest
 
-	renamed      bool // its path was moved meanwhile: see dropRenamed
+	renamed      bool // its path, or one of its batch, was moved meanwhile: see dropRenamed
 	aboveHorizon bool // when it was queued
 
 	// Or it is this node's synced version.
@@ -348,6 +348,7 @@ func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error
 		}
 		if r.sessions.WillMove(p, a.Path, a.Entry) {
 			p.Ack(a.Seq)
+			r.postponeBatch(r.openBatches[p])
 			continue
 		}
 		files, err := bundleOf(p, a)

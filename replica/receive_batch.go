@@ -41,6 +41,7 @@ type inBatch struct {
 	announced  bool           // some peer has announced all of it
 	parts      map[*incoming]part
 	done       bool // applied or given up
+	postponed  bool // see postponeBatch
 
 	flushing bool // it is complete, and its intents and contents are being flushed
 }
@@ -89,7 +90,21 @@ func (r *Replica) addToBatch(p *peer, in *incoming) {
 		return
 	}
 	in.inBatch = b
+	in.renamed = in.renamed || b.postponed
 	b.parts[in] = partOpen
+}
+
+// postponeBatch leaves all of b, which may be nil, to the next comparison, because a move has dropped one of its parts.
+// That may be the new name of a file which another part deletes.
+func (r *Replica) postponeBatch(b *inBatch) {
+	if b == nil || b.postponed {
+		return
+	}
+	b.postponed = true
+	for in := range b.parts {
+		in.renamed = true
+		r.resume(in.path)
+	}
 }
 
 // fetchForBatch gets the content of one part of a batch.

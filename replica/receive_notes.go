@@ -152,6 +152,7 @@ func (h movesHost) rename(op *treeOp, from *peer) error {
 	case !r.mayApplyWhole(op), r.anyIncoming(func(in *incoming) bool { return len(in.from) == 0 && covers(in.path) }):
 		return errors.New("a part of it is held, ignored or being restored here")
 	}
+	r.flushRenames() // while their directories have the noted names
 	if err := r.move(op); err != nil {
 		return err
 	}
@@ -211,6 +212,7 @@ func (r *Replica) dropRenamed(n *reconcile.Note) {
 					p.Close(ErrSessionOutdated)
 				}
 			}
+			r.postponeBatch(in.inBatch)
 			if b := r.at(path).staged; b != nil {
 				b.spoiled = true
 			}

@@ -98,6 +98,7 @@ type sessionHost struct{ r *Replica }
 func (h sessionHost) Changing() bool          { return h.r.busy(changing) }
 func (h sessionHost) Unsettled() bool         { return h.r.busy(unsettled) }
 func (h sessionHost) Returned()               { h.r.expected.Reconsider() }
+func (h sessionHost) FlushRenames()           { h.r.flushRenames() }
 func (h sessionHost) RetryIncoming()          { h.r.retryAll() }
 func (h sessionHost) NotesAwaitChanges() bool { return h.r.notes.AwaitsChanges() }
 

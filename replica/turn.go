@@ -83,7 +83,7 @@ func (r *Replica) tendOutgoing(now time.Time) {
 	r.outbox.Tend()
 	r.moveShelved()
 	r.tendRebases()
-	r.flushLateMoves()
+	r.flushLateRenames()
 	r.permits.ReleaseDone(now)
 }
 

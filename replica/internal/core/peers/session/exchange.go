@@ -59,6 +59,7 @@ func (s *Manager) Handle(p *Peer, m syncproto.Message) error {
 			s.CompareRoots(p)
 		}
 	case *syncproto.AskLevels:
+		s.work.FlushRenames()
 		s.sendLevels(p, m)
 	case *syncproto.Levels:
 		err = s.handleLevels(p, m)
@@ -69,6 +70,7 @@ func (s *Manager) Handle(p *Peer, m syncproto.Message) error {
 		err = eachAllowed(folder.Outermost(m.Paths), func(top string) { s.announceSubtree(p, top) })
 		s.Pump(p)
 	case *syncproto.Expand:
+		s.work.FlushRenames()
 		s.expand(p, m.Seq)
 	case *syncproto.Notices:
 		if m.Wanted {

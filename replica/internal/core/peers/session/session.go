@@ -97,6 +97,8 @@ type Work interface {
 	Applying(p *Peer) bool
 	// NotesAwaitChanges reports whether the note of a move waits for local changes, which may wait for a barrier.
 	NotesAwaitChanges() bool
+	// FlushRenames makes this node's renames durable, because a peer is about to get their entries one by one.
+	FlushRenames()
 	// RetryIncoming retries all incoming versions at once, because there is a new source.
 	RetryIncoming()
 	// TakeDeleted deletes the version e of path, because p has deleted it and has dropped the tombstone.
