@@ -92,7 +92,7 @@ func (r *Replica) reshapes(path string) bool {
 // findRenames finds the files that have left one path and are at another. They may not be read yet.
 func (r *Replica) findRenames() (groups renames.Groups) {
 	for path, c := range r.paths.changes() {
-		if from, ok := r.originOf(path, c.disk.Inode); ok && c.attrs != nil && r.isFileOf(from, c) {
+		if from, ok := r.renamedFrom(c); ok {
 			c.renamed = true
 			r.markRenamedOver(from, path)
 			groups.Rename(from, path)
@@ -119,14 +119,17 @@ func (r *Replica) originOf(path string, inode uint64) (from string, ok bool) {
 	return from, ok && from != path && r.catalog.CurrentDisk(from).Kind != merkle.Dir
 }
 
-// isFileOf reports whether c has the file that was recorded at from, and not a new one that reuses its inode.
-func (r *Replica) isFileOf(from string, c *change) bool {
+// renamedFrom returns the other path at which the file of c was recorded. A new file that reuses an inode has none.
+func (r *Replica) renamedFrom(c *change) (from string, ok bool) {
+	if from, ok = r.originOf(c.path, c.disk.Inode); !ok || c.attrs == nil {
+		return "", false
+	}
 	e := r.tree.Get(from)
 	sameContent := e.Live() && c.sameContentAs(&change{attrs: &e.Attributes})
-	return r.folder.Same(r.catalog.CurrentDisk(from), c.path, c.disk).Or(sameContent)
+	return from, r.folder.Same(r.catalog.CurrentDisk(from), c.path, c.disk).Or(sameContent)
 }
 
-// mayBeFileOf is isFileOf for a file that is not read yet.
+// mayBeFileOf reports whether a file that is not read yet may be the one that was recorded at from.
 func (r *Replica) mayBeFileOf(from string, f statResult) bool {
 	was := r.catalog.CurrentDisk(from)
 	return r.folder.Same(was, f.path, folder.DiskOf(f.info)).Or(f.info.Size == was.Size)

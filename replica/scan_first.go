@@ -70,6 +70,9 @@ func (h reviewHost) Candidates() (files []firstscan.File) {
 		if !c.early || c.judged {
 			continue
 		}
+		if _, renamed := r.renamedFrom(c); renamed { // so it has not come from a backup
+			continue
+		}
 		if f, ok := firstscan.Candidate(r.catalog, path, c.attrs, c.disk, r.unclean); ok {
 			files = append(files, f)
 		}
