@@ -62,8 +62,11 @@ func (s *Notes) Splits(t *merkle.Tree, match func(*Note) bool) (list []Split) {
 				}
 			}
 			for _, earlier := range notes {
-				if earlier.isRivalOf(n) && (match(n) || match(earlier)) {
-					add(Split{source, s.lastName(t, earlier), s.lastName(t, n), [2]string{earlier.Path, n.Path}}, earlier)
+				if !earlier.isRivalOf(n) || !match(n) && !match(earlier) {
+					continue
+				}
+				if name := s.lastName(t, n); !madeApart(earlier, n, kindAt(t, name) == merkle.Dir) {
+					add(Split{source, s.lastName(t, earlier), name, [2]string{earlier.Path, n.Path}}, earlier)
 				}
 			}
 		}
@@ -116,6 +119,13 @@ func (n *Note) hasVacated(t *merkle.Tree) bool {
 // isRivalOf reports whether n is an earlier move of the same source by another node.
 func (n *Note) isRivalOf(later *Note) bool {
 	return n.Kind == Whole && later.Kind == Whole && n.By.Node != later.By.Node && CompareNotes(n, later) < 0
+}
+
+// madeApart reports whether the authors of two moves from one name had each made their own file or directory there.
+// Where neither this nor haveOneSource is certain, both names stay and are a split.
+func madeApart(k, n *Note, isDir bool) bool {
+	a, b := k.versionAt(k.From), n.versionAt(n.From)
+	return !sawContent(a, b) && !sawContent(b, a) && (isDir || !Related(a, b))
 }
 
 // lastName returns the name that the target of n has after the later moves.

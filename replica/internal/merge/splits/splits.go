@@ -145,7 +145,11 @@ func (l *List) livesInMovedDirectory(n *reconcile.Note) bool {
 // Expiring is called before the notes are dropped that a horizon covers.
 func (l *List) Expiring(horizon merkle.Vector) {
 	tree := &l.Catalog.Tree
-	possible := l.Notes.Splits(tree, func(n *reconcile.Note) bool { return horizon.Covers(n.Entry.Version.Vector) })
+	expires := func(n *reconcile.Note) bool { return horizon.Covers(n.Entry.Version.Vector) }
+	possible := l.Notes.Splits(tree, func(n *reconcile.Note) bool {
+		// A move with a rival outlasts the later ones that tell what its target is named now.
+		return expires(n) || slices.ContainsFunc(slices.Collect(l.Notes.FromAbove(n.To)), expires)
+	})
 	if len(possible) == 0 {
 		return
 	}
