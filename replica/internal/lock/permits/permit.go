@@ -81,12 +81,17 @@ func (p *permit) blocked(now time.Time) bool {
 }
 
 // isNeedless reports whether this node has come to hold the lock of a path of p, as when its user has locked it. The
-// request may then be queued behind one that waits for that very lock. A move that waits for a holder is not given up.
+// request may then be queued behind one that waits for that very lock. A move would be published in parts, so it is
+// given up only if its blocker does wait for that lock.
 func (p *permit) isNeedless(locks *desk.Desk) bool {
-	if p.moves() && p.blocker.Held {
-		return false
+	isHeld := func(path string) bool { return holds(locks, onePath(path)) }
+	if !p.moves() {
+		return anyPath(p.paths, isHeld)
 	}
-	return p.moves() && WaitsForOwn(locks, p.blocker) || anyPath(p.paths, func(path string) bool { return holds(locks, onePath(path)) })
+	isAwaited := func(path string) bool {
+		return slices.ContainsFunc(p.blocker.Scopes, onePath(path).Overlaps) && isHeld(path)
+	}
+	return WaitsForOwn(locks, p.blocker) || !p.blocker.Held && anyPath(p.paths, isAwaited)
 }
 
 // WaitsForOwn reports whether b is queued for a lock that this node holds and does not give up. A rename that is queued
