@@ -44,10 +44,13 @@ func (r *run) replayProved(intents []index.Intent) {
 			continue
 		}
 		e, disk := i.Known.Entry, i.Known.Disk
-		if mine := r.tree.Get(i.Path); mine != nil && !e.Version.Vector.Covers(mine.Version.Vector) {
+		mine := r.tree.Get(i.Path)
+		if mine != nil && !e.Version.Vector.Covers(mine.Version.Vector) {
 			continue
 		}
-		if n := reconcile.ParseNote(i.Path, e); n != nil && !n.Withdrawn() { // it enters with its move, if that has lasted
+		// A note has entered with its move, if that has lasted. The logged one replaces it, because only that has the
+		// uncommitted edits from before the move.
+		if n := reconcile.ParseNote(i.Path, e); n != nil && !n.Withdrawn() && mine == nil {
 			continue
 		}
 		info, err := r.root.Lstat(i.Path)
