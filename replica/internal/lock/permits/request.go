@@ -1,6 +1,7 @@
 package permits
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -142,11 +143,20 @@ func (pm *Manager) answered(p *permit, a desk.Asked) {
 		pm.o.Log.Debug("locked", "scope", p.scopes[0].String(), "paths", len(p.paths), "granted", a.Grant.Scopes, "wait", time.Since(p.since).Round(time.Microsecond))
 	case a.Err != nil:
 		pm.o.Log.Debug("a lock was not granted", "scope", p.scopes[0].String(), "cause", a.Err)
+		if p.move != nil && endedInQueue(a.Err) {
+			p.move.Asked = false
+		}
 		pm.drop(p)
 	default:
 		p.blocker = a.Blocker
 	}
 	pm.o.Loop.WakeIn(0)
+}
+
+// endedInQueue reports whether err has ended the wait of a queued request, as when another node had to overtake it.
+func endedInQueue(err error) bool {
+	refused, ok := errors.AsType[*desk.RefusedError](err)
+	return ok && refused.Reason == locking.Over
 }
 
 // Tend advances the permits. It runs before changes are published.
