@@ -133,12 +133,12 @@ func (r *Replica) stagedDirs() (all []*applyGroup) {
 	return all
 }
 
-// closeStagedDirs closes the staged directories that have waited long enough.
+// closeStagedDirs closes the staged directories that have waited long enough, or that a move into them waits for.
 func (r *Replica) closeStagedDirs(now time.Time) {
 	for _, b := range r.stagedDirs() {
 		switch wait := min(gatherPause-now.Sub(b.lastArrival), gatherTime-now.Sub(b.begun)); {
 		case b.closed:
-		case wait > 0:
+		case wait > 0 && !r.notes.Due.HasTargetBelow(b.top):
 			r.loop.WakeIn(wait)
 		default:
 			r.closeGroup(b)
