@@ -182,7 +182,10 @@ func (r *Replica) scanTargets(ended *renames.Pending) {
 		}
 	}
 	for _, path := range slices.Sorted(maps.Keys(byScan)) {
-		r.scanPath(path, byScan[path])
+		isNew := r.catalog.CurrentDisk(path).Kind == 0
+		if r.scanPath(path, byScan[path]); isNew { // it may just have been published as another move, and no listing follows
+			r.foundGoneBelow(path, byScan[path])
+		}
 	}
 	reviewHost{r}.noteUnread()
 	r.nextFlush = time.Time{}
