@@ -261,7 +261,7 @@ func (n *node) run(d *daemon) (err error) {
 			n.c.running.Go(d.dropBatches)
 		}
 	}
-	d.serving = !d.killed
+	d.serving = d.ctx.Err() == nil // it may have been stopped or killed meanwhile
 	ctx, end := context.WithCancelCause(d.ctx)
 	defer end(nil)
 	var parts sync.WaitGroup
