@@ -46,10 +46,11 @@ type change struct {
 	waived    bool // the holder of its lock is gone: it is sent without the lock
 	fromStore bool // it is the merge with a version from a store, which needs no lock
 
-	movedOver  string     // of a deletion: the file that it has replaced
-	set        *changeSet // nil: it is published by itself
-	inSetSince time.Time  // since when it waits for the other changes of a rename
-	order      unitorder.Ticket
+	movedOver    string     // of a deletion: the file that it has replaced
+	set          *changeSet // nil: it is published by itself
+	inSetSince   time.Time  // since when it waits for the other changes of a rename
+	awaitedScans int        // see scansToAwait
+	order        unitorder.Ticket
 
 	under   *change   // of the directory that it is in, where that has changed, too
 	reading int       // of a new directory: how many files in it are being read, for which it waits
@@ -83,9 +84,11 @@ type publishing struct {
 	guard        burstGuard
 	review       firstscan.Review
 	heldUnits    hold.Units
-	scans        int       // under way
-	interrupted  bool      // the last run did not exit cleanly
-	lastScan     time.Time // when the whole folder was last seen
+	scans        int // under way
+	scansEnded   int
+	inodeSearch  catalog.InodeSearch // of the scans that are under way or queued
+	interrupted  bool                // the last run did not exit cleanly
+	lastScan     time.Time           // when the whole folder was last seen
 	lastScanTook time.Duration
 	unclean      bool   // after an unclean boot, until the first scan has ended
 	before       string // the ID of that boot
@@ -155,7 +158,7 @@ func (r *Replica) changed(c *change) {
 		c.scan = c.scan && before.scan // else an event reported it, so a program made it
 		c.renamed, c.inSetSince = before.renamed && before.disk.Inode == c.disk.Inode, before.inSetSince
 		c.judged = c.judged || before.judged && before.sameContentAs(c)
-		c.early = before.early && before.sameContentAs(c)
+		c.early, c.awaitedScans = before.early && before.sameContentAs(c), before.awaitedScans
 	}
 	if r.withhold(c) || r.adoptFound(c) {
 		return

@@ -173,7 +173,7 @@ func (r *Replica) awaitsEvents(path string) bool {
 
 // awaitsRename reports whether a change waits for the other parts of a rename, or for the proof that it has none.
 func (r *Replica) awaitsRename(c *change) bool {
-	if c.attrs == nil && c.scan && !r.catalog.Scanned() {
+	if r.awaitsScan(c) {
 		return true
 	}
 	return c.set != nil && (c.set.whole || c.ofCommand) && c.set.waits || r.awaitsEvents(c.path)

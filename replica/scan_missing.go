@@ -51,7 +51,7 @@ func (r *Replica) missing(path string, scan bool) {
 	}
 	r.noteMissing(path)
 	r.scanOtherNames(path)
-	r.changed(&change{path: path, scan: scan})
+	r.changed(&change{path: path, scan: scan, awaitedScans: r.scansToAwait()})
 }
 
 // foundGoneIn finds the known paths in a directory that are gone. New ones have their own events.

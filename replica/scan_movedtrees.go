@@ -115,12 +115,7 @@ func (s *scan) beginMoves(targets map[string]string) {
 		}
 	}
 	for _, from := range s.goneTrees {
-		to := targets[from] + "/"
-		for end := range len(to) {
-			if to[end] == '/' {
-				r.scanPath(to[:end], true)
-			}
-		}
+		r.scanWithParents(targets[from])
 		if m := r.moves.Leaving(from); m != nil {
 			m.Unlisted = true
 		}

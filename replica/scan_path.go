@@ -81,6 +81,9 @@ func (r *Replica) observe(b watcher.Batch) {
 		}
 	}
 	r.foundOtherSpellingsGone(b.Paths)
+	if !r.catalog.Scanned() {
+		r.findEarlierMoves(there)
+	}
 	for _, s := range r.reportedNew(there) {
 		if r.folder.Volume.Positional && s.info.Kind == beneath.File && r.replacedByProgram(s.path, b) {
 			r.doubtContent(s.path) // it may have the ID, size and date of the old one, and FAT has no ctime

@@ -94,6 +94,7 @@ func (r *Replica) startScan(dir string, first bool) {
 
 func (r *Replica) scanEnded(dir string, first bool, begun time.Time) {
 	r.scans--
+	r.scansEnded++
 	if !first {
 		r.scanTook.Store(int64(time.Since(begun)))
 	}
@@ -122,6 +123,8 @@ func (r *Replica) scanEnded(dir string, first bool, begun time.Time) {
 		}
 		delete(r.rescan, next)
 		r.startScan(next, false)
+	} else {
+		r.inodeSearch = catalog.InodeSearch{}
 	}
 }
 
@@ -157,6 +160,7 @@ func (s *scan) postponed() {
 		err := r.loop.Do(r.ctx, func() {
 			defer r.evidence.UseScan(true)()
 			n := min(len(s.differing), scanBatch)
+			r.findSources(s.differing[:n])
 			for _, found := range s.differing[:n] {
 				r.examineListed(found)
 			}
@@ -258,20 +262,31 @@ func (s *scan) send() {
 	case <-s.r.loop.Ended():
 		return
 	}
-	examine, missing := s.r.examineListed, func(path string) { s.r.scanPath(path, true) }
-	if s.known != nil && s.listed == nil {
+	postpones, missing := s.known != nil, s.r.examineMissing
+	if s.listed == nil {
 		missing = s.missingAtStart
-	}
-	if s.known != nil {
-		examine = func(found statResult) { s.differing = append(s.differing, found) }
 	}
 	s.r.loop.Post(func() {
 		<-s.queued
+		if !postpones {
+			s.r.compareAll(batch)
+			return
+		}
 		for _, l := range batch {
-			s.r.compare(l, missing, examine)
+			s.r.compare(l, missing, func(found statResult) { s.differing = append(s.differing, found) })
 		}
 	})
 }
+
+// compareAll compares listings with the records, and examines the differences at once.
+func (r *Replica) compareAll(batch []listing) {
+	r.findListedSources(batch)
+	for _, l := range batch {
+		r.compare(l, r.examineMissing, r.examineListed)
+	}
+}
+
+func (r *Replica) examineMissing(path string) { r.scanPath(path, true) }
 
 // compare compares a listing with the records. It passes what is missing to missing, and what differs to examine.
 func (r *Replica) compare(l listing, missing func(path string), examine func(statResult)) {
@@ -289,7 +304,7 @@ func (r *Replica) compare(l listing, missing func(path string), examine func(sta
 	if l.entries = r.listedNew(l); r.unknown(l.dir) && r.at(l.dir).hashing == nil {
 		r.scanPath(l.dir, true)
 	}
-	defer r.evidence.UseScan(!r.catalog.Scanned() || r.folder.Carried)()
+	defer r.useScanEvidence()()
 	for _, path := range r.notListed(l, seen) { // first: a missing file may turn up under another name
 		missing(path)
 	}
@@ -308,6 +323,11 @@ func (r *Replica) compare(l listing, missing func(path string), examine func(sta
 			examine(statResult{path, e.Info})
 		}
 	}
+}
+
+// useScanEvidence treats what is examined as listed by a scan, until end is called.
+func (r *Replica) useScanEvidence() (end func()) {
+	return r.evidence.UseScan(!r.catalog.Scanned() || r.folder.Carried)
 }
 
 // examineListed looks again at a path that differs from its record, because its listing may be stale. A new file needs

@@ -1,0 +1,95 @@
+package replica
+
+import (
+	"slices"
+
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/merkle"
+)
+
+// A move is recognised when its new name is examined after its old one. The watcher reports them in that order. But a
+// scan may list the new name first, and an event may show it before the first scan has found the old one missing. So
+// these look up what is new among the records.
+
+// findSources scans the missing paths at which the inodes of new paths are recorded.
+func (r *Replica) findSources(found []statResult) {
+	var inodes []uint64
+	for _, s := range found {
+		hasOneName := s.info.Kind == beneath.Dir || s.info.Links <= 1
+		if hasOneName && !r.origins.Has(s.info.Inode) && !folder.IsOurs(s.path) && r.isUnrecorded(s.path) {
+			inodes = append(inodes, s.info.Inode)
+		}
+	}
+	lost := r.lostDirs()
+	for _, path := range r.inodeSearch.Paths(r.catalog, inodes) {
+		if top := lost.above(path); top != "" {
+			path = top
+		}
+		if _, err := r.root.Lstat(path); folder.Absent(err) && !r.foundGone(path) {
+			r.examineMissing(path)
+		}
+	}
+}
+
+func (r *Replica) isUnrecorded(path string) bool { return r.catalog.LastDisk(path).Kind == 0 }
+
+// findListedSources is findSources for the entries of listings.
+func (r *Replica) findListedSources(batch []listing) {
+	var found []statResult
+	for _, l := range batch {
+		for _, e := range l.entries {
+			if path := merkle.Join(l.dir, e.Name); e.Err == nil && r.isUnrecorded(path) {
+				found = append(found, statResult{path, e.Info})
+			}
+		}
+	}
+	defer r.useScanEvidence()()
+	r.findSources(found)
+}
+
+// findEarlierMoves finds the moves that have led to reported paths, and that the first scan has not found yet.
+func (r *Replica) findEarlierMoves(reported []statResult) {
+	var above []statResult
+	seen := make(map[string]bool)
+	for _, s := range reported {
+		seen[s.path] = true
+	}
+	for _, s := range reported {
+		for dir := dirOf(s.path); dir != "" && !seen[dir] && r.isUnrecorded(dir); dir = dirOf(dir) {
+			seen[dir] = true
+			if info, err := r.root.Lstat(dir); err == nil {
+				above = append(above, statResult{dir, info})
+			}
+		}
+	}
+	defer r.useScanEvidence()()
+	r.findSources(slices.Concat(above, reported))
+	for _, s := range above {
+		if r.origins.Has(s.info.Inode) && r.at(s.path).change == nil {
+			r.scanWithParents(s.path)
+		}
+	}
+}
+
+// scanWithParents scans the directories above a path, from the top, and then the path.
+func (r *Replica) scanWithParents(path string) {
+	if path != "" {
+		r.scanWithParents(dirOf(path))
+		r.scanPath(path, true)
+	}
+}
+
+// scansToAwait returns the value of scansEnded from which on a path that a scan now finds missing counts as deleted.
+// Where events are missing, only the scans that are due can show it under another name.
+func (r *Replica) scansToAwait() int {
+	if !r.evidence.EventsMissing(r.scans > 0) {
+		return 0
+	}
+	return r.scansEnded + 1 + len(r.rescan)
+}
+
+// awaitsScan reports whether c is a deletion that a running scan may still show to be half of a move.
+func (r *Replica) awaitsScan(c *change) bool {
+	return c.attrs == nil && c.scan && (!r.catalog.Scanned() || r.scans > 0 && r.scansEnded < c.awaitedScans)
+}
