@@ -151,12 +151,15 @@ func (r *Replica) drained(upTo time.Time) bool {
 	r.loop.Go(func() {
 		ctx, cancel := context.WithTimeout(r.ctx, maxDrain)
 		defer cancel()
-		if err := r.watcher.Flush(ctx); err != nil {
+		err := r.watcher.Flush(ctx)
+		if err != nil {
 			r.log.Debug("evaluating deletions before all events have arrived", "cause", err)
 		}
 		r.loop.Post(func() {
 			r.guard.draining, r.guard.drainedUpTo = false, begun
-			r.origins.ExplainUpTo(left) // so the deletions that the guard passes together are also published together
+			if err == nil { // so the deletions that the guard passes together are also published together
+				r.origins.ExplainUpTo(left)
+			}
 		})
 	})
 	return false

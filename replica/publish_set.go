@@ -154,7 +154,7 @@ func (r *Replica) tendOrigins() {
 		return
 	}
 	r.loop.Go(func() {
-		ctx, cancel := context.WithTimeout(r.ctx, maxDrain)
+		ctx, cancel := context.WithTimeout(r.ctx, maxSetWait)
 		defer cancel()
 		if err := r.watcher.Sync(ctx); err != nil {
 			r.log.Debug("looking for renames before all events have arrived", "cause", err)

@@ -26,7 +26,7 @@ type rescan struct {
 const listMax = 1024
 
 // A batch is held back until it includes all contents of new directories, up to a number of paths or walkMax. The wait
-// is shorter during a flush, whose caller may be waiting to see whether more was deleted.
+// is shorter during a flush, whose caller may be waiting to see whether more was deleted, unless something was renamed.
 //
 // A save waits for all paths that were found before it. So batches are small, and the walk keeps only one batch ahead
 // of the reader. But if many files may have been moved into the new directories, the reader should find them there
@@ -58,7 +58,7 @@ func (w *Watcher) walkingNewDirs() bool {
 		return false
 	}
 	since := time.Since(w.walking)
-	return since < walkFlushed || since < walkMax && !w.flushing()
+	return since < walkFlushed || since < walkMax && (w.moves > 0 || !w.flushing())
 }
 
 func (w *Watcher) push(rel string, report bool) {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/fsnotify/fsnotify"
 )
@@ -47,6 +49,23 @@ func TestMoveSeenBeforeItsEvents(t *testing.T) {
 		if got := slices.Contains(list, r.abs(name)); got != want {
 			t.Errorf("%s watched: %v, want %v", name, got, want)
 		}
+	}
+}
+
+// The reader must not get the old name of a move alone, only because the walk is slow and a flush waits.
+func TestFlushKeepsTheNamesOfAMoveTogether(t *testing.T) {
+	for op, want := range map[fsnotify.Op]bool{fsnotify.Rename: true, fsnotify.Remove: false} {
+		r := walkedRig(t, "write f")
+		do(t, r.root, "mkdir new\nmv f new/f")
+		r.flushes["waiting"] = &flush{seen: true}
+		r.changed("new", fsnotify.Create, false)
+		r.changed("f", op, true)
+		synctest.Test(t, func(t *testing.T) {
+			r.walking = time.Now().Add(-2 * walkFlushed)
+			if got := r.walkingNewDirs(); got != want {
+				t.Errorf("after %v the batch waits for the walk: %v, want %v", op, got, want)
+			}
+		})
 	}
 }
 
