@@ -119,6 +119,9 @@ func (w *Watcher) forget(rel string) {
 // poll rescans the unwatched directories and tries to watch them again. It also checks for an unmounted root, which
 // raises no event.
 func (w *Watcher) poll() error {
+	if len(w.todo) == 0 {
+		clear(w.renamed) // they have left the folder
+	}
 	if err := w.checkRoot(); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"time"
 )
 
@@ -72,15 +73,14 @@ func (w *Watcher) push(rel string, report bool) {
 // directory, so it is reported at once.
 func (w *Watcher) pushMoved(rel string, id identity) {
 	w.push(rel, true)
-	w.todo[len(w.todo)-1].moved = id == w.renamedDir
-	w.renamedDir = identity{}
+	w.todo[len(w.todo)-1].moved = w.renamed[id]
 }
 
 // noteMove notes that rel was renamed. A directory counts as many files.
 func (w *Watcher) noteMove(rel string) {
 	w.moves++
 	if d := w.dirs.byPath[rel]; d != nil {
-		w.renamedDir = d.id
+		w.renamed[d.id] = true
 		w.moves += fewMoves
 	}
 }
@@ -95,6 +95,7 @@ func (w *Watcher) step() {
 		j := w.todo[n-1]
 		w.todo = w.todo[:n-1]
 		w.cover(j)
+		w.postponeIfMoved(j.path, n-1)
 		if j.report {
 			// Report it only once it is watched, or the reader could see a state that then changes unnoticed.
 			w.report(j.path)
@@ -110,6 +111,17 @@ func (w *Watcher) step() {
 		w.tally = w.tally[:n-1]
 		w.count(t)
 	}
+}
+
+// postponeIfMoved lets the subdirectories of a moved directory, which are the jobs from first on, wait for all other
+// jobs. Those may find more that was moved, which the reader would soon take for deleted.
+func (w *Watcher) postponeIfMoved(rel string, first int) {
+	d := w.dirs.byPath[rel]
+	if d == nil || !w.renamed[d.id] {
+		return
+	}
+	delete(w.renamed, d.id)
+	w.todo = slices.Insert(w.todo[:first], 0, slices.Clone(w.todo[first:])...)
 }
 
 // walked is called when there is no directory left to watch.
@@ -172,6 +184,7 @@ func (w *Watcher) movedFrom(rel string, id identity) bool {
 		return false
 	}
 	w.drop(rel)
+	w.renamed[id] = true
 	w.report(rel) // its event may come only after this batch, and the reader would take the directory for a new one
 	return true
 }

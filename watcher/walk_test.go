@@ -69,6 +69,25 @@ func TestFlushKeepsTheNamesOfAMoveTogether(t *testing.T) {
 	}
 }
 
+// The walk of a large directory must not delay the new names of those that were moved with it.
+func TestMovedDirectoriesAreReportedBeforeTheirContents(t *testing.T) {
+	r := walkedRig(t, "mkdir a/s\nmkdir b/s\nmkdir c/s")
+	do(t, r.root, "mkdir new\nmv a new/a\nmv b new/b\nmv c d")
+	r.changed("new", fsnotify.Create, false)
+	for _, name := range []string{"a", "b", "c"} {
+		r.changed(name, fsnotify.Rename, true)
+	}
+	r.changed("d", fsnotify.Create, false)
+	for _, want := range [][]string{{"a", "b", "c", "d", "new", "new/a", "new/b"}, {"d/s", "new/a/s", "new/b/s"}} {
+		for range 4 {
+			r.step()
+		}
+		if got := pendingPaths(r); !slices.Equal(got, want) {
+			t.Errorf("reported %q, want %q", got, want)
+		}
+	}
+}
+
 // New attributes of a directory are all that is new, unless it was not watched until now.
 func TestAttributesOfADirectory(t *testing.T) {
 	r := walkedRig(t, "mkdir watched")

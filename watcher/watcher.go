@@ -111,25 +111,25 @@ type Watcher struct {
 	uncovered map[string]*gap     // top-most directories without a watch; written by Run only
 
 	// The rest belongs to Run.
-	feed       *feed
-	sentinel   error // why the sentinel directory is not watched; nil: it is
-	dirs       dirs
-	todo       []job     // directories to watch and list; the last one is next
-	walking    time.Time // when the walk of new directories began
-	renamedDir identity  // the directory that was last renamed away
-	lastLeaf   identity  // see isKnownLeaf
-	moves      int       // renames since a batch last left nothing to walk
-	tally      []tally   // uncovered directories to count, when there is nothing else to do
-	after      []rescan  // to be reported when todo is empty
-	settling   settling
-	epochs     epochs
-	pending    pending
-	closed     map[string]bool // closed files, for Closed after the next batch
-	out        *Batch          // offered to the reader
-	built      uint64          // number of batches made so far, out included
-	polling    bool            // the rescans of a poll are still in after
-	polled     uint64          // the batch that carries the rescans of the last poll
-	polledAt   time.Time
+	feed     *feed
+	sentinel error // why the sentinel directory is not watched; nil: it is
+	dirs     dirs
+	todo     []job     // directories to watch and list; the last one is next
+	walking  time.Time // when the walk of new directories began
+	lastLeaf identity  // see isKnownLeaf
+	moves    int       // renames since a batch last left nothing to walk
+	tally    []tally   // uncovered directories to count, when there is nothing else to do
+	after    []rescan  // to be reported when todo is empty
+	settling settling
+	renamed  map[identity]bool // the directories that were renamed away, and not found again
+	epochs   epochs
+	pending  pending
+	closed   map[string]bool // closed files, for Closed after the next batch
+	out      *Batch          // offered to the reader
+	built    uint64          // number of batches made so far, out included
+	polling  bool            // the rescans of a poll are still in after
+	polled   uint64          // the batch that carries the rescans of the last poll
+	polledAt time.Time
 }
 
 // New watches the root and the sentinel directory. Run must be called exactly once, because it releases the watches.
@@ -181,6 +181,7 @@ func New(o Options) (*Watcher, error) {
 		settling:  settling{files: make(map[string]*settler)},
 		epochs:    epochs{count: make(map[uint64]int)},
 		pending:   newPending(),
+		renamed:   make(map[identity]bool),
 		closed:    make(map[string]bool),
 		closedOut: make(map[string]bool),
 	}
