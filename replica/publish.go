@@ -35,6 +35,7 @@ type change struct {
 	data       []byte
 	scan       bool // found by a scan, not by an event
 	renamed    bool // its file was recorded at another path
+	withTree   bool // see missingWithTree
 
 	old       bool // it was found in an earlier turn, and may be stale
 	early     bool // it is judged with all that the first scan finds
@@ -158,7 +159,8 @@ func (r *Replica) changed(c *change) {
 		c.scan = c.scan && before.scan // else an event reported it, so a program made it
 		c.renamed, c.inSetSince = before.renamed && before.disk.Inode == c.disk.Inode, before.inSetSince
 		c.judged = c.judged || before.judged && before.sameContentAs(c)
-		c.early, c.awaitedScans = before.early && before.sameContentAs(c), before.awaitedScans
+		c.early = before.early && before.sameContentAs(c)
+		c.awaitedScans, c.withTree = before.awaitedScans, before.withTree
 	}
 	if r.withhold(c) || r.adoptFound(c) {
 		return

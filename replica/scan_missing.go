@@ -9,6 +9,7 @@ import (
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/replica/internal/core/state/catalog"
+	"resonate/watcher"
 )
 
 // An event of a path, an event of a directory above it, or a scan shows that a known path is gone.
@@ -24,13 +25,28 @@ func (r *Replica) foundMissing(path string, scan bool) {
 }
 
 func (r *Replica) foundMissingBelow(path string, scan bool) {
+	missing := r.missing
+	if !scan && r.isLargeTree(path) && r.folder.Volume.StableIDs() && !r.tick.IsCoarse() {
+		missing = r.missingWithTree
+	}
 	for below, e := range r.tree.All(path) {
 		if longGone := !e.Live() && !r.catalog.HasLooseRecord(below) && r.at(below).facts == 0; longGone {
 			continue
 		}
 		if c := r.at(below).change; c == nil || c.attrs != nil || c.scan { // else an event has reported it already
-			r.missing(below, scan)
+			missing(below, scan)
 		}
+	}
+}
+
+// missingWithTree is missing for a path in a large directory that is gone. The move of a directory leaves the ctimes of
+// its files as they are. So these show a write whose event was lost, and the other files need not be read again.
+func (r *Replica) missingWithTree(path string, scan bool) {
+	if !r.tick.ReadInTick(r.catalog.LastDisk(path)) {
+		defer r.evidence.Use(func(string) watcher.Change { return watcher.Names })()
+	}
+	if r.missing(path, scan); r.foundGone(path) {
+		r.at(path).change.withTree = true
 	}
 }
 

@@ -56,7 +56,8 @@ func (r *Replica) detectMove(path string, info beneath.Info) {
 	if !ok || !r.foundGone(from) || r.catalog.CurrentDisk(from).Kind != folder.KindOf(info.Kind) {
 		return
 	}
-	if d := r.catalog.CurrentDisk(from); r.at(from).change.early && d.Kind == merkle.File && d.CTime != info.CTime && !isEdited(d, info) {
+	eventless := r.at(from).change.early || r.at(from).change.withTree
+	if d := r.catalog.CurrentDisk(from); eventless && d.Kind == merkle.File && d.CTime != info.CTime && !isEdited(d, info) {
 		r.doubtContent(from) // no event tells whether it was only renamed
 	}
 	same, read := r.isMovedFile(from, path, info)

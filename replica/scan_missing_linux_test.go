@@ -1,0 +1,47 @@
+package replica
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// After the rename of a large directory only the changed files are read, also those that kept their size and mtime.
+func TestRenamedTreeIsNotReadAgain(t *testing.T) {
+	t.Parallel()
+	files := tree{}
+	for i := range largeTree {
+		files[fmt.Sprint("d/", i)] = "old"
+	}
+	n := startNode(t, "n", files)
+	settled(t, n)
+	var before int
+	n.inLoop(func(r *Replica) {
+		for path := range files {
+			r.catalog.Record(path).Checked += int64(r.tick) // as if it had been read long after its last write
+		}
+		before = r.filesRead
+		n.tryRename("d", "e")
+		for _, name := range []string{"0", "1"} {
+			n.write("e/"+name, "new")
+			recorded := r.catalog.Record("d/" + name)
+			n.age("e/"+name, time.Unix(0, recorded.MTime))
+			recorded.CTime-- // the clock may not have advanced
+		}
+		n.tryRename("e/1", "alone")
+		r.scanPath("d", false)
+		r.scanPath("alone", false)
+	})
+	for _, path := range []string{"e/0", "alone"} {
+		until(t, "the edit of "+path+" is published", func() bool {
+			e := n.entry(path)
+			return e.Live() && e.Content == file("new").Content
+		})
+	}
+	settled(t, n)
+	n.inLoop(func(r *Replica) {
+		if read := r.filesRead - before; read > largeTree/8 {
+			t.Errorf("%d files were read, of which 2 have changed", read)
+		}
+	})
+}
