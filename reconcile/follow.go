@@ -71,6 +71,9 @@ func Follow(n *Note, f Follower) MovePlan {
 		return MovePlan{Cause: "the old name is something else here"}
 	}
 	plan := c.plan()
+	if n.Edited && !plan.Changed { // nothing has to go along, and the new name is to appear with the new content
+		return MovePlan{}
+	}
 	plan.Parents = parents
 	return plan
 }

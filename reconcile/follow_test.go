@@ -81,6 +81,17 @@ func TestFollowDecides(t *testing.T) {
 	}
 }
 
+func TestEditedNoteIsFollowedOnlyWithAChange(t *testing.T) {
+	for follower, want := range map[string]MoveVerdict{"": MergeInParts, "put f": Rename, "mv f h": GiveWay} {
+		a, b := movingPair()
+		b.do(follower)
+		n := a.do("mv f g").AsEdited()
+		if got := Follow(ParseNote(n.Path, n.Entry), b.Follower); got.Verdict != want {
+			t.Errorf("after %q: got %+v, want the verdict %d", follower, got, want)
+		}
+	}
+}
+
 func TestFollowNeedsTheFloor(t *testing.T) {
 	a, b := movingPair()
 	b.do("put D/a")

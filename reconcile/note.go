@@ -27,6 +27,7 @@ type Note struct {
 	By           Author
 	State, Stood merkle.Hash // of the subtrees at From and To, before the move
 	GaveWay      bool        // the move has replaced an earlier one of its author, in favour of another node's
+	Edited       bool        // the file was published with an edit, so its old content never had the new name
 
 	// An exact note applies only to a subtree that equals State. It has no floor and no recent versions.
 	Exact   bool
@@ -88,6 +89,15 @@ func NewNote(t *merkle.Tree, from, to string, by Author, seen, horizon merkle.Ve
 	}
 	bare.encode(version)
 	return &bare
+}
+
+// AsEdited returns the note of a move of a file that is published together with an edit.
+func (n *Note) AsEdited() *Note {
+	edited := *n
+	if edited.Edited = true; !edited.encode(n.Entry.Version) {
+		return n
+	}
+	return &edited
 }
 
 // ExactNote returns a note for Carry alone: of a move whose source is the same here as it was for the mover.
@@ -200,6 +210,7 @@ func (n *Note) fields(c *wire.Codec) {
 	wire.Optional(c, 16, &n.By.Behind, func(v *merkle.Vector, c *wire.Codec) { merkle.VectorField(c, 1, v) })
 	wire.Uint(c, 17, &n.Kind)
 	merkle.VectorField(c, 18, &n.Seen)
+	wire.Bool(c, 19, &n.Edited)
 }
 
 func (n *Note) check() error {

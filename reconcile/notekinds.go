@@ -13,7 +13,7 @@ const (
 	FormerName
 	// KeptBoth says that a user wants both names of a Split.
 	KeptBoth
-	// Over is the rename of a file over another, which was published as a deletion and a new version.
+	// Over is the rename of a file that was published as a deletion and a new version, mostly one over another file.
 	Over
 )
 

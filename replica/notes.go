@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"resonate/folder"
+	"resonate/index"
+	"resonate/internal/files/samefile"
 	"resonate/merkle"
 	"resonate/reconcile"
 )
@@ -32,24 +34,41 @@ func (r *Replica) noteMoveInParts(from, to string) {
 // temporaryAge is how long a file that not all members have may still be the temporary file of a save.
 const temporaryAge = time.Minute
 
-// markRenamedOver marks the deletion of a file that has replaced another, if a peer may have edited it.
-func (r *Replica) markRenamedOver(from, to string) {
-	e := r.tree.Get(from)
-	if !e.Live() || !r.foundGone(from) || !r.tree.Get(to).Live() || !r.leavesNote(from, to) {
-		return
-	}
-	if r.catalog.Horizon().Covers(e.Version.Vector) || time.Since(time.Unix(0, e.MTime)) > temporaryAge {
-		r.at(from).change.movedOver = to
+// markNewName gives the deletion of a file the name that the file has now, where now is found, if that is no plain move:
+// it has replaced another file there, or was saved too.
+func (r *Replica) markNewName(from, to string, now index.Disk) {
+	was := r.catalog.CurrentDisk(from)
+	if r.foundGone(from) && was.Kind == now.Kind && (r.tree.Get(to).Live() || samefile.KeyOf(was) != samefile.KeyOf(now)) {
+		r.at(from).change.newName = to
 	}
 }
 
-// noteRenamedOver leaves a note of such a deletion once it is published, so that a split is listed.
-func (r *Replica) noteRenamedOver(c *change) {
-	if c.movedOver == "" || r.tree.Get(c.path).Live() {
-		return
+// maySplit returns the deletions with a new name whose files a peer may have edited.
+func (r *Replica) maySplit(out []*change) (list []*change) {
+	for _, c := range out {
+		if c.newName == "" {
+			continue
+		}
+		e := r.tree.Get(c.path)
+		if !e.Live() || !r.leavesNote(c.path, c.newName) || r.ignores(c.newName, false) {
+			continue
+		}
+		if r.catalog.Horizon().Covers(e.Version.Vector) || time.Since(time.Unix(0, e.MTime)) > temporaryAge {
+			list = append(list, c)
+		}
 	}
-	if err := r.notes.Record(reconcile.Over, c.path, c.movedOver); err != nil {
-		r.log.Debug("a move leaves no note", "from", c.path, "to", c.movedOver, "cause", err)
+	return list
+}
+
+// noteRenamedFiles leaves a note of each such deletion once it is published, so that a split is listed.
+func (r *Replica) noteRenamedFiles(deletions []*change) {
+	for _, c := range deletions {
+		if r.at(c.path).change == c { // it could not be published
+			continue
+		}
+		if err := r.notes.Record(reconcile.Over, c.path, c.newName); err != nil {
+			r.log.Debug("a move leaves no note", "from", c.path, "to", c.newName, "cause", err)
+		}
 	}
 }
 

@@ -47,7 +47,8 @@ type change struct {
 	waived    bool // the holder of its lock is gone: it is sent without the lock
 	fromStore bool // it is the merge with a version from a store, which needs no lock
 
-	movedOver    string     // of a deletion: the file that it has replaced
+	newName      string     // of a deletion: see markNewName
+	moved        bool       // that move is in the tree: see publish_editedmove.go
 	set          *changeSet // nil: it is published by itself
 	inSetSince   time.Time  // since when it waits for the other changes of a rename
 	awaitedScans int        // see scansToAwait
@@ -215,6 +216,7 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 	}
 	r.problems.Clear(stampsOwner, folder.StateDir)
 	slices.SortFunc(out, publishOrder)
+	renamedFiles := r.maySplit(out)
 	if out[0].set != nil && len(out) > 1 && len(out) <= maxBatched {
 		r.publishBatch(out, op)
 	} else {
@@ -225,9 +227,9 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 		if mayBeRenamed {
 			r.unflushed.add(c.path, len(r.peers) == 0)
 		}
-		r.noteRenamedOver(c)
 		r.resume(c.path)
 	}
+	r.noteRenamedFiles(renamedFiles)
 }
 
 // isAsFound reports whether a path is still as it was found. A deleted directory raises only one event, which does not
@@ -280,6 +282,10 @@ func (r *Replica) publish(c *change, op operation) {
 		r.problem(c.path, "cannot be published: "+err.Error(), "resonate retries automatically")
 		r.paths.setChange(c.path, c)
 		r.loop.WakeIn(time.Second)
+		return
+	}
+	if c.moved {
+		r.sessions.Announce(c.path, recent.Changed, false, nil)
 		return
 	}
 	r.completeChange(c)

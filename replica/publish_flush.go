@@ -298,5 +298,5 @@ func (o *round) publishSet(parts []cleared) {
 			token = merkle.Token{}
 		}
 	}
-	o.r.publishAll(changes, token)
+	o.r.publishAll(o.r.enterEditedMoves(changes, token), token)
 }

@@ -110,23 +110,27 @@ func (r *Replica) takeChanges(path string) map[string]*change {
 func (r *Replica) movable(from, to string, info beneath.Info) bool {
 	c, e, d := r.at(from).change, r.tree.Get(from), r.catalog.CurrentDisk(from)
 	switch {
-	case c == nil || c.attrs != nil || !e.Live() || folder.Below(from)(to) || folder.Below(to)(from):
-		return false
-	case !r.allows(sendMove, from, to):
-		return false
-	case isGitPointer(to): // it would pass its objects
+	case c == nil || c.attrs != nil || !e.Live():
 		return false
 	case d.Kind != folder.KindOf(info.Kind) || d.Kind != e.Kind || d.Inode != info.Inode:
+		return false
+	}
+	return r.mayMove(from, to) && (r.hasChildOf(from, to, d.Kind) || r.bornBefore(to, from)) && r.checkMarker()
+}
+
+// mayMove reports whether what is synced at from can be moved to to in the tree.
+func (r *Replica) mayMove(from, to string) bool {
+	switch d := r.catalog.CurrentDisk(from); {
+	case folder.Below(from)(to), folder.Below(to)(from), !r.allows(sendMove, from, to):
+		return false
+	case isGitPointer(to): // it would pass its objects
 		return false
 	case r.catalog.CurrentDisk(to).Kind != 0 || r.tree.Get(to).Live() || r.tree.HasLive(to):
 		return false
 	case r.ignoresPart(from, to, false), d.Kind == merkle.File && r.metadata.ReplacesFormer(to, d.Inode):
 		return false
 	}
-	if r.receivesAt(to) {
-		return false
-	}
-	return (r.hasChildOf(from, to, d.Kind) || r.bornBefore(to, from)) && r.checkMarker()
+	return !r.receivesAt(to)
 }
 
 // receivesAt reports whether versions are on their way to the target of a move. Those that wait for a note do not

@@ -26,6 +26,7 @@ type treeOp struct {
 	horizon   *merkle.Vector      // the mover's; nil: not known
 	rescanned bool                // the watcher will ask for a scan of the target, and not report each file
 	noted     bool                // it is a move that leaves a note
+	edited    bool                // an edit of its file is published with it
 	note      *reconcile.Note     // nil: not known yet, and the source is as the mover had it
 	carried   []reconcile.NewPath // once it is done: the changes that the mover had not seen, at their old names
 }
@@ -37,15 +38,15 @@ func (r *Replica) announceTreeOp(op *treeOp, from *peer) {
 	}, from)
 }
 
-// commitMove makes a move in the tree under the lock that has the token, and announces it.
-func (r *Replica) commitMove(from, to string, token merkle.Token) {
+// beginOwnMove issues the stamp of a user's move under the lock that has the token, and logs the move.
+func (r *Replica) beginOwnMove(from, to string, token merkle.Token) (_ *treeOp, ok bool) {
 	o, err := r.beginMove(from, token)
 	if err == nil {
 		err = r.root.At("publish.move")
 	}
 	if err != nil { // the deletions and creations are published one by one later
 		r.log.Debug("a move is published in parts", "from", from, "to", to, "cause", err)
-		return
+		return nil, false
 	}
 	op := &treeOp{from: from, to: to, state: r.tree.State(from), stood: r.tree.State(to), by: o.by, noted: r.leavesNote(from, to)}
 	if r.isLargeTree(from) { // a peer with another one would derive other versions, and each would have to be joined
@@ -53,8 +54,17 @@ func (r *Replica) commitMove(from, to string, token merkle.Token) {
 	}
 	moved := lineage.InIntent(reconcile.Moved(r.tree.Get(from), r.tree.Get(to), o.by), o.by)
 	_ = r.catalog.WriteAhead(intent.AnnouncedMove(from, to, moved, r.catalog.CurrentDisk(from)))
-	r.takeChanges(from)
 	r.mountLocks.ReserveNewNames(from, to)
+	return op, true
+}
+
+// commitMove makes a move in the tree under the lock that has the token, and announces it.
+func (r *Replica) commitMove(from, to string, token merkle.Token) {
+	op, ok := r.beginOwnMove(from, to, token)
+	if !ok {
+		return
+	}
+	r.takeChanges(from)
 	r.announceTreeOp(op, nil)
 	m := r.moves.Leaving(from)
 	r.unflushed.add(to, len(r.peers) == 0 || m != nil && m.Scan)
@@ -68,9 +78,6 @@ func (r *Replica) commitMove(from, to string, token merkle.Token) {
 		runtime.Gosched() // the connections' writers would wait for this goroutine
 	}
 	r.enterOwnMove(op)
-	o.entered()
-	r.auditTreeOp(op, nil)
-	r.log.Debug("published a move", "from", from, "to", to)
 }
 
 // leavesNote reports whether a move of this node gets a note.
@@ -82,12 +89,18 @@ func (r *Replica) leavesNote(from, to string) bool {
 func (r *Replica) enterOwnMove(op *treeOp) {
 	if op.noted {
 		op.note = r.notes.NewNote(op.from, op.to, op.by, false)
+		if op.edited {
+			op.note = op.note.AsEdited()
+		}
 		r.notes.Add(op.note)
 		r.bases.SetKnownToPeers() // their edits will build on the moved versions
 	} else if op.by.Node == r.self && r.o.Lazy && (r.isElsewhere(op.from) || r.elsewhereBelow(op.from)) {
 		r.notes.AddPlain(reconcile.FormerName, op.from, op.to, op.by)
 	}
 	r.relocate(op)
+	operation{r: r, by: op.by}.entered()
+	r.auditTreeOp(op, nil)
+	r.log.Debug("published a move", "from", op.from, "to", op.to)
 }
 
 // author returns the author of an operation that p has sent.

@@ -27,6 +27,7 @@ const maxSetWait = 3 * time.Second
 // renaming is the loop's state of the renames that are not published yet.
 type renaming struct {
 	origins renames.Origins
+	names   renames.Names
 	syncing bool // the watcher is being asked for the events that explain them
 
 	unflushed unflushedRenames
@@ -43,7 +44,7 @@ func (r *Replica) formSets(now time.Time) {
 		}
 	}
 	r.tendOrigins()
-	if r.origins.Len() == 0 {
+	if r.origins.Len()+r.names.Len() == 0 {
 		return
 	}
 	command.waits = slices.ContainsFunc(command.changes, func(c *change) bool { return r.awaitsEvents(c.path) })
@@ -94,8 +95,16 @@ func (r *Replica) findRenames() (groups renames.Groups) {
 	for path, c := range r.paths.changes() {
 		if from, ok := r.renamedFrom(c); ok {
 			c.renamed = true
-			r.markRenamedOver(from, path)
+			r.markNewName(from, path, c.disk)
 			groups.Rename(from, path)
+		}
+	}
+	for from, to := range r.names.All() { // these come second: an editor may have kept the inode as its backup
+		if !r.foundGone(from) {
+			continue
+		}
+		if r.markNewName(from, to, r.folder.DiskAt(to)); r.at(to).is(changedHere|beingRead) || r.inUnreadDir(to) {
+			groups.Rename(from, to)
 		}
 	}
 	unread := func(f *statResult) {
@@ -146,6 +155,7 @@ func (r *Replica) tendOrigins() {
 	r.origins.Keep(func(inode uint64, path string) bool {
 		return r.at(path).is(changedHere|beingRead) && r.catalog.CurrentDisk(path).Inode == inode
 	})
+	r.names.Keep(func(path string) bool { return r.at(path).is(changedHere | beingRead) })
 	if r.syncing {
 		return
 	}

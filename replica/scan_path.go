@@ -58,6 +58,9 @@ func (r *Replica) observe(b watcher.Batch) {
 			r.refreshRules(dir)
 		}
 	}
+	for _, m := range b.Renames {
+		r.names.Renamed(m.From, m.To, r.catalog.CurrentDisk(m.From).Kind == merkle.File)
+	}
 	var there []statResult
 	defer r.evidence.Use(b.Change)()
 	lost, survey := r.lostDirs(), r.root.Survey()

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -90,10 +91,44 @@ func TestRenameOverAnEqualFile(t *testing.T) {
 	}
 }
 
-// playRoutes runs a subtest for each route. The nodes begin with the files of start.
-func (o moveOutcome) playRoutes(t *testing.T, start string) {
-	slowly := func(steps string) string { return strings.ReplaceAll(steps+";", ";", "; sleep 200ms;") + " sleep 1ms" }
+// TestSavedAndRenamedAtOnce leaves the daemon no time between a save and a rename. Without a daemon, nothing shows that
+// a save with a new inode is the same file.
+func TestSavedAndRenamedAtOnce(t *testing.T) {
+	level.E2E(t)
+	const start, theirs = "D/b=b f=f", "write f=2"
+	for _, save := range []struct{ name, steps, except string }{
+		{"edited and renamed", "write f=1, move f $TO", ""},
+		{"renamed and edited", "move f $TO, write $TO=1", ""},
+		{"replaced and renamed", "write t=1, move t f, move f $TO", "passes"},
+		{"renamed and replaced", "move f $TO, write t=1, move t $TO", "passes"},
+		{"saved by vim and renamed twice", "move f f.bak, write f=1, rm f.bak, move f t, move t $TO", "passes"},
+	} {
+		toG := strings.ReplaceAll(save.steps, "$TO", "g")
+		toNewDir := "mkdir P, mkdir P/Q, sleep 100us, " + strings.ReplaceAll(save.steps, "$TO", "P/Q/g")
+		for _, o := range []moveOutcome{
+			{"alone", toG, "sleep 1ms", "D/b=b g=1", ""},
+			{"against an edit", toG, theirs, "D/b=b g*=1 g*=2", "A,B: splits"},
+			{"into a new directory", toNewDir, theirs, "D/b=b P/Q/g*=1 P/Q/g*=2", "A,B: splits"},
+			{"against a rename", toG, "move f h", "D/b=b h=1", "A,B: splits"},
+			{"against the same rename", toG, "move f g", "D/b=b g=1", "A,B: splits"},
+		} {
+			o.name = save.name + "/" + o.name
+			o.playRoutes(t, start, save.except)
+		}
+	}
+	unwatched := "mkdir P, mkdir P/Q, move f P/Q/g, write P/Q/g=1"
+	moveOutcome{"into a directory without a watch", unwatched, theirs, "D/b=b P/Q/g*=1 P/Q/g*=2", "A,B: splits"}.playRoutes(t, start)
+}
+
+// playRoutes runs a subtest for each route. The nodes begin with the files of start. Users pause after each step, unless
+// a comma follows it.
+func (o moveOutcome) playRoutes(t *testing.T, start string, except ...string) {
+	pauses := strings.NewReplacer(";", "; sleep 200ms;", ",", ";")
+	slowly := func(steps string) string { return pauses.Replace(steps+";") + " sleep 1ms" }
 	for _, route := range moveRoutes {
+		if slices.Contains(except, route.name) {
+			continue
+		}
 		t.Run(o.name+"/"+route.name, func(t *testing.T) {
 			text := strings.Join([]string{
 				route.cluster, "A: write " + start, "A,B: ignore *.tmp", "rest", "sleep 20s", "B: inode D/b",

@@ -73,6 +73,7 @@ func (w *Watcher) handle(ev fsnotify.Event) error {
 	default:
 		w.changed(rel, ev.Op, away)
 		w.pending.noteName(rel, ev.Has(fsnotify.Create), away)
+		w.noteRename(ev, rel)
 	}
 	return nil
 }

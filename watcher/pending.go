@@ -20,6 +20,8 @@ type Batch struct {
 	// Changes holds the kind of change for those of Paths and Rescan for which it is not Content. For a directory of
 	// Rescan, it covers everything below.
 	Changes map[string]Change
+	// Renames lists renames within the folder, in their order. It may be incomplete.
+	Renames []Rename
 
 	created map[string]bool
 }
@@ -60,6 +62,7 @@ type pending struct {
 	dirs    map[string]map[string]Change // by directory and name; never empty
 	rescan  map[string]Change            // the greatest change below each
 	created map[string]bool              // see Batch.Created
+	renames []Rename                     // see Batch.Renames
 	n       int                          // names in dirs
 }
 
@@ -163,7 +166,7 @@ func (p *pending) absorb(rel string, c Change) bool {
 
 // take empties p into a batch. Sorted by bytes, a directory comes before what is in it.
 func (p *pending) take() Batch {
-	b := Batch{Paths: make([]string, 0, p.n), Changes: make(map[string]Change), created: p.created}
+	b := Batch{Paths: make([]string, 0, p.n), Changes: make(map[string]Change), Renames: p.renames, created: p.created}
 	for dir, names := range p.dirs {
 		for name, c := range names {
 			rel := path.Join(dir, name)
