@@ -98,6 +98,7 @@ type publishing struct {
 	nextFlush    time.Time       // see flushRests
 	moves        renames.Pending // that wait
 	splitMoves   renames.Pending // that are published in parts, while their targets are examined
+	movedTree    unlistedTree
 	renaming
 }
 

@@ -64,11 +64,12 @@ func (r *Replica) commitMove(from, to string, token merkle.Token) {
 	if !ok {
 		return
 	}
+	op.rescanned = from == r.movedTree.From
 	r.takeChanges(from)
 	r.announceTreeOp(op, nil)
 	m := r.moves.Leaving(from)
 	r.unflushed.add(to, len(r.peers) == 0 || m != nil && m.Scan)
-	if m != nil && m.Unlisted && len(r.peers) > 0 { // a large tree is worth a flush of its own
+	if m != nil && m.Scan && m.Unlisted && len(r.peers) > 0 { // a large tree is worth a flush of its own
 		r.flushRenames()
 	}
 	if !r.unflushed.late {

@@ -30,7 +30,8 @@
 //     publish_order.go. Those of a command under a lock: publish_batch.go. A peer applies them as one:
 //     receive_batch.go.
 //   - A move or a recursive deletion as one message: publish_move.go, publish_remove.go. When a move is published:
-//     publish_movewait.go. A large tree that was moved while no daemon ran: scan_movedtrees.go.
+//     publish_movewait.go. A file that is saved too: publish_editedmove.go. A large tree: scan_livetree.go, or
+//     scan_movedtrees.go if no daemon ran.
 //   - A new directory as a whole: scan_newdir.go, publish_newdir.go, apply_group_newdir.go; the rest of a large one:
 //     receive_further.go. Many changes with one flush: apply_group.go. What forbids such a shortcut: shortcuts.go.
 //   - How an edit is read ahead of bulk work: readAsEdit in scan_path.go. A small edit of a large file: apply_patch.go.
@@ -425,6 +426,7 @@ func (r *Replica) Run(ctx context.Context) error {
 		Root: r.root.Name(), Skip: folder.IsOurs, Ignore: r.skipsWatch, Busy: r.busyWriting, Own: r.ownWrites.Has,
 		Untouched: r.ownWrites.Untouched, Sentinel: folder.WatchDir, Log: r.log,
 		Exact: r.shelf.ExactNames(), Rest: r.restFromScans, Moved: r.ownWrites.TakeMoved,
+		MovedTrees: r.ctimesShowWrites() && !r.o.Lazy,
 	})
 	if err != nil {
 		return err

@@ -26,7 +26,7 @@ func (r *Replica) foundMissing(path string, scan bool) {
 
 func (r *Replica) foundMissingBelow(path string, scan bool) {
 	missing := r.missing
-	if !scan && r.isLargeTree(path) && r.folder.Volume.StableIDs() && !r.tick.IsCoarse() {
+	if !scan && r.isLargeTree(path) && r.ctimesShowWrites() {
 		missing = r.missingWithTree
 	}
 	for below, e := range r.tree.All(path) {
@@ -38,6 +38,9 @@ func (r *Replica) foundMissingBelow(path string, scan bool) {
 		}
 	}
 }
+
+// ctimesShowWrites reports whether a scan finds each write to the files of a moved directory without reading them.
+func (r *Replica) ctimesShowWrites() bool { return r.folder.Volume.StableIDs() && !r.tick.IsCoarse() }
 
 // missingWithTree is missing for a path in a large directory that is gone. The move of a directory leaves the ctimes of
 // its files as they are. So these show a write whose event was lost, and the other files need not be read again.

@@ -61,6 +61,9 @@ func (r *Replica) observe(b watcher.Batch) {
 	for _, m := range b.Renames {
 		r.names.Renamed(m.From, m.To, r.catalog.CurrentDisk(m.From).Kind == merkle.File)
 	}
+	if r.observeMovedTree(b) {
+		return
+	}
 	var there []statResult
 	defer r.evidence.Use(b.Change)()
 	lost, survey := r.lostDirs(), r.root.Survey()
@@ -84,7 +87,7 @@ func (r *Replica) observe(b watcher.Batch) {
 		}
 	}
 	r.foundOtherSpellingsGone(b.Paths)
-	if !r.catalog.Scanned() {
+	if !r.catalog.Scanned() || r.evidence.AwaitsScan(r.scans > 0) {
 		r.findEarlierMoves(there)
 	}
 	for _, s := range r.reportedNew(there) {

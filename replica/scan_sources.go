@@ -9,7 +9,7 @@ import (
 )
 
 // A move is recognised when its new name is examined after its old one. The watcher reports them in that order. But a
-// scan may list the new name first, and an event may show it before the first scan has found the old one missing. So
+// scan may list the new name first, and an event may show it before a scan has found the old one missing. So
 // these look up what is new among the records.
 
 // findSources scans the missing paths at which the inodes of new paths are recorded.
@@ -48,7 +48,7 @@ func (r *Replica) findListedSources(batch []listing) {
 	r.findSources(found)
 }
 
-// findEarlierMoves finds the moves that have led to reported paths, and that the first scan has not found yet.
+// findEarlierMoves finds the moves that have led to reported paths, and that a scan which is due has not found yet.
 func (r *Replica) findEarlierMoves(reported []statResult) {
 	var above []statResult
 	seen := make(map[string]bool)

@@ -78,6 +78,7 @@ func (r *Replica) tendOutgoing(now time.Time) {
 	r.permits.Tend(now)
 	if !r.flushRests(now) {
 		r.tendMoves(now)
+		r.tendUnlisted(now)
 		r.flush(now)
 	}
 	r.outbox.Tend()

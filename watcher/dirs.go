@@ -32,6 +32,15 @@ func (d *dirs) is(rel string, id identity) bool {
 	return e != nil && e.id == id
 }
 
+// count returns the number of members at and below one.
+func (d *dirs) count(rel string) int {
+	n := 1
+	for kid := range d.byPath[rel].kids {
+		n += d.count(path.Join(rel, kid))
+	}
+	return n
+}
+
 func (d *dirs) put(rel string, id identity) {
 	d.byPath[rel] = &dir{id: id}
 	d.byID[id] = rel

@@ -17,22 +17,34 @@ func (w *Watcher) drain(ev fsnotify.Event, ok bool) error {
 		var next fsnotify.Event
 		more := n < drainMax
 		if more {
-			select {
-			case next, ok = <-w.feed.events:
-			default:
-				more = false
-			}
+			next, more, ok = w.nextEvent()
 		}
 		if more && ok && canCoalesce(ev, next) {
 			ev.Op |= next.Op
 			continue
 		}
-		if err := w.handle(ev); err != nil || !more {
+		if err := w.handle(ev); err != nil {
 			return err
+		}
+		if !more && w.leftTree.path != "" { // dropping its watches has given the event of its new name time to arrive
+			next, more, ok = w.nextEvent()
+		}
+		if !more {
+			return nil
 		}
 		ev = next
 	}
 	return errStopped
+}
+
+// nextEvent takes an event if one is queued. ok is false if the feed has ended.
+func (w *Watcher) nextEvent() (ev fsnotify.Event, queued, ok bool) {
+	select {
+	case ev, ok = <-w.feed.events:
+		return ev, true, ok
+	default:
+		return ev, false, true
+	}
 }
 
 // canCoalesce reports whether one stat of the path can serve both ev and next. Creating a file, writing it and setting
@@ -95,7 +107,8 @@ func (w *Watcher) aliasChanged(dir string) {
 // moved directory, and drops the watch of that directory, but not those below it. A directory found at the path is then
 // treated as new.
 func (w *Watcher) changed(rel string, op fsnotify.Op, away bool) {
-	if away {
+	left := w.leftTree
+	if w.leftTree = (leftTree{}); away {
 		if op.Has(fsnotify.Rename) {
 			w.noteMove(rel)
 		}
@@ -122,6 +135,8 @@ func (w *Watcher) changed(rel string, op fsnotify.Op, away bool) {
 	case fi.IsDir() && w.o.Moved != nil && w.o.Moved(rel, identify(fi).ino):
 		w.walkAgain(rel)
 		w.report(rel)
+	case fi.IsDir() && w.isMovedTree(left, identify(fi)):
+		w.reportMovedTree(left, rel)
 	case fi.IsDir():
 		w.pushMoved(rel, identify(fi))
 	case !op.Has(fsnotify.Write) && !op.Has(fsnotify.Chmod) && w.o.Own(rel, identify(fi).ino, fi):

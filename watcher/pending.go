@@ -22,6 +22,9 @@ type Batch struct {
 	Changes map[string]Change
 	// Renames lists renames within the folder, in their order. It may be incomplete.
 	Renames []Rename
+	// Tree, if it is not zero, is the rename of a large directory: see Options.MovedTrees. Both names are among Paths.
+	// The contents of the new one are not reported. This batch or a later one has it in Rescan.
+	Tree Rename
 
 	created map[string]bool
 }
@@ -63,6 +66,7 @@ type pending struct {
 	rescan  map[string]Change            // the greatest change below each
 	created map[string]bool              // see Batch.Created
 	renames []Rename                     // see Batch.Renames
+	tree    Rename                       // see Batch.Tree
 	n       int                          // names in dirs
 }
 
@@ -166,7 +170,7 @@ func (p *pending) absorb(rel string, c Change) bool {
 
 // take empties p into a batch. Sorted by bytes, a directory comes before what is in it.
 func (p *pending) take() Batch {
-	b := Batch{Paths: make([]string, 0, p.n), Changes: make(map[string]Change), Renames: p.renames, created: p.created}
+	b := Batch{Paths: make([]string, 0, p.n), Changes: make(map[string]Change), Renames: p.renames, Tree: p.tree, created: p.created}
 	for dir, names := range p.dirs {
 		for name, c := range names {
 			rel := path.Join(dir, name)

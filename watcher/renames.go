@@ -31,3 +31,26 @@ func oldName(ev fsnotify.Event) string {
 	}
 	return ""
 }
+
+// largeTree is the number of directories from which a renamed tree is rescanned, and not reported path by path.
+const largeTree = 64
+
+// A leftTree is such a tree whose old name was that of the last event. The zero value is none.
+type leftTree struct {
+	path string
+	id   identity
+}
+
+// isMovedTree reports whether a new directory is that tree, and the reader knows of all else that has happened.
+func (w *Watcher) isMovedTree(left leftTree, id identity) bool {
+	alone := w.pending.n == 1 && len(w.pending.rescan)+len(w.todo)+len(w.settling.files) == 0
+	return left.path != "" && left.id == id && alone && w.pending.at(left.path) != 0
+}
+
+// reportMovedTree reports both names of that tree at once, and a rescan of it when it is watched again.
+func (w *Watcher) reportMovedTree(left leftTree, rel string) {
+	delete(w.renamed, left.id)
+	w.pending.tree = Rename{left.path, rel}
+	w.walkAgain(rel)
+	w.report(rel)
+}

@@ -82,6 +82,9 @@ func (w *Watcher) noteMove(rel string) {
 	if d := w.dirs.byPath[rel]; d != nil {
 		w.renamed[d.id] = true
 		w.moves += fewMoves
+		if w.o.MovedTrees && w.dirs.count(rel) >= largeTree {
+			w.leftTree = leftTree{rel, d.id}
+		}
 	}
 }
 

@@ -58,6 +58,8 @@ type Options struct {
 	// Moved reports whether the reader has just moved a directory to path. Its contents are then rescanned, and not
 	// reported one by one. It may be nil.
 	Moved func(path string, inode uint64) bool
+	// MovedTrees says that the reader handles Batch.Tree.
+	MovedTrees bool
 }
 
 // timing holds the durations that tests shorten.
@@ -122,6 +124,7 @@ type Watcher struct {
 	after    []rescan  // to be reported when todo is empty
 	settling settling
 	renamed  map[identity]bool // the directories that were renamed away, and not found again
+	leftTree leftTree
 	epochs   epochs
 	pending  pending
 	closed   map[string]bool // closed files, for Closed after the next batch

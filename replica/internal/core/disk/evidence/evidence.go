@@ -84,6 +84,11 @@ func (t *Tracker) EventsMissing(scanning bool) bool {
 	return scanning && (len(t.unseen) > 0 || t.doubtful != nil)
 }
 
+// AwaitsScan is EventsMissing, and also true before that scan has begun.
+func (t *Tracker) AwaitsScan(scanning bool) bool {
+	return len(t.unseen) > 0 || t.EventsMissing(scanning)
+}
+
 // ScanBegins makes the scan of dir, which begins now, read the files that may have changed without an event.
 func (t *Tracker) ScanBegins(dir string) {
 	covers := folder.Below(dir)

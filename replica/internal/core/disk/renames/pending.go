@@ -11,7 +11,7 @@ import (
 type Move struct {
 	From, To string
 	Scan     bool      // a scan has found it, not an event
-	Unlisted bool      // the first scan lists its target afterwards
+	Unlisted bool      // a scan lists its target afterwards
 	Edited   bool      // its file was also written to before that
 	Asked    bool      // its locks were requested, and not granted
 	Since    time.Time // since when it waits for other changes; zero: it does not
