@@ -23,7 +23,7 @@ type Tree struct {
 	// Tree modifies it.
 	lastPath, lastDir lookup // lastPath may have no node: a new path is asked for many times before it is put
 	lastName          lookupKey
-	got               unpacked         // by the last Get
+	got               unpacked         // by the last unpack
 	dirs              map[string]*node // at most cachedDirs
 }
 
@@ -33,9 +33,9 @@ type lookup struct {
 	node *node
 }
 
-// An unpacked is a node and its entry. The zero value is empty.
+// An unpacked is an entry in both forms. The zero value is that of no entry.
 type unpacked struct {
-	node  *node
+	packed
 	entry *Entry
 }
 
@@ -157,8 +157,13 @@ func (t *Tree) Get(path string) *Entry {
 	if n == nil {
 		return nil
 	}
-	if n != t.got.node {
-		t.got = unpacked{n, n.entry()}
+	return t.unpack(n)
+}
+
+// unpack returns the entry of n. Equal entries in a row, such as the tombstones of one operation, share their memory.
+func (t *Tree) unpack(n *node) *Entry {
+	if n.packed != t.got.packed {
+		t.got = unpacked{n.packed, n.entry()}
 	}
 	return t.got.entry
 }
@@ -179,7 +184,7 @@ func (t *Tree) Put(path string, e *Entry) {
 		n = t.touch(n, name)
 	}
 	n.packed = t.packer.pack(e)
-	t.lastPath, t.got = lookup{path, n}, unpacked{}
+	t.lastPath = lookup{path, n}
 }
 
 // touchDir is touch for all names of a path.
@@ -268,25 +273,29 @@ func (t *Tree) Children(path string) iter.Seq2[string, *Entry] {
 func (t *Tree) All(path string) iter.Seq2[string, *Entry] {
 	return func(yield func(string, *Entry) bool) {
 		if n := t.at(path); n != nil {
-			t.walk(n, path, yield)
+			t.walk(n, path, func(below string, c *node) bool { return yield(below, t.unpack(c)) })
 		}
 	}
 }
 
 // Paths yields the paths of All for the whole tree.
-func (t *Tree) Paths() iter.Seq[string] {
+func (t *Tree) Paths() iter.Seq[string] { return t.PathsBelow("") }
+
+// PathsBelow yields the paths of All.
+func (t *Tree) PathsBelow(path string) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		t.walk(&t.top, "", func(path string, _ *Entry) bool { return yield(path) })
+		if n := t.at(path); n != nil {
+			t.walk(n, path, func(below string, _ *node) bool { return yield(below) })
+		}
 	}
 }
 
-// walk yields everything below n. It fills the lookup caches, since the caller usually asks about each path next.
-func (t *Tree) walk(n *node, path string, yield func(string, *Entry) bool) bool {
+// walk yields all nodes below n that have entries. It fills the lookup cache, since the caller usually asks about each path next.
+func (t *Tree) walk(n *node, path string, yield func(string, *node) bool) bool {
 	return n.children().each(func(c *node) bool {
 		p := Join(path, c.name)
 		if !c.none() {
-			t.lastPath, t.got = lookup{p, c}, unpacked{c, c.entry()}
-			if !yield(p, t.got.entry) {
+			if t.lastPath = (lookup{p, c}); !yield(p, c) {
 				return false
 			}
 		}

@@ -35,8 +35,12 @@ func (r *Replica) relocate(op *treeOp) {
 			}
 		}
 	})
-	if op.entries >= largeTree && r.endsSoon() { // the user waits for that commit
+	switch {
+	case op.entries < largeTree:
+	case r.endsSoon(): // the user waits for that commit
 		r.catalog.CommitAt(time.Now())
+	case op.rescanned, r.scans > 0 && !r.catalog.Scanned():
+		r.catalog.CommitAfterScan(op.to)
 	}
 	r.dropRenamed(n)
 	r.pins.Move(op.from, op.to, r.tree.Get(op.to).IsDir())
@@ -49,7 +53,7 @@ func (r *Replica) relocate(op *treeOp) {
 // pathsFrom returns the paths at and below a path, with the directories that are only implied.
 func (r *Replica) pathsFrom(from string) []string {
 	paths := []string{from}
-	for path := range r.tree.All(from) {
+	for path := range r.tree.PathsBelow(from) {
 		dir := dirOf(path)
 		for dir != from && r.tree.Kind(dir) == 0 && !slices.Contains(paths[max(0, len(paths)-64):], dir) { // implied
 			paths = append(paths, dir)

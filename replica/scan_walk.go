@@ -95,6 +95,7 @@ func (r *Replica) startScan(dir string, first bool) {
 func (r *Replica) scanEnded(dir string, first bool, begun time.Time) {
 	r.scans--
 	r.scansEnded++
+	r.catalog.ScanEnded(dir)
 	if !first {
 		r.scanTook.Store(int64(time.Since(begun)))
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 )
@@ -16,6 +17,7 @@ type commitState struct {
 	due      time.Time // when the next group is written; zero: none is scheduled
 	gathered int64     // when the last group was gathered, in nanoseconds since 1970
 	wrote    time.Time // when the last group with changes was gathered
+	yield    yield
 	running  bool
 	took     time.Duration              // by the last group
 	failed   error                      // why the last group could not be written
@@ -23,6 +25,12 @@ type commitState struct {
 	written  bool                       // that has succeeded; its worker sets this
 	unsaved  map[string][]*index.Bundle // by directory: the bundles that the index lacks, oldest first
 	log      writeAheadLog
+}
+
+// A yield lets the next group wait for the scan of a directory. The zero value is none.
+type yield struct {
+	dir   string
+	until time.Time // at the latest
 }
 
 // MarkChanged schedules a path for the write-ahead log, before the next message, and for the next group commit.
@@ -72,7 +80,25 @@ func (cat *Catalog) CommitScheduled() bool { return !cat.commit.due.IsZero() }
 func (cat *Catalog) Gathered() int64 { return cat.commit.gathered }
 
 // CommitAt schedules the next group for the given time.
-func (cat *Catalog) CommitAt(due time.Time) { cat.commit.due = due }
+func (cat *Catalog) CommitAt(due time.Time) { cat.commit.due, cat.commit.yield = due, yield{} }
+
+// maxYield is how long a group waits for a scan.
+const maxYield = 10 * time.Second
+
+// CommitAfterScan lets the next group wait for the scan of a large tree that was just moved. The folder is not in sync
+// before that ends, and the group would take as much processor time. CommitAt overrides this.
+func (cat *Catalog) CommitAfterScan(dir string) {
+	if cat.commit.yield.until.IsZero() { // further moves do not prolong it
+		cat.commit.yield = yield{dir, time.Now().Add(maxYield)}
+	}
+}
+
+// ScanEnded notes that the scan of a directory has ended.
+func (cat *Catalog) ScanEnded(dir string) {
+	if folder.Below(dir)(cat.commit.yield.dir) {
+		cat.commit.yield = yield{}
+	}
+}
 
 // CommitSoon schedules the next group after the usual delay, unless it is due sooner.
 func (cat *Catalog) CommitSoon() {
@@ -126,10 +152,11 @@ func (cat *Catalog) CommitWhenDue(now time.Time) {
 	if cat.commit.running || cat.commit.due.IsZero() {
 		return
 	}
-	if wait := cat.commit.due.Sub(now); wait > 0 {
+	if wait := cat.commit.wait(now); wait > 0 {
 		cat.o.Loop.WakeIn(wait)
 		return
 	}
+	cat.commit.yield = yield{}
 	changes := cat.gather()
 	meta := cat.o.Host.Meta(false)
 	done, err := cat.rotate()
@@ -147,6 +174,11 @@ func (cat *Catalog) CommitWhenDue(now time.Time) {
 			cat.commitEnded(err, changes)
 		})
 	})
+}
+
+// wait returns the time until the scheduled group is due.
+func (c *commitState) wait(now time.Time) time.Duration {
+	return max(c.due.Sub(now), c.yield.until.Sub(now))
 }
 
 // rotate starts a new generation of the log before a group is written, and returns the function that cuts the log. The

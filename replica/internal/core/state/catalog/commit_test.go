@@ -66,3 +66,28 @@ func TestSeriesOfChangesSharesGroups(t *testing.T) {
 		}
 	})
 }
+
+func TestGroupWaitsForTheScanOfAMovedTree(t *testing.T) {
+	for _, row := range []struct {
+		name  string
+		then  func(cat *Catalog)
+		waits bool
+	}{
+		{"a change", (*Catalog).CommitSoon, true},
+		{"another scan ends", func(cat *Catalog) { cat.ScanEnded("other") }, true},
+		{"its scan ends", func(cat *Catalog) { cat.ScanEnded("d/tree") }, false},
+		{"a scan of everything ends", func(cat *Catalog) { cat.ScanEnded("") }, false},
+		{"a commit is asked for", func(cat *Catalog) { cat.CommitAt(time.Now()) }, false},
+		{"time is up", func(cat *Catalog) { time.Sleep(maxYield - time.Second); cat.CommitAfterScan("next") }, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var cat Catalog
+			cat.CommitSoon()
+			cat.CommitAfterScan("d/tree")
+			row.then(&cat)
+			if got := cat.commit.wait(time.Now().Add(time.Second)) > 0; got != row.waits {
+				t.Errorf("%s: waits = %v, want %v", row.name, got, row.waits)
+			}
+		})
+	}
+}

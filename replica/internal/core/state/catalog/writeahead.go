@@ -123,9 +123,9 @@ func (cat *Catalog) logChanged(last []index.Intent) error {
 	l := &cat.commit.log
 	slices.Sort(l.unlogged)
 	paths := slices.Compact(l.unlogged)
-	for more, bundles := true, l.bundles; more; bundles = nil {
+	list := append(make([]index.Intent, 0, len(l.bundles)+min(len(paths), logMany)+len(last)), l.bundles...)
+	for more := true; more; list = list[:0] {
 		n := min(len(paths), logMany)
-		list := append(make([]index.Intent, 0, len(bundles)+n+len(last)), bundles...)
 		for _, path := range paths[:n] {
 			list = append(list, intent.WithNext(intent.Record(cat.o.Host.Save(path))))
 		}
