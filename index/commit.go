@@ -193,7 +193,8 @@ func (t *table) apply(c Change) error {
 			return err
 		}
 	}
-	value := appendRecord(unsealed(256), *c.Record, p)
+	t.scratch = appendRecord(append(t.scratch[:0], make([]byte, sealSize)...), *c.Record, p)
+	value := bytes.Clone(t.scratch)                                    // it is kept until the transaction ends
 	if message := value[sealSize:]; !bytes.Equal(message, t.decoded) { // the tombstones of a directory are all alike
 		if err := t.decoder.decode(message); err != nil { // it would look like damage at the next start
 			return err

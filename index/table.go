@@ -50,6 +50,7 @@ type table struct {
 	format  uint32                 // the least that what this transaction has written needs
 	decoder decoder
 	decoded []byte // the last record that was written, and found valid
+	scratch []byte
 	toPrune []string
 }
 

@@ -23,7 +23,7 @@ type Tree struct {
 	// Tree modifies it.
 	lastPath, lastDir lookup // lastPath may have no node: a new path is asked for many times before it is put
 	lastName          lookupKey
-	got               unpacked         // by the last unpack
+	got, gotTombstone unpacked         // by unpack
 	dirs              map[string]*node // at most cachedDirs
 }
 
@@ -160,12 +160,19 @@ func (t *Tree) Get(path string) *Entry {
 	return t.unpack(n)
 }
 
-// unpack returns the entry of n. Equal entries in a row, such as the tombstones of one operation, share their memory.
+// unpack returns the entry of n. The tombstones of one operation are equal, and so mostly share their memory.
 func (t *Tree) unpack(n *node) *Entry {
-	if n.packed != t.got.packed {
-		t.got = unpacked{n.packed, n.entry()}
+	if n.none() {
+		return nil
 	}
-	return t.got.entry
+	last := &t.got
+	if !n.live() {
+		last = &t.gotTombstone
+	}
+	if n.packed != last.packed {
+		*last = unpacked{n.packed, n.entry()}
+	}
+	return last.entry
 }
 
 // Kind returns the kind of the entry at path, 0 if there is none. Unlike Get, it allocates nothing.

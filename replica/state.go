@@ -279,7 +279,9 @@ func (r *Replica) loadPath(path string, from index.Record) {
 func (r *Replica) savePath(path string) index.Change {
 	p := r.at(path)
 	c := r.catalog.Stored(path, p.is(onHold|onHoldBefore))
-	if to := c.Record; to != nil {
+	if c.Record != nil && p.is(onHold|onHoldBefore|inDoubt) {
+		to := new(*c.Record)
+		c.Record = to
 		cmp.Or(p.held.why(), p.heldBefore).Store(to)
 		to.Suspect = to.Suspect || p.is(inDoubt)
 		if p.held.fact() == reconcile.Undoing {

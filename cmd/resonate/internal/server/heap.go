@@ -43,8 +43,9 @@ func (p *heapPacer) percent(live uint64) int {
 	if live > p.most+p.most/32 {
 		p.most, p.growing = live, steadyAfter
 	}
-	if p.ofPass && live < passGarbage {
-		return int(min(100*passGarbage/max(live, 1), passPercent))
+	if p.ofPass && (live < passGarbage || p.growing > 0) {
+		p.growing = max(p.growing-1, 0)
+		return int(min(max(100*passGarbage/max(live, 1), leastPercent), passPercent))
 	}
 	if p.growing == 0 || live == 0 {
 		return defaultPercent

@@ -26,5 +26,6 @@ func TestHeapPacer(t *testing.T) {
 	p = heapPacer{ofPass: true}
 	check("a pass begins", 0, passPercent)
 	check("a pass", 48, 200)
+	check("a pass past its garbage", 192, 50)
 	check("a large pass", 400, leastPercent)
 }

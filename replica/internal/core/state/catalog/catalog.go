@@ -75,6 +75,8 @@ type Catalog struct {
 	commit  commitState
 	scanned bool // see Scanned
 
+	tombstone *index.Record // the last one without a record that Stored has returned
+
 	postponed int // groups in a row that SyncFolder has given up; the worker that commits owns it
 
 	seen     merkle.Vector                  // the tree includes all changes up to here

@@ -168,6 +168,7 @@ func (cat *Catalog) Load(path string, from index.Record) {
 }
 
 // Stored returns the stored form of a path's entry and record. A path with a held change is stored without them, too.
+// The result is read-only.
 func (cat *Catalog) Stored(path string, held bool) index.Change {
 	e, rec := cat.Tree.Get(path), cat.Record(path)
 	if rec == nil && e == nil && !held {
@@ -175,6 +176,12 @@ func (cat *Catalog) Stored(path string, held bool) index.Change {
 	}
 	if rec == nil {
 		rec = &Record{}
+	}
+	if *rec == (Record{}) && !e.Live() { // a move leaves as many as it has files
+		if cat.tombstone == nil || cat.tombstone.Entry != e {
+			cat.tombstone = &index.Record{Entry: e}
+		}
+		return index.Change{Path: path, Record: cat.tombstone}
 	}
 	blocks := cat.UnsavedBlocks(path, rec, e)
 	return index.Change{
