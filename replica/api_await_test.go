@@ -73,3 +73,22 @@ func TestIndexDoesNotClearTheProblemOfTheHistory(t *testing.T) {
 		t.Errorf("got %v, want the problem of the history", got)
 	}
 }
+
+// The watcher is ready for a waiter and for the first scan at the same moment, and either may come first.
+func TestWaitAheadOfTheFirstScanNeedsNoSecond(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n", tree{"f": "f"})
+	if err := n.wait("", patience); err != nil {
+		t.Fatal(err)
+	}
+	for listed, want := range map[int64]bool{0: true, 1: false} {
+		w := &waiter{asked: time.Now()}
+		n.inLoop(func(r *Replica) {
+			r.firstListed.Store(listed)
+			r.scanForWaiter(w)
+		})
+		if w.scanned != want {
+			t.Errorf("listed at %d: the first scan suffices = %v, want %v", listed, w.scanned, want)
+		}
+	}
+}

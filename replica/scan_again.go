@@ -42,9 +42,15 @@ func (r *Replica) scanForWaiter(w *waiter) {
 			return
 		}
 	}
-	if w.scanned = w.scanned || w.asked.UnixNano() < r.firstListed.Load(); !w.scanned {
+	if w.scanned = w.scanned || r.firstListsAfter(w.asked); !w.scanned {
 		r.startScan(w.path, false) // one queued scan serves all waiters that ask meanwhile
 	}
+}
+
+// firstListsAfter reports whether the first scan has begun to list the folder after t, or has yet to begin.
+func (r *Replica) firstListsAfter(t time.Time) bool {
+	listed := r.firstListed.Load()
+	return listed == 0 || t.UnixNano() < listed
 }
 
 // eventLag is how long a closed file waits for its event if a peer's mount depends on the order of changes. Closes are
