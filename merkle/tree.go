@@ -297,7 +297,7 @@ func (t *Tree) PathsBelow(path string) iter.Seq[string] {
 	}
 }
 
-// walk yields all nodes below n that have entries. It fills the lookup cache, since the caller usually asks about each path next.
+// walk yields the nodes with entries below n. It fills the lookup cache: callers usually ask about each path next.
 func (t *Tree) walk(n *node, path string, yield func(string, *node) bool) bool {
 	return n.children().each(func(c *node) bool {
 		p := Join(path, c.name)

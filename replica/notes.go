@@ -34,8 +34,8 @@ func (r *Replica) noteMoveInParts(from, to string) {
 // temporaryAge is how long a file that not all members have may still be the temporary file of a save.
 const temporaryAge = time.Minute
 
-// markNewName gives the deletion of a file the name that the file has now, where now is found, if that is no plain move:
-// it has replaced another file there, or was saved too.
+// markNewName notes in the deletion of a file that it was renamed to to, unless that is a plain move: it has replaced
+// another file there, or was saved too. now is what is at to.
 func (r *Replica) markNewName(from, to string, now index.Disk) {
 	was := r.catalog.CurrentDisk(from)
 	if r.foundGone(from) && was.Kind == now.Kind && (r.tree.Get(to).Live() || samefile.KeyOf(was) != samefile.KeyOf(now)) {

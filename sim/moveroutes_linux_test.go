@@ -120,8 +120,8 @@ func TestSavedAndRenamedAtOnce(t *testing.T) {
 	moveOutcome{"into a directory without a watch", unwatched, theirs, "D/b=b P/Q/g*=1 P/Q/g*=2", "A,B: splits"}.playRoutes(t, start)
 }
 
-// playRoutes runs a subtest for each route. The nodes begin with the files of start. Users pause after each step, unless
-// a comma follows it.
+// playRoutes runs a subtest for each route. The nodes begin with the files of start. Users pause after each step,
+// unless a comma follows it.
 func (o moveOutcome) playRoutes(t *testing.T, start string, except ...string) {
 	pauses := strings.NewReplacer(";", "; sleep 200ms;", ",", ";")
 	slowly := func(steps string) string { return pauses.Replace(steps+";") + " sleep 1ms" }
