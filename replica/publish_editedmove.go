@@ -60,5 +60,5 @@ func (r *Replica) commitEditedMove(gone *change, token merkle.Token) {
 	op.edited, gone.moved = true, true
 	r.endRebase(gone.path)
 	r.unflushed.add(op.to, len(r.peers) == 0)
-	r.enterOwnMove(op)
+	r.endOwnMove(op)
 }

@@ -78,7 +78,15 @@ func (r *Replica) commitMove(from, to string, token merkle.Token) {
 		}
 		runtime.Gosched() // the connections' writers would wait for this goroutine
 	}
+	r.endOwnMove(op)
+}
+
+// endOwnMove completes a move that beginOwnMove has begun.
+func (r *Replica) endOwnMove(op *treeOp) {
 	r.enterOwnMove(op)
+	operation{r: r, by: op.by}.entered()
+	r.auditTreeOp(op, nil)
+	r.log.Debug("published a move", "from", op.from, "to", op.to)
 }
 
 // leavesNote reports whether a move of this node gets a note.
@@ -86,7 +94,7 @@ func (r *Replica) leavesNote(from, to string) bool {
 	return len(r.members) > 0 && moves.LeavesNote(from, to) && !r.bases.IsUnknownToPeers(from)
 }
 
-// enterOwnMove makes a user's move in the tree, with its note.
+// enterOwnMove makes a user's move in the tree, with its note. Recovery also calls it for a peer's move without one.
 func (r *Replica) enterOwnMove(op *treeOp) {
 	if op.noted {
 		op.note = r.notes.NewNote(op.from, op.to, op.by, false)
@@ -99,9 +107,6 @@ func (r *Replica) enterOwnMove(op *treeOp) {
 		r.notes.AddPlain(reconcile.FormerName, op.from, op.to, op.by)
 	}
 	r.relocate(op)
-	operation{r: r, by: op.by}.entered()
-	r.auditTreeOp(op, nil)
-	r.log.Debug("published a move", "from", op.from, "to", op.to)
 }
 
 // author returns the author of an operation that p has sent.
