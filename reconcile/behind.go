@@ -49,8 +49,8 @@ func gapsOfMove(source, target merkle.Vector, by Author) (gaps []merkle.Gap) {
 	return gaps
 }
 
-// withFollowersGaps does the same for a change that a follower carries: that may lack earlier versions of the new name
-// by the change's authors. stood is what it has there, or nil.
+// withFollowersGaps does the same for a change that a follower carries: that may lack versions of the new name by the
+// change's authors, even from the operations that the change has seen. stood is what it has there, or nil.
 func (c *Carrier) withFollowersGaps(e, stood *merkle.Entry) *merkle.Entry {
 	known := c.Seen
 	if stood != nil {
@@ -61,10 +61,20 @@ func (c *Carrier) withFollowersGaps(e, stood *merkle.Entry) *merkle.Entry {
 		doubt = *e.Version.Doubt
 	}
 	for _, author := range e.Version.Vector {
-		gap := merkle.Gap{Node: author.Node, After: known.Of(author.Node), Last: author.Stamp - 1}
+		gap := merkle.Gap{Node: author.Node, After: known.Of(author.Node), Last: author.Stamp}
+		if author == e.Version.Origin() { // its own content is no gap: see isSibling
+			gap.Last--
+		}
 		if gap.Node != c.Self && gap.Node != c.note.By.Node && gap.After < gap.Last {
 			doubt.Gaps = append(slices.Clip(doubt.Gaps), gap)
 		}
 	}
 	return WithDoubt(e, doubt)
+}
+
+// isSibling reports whether one operation has written two different files. It wrote them at two paths, and a follower
+// has carried one to that of the other.
+func isSibling(carried, e *merkle.Entry) bool {
+	differ := carried.Kind == merkle.File && e.Kind == merkle.File && carried.Content != e.Content
+	return differ && carried.Version.Content.Stamp == 0 && carried.Version.Origin() == e.Version.Origin()
 }

@@ -165,18 +165,8 @@ func deletionOver(e, stood *merkle.Entry) *merkle.Entry {
 
 // cameEarly reports whether v is by a third node, and the follower may lack earlier changes of that node.
 func (c *Carrier) cameEarly(v *merkle.Entry) bool {
-	return c.isEarly(merkle.Component{Node: v.Version.Author, Stamp: v.Version.Stamp})
-}
-
-func (c *Carrier) isEarly(op merkle.Component) bool {
-	return op.Node != c.Self && op.Node != c.note.By.Node && c.Seen.Of(op.Node) < op.Stamp
-}
-
-// includesEarly is cameEarly, and also true if v has seen such a version and the mover's m has not. The operation of
-// that may have written the new name too, and no gap can tell the two paths apart.
-func (c *Carrier) includesEarly(v, m *merkle.Entry) bool {
-	unknownToMover := func(op merkle.Component) bool { return c.isEarly(op) && m.Version.Vector.Of(op.Node) < op.Stamp }
-	return c.cameEarly(v) || slices.ContainsFunc(v.Version.Vector, unknownToMover)
+	author := v.Version.Author
+	return author != c.Self && author != c.note.By.Node && c.Seen.Of(author) < v.Version.Stamp
 }
 
 // afterMove returns v as if it had been made at the new name.

@@ -11,7 +11,9 @@ import (
 // node that holds a version from the gap keeps it as a conflict copy. A store cannot, so its reader does.
 
 // Missed reports whether a was made without the content of b, although its vector may say otherwise.
-func Missed(a, b *merkle.Entry) bool { return a.Version.Missed(b.Version.Origin()) && !isStandIn(b) }
+func Missed(a, b *merkle.Entry) bool {
+	return (a.Version.Missed(b.Version.Origin()) || isSibling(a, b)) && !isStandIn(b)
+}
 
 // isLostTo reports whether e is in a gap of the later version, and has content that would vanish without a copy.
 func isLostTo(e, later *merkle.Entry) bool { return Missed(later, e) && needsCopy(later, e) }

@@ -167,8 +167,8 @@ func (c *Carrier) obstacle(path string, relation merkle.Order, v, m, stood *merk
 		return "was merged with a part of the move"
 	case relation == merkle.Before && Missed(m, v), unseen && !IsCopy(path, v) && moved.Covers(v.Version.Vector):
 		return "has a version that the mover has lost"
-	case unseen && path == n.From && !v.IsDir() && c.includesEarly(v, m): // that node may have renamed the old file itself
-		return "includes a change that has arrived ahead of its author's others"
+	case unseen && path == n.From && !v.IsDir() && c.cameEarly(v): // its author may have renamed the old file itself
+		return "has arrived ahead of its author's other changes"
 	case unseen && v.Version.Locked != 0 && n.By.Token == (merkle.Token{}):
 		return "was changed under a lock"
 	case relation == merkle.Same, stood == nil:

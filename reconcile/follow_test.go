@@ -147,6 +147,21 @@ func TestCarriedEditHidesNoUnseenVersionOfItsNewName(t *testing.T) {
 	}
 }
 
+// TestCarriedEditHidesNoOtherPartOfAnOperation has an author that writes D/a and N/a under one stamp.
+func TestCarriedEditHidesNoOtherPartOfAnOperation(t *testing.T) {
+	for _, steps := range []string{"", "put D/a"} {
+		mover, follower := movingPair()
+		by := Author{Node: merkle.NodeID{3}, Stamp: 100}
+		other := Publish(nil, &merkle.Attributes{Kind: merkle.File, Content: merkle.Hash{101}}, by)
+		follower.Tree.Put("D/a", Publish(follower.Tree.Get("D/a"), &merkle.Attributes{Kind: merkle.File}, by))
+		follower.do(steps)
+		carried := follower.Carrier(mover.do("mv D N")).Carry("D/a").New
+		if plan := Merge("N/a", other, carried); plan.Copy != other {
+			t.Errorf("after %q, the author's N/a is replaced without a conflict copy: %+v", steps, plan)
+		}
+	}
+}
+
 func TestCarriedDeletionHasSeenWhatWasAtItsNewName(t *testing.T) {
 	a, b := movingPair()
 	a.do("put E; put E/a; rm D/a; rm D/b; rm D; rm E/a")
