@@ -1,15 +1,12 @@
 package recovery
 
 import (
-	"slices"
-
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/core/state/intent"
 )
 
 // This file recovers, at the start, what an earlier run has written ahead (see package catalog).
@@ -34,33 +31,6 @@ func (r *run) replay(intents []index.Intent) map[string]int {
 		r.Catalog.SetHorizon(r.Catalog.Horizon().Join(seen.Horizon))
 	}
 	return announced
-}
-
-// replayProved loads, after a loss of power, the newest logged state of each path that the disk confirms.
-func (r *run) replayProved(intents []index.Intent) {
-	done := make(map[string]bool)
-	for _, i := range slices.Backward(intents) {
-		if !intent.KindOf(i).HasRecord() || i.Known.Entry == nil || done[i.Path] || folder.Allowed(i.Path) != nil {
-			continue
-		}
-		e, disk := i.Known.Entry, i.Known.Disk
-		mine := r.tree.Get(i.Path)
-		if mine != nil && !e.Version.Vector.Covers(mine.Version.Vector) {
-			continue
-		}
-		// A note has entered with its move, if that has lasted. The logged one replaces it, because only that has the
-		// uncommitted edits from before the move.
-		if n := reconcile.ParseNote(i.Path, e); n != nil && !n.Withdrawn() && mine == nil {
-			continue
-		}
-		info, err := r.root.Lstat(i.Path)
-		absent := folder.Absent(err) && (disk.Kind == 0 || i.Known.Unwanted == r.Deletion)
-		disk.Inode = info.Inode // a restored backup has other ones
-		if absent || err == nil && folder.SameDisk(disk, info) && r.holdsEntry(i.Path, info, e) {
-			r.loadLogged(i)
-			done[i.Path] = true
-		}
-	}
 }
 
 // loadLogged loads the logged state of one path.
