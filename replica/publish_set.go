@@ -106,6 +106,9 @@ func (r *Replica) findRenames() (groups renames.Groups) {
 		if r.markNewName(from, to, r.folder.DiskAt(to)); r.at(to).is(changedHere|beingRead) || r.inUnreadDir(to) {
 			groups.Rename(from, to)
 		}
+		if c := r.at(to).change; c != nil && c.attrs != nil { // on FAT, nothing else tells it from an equal file
+			c.renamed = true
+		}
 	}
 	unread := func(f *statResult) {
 		if from, ok := r.originOf(f.path, f.info.Inode); ok && r.mayBeFileOf(from, *f) {

@@ -7,7 +7,8 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// A Rename is a pair of events that the kernel has marked as the two names of one rename. Only inotify does that.
+// A Rename is a pair of events that the kernel has marked as the two names of one rename. Linux does that, and
+// Windows within one directory.
 type Rename struct{ From, To string }
 
 // maxRenames is the number of renames that a batch lists. The paths of further ones are still reported.
