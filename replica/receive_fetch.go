@@ -86,6 +86,7 @@ func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*tr
 	if rec := r.catalog.Record(in.path); rec != nil {
 		own.Base = rec.Blocks()
 	}
+	own.Former = r.notes.OldName(in.path, e)
 	sources := make([]*transfer.Source, len(peers))
 	for i, p := range peers {
 		sources[i] = p.Source

@@ -53,6 +53,8 @@ type Own struct {
 	Old  *KnownFile       // that file; nil: its blocks must be read and verified
 	Kept *Part            // the partial download of an earlier attempt; nil: none
 
+	Former string // the name from which the file was renamed; its blocks may be there, or in its history; "": none
+
 	Patches bool // the owner accepts a patch: see Job.Patch
 }
 

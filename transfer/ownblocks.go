@@ -52,7 +52,8 @@ func (r *Receiver) matchOwn(j *Job) (copies, repeats []blockCopy, todo []int, er
 	j.long.have = have
 	j.long.mu.Unlock()
 	places := j.ownBlocks(r)
-	r.addKept(j, places, have)
+	r.addKept(j, j.long.own.Former, places, have)
+	r.addKept(j, j.Path, places, have)
 	for i, b := range j.Blocks {
 		c, ok := places[b.Hash]
 		c.block = i
@@ -89,6 +90,10 @@ func (j *Job) ownBlocks(r *Receiver) map[merkle.Hash]blockCopy {
 	all := func(int) bool { return true }
 	add(own.Twin, j.Blocks, all)
 	add(j.Path, own.Base, all)
+	if own.Former != "" {
+		list, _ := r.o.Blocks(own.Former) // after an error, more data is fetched
+		add(own.Former, list, all)
+	}
 	if p := own.Kept; p != nil {
 		add(p.temp+folder.Partial, p.list, func(i int) bool { return p.have[i] })
 	}

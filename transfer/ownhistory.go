@@ -11,12 +11,12 @@ const (
 	keptTried   = 2       // how many of a path's newest versions are tried
 )
 
-// addKept adds to places the blocks of the path's versions in the history.
-func (r *Receiver) addKept(j *Job, places map[merkle.Hash]blockCopy, have []bool) {
-	if j.missing(places, have) < minFromKept {
+// addKept adds to places the blocks of a path's versions in the history. path may be "".
+func (r *Receiver) addKept(j *Job, path string, places map[merkle.Hash]blockCopy, have []bool) {
+	if path == "" || j.missing(places, have) < minFromKept {
 		return
 	}
-	for _, k := range r.o.Folder.KeptVersions(j.Path, keptTried) {
+	for _, k := range r.o.Folder.KeptVersions(path, keptTried) {
 		if missing := j.missing(places, have); missing < minFromKept || k.Size > maxFromKept*missing {
 			continue
 		}

@@ -30,3 +30,22 @@ func (k *Keeper) NewName(path string, e, gone *merkle.Entry) (name string, last 
 		path, last = next.To+path[len(next.From):], next
 	}
 }
+
+// OldName returns the name from which moves have brought the version e to path, or "". It goes back to the first name
+// at which the tree has a file, or else as far as the notes lead.
+func (k *Keeper) OldName(path string, e *merkle.Entry) (name string) {
+	var next *reconcile.Note
+	unrelated := func(n *reconcile.Note) bool {
+		return n.Kind == reconcile.KeptBoth || !n.SeenBy(e) || next != nil && reconcile.CompareNotes(n, next) >= 0
+	}
+	for k.Catalog.Tree.Kind(path) != merkle.File {
+		notes := slices.DeleteFunc(slices.Collect(k.Notes.ToAbove(path)), unrelated)
+		if len(notes) == 0 {
+			break
+		}
+		next = slices.MaxFunc(notes, reconcile.CompareNotes)
+		path = next.From + path[len(next.To):]
+		name = path
+	}
+	return name
+}
