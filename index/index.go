@@ -77,6 +77,7 @@ type Index struct {
 	lastTxFailed bool       // the last transaction failed; guarded by writing
 
 	lastBundle atomic.Pointer[readBundle]
+	lastDirs   dirCache
 
 	mu     sync.Mutex
 	meta   Meta

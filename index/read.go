@@ -35,6 +35,7 @@ func (x *Index) view(f func(*table) error) error {
 			if err != nil {
 				return err
 			}
+			defer x.lastDirs.lendTo(t)()
 			return f(t)
 		})
 	})

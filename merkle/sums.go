@@ -138,7 +138,7 @@ func (b *bucket) contentHash(live uint32) Hash {
 		}
 		return trieDomain.sum(row[:])
 	}
-	nodes := b.live(make([]*node, 0, bucketSize))
+	nodes := b.live(make([]*node, 0, live))
 	if b.split != nil {
 		slices.SortFunc(nodes, func(a, c *node) int { return strings.Compare(a.name, c.name) })
 	}

@@ -92,7 +92,7 @@ func (r *Replica) takeChanges(path string) map[string]*change {
 	// Thousands of moves must not each walk all changes. scanTargets sees to the paths that the tree lacks.
 	if r.foundGone(path) && (r.moves.Leaving(path) != nil || r.catalog.CurrentDisk(path).Kind != merkle.Dir) {
 		take(path)
-		for at := range r.tree.All(path) {
+		for at := range r.tree.PathsBelow(path) {
 			take(at)
 		}
 		return taken

@@ -23,8 +23,9 @@ func LeavesNote(from, to string) bool {
 // Overtaken returns the notes that a node withdraws before its user's version e of path enters t: the old name is used
 // again, or the new one is deleted. move is the user's move that e is a part of, or nil.
 func Overtaken(notes *reconcile.Notes, t *merkle.Tree, path string, e *merkle.Entry, move *reconcile.Note) []*reconcile.Note {
-	switch {
-	case t.Get(path).Live() == e.Live():
+	kind := t.Kind(path) // Get would allocate, for each file of a moved tree
+	switch wasLive := kind != 0 && kind != merkle.Tombstone; {
+	case wasLive == e.Live():
 	case e.Live():
 		return slices.DeleteFunc(notes.From(path), func(n *reconcile.Note) bool {
 			renamedBack, implied := move != nil && move.From == n.To, t.HasLive(path)
