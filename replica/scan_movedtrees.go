@@ -52,8 +52,14 @@ func (s *scan) followMovedTrees() {
 		return
 	}
 	targets := s.search(gone)
-	onLoop(func() { s.beginMoves(targets) })
-	ctx, cancel := context.WithTimeout(r.ctx, maxTreeMoveWait)
+	patience := maxTreeMoveWait
+	if !onLoop(func() {
+		patience += r.farScanTime()
+		s.beginMoves(targets)
+	}) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, patience)
 	defer cancel()
 	waits := func(from string) bool { return r.moves.Leaving(from) != nil }
 	_ = r.loop.Await(ctx, func() bool { return !r.movesDueSoon() || !slices.ContainsFunc(s.goneTrees, waits) })
@@ -71,13 +77,22 @@ func (s *scan) followMovedTrees() {
 // awaitsFarScan reports whether a pass gives its peer a moment to start and scan. The two then make a large move at the
 // same time, and not one after the other.
 func (r *Replica) awaitsFarScan(now time.Time) bool {
-	wait := firstPeerTime - now.Sub(r.started)
+	wait := r.farScanTime() - now.Sub(r.started)
 	hasScanned := func(id merkle.NodeID) bool { return r.peers[id].RootSent }
-	if !r.o.OnePass || wait <= 0 || anyKey(r.peers, hasScanned) || !r.expectsPeers() {
+	if wait <= 0 || anyKey(r.peers, hasScanned) {
 		return false
 	}
 	r.loop.WakeIn(wait)
 	return true
+}
+
+// farScanTime returns for how long after its start a node does that at most. It grows with the folder, as the scan does.
+func (r *Replica) farScanTime() time.Duration {
+	const perFile = 40 * time.Microsecond // about what the move takes, so a longer wait could gain nothing
+	if !r.o.OnePass || !r.expectsPeers() {
+		return 0
+	}
+	return firstPeerTime + time.Duration(r.catalog.RecordCount())*perFile
 }
 
 // search looks for some inodes among the new directories, the shallowest first. It returns the new paths by the old.
