@@ -58,7 +58,7 @@ func (s *Notes) Splits(t *merkle.Tree, match func(*Note) bool) (list []Split) {
 			}
 			for dir := range s.FromAbove(parentOf(source)) {
 				if (match(n) || match(dir)) && n.isCrossedBy(dir) {
-					add(n.splitBelow(dir, s.lastName(t, n)), n)
+					add(s.splitBelow(t, n, dir), n)
 				}
 			}
 			for _, earlier := range notes {
@@ -88,12 +88,12 @@ func (n *Note) isCrossedBy(dir *Note) bool {
 	return true
 }
 
-// splitBelow returns the split of n, whose target is named to, after the move of a directory has crossed it.
-func (n *Note) splitBelow(dir *Note, to string) Split {
+// splitBelow returns the split of n after the move of a directory has crossed it.
+func (s *Notes) splitBelow(t *merkle.Tree, n, dir *Note) Split {
+	old, to := s.nameAfter(t, dir, dir.NewName(n.From)), s.lastName(t, n)
 	if isBelow(to, dir.From) {
 		to = dir.NewName(to)
 	}
-	old := dir.NewName(n.From)
 	return Split{old, old, to, [2]string{dir.Path, n.Path}}
 }
 
@@ -128,17 +128,22 @@ func madeApart(k, n *Note, isDir bool) bool {
 	return !sawContent(a, b) && !sawContent(b, a) && (isDir || !Related(a, b))
 }
 
-// lastName returns the name that the target of n has after the later moves.
-func (s *Notes) lastName(t *merkle.Tree, n *Note) string {
-	name := n.To
+// lastName returns the name that the target of n has after the other moves.
+func (s *Notes) lastName(t *merkle.Tree, n *Note) string { return s.nameAfter(t, n, n.To) }
+
+// nameAfter follows a name that n has given: through the later moves, and those of its directories that n had not seen.
+func (s *Notes) nameAfter(t *merkle.Tree, n *Note, name string) string {
+	followed := make(map[*Note]bool)
 	for kindAt(t, name) == 0 {
-		later := slices.DeleteFunc(slices.Collect(s.FromAbove(name)), func(k *Note) bool {
-			return k.Kind == KeptBoth || CompareNotes(k, n) <= 0
+		followed[n] = true
+		next := slices.DeleteFunc(slices.Collect(s.FromAbove(name)), func(k *Note) bool {
+			crosses := k.From != name && k.By.Node != n.By.Node && !k.In(n.Seen)
+			return k.Kind == KeptBoth || followed[k] || CompareNotes(k, n) < 0 && !crosses
 		})
-		if len(later) == 0 {
+		if len(next) == 0 {
 			break
 		}
-		n = slices.MinFunc(later, CompareNotes)
+		n = slices.MinFunc(next, CompareNotes)
 		name = n.NewName(name)
 	}
 	return name

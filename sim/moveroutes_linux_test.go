@@ -78,6 +78,22 @@ func TestMoveOutcomes(t *testing.T) {
 	}
 }
 
+// TestCrossedMovesAreListed has one user move a file, while the other edits it and renames a directory of its two names.
+// That node cannot follow, so both have to list a split.
+func TestCrossedMovesAreListed(t *testing.T) {
+	level.E2E(t)
+	for _, o := range []moveOutcome{
+		{"into", "move f D/f", "move D N; write f=1", "f=1 N/f=f ...", "A,B: splits f=N/f"},
+		{"out of", "move D/a a", "move D N; write N/a=1", "N/a=1 a=a ...", "A,B: splits N/a=a"},
+		{"inside", "move D/a D/x", "move D N; write N/a=1", "N/a=1 N/x=a ...", "A,B: splits N/a=N/x"},
+		{"inside, renamed twice", "move D/a D/x", "move D M; move M N; write N/a=1", "N/a=1 N/x=a ...", "A,B: splits N/a=N/x"},
+	} {
+		o.playRoutes(t, moveStart)
+		o.name, o.a, o.b = o.name+", directory first", o.b, o.a
+		o.playRoutes(t, moveStart)
+	}
+}
+
 // TestRenameOverAnEqualFile has two files with one content and date. Only its inode shows that the target has changed.
 func TestRenameOverAnEqualFile(t *testing.T) {
 	level.E2E(t)

@@ -52,6 +52,8 @@ type List struct {
 	saved  []byte
 	due    time.Time     // of the next check; zero: none is needed
 	seen   merkle.Vector // by this node, at the last check
+
+	expired expiredNotes
 }
 
 type record struct {
@@ -126,18 +128,16 @@ func (l *List) All() []reconcile.Split {
 func (l *List) mayHaveSplit(n *reconcile.Note) bool {
 	source, arrived := l.Catalog.Tree.Get(n.From), n.By.Node == l.Self || n.In(l.Catalog.Seen())
 	if !source.Live() && !l.Catalog.Tree.HasLive(n.From) {
-		return len(l.Notes.From(n.From)) > 1 || arrived && l.livesInMovedDirectory(n)
+		return len(l.Notes.From(n.From)) > 1 || arrived && l.isFromMovedDirectory(n)
 	}
 	return arrived || source.Live() && n.SeenBy(source)
 }
 
-// livesInMovedDirectory reports whether the source of a move exists below the new name of its directory.
-func (l *List) livesInMovedDirectory(n *reconcile.Note) bool {
+// isFromMovedDirectory reports whether a directory above the source of a move has moved too.
+func (l *List) isFromMovedDirectory(n *reconcile.Note) bool {
 	parent, _ := merkle.SplitPath(n.From)
-	for dir := range l.Notes.FromAbove(parent) {
-		if l.Catalog.Tree.Get(dir.NewName(n.From)).Live() {
-			return true
-		}
+	for range l.Notes.FromAbove(parent) {
+		return true
 	}
 	return false
 }
@@ -146,6 +146,8 @@ func (l *List) livesInMovedDirectory(n *reconcile.Note) bool {
 func (l *List) Expiring(horizon merkle.Vector) {
 	tree := &l.Catalog.Tree
 	expires := func(n *reconcile.Note) bool { return horizon.Covers(n.Entry.Version.Vector) }
+	l.checkExpired()
+	l.keepExpired(expires)
 	possible := l.Notes.Splits(tree, func(n *reconcile.Note) bool {
 		// A move with a rival outlasts the later ones that tell what its target is named now.
 		return expires(n) || slices.ContainsFunc(slices.Collect(l.Notes.FromAbove(n.To)), expires)
@@ -170,6 +172,7 @@ func (l *List) Expiring(horizon merkle.Vector) {
 
 // Entering is called before the version e of path enters the tree.
 func (l *List) Entering(path string, e *merkle.Entry) {
+	l.dropOvertaken(path, e)
 	switch tree := &l.Catalog.Tree; {
 	case len(l.stored) == 0:
 	case !e.Live():
@@ -199,6 +202,7 @@ func (l *List) checkLater() {
 
 // Tend calls Check when that is due.
 func (l *List) Tend(now time.Time) {
+	l.checkExpired()
 	if len(l.stored) > 0 && !l.seen.Equal(l.Catalog.Seen()) {
 		l.checkLater()
 	}
