@@ -56,20 +56,57 @@ func (c *Carrier) withFollowersGaps(e, stood *merkle.Entry) *merkle.Entry {
 	if stood != nil {
 		known = known.Join(stood.Version.Vector)
 	}
-	var doubt merkle.Doubt
-	if e.Version.Doubt != nil {
-		doubt = *e.Version.Doubt
-	}
+	doubt := doubtOf(e)
 	for _, author := range e.Version.Vector {
 		gap := merkle.Gap{Node: author.Node, After: known.Of(author.Node), Last: author.Stamp}
 		if author == e.Version.Origin() { // its own content is no gap: see isSibling
 			gap.Last--
 		}
 		if gap.Node != c.Self && gap.Node != c.note.By.Node && gap.After < gap.Last {
-			doubt.Gaps = append(slices.Clip(doubt.Gaps), gap)
+			doubt.Gaps = append(doubt.Gaps, gap)
 		}
 	}
 	return WithDoubt(e, doubt)
+}
+
+// withCrossingGap returns e, the follower's version v with the stamp of the move. If a move that the mover had not seen
+// may have brought v here, the mover may have edited the file under its first name. That edit can follow, and the stamp
+// of the move must not cover it.
+func (c *Carrier) withCrossingGap(e, v, stood *merkle.Entry) *merkle.Entry {
+	if c.unseenMoves == nil {
+		c.unseenMoves = c.Notes.firstUnseenBy(c.note)
+	}
+	by := c.note.By
+	gap := merkle.Gap{Node: by.Node, After: replacing(v, stood).Version.Vector.Of(by.Node), Last: by.Stamp - 1}
+	followsOne := func(op merkle.Component) bool {
+		return c.unseenMoves[op.Node] != nil && c.unseenMoves[op.Node].SeenBy(v)
+	}
+	if v.IsDir() || gap.After >= gap.Last || !slices.ContainsFunc(v.Version.Vector, followsOne) {
+		return e
+	}
+	doubt := doubtOf(e)
+	doubt.Gaps = append(doubt.Gaps, gap)
+	return WithDoubt(e, doubt)
+}
+
+// firstUnseenBy returns the first move of each other node that the author of n may not have seen.
+func (s *Notes) firstUnseenBy(n *Note) map[merkle.NodeID]*Note {
+	first := make(map[merkle.NodeID]*Note)
+	for k := range s.All() {
+		unseen := k.Kind == Whole && k.By.Node != n.By.Node && !k.In(n.Seen)
+		if other := first[k.By.Node]; unseen && (other == nil || CompareNotes(k, other) < 0) {
+			first[k.By.Node] = k
+		}
+	}
+	return first
+}
+
+// doubtOf returns the doubt of e, for a caller that appends gaps.
+func doubtOf(e *merkle.Entry) merkle.Doubt {
+	if d := e.Version.Doubt; d != nil {
+		return merkle.Doubt{Gaps: slices.Clip(d.Gaps), Debris: d.Debris}
+	}
+	return merkle.Doubt{}
 }
 
 // isSibling reports whether one operation has written two different files. It wrote them at two paths, and a follower

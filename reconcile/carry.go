@@ -21,6 +21,8 @@ type Carrier struct {
 	recent     map[pathKey]*merkle.Entry
 	recentLive int
 	floor      merkle.Entry // stands for the mover's version of each other path
+
+	unseenMoves map[merkle.NodeID]*Note // see firstUnseenBy; nil: not needed yet
 }
 
 // Carrier returns the carrier for a move. Call it before the tree changes.
@@ -117,7 +119,7 @@ func (c *Carrier) Carry(path string) Carried {
 	case merkle.Before:
 		out.New = standIn(v)
 	case merkle.After:
-		out.New = v.WithVersion(c.afterMove(version))
+		out.New = c.withCrossingGap(v.WithVersion(c.afterMove(version)), v, stood)
 	default:
 		out.New = v.WithVersion(version)
 	}
