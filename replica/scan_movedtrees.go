@@ -86,7 +86,7 @@ func (r *Replica) awaitsFarScan(now time.Time) bool {
 	return true
 }
 
-// farScanTime returns for how long after its start a node does that at most. It grows with the folder, as the scan does.
+// farScanTime returns how long after its start a node may do that. It grows with the folder, as the scan does.
 func (r *Replica) farScanTime() time.Duration {
 	const perFile = 40 * time.Microsecond // about what the move takes, so a longer wait could gain nothing
 	if !r.o.OnePass || !r.expectsPeers() {

@@ -78,7 +78,7 @@ func TestMoveOutcomes(t *testing.T) {
 	}
 }
 
-// TestCrossedMovesAreListed has one user move a file, while the other edits it and renames a directory of its two names.
+// TestCrossedMovesAreListed has one user move a file, while the other edits it and renames its directory.
 // That node cannot follow, so both have to list a split.
 func TestCrossedMovesAreListed(t *testing.T) {
 	level.E2E(t)
