@@ -134,17 +134,38 @@ func (t *table) unbundle(key []byte) error {
 // takeOut removes the file with key from its bundle, and returns the bundle and the file's index, or nil if it was in
 // none.
 func (t *table) takeOut(key []byte) (*openBundle, int, error) {
+	dir, name := [8]byte(key), string(key[8:])
+	if t.taken.bundle != nil && t.taken.dir == dir { // changes are sorted, so this mostly saves the search
+		if i, ok := t.taken.bundle.take(name); ok {
+			return t.taken.bundle, i, nil
+		}
+	}
 	o, err := t.openBundle(t.bundleKey(key))
 	if o == nil {
 		return nil, 0, err
 	}
-	i, found := o.Files.Find(string(key[8:]))
-	if !found || o.gone[i] {
+	i, ok := o.take(name)
+	if !ok {
 		return nil, 0, nil
+	}
+	t.taken = lastTaken{dir, o}
+	return o, i, nil
+}
+
+// lastTaken is the bundle from which a transaction has last taken a file.
+type lastTaken struct {
+	dir    [8]byte
+	bundle *openBundle
+}
+
+// take marks the file with a name as gone, and returns its index. ok is false if the bundle does not have it.
+func (o *openBundle) take(name string) (i int, ok bool) {
+	if i, ok = o.Files.Find(name); !ok || o.gone[i] {
+		return 0, false
 	}
 	o.gone[i] = true
 	o.left--
-	return o, i, nil
+	return i, true
 }
 
 // takeBlocks takes the path with a key out of its bundle, and returns its block list; nil if it was in none.

@@ -48,6 +48,7 @@ type table struct {
 	dirs    map[string]uint64      // cache of directory IDs by path
 	open    map[string]*openBundle // by key
 	format  uint32                 // the least that what this transaction has written needs
+	taken   lastTaken
 	decoder decoder
 	decoded []byte // the last record that was written, and found valid
 	scratch []byte

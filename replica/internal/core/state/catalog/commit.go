@@ -93,10 +93,12 @@ func (cat *Catalog) CommitAfterScan(dir string) {
 	}
 }
 
-// ScanEnded notes that the scan of a directory has ended.
+// ScanEnded notes that the scan of a directory has ended. The usual delay of a group follows, in which the loop can
+// answer those that wait for the folder.
 func (cat *Catalog) ScanEnded(dir string) {
-	if folder.Below(dir)(cat.commit.yield.dir) {
-		cat.commit.yield = yield{}
+	y, due := &cat.commit.yield, time.Now().Add(commitMost)
+	if folder.Below(dir)(y.dir) && due.Before(y.until) {
+		y.until = due
 	}
 }
 

@@ -69,8 +69,11 @@ func (cat *Catalog) Replay(intents []index.Intent, unclean bool, load func(index
 	return announced, seen
 }
 
-// logMany is how many records are written at a time.
-const logMany = 4096
+// How many records and bundles are written at a time.
+const (
+	logMany    = 512
+	logBundles = 64
+)
 
 // add notes that the state of path must be logged before the next message is sent.
 func (l *writeAheadLog) add(path string) {
@@ -123,7 +126,13 @@ func (cat *Catalog) logChanged(last []index.Intent) error {
 	l := &cat.commit.log
 	slices.Sort(l.unlogged)
 	paths := slices.Compact(l.unlogged)
-	list := append(make([]index.Intent, 0, len(l.bundles)+min(len(paths), logMany)+len(last)), l.bundles...)
+	bundles := l.bundles
+	for ; len(bundles) > logBundles; bundles = bundles[logBundles:] {
+		if err := cat.intents.Append(bundles[:logBundles]...); err != nil {
+			return err
+		}
+	}
+	list := append(make([]index.Intent, 0, len(bundles)+min(len(paths), logMany)+len(last)), bundles...)
 	for more := true; more; list = list[:0] {
 		n := min(len(paths), logMany)
 		for _, path := range paths[:n] {
