@@ -20,6 +20,9 @@ func (r *Replica) relocate(op *treeOp) {
 		n = reconcile.ExactNote(op.from, op.to, op.by)
 	}
 	paths := r.pathsFrom(op.from)
+	if len(paths) >= muchWork && r.o.LargeMove != nil {
+		r.o.LargeMove()
+	}
 	if op.noted {
 		r.sessions.UnqueueMoved(paths)
 	}

@@ -133,6 +133,7 @@ type Options struct {
 	KeepOwner   bool             // keep owner and group, setuid and setgid bits, and capabilities; needs root
 	Fresh       bool             // forget the sync state, but delete no files
 	OnePass     bool             // the node was started for one pass, and ends with it
+	LargeMove   func()           // if not nil, it is called before a move that takes much memory; it must not block
 	Version     string
 	Burst       reconcile.Burst
 	HistoryAge  time.Duration // how long displaced files are kept; 0: for ever

@@ -31,15 +31,34 @@ const (
 	passPercent = 1200 // at most
 )
 
+// The move of a large tree multiplies the heap for some seconds. That growth does not stay, and early collections would
+// take a fifth of the move's time.
+const (
+	moveGarbage = 256 << 20
+	movePercent = 300 // at most
+	moveFor     = 4   // collections
+)
+
 // A heapPacer chooses how much garbage is allowed until the next collection. The zero value is ready.
 type heapPacer struct {
 	ofPass  bool
 	most    uint64 // the live heap when it last grew, in bytes
 	growing int    // for how many more collections it counts as growing
+	moving  int    // for how many more collections a move counts as under way
 }
 
 // percent returns the GOGC for after a collection that has left live bytes.
 func (p *heapPacer) percent(live uint64) int {
+	percent := p.byGrowth(live)
+	if p.moving == 0 {
+		return percent
+	}
+	p.moving--
+	return max(percent, int(min(100*moveGarbage/max(live, 1), movePercent)))
+}
+
+// byGrowth is percent without a move.
+func (p *heapPacer) byGrowth(live uint64) int {
 	if live > p.most+p.most/32 {
 		p.most, p.growing = live, steadyAfter
 	}
@@ -60,6 +79,9 @@ func (p *heapPacer) percent(live uint64) int {
 // pacing is set while the process has a pacer.
 var pacing atomic.Bool
 
+// moveBegun is set from the start of a large move until the next collection.
+var moveBegun atomic.Bool
+
 // PaceHeap applies a heapPacer after each garbage collection, until ctx is done. It does nothing if GOGC is set, or if
 // the process has a pacer already.
 func PaceHeap(ctx context.Context, env func(string) string) { new(heapPacer).apply(ctx, env) }
@@ -76,6 +98,9 @@ func (p *heapPacer) apply(ctx context.Context, env func(string) string) {
 	var collected func(struct{})
 	collected = func(struct{}) {
 		metrics.Read(live)
+		if moveBegun.Swap(false) {
+			p.moving = moveFor
+		}
 		percent, ended := p.percent(live[0].Value.Uint64()), ctx.Err() != nil
 		if ended {
 			percent = defaultPercent

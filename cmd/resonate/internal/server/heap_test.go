@@ -23,6 +23,11 @@ func TestHeapPacer(t *testing.T) {
 	check("steady", 405, 100)
 	check("shrunk", 300, 100)
 	check("growing again", 500, leastPercent)
+	p = heapPacer{moving: 3}
+	check("a move begins", 48, movePercent)
+	check("a large move", 256, 100)
+	check("a move in a huge folder", 2000, leastPercent)
+	check("after a move", 96, 50)
 	p = heapPacer{ofPass: true}
 	check("a pass begins", 0, passPercent)
 	check("a pass", 48, 200)
