@@ -42,6 +42,7 @@ func (r *Replica) relocate(op *treeOp) {
 	case op.entries < largeTree:
 	case r.endsSoon(): // the user waits for that commit
 		r.catalog.CommitAt(time.Now())
+		r.sessions.ExpireLater(merkle.Component{Node: op.by.Node, Stamp: op.by.Stamp})
 	case op.rescanned, r.scans > 0 && !r.catalog.Scanned():
 		r.catalog.CommitAfterScan(op.to)
 	}

@@ -87,7 +87,22 @@ func (s *Manager) AdvanceHorizon() {
 		s.dropSeen(s.catalog.SeenOrMade())
 		return
 	}
-	s.raiseHorizon(s.catalog.Horizon().Join(h))
+	s.raiseHorizon(s.catalog.Horizon().Join(before(h, s.expiresLater)))
+}
+
+// ExpireLater leaves it to the next run, or to a peer, to raise the horizon past an operation. A pass would otherwise
+// make its user wait while it removes the tombstones that it has just written.
+func (s *Manager) ExpireLater(op merkle.Component) { s.expiresLater = op }
+
+// before returns v without an operation and the later ones of its node.
+func before(v merkle.Vector, op merkle.Component) merkle.Vector {
+	i := slices.IndexFunc(v, func(c merkle.Component) bool { return c.Node == op.Node && c.Stamp >= op.Stamp })
+	if i < 0 || op.Stamp <= 1 {
+		return v
+	}
+	v = slices.Clone(v)
+	v[i].Stamp = op.Stamp - 1
+	return v
 }
 
 // raiseHorizon drops the tombstones that everybody has seen.

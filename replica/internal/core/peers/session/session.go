@@ -182,6 +182,8 @@ type Manager struct {
 	unread    atomic.Bool  // this node is new, and has yet to read its folder
 	sentBytes atomic.Int64 // of blocks; any goroutine adds to it
 	past      traffic      // of sessions that have ended
+
+	expiresLater merkle.Component // see ExpireLater
 }
 
 // New returns a Manager without sessions. Call LoadMembers next.
