@@ -15,6 +15,7 @@ import (
 	"resonate/control"
 	"resonate/internal/testkit/level"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica/internal/core/state/journal"
 	"resonate/syncproto"
 )
@@ -116,8 +117,10 @@ func TestAuditTellsWhoSaidIt(t *testing.T) {
 	n.wantAudit("ahead", nodes, "applied file ahead < liar by victim: never made")
 	tell("elsewhere", "e", victim, mine.Stamp, merkle.Vector{{Node: l.id, Stamp: 8}}) // a stamp that this node did give, to another path
 	n.wantAudit("elsewhere", nodes, "applied file elsewhere < liar by victim: never made")
+	// Another content under one stamp has not seen the real one, which is kept.
+	kept := "conflict file mine < liar by victim copy " + reconcile.ConflictPath("mine", n.entry("mine"))
 	tell("mine", "f", victim, mine.Stamp, mine.Vector.Join(merkle.Vector{{Node: l.id, Stamp: 9}}))
-	n.wantAudit("mine", nodes, "published file mine by victim", "applied file mine < liar by victim: never made")
+	n.wantAudit("mine", nodes, "published file mine by victim", kept, "applied file mine < liar by victim: never made")
 	tell("other", "g", victim, now+2_000_000, n.entry("other").Version.Vector)
 	n.wantAudit("other", nodes, "published file other by victim", "applied file other < liar by victim: never made")
 	if !strings.Contains(n.log.String(), "never created") {
@@ -132,7 +135,7 @@ func TestAuditTellsWhoSaidIt(t *testing.T) {
 	n.wantAudit("content", nodes, "applied file content < liar by liar: never made")
 
 	n.write("mine", "again") // what it does itself is its own, still
-	n.wantAudit("mine", nodes, "published file mine by victim", "applied file mine < liar by victim: never made", "published file mine by victim")
+	n.wantAudit("mine", nodes, "published file mine by victim", kept, "applied file mine < liar by victim: never made", "published file mine by victim")
 }
 
 // TestHonestPeersAreNotDoubted has versions of a node's own come back to it in all the ways in which they do.
