@@ -1,4 +1,4 @@
-package resonate_test
+package layout
 
 import (
 	"slices"
@@ -63,8 +63,9 @@ func TestImportsPointDown(t *testing.T) {
 }
 
 func TestPurePackagesExist(t *testing.T) {
+	all := sources(t)
 	for _, pkg := range pure {
-		if !slices.ContainsFunc(sources(t), func(s source) bool { return s.pkg == pkg }) {
+		if !slices.ContainsFunc(all, func(s source) bool { return s.pkg == pkg }) {
 			t.Errorf("pure names the package %s, which is not there", pkg)
 		}
 	}

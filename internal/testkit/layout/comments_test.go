@@ -1,4 +1,4 @@
-package resonate_test
+package layout
 
 import (
 	"io/fs"
@@ -14,6 +14,7 @@ const maxCommentColumns = 120
 // TestCommentsAreWrapped checks lines that have only a comment, also in tests. A tab counts as four columns. Directives
 // and indented code are exempt.
 func TestCommentsAreWrapped(t *testing.T) {
+	t.Chdir(root)
 	err := filepath.WalkDir(".", func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:

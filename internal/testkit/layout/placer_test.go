@@ -1,4 +1,4 @@
-package resonate_test
+package layout
 
 import (
 	"go/ast"

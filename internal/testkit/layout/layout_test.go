@@ -1,6 +1,6 @@
-// Package resonate_test holds the code to the layout that the design gives it: who may import whom, and the plain rules
-// that keep a folder findable.
-package resonate_test
+// Package layout has the tests of the repository as a whole: which package may import which, how packages are named
+// and documented, the width of comments, and the links in the docs.
+package layout
 
 import (
 	"go/ast"
@@ -22,6 +22,10 @@ import (
 
 // module is the name of this module; the packages in the tables below are named from its root.
 const module = "resonate"
+
+// root is the directory of the module. Each test changes to it with t.Chdir. After a change in TestMain, go test would
+// not know which files the tests have read, and would report a cached result although those have changed.
+const root = "../../.."
 
 // simulator is the folder of packages that are no part of the product. They may import anything, and the product
 // none of them.
@@ -81,6 +85,7 @@ type source struct {
 // sources parses all Go files of the module that are no tests, whatever system they are for.
 func sources(t *testing.T) []source {
 	t.Helper()
+	t.Chdir(root)
 	out, err := parseSources()
 	if err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-package resonate_test
+package layout
 
 import (
 	"os"
@@ -16,6 +16,7 @@ var (
 
 // TestLinksLeadSomewhere follows the links between the pages, and to pictures, to the file and to the heading.
 func TestLinksLeadSomewhere(t *testing.T) {
+	t.Chdir(root)
 	pages, err := filepath.Glob("docs/*.md")
 	if err != nil || len(pages) < 10 {
 		t.Fatalf("found %d pages in docs: %v", len(pages), err)
@@ -50,6 +51,7 @@ func TestLinksLeadSomewhere(t *testing.T) {
 
 // TestPrintedPagesExist keeps the pages that released programs and packages name.
 func TestPrintedPagesExist(t *testing.T) {
+	t.Chdir(root)
 	for _, name := range []string{"commands", "events", "install", "service", "settings", "upgrade", "windows"} {
 		if _, err := os.Stat("docs/" + name + ".md"); err != nil {
 			t.Error(err)
