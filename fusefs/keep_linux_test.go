@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // peerEdits puts an edit of the file f into the store as the folder does. The peer has made it at some time.
@@ -27,7 +28,7 @@ func peerEdits(t *testing.T, m *Mount, content []byte, made time.Time) {
 func wantRest(t *testing.T, who string, r io.Reader, want []byte) {
 	t.Helper()
 	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("%s: got %d bytes that begin with %.8q, %v; want %d that begin with %.8q", who, len(got), got, err, len(want), want)
+		safety.Errorf(t, "%s: got %d bytes that begin with %.8q, %v; want %d that begin with %.8q", who, len(got), got, err, len(want), want)
 	}
 }
 
@@ -101,7 +102,7 @@ func TestOpenRightAfterAnEdit(t *testing.T) {
 		want := bytes.Repeat([]byte{'a' + byte(i%26)}, 1+i*997%3000)
 		peerEdits(t, m, want, time.Now())
 		if got, err := os.ReadFile(filepath.Join(dir, "f")); err != nil || !bytes.Equal(got, want) {
-			t.Fatalf("edit %d: got %d bytes, %v; want %d", i, len(got), err, len(want))
+			safety.Fatalf(t, "edit %d: got %d bytes, %v; want %d", i, len(got), err, len(want))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // TestLocksOfProcessEndAtClose locks a file by fcntl, and closes a descriptor of it that is open for reading alone: the
@@ -43,7 +44,7 @@ func TestLocksOfProcessEndAtClose(t *testing.T) {
 	} {
 		f := lock()
 		if err := others(unix.F_WRLCK); !errors.Is(err, unix.EAGAIN) {
-			t.Fatalf("%s: while it is locked: got %v, want %v", name, err, unix.EAGAIN)
+			safety.Fatalf(t, "%s: while it is locked: got %v, want %v", name, err, unix.EAGAIN)
 		}
 		must(t, f.Close())
 		until(t, func() error { return others(unix.F_WRLCK) }) // who has closed it does not wait for that

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // A shelf is a folder that nobody else has.
@@ -287,7 +288,7 @@ func TestLostLockEndsWriting(t *testing.T) {
 	must(t, err)
 	folder.lose()
 	if _, err := f.WriteString(" after"); !errors.Is(err, unix.EIO) {
-		t.Errorf("write under a lock that was lost: got %v, want %v", err, unix.EIO)
+		safety.Errorf(t, "write under a lock that was lost: got %v, want %v", err, unix.EIO)
 	}
 	must(t, unix.Flock(int(f.Fd()), unix.LOCK_UN))
 	if _, err := f.WriteString(" after"); !errors.Is(err, unix.EIO) {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // TestPermissionsAreTheFolders runs commands as other users, in the mount and in a plain directory.
@@ -75,7 +76,7 @@ func TestUnnamedFileGetsAName(t *testing.T) {
 	_, err = unix.Write(fd, []byte("after"))
 	must(t, err)
 	if got, err := os.ReadFile(filepath.Join(store, "f")); string(got) != "before after" {
-		t.Errorf("the folder has %q, %v", got, err)
+		safety.Errorf(t, "the folder has %q, %v", got, err)
 	}
 }
 
@@ -235,7 +236,7 @@ func TestFileInTheHistoryRefusesWrites(t *testing.T) {
 			}
 			got := make([]byte, 6)
 			if _, err := f.ReadAt(got, 0); err != nil || string(got) != "before" {
-				t.Errorf("read: got %q, %v, want the old content", got, err)
+				safety.Errorf(t, "read: got %q, %v, want the old content", got, err)
 			}
 		})
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // TestLongReadsAreNotLogged reads a file in the largest parts that the kernel asks for.
@@ -21,7 +22,7 @@ func TestLongReadsAreNotLogged(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(store, "f"), want, 0o644))
 	got, err := os.ReadFile(filepath.Join(dir, "f"))
 	if err != nil || !bytes.Equal(got, want) {
-		t.Fatalf("got %d bytes, %v; want %d", len(got), err, len(want))
+		safety.Fatalf(t, "got %d bytes, %v; want %d", len(got), err, len(want))
 	}
 	if lines.Len() > 0 {
 		t.Errorf("logged: %s", lines.String())

@@ -17,6 +17,7 @@ import (
 
 	"resonate/control"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 	"resonate/locking"
 )
 
@@ -104,10 +105,12 @@ func TestCountingByCompareAndSwap(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	for _, m := range ms {
-		m.comes("n", strconv.Itoa(6*each))
-	}
 	settled(t, ms...)
+	for _, m := range ms {
+		if got := m.read("n"); got != strconv.Itoa(6*each) {
+			safety.Errorf(t, "the counter of %s is at %s, want %d", m.name, got, 6*each)
+		}
+	}
 	t.Logf("%d were too late, and tried again", lost.Load())
 }
 
@@ -170,7 +173,7 @@ func TestPutMeetsTheUser(t *testing.T) {
 		t.Errorf("over what the user has written: got %v, %+v", err, changed)
 	}
 	if got := a.read("f"); got != "the user's" {
-		t.Errorf("f has %q", got)
+		safety.Errorf(t, "f has %q", got)
 	}
 	v, created, err := a.put(control.FilePut{Path: "f", Match: []string{"other", changed.Current.Hash}}, "a script's")
 	if err != nil || created || a.read("f") != "a script's" || v.Node != a.Replica().Node().String() || v.Token == nil {
@@ -178,10 +181,10 @@ func TestPutMeetsTheUser(t *testing.T) {
 	}
 	kept, err := a.Replica().History(t.Context(), "f")
 	if err != nil || len(kept) != 1 {
-		t.Fatalf("the history has %+v, %v", kept, err)
+		safety.Fatalf(t, "the history has %+v, %v", kept, err)
 	}
 	if b, err := os.ReadFile(filepath.Join(a.dir, kept[0].File)); err != nil || string(b) != "the user's" {
-		t.Errorf("the history has %q, %v", b, err)
+		safety.Errorf(t, "the history has %q, %v", b, err)
 	}
 	if _, created, err := a.put(control.FilePut{Path: "mode"}, "new"); err != nil || created {
 		t.Errorf("whatever is there: %v, %v", created, err)

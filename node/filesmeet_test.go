@@ -11,6 +11,7 @@ import (
 	"resonate/beneath"
 	"resonate/control"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // TestPutsAreNotMerged has a machine be cut off in the moment in which it puts a script's text in place, and another
@@ -89,7 +90,7 @@ func putsMeet(t *testing.T, editor int) {
 	settled(t, ms...)
 	for _, m := range ms {
 		if got := m.read("f"); got != want || len(m.names()) != 2 {
-			t.Errorf("%s has %q, and f with %q; want %q", m.name, m.names(), got, want)
+			safety.Errorf(t, "%s has %q, and f with %q; want %q", m.name, m.names(), got, want)
 		}
 	}
 }

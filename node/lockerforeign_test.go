@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"resonate/internal/testkit/safety"
 )
 
 // TestUnlockThroughAnotherNode releases a lock through another machine, while its holder has unsent changes. The next
@@ -22,7 +24,7 @@ func TestUnlockThroughAnotherNode(t *testing.T) {
 		other.unlocks(held)
 		next := other.locks("f", time.Minute)
 		if got := other.read("f"); got != holder.name {
-			t.Errorf("%s has the lock, and reads %q", other.name, got)
+			safety.Errorf(t, "%s has the lock, and reads %q", other.name, got)
 		}
 		other.unlocks(next)
 	}

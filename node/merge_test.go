@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"resonate/control"
+	"resonate/internal/testkit/safety"
 )
 
 // lines returns a text of ten lines, of which some are other ones.
@@ -128,14 +129,14 @@ func TestChangesOfOneTextAreMerged(t *testing.T) {
 			settled(t, a, b)
 			for _, m := range []*testNode{a, b} {
 				if got := m.names(); !slices.Equal(got, []string{"f"}) {
-					t.Errorf("%s has %q", m.name, got)
+					safety.Errorf(t, "%s has %q", m.name, got)
 				}
 				if m.agreed("f").Token == "0" {
 					t.Errorf("%s: what was merged has no token", m.name)
 				}
 			}
 			if !a.kept("f", as) && !b.kept("f", as) || !a.kept("f", bs) && !b.kept("f", bs) {
-				t.Error("what one of them has written is in no history")
+				safety.Errorf(t, "what one of them has written is in no history")
 			}
 		})
 	}

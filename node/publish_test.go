@@ -12,6 +12,7 @@ import (
 
 	"resonate/control"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // agreed returns what m has agreed of a path.
@@ -87,7 +88,7 @@ func TestChangesCarryTokens(t *testing.T) {
 		settled(t, a, b)
 		token := m.agreed("f").Token
 		if token == "0" || token == last {
-			t.Errorf("change %d: token %q after %q", i, token, last)
+			safety.Errorf(t, "change %d: token %q after %q", i, token, last)
 		}
 		last = token
 	}
@@ -123,7 +124,7 @@ func TestBothEditTheSameFiles(t *testing.T) {
 	}
 	for path := range files {
 		if found["a's "+path]+found["b's "+path] == 0 || found["a's "+path] > 1 || found["b's "+path] > 1 {
-			t.Errorf("%s: kept %d times as a's, %d times as b's", path, found["a's "+path], found["b's "+path])
+			safety.Errorf(t, "%s: kept %d times as a's, %d times as b's", path, found["a's "+path], found["b's "+path])
 		}
 		locked = locked || a.agreed(path).Token != "0"
 	}
@@ -209,7 +210,7 @@ func TestManyWritersOnThreeMachines(t *testing.T) {
 		content := a.read(path)
 		truncated := content == "" && strings.Contains(path, ".conflict-") // as a writer has it for a moment
 		if n, err := fmt.Sscanf(content, "%s %d %d", &name, &w, &i); !truncated && (n != 3 || err != nil) {
-			t.Errorf("%s has %q", path, content)
+			safety.Errorf(t, "%s has %q", path, content)
 		}
 	}
 	sent := func() (n uint64) {

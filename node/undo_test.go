@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/testkit/safety"
 )
 
 // locksUndoable locks the whole folder for a command that can be undone.
@@ -48,7 +49,7 @@ func TestSettle(t *testing.T) {
 		t.Errorf("watch what is lost: %v", err)
 	}
 	if err := a.Locks().Settle(t.Context(), held.ID, true); !errors.Is(err, control.ErrNotHeld) || a.read("f") != "before" {
-		t.Errorf("lost: %v, %q", err, a.read("f"))
+		safety.Errorf(t, "lost: %v, %q", err, a.read("f"))
 	}
 	held = a.locksUndoable()
 	a.write("f", "after")

@@ -14,6 +14,7 @@ import (
 	"resonate/control"
 	"resonate/index"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 	"resonate/reconcile"
 )
 
@@ -60,7 +61,7 @@ func TestCheckFindsDamage(t *testing.T) {
 			b.sound()
 			for p, c := range was {
 				if p != "long" && !a.keeps(c) {
-					t.Errorf("%s: what was there, %q, is lost", p, c)
+					safety.Errorf(t, "%s: what was there, %q, is lost", p, c)
 				}
 			}
 		})
@@ -165,7 +166,7 @@ func TestLiveCheckMends(t *testing.T) {
 			}
 			for p, c := range was {
 				if !a.keeps(c) {
-					t.Errorf("%s: what was there is lost", p)
+					safety.Errorf(t, "%s: what was there is lost", p)
 				}
 			}
 		})
@@ -209,7 +210,7 @@ func TestRotWithoutPeers(t *testing.T) {
 	until(t, "f is held again", func() bool { return a.isSuspect("f") })
 	settled(t, a)
 	if got := a.entry("f").Hash(); got != entry {
-		t.Errorf("the damaged content was published")
+		safety.Errorf(t, "the damaged content was published")
 	}
 	if n, err := a.replica().Approve(t.Context(), []string{"f"}); n != 1 || err != nil {
 		t.Fatalf("approve: %d, %v", n, err)

@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"resonate/internal/testkit/safety"
 )
 
 // TestDirectoryThatStaysApart has changes of all kinds come to a directory into which nothing can be renamed.
@@ -43,6 +45,6 @@ func TestDirectoryThatStaysApart(t *testing.T) {
 	holds(t, want, a, b)
 	until(t, "the history has what may be a user's", func() bool { return b.keeps("of a user") })
 	if b.keeps("of nobody") {
-		t.Errorf("after a restart the history holds %v", b.history())
+		safety.Errorf(t, "after a restart the history holds %v", b.history())
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/internal/sys/errkind"
+	"resonate/internal/testkit/safety"
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/replica/internal/fixture/fakepeer"
@@ -160,7 +161,7 @@ func TestUserMakesTheDirectoryMeanwhile(t *testing.T) {
 	}
 	for _, content := range []string{"mine", tr["d/f7"]} {
 		if !hasContent(tree, content) {
-			t.Errorf("%q is lost", content)
+			safety.Errorf(t, "%q is lost", content)
 		}
 	}
 	b.wantNothingTemporary()

@@ -16,6 +16,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // A patchPair is two nodes with the large file "f". The user of a edits it, and b has had two versions, so that the
@@ -116,7 +117,7 @@ func (p *patchPair) wantKept(want []string) {
 	until(p.t, "no patch is under way", func() bool { left, _ := r.root.ReadDir(folder.PatchDir); return len(left) == 0 })
 	kept, err := r.History(p.t.Context(), "f")
 	if p.must(err); len(kept) != len(want) {
-		p.t.Fatalf("%d versions are kept, want %d", len(kept), len(want))
+		safety.Fatalf(p.t, "%d versions are kept, want %d", len(kept), len(want))
 	}
 	slices.Reverse(kept)
 	for i, k := range kept {
@@ -124,7 +125,7 @@ func (p *patchPair) wantKept(want []string) {
 		p.must(r.folder.CopyKept(p.t.Context(), k, temp))
 		got, err := os.ReadFile(p.b.path(temp))
 		if p.must(errors.Join(err, os.Remove(p.b.path(temp)))); string(got) != want[i] {
-			p.t.Errorf("version %d is restored with other bytes", i)
+			safety.Errorf(p.t, "version %d is restored with other bytes", i)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"resonate/control"
 	"resonate/fusefs/foldtest"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // newFolding makes a node, not started, on a file system that takes FOO and foo for one, and refuses names with a
@@ -290,7 +291,7 @@ func TestRandomTwins(t *testing.T) {
 			for p := range tr {
 				first, _, _ := strings.Cut(p, "/") // below a twin of a directory there may be anything
 				if _, err := os.Lstat(b.path(first)); err != nil && !strings.HasPrefix(first, "n:o") {
-					t.Errorf("b holds neither %q nor a twin of it, but %q", first, here)
+					safety.Errorf(t, "b holds neither %q nor a twin of it, but %q", first, here)
 				}
 			}
 			a.sound()

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"resonate/control"
+	"resonate/internal/testkit/safety"
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/replica/internal/core/peers/barriers"
@@ -79,7 +80,7 @@ func TestPutSurvivesAKill(t *testing.T) {
 		}
 	}
 	if got := a.history()["f"]; len(got) != 1 || got[0] != "old" {
-		t.Errorf("the history of f has %q", got)
+		safety.Errorf(t, "the history of f has %q", got)
 	}
 }
 

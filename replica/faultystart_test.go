@@ -11,6 +11,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // TestStartsWhateverFails has each of the operations on files that a start does fail once. It refuses to start then,
@@ -54,7 +55,7 @@ func TestStartsWhateverFails(t *testing.T) {
 		}
 		until(t, fmt.Sprintf("no temporary file is left after %v failed", failed.Load()), func() bool { return leftovers(a) == "" })
 		if user := fmt.Sprint("of a user ", n); !a.keeps(user) {
-			t.Errorf("%v: %q is lost", failed.Load(), user)
+			safety.Errorf(t, "%v: %q is lost", failed.Load(), user)
 		}
 		if d := a.tree().diff(base); d != "" {
 			t.Errorf("%v: %s", failed.Load(), d)

@@ -8,6 +8,7 @@ import (
 
 	"resonate/folder"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // TestKilledInASwapOfThreeMoves stops a swap after each step that a file system without an exchange takes. The node
@@ -54,7 +55,7 @@ func TestKilledInASwapOfThreeMoves(t *testing.T) {
 		w.restore()
 		holds(t, tree{"f": "new"}, a, b)
 		if got := b.history(); len(got) != 1 || len(got["f"]) != 1 || got["f"][0] != "old" {
-			t.Errorf("after %d steps the history has %q, want the old file alone", steps, got)
+			safety.Errorf(t, "after %d steps the history has %q, want the old file alone", steps, got)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -67,7 +68,7 @@ func TestLinkThatLeadsOutside(t *testing.T) {
 				t.Errorf("outside: %s", d)
 			}
 			if !hasContent(n.tree(), "-> "+outside) {
-				t.Errorf("the link is lost: %v", n.tree())
+				safety.Errorf(t, "the link is lost: %v", n.tree())
 			}
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"resonate/ignore"
+	"resonate/internal/testkit/safety"
 
 	"resonate/locking"
 	"resonate/merkle"
@@ -65,7 +66,7 @@ func TestUndo(t *testing.T) {
 	}
 	for _, content := range []string{"version 2", "in place", "new"} {
 		if !a.keeps(content) {
-			t.Errorf("what the command wrote is lost: %q", content)
+			safety.Errorf(t, "what the command wrote is lost: %q", content)
 		}
 		if b.keeps(content) {
 			t.Errorf("the peer has seen %q", content)

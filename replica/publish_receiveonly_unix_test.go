@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"resonate/internal/testkit/safety"
 )
 
 func TestReceiverHoldsWhatIsDoneHere(t *testing.T) {
@@ -60,7 +62,7 @@ func TestReceiverHoldsWhatIsDoneHere(t *testing.T) {
 	kept := b.history()
 	for p, c := range map[string]string{"edited": "by hand", "elsewhere": "m", "new/deep/file": "new", "link": "-> mode"} {
 		if !slices.Contains(kept[p], c) {
-			t.Errorf("history of %s: got %q, want %q", p, kept[p], c)
+			safety.Errorf(t, "history of %s: got %q, want %q", p, kept[p], c)
 		}
 	}
 	if info, err := os.Stat(b.path("mode")); err != nil || info.Mode().Perm() != 0o644 {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/testkit/safety"
 )
 
 // conflicted returns two nodes on which a file p has a conflict copy: what b wrote has the name, what a wrote is the
@@ -122,7 +123,7 @@ func TestResolve(t *testing.T) {
 			}
 			holds(t, want, a, b)
 			if row.kept != "" && !hasKept(b, row.kept) {
-				t.Errorf("%q is not in the history: %v", row.kept, b.history())
+				safety.Errorf(t, "%q is not in the history: %v", row.kept, b.history())
 			}
 			if list, err := a.replica().Conflicts(t.Context(), ""); err != nil || len(list) > 0 {
 				t.Errorf("conflicts that are left: %+v, %v", list, err)

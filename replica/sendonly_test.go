@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"resonate/internal/testkit/safety"
 )
 
 // newSender makes a node that only sends.
@@ -94,7 +96,7 @@ func TestSenderTakesNothing(t *testing.T) {
 		}
 	}
 	if copies := got.copies(); len(copies) != 1 || got[copies[0]] != "by b" {
-		t.Errorf("conflict copies at the peer: got %q, want one with what the peer had", copies)
+		safety.Errorf(t, "conflict copies at the peer: got %q, want one with what the peer had", copies)
 	}
 	standStill(t, a, b)
 	until(t, "the peer is in sync", func() bool { return b.status().State == "in sync" })

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/testkit/safety"
 	"resonate/internal/testkit/settle"
 )
 
@@ -22,10 +23,11 @@ func settled(t testing.TB, nodes ...*node) {
 	settle.Wait(t, all...)
 }
 
-// settledWith waits until the nodes have settled and cond returns "".
+// settledWith waits until the nodes have settled and cond returns "". Nodes that stay settled with another result are
+// not slow, but wrong.
 func settledWith(t testing.TB, nodes []*node, cond func() string) {
 	t.Helper()
-	eventually(t, "settled as wanted", func() string {
+	eventually(t, safety.Mark+"settled as wanted", func() string {
 		settled(t, nodes...)
 		return cond()
 	})

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/testkit/safety"
 	"resonate/merkle"
 )
 
@@ -118,7 +119,7 @@ func TestStampsAfterStateWasRestored(t *testing.T) {
 			sameFolders(t, a, b)
 			for _, c := range []string{"other", "3"} { // one of them may look as if it had seen the other
 				if !a.keeps(c) && !b.keeps(c) {
-					t.Errorf("%q is lost: %v, histories %v and %v", c, a.tree(), a.history(), b.history())
+					safety.Errorf(t, "%q is lost: %v, histories %v and %v", c, a.tree(), a.history(), b.history())
 				}
 			}
 		})

@@ -7,6 +7,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/internal/testkit/safety"
 )
 
 // TestKilledAfterLettingOut kills a node when a peer has made something of a change that the node has told and not yet
@@ -95,7 +96,7 @@ func TestPutThatNobodyKnowsOfIsUndone(t *testing.T) {
 			w.restore()
 			holds(t, want, a, b)
 			if got := a.history()[row.path]; row.at != "" && !slices.Contains(got, "put") {
-				t.Errorf("what was put is not in the history, which has %q", got)
+				safety.Errorf(t, "what was put is not in the history, which has %q", got)
 			}
 		})
 	}

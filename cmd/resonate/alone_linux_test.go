@@ -15,6 +15,7 @@ import (
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/localnodes"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // TestRandomOperationsAlone has one user work on one of three nodes, while a daemon is killed and started again and
@@ -59,7 +60,7 @@ func aloneRun(t *testing.T, seed int64) {
 	kills := killAgainAndAgain([]*daemon{a, a, b, x}[seed%4], done)
 	c.mustAgree()
 	if differences := differencesOfContent(t, still, a.dir); len(differences) > 0 {
-		t.Errorf("after %d kills the folder is not as its user left it:\n%s", kills, strings.Join(differences, "\n"))
+		safety.Errorf(t, "after %d kills the folder is not as its user left it:\n%s", kills, strings.Join(differences, "\n"))
 		c.explain()
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 var cloningMkfs = flag.String("mkfs", "mkfs.xfs", "what makes the file system on which blocks are cloned")
@@ -85,7 +86,7 @@ func TestSmallEditTakesLittleRoom(t *testing.T) {
 		return err
 	}))
 	if !kept {
-		t.Error("the first version is not in the history")
+		safety.Errorf(t, "the first version is not in the history")
 	}
 }
 

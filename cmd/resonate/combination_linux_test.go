@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 var combinationSteps = flag.Int("combination-steps", 150, "make so many operations and faults in each run of TestCombinations")
@@ -151,7 +152,7 @@ func (w *combination) mustBeRight(users []*owner, j *judge) {
 		}
 	}
 	if lost := j.lost(t, w.dirs()); len(lost) > 0 {
-		t.Errorf("lost %d of %d contents:\n%s", len(lost), len(j.written), strings.Join(lost, "\n"))
+		safety.Errorf(t, "lost %d of %d contents:\n%s", len(lost), len(j.written), strings.Join(lost, "\n"))
 	}
 }
 

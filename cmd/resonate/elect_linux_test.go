@@ -20,6 +20,7 @@ import (
 	"resonate/cmd/resonate/internal/child"
 	"resonate/control"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // A helper is a command of resonate, or another program, that a test runs beside daemons.
@@ -131,9 +132,9 @@ func (l ledger) check(t testing.TB) {
 	for i, e := range lines {
 		switch {
 		case i%2 == 0 && (e[0] != "begin" || e[2] <= token):
-			t.Errorf("line %d: got %v after token %s: %v", i, e, token, lines)
+			safety.Errorf(t, "line %d: got %v after token %s: %v", i, e, token, lines)
 		case i%2 == 1 && (e[0] != "end" || e[1] != lines[i-1][1] || e[2] != lines[i-1][2]):
-			t.Errorf("line %d: got %v, want the end of %v: %v", i, e, lines[i-1], lines)
+			safety.Errorf(t, "line %d: got %v, want the end of %v: %v", i, e, lines[i-1], lines)
 		}
 		token = e[2]
 	}
@@ -260,7 +261,7 @@ func TestRunOnceOnOneOfThree(t *testing.T) {
 			}
 		}
 		if got := lines(); len(got) != round+1 {
-			t.Errorf("round %d: ran on %v", round, got)
+			safety.Errorf(t, "round %d: ran on %v", round, got)
 		}
 	}
 	before := len(lines())
@@ -349,7 +350,7 @@ func payOnce(t *testing.T, program string, s syscall.Signal) {
 	}
 	made := ledgerOf(t, bank)
 	if len(made) != 1 || made[0].Client == who || made[0].Payment != "42" || made[0].Amount != 100 {
-		t.Errorf("made: got %+v, want one payment, not by %s", made, who)
+		safety.Errorf(t, "made: got %+v, want one payment, not by %s", made, who)
 	}
 	if s != syscall.SIGSTOP {
 		return
@@ -362,7 +363,7 @@ func payOnce(t *testing.T, program string, s syscall.Signal) {
 		t.Errorf("client %s, which had gone to sleep: got code %d, %s; want it refused by its token", who, code, &h.out)
 	}
 	if made := ledgerOf(t, bank); len(made) != 1 {
-		t.Errorf("afterwards: got %+v, want one payment", made)
+		safety.Errorf(t, "afterwards: got %+v, want one payment", made)
 	}
 }
 

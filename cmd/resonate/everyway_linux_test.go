@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // changesOfEveryWay is how many changes TestEveryWayToChange makes on each file system.
@@ -90,7 +91,7 @@ func everyWay(c *cluster, a *daemon, seed uint64) {
 			t.Fatal(err)
 		}
 		if len(differences) > 0 {
-			t.Fatalf("seed %d, change %d: \"wait\" returned after %s, but\n%s", seed, done, strings.Join(e.did, ", "), strings.Join(differences, "\n"))
+			safety.Fatalf(t, "seed %d, change %d: \"wait\" returned after %s, but\n%s", seed, done, strings.Join(e.did, ", "), strings.Join(differences, "\n"))
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"resonate/audit"
+	"resonate/internal/testkit/safety"
 	"resonate/merkle"
 )
 
@@ -107,7 +108,7 @@ func (p *lockPlay) get(r *mrand.Rand, path, known string) string {
 	switch {
 	case err == nil && a.status == http.StatusOK:
 		if hashOf(a.text) != a.etag {
-			p.t.Errorf("%s: got %q under the hash %s", path, a.text, a.etag)
+			safety.Errorf(p.t, "%s: got %q under the hash %s", path, a.text, a.etag)
 		}
 		return a.etag
 	case err == nil && a.status == http.StatusNotFound:
@@ -222,7 +223,7 @@ func (p *lockPlay) checkAccepted(d *daemon, path string) {
 			}
 			next := accepted{cmp.Or(it.Author, it.Peer, self), it.Stamp, it.Token, it.Content.String()}
 			if next.author == last.author && next.stamp < last.stamp || next.author != last.author && next.token.Compare(last.token) <= 0 {
-				p.t.Errorf("%s has accepted, at %s, %v after %v", d.name, path, next, last)
+				safety.Errorf(p.t, "%s has accepted, at %s, %v after %v", d.name, path, next, last)
 			}
 			last = next
 			p.count("accepted")

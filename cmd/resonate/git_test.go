@@ -16,6 +16,7 @@ import (
 
 	"resonate/control"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // A gitCase is what happens to the repository "r" on two machines while they are apart. Its scripts run in r.
@@ -137,12 +138,12 @@ func (m gitMachine) kept() []string {
 func (m gitMachine) mustBeWhole(commits []string) {
 	m.t.Helper()
 	if out := m.inEach("fsck --no-dangling --no-progress 2>&1"); out != "" {
-		m.t.Errorf("git fsck in %s: %s", m.dir, out)
+		safety.Errorf(m.t, "git fsck in %s: %s", m.dir, out)
 	}
 	have := m.kept()
 	for _, id := range commits {
 		if !slices.Contains(have, id) {
-			m.t.Errorf("in %s the commit %s is on no ref:\n%s", m.dir, id, m.inEach("log --all --oneline --decorate"))
+			safety.Errorf(m.t, "in %s the commit %s is on no ref:\n%s", m.dir, id, m.inEach("log --all --oneline --decorate"))
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"resonate/folder"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // TestPowerCutsInGroups cuts the power of real file systems while a machine applies the edits, deletions and new files
@@ -52,12 +53,12 @@ func TestPowerCutsInGroups(t *testing.T) {
 		o.mustAgree()
 		o.must(wantFiles(to.dir, want))
 		if all, _ := filepath.Glob(filepath.Join(to.dir, "d*", "*")); len(all) != len(want) {
-			o.t.Errorf("got %d files, want %d", len(all), len(want))
+			safety.Errorf(o.t, "got %d files, want %d", len(all), len(want))
 		}
 		for i := range each {
 			for _, path := range []string{name("edited", i), name("deleted", i)} {
 				if kept, _ := filepath.Glob(filepath.Join(to.dir, folder.HistoryDir, path+"~*")); len(kept) == 0 {
-					o.t.Errorf("the history lacks %s", path)
+					safety.Errorf(o.t, "the history lacks %s", path)
 				}
 			}
 		}

@@ -23,6 +23,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/internal/sys/process"
+	"resonate/internal/testkit/safety"
 	"resonate/internal/testkit/settle"
 )
 
@@ -425,7 +426,7 @@ func (c *cluster) mustAgree() {
 		c.t.Fatal(err)
 	}
 	if len(differences) > 0 {
-		c.t.Errorf("in sync, but folders differ:\n%s", strings.Join(differences, "\n"))
+		safety.Errorf(c.t, "in sync, but folders differ:\n%s", strings.Join(differences, "\n"))
 		c.explain()
 		c.t.FailNow()
 	}

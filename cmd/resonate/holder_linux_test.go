@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // heldSession is short, so that a dead node's locks expire soon.
@@ -152,7 +153,7 @@ func (h *delegated) keeps(contents ...string) {
 	}
 	for _, want := range contents {
 		if found[want] != 1 {
-			h.c.t.Errorf("%q is there %d times, want once, in %s", want, found[want], strings.TrimSpace(fmt.Sprint(entries)))
+			safety.Errorf(h.c.t, "%q is there %d times, want once, in %s", want, found[want], strings.TrimSpace(fmt.Sprint(entries)))
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // TestThreeHosts pairs three machines, cuts one off, and has one forgotten; TestReadmePairing runs the README's lines
@@ -97,8 +98,11 @@ func runHosts(t *testing.T, script string, tools ...string) {
 	cmd := exec.CommandContext(t.Context(), "bash", "../../testdata/"+script)
 	cmd.Env = append(os.Environ(), "RESONATE="+exe, "GORACE=atexit_sleep_ms=0", "TMPDIR="+scratch(t))
 	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%s: %v: %q\n%s", script, err, failedStep.Find(out), out) // the gate's summary shows the first line
+	switch step := failedStep.Find(out); {
+	case err != nil && step != nil:
+		t.Fatalf("%s: %v: %q\n%s", script, err, step, out) // the gate's summary shows the first line
+	case err != nil: // not a wait: any other line of a script may be its check for lost data
+		safety.Fatalf(t, "%s: %v\n%s", script, err, out)
 	}
 	t.Logf("%s", out)
 }

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // A pair is two nodes, of which one is struck, by death or by an error of its file system.
@@ -50,7 +51,7 @@ func (p *pair) play(env ...string) {
 	p.mustNotEcho()
 	p.mustAgree() // still, whenever it died
 	if lost := p.j.lost(p.t, p.dirs()); len(lost) > 0 {
-		p.t.Errorf("lost %d of %d contents:\n%s", len(lost), len(p.j.written), strings.Join(lost, "\n"))
+		safety.Errorf(p.t, "lost %d of %d contents:\n%s", len(lost), len(p.j.written), strings.Join(lost, "\n"))
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"resonate/folder"
+	"resonate/internal/testkit/safety"
 )
 
 // playPatch has the receiver patch a large file, of which its history has the version before. It is started with env,
@@ -39,7 +40,7 @@ func playPatch(t *testing.T, env ...string) string {
 		select {
 		case <-b.ended:
 			if got, err := os.ReadFile(b.dir + "/image"); !bytes.Equal(got, second) && !bytes.Equal(got, third) {
-				t.Errorf("the kill has left a file that nobody wrote (%v)", err)
+				safety.Errorf(t, "the kill has left a file that nobody wrote (%v)", err)
 			}
 			p.reviveStruck()
 		default:
@@ -53,14 +54,14 @@ func playPatch(t *testing.T, env ...string) string {
 	}
 	versions, err := b.client.History(t.Context(), "image")
 	if p.must(err); len(versions) < 2 {
-		t.Fatalf("the history has %v, want two versions", versions)
+		safety.Fatalf(t, "the history has %v, want two versions", versions)
 	}
 	p.must(os.Truncate(b.dir+"/image", 0)) // the history rests on nothing in the folder
 	for at, want := range map[time.Time][]byte{kept.Add(-time.Second): first, versions[0].Time: second} {
 		_, err := b.client.Restore(t.Context(), "image", at)
 		got, _ := os.ReadFile(b.dir + "/image")
 		if err != nil || !bytes.Equal(got, want) {
-			t.Errorf("the version of %v is not restored as it was (%v)", at, err)
+			safety.Errorf(t, "the version of %v is not restored as it was (%v)", at, err)
 		}
 	}
 	return string(log)

@@ -14,6 +14,7 @@ import (
 
 	"resonate/folder"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // lateMoves is the work of two users whose machines are apart. One renames projects and letters. The other edits,
@@ -99,7 +100,7 @@ func (w lateMoves) check() {
 		return err
 	})
 	if err := errors.Join(err, wantFiles(w.mover.dir, want)); err != nil {
-		w.t.Error(err)
+		safety.Errorf(w.t, "%v", err)
 	}
 }
 

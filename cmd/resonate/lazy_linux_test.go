@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // besideFull starts a full daemon on a folder, and a lazy one on an empty folder beside it. It returns once both agree.
@@ -126,13 +127,13 @@ func TestLazyReadsWhatIsElsewhere(t *testing.T) {
 		})
 	}
 	if got, err := os.ReadFile(filepath.Join(lazy.mount(), "d/b")); string(got) != "two" {
-		t.Errorf("got %q, %v", got, err)
+		safety.Errorf(t, "got %q, %v", got, err)
 	}
 	if n, _ := contents(t, lazy.dir); n != 2 {
 		t.Errorf("%d files are here, want the one that was read, and the one that was pinned", n)
 	}
 	if got, err := os.ReadFile(filepath.Join(lazy.mount(), "d/e/long")); string(got) != long { // which begins with a hole
-		t.Errorf("got %d bytes, %v; want %d", len(got), err, len(long))
+		safety.Errorf(t, "got %d bytes, %v; want %d", len(got), err, len(long))
 	}
 	c.mustShow(full.dir, lazy.mount())
 	if s := mustStatus(t, lazy).OnDemand; s == nil || s.Here != 3 || s.HereBytes != int64(len(long))+6 {
@@ -203,7 +204,7 @@ func TestLazyChangesWhatIsElsewhere(t *testing.T) {
 		maps.Copy(files, step.holds)
 		for name, content := range files { // at once
 			if info, err := os.Stat(at(name)); err != nil || info.Size() != int64(len(content)) {
-				t.Errorf("after %s: %s: %v, want %d bytes", step.name, name, err, len(content))
+				safety.Errorf(t, "after %s: %s: %v, want %d bytes", step.name, name, err, len(content))
 			}
 		}
 		if after, _ := contents(t, lazy.dir); after-before != step.brings {
@@ -213,7 +214,7 @@ func TestLazyChangesWhatIsElsewhere(t *testing.T) {
 	c.settled()
 	for name, content := range files {
 		if got, err := os.ReadFile(filepath.Join(full.dir, name)); string(got) != content {
-			t.Errorf("%s at the other machine: got %q, %v; want %q", name, got, err, content)
+			safety.Errorf(t, "%s at the other machine: got %q, %v; want %q", name, got, err, content)
 		}
 	}
 	if n, _ := contents(t, full.dir); n != len(files) {
@@ -305,7 +306,7 @@ func TestLazyKilledAtEachStep(t *testing.T) {
 			}
 			for name, content := range files {
 				if got, err := os.ReadFile(filepath.Join(full.dir, dir, filepath.Base(name))); string(got) != content {
-					t.Errorf("%s at the full peer: %d bytes, %v", name, len(got), err)
+					safety.Errorf(t, "%s at the full peer: %d bytes, %v", name, len(got), err)
 				}
 			}
 			if n, _ := contents(t, full.dir); n != len(files) {

@@ -17,6 +17,7 @@ import (
 
 	"resonate/folder"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 var (
@@ -61,7 +62,7 @@ func wantNoise(t *testing.T, r io.Reader, seed byte, size int64, each func()) {
 		_, err = io.CopyN(got, r, 1<<20)
 	}
 	if err != io.EOF || !bytes.Equal(got.Sum(nil), want.Sum(nil)) {
-		t.Fatalf("the file has other bytes than the peer's, or the read has failed: %v", err)
+		safety.Fatalf(t, "the file has other bytes than the peer's, or the read has failed: %v", err)
 	}
 }
 
@@ -135,6 +136,6 @@ func TestLazyCacheBoundsTheHistory(t *testing.T) {
 		return nil
 	})
 	if _, err := os.Stat(own); err != nil {
-		t.Errorf("a version that only this machine has was removed: %v", err)
+		safety.Errorf(t, "a version that only this machine has was removed: %v", err)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 	"resonate/internal/testkit/settle"
 )
 
@@ -258,7 +259,7 @@ func (d *workday) reads(name string) {
 	var got []byte
 	d.again(func() (err error) { got, err = os.ReadFile(d.at(name)); return err })
 	if !bytes.Equal(got, d.files[name].bytes()) {
-		d.t.Fatalf("%s has %d bytes that are not what was written last", name, len(got))
+		safety.Fatalf(d.t, "%s has %d bytes that are not what was written last", name, len(got))
 	}
 }
 
@@ -309,7 +310,7 @@ func (d *workday) mustHold(dir string) {
 	for name, x := range d.files {
 		known[filepath.Clean(name)] = true
 		if got, err := os.ReadFile(filepath.Join(dir, name)); err != nil || !bytes.Equal(got, x.bytes()) {
-			d.t.Errorf("%s in %s: %d bytes, %v; want %d", name, filepath.Base(dir), len(got), err, x.size)
+			safety.Errorf(d.t, "%s in %s: %d bytes, %v; want %d", name, filepath.Base(dir), len(got), err, x.size)
 		}
 	}
 	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {

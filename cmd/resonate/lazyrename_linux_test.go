@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // TestLazyRenamesAsOnADisk renames files that are not downloaded: over others, to ignored names, and with a pin.
@@ -111,11 +112,11 @@ func TestLazyRenamesOntoTakenNames(t *testing.T) {
 			c.settled()
 			want, _ := treeIn(local)
 			if got, err := treeIn(full.dir); err != nil || !slices.Equal(got, want) {
-				t.Errorf("the peer has %q (%v), and lacks %q", without(got, want), err, without(want, got))
+				safety.Errorf(t, "the peer has %q (%v), and lacks %q", without(got, want), err, without(want, got))
 			}
 			want, _ = namesIn(local)
 			if got, err := namesIn(lazy.mount()); err != nil || !slices.Equal(got, want) {
-				t.Errorf("the mount has %q (%v), and lacks %q", without(got, want), err, without(want, got))
+				safety.Errorf(t, "the mount has %q (%v), and lacks %q", without(got, want), err, without(want, got))
 			}
 		})
 	}
@@ -190,7 +191,7 @@ func TestLazyFailedRenameKeepsTarget(t *testing.T) {
 			c.settled()
 			for _, view := range []string{full.dir, lazy.mount()} {
 				if got, err := treeIn(view); err != nil || !slices.Equal(got, want) {
-					t.Errorf("%s has %q (%v), want %q", view, got, err, want)
+					safety.Errorf(t, "%s has %q (%v), want %q", view, got, err, want)
 				}
 			}
 		})

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // awaitFiles waits until a daemon's plain folder has n files below dir.
@@ -69,7 +70,7 @@ func TestLazyAttributesStay(t *testing.T) {
 		t.Helper()
 		for range 2 {
 			if got := lazy.mustInMount(look); got != want {
-				t.Fatalf("after %s: got\n%s\nwant\n%s", after, got, want)
+				safety.Fatalf(t, "after %s: got\n%s\nwant\n%s", after, got, want)
 			}
 			lazy.forgetNodes()
 		}

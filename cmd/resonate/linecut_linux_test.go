@@ -16,6 +16,7 @@ import (
 
 	"resonate/control"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 var lineCuts = flag.Int("line-cuts", 3, "at how many points TestLineCuts cuts each kind of work")
@@ -112,7 +113,7 @@ func (w cutWork) run(t *testing.T, stopped string, bytes int) (sent int) {
 	sent = bytes - line.left()
 	t.Logf("sent %d bytes; cut: %v", sent, sent == bytes)
 	if has := shell(peer, w.check); has != had {
-		t.Fatalf("the check prints %d bytes, want the same %d as before: %.300s", len(has), len(had), has)
+		safety.Fatalf(t, "the check prints %d bytes, want the same %d as before: %.300s", len(has), len(had), has)
 	}
 	line.allow(math.MaxInt)
 	peer.start()

@@ -20,6 +20,7 @@ import (
 
 	"resonate/control"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 var (
@@ -531,7 +532,7 @@ func (p *lockPlay) check(name string, model porcupine.Model, history []porcupine
 	if result == porcupine.Ok {
 		return
 	}
-	p.t.Errorf("%s: no order explains %d events: %v", name, len(history), result)
+	safety.Errorf(p.t, "%s: no order explains %d events: %v", name, len(history), result)
 	for _, o := range history {
 		p.t.Logf("%v to %v: %s", time.Duration(o.Call), time.Duration(o.Return), model.DescribeOperation(o.Input, o.Output))
 	}

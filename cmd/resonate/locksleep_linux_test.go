@@ -18,6 +18,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // TestLockHistoriesWithSleeps has machines sleep for longer than a session, and stop and start in any order. Scripts
@@ -189,7 +190,7 @@ func (p *sleepPlay) flockVerdict() {
 			switch step, id, _ := strings.Cut(line, " "); {
 			case !slices.Contains(steps, "valid "+id):
 			case step == "begin" && holder != "":
-				p.t.Errorf("%s: %s and %s both hold it:\n%s", file, holder, id, text)
+				safety.Errorf(p.t, "%s: %s and %s both hold it:\n%s", file, holder, id, text)
 			case step == "begin":
 				holder = id
 				p.count("flock")

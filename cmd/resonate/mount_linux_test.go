@@ -23,6 +23,7 @@ import (
 
 	"resonate/control"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 var mountFull = flag.Bool("mount-full", false, "the tests of the mount make thousands of changes, not hundreds")
@@ -113,7 +114,7 @@ func (c *cluster) mustLookAlike(dirs ...string) {
 		c.t.Fatal(err)
 	}
 	if len(differences) > 0 {
-		c.t.Fatalf("views differ:\n%s", strings.Join(differences[:min(len(differences), 20)], "\n"))
+		safety.Fatalf(c.t, "views differ:\n%s", strings.Join(differences[:min(len(differences), 20)], "\n"))
 	}
 }
 
@@ -228,7 +229,7 @@ func TestMountCounter(t *testing.T) {
 		}
 		c.mustLookAlike()
 		if got, _ := os.ReadFile(filepath.Join(c.daemons[0].dir, name)); string(got) != strconv.Itoa(2*times) {
-			t.Errorf("%s: the counter is at %s, want %d", name, got, 2*times)
+			safety.Errorf(t, "%s: the counter is at %s, want %d", name, got, 2*times)
 		}
 	}
 }
@@ -294,7 +295,7 @@ func TestMountHasOneCreator(t *testing.T) {
 	}
 	for i := range made {
 		if n := made[i].Load(); n != 1 {
-			t.Errorf("n%d was made %d times, want once", i, n)
+			safety.Errorf(t, "n%d was made %d times, want once", i, n)
 		}
 	}
 	c.mustLookAlike()
@@ -361,7 +362,7 @@ func TestMountOfAKilledDaemon(t *testing.T) {
 	c.mustLookAlike()
 	for i := range synced {
 		if got, err := os.ReadFile(filepath.Join(c.daemons[1].mount(), fmt.Sprint("f", i))); string(got) != "kept" {
-			t.Errorf("f%d: got %q, %v", i, got, err)
+			safety.Errorf(t, "f%d: got %q, %v", i, got, err)
 		}
 	}
 }
@@ -408,7 +409,7 @@ func TestMountKeepsOtherWritersOut(t *testing.T) {
 	}
 	c.mustLookAlike()
 	if got, _ := os.ReadFile(filepath.Join(a.dir, "f")); string(got) != "theirs" {
-		t.Errorf("got %q, want what was written last", got)
+		safety.Errorf(t, "got %q, want what was written last", got)
 	}
 }
 

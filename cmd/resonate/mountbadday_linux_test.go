@@ -17,6 +17,7 @@ import (
 
 	"resonate/control"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // mountedPair returns two mounted nodes. The first one is the voter.
@@ -238,7 +239,7 @@ func TestMountLocksFollowTheFile(t *testing.T) {
 		t.Helper()
 		c.until(time.Minute, func() error { _, err := os.Stat(b.seen(name)); return err })
 		if err := b.flocks(name); !errors.Is(err, unix.EAGAIN) {
-			t.Fatalf("flock of %s on the other node: got %v, want %v", name, err, unix.EAGAIN)
+			safety.Fatalf(t, "flock of %s on the other node: got %v, want %v", name, err, unix.EAGAIN)
 		}
 	}
 	program := a.shell(t)
@@ -274,7 +275,7 @@ func TestMountCountsUnderALock(t *testing.T) {
 			programs.Go(func() {
 				for range rounds {
 					if err := underLock(filepath.Join(d.mount(), name), add); err != nil {
-						t.Errorf("%s on %s: %v", name, d.name, err)
+						safety.Errorf(t, "%s on %s: %v", name, d.name, err)
 						return
 					}
 				}

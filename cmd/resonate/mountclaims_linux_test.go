@@ -15,6 +15,7 @@ import (
 
 	"resonate/control"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 	"resonate/locking"
 )
 
@@ -187,7 +188,7 @@ func TestMountKeepsAWALDatabase(t *testing.T) {
 	program.must("0", "coproc sqlite3 db; echo 'select count(*) from t;' >&${COPROC[1]}; read -r n <&${COPROC[0]}; echo $n")
 	b.awaitProgram("db", "exclusive")
 	if out, err := b.inMount("sqlite3 db 'select count(*) from t'"); err == nil || !strings.Contains(out, "locked") {
-		t.Errorf("a second machine: got %q, %v; want the database to be locked", out, err)
+		safety.Errorf(t, "a second machine: got %q, %v; want the database to be locked", out, err)
 	}
 	program.must("", "echo 'insert into t values (1);\n.quit' >&${COPROC[1]}; wait")
 	b.mustPrint("1", "sqlite3 -cmd '.timeout 60000' db 'select count(*) from t'")

@@ -12,6 +12,7 @@ import (
 
 	"resonate/control"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // mustLock takes an explicit lock on a file.
@@ -101,7 +102,7 @@ func TestLockFollowsARenameInTheMount(t *testing.T) {
 		}
 		_, err := b.client.Lock(t.Context(), control.LockRequest{Resource: control.Resource{Path: move[2]}, TTL: time.Hour})
 		if !errors.Is(err, control.ErrHeldElsewhere) {
-			t.Fatalf("lock %s on another machine: got %v, want that it is held", move[2], err)
+			safety.Fatalf(t, "lock %s on another machine: got %v, want that it is held", move[2], err)
 		}
 	}
 	if out, err := a.command("unlock", filepath.Join(a.mount(), "e/new")).CombinedOutput(); err != nil {

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 var (
@@ -128,7 +129,7 @@ func (m *model) compare(what string, call func(side int) (any, error)) bool {
 	}
 	m.calls = append(m.calls, what+" = "+outcome[1])
 	if outcome[0] != outcome[1] {
-		m.t.Fatalf("%s\ngot %s", strings.Join(m.calls, "\n"), outcome[0])
+		safety.Fatalf(m.t, "%s\ngot %s", strings.Join(m.calls, "\n"), outcome[0])
 	}
 	return err == nil
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // seen is a daemon's mount as its machine sees it, which has mounts of its own.
@@ -72,6 +73,6 @@ func TestMountsOfThreeMachines(t *testing.T) {
 	}
 	slices.Sort(texts)
 	if want := []string{"by one of the two", "by who is cut off", "by who is left"}; !slices.Equal(texts, want) {
-		t.Errorf("the folder has files with %q, want %q", texts, want)
+		safety.Errorf(t, "the folder has files with %q, want %q", texts, want)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 func needsPrograms(t *testing.T, names ...string) {
@@ -37,7 +38,7 @@ func (d *daemon) inMount(script string) (string, error) {
 func (d *daemon) mustPrint(want, script string) {
 	d.c.t.Helper()
 	if got, err := d.inMount(script); err != nil || got != want {
-		d.c.t.Fatalf("%s in the mount of %s: got %q, %v; want %q", script, d.name, got, err, want)
+		safety.Fatalf(d.c.t, "%s in the mount of %s: got %q, %v; want %q", script, d.name, got, err, want)
 	}
 }
 

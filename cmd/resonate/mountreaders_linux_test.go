@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // awaitStored waits until a file in the plain folder has a content.
@@ -49,7 +50,7 @@ func TestMountReadsWholeVersions(t *testing.T) {
 			}
 			var err error
 			if seen, err = os.ReadFile(filepath.Join(b.mount(), "f")); err != nil || !versions[string(seen)] {
-				t.Fatalf("after save %d: got %q, %v, which nobody wrote", i, seen, err)
+				safety.Fatalf(t, "after save %d: got %q, %v, which nobody wrote", i, seen, err)
 			}
 		}
 	}
@@ -70,7 +71,7 @@ func TestMountRedirection(t *testing.T) {
 		writer.must("", fmt.Sprintf("%s; echo %d >step", step, i))
 		b.awaitStored("step", fmt.Sprintln(i))
 		if got, err := os.ReadFile(filepath.Join(b.mount(), "f")); string(got) != "old\n" {
-			t.Errorf("after %q the peer has %q, %v, want the old version", step, got, err)
+			safety.Errorf(t, "after %q the peer has %q, %v, want the old version", step, got, err)
 		}
 	}
 	writer.must("", "echo second >&7; exec 7>&-; exec 8>log; echo line >&8")
@@ -143,7 +144,7 @@ func TestLazyReaderSeesEdits(t *testing.T) {
 		head := make([]byte, 4)
 		err = errors.Join(err, unix.Flock(int(reader.Fd()), unix.LOCK_SH))
 		if _, readErr := reader.ReadAt(head, 0); err != nil || readErr != nil || string(head) != "head" {
-			t.Errorf("%s begins with %q, %v, %v, want the edit", name, head, err, readErr)
+			safety.Errorf(t, "%s begins with %q, %v, %v, want the edit", name, head, err, readErr)
 		}
 	}
 }
@@ -168,7 +169,7 @@ func TestLazyPeerKnowsAfterFsync(t *testing.T) {
 		err = errors.Join(err, f.Sync())
 		got, readErr := os.ReadFile(filepath.Join(lazy.mount(), name))
 		if err = errors.Join(err, readErr, f.Close()); err != nil || string(got) != text {
-			t.Fatalf("got %q, %v, want %q", got, err, text)
+			safety.Fatalf(t, "got %q, %v, want %q", got, err, text)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 var (
@@ -191,7 +192,7 @@ func (s *sharedDatabase) check() {
 		have := strings.Fields(out)
 		missing := slices.DeleteFunc(slices.Clone(s.acknowledged), func(id string) bool { return slices.Contains(have, id) })
 		if err != nil || len(missing) > 0 {
-			s.t.Errorf("%s lacks these commits: %v %v", d.name, missing, err)
+			safety.Errorf(s.t, "%s lacks these commits: %v %v", d.name, missing, err)
 		}
 	}
 	copies, _ := s.daemons[0].inMount("ls | grep -c conflict || true")

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // TestOffice has three ordinary users, 40 ms apart, keep documents open under locks in their mounts. Meanwhile they
@@ -201,7 +202,7 @@ func (o office) count() {
 		for _, d := range o.daemons {
 			got, err := readCounter(filepath.Join(d.mount(), k.name, "counter"))
 			if want := len(o.daemons) * o.raises; got != want || err != nil {
-				o.t.Errorf("the counter under %s, on %s: got %d, %v; want %d", k.name, d.name, got, err, want)
+				safety.Errorf(o.t, "the counter under %s, on %s: got %d, %v; want %d", k.name, d.name, got, err, want)
 			}
 		}
 	}

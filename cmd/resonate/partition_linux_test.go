@@ -12,6 +12,7 @@ import (
 
 	"resonate/control"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // A parted is three machines of which one is to be cut off from the two others. It is not the one that leads, so that
@@ -232,7 +233,7 @@ func TestPartitionWritable(t *testing.T) {
 	}
 	slices.Sort(both)
 	if want := []string{numbered(byOne), numbered(byTwo)}; len(files) != 3 || !slices.Equal(both, want) {
-		t.Errorf("afterwards: got %q, want apart.txt merged, and of same.txt both versions", files)
+		safety.Errorf(t, "afterwards: got %q, want apart.txt merged, and of same.txt both versions", files)
 	}
 	for _, d := range p.daemons {
 		list, err := d.client.Conflicts(t.Context(), "")

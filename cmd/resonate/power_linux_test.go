@@ -21,6 +21,7 @@ import (
 
 	"resonate/folder"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 var (
@@ -118,7 +119,7 @@ func (o *outage) play(w powerWork, victims string) {
 	o.wantUsersFiles(before, victims != "receiver")
 	for _, dir := range o.dirs() {
 		if err := w.check(o, dir); err != nil {
-			o.t.Errorf("in %s: %v", dir, err)
+			safety.Errorf(o.t, "in %s: %v", dir, err)
 		}
 	}
 	if o.t.Failed() {
@@ -150,7 +151,7 @@ func (o *outage) wantUsersFiles(before map[string][]byte, lostPower bool) {
 	for name, was := range before {
 		debris := lostPower && len(bytes.Trim(was, "\x00")) == 0
 		if is, there := after[name]; !debris && (!there || !bytes.Equal(is, was)) {
-			o.t.Errorf("%s had %d bytes, %.20q; now it has %d, %.20q", name, len(was), was, len(is), is)
+			safety.Errorf(o.t, "%s had %d bytes, %.20q; now it has %d, %.20q", name, len(was), was, len(is), is)
 		}
 	}
 	for name := range after {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // A putDeath is a moment at which a daemon dies that has the lock of a path, and puts a content there.
@@ -75,7 +76,7 @@ func (p putDeath) play(t *testing.T) {
 	c.mustAgree()
 	for _, d := range nodes {
 		if got, err := d.file(t.Context(), http.MethodGet, "f", nil); err != nil || got.text != won {
-			t.Errorf("%s has %.50q, %v; want %q", d.name, got.text, err, won)
+			safety.Errorf(t, "%s has %.50q, %v; want %q", d.name, got.text, err, won)
 		}
 		if got, err := d.file(t.Context(), http.MethodPut, "f", strings.NewReader("too late"), condition...); err != nil || got.status != http.StatusPreconditionFailed {
 			t.Errorf("once more through %s: got %+v, %v", d.name, got, err)
@@ -87,7 +88,7 @@ func (p putDeath) play(t *testing.T) {
 	j := newJudge()
 	if j.wrote(dies.name, contentOf(content), "put it"); p.stands {
 		if lost := j.lost(t, c.dirs()); len(lost) > 0 {
-			t.Errorf("lost: %v", lost)
+			safety.Errorf(t, "lost: %v", lost)
 		}
 	}
 }
@@ -166,7 +167,7 @@ func putRace(t *testing.T, nodes []*daemon, condition []string) (won string) {
 	for i, a := range answers {
 		if errs[i] == nil && a.status < http.StatusMultipleChoices {
 			if won != "" {
-				t.Errorf("both %q and %q succeeded", won, text(i))
+				safety.Errorf(t, "both %q and %q succeeded", won, text(i))
 			}
 			won, hash = text(i), a.etag
 		}

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/cmd/resonate/internal/locate"
+	"resonate/internal/testkit/safety"
 )
 
 // oddNames are such as make trouble elsewhere: twins in case and in form, control characters, bytes that are no text,
@@ -121,7 +122,7 @@ func (c *cluster) mustHaveSameAttributes(owns bool) {
 		got := c.attributes(d, owns)
 		for _, path := range slices.Sorted(maps.Keys(want)) {
 			if got[path] != want[path] {
-				c.t.Errorf("%q: in %s %s; in %s %s", path, first.name, want[path], d.name, got[path])
+				safety.Errorf(c.t, "%q: in %s %s; in %s %s", path, first.name, want[path], d.name, got[path])
 				differing = append(differing, path)
 				for _, other := range []string{want[path], got[path]} { // the name that it shares an inode with, if that is another
 					if _, name, ok := strings.Cut(other, "one file with "); ok && name != strconv.Quote(path) {

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 var (
@@ -93,7 +94,7 @@ func randomRun(t *testing.T, seed int64) {
 	c.mustHaveSameAttributes(owns)
 	agreed := time.Since(begun) - worked
 	if lost := j.lost(t, c.dirs()); len(lost) > 0 {
-		t.Errorf("lost %d of %d contents:\n%s", len(lost), len(j.written), strings.Join(lost, "\n"))
+		safety.Errorf(t, "lost %d of %d contents:\n%s", len(lost), len(j.written), strings.Join(lost, "\n"))
 		c.explain()
 	}
 	c.mustStandStill(time.Second)

@@ -16,6 +16,7 @@ import (
 
 	"resonate/control"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 	"resonate/selftest"
 )
 
@@ -105,7 +106,7 @@ func TestSelftest(t *testing.T) {
 			code, out, problems := d.selftest(t.Context(), "-for", "3s")
 			t.Logf("on %s:\n%s%s", d.name, out, problems)
 			if code != exitDone || !strings.HasSuffix(out, "\nerror_flags=0x000000\n") {
-				t.Errorf("on %s: exit code %d, want %d and no flags", d.name, code, exitDone)
+				safety.Errorf(t, "on %s: exit code %d, want %d and no flags", d.name, code, exitDone)
 			}
 			for _, want := range []string{
 				`^selftest of .*/` + d.name + ` with 2 peers, for 3s\n`,

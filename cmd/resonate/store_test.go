@@ -20,6 +20,7 @@ import (
 	"resonate/control"
 	"resonate/internal/store/storetest"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // A storeWorld is some machines and the store through which they sync.
@@ -144,7 +145,7 @@ func (w *storeWorld) holds(d *daemon, want map[string]string) {
 	got := w.contents(d.dir)
 	maps.DeleteFunc(got, func(name, _ string) bool { return strings.HasPrefix(name, ".resonate/") })
 	if !maps.Equal(got, want) {
-		w.t.Fatalf("%s has %.40q, want %.40q", d.name, got, want)
+		safety.Fatalf(w.t, "%s has %.40q, want %.40q", d.name, got, want)
 	}
 }
 

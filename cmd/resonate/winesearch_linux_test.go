@@ -13,6 +13,7 @@ import (
 
 	"resonate/folder"
 	"resonate/internal/testkit/level"
+	"resonate/internal/testkit/safety"
 )
 
 // TestRandomOperationsWithWine has users work at once on a Windows node and two Linux nodes, with the same few names.
@@ -72,7 +73,7 @@ func randomRunWithWine(t *testing.T, seed int64) {
 func (w *wineNode) mustHaveLostNothing(j *judge) {
 	w.t.Helper()
 	if lost := j.lost(w.t, append(w.c.dirs(), w.dir)); len(lost) > 0 {
-		w.t.Errorf("lost %d of %d contents:\n%s", len(lost), len(j.written), strings.Join(lost, "\n"))
+		safety.Errorf(w.t, "lost %d of %d contents:\n%s", len(lost), len(j.written), strings.Join(lost, "\n"))
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"resonate/control"
 	"resonate/internal/store"
 	"resonate/internal/store/earlier"
+	"resonate/internal/testkit/safety"
 )
 
 // withoutHistory has each collection drop all earlier versions.
@@ -65,7 +66,7 @@ func (m *machine) keeps(path string, want ...string) {
 		}
 	}
 	if !slices.Equal(got, want) {
-		m.t.Fatalf("%s lists %.20q, want %.20q", m.name, got, want)
+		safety.Fatalf(m.t, "%s lists %.20q, want %.20q", m.name, got, want)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"resonate/internal/store"
 	"resonate/internal/store/format"
 	"resonate/internal/store/memory"
+	"resonate/internal/testkit/safety"
 	"resonate/locking"
 	"resonate/members"
 	"resonate/replica"
@@ -238,7 +239,7 @@ func (m *machine) files() map[string]bool {
 func (m *machine) has(want ...string) {
 	m.t.Helper()
 	if got := slices.Sorted(maps.Keys(m.files())); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
-		m.t.Fatalf("%s has %.20q, want %.20q", m.name, got, want)
+		safety.Fatalf(m.t, "%s has %.20q, want %.20q", m.name, got, want)
 	}
 }
 
