@@ -78,6 +78,11 @@ func (fo *Folder) removeOurs() (left string, err error) {
 	for _, name := range []string{controlPath, stateNotePath, lockPath, expelledPath, GenerationPath} {
 		err = errors.Join(err, IgnoreMissing(fo.Root.Remove("forget.remove", name)))
 	}
+	// Where Windows has no POSIX deletion, as on exFAT, a removed file keeps its name until it is closed.
+	if fo.lock != nil {
+		fo.lock.Close()
+		fo.lock = nil
+	}
 	// A marks file that is not empty stays: it lists the files that are still marked read-only.
 	if info, statErr := fo.Root.Lstat(MarksPath); statErr == nil && info.Size == 0 {
 		err = errors.Join(err, fo.Root.Remove("forget.remove", MarksPath))
