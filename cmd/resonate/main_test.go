@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"syscall"
 	"testing"
 	"time"
@@ -46,8 +47,8 @@ func (n noLeaks) Run() int {
 	return code
 }
 
-// TestScripts runs the command line as users do; see testdata/script. "exits N CMD..." runs a command and
-// demands its exit code; "waitfor FILE" waits until a file is there.
+// TestScripts runs the command line as users do; see testdata/script. scriptCommands lists the commands that
+// scripts have besides those of testscript. With them a script needs no shell, and also runs on Windows.
 func TestScripts(t *testing.T) { runScripts(t, "testdata/script") }
 
 // TestLongScripts runs the scripts that take seconds, because they start many nodes.
@@ -69,12 +70,18 @@ func runScripts(t *testing.T, dir string) {
 				return err
 			}
 			e.Setenv("BIN", filepath.Dir(program)) // for scripts that want nothing else in PATH
-			e.Setenv("HOME", e.WorkDir+"/home")
-			e.Defer(func() { stopFolders(e.WorkDir + "/home") })
+			home := filepath.Join(e.WorkDir, "home")
+			e.Setenv("HOME", home)
+			if runtime.GOOS == "windows" { // the same directories as on Unix
+				e.Setenv("USERPROFILE", home)
+				e.Setenv("LOCALAPPDATA", filepath.Join(home, ".local", "state"))
+				e.Setenv("XDG_CONFIG_HOME", filepath.Join(home, ".config"))
+			}
+			e.Defer(func() { stopFolders(home) })
 			e.Setenv("GORACE", "atexit_sleep_ms=0") // a second for each command otherwise
 			return nil
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "waitfor": waitFor},
+		Cmds: scriptCommands,
 	})
 }
 
@@ -82,39 +89,4 @@ func runScripts(t *testing.T, dir string) {
 func stopFolders(home string) {
 	h := config.Homes{State: home + "/.local/state", Config: home + "/.config"}
 	_, _, _ = manage.New(h, func(string) string { return home }).StopAll(context.Background()) // they may be gone
-}
-
-// exits runs args[1:] and checks that it ends with the code args[0].
-func exits(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) < 2 {
-		ts.Fatalf("usage: exits CODE COMMAND...")
-	}
-	got := "0"
-	if err := ts.Exec(args[1], args[2:]...); err != nil {
-		code, ok := err.(interface{ ExitCode() int })
-		if !ok {
-			ts.Fatalf("run %q: %v", args[1:], err)
-		}
-		got = fmt.Sprint(code.ExitCode())
-	}
-	if got != args[0] {
-		ts.Fatalf("%q: got exit code %s, want %s", args[1:], got, args[0])
-	}
-}
-
-// waitFor waits until the file args[0] is there.
-func waitFor(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) != 1 {
-		ts.Fatalf("usage: waitfor FILE")
-	}
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(20 * time.Second); ; <-tick.C {
-		if _, err := os.Stat(ts.MkAbs(args[0])); err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			ts.Fatalf("%s is not there after 20 s", args[0])
-		}
-	}
 }
