@@ -35,6 +35,7 @@ func (c *gitCase) write(t *testing.T, repo string) {
 		t.Fatal(err)
 	}
 	git(t, repo, nil, "config", "core.excludesFile", own)
+	git(t, repo, nil, "config", "core.ignoreCase", "false") // git init sets it on macOS and Windows
 	files := make(map[string]bool)
 	made := c.paths[:0]
 	for _, p := range c.paths {
@@ -256,7 +257,7 @@ func TestClassesAgreeWithGit(t *testing.T) {
 		dir := fmt.Sprintf("d%02d", i)
 		c.rules[dir] = "x" + class + "\n"
 		for b := 1; b < 256; b++ {
-			if b != '/' {
+			if !os.IsPathSeparator(byte(b)) {
 				c.paths = append(c.paths, dir+"/x"+string([]byte{byte(b)}))
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -60,6 +61,15 @@ func TestPatchApplies(t *testing.T) {
 	t.Parallel()
 	need(t, "patch")
 	need(t, "git")
+	commands := [][]string{{"git", "apply", "-p0", "--whitespace=nowarn", "diff"}}
+	// BSD's patch does not read quoted names.
+	if version, _ := exec.Command("patch", "--version").Output(); runtime.GOOS == "linux" || bytes.Contains(version, []byte("GNU")) {
+		commands = append(commands, []string{"patch", "-s", "--binary", "-p0", "-i", "diff"})
+	}
+	odd := `odd "name"`
+	if runtime.GOOS == "windows" { // a name cannot contain quotes
+		odd = "odd name"
+	}
 	r := rand.New(rand.NewPCG(*seed, 2))
 	dir := t.TempDir()
 	write := func(name string, content []byte) {
@@ -70,15 +80,15 @@ func TestPatchApplies(t *testing.T) {
 	for range 20 {
 		c := randomThree(r)
 		from, to := c[1], c[2]
-		diff, err := Unified("odd \"name\"", from, "odd \"name\"", to)
+		diff, err := Unified(odd, from, odd, to)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if len(diff) == 0 || len(from) == 0 || len(to) == 0 { // for git, such a file is to be made or removed
 			continue
 		}
-		for _, args := range [][]string{{"patch", "-s", "--binary", "-p0", "-i", "diff"}, {"git", "apply", "-p0", "--whitespace=nowarn", "diff"}} {
-			write("odd \"name\"", from)
+		for _, args := range commands {
+			write(odd, from)
 			write("diff", diff)
 			cmd := exec.Command(args[0], args[1:]...)
 			cmd.Dir = dir
@@ -86,7 +96,7 @@ func TestPatchApplies(t *testing.T) {
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Fatalf("%s: %v\n%s%.3000s", args[0], err, out, diff)
 			}
-			if got, err := os.ReadFile(filepath.Join(dir, "odd \"name\"")); err != nil || !bytes.Equal(got, to) {
+			if got, err := os.ReadFile(filepath.Join(dir, odd)); err != nil || !bytes.Equal(got, to) {
 				t.Fatalf("%s: got %.2000q, %v, want %.2000q; from %.2000q by\n%.3000s", args[0], got, err, to, from, diff)
 			}
 		}

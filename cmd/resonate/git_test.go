@@ -34,8 +34,9 @@ type gitCase struct {
 // gitPrelude has the functions of the scripts. The subject of a commit starts with "keep" if it must stay on a ref.
 const gitPrelude = `set -e
 commit() { echo "$1" >"$1"; git add "$1"; git commit -qm "keep $1"; }
-push() { t=$(mktemp -d -p "$SHARED"); git clone -q ${2:-../bare.git} $t; (cd $t; commit $1; git push -q); }
-status() { touch -d @$((1000000000 + $$)) base; git status -s; }
+push() { t=$(mktemp -d "$SHARED/tmp.XXXXXX"); git clone -q ${2:-../bare.git} $t; (cd $t; commit $1; git push -q); }
+stamp() { printf 200109%02d%02d%02d.%02d $((1 + $1 / 86400 % 30)) $(($1 / 3600 % 24)) $(($1 / 60 % 60)) $(($1 % 60)); }
+status() { TZ=UTC0 touch -t $(stamp $$) base; git status -s; }
 prune() { git reflog expire --expire=now --all; git gc -q --prune=now; }
 clean() { test -z "$(git status -s)"; }
 has() { for f; do git cat-file -e HEAD:$f; done; }
