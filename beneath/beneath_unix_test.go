@@ -234,6 +234,7 @@ func bindSocket(t *testing.T, path string) error {
 func TestCreateAndMkdir(t *testing.T) {
 	defer syscall.Umask(syscall.Umask(0o077))
 	eachOpener(t, func(t *testing.T, r *Root, dir string) {
+		useOwnGroup(t, dir)
 		must(t, r.Mkdir("t", "d", 0o755))
 		for _, perm := range []uint32{0o666, 0o4711, 0o400, 0, 0o2775} {
 			f, err := r.Create("t", "d/file", perm)

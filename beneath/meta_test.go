@@ -74,8 +74,17 @@ func TestChmod(t *testing.T) {
 	})
 }
 
+// useOwnGroup gives a directory the user's group. On BSD and macOS new files get the group of their directory, and only
+// its members may set their setgid bit.
+func useOwnGroup(t *testing.T, dir string) {
+	t.Helper()
+	must(t, os.Chown(dir, -1, os.Getegid()))
+}
+
 func TestFchmodMTime(t *testing.T) {
-	r := openTest(t, t.TempDir(), openBeneath)
+	dir := t.TempDir()
+	useOwnGroup(t, dir)
+	r := openTest(t, dir, openBeneath)
 	f, err := r.Create("t", "file", 0o600)
 	must(t, err)
 	defer f.Close()

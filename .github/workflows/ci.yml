@@ -50,8 +50,13 @@ jobs:
       - name: Tests
         if: ${{ !cancelled() }}
         run: |
-          # The usual directory is behind a link, and its path is too long for sockets.
-          if [ "$RUNNER_OS" = macOS ]; then export TMPDIR=/private/tmp; fi
+          # The usual directory is behind a link, and its path is too long for sockets. New files get the group of
+          # their directory, which is wheel in /private/tmp.
+          if [ "$RUNNER_OS" = macOS ]; then
+            export TMPDIR=/private/tmp/t
+            mkdir "$TMPDIR"
+            chgrp "$(id -g)" "$TMPDIR"
+          fi
           go test -timeout 40m ./...
 
   freebsd:
