@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A release sets up ten folders on two machines, with units of their own, and leaves an offer open. The machines are
-# upgraded one at a time, and their units move into the host. No folder may have to be paired again. .ci/upgrade runs it.
+# upgraded one at a time, and their units move into the host. No folder may have to be paired again. TestUpgrade runs it.
 # It needs root, and systemd:
 #   OLD=/tmp/released RESONATE=$(which resonate) testdata/upgrade-host.sh
 "${OLD:?name the released program}" help offers >/dev/null 2>&1 || exit 0 # it is for releases that have offers

@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
 # A release shares a folder with current nodes, and both kinds rename. The release has to keep and relay the notes of
-# moves without reading them, and to drop them in the end. .ci/upgrade runs it for each release. It needs root:
+# moves, and to drop them in the end. One that reads them has to follow them too, and does not list them. TestUpgrade runs
+# it for each release. It needs root:
 #   OLD=/tmp/released RESONATE=$(which resonate) testdata/upgrade-moves.sh
 source "$(dirname "${BASH_SOURCE[0]}")/hosts.sh"
 hosts_up server desktop laptop spare
 ln -s "${OLD:?name the released program}" "$hosts/bin/released"
+if grep -q 'follows renames' <<<"$("$OLD" help select 2>&1)"; then follows=true listed=0; else follows=false listed=1; fi
 declare -A program=([server]=released [desktop]=resonate [laptop]=resonate [spare]=resonate)
 
 up() { in_background "$1" "$1.log" "${program[$1]}" -dir shared; }
@@ -54,13 +56,13 @@ down desktop TERM
 down server TERM
 up server
 until_true 60 "the release runs again" state server
-[ "$(notes)" = 1 ] || { echo "after its restart, the release has $(notes) notes" >&2 && exit 1; }
+[ "$(notes)" = $listed ] || { echo "after its restart, the release has $(notes) notes" >&2 && exit 1; }
 diff <(work server 'LC_ALL=C ls -A') <(printf '%s\n' .resonate album-5 final)
 on server released check -dir shared
 
 up laptop
 until_true 60 "the release relays the note" agree laptop
-[ "$(notes)" = 1 ] || { echo "the note has expired too soon" >&2 && exit 1; }
+[ "$(notes)" = $listed ] || { echo "the note has expired too soon" >&2 && exit 1; }
 on laptop resonate check -dir shared
 for list in 'tree -deleted' 'history -local' audit 'status -json' conflicts; do
 	on laptop resonate $list -dir shared >"$hosts/list"
@@ -71,7 +73,7 @@ up spare
 until_true 60 "the note expires" expired
 work desktop 'grep -rx train -- * && test -f final/kept -a -f album-5/photo -a ! -e thesis/kept -a ! -e album-4'
 
-# A release follows no note, so its edit keeps the old name.
+# If the release follows no note, its edit keeps the old name.
 down server TERM
 work server 'echo late >final/kept'
 work desktop 'mv final printed'
@@ -79,3 +81,4 @@ until_true 60 "the current nodes go on" same desktop laptop
 up server
 until_true 60 "an edit of the release meets a rename" expired
 work laptop 'grep -rx late -- *'
+if $follows; then work laptop 'grep -x late printed/kept && grep -x train printed/edited && test ! -e final -a ! -e thesis'; fi

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Upgrades two machines from a release that has offers, one at a time. Offers that it left open must still be accepted,
-# and old and new nodes must offer to each other. .ci/upgrade runs it for each release. It needs root:
+# and old and new nodes must offer to each other. TestUpgrade runs it for each release. It needs root:
 #   OLD=/tmp/released RESONATE=$(which resonate) testdata/upgrade-offers.sh
 source "$(dirname "${BASH_SOURCE[0]}")/hosts.sh"
 hosts_up desktop laptop

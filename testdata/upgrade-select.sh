@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# A release ignored an unselected directory that stayed on the disk. What it left unsent there is held at the upgrade.
-# .ci/upgrade runs it for each release. It needs root:
+# A release's selection holds after the upgrade. The first release with selections ignored an unselected directory that
+# stayed on the disk, and what it left unsent there is held. Later ones send that. TestUpgrade runs it for each release.
+# It needs root:
 #   OLD=/tmp/released RESONATE=$(which resonate) testdata/upgrade-select.sh
 grep -q 'resonate select add' <<<"$("${OLD:?name the released program}" help select 2>&1)" || exit 0 # it has no selection
 source "$(dirname "${BASH_SOURCE[0]}")/hosts.sh"
@@ -23,6 +24,22 @@ until_true 60 "the laptop has joined" same desktop laptop
 touch "$laptop/old/junk"
 on laptop released select remove old gone -dir shared
 until_true 60 "the release frees the directories" lists "$laptop/old" junk
+
+if grep -q 'unselected directory is sent' <<<"$("$OLD" help select)"; then
+	down laptop TERM
+	on laptop released select remove waiting -dir shared
+	echo mine >"$laptop/old/diary"
+	up laptop resonate
+	until_true 60 "a new file is sent" grep -x mine "$desktop/old/diary"
+	until_true 60 "it frees what the release had not" lists "$laptop" .resonate .resonateignore old
+	holds
+	[ "$(cat "$desktop"/{old/invoice,old/report,gone/file,waiting/file} | xargs)" = "theirs theirs theirs theirs" ]
+	on laptop resonate check -dir shared
+	down laptop TERM
+	on laptop released select -dir shared | grep -c waiting # the release still reads the choice
+	exit
+fi
+
 for name in diary invoice letter; do echo mine >"$laptop/old/$name"; done
 down laptop TERM
 on laptop released select remove waiting -dir shared

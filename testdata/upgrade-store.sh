@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A node of a release syncs, through a current one, with a machine that is only in the store. .ci/upgrade runs it for each
+# A node of a release syncs, through a current one, with a machine that is only in the store. TestUpgrade runs it for each
 # release. It needs root:
 #   OLD=/tmp/released RESONATE=$(which resonate) testdata/upgrade-store.sh
 source "$(dirname "${BASH_SOURCE[0]}")/hosts.sh"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Upgrades two machines from a release, one at a time. What the release stored must open whole, and old and new nodes
-# must share files and locks. .ci/upgrade runs it for each release. It needs root, for network namespaces:
+# must share files and locks. TestUpgrade runs it for each release. It needs root, for network namespaces:
 #   OLD=/tmp/released RESONATE=$(which resonate) testdata/upgrade.sh
 source "$(dirname "${BASH_SOURCE[0]}")/hosts.sh"
 hosts_up desktop laptop

@@ -95,8 +95,13 @@ func runHosts(t *testing.T, script string, tools ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	runScript(t, script, "RESONATE="+exe, "GORACE=atexit_sleep_ms=0", "TMPDIR="+scratch(t))
+}
+
+// runScript runs a script in testdata of the repository, with more variables in its environment.
+func runScript(t *testing.T, script string, env ...string) {
 	cmd := exec.CommandContext(t.Context(), "bash", "../../testdata/"+script)
-	cmd.Env = append(os.Environ(), "RESONATE="+exe, "GORACE=atexit_sleep_ms=0", "TMPDIR="+scratch(t))
+	cmd.Env = append(os.Environ(), env...)
 	out, err := cmd.CombinedOutput()
 	switch step := failedStep.Find(out); {
 	case err != nil && step != nil:
