@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"resonate/internal/testkit/level"
 )
 
 var (
@@ -355,6 +357,7 @@ func (j *judge) verdict() {
 }
 
 func TestSimulation(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for n := range *simRuns {
 		seed := *simSeed + uint64(n)

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"resonate/internal/testkit/level"
 )
 
 // A node that came to another table finds out at once that it has no session there, and asks again in another one.
@@ -209,6 +211,7 @@ func TestASharedLockIsSharedAfterARestart(t *testing.T) {
 
 // Each new leader restarts all TTLs. A lock of several days still expires.
 func TestALongTTLDoesNotBeginAnewWithEachLeader(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	q := newQuiet(t)
 	const ttl = 3 * time.Hour

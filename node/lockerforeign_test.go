@@ -6,12 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/testkit/level"
 	"resonate/internal/testkit/safety"
 )
 
 // TestUnlockThroughAnotherNode releases a lock through another machine, while its holder has unsent changes. The next
 // holder gets them.
 func TestUnlockThroughAnotherNode(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	var stuck atomic.Bool
 	a, b := pairOf(t, map[string]string{"f": "before"}, stuckWhile(&stuck))

@@ -14,6 +14,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/internal/machine"
+	"resonate/internal/testkit/level"
 	"resonate/members"
 )
 
@@ -183,6 +184,7 @@ func TestRemovalOutlastsARestoreOfTheState(t *testing.T) {
 }
 
 func TestReceivedForgetOnlyWarns(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	desktop, laptop := newComputer(t, "desktop"), newComputer(t, "laptop")
 	docs, bank, laptopDocs, laptopBank := desktop.folder("docs"), desktop.folder("bank"), laptop.folder("docs"), laptop.folder("bank")

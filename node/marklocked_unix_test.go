@@ -15,6 +15,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/internal/testkit/level"
 )
 
 // TestEditUnderAMark changes marked files, by rename and in place. Both edits are set aside as without a mark, a
@@ -64,6 +65,7 @@ func TestEditUnderAMark(t *testing.T) {
 // TestMarkLocked locks files on one machine. They are read-only on the other until the release, even if new versions
 // arrive. The marks are not synced, and the holder's versions keep their modes.
 func TestMarkLocked(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	a, b := newMachine(t, "a", map[string]string{"f": "base", "run": "x", "free": "free", "ro": "ro"}, tuned(marks)), newMachine(t, "b", nil, tuned(marks))
 	a.chmod("run", 0o755)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"resonate/control"
+	"resonate/internal/testkit/level"
 	"resonate/internal/testkit/safety"
 )
 
@@ -95,6 +96,7 @@ func (m *testNode) whileOpen(path, content string, meanwhile func()) {
 // TestChangesOfOneTextAreMerged has two machines change different lines of a file at once, both connected and offline.
 // The result is one file with both changes, and each original is in a history.
 func TestChangesOfOneTextAreMerged(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	base, as, bs := lines(nil), lines(map[int]string{1: "a's"}), lines(map[int]string{8: "b's"})
 	both := lines(map[int]string{1: "a's", 8: "b's"})

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"resonate/internal/relay"
+	"resonate/internal/testkit/level"
 	"resonate/members"
 )
 
@@ -56,6 +57,7 @@ func (r *testRelay) start() {
 
 // TestRelay has two machines that listen only on loopback, and so announce no address of their own.
 func TestRelay(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	r := newRelay(t)
 	a, b := newMachine(t, "a", map[string]string{"first": "1"}), newMachine(t, "b", nil)

@@ -103,6 +103,7 @@ func answerAt(t *testing.T, at sshconn.Address, to sshconn.Tag) (got members.Key
 }
 
 func TestAnyPortLeadsToEachFolder(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	h := newHost(t, t.TempDir(), PortOptions{})
 	inHost := newMachine(t, "hosted", map[string]string{"f": "hosted"}, h.hosted)
@@ -269,6 +270,7 @@ func sent(t *testing.T, at sshconn.Address, to sshconn.Tag) string {
 }
 
 func TestMemberOfOneFolderGetsNothingOfAnother(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	h := newHost(t, t.TempDir(), PortOptions{})
 	shared, secret := newMachine(t, "shared", nil, h.hosted), newMachine(t, "secret", map[string]string{"f": "secret"}, h.hosted)

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"resonate/internal/testkit/level"
 )
 
 // starOf starts three machines, of which the last two see each other by way of the first alone.
@@ -25,6 +27,7 @@ func starOf(t *testing.T, files map[string]string, tune ...func(*Options)) (hub,
 // TestLockBringsTheNewestOverAThird has two machines that are connected only through a third take turns changing a
 // locked file. Each holder has the other's last version.
 func TestLockBringsTheNewestOverAThird(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	hub, b, c := starOf(t, map[string]string{"f": "base"})
 	for i := range 10 {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/testkit/level"
 	"resonate/merkle"
 )
 
@@ -191,6 +192,7 @@ func TestWorkThatIsLeft(t *testing.T) {
 
 // TestNextKeepsItsInvariants tries combinations of facts that nobody has thought of.
 func TestNextKeepsItsInvariants(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	chance, words := rand.New(rand.NewPCG(1, 1)), slices.Sorted(maps.Keys(factWords))
 	pick := func(of ...string) string { return of[chance.IntN(len(of))] }

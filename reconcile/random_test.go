@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"resonate/internal/testkit/level"
 	"resonate/merkle"
 )
 
@@ -214,6 +215,7 @@ func (m *model) lost() (n int) {
 }
 
 func TestNodesAgreeAndLoseNothing(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	const runs = 3000
 	conflicts := 0

@@ -3,6 +3,8 @@ package replica
 import (
 	"testing"
 	"time"
+
+	"resonate/internal/testkit/level"
 )
 
 // TestVersionsMeetBeforeTheContentIsHere receives a version that loses to the synced one. The content of the synced
@@ -61,6 +63,7 @@ func TestVersionsMeetBeforeTheContentIsHere(t *testing.T) {
 // TestPeersChangeWhatIsNotIgnoredAnyMore has a peer change a file once more while the newer version of it is fetched
 // that came while it was ignored.
 func TestPeersChangeWhatIsNotIgnoredAnyMore(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for _, row := range []struct {
 		name string

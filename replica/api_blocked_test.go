@@ -49,6 +49,7 @@ func TestRuleFileTooLongBlocks(t *testing.T) {
 
 // The node that cannot read its rules does not acknowledge what it leaves out, so the sender is not in sync either.
 func TestRuleFileOpenAtThePeerBlocksBoth(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	base := tree{ignore.Name: "*.o\n"}
 	a, b := startNode(t, "a", base), startNode(t, "b", nil)

@@ -21,6 +21,7 @@ import (
 // TestCheckFindsDamage damages a stopped node. A check must change nothing. After a repair, the daemon and its peer
 // must fix the rest.
 func TestCheckFindsDamage(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for _, row := range damages {
 		t.Run(row.name, func(t *testing.T) {
@@ -89,6 +90,7 @@ func TestCheckAloneLoadsEveryRecord(t *testing.T) {
 // TestDaemonMendsItsIndex starts a daemon on a damaged index without any check: it mends what it cannot read, and does
 // not take for deleted what it lost.
 func TestDaemonMendsItsIndex(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for _, row := range damages {
 		if !row.heals {

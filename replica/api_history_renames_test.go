@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/folder"
+	"resonate/internal/testkit/level"
 )
 
 // renames renames a path, and waits until the node and its peer hold want.
@@ -31,6 +32,7 @@ func onEachNode(t *testing.T, base tree, test func(t *testing.T, a, b, restorer 
 }
 
 func TestRestoreAfterASaveByRename(t *testing.T) {
+	level.Slow(t)
 	onEachNode(t, tree{"f": "first"}, func(t *testing.T, a, b, n *node) {
 		for _, save := range [][2]string{{"first", "good"}, {"good", "bad"}} {
 			a.renames("f", "f~", tree{"f~": save[0]}, b)
@@ -64,6 +66,7 @@ func TestRestoreFromAnEditorsBackup(t *testing.T) {
 }
 
 func TestRestoreInARenamedDirectory(t *testing.T) {
+	level.Slow(t)
 	onEachNode(t, tree{"d/f": "good", "d/g": "g", "d/gone": "gone", "d/l": "-> f"}.storable(), func(t *testing.T, a, b, n *node) {
 		then := time.Now()
 		a.write("d/f", "bad")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/folder"
+	"resonate/internal/testkit/level"
 	"resonate/merkle"
 	"resonate/transfer"
 )
@@ -93,6 +94,7 @@ func recordAt(n *node, r *Replica, paths ...string) {
 // TestWhatIsNotAsAgreedIsPutInAgain leaves at one of two nodes what is not agreed, recorded as if it was: as it happens
 // where names share an inode and their versions come in one by one.
 func TestWhatIsNotAsAgreedIsPutInAgain(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	old := time.Unix(1e9, 0)
 	for _, row := range []struct {
@@ -171,6 +173,7 @@ func TestWhatIsNotAsAgreedIsPutInAgain(t *testing.T) {
 // TestStrangersPart leaves at one of two nodes an inode that names of different files share: they come apart, and the
 // others' names stay.
 func TestStrangersPart(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for _, row := range []struct{ name, keeps, comes string }{
 		{"one name of another file", "g", "i"},

@@ -442,6 +442,7 @@ func swap(t testing.TB, n *node) {
 // TestHostileMember has a member say what it likes, while a user swaps a directory and a link that leads out. No other
 // test runs meanwhile: how much memory is in use is looked at, too.
 func TestHostileMember(t *testing.T) {
+	level.Slow(t)
 	if level.RanAlone(t) {
 		return
 	}

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/internal/testkit/level"
 )
 
 // TestLinkThatWaitsIsMadeAnew has a file change through its first name while another name of it, made already, waits
 // for who writes to what it replaces. What is agreed of the two differs from then on, so they are two files.
 func TestLinkThatWaitsIsMadeAnew(t *testing.T) {
+	level.Slow(t)
 	needsLinux(t, "leases")
 	t.Parallel()
 	for _, row := range []struct {

@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"resonate/folder"
+	"resonate/internal/testkit/level"
 	"resonate/members"
 )
 
 // TestForgottenBeforeAKill has a node forget the only other one and be killed: afterwards nobody waits for that any
 // more.
 func TestForgottenBeforeAKill(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "f", "g": "g"}), startNode(t, "b", nil)
 	w := connect(a, b)
@@ -43,6 +45,7 @@ func TestForgottenBeforeAKill(t *testing.T) {
 // TestForgottenOnAFullDisk has a node forget another while its state cannot be written: that is told, and made good as
 // soon as it can be.
 func TestForgottenOnAFullDisk(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "f"}), startNode(t, "b", nil)
 	w := connect(a, b)

@@ -14,11 +14,13 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/internal/testkit/level"
 )
 
 // TestOddNames has files, directories and links with every kind of name travel, be edited, clash, be deleted, and come
 // back.
 func TestOddNames(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for _, row := range []struct {
 		name  string
@@ -136,6 +138,7 @@ func TestPathsBeyondTheKernels(t *testing.T) {
 // TestRefusedNames has a receiver whose file system refuses a name: the version waits, is told, and hinders nothing
 // else.
 func TestRefusedNames(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for _, errno := range []error{syscall.EINVAL, syscall.EILSEQ, syscall.ENAMETOOLONG} {
 		t.Run(fmt.Sprint(errno), func(t *testing.T) {

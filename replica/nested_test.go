@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"resonate/folder"
+	"resonate/internal/testkit/level"
 )
 
 // around makes a node whose folder is the one in which that of n lies.
@@ -66,6 +67,7 @@ func TestFolderAroundASyncedOne(t *testing.T) {
 
 // Where one lies in the other anyway, all that is in it is left out, whichever starts first.
 func TestSyncedFolderIsLeftOut(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for _, first := range []string{"inner", "outer"} {
 		t.Run(first+" first", func(t *testing.T) {

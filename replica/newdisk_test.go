@@ -8,6 +8,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/internal/testkit/level"
 )
 
 // onNewDisk copies the folder of a node that has ended, as an administrator does, and has the copy take its place. The
@@ -41,6 +42,7 @@ func (n *node) editMarker(edit func(m *folder.Marker)) {
 
 // Of a folder and its copy, both of which are there, one is the node, whichever starts first.
 func TestCopyBesideItsOriginal(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for _, first := range []string{"copy", "original"} {
 		t.Run(first+" first", func(t *testing.T) {
@@ -74,6 +76,7 @@ func TestCopyBesideItsOriginal(t *testing.T) {
 // What a file system says of a directory may change with each mount: its device, and on an overlay its inode. A marker
 // of an earlier version does not say when the root was made.
 func TestNumbersThatDoNotLast(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for _, row := range []struct {
 		name  string

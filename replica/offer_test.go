@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"resonate/folder"
+	"resonate/internal/testkit/level"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -84,6 +85,7 @@ func TestPrefetch(t *testing.T) {
 
 // TestPrefetchGoesOn announces a file when some of it has come.
 func TestPrefetchGoesOn(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	content := noise(12, 10<<20) + strings.Repeat("\x00", 3<<20) + noise(12, 1<<20) // a hole, and what occurs twice
 	a, b := offering(t, "a", nil), startNode(t, "b", nil)
@@ -110,6 +112,7 @@ func TestPrefetchGoesOn(t *testing.T) {
 
 // TestOfferedFileChanges writes to a file that was offered, before it is announced.
 func TestOfferedFileChanges(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	content := noise(13, 10<<20)
 	a, b := offering(t, "a", nil), startNode(t, "b", nil)
@@ -128,6 +131,7 @@ func TestOfferedFileChanges(t *testing.T) {
 
 // TestOfferedFileIsRenamed renames a file that was offered, before it is announced.
 func TestOfferedFileIsRenamed(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	content := noise(17, 10<<20)
 	a, b := offering(t, "a", nil), startNode(t, "b", nil)
@@ -150,6 +154,7 @@ func TestOfferedFileIsRenamed(t *testing.T) {
 
 // TestSessionEndsWhilePrefetching cuts the session, and announces in the next.
 func TestSessionEndsWhilePrefetching(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	content := noise(14, 10<<20)
 	a, b := offering(t, "a", nil), startNode(t, "b", nil)
@@ -176,6 +181,7 @@ func TestSessionEndsWhilePrefetching(t *testing.T) {
 
 // TestNotOffered has nothing fetched ahead that may be there already, or is not wanted.
 func TestNotOffered(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	old := noise(15, 9<<20)
 	for _, row := range []struct {
@@ -208,6 +214,7 @@ func TestNotOffered(t *testing.T) {
 
 // TestLyingOffers sees offers of what is none refused, or cost no more than the prefetch.
 func TestLyingOffers(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	real := blocksOf(t, noise(16, 2<<20))
 	short := merkle.Block{Hash: merkle.Hash{1}, Size: 1}

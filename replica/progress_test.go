@@ -5,11 +5,13 @@ import (
 	"sync"
 	"testing"
 
+	"resonate/internal/testkit/level"
 	"resonate/replica/internal/core/peers/progress"
 )
 
 // TestProgressOfOneFile stops the transfer of a long file in its midst, and asks both sides how far it is.
 func TestProgressOfOneFile(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	const size = progress.LongBytes + 4<<20
 	content := noise(17, size)

@@ -11,6 +11,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/index"
+	"resonate/internal/testkit/level"
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/replica/internal/core/disk/renames"
@@ -74,6 +75,7 @@ func TestMoveWhileTheNewestVersionComes(t *testing.T) {
 // TestMoveSurvivesAKill ends a node right after it has renamed what a peer moved or deleted, before it was written
 // down.
 func TestMoveSurvivesAKill(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for _, row := range []struct {
 		name string

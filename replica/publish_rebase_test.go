@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/testkit/level"
 	"resonate/merkle"
 	"resonate/reconcile"
 )
@@ -52,6 +53,7 @@ func TestNobodyWaitsForABaseThatIsNoText(t *testing.T) {
 // earlier versions are remembered, while a third one is away: what both know last is still known. Of an older one a
 // merge would bring back what either has taken out of that.
 func TestBaseOfWhatWasSavedOften(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	a, b, c := startNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil), startNode(t, "c", nil)
 	away, w := connect(a, c), connect(a, b)

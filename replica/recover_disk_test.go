@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+
+	"resonate/internal/testkit/level"
 )
 
 func inodeOf(t testing.TB, full string) uint64 {
@@ -19,6 +21,7 @@ func inodeOf(t testing.TB, full string) uint64 {
 // TestDiskThatHasLostWrites has a sync fail once. That the next succeeds says nothing of what was written before: it is
 // read from the disk, and what is not there is written again.
 func TestDiskThatHasLostWrites(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	long := strings.Repeat("0123456789abcdef", 8<<10)
 	want := tree{"kept": "kept", "lost": "lost", "long": long, "own": "own"}

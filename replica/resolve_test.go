@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/testkit/level"
 	"resonate/internal/testkit/safety"
 )
 
@@ -78,6 +79,7 @@ func TestConflicts(t *testing.T) {
 }
 
 func TestResolve(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for _, row := range []struct {
 		name   string
@@ -233,6 +235,7 @@ func TestResolveHalfWay(t *testing.T) {
 
 // TestResolveBesideABurst ends conflicts right after a burst that is held: each is one decision, and goes out at once.
 func TestResolveBesideABurst(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for _, keep := range []control.Keep{control.KeepMine, control.KeepTheirs, control.KeepBoth} {
 		t.Run(string(keep), func(t *testing.T) {

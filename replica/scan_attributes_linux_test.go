@@ -179,6 +179,7 @@ func TestInheritedACLsAreNotApplied(t *testing.T) {
 // TestRefusedAttributes has a receiver that cannot set attributes: they stay agreed, whatever is done there, and are
 // told.
 func TestRefusedAttributes(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	withXattrs(t)
 	for _, errno := range []error{syscall.EPERM, syscall.ENOTSUP, syscall.ENOSPC, syscall.E2BIG} {
@@ -322,6 +323,7 @@ func TestAttributesAtOnce(t *testing.T) {
 // TestAttributesAfterACrash kills the receiver before it sets an attribute, between it and the time, and once all is
 // set but not written down.
 func TestAttributesAfterACrash(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	withXattrs(t)
 	for _, label := range []beneath.Label{"apply.xattrs", "apply.mtime", "commit.sync"} {

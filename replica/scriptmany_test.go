@@ -8,6 +8,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/internal/testkit/level"
 	"resonate/locking"
 	"resonate/locking/desk"
 )
@@ -116,6 +117,7 @@ func TestPutTogetherOrNot(t *testing.T) {
 
 // TestPutTogetherSurvivesAKill kills the node at each step: its next run has all or nothing.
 func TestPutTogetherSurvivesAKill(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for _, label := range []beneath.Label{"apply.intent", "apply.swap", "apply.new", "apply.away", "history.move"} {
 		t.Run(string(label), func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/testkit/level"
 	"resonate/internal/testkit/safety"
 	"resonate/merkle"
 )
@@ -64,6 +65,7 @@ func copyState(t testing.TB, from, to string) {
 }
 
 func TestStampsAfterStateWasRestored(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for _, row := range []struct {
 		name      string

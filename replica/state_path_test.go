@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"resonate/index"
+	"resonate/internal/testkit/level"
 	"resonate/merkle"
 )
 
@@ -47,6 +48,7 @@ func TestLoadUndoesSave(t *testing.T) {
 // TestRestartChangesNoAnswer brings a path into each state that lasts. A node that is killed then, or ends, says the
 // same of it at its next start: how it stands, and what comes next.
 func TestRestartChangesNoAnswer(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	const path = "all/d1/f001"
 	burst := func(_, b *node) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/internal/testkit/level"
 )
 
 // TestUserWritesInAReadOnlyDirectory has a user write to a file in the instant of a swap. The swap has to be undone in
@@ -54,6 +55,7 @@ func TestUserWritesInAReadOnlyDirectory(t *testing.T) {
 
 // TestWriterDelaysTheSwap has a program keep the file open for writing while a peer's version waits.
 func TestWriterDelaysTheSwap(t *testing.T) {
+	level.Slow(t)
 	needsLinux(t, "leases")
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil)

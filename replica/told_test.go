@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/testkit/level"
 	"resonate/merkle"
 	"resonate/reconcile"
 )
@@ -13,6 +14,7 @@ import (
 // group since. What its user does then, while it does not run, is a change of what was told: that the folder looks as
 // in the last group is no sign of nothing having changed.
 func TestToldIsKnown(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	base := tree{"f": "f", "d/x": "x", "d/y": "y", "d/s/z": "z", "e/x": "other"}
 	without := func(gone ...string) tree {

@@ -3,10 +3,13 @@ package replica
 import (
 	"os"
 	"testing"
+
+	"resonate/internal/testkit/level"
 )
 
 // TestWhatComesBackIsLookedAt takes away what a peer's change has put there, lets that be published, and puts it back.
 func TestWhatComesBackIsLookedAt(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for _, row := range []struct {
 		name string

@@ -5,6 +5,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"resonate/internal/testkit/level"
 )
 
 // TestFileTakesThePlaceOfItsDirectory has what is deleted and what comes wait for each other, were it not seen: a file
@@ -83,6 +85,7 @@ func takeDeletion(r *Replica, dir string) bool {
 // TestDirectoryStaysDeleted has a directory deleted, a file of which cannot go at the peer for a time: that must not
 // pass for what somebody keeps there.
 func TestDirectoryStaysDeleted(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for _, first := range []string{"the file", "the directories"} {
 		t.Run(first+" first", func(t *testing.T) {

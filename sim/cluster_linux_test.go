@@ -11,11 +11,16 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/testkit/level"
 	"resonate/sim/kernel"
 	"resonate/sim/lockstep"
 )
 
-func TestMain(m *testing.M) { lockstep.Main(m) }
+func TestMain(m *testing.M) {
+	if !level.SkipsSlowPackage() { // it compiles Go's runtime and all that it imports again
+		lockstep.Main(m)
+	}
+}
 
 // The delays of cables, one way, at least.
 const (

@@ -91,7 +91,7 @@ func TestRandomClusters(t *testing.T) {
 	}
 }
 
-// runsOr returns -sim-runs, or the few runs that a search has in the first level of tests.
+// runsOr returns -sim-runs, or the few runs that a search has without that flag.
 func runsOr(runs uint64) uint64 {
 	flag.Visit(func(f *flag.Flag) {
 		if f.Name == "sim-runs" {

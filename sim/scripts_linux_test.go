@@ -62,7 +62,7 @@ func TestKnownFaults(t *testing.T) {
 	})
 }
 
-// quickSample matches the files of scripts that the first level of tests runs. The gate runs all.
+// quickSample matches the files of scripts that run with -tags slow. The gate runs all.
 const quickSample = "[a-c]*"
 
 // runScripts runs each script with a range of seeds, counted from its own.

@@ -150,6 +150,7 @@ func churn(rnd *rand.Rand, root string) {
 
 // After any changes, even with lost events or too few watches, a reader that follows the reports has the true state.
 func TestModel(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for _, tt := range []struct {
 		name     string

@@ -11,6 +11,7 @@ import (
 	"resonate/internal/store/backend"
 	"resonate/internal/store/format"
 	"resonate/internal/store/memory"
+	"resonate/internal/testkit/level"
 )
 
 // spoilers are the ways in which a store can spoil an object.
@@ -23,6 +24,7 @@ var spoilers = map[string]func(*memory.Store, string){
 
 // The reader keeps its files and says what is wrong. The writer's next round repairs the store.
 func TestSpoiledObjects(t *testing.T) {
+	level.Slow(t)
 	for how, spoil := range spoilers {
 		for _, dir := range []string{"packs/", "trees/", "heads/"} {
 			t.Run(how+" "+dir[:5], func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"resonate/control"
 	"resonate/internal/store"
 	"resonate/internal/store/earlier"
+	"resonate/internal/testkit/level"
 	"resonate/internal/testkit/safety"
 )
 
@@ -93,6 +94,7 @@ func onEachMachine(t *testing.T, files []string, work func(author *machine) func
 }
 
 func TestUndoFromTheStore(t *testing.T) {
+	level.Slow(t)
 	onEachMachine(t, []string{"f=0", "d/old=old"}, func(a *machine) func(*machine) {
 		a.change("f=1", "d/new=new", "e/draft=first")
 		a.change("f=2", "e/draft=second")

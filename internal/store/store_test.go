@@ -153,6 +153,7 @@ func TestReceiveOnlyNodeRevertsFromTheStore(t *testing.T) {
 
 // A play ends after a second if all that is left waits for the user. These downloads do not.
 func TestSlowDownloadToAHeldPath(t *testing.T) {
+	level.Slow(t)
 	for name, want := range map[string]string{"a revert": "f=one", "a new version": "f=two"} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)

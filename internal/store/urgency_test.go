@@ -15,6 +15,7 @@ import (
 	"resonate/internal/store/backend"
 	"resonate/internal/store/format"
 	"resonate/internal/store/memory"
+	"resonate/internal/testkit/level"
 )
 
 // await waits for a condition.
@@ -89,6 +90,7 @@ func TestFlushDoesNotWaitForReading(t *testing.T) {
 }
 
 func TestUploadGoesOnBesideADownload(t *testing.T) {
+	level.Slow(t)
 	w := newWorld(t)
 	down, up := noise("down", 1, 1<<20), noise("up", 2, 3<<20)
 	a, b := w.join("a", down), w.machine("b")

@@ -251,6 +251,7 @@ func runRemovals(t *testing.T, size, nth int) {
 
 // TestRemovalsKeepLocks removes members one by one, while each holds a lock.
 func TestRemovalsKeepLocks(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	for size, nth := range map[int]int{2: 1, 3: 3, 4: 29, 5: 211} {
 		runRemovals(t, size, nth)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/testkit/level"
 	"resonate/locking"
 	"resonate/locking/quorum"
 )
@@ -31,6 +32,7 @@ func (n *node) askFor(c *locking.Acquire) *locking.Grant {
 
 // TestLapsedLockIsRegained has a laptop be away for longer than its session, while a program has locked a file.
 func TestLapsedLockIsRegained(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	file, dir := path("books/db"), locking.Scope{Kind: locking.Tree, Path: "books"}
 	for what, c := range map[string]struct {

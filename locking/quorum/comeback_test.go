@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"resonate/internal/testkit/level"
 )
 
 // comeBack is how long a table may be without a leader while a majority runs.
@@ -188,6 +190,7 @@ func TestAVoterThatIsBackGetsEntriesAtOnce(t *testing.T) {
 // During the change from one voter to three, each node dies at each of its writes. The table survives, unless the only
 // voter dies before any node knows of other voters.
 func TestOneVoterBecomesThreeInOneStep(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	names := []NodeID{"a", "b", "c"}
 	for _, victim := range names {

@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"resonate/internal/testkit/level"
 )
 
 func tableOf(b byte) TableID { return TableID{b} }
@@ -57,6 +59,7 @@ func TestMeet(t *testing.T) {
 // However tables meet, all nodes end up in one, no node follows a generation that it had already seen, and the result
 // is stable: each new generation drops all locks.
 func TestTablesThatMeetBecomeOne(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("computes for seconds in one goroutine")

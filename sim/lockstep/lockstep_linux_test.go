@@ -11,9 +11,15 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"resonate/internal/testkit/level"
 )
 
-func TestMain(m *testing.M) { Main(m) }
+func TestMain(m *testing.M) {
+	if !level.SkipsSlowPackage() { // it compiles Go's runtime and all that it imports again
+		Main(m)
+	}
+}
 
 // race returns the outcome of goroutines that race in every way.
 func race(t *testing.T, seed uint64) string {

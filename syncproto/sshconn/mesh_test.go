@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"resonate/internal/testkit/level"
 )
 
 func TestBothDialAtOnce(t *testing.T) {
@@ -94,6 +96,7 @@ func TestRestartReconnects(t *testing.T) {
 // TestRestartBehindDeadConnection: the peer's process was replaced, and nothing
 // told this side that the old connections are dead.
 func TestRestartBehindDeadConnection(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	small, big := orderedIdentities(t)
 	for name, ids := range map[string][2]*Identity{"greater returns": {small, big}, "smaller returns": {big, small}} {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"resonate/internal/testkit/level"
 )
 
 // exchange writes a line at one end and reads it at the other.
@@ -191,6 +193,7 @@ func testServeErrorIsTold(t *testing.T, end error) {
 }
 
 func TestIdleTraffic(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	const interval = 500 * time.Millisecond // a busy machine must not look dead
 	a := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll, keepaliveOf(interval)).run(t)
@@ -219,6 +222,7 @@ func TestIdleTraffic(t *testing.T) {
 
 // TestOneAsks has who accepted a connection hear the other ask, and ask more and more seldom itself.
 func TestOneAsks(t *testing.T) {
+	level.Slow(t)
 	t.Parallel()
 	const interval = 500 * time.Millisecond // half of which a busy machine may be late
 	a := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll, keepaliveOf(interval)).run(t)

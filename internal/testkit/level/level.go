@@ -1,29 +1,51 @@
-// Package level sorts tests into three levels. A test is of the first level unless it begins with a call of E2E or
+// Package level sorts tests into four levels. A test is of the first level unless it begins with a call of Slow, E2E or
 // Soak; so may a subtest. The script .ci/levels finds those calls, so each has a line of its own in the test function.
 //
 //	go test ./...              quick tests, which need neither root nor a network
+//	go test -tags slow ./...   also those that take seconds, and the simulator
 //	go test -tags e2e ./...    also the end-to-end tests
 //	go test -tags soak ./...   also the searches; and seeds are new in each run
 //
 // All tests are compiled and vetted at every level. A tag makes go test compile them again. The scripts in .ci avoid
-// that with -ldflags=-X=resonate/internal/testkit/level.name=e2e, which has the same effect.
+// that with RESONATE_TEST_LEVEL=e2e, which has the same effect, but needs -count: the test cache does not see it.
 package level
 
 import (
+	"flag"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"strconv"
 	"testing"
 )
 
-// name is "e2e", "soak", or "" for the first level. The files with these build tags set it, or the linker does.
-var name string
+// name is "slow", "e2e", "soak", or "" for the first level. The files with these build tags set it too.
+var name = os.Getenv("RESONATE_TEST_LEVEL")
 
-// E2E marks an end-to-end test: one that needs root, a mount, a network namespace, a browser or several daemons, or
-// that takes seconds.
-func E2E(t testing.TB) {
+// Slow marks a test that needs no more than the first level does, but takes seconds. The gate runs all of these.
+func Slow(t testing.TB) {
 	t.Helper()
 	if name == "" {
+		t.Skip("a slow test: run it with -tags slow")
+	}
+}
+
+// SkipsSlowPackage is Slow for the TestMain of a package that takes long to start. At the first level it returns true,
+// and TestMain should then return, unless -run or -list selects tests.
+func SkipsSlowPackage() bool {
+	flag.Parse()
+	if name != "" || flag.Lookup("test.run").Value.String() != "" || flag.Lookup("test.list").Value.String() != "" {
+		return false
+	}
+	fmt.Println("skipped: these tests are slow: run them with -tags slow, or select some with -run")
+	return true
+}
+
+// E2E marks an end-to-end test: one that needs root, a mount, a network namespace, a browser or several daemons, or
+// that takes many seconds.
+func E2E(t testing.TB) {
+	t.Helper()
+	if name == "" || name == "slow" {
 		t.Skip("an end-to-end test: run it with -tags e2e")
 	}
 }

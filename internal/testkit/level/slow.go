@@ -1,0 +1,5 @@
+//go:build slow && !e2e && !soak
+
+package level
+
+func init() { name = "slow" }
