@@ -1,17 +1,21 @@
-# What .ci/run and .ci/soak share: steps, tools, and the way to run tests. Both source it at the root of the repository.
+# What .ci/run, .ci/full and .ci/soak share: steps, tools, and the ways to run tests. They source it at the root of the
+# repository.
 
 export RESONATE_CI=1 # tests that skip on a machine without root, FUSE and the like fail instead
 # As on a machine with Go alone, and as for the other systems: so nothing is compiled twice. The race detector needs cgo.
 export CGO_ENABLED=0
 export DBUS_SYSTEM_BUS_ADDRESS=disabled: # no daemon of a test reaches the machine's system bus
 export GORACE=atexit_sleep_ms=0 # else each process with the race detector sleeps for a second when it exits
+GOFLAGS="$(go env GOFLAGS) -trimpath" # so that a new clone, and a copy of a release, can use the build cache
+export GOFLAGS
 
-# This flag of go test, followed by e2e or soak, selects a level. Unlike the build tag, it has nothing compiled again.
-readonly AT_LEVEL=-ldflags=-X=resonate/internal/testkit/level.name=
+# A prefix that runs a command as an ordinary user, with loopback as its only network. The user's files are those of root.
+readonly AS_A_USER=(unshare --net sh -c 'ip link set lo up && exec unshare --user --map-user=1000 --map-group=1000 "$@"' -)
 
 work=$(mktemp -d)
 trap 'jobs -p | xargs -r kill 2>/dev/null || true; rm -rf "$work"' EXIT
-tools=${XDG_CACHE_HOME:-$HOME/.cache}/resonate/bin # go install links a tool only if it has changed
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/resonate
+tools=$cache/bin # go install links a tool only if it has changed
 PATH=$tools:$PATH:/usr/sbin:/sbin
 failed=()
 
@@ -31,23 +35,8 @@ step() {
 	fi
 }
 
-# start_steps FUNCTION: takes the steps of a function in the background.
-declare -A started
-start_steps() {
-	(
-		failed=()
-		"$1"
-		[ ${#failed[@]} = 0 ] || printf '%s\n' "${failed[@]}" >&3
-	) >"$(log_of "$1")" 2>&1 3>"$work/$1.failed" &
-	started[$1]=$!
-}
-
-# await_steps FUNCTION: waits for those steps, prints their output, and notes those that have failed.
-await_steps() {
-	wait "${started[$1]}" || failed+=("$1")
-	cat "$(log_of "$1")"
-	mapfile -t -O ${#failed[@]} failed <"$work/$1.failed"
-}
+# is_one_of WORD CHOICE...
+is_one_of() { [[ " ${*:2} " = *" $1 "* ]]; }
 
 # failed_steps prints each step that failed, with its last lines. The end of a long log is all that some CI systems show.
 failed_steps() {
@@ -60,21 +49,26 @@ failed_steps() {
 
 # failed_tests prints each test that failed, with the last of its messages.
 failed_tests() {
-	local package name
-	sed -nE 's/.*"Action":"fail","Package":"([^"]*)","Test":"([^"]*)".*/\1 \2/p' "$work"/tests.* | head -6 |
-		while read -r package name; do
+	local file package name
+	{ grep -H '"Action":"fail"' "$work"/tests.* || true; } | sed -nE 's/^([^:]*):.*"Package":"([^"]*)","Test":"([^"]*)".*/\1 \2 \3/p' | tail -6 |
+		while read -r file package name; do
 			printf '  %s  %s\n' "$package" "$name"
-			grep -hF "\"Package\":\"$package\",\"Test\":\"$name\",\"Output\"" "$work"/tests.* | grep -v 'level=' |
+			grep -F "\"Package\":\"$package\",\"Test\":\"$name\",\"Output\"" "$file" | grep -v 'level=' |
 				sed -nE 's/.*"Output":"( |\\t)*([a-z_]*_test\.go:.*)\\n".*/      \2/p' | tail -3 | cut -c1-300 || true
 		done
 }
 
-# finish prints the 20 slowest tests and what failed, and exits.
+# finish prints the 20 slowest tests, the chance failures and what failed, and exits.
 finish() {
 	if compgen -G "$work/tests.*" >/dev/null; then
 		printf '\n=== the 20 slowest tests\n'
 		sed -nE 's/.*"Package":"([^"]*)","Test":"([^"/]*)","Elapsed":([0-9.]+).*/\3 \1 \2/p' "$work"/tests.* | sort -rn |
 			awk '!seen[$2, $3]++ && n++ < 20 { printf "%6.1f s  %s  %s\n", $1, $2, $3 }'
+	fi
+	if [ -s "$work/chance" ]; then
+		printf '\n=== chance failures, with their logs\n'
+		cat "$work/chance"
+		grep '^CHANCE FAILURE' "$work/chance"
 	fi
 	if [ ${#failed[@]} -gt 0 ]; then
 		printf '\nFAILED after %d s:\n' "$SECONDS"
@@ -102,36 +96,79 @@ install_tools() {
 	fi
 	go version &&
 		GOBIN=$tools go install honnef.co/go/tools/cmd/staticcheck@v0.8.2 &&
-		GOBIN=$tools go install gotest.tools/gotestsum@v1.13.0
+		GOBIN=$tools go install gotest.tools/gotestsum@v1.13.0 &&
+		go build -o "$work/retest" ./internal/testkit/retest
 }
+
+# compile_first [FLAG...] PACKAGE...: compiles tests, so that the compiler does not delay those that begin first.
+compile_first() { go list -export -deps -test "$@" >/dev/null; }
 
 # report COMMAND...: runs a command that ends in a "go test", and prints a line for each package and the output of each
-# test that fails. No result comes from the cache, and no test runs twice.
+# test that fails. No result comes from the cache, and no test runs twice. It sets events to the file that has the results.
 report() {
-	gotestsum --format pkgname --format-hide-empty-pkg --hide-summary skipped \
-		--jsonfile "$(mktemp "$work/tests.XXXXXX")" --raw-command -- "$@" -count=1 -json
+	events=$(mktemp "$work/tests.XXXXXX")
+	gotestsum --format pkgname --format-hide-empty-pkg --hide-summary "${HIDE-skipped}" --jsonfile "$events" --raw-command -- "$@" -count=1 -json
 }
 
-# under_wine ARGUMENT...: runs "go test" for Windows. With -trimpath it shares what is compiled with packaging/check.
-under_wine() {
-	report .ci/with-wine sh -c 'GOOS=windows exec go test -trimpath -vet=off -short -exec "$RESONATE_TEST_WINE" "$@"' - "$@"
-}
+# measure COMMAND...: is report, but a test that fails in real time runs ten more times: see internal/testkit/retest.
+measure() { report "$@" || "$work/retest" "$events" "$work/chance" "$@"; }
 
-# marked LEVEL PACKAGE...: runs the tests of some packages that are marked as e2e or soak, and no others. Their files are
-# on a disk: see InMemory in internal/testkit/level.
-marked() {
-	local names
-	names=$(.ci/levels "$1" | cut -d' ' -f2 | paste -sd'|') || return
-	TMPDIR=${TMPDIR:-/tmp} report go test -vet=off -tags browser "$AT_LEVEL$1" -timeout 60m -run "^($names)\$" "${@:2}"
-}
+# at LEVEL RUNNER COMMAND...: runs tests at the level slow, e2e or soak, through report or measure. Unlike the build tag,
+# the variable has nothing compiled again. If it does not reach a test, that test skips, and this fails.
+at() { RESONATE_TEST_LEVEL=$1 "${@:2}" && ! grep -E "run (it|them) with -tags (slow|$1)" "$events"; }
 
-# level LEVEL [PACKAGE]: runs the marked tests of all packages, except one. The daemons of cmd/resonate fill the processors
-# and would stall other tests, so it runs alone. The slow packages are late in the alphabet. They start first, so that
-# none runs alone at the end.
-level() {
-	local others code=0
-	others=$(.ci/levels "$1" | cut -d' ' -f1 | sort -ru | grep -vxF -e ./cmd/resonate -e "${2:-}") || return
-	marked "$1" ./cmd/resonate -parallel 8 || code=1
-	marked "$1" $others || code=1
+# run_listed RUNNER LEVEL [PREFIX...]: runs the tests that its input lists, as .ci/levels does, through report or measure.
+# The daemons of cmd/resonate fill the processors and would stall other tests, so it runs alone. The slow packages are
+# late in the alphabet. They start first, so that none runs alone at the end.
+run_listed() {
+	local list test code=0
+	list=$(cat) && [ -n "$list" ] || return
+	test=(at "$2" "$1" "${@:3}" go test -vet=off -tags browser -timeout 60m)
+	run_group "$(grep '^\./cmd/resonate ' <<<"$list")" "${test[@]}" -parallel "${DAEMON_TESTS:-8}" || code=1
+	run_group "$(grep -v '^\./cmd/resonate ' <<<"$list")" "${test[@]}" || code=1
 	return "$code"
+}
+
+# run_group LIST COMMAND...: adds the listed tests and their packages to a command, and runs it.
+run_group() {
+	[ -z "$1" ] || "${@:2}" -run "^($(cut -d' ' -f2 <<<"$1" | paste -sd'|'))\$" $(cut -d' ' -f1 <<<"$1" | sort -ru) </dev/null
+}
+
+# on_disk COMMAND...: gives the tests of a command a real disk: see InMemory in internal/testkit/level.
+on_disk() { TMPDIR=${TMPDIR:-/tmp} "$@"; }
+
+# in_gate prints the end-to-end tests that .ci/run runs.
+in_gate() { grep '^\./' .ci/gate-tests; }
+
+# under_wine RUNNER ARGUMENT...: runs "go test" for Windows, through report or measure.
+under_wine() {
+	at slow "$1" .ci/with-wine sh -c 'GOOS=windows exec go test -vet=off -short -exec "$RESONATE_TEST_WINE" "$@"' - "${@:2}"
+}
+
+# The simulator's generators, each with its number of fixed seeds. These begin at 101.
+readonly FIXED_SEEDS=(TestRandomClusters:1000 TestRandomStores:200 TestRandomMoves:200 TestRandomMixes:500 TestOneWriter:200)
+
+# fixed_seeds HALF: runs the first (0) or the second (1) half of each generator's fixed seeds.
+fixed_seeds() {
+	local row runs code=0
+	for row in "${FIXED_SEEDS[@]}"; do
+		runs=$((${row#*:} / 2))
+		report go test -vet=off -timeout 0 ./sim -run "^${row%:*}\$" -sim-seed $((101 + $1 * runs)) -sim-runs "$runs" -sim-workers 2 || code=1
+	done
+	return "$code"
+}
+
+# build_release RELEASE: builds a release's program and its tests of cmd/resonate in $work/RELEASE, unless they are there.
+build_release() {
+	local old=$work/$1
+	[ ! -x "$old/resonate.test" ] || return 0
+	mkdir -p "$old" && git archive "$1" | tar -x -C "$old" &&
+		go build -C "$old" -ldflags=-w -o resonate ./cmd/resonate &&
+		go test -C "$old" -vet=off -ldflags=-w -c -o resonate.test ./cmd/resonate
+}
+
+# with_release RELEASE PATTERN [FLAG...]: runs tests of cmd/resonate in which some nodes are a release.
+with_release() {
+	build_release "$1" &&
+		at e2e measure go test -vet=off ./cmd/resonate -run "^($2)\$" -parallel 4 -old-release "$work/$1/resonate" "${@:3}"
 }

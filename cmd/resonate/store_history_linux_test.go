@@ -59,7 +59,7 @@ func TestAWeekIsRestoredOnServers(t *testing.T) {
 
 func TestStoreIsSharedWithAnOldRelease(t *testing.T) {
 	if *oldRelease == "" {
-		t.Skip("it needs -old-release, with a release that keeps no history in the store")
+		t.Skip("it needs -old-release, with a release that keeps no history in the store: run it with .ci/full upgrade")
 	}
 	w := newStoreWorld(t, "")
 	a, b := w.machine("a"), w.machine("b")

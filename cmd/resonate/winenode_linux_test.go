@@ -56,7 +56,7 @@ type wineNode struct {
 // newWineCluster skips the test unless it runs in .ci/with-wine.
 func newWineCluster(t *testing.T) *cluster {
 	if os.Getenv(envWine) == "" {
-		t.Skip("needs Wine: run it with .ci/with-wine")
+		t.Skip("needs Wine: run it with .ci/full wine, or in .ci/with-wine")
 	}
 	return newCluster(t)
 }

@@ -16,11 +16,11 @@ import (
 func server(t testing.TB, variable string) string {
 	t.Helper()
 	if name, _, _ := strings.Cut(t.Name(), "/"); !strings.HasSuffix(name, "OnServers") {
-		t.Fatal("the name of a test that needs a server must end in OnServers, so that .ci/store finds it")
+		t.Fatal("the name of a test that needs a server must end in OnServers, so that .ci/full finds it")
 	}
 	value := os.Getenv(variable)
 	if value == "" {
-		t.Skip("it needs servers: run it with .ci/store")
+		t.Skip("it needs servers: run it with .ci/full store")
 	}
 	return value
 }
