@@ -57,7 +57,7 @@ jobs:
             mkdir "$TMPDIR"
             chgrp "$(id -g)" "$TMPDIR"
           fi
-          go test -timeout 40m ./...
+          go test -tags slow -timeout 40m ./...
 
   freebsd:
     runs-on: ubuntu-latest
@@ -78,7 +78,7 @@ jobs:
             git config --global --add safe.directory "$PWD"
             go build -o /tmp/resonate ./cmd/resonate
             (cd /tmp && ./resonate demo -for 20s)
-            go test -timeout 40m ./...
+            go test -tags slow -timeout 40m ./...
 
   packages:
     if: github.ref_type == 'tag'
