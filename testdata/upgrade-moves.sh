@@ -6,7 +6,7 @@
 source "$(dirname "${BASH_SOURCE[0]}")/hosts.sh"
 hosts_up server desktop laptop spare
 ln -s "${OLD:?name the released program}" "$hosts/bin/released"
-if grep -q 'follows renames' <<<"$("$OLD" help select 2>&1)"; then follows=true listed=0; else follows=false listed=1; fi
+if grep -q 'listed as split' <<<"$("$OLD" help conflicts 2>&1)"; then follows=true listed=0; else follows=false listed=1; fi
 declare -A program=([server]=released [desktop]=resonate [laptop]=resonate [spare]=resonate)
 
 up() { in_background "$1" "$1.log" "${program[$1]}" -dir shared; }
