@@ -49,6 +49,7 @@ type cluster struct {
 	feature *featureRun // nil: the script is one for the judge
 	mixed   *census     // nil: all nodes keep or show the whole folder
 	writer  *writer     // nil: any node may have a user
+	editors *editors    // nil: no program keeps a file open
 }
 
 // settings are what the step "cluster" says.
@@ -71,6 +72,9 @@ func (c *cluster) configure(s step) {
 	}
 	if s.has("mixed") {
 		c.mixed = newCensus(c)
+	}
+	if s.has("editors") {
+		c.editors = newEditors(c)
 	}
 	if s.has("store") {
 		c.bucket = newBucket(c, s)

@@ -145,12 +145,16 @@ func (c *cluster) do(s step) {
 			c.writer.agree()
 		} else if c.mixed != nil {
 			c.mixed.agree(s.has("all"))
+		} else if c.editors != nil {
+			c.editors.agree()
 		} else {
 			c.agree()
 		}
 		if s.has("tidy") {
 			c.checkTidy(list(c.nodes[0].dir))
 		}
+	case "deliver":
+		c.editors.deliver()
 	case "part":
 		c.part()
 	case "writer":
@@ -170,7 +174,7 @@ func (c *cluster) do(s step) {
 
 // do takes a step at one node.
 func (n *node) do(s step) {
-	if n.c.feature != nil && n.featureStep(s) || n.c.mixed != nil && n.mixedStep(s) {
+	if n.c.feature != nil && n.featureStep(s) || n.c.mixed != nil && n.mixedStep(s) || n.c.editors != nil && n.c.editors.step(n, s) {
 		return
 	}
 	if v, ok := verbs[s.verb]; ok && n.lazy {
