@@ -229,9 +229,10 @@ func (r *Replica) explain(ctx context.Context, path string) (w control.Why, ask 
 
 // stateAt gathers the work in progress at a path.
 func (r *Replica) stateAt(path string) *report.PathState {
-	p, next := r.at(path), r.next(path, time.Now())
+	p := r.at(path)
+	next, text := r.explainNext(path, time.Now())
 	s := &report.PathState{
-		Next: next.String(), Problem: r.problems.First(path), Scanned: r.catalog.Scanned(), Unpublished: p.is(unpublished), Unsent: next.Left&unsent != 0,
+		Next: text, Problem: r.problems.First(path), Scanned: r.catalog.Scanned(), Unpublished: p.is(unpublished), Unsent: next.Left&unsent != 0,
 		Arriving: next.Left&arriving != 0, DeletePending: p.is(deletePending),
 	}
 	if r.isShelved(path) {

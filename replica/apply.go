@@ -60,13 +60,8 @@ func (r *Replica) putOf(in *incoming, e *merkle.Entry, over *change) (placer.Put
 
 // applyPut is apply for the put of a version. loser is the entry of the conflict copy that it makes, or nil.
 func (r *Replica) applyPut(in *incoming, put placer.Put, loser *merkle.Entry, flush flushFunc) (done bool, err error) {
-	switch does := put.Action(); {
-	case does == placer.RemoveDir && put.Entry.Live() && r.hasLive(in.path):
+	if put.Action() == placer.RemoveDir && put.Entry.Live() && r.hasLive(in.path) {
 		return r.besideDir(in, put.Entry, flush)
-	case does == placer.Remove:
-		if to := r.followedName(in, put.Entry); to != "" {
-			return false, waitError{to}
-		}
 	}
 	p, ready, err := r.preparePut(put, flush)
 	if !ready {

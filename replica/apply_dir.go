@@ -125,7 +125,7 @@ func (r *Replica) stuckDeletion(dir string) (last string) {
 			continue
 		}
 		queue := r.at(path).incoming
-		if len(queue) == 0 || queue[0].tries == 0 || queue[len(queue)-1].theirs.Live() {
+		if len(queue) == 0 || !queue[0].failed() || queue[len(queue)-1].theirs.Live() {
 			return ""
 		}
 		last = path

@@ -27,7 +27,7 @@ const (
 // joinsGroup adds a version to a group, if its next step is a plain change of one file.
 func (r *Replica) joinsGroup(in *incoming, s reconcile.Step, f *reconcile.Facts) bool {
 	writes := s.Do == reconcile.DoFetch && s.For == 0 && f.Told.Along
-	firstTry := in.phase == phaseQueued && !in.alone && in.tries+in.local == 0
+	firstTry := in.phase == phaseQueued && !in.alone && !in.failed() && in.local == 0
 	isBulk := !in.edit && r.paths.count(inbound) >= minForGroups
 	if !writes && s.Do != reconcile.DoPut || !firstTry || !isBulk || !r.isPlainChange(in, s.Plan, f) {
 		return false
@@ -186,12 +186,9 @@ func (r *Replica) prepareInGroup(in *incoming, dirs *beneath.Survey, now time.Ti
 	}
 	in.phase = phaseFlushed
 	f := r.facts(in.path, r.at(in.path), now)
-	s := r.decide(&f, now)
-	if in.phase = phaseQueued; s.Do != reconcile.DoPut || f.Change.Found || !r.isPlainChange(in, s.Plan, &f) {
-		return none
-	}
-	waits := r.awaitsNote(in, now) || r.awaitsOtherCopy(in, now) || !in.theirs.Live() && r.followedName(in, in.theirs) != ""
-	if waits || r.checkStep(in, s) != nil || !r.isUntouched(in.path, dirs) {
+	s, o := r.step(in, &f, now)
+	in.phase = phaseQueued
+	if s.Do != reconcile.DoPut || o.exists() || f.Change.Found || !r.isPlainChange(in, s.Plan, &f) || !r.isUntouched(in.path, dirs) {
 		return none
 	}
 	put := r.newPut(in.path, in.theirs, &in.content, nil)

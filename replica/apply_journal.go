@@ -112,7 +112,7 @@ func (r *Replica) checkJournal(in *incoming, database string, s reconcile.Step) 
 	}
 	leadsToPut := s.Do == reconcile.DoPut || s.Do == reconcile.DoFetch && !r.isWaiting(in.path)
 	plainPut := leadsToPut && s.Plan == reconcile.Plan{Entry: in.theirs}
-	if leftToPut := plainPut && in.order != nil && in.busy.IsZero(); !leftToPut { // see checkPut
+	if leftToPut := plainPut && in.order != nil && !in.metWriter; !leftToPut { // see checkPut
 		if err := r.checkUnused(in.path, in.theirs, nil); err != nil {
 			return err
 		}
@@ -124,9 +124,6 @@ func (r *Replica) checkJournal(in *incoming, database string, s reconcile.Step) 
 		return nil // the database waits for its content
 	}
 	if p := r.senderWithOther(in, database); p != nil {
-		// If the sender's database loses the conflict, its journal moves away with it, and cannot be fetched any more.
-		in.data = nil
-		r.unfetch(in)
 		return inuse.Reason{File: database, Peer: p.Name}
 	}
 	if mine.Live() && reconcile.Concurrent(mine, in.theirs) && r.at(database).is(inbound) { // see hasUnseenJournal
@@ -162,7 +159,7 @@ func (r *Replica) senderWithOther(in *incoming, database string) *peer {
 // hasUnseenJournal reports whether the database that in replaces has a journal with commits that the peer lacks. Such a
 // journal remains if a program ends without closing the database.
 func (r *Replica) hasUnseenJournal(in *incoming) bool {
-	waited := !in.busy.IsZero() && in.tries > 0
+	waited := in.metWriter && in.failed()
 	announced := waited || in.order.Proven() // all versions that the peer has of the journals
 	_, role := unit.Of(in.path, unit.ByName)
 	if !announced || role == unit.Journal || in.own || r.at(in.path).is(onHold) || r.mountLocks.Yields(in.path) {

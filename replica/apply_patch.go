@@ -76,8 +76,8 @@ func (r *Replica) putPatched(in *incoming, j *transfer.Job, temp string, disk in
 func (r *Replica) applyPatched(in *incoming) error {
 	now := time.Now()
 	f := r.facts(in.path, r.at(in.path), now)
-	s := r.decide(&f, now)
-	if s.Do != reconcile.DoPut || s.Plan.Copy != nil || !merkle.SameEntry(s.Plan.Entry, in.theirs) {
+	s, o := r.step(in, &f, now)
+	if s.Do != reconcile.DoPut || o.exists() || s.Plan.Copy != nil || !merkle.SameEntry(s.Plan.Entry, in.theirs) {
 		return errChangedHere
 	}
 	return r.applyQueued(in, s.Plan)

@@ -160,8 +160,10 @@ func (r *Replica) retryShelved() {
 	}
 }
 
-// awaitsSave reports whether a shelved entry would take a name that a user has only just freed.
-func (r *Replica) awaitsSave(in *incoming, f *reconcile.Facts, now time.Time) bool {
+var errNameReserved = errors.New("another spelling of its name has only just been freed, and a program may be saving that file")
+
+// takesReservedName reports whether a shelved entry would take a name that a user has only just freed.
+func (r *Replica) takesReservedName(in *incoming, f *reconcile.Facts, now time.Time) bool {
 	return f.Place.Shelved && !f.Place.Refused && in.theirs.Live() && r.shelf.IsReserved(r.at(in.path).clashesWith, now)
 }
 

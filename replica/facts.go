@@ -65,7 +65,7 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 
 // incomingFacts returns the facts of in, the first version in the queue of a path.
 func (r *Replica) incomingFacts(p *pathState, in *incoming, now time.Time) reconcile.Told {
-	lost := !in.content.Ready() && in.tries > triesToReport && in.hinders == reconcile.ForSource
+	lost := !in.content.Ready() && in.tries > triesToReport && in.obstacle.why == reconcile.ForSource
 	// A peer with the same tree as this node no longer has the version.
 	connected := func(from *peer) bool { return r.peers[from.ID] == from && !(lost && from.Root == r.tree.Root().State) }
 	t := reconcile.Told{
@@ -74,8 +74,8 @@ func (r *Replica) incomingFacts(p *pathState, in *incoming, now time.Time) recon
 		Untold: len(in.from) == 0 && !in.givenUp, Lost: lost, Sourceless: lost && !p.held.ofCopy() && r.hasNoSource(in),
 		Uploading: r.awaitsUpload(in, now),
 		Fetching:  in.underWay(), Fetched: in.content.Ready(), Along: int64(len(in.data)) == in.theirs.Size,
-		Renamed: in.renamed, Alone: in.alone, Unmerged: in.unmerged, Due: p.is(runnable), Awaits: in.awaits,
-		Pause: in.after.Sub(now), Hinders: cmp.Or(in.hinders, reconcile.ForRetry), Failed: in.tries > 0, Known: p.is(troubled),
+		Renamed: in.renamed, Alone: in.alone, Unmerged: in.unmerged, Due: p.is(runnable), Awaits: in.obstacle.path,
+		Pause: in.obstacle.until.Sub(now), Hinders: cmp.Or(in.obstacle.why, reconcile.ForRetry), Failed: in.failed(), Known: p.is(troubled),
 	}
 	for _, next := range p.incoming[1:] {
 		order := next.theirs.Version.Vector.Compare(in.theirs.Version.Vector)

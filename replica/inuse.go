@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -53,9 +52,21 @@ func (r *Replica) checkPut(put *placer.Put) error {
 	return nil
 }
 
-// checkStep returns why a version has to wait before its put is prepared. A program that keeps writing would otherwise
-// cause a download or a conflict copy for each version.
-func (r *Replica) checkStep(in *incoming, s reconcile.Step) error {
+// openFileObstacle returns the obstacle of a step that concerns a file which a program has open, here or at a peer.
+func (r *Replica) openFileObstacle(in *incoming, s reconcile.Step) obstacle {
+	err := r.checkOpenFiles(in, s)
+	if wait, ok := errors.AsType[waitError](err); ok {
+		return obstacle{why: reconcile.ForPath, path: wait.path}
+	}
+	if err != nil {
+		return obstacle{why: reconcile.ForWriter, cause: inuse.ReasonOf(err, in.path)}
+	}
+	return obstacle{}
+}
+
+// checkOpenFiles returns why a version has to wait before its put is prepared. A program that keeps writing would
+// otherwise cause a download or a conflict copy for each version.
+func (r *Replica) checkOpenFiles(in *incoming, s reconcile.Step) error {
 	switch s.Do {
 	case reconcile.DoFetch, reconcile.DoInquire, reconcile.DoMeet, reconcile.DoPack, reconcile.DoPut:
 	default:
@@ -86,14 +97,19 @@ func (r *Replica) isWaiting(path string) bool {
 // waitWhileInUse delays a version, however long.
 func (r *Replica) waitWhileInUse(in *incoming, why inuse.Reason, now time.Time) {
 	hinders := reconcile.ForRetry
-	if why.Peer == "" {
-		in.busy, hinders = cmp.Or(in.busy, now), reconcile.ForWriter
+	switch {
+	case why.Peer == "":
+		in.metWriter, hinders = true, reconcile.ForWriter
+	case why.File != in.path: // if the sender's database loses the conflict, this journal moves away with it
+		in.data = nil
+		r.unfetch(in)
 	}
 	in.pause(hinders, r.waits.Note(in.path, in.theirs.Version.Vector, why, now))
+	r.retryAt(in.path, in.obstacle.until, now)
 	if !r.isWaiting(in.path) {
 		return
 	}
-	in.tries = max(in.tries, 1)
+	in.obstacle.stuck = true
 	in.acknowledgeEarlier()
 	if b := in.inBatch; b != nil {
 		delete(b.parts, in)
@@ -125,7 +141,7 @@ func (r *Replica) staysInUse(path string) bool {
 	files := r.probe().Files(path)
 	for _, file := range files {
 		if in := r.at(file).first(); in != nil && r.isWaiting(file) && r.waits.EndIfClosed(file) {
-			in.after = time.Time{}
+			in.endPause()
 			r.resume(file)
 			r.loop.WakeIn(0)
 		}

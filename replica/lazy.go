@@ -162,7 +162,7 @@ func (r *Replica) tendDemands(now time.Time) {
 		case !r.isElsewhere(path):
 			r.endDemand(path, nil)
 		case d.isGuess():
-			if len(queue) == 0 || queue[0].tries > 0 || len(r.peers) == 0 { // it is tried once, and silently
+			if len(queue) == 0 || queue[0].failed() || len(r.peers) == 0 { // it is tried once, and silently
 				r.endDemand(path, ErrElsewhere)
 			}
 		case d.isReadMeanwhile() && r.isEditedMeanwhile(path, queue):
@@ -547,16 +547,14 @@ func (r *Replica) publishElsewhere(path string, attrs *merkle.Attributes) bool {
 	return true
 }
 
-// followedName returns the name that a deletion waits for, or "". A peer has renamed a file that is open here, and the
-// new name is not downloaded. The open file can only follow to a file on the disk, so this starts that download.
-func (r *Replica) followedName(in *incoming, deletion *merkle.Entry) string {
-	if !r.o.Lazy || time.Since(in.came) > maxArrival {
+// followedName returns the name that the change of a path to e waits for, or "". A peer has renamed a file that is open
+// here, and the new name is not downloaded. The open file can only follow to a file on the disk.
+func (r *Replica) followedName(in *incoming, e *merkle.Entry) string {
+	if !r.o.Lazy || e == nil || e.Live() || time.Since(in.came) > maxArrival {
 		return ""
 	}
-	to := r.arrivedAs(in.path, deletion)
-	if to == "" || !r.isElsewhere(to) || !r.root.InUse(in.path) {
-		return ""
+	if to := r.arrivedAs(in.path, e); to != "" && r.isElsewhere(to) && r.root.InUse(in.path) {
+		return to
 	}
-	r.addDemand(to).guessed = false
-	return to
+	return ""
 }

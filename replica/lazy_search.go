@@ -59,7 +59,7 @@ func (r *Replica) searchContent(in *incoming) {
 	}
 	e, failed := in.theirs, in.kept
 	if in.kept = r.soughtFile(e.Content); in.kept != "" && in.kept != failed {
-		in.after = time.Time{}
+		in.endPause()
 		return
 	}
 	var ask []*peer
@@ -90,7 +90,7 @@ func (r *Replica) searchContent(in *incoming) {
 				in.blocks = blocks
 			}
 			if file != "" && file != failed {
-				in.after = time.Time{}
+				in.endPause()
 			}
 			r.resume(in.path)
 		})

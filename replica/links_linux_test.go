@@ -43,7 +43,7 @@ func TestLinkThatWaitsIsMadeAnew(t *testing.T) {
 			until(t, "the link waits for the writer", func() (waits bool) {
 				b.inLoop(func(r *Replica) {
 					queue := r.at("g").incoming
-					waits = len(queue) > 0 && queue[0].content.IsLink() && !queue[0].busy.IsZero() && len(r.at("f").incoming) == 0
+					waits = len(queue) > 0 && queue[0].content.IsLink() && queue[0].metWriter && len(r.at("f").incoming) == 0
 				})
 				return waits
 			})

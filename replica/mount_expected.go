@@ -76,7 +76,7 @@ func (h expectedHost) Incoming(path string) (*merkle.Entry, bool) {
 		return in.theirs, arrives
 	}
 	if in := r.at(path).first(); in != nil && in.own && r.lacksFile(path) {
-		return in.theirs, !r.at(path).is(troubled) && in.busy.IsZero() && r.maySupply(in.theirs, time.Now())
+		return in.theirs, !r.at(path).is(troubled) && !in.metWriter && r.maySupply(in.theirs, time.Now())
 	}
 	return nil, false
 }
@@ -109,7 +109,7 @@ func (r *Replica) lastAnnounced(path string) (last *incoming, arrives bool) {
 	if last.own || last.forgottenBy != nil {
 		return nil, false
 	}
-	return last, !r.at(path).is(troubled) && first.busy.IsZero() && !r.fromAbsent(last, time.Now())
+	return last, !r.at(path).is(troubled) && !first.metWriter && !r.fromAbsent(last, time.Now())
 }
 
 // Unannounced implements session.Work.

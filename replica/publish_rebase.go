@@ -150,7 +150,7 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 		plan, base := reconcile.Merge(c.path, e, in.theirs), r.bases.Common(c.path, in.theirs)
 		if plan.Copy != nil || plan.Entry != nil && reconcile.Combines(base, e, in.theirs) {
 			in.hurry()
-			in.after = time.Time{} // others wait for the lock
+			in.endPause() // others wait for the lock
 			if base != nil && base.Content == c.attrs.Content && r.replacesFile(c) {
 				base = nil // a different file, which must not count as unchanged
 			}
@@ -165,7 +165,7 @@ func (b *rebase) rival(now time.Time) reconcile.Rival {
 	in := b.in
 	return reconcile.Rival{
 		Entry: in.theirs, Base: b.base, Loses: b.plan.Copy == in.theirs, Age: now.Sub(b.since),
-		Fetching: in.underWay(), Fetched: in.content.Ready(), Tries: in.tries - b.tries, Pause: in.after.Sub(now), Text: b.text,
+		Fetching: in.underWay(), Fetched: in.content.Ready(), Tries: in.tries - b.tries, Pause: in.obstacle.until.Sub(now), Text: b.text,
 	}
 }
 

@@ -98,7 +98,7 @@ func TestContentThatIsGoneIsNotWaitedFor(t *testing.T) {
 		mode.Mode ^= 0o100
 		for tries, want := range map[int]reconcile.Action{0: reconcile.DoWait, 1: reconcile.DoPublish} {
 			c := &change{path: "f", attrs: &mode}
-			b := &rebase{c: c, base: base, in: &incoming{path: "f", theirs: theirs, tries: tries, after: now.Add(time.Minute)}, since: now.Add(-time.Hour)}
+			b := &rebase{c: c, base: base, in: &incoming{path: "f", theirs: theirs, tries: tries, obstacle: obstacle{until: now.Add(time.Minute)}}, since: now.Add(-time.Hour)}
 			r.paths.setChange("f", c)
 			f := r.localFacts("f", r.at("f"), now)
 			f.Node.Locks, f.Change.Lock = reconcile.LocksGranted, reconcile.LockHad

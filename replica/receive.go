@@ -68,19 +68,17 @@ type incoming struct {
 	earlier   *incoming // the last version before it that a peer can supply, or nil
 
 	// The results of earlier tries.
-	alone    bool              // it cannot be part of a group
-	unmerged bool              // it was not merged under a lock, and is reconciled like any other version
-	baseless bool              // a merge has found that this node lacks the content of the base
-	question *inquiry.Question // whether its authors merge it; nil: not asked
-	tries    int
-	lacking  []merkle.NodeID // the peers that have searched for its content, and do not have it
-	noRoom   error           // the disk was full
-	local    int             // how often it met a change made here
-	futile   futileTries
-	awaits   string           // the path at which something has to happen first
-	after    time.Time        // the earliest time of the next try
-	hinders  reconcile.Reason // why
-	busy     time.Time        // since when somebody has the file here open for writing
+	alone     bool              // it cannot be part of a group
+	unmerged  bool              // it was not merged under a lock, and is reconciled like any other version
+	baseless  bool              // a merge has found that this node lacks the content of the base
+	question  *inquiry.Question // whether its authors merge it; nil: not asked
+	tries     int
+	lacking   []merkle.NodeID // the peers that have searched for its content, and do not have it
+	noRoom    error           // the disk was full
+	local     int             // how often it met a change made here
+	futile    futileTries
+	obstacle  obstacle // of the last try
+	metWriter bool     // a try has found the file open for writing
 }
 
 // A phase says what is being done for an incoming version.
@@ -115,23 +113,18 @@ func (in *incoming) source(e *merkle.Entry) *peer {
 	return in.from[len(in.from)-1]
 }
 
-// pause delays the next try of a version until a time.
-func (in *incoming) pause(reason reconcile.Reason, until time.Time) {
-	in.hinders, in.after = reason, until
-}
-
 // undoes reports whether a version is the synced one, and undoes a held change.
 func (r *Replica) undoes(in *incoming) bool {
 	return in.own && r.at(in.path).held.fact() == reconcile.Undoing
 }
 
 // missed reports whether peers have announced the version, but fetching its content has failed.
-func (in *incoming) missed() bool { return len(in.from) > 0 && in.tries > 0 && !in.content.Ready() }
+func (in *incoming) missed() bool { return len(in.from) > 0 && in.failed() && !in.content.Ready() }
 
 // undoHasNoSource reports whether in, which may be nil, is the synced version, and the peers have repeatedly lacked its
 // content. A user has overwritten it there too.
 func (in *incoming) undoHasNoSource() bool {
-	return in != nil && in.own && !in.content.Ready() && in.hinders == reconcile.ForSource && in.tries > announcerTries
+	return in != nil && in.own && !in.content.Ready() && in.obstacle.why == reconcile.ForSource && in.tries > announcerTries
 }
 
 // An ack answers an announcement, or an operation once all that follows from it is dealt with.
@@ -217,7 +210,7 @@ func (r *Replica) enqueue(in *incoming) {
 			if order == merkle.Same {
 				last.addAnnouncers(in)
 				r.addSources(last)
-				last.after = time.Time{}
+				last.endPause()
 			}
 			r.resume(in.path)
 			return
@@ -403,7 +396,7 @@ func dropAcks(acks []ack, p *peer) []ack {
 func (r *Replica) retryAll() {
 	for path, queue := range r.paths.queues() {
 		for _, in := range queue {
-			in.after = time.Time{}
+			in.endPause()
 		}
 		r.resume(path)
 	}

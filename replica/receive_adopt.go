@@ -24,26 +24,26 @@ func (r *Replica) leader(in *incoming) *peer {
 	return in.from[i]
 }
 
-// awaitsOwnFiles makes such a version wait until its directory is listed and read.
-func (r *Replica) awaitsOwnFiles(in *incoming, now time.Time) bool {
-	p := r.leader(in)
-	if p == nil || in.edit {
-		return false
+// unreadOwnFiles returns the directory that has to be listed and read before such a version goes on. in may be nil.
+func (r *Replica) unreadOwnFiles(in *incoming) (dir string, unread bool) {
+	if in == nil || in.edit || r.leader(in) == nil {
+		return "", false
 	}
 	for _, dir := range [...]string{in.path, dirOf(in.path)} {
-		h := r.at(dir).hashing
-		switch isDir := dir != in.path || in.theirs.IsDir(); {
-		case h != nil && h.dir != nil:
-			r.readForAdoption(h.dir)
-		case isDir && !r.catalog.Scanned() && r.unknown(dir):
-		default:
-			continue
+		h, isDir := r.at(dir).hashing, dir != in.path || in.theirs.IsDir()
+		if h != nil && h.dir != nil || isDir && !r.catalog.Scanned() && r.unknown(dir) {
+			return dir, true
 		}
-		p.NoteLed(now)
-		r.awaitPath(in, dir, now)
-		return true
 	}
-	return false
+	return "", false
+}
+
+// readOwnFiles has that directory read, if it is listed.
+func (r *Replica) readOwnFiles(in *incoming, dir string, now time.Time) {
+	r.leader(in).NoteLed(now)
+	if h := r.at(dir).hashing; h != nil && h.dir != nil {
+		r.readForAdoption(h.dir)
+	}
 }
 
 // readForAdoption has a directory that the first scan has found read next.

@@ -27,9 +27,6 @@ type waitError struct{ path string }
 
 func (w waitError) Error() string { return "waits for " + w.path }
 
-// waitAgain is the time after which a waiting version is retried anyway.
-const waitAgain = time.Second
-
 // resume makes the versions at path, and those that wait for path, runnable in this turn.
 func (r *Replica) resume(path string) {
 	p := r.at(path)
@@ -119,22 +116,22 @@ func (r *Replica) advance(path string, now time.Time) {
 func (r *Replica) advanceFirst(path string, now time.Time) bool {
 	in := r.at(path).first()
 	if in != nil {
-		in.awaits = ""         // if it still has to wait, a step finds that again
+		in.obstacle.path = ""  // if it still has to wait, a step finds that again
 		r.reread.ReadNow(path) // the version must not replace bytes that nobody has seen
-		if r.awaitsOwnFiles(in, now) {
-			return false
-		}
 	}
 	f := r.facts(path, r.at(path), now)
 	for {
-		s := r.decide(&f, now)
-		if in != nil && in.bundle != nil && !in.underWay() && !r.keepsBundle(in, s) {
+		s, o := r.step(in, &f, now)
+		if o.why != reconcile.ForScan && in != nil && in.bundle != nil && !in.underWay() && !r.keepsBundle(in, s) {
 			if s.Do == reconcile.DoAgree && r.groupFurther(in) {
 				return false
 			}
 			r.openBundle(in)
 		}
 		switch {
+		case o.exists():
+			r.awaitObstacle(in, o, now)
+			return false
 		case s.Do == reconcile.DoAskAgain:
 			r.sessions.AskAgain(path)
 			r.expected.GivenUp(path)
@@ -160,15 +157,6 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 			return false
 		case s.Do == reconcile.DoWait:
 			r.pauseVersion(in, s, now)
-			return false
-		case r.awaitsNote(in, now), s.Do == reconcile.DoPut && r.awaitsOtherCopy(in, now):
-			return false
-		case r.awaitsSave(in, &f, now):
-			r.retryAt(path, now.Add(waitAgain), now)
-			return false
-		}
-		if err := r.checkStep(in, s); err != nil {
-			r.blocked(in, err, now)
 			return false
 		}
 		if r.joinsGroup(in, s, &f) {
@@ -344,7 +332,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 	var wait waitError
 	switch {
 	case errors.Is(err, errAwaitsRelay):
-		in.hinders = reconcile.ForNearer
+		in.obstacle.why = reconcile.ForNearer
 	case errors.As(err, &wait):
 		r.awaitPath(in, wait.path, now)
 		return
@@ -371,6 +359,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 		in.pause(reconcile.ForRetry, now)
 	case errors.Is(err, beneath.ErrInUse):
 		r.waitWhileInUse(in, inuse.ReasonOf(err, in.path), now)
+		return
 	default:
 		in.tries++
 		in.pause(reconcile.ForRetry, now.Add(min(200*time.Millisecond<<min(in.tries, 8), 30*time.Second)))
@@ -381,27 +370,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 		}
 		r.problem(in.path, "the peer's version cannot be applied: "+err.Error(), remedyFor(err))
 	}
-	r.retryAt(in.path, in.after, now)
-}
-
-// awaitPath makes a version wait for a change at another path.
-func (r *Replica) awaitPath(in *incoming, path string, now time.Time) {
-	in.awaits = path
-	other := r.at(path)
-	if first := other.first(); first != nil && first.tries > 0 {
-		in.tries = max(in.tries, 1) // as stuck as that
-	}
-	if why, ok := r.waits.Reported(path); ok && path != in.path {
-		r.waits.Note(in.path, in.theirs.Version.Vector, why, now)
-	}
-	if other.awaitedBy == nil {
-		r.paths.setAwaitedBy(path, map[string]bool{in.path: true})
-	} else {
-		other.awaitedBy[in.path] = true
-	}
-	if !r.at(in.path).is(retrying) { // that change may have happened already
-		r.retryAt(in.path, now.Add(waitAgain), now)
-	}
+	r.retryAt(in.path, in.obstacle.until, now)
 }
 
 // yieldToUser delays a version, with backoff, so that a local change of its path is published first.

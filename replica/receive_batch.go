@@ -140,7 +140,7 @@ func (r *Replica) holdsUp(in *incoming, now time.Time) bool {
 	case queue[0] != in:
 		return false
 	}
-	return in.tries > 0 && in.tries <= batchTries && in.after.After(now)
+	return in.failed() && in.tries <= batchTries && in.obstacle.until.After(now)
 }
 
 // isComplete reports whether a batch waits for none of its parts.

@@ -187,7 +187,7 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 		}
 	case errors.Is(err, transfer.ErrOtherBytes): // it changed during the announcement: it is fetched, or announced again
 	case errors.Is(err, transfer.ErrNotBegun): // another peer is asked
-		in.after = time.Time{}
+		in.endPause()
 	case errors.Is(err, syncproto.ErrClosed):
 		in.pause(reconcile.ForRetry, time.Now().Add(50*time.Millisecond))
 	default:
@@ -331,7 +331,7 @@ func (r *Replica) awaitsRelay(in *incoming, from []*peer, now time.Time) bool {
 	if slices.ContainsFunc(from, func(p *peer) bool { return !p.Indirect }) {
 		return false
 	}
-	if in.hurried || in.onFetch != nil || in.tries > 0 || len(in.from) == 0 || r.at(in.path).is(unpublished) {
+	if in.hurried || in.onFetch != nil || in.failed() || len(in.from) == 0 || r.at(in.path).is(unpublished) {
 		return false
 	}
 	last := in.came
@@ -343,7 +343,7 @@ func (r *Replica) awaitsRelay(in *incoming, from []*peer, now time.Time) bool {
 		return false
 	}
 	in.viaRelay = true
-	in.after = now.Add(relayPoll + time.Duration(r.paths.count(inbound))*time.Millisecond/2)
+	in.obstacle.until = now.Add(relayPoll + time.Duration(r.paths.count(inbound))*time.Millisecond/2)
 	return true
 }
 
@@ -382,7 +382,7 @@ func (r *Replica) hurryAt(path string) {
 func (in *incoming) hurry() bool {
 	waits := (in.viaRelay || in.uploader != nil) && !in.hurried
 	if in.hurried = true; waits {
-		in.after = time.Time{}
+		in.endPause()
 	}
 	return waits
 }

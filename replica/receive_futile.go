@@ -26,14 +26,14 @@ type futileTries struct {
 
 // countFutile notes such a try. After many, it reports the version and tries it less often.
 func (r *Replica) countFutile(in *incoming, cause error, now time.Time) {
-	if synced := r.tree.Get(in.path); in.hinders == reconcile.ForWordAbove || !merkle.SameEntry(synced, in.futile.synced) {
+	if synced := r.tree.Get(in.path); in.obstacle.why == reconcile.ForWordAbove || !merkle.SameEntry(synced, in.futile.synced) {
 		r.endFutile(in)
 		in.futile = futileTries{synced: synced}
 	}
 	if in.futile.n++; in.futile.n < futileToReport {
 		return
 	}
-	in.tries = max(in.tries, 1)
+	in.obstacle.stuck = true
 	in.pause(reconcile.ForRetry, now.Add(min(time.Duration(in.futile.n-futileToReport+2)*time.Second, futilePause)))
 	if in.futile.n == futileToReport {
 		r.problems.Report(futileOwner, in.path, "the peer's version keeps failing, although no local change is found: "+cause.Error(),

@@ -1,10 +1,12 @@
 package replica
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica/internal/core/peers/copies"
 	"resonate/replica/internal/core/state/catalog"
 )
@@ -18,31 +20,30 @@ const (
 	copyPollMax  = 10 * time.Second
 )
 
-// awaitsOtherCopy makes such a version wait.
-func (r *Replica) awaitsOtherCopy(in *incoming, now time.Time) bool {
+const lastCopyRemedy = "connect a machine that keeps the new name, or keep it here: see resonate why"
+
+// lastCopyObstacle returns the obstacle of such a version.
+func (r *Replica) lastCopyObstacle(in *incoming, now time.Time) (none obstacle) {
 	mine, mover := r.tree.Get(in.path), in.theirs.Version.Author
 	if !r.mayBeOfLazyNode(in) || r.catalog.Presence(in.path) != catalog.Here {
-		return false
+		return none
 	}
 	if mine.Kind != merkle.File || mine.Size == 0 || merkle.SameContent(mine, in.theirs) {
-		return false
+		return none
 	}
 	to, last := r.notes.NewName(in.path, mine, in.theirs)
 	if last == nil || r.keepsFileAt(to) {
-		return false
+		return none
 	}
 	e, waited := r.tree.Get(to), now.Sub(in.came)
-	switch {
-	case !last.SeenBy(e) && waited < maxArrival:
-	case !e.Live() || e.Content != mine.Content, r.copies.StoredOrFetched(copies.Need{Path: to, Since: in.came}, mover):
-		return false
-	case waited > copyPatience:
-		in.tries = max(in.tries, 1)
-		r.problem(in.path, "it was renamed to "+to+", which this machine does not keep, and no connected one stores",
-			"connect a machine that keeps the new name, or keep it here: see resonate why")
+	isComing := !last.SeenBy(e) && waited < maxArrival
+	if !isComing && (!e.Live() || e.Content != mine.Content || r.copies.StoredOrFetched(copies.Need{Path: to, Since: in.came}, mover)) {
+		return none
 	}
-	r.retryAt(in.path, now.Add(min(max(waited/4, copyPollMin), copyPollMax)), now)
-	return true
+	return obstacle{
+		why: reconcile.ForUpload, until: now.Add(min(max(waited/4, copyPollMin), copyPollMax)), stuck: !isComing && waited > copyPatience,
+		cause: fmt.Errorf("it was renamed to %s, which this machine does not keep, and no connected one stores", to),
+	}
 }
 
 // mayBeOfLazyNode reports whether the author of a peer's version is lazy, or is a node that this one has not met. A

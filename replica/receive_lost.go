@@ -110,7 +110,8 @@ func (r *Replica) abandonContent(in *incoming) {
 	if in.order != nil {
 		r.abandonDependents(in)
 	}
-	in.givenUp, in.after = true, time.Time{}
+	in.givenUp = true
+	in.endPause()
 	r.resume(in.path)
 }
 
@@ -181,7 +182,7 @@ func (r *Replica) lostAt(covers func(string) bool) error {
 
 // staysLost reports whether in, which may be nil, is reported as lost, and no news has ended its pause since.
 func (r *Replica) staysLost(in *incoming) bool {
-	paused := in.awaitsSource() && !in.after.IsZero() && in.kept == ""
+	paused := in.awaitsSource() && !in.obstacle.until.IsZero() && in.kept == ""
 	return paused && in.reported && r.search.lost.StateOf(in.path, in.theirs) == lost.Lost
 }
 
@@ -191,7 +192,7 @@ func (r *Replica) lostError(in *incoming) error {
 
 // awaitsSource reports whether in, which may be nil, has found no peer with its content.
 func (in *incoming) awaitsSource() bool {
-	return in != nil && in.hinders == reconcile.ForSource && !in.content.Ready()
+	return in != nil && in.obstacle.why == reconcile.ForSource && !in.content.Ready()
 }
 
 // withLost runs f in the loop, with the list brought up to date. That includes what no peer is connected for.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"time"
 
 	"resonate/folder"
 	"resonate/index"
@@ -219,16 +218,4 @@ func (r *Replica) dropRenamed(n *reconcile.Note) {
 			r.resume(path)
 		}
 	}
-}
-
-// awaitsNote makes a peer's version wait if a move of its path comes first.
-func (r *Replica) awaitsNote(in *incoming, now time.Time) bool {
-	source, stalled := r.notes.Awaited(in.path, in.theirs)
-	if source == "" || len(in.from) == 0 {
-		return false
-	}
-	if r.awaitPath(in, source, now); stalled {
-		in.tries = max(in.tries, 1)
-	}
-	return true
 }

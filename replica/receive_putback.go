@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"time"
 
 	"resonate/index"
 	"resonate/internal/files/unit"
@@ -30,7 +29,7 @@ func (r *Replica) offerContent(file string, content merkle.Hash, blocks merkle.B
 		if path != file {
 			in.kept, in.blocks = file, blocks
 		}
-		in.after = time.Time{}
+		in.endPause()
 		r.resume(path)
 	}
 }
@@ -55,7 +54,7 @@ func (r *Replica) reviewLost(v newVersion) {
 		if replaces && r.isLost(in) && in.theirs.Content != v.entry.Content {
 			r.reportMissing(in)
 		}
-		in.after = time.Time{}
+		in.endPause()
 		r.resume(v.path)
 	}
 }
@@ -97,6 +96,7 @@ func (r *Replica) copyContent(in *incoming, file string, blocks merkle.BlockList
 		r.fetched(in, job, disk, err)
 	}
 	job.MakeLong(nil, transfer.Own{Twin: file, Kept: r.parts.Take(in.path, in.theirs.Content)}, false)
-	in.phase, in.job, in.kept, in.after = phaseFetching, job, file, time.Time{}
+	in.phase, in.job, in.kept = phaseFetching, job, file
+	in.endPause()
 	r.loop.Go(func() { r.receiver.CopyLocal(job) })
 }

@@ -83,8 +83,8 @@ func (v unitVersion) AwaitsContent() bool {
 func (v unitVersion) Obstacle() *unitorder.Item {
 	const longestChain = 16 // a version may also wait for its own path
 	in := v.r.at(v.in.path).first()
-	for n := 0; in != nil && in.awaits != "" && n < longestChain; n++ {
-		in = v.r.at(in.awaits).first()
+	for n := 0; in != nil && in.obstacle.path != "" && n < longestChain; n++ {
+		in = v.r.at(in.obstacle.path).first()
 	}
 	if in == nil || in == v.in {
 		return nil

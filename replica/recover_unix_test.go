@@ -30,7 +30,7 @@ func TestKilledWhileAFetchedFileWaits(t *testing.T) {
 	until(t, "all of it is there, and waits", func() (waits bool) {
 		b.inLoop(func(r *Replica) {
 			queue := r.at("f").incoming
-			waits = len(queue) == 1 && queue[0].content.Ready() && !queue[0].busy.IsZero() && queue[0].theirs.Mode == 0o444
+			waits = len(queue) == 1 && queue[0].content.Ready() && queue[0].metWriter && queue[0].theirs.Mode == 0o444
 		})
 		return waits
 	})

@@ -93,7 +93,7 @@ func TestWriterThatEndsLetsTheSwapGo(t *testing.T) {
 	a.age("f", time.Now().Add(-time.Hour))
 	until(t, "the version waits for the writer", func() (waits bool) {
 		b.inLoop(func(r *Replica) {
-			waits = len(r.at("f").incoming) > 0 && !r.at("f").incoming[0].busy.IsZero()
+			waits = len(r.at("f").incoming) > 0 && r.at("f").incoming[0].metWriter
 		})
 		return waits
 	})
