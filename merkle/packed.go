@@ -26,6 +26,7 @@ type sharedFields struct {
 // rareFields holds the fields that most entries lack.
 type rareFields struct {
 	content, replaced Component
+	created           Creation
 	doubt             *Doubt
 	whole             *Entry // nil: the entry is a plain one
 }
@@ -42,7 +43,7 @@ func newShared(e *Entry) *sharedFields {
 	if v.Vector.Equal(r.by[:]) {
 		r.vector = r.by[:]
 	}
-	if rare := (rareFields{content: v.Content, replaced: v.Replaced, doubt: v.Doubt}); rare != noRareFields {
+	if rare := (rareFields{content: v.Content, replaced: v.Replaced, created: v.Created, doubt: v.Doubt}); rare != noRareFields {
 		r.rare = new(rare)
 	}
 	return r
@@ -55,7 +56,7 @@ func (r *sharedFields) version() Version {
 	}
 	return Version{
 		Vector: r.vector, Author: r.by[0].Node, Stamp: r.by[0].Stamp, Token: r.token,
-		Content: r.rare.content, Doubt: r.rare.doubt, Replaced: r.rare.replaced, Locked: r.locked,
+		Content: r.rare.content, Doubt: r.rare.doubt, Replaced: r.rare.replaced, Locked: r.locked, Created: r.rare.created,
 	}
 }
 
@@ -166,5 +167,6 @@ func (r *sharedFields) fits(e *Entry) bool {
 	}
 	v, w := r.version(), &e.Version
 	return v.Stamp == w.Stamp && v.Author == w.Author && v.Token == w.Token && v.Content == w.Content &&
-		v.Replaced == w.Replaced && v.Locked == w.Locked && v.Vector.Equal(w.Vector) && v.Doubt.equal(w.Doubt)
+		v.Replaced == w.Replaced && v.Locked == w.Locked && v.Created == w.Created &&
+		v.Vector.Equal(w.Vector) && v.Doubt.equal(w.Doubt)
 }

@@ -146,6 +146,16 @@ type Version struct {
 	Replaced Component
 
 	Locked LockMark
+
+	// Created is passed on to all later versions of the path, also to its deletion.
+	Created Creation
+}
+
+// A Creation names the last operation that put a new file or directory at a path, which is no later state of an earlier
+// one there. It is zero for most paths that have had only one.
+type Creation struct {
+	Component
+	Uncertain bool // the operation may also have been a save of the earlier file
 }
 
 // A LockMark says that a user or a program had locked the file while a version was made. Zero means that the version
@@ -168,15 +178,17 @@ func (v Version) Origin() Component {
 
 // Field numbers of the messages below. They are part of the format.
 const (
-	versionVector     = 1 // repeated message: a component
-	versionAuthor     = 2 // bytes
-	versionStamp      = 3 // varint
-	versionGeneration = 4 // varint, absent when 0
-	versionIndex      = 5 // varint, absent when 0
-	versionContent    = 6 // message: a component, absent when zero
-	versionDoubt      = 7 // message, absent when empty
-	versionReplaced   = 8 // message: a component, absent when zero
-	versionLocked     = 9 // varint, absent when 0
+	versionVector     = 1  // repeated message: a component
+	versionAuthor     = 2  // bytes
+	versionStamp      = 3  // varint
+	versionGeneration = 4  // varint, absent when 0
+	versionIndex      = 5  // varint, absent when 0
+	versionContent    = 6  // message: a component, absent when zero
+	versionDoubt      = 7  // message, absent when empty
+	versionReplaced   = 8  // message: a component, absent when zero
+	versionLocked     = 9  // varint, absent when 0
+	versionCreated    = 10 // message: a component, absent when zero
+	versionUncertain  = 11 // varint, absent when 0
 
 	componentNode  = 1 // bytes
 	componentStamp = 2 // varint
@@ -259,7 +271,14 @@ func appendVersion(b []byte, v Version) []byte {
 	if v.Replaced.Stamp != 0 {
 		b = AppendVector(b, versionReplaced, Vector{v.Replaced})
 	}
-	return wire.AppendUint(b, versionLocked, uint64(v.Locked))
+	b = wire.AppendUint(b, versionLocked, uint64(v.Locked))
+	if v.Created.Stamp != 0 {
+		b = AppendVector(b, versionCreated, Vector{v.Created.Component})
+	}
+	if v.Created.Uncertain {
+		b = wire.AppendUint(b, versionUncertain, 1)
+	}
+	return b
 }
 
 func decodeComponent(b []byte) (Component, error) {
@@ -289,6 +308,10 @@ func decodeVersion(b []byte) (v Version, err error) {
 			v.Replaced, err = decodeComponent(f.Bytes)
 		case versionLocked:
 			v.Locked = LockMark(min(f.Uint, uint64(LockedAndKept)))
+		case versionCreated:
+			v.Created.Component, err = decodeComponent(f.Bytes)
+		case versionUncertain:
+			v.Created.Uncertain = f.Uint != 0
 		case versionDoubt:
 			v.Doubt, err = decodeDoubt(f.Bytes)
 		}

@@ -63,7 +63,7 @@ func Keep(mine, theirs *merkle.Entry, by Author) *merkle.Entry {
 	e.Version = merkle.Version{Vector: theirs.Version.Vector, Author: by.Node, Stamp: by.Stamp, Token: theirs.Version.Token}
 	var seen merkle.Vector
 	if mine != nil {
-		e.Attributes, seen = mine.Attributes, mine.Version.Vector
+		e.Attributes, e.Version.Created, seen = mine.Attributes, mine.Version.Created, mine.Version.Vector
 	}
 	if mine.Live() {
 		e.Version.Content = mine.Version.Origin()

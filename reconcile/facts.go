@@ -266,12 +266,17 @@ const (
 )
 
 // Destroys reports whether have deletes or rewrites the content of agreed, the synced version. Too many such changes at
-// once are held.
+// once are held, unless they only fill empty files.
 func Destroys(agreed *merkle.Entry, have *merkle.Attributes) bool {
 	if !agreed.Live() || agreed.Kind == merkle.Dir {
 		return false
 	}
 	return have == nil || have.Kind != agreed.Kind || have.Content != agreed.Content || have.Target != agreed.Target
+}
+
+// Fills reports whether have is a file that replaces an empty one. That loses nothing, so it is no part of a burst.
+func Fills(agreed *merkle.Entry, have *merkle.Attributes) bool {
+	return isEmptyFile(agreed) && have != nil && have.Kind == merkle.File
 }
 
 // Unseen reports whether have was made without seeing agreed, the synced version, because that was not on disk. The two

@@ -118,7 +118,7 @@ func haveOneSource(k, n *Note, isDir bool) bool {
 	case isDir:
 		return sawContent(a, b) && sawContent(b, a)
 	}
-	return Related(a, b) // each may have edited it
+	return mayBeOneFile(a, b) // each may have edited it
 }
 
 // isSameThing reports whether the source is the file or directory that was moved, and not another of that name.
@@ -132,7 +132,7 @@ func (c *Carrier) isSameThing(source *merkle.Entry) bool {
 			return false
 		}
 	}
-	return Related(source, moved) && !source.IsDir()
+	return mayBeOneFile(source, moved) && !source.IsDir()
 }
 
 // plan checks each version in the source.

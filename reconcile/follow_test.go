@@ -71,6 +71,11 @@ func TestFollowDecides(t *testing.T) {
 		{"another file was renamed here", "put u; mv u n", "put u; mv u m", MovePlan{}},
 		{"the next directory of that name", "mv D N; put D; mv D P", "mv D M", MovePlan{}},
 		{"another file", "put u; mv u n", "put u", MovePlan{}},
+		{"created after a deletion", "mv f g", "rm f; put f", MovePlan{}},
+		{"created and edited", "mv f g", "rm f; put f; put f", MovePlan{}},
+		{"created and renamed", "mv f g", "rm f; put f; mv f h", MovePlan{}},
+		{"created there and renamed", "rm f; put f; mv f g", "put f", MovePlan{}},
+		{"created inside", "mv D N", "rm D/a; put D/a", MovePlan{Verdict: Rename, From: "D", Complete: true, Changed: true}},
 	} {
 		a, b := movingPair()
 		b.do(c.follower)

@@ -29,7 +29,7 @@ func (f *Facts) publish() Step {
 	case !f.Examined:
 		return do(DoExamine)
 	}
-	destroys := !c.Judged && Destroys(f.Place.Agreed, c.Attrs)
+	destroys := !c.Judged && Destroys(f.Place.Agreed, c.Attrs) && !Fills(f.Place.Agreed, c.Attrs)
 	switch {
 	case destroys && burst == Unjudged:
 		return do(DoJudge)

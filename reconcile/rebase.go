@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"slices"
 
 	"resonate/merkle"
@@ -87,6 +88,7 @@ func Rebase(mine, theirs *merkle.Entry, have *merkle.Attributes, by Author) *mer
 	e := &merkle.Entry{Attributes: *have}
 	seen := mine.Version.Vector.Join(theirs.Version.Vector)
 	e.Version = merkle.Version{Vector: seen.With(by.Node, by.Stamp), Author: by.Node, Stamp: by.Stamp, Token: by.Token}
+	e.Version.Created = cmp.Or(mine.Version.Created, theirs.Version.Created)
 	switch {
 	case merkle.SameContent(theirs, e):
 		e.Version.Content = theirs.Version.Origin()

@@ -15,6 +15,7 @@
 //   - Whether a burst of deletions or rewrites is held: [Guard].
 //   - Whether a node repeats a move: [Follow]. The versions at the new name: [Carrier]. What is left under two names:
 //     splits.go.
+//   - Whether a file is another one than the last of its name, and when an empty file yields: created.go.
 //   - Which changes do not revive a deleted directory: [IsByProduct].
 //   - Which files make no conflict copies: desktop.go, git.go.
 //   - How attributes that one disk cannot store survive a first contact: plain.go.
@@ -66,6 +67,9 @@ func Publish(agreed *merkle.Entry, have *merkle.Attributes, by Author) *merkle.E
 	if agreed.Live() && merkle.SameContent(agreed, e) {
 		e.Version.Content = agreed.Version.Origin()
 	}
+	if e.Version.Created = createdOf(agreed); agreed != nil && !agreed.Live() && e.Kind == merkle.File {
+		e.Version.Created = merkle.Creation{Component: e.Version.Origin()}
+	}
 	return e
 }
 
@@ -74,7 +78,7 @@ func Publish(agreed *merkle.Entry, have *merkle.Attributes, by Author) *merkle.E
 func Reassert(e *merkle.Entry, by Author) *merkle.Entry {
 	return e.WithVersion(merkle.Version{
 		Vector: e.Version.Vector.With(by.Node, by.Stamp), Author: by.Node, Stamp: by.Stamp, Token: by.Token,
-		Content: e.Version.Origin(), Replaced: e.Version.Replaced,
+		Content: e.Version.Origin(), Replaced: e.Version.Replaced, Created: e.Version.Created,
 	})
 }
 
@@ -88,6 +92,7 @@ func Moved(e, stood *merkle.Entry, by Author) *merkle.Entry {
 	}
 	moved := e.WithVersion(merkle.Version{
 		Vector: e.Version.Vector.Join(target).With(by.Node, by.Stamp), Author: by.Node, Stamp: by.Stamp, Token: by.Token,
+		Created: createdOf(stood),
 	})
 	return WithDoubt(moved, merkle.Doubt{Gaps: gapsOfMove(e.Version.Vector, target, by)})
 }
@@ -142,6 +147,10 @@ func Merge(path string, mine, theirs *merkle.Entry) Plan {
 		return Plan{Entry: theirs, Copy: mine, CopyPath: ConflictPath(path, mine)}
 	case order == merkle.After:
 		return Plan{Entry: theirs}
+	case order == merkle.Concurrent && yieldsAsEmpty(path, mine, theirs):
+		return Plan{Entry: join(theirs, mine)}
+	case order == merkle.Concurrent && yieldsAsEmpty(path, theirs, mine):
+		return Plan{Entry: join(mine, theirs)}
 	}
 	winner, loser := mine, theirs
 	if beats(theirs, mine) {

@@ -41,7 +41,8 @@ func (s *Notes) isSuperseded(path string, e, other *merkle.Entry) bool {
 		if first.SeenBy(m) { // it covers the original through the tombstone of that move, and may be another file
 			continue
 		}
-		had := k.Seen.Join(m.Version.Vector).Covers(original.Version.Vector) && !Missed(m, original)
+		had := k.Seen.Join(m.Version.Vector).Covers(original.Version.Vector) && !Missed(m, original) &&
+			!createdSince(m, original)
 		edited, deletedBefore := other.Live() && k.SeenBy(other), !m.Live() && other.Version.Vector.Equal(m.Version.Vector)
 		if had && (edited || deletedBefore) {
 			return true

@@ -53,7 +53,7 @@ func (s *Notes) Splits(t *merkle.Tree, match func(*Note) bool) (list []Split) {
 	}
 	for source, notes := range s.bySource {
 		for _, n := range notes {
-			if match(n) && n.hasVacated(t) {
+			if match(n) && n.hasVacated(t) && !n.isOldNameReused(t) {
 				add(Split{source, source, s.lastName(t, n), [2]string{"", n.Path}}, n)
 			}
 			for dir := range s.FromAbove(parentOf(source)) {
@@ -116,6 +116,12 @@ func (n *Note) hasVacated(t *merkle.Tree) bool {
 		n.Kind == InParts && kindAt(t, n.To) == merkle.Dir && (!source.Live() || n.SeenBy(source))
 }
 
+// isOldNameReused reports whether what is at the old name is certainly not what was moved.
+func (n *Note) isOldNameReused(t *merkle.Tree) bool {
+	source := t.Get(n.From)
+	return !n.Exact && source.Live() && certainlyCreatedSince(source, n.versionAt(n.From))
+}
+
 // isRivalOf reports whether n is an earlier move of the same source by another node.
 func (n *Note) isRivalOf(later *Note) bool {
 	return n.Kind == Whole && later.Kind == Whole && n.By.Node != later.By.Node && CompareNotes(n, later) < 0
@@ -125,6 +131,9 @@ func (n *Note) isRivalOf(later *Note) bool {
 // Where neither this nor haveOneSource is certain, both names stay and are a split.
 func madeApart(k, n *Note, isDir bool) bool {
 	a, b := k.versionAt(k.From), n.versionAt(n.From)
+	if !k.Exact && !n.Exact && (certainlyCreatedSince(a, b) || certainlyCreatedSince(b, a)) {
+		return true
+	}
 	return !sawContent(a, b) && !sawContent(b, a) && (isDir || !Related(a, b))
 }
 

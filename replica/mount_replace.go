@@ -15,13 +15,14 @@ import (
 // that replacement treats the version as an edit in place, which programs with the file open in its mount see.
 // Otherwise they keep the old file. Versions from earlier releases have no such mark, and count as edits.
 
-// markReplaced marks e, the new version of c, if the file was replaced. synced is the previous version, or nil.
+// markReplaced marks e, the new version of c, if the file was replaced or created. synced is the previous version, or
+// nil.
 func (r *Replica) markReplaced(c *change, e, synced *merkle.Entry) *merkle.Entry {
 	recorded := r.catalog.CurrentDisk(c.path)
 	sameID := recorded.Inode == c.disk.Inode
 	unwritten := sameID && c.keepBlocks
 	same := recorded.Kind == merkle.File && (unwritten || r.folder.Same(recorded, c.path, c.disk).Or(sameID))
-	return reconcile.MarkReplaced(e, synced, !same, r.catalog.Horizon())
+	return r.markCreated(c, reconcile.MarkReplaced(e, synced, !same, r.catalog.Horizon()), synced, !same)
 }
 
 // An Editor is a mount that is notified of changes to files which programs may have open: see fusefs.Editor.

@@ -1,0 +1,78 @@
+package replica
+
+import (
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/core/peers/moves"
+)
+
+// This file gathers the evidence for merkle.Version.Created. reconcile/created.go has the rules that use it.
+
+// markCreated sets the creation of e, the new version of c, which may be nil. synced is the previous version, or nil.
+// replaced says that the path has another inode than that.
+func (r *Replica) markCreated(c *change, e, synced *merkle.Entry, replaced bool) *merkle.Entry {
+	if e == nil || c.cause != reconcile.Edited {
+		return e
+	}
+	v := e.Version
+	now := merkle.Creation{Component: merkle.Component{Node: v.Author, Stamp: v.Stamp}}
+	switch {
+	case synced == nil: // the mark costs memory, and most new files do not need it
+		if e.Kind == merkle.File && (e.Size == 0 || r.notes.MayLackNotes()) {
+			v.Created = now
+		}
+	case !synced.Live():
+		if v.Created = synced.Version.Created; r.reusesName(c.path, synced) {
+			v.Created = now
+		}
+	case replaced && c.scan && r.looksUnrelated(c, synced): // no event tells a save from a deletion and a new file
+		v.Created = merkle.Creation{Component: now.Component, Uncertain: true}
+	}
+	if v.Created == e.Version.Created {
+		return e
+	}
+	return e.WithVersion(v)
+}
+
+// reusesName reports whether what is on disk at the path of a tombstone is new there, and no save of what has left.
+func (r *Replica) reusesName(path string, tombstone *merkle.Entry) bool {
+	return r.notes.IsReuse(path, tombstone, func() int64 {
+		born, _ := r.root.Born(path) // 0 if the disk cannot tell
+		return born
+	})
+}
+
+// looksUnrelated reports whether the file of a change has nothing in common with the synced one. A text whose earlier
+// lines are not at hand counts as related.
+func (r *Replica) looksUnrelated(c *change, synced *merkle.Entry) bool {
+	if synced.Kind != merkle.File || c.attrs.Kind != merkle.File || synced.Size == 0 || synced.Content == c.attrs.Content {
+		return false
+	}
+	if before, err := r.bases.Store.Get(synced.Content); err == nil && c.data != nil {
+		return moves.KeepsNothing(before, c.data)
+	}
+	return r.looksBinary(c.path) && !moves.ShareBlock(r.catalog.BlocksOf(c.path, synced.Content), c.blocks)
+}
+
+// moveReusesName reports whether a move that is about to enter the tree gives the name of a deleted file to a new one,
+// as at the end of a download.
+func (r *Replica) moveReusesName(op *treeOp) bool {
+	stood := r.tree.Get(op.to)
+	return stood != nil && !stood.Live() && r.tree.Kind(op.from) == merkle.File && moves.LeavesNote(op.from, op.to) &&
+		r.reusesName(op.to, stood)
+}
+
+// markMovedAsCreated publishes the creation of such a file. That takes another version, because peers derive the one
+// of the move. It has no token, so that an edit which follows the move wins.
+func (r *Replica) markMovedAsCreated(move *treeOp) {
+	op, err := r.begin(merkle.Token{})
+	if err != nil { // the file then counts as an edit
+		return
+	}
+	moved := r.tree.Get(move.to)
+	e := reconcile.Reassert(moved, op.by)
+	v := e.Version
+	v.Created = merkle.Creation{Component: moved.Version.Origin()}
+	op.entered()
+	r.setSynced(move.to, op.after(moved, e.WithVersion(v)), nil)
+}
