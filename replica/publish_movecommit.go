@@ -83,9 +83,12 @@ func (r *Replica) commitMove(from, to string, token merkle.Token) {
 
 // endOwnMove completes a move that beginOwnMove has begun.
 func (r *Replica) endOwnMove(op *treeOp) {
+	reuses := r.moveReusesName(op) // the move withdraws the notes that tell
 	r.enterOwnMove(op)
 	operation{r: r, by: op.by}.entered()
-	r.auditTreeOp(op, nil)
+	if r.auditTreeOp(op, nil); reuses {
+		r.markMovedAsCreated(op)
+	}
 	r.log.Debug("published a move", "from", op.from, "to", op.to)
 }
 
