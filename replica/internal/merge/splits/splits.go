@@ -178,7 +178,9 @@ func (l *List) Entering(path string, e *merkle.Entry) {
 	case !e.Live():
 		l.checkLater()
 	case l.stored[path] != nil && !tree.Get(path).Live() && !tree.HasLive(path):
-		usedAgain := func(r record) bool { return r.watched && e.Version.Stamp > r.made.Of(e.Version.Author) }
+		created := e.Version.Created
+		another := !created.Uncertain && created.Stamp > l.Catalog.Seen().Of(created.Node)
+		usedAgain := func(r record) bool { return r.watched && (another || e.Version.Stamp > r.made.Of(e.Version.Author)) }
 		if l.drop(path, usedAgain) {
 			l.checkLater()
 		}
