@@ -167,7 +167,7 @@ func (s *Scan) judgeBurst(routine map[string]bool) reconcile.Verdict {
 		recorded := s.catalog.CurrentDisk(c.Path)
 		_, hasName := s.names[samefile.KeyOf(recorded)]
 		switch {
-		case !reconcile.Destroys(c.item.Entry, c.Attrs), routine[c.Path]:
+		case !reconcile.Destroys(c.item.Entry, c.Attrs), reconcile.Fills(c.item.Entry, c.Attrs), routine[c.Path]:
 		case c.item.Held == survey.HeldBurst && guard.Lately(c.hold.Began(), now):
 			w.Held++
 		case c.item.Held == survey.HeldBurst:
