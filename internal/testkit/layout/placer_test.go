@@ -20,7 +20,7 @@ var changesPath = regexp.MustCompile(`^(Create|Exchange(If|Told)?|Link|Mkdir(All
 // ownFileLabels begin the fault labels of operations on resonate's own files: temporary, staged, shelved or probed.
 var ownFileLabels = []string{
 	"apply.link", "before.", "build.apart", "build.mkdir", "build.move", "build.remove", "commit.generation",
-	"fetch.create", "git.whole", "git.write", "ondemand.remove", "put.create", "put.open", "recover.claim",
+	"fetch.create", "git.whole", "git.write", "lease.probe", "ondemand.remove", "put.create", "put.open", "recover.claim",
 	"recover.remove", "resolve.create", "resolve.remove", "resolve.whole", "restore.create", "restore.remove", "restore.whole",
 	"shelf.", "tick.", "undo.link", "undo.over",
 }

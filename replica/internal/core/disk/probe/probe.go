@@ -18,11 +18,13 @@ import (
 	"resonate/replica/internal/core/disk/temps"
 )
 
-// Limits say which paths a file system cannot store.
+// Limits say which paths a file system cannot store, and what it cannot report.
 type Limits struct {
 	FoldsNames   bool // it treats different spellings as one name
 	RefusesNames bool
 	NoSymlinks   bool
+
+	HidesOpenFiles bool // it does not show that a program has a file open for writing
 }
 
 // Run runs all probes. It records in f whether there are leases and hard links, what a file's ID proves, and how
@@ -33,6 +35,7 @@ func Run(f *folder.Folder, t *temps.Manager, log *slog.Logger) (l Limits) {
 	if err != nil {
 		log.Debug("cannot determine whether this file system supports leases", "dir", dir, "cause", err)
 	}
+	l.HidesOpenFiles = hidesOpenFiles(f, t)
 	if l.FoldsNames, err = f.Root.FoldsNames("shelf.probe", folder.TmpDir); err != nil {
 		log.Warn("cannot determine how this file system compares names", "dir", dir, "cause", err)
 	}
@@ -89,6 +92,22 @@ func Name(f *folder.Folder, t *temps.Manager, name string, folds bool) error {
 	}
 	t.RemoveOrRetry("shelf.probe", at)
 	return err
+}
+
+// hidesOpenFiles reports whether a file that is open for writing is not found to be. It must run after TryLeases.
+func hidesOpenFiles(f *folder.Folder, t *temps.Manager) bool {
+	name := f.TempName() + folder.Partial
+	file, err := f.Root.Create("lease.probe", name, 0o600)
+	if err != nil {
+		return false
+	}
+	defer t.RemoveOrRetry("lease.probe", name)
+	defer file.Close()
+	if _, err := file.Write([]byte{0}); err != nil { // a system that guesses takes a new, empty file for an open one
+		return false
+	}
+	busy, err := f.Root.BusyWriting(name)
+	return !busy || err != nil
 }
 
 func lacksSymlinks(f *folder.Folder, t *temps.Manager) bool {

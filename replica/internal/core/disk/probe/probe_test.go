@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"os"
 	"syscall"
 	"testing"
 
@@ -18,6 +19,23 @@ func TestRunLeavesNoFile(t *testing.T) {
 	}
 	if left, err := f.Folder.Root.ReadDir(folder.TmpDir); err != nil || len(left) > 0 {
 		t.Errorf("temporary files: %v, %v; want none", left, err)
+	}
+}
+
+func TestFindsWhetherOpenFilesAreHidden(t *testing.T) {
+	f := fixture.New(t)
+	f.Write("open", "text")
+	file, err := os.OpenFile(f.Path("open"), os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	for _, refusal := range []error{nil, syscall.EAGAIN} { // as from NFS without a delegation
+		f.FailAt("lease", refusal)
+		got := Run(f.Folder, temps.New(f.Folder, f.Loop, nil), f.Log).HidesOpenFiles
+		if busy, _ := f.Folder.Root.BusyWriting("open"); got == busy {
+			t.Errorf("with the refusal %v: hidden is %t, and an open file is found: %t", refusal, got, busy)
+		}
 	}
 }
 
