@@ -269,12 +269,22 @@ func (r *Replica) publishEach(out []*change, op operation) {
 	removals, parts := r.removals(out, op.by)
 	for _, c := range out {
 		op.silent = parts[c]
-		r.publish(c, op)
+		r.publish(c, r.operationFor(c, op))
 	}
 	for _, removal := range removals {
 		r.announceTreeOp(removal, nil)
 		r.auditTreeOp(removal, nil)
 	}
+}
+
+// operationFor returns op, or a later one if c is the log of a database that op has changed: see package checkpoint.
+func (r *Replica) operationFor(c *change, op operation) operation {
+	if c.attrs != nil && r.checkpoints.NeedsLaterStamp(c.path, op.by.Stamp) {
+		if later, err := r.begin(op.by.Token); err == nil {
+			return later
+		}
+	}
+	return op
 }
 
 // publish adds a change on disk to the tree, as a version of op.
@@ -311,6 +321,7 @@ func (r *Replica) publish(c *change, op operation) {
 		r.deletions.Published(c.path, time.Now())
 	} else {
 		e = r.git.Indexes.Mark(c.path, r.markReplaced(c, e, synced), synced)
+		e = r.checkpoints.Mark(c.path, e, synced, op.locked)
 		r.recordAsFound(c)
 	}
 	if e == nil {

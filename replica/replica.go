@@ -104,6 +104,7 @@ import (
 	"resonate/replica/internal/lock/marks"
 	"resonate/replica/internal/lock/permits"
 	"resonate/replica/internal/lock/rollback"
+	"resonate/replica/internal/merge/checkpoint"
 	"resonate/replica/internal/merge/conflicts"
 	"resonate/replica/internal/merge/gitsync"
 	"resonate/replica/internal/merge/inquiry"
@@ -248,9 +249,10 @@ type Replica struct {
 	deletions  *undelete.Run
 	undeleter  *undelete.Restorer
 
-	git    *gitsync.Guard
-	inbox  *unitorder.Inbox
-	outbox *unitorder.Outbox
+	git         *gitsync.Guard
+	checkpoints *checkpoint.Tracker
+	inbox       *unitorder.Inbox
+	outbox      *unitorder.Outbox
 
 	own           documents.Own
 	unlockedMoves documents.Unlocked
@@ -353,7 +355,12 @@ func Open(o Options) (*Replica, error) {
 	r.restorer = &history.Restorer{Folder: p, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive, Begin: o.Restoring}
 	r.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)
 	r.underway = make(map[merkle.Hash]string)
-	r.shelf.SetLimits(probe.Run(p, r.temps, r.log))
+	limits := probe.Run(p, r.temps, r.log)
+	r.shelf.SetLimits(limits)
+	r.checkpoints = checkpoint.New(checkpoint.Config{
+		Folder: p, Catalog: r.catalog, Loop: r.loop, Members: r.members, Log: r.log,
+		Lazy: o.Lazy, SeesOpenFiles: !limits.HidesOpenFiles,
+	})
 	r.restorer.Modes = &history.Modes{Dir: p.State, Needed: r.shelf.MayLackModes()}
 	r.tick = fsclock.Tick(p.Volume.Tick)
 	r.rollback = rollback.New(p, r.catalog, time.Duration(r.tick), r.loop, r.temps, rollbackHost{r}, r.log)
@@ -485,6 +492,7 @@ func (r *Replica) end(clean bool) error {
 		r.loop.Drain()
 		err := r.finalCommit(clean)
 		if clean {
+			r.checkpoints.Finish(half)
 			r.bases.Finish(half)
 		}
 		done <- err

@@ -122,6 +122,7 @@ func (r *Replica) tidy(now time.Time) {
 	}
 	r.bases.Tend(now)
 	r.git.Tend()
+	r.checkpoints.Tend(now)
 	r.selection.Tend(now)
 	r.dropOldParts(now)
 	r.marks.Tend(now)

@@ -81,6 +81,15 @@ func Journals(database string) []string {
 	return []string{database + journalSuffix, database + logSuffix}
 }
 
+// Log returns the path of a database's write-ahead log.
+func Log(database string) string { return database + logSuffix }
+
+// DatabaseOfLog is the inverse of Log. ok is false if path does not have the name of a log.
+func DatabaseOfLog(path string) (database string, ok bool) {
+	database, ok = strings.CutSuffix(path, logSuffix)
+	return database, ok && database != "" && !strings.HasSuffix(database, "/")
+}
+
 // SharedMemory returns the path of the file that all connections to a database in WAL mode map.
 func SharedMemory(database string) string { return database + sharedSuffix }
 

@@ -1,0 +1,156 @@
+// Package checkpoint keeps an idle program from taking its SQLite database back. In WAL mode, commits go to a log,
+// which syncs like any file. The last program that closes the database copies them into it: a checkpoint. That changes
+// the file, but is no new work, so it must lose against a peer's change that was made with the same log.
+//
+// The rules only choose which versions a node makes. reconcile.Merge stays as it is, so nodes of all releases converge.
+//
+//   - A change of the database is a checkpoint if it has exactly the content that was predicted from the synced
+//     database and log (predict.go). Its version names the log's origin as that of its content, and has no token.
+//   - A change of the database claims, in its vector, the origins of the logs that this disk has had beside it. So it
+//     has seen the content of their checkpoints, which lose without a conflict copy.
+//   - A claim also covers the earlier stamps of the log's author. So it is made only once this node is known to have
+//     all that author's earlier versions of the database.
+//   - A version of the database that covers a log's origin by itself says nothing about the log. So a log that is
+//     published with its database gets a later stamp, and a later version that lacks its commits has a gap.
+//
+// Whenever something is not known, a checkpoint counts as a change, and both databases are kept.
+package checkpoint
+
+import (
+	"log/slog"
+	"path/filepath"
+
+	"resonate/folder"
+	"resonate/internal/files/unit"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/core/state/catalog"
+	"resonate/replica/internal/core/state/loop"
+)
+
+// Config has the dependencies of a Tracker.
+type Config struct {
+	Folder  *folder.Folder
+	Catalog *catalog.Catalog
+	Loop    *loop.Loop
+	Members map[merkle.NodeID]merkle.Vector // what each member says it has seen
+	Log     *slog.Logger
+
+	// Lazy says that the node downloads files on demand. Peers ask it only for contents whose origin it is.
+	Lazy bool
+	// SeesOpenFiles says that a peer's log waits for the programs that have the database open. Otherwise they may go on
+	// without its commits.
+	SeesOpenFiles bool
+}
+
+// A Tracker follows the databases of one folder that have logs. It belongs to the replica's loop.
+type Tracker struct {
+	o     Config
+	self  merkle.NodeID
+	store store
+
+	databases map[string]*database
+	changed   map[string]bool // databases whose record, or that of their log, has changed
+	unsettled map[string]bool // databases that wait for a prediction, a proof, or to be stored
+	working   *database       // whose prediction is running; nil: none
+}
+
+// New returns the Tracker of a folder, with what the last run has stored.
+func New(o Config) *Tracker {
+	t := &Tracker{
+		o: o, self: o.Folder.Marker.Node, store: store(filepath.Join(o.Folder.State, "checkpoints")),
+		databases: make(map[string]*database), changed: make(map[string]bool), unsettled: make(map[string]bool),
+	}
+	for _, f := range t.store.load() {
+		t.databases[string(f.Path)], t.changed[string(f.Path)] = &database{facts: f, stored: f}, true
+	}
+	return t
+}
+
+// Note is called with each path whose entry or record has changed.
+func (t *Tracker) Note(path string) {
+	if database, ok := unit.DatabaseOfLog(path); ok {
+		t.changed[database] = true
+	} else if t.databases[path] != nil {
+		t.changed[path] = true
+	}
+}
+
+// NoteEqual notes that a peer has the same tree, which therefore includes all versions that the peer has made.
+func (t *Tracker) NoteEqual(peer merkle.NodeID) {
+	t.examineChanged()
+	for path := range t.unsettled {
+		if d := t.databases[path]; d.Had.Of(peer) != 0 && t.isCurrent(path, d) {
+			d.prove(merkle.Vector{{Node: peer, Stamp: d.Had.Of(peer)}})
+		}
+	}
+}
+
+// NeedsLaterStamp reports whether path is a log whose database has a version with this node's stamp.
+func (t *Tracker) NeedsLaterStamp(path string, stamp merkle.Stamp) bool {
+	database, ok := unit.DatabaseOfLog(path)
+	if !ok {
+		return false
+	}
+	e := t.o.Catalog.Tree.Get(database)
+	return e.Live() && e.Version.Vector.Of(t.self) >= stamp && t.isDatabase(database)
+}
+
+// Mark returns e, this node's new version of path, with the claims of a database, and marked if it is a checkpoint.
+// before is the version that the disk had until then. Either may be nil. A version under an explicit lock never
+// yields.
+func (t *Tracker) Mark(path string, e, before *merkle.Entry, locked bool) *merkle.Entry {
+	if t.changed[path] {
+		t.examine(path)
+	}
+	d := t.databases[path]
+	if d == nil || !e.Live() || e.Kind != merkle.File || !before.Live() || before.Content != d.Content {
+		return e
+	}
+	v, gaps := e.Version, t.gapForOwnLog(path, d, e, before)
+	if e.Content != before.Content {
+		gaps = append(gaps, d.gapsOfClaims(v.Vector)...)
+		v.Vector = v.Vector.Join(d.Claims)
+	}
+	switch {
+	case locked:
+	case e.Content == before.Content:
+		if reconcile.SameMetadata(&e.Attributes, &before.Attributes) { // the log had been copied already
+			v.Token = merkle.Token{}
+		}
+	case e.Content == d.Result && v.Vector.Of(d.Log.Node) >= d.Log.Stamp && t.mayYield(before, d.Log):
+		v.Content, v.Token = d.Log, merkle.Token{}
+	}
+	if v.Doubt != nil {
+		gaps = append(gaps, v.Doubt.Gaps...)
+	}
+	return reconcile.WithDoubt(e.WithVersion(v), merkle.Doubt{Gaps: gaps})
+}
+
+// gapForOwnLog returns a gap if e lacks the commits of this node's log, although its stamp is later. That is so after a
+// chmod, or a checkpoint of only some of them.
+func (t *Tracker) gapForOwnLog(path string, d *database, e, before *merkle.Entry) []merkle.Gap {
+	if d.Log.Node != t.self || e.Content == d.Result || before.Version.Vector.Of(t.self) >= d.Log.Stamp {
+		return nil
+	}
+	if log := unit.Log(path); t.o.Catalog.LastDisk(log).Size == 0 || !t.isAsRecorded(log) {
+		return nil
+	}
+	return []merkle.Gap{{Node: t.self, After: d.Log.Stamp - 1, Last: d.Log.Stamp}}
+}
+
+// mayYield reports whether any version that covers the origin of a log has both its commits and those of the database
+// e. A checkpoint contains both.
+func (t *Tracker) mayYield(e *merkle.Entry, log merkle.Component) bool {
+	origin := e.Version.Origin()
+	switch {
+	case e.Version.Vector.Of(log.Node) >= log.Stamp:
+		return false
+	case log.Node == t.self:
+		return true
+	case t.o.Lazy:
+		return false
+	}
+	// A node takes no log from a peer that lacks its own version of the database.
+	return origin.Node == log.Node || origin.Node == t.self || t.o.Members[log.Node].Of(origin.Node) >= origin.Stamp
+}
