@@ -273,6 +273,7 @@ func (h sessionHost) RootsEqual() {
 	for id, p := range h.r.peers {
 		if p.Root == h.r.tree.Root().State && !h.r.sessions.IsStore(id) { // a store shows the heads of several machines
 			h.r.git.NoteEqual(id)
+			h.r.checkpoints.NoteEqual(id)
 		}
 	}
 	h.r.lineage.Delivered(h.r.catalog.Stamps.Last())

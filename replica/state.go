@@ -190,6 +190,7 @@ func (r *Replica) noteRecord(path string) {
 	r.paths.mark(path, justRecorded)
 	r.marks.RecordChanged(path)
 	r.own.RecordChanged(path)
+	r.checkpoints.Note(path)
 	r.worked++
 }
 
