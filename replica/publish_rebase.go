@@ -139,6 +139,7 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 	e := mine
 	if c.cause != reconcile.LockedMerge {
 		e = reconcile.Publish(mine, c.attrs, reconcile.Author{Node: r.self, Stamp: math.MaxInt64, Token: token})
+		e = r.checkpoints.Mark(c.path, e, mine, r.rankByLocks(c, operation{}).locked)
 	}
 	for i, in := range slices.Backward(queue) {
 		seen := func(next *incoming) bool {
