@@ -47,7 +47,7 @@ func (n *node) scanStep(s step) (result any, err error) {
 			}
 		}
 	default:
-		err = errNoCommand
+		return n.databaseStep(s)
 	}
 	return nil, err
 }
