@@ -230,6 +230,9 @@ type Watch struct {
 	Cause       string   `json:"cause,omitempty"`
 	Remedy      string   `json:"remedy,omitempty"`
 	Overflows   uint64   `json:"overflows"` // how often the kernel dropped events, which causes a rescan
+
+	// OpenFilesHidden says that the disk or the system cannot tell which files are open, so no version waits for one.
+	OpenFilesHidden bool `json:"open_files_hidden,omitempty"`
 }
 
 // Progress describes long work in progress. A total of 0, or a negative SecondsLeft, is unknown.

@@ -357,6 +357,7 @@ func Open(o Options) (*Replica, error) {
 	r.underway = make(map[merkle.Hash]string)
 	limits := probe.Run(p, r.temps, r.log)
 	r.shelf.SetLimits(limits)
+	r.reporter.OpenFilesHidden = limits.HidesOpenFiles && !o.Witness
 	r.checkpoints = checkpoint.New(checkpoint.Config{
 		Folder: p, Catalog: r.catalog, Loop: r.loop, Members: r.members, Log: r.log,
 		Lazy: o.Lazy, SeesOpenFiles: !limits.HidesOpenFiles,

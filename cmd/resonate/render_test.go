@@ -83,7 +83,7 @@ func busyStatus() control.Status {
 		Held:     []control.Held{{Path: "docs/a.txt", Kind: "deleted", Cause: "part of a burst of 120 deletions", Remedy: "resonate held approve docs/a.txt"}},
 		HeldMore: 119,
 		Problems: []control.Problem{{Path: "evil\x1b]0;x\a name", Cause: "permission denied", Remedy: "chmod u+r it"}},
-		Watch:    control.Watch{Mode: "mixed", Directories: 1200, Uncovered: []string{"big"}, Cause: "the kernel's limit of watches is reached", Remedy: "sysctl fs.inotify.max_user_watches=524288", Overflows: 1},
+		Watch:    control.Watch{Mode: "mixed", Directories: 1200, Uncovered: []string{"big"}, Cause: "the kernel's limit of watches is reached", Remedy: "sysctl fs.inotify.max_user_watches=524288", Overflows: 1, OpenFilesHidden: true},
 		Progress: &control.Progress{What: "receive", Files: 300, FilesTotal: 1200, Bytes: 1 << 20, BytesTotal: 4 << 20, BytesPerSecond: 512 << 10, SecondsLeft: 6},
 	}
 }

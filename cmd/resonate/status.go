@@ -204,6 +204,10 @@ func renderWatch(b *strings.Builder, w control.Watch) {
 	for _, path := range w.Uncovered {
 		fmt.Fprintf(b, "%-10s polled: %s\n", "", display.Name(path))
 	}
+	if w.OpenFilesHidden {
+		fmt.Fprintf(b, "%-10s %s\n", "", "open files cannot be detected on this disk, so a peer's version may replace one; "+
+			"close a file here before you edit it elsewhere")
+	}
 }
 
 func renderPeers(b *strings.Builder, s control.Status, now time.Time) {

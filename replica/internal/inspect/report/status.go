@@ -24,6 +24,8 @@ const maxListed = 1000
 
 // A Reporter belongs to a replica's loop, except where a method says otherwise.
 type Reporter struct {
+	OpenFilesHidden bool // see control.Watch
+
 	folder   *folder.Folder
 	catalog  *catalog.Catalog
 	sessions *session.Manager
@@ -86,6 +88,7 @@ func (r *Reporter) Complete(s *control.Status, w Work) {
 		s.Warnings = append(s.Warnings, w)
 	}
 	s.Watch = watchStatus(w.Watcher)
+	s.Watch.OpenFilesHidden = r.OpenFilesHidden
 	s.State = r.stateOf(s, w)
 }
 
