@@ -20,7 +20,6 @@ func TestNewFileFollowsNoRename(t *testing.T) {
 		{"filed too", filed, "rm f; write f=new; move f D/other", "D/b=b D/filed=first D/other=new", none},
 		{"filed under the same name", filed, "rm f; write f=new; " + filed, "D/b=b D/filed*=first D/filed*=new", none},
 		{"both file the first", filed, filed + "; sleep 1s; write f=new", "D/b=b D/filed=first f=new", none},
-		{"the first is edited", "write f=edited", "rm f; write f=new; move f g", "D/b=b *=edited *=new", ""},
 		{"with its directory", "move D/b g", "rm D; write D/b=new", "D/b=new f=first g=b", none},
 		{"a new directory", "move D N", "rm D; write D/b=new", "D/b=new N/b=b f=first", none},
 		{"in a renamed directory", "move D N", "rm D/b; write D/b=new", "N/b=new f=first", none},
@@ -30,6 +29,9 @@ func TestNewFileFollowsNoRename(t *testing.T) {
 		o.name, o.a, o.b = o.name+", the other way round", o.b, o.a
 		o.playRoutes(t, start, "passes", "store, mover last")
 	}
+	// Connected nodes have a conflict before the rename.
+	edited := moveOutcome{"the first is edited", "rm f; write f=new; move f g", "write f=edited", "D/b=b f=edited g=new", ""}
+	edited.playRoutes(t, start, "passes", "store, mover last", "connected")
 }
 
 // TestUnwatchedNewFileFollowsNoRename has contents that tell a new file from a save, where no daemon sees the deletion.
