@@ -94,6 +94,7 @@ type Record struct {
 	Other   string      // for a move: the old path; for a conflict: the path of the other version
 	What    merkle.Kind // the entry's new kind; merkle.Dir for a lock on a whole directory
 	Content ContentHash // zero unless it is a file
+	MTime   int64       // of a file, in nanoseconds since 1970; zero in the records of earlier releases
 	// Count is the number of entries for a move or removal of a whole directory; the number of paths within Path for a
 	// lock on several; the last dropped record for Dropped; and the number of records for Lost.
 	Count uint64

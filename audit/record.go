@@ -37,6 +37,7 @@ const (
 	fieldMode       = 15
 	fieldCause      = 16 // bytes
 	fieldAnchor     = 17 // bytes: 32
+	fieldMTime      = 18 // varint
 )
 
 // appendRecord appends the message of r.
@@ -66,7 +67,7 @@ func appendRecord(b []byte, r *Record) []byte {
 	if r.Anchor != (Hash{}) {
 		b = merkle.AppendBytes(b, fieldAnchor, r.Anchor[:])
 	}
-	return b
+	return merkle.AppendUint(b, fieldMTime, uint64(r.MTime))
 }
 
 // cut truncates a text, because an oversized record could not be read at all.
@@ -121,6 +122,8 @@ func (r *Record) set(f merkle.Field) error {
 		return setText(&r.Cause, f.Bytes, maxCause)
 	case fieldAnchor:
 		return setFixed(r.Anchor[:], f.Bytes)
+	case fieldMTime:
+		r.MTime = int64(f.Uint)
 	}
 	return nil
 }

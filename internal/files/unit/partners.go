@@ -18,9 +18,3 @@ func ReadWith(path string) []string {
 
 // IsObject reports whether path is a git object or pack. A new one replaces nothing, and changes no branch.
 func IsObject(path string) bool { return gitrepo.RoleOf(path) == gitrepo.Object }
-
-// OnlyGrows reports whether path is a file of a repository that git never gives an earlier content: the log of HEAD.
-func OnlyGrows(path string) bool {
-	f, _ := gitrepo.Locate(path)
-	return f.Name == gitrepo.LogName(gitrepo.HeadName)
-}

@@ -73,7 +73,7 @@ func (g *Guard) NoteChange(path string, have *merkle.Attributes, disk index.Disk
 		return
 	}
 	d := Difference{Synced: g.Catalog.Tree.Get(path), Have: have}
-	if d.older() || d.alike() && isRounded(have.MTime, d.Synced.MTime) {
+	if d.older() || d.alike() && IsRounded(have.MTime, d.Synced.MTime) {
 		g.suspectUntil = now.Add(suspectTime)
 	}
 }

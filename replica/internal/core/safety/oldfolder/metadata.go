@@ -21,7 +21,7 @@ const (
 func judgeMetadata(m index.Mismatch, d Difference) Verdict {
 	synced, have := &d.Synced.Attributes, d.Have
 	undated := m.Restored == index.Undated
-	rounded := isRounded(have.MTime, synced.MTime)
+	rounded := IsRounded(have.MTime, synced.MTime)
 	inexact := undated || rounded || m.Rounded
 	lostBits := synced.Mode &^ have.Mode
 	switch {
@@ -44,8 +44,8 @@ func gains(have, synced *merkle.Attributes) bool {
 	})
 }
 
-// isRounded reports whether the mtime have is what an archive or a file system makes of another, exact one.
-func isRounded(have, exact int64) bool {
+// IsRounded reports whether the mtime have is what an archive or a file system makes of another, exact one.
+func IsRounded(have, exact int64) bool {
 	off := time.Duration(have - exact).Abs()
 	units := []time.Duration{100 * time.Nanosecond, time.Microsecond, time.Millisecond, 10 * time.Millisecond, time.Second, 2 * time.Second}
 	return slices.ContainsFunc(units, func(unit time.Duration) bool {

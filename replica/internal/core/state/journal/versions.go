@@ -8,10 +8,14 @@ import (
 
 // RecordOf returns the audit record of a version.
 func RecordOf(kind audit.Kind, path string, e *merkle.Entry) audit.Record {
-	return audit.Record{
+	rec := audit.Record{
 		Kind: kind, Path: path, What: e.Kind, Content: audit.ContentHash(e.Content[:len(audit.ContentHash{})]),
 		Author: e.Version.Author, Stamp: e.Version.Stamp, Token: e.Version.Token,
 	}
+	if e.Kind == merkle.File {
+		rec.MTime = e.MTime
+	}
+	return rec
 }
 
 // Published records that a change of this node became the synced version of path.
