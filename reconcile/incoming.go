@@ -272,7 +272,8 @@ func (f *Facts) resolveConflict(plan Plan) (s Step, waits bool) {
 	case !c.StoreOpen && t.Age < mergeTimeout:
 		return patiently(ForMerge)
 	}
-	return do(DoMeet), true
+	refused := t.Hinders == ForMajority // its last try got no lock, although locks seemed available
+	return do(DoMeet), !refused || t.Age < mergeTimeout
 }
 
 // put continues follow for a plan that changes the disk: with its batch, with its directory, or alone.

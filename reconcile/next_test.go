@@ -73,6 +73,7 @@ var factWords = map[string]func(*Facts){
 	"unmerged":  func(f *Facts) { f.Told.Unmerged = true },
 	"awaits":    func(f *Facts) { f.Told.Awaits = "other" },
 	"pause":     func(f *Facts) { f.Told.Pause, f.Told.Hinders, f.Rival.Pause = time.Second, ForRetry, time.Second },
+	"no-lock":   func(f *Facts) { f.Told.Hinders = ForMajority },
 	"failed":    func(f *Facts) { f.Told.Failed, f.Rival.Tries = true, rebaseTries-1 },
 	"in-vain":   func(f *Facts) { f.Told.Failed, f.Rival.Tries = true, rebaseTries },
 	"lost":      func(f *Facts) { f.Told.Lost = true },

@@ -177,6 +177,8 @@ var nextTable = []struct {
 	{"b A2 O1", "-", "c B2 O1", "locks base binary", do(DoFetch)},
 	{"b A2 O1", "-", "c B2 O1", "locks base", wait(ForMerge)},
 	{"b A2 O1", "-", "c B2 O1", "locks base 15s", do(DoMeet)},
+	{"b A2 O1", "-", "c B2 O1", "locks base store-open no-lock", do(DoMeet)},
+	{"b A2 O1", "-", "c B2 O1", "locks base store-open no-lock 15s", do(DoFetch)},
 	{"b A2 O1", "-", "c B2 O1", "locks unasked", do(DoInquire)},
 	{"b A2 O1", "-", "c B2 O1", "locks unasked binary", do(DoFetch)},
 	{"b A2 O1", "-", "c B2 O1", "locks unanswered-query", wait(ForMerge)},

@@ -38,7 +38,7 @@ func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []st
 		if c := r.at(path).change; c == nil {
 			touched = true
 		} else if c.cause == reconcile.LockedMerge {
-			r.endLockedMerge(c)
+			r.leaveMergeToHolder(c)
 			touched = true
 		} else if missed, ok := unconfirmed[path]; ok && c.destroysContent(r.tree.Get(path)) {
 			c.waived, touched, undecided = missed, touched || missed, undecided || !missed

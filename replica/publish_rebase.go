@@ -24,7 +24,8 @@ import (
 // beginLockedMerge). With a version from a store, that is done without the lock if none can be had.
 
 const (
-	rebaseAgain = 20 * time.Millisecond // the polling interval of a waiting rebase
+	rebaseAgain = 20 * time.Millisecond  // the polling interval of a waiting rebase
+	lockAgain   = 200 * time.Millisecond // between the tries of a conflict to get its lock
 
 	// Texts are merged at the same time until their sizes add up to maxMerging. Each counts as minMerging at least.
 	maxMerging = 2 * textmerge.MaxBytes
@@ -92,6 +93,24 @@ func (r *Replica) endLockedMerge(c *change) {
 	baseless := slices.ContainsFunc(queue, func(in *incoming) bool { return in.baseless })
 	for _, in := range queue { // where only the base is missing, another node may have it
 		in.unmerged, in.baseless = in.unmerged || !baseless, baseless
+	}
+	r.resume(c.path)
+}
+
+// leaveMergeToHolder is endLockedMerge for a path that another node has locked. If that is the other author, it merges
+// the two. So this node asks before it makes a copy, as it does without the base.
+func (r *Replica) leaveMergeToHolder(c *change) {
+	if in := r.at(c.path).first(); in != nil && r.o.Policy == reconcile.KeepMerged {
+		in.baseless = true
+	}
+	r.endLockedMerge(c)
+}
+
+// postponeLockedMerge ends a try that got no lock. Right after a reconnect that is usual: the leader of the voters has
+// not answered yet. A conflict copy would be early, since the other author may be merging the two under its own lock.
+func (r *Replica) postponeLockedMerge(c *change) {
+	for _, in := range r.at(c.path).incoming {
+		in.pause(reconcile.ForMajority, time.Now().Add(lockAgain))
 	}
 	r.resume(c.path)
 }
@@ -293,8 +312,12 @@ func (r *Replica) publishRebased(c *change, op operation) bool {
 		r.log.Warn("cannot write the merged file: both versions are kept", "path", c.path, "cause", err)
 	}
 	r.endRebase(c.path)
-	if lockedMerge {
+	switch {
+	case !lockedMerge:
+	case c.mayRebase(op.by.Token):
 		r.endLockedMerge(c)
+	default:
+		r.postponeLockedMerge(c)
 	}
 	return lockedMerge
 }
