@@ -43,6 +43,9 @@ func (h recoveryHost) Moved(from, to string, by reconcile.Author, note *merkle.E
 	}
 	r.relocate(op)
 	r.notes.Add(op.note)
+	if !r.unclean { // else a new stamp could cover later edits that were sent, and that the disk has lost
+		r.notes.Recovered(op.note, op.carried)
+	}
 }
 
 func (h recoveryHost) Load(path string, rec index.Record) {

@@ -99,8 +99,10 @@ func (k *Keeper) NewNote(from, to string, by reconcile.Author, gaveWay bool) *re
 }
 
 // Concerns reports whether a path is at or below a name of a move.
-func (k *Keeper) Concerns(path string) bool {
-	return len(slices.AppendSeq(slices.Collect(k.Notes.FromAbove(path)), k.Notes.ToAbove(path))) > 0
+func (k *Keeper) Concerns(path string) bool { return concerns(k.Notes, path) }
+
+func concerns(notes *reconcile.Notes, path string) bool {
+	return len(slices.AppendSeq(slices.Collect(notes.FromAbove(path)), notes.ToAbove(path))) > 0
 }
 
 // Carry calls enter, which has to put the versions of a move into the tree.
@@ -112,15 +114,16 @@ func (k *Keeper) Carry(n *reconcile.Note, enter func(*reconcile.Carrier)) {
 
 // publishCarried publishes the changes that have followed a move, which are given at their old names. This node's own
 // get a new stamp, unless a peer has carried them already: see reconcile.Carrier.
-func (k *Keeper) publishCarried(q *queued, changes []reconcile.NewPath) {
+// byPeers is up to where a peer has taken them to the new name.
+func (k *Keeper) publishCarried(n *reconcile.Note, byPeers merkle.Vector, changes []reconcile.NewPath) {
 	var plain, stamped []string
 	for _, old := range changes {
-		v, path := old.Entry.Version, q.NewName(old.Path)
+		v, path := old.Entry.Version, n.NewName(old.Path)
 		own := old.Entry.Live() && v.Author == k.Self
 		if own {
 			k.carried = append(k.carried, old)
 		}
-		if own && q.carried.Of(k.Self) < v.Stamp {
+		if own && byPeers.Of(k.Self) < v.Stamp {
 			stamped = append(stamped, path)
 		} else {
 			plain = append(plain, path)
@@ -129,13 +132,34 @@ func (k *Keeper) publishCarried(q *queued, changes []reconcile.NewPath) {
 	k.Host.Publish(plain, stamped)
 }
 
-// retireCarried takes this node's carried changes from their old names on all nodes: see reconcile.Carrier. It comes
-// after the last queued note, which may have led back there.
+// Recovered finishes a move that an earlier run has followed on disk, and not logged. changes are as Host.Rename
+// returns them.
+func (k *Keeper) Recovered(n *reconcile.Note, changes []reconcile.NewPath) {
+	k.publishCarried(n, nil, changes)
+	k.retireCarried()
+}
+
+// retireCarried takes this node's carried changes from their old names on all nodes: see reconcile.Carrier. A restart
+// forgets them, so they wait only for the queued notes that concern those names: these may lead back there.
 func (k *Keeper) retireCarried() {
-	left := slices.DeleteFunc(k.carried, func(old reconcile.NewPath) bool { return k.Catalog.Tree.Get(old.Path).Live() })
-	if k.carried = nil; len(left) > 0 {
-		k.Host.Retire(left)
+	var due, later []reconcile.NewPath
+	for _, old := range k.carried {
+		switch {
+		case k.Catalog.Tree.Get(old.Path).Live():
+		case k.isDue(old.Path):
+			later = append(later, old)
+		default:
+			due = append(due, old)
+		}
 	}
+	if k.carried = later; len(due) > 0 {
+		k.Host.Retire(due)
+	}
+}
+
+// isDue reports whether a queued note moves a path, or moves something to it or into it.
+func (k *Keeper) isDue(path string) bool {
+	return concerns(k.Due, path) || k.Due.HasTargetBelow(path)
 }
 
 // Add merges a note into the tree, and announces it to all peers but those that it came from.

@@ -134,15 +134,14 @@ func (k *Keeper) Tend(now time.Time) {
 			}
 			if q.waitsFor == nothing {
 				k.finish(q)
+				k.retireCarried() // before the next note has the state logged
 			} else {
 				blocked.add(n.From, q.waitsFor)
 				blocked.add(n.To, q.waitsFor)
 			}
 		}
 	}
-	if len(k.queue) == 0 {
-		k.retireCarried()
-	}
+	k.retireCarried()
 	k.answerMessages(now)
 }
 
@@ -212,7 +211,7 @@ func (k *Keeper) try(q *queued, prepared func() bool, now time.Time) obstacle {
 	default:
 		k.complete[q.Path] = plan.Complete
 		k.Add(q.Note, q.from...)
-		k.publishCarried(q, changes)
+		k.publishCarried(q.Note, q.carried, changes)
 		k.Log.Debug("followed a move", "from", plan.From, "to", q.To)
 	}
 	return nothing
