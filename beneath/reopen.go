@@ -20,11 +20,15 @@ func (r *Root) Reopen(l Label, path string) (_ *os.File, err error) {
 }
 
 // openRegular opens a path below dir with an access mode (O_RDONLY or O_RDWR), and fails unless it is a regular file.
+// Where it may, it leaves the access time alone, which then shows whether a user has read the file.
 func (r *Root) openRegular(dir int, path string, mode int) (fd int, info Info, err error) {
 	if err := Valid(path); err != nil {
 		return -1, info, err
 	}
-	fd, err = r.openUnknown(dir, path, mode)
+	fd, err = r.openUnknown(dir, path, mode|oNoATime)
+	if err == syscall.EPERM {
+		fd, err = r.openUnknown(dir, path, mode)
+	}
 	if mode == syscall.O_RDWR && err == syscall.EISDIR {
 		return -1, info, ErrNotRegular
 	}

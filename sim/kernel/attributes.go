@@ -64,7 +64,7 @@ func statfs(l *link, a args) (int, errno) {
 	d := l.node.disk
 	free := uint64(max(0, d.capacity-d.used))
 	*pointer[unix.Statfs_t](a[1]) = unix.Statfs_t{
-		Type: unix.EXT4_SUPER_MAGIC, Bsize: pageSize, Frsize: pageSize, Namelen: unix.NAME_MAX, Flags: unix.ST_NOATIME,
+		Type: unix.EXT4_SUPER_MAGIC, Bsize: pageSize, Frsize: pageSize, Namelen: unix.NAME_MAX, Flags: unix.ST_RELATIME,
 		Blocks: uint64(d.capacity), Bfree: free, Bavail: free, Files: inodes, Ffree: inodes,
 		Fsid: unix.Fsid{Val: [2]int32{int32(d.salt), int32(d.salt >> 32)}},
 	}

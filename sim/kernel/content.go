@@ -34,7 +34,15 @@ func (f *file) readAt(b []byte, offset int64) (int, errno) {
 	}
 	b = b[:max(0, min(int64(len(b)), n.size-offset))]
 	n.readAt(b, offset, f.flags&unix.O_DIRECT != 0)
+	f.noteRead()
 	return len(b), 0
+}
+
+// noteRead sets the access time as relatime does. It is not journaled.
+func (f *file) noteRead() {
+	if n := f.link.node; f.flags&unix.O_NOATIME == 0 && n.atime <= max(n.mtime, n.ctime) {
+		n.atime = n.disk.now()
+	}
 }
 
 func (f *file) write(a args) (int, errno) {

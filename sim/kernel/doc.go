@@ -6,7 +6,7 @@
 // The kernel handles all paths below /sim, the descriptors and memory maps that it has created, inotify, uname, and
 // /proc and /sys, in which few files exist. It panics if a call on one of these is not implemented.
 //
-// A disk behaves like ext4 mounted with noatime. It can also lose power, fill up, fail, have coarse timestamps and
+// A disk behaves like ext4 mounted with relatime. It can also lose power, fill up, fail, have coarse timestamps and
 // ignore case. A process can be killed between any two calls. All randomness comes from one seed, and all times come
 // from [time.Now].
 //

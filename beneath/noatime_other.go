@@ -1,0 +1,5 @@
+//go:build !linux
+
+package beneath
+
+const oNoATime = 0
