@@ -14,6 +14,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/inuse"
 	"resonate/replica/internal/core/disk/placer"
+	"resonate/replica/internal/core/peers/unitorder"
 )
 
 // SQLite applies the journal or write-ahead log beside a database to whatever file has that name. One that was written
@@ -139,10 +140,12 @@ func (r *Replica) senderWithOther(in *incoming, database string) *peer {
 	if p == nil || !in.theirs.Live() || r.o.Mode != Both || r.at(database).is(onHold) || r.ignores(database, false) {
 		return nil
 	}
+	// A sender that passes on waiting versions has the database open, and yet announces the one of this journal.
+	passedOn := in.database == unitorder.Digest(unit.Unit{Root: database, Kind: unit.SQLite}, r.lastHeardOf)
 	var lacks bool
 	switch {
 	case p.SendOnly && !r.sessions.IsStore(p.ID): // it never gets the change
-	case r.copies.HasOpen(p, database), r.asRecorded(database, in.theirs) != nil:
+	case r.copies.HasOpen(p, database) && !passedOn, r.asRecorded(database, in.theirs) != nil:
 		lacks = true
 	case !db.Live() || db.Version.Origin().Node != r.self:
 	case p.SendOnly: // a store leaves such a journal out

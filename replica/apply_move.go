@@ -84,9 +84,11 @@ func (r *Replica) move(op *treeOp) error {
 	} else if op.rescanned = r.isLargeTree(op.from) && !r.folder.Carried; op.rescanned {
 		r.ownWrites.AddMoved(op.to, rec.Inode)
 	}
+	inUse := r.filesInUse(op.from)
 	if err := r.placer.ApplyMove(op.from, op.to, intent.Temp); err != nil {
 		return err
 	}
+	r.editors.Renamed(op.from, op.to, inUse)
 	r.relocate(op)
 	r.noteOwnCtime(op.to, info)
 	r.catalog.NoteStamps(intent.Entry.Version.Vector)

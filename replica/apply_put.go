@@ -10,6 +10,7 @@ import (
 	"resonate/index"
 	"resonate/internal/sys/errkind"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/editors"
 	"resonate/replica/internal/core/disk/placer"
 	"resonate/replica/internal/core/state/intent"
 )
@@ -172,8 +173,13 @@ func (r *Replica) commitFile(p *placer.Prepared, keep func(placer.Displaced)) er
 	path, spare := p.Path, r.spareBlocks(&p.Put)
 	before := time.Now()
 	r.noteOwnWrite(path, p.Content.Disk())
+	var replacing *editors.Swap
+	if p.Does == placer.Swap {
+		replacing = r.editors.Replacing(path, p.Content.Temp(), p.Entry, r.wasInUse(path))
+	}
 	swapped := r.beginSwap(p)
 	res, err := p.Commit()
+	replacing.Done(err == nil, res.Info.Inode, res.Info.CTime)
 	if swapped(err == nil); err != nil {
 		return r.putFailed(path, res, err)
 	}
@@ -203,6 +209,7 @@ func (r *Replica) commitRemoval(p *placer.Prepared, keep func(placer.Displaced))
 	if removed(err == nil); err != nil {
 		return r.putFailed(p.Path, res, err)
 	}
+	r.noteRemovedInUse(p.Path, p.Entry)
 	r.scanNamesLeft(p.Path)
 	r.dropDisk(p.Path)
 	keep(res.Displaced)

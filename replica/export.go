@@ -21,8 +21,8 @@ var ErrNotExportable = session.ErrWithheld
 // ErrSessionOutdated is the result of Serve for a store whose head has to be shown again, with the latest moves.
 var ErrSessionOutdated = session.ErrOutdated
 
-// Export makes mirror, which may be nil, equal to the tree. It returns the root that belongs to it, and how many paths
-// wait for a version or its content. It fails while the node is paused.
+// Export makes mirror, which may be nil, equal to the tree, with the versions that wait for open files. It returns the
+// root of the tree, and how many paths wait for a version or its content. It fails while the node is paused.
 func (r *Replica) Export(ctx context.Context, mirror *merkle.Tree) (root *syncproto.Root, waiting int, err error) {
 	for root == nil && err == nil {
 		err = r.loop.Try(ctx, func() (err error) {

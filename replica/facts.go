@@ -68,9 +68,10 @@ func (r *Replica) incomingFacts(p *pathState, in *incoming, now time.Time) recon
 	lost := !in.content.Ready() && in.tries > triesToReport && in.obstacle.why == reconcile.ForSource
 	// A peer with the same tree as this node no longer has the version.
 	connected := func(from *peer) bool { return r.peers[from.ID] == from && !(lost && from.Root == r.tree.Root().State) }
+	isHere := in.content.Ready() || r.waiting.Has(in.path, in.theirs)
 	t := reconcile.Told{
 		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: catalog.IsRuleFile(in.path), Age: now.Sub(in.came),
-		Followed: len(p.incoming) > 1, Orphaned: !in.content.Ready() && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
+		Followed: len(p.incoming) > 1, Orphaned: !isHere && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
 		Untold: len(in.from) == 0 && !in.givenUp, Lost: lost, Sourceless: lost && !p.held.ofCopy() && r.hasNoSource(in),
 		Uploading: r.awaitsUpload(in, now),
 		Fetching:  in.underWay(), Fetched: in.content.Ready(), Along: int64(len(in.data)) == in.theirs.Size,

@@ -72,7 +72,15 @@ func (r *Replica) checkOpenFiles(in *incoming, s reconcile.Step) error {
 	default:
 		return nil
 	}
+	if s.Do == reconcile.DoFetch && r.waiting.Has(in.path, in.theirs) { // the store keeps the only copy that is needed
+		if err := r.checkUnused(in.path, in.theirs, nil); err != nil {
+			return err
+		}
+	}
+	why, reported := r.waits.Reported(in.path)
+	fetchesPlainly := s.Do == reconcile.DoFetch && s.Plan == reconcile.Plan{Entry: in.theirs} && !in.own
 	switch database := r.databaseOf(in.path); {
+	case fetchesPlainly && reported && why.Peer == "": // it is stored, and passed on
 	case database != "":
 		return r.checkJournal(in, database, s)
 	case s.Plan.Copy != nil, s.Do == reconcile.DoMeet:
@@ -82,7 +90,7 @@ func (r *Replica) checkOpenFiles(in *incoming, s reconcile.Step) error {
 		if p := in.announcer(); r.copies.HasOpen(p, in.path) {
 			return inuse.Reason{File: in.path, Peer: p.Name}
 		}
-	case s.Do == reconcile.DoFetch && r.isWaiting(in.path):
+	case s.Do == reconcile.DoFetch && reported:
 		return r.checkUnused(in.path, in.theirs, nil)
 	}
 	return nil

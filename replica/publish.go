@@ -304,13 +304,18 @@ func (r *Replica) publish(c *change, op operation) {
 		return
 	}
 	old := r.tree.Get(c.path)
-	synced, unseen := old, r.unseenHere(c)
+	synced, unseen, opened := old, r.unseenHere(c), r.savedOn(c)
 	if r.expected.Saved(c.path); unseen {
 		for _, in := range r.at(c.path).incoming {
 			in.own = false
 		}
 		r.enqueue(&incoming{path: c.path, theirs: synced})
 		synced = nil
+	}
+	if opened != nil && opened.Content != c.attrs.Content { // on that version, it can be merged like any other edit
+		// It needs a gap only if its vector would claim the content of old.
+		origin := old.Version.Origin()
+		synced, unseen = opened, origin.Node == r.self || opened.Version.Vector.Of(origin.Node) >= origin.Stamp
 	}
 	e := reconcile.Publish(synced, c.attrs, op.by)
 	if synced.Live() && c.attrs != nil && r.replacesFile(c) {

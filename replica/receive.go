@@ -105,6 +105,14 @@ func (p *pathState) first() *incoming {
 	return p.incoming[0]
 }
 
+// last returns the incoming version of a path that has come last, or nil.
+func (p *pathState) last() *incoming {
+	if len(p.incoming) == 0 {
+		return nil
+	}
+	return p.incoming[len(p.incoming)-1]
+}
+
 // source returns the peer that e came from, or nil if this node has made e out of the incoming version.
 func (in *incoming) source(e *merkle.Entry) *peer {
 	if len(in.from) == 0 || e != in.theirs || in.isCopy {

@@ -75,12 +75,15 @@ func (r *Replica) resumeRetries(now time.Time) {
 // advanceAll works on all versions that can go on.
 func (r *Replica) advanceAll(now time.Time) {
 	r.resumeRetries(now)
+	r.queueWaiting()
 	r.advanceRunnable(now)
 	for r.applyWholeBatch(now) {
 		r.advanceRunnable(now)
 	}
 	r.closeForming()
 	r.waits.Tend(now)
+	r.storeWaiting(now)
+	r.tendEditors(now)
 	if r.paths.count(inbound) == 0 {
 		r.received.Idle()
 	}
@@ -137,6 +140,9 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 			r.expected.GivenUp(path)
 			fallthrough
 		case s.Do == reconcile.DoDrop:
+			if s.Do == reconcile.DoDrop && !f.Told.Overtaken && r.waiting.Has(path, in.theirs) { // else it is queued again
+				r.waiting.Drop(path)
+			}
 			r.endIncoming(in)
 			return true
 		case s.Do == reconcile.DoRestore:

@@ -31,6 +31,9 @@ func (r *Replica) fetch(in *incoming) error {
 		in.phase = phaseFetching
 		return nil
 	}
+	if r.copyWaiting(in) {
+		return nil
+	}
 	peers := r.sources(in)
 	if len(peers) == 0 {
 		return transfer.ErrNoSource

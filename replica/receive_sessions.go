@@ -75,7 +75,7 @@ func (r *Replica) initSessions() {
 		StoredBlocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 		SendOnly:     o.Mode == Send, ReceiveOnly: o.Mode == Receive, Witness: o.Witness, Lazy: o.Lazy,
 		Site: o.Site, Version: o.Version, Met: o.Met, MembersChanged: o.MembersChanged, Notes: notes, DueNotes: due,
-		Supplies: sessionHost{r}.supplies,
+		Supplies: sessionHost{r}.supplies, Waiting: r.waiting,
 	})
 	r.notes = moves.New(moves.Config{
 		Self: r.self, Notes: notes, Due: due, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, Waits: r.waits,
@@ -312,6 +312,9 @@ const writeBackTime = time.Minute
 
 func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at string, has, evicts bool) {
 	r := h.r
+	if file, _ := r.waiting.Content(path, content); file != "" {
+		return file, true, false
+	}
 	e := r.tree.Get(path)
 	if has = e.Live() && e.Kind == merkle.File && e.Content == content; has {
 		at, has = r.shelf.ContentAt(path, e)

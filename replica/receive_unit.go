@@ -36,7 +36,8 @@ func (r *Replica) unitOf(path string) (unit.Unit, unit.Role) {
 // joinUnit gives a version that was just queued its place in the order of its unit, if it has one.
 func (r *Replica) joinUnit(in *incoming) {
 	deletes := !in.theirs.Live() || in.forgottenBy != nil
-	if in.order != nil || len(in.announcers()) == 0 || in.theirs.IsDir() && !deletes {
+	hasNoSender := len(in.announcers()) == 0 && !r.waiting.Has(in.path, in.theirs)
+	if in.order != nil || hasNoSender || in.theirs.IsDir() && !deletes {
 		return
 	}
 	u, role := r.unitOf(in.path)
@@ -194,19 +195,19 @@ func (q unitQuestion) isAnsweredByDigest(p *peer) bool {
 	if q.unit.Kind != unit.SQLite || p.Owes() {
 		return false
 	}
-	var announced []merkle.Hash
-	known := unitorder.Digest(q.unit, func(path string) *merkle.Entry {
-		queue := q.r.at(path).incoming
-		if len(queue) == 0 {
-			return q.r.tree.Get(path)
-		}
-		last := queue[len(queue)-1]
-		if len(last.from) == 1 && last.from[0] == p {
-			announced = append(announced, last.database)
-		}
-		return last.theirs
+	known := unitorder.Digest(q.unit, q.r.lastHeardOf)
+	return slices.ContainsFunc(unitorder.FilesOf(q.unit), func(path string) bool {
+		last := q.r.at(path).last()
+		return last != nil && len(last.from) == 1 && last.from[0] == p && last.database == known
 	})
-	return slices.Contains(announced, known)
+}
+
+// lastHeardOf returns the last queued version of a path, or else the synced one, which may be nil.
+func (r *Replica) lastHeardOf(path string) *merkle.Entry {
+	if last := r.at(path).last(); last != nil {
+		return last.theirs
+	}
+	return r.tree.Get(path)
 }
 
 // DatabaseDigest implements session.Work. There is none while versions are being applied: those in the tree may not
@@ -216,10 +217,11 @@ func (h sessionHost) DatabaseDigest(path string, e *merkle.Entry) merkle.Hash {
 	if u.Kind != unit.SQLite || role == unit.Other {
 		return merkle.Hash{}
 	}
-	known := func(path string) bool { return h.r.tree.Get(path) != nil }
+	known := func(path string) bool { return h.r.waiting.Newest(path) != nil }
 	arrives := func(path string) bool { return h.r.at(path).is(inbound) || h.r.carrier(path) != nil }
-	if !slices.ContainsFunc(unit.Journals(u.Root), known) || slices.ContainsFunc(unitorder.FilesOf(u), arrives) {
+	settled := h.r.waiting.Has(path, e) || !slices.ContainsFunc(unitorder.FilesOf(u), arrives)
+	if !slices.ContainsFunc(unit.Journals(u.Root), known) || !settled {
 		return merkle.Hash{}
 	}
-	return unitorder.Digest(u, h.r.tree.Get)
+	return unitorder.Digest(u, h.r.waiting.Newest)
 }

@@ -39,6 +39,7 @@
 //   - What is recorded of a file that was put in place: apply_put.go. When a directory gets its mtime:
 //     apply_dirtime.go.
 //   - The journals of a replaced database: apply_journal.go. A file that is in use, or only in a cloud: inuse.go.
+//     Its waiting version: receive_waiting.go. A save that has not seen a version, or a rename: editors.go.
 //   - Shelved entries whose directory is renamed or deleted: publish_shelved.go. A local change in an unselected
 //     directory: unselected.go.
 //   - When a content is lost, and what replaces it: receive_lost.go.
@@ -66,6 +67,7 @@ import (
 	"resonate/locking/desk"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/editors"
 	"resonate/replica/internal/core/disk/events"
 	"resonate/replica/internal/core/disk/flush"
 	"resonate/replica/internal/core/disk/fsclock"
@@ -74,6 +76,7 @@ import (
 	"resonate/replica/internal/core/disk/probe"
 	"resonate/replica/internal/core/disk/shelf"
 	"resonate/replica/internal/core/disk/temps"
+	"resonate/replica/internal/core/disk/waiting"
 	"resonate/replica/internal/core/peers/barriers"
 	"resonate/replica/internal/core/peers/blockserver"
 	"resonate/replica/internal/core/peers/copies"
@@ -199,6 +202,8 @@ type Replica struct {
 	events   *events.Source   // the watcher, for all other goroutines
 	problems *problems.Set
 	waits    *inuse.Waits
+	waiting  *waiting.Store
+	editors  *editors.List
 	receiver *transfer.Receiver
 	self     merkle.NodeID
 	started  time.Time
@@ -376,6 +381,8 @@ func Open(o Options) (*Replica, error) {
 	}
 	r.review = firstscan.Begin(triage.FilesHere(r.tree, r.rules.Selection()), p, r.catalog, r.loop, reviewHost{r})
 	r.shelf.Open(r.unclean)
+	r.waiting.Load(r.unclean)
+	r.editors.Load()
 	return r, nil
 }
 
@@ -389,6 +396,8 @@ func (r *Replica) initState() {
 		LeftBehind: func(dir string) bool { return r.at(dir).is(leftBehind) }, Changed: r.noteRecord, Lazy: r.o.Lazy,
 	})
 	r.tree = &r.catalog.Tree
+	r.waiting = waiting.New(r.folder, r.tree, r.log)
+	r.editors = editors.New(editors.Config{Self: r.self, Folder: r.folder, Tree: r.tree, Log: r.log})
 	r.marks = marks.New(r.folder, r.catalog, r.loop, marksHost{r}, r.log)
 	r.temps = temps.New(r.folder, r.loop, tempsHost{r})
 	r.journal = journal.New(r.folder, r.catalog, r.loop, r.problems, journalHost{r}, r.log)
@@ -466,6 +475,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	}
 	r.dropFetched()
 	r.splits.Check()
+	r.editors.Save()
 	err = context.Cause(r.ctx)
 	if ctx.Err() != nil {
 		err = nil
@@ -532,6 +542,7 @@ func (r *Replica) releaseFolder() {
 	r.bases.Close()
 	r.marks.Close()
 	r.spans.Close()
+	r.editors.Close()
 	r.mountLocks.Close()
 	r.folder.Close()
 }

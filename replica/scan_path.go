@@ -275,6 +275,7 @@ func (r *Replica) unchanged(path string) {
 
 // hash queues the file at path for reading. One that is being read already is read again afterwards.
 func (r *Replica) hash(path string, info beneath.Info, scan bool) {
+	r.editors.Changed(path)
 	if h := r.at(path).hashing; h != nil {
 		h.again, h.event, h.closed, h.info = true, h.event || !scan, false, info
 		if h.resting() && !r.busyWriting(path) {

@@ -193,7 +193,7 @@ func (s *Store) introduce(ctx context.Context) error { return s.putHead(ctx, s.e
 // nextHead returns the head of the mirror, without its segments.
 func (s *Store) nextHead(root *syncproto.Root) *format.Head {
 	h := s.emptyHead()
-	h.Root, h.Known, h.Horizon, h.Members = root.State, root.Members, root.Horizon, s.o.Replica.Members().Encode()
+	h.Root, h.Known, h.Horizon, h.Members = s.mirror.Root().State, root.Members, root.Horizon, s.o.Replica.Members().Encode()
 	for _, n := range slices.SortedFunc(maps.Keys(s.damaged), compareNames) {
 		if replaced := n.Node == s.self && n.Kind != format.KindPack; !replaced && len(h.Damaged) < format.MaxDamaged {
 			h.Damaged = append(h.Damaged, n)

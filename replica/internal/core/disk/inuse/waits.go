@@ -85,6 +85,23 @@ func (ws *Waits) Files() (files []string) {
 	return slices.Compact(files)
 }
 
+// ForPrograms returns the reported paths whose versions wait for a program on this machine, sorted.
+func (ws *Waits) ForPrograms() (paths []string) {
+	for path, w := range ws.byPath {
+		if w.reported && w.Peer == "" {
+			paths = append(paths, path)
+		}
+	}
+	slices.Sort(paths)
+	return paths
+}
+
+// IsFor reports whether a version of path waits for a program that has that very file open, or has until just now.
+func (ws *Waits) IsFor(path string) bool {
+	w := ws.byPath[path]
+	return w != nil && w.Peer == "" && w.File == path
+}
+
 // EndIfClosed ends the wait of path if its file is no longer open, and reports whether it did.
 func (ws *Waits) EndIfClosed(path string) bool {
 	w := ws.byPath[path]

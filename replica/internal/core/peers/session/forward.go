@@ -88,6 +88,15 @@ func (s *Manager) Announce(path string, kind recent.Kind, newContent bool, from 
 	})
 }
 
+// AnnounceWaiting queues paths whose versions wait for an open file. They are not in the tree, so no comparison finds
+// them, and they must not be held back until the roots are equal.
+func (p *Peer) AnnounceWaiting(paths []string) {
+	for _, path := range paths {
+		p.Announce(path, false)
+	}
+	p.flushing = p.flushing || len(paths) > 0 && len(p.out) > 0
+}
+
 // Announcements are held back while other nodes are expected to bring a peer the same changes: all announcements for an
 // indirect peer (sites.go), and deferred ones for any peer.
 

@@ -294,6 +294,7 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 	s.Send(p, &syncproto.Members{Set: s.cluster.Encode()})
 	s.sendRank(p)
 	s.askForNotices()
+	p.AnnounceWaiting(s.o.Waiting.Paths())
 	s.reelect()
 	// This peer has not heard of the changes since the hello, and it may be long until all is quiet here.
 	if p.helloCut || p.helloRoot != s.tree.Root().State {

@@ -154,6 +154,9 @@ func (s *Manager) CompareRoots(p *Peer) {
 		return
 	}
 	p.noteEqual()
+	if !p.Owes() { // it has not applied them
+		p.AnnounceWaiting(s.o.Waiting.Paths())
+	}
 	s.work.RootsEqual()
 	s.noteCaughtUp(p)
 }

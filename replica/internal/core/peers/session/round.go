@@ -61,11 +61,13 @@ func (o *round) send() {
 	}
 }
 
-// addPath adds the synced version of a path to a round. It returns the announcement, which is valid until the next
-// call; nil if the peer needs none.
+// addPath adds the synced version of a path to a round, or the one that waits to replace it. It returns the
+// announcement, which is valid until the next call; nil if the peer needs none.
 func (o *round) addPath(path string, inline bool) *syncproto.Announcement {
 	a := o.addVersion(path, inline)
-	if a != nil && o.s.catalog.Record(path) != nil {
+	if v, waits := o.s.o.Waiting.Get(path); a != nil && waits {
+		a.SetBlocks(v.Blocks)
+	} else if a != nil && o.s.catalog.Record(path) != nil {
 		o.s.describe(a, a.Entry)
 	}
 	return a
@@ -74,7 +76,7 @@ func (o *round) addPath(path string, inline bool) *syncproto.Announcement {
 // addVersion is addPath without the details that describe adds.
 func (o *round) addVersion(path string, inline bool) *syncproto.Announcement {
 	s, p := o.s, o.p
-	e, edit := s.tree.Get(path), p.takeEdit(path) && p.admitsEdits()
+	e, edit := s.o.Waiting.Newest(path), p.takeEdit(path) && p.admitsEdits()
 	if announced, ok := p.theirs[path]; e == nil || ok && announced == e.Hash() || s.work.Withholds(path, e) {
 		return nil
 	}
@@ -84,8 +86,10 @@ func (o *round) addVersion(path string, inline bool) *syncproto.Announcement {
 	if n := s.o.Notes.Get(path); n != nil {
 		a.Vacated = n.Vacated(s.tree)
 	}
-	a.Supply, a.Database = s.supplyOf(p, a), s.work.DatabaseDigest(path, e)
-	u.inlineBytes = o.addContent(a, inline)
+	if a.Database = s.work.DatabaseDigest(path, e); !s.o.Waiting.Has(path, e) { // else the peer asks for its content
+		a.Supply = s.supplyOf(p, a)
+		u.inlineBytes = o.addContent(a, inline)
+	}
 	if u.batched {
 		p.batched++
 	}

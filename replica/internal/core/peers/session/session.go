@@ -40,6 +40,7 @@ import (
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/waiting"
 	"resonate/replica/internal/core/peers/progress"
 	"resonate/replica/internal/core/peers/recent"
 	"resonate/replica/internal/core/state/catalog"
@@ -133,6 +134,8 @@ type Options struct {
 
 	// Supplies reports whether this node can serve e, the synced version of a file. If it is nil, it can serve all.
 	Supplies func(path string, e *merkle.Entry) bool
+
+	Waiting *waiting.Store // the versions that are announced in place of the synced ones
 
 	Notes, DueNotes *reconcile.Notes // of moves: those in the tree, and those that are still to be followed
 

@@ -29,8 +29,8 @@ var ErrWithheld = errors.New("a change waits for the outcome of its lock")
 // maxCopied is how many entries Export copies in one turn of the loop.
 const maxCopied = 20000
 
-// Export makes mirror equal to the tree, and returns the root that belongs to it. If there is too much to copy at once,
-// it returns nil, and has to be called again. A nil mirror is left alone.
+// Export makes mirror equal to the tree, with the versions that wait for open files, and returns the root of the tree.
+// If there is too much to copy at once, it returns nil, and has to be called again. A nil mirror is left alone.
 func (s *Manager) Export(mirror *merkle.Tree) (*syncproto.Root, error) {
 	var paths []string
 	for path := range cmp.Or(mirror, s.tree).Differences(s.tree) {
@@ -38,8 +38,12 @@ func (s *Manager) Export(mirror *merkle.Tree) (*syncproto.Root, error) {
 			break
 		}
 	}
+	complete := len(paths) < maxCopied
+	if mirror != nil {
+		paths = append(paths, s.o.Waiting.Paths()...)
+	}
 	for _, path := range paths {
-		if e := s.tree.Get(path); s.work.Withholds(path, e) {
+		if e := s.o.Waiting.Newest(path); s.work.Withholds(path, e) {
 			return nil, ErrWithheld
 		} else if e == nil {
 			mirror.Remove(path)
@@ -47,7 +51,7 @@ func (s *Manager) Export(mirror *merkle.Tree) (*syncproto.Root, error) {
 			mirror.Put(path, e)
 		}
 	}
-	if len(paths) == maxCopied {
+	if !complete {
 		return nil, nil
 	}
 	return s.rootMessage(nil), s.catalog.WriteAhead()

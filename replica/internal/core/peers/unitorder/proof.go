@@ -55,6 +55,17 @@ func (b *Inbox) poll(a *arrivals) {
 	}
 }
 
+// Prove gives a proof to the items of one database whose versions are known to belong together. Some may be nil.
+func Prove(items []*Item) {
+	items = slices.DeleteFunc(items, func(it *Item) bool { return !it.Unproven() })
+	if len(items) > 0 {
+		items[0].of.now++
+	}
+	for _, it := range items {
+		it.of.prove(it)
+	}
+}
+
 func (a *arrivals) prove(it *Item) {
 	if a.proven[it.rank] == nil {
 		a.proven[it.rank] = make(map[*Item]bool)

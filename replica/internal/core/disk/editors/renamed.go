@@ -1,0 +1,74 @@
+package editors
+
+import (
+	"slices"
+	"time"
+
+	"resonate/folder"
+)
+
+// A peer's rename does not wait for an open file, or a log would stop the rename of its directory. An editor then saves
+// under the old name, and the document exists twice. The caller has the two names listed as a split.
+
+// saveTime is how long after its close a document without a lock file may still be saved under its old name. A file
+// that comes later is a new one.
+const saveTime = time.Minute
+
+// A Rename is a peer's rename of a file that a program here had open.
+type Rename struct {
+	Old, New string
+
+	closed time.Time // since when no program is known to have it; zero: one has
+}
+
+// Renamed notes a peer's rename of a file or directory. inUse has the old paths of the files that programs had open.
+func (l *List) Renamed(from, to string, inUse []string) {
+	isMoved := folder.Below(from)
+	for i, r := range l.renamed {
+		if isMoved(r.New) {
+			l.renamed[i].New, l.changed = to+r.New[len(from):], true
+		}
+	}
+	l.renamed = slices.DeleteFunc(l.renamed, func(r Rename) bool { return r.Old == r.New || slices.Contains(inUse, r.Old) })
+	for _, path := range inUse {
+		l.renamed, l.changed = append(l.renamed, Rename{Old: path, New: to + path[len(from):]}), true
+	}
+	l.renamed = l.renamed[max(0, len(l.renamed)-maxListed):]
+}
+
+// takeSplit ends the renames whose old name exists again, and returns those for which this node has made it.
+func (l *List) takeSplit() (split []Rename) {
+	l.renamed = slices.DeleteFunc(l.renamed, func(r Rename) bool {
+		old := l.Tree.Get(r.Old)
+		if old.Live() && old.Version.Origin().Node == l.Self && l.Tree.Get(r.New).Live() {
+			split = append(split, r)
+		}
+		l.changed = l.changed || old.Live()
+		return old.Live()
+	})
+	return split
+}
+
+// lookAtRenamed ends the renames whose programs have gone.
+func (l *List) lookAtRenamed(now time.Time, isOpen func(path string) bool) {
+	for i := range l.renamed {
+		switch r := &l.renamed[i]; {
+		case isOpen(r.New) || l.hasLockFile(r.Old) || l.hasLockFile(r.New):
+			r.closed = time.Time{}
+		case r.closed.IsZero():
+			r.closed = now
+		}
+	}
+	before := len(l.renamed)
+	l.renamed = slices.DeleteFunc(l.renamed, func(r Rename) bool { return !r.closed.IsZero() && now.Sub(r.closed) > saveTime })
+	l.changed = l.changed || len(l.renamed) < before
+}
+
+func (l *List) hasLockFile(document string) bool {
+	for _, path := range LockFiles(document) {
+		if _, err := l.Folder.Root.Lstat(path); err == nil {
+			return true
+		}
+	}
+	return false
+}

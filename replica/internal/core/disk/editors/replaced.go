@@ -1,0 +1,195 @@
+package editors
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"resonate/internal/files/unit"
+	"resonate/internal/sys/atime"
+	"resonate/merkle"
+)
+
+// A save has not seen the version that replaced the program's file if one of these holds. Neither depends on how long
+// the save takes.
+//
+//   - It comes in a file that was created before that version was in place, and is renamed over it.
+//   - No program has read that version, and the save does not just append to it.
+
+// replaced is a file that got another content while a program had it open.
+type replaced struct {
+	path    string
+	opened  *merkle.Entry // the version that the program has
+	content merkle.Hash   // what is on the disk now
+	inode   uint64
+	since   int64 // when the program's version was replaced, by the clock of the disk
+
+	unread bool        // it is known that no program has read the content
+	times  atime.Times // as it was put in place
+	file   *atime.File // nil: what is known stays as it is
+}
+
+func (f *replaced) stopLooking() {
+	f.file.Close()
+	f.file = nil
+}
+
+// A Swap is the replacement of a file that is about to be made.
+type Swap struct {
+	list *List
+	next replaced
+}
+
+// Replacing is called before the file temp, which has the version e, takes the place of the one at path. inUse says
+// that a program had that open just now. The caller must call Done of the result, which may be nil.
+func (l *List) Replacing(path, temp string, e *merkle.Entry, inUse bool) *Swap {
+	next := replaced{path: path, opened: l.Tree.Get(path), content: e.Content}
+	earlier := l.current(path)
+	if earlier != nil {
+		l.look(earlier)
+	}
+	switch {
+	case earlier != nil && earlier.unread:
+		next.opened, next.since = earlier.opened, earlier.since
+	case !inUse || !next.opened.Live() || next.opened.Kind != merkle.File:
+		return nil
+	}
+	if e.Kind != merkle.File || e.Content == next.opened.Content || unit.IsDatabase(l.Folder.Root.Open)(path) { // SQLite reads what it changes
+		return nil
+	}
+	if next.file = atime.Open(l.Folder.Root, temp); next.file != nil && atime.Reset(l.Folder.Root, temp) == nil {
+		times, err := next.file.Times()
+		next.times, next.unread = times, err == nil
+	}
+	if !next.unread {
+		next.stopLooking()
+	}
+	return &Swap{l, next}
+}
+
+// Done notes the file that is in place, by its inode and ctime. swapped is false if the old one has stayed.
+func (s *Swap) Done(swapped bool, inode uint64, ctime int64) {
+	if s == nil {
+		return
+	}
+	l, f := s.list, &s.next
+	if !swapped {
+		f.stopLooking()
+		return
+	}
+	l.drop(f.path)
+	if len(l.replaced) == maxListed {
+		oldest := slices.MinFunc(slices.Collect(maps.Values(l.replaced)), func(a, b *replaced) int { return cmp.Compare(a.since, b.since) })
+		l.drop(oldest.path)
+	}
+	f.inode, f.since = inode, cmp.Or(f.since, ctime)
+	l.replaced[f.path], l.changed = f, true
+}
+
+func (l *List) drop(path string) {
+	if f := l.replaced[path]; f != nil {
+		f.stopLooking()
+		delete(l.replaced, path)
+		l.changed = true
+	}
+}
+
+// current returns what is known of a path, if the synced version still has that content.
+func (l *List) current(path string) *replaced {
+	f := l.replaced[path]
+	if f == nil {
+		return nil
+	}
+	if e := l.Tree.Get(path); !e.Live() || e.Content != f.content {
+		return nil
+	}
+	return f
+}
+
+// resume continues with a file of an earlier run. What has happened to it since may well have begun with a read.
+func (l *List) resume(f *replaced) {
+	l.replaced[f.path] = f
+	if info, err := l.Folder.Root.Lstat(f.path); f.unread && err == nil && info.Inode == f.inode {
+		f.file = atime.Open(l.Folder.Root, f.path)
+	}
+	if f.unread = f.file != nil; f.unread {
+		times, err := f.file.Times()
+		f.unread = err == nil && times.Access == f.times.Access
+	}
+	if !f.unread {
+		f.stopLooking()
+	}
+}
+
+// look finds out whether a file has been read. After a write in place, only an earlier read counts.
+func (l *List) look(f *replaced) {
+	if f.file == nil {
+		return
+	}
+	now, err := f.file.Times()
+	written := now.Modify != f.times.Modify
+	if read := now.Access != f.times.Access && (!written || now.Access <= now.Modify); read || err != nil {
+		f.unread, l.changed = false, true
+	}
+	if written || !f.unread {
+		f.stopLooking()
+	}
+}
+
+func (l *List) lookAtReplaced() {
+	for path, f := range l.replaced {
+		if l.current(path) == nil {
+			l.drop(path)
+		} else {
+			l.look(f)
+		}
+	}
+}
+
+// Changed is called as soon as a file is found to differ from its record, before a later read can be mistaken.
+func (l *List) Changed(path string) {
+	if f := l.replaced[path]; f != nil {
+		l.look(f)
+	}
+}
+
+// MadeOn returns the version on which the file at path was saved, if that is not the synced one, and otherwise nil.
+// inode is that of the file, and synced returns the blocks of the synced version.
+func (l *List) MadeOn(path string, inode uint64, synced func() merkle.BlockList) *merkle.Entry {
+	f := l.current(path)
+	if f == nil {
+		return nil
+	}
+	l.look(f)
+	if inode != f.inode {
+		if born, _ := l.Folder.Root.Born(path); born != 0 && born < f.since {
+			return f.opened
+		}
+	}
+	if f.unread && !l.beginsWith(path, synced()) {
+		return f.opened
+	}
+	return nil
+}
+
+// maxCompared is how many blocks beginsWith compares at most: the last ones. It runs on the loop.
+const maxCompared = 8
+
+// beginsWith reports whether the file at path begins with a content that is not empty, as after an append.
+func (l *List) beginsWith(path string, blocks merkle.BlockList) bool {
+	file, err := l.Folder.Root.Open(path)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	skipped := max(0, len(blocks)-maxCompared)
+	at := blocks[:skipped].Size()
+	for _, b := range blocks[skipped:] {
+		data := make([]byte, b.Size)
+		if _, err := file.ReadAt(data, at); err != nil || merkle.HashBlock(data) != b.Hash {
+			return false
+		}
+		at += int64(b.Size)
+	}
+	return len(blocks) > 0 && file.Opened().Size > at
+}
