@@ -76,12 +76,14 @@ func (t *Tracker) Note(path string) {
 	}
 }
 
-// NoteEqual notes that a peer has the same tree, which therefore includes all versions that the peer has made.
+// NoteEqual notes that a peer has the same tree, which therefore includes all its changes up to its logs. The peer
+// would say so itself, but a pass does not wait for that, and the nodes that get a log from here need to know it too.
 func (t *Tracker) NoteEqual(peer merkle.NodeID) {
 	t.examineChanged()
 	for path := range t.unsettled {
 		if d := t.databases[path]; d.Had.Of(peer) != 0 && t.isCurrent(path, d) {
-			d.prove(merkle.Vector{{Node: peer, Stamp: d.Had.Of(peer)}})
+			t.o.Catalog.AddSeen(merkle.Vector{{Node: peer, Stamp: d.Had.Of(peer)}})
+			d.prove(t.o.Catalog.Seen())
 		}
 	}
 }
