@@ -80,15 +80,18 @@ finish() {
 	exit
 }
 
-# install_tools gets the programs that the steps need, from Debian's packages and as Go modules.
+# LibreOffice is large, and no test of the gate needs it.
+readonly LIBREOFFICE=(/usr/lib/libreoffice/program/libswlo.so:libreoffice-writer-nogui /usr/lib/python3/dist-packages/uno.py:python3-uno)
+
+# install_tools [FILE:PACKAGE...]: gets the programs that the steps need, from Debian's packages and as Go modules.
 install_tools() {
 	local pair packages=() sudo=()
 	for pair in git:git gcc:build-essential ip:iproute2 iptables:iptables script:bsdutils ssh:openssh-client \
 		sftp:openssh-client sshd:openssh-server rsync:rsync pgrep:procps systemd-analyze:systemd mke2fs:e2fsprogs \
 		mkfs.xfs:xfsprogs mkfs.btrfs:btrfs-progs sqlite3:sqlite3 stress-ng:stress-ng fio:fio chromium:chromium \
 		unshare:util-linux setpriv:util-linux fusermount3:fuse3 mount.exfat-fuse:exfat-fuse mkfs.exfat:exfatprogs \
-		curl:curl unzip:unzip ntfs-3g:ntfs-3g dbus-daemon:dbus-daemon setfattr:attr; do
-		command -v "${pair%:*}" >/dev/null || packages+=("${pair#*:}")
+		curl:curl unzip:unzip ntfs-3g:ntfs-3g dbus-daemon:dbus-daemon setfattr:attr "$@"; do
+		command -v "${pair%:*}" >/dev/null || [[ $pair = /* && -e ${pair%:*} ]] || packages+=("${pair#*:}")
 	done
 	[ "$(id -u)" = 0 ] || sudo=(sudo)
 	if [ ${#packages[@]} -gt 0 ]; then
