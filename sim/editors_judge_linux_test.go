@@ -23,6 +23,8 @@ type editors struct {
 	lines    map[string]*savedLine
 	names    map[string]*nameUse // since the last "agree"
 	agreed   map[string]string   // the files at the last "agree"
+
+	removedAt map[string]time.Time // by absolute path
 }
 
 // A savedLine is a line of a document, or a row of a database.
@@ -45,7 +47,7 @@ type nameUse struct {
 }
 
 func newEditors(c *cluster) *editors {
-	return &editors{c: c, lines: map[string]*savedLine{}, names: map[string]*nameUse{}}
+	return &editors{c: c, lines: map[string]*savedLine{}, names: map[string]*nameUse{}, removedAt: map[string]time.Time{}}
 }
 
 func (e *editors) name(path string) *nameUse {
@@ -233,6 +235,8 @@ func (e *editors) checkKept(files map[string]string) {
 	}
 	for _, line := range slices.Sorted(maps.Keys(e.lines)) {
 		switch l := e.lines[line]; {
+		case len(e.c.Faults) > 0:
+			return
 		case l.replaced, l.deleted, slices.ContainsFunc(found[line], func(path string) bool { return l.names[path] }):
 		case found[line] != nil:
 			e.c.failAt("misplaced", l.path, "%q of %s is under the name of another file: %s", line, l.path, describe(files))

@@ -90,8 +90,12 @@ func documentLines(content string) []string {
 	return parts[:len(parts)-1]
 }
 
+// reuseAfter is how long a user takes to use the name of a deleted file again. To do both at once is a way to save.
+const reuseAfter = time.Second
+
 func (e *editors) create(n *node, s step) {
 	name, content := s.arg(0), ""
+	time.Sleep(time.Until(e.removedAt[n.abs(name)].Add(reuseAfter)))
 	if isDatabase(name) {
 		content = string(newDatabase())
 	} else if s.verb == "create" {
@@ -106,6 +110,7 @@ func (e *editors) create(n *node, s step) {
 func (e *editors) remove(n *node, s step) {
 	name := s.arg(0)
 	if lines := linesAt(n, name); os.Remove(n.abs(name)) == nil {
+		e.removedAt[n.abs(name)] = time.Now()
 		e.noteRemoved(n, name, lines)
 	}
 }
