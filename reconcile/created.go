@@ -1,6 +1,8 @@
 package reconcile
 
 import (
+	"strings"
+
 	"resonate/internal/files/unit"
 	"resonate/merkle"
 )
@@ -35,7 +37,7 @@ func isEmptyFile(e *merkle.Entry) bool { return e != nil && e.Kind == merkle.Fil
 
 // yieldsAsEmpty reports whether e is an empty new file, which loses to the concurrent version written without a copy.
 // It is new if it is as it was created, or has no past in common with the other. A file that was made under an explicit
-// lock does not yield, nor does one that belongs with others: an empty journal says something about its database.
+// lock does not yield, nor does a file of git, or a rollback journal, which SQLite may empty in order to commit.
 //
 // The rule is not for equal vectors. A node of an earlier release may join the two the other way round, and its result
 // has the same vector as this one. All releases then choose between the results by beats, so they converge.
@@ -45,5 +47,6 @@ func yieldsAsEmpty(path string, e, written *merkle.Entry) bool {
 	}
 	u, role := unit.Of(path, unit.ByName)
 	isNew := e.Version.Created == merkle.Creation{Component: e.Version.Origin()} || !Related(e, written)
-	return isNew && !sawContent(e, written) && u.Kind != unit.Git && role != unit.Journal
+	rollsBack := role == unit.Journal && !strings.HasSuffix(path, "-wal")
+	return isNew && !sawContent(e, written) && u.Kind != unit.Git && !rollsBack
 }

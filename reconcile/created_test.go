@@ -33,7 +33,8 @@ func TestEmptyNewFileYields(t *testing.T) {
 		{"perhaps emptied", path, uncertain, entry(t, "b B2 O1"), false},
 		{"in place of that content", path, emptied(t, "z A2 O1", true), chmodded, false},
 		{"locked", path, locked, entry(t, "b B2"), false},
-		{"a journal", "db-wal", emptied(t, "z A2", true), entry(t, "b B2"), false},
+		{"a rollback journal", "db-journal", emptied(t, "z A2", true), entry(t, "b B2"), false},
+		{"a reader's log", "db-wal", emptied(t, "z A2", true), entry(t, "b B2"), true},
 		{"in a repository", ".git/packed-refs", emptied(t, "z A2", true), entry(t, "b B2"), false},
 	} {
 		here, there := Merge(c.path, c.empty, c.written), Merge(c.path, c.written, c.empty)
