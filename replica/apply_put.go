@@ -10,7 +10,6 @@ import (
 	"resonate/index"
 	"resonate/internal/sys/errkind"
 	"resonate/merkle"
-	"resonate/replica/internal/core/disk/editors"
 	"resonate/replica/internal/core/disk/placer"
 	"resonate/replica/internal/core/state/intent"
 )
@@ -173,10 +172,7 @@ func (r *Replica) commitFile(p *placer.Prepared, keep func(placer.Displaced)) er
 	path, spare := p.Path, r.spareBlocks(&p.Put)
 	before := time.Now()
 	r.noteOwnWrite(path, p.Content.Disk())
-	var replacing *editors.Swap
-	if p.Does == placer.Swap {
-		replacing = r.editors.Replacing(path, p.Content.Temp(), p.Entry, r.wasInUse(path))
-	}
+	replacing := r.editors.Replacing(path, p.Content.Temp(), p.Entry, r.wasInUse(path))
 	swapped := r.beginSwap(p)
 	res, err := p.Commit()
 	replacing.Done(err == nil, res.Info.Inode, res.Info.CTime)
@@ -209,7 +205,7 @@ func (r *Replica) commitRemoval(p *placer.Prepared, keep func(placer.Displaced))
 	if removed(err == nil); err != nil {
 		return r.putFailed(p.Path, res, err)
 	}
-	r.noteRemovedInUse(p.Path, p.Entry)
+	r.noteRemoved(p.Path, p.Entry)
 	r.scanNamesLeft(p.Path)
 	r.dropDisk(p.Path)
 	keep(res.Displaced)

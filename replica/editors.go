@@ -11,20 +11,19 @@ import (
 
 // This file connects package editors to the changes of the folder.
 
-// wasInUse reports whether a program has the file at path in memory, although it is not open now: a version has just
-// waited for it, or an editor on this machine has left its lock file.
+// wasInUse reports whether a program may have the file at path in memory, although it is not open now: a version has
+// just waited for it, or it has an editor's lock file. Editors on two machines share one, so its author says nothing.
 func (r *Replica) wasInUse(path string) bool {
 	if in := r.at(path).first(); in != nil && in.metWriter || r.waits.IsFor(path) {
 		return true
 	}
 	locks := editors.LockFiles(path)
-	return slices.ContainsFunc(locks[:], r.isOwnFile)
+	return slices.ContainsFunc(locks[:], r.isKnownFile)
 }
 
-// isOwnFile reports whether a program on this machine has written what is at path.
-func (r *Replica) isOwnFile(path string) bool {
-	e := r.tree.Get(path)
-	return r.at(path).is(unpublished) || e.Live() && e.Version.Origin().Node == r.self
+// isKnownFile reports whether something is at path, as far as this node has seen.
+func (r *Replica) isKnownFile(path string) bool {
+	return r.tree.Get(path).Live() || r.at(path).is(unpublished)
 }
 
 // filesInUse returns the files at and below a path that programs have open. In a large directory it goes by the lock
@@ -38,7 +37,7 @@ func (r *Replica) filesInUse(top string) (files []string) {
 		return nil
 	}
 	for path := range r.tree.PathsBelow(top) {
-		if document := editors.DocumentOf(path); document != "" && r.isOwnFile(path) {
+		if document := editors.DocumentOf(path); document != "" && r.isKnownFile(path) {
 			files = append(files, document)
 		} else if asksSystem && r.tree.Kind(path) == merkle.File && probe.IsOpen(path) {
 			files = append(files, path)
@@ -48,23 +47,33 @@ func (r *Replica) filesInUse(top string) (files []string) {
 	return slices.Compact(files)
 }
 
-// noteRemovedInUse is called when a peer's deletion has removed a file, which may be a part of a rename.
-func (r *Replica) noteRemovedInUse(path string, deletion *merkle.Entry) {
-	if deletion.Live() || r.notes.Notes.Len() == 0 || !r.wasInUse(path) {
+// noteRemoved is called when a peer's version e has removed a file, perhaps as a part of a rename.
+func (r *Replica) noteRemoved(path string, e *merkle.Entry) {
+	if e.Live() || !r.wasInUse(path) {
 		return
 	}
-	if to, note := r.notes.NewName(path, r.tree.Get(path), deletion); note != nil {
-		r.editors.Renamed(path, to, []string{path})
+	to, note := r.notes.NewName(path, r.tree.Get(path), e)
+	if note == nil {
+		to = ""
 	}
+	r.editors.Removed(path, to)
 }
 
-// savedOn returns the version on which a program has made a change, if it has not seen the synced one; otherwise nil.
-func (r *Replica) savedOn(c *change) *merkle.Entry {
+// savedOn reports whether a program has saved a change without seeing the synced version. It returns the version that
+// the program had, if that is known.
+func (r *Replica) savedOn(c *change) (opened *merkle.Entry, unseen bool) {
 	synced := r.tree.Get(c.path)
 	if c.attrs == nil || c.attrs.Kind != merkle.File || !reconcile.Destroys(synced, c.attrs) {
-		return nil
+		return nil, false
 	}
-	return r.editors.MadeOn(c.path, c.disk.Inode, func() merkle.BlockList { return r.catalog.BlocksOf(c.path, synced.Content) })
+	blocks := func() merkle.BlockList { return r.catalog.BlocksOf(c.path, synced.Content) }
+	if opened, unseen := r.editors.MadeOn(c.path, c.disk.Inode, blocks); unseen {
+		return opened, true
+	}
+	recorded := r.catalog.CurrentDisk(c.path)
+	isReceived := synced.Version.Origin().Node != r.self && recorded.Kind == merkle.File
+	mayBeFinished := c.renamed || c.scan // it had a name of its own, or no daemon has seen it
+	return nil, isReceived && r.editors.WasWrittenAcross(c.path, c.disk, recorded, mayBeFinished)
 }
 
 // tendEditors leaves a note of each rename that a save has split, so that all nodes list the two names.

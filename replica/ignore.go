@@ -184,7 +184,8 @@ func (r *Replica) wanted(path string) bool {
 // unseenHere reports whether a change was made without knowledge of the synced version of its path.
 func (r *Replica) unseenHere(c *change) bool {
 	synced := r.tree.Get(c.path)
-	return reconcile.Unseen(synced, r.catalog.CurrentDisk(c.path).Kind, c.attrs) || r.savedOn(c) != nil ||
+	_, savedUnseen := r.savedOn(c)
+	return savedUnseen || reconcile.Unseen(synced, r.catalog.CurrentDisk(c.path).Kind, c.attrs) ||
 		c.attrs != nil && r.expected.Unseen(c.path) && reconcile.Destroys(synced, c.attrs)
 }
 

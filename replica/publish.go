@@ -35,6 +35,7 @@ type change struct {
 	data       []byte
 	scan       bool // found by a scan, not by an event
 	renamed    bool // its file was recorded at another path
+	recreated  bool // the path was found deleted before, and that was not published
 	withTree   bool // see missingWithTree
 
 	old       bool // it was found in an earlier turn, and may be stale
@@ -162,6 +163,7 @@ func (r *Replica) changed(c *change) {
 		c.renamed, c.inSetSince = before.renamed && before.disk.Inode == c.disk.Inode, before.inSetSince
 		c.judged = c.judged || before.judged && before.sameContentAs(c)
 		c.early = before.early && before.sameContentAs(c)
+		c.recreated = c.attrs != nil && (before.recreated || before.attrs == nil)
 		c.awaitedScans, c.withTree = before.awaitedScans, before.withTree
 	}
 	if r.withhold(c) || r.adoptFound(c) {
@@ -304,7 +306,12 @@ func (r *Replica) publish(c *change, op operation) {
 		return
 	}
 	old := r.tree.Get(c.path)
-	synced, unseen, opened := old, r.unseenHere(c), r.savedOn(c)
+	synced, unseen := old, r.unseenHere(c)
+	var opened *merkle.Entry
+	if unseen {
+		opened, _ = r.savedOn(c)
+		r.editors.SavedUnseen(c.path)
+	}
 	if r.expected.Saved(c.path); unseen {
 		for _, in := range r.at(c.path).incoming {
 			in.own = false

@@ -25,7 +25,7 @@ func (r *Replica) markCreated(c *change, e, synced *merkle.Entry, replaced bool)
 		if v.Created = synced.Version.Created; r.reusesName(c.path, synced) {
 			v.Created = now
 		}
-	case replaced && c.scan && r.looksUnrelated(c, synced): // no event tells a save from a deletion and a new file
+	case (replaced && c.scan || c.recreated) && r.looksUnrelated(c, synced): // a save, or a deletion and a new file
 		v.Created = merkle.Creation{Component: now.Component, Uncertain: true}
 	}
 	if v.Created == e.Version.Created {

@@ -70,7 +70,7 @@ type incoming struct {
 	// The results of earlier tries.
 	alone     bool              // it cannot be part of a group
 	unmerged  bool              // it was not merged under a lock, and is reconciled like any other version
-	baseless  bool              // a merge has found that this node lacks the content of the base
+	baseless  bool              // a merge lacks the content of the base, or another node has locked the path
 	question  *inquiry.Question // whether its authors merge it; nil: not asked
 	tries     int
 	lacking   []merkle.NodeID // the peers that have searched for its content, and do not have it

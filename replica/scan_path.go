@@ -454,6 +454,7 @@ func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
 	}
 	r.filesRead++
 	r.noteOpen(job.path, res.open)
+	r.editors.NoteRead(job.path, res.info.Inode, res.open)
 	if res.err == nil && !res.stable {
 		r.blocks.WithdrawOffer(job.path, res.info)
 	}

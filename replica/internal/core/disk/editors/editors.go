@@ -2,7 +2,8 @@
 //
 // An editor saves by path, and many close the file while they do. A version that has waited for the close then comes
 // in just before the save, which has never seen it. No system says which program has made a save, so replaced.go goes
-// by evidence in the files. After a rename, the save brings the old name back: renamed.go.
+// by evidence in the files. After a rename, the save brings the old name back: renamed.go. A version that has not
+// waited may come in during a save, too: unfinished.go.
 package editors
 
 import (
@@ -36,14 +37,20 @@ type Config struct {
 // A List belongs to a replica's loop.
 type List struct {
 	Config
-	replaced map[string]*replaced
-	renamed  []Rename // the oldest first
-	changed  bool     // since it was saved
-	nextLook time.Time
+	replaced    map[string]*replaced
+	renamed     []Rename          // the oldest first
+	savedUnseen map[string]bool   // see SavedUnseen
+	unfinished  map[uint64]string // by inode: the files that were open for writing when they were last read
+	changed     bool              // since it was saved
+	nextLook    time.Time
 }
 
 // New returns an empty List.
-func New(c Config) *List { return &List{Config: c, replaced: make(map[string]*replaced)} }
+func New(c Config) *List {
+	return &List{
+		Config: c, replaced: make(map[string]*replaced), savedUnseen: make(map[string]bool), unfinished: make(map[uint64]string),
+	}
+}
 
 // lockNames are what LibreOffice, Vim and Emacs put around the name of a document, for a file that says it is open.
 var lockNames = [...]struct{ prefix, suffix string }{{".~lock.", "#"}, {".", ".swp"}, {".#", ""}}
@@ -148,9 +155,7 @@ func (l *List) Load() {
 		return
 	}
 	for _, f := range s.replaced {
-		if f.opened != nil {
-			l.resume(&f)
-		}
+		l.resume(&f)
 	}
 	l.renamed = s.renamed
 }

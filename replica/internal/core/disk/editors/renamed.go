@@ -14,9 +14,9 @@ import (
 // that comes later is a new one.
 const saveTime = time.Minute
 
-// A Rename is a peer's rename of a file that a program here had open.
+// A Rename is a peer's rename of a file that a program here had open, or its deletion.
 type Rename struct {
-	Old, New string
+	Old, New string // New is "" for a deletion
 
 	closed time.Time // since when no program is known to have it; zero: one has
 }
@@ -36,11 +36,19 @@ func (l *List) Renamed(from, to string, inUse []string) {
 	l.renamed = l.renamed[max(0, len(l.renamed)-maxListed):]
 }
 
+// Removed notes that a peer's deletion has removed a file that a program had open. to is its new name, or "".
+func (l *List) Removed(path, to string) { l.Renamed(path, to, []string{path}) }
+
+// wasTakenFrom reports whether a program may yet save a file at path, which a peer has renamed or deleted.
+func (l *List) wasTakenFrom(path string) bool {
+	return slices.ContainsFunc(l.renamed, func(r Rename) bool { return r.Old == path })
+}
+
 // takeSplit ends the renames whose old name exists again, and returns those for which this node has made it.
 func (l *List) takeSplit() (split []Rename) {
 	l.renamed = slices.DeleteFunc(l.renamed, func(r Rename) bool {
 		old := l.Tree.Get(r.Old)
-		if old.Live() && old.Version.Origin().Node == l.Self && l.Tree.Get(r.New).Live() {
+		if old.Live() && old.Version.Origin().Node == l.Self && r.New != "" && l.Tree.Get(r.New).Live() {
 			split = append(split, r)
 		}
 		l.changed = l.changed || old.Live()
@@ -53,7 +61,7 @@ func (l *List) takeSplit() (split []Rename) {
 func (l *List) lookAtRenamed(now time.Time, isOpen func(path string) bool) {
 	for i := range l.renamed {
 		switch r := &l.renamed[i]; {
-		case isOpen(r.New) || l.hasLockFile(r.Old) || l.hasLockFile(r.New):
+		case l.hasLockFile(r.Old), r.New != "" && (isOpen(r.New) || l.hasLockFile(r.New)):
 			r.closed = time.Time{}
 		case r.closed.IsZero():
 			r.closed = now

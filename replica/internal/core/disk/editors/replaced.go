@@ -19,7 +19,7 @@ import (
 // replaced is a file that got another content while a program had it open.
 type replaced struct {
 	path    string
-	opened  *merkle.Entry // the version that the program has
+	opened  *merkle.Entry // the version that the program has; a tombstone or nil if that was deleted or renamed
 	content merkle.Hash   // what is on the disk now
 	inode   uint64
 	since   int64 // when the program's version was replaced, by the clock of the disk
@@ -40,8 +40,8 @@ type Swap struct {
 	next replaced
 }
 
-// Replacing is called before the file temp, which has the version e, takes the place of the one at path. inUse says
-// that a program had that open just now. The caller must call Done of the result, which may be nil.
+// Replacing is called before the file temp, which has the version e, is put at path. inUse says that a program
+// had a file open there just now. The caller must call Done of the result, which may be nil.
 func (l *List) Replacing(path, temp string, e *merkle.Entry, inUse bool) *Swap {
 	next := replaced{path: path, opened: l.Tree.Get(path), content: e.Content}
 	earlier := l.current(path)
@@ -51,10 +51,11 @@ func (l *List) Replacing(path, temp string, e *merkle.Entry, inUse bool) *Swap {
 	switch {
 	case earlier != nil && earlier.unread:
 		next.opened, next.since = earlier.opened, earlier.since
-	case !inUse || !next.opened.Live() || next.opened.Kind != merkle.File:
+	case !inUse && !l.savedUnseen[path] && !l.wasTakenFrom(path):
 		return nil
 	}
-	if e.Kind != merkle.File || e.Content == next.opened.Content || unit.IsDatabase(l.Folder.Root.Open)(path) { // SQLite reads what it changes
+	isSame := next.opened.Live() && next.opened.Content == e.Content
+	if e.Kind != merkle.File || isSame || unit.IsDatabase(l.Folder.Root.Open)(temp) { // SQLite reads what it changes
 		return nil
 	}
 	if next.file = atime.Open(l.Folder.Root, temp); next.file != nil && atime.Reset(l.Folder.Root, temp) == nil {
@@ -78,6 +79,7 @@ func (s *Swap) Done(swapped bool, inode uint64, ctime int64) {
 		return
 	}
 	l.drop(f.path)
+	delete(l.savedUnseen, f.path)
 	if len(l.replaced) == maxListed {
 		oldest := slices.MinFunc(slices.Collect(maps.Values(l.replaced)), func(a, b *replaced) int { return cmp.Compare(a.since, b.since) })
 		l.drop(oldest.path)
@@ -153,23 +155,28 @@ func (l *List) Changed(path string) {
 	}
 }
 
-// MadeOn returns the version on which the file at path was saved, if that is not the synced one, and otherwise nil.
+// MadeOn reports whether the file at path was saved without seeing the synced version, and on which one, if any.
 // inode is that of the file, and synced returns the blocks of the synced version.
-func (l *List) MadeOn(path string, inode uint64, synced func() merkle.BlockList) *merkle.Entry {
+func (l *List) MadeOn(path string, inode uint64, synced func() merkle.BlockList) (opened *merkle.Entry, unseen bool) {
 	f := l.current(path)
 	if f == nil {
-		return nil
+		return nil, false
 	}
 	l.look(f)
-	if inode != f.inode {
-		if born, _ := l.Folder.Root.Born(path); born != 0 && born < f.since {
-			return f.opened
-		}
+	born, _ := l.Folder.Root.Born(path) // 0 if the disk cannot tell
+	if begunBefore := inode != f.inode && born != 0 && born < f.since; begunBefore || f.unread && !l.beginsWith(path, synced()) {
+		return f.opened, true
 	}
-	if f.unread && !l.beginsWith(path, synced()) {
-		return f.opened
+	return nil, false
+}
+
+// SavedUnseen notes that such a save is published. Its program goes on without the other version, so it will not have
+// seen the outcome of the conflict either.
+func (l *List) SavedUnseen(path string) {
+	if len(l.savedUnseen) == maxListed {
+		clear(l.savedUnseen)
 	}
-	return nil
+	l.savedUnseen[path] = true
 }
 
 // maxCompared is how many blocks beginsWith compares at most: the last ones. It runs on the loop.
