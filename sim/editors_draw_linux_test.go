@@ -10,7 +10,7 @@ import (
 )
 
 // TestRandomEditors draws two users whose programs keep documents and databases open. See editors for what must hold.
-func TestRandomEditors(t *testing.T) { searchSeeds(t, drawEditors, runsOr(0)) }
+func TestRandomEditors(t *testing.T) { searchSeeds(t, drawEditors, runsOr(5)) }
 
 // An editorsAuthor draws a script for a cluster with the option "editors".
 type editorsAuthor struct {

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"resonate/control"
 	"resonate/folder"
 )
 
@@ -43,6 +44,7 @@ type nameUse struct {
 	last      *node    // of that user; nil if there is none
 	contested bool     // one of them had not loaded the newest version
 	vacated   bool     // a file was deleted or moved away
+	locked    bool     // a program has made a lock file
 	sharedLog bool     // a program has loaded another's log, so both may take a checkpoint of it
 }
 
@@ -124,12 +126,40 @@ func (e *editors) noteWritten(n *node, path string, loaded, left []string) {
 
 func (e *editors) noteCreated(n *node, path string) { e.noteWritten(n, path, nil, linesAt(n, path)) }
 
-// noteSaved is called just before a program's save replaces the file.
-func (e *editors) noteSaved(p *program, left []string) {
+// noteOpened is called before p joins the programs. A lock file is synced, so the programs on a document share it.
+func (e *editors) noteOpened(p *program) {
+	use := e.name(p.path)
+	for _, other := range e.programs {
+		other.shares = other.shares || p.locks && other.path == p.path
+	}
+	p.shares, use.locked = use.locked, use.locked || p.locks
+}
+
+// A saveStart is what showed at the start of a save that a program was at work on the document.
+type saveStart struct {
+	daemon *daemon // that was running; nil: none
+	shows  bool    // a version waited for the program, or it has a lock file of its own, or a temporary file
+}
+
+func (e *editors) beginSave(p *program, s step) (start saveStart) {
+	if p.node.daemon.serving {
+		start.daemon = p.node.daemon
+	}
+	waits := slices.ContainsFunc(p.node.status().Problems, func(problem control.Problem) bool {
+		return problem.Path == p.path && strings.HasPrefix(problem.Cause, "in use by another program")
+	})
+	start.shows = waits || p.locks && !p.shares || !s.has("late") && !s.has("inplace")
+	return start
+}
+
+// noteSaved is called just before a program's save replaces the file. No daemon can tell a save that nothing has
+// shown from one that was made on the version which it replaces, so that may overwrite it.
+func (e *editors) noteSaved(p *program, start saveStart, left []string) {
 	loaded := documentLines(p.content)
+	seen := start.shows && start.daemon == p.node.daemon && start.daemon.serving
 	for _, line := range linesAt(p.node, p.path) {
 		if l := e.lines[line]; l != nil && !slices.Contains(loaded, line) {
-			l.unseenBy = p.node.name
+			l.unseenBy, l.replaced = p.node.name, l.replaced || !seen
 		}
 	}
 	e.noteWritten(p.node, p.path, loaded, left)

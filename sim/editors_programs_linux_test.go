@@ -27,6 +27,7 @@ type program struct {
 	file    *os.File // nil while it saves
 	content string   // as it was loaded or last saved
 	locks   bool     // it has a lock file
+	shares  bool     // another program has had the same lock file, and may have deleted it
 }
 
 func isDatabase(name string) bool { return path.Ext(name) == ".db" }
@@ -136,6 +137,7 @@ func (e *editors) open(n *node, s step) {
 		err = p.load()
 	}
 	if err == nil {
+		e.noteOpened(p)
 		e.programs = append(e.programs, p)
 	} else if !errors.Is(err, os.ErrNotExist) {
 		e.c.must(err)
@@ -188,6 +190,7 @@ func (e *editors) save(p *program, s step) {
 	}
 	length, gap := duration(s.option("takes")), duration(s.option("gap"))
 	p.busy = true
+	begun := e.beginSave(p, s)
 	p.release()
 	e.c.must(p.lock())
 	finish := p.beginWrite(s, content)
@@ -195,7 +198,7 @@ func (e *editors) save(p *program, s step) {
 		defer func() { p.busy = false }()
 		sleep(e.c.ctx.Done(), length)
 		e.c.note("%s has saved %s", p.node.name, s)
-		e.noteSaved(p, documentLines(content))
+		e.noteSaved(p, begun, documentLines(content))
 		e.c.must(finish())
 		if p.content = content; gap > 0 {
 			time.Sleep(gap)
