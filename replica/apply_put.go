@@ -172,7 +172,7 @@ func (r *Replica) commitFile(p *placer.Prepared, keep func(placer.Displaced)) er
 	path, spare := p.Path, r.spareBlocks(&p.Put)
 	before := time.Now()
 	r.noteOwnWrite(path, p.Content.Disk())
-	replacing := r.editors.Replacing(path, p.Content.Temp(), p.Entry, r.wasInUse(path))
+	replacing := r.editors.Replacing(path, p.Content.Temp(), p.Entry, r.useOf(path))
 	swapped := r.beginSwap(p)
 	res, err := p.Commit()
 	replacing.Done(err == nil, res.Info.Inode, res.Info.CTime)

@@ -11,19 +11,26 @@ import (
 
 // This file connects package editors to the changes of the folder.
 
-// wasInUse reports whether a program may have the file at path in memory, although it is not open now: a version has
-// just waited for it, or it has an editor's lock file. Editors on two machines share one, so its author says nothing.
-func (r *Replica) wasInUse(path string) bool {
-	if in := r.at(path).first(); in != nil && in.metWriter || r.waits.IsFor(path) {
-		return true
+// useOf returns what shows that a program has the file at path in memory, although it is not open now.
+func (r *Replica) useOf(path string) (use editors.Use) {
+	use.Since, use.Waited = r.waits.Since(path)
+	if in := r.at(path).first(); in != nil && (!use.Waited || in.came.Before(use.Since)) {
+		use.Since, use.Waited = in.came, use.Waited || in.metWriter
 	}
-	locks := editors.LockFiles(path)
-	return slices.ContainsFunc(locks[:], r.isKnownFile)
+	use.Locked = r.isOwnLock(editors.OfficeLockFile(path))
+	return use
 }
 
-// isKnownFile reports whether something is at path, as far as this node has seen.
-func (r *Replica) isKnownFile(path string) bool {
-	return r.tree.Get(path).Live() || r.at(path).is(unpublished)
+// wasInUse is useOf for a file that is renamed or deleted, which any editor with a lock file may save again.
+func (r *Replica) wasInUse(path string) bool {
+	locks := editors.LockFiles(path)
+	return r.useOf(path).Waited || slices.ContainsFunc(locks[:], r.isOwnLock)
+}
+
+// isOwnLock reports whether an editor on this machine has a lock file at path.
+func (r *Replica) isOwnLock(path string) bool {
+	e := r.tree.Get(path)
+	return r.at(path).is(unpublished) || e.Live() && (e.Version.Origin().Node == r.self || r.editors.WroteLock(path))
 }
 
 // filesInUse returns the files at and below a path that programs have open. In a large directory it goes by the lock
@@ -37,7 +44,7 @@ func (r *Replica) filesInUse(top string) (files []string) {
 		return nil
 	}
 	for path := range r.tree.PathsBelow(top) {
-		if document := editors.DocumentOf(path); document != "" && r.isKnownFile(path) {
+		if document := editors.DocumentOf(path); document != "" && r.isOwnLock(path) {
 			files = append(files, document)
 		} else if asksSystem && r.tree.Kind(path) == merkle.File && probe.IsOpen(path) {
 			files = append(files, path)
@@ -67,7 +74,7 @@ func (r *Replica) savedOn(c *change) (opened *merkle.Entry, unseen bool) {
 		return nil, false
 	}
 	blocks := func() merkle.BlockList { return r.catalog.BlocksOf(c.path, synced.Content) }
-	if opened, unseen := r.editors.MadeOn(c.path, c.disk.Inode, blocks); unseen {
+	if opened, unseen := r.editors.MadeOn(c.path, c.disk, blocks); unseen {
 		return opened, true
 	}
 	recorded := r.catalog.CurrentDisk(c.path)

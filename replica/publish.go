@@ -132,6 +132,7 @@ func (r *Replica) changed(c *change) {
 		return
 	}
 	r.noteLocalName(c)
+	r.editors.NoteChange(c.path)
 	if c.attrs == nil {
 		r.deletions.Found(r.tree.Get(c.path), time.Now())
 	}

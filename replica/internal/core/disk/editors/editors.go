@@ -11,7 +11,6 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"resonate/durable"
@@ -39,6 +38,7 @@ type List struct {
 	Config
 	replaced    map[string]*replaced
 	renamed     []Rename          // the oldest first
+	wroteLock   map[string]bool   // see WroteLock
 	savedUnseen map[string]bool   // see SavedUnseen
 	unfinished  map[uint64]string // by inode: the files that were open for writing when they were last read
 	changed     bool              // since it was saved
@@ -49,42 +49,21 @@ type List struct {
 func New(c Config) *List {
 	return &List{
 		Config: c, replaced: make(map[string]*replaced), savedUnseen: make(map[string]bool), unfinished: make(map[uint64]string),
+		wroteLock: make(map[string]bool),
 	}
-}
-
-// lockNames are what LibreOffice, Vim and Emacs put around the name of a document, for a file that says it is open.
-var lockNames = [...]struct{ prefix, suffix string }{{".~lock.", "#"}, {".", ".swp"}, {".#", ""}}
-
-// LockFiles returns the paths of the files by which editors show that they have a document open.
-func LockFiles(document string) (paths [len(lockNames)]string) {
-	dir, name := merkle.SplitPath(document)
-	for i, n := range lockNames {
-		paths[i] = merkle.Join(dir, n.prefix+name+n.suffix)
-	}
-	return paths
-}
-
-// DocumentOf returns the document whose lock file is at path, or "".
-func DocumentOf(path string) string {
-	dir, name := merkle.SplitPath(path)
-	for _, n := range lockNames {
-		if len(name) > len(n.prefix)+len(n.suffix) && strings.HasPrefix(name, n.prefix) && strings.HasSuffix(name, n.suffix) {
-			return merkle.Join(dir, name[len(n.prefix):len(name)-len(n.suffix)])
-		}
-	}
-	return ""
 }
 
 // Tend follows the files and the programs, and saves the list. isOpen reports whether a program has a file open for
 // writing. It returns the renames whose old names this node has just published again.
 func (l *List) Tend(now time.Time, isOpen func(path string) bool) (split []Rename) {
 	split = l.takeSplit()
-	if now.Before(l.nextLook) || len(l.replaced)+len(l.renamed) == 0 && !l.changed {
+	if now.Before(l.nextLook) || len(l.replaced)+len(l.renamed)+len(l.wroteLock) == 0 && !l.changed {
 		return split
 	}
 	l.nextLook = now.Add(lookEvery)
 	l.lookAtReplaced()
 	l.lookAtRenamed(now, isOpen)
+	maps.DeleteFunc(l.wroteLock, func(path string, _ bool) bool { return !l.exists(path) })
 	l.save()
 	return split
 }
@@ -118,6 +97,8 @@ func (s *stored) fields(c *wire.Codec) {
 		wire.Fixed(c, 6, &f.times.Access)
 		wire.Fixed(c, 7, &f.times.Modify)
 		wire.Bool(c, 8, &f.unread)
+		wire.Fixed(c, 9, &f.came)
+		wire.Bool(c, 10, &f.byLock)
 	})
 	wire.List(c, 2, &s.renamed, maxListed, func(r *Rename, c *wire.Codec) {
 		wire.String(c, 1, &r.Old)

@@ -2,7 +2,6 @@ package editors
 
 import (
 	"os"
-	"slices"
 	"testing"
 	"time"
 
@@ -63,7 +62,7 @@ func TestOldNameThatComesBack(t *testing.T) {
 			l.Tend(now.Add(time.Hour), isOpen)
 			f.Catalog.PutEntry("draft/f", fixture.File("saved", row.author, 3))
 			got := l.Tend(now.Add(time.Hour), isOpen)
-			if slices.Equal(got, []Rename{{Old: "draft/f", New: "last/f"}}) != row.split {
+			if listed := len(got) == 1 && got[0].Old == "draft/f" && got[0].New == "last/f"; listed != row.split {
 				t.Errorf("the splits are %v", got)
 			}
 			if again := l.Tend(now.Add(time.Hour), isOpen); len(again) > 0 {

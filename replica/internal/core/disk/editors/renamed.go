@@ -18,7 +18,8 @@ const saveTime = time.Minute
 type Rename struct {
 	Old, New string // New is "" for a deletion
 
-	closed time.Time // since when no program is known to have it; zero: one has
+	hadLock bool      // its editor has had a lock file
+	closed  time.Time // since when no program is known to have it; zero: one has
 }
 
 // Renamed notes a peer's rename of a file or directory. inUse has the old paths of the files that programs had open.
@@ -57,26 +58,25 @@ func (l *List) takeSplit() (split []Rename) {
 	return split
 }
 
-// lookAtRenamed ends the renames whose programs have gone.
+// lookAtRenamed ends the renames whose programs have gone. An editor that has removed its lock file has, unless it has
+// saved first, or makes that again by the next look.
 func (l *List) lookAtRenamed(now time.Time, isOpen func(path string) bool) {
 	for i := range l.renamed {
-		switch r := &l.renamed[i]; {
-		case l.hasLockFile(r.Old), r.New != "" && (isOpen(r.New) || l.hasLockFile(r.New)):
+		r := &l.renamed[i]
+		locked := l.hasLockFile(r.Old) || r.New != "" && l.hasLockFile(r.New)
+		switch r.hadLock = r.hadLock || locked; {
+		case locked, r.New != "" && isOpen(r.New):
 			r.closed = time.Time{}
 		case r.closed.IsZero():
 			r.closed = now
 		}
 	}
 	before := len(l.renamed)
-	l.renamed = slices.DeleteFunc(l.renamed, func(r Rename) bool { return !r.closed.IsZero() && now.Sub(r.closed) > saveTime })
-	l.changed = l.changed || len(l.renamed) < before
-}
-
-func (l *List) hasLockFile(document string) bool {
-	for _, path := range LockFiles(document) {
-		if _, err := l.Folder.Root.Lstat(path); err == nil {
-			return true
+	l.renamed = slices.DeleteFunc(l.renamed, func(r Rename) bool {
+		if r.closed.IsZero() || r.closed.Equal(now) {
+			return false
 		}
-	}
-	return false
+		return now.Sub(r.closed) > saveTime || r.hadLock && !l.exists(r.Old)
+	})
+	l.changed = l.changed || len(l.renamed) < before
 }

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
+	"resonate/index"
 	"resonate/internal/files/unit"
 	"resonate/internal/sys/atime"
 	"resonate/merkle"
@@ -18,11 +20,14 @@ import (
 
 // replaced is a file that got another content while a program had it open.
 type replaced struct {
-	path    string
-	opened  *merkle.Entry // the version that the program has; a tombstone or nil if that was deleted or renamed
-	content merkle.Hash   // what is on the disk now
-	inode   uint64
-	since   int64 // when the program's version was replaced, by the clock of the disk
+	path     string
+	opened   *merkle.Entry // the version that the program has; a tombstone or nil if that was deleted or renamed
+	content  merkle.Hash   // what is on the disk now
+	inode    uint64
+	came     int64 // when the first version for the file came; a save is not older
+	byLock   bool  // only a lock file has shown the program
+	unlocked bool  // and that was gone at the last look
+	since    int64 // when the program's version was replaced, by the clock of the disk
 
 	unread bool        // it is known that no program has read the content
 	times  atime.Times // as it was put in place
@@ -34,25 +39,40 @@ func (f *replaced) stopLooking() {
 	f.file = nil
 }
 
+// A Use is what shows that a program has a file in memory.
+type Use struct {
+	Waited bool      // a version has just waited for it
+	Locked bool      // LibreOffice on this machine has its lock file
+	Since  time.Time // when the first version came that is not applied yet; zero: this node has made the change
+}
+
+// coarsestTick is how much earlier than the clock an mtime may be.
+const coarsestTick = 2 * time.Second
+
 // A Swap is the replacement of a file that is about to be made.
 type Swap struct {
 	list *List
 	next replaced
 }
 
-// Replacing is called before the file temp, which has the version e, is put at path. inUse says that a program
-// had a file open there just now. The caller must call Done of the result, which may be nil.
-func (l *List) Replacing(path, temp string, e *merkle.Entry, inUse bool) *Swap {
-	next := replaced{path: path, opened: l.Tree.Get(path), content: e.Content}
+// Replacing is called before the file temp, which has the version e, is put at path. The caller must call Done of
+// the result, which may be nil.
+func (l *List) Replacing(path, temp string, e *merkle.Entry, use Use) *Swap {
 	earlier := l.current(path)
 	if earlier != nil {
 		l.look(earlier)
 	}
-	switch {
-	case earlier != nil && earlier.unread:
-		next.opened, next.since = earlier.opened, earlier.since
-	case !inUse && !l.savedUnseen[path] && !l.wasTakenFrom(path):
+	isKnown := use.Waited || l.savedUnseen[path] || l.wasTakenFrom(path)
+	continues := earlier != nil && earlier.unread
+	if !continues && !isKnown && !use.Locked {
 		return nil
+	}
+	next := replaced{
+		path: path, opened: l.Tree.Get(path), content: e.Content, byLock: !isKnown,
+		came: cmp.Or(use.Since, time.Now()).Add(-coarsestTick).UnixNano(),
+	}
+	if continues {
+		next.opened, next.came, next.since, next.byLock = earlier.opened, earlier.came, earlier.since, earlier.byLock && !isKnown
 	}
 	isSame := next.opened.Live() && next.opened.Content == e.Content
 	if e.Kind != merkle.File || isSame || unit.IsDatabase(l.Folder.Root.Open)(temp) { // SQLite reads what it changes
@@ -140,12 +160,22 @@ func (l *List) look(f *replaced) {
 
 func (l *List) lookAtReplaced() {
 	for path, f := range l.replaced {
-		if l.current(path) == nil {
+		if l.current(path) == nil || l.hasLeft(f) {
 			l.drop(path)
 		} else {
 			l.look(f)
 		}
 	}
+}
+
+// hasLeft reports whether the lock file of a program was gone at two looks in a row, and it has not saved.
+func (l *List) hasLeft(f *replaced) bool {
+	before := f.unlocked
+	if f.unlocked = f.byLock && !l.exists(OfficeLockFile(f.path)); !before || !f.unlocked {
+		return false
+	}
+	info, err := l.Folder.Root.Lstat(f.path)
+	return err == nil && info.Inode == f.inode && info.MTime < f.since
 }
 
 // Changed is called as soon as a file is found to differ from its record, before a later read can be mistaken.
@@ -156,15 +186,15 @@ func (l *List) Changed(path string) {
 }
 
 // MadeOn reports whether the file at path was saved without seeing the synced version, and on which one, if any.
-// inode is that of the file, and synced returns the blocks of the synced version.
-func (l *List) MadeOn(path string, inode uint64, synced func() merkle.BlockList) (opened *merkle.Entry, unseen bool) {
+// now is the file, and synced returns the blocks of the synced version.
+func (l *List) MadeOn(path string, now index.Disk, synced func() merkle.BlockList) (opened *merkle.Entry, unseen bool) {
 	f := l.current(path)
-	if f == nil {
+	if f == nil || now.MTime < f.came { // an older file that a user has put there
 		return nil, false
 	}
 	l.look(f)
 	born, _ := l.Folder.Root.Born(path) // 0 if the disk cannot tell
-	if begunBefore := inode != f.inode && born != 0 && born < f.since; begunBefore || f.unread && !l.beginsWith(path, synced()) {
+	if begunBefore := now.Inode != f.inode && born != 0 && born < f.since; begunBefore || f.unread && !l.beginsWith(path, synced()) {
 		return f.opened, true
 	}
 	return nil, false

@@ -96,10 +96,12 @@ func (ws *Waits) ForPrograms() (paths []string) {
 	return paths
 }
 
-// IsFor reports whether a version of path waits for a program that has that very file open, or has until just now.
-func (ws *Waits) IsFor(path string) bool {
-	w := ws.byPath[path]
-	return w != nil && w.Peer == "" && w.File == path
+// Since returns since when a version of path waits for a program that has that very file open, or had until just now.
+func (ws *Waits) Since(path string) (since time.Time, waits bool) {
+	if w := ws.byPath[path]; w != nil && w.Peer == "" && w.File == path {
+		return w.since, true
+	}
+	return time.Time{}, false
 }
 
 // EndIfClosed ends the wait of path if its file is no longer open, and reports whether it did.
