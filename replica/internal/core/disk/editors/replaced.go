@@ -193,11 +193,20 @@ func (l *List) MadeOn(path string, now index.Disk, synced func() merkle.BlockLis
 		return nil, false
 	}
 	l.look(f)
-	born, _ := l.Folder.Root.Born(path) // 0 if the disk cannot tell
-	if begunBefore := now.Inode != f.inode && born != 0 && born < f.since; begunBefore || f.unread && !l.beginsWith(path, synced()) {
+	if l.isOlderFile(path, now.Inode, f.inode, f.since) || f.unread && !l.beginsWith(path, synced()) {
 		return f.opened, true
 	}
 	return nil, false
+}
+
+// isOlderFile reports whether path has another file than the one that was put there at a time, and one that had been
+// created by then. It is false where the disk cannot tell.
+func (l *List) isOlderFile(path string, inode, put uint64, at int64) bool {
+	if inode == put || !l.Folder.Volume.StableIDs() {
+		return false
+	}
+	born, _ := l.Folder.Root.Born(path)
+	return born != 0 && born < at
 }
 
 // SavedUnseen notes that such a save is published. Its program goes on without the other version, so it will not have

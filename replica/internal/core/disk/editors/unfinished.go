@@ -26,9 +26,8 @@ func (l *List) NoteRead(path string, inode uint64, open bool) {
 // only if it was never seen closed under that other name.
 func (l *List) WasWrittenAcross(path string, now, replaced index.Disk, mayBeFinished bool) bool {
 	other := l.unfinished[now.Inode]
-	if now.Inode == replaced.Inode || now.MTime < replaced.CTime || mayBeFinished && (other == "" || other == path) {
+	if now.MTime < replaced.CTime || mayBeFinished && (other == "" || other == path) {
 		return false
 	}
-	born, _ := l.Folder.Root.Born(path)
-	return born != 0 && born < replaced.CTime
+	return l.isOlderFile(path, now.Inode, replaced.Inode, replaced.CTime)
 }
