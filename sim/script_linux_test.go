@@ -17,7 +17,7 @@ type script struct {
 
 func parseScript(text string) (s script, err error) {
 	for line := range strings.Lines(text) {
-		line, _, _ = strings.Cut(line, "#")
+		line, _, _ = strings.Cut(" "+line, " #") // a name may end in #
 		line = strings.TrimSpace(line)
 		if seed, ok := strings.CutPrefix(line, "seed "); ok {
 			if s.Seed, err = strconv.ParseUint(seed, 10, 64); err != nil {
