@@ -9,13 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"resonate/beneath"
 	"resonate/control"
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/safety/hold"
 	"resonate/replica/internal/core/safety/triage"
 	"resonate/replica/internal/core/state/loop"
@@ -328,23 +326,6 @@ func (r *Replica) holdLocal(c *change, why hold.Hold) {
 	}
 }
 
-// holdsAsFound reports whether a file is as it was when its change was held. Then it need not be read again.
-func (r *Replica) holdsAsFound(path string, info beneath.Info, scan bool) bool {
-	h := r.at(path).held
-	return h.staysHeld() && h.attrs != nil && folder.SameDisk(h.disk, info) && !r.attributesStale(h.disk, info, !scan) && !evidence.TouchedSince(h.disk, info) &&
-		(scan || !r.tick.ReadInTick(h.disk))
-}
-
-// holdsContent reports whether the held change at path is a file with the content of e, which then needs no fetch.
-func (r *Replica) holdsContent(path string, e *merkle.Entry) bool {
-	h := r.at(path).held
-	if !h.local() || h.attrs == nil || h.attrs.Kind != merkle.File || e.Kind != merkle.File || h.attrs.Content != e.Content {
-		return false
-	}
-	info, err := r.root.Lstat(path)
-	return err == nil && folder.SameDisk(h.disk, info) && !evidence.TouchedSince(h.disk, info) && (h.keepBlocks || !r.tick.ReadInTick(h.disk))
-}
-
 // undoInWay undoes a local change where a peer's version needs a directory. It returns true if the version must wait.
 func (r *Replica) undoInWay(dir string) bool {
 	h := r.at(dir).held
@@ -413,16 +394,4 @@ func (r *Replica) dismiss(path string) bool {
 	r.noteLeftShrank(path)
 	r.resume(path)
 	return true
-}
-
-// scanHeld finds the held paths that are gone. A full scan misses them, because they have no record.
-func (r *Replica) scanHeld(dir string) {
-	covers := folder.Below(dir)
-	for path, h := range r.paths.holds() {
-		if (!h.Reverting || h.ofCopy()) && h.attrs != nil && covers(path) {
-			if _, err := r.root.Lstat(path); folder.Absent(err) {
-				r.scanPath(path, true)
-			}
-		}
-	}
 }

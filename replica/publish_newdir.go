@@ -44,34 +44,6 @@ func (r *Replica) subtreeRead(t *subtree) {
 	}
 }
 
-// dirRead scans a new directory, and the paths in it that were not read with it.
-func (r *Replica) dirRead(p portion, scan bool) {
-	p.files = p.files[p.count:]
-	if h := r.at(p.path).hashing; h != nil && h.dir == p.newDir && len(p.files) == 0 {
-		r.dropHashing(p.path)
-	}
-	r.scanPath(p.path, scan)
-	for _, s := range p.others {
-		r.scanPath(s.path, scan)
-	}
-	p.others = nil
-}
-
-// setApart rescans the files of a subtree that are not plain. It returns the jobs of the others.
-func (r *Replica) setApart(t *subtree) (plain []int) {
-	survey := r.root.Survey()
-	defer survey.Close()
-	plain = make([]int, 0, len(t.jobs))
-	for i, job := range t.jobs {
-		if r.isPlain(job, &t.results[i], survey) {
-			plain = append(plain, i)
-		} else {
-			r.scanPath(job.path, job.scan)
-		}
-	}
-	return plain
-}
-
 // isPlain reports whether a file is unchanged since it was read, and nothing else is known of its path or inode.
 func (r *Replica) isPlain(job hashJob, res *hashResult, survey *beneath.Survey) bool {
 	missing := r.origins.Has(res.info.Inode) || r.metadata.Inherits(job.path, folder.DiskOf(res.info))

@@ -34,7 +34,7 @@
 //     scan_movedtrees.go if no daemon ran.
 //   - A new directory as a whole: scan_newdir.go, publish_newdir.go, apply_group_newdir.go; the rest of a large one:
 //     receive_further.go. Many changes with one flush: apply_group.go. What forbids such a shortcut: shortcuts.go.
-//   - How an edit is read ahead of bulk work: readAsEdit in scan_path.go. A small edit of a large file: apply_patch.go.
+//   - How an edit is read ahead of bulk work: readAsEdit in scan_read.go. A small edit of a large file: apply_patch.go.
 //   - A new node that has the same files adopts the peer's versions: receive_adopt.go.
 //   - What is recorded of a file that was put in place: apply_put.go. When a directory gets its mtime:
 //     apply_dirtime.go.

@@ -145,3 +145,15 @@ func (r *Replica) foundGone(path string) bool {
 	c := r.at(path).change
 	return c != nil && c.attrs == nil
 }
+
+// scanHeld finds the held paths that are gone. A full scan misses them, because they have no record.
+func (r *Replica) scanHeld(dir string) {
+	covers := folder.Below(dir)
+	for path, h := range r.paths.holds() {
+		if (!h.Reverting || h.ofCopy()) && h.attrs != nil && covers(path) {
+			if _, err := r.root.Lstat(path); folder.Absent(err) {
+				r.scanPath(path, true)
+			}
+		}
+	}
+}

@@ -1,0 +1,124 @@
+package replica
+
+import (
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
+)
+
+func (r *Replica) foundFile(path string, info beneath.Info, scan bool) {
+	if r.holdsAsFound(path, info, scan) || scan && r.beingRead(path, info) || r.awaitsMove(path, info, scan) {
+		return
+	}
+	rec, disk := r.catalog.Record(path), r.catalog.LastDisk(path)
+	if r.unwritten(path, info, scan, &disk) {
+		var attrs merkle.Attributes
+		e := r.tree.Get(path)
+		if e.Live() {
+			attrs = e.Attributes
+		}
+		second := info.Links > 1 && e.Live() && e.Link.IsZero()
+		if !r.attributesDiffer(path, info, !scan, &attrs, &disk) && rec.Disk().Mode == info.Mode && !second {
+			r.noteScanned(path, disk, scan)
+			r.unchanged(path)
+			return
+		}
+		if e.Live() && e.Kind == merkle.File && r.at(path).hashing == nil {
+			if r.modeChanged(path, info) {
+				r.scanPath(path, scan)
+				return
+			}
+			attrs.Mode, disk.Mode = info.Mode, info.Mode
+			r.changed(&change{path: path, attrs: &attrs, disk: disk, ctime: info.CTime, scan: scan, keepBlocks: true, links: info.Links})
+			return
+		}
+	}
+	r.hash(path, info, scan)
+}
+
+// foundSimple handles what has no content to be read: directories and symlinks.
+func (r *Replica) foundSimple(path string, attrs merkle.Attributes, info beneath.Info, scan bool) {
+	rec := r.catalog.Record(path)
+	disk := folder.DiskOf(info)
+	same := rec != nil && folder.SameDisk(rec.Disk(), info)
+	if e := r.tree.Get(path); same && attrs.Kind == merkle.Symlink && e.Live() {
+		same = e.Target == attrs.Target
+	}
+	if same {
+		disk = rec.Disk()
+		disk.CTime = info.CTime
+	}
+	differ := r.attributesDiffer(path, info, !scan, &attrs, &disk)
+	switch {
+	case same && !differ:
+		r.noteScanned(path, disk, scan)
+		r.unchanged(path)
+		return
+	case rec != nil && attrs.Kind == merkle.Dir && rec.Disk().Kind == merkle.Dir && rec.Disk().Mode == info.Mode &&
+		disk.XattrHash == rec.Disk().XattrHash && disk.Owner == rec.Disk().Owner:
+		disk.Refused = rec.Disk().Refused
+		r.setDisk(path, disk, nil) // a new directory of the same name: its contents are scanned separately
+		r.unchanged(path)
+		return
+	}
+	if r.modeChanged(path, info) {
+		r.scanPath(path, scan)
+		return
+	}
+	r.changed(&change{path: path, attrs: &attrs, disk: disk, scan: scan})
+}
+
+// modeChanged reports whether the mode has changed since info. Attributes read since, such as an ACL, depend on it.
+func (r *Replica) modeChanged(path string, info beneath.Info) bool {
+	now, err := r.root.Lstat(path)
+	return err == nil && now.Mode != info.Mode
+}
+
+// unchanged notes that path matches its record, and drops any pending change.
+func (r *Replica) unchanged(path string) {
+	r.paths.setChange(path, nil)
+	r.acquit(path)
+	r.dropHold(path)
+	unlisted := r.unreadable(path) && r.catalog.CurrentDisk(path).Kind == merkle.Dir // only a listing ends that problem
+	if !r.at(path).is(leftBehind) && !unlisted {
+		r.problem(path, "", "")
+	}
+	r.resume(path)
+}
+
+// isAsFound reports whether a path is still as it was found. A deleted directory raises only one event, which does not
+// lead to the new files in it that are not published yet.
+func (r *Replica) isAsFound(c *change, lost lostDirs, survey *beneath.Survey) bool {
+	if c.attrs == nil && lost.above(c.path) != "" {
+		return true
+	}
+	info, err := survey.Lstat(c.path)
+	switch {
+	case c.cause == reconcile.LockedMerge, c.cause == reconcile.Implied: // the rebase of a locked merge checks that itself
+		return true
+	case c.attrs == nil:
+		// Special files and ignored paths are not synced.
+		return folder.Absent(err) || err == nil && (folder.KindOf(info.Kind) == 0 || r.ignores(c.path, info.Kind == beneath.Dir))
+	}
+	// A peer's version of another name of the file may have changed its attributes.
+	return err == nil && folder.SameDisk(c.disk, info) && (c.ctime == 0 || c.ctime == info.CTime)
+}
+
+// holdsAsFound reports whether a file is as it was when its change was held. Then it need not be read again.
+func (r *Replica) holdsAsFound(path string, info beneath.Info, scan bool) bool {
+	h := r.at(path).held
+	return h.staysHeld() && h.attrs != nil && folder.SameDisk(h.disk, info) && !r.attributesStale(h.disk, info, !scan) && !evidence.TouchedSince(h.disk, info) &&
+		(scan || !r.tick.ReadInTick(h.disk))
+}
+
+// holdsContent reports whether the held change at path is a file with the content of e, which then needs no fetch.
+func (r *Replica) holdsContent(path string, e *merkle.Entry) bool {
+	h := r.at(path).held
+	if !h.local() || h.attrs == nil || h.attrs.Kind != merkle.File || e.Kind != merkle.File || h.attrs.Content != e.Content {
+		return false
+	}
+	info, err := r.root.Lstat(path)
+	return err == nil && folder.SameDisk(h.disk, info) && !evidence.TouchedSince(h.disk, info) && (h.keepBlocks || !r.tick.ReadInTick(h.disk))
+}
