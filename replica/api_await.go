@@ -123,7 +123,7 @@ func (r *Replica) missingFor(w *waiter) error {
 // reads reports whether a covered file is being read, or about to be. A file that keeps changing does not count.
 func (r *Replica) reads(covers func(string) bool) bool {
 	now := time.Now()
-	return r.paths.any(beingRead, func(path string) bool {
+	return r.paths.any(mustScan, covers) || r.paths.any(beingRead, func(path string) bool {
 		p := r.at(path)
 		return !p.hashing.until.After(now) && p.coveredBy(covers)
 	})

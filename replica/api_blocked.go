@@ -90,10 +90,10 @@ func (r *Replica) retryBlocked(now time.Time) {
 		if r.at(path).is(badRules) {
 			r.refreshRules(dirOf(path))
 		} else if r.inUse(path) && !r.at(path).is(inbound) { // a peer's version has its own retries
-			r.scanPath(path, false)
+			r.markForScan(path)
 		} else if r.unreadable(path) {
 			if n := now.Sub(r.problems.First(path).Since) / markerInterval; n > 0 && n&(n-1) == 0 {
-				r.scanPath(path, true)
+				r.markForComparison(path)
 			}
 		}
 	}

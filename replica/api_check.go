@@ -56,7 +56,7 @@ func (h checkHost) RepairContent(it check.Item) (done string, mended bool) {
 		return "it changed during the check: check again", false
 	}
 	if it.Content.Root() == it.Entry.Content {
-		r.scanPath(it.Path, true)
+		r.markForComparison(it.Path)
 		return "it now matches the synced version: record updated", true
 	}
 	attrs := it.Entry.Attributes
@@ -79,7 +79,7 @@ func (h checkHost) RepairRecord(it check.Item) (done string, mended bool) {
 		r.fetchFirst(it.Path, nil)
 		return h.fromPeers("fetched again from a peer")
 	}
-	r.scanPath(it.Path, false)
+	r.markForScan(it.Path)
 	return "record updated", true
 }
 

@@ -175,7 +175,7 @@ func (h fileHost) Open(path string, e *merkle.Entry) (*os.File, error) {
 	if r.ignores(path, false) {
 		return nil, fileapi.ErrNotHere // local edits of an ignored file are never shared
 	}
-	r.scanPath(path, false)
+	r.markForScan(path)
 	return nil, fileapi.LaterError{Why: "it has just changed here"}
 }
 

@@ -110,7 +110,7 @@ func (h historyHost) Put(ctx context.Context, temp, path string, attrs *merkle.A
 		err := h.r.putBack(temp, path)
 		if err == nil {
 			h.noteRestored(path, attrs)
-			h.r.scanPath(path, false)
+			h.r.markForScan(path)
 		}
 		return err
 	})

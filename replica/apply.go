@@ -113,7 +113,7 @@ func (r *Replica) keepLoser(in *incoming, d placer.Displaced, loser *merkle.Entr
 		r.setDisk(d.CopyPath, d.Disk, r.indexedBlocks(d.Path, loser))
 		r.setSynced(d.CopyPath, loser, nil)
 	} else {
-		r.scanPath(d.CopyPath, false)
+		r.markForScan(d.CopyPath)
 	}
 	r.noteConflict(in, d.CopyPath, loser)
 }
@@ -260,7 +260,7 @@ func (r *Replica) asRecorded(path string, e *merkle.Entry) error {
 
 // whyNotRecorded scans a path that does not match its record, and returns why nothing can be put there.
 func (r *Replica) whyNotRecorded(path string) error {
-	r.scanPath(path, false)
+	r.markForScan(path)
 	if now := r.folder.DiskAt(path); now.Kind != 0 && r.ignores(path, now.Kind == merkle.Dir) {
 		return errIgnoredInTheWay
 	}

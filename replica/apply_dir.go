@@ -140,7 +140,7 @@ func (r *Replica) scanChildren(dir string) {
 		return
 	}
 	for _, e := range entries {
-		r.scanPath(merkle.Join(dir, e.Name), false)
+		r.markForScan(merkle.Join(dir, e.Name))
 	}
 }
 

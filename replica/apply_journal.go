@@ -230,7 +230,7 @@ func (r *Replica) copyDatabase(database, copyPath string) error {
 		r.temps.RemoveOrRetry("journal.unneeded", temp)
 		return fmt.Errorf("copy the database %s for its conflicting journal: %w", database, err)
 	}
-	r.scanPath(copyPath, false)
+	r.markForScan(copyPath)
 	return nil
 }
 

@@ -97,7 +97,7 @@ func (r *Replica) move(op *treeOp) error {
 	r.scanMoved(op)
 	// The event of a change of its attributes names the old path.
 	if info, err := r.root.Lstat(op.to); err == nil && !r.attributesAsRecorded(op.to, info) {
-		r.scanPath(op.to, false)
+		r.markForScan(op.to)
 	}
 	r.resume(op.from)
 	r.resume(op.to)
@@ -126,7 +126,7 @@ func (r *Replica) scanMoved(op *treeOp) {
 		}
 	}
 	for _, path := range again {
-		r.scanPath(op.to+path[len(op.from):], false)
+		r.markForScan(op.to + path[len(op.from):])
 	}
 }
 

@@ -233,7 +233,7 @@ func (r *Replica) commitMetadata(p *placer.Prepared) error {
 	r.reportRefused(path, res.Disk)
 	r.markChanged(path)
 	for _, q := range r.recordOtherNames(path, p.Expect) {
-		r.scanPath(q, false)
+		r.markForScan(q)
 	}
 	return nil
 }
@@ -262,10 +262,10 @@ func (r *Replica) putFailed(path string, res placer.Result, err error) error {
 		r.doubtContent(path)
 	}
 	if res.Beside != "" {
-		r.scanPath(res.Beside, false)
+		r.markForScan(res.Beside)
 	}
 	if res.Rescan {
-		r.scanPath(path, false)
+		r.markForScan(path)
 	}
 	return err
 }

@@ -197,7 +197,7 @@ func (r *Replica) scanIfChanged(path string) {
 	ahead := info.CTime > time.Now().UnixNano() // the clock was set back: each scan would find a change
 	// Treat it like an event: the file may have changed in the same clock tick as the last scan.
 	if err != nil || !folder.SameDisk(disk, info) || !ahead && r.attributesStale(disk, info, true) {
-		r.scanPath(path, false)
+		r.markForScan(path)
 	}
 }
 
@@ -231,7 +231,7 @@ func (r *Replica) repairPath(path string) {
 	}
 	info, err := r.root.Lstat(path)
 	if err != nil || !folder.SameDisk(disk, info) || !r.attributesAsRecorded(path, info) {
-		r.scanPath(path, false) // records or publishes it, unless it is unchanged after all
+		r.markForScan(path) // records or publishes it, unless it is unchanged after all
 		r.tryAgain(path, e, 1)
 		return
 	}
@@ -265,7 +265,7 @@ func (r *Replica) rejoin(path, first string, e *merkle.Entry) {
 		r.tryAgain(path, e, maxAttempts)
 		return
 	}
-	r.scanPath(first, false) // a program is changing one of them
+	r.markForScan(first) // a program is changing one of them
 	r.tryAgain(path, e, 1)
 }
 

@@ -156,7 +156,7 @@ func (r *Replica) putRest(work []*scriptPart, cause error) error {
 // undo takes back the change: the old file returns to its path.
 func (c *scriptPart) undo() error {
 	r := c.r
-	defer r.scanPath(c.Path, false)
+	defer r.markForScan(c.Path)
 	now, err := r.root.Lstat(c.Path)
 	inPlace := err == nil && r.folder.SameMoved(c.was, folder.DiskOf(now)).Or(c.displaced.Temp == "")
 	if inPlace { // it has the same content, and got another time
@@ -210,7 +210,7 @@ func (c *scriptPart) failed(err error) error {
 	case errors.Is(err, errIgnoredInTheWay):
 		return fmt.Errorf("%s: an ignored file is in the way: %w", c.Path, control.ErrNotSynced)
 	case folder.Absent(err): // a parent directory was removed
-		r.scanPath(dirOf(c.Path), false)
+		r.markForScan(dirOf(c.Path))
 		return fileapi.LaterError{Why: "its directory was just removed"}
 	case errors.Is(err, fs.ErrExist):
 		return fileapi.LaterError{Why: "a file was just created there"}

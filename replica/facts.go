@@ -47,7 +47,7 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 	switch {
 	case p.is(unsteady):
 		f.Reading = reconcile.Unsteady
-	case p.is(beingRead):
+	case p.is(beingRead | mustScan):
 		f.Reading = reconcile.BeingRead
 	}
 	if c := p.change; c != nil {
@@ -257,7 +257,8 @@ var workIndexes = [...]struct {
 	work reconcile.Work
 	fact fact
 }{
-	{reconcile.Hashing, beingRead}, {reconcile.Resting, unsteady}, {arriving | reconcile.Expected, inbound},
+	{reconcile.Hashing, mustScan}, {reconcile.Hashing, beingRead}, {reconcile.Resting, unsteady},
+	{arriving | reconcile.Expected, inbound},
 	{reconcile.Publishing | reconcile.Withheld, changedHere}, {reconcile.Holding, onHold},
 	{reconcile.Settling, deletePending}, {reconcile.Refitting, metadataDiffers},
 }

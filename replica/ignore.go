@@ -216,7 +216,7 @@ func (r *Replica) applyIgnored(in *incoming, plan reconcile.Plan) {
 	}
 	in.dirMTime = 0
 	if r.finish(in, plan.Entry); mine.IsDir() && !plan.Entry.Live() && r.folder.DiskAt(in.path).Kind != merkle.Dir {
-		r.scanPath(in.path, true) // see hidesIgnoredDir
+		r.markForComparison(in.path) // see hidesIgnoredDir
 	}
 }
 
@@ -447,7 +447,7 @@ func (r *Replica) endLeft(dir string) {
 	}
 	r.paths.unmark(dir, leftBehind)
 	r.problem(dir, "", "")
-	r.scanPath(merkle.Join(dir, ignore.Name), true)
+	r.markForComparison(merkle.Join(dir, ignore.Name))
 }
 
 // Ignored implements control.Daemon.

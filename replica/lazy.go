@@ -382,7 +382,7 @@ func (r *Replica) removeMissing(path string) error {
 		r.fetchAbsent(path)
 		return err
 	}
-	r.scanPath(path, false)
+	r.markForScan(path)
 	return nil
 }
 
@@ -406,7 +406,7 @@ func (r *Replica) Rename(ctx context.Context, from, to string) error {
 
 // awaitRename calls try on the loop until that has done a rename to the path to, or fails.
 func awaitRename(ctx context.Context, r *Replica, to string, try func() (done bool, err error)) (err error) {
-	if err := r.loop.Do(ctx, func() { r.scanPath(to, false) }); err != nil { // it may just have been created or removed
+	if err := r.loop.Do(ctx, func() { r.markForScan(to) }); err != nil { // it may just have been created or removed
 		return err
 	}
 	wait := r.loop.Await(ctx, func() (done bool) {

@@ -120,8 +120,8 @@ func (t *renameOver) moveOnDisk(here, far string) error {
 	r.setDisk(far, index.Disk{Kind: merkle.File, Mode: e.Mode & r.folder.AppliedMode(), Size: e.Size, MTime: e.MTime}, nil)
 	if t.via == "" { // else the caller has more to log with it
 		_ = r.catalog.WriteAhead() // on failure it is logged with what comes next
-		r.scanPath(far, false)
-		r.scanPath(here, false)
+		r.markForScan(far)
+		r.markForScan(here)
 	}
 	return nil
 }
@@ -168,7 +168,7 @@ func (t *renameOver) renameFile(op operation) error {
 	}
 	r.pins.Move(from, to, r.tree.Get(to).IsDir())
 	for _, path := range []string{to, from} {
-		r.scanPath(path, false)
+		r.markForScan(path)
 		r.resume(path)
 		r.fetchPinned(path)
 	}
@@ -208,7 +208,7 @@ func (t *renameOver) replaceDir(op operation) (bool, error) {
 		_, remade := recovery.RemakeDir(r.folder, r.placer.Direct, t.to, disk, old)
 		err = errors.Join(err, remade)
 		r.dropDisk(t.to)
-		r.scanPath(t.to, false)
+		r.markForScan(t.to)
 	}
 	return true, err
 }

@@ -96,7 +96,7 @@ func (r *Replica) putTruncated(path, temp string, disk index.Disk) error {
 	if err := r.vacate(path); err != nil {
 		return err
 	}
-	defer r.scanPath(path, false) // after a failure, that resumes the download
+	defer r.markForScan(path) // after a failure, that resumes the download
 	e := r.tree.Get(path)
 	disk = folder.WithAttributes(index.Disk{Kind: merkle.File, Mode: disk.Mode, Inode: disk.Inode, Size: e.Size, MTime: e.MTime}, disk)
 	if err := r.placer.Intend(intent.Put(intent.Change{Path: path, Entry: e}, temp, disk)); err != nil {

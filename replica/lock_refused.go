@@ -99,7 +99,7 @@ func (r *Replica) asUndone(path string) error {
 	if info, err := r.root.Lstat(path); err != nil || folder.SameDisk(h.disk, info) {
 		return nil
 	}
-	r.scanPath(path, false)
+	r.markForScan(path)
 	return errChangedHere
 }
 
@@ -136,7 +136,7 @@ func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 	r.journal.Add(rec)
 	r.reinstate(c.path)
 	if rec.Other != "" {
-		r.scanPath(rec.Other, false)
+		r.markForScan(rec.Other)
 	}
 	return true
 }

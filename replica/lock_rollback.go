@@ -74,7 +74,7 @@ func (h rollbackHost) Rescan(s locking.Scope) error {
 			for path := range r.paths.with(changedHere) {
 				if covers(path) {
 					r.paths.setChange(path, nil)
-					r.scanPath(path, false)
+					r.markForScan(path)
 				}
 			}
 		}); err != nil {

@@ -147,10 +147,10 @@ func (r *Replica) undoneRename(from, to, cause, remedy string) {
 		paths[from+path[len(to):]] = c
 	}
 	if r.catalog.CurrentDisk(to).Kind != 0 { // parts of it are published
-		r.scanPath(to, false)
+		r.markForScan(to)
 	}
 	for _, path := range slices.Sorted(maps.Keys(paths)) {
-		r.scanPath(path, false)
+		r.markForScan(path)
 	}
 }
 

@@ -181,7 +181,7 @@ func (h mountLockHost) MoveAside(path string) bool {
 	const cause = "written under a lost lock, and since changed by another machine"
 	r.log.Warn(cause+": kept as a conflict copy", "path", path, "copy", beside)
 	r.journal.Add(audit.Record{Kind: audit.Conflict, Path: path, Other: beside, Cause: cause})
-	r.scanPath(beside, false)
+	r.markForScan(beside)
 	return true
 }
 

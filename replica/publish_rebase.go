@@ -250,7 +250,7 @@ func (r *Replica) textsMerged(b *rebase, m mergebase.Merged, err error) {
 	case errors.Is(err, errChangedHere):
 		r.endRebase(b.c.path)
 		r.doubtContent(b.c.path)
-		r.scanPath(b.c.path, false)
+		r.markForScan(b.c.path)
 	case err != nil:
 		r.log.Debug("not merged", "path", b.c.path, "cause", err)
 		b.text, b.in.baseless = reconcile.TextFailed, errors.Is(err, bases.ErrAbsent)
@@ -326,7 +326,7 @@ func (r *Replica) publishRebased(c *change, op operation) bool {
 func (r *Replica) putRebased(b *rebase, op operation) error {
 	c, in, mine := b.c, b.in, r.tree.Get(b.c.path)
 	if info, err := r.root.Lstat(c.path); err != nil || !folder.SameDisk(c.disk, info) {
-		r.scanPath(c.path, false)
+		r.markForScan(c.path)
 		return errChangedHere
 	}
 	if r.at(c.path).hashing != nil { // the running read is older, and would undo this put

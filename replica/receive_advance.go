@@ -156,8 +156,7 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 			r.lineage.Report(path, lineage.LostContent)
 			r.release(path).unseen = true
 			r.doubtContent(path) // it was read from the disk, and peers are served from the cache
-			r.scanPath(path, false)
-			r.loop.WakeIn(0)
+			r.markForScan(path)
 			return false
 		case in == nil || f.Change.Found || s.Do == reconcile.DoRead: // the step is about what was changed here
 			return false
@@ -343,8 +342,8 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 		r.awaitPath(in, wait.path, now)
 		return
 	case folder.Absent(err), errors.Is(err, beneath.ErrOtherInode): // a user has moved it, its directory, or its temporary file
-		r.scanPath(dirOf(in.path), false)
-		r.scanPath(in.path, false)
+		r.markForScan(dirOf(in.path))
+		r.markForScan(in.path)
 		if _, gone := r.root.Lstat(in.content.Temp()); in.content.Ready() && folder.Absent(gone) {
 			in.content.Take()
 		}

@@ -148,7 +148,7 @@ func (r *Replica) replaceSynced(in *incoming) error {
 		r.putAhead(r.syncedVersion(in.path))
 	} else {
 		r.dropDisk(in.path)
-		r.scanPath(in.path, false)
+		r.markForScan(in.path)
 	}
 	return nil
 }

@@ -133,7 +133,7 @@ func (r *Replica) judgeDoubt(it *check.Doubt) {
 	case it.Data == nil && r.tick.IsCoarse() && r.tick.Racy(it.Disk): // a program's write would not show in the times
 		r.dropDisk(it.Path) // so both versions are kept
 		r.trust(it.Path)
-		r.scanPath(it.Path, false)
+		r.markForScan(it.Path)
 		return
 	}
 	r.log.Error("the disk lost data written to a file: the synced version is applied again", "path", it.Path)

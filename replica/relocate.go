@@ -197,7 +197,7 @@ func (r *Replica) relocateMarks(path, there string) {
 		r.paths.setRefusal(there, &control.Problem{Path: there, Cause: p.Cause, Remedy: p.Remedy, Since: p.Since})
 	}
 	r.reread.Move(path, there)
-	for _, f := range [...]fact{deletePending, deleterAway, mtimeDue, leftBehind} {
+	for _, f := range [...]fact{mustScan, mayBeWritten, deletePending, deleterAway, mtimeDue, leftBehind} {
 		if r.at(path).is(f) {
 			r.paths.unmark(path, f)
 			r.paths.mark(there, f)

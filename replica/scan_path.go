@@ -74,6 +74,17 @@ func (r *Replica) observe(b watcher.Batch) {
 	}
 }
 
+// scanMarked scans the paths that later stages have marked.
+func (r *Replica) scanMarked() {
+	for _, path := range r.paths.sorted(mustScan) {
+		byWalk := !r.at(path).is(mayBeWritten)
+		r.paths.unmark(path, mustScan)
+		r.paths.unmark(path, mayBeWritten)
+		r.scanPath(path, byWalk)
+		r.resume(path)
+	}
+}
+
 // scanPath compares one path on disk with its record, and starts a read or notes a change if they differ.
 func (r *Replica) scanPath(path string, scan bool) {
 	if path == "" || path == "." || folder.IsOurs(path) {

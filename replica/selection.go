@@ -93,5 +93,5 @@ func (h selectionHost) MoveUnstored(from, to string) bool {
 // DeleteUnstored records the directory as being here, so that its absence is an ordinary deletion.
 func (h selectionHost) DeleteUnstored(dir string) {
 	h.r.setDisk(dir, index.Disk{Kind: merkle.Dir, Mode: h.r.tree.Get(dir).Mode}, nil)
-	h.r.scanPath(dir, false)
+	h.r.markForScan(dir)
 }

@@ -15,8 +15,10 @@ import (
 // possible: local changes are published before peers' versions are applied, and peers are notified after both.
 func (r *Replica) turn(now time.Time) {
 	r.tendFolder(now)
+	r.scanMarked()
 	r.tendOutgoing(now)
 	r.tendIncoming(now)
+	r.scanMarked() // before the peers hear what this node has left to do
 	r.expected.Update()
 	r.tidy(now)
 	r.barriers.SendReplies()

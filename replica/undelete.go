@@ -48,7 +48,7 @@ func (h undeleteHost) Put(ctx context.Context, temp, path string, attrs *merkle.
 		err := h.r.putBack(temp, path)
 		if err == nil {
 			h.noteRestored(path, attrs)
-			h.r.scanPath(path, false)
+			h.r.markForScan(path)
 		}
 		return err
 	})

@@ -68,7 +68,7 @@ func (r *Replica) giveUpName(c *change) {
 	if c.judged {
 		r.paths.mark(copyPath, approved)
 	}
-	r.scanPath(copyPath, false)
+	r.markForScan(copyPath)
 }
 
 // reportClash reports the repository or database that keeps a path from being sent.
