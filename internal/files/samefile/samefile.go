@@ -11,7 +11,8 @@ import (
 	"resonate/index"
 )
 
-// A Match says whether two sightings are of one file. No and Yes are certain.
+// A Match says whether two sightings are of one file. No is certain, and so is Yes, with the one assumption that
+// bornAsCopy states.
 type Match uint8
 
 // The answers of Volume.Same.
@@ -63,9 +64,27 @@ func (v Volume) Same(was, now Sighting) Match {
 		return Yes
 	case v.StableIDs() && now.Born > 0 && now.Born < earliest: // two files cannot have had one ID at the same time
 		return Yes
+	case v.StableIDs() && v.Tick < coarseTick && bornAsCopy(was.Disk, now):
+		return Yes
 	}
 	return Maybe
 }
+
+// bornAsCopy reports whether was is the record of a copy that was made in the tick in which now was born. A node
+// creates, dates and records a received file within one tick, so no time in its record is later than its birth.
+//
+// Another file could have that ID and time of birth only if a program had deleted the recorded one within the same few
+// milliseconds. Programs do that to files that they have just written, which are dated in that tick. They are assumed
+// not to do it to a file with another date. If one does, the answer is still Maybe until the new file changes again.
+func bornAsCopy(was index.Disk, now Sighting) bool {
+	recorded := was.Checked + 1 // the record of a file that was put in place is dated just before its ctime
+	complete := was.Looked > 0  // the node has written or read the file, and not just listed it
+	otherDate := was.MTime < now.Born || was.MTime > recorded
+	return complete && otherDate && now.Born > 0 && now.Born <= recorded && now.Born < now.Disk.CTime
+}
+
+// coarseTick is the tick from which on a user has the time to delete a file in the tick in which it has arrived.
+const coarseTick = 500 * time.Millisecond
 
 // minTick is more than the tick of any kernel's clock.
 const minTick = 20 * time.Millisecond
