@@ -8,8 +8,8 @@
 //     database and log (predict.go). Its version names the log's origin as that of its content, and has no token.
 //   - A change of the database claims, in its vector, the origins of the logs that this disk has had beside it. So it
 //     has seen the content of their checkpoints, which lose without a conflict copy.
-//   - A claim also covers the earlier stamps of the log's author. So it is made only once this node is known to have
-//     all that author's earlier versions of the database.
+//   - A claim also covers the earlier stamps of the log's author. So those are a gap, unless this node is known to
+//     have all that author's earlier versions of the database. A version in a gap becomes a conflict copy.
 //   - A version of the database that covers a log's origin by itself says nothing about the log. So a log that is
 //     published with its database gets a later stamp, and a later version that lacks its commits has a gap.
 //
@@ -112,7 +112,7 @@ func (t *Tracker) Mark(path string, e, before *merkle.Entry, locked bool) *merkl
 	v, gaps := e.Version, t.gapForOwnLog(path, d, e, before)
 	if e.Content != before.Content {
 		gaps = append(gaps, d.gapsOfClaims(v.Vector)...)
-		v.Vector = v.Vector.Join(d.Claims)
+		v.Vector = v.Vector.Join(d.Had)
 	}
 	switch {
 	case locked:

@@ -89,7 +89,7 @@ func TestMark(t *testing.T) {
 				r.Tend(time.Now())
 			})
 		}, true, true},
-		{"a version of the database may be missing", func(r *rig) { r.putLog(); r.equal(third) }, false, false},
+		{"a version of the database may be missing", func(r *rig) { r.putLog(); r.equal(third) }, true, true},
 		{"the log is only in the tree", func(r *rig) {
 			r.Do(func() {
 				r.Catalog.PutEntry("db-wal", fixture.File(logOfOneRow, peer, logStamp))
@@ -155,6 +155,18 @@ func TestClaimSparesVersionsThatTheAuthorHasLost(t *testing.T) {
 	lost := fixture.File(synced+page("lost"), peer, 15)
 	if plan := reconcile.Merge("db", lost, r.publish(withOwnRow, false)); plan.Copy != lost {
 		t.Errorf("got %+v, want a copy of the lost version", plan)
+	}
+}
+
+func TestClaimSparesVersionsThatHaveNotArrived(t *testing.T) {
+	r := newRig(t)
+	r.putBy("db", synced, peer, 10)
+	r.putLog()
+	late := fixture.File(synced+page("late"), peer, 15)
+	for _, content := range []string{withOwnRow, checkpointed} {
+		if plan := reconcile.Merge("db", late, r.publish(content, false)); plan.Copy != late {
+			t.Errorf("got %+v, want a copy of the version that has not arrived", plan)
+		}
 	}
 }
 

@@ -48,10 +48,14 @@ func (d *database) prove(known merkle.Vector) {
 }
 
 // gapsOfClaims returns the gaps for a version that has seen the given vector, and adds the claims. Without them it
-// would displace versions that the author of a log has lost, and that only a third node has.
+// would displace versions of a log's author that have not arrived yet, or that the author has lost.
 func (d *database) gapsOfClaims(seen merkle.Vector) (gaps []merkle.Gap) {
-	for _, c := range d.Claims {
-		if after := seen.Of(c.Node); d.Doubted && after < c.Stamp-1 {
+	for _, c := range d.Had {
+		after := seen.Of(c.Node)
+		if !d.Doubted {
+			after = max(after, d.Claims.Of(c.Node))
+		}
+		if after < c.Stamp-1 {
 			gaps = append(gaps, merkle.Gap{Node: c.Node, After: after, Last: c.Stamp - 1})
 		}
 	}
