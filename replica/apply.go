@@ -195,6 +195,9 @@ func (r *Replica) applyCopyOfTheirs(in *incoming, plan reconcile.Plan, flush flu
 		}
 		r.noteConflict(in, plan.CopyPath, plan.Copy)
 	}
+	if r.useOf(in.path).Waited {
+		r.editors.SavedUnseen(in.path)
+	}
 	if plan.Entry == nil {
 		return true, nil
 	}

@@ -56,6 +56,9 @@ func (r *Replica) filesInUse(top string) (files []string) {
 
 // noteRemoved is called when a peer's version e has removed a file, perhaps as a part of a rename.
 func (r *Replica) noteRemoved(path string, e *merkle.Entry) {
+	if editors.DocumentOf(path) != "" && r.isOwnLock(path) {
+		r.editors.LockRemoved(path)
+	}
 	if e.Live() || !r.wasInUse(path) {
 		return
 	}

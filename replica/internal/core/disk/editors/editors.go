@@ -36,19 +36,19 @@ type Config struct {
 // A List belongs to a replica's loop.
 type List struct {
 	Config
-	replaced    map[string]*replaced
-	renamed     []Rename          // the oldest first
-	wroteLock   map[string]bool   // see WroteLock
-	savedUnseen map[string]bool   // see SavedUnseen
-	unfinished  map[uint64]string // by inode: the files that were open for writing when they were last read
-	changed     bool              // since it was saved
-	nextLook    time.Time
+	replaced   map[string]*replaced
+	renamed    []Rename          // the oldest first
+	wroteLock  map[string]bool   // see WroteLock
+	stillOpen  map[string]bool   // see SavedUnseen and LockRemoved
+	unfinished map[uint64]string // by inode: the files that were open for writing when they were last read
+	changed    bool              // since it was saved
+	nextLook   time.Time
 }
 
 // New returns an empty List.
 func New(c Config) *List {
 	return &List{
-		Config: c, replaced: make(map[string]*replaced), savedUnseen: make(map[string]bool), unfinished: make(map[uint64]string),
+		Config: c, replaced: make(map[string]*replaced), stillOpen: make(map[string]bool), unfinished: make(map[uint64]string),
 		wroteLock: make(map[string]bool),
 	}
 }

@@ -48,6 +48,19 @@ func (l *List) NoteChange(path string) {
 // share one, so its last author does not tell.
 func (l *List) WroteLock(path string) bool { return l.wroteLock[path] }
 
+// LockRemoved notes that a peer has removed the lock file of an editor on this machine. That editor has not left, and
+// nothing will show when it does.
+func (l *List) LockRemoved(path string) {
+	document := DocumentOf(path)
+	if path != OfficeLockFile(document) {
+		return
+	}
+	l.noteStillOpen(document)
+	if f := l.replaced[document]; f != nil {
+		f.byLock, l.changed = false, true
+	}
+}
+
 func (l *List) hasLockFile(document string) bool {
 	locks := LockFiles(document)
 	return slices.ContainsFunc(locks[:], l.exists)

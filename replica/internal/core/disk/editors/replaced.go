@@ -62,7 +62,7 @@ func (l *List) Replacing(path, temp string, e *merkle.Entry, use Use) *Swap {
 	if earlier != nil {
 		l.look(earlier)
 	}
-	isKnown := use.Waited || l.savedUnseen[path] || l.wasTakenFrom(path)
+	isKnown := use.Waited || l.stillOpen[path] || l.wasTakenFrom(path)
 	continues := earlier != nil && earlier.unread
 	if !continues && !isKnown && !use.Locked {
 		return nil
@@ -99,7 +99,7 @@ func (s *Swap) Done(swapped bool, inode uint64, ctime int64) {
 		return
 	}
 	l.drop(f.path)
-	delete(l.savedUnseen, f.path)
+	delete(l.stillOpen, f.path)
 	if len(l.replaced) == maxListed {
 		oldest := slices.MinFunc(slices.Collect(maps.Values(l.replaced)), func(a, b *replaced) int { return cmp.Compare(a.since, b.since) })
 		l.drop(oldest.path)
@@ -209,13 +209,15 @@ func (l *List) isOlderFile(path string, inode, put uint64, at int64) bool {
 	return born != 0 && born < at
 }
 
-// SavedUnseen notes that such a save is published. Its program goes on without the other version, so it will not have
-// seen the outcome of the conflict either.
-func (l *List) SavedUnseen(path string) {
-	if len(l.savedUnseen) == maxListed {
-		clear(l.savedUnseen)
+// SavedUnseen notes that a program's save conflicts with another version. The program goes on with its own content, so
+// it will not have seen the next version that replaces the file either.
+func (l *List) SavedUnseen(path string) { l.noteStillOpen(path) }
+
+func (l *List) noteStillOpen(path string) {
+	if len(l.stillOpen) == maxListed {
+		clear(l.stillOpen)
 	}
-	l.savedUnseen[path] = true
+	l.stillOpen[path] = true
 }
 
 // maxCompared is how many blocks beginsWith compares at most: the last ones. It runs on the loop.
