@@ -51,15 +51,15 @@ type Conflict struct {
 
 	// Repository is set if Path is a git directory. Copies then has all conflict copies in it.
 	Repository *RepositoryConflict `json:"repository,omitempty"`
-	// Split is set if a rename has left both Path and another name. There are then no versions, and only KeepBoth
-	// resolves the conflict.
+	// Split is set if a rename has left both Path and another name, or a change has brought back a removed Path.
+	// There are then no versions, and only KeepBoth resolves the conflict.
 	Split *Split `json:"split,omitempty"`
 }
 
 // A Split has the details of a file or directory that exists under two names.
 type Split struct {
 	From      string `json:"from"` // the name before the rename; the conflict's path, unless two machines have renamed it
-	To        string `json:"to"`   // the other name that exists
+	To        string `json:"to"`   // the other name that exists; empty if the path was deleted, or no rename was seen
 	Directory bool   `json:"directory"`
 }
 

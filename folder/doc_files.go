@@ -66,6 +66,7 @@ package folder
 //	held-locks/     a file for each long lock that outlives the daemon, with the names that it has and had
 //	splits          what renames have left under two names, a line each: whether that is still to be seen; then, quoted,
 //	                the name before the rename, the two names, and the paths of their notes
+//	returned        the removed names that changes have brought back: a message whose field 1 is repeated, a notice each
 //	renamed, renamed-unlocked  logs of renames from earlier releases; turned into notes and removed at the start
 //	puts/           a file for each unanswered request of a script: one line "HASH PATH" for each content, PATH quoted
 //	fences          the paths that programs have changed under flock or fcntl in the mount

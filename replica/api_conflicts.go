@@ -14,11 +14,36 @@ type resolver = conflicts.Resolver
 // A conflictsHost is a replica as package conflicts needs it.
 type conflictsHost struct{ r *Replica }
 
-func (h conflictsHost) Unpublished(path string) bool     { return h.r.at(path).is(unpublished) }
-func (h conflictsHost) Replace(temp, path string) error  { return h.r.putBack(temp, path) }
-func (h conflictsHost) CheckClosed(path string) error    { return h.r.probe().CheckForUser(path) }
-func (h conflictsHost) Splits() []reconcile.Split        { return h.r.splits.All() }
-func (h conflictsHost) KeepBoth(s reconcile.Split) error { return h.r.notes.KeepBoth(s) }
+func (h conflictsHost) Unpublished(path string) bool    { return h.r.at(path).is(unpublished) }
+func (h conflictsHost) Replace(temp, path string) error { return h.r.putBack(temp, path) }
+func (h conflictsHost) CheckClosed(path string) error   { return h.r.probe().CheckForUser(path) }
+func (h conflictsHost) Splits() []reconcile.Split       { return h.r.splits.All() }
+
+func (h conflictsHost) KeepBoth(s reconcile.Split) error {
+	h.r.splits.Keep(s.Old)
+	h.r.publishNotices()
+	if s.New == "" {
+		return h.r.catalog.WriteAhead()
+	}
+	return h.r.notes.KeepBoth(s)
+}
+
+// publishNotices tells the peers which removed names have returned, and which of those a user keeps.
+func (r *Replica) publishNotices() {
+	for r.splits.HasUnsent() {
+		op, err := r.begin(merkle.Token{})
+		if err != nil { // the next turn tries again
+			return
+		}
+		e, err := r.splits.TakeUnsent(op.by)
+		if err != nil {
+			r.log.Warn("a split is listed only on this machine", "cause", err)
+			continue
+		}
+		op.entered()
+		r.setSynced(reconcile.NotePath(op.by), e, nil)
+	}
+}
 
 func (h conflictsHost) NodeName(short string) string {
 	for _, m := range h.r.Members().List() {

@@ -159,6 +159,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 			r.notePrevious(in.path, before, e)
 		}
 		r.auditIncoming(in, e)
+		r.splits.Joining(in.path, in.theirs, e)
 		r.setSynced(in.path, e, in.source(e))
 	}
 	if len(r.at(in.path).incoming) <= 1 {

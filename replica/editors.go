@@ -86,9 +86,13 @@ func (r *Replica) savedOn(c *change) (opened *merkle.Entry, unseen bool) {
 	return nil, isReceived && r.editors.WasWrittenAcross(c.path, c.disk, recorded, mayBeFinished)
 }
 
-// tendEditors leaves a note of each rename that a save has split, so that all nodes list the two names.
+// tendEditors has all nodes list the names that a save has brought back after a peer's rename or deletion.
 func (r *Replica) tendEditors(now time.Time) {
 	for _, split := range r.editors.Tend(now, r.probe().IsOpen) {
+		if split.New == "" || !r.tree.Get(split.New).Live() {
+			r.splits.Returned(split.Old)
+			continue
+		}
 		r.log.Warn("a program has saved a file under its old name, after a peer had renamed it", "path", split.Old, "new_name", split.New,
 			"remedy", "see resonate conflicts")
 		if err := r.notes.Record(reconcile.Over, split.Old, split.New); err != nil {

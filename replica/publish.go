@@ -190,6 +190,9 @@ func (r *Replica) publish(c *change, op operation) {
 	}
 	e = op.version(e, lineage.Source{Old: old, Disk: c.disk, Blocks: c.blocks, Unseen: unseen || c.unseen})
 	op.commit(newVersion{path: c.path, entry: e, base: synced, data: c.data})
+	if c.cause == reconcile.Implied {
+		r.splits.Returned(c.path)
+	}
 }
 
 // dropDisk records that nothing is on disk at path.

@@ -285,6 +285,7 @@ func (r *Replica) applyInTree(in *incoming, e *merkle.Entry) {
 	switch {
 	case e != nil:
 		r.auditIncoming(in, e)
+		r.splits.Joining(in.path, in.theirs, e)
 		r.setSynced(in.path, e, in.source(e))
 	case in.dirMTime != 0 && r.tree.Get(in.path).IsDir() && !r.catalog.Seen().Covers(in.theirs.Version.Vector):
 		r.noteDirMTime(in.path, in.dirMTime)

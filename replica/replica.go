@@ -348,6 +348,7 @@ func Open(o Options) (*Replica, error) {
 	r.selection = r.newSelection()
 	r.splits = splits.New(splits.Config{
 		Self: r.self, State: p.State, Notes: r.notes.Notes, Members: r.members, Catalog: r.catalog, Loop: r.loop, Log: r.log,
+		ReceiveOnly: o.Mode == Receive,
 	})
 	r.unlockedMoves.Own = r.notes.Own
 	r.pause = pause.Switch{State: p.State, Name: r.Name, Loop: r.loop, Journal: r.journal, Log: r.log, Resumed: o.Resumed}

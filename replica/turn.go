@@ -18,6 +18,7 @@ func (r *Replica) turn(now time.Time) {
 	r.scanMarked()
 	r.tendOutgoing(now)
 	r.tendIncoming(now)
+	r.publishNotices()
 	r.scanMarked() // before the peers hear what this node has left to do
 	r.expected.Update()
 	r.tidy(now)

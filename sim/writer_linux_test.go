@@ -202,6 +202,9 @@ func (w *writer) agree() {
 	w.beginRound()
 	for _, n := range c.nodes {
 		c.checkEqual(n, w.node, list(w.dir))
+		if splits := views["splits"](n, ""); len(splits) > 0 {
+			c.failAt("listed", "", "%s lists the splits %v", n.name, splits)
+		}
 	}
 }
 

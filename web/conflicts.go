@@ -110,6 +110,9 @@ func (ch choice) resolve(ctx context.Context, d control.Resolver, c control.Conf
 		return errors.New("it is a git repository: follow the steps that are listed with it")
 	}
 	if c.Split != nil {
+		if ch.keep != "both" && c.Split.To == "" {
+			return errors.New("it was removed on one machine, and changed on another: delete it, or keep it")
+		}
 		if ch.keep != "both" {
 			return errors.New("a rename has left it under two names: delete one of them, or keep both")
 		}

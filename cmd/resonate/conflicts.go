@@ -50,7 +50,9 @@ version, mine is the current file and theirs is the copy. With several copies, "
 A git repository that was changed on two machines is one conflict, listed with the commands that join the two sides.
 Resolving it never discards a commit: a branch that is not kept gets another name.
 
-A file or directory that a rename has left under two names is listed as split. Delete one name, or use -keep both.`,
+A file or directory that a rename has left under two names is listed as split. Delete one name, or use -keep both.
+
+So is one that was removed on one machine, and changed on another.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)

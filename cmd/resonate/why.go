@@ -142,6 +142,8 @@ func renderWhyConflicts(path, operand string, list []control.Conflict) string {
 	switch {
 	case len(list) > 1 || strings.HasPrefix(c.Path, path+"/"):
 		text, verb = display.Count(len(list), "conflict", "conflicts")+" at or below it", "list"
+	case c.Split != nil && c.Split.To == "":
+		text, verb = "it was removed on one machine, and changed on another", "list"
 	case c.Split != nil:
 		text, verb = "a rename has left both "+display.Name(c.Path)+" and "+display.Name(c.Split.To), "list"
 	case c.Path != path:

@@ -52,6 +52,15 @@ function Split({ folder, conflict }) {
       act=${() => resolve(folder, { path: Name.of(conflict), count: 1, keep: 'both' })}>Keep both<//></div></li>`
 }
 
+// Returned shows a split whose new name is not known.
+function Returned({ folder, conflict }) {
+  return html`<li class="repository"><${Path} text=${conflict.path} />
+    <p>It was deleted or renamed on one machine, but changes from another have brought it back.</p>
+    <p>If it has a new name, bring what you need there. Then delete it.</p>
+    <div class="actions"><${Button} class="plain" aria-label=${`Keep ${conflict.path}`}
+      act=${() => resolve(folder, { path: Name.of(conflict), count: 1, keep: 'both' })}>Keep it<//></div></li>`
+}
+
 // Bulk resolves the selected conflicts, or else all that match the search.
 function Bulk({ folder, list, selected, done }) {
   const n = selected.length || list.data.total
@@ -81,6 +90,6 @@ export function Conflicts({ folder }) {
       : html`<ul class="card rows conflicts" style=${{ '--machines': Math.max(authors.length, 1) }}>
         <li class="heads"><label class="file"><input type="checkbox" aria-label="Select this page" checked=${selected.length === rows.length}
           onChange=${e => setTicked(e.target.checked ? rows.map(c => c.path) : [])} />File</label>${authors.map(a => html`<bdi key=${a.node} class="cell">${author(a)}</bdi>`)}</li>
-        ${rows.map(c => html`<${c.repository ? Repository : c.split ? Split : Conflict} key=${c.path} folder=${folder} conflict=${c} authors=${authors} checked=${ticked.includes(c.path)} toggle=${toggle(c)} />`)}</ul>`}
+        ${rows.map(c => html`<${c.repository ? Repository : c.split ? (c.split.to ? Split : Returned) : Conflict} key=${c.path} folder=${folder} conflict=${c} authors=${authors} checked=${ticked.includes(c.path)} toggle=${toggle(c)} />`)}</ul>`}
     <${Pages} list=${list} />`
 }

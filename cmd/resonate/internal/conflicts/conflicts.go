@@ -83,6 +83,10 @@ func Resolve(
 
 // SplitError is the error for an attempt to keep only one name of a split, or to merge the two.
 func SplitError(c control.Conflict) error {
+	if c.Split.To == "" {
+		return failure.New(display.Name(c.Path), errors.New("it was removed on one machine, and changed on another"),
+			"delete it yourself, or keep it with -keep both")
+	}
 	return failure.New(display.Name(c.Path), errors.New("a rename has left both it and "+display.Name(c.Split.To)),
 		"delete one of the two yourself, or resolve it with -keep both")
 }

@@ -47,7 +47,7 @@ type Host interface {
 	Replace(temp, path string) error
 	// CheckClosed returns an error if a program has the file at path open for writing.
 	CheckClosed(path string) error
-	// Splits returns what renames have left under two names, sorted.
+	// Splits returns what renames have left under two names, and the removed names that have returned.
 	Splits() []reconcile.Split
 	// KeepBoth ends a split on all nodes, and changes no file.
 	KeepBoth(s reconcile.Split) error
@@ -245,7 +245,7 @@ func (r *Resolver) find(ctx context.Context, path string) (control.Conflict, err
 			return c, nil
 		}
 	}
-	if i := slices.IndexFunc(list, func(c control.Conflict) bool { return c.Split != nil && c.Split.To == path }); i >= 0 {
+	if i := slices.IndexFunc(list, func(c control.Conflict) bool { return c.Split != nil && c.Split.To == path }); i >= 0 && path != "" {
 		return list[i], nil
 	}
 	return control.Conflict{}, fmt.Errorf("%s has no conflict copy; list the conflicts with resonate conflicts: %w", path, control.ErrNotFound)
@@ -314,6 +314,9 @@ func (r *Resolver) ConflictDiff(ctx context.Context, path string, w io.Writer) e
 	}
 	if c.Repository != nil {
 		return fmt.Errorf("%s is a git repository: compare its branches with git, or name one of its files: %w", path, control.ErrBadArgument)
+	}
+	if c.Split != nil && c.Split.To == "" {
+		return fmt.Errorf("%s was removed on one machine, so there is no other version to compare it with: %w", path, control.ErrBadArgument)
 	}
 	if c.Split != nil {
 		c = asVersions(c)

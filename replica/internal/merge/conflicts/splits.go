@@ -17,7 +17,7 @@ func (r *Resolver) withSplits(list []control.Conflict, covers func(string) bool)
 		listed[c.Path] = true
 	}
 	for _, s := range r.o.Host.Splits() {
-		if !listed[s.Old] && (covers(s.Old) || covers(s.New)) {
+		if !listed[s.Old] && (covers(s.Old) || s.New != "" && covers(s.New)) {
 			listed[s.Old] = true
 			list = append(list, r.describeSplit(s))
 		}
@@ -33,13 +33,16 @@ func (r *Resolver) describeSplit(s reconcile.Split) control.Conflict {
 
 // resolveSplit keeps both names of a split. Which files to discard is for the user to decide, one by one.
 func (r *Resolver) resolveSplit(c control.Conflict, keep control.Keep) error {
+	if keep != control.KeepBoth && c.Split.To == "" {
+		return fmt.Errorf("%s was removed on one machine, and changed on another: delete it, or keep both: %w", c.Path, control.ErrBadArgument)
+	}
 	if keep != control.KeepBoth {
 		return fmt.Errorf("a rename has left both %s and %s: delete one of them, or keep both: %w", c.Path, c.Split.To, control.ErrBadArgument)
 	}
 	isOther := func(s reconcile.Split) bool { return s.Old != c.Path || s.New != c.Split.To }
 	for _, s := range slices.DeleteFunc(r.o.Host.Splits(), isOther) {
 		if err := r.o.Host.KeepBoth(s); err != nil {
-			return fmt.Errorf("keep both %s and %s: %w", s.Old, s.New, err)
+			return fmt.Errorf("keep %s: %w", s.Old, err)
 		}
 	}
 	r.o.Log.Info("conflict resolved", "path", c.Path, "keep", string(keep))

@@ -1,4 +1,5 @@
-// Package splits lists the files and directories that a move has left under two names.
+// Package splits lists the files and directories that a move has left under two names, and the removed names that a
+// change has brought back (returned.go).
 //
 // While the note of a move is in the tree, the tree tells (reconcile.Notes.Splits). A note expires soon after all
 // members have seen it, so a List stores the splits of expired notes, until one name is gone or a user keeps both.
@@ -43,6 +44,8 @@ type Config struct {
 	Catalog *catalog.Catalog
 	Loop    *loop.Loop
 	Log     *slog.Logger
+
+	ReceiveOnly bool // the node publishes no notices
 }
 
 // A List belongs to a replica's loop.
@@ -54,6 +57,7 @@ type List struct {
 	seen   merkle.Vector // by this node, at the last check
 
 	expired expiredNotes
+	returnedNames
 }
 
 type record struct {
@@ -63,7 +67,9 @@ type record struct {
 }
 
 // New returns an empty List.
-func New(c Config) *List { return &List{Config: c, stored: make(map[string][]record)} }
+func New(c Config) *List {
+	return &List{Config: c, stored: make(map[string][]record), returnedNames: returnedNames{returned: make(map[string]notice)}}
+}
 
 // Load reads the splits of an earlier run. The tree must be loaded.
 func (l *List) Load() error {
@@ -74,6 +80,7 @@ func (l *List) Load() error {
 		return fmt.Errorf("read the list of split renames: %w", err)
 	}
 	l.saved = l.encode()
+	l.loadReturned()
 	l.Check()
 	return nil
 }
@@ -108,8 +115,11 @@ func (l *List) hasAll(made merkle.Vector) bool {
 	return l.Catalog.Seen().With(l.Self, made.Of(l.Self)).Covers(made)
 }
 
-// All returns the current splits, sorted.
-func (l *List) All() []reconcile.Split {
+// All returns the current splits: those with two names, and then those whose New is empty, because it is not known.
+func (l *List) All() []reconcile.Split { return l.withReturned(l.renamed()) }
+
+// renamed returns the splits with two names, sorted.
+func (l *List) renamed() []reconcile.Split {
 	tree := &l.Catalog.Tree
 	list := l.Notes.Splits(tree, l.mayHaveSplit)
 	for _, records := range l.stored {
@@ -146,6 +156,7 @@ func (l *List) isFromMovedDirectory(n *reconcile.Note) bool {
 func (l *List) Expiring(horizon merkle.Vector) {
 	tree := &l.Catalog.Tree
 	expires := func(n *reconcile.Note) bool { return horizon.Covers(n.Entry.Version.Vector) }
+	l.saveReturned()
 	l.checkExpired()
 	l.keepExpired(expires)
 	possible := l.Notes.Splits(tree, func(n *reconcile.Note) bool {
@@ -174,7 +185,10 @@ func (l *List) Expiring(horizon merkle.Vector) {
 func (l *List) Entering(path string, e *merkle.Entry) {
 	l.dropOvertaken(path, e)
 	switch tree := &l.Catalog.Tree; {
-	case len(l.stored) == 0:
+	case reconcile.IsNotePath(path):
+		if n, ok := noticeIn(e); ok {
+			l.add(n)
+		}
 	case !e.Live():
 		l.checkLater()
 	case l.stored[path] != nil && !tree.Get(path).Live() && !tree.HasLive(path):
@@ -197,7 +211,7 @@ func (l *List) Noted(n *reconcile.Note) {
 }
 
 func (l *List) checkLater() {
-	if len(l.stored)+len(l.saved) > 0 && l.due.IsZero() {
+	if len(l.stored)+len(l.saved)+len(l.returned) > 0 && l.due.IsZero() {
 		l.due = time.Now().Add(checkDelay)
 	}
 }
@@ -205,7 +219,7 @@ func (l *List) checkLater() {
 // Tend calls Check when that is due.
 func (l *List) Tend(now time.Time) {
 	l.checkExpired()
-	if len(l.stored) > 0 && !l.seen.Equal(l.Catalog.Seen()) {
+	if len(l.stored)+len(l.returned) > 0 && !l.seen.Equal(l.Catalog.Seen()) {
 		l.checkLater()
 	}
 	switch {
@@ -226,6 +240,7 @@ func (l *List) Check() {
 		}
 		l.drop(old, func(r record) bool { return !r.watched && !r.In(&l.Catalog.Tree) })
 	}
+	l.checkReturned()
 	text := l.encode()
 	if bytes.Equal(text, l.saved) {
 		return

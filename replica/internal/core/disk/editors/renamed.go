@@ -49,7 +49,7 @@ func (l *List) wasTakenFrom(path string) bool {
 func (l *List) takeSplit() (split []Rename) {
 	l.renamed = slices.DeleteFunc(l.renamed, func(r Rename) bool {
 		old := l.Tree.Get(r.Old)
-		if old.Live() && old.Version.Origin().Node == l.Self && r.New != "" && l.Tree.Get(r.New).Live() {
+		if old.Live() && old.Version.Origin().Node == l.Self {
 			split = append(split, r)
 		}
 		l.changed = l.changed || old.Live()
