@@ -118,6 +118,9 @@ func (c *Carrier) Carry(path string) Carried {
 	switch relation {
 	case merkle.Before:
 		out.New = standIn(v)
+		if c.isLeftByMover(stood) { // the mover's deletion of the file may be that same tombstone
+			return out
+		}
 	case merkle.After:
 		out.New = c.withCrossingGap(v.WithVersion(c.afterMove(version)), v, stood)
 	default:
@@ -128,6 +131,16 @@ func (c *Carrier) Carry(path string) Carried {
 	}
 	out.New = replacing(out.New, stood)
 	return out
+}
+
+// isLeftByMover reports whether stood, which may be nil, is the tombstone of an earlier move by the same node, and
+// the follower still lacks changes from before that. The mover's version of the path covers it, and is yet to arrive.
+func (c *Carrier) isLeftByMover(stood *merkle.Entry) bool {
+	if stood == nil || stood.Version.Author != c.note.By.Node {
+		return false
+	}
+	k := c.Notes.Get(NotePath(Author{Node: stood.Version.Author, Stamp: stood.Version.Stamp}))
+	return k != nil && !k.In(c.Seen)
 }
 
 // Bases returns the earlier versions of a path that a merge may start from, as they are at the new name.

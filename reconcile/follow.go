@@ -49,17 +49,17 @@ type NewPath struct {
 func Follow(n *Note, f Follower) MovePlan {
 	source, target := f.Tree.Get(n.From), f.Tree.Get(n.To)
 	parents, reachable := f.parentsFor(n)
+	own := f.earlierMove(n)
 	switch {
-	case n.Kind != Whole, n.Withdrawn(), n.By.Node == f.Self, n.SeenBy(source):
+	case n.Kind != Whole, n.Withdrawn(), n.By.Node == f.Self, n.SeenBy(source), n.overtaken() && n.In(f.Seen):
 		return MovePlan{}
 	case target.Live(), f.Tree.HasLive(n.To), n.SeenBy(target):
 		return MovePlan{Cause: "the new name is taken"}
 	case !reachable:
 		return MovePlan{Cause: "the directory of the new name is gone"}
+	case own != nil && (!source.Live() || own.overtaken()):
+		return MovePlan{Verdict: GiveWay, From: own.To, Parents: parents}
 	case !source.Live():
-		if own := f.earlierMove(n); own != nil {
-			return MovePlan{Verdict: GiveWay, From: own.To, Parents: parents}
-		}
 		return MovePlan{}
 	}
 	c := f.Carrier(n)
@@ -113,12 +113,17 @@ func (f Follower) earlierMove(n *Note) *Note {
 func haveOneSource(k, n *Note, isDir bool) bool {
 	a, b := k.versionAt(k.From), n.versionAt(n.From)
 	switch {
-	case k.Exact, n.Exact:
+	case k.Exact, n.Exact, n.movesSuccessorOf(k):
 		return false
 	case isDir:
 		return sawContent(a, b) && sawContent(b, a)
 	}
 	return mayBeOneFile(a, b) // each may have edited it
+}
+
+// movesSuccessorOf reports whether n may have moved what has taken the old name of k, an earlier move from that name.
+func (n *Note) movesSuccessorOf(k *Note) bool {
+	return k.overtaken() && (n.Exact || k.SeenBy(n.versionAt(n.From)))
 }
 
 // isSameThing reports whether the source is the file or directory that was moved, and not another of that name.
@@ -127,8 +132,8 @@ func (c *Carrier) isSameThing(source *merkle.Entry) bool {
 	if sawOperation(moved, source) || source.IsDir() && sawContent(moved, source) { // only its attributes are new
 		return true
 	}
-	for k := range c.Notes.WithdrawnAbove(c.note.From) {
-		if k.SeenBy(source) && !k.SeenBy(moved) && c.Tree.Get(k.To).Live() { // the file that was moved is there now
+	for _, k := range slices.AppendSeq(slices.Collect(c.Notes.FromAbove(c.note.From)), c.Notes.WithdrawnAbove(c.note.From)) {
+		if k.overtaken() && k.SeenBy(source) && !k.SeenBy(moved) && c.Tree.Get(k.To).Live() { // the file that was moved is there now
 			return false
 		}
 	}
@@ -171,7 +176,7 @@ func (c *Carrier) obstacle(path string, relation merkle.Order, v, m, stood *merk
 		return "has arrived ahead of its author's other changes"
 	case unseen && v.Version.Locked != 0 && n.By.Token == (merkle.Token{}):
 		return "was changed under a lock"
-	case relation == merkle.Same, stood == nil:
+	case relation == merkle.Same, stood == nil, relation == merkle.Before && c.isLeftByMover(stood):
 	case relation == merkle.Before && !m.Live(): // the mover's deletion is yet to come
 		if sawOperation(stood, m) {
 			return "would pass for restored at its new name"

@@ -238,9 +238,13 @@ func isMovable(path string) bool {
 	return len(path) <= maxNotePath && !strings.Contains(path, "\x00") && !IsNotePath(path)
 }
 
-// Withdrawn reports whether nobody is to follow the move any more: a user has used the old name again, as editors do
-// when they save, or has deleted the new one.
-func (n *Note) Withdrawn() bool {
+// Withdrawn reports whether nobody is to follow the move any more: a user has saved a file by way of a backup name, or
+// has deleted the new name. Such a note no longer describes its source.
+func (n *Note) Withdrawn() bool { return n.overtaken() && n.State.IsZero() }
+
+// overtaken reports whether a user has used the old name again, or has deleted the new one. What is at the old name is
+// then not what was moved. The move is still followed, unless the note is also withdrawn.
+func (n *Note) overtaken() bool {
 	return n.Entry.Version.Author != n.By.Node || n.Entry.Version.Stamp != n.By.Stamp
 }
 

@@ -21,7 +21,9 @@ func (s Split) In(t *merkle.Tree) bool {
 
 // EndedBy reports whether a note says that a user wants both names.
 func (s Split) EndedBy(n *Note) bool {
-	return n.Withdrawn() && slices.Contains(s.Notes[:], n.Path) || n.Kind == KeptBoth && pairOf(n.From, n.To) == pairOf(s.Old, s.New)
+	reused := n.overtaken() && s.Old == n.From
+	return (n.Withdrawn() || reused) && slices.Contains(s.Notes[:], n.Path) ||
+		n.Kind == KeptBoth && pairOf(n.From, n.To) == pairOf(s.Old, s.New)
 }
 
 // kindAt returns the kind of what a tree has at a path, or zero.
@@ -80,6 +82,9 @@ func (n *Note) isCrossedBy(dir *Note) bool {
 	if n.Kind != Whole || dir.Kind != Whole || dir.Exact || dir.By.Node == n.By.Node || n.In(dir.Floor) {
 		return false
 	}
+	if dir.overtaken() && (dir.In(n.Seen) || dir.SeenBy(n.versionAt(n.From))) { // n is from the new directory of that name
+		return false
+	}
 	for _, r := range dir.recent {
 		if n.SeenBy(r.entry) {
 			return false
@@ -119,7 +124,7 @@ func (n *Note) hasVacated(t *merkle.Tree) bool {
 // isOldNameReused reports whether what is at the old name is certainly not what was moved.
 func (n *Note) isOldNameReused(t *merkle.Tree) bool {
 	source := t.Get(n.From)
-	return !n.Exact && source.Live() && certainlyCreatedSince(source, n.versionAt(n.From))
+	return n.overtaken() || !n.Exact && source.Live() && certainlyCreatedSince(source, n.versionAt(n.From))
 }
 
 // isRivalOf reports whether n is an earlier move of the same source by another node.
@@ -131,7 +136,7 @@ func (n *Note) isRivalOf(later *Note) bool {
 // Where neither this nor haveOneSource is certain, both names stay and are a split.
 func madeApart(k, n *Note, isDir bool) bool {
 	a, b := k.versionAt(k.From), n.versionAt(n.From)
-	if !k.Exact && !n.Exact && (certainlyCreatedSince(a, b) || certainlyCreatedSince(b, a)) {
+	if n.movesSuccessorOf(k) || !k.Exact && !n.Exact && (certainlyCreatedSince(a, b) || certainlyCreatedSince(b, a)) {
 		return true
 	}
 	return !sawContent(a, b) && !sawContent(b, a) && (isDir || !Related(a, b))

@@ -14,7 +14,8 @@ import (
 func (p *play) followMoves() {
 	mirror := &p.s.mirror
 	notes := slices.DeleteFunc(reconcile.NotesOf(mirror).Sorted(), func(n *reconcile.Note) bool {
-		split := mirror.Get(n.From).Live() && mirror.Get(n.To).Live()
+		reused := n.Entry.Version.Stamp != n.By.Stamp // a user has given the old name to something else
+		split := !reused && mirror.Get(n.From).Live() && mirror.Get(n.To).Live()
 		return split || n.In(seen(p.head))
 	})
 	if len(notes) == 0 {

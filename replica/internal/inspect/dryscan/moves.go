@@ -141,10 +141,10 @@ func (s *Scan) enter(path string, e *merkle.Entry, of *reconcile.Note) {
 	}
 }
 
-// withdraw withdraws the notes that a new version overtakes.
+// withdraw updates the notes that a new version overtakes.
 func (s *Scan) withdraw(path string, e *merkle.Entry, of *reconcile.Note) {
 	for _, n := range moves.Overtaken(s.moves, s.tree, path, e, of) {
-		s.putNote(n.Withdraw(e.Version))
+		s.putNote(n)
 	}
 }
 

@@ -1,6 +1,6 @@
 // Package moves makes a rename a rename on each node, whenever that hears of it.
 //
-// A move leaves a note in the tree (reconcile.Note). A Keeper writes the notes of this node's moves, and withdraws
+// A move leaves a note in the tree (reconcile.Note). A Keeper writes the notes of this node's moves, and updates
 // those that a user has overtaken. It queues the notes of peers, and carries each out once, before it enters the tree:
 // reconcile.Follow decides, and the replica renames. Meanwhile the peers' versions of the two names wait.
 //
@@ -63,6 +63,7 @@ type Keeper struct {
 	queue    map[string]*queued // by the path of the note, as in Due
 	messages []message
 	complete map[string]bool     // the notes of which this run knows that the tree has all that they have moved
+	refilled map[string]bool     // the notes below whose old names this node's user has written in this turn
 	carrying *reconcile.Note     // whose versions are entering the tree
 	carried  []reconcile.NewPath // this node's own changes that have followed, at their old names
 
@@ -72,7 +73,10 @@ type Keeper struct {
 
 // New returns a Keeper without notes.
 func New(c Config) *Keeper {
-	return &Keeper{Config: c, queue: make(map[string]*queued), complete: make(map[string]bool), knew: make(map[merkle.NodeID]merkle.Vector)}
+	return &Keeper{
+		Config: c, queue: make(map[string]*queued), complete: make(map[string]bool), refilled: make(map[string]bool),
+		knew: make(map[merkle.NodeID]merkle.Vector),
+	}
 }
 
 // Load reads the notes in the tree.
@@ -200,15 +204,37 @@ func (k *Keeper) keepRivals(source string) {
 }
 
 // Entering is called before the version e of path enters the tree. If this node's user has used the old name of a move
-// again, or has deleted the new one, it withdraws the note.
+// again, or has deleted the new one, it updates the note.
 func (k *Keeper) Entering(path string, e *merkle.Entry) {
 	k.withdrawForRelease(path, e)
 	if k.Notes.Len() == 0 || !k.isBeingMade(e.Version) {
 		return
 	}
 	for _, n := range Overtaken(k.Notes, &k.Catalog.Tree, path, e, k.carrying) {
-		k.Add(n.Withdraw(e.Version))
+		k.Add(n)
 	}
+	if k.carrying == nil && e.Live() {
+		for n := range k.Notes.FromAbove(path) {
+			k.refilled[n.Path] = true
+		}
+	}
+}
+
+// withdrawCopiedBack withdraws the notes of the directories that this node's user has copied back to their old names.
+func (k *Keeper) withdrawCopiedBack() {
+	for path := range k.refilled {
+		n := k.Notes.Get(path)
+		if n == nil || n.Withdrawn() || !isReused(n) || !isCopiedBack(n, &k.Catalog.Tree) {
+			continue
+		}
+		stamp, err := k.Catalog.Stamps.Next() // that of the copy may be the note's already
+		if err != nil {
+			return
+		}
+		k.Add(n.Withdraw(merkle.Version{Author: k.Self, Stamp: stamp}))
+		k.Catalog.Stamped(reconcile.Author{Node: k.Self, Stamp: stamp})
+	}
+	clear(k.refilled)
 }
 
 // isBeingMade reports whether v belongs to this node's current operation. A move that is recovered has an old stamp.

@@ -60,7 +60,7 @@ func (k *Keeper) Announced(p *session.Peer, a *syncproto.Announcement, n *reconc
 	}
 	if q == nil {
 		q = &queued{Note: n, came: time.Now()}
-	} else if n.Withdrawn() {
+	} else if n.Withdrawn() || isReused(n) {
 		q.Note = n
 	}
 	q.from, q.seqs = append(q.from, p), append(q.seqs, a.Seq)
@@ -121,6 +121,7 @@ func (k *Keeper) finish(q *queued) {
 // Tend carries out the queued notes in their order. One that waits delays the later ones of the same names.
 func (k *Keeper) Tend(now time.Time) {
 	k.noteKnowledge()
+	k.withdrawCopiedBack()
 	if len(k.queue) > 0 && k.Host.KnowsFolder() {
 		due, blocked := k.Due.Sorted(), make(names)
 		durable := make(map[string]bool)

@@ -27,7 +27,7 @@ func (k *Keeper) withdrawForRelease(path string, e *merkle.Entry) {
 		p, knew := k.Sessions.Peers()[v.Author], k.knew[v.Author]
 		created := e.Live() && !tree.Get(path).Live() && !tree.HasLive(path)
 		if created && p != nil && !p.FollowsNotes && n.Kind == reconcile.Whole && n.In(knew) && v.Stamp > knew.Of(v.Author) {
-			k.Add(n.Withdraw(v))
+			k.Add(afterReuse(n, tree, e))
 		}
 	}
 }
