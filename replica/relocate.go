@@ -47,7 +47,9 @@ func (r *Replica) relocate(op *treeOp) {
 		r.catalog.CommitAfterScan(op.to)
 	}
 	r.dropRenamed(n)
-	r.pins.Move(op.from, op.to, r.tree.Get(op.to).IsDir())
+	if heard := n.Entry != nil && op.by.Node != r.self; !heard { // else they have followed, also the later notes
+		r.pins.Move(op.from, op.to, r.tree.Get(op.to).IsDir())
+	}
 	r.noteMovedFar(op.from, op.to)
 	r.rules.Forget(op.from)
 	r.rules.Forget(op.to)

@@ -44,7 +44,9 @@ func (r *run) recoverMove(i index.Intent, info beneath.Info) {
 	}
 	alike := folder.KindOf(info.Kind) == i.Disk.Kind && info.Size == i.Disk.Size && info.MTime == i.Disk.MTime
 	arrived := info.Kind != 0 && (r.resembles(i.Disk, info) || r.Unclean && alike) // see wasPut
-	if _, err := r.root.Lstat(i.From); arrived && folder.Absent(err) {
+	old, err := r.root.Lstat(i.From)
+	reused := err == nil && info.Kind == beneath.Dir && r.resembles(i.Disk, info) && !r.resembles(i.Disk, old)
+	if arrived && folder.Absent(err) || reused {
 		r.enterMove(i)
 	}
 }
