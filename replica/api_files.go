@@ -20,6 +20,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/shelf"
 	"resonate/replica/internal/core/peers/barriers"
+	"resonate/replica/internal/core/peers/fetcher"
 	"resonate/replica/internal/lock/fileapi"
 )
 
@@ -180,14 +181,22 @@ func (h fileHost) Open(path string, e *merkle.Entry) (*os.File, error) {
 }
 
 func (h fileHost) Fetch(path string, e *merkle.Entry, done func(temp string, err error)) error {
-	in := &incoming{path: path, theirs: e, came: time.Now(), tries: rand.IntN(math.MaxInt16)} // tries picks the peer
-	in.onFetch = func(temp string, err error) {
-		h.r.forgetUnderway(in)
-		done(temp, err)
+	r, w, now := h.r, new(fetcher.Want), time.Now()
+	r.fetcher.Add(w, path, e)
+	plan, err := r.fetcher.Choose(w, fetcher.Request{
+		Names: r.formerNames(path), Since: now, Rotation: rand.IntN(math.MaxInt16), NotDownloaded: r.isElsewhere(path),
+	}, now)
+	if err == nil {
+		r.completePlan(&plan, path, e)
+		err = r.fetcher.Start(w, plan)
 	}
-	err := h.r.fetch(in)
-	if wait := (waitError{}); errors.As(err, &wait) {
-		return fileapi.LaterError{Why: "it is being fetched for " + wait.path}
+	if err == nil {
+		r.forScripts[w] = done
+		return nil
+	}
+	r.fetcher.Remove(w)
+	if busy, ok := errors.AsType[fetcher.BusyError](err); ok {
+		return fileapi.LaterError{Why: busy.Error()}
 	}
 	return err
 }

@@ -164,8 +164,8 @@ func (r *Replica) arrived() (p progress.Partial) {
 			switch {
 			case in.content.Ready():
 				p.Add(in.theirs.Size, in.theirs.Size)
-			case in.underWay() && in.job.IsLong():
-				p.AddJob(in.path, in.theirs.Size, in.job)
+			case in.underWay() && in.want.Job().IsLong():
+				p.AddJob(in.path, in.theirs.Size, in.want.Job())
 			case in.underWay() && in.bundle != nil:
 				p.AddBundle(in.path, in.bundle.files)
 			case in.underWay() && in.theirs.Kind == merkle.File:
@@ -173,9 +173,11 @@ func (r *Replica) arrived() (p progress.Partial) {
 			}
 		}
 	}
-	for _, s := range r.paths.with(beingPrefetched) {
-		if p.Offered(s.prefetch.Entry, s.prefetch.since, s.is(inbound)); !s.is(inbound) {
-			p.AddJob(s.prefetch.Path, s.prefetch.Entry.Size, s.prefetch.Job)
+	for _, j := range r.fetcher.Prefetches() {
+		announced := r.at(j.Path).is(inbound)
+		p.Offered(j.Entry, j.Since, announced)
+		if !announced {
+			p.AddJob(j.Path, j.Entry.Size, j.Job)
 		}
 	}
 	return p

@@ -46,7 +46,7 @@ func (r *Replica) applyQueued(in *incoming, plan reconcile.Plan) error {
 		if r.flusher == nil || in.phase == phaseFlushed {
 			return true, nil
 		}
-		in.phase, in.job = phaseFlushing, nil
+		in.phase = phaseFlushing
 		r.flusher.Add(flush.Request{
 			Paths: c.ToFlush(), Bytes: c.Disk().Size, Edit: in.edit, Done: func(err error) { r.flushEnded(in, err) },
 		})

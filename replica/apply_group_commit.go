@@ -170,7 +170,7 @@ func (r *Replica) enterStaged(b *applyGroup) {
 		case w.err != nil:
 			r.log.Debug("file was not applied with its directory", "path", in.path, "cause", w.err)
 			if in.alone = true; errors.Is(w.err, transfer.ErrOtherBytes) {
-				in.data = nil
+				in.want.Data = nil
 			}
 			r.resume(in.path)
 		case w.late:
@@ -182,7 +182,7 @@ func (r *Replica) enterStaged(b *applyGroup) {
 				in.content.Take()
 			}
 			if w.fromData {
-				r.bases.Keep(in.path, w.entry.Content, in.data)
+				r.bases.Keep(in.path, w.entry.Content, in.want.Data)
 			}
 			r.finish(in, w.entry)
 			r.skipRepairCheck(in.path, w.disk, w.entry)

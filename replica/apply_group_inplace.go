@@ -33,12 +33,12 @@ func (r *Replica) joinsGroup(in *incoming, s reconcile.Step, f *reconcile.Facts)
 		return false
 	}
 	w := &groupPath{in: in, entry: in.theirs}
-	if w.data = in.data; !writes {
+	if w.data = in.want.Data; !writes {
 		w.data = nil
 	} else if w.data == nil {
 		w.data = []byte{}
 	}
-	in.phase, in.job = phaseStaged, nil
+	in.phase = phaseStaged
 	r.groupWithRoom().add(w)
 	return true
 }
@@ -103,7 +103,7 @@ func (r *Replica) takeContents(b *applyGroup) {
 			r.bases.Keep(w.in.path, w.entry.Content, w.data)
 		}
 		if w.in.content.Ready() || errors.Is(w.err, transfer.ErrOtherBytes) {
-			w.in.data = nil
+			w.in.want.Data = nil
 		}
 	}
 }

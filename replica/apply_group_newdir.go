@@ -87,9 +87,9 @@ func (r *Replica) beginStaged(in *incoming, plan reconcile.Plan) {
 }
 
 func (r *Replica) joinStaged(b *applyGroup, in *incoming, plan reconcile.Plan) {
-	in.phase, in.job = phaseStaged, nil // peers that announce it later are not asked for it
+	in.phase = phaseStaged
 	b.arrived[in.path] = true
-	b.add(&groupPath{in: in, mine: r.tree.Get(in.path), entry: plan.Entry, data: in.data, bundle: in.bundle})
+	b.add(&groupPath{in: in, mine: r.tree.Get(in.path), entry: plan.Entry, data: in.want.Data, bundle: in.bundle})
 	if !plan.Entry.IsDir() {
 		return
 	}

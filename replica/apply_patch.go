@@ -18,7 +18,8 @@ import (
 
 // triesPatch reports whether the fetch of a version may use a patch. It may not after a failed one.
 func (r *Replica) triesPatch(in *incoming) bool {
-	return in.theirs.Size >= folder.MinThinned && (in.job == nil || in.job.Patch == nil) && r.mayPatch(in)
+	last := in.want.Job()
+	return in.theirs.Size >= folder.MinThinned && (last == nil || last.Patch == nil) && r.mayPatch(in)
 }
 
 // mayPatch reports whether a version simply replaces the synced file, which then goes to the history.

@@ -242,11 +242,13 @@ func TestPartSurvivesALostSource(t *testing.T) {
 			p.Source.Close()
 		}
 		e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: 1 << 20, Content: merkle.Hash{1}}}
-		if err := r.fetch(&incoming{path: "g", theirs: e}); !errors.Is(err, transfer.ErrNoSource) {
+		in := &incoming{path: "g", theirs: e}
+		r.fetcher.Add(&in.want, in.path, e)
+		if err := r.fetch(in); !errors.Is(err, transfer.ErrNoSource) {
 			t.Errorf("got %v, want %v", err, transfer.ErrNoSource)
 		}
-		if !r.parts.Has("g") || len(r.underway) > 0 {
-			t.Errorf("parts are %v, under way is %v: the part is nobody's", r.parts.Len(), r.underway)
+		if !r.parts.Has("g") {
+			t.Error("the partial download was dropped")
 		}
 	})
 }

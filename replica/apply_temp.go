@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 	"syscall"
+	"time"
 
 	"resonate/folder"
 	"resonate/internal/sys/errkind"
@@ -89,13 +90,22 @@ func (r *Replica) bringBeside(in *incoming, cause error) bool {
 		return false
 	}
 	old := in.content.Take()
-	job := r.newJob(in, r.tempAt(in.path)+folder.Partial)
-	job.Blocks, in.phase = old.Blocks(), phaseFetching
+	temp := r.tempAt(in.path) + folder.Partial
+	in.phase = phaseCopying
 	r.loop.Go(func() {
-		beside, err := r.placer.Copy(old, job.Temp)
+		beside, err := r.placer.Copy(old, temp)
 		r.loop.Post(func() {
 			r.placer.Discard(&old, in.path)
-			job.Ended(beside.Disk(), err)
+			in.phase = phaseQueued
+			if err == nil {
+				in.content = beside
+			}
+			if !slices.Contains(r.at(in.path).incoming, in) {
+				r.unfetch(in)
+			} else if err != nil {
+				r.blocked(in, err, time.Now())
+			}
+			r.resume(in.path)
 		})
 	})
 	return true

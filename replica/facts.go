@@ -28,7 +28,7 @@ func (r *Replica) facts(path string, p *pathState, now time.Time) reconcile.Fact
 // member is known to have seen lags behind, so a user's revert waits for all. An old copy never replaces a version
 // without the user's approval.
 func (r *Replica) allWereAsked(in *incoming, h *heldChange) bool {
-	return !h.ofCopy() && in.tries-in.triesAtJoin > len(r.peers) && !anyKey(r.members, func(n merkle.NodeID) bool {
+	return !h.ofCopy() && r.fetcher.AskedAll(&in.want) && !anyKey(r.members, func(n merkle.NodeID) bool {
 		return r.isAway(n) && (len(r.peers) == 0 || h.why().IsReverted() && !h.local() || r.members[n].Covers(in.theirs.Version.Vector))
 	})
 }
@@ -74,7 +74,7 @@ func (r *Replica) incomingFacts(p *pathState, in *incoming, now time.Time) recon
 		Followed: len(p.incoming) > 1, Orphaned: !isHere && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
 		Untold: len(in.from) == 0 && !in.givenUp, Lost: lost, Sourceless: lost && !p.held.ofCopy() && r.hasNoSource(in),
 		Uploading: r.awaitsUpload(in, now),
-		Fetching:  in.underWay(), Fetched: in.content.Ready(), Along: int64(len(in.data)) == in.theirs.Size,
+		Fetching:  in.underWay(), Fetched: in.content.Ready(), Along: int64(len(in.want.Data)) == in.theirs.Size,
 		Renamed: in.renamed, Alone: in.alone, Unmerged: in.unmerged, Due: p.is(runnable), Awaits: in.obstacle.path,
 		Pause: in.obstacle.until.Sub(now), Hinders: cmp.Or(in.obstacle.why, reconcile.ForRetry), Failed: in.failed(), Known: p.is(troubled),
 	}

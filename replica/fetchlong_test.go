@@ -251,7 +251,7 @@ func (n *node) bothTold(path string) {
 	until(n.t, "both have announced it", func() (both bool) {
 		n.inLoop(func(r *Replica) {
 			queue := r.at(path).incoming
-			both = len(queue) == 1 && len(r.sources(queue[0])) == 2
+			both = len(queue) == 1 && len(r.fetcher.Rank(queue[0].from)) == 2
 		})
 		return both
 	})

@@ -32,7 +32,7 @@ func (r *Replica) freeMemory(now time.Time) {
 	r.catalog.Pack()
 	r.bases.Shrink()
 	r.sessions.Shrink()
-	r.arriving = shrunk(r.arriving)
+	r.fetcher.Shrink()
 	if len(r.eventLane.jobs)+len(r.scanLane.jobs) == 0 {
 		r.eventLane.jobs, r.scanLane.jobs = nil, nil
 	}
@@ -57,12 +57,4 @@ func freeOSMemory() {
 		debug.FreeOSMemory()
 		debug.FreeOSMemory() // the second collection empties the sync.Pools
 	}
-}
-
-// shrunk returns m, or a new map if m is empty: a map never shrinks by itself.
-func shrunk[K comparable, V any](m map[K]V) map[K]V {
-	if len(m) == 0 {
-		return make(map[K]V)
-	}
-	return m
 }

@@ -109,7 +109,7 @@ func (r *Replica) waitWhileInUse(in *incoming, why inuse.Reason, now time.Time) 
 	case why.Peer == "":
 		in.metWriter, hinders = true, reconcile.ForWriter
 	case why.File != in.path: // if the sender's database loses the conflict, this journal moves away with it
-		in.data = nil
+		in.want.Data = nil
 		r.unfetch(in)
 	}
 	in.pause(hinders, r.waits.Note(in.path, in.theirs.Version.Vector, why, now))

@@ -8,6 +8,7 @@ import (
 	"resonate/internal/leaf/sleep"
 	"resonate/merkle"
 	"resonate/replica/internal/core/peers/barriers"
+	"resonate/replica/internal/core/peers/fetcher"
 	"resonate/replica/internal/core/state/loop"
 	"resonate/replica/internal/subset/partial"
 	"resonate/transfer"
@@ -62,21 +63,21 @@ type arrivingHost struct {
 func (h *arrivingHost) readableJob(path string) *transfer.Job {
 	r, in := h.r, h.r.at(path).first()
 	switch {
-	case in == nil || in.phase != phaseFetching || !partial.MayJoin(in.job) || time.Since(in.came) < readAfter:
+	case in == nil || in.want.State() != fetcher.Fetching || !partial.MayJoin(in.want.Job()) || time.Since(in.came) < readAfter:
 		return nil
 	case !r.expected.At(path).In(in.theirs):
 		return nil
 	case r.catalog.LastDisk(path).Kind == 0 && !r.isElsewhere(path), len(h.proof.Answered()) > 0:
-		return in.job
+		return in.want.Job()
 	case h.proof.Passed():
-		h.proof = r.barriers.Probe(h.presentSources(in.job)...)
+		h.proof = r.barriers.Probe(h.presentSources(in.want.Job())...)
 	}
 	return nil
 }
 
 func (h *arrivingHost) presentSources(job *transfer.Job) []*peer {
 	now := time.Now()
-	return slices.DeleteFunc(h.r.likelySources(), func(p *peer) bool { return !job.Asks(p.Source) || p.Silence.Absent(now) })
+	return slices.DeleteFunc(h.r.fetcher.LikelyPeers(), func(p *peer) bool { return !job.Asks(p.Source) || p.Silence.Absent(now) })
 }
 
 func (h *arrivingHost) Job(path string, content merkle.Hash) *transfer.Job {
@@ -89,7 +90,7 @@ func (h *arrivingHost) Job(path string, content merkle.Hash) *transfer.Job {
 }
 
 func (h *arrivingHost) Locations(path string) (places []transfer.Location) {
-	for _, p := range h.r.likelySources() {
+	for _, p := range h.r.fetcher.LikelyPeers() {
 		if !p.Silence.Absent(time.Now()) {
 			places = append(places, transfer.Location{Source: p.Source, Path: path})
 		}
@@ -133,14 +134,14 @@ func (r *Replica) fitsCache(size int64) bool { return r.o.CacheSize == 0 || size
 
 func (h partialHost) Job(path string, content merkle.Hash) *transfer.Job {
 	if in := h.r.at(path).first(); in != nil && in.underWay() && in.theirs.Content == content {
-		return in.job
+		return in.want.Job()
 	}
 	return nil
 }
 
 func (h partialHost) Locations(path string) (places []transfer.Location) {
 	r := h.r
-	for _, p := range r.likelySources() {
+	for _, p := range r.fetcher.LikelyPeers() {
 		for _, name := range r.formerNames(path) {
 			places = append(places, transfer.Location{Source: p.Source, Path: name})
 		}

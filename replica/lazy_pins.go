@@ -90,8 +90,8 @@ func (r *Replica) onDemand() *control.OnDemand {
 	}
 	out := r.cache.Usage()
 	for _, p := range r.paths.with(demanded) {
-		if in := p.first(); in != nil && in.job.IsLong() {
-			there, _ := in.job.There()
+		if in := p.first(); in != nil && in.want.Job().IsLong() {
+			there, _ := in.want.Job().There()
 			out.PartialBytes += there
 		}
 	}

@@ -77,7 +77,7 @@ func (r *Replica) announcedByOthers(p *peer, path string) bool {
 func (r *Replica) comesNow(path string) bool {
 	p := r.at(path)
 	in := p.first()
-	return in != nil && (in.underWay() || in.packed() || in.viaRelay || p.is(beingRead)) && !p.is(changedHere|onHold|unsteady)
+	return in != nil && (in.underWay() || in.packed() || in.want.AwaitsRelay() || p.is(beingRead)) && !p.is(changedHere|onHold|unsteady)
 }
 
 // Left returns what this node leaves in scopes for the next lock holder: what it has seen, joined with what earlier

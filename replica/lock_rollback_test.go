@@ -1,14 +1,12 @@
 package replica
 
 import (
-	"strings"
-
 	"os"
+	"strings"
 	"testing"
 
 	"resonate/ignore"
 	"resonate/internal/testkit/safety"
-
 	"resonate/locking"
 	"resonate/merkle"
 )
@@ -95,7 +93,7 @@ func TestUndoableIsOfferedToNobody(t *testing.T) {
 	id := a.undoable("", func() { a.write("film", film) })
 	a.awaitRead()
 	b.inLoop(func(r *Replica) {
-		if r.paths.count(beingPrefetched)+r.parts.Len() > 0 {
+		if len(r.fetcher.Prefetches())+r.parts.Len() > 0 {
 			t.Error("the peer was offered a file that may be undone")
 		}
 	})

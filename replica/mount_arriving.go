@@ -7,6 +7,7 @@ import (
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/peers/fetcher"
 	"resonate/replica/internal/core/state/catalog"
 )
 
@@ -76,7 +77,6 @@ func (r *Replica) adopt(in *incoming, now time.Time) {
 	f.Told.Fetching, f.Told.Pause, f.Told.Awaits = false, 0, ""
 	switch s := r.decide(&f, now); {
 	case f.Told.Overtaken:
-		r.abandonFetch(in)
 		r.endIncoming(in)
 	case s.Do == reconcile.DoFetch && s.Plan == reconcile.Plan{Entry: in.theirs} && r.mayAdopt(in, &f, now):
 		r.takeEntry(in)
@@ -89,7 +89,7 @@ func (r *Replica) adopt(in *incoming, now time.Time) {
 
 // takeEntry puts a version into the tree without its content.
 func (r *Replica) takeEntry(in *incoming) {
-	r.abandonFetch(in)
+	r.unfetch(in)
 	r.applyIgnored(in, reconcile.Plan{Entry: in.theirs})
 	if rec := r.catalog.Record(in.path); rec != nil {
 		rec.Ignored = false
@@ -113,7 +113,7 @@ func (r *Replica) isRemovable(path string) bool {
 		return false
 	case in.theirs.Kind != merkle.File, !v.In(in.theirs), now.Sub(in.came) < adoptAfter:
 		return false
-	case in.phase != phaseQueued && in.phase != phaseFetching, in.order != nil:
+	case in.phase != phaseQueued, in.want.State() == fetcher.Searching, in.order != nil:
 		return false
 	case in.inBatch != nil && (!in.inBatch.announced || in.inBatch.flushing):
 		return false
@@ -127,8 +127,8 @@ func (r *Replica) isRemovable(path string) bool {
 
 // awaitsBytes reports whether in, which may be nil, is a file whose content has yet to come from a peer.
 func (in *incoming) awaitsBytes() bool {
-	return in != nil && isSingleFile(in.theirs) && int64(len(in.data)) < in.theirs.Size && !in.content.Ready() &&
-		(in.phase == phaseQueued || in.phase == phaseFetching)
+	return in != nil && isSingleFile(in.theirs) && int64(len(in.want.Data)) < in.theirs.Size && !in.content.Ready() &&
+		in.phase == phaseQueued && in.want.State() != fetcher.Searching
 }
 
 // standsAlone reports whether no other file has to be put in place together with a version, or in order with it.
@@ -157,23 +157,6 @@ func (r *Replica) mayAdopt(in *incoming, f *reconcile.Facts, now time.Time) bool
 		return false
 	}
 	return r.checkUnused(in.path, in.theirs, nil) == nil && r.asRecorded(in.path, in.theirs) == nil
-}
-
-// abandonFetch ends the fetch of a version that is about to leave its queue. The next fetch of that content waits for
-// the blocks that are on the line, and then goes on with all that have come.
-func (r *Replica) abandonFetch(in *incoming) {
-	r.unfetch(in)
-	job, content, discard := in.job, in.theirs.Content, in.onFetch
-	if in.phase != phaseFetching || !job.IsLong() {
-		return
-	}
-	r.endingFetches[content] = in.path
-	in.onFetch = func(temp string, err error) {
-		discard(temp, err)
-		delete(r.endingFetches, content)
-		r.resume(in.path)
-	}
-	r.loop.Go(func() { r.receiver.Cancel(job) })
 }
 
 // vacate prepares the path of a file that is not downloaded for another file, or for none: its download ends, and an

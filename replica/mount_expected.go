@@ -96,7 +96,7 @@ func (h expectedHost) Hurry(path string) bool {
 	if b := r.openStaged(path); b != nil {
 		r.closeGroup(b)
 	}
-	return len(r.endingFetches) > 0 || r.anyIncoming((*incoming).underWay)
+	return r.fetcher.Canceling() || r.anyIncoming((*incoming).underWay)
 }
 
 // lastAnnounced returns the last version of a path that a peer has announced, or nil, and whether it arrives by itself.

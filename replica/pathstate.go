@@ -38,7 +38,6 @@ type pathExtra struct {
 	clashesWith string           // shelvedName: the name that it clashes with; "": the name is refused
 	demand      *demand          // demanded
 	seekers     []*peer          // sought
-	prefetch    *prefetch        // beingPrefetched
 	put         *merkle.Entry    // unansweredPut
 }
 
@@ -95,9 +94,8 @@ const (
 	leavingShelf // its obstacle may be gone
 
 	// Contents that are wanted.
-	demanded        // programs wait for it
-	sought          // it was elsewhere when peers searched for its content
-	beingPrefetched // a peer has offered it
+	demanded // programs wait for it
+	sought   // it was elsewhere when peers searched for its content
 
 	// Recovery.
 	inDoubt       // it was written before a sync that failed
@@ -207,10 +205,6 @@ func (t *pathTable) setDemand(path string, v *demand) {
 
 func (t *pathTable) setSeekers(path string, v []*peer) {
 	t.noteExtra(path, sought, len(v) > 0).seekers = v
-}
-
-func (t *pathTable) setPrefetch(path string, v *prefetch) {
-	t.noteExtra(path, beingPrefetched, v != nil).prefetch = v
 }
 
 func (t *pathTable) setPut(path string, v *merkle.Entry) {

@@ -120,12 +120,16 @@ func TestContentUnderALockDoesNotWaitForAnotherPath(t *testing.T) {
 	connect(a, b)
 	holds(t, tree{"f": content}, a, b)
 	a.inLoop(func(r *Replica) {
+		in, other := r.syncedVersion("f"), r.syncedVersion("f")
+		other.path = "other"
+		for _, v := range []*incoming{in, other} {
+			r.fetcher.Add(&v.want, v.path, v.theirs)
+			defer r.fetcher.Remove(&v.want)
+		}
+		if err := r.fetch(other); err != nil {
+			t.Error(err)
+		}
 		for _, rebased := range []bool{false, true} {
-			in := &incoming{path: "f", theirs: r.tree.Get("f"), came: time.Now()}
-			for _, p := range r.peers {
-				in.from = append(in.from, p)
-			}
-			r.underway = map[merkle.Hash]string{in.theirs.Content: "other"}
 			if rebased {
 				r.paths.setRebase("f", &rebase{c: &change{path: "f"}, in: in})
 			}
@@ -134,6 +138,5 @@ func TestContentUnderALockDoesNotWaitForAnotherPath(t *testing.T) {
 			}
 		}
 		r.paths.setRebase("f", nil)
-		clear(r.underway)
 	})
 }

@@ -9,11 +9,11 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/placer"
+	"resonate/replica/internal/core/peers/fetcher"
 	"resonate/replica/internal/core/peers/progress"
 	"resonate/replica/internal/core/peers/unitorder"
 	"resonate/replica/internal/merge/inquiry"
 	"resonate/syncproto"
-	"resonate/transfer"
 )
 
 // An incoming is a version of a path that is waiting to be applied.
@@ -22,11 +22,6 @@ type incoming struct {
 	path     string
 	theirs   *merkle.Entry
 	dirMTime int64
-	blocks   merkle.BlockList // nil: to be asked for
-	kept     string           // a file in the folder or the history that has its content; "": none is known
-	data     []byte           // the content of a small file, if it was sent inline
-	count    uint64           // of blocks, as announced; 0: unknown
-	differ   *syncproto.Difference
 	below    uint64    // of a directory: how many entries live below it at the peer
 	edit     bool      // it is a recent edit, and no bulk work
 	came     time.Time // when
@@ -52,14 +47,10 @@ type incoming struct {
 
 	// Its content.
 	supply
-	relayWait
 	phase   phase
-	job     *transfer.Job // the last one that fetched it
+	want    fetcher.Want // in the table while the version is queued
 	content placer.Content
-	away    string                       // the temporary name for a file that it removes
-	onFetch func(temp string, err error) // for a version in no queue: the loop calls it when the fetch ends
-
-	triesAtJoin int // how many tries had failed when the last peer connected
+	away    string // the temporary name for a file that it removes
 
 	// If its content cannot be had.
 	reported  bool      // the user was told
@@ -73,29 +64,29 @@ type incoming struct {
 	baseless  bool              // a merge lacks the content of the base, or another node has locked the path
 	question  *inquiry.Question // whether its authors merge it; nil: not asked
 	tries     int
-	lacking   []merkle.NodeID // the peers that have searched for its content, and do not have it
-	noRoom    error           // the disk was full
-	local     int             // how often it met a change made here
+	noRoom    error // the disk was full
+	local     int   // how often it met a change made here
 	futile    futileTries
 	obstacle  obstacle // of the last try
 	metWriter bool     // a try has found the file open for writing
 }
 
-// A phase says what is being done for an incoming version.
+// A phase says what is being done for an incoming version, apart from getting its content.
 type phase uint8
 
 const (
-	phaseQueued    phase = iota // nothing: it waits for its next step
-	phaseFetching               // a worker gets its content
-	phaseSearching              // the history and the peers are searched for its content
-	phasePatching               // a worker patches a spare file
-	phaseStaged                 // it is put in place with its group
-	phaseFlushing               // its intent and content are being flushed
-	phaseFlushed                // they have just been, so it can be applied in this turn
+	phaseQueued   phase = iota // nothing: it waits for its next step
+	phaseCopying               // a worker copies its content beside its path
+	phasePatching              // a worker patches a spare file
+	phaseStaged                // it is put in place with its group
+	phaseFlushing              // its intent and content are being flushed
+	phaseFlushed               // they have just been, so it can be applied in this turn
 )
 
 // underWay reports whether a version waits for work that goes on in the background.
-func (in *incoming) underWay() bool { return in.phase != phaseQueued && in.phase != phaseFlushed }
+func (in *incoming) underWay() bool {
+	return in.want.State() != fetcher.Idle || in.phase != phaseQueued && in.phase != phaseFlushed
+}
 
 // first returns the incoming version that is being worked on at a path, or nil.
 func (p *pathState) first() *incoming {
@@ -132,7 +123,7 @@ func (in *incoming) missed() bool { return len(in.from) > 0 && in.failed() && !i
 // undoHasNoSource reports whether in, which may be nil, is the synced version, and the peers have repeatedly lacked its
 // content. A user has overwritten it there too.
 func (in *incoming) undoHasNoSource() bool {
-	return in != nil && in.own && !in.content.Ready() && in.obstacle.why == reconcile.ForSource && in.tries > announcerTries
+	return in != nil && in.own && !in.content.Ready() && in.obstacle.why == reconcile.ForSource && in.tries > fetcher.AnnouncerTries
 }
 
 // An ack answers an announcement, or an operation once all that follows from it is dealt with.
@@ -147,44 +138,21 @@ type applying struct {
 	placer       *placer.Placer
 	lastDatabase recordedFile // see hasDatabaseAt
 
-	inBatches       map[batchID]*inBatch     // on their way in
-	arriving        map[merkle.Hash][]string // by content: the paths of files on their way in
-	endingFetches   map[merkle.Hash]string   // by content: the path of a fetch that is ending; see abandonFetch
-	bundlesIn       map[*incoming]bool       // the versions that have a bundle
-	bundledContents map[merkle.Hash]string   // their directories, by the contents of their files; nil: not built yet
-	received        progress.Incoming        // since nothing was last under way
-	lastDirect      time.Time                // when a direct peer last brought a version: see awaitsRelay
-	openBatches     map[*peer]*inBatch       // the batch that each peer is announcing
-	prefetches      map[*peer]*prefetch      // of the file that each peer offers
-	flushedTreeOp   *index.Intent            // the flushed intent of the peer's operation that is being carried out, or nil
-	forming         *applyGroup              // of the versions that are ready in this turn, or nil
-	nextRetry       time.Time                // no path is to be retried earlier
-	justFlushed     []*incoming              // in this turn
+	inBatches       map[batchID]*inBatch   // on their way in
+	bundlesIn       map[*incoming]bool     // the versions that have a bundle
+	bundledContents map[merkle.Hash]string // their directories, by the contents of their files; nil: not built yet
+	received        progress.Incoming      // since nothing was last under way
+	openBatches     map[*peer]*inBatch     // the batch that each peer is announcing
+	flushedTreeOp   *index.Intent          // the flushed intent of the peer's operation that is being carried out, or nil
+	forming         *applyGroup            // of the versions that are ready in this turn, or nil
+	nextRetry       time.Time              // no path is to be retried earlier
+	justFlushed     []*incoming            // in this turn
 }
 
 func (a *applying) init() {
 	a.inBatches = make(map[batchID]*inBatch)
-	a.openBatches, a.prefetches = make(map[*peer]*inBatch), make(map[*peer]*prefetch)
+	a.openBatches = make(map[*peer]*inBatch)
 	a.bundlesIn = make(map[*incoming]bool)
-	a.endingFetches = make(map[merkle.Hash]string)
-	a.arriving = make(map[merkle.Hash][]string)
-}
-
-// arrives adds in to the arriving contents if begins is set, and removes it otherwise.
-func (a *applying) arrives(in *incoming, begins bool) {
-	e := in.theirs
-	if e.Kind != merkle.File || e.Size == 0 {
-		return
-	}
-	paths := a.arriving[e.Content]
-	if begins {
-		paths = append(paths, in.path)
-	} else if i := slices.Index(paths, in.path); i >= 0 {
-		paths = slices.Delete(paths, i, i+1)
-	}
-	if a.arriving[e.Content] = paths; len(paths) == 0 {
-		delete(a.arriving, e.Content)
-	}
 }
 
 // enqueue queues a version that a peer has announced.
@@ -217,7 +185,7 @@ func (r *Replica) enqueue(in *incoming) {
 			last.acks = append(last.acks, in.acks...)
 			if order == merkle.Same {
 				last.addAnnouncers(in)
-				r.addSources(last)
+				r.fetcher.UseSuppliers(&last.want, last.suppliers())
 				last.endPause()
 			}
 			r.resume(in.path)
@@ -226,8 +194,8 @@ func (r *Replica) enqueue(in *incoming) {
 			r.openBundle(last)
 			in.acks, in.counted = append(in.acks, last.acks...), last.counted
 			queue[n-1] = in
-			r.arrives(last, false)
-			r.arrives(in, true)
+			r.fetcher.Remove(&last.want)
+			r.fetcher.Add(&in.want, in.path, in.theirs)
 			r.joinUnit(in)
 			r.leaveUnit(last)
 			r.resume(in.path)
@@ -236,7 +204,7 @@ func (r *Replica) enqueue(in *incoming) {
 	}
 	r.paths.setIncoming(in.path, append(queue, in))
 	r.joinUnit(in)
-	r.arrives(in, true)
+	r.fetcher.Add(&in.want, in.path, in.theirs)
 	if in.counted = in.own || !merkle.SameEntry(r.tree.Get(in.path), in.theirs); in.counted { // a peer may announce it twice
 		r.received.Announce(progress.Of(in.theirs))
 	}
@@ -257,23 +225,24 @@ func (r *Replica) reinstate(path string) {
 // fetchFirst queues the synced version of a path ahead of all others. data is its content, or nil.
 func (r *Replica) fetchFirst(path string, data []byte) {
 	in := r.syncedVersion(path)
-	in.data = data
+	in.want.Data = data
 	r.paths.setIncoming(path, append([]*incoming{in}, r.at(path).incoming...))
-	r.arrives(in, true)
+	r.fetcher.Add(&in.want, in.path, in.theirs)
 	r.resume(path)
 }
 
 // syncedVersion returns the synced version of a path as an incoming one, to be put on disk.
 func (r *Replica) syncedVersion(path string) *incoming {
 	e := r.tree.Get(path)
-	return &incoming{path: path, theirs: e, blocks: r.catalog.BlocksOf(path, e.Content), own: true, came: time.Now()}
+	want := fetcher.Want{Blocks: r.catalog.BlocksOf(path, e.Content)}
+	return &incoming{path: path, theirs: e, want: want, own: true, came: time.Now()}
 }
 
 // withdraw cancels putting the synced version of a path on disk.
 func (r *Replica) withdraw(path string) {
 	for _, in := range slices.Clone(r.at(path).incoming) {
 		if in.own {
-			r.abandonFetch(in)
+			r.unfetch(in)
 			in.acknowledge() // older versions that were announced meanwhile
 			r.drop(in)
 		}
@@ -303,7 +272,7 @@ func (r *Replica) endIncoming(in *incoming) {
 	if in.content.Ready() && !r.handOver(in) {
 		r.discardContent(in)
 	}
-	r.noteDirectArrival(in)
+	r.fetcher.Arrived(in.from)
 	r.retryClashing(in)
 	r.copies.Applied(in.path)
 	in.acknowledge()
@@ -321,8 +290,7 @@ func (r *Replica) endIncoming(in *incoming) {
 // drop takes an incoming version out of its queue.
 func (r *Replica) drop(in *incoming) {
 	r.expected.Touch(in.path)
-	r.arrives(in, false)
-	r.forgetUnderway(in)
+	r.fetcher.Remove(&in.want)
 	r.endFutile(in)
 	if in.reported && (len(in.from) == 0 || slices.ContainsFunc(in.from, r.isConnected)) { // else it comes back
 		r.search.lost.Resolve(in.path)
@@ -357,8 +325,8 @@ func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error
 			return err
 		}
 		in := &incoming{
-			path: a.Path, theirs: a.Entry, dirMTime: a.Hint, blocks: a.Blocks, data: a.Data, below: a.Below,
-			count: a.BlockCount, differ: a.Difference, edit: a.Edit, database: a.Database,
+			path: a.Path, theirs: a.Entry, dirMTime: a.Hint, below: a.Below, edit: a.Edit, database: a.Database,
+			want: fetcher.Want{Data: a.Data, Blocks: a.Blocks, Count: a.BlockCount, Difference: a.Difference},
 			from: []*peer{p}, acks: []ack{{to: p, seq: a.Seq}}, supply: r.supplyOf(p, a),
 		}
 		if files == nil {
@@ -385,7 +353,7 @@ func (r *Replica) enqueueAnnounced(in *incoming) {
 		r.notePrevious(in.path, in.theirs, r.tree.Get(in.path))
 	}
 	r.lineage.Announced(in.path, in.theirs)
-	_ = r.awaitPrefetch(in.path, in.theirs.Content) // a version that needs it waits later
+	r.fetcher.EndPrefetch(in.path, in.theirs.Content) // a version that needs it waits later
 	r.enqueueForgotten(in)
 	r.enqueue(in)
 }

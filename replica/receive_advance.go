@@ -359,7 +359,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 		in.tries++
 		in.pause(reconcile.ForSource, now.Add(30*time.Second))
 		if !r.undoes(in) && len(r.unasked(in)) == 0 {
-			r.searchOwnDisk(in)
+			r.fetcher.SearchHere(&in.want)
 		}
 	case probe.MayBeName(err) && r.shelf.Doubt(in.path): // this disk may refuse the name
 		in.pause(reconcile.ForRetry, now)

@@ -166,7 +166,7 @@ func (r *Replica) copyForBlocked(b *inBatch) (started bool) {
 		}
 		if in := lacking[e.Content]; in != nil {
 			delete(lacking, e.Content)
-			in.kept = part.path
+			in.want.Local = part.path
 			started = r.fetch(in) == nil || started
 		}
 	}
@@ -231,7 +231,7 @@ func (r *Replica) flushBatch(b *inBatch, now time.Time) {
 		}
 	}}
 	for _, in := range parts {
-		in.phase, in.job = phaseFlushing, nil
+		in.phase = phaseFlushing
 		request.Paths = append(request.Paths, in.content.ToFlush()...)
 		request.Bytes += in.content.Disk().Size
 	}
@@ -283,16 +283,9 @@ func (r *Replica) giveUp(in *incoming) {
 	r.sessions.AskAgain(in.path)
 }
 
-// unfetch removes the fetched content of a version that is no longer needed, at once or when the running fetch ends.
+// unfetch removes the fetched content of a version, unless a worker uses it.
 func (r *Replica) unfetch(in *incoming) {
-	switch {
-	case in.underWay():
-		in.onFetch = func(temp string, err error) {
-			if err == nil {
-				r.temps.RemoveOrRetry("apply.unneeded", temp)
-			}
-		}
-	case in.content.Ready():
+	if in.content.Ready() && !in.underWay() {
 		r.discardContent(in)
 	}
 }

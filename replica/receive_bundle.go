@@ -172,7 +172,7 @@ func (b *inBundle) version(path string) *incoming {
 	i, _ := b.files.Find(name)
 	in := &incoming{path: path, theirs: new(b.files[i].Entry()), from: slices.Clone(b.from), came: time.Now()}
 	if b.contents != nil {
-		in.data = b.contents[i]
+		in.want.Data = b.contents[i]
 	}
 	return in
 }

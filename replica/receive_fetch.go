@@ -1,204 +1,166 @@
 package replica
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"resonate/index"
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/placer"
-	"resonate/replica/internal/core/disk/shelf"
+	"resonate/replica/internal/core/peers/fetcher"
 	"resonate/replica/internal/core/state/contents"
 	"resonate/replica/internal/core/state/hardlinks"
 	"resonate/syncproto"
 	"resonate/transfer"
 )
 
-// fetch starts to fetch a version's content: a small file from the last peer that announced it, a large one from all.
-func (r *Replica) fetch(in *incoming) error {
-	e, names := in.theirs, r.formerNames(in.path)
-	job := r.newJob(in, r.folder.TempName())
-	job.Named, job.Blocks, job.Data = names[in.tries%len(names)], in.blocks, in.data
-	if e.Size == 0 || int64(len(in.data)) == e.Size {
-		if !r.receiver.PutSmall(job) {
-			return ErrStopped
-		}
-		in.phase = phaseFetching
-		return nil
-	}
-	if r.copyWaiting(in) {
-		return nil
-	}
-	peers := r.sources(in)
-	if len(peers) == 0 {
-		return transfer.ErrNoSource
-	}
-	if r.awaitsRelay(in, peers, time.Now()) {
-		return errAwaitsRelay
-	}
-	if err := r.awaitPrefetch(in.path, e.Content); err != nil {
-		return err
-	}
-	if path, ending := r.endingFetches[e.Content]; ending && time.Since(in.came) < maxArrival {
-		return waitError{path}
-	}
-	first, err := r.planFetch(in, job, peers)
-	if err != nil {
-		return err
-	}
-	if !first.Put(job) {
-		if job.IsLong() { // keep the partial download for the next try
-			r.parts.Keep(job, nil)
-			r.forgetUnderway(in)
-		}
-		return transfer.ErrNoSource
-	}
-	in.phase, in.job, in.viaRelay = phaseFetching, job, false
-	return nil
+// This file connects package fetcher to the incoming versions: it asks for their contents, and continues with them when
+// a fetch or a search has ended.
+
+// fetching is the loop's state of the contents that are wanted, and of those on this disk that may spare a download.
+type fetching struct {
+	fetcher  *fetcher.Table
+	parts    *transfer.Parts
+	contents *contents.Index
+	oldLists transfer.OldLists
+
+	forScripts map[*fetcher.Want]func(temp string, err error) // the wants of no version: see fileHost.Fetch
 }
 
-// newJob returns a job that gets the content of a version into a temporary file.
-func (r *Replica) newJob(in *incoming, temp string) *transfer.Job {
-	job := &transfer.Job{Path: in.path, Entry: in.theirs, Difference: in.differ, Count: in.count, Edit: in.edit, Temp: temp}
-	job.Ended = func(disk index.Disk, err error) { r.fetched(in, job, disk, err) }
-	return job
-}
-
-// planFetch makes job a long one if it has several blocks, or they may be on this disk. It returns the job's source.
-func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*transfer.Source, error) {
-	e := in.theirs
-	same := cmp.Or(in.kept, r.sameContent(e), r.contents.FindSmall(in.path, e))
-	if same != "" && job.Blocks == nil {
-		job.Blocks = r.catalog.BlocksOf(same, e.Content)
-	}
-	if same == "" && (len(job.Blocks) == 1 || job.FitsOneRequest() && r.isElsewhere(in.path) && !r.parts.Has(in.path)) {
-		return peers[0].Source, nil
-	}
-	// It waits for a running fetch of the same content. Not in a batch or a rebase: the other path may wait for this
-	// one, or for a lock.
-	path, underway := r.underway[e.Content]
-	if underway && path != in.path && time.Since(in.came) < maxArrival && in.inBatch == nil && r.at(in.path).rebase == nil {
-		return nil, waitError{path}
-	}
-	own := transfer.Own{Twin: same, Kept: r.parts.Take(in.path, e.Content), Old: r.knownAt(in.path), Patches: r.triesPatch(in)}
-	if rec := r.catalog.Record(in.path); rec != nil {
-		own.Base = rec.Blocks()
-	}
-	own.Former = r.notes.OldName(in.path, e)
-	sources := make([]*transfer.Source, len(peers))
-	for i, p := range peers {
-		sources[i] = p.Source
-	}
-	job.Metered = len(peers) == 1 && r.sessions.IsStore(peers[0].ID)
-	job.MakeLong(sources, own, r.at(in.path).is(demanded))
-	r.underway[e.Content] = in.path
-	return sources[0], nil
-}
-
-// addSources adds to a long fetch the peers that have announced the file since it began.
-func (r *Replica) addSources(in *incoming) {
-	if in.underWay() && in.job.IsLong() && r.hasSupplier(in) {
-		for _, p := range r.sources(in) {
-			in.job.AddSource(p.Source)
-		}
-	}
-}
-
-// announcerTries is how often the peers that announced a content are asked before others are asked too.
-const announcerTries = 3
-
-// sources returns the connected suppliers of a version, the latest first, and silent ones last. Without any, it returns
-// its other announcers, which may have got it since. If those have failed too often, it returns any one peer.
-func (r *Replica) sources(in *incoming) []*peer {
-	from := in.from
-	if r.hasSupplier(in) {
-		from = in.suppliers()
-	}
-	var out []*peer
-	for _, p := range slices.Backward(from) {
-		if r.isConnected(p) && !slices.Contains(out, p) {
-			out = append(out, p)
-		}
-	}
-	slices.SortStableFunc(out, func(a, b *peer) int { return transfer.SilentLast(a.Source, b.Source) })
-	if len(out) > 0 && in.tries-in.triesAtSupply <= announcerTries || len(r.peers) == 0 {
-		return nearFirst(out)
-	}
-	all := r.likelySources() // another may have it by now; a different one at each try
-	return []*peer{all[in.tries%len(all)]}
-}
-
-// likelySources returns all peers, in the order in which they are asked for a content that none has offered.
-func (r *Replica) likelySources() (all []*peer) {
-	for _, id := range merkle.SortedNodes(r.peers) {
-		all = append(all, r.peers[id])
-	}
-	now := time.Now()
-	slices.SortStableFunc(all, func(a, b *peer) int {
-		return cmp.Or(trueLast(a.Silence.Absent(now), b.Silence.Absent(now)), trueLast(r.lazy[a.ID], r.lazy[b.ID]),
-			trueLast(a.Indirect, b.Indirect))
+func (r *Replica) initFetcher() {
+	r.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)
+	r.fetcher = fetcher.New(fetcher.Config{
+		Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Receiver: r.receiver, Contents: r.contents,
+		Shelf: r.shelf, Waiting: r.waiting, Parts: r.parts, History: &r.search.history, Peers: r.peers, Lazy: r.lazy,
 	})
-	return all
+	r.forScripts = make(map[*fetcher.Want]func(string, error))
+}
+
+// relayPoll is how often a node checks whether a nearer peer has a content, plus half a millisecond for each incoming
+// file.
+const relayPoll = 50 * time.Millisecond
+
+// errAwaitsRelay is fetcher.ErrAwaitsRelay as a waitError.
+var errAwaitsRelay = fmt.Errorf("%w: %w", fetcher.ErrAwaitsRelay, waitError{})
+
+// fetch starts to fetch the content of a queued version.
+func (r *Replica) fetch(in *incoming) error {
+	p, now := r.at(in.path), time.Now()
+	plan, err := r.fetcher.Choose(&in.want, fetcher.Request{
+		Announcers: in.from, Suppliers: in.suppliers(), Names: r.formerNames(in.path), Since: in.came, Edit: in.edit,
+		Missed: in.awaitsSource(), NotDownloaded: r.isElsewhere(in.path), AnyPeer: in.failed() || p.is(unpublished),
+		Independent: in.inBatch != nil || p.rebase != nil,
+	}, now)
+	switch busy, isBusy := errors.AsType[fetcher.BusyError](err); {
+	case isBusy:
+		return waitError{busy.Path}
+	case errors.Is(err, fetcher.ErrAwaitsRelay):
+		in.obstacle.until = now.Add(relayPoll + time.Duration(r.paths.count(inbound))*time.Millisecond/2)
+		return errAwaitsRelay
+	case err != nil:
+		return err
+	case plan.Source == fetcher.Copy:
+		in.endPause()
+	case plan.Source == fetcher.Blocks:
+		r.completePlan(&plan, in.path, in.theirs)
+		plan.Own.Patches = r.triesPatch(in)
+	}
+	return r.fetcher.Start(&in.want, plan)
+}
+
+// completePlan adds what is known of a path to the plan to fetch e for it block by block.
+func (r *Replica) completePlan(plan *fetcher.Plan, path string, e *merkle.Entry) {
+	plan.Own.Old, plan.Own.Former = r.knownAt(path), r.notes.OldName(path, e)
+	if rec := r.catalog.Record(path); rec != nil {
+		plan.Own.Base = rec.Blocks()
+	}
+	plan.Demanded = r.at(path).is(demanded)
+	plan.Metered = len(plan.Peers) == 1 && r.sessions.IsStore(plan.Peers[0].ID)
+}
+
+// collectFetched takes the results of the fetches and searches that have ended.
+func (r *Replica) collectFetched(now time.Time) {
+	for res := range r.fetcher.Results() {
+		queue := r.at(res.Path).incoming
+		if i := slices.IndexFunc(queue, func(in *incoming) bool { return &in.want == res.Want }); i >= 0 {
+			r.fetched(queue[i], res, now)
+		} else if done := r.forScripts[res.Want]; done != nil {
+			delete(r.forScripts, res.Want)
+			r.fetcher.Remove(res.Want)
+			done(res.Job.Temp, res.Err)
+		}
+		r.resume(res.Path)
+	}
 }
 
 // triesToReport is after how many failed fetches, or about five seconds, the status shows a problem.
 const triesToReport = 9
 
-// askAgainAfter returns the pause before a missing content is asked for again. No peer announces a file that its user
-// moved away and back, so the pause stays a small part of the time missed.
-func askAgainAfter(tries int, missed time.Duration) time.Duration {
-	return min(20*time.Millisecond<<min(tries, 12), max(time.Second, missed/8), time.Minute)
-}
-
-// fetched continues with a version whose fetch has ended.
-func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err error) {
-	data := j.Data
-	in.phase, in.data, j.Data = phaseQueued, nil, nil
-	if errors.Is(err, syncproto.ErrWrongHash) { // perhaps the list that was announced
-		in.blocks = nil
+// fetched continues with a version whose fetch or search has ended.
+func (r *Replica) fetched(in *incoming, res fetcher.Result, now time.Time) {
+	if res.Err != nil && r.ctx.Err() != nil {
+		in.pause(reconcile.ForRetry, now.Add(waitAgain)) // the node is stopping, which is no problem of this version
+		return
 	}
-	if j.IsLong() {
-		r.parts.Keep(j, err)
-		if err != nil {
-			r.forgetUnderway(in)
+	switch res.Outcome {
+	case fetcher.Fetched:
+		if res.Job.Patch != nil {
+			r.patch(in, res.Job)
+			return
 		}
-	}
-	switch {
-	case in.onFetch != nil:
-		in.onFetch(j.Temp, err)
-		return
-	case j.Patch != nil:
-		r.patch(in, j)
-		return
-	case err == nil:
-		in.content = placer.Written(j.Temp, disk, j.Blocks)
-		r.bases.Keep(in.path, j.Entry.Content, data)
-	case errors.Is(err, syncproto.ErrGone), errors.Is(err, context.Canceled),
-		errors.Is(err, syncproto.ErrWrongHash) && len(in.from) > 0 && !r.hasSupplier(in),
-		errors.Is(err, syncproto.ErrWrongHash) && in.tries < announcerTries: // the peer may not have noticed the write yet
+		in.content = placer.Written(res.Job.Temp, res.Disk, res.Job.Blocks)
+		r.bases.Keep(in.path, in.theirs.Content, res.Data)
+	case fetcher.Missing: // usually the peer has another version by now, and will announce it
 		in.tries++
-		// the peer has another version by now, and will announce it
-		in.pause(reconcile.ForSource, time.Now().Add(askAgainAfter(in.tries-in.triesAtJoin, time.Since(in.came))))
-		r.searchContent(in)
-		if (in.tries > triesToReport || in.givenUp) && r.ctx.Err() == nil {
+		in.pause(reconcile.ForSource, now.Add(in.want.RetryAfter(now.Sub(in.came))))
+		if r.needsSearch(in) {
+			r.fetcher.Search(&in.want, in.came)
+		}
+		if in.tries > triesToReport || in.givenUp {
 			r.reportMissing(in)
 		}
-	case errors.Is(err, transfer.ErrOtherBytes): // it changed during the announcement: it is fetched, or announced again
-	case errors.Is(err, transfer.ErrNotBegun): // another peer is asked
+	case fetcher.OtherSource:
 		in.endPause()
-	case errors.Is(err, syncproto.ErrClosed):
-		in.pause(reconcile.ForRetry, time.Now().Add(50*time.Millisecond))
-	default:
-		if r.ctx.Err() == nil {
-			r.blocked(in, err, time.Now())
+	case fetcher.Disconnected:
+		in.pause(reconcile.ForRetry, now.Add(50*time.Millisecond))
+	case fetcher.Failed:
+		r.blocked(in, res.Err, now)
+	case fetcher.NotHere:
+		if r.isLost(in) {
+			r.reportMissing(in)
 		}
 	}
-	r.resume(in.path)
+}
+
+// handleOffer handles the blocks that a peer offers of a file that it is still reading.
+func (r *Replica) handleOffer(p *peer, m *syncproto.Offer) error {
+	if err := folder.Allowed(m.Path); err != nil {
+		return err
+	}
+	if r.fetcher.IsNew(m) && r.wantsOffer(m) {
+		if err := r.fetcher.StartPrefetch(p, m); err != nil {
+			r.log.Debug("an offer is not prefetched", "path", m.Path, "cause", err)
+		}
+	}
+	r.fetcher.Offered(p, m)
+	return nil
+}
+
+// wantsOffer reports whether to prefetch an offered file: it is new here, it is not ignored, and the disk has room for
+// twice its size.
+func (r *Replica) wantsOffer(m *syncproto.Offer) bool {
+	if r.o.Lazy || r.at(m.Path).is(inbound) || r.tree.Get(m.Path).Live() || r.catalog.Skips(m.Path, false) {
+		return false
+	}
+	// The file may be a copy of a version in the history.
+	if _, err := r.root.Lstat(m.Path); !folder.Absent(err) || len(r.folder.KeptVersions(m.Path, 1)) > 0 {
+		return false
+	}
+	free, err := r.root.Free()
+	return err == nil && uint64(m.Size) <= free/2
 }
 
 // smallWriters is the number of workers that write files whose bytes came with their announcements.
@@ -219,26 +181,8 @@ func (r *Replica) equalToAny() bool {
 	return anyKey(r.peers, func(id merkle.NodeID) bool { return r.peers[id].Root == root })
 }
 
-// ownContent is the loop's state of the contents on this disk that may spare a fetch.
-type ownContent struct {
-	parts    *transfer.Parts
-	contents *contents.Index
-
-	underway map[merkle.Hash]string // by content: the path of a long file that is being fetched, or waits
-
-	oldLists transfer.OldLists
-}
-
-// sameContent returns a path that holds the content of e on disk; "" if none is known.
-func (r *Replica) sameContent(e *merkle.Entry) string {
-	if r.shelf.Has(e.Content) {
-		return shelf.Path(e.Content)
-	}
-	return r.contents.Find(e)
-}
-
 // maxArrival is how long a deletion waits for the same content to have come under another name.
-const maxArrival = 30 * time.Second
+const maxArrival = fetcher.MaxWait
 
 // awaitedCopy returns the path that a deletion waits for, or "". That path is about to get the content of the deleted
 // file, and can take it from there without a fetch.
@@ -249,7 +193,7 @@ func (r *Replica) awaitedCopy(in *incoming, mine *merkle.Entry) string {
 	if mine.Size == 0 {
 		return r.awaitedEmptyCopy(in, mine)
 	}
-	for _, path := range r.arriving[mine.Content] {
+	for path := range r.fetcher.Paths(mine.Content) {
 		if path != in.path {
 			return path
 		}
@@ -270,23 +214,15 @@ func (r *Replica) isAwaitedAbove(path string) bool {
 	return false
 }
 
-// forgetUnderway forgets the fetch for in: the content has arrived, or will not come.
-func (o *ownContent) forgetUnderway(in *incoming) {
-	if c := in.theirs.Content; o.underway[c] == in.path {
-		delete(o.underway, c)
-	}
-}
-
 // handOver passes the fetched file that in no longer needs to a version that differs only in its path. That happens
 // when a file is renamed while it is being sent.
 func (r *Replica) handOver(in *incoming) bool {
 	if in.theirs.Kind != merkle.File || in.theirs.Size == 0 || !in.theirs.Link.IsZero() {
 		return false
 	}
-	for _, path := range r.arriving[in.theirs.Content] {
-		queue := r.at(path).incoming
-		heir := queue[len(queue)-1]
-		if heir == in || heir.underWay() || heir.content.Ready() || !hardlinks.SameFile(heir.theirs, in.theirs) {
+	for path := range r.fetcher.Paths(in.theirs.Content) {
+		heir := r.at(path).last()
+		if heir == nil || heir == in || heir.underWay() || heir.content.Ready() || !hardlinks.SameFile(heir.theirs, in.theirs) {
 			continue
 		}
 		heir.content = in.content.Take()
@@ -307,56 +243,6 @@ func (r *Replica) rememberList(path string) {
 	}
 }
 
-// With sites, a node prefers to fetch from a peer that it exchanges changes with directly. See package session.
-
-const (
-	// A node fetches from an indirect peer when nearer peers have brought nothing for fetchAfter, plus the time that
-	// the file takes at slowLine bytes a second. However much else arrives, no file waits longer than maxRelayWait,
-	// unless it takes that long itself.
-	fetchAfter   = time.Second
-	slowLine     = 128 << 10
-	maxRelayWait = 30 * time.Minute
-	// A node checks this often whether a nearer peer has a content, plus half a millisecond for each incoming file.
-	relayPoll = 50 * time.Millisecond
-)
-
-// relayWait is the state of an incoming version that waits for a nearer peer.
-type relayWait struct {
-	viaRelay bool // its content is to come from a nearer peer than those that have announced it
-	hurried  bool // a caller waits for it, so any peer will do
-}
-
-// errAwaitsRelay reports that a content is to come from a nearer peer than those that have announced it.
-var errAwaitsRelay = fmt.Errorf("waiting for a closer peer to get it first: %w", waitError{})
-
-// awaitsRelay reports whether the fetch of in waits for a nearer peer, because only indirect peers have announced it.
-func (r *Replica) awaitsRelay(in *incoming, from []*peer, now time.Time) bool {
-	if slices.ContainsFunc(from, func(p *peer) bool { return !p.Indirect }) {
-		return false
-	}
-	if in.hurried || in.onFetch != nil || in.failed() || len(in.from) == 0 || r.at(in.path).is(unpublished) {
-		return false
-	}
-	last := in.came
-	if r.lastDirect.After(last) {
-		last = r.lastDirect
-	}
-	wait := fetchAfter + time.Duration(in.theirs.Size/slowLine)*time.Second
-	if now.Sub(last) >= wait || now.Sub(in.came) >= max(wait, maxRelayWait) {
-		return false
-	}
-	in.viaRelay = true
-	in.obstacle.until = now.Add(relayPoll + time.Duration(r.paths.count(inbound))*time.Millisecond/2)
-	return true
-}
-
-// noteDirectArrival notes the time if a direct peer has announced in.
-func (r *Replica) noteDirectArrival(in *incoming) {
-	if r.o.Site != "" && slices.ContainsFunc(in.from, func(p *peer) bool { return !p.Indirect }) {
-		r.lastDirect = time.Now()
-	}
-}
-
 // hurry has the incoming versions at the covered paths fetched first, and from any peer: a caller waits for them.
 func (r *Replica) hurry(covers func(string) bool) {
 	for path := range r.paths.with(inbound) {
@@ -373,39 +259,16 @@ func (r *Replica) hurryAt(path string) {
 			r.resume(path)
 			r.loop.WakeIn(0)
 		}
-		if in.phase == phaseFetching && in.job != nil && in.job.Hurry() {
-			for _, p := range r.peers {
-				p.Source.Advance(in.job)
-			}
-		}
+		r.fetcher.Advance(&in.want)
 	}
 }
 
 // hurry ends the wait for a nearer peer or for an upload, and reports whether there was one.
 func (in *incoming) hurry() bool {
-	waits := (in.viaRelay || in.uploader != nil) && !in.hurried
-	if in.hurried = true; waits {
+	waits := (in.want.AwaitsRelay() || in.uploader != nil) && !in.want.Hurried()
+	in.want.Hurry()
+	if waits {
 		in.endPause()
 	}
 	return waits
-}
-
-// nearFirst returns the direct peers in from, or all of from if there are none.
-func nearFirst(from []*peer) []*peer {
-	near := slices.DeleteFunc(slices.Clone(from), func(p *peer) bool { return p.Indirect })
-	if len(near) == 0 {
-		return from
-	}
-	return near
-}
-
-// trueLast orders false before true.
-func trueLast(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return 1
-	}
-	return -1
 }

@@ -30,7 +30,7 @@ const (
 
 // unasked returns the members that have not answered that they lack the content of a version.
 func (r *Replica) unasked(in *incoming) []merkle.NodeID {
-	return slices.DeleteFunc(r.otherMembers(), func(id merkle.NodeID) bool { return slices.Contains(in.lacking, id) })
+	return slices.DeleteFunc(r.otherMembers(), func(id merkle.NodeID) bool { return slices.Contains(in.want.Lacking(), id) })
 }
 
 // otherMembers returns the other members that can store files.
@@ -47,7 +47,7 @@ func (r *Replica) otherMembers() []merkle.NodeID {
 // isLost reports whether no member has the content of a version, and only the user can end the wait for it.
 func (r *Replica) isLost(in *incoming) bool {
 	endsByItself := r.undoes(in) || r.hasNoSource(in) && (in.order == nil || !in.order.Needed())
-	return !endsByItself && in.kept == "" && len(r.unasked(in)) == 0
+	return !endsByItself && in.want.Local == "" && len(r.unasked(in)) == 0
 }
 
 // reportMissing reports a version whose content cannot be fetched. It carries out the user's decision, if there is one.
@@ -182,7 +182,7 @@ func (r *Replica) lostAt(covers func(string) bool) error {
 
 // staysLost reports whether in, which may be nil, is reported as lost, and no news has ended its pause since.
 func (r *Replica) staysLost(in *incoming) bool {
-	paused := in.awaitsSource() && !in.obstacle.until.IsZero() && in.kept == ""
+	paused := in.awaitsSource() && !in.obstacle.until.IsZero() && in.want.Local == ""
 	return paused && in.reported && r.search.lost.StateOf(in.path, in.theirs) == lost.Lost
 }
 

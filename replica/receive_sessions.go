@@ -137,8 +137,7 @@ func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 	r.retryDeletes(func(string) bool { return true })
 	for _, queue := range r.paths.queues() {
 		for _, in := range queue {
-			in.triesAtJoin = in.tries
-			in.lacking = slices.DeleteFunc(in.lacking, func(id merkle.NodeID) bool { return id == p.ID })
+			in.want.PeerJoined(p.ID)
 		}
 	}
 	r.gitJoined(p, hello)
@@ -169,9 +168,7 @@ func (h sessionHost) Closed(p *peer) {
 	for path := range h.r.paths.with(sought) {
 		h.r.dropSeekers(path, func(seeker *peer) bool { return seeker == p })
 	}
-	if j := h.r.prefetches[p]; j != nil {
-		h.r.endPrefetch(j)
-	}
+	h.r.fetcher.EndPrefetchFrom(p)
 }
 
 func (h sessionHost) Handle(p *peer, m syncproto.Message) error {

@@ -13,8 +13,7 @@ import (
 
 // supply is what the announcers of a version have said about its content.
 type supply struct {
-	unable        []*peer // those that only know of it
-	triesAtSupply int     // how many tries had failed when the last new supplier announced it
+	unable []*peer // those that only know of it
 
 	uploader *peer // it has the only copy, and is sending it to a second machine; nil: none is
 	opened   bool  // a program has opened the file meanwhile, so it is downloaded
@@ -38,7 +37,8 @@ func (r *Replica) supplyOf(p *peer, a *syncproto.Announcement) (s supply) {
 func (in *incoming) addAnnouncers(again *incoming) {
 	for _, p := range again.suppliers() {
 		if !slices.Contains(in.suppliers(), p) {
-			in.triesAtSupply, in.uploader = in.tries, nil
+			in.want.SupplierAdded()
+			in.uploader = nil
 		}
 	}
 	in.unable = slices.DeleteFunc(in.unable, func(p *peer) bool { return slices.Contains(again.from, p) })
@@ -82,7 +82,7 @@ func (r *Replica) awaitsUpload(in *incoming, now time.Time) bool {
 	switch {
 	case p == nil || !r.isConnected(p):
 		return false
-	case in.hurried && !p.Silence.Absent(now), !p.WasEqual && !r.tree.Get(in.path).Live():
+	case in.want.Hurried() && !p.Silence.Absent(now), !p.WasEqual && !r.tree.Get(in.path).Live():
 		return false
 	}
 	return slices.ContainsFunc(r.sessions.Downloaders(), func(k *peer) bool { return k != p })
@@ -91,7 +91,7 @@ func (r *Replica) awaitsUpload(in *incoming, now time.Time) bool {
 // noteOpened has a version that awaits its upload downloaded for a program, if it replaces another and fits the cache.
 func (r *Replica) noteOpened(path string) {
 	for _, in := range r.at(path).incoming {
-		if !in.hurried && r.awaitsUpload(in, time.Now()) && r.isElsewhere(path) {
+		if !in.want.Hurried() && r.awaitsUpload(in, time.Now()) && r.isElsewhere(path) {
 			in.opened = r.fitsDisk(in.theirs.Size) && r.fitsCache(in.theirs.Size)
 		}
 	}
@@ -116,6 +116,6 @@ func (r *Replica) putAhead(in *incoming) {
 		later.letsPass = true
 	}
 	r.paths.setIncoming(in.path, append([]*incoming{in}, queue...))
-	r.arrives(in, true)
+	r.fetcher.Add(&in.want, in.path, in.theirs)
 	r.resume(in.path)
 }

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 	"testing"
-	"time"
 
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -42,17 +41,6 @@ func TestVersionGivesWayToOneOfEqualVector(t *testing.T) {
 	second := l.entry(file("stays")).WithVersion(first.Version)
 	l.tells(syncproto.Announcement{Path: "f", Entry: second, Data: []byte("stays")})
 	eventually(t, "the second version", func() string { return a.tree().diff(tree{"f": "stays"}) })
-}
-
-func TestAskAgainAfter(t *testing.T) {
-	for _, row := range []struct {
-		tries        int
-		missed, want time.Duration
-	}{{1, 0, 40 * time.Millisecond}, {7, 3 * time.Second, time.Second}, {20, 40 * time.Second, 5 * time.Second}, {99, time.Hour, time.Minute}} {
-		if got := askAgainAfter(row.tries, row.missed); got != row.want {
-			t.Errorf("after %d tries in %v: got %v, want %v", row.tries, row.missed, got, row.want)
-		}
-	}
 }
 
 // TestSuccessorGoesBeforeAConflict has a conflict wait for the agreed content, which the disk lacks and no peer has.

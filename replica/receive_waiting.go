@@ -107,19 +107,3 @@ func (r *Replica) queueWaiting() {
 		unitorder.Prove(order)
 	}
 }
-
-// copyWaiting begins to copy the content of a version from the store, and reports whether it is there. If that has
-// failed before, the stored content is damaged, and is dropped.
-func (r *Replica) copyWaiting(in *incoming) bool {
-	file, blocks := r.waiting.Content(in.path, in.theirs.Content)
-	switch {
-	case file == "":
-		return false
-	case in.kept == file && in.awaitsSource():
-		in.kept = ""
-		r.waiting.Drop(in.path)
-		return false
-	}
-	r.copyContent(in, file, blocks)
-	return true
-}

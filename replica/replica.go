@@ -42,7 +42,7 @@
 //     Its waiting version: receive_waiting.go. A save that has not seen a version, or a rename: editors.go.
 //   - Shelved entries whose directory is renamed or deleted: publish_shelved.go. A local change in an unselected
 //     directory: unselected.go.
-//   - When a content is lost, and what replaces it: receive_lost.go.
+//   - Where a content comes from: package fetcher. When it is lost, and what replaces it: receive_lost.go.
 //   - When a lazy node takes a version into its tree: receive_supply.go; or shows the previous one: lazy_previous.go.
 //   - When an arriving file becomes one that is not downloaded: mount_arriving.go; or is read in parts:
 //     lazy_partial.go. Which earlier changes a peer must hear of first: mount_expected.go.
@@ -283,7 +283,7 @@ type state struct {
 	mount mountState
 	applying
 	puts openPuts
-	ownContent
+	fetching
 	pins   *pins.Set
 	search searchState
 
@@ -359,8 +359,7 @@ func Open(o Options) (*Replica, error) {
 	}}
 	r.keeper = history.NewKeeper(p, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
 	r.restorer = &history.Restorer{Folder: p, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive, Begin: o.Restoring}
-	r.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)
-	r.underway = make(map[merkle.Hash]string)
+	r.initFetcher()
 	limits := probe.Run(p, r.temps, r.log)
 	r.shelf.SetLimits(limits)
 	r.reporter.OpenFilesHidden = limits.HidesOpenFiles && !o.Witness

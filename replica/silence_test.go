@@ -52,7 +52,7 @@ func TestPeerWhoseDiskHangs(t *testing.T) {
 			holds(t, want, a, b)
 			b.inLoop(func(r *Replica) {
 				honest, mute := r.peers[a.replica().self], r.peers[l.id]
-				if got := r.sources(&incoming{from: []*peer{honest, mute}}); len(got) != 2 || got[0] != honest {
+				if got := r.fetcher.Rank([]*peer{honest, mute}); len(got) != 2 || got[0] != honest {
 					t.Error("who hangs is asked first for the next file, too")
 				}
 			})

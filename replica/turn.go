@@ -14,6 +14,7 @@ import (
 // turn ends each round of the loop. Its stages follow the way of a change, so that one turn takes it as far as
 // possible: local changes are published before peers' versions are applied, and peers are notified after both.
 func (r *Replica) turn(now time.Time) {
+	r.collectFetched(now)
 	r.tendFolder(now)
 	r.scanMarked()
 	r.tendOutgoing(now)
