@@ -11,6 +11,7 @@ import (
 	"resonate/internal/sys/errkind"
 	"resonate/merkle"
 	"resonate/replica/internal/core/disk/placer"
+	"resonate/replica/internal/core/state/catalog"
 	"resonate/replica/internal/core/state/intent"
 )
 
@@ -224,7 +225,7 @@ func (r *Replica) commitMetadata(p *placer.Prepared) error {
 		r.setDisk(path, res.Disk, nil)
 		return nil
 	}
-	res.Disk.Checked = res.Disk.CTime - 1 // a write in this tick would not show, so its event must cause a read
+	res.Disk = catalog.Doubted(res.Disk, catalog.Unread)
 	rec := r.catalog.EnsureRecord(path)
 	rec.SetDisk(res.Disk)
 	if h := r.at(path).held; h != nil && !h.keepBlocks {

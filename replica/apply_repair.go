@@ -10,6 +10,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/placer"
 	"resonate/replica/internal/core/state/hardlinks"
 )
@@ -196,7 +197,8 @@ func (r *Replica) scanIfChanged(path string) {
 	info, err := r.root.Lstat(path)
 	ahead := info.CTime > time.Now().UnixNano() // the clock was set back: each scan would find a change
 	// Treat it like an event: the file may have changed in the same clock tick as the last scan.
-	if err != nil || !folder.SameDisk(disk, info) || !ahead && r.attributesStale(disk, info, true) {
+	v := r.verdict(disk, info, evidence.Evidence{Writes: evidence.Excluded, Event: true})
+	if err != nil || !v.SameContentAndMode() || v == evidence.Attributes && !ahead {
 		r.markForScan(path)
 	}
 }

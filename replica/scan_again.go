@@ -11,6 +11,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/fsclock"
+	"resonate/replica/internal/core/state/catalog"
 	"resonate/watcher"
 )
 
@@ -104,7 +105,7 @@ func (r *Replica) asFound(path string, info beneath.Info) bool {
 	case c == nil && rec != nil && !rec.Behind:
 		d = rec.Disk()
 	}
-	return folder.SameDisk(d, info) && !evidence.TouchedSince(d, info) && (!r.tick.IsCoarse() || !r.tick.ReadInTick(d))
+	return r.verdict(d, info, evidence.Evidence{Writes: evidence.SuspectedIf(r.tick.IsCoarse())}).SameContentAndMode()
 }
 
 // noteOpen notes whether somebody had a file open for writing when it was read.
@@ -188,12 +189,14 @@ func (r *Replica) readAgainNow(covers func(path string) bool) {
 func (r *Replica) recordPlaced(disk *index.Disk, info beneath.Info) {
 	*disk = r.folder.AfterMove(*disk, info)
 	if folder.ChangedSince(*disk, info) {
-		disk.CTime = written // a program has written to it since: the event is on its way
+		*disk = catalog.Doubted(*disk, catalog.Written) // the event is on its way
 		return
 	}
 	disk.CTime = info.CTime
-	if disk.Checked = info.CTime - 1; !r.tick.IsCoarse() && info.Size >= longFile {
+	if !r.tick.IsCoarse() && info.Size >= longFile {
 		disk.Checked = info.CTime + int64(fsclock.Coarse) // beyond any fine tick: each run measures another
+	} else {
+		*disk = catalog.Doubted(*disk, catalog.Unread)
 	}
 }
 

@@ -10,16 +10,6 @@ import (
 	"resonate/replica/internal/core/disk/evidence"
 )
 
-// attributesStale reports whether the attributes of an otherwise unchanged file may have changed since they were read.
-// A change in the same clock tick counts after an event, on a coarse clock, and in the first scan after a kill.
-func (r *Replica) attributesStale(d index.Disk, info beneath.Info, event bool) bool {
-	var slack time.Duration
-	if event || r.tick.IsCoarse() || r.interrupted && !r.catalog.Scanned() {
-		slack = max(evidence.Racy, time.Duration(r.tick))
-	}
-	return evidence.AttributesStale(d, info, slack, r.o.KeepOwner) || r.metadata.Unread(d)
-}
-
 // lookedAfter returns when the attributes count as read, for a file that was put in place since then. If the put was
 // quick, that is in the clock tick of the file's ctime. A user may have changed them since.
 func lookedAfter(then time.Time) int64 {
@@ -30,7 +20,7 @@ func lookedAfter(then time.Time) int64 {
 // and disk, which begin as the synced and the recorded values. Attributes that this user may not read count as
 // unchanged.
 func (r *Replica) attributesDiffer(path string, info beneath.Info, event bool, attrs *merkle.Attributes, disk *index.Disk) bool {
-	if !r.attributesStale(*disk, info, event) {
+	if !r.completeEvidence(evidence.Evidence{Event: event}).AttributesStale(*disk, info) {
 		return false
 	}
 	a, err := r.folder.AttributesAt(path)

@@ -19,6 +19,7 @@ import (
 	"resonate/index"
 	"resonate/internal/testkit/level"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 )
 
 // acl returns a POSIX ACL as its attribute holds it: rw- for the owner, perm for user 1000 and the mask, r-- for the
@@ -273,7 +274,7 @@ func TestScanSeesAttributes(t *testing.T) {
 		var changed []string
 		n.tune = func(r *Replica) {
 			for p, rec := range r.catalog.AllRecords() {
-				if info, err := r.root.Lstat(p); err == nil && info.Kind == beneath.File && r.attributesStale(rec.Disk(), info, false) {
+				if info, err := r.root.Lstat(p); err == nil && info.Kind == beneath.File && r.completeEvidence(evidence.Evidence{}).AttributesStale(rec.Disk(), info) {
 					changed = append(changed, p)
 				}
 			}

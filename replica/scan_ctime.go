@@ -9,10 +9,22 @@ import (
 	"resonate/replica/internal/core/state/catalog"
 	"resonate/transfer"
 	"resonate/watcher"
+	"time"
 )
 
-// This file decides whether the content or the attributes of a file with another ctime have to be read again: see
-// package evidence.
+// This file gathers the evidence on whether a file has changed, and keeps the ctimes in the records true.
+
+// verdict compares a stat with what was recorded or found earlier. e has what the caller knows of the file.
+func (r *Replica) verdict(was index.Disk, now beneath.Info, e evidence.Evidence) evidence.Verdict {
+	return evidence.Compare(was, now, r.completeEvidence(e))
+}
+
+// completeEvidence adds to e what holds for all files.
+func (r *Replica) completeEvidence(e evidence.Evidence) evidence.Evidence {
+	e.Tick, e.Now, e.KeepOwner, e.XattrsSince = r.tick, time.Now().UnixNano(), r.o.KeepOwner, r.metadata.XattrsSince()
+	e.Event = e.Event || r.interrupted && !r.catalog.Scanned() // the last run may have left an event unhandled
+	return e
+}
 
 // noteUnknownName notes when an event may be about another name of a known file.
 func (r *Replica) noteUnknownName(path string, info beneath.Info, gone bool) {
@@ -29,42 +41,7 @@ func (r *Replica) noteUnknownName(path string, info beneath.Info, gone bool) {
 const written = -1
 
 // doubtContent makes the next scan read a file whose times hide a change.
-func (r *Replica) doubtContent(path string) { r.catalog.EnsureRecord(path).CTime = written }
-
-// inodeChanged reports whether a file's content or metadata changed since it was recorded. It ignores directories. A
-// file that was last read in the tick in which it changed may have changed again after the daemon ended.
-func (r *Replica) inodeChanged(rec *catalog.Record, info beneath.Info) bool {
-	if evidence.TouchedSince(rec.Disk(), info) {
-		return true
-	}
-	if rec.CTime == 0 {
-		rec.CTime = info.CTime
-	}
-	return !r.catalog.Scanned() && r.tick.MayHideWrite(rec.Disk())
-}
-
-// unwritten reports whether a file still holds its recorded content, as far as that is known without reading it. It
-// updates disk, which begins as the record.
-func (r *Replica) unwritten(path string, info beneath.Info, scan bool, disk *index.Disk) bool {
-	rec := r.catalog.Record(path)
-	if rec == nil || rec.Kind != merkle.File || rec.Inode != info.Inode || rec.Size != info.Size || rec.MTime != info.MTime {
-		return false
-	}
-	moved := r.inodeChanged(rec, info) || !r.evidence.InUse() && !r.at(path).rereadAt.IsZero()
-	// the time of reading stays: a write event may still be on its way
-	disk.CTime = info.CTime
-	// a running or finished read is not recorded yet
-	if c := r.at(path).change; r.at(path).hashing != nil || c != nil && !c.keepBlocks {
-		return false
-	}
-	switch r.evidence.MostAt(path) {
-	case watcher.Attributes:
-		return r.evidence.Covers(rec.CTime) || !moved && !r.tick.ReadInTick(rec.Disk())
-	case watcher.Content, watcher.Shared: // perhaps in the tick of the clock in which it was read
-		return !moved && (scan || !r.evidence.InUse() || !r.tick.ReadInTick(rec.Disk()))
-	}
-	return !moved && (scan || !r.tick.Racy(rec.Disk()))
-}
+func (r *Replica) doubtContent(path string) { r.catalog.EnsureRecord(path).Doubt(catalog.Written) }
 
 // knownAt returns the file at a path if its record surely describes the synced content, or nil.
 func (r *Replica) knownAt(path string) *transfer.KnownFile {

@@ -8,34 +8,44 @@ import (
 	"resonate/replica/internal/core/disk/evidence"
 )
 
+// foundFile compares a file with the latest that is known of it, and has it read unless its content is the same.
 func (r *Replica) foundFile(path string, info beneath.Info, scan bool) {
-	if r.holdsAsFound(path, info, scan) || scan && r.beingRead(path, info) || r.awaitsMove(path, info, scan) {
+	p := r.at(path)
+	if h := p.held; h.staysHeld() && h.attrs != nil {
+		if r.verdict(h.disk, info, evidence.Evidence{Writes: evidence.SuspectedIf(!scan), Event: !scan}) == evidence.Same {
+			return
+		}
+	}
+	if scan && r.beingRead(path, info) || r.awaitsMove(path, info, scan) {
 		return
 	}
-	rec, disk := r.catalog.Record(path), r.catalog.LastDisk(path)
-	if r.unwritten(path, info, scan, &disk) {
-		var attrs merkle.Attributes
-		e := r.tree.Get(path)
-		if e.Live() {
-			attrs = e.Attributes
-		}
-		second := info.Links > 1 && e.Live() && e.Link.IsZero()
-		if !r.attributesDiffer(path, info, !scan, &attrs, &disk) && rec.Disk().Mode == info.Mode && !second {
-			r.noteScanned(path, disk, scan)
-			r.unchanged(path)
-			return
-		}
-		if e.Live() && e.Kind == merkle.File && r.at(path).hashing == nil {
-			if r.modeChanged(path, info) {
-				r.scanPath(path, scan)
-				return
-			}
-			attrs.Mode, disk.Mode = info.Mode, info.Mode
-			r.changed(&change{path: path, attrs: &attrs, disk: disk, ctime: info.CTime, scan: scan, keepBlocks: true, links: info.Links})
-			return
-		}
+	disk := r.catalog.LastDisk(path)
+	v := r.verdict(disk, info, evidence.Evidence{Writes: r.evidence.WritesAt(path, disk.CTime, scan), Unwatched: !r.catalog.Scanned()})
+	unrecorded := p.hashing != nil || p.change != nil && !p.change.keepBlocks // a read is newer than the record
+	if !v.SameContent() || unrecorded || p.is(rereadDue) && !r.evidence.InUse() {
+		r.hash(path, info, scan)
+		return
 	}
-	r.hash(path, info, scan)
+	disk.CTime = info.CTime // the time of reading stays: a write event may still be on its way
+	var attrs merkle.Attributes
+	e := r.tree.Get(path)
+	if e.Live() {
+		attrs = e.Attributes
+	}
+	differ := r.attributesDiffer(path, info, !scan, &attrs, &disk)
+	newLink := info.Links > 1 && e.Live() && e.Link.IsZero()
+	switch {
+	case !differ && v != evidence.OtherMode && !newLink:
+		r.noteScanned(path, disk, scan)
+		r.unchanged(path)
+	case !e.Live() || e.Kind != merkle.File:
+		r.hash(path, info, scan)
+	case r.modeChanged(path, info):
+		r.scanPath(path, scan)
+	default:
+		attrs.Mode, disk.Mode = info.Mode, info.Mode
+		r.changed(&change{path: path, attrs: &attrs, disk: disk, ctime: info.CTime, scan: scan, keepBlocks: true, links: info.Links})
+	}
 }
 
 // foundSimple handles what has no content to be read: directories and symlinks.
@@ -106,13 +116,6 @@ func (r *Replica) isAsFound(c *change, lost lostDirs, survey *beneath.Survey) bo
 	return err == nil && folder.SameDisk(c.disk, info) && (c.ctime == 0 || c.ctime == info.CTime)
 }
 
-// holdsAsFound reports whether a file is as it was when its change was held. Then it need not be read again.
-func (r *Replica) holdsAsFound(path string, info beneath.Info, scan bool) bool {
-	h := r.at(path).held
-	return h.staysHeld() && h.attrs != nil && folder.SameDisk(h.disk, info) && !r.attributesStale(h.disk, info, !scan) && !evidence.TouchedSince(h.disk, info) &&
-		(scan || !r.tick.ReadInTick(h.disk))
-}
-
 // holdsContent reports whether the held change at path is a file with the content of e, which then needs no fetch.
 func (r *Replica) holdsContent(path string, e *merkle.Entry) bool {
 	h := r.at(path).held
@@ -120,5 +123,5 @@ func (r *Replica) holdsContent(path string, e *merkle.Entry) bool {
 		return false
 	}
 	info, err := r.root.Lstat(path)
-	return err == nil && folder.SameDisk(h.disk, info) && !evidence.TouchedSince(h.disk, info) && (h.keepBlocks || !r.tick.ReadInTick(h.disk))
+	return err == nil && r.verdict(h.disk, info, evidence.Evidence{Writes: evidence.SuspectedIf(!h.keepBlocks)}).SameContentAndMode()
 }

@@ -12,6 +12,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/core/peers/recent"
+	"resonate/replica/internal/core/state/catalog"
 	"resonate/replica/internal/mount/mountlock"
 	"resonate/replica/internal/mount/spans"
 	"resonate/syncproto"
@@ -288,8 +289,8 @@ func (r *Replica) contentRead(path string, res *hashResult) (merkle.Attributes, 
 	disk.Checked = res.begun
 	res.On(&disk)
 	r.readOnceMore(path, disk)
-	if res.open && !r.tick.IsCoarse() { // a program that has it mapped may write again without changing its times
-		disk.Checked = min(res.begun, info.CTime)
+	if res.open && !r.tick.IsCoarse() {
+		disk = catalog.Doubted(disk, catalog.ReadWhileOpen)
 	}
 	content := res.blocks.Root()
 	r.offerContent(path, content, res.blocks)

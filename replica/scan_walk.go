@@ -11,6 +11,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/state/catalog"
 	"resonate/replica/internal/inspect/check"
 )
@@ -309,6 +310,7 @@ func (r *Replica) compare(l listing, missing func(path string), examine func(sta
 	for _, path := range r.notListed(l, seen) { // first: a missing file may turn up under another name
 		missing(path)
 	}
+	listed := r.completeEvidence(evidence.Evidence{Unwatched: !r.catalog.Scanned()})
 	for _, e := range l.entries {
 		path := merkle.Join(l.dir, e.Name)
 		if r.interrupted && !r.catalog.Scanned() && e.Info.Kind != beneath.Dir && r.hasLive(path) {
@@ -320,8 +322,10 @@ func (r *Replica) compare(l listing, missing func(path string), examine func(sta
 			r.temps.Recover(path)
 		case r.ignores(path, e.Info.Kind == beneath.Dir):
 			r.foundIgnored(path, e.Info, true)
-		case rec == nil || rec.Ignored || rec.Behind || !folder.SameDisk(rec.Disk(), e.Info) || r.inodeChanged(rec, e.Info) || r.attributesStale(rec.Disk(), e.Info, false):
+		case rec == nil || rec.Ignored || rec.Behind || evidence.Compare(rec.Disk(), e.Info, listed) != evidence.Same:
 			examine(statResult{path, e.Info})
+		case rec.CTime == 0: // an earlier release has recorded it
+			rec.CTime = e.Info.CTime
 		}
 	}
 }

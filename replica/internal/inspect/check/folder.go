@@ -225,7 +225,7 @@ func (c *checker) file(it Item) error {
 		}
 		f := &finding{"content", "content " + now.Entry.Content.String(),
 			"content " + now.Content.Root().String() + ", although size and modification time are unchanged"}
-		if evidence.TouchedSince(now.Disk, now.Info) { // a program has written to it, and restored its mtime
+		if !evidence.Compare(now.Disk, now.Info, evidence.Evidence{}).SameContent() { // a program has written to it, and restored its mtime
 			f.what = "changed"
 		}
 		return c.found(now, f)

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"time"
 
 	"resonate/beneath"
 	"resonate/folder"
@@ -188,8 +189,8 @@ func (s *Scan) isAsRecorded(rec *catalog.Record, info beneath.Info) bool {
 		d.Inode = info.Inode
 		return folder.SameDisk(d, info)
 	}
-	untouched := !evidence.TouchedSince(d, info) && !s.tick.MayHideWrite(d)
-	return folder.SameDisk(d, info) && untouched && !evidence.AttributesStale(d, info, 0, s.KeepOwner)
+	e := evidence.Evidence{Unwatched: true, Tick: s.tick, Now: time.Now().UnixNano(), KeepOwner: s.KeepOwner}
+	return evidence.Compare(d, info, e) == evidence.Same
 }
 
 // isSameDir reports whether c is a directory with the metadata of a record.

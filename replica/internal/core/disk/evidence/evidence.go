@@ -1,4 +1,5 @@
-// Package evidence keeps what the watcher's events prove about files whose ctime has changed.
+// Package evidence decides whether a file must be read. Compare gives the verdict, from the file's record, its stat and
+// the evidence. A Tracker keeps what the watcher's events prove.
 //
 // Equal inode, size and mtime do not mean equal content. All three survive an archive with fixed dates unpacked over an
 // older one, a copy with its times, and a program that restores the mtime. No program can restore the ctime, but each
@@ -9,10 +10,7 @@ package evidence
 import (
 	"time"
 
-	"resonate/beneath"
 	"resonate/folder"
-	"resonate/index"
-	"resonate/merkle"
 	"resonate/watcher"
 )
 
@@ -71,6 +69,22 @@ func (t *Tracker) MostAt(path string) watcher.Change {
 	return t.changeAt(path)
 }
 
+// WritesAt returns what is known of writes to the file at a path, which was recorded with a ctime. scan says that no
+// event has reported the path.
+func (t *Tracker) WritesAt(path string, ctime int64, scan bool) Writes {
+	switch most := t.MostAt(path); {
+	case most == watcher.Attributes && t.Covers(ctime):
+		return Excluded
+	case most == watcher.Attributes:
+		return Suspected
+	case scan || !t.InUse():
+		return Unknown
+	case most == watcher.Names:
+		return Replaced
+	}
+	return Suspected
+}
+
 // MissingBelow notes that a directory is about to be compared because events of it may be missing.
 func (t *Tracker) MissingBelow(dir string) {
 	if t.unseen == nil {
@@ -115,27 +129,3 @@ func (t *Tracker) FullScanEnded() {
 		t.fleeting = time.Time{}
 	}
 }
-
-// TouchedSince reports whether the ctime of a file or symlink has changed since it was recorded as d.
-func TouchedSince(d index.Disk, info beneath.Info) bool {
-	return d.Kind != merkle.Dir && d.CTime != info.CTime && (d.CTime != 0 || !leftBefore(d, info))
-}
-
-// AttributesStale reports whether the owner or the extended attributes of a path may have changed since they were
-// recorded as d. A change up to slack before that counts too.
-func AttributesStale(d index.Disk, info beneath.Info, slack time.Duration, keepOwner bool) bool {
-	setBack := d.Looked > time.Now().UnixNano() // if the clock was set back, times do not show the order
-	return info.CTime > d.Looked-int64(slack) || setBack || keepOwner && d.Owner == ""
-}
-
-// leftBefore reports whether a record without a ctime, from an earlier release, is younger than the inode's last
-// change. The record dates from when the file was read or put in place. A put renames the file, and the record has the
-// time of that rename.
-func leftBefore(d index.Disk, info beneath.Info) bool {
-	after := d.Looked - info.CTime
-	return info.CTime <= d.Checked && d.Checked != d.MTime || after >= 0 && after <= int64(Racy/2)
-}
-
-// Racy is how soon after a file's mtime a write may leave that mtime unchanged: kernels before 6.13 count time in ticks
-// of up to 10 ms.
-const Racy = 20 * time.Millisecond

@@ -5,9 +5,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"resonate/beneath"
-	"resonate/index"
-	"resonate/merkle"
 	"resonate/watcher"
 )
 
@@ -47,23 +44,4 @@ func TestUnknownNameNeedsALaterFullScan(t *testing.T) {
 			t.Error("events prove nothing after a scan that began later")
 		}
 	})
-}
-
-func TestTouchedSince(t *testing.T) {
-	const ctime = int64(time.Hour)
-	for _, row := range []struct {
-		name string
-		disk index.Disk
-		want bool
-	}{
-		{"the same ctime", index.Disk{Kind: merkle.File, CTime: ctime}, false},
-		{"another ctime", index.Disk{Kind: merkle.File, CTime: ctime - 1, Checked: ctime + 1}, true},
-		{"a directory", index.Disk{Kind: merkle.Dir, CTime: 1}, false},
-		{"no ctime, read later", index.Disk{Kind: merkle.File, Checked: ctime + 1}, false},
-		{"no ctime, read earlier", index.Disk{Kind: merkle.File, Checked: ctime - 1}, true},
-	} {
-		if got := TouchedSince(row.disk, beneath.Info{CTime: ctime}); got != row.want {
-			t.Errorf("%s: got %v, want %v", row.name, got, row.want)
-		}
-	}
 }

@@ -20,5 +20,5 @@ func (r *Rules) Begin(last index.Meta) {
 // Save adds to the stored state.
 func (r *Rules) Save(m *index.Meta) { m.XattrsSince = r.xattrsSince }
 
-// Unread reports whether a record is from a release that did not read extended attributes.
-func (r *Rules) Unread(d index.Disk) bool { return d.Looked < r.xattrsSince }
+// XattrsSince returns the time before which records were made without reading extended attributes.
+func (r *Rules) XattrsSince() int64 { return r.xattrsSince }

@@ -8,6 +8,7 @@ import (
 	"resonate/internal/files/samefile"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/state/catalog"
 )
 
 // This file recovers the steps that give one path a new version. In each function, info describes what is at the path.
@@ -182,7 +183,7 @@ func (r *run) recordFile(i index.Intent, info beneath.Info, mine *merkle.Entry) 
 		r.Records.RecordOtherNames(i.Path, before) // the scan checks the names that this skips
 	}
 	if r.Unclean {
-		r.Catalog.Record(i.Path).Inode = 0 // it is read again: earlier releases renamed it before it was on the disk
+		r.Catalog.Record(i.Path).Doubt(catalog.Damaged) // earlier releases renamed it before it was on the disk
 	}
 }
 

@@ -136,7 +136,10 @@ var ErrChanged = errors.New("changed locally in the meantime")
 
 // Distrust marks a file's content as untrusted. The file is then read again whatever its stat says, and is not
 // published.
-func (rec *Record) Distrust() { rec.Suspect, rec.Inode = true, 0 }
+func (rec *Record) Distrust() {
+	rec.Suspect = true
+	rec.Doubt(Damaged)
+}
 
 // HoldsSyncedFile reports whether a record says that the synced version of a file is on disk. rec may be nil.
 func (rec *Record) HoldsSyncedFile() bool {
