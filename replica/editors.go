@@ -72,8 +72,11 @@ func (r *Replica) noteRemoved(path string, e *merkle.Entry) {
 // savedOn reports whether a program has saved a change without seeing the synced version. It returns the version that
 // the program had, if that is known.
 func (r *Replica) savedOn(c *change) (opened *merkle.Entry, unseen bool) {
+	if c.attrs == nil {
+		return r.editors.RemovedAfterSave(c.path)
+	}
 	synced := r.tree.Get(c.path)
-	if c.attrs == nil || c.attrs.Kind != merkle.File || !reconcile.Destroys(synced, c.attrs) {
+	if c.attrs.Kind != merkle.File || !reconcile.Destroys(synced, c.attrs) {
 		return nil, false
 	}
 	blocks := func() merkle.BlockList { return r.catalog.BlocksOf(c.path, synced.Content) }

@@ -168,7 +168,7 @@ func (r *Replica) publish(c *change, op operation) {
 		r.enqueue(&incoming{path: c.path, theirs: synced})
 		synced = nil
 	}
-	if opened != nil && opened.Content != c.attrs.Content { // on that version, it can be merged like any other edit
+	if opened != nil && (c.attrs == nil || opened.Content != c.attrs.Content) { // on that version, it can be merged like any other edit
 		// It needs a gap only if its vector would claim the content of old.
 		origin := old.Version.Origin()
 		synced, unseen = opened, origin.Node == r.self || opened.Version.Vector.Of(origin.Node) >= origin.Stamp

@@ -16,6 +16,7 @@ func (r *Replica) markCreated(c *change, e, synced *merkle.Entry, replaced bool)
 	}
 	v := e.Version
 	now := merkle.Creation{Component: merkle.Component{Node: v.Author, Stamp: v.Stamp}}
+	mayBeNew := c.recreated || replaced && (c.scan || !r.editors.MayBeSavedByRename(c.path))
 	switch {
 	case synced == nil: // the mark costs memory, and most new files do not need it
 		if e.Kind == merkle.File && (e.Size == 0 || r.notes.MayLackNotes()) {
@@ -25,7 +26,7 @@ func (r *Replica) markCreated(c *change, e, synced *merkle.Entry, replaced bool)
 		if v.Created = synced.Version.Created; r.reusesName(c.path, synced) {
 			v.Created = now
 		}
-	case (replaced && c.scan || c.recreated) && r.looksUnrelated(c, synced): // a save, or a deletion and a new file
+	case mayBeNew && r.looksUnrelated(c, c.path, synced):
 		v.Created = merkle.Creation{Component: now.Component, Uncertain: true}
 	}
 	if v.Created == e.Version.Created {
@@ -42,16 +43,24 @@ func (r *Replica) reusesName(path string, tombstone *merkle.Entry) bool {
 	})
 }
 
-// looksUnrelated reports whether the file of a change has nothing in common with the synced one. A text whose earlier
-// lines are not at hand counts as related.
-func (r *Replica) looksUnrelated(c *change, synced *merkle.Entry) bool {
+// isLaterState reports whether the new file c, which was renamed from the path of the deletion gone, stems from the
+// synced version of that. It may be another file that had taken the name, or a save that has not seen that version.
+func (r *Replica) isLaterState(gone, c *change) bool {
+	recorded := r.catalog.CurrentDisk(gone.path)
+	same := r.folder.Same(recorded, c.path, c.disk).Or(recorded.Inode == c.disk.Inode)
+	return !r.unseenHere(gone) && (same || !r.looksUnrelated(c, gone.path, r.tree.Get(gone.path)))
+}
+
+// looksUnrelated reports whether the file of a change has nothing in common with the synced one of a path. A text
+// whose earlier lines are not at hand counts as related.
+func (r *Replica) looksUnrelated(c *change, path string, synced *merkle.Entry) bool {
 	if synced.Kind != merkle.File || c.attrs.Kind != merkle.File || synced.Size == 0 || synced.Content == c.attrs.Content {
 		return false
 	}
 	if before, err := r.bases.Store.Get(synced.Content); err == nil && c.data != nil {
 		return moves.KeepsNothing(before, c.data)
 	}
-	return r.looksBinary(c.path) && !moves.ShareBlock(r.catalog.BlocksOf(c.path, synced.Content), c.blocks)
+	return r.looksBinary(c.path) && !moves.ShareBlock(r.catalog.BlocksOf(path, synced.Content), c.blocks)
 }
 
 // moveReusesName reports whether a move that is about to enter the tree gives the name of a deleted file to a new one,

@@ -48,7 +48,8 @@ func (r *Replica) isEditedMove(gone, c *change) bool {
 		return false
 	}
 	edited := c.attrs.Content != e.Content || c.attrs.MTime != e.MTime
-	return edited && r.at(c.path).rebase == nil && r.leavesNote(gone.path, c.path) && r.mayMove(gone.path, c.path)
+	return edited && r.isLaterState(gone, c) &&
+		r.at(c.path).rebase == nil && r.leavesNote(gone.path, c.path) && r.mayMove(gone.path, c.path)
 }
 
 // commitEditedMove makes the move in the tree. Its deletion then only has to be announced.

@@ -3,7 +3,7 @@
 // An editor saves by path, and many close the file while they do. A version that has waited for the close then comes
 // in just before the save, which has never seen it. No system says which program has made a save, so replaced.go goes
 // by evidence in the files. After a rename, the save brings the old name back: renamed.go. A version that has not
-// waited may come in during a save, too: unfinished.go.
+// waited may come in during a save, too: unfinished.go. What renames show of a save: saves.go.
 package editors
 
 import (
@@ -37,11 +37,12 @@ type Config struct {
 type List struct {
 	Config
 	replaced   map[string]*replaced
-	renamed    []Rename          // the oldest first
-	wroteLock  map[string]bool   // see WroteLock
-	stillOpen  map[string]bool   // see SavedUnseen and LockRemoved
-	unfinished map[uint64]string // by inode: the files that were open for writing when they were last read
-	changed    bool              // since it was saved
+	renamed    []Rename               // the oldest first
+	wroteLock  map[string]bool        // see WroteLock
+	stillOpen  map[string]bool        // see SavedUnseen and LockRemoved
+	renamedAt  map[string]renameEvent // see NoteRename
+	unfinished map[uint64]string      // by inode: the files that were open for writing when they were last read
+	changed    bool                   // since it was saved
 	nextLook   time.Time
 }
 
@@ -49,7 +50,7 @@ type List struct {
 func New(c Config) *List {
 	return &List{
 		Config: c, replaced: make(map[string]*replaced), stillOpen: make(map[string]bool), unfinished: make(map[uint64]string),
-		wroteLock: make(map[string]bool),
+		wroteLock: make(map[string]bool), renamedAt: make(map[string]renameEvent),
 	}
 }
 
@@ -57,12 +58,13 @@ func New(c Config) *List {
 // writing. It returns the renames whose old names this node has just published again.
 func (l *List) Tend(now time.Time, isOpen func(path string) bool) (split []Rename) {
 	split = l.takeSplit()
-	if now.Before(l.nextLook) || len(l.replaced)+len(l.renamed)+len(l.wroteLock) == 0 && !l.changed {
+	if now.Before(l.nextLook) || len(l.replaced)+len(l.renamed)+len(l.wroteLock)+len(l.renamedAt) == 0 && !l.changed {
 		return split
 	}
 	l.nextLook = now.Add(lookEvery)
 	l.lookAtReplaced()
 	l.lookAtRenamed(now, isOpen)
+	l.dropRenameEvents(now)
 	maps.DeleteFunc(l.wroteLock, func(path string, _ bool) bool { return !l.exists(path) })
 	l.save()
 	return split

@@ -29,9 +29,10 @@ type replaced struct {
 	unlocked bool  // and that was gone at the last look
 	since    int64 // when the program's version was replaced, by the clock of the disk
 
-	unread bool        // it is known that no program has read the content
-	times  atime.Times // as it was put in place
-	file   *atime.File // nil: what is known stays as it is
+	unread    bool        // it is known that no program has read the content
+	savedOver bool        // a program has written it, or renamed a file over it
+	times     atime.Times // as it was put in place
+	file      *atime.File // nil: what is known stays as it is
 }
 
 func (f *replaced) stopLooking() {
@@ -119,10 +120,7 @@ func (l *List) drop(path string) {
 // current returns what is known of a path, if the synced version still has that content.
 func (l *List) current(path string) *replaced {
 	f := l.replaced[path]
-	if f == nil {
-		return nil
-	}
-	if e := l.Tree.Get(path); !e.Live() || e.Content != f.content {
+	if f == nil || !l.isSynced(path, f.content) {
 		return nil
 	}
 	return f
@@ -150,6 +148,7 @@ func (l *List) look(f *replaced) {
 	}
 	now, err := f.file.Times()
 	written := now.Modify != f.times.Modify
+	f.savedOver = f.savedOver || written && err == nil
 	if read := now.Access != f.times.Access && (!written || now.Access <= now.Modify); read || err != nil {
 		f.unread, l.changed = false, true
 	}
