@@ -401,7 +401,7 @@ func (r *Replica) WouldIgnore(from, to string) (would bool) {
 
 // Rename renames a path with all below it, downloaded or not. The target must not exist. The caller has the locks.
 func (r *Replica) Rename(ctx context.Context, from, to string) error {
-	return awaitRename(ctx, r, to, func() (bool, error) { return r.renameNow(from, to) })
+	return awaitRename(ctx, r, to, func() (bool, error) { return r.renameNow(forMove, from, to) })
 }
 
 // awaitRename calls try on the loop until that has done a rename to the path to, or fails.
@@ -421,7 +421,7 @@ func awaitRename(ctx context.Context, r *Replica, to string, try func() (done bo
 }
 
 // renameNow is Rename, unless something must be published first, such as the target directory.
-func (r *Replica) renameNow(from, to string) (bool, error) {
+func (r *Replica) renameNow(kind admission, from, to string) (bool, error) {
 	if r.precedingDir(to) != "" || r.busyAt(unsent, folder.Below(from, to)) {
 		return false, nil
 	}
@@ -431,8 +431,8 @@ func (r *Replica) renameNow(from, to string) (bool, error) {
 	case r.tree.Get(to).Live() || r.catalog.CurrentDisk(to).Kind != 0:
 		return false, syscall.EEXIST
 	}
-	_, uses, admitted := r.admitMove(from, to, time.Now())
-	defer r.permits.EndUses(uses)
+	locks, admitted := r.admit(kind, from, to)
+	defer r.permits.EndUses(locks.uses)
 	if !admitted || r.belowFile(to) { // an undone rename would wake the loop, and be retried at once
 		return false, nil
 	}
@@ -452,7 +452,8 @@ func (r *Replica) renameNow(from, to string) (bool, error) {
 	} else if err := r.archiveOlder(from); err != nil {
 		return false, err
 	}
-	if r.publishMove(from, to) && !r.tree.Get(from).Live() { // else it could not be logged
+	r.commitMove(from, to, locks.token)
+	if !r.tree.Get(from).Live() { // else it could not be logged
 		return true, nil
 	}
 	err := fmt.Errorf("rename %s: the state cannot be written: %w", from, syscall.EIO)
@@ -529,13 +530,12 @@ func (r *Replica) SetElsewhere(path string, mode *uint32, mtime *int64) (done bo
 
 // publishElsewhere publishes other metadata for a file that is not downloaded, and reports whether it could.
 func (r *Replica) publishElsewhere(path string, attrs *merkle.Attributes) bool {
-	defer r.asMount()()
-	token, uses, ok := r.admitMove(path, path, time.Now())
+	locks, ok := r.admit(forMount, path, path)
 	if !ok {
 		return false
 	}
-	defer r.permits.EndUses(uses)
-	op, err := r.begin(token)
+	defer r.permits.EndUses(locks.uses)
+	op, err := r.begin(locks.token)
 	if err != nil {
 		return false
 	}

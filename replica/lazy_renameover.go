@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"syscall"
-	"time"
 
 	"resonate/folder"
 	"resonate/index"
@@ -36,19 +35,11 @@ type renameOver struct {
 	via      string // "": the target is replaced, not exchanged
 }
 
-// asMount lets changes be published without a lock until end is called. The mount has a Hold for them, which has no
-// lock if the leader or the lock holder has gone away.
-func (r *Replica) asMount() (end func()) {
-	r.mount.unlocked = r.o.Partition != ReadOnly
-	return func() { r.mount.unlocked = false }
-}
-
 // try does the rename, unless something must be published or locked first.
 func (t *renameOver) try() (bool, error) {
 	r := t.r
-	defer r.asMount()()
 	if _, err := r.root.Lstat(t.to); folder.Absent(err) && !r.notDownloaded(t.to) && t.via == "" {
-		return r.renameNow(t.from, t.to)
+		return r.renameNow(forMount, t.from, t.to)
 	}
 	source, target := r.folder.DiskAt(t.from), r.folder.DiskAt(t.to)
 	switch {
@@ -68,12 +59,12 @@ func (t *renameOver) try() (bool, error) {
 	if r.precedingDir(t.to) != "" || r.busyAt(unsent, folder.Below(t.from, t.to)) {
 		return false, nil
 	}
-	token, uses, ok := r.admitMove(t.from, t.to, time.Now())
+	locks, ok := r.admit(forMount, t.from, t.to)
 	if !ok {
 		return false, nil
 	}
-	defer r.permits.EndUses(uses)
-	op, err := r.begin(token)
+	defer r.permits.EndUses(locks.uses)
+	op, err := r.begin(locks.token)
 	switch {
 	case err != nil:
 		return false, err
@@ -215,7 +206,7 @@ func (t *renameOver) replaceDir(op operation) (bool, error) {
 
 // exchangeVia exchanges two paths by three renames.
 func (t *renameOver) exchangeVia() (bool, error) {
-	if done, err := t.r.renameNow(t.from, t.via); !done {
+	if done, err := t.r.renameNow(forMount, t.from, t.via); !done {
 		return false, err
 	}
 	err := t.step(t.to, t.from)
@@ -234,7 +225,7 @@ func (t *renameOver) exchangeVia() (bool, error) {
 // step is a rename that cannot wait.
 func (t *renameOver) step(from, to string) error {
 	t.r.expected.Update()
-	done, err := t.r.renameNow(from, to)
+	done, err := t.r.renameNow(forMount, from, to)
 	if !done && err == nil {
 		return ErrHeld
 	}

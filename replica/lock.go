@@ -7,10 +7,8 @@ import (
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/members"
-	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/peers/barriers"
-	"resonate/replica/internal/mount/mountlock"
 )
 
 // This file connects package permits to the changes. A change may also have its lock from a Hold of the mount, or wait
@@ -62,55 +60,12 @@ func (r *Replica) awaitsNewest(path string) bool {
 
 func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.OnePath, Path: path} }
 
-// lockFor returns the token under which path may be changed. If used is true, the caller must end that use.
-func (r *Replica) lockFor(path string) (token merkle.Token, used, ok bool) {
-	return r.lockOf(onePath(path), path)
-}
-
-// lockOf is lockFor, for a scope about path.
-func (r *Replica) lockOf(s locking.Scope, path string) (token merkle.Token, used, ok bool) {
-	// A hold that has lost its lock delays nothing.
-	if token, held, ready := r.mountLocks.TokenFor(s, path); held {
-		return token, false, ready
-	}
-	return r.permits.Use(s, path)
-}
-
-// movedScopes returns the scopes that a move has to lock.
-func (r *Replica) movedScopes(from, to string) []locking.Scope {
-	if e := r.tree.Get(from); e.Live() && !e.IsDir() {
-		return []locking.Scope{onePath(from), onePath(to)}
-	}
-	return []locking.Scope{{Kind: locking.Tree, Path: from}, {Kind: locking.Tree, Path: to}}
-}
-
-// admitMove returns the token for a move, and the uses of locks that the caller must end.
-func (r *Replica) admitMove(from, to string, now time.Time) (token merkle.Token, uses []locking.Scope, ok bool) {
-	if state := r.permits.State(now); state != reconcile.LocksGranted {
-		return token, nil, state == reconcile.NoLocks
-	}
-	for _, s := range r.movedScopes(from, to) {
-		t, used, ok := r.lockOf(s, from)
-		if !ok && !r.mount.unlocked {
-			r.permits.EndUses(uses)
-			return merkle.Token{}, nil, r.foundGone(from) && (r.at(from).change.waived || r.waivesLocks())
-		}
-		if token = mountlock.Higher(token, t); used {
-			uses = append(uses, s)
-		}
-	}
-	return token, uses, true
-}
-
-// waivesLocks reports whether changes go without the locks that they lack, because no node would answer a request.
-func (r *Replica) waivesLocks() bool { return r.permits.LeaderAbsent() && r.o.Partition != ReadOnly }
-
 // askLocks requests the locks of several changes with one request.
 func (r *Replica) askLocks(need []*change, now time.Time) {
 	if len(need) == 0 {
 		return
 	}
-	if r.waivesLocks() {
+	if r.permits.Waives() {
 		for _, c := range need {
 			c.waived = true
 		}

@@ -56,7 +56,6 @@ func editorAs[T any](r *Replica) (t T, ok bool) {
 type mountState struct {
 	editor   atomic.Pointer[Editor] // see EditIn
 	cache    atomic.Pointer[Cache]  // see CacheIn
-	unlocked bool                   // see asMount
 	arrivals map[arrival]string
 	readers  partial.Joined
 }

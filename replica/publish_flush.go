@@ -6,11 +6,9 @@ import (
 	"time"
 
 	"resonate/beneath"
-	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/peers/session"
-	"resonate/replica/internal/mount/mountlock"
 )
 
 // This file carries out the steps of reconcile.Next for local changes. All changes of a turn share one verdict on
@@ -126,11 +124,10 @@ type round struct {
 	survey *beneath.Survey
 
 	cleared []cleared
-	token   merkle.Token    // the highest of the locks
-	uses    []locking.Scope // delegations that are in use until the round ends
-	need    []*change       // locks are to be asked for
-	stale   []*change       // the disk has changed since
-	inUnits bool            // some changes wait for others of their repository or database
+	ticket            // of the cleared changes
+	need    []*change // locks are to be asked for
+	stale   []*change // the disk has changed since
+	inUnits bool      // some changes wait for others of their repository or database
 }
 
 // A cleared change can be published, unless it has to follow another one.
@@ -189,7 +186,7 @@ func (o *round) advance(c *change, f *reconcile.Facts) {
 		s = o.takeLock(c, f)
 	}
 	if s.Unlocked && c.fromStore {
-		s = o.rebase(c, f, merkle.Token{}, false)
+		s = o.rebase(c, f, ticket{})
 	} else if s.Unlocked || s.Do == reconcile.DoAskLock || s.For == reconcile.ForMajority {
 		r.endRebase(c.path) // a version that arrives before the lock must be considered too
 	}
@@ -205,37 +202,30 @@ func (o *round) advance(c *change, f *reconcile.Facts) {
 // takeLock uses the lock of a change if this node has it, continues its rebase, and returns the next step.
 func (o *round) takeLock(c *change, f *reconcile.Facts) reconcile.Step {
 	r := o.r
-	token, used, ok := r.lockFor(c.path)
+	lock, ok := r.admit(forChange, c.path)
 	if !ok {
 		f.Change.Lock = reconcile.LockMissing
 		return reconcile.Next(*f)
 	}
 	f.Change.Lock = reconcile.LockHad
-	return o.rebase(c, f, token, used)
+	return o.rebase(c, f, lock)
 }
 
-// rebase continues the rebase of a change, if it needs one, and returns the next step. token and used are from lockFor.
-func (o *round) rebase(c *change, f *reconcile.Facts, token merkle.Token, used bool) reconcile.Step {
+// rebase continues the rebase of a change, if it needs one, and returns the next step.
+func (o *round) rebase(c *change, f *reconcile.Facts, lock ticket) reconcile.Step {
 	r := o.r
-	b := r.rebaseOf(c, token, o.now)
+	b := r.rebaseOf(c, lock.token, o.now)
 	if b == nil {
-		o.use(c, token, used)
+		o.ticket.add(lock)
 		return reconcile.Next(*f)
 	}
 	s := r.advanceRebase(b, f, o.now)
 	if s.Do == reconcile.DoPublish {
-		o.use(c, token, used)
+		o.ticket.add(lock)
 	} else {
-		r.keepLockFor(b, used, o.now)
+		r.keepLockFor(b, len(lock.uses) > 0, o.now)
 	}
 	return s
-}
-
-// use notes under which lock a change is published.
-func (o *round) use(c *change, token merkle.Token, used bool) {
-	if o.token = mountlock.Higher(o.token, token); used {
-		o.uses = append(o.uses, onePath(c.path))
-	}
 }
 
 // askLocks requests the missing locks with one request. A set that has lost one lock while it waited for another asks

@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"time"
-
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
@@ -71,12 +69,12 @@ func (r *Replica) publishMove(from, to string) bool {
 	if r.precedingDir(to) != "" || r.belowFile(to) {
 		return false
 	}
-	token, uses, ok := r.admitMove(from, to, time.Now())
+	locks, ok := r.admit(forMove, from, to)
 	if !ok {
 		return false
 	}
-	defer r.permits.EndUses(uses)
-	r.commitMove(from, to, token)
+	defer r.permits.EndUses(locks.uses)
+	r.commitMove(from, to, locks.token)
 	return true
 }
 

@@ -5,16 +5,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
-	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/state/catalog"
-	"resonate/replica/internal/mount/mountlock"
 )
 
 // A subtree that was read enters the tree in one step. Its directories are ordinary changes. The files follow them
@@ -31,10 +28,12 @@ func (r *Replica) subtreeRead(t *subtree) {
 		dirs[p.path] = true
 	}
 	plain := r.adoptBundles(t, r.setApart(t))
-	if token, uses, ok := r.lockBelow(slices.Collect(maps.Keys(dirs))); ok {
-		r.publishChanges(reconcile.Go, func(c *change) bool { return dirs[c.path] && !r.isDestructive(c) })
-		plain = r.graft(t, plain, token)
-		r.permits.EndUses(uses)
+	if paths := slices.Collect(maps.Keys(dirs)); r.mayPublishWhole(paths...) {
+		if locks, ok := r.admit(forTrees, paths...); ok {
+			r.publishChanges(reconcile.Go, func(c *change) bool { return dirs[c.path] && !r.isDestructive(c) })
+			plain = r.graft(t, plain, locks.token)
+			r.permits.EndUses(locks.uses)
+		}
 	}
 	for _, i := range plain {
 		r.foundContent(t.jobs[i], &t.results[i])
@@ -54,29 +53,10 @@ func (r *Replica) isPlain(job hashJob, res *hashResult, survey *beneath.Survey) 
 	return r.isIdle(job.path, inbound|runnable|retrying) && r.stillAsRead(job, res, survey)
 }
 
-// lockBelow uses the locks of the subtrees at dirs. ok is false if one is missing, or a directory has to wait.
-func (r *Replica) lockBelow(dirs []string) (token merkle.Token, uses []locking.Scope, ok bool) {
-	state := r.permits.State(time.Now())
-	if !r.allows(publishWhole, dirs...) || r.permits.Lends() || state != reconcile.NoLocks && state != reconcile.LocksGranted {
-		return token, nil, false
-	}
-	for _, dir := range dirs {
-		ok = !r.at(dir).change.gathers() && r.lockAwaited(dir) == 0
-		if ok && state == reconcile.LocksGranted {
-			s := locking.Scope{Kind: locking.Tree, Path: dir}
-			var had merkle.Token
-			var used bool
-			if had, used, ok = r.lockOf(s, dir); used {
-				uses = append(uses, s)
-			}
-			token = mountlock.Higher(token, had)
-		}
-		if !ok {
-			r.permits.EndUses(uses)
-			return token, nil, false
-		}
-	}
-	return token, uses, true
+// mayPublishWhole reports whether directories may be published with all below them, if their locks admit that.
+func (r *Replica) mayPublishWhole(dirs ...string) bool {
+	gathers := func(dir string) bool { return r.at(dir).change.gathers() }
+	return r.allows(publishWhole, dirs...) && !slices.ContainsFunc(dirs, gathers)
 }
 
 // graft publishes the files of a subtree whose directories are in the tree. It returns the remaining jobs.

@@ -31,16 +31,19 @@ func (r *Replica) pruneDirs() {
 
 // prune publishes the deletion of a directory with its contents, if it can.
 func (r *Replica) prune(dir string) {
-	token, uses, ok := r.lockBelow([]string{dir})
+	if !r.mayPublishWhole(dir) {
+		return
+	}
+	locks, ok := r.admit(forTrees, dir)
 	if !ok {
 		return
 	}
-	defer r.permits.EndUses(uses)
+	defer r.permits.EndUses(locks.uses)
 	gone := r.plainlyGone(dir)
 	if _, err := r.root.Lstat(dir); gone == nil || !errors.Is(err, fs.ErrNotExist) || r.root.At("publish") != nil {
 		return
 	}
-	o, err := r.begin(token)
+	o, err := r.begin(locks.token)
 	if err != nil {
 		return
 	}

@@ -21,6 +21,9 @@ import (
 // Any goroutine may call it.
 func (pm *Manager) LeaderAbsent() bool { return pm.Locks.Unheard() >= session.SilentTime }
 
+// Waives reports whether changes go without the locks that they lack, because no node would answer a request.
+func (pm *Manager) Waives() bool { return pm.LeaderAbsent() && !pm.o.ReadOnly }
+
 const (
 	ProbeAgain   = barriers.ProbeAgain
 	absentStep   = 100 * time.Millisecond // between checks of whether they have answered
