@@ -9,7 +9,7 @@ import (
 // A Split is two names of one file or directory, of which a move should have left one.
 type Split struct {
 	Source   string    // the name before the move
-	Old, New string    // Old is Source, or the target of an earlier move of it
+	Old, New string    // Old is Source, or the target of an earlier move of it. New is empty if it is not known
 	Notes    [2]string // the paths of the notes that have led to Old, if any, and to New
 }
 
