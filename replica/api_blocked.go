@@ -44,7 +44,7 @@ func (r *Replica) firstBlocked(counts func(path string) bool) error {
 	}
 	p := r.problems.First(first)
 	remedy := p.Remedy
-	if remedy == makeReadable {
+	if r.problems.FirstOwner(first) == readOwner {
 		remedy += ", or ignore it"
 	}
 	return fmt.Errorf("%s: %s (%s)", first, p.Cause, remedy)

@@ -117,7 +117,7 @@ func TestUnreadableThatDoesNotBlock(t *testing.T) {
 			if err := os.MkdirAll(a.path(row.path), 0o700); err != nil {
 				t.Error(err)
 			}
-			r.problem(row.path, "permission denied", makeReadable)
+			r.reportUnreadable(row.path, "permission denied")
 			if err := r.blockedAt(row.at); (err != nil) != row.blocks {
 				t.Errorf("%s is unreadable, and a wait for %q gets %v; want it blocked: %v", row.path, row.at, err, row.blocks)
 			}

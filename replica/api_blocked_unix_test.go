@@ -17,9 +17,9 @@ func TestUnreadableBlocksAndPipeDoesNot(t *testing.T) {
 	until(t, "the pipe is reported", func() bool { return len(a.status().Problems) == 1 })
 	a.isFree()
 	a.inLoop(func(r *Replica) { // root can list everything
-		r.problem("d", "permission denied", makeReadable)
+		r.reportUnreadable("d", "permission denied")
 		r.unchanged("d")
-		if r.problem("gone/f", "permission denied", makeReadable); r.blockedAt("d/f") == nil || r.blockedAt("gone") != nil {
+		if r.reportUnreadable("gone/f", "permission denied"); r.blockedAt("d/f") == nil || r.blockedAt("gone") != nil {
 			t.Errorf("got %v and %v, want the directory to block, and not what is gone", r.blockedAt("d/f"), r.blockedAt("gone"))
 		}
 	})

@@ -161,17 +161,11 @@ func (r *Replica) staysInUse(path string) bool {
 func (r *Replica) reportUnread(path string, err error) {
 	switch {
 	case errors.Is(err, beneath.ErrInUse):
-		r.problem(path, inuse.Cause+": it cannot be read", inuse.Remedy)
+		r.replaceProblem(openOwner, path, inuse.Cause+": it cannot be read", inuse.Remedy)
 	case errors.Is(err, beneath.ErrCloudOnly): // it is left out by design, and blocks nothing
 		r.problem(path, "its content is only in the cloud, and resonate does not download it",
 			`choose "Always keep on this device" for it, or leave it: everything else still syncs`)
 	default:
-		r.problem(path, "cannot be read: "+err.Error(), makeReadable)
+		r.reportUnreadable(path, "cannot be read: "+err.Error())
 	}
-}
-
-// inUse reports whether a path could not be read because it was in use.
-func (r *Replica) inUse(path string) bool {
-	p := r.problems.Of(syncOwner, path)
-	return p != nil && p.Remedy == inuse.Remedy
 }

@@ -104,7 +104,7 @@ func (r *Replica) scanPath(path string, scan bool) {
 		r.foundMissing(path, scan)
 		r.scanOtherSpelling(path, err, scan)
 	case err != nil:
-		r.problem(path, err.Error(), makeReadable)
+		r.reportUnreadable(path, err.Error())
 	default:
 		r.found(path, info, scan)
 	}
@@ -155,7 +155,7 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 			return
 		}
 		if err != nil {
-			r.problem(path, err.Error(), makeReadable)
+			r.reportUnreadable(path, err.Error())
 			return
 		}
 		r.foundSimple(path, merkle.Attributes{Kind: merkle.Symlink, MTime: info.MTime, Target: target}, info, scan)

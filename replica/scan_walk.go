@@ -13,7 +13,6 @@ import (
 	"resonate/merkle"
 	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/state/catalog"
-	"resonate/replica/internal/inspect/check"
 )
 
 // scanBatch is how many entries a scan hands to the loop at a time.
@@ -231,15 +230,6 @@ func (s *scan) statDir(dir string) ([]beneath.Stat, error) {
 	return s.r.root.StatDir(dir)
 }
 
-// makeReadable is the remedy for what cannot be read.
-const makeReadable = check.MakeReadable
-
-// unreadable reports whether a directory could not be listed when last tried.
-func (r *Replica) unreadable(dir string) bool {
-	p := r.problems.Of(syncOwner, dir)
-	return p != nil && p.Remedy == makeReadable
-}
-
 func (s *scan) failed(path string, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return
@@ -248,7 +238,7 @@ func (s *scan) failed(path string, err error) {
 		if s.r.unknown(path) { // its listing does not come
 			s.r.scanPath(path, true)
 		}
-		s.r.problem(path, err.Error(), makeReadable)
+		s.r.reportUnreadable(path, err.Error())
 	})
 }
 

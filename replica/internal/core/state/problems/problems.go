@@ -84,6 +84,9 @@ func (s *Set) First(path string) *control.Problem {
 	return &first
 }
 
+// FirstOwner returns the owner of the first problem of a path, which must have one.
+func (s *Set) FirstOwner(path string) Owner { return s.byPath[path][0].owner }
+
 // Append appends all problems of a path to out.
 func (s *Set) Append(out []control.Problem, path string) []control.Problem {
 	for _, p := range s.byPath[path] {
