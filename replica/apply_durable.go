@@ -81,6 +81,14 @@ func (a *applying) expireFlushes() {
 	a.justFlushed = nil
 }
 
+// intendNow logs an intent, and returns when it is durable.
+func (r *Replica) intendNow(i index.Intent) error {
+	if err := r.placer.Intend(i); err != nil {
+		return err
+	}
+	return r.flusher.Now()
+}
+
 // afterIntent runs put on the loop when i is durable, and returns its result. The loop must not call it.
 func (r *Replica) afterIntent(i index.Intent, put func() error) error {
 	outcome := make(chan error, 1)

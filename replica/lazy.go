@@ -443,7 +443,7 @@ func (r *Replica) renameNow(kind admission, from, to string) (bool, error) {
 			return false, err
 		}
 		moved := lineage.InIntent(reconcile.Moved(r.tree.Get(from), r.tree.Get(to), op.by), op.by)
-		if err := r.placer.Intend(intent.Move(from, to, moved, r.catalog.CurrentDisk(from), "")); err != nil {
+		if err := r.intendNow(intent.Move(from, to, moved, r.catalog.CurrentDisk(from), "")); err != nil {
 			return false, err
 		}
 		if err := r.placer.Direct.Rename("ondemand.move", from, to); err != nil {

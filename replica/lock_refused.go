@@ -10,7 +10,6 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/core/safety/hold"
 	"resonate/replica/internal/core/safety/triage"
-	"resonate/replica/internal/core/state/intent"
 	"resonate/replica/internal/core/state/journal"
 	"resonate/replica/internal/lock/permits"
 )
@@ -42,7 +41,7 @@ func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []st
 			touched = true
 		} else if missed, ok := unconfirmed[path]; ok && c.destroysContent(r.tree.Get(path)) {
 			c.waived, touched, undecided = missed, touched || missed, undecided || !missed
-		} else if r.tree.Get(path).Live() && r.setAside(c, b) {
+		} else if r.tree.Get(path).Live() && r.undoLocked(c, b) {
 			touched = true
 		} else if r.equalsAnnounced(c) {
 			c.waived, touched = true, true
@@ -103,8 +102,8 @@ func (r *Replica) asUndone(path string) error {
 	return errChangedHere
 }
 
-// setAside undoes c, which another node's lock blocks, and keeps new content as a conflict copy. It reports success.
-func (r *Replica) setAside(c *change, b *locking.Claim) bool {
+// undoLocked undoes c, which another node's lock blocks, and keeps new content as a conflict copy. It reports success.
+func (r *Replica) undoLocked(c *change, b *locking.Claim) bool {
 	mine := r.tree.Get(c.path)
 	rec := journal.RecordOf(audit.Conflict, c.path, mine)
 	rec.Cause = permits.LockedBy(b)
@@ -112,31 +111,16 @@ func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 		if r.probe().Check(c.path) != nil { // it stays with its program, and waits until the lock ends
 			return false
 		}
-		op, err := r.begin(merkle.Token{}) // only for the name of the copy
-		if err != nil {
-			return false
-		}
-		r.marks.UndoAt(c.path)
-		rec.Other = reconcile.ConflictPath(c.path, reconcile.Publish(mine, c.attrs, op.by))
-		err = r.placer.Intend(intent.SetAside(c.path, rec.Other, mine, c.disk))
-		if err == nil {
-			err = r.flusher.Now()
-		}
-		if err == nil {
-			err = r.placer.Rename("aside.move", c.path, rec.Other)
-		}
+		copyPath, err := r.setAside(c.path, mine)
 		if err != nil {
 			r.problems.Report(permits.Owner, c.path, "not sent to any peer: "+permits.LockedBy(b)+"; and it cannot be saved as a conflict copy: "+err.Error(), permits.RemedyFor(b))
 			return false
 		}
-		c = &change{path: c.path}
+		c, rec.Other = &change{path: c.path}, copyPath
 	}
 	r.holdChange(c, hold.Hold{Reason: index.HeldLocked, Detail: permits.LockedBy(b)})
 	r.log.Warn("changed here while another node holds a lock on it: undone", "path", c.path, "kept", rec.Other, "cause", permits.LockedBy(b), "remedy", permits.RemedyFor(b))
 	r.journal.Add(rec)
 	r.reinstate(c.path)
-	if rec.Other != "" {
-		r.markForScan(rec.Other)
-	}
 	return true
 }

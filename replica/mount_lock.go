@@ -10,7 +10,6 @@ import (
 	"resonate/internal/files/unit"
 	"resonate/locking"
 	"resonate/merkle"
-	"resonate/reconcile"
 	"resonate/replica/internal/core/state/loop"
 	"resonate/replica/internal/mount/mountlock"
 	"resonate/watcher"
@@ -166,8 +165,8 @@ func (h mountLockHost) Refetch(path string, unknown bool) {
 func (h mountLockHost) MoveAside(path string) bool {
 	r := h.r
 	scratch := unit.IsSharedMemory(r.root.OpenFile, path)
-	beside := reconcile.OwnCopyPath(path, r.self, r.catalog.Stamps.Spend())
-	if err := r.placer.Rename("fence.aside", path, beside); err != nil {
+	beside, err := r.setAside(path, nil)
+	if err != nil {
 		r.problem(path, "was written under a lost lock, and cannot be saved as a conflict copy: "+err.Error(), remedyFor(err))
 		return false
 	}
@@ -181,7 +180,6 @@ func (h mountLockHost) MoveAside(path string) bool {
 	const cause = "written under a lost lock, and since changed by another machine"
 	r.log.Warn(cause+": kept as a conflict copy", "path", path, "copy", beside)
 	r.journal.Add(audit.Record{Kind: audit.Conflict, Path: path, Other: beside, Cause: cause})
-	r.markForScan(beside)
 	return true
 }
 

@@ -52,6 +52,17 @@ func TestBygoneTombstoneStaysDropped(t *testing.T) {
 // the file is not taken for deleted.
 func TestKilledAfterSettingAside(t *testing.T) {
 	t.Parallel()
+	killAfterSettingAside(t, func(r *Replica, c *change) bool {
+		return r.undoLocked(c, &locking.Claim{Host: "b", Scopes: []locking.Scope{onePath("f")}})
+	})
+}
+
+func TestKilledAfterSettingAsideUnderALostLock(t *testing.T) {
+	t.Parallel()
+	killAfterSettingAside(t, func(r *Replica, c *change) bool { return mountLockHost{r}.MoveAside(c.path) })
+}
+
+func killAfterSettingAside(t *testing.T, setAside func(*Replica, *change) bool) {
 	base := tree{"f": "agreed", "g": "stays"}
 	a, b := startNode(t, "a", base), startNode(t, "b", nil)
 	w := connect(a, b)
@@ -65,7 +76,7 @@ func TestKilledAfterSettingAside(t *testing.T) {
 		}
 		attrs := file("edited")
 		c := &change{path: "f", attrs: &attrs, disk: folder.DiskOf(info)}
-		if !r.setAside(c, &locking.Claim{Host: "b", Scopes: []locking.Scope{onePath("f")}}) {
+		if !setAside(r, c) {
 			t.Error("the edit was not set aside")
 		}
 		a.dead.Store(true)

@@ -46,6 +46,8 @@
 //   - When a lazy node takes a version into its tree: receive_supply.go; or shows the previous one: lazy_previous.go.
 //   - When an arriving file becomes one that is not downloaded: mount_arriving.go; or is read in parts:
 //     lazy_partial.go. Which earlier changes a peer must hear of first: mount_expected.go.
+//   - Whether the locks let something be published: lock_admit.go. How a local file becomes a conflict copy outside
+//     of a swap: apply_aside.go.
 //   - The renames of a lock's holder: lock_own.go. When somebody else's rename is undone: lock_undo.go.
 //   - How a caller waits for the changes so far: api_await.go; on a peer's behalf: api_wait_peers.go.
 package replica

@@ -52,8 +52,7 @@ const asideRest = time.Second
 // giveUpName renames what a user has put at the name of a version that is left out. It is sent as a conflict copy.
 // It does not wait for a writer to close the file: in the mount, that may be waiting in fsync.
 func (r *Replica) giveUpName(c *change) {
-	copyPath := reconcile.OwnCopyPath(c.path, r.self, r.catalog.Stamps.Spend())
-	err := r.placer.Rename("unselected.aside", c.path, copyPath)
+	copyPath, err := r.setAside(c.path, nil)
 	if err != nil {
 		cause := "other machines have another file of this name, and this one cannot become a conflict copy: "
 		r.problem(c.path, cause+err.Error(), "close or rename it")
@@ -68,7 +67,6 @@ func (r *Replica) giveUpName(c *change) {
 	if c.judged {
 		r.paths.mark(copyPath, approved)
 	}
-	r.markForScan(copyPath)
 }
 
 // reportClash reports the repository or database that keeps a path from being sent.

@@ -111,10 +111,14 @@ func (r *run) recoverWritable(i index.Intent, dir string, info beneath.Info) {
 	}
 }
 
-// recoverSetAside continues to undo a change that another node's lock blocked. The empty path is not a deletion.
+// recoverSetAside keeps a path whose file has become a conflict copy from counting as deleted.
 func (r *run) recoverSetAside(i index.Intent, info beneath.Info) {
 	kept, err := r.root.Lstat(i.Kept)
-	if info.Kind == 0 && err == nil && r.resembles(i.Disk, kept) && r.tree.Get(i.Path).Live() {
+	switch {
+	case info.Kind != 0, err != nil, !r.resembles(i.Disk, kept), !r.tree.Get(i.Path).Live():
+	case i.Entry == nil:
+		r.Records.DropDisk(i.Path)
+	default: // the undo goes on
 		r.Catalog.EnsureRecord(i.Path).Condemn(r.Deletion)
 		r.Catalog.RecordChanged(i.Path)
 	}

@@ -80,8 +80,8 @@ func Writable(path string, e *merkle.Entry, disk index.Disk) index.Intent {
 	return index.Intent{Path: path, Entry: e, Disk: disk}
 }
 
-// SetAside says that a user's change, which disk describes, is about to be moved to the conflict copy kept, because
-// another node's lock blocks it. The synced version e, which may be nil, is then restored.
+// SetAside says that a user's change, which disk describes, is about to be moved to the conflict copy kept. The synced
+// version e is then restored. If e is nil, the path is recorded as not being on this disk.
 func SetAside(path, kept string, e *merkle.Entry, disk index.Disk) index.Intent {
 	return index.Intent{Path: path, Entry: e, Disk: disk, Kept: kept}
 }

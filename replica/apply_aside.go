@@ -1,0 +1,29 @@
+package replica
+
+import (
+	"resonate/folder"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/core/state/intent"
+)
+
+// setAside makes a conflict copy of what a user has put at a path. The copy is published like any new file.
+//
+// After a crash, the empty path counts neither as a deletion nor as a rename. If restore is not nil, the user's change
+// is being undone, and that synced version is put back. Otherwise the path is one that this disk does not have.
+func (r *Replica) setAside(path string, restore *merkle.Entry) (copyPath string, err error) {
+	r.marks.UndoAt(path)
+	info, err := r.root.Lstat(path)
+	if err != nil {
+		return "", err
+	}
+	copyPath = reconcile.OwnCopyPath(path, r.self, r.catalog.Stamps.Spend())
+	if err := r.intendNow(intent.SetAside(path, copyPath, restore, folder.DiskOf(info))); err != nil {
+		return "", err
+	}
+	if err := r.placer.Rename("aside.move", path, copyPath); err != nil {
+		return "", err
+	}
+	r.markForScan(copyPath)
+	return copyPath, nil
+}
