@@ -11,10 +11,10 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/spans"
 	"resonate/replica/internal/core/peers/recent"
 	"resonate/replica/internal/core/state/catalog"
 	"resonate/replica/internal/mount/mountlock"
-	"resonate/replica/internal/mount/spans"
 	"resonate/syncproto"
 	"resonate/transfer"
 )
