@@ -33,9 +33,6 @@ func (r *Replica) freeMemory(now time.Time) {
 	r.bases.Shrink()
 	r.sessions.Shrink()
 	r.fetcher.Shrink()
-	if len(r.eventLane.jobs)+len(r.scanLane.jobs) == 0 {
-		r.eventLane.jobs, r.scanLane.jobs = nil, nil
-	}
 	r.loop.Go(func() {
 		r.index.Unmap()
 		freeOSMemory()

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"resonate/beneath"
+	"resonate/replica/internal/core/disk/reader"
 )
 
 // causeAt returns the cause of the problem that a node reports for a path, or "".
@@ -43,7 +44,7 @@ func TestUnreadFileIsNotDeleted(t *testing.T) {
 		settled(t, a)
 		a.inLoop(func(r *Replica) {
 			r.paths.setHashing("f", &hashState{})
-			r.hashed(hashJob{path: "f"}, hashResult{err: row.err}, nil)
+			r.hashed(&reader.Result{Job: reader.Job{Path: "f"}, Err: row.err}, nil)
 			p := r.problems.First("f")
 			if p == nil || !strings.Contains(p.Cause, row.cause) || (r.blockedAt("") != nil) != row.blocks {
 				t.Errorf("%v: got the problem %+v, which blocks: %v", row.err, p, r.blockedAt(""))

@@ -17,7 +17,7 @@ func (n *node) stays(p string) {
 // filesRead returns how many files a node has read since it was started.
 func (n *node) filesRead() (files int) {
 	n.t.Helper()
-	n.inLoop(func(r *Replica) { files = r.filesRead })
+	n.inLoop(func(r *Replica) { files = r.readers.FilesRead() })
 	return files
 }
 

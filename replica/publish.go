@@ -10,6 +10,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/fsclock"
+	"resonate/replica/internal/core/disk/reader"
 	"resonate/replica/internal/core/disk/renames"
 	"resonate/replica/internal/core/peers/recent"
 	"resonate/replica/internal/core/safety/firstscan"
@@ -23,13 +24,12 @@ import (
 type publishing struct {
 	tick         fsclock.Tick // of the clock of the folder's file system
 	evidence     evidence.Tracker
-	filesRead    int // how many times files were read, for tests
 	reports      int // how often the watcher has reported something
-	editReader   chan []hashJob
+	readers      *reader.Pool
 	eventLane    lane
 	reported     recent.Changes // the files that events have reported, which tell an edit from bulk work
 	scanLane     lane
-	adoptLane    lane // takes the directories of scanLane that a peer has announced, and uses its readers
+	adoptLane    lane // takes the directories of scanLane that a peer has announced
 	guard        burstGuard
 	review       firstscan.Review
 	heldUnits    hold.Units
@@ -64,10 +64,7 @@ type burstGuard struct {
 func (p *publishing) init(b reconcile.Burst) {
 	p.rescan = make(map[string]bool)
 	p.guard.Burst = b
-	p.editReader = make(chan []hashJob, 4*recent.Few)
-	p.eventLane = lane{readers: make(chan []hashJob, 64)}
-	p.adoptLane.scan = true
-	p.scanLane = lane{scan: true, readers: make(chan []hashJob, hashers())} // one slot for each, so that the rest gathers
+	p.scanLane.scan, p.adoptLane.scan = true, true
 }
 
 // publishAll publishes changes as one operation: one stamp.

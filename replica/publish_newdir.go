@@ -11,6 +11,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/reader"
 	"resonate/replica/internal/core/state/catalog"
 )
 
@@ -19,9 +20,6 @@ import (
 
 // subtreeRead continues with a subtree whose files have all been read.
 func (r *Replica) subtreeRead(t *subtree) {
-	t.lane.reading = false
-	t.lane.files -= len(t.jobs)
-	r.filesRead += len(t.jobs)
 	dirs := make(map[string]bool, len(t.portions))
 	for _, p := range t.portions {
 		r.dirRead(p, t.lane.scan)
@@ -36,7 +34,7 @@ func (r *Replica) subtreeRead(t *subtree) {
 		}
 	}
 	for _, i := range plain {
-		r.foundContent(t.jobs[i], &t.results[i])
+		r.foundContent(&t.Results[i])
 	}
 	for _, p := range t.portions {
 		r.resume(p.path)
@@ -44,13 +42,13 @@ func (r *Replica) subtreeRead(t *subtree) {
 }
 
 // isPlain reports whether a file is unchanged since it was read, and nothing else is known of its path or inode.
-func (r *Replica) isPlain(job hashJob, res *hashResult, survey *beneath.Survey) bool {
-	missing := r.origins.Has(res.info.Inode) || r.metadata.Inherits(job.path, folder.DiskOf(res.info))
-	if !res.stable || res.open || len(res.Over) > 0 || res.info.Links > 1 || missing || r.marks.Has(res.info.Inode) ||
-		r.catalog.Record(job.path) != nil || r.ignores(job.path, false) {
+func (r *Replica) isPlain(res *reader.Result, survey *beneath.Survey) bool {
+	missing := r.origins.Has(res.Info.Inode) || r.metadata.Inherits(res.Path, folder.DiskOf(res.Info))
+	if !res.Stable || res.Open || len(res.Over) > 0 || res.Info.Links > 1 || missing || r.marks.Has(res.Info.Inode) ||
+		r.catalog.Record(res.Path) != nil || r.ignores(res.Path, false) {
 		return false
 	}
-	return r.isIdle(job.path, inbound|runnable|retrying) && r.stillAsRead(job, res, survey)
+	return r.isIdle(res.Path, inbound|runnable|retrying) && r.stillAsRead(res, survey)
 }
 
 // mayPublishWhole reports whether directories may be published with all below them, if their locks admit that.
@@ -82,25 +80,25 @@ func (r *Replica) graftDir(t *subtree, p portion, jobs []int, op operation) (lef
 	if len(jobs) == 0 || !r.tree.Get(dir).IsDir() || r.catalog.CurrentDisk(dir).Kind != merkle.Dir || r.at(dir).is(changedHere|onHold) {
 		return jobs
 	}
-	slices.SortFunc(jobs, func(i, j int) int { return strings.Compare(t.jobs[i].path, t.jobs[j].path) })
+	slices.SortFunc(jobs, func(i, j int) int { return strings.Compare(t.Results[i].Path, t.Results[j].Path) })
 	b, further := newBundled(len(jobs)), !p.first || len(r.tree.Bundle(dir)) > 0
 	version := &op.after(nil, reconcile.Publish(nil, &merkle.Attributes{Kind: merkle.File}, op.by)).Version
 	for _, i := range jobs {
-		path, res := t.jobs[i].path, &t.results[i]
+		path, res := t.Results[i].Path, &t.Results[i]
 		if !r.isIdle(path, 0) || r.tree.Get(path) != nil {
 			left = append(left, i)
 			continue
 		}
-		attrs, disk := r.contentRead(path, res)
+		attrs, disk := r.contentRead(res)
 		f := merkle.BundledFile{
 			Name: path[len(dir)+1:], Mode: attrs.Mode, Size: attrs.Size, MTime: attrs.MTime, Content: attrs.Content, Version: version,
 		}
-		if attrs.FitsBundle() && b.add(path, f, disk, res.blocks, res.data) {
+		if attrs.FitsBundle() && b.add(path, f, disk, res.Blocks, res.Data) {
 			continue
 		}
 		e := &merkle.Entry{Attributes: attrs, Version: *version}
-		r.setDisk(path, disk, res.blocks)
-		op.commit(newVersion{path: path, entry: e, data: res.data})
+		r.setDisk(path, disk, res.Blocks)
+		op.commit(newVersion{path: path, entry: e, data: res.Data})
 		r.skipRepairCheck(path, disk, e)
 	}
 	if len(b.Files) > 0 {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/reader"
 )
 
 // A new node may have the same files as its peer. If it published them, every node would have to join two versions of
@@ -114,22 +115,22 @@ func (r *Replica) adoptBundle(t *subtree, dir string, jobs []int) (left []int) {
 	}
 	theirs, b := in.bundle, newBundled(len(jobs))
 	var accepted *merkle.Version
-	add := func(path string, res *hashResult) bool {
+	add := func(path string, res *reader.Result) bool {
 		at, announced := theirs.files.Find(path[len(dir)+1:])
 		if !announced || !r.isIdle(path, 0) || r.tree.Kind(path) != 0 {
 			return false
 		}
 		f := theirs.files[at]
-		attrs, disk := r.contentRead(path, res)
+		attrs, disk := r.contentRead(res)
 		equal := attrs.FitsBundle() && attrs.Content == f.Content && attrs.Mode == f.Mode && attrs.MTime == f.MTime
 		if !equal || f.Version != accepted && !r.wouldCreate(theirs.version(path)) {
 			return false
 		}
 		accepted = f.Version
-		return b.add(path, f, disk, res.blocks, res.data)
+		return b.add(path, f, disk, res.Blocks, res.Data)
 	}
 	for _, i := range jobs {
-		if !add(t.jobs[i].path, &t.results[i]) {
+		if !add(t.Results[i].Path, &t.Results[i]) {
 			left = append(left, i)
 		}
 	}

@@ -34,7 +34,7 @@
 //     scan_movedtrees.go if no daemon ran.
 //   - A new directory as a whole: scan_newdir.go, publish_newdir.go, apply_group_newdir.go; the rest of a large one:
 //     receive_further.go. Many changes with one flush: apply_group.go. What forbids such a shortcut: shortcuts.go.
-//   - How an edit is read ahead of bulk work: readAsEdit in scan_read.go. A small edit of a large file: apply_patch.go.
+//   - How an edit is read ahead of bulk work: package reader. A small edit of a large file: apply_patch.go.
 //   - A new node that has the same files adopts the peer's versions: receive_adopt.go.
 //   - What is recorded of a file that was put in place: apply_put.go. When a directory gets its mtime:
 //     apply_dirtime.go.
@@ -76,6 +76,7 @@ import (
 	"resonate/replica/internal/core/disk/inuse"
 	"resonate/replica/internal/core/disk/metadata"
 	"resonate/replica/internal/core/disk/probe"
+	"resonate/replica/internal/core/disk/reader"
 	"resonate/replica/internal/core/disk/shelf"
 	"resonate/replica/internal/core/disk/spans"
 	"resonate/replica/internal/core/disk/temps"
@@ -354,6 +355,7 @@ func Open(o Options) (*Replica, error) {
 	})
 	r.unlockedMoves.Own = r.notes.Own
 	r.pause = pause.Switch{State: p.State, Name: r.Name, Loop: r.loop, Journal: r.journal, Log: r.log, Resumed: o.Resumed}
+	r.readers = reader.New(p, r.loop, &r.spans, r.blocks)
 	r.reread = reread.Reader{Folder: p, Catalog: r.catalog, Loop: r.loop, Log: r.log, Reread: func(path string) {
 		r.doubtContent(path)
 		r.markChanged(path)
@@ -458,11 +460,7 @@ func (r *Replica) Run(ctx context.Context) error {
 			r.stop(&stopError{fmt.Sprintf("watch %s: %v", r.root.Name(), err), err})
 		}
 	})
-	for range hashers() {
-		r.loop.Go(func() { r.hashFrom(r.eventLane.readers) })
-		r.loop.Go(func() { r.hashFrom(r.scanLane.readers) })
-	}
-	r.loop.Go(func() { r.hashFrom(r.editReader) })
+	r.readers.Start()
 	for range smallWriters {
 		r.loop.Go(r.receiver.WriteSmall)
 	}

@@ -213,13 +213,13 @@ const (
 )
 
 // letRest lets a file rest that changed during a read of length took, if that was long. It reports whether it did.
-func (r *Replica) letRest(job hashJob, h *hashState, took time.Duration) bool {
-	if took < shortRead || !r.busyWriting(job.path) {
+func (r *Replica) letRest(path string, h *hashState, took time.Duration) bool {
+	if took < shortRead || !r.busyWriting(path) {
 		return false
 	}
-	r.rest(job.path, &hashState{info: h.info, rests: h.rests + 1}, min(restFor*took, longestRest))
+	r.rest(path, &hashState{info: h.info, rests: h.rests + 1}, min(restFor*took, longestRest))
 	if h.rests+1 >= restsToReport {
-		r.problem(job.path, "it is written continuously, and changes while it is read", "no action is needed: it is sent as soon as it can be read completely")
+		r.problem(path, "it is written continuously, and changes while it is read", "no action is needed: it is sent as soon as it can be read completely")
 	}
 	return true
 }

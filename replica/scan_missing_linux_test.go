@@ -20,7 +20,7 @@ func TestRenamedTreeIsNotReadAgain(t *testing.T) {
 		for path := range files {
 			r.catalog.Record(path).Checked += int64(r.tick) // as if it had been read long after its last write
 		}
-		before = r.filesRead
+		before = r.readers.FilesRead()
 		n.tryRename("d", "e")
 		for _, name := range []string{"0", "1"} {
 			n.write("e/"+name, "new")
@@ -40,7 +40,7 @@ func TestRenamedTreeIsNotReadAgain(t *testing.T) {
 	}
 	settled(t, n)
 	n.inLoop(func(r *Replica) {
-		if read := r.filesRead - before; read > largeTree/8 {
+		if read := r.readers.FilesRead() - before; read > largeTree/8 {
 			t.Errorf("%d files were read, of which 2 have changed", read)
 		}
 	})

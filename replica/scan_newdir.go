@@ -10,6 +10,7 @@ import (
 	"resonate/internal/files/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/reader"
 	"resonate/replica/internal/core/peers/session"
 	"resonate/replica/internal/core/state/catalog"
 )
@@ -39,10 +40,10 @@ type newDir struct {
 type subtree struct {
 	lane     *lane
 	portions []portion
-	jobs     []hashJob // of all portions, in order
-	results  []hashResult
-	left     int // jobs without a result
+	files    int
 	bytes    int64
+
+	*reader.Group // the files of all portions, in order
 }
 
 // A portion is the first count files of a directory, usually all of them.
@@ -52,15 +53,16 @@ type portion struct {
 	first bool // none came before
 }
 
-// A lane has the files and new directories that wait to be read. Events have their own, and do not wait behind a scan.
+// A lane has the new directories that wait to be read. Events have their own, and do not wait behind a scan.
 type lane struct {
 	scan    bool
-	jobs    []hashJob
-	readers chan []hashJob
 	dirs    []*newDir
-	files   int // in dirs, and being read
-	reading bool
+	files   int      // in dirs, and being read
+	reading *subtree // nil: none
 }
+
+// lanes returns all lanes, the most urgent first.
+func (p *publishing) lanes() [3]*lane { return [...]*lane{&p.eventLane, &p.adoptLane, &p.scanLane} }
 
 // mayReadWhole reports whether a directory is new, and nobody needs to know of each file in it.
 func (r *Replica) mayReadWhole(dir string) bool {
@@ -144,19 +146,17 @@ func (r *Replica) reportedNew(there []statResult) (left []statResult) {
 
 // readSubtrees hands the next subtrees to the readers.
 func (r *Replica) readSubtrees(now time.Time) {
-	for _, l := range [...]*lane{&r.eventLane, &r.adoptLane, &r.scanLane} {
+	for _, l := range r.lanes() {
 		for len(l.dirs) > 0 && l.dirs[0].taken {
 			l.dirs = l.dirs[1:]
 		}
-		if l.reading || len(l.dirs) == 0 || r.outruns(now) || r.yieldsToAdoption(l, now) {
+		if l.reading != nil || len(l.dirs) == 0 || r.outruns(now) || r.yieldsToAdoption(l, now) {
 			continue
 		}
-		t := l.begin(r.reports)
-		if t.left == 0 {
-			r.subtreeRead(t)
+		l.reading = l.begin(r.readers, r.reports)
+		if l.reading.Done() { // it has only directories
 			r.loop.WakeIn(0)
 		}
-		r.queueJobs(t.jobs...)
 	}
 }
 
@@ -170,16 +170,16 @@ func (r *Replica) outruns(now time.Time) bool {
 	return r.sessions.Outruns(now)
 }
 
-// begin takes the next subtree, and makes its jobs. seen is how often the watcher has reported something.
-func (l *lane) begin(seen int) *subtree {
+// begin hands the next subtree to the readers. seen is how often the watcher has reported something.
+func (l *lane) begin(readers *reader.Pool, seen int) *subtree {
 	t := l.next()
-	l.reading = true
-	t.jobs, t.results = make([]hashJob, 0, t.left), make([]hashResult, t.left)
+	jobs := make([]reader.Job, 0, t.files)
 	for _, p := range t.portions {
 		for _, s := range p.files[:p.count] {
-			t.jobs = append(t.jobs, hashJob{path: s.path, size: s.info.Size, scan: l.scan, seen: seen, subtree: t, at: len(t.jobs)})
+			jobs = append(jobs, reader.Job{Path: s.path, Size: s.info.Size, Scan: l.scan, Seen: seen})
 		}
 	}
+	t.Group = readers.ReadGroup(jobs)
 	return t
 }
 
@@ -211,7 +211,7 @@ func (l *lane) next() *subtree {
 
 // fitting returns the number of directories in the first directory's tree, or 0 if t has no room for them all.
 func (l *lane) fitting(t *subtree) (n int) {
-	entries, bytes, below := t.left+len(t.portions), t.bytes, folder.Below(l.dirs[0].path)
+	entries, bytes, below := t.files+len(t.portions), t.bytes, folder.Below(l.dirs[0].path)
 	for ; n < len(l.dirs) && below(l.dirs[n].path); n++ {
 		entries += 1 + len(l.dirs[n].files)
 		if bytes += l.dirs[n].bytes; entries > maxStaged || bytes > maxStagedBytes {
@@ -230,22 +230,13 @@ func (t *subtree) take(d *newDir) bool {
 	if d.begun = true; p.first { // so that the names of its bundles do not interleave
 		slices.SortFunc(d.files, func(a, b statResult) int { return strings.Compare(a.path, b.path) })
 	}
-	for ; p.count < len(d.files) && t.left < maxStaged && t.bytes+d.files[p.count].info.Size <= maxStagedBytes; p.count++ {
-		t.left++
+	for ; p.count < len(d.files) && t.files < maxStaged && t.bytes+d.files[p.count].info.Size <= maxStagedBytes; p.count++ {
+		t.files++
 		t.bytes += d.files[p.count].info.Size
 		d.bytes -= d.files[p.count].info.Size
 	}
 	t.portions = append(t.portions, p)
 	return p.count == len(d.files)
-}
-
-// readInSubtree handles the result of one job of a subtree.
-func (r *Replica) readInSubtree(job hashJob, res hashResult) {
-	t := job.subtree
-	t.results[job.at] = res
-	if t.left--; t.left == 0 {
-		r.subtreeRead(t)
-	}
 }
 
 // unread returns the paths in a new directory that are not read or scanned yet.
@@ -292,12 +283,12 @@ func (r *Replica) dirRead(p portion, scan bool) {
 func (r *Replica) setApart(t *subtree) (plain []int) {
 	survey := r.root.Survey()
 	defer survey.Close()
-	plain = make([]int, 0, len(t.jobs))
-	for i, job := range t.jobs {
-		if r.isPlain(job, &t.results[i], survey) {
+	plain = make([]int, 0, t.files)
+	for i := range t.Results {
+		if res := &t.Results[i]; r.isPlain(res, survey) {
 			plain = append(plain, i)
 		} else {
-			r.scanPath(job.path, job.scan)
+			r.scanPath(res.Path, res.Scan)
 		}
 	}
 	return plain

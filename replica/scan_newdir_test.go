@@ -10,6 +10,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/reader"
 )
 
 // TestSubtreeIsPublishedInOneStep counts the steps: one for each directory and link, and one for all files.
@@ -35,12 +36,17 @@ func TestSubtreeIsPublishedInOneStep(t *testing.T) {
 	}
 }
 
+// stallEventLane makes the lane of events wait for readers that never start.
+func stallEventLane(r *Replica) {
+	r.eventLane.reading = &subtree{Group: reader.New(r.folder, r.loop, nil, nil).ReadGroup(make([]reader.Job, 1))}
+}
+
 // TestCheckWhileASubtreeIsRead holds that files which wait to be read with their directory are no differences.
 func TestCheckWhileASubtreeIsRead(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", nil)
 	settled(t, a)
-	a.inLoop(func(r *Replica) { r.eventLane.reading = true })
+	a.inLoop(stallEventLane)
 	a.moveIn(tree{"d/f": "1"})
 	a.wantCheck(control.CheckOptions{})
 }
@@ -51,14 +57,16 @@ func TestChangesWhileASubtreeIsRead(t *testing.T) {
 	a, b := startNode(t, "a", nil), startNode(t, "b", nil)
 	connect(a, b)
 	sameFolders(t, a, b)
-	a.inLoop(func(r *Replica) { r.eventLane.reading = true })
+	a.inLoop(stallEventLane)
 	a.moveIn(tree{"d/stays": "1", "d/edited": "2", "d/deleted": "3", "d/renamed": "4"})
-	var taken []hashJob
+	var taken *subtree
 	until(t, "the directory is found", func() bool {
-		a.inLoop(func(r *Replica) { taken = r.eventLane.begin(r.reports).jobs })
-		return len(taken) > 0
+		a.inLoop(func(r *Replica) { taken = r.eventLane.begin(r.readers, r.reports) })
+		return taken.files > 0
 	})
-	results, _ := a.replica().readAll(taken, nil)
+	if err := a.replica().loop.Await(t.Context(), taken.Done); err != nil {
+		t.Fatal(err)
+	}
 	a.inLoop(func(r *Replica) {
 		if !r.busyAt(reconcile.Hashing, folder.Below("d/stays")) {
 			t.Error("a file that is read with its directory counts as sent")
@@ -74,11 +82,7 @@ func TestChangesWhileASubtreeIsRead(t *testing.T) {
 	if !a.entry("d").IsDir() {
 		t.Error("files were published before their directory")
 	}
-	a.inLoop(func(r *Replica) {
-		for i, job := range taken {
-			r.readInSubtree(job, results[i])
-		}
-	})
+	a.inLoop(func(r *Replica) { r.eventLane.reading = taken })
 	holds(t, tree{"d/stays": "1", "d/edited": "two", "d/other": "4"}, a, b)
 	if a.entry("d/deleted") != nil || a.entry("d/renamed") != nil {
 		t.Error("a file that had gone was published")

@@ -8,6 +8,7 @@ import (
 
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/reader"
 	"resonate/replica/internal/core/safety/hold"
 )
 
@@ -22,13 +23,13 @@ func TestReadAndGone(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		job := hashJob{path: "gone", size: info.Size, scan: true, seen: r.reports}
+		job := reader.Job{Path: "gone", Size: info.Size, Scan: true, Seen: r.reports}
 		r.paths.setHashing("gone", &hashState{info: info})
 		if err := os.Remove(n.path("was")); err != nil {
 			t.Fatal(err)
 		}
 		r.reports++ // the watcher's report was dealt with before the result
-		r.hashed(job, hashResult{info: info, stable: true, blocks: merkle.BlockList{}}, r.root.Survey())
+		r.hashed(&reader.Result{Job: job, Info: info, Stable: true, Blocks: merkle.BlockList{}}, r.root.Survey())
 		if c := r.at("gone").change; c != nil && c.attrs != nil {
 			t.Errorf("%+v is to be published", c.attrs)
 		}
@@ -56,7 +57,7 @@ func TestVersionGoesOnAfterARead(t *testing.T) {
 		b.inLoop(func(r *Replica) { waits = r.at("f").is(inbound) && !r.at("f").is(runnable) })
 		return waits
 	})
-	b.inLoop(func(r *Replica) { r.hashed(hashJob{path: "f"}, hashResult{err: fs.ErrNotExist}, nil) })
+	b.inLoop(func(r *Replica) { r.hashed(&reader.Result{Job: reader.Job{Path: "f"}, Err: fs.ErrNotExist}, nil) })
 	holds(t, tree{"f": "agreed"}, a, b)
 }
 
@@ -72,7 +73,7 @@ func TestReadThoughItRests(t *testing.T) {
 		}
 		r.paths.setHashing("f", &hashState{info: info, until: time.Now().Add(time.Minute)})
 		r.paths.mark("f", unsteady)
-		r.hashed(hashJob{path: "f", size: info.Size}, hashResult{info: info, stable: true, blocks: merkle.BlockList{}}, r.root.Survey())
+		r.hashed(&reader.Result{Job: reader.Job{Path: "f", Size: info.Size}, Info: info, Stable: true, Blocks: merkle.BlockList{}}, r.root.Survey())
 		r.readUnsteady(time.Now().Add(2 * time.Minute))
 	})
 }

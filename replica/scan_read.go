@@ -2,50 +2,28 @@ package replica
 
 import (
 	"errors"
-	"fmt"
-	"io"
-	"runtime"
 	"time"
 
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/reader"
 	"resonate/replica/internal/core/disk/spans"
 	"resonate/replica/internal/core/peers/recent"
 	"resonate/replica/internal/core/state/catalog"
 	"resonate/replica/internal/mount/mountlock"
 	"resonate/syncproto"
-	"resonate/transfer"
 )
 
 // inlineData is the largest file whose bytes travel with its announcement.
 const inlineData = syncproto.MaxInline
 
-// A hashJob is one file to be read.
-type hashJob struct {
-	path string
-	size int64 // as it was found
-	scan bool  // found by a scan, not by an event
-	seen int   // publishing.reports when it was queued
+// readBytes is the size up to which a file is read in a moment.
+const readBytes = reader.BatchBytes
 
-	recorded *spans.Recorded // what it held before a mount wrote to it; nil: not known
-
-	subtree *subtree // that it is read with; nil: none
-	at      int      // its place there
-}
-
-// A hashResult is what reading a file gave.
-type hashResult struct {
-	info   beneath.Info
-	blocks merkle.BlockList
-	data   []byte // of a small file
-	stable bool   // it did not change meanwhile
-	open   bool   // somebody had it open for writing
-	begun  int64  // when reading began, nanoseconds since 1970
-	err    error
-	folder.Attributes
-}
+// longFile is the size in bytes from which on a needless read is slow.
+const longFile = reader.LongFile
 
 // hash queues the file at path for reading. One that is being read already is read again afterwards.
 func (r *Replica) hash(path string, info beneath.Info, scan bool) {
@@ -61,219 +39,95 @@ func (r *Replica) hash(path string, info beneath.Info, scan bool) {
 		return
 	}
 	r.paths.setHashing(path, &hashState{event: !scan, info: info, waiting: r.waitsForReading(path, info.Size)})
-	job := hashJob{path: path, size: info.Size, scan: scan, seen: r.reports, recorded: r.recordedFor(path, info)}
-	if !r.readAsEdit(job) {
-		r.queueJobs(job)
-	}
-}
-
-// readAsEdit hands a job to the reader of edits, if it is a small edit and other files wait for the readers of events.
-func (r *Replica) readAsEdit(job hashJob) bool {
-	kind := recent.NewFile
-	if r.tree.Get(job.path).Live() {
-		kind = recent.Changed
-	}
-	if job.scan || job.size > readBytes || len(r.eventLane.readers) == 0 || !r.reported.Note(job.path, kind, time.Now()) {
-		return false
-	}
-	select {
-	case r.editReader <- []hashJob{job}:
-		return true
-	default:
-		return false
-	}
-}
-
-// queueJobs queues jobs for the readers.
-func (r *Replica) queueJobs(jobs ...hashJob) {
-	for _, job := range jobs {
-		if job.scan {
-			r.scanLane.jobs = append(r.scanLane.jobs, job)
-		} else {
-			r.eventLane.jobs = append(r.eventLane.jobs, job)
+	job := reader.Job{Path: path, Size: info.Size, Scan: scan, Seen: r.reports, Recorded: r.recordedFor(path, info)}
+	isEdit := false
+	if r.readers.Delays(job) {
+		kind := recent.NewFile
+		if r.tree.Get(path).Live() {
+			kind = recent.Changed
 		}
+		isEdit = r.reported.Note(path, kind, time.Now())
 	}
-	r.feedHashers()
-}
-
-// The limits of one batch of jobs.
-const (
-	readFiles = 32
-	readBytes = 1 << 20
-)
-
-// feedHashers hands queued jobs to idle readers. Jobs from events are spread evenly over them.
-func (r *Replica) feedHashers() {
-	r.eventLane.feed(min(1+len(r.eventLane.jobs)/(2*hashers()), readFiles))
-	r.scanLane.feed(readFiles)
-}
-
-// feed hands jobs to the readers while they take them, at most so many at a time.
-func (l *lane) feed(most int) {
-	for len(l.jobs) > 0 {
-		n := 1
-		for size := l.jobs[0].size; n < min(len(l.jobs), most) && size+l.jobs[n].size <= readBytes; n++ {
-			size += l.jobs[n].size
-		}
-		select {
-		case l.readers <- l.jobs[:n:n]:
-			l.jobs = l.jobs[n:]
-		default:
-			return
-		}
+	if isEdit {
+		r.readers.ReadEdit(job)
+	} else {
+		r.readers.Read(job)
 	}
 }
 
-// hashers is how many goroutines read the files that events report. As many again read the files that scans find.
-func hashers() int { return max(2, runtime.NumCPU()) }
-
-// hashFrom is one reader of a lane.
-func (r *Replica) hashFrom(jobs <-chan []hashJob) {
-	var buf []byte
-	for {
-		select {
-		case <-r.ctx.Done():
-			return
-		case batch := <-jobs:
-			var results []hashResult
-			results, buf = r.readAll(batch, buf)
-			r.loop.Post(func() {
-				survey := r.root.Survey()
-				defer survey.Close()
-				for i, job := range batch {
-					if job.subtree != nil {
-						r.readInSubtree(job, results[i])
-					} else {
-						r.hashed(job, results[i], survey)
-					}
-				}
-				r.feedHashers()
-			})
-		}
-	}
-}
-
-// readAll reads a batch of files. Either a scan has found all of them, or none.
-func (r *Replica) readAll(batch []hashJob, buf []byte) ([]hashResult, []byte) {
-	if batch[0].scan {
-		defer r.folder.Turn.Last()()
-	}
-	open := r.root.Open
-	if batch[0].subtree != nil { // its files lie side by side
+// collectReads continues with the files and subtrees that were read since the last turn.
+func (r *Replica) collectReads() {
+	if results := r.readers.Results(); len(results) > 0 {
 		survey := r.root.Survey()
-		defer survey.Close()
-		open = survey.Open
+		for i := range results {
+			r.hashed(&results[i], survey)
+		}
+		survey.Close()
 	}
-	results := make([]hashResult, len(batch))
-	for i, job := range batch {
-		f, err := open(job.path)
-		if results[i].err = err; err == nil {
-			results[i], buf = r.read(f, job, buf)
-			f.Close()
+	for _, l := range r.lanes() {
+		if t := l.reading; t != nil && t.Done() {
+			l.reading = nil
+			l.files -= t.files
+			r.subtreeRead(t)
 		}
 	}
-	return results, buf
 }
-
-// read reads a file into blocks, and reports whether it stayed the same meanwhile.
-func (r *Replica) read(f *beneath.Reader, job hashJob, buf []byte) (res hashResult, _ []byte) {
-	path := job.path
-	var err error
-	res.begun, res.open = time.Now().UnixNano(), r.root.BusyWritingTo(f)
-	before := r.folder.Shown.Of(f.Opened()) // if a read-only mark is removed now, the read counts as unstable
-	tracked := r.spans.BeginRead(f, job.recorded)
-	switch source := r.folder.Reader(r.ctx, f, job.scan); {
-	case before.Size <= inlineData:
-		res.data, err = readShort(f, before.Size)
-		res.blocks = transfer.BlocksIn(res.data)
-	case tracked.IsPartial():
-		res.blocks, err = tracked.Recut(source, before.Size)
-	case before.Size < longFile:
-		res.blocks, buf, err = merkle.Split(source, buf)
-	default:
-		res.blocks, err = r.blocks.SplitLong(path, source, before)
-	}
-	if err != nil {
-		return hashResult{err: fmt.Errorf("read %s: %w", path, err)}, buf
-	}
-	if res.Attributes, err = r.folder.AttributesOf(before, f.Xattrs); err != nil {
-		return hashResult{err: err}, buf
-	}
-	res.info, res.err = r.folder.Unmarked(f.Stat)
-	res.stable = res.err == nil && before == res.info && res.blocks.Size() == res.info.Size
-	res.stable = r.spans.EndRead(tracked, res.info, res.blocks, res.stable)
-	return res, buf
-}
-
-// readShort reads a file of size bytes, or fewer if it has shrunk. If it has grown, a later stat shows that.
-func readShort(f io.Reader, size int64) ([]byte, error) {
-	data := make([]byte, size)
-	n, err := io.ReadFull(f, data)
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		err = nil
-	}
-	return data[:n], err
-}
-
-// longFile is the size in bytes from which on several goroutines read a file.
-const longFile = 8 << 20
 
 // hashed continues with a file that was read.
-func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
-	h := r.at(job.path).hashing
-	r.dropHashing(job.path)
+func (r *Replica) hashed(res *reader.Result, survey *beneath.Survey) {
+	h := r.at(res.Path).hashing
+	r.dropHashing(res.Path)
 	if h != nil {
 		wasRead(h.waiting)
-		job.scan = job.scan && !h.event
+		res.Scan = res.Scan && !h.event
 	}
-	r.filesRead++
-	r.noteOpen(job.path, res.open)
-	r.editors.NoteRead(job.path, res.info.Inode, res.open)
-	if res.err == nil && !res.stable {
-		r.blocks.WithdrawOffer(job.path, res.info)
+	r.noteOpen(res.Path, res.Open)
+	r.editors.NoteRead(res.Path, res.Info.Inode, res.Open)
+	if res.Err == nil && !res.Stable {
+		r.blocks.WithdrawOffer(res.Path, res.Info)
 	}
 	switch {
-	case h == nil, r.at(job.path).hashing.resting():
-	case folder.Absent(res.err), errors.Is(res.err, beneath.ErrNotRegular):
-		r.scanPath(job.path, job.scan)
-	case res.err != nil:
+	case h == nil, r.at(res.Path).hashing.resting():
+	case folder.Absent(res.Err), errors.Is(res.Err, beneath.ErrNotRegular):
+		r.scanPath(res.Path, res.Scan)
+	case res.Err != nil:
 		if r.ctx.Err() == nil {
-			r.reportUnread(job.path, res.err)
+			r.reportUnread(res.Path, res.Err)
 		}
-	case r.restsForRewrite(job.path, res.info):
-	case !res.stable && r.letRest(job, h, time.Since(time.Unix(0, res.begun))):
-	case !res.stable || h.again || res.open && !r.busyWriting(job.path):
-		r.hash(job.path, h.info, job.scan)
-	case r.stillAsRead(job, &res, survey):
-		r.foundContent(job, &res)
+	case r.restsForRewrite(res.Path, res.Info):
+	case !res.Stable && r.letRest(res.Path, h, time.Since(time.Unix(0, res.Begun))):
+	case !res.Stable || h.again || res.Open && !r.busyWriting(res.Path):
+		r.hash(res.Path, h.info, res.Scan)
+	case r.stillAsRead(res, survey):
+		r.foundContent(res)
 	default:
-		r.scanPath(job.path, job.scan)
+		r.scanPath(res.Path, res.Scan)
 	}
 }
 
 // stillAsRead reports whether the file that was read is still at its path, unchanged.
-func (r *Replica) stillAsRead(job hashJob, res *hashResult, survey *beneath.Survey) bool {
-	if job.scan && job.seen == r.reports { // what happens to the name by now raises an event
+func (r *Replica) stillAsRead(res *reader.Result, survey *beneath.Survey) bool {
+	if res.Scan && res.Seen == r.reports { // what happens to the name by now raises an event
 		return true
 	}
-	now, err := survey.Lstat(job.path)
-	if err != nil || now.Inode != res.info.Inode || now.CTime != res.info.CTime || now.Size != res.info.Size {
+	now, err := survey.Lstat(res.Path)
+	if err != nil || now.Inode != res.Info.Inode || now.CTime != res.Info.CTime || now.Size != res.Info.Size {
 		return false
 	}
-	res.info = now
+	res.Info = now
 	return true
 }
 
 // foundContent notes the change of a file that was read.
-func (r *Replica) foundContent(job hashJob, res *hashResult) {
-	if !r.permits.IsParked(job.path) {
-		r.problem(job.path, "", "")
+func (r *Replica) foundContent(res *reader.Result) {
+	if !r.permits.IsParked(res.Path) {
+		r.problem(res.Path, "", "")
 	}
-	r.reportLargeXattrs(job.path, res.Over)
-	attrs, disk := r.contentRead(job.path, res)
+	r.reportLargeXattrs(res.Path, res.Over)
+	attrs, disk := r.contentRead(res)
 	c := &change{
-		path: job.path, attrs: &attrs, disk: disk, ctime: res.info.CTime, blocks: res.blocks, data: res.data, scan: job.scan,
-		links: res.info.Links,
+		path: res.Path, attrs: &attrs, disk: disk, ctime: res.Info.CTime, blocks: res.Blocks, data: res.Data, scan: res.Scan,
+		links: res.Info.Links,
 	}
 	if c.blocks == nil {
 		c.blocks = merkle.BlockList{}
@@ -283,17 +137,17 @@ func (r *Replica) foundContent(job hashJob, res *hashResult) {
 }
 
 // contentRead returns the attributes and the record of a file that was read.
-func (r *Replica) contentRead(path string, res *hashResult) (merkle.Attributes, index.Disk) {
-	info := res.info
+func (r *Replica) contentRead(res *reader.Result) (merkle.Attributes, index.Disk) {
+	path, info := res.Path, res.Info
 	disk := folder.DiskOf(info)
-	disk.Checked = res.begun
+	disk.Checked = res.Begun
 	res.On(&disk)
 	r.readOnceMore(path, disk)
-	if res.open && !r.tick.IsCoarse() {
+	if res.Open && !r.tick.IsCoarse() {
 		disk = catalog.Doubted(disk, catalog.ReadWhileOpen)
 	}
-	content := res.blocks.Root()
-	r.offerContent(path, content, res.blocks)
+	content := res.Blocks.Root()
+	r.offerContent(path, content, res.Blocks)
 	return merkle.Attributes{
 		Kind: merkle.File, Mode: info.Mode, Size: info.Size, MTime: info.MTime, Content: content,
 		Xattrs: res.Xattrs, Owner: r.folder.OwnerName(info),

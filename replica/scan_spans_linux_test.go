@@ -13,6 +13,7 @@ import (
 
 	"resonate/internal/testkit/level"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/reader"
 )
 
 // A writer changes a file as a mount does.
@@ -174,16 +175,19 @@ func TestMountAndOthersWrite(t *testing.T) {
 func readAsFound(t *testing.T, n *node, path string) merkle.BlockList {
 	t.Helper()
 	for range 1000 {
-		var job hashJob
+		var read *reader.Group
 		n.inLoop(func(r *Replica) {
 			info, err := r.root.Lstat(path)
 			if err != nil {
 				t.Error(err)
 			}
-			job = hashJob{path: path, size: info.Size, recorded: r.recordedFor(path, info)}
+			read = r.readers.ReadGroup([]reader.Job{{Path: path, Size: info.Size, Recorded: r.recordedFor(path, info)}})
 		})
-		if res, _ := n.replica().readAll([]hashJob{job}, nil); res[0].err == nil && res[0].stable {
-			return res[0].blocks
+		if err := n.replica().loop.Await(t.Context(), read.Done); err != nil {
+			t.Fatal(err)
+		}
+		if res := read.Results[0]; res.Stable {
+			return res.Blocks
 		}
 	}
 	t.Fatal("it is never read whole")

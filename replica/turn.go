@@ -15,6 +15,7 @@ import (
 // possible: local changes are published before peers' versions are applied, and peers are notified after both.
 func (r *Replica) turn(now time.Time) {
 	r.collectFetched(now)
+	r.collectReads()
 	r.tendFolder(now)
 	r.scanMarked()
 	r.tendOutgoing(now)
