@@ -40,6 +40,7 @@ func (h checkHost) Settled(path string) bool {
 
 func (h checkHost) RepairChange(it check.Item) (done string, mended bool) {
 	h.r.scanPath(it.Path, false)
+	h.r.triageFound()
 	p := h.r.at(it.Path)
 	if p.held.local() {
 		return "held: it was changed here, and this node is receive-only", p.is(unpublished)

@@ -57,6 +57,7 @@ func (h conflictsHost) NodeName(short string) string {
 func (h conflictsHost) Decided(path string) {
 	r := h.r
 	r.scanPath(path, false)
+	r.triageFound()
 	if c := r.at(path).change; c != nil {
 		c.judged = true
 	}

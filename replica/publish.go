@@ -29,7 +29,8 @@ type publishing struct {
 	eventLane    lane
 	reported     recent.Changes // the files that events have reported, which tell an edit from bulk work
 	scanLane     lane
-	adoptLane    lane // takes the directories of scanLane that a peer has announced
+	adoptLane    lane      // takes the directories of scanLane that a peer has announced
+	findings     []*change // that triageFound has not seen
 	guard        burstGuard
 	review       firstscan.Review
 	heldUnits    hold.Units

@@ -25,6 +25,7 @@ type change struct {
 	recreated  bool // the path was found deleted before, and that was not published
 	withTree   bool // see missingWithTree
 
+	fresh     bool // it was just found, and triageFound has not seen it
 	old       bool // it was found in an earlier turn, and may be stale
 	early     bool // it is judged with all that the first scan finds
 	judged    bool // it is not part of a burst, or the user has approved it
@@ -48,62 +49,24 @@ type change struct {
 	since   time.Time // since when it waits for a directory above it that waits for peers' versions
 }
 
-// changed notes a change, to be published at the end of the turn.
+// changed records a change that was found. triageFound decides what becomes of it.
 func (r *Replica) changed(c *change) {
-	if r.ignoresChange(c) {
-		r.markIgnored(c.path)
-		r.resume(c.path)
-		return
-	}
-	r.noteLocalName(c)
-	r.editors.NoteChange(c.path)
-	if c.attrs == nil {
-		r.deletions.Found(r.tree.Get(c.path), time.Now())
-	}
-	if r.mountLocks.InSection(c.path) { // the lock's next holder needs it, so it is never held
-		if c.judged = true; r.at(c.path).held.ofBurst() {
-			r.leaveToUser(c.path)
-		}
-	}
-	switch h := r.at(c.path).held; {
-	case h.awaitsPeer(): // an event of its directory finds the same difference again
-		c.scan = c.scan || c.sameContentAs(h.change)
-	case h == nil, h.staysHeld():
-	case h.Reverting:
-		if r.undoesToo(h, c) {
-			return
-		}
-	case r.isBack(h, c):
-		r.dropHold(c.path)
-	default:
-		h.note(c)
-		return
-	}
-	if r.at(c.path).is(approved) {
-		r.paths.unmark(c.path, approved)
-		c.judged = true
-	}
 	if before := r.at(c.path).change; before != nil {
-		c.scan = c.scan && before.scan // else an event reported it, so a program made it
-		c.renamed, c.inSetSince = before.renamed && before.disk.Inode == c.disk.Inode, before.inSetSince
-		c.judged = c.judged || before.judged && before.sameContentAs(c)
-		c.early = before.early && before.sameContentAs(c)
-		c.recreated = c.attrs != nil && (before.recreated || before.attrs == nil)
-		c.awaitedScans, c.withTree = before.awaitedScans, before.withTree
+		c.continues(before)
 	}
-	if r.withhold(c) || r.adoptFound(c) {
-		return
-	}
-	reviewHost{r}.note(c)
-	if r.isDestructive(c) {
-		r.guard.lastFound = time.Now()
-	}
-	dir := dirOf(c.path)
-	if c.attrs != nil && r.at(dir).hashing != nil && r.unknown(dir) { // the directory waits for its files, but must be published first
-		r.scanPath(dir, c.scan)
-	}
-	c.under = r.at(dir).change
+	c.fresh = true
 	r.paths.setChange(c.path, c)
+	r.findings = append(r.findings, c)
+}
+
+// continues takes over what still holds of the unpublished change that c replaces.
+func (c *change) continues(before *change) {
+	c.scan = c.scan && before.scan // else an event reported it, so a program made it
+	c.renamed, c.inSetSince = before.renamed && before.disk.Inode == c.disk.Inode, before.inSetSince
+	c.judged = c.judged || before.judged && before.sameContentAs(c)
+	c.early = before.early && before.sameContentAs(c)
+	c.recreated = c.attrs != nil && (before.recreated || before.attrs == nil)
+	c.awaitedScans, c.withTree = before.awaitedScans, before.withTree
 }
 
 // isDestructive reports whether c is a deletion or rewrite, which counts towards a burst.

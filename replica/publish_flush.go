@@ -52,6 +52,7 @@ func (r *Replica) flush(now time.Time) {
 		r.holdUnits()
 	}
 	r.joinLinks()
+	r.triageFound()
 	r.formSets(now)
 	guarded := r.changesToDo(reconcile.DoJudge, reconcile.Unjudged, now)
 	verdict, counted := r.judgeBurst(guarded, now)
@@ -141,6 +142,7 @@ type cleared struct {
 // selects, and these do not wait for the rest of their directories.
 func (r *Replica) publishChanges(verdict reconcile.Verdict, only func(*change) bool) {
 	r.joinLinks()
+	r.triageFound()
 	r.publishAmong(r.paths.with(changedHere), verdict, only)
 }
 
@@ -149,7 +151,7 @@ func (r *Replica) publishAmong(paths iter.Seq2[string, *pathState], verdict reco
 	o := &round{r: r, now: time.Now(), lost: r.lostDirs(), survey: r.root.Survey()}
 	r.permits.State(o.now)
 	for path, p := range paths {
-		if only != nil && !only(p.change) || r.awaitsReview(p.change) || r.moves.Covers(path) {
+		if only != nil && !only(p.change) || p.change.fresh || r.awaitsReview(p.change) || r.moves.Covers(path) {
 			continue
 		}
 		f := r.localFacts(path, p, o.now)

@@ -25,6 +25,7 @@ func (r *Replica) subtreeRead(t *subtree) {
 		r.dirRead(p, t.lane.scan)
 		dirs[p.path] = true
 	}
+	r.triageFound()
 	plain := r.adoptBundles(t, r.setApart(t))
 	if paths := slices.Collect(maps.Keys(dirs)); r.mayPublishWhole(paths...) {
 		if locks, ok := r.admit(forTrees, paths...); ok {

@@ -78,7 +78,7 @@ func (r *Replica) awaitsFirstPeer(now time.Time) bool {
 func (r *Replica) adoptFound(c *change) bool {
 	at, dir := r.at(c.path), dirOf(c.path)
 	in := at.first()
-	if in == nil || c.attrs == nil || c.links > 1 || at.is(changedHere|onHold) || r.leader(in) == nil {
+	if in == nil || c.attrs == nil || c.links > 1 || at.is(onHold|beingRebased) || r.leader(in) == nil {
 		return false
 	}
 	equal := merkle.SameEntry(in.theirs, &merkle.Entry{Attributes: *c.attrs, Version: in.theirs.Version})

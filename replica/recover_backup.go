@@ -59,7 +59,9 @@ func (g *backupGuard) look(now time.Time) {
 	}
 	r.catalog.CommitSoon()
 	for _, c := range slices.SortedFunc(maps.Values(maps.Collect(r.paths.changes())), publishOrder) {
-		r.withhold(c)
+		if !c.fresh {
+			r.withhold(c)
+		}
 	}
 }
 

@@ -467,6 +467,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	r.startScan("", true)
 	r.loop.Go(func() { r.keeper.Run(r.ctx) })
 	r.loop.WakeIn(markerInterval)
+	r.loop.AfterEach(r.triageFound)
 	loop.Run(r.loop, w.Batches(), r.observe, r.turn)
 	r.withdrawDeletions()
 	r.loop.End() // from now on no caller waits for the loop

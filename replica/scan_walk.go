@@ -111,6 +111,7 @@ func (r *Replica) scanEnded(dir string, first bool, begun time.Time) {
 	r.scanHeld(dir)
 	if first {
 		reviewHost{r}.scanned()
+		r.triageFound() // its rules depend on whether the first scan has found a change
 		if r.unclean || r.backups.judging() || r.review.Open() || r.paths.count(beingRead) > 0 {
 			r.retryAll() // incoming versions have waited for this scan
 		}

@@ -16,12 +16,16 @@ import (
 func (r *Replica) turn(now time.Time) {
 	r.collectFetched(now)
 	r.collectReads()
+	r.triageFound()
 	r.tendFolder(now)
 	r.scanMarked()
+	r.triageFound()
 	r.tendOutgoing(now)
+	r.triageFound()
 	r.tendIncoming(now)
 	r.publishNotices()
 	r.scanMarked() // before the peers hear what this node has left to do
+	r.triageFound()
 	r.expected.Update()
 	r.tidy(now)
 	r.barriers.SendReplies()
@@ -40,6 +44,7 @@ func (r *Replica) turn(now time.Time) {
 	r.freeMemory(now)
 	r.mountLocks.EndPublished(time.Now())
 	r.loop.CheckConditions()
+	r.triageFound()
 }
 
 // tendFolder runs the periodic and timed work.

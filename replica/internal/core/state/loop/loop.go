@@ -32,14 +32,19 @@ type Loop struct {
 	timer      *time.Timer
 	due        time.Time // when timer fires; zero: never
 	conditions []*condition
+	afterEach  func()
 }
 
 // New returns a loop that runs until ctx ends.
 func New(ctx context.Context) *Loop {
 	return &Loop{
 		ctx: ctx, calls: make(chan func(), 256), urgent: make(chan func()), ended: make(chan struct{}), timer: time.NewTimer(time.Hour),
+		afterEach: func() {},
 	}
 }
+
+// AfterEach makes Run call f after each posted function and each event, before the next one. Call it before Run.
+func (l *Loop) AfterEach(f func()) { l.afterEach = f }
 
 // Context returns the context that ends the loop.
 func (l *Loop) Context() context.Context { return l.ctx }
@@ -61,6 +66,7 @@ func Run[E any](l *Loop, events <-chan E, handle func(E), turn func(now time.Tim
 		case <-l.timer.C:
 			l.due = time.Time{}
 		}
+		l.afterEach()
 		l.runUrgent()
 		runReady(l, events, handle)
 		l.runUrgent()
@@ -77,6 +83,7 @@ func (l *Loop) runUrgent() {
 		default:
 			return
 		}
+		l.afterEach()
 	}
 }
 
@@ -94,6 +101,7 @@ func runReady[E any](l *Loop, events <-chan E, handle func(E)) {
 		default:
 			return
 		}
+		l.afterEach()
 	}
 }
 
