@@ -143,6 +143,9 @@ func (c *Carrier) isSameThing(source *merkle.Entry) bool {
 // plan checks each version in the source.
 func (c *Carrier) plan() MovePlan {
 	n, plan := c.note, MovePlan{Verdict: Rename, From: c.note.From, Complete: true}
+	if c.equal && c.Tree.State(n.To) == n.Stood { // this is the mover's own rename, however large
+		return plan
+	}
 	lacking := c.recentLive
 	for path, v := range subtree(c.Tree, n.From) {
 		m := c.moversVersion(path, v)

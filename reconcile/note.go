@@ -100,7 +100,7 @@ func (n *Note) AsEdited() *Note {
 	return &edited
 }
 
-// ExactNote returns a note for Carry alone: of a move whose source is the same here as it was for the mover.
+// ExactNote returns a note without an entry: of a move whose source is the same here as it was for the mover.
 func ExactNote(from, to string, by Author) *Note {
 	return &Note{Path: NotePath(by), From: from, To: to, By: by, Exact: true}
 }
@@ -245,7 +245,7 @@ func (n *Note) Withdrawn() bool { return n.overtaken() && n.State.IsZero() }
 // overtaken reports whether a user has used the old name again, or has deleted the new one. What is at the old name is
 // then not what was moved. The move is still followed, unless the note is also withdrawn.
 func (n *Note) overtaken() bool {
-	return n.Entry.Version.Author != n.By.Node || n.Entry.Version.Stamp != n.By.Stamp
+	return n.Entry != nil && (n.Entry.Version.Author != n.By.Node || n.Entry.Version.Stamp != n.By.Stamp)
 }
 
 // Withdraw returns the note that replaces n because of the version v.

@@ -10,17 +10,6 @@ import (
 
 // This file applies a peer's move with one rename.
 
-// derivable reports whether this node can derive an operation's result: the subtrees are equal, and nothing is pending.
-func (r *Replica) derivable(op *treeOp) bool {
-	if r.unclean || !r.catalog.Scanned() || op.by.Node == r.self || r.tree.State(op.from) != op.state || !r.tree.Get(op.from).Live() {
-		return false
-	}
-	if op.to == "" && len(r.reread.Below(op.from)) > 0 {
-		return false
-	}
-	return !r.paths.any(inbound, op.covers()) && r.mayApplyWhole(op)
-}
-
 // mayApplyWhole reports whether no hold, ignore rule or command sets a part of an operation apart.
 func (r *Replica) mayApplyWhole(op *treeOp) bool {
 	return r.allows(applyTreeOp, op.tops()...) && !r.ignoresPart(op.from, op.to, true) && (op.to == "" || !r.exposesIgnored(op.from, op.to))
@@ -32,18 +21,6 @@ func (o *treeOp) tops() []string {
 		return []string{o.from}
 	}
 	return []string{o.from, o.to}
-}
-
-// covers returns a function that matches the paths which an operation changes.
-func (o *treeOp) covers() func(string) bool { return folder.Below(o.tops()...) }
-
-// moveAsTold is move for a live message, from which the entries follow only if the target is as the mover had it.
-func (r *Replica) moveAsTold(op *treeOp) bool {
-	if r.tree.State(op.to) != op.stood {
-		return false
-	}
-	err := r.move(op)
-	return err == nil || r.notDoneAsOne(op, err)
 }
 
 var (

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"resonate/folder"
-	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/placer"
@@ -143,7 +142,6 @@ type applying struct {
 	bundledContents map[merkle.Hash]string // their directories, by the contents of their files; nil: not built yet
 	received        progress.Incoming      // since nothing was last under way
 	openBatches     map[*peer]*inBatch     // the batch that each peer is announcing
-	flushedTreeOp   *index.Intent          // the flushed intent of the peer's operation that is being carried out, or nil
 	forming         *applyGroup            // of the versions that are ready in this turn, or nil
 	nextRetry       time.Time              // no path is to be retried earlier
 	justFlushed     []*incoming            // in this turn

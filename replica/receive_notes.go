@@ -11,9 +11,25 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/renames"
+	"resonate/replica/internal/core/peers/moves"
 	"resonate/replica/internal/core/peers/recent"
 	"resonate/replica/internal/core/peers/session"
+	"resonate/syncproto"
 )
+
+// handleMove queues a peer's message of a move, as an exact note.
+func (r *Replica) handleMove(p *peer, m *syncproto.Move) error {
+	if err := errors.Join(folder.Allowed(m.From), folder.Allowed(m.To)); err != nil {
+		return err
+	}
+	op := treeOp{state: m.State, by: author(p, m.Author, m.Stamp, m.Token)}
+	op.setUncertain(m.Uncertain)
+	n := reconcile.ExactNote(m.From, m.To, op.by)
+	n.State, n.Stood, n.By.Behind = op.state, m.Stood, m.Behind
+	r.selection.RenamedByPeer(n.From, n.To, n.By)
+	r.notes.Told(p, m.Seq, moves.Move{Note: n, Noted: m.Noted, Horizon: m.Horizon})
+	return nil
+}
 
 // A movesHost is a replica as package moves needs it.
 type movesHost struct{ r *Replica }
@@ -33,8 +49,12 @@ func (h movesHost) KnowsFolder() bool { return h.r.catalog.Scanned() && !h.r.unc
 
 // Delays lets local changes be published first if the decision depends on them: a deletion may be a part of another
 // move. An edit in a directory can just as well be published under its new name.
-func (h movesHost) Delays(n *reconcile.Note) bool {
+// A message only must not overtake the versions that came before it.
+func (h movesHost) Delays(n moves.Move) bool {
 	r := h.r
+	if n.IsMessage() {
+		return r.paths.any(inbound, folder.Below(n.From, n.To))
+	}
 	for dir := dirOf(n.To); dir != ""; dir = dirOf(dir) {
 		if r.at(dir).is(inbound|changedHere) && !r.tree.Get(dir).IsDir() {
 			return true
@@ -78,6 +98,11 @@ func (h movesHost) delaysAt(p *pathState, editsCount bool) bool {
 	}
 }
 
+func (h movesHost) Postponed(n *reconcile.Note, from *peer) {
+	h.r.inbox.Doubt(n.To)
+	h.r.expected.AskedToExpand(from, n.To, merkle.Component{Node: n.By.Node, Stamp: n.By.Stamp})
+}
+
 func (h movesHost) MakeParent(dir reconcile.NewPath, from *session.Peer) {
 	h.r.enqueue(&incoming{path: dir.Path, theirs: dir.Entry, from: []*peer{from}})
 }
@@ -95,8 +120,9 @@ func treeOpOfNote(n *reconcile.Note) *treeOp {
 	return &treeOp{from: n.From, to: n.To, state: n.State, stood: n.Stood, by: n.By, noted: true, note: n}
 }
 
-func (h movesHost) Rename(n *reconcile.Note, plan reconcile.MovePlan, prepared bool, from *peer) ([]reconcile.NewPath, error) {
-	op := treeOpOfNote(n)
+func (h movesHost) Rename(n moves.Move, plan reconcile.MovePlan, prepared bool, from *peer) ([]reconcile.NewPath, error) {
+	op := treeOpOfNote(n.Note)
+	op.noted, op.horizon = n.Noted, n.Horizon
 	if plan.Verdict == reconcile.GiveWay {
 		return nil, h.giveWay(plan.From, n.To)
 	}
@@ -148,6 +174,8 @@ func (h movesHost) rename(op *treeOp, from *peer) error {
 	switch {
 	case r.passesLock(op):
 		return errors.New("it is locked here")
+	case op.movesInGit():
+		return errors.New("it has to wait for git objects")
 	case !r.mayApplyWhole(op), r.anyIncoming(func(in *incoming) bool { return len(in.from) == 0 && covers(in.path) }):
 		return errors.New("a part of it is held, ignored or being restored here")
 	}

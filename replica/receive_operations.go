@@ -2,12 +2,10 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"resonate/folder"
 	"resonate/index"
-	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/flush"
 	"resonate/replica/internal/core/state/intent"
@@ -16,30 +14,40 @@ import (
 )
 
 // A peer's move or recursive deletion is carried out when its intent is on the disk. The reader of the session reads on
-// meanwhile, as long as more of these follow, so that a burst of them shares a flush. Any other message waits for them.
+// meanwhile, as long as more of the same kind follow, so that a burst of them shares a flush. Any other message waits
+// for them. Moves are queued with the notes, in package moves, and deletions here.
 
-// maxTreeOps is how many operations of one peer may wait for a flush.
-const maxTreeOps = 1024
+// maxRemovals is how many recursive deletions of one peer may wait for a flush.
+const maxRemovals = 1024
 
-// A treeOpQueue holds these operations in order.
-type treeOpQueue struct {
-	waiting []*queuedTreeOp // the loop's
+// A delivery hands the messages of one session to the loop, in order.
+type delivery struct {
+	removals []*queuedRemoval // the loop's
 
-	unawaited int           // the reader's: how many were added since it last waited
-	last      chan struct{} // the reader's: closed when the last one is done
+	// These are the reader's.
+	afterMove bool          // the last message was a move
+	unawaited int           // how many removals were added since it last waited
+	last      chan struct{} // closed when the last one is done
 }
 
-type queuedTreeOp struct {
-	message syncproto.Message
+type queuedRemoval struct {
+	message *syncproto.RemoveAll
 	intent  *index.Intent // nil: none was logged ahead
 	ready   bool
 	done    chan struct{}
 }
 
 // deliver hands a message to the loop. It returns when that is taken in, or queued as an operation.
-func (q *treeOpQueue) deliver(ctx context.Context, r *Replica, p *peer, m syncproto.Message) (err error) {
-	op, _ := treeOpOf(p, m) // handleTreeOp reports an invalid one
-	if q.last != nil && (op == nil || q.unawaited == maxTreeOps) {
+func (q *delivery) deliver(ctx context.Context, r *Replica, p *peer, m syncproto.Message) (err error) {
+	_, isMove := m.(*syncproto.Move)
+	removal, isRemoval := m.(*syncproto.RemoveAll)
+	if q.afterMove && !isMove {
+		if err := r.loop.Await(ctx, r.notes.TriedMessages); err != nil {
+			return err
+		}
+	}
+	q.afterMove = isMove
+	if q.last != nil && (!isRemoval || q.unawaited == maxRemovals) {
 		select {
 		case <-q.last:
 			q.last, q.unawaited = nil, 0
@@ -49,58 +57,89 @@ func (q *treeOpQueue) deliver(ctx context.Context, r *Replica, p *peer, m syncpr
 			return ErrStopped
 		}
 	}
-	take := func() { err = r.sessions.Handle(p, m) }
-	if op != nil {
-		o := &queuedTreeOp{message: m, done: make(chan struct{})}
+	switch {
+	case isMove:
+		r.loop.Post(func() { r.handleOrClose(p, m) })
+		return nil
+	case isRemoval:
+		o := &queuedRemoval{message: removal, done: make(chan struct{})}
 		q.last = o.done
 		q.unawaited++
-		take = func() { q.add(r, p, o, op) }
+		return r.loop.Do(ctx, func() { q.addRemoval(r, p, o) })
 	}
-	if stopped := r.loop.Do(ctx, take); stopped != nil {
+	if stopped := r.loop.Do(ctx, func() { err = r.sessions.Handle(p, m) }); stopped != nil {
 		return stopped
 	}
 	return err
 }
 
-// treeOpOf returns the operation in a message, or nil if it has no valid one.
-func treeOpOf(p *peer, m syncproto.Message) (op *treeOp, err error) {
-	switch m := m.(type) {
-	case *syncproto.Move:
-		if err = errors.Join(folder.Allowed(m.From), folder.Allowed(m.To)); err == nil {
-			op = &treeOp{seq: m.Seq, from: m.From, to: m.To, state: m.State, stood: m.Stood, by: author(p, m.Author, m.Stamp, m.Token)}
-			op.noted, op.horizon = m.Noted, m.Horizon
-			op.setUncertain(m.Uncertain)
-			op.by.Behind = m.Behind
-		}
-	case *syncproto.RemoveAll:
-		if err = folder.Allowed(m.Path); err == nil {
-			op = &treeOp{seq: m.Seq, from: m.Path, state: m.State, by: author(p, m.Author, m.Stamp, m.Token)}
-			op.setUncertain(m.Uncertain)
-		}
+// handleOrClose handles a message for which the reader does not wait.
+func (r *Replica) handleOrClose(p *peer, m syncproto.Message) {
+	if err := r.sessions.Handle(p, m); err != nil {
+		p.Close(err)
 	}
-	return op, err
 }
 
-// handleTreeOp applies a peer's move or recursive deletion with one rename(2), or else path by path.
-func (r *Replica) handleTreeOp(p *peer, m syncproto.Message) error {
-	op, err := treeOpOf(p, m)
-	if err != nil {
+// addRemoval queues a deletion. One that depends on an earlier one is not known well enough for an intent yet.
+func (q *delivery) addRemoval(r *Replica, p *peer, o *queuedRemoval) {
+	q.removals = append(q.removals, o)
+	op := removalOf(p, o.message)
+	if r.flusher != nil && r.o.Mode != Send && folder.Allowed(op.from) == nil && r.canDeriveRemoval(op) {
+		if i := op.intent(r); r.placer.Intend(i) == nil {
+			r.flusher.Add(flush.Request{Done: func(err error) {
+				o.ready = true
+				if err == nil {
+					o.intent = &i
+				}
+				q.runRemovals(r, p)
+			}})
+			return
+		}
+	}
+	o.ready = true
+	q.runRemovals(r, p)
+}
+
+// runRemovals carries out the deletions at the front that are ready.
+func (q *delivery) runRemovals(r *Replica, p *peer) {
+	for len(q.removals) > 0 && q.removals[0].ready {
+		o := q.removals[0]
+		q.removals = q.removals[1:]
+		if o.intent == nil || !r.isConnected(p) {
+			r.handleOrClose(p, o.message)
+		} else if err := r.handleRemoveAll(p, o.message, o.intent); err != nil {
+			p.Close(err)
+		}
+		close(o.done)
+	}
+}
+
+func removalOf(p *peer, m *syncproto.RemoveAll) *treeOp {
+	op := &treeOp{seq: m.Seq, from: m.Path, state: m.State, by: author(p, m.Author, m.Stamp, m.Token)}
+	op.setUncertain(m.Uncertain)
+	return op
+}
+
+// canDeriveRemoval reports whether the subtree of a recursive deletion is as its author had it, and nothing is pending.
+func (r *Replica) canDeriveRemoval(op *treeOp) bool {
+	if r.unclean || !r.catalog.Scanned() || op.by.Node == r.self || r.tree.State(op.from) != op.state || !r.tree.Get(op.from).Live() {
+		return false
+	}
+	return len(r.reread.Below(op.from)) == 0 && !r.paths.any(inbound, folder.Below(op.from)) && r.mayApplyWhole(op)
+}
+
+// handleRemoveAll applies a peer's recursive deletion with one rename(2), or else path by path. flushed is its intent,
+// if that is durable already.
+func (r *Replica) handleRemoveAll(p *peer, m *syncproto.RemoveAll, flushed *index.Intent) error {
+	if err := folder.Allowed(m.Path); err != nil {
 		return err
 	}
-	op.flushed = r.flushedTreeOp
-	r.selection.RenamedByPeer(op.from, op.to, op.by)
+	op := removalOf(p, m)
+	op.flushed = flushed
 	switch {
-	case !r.derivable(op), r.passesLock(op), op.movesInGit(), op.to != "" && !r.moveAsTold(op):
-		if op.noted {
-			r.notes.AwaitNote(p, op.seq, op.by)
-		} else {
-			r.sessions.Send(p, &syncproto.Expand{Seq: op.seq})
-		}
-		if op.to != "" {
-			r.inbox.Doubt(op.to)
-			r.expected.AskedToExpand(p, op.to, merkle.Component{Node: op.by.Node, Stamp: op.by.Stamp})
-		}
-	case op.deletesInGit(), op.to == "" && !r.removeWhole(op):
+	case !r.canDeriveRemoval(op), r.passesLock(op):
+		r.sessions.Send(p, &syncproto.Expand{Seq: op.seq})
+	case op.deletesInGit(), !r.removeWhole(op):
 		r.enqueueDeletions(p, op)
 	default:
 		r.appliedTreeOp(op, p)
@@ -115,37 +154,6 @@ func (r *Replica) appliedTreeOp(op *treeOp, from *peer) {
 	r.expected.Touch(op.to)
 	r.auditTreeOp(op, from)
 	r.announceTreeOp(op, from)
-}
-
-// add queues an operation. One that depends on an earlier one is not known well enough for an intent yet.
-func (q *treeOpQueue) add(r *Replica, p *peer, o *queuedTreeOp, op *treeOp) {
-	q.waiting = append(q.waiting, o)
-	if r.flusher != nil && r.o.Mode != Send && r.derivable(op) {
-		if i := op.intent(r); r.placer.Intend(i) == nil {
-			r.flusher.Add(flush.Request{Done: func(err error) {
-				if o.ready = true; err == nil {
-					o.intent = &i
-				}
-				q.run(r, p)
-			}})
-			return
-		}
-	}
-	o.ready = true
-	q.run(r, p)
-}
-
-// run carries out the operations at the front that are ready.
-func (q *treeOpQueue) run(r *Replica, p *peer) {
-	for len(q.waiting) > 0 && q.waiting[0].ready {
-		o := q.waiting[0]
-		q.waiting, r.flushedTreeOp = q.waiting[1:], o.intent
-		if err := r.sessions.Handle(p, o.message); err != nil {
-			p.Close(err)
-		}
-		r.flushedTreeOp = nil
-		close(o.done)
-	}
 }
 
 // intent returns the intent of an operation that this node can derive.

@@ -45,7 +45,7 @@ type peer = session.Peer
 // Serve syncs the folder with the node at the other end of link until the session or ctx ends. It returns why the peer
 // must be refused, or nil if the session simply ended.
 func (r *Replica) Serve(ctx context.Context, link Link) error {
-	var q treeOpQueue
+	var q delivery
 	return r.sessions.Serve(ctx, link, func(ctx context.Context, p *peer, m syncproto.Message) error { return q.deliver(ctx, r, p, m) })
 }
 
@@ -176,8 +176,10 @@ func (h sessionHost) Handle(p *peer, m syncproto.Message) error {
 	switch m := m.(type) {
 	case *syncproto.Announcements:
 		return r.handleAnnouncements(p, m)
-	case *syncproto.Move, *syncproto.RemoveAll:
-		return r.handleTreeOp(p, m)
+	case *syncproto.Move:
+		return r.handleMove(p, m)
+	case *syncproto.RemoveAll:
+		return r.handleRemoveAll(p, m, nil)
 	case *syncproto.Notices:
 		return r.expected.Handle(p, m)
 	case *syncproto.Undelete:

@@ -30,7 +30,7 @@ type peerRename struct {
 // partsTime is how long the old name may take to go after that, as when a rename is published in parts.
 const partsTime = 10 * time.Minute
 
-// RenamedByPeer is called with a peer's move or its note, before that is applied. to is "" for a deletion.
+// RenamedByPeer is called with a peer's move or its note, before that is applied.
 func (k *Keeper) RenamedByPeer(from, to string, by reconcile.Author) {
 	m := peerRename{rename: rename{from, to}, by: by}
 	related := folder.Below(from)(to) || folder.Below(to)(from)

@@ -1,48 +1,99 @@
 package moves
 
 import (
-	"slices"
 	"time"
 
+	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/peers/session"
 	"resonate/syncproto"
 )
 
-// A message is a peer's live message of a move that this node could not apply. Its answer depends on the note that
-// follows it: the single entries are needed only if that leaves something out.
-type message struct {
-	from  *session.Peer
-	seq   uint64
-	note  string
-	until time.Time
+// A connected peer sends a move as a message, before it has made the note. The message is queued as an exact note that
+// never enters the tree, and is tried once, in the same turn. If that fails, it keeps the place for the real note.
+// Its sender is asked for the single entries if there is no note, or if following that leaves something out.
+
+// A Move is a queued move.
+type Move struct {
+	*reconcile.Note
+	Noted   bool           // it has a note, or that is on its way
+	Horizon *merkle.Vector // the mover's, if its message has that
 }
+
+// IsMessage reports whether only the message of the move has arrived.
+func (m Move) IsMessage() bool { return m.Entry == nil }
 
 // noteTime is how long a message waits for its note to be announced.
 const noteTime = 500 * time.Millisecond
 
-// AwaitNote postpones the answer to such a message.
-func (k *Keeper) AwaitNote(p *session.Peer, seq uint64, by reconcile.Author) {
-	if k.Catalog.Seen().Of(by.Node) >= by.Stamp {
-		p.Ack(seq)
-		return
-	}
-	k.messages = append(k.messages, message{p, seq, reconcile.NotePath(by), time.Now().Add(noteTime)})
+// A message has arrived in this turn.
+type message struct {
+	*queued
+	from *session.Peer
 }
 
-func (k *Keeper) answerMessages(now time.Time) {
-	k.messages = slices.DeleteFunc(k.messages, func(m message) bool {
-		switch {
-		case k.queue[m.note] != nil:
-			return false
-		case k.complete[m.note]:
-			m.from.Ack(m.seq)
-		case k.Notes.Get(m.note) == nil && now.Before(m.until):
-			k.Loop.WakeIn(m.until.Sub(now))
-			return false
-		default:
-			k.Sessions.Send(m.from, &syncproto.Expand{Seq: m.seq})
+// Told takes a peer's message of a move, whose number is seq.
+func (k *Keeper) Told(p *session.Peer, seq uint64, m Move) {
+	q := k.queue[m.Path]
+	switch {
+	case q == nil && (k.complete[m.Path] || m.Noted && m.In(k.Catalog.Seen())):
+		p.Ack(seq)
+		return
+	case q == nil:
+		q = &queued{Move: m, came: time.Now()}
+		k.enqueue(q)
+	case q.From != m.From || q.To != m.To: // two moves with one stamp
+		k.Sessions.Send(p, &syncproto.Expand{Seq: seq})
+		return
+	}
+	q.senders = append(q.senders, sender{peer: p, seq: seq, ofMessage: true})
+	k.untried = append(k.untried, message{q, p})
+}
+
+// TriedMessages reports whether Tend has run since the last message came.
+func (k *Keeper) TriedMessages() bool { return len(k.untried) == 0 }
+
+// fitsMessage reports whether a message may be tried. It tells the result only if both names are as the mover had them.
+func (k *Keeper) fitsMessage(q *queued) bool {
+	tree := &k.Catalog.Tree
+	return q.retry.IsZero() && tree.State(q.From) == q.State && tree.State(q.To) == q.Stood
+}
+
+// tryMessage is try for a message.
+func (k *Keeper) tryMessage(q *queued, prepared func() bool) obstacle {
+	if !k.fitsMessage(q) || k.Host.Delays(q.Move) {
+		return itsNote
+	}
+	plan := reconcile.Follow(q.Note, k.follower())
+	if plan.Verdict != reconcile.Rename {
+		return itsNote
+	}
+	if err := k.follow(q, plan, prepared()); err != nil {
+		k.Log.Debug("cannot follow the message of a move", "from", q.From, "to", q.To, "cause", err)
+		return itsNote
+	}
+	return nothing
+}
+
+// endMessages lets the messages that were not followed wait for their notes, and ends those for which none comes.
+func (k *Keeper) endMessages(now time.Time) {
+	for _, m := range k.untried {
+		if !m.complete {
+			k.Host.Postponed(m.Note, m.from)
 		}
-		return true
-	})
+	}
+	k.untried = nil
+	for _, n := range k.Due.Sorted() {
+		q := k.queue[n.Path]
+		if !q.IsMessage() {
+			continue
+		}
+		q.retry = q.came.Add(noteTime)
+		if q.Noted && k.Notes.Get(q.Path) == nil && now.Before(q.retry) {
+			k.Loop.WakeIn(q.retry.Sub(now))
+			continue
+		}
+		k.finish(q)
+		k.Loop.WakeIn(0) // for the notes behind it
+	}
 }

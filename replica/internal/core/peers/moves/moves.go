@@ -9,6 +9,7 @@ package moves
 
 import (
 	"log/slog"
+	"maps"
 	"slices"
 
 	"resonate/merkle"
@@ -28,13 +29,15 @@ type Host interface {
 	// KnowsFolder reports whether the changes from before the start were found.
 	KnowsFolder() bool
 	// Delays reports whether work at the names of a note should end first.
-	Delays(n *reconcile.Note) bool
+	Delays(m Move) bool
+	// Postponed is called if a peer's message was not followed at once: its files may come behind later changes.
+	Postponed(n *reconcile.Note, from *session.Peer)
 	// MakeParent has a peer's directory created.
 	MakeParent(dir reconcile.NewPath, from *session.Peer)
 	// Prepare makes the intents of some renames durable, with one flush.
 	Prepare(notes []*reconcile.Note) error
 	// Rename carries out a plan, and returns the changes that have followed. beneath.ErrInUse makes the note wait.
-	Rename(n *reconcile.Note, plan reconcile.MovePlan, prepared bool, from *session.Peer) ([]reconcile.NewPath, error)
+	Rename(m Move, plan reconcile.MovePlan, prepared bool, from *session.Peer) ([]reconcile.NewPath, error)
 	// Publish audits and announces the versions of some paths. Those of stamped first get a new stamp.
 	Publish(plain, stamped []string)
 	// Retire publishes tombstones that cover some versions, whose paths are deleted already.
@@ -61,7 +64,7 @@ type Keeper struct {
 	Config
 
 	queue    map[string]*queued // by the path of the note, as in Due
-	messages []message
+	untried  []message
 	complete map[string]bool     // the notes of which this run knows that the tree has all that they have moved
 	refilled map[string]bool     // the notes below whose old names this node's user has written in this turn
 	carrying *reconcile.Note     // whose versions are entering the tree
@@ -87,10 +90,10 @@ func (k *Keeper) DropSeen(horizon merkle.Vector) {
 	for n := range k.Notes.All() {
 		if horizon.Covers(n.Entry.Version.Vector) {
 			k.Notes.Remove(n.Path)
-			delete(k.complete, n.Path)
 			k.own = nil
 		}
 	}
+	maps.DeleteFunc(k.complete, func(path string, _ bool) bool { return k.Notes.Get(path) == nil })
 }
 
 func (k *Keeper) follower() reconcile.Follower {

@@ -24,9 +24,8 @@ const (
 
 // A queued note is one that is not in the tree yet.
 type queued struct {
-	*reconcile.Note
-	from []*session.Peer
-	seqs []uint64 // of their announcements
+	Move
+	senders []sender
 
 	carried merkle.Vector // a peer has taken the changes up to here to the new name
 
@@ -34,6 +33,24 @@ type queued struct {
 	retry       time.Time
 	waitsFor    obstacle
 	asked       bool // its parents are queued
+	complete    bool // it was followed, and the tree has all that it has moved
+}
+
+// A sender is a peer that waits for the answer to its announcement of a note, or to its message.
+type sender struct {
+	peer      *session.Peer
+	seq       uint64
+	ofMessage bool
+}
+
+// announcers returns the peers that have announced the note.
+func (q *queued) announcers() (peers []*session.Peer) {
+	for _, s := range q.senders {
+		if !s.ofMessage {
+			peers = append(peers, s.peer)
+		}
+	}
+	return peers
 }
 
 // An obstacle is what a note waits for.
@@ -42,6 +59,7 @@ type obstacle uint8
 const (
 	nothing obstacle = iota
 	aMoment
+	itsNote // only its message has come
 	localChanges
 	aProgram // and that is reported
 )
@@ -55,21 +73,23 @@ func (k *Keeper) Announced(p *session.Peer, a *syncproto.Announcement, n *reconc
 	p.NoteAnswered(n.Path)
 	p.HasNote(n.Path)
 	q := k.queue[n.Path]
-	if q == nil && k.isUnheard(n) {
+	if (q == nil || q.IsMessage()) && k.isUnheard(n) {
 		k.Host.Heard(n)
 	}
-	if q == nil {
-		q = &queued{Note: n, came: time.Now()}
-	} else if n.Withdrawn() || isReused(n) {
+	switch {
+	case q == nil:
+		q = &queued{Move: Move{Note: n, Noted: true}, came: time.Now()}
+	case q.IsMessage():
+		*q = queued{Move: Move{Note: n, Noted: true}, came: time.Now(), senders: q.senders}
+	case n.Withdrawn(), isReused(n):
 		q.Note = n
 	}
-	q.from, q.seqs = append(q.from, p), append(q.seqs, a.Seq)
+	q.senders = append(q.senders, sender{peer: p, seq: a.Seq})
 	if a.Vacated {
 		q.carried = q.carried.Join(p.Seen)
 	}
 	if k.isNews(n) {
-		k.queue[n.Path] = q
-		k.Due.Put(q.Note)
+		k.enqueue(q)
 	} else {
 		k.finish(q)
 	}
@@ -91,15 +111,18 @@ func (k *Keeper) isUnheard(n *reconcile.Note) bool {
 
 // Closed drops what only a session that has ended has announced. The next session brings it again.
 func (k *Keeper) Closed(p *session.Peer) {
-	k.messages = slices.DeleteFunc(k.messages, func(m message) bool { return m.from == p })
+	k.untried = slices.DeleteFunc(k.untried, func(m message) bool { return m.from == p })
 	for _, q := range k.queue {
-		for i := slices.Index(q.from, p); i >= 0; i = slices.Index(q.from, p) {
-			q.from, q.seqs = slices.Delete(q.from, i, i+1), slices.Delete(q.seqs, i, i+1)
-		}
-		if len(q.from) == 0 {
+		q.senders = slices.DeleteFunc(q.senders, func(s sender) bool { return s.peer == p })
+		if len(q.senders) == 0 {
 			k.unqueue(q)
 		}
 	}
+}
+
+func (k *Keeper) enqueue(q *queued) {
+	k.queue[q.Path] = q
+	k.Due.Put(q.Note)
 }
 
 func (k *Keeper) unqueue(q *queued) {
@@ -109,12 +132,21 @@ func (k *Keeper) unqueue(q *queued) {
 	k.Sessions.CompareAfterNote()
 }
 
-// finish puts a note that was dealt with into the tree.
+// finish puts a note that was dealt with into the tree, and answers its senders.
 func (k *Keeper) finish(q *queued) {
 	k.unqueue(q)
-	k.Add(q.Note, q.from...)
-	for i, p := range q.from {
-		p.Ack(q.seqs[i])
+	if !q.IsMessage() {
+		k.Add(q.Note, q.announcers()...)
+	}
+	if q.complete && q.Noted {
+		k.complete[q.Path] = true
+	}
+	for _, s := range q.senders {
+		if s.ofMessage && !q.complete {
+			k.Sessions.Send(s.peer, &syncproto.Expand{Seq: s.seq})
+		} else {
+			s.peer.Ack(s.seq)
+		}
 	}
 }
 
@@ -143,7 +175,7 @@ func (k *Keeper) Tend(now time.Time) {
 		}
 	}
 	k.retireCarried()
-	k.answerMessages(now)
+	k.endMessages(now)
 }
 
 // prepare reports whether the intent of the first of some notes is durable. The next ones share its flush, up to one
@@ -161,7 +193,7 @@ func (k *Keeper) prepare(due []*reconcile.Note, durable map[string]bool, now tim
 		used.add(n.From, aMoment)
 		used.add(n.To, aMoment)
 		durable[n.Path] = false
-		if q := k.queue[n.Path]; q != nil && q.isReady(now) && k.Catalog.Tree.Get(n.From).Live() {
+		if q := k.queue[n.Path]; q != nil && k.isLikely(q, now) {
 			likely = append(likely, n)
 		}
 	}
@@ -173,10 +205,17 @@ func (k *Keeper) prepare(due []*reconcile.Note, durable map[string]bool, now tim
 	return durable[due[0].Path]
 }
 
-func (q *queued) isReady(now time.Time) bool { return !now.Before(q.retry) && q.waitsFor != aProgram }
+// isLikely reports whether a note will probably be followed in this turn.
+func (k *Keeper) isLikely(q *queued, now time.Time) bool {
+	ready := !now.Before(q.retry) && q.waitsFor != aProgram
+	return ready && k.Catalog.Tree.Get(q.From).Live() && (!q.IsMessage() || k.fitsMessage(q))
+}
 
 // try carries out a note, or returns what it has to wait for.
 func (k *Keeper) try(q *queued, prepared func() bool, now time.Time) obstacle {
+	if q.IsMessage() {
+		return k.tryMessage(q, prepared)
+	}
 	if now.Before(q.retry) {
 		k.Loop.WakeIn(q.retry.Sub(now))
 		return q.waitsFor
@@ -185,7 +224,7 @@ func (k *Keeper) try(q *queued, prepared func() bool, now time.Time) obstacle {
 		q.tried = now
 	}
 	left := patience - now.Sub(q.tried)
-	if left > 0 && k.Host.Delays(q.Note) {
+	if left > 0 && k.Host.Delays(q.Move) {
 		k.Loop.WakeIn(left)
 		return localChanges
 	}
@@ -196,26 +235,36 @@ func (k *Keeper) try(q *queued, prepared func() bool, now time.Time) obstacle {
 		return nothing
 	case len(plan.Parents) > 0 && !q.asked:
 		for _, dir := range plan.Parents {
-			k.Host.MakeParent(dir, q.from[0])
+			k.Host.MakeParent(dir, q.senders[0].peer)
 		}
 		q.asked = true
 		return k.retryAt(q, now, now)
 	case now.Before(saved) && k.mayBeMidSave(q, plan):
 		return k.retryAt(q, saved, now)
 	}
-	changes, err := k.Host.Rename(q.Note, plan, prepared(), q.from[0])
+	err := k.follow(q, plan, prepared())
 	switch {
 	case errors.Is(err, beneath.ErrInUse):
 		return k.awaitProgram(q, plan, err, now)
 	case err != nil:
 		k.inParts(q, err.Error())
-	default:
-		k.complete[q.Path] = plan.Complete
-		k.Add(q.Note, q.from...)
-		k.publishCarried(q.Note, q.carried, changes)
-		k.Log.Debug("followed a move", "from", plan.From, "to", q.To)
 	}
 	return nothing
+}
+
+// follow carries out a plan.
+func (k *Keeper) follow(q *queued, plan reconcile.MovePlan, prepared bool) error {
+	changes, err := k.Host.Rename(q.Move, plan, prepared, q.senders[0].peer)
+	if err != nil {
+		return err
+	}
+	q.complete = plan.Complete
+	if !q.IsMessage() {
+		k.Add(q.Note, q.announcers()...)
+		k.publishCarried(q.Note, q.carried, changes)
+	}
+	k.Log.Debug("followed a move", "from", plan.From, "to", q.To)
+	return nil
 }
 
 // mayBeMidSave reports whether a plan takes work of this node along that should stay if the note is withdrawn in a
@@ -224,7 +273,7 @@ func (k *Keeper) mayBeMidSave(q *queued, plan reconcile.MovePlan) bool {
 	if !plan.Changed && plan.Verdict != reconcile.GiveWay {
 		return false
 	}
-	return !k.Catalog.Tree.Get(plan.From).IsDir() || slices.ContainsFunc(k.messages, func(m message) bool { return m.note == q.Path })
+	return !k.Catalog.Tree.Get(plan.From).IsDir() || slices.ContainsFunc(q.senders, func(s sender) bool { return s.ofMessage })
 }
 
 func (k *Keeper) inParts(q *queued, cause string) {
@@ -313,7 +362,7 @@ func (k *Keeper) AwaitsChanges() bool {
 // Receiving reports whether a note of a peer is queued.
 func (k *Keeper) Receiving(p *session.Peer) bool {
 	for _, q := range k.queue {
-		if slices.Contains(q.from, p) {
+		if slices.ContainsFunc(q.senders, func(s sender) bool { return s.peer == p }) {
 			return true
 		}
 	}
