@@ -23,7 +23,8 @@ func (r *Replica) markCreated(c *change, e, synced *merkle.Entry, replaced bool)
 			v.Created = now
 		}
 	case !synced.Live():
-		if v.Created = synced.Version.Created; r.reusesName(c.path, synced) {
+		v.Created = synced.Version.Created
+		if e.IsDir() || r.reusesName(c.path, synced) {
 			v.Created = now
 		}
 	case mayBeNew && r.looksUnrelated(c, c.path, synced):

@@ -46,9 +46,23 @@ func (l *List) Joining(path string, theirs, e *merkle.Entry) {
 	case !changed.Live(), deletion == nil, deletion.Live(), !reconcile.Concurrent(changed, deletion):
 	case changed.Version.Author == deletion.Version.Author:
 	case !reconcile.Related(changed, deletion), isCreatedSince(changed, deletion.Version.Vector): // another file
+	case l.isInNewDirectory(path, changed, deletion):
 	case !l.isByProduct(path):
 		l.publish(notice{path: path, version: e.Version.Vector, remover: deletion.Version.Author})
 	}
+}
+
+// isInNewDirectory reports whether a file is in a directory that has taken the name of a renamed one, and the deletion
+// is of a file in that.
+func (l *List) isInNewDirectory(path string, file, deletion *merkle.Entry) bool {
+	for n := range l.Notes.FromAbove(path) {
+		reuse := n.Entry.Version // that of the move itself, while the old name is free
+		hasSeen := func(e *merkle.Entry) bool { return e.Version.Vector.Of(reuse.Author) >= reuse.Stamp }
+		if reuse.Stamp != n.By.Stamp && hasSeen(file) && !hasSeen(deletion) {
+			return true
+		}
+	}
+	return false
 }
 
 // Returned notes that this node has just published a removed name again, and not by a user's choice: a directory in
