@@ -1,6 +1,8 @@
 package store
 
 import (
+	"slices"
+
 	"resonate/internal/store/format"
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -36,6 +38,23 @@ func (k *knowledge) add(known []syncproto.Known, horizon merkle.Vector) {
 func (k *knowledge) isCurrent(h *format.Head) bool {
 	due := k.horizon.Meet(k.seenBy[h.Name.Node])
 	return knownOf(h).Covers(due) && seen(h).Covers(due.Meet(k.seenByOthers(h.Name.Node)))
+}
+
+// passedOver returns the writers whose heads are not current, and have changes that no current head has.
+func (s *Store) passedOver() []merkle.NodeID {
+	k := newKnowledge(s.o.Keys.ID())
+	for _, h := range s.signed() {
+		k.add(h.Known, h.Horizon)
+	}
+	var offered merkle.Vector
+	for _, v := range s.views {
+		if k.isCurrent(v.head) {
+			offered = offered.Join(seen(v.head))
+		}
+	}
+	return slices.DeleteFunc(merkle.SortedNodes(s.views), func(node merkle.NodeID) bool {
+		return offered.Covers(seen(s.views[node].head))
+	})
 }
 
 // knownOf returns the changes that the writer of a head had seen, or knew to be below the horizon.

@@ -149,10 +149,23 @@ func (s *Store) problems() (list []Problem) {
 	if stop, ok := errors.AsType[*stop](s.stopped()); ok {
 		return []Problem{stop.Problem}
 	}
+	if errors.Is(s.failure, errNotRecovered) {
+		return []Problem{{
+			"this machine uploads nothing, because it cannot get back changes that it has lost in a power cut or a restore",
+			"connect a machine that has them. If none has, see resonate lost, and run: resonate lost accept -force PATH",
+		}}
+	}
 	if s.failure != nil {
 		return []Problem{{Cause: s.failure.Error()}}
 	}
 	list = s.headProblems()
+	for _, node := range s.passedOver() {
+		list = append(list, Problem{
+			fmt.Sprintf("no machine takes what %s has stored, because it lacks changes that it once had, as after a restore", s.nameOf(node)),
+			"run that machine, and one that has those changes. If none has them, connect the restored machines directly, " +
+				"and change a file on each",
+		})
+	}
 	if err := s.refusedError(); err != nil {
 		list = append(list, Problem{Cause: err.Error()})
 	}

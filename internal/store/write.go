@@ -38,7 +38,7 @@ type writing struct {
 }
 
 // errNotRecovered keeps a machine that was restored from a backup from replacing a head that has more than it has.
-var errNotRecovered = fmt.Errorf("the store has changes that this machine made before it was restored from a backup, "+
+var errNotRecovered = fmt.Errorf("the store has changes that this machine has lost in a power cut or a restore, "+
 	"and they are %w", ErrNotApplied)
 
 // write uploads what the store lacks, and then writes a head if the last one is out of date. Unless first is set, it
