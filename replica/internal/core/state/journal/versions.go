@@ -26,7 +26,8 @@ func (j *Journal) Published(path string, e *merkle.Entry) {
 // Synced records that e became the synced version of path. It follows from the earlier version mine, which may be nil,
 // and from theirs, which the peer from has announced. from is zero if no peer has.
 func (j *Journal) Synced(path string, mine, theirs, e *merkle.Entry, from merkle.NodeID) {
-	if j.audit == nil || onlyJoined(mine, theirs, e) {
+	isNotice := reconcile.IsNotePath(path) && !e.Live() && !mine.Live() // no file has changed
+	if j.audit == nil || isNotice || onlyJoined(mine, theirs, e) {
 		return
 	}
 	rec := RecordOf(audit.Applied, path, e)
