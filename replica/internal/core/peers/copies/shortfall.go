@@ -40,7 +40,7 @@ func (t *Tracker) Report(now time.Time, blockedAt func(string) error) {
 	for _, id := range merkle.SortedNodes(peers) {
 		switch p := peers[id]; {
 		case !p.AnswersCopyQueries || s.sent[p] == own:
-		case wait > 0 && s.sent[p].Scanning == own.Scanning:
+		case wait > 0 && !isUrgent(s.sent[p], own):
 			t.loop.WakeIn(wait)
 		default:
 			if s.sent[p] = own; own == (syncproto.Shortfall{}) {
@@ -50,6 +50,12 @@ func (t *Tracker) Report(now time.Time, blockedAt func(string) error) {
 			t.sessions.Send(p, new(own))
 		}
 	}
+}
+
+// isUrgent reports whether a change of the shortfall must not wait for shortfallInterval. A peer that does not know of
+// an open database would put this node's journal beside a newer version of it.
+func isUrgent(sent, own syncproto.Shortfall) bool {
+	return sent.Scanning != own.Scanning || !slices.Equal(sent.InUse(), own.InUse())
 }
 
 // blockage returns what blocks the sync, or "". Among many problems that takes long to find, and is done less often.
