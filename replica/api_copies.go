@@ -3,6 +3,7 @@ package replica
 import (
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/safety/reread"
 )
 
 // A copiesHost is a replica as package copies needs it.
@@ -34,7 +35,7 @@ func (h copiesHost) Selective() bool {
 
 func (h copiesHost) InUse() []string { return h.r.waits.Files() }
 
-func (h copiesHost) Verifying() bool { return h.r.uncertain() || h.r.reread.Len() > 0 }
+func (h copiesHost) Verifying() bool { return h.r.uncertain() || h.r.reread.Len(reread.Boot) > 0 }
 
 func (h copiesHost) Download(path string) {
 	if h.r.isElsewhere(path) {

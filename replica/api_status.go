@@ -15,6 +15,7 @@ import (
 	"resonate/replica/internal/core/peers/copies"
 	"resonate/replica/internal/core/peers/progress"
 	"resonate/replica/internal/core/peers/session"
+	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/core/state/catalog"
 	"resonate/replica/internal/inspect/report"
 )
@@ -85,7 +86,7 @@ func (r *Replica) status(s *control.Status) {
 		Stuck:           r.stuck() || len(atPeers) > 0 && r.awaitsOnly(atPeers),
 		BlockedOutbound: r.blockedOutbound, Unpublished: func() []string { return r.paths.sorted(unpublished) },
 		Unsent:  r.busy(unsent | reconcile.Settling),
-		Syncing: r.uncertain() || r.reread.Len() > 0 || r.busy(unsettled|mergingRefs|reconcile.AnyWork&^reconcile.Withheld),
+		Syncing: r.uncertain() || r.reread.Len(reread.Boot) > 0 || r.busy(unsettled|mergingRefs|reconcile.AnyWork&^reconcile.Withheld),
 	})
 }
 

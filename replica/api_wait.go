@@ -11,6 +11,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/safety/reread"
 )
 
 // This file has the last stage of a wait (api_await.go): peers have the changes, and confirm that this
@@ -68,8 +69,8 @@ func (r *Replica) unsettledFor(w *waiter) error {
 	switch {
 	case !w.scanned && r.scanIsDue():
 		return errComparing
-	case w.path == "" && r.reread.Len() > 0:
-		return fmt.Errorf("the machine was not shut down cleanly: files are being read again, %d are left", r.reread.Len())
+	case w.path == "" && r.reread.Len(reread.Boot) > 0:
+		return fmt.Errorf("the machine was not shut down cleanly: files are being read again, %d are left", r.reread.Len(reread.Boot))
 	case r.busyAt(unsent|reconcile.Settling, w.covers):
 		return r.whyUnsent(w.covers)
 	case r.uncertain():

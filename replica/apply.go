@@ -13,6 +13,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/placer"
 	"resonate/replica/internal/core/disk/probe"
+	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/core/state/lineage"
 )
 
@@ -236,7 +237,8 @@ func (r *Replica) asRecorded(path string, e *merkle.Entry) error {
 	if r.at(path).held != nil {
 		return r.asUndone(path) // the local difference is known, and is to be displaced
 	}
-	if r.reread.ReadNow(path) {
+	if r.reread.Has(path, reread.Boot) {
+		r.readAheadOfBacklog(path)
 		return errChangedHere
 	}
 	have := r.catalog.LastDisk(path)

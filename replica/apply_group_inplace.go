@@ -12,6 +12,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/placer"
+	"resonate/replica/internal/core/safety/reread"
 	"resonate/transfer"
 )
 
@@ -205,7 +206,7 @@ func (r *Replica) prepareInGroup(in *incoming, dirs *beneath.Survey, now time.Ti
 func (r *Replica) isUntouched(path string, dirs *beneath.Survey) bool {
 	info, err := dirs.Lstat(path)
 	if have := r.catalog.LastDisk(path); have.Kind != 0 {
-		return err == nil && folder.SameDisk(have, info) && !r.reread.Has(path) && r.attributesAsRecorded(path, info)
+		return err == nil && folder.SameDisk(have, info) && !r.reread.Has(path, reread.Boot) && r.attributesAsRecorded(path, info)
 	}
 	return r.isAbsent(path, err)
 }

@@ -12,6 +12,7 @@ import (
 	"resonate/merkle"
 	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/placer"
+	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/core/state/hardlinks"
 )
 
@@ -191,7 +192,7 @@ func (r *Replica) compareAtRest(now time.Time) {
 // under the name that was used for it, and that name may be gone or reused by the time the loop scans it.
 func (r *Replica) scanIfChanged(path string) {
 	_, disk, ok := r.entryAndRecord(path)
-	if !ok || disk.Kind != merkle.File || r.at(path).is(rereadDue) { // it is read anyway after the tick
+	if !ok || disk.Kind != merkle.File || r.reread.Has(path, reread.Tick) { // it is read anyway after the tick
 		return
 	}
 	info, err := r.root.Lstat(path)

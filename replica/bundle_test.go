@@ -11,6 +11,7 @@ import (
 	"resonate/folder"
 	"resonate/internal/testkit/level"
 	"resonate/merkle"
+	"resonate/replica/internal/core/safety/reread"
 	"resonate/syncproto"
 )
 
@@ -258,7 +259,7 @@ func TestFailedSyncDoubtsABundle(t *testing.T) {
 	n.on("commit.sync", func() error { return fmt.Errorf("input/output error") })
 	n.moveIn(tree{"d/a": "one"})
 	until(t, "d/a is in doubt", func() (is bool) {
-		n.inLoop(func(r *Replica) { is = r.at("d/a").is(inDoubt) })
+		n.inLoop(func(r *Replica) { is = r.reread.Has("d/a", reread.FailedSync) })
 		return is
 	})
 	n.on("commit.sync", func() error { return nil })

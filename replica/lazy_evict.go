@@ -7,6 +7,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/core/disk/placer"
+	"resonate/replica/internal/core/safety/reread"
 )
 
 // This file evicts one file for package cache.
@@ -36,7 +37,7 @@ func (h cacheHost) MayEvict(path string, e *merkle.Entry) bool {
 	r := h.r
 	rec := r.catalog.Record(path)
 	return rec != nil && rec.Kind == merkle.File && !rec.Ignored && !rec.Behind && !rec.Suspect && rec.Refused() == "" && r.mayLack(path, e) &&
-		!r.at(path).is(unpublished) && len(r.at(path).incoming) == 0 && !r.at(path).is(inDoubt) && !r.reread.Has(path)
+		!r.at(path).is(unpublished) && len(r.at(path).incoming) == 0 && !r.reread.Has(path, reread.Boot|reread.FailedSync)
 }
 
 func (h cacheHost) Evict(path, temp string) error {

@@ -9,6 +9,7 @@ import (
 	"resonate/control"
 	"resonate/merkle"
 	"resonate/replica/internal/core/safety/hold"
+	"resonate/replica/internal/core/safety/reread"
 )
 
 // A pathState is the work in progress at a path. Only the methods of pathTable change it: they update the indexes.
@@ -26,7 +27,6 @@ type pathState struct {
 // pathExtra has the values of facts that few paths have. Paths without any of them share an empty one.
 type pathExtra struct {
 	refusal     *control.Problem // partlyRefused
-	rereadAt    time.Time        // rereadDue
 	heldBefore  hold.Hold        // onHoldBefore
 	rebase      *rebase          // beingRebased
 	retryAt     time.Time        // retrying
@@ -58,7 +58,6 @@ const (
 	beingRead      // the file is being read, or waits to be read again
 	unsteady       // it changes during every read, and is left alone for a while
 	openForWriting // a program had it open for writing when it was read
-	rereadDue      // it was read in the tick of the clock in which it had changed
 
 	// Local changes.
 	changedHere  // it differs from its record, and is not published yet
@@ -98,7 +97,6 @@ const (
 	sought   // it was elsewhere when peers searched for its content
 
 	// Recovery.
-	inDoubt       // it was written before a sync that failed
 	unansweredPut // an earlier run has put it for a script that got no answer
 
 	factCount = iota
@@ -122,7 +120,8 @@ func (r *Replica) markForComparison(path string) {
 // isIdle reports whether nothing is under way at a path, apart from the facts in except. The fast paths for whole
 // directories handle only such paths. Every queue of paths counts, also one that is kept outside the path table.
 func (r *Replica) isIdle(path string, except fact) bool {
-	return r.at(path).facts&^except == 0 && !r.catalog.IsDirty(path) && !r.marks.IsDue(path) && !r.bases.IsQueued(path)
+	return r.at(path).facts&^except == 0 && !r.catalog.IsDirty(path) && !r.marks.IsDue(path) && !r.bases.IsQueued(path) &&
+		!r.reread.Has(path, reread.Tick|reread.FailedSync)
 }
 
 // dirOf returns the directory that contains path, or "" for the top of the folder.
@@ -149,10 +148,6 @@ func (t *pathTable) setRefusal(path string, v *control.Problem) {
 
 func (t *pathTable) setHashing(path string, v *hashState) {
 	t.note(path, beingRead, v != nil).hashing = v
-}
-
-func (t *pathTable) setRereadAt(path string, v time.Time) {
-	t.noteExtra(path, rereadDue, !v.IsZero()).rereadAt = v
 }
 
 func (t *pathTable) setChange(path string, v *change) {

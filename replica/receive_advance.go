@@ -119,8 +119,8 @@ func (r *Replica) advance(path string, now time.Time) {
 func (r *Replica) advanceFirst(path string, now time.Time) bool {
 	in := r.at(path).first()
 	if in != nil {
-		in.obstacle.path = ""  // if it still has to wait, a step finds that again
-		r.reread.ReadNow(path) // the version must not replace bytes that nobody has seen
+		in.obstacle.path = ""      // if it still has to wait, a step finds that again
+		r.readAheadOfBacklog(path) // the version must not replace bytes that nobody has seen
 	}
 	f := r.facts(path, r.at(path), now)
 	for {

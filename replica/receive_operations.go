@@ -8,6 +8,7 @@ import (
 	"resonate/index"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/flush"
+	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/core/state/intent"
 	"resonate/replica/internal/core/state/lineage"
 	"resonate/syncproto"
@@ -125,7 +126,7 @@ func (r *Replica) canDeriveRemoval(op *treeOp) bool {
 	if r.unclean || !r.catalog.Scanned() || op.by.Node == r.self || r.tree.State(op.from) != op.state || !r.tree.Get(op.from).Live() {
 		return false
 	}
-	return len(r.reread.Below(op.from)) == 0 && !r.paths.any(inbound, folder.Below(op.from)) && r.mayApplyWhole(op)
+	return len(r.reread.Below(op.from, reread.Boot)) == 0 && !r.paths.any(inbound, folder.Below(op.from)) && r.mayApplyWhole(op)
 }
 
 // handleRemoveAll applies a peer's recursive deletion with one rename(2), or else path by path. flushed is its intent,

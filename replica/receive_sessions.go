@@ -18,6 +18,7 @@ import (
 	"resonate/replica/internal/core/peers/moves"
 	"resonate/replica/internal/core/peers/progress"
 	"resonate/replica/internal/core/peers/session"
+	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/inspect/report"
 	"resonate/replica/internal/merge/inquiry"
@@ -289,7 +290,7 @@ func (h sessionHost) CaughtUp() {
 	if !r.lineage.Merged() && r.sessions.HasAllOfMembers() {
 		r.lineage.Merge()
 	}
-	if r.lineage.Saved() != nil && r.reread.Len() == 0 && !r.busy(scanning|unsent|arriving) && r.lineage.Settle(r.sessions.HasAllOfMembers(), r.catalog.Horizon()) {
+	if r.lineage.Saved() != nil && r.reread.Len(reread.Boot) == 0 && !r.busy(scanning|unsent|arriving) && r.lineage.Settle(r.sessions.HasAllOfMembers(), r.catalog.Horizon()) {
 		r.catalog.CommitLater()
 	}
 }

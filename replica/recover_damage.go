@@ -8,6 +8,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/core/safety/hold"
+	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/core/state/catalog"
 	"resonate/replica/internal/inspect/check"
 )
@@ -53,7 +54,7 @@ func (r *Replica) syncFolder(group []index.Change) error {
 }
 
 // uncertain reports whether a failed sync may have lost writes that are not verified yet.
-func (r *Replica) uncertain() bool { return r.doubts.unsynced || r.paths.count(inDoubt) > 0 }
+func (r *Replica) uncertain() bool { return r.doubts.unsynced || r.reread.Len(reread.FailedSync) > 0 }
 
 // synced handles the result of a group's sync.
 func (r *Replica) synced(err error, changes []index.Change) {
@@ -64,8 +65,8 @@ func (r *Replica) synced(err error, changes []index.Change) {
 	}
 	if d.unsynced { // the first group after the failure, too: its files may have been written before
 		for path := range catalog.Paths(changes) {
-			if r.catalog.CurrentDisk(path).Kind == merkle.File && !r.at(path).is(inDoubt) {
-				r.paths.mark(path, inDoubt) // the index has it as suspect, so that a kill changes nothing
+			if r.catalog.CurrentDisk(path).Kind == merkle.File && !r.reread.Has(path, reread.FailedSync) {
+				r.reread.AfterSync(path) // the index has it as suspect, so that a kill changes nothing
 				r.markChanged(path)
 			}
 		}
@@ -80,11 +81,11 @@ func (r *Replica) synced(err error, changes []index.Change) {
 // readDoubted reads the doubted files on another goroutine.
 func (r *Replica) readDoubted() {
 	d := &r.doubts
-	if d.reading || r.paths.count(inDoubt) == 0 {
+	if d.reading || r.reread.Len(reread.FailedSync) == 0 {
 		return
 	}
-	list := make([]*check.Doubt, 0, r.paths.count(inDoubt))
-	for path := range r.paths.with(inDoubt) {
+	list := make([]*check.Doubt, 0, r.reread.Len(reread.FailedSync))
+	for _, path := range r.reread.Below("", reread.FailedSync) {
 		it := &check.Doubt{Item: check.Recorded(r.catalog, path)}
 		if it.Ignored || r.at(path).held != nil || !it.Entry.Live() || it.Entry.Kind != merkle.File || it.Disk.Kind != merkle.File {
 			r.trust(path)
@@ -115,7 +116,7 @@ func (r *Replica) readDoubted() {
 
 // trust ends a doubt.
 func (r *Replica) trust(path string) {
-	r.paths.unmark(path, inDoubt)
+	r.reread.Remove(path, reread.FailedSync)
 	r.markChanged(path)
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"resonate/internal/testkit/level"
+	"resonate/replica/internal/core/safety/reread"
 )
 
 func inodeOf(t testing.TB, full string) uint64 {
@@ -55,7 +56,7 @@ func TestDiskThatHasLostWrites(t *testing.T) {
 			sameFolders(t, a, b)
 			until(t, "the sync has failed, and what was written is in doubt", func() (all bool) {
 				a.inLoop(func(r *Replica) {
-					all = failed.Load() && r.at("lost").is(inDoubt) && r.at("long").is(inDoubt) && r.at("own").is(inDoubt)
+					all = failed.Load() && r.reread.Has("lost", reread.FailedSync) && r.reread.Has("long", reread.FailedSync) && r.reread.Has("own", reread.FailedSync)
 				})
 				return all
 			})
@@ -83,7 +84,7 @@ func TestDiskThatHasLostWrites(t *testing.T) {
 			a.on("commit.reread", func() error { return nil })
 			holds(t, want, a, b)
 			until(t, "nothing is held, or in doubt", func() (done bool) {
-				a.inLoop(func(r *Replica) { done = r.paths.count(inDoubt)+r.paths.count(onHold) == 0 })
+				a.inLoop(func(r *Replica) { done = r.reread.Len(reread.FailedSync)+r.paths.count(onHold) == 0 })
 				return done
 			})
 			if inodeOf(t, a.path("kept")) != inodes["kept"] {
@@ -118,7 +119,7 @@ func TestDiskThatKeptAll(t *testing.T) {
 	a.write("touch", "")
 	before := inodeOf(t, a.path("long"))
 	until(t, "all was read again", func() (done bool) {
-		a.inLoop(func(r *Replica) { done = failed.Load() && r.paths.count(inDoubt) == 0 && !r.doubts.unsynced })
+		a.inLoop(func(r *Replica) { done = failed.Load() && r.reread.Len(reread.FailedSync) == 0 && !r.doubts.unsynced })
 		return done
 	})
 	if inodeOf(t, a.path("long")) != before || strings.Contains(a.log.String(), "the disk lost") {

@@ -7,6 +7,7 @@ import (
 	"resonate/control"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/core/state/catalog"
 	"resonate/replica/internal/core/state/lineage"
 )
@@ -159,7 +160,7 @@ func (r *Replica) relocateBundles(op *treeOp, dir string, c *reconcile.Carrier, 
 // movesPlainly reports whether nothing but its record is known of a file, and nothing at all of its new name.
 func (r *Replica) movesPlainly(path, there string, rec *catalog.Record) bool {
 	_, isCopy := reconcile.ParseCopy(there)
-	settled := rec.FitsBundle() && !r.tick.Racy(rec.Disk()) && !r.tick.MayHideWrite(rec.Disk()) && !r.reread.Has(path)
+	settled := rec.FitsBundle() && !r.tick.Racy(rec.Disk()) && !r.tick.MayHideWrite(rec.Disk()) && !r.reread.Has(path, reread.Any)
 	return settled && !isCopy && r.at(path).facts == 0 && r.isIdle(there, 0) && r.tree.Kind(there) == 0 && !r.catalog.HasLooseRecord(there)
 }
 

@@ -356,11 +356,7 @@ func Open(o Options) (*Replica, error) {
 	r.unlockedMoves.Own = r.notes.Own
 	r.pause = pause.Switch{State: p.State, Name: r.Name, Loop: r.loop, Journal: r.journal, Log: r.log, Resumed: o.Resumed}
 	r.readers = reader.New(p, r.loop, &r.spans, r.blocks)
-	r.reread = reread.Reader{Folder: p, Catalog: r.catalog, Loop: r.loop, Log: r.log, Reread: func(path string) {
-		r.doubtContent(path)
-		r.markChanged(path)
-		r.scanPath(path, true)
-	}}
+	r.reread = reread.Reader{Folder: p, Catalog: r.catalog, Loop: r.loop, Log: r.log}
 	r.keeper = history.NewKeeper(p, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
 	r.restorer = &history.Restorer{Folder: p, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive, Begin: o.Restoring}
 	r.initFetcher()

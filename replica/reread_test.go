@@ -14,6 +14,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/index"
+	"resonate/replica/internal/core/safety/reread"
 )
 
 // overwriteUnseen gives a file of a stopped node other bytes, as fdatasync and a loss of power do: its record matches
@@ -198,7 +199,7 @@ func TestRereadContinuesAfterARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.tune = func(r *Replica) {
-		if n := r.reread.Len(); n > 0 {
+		if n := r.reread.Len(reread.Boot); n > 0 {
 			t.Errorf("%d files are read again at the next start", n)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/fsclock"
+	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/core/state/catalog"
 	"resonate/watcher"
 )
@@ -32,8 +33,8 @@ func (r *Replica) scanForWaiter(w *waiter) {
 		}
 	}
 	if w.path != "" {
-		for _, path := range r.reread.Below(w.path) {
-			r.reread.ReadNow(path)
+		for _, path := range r.reread.Below(w.path, reread.Boot) {
+			r.readAheadOfBacklog(path)
 		}
 		info, err := r.root.Lstat(w.path)
 		if err == nil || folder.Absent(err) { // other errors are reported when they block a change
@@ -145,38 +146,63 @@ func (r *Replica) readOnceMore(path string, d index.Disk) {
 	if !r.tick.IsCoarse() || !r.tick.ReadInTick(d) {
 		return
 	}
-	r.paths.setRereadAt(path, time.Unix(0, max(d.CTime, d.Checked)).Add(time.Duration(r.tick)))
+	r.reread.AfterTick(path, time.Unix(0, max(d.CTime, d.Checked)).Add(time.Duration(r.tick)))
 }
 
 // rereadStaged schedules a read of a file that has just come with its directory, if it is dated in this tick. Until
 // the directory is watched, a write raises no event, and would leave the times as they are.
 func (r *Replica) rereadStaged(path string, now time.Time) {
 	if d := r.catalog.CurrentDisk(path); d.Kind == merkle.File && r.tick.Within(now.UnixNano(), d.MTime) {
-		r.paths.setRereadAt(path, now.Add(time.Duration(r.tick)))
+		r.reread.AfterTick(path, now.Add(time.Duration(r.tick)))
 	}
 }
 
-// readAgain reads what readOnceMore has noted, when nothing else is to be done.
+// readAgain reads the files whose time has come: see package reread. Those of a tick wait until nothing else is to be
+// done. Those of a failed sync wait for the next commit: see readDoubted.
 func (r *Replica) readAgain(now time.Time) {
-	for path, p := range r.paths.with(rereadDue) {
-		if wait := p.rereadAt.Sub(now); wait > 0 {
+	for path, due := range r.reread.Due() {
+		if wait := due.Sub(now); wait > 0 {
 			r.loop.WakeIn(wait)
 			continue
 		}
 		if r.busy(reconcile.Hashing | reconcile.Receiving) {
 			r.loop.WakeIn(quietTime)
-			return
+			break
 		}
-		r.paths.setRereadAt(path, time.Time{})
-		if info, err := r.root.Lstat(path); err == nil && r.catalog.CurrentDisk(path).Kind == merkle.File && folder.SameDisk(r.catalog.CurrentDisk(path), info) {
+		r.reread.Remove(path, reread.Tick)
+		if info, err := r.root.Lstat(path); err == nil && info.Kind == beneath.File && folder.SameDisk(r.catalog.CurrentDisk(path), info) {
 			r.hash(path, info, true)
 		}
+	}
+	r.readUnsteady(now)
+	if r.catalog.Scanned() {
+		for _, path := range r.reread.Tend(now) {
+			r.markForReading(path)
+		}
+	}
+}
+
+// readAheadOfBacklog has a file read now if it is queued since an unclean boot, because something depends on it.
+func (r *Replica) readAheadOfBacklog(path string) {
+	if r.reread.Has(path, reread.Boot) {
+		r.reread.Remove(path, reread.Boot)
+		r.catalog.CommitLater() // the position
+		r.markForReading(path)
+	}
+}
+
+// markForReading has the scan read a synced file. Its record says so, and a restart does not skip it.
+func (r *Replica) markForReading(path string) {
+	if r.catalog.Record(path).HoldsSyncedFile() {
+		r.doubtContent(path)
+		r.markChanged(path)
+		r.markForComparison(path)
 	}
 }
 
 // readAgainNow reads at once the covered files that readOnceMore has noted, for a caller that needs all changes.
 func (r *Replica) readAgainNow(covers func(path string) bool) {
-	for path := range r.paths.with(rereadDue) {
+	for path := range r.reread.Due() {
 		if info, err := r.root.Lstat(path); err == nil && info.Kind == beneath.File && covers(path) {
 			r.hash(path, info, false)
 		}
@@ -242,7 +268,6 @@ func (r *Replica) endRest(path string) {
 
 // readUnsteady reads the files again whose rest is over.
 func (r *Replica) readUnsteady(now time.Time) {
-	r.readAgain(now)
 	for path, p := range r.paths.with(unsteady) {
 		h := p.hashing
 		if h.until.After(now) {

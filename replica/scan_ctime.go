@@ -6,6 +6,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/core/disk/evidence"
+	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/core/state/catalog"
 	"resonate/transfer"
 	"resonate/watcher"
@@ -49,7 +50,7 @@ func (r *Replica) knownAt(path string) *transfer.KnownFile {
 	if rec == nil || rec.Suspect || rec.Ignored || rec.Behind || !e.Live() || e.Kind != merkle.File {
 		return nil
 	}
-	if r.at(path).is(openForWriting) || r.at(path).is(inDoubt) || r.reread.Has(path) || r.tick.IsCoarse() || r.tick.ReadInTick(rec.Disk()) {
+	if r.at(path).is(openForWriting) || r.reread.Has(path, reread.Any) || r.tick.IsCoarse() || r.tick.ReadInTick(rec.Disk()) {
 		return nil // it may have been written to since it was read
 	}
 	return &transfer.KnownFile{Disk: rec.Disk(), Content: e.Content}

@@ -6,6 +6,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/evidence"
+	"resonate/replica/internal/core/safety/reread"
 )
 
 // foundFile compares a file with the latest that is known of it, and has it read unless its content is the same.
@@ -22,7 +23,7 @@ func (r *Replica) foundFile(path string, info beneath.Info, scan bool) {
 	disk := r.catalog.LastDisk(path)
 	v := r.verdict(disk, info, evidence.Evidence{Writes: r.evidence.WritesAt(path, disk.CTime, scan), Unwatched: !r.catalog.Scanned()})
 	unrecorded := p.hashing != nil || p.change != nil && !p.change.keepBlocks // a read is newer than the record
-	if !v.SameContent() || unrecorded || p.is(rereadDue) && !r.evidence.InUse() {
+	if !v.SameContent() || unrecorded || r.reread.Has(path, reread.Tick) && !r.evidence.InUse() {
 		r.hash(path, info, scan)
 		return
 	}

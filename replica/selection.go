@@ -11,6 +11,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/placer"
+	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/core/state/catalog"
 	"resonate/replica/internal/core/state/loop"
 	"resonate/replica/internal/subset/selection"
@@ -53,7 +54,7 @@ type selectionHost struct{ r *Replica }
 func (h selectionHost) RulesChanged(dir string) { h.r.rulesChanged(dir) }
 func (h selectionHost) Flush() error            { return h.r.flusher.Now() }
 func (h selectionHost) Busy(path string) bool {
-	return h.r.at(path).is(unpublished | inbound | inDoubt)
+	return h.r.at(path).is(unpublished|inbound) || h.r.reread.Has(path, reread.FailedSync)
 }
 func (h selectionHost) Reading(dirs []string) bool {
 	return h.r.busyAt(reconcile.Hashing|reconcile.Resting, folder.Below(dirs...))

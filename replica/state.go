@@ -16,6 +16,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/safety/hold"
+	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/core/safety/triage"
 	"resonate/replica/internal/core/state/catalog"
 	"resonate/replica/internal/core/state/lineage"
@@ -50,7 +51,7 @@ func (r *Replica) load() error {
 		r.catalog.Stamps.Above(meta.Crash.Floor)
 	}
 	// Earlier releases stored all that they found after a crash as suspect, and it is judged again.
-	if (r.unclean || meta.Written == 0 && r.paths.count(inDoubt) > 0) && r.folder.Marker.Folder.Shared {
+	if (r.unclean || meta.Written == 0 && r.reread.Len(reread.FailedSync) > 0) && r.folder.Marker.Folder.Shared {
 		r.catalog.Stamps.Above(r.catalog.Stamps.Floor)
 		r.lineage.Crashed(meta, r.catalog.Stamps.Last())
 	}
@@ -268,7 +269,7 @@ func (r *Replica) loadPath(path string, from index.Record) {
 	}
 	r.paths.setHeldBefore(path, hold.Stored(from, r.index.Meta))
 	if from.Suspect && from.Unwanted.IsZero() && from.Disk.Kind == merkle.File && from.Disk.Inode != 0 {
-		r.paths.mark(path, inDoubt)
+		r.reread.AfterSync(path)
 	}
 	if from.Entry != nil {
 		r.links.Synced.Add(path, from.Entry)
@@ -280,11 +281,11 @@ func (r *Replica) loadPath(path string, from index.Record) {
 func (r *Replica) savePath(path string) index.Change {
 	p := r.at(path)
 	c := r.catalog.Stored(path, p.is(onHold|onHoldBefore))
-	if c.Record != nil && p.is(onHold|onHoldBefore|inDoubt) {
+	if c.Record != nil && (p.is(onHold|onHoldBefore) || r.reread.Has(path, reread.FailedSync)) {
 		to := new(*c.Record)
 		c.Record = to
 		cmp.Or(p.held.why(), p.heldBefore).Store(to)
-		to.Suspect = to.Suspect || p.is(inDoubt)
+		to.Suspect = to.Suspect || r.reread.Has(path, reread.FailedSync)
 		if p.held.fact() == reconcile.Undoing {
 			to.Suspect, to.Unwanted = true, triage.Fingerprint(p.held.attrs)
 		}

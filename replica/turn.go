@@ -74,10 +74,7 @@ func (r *Replica) tendFolder(now time.Time) {
 		r.unclean = false
 		r.catalog.CommitAt(now)
 	}
-	r.readUnsteady(now)
-	if r.catalog.Scanned() {
-		r.reread.Tend(now)
-	}
+	r.readAgain(now)
 	r.pause.Tend(now)
 }
 

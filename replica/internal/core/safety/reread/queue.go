@@ -1,138 +1,124 @@
-// Package reread keeps track of the files that must be read again after an unclean boot.
-//
-// fdatasync writes a file's bytes and not its times. After a loss of power a file may therefore have new content with
-// the size, mtime and ctime that are recorded for the old one. Only reading the file shows that.
+// Package reread keeps the files that must be read again although their stat is as recorded, each with its reasons.
+// Until then their records prove nothing about their contents.
 package reread
 
 import (
-	"cmp"
+	"iter"
+	"maps"
 	"slices"
 	"time"
 
-	"resonate/control"
 	"resonate/folder"
 )
 
-// A File is a file as it was recorded.
-type File struct {
-	Path  string
-	MTime int64
-	Size  int64
-}
+// A Reason says why a file is queued, and so when it is read. Reasons can be combined with |.
+type Reason uint8
 
-// A Queue holds the files that are still to be read, the most recently modified first: programs that write in place
-// keep writing to the same files. The zero Queue is empty. It is not safe for concurrent use.
+const (
+	// Tick means that a write in the current tick of the disk's clock would show neither in the file's times nor as an
+	// event. The file is read when the tick is over: see Due.
+	Tick Reason = 1 << iota
+	// Boot means that the machine was not shut down cleanly. fdatasync writes a file's bytes and not its times, so the
+	// file may have new content with the recorded times. It is read in the background: see Reader.
+	Boot
+	// FailedSync means that the file was written before a sync that failed. It is read from the disk itself, after the
+	// next good sync.
+	FailedSync
+
+	// Any matches all reasons.
+	Any = Tick | Boot | FailedSync
+)
+
+// A Queue holds the files to be read again. The zero Queue is empty. The loop owns it.
 type Queue struct {
-	order   []*File // may hold files that are done
-	pending map[string]*File
-	count   control.Progress
-	begun   time.Time // when the first batch was taken
+	tick       paths[time.Time] // when each is due
+	boot       backlog
+	failedSync paths[bool]
 }
 
-// New returns a queue of files.
-func New(files []File) Queue {
-	q := Queue{order: make([]*File, len(files)), pending: make(map[string]*File, len(files))}
-	for i := range files {
-		f := &files[i]
-		q.order[i], q.pending[f.Path] = f, f
-		q.count.BytesTotal += f.Size
-	}
-	q.count.FilesTotal = len(files)
-	slices.SortFunc(q.order, func(a, b *File) int { return cmp.Or(cmp.Compare(b.MTime, a.MTime), cmp.Compare(a.Path, b.Path)) })
-	return q
+// AfterTick queues a file for Tick.
+func (q *Queue) AfterTick(path string, due time.Time) { q.tick.add(path, due) }
+
+// AfterSync queues a file for FailedSync.
+func (q *Queue) AfterSync(path string) { q.failedSync.add(path, true) }
+
+// Has reports whether a file is queued for one of the reasons.
+func (q *Queue) Has(path string, why Reason) bool {
+	return why&Tick != 0 && !q.tick[path].IsZero() || why&Boot != 0 && q.boot.Has(path) || why&FailedSync != 0 && q.failedSync[path]
 }
 
-// Len returns how many files are left.
-func (q *Queue) Len() int { return len(q.pending) }
+// Len returns how many files are queued for a single reason.
+func (q *Queue) Len(why Reason) int { return q.part(why).Len() }
 
-// Has reports whether the file at path is still to be read.
-func (q *Queue) Has(path string) bool { return q.pending[path] != nil }
+// Remove takes a single reason from a file, and reports whether it had that.
+func (q *Queue) Remove(path string, why Reason) bool { return q.part(why).Remove(path) }
 
-// Below returns, sorted, the queued files at and below a path.
-func (q *Queue) Below(top string) (paths []string) {
+// Below returns, sorted, the files at and below top that are queued for a single reason.
+func (q *Queue) Below(top string, why Reason) (list []string) {
 	covers := folder.Below(top)
-	for path := range q.pending {
+	for path := range q.part(why).All() {
 		if covers(path) {
-			paths = append(paths, path)
+			list = append(list, path)
 		}
 	}
-	slices.Sort(paths)
-	return paths
+	slices.Sort(list)
+	return list
 }
 
-// Remove takes a file out of the queue, and reports whether it was there.
-func (q *Queue) Remove(path string) bool {
-	f := q.pending[path]
-	if f == nil {
-		return false
-	}
-	delete(q.pending, path)
-	q.count.Files++
-	q.count.Bytes += f.Size
-	for len(q.order) > 0 && !q.holds(q.order[0]) {
-		q.order = q.order[1:]
-	}
-	if len(q.pending) == 0 {
-		*q = Queue{} // frees the memory
-	}
-	return true
-}
-
-func (q *Queue) holds(f *File) bool { return q.pending[f.Path] == f }
+// Due yields the files that are queued for Tick, with the end of that tick. The caller may remove them meanwhile.
+func (q *Queue) Due() iter.Seq2[string, time.Time] { return maps.All(q.tick) }
 
 // Move follows a file that was renamed.
 func (q *Queue) Move(from, to string) {
-	if f := q.pending[from]; f != nil {
-		q.Remove(to)
-		delete(q.pending, from)
-		f.Path, q.pending[to] = to, f
-	}
+	q.tick.Move(from, to)
+	q.boot.Move(from, to)
+	q.failedSync.Move(from, to)
 }
 
-// A batch has at most batchFiles files. It ends with the file that reaches batchBytes.
-const (
-	batchFiles = 64
-	batchBytes = 8 << 20
-)
-
-// Batch returns the paths to read next. They stay in the queue until they are removed.
-func (q *Queue) Batch(now time.Time) (paths []string) {
-	if q.begun.IsZero() {
-		q.begun = now
-	}
-	var size int64
-	for _, f := range q.order {
-		if len(paths) == batchFiles || size >= batchBytes {
-			break
-		}
-		if q.holds(f) {
-			paths, size = append(paths, f.Path), size+f.Size
-		}
-	}
-	return paths
+// A part has the files of one reason.
+type part interface {
+	Len() int
+	All() iter.Seq[string]
+	Remove(path string) bool
 }
 
-// Position returns the latest mtime of the files that are left, if any are. After a restart it is enough to queue the
-// files up to that time.
-func (q *Queue) Position() (mtime int64, left bool) {
-	if len(q.order) == 0 {
-		return 0, false
+func (q *Queue) part(why Reason) part {
+	switch why {
+	case Tick:
+		return &q.tick
+	case Boot:
+		return &q.boot
+	case FailedSync:
+		return &q.failedSync
 	}
-	return q.order[0].MTime, true
+	panic("reread: not a single reason")
 }
 
-// Progress returns how much has been read, or nil if the queue is empty. partial bytes of the current batch are
-// read already.
-func (q *Queue) Progress(partial int64, now time.Time) *control.Progress {
-	if q.Len() == 0 {
-		return nil
+// paths is a part without an order. It takes no memory while it is empty.
+type paths[V any] map[string]V
+
+func (p *paths[V]) add(path string, v V) {
+	if *p == nil {
+		*p = make(paths[V])
 	}
-	p := q.count
-	p.What, p.SecondsLeft = "reread", -1
-	p.Bytes = min(p.Bytes+partial, p.BytesTotal)
-	if took := now.Sub(q.begun); !q.begun.IsZero() && took > time.Second/2 && p.Bytes > 0 {
-		p.BytesPerSecond = float64(p.Bytes) / took.Seconds()
-		p.SecondsLeft = float64(p.BytesTotal-p.Bytes) / p.BytesPerSecond
+	(*p)[path] = v
+}
+
+func (p *paths[V]) Len() int              { return len(*p) }
+func (p *paths[V]) All() iter.Seq[string] { return maps.Keys(*p) }
+
+func (p *paths[V]) Remove(path string) bool {
+	_, had := (*p)[path]
+	delete(*p, path)
+	if len(*p) == 0 {
+		*p = nil
 	}
-	return &p
+	return had
+}
+
+func (p *paths[V]) Move(from, to string) {
+	if v, ok := (*p)[from]; ok {
+		p.Remove(from)
+		p.add(to, v)
+	}
 }

@@ -15,22 +15,21 @@ import (
 	"resonate/replica/internal/core/state/loop"
 )
 
-// A Reader reads all files again after an unclean boot, in the background. It only compares
-// hashes. A file that differs, or that something depends on, goes to the ordinary readers like one that a scan has
-// found. Set its exported fields, and call Begin. The loop owns it.
+// A Reader is a Queue that reads the files queued for Boot, in the background. It only compares hashes, and leaves a
+// file that differs to the scan. Set its exported fields, and call Begin. The loop owns it.
 type Reader struct {
 	Queue
 	Folder  *folder.Folder
 	Catalog *catalog.Catalog
 	Loop    *loop.Loop
 	Log     *slog.Logger
-	Reread  func(path string) // hands a file to the ordinary readers
 
 	loaded  bool
-	wanted  bool         // files were still to be read at the start
-	upTo    int64        // of those, files with a later mtime were already read
-	reading bool         // a batch is being read
-	partial atomic.Int64 // how many bytes of it are read
+	wanted  bool          // files were still to be read at the start
+	upTo    int64         // of those, files with a later mtime were already read
+	batch   []string      // is being read
+	hashes  []merkle.Hash // of the batch; nil until it is read
+	partial atomic.Int64  // how many bytes of it are read
 }
 
 // Begin decides what is to be read: all files after an unclean boot, else those that the last run did not get to.
@@ -45,7 +44,7 @@ func (x *Reader) Begin(meta index.Meta, unclean bool) {
 func (x *Reader) Save(meta *index.Meta) {
 	meta.RereadUpTo, meta.Rereading = x.upTo, x.wanted
 	if x.loaded {
-		meta.RereadUpTo, meta.Rereading = x.Position()
+		meta.RereadUpTo, meta.Rereading = x.boot.Position()
 	}
 }
 
@@ -60,26 +59,38 @@ func (x *Reader) Load() {
 			files = append(files, File{Path: path, MTime: rec.MTime, Size: rec.Size})
 		}
 	}
-	if x.Queue = New(files); len(files) > 0 {
+	x.boot = newBacklog(files)
+	if len(files) > 0 {
 		x.Log.Info("the machine was not shut down cleanly: files are read again in the background", "files", len(files))
 	}
 }
 
-// Tend starts to read the next batch. Call it once the first scan has ended.
-func (x *Reader) Tend(now time.Time) {
-	if x.Len() == 0 || x.reading {
-		return
-	}
-	x.reading = true
-	paths := x.Batch(now)
-	x.Loop.Go(func() {
-		found := x.read(paths)
-		x.Loop.Post(func() {
-			if x.reading = false; x.Loop.Context().Err() == nil {
-				x.compare(paths, found)
+// Tend ends the batch that was read, and starts to read the next. Call it once the first scan has ended. It returns the
+// files that differ from the tree. They have left the queue, so the caller must doubt their records before a commit.
+func (x *Reader) Tend(now time.Time) (differing []string) {
+	if x.hashes != nil && x.Loop.Context().Err() == nil {
+		for i, path := range x.batch {
+			queued := x.boot.Remove(path)
+			if e := x.Catalog.Tree.Get(path); queued && (!e.Live() || e.Content != x.hashes[i]) {
+				differing = append(differing, path)
 			}
+		}
+		x.batch, x.hashes = nil, nil
+		x.partial.Store(0)
+		x.Catalog.CommitLater() // the position
+		if x.boot.Len() == 0 {
+			x.Log.Info("all files have been read again")
+		}
+	}
+	if x.batch == nil && x.boot.Len() > 0 {
+		batch := x.boot.Batch(now)
+		x.batch = batch
+		x.Loop.Go(func() {
+			hashes := x.read(batch)
+			x.Loop.Post(func() { x.hashes = hashes })
 		})
-	})
+	}
+	return differing
 }
 
 // read returns the hashes of files, zero for those that it cannot read. It runs on a worker, at low I/O priority.
@@ -112,33 +123,5 @@ func (x *Reader) count(n int) error {
 
 // Report describes the progress, or returns nil if nothing is left.
 func (x *Reader) Report(now time.Time) *control.Progress {
-	return x.Progress(x.partial.Load(), now)
-}
-
-// compare compares the hashes of a batch with the tree.
-func (x *Reader) compare(paths []string, found []merkle.Hash) {
-	x.partial.Store(0)
-	for i, path := range paths {
-		if e := x.Catalog.Tree.Get(path); e.Live() && e.Content == found[i] {
-			x.Remove(path)
-		} else {
-			x.ReadNow(path)
-		}
-	}
-	x.Catalog.CommitLater() // the position
-	if x.Len() == 0 {
-		x.Log.Info("all files have been read again")
-	}
-}
-
-// ReadNow hands a file to the ordinary readers if it is still queued, and reports whether it was. Its record then says
-// that it must be read, so a restart does not skip it while its change waits to be published.
-func (x *Reader) ReadNow(path string) bool {
-	if !x.Remove(path) {
-		return false
-	}
-	if x.Catalog.CommitLater(); x.Catalog.Record(path).HoldsSyncedFile() {
-		x.Reread(path)
-	}
-	return true
+	return x.boot.Progress(x.partial.Load(), now)
 }
