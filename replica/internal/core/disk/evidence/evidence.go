@@ -72,8 +72,9 @@ func (t *Tracker) MostAt(path string) watcher.Change {
 // WritesAt returns what is known of writes to the file at a path, which was recorded with a ctime. scan says that no
 // event has reported the path.
 func (t *Tracker) WritesAt(path string, ctime int64, scan bool) Writes {
+	written := ctime < 0 // see catalog.Written: the lack of later events does not undo that
 	switch most := t.MostAt(path); {
-	case most == watcher.Attributes && t.Covers(ctime):
+	case most == watcher.Attributes && t.Covers(ctime) && !written:
 		return Excluded
 	case most == watcher.Attributes:
 		return Suspected

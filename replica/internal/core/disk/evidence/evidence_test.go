@@ -5,6 +5,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"resonate/beneath"
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/replica/internal/core/state/catalog"
 	"resonate/watcher"
 )
 
@@ -44,4 +48,14 @@ func TestUnknownNameNeedsALaterFullScan(t *testing.T) {
 			t.Error("events prove nothing after a scan that began later")
 		}
 	})
+}
+
+func TestScanDoesNotEndADoubt(t *testing.T) {
+	var tr Tracker
+	defer tr.UseScan(false)()
+	rec := catalog.Doubted(index.Disk{Kind: merkle.File, CTime: 1}, catalog.Written)
+	e := Evidence{Writes: tr.WritesAt("f", rec.CTime, true)}
+	if got := Compare(rec, beneath.Info{Kind: beneath.File, CTime: 1}, e); got != MustRead {
+		t.Errorf("got verdict %d, want MustRead", got)
+	}
 }
