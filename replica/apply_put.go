@@ -42,8 +42,9 @@ func (r *Replica) newPut(path string, e *merkle.Entry, content *placer.Content, 
 		put.Expect, put.Old = over.disk, over.attrs.Content
 	case held != nil:
 		put.Expect = r.folder.DiskAt(path)
-		if held.Reverting && put.Expect.Kind == merkle.File && held.disk.Kind == merkle.File {
-			put.Expect = held.disk // so that an edit since asUndone is detected
+		if held.Reverting && held.attrs != nil && put.Expect.Kind == merkle.File && held.disk.Kind == merkle.File {
+			// So that an edit since asUndone is detected, also if it has left the size and the times as they were.
+			put.Expect, put.Old, put.HasOld = held.disk, held.attrs.Content, true
 		}
 	}
 	put.InPlace = put.Action() == placer.Swap && r.sameOnDisk(path, e, over) && !r.partsFrom(path, e)
