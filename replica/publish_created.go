@@ -58,7 +58,7 @@ func (r *Replica) looksUnrelated(c *change, path string, synced *merkle.Entry) b
 	if synced.Kind != merkle.File || c.attrs.Kind != merkle.File || synced.Size == 0 || synced.Content == c.attrs.Content {
 		return false
 	}
-	if before, err := r.bases.Store.Get(synced.Content); err == nil && c.data != nil {
+	if before, err := r.bases.Stored(synced.Content); err == nil && c.data != nil {
 		return moves.KeepsNothing(before, c.data)
 	}
 	return r.looksBinary(c.path) && !moves.ShareBlock(r.catalog.BlocksOf(path, synced.Content), c.blocks)

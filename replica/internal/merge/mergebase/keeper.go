@@ -15,6 +15,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"resonate/bases"
@@ -56,6 +57,8 @@ type Keeper struct {
 	host    Host
 	log     *slog.Logger
 
+	openOnce func() error // opens the store, or waits for the worker that does
+
 	opening bool        // the store is about to be opened, or was
 	working bool        // a worker is opening, listing, reading or packing
 	awaited int         // callers of Await: nothing is postponed for them
@@ -73,8 +76,9 @@ type Keeper struct {
 
 // New returns the Keeper of a folder. Unless enabled is true, it keeps no contents.
 func New(enabled bool, f *folder.Folder, cat *catalog.Catalog, l *loop.Loop, host Host, log *slog.Logger) *Keeper {
+	store := &bases.Store{Dir: filepath.Join(f.State, "bases")}
 	return &Keeper{
-		Store: &bases.Store{Dir: filepath.Join(f.State, "bases")}, enabled: enabled,
+		Store: store, openOnce: sync.OnceValue(store.Open), enabled: enabled,
 		self: f.Marker.Node, folder: f, catalog: cat, tree: &cat.Tree, loop: l, host: host, log: log,
 		noTexts: make(map[[8]byte]bool), branched: make(map[string]bool),
 	}
@@ -91,6 +95,16 @@ func (k *Keeper) IsBinary(content merkle.Hash) bool { return k.noTexts[[8]byte(c
 
 // InMemory returns a text that is not in the store yet, or nil.
 func (k *Keeper) InMemory(content merkle.Hash) []byte { return k.fresh.Get(content) }
+
+// Stored returns a text from the store. During the first scan it may have to wait until that is open.
+func (k *Keeper) Stored(content merkle.Hash) ([]byte, error) {
+	if k.Enabled() {
+		if err := k.openOnce(); err != nil {
+			return nil, err
+		}
+	}
+	return k.Store.Get(content)
+}
 
 // CountNew notes that n new paths were synced at the given time. Many of them are a rush.
 func (k *Keeper) CountNew(n int, at time.Time) { k.rush.Add(n, at) }
@@ -259,7 +273,7 @@ func (k *Keeper) pack(texts []bases.Text, files []file) {
 
 // open opens the store.
 func (k *Keeper) open() {
-	err := k.Store.Open()
+	err := k.openOnce()
 	k.loop.Post(func() {
 		if k.working = false; err != nil {
 			k.log.Warn("merge bases are not stored: concurrent changes of a file will create conflict copies", "cause", err)
