@@ -93,9 +93,10 @@ func (v unitVersion) Obstacle() *unitorder.Item {
 	return in.order
 }
 
-// stays is Item.Stays for a version that can be had, and that makes no conflict.
+// stays is Item.Stays for a version that can be had, and that makes no conflict. One that has long waited for a program
+// gives way, or the later ones could not be stored and passed on.
 func (v unitVersion) stays() bool {
-	if !v.in.order.Stays() || v.in.missed() || v.r.at(v.in.path).is(unpublished) {
+	if !v.in.order.Stays() || v.in.missed() || v.r.at(v.in.path).is(unpublished) || v.r.isWaiting(v.in.path) {
 		return false
 	}
 	mine := v.r.tree.Get(v.in.path)
