@@ -264,11 +264,30 @@ func (a *arrivals) breakCycles() {
 	}
 }
 
+// awaitsNextSet reports whether a proven journal waits for a version of its database that came after the proof. That
+// would get none before the journal is applied, so both need a new one.
+func (a *arrivals) awaitsNextSet() bool {
+	if a.Kind != unit.SQLite {
+		return false
+	}
+	for _, items := range a.proven {
+		for it := range items {
+			if a.unproven[it.version.Obstacle()] {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // Tend asks for proofs, and resumes the versions that can go on. Call it in each turn, when no version is runnable.
 func (b *Inbox) Tend() {
 	for u, a := range b.units {
 		b.poll(a)
 		a.breakCycles()
+		if a.awaitsNextSet() {
+			a.doubt(unit.Unordered)
+		}
 		a.resumeDue()
 		if len(a.byPath) == 0 && a.question == nil {
 			delete(b.units, u)
