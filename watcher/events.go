@@ -83,6 +83,9 @@ func (w *Watcher) handle(ev fsnotify.Event) error {
 		// its new path.
 	case w.o.Skip(rel):
 	default:
+		if w.dirs.has(rel) && oldName(ev) != "" { // an earlier event has found it here, and its watch may have ended with its old name
+			w.drop(rel)
+		}
 		w.changed(rel, ev.Op, away)
 		w.pending.noteName(rel, ev.Has(fsnotify.Create), away)
 		w.noteRename(ev, rel)
