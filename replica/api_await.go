@@ -109,6 +109,9 @@ func (r *Replica) missingFor(w *waiter) error {
 		return errComparing
 	}
 	w.found = true
+	if w.covers != nil && r.expandAll(func(d *goneDir) bool { return !w.covers(d.path) }) { // it may wait for a part of one
+		return errComparing
+	}
 	switch {
 	case w.upTo == stageRead && r.reads(w.covers):
 		return errUnread

@@ -297,7 +297,9 @@ func TestFileWaitsForItsDirectory(t *testing.T) {
 		if out := r.ordered(f); len(out) > 0 {
 			t.Error("d/f is let out before d")
 		}
-		r.takeChanges("")
+		for path := range r.paths.with(changedHere) {
+			r.paths.setChange(path, nil)
+		}
 	})
 }
 

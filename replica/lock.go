@@ -40,7 +40,7 @@ func (r *Replica) lockAwaited(path string) reconcile.Reason {
 		return reconcile.ForFence
 	case r.permits.IsLent(path), r.own.Delays(path, r.locksUnavailable()):
 		return reconcile.ForLock
-	case r.moves.Covers(path):
+	case r.awaitsMove(path):
 		return reconcile.ForLock // or the move would be sent in parts
 	case ready:
 		return 0

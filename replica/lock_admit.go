@@ -57,7 +57,7 @@ func (r *Replica) admit(kind admission, paths ...string) (t ticket, ok bool) {
 		lock, had := r.useLock(scope, askedFor)
 		if !had && !optional {
 			r.permits.EndUses(t.uses)
-			return ticket{}, isMove && r.foundGone(askedFor) && (r.at(askedFor).change.waived || r.permits.Waives())
+			return ticket{}, isMove && r.at(askedFor).is(changedHere) && (r.at(askedFor).change.waived || r.permits.Waives())
 		}
 		t.add(lock)
 	}

@@ -3,8 +3,8 @@ package replica
 import (
 	"cmp"
 	"errors"
-	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"resonate/audit"
@@ -14,6 +14,7 @@ import (
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/renames"
 	"resonate/replica/internal/core/state/journal"
 	"resonate/replica/internal/lock/permits"
 )
@@ -38,20 +39,18 @@ func (h permitsHost) UndoMove(from, to string, b *locking.Claim) {
 // UndoRenames implements permits.Host.
 func (h permitsHost) UndoRenames(paths map[string]bool, b *locking.Claim) (undone bool) {
 	r := h.r
-	gone := make(map[uint64]string)
+	blocked := make(map[string]bool)
 	for path := range paths {
 		if !r.foundGone(path) || !b.Scopes[0].Overlaps(onePath(path)) {
 			continue
 		}
-		for at := path; at != "" && gone[r.catalog.CurrentDisk(at).Inode] != at && r.folder.DiskAt(at).Kind == 0; at = dirOf(at) {
-			if d := r.catalog.CurrentDisk(at); d.Kind == merkle.Dir || d.Kind != 0 && r.tree.Get(at).Live() && r.tree.Get(at).Link.IsZero() {
-				gone[d.Inode] = at
-			}
+		for at := path; at != "" && !blocked[at]; at = dirOf(at) {
+			blocked[at] = true
 		}
 	}
-	moved := r.newNames(gone)
-	for _, from := range slices.Sorted(maps.Keys(moved)) { // a directory takes its contents along
-		if r.isSurelyRenamed(from, moved[from]) && r.moveBack(from, moved[from], b) {
+	byOldName := func(a, b *renames.Pair) int { return strings.Compare(a.From, b.From) }
+	for _, p := range slices.SortedFunc(slices.Values(r.renames.Pairs()), byOldName) { // a directory takes its contents along
+		if blocked[p.From] && r.mayMoveBack(p) && r.moveBack(p.From, p.To, b) {
 			undone = true
 		}
 	}
@@ -79,37 +78,13 @@ func (r *Replica) hasContentOf(path string, e *merkle.Entry) bool {
 	return err == nil && content == e.Content
 }
 
-// newNames finds inodes that have left their paths, and returns their new names by the old ones. A file that has
-// replaced a synced one does not count: without it, that name would be deleted.
-func (r *Replica) newNames(gone map[uint64]string) map[string]string {
-	if len(gone) == 0 {
-		return nil
-	}
-	moved := make(map[string]string)
-	check := func(path string, inode uint64) {
-		from, ok := gone[inode]
-		if !ok || from == path {
-			return
-		}
-		if d := r.catalog.CurrentDisk(path); (d.Kind == 0 || d.Kind == merkle.Dir || d.Inode == inode) && r.folder.DiskAt(path).Inode == inode {
-			moved[from] = path
-		}
-	}
-	for path, rec := range r.catalog.AllRecords() {
-		check(path, rec.Inode)
-	}
-	for path, c := range r.paths.changes() {
-		check(path, c.disk.Inode)
-	}
-	for path, h := range r.paths.hashings() {
-		if check(path, h.info.Inode); h.dir != nil {
-			check(path, r.folder.DiskAt(path).Inode)
-		}
-		for _, f := range h.unread() {
-			check(f.path, f.info.Inode)
-		}
-	}
-	return moved
+// mayMoveBack reports whether a rename can be undone. A file that has replaced a synced one stays: without it, that
+// name would be deleted. So does a hard link, which may always have had both names.
+func (r *Replica) mayMoveBack(p *renames.Pair) bool {
+	e, there := r.tree.Get(p.From), r.catalog.CurrentDisk(p.To)
+	oneName := p.Kind == merkle.Dir || e.Live() && e.Link.IsZero()
+	replaces := there.Kind != 0 && there.Kind != merkle.Dir && there.Inode != p.Inode
+	return oneName && !replaces && r.isSurelyRenamed(p.From, p.To)
 }
 
 // moveBack renames to back to from, and reports success. What was changed there meanwhile is then found as usual.
@@ -142,16 +117,17 @@ func (r *Replica) undoneRename(from, to, cause, remedy string) {
 	rec := journal.RecordOf(audit.Conflict, from, cmp.Or(r.tree.Get(from), new(merkle.Entry)))
 	rec.Cause = cause
 	r.journal.Add(rec)
-	paths := r.takeChanges(from)
-	for path, c := range r.takeChanges(to) { // in it, there may be something new
-		paths[from+path[len(to):]] = c
-	}
-	if r.catalog.CurrentDisk(to).Kind != 0 { // parts of it are published
-		r.markForScan(to)
-	}
-	for _, path := range slices.Sorted(maps.Keys(paths)) {
+	inSource, inTarget := folder.Below(from), folder.Below(to)
+	for path := range r.paths.with(changedHere) {
+		if inTarget(path) { // it may be new
+			r.markForScan(from + path[len(to):])
+		} else if !inSource(path) {
+			continue
+		}
+		r.paths.setChange(path, nil)
 		r.markForScan(path)
 	}
+	r.markForScan(to) // parts of it may be published
 }
 
 // noteKept is called before a peer's version is queued. It notes a version that was made under an explicit lock, and

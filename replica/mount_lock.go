@@ -131,10 +131,8 @@ func (h mountLockHost) OtherNames(path string, linked bool) (names []string) {
 	if e := r.tree.Get(path); e.Live() && linked {
 		names = slices.Collect(maps.Keys(r.links.Synced[e.Link]))
 	}
-	if r.origins.AnyEmptied() && r.catalog.CurrentDisk(path).Kind == 0 {
-		if former, ok := r.origins.Of(r.folder.DiskAt(path).Inode); ok && r.at(former).is(changedHere) {
-			names = append(names, former)
-		}
+	if p := r.renames.PairTo(path); p != nil && r.isUnrecorded(path) && r.at(p.From).is(changedHere) {
+		names = append(names, p.From)
 	}
 	return names
 }

@@ -61,6 +61,7 @@ const (
 
 	// Local changes.
 	changedHere  // it differs from its record, and is not published yet
+	provisional  // that change only stands for a name that a rename may have changed
 	beingRebased // that change is being combined with a peer's version
 	approved     // the user has decided about the file while it was being read
 	onHold       // a change needs approval, or is being undone
@@ -151,7 +152,11 @@ func (t *pathTable) setHashing(path string, v *hashState) {
 }
 
 func (t *pathTable) setChange(path string, v *change) {
-	t.note(path, changedHere, v != nil).change = v
+	p := t.note(path, changedHere, v != nil)
+	p.change = v
+	if is := v != nil && v.provisional != nil; is != p.is(provisional) {
+		t.note(path, provisional, is)
+	}
 }
 
 func (t *pathTable) setHeld(path string, v *heldChange) {

@@ -11,7 +11,6 @@ import (
 	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/fsclock"
 	"resonate/replica/internal/core/disk/reader"
-	"resonate/replica/internal/core/disk/renames"
 	"resonate/replica/internal/core/peers/recent"
 	"resonate/replica/internal/core/safety/firstscan"
 	"resonate/replica/internal/core/safety/hold"
@@ -43,10 +42,7 @@ type publishing struct {
 	unclean      bool   // after an unclean boot, until the first scan has ended
 	before       string // the ID of that boot
 	rescan       map[string]bool
-	nextFlush    time.Time       // see flushRests
-	moves        renames.Pending // that wait
-	splitMoves   renames.Pending // that are published in parts, while their targets are examined
-	movedTree    unlistedTree
+	nextFlush    time.Time // see flushRests
 	renaming
 }
 

@@ -147,7 +147,7 @@ func (r *Replica) drained(upTo time.Time) bool {
 	}
 	r.guard.draining = true
 	begun := time.Now()
-	left, _ := r.origins.LastUnexplained()
+	left, _ := r.renames.LastUnexplained()
 	r.loop.Go(func() {
 		ctx, cancel := context.WithTimeout(r.ctx, maxDrain)
 		defer cancel()
@@ -158,7 +158,7 @@ func (r *Replica) drained(upTo time.Time) bool {
 		r.loop.Post(func() {
 			r.guard.draining, r.guard.drainedUpTo = false, begun
 			if err == nil { // so the deletions that the guard passes together are also published together
-				r.origins.ExplainUpTo(left)
+				r.renames.ExplainUpTo(left)
 			}
 		})
 	})

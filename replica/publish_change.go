@@ -23,7 +23,10 @@ type change struct {
 	scan       bool // found by a scan, not by an event
 	renamed    bool // its file was recorded at another path
 	recreated  bool // the path was found deleted before, and that was not published
-	withTree   bool // see missingWithTree
+	withTree   bool // it has gone with its directory, and has had no event of its own
+
+	// If not nil, the change is never published: the path is scanned again when its pair has a route. See scan_moves.go.
+	provisional *finding
 
 	fresh     bool // it was just found, and triageFound has not seen it
 	old       bool // it was found in an earlier turn, and may be stale

@@ -27,7 +27,7 @@ const (
 // the folder too. A lock that was granted must be used in its turn.
 func (r *Replica) flushRests(now time.Time) bool {
 	n := r.paths.count(changedHere)
-	if n <= manyChanges || r.moves.Len() == 0 && !r.review.Open() || r.permits.AnyReady() {
+	if n <= manyChanges || !r.renames.AnyMove() && !r.review.Open() || r.permits.AnyReady() {
 		return false
 	}
 	if wait := r.nextFlush.Sub(now); wait > 0 {
@@ -41,7 +41,6 @@ func (r *Replica) flushRests(now time.Time) bool {
 // flush publishes the pending changes that need not wait.
 func (r *Replica) flush(now time.Time) {
 	if r.paths.count(changedHere) == 0 {
-		r.tendOrigins()
 		return
 	}
 	defer r.ageChanges()
@@ -95,7 +94,7 @@ func (r *Replica) awaitsVerdict(now time.Time) bool {
 // changesToDo returns the changes whose next step is an action, given a verdict.
 func (r *Replica) changesToDo(do reconcile.Action, verdict reconcile.Verdict, now time.Time) (found []*change) {
 	for path, p := range r.paths.with(changedHere) {
-		if r.awaitsReview(p.change) || r.moves.Covers(path) { // thousands may, for many turns
+		if r.awaitsReview(p.change) || r.awaitsMove(path) { // thousands may, for many turns
 			continue
 		}
 		f := r.localFacts(path, p, now)
@@ -151,7 +150,7 @@ func (r *Replica) publishAmong(paths iter.Seq2[string, *pathState], verdict reco
 	o := &round{r: r, now: time.Now(), lost: r.lostDirs(), survey: r.root.Survey()}
 	r.permits.State(o.now)
 	for path, p := range paths {
-		if only != nil && !only(p.change) || p.change.fresh || r.awaitsReview(p.change) || r.moves.Covers(path) {
+		if only != nil && !only(p.change) || p.change.fresh || r.awaitsReview(p.change) || r.awaitsMove(path) {
 			continue
 		}
 		f := r.localFacts(path, p, o.now)

@@ -26,7 +26,7 @@ func (r *Replica) holdUnits() {
 	for before := 0; before != r.paths.count(onHold); { // one that joins may make others join
 		before = r.paths.count(onHold)
 		for _, c := range r.paths.changes() {
-			if h := rules.Joins(r.forTriage(c)); h.Reason != 0 {
+			if h := rules.Joins(r.forTriage(c)); h.Reason != 0 && c.provisional == nil {
 				r.holdChange(c, h)
 			}
 		}

@@ -1,66 +1,34 @@
 package replica
 
 import (
-	"resonate/beneath"
 	"resonate/folder"
-	"resonate/index"
+	"resonate/internal/files/samefile"
 	"resonate/merkle"
 	"resonate/replica/internal/core/disk/renames"
 )
 
-// movedTo publishes a move if the inode at path has gone from another path, or lets it wait (publish_movewait.go). What
-// is below it is scanned separately.
-func (r *Replica) movedTo(path string, info beneath.Info) {
-	from, ok := r.origins.Of(info.Inode)
-	if !ok || !r.foundGone(from) || r.moves.Includes(from, path) || r.splitMoves.Includes(from, path) {
-		return
-	}
-	gone := r.at(from).change
-	m := &renames.Move{From: from, To: path, Scan: gone.scan || gone.early, Edited: isEdited(r.catalog.CurrentDisk(from), info)}
-	if r.at(path).change != nil || !r.hasMoved(from, path, m.Scan && m.Edited && r.review.Open()) { // info may be stale
-		if info.Kind == beneath.Dir && r.ignoresPart(from, path, false) && r.hasChildOf(from, path, merkle.Dir) {
-			r.noteMoveInParts(from, path)
-		}
-		return
-	}
-	waits := m.Scan || r.moves.Covers(from) || r.moves.Covers(path) || !r.publishAtOnce(m)
-	if waits && !r.leftWithSelection(from) {
-		r.moves.Add(m)
-	}
-}
+// This file has the conditions for publishing a rename as one operation.
 
-// leftWithSelection reports whether a path has gone with a directory that is only partly selected, and so cannot move
-// as a whole. It is published together with the new directory, by which the peers' selections recognise the rename.
-func (r *Replica) leftWithSelection(path string) bool {
-	for dir := dirOf(path); r.foundGone(dir) && r.moves.Leaving(dir) == nil; dir = dirOf(dir) {
-		if r.rules.Selection().Names(dir) {
-			return true
-		}
-	}
-	return false
-}
-
-// publishAtOnce publishes a move that was just found, unless it has to wait.
-func (r *Replica) publishAtOnce(m *renames.Move) bool {
-	if r.moves.Len() == 0 { // otherwise they are published for all moves together
-		r.publishParents(m)
-	}
-	return r.changeBefore(m) == "" && !r.own.DelaysMove(m.To, r.locksUnavailable()) && r.publishMove(m.From, m.To)
-}
-
-// isEdited reports whether a file or symlink has another size or mtime than its record.
-func isEdited(d index.Disk, info beneath.Info) bool {
-	return d.Kind != merkle.Dir && (d.Size != info.Size || d.MTime != info.MTime)
-}
-
-// hasMoved reports whether the synced file or directory at from is now at to. With orEdited, a file may have been
-// written to, if its birth time proves that it is the same.
-func (r *Replica) hasMoved(from, to string, orEdited bool) bool {
-	now, err := r.root.Lstat(to)
-	if err != nil || !r.movable(from, to, now) {
+// isMovable reports whether the disk and the tree still allow a pair to be published as a move. Its file may have been
+// written to, if the disk proves that it is the same.
+func (r *Replica) isMovable(p *renames.Pair) bool {
+	now, err := r.root.Lstat(p.To)
+	if err != nil || !r.hasLeftName(p) || now.Inode != p.Inode || !r.mayMove(p.From, p.To) {
 		return false
 	}
-	return !isEdited(r.catalog.CurrentDisk(from), now) || orEdited && r.bornBefore(to, from)
+	was := r.catalog.CurrentDisk(p.From)
+	alike := samefile.Alike(was, folder.DiskOf(now))
+	if was.Kind == merkle.Dir {
+		alike = r.hasChildOf(p.From, p.To, merkle.Dir)
+	}
+	return r.folder.Same(was, p.To, folder.DiskOf(now)).Or(alike) && r.checkMarker()
+}
+
+// hasLeftName reports whether the old name of a pair is synced, and waits to be published as deleted or replaced.
+func (r *Replica) hasLeftName(p *renames.Pair) bool {
+	was := r.catalog.CurrentDisk(p.From)
+	synced := was.Inode == p.Inode && was.Kind == p.Kind && r.tree.Kind(p.From) == p.Kind
+	return synced && (r.foundGone(p.From) || r.at(p.From).is(provisional))
 }
 
 // publishMove publishes a move as one operation. It returns false if it lacks locks, or if the directory of its
@@ -76,44 +44,6 @@ func (r *Replica) publishMove(from, to string) bool {
 	defer r.permits.EndUses(locks.uses)
 	r.commitMove(from, to, locks.token)
 	return true
-}
-
-// takeChanges removes the unpublished changes at and below a path, and returns them.
-func (r *Replica) takeChanges(path string) map[string]*change {
-	taken := make(map[string]*change)
-	take := func(at string) {
-		if c := r.at(at).change; c != nil {
-			taken[at] = c
-			r.paths.setChange(at, nil)
-		}
-	}
-	// Thousands of moves must not each walk all changes. scanTargets sees to the paths that the tree lacks.
-	if r.foundGone(path) && (r.moves.Leaving(path) != nil || r.catalog.CurrentDisk(path).Kind != merkle.Dir) {
-		take(path)
-		for at := range r.tree.PathsBelow(path) {
-			take(at)
-		}
-		return taken
-	}
-	covers := folder.Below(path)
-	for at := range r.paths.with(changedHere) {
-		if covers(at) {
-			take(at)
-		}
-	}
-	return taken
-}
-
-// movable reports whether info, found at to, is the synced file or directory that has gone from from.
-func (r *Replica) movable(from, to string, info beneath.Info) bool {
-	c, e, d := r.at(from).change, r.tree.Get(from), r.catalog.CurrentDisk(from)
-	switch {
-	case c == nil || c.attrs != nil || !e.Live():
-		return false
-	case d.Kind != folder.KindOf(info.Kind) || d.Kind != e.Kind || d.Inode != info.Inode:
-		return false
-	}
-	return r.mayMove(from, to) && (r.hasChildOf(from, to, d.Kind) || r.bornBefore(to, from)) && r.checkMarker()
 }
 
 // mayMove reports whether what is synced at from can be moved to to in the tree.

@@ -132,7 +132,9 @@ func TestNewDirectoryOfAnOldInode(t *testing.T) {
 		}
 		r.catalog.Record("d").Inode = info.Inode
 		r.scanPath("d", false)
-		if r.movedTo("e", info); r.tree.Get("e").Live() {
+		r.scanPath("e", false)
+		r.matchRenames()
+		if r.renames.AnyMove() {
 			t.Error("d, which was removed, passes for moved to e")
 		}
 	})
@@ -149,7 +151,7 @@ func TestMoveBelowAFileAsksForNoLock(t *testing.T) {
 		}
 		r.setDisk("brief", index.Disk{Kind: merkle.File}, nil)
 		r.scanPath("moved", false)
-		if got := r.tryMove(&renames.Move{From: "moved", To: "brief/moved"}, time.Now()); got != moveInParts {
+		if got := r.tryMove(&renames.Pair{From: "moved", To: "brief/moved"}, time.Now()); got != moveInParts {
 			t.Errorf("the outcome is %d, want moveInParts", got)
 		}
 	})

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"runtime"
+	"slices"
 
 	"resonate/index"
 	"resonate/merkle"
@@ -64,12 +65,12 @@ func (r *Replica) commitMove(from, to string, token merkle.Token) {
 	if !ok {
 		return
 	}
-	op.rescanned = from == r.movedTree.From
-	r.takeChanges(from)
+	whole := r.goneDirs.byPath[from]
+	op.rescanned = whole != nil && whole.unreported != ""
 	r.announceTreeOp(op, nil)
-	m := r.moves.Leaving(from)
+	m := r.renames.Leaving(from)
 	r.unflushed.add(to, len(r.peers) == 0 || m != nil && m.Scan)
-	if m != nil && m.Scan && m.Unlisted && len(r.peers) > 0 { // a large tree is worth a flush of its own
+	if m != nil && m.Scan && r.isLargeTree(from) && len(r.peers) > 0 { // a large tree is worth a flush of its own
 		r.flushRenames()
 	}
 	if !r.unflushed.late {
@@ -78,7 +79,21 @@ func (r *Replica) commitMove(from, to string, token merkle.Token) {
 		}
 		runtime.Gosched() // the connections' writers would wait for this goroutine
 	}
+	r.dropDeletions(from, whole == nil)
 	r.endOwnMove(op)
+}
+
+// dropDeletions drops the deletion of a path that was moved, and if it was expanded, those below it.
+func (r *Replica) dropDeletions(from string, expanded bool) {
+	paths := []string{from}
+	if expanded {
+		paths = slices.AppendSeq(paths, r.tree.PathsBelow(from))
+	}
+	for _, path := range paths {
+		if r.foundGone(path) {
+			r.paths.setChange(path, nil)
+		}
+	}
 }
 
 // endOwnMove completes a move that beginOwnMove has begun.

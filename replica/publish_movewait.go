@@ -3,17 +3,14 @@ package replica
 import (
 	"cmp"
 	"maps"
-	"slices"
 	"time"
 
-	"resonate/beneath"
-	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/renames"
 )
 
-// A move that cannot be published at once waits: for the lock service, for its locks, or for its new directory. The
+// A move may have to wait: for the lock service, for its locks, or for its new directory. The
 // changes below both of its names wait with it, and the files that it has taken along are not read. When it ends, as
 // one operation or not, its target is examined again.
 
@@ -33,47 +30,66 @@ const (
 
 // tendMoves publishes the moves that need not wait any more.
 func (r *Replica) tendMoves(now time.Time) {
-	if r.moves.Len() == 0 {
+	if !r.renames.AnyMove() {
 		return
 	}
-	moves := r.moves.All()
+	moves := r.renames.Moves()
 	r.publishParents(moves...)
-	var ended, split renames.Pending
-	var lacking []*renames.Move
+	var ended, lacking []*renames.Pair
 	manyEdited := r.manyEdited(moves)
 	for _, m := range moves {
+		if m.Route != renames.AsMove { // an earlier move has taken its old name along
+			continue
+		}
 		outcome := moveInParts
 		if !m.Edited || !manyEdited {
 			outcome = r.tryMove(m, now)
 		}
 		switch outcome {
 		case moveWaits:
-			continue
 		case moveLacksLock:
 			lacking = append(lacking, m)
-			continue
-		case moveInParts:
-			split.Add(m)
-		case movePublished:
-			if !m.Unlisted {
-				r.foundGoneBelow(m.To, m.Scan)
-			}
+		default:
+			r.endMove(m, outcome)
+			ended = append(ended, m)
 		}
-		if outcome != movePublished && r.foundGone(m.From) {
-			r.noteMoveInParts(m.From, m.To)
-		}
-		r.moves.Remove(m)
-		ended.Add(m)
 	}
 	r.permits.AskMoves(lacking, r.movedScopes, now)
-	r.splitMoves = split
-	r.scanTargets(&ended)
-	r.splitMoves = renames.Pending{}
+	if len(ended) > 0 {
+		r.scanAfterMoves(ended)
+		r.matchRenames()
+		reviewHost{r}.noteUnread()
+		r.nextFlush = time.Time{}
+		r.loop.WakeIn(0)
+	}
+}
+
+// endMove gives a move that no longer waits its last route.
+func (r *Replica) endMove(m *renames.Pair, outcome moveOutcome) {
+	if outcome != movePublished {
+		if r.foundGone(m.From) {
+			r.noteMoveInParts(m.From, m.To)
+		}
+		route := renames.InParts
+		if outcome == moveOutdated {
+			route = renames.Apart
+		}
+		r.renames.SetRoute(m, route)
+		return
+	}
+	r.renames.SetRoute(m, renames.Published)
+	if expanded := r.goneDirs.byPath[m.From] == nil; expanded { // files may have left it, whose new names wait
+		r.foundGoneBelow(m.To, m.Scan)
+	}
+	if c := r.at(m.From).change; c != nil && c.disk.Kind == merkle.Dir { // what looked unchanged in the other directory is new now
+		r.evidence.MissingBelow(m.From)
+		r.startScan(m.From, false)
+	}
 }
 
 // manyEdited reports whether so many files were both rewritten and renamed that they may be a burst. The guard then has
 // to judge their deletions, or the peers' files would be renamed before it holds anything.
-func (r *Replica) manyEdited(moves []*renames.Move) bool {
+func (r *Replica) manyEdited(moves []*renames.Pair) bool {
 	w := reconcile.Waiting{Total: r.review.Files}
 	for _, m := range moves {
 		if m.Edited {
@@ -84,14 +100,19 @@ func (r *Replica) manyEdited(moves []*renames.Move) bool {
 }
 
 // tryMove publishes a waiting move if it can.
-func (r *Replica) tryMove(m *renames.Move, now time.Time) moveOutcome {
+func (r *Replica) tryMove(m *renames.Pair, now time.Time) moveOutcome {
 	locks := r.permits.State(now)
 	switch {
-	case !r.foundGone(m.From):
+	case !r.hasLeftName(m):
 		return moveOutdated
+	case r.provisionalDirAt(m.To) != "":
+		if r.renames.InCycle(m) {
+			return moveOutdated
+		}
+		return moveWaits
 	case r.permits.MovePending(m.From), r.permits.MovePending(m.To), r.own.DelaysMove(m.To, r.locksUnavailable()):
 		return moveWaits
-	case m.Unlisted && r.awaitsFarScan(now):
+	case m.Scan && r.isLargeTree(m.From) && r.awaitsFarScan(now):
 		return moveWaits
 	case locks == reconcile.LocksSoon, locks == reconcile.LocksCutOff, m.Edited && !r.catalog.Scanned():
 		m.Asked, m.Since = false, time.Time{}
@@ -107,10 +128,10 @@ func (r *Replica) tryMove(m *renames.Move, now time.Time) moveOutcome {
 		return moveWaits
 	}
 	switch {
-	case !r.hasMoved(m.From, m.To, true):
+	case !r.isMovable(m):
 		return moveOutdated
 	case r.publishMove(m.From, m.To):
-		if r.foundGone(m.From) { // it could not be logged
+		if r.tree.Get(m.From).Live() { // it could not be logged
 			return moveInParts
 		}
 		return movePublished
@@ -121,7 +142,7 @@ func (r *Replica) tryMove(m *renames.Move, now time.Time) moveOutcome {
 }
 
 // changeBefore returns the path of a change that a move has to wait for, or "".
-func (r *Replica) changeBefore(m *renames.Move) string {
+func (r *Replica) changeBefore(m *renames.Pair) string {
 	for _, path := range [...]string{m.From, m.To} {
 		if r.permits.Pending(path) {
 			return path
@@ -131,7 +152,7 @@ func (r *Replica) changeBefore(m *renames.Move) string {
 }
 
 // publishParents publishes the new directories above the targets of moves, without their other contents.
-func (r *Replica) publishParents(moves ...*renames.Move) {
+func (r *Replica) publishParents(moves ...*renames.Pair) {
 	parents, paths := make(map[*change]bool), make(map[string]*pathState)
 	for _, m := range moves {
 		for dir := r.precedingDir(m.To); dir != ""; dir = r.precedingDir(dir) {
@@ -146,64 +167,28 @@ func (r *Replica) publishParents(moves ...*renames.Move) {
 	}
 }
 
-// awaitsMove reports whether a file at the target of a waiting move is as it was recorded at its old name. It then gets
-// a change without being read. That change always counts as stale, so it is never published.
-func (r *Replica) awaitsMove(path string, info beneath.Info, scan bool) bool {
-	from, ok := r.origins.Of(info.Inode)
-	if !ok || r.moves.Reaching(path) == nil || r.at(path).is(beingRead|onHold) {
+// movesDueSoon reports whether moves wait, and end by themselves. Until then, what was changed in them is not known.
+func (r *Replica) movesDueSoon() bool {
+	return r.renames.AnyMove() && r.permits.LastState() != reconcile.LocksCutOff
+}
+
+// awaitsFarScan reports whether a pass gives its peer a moment to start and scan. The two then make a large move at the
+// same time, and not one after the other.
+func (r *Replica) awaitsFarScan(now time.Time) bool {
+	wait := r.farScanTime() - now.Sub(r.started)
+	hasScanned := func(id merkle.NodeID) bool { return r.peers[id].RootSent }
+	if wait <= 0 || anyKey(r.peers, hasScanned) {
 		return false
 	}
-	d, e := r.catalog.CurrentDisk(from), r.tree.Get(from)
-	if !e.Live() || !folder.SameDisk(d, info) || d.CTime != info.CTime {
-		return false
-	}
-	r.paths.setChange(path, &change{path: path, attrs: &e.Attributes, disk: d, ctime: written, old: true, scan: scan})
+	r.loop.WakeIn(wait)
 	return true
 }
 
-// scanTargets examines again what was found at the targets of moves that have ended.
-func (r *Replica) scanTargets(ended *renames.Pending) {
-	if ended.Len() == 0 {
-		return
+// farScanTime returns how long after its start a node may do that. It grows with the folder, as the scan does.
+func (r *Replica) farScanTime() time.Duration {
+	const perFile = 40 * time.Microsecond // about what the move takes, so a longer wait could gain nothing
+	if !r.o.OnePass || !r.expectsPeers() {
+		return 0
 	}
-	byScan := make(map[string]bool)
-	for path, c := range r.paths.changes() {
-		if c.attrs != nil && ended.Reaching(path) != nil {
-			byScan[path] = c.scan
-			r.paths.setChange(path, nil)
-		} else if ended.Leaving(path) != nil {
-			c.old = true               // a new file may have left with its directory
-			c.inSetSince = time.Time{} // the parts begin to wait for each other
-		}
-	}
-	for path, h := range r.paths.hashings() {
-		if ended.Reaching(path) != nil && r.origins.Has(h.info.Inode) {
-			byScan[path] = !h.event
-		}
-	}
-	for _, path := range slices.Sorted(maps.Keys(byScan)) {
-		isNew := r.catalog.CurrentDisk(path).Kind == 0
-		if r.scanPath(path, byScan[path]); isNew { // it may just have been published as another move, and no listing follows
-			r.foundGoneBelow(path, byScan[path])
-		}
-	}
-	reviewHost{r}.noteUnread()
-	r.nextFlush = time.Time{}
-	r.loop.WakeIn(0)
-}
-
-// foundGoneBelow finds the known paths that are gone from a directory, at any depth.
-func (r *Replica) foundGoneBelow(dir string, scan bool) {
-	if r.catalog.CurrentDisk(dir).Kind != merkle.Dir || r.foundGone(dir) {
-		return
-	}
-	r.foundGoneIn(dir, scan)
-	for _, name := range slices.Sorted(r.tree.Names(dir)) {
-		r.foundGoneBelow(merkle.Join(dir, name), scan)
-	}
-}
-
-// movesDueSoon reports whether moves wait, and end by themselves. Until then, what was changed in them is not known.
-func (r *Replica) movesDueSoon() bool {
-	return r.moves.Len() > 0 && r.permits.LastState() != reconcile.LocksCutOff
+	return firstPeerTime + time.Duration(r.catalog.RecordCount())*perFile
 }

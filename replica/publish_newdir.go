@@ -44,7 +44,7 @@ func (r *Replica) subtreeRead(t *subtree) {
 
 // isPlain reports whether a file is unchanged since it was read, and nothing else is known of its path or inode.
 func (r *Replica) isPlain(res *reader.Result, survey *beneath.Survey) bool {
-	missing := r.origins.Has(res.Info.Inode) || r.metadata.Inherits(res.Path, folder.DiskOf(res.Info))
+	missing := r.hasLeft(res.Info.Inode) || r.metadata.Inherits(res.Path, folder.DiskOf(res.Info))
 	if !res.Stable || res.Open || len(res.Over) > 0 || res.Info.Links > 1 || missing || r.marks.Has(res.Info.Inode) ||
 		r.catalog.Record(res.Path) != nil || r.ignores(res.Path, false) {
 		return false

@@ -2,11 +2,9 @@ package replica
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"time"
 
-	"resonate/folder"
 	"resonate/internal/files/samefile"
 	"resonate/merkle"
 	"resonate/replica/internal/core/disk/renames"
@@ -24,17 +22,6 @@ type changeSet struct {
 // maxSetWait is how long the changes of a rename wait for each other. Then each is published as soon as it can be.
 const maxSetWait = 3 * time.Second
 
-// renaming is the loop's state of the renames that are not published yet.
-type renaming struct {
-	origins renames.Origins
-	names   renames.Names
-	syncing bool // the watcher is being asked for the events that explain them
-
-	unflushed unflushedRenames
-
-	renamedDirs map[string]string // by old name, those that have shelved entries: see moveShelved
-}
-
 // formSets sorts the pending changes into sets.
 func (r *Replica) formSets(now time.Time) {
 	command := new(changeSet)
@@ -43,12 +30,11 @@ func (r *Replica) formSets(now time.Time) {
 			c.set, command.changes = command, append(command.changes, c)
 		}
 	}
-	r.tendOrigins()
-	if r.origins.Len()+r.names.Len() == 0 {
+	if r.renames.IsEmpty() {
 		return
 	}
 	command.waits = slices.ContainsFunc(command.changes, func(c *change) bool { return r.awaitsEvents(c.path) })
-	groups := r.findRenames()
+	groups := r.groupPairs()
 	if !groups.HasRename() {
 		return
 	}
@@ -90,98 +76,45 @@ func (r *Replica) reshapes(path string) bool {
 	return c != nil && r.tree.Get(path).IsDir() != (c.attrs != nil && c.attrs.Kind == merkle.Dir)
 }
 
-// findRenames finds the files that have left one path and are at another. They may not be read yet.
-func (r *Replica) findRenames() (groups renames.Groups) {
-	for path, c := range r.paths.changes() {
-		if from, ok := r.renamedFrom(c); ok {
+// groupPairs joins the two names of each file that has moved. It may not be read yet.
+func (r *Replica) groupPairs() (groups renames.Groups) {
+	for _, p := range r.renames.Pairs() {
+		if p.Kind == merkle.Dir || p.MayMove() {
+			continue
+		}
+		if c := r.at(p.To).change; c != nil && r.isRenamedFile(c) {
 			c.renamed = true
-			r.markNewName(from, path, c.disk)
-			groups.Rename(from, path)
+			r.markNewName(p.From, p.To, c.disk)
+			groups.Rename(p.From, p.To)
+		} else if r.at(p.To).is(beingRead) || r.inUnreadDir(p.To) {
+			if p.Same.Or(!p.Edited) {
+				groups.Rename(p.From, p.To)
+			}
 		}
 	}
-	for from, to := range r.names.All() { // these come second: an editor may have kept the inode as its backup
+	for from, to := range r.renames.ReportedNames() { // these come second: an editor may have kept the inode as its backup
 		if !r.foundGone(from) {
 			continue
 		}
-		if r.markNewName(from, to, r.folder.DiskAt(to)); r.at(to).is(changedHere|beingRead) || r.inUnreadDir(to) {
+		r.markNewName(from, to, r.folder.DiskAt(to))
+		if r.at(to).is(changedHere|beingRead) || r.inUnreadDir(to) {
 			groups.Rename(from, to)
 		}
 		if c := r.at(to).change; c != nil && c.attrs != nil { // on FAT, nothing else tells it from an equal file
 			c.renamed = true
 		}
 	}
-	unread := func(f *statResult) {
-		if from, ok := r.originOf(f.path, f.info.Inode); ok && r.mayBeFileOf(from, *f) {
-			groups.Rename(from, f.path)
-		}
-	}
-	for path, h := range r.paths.hashings() {
-		files := h.unread() // thousands in all while a tree is unpacked, so they are not copied
-		for i := range files {
-			unread(&files[i])
-		}
-		unread(&statResult{path, h.info})
-	}
 	return groups
 }
 
-// originOf returns the other path at which the inode of a file or symlink was recorded.
-func (r *Replica) originOf(path string, inode uint64) (from string, ok bool) {
-	from, ok = r.origins.Of(inode)
-	return from, ok && from != path && r.catalog.CurrentDisk(from).Kind != merkle.Dir
-}
-
-// renamedFrom returns the other path at which the file of c was recorded. A new file that reuses an inode has none.
-func (r *Replica) renamedFrom(c *change) (from string, ok bool) {
-	if from, ok = r.originOf(c.path, c.disk.Inode); !ok || c.attrs == nil {
-		return "", false
+// isRenamedFile reports whether the file of c was recorded at another path. If the disk cannot tell, its content does.
+func (r *Replica) isRenamedFile(c *change) bool {
+	p := r.renames.PairTo(c.path)
+	if p == nil || p.Kind == merkle.Dir || c.attrs == nil || c.disk.Inode != p.Inode {
+		return false
 	}
-	e := r.tree.Get(from)
-	sameContent := e.Live() && c.sameContentAs(&change{attrs: &e.Attributes})
-	return from, r.folder.Same(r.catalog.CurrentDisk(from), c.path, c.disk).Or(sameContent)
-}
-
-// mayBeFileOf reports whether a file that is not read yet may be the one that was recorded at from.
-func (r *Replica) mayBeFileOf(from string, f statResult) bool {
-	was := r.catalog.CurrentDisk(from)
-	return r.folder.Same(was, f.path, folder.DiskOf(f.info)).Or(f.info.Size == was.Size)
-}
-
-// bornBefore reports whether the disk proves that what is at path was recorded at from.
-func (r *Replica) bornBefore(path, from string) bool {
-	info, err := r.root.Lstat(path)
-	return err == nil && r.folder.Same(r.catalog.CurrentDisk(from), path, folder.DiskOf(info)) == samefile.Yes
-}
-
-// tendOrigins forgets the inodes whose paths have no pending change, and asks the watcher where the others have gone.
-func (r *Replica) tendOrigins() {
-	r.origins.Keep(func(inode uint64, path string) bool {
-		return r.at(path).is(changedHere|beingRead) && r.catalog.CurrentDisk(path).Inode == inode
-	})
-	r.names.Keep(func(path string) bool { return r.at(path).is(changedHere | beingRead) })
-	if r.syncing {
-		return
-	}
-	upTo, ok := r.origins.LastUnexplained()
-	if r.syncing = ok; !ok {
-		return
-	}
-	r.loop.Go(func() {
-		ctx, cancel := context.WithTimeout(r.ctx, maxSetWait)
-		defer cancel()
-		if err := r.watcher.Sync(ctx); err != nil {
-			r.log.Debug("looking for renames before all events have arrived", "cause", err)
-		}
-		r.loop.Post(func() {
-			r.syncing = false
-			r.origins.ExplainUpTo(upTo)
-		})
-	})
-}
-
-// awaitsEvents reports whether events may yet show the file that has left a path under another name.
-func (r *Replica) awaitsEvents(path string) bool {
-	return r.origins.Len() > 0 && r.origins.Unexplained(r.catalog.CurrentDisk(path).Inode)
+	e := r.tree.Get(p.From)
+	return p.Same.Or(e.Live() && c.sameContentAs(&change{attrs: &e.Attributes}))
 }
 
 // awaitsRename reports whether a change waits for the other parts of a rename, or for the proof that it has none.

@@ -64,7 +64,7 @@ func (h movesHost) Delays(n moves.Move) bool {
 	if !source.Live() {
 		return false
 	}
-	if r.moves.Covers(n.From) || r.moves.Covers(n.To) {
+	if r.renames.Covers(n.From) || r.renames.Covers(n.To) {
 		return true
 	}
 	if info, _ := r.root.Lstat(n.From); info.Kind == 0 && r.catalog.CurrentDisk(n.From).Kind != 0 && !r.at(n.From).is(onHold) {
@@ -74,7 +74,7 @@ func (h movesHost) Delays(n moves.Move) bool {
 		return h.delaysAt(r.at(n.From), true)
 	}
 	inSource := folder.Below(n.From)
-	if slices.ContainsFunc(r.moves.All(), func(m *renames.Move) bool { return inSource(m.From) || inSource(m.To) }) {
+	if slices.ContainsFunc(r.renames.Moves(), func(m *renames.Pair) bool { return inSource(m.From) || inSource(m.To) }) {
 		return true
 	}
 	for _, f := range [...]fact{changedHere, beingRead, inbound} {

@@ -302,7 +302,7 @@ func (h blocksHost) MayUndo(path string) bool { return h.r.rollback.Covers(path)
 
 func (h blocksHost) MayOffer(path string, info beneath.Info) bool {
 	r := h.r
-	moved := r.origins.Has(info.Inode)
+	moved := r.renames.HasLeft(info.Inode)
 	return !r.unclean && r.o.Mode != Receive && !moved && !r.tree.Get(path).Live() && len(r.at(path).incoming) == 0 &&
 		!r.contents.HasSize(info.Size)
 }

@@ -46,7 +46,7 @@ func (g *backupGuard) noteChange(c *change) {
 	if !g.looked {
 		g.look(now)
 	}
-	if _, renamed := g.r.originOf(c.path, c.disk.Inode); !c.scan && !c.judged && !renamed {
+	if !c.scan && !c.judged && g.r.renames.PairTo(c.path) == nil {
 		g.NoteChange(c.path, c.attrs, c.disk, now)
 	}
 }
@@ -59,7 +59,7 @@ func (g *backupGuard) look(now time.Time) {
 	}
 	r.catalog.CommitSoon()
 	for _, c := range slices.SortedFunc(maps.Values(maps.Collect(r.paths.changes())), publishOrder) {
-		if !c.fresh {
+		if !c.fresh && c.provisional == nil {
 			r.withhold(c)
 		}
 	}

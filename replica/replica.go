@@ -30,8 +30,8 @@
 //     publish_order.go. Those of a command under a lock: publish_batch.go. A peer applies them as one:
 //     receive_batch.go.
 //   - A move or a recursive deletion as one message: publish_move.go, publish_remove.go. When a move is published:
-//     publish_movewait.go. A file that is saved too: publish_editedmove.go. A large tree: scan_livetree.go, or
-//     scan_movedtrees.go if no daemon ran.
+//     publish_movewait.go. A file that is saved too: publish_editedmove.go. Whether it was a rename: package
+//     renames, which scan_moves.go informs and publish_match.go asks. A missing directory: scan_gonedirs.go.
 //   - A new directory as a whole: scan_newdir.go, publish_newdir.go, apply_group_newdir.go; the rest of a large one:
 //     receive_further.go. Many changes with one flush: apply_group.go. What forbids such a shortcut: shortcuts.go.
 //   - How an edit is read ahead of bulk work: package reader. A small edit of a large file: apply_patch.go.
@@ -368,6 +368,7 @@ func Open(o Options) (*Replica, error) {
 		Lazy: o.Lazy, SeesOpenFiles: !limits.HidesOpenFiles,
 	})
 	r.restorer.Modes = &history.Modes{Dir: p.State, Needed: r.shelf.MayLackModes()}
+	r.renames.Volume = p.Volume
 	r.tick = fsclock.Tick(p.Volume.Tick)
 	r.rollback = rollback.New(p, r.catalog, time.Duration(r.tick), r.loop, r.temps, rollbackHost{r}, r.log)
 	r.batches = batches.Load(p.State, r.rollback.Load(), r.log)

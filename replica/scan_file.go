@@ -17,7 +17,7 @@ func (r *Replica) foundFile(path string, info beneath.Info, scan bool) {
 			return
 		}
 	}
-	if scan && r.beingRead(path, info) || r.awaitsMove(path, info, scan) {
+	if scan && r.beingRead(path, info) {
 		return
 	}
 	disk := r.catalog.LastDisk(path)

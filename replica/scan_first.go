@@ -70,7 +70,7 @@ func (h reviewHost) Candidates() (files []firstscan.File) {
 		if !c.early || c.judged {
 			continue
 		}
-		if _, renamed := r.renamedFrom(c); renamed { // so it has not come from a backup
+		if r.isRenamedFile(c) { // so it has not come from a backup
 			continue
 		}
 		if f, ok := firstscan.Candidate(r.catalog, path, c.attrs, c.disk, r.unclean); ok {
@@ -93,4 +93,16 @@ func (h reviewHost) Reviewed(back []firstscan.File) {
 		r.reportHeld(goneBack, len(back))
 	}
 	r.retryAll()
+}
+
+// tendReview judges what the first scan has found, once it is known which of that was only moved.
+func (r *Replica) tendReview(now time.Time) {
+	if r.movesDueSoon() {
+		return
+	}
+	r.review.Tend()
+	if r.catalog.Scanned() && r.unclean && !r.busy(reconcile.Hashing) {
+		r.unclean = false
+		r.catalog.CommitAt(now)
+	}
 }

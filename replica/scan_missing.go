@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
+	"slices"
 
 	"resonate/beneath"
 	"resonate/folder"
@@ -16,8 +17,24 @@ import (
 
 // foundMissing notes that path, and all below it, is gone.
 func (r *Replica) foundMissing(path string, scan bool) {
+	isNews := r.catalog.CurrentDisk(path).Kind == merkle.Dir && r.tree.HasLive(path) && !r.foundGone(path)
+	ctimesSuffice := r.ctimesShowWrites() || !r.catalog.Scanned() // the first scan has nothing else
+	if r.goneDirs.byPath[path] != nil || isNews && ctimesSuffice && r.mayStayWhole(path) {
+		r.dirMissing(path, scan)
+	} else {
+		r.missingWithAll(path, scan)
+	}
+}
+
+// missingWithAll is foundMissing with a change for each path.
+func (r *Replica) missingWithAll(path string, scan bool) {
 	r.foundMissingBelow(path, scan)
 	r.missing(path, scan)
+	r.forgetRules(path)
+}
+
+// forgetRules forgets the rules and the mounts at and below a path that is gone.
+func (r *Replica) forgetRules(path string) {
 	r.rules.Forget(path)
 	if r.rules.NoteGone(path) { // its files are marked as ignored by now, so the next scan fetches them
 		r.mountChanged(path)
@@ -26,7 +43,7 @@ func (r *Replica) foundMissing(path string, scan bool) {
 
 func (r *Replica) foundMissingBelow(path string, scan bool) {
 	missing := r.missing
-	if !scan && r.isLargeTree(path) && r.ctimesShowWrites() {
+	if r.ctimesShowWrites() {
 		missing = r.missingWithTree
 	}
 	for below, e := range r.tree.All(path) {
@@ -42,13 +59,14 @@ func (r *Replica) foundMissingBelow(path string, scan bool) {
 // ctimesShowWrites reports whether a scan finds each write to the files of a moved directory without reading them.
 func (r *Replica) ctimesShowWrites() bool { return r.folder.Volume.StableIDs() && !r.tick.IsCoarse() }
 
-// missingWithTree is missing for a path in a large directory that is gone. The move of a directory leaves the ctimes of
+// missingWithTree is missing for a path in a directory that is gone. The move of a directory leaves the ctimes of
 // its files as they are. So these show a write whose event was lost, and the other files need not be read again.
 func (r *Replica) missingWithTree(path string, scan bool) {
 	if !r.tick.ReadInTick(r.catalog.LastDisk(path)) {
 		defer r.evidence.Use(func(string) watcher.Change { return watcher.Names })()
 	}
-	if r.missing(path, scan); r.foundGone(path) {
+	r.missing(path, scan)
+	if r.foundGone(path) {
 		r.at(path).change.withTree = true
 	}
 }
@@ -57,6 +75,7 @@ func (r *Replica) missing(path string, scan bool) {
 	if dir := dirOf(path); catalog.IsRuleFile(path) && r.refreshRules(dir) {
 		return
 	}
+	r.renames.Gone(path)
 	r.endRest(path)
 	r.problem(path, "", "")
 	if r.ownWrites.Drop(path) {
@@ -136,6 +155,7 @@ func (l lostDirs) scanAbove(path string) bool {
 	if !l.seen[top] && !l.r.foundGone(top) {
 		l.r.scanPath(top, false)
 	}
+	l.r.expand(l.r.goneDirs.byPath[top]) // something has happened in it
 	l.seen[top] = true
 	return l.r.foundGone(path)
 }
@@ -155,5 +175,16 @@ func (r *Replica) scanHeld(dir string) {
 				r.scanPath(path, true)
 			}
 		}
+	}
+}
+
+// foundGoneBelow finds the known paths that are gone from a directory, at any depth.
+func (r *Replica) foundGoneBelow(dir string, scan bool) {
+	if r.catalog.CurrentDisk(dir).Kind != merkle.Dir || r.foundGone(dir) {
+		return
+	}
+	r.foundGoneIn(dir, scan)
+	for _, name := range slices.Sorted(r.tree.Names(dir)) {
+		r.foundGoneBelow(merkle.Join(dir, name), scan)
 	}
 }

@@ -66,7 +66,7 @@ func (p *publishing) lanes() [3]*lane { return [...]*lane{&p.eventLane, &p.adopt
 
 // mayReadWhole reports whether a directory is new, and nobody needs to know of each file in it.
 func (r *Replica) mayReadWhole(dir string) bool {
-	return r.unknown(dir) && r.at(dir).hashing == nil && !r.origins.AnyEmptied() && r.allows(readWhole, dir) &&
+	return r.unknown(dir) && r.at(dir).hashing == nil && !r.renames.MayHaveMovedDir() && r.allows(readWhole, dir) &&
 		!r.mayHoldIn(dir) && !r.ignores(dir, true) &&
 		!r.catalog.IsLeftOut(dir) && !r.catalog.WasLeftUnsent(dir) && r.catalog.Clash(dir) == ""
 }

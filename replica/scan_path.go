@@ -22,10 +22,10 @@ func (r *Replica) observe(b watcher.Batch) {
 	}
 	for _, m := range b.Renames {
 		r.editors.NoteRename(m.From, m.To)
-		r.names.Renamed(m.From, m.To, r.catalog.CurrentDisk(m.From).Kind == merkle.File)
+		r.renames.Reported(m.From, m.To, r.catalog.CurrentDisk(m.From).Kind == merkle.File)
 	}
-	if r.observeMovedTree(b) {
-		return
+	if b.Tree.From != "" {
+		r.observeMovedTree(b.Tree)
 	}
 	var there []statResult
 	defer r.evidence.Use(b.Change)()
@@ -46,6 +46,9 @@ func (r *Replica) observe(b watcher.Batch) {
 			if r.rules.IsBind(path, info) {
 				r.foundBind(path, info.Inode)
 			}
+			if r.replacesDir(path, info) {
+				r.noteReplaced(path, info)
+			}
 			there = append(there, statResult{path, info})
 		}
 	}
@@ -58,8 +61,9 @@ func (r *Replica) observe(b watcher.Batch) {
 			r.doubtContent(s.path) // it may have the ID, size and date of the old one, and FAT has no ctime
 		}
 		saved := r.savedOver(s.path, b)
-		if r.found(s.path, s.info, false); saved {
-			r.origins.Explain(r.catalog.CurrentDisk(s.path).Inode)
+		r.found(s.path, s.info, false)
+		if saved {
+			r.renames.Explain(r.catalog.CurrentDisk(s.path).Inode)
 		}
 		r.readIfClosed(s.path)
 	}
@@ -112,6 +116,10 @@ func (r *Replica) scanPath(path string, scan bool) {
 
 // found is scanPath for a path that exists and has been statted.
 func (r *Replica) found(path string, info beneath.Info, scan bool) {
+	if d := r.carrierOf(path, info); d != nil {
+		d.findings = append(d.findings, r.findingAt(path, scan))
+		return
+	}
 	r.ownWrites.Drop(path)
 	r.marks.Found(path, info)
 	r.noteLocalLink(path, info.Kind)
@@ -134,11 +142,23 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 		r.leaveToOthers(path)
 	}
 	if rec != nil && rec.Inode != info.Inode {
-		r.noteReplaced(path, rec.Disk())
+		r.noteReplaced(path, info)
 		r.scanOtherNames(path)
 	}
 	r.followLocks(path, info)
-	r.detectMove(path, info)
+	if !r.renames.IsEmpty() {
+		r.noteNewName(path, folder.DiskOf(info))
+	}
+	if r.mayBeMove(path, info) {
+		r.changedProvisionally(path, info, scan)
+		if info.Kind == beneath.Dir && !r.isUnrecorded(path) {
+			r.foundGoneIn(path, scan)
+		}
+		return
+	}
+	if r.at(path).is(provisional) {
+		r.paths.setChange(path, nil)
+	}
 	switch info.Kind {
 	case beneath.Dir:
 		if !scan && r.evidence.MostAt(path) != watcher.Attributes && !r.asStaged(path, info) {

@@ -8,7 +8,7 @@ import (
 	"resonate/merkle"
 )
 
-// A move is recognised when its new name is examined after its old one. The watcher reports them in that order. But a
+// The matcher has to know of an old name before the new one is published. The watcher reports them in that order. But a
 // scan may list the new name first, and an event may show it before a scan has found the old one missing. So
 // these look up what is new among the records.
 
@@ -17,7 +17,8 @@ func (r *Replica) findSources(found []statResult) {
 	var inodes []uint64
 	for _, s := range found {
 		hasOneName := s.info.Kind == beneath.Dir || s.info.Links <= 1
-		if hasOneName && !r.origins.Has(s.info.Inode) && !folder.IsOurs(s.path) && r.isUnrecorded(s.path) {
+		explained := r.renames.HasLeft(s.info.Inode) || r.carrierOf(s.path, s.info) != nil
+		if hasOneName && !explained && !folder.IsOurs(s.path) && r.isUnrecorded(s.path) {
 			inodes = append(inodes, s.info.Inode)
 		}
 	}
@@ -26,8 +27,8 @@ func (r *Replica) findSources(found []statResult) {
 		if top := lost.above(path); top != "" {
 			path = top
 		}
-		if _, err := r.root.Lstat(path); folder.Absent(err) && !r.foundGone(path) {
-			r.examineMissing(path)
+		if info, err := r.root.Lstat(path); folder.Absent(err) && !r.foundGone(path) || r.replacesDir(path, info) {
+			r.scanPath(path, true)
 		}
 	}
 }
@@ -44,7 +45,7 @@ func (r *Replica) findListedSources(batch []listing) {
 			}
 		}
 	}
-	defer r.useScanEvidence()()
+	defer r.useScanEvidence(false)()
 	r.findSources(found)
 }
 
@@ -63,10 +64,10 @@ func (r *Replica) findEarlierMoves(reported []statResult) {
 			}
 		}
 	}
-	defer r.useScanEvidence()()
+	defer r.useScanEvidence(false)()
 	r.findSources(slices.Concat(above, reported))
 	for _, s := range above {
-		if r.origins.Has(s.info.Inode) && r.at(s.path).change == nil {
+		if r.hasLeft(s.info.Inode) && r.at(s.path).change == nil {
 			r.scanWithParents(s.path)
 		}
 	}

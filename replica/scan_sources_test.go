@@ -55,7 +55,7 @@ func TestDeletionWaitsForTheScanOfLostEvents(t *testing.T) {
 		r.rescan[""] = true
 		n.tryRename("a/project", "z")
 		for _, want := range []bool{true, true, false} { // later scans find it again, and do not prolong the wait
-			r.examineMissing("a/project")
+			r.scanPath("a/project", true)
 			if got := r.awaitsScan(r.at("a/project").change); got != want {
 				t.Errorf("after %d scans the deletion waits: %v, want %v", r.scansEnded, got, want)
 			}

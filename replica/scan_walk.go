@@ -2,8 +2,6 @@ package replica
 
 import (
 	"cmp"
-	"errors"
-	"io/fs"
 	"maps"
 	"slices"
 	"time"
@@ -12,6 +10,7 @@ import (
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/replica/internal/core/disk/evidence"
+	"resonate/replica/internal/core/disk/renames"
 	"resonate/replica/internal/core/state/catalog"
 )
 
@@ -53,8 +52,9 @@ func (r *Replica) rescanWhenDue(now time.Time) {
 
 // A listing is one directory as a scan has seen it.
 type listing struct {
-	dir     string
-	entries []beneath.Stat
+	dir       string
+	entries   []beneath.Stat
+	unwatched bool // events of its files may be missing
 }
 
 // startScan compares everything below dir with the records. It uses stat and reads no content. Scans run one at a time,
@@ -85,7 +85,6 @@ func (r *Replica) startScan(dir string, first bool) {
 		s.dir(dir)
 		s.send()
 		if first {
-			s.followMovedTrees()
 			s.postponed()
 		}
 		r.loop.Post(func() { r.scanEnded(dir, first, begun) })
@@ -110,6 +109,7 @@ func (r *Replica) scanEnded(dir string, first bool, begun time.Time) {
 	}
 	r.scanHeld(dir)
 	if first {
+		r.expandAll(func(d *goneDir) bool { return d.newName == "" })
 		reviewHost{r}.scanned()
 		r.triageFound() // its rules depend on whether the first scan has found a change
 		if r.unclean || r.backups.judging() || r.review.Open() || r.paths.count(beingRead) > 0 {
@@ -141,8 +141,6 @@ type scan struct {
 	// directory that is listed earlier would look new.
 	known     map[string]bool // the recorded directories; nil: nothing is postponed
 	newDirs   []string        // to be listed later
-	goneTrees []string        // the same, for large directories that are missing
-	listed    map[string]bool // their new names, which are scanned already
 	differing []statResult    // to be examined later; the loop adds to it
 }
 
@@ -182,7 +180,7 @@ func (s *scan) postponed() {
 
 // dir lists one directory, and then those in it.
 func (s *scan) dir(dir string) {
-	if s.r.ctx.Err() != nil || s.listed[dir] || (dir != "" && s.r.rules.Ignored(dir, true)) {
+	if s.r.ctx.Err() != nil || (dir != "" && s.r.rules.Ignored(dir, true)) {
 		return
 	}
 	names, err := s.statDir(cmp.Or(dir, "."))
@@ -232,7 +230,7 @@ func (s *scan) statDir(dir string) ([]beneath.Stat, error) {
 }
 
 func (s *scan) failed(path string, err error) {
-	if errors.Is(err, fs.ErrNotExist) {
+	if folder.Absent(err) {
 		return
 	}
 	s.r.loop.Post(func() {
@@ -255,10 +253,7 @@ func (s *scan) send() {
 	case <-s.r.loop.Ended():
 		return
 	}
-	postpones, missing := s.known != nil, s.r.examineMissing
-	if s.listed == nil {
-		missing = s.missingAtStart
-	}
+	postpones := s.known != nil
 	s.r.loop.Post(func() {
 		<-s.queued
 		if !postpones {
@@ -266,7 +261,7 @@ func (s *scan) send() {
 			return
 		}
 		for _, l := range batch {
-			s.r.compare(l, missing, func(found statResult) { s.differing = append(s.differing, found) })
+			s.r.compare(l, func(found statResult) { s.differing = append(s.differing, found) })
 		}
 	})
 }
@@ -275,14 +270,16 @@ func (s *scan) send() {
 func (r *Replica) compareAll(batch []listing) {
 	r.findListedSources(batch)
 	for _, l := range batch {
-		r.compare(l, r.examineMissing, r.examineListed)
+		r.compare(l, r.examineListed)
 	}
 }
 
-func (r *Replica) examineMissing(path string) { r.scanPath(path, true) }
-
-// compare compares a listing with the records. It passes what is missing to missing, and what differs to examine.
-func (r *Replica) compare(l listing, missing func(path string), examine func(statResult)) {
+// compare compares a listing with the records. It scans what is missing, and passes what differs to examine.
+func (r *Replica) compare(l listing, examine func(statResult)) {
+	if d := renames.Innermost(r.goneDirs.byNewName, l.dir); d != nil {
+		r.postponeListing(d, l, examine)
+		return
+	}
 	if r.unreadable(l.dir) {
 		r.problem(l.dir, "", "")
 	}
@@ -297,11 +294,11 @@ func (r *Replica) compare(l listing, missing func(path string), examine func(sta
 	if l.entries = r.listedNew(l); r.unknown(l.dir) && r.at(l.dir).hashing == nil {
 		r.scanPath(l.dir, true)
 	}
-	defer r.useScanEvidence()()
+	defer r.useScanEvidence(l.unwatched)()
+	listed := r.completeEvidence(evidence.Evidence{Unwatched: l.unwatched || !r.catalog.Scanned()})
 	for _, path := range r.notListed(l, seen) { // first: a missing file may turn up under another name
-		missing(path)
+		r.scanPath(path, true)
 	}
-	listed := r.completeEvidence(evidence.Evidence{Unwatched: !r.catalog.Scanned()})
 	for _, e := range l.entries {
 		path := merkle.Join(l.dir, e.Name)
 		if r.interrupted && !r.catalog.Scanned() && e.Info.Kind != beneath.Dir && r.hasLive(path) {
@@ -322,8 +319,8 @@ func (r *Replica) compare(l listing, missing func(path string), examine func(sta
 }
 
 // useScanEvidence treats what is examined as listed by a scan, until end is called.
-func (r *Replica) useScanEvidence() (end func()) {
-	return r.evidence.UseScan(!r.catalog.Scanned() || r.folder.Carried)
+func (r *Replica) useScanEvidence(unwatched bool) (end func()) {
+	return r.evidence.UseScan(unwatched || !r.catalog.Scanned() || r.folder.Carried)
 }
 
 // examineListed looks again at a path that differs from its record, because its listing may be stale. A new file needs
@@ -340,7 +337,7 @@ func (r *Replica) examineListed(s statResult) {
 // defersScan reports whether a new directory is scanned with its own listing, so that it is published with its
 // contents. It is not while an inode is missing: the directory may have been renamed.
 func (r *Replica) defersScan(dir string) bool {
-	return !r.origins.AnyEmptied() && r.unknown(dir)
+	return !r.renames.MayHaveMovedDir() && r.unknown(dir)
 }
 
 // unknown reports whether nothing is known of a path, not even that it has changed.

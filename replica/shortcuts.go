@@ -35,16 +35,17 @@ type shortcut restraint
 
 // The shortcuts. A move as one operation also decides where a peer's edit goes, so it cannot be switched off.
 const (
-	sendMove     = shortcut(ofThisNode | recovering | lockAwaits | switchedOff)
-	applyTreeOp  = shortcut(ofThisNode | recovering | lockAwaits | inCommand | fenced | switchedOff)
-	bundleMoved  = shortcut(ofThisNode | lockAwaits | heldBelow)
-	moveUnlisted = shortcut(keepsOwners | foldsNames)
-	readWhole    = shortcut(ofThisNode | unclean | heldBelow | fenced)
-	publishWhole = shortcut(ofThisNode&^receiveOnly | recovering | heldBelow | fenced)
-	adoptEqual   = shortcut(ofThisNode&^receiveOnly | heldBelow)
-	stageDir     = shortcut(ofThisNode&^onDemand | recovering | lockAwaits | inCommand | undoable | fenced | heldBelow)
-	groupAside   = shortcut(ofThisNode&^keepsOwners | recovering | lockAwaits | inCommand | heldBelow)
-	groupInPlace = shortcut(receiveOnly | lockAwaits | heldBelow)
+	sendMove         = shortcut(ofThisNode | recovering | lockAwaits | switchedOff)
+	applyTreeOp      = shortcut(ofThisNode | recovering | lockAwaits | inCommand | fenced | switchedOff)
+	bundleMoved      = shortcut(ofThisNode | lockAwaits | heldBelow)
+	moveFromUsedName = shortcut(keepsOwners | foldsNames | lockAwaits | switchedOff)
+	missWhole        = shortcut(keepsOwners | foldsNames)
+	readWhole        = shortcut(ofThisNode | unclean | heldBelow | fenced)
+	publishWhole     = shortcut(ofThisNode&^receiveOnly | recovering | heldBelow | fenced)
+	adoptEqual       = shortcut(ofThisNode&^receiveOnly | heldBelow)
+	stageDir         = shortcut(ofThisNode&^onDemand | recovering | lockAwaits | inCommand | undoable | fenced | heldBelow)
+	groupAside       = shortcut(ofThisNode&^keepsOwners | recovering | lockAwaits | inCommand | heldBelow)
+	groupInPlace     = shortcut(receiveOnly | lockAwaits | heldBelow)
 )
 
 // allows reports whether nothing forbids a shortcut at some paths.

@@ -193,7 +193,9 @@ func TestDirectoryGoesAfterItsContent(t *testing.T) {
 		if len(out) != 1 || out[0] != "d/y" || r.at("d").change == nil || r.at("d/e").change == nil {
 			t.Errorf("%q go, and %d wait; want d/y alone to go", out, r.paths.count(changedHere))
 		}
-		r.takeChanges("")
+		for path := range r.paths.with(changedHere) {
+			r.paths.setChange(path, nil)
+		}
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"resonate/chores"
 	"resonate/folder"
-	"resonate/reconcile"
 	"resonate/syncproto"
 )
 
@@ -67,13 +66,6 @@ func (r *Replica) tendFolder(now time.Time) {
 	}
 	r.loop.WakeIn(r.nextMarker.Sub(now))
 	r.rescanWhenDue(now)
-	if !r.movesDueSoon() {
-		r.review.Tend()
-	}
-	if r.catalog.Scanned() && r.unclean && !r.movesDueSoon() && !r.busy(reconcile.Hashing) {
-		r.unclean = false
-		r.catalog.CommitAt(now)
-	}
 	r.readAgain(now)
 	r.pause.Tend(now)
 }
@@ -84,8 +76,10 @@ func (r *Replica) tendOutgoing(now time.Time) {
 	r.mountLocks.Tend(now)
 	r.permits.Tend(now)
 	if !r.flushRests(now) {
+		r.matchRenames()
 		r.tendMoves(now)
-		r.tendUnlisted(now)
+		r.explainOrigins()
+		r.tendReview(now)
 		r.flush(now)
 	}
 	r.outbox.Tend()

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"strings"
 	"testing"
 
 	"resonate/internal/testkit/level"
@@ -46,6 +47,12 @@ func TestOldNameIsUsedAgain(t *testing.T) {
 		{"saved by way of a backup name", filed + "; write D/a=x D/b=b; rm N", "write D/n=n", "D/a=x D/b=b D/n=n" + others, ""},
 	} {
 		o.checks = "A,B: now splits\n" + o.checks
+		if o.name == "swapped" || o.name == "rotated" { // without the name in between, no order of renames is known
+			o.playRoutes(t, start, "passes")
+			continue
+		}
+		o.playRoutes(t, start)
+		o.name, o.a = o.name+" without pauses", strings.ReplaceAll(o.a, ";", ",")
 		o.playRoutes(t, start, "passes")
 	}
 }

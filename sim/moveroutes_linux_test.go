@@ -120,7 +120,8 @@ func TestSavedAndRenamedAtOnce(t *testing.T) {
 		{"saved by vim and renamed twice", "move f f.bak, write f=1, rm f.bak, move f t, move t $TO", "passes"},
 	} {
 		toG := strings.ReplaceAll(save.steps, "$TO", "g")
-		toNewDir := "mkdir P, mkdir P/Q, sleep 100us, " + strings.ReplaceAll(save.steps, "$TO", "P/Q/g")
+		// The daemon has to watch Q by then, also if it pauses after callsInRow system calls.
+		toNewDir := "mkdir P, mkdir P/Q, sleep 1ms, " + strings.ReplaceAll(save.steps, "$TO", "P/Q/g")
 		for _, o := range []moveOutcome{
 			{"alone", toG, "sleep 1ms", "D/b=b g=1", ""},
 			{"against an edit", toG, theirs, "D/b=b g*=1 g*=2", "A,B: splits"},
@@ -134,6 +135,9 @@ func TestSavedAndRenamedAtOnce(t *testing.T) {
 	}
 	unwatched := "mkdir P, mkdir P/Q, move f P/Q/g, write P/Q/g=1"
 	moveOutcome{"into a directory without a watch", unwatched, theirs, "D/b=b P/Q/g*=1 P/Q/g*=2", "A,B: splits"}.playRoutes(t, start)
+	// Neither an inode nor an event connects the two names.
+	unseen := "mkdir P, mkdir P/Q, write t=1, move t f, move f P/Q/g"
+	moveOutcome{"replaced and moved into a directory without a watch", unseen, theirs, "D/b=b P/Q/g=1 f=2", "A,B: splits f="}.playRoutes(t, start)
 }
 
 // playRoutes runs a subtest for each route. The nodes begin with the files of start. Users pause after each step,

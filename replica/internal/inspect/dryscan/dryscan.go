@@ -69,6 +69,7 @@ type Scan struct {
 	by      reconcile.Author
 	items   []*survey.Item
 	changes []*change
+	reused  []string              // the recorded directories whose names something else has taken
 	names   map[samefile.Key]bool // the files on disk that may have been moved, and whether their names are new
 	moves   *reconcile.Notes      // those in the tree
 	buf     []byte
@@ -190,7 +191,7 @@ func (s *Scan) List(ctx context.Context) (survey.Listing, error) {
 	s.moves = reconcile.NotesOf(s.tree)
 	first := s.by.Stamp
 	for again := true; again; again = s.enterMoves() {
-		s.items, s.changes = nil, nil
+		s.items, s.changes, s.reused = nil, nil, nil
 		clear(s.holds)
 		clear(s.names)
 		if err := s.directory(ctx, place{}, root); err != nil {

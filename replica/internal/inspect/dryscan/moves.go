@@ -7,6 +7,7 @@ import (
 	"resonate/internal/files/samefile"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/renames"
 	"resonate/replica/internal/core/peers/moves"
 	"resonate/replica/internal/core/state/catalog"
 )
@@ -14,53 +15,57 @@ import (
 // A replica publishes a move first, and then examines its target. So does a dry scan: it makes the moves among its
 // changes in its catalog, and walks the folder again.
 
-// A move is a change that has found the file or directory which another has missed.
-type move struct {
-	from   string
-	to     *change
-	edited bool
-}
-
 // enterMoves makes the moves that the last walk has found, and reports whether there were any.
 func (s *Scan) enterMoves() (entered bool) {
 	byPath := make(map[string]*change)
 	for _, c := range s.changes {
 		byPath[c.Path] = c
 	}
-	for _, m := range s.findMoves() {
-		if s.isMovable(m.from, m.to.Path) && s.enterParents(m.to.Path, byPath) {
-			s.enterMove(m.from, m.to.Path)
-			entered = true
+	found := s.findMoves()
+	for _, freesName := range []bool{true, false} { // what has taken such a name is new in the next walk
+		for _, m := range found {
+			inUse := byPath[m.From] == nil || byPath[m.From].Attrs != nil
+			if inUse == freesName && s.isMovable(m.From, m.To) && s.enterParents(m.To, byPath) {
+				s.enterMove(m.From, m.To)
+				entered = true
+			}
+		}
+		if entered {
+			return true
 		}
 	}
-	return entered
+	return false
 }
 
 // findMoves returns the moves among the changes, those of directories before those of their contents.
-func (s *Scan) findMoves() (found []move) {
-	gone := make(map[uint64]string)
+func (s *Scan) findMoves() (found []*renames.Pair) {
+	matcher := renames.Matcher{Volume: s.Folder.Volume}
+	for _, path := range s.reused {
+		matcher.Left(path, s.catalog.CurrentDisk(path), true)
+	}
 	for _, c := range s.changes {
 		if c.Attrs == nil {
-			gone[s.catalog.CurrentDisk(c.Path).Inode] = c.Path
+			matcher.Left(c.Path, s.catalog.CurrentDisk(c.Path), false)
+		}
+	}
+	for _, c := range s.changes {
+		if c.Attrs != nil && matcher.HasLeft(c.Disk.Inode) {
+			born, _ := s.Folder.Root.Born(c.Path) // 0 if the disk cannot tell
+			matcher.Found(c.Path, samefile.Sighting{Disk: c.Disk, Born: born})
 		}
 	}
 	edited := reconcile.Waiting{Total: s.tree.Root().Files}
-	for _, c := range s.changes {
-		from, ok := gone[c.Disk.Inode]
-		if !ok || c.Attrs == nil {
+	for _, p := range matcher.Pairs() {
+		if !p.Same.Or(!p.Edited && s.keepsChild(p.From, p.To)) {
 			continue
 		}
-		was := s.catalog.CurrentDisk(from)
-		m := move{from, c, was.Kind != merkle.Dir && !samefile.Alike(was, c.Disk)}
-		if !s.Folder.Same(was, c.Path, c.Disk).Or(!m.edited && s.keepsChild(from, c.Path)) {
-			continue
-		}
-		if found = append(found, m); m.edited {
+		found = append(found, p)
+		if p.Edited {
 			edited.Deletions++
 		}
 	}
 	if guard := (reconcile.Guard{Burst: s.Burst}); guard.Many(edited) { // they are judged as a burst
-		found = slices.DeleteFunc(found, func(m move) bool { return m.edited })
+		found = slices.DeleteFunc(found, func(p *renames.Pair) bool { return p.Edited })
 	}
 	return found
 }

@@ -156,6 +156,9 @@ func (s *Scan) leaveToOthers(path string) {
 // present adds a path that is on disk, and is not ignored.
 func (s *Scan) present(ctx context.Context, at place, info beneath.Info) *survey.Item {
 	it, rec := s.add(s.synced(at.path)), s.catalog.Record(at.path)
+	if rec != nil && rec.Kind == merkle.Dir && rec.Inode != info.Inode && !s.inexact && s.Folder.Volume.StableIDs() {
+		s.reused = append(s.reused, at.path)
+	}
 	switch {
 	case rec != nil && rec.Behind && it.Entry.Live() && folder.SameDisk(rec.Disk(), info): // an earlier version
 		it.Found, it.Lacking = &merkle.Attributes{Kind: rec.Kind, Mode: rec.Mode, Size: rec.Size}, true

@@ -28,7 +28,7 @@ type permit struct {
 	apart    bool            // it has waited long for one path that another node uses
 	from, to string          // of the move that it is for; "": none
 
-	move      *renames.Move // that it was requested for; nil: none
+	move      *renames.Pair // that it was requested for; nil: none
 	manyMoves bool          // it is for the tree around moves, whose names are its paths
 
 	grant   *locking.Grant    // nil: not yet

@@ -30,7 +30,7 @@ func (pm *Manager) Ask(paths []string, now time.Time) {
 
 // AskMoves asks for the locks of moves, and marks those that get a request of their own. For the others, the caller
 // asks again in a later turn. Many moves first try one request for the tree around them.
-func (pm *Manager) AskMoves(moves []*renames.Move, scopesOf func(from, to string) []locking.Scope, now time.Time) {
+func (pm *Manager) AskMoves(moves []*renames.Pair, scopesOf func(from, to string) []locking.Scope, now time.Time) {
 	if len(moves) > maxPermits && now.After(pm.narrowUntil) && !pm.denied && !pm.crowded() {
 		p := &permit{paths: make(map[string]bool), manyMoves: true}
 		for _, m := range moves {

@@ -5,15 +5,16 @@ import (
 	"maps"
 )
 
-// Names follows recorded files through the renames that events have shown, until their old paths are published. Unlike
-// Origins it needs no inode, which a save replaces. The zero value is empty.
-type Names struct {
+// names follows recorded files through the renames that events have shown, until their old paths are published. It
+// needs no inode, which a save replaces. The zero value is empty.
+type names struct {
 	now map[string]string // by the recorded path
 	was map[string]string // the inverse; of two files that were renamed to one name, the later
 }
 
-// Renamed notes a rename. recorded says that a file is recorded at from.
-func (n *Names) Renamed(from, to string, recorded bool) {
+// Reported notes a rename that an event has shown. recorded says that a file is recorded at from.
+func (m *Matcher) Reported(from, to string, recorded bool) {
+	n := &m.reported
 	first, ok := n.was[from]
 	if delete(n.was, from); !ok || n.now[first] != from {
 		if first = from; !recorded {
@@ -29,14 +30,12 @@ func (n *Names) Renamed(from, to string, recorded bool) {
 	}
 }
 
-// All yields the recorded path and the last name of each file.
-func (n *Names) All() iter.Seq2[string, string] { return maps.All(n.now) }
+// ReportedNames yields the recorded path and the last name of each such file.
+func (m *Matcher) ReportedNames() iter.Seq2[string, string] { return maps.All(m.reported.now) }
 
-// Len returns the number of files.
-func (n *Names) Len() int { return len(n.now) }
-
-// Keep drops the files for whose recorded paths pending returns false.
-func (n *Names) Keep(pending func(path string) bool) {
+// KeepReported drops the files for whose recorded paths pending returns false.
+func (m *Matcher) KeepReported(pending func(path string) bool) {
+	n := &m.reported
 	maps.DeleteFunc(n.now, func(path, _ string) bool { return !pending(path) })
 	maps.DeleteFunc(n.was, func(name, path string) bool { return n.now[path] != name })
 }

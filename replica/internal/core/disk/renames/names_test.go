@@ -18,19 +18,20 @@ func TestNames(t *testing.T) {
 		{"the backup of a save is renamed later", "f>b f>g b>c", "f>g"},
 		{"over another recorded file", "f>x x>g", "f>g"},
 	} {
-		var n Names
+		var n Matcher
 		for rename := range strings.FieldsSeq(row.renames) {
 			from, to, _ := strings.Cut(rename, ">")
-			n.Renamed(from, to, strings.Contains(recorded, from))
+			n.Reported(from, to, strings.Contains(recorded, from))
 		}
 		var got []string
-		for from, to := range n.All() {
+		for from, to := range n.ReportedNames() {
 			got = append(got, from+">"+to)
 		}
 		if !slices.Equal(got, strings.Fields(row.want)) {
 			t.Errorf("%s: got %q, want %q", row.name, got, row.want)
 		}
-		if n.Keep(func(string) bool { return false }); n.Len()+len(n.was) > 0 {
+		n.KeepReported(func(string) bool { return false })
+		if !n.IsEmpty() || len(n.reported.was) > 0 {
 			t.Errorf("%s: %+v is left when nothing is pending", row.name, n)
 		}
 	}

@@ -1,0 +1,33 @@
+package renames
+
+// A stat can be ahead of the watcher's events. So an inode that has left its path is unexplained until all events up to
+// that moment are handled: one of them may show it under another name.
+
+// A Mark orders the moments at which inodes were found gone.
+type Mark uint64
+
+// Unexplained reports whether an inode has left its path, and events may yet show where it has gone.
+func (m *Matcher) Unexplained(inode uint64) bool {
+	return m.HasLeft(inode) && m.left[inode].mark > m.explained
+}
+
+// LastUnexplained returns the mark of the latest such inode, if there is one.
+func (m *Matcher) LastUnexplained() (last Mark, ok bool) {
+	if m.last == m.explained {
+		return 0, false
+	}
+	for _, o := range m.left {
+		last = max(last, o.mark)
+	}
+	return last, last > m.explained
+}
+
+// Explain notes that all events are handled up to the moment at which an inode has left its path.
+func (m *Matcher) Explain(inode uint64) {
+	if o := m.left[inode]; o != nil {
+		o.mark = 0
+	}
+}
+
+// ExplainUpTo is Explain for all inodes up to a mark.
+func (m *Matcher) ExplainUpTo(upTo Mark) { m.explained = max(m.explained, upTo) }

@@ -1,0 +1,191 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+
+	"resonate/beneath"
+	"resonate/ignore"
+	"resonate/internal/files/unit"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/renames"
+	"resonate/watcher"
+)
+
+// A missing directory is one change for as long as it may have been moved. What is found in it under its new name is
+// compared with the records only after that decision. So the files of a moved directory never become changes. In every
+// other case the directory is expanded: each path below it gets its own deletion.
+
+// A goneDir is a missing directory that is not expanded.
+type goneDir struct {
+	finding
+	newName    string // "": it was not found
+	unreported string // its new name, if the watcher asks for a scan of that instead of reporting its contents
+
+	// What was found below its new name.
+	findings []finding
+	listings []listing
+}
+
+// goneDirs has these directories. The zero value is empty.
+type goneDirs struct {
+	byPath    map[string]*goneDir
+	byNewName map[string]*goneDir
+	holders   map[uint64]*goneDir // by the inodes that are recorded below them
+	unindexed []*goneDir          // not in holders, which most moves never need
+}
+
+func (g *goneDirs) add(d *goneDir) {
+	if g.byPath == nil {
+		g.byPath, g.byNewName, g.holders = make(map[string]*goneDir), make(map[string]*goneDir), make(map[uint64]*goneDir)
+	}
+	g.byPath[d.path], g.unindexed = d, append(g.unindexed, d)
+}
+
+func (g *goneDirs) remove(d *goneDir) {
+	delete(g.byPath, d.path)
+	delete(g.byNewName, d.newName)
+	if len(g.byPath) == 0 {
+		*g = goneDirs{}
+	}
+}
+
+func (g *goneDirs) setNewName(path, newName string) {
+	if d := g.byPath[path]; d != nil {
+		delete(g.byNewName, d.newName)
+		d.newName, g.byNewName[newName] = newName, d
+	}
+}
+
+// mayStayWhole reports whether nothing needs to know of each path in a missing directory.
+func (r *Replica) mayStayWhole(dir string) bool {
+	u, _ := unit.InRepository(dir + "/")
+	switch {
+	case r.paths.count(onHold)+r.paths.count(onHoldBefore) > 0, u.Kind == unit.Git: // a hold spreads from file to file
+		return false
+	case r.own.Overlaps(dir), r.permits.LastState() == reconcile.LocksCutOff:
+		return false
+	}
+	return !r.catalog.IgnoresKnown(dir) && r.allows(missWhole, dir)
+}
+
+// dirMissing notes that a directory is gone, and leaves its contents as they are recorded.
+func (r *Replica) dirMissing(dir string, scan bool) *goneDir {
+	d := r.goneDirs.byPath[dir]
+	if d == nil {
+		d = &goneDir{finding: finding{path: dir, scan: scan}}
+		r.goneDirs.add(d)
+	}
+	d.scan = d.scan && scan
+	r.missing(dir, scan)
+	return d
+}
+
+// observeMovedTree handles the old name of a large directory, whose contents the watcher does not report.
+func (r *Replica) observeMovedTree(m watcher.Rename) {
+	r.evidence.MissingBelow(m.To)
+	if _, err := r.root.Lstat(m.From); r.isAbsent(m.From, err) && r.catalog.CurrentDisk(m.From).Kind == merkle.Dir {
+		r.dirMissing(m.From, false).unreported = m.To
+	} else {
+		r.startScan(m.To, false)
+	}
+}
+
+// carrierOf returns the missing directory that has taken along what was found at a path, or nil.
+func (r *Replica) carrierOf(path string, info beneath.Info) *goneDir {
+	d := renames.Innermost(r.goneDirs.byNewName, dirOf(path))
+	if d == nil || r.catalog.CurrentDisk(d.path+path[len(d.newName):]).Inode != info.Inode {
+		return nil
+	}
+	return d
+}
+
+// postponeListing keeps a listing from the new name of d for later. It examines the entries that d has not taken along:
+// they may be the new names of other missing paths.
+func (r *Replica) postponeListing(d *goneDir, l listing, examine func(statResult)) {
+	l.unwatched = true
+	d.listings = append(d.listings, l)
+	for _, e := range l.entries {
+		if path := merkle.Join(l.dir, e.Name); e.Err == nil && r.carrierOf(path, e.Info) == nil && r.hasLeft(e.Info.Inode) {
+			examine(statResult{path, e.Info})
+		}
+	}
+}
+
+// expandHolder expands the missing directory below which an inode is recorded, if there is one.
+func (r *Replica) expandHolder(inode uint64) {
+	g := &r.goneDirs
+	for _, d := range g.unindexed {
+		for path := range r.tree.PathsBelow(d.path) {
+			if recorded := r.catalog.CurrentDisk(path); recorded.Kind != 0 {
+				g.holders[recorded.Inode] = d
+			}
+		}
+	}
+	g.unindexed = nil
+	r.expand(g.holders[inode])
+}
+
+// expandDecided expands the missing directories that wait for no move. It reports whether there were any.
+func (r *Replica) expandDecided() bool {
+	return r.expandAll(func(d *goneDir) bool {
+		if !r.foundGone(d.path) || !r.mayStayWhole(d.path) {
+			return true
+		}
+		if d.newName == "" {
+			return !r.awaitsScan(r.at(d.path).change)
+		}
+		p := r.renames.PairTo(d.newName)
+		return !p.MayMove() || p.From != d.path
+	})
+}
+
+// expandAll expands the chosen missing directories, and reports whether there were any.
+func (r *Replica) expandAll(chosen func(*goneDir) bool) (expanded bool) {
+	for _, path := range slices.Sorted(maps.Keys(r.goneDirs.byPath)) {
+		if d := r.goneDirs.byPath[path]; d != nil && chosen(d) {
+			r.expand(d)
+			expanded = true
+		}
+	}
+	return expanded
+}
+
+// expand finds all that is still recorded below d missing, and examines what was found below its new name. After a move
+// nothing is recorded there. d may be nil, or expanded already.
+func (r *Replica) expand(d *goneDir) {
+	if d == nil || r.goneDirs.byPath[d.path] != d {
+		return
+	}
+	r.goneDirs.remove(d)
+	defer r.evidence.UseScan(true)()
+	moved := !r.tree.HasLive(d.path) && !r.foundGone(d.path)
+	if !moved && d.unreported != "" { // the deletions wait for this scan, as after lost events
+		r.evidence.MissingBelow(d.unreported)
+		r.startScan(d.unreported, false)
+	}
+	switch _, err := r.root.Lstat(d.path); {
+	case !r.isAbsent(d.path, err):
+		r.markForScan(d.path)
+	case moved:
+		for dir := range r.tree.Parents(d.path) {
+			if r.tree.Kind(merkle.Join(dir, ignore.Name)) != 0 {
+				r.refreshRules(dir)
+			}
+		}
+		r.forgetRules(d.path)
+	default:
+		r.missingWithAll(d.path, d.scan || d.unreported != "")
+	}
+	var differing []statResult
+	for _, l := range d.listings { // what is missing comes first
+		r.compare(l, func(s statResult) { differing = append(differing, s) })
+	}
+	for _, s := range differing {
+		r.scanPath(s.path, true)
+	}
+	for _, f := range d.findings {
+		r.scanFinding(f)
+	}
+}
