@@ -2,39 +2,20 @@ package replica
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"resonate/beneath"
 	"resonate/control"
-	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/core/disk/metadata"
-	"resonate/replica/internal/core/disk/probe"
 	"resonate/replica/internal/core/disk/shelf"
 	"resonate/replica/internal/core/state/catalog"
 )
 
 // This file handles what this disk cannot store. It puts entries on the shelf and takes them off (see package shelf),
 // and reports the paths that are synced only in part.
-
-// isShelved reports whether this disk cannot store the name of a synced path.
-func (r *Replica) isShelved(path string) bool {
-	return r.catalog.Record(path).IsShelved()
-}
-
-// isAbsent reports whether the error of looking a path up means that nothing is there. A disk may refuse even to look
-// up a name that it cannot store, and that this node knows only from its peers.
-func (r *Replica) isAbsent(path string, err error) bool {
-	if !probe.MayBeName(err) || r.catalog.LastDisk(path).Kind != 0 {
-		return folder.Absent(err)
-	}
-	return r.tree.Get(path) != nil || r.tree.HasLive(path) || r.at(path).is(inbound)
-}
 
 // isOffDisk reports whether nothing is on disk at a path: nothing is recorded, or its deletion is being undone.
 func (r *Replica) isOffDisk(path string) bool {
@@ -94,14 +75,6 @@ func (r *Replica) reportShelved(at string, o *shelf.NameConflict) {
 	r.reportPartial(o.Path, "not stored here: "+o.Cause(), o.Remedy())
 }
 
-// noteVacated notes that a path is free, or is now a synced directory. Shelved entries that it blocked are retried.
-func (r *Replica) noteVacated(path string) {
-	if r.paths.count(shelvedName) > 0 {
-		r.paths.mark(path, vacated)
-		r.loop.WakeIn(0)
-	}
-}
-
 // retryShelved queues the shelved entries whose obstacle may be gone.
 func (r *Replica) retryShelved() {
 	if r.paths.count(vacated) > 0 {
@@ -142,31 +115,6 @@ func (r *Replica) retryClashing(in *incoming) {
 	}
 }
 
-// reportRefused reports once which attributes of a path this disk cannot store, or clears that report.
-func (r *Replica) reportRefused(path string, d index.Disk) {
-	switch shelved := catalog.RefusesName(d); {
-	case shelved && d.Kind == 0:
-		r.shelf.Doubt(path) // an earlier run may have found that the disk refuses a name that looks plain
-		return              // reportShelved reports it, with the cause
-	case !shelved && r.at(path).is(shelvedName): // it is on disk now, or deleted
-		r.paths.unmark(path, shelvedName)
-		r.shelf.Changed()
-	}
-	if cause, remedy := metadata.Problem(d); cause != "" {
-		r.reportPartial(path, cause, remedy)
-	} else {
-		r.paths.setRefusal(path, nil)
-	}
-}
-
-// reportLargeXattrs reports extended attributes that are too large to sync.
-func (r *Replica) reportLargeXattrs(path string, over []string) {
-	if len(over) > 0 {
-		cause := fmt.Sprintf("more than %d KiB of extended attributes; not synced: %s", beneath.MaxXattrs>>10, strings.Join(over, ", "))
-		r.reportPartial(path, cause, "remove some of them, or leave it: the file itself is synced")
-	}
-}
-
 // reportPartial reports that a path is synced only in part.
 func (r *Replica) reportPartial(path, cause, remedy string) {
 	if old := r.at(path).refusal; old != nil && old.Cause == cause {
@@ -174,31 +122,4 @@ func (r *Replica) reportPartial(path, cause, remedy string) {
 	}
 	r.paths.setRefusal(path, &control.Problem{Path: path, Cause: cause, Remedy: remedy, Since: time.Now()})
 	r.log.Warn("only partly synced", "path", path, "cause", cause, "remedy", remedy)
-}
-
-// noteLocalLink notes whether path is a link on a disk where this node cannot create any, such as a junction. Its
-// target means nothing to other machines. So it is left out like a mount, and what it has replaced is not deleted.
-func (r *Replica) noteLocalLink(path string, kind beneath.Kind) {
-	if r.shelf.LacksSymlinks() && r.rules.NoteLink(path, kind == beneath.Symlink) {
-		r.mountChanged(path)
-	}
-}
-
-// reportLeftOut reports such a link, or a directory on another device: renames cannot reach that, and its inode numbers
-// may clash. It also reports a bind mount that is gone, or hides synced files.
-func (r *Replica) reportLeftOut(path string, info beneath.Info) {
-	if cause, remedy := r.rules.BindProblem(path); cause != "" {
-		r.problem(path, cause, remedy)
-		return
-	}
-	if info.Kind == beneath.Symlink {
-		r.problem(path, "a link or junction: it is neither synced nor followed on this machine",
-			"replace it with a copy of its target, or leave it: everything else still syncs")
-		return
-	}
-	if mounted, err := r.root.IsMount(path); err == nil && !mounted {
-		r.problem(path, "a separate btrfs subvolume: its contents are not synced", "share it as a separate folder, or copy it to a plain directory")
-		return
-	}
-	r.problem(path, "another file system is mounted here: its contents are not synced", "share it as a separate folder, or unmount it")
 }

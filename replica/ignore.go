@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"resonate/beneath"
@@ -27,17 +26,6 @@ import (
 var errIgnoredInTheWay = errors.New("an ignored file is in the way, and is never replaced")
 
 func (r *Replica) ignores(path string, isDir bool) bool { return r.catalog.Ignores(path, isDir) }
-
-// ignoresIncoming reports whether the path of a peer's version is ignored or left out here.
-func (r *Replica) ignoresIncoming(in *incoming) bool {
-	if in.theirs.Live() {
-		return r.leavesOut(in) || r.rules.Ignored(in.path, in.theirs.IsDir())
-	}
-	if h := r.at(in.path).held; h != nil && r.catalog.Unselected(in.path, true) { // it may have no record
-		return r.ignoresChange(h.change)
-	}
-	return r.catalog.IgnoresKnown(in.path)
-}
 
 // foundIgnored handles an ignored path that exists on disk.
 func (r *Replica) foundIgnored(path string, info beneath.Info, scan bool) {
@@ -140,19 +128,6 @@ func (r *Replica) unmarkIgnored(path string, info beneath.Info) bool {
 	return true
 }
 
-// fetchAbsent queues the synced version of a path that is missing here because it was ignored.
-func (r *Replica) fetchAbsent(path string) {
-	e := r.tree.Get(path)
-	if !e.Live() || len(r.at(path).incoming) > 0 || !r.wanted(path) || r.mayLack(path, e) && r.catalog.LastDisk(path).Kind == 0 && !r.isShelved(path) {
-		return
-	}
-	if r.isStranded(path) { // it moves with its directory, or is tried again when that is back
-		r.paths.setShelved(path, "")
-		return
-	}
-	r.enqueue(r.syncedVersion(path))
-}
-
 // fetchRevived queues what is missing in a directory whose entry was before. While that was deleted, nothing in it was
 // wanted here.
 func (r *Replica) fetchRevived(dir string, before *merkle.Entry) {
@@ -174,50 +149,12 @@ func (r *Replica) fetchRevived(dir string, before *merkle.Entry) {
 	}
 }
 
-// wanted reports whether the synced version of a path belongs here. It does not if its directory was deleted. Such an
-// entry stays live only because the node that deleted the directory ignored it.
-func (r *Replica) wanted(path string) bool {
-	dir := dirOf(path)
-	return dir == "" || r.tree.Get(dir).Live()
-}
-
 // unseenHere reports whether a change was made without knowledge of the synced version of its path.
 func (r *Replica) unseenHere(c *change) bool {
 	synced := r.tree.Get(c.path)
 	_, savedUnseen := r.savedOn(c)
 	return savedUnseen || reconcile.Unseen(synced, r.catalog.CurrentDisk(c.path).Kind, c.attrs) ||
 		c.attrs != nil && r.expected.Unseen(c.path) && reconcile.Destroys(synced, c.attrs)
-}
-
-// applyIgnored carries out a plan for an ignored path in the tree, and leaves the disk alone.
-func (r *Replica) applyIgnored(in *incoming, plan reconcile.Plan) {
-	mine, rec := r.tree.Get(in.path), r.catalog.Record(in.path)
-	switch {
-	case plan.Copy == nil || !merkle.SameEntry(plan.Copy, mine) || !r.isElsewhere(in.path):
-	case !reconcile.Concurrent(mine, in.theirs): // a save that a disk has lost: perhaps no other node knows of it
-		if r.tree.Get(plan.CopyPath) == nil {
-			r.setSynced(plan.CopyPath, plan.Copy, nil)
-		}
-	case mine.Version.Author == r.self:
-		return // it may be a rename that no peer knows of yet
-	}
-	loses := plan.Copy != nil && merkle.SameEntry(plan.Copy, mine)
-	if plan = plan.LeftToOthers(in.theirs); plan.Entry == nil {
-		return
-	}
-	switch {
-	case rec == nil || rec.Disk().Kind == 0 || mine.ContentHash() == plan.Entry.ContentHash():
-	case plan.Entry.Kind != rec.Disk().Kind, loses: // it may be the only copy, so it counts as a new file from now on
-		r.dropDisk(in.path)
-	case rec.Disk().Kind != merkle.Dir:
-		rec.Ignored, rec.Behind = true, true
-		rec.SetBlocks(nil)
-		r.markChanged(in.path)
-	}
-	in.dirMTime = 0
-	if r.finish(in, plan.Entry); mine.IsDir() && !plan.Entry.Live() && r.folder.DiskAt(in.path).Kind != merkle.Dir {
-		r.markForComparison(in.path) // see hidesIgnoredDir
-	}
 }
 
 // refreshRules rereads a directory's rule file. If that may be half saved, it delays its publishing and returns true.
@@ -370,21 +307,6 @@ func (r *Replica) exposesIgnored(from, to string) bool {
 
 func (r *Replica) isLive(path string) bool { return r.tree.Get(path).Live() }
 
-// needsRuleFile reports whether in deletes a rule file only because a file or link replaces a directory above it, which
-// has to stay for what the rules ignore.
-func (r *Replica) needsRuleFile(in *incoming) bool {
-	if in.theirs.Live() || !catalog.IsRuleFile(in.path) {
-		return false
-	}
-	replaces := func(next *incoming) bool { return next.theirs.Live() && !next.theirs.IsDir() }
-	for dir := dirOf(in.path); dir != ""; dir = dirOf(dir) {
-		if slices.ContainsFunc(r.at(dir).incoming, replaces) {
-			return r.rules.InUse(in.path, r.isLive)
-		}
-	}
-	return false
-}
-
 // hasLive reports whether a directory holds a live entry that is not skipped here. Only such an entry keeps it alive.
 func (r *Replica) hasLive(dir string) bool {
 	if !r.tree.HasLive(dir) {
@@ -487,3 +409,11 @@ func (r *Replica) changeOwn(ctx context.Context, change func() (int, error)) (n 
 
 // reportOwnRules warns the user if the meaning of this machine's own patterns is unclear.
 func (r *Replica) reportOwnRules() { r.problem(r.rules.OwnProblem()) }
+
+// noteLocalLink notes whether path is a link on a disk where this node cannot create any, such as a junction. Its
+// target means nothing to other machines. So it is left out like a mount, and what it has replaced is not deleted.
+func (r *Replica) noteLocalLink(path string, kind beneath.Kind) {
+	if r.shelf.LacksSymlinks() && r.rules.NoteLink(path, kind == beneath.Symlink) {
+		r.mountChanged(path)
+	}
+}

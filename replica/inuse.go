@@ -156,16 +156,3 @@ func (r *Replica) staysInUse(path string) bool {
 	}
 	return slices.ContainsFunc(files, r.isWaiting)
 }
-
-// reportUnread reports why a file cannot be read.
-func (r *Replica) reportUnread(path string, err error) {
-	switch {
-	case errors.Is(err, beneath.ErrInUse):
-		r.replaceProblem(openOwner, path, inuse.Cause+": it cannot be read", inuse.Remedy)
-	case errors.Is(err, beneath.ErrCloudOnly): // it is left out by design, and blocks nothing
-		r.problem(path, "its content is only in the cloud, and resonate does not download it",
-			`choose "Always keep on this device" for it, or leave it: everything else still syncs`)
-	default:
-		r.reportUnreadable(path, "cannot be read: "+err.Error())
-	}
-}

@@ -13,11 +13,9 @@ import (
 
 	"resonate/folder"
 	"resonate/index"
-	"resonate/internal/files/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/peers/progress"
-	"resonate/replica/internal/core/state/catalog"
 	"resonate/replica/internal/core/state/intent"
 	"resonate/replica/internal/core/state/lineage"
 	"resonate/replica/internal/core/state/lost"
@@ -74,21 +72,6 @@ var ErrElsewhere = errors.New("its content is only on machines that are unreacha
 // peerPatience is how long a program waits for a peer with the file to connect.
 const peerPatience = 2 * time.Second
 
-// mayLack reports whether a synced file need not be downloaded until a program reads it. Rule files are needed at once,
-// hard links share their content, and empty files take no room. A journal is never shown without its content: if its
-// writer dies before that is sent, the database could not be opened.
-func (r *Replica) mayLack(path string, e *merkle.Entry) bool {
-	if !r.o.Lazy || !e.Live() || e.Kind != merkle.File || e.Size == 0 || !e.Link.IsZero() || r.isDemanded(path, e) {
-		return false
-	}
-	if r.catalog.Unselected(path, false) { // the mount would no longer show it
-		return false
-	}
-	_, name := merkle.SplitPath(path)
-	_, role := unit.Of(path, unit.ByName)
-	return !folder.RulesDependOn(name) && role != unit.Journal && !r.staysWanted(path, e)
-}
-
 // staysWanted reports whether a lazy node wants a version even if no program waits for it. One that a read has found to
 // be lost stays wanted, and so reported, until it is back or given up.
 func (r *Replica) staysWanted(path string, e *merkle.Entry) bool {
@@ -112,11 +95,6 @@ func (d *demand) isReadMeanwhile() bool { return d.ahead > 0 && d.ahead == d.use
 
 func isLaterEdit(synced, e *merkle.Entry) bool {
 	return reconcile.EditsInPlace(synced, e) && e.Version.Vector.Compare(synced.Version.Vector) == merkle.After
-}
-
-// isElsewhere reports whether the content of a path is only on other machines, and may stay there.
-func (r *Replica) isElsewhere(path string) bool {
-	return r.o.Lazy && r.catalog.Presence(path) == catalog.Evicted && !r.at(path).is(unpublished)
 }
 
 // Fetch returns when the synced content of a path is on this disk, or can no longer be fetched.
@@ -337,15 +315,6 @@ func (r *Replica) ElsewhereIn(dir string) (names []string) {
 func (r *Replica) ElsewhereBelow(dir string) (has bool) {
 	_ = r.loop.Do(r.ctx, func() { has = r.elsewhereBelow(dir) })
 	return has
-}
-
-func (r *Replica) elsewhereBelow(dir string) bool {
-	for path := range r.tree.All(dir) {
-		if r.notDownloaded(path) {
-			return true
-		}
-	}
-	return false
 }
 
 // RemoveElsewhere deletes a file whose content is not here. It returns false if there is none. It records the file as

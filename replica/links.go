@@ -2,17 +2,11 @@ package replica
 
 import (
 	"crypto/rand"
-	"errors"
-	"fmt"
 	"slices"
 
-	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
-	"resonate/reconcile"
-	"resonate/replica/internal/core/disk/placer"
 	"resonate/replica/internal/core/state/catalog"
-	"resonate/replica/internal/core/state/hardlinks"
 	"resonate/watcher"
 )
 
@@ -117,95 +111,6 @@ func (r *Replica) changedAlike(path string, c *change, id merkle.Hash) {
 	attrs.Link = id
 	alike.attrs = &attrs
 	r.changed(alike)
-}
-
-// partsFrom reports whether e makes path a separate file, although it has other names here. Those may be in the
-// history by now. If the inode were kept, the next scan would take them for a user's new link, and publish the file.
-func (r *Replica) partsFrom(path string, e *merkle.Entry) bool {
-	if r.links.PartsFrom(path, e) {
-		return true
-	}
-	if mine := r.tree.Get(path); e.Kind != merkle.File || !e.Link.IsZero() || !mine.Live() || mine.Link.IsZero() {
-		return false
-	}
-	info, err := r.root.Lstat(path)
-	return err == nil && info.Links > 1
-}
-
-// linkFor makes in.content a hard link to a matching name of the file. It returns a waitError if one is on its way.
-func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
-	e := plan.Entry
-	if r.undoes(in) || plan.Copy == in.theirs || e.Link.IsZero() {
-		return false, nil
-	}
-	if linked, err := r.linkTo(in, e); linked || err != nil {
-		return linked, err
-	}
-	for path := range r.links.Incoming[e.Link] {
-		queue := r.at(path).incoming
-		if len(queue) == 0 || queue[0].theirs.Link != e.Link {
-			r.links.Incoming.Remove(path, e)
-			continue
-		}
-		mine := r.tree.Get(path)
-		here := mine.Live() && mine.Content == e.Content && r.catalog.CurrentDisk(path).Kind == merkle.File && r.at(path).held == nil
-		if first := queue[0]; path != in.path && first.theirs.Content == e.Content && (first.underWay() || first.content.Ready() || here) {
-			return false, waitError{path}
-		}
-	}
-	return false, nil
-}
-
-// linkTo makes the temporary file of in as a link to a file here that matches e. It makes none if the file system
-// refuses links. It returns a waitError if such a file has an unpublished change.
-func (r *Replica) linkTo(in *incoming, e *merkle.Entry) (bool, error) {
-	for path := range r.links.Synced[e.Link] {
-		linked, err := r.linkWith(&in.content, in.path, e, path)
-		if errors.Is(err, errNoLink) {
-			r.log.Debug("cannot create hard link", "path", in.path, "to", path, "cause", err)
-			return false, nil
-		}
-		if linked || err != nil {
-			return linked, err
-		}
-	}
-	return false, nil
-}
-
-// errNoLink reports that the file system refuses a link.
-var errNoLink = errors.New("no hard link")
-
-// linkWith makes link, for e at to, from the file at path if that matches. If links are refused, the error wraps
-// errNoLink.
-func (r *Replica) linkWith(link *placer.Content, to string, e *merkle.Entry, path string) (bool, error) {
-	other, disk := r.tree.Get(path), r.catalog.CurrentDisk(path)
-	if path == to || !other.Live() || !hardlinks.SameFile(other, e) || disk.Kind != merkle.File || !r.metadata.Matches(disk, other) ||
-		disk.Inode == r.catalog.CurrentDisk(to).Inode || r.at(path).held != nil || r.links.MustLeave(path) {
-		return false, nil
-	}
-	if r.at(path).is(unpublished) {
-		return false, waitError{path}
-	}
-	blocks, known := r.blocksFor(to, path, e)
-	if !known {
-		return false, nil
-	}
-	temp := r.folder.TempName()
-	if err := r.root.Link("apply.link", path, temp); err != nil {
-		return false, fmt.Errorf("%w: %w", errNoLink, err)
-	}
-	*link = placer.Linked(temp, disk, blocks)
-	if info, err := r.root.Lstat(temp); err != nil || !folder.SameDisk(disk, info) {
-		r.placer.Discard(link, to)
-		return false, nil
-	}
-	return true, nil
-}
-
-// linkIsStale reports whether in has a link from an earlier try that is of no use any more. The file was changed
-// through its other names since; or it is to be a conflict copy, which shares its inode with nothing.
-func (r *Replica) linkIsStale(in *incoming, plan reconcile.Plan) bool {
-	return in.content.IsLink() && (plan.Copy == in.theirs || r.placer.IsOutdated(&in.content))
 }
 
 // blocksFor returns the blocks of e, which is to become a link to the file at from. A conflict copy may have no list

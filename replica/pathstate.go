@@ -106,18 +106,6 @@ const (
 // unpublished matches a path with a local change that no peer knows yet.
 const unpublished = mustScan | changedHere | beingRead | onHold
 
-// markForScan has a path scanned as if an event had reported it. Until then, no version is put over it.
-func (r *Replica) markForScan(path string) {
-	r.markForComparison(path)
-	r.paths.mark(path, mayBeWritten)
-}
-
-// markForComparison has a path scanned as if a walk had listed it.
-func (r *Replica) markForComparison(path string) {
-	r.paths.mark(path, mustScan)
-	r.loop.WakeIn(0)
-}
-
 // isIdle reports whether nothing is under way at a path, apart from the facts in except. The fast paths for whole
 // directories handle only such paths. Every queue of paths counts, also one that is kept outside the path table.
 func (r *Replica) isIdle(path string, except fact) bool {

@@ -189,17 +189,6 @@ func (r *Replica) publish(c *change, op operation) {
 	}
 }
 
-// dropDisk records that nothing is on disk at path.
-func (r *Replica) dropDisk(path string) {
-	if rec := r.catalog.Record(path); rec != nil {
-		*rec = catalog.Record{}
-		r.ownWrites.Drop(path)
-		r.reportRefused(path, rec.Disk())
-		r.markChanged(path)
-		r.noteVacated(path)
-	}
-}
-
 // setSynced makes e the synced entry of path, and announces it to all peers but from. The deletion of a directory with
 // live entries is announced only when those are gone (see finishDelete), or a peer might think that a user keeps them.
 func (r *Replica) setSynced(path string, e *merkle.Entry, from *peer) {

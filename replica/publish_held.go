@@ -40,15 +40,6 @@ func (r *Replica) holdChange(c *change, why hold.Hold) *heldChange {
 	return h
 }
 
-// dropHold forgets the hold of a path, here and in the index.
-func (r *Replica) dropHold(path string) {
-	if r.at(path).is(onHold | onHoldBefore) {
-		r.paths.setHeld(path, nil)
-		r.paths.setHeldBefore(path, hold.Hold{})
-		r.markChanged(path)
-	}
-}
-
 // note stores the latest change of a held path.
 func (h *heldChange) note(c *change) {
 	c.data = nil // it is not sent, and many changes may be held for long
@@ -138,14 +129,6 @@ func (r *Replica) beginHold(c *change, why hold.Hold) {
 	}
 	if why.Reverting {
 		r.undo([]string{c.path})
-	}
-}
-
-// acquit notes that the file at a path is a user's work after all.
-func (r *Replica) acquit(path string) {
-	if rec := r.catalog.Record(path); rec != nil && rec.Suspect {
-		rec.Acquit()
-		r.markChanged(path)
 	}
 }
 

@@ -192,3 +192,15 @@ func (r *Replica) farScanTime() time.Duration {
 	}
 	return firstPeerTime + time.Duration(r.catalog.RecordCount())*perFile
 }
+
+// tendReview judges what the first scan has found, once it is known which of that was only moved.
+func (r *Replica) tendReview(now time.Time) {
+	if r.movesDueSoon() {
+		return
+	}
+	r.review.Tend()
+	if r.catalog.Scanned() && r.unclean && !r.busy(reconcile.Hashing) {
+		r.unclean = false
+		r.catalog.CommitAt(now)
+	}
+}

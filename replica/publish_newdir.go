@@ -6,12 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"resonate/beneath"
-	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/core/disk/reader"
 	"resonate/replica/internal/core/state/catalog"
 )
 
@@ -40,16 +37,6 @@ func (r *Replica) subtreeRead(t *subtree) {
 	for _, p := range t.portions {
 		r.resume(p.path)
 	}
-}
-
-// isPlain reports whether a file is unchanged since it was read, and nothing else is known of its path or inode.
-func (r *Replica) isPlain(res *reader.Result, survey *beneath.Survey) bool {
-	missing := r.hasLeft(res.Info.Inode) || r.metadata.Inherits(res.Path, folder.DiskOf(res.Info))
-	if !res.Stable || res.Open || len(res.Over) > 0 || res.Info.Links > 1 || missing || r.marks.Has(res.Info.Inode) ||
-		r.catalog.Record(res.Path) != nil || r.ignores(res.Path, false) {
-		return false
-	}
-	return r.isIdle(res.Path, inbound|runnable|retrying) && r.stillAsRead(res, survey)
 }
 
 // mayPublishWhole reports whether directories may be published with all below them, if their locks admit that.

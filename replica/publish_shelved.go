@@ -4,26 +4,12 @@ import (
 	"maps"
 	"slices"
 
-	"resonate/folder"
 	"resonate/merkle"
 )
 
 // What this disk cannot store follows a user's rename. If a directory's rename is published as one move, its shelved
 // entries are part of that. This file covers the other cases. The deletion of a directory never deletes shelved
 // entries: the user has not seen them. They keep the directory alive, and it comes back without the other files.
-
-// isStranded reports whether a path is shelved, and a user has just renamed or deleted its directory.
-func (r *Replica) isStranded(path string) bool {
-	dir := path
-	for dir != "" && r.isShelved(dir) {
-		dir = dirOf(dir)
-	}
-	if dir == path || r.catalog.CurrentDisk(dir).Kind != merkle.Dir {
-		return false
-	}
-	_, err := r.root.Lstat(dir)
-	return folder.Absent(err)
-}
 
 // shelvedIn returns the names of the shelved entries directly in a directory.
 func (r *Replica) shelvedIn(dir string) (names []string) {

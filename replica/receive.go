@@ -366,16 +366,6 @@ func dropAcks(acks []ack, p *peer) []ack {
 	return kept
 }
 
-// retryAll retries all versions that wait for their time: a peer may now have what they lack.
-func (r *Replica) retryAll() {
-	for path, queue := range r.paths.queues() {
-		for _, in := range queue {
-			in.endPause()
-		}
-		r.resume(path)
-	}
-}
-
 // anyIncoming reports whether match is true for a version in any queue.
 func (r *Replica) anyIncoming(match func(*incoming) bool) bool {
 	for _, queue := range r.paths.queues() {

@@ -27,30 +27,6 @@ type waitError struct{ path string }
 
 func (w waitError) Error() string { return "waits for " + w.path }
 
-// resume makes the versions at path, and those that wait for path, runnable in this turn.
-func (r *Replica) resume(path string) {
-	p := r.at(path)
-	waiting := p.awaitedBy
-	if p.is(inbound) {
-		r.paths.mark(path, runnable)
-	}
-	if waiting != nil {
-		r.paths.setAwaitedBy(path, nil)
-	}
-	for w := range waiting {
-		r.paths.mark(w, runnable)
-	}
-}
-
-// retryAt schedules a retry of the versions at a path.
-func (r *Replica) retryAt(path string, at, now time.Time) {
-	r.paths.setRetryAt(path, at)
-	if at.Before(r.nextRetry) {
-		r.nextRetry = at
-	}
-	r.loop.WakeIn(at.Sub(now))
-}
-
 // resumeRetries resumes the paths whose time has come. Thousands may wait for many turns.
 func (r *Replica) resumeRetries(now time.Time) {
 	if wait := r.nextRetry.Sub(now); wait > 0 && r.paths.count(retrying) > 0 {

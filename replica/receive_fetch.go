@@ -232,17 +232,6 @@ func (r *Replica) handOver(in *incoming) bool {
 	return false
 }
 
-// rememberList remembers the block list of the synced file at path, which is about to be replaced.
-func (r *Replica) rememberList(path string) {
-	e := r.tree.Get(path)
-	if !e.Live() || e.Kind != merkle.File || e.Size < transfer.MinOldList*merkle.MinBlock {
-		return
-	}
-	if list, err := r.catalog.BlockList(path); err == nil && list.Size() == e.Size {
-		r.oldLists.Add(path, e.Content, list, time.Now())
-	}
-}
-
 // hurry has the incoming versions at the covered paths fetched first, and from any peer: a caller waits for them.
 func (r *Replica) hurry(covers func(string) bool) {
 	for path := range r.paths.with(inbound) {

@@ -208,11 +208,3 @@ func (r *Replica) relocateMarks(path, there string) {
 	}
 	r.bases.Moved(path, there)
 }
-
-// largeTree is the number of files from which a directory is worth measures that have a fixed cost.
-const largeTree = 256
-
-// isLargeTree reports whether path is a synced directory with many files below it.
-func (r *Replica) isLargeTree(path string) bool {
-	return r.catalog.CurrentDisk(path).Kind == merkle.Dir && r.tree.Below(path).Files >= largeTree
-}

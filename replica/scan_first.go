@@ -94,15 +94,3 @@ func (h reviewHost) Reviewed(back []firstscan.File) {
 	}
 	r.retryAll()
 }
-
-// tendReview judges what the first scan has found, once it is known which of that was only moved.
-func (r *Replica) tendReview(now time.Time) {
-	if r.movesDueSoon() {
-		return
-	}
-	r.review.Tend()
-	if r.catalog.Scanned() && r.unclean && !r.busy(reconcile.Hashing) {
-		r.unclean = false
-		r.catalog.CommitAt(now)
-	}
-}

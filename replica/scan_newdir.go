@@ -256,11 +256,6 @@ func (r *Replica) inUnreadDir(path string) bool {
 	return h != nil && h.dir != nil
 }
 
-// anyHold reports whether a mount or a command holds a lock. These wait for each path that is changed under them.
-func (r *Replica) anyHold() bool {
-	return r.mountLocks.Any() || r.batches.Len()+r.rollback.Len() > 0
-}
-
 // filesUnread returns how many files are being read, or wait for that.
 func (r *Replica) filesUnread() int {
 	return r.paths.count(beingRead) + r.eventLane.files + r.scanLane.files + r.adoptLane.files
@@ -292,4 +287,14 @@ func (r *Replica) setApart(t *subtree) (plain []int) {
 		}
 	}
 	return plain
+}
+
+// isPlain reports whether a file is unchanged since it was read, and nothing else is known of its path or inode.
+func (r *Replica) isPlain(res *reader.Result, survey *beneath.Survey) bool {
+	missing := r.hasLeft(res.Info.Inode) || r.metadata.Inherits(res.Path, folder.DiskOf(res.Info))
+	if !res.Stable || res.Open || len(res.Over) > 0 || res.Info.Links > 1 || missing || r.marks.Has(res.Info.Inode) ||
+		r.catalog.Record(res.Path) != nil || r.ignores(res.Path, false) {
+		return false
+	}
+	return r.isIdle(res.Path, inbound|runnable|retrying) && r.stillAsRead(res, survey)
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"resonate/folder"
+	"resonate/merkle"
 )
 
 // A shortcut handles many paths at once, and so skips steps that some features depend on. restrains knows all of these
@@ -85,4 +86,17 @@ func (r *Replica) restrains(one restraint, paths []string) bool {
 		return r.o.KeepOwner
 	}
 	return r.o.NoShortcuts
+}
+
+// largeTree is the number of files from which a directory is worth measures that have a fixed cost.
+const largeTree = 256
+
+// anyHold reports whether a mount or a command holds a lock. These wait for each path that is changed under them.
+func (r *Replica) anyHold() bool {
+	return r.mountLocks.Any() || r.batches.Len()+r.rollback.Len() > 0
+}
+
+// isLargeTree reports whether path is a synced directory with many files below it.
+func (r *Replica) isLargeTree(path string) bool {
+	return r.catalog.CurrentDisk(path).Kind == merkle.Dir && r.tree.Below(path).Files >= largeTree
 }

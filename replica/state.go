@@ -3,148 +3,20 @@ package replica
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"path/filepath"
 	"sync"
 	"time"
 
 	"resonate/audit"
 	"resonate/folder"
 	"resonate/index"
-	"resonate/internal/sys/private"
-	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/safety/hold"
 	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/core/safety/triage"
 	"resonate/replica/internal/core/state/catalog"
-	"resonate/replica/internal/core/state/lineage"
+	"resonate/transfer"
 )
-
-// load opens the index and the intents, and restores the state from them.
-func (r *Replica) load() error {
-	if err := r.openIndex(); err != nil {
-		return err
-	}
-	meta := r.index.Meta()
-	r.catalog.UseIndex(r.index, filepath.Join(r.folder.State, "stamp"), meta.Boot == r.o.BootID)
-	for _, k := range meta.Members {
-		if !r.Members().Forgotten(members.ID(k.Node)) { // since it was written
-			r.members[k.Node] = k.Seen
-		}
-		r.catalog.NoteStamps(k.Seen)
-	}
-	r.catalog.NoteStamps(nil) // the records may know higher ones of this node's own
-	r.bases.SetKnownToPeers()
-	r.interrupted = !meta.Clean
-	r.unclean = lineage.Unclean(meta, r.o.BootID)
-	r.before = meta.Boot
-	if r.unclean {
-		r.catalog.Stamps.AbovePowerLoss()
-	}
-	r.reread.Begin(meta, r.unclean)
-	r.metadata.Begin(meta)
-	r.lineage = lineage.New(r.self, r.root, r.log, meta.Crash)
-	r.backups = newBackupGuard(r, meta)
-	if meta.Crash != nil { // the last run may have issued no stamp, and new versions must not fall into their own gap
-		r.catalog.Stamps.Above(meta.Crash.Floor)
-	}
-	// Earlier releases stored all that they found after a crash as suspect, and it is judged again.
-	if (r.unclean || meta.Written == 0 && r.reread.Len(reread.FailedSync) > 0) && r.folder.Marker.Folder.Shared {
-		r.catalog.Stamps.Above(r.catalog.Stamps.Floor)
-		r.lineage.Crashed(meta, r.catalog.Stamps.Last())
-	}
-	r.catalog.CommitAt(time.Now()) // the index counts as unclean until the final commit
-	dir := filepath.Join(r.folder.State, "intents")
-	if err := private.MkdirAll(dir); err != nil {
-		return err
-	}
-	intents, left, err := index.OpenIntents(dir)
-	if err != nil {
-		return err
-	}
-	r.intents = intents
-	r.catalog.UseIntents(intents)
-	r.flusher, r.placer = r.newFlusher(), r.newPlacer()
-	if err := r.index.Commit(nil, r.meta(false)); err != nil { // from now on the run has not ended cleanly
-		return err
-	}
-	r.journal.Open(r.o.Version)
-	r.notes.Load()
-	if err := r.recoverFrom(left); err != nil {
-		return err
-	}
-	r.loadShown()
-	r.loadPuts()
-	r.sessions.Loaded()
-	r.reread.Load()
-	if err := r.backups.Detect(meta, r.unclean, func() *index.Meta { return r.meta(false) }); err != nil {
-		return err
-	}
-	r.catalog.DropTombstones(r.catalog.Horizon())
-	r.notes.Load()
-	r.findLeft()
-	if len(left) > 0 || len(r.links.Synced) > 0 { // readIndex knows neither what was recovered nor which names are one file
-		r.findMetadataDiffs(r.tree.Paths(), time.Now())
-	}
-	r.scheduleRepairs(time.Now())
-	r.tree.Root() // the first hello needs it, and would share the processors with the first scan
-	return nil
-}
-
-// openIndex opens the index and loads the records. It repairs a damaged index: the scan and the peers supply what is
-// lost. If nothing of it can be read, it sets the index aside.
-func (r *Replica) openIndex() (err error) {
-	path := filepath.Join(r.folder.State, "index.db")
-	for range 2 {
-		if r.index, err = index.Open(path); err == nil {
-			err = r.loadRecords()
-		}
-		if !errors.Is(err, index.ErrDamaged) {
-			break
-		}
-		if r.index != nil {
-			r.index.Close()
-		}
-		if failed := catalog.SetAside(path, err, r.log); failed != nil {
-			return failed
-		}
-	}
-	if errors.Is(err, index.ErrInUse) {
-		return fmt.Errorf("folder %s is in use by another resonate: %w", r.root.Name(), err)
-	}
-	return err
-}
-
-// loadRecords loads all records, and repairs the index if needed.
-func (r *Replica) loadRecords() error {
-	err := r.readIndex()
-	if !errors.Is(err, index.ErrDamaged) {
-		return err
-	}
-	cause := err
-	flaws, err := r.index.Mend()
-	if err != nil {
-		return err
-	}
-	r.log.Error("the index is damaged: unreadable entries are dropped and scanned again; no files are deleted",
-		"values", len(flaws), "first", cause)
-	r.catalog.Clear()
-	return r.readIndex()
-}
-
-// readIndex loads the records, and marks those that differ from their entries.
-func (r *Replica) readIndex() error {
-	return r.index.Load(func(path string, rec index.Record) error {
-		r.loadPath(path, rec)
-		r.git.Note(path)
-		if rec.Entry.Live() && rec.Disk.Kind == rec.Entry.Kind && !r.metadata.Matches(rec.Disk, rec.Entry) {
-			r.paths.mark(path, justRecorded)
-		}
-		return nil
-	})
-}
 
 // meta returns the stored state of the replica as a whole.
 func (r *Replica) meta(clean bool) *index.Meta {
@@ -291,4 +163,43 @@ func (r *Replica) savePath(path string) index.Change {
 		}
 	}
 	return c
+}
+
+// dropDisk records that nothing is on disk at path.
+func (r *Replica) dropDisk(path string) {
+	if rec := r.catalog.Record(path); rec != nil {
+		*rec = catalog.Record{}
+		r.ownWrites.Drop(path)
+		r.reportRefused(path, rec.Disk())
+		r.markChanged(path)
+		r.noteVacated(path)
+	}
+}
+
+// acquit notes that the file at a path is a user's work after all.
+func (r *Replica) acquit(path string) {
+	if rec := r.catalog.Record(path); rec != nil && rec.Suspect {
+		rec.Acquit()
+		r.markChanged(path)
+	}
+}
+
+// dropHold forgets the hold of a path, here and in the index.
+func (r *Replica) dropHold(path string) {
+	if r.at(path).is(onHold | onHoldBefore) {
+		r.paths.setHeld(path, nil)
+		r.paths.setHeldBefore(path, hold.Hold{})
+		r.markChanged(path)
+	}
+}
+
+// rememberList remembers the block list of the synced file at path, which is about to be replaced.
+func (r *Replica) rememberList(path string) {
+	e := r.tree.Get(path)
+	if !e.Live() || e.Kind != merkle.File || e.Size < transfer.MinOldList*merkle.MinBlock {
+		return
+	}
+	if list, err := r.catalog.BlockList(path); err == nil && list.Size() == e.Size {
+		r.oldLists.Add(path, e.Content, list, time.Now())
+	}
 }

@@ -1,0 +1,81 @@
+package replica
+
+import (
+	"slices"
+
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/core/state/catalog"
+)
+
+// This file has what a peer's version does at an ignored path, and fetches what is no longer ignored.
+
+// ignoresIncoming reports whether the path of a peer's version is ignored or left out here.
+func (r *Replica) ignoresIncoming(in *incoming) bool {
+	if in.theirs.Live() {
+		return r.leavesOut(in) || r.rules.Ignored(in.path, in.theirs.IsDir())
+	}
+	if h := r.at(in.path).held; h != nil && r.catalog.Unselected(in.path, true) { // it may have no record
+		return r.ignoresChange(h.change)
+	}
+	return r.catalog.IgnoresKnown(in.path)
+}
+
+// applyIgnored carries out a plan for an ignored path in the tree, and leaves the disk alone.
+func (r *Replica) applyIgnored(in *incoming, plan reconcile.Plan) {
+	mine, rec := r.tree.Get(in.path), r.catalog.Record(in.path)
+	switch {
+	case plan.Copy == nil || !merkle.SameEntry(plan.Copy, mine) || !r.isElsewhere(in.path):
+	case !reconcile.Concurrent(mine, in.theirs): // a save that a disk has lost: perhaps no other node knows of it
+		if r.tree.Get(plan.CopyPath) == nil {
+			r.setSynced(plan.CopyPath, plan.Copy, nil)
+		}
+	case mine.Version.Author == r.self:
+		return // it may be a rename that no peer knows of yet
+	}
+	loses := plan.Copy != nil && merkle.SameEntry(plan.Copy, mine)
+	if plan = plan.LeftToOthers(in.theirs); plan.Entry == nil {
+		return
+	}
+	switch {
+	case rec == nil || rec.Disk().Kind == 0 || mine.ContentHash() == plan.Entry.ContentHash():
+	case plan.Entry.Kind != rec.Disk().Kind, loses: // it may be the only copy, so it counts as a new file from now on
+		r.dropDisk(in.path)
+	case rec.Disk().Kind != merkle.Dir:
+		rec.Ignored, rec.Behind = true, true
+		rec.SetBlocks(nil)
+		r.markChanged(in.path)
+	}
+	in.dirMTime = 0
+	if r.finish(in, plan.Entry); mine.IsDir() && !plan.Entry.Live() && r.folder.DiskAt(in.path).Kind != merkle.Dir {
+		r.markForComparison(in.path) // see hidesIgnoredDir
+	}
+}
+
+// needsRuleFile reports whether in deletes a rule file only because a file or link replaces a directory above it, which
+// has to stay for what the rules ignore.
+func (r *Replica) needsRuleFile(in *incoming) bool {
+	if in.theirs.Live() || !catalog.IsRuleFile(in.path) {
+		return false
+	}
+	replaces := func(next *incoming) bool { return next.theirs.Live() && !next.theirs.IsDir() }
+	for dir := dirOf(in.path); dir != ""; dir = dirOf(dir) {
+		if slices.ContainsFunc(r.at(dir).incoming, replaces) {
+			return r.rules.InUse(in.path, r.isLive)
+		}
+	}
+	return false
+}
+
+// fetchAbsent queues the synced version of a path that is missing here because it was ignored.
+func (r *Replica) fetchAbsent(path string) {
+	e := r.tree.Get(path)
+	if !e.Live() || len(r.at(path).incoming) > 0 || !r.wanted(path) || r.mayLack(path, e) && r.catalog.LastDisk(path).Kind == 0 && !r.isShelved(path) {
+		return
+	}
+	if r.isStranded(path) { // it moves with its directory, or is tried again when that is back
+		r.paths.setShelved(path, "")
+		return
+	}
+	r.enqueue(r.syncedVersion(path))
+}
