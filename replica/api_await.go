@@ -191,3 +191,6 @@ func (r *Replica) longestRead(covers func(string) bool) time.Duration {
 	}
 	return most
 }
+
+// AwaitFound returns when the loop knows of all changes and renames that were made in the folder so far.
+func (r *Replica) AwaitFound(ctx context.Context) error { return r.await(ctx, nil, stageFound) }

@@ -79,3 +79,14 @@ func (r *Replica) fetchAbsent(path string) {
 	}
 	r.enqueue(r.syncedVersion(path))
 }
+
+// fetchMarked is fetchAbsent for the paths that earlier stages have marked.
+func (r *Replica) fetchMarked() {
+	for _, path := range r.paths.sorted(mustFetch) {
+		r.paths.unmark(path, mustFetch)
+		r.fetchAbsent(path)
+	}
+	if r.paths.count(runnable) > 0 {
+		r.loop.WakeIn(0)
+	}
+}

@@ -99,3 +99,11 @@ func (r *Replica) linkIsStale(in *incoming, plan reconcile.Plan) bool {
 
 // errNoLink reports that the file system refuses a link.
 var errNoLink = errors.New("no hard link")
+
+// joins reports whether a path with the right content becomes a hard link to a file here, and if so makes the link.
+func (r *Replica) joins(in *incoming, e *merkle.Entry) (bool, error) {
+	if hasLinks := e.Kind == merkle.File && !e.Link.IsZero(); !hasLinks || in.content.Ready() || r.undoes(in) {
+		return false, nil
+	}
+	return r.linkTo(in, e)
+}

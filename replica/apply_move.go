@@ -114,3 +114,21 @@ func (r *Replica) isCaseRename(op *treeOp) bool {
 	_, err := r.root.Lstat(op.to)
 	return r.shelf.Folds() && errors.As(err, &other) && other.Asked == op.to && other.Found == op.from
 }
+
+// movesInTreeOnly reports whether a peer's move is that of a file which is not downloaded, to a directory that is here.
+func (r *Replica) movesInTreeOnly(op *treeOp) bool {
+	if dir := dirOf(op.to); !r.isElsewhere(op.from) || dir != "" && r.catalog.CurrentDisk(dir).Kind != merkle.Dir {
+		return false
+	}
+	_, errFrom := r.root.Lstat(op.from)
+	_, errTo := r.root.Lstat(op.to)
+	return folder.Absent(errFrom) && folder.Absent(errTo)
+}
+
+// moveInTree applies such a move.
+func (r *Replica) moveInTree(op *treeOp) {
+	r.relocate(op)
+	r.resume(op.from)
+	r.resume(op.to)
+	r.fetchAbsent(op.to) // if it is needed under that name
+}

@@ -94,7 +94,7 @@ func (r *Replica) missingIgnored(path string) bool {
 			return true
 		}
 		r.unchanged(path)
-		r.fetchAbsent(path)
+		r.markMissing(path)
 		return true
 	}
 	return false
@@ -123,14 +123,14 @@ func (r *Replica) unmarkIgnored(path string, info beneath.Info) bool {
 		r.dropDisk(path)
 		return false
 	}
-	r.fetchAbsent(path)
+	r.markMissing(path)
 	r.resume(path)
 	return true
 }
 
-// fetchRevived queues what is missing in a directory whose entry was before. While that was deleted, nothing in it was
+// markRevived marks what is missing in a directory whose entry was before. While that was deleted, nothing in it was
 // wanted here.
-func (r *Replica) fetchRevived(dir string, before *merkle.Entry) {
+func (r *Replica) markRevived(dir string, before *merkle.Entry) {
 	if before.Live() {
 		return
 	}
@@ -144,7 +144,7 @@ func (r *Replica) fetchRevived(dir string, before *merkle.Entry) {
 		path := merkle.Join(dir, name)
 		absent := r.catalog.LastDisk(path).Kind == 0 && !r.at(path).is(unpublished) && !r.isShelved(path)
 		if absent && !r.catalog.IgnoresKnown(path) {
-			r.fetchAbsent(path)
+			r.markMissing(path)
 		}
 	}
 }
@@ -304,8 +304,6 @@ func (r *Replica) exposesIgnored(from, to string) bool {
 	defer r.rules.Forget(to)
 	return r.rules.Exposes(from, to, r.isLive)
 }
-
-func (r *Replica) isLive(path string) bool { return r.tree.Get(path).Live() }
 
 // hasLive reports whether a directory holds a live entry that is not skipped here. Only such an entry keeps it alive.
 func (r *Replica) hasLive(dir string) bool {

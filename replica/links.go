@@ -125,14 +125,6 @@ func (r *Replica) blocksFor(path, from string, e *merkle.Entry) (merkle.BlockLis
 	return nil, mine.Live() && mine.Content == e.Content && r.catalog.CurrentDisk(path).Kind == merkle.File
 }
 
-// joins reports whether a path with the right content becomes a hard link to a file here, and if so makes the link.
-func (r *Replica) joins(in *incoming, e *merkle.Entry) (bool, error) {
-	if hasLinks := e.Kind == merkle.File && !e.Link.IsZero(); !hasLinks || in.content.Ready() || r.undoes(in) {
-		return false, nil
-	}
-	return r.linkTo(in, e)
-}
-
 // recordOtherNames records the new metadata of path for the names that share its inode. had is what was at path before.
 // It returns the names whose record differs from had: a program wrote to the file through one of them, and that change
 // is yet to be found. For a moment, names of other files may share the inode: see repairMetadata.

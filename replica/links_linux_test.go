@@ -114,7 +114,9 @@ func TestAttributeSetInTheSameTick(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.catalog.Record("f").Looked, r.catalog.Record("f").CTime = info.CTime+int64(time.Millisecond), info.CTime
-		if r.scanIfChanged("f"); r.at("f").change == nil {
+		r.scanIfChanged("f")
+		r.scanMarked()
+		if r.at("f").change == nil {
 			t.Error("it is not found when all is at rest")
 		}
 	})

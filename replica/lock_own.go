@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"context"
 	"slices"
 
 	"resonate/beneath"
@@ -37,9 +36,6 @@ func (r *Replica) SetOwnLock(id locking.RequestID, l OwnLock) {
 // OnRename makes the loop call renamed when it finds that a path at or above an OwnLock has another name. The rename
 // waits while such a lock has Waits set. Call it before Run.
 func (r *Replica) OnRename(renamed func(from, to string)) { r.renamedHere = renamed }
-
-// AwaitFound returns when the loop knows of all changes and renames that were made in the folder so far.
-func (r *Replica) AwaitFound(ctx context.Context) error { return r.await(ctx, nil, stageFound) }
 
 // followLocks is called with each path that is found. It reports a rename that takes a lock along. If the old name is
 // in use again, as after an editor's save, the lock stays there.

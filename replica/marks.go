@@ -59,3 +59,10 @@ func (r *Replica) noteVacated(path string) {
 		r.loop.WakeIn(0)
 	}
 }
+
+// markMissing has the synced version of a path fetched, if it belongs on this disk.
+func (r *Replica) markMissing(path string) {
+	if r.isLive(path) {
+		r.paths.mark(path, mustFetch)
+	}
+}

@@ -3,10 +3,8 @@ package replica
 import (
 	"time"
 
-	"resonate/folder"
 	"resonate/index"
 	"resonate/internal/files/samefile"
-	"resonate/merkle"
 	"resonate/reconcile"
 )
 
@@ -79,22 +77,4 @@ func (r *Replica) formerNames(path string) []string {
 		return []string{path}
 	}
 	return r.notes.FormerNames(path)
-}
-
-// movesInTreeOnly reports whether a peer's move is that of a file which is not downloaded, to a directory that is here.
-func (r *Replica) movesInTreeOnly(op *treeOp) bool {
-	if dir := dirOf(op.to); !r.isElsewhere(op.from) || dir != "" && r.catalog.CurrentDisk(dir).Kind != merkle.Dir {
-		return false
-	}
-	_, errFrom := r.root.Lstat(op.from)
-	_, errTo := r.root.Lstat(op.to)
-	return folder.Absent(errFrom) && folder.Absent(errTo)
-}
-
-// moveInTree applies such a move.
-func (r *Replica) moveInTree(op *treeOp) {
-	r.relocate(op)
-	r.resume(op.from)
-	r.resume(op.to)
-	r.fetchAbsent(op.to) // if it is needed under that name
 }

@@ -69,10 +69,11 @@ const (
 	reverted     // it was held and is restored, while others are still being undone
 
 	// Incoming versions.
-	inbound  // versions are on their way in
-	runnable // something has happened that they may have waited for
-	retrying // they are retried at retryAt
-	blocking // versions of other paths wait for a change here
+	mustFetch // its synced version may be missing on this disk
+	inbound   // versions are on their way in
+	runnable  // something has happened that they may have waited for
+	retrying  // they are retried at retryAt
+	blocking  // versions of other paths wait for a change here
 
 	// Directories.
 	deletePending // a peer has deleted it, but it has live entries

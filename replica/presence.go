@@ -72,3 +72,5 @@ func (r *Replica) isAbsent(path string, err error) bool {
 	}
 	return r.tree.Get(path) != nil || r.tree.HasLive(path) || r.at(path).is(inbound)
 }
+
+func (r *Replica) isLive(path string) bool { return r.tree.Get(path).Live() }

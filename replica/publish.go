@@ -194,7 +194,7 @@ func (r *Replica) publish(c *change, op operation) {
 func (r *Replica) setSynced(path string, e *merkle.Entry, from *peer) {
 	old := r.setSyncedSilently(path, e)
 	if e.IsDir() {
-		r.fetchRevived(path, old)
+		r.markRevived(path, old)
 	}
 	if !e.Live() && r.at(path).is(deletePending) && r.hasLive(path) {
 		return
@@ -239,4 +239,26 @@ func (r *Replica) enter(path string, e *merkle.Entry) {
 	r.git.Note(path)
 	r.contents.Note(path, e)
 	r.bases.KeepLater(path, e)
+}
+
+// publishBatch publishes changes that peers must apply together.
+func (r *Replica) publishBatch(out []*change, op operation) {
+	queued := make(map[*peer][]string)
+	paths := make([]string, len(out))
+	for i, c := range out {
+		paths[i] = c.path
+	}
+	for _, p := range r.peers {
+		queued[p] = p.Unqueue(paths)
+	}
+	r.sessions.AnnounceBatch(op.by, len(out), nil, func() {
+		for p, paths := range queued {
+			for _, path := range paths {
+				p.Announce(path, false)
+			}
+		}
+		for _, c := range out {
+			r.publish(c, op)
+		}
+	})
 }

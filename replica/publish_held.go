@@ -100,7 +100,7 @@ func (r *Replica) withhold(c *change) bool {
 		r.recordAsFound(c)
 	case triage.Evict:
 		r.dropDisk(c.path)
-		r.fetchAbsent(c.path) // if it is pinned, or is needed at once
+		r.markMissing(c.path) // if it is pinned, or is needed at once
 	case triage.Record:
 		r.recordAsDownloaded(c)
 	case triage.Clash:

@@ -151,7 +151,8 @@ func TestMoveBelowAFileAsksForNoLock(t *testing.T) {
 		}
 		r.setDisk("brief", index.Disk{Kind: merkle.File}, nil)
 		r.scanPath("moved", false)
-		if got := r.tryMove(&renames.Pair{From: "moved", To: "brief/moved"}, time.Now()); got != moveInParts {
+		m := &renames.Pair{From: "moved", To: "brief/moved", Inode: r.catalog.CurrentDisk("moved").Inode, Kind: merkle.File}
+		if got := r.tryMove(m, time.Now()); got != moveInParts {
 			t.Errorf("the outcome is %d, want moveInParts", got)
 		}
 	})

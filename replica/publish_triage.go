@@ -7,8 +7,7 @@ import (
 // The scan only records what it finds. This file decides which of those changes wait to be published. The others are
 // ignored, held, undone or adopted.
 
-// triageFound handles the changes that were found since its last call. The loop calls it after each event and each
-// posted function, so no caller sees a change that is about to be held.
+// triageFound handles the changes that were found since its last call.
 func (r *Replica) triageFound() {
 	for i := 0; i < len(r.findings); i++ {
 		c := r.findings[i]

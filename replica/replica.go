@@ -13,7 +13,8 @@
 //
 // The files are named by stage:
 //
-//	replica, turn, facts, path*, state*   the loop, and what it knows and saves
+//	replica*, turn   the loop
+//	path*, marks, change, facts, presence, problems, audit, state   what all stages know, report and save
 //	scan*      find what has changed on disk
 //	publish*   make those changes versions, and announce them
 //	receive*   queue the peers' versions, and fetch their contents
@@ -27,7 +28,7 @@
 //
 //   - How a version is made, with its stamp, its gaps and its way into the tree: publish_version.go.
 //   - Which changes are published together, such as a rename over a file: publish_set.go. Their order:
-//     publish_order.go. Those of a command under a lock: publish_batch.go. A peer applies them as one:
+//     publish_order.go. Those of a command under a lock: api_batch.go. A peer applies them as one:
 //     receive_batch.go.
 //   - A move or a recursive deletion as one message: publish_move.go, publish_remove.go. When a move is published:
 //     publish_movewait.go. A file that is saved too: publish_editedmove.go. Whether it was a rename: package
@@ -464,7 +465,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	r.startScan("", true)
 	r.loop.Go(func() { r.keeper.Run(r.ctx) })
 	r.loop.WakeIn(markerInterval)
-	r.loop.AfterEach(r.triageFound)
+	r.loop.AfterEach(r.passOnFindings)
 	loop.Run(r.loop, w.Batches(), r.observe, r.turn)
 	r.withdrawDeletions()
 	r.loop.End() // from now on no caller waits for the loop

@@ -68,27 +68,30 @@ func (r *Replica) startScan(dir string, first bool) {
 	r.evidence.ScanBegins(dir)
 	r.readAgainNow(folder.Below(dir))
 	begun := time.Now()
-	ready := r.watcher.Ready()
 	s := &scan{r: r, queued: make(chan struct{}, 1)}
 	if first {
 		s.known = r.recordedDirs()
 	}
-	r.loop.Go(func() {
-		if first {
-			select { // once all is watched, no change after the scan is missed
-			case <-ready:
-			case <-r.ctx.Done():
-				return
-			}
-			r.firstListed.Store(time.Now().UnixNano())
+	r.loop.Go(func() { s.run(dir, first, begun) })
+}
+
+// run walks a directory, and posts its listings and its end to the loop.
+func (s *scan) run(dir string, first bool, begun time.Time) {
+	r := s.r
+	if first {
+		select { // once all is watched, no change after the scan is missed
+		case <-r.watcher.Ready():
+		case <-r.ctx.Done():
+			return
 		}
-		s.dir(dir)
-		s.send()
-		if first {
-			s.postponed()
-		}
-		r.loop.Post(func() { r.scanEnded(dir, first, begun) })
-	})
+		r.firstListed.Store(time.Now().UnixNano())
+	}
+	s.dir(dir)
+	s.send()
+	if first {
+		s.postponed()
+	}
+	r.loop.Post(func() { r.scanEnded(dir, first, begun) })
 }
 
 func (r *Replica) scanEnded(dir string, first bool, begun time.Time) {

@@ -15,16 +15,16 @@ import (
 func (r *Replica) turn(now time.Time) {
 	r.collectFetched(now)
 	r.collectReads()
-	r.triageFound()
+	r.passOnFindings()
 	r.tendFolder(now)
 	r.scanMarked()
-	r.triageFound()
+	r.passOnFindings()
 	r.tendOutgoing(now)
-	r.triageFound()
+	r.passOnFindings()
 	r.tendIncoming(now)
 	r.publishNotices()
 	r.scanMarked() // before the peers hear what this node has left to do
-	r.triageFound()
+	r.passOnFindings()
 	r.expected.Update()
 	r.tidy(now)
 	r.barriers.SendReplies()
@@ -43,7 +43,16 @@ func (r *Replica) turn(now time.Time) {
 	r.freeMemory(now)
 	r.mountLocks.EndPublished(time.Now())
 	r.loop.CheckConditions()
+	r.passOnFindings()
+}
+
+// passOnFindings hands what the scan has recorded to the later stages. The loop also calls it after each event and each
+// posted function, so no caller sees a change that is about to be held.
+func (r *Replica) passOnFindings() {
 	r.triageFound()
+	if r.paths.count(mustFetch) > 0 {
+		r.fetchMarked()
+	}
 }
 
 // tendFolder runs the periodic and timed work.

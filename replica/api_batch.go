@@ -45,25 +45,3 @@ func (r *Replica) EndBatch(ctx context.Context, id locking.RequestID) error {
 func (r *Replica) DropBatch(id locking.RequestID) {
 	r.loop.Post(func() { r.batches.Drop(id) })
 }
-
-// publishBatch publishes changes that peers must apply together.
-func (r *Replica) publishBatch(out []*change, op operation) {
-	queued := make(map[*peer][]string)
-	paths := make([]string, len(out))
-	for i, c := range out {
-		paths[i] = c.path
-	}
-	for _, p := range r.peers {
-		queued[p] = p.Unqueue(paths)
-	}
-	r.sessions.AnnounceBatch(op.by, len(out), nil, func() {
-		for p, paths := range queued {
-			for _, path := range paths {
-				p.Announce(path, false)
-			}
-		}
-		for _, c := range out {
-			r.publish(c, op)
-		}
-	})
-}
