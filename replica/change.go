@@ -25,7 +25,7 @@ type change struct {
 	recreated  bool // the path was found deleted before, and that was not published
 	withTree   bool // it has gone with its directory, and has had no event of its own
 
-	// If not nil, the change is never published: the path is scanned again when its pair has a route. See scan_moves.go.
+	// If not nil, the change is never published: the path is scanned again when its pair has a route.
 	provisional *finding
 
 	fresh     bool // it was just found, and triageFound has not seen it

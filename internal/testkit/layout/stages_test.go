@@ -59,7 +59,7 @@ var againstTheOrder = map[string]string{
 var scanCallers = map[string]string{
 	"RepairChange": "resonate check reports what the scan has found",
 	"Decided":      "it approves the change that the scan finds",
-	"isPublished":  "it runs after each turn, so a mark would keep the loop busy",
+	"isSynced":     "it runs after each turn, so a mark would keep the loop busy",
 	"makeWay":      "a directory is made again only if the scan finds no deletion",
 	"precedingDir": "a directory must have its change before its contents are published",
 	"noteAccepted": "the same",

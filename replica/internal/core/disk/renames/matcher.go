@@ -1,9 +1,10 @@
-// Package renames answers whether two local changes are the halves of a rename. It is pure: the scan reports which files
-// have left their paths and where it has found them, in any order, and a Matcher pairs the names.
+// Package renames answers whether two local changes are the halves of a rename. It is pure: the scan reports which
+// files have left their paths and where it has found them, in any order, and a Matcher pairs the names.
 //
 // A pair is published as one move if it can be. A rename over a file, a swap, or a rename that a new file follows, is
 // several changes. One of them removes a content from its path, and another has it under a new name. If peers got only
-// the first, a power loss here or another user's change could leave that content in no folder. Groups keeps them together.
+// the first, a power loss here or another user's change could leave that content in no folder. Groups keeps them
+// together.
 package renames
 
 import (
