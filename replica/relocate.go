@@ -105,7 +105,7 @@ func (r *Replica) relocatePath(op *treeOp, path string, c *reconcile.Carrier) {
 			r.readOnceMore(there, rec.Disk()) // that of the old name finds nothing
 		}
 		if op.rescanned && r.tick.Racy(rec.Disk()) {
-			rec.CTime = written // a scan would not find a write whose event names the old path
+			rec.Doubt(catalog.Written) // a scan would not find a write whose event names the old path
 		}
 		r.catalog.SetRecord(there, rec)
 		r.catalog.SetRecord(path, new(catalog.Record))

@@ -38,9 +38,6 @@ func (r *Replica) noteUnknownName(path string, info beneath.Info, gone bool) {
 	}
 }
 
-// written replaces the ctime of a file that has had a write event and was not read since.
-const written = -1
-
 // doubtContent makes the next scan read a file whose times hide a change.
 func (r *Replica) doubtContent(path string) { r.catalog.EnsureRecord(path).Doubt(catalog.Written) }
 

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/merkle"
@@ -114,7 +115,9 @@ func (r *Replica) isAsFound(c *change, lost lostDirs, survey *beneath.Survey) bo
 		return folder.Absent(err) || err == nil && (folder.KindOf(info.Kind) == 0 || r.ignores(c.path, info.Kind == beneath.Dir))
 	}
 	// A peer's version of another name of the file may have changed its attributes.
-	return err == nil && folder.SameDisk(c.disk, info) && (c.ctime == 0 || c.ctime == info.CTime)
+	found := c.disk
+	found.CTime = cmp.Or(c.ctime, info.CTime)
+	return err == nil && r.verdict(found, info, evidence.Evidence{}).SameContentAndMode()
 }
 
 // holdsContent reports whether the held change at path is a file with the content of e, which then needs no fetch.

@@ -13,6 +13,7 @@ import (
 	"resonate/merkle"
 	"resonate/replica/internal/core/disk/metadata"
 	"resonate/replica/internal/core/disk/renames"
+	"resonate/replica/internal/core/state/catalog"
 	"resonate/watcher"
 )
 
@@ -52,7 +53,7 @@ func (r *Replica) noteMissing(path string) {
 	}
 	// The first scan goes by ctimes, which the move of a directory leaves as they are.
 	if r.catalog.Scanned() && r.evidence.MostAt(path) >= watcher.Content && rec.Kind == merkle.File {
-		rec.CTime = written
+		rec.Doubt(catalog.Written)
 	}
 }
 
