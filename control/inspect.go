@@ -131,6 +131,8 @@ type PeerHas struct {
 	// Knows is set if the version has reached the peer, even if it ignores the path, cannot store it or has not
 	// downloaded it.
 	Knows bool `json:"knows,omitempty"`
+	// Seen is set if a peer that is not connected had seen the version, or a later one, at the last contact.
+	Seen bool `json:"seen,omitempty"`
 }
 
 // CheckOptions select how thorough a check is, and whether it repairs.

@@ -43,6 +43,11 @@ type Status struct {
 	// NotStored is how many of the Files this node ignores, cannot store or has not downloaded.
 	NotStored int `json:"not_stored,omitempty"`
 
+	// OnlyHere counts the files, links and deletions of this node that are not known to have reached a peer or the store.
+	OnlyHere int `json:"only_here,omitempty"`
+	// NoRoom counts the incoming files that do not fit on the disk, and the bytes that have to be freed for them.
+	NoRoom Work `json:"no_room,omitzero"`
+
 	Peers []Peer `json:"peers"`
 	Relay *Relay `json:"relay,omitempty"` // nil if the node has none
 	Store *Store `json:"store,omitempty"` // nil if the folder has none
@@ -199,6 +204,7 @@ type Problem struct {
 	Cause  string    `json:"cause"`
 	Remedy string    `json:"remedy"`
 	Since  time.Time `json:"since"`
+	NoRoom bool      `json:"no_room,omitempty"` // Status.NoRoom counts it
 }
 
 // Untaken is a peer's change that a send-only node does not apply.

@@ -51,6 +51,7 @@ func (m *census) judgeAtRest(all bool) {
 		c.checkWhole(disks[n])
 		n.checkInSync(disks)
 		n.checkPresence(disks)
+		n.checkUnsent(true)
 		m.stock(n).widened = time.Time{}
 	}
 }
@@ -200,6 +201,7 @@ const noticeTime = time.Second
 
 // judgeStatus wants the peers of a node that is "in sync" to have what its user has written.
 func (n *node) judgeStatus(step) {
+	defer n.checkUnsent(false)
 	n.c.mixed.followRenames()
 	if s := n.status(); s.State == "in sync" {
 		for _, peer := range n.c.peersIn(s) {

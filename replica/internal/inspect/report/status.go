@@ -50,6 +50,8 @@ type Work struct {
 	BlockedOutbound func() error    // why a local change cannot enter the tree, or nil
 	Unpublished     func() []string // the paths of the changes that wait for that
 
+	Local int // the changes that are found, and are not in the tree yet
+
 	Scanned  bool // the first scan has ended
 	Holding  bool // changes wait for the user's approval
 	Moving   bool // files are being read, sent, received or compared
@@ -69,6 +71,7 @@ func (r *Reporter) Complete(s *control.Status, w Work) {
 	s.Files, s.Directories, s.Symlinks, s.Bytes = root.Files, root.Dirs, root.Symlinks, root.Bytes
 	s.Peers = r.peerList(s.Peers, w)
 	r.addStore(s, w)
+	s.OnlyHere = r.undelivered(s) + w.Local
 	for i := range s.Peers {
 		r.addAbsence(&s.Peers[i], time.Now())
 	}
@@ -77,6 +80,9 @@ func (r *Reporter) Complete(s *control.Status, w Work) {
 		for i := range s.Peers {
 			s.Peers[i].InSync = false
 		}
+	}
+	if s.Progress != nil && cannotEnd(s) {
+		s.Progress.SecondsLeft = -1
 	}
 	s.Sites = r.sessions.Sites()
 	r.sessions.Traffic(s)
@@ -90,6 +96,12 @@ func (r *Reporter) Complete(s *control.Status, w Work) {
 	s.Watch = watchStatus(w.Watcher)
 	s.Watch.OpenFilesHidden = r.OpenFilesHidden
 	s.State = r.stateOf(s, w)
+}
+
+// cannotEnd reports whether the transfer in progress waits for a user, so that its rate does not tell the time left.
+func cannotEnd(s *control.Status) bool {
+	isBlocked := func(p control.Peer) bool { return p.Blocked != "" && p.InUse == 0 }
+	return s.Progress.What == "receive" && s.NoRoom.Files > 0 || s.Progress.What == "send" && slices.ContainsFunc(s.Peers, isBlocked)
 }
 
 func cutTo[T any](list []T, most int) ([]T, int) {

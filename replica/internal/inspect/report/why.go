@@ -233,7 +233,7 @@ func (r *Reporter) synced(path string, e *merkle.Entry) *control.Agreed {
 }
 
 func (r *Reporter) stampOf(n merkle.NodeID, s merkle.Stamp) control.StampOf {
-	return control.StampOf{Node: n.String(), Name: r.sessions.NameOf(n), Stamp: uint64(s), Time: time.UnixMicro(int64(s))}
+	return control.StampOf{Node: n.String(), Name: r.sessions.MemberName(n), Stamp: uint64(s), Time: time.UnixMicro(int64(s))}
 }
 
 // whoHas reports for each peer and each absent member whether its tree has exactly the version e of path.
@@ -255,9 +255,9 @@ func (r *Reporter) whoHas(path string, e *merkle.Entry, incoming []Incoming) (ou
 		if r.sessions.Peers()[n] != nil || n == r.folder.Marker.Node {
 			continue
 		}
-		h := control.PeerHas{ID: n.String(), Has: "not known", Cause: "not connected; at last contact it had not seen this version"}
+		h := control.PeerHas{ID: n.String(), Name: r.sessions.MemberName(n), Has: "not known", Cause: "not connected; at last contact it had not seen this version"}
 		if r.sessions.SeenByMembers()[n].Covers(e.Version.Vector) {
-			h.Cause = "not connected; at last contact it had seen this version, or a later one"
+			h.Seen, h.Cause = true, "not connected; at last contact it had seen this version, or a later one"
 		}
 		out = append(out, h)
 	}

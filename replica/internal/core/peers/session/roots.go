@@ -159,6 +159,9 @@ func (s *Manager) CompareRoots(p *Peer) {
 	}
 	s.work.RootsEqual()
 	s.noteCaughtUp(p)
+	if s.Compares(p) { // the peer reports that only a moment later
+		s.catalog.NoteDelivered(s.catalog.Seen())
+	}
 }
 
 // compareLater has compareLate compare the roots, as if this node had just sent its own.

@@ -75,6 +75,8 @@ type Catalog struct {
 	commit  commitState
 	scanned bool // see Scanned
 
+	undelivered undelivered
+
 	tombstone *index.Record // the last one without a record that Stored has returned
 
 	postponed int // groups in a row that SyncFolder has given up; the worker that commits owns it
@@ -109,6 +111,7 @@ func (cat *Catalog) UseIndex(x *index.Index, stampFile string, sameBoot bool) {
 	}
 	cat.Stamps.Floor = max(meta.Reserved, merkle.Stamp(time.Now().UnixMicro()))
 	cat.seen, cat.horizon, cat.commit.gathered = meta.Seen, meta.Horizon, meta.Written
+	cat.NoteDelivered(meta.Horizon)
 }
 
 // Close closes the stamp file.
@@ -125,7 +128,9 @@ func (cat *Catalog) Scanned() bool { return cat.scanned }
 func (cat *Catalog) SetScanned(scanned bool) { cat.scanned = scanned }
 
 // Clear drops all entries and records, so that they can be loaded again.
-func (cat *Catalog) Clear() { cat.Tree, cat.records = merkle.Tree{}, recordTable{} }
+func (cat *Catalog) Clear() {
+	cat.Tree, cat.records, cat.undelivered = merkle.Tree{}, recordTable{}, undelivered{}
+}
 
 // ListPage calls each, on the loop, for the next n paths of part, and advances part. more is false at its end. Any
 // goroutine but the loop may call it.

@@ -106,6 +106,7 @@ func (cat *Catalog) Expired(e *merkle.Entry) bool {
 // DropTombstones drops the tombstones at or below horizon. If one comes back, as after a crash between two commits, it
 // must be dropped again: no peer would take it, and the trees would differ for ever.
 func (cat *Catalog) DropTombstones(horizon merkle.Vector) {
+	cat.undelivered.deleted.dropUpTo(horizon.Of(cat.o.Self))
 	for _, path := range cat.Tree.DropTombstones(horizon) {
 		if rec := cat.records.loose[path]; rec != nil && rec.Kind == 0 {
 			cat.SetRecord(path, nil)

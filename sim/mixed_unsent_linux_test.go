@@ -1,0 +1,46 @@
+package sim
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/control"
+	"resonate/replica"
+)
+
+// checkUnsent judges the count of the changes that are only on a node. It must include each file of the node's making
+// that no other disk has, unless a node that leaves it out has heard of it. At rest it includes none that another has.
+func (n *node) checkUnsent(atRest bool) {
+	asked, s := time.Now(), n.status()
+	others := slices.DeleteFunc(slices.Clone(n.c.nodes), func(p *node) bool { return p == n })
+	if len(n.c.Faults) > 0 || slices.ContainsFunc(n.c.nodes, func(p *node) bool { return !p.daemon.serving }) {
+		return
+	}
+	least, most, files := 0, len(s.Held)+len(n.treePaths(true)), n.files()
+	for _, path := range slices.Sorted(maps.Keys(files)) {
+		v := n.syncedVersion(path)
+		shared := func(p *node) bool { return p.read(path) == files[path].content }
+		if v == nil || v.Author.Node != s.NodeID || slices.ContainsFunc(others, shared) {
+			continue
+		}
+		most++
+		heard := func(p *node) bool {
+			theirs := p.syncedVersion(path)
+			return theirs != nil && slices.ContainsFunc(theirs.Vector, func(c control.StampOf) bool { return c.Node == s.NodeID && c.Stamp >= v.Author.Stamp })
+		}
+		if n.daemon.store == nil && v.Author.Time.Before(asked) && !slices.ContainsFunc(others, heard) {
+			least++
+		}
+	}
+	takes := slices.ContainsFunc(n.c.peersIn(s), func(p *node) bool { return p.mode != replica.Send })
+	if s.OnlyHere < least || atRest && takes && s.State == "in sync" && s.OnlyHere > most {
+		n.c.failAt("unsent", "", "%s counts %d changes that are only there, and the disks show %d to %d", n.name, s.OnlyHere, least, most)
+	}
+}
+
+// syncedVersion returns the entry of a path, or nil. It asks no peer.
+func (n *node) syncedVersion(path string) *control.Agreed {
+	return query(n, func(r *replica.Replica, ctx context.Context) (control.Why, error) { return r.WhyLocal(ctx, path) }).Agreed
+}
