@@ -42,6 +42,9 @@ func (r *Replica) firstBlocked(counts func(path string) bool) error {
 	if first == "" {
 		return nil
 	}
+	if r.lacksRoom(first) {
+		return r.diskFull(first)
+	}
 	p := r.problems.First(first)
 	remedy := p.Remedy
 	if r.problems.FirstOwner(first) == readOwner {
@@ -50,10 +53,13 @@ func (r *Replica) firstBlocked(counts func(path string) bool) error {
 	return fmt.Errorf("%s: %s (%s)", first, p.Cause, remedy)
 }
 
-// precedes orders problems by path. Rule files come first, because they cause other problems.
+// precedes orders problems by path. Rule files and a full disk come first, because they cause other problems.
 func (r *Replica) precedes(a, b string) bool {
 	if ruleA, ruleB := r.at(a).is(badRules), r.at(b).is(badRules); ruleA != ruleB {
 		return ruleA
+	}
+	if fullA, fullB := r.lacksRoom(a), r.lacksRoom(b); fullA != fullB {
+		return fullA
 	}
 	return a < b
 }

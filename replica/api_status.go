@@ -73,6 +73,10 @@ func (r *Replica) status(s *control.Status) {
 	for _, path := range r.paths.sorted(troubled) {
 		s.Problems = r.problems.Append(s.Problems, path)
 	}
+	for i, p := range s.Problems {
+		s.Problems[i].NoRoom = r.lacksRoom(p.Path)
+	}
+	s.NoRoom.Files, s.NoRoom.Bytes = r.missingRoom()
 	for _, path := range r.paths.sorted(partlyRefused) {
 		s.Problems = append(s.Problems, *r.at(path).refusal)
 	}
@@ -85,6 +89,7 @@ func (r *Replica) status(s *control.Status) {
 		Checking: r.rollcall.Checking, Woke: r.rollcall.Woke(), AddReports: r.copies.AddShortfalls,
 		Stuck:           r.stuck() || len(atPeers) > 0 && r.awaitsOnly(atPeers),
 		BlockedOutbound: r.blockedOutbound, Unpublished: func() []string { return r.paths.sorted(unpublished) },
+		Local:   r.paths.count(onHold) + r.paths.count(changedHere),
 		Unsent:  r.busy(unsent | reconcile.Settling),
 		Syncing: r.uncertain() || r.reread.Len(reread.Boot) > 0 || r.busy(unsettled|mergingRefs|reconcile.AnyWork&^reconcile.Withheld),
 	})

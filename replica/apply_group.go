@@ -8,6 +8,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/sys/room"
 	"resonate/merkle"
 	"resonate/transfer"
 )
@@ -188,6 +189,9 @@ func (r *Replica) writeGroupPath(w *groupPath, top bool, dir *openDir) (err erro
 
 // writeSmall creates a staged file from its bytes.
 func (r *Replica) writeSmall(dir *openDir, temp string, e *merkle.Entry, data []byte) (index.Disk, error) {
+	if err := r.room.Take(room.Need{Bytes: e.Size}); err != nil {
+		return index.Disk{}, err
+	}
 	if above := dirOf(temp); r.folder.IsPlain(e, data) && dir.enter(above) == nil {
 		return r.folder.WritePlainIn(dir.OwnDir, temp, e, data)
 	}

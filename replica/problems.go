@@ -20,6 +20,7 @@ const (
 	syncOwner    problems.Owner = "sync"    // a path cannot be published or applied
 	readOwner    problems.Owner = "read"    // a path cannot be read or listed
 	openOwner    problems.Owner = "open"    // a file cannot be read while another program uses it
+	roomOwner    problems.Owner = "room"    // a version does not fit on the disk
 	rulesOwner   problems.Owner = "rules"   // a rule file cannot be used
 	indexOwner   problems.Owner = "index"   // commits fail
 	stampsOwner  problems.Owner = "stamps"  // no stamp can be reserved
@@ -43,11 +44,15 @@ func (r *Replica) problem(path, cause, remedy string) {
 }
 
 // attemptOwners say why the last attempt to sync a path has failed. A path has the problem of at most one of them.
-var attemptOwners = [...]problems.Owner{syncOwner, readOwner, openOwner}
+var attemptOwners = [...]problems.Owner{syncOwner, readOwner, openOwner, roomOwner}
 
 // replaceProblem reports the problem of one of attemptOwners.
 func (r *Replica) replaceProblem(owner problems.Owner, path, cause, remedy string) {
 	r.problems.Report(owner, path, cause, remedy)
+	r.clearOtherAttempts(owner, path)
+}
+
+func (r *Replica) clearOtherAttempts(owner problems.Owner, path string) {
 	for _, other := range attemptOwners {
 		if other != owner {
 			r.problems.Clear(other, path)

@@ -8,6 +8,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/internal/sys/room"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/inuse"
@@ -345,11 +346,15 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 	default:
 		in.tries++
 		in.pause(reconcile.ForRetry, now.Add(min(200*time.Millisecond<<min(in.tries, 8), 30*time.Second)))
-		r.keeper.Failed(in.theirs.Size, err)
 		if folder.NoRoom(err) && in.tries > 1 { // the history freed space after the first try
 			in.noRoom = err
 			r.loop.WakeIn(0)
 		}
+		if full, refused := errors.AsType[*room.FullError](err); refused {
+			r.reportNoRoom(in.path, full, now)
+			break
+		}
+		r.keeper.Failed(in.theirs.Size, err)
 		r.problem(in.path, "the peer's version cannot be applied: "+err.Error(), remedyFor(err))
 	}
 	r.retryAt(in.path, in.obstacle.until, now)

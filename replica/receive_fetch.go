@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/folder"
+	"resonate/internal/sys/room"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/placer"
@@ -27,6 +28,9 @@ type fetching struct {
 	contents *contents.Index
 	oldLists transfer.OldLists
 
+	room     *room.Ledger
+	lastFull time.Time // when a content last did not fit
+
 	forScripts map[*fetcher.Want]func(temp string, err error) // the wants of no version: see fileHost.Fetch
 }
 
@@ -34,7 +38,7 @@ func (r *Replica) initFetcher() {
 	r.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)
 	r.fetcher = fetcher.New(fetcher.Config{
 		Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Receiver: r.receiver, Contents: r.contents,
-		Shelf: r.shelf, Waiting: r.waiting, Parts: r.parts, History: &r.search.history, Peers: r.peers, Lazy: r.lazy,
+		Shelf: r.shelf, Waiting: r.waiting, Parts: r.parts, History: &r.search.history, Peers: r.peers, Lazy: r.lazy, Room: r.room,
 	})
 	r.forScripts = make(map[*fetcher.Want]func(string, error))
 }
@@ -68,6 +72,7 @@ func (r *Replica) fetch(in *incoming) error {
 		r.completePlan(&plan, in.path, in.theirs)
 		plan.Own.Patches = r.triesPatch(in)
 	}
+	r.problems.Clear(roomOwner, in.path)
 	return r.fetcher.Start(&in.want, plan)
 }
 
@@ -78,7 +83,6 @@ func (r *Replica) completePlan(plan *fetcher.Plan, path string, e *merkle.Entry)
 		plan.Own.Base = rec.Blocks()
 	}
 	plan.Demanded = r.at(path).is(demanded)
-	plan.Metered = len(plan.Peers) == 1 && r.sessions.IsStore(plan.Peers[0].ID)
 }
 
 // collectFetched takes the results of the fetches and searches that have ended.

@@ -67,6 +67,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/sys/room"
 	"resonate/locking/desk"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -321,7 +322,8 @@ func Open(o Options) (*Replica, error) {
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
 	r.loop = loop.New(r.ctx) // from here on, deferred work is scheduled on the loop
 	r.initState()
-	r.receiver = transfer.NewReceiver(r.ctx, transfer.Options{
+	r.room = room.New(p.Root)
+	r.receiver = transfer.NewReceiver(room.NewContext(r.ctx, r.room), transfer.Options{
 		Folder: p, Post: r.loop.Post, Leave: func(temp string, cause error) { r.temps.Retry(temp, "", cause) },
 		Blocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 	})

@@ -73,6 +73,9 @@ func (r *Receiver) beginFile(j *Job) (err error) {
 	if err := j.checkList(); err != nil && !j.FitsOneRequest() {
 		return err
 	}
+	if err := r.claimRoom(j, j.Entry.Size); err != nil {
+		return err
+	}
 	j.file, err = r.o.Folder.Root.Create("fetch.create", j.Temp+folder.Partial, 0o600)
 	return err
 }

@@ -197,6 +197,7 @@ func (r *Receiver) goOnLong(j *Job) {
 	l.mu.Unlock()
 	switch {
 	case end && l.seen != nil: // a prefetch
+		j.room.Release()
 		err := errors.Join(err, j.file.Close())
 		r.o.Post(func() { j.Ended(index.Disk{}, err) })
 	case end:
@@ -241,7 +242,7 @@ func (r *Receiver) prepareLong(q *jobQueue, f *syncproto.Fetcher, j *Job) error 
 	}
 	copies, repeats, todo, err := r.matchOwn(j)
 	if err == nil {
-		err = r.checkRoom(j, todo)
+		err = r.claimRoom(j, j.toWrite(todo, copies, repeats))
 	}
 	if err != nil {
 		l.drop(nil, err)

@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"encoding/hex"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/internal/sys/room"
 	"resonate/merkle"
 )
 
@@ -85,10 +87,12 @@ func (s *Parts) Take(path string, content merkle.Hash) *Part {
 
 // Keep keeps the fetched blocks of a failed long job for the next attempt. They include the part of an earlier attempt,
 // so Keep removes that, unless the job never started. If the disk is full, Keep drops all parts, so that other files
-// may still fit.
+// may still fit. It spares those of other files if this one would not fit without them either.
 func (s *Parts) Keep(j *Job, err error) {
 	if folder.NoRoom(err) {
-		defer s.dropIf(func(*Part) bool { return true })
+		full, refused := errors.AsType[*room.FullError](err)
+		all := !refused || s.Bytes() >= full.Missing
+		defer s.dropIf(func(p *Part) bool { return all || p.temp == j.Temp })
 	}
 	tag, kept := partTag(j.Path), j.long.own.Kept
 	switch {

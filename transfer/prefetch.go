@@ -18,7 +18,12 @@ func (r *Receiver) Prefetch(p *Source, m *syncproto.Offer) (j *Job, err error) {
 		Entry: &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: m.Size, Content: m.Name}},
 		long:  &longFetch{sources: []*jobQueue{p.jobs}, begun: true, open: true, have: []bool{}, seen: make(map[merkle.Hash]bool)},
 	}
-	j.file, err = r.o.Folder.Root.Create("offer.create", j.Temp+folder.Partial, 0o600)
+	if err := r.claimRoom(j, m.Size); err != nil {
+		return j, err
+	}
+	if j.file, err = r.o.Folder.Root.Create("offer.create", j.Temp+folder.Partial, 0o600); err != nil {
+		j.room.Release()
+	}
 	return j, err
 }
 

@@ -1,26 +1,31 @@
 package transfer
 
 import (
-	"fmt"
-	"syscall"
+	"resonate/beneath"
+	"resonate/internal/sys/room"
 )
 
-// checkRoom fails if the blocks that a metered job has to fetch exceed the free space. Other jobs simply try: the disk
-// may compress.
-func (r *Receiver) checkRoom(j *Job, todo []int) error {
-	if !j.Metered {
+// claimRoom sets aside the bytes that a job has to write, or fails with a room.FullError.
+func (r *Receiver) claimRoom(j *Job, bytes int64) (err error) {
+	if j.room, err = r.room.Claim(room.Need{Bytes: bytes}); err == nil {
 		return nil
 	}
-	var need uint64
-	for _, i := range todo {
-		need += uint64(j.Blocks[i].Size)
+	if old, statErr := r.o.Folder.Root.Lstat(j.Path); statErr == nil && old.Kind == beneath.File && old.Size >= j.Entry.Size {
+		j.room, err = r.room.Claim(room.Need{Bytes: bytes, Frees: true})
 	}
-	free, err := r.o.Folder.Root.Free()
-	if err != nil || need <= free {
-		return nil
+	return err
+}
+
+// toWrite returns the bytes of the blocks that a long job fetches and copies. Holes, clones and what a patch or a partial
+// download has take no room.
+func (j *Job) toWrite(fetched []int, copied ...[]blockCopy) (bytes int64) {
+	for _, i := range fetched {
+		bytes += int64(j.Blocks[i].Size)
 	}
-	if capacity, _ := r.o.Folder.Root.Capacity(); capacity == 0 { // some file systems do not know
-		return nil
+	for _, list := range copied {
+		for _, c := range list {
+			bytes += int64(j.Blocks[c.block].Size)
+		}
 	}
-	return fmt.Errorf("download %d bytes: %w", need, syscall.ENOSPC)
+	return bytes
 }

@@ -28,6 +28,13 @@ func (r *Receiver) writeSmall(j *Job) (disk index.Disk, err error) {
 	if j.Blocks, err = ListOfSmall(j.Path, j.Entry, j.Data); err != nil {
 		return disk, err
 	}
+	if err := r.claimRoom(j, j.Entry.Size); err != nil {
+		return disk, err
+	}
+	defer j.room.Release()
+	if err := j.room.Use(j.Entry.Size); err != nil {
+		return disk, err
+	}
 	j.Temp += folder.Partial
 	disk, made, err := r.o.Folder.WriteWhole(j.Temp, j.Entry, j.Data)
 	if err != nil && made {

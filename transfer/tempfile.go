@@ -25,6 +25,9 @@ const writeBehind = 4 << 20
 
 // write writes verified data at an offset. All blocks that are fetched or copied into a temporary file go through it.
 func (j *Job) write(data []byte, offset int64) error {
+	if err := j.room.Use(int64(len(data))); err != nil {
+		return err
+	}
 	if offset/writeBehind != (offset+int64(len(data)))/writeBehind {
 		defer beneath.StartWriting(j.file)
 	}
@@ -39,6 +42,7 @@ func (j *Job) write(data []byte, offset int64) error {
 // folder.Partial until it replaces another, since no user has written to it. After an error endFile removes the file,
 // unless it holds blocks of a large file.
 func (r *Receiver) endFile(j *Job, err error) (disk index.Disk, _ error) {
+	j.room.Release()
 	if j.file == nil {
 		return disk, err
 	}

@@ -26,6 +26,7 @@ import (
 
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/sys/room"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -52,12 +53,13 @@ type Receiver struct {
 
 	o     Options
 	ctx   context.Context
+	room  *room.Ledger
 	local *jobQueue // jobs with complete content
 }
 
 // NewReceiver returns a Receiver. Its owner runs WriteSmall, and FetchFrom for each source.
 func NewReceiver(ctx context.Context, o Options) *Receiver {
-	return &Receiver{Silence: silentTime, o: o, ctx: ctx, local: newJobQueue()}
+	return &Receiver{Silence: silentTime, o: o, ctx: ctx, room: room.FromContext(ctx), local: newJobQueue()}
 }
 
 // Close makes WriteSmall return.
@@ -80,7 +82,7 @@ type Job struct {
 	Count      uint64                // the number of blocks; 0: not announced
 	Data       []byte                // the content, if it was announced; also that of a fetched small file
 	Edit       bool                  // it is a recent edit, which precedes bulk work if little has to be fetched
-	Metered    bool                  // its bytes cost money, so a long job begins only if they fit on the disk
+	Metered    bool                  // has no effect: any job begins only if it fits on the disk
 	Temp       string                // the temporary file; its name changes until the job has ended
 
 	// Patch is set when a job has succeeded with only the blocks that a patch needs. Temp then has these at their
@@ -93,6 +95,7 @@ type Job struct {
 
 	hurried atomic.Bool
 	file    *os.File
+	room    *room.Claim
 	dense   bool       // the file may hold other data, so zeros must be written too
 	long    *longFetch // nil: the file is fetched in a batch
 }

@@ -10,6 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"resonate/internal/leaf/amount"
 	"resonate/internal/leaf/quote"
 )
 
@@ -44,17 +45,7 @@ func Duration(d time.Duration) string {
 }
 
 // Bytes formats a size, such as "3.4 MiB".
-func Bytes(n int64) string {
-	if n < 1<<10 {
-		return fmt.Sprintf("%d B", n)
-	}
-	v, unit := float64(n)/(1<<10), 0
-	for names := 5; v >= 1023.95 && unit < names; unit++ {
-		v /= 1 << 10
-	}
-	s := strconv.FormatFloat(v, 'f', 1, 64)
-	return strings.TrimSuffix(s, ".0") + " " + [...]string{"KiB", "MiB", "GiB", "TiB", "PiB", "EiB"}[unit]
-}
+func Bytes(n int64) string { return amount.Bytes(n) }
 
 // Count formats a number with its noun, such as "15,036 files".
 func Count[N int | int64 | uint64](n N, one, many string) string {

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"resonate/folder"
+	"resonate/internal/sys/room"
 	"resonate/merkle"
 	"resonate/replica/internal/core/disk/shelf"
 	"resonate/replica/internal/core/disk/temps"
@@ -40,6 +41,7 @@ type Config struct {
 	Loop     *loop.Loop
 	Temps    *temps.Manager
 	Receiver *transfer.Receiver
+	Room     *room.Ledger // that of Receiver
 
 	// The contents on this disk.
 	Contents *contents.Index
@@ -88,6 +90,7 @@ type Want struct {
 	path    string
 	entry   *merkle.Entry
 	job     *transfer.Job
+	full    *room.FullError // why the last fetch has failed, if it did not fit
 	lacking []merkle.NodeID // the peers that have searched for the content in vain
 
 	// Failed fetches: all, those since a new supplier announced the version, and those since a peer connected.
@@ -114,6 +117,14 @@ func (w *Want) State() State { return w.state }
 
 // Job returns the running job, or the last one if that has not brought the whole content. It may be nil.
 func (w *Want) Job() *transfer.Job { return w.job }
+
+// Refused returns the bytes for which the last fetch has found no room, or 0.
+func (w *Want) Refused() int64 {
+	if w.full == nil {
+		return 0
+	}
+	return w.full.Need.Bytes
+}
 
 // hasRow reports whether an entry has a content that can be shared.
 func hasRow(e *merkle.Entry) bool { return e.Kind == merkle.File && e.Size > 0 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/index"
+	"resonate/internal/sys/room"
 	"resonate/syncproto"
 	"resonate/transfer"
 )
@@ -81,8 +82,11 @@ func (t *Table) finish(d download, disk index.Disk, err error) Result {
 		return Result{Outcome: Released, Path: w.path}
 	}
 	outcome := d.outcome(err)
+	w.full, _ = errors.AsType[*room.FullError](err)
 	switch {
 	case outcome == Fetched && job.Patch == nil:
+		w.job = nil
+	case w.full != nil: // no fault of the source
 		w.job = nil
 	case outcome == Missing, outcome == Failed:
 		w.countFailure()

@@ -49,7 +49,6 @@ type Plan struct {
 	// For Blocks, the caller adds what it knows of the path. Own.Twin and Own.Kept are set by the table.
 	Own      transfer.Own
 	Demanded bool // a program waits for a part of the file
-	Metered  bool // the bytes cost money
 
 	name       string
 	blocks     merkle.BlockList
@@ -69,10 +68,18 @@ var ErrAwaitsRelay = errors.New("waiting for a closer peer to get it first")
 // ErrClosed reports that the receiver has stopped.
 var ErrClosed = errors.New("the receiver is closed")
 
-// Choose picks the source of a content. It fails with transfer.ErrNoSource, ErrAwaitsRelay or a BusyError.
+// Choose picks the source of a content. It fails with transfer.ErrNoSource, ErrAwaitsRelay or a BusyError. If the
+// content did not fit and still does not, it fails with a room.FullError, so that no peer is asked again.
 func (t *Table) Choose(w *Want, req Request, now time.Time) (Plan, error) {
 	e, try := w.entry, int(w.failures)+req.Rotation
 	p := Plan{name: req.Names[try%len(req.Names)], blocks: w.Blocks, edit: req.Edit}
+	if w.full != nil {
+		claim, err := t.c.Room.Claim(w.full.Need)
+		if err != nil {
+			return p, err
+		}
+		claim.Release()
+	}
 	if e.Size == 0 || int64(len(w.Data)) == e.Size {
 		p.Source = Inline
 		return p, nil
@@ -145,7 +152,7 @@ func (t *Table) fitsOneRequest(w *Want, req Request) bool {
 // Start carries out a plan that Choose has just made. Unless it fails, a Result follows.
 func (t *Table) Start(w *Want, p Plan) error {
 	job := &transfer.Job{
-		Path: w.path, Named: p.name, Entry: w.entry, Temp: t.c.Folder.TempName(), Edit: p.edit, Metered: p.Metered,
+		Path: w.path, Named: p.name, Entry: w.entry, Temp: t.c.Folder.TempName(), Edit: p.edit,
 		Data: w.Data, Blocks: p.blocks, Count: w.Count, Difference: w.Difference,
 	}
 	if job.Blocks == nil && p.Own.Twin != "" {

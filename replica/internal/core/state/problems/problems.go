@@ -32,11 +32,18 @@ func New(changed func(path string, has bool), log *slog.Logger) *Set {
 
 // Report sets and logs the problem that an owner has at a path. A repeated cause keeps its time, and is not logged.
 func (s *Set) Report(owner Owner, path, cause, remedy string) {
+	if list, i := s.find(owner, path); i < 0 || list[i].Cause != cause {
+		s.log.Warn("cannot be synced", "path", path, "cause", cause, "remedy", remedy)
+	}
+	s.Set(owner, path, cause, remedy)
+}
+
+// Set is Report without the log, for a cause that many paths share.
+func (s *Set) Set(owner Owner, path, cause, remedy string) {
 	list, i := s.find(owner, path)
 	if i >= 0 && list[i].Cause == cause {
 		return
 	}
-	s.log.Warn("cannot be synced", "path", path, "cause", cause, "remedy", remedy)
 	p := problem{control.Problem{Path: path, Cause: cause, Remedy: remedy, Since: time.Now()}, owner}
 	if i >= 0 {
 		list[i] = p
