@@ -50,6 +50,9 @@ type Event struct {
 	Cause     string     `json:"cause,omitempty"`     // text for users
 	Until     *time.Time `json:"until,omitempty"`     // the end of a timed pause
 	Since     *time.Time `json:"since,omitempty"`     // the time since which events were missed
+
+	// Equal is set for an applied version whose content and permissions this node had already.
+	Equal bool `json:"equal,omitempty"`
 }
 
 // A NodeName identifies a node for users.

@@ -27,7 +27,7 @@ type changes struct{ list []*change } // the newest first
 
 // add records an event if it is a change. Successive edits of a path by one machine count as one.
 func (c *changes) add(e control.Event) {
-	if e.Kind != "published" && e.Kind != "applied" && e.Kind != "conflict" {
+	if e.Equal || e.Kind != "published" && e.Kind != "applied" && e.Kind != "conflict" {
 		return
 	}
 	last := slices.IndexFunc(c.list, func(old *change) bool { return old.Event.Path == e.Path && old.Event.Kind != "conflict" })

@@ -203,6 +203,9 @@ func renderAudited(a control.Audited, self string, zone *time.Location) string {
 	if a.Cause != "" {
 		add("%s", a.Cause)
 	}
+	if a.Equal {
+		a.Kind = "equal"
+	}
 	name := cmp.Or(a.Name, a.Path)
 	if name != "" {
 		name = display.Name(name)

@@ -148,7 +148,7 @@ func pastChanges(ctx context.Context, client *control.Client, most int) ([]contr
 	}
 	var past []control.Event
 	_, err = replica.ReadAudit(place.State, replica.AuditQuery{Since: time.Now().Add(-pastTime)}, func(a control.Audited) error {
-		if a.Path == "" || strings.HasPrefix(a.Kind, "lock-") {
+		if a.Path == "" || a.Equal || strings.HasPrefix(a.Kind, "lock-") {
 			return ctx.Err()
 		}
 		if past = append(past, a.Event); len(past) >= 2*most {

@@ -26,6 +26,23 @@ func (j *Journal) Published(path string, e *merkle.Entry) {
 // Synced records that e became the synced version of path. It follows from the earlier version mine, which may be nil,
 // and from theirs, which the peer from has announced. from is zero if no peer has.
 func (j *Journal) Synced(path string, mine, theirs, e *merkle.Entry, from merkle.NodeID) {
+	equal := mine.Live() && e.Live() && sameButForTime(mine, e)
+	j.synced(path, mine, theirs, e, from, equal)
+}
+
+// Adopted is Synced for a peer's version of a file that this node had already.
+func (j *Journal) Adopted(path string, e *merkle.Entry, from merkle.NodeID) {
+	j.synced(path, nil, e, e, from, true)
+}
+
+// equalMark is the Cause of an applied version that has changed at most an mtime. The history needs its record.
+const equalMark = "equal"
+
+func sameButForTime(a, b *merkle.Entry) bool {
+	return merkle.SameContent(a, b) && a.Mode == b.Mode && a.Owner == b.Owner && merkle.SameXattrs(a.Xattrs, b.Xattrs)
+}
+
+func (j *Journal) synced(path string, mine, theirs, e *merkle.Entry, from merkle.NodeID, equal bool) {
 	isNotice := reconcile.IsNotePath(path) && !e.Live() && !mine.Live() // no file has changed
 	if j.audit == nil || isNotice || onlyJoined(mine, theirs, e) {
 		return
@@ -37,6 +54,9 @@ func (j *Journal) Synced(path string, mine, theirs, e *merkle.Entry, from merkle
 		rec.Kind = audit.Published
 	case !from.IsZero():
 		rec.Claim = j.claim(path, mine, e)
+	}
+	if equal && rec.Kind == audit.Applied && rec.Claim == audit.NoClaim {
+		rec.Cause = equalMark
 	}
 	if rec.Claim == audit.Disowned {
 		j.log.Warn("a peer sent a version in this node's name that this node never created: that peer, or its source, is faulty or malicious",
