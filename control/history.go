@@ -42,6 +42,8 @@ type Version struct {
 	StoredAs string
 	// Only is, for a restored directory, the path of the restored file if there is exactly one.
 	Only string
+	// Ended is, in AllHistory, what has happened to the version: "deleted", "replaced", or "" if that is unknown.
+	Ended string
 }
 
 // versionJSON is a Version without the methods that it would inherit from Kept.
@@ -51,13 +53,14 @@ type versionJSON struct {
 	Note     string `json:"note,omitempty"`
 	StoredAs string `json:"stored_as,omitempty"`
 	Only     string `json:"only,omitempty"`
+	Ended    string `json:"ended,omitempty"`
 }
 
 type plainKept Kept
 
 // MarshalJSON adds "path_base64", "file_base64", "stored_as_base64" and "only_base64" for paths that are not UTF-8.
 func (v Version) MarshalJSON() ([]byte, error) {
-	j := versionJSON{plainKept(v.Kept), v.Peer, v.Note, v.StoredAs, v.Only}
+	j := versionJSON{plainKept(v.Kept), v.Peer, v.Note, v.StoredAs, v.Only, v.Ended}
 	return marshalNames(j, named{"path", &v.Path}, named{"file", &v.File}, named{"stored_as", &v.StoredAs}, named{"only", &v.Only})
 }
 
@@ -65,7 +68,7 @@ func (v Version) MarshalJSON() ([]byte, error) {
 func (v *Version) UnmarshalJSON(data []byte) error {
 	var j versionJSON
 	err := unmarshalNames(data, &j, named{"path", &j.Path}, named{"file", &j.File}, named{"stored_as", &j.StoredAs}, named{"only", &j.Only})
-	*v = Version{Kept(j.plainKept), j.Peer, j.Note, j.StoredAs, j.Only}
+	*v = Version{Kept(j.plainKept), j.Peer, j.Note, j.StoredAs, j.Only, j.Ended}
 	return err
 }
 

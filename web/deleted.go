@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/files/swapfile"
 	"resonate/internal/leaf/namesearch"
 )
 
@@ -35,7 +36,8 @@ func (s *Server) deletedFiles(r *http.Request, client *control.Client) (control.
 	return s.deleted.get(r, func() (control.DeletedFiles, error) { return client.Deleted(r.Context(), r.FormValue("path")) })
 }
 
-// listDeleted lists what was deleted below "path". With "search" it lists the matching files, each by itself.
+// listDeleted lists what was deleted below "path". With "search" it lists the matching files, each by itself, and
+// only then the swap files of editors.
 func (s *Server) listDeleted(r *http.Request, client *control.Client) (any, error) {
 	all, err := s.deletedFiles(r, client)
 	rows := deletedRows(all.Files, namesearch.Parse(r.FormValue("search")))
@@ -47,7 +49,7 @@ func (s *Server) listDeleted(r *http.Request, client *control.Client) (any, erro
 func deletedRows(files []control.DeletedFile, search namesearch.Query) (rows []deletedRow) {
 	dirs := map[string]int{} // the row of each
 	for _, f := range files {
-		if !search.Matches(f.Path) {
+		if !search.Matches(f.Path) || len(search) == 0 && swapfile.Is(f.Path) {
 			continue
 		}
 		kept, isDir := f.Version, f.Directory != "" && len(search) == 0
@@ -74,10 +76,15 @@ func deletedRows(files []control.DeletedFile, search namesearch.Query) (rows []d
 	return rows
 }
 
-// countBelow counts the files below a directory. They are sorted by path.
-func countBelow(files []control.DeletedFile, dir string) int {
+// countBelow counts the files below a directory, except swap files. They are sorted by path.
+func countBelow(files []control.DeletedFile, dir string) (n int) {
 	byPath := func(f control.DeletedFile, path string) int { return strings.Compare(f.Path, path) }
 	first, _ := slices.BinarySearchFunc(files, dir+"/", byPath)
 	end, _ := slices.BinarySearchFunc(files, dir+string('/'+1), byPath)
-	return end - first
+	for _, f := range files[first:end] {
+		if !swapfile.Is(f.Path) {
+			n++
+		}
+	}
+	return n
 }

@@ -8,6 +8,7 @@ import (
 	"resonate/folder"
 	"resonate/ignore"
 	"resonate/internal/files/gitrepo"
+	"resonate/internal/files/swapfile"
 	"resonate/merkle"
 	"resonate/replica/internal/core/peers/session"
 )
@@ -104,11 +105,16 @@ func (c *chooser) paths() []string {
 	return slices.Compact(paths)
 }
 
+// restorable is paths without the swap files that the user has not named.
+func (c *chooser) restorable() []string {
+	return slices.DeleteFunc(c.paths(), func(path string) bool { return path != c.top && swapfile.Is(path) })
+}
+
 // latest chooses the version before the current one if top is a file. Of a directory it chooses what the last run of
 // deletions has taken.
 func (c *chooser) latest() []wish {
 	var all []wish
-	for _, path := range c.paths() {
+	for _, path := range c.restorable() {
 		there := c.onDisk(path)
 		if there == merkle.Dir || path != c.top && (there != 0 || !c.isDeleted(path)) {
 			continue
@@ -215,7 +221,7 @@ func beginOfLastRun(all []wish) (begun time.Time) {
 // asOf chooses what was there at a time, and is not now.
 func (c *chooser) asOf(at time.Time) []wish {
 	var all []wish
-	for _, path := range c.paths() {
+	for _, path := range c.restorable() {
 		if w, ok := c.versionAt(path, at); ok && !(w.kind == merkle.Dir && c.onDisk(path) == merkle.Dir) {
 			all = append(all, w)
 		}

@@ -9,6 +9,7 @@ import (
 	"unique"
 
 	"resonate/control"
+	"resonate/internal/files/swapfile"
 	"resonate/merkle"
 	"resonate/replica/internal/core/state/catalog"
 )
@@ -122,7 +123,7 @@ func restorationOfDeleted(dir string, paths []string) request {
 	}
 	return request{top: dir, choose: func(c *chooser) (wishes []wish) {
 		for _, d := range c.deletions() {
-			if isNamed(d.path) || isNamed(d.with) {
+			if isNamed(d.path) || isNamed(d.with) && !swapfile.Is(d.path) {
 				wishes = append(wishes, d.wish)
 			}
 		}

@@ -38,11 +38,26 @@ func (r *Restorer) AllHistory(ctx context.Context, p string) (all control.AllHis
 	}
 	s, err := r.survey(ctx, p, settled.Peers, listPatience, false)
 	defer s.close()
+	if p == "" && err == nil {
+		_ = r.readRenames(s) // without the audit, it is unknown how the versions have ended
+	}
 	for _, v := range s.listed() {
+		v.Ended = s.renames.endOf(v)
 		all.Versions = append(all.Versions, v.Version)
 	}
 	all.Unasked = s.unasked
 	return all, err
+}
+
+// endOf returns control.Version.Ended. A file that was moved away, as in a save, was not deleted.
+func (r *renames) endOf(v version) string {
+	switch next, ended := r.next(r.stateOfVersion(v)); {
+	case !ended:
+		return ""
+	case next.live(), next.to != nil:
+		return "replaced"
+	}
+	return "deleted"
 }
 
 func byPathAndAge(a, b version) int {
