@@ -52,6 +52,9 @@ type Offer struct {
 	// old) or "declined". A received offer is always pending. An accepted offer is not listed.
 	State string    `json:"state"`
 	Until time.Time `json:"until"`
+	// Files and Bytes are the size of the folder when it was offered. An earlier release does not say.
+	Files int   `json:"files,omitempty"`
+	Bytes int64 `json:"bytes,omitempty"`
 }
 
 // An Offerer is a Cluster whose node takes part in offers.

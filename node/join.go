@@ -11,6 +11,7 @@ import (
 
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/offers"
 	"resonate/internal/relay"
 	"resonate/internal/sys/errkind"
 	"resonate/members"
@@ -150,7 +151,9 @@ func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview
 		return w, ErrOtherFolder
 	case w.Refused != "":
 		return w, errors.New(w.Refused)
-	case here+held == 0:
+	}
+	offers.ReportSize(ctx, status.Folder.Path, offers.Size{Files: here, Bytes: status.Bytes}, offers.Size{Files: w.Files, Bytes: w.Bytes})
+	if here+held == 0 {
 		return w, nil
 	}
 	p := Preview{Inviter: members.FitName(w.Name), Files: w.Files, Bytes: w.Bytes, Here: here, Held: held}

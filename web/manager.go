@@ -123,6 +123,7 @@ type Joined struct {
 	Path    string   `json:"path"`
 	Peer    string   `json:"peer"` // the other machine's name
 	Preview *Preview `json:"preview,omitempty"`
+	Missing int64    `json:"missing,omitempty"` // the bytes that this disk lacks for the whole folder
 }
 
 // A Preview describes the merge of two folders. A merge deletes nothing.

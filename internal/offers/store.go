@@ -46,6 +46,7 @@ type Invitation struct {
 	Addresses []string  `json:"addresses"`
 	Until     time.Time `json:"until"`
 	In        string    `json:"in,omitempty"` // the end of its parent's path, if another offered folder has its name
+	Size
 }
 
 // An Offer is an Invitation that this user has made or received. Nodes are named by their IDs.
@@ -76,6 +77,7 @@ func (o Offer) Answered() bool { return o.State == Accepted || o.State == Declin
 func (o Offer) Describe() control.Offer {
 	return control.Offer{
 		ID: o.ID, Received: o.Received(), Folder: o.Folder, Path: o.Path, State: o.State, Until: o.Until,
+		Files: max(o.Files, 0), Bytes: max(o.Bytes, 0),
 		In: o.In, Peer: o.PeerName, Machine: o.Machine, MachineID: o.MachineID,
 	}
 }

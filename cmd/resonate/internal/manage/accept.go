@@ -67,6 +67,16 @@ func (m *Manager) AcceptAll(ctx context.Context, f web.NewFolder, decide func(to
 	return all, ctx.Err()
 }
 
+// PlaceAtHome returns the directory for a received offer whose user has named none.
+func (m *Manager) PlaceAtHome(offer string) (string, error) {
+	o, err := m.find(offer, true)
+	home, homeErr := m.absolute("~")
+	if err := cmp.Or(err, homeErr); err != nil {
+		return "", err
+	}
+	return m.placeFor(home, o.Describe())
+}
+
 // placeFor returns the directory in parent for an offer, and creates parent. The peer has chosen the name, so it must
 // not lead to a place that the user has not meant: a hidden directory such as .ssh, a link, or another synced folder.
 func (m *Manager) placeFor(parent string, o control.Offer) (string, error) {

@@ -15,6 +15,7 @@ import (
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/server"
 	"resonate/cmd/resonate/internal/terminal"
+	"resonate/internal/offers"
 	"resonate/members"
 	"resonate/node"
 	"resonate/web"
@@ -48,6 +49,7 @@ func (m *Manager) joinForPage(ctx context.Context, f web.NewFolder, join joiner)
 		return joined, err
 	}
 	f.Path = joined.Path
+	ctx = offers.WithSizeReport(ctx, func(dir string, here, there offers.Size) { joined.Missing = MissingRoom(dir, here, there) })
 	peer, err := m.join(ctx, f, join, func(p node.Preview) (bool, error) {
 		if !f.Merge {
 			joined.Peer, joined.Preview = p.Inviter, previewOf(p)
