@@ -142,6 +142,7 @@ func (j *journey) restoreDeleted() {
 	p.look("deleted-odd")
 	p.press("Restore Zebra.txt")
 	p.lacks("#tab li:nth-child(8)")
+	p.sees("#tab li:focus-within", "Deleted")
 	p.press("Select this page", "Restore 6 selected")
 	p.sees("#plan", "7 deleted files come back")
 	p.look("several")

@@ -16,6 +16,8 @@ type Folder struct {
 	Peers    []Peer    `json:"peers"`
 	Store    *Verdict  `json:"store,omitempty"` // nil if it has none
 	Problems []Problem `json:"problems"`        // only in a Report
+
+	Whereabouts string `json:"whereabouts,omitempty"` // as in Report, and only there
 }
 
 var (
@@ -81,6 +83,9 @@ func Of(facts Facts) Folder {
 // running judges a folder by its daemon's status. The daemon's "in sync" means that no work is left with the connected
 // peers, which is less than that the files are everywhere.
 func running(st control.Status, peers []Peer) Verdict {
+	if full := DiskFull(st); full != "" && (st.State == syncing.State || st.State == waiting.State) {
+		return Verdict{Bad, st.State, "Disk full", full}
+	}
 	trouble, troubled := storeTrouble(st)
 	if troubled && st.State == "no peer connected" {
 		return trouble

@@ -67,15 +67,22 @@ type Report struct {
 	Machines  []Machine `json:"machines"`
 	Problems  []Problem `json:"problems"`  // a cause that several folders share is listed once
 	Attention int       `json:"attention"` // problems, and offers that need an answer
+
+	// Whereabouts says what is only on this machine, and who is away since when.
+	Whereabouts string `json:"whereabouts,omitempty"`
 }
 
 // Judge returns the report on a user's folders.
 func Judge(all []Facts, now time.Time) Report {
 	r := Report{Here: inSync, Folders: []Folder{}}
-	offers := map[string]bool{}
+	offers, allUnsent := map[string]bool{}, unsent{}
 	for _, facts := range all {
 		f := Of(facts)
 		f.Problems = problemsOf(f, facts, now)
+		if f.Running {
+			n := unsentOf(*facts.Status)
+			f.Whereabouts, allUnsent = whereabouts(n, machines([]Folder{f}), now), allUnsent.plus(n)
+		}
 		if r.Folders = append(r.Folders, f); f.Level.worse(r.Here.Level) {
 			r.Here = f.because(f.Path)
 		}
@@ -89,6 +96,7 @@ func Judge(all []Facts, now time.Time) Report {
 		}
 	}
 	r.Machines = machines(r.Folders)
+	r.Whereabouts = whereabouts(allUnsent, r.Machines, now)
 	r.Problems = gather(r.Folders, r.Machines)
 	r.Attention = len(r.Problems) + len(offers)
 	r.Level, r.Label = r.headline()

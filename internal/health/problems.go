@@ -1,6 +1,7 @@
 package health
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -126,7 +127,7 @@ func ofPaths(st control.Status) (list []Problem) {
 	if st.Conflicts > 0 {
 		list = append(list, Problem{Kind: "conflicts", Level: Warn, Title: count(st.Conflicts, "unresolved conflict", "unresolved conflicts")})
 	}
-	causes := groups(st.Problems, func(p control.Problem) string { return strings.ReplaceAll(p.Cause, p.Path, "") })
+	causes := groups(st.Problems, causeOf)
 	for _, same := range causes {
 		p := Problem{Kind: "paths", Level: Bad, Cause: same[0].Cause, Remedy: same[0].Remedy}
 		if len(causes) == 1 {
@@ -136,6 +137,9 @@ func ofPaths(st control.Status) (list []Problem) {
 			p.add(Path{it.Path, it.Path != "" && it.Path[0] != '/' && utf8.ValidString(it.Path)})
 		}
 		p.Title = count(len(p.Paths)+p.More, "path", "paths") + " cannot be synced"
+		if same[0].NoRoom {
+			p.Title, p.Cause = "The disk is full", missingRoom(st)
+		}
 		list = append(list, p)
 	}
 	if len(causes) > 1 && st.ProblemsMore > 0 {
@@ -145,6 +149,17 @@ func ofPaths(st control.Status) (list []Problem) {
 		list = append(list, other(Warn, "Check "+w.Path, w.Cause, w.Remedy))
 	}
 	return list
+}
+
+// tempName matches the name of a temporary file in a message.
+var tempName = regexp.MustCompile(`\.resonate[/\\]tmp[/\\][^\s:]+`)
+
+// causeOf returns the cause of a problem without the names that differ from path to path.
+func causeOf(p control.Problem) string {
+	if p.NoRoom {
+		return p.Cause
+	}
+	return strings.ReplaceAll(tempName.ReplaceAllString(p.Cause, ""), p.Path, "")
 }
 
 // ofDifferences lists what a one-way mode or a peer leaves different.

@@ -3,6 +3,7 @@ import { useEffect, useState } from './vendor/hooks.mjs'
 import { events, link, post, Name } from './api.js'
 import { html, sleep, Button, Empty, Graph, Icon, Path, Pending } from './parts.js'
 import { machineOf } from './state.js'
+import { inTurn } from './tabs.js'
 import { sentence, visible, when } from './words.js'
 import { TakeOver } from './locks.js'
 import { restore } from './viewer.js'
@@ -12,10 +13,20 @@ function useActivity({ key }) {
   const [result, set] = useState({})
   useEffect(() => {
     const end = new AbortController()
+    let shown = false // the earlier changes have been read
     ;(async () => {
       for (; !end.signal.aborted; await sleep(1000)) {
         try {
-          for await (const batch of events(`/folder/${key}/activity`, end.signal)) if (batch.at(-1)?.status) set({ data: batch.at(-1) })
+          let complete = false
+          await inTurn('activity', end.signal, () => complete, async signal => {
+            for await (const batch of events(`/folder/${key}/activity`, signal)) {
+              const data = batch.at(-1)
+              if (!data?.status) continue
+              complete = !data.reading
+              if (complete || !shown) set({ data })
+              shown ||= complete
+            }
+          })
         } catch (e) {
           set({ error: sentence(e.message) })
         }

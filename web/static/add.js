@@ -2,7 +2,7 @@
 import { useEffect, useRef, useState } from './vendor/hooks.mjs'
 import { get, manage, post } from './api.js'
 import { html, open, reveal, Button, Check, Field, Form, Icon, Path, Pill } from './parts.js'
-import { count, lines, sentence, visible } from './words.js'
+import { count, lines, sentence, size, visible } from './words.js'
 import { Preview } from './preview.js'
 import { StoreFields } from './store.js'
 import { below, Chooser } from './chooser.js'
@@ -58,7 +58,8 @@ function Join({ title, call, submit, fixed, suggested, Source, close, children }
     const joined = await post(manage, call, { address, code, phrase, 'access-key': access, 'secret-key': secret, ...fixed, ...fieldsOf(folder), merge: !!previewed })
     if (joined.preview) return setPreview({ joined, of: folder.changed })
     close()
-    return `${visible(joined.path)} now syncs with ${visible(joined.peer)}.`
+    const tooLarge = joined.missing ? ` Not all of it fits: ${size(joined.missing)} are missing. Choose directories in its settings.` : ''
+    return `${visible(joined.path)} now syncs with ${visible(joined.peer)}.${tooLarge}`
   }
   return html`<div onInput=${() => setPreview()}><${Form} title=${title} submit=${previewed ? 'Merge the folders' : warning ? submit + ' anyway' : submit} act=${act} close=${close}>
     ${children}${Source && html`<${Source} ...${folder} />`}<${Place} ...${folder} /><${Options} joining ...${folder} />${warning}${previewed && html`<${Preview} joined=${previewed} />`}<//></div>`

@@ -5,6 +5,7 @@ import { events, get, manage, route } from './api.js'
 import { enter, hasSecret } from './signin.js'
 import { html, sleep, useLoad, Button, Empty, Overlays } from './parts.js'
 import { merge, withMachines, Live } from './state.js'
+import { share } from './tabs.js'
 import { visible } from './words.js'
 import { addFolder, joinFolder } from './add.js'
 import { Overview } from './overview.js'
@@ -16,23 +17,30 @@ import { Help } from './help.js'
 const signedOut = { title: 'This browser is not signed in', text: 'Run resonate web on the machine, and open the link that it prints.' }
 const disconnected = { title: 'This page is disconnected', text: 'It continues when resonate runs again at this address. If it does not, run resonate web for a new link.' }
 
+// read publishes the arguments of merge after each change, until the stream ends.
+async function read(publish) {
+  const running = new Map()
+  let all = [], report
+  await enter()
+  for await (const batch of events('/folders?brief=true&quiet=true')) {
+    for (const e of batch) {
+      if (e.all) all = e.all
+      else if (e.report) report = e.report
+      else if (e.ended) running.delete(e.key)
+      else if (e.status) running.set(e.key, { ...e, arrived: Date.now() })
+    }
+    if (report) publish([report, all, [...running.values()]])
+    if (!document.hidden) await sleep(50) // the events of many folders are drawn together; a hidden tab's timers are slow
+  }
+}
+
 // follow reports the folders for as long as the page is open.
 async function follow(show) {
   for (;; await sleep(1000)) {
-    const running = new Map()
-    let all = [], report, closed = disconnected
+    let closed = disconnected
     try {
-      await enter()
-      for await (const batch of events('/folders?brief=true&quiet=true')) {
-        for (const e of batch) {
-          if (e.all) all = e.all
-          else if (e.report) report = e.report
-          else if (e.ended) running.delete(e.key)
-          else if (e.status) running.set(e.key, { ...e, arrived: performance.now() })
-        }
-        if (report) show({ report: merge(report, all, [...running.values()]) })
-        await sleep(50) // the events of many folders are drawn together
-      }
+      if (hasSecret()) await enter()
+      await share('folders', { produce: read, join: enter, show: state => show({ report: merge(...state) }) })
     } catch (e) {
       if (e.refused) closed = signedOut
     }

@@ -1,5 +1,5 @@
 // The deleted files of a folder, the newest first, and restoring them.
-import { useState } from './vendor/hooks.mjs'
+import { useLayoutEffect, useRef, useState } from './vendor/hooks.mjs'
 import { get, link, post, Name } from './api.js'
 import { html, open, useList, Button, Empty, Icon, Pages, Path, Pending, Search, Trail } from './parts.js'
 import { machineOf, version } from './state.js'
@@ -27,9 +27,22 @@ function Row({ folder, top, row: { deleted: d, is_dir: dir, files, kept, bytes }
       : html`<span class="pill idle" title="No connected machine keeps it">Unavailable</span>`}</div></li>`
 }
 
+// useKeptFocus returns the properties of a list. When its focused row goes, the row that takes its place gets the focus.
+function useKeptFocus() {
+  const ref = useRef(), last = useRef()
+  useLayoutEffect(() => {
+    if (!last.current || last.current.target.isConnected || document.activeElement !== document.body) return
+    const rows = [...ref.current?.children || []], row = rows[last.current.at] || rows.at(-1)
+    last.current = null
+    ;(row?.querySelector('.actions button') || row?.querySelector('input:enabled') || document.getElementById('tab')).focus({ preventScroll: true })
+  })
+  return { ref, onfocusin: ({ target }) => { last.current = { target, at: [...ref.current.children].indexOf(target.closest('li')) } } }
+}
+
 export function Deleted({ folder, name }) {
   const list = useList(fields => get(folder, 'deleted', { path: name, ...fields }), version(folder))
   const [selected, setSelected] = useState([]) // encoded names, also of other pages
+  const keptFocus = useKeptFocus()
   const { rows, unasked } = list.data || {}
   const id = row => Name.of(row.deleted).encoded
   const select = ids => on => setSelected(now => [...now.filter(i => !ids.includes(i)), ...on ? ids : []])
@@ -38,7 +51,7 @@ export function Deleted({ folder, name }) {
   return html`<div class="bar"><${Trail} folder=${folder} tab="deleted" name=${name} />
       <div class="actions"><${Search} label="Search deleted files" value=${list.search} set=${list.setSearch} /><${RestoreToTime} folder=${folder} name=${name} /></div></div>
     <${Pending} of=${list} />
-    ${rows && html`<${Unasked} list=${unasked} /><ul class="card rows lines">
+    ${rows && html`<${Unasked} list=${unasked} /><ul class="card rows lines" ...${keptFocus}>
         ${shown.length > 0 && html`<li class="heads"><label class="file text">
             <input type="checkbox" checked=${shown.every(i => selected.includes(i))} onChange=${e => select(shown)(e.target.checked)} />Select this page</label>
           ${selected.length > 0 && html`<${Button} class="primary" act=${restore}>Restore ${selected.length.toLocaleString()} selected…<//>`}</li>`}

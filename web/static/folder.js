@@ -2,7 +2,7 @@
 import { link } from './api.js'
 import { html, Back, Empty, Path, Pill } from './parts.js'
 import { folderNote, offers } from './state.js'
-import { Controls, Progress, facts } from './overview.js'
+import { Controls, Progress, Whereabouts, facts } from './overview.js'
 import { Offers } from './offers.js'
 import { Problems } from './problems.js'
 import { Files } from './files.js'
@@ -42,14 +42,15 @@ export function Folder({ folder, tab, name }) {
     <div class="title"><div><div class="line"><h1 tabindex="-1"><bdi>${folder.name}</bdi></h1><${Pill} verdict=${verdict} /></div>
       <p class="quiet"><${Path} text=${folder.path} />${folder.status && ' · ' + facts(folder)}</p>
       ${folder.status && folderNote(folder) && html`<p class="quiet">${folderNote(folder)}</p>`}</div><${Controls} folder=${folder} /></div>
-    ${!oneFile && html`<${Progress} folder=${folder} />`}<${Transfers} folder=${folder} />
     <${Problems} list=${folder.problems.filter(p => p.kind !== 'conflicts' && p.kind !== 'stopped')} />
+    <${Whereabouts} of=${verdict} />
+    ${!oneFile && html`<${Progress} folder=${folder} />`}<${Transfers} folder=${folder} />
     <${Offers} list=${offers([folder]).filter(o => !o.received)} />
     <nav class="tabs" aria-label="Sections">${Object.entries(tabs).map(([title, its]) => html`
       <a key=${title} href=${link(folder, Object.keys(its)[0])} aria-current=${its === views && 'page'}>
         ${title}${its.conflicts && conflicts > 0 && html` <span class="badge">${conflicts.toLocaleString()}</span>`}</a>`)}</nav>
     <${Views} folder=${folder} views=${views} tab=${tab} name=${name} />
-    <section id="tab" aria-label=${title}>${folder.status || Tab === Settings || Tab === Log ? html`<${Tab} key=${tab + name.encoded} folder=${folder} name=${name} />`
+    <section id="tab" tabindex="-1" aria-label=${title}>${folder.status || Tab === Settings || Tab === Log ? html`<${Tab} key=${tab + name.encoded} folder=${folder} name=${name} />`
       : folder.stopped ? html`<div class="card"><${Empty} icon="stop" title="This folder is stopped"><p>${folderNote(folder)}</p><//></div>`
       : verdict.level === 'bad' ? html`<div class="card"><${Empty} icon="warn" title="This folder cannot be shown"><p>${folderNote(folder)}</p><//></div>`
       : html`<p class="loading" role="status">Loading…</p>`}</section>`

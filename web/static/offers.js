@@ -2,7 +2,7 @@
 import { useState } from './vendor/hooks.mjs'
 import { manage, post } from './api.js'
 import { html, Button, Icon } from './parts.js'
-import { byName, some, visible } from './words.js'
+import { byName, count, size, some, visible } from './words.js'
 import { acceptAll, acceptOffer, peerOf } from './add.js'
 
 const states = {
@@ -12,12 +12,18 @@ const states = {
   declined: 'It was declined.',
 }
 
+// sizeOf adds up the sizes of offered folders, as far as their machine has said them.
+function sizeOf(offers) {
+  const [files, bytes] = ['files', 'bytes'].map(field => offers.reduce((n, o) => n + (o[field] || 0), 0))
+  return files > 0 && html` <span class="quiet">(${count(files, 'file')}, ${size(bytes)})</span>`
+}
+
 function Offer({ offer }) {
   const name = html`<b><bdi>${visible(offer.in ? offer.in + '/' + offer.folder : offer.folder)}</bdi></b>`, peer = html`<bdi>${peerOf(offer)}</bdi>`
   const button = (verb, act, kind) => html`<${Button} class=${kind} aria-label=${`${verb} ${offer.folder}`} act=${act}>${verb}<//>`
   const send = call => () => post(manage, call, { offer: offer.id })
   return html`<li><span class="busy"><${Icon} name=${offer.received ? 'join' : 'share'} /></span>
-    <p class="text">${offer.received ? html`${peer} offers the folder ${name}` : html`You offered ${name} to ${peer}. <span class="quiet">${states[offer.state]}</span>`}</p>
+    <p class="text">${offer.received ? html`${peer} offers the folder ${name}${sizeOf([offer])}` : html`You offered ${name} to ${peer}. <span class="quiet">${states[offer.state]}</span>`}</p>
     <div class="actions">${offer.received ? [button('Decline', send('decline'), 'plain'), button('Accept', () => acceptOffer(offer), 'primary')]
       : button(offer.state === 'declined' ? 'Dismiss' : 'Withdraw', send('withdraw'))}</div></li>`
 }
@@ -28,7 +34,7 @@ function Several({ offers }) {
   const [{ received, state }] = offers, peer = html`<bdi>${peerOf(offers[0])}</bdi>`, folders = html`<b>${offers.length} folders</b>`
   const send = call => async () => { for (const offer of offers) await post(manage, call, { offer: offer.id }) }
   return html`<li><span class="busy"><${Icon} name=${received ? 'join' : 'share'} /></span>
-      <p class="text">${received ? html`${peer} offers ${folders}: <span class="quiet">${some(offers.map(o => o.name))}</span>`
+      <p class="text">${received ? html`${peer} offers ${folders}: <span class="quiet">${some(offers.map(o => o.name))}</span>${sizeOf(offers)}`
         : html`You offered ${folders} to ${peer}. <span class="quiet">${states[state]}</span>`}</p>
       <div class="actions"><button class="plain" aria-expanded=${open} onClick=${() => setOpen(!open)}>${open ? 'Hide' : 'Show each'}</button>
         ${received ? html`<${Button} class="plain" act=${send('decline')}>Decline all<//><${Button} class="primary" act=${() => acceptAll(offers)}>Accept all…<//>`

@@ -32,9 +32,13 @@ export function Progress({ folder, named }) {
     <small>${p.text}${file && html` · <bdi>${baseName(file.path)}</bdi>`}</small></div>`
 }
 
+// Whereabouts says what is only on this machine, and who is away.
+export const Whereabouts = ({ of: { whereabouts } }) => whereabouts && html`<p id="whereabouts">${visible(whereabouts)}.</p>`
+
 export function facts({ status: st, verdict }) {
   const names = [...new Set(verdict.peers.map(p => visible(p.machine)))].sort()
-  return [count(st.files, 'file'), size(st.bytes), st.not_stored > 0 && `${st.not_stored.toLocaleString()} not stored here`,
+  return [count(st.files, 'file'), size(st.bytes), st.only_here > 0 && names.length > 0 && `${count(st.only_here, 'change')} only here`,
+    st.not_stored > 0 && `${st.not_stored.toLocaleString()} not stored here`,
     { send: 'send only', receive: 'receive only' }[st.mode], st.temporary && 'temporary: runs only for a pass, a login or a command',
     names.length > 0 && 'shared with ' + some(names), st.store?.running && (st.store.uploaded ? 'uploaded to the store' : 'not uploaded yet')].filter(Boolean).join(' · ')
 }
@@ -43,7 +47,7 @@ function FolderRow({ folder, ambiguous }) {
   const line = [ambiguous && visible(folder.path), folder.status ? facts(folder) : folderNote(folder)].filter(Boolean).join(' · ')
   const title = [visible(folder.path), folder.status && facts(folder), folderNote(folder)].filter(Boolean).join('\n')
   return html`<${Row} icon="folder" href=${link(folder)} name=${folder.name} title=${title} verdict=${folder.verdict}
-    note=${progress(folder) ? html`<${Progress} folder=${folder} named />` : line}><${Controls} folder=${folder} small /><//>`
+    note=${progress(folder) && folder.verdict.level !== 'bad' ? html`<${Progress} folder=${folder} named />` : line}><${Controls} folder=${folder} small /><//>`
 }
 
 function PauseAll({ folders }) {
@@ -83,6 +87,6 @@ export function Overview({ report }) {
   const { folders, level, label } = report
   if (folders.length === 0) return html`<${Welcome} />`
   return html`<h1 class=${'summary ' + level} tabindex="-1" aria-live="polite"><${Icon} name=${{ good: 'ok', warn: 'warn', bad: 'warn', busy: 'sync', idle: 'info' }[level]} /><span>${visible(label)}</span></h1>
-    <${Problems} list=${report.problems} named /><${Offers} list=${offers(folders)} />
-    <div class="columns overview"><${Machines} report=${report} /><${Folders} folders=${folders} /></div>`
+    <${Problems} list=${report.problems} named /><${Whereabouts} of=${report} /><${Offers} list=${offers(folders)} />
+    <div class="columns overview"><${Folders} folders=${folders} /><${Machines} report=${report} /></div>`
 }

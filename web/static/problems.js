@@ -45,9 +45,9 @@ function Details({ problem: { folders, remedy, paths = [], more = 0 } }) {
 function Problem({ problem, named }) {
   const [open, setOpen] = useState(false)
   return html`<li><span class=${problem.level}><${Icon} name=${{ conflicts: 'conflict', stopped: 'stop' }[problem.kind] || 'warn'} /></span>
-    <p class=${open ? 'text' : 'text short'}><b>${visible(problem.title)}</b>${named && problem.kind !== 'machine' && html`${['stopped', 'missing', 'moved'].includes(problem.kind) ? ': ' : ' in '}<bdi>${some(problem.folders.map(f => f.name))}</bdi>`}
+    <p class="text"><b>${visible(problem.title)}</b>${named && problem.kind !== 'machine' && html`${['stopped', 'missing', 'moved'].includes(problem.kind) ? ': ' : ' in '}<bdi>${some(problem.folders.map(f => f.name))}</bdi>`}
       ${problem.cause && html` <span class="quiet">– ${visible(problem.cause)}</span>`}</p>
-    <div class="actions">${problem.cause && html`<button class="plain" aria-expanded=${open} onClick=${() => setOpen(!open)}>Details</button>`}<${Fix} problem=${problem} /></div>
+    <div class="actions">${(problem.remedy || problem.paths) && html`<button class="plain" aria-expanded=${open} onClick=${() => setOpen(!open)}>Details</button>`}<${Fix} problem=${problem} /></div>
     ${open && html`<${Details} problem=${problem} />`}</li>`
 }
 

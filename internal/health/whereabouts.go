@@ -1,0 +1,94 @@
+package health
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/control"
+	"resonate/internal/leaf/amount"
+)
+
+// This file says what is only on this machine, and who is away.
+
+// unsent counts the changes that wait for another machine.
+type unsent struct {
+	changes int
+	atMost  bool // a peer may have some, and acknowledges them together with others
+}
+
+// unsentOf returns none for a folder that is not shared.
+func unsentOf(st control.Status) unsent {
+	if st.Store == nil && !slices.ContainsFunc(st.Peers, func(p control.Peer) bool { return p.State != "self" && !p.Witness }) {
+		return unsent{}
+	}
+	receives := func(p control.Peer) bool { return p.State == "connected" && p.ToSend.Files > 0 }
+	return unsent{st.OnlyHere, st.OnlyHere > 1 && slices.ContainsFunc(st.Peers, receives)}
+}
+
+func (u unsent) plus(v unsent) unsent { return unsent{u.changes + v.changes, u.atMost || v.atMost} }
+
+func (u unsent) String() string {
+	text := count(u.changes, "change is", "changes are") + " only on this machine"
+	switch {
+	case u.changes == 0:
+		return ""
+	case u.atMost:
+		return "up to " + text
+	}
+	return text
+}
+
+// OnlyHere says how many changes have not left this machine, or returns "".
+func OnlyHere(st control.Status) string { return unsentOf(st).String() }
+
+// LastSeen says when a machine was last connected for any folder. It returns "" if it is now, or that is unknown.
+func (m Machine) LastSeen(now time.Time) string {
+	var last time.Time
+	for _, p := range m.Shares {
+		if p.Connected {
+			return ""
+		}
+		if p.Peer.Since.After(last) {
+			last = p.Peer.Since
+		}
+	}
+	if last.IsZero() {
+		return ""
+	}
+	return "last seen " + amount.Ago(now.Sub(last))
+}
+
+// awayShown is how many absent machines are named.
+const awayShown = 3
+
+// whereabouts returns a text such as "3 changes are only on this machine; desktop was last seen 2 days ago", or "".
+func whereabouts(u unsent, all []Machine, now time.Time) string {
+	var parts []string
+	for _, m := range all {
+		if seen := m.LastSeen(now); seen != "" {
+			parts = append(parts, m.Name+" was "+seen)
+		} else if !slices.ContainsFunc(m.Shares, func(p Peer) bool { return p.Connected }) {
+			parts = append(parts, m.Name+" is not connected")
+		}
+	}
+	if more := len(parts) - awayShown; more > 0 {
+		parts = append(parts[:awayShown], count(more, "more machine is", "more machines are")+" away")
+	}
+	if u.changes > 0 {
+		parts = slices.Insert(parts, 0, u.String())
+	}
+	return strings.Join(parts, "; ")
+}
+
+// DiskFull says how much room is missing, or returns "".
+func DiskFull(st control.Status) string {
+	if st.NoRoom.Files == 0 {
+		return ""
+	}
+	return "the disk is full: " + missingRoom(st)
+}
+
+func missingRoom(st control.Status) string {
+	return amount.Bytes(st.NoRoom.Bytes) + " are missing for " + count(st.NoRoom.Files, "file", "files")
+}
