@@ -233,7 +233,7 @@ func (r *release) writePackage(out, kind string, contents files.Contents) error 
 	info := nfpm.WithDefaults(&nfpm.Info{
 		Name: "resonate", Arch: r.arch, Version: r.version, MTime: r.time, License: "MIT", Section: "net", Priority: "optional",
 		Maintainer:      r.maintainer,
-		Description:     "keeps a folder the same on several machines, live and in both directions\nIt runs one daemon for each folder, and needs no server.",
+		Description:     "keeps a folder the same on several machines, live and in both directions\nOne process runs all of a user's folders. It needs no server.",
 		DisableGlobbing: true,
 		Overridables: nfpm.Overridables{
 			Contents: contents, Suggests: []string{"fuse3", "openssh-client"}, // for -mount, and for -peer ssh://

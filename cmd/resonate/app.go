@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"maps"
@@ -29,6 +30,9 @@ func appOf(table []command, operands []string, c console) *cli.App {
 				if err := cmd.takes(set, operands); err != nil {
 					return err
 				}
+			}
+			if err := cmp.Or(cmd.checkScopes(set, operands), cmd.resolveInside(ctx, set, operands, c.Env)); err != nil {
+				return err
 			}
 			if err := cmd.resolveMount(set, operands, c.Env); err != nil {
 				return err

@@ -119,6 +119,9 @@ func TestFullDisk(t *testing.T) {
 	if _, err := os.Lstat(filepath.Join(b.dir, "big")); err == nil {
 		t.Error("half of a file is in place")
 	}
+	if s, err := b.status(); err != nil || s.BytesReceived > 1<<20 || s.NoRoom.Bytes < 4<<20 {
+		t.Errorf("got %d received bytes, %+v missing and %v, want no download, and 4 MiB missing", s.BytesReceived, s.NoRoom, err)
+	}
 	a.write("small", "small")
 	b.holds("small", "small")
 	b.write("own", "b's own")

@@ -14,15 +14,17 @@ import (
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/lockrun"
 	"resonate/cmd/resonate/internal/server"
+	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
 )
 
 // A call is one run of a command, with the values of the flags that many commands have.
 type call struct {
 	console
-	cmd    command
-	dir    string
-	asJSON bool
+	cmd     command
+	dir     string
+	asJSON  bool
+	verbose bool
 }
 
 // dirFlag adds -dir, the folder that a command acts on.
@@ -31,6 +33,14 @@ func (c *call) dirFlag(set *flag.FlagSet) {
 }
 
 func (c *call) jsonFlag(set *flag.FlagSet) { set.BoolVar(&c.asJSON, "json", false, "print JSON") }
+
+// verboseFlag adds -v, for a command that says less on a terminal.
+func (c *call) verboseFlag(set *flag.FlagSet) {
+	set.BoolVar(&c.verbose, "v", false, "on a terminal, print all details, as into a pipe")
+}
+
+// brief reports whether the output is for a person who has not asked for details.
+func (c *call) brief() bool { return !c.verbose && terminal.Is(c.Out) }
 
 // folderFlags adds -dir and -json.
 func (c *call) folderFlags(set *flag.FlagSet) {

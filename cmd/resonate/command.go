@@ -159,13 +159,13 @@ func noOperands(set *flag.FlagSet, operands []string) error {
 	return nil
 }
 
-// folderOperand lets a command without other operands take a directory in place of -dir.
+// folderOperand lets a command without other operands take a directory, or a file in a folder, in place of -dir.
 func folderOperand(set *flag.FlagSet, operands []string) error {
 	dir := set.Lookup("dir").Value
 	if len(operands) != 1 || dir.String() != "" {
 		return noOperands(set, operands)
 	}
-	if locate.CheckDirectory(operands[0]) != nil {
+	if _, inside := folderAround(operands[0]); !inside && locate.CheckDirectory(operands[0]) != nil {
 		cause := "unexpected operand " + display.Name(operands[0]) + ": it is not a readable directory"
 		return failure.Usage{Command: set.Name(), Cause: cause}
 	}

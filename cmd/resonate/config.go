@@ -27,7 +27,7 @@ resonate config set -machine name=desktop max-send=2MB`,
 		long: `A daemon started with -config NAME reads ~/.config/resonate/NAME.toml. Flags and environment variables
 override the file. "show" prints the settings that a daemon started now would use, and the source of each.
 "check" lists all errors, and exits with 2 if there are any. Both use all configuration files, unless you
-give names or paths.
+give names or paths, or one folder with -dir.
 
 "set" changes the configuration of one folder, and applies it to its daemon if that is running. The keys are the daemon's
 flags. An empty value restores the default; repeat peer or exclude to set a list.
@@ -40,7 +40,7 @@ have none of their own; and proxy, through which S3 stores are reached.`,
 			s := config.Define(set)
 			c.jsonFlag(set)
 			machine := set.Bool("machine", false, "show or set the settings of this machine, instead of a folder's")
-			set.Lookup("dir").Usage = "the `folder`, instead of the one in the file"
+			set.Lookup("dir").Usage = "only this `folder`; with NAME, it replaces the one in the file"
 			return func(ctx context.Context, operands []string) error {
 				verb, operands := c.verb(operands)
 				switch {
@@ -57,6 +57,14 @@ have none of their own; and proxy, through which S3 stores are reached.`,
 				if err != nil {
 					return err
 				}
+				if len(operands) == 0 && config.GivenFlags(set)["dir"] {
+					if files, err = recordOf(h, s.Dir, c.Env("HOME")); err != nil {
+						return err
+					}
+					if len(files) == 0 && verb == "show" {
+						return c.print([]config.Listing{}, display.Name(s.Dir)+" has no stored settings; to add one: resonate config set\n")
+					}
+				}
 				s.NoteOrigins(c.Env)
 				if verb == "check" {
 					_, machineErr := h.Machine()
@@ -69,6 +77,19 @@ have none of their own; and proxy, through which S3 stores are reached.`,
 			}
 		},
 	}
+}
+
+// recordOf returns the file with the settings of the folder dir, if it has one.
+func recordOf(h config.Homes, dir, home string) ([]config.File, error) {
+	top, err := locate.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	f, err := h.Record(top, home)
+	if f.Path == "" {
+		return nil, err
+	}
+	return []config.File{f}, err
 }
 
 // showConfigs prints the settings that daemons would get from these files, and the flags and variables in s.

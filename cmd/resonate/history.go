@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -49,6 +50,9 @@ TIME" with the time in its line. For a file named list, use "resonate history li
 					for _, why := range all.Unasked {
 						fmt.Fprintf(c.Err, "resonate: the list may be incomplete: %s\n", display.Text(why))
 					}
+					if c.brief() {
+						return c.print(all.Versions, historyTable(all.Versions, time.Local))
+					}
 					return c.print(all.Versions, renderHistory(all.Versions, time.Local))
 				})
 			}
@@ -75,6 +79,19 @@ func renderHistory(kept []control.Version, zone *time.Location) string {
 			fmt.Fprintf(&b, "  (on %s)", display.Name(k.Peer))
 		}
 		b.WriteByte('\n')
+	}
+	return b.String()
+}
+
+// historyTable is renderHistory for a terminal: with a heading, and what has happened to each version.
+func historyTable(kept []control.Version, zone *time.Location) string {
+	if len(kept) == 0 {
+		return renderHistory(nil, zone)
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "%-9s %-*s  %-10s %10s  %s\n", "WAS", len(keptTime), "AT", "KIND", "SIZE", "PATH")
+	for i, k := range kept {
+		fmt.Fprintf(&b, "%-9s %s", display.Text(cmp.Or(k.Ended, "kept")), renderHistory(kept[i:i+1], zone))
 	}
 	return b.String()
 }

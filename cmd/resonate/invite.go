@@ -23,7 +23,7 @@ import (
 func inviteCommand() command {
 	return command{
 		name:     "invite",
-		operands: "[-ttl T] [-cancel] [-json]",
+		operands: "[-ttl T] [-cancel] [-v] [-json]",
 		settings: true,
 		short:    "create a code with which another machine can join",
 		example:  "resonate invite -dir ~/shared",
@@ -34,11 +34,13 @@ replaces the previous one; -cancel revokes it.
 After the first invitation the daemon listens on all addresses of this machine, unless you set -listen. If the
 folder has no daemon, one is started in the foreground, with the folder's settings and the daemon's flags. But at a
 terminal, without such flags, the folder is started in the background instead. With -relay, the other machine
-joins through that relay, and both keep using it.`,
+joins through that relay, and both keep using it. A running folder keeps its settings, and other flags of the daemon are
+refused: use resonate config set.`,
 		takes: folderOperand,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
 			c.jsonFlag(set)
+			c.verboseFlag(set)
 			ttl := config.Duration(members.DefaultTTL)
 			set.Var(&ttl, "ttl", "the code is valid for this `time`")
 			cancel := set.Bool("cancel", false, "cancel the open invitation")
@@ -65,11 +67,8 @@ joins through that relay, and both keep using it.`,
 						return err
 					}
 				}
-				if len(s.Exclude) > 0 { // the new machine would get the files that the user meant to exclude
-					return failure.Usage{
-						Cause:  "-exclude has no effect on a daemon that is already running",
-						Remedy: "add the patterns with resonate ignore, then invite without -exclude",
-					}
+				if err := c.checkRunning(ctx, c.dir, s, "relay"); err != nil {
+					return err
 				}
 				return c.withDaemon(ctx, func(client *control.Client) error { return i.invite(ctx, client) })
 			}
@@ -120,6 +119,10 @@ func (i inviting) invite(ctx context.Context, cluster inviter) error {
 	}
 	fmt.Fprintf(i.Out, "On the other machine, within %s:\n", display.Duration(i.ttl))
 	for at, addr := range made.Addresses {
+		if at == 1 && i.brief() {
+			fmt.Fprintf(i.Out, "If that address is unreachable, use %s.\n", strings.Join(made.Addresses[1:], " or "))
+			break
+		}
 		if at == 1 {
 			fmt.Fprintf(i.Out, "or, if that address is unreachable, with another address of this machine:\n")
 		}
@@ -129,7 +132,7 @@ func (i inviting) invite(ctx context.Context, cluster inviter) error {
 			fmt.Fprintf(i.Out, "  %s\n", addr)
 		}
 	}
-	if made.OwnPort != 0 {
+	if made.OwnPort != 0 && !i.brief() {
 		fmt.Fprintf(i.Out, "An earlier release of resonate can join only at port %d.\n", made.OwnPort)
 	}
 	return nil

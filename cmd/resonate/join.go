@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log/slog"
 	"strings"
 
 	"resonate/cmd/resonate/internal/config"
@@ -14,6 +15,7 @@ import (
 	"resonate/cmd/resonate/internal/manage"
 	"resonate/cmd/resonate/internal/server"
 	"resonate/cmd/resonate/internal/terminal"
+	"resonate/internal/offers"
 	"resonate/members"
 	"resonate/node"
 	"resonate/replica"
@@ -108,6 +110,9 @@ func (j *joining) attempt(ctx context.Context, s *config.Settings) error {
 	}
 	s.Fresh = false // once is enough
 	f.Manager, f.Portless = service.FromEnvironment(), j.once
+	if j.once && j.brief() && !f.Settings.Has("log-level") {
+		f.Settings.LogLevel = slog.LevelWarn
+	}
 	return f.Run(ctx, j.console, j.join)
 }
 
@@ -122,7 +127,7 @@ func makeMissing(dir string, h config.Homes) error {
 }
 
 func (j *joining) join(ctx context.Context, n *node.Node) error {
-	name, err := n.Join(ctx, j.address, j.code, func(p node.Preview) (bool, error) { return j.decide(ctx, p) })
+	name, err := n.Join(offers.WithSizeReport(ctx, j.showSize), j.address, j.code, func(p node.Preview) (bool, error) { return j.decide(ctx, p) })
 	j.admitted = n.MayHaveJoined()
 	if errors.Is(err, node.ErrDeclined) {
 		return failure.New("", node.ErrDeclined, "the code is still valid until it expires")
@@ -141,6 +146,16 @@ func (j *joining) join(ctx context.Context, n *node.Node) error {
 		fmt.Fprintf(j.Out, "Ctrl-C stops syncing. To keep syncing in the background, run in another terminal:\n  %s\n", startAdvice(j.dir))
 	}
 	return nil
+}
+
+// showSize says how large a folder is that is being joined, and what to do if it does not fit.
+func (c *call) showSize(dir string, here, there offers.Size) {
+	if here.Files == 0 { // otherwise the preview says it
+		fmt.Fprintf(c.Err, "the folder has %s, %s\n", display.Count(there.Files, "file", "files"), display.Bytes(there.Bytes))
+	}
+	if missing := manage.MissingRoom(dir, here, there); missing > 0 {
+		c.warn("not all of the folder fits on this disk: " + display.Bytes(missing) + " are missing; choose directories with: resonate select only DIR -dir " + display.ShellWord(dir))
+	}
 }
 
 var oneWayNotes = map[replica.Mode]string{

@@ -249,7 +249,8 @@ func machineNotes(c *call, all []folderStatus) (text string) {
 	}
 	for _, m := range health.Judge(facts, time.Now()).Machines {
 		if m.ID != "" && slices.ContainsFunc(m.Shares, func(p health.Peer) bool { return !p.Connected }) {
-			text += display.Text(strings.TrimSuffix(m.Name+": "+m.State+"; "+m.Detail, "; ")) + "\n"
+			state := strings.TrimSuffix(m.State+"; "+m.LastSeen(time.Now()), "; ")
+			text += display.Text(strings.TrimSuffix(m.Name+": "+state+"; "+m.Detail, "; ")) + "\n"
 		}
 	}
 	if h, err := config.FindHomes(c.Env); err == nil {

@@ -97,8 +97,30 @@ func dispatch(ctx context.Context, args []string, c console) error {
 	return err
 }
 
+// otherWords has hints for the commands of other programs.
+var otherWords = map[string]string{
+	"share":   "to share a folder: resonate invite; with a machine that is paired already: resonate offer MACHINE",
+	"pair":    "to pair a machine: resonate invite here, then resonate join there",
+	"add":     "to sync a folder: resonate start DIR",
+	"init":    "to sync a folder: resonate start DIR",
+	"list":    "to list your folders: resonate status -all; the files of one: resonate tree",
+	"ls":      "to list your folders: resonate status -all; the files of one: resonate tree",
+	"folders": "to list your folders: resonate status -all",
+	"devices": "to list your machines: resonate machines",
+	"log":     "for who has changed what: resonate audit; for the daemon's log: resonate service logs",
+	"logs":    "for the daemon's log: resonate service logs",
+	"undo":    "to undo a change or a deletion: resonate restore PATH",
+	"trash":   "to list deleted and replaced files: resonate history",
+	"accept":  "to accept an offered folder: resonate offers accept; held changes: resonate held approve",
+	"unshare": "to take a folder from one machine: resonate peers forget; to stop syncing it here: resonate remove",
+	"gui":     "to open the page: resonate web -open",
+}
+
 // unknownCommand returns the error for an unknown command. Users often put a folder there.
 func unknownCommand(name string) error {
+	if hint := otherWords[name]; hint != "" && !locate.HasMarker(name) {
+		return failure.Usage{Cause: "unknown command " + name, Remedy: hint}
+	}
 	if st, err := os.Stat(name); err == nil && st.IsDir() {
 		return failure.Usage{Cause: "unknown command " + display.Name(name), Remedy: "to sync that folder: " + startAdvice(name)}
 	}

@@ -14,7 +14,9 @@ import (
 	"resonate/cmd/resonate/internal/manage"
 	"resonate/cmd/resonate/internal/patterns"
 	"resonate/cmd/resonate/internal/server"
+	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
+	"resonate/internal/offers"
 	"resonate/node"
 	"resonate/replica"
 	"resonate/web"
@@ -29,7 +31,8 @@ func offerCommand() command {
 resonate offer laptop -all`,
 		long: `MACHINE is a name from resonate machines, or the name or ID of one of its nodes. No code is needed. Nothing is shared
 until the offer is accepted there, with resonate offers accept. An offer is valid for 30 days, and is delivered when the
-machine is next connected. The offered folder must be running, and so must one that the two machines already share.`,
+machine is next connected. The offered folder must be running, and so must one that the two machines already share.
+At a terminal, the offered folder is started if necessary.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			all := set.Bool("all", false, "offer each folder that the machine does not have yet")
@@ -54,6 +57,14 @@ func offerOne(ctx context.Context, c *call, m *manage.Manager, machine string) e
 	top, err := locate.Folder(c.dir)
 	if err != nil {
 		return err
+	}
+	if terminal.Attended(c.console) && !locate.HasDaemon(ctx, top) {
+		if _, err := m.FindMachine(ctx, machine); err != nil {
+			return err
+		}
+		if err := handToHost(ctx, c, top, config.New()); err != nil {
+			return err
+		}
 	}
 	made, err := m.Offer(ctx, top, machine)
 	if err != nil {
@@ -112,6 +123,7 @@ resonate offers accept photos -dir ~/photos
 resonate offers accept -all -dir ~/Backup -mode receive`,
 		long: `Lists the offers that you have received and made. OFFER is an ID from the list, or the folder's name. "accept" joins
 the folder as resonate join does, with a preview if DIR is not empty. It then starts the folder, as resonate start does.
+At a terminal, DIR defaults to a directory of the folder's name in your home.
 With -all, each offered folder becomes a directory of its name in DIR. "withdraw" cancels an offer of yours.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			o := &offersOptions{call: c, settings: web.Settings{}}
@@ -157,6 +169,7 @@ func (o *offersOptions) run(ctx context.Context, operands []string) error {
 	if err != nil {
 		return err
 	}
+	ctx = offers.WithSizeReport(ctx, o.showSize)
 	m, done := manage.New(h, o.Env), ""
 	switch n := len(operands); {
 	case o.all && n == 1 && operands[0] == "accept":
@@ -206,7 +219,12 @@ func (o *offersOptions) decide(ctx context.Context, top string, p node.Preview) 
 	return (&joining{call: o.call, yes: o.yes, oneWay: oneWayNotes[mode]}).decide(ctx, p)
 }
 
-func (o *offersOptions) accept(ctx context.Context, m *manage.Manager, offer string) error {
+func (o *offersOptions) accept(ctx context.Context, m *manage.Manager, offer string) (err error) {
+	if o.dir == "" && terminal.Attended(o.console) {
+		if o.dir, err = m.PlaceAtHome(offer); err != nil {
+			return err
+		}
+	}
 	f, err := o.newFolder()
 	if err != nil {
 		return err

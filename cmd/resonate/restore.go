@@ -18,7 +18,7 @@ import (
 func restoreCommand() command {
 	return command{
 		name:     "restore",
-		operands: "PATH [-at TIME] [-json]",
+		operands: "PATH... [-at TIME] [-json]",
 		alone:    true,
 		short:    "restore an earlier version of PATH",
 		example: `resonate restore report.txt
@@ -30,37 +30,62 @@ never substitutes an older one.
 
 For a directory, restore undoes the latest deletion in it; run it again to undo the one before. With -at it restores
 everything that the directory contained at that time, including earlier versions of existing files. Use "." at the
-top of the folder for the whole folder. If anything cannot be restored, it is listed, and the exit code is 1.`,
+top of the folder for the whole folder. If anything cannot be restored, it is listed, and the exit code is 1. The swap
+and lock files of editors are restored only if you name them. With -json, each PATH gets an object of its own.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
-			at := set.String("at", "", "the `time`: 2026-01-02T15:04:05Z, \"2026-01-02 15:04\" in local time, or 2h for two hours ago")
+			at := set.String("at", "", "the `time`: 2026-01-02T15:04:05Z, \"2026-01-02 15:04\" or 14:30 in local time, yesterday, or 2h for two hours ago")
 			return func(ctx context.Context, operands []string) error {
-				if len(operands) != 1 {
-					return c.usage("want one path")
+				if len(operands) == 0 {
+					return c.usage("want one path or more")
 				}
 				when, err := c.parseTime("at", *at)
 				if err != nil {
 					return err
 				}
-				return c.withPath(ctx, operands, func(path string, client *control.Client) error {
+				return c.withPaths(ctx, operands, func(paths []string, client *control.Client) error {
 					connectTemporary(ctx, client)
-					kept, err := client.RestoreVersion(ctx, path, when)
-					if failed, ok := errors.AsType[*control.RestoreError](err); ok {
-						return explainRestore(failed)
-					}
-					if err != nil {
-						return err
-					}
-					err = c.print(kept, renderRestored(kept))
-					if kept.Note != "" {
-						fmt.Fprintf(c.Err, "note: other versions may exist: %s\n", display.Text(kept.Note))
-					}
-					return err
+					return restoreAll(ctx, c, client, paths, when)
 				})
 			}
 		},
 	}
+}
+
+// restoreAll restores each path once, and continues after a failure. A second restore would undo the first, so the
+// paths in a directory come before that.
+func restoreAll(ctx context.Context, c *call, client *control.Client, paths []string, when time.Time) error {
+	paths = slices.Compact(slices.Sorted(slices.Values(paths)))
+	if len(paths) == 1 {
+		return restoreOne(ctx, c, client, paths[0], when)
+	}
+	failed := 0
+	for _, path := range slices.Backward(paths) {
+		if err := restoreOne(ctx, c, client, path, when); err != nil {
+			failed++
+			printError(c.Err, err)
+		}
+	}
+	if failed > 0 {
+		return fmt.Errorf("%d of %d paths could not be restored", failed, len(paths))
+	}
+	return nil
+}
+
+func restoreOne(ctx context.Context, c *call, client *control.Client, path string, when time.Time) error {
+	kept, err := client.RestoreVersion(ctx, path, when)
+	if failed, ok := errors.AsType[*control.RestoreError](err); ok {
+		return explainRestore(failed)
+	}
+	if err != nil {
+		return err
+	}
+	err = c.print(kept, renderRestored(kept))
+	if kept.Note != "" {
+		fmt.Fprintf(c.Err, "note: other versions may exist: %s\n", display.Text(kept.Note))
+	}
+	return err
 }
 
 // connectTemporary has a temporary node make a pass, since it dials no peer otherwise. The caller reports the peers

@@ -20,11 +20,13 @@ import (
 func statusCommand() command {
 	return command{
 		name:     "status",
-		operands: "[-all] [-json]",
+		operands: "[-all] [-v] [-json]",
 		short:    "show the daemon's state, its peers, and what cannot be synced",
 		example: `resonate status
 resonate status -all`,
-		long: `Shows the folder, its root hashes (folders with the same content hash are equal), the peers with the
+		long: `On a terminal, says what is wrong and what to do, how many changes are only on this machine, and who is away.
+
+With -v or into a pipe, it shows the folder, its root hashes (folders with the same content hash are equal), the peers with the
 changes still to send and receive, the traffic, and how the folder is watched. It lists every held change
 and every path that cannot be synced, with the cause and a remedy. With -all it prints one line for each
 of your folders, stopped and missing ones too, and one for each machine that is not connected; so it does outside a
@@ -32,11 +34,9 @@ folder, but then exits with 2.`,
 		takes: folderOperand,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
+			c.verboseFlag(set)
 			all := set.Bool("all", false, "show all your folders, one per line")
 			return func(ctx context.Context, operands []string) error {
-				if top, ok := locate.Enclosing(c.dir); ok && len(operands) == 1 {
-					c.dir = top
-				}
 				defer warnOfSettings(c, *all)
 				if *all {
 					return showFolders(ctx, c)
@@ -52,7 +52,11 @@ folder, but then exits with 2.`,
 						return err
 					}
 					defer c.warn(outsideLimit(c.Env, &st))
-					return c.print(judgedStatus{st, health.OfStatus(st).Verdict}, renderStatus(st, time.Now()))
+					render := renderStatus
+					if c.brief() {
+						render = briefStatus
+					}
+					return c.print(judgedStatus{st, health.OfStatus(st).Verdict}, render(st, time.Now()))
 				})
 				if err != nil && !locate.HasMarker(c.dir) {
 					c.warn(missingNote(ctx, c))
@@ -113,6 +117,9 @@ func renderStatus(s control.Status, now time.Time) string {
 	}
 	if s.Blocked != "" {
 		line("blocked", "%s", display.Text(s.Blocked))
+	}
+	if health.OnlyHere(s) != "" {
+		line("unsent", "%s", display.Text(healthOf(s, now).Whereabouts))
 	}
 	if way := modeWords[s.Mode]; way != "" {
 		line("mode", "%s", way)

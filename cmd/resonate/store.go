@@ -82,6 +82,9 @@ func (s *storing) run(ctx context.Context, operands []string) error {
 	if err := s.openSynced(); err != nil {
 		return err
 	}
+	if err := s.checkRunning(ctx, s.dir, s.flags); err != nil {
+		return err
+	}
 	return map[string]func(context.Context) error{"show": s.show, "check": s.check, "resume": s.resume, "remove": s.remove}[verb](ctx)
 }
 

@@ -80,6 +80,9 @@ func (b *beginning) open(ctx context.Context) (err error) {
 		return failure.New("", errors.New("-fresh, -mode, -exclude and -lazy cannot be applied to the running daemon"),
 			"stop it first: resonate stop "+display.ShellWord(b.dir))
 	}
+	if err := b.checkRunning(ctx, b.dir, b.flags); err != nil {
+		return err
+	}
 	b.warn(server.FirstWarning(b.dir))
 	return b.folder.CheckKeepsRules()
 }

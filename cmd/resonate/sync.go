@@ -28,7 +28,7 @@ func syncCommand() command {
 resonate sync ~/shared -peer /media/usb/shared
 resonate sync ~/shared -dry-run`,
 		long: `Syncs with the peers that -peer names, or else with all that the folder remembers. If the folder's daemon is running,
-it does the work. Otherwise the folder's settings apply, and flags only to this pass. At a terminal, sync shows a preview and asks
+it does the work, with its own settings. Otherwise the folder's settings apply, and flags only to this pass. At a terminal, sync shows a preview and asks
 before it merges two folders that both have files. It exits with 3 if a peer cannot be reached or is not in sync, as when changes are held.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
@@ -58,6 +58,9 @@ before it merges two folders that both have files. It exits with 3 if a peer can
 				p := onepass.Pass{Folder: f, Console: c.console, Named: s.Peers}
 				if *dry {
 					return dryRun(ctx, c, p)
+				}
+				if err := c.checkRunning(ctx, f.Settings.Dir, s, "peer", "exclude", "mode", "fresh"); err != nil {
+					return err
 				}
 				return syncOnce(ctx, c, p, *yes)
 			}

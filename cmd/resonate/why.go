@@ -19,16 +19,19 @@ import (
 func whyCommand() command {
 	return command{
 		name:     "why",
-		operands: "PATH [-json]",
+		operands: "PATH [-v] [-json]",
 		alone:    true,
 		short:    "explain the sync state of a path",
 		example:  "resonate why report.txt",
-		long: `Shows the synced version of PATH and its author, the recorded and the current state on disk, incoming
+		long: `On a terminal, says who has last changed PATH, and which machines have it.
+
+With -v or into a pipe, it shows the synced version of PATH and its author, the recorded and the current state on disk, incoming
 changes, the node's next step, whether the path is held, and which peers store this version. If the path is
 not synced, it shows the reason. Exits with 1 if the path is unknown.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
+			c.verboseFlag(set)
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) != 1 {
 					return c.usage("want one path")
@@ -42,7 +45,7 @@ not synced, it shows the reason. Exits with 1 if the path is unknown.`,
 						return err
 					}
 					w.Locks = locksOn(ctx, client, path)
-					if err := printWhy(c, w); err != nil || c.asJSON {
+					if err := printWhy(ctx, c, client, w); err != nil || c.asJSON {
 						return err
 					}
 					list, err := client.Conflicts(ctx, path)
@@ -68,9 +71,16 @@ func locksOn(ctx context.Context, client *control.Client, path string) []control
 }
 
 // printWhy prints the state of a path. It returns an error if the path is unknown and not ignored.
-func printWhy(c *call, w control.Why) error {
+func printWhy(ctx context.Context, c *call, client *control.Client, w control.Why) error {
 	if w.Known || w.Ignored != "" {
-		return c.print(w, renderWhy(w, time.Local))
+		if !c.brief() {
+			return c.print(w, renderWhy(w, time.Local))
+		}
+		st, err := client.Status(ctx)
+		if err != nil {
+			return err
+		}
+		return c.print(w, briefWhy(w, st, time.Now()))
 	}
 	unknown := failure.New(display.Name(w.Path), errors.New("it is not synced: "+display.Text(w.Cause)), display.Text(w.Remedy))
 	return cmp.Or(c.print(w, ""), unknown)

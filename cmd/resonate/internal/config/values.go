@@ -277,10 +277,31 @@ func ParseTime(s string, now time.Time) (time.Time, error) {
 			return t, nil
 		}
 	}
+	if t, ok := parseRecent(s, now); ok {
+		return t, nil
+	}
 	if d, err := parseDuration(s); err == nil && d >= 0 {
 		return now.Add(-d), nil
 	}
-	return time.Time{}, errors.New("want a time such as 2026-01-02T15:04:05Z, \"2026-01-02 15:04\", or 2h for two hours ago")
+	return time.Time{}, errors.New("want a time such as 2026-01-02T15:04:05Z, \"2026-01-02 15:04\", 14:30, yesterday, or 2h for two hours ago")
+}
+
+// parseRecent parses "14:30", the last time that the clock showed that; "yesterday", at the time of now; and both.
+func parseRecent(s string, now time.Time) (time.Time, bool) {
+	clock, yesterday := strings.CutPrefix(s, "yesterday")
+	if clock == "" {
+		return now.AddDate(0, 0, -1), yesterday
+	}
+	for _, layout := range []string{"15:04", time.TimeOnly} {
+		if c, err := time.Parse(layout, strings.TrimSpace(clock)); err == nil {
+			t := time.Date(now.Year(), now.Month(), now.Day(), c.Hour(), c.Minute(), c.Second(), c.Nanosecond(), now.Location())
+			if yesterday || t.After(now) {
+				t = t.AddDate(0, 0, -1)
+			}
+			return t, true
+		}
+	}
+	return time.Time{}, false
 }
 
 // siteName is a flag value: the name of a site.

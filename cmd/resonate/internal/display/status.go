@@ -17,7 +17,7 @@ const barWidth = 20
 // StatusLine returns the line at the bottom of a terminal: a progress bar during long work, otherwise the state and the
 // size of the folder. It is shorter than width, so that the terminal does not wrap it.
 func StatusLine(s control.Status, width int) string {
-	if s.Progress == nil {
+	if s.Progress == nil || len(blockages(s)) > 0 {
 		return Truncate(Summary(s), width-1)
 	}
 	return ProgressLine(*s.Progress, width)
@@ -41,7 +41,7 @@ func ProgressLine(p control.Progress, width int) string {
 // Summary is StatusLine without a bar and without a limit on its length.
 func Summary(s control.Status) string {
 	if s.Progress != nil {
-		return renderProgress(*s.Progress, 0)
+		return strings.Join(slices.Concat(blockages(s), attention(s), []string{renderProgress(*s.Progress, 0)}), ", ")
 	}
 	v := health.OfStatus(s)
 	parts := []string{Text(v.State), Count(s.Files, "file", "files"), Bytes(s.Bytes)}
@@ -54,6 +54,32 @@ func Summary(s control.Status) string {
 	}
 	if s.Temporary {
 		parts = append(parts, "temporary")
+	}
+	if only := health.OnlyHere(s); only != "" {
+		parts = append(parts, only)
+	}
+	return strings.Join(slices.Concat(parts[:1], blockages(s), parts[1:], attention(s)), ", ")
+}
+
+// blockages says that the disk is full, and what keeps peers from syncing.
+func blockages(s control.Status) (parts []string) {
+	if full := health.DiskFull(s); full != "" {
+		parts = append(parts, full)
+	}
+	for _, p := range s.Peers {
+		if p.Blocked != "" && p.InUse == 0 {
+			parts = append(parts, Text("blocked on "+health.OfPeer(s, p).Machine+": "+p.Blocked))
+		}
+	}
+	return parts
+}
+
+// attention counts what needs the user, with the commands that show more.
+func attention(s control.Status) (parts []string) {
+	for _, p := range s.Peers {
+		if p.Held > 0 {
+			parts = append(parts, Number(p.Held)+" held on "+Text(health.OfPeer(s, p).Machine))
+		}
 	}
 	if len(s.Restart) > 0 {
 		parts = append(parts, "restart needed to apply "+Text(strings.Join(s.Restart, " and "))+" (see: resonate status)")
@@ -73,7 +99,7 @@ func Summary(s control.Status) string {
 	if n := len(s.Offers); n > 0 {
 		parts = append(parts, Count(n, "offer", "offers")+" (see: resonate offers)")
 	}
-	return strings.Join(parts, ", ")
+	return parts
 }
 
 // renderProgress formats files, bytes, rate and time left, as far as they are known, after a bar of the given width. A
@@ -143,6 +169,9 @@ func Offers(list []control.Offer) string {
 			continue
 		}
 		fmt.Fprintf(&b, "  %s  %s offers the folder %s\n", o.ID, Name(cmp.Or(o.Machine, o.Peer)), Name(strings.TrimPrefix(o.In+"/"+o.Folder, "/")))
+		if o.Files > 0 {
+			fmt.Fprintf(&b, "      size:    %s, %s\n", Count(o.Files, "file", "files"), Bytes(o.Bytes))
+		}
 		fmt.Fprintf(&b, "      accept:  resonate offers accept %s -dir DIR\n      decline: resonate offers decline %[1]s\n", o.ID)
 	}
 	return b.String()

@@ -1,0 +1,158 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/cmd/resonate/internal/display"
+	"resonate/control"
+	"resonate/internal/health"
+	"resonate/internal/leaf/amount"
+)
+
+// This file has what status and why print on a terminal: a few lines with names, and without hashes or IDs.
+
+// healthOf returns the verdict on a running folder, with its problems.
+func healthOf(s control.Status, now time.Time) health.Folder {
+	return health.Judge([]health.Facts{{Path: s.Folder.Path, Status: &s, Start: startAdvice(s.Folder.Path)}}, now).Folders[0]
+}
+
+// An answer is lines of text that are safe for a terminal.
+type answer struct{ strings.Builder }
+
+// say adds a line of the parts that are not empty, with colons between them.
+func (a *answer) say(indent int, parts ...string) {
+	if parts = slices.DeleteFunc(parts, func(p string) bool { return p == "" }); len(parts) > 0 {
+		a.WriteString(strings.Repeat("  ", indent) + display.Text(strings.Join(parts, ": ")) + "\n")
+	}
+}
+
+// commandsFor has the remedies of the kinds of problems for which the page has buttons.
+var commandsFor = map[string]string{
+	"held":      "approve or revert with: resonate held",
+	"local":     "list or revert with: resonate held",
+	"conflicts": "list and resolve with: resonate conflicts",
+	"locks":     "see: resonate cluster",
+}
+
+// pathsShown is how many paths of a problem a brief status names.
+const pathsShown = 3
+
+func (a *answer) sayProblem(p health.Problem) {
+	if p.Kind == "locks" {
+		p.Cause = ""
+	}
+	a.say(1, p.Title, p.Cause)
+	shown := p.Paths[:min(len(p.Paths), pathsShown)]
+	for _, path := range shown {
+		a.say(3, display.Name(path.Path))
+	}
+	if more := len(p.Paths) + p.More - len(shown); more > 0 {
+		a.say(3, "and "+display.Number(more)+" more")
+	}
+	a.say(2, cmp.Or(commandsFor[p.Kind], p.Remedy))
+}
+
+// briefStatus says what is wrong, what is only here and who is away, and then what goes on.
+func briefStatus(s control.Status, now time.Time) string {
+	var a answer
+	f := healthOf(s, now)
+	if len(f.Problems) > 0 {
+		f.Detail = "" // they say more
+	}
+	if s.Paused != nil {
+		f.Label += untilWords(*s.Paused, now.Location())
+	}
+	a.say(0, display.Name(s.Folder.Path), strings.TrimSuffix(f.Label+"; "+f.Detail, "; "))
+	for _, p := range f.Problems {
+		a.sayProblem(p)
+	}
+	if n := len(s.Recovered); n > 0 {
+		a.say(1, display.Count(n, "path was", "paths were")+" recovered after a failure (see: resonate status -v)")
+	}
+	a.say(1, f.Whereabouts)
+	for _, p := range f.Peers {
+		switch {
+		case p.Connected && p.Peer.Blocked == "":
+			a.say(1, p.Machine, peerWork(p))
+		case p.Peer.Paused, p.Peer.Remedy != "":
+			a.say(1, p.Machine, p.Detail)
+		}
+	}
+	if f.Store != nil {
+		a.say(1, "store", f.Store.State, f.Store.Detail)
+	}
+	if s.Progress != nil {
+		a.say(1, display.ProgressLine(*s.Progress, 79))
+	}
+	a.say(1, modeWords[s.Mode])
+	size := display.Count(s.Files, "file", "files") + ", " + display.Bytes(s.Bytes)
+	if s.NotStored > 0 {
+		size += ", " + display.Number(s.NotStored) + " not stored here"
+	}
+	a.say(1, size+" (details: resonate status -v)")
+	if n := len(s.Offers); n > 0 {
+		a.say(1, display.Count(n, "offer", "offers")+" (see: resonate offers)")
+	}
+	return a.String()
+}
+
+// briefWhy says where the current version of a path is. s supplies the names of the machines.
+func briefWhy(w control.Why, s control.Status, now time.Time) string {
+	var a answer
+	peers := map[string]health.Peer{s.NodeID: {Machine: "this machine"}}
+	for _, p := range health.OfStatus(s).Peers {
+		peers[p.Peer.ID] = p
+	}
+	name := func(id, node string) string { return cmp.Or(peers[id].Machine, node, "another machine") }
+	a.say(0, display.Name(w.Path), whyHeadline(w, s.NodeID))
+	a.say(1, w.Remedy)
+	if v := w.Agreed; v != nil {
+		a.say(1, fmt.Sprintf("last changed on %s, %s", name(v.Author.Node, v.Author.Name), amount.Ago(now.Sub(v.Author.Time))))
+	}
+	for _, l := range w.Locks {
+		a.say(1, "locked by "+display.Holder(l, now, now.Location()))
+	}
+	for _, p := range w.Peers {
+		if peer := peers[p.ID].Peer; !peer.Witness {
+			a.say(1, name(p.ID, p.Name), briefHas(p, peer.Since, now))
+		}
+	}
+	if w.Kept > 0 {
+		a.say(1, display.Count(w.Kept, "earlier version", "earlier versions")+" (see: resonate history "+display.ShellWord(w.Path)+")")
+	}
+	return a.String()
+}
+
+func whyHeadline(w control.Why, self string) string {
+	has := func(p control.PeerHas) bool { return p.Has == "yes" || p.Seen }
+	switch {
+	case w.State == "deleted":
+		return w.State
+	case w.State != "agreed":
+		return w.Cause
+	case w.Agreed.Author.Node == self && !slices.ContainsFunc(w.Peers, has):
+		return "this version is only on this machine"
+	}
+	return "up to date on this machine"
+}
+
+// briefHas says whether a peer has a version. since is when it was last connected, or zero.
+func briefHas(p control.PeerHas, since, now time.Time) string {
+	text := "has not received this version"
+	switch {
+	case p.Has == "yes":
+		return hasWords[p.Has]
+	case p.Connected:
+		return cmp.Or(hasWords[p.Has], "may not have this version") + " (" + p.Cause + ")"
+	case p.Seen:
+		text = "knows this version"
+	}
+	if since.IsZero() {
+		return text
+	}
+	return text + "; last seen " + amount.Ago(now.Sub(since))
+}

@@ -1,0 +1,90 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"os"
+	"slices"
+	"strings"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/control"
+)
+
+// resolveInside replaces a path inside a folder with that folder, in -dir or in a FOLDER operand. A command that would
+// share or give up more than the user has named is refused instead.
+func (cmd command) resolveInside(ctx context.Context, set *flag.FlagSet, operands []string, env func(string) string) error {
+	dir := set.Lookup("dir")
+	h, err := config.FindHomes(env)
+	if dir == nil || err != nil || cmd.makesFolder(set, operands) {
+		return nil
+	}
+	named, replace := dir.Value.String(), dir.Value.Set
+	if named == "" && len(operands) == 1 && strings.HasPrefix(strings.TrimPrefix(cmd.operands, "["), "FOLDER") {
+		named, replace = operands[0], func(top string) error { operands[0] = top; return nil }
+	}
+	top, inside := folderAround(named)
+	if !inside {
+		return nil
+	}
+	abs, _ := locate.Abs(named) // folderAround has done that
+	if _, configured := h.FileFor(abs, env("HOME")); configured || locate.WasSynced(abs, h.State) {
+		return nil // a folder of its own, whose disk may be missing
+	}
+	if slices.Contains([]string{"offer", "remove", "leave", "forget-folder"}, cmd.name) {
+		return failure.New(cmd.name+" "+display.Name(named), errors.New("it is only a part of the folder "+display.Name(top)),
+			"name that folder if you mean all of it; to keep only some directories on a machine, use resonate select there")
+	}
+	prepares := cmd.name == "ignore" || cmd.name == "config" && slices.Contains(operands, "set")
+	if prepares && !isSyncedIn(ctx, top, abs) {
+		return nil // it may be about to become a folder of its own, which needs these rules
+	}
+	return replace(top)
+}
+
+// isSyncedIn reports whether the folder top has a daemon that does not ignore a path.
+func isSyncedIn(ctx context.Context, top, abs string) (synced bool) {
+	path, err := locate.Path(top, abs)
+	if err != nil {
+		return false
+	}
+	err = locate.WithDaemon(ctx, top, func(client *control.Client) error {
+		w, err := client.Why(ctx, path)
+		synced = w.State != "ignored"
+		return err
+	})
+	return synced && err == nil
+}
+
+// folderAround returns the folder that an existing path is in, unless the path is a folder itself.
+func folderAround(path string) (top string, ok bool) {
+	if _, err := os.Lstat(path); err != nil || locate.HasMarker(path) {
+		return "", false
+	}
+	abs, err := locate.Abs(path)
+	if err != nil {
+		return "", false
+	}
+	top, ok = locate.Enclosing(locate.RealPath(abs))
+	if typed, found := locate.Enclosing(abs); found && locate.RealPath(typed) == top {
+		top = typed
+	}
+	return top, ok
+}
+
+// makesFolder reports whether a command line makes a folder of the very directory that it names.
+func (cmd command) makesFolder(set *flag.FlagSet, operands []string) bool {
+	switch cmd.name {
+	case daemonName, "start", "invite", "join", "offers", "serve":
+		return true
+	case "sync":
+		return set.Lookup("peer").Value.String() != ""
+	case "store", "service", "cluster":
+		return len(operands) > 0 && slices.Contains([]string{"create", "join", "install", "run"}, operands[0])
+	}
+	return false
+}

@@ -1,0 +1,114 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"maps"
+	"slices"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/server"
+)
+
+// This file refuses the flags that a command would not apply. Environment variables are meant for all commands, and
+// are never refused.
+
+// A flagScope limits some flags of a command: to one verb, or to lines with or without another flag.
+type flagScope struct {
+	flags               []string
+	verb, with, without string
+}
+
+// flagScopes returns the limits of a command's flags, as far as the command does not check them itself.
+func flagScopes(command string) []flagScope {
+	settings := settingFlags()
+	return map[string][]flagScope{
+		"clients": {{flags: []string{"rights"}, verb: "add"}},
+		"cluster": {{flags: []string{"nodes", "http"}, verb: "run"}},
+		"config":  {{flags: settings, without: "machine"}},
+		"invite":  {{flags: append(settingFlags(), "ttl"), without: "cancel"}},
+		"offers":  {{flags: settings, verb: "accept"}, {flags: []string{"json"}, verb: "list"}},
+		"service": {
+			{flags: settings, verb: "install", without: "all"}, {flags: []string{"follow"}, verb: "logs"}, {flags: []string{"json"}, verb: "status"},
+		},
+		"unlock": {{flags: []string{"why"}, with: "force"}},
+		"web":    {{flags: []string{"open", "port"}, without: "sign-out"}},
+	}[command]
+}
+
+// settingFlags returns the names of the daemon's flags, except -dir.
+func settingFlags() (names []string) {
+	config.New().Flags.VisitAll(func(f *flag.Flag) {
+		if f.Name != "dir" {
+			names = append(names, f.Name)
+		}
+	})
+	return names
+}
+
+// checkScopes refuses a flag that has no effect on this command line.
+func (cmd command) checkScopes(set *flag.FlagSet, operands []string) error {
+	given := config.GivenFlags(set)
+	isOn := func(name string) bool { return set.Lookup(name).Value.String() == "true" }
+	for _, scope := range flagScopes(cmd.name) {
+		i := slices.IndexFunc(scope.flags, func(name string) bool { return given[name] })
+		var cause string
+		switch {
+		case i < 0:
+			continue
+		case scope.verb != "" && slices.Concat(operands, cmd.verbs)[0] != scope.verb:
+			cause = "is only for resonate " + cmd.name + " " + scope.verb
+		case scope.with != "" && !isOn(scope.with):
+			cause = "needs -" + scope.with
+		case scope.without != "" && isOn(scope.without):
+			cause = "has no effect with -" + scope.without
+		default:
+			continue
+		}
+		return failure.Usage{Command: cmd.name, Cause: "-" + scope.flags[i] + " " + cause}
+	}
+	return nil
+}
+
+// checkRunning refuses the settings on a command line that the daemon of the folder top, if it has one, does not have.
+// The command deals with those in handled itself. The flags for the log are about the command's own.
+func (c *call) checkRunning(ctx context.Context, top string, flags *config.Settings, handled ...string) error {
+	settings := settingFlags()
+	given := slices.DeleteFunc(slices.Sorted(maps.Keys(config.GivenFlags(flags.Flags))), func(name string) bool {
+		return !slices.Contains(settings, name) || slices.Contains(handled, name) || name == "log-level" || name == "log-json"
+	})
+	if len(given) == 0 {
+		return nil
+	}
+	st := locate.Daemon(ctx, top)
+	if st == nil {
+		return nil
+	}
+	recorded, err := server.Open(top, nil, server.Pairing, c.Env)
+	if err != nil {
+		return err
+	}
+	for _, name := range given {
+		value, has := flags.Flags.Lookup(name).Value.String(), recorded.Settings.Flags.Lookup(name).Value.String()
+		remedy := "to change the folder's setting: resonate config set " + display.ShellWord(name+"="+value) + " -dir " + display.ShellWord(top)
+		switch name {
+		case "mode":
+			has = st.Mode
+		case "exclude": // the recorded ones may have been removed since
+			has, remedy = "", "add the patterns with resonate ignore, then "+c.cmd.name+" without -exclude"
+		case "port":
+			if flags.Port == 0 { // any port
+				continue
+			}
+		case "fresh":
+			remedy = "stop it first: resonate stop " + display.ShellWord(top)
+		}
+		if value != has || slices.Contains(st.Restart, name) {
+			return failure.Usage{Cause: "-" + name + " has no effect on a daemon that is already running", Remedy: remedy}
+		}
+	}
+	return nil
+}
