@@ -63,7 +63,7 @@ func IsGitData(path string) bool {
 
 // DeletesGitData reports whether theirs deletes such a file. Only then does Next need Place.GitNeeds.
 func DeletesGitData(path string, mine, theirs *merkle.Entry) bool {
-	return mine.Live() && !theirs.Live() && IsGitData(path) && theirs.Version.Vector.Covers(mine.Version.Vector)
+	return mine.Live() && !mine.IsDir() && !theirs.Live() && IsGitData(path) && theirs.Version.Vector.Covers(mine.Version.Vector)
 }
 
 // policy returns the policy for the path. Neither a merge by lines nor the time can decide between git's own files.

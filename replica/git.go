@@ -22,6 +22,15 @@ func (h gitHost) Unsettled(covers func(string) bool) bool {
 	return h.r.busy(scanning|comparing) || h.r.busyAt(flowing, covers) || h.r.sessions.AwaitsVersions(time.Now())
 }
 
+func (h gitHost) Deleting(path string) bool {
+	return slices.ContainsFunc(h.r.at(path).incoming, func(in *incoming) bool { return !in.theirs.Live() })
+}
+
+func (h gitHost) Early(path string) bool {
+	queue := h.r.at(path).incoming
+	return len(queue) > 0 && queue[0].order.Waits()
+}
+
 func (h gitHost) Unsent(e *merkle.Entry) bool { return h.r.lineage.Unsent(e) }
 
 func (h gitHost) Changes() iter.Seq2[string, *merkle.Attributes] {

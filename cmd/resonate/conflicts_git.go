@@ -39,7 +39,7 @@ func renderResolution(c control.Conflict, done control.Resolved) string {
 		return renderResolved(done)
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "resolved the git repository %s; no commit was discarded\n", display.Name(c.Path))
+	fmt.Fprintf(&b, "resolved the git repository %s\n", display.Name(c.Path))
 	for _, v := range done.Copies {
 		isOriginal := func(file control.Conflict) bool { return file.Path == v.Now }
 		if v.Now != "" && !slices.ContainsFunc(c.Files(), isOriginal) {

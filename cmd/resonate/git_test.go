@@ -67,7 +67,7 @@ var gitCases = []gitCase{
 	{name: "commit and gc on both", one: "commit x; git tag -am t t; git gc -q", two: "commit y; git branch a/b; git gc -q", conflict: "r/.git", then: "clean; has x y; git rev-parse t a/b"},
 	{name: "gc, amend", before: "git commit -q --allow-empty -m old", one: "git gc -q", two: "git commit -q --allow-empty --amend -m 'keep new'", then: `clean; test "$(git branch)" = "* main"`},
 	{name: "packed branch deleted, gc", before: "git branch f; git gc -q", one: "git branch -qD f", two: "commit y; git gc -q", then: `has y; test "$(git branch)" = "* main"`},
-	{name: "branch pruned, commit on it", quick: true, before: "git checkout -qb f; commit f; git checkout -q main", one: "git branch -qD f; git gc -q; rm .git/logs/HEAD; git gc -q --prune=now", two: "git checkout -q f; commit y", then: "clean; has f y"},
+	{name: "branch pruned, commit on it", quick: true, before: "git checkout -qb f; commit f; git checkout -q main", one: "git branch -qD f; git gc -q; git reflog expire --expire=now HEAD; rm -f .git/logs/HEAD; git gc -q --prune=now", two: "git checkout -q f; commit y", then: "clean; has f y"},
 	{name: "packed branch pruned, commit on it", before: "git checkout -qb f; commit f; git checkout -q main; prune", one: "git branch -qD f; prune", two: "git checkout -q f; commit y", then: "clean; has f y"},
 	{name: "held prune, commit", held: true, before: "git checkout -qb f; commit f; git checkout -q main", one: "git branch -qD f; git reflog expire --expire=now --all; git prune", two: "git checkout -q f; commit y", conflict: "r/.git", then: "clean; has f y"},
 	{name: "commit and gc under a low burst limit, commit", held: true, before: "commit b; commit c", one: "commit x; git gc -q", two: "commit y", conflict: "r/.git", then: "clean; has x y"},
@@ -86,6 +86,9 @@ var gitCases = []gitCase{
 	{name: "bare: push and gc, push", before: "git clone -q --bare --no-hardlinks . ../bare.git", one: "push x; git -C ../bare.git gc -q", two: "push y", conflict: "bare.git", then: "cd ../bare.git; test $(git branch | wc -l) = 2"},
 }
 
+// reftable is true if new repositories get that format. The step "git" of .ci/full tries both.
+var reftable = os.Getenv("GIT_DEFAULT_REF_FORMAT") == "reftable"
+
 // A gitMachine runs scripts in the repository of one folder.
 type gitMachine struct {
 	t   *testing.T
@@ -102,6 +105,9 @@ func newGitMachine(t *testing.T, dir, bin string, env []string) gitMachine {
 	}
 	env = append(env, "PATH="+bin+":"+os.Getenv("PATH"), "SHARED="+bin, "GIT_CONFIG_NOSYSTEM=1", "GIT_CONFIG_GLOBAL=/dev/null",
 		"GIT_AUTHOR_NAME=u", "GIT_AUTHOR_EMAIL=u@example.org", "GIT_COMMITTER_NAME=u", "GIT_COMMITTER_EMAIL=u@example.org")
+	if reftable {
+		env = append(env, "GIT_DEFAULT_REF_FORMAT=reftable")
+	}
 	return gitMachine{t, dir, slices.DeleteFunc(env, func(e string) bool {
 		return strings.HasPrefix(e, "GIT_DIR=") || strings.HasPrefix(e, "GIT_INDEX_FILE=") // as in a hook
 	}), "resonate status -json || true"}
@@ -181,7 +187,15 @@ func (m gitMachine) followAdvice() {
 
 // gitMeeting checks the machines after they have met, follows the advice on the first, and checks them again.
 func gitMeeting(c gitCase, commits []string, sync func(), machines ...gitMachine) {
-	if !strings.Contains(c.name, "detached") { // such a commit gets its branch when the conflict is resolved
+	if reftable { // any changes of refs on both sides conflict, and git sees those of one side until that is resolved
+		for _, m := range machines {
+			m.mustBeWhole(nil)
+		}
+		if list := machines[0].run("resonate conflicts"); strings.Contains(list, "tables.list") && c.conflict == "" {
+			machines[0].followAdvice()
+			sync()
+		}
+	} else if !strings.Contains(c.name, "detached") { // such a commit gets its branch when the conflict is resolved
 		for _, m := range machines {
 			m.mustBeWhole(commits)
 		}

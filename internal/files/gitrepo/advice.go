@@ -30,17 +30,16 @@ type Step struct {
 // Advice returns the steps that join the two sides. They work on any of the machines, and keep all commits and all
 // files in the work tree.
 func (d Divergence) Advice() []Step {
+	if slices.ContainsFunc(d.Copies, func(c Copy) bool { return c.Of.Role == TableList }) {
+		return d.tableAdvice()
+	}
 	_, branch := ParseRef(d.Read(HeadName))
 	merge, rest := d.partition(branch)
 	steps := d.resets(len(merge) > 0)
 	steps = append(steps, d.stashes()...)
 	for _, c := range merge {
 		name := quote(strings.TrimPrefix(c.Name, branches))
-		steps = append(steps, Step{
-			"Merge the other side's commits into " + strings.TrimPrefix(branch, branches) + ". Uncommitted changes stay " +
-				"in the files. If git reports conflicts, resolve them and commit: until then git keeps those changes aside.",
-			d.git("add -u", stageFilesOf(name), "merge --autostash --no-edit "+name, "reset -q", "branch -d "+name),
-		})
+		steps = append(steps, Step{mergeText(strings.TrimPrefix(branch, branches)), d.merge(name)})
 	}
 	if len(rest) == 0 {
 		return steps
@@ -49,16 +48,34 @@ func (d Divergence) Advice() []Step {
 	for _, c := range rest {
 		switch {
 		case c.Of.Role == Other:
-			steps = append(steps, Step{
-				"Compare the two versions of " + c.Of.Name + ". The copy stays beside it, under a plain name.",
-				"resonate conflicts diff " + quote(d.Dir+"/"+c.Name),
-			})
+			steps = append(steps, d.compare(c))
 		case c.Of.Role == Ref && c.Of.Name != StashName, c.Of.Role == PackedRefs, c.Of.Role == Head:
 			text = "Remove the conflict copies. A branch, tag or detached HEAD that both sides have moved stays as " +
 				"NAME-MACHINE: merge or delete it with git."
 		}
 	}
-	return append(steps, Step{text, "resonate conflicts resolve " + quote(d.Dir) + " -keep both"})
+	return append(steps, d.resolve(text))
+}
+
+func (d Divergence) compare(c Copy) Step {
+	return Step{
+		"Compare the two versions of " + c.Of.Name + ". The copy stays beside it, under a plain name.",
+		"resonate conflicts diff " + quote(d.Dir+"/"+c.Name),
+	}
+}
+
+func (d Divergence) resolve(text string) Step {
+	return Step{text, "resonate conflicts resolve " + quote(d.Dir) + " -keep both"}
+}
+
+func mergeText(into string) string {
+	return "Merge the other side's commits into " + into + ". Uncommitted changes stay " +
+		"in the files. If git reports conflicts, resolve them and commit: until then git keeps those changes aside."
+}
+
+// merge returns the command that merges a branch, and deletes it. branch is a word for the shell.
+func (d Divergence) merge(branch string) string {
+	return d.git("add -u", stageFilesOf(branch), "merge --autostash --no-edit "+branch, "reset -q", "branch -d "+branch)
 }
 
 // stageFilesOf returns the arguments that stage the files which a branch has added or changed. Untracked, they would be
@@ -92,7 +109,7 @@ func (d Divergence) resets(branchMoved bool) (steps []Step) {
 		trees = append(trees, "")
 	}
 	for _, c := range d.Copies {
-		bothUsedHead := c.Of.Role == Head || c.Of.Name == LogName(HeadName)
+		bothUsedHead := c.Of.Role == Head || c.Of.Role == TableList || c.Of.Name == LogName(HeadName)
 		if c.Of.Role == Index || bothUsedHead && (c.Of.WorkTree != "" || !d.isBare()) {
 			trees = append(trees, c.Of.WorkTree)
 		}

@@ -23,6 +23,8 @@ const (
 	Object                 // a loose object or a part of a pack. Its name determines what it holds
 	State                  // of a command, such as a commit message or a rebase
 	Cache                  // git writes it again when it needs it
+	Table                  // refs and reflogs in the reftable format. It never changes
+	TableList              // the tables that are in use
 )
 
 // A File is a path in a repository's git directory.
@@ -71,7 +73,7 @@ var subdirs = []string{
 }
 
 var rolesByName = map[string]Role{
-	"index": Index, "HEAD": Head, "packed-refs": PackedRefs, "logs/HEAD": Log,
+	"index": Index, "HEAD": Head, "packed-refs": PackedRefs, "logs/HEAD": Log, TableListName: TableList,
 	"COMMIT_EDITMSG": State, "MERGE_HEAD": State, "MERGE_MODE": State, "MERGE_MSG": State, "SQUASH_MSG": State,
 	"CHERRY_PICK_HEAD": State, "REVERT_HEAD": State, "REBASE_HEAD": State, "AUTO_MERGE": State, "ORIG_HEAD": State,
 	"FETCH_HEAD": Cache, "gc.log": Cache, "gc.pid": Cache, "info/refs": Cache, "objects/info/packs": Cache,
@@ -100,6 +102,9 @@ func roleOf(name string) Role {
 		if strings.HasPrefix(name, r.prefix) {
 			return r.role
 		}
+	}
+	if table, ok := strings.CutPrefix(name, TablesName+"/"); ok && isTableName(table) {
+		return Table
 	}
 	if id, ok := strings.CutPrefix(name, "objects/"); ok && isID(strings.Replace(id, "/", "", 1)) {
 		return Object
@@ -137,29 +142,43 @@ func (r Role) Mergeable() bool { return r == Other || r == Log }
 
 // NamesObjects reports whether such a file keeps objects from being pruned.
 func (r Role) NamesObjects() bool {
-	return r == Index || r == Head || r == Ref || r == RemoteRef || r == PackedRefs
+	return r == Index || r == Head || r == Ref || r == RemoteRef || r == PackedRefs || r == TableList
 }
 
 // Essential reports whether a commit may be unreadable without the file.
 func (f File) Essential() bool {
-	return f.Role == Object || f.WorkTree == "" && (f.Role == Head || f.Role == PackedRefs || f.Name == "config")
+	if f.WorkTree != "" {
+		return f.Role == Object
+	}
+	return slices.Contains([]Role{Object, Head, PackedRefs, Table, TableList}, f.Role) || f.Name == "config" || f.Name == RefsStubName
 }
 
-// IsData reports whether other files name this one by a hash: an object, a pack, a file of git-lfs, or a shared index.
+// IsData reports whether other files name this one, which never changes: an object, a pack, a table, a file of git-lfs,
+// or a shared index.
 func (f File) IsData() bool {
-	return f.Role == Object || strings.HasPrefix(f.Name, "lfs/objects/") || strings.HasPrefix(f.Name, "sharedindex.")
+	return f.Role == Object || f.Role == Table || strings.HasPrefix(f.Name, "lfs/objects/") || strings.HasPrefix(f.Name, "sharedindex.")
 }
 
 // MayNameData reports whether git may look for data that the file names.
 func (f File) MayNameData() bool {
 	if f.Role == Other {
-		return f.Name == "shallow" || strings.HasPrefix(f.Name, "reftable/")
+		return f.Name == "shallow" || strings.HasPrefix(f.Name, TablesName+"/") || f.DefinesWorkTree()
 	}
-	return f.Role != Object && !strings.HasSuffix(f.Name, ".lock")
+	return f.Role != Object && f.Role != Table && !strings.HasSuffix(f.Name, ".lock")
 }
+
+// DefinesWorkTree reports whether a linked work tree has the file for as long as it exists.
+func (f File) DefinesWorkTree() bool {
+	names := []string{BackLinkName, "commondir", HeadName, IndexName, LogName(HeadName), TableListName}
+	return f.WorkTree != "" && slices.Contains(names, f.Name)
+}
+
+// DirName is the git directory of a work tree, or a file that says where that is.
+const DirName = ".git"
 
 // Names of files in a git directory.
 const (
+	BackLinkName   = "gitdir" // of a linked work tree: the path of its DirName
 	HeadName       = "HEAD"
 	PackedRefsName = "packed-refs"
 	RefsName       = "refs"
@@ -170,4 +189,4 @@ const (
 func LogName(ref string) string { return "logs/" + ref }
 
 // RootNames are the files and directories of a git directory in which NamesObjects can be true.
-var RootNames = []string{"index", HeadName, PackedRefsName, RefsName, "worktrees"}
+var RootNames = []string{"index", HeadName, PackedRefsName, RefsName, TablesName, "worktrees"}

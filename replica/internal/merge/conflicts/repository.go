@@ -1,6 +1,8 @@
 package conflicts
 
 import (
+	"context"
+	"fmt"
 	"path/filepath"
 	"strings"
 
@@ -58,6 +60,30 @@ func (r *Resolver) describeRepository(dir string, files []control.Conflict) cont
 		out.Repository.Advice = append(out.Repository.Advice, control.AdviceStep(step))
 	}
 	return out
+}
+
+// joinTables gives a repository in the reftable format the refs that resolving c would discard, and adds those with a
+// new name to done. It runs outside the loop.
+func (r *Resolver) joinTables(ctx context.Context, c control.Conflict, keep control.Keep, done *control.Resolved) error {
+	for _, file := range c.Files() {
+		f, _ := gitrepo.Locate(file.Path)
+		if f.Role != gitrepo.TableList {
+			continue
+		}
+		for _, v := range file.Copies {
+			joined, err := r.o.Git.JoinTables(ctx, file.Path, v.Path, keep == control.KeepTheirs)
+			if err == nil {
+				err = r.o.Loop.Try(ctx, func() error { return r.o.Git.PutTables(joined) })
+			}
+			if err != nil {
+				return fmt.Errorf("resolve %s: %w", v.Path, err)
+			}
+			for _, ref := range joined.Renamed {
+				done.Copies = append(done.Copies, control.ResolvedCopy{Path: v.Path, Now: merkle.Join(f.Dir, ref)})
+			}
+		}
+	}
+	return nil
 }
 
 // refFor returns the path of a ref that can keep the commits which the conflict copy file names, or "" if it has none.

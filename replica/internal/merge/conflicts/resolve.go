@@ -31,6 +31,9 @@ func (r *Resolver) Resolve(ctx context.Context, path string, keep control.Keep) 
 	if err != nil {
 		return done, err
 	}
+	if err := r.joinTables(ctx, c, keep, &done); err != nil {
+		return done, err
+	}
 	err = r.o.Loop.Try(ctx, func() error {
 		if c.Split != nil {
 			return r.resolveSplit(c, keep)
@@ -76,6 +79,8 @@ func (r *Resolver) resolve(c control.Conflict, v control.ConflictVersion, keep c
 	switch f, _ := r.gitFile(c.Path); {
 	case f.Role == gitrepo.PackedRefs:
 		err = r.o.Git.MergePacked(v.Path)
+	case f.Role == gitrepo.TableList && f.WorkTree == "": // joinTables has taken its refs
+		err = r.placer.ToHistory(v.Path)
 	case keep == control.KeepTheirs:
 		now, err = c.Path, r.putCopy(v.Path, c)
 	case keep == control.KeepBoth && f.Role == gitrepo.Other:

@@ -5,6 +5,8 @@
 //   - A peer's deletion of objects is refused if it was made without a change of the repository (this file).
 //   - A branch that one side has packed and the other has moved gets a conflict copy, and two versions of packed-refs
 //     are merged ref by ref (refs.go).
+//   - A table that a list names stays, and two lists are joined when the user resolves them (tables.go).
+//   - The entry of a linked work tree stays while that tree is on this machine (worktrees.go).
 //
 // All of it is published as ordinary versions, so a peer needs to know none of these rules. Waits and passes do not
 // end before that (repairs.go).
@@ -38,6 +40,10 @@ type Host interface {
 	Changes() iter.Seq2[string, *merkle.Attributes]
 	// Unsettled reports whether covered paths may be about to change, here or by peers' versions.
 	Unsettled(covers func(string) bool) bool
+	// Deleting reports whether a peer's deletion of a path is on its way in.
+	Deleting(path string) bool
+	// Early reports whether the incoming version of a path has to wait for others of its repository.
+	Early(path string) bool
 	// Unsent reports whether this node has made e, and no peer is known to have got it. See lineage.Lineage.Unsent.
 	Unsent(e *merkle.Entry) bool
 	// UndoHeld undoes the selected deletions that wait for the user's approval.
@@ -72,6 +78,7 @@ type Guard struct {
 	answers map[question]answer
 
 	repaired map[string]time.Time // by git directory: see repairs.go
+	pruned   map[string]time.Time // by git directory and by entry: see worktrees.go
 
 	origins merkle.Vector                   // of the files in the tree that name objects
 	shared  map[merkle.NodeID]merkle.Vector // see shared.go
@@ -94,7 +101,7 @@ func New(o Config) *Guard {
 		Indexes: Indexes{Folder: o.Folder}, o: o, placer: placer.NewDirect(o.Folder, o.Temps), tree: &o.Catalog.Tree,
 		indexes: make(map[string]bool), copies: make(map[string]bool), changed: make(map[string]bool),
 		answers: make(map[question]answer), shared: make(map[merkle.NodeID]merkle.Vector),
-		earlier: make(map[merkle.NodeID]merkle.Vector), repaired: make(map[string]time.Time),
+		earlier: make(map[merkle.NodeID]merkle.Vector), repaired: make(map[string]time.Time), pruned: make(map[string]time.Time),
 	}
 }
 
@@ -195,7 +202,17 @@ func (g *Guard) Examine(path string, theirs *merkle.Entry, from reconcile.Sender
 	if !ok || !g.o.TwoWay {
 		return false, false
 	}
-	deletes := reconcile.DeletesGitData(path, g.tree.Get(path), theirs)
+	mine := g.tree.Get(path)
+	deletes := reconcile.DeletesGitData(path, mine, theirs)
+	switch {
+	case !mine.Live() || mine.IsDir() || theirs.Live() || !theirs.Version.Vector.Covers(mine.Version.Vector):
+	case g.o.Host.Early(path): // the files that name it may change first
+	case f.Role == gitrepo.Table && g.isListed(path), f.Role == gitrepo.Object && g.followsPruning(f.Dir, theirs):
+		g.repaired[f.Dir] = time.Now()
+		return false, true
+	case f.WorkTree != "" && f.Role != gitrepo.Table:
+		return g.examineEntry(f, path, theirs)
+	}
 	if !deletes && f.Role != gitrepo.PackedRefs {
 		return false, false
 	}

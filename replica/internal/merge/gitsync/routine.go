@@ -95,6 +95,9 @@ func (s *inspection) inGitDir(r *repository, path string, role unit.Role) bool {
 	if role != unit.Data {
 		return role == unit.Pointer
 	}
+	if gitrepo.RoleOf(path) == gitrepo.Table { // any change of a ref may replace some
+		return s.Folder.DiskAt(path).Kind == 0
+	}
 	synced := s.tree.Get(path)
 	repacked := s.Folder.DiskAt(path).Kind == 0 && r.packed > 0 && (!synced.Live() || synced.MTime <= r.packed)
 	r.intact = r.intact && repacked
