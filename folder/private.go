@@ -179,7 +179,7 @@ func (s *Rules) Apart() (own, folders []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	own = slices.Collect(maps.Keys(s.ours.asked))
-	for dir, file := range s.files {
+	for dir, file := range s.shared.files {
 		switch source := file.Source(); {
 		case source == oursSource:
 			own = append(own, dir)

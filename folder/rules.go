@@ -17,6 +17,10 @@ import (
 	"resonate/durable"
 	"resonate/folder/internal/lastrules"
 	"resonate/ignore"
+	"resonate/internal/files/gitignore"
+	"resonate/internal/files/gitrepo"
+	"resonate/internal/files/rulefiles"
+	"resonate/internal/files/worktree"
 	"resonate/merkle"
 	"resonate/syncproto/sshconn"
 )
@@ -47,22 +51,55 @@ type Rules struct {
 	links   map[string]bool // those of mounts that are links: see NoteLink
 	matcher *ignore.Matcher
 	ours    ownPaths
-	files   map[string]*ignore.File // by directory, where there is one
-	unread  map[string]bool         // directories that are fully ignored because their rule file was never readable
-	saves   map[string]ruleSave     // by directory: see unsettled
-	deepest map[string]bool         // directories at MaxDepth about whose contents a caller has asked
-	own     []string                // the lines of that file
-	unsure  error                   // why the meaning of own is uncertain, or nil
+	deepest map[string]bool // directories at MaxDepth about whose contents a caller has asked
+	own     []string        // the lines of that file
+	unsure  error           // why the meaning of own is uncertain, or nil
 
+	shared, git *ruleFiles // the .resonateignore and .gitignore files
+	usesGit     bool       // one of the former was seen to include the latter
+	layer       *gitignore.Layer
+	trees       *worktree.Set
+
+	trashed   map[string]uint64 // the inodes of the paths that NoteTrashed, or the user, has decided on
 	binds     *bindMounts
 	seen      *ignoredPaths
-	last      *lastrules.Store
-	missing   map[string]string // directories whose rules are from last, each with a path that they ignore, or ""
-	otherCase map[string]bool   // paths that a pattern misses only by its letter case
+	otherCase map[string]bool // paths that a pattern misses only by its letter case
 
 	choice      choice // the selected directories: see selection.go
 	choicePath  string
 	savedChoice []byte // what that file holds
+}
+
+// ruleFiles are the rule files of one name. The callers of their methods hold the mutex.
+type ruleFiles struct {
+	*Rules
+	name    string
+	files   map[string]*ignore.File // by directory, where there is one
+	unread  map[string]bool         // directories that are fully ignored because their rule file was never readable
+	saves   map[string]ruleSave     // by directory: see unsettled
+	last    *lastrules.Store
+	missing map[string]string // directories whose rules are from last, each with a path that they ignore, or ""
+}
+
+func (s *Rules) openKind(name, lastFile string) (*ruleFiles, error) {
+	last, err := lastrules.Open(s.root, lastFile)
+	return &ruleFiles{
+		Rules: s, name: name, last: last, files: make(map[string]*ignore.File),
+		unread: make(map[string]bool), saves: make(map[string]ruleSave), missing: make(map[string]string),
+	}, err
+}
+
+func (s *Rules) kinds() []*ruleFiles { return []*ruleFiles{s.shared, s.git} }
+
+// kindOf returns the rule files that have the name of a file, or nil; and its directory.
+func (s *Rules) kindOf(file string) (_ *ruleFiles, dir string) {
+	dir, name := merkle.SplitPath(file)
+	for _, kind := range s.kinds() {
+		if name == kind.name {
+			return kind, dir
+		}
+	}
+	return nil, dir
 }
 
 // newRules reads the machine's own patterns. state is the node's state directory, and o names resonate's other
@@ -72,13 +109,17 @@ func newRules(root *beneath.Root, state string, o Options) (*Rules, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Rules{root: root, device: info.Device, mounts: make(map[string]bool), path: filepath.Join(state, ownRules), files: make(map[string]*ignore.File)}
-	s.unread, s.saves = make(map[string]bool), make(map[string]ruleSave)
+	s := &Rules{root: root, device: info.Device, mounts: make(map[string]bool), path: filepath.Join(state, ownRules)}
 	s.deepest, s.links = make(map[string]bool), make(map[string]bool)
-	s.missing, s.otherCase = make(map[string]string), make(map[string]bool)
-	if s.last, err = lastrules.Open(root, filepath.Join(state, lastRulesFile)); err != nil {
+	s.otherCase, s.trashed = make(map[string]bool), make(map[string]uint64)
+	if s.shared, err = s.openKind(ignore.Name, filepath.Join(state, lastRulesFile)); err != nil {
 		return nil, err
 	}
+	if s.git, err = s.openKind(rulefiles.GitName, filepath.Join(state, lastGitRulesFile)); err != nil {
+		return nil, err
+	}
+	s.trees = worktree.NewSet(root, filepath.Join(state, trackedDir))
+	s.layer = gitignore.New(s.sharedIn, s.git.load, s.trees)
 	if s.binds, err = openBindMounts(root, filepath.Join(state, bindsFile)); err != nil {
 		return nil, err
 	}
@@ -95,10 +136,10 @@ func newRules(root *beneath.Root, state string, o Options) (*Rules, error) {
 	}
 	own, unsure := ignore.Read(s.path, text)
 	s.unsure = unsure
-	s.matcher = ignore.New(own, s.load)
+	s.matcher = ignore.New(own, s.shared.load)
 	s.ours = findOurs(root.Name(), o)
 	s.matcher.Reserve(s.reserved)
-	s.matcher.SetFallback(s.seen.rule)
+	s.matcher.SetFallback(s.fallback)
 	return s, s.loadChoice(state)
 }
 
@@ -205,7 +246,7 @@ func (s *Rules) Match(path string, isDir bool) (ignore.Rule, bool) {
 
 // load reads the rules of a directory for the matcher. It leaves errors for Refresh to report. If the file is
 // unreadable and no earlier rules are known, as after a restart, load ignores everything beside the file.
-func (s *Rules) load(dir string) *ignore.File {
+func (s *ruleFiles) load(dir string) *ignore.File {
 	v, err := s.read(dir)
 	file := v.file
 	if errors.Is(err, ErrBeingWritten) || !s.unread[dir] && v.risks(s.files[dir]) {
@@ -217,40 +258,65 @@ func (s *Rules) load(dir string) *ignore.File {
 	} else if v.absent && s.files[dir] == nil {
 		file = s.recall(dir)
 	}
-	if path := merkle.Join(dir, ignore.Name); err != nil && file == nil && s.files[dir] == nil {
-		if info, err := s.root.Lstat(path); err == nil && (info.Kind == beneath.File || info.Kind == beneath.Symlink) {
-			file = ignore.Parse(path, []byte("*\n!/"+ignore.Name+"\n"))
-			s.unread[dir] = true
-		}
+	if err != nil && file == nil {
+		file = s.block(dir, err)
 	}
 	if file != nil {
-		s.files[dir] = file
+		s.set(dir, file)
 	}
 	return s.files[dir]
+}
+
+// block returns rules that ignore everything beside a rule file that was never readable, and notes that. It returns nil
+// if the file's last known rules apply. Those of a file that has gone, or that a link has replaced, do not.
+func (s *ruleFiles) block(dir string, cause error) *ignore.File {
+	if s.files[dir] != nil && !errors.Is(cause, errLinked) && (!s.isMissing(dir) || errors.Is(cause, ErrBeingWritten)) {
+		return nil
+	}
+	path := merkle.Join(dir, s.name)
+	if info, err := s.root.Lstat(path); err != nil || info.Kind != beneath.File && info.Kind != beneath.Symlink {
+		return nil
+	}
+	s.unread[dir] = true
+	delete(s.missing, dir)
+	return ignore.Parse(path, []byte("*\n!/"+s.name+"\n"))
+}
+
+func (s *ruleFiles) set(dir string, file *ignore.File) {
+	s.files[dir] = file
+	s.usesGit = s.usesGit || gitignore.IncludedBy(file)
 }
 
 // UnreadIn reports whether everything in a directory is ignored because its rule file could never be read.
 func (s *Rules) UnreadIn(dir string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.unread[dir]
+	return s.shared.unread[dir]
 }
 
 // Unread reports whether a path is ignored by a rule file that could never be read, and not by a pattern.
 func (s *Rules) Unread(path string) bool {
 	rule, ignored := s.Match(path, true)
-	dir, name := merkle.SplitPath(rule.Source)
-	return ignored && name == ignore.Name && s.UnreadIn(dir)
+	return ignored && innerRules{s}.Unread(rule.Source)
 }
 
 // An unsureError explains why the meaning of a line in a rule file is uncertain. The other lines apply, and that line
 // ignores everything that it might mean.
 type unsureError struct{ error }
 
+func (e unsureError) Unwrap() error { return e.error }
+
 // RulesProblem returns the cause and the remedy that the user sees for an error of a rule file.
 func RulesProblem(err error) (cause, remedy string) {
 	if errors.Is(err, ErrBeingWritten) {
 		return "its rules cannot be used: a program has it open for writing", "close it in that program; until then, nothing in its directory is synced"
+	}
+	if errors.Is(err, rulefiles.ErrInclude) {
+		return err.Error(), "replace that line by the patterns themselves, or put a space after its #; the other lines apply"
+	}
+	if errors.Is(err, errLinked) {
+		return "its rules cannot be used: " + err.Error(), "make it a regular file; until then, nothing in its directory is synced. " +
+			"To use .gitignore files, write this line into a " + ignore.Name + ": " + rulefiles.IncludeGit
 	}
 	if errors.As(err, new(unsureError)) {
 		return "its patterns are ambiguous: " + err.Error(), "save it in UTF-8; until then, every path that they could match is ignored"
@@ -261,11 +327,11 @@ func RulesProblem(err error) (cause, remedy string) {
 
 // read parses a directory's rule file. It returns rules even with an unsureError or ErrBeingWritten.
 // A directory that is resonate's own as a whole has no rules of its own.
-func (s *Rules) read(dir string) (v ruleVersion, _ error) {
+func (s *ruleFiles) read(dir string) (v ruleVersion, _ error) {
 	if all := s.ours.wholeDirRule(s.root, dir); all != nil {
 		return ruleVersion{file: all}, nil
 	}
-	path := merkle.Join(dir, ignore.Name)
+	path := merkle.Join(dir, s.name)
 	f, err := s.root.Open(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && s.isLink(path) {
 		return v, errLinked
@@ -317,29 +383,41 @@ func RulesDependOn(name string) bool {
 func (s *Rules) MayDiffer(dir string, names map[string]bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return dir == "" && s.unsure != nil || names[ignore.Name] || names[sshconn.TrustedKeys] || s.files[dir] != nil || names[StateDir] && dir != ""
+	if s.usesGit && (names[rulefiles.GitName] || names[gitrepo.DirName] || s.git.files[dir] != nil) {
+		return true
+	}
+	return dir == "" && s.unsure != nil || names[ignore.Name] || names[sshconn.TrustedKeys] || s.shared.files[dir] != nil || names[StateDir] && dir != ""
 }
 
 // Refresh reads a directory's rule file again, and reports whether the rules have changed. If the file cannot be read,
 // the known rules stay. With ErrUnsettled they stay too, and the file's new patterns are added.
-func (s *Rules) Refresh(dir string) (changed bool, err error) { return s.refresh(dir, false) }
-
-// Adopt is Refresh for a rule file that resonate itself has replaced or removed. It never returns ErrUnsettled.
-func (s *Rules) Adopt(dir string) (changed bool, err error) { return s.refresh(dir, true) }
-
-func (s *Rules) refresh(dir string, complete bool) (changed bool, err error) {
+func (s *Rules) Refresh(dir string) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.shared.refresh(dir, false)
+}
+
+// Adopt is Refresh for a rule file that resonate itself has replaced or removed. It never returns ErrUnsettled.
+func (s *Rules) Adopt(dir string) (changed bool, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.shared.refresh(dir, true)
+}
+
+func (s *ruleFiles) refresh(dir string, complete bool) (changed bool, err error) {
 	if _, ignored := s.match(dir, true); dir != "" && ignored {
 		return false, nil
 	}
-	s.matcher.Ignored(merkle.Join(dir, ignore.Name), false) // loads the directory's rules
+	s.matcher.Ignored(merkle.Join(dir, s.name), false) // loads the directory's rules
 	v, err := s.read(dir)
 	v.doubtful = v.doubtful && !complete
 	if meanwhile := s.unsettled(dir, v); meanwhile != nil {
 		return s.use(dir, meanwhile), ErrUnsettled
 	}
 	if err != nil && v.file == nil || errors.Is(err, ErrBeingWritten) {
+		if all := s.block(dir, err); all != nil {
+			return s.use(dir, all), err
+		}
 		return false, err
 	}
 	delete(s.unread, dir)
@@ -352,17 +430,23 @@ func (s *Rules) refresh(dir string, complete bool) (changed bool, err error) {
 }
 
 // use replaces the rules of a directory, and reports whether they have changed. The caller holds the mutex.
-func (s *Rules) use(dir string, file *ignore.File) bool {
+func (s *ruleFiles) use(dir string, file *ignore.File) bool {
 	if s.files[dir].Equal(file) {
 		return false
 	}
 	if file == nil {
 		delete(s.files, dir)
 	} else {
-		s.files[dir] = file
+		s.set(dir, file)
 	}
-	s.matcher.Forget(dir)
+	s.reload(dir)
 	return true
+}
+
+// reload has the rules of dir and of all below it loaded again when they are next needed. The caller holds the mutex.
+func (s *Rules) reload(dir string) {
+	s.matcher.Forget(dir)
+	s.layer.Forget(dir)
 }
 
 // Forget drops what is known of a directory that is gone, and of all below.
@@ -370,14 +454,16 @@ func (s *Rules) Forget(dir string) {
 	covers := Below(dir)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.files, func(d string, _ *ignore.File) bool { return covers(d) })
-	maps.DeleteFunc(s.unread, func(d string, _ bool) bool { return covers(d) })
-	maps.DeleteFunc(s.saves, func(d string, _ ruleSave) bool { return covers(d) })
-	maps.DeleteFunc(s.missing, func(d, _ string) bool { return covers(d) })
+	for _, kind := range s.kinds() {
+		maps.DeleteFunc(kind.files, func(d string, _ *ignore.File) bool { return covers(d) })
+		maps.DeleteFunc(kind.unread, func(d string, _ bool) bool { return covers(d) })
+		maps.DeleteFunc(kind.saves, func(d string, _ ruleSave) bool { return covers(d) })
+		maps.DeleteFunc(kind.missing, func(d, _ string) bool { return covers(d) })
+	}
 	maps.DeleteFunc(s.mounts, func(d string, _ bool) bool { return covers(d) })
 	maps.DeleteFunc(s.links, func(d string, _ bool) bool { return covers(d) })
 	maps.DeleteFunc(s.deepest, func(d string, _ bool) bool { return covers(d) })
-	s.matcher.Forget(dir)
+	s.reload(dir)
 }
 
 // NoteGone records that a path was found missing. It reports whether the mount point of a bind mount has gone with it.
@@ -385,6 +471,7 @@ func (s *Rules) NoteGone(path string) (hadBind bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.seen.noteGone(path)
+	delete(s.trashed, path)
 	return s.binds.forgetBelow(path)
 }
 

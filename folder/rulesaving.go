@@ -42,7 +42,7 @@ type ruleSave struct {
 }
 
 // unsettled returns the rules that apply while v is not trusted yet, or nil if it is. The caller holds the mutex.
-func (s *Rules) unsettled(dir string, v ruleVersion) *ignore.File {
+func (s *ruleFiles) unsettled(dir string, v ruleVersion) *ignore.File {
 	save, begun := s.saves[dir]
 	delete(s.saves, dir)
 	if !begun {

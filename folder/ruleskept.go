@@ -15,19 +15,22 @@ import (
 // ignored: not by a conflict between two versions of a rule file, nor by renaming or replacing a directory.
 
 // HoldsRules reports whether a name is that of a rule file, or of its conflict copy.
-func HoldsRules(name string) bool {
-	if !strings.HasPrefix(name, ignore.Name) {
+func HoldsRules(name string) bool { return isVersionOf(ignore.Name, name) }
+
+// isVersionOf reports whether name is original, or the name of its conflict copy.
+func isVersionOf(original, name string) bool {
+	if !strings.HasPrefix(name, original) {
 		return false
 	}
 	c, isCopy := reconcile.ParseCopy(name)
-	return name == ignore.Name || isCopy && c.Path == ignore.Name
+	return name == original || isCopy && c.Path == original
 }
 
 // withCopies returns the rules of a directory's rule file, and the patterns that only its conflict copies have.
-func (s *Rules) withCopies(dir string, file *ignore.File) *ignore.File {
+func (s *ruleFiles) withCopies(dir string, file *ignore.File) *ignore.File {
 	entries, _ := s.root.ReadDir(cmp.Or(dir, ".")) // a scan reports one that cannot be read
 	for _, e := range entries {
-		if e.Name == ignore.Name || !HoldsRules(e.Name) {
+		if e.Name == s.name || !isVersionOf(s.name, e.Name) {
 			continue
 		}
 		path := merkle.Join(dir, e.Name)

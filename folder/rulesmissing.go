@@ -11,6 +11,7 @@ import (
 	"resonate/beneath"
 	"resonate/control"
 	"resonate/ignore"
+	"resonate/internal/files/gitignore"
 	"resonate/internal/leaf/quote"
 	"resonate/merkle"
 )
@@ -23,27 +24,27 @@ import (
 const lastRulesFile = "rule-files"
 
 // recall returns the last known rules of a directory that has no rule file, or nil. The caller holds the mutex.
-func (s *Rules) recall(dir string) *ignore.File {
+func (s *ruleFiles) recall(dir string) *ignore.File {
 	last, ok := s.last.Find(dir)
 	if !ok {
 		return nil
 	}
 	if !s.isMissing(dir) {
-		s.missing[dir] = merkle.Join(dir, ignore.Name) // an invalid example, so that a real one is searched
+		s.missing[dir] = merkle.Join(dir, s.name) // an invalid example, so that a real one is searched
 	}
-	file, _ := ignore.Read(merkle.Join(dir, ignore.Name), []byte(last.Text))
+	file, _ := ignore.Read(merkle.Join(dir, s.name), []byte(last.Text))
 	return file
 }
 
-func (s *Rules) isMissing(dir string) bool {
+func (s *ruleFiles) isMissing(dir string) bool {
 	_, is := s.missing[dir]
 	return is
 }
 
 // remember records the rules that a directory's file has. The caller holds the mutex.
-func (s *Rules) remember(dir string, file *ignore.File) {
+func (s *ruleFiles) remember(dir string, file *ignore.File) {
 	delete(s.missing, dir)
-	if _, name := merkle.SplitPath(file.Source()); HoldsRules(name) {
+	if _, name := merkle.SplitPath(file.Source()); isVersionOf(s.name, name) {
 		s.last.Put(dir, file.Text(), false)
 	} else if file.Len() == 0 {
 		s.last.Remove(dir)
@@ -52,7 +53,7 @@ func (s *Rules) remember(dir string, file *ignore.File) {
 
 // keepOrDrop decides on the rules of a directory that has no rule file, and reports whether they have changed. The
 // caller holds the mutex.
-func (s *Rules) keepOrDrop(dir string) (changed bool) {
+func (s *ruleFiles) keepOrDrop(dir string) (changed bool) {
 	changed = s.use(dir, s.recall(dir))
 	last, ok := s.last.Find(dir)
 	if ok && !last.Kept {
@@ -67,21 +68,27 @@ func (s *Rules) keepOrDrop(dir string) (changed bool) {
 }
 
 // protects reports whether only the rules of dir keep a path ignored. The caller holds the mutex.
-func (s *Rules) protects(dir, path string, isDir bool) bool {
+func (s *ruleFiles) protects(dir, path string, isDir bool) bool {
 	if _, ignored := s.match(path, isDir); !ignored {
 		return false
 	}
-	others := s.matcher.WithFiles(func(d string) *ignore.File {
-		if d == dir || s.isMissing(d) && len(d) < len(dir) { // of two missing files, the deeper one counts
-			return nil
+	remaining := func(kind *ruleFiles) func(string) *ignore.File {
+		return func(d string) *ignore.File {
+			if kind == s && (d == dir || s.isMissing(d) && len(d) < len(dir)) { // of two missing files, the deeper one counts
+				return nil
+			}
+			return kind.files[d]
 		}
-		return s.files[d]
-	})
+	}
+	others := s.matcher.WithFiles(remaining(s.shared))
+	if s.usesGit {
+		others.SetFallback(gitignore.New(remaining(s.shared), remaining(s.git), s.trees).Rule)
+	}
 	return !others.Ignored(path, isDir)
 }
 
 // protectsOnDisk is protects for a path that has to exist, and to be no empty directory.
-func (s *Rules) protectsOnDisk(dir, path string) bool {
+func (s *ruleFiles) protectsOnDisk(dir, path string) bool {
 	info, err := s.root.Lstat(path)
 	if err != nil || IsOurs(path) || !s.protects(dir, path, info.Kind == beneath.Dir) {
 		return false
@@ -91,7 +98,7 @@ func (s *Rules) protectsOnDisk(dir, path string) bool {
 }
 
 // findProtected returns a path on the disk that only the rules of dir ignore, or "". The caller holds the mutex.
-func (s *Rules) findProtected(dir string) string {
+func (s *ruleFiles) findProtected(dir string) string {
 	for dirs := []string{dir}; len(dirs) > 0; dirs = dirs[1:] {
 		entries, _ := s.root.ReadDir(cmp.Or(dirs[0], ".")) // a scan reports one that cannot be read
 		for _, e := range entries {
@@ -111,20 +118,24 @@ func (s *Rules) findProtected(dir string) string {
 // noteIgnored gives a missing rule file an example, if it has none. The caller holds the mutex.
 func (s *Rules) noteIgnored(path string, isDir bool, by ignore.Rule) {
 	dir, _ := merkle.SplitPath(by.Source)
-	if example, missing := s.missing[dir]; missing && example == "" && s.protects(dir, path, isDir) {
-		s.missing[dir] = path
+	for _, kind := range s.kinds() {
+		if example, missing := kind.missing[dir]; missing && example == "" && kind.protects(dir, path, isDir) {
+			kind.missing[dir] = path
+		}
 	}
 }
 
 // NoteDir gives a directory that was renamed without its rule file the rules that it had before.
 func (s *Rules) NoteDir(dir string, inode uint64) {
-	if !s.last.HasInode(inode) {
+	if !s.shared.last.HasInode(inode) && !s.git.last.HasInode(inode) {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.files[dir] == nil {
-		s.matcher.Forget(dir)
+	for _, kind := range s.kinds() {
+		if kind.files[dir] == nil && kind.last.HasInode(inode) {
+			s.reload(dir)
+		}
 	}
 }
 
@@ -134,22 +145,26 @@ func (s *Rules) Kept(dir string) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.match(merkle.Join(dir, ignore.Name), false) // loads the directory's rules
-	if !s.isMissing(dir) {
+	if !s.shared.isMissing(dir) {
 		return nil
 	}
-	if s.keepOrDrop(dir); !s.isMissing(dir) {
+	if s.shared.keepOrDrop(dir); !s.shared.isMissing(dir) {
 		return nil
 	}
-	return []byte(s.files[dir].Text())
+	return []byte(s.shared.files[dir].Text())
 }
 
 // Missing returns a problem for each missing rule file that keeps a path ignored, on this disk or in the tree.
 func (s *Rules) Missing(tree *merkle.Tree) (problems []control.Problem) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return append(s.shared.problems(tree), s.git.problems(tree)...)
+}
+
+func (s *ruleFiles) problems(tree *merkle.Tree) (problems []control.Problem) {
 	for _, dir := range slices.Sorted(maps.Keys(s.missing)) {
 		if s.missing[dir] = s.example(dir, tree); s.missing[dir] != "" {
-			file := merkle.Join(dir, ignore.Name)
+			file := merkle.Join(dir, s.name)
 			cause := fmt.Sprintf("it is missing, and the paths that it ignored stay ignored, such as %s", s.missing[dir])
 			problems = append(problems, control.Problem{Path: file, Cause: cause, Remedy: missingRemedy(file)})
 		}
@@ -159,7 +174,7 @@ func (s *Rules) Missing(tree *merkle.Tree) (problems []control.Problem) {
 
 // example returns a path that the missing rule file of dir keeps ignored, or "". It searches only if the last example
 // has become invalid.
-func (s *Rules) example(dir string, tree *merkle.Tree) string {
+func (s *ruleFiles) example(dir string, tree *merkle.Tree) string {
 	inTree := func(path string, e *merkle.Entry) bool { return e.Live() && s.protects(dir, path, e.IsDir()) }
 	if last := s.missing[dir]; last == "" || s.protectsOnDisk(dir, last) || inTree(last, tree.Get(last)) {
 		return last
@@ -180,7 +195,7 @@ func (s *Rules) MissingRemedy(path string, isDir bool) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	by, ignored := s.match(path, isDir)
-	if dir, name := merkle.SplitPath(by.Source); ignored && name == ignore.Name && s.isMissing(dir) {
+	if kind, dir := s.kindOf(by.Source); ignored && kind != nil && kind.isMissing(dir) {
 		return missingRemedy(by.Source)
 	}
 	return ""
@@ -199,15 +214,15 @@ func (s *Rules) removeKept(patterns []string) (n int) {
 	for _, p := range without(patterns, s.own) {
 		for _, file := range []string{p, unescape.Replace(p)} {
 			n += s.releaseMoved(strings.Trim(file, "/"))
-			dir, name := merkle.SplitPath(strings.TrimPrefix(file, "/"))
-			if name != ignore.Name {
+			kind, dir := s.kindOf(strings.TrimPrefix(file, "/"))
+			if kind == nil {
 				continue
 			}
-			if v, _ := s.read(dir); v.absent {
-				n += s.recall(dir).Len()
-				s.remember(dir, nil)
-				s.use(dir, nil)
-				delete(s.saves, dir)
+			if v, _ := kind.read(dir); v.absent {
+				n += kind.recall(dir).Len()
+				kind.remember(dir, nil)
+				kind.use(dir, nil)
+				delete(kind.saves, dir)
 			}
 		}
 	}
@@ -218,18 +233,21 @@ func (s *Rules) removeKept(patterns []string) (n int) {
 func (s *Rules) Unsaved() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.last.Unsaved() || s.seen.due() || s.binds.due()
+	return s.shared.last.Unsaved() || s.git.last.Unsaved() || s.trees.Unsaved() || s.seen.due() || s.binds.due()
 }
 
 // Save stores the last known rules, ignored paths and bind mounts. Other methods do not wait for it.
 func (s *Rules) Save() error {
-	return errors.Join(s.last.Save(), s.saveList(&s.seen.stateList, s.seen.lines), s.saveList(&s.binds.stateList, s.binds.lines))
+	return errors.Join(s.shared.last.Save(), s.git.last.Save(), s.trees.Save(),
+		s.saveList(&s.seen.stateList, s.seen.lines), s.saveList(&s.binds.stateList, s.binds.lines))
 }
 
 // Prune forgets the rules and ignored paths of deleted directories. Call it after each scan of the whole folder.
 func (s *Rules) Prune() {
-	s.last.Prune()
+	s.shared.last.Prune()
+	s.git.last.Prune()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.seen.prune()
+	s.trees.Prune()
 }

@@ -9,6 +9,7 @@ import (
 	"resonate/beneath"
 	"resonate/control"
 	"resonate/ignore"
+	"resonate/internal/files/rulefiles"
 	"resonate/internal/leaf/quote"
 	"resonate/merkle"
 )
@@ -202,6 +203,9 @@ func (s *Rules) dependsOnPlace(by ignore.Rule, dir string) bool {
 	if by.Line == 0 { // one of resonate's own
 		return false
 	}
+	if kind, _ := s.kindOf(by.Source); kind == s.git { // it may leave the directory that includes it
+		return true
+	}
 	if home, _ := merkle.SplitPath(by.Source); by.Source != s.path && home != "" {
 		return home != dir
 	}
@@ -214,7 +218,10 @@ func (s *Rules) releaseMoved(target string) (n int) {
 	for path, p := range s.seen.moved {
 		if dir, _ := merkle.SplitPath(path); path == target || dir == target {
 			s.seen.remove(p)
-			s.matcher.Forget(path)
+			s.reload(path)
+			if info, err := s.root.Lstat(path); err == nil {
+				s.trashed[path] = info.Inode
+			}
 			n++
 		}
 	}
@@ -231,6 +238,9 @@ func (s *Rules) movedWarnings() (warnings []control.Problem) {
 		if by, _ := s.match(path, moved[path].isDir); by == movedRule && !reported[dir] && s.seen.exists(path) {
 			reported[dir] = true
 			cause := "it was renamed, and what was ignored in it stays ignored without a pattern, such as " + name
+			if bin, _ := rulefiles.TrashOf(path); bin.Certain {
+				continue // nobody misses it
+			}
 			warnings = append(warnings, control.Problem{Path: dir, Cause: cause, Remedy: movedRemedy(dir)})
 		}
 	}

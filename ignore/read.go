@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"resonate/internal/files/rulefiles"
 )
 
 // errMixed means that the lines of a file have different encodings.
@@ -25,11 +27,27 @@ func Read(source string, data []byte) (f *File, unsure error) {
 	}
 	f = Parse(source, text)
 	f.rules = append(f.rules, windowsRules(source, text)...)
+	if _, name := split(source); strings.HasPrefix(name, Name) {
+		unsure = cmp.Or(unsure, f.addIncludes(source, text))
+	}
 	if !utf8.Valid(text) {
 		unsure = cmp.Or(unsure, f.addLegacy(source, text))
 	}
 	slices.SortStableFunc(f.rules, func(a, b rule) int { return a.Line - b.Line })
 	return f, unsure
+}
+
+// addIncludes adds a rule that matches nothing for the line that includes .gitignore files. So that line is compared,
+// stored and kept like a pattern. The error names the first line that includes anything else.
+func (f *File) addIncludes(source string, text []byte) (unsure error) {
+	for number, line := range rulefiles.Includes(string(text)) {
+		if line == rulefiles.IncludeGit {
+			f.rules = append(f.rules, rule{Rule: Rule{Source: source, Line: number, Pattern: line}, base: true, exact: true, prefix: "/"})
+		} else if unsure == nil {
+			unsure = fmt.Errorf("line %d includes nothing: %w", number, rulefiles.ErrInclude)
+		}
+	}
+	return unsure
 }
 
 // addLegacy adds rules for all that the lines in a legacy encoding might mean. The error names the first such line.

@@ -169,9 +169,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 	if in.dirMTime != 0 && e.IsDir() {
 		r.noteDirMTime(in.path, in.dirMTime)
 	}
-	if dir, name := merkle.SplitPath(in.path); folder.HoldsRules(name) {
-		r.followRules(dir, r.rules.Adopt)
-	}
+	r.adoptRules(in.path)
 	r.noteArrived(in.path, e)
 	if e.IsDir() {
 		r.endLeft(in.path)
@@ -279,7 +277,7 @@ func remedyFor(err error) string {
 	case errors.Is(err, errIgnoredInTheWay):
 		return "move it out of the way; resonate retries automatically"
 	case errors.Is(err, errRulesUnread):
-		return "repair the .resonateignore above it; resonate retries automatically"
+		return "repair the .resonateignore or .gitignore above it; resonate retries automatically"
 	case errors.Is(err, folder.ErrNoSymlinks):
 		return "replace the link with a copy of its target, or leave it: everything else still syncs"
 	case folder.NoRoom(err):

@@ -58,22 +58,22 @@ func (r *Replica) isPlainChange(in *incoming, plan reconcile.Plan, f *reconcile.
 	case in.theirs.Live() && p.Content, !in.theirs.Live() && p.Left == 0: // no file comes or goes
 		return false
 	}
-	return !affectsOthers(in.path) && !r.at(dirOf(in.path)).is(noRenames) && r.allows(groupInPlace, in.path)
+	return !r.affectsOthers(in.path) && !r.at(dirOf(in.path)).is(noRenames) && r.allows(groupInPlace, in.path)
 }
 
 // affectsOthers reports whether a change of the file at path may change what is to be done about files that exist.
-func affectsOthers(path string) bool {
+func (r *Replica) affectsOthers(path string) bool {
 	_, inGit := reconcile.GitFile(path)
 	_, name := merkle.SplitPath(path)
 	_, isCopy := reconcile.ParseCopy(name)
-	return inGit || isCopy || folder.RulesDependOn(name) || unit.MayFollow(path)
+	return inGit || isCopy || r.catalog.AffectsRules(path) || unit.MayFollow(path)
 }
 
 // bundleJoinsInPlace is bundleJoins for a directory that has to be in place.
 func (r *Replica) bundleJoinsInPlace(in *incoming) bool {
 	inPlace := r.tree.Kind(in.path) == merkle.Dir && r.catalog.CurrentDisk(in.path).Kind == merkle.Dir &&
 		!r.at(in.path).is(unpublished|deletePending|leftBehind|noRenames)
-	return inPlace && !slices.ContainsFunc(in.bundle.paths, affectsOthers) && r.bundleJoins(in, groupInPlace)
+	return inPlace && !slices.ContainsFunc(in.bundle.paths, r.affectsOthers) && r.bundleJoins(in, groupInPlace)
 }
 
 // groupWithRoom returns the group that is being formed.

@@ -7,7 +7,6 @@ import (
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/core/state/catalog"
 )
 
 // The group of a new directory gathers all that is announced below it. So no program sees a part of it, and it needs
@@ -29,7 +28,7 @@ func (r *Replica) stagedParent(in *incoming) *applyGroup {
 // bypassStaged notes that in is applied apart from its group. After a rule file, all other paths are too.
 func (r *Replica) bypassStaged(in *incoming) {
 	b := r.stagedParent(in)
-	if catalog.IsRuleFile(in.path) {
+	if r.catalog.HasRules(in.path) {
 		r.dissolveStaged(b)
 		return
 	}

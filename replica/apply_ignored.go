@@ -3,6 +3,8 @@ package replica
 import (
 	"slices"
 
+	"resonate/beneath"
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/state/catalog"
@@ -18,7 +20,21 @@ func (r *Replica) ignoresIncoming(in *incoming) bool {
 	if h := r.at(in.path).held; h != nil && r.catalog.Unselected(in.path, true) { // it may have no record
 		return r.ignoresChange(h.change)
 	}
-	return r.catalog.IgnoresKnown(in.path)
+	return r.catalog.IgnoresKnown(in.path) && !r.ignoredByItsDeletion(in.path)
+}
+
+// ignoredByItsDeletion reports whether an unchanged path has only become ignored along with a peer's deletion of it.
+func (r *Replica) ignoredByItsDeletion(path string) bool {
+	have := r.catalog.CurrentDisk(path)
+	if have.Kind == 0 || !r.ruleFiles.Untracked(path, have.Kind == merkle.Dir) {
+		return false
+	}
+	if have.Kind == merkle.Dir { // it stays, without a report, for the ignored files in it
+		entries, _ := r.root.ReadDir(path)
+		return !slices.ContainsFunc(entries, func(e beneath.Entry) bool { return !r.isLive(merkle.Join(path, e.Name)) })
+	}
+	info, err := r.root.Lstat(path)
+	return err == nil && folder.SameDisk(have, info)
 }
 
 // applyIgnored carries out a plan for an ignored path in the tree, and leaves the disk alone.

@@ -9,7 +9,6 @@ import (
 	"resonate/beneath"
 	"resonate/control"
 	"resonate/folder"
-	"resonate/ignore"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -190,9 +189,7 @@ func (c *scriptPart) publish() {
 		v.data = c.File.Data
 	}
 	c.op.commit(v)
-	if dir, name := merkle.SplitPath(path); name == ignore.Name {
-		r.followRules(dir, r.rules.Adopt)
-	}
+	r.adoptRules(path)
 	r.resume(path)
 }
 

@@ -57,6 +57,9 @@ func (r *Replica) changed(c *change) {
 	if before := r.at(c.path).change; before != nil {
 		c.continues(before)
 	}
+	if c.attrs != nil && r.catalog.Scanned() {
+		r.unpacking.Note(c.path, time.Now())
+	}
 	c.fresh = true
 	r.paths.setChange(c.path, c)
 	r.findings = append(r.findings, c)

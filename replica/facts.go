@@ -8,7 +8,6 @@ import (
 
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/core/state/catalog"
 )
 
 // This file gathers the facts from which reconcile.Next decides the next step of a path. It changes nothing.
@@ -69,7 +68,7 @@ func (r *Replica) incomingFacts(p *pathState, in *incoming, now time.Time) recon
 	connected := func(from *peer) bool { return r.peers[from.ID] == from && !(lost && from.Root == r.tree.Root().State) }
 	isHere := in.content.Ready() || r.waiting.Has(in.path, in.theirs)
 	t := reconcile.Told{
-		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: catalog.IsRuleFile(in.path), Age: now.Sub(in.came),
+		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: r.catalog.HasRules(in.path), Age: now.Sub(in.came),
 		Followed: len(p.incoming) > 1, Orphaned: !isHere && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
 		Untold: len(in.from) == 0 && !in.givenUp, Lost: lost, Sourceless: lost && !p.held.ofCopy() && r.hasNoSource(in),
 		Uploading: r.awaitsUpload(in, now),

@@ -11,6 +11,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/ignore"
+	"resonate/internal/files/rulefiles"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/state/catalog"
@@ -25,7 +26,10 @@ import (
 // errIgnoredInTheWay reports that an ignored file is at the path of a peer's version.
 var errIgnoredInTheWay = errors.New("an ignored file is in the way, and is never replaced")
 
-func (r *Replica) ignores(path string, isDir bool) bool { return r.catalog.Ignores(path, isDir) }
+func (r *Replica) ignores(path string, isDir bool) bool {
+	r.trash.Examine(path)
+	return r.catalog.Ignores(path, isDir)
+}
 
 // foundIgnored handles an ignored path that exists on disk.
 func (r *Replica) foundIgnored(path string, info beneath.Info, scan bool) {
@@ -59,6 +63,7 @@ func (r *Replica) hidesIgnoredDir(path string, info beneath.Info) bool {
 }
 
 // markIgnored marks a path as ignored. It drops an unpublished change there, and later changes do not count.
+// Beside a rule file that was never readable, they count when that is repaired or deleted.
 func (r *Replica) markIgnored(path string) {
 	r.paths.setChange(path, nil)
 	reverting := r.at(path).held.why().Reverting
@@ -66,7 +71,7 @@ func (r *Replica) markIgnored(path string) {
 	if reverting {
 		r.withdraw(path)
 	}
-	if rec := r.catalog.Record(path); rec != nil && rec.Disk().Kind != 0 && !rec.Ignored {
+	if rec := r.catalog.Record(path); rec != nil && rec.Disk().Kind != 0 && !rec.Ignored && !r.rules.Unread(path) {
 		rec.Ignored = true
 		rec.Acquit()
 		r.markChanged(path)
@@ -157,20 +162,37 @@ func (r *Replica) unseenHere(c *change) bool {
 		c.attrs != nil && r.expected.Unseen(c.path) && reconcile.Destroys(synced, c.attrs)
 }
 
-// refreshRules rereads a directory's rule file. If that may be half saved, it delays its publishing and returns true.
+// refreshRules rereads the rule files of a directory. If one may be half saved, it delays its publishing and returns
+// true.
 func (r *Replica) refreshRules(dir string) (unsettled bool) {
-	return r.followRules(dir, r.rules.Refresh)
+	changed, err := r.rules.Refresh(dir)
+	unsettled = r.followRules(dir, ignore.Name, changed, err)
+	changed, err = r.ruleFiles.Refresh(dir, false)
+	return r.followRules(dir, rulefiles.GitName, changed, err) || unsettled
 }
 
-func (r *Replica) followRules(dir string, read func(dir string) (bool, error)) (unsettled bool) {
-	changed, err := read(dir)
-	path := merkle.Join(dir, ignore.Name)
+// adoptRules rereads the rules that depend on a path which this node has just written or removed.
+func (r *Replica) adoptRules(path string) {
+	dir, affects := r.ruleFiles.DependOn(path)
+	switch _, name := merkle.SplitPath(path); {
+	case folder.HoldsRules(name):
+		changed, err := r.rules.Adopt(dir)
+		r.followRules(dir, ignore.Name, changed, err)
+	case affects:
+		changed, err := r.ruleFiles.Refresh(dir, strings.HasPrefix(name, rulefiles.GitName))
+		r.followRules(dir, rulefiles.GitName, changed, err)
+	}
+}
+
+// followRules acts on the result of reading one rule file.
+func (r *Replica) followRules(dir, name string, changed bool, err error) (unsettled bool) {
+	path := merkle.Join(dir, name)
 	switch unsettled = errors.Is(err, folder.ErrUnsettled); {
 	case unsettled:
 		if r.paths.setChange(path, nil); r.at(path).hashing == nil { // else hashed calls this again
 			r.rest(path, &hashState{}, ruleRest)
 		}
-	case errors.Is(err, folder.ErrBeingWritten) && !r.rules.UnreadIn(dir): // the old rules apply until the write ends
+	case errors.Is(err, folder.ErrBeingWritten) && !r.ruleFiles.Unread(path): // the old rules apply until the write ends
 	case err != nil:
 		cause, remedy := folder.RulesProblem(err)
 		r.paths.mark(path, badRules)

@@ -358,9 +358,8 @@ func (r *Replica) removeMissing(path string) error {
 // WouldIgnore reports whether a synced path at or below from would be ignored after a rename, or hold rules.
 func (r *Replica) WouldIgnore(from, to string) (would bool) {
 	err := r.loop.Do(r.ctx, func() {
-		defer r.rules.Forget(to) // a moved directory brings its own rules
-		_, name := merkle.SplitPath(to)
-		would = r.catalog.Skips(to, r.tree.Get(from).IsDir()) || folder.RulesDependOn(name) // rules must be on the disk, too
+		defer r.rules.Forget(to)                                                            // a moved directory brings its own rules
+		would = r.catalog.Skips(to, r.tree.Get(from).IsDir()) || r.catalog.AffectsRules(to) // rules must be on the disk, too
 		for path, e := range r.tree.All(from) {
 			would = would || e.Live() && !r.catalog.IgnoresKnown(path) && r.catalog.Skips(to+path[len(from):], e.IsDir())
 		}

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/peers/fetcher"
@@ -140,10 +139,9 @@ func (in *incoming) standsAlone() bool {
 // mayAdopt reports whether a peer's version, whose next step is its fetch, may enter the tree before that.
 func (r *Replica) mayAdopt(in *incoming, f *reconcile.Facts, now time.Time) bool {
 	p := &f.Place
-	_, name := merkle.SplitPath(in.path)
 	movedFirst, _ := r.notes.Awaited(in.path, in.theirs)
 	switch {
-	case in.own, f.Told.Followed, movedFirst != "", folder.RulesDependOn(name), !r.maySupply(in.theirs, now):
+	case in.own, f.Told.Followed, movedFirst != "", r.catalog.AffectsRules(in.path), !r.maySupply(in.theirs, now):
 		return false
 	case !p.DirReady, p.InBuild, p.Refused, p.Shelved, p.Yields, !r.wanted(in.path):
 		return false

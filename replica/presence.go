@@ -52,9 +52,8 @@ func (r *Replica) mayLack(path string, e *merkle.Entry) bool {
 	if r.catalog.Unselected(path, false) { // the mount would no longer show it
 		return false
 	}
-	_, name := merkle.SplitPath(path)
 	_, role := unit.Of(path, unit.ByName)
-	return !folder.RulesDependOn(name) && role != unit.Journal && !r.staysWanted(path, e)
+	return !r.catalog.AffectsRules(path) && role != unit.Journal && !r.staysWanted(path, e)
 }
 
 // wanted reports whether the synced version of a path belongs here. It does not if its directory was deleted. Such an

@@ -155,7 +155,7 @@ func (r *Replica) publishAmong(paths iter.Seq2[string, *pathState], verdict reco
 		}
 		f := r.localFacts(path, p, o.now)
 		f.Node.Burst, f.Change.Gathers = verdict, f.Change.Gathers && only == nil
-		f.Change.Gathers = f.Change.Gathers || r.awaitsRename(p.change) || o.awaitsRepository(p.change)
+		f.Change.Gathers = f.Change.Gathers || r.awaitsRename(p.change) || o.awaitsRepository(p.change) || o.awaitsRules(p.change)
 		o.advance(p.change, &f)
 	}
 	o.survey.Close()
@@ -169,6 +169,16 @@ func (r *Replica) publishAmong(paths iter.Seq2[string, *pathState], verdict reco
 		r.rescanStale(c)
 		r.loop.WakeIn(0)
 	}
+}
+
+// awaitsRules reports whether a change is a new path whose rule file may be yet to come.
+func (o *round) awaitsRules(c *change) bool {
+	wait := o.r.unpacking.Left(c.path, o.now)
+	if wait <= 0 || c.renamed || c.ofCommand {
+		return false
+	}
+	o.r.loop.WakeIn(wait)
+	return true
 }
 
 // advance takes the steps of one change, until it has to wait or is cleared.

@@ -14,7 +14,6 @@ import (
 	"resonate/replica/internal/core/disk/flush"
 	"resonate/replica/internal/core/disk/placer"
 	"resonate/replica/internal/core/peers/barriers"
-	"resonate/replica/internal/core/state/catalog"
 	"resonate/replica/internal/core/state/intent"
 	"resonate/syncproto"
 )
@@ -86,7 +85,7 @@ func (r *Replica) handleBatch(p *peer, m *syncproto.Batch) error {
 // addToBatch adds a version to p's open batch. A rule file is applied alone, because it governs the other paths.
 func (r *Replica) addToBatch(p *peer, in *incoming) {
 	b := r.openBatches[p]
-	if b == nil || b.done || b.flushing || len(b.parts) >= maxBatched || catalog.IsRuleFile(in.path) || !slices.Contains(r.at(in.path).incoming, in) {
+	if b == nil || b.done || b.flushing || len(b.parts) >= maxBatched || r.catalog.HasRules(in.path) || !slices.Contains(r.at(in.path).incoming, in) {
 		return
 	}
 	in.inBatch = b

@@ -198,7 +198,7 @@ func (r *Replica) bundleJoins(in *incoming, s shortcut) bool {
 	for i, path := range b.paths {
 		name := b.files[i].Name
 		_, isCopy := reconcile.ParseCopy(name)
-		if isCopy || r.shelf.MayRefuse(name) || folder.RulesDependOn(name) || !r.isIdle(path, 0) || r.catalog.Skips(path, false) {
+		if isCopy || r.shelf.MayRefuse(name) || r.catalog.AffectsRules(path) || !r.isIdle(path, 0) || r.catalog.Skips(path, false) {
 			return false
 		}
 		if (i == 0 || b.files[i].Version != b.files[i-1].Version) && !r.wouldCreate(b.version(path)) {

@@ -67,6 +67,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/files/rulefiles"
 	"resonate/internal/sys/room"
 	"resonate/locking/desk"
 	"resonate/merkle"
@@ -82,6 +83,8 @@ import (
 	"resonate/replica/internal/core/disk/shelf"
 	"resonate/replica/internal/core/disk/spans"
 	"resonate/replica/internal/core/disk/temps"
+	"resonate/replica/internal/core/disk/trash"
+	"resonate/replica/internal/core/disk/unpacking"
 	"resonate/replica/internal/core/disk/waiting"
 	"resonate/replica/internal/core/peers/barriers"
 	"resonate/replica/internal/core/peers/blockserver"
@@ -218,6 +221,9 @@ type Replica struct {
 	stop context.CancelCauseFunc
 
 	rules       *folder.Rules
+	ruleFiles   rulefiles.Rules
+	trash       trash.Guard
+	unpacking   unpacking.Waits
 	ownWrites   folder.OwnWrites
 	keeper      *history.Keeper
 	restorer    *history.Restorer
@@ -400,6 +406,9 @@ func (r *Replica) initState() {
 		LeftBehind: func(dir string) bool { return r.at(dir).is(leftBehind) }, Changed: r.noteRecord, Lazy: r.o.Lazy,
 	})
 	r.tree = &r.catalog.Tree
+	r.ruleFiles = rulefiles.Of(r.rules)
+	r.trash = trash.Guard{Rules: r.rules, Catalog: r.catalog, Arriving: func(path string) bool { return r.at(path).is(inbound) }}
+	r.unpacking = unpacking.Waits{Tree: r.tree, Applies: r.ruleFiles.IncludesGit}
 	r.waiting = waiting.New(r.folder, r.tree, r.log)
 	r.editors = editors.New(editors.Config{Self: r.self, Folder: r.folder, Tree: r.tree, Log: r.log})
 	r.marks = marks.New(r.folder, r.catalog, r.loop, marksHost{r}, r.log)

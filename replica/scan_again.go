@@ -5,7 +5,6 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
-	"resonate/ignore"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -112,8 +111,8 @@ func (r *Replica) asFound(path string, info beneath.Info) bool {
 // noteOpen notes whether somebody had a file open for writing when it was read.
 func (r *Replica) noteOpen(path string, open bool) {
 	r.paths.note(path, openForWriting, open)
-	if dir, name := merkle.SplitPath(path); name == ignore.Name {
-		r.refreshRules(dir)
+	if r.catalog.HasRules(path) {
+		r.refreshRules(dirOf(path))
 	}
 }
 

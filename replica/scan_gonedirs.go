@@ -170,7 +170,7 @@ func (r *Replica) expand(d *goneDir) {
 		r.markForScan(d.path)
 	case moved:
 		for dir := range r.tree.Parents(d.path) {
-			if r.tree.Kind(merkle.Join(dir, ignore.Name)) != 0 {
+			if r.tree.Kind(merkle.Join(dir, ignore.Name)) != 0 || r.ruleFiles.IncludesGit(dir) {
 				r.refreshRules(dir)
 			}
 		}

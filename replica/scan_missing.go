@@ -9,7 +9,6 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/merkle"
-	"resonate/replica/internal/core/state/catalog"
 	"resonate/watcher"
 )
 
@@ -72,7 +71,7 @@ func (r *Replica) missingWithTree(path string, scan bool) {
 }
 
 func (r *Replica) missing(path string, scan bool) {
-	if dir := dirOf(path); catalog.IsRuleFile(path) && r.refreshRules(dir) {
+	if dir := dirOf(path); r.catalog.HasRules(path) && r.refreshRules(dir) {
 		return
 	}
 	r.renames.Gone(path)

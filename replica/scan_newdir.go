@@ -12,7 +12,6 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/reader"
 	"resonate/replica/internal/core/peers/session"
-	"resonate/replica/internal/core/state/catalog"
 )
 
 // The files of a new directory have no state of their own while they are read: the directory has one for all. The
@@ -74,7 +73,7 @@ func (r *Replica) mayReadWhole(dir string) bool {
 // add adds a path that is not a directory.
 func (d *newDir) add(r *Replica, s statResult) {
 	plain := s.info.Kind == beneath.File && s.info.Size <= maxStagedFile && s.info.Links <= 1
-	if !plain || catalog.IsRuleFile(s.path) || unit.MayFollow(s.path) || r.ignores(s.path, false) {
+	if !plain || r.catalog.HasRules(s.path) || unit.MayFollow(s.path) || r.ignores(s.path, false) {
 		d.others = append(d.others, s)
 		return
 	}

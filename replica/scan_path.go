@@ -16,7 +16,7 @@ func (r *Replica) observe(b watcher.Batch) {
 	r.reports++
 	r.scanClosed()                 // before events report that only the mtime has changed
 	for _, path := range b.Paths { // rules first: they count for whatever else has changed
-		if dir, name := merkle.SplitPath(path); folder.RulesDependOn(name) && (dir == "" || r.folder.DiskAt(dir).Kind == merkle.Dir) {
+		if dir, affects := r.ruleFiles.DependOn(path); affects && (dir == "" || r.folder.DiskAt(dir).Kind == merkle.Dir) {
 			r.refreshRules(dir)
 		}
 	}
@@ -98,7 +98,7 @@ func (r *Replica) scanPath(path string, scan bool) {
 		}
 		return
 	}
-	if dir, name := merkle.SplitPath(path); folder.RulesDependOn(name) {
+	if dir, affects := r.ruleFiles.DependOn(path); affects {
 		r.refreshRules(dir)
 	}
 	info, err := r.root.Lstat(path)

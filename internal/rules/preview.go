@@ -9,6 +9,9 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/ignore"
+	"resonate/internal/files/gitignore"
+	"resonate/internal/files/rulefiles"
+	"resonate/internal/files/worktree"
 )
 
 // maxListed is how many paths of each group a Preview lists.
@@ -92,14 +95,20 @@ func (p *Preview) note(before, after *ignore.Matcher, name string, dir bool) boo
 
 // matcher returns the rules of a set and of the ignore files in subdirectories. The own patterns have no Source.
 func (s Set) matcher(root *beneath.Root) *ignore.Matcher {
-	return ignore.New(parse("", strings.Join(s.Own, "\n")), func(dir string) *ignore.File {
+	onDisk := func(name string) *ignore.File {
+		data, _ := read(root, name) // the status reports an unreadable one
+		return parse(name, string(data))
+	}
+	shared := func(dir string) *ignore.File {
 		if dir == "" {
 			return parse(ignore.Name, s.Shared)
 		}
-		name := path.Join(dir, ignore.Name)
-		data, _ := read(root, name) // the status reports an unreadable one
-		return parse(name, string(data))
-	})
+		return onDisk(path.Join(dir, ignore.Name))
+	}
+	git := func(dir string) *ignore.File { return onDisk(path.Join(dir, rulefiles.GitName)) }
+	m := ignore.New(parse("", strings.Join(s.Own, "\n")), shared)
+	m.SetFallback(gitignore.New(shared, git, worktree.NewSet(root, "")).Rule)
+	return m
 }
 
 // parse reads rules as the daemon does, whose status reports an uncertain line.

@@ -164,6 +164,13 @@ func (s *Store) hasMoved(r *Record, dir string) bool {
 	return r.born == s.born(dir) && (r.born != 0 || r.Kept)
 }
 
+// Empty reports whether there is no record.
+func (s *Store) Empty() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.byDir)+len(s.byInode) == 0
+}
+
 // HasInode reports whether a record may belong to the directory with that inode number.
 func (s *Store) HasInode(inode uint64) bool {
 	s.mu.Lock()

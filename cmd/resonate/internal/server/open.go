@@ -211,7 +211,11 @@ func FirstWarning(top string) string {
 	if m, err := folder.ParseMarker(string(text)); err == nil && m.Folder.Shared {
 		return ""
 	}
-	return patterns.Foreign(top)
+	foreign, unused := patterns.Foreign(top), patterns.UnusedGitignore(top)
+	if foreign != "" && unused != "" {
+		return unused + "; also, " + foreign
+	}
+	return foreign + unused
 }
 
 // announce logs what the user may not expect of this start.

@@ -27,6 +27,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/fsclock"
 	"resonate/replica/internal/core/disk/metadata"
+	"resonate/replica/internal/core/disk/trash"
 	"resonate/replica/internal/core/safety/hold"
 	"resonate/replica/internal/core/safety/oldfolder"
 	"resonate/replica/internal/core/safety/triage"
@@ -54,6 +55,7 @@ type Scan struct {
 	Config
 	catalog        *catalog.Catalog
 	tree           *merkle.Tree
+	trash          trash.Guard
 	meta           index.Meta
 	tick           fsclock.Tick
 	rules          triage.Rules
@@ -85,6 +87,7 @@ func New(c Config) *Scan {
 		Self: c.Folder.Marker.Node, Root: c.Folder.Root, Rules: c.Folder.Rules, Lazy: c.Lazy,
 		LeftBehind: func(dir string) bool { return s.catalog.LastDisk(dir).Kind == merkle.Dir && !s.tree.Get(dir).Live() },
 	})
+	s.trash = trash.Guard{Rules: s.Folder.Rules, Catalog: s.catalog, Arriving: func(string) bool { return false }}
 	s.tree, s.indexes.Folder = &s.catalog.Tree, c.Folder
 	s.bases = mergebase.New(false, c.Folder, s.catalog, nil, nil, discard)
 	if info, err := c.Folder.Root.Info(); err == nil {

@@ -73,6 +73,7 @@ func (s *Scan) found(ctx context.Context, at place, info beneath.Info) error {
 	} else {
 		s.leaveToOthers(at.path)
 	}
+	s.trash.Examine(at.path)
 	var it *survey.Item
 	if s.catalog.Ignores(at.path, isDir) {
 		it = s.missing(at) // a synced path of another kind may be gone

@@ -2,15 +2,9 @@
 package gitfiles
 
 import (
-	"io"
-	"io/fs"
-	"path"
-	"path/filepath"
-	"strings"
-
 	"resonate/folder"
-	"resonate/internal/files/gitrepo"
 	"resonate/internal/files/unit"
+	"resonate/internal/files/worktree"
 	"resonate/merkle"
 )
 
@@ -50,12 +44,9 @@ func (w *WorkTrees) around(path string) *WorkTree {
 	if known {
 		return t
 	}
-	switch dotGit := merkle.Join(dir, ".git"); w.Folder.DiskAt(dotGit).Kind {
-	case merkle.Dir:
-		t = &WorkTree{Top: dir, Index: merkle.Join(dotGit, gitrepo.IndexName)}
-	case merkle.File:
-		t = &WorkTree{Top: dir, Index: w.linkedIndex(dir, string(Read(w.Folder, dotGit)))}
-	default:
+	if index, isTop := worktree.IndexOf(w.Folder.Root, dir); isTop {
+		t = &WorkTree{Top: dir, Index: index}
+	} else {
 		t = w.around(dir)
 	}
 	if w.byDir == nil {
@@ -65,35 +56,5 @@ func (w *WorkTrees) around(path string) *WorkTree {
 	return t
 }
 
-// linkedIndex returns the index of a submodule or linked work tree at dir, whose file .git has the given text.
-func (w *WorkTrees) linkedIndex(dir, text string) string {
-	target, ok := strings.CutPrefix(strings.TrimSpace(text), "gitdir: ")
-	if filepath.IsAbs(target) {
-		inside, err := filepath.Rel(w.Folder.Root.Name(), target)
-		dir, target, ok = "", filepath.ToSlash(inside), ok && err == nil
-	}
-	if index := path.Join(dir, target, gitrepo.IndexName); ok && fs.ValidPath(index) {
-		return index
-	}
-	return ""
-}
-
-// maxFile is the size of the largest file that is read. It bounds the memory, and the time that the loop takes.
-const maxFile = 32 << 20
-
 // Read returns the content of a file in the folder, or nil if it is missing, unreadable or too large.
-func Read(fo *folder.Folder, path string) []byte {
-	f, err := fo.Root.Open(path)
-	if err != nil {
-		return nil
-	}
-	defer f.Close()
-	if f.Opened().Size > maxFile {
-		return nil
-	}
-	data := make([]byte, f.Opened().Size)
-	if _, err := io.ReadFull(f, data); err != nil {
-		return nil
-	}
-	return data
-}
+func Read(fo *folder.Folder, path string) []byte { return worktree.Read(fo.Root, path) }

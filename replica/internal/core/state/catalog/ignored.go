@@ -4,18 +4,31 @@ import (
 	"strings"
 
 	"resonate/ignore"
+	"resonate/internal/files/rulefiles"
 	"resonate/merkle"
 )
 
 // Ignores reports whether a path is ignored here. Either a rule matches it, or it is a rule file that stayed behind,
-// with the files it ignores, in a directory that was deleted elsewhere.
+// with the files it ignores, in a directory that was deleted elsewhere. One that was never readable does not stay.
 func (cat *Catalog) Ignores(path string, isDir bool) bool {
-	return cat.o.Rules.Ignored(path, isDir) || (IsRuleFile(path) && cat.staysBehind(path))
+	return cat.o.Rules.Ignored(path, isDir) || (IsRuleFile(path) && cat.staysBehind(path) && !rulefiles.Of(cat.o.Rules).Unread(path))
 }
 
 // IsRuleFile reports whether a path is a file of ignore rules.
 func IsRuleFile(path string) bool {
 	return path == ignore.Name || strings.HasSuffix(path, "/"+ignore.Name)
+}
+
+// HasRules is IsRuleFile, and is also true for an included rule file.
+func (cat *Catalog) HasRules(path string) bool {
+	_, name := merkle.SplitPath(path)
+	return name == ignore.Name || name == rulefiles.GitName && cat.AffectsRules(path)
+}
+
+// AffectsRules reports whether what is ignored depends on a path.
+func (cat *Catalog) AffectsRules(path string) bool {
+	_, affects := rulefiles.Of(cat.o.Rules).DependOn(path)
+	return affects
 }
 
 // staysBehind reports whether the directory of path is still on disk, although it is deleted in the tree.

@@ -1,0 +1,39 @@
+package folder
+
+import (
+	"resonate/beneath"
+	"resonate/merkle"
+)
+
+// A file that is moved to a trash directory leaves its pattern behind. It stays ignored like one whose directory was
+// renamed: see rulesmoved.go.
+
+func (s innerRules) NoteTrashed(path string, hidden func(info beneath.Info, known bool) bool) {
+	info, known, undecided := s.examineTrashed(path)
+	if !undecided {
+		return
+	}
+	hide := hidden(info, known) // it may ask the rules
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.trashed[path] = info.Inode; hide {
+		s.seen.note(path, info.Kind == beneath.Dir, true)
+		s.reload(path)
+	}
+}
+
+// examineTrashed returns the arguments for NoteTrashed's question, if that is to be asked.
+func (s *Rules) examineTrashed(path string) (info beneath.Info, known, undecided bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.matcher.HasRules("") && s.shared.last.Empty() {
+		return info, false, false
+	}
+	info, err := s.root.Lstat(path)
+	if inode, decided := s.trashed[path]; err != nil || decided && inode == info.Inode {
+		return info, false, false
+	}
+	_, name := merkle.SplitPath(path)
+	_, ignored := s.match(path, info.Kind == beneath.Dir)
+	return info, s.seen.byName[name] != nil, !ignored
+}
