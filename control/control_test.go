@@ -201,7 +201,7 @@ func fullStatus() Status {
 			InSync: true, ToSend: Work{1, 2}, ToReceive: Work{3, 4}, Error: "refused"}},
 		MessagesSent: 1, MessagesReceived: 2, BytesSent: 3, BytesReceived: 4, KeepalivesSent: 5, KeepalivesReceived: 6,
 		Held: []Held{{Path: "a\xff", Kind: "deleted", Cause: "burst", Remedy: "approve", Since: at}}, HeldMore: 7,
-		Problems: []Problem{{"b\xfe", "no permission", "chmod", at}}, ProblemsMore: 8, Conflicts: 12,
+		Problems: []Problem{{"b\xfe", "no permission", "chmod", at, false}}, ProblemsMore: 8, Conflicts: 12,
 		Untaken: []Untaken{{"c\xfd", "nas"}}, UntakenMore: 11, Mode: "send", Paused: &Paused{at, &at},
 		Watch:    Watch{Mode: "mixed", Directories: 9, Uncovered: []string{"x"}, Cause: "limit", Remedy: "sysctl", Overflows: 10},
 		Progress: &Progress{"scan", 1, 2, 3, 4, 5.5, 6.5},

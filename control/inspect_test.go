@@ -22,7 +22,7 @@ func TestInspectRoundTrip(t *testing.T) {
 			Agreed:   &Agreed{Kind: "file", Mode: "0644", Size: 1, MTime: &at, Hash: "aa", Entry: "ee", Author: by, Content: by, Token: "0", Vector: []StampOf{by}},
 			Recorded: &Seen{Kind: "file", Mode: "0644", Size: 1, MTime: at, Inode: 5, Suspect: true}, Found: &Seen{Kind: "symlink", Target: "t"},
 			Incoming: []Pending{{Kind: "file", Author: by, From: []string{"p"}, Since: at, Waits: "w"}},
-			Held:     &Held{Path: "b\xfe", Kind: "suspect", Cause: "c", Remedy: "r", Since: at}, Problem: &Problem{"b\xfe", "c", "r", at},
+			Held:     &Held{Path: "b\xfe", Kind: "suspect", Cause: "c", Remedy: "r", Since: at}, Problem: &Problem{"b\xfe", "c", "r", at, false},
 			Peers: []PeerHas{{ID: "p", Name: "nas", Connected: true, Has: "yes", Cause: "equal"}}, Kept: 2,
 		},
 		reports: []CheckReport{

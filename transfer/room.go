@@ -16,8 +16,8 @@ func (r *Receiver) claimRoom(j *Job, bytes int64) (err error) {
 	return err
 }
 
-// toWrite returns the bytes of the blocks that a long job fetches and copies. Holes, clones and what a patch or a partial
-// download has take no room.
+// toWrite returns the bytes of the blocks that a long job fetches and copies. Holes, clones and what a patch or a
+// partial download has take no room.
 func (j *Job) toWrite(fetched []int, copied ...[]blockCopy) (bytes int64) {
 	for _, i := range fetched {
 		bytes += int64(j.Blocks[i].Size)

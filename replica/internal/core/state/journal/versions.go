@@ -26,8 +26,7 @@ func (j *Journal) Published(path string, e *merkle.Entry) {
 // Synced records that e became the synced version of path. It follows from the earlier version mine, which may be nil,
 // and from theirs, which the peer from has announced. from is zero if no peer has.
 func (j *Journal) Synced(path string, mine, theirs, e *merkle.Entry, from merkle.NodeID) {
-	equal := mine.Live() && e.Live() && sameButForTime(mine, e)
-	j.synced(path, mine, theirs, e, from, equal)
+	j.synced(path, mine, theirs, e, from, isEqualFile(mine, e))
 }
 
 // Adopted is Synced for a peer's version of a file that this node had already.
@@ -38,7 +37,11 @@ func (j *Journal) Adopted(path string, e *merkle.Entry, from merkle.NodeID) {
 // equalMark is the Cause of an applied version that has changed at most an mtime. The history needs its record.
 const equalMark = "equal"
 
-func sameButForTime(a, b *merkle.Entry) bool {
+// isEqualFile reports whether two versions differ at most in their mtimes, and not because a user has touched one.
+func isEqualFile(a, b *merkle.Entry) bool {
+	if !a.Live() || !b.Live() || a.MTime != b.MTime && a.Version.Origin() == b.Version.Origin() {
+		return false
+	}
 	return merkle.SameContent(a, b) && a.Mode == b.Mode && a.Owner == b.Owner && merkle.SameXattrs(a.Xattrs, b.Xattrs)
 }
 
