@@ -13,6 +13,7 @@ import (
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/patterns"
 	"resonate/cmd/resonate/internal/server"
 	"resonate/control"
 	"resonate/members"
@@ -66,6 +67,8 @@ refused: use resonate config set.`,
 					if err := handToHost(ctx, c, c.dir, config.New()); err != nil {
 						return err
 					}
+				} else { // otherwise the start mentions it
+					c.warn(patterns.UnusedGitignore(c.dir))
 				}
 				if err := c.checkRunning(ctx, c.dir, s, "relay"); err != nil {
 					return err
