@@ -56,8 +56,7 @@ type change struct {
 func (r *Replica) changed(c *change) {
 	if before := r.at(c.path).change; before != nil {
 		c.continues(before)
-	}
-	if c.attrs != nil && r.catalog.Scanned() {
+	} else if c.attrs != nil && r.catalog.Scanned() {
 		r.unpacking.Note(c.path, time.Now())
 	}
 	c.fresh = true

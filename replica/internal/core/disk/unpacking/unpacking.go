@@ -22,7 +22,8 @@ type Waits struct {
 	Tree    *merkle.Tree
 	Applies func(dir string) bool // reports whether new paths in a directory wait
 
-	found  map[string]time.Time // by new path
+	found  map[string]time.Time // by new path, while it waits
+	ended  map[string]time.Time // by new path, afterwards
 	latest map[string]time.Time // by the synced directory above them
 	swept  time.Time
 }
@@ -35,18 +36,18 @@ func (w *Waits) Note(path string, now time.Time) {
 		return
 	}
 	if w.found == nil {
-		w.found, w.latest = make(map[string]time.Time), make(map[string]time.Time)
+		w.found, w.ended, w.latest = make(map[string]time.Time), make(map[string]time.Time), make(map[string]time.Time)
 	}
 	if now.Sub(w.swept) > longest {
 		expired := func(_ string, at time.Time) bool { return now.Sub(at) > 2*longest }
 		maps.DeleteFunc(w.found, expired)
 		maps.DeleteFunc(w.latest, expired)
+		maps.DeleteFunc(w.ended, expired)
 		w.swept = now
 	}
-	if _, known := w.found[path]; !known || now.Sub(w.latest[above]) > quiet {
-		w.found[path] = now
+	if now.Sub(w.ended[path]) > quiet { // else it has grown while it waited, and was read again
+		w.found[path], w.latest[above] = now, now
 	}
-	w.latest[above] = now
 }
 
 // Left returns how much longer a path has to wait, if that is positive.
@@ -56,7 +57,12 @@ func (w *Waits) Left(path string, now time.Time) time.Duration {
 		return 0
 	}
 	latest := w.latest[w.syncedAbove(path)]
-	return min(latest.Add(quiet).Sub(now), found.Add(longest).Sub(now))
+	left := min(latest.Add(quiet).Sub(now), found.Add(longest).Sub(now))
+	if left <= 0 {
+		delete(w.found, path)
+		w.ended[path] = now
+	}
+	return left
 }
 
 func (w *Waits) syncedAbove(path string) string {
