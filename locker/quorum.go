@@ -50,8 +50,8 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 	case q.Majority:
 		q.Line = "locks are available; " + q.Leader + " leads"
 	case q.NeedsTakeOver:
-		q.Line = "locks are unavailable: a voter that they depend on is no longer a member; " + l.meanwhile() +
-			". Run resonate cluster take-over on one of the remaining machines"
+		q.Line = "locks are unavailable: they depend on a machine that was removed; " + l.meanwhile() +
+			". Run resonate cluster take-over on one of the remaining machines, unless that one will join again"
 	case s.Restored && !led:
 		q.Line = "locks are unavailable: this node's state was restored from a backup, or copied; " + l.meanwhile() + ". " +
 			recoveryWords(s.Awaited, called)

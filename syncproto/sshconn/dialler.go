@@ -107,6 +107,9 @@ func (m *Mesh) connect(ctx context.Context, d *dialler) error {
 	d.moved = isMove(c.err)
 	if d.direct != nil || c.lasted >= m.endpoint.timing.settled && stateAfter(c.err) != Refused {
 		d.pause.reset()
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		d.state.Err = nil // a refusal before this session, such as for a pause, does not explain its end
 		return nil
 	}
 	if c.err == nil {
