@@ -389,7 +389,16 @@ func (h *Holder) Unheard(now time.Duration) time.Duration {
 	if h.unheard == 0 || now-h.ticked > h.length/3 {
 		return 0
 	}
-	return now - h.unheard
+	return now - h.unheard - h.stalled(now)
+}
+
+// stalled returns for how long this process has not run, while a KeepAlive is unanswered. A Tick is then due after each
+// resendInterval.
+func (h *Holder) stalled(now time.Duration) time.Duration {
+	if gap := now - h.ticked; h.unheard != 0 && gap > 2*resendInterval {
+		return now - max(h.ticked, h.unheard)
+	}
+	return 0
 }
 
 // InUse reports whether anything is in use under a delegation.
@@ -506,6 +515,7 @@ func (h *Holder) Tick(now time.Duration) ([]Message, []Event) {
 	if now-h.ticked > h.length/3 {
 		h.until, h.unheard = 0, 0 // the machine was suspended, or the process was stopped
 	}
+	h.unheard += h.stalled(now)
 	h.ticked = now
 	h.lapseLoans()
 	h.unstick()

@@ -5,6 +5,7 @@ package idle
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 )
 
@@ -14,13 +15,30 @@ type key struct{}
 type timeout struct {
 	context.Context
 	limit time.Duration
+
+	mu    sync.Mutex
 	timer *time.Timer
+	left  int // steps
 }
+
+// steps is the number of timers in a row that make up a limit. A stall of this process, however long, uses up one.
+const steps = 8
 
 // WithTimeout returns a context that ends with context.DeadlineExceeded when limit has passed without a call of Reset.
 func WithTimeout(parent context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
-	t := &timeout{ctx, limit, time.AfterFunc(limit, func() { cancel(context.DeadlineExceeded) })}
+	t := &timeout{Context: ctx, limit: limit, left: steps}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.timer = time.AfterFunc(limit/steps, func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if t.left--; t.left > 0 && ctx.Err() == nil {
+			t.timer.Reset(limit / steps)
+		} else {
+			cancel(context.DeadlineExceeded)
+		}
+	})
 	return t, func() {
 		t.timer.Stop()
 		cancel(nil)
@@ -30,7 +48,10 @@ func WithTimeout(parent context.Context, limit time.Duration) (context.Context, 
 // Reset reports progress to the idle time-out of ctx, if it has one. Any goroutine may call it.
 func Reset(ctx context.Context) {
 	if t, ok := ctx.Value(key{}).(*timeout); ok && t.Err() == nil {
-		t.timer.Reset(t.limit)
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.left = steps
+		t.timer.Reset(t.limit / steps)
 	}
 }
 

@@ -18,6 +18,32 @@ type Silence struct {
 	Shared bool      // the other peers were asked to probe it, too
 
 	heard moment
+
+	asked   moment // since, for watch
+	check   moment // when watch is to run next; zero: it is not
+	resumed moment // when it last found that this process had stalled
+}
+
+// stallStep is the interval at which a Silence checks that this process runs. A check that is as much overdue shows a
+// stall, during which the peer's answer could not be read.
+const stallStep = SilentTime / 5
+
+// watch looks for a stall, for as long as the latest question may take.
+func (s *Silence) watch() {
+	if s.stalled() {
+		s.resumed.note()
+	}
+	if min(time.Since(s.asked.get()), time.Since(s.resumed.get())) >= SilentTime {
+		s.check.at.Store(nil)
+		return
+	}
+	s.check.at.Store(new(time.Now().Add(stallStep)))
+	time.AfterFunc(stallStep, s.watch)
+}
+
+func (s *Silence) stalled() bool {
+	due := s.check.get()
+	return !due.IsZero() && time.Since(due) > stallStep
 }
 
 // A moment is a time that any goroutine may set.
@@ -36,6 +62,10 @@ func (m *moment) get() time.Time {
 func (s *Silence) Asked(now time.Time) {
 	if s.since.IsZero() {
 		s.since = now
+		s.asked.note()
+		if s.check.get().IsZero() {
+			s.watch()
+		}
 	}
 }
 
@@ -54,10 +84,10 @@ func (s *Silence) Heard() time.Time { return s.heard.get() }
 
 // Left returns the time left until the peer counts as absent, if it stays silent.
 func (s *Silence) Left(now time.Time) time.Duration {
-	if s.since.IsZero() {
+	if s.since.IsZero() || s.stalled() {
 		return SilentTime
 	}
-	return SilentTime - max(0, min(now.Sub(s.since), now.Sub(s.Heard())))
+	return SilentTime - max(0, min(now.Sub(s.since), now.Sub(s.Heard()), now.Sub(s.resumed.get())))
 }
 
 // Absent reports whether the peer has been silent for so long that nothing waits for it any more.
