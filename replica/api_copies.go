@@ -25,8 +25,10 @@ func (h copiesHost) Differences() (refused, held int) {
 	return h.r.paths.count(partlyRefused), h.r.paths.count(onHold)
 }
 
-func (h copiesHost) AwaitsApproval(path string) bool {
-	return h.r.at(path).held.fact() == reconcile.HeldForWord || h.r.heldAbove(path)
+func (h copiesHost) CannotApply(path string) bool {
+	p := h.r.at(path)
+	stuck := p.is(troubled) && p.first() != nil && p.first().failed()
+	return h.r.waits.Lasts(path) || stuck || p.held.fact() == reconcile.HeldForWord || h.r.heldAbove(path)
 }
 
 func (h copiesHost) Selective() bool {

@@ -95,7 +95,7 @@ const (
 	LackChanged       Lack = 6 // the file on disk is damaged, or has a change that is not sent
 	LackUnselected    Lack = 7
 	LackLeaving       Lack = 8 // it is still on the disk, but unselected
-	LackHeld          Lack = 9 // the version in Await is not applied until a user decides about a held change
+	LackHeld          Lack = 9 // the version in Await is not applied until a user acts, as on a held change or an open file
 )
 
 // A Queried describes the entry of a path.

@@ -74,6 +74,12 @@ func (ws *Waits) Reported(path string) (Reason, bool) {
 	return Reason{}, false
 }
 
+// Lasts reports whether the wait of path is reported, or is for a file that another path is reported to wait for.
+func (ws *Waits) Lasts(path string) bool {
+	w := ws.byPath[path]
+	return w != nil && (w.reported || slices.Contains(ws.Files(), w.File))
+}
+
 // Files returns the open files for which reported paths wait, sorted.
 func (ws *Waits) Files() (files []string) {
 	for _, w := range ws.byPath {

@@ -53,7 +53,7 @@ func (t *Tracker) Tend(now time.Time) {
 func (t *Tracker) answer(q *delayedQuery, now time.Time) bool {
 	e := t.tree.Get(q.Path)
 	seen := e != nil && e.Version.Vector.Covers(*q.Await) && t.catalog.Scanned()
-	if !seen && t.host.AwaitsApproval(q.Path) {
+	if !seen && t.host.CannotApply(q.Path) {
 		held := syncproto.Lacking{Path: q.Path, Why: syncproto.LackHeld}
 		t.sessions.Send(q.from, &syncproto.CopyAnswer{ID: q.ID, Lacking: []syncproto.Lacking{held}})
 		return true

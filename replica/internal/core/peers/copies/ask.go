@@ -21,7 +21,7 @@ type Verdict struct {
 	Presumed bool
 
 	premature bool // the peer has answered an early inquiry before it knew the version
-	held      bool // and it does not apply the version until its user has decided about a held change
+	held      bool // and it does not apply the version until its user has acted: see Host.CannotApply
 }
 
 // The values of Verdict.Has, as in control.PeerHas.

@@ -34,8 +34,9 @@ type Host interface {
 	MayHaveMissed(path string) bool
 	// Differences counts the paths that this disk cannot store in full, and those with held changes.
 	Differences() (refused, held int)
-	// AwaitsApproval reports whether peers' versions of a path wait until the user has decided about a held change.
-	AwaitsApproval(path string) bool
+	// CannotApply reports whether peers' versions of a path wait for a user: behind a held change, an open file, or
+	// another problem that the status shows.
+	CannotApply(path string) bool
 	// Selective reports whether this node is lazy, has ignore patterns of its own, or keeps only some directories.
 	Selective() bool
 	// InUse returns the open files for which versions wait, sorted.

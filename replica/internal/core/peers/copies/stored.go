@@ -1,11 +1,14 @@
 package copies
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"resonate/folder"
+	"resonate/internal/files/unit"
 	"resonate/merkle"
 	"resonate/replica/internal/core/peers/session"
 	"resonate/syncproto"
@@ -37,7 +40,7 @@ type receipt struct {
 	polled
 	version        merkle.Hash
 	premature      bool      // it has answered before it knew the version
-	held           bool      // because it holds a change of its own
+	held           bool      // because it cannot apply it
 	answered, used time.Time // zero: never
 }
 
@@ -89,15 +92,30 @@ func (t *Tracker) MajorityRefuses(n Need) bool {
 	return others < all && !IsMajority(others, all)
 }
 
-// refuses reports whether a peer has said that the synced version of a path waits there behind a held change. It asks
-// only a peer that holds some.
+// refuses reports whether a peer has said that it cannot apply the synced version of a path. It asks only a peer that
+// has reported some obstacle.
 func (t *Tracker) refuses(p *session.Peer, n Need) bool {
-	if t.UnsentAt(p) == 0 || t.tree.Get(n.Path) == nil || t.hasAcknowledged(p, n) {
+	short := t.shortfalls.received[p]
+	open := short.InUse()
+	if short.Held == 0 && short.Blocked == "" && len(open) == 0 || t.tree.Get(n.Path) == nil || t.hasAcknowledged(p, n) {
 		return false
+	}
+	if u := unit.Named(n.Path); slices.Contains(open, n.Path) || u.Kind == unit.SQLite && slices.ContainsFunc(open, u.Contains) {
+		return true
 	}
 	n.NameOnly = true
 	t.byReceipt(p, n, false)
 	return t.receiptsOf(p).byPath[n.Path].held
+}
+
+// Delay says why the peers that are waited for do not have a version yet, as far as they have told.
+func (t *Tracker) Delay(n Need) string {
+	var causes []string
+	for _, p := range t.Takers(n, time.Now()) {
+		causes = append(causes, p.Name+": "+cmp.Or(t.shortfalls.received[p].Blocked, "it gives no reason"))
+	}
+	slices.Sort(causes)
+	return cmp.Or(strings.Join(causes, "; "), "no peer answers")
 }
 
 // StoredOrFetched reports whether a keeper or a certain lazy node stores the synced version of a path. If no keeper
