@@ -45,6 +45,11 @@ type FileLogger interface {
 	LogFile() string
 }
 
+// A mounter is a Cluster whose daemon may have a mount.
+type mounter interface {
+	MountStatus() (at string, errs []Problem)
+}
+
 // reloaded is the answer to Reload.
 type reloaded struct {
 	Reopens bool `json:"reopens"`
@@ -86,6 +91,9 @@ func (s *server) addLifecycle(st *Status) {
 	}
 	if l, ok := s.c.(FileLogger); ok {
 		st.LogFile = l.LogFile()
+	}
+	if m, ok := s.c.(mounter); ok {
+		st.Mount, st.MountErrors = m.MountStatus()
 	}
 	if l, ok := s.c.(Reloader); ok {
 		var err error

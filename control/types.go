@@ -30,6 +30,10 @@ type Status struct {
 	Hosted bool `json:"hosted,omitempty"`
 	// LogFile is the log of a daemon that was started in the background with a file of its own; otherwise "".
 	LogFile string `json:"log_file,omitempty"`
+	// Mount is the mount point, or "".
+	Mount string `json:"mount,omitempty"`
+	// MountErrors are the latest errors that the mount has caused, and fsync calls that have timed out, newest first.
+	MountErrors []Problem `json:"mount_errors,omitempty"`
 	// Restart lists the settings, by key, whose new values in the configuration apply only after a restart.
 	Restart []string `json:"restart,omitempty"`
 	// ConfigError says why the configuration cannot be applied, or is "". The daemon keeps its previous settings.

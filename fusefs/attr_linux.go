@@ -22,7 +22,7 @@ func (n *node) setAttr(out *fuse.Attr, st *unix.Statx_t) {
 
 // GetAttr implements fuse.RawFileSystem.
 func (s *server) GetAttr(_ <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
-	return statusOf(s.node(in.NodeId).getAttr(in.Pid, out))
+	return s.answer(in.NodeId, s.node(in.NodeId).getAttr(in.Pid, out))
 }
 
 func (n *node) getAttr(thread uint32, out *fuse.AttrOut) error {
@@ -50,25 +50,25 @@ func (s *server) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.A
 	ctx, n := request(cancel, &in.InHeader), s.node(in.NodeId)
 	if in.Valid&fuse.FATTR_MODE != 0 && !n.isDir() {
 		if err := n.refusesMode(); err != nil {
-			return statusOf(err)
+			return s.answer(in.NodeId, err)
 		}
 		in.Mode = s.unshown(in.Pid, in.Mode)
 	}
 	if size, ok := in.GetSize(); ok {
 		if err := n.resize(ctx, 0, int64(size)); err != nil {
-			return statusOf(err)
+			return s.answer(in.NodeId, err)
 		}
 	}
 	if in.Valid&(fuse.FATTR_MODE|fuse.FATTR_UID|fuse.FATTR_GID) != 0 || timesOf(in) != nil {
 		if err := n.changeAttributes(ctx, in, func(f *file) error { return n.setAttributes(f, in) }); err != nil {
-			return statusOf(err)
+			return s.answer(in.NodeId, err)
 		}
 	}
 	if n.paged.Load() && in.Valid&fuse.FATTR_SIZE == 0 {
 		// The file may have changed. The kernel drops its pages when it sees another mtime, but not in this answer.
 		s.invalidator.later(func() { n.invalidate(true) })
 	}
-	return statusOf(n.getAttr(in.Pid, out))
+	return s.answer(in.NodeId, n.getAttr(in.Pid, out))
 }
 
 // resize truncates a file. It downloads only the bytes that remain.
@@ -91,7 +91,7 @@ func (n *node) changeAttributes(request *fuse.Context, in *fuse.SetAttrIn, do fu
 // changeAttributesNow is one attempt of changeAttributes. For brief, see deferrable.
 func (n *node) changeAttributesNow(request *fuse.Context, in *fuse.SetAttrIn, brief bool, do func(*file) error) error {
 	if n.isLost() {
-		return unix.EIO
+		return errLockLost
 	}
 	ctx, cancel, claim := n.m.waitingForName(request, brief)
 	defer cancel()
@@ -199,16 +199,16 @@ func (s *server) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name stri
 	n := s.node(in.NodeId)
 	if name == accessACL && !n.isDir() {
 		if err := n.refusesMode(); err != nil {
-			return statusOf(err)
+			return s.answer(in.NodeId, err)
 		}
 		value = s.unshownACL(in.Pid, value)
 	}
-	return statusOf(n.changeAttributes(request(cancel, &in.InHeader), nil, func(f *file) error {
+	return s.answer(in.NodeId, n.changeAttributes(request(cancel, &in.InHeader), nil, func(f *file) error {
 		return f.ref.SetXattr(name, value, int(in.Flags))
 	}))
 }
 
 // RemoveXAttr implements fuse.RawFileSystem.
 func (s *server) RemoveXAttr(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
-	return statusOf(s.node(in.NodeId).changeAttributes(request(cancel, in), nil, func(f *file) error { return f.ref.RemoveXattr(name) }))
+	return s.answer(in.NodeId, s.node(in.NodeId).changeAttributes(request(cancel, in), nil, func(f *file) error { return f.ref.RemoveXattr(name) }))
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/internal/files/unit"
+	"resonate/internal/sys/process"
 )
 
 // A lock that lasts is declared to the cluster, with its user and program. If the file is only read under it, the lock
@@ -187,11 +188,11 @@ func (n *node) isWALDatabase() bool {
 func (l rangeLock) String() string { return l.user() + OwnerSeparator + l.program() }
 
 func (l rangeLock) program() string {
-	name := program(strconv.Itoa(int(l.pid)))
+	name := process.Describe(strconv.Itoa(int(l.pid)))
 	_, err := readStatus(l.pid)
 	forOpener := err != nil || strings.HasPrefix(name, "flock (") // flock(1) locks a file for its shell, and then exits
 	if forOpener && l.opener != 0 {
-		return program(strconv.Itoa(int(l.opener)))
+		return process.Describe(strconv.Itoa(int(l.opener)))
 	}
 	return name
 }

@@ -98,7 +98,7 @@ func (d *deferred) await(cancel <-chan struct{}, in *fuse.InHeader) error {
 // deferrable runs a request about a name in the directory n. If brief is set, do may return a transferError before it
 // has changed anything.
 func (n *node) deferrable(thread uint32, do func(brief bool) error) fuse.Status {
-	return statusOf(n.deferring(thread, do))
+	return n.m.answer(n.id, n.deferring(thread, do))
 }
 
 // deferring is deferrable with an error for its result.

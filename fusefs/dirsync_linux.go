@@ -3,14 +3,16 @@ package fusefs
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"path"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/leaf/sleep"
 )
 
 // mostUnsynced is how many changed names, and how many of their directories, the mount remembers.
@@ -117,19 +119,19 @@ func (s *server) FsyncDir(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status 
 	n := s.node(in.NodeId)
 	f, err := n.reach()
 	if err != nil {
-		return statusOf(err)
+		return s.answer(in.NodeId, err)
 	}
 	defer f.release()
 	dir, err := f.ref.Reopen(unix.O_RDONLY | unix.O_DIRECTORY)
 	if err != nil {
-		return statusOf(err)
+		return s.answer(in.NodeId, err)
 	}
 	defer dir.Close()
 	if err := unix.Fsync(int(dir)); err != nil {
-		return statusOf(err)
+		return s.answer(in.NodeId, err)
 	}
 	if err := n.in(func(d directory) error { return d.sendChangedNames(request(cancel, &in.InHeader)) }); err != errNameless {
-		return statusOf(err)
+		return s.answer(in.NodeId, err)
 	}
 	return fuse.OK
 }
@@ -176,21 +178,33 @@ func (d directory) sendWithoutContents(request *fuse.Context, sections []*writin
 	if d.m.arrivals == nil {
 		return d.m.send(ctx, sections, left...)
 	}
-	for most := lockedWait; len(left) > 0; most += lockedWait {
+	for len(left) > 0 {
 		round, end := context.WithCancel(ctx)
-		timer := time.AfterFunc(most, end)
+		shorter := make(chan []string, 1)
+		go func() {
+			defer end()
+			shorter <- d.awaitTransfer(round, paths, left)
+		}()
 		err := d.m.send(round, sections, left...)
-		if end(); timer.Stop() || err == nil || ctx.Err() != nil {
+		end()
+		rest := <-shorter
+		if !errors.Is(err, context.Canceled) || len(rest) == len(left) {
 			return err
 		}
-		slow, err := d.m.arrivals.InTransfer(context.WithoutCancel(ctx), paths)
-		if err != nil {
-			return err
-		}
-		bulk := len(left) > fewNames
-		left = slices.DeleteFunc(left, func(p string) bool { return slices.Contains(slow, p) || bulk && d.dirtySize(path.Base(p)) > 0 })
+		left = rest
 	}
 	return nil
+}
+
+// awaitTransfer returns when some paths of left, which is a part of all, wait for a transfer, or ctx has ended. It
+// returns the others.
+func (d directory) awaitTransfer(ctx context.Context, all, left []string) []string {
+	rest, bulk := slices.Clone(left), len(left) > fewNames
+	for len(rest) == len(left) && sleep.For(ctx, lockedWait) == nil {
+		slow, _ := d.m.arrivals.InTransfer(ctx, all) // if the folder has stopped, send says so
+		rest = slices.DeleteFunc(rest, func(p string) bool { return slices.Contains(slow, p) || bulk && d.dirtySize(path.Base(p)) > 0 })
+	}
+	return rest
 }
 
 // fewNames is how many small files are no transfer.

@@ -3,10 +3,52 @@ package fusefs
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io/fs"
 	"syscall"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
 )
+
+// A causedError is an errno that does not come from the store, with its cause.
+type causedError struct {
+	errno syscall.Errno
+	cause string
+}
+
+func (e causedError) Error() string { return e.cause }
+func (e causedError) Unwrap() error { return e.errno }
+
+var (
+	errLockLost       error = causedError{syscall.EIO, "the program has lost its lock, and has to open the file again"}
+	errNoMajority     error = causedError{syscall.ENOLCK, "the lock cannot be granted or renewed: no majority of the voters is reachable"}
+	errNotSupplied    error = causedError{syscall.EIO, "the file cannot be downloaded"}
+	errReplacedUnread error = causedError{syscall.EIO, "a peer has replaced or deleted the file before it was downloaded"}
+)
+
+func notSupplied(err error) error { return fmt.Errorf("%w: %v", errNotSupplied, err) }
+
+// answer returns the status of a request about an inode. It records the errors that a local disk would not have given.
+func (m *Mount) answer(inode uint64, err error) fuse.Status {
+	if err == nil {
+		return fuse.OK
+	}
+	status := statusOf(err)
+	_, caused := errors.AsType[causedError](err)
+	_, hasErrno := errors.AsType[syscall.Errno](err)
+	if !caused && status != fuse.EIO && (hasErrno || status != fuse.EBUSY && status != fuse.EROFS) {
+		return status
+	}
+	var path string
+	if e, ok := errors.AsType[*fs.PathError](err); ok && !hasErrno {
+		path, err = e.Path, e.Err
+	} else if n := m.node(inode); n != nil {
+		path = n.writtenAt()
+	}
+	m.incidents.Add(path, unix.ErrnoName(syscall.Errno(status)), err.Error())
+	return status
+}
 
 // statusOf is the one place where errors become errnos.
 func statusOf(err error) fuse.Status {

@@ -89,7 +89,7 @@ func downloadError(err error) error {
 	case errors.Is(err, context.Canceled):
 		return unix.EINTR
 	case err != nil:
-		return unix.EIO
+		return notSupplied(err)
 	}
 	return nil
 }

@@ -50,8 +50,8 @@ func (r renaming) renameFar(target *unix.Statx_t, flags uint) (done bool, err er
 	if err = wait(r.bring).briefly(r.request, r.brief); err != nil {
 		return true, err
 	}
-	if m.hasFar(r.from) || r.via != "" && m.hasFar(r.to) { // a peer has added a file meanwhile
-		return true, unix.EIO
+	if m.hasFar(r.from) || r.via != "" && m.hasFar(r.to) {
+		return true, causedError{unix.EIO, "a peer has added a file to the directory during its rename"}
 	}
 	if done, err = r.move(target != nil); errors.Is(err, errors.ErrUnsupported) && !m.hasFar(r.from) && !m.hasFar(r.to) {
 		return false, nil

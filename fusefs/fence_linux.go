@@ -6,10 +6,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
-	"golang.org/x/sys/unix"
 )
 
 // While a program holds flock or fcntl on a file, all that it changes belongs to that lock, whichever file it is in,
@@ -39,8 +37,7 @@ func (w *writing) noteLocked() {
 
 // lockers are the processes that hold locks in the mount.
 type lockers struct {
-	any    atomic.Bool
-	warned atomic.Pointer[time.Time] // when warnNoMajority has last logged
+	any atomic.Bool
 
 	mu        sync.Mutex
 	byProcess map[uint32][]*writing
@@ -111,7 +108,7 @@ func (m *Mount) sections(thread uint32, n *node) ([]*writing, error) {
 		}
 	}
 	if n != nil && n.lost.Load() || m.hasLostLock(thread) {
-		return nil, unix.EIO
+		return nil, errLockLost
 	}
 	return list, nil
 }
@@ -186,13 +183,12 @@ func (n *node) sendNames(request *fuse.Context) error {
 	names := w.names
 	w.names = nil
 	w.mu.Unlock()
-	s := w.section()
-	if s == nil || len(names) == 0 {
+	if w.section() == nil || len(names) == 0 {
 		return nil
 	}
 	ctx, cancel := patient(request, max(n.m.o.WriteWait, absentWait))
 	defer cancel()
-	return s.Sync(ctx, names)
+	return n.m.send(ctx, []*writing{w}, names...)
 }
 
 // isLost reports whether n was used under a lock that was lost.
@@ -325,9 +321,13 @@ func (w *writing) follow() {
 	defer w.end(0)
 	old, _ := w.held()
 	claim.Sure, claim.Shared = true, !old.Sure()
-	if hold, path, err := n.hold(ctx, claim); err == nil {
-		w.replace(hold, path, true)
-	} else {
+	hold, path, err := n.hold(ctx, claim)
+	if err != nil {
+		w.lose()
+		return
+	}
+	if w.private.Load() && !hold.Sure() && w.keepPrivate(hold) != nil {
 		w.lose()
 	}
+	w.replace(hold, path, true)
 }

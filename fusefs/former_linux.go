@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"resonate/internal/sys/process"
 )
 
 // A program's lock ends with the mount, and the program is not told. It can go on to write by path in the next mount,
@@ -40,7 +42,7 @@ func (m *Mount) loadFormerLockers() {
 		var l formerLocker
 		if _, err := fmt.Sscan(line, &l.pid, &l.device); err == nil && l.hasFileOpen() {
 			f.list = append(f.list, l)
-			m.o.Log.Warn("a program has lost its lock in a restart, and cannot change files until it unlocks", "program", program(fmt.Sprint(l.pid)))
+			m.o.Log.Warn("a program has lost its lock in a restart, and cannot change files until it unlocks", "program", process.Describe(fmt.Sprint(l.pid)))
 		}
 	}
 	f.any.Store(len(f.list) > 0)

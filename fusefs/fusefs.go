@@ -19,6 +19,7 @@
 //   - Which names the fsync of a directory waits for: dirsync_linux.go. When events are read: events_linux.go.
 //   - When a program's lock is declared or shared: declare_linux.go. How it waits to regain an expired one:
 //     lapse_linux.go. Which programs have lost one in a restart: former_linux.go.
+//   - Which exclusive locks need no majority: away_linux.go. Which errors are logged: errno_linux.go.
 //   - How the locks of other machines are shown: readonly_linux.go.
 package fusefs
 

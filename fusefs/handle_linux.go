@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/beneath"
+	"resonate/internal/leaf/incidents"
 )
 
 // A handle is a file that a program has open.
@@ -103,7 +104,11 @@ func versionOf(st *unix.Statx_t) version {
 
 // Open implements fuse.RawFileSystem. The kernel has checked that the program may open the file.
 func (s *server) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
-	return statusOf(s.node(in.NodeId).open(request(cancel, &in.InHeader), in.NodeId, in.Flags, out))
+	for ctx := request(cancel, &in.InHeader); ; {
+		if err := s.node(in.NodeId).open(ctx, in.NodeId, in.Flags, out); !s.outlastsSilence(ctx, err) {
+			return s.answer(in.NodeId, err)
+		}
+	}
 }
 
 // open opens the file as one of its inodes in the kernel.
@@ -289,9 +294,13 @@ func (n *node) closed(writer bool) {
 func (s *server) Read(cancel <-chan struct{}, in *fuse.ReadIn, dest []byte) (fuse.ReadResult, fuse.Status) {
 	off, n := int64(in.Offset), s.node(in.NodeId)
 	edits := n.farEdits.Load()
-	f, err := n.reachToRead(request(cancel, &in.InHeader), in.NodeId)
+	ctx := request(cancel, &in.InHeader)
+	f, err := n.reachToRead(ctx, in.NodeId)
+	if s.outlastsSilence(ctx, err) {
+		return s.Read(cancel, in, dest)
+	}
 	if err != nil {
-		return nil, statusOf(err)
+		return nil, s.answer(in.NodeId, err)
 	}
 	if n.looksEmpty(f) {
 		f.release()
@@ -306,15 +315,15 @@ func (s *server) Read(cancel <-chan struct{}, in *fuse.ReadIn, dest []byte) (fus
 	defer f.release()
 	var done int
 	if f.download != nil {
-		done, err = f.download.read(request(cancel, &in.InHeader), int(f.ref), dest, off)
-		if err == unix.EIO && n.readAgain(request(cancel, &in.InHeader), f, edits) {
+		done, err = f.download.read(ctx, int(f.ref), dest, off)
+		if s.outlastsSilence(ctx, err) || errors.Is(err, unix.EIO) && n.readAgain(ctx, f, edits) {
 			return s.Read(cancel, in, dest)
 		}
 	} else {
 		done, err = readAt(int(f.ref), dest, off)
 	}
 	if err != nil {
-		return nil, statusOf(err)
+		return nil, s.answer(in.NodeId, err)
 	}
 	return fuse.ReadResultVector([][]byte{dest[:done]}), fuse.OK // for other bytes in memory go-fuse prepares a pipe first
 }
@@ -339,7 +348,7 @@ func (s *server) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) 
 	n := s.node(in.NodeId)
 	f, _, err := n.reachAs(in.NodeId)
 	if err != nil {
-		return statusOf(err)
+		return s.answer(in.NodeId, err)
 	}
 	defer f.release()
 	if n.looksEmpty(f) {
@@ -347,14 +356,14 @@ func (s *server) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) 
 	}
 	if f.download != nil {
 		out.Offset, err = seekPartial(f.download, in.Offset, in.Whence)
-		return statusOf(err)
+		return s.answer(in.NodeId, err)
 	}
 	if err := f.makeReadable(); err != nil {
-		return statusOf(err)
+		return s.answer(in.NodeId, err)
 	}
 	at, err := unix.Seek(int(f.ref), int64(in.Offset), int(in.Whence))
 	out.Offset = uint64(max(at, 0))
-	return statusOf(err)
+	return s.answer(in.NodeId, err)
 }
 
 // Flush implements fuse.RawFileSystem. It comes with each close of a descriptor: the fcntl locks of the process end,
@@ -371,7 +380,7 @@ func (s *server) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	}
 	defer n.unlockAll(own)
 	ctx := request(cancel, &in.InHeader)
-	return statusOf(errors.Join(n.finishRewritesUnder(ctx), n.sendNames(ctx)))
+	return s.answer(in.NodeId, errors.Join(n.finishRewritesUnder(ctx), n.sendNames(ctx)))
 }
 
 // publish lets the folder send what was written so far.
@@ -386,7 +395,7 @@ func (n *node) publish() {
 
 // Fsync implements fuse.RawFileSystem. It returns when what was written is on this disk, and Folder.Sync has returned.
 func (s *server) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
-	return statusOf(s.node(in.NodeId).sync(request(cancel, &in.InHeader)))
+	return s.answer(in.NodeId, s.node(in.NodeId).sync(request(cancel, &in.InHeader)))
 }
 
 func (n *node) sync(request *fuse.Context) error {
@@ -423,8 +432,11 @@ func (n *node) sync(request *fuse.Context) error {
 
 // send waits for Folder.Sync of paths, or for Section.Sync under a program's lock.
 func (m *Mount) send(ctx context.Context, sections []*writing, paths ...string) error {
+	ctx = incidents.With(ctx, m.incidents)
 	for some := range slices.Chunk(paths, sentAtOnce) {
-		if err := m.sendTogether(ctx, sections, some); err != nil {
+		if err := m.sendTogether(ctx, sections, some); errors.Is(err, context.DeadlineExceeded) {
+			return causedError{unix.EIO, err.Error()}
+		} else if err != nil {
 			return err
 		}
 	}

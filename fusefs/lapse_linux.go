@@ -2,7 +2,7 @@ package fusefs
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -13,7 +13,7 @@ import (
 // cut off. The calls that depend on the lock wait for the decision, and fail if it does not come.
 
 // errLapsed is the error of such a call.
-var errLapsed = fmt.Errorf("the lock has expired, and no majority of the voters is reachable: %w", unix.EIO)
+var errLapsed = error(causedError{unix.EIO, "the program's lock has expired, and no majority of the voters is reachable"})
 
 // confirm returns nil if the program's lock is held, EIO if it was lost, and errLapsed if that stays open.
 func (w *writing) confirm(ctx context.Context) error {
@@ -29,10 +29,8 @@ func (w *writing) confirm(ctx context.Context) error {
 	}
 	switch state {
 	case lockLost:
-		return unix.EIO
+		return errLockLost
 	case lockLapsed:
-		_, path := w.held()
-		w.n.m.warnNoMajority(path)
 		return errLapsed
 	}
 	return nil
@@ -41,12 +39,29 @@ func (w *writing) confirm(ctx context.Context) error {
 // confirmLock is confirm for the lock that programs have on n, if there is one.
 func (n *node) confirmLock(ctx context.Context) error {
 	if n.lost.Load() {
-		return unix.EIO
+		return errLockLost
 	}
 	if w := n.locks.claim.Load(); w != nil {
 		return w.confirm(ctx)
 	}
 	return nil
+}
+
+// outlastsSilence reports whether a request that has ended with err is to be repeated: a download has failed in a
+// silence, which is over, and the program still has its lock.
+func (m *Mount) outlastsSilence(request *fuse.Context, err error) bool {
+	if !errors.Is(err, errNotSupplied) {
+		return false
+	}
+	ctx, cancel := patient(request, openTime)
+	defer cancel()
+	for _, w := range m.lockers.of(request.Pid) {
+		hold, _ := w.held()
+		if h, ok := hold.(interface{ OutlastSilence(context.Context) bool }); ok && hold.Sure() {
+			return h.OutlastSilence(ctx)
+		}
+	}
+	return false
 }
 
 // isLostFor is isLost for a program that opens n. One that is to write the file takes it from another program's lapsed

@@ -75,10 +75,10 @@ func (s *server) setLock(request *fuse.Context, in *fuse.LkIn, wait bool) fuse.S
 	}
 	if in.Lk.Typ == unix.F_UNLCK {
 		n.unlock(func(r rangeLocks) rangeLocks { return r.without(l) })
-		return statusOf(unsent)
+		return s.answer(in.NodeId, unsent)
 	}
 	if unsent != nil {
-		return statusOf(unsent)
+		return s.answer(in.NodeId, unsent)
 	}
 	if l.owner.whole { // flock(1) locks a file that its shell has opened
 		l.opener = s.lockers.lineages.processOf(s.handles.get(in.Fh).opener)
@@ -94,32 +94,39 @@ func (s *server) setLock(request *fuse.Context, in *fuse.LkIn, wait bool) fuse.S
 		ctx, cancel, claim.Wait = s.trying(request)
 		defer cancel()
 	}
-	err := n.confirmOtherLocks(ctx, l.pid, claim)
-	if err == nil {
-		err = n.lock(ctx, l, claim, wait)
+	switch err := n.lockBesideOthers(ctx, l, claim, wait); {
+	case lacksMajority(err):
+		return s.answer(in.NodeId, errNoMajority)
+	case errors.Is(err, ErrHeld): // the answer that the program has asked for
+		return fuse.EBUSY
+	case errors.Is(err, context.DeadlineExceeded):
+		return s.answer(in.NodeId, causedError{unix.EAGAIN, "another program here is still waiting for the lock"})
+	default:
+		return s.answer(in.NodeId, err)
 	}
-	if errors.Is(err, ErrCutOff) || err == errLapsed {
-		path, _ := n.path() // a deleted file has none
-		s.warnNoMajority(path)
-		err = unix.ENOLCK
-	}
-	return statusOf(err)
 }
 
-// warnNoMajority logs why the lock of a path cannot be had. Programs retry, so it does that at most once a minute.
-func (m *Mount) warnNoMajority(path string) {
-	last := m.lockers.warned.Load()
-	due := last == nil || time.Since(*last) >= time.Minute
-	if due && m.lockers.warned.CompareAndSwap(last, new(time.Now())) {
-		m.o.Log.Warn("a program's lock cannot be granted or renewed: reconnect the other machines",
-			"path", path, "cause", "no majority of the voters is reachable")
+// lockBesideOthers is lock with confirmOtherLocks.
+func (n *node) lockBesideOthers(ctx context.Context, l rangeLock, claim Claim, wait bool) error {
+	unconfirmed := n.confirmOtherLocks(ctx, l.pid, claim)
+	if unconfirmed != nil && !lacksMajority(unconfirmed) {
+		return unconfirmed
 	}
+	if err := n.lock(ctx, l, claim, wait); err != nil || unconfirmed == nil {
+		return err
+	}
+	// Either l has needed no majority, or that has just returned.
+	if err := n.confirmOtherLocks(ctx, l.pid, claim); err != nil && !lacksMajority(err) {
+		n.unlock(func(r rangeLocks) rangeLocks { return r.without(l) })
+		return err
+	}
+	return nil
 }
 
 // trying returns the context of a lock that is only tried, and how long it waits for another node.
 func (m *Mount) trying(request *fuse.Context) (context.Context, func(), time.Duration) {
 	wait := max(min(m.o.NameWait, tryWait), time.Nanosecond)
-	ctx, cancel := patient(request, 4*tryWait) // by then an absent leader is known to be so
+	ctx, cancel := patient(request, 4*tryWait) // a silence does not count
 	return ctx, cancel, wait
 }
 
@@ -130,15 +137,9 @@ func (n *node) confirmOtherLocks(ctx context.Context, pid uint32, claim Claim) e
 		if hold, _ := w.held(); hold.Sure() || w.n == n {
 			continue
 		}
-		use, err := w.n.beginLock(ctx, true, claim)
-		if errors.Is(err, ErrHeld) { // the holder may be waiting for n
-			w.lose()
-			return unix.EIO
-		}
-		if err != nil {
+		if err := w.confirmLocal(ctx, claim); err != nil {
 			return err
 		}
-		use.end(restTime)
 	}
 	return nil
 }
@@ -185,6 +186,9 @@ func (n *node) attempt(ctx context.Context, l rangeLock, claim Claim, wait bool)
 			}
 		}
 		w, err := n.beginLock(ctx, l.exclusive, claim)
+		if l.exclusive && lacksMajority(err) {
+			w, err = n.beginLocalLock(ctx, l, claim)
+		}
 		switch {
 		case err == nil:
 			blocker, changed := n.tryLock(l, w)

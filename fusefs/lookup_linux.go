@@ -84,7 +84,7 @@ func (s *server) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, 
 	n := s.node(in.NodeId)
 	if s.expects() {
 		if err := n.awaitBriefly(request(cancel, in), name); err != nil {
-			return statusOf(err)
+			return s.answer(in.NodeId, err)
 		}
 	}
 	err := error(unix.ENOENT)
@@ -101,7 +101,7 @@ func (s *server) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, 
 		out.SetEntryTimeout(keepTime)
 		return fuse.OK
 	}
-	return statusOf(err)
+	return s.answer(in.NodeId, err)
 }
 
 // surelyLacks reports whether a name is missing, if that can be told without the directory's path, which is slow to
@@ -183,7 +183,7 @@ func (s *server) Readlink(_ <-chan struct{}, in *fuse.InHeader) (target []byte, 
 		target = []byte(text)
 		return err
 	})
-	return target, statusOf(err)
+	return target, s.answer(in.NodeId, err)
 }
 
 // StatFs implements fuse.RawFileSystem.

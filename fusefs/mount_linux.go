@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -19,6 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/beneath"
+	"resonate/internal/leaf/incidents"
+	"resonate/internal/sys/process"
 )
 
 // A Mount is a folder that is mounted.
@@ -36,6 +37,7 @@ type Mount struct {
 
 	closing sync.RWMutex // guards root against the folder's calls, which may come after the end
 
+	incidents   *incidents.Log
 	nodes       table
 	handles     handles
 	listings    listings
@@ -81,6 +83,10 @@ func New(o Options) (_ *Mount, err error) {
 	m := &Mount{
 		o: o, owner: fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())}, closed: make(chan struct{}),
 		umask: ownUmask(), mostPinned: mostPinned(), waiting: make(waits),
+	}
+	m.incidents = incidents.New(o.Log)
+	if f, ok := o.Folder.(interface{ Incidents() *incidents.Log }); ok { // the daemon shows them in its status
+		m.incidents = f.Incidents()
 	}
 	m.expecter, _ = o.Folder.(Expecter)
 	m.arrivals, _ = o.Folder.(Arrivals)
@@ -260,7 +266,8 @@ func (m *Mount) Run(ctx context.Context) error {
 // container's, keeps the mount alive.
 const unmountTime = 3 * time.Second
 
-// Close unmounts. Programs that still use the mount get errors from now on; they are named in the log.
+// Close writes memory maps back, for which the Folder must still work, and unmounts. Programs that still use the mount
+// get errors from now on; they are named in the log.
 func (m *Mount) Close() error {
 	m.saveLockers()
 	defer m.saveInodes()
@@ -269,6 +276,7 @@ func (m *Mount) Close() error {
 		return nil
 	default:
 	}
+	m.writeBackAll()
 	unmounted := make(chan error, 1)
 	go func() { unmounted <- m.server.Unmount() }()
 	var err error
@@ -279,7 +287,8 @@ func (m *Mount) Close() error {
 		return nil
 	}
 	if err != nil {
-		m.o.Log.Warn("the mount is still in use; unmounting anyway", "mount", m.o.Dir, "by", users(m.o.Dir))
+		m.o.Log.Warn("the mount is still in use; unmounting anyway", "mount", m.o.Dir, "by", process.Using(m.o.Dir))
+		defer m.writeBackAll() // they have gone on meanwhile
 		if err := unmountDead(m.o.Dir); err != nil {
 			return fmt.Errorf("unmount %s: %w\nUnmount it with: fusermount3 -uz %s", m.o.Dir, err, m.o.Dir)
 		}
@@ -289,34 +298,18 @@ func (m *Mount) Close() error {
 	return nil
 }
 
-// users names the processes that have a file or their working directory below dir.
-func users(dir string) (out []string) {
-	links, _ := filepath.Glob("/proc/[0-9]*/fd/*")
-	cwds, _ := filepath.Glob("/proc/[0-9]*/cwd")
-	seen := map[string]bool{}
-	for _, link := range append(links, cwds...) {
-		target, err := os.Readlink(link)
-		if err != nil || target != dir && !within(dir, target) {
-			continue
-		}
-		if pid := strings.Split(link, "/")[2]; !seen[pid] {
-			seen[pid] = true
-			out = append(out, program(pid))
+// writeBackAll makes the kernel write back what programs have stored in memory maps.
+func (m *Mount) writeBackAll() {
+	var files sync.WaitGroup
+	defer files.Wait()
+	running := make(chan struct{}, 64) // each may wait for its lock, on a thread of its own
+	for _, h := range m.handles.all() {
+		if h.flags&unix.O_ACCMODE == unix.O_RDWR {
+			running <- struct{}{}
+			files.Go(func() {
+				h.n.invalidate(true) // a write that fails is an incident
+				<-running
+			})
 		}
 	}
-	return out
-}
-
-func within(dir, path string) bool {
-	rel, err := filepath.Rel(dir, path)
-	return err == nil && filepath.IsLocal(rel)
-}
-
-// program returns the name of a process, for display.
-func program(pid string) string {
-	name, err := os.ReadFile("/proc/" + pid + "/comm")
-	if err != nil || len(name) == 0 {
-		return "process " + pid
-	}
-	return string(name[:len(name)-1]) + " (" + pid + ")"
 }

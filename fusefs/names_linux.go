@@ -3,6 +3,7 @@ package fusefs
 import (
 	"context"
 	"path"
+	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
@@ -60,7 +61,7 @@ func (d directory) admit(ctx *fuse.Context, name string) error {
 
 // make creates anything but an open file.
 func (n *node) make(ctx *fuse.Context, name string, mode, umask uint32, out *fuse.EntryOut, create func(beneath.Ref, uint32) error) fuse.Status {
-	return statusOf(n.add(ctx, name, mode&unix.S_IFMT == unix.S_IFDIR, func(d directory) error {
+	return n.m.answer(n.id, n.add(ctx, name, mode&unix.S_IFMT == unix.S_IFDIR, func(d directory) error {
 		if err := d.admit(ctx, name); err != nil {
 			return err
 		}
@@ -152,10 +153,10 @@ func (s *server) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, 
 	ctx, n := request(cancel, &in.InHeader), s.node(in.NodeId)
 	for range mostVanished {
 		if err := n.createOrOpen(ctx, in, name, out); err != errVanished {
-			return statusOf(err)
+			return s.answer(in.NodeId, err)
 		}
 	}
-	return statusOf(s.stale.note(name))
+	return s.answer(in.NodeId, s.stale.note(name))
 }
 
 // mostVanished is how often other machines may create and remove a file before a program here gets its turn.
@@ -170,6 +171,7 @@ func (n *node) createOrOpen(ctx *fuse.Context, in *fuse.CreateIn, name string, o
 		return err
 	}
 	var h *handle
+	begun := time.Now()
 	err = n.inAt(path.Dir(p), func(d directory) (err error) {
 		h, err = d.create(ctx, in, name, out)
 		if err == unix.EEXIST && in.Flags&unix.O_EXCL == 0 {
@@ -177,6 +179,9 @@ func (n *node) createOrOpen(ctx *fuse.Context, in *fuse.CreateIn, name string, o
 		}
 		return err
 	})
+	if h != nil && in.Flags&unix.O_EXCL != 0 {
+		h.n.created.Store(new(begun))
+	}
 	if h != nil && h.writes {
 		h.n.writeUnder(hold, p)
 		return nil
@@ -226,7 +231,7 @@ func (c creation) open(ctx *fuse.Context, ref beneath.Ref, flags uint32, out *fu
 
 // Tmpfile implements fuse.RawFileSystem. A file without a name needs no lock.
 func (s *server) Tmpfile(cancel <-chan struct{}, in *fuse.CreateIn, out *fuse.CreateOut) fuse.Status {
-	return statusOf(s.node(in.NodeId).in(func(d directory) error {
+	return s.answer(in.NodeId, s.node(in.NodeId).in(func(d directory) error {
 		if ours(d.at) {
 			return unix.EPERM
 		}

@@ -3,6 +3,7 @@ package fusefs
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
@@ -56,7 +57,8 @@ type node struct {
 
 	inodes   inodes
 	rewrite  rewrite
-	farEdits atomic.Uint32 // how often a peer has changed it while it was not downloaded
+	created  atomic.Pointer[time.Time] // when a program created it with O_EXCL; nil: none has
+	farEdits atomic.Uint32             // how often a peer has changed it while it was not downloaded
 
 	known   atomic.Bool // the kernel may have its attributes; set before they are read
 	paged   atomic.Bool // it is open, and the kernel may have pages of it

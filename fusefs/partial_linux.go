@@ -100,7 +100,7 @@ func (n *node) fetchAhead(request *fuse.Context) (*download, error) {
 	ctx, cancel := patient(request, openTime)
 	defer cancel()
 	if d.Coming, err = n.m.far.FetchAhead(ctx, p); err != nil {
-		return nil, unix.EIO
+		return nil, notSupplied(err)
 	}
 	if d.Coming == nil {
 		return nil, nil
@@ -202,7 +202,7 @@ func (n *node) beginPostponed(request *fuse.Context, f *file) error {
 	}
 	if d == nil {
 		if n.endDownload() != nil {
-			err = unix.EIO // it was replaced or deleted before any of it was read
+			err = errReplacedUnread
 		}
 	}
 	n.mu.Lock()
@@ -214,7 +214,7 @@ func (n *node) beginPostponed(request *fuse.Context, f *file) error {
 	case f.download.became(&d.stat):
 		return n.readFrom(d)
 	default:
-		err = unix.EIO
+		err = errReplacedUnread
 	}
 	if d != nil {
 		d.Close()
@@ -266,7 +266,7 @@ func (n *node) reachToRead(request *fuse.Context, inode uint64) (*file, error) {
 			return nil, err
 		}
 	}
-	return nil, unix.EIO
+	return nil, errLockLost
 }
 
 // readAgain reports whether a read of f that has failed is to be repeated: a peer has overwritten that version, and the
@@ -302,7 +302,7 @@ func (d *download) read(request *fuse.Context, fd int, dest []byte, off int64) (
 	case ctx.Err() != nil:
 		return 0, context.Cause(ctx)
 	}
-	return 0, unix.EIO
+	return 0, notSupplied(err)
 }
 
 // endDownload switches the handles of a file that was being downloaded to the file in the store.

@@ -12,7 +12,7 @@ type preparing struct{ *server }
 // GetAttr implements fuse.RawFileSystem.
 func (s preparing) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
 	if err := s.deferred.await(cancel, &in.InHeader); err != nil {
-		return statusOf(err)
+		return s.answer(in.NodeId, err)
 	}
 	status := s.server.GetAttr(cancel, in, out)
 	s.node(in.NodeId).describeEarlier(in.NodeId, out)
@@ -24,7 +24,7 @@ func (s preparing) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse
 	n := s.node(in.NodeId)
 	if in.Valid&(fuse.FATTR_SIZE|fuse.FATTR_MTIME) != 0 {
 		if err := n.truncatePending(request(cancel, &in.InHeader), 0, false); err != nil {
-			return statusOf(err)
+			return s.answer(in.NodeId, err)
 		}
 	}
 	status := s.server.SetAttr(cancel, in, out)
@@ -36,7 +36,7 @@ func (s preparing) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse
 func (s preparing) Writev(cancel <-chan struct{}, in *fuse.WriteIn, data [][]byte) (uint32, fuse.Status) {
 	h := s.handles.get(in.Fh)
 	if err := h.beforeChange(cancel, &in.InHeader); err != nil {
-		return 0, statusOf(err)
+		return 0, s.answer(in.NodeId, err)
 	}
 	defer h.n.noteOutput(in.Size)
 	return s.server.Writev(cancel, in, data)
@@ -45,7 +45,7 @@ func (s preparing) Writev(cancel <-chan struct{}, in *fuse.WriteIn, data [][]byt
 // Fallocate implements fuse.RawFileSystem.
 func (s preparing) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.Status {
 	if err := s.handles.get(in.Fh).beforeChange(cancel, &in.InHeader); err != nil {
-		return statusOf(err)
+		return s.answer(in.NodeId, err)
 	}
 	return s.server.Fallocate(cancel, in)
 }
@@ -97,7 +97,7 @@ func (s preparing) locking(cancel <-chan struct{}, in *fuse.LkIn, set func(<-cha
 		if status := set(cancel, in); !status.Ok() {
 			return status
 		}
-		return statusOf(err)
+		return s.answer(in.NodeId, err)
 	}
 	h.locks.Store(true)
 	h.n.endFlush()

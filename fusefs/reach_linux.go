@@ -169,7 +169,7 @@ func (n *node) refuseDisplaced(f *file) error {
 	if p, inside := strings.CutPrefix(whole, n.m.prefix); err != nil || !inside || !hidden(p) {
 		return nil
 	}
-	return unix.ESTALE
+	return causedError{unix.ESTALE, "a peer has deleted or replaced the open file"}
 }
 
 // pin gives a directory its descriptor, unless too many have one.

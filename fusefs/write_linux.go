@@ -3,9 +3,11 @@ package fusefs
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -30,6 +32,8 @@ type writing struct {
 	since time.Time
 	users int // changes that are under way, and locks of programs; guarded by the mutex of n
 	rest  *time.Timer
+
+	private atomic.Bool // see keepPrivate
 
 	mu    sync.Mutex
 	hold  Hold
@@ -98,6 +102,9 @@ func (m *Mount) hold(ctx context.Context, c Claim, find func() ([]string, error)
 		var hold Hold
 		if hold, err = m.o.Folder.Hold(ctx, c); errors.Is(err, ErrArriving) {
 			err = transferError{m.awaitingHold(c)}
+		}
+		if errors.Is(err, ErrHeld) || errors.Is(err, ErrCutOff) {
+			err = &fs.PathError{Op: "lock", Path: paths[0], Err: err}
 		}
 		if err != nil {
 			break
@@ -198,7 +205,7 @@ func (n *node) begin(ctx context.Context, d need, acquire func() (Hold, string, 
 		w.replace(hold, path, isShared(before) && before.Valid())
 	}
 	if err == nil && n.lost.Load() { // the newest version has come under a lock that was granted here alone
-		err = unix.EIO
+		err = errLockLost
 	}
 	if err != nil && w != nil {
 		w.end(0)
@@ -300,7 +307,7 @@ func truncate(size int64) edit {
 // write changes the content of a file under its lock. flags are those that it is open with.
 func (n *node) write(request *fuse.Context, flags uint32, do edit) error {
 	awaitsDownload := flags&unix.O_NONBLOCK != 0 && n.isFar() // its open has not waited for that, so beginWrite does
-	if awaitsDownload {
+	if awaitsDownload || flags&unix.O_NONBLOCK != 0 && len(n.m.lockers.of(request.Pid)) > 0 {
 		flags &^= unix.O_NONBLOCK
 	}
 	ctx, cancel, claim := n.m.waitingToWrite(request, flags)
@@ -387,7 +394,7 @@ func (s *server) Writev(cancel <-chan struct{}, in *fuse.WriteIn, data [][]byte)
 		}
 		return span{off, off + int64(in.Size)}, err
 	})
-	return written, statusOf(err)
+	return written, s.answer(in.NodeId, err)
 }
 
 func writeAt(fd int, data [][]byte, off int64) (written uint32, err error) {
@@ -406,7 +413,7 @@ func writeAt(fd int, data [][]byte, off int64) (written uint32, err error) {
 
 // Fallocate implements fuse.RawFileSystem.
 func (s *server) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.Status {
-	return statusOf(s.node(in.NodeId).write(request(cancel, &in.InHeader), 0, func(fd int) (span, error) {
+	return s.answer(in.NodeId, s.node(in.NodeId).write(request(cancel, &in.InHeader), 0, func(fd int) (span, error) {
 		changed := span{int64(in.Offset), int64(in.Offset + in.Length)}
 		if in.Mode&^(unix.FALLOC_FL_KEEP_SIZE|unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_ZERO_RANGE) != 0 { // what follows may move
 			changed.end = toEnd

@@ -40,6 +40,7 @@ type document struct {
 	next   string            // its name after a rename that may yet turn out to be an editor's save; "": none
 	claims []claim           // held, oldest first
 	free   bool              // it is valid without a session
+	sole   bool              // it is known to be exclusive
 	stays  bool              // a command works at its first name, which it keeps
 	until  time.Time         // when it expires, as far as this node knows
 	saved  bool              // it has a file: see store.go
@@ -166,6 +167,7 @@ func (ds *documents) add(q control.LockRequest, held *desk.Lock, until time.Time
 	d := ds.all[familyOf(held.ID)]
 	if d == nil {
 		d = &document{home: s.Path, claims: []claim{{held.ID, s, held.Grant.Token}}, free: !q.Session}
+		d.sole = !q.Shared && q.Permits == 0
 		ds.all[familyOf(held.ID)] = d
 	}
 	d.id, d.first, d.stays, d.until = held.ID, s, q.Batch, until
@@ -179,6 +181,12 @@ func (ds *documents) changed(d *document) {
 		lock = replica.OwnLock{Scopes: d.scopes(), Token: d.claims[len(d.claims)-1].token, Free: d.free, Waits: d.waits()}
 	}
 	ds.save(d)
+	if d.saved && d.sole {
+		lock.Until = d.until
+		for _, c := range d.claims {
+			lock.CheckedOut = append(lock.CheckedOut, c.scope)
+		}
+	}
 	ds.l.files.SetOwnLock(keyOf(d.id), lock)
 	if ds.changes != nil {
 		close(ds.changes)
@@ -253,6 +261,12 @@ func (ds *documents) requests(id locking.RequestID) []locking.RequestID {
 // renew is desk.Renew for all claims of a lock.
 func (ds *documents) renew(ctx context.Context, id locking.RequestID, ttl time.Duration) error {
 	until := time.Now().Add(ttl)
+	ds.with(id, func(d *document) {
+		if d.saved && until.Before(d.until) { // the table may shorten it, and its answer get lost
+			d.until = until
+			ds.changed(d)
+		}
+	})
 	var done []locking.RequestID
 	for {
 		left := slices.DeleteFunc(ds.requests(id), func(r locking.RequestID) bool { return slices.Contains(done, r) })
@@ -272,7 +286,7 @@ func (ds *documents) renew(ctx context.Context, id locking.RequestID, ttl time.D
 func (ds *documents) setExpiry(id locking.RequestID, until time.Time) {
 	ds.with(id, func(d *document) {
 		d.until = until
-		ds.save(d)
+		ds.changed(d)
 	})
 }
 

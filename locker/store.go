@@ -23,6 +23,7 @@ const (
 	// Each further line has a claim: its ID, its token, and its name.
 	lockFormat  = "%x %d %d %q %q %q\n"
 	claimFormat = "%x %d %d %q\n"
+	soleLine    = "exclusive\n" // the last line of such a lock
 
 	longLock = 45 * time.Second // more than that of a command, less than the shortest -offline
 )
@@ -51,6 +52,9 @@ func (d *document) encode() []byte {
 	for _, c := range d.claims {
 		text = fmt.Appendf(text, claimFormat, c.id, c.token.Generation, c.token.Index, c.scope.Path)
 	}
+	if d.sole {
+		text = append(text, soleLine...)
+	}
 	return text
 }
 
@@ -65,6 +69,7 @@ func decodeDocument(text string) *document {
 	}
 	d.id, d.until = locking.RequestID(id), time.Unix(until, 0)
 	for line := range strings.Lines(rest) {
+		d.sole = line == soleLine
 		c := claim{scope: d.first}
 		if _, err := fmt.Sscanf(line, claimFormat, &id, &c.token.Generation, &c.token.Index, &c.scope.Path); err == nil && len(id) == len(c.id) {
 			c.id = locking.RequestID(id)

@@ -9,7 +9,9 @@ import (
 	"syscall"
 	"time"
 
+	"resonate/chores"
 	"resonate/fusefs"
+	"resonate/internal/leaf/sleep"
 	"resonate/locking"
 	"resonate/replica"
 )
@@ -40,8 +42,19 @@ func (f *MountedFolder) Run(ctx context.Context) {
 	if f.marker != nil {
 		parts.Go(func() { f.n.locks.WatchOthers(ctx, f.markLocked) })
 	}
+	if f.n.desk != nil {
+		parts.Go(func() {
+			for sleep.For(ctx, chores.Next(renewEvery)) == nil {
+				f.n.desk.Probe()
+			}
+		})
+	}
 	f.n.replica.EndHolds(ctx)
 }
+
+// renewEvery is how often a node with a mount renews its lease. Programs wait in a silence for as long as that is
+// valid, so most of it should be left when one begins.
+const renewEvery = 5 * time.Second
 
 // Hold implements fusefs.Folder.
 func (f *MountedFolder) Hold(ctx context.Context, c fusefs.Claim) (fusefs.Hold, error) {
@@ -58,19 +71,25 @@ func (f *MountedFolder) Hold(ctx context.Context, c fusefs.Claim) (fusefs.Hold, 
 		Sure: c.Sure, Shared: c.Shared, Linked: c.Linked, Dir: c.Dir, Wait: c.Wait, Owner: c.Owner,
 		Entry: c.Entry, Removes: c.Removes, Shallow: c.Shallow, Brief: c.Brief,
 	})
-	switch {
-	case errors.Is(err, replica.ErrDeadlock):
-		return nil, fusefs.ErrDeadlock
-	case errors.Is(err, replica.ErrHeld):
-		return nil, fusefs.ErrHeld
-	case errors.Is(err, replica.ErrArriving):
-		return nil, fusefs.ErrArriving
-	case errors.Is(err, replica.ErrCutOff):
-		return nil, fusefs.ErrCutOff
-	case err != nil:
-		return nil, err
+	if err != nil {
+		return nil, holdError(err)
 	}
 	return mountHold{h, f}, nil
+}
+
+// holdError returns the mount's error for one of the replica.
+func holdError(err error) error {
+	switch {
+	case errors.Is(err, replica.ErrDeadlock):
+		return fusefs.ErrDeadlock
+	case errors.Is(err, replica.ErrHeld):
+		return fusefs.ErrHeld
+	case errors.Is(err, replica.ErrArriving):
+		return fusefs.ErrArriving
+	case errors.Is(err, replica.ErrCutOff):
+		return fusefs.ErrCutOff
+	}
+	return err
 }
 
 // Opens implements fusefs.Folder.
@@ -133,6 +152,12 @@ var (
 )
 
 func (h mountHold) Release() { h.End() }
+
+func (h mountHold) KeepPrivate(created time.Time) error {
+	return holdError(h.Hold.KeepPrivate(created))
+}
+
+func (h mountHold) WithholdScratch() error { return holdError(h.Hold.WithholdScratch()) }
 
 func (h mountHold) Share(owner string, since time.Time) fusefs.Hold {
 	if shared := h.Hold.Share(owner, since); shared != nil {
@@ -234,7 +259,7 @@ func (f *MountedFolder) WouldIgnore(from, to string) bool { return f.n.replica.W
 
 // Move implements fusefs.Far.
 func (f *MountedFolder) Move(ctx context.Context, from, to string) error {
-	return renameError(f.n.replica.RenameOver(ctx, from, to))
+	return holdError(f.n.replica.RenameOver(ctx, from, to))
 }
 
 // MoveOver implements fusefs.Replacer.
@@ -244,17 +269,10 @@ func (f *MountedFolder) MoveOver(ctx context.Context, from, to string) error {
 
 // Exchange implements fusefs.Replacer.
 func (f *MountedFolder) Exchange(ctx context.Context, a, b, via string) error {
-	return renameError(f.n.replica.Exchange(ctx, a, b, via))
+	return holdError(f.n.replica.Exchange(ctx, a, b, via))
 }
 
 // SetFar implements fusefs.Setter.
 func (f *MountedFolder) SetFar(path string, mode *uint32, mtime *int64) bool {
 	return f.n.replica.SetElsewhere(path, mode, mtime)
-}
-
-func renameError(err error) error {
-	if errors.Is(err, replica.ErrHeld) {
-		return fusefs.ErrHeld
-	}
-	return err
 }

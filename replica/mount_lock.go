@@ -97,6 +97,8 @@ func (h mountLockHost) LacksOnlyContent(path string) bool     { return h.r.lacks
 func (h mountLockHost) Resume(path string)                    { h.r.resume(path) }
 func (h mountLockHost) DropChange(path string)                { h.r.paths.setChange(path, nil) }
 
+func (h mountLockHost) CheckOut(s locking.Scope) (locking.Token, bool) { return h.r.own.CheckOut(s) }
+
 func (h mountLockHost) Removable(path string) bool { return h.r.isRemovable(path) }
 
 func (h mountLockHost) Announced(covers func(string) bool) func() bool {

@@ -22,6 +22,7 @@ import (
 	"resonate/cmd/resonate/internal/localnodes"
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/leaf/incidents"
 	"resonate/internal/sys/process"
 	"resonate/internal/testkit/safety"
 	"resonate/internal/testkit/settle"
@@ -47,6 +48,8 @@ type cluster struct {
 	root    string
 	daemons []*daemon
 	revive  func() // called while waiting, to restart daemons that are meant to die; may be nil
+
+	incidents []string // see expectIncidents
 }
 
 func newCluster(t testing.TB) *cluster { return &cluster{t: t, root: scratch(t)} }
@@ -311,6 +314,12 @@ func (d *daemon) cleanup() {
 	for _, bad := range []string{"DATA RACE", "panic:", "fatal error:"} {
 		if i := bytes.Index(log, []byte(bad)); i >= 0 {
 			d.c.t.Errorf("%s in the log of %s:\n%s", bad, d.name, log[i:min(len(log), i+6000)])
+		}
+	}
+	for line := range strings.Lines(string(log)) {
+		expected := func(text string) bool { return strings.Contains(line, text) }
+		if strings.Contains(line, incidents.Message) && !slices.ContainsFunc(d.c.incidents, expected) {
+			d.c.t.Errorf("unexpected in the log of %s: %s", d.name, line)
 		}
 	}
 	if d.c.t.Failed() {

@@ -142,6 +142,7 @@ func TestLazyRenameToIgnoredName(t *testing.T) {
 	}
 	lazy.mustPrint("", "echo old > f.bak; mkdir d.bak e")
 	full.kill()
+	c.expectIncidents("cannot be downloaded")
 	rename("d", "d.bak", 0, unix.EIO)
 	rename("f.bak", "f", unix.RENAME_EXCHANGE, unix.EIO)
 	lazy.mustPrint("old d/a d/sub", "test -d d.bak; echo $(cat f.bak) d/*")
@@ -176,6 +177,7 @@ func TestLazyFailedRenameKeepsTarget(t *testing.T) {
 			c.settled()
 			want, _ := treeIn(full.dir)
 			lazy.stop()
+			c.expectIncidents("fault asked for")
 			mounts := lazy.logged("Mounted at")
 			lazy.start(envFault + "=" + row.fault + ":EIO")
 			c.until(time.Minute, func() error {

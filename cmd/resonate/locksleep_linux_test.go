@@ -48,6 +48,7 @@ func newSleepPlay(t *testing.T, seed uint64) *sleepPlay {
 		cluster: c, all: c.daemons, net: w, begun: time.Now(), r: rand.New(rand.NewPCG(seed, 1)),
 		history: map[string][]porcupine.Operation{}, counts: map[string]int{},
 	}}
+	c.expectIncidents("") // any: the faults outlast the lease
 	c.daemons[p.r.IntN(len(c.daemons))].program = *oldRelease
 	for i, d := range c.daemons {
 		d.args = append(d.args, "-session", lockSession.String())

@@ -57,6 +57,9 @@ func mountedWith(t *testing.T, args []string, names ...string) *cluster {
 	return c
 }
 
+// expectIncidents allows the mounts to log errors and time-outs with one of some texts. Any other fails the test.
+func (c *cluster) expectIncidents(texts ...string) { c.incidents = append(c.incidents, texts...) }
+
 func (d *daemon) mount() string { return d.dir + "-resonate" }
 
 // startMounted starts a daemon, and waits for its mount. Its cleanup ensures that nothing hangs on a dead mount.
@@ -376,6 +379,7 @@ func TestMountKeepsOtherWritersOut(t *testing.T) {
 		return
 	}
 	c := mounted(t, "a", "b")
+	c.expectIncidents("EBUSY")
 	a, b := c.daemons[0], c.daemons[1]
 	if err := os.WriteFile(filepath.Join(a.mount(), "f"), []byte("old"), 0o644); err != nil {
 		t.Fatal(err)
@@ -428,6 +432,7 @@ func TestMountWithoutMajority(t *testing.T) {
 		t.Run(row.partition, func(t *testing.T) {
 			t.Parallel()
 			c := mountedWith(t, []string{"-partition", row.partition}, "a", "b", "c")
+			c.expectIncidents("no majority", "EBUSY")
 			file := filepath.Join(c.daemons[2].mount(), "f")
 			if err := os.WriteFile(file, []byte("before"), 0o644); err != nil {
 				t.Fatal(err)

@@ -87,6 +87,7 @@ func TestMountFencesALostLock(t *testing.T) {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
 			c, voter, other := mountedPair(t, "-session", "5s")
+			c.expectIncidents("lost its lock")
 			voter.mustPrint("", "touch lock; echo first > data")
 			c.mustAgree()
 			program := other.shell(t)
@@ -137,7 +138,8 @@ func TestMountFencesALockThroughARestart(t *testing.T) {
 	for name, end := range map[string]func(*daemon){"stop": (*daemon).stop, "kill": (*daemon).kill} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, voter, d := mountedPair(t)
+			c, voter, d := mountedPair(t)
+			c.expectIncidents("lost its lock")
 			d.mustPrint("", "touch lock; echo first >data")
 			program, data := d.shell(t), d.mount()+"/data"
 			program.must("", "exec 7<lock; flock 7")
@@ -161,6 +163,7 @@ func TestMountFencesAWriteThatWasNotSeen(t *testing.T) {
 		return
 	}
 	c, voter, other := mountedPair(t, "-session", "5s")
+	c.expectIncidents("lost its lock")
 	voter.mustPrint("", "touch lock; echo first > journal")
 	c.mustAgree()
 	t.Cleanup(other.kill)
@@ -382,7 +385,8 @@ func TestMountWithAnAbsentPeer(t *testing.T) {
 	if level.RanAsUser(t) {
 		return
 	}
-	c, voter, other := mountedPair(t, "-lock-timeout", "1s")
+	c, voter, other := mountedPair(t, "-lock-timeout", "1s", "-session", "10s")
+	c.expectIncidents("no majority")
 	voter.mustPrint("", "echo first > f")
 	c.mustAgree()
 	voter.freeze()
@@ -404,7 +408,8 @@ func TestMountConfirmsALocalLock(t *testing.T) {
 	if level.RanAsUser(t) {
 		return
 	}
-	c, voter, other := mountedPair(t)
+	c, voter, other := mountedPair(t, "-session", "5s")
+	c.expectIncidents("lost its lock")
 	voter.mustPrint("", "touch first second; flock first true")
 	c.mustAgree()
 	voter.freeze()

@@ -42,6 +42,7 @@ func TestMountLockCoversOneFile(t *testing.T) {
 		return
 	}
 	c, a, b := mountedPair(t)
+	c.expectIncidents("EBUSY")
 	editor := a.shell(t)
 	editor.must("", "echo text > document; exec 7<document; flock 7; while :; do echo line; sleep 0.01; done >log 7<&- &\nwriter=$!")
 	lock := b.awaitProgram("document", "exclusive")
@@ -202,6 +203,7 @@ func TestMountLocksNoIgnoredFile(t *testing.T) {
 		return
 	}
 	c, voter, other := mountedPair(t, "-partition", "readonly")
+	c.expectIncidents("EBUSY")
 	voter.mustPrint("", "echo target/ > .resonateignore; touch source")
 	c.mustAgree()
 	voter.shell(t).must("", "mkdir target; exec 7>target/lock 8<source; flock 7; flock 8")

@@ -44,6 +44,7 @@ func TestMountShowsALockedFileReadOnly(t *testing.T) {
 		return
 	}
 	c := mounted(t, "a", "b")
+	c.expectIncidents("EBUSY")
 	a, b := c.daemons[0], c.daemons[1]
 	a.mustPrint("", "umask 002; mkdir d; echo old >d/doc; echo x >d/other")
 	c.mustAgree()
@@ -87,6 +88,7 @@ func TestLockFollowsARenameInTheMount(t *testing.T) {
 		return
 	}
 	c := mounted(t, "a", "b")
+	c.expectIncidents("EBUSY")
 	a, b := c.daemons[0], c.daemons[1]
 	a.mustPrint("", "mkdir d; echo old >d/doc")
 	c.mustAgree()

@@ -35,6 +35,7 @@ func (d *daemon) flocks(name string) error {
 func TestMountsOfThreeMachines(t *testing.T) {
 	level.E2E(t)
 	p := newParted(t, map[string]string{"f": "before", "g": "before"}, "-mount", "auto", "-lock-timeout", "2s")
+	p.expectIncidents("ENOLCK", "EBUSY")
 	write := func(d *daemon, name, text string) {
 		t.Helper()
 		p.until(time.Minute, func() error { return os.WriteFile(d.seen(name), []byte(text), 0o644) })

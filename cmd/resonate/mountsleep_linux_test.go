@@ -45,6 +45,7 @@ func TestMountLocksAfterASleep(t *testing.T) {
 		{name: "deleted", mode: "-x", meanwhile: "rm deleted.data", want: fenced},
 	}
 	c, voter, laptop := mountedPair(t, "-session", "5s")
+	c.expectIncidents("lost its lock")
 	for i, p := range programs {
 		programs[i].shell = laptop.shell(t)
 		programs[i].shell.must("", fmt.Sprintf("touch %s.lock; exec 7<%[1]s.lock; flock %s 7; echo before >%[1]s.data", p.name, p.mode))
@@ -84,6 +85,7 @@ func TestMountLocksWhileTheVoterSleeps(t *testing.T) {
 		return
 	}
 	c, voter, laptop := mountedPair(t, "-session", "5s")
+	c.expectIncidents("no majority")
 	t.Cleanup(voter.kill)
 	voter.mustPrint("", "touch held wanted")
 	c.mustAgree()
@@ -96,9 +98,9 @@ func TestMountLocksWhileTheVoterSleeps(t *testing.T) {
 	waiter.must("No locks available", "flock -w 60 wanted true")
 	laptop.logs("cannot be granted or renewed", "no majority")
 	holder.must("Input/output error", "echo during >&7")
-	holder.must("No locks available", "flock 7")
+	holder.must("No locks available", "flock 7; flock 7")
 	holder.must("before", "flock -s 7 && cat held")
-	if n, most := laptop.logged("cannot be granted or renewed"), 1+int(time.Since(begun).Minutes()); n > most {
+	if n, most := laptop.logged("cannot be granted or renewed"), 2*(1+int(time.Since(begun).Minutes())); n > most {
 		t.Errorf("the cause is logged %d times, want at most %d", n, most)
 	}
 	voter.signal(syscall.SIGCONT)
@@ -117,6 +119,7 @@ func TestMountKeepsNoCopyOfSharedMemory(t *testing.T) {
 	}
 	needsPrograms(t, "sqlite3")
 	c, voter, laptop := mountedPair(t, "-session", "5s")
+	c.expectIncidents("lost its lock")
 	laptop.mustPrint("wal", "sqlite3 db 'pragma journal_mode=wal; create table t (n)'")
 	program := laptop.shell(t)
 	program.must("1", "coproc sqlite3 db; echo 'insert into t values (1); select 1;' >&${COPROC[1]}; read -r n <&${COPROC[0]}; echo $n")

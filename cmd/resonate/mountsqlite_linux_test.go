@@ -80,6 +80,7 @@ func newSharedDatabase(t *testing.T, nodes int, mode string, slow bool) *sharedD
 	needsPrograms(t, "sqlite3")
 	s := &sharedDatabase{mode: mode, failed: make(map[string]int)}
 	s.cluster, s.net = newMachines(t, nodes)
+	s.expectIncidents("") // any: the faults outlast the lease
 	if slow {
 		s.net.spread([][]int{{0}, {1}, {2}}[:nodes], slowLine)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"strings"
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
@@ -44,10 +45,12 @@ the host or its service restarts, as at your next login. resonate pause and reso
 					})
 					answered()
 					defer c.warnIfSilent()()
+					programs := manage.MountUsers(ctx, client)
 					if err := client.Stop(ctx); err != nil {
 						return failure.New("stop the daemon", err, manage.StopAdvice)
 					}
 					defer warnLacking(c, c.dir, lacking)
+					defer warnMountUsers(c, c.dir, programs)
 					return printStopped(c, c.dir)
 				})
 			}
@@ -59,6 +62,14 @@ the host or its service restarts, as at your next login. resonate pause and reso
 func warnLacking(c *call, top, lacking string) {
 	if lacking != "" {
 		c.warn(display.Name(top)+": "+display.Text(lacking), "to upload it, start the folder again, or run resonate sync; if it is paused, also resume it")
+	}
+}
+
+// warnMountUsers names the programs that were using the mount of a stopped folder.
+func warnMountUsers(c *call, top string, programs []string) {
+	if len(programs) > 0 {
+		c.warn(display.Name(top)+": the mount was in use by "+display.Text(strings.Join(programs, ", ")),
+			"what they have written is in the folder; they get errors until they open their files again after the next start")
 	}
 }
 
@@ -88,6 +99,7 @@ func stopWaiting(ctx context.Context, c *call, operands []string) (bool, error) 
 func stopAll(ctx context.Context, c *call, m *manage.Manager) error {
 	for _, o := range m.UploadAll(ctx) {
 		defer warnLacking(c, o.Path, o.Lacking)
+		defer warnMountUsers(c, o.Path, o.Programs)
 	}
 	others, hostRan, err := m.StopAll(ctx)
 	if hostRan {

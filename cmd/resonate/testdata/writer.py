@@ -1,7 +1,7 @@
 """Drives LibreOffice Writer for TestLibreOffice. The argument is a directory for its profile.
 
-Each line of the input is "open PATH", "save PATH" or "close PATH", and is answered with "done". A save first adds the
-word "desktop" to the text.
+Each line of the input is "open PATH", "new PATH", "save PATH" or "close PATH", and is answered with "done". A save
+first adds the word "desktop" to the text.
 """
 import os
 import subprocess
@@ -36,6 +36,9 @@ try:
         verb, path = line.rstrip("\n").split(" ", 1)
         if verb == "open":
             documents[path] = desktop.loadComponentFromURL(uno.systemPathToFileUrl(path), "_blank", 0, ())
+        elif verb == "new":
+            documents[path] = desktop.loadComponentFromURL("private:factory/swriter", "_blank", 0, ())
+            documents[path].storeAsURL(uno.systemPathToFileUrl(path), ())
         elif verb == "save":
             text = documents[path].Text
             text.insertString(text.End, "desktop", False)

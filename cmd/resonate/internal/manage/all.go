@@ -16,6 +16,7 @@ type Outcome struct {
 	Paused    *control.Paused // by PauseAll
 	WasPaused bool            // before ResumeAll
 	Lacking   string          // by UploadAll
+	Programs  []string        // by UploadAll: those that use the mount
 	Err       error
 }
 

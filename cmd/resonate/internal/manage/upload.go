@@ -6,6 +6,7 @@ import (
 
 	"resonate/control"
 	"resonate/internal/health"
+	"resonate/internal/sys/process"
 )
 
 // UploadLast has a daemon that is about to be stopped upload its last changes. It returns what its store lacks then,
@@ -25,11 +26,21 @@ func UploadLast(ctx context.Context, client *control.Client, begin func()) (lack
 	return health.NotInStore(store)
 }
 
-// UploadAll is UploadLast for all folders. It returns those whose stores lack something.
+// UploadAll is UploadLast for all folders. It returns those whose stores lack something, or whose mounts are in use.
 func (m *Manager) UploadAll(ctx context.Context) []Outcome {
 	all, _ := m.withAll(ctx, func(ctx context.Context, client *control.Client, o *Outcome) error {
 		o.Lacking = UploadLast(ctx, client, func() {})
+		o.Programs = MountUsers(ctx, client)
 		return nil
 	})
-	return slices.DeleteFunc(all, func(o Outcome) bool { return o.Lacking == "" })
+	return slices.DeleteFunc(all, func(o Outcome) bool { return o.Lacking == "" && len(o.Programs) == 0 })
+}
+
+// MountUsers describes the programs that use the mount of a daemon.
+func MountUsers(ctx context.Context, client *control.Client) []string {
+	status, err := client.Status(ctx)
+	if err != nil || status.Mount == "" { // the stop reports the error
+		return nil
+	}
+	return process.Using(status.Mount)
 }

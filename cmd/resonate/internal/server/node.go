@@ -1,12 +1,9 @@
 package server
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"log/slog"
 	"runtime/debug"
-	"sync"
 	"syscall"
 	"time"
 
@@ -17,38 +14,11 @@ import (
 	"resonate/cmd/resonate/internal/patterns"
 	"resonate/control"
 	"resonate/folder"
-	"resonate/fusefs"
 	"resonate/internal/sys/errkind"
 	"resonate/node"
 	"resonate/reconcile"
 	"resonate/replica"
 )
-
-// serveMount mounts the folder, and unmounts it when ctx is done.
-func serveMount(ctx context.Context, s *config.Settings, n *node.Node, log *slog.Logger) error {
-	at, err := s.Mount.Mountpoint(s.Dir)
-	if err != nil {
-		return err
-	}
-	folder := n.Mounted(replica.Reach(s.Mount.Publish))
-	var far fusefs.Far
-	if s.Mount.Lazy {
-		far = folder
-	}
-	m, err := fusefs.New(fusefs.Options{
-		Dir: at, Store: s.Dir, Folder: folder, Far: far, Inodes: folder.InodesFile(), Lockers: folder.LockersFile(),
-		ReadOnly: s.Mount.ReadOnly, AllowOther: s.Mount.AllowOther,
-		WriteWait: time.Duration(s.Mount.Wait), NameWait: cmp.Or(min(NameWait, time.Duration(s.Mount.Wait)), NameWait), Log: log,
-	})
-	if err != nil {
-		return err
-	}
-	log.Info("Mounted at "+at, "dir", s.Dir)
-	var ends sync.WaitGroup
-	ends.Go(func() { folder.Run(ctx) })
-	defer ends.Wait()
-	return m.Run(ctx)
-}
 
 // diskReserve is the disk space, in bytes, that the history leaves free.
 const diskReserve = 1 << 30

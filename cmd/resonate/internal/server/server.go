@@ -177,16 +177,23 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 	stopped := make(chan struct{})
 	defer close(stopped)
 	stop := &stopper{cancel: cancel, stopped: stopped}
-	var cluster control.Cluster = daemonNode{n, stop, reload, p.hosting != nil, p.logFile()}
+	mount := newMount(s, n, p.log)
+	var cluster control.Cluster = daemonNode{n, stop, reload, p.hosting != nil, p.logFile(), mount}
 	if p.role.temporary() {
 		cluster = temporaryNode{n, stop}
 	}
 	locker := LockerOf(n)
-	part(func() error { return n.Run(ctx) })
-	part(func() error { return control.Serve(ctx, o.control, r.Served(), cluster, locker, n.Files(), p.log) })
-	if s.Mount.Path != "" {
-		part(func() error { return serveMount(ctx, s, n, p.log) })
+	nodeCtx := ctx
+	if s.Mount.Path != "" { // the node outlasts the mount, which needs locks to write memory maps back
+		var stopNode context.CancelCauseFunc
+		nodeCtx, stopNode = context.WithCancelCause(context.WithoutCancel(ctx))
+		part(func() error {
+			defer func() { stopNode(context.Cause(ctx)) }()
+			return mount.serve(ctx)
+		})
 	}
+	part(func() error { return n.Run(nodeCtx) })
+	part(func() error { return control.Serve(ctx, o.control, r.Served(), cluster, locker, n.Files(), p.log) })
 	if o.scripts != nil {
 		part(func() error { return control.ServeREST(ctx, o.scripts, r.Served(), locker, n.Files(), p.log) })
 	}
@@ -250,6 +257,7 @@ type daemonNode struct {
 	*reloader
 	hosted  bool
 	logFile string
+	mount   *mount
 }
 
 func (d daemonNode) LogFile() string { return d.logFile }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"resonate/index"
 	"resonate/locking"
@@ -19,10 +20,13 @@ type Lock struct {
 	Token  locking.Token
 	Free   bool // it is valid without a session
 	Waits  bool // a new name is not locked yet, so the rename must not be published
+
+	CheckedOut []locking.Scope // the names that no other node can lock before Until, wherever this one is
+	Until      time.Time
 }
 
-// Own has the locks of this node's users. The zero value is empty. Any goroutine may call Set and Any; the other
-// methods belong to the replica's loop.
+// Own has the locks of this node's users. The zero value is empty. Any goroutine may call Set, Any and CheckOut;
+// the other methods belong to the replica's loop.
 type Own struct {
 	count atomic.Int64
 
@@ -95,6 +99,24 @@ func (o *Own) remove(l *Lock) {
 			}
 		}
 	}
+}
+
+// CheckOut returns the token of the check-out that covers s.
+func (o *Own) CheckOut(s locking.Scope) (_ locking.Token, ok bool) {
+	if !o.Any() {
+		return locking.Token{}, false
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	now := time.Now()
+	for _, l := range o.byID {
+		covers := slices.ContainsFunc(l.CheckedOut, func(own locking.Scope) bool { return own.Covers(s) })
+		// The monotonic clock stops during a suspend, and the wall clock may be set back.
+		if covers && now.Before(l.Until) && now.Round(0).Before(l.Until) {
+			return l.Token, true
+		}
+	}
+	return locking.Token{}, false
 }
 
 // Any reports whether there is a lock.

@@ -15,7 +15,6 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/peers/barriers"
-	"resonate/replica/internal/core/peers/session"
 	"resonate/replica/internal/lock/permits"
 	"resonate/replica/internal/mount/fence"
 )
@@ -131,7 +130,11 @@ func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (
 			state = m.Permits.State(time.Now())
 			h.alone = m.Locks == nil || !m.Host.SharesLocks()
 			h.addOtherNames()
-			had = state == reconcile.LocksGranted && h.use()
+			if state == reconcile.LocksGranted {
+				had = h.use()
+			} else {
+				had = h.useCheckOut()
+			}
 			here = had && h.here()
 			m.allowFastHolds(here)
 		})
@@ -160,6 +163,9 @@ func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (
 			return nil, ErrCutOff
 		case cutOff, state == reconcile.NoLocks:
 			return h, h.arrived(ctx)
+		}
+		if state == reconcile.LocksSoon {
+			idle.Reset(ctx)
 		}
 		if err := sleep.For(ctx, holdStep); err != nil {
 			return nil, err
@@ -278,7 +284,12 @@ func (h *Hold) Valid() bool {
 }
 
 func (h *Hold) hasLock() bool {
-	return h.grant == nil || !h.dropped.Load() && !slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return !h.check(s) })
+	return h.grant == nil || !h.dropped.Load() && (h.hasClaims() || h.isCheckedOut())
+}
+
+// hasClaims reports whether the claims under which h was granted are valid.
+func (h *Hold) hasClaims() bool {
+	return !slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return !h.check(s) })
 }
 
 // check reports whether one of the hold's locks is still held, and covers s.
@@ -296,7 +307,7 @@ var errUnlocked = errors.New("the lock is not needed")
 // ask asks for the lock. It returns false and no error if the caller is to ask again, as when too many requests wait.
 // If the leader or the lock holder has gone away, it returns true without a lock, unless the hold has Options.Sure.
 func (h *Hold) ask(ctx context.Context, begun time.Time) (had bool, err error) {
-	if (h.o.Shared || !h.o.Sure && !h.m.ReadOnly) && h.m.Permits.LeaderAbsent() {
+	if !h.o.Sure && !h.m.ReadOnly && h.m.Permits.LeaderAbsent() {
 		return true, nil
 	}
 	borrowed, others := h.borrowAll()
@@ -322,24 +333,19 @@ const queuedPatience = 300 * time.Millisecond
 // time counts only while another node is known to use the lock: detecting an absent node takes longer.
 func (h *Hold) judgeWait(b *locking.Claim, absent bool, begun time.Time) error {
 	m, now := h.m, time.Now()
-	cutOff := m.Permits.LeaderAbsent()
-	if h.o.Shared && cutOff || absent && !h.o.Sure {
+	if absent && !h.o.Sure {
 		return errUnlocked
 	}
 	if renames := len(h.scopes) > 1 && !h.o.Sure && !h.o.Linked; renames && now.Sub(begun) >= queuedPatience && permits.WaitsForOwn(m.Locks, b) {
 		return errUnlocked // it is then published as a rename in the plain folder is
 	}
-	busy := cutOff || !h.o.Sure && m.ReadOnly
+	busy := !h.o.Sure && m.ReadOnly
 	if b != nil && m.Locks.Unheard() <= barriers.ProbeAfter {
 		holder := m.Sessions.Peers()[merkle.NodeID(b.Session.Node)]
-		answers := holder != nil && holder.Silence.Left(now) > session.SilentTime-barriers.ProbeAfter
-		busy = h.o.Sure || answers || b.Explicit() || b.Firm() && holder == nil && !absent || m.ReadOnly
+		busy = h.o.Sure || answers(holder) || b.Explicit() || b.Firm() && holder == nil && !absent || m.ReadOnly
 	}
-	switch {
-	case !busy || h.o.Wait == 0 || now.Sub(begun) < h.o.Wait || now.Sub(h.advanced) < h.o.Wait:
+	if !busy || h.o.Wait == 0 || now.Sub(begun) < h.o.Wait || now.Sub(h.advanced) < h.o.Wait {
 		return nil
-	case h.o.Sure && cutOff:
-		return ErrCutOff
 	}
 	return ErrHeld
 }

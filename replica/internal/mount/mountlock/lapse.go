@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/chores"
+	"resonate/internal/leaf/idle"
 	"resonate/internal/leaf/sleep"
 	"resonate/locking"
 	"resonate/merkle"
@@ -46,6 +47,7 @@ type lapse struct {
 	locking  bool              // the lock is being requested
 	asking   bool              // the peers were asked for their versions
 	asked    *barriers.Barrier // the barrier that follows those requests; nil: there is no peer
+	away     bool              // only a check-out has kept it valid, and it has no claim of its own since
 	askAfter time.Time
 }
 
@@ -129,13 +131,15 @@ func (h *Hold) noticeLapse(now time.Time) (since time.Time, lapsed bool) {
 // AwaitRegain returns when h is valid or lost, or when neither is to be expected soon.
 func (h *Hold) AwaitRegain(ctx context.Context) {
 	m := h.m
-	for begun := time.Now(); !h.Lost(); {
+	patience, cancel := idle.WithTimeout(context.Background(), regainPatience)
+	defer cancel()
+	for !h.Lost() && !isInterrupted(ctx) {
+		idle.Reset(ctx)
 		since, lapsed := h.noticeLapse(time.Now())
-		cutOff := lapsed && time.Since(since) >= regainPatience && !m.Locks.Sure()
-		if !lapsed || cutOff || time.Since(begun) >= regainPatience {
+		if !lapsed || time.Since(since) >= regainPatience && !m.Locks.Sure() {
 			return
 		}
-		if m.Loop.Do(ctx, func() { m.lapsesAt = time.Time{} }) != nil || sleep.For(ctx, holdStep) != nil {
+		if m.Loop.Do(patience, func() { m.lapsesAt = time.Time{} }) != nil || sleep.For(patience, holdStep) != nil {
 			return
 		}
 	}
@@ -154,6 +158,8 @@ func (m *Manager) tendLapses(now time.Time) {
 		if _, lapsed := h.noticeLapse(now); lapsed {
 			h.regain(now)
 			m.lapsesAt = now.Add(askAgainTime)
+		} else if h.isCheckedOut() {
+			h.tendCheckOut()
 		}
 	}
 	if locked {
@@ -231,7 +237,7 @@ func (h *Hold) requestAgain() {
 	m.Loop.Go(func() {
 		err := m.Permits.Await(m.Loop.Context(), r)
 		m.Loop.Post(func() {
-			if h.lapse.locking = false; err == nil && !granted && h.isLocked() {
+			if h.lapse.locking = false; err == nil && !granted && h.isLocked() && !h.isCheckedOut() {
 				h.forfeit("another machine may have taken it")
 			}
 		})
@@ -245,11 +251,12 @@ func (h *Hold) keepAgain(id locking.RequestID, g *locking.Grant) bool {
 	if !h.Shared() {
 		defer m.Permits.EndUses(h.scopes) // h still has its own uses
 	}
-	if !h.isLocked() || !m.Locks.Unbroken(h.token(), g) {
+	if !h.isLocked() || !m.Locks.Unbroken(h.token(), g) && !h.isCheckedOut() {
 		m.Locks.Discard(id)
 		return false
 	}
 	h.lapse.token.Store(&g.Token)
+	h.lapse.away = false
 	h.barrier = m.StartBarrier(g, onePath(h.path), false)
 	h.barrier.Persist()
 	if owner := h.lapse.declaredOwner(); h.Shared() {

@@ -1,7 +1,6 @@
 package mountlock
 
 import (
-	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -9,7 +8,6 @@ import (
 
 	"resonate/folder"
 	"resonate/index"
-	"resonate/internal/leaf/idle"
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/replica/internal/core/peers/barriers"
@@ -49,11 +47,15 @@ func (o *resolution) unlock() {
 	o.hold = nil
 }
 
-// Withholds reports whether a path belongs to a lost section.
-func (m *Manager) Withholds(path string) bool { return m.fences.StateOf(path) >= fence.Lost }
+// Withholds reports whether a path belongs to a lost section, or has a lock that only this node knows of.
+func (m *Manager) Withholds(path string) bool {
+	return m.fences.StateOf(path) >= fence.Lost || m.private.has(path)
+}
 
 // Defers reports whether peers' versions of a path have to wait.
-func (m *Manager) Defers(path string) bool { return m.Withholds(path) && m.yielding[path] == nil }
+func (m *Manager) Defers(path string) bool {
+	return m.fences.StateOf(path) >= fence.Lost && m.yielding[path] == nil
+}
 
 // blocks reports whether a hold has to wait for a resolution.
 func (m *Manager) blocks(h *Hold) bool {
@@ -65,6 +67,7 @@ func (m *Manager) blocks(h *Hold) bool {
 
 // Tend continues to resolve the lost sections, and removes the finished ones from the table.
 func (m *Manager) Tend(now time.Time) {
+	m.noteContact()
 	m.tendLapses(now)
 	for _, s := range m.fences.Unresolved() {
 		if m.lost[s.Section] == nil {
@@ -110,6 +113,8 @@ func (m *Manager) advance(s fence.Snapshot, o *resolution, now time.Time) {
 	}
 	switch {
 	case s.State == fence.Lost && m.regains(s.Section):
+	case s.State == fence.Lost && m.hasCheckedOut(onePath(s.Lock)) && !m.Locks.Sure(): // it was lost only by a restart
+		m.resolve(s.Section, s.Paths...)
 	case o.asking && !o.asked.Passed(), now.Before(o.after):
 	case o.asking:
 		o.asking, o.after = false, now.Add(askAgainTime)
@@ -268,12 +273,12 @@ func (m *Manager) isRecorded(path string, now index.Disk) bool {
 	return now.Inode == d.Inode && now.Size == d.Size && now.MTime == d.MTime
 }
 
-// errUndelivered reports that the lock of a Hold was lost, or may be lost before a peer has the change.
+// errUndelivered reports that the lock of a Hold was lost before a peer has the change.
 var errUndelivered = errors.New("the lock was lost before a peer had the changes")
 
 // Add notes that a program which has locked the file of h is about to change paths.
 func (h *Hold) Add(paths []string) error {
-	if h.grant == nil {
+	if h.grant == nil || h.isAwayWithCheckOut() {
 		return nil
 	}
 	paths = h.m.synced(paths)
@@ -298,59 +303,13 @@ type validity struct{ h *Hold }
 
 func (v validity) Valid() bool { return v.h.hasLock() }
 
-// confirmTime is how long a node that has reached no peer waits for the lock table to confirm that it is not cut off.
-const confirmTime = 2 * time.Second
-
-// Sync is AwaitReach for paths that were added. Without a peer it succeeds only if no other node can take the lock
-// over.
-func (h *Hold) Sync(ctx context.Context, paths []string, reach Reach) error {
-	err := h.sync(ctx, paths, reach)
-	if err == errUndelivered && !h.Valid() {
-		idle.Reset(ctx)
-		if h.AwaitRegain(ctx); h.Valid() {
-			idle.Reset(ctx)
-			return h.sync(ctx, paths, reach)
-		}
-	}
-	return err
-}
-
-func (h *Hold) sync(ctx context.Context, paths []string, reach Reach) error {
-	m := h.m
-	if h.grant == nil {
-		return m.awaitReach(ctx, paths, reach, nil)
-	}
-	if err := m.fences.Sync(); err != nil || reach == ReachLocal {
-		return err
-	}
-	reached := false
-	err := m.awaitReach(ctx, paths, reach, func(peerHas bool) bool { reached = peerHas; return !h.Valid() })
-	switch {
-	case errors.Is(err, context.Canceled):
-		return err
-	case err != nil || !h.Valid():
-		return errUndelivered
-	case reached:
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), confirmTime) // the wait may have used up ctx
-	defer cancel()
-	if m.Permits.LeaderAbsent() {
-		return errUndelivered
-	}
-	if _, err := m.Locks.Claims(ctx, onePath(h.path)); err != nil {
-		return errUndelivered
-	}
-	return nil
-}
-
 // deliverMost is how long the release of a program's lock waits for peers that answer, and make no progress.
 const deliverMost = 10 * time.Second
 
 // mayEnd reports whether the peers have the changes of a released hold, or waiting for that is useless.
 func (m *Manager) mayEnd(h *Hold, now time.Time) bool {
 	section := h.section.Load()
-	if section == nil {
+	if section == nil || h.isAwayWithCheckOut() {
 		return true
 	}
 	s := m.fences.Of(section.Lock)

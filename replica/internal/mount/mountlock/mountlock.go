@@ -9,6 +9,8 @@
 // have the changes (reach.go). If such a lock is lost, its changes are withheld until it is known whether another node
 // has changed the same files (lost.go). One that lasts is shown to all nodes, and may be shared with them (program.go).
 // One that has expired returns to its program if no other node has used it meanwhile (lapse.go).
+//
+// How long a program waits in a silence is in lease.go, and which locks it gets without a majority in away.go.
 package mountlock
 
 import (
@@ -42,6 +44,8 @@ type Host interface {
 	Files
 	// SharesLocks reports whether the cluster has another member, which locks must keep out.
 	SharesLocks() bool
+	// CheckOut returns the token of this node's check-out that covers s. Any goroutine may call it.
+	CheckOut(s locking.Scope) (_ locking.Token, ok bool)
 	// CountIncoming returns how many paths have a peer's version waiting.
 	CountIncoming() int
 	// Hurry fetches the incoming versions of the covered paths first.
@@ -122,6 +126,7 @@ type Manager struct {
 
 	settle   atomic.Pointer[func(context.Context)] // see ShowIn; nil: there is no mount
 	released released
+	private  private
 
 	mu       sync.Mutex
 	byPath   map[string][]*Hold // by each of their paths

@@ -11,7 +11,8 @@ import (
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/merkle"
-	"resonate/reconcile"
+	"resonate/replica/internal/core/peers/barriers"
+	"resonate/replica/internal/core/peers/session"
 	"resonate/replica/internal/lock/permits"
 )
 
@@ -28,7 +29,7 @@ var ErrDeadlock = fmt.Errorf("%w, and waits for this node", ErrHeld)
 // These end a wait, and make Hold send another request.
 var (
 	errJoin  = errors.New("the lock is shared")
-	errAgain = errors.New("the request makes way")
+	errAgain = errors.New("the request is withdrawn")
 )
 
 const (
@@ -44,7 +45,7 @@ func (h *Hold) Declare(owner string, since time.Time) {
 	if h.grant == nil {
 		return
 	}
-	if owner = locking.StampOwner(since, owner); !h.Shared() {
+	if owner = locking.StampOwner(since, owner); !h.Shared() && !h.isAwayWithCheckOut() {
 		h.declare(owner)
 	}
 	h.noteDeclared(owner)
@@ -61,7 +62,7 @@ func (h *Hold) Shared() bool { return h.claim != locking.RequestID{} }
 
 // Share returns a shared Hold to replace h, which the caller then ends. It returns nil if h is to stay.
 func (h *Hold) Share(owner string, since time.Time) *Hold {
-	if h.grant == nil || h.Shared() && h.owner == owner {
+	if h.grant == nil || h.Shared() && h.owner == owner || h.isCheckedOut() {
 		return nil
 	}
 	m := h.m
@@ -84,6 +85,8 @@ func (h *Hold) Share(owner string, since time.Time) *Hold {
 	return shared
 }
 
+var wholeFolder = []locking.Scope{{Kind: locking.Tree}}
+
 // await asks the lock table for scopes. It returns nil without a grant if the caller is to ask again.
 func (h *Hold) await(ctx context.Context, scopes []locking.Scope, begun time.Time) error {
 	var blocker *locking.Claim
@@ -98,10 +101,12 @@ func (h *Hold) await(ctx context.Context, scopes []locking.Scope, begun time.Tim
 			idle.Reset(ctx)
 		}
 		if h.o.Sure && h.m.lacksMajority() {
-			if h.o.Shared {
-				return errUnlocked
-			}
-			return ErrCutOff
+			return errAgain // Hold decides what is possible without one
+		}
+		if (h.o.Sure || h.m.ReadOnly && h.m.locksAny(wholeFolder)) && h.m.awaitsLeader() {
+			h.advanced = time.Now()
+			idle.Reset(ctx)
+			return nil
 		}
 		if err := h.judgeWait(b, absent, begun); err != nil || absent && !h.joins(b) {
 			return err
@@ -127,21 +132,9 @@ func (h *Hold) await(ctx context.Context, scopes []locking.Scope, begun time.Tim
 	return err
 }
 
-// electionTime is how long the leader may be silent until the waits of programs end. A majority has another by then.
-const electionTime = 8 * time.Second
-
-// lacksMajority reports whether a request that waits now will get no answer.
-func (m *Manager) lacksMajority() bool {
-	if m.Locks.Sure() {
-		return m.Locks.Unheard() >= electionTime
-	}
-	state := m.Permits.State(time.Now()) // as for a new request
-	return state == reconcile.NoLocks || state == reconcile.LocksCutOff
-}
-
 // advances reports whether a wait behind b is work that goes on, and does not count against its time-out. For a change,
-// that is a queue which moves. For a program's lock, it is a node that has no such lock, and still delivers its data:
-// a lock that lasts is declared.
+// that is a queue which moves. For a program's lock, it is a node that has no such lock: one that lasts is declared.
+// That node still delivers its data, or is silent until its lease ends.
 func (h *Hold) advances(b *locking.Claim) bool {
 	if b == nil || b.Firm() {
 		return false
@@ -150,7 +143,12 @@ func (h *Hold) advances(b *locking.Claim) bool {
 		return b.Request != h.blocker
 	}
 	holder := h.m.Sessions.Peers()[merkle.NodeID(b.Session.Node)]
-	return b.Held && holder != nil && holder.WantsNotices() && !holder.Silence.Absent(time.Now()) && !h.o.resolves
+	return b.Held && !h.o.resolves && (!answers(holder) || holder.WantsNotices())
+}
+
+// answers reports whether a peer, which may be nil, is connected and not late with an answer.
+func answers(p *session.Peer) bool {
+	return p != nil && p.Silence.Left(time.Now()) > session.SilentTime-barriers.ProbeAfter
 }
 
 // judgeRequest returns an error if a request that has waited behind b is to be replaced. c is nil for a delegation.

@@ -3,14 +3,18 @@ package mountlock
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"resonate/internal/leaf/idle"
+	"resonate/internal/leaf/incidents"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica/internal/core/peers/barriers"
 	"resonate/replica/internal/core/peers/copies"
 	"resonate/replica/internal/core/state/catalog"
+	"resonate/replica/internal/core/state/loop"
 	"resonate/syncproto"
 )
 
@@ -51,7 +55,7 @@ func (m *Manager) awaitReach(ctx context.Context, paths []string, reach Reach, s
 	err := m.Loop.Await(ctx, func() bool {
 		now, before := time.Now(), len(left)
 		left = slices.DeleteFunc(left, func(path string) bool { return m.hasReached(m.need(path, since), reach) })
-		if len(left) < before || m.delivers(left, now) {
+		if len(left) < before || m.delivers(left, now) || reach == ReachMost && m.awaitsLeader() {
 			idle.Reset(ctx)
 		}
 		if reached := len(left) == 0; stop != nil && stop(reached) || reached {
@@ -69,14 +73,29 @@ func (m *Manager) awaitReach(ctx context.Context, paths []string, reach Reach, s
 	switch {
 	case err == nil && refused:
 		return errRefused
-	case reach == ReachPeer && errors.Is(err, context.DeadlineExceeded):
+	case !errors.Is(err, context.DeadlineExceeded):
+		return err
+	case len(left) == 0:
 		return nil
 	}
-	return err
+	cause, err := loop.Call(context.WithoutCancel(ctx), m.Loop, func() (string, error) {
+		if m.Host.Work(left[0]).unsent() {
+			return "this machine has not sent it yet", nil
+		}
+		return m.Copies.Delay(m.need(left[0], since)), nil
+	})
+	switch {
+	case err != nil:
+		return err
+	case reach == ReachMost:
+		return fmt.Errorf("no majority of the voters has received the file (%s): %w", cause, context.DeadlineExceeded)
+	}
+	incidents.Add(ctx, left[0], "fsync timed out", "no peer has received the file ("+cause+")")
+	return nil
 }
 
 // errRefused reports that no majority will store a file until a user acts.
-var errRefused = errors.New("voters hold their own changes of the file: see resonate held on those machines")
+var errRefused = errors.New("too many voters cannot apply the file: see resonate status on those machines")
 
 // hasReached reports whether the given nodes store a file as it is here.
 func (m *Manager) hasReached(n copies.Need, reach Reach) bool {
@@ -97,7 +116,7 @@ func (m *Manager) awaitsPeer(n copies.Need, needsAnswers bool, now time.Time) bo
 	case m.Withholds(n.Path):
 		return false
 	case work.unsent():
-		return true
+		return !m.ReadOnly || m.Permits.State(now) != reconcile.LocksCutOff
 	case work.Held:
 		return false
 	}

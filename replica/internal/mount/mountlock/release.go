@@ -87,6 +87,7 @@ func (q *released) wake() {
 // End releases the lock once all changes made under it are published. It does not wait for that.
 func (h *Hold) End() {
 	if h.grant == nil {
+		h.endPrivacy()
 		return
 	}
 	h.m.mu.Lock()

@@ -1,0 +1,134 @@
+package fusefs
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"resonate/internal/files/unit"
+)
+
+// Without a majority, two kinds of exclusive locks are granted on this machine alone: those on a file that it has
+// created with O_EXCL and sent to nobody, and those that SQLite needs to read a database in WAL mode.
+
+// A localHold is a Hold that can keep the file of such a lock from the peers. The error is ErrCutOff if it may not.
+type localHold interface {
+	KeepPrivate(created time.Time) error
+	WithholdScratch() error
+}
+
+func lacksMajority(err error) bool { return errors.Is(err, ErrCutOff) || err == errLapsed }
+
+// beginLocalLock is beginLock for an exclusive lock that the cluster cannot grant.
+func (n *node) beginLocalLock(ctx context.Context, l rangeLock, c Claim) (*writing, error) {
+	reads := n.isLockOfWALReader(l)
+	if !reads && n.created.Load() == nil {
+		return nil, ErrCutOff
+	}
+	c.Shared = true
+	w, err := n.beginLock(ctx, false, c)
+	if err != nil {
+		return nil, err
+	}
+	hold, _ := w.held()
+	switch local, ok := hold.(localHold); {
+	case !ok, isShared(hold):
+		err = ErrCutOff
+	case hold.Sure() && hold.Valid(): // the majority is back
+	case reads:
+		err = local.WithholdScratch()
+	default:
+		err = w.keepPrivate(hold)
+	}
+	if err != nil {
+		w.end(0)
+		return nil, err
+	}
+	return w, nil
+}
+
+// keepPrivate keeps a new file from the peers until the cluster has granted its lock, or hold has ended.
+func (w *writing) keepPrivate(hold Hold) error {
+	local, ok := hold.(localHold)
+	if !ok || hold.Sure() { // it has lapsed
+		return ErrCutOff
+	}
+	if err := local.KeepPrivate(*w.n.created.Load()); err != nil {
+		return err
+	}
+	if !w.private.Swap(true) {
+		time.AfterFunc(confirmStep, w.confirmPrivate)
+	}
+	return nil
+}
+
+// confirmStep is the interval at which the cluster is asked for the lock of such a file.
+const confirmStep = 250 * time.Millisecond
+
+func (w *writing) confirmPrivate() {
+	w.n.mu.Lock()
+	ended := w.n.writes != w
+	w.n.mu.Unlock()
+	if ended {
+		return
+	}
+	ctx, cancel, claim := waiting(context.Background(), tryWait)
+	defer cancel()
+	claim.Sure = true
+	switch err := w.confirmLocal(ctx, claim); {
+	case err == nil:
+		w.private.Store(false)
+	case lacksMajority(err), errors.Is(err, context.DeadlineExceeded):
+		time.AfterFunc(confirmStep, w.confirmPrivate)
+	default:
+		w.lose()
+		if hold, _ := w.held(); !hold.Sure() {
+			hold.Release() // so that the file is sent
+		}
+	}
+}
+
+// confirmLocal asks the cluster for a lock that was granted without a majority. It is lost if another machine has it.
+func (w *writing) confirmLocal(ctx context.Context, claim Claim) error {
+	if w.isExclusive() {
+		claim.Shared, claim.Owner = false, nil
+	}
+	use, err := w.n.beginLock(ctx, true, claim)
+	if errors.Is(err, ErrHeld) { // the holder may be waiting for another lock of this program
+		w.lose()
+		return errLockLost
+	}
+	if err == nil {
+		use.end(restTime)
+	}
+	return err
+}
+
+// The bytes that SQLite locks in the shared memory of a database.
+const (
+	walWrite      = 120
+	walCheckpoint = 121
+	walFirstRead  = 123
+	walLastRead   = 127
+	walInUse      = 128
+)
+
+// isLockOfWALReader reports whether l is an exclusive lock that lets SQLite change only its shared memory. To rebuild
+// that, a reader takes the write lock and then the checkpoint lock. A writer has a read lock before the first, and a
+// checkpoint begins with the second.
+func (n *node) isLockOfWALReader(l rangeLock) bool {
+	path, err := n.path()
+	if err != nil || l.start < walWrite || l.end > walInUse || !unit.IsSharedMemory(n.m.root.OpenFile, path) {
+		return false
+	}
+	has := func(first, last uint64) bool {
+		return n.hasLock(func(o rangeLock) bool { return l.sameOwner(o) && o.start <= last && first <= o.end })
+	}
+	switch l.start {
+	case walWrite:
+		return !has(walFirstRead, walLastRead)
+	case walCheckpoint:
+		return has(walWrite, walWrite)
+	}
+	return true
+}
