@@ -24,6 +24,7 @@ type gitCase struct {
 	name     string
 	quick    bool   // it belongs to the first level of tests
 	held     bool   // in passes, the changes of one are a burst, which is approved after the meeting
+	packs    bool   // its result is that of packed-refs, so it does not apply to reftable
 	before   string // on one machine, before the first sync
 	one, two string
 	conflict string // the git directories that are reported, or ""
@@ -66,7 +67,7 @@ var gitCases = []gitCase{
 	{name: "commit and gc, gc", one: "commit x; git gc -q", two: "git gc -q", then: "clean; has x"},
 	{name: "commit and gc on both", one: "commit x; git tag -am t t; git gc -q", two: "commit y; git branch a/b; git gc -q", conflict: "r/.git", then: "clean; has x y; git rev-parse t a/b"},
 	{name: "gc, amend", before: "git commit -q --allow-empty -m old", one: "git gc -q", two: "git commit -q --allow-empty --amend -m 'keep new'", then: `clean; test "$(git branch)" = "* main"`},
-	{name: "packed branch deleted, gc", before: "git branch f; git gc -q", one: "git branch -qD f", two: "commit y; git gc -q", then: `has y; test "$(git branch)" = "* main"`},
+	{name: "packed branch deleted, gc", packs: true, before: "git branch f; git gc -q", one: "git branch -qD f", two: "commit y; git gc -q", then: `has y; test "$(git branch)" = "* main"`},
 	{name: "branch pruned, commit on it", quick: true, before: "git checkout -qb f; commit f; git checkout -q main", one: "git branch -qD f; git gc -q; git reflog expire --expire=now HEAD; rm -f .git/logs/HEAD; git gc -q --prune=now", two: "git checkout -q f; commit y", then: "clean; has f y"},
 	{name: "packed branch pruned, commit on it", before: "git checkout -qb f; commit f; git checkout -q main; prune", one: "git branch -qD f; prune", two: "git checkout -q f; commit y", then: "clean; has f y"},
 	{name: "held prune, commit", held: true, before: "git checkout -qb f; commit f; git checkout -q main", one: "git branch -qD f; git reflog expire --expire=now --all; git prune", two: "git checkout -q f; commit y", conflict: "r/.git", then: "clean; has f y"},
@@ -82,7 +83,7 @@ var gitCases = []gitCase{
 	{name: "linked work tree", before: "git worktree add -q ../w; echo 'gitdir: ../r/.git/worktrees/w' >../w/.git", one: "cd ../w; commit x", two: "cd ../w; commit y", conflict: "r/.git", then: "cd ../w; git diff --cached --quiet"},
 	{name: "submodule", before: "git clone -q . $SHARED/sub; git -c protocol.file.allow=always submodule -q add $SHARED/sub lib/s; git commit -qm s", one: "cd lib/s; commit x; git gc -q", two: "cd lib/s; commit y", conflict: "r/.git/modules/lib/s", then: "cd lib/s; clean; has x y"},
 	{name: "bare: gc, push", before: "git clone -q --bare --no-hardlinks . ../bare.git; push b", one: "git -C ../bare.git gc -q", two: "push y", then: `cd ../bare.git; has y; test "$(git branch)" = "* main"`},
-	{name: "bare: push and gc, gc", before: "git clone -q --bare --no-hardlinks . ../bare.git; push b", one: "push x; git -C ../bare.git gc -q", two: "git -C ../bare.git gc -q", conflict: "bare.git"},
+	{name: "bare: push and gc, gc", packs: true, before: "git clone -q --bare --no-hardlinks . ../bare.git; push b", one: "push x; git -C ../bare.git gc -q", two: "git -C ../bare.git gc -q", conflict: "bare.git"},
 	{name: "bare: push and gc, push", before: "git clone -q --bare --no-hardlinks . ../bare.git", one: "push x; git -C ../bare.git gc -q", two: "push y", conflict: "bare.git", then: "cd ../bare.git; test $(git branch | wc -l) = 2"},
 }
 
@@ -220,6 +221,9 @@ func gitMeeting(c gitCase, commits []string, sync func(), machines ...gitMachine
 // in time.
 func eachGitCase(t *testing.T, cases []gitCase, variants []int, test func(t *testing.T, c gitCase, variant int)) {
 	for _, c := range cases {
+		if c.packs && reftable {
+			continue
+		}
 		for _, variant := range variants {
 			t.Run(fmt.Sprintf("%s/%d", c.name, variant), func(t *testing.T) {
 				t.Parallel()
