@@ -24,7 +24,7 @@ const (
 )
 
 // movedRule ignores a path that has moved away from its pattern.
-var movedRule = ignore.Rule{Source: "resonate's state", Pattern: "ignored before its directory was renamed"}
+var movedRule = ignore.Rule{Source: "resonate's state", Pattern: "ignored before it or its directory was moved"}
 
 // An ignoredPath is a file or directory that was seen on the disk while it was ignored.
 type ignoredPath struct {

@@ -47,7 +47,7 @@ var moveOutcomes = []moveOutcome{
 	// A scan finds the moves of the single files, which the edit follows. Otherwise it keeps its name.
 	{"swap", "move D T; move E D; move T E", "write E/d=1", "*/d=1 E/a=a E/b=b E/S/c=c !*conflict* ...", ""},
 	{"moved and copied back", "move E O; cp O E", "write E/n=n", unchangedD + "E/d=d E/n=n O/d=d f=f", ""},
-	{"trash", "mkdir .Trash-1000; move E .Trash-1000/E", "write E/d=1", unchangedD + "E/d=1 .Trash-1000/E/d=d f=f", ""},
+	{"trash", "mkdir .trash; move E .trash/E", "write E/d=1", unchangedD + "E/d=1 .trash/E/d=d f=f", ""},
 	{"each into the other", "move D E/D", "move E D/E", "D/E/d=d E/D/a=a E/D/b=b E/D/S/c=c f=f", ""},
 	{"maildir", "move f E/f.S", "move f E/f.F", unchangedD + "E/d=d E/f.F=f", ""},
 	{"two directories of one name", "write U/x=x; move U N", "write U/y=y", unchangedD + "E/d=d f=f N/x=x U/y=y", ""},

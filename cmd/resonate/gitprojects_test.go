@@ -88,10 +88,11 @@ func TestGitWorkTreeOutlastsPruning(t *testing.T) {
 		p.a.create(gitCase{})
 		for _, tree := range []string{"$SHARED/w", "../w"} {
 			p.a.run("git worktree add -q --detach " + tree + "; cd " + tree + "; commit x; pwd >staged; git add staged")
+			p.a.run("git config extensions.worktreeConfig true; git -C " + tree + " config --worktree own.key 1")
 			p.sync()
 			p.b.run("rm -r .git/worktrees; git gc -q --prune=now") // as where the path does not exist
 			p.sync()
-			p.a.run("cd " + tree + "; git fsck; has x; git show :staged")
+			p.a.run("cd " + tree + "; git fsck; has x; git show :staged; git config own.key")
 			p.b.run("test -e .git/worktrees/w/HEAD")
 			p.a.run("git worktree remove -f " + tree)
 			p.sync()

@@ -159,10 +159,11 @@ func (f File) IsData() bool {
 	return f.Role == Object || f.Role == Table || strings.HasPrefix(f.Name, "lfs/objects/") || strings.HasPrefix(f.Name, "sharedindex.")
 }
 
-// MayNameData reports whether git may look for data that the file names.
+// MayNameData reports whether git may look for data that the file names. All files of a linked work tree count, so
+// that their deletions arrive together.
 func (f File) MayNameData() bool {
 	if f.Role == Other {
-		return f.Name == "shallow" || strings.HasPrefix(f.Name, TablesName+"/") || f.DefinesWorkTree()
+		return f.Name == "shallow" || strings.HasPrefix(f.Name, TablesName+"/") || f.WorkTree != ""
 	}
 	return f.Role != Object && f.Role != Table && !strings.HasSuffix(f.Name, ".lock")
 }

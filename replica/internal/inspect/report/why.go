@@ -122,7 +122,7 @@ func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found beneath.Info, s 
 	case w.Ignored == notSelected:
 		say("ignored", control.NotSelectedCause, selectRemedy(w.Path, e))
 	case moved != "":
-		say("ignored", "still ignored, as before its directory was renamed", moved)
+		say("ignored", "still ignored, as before its directory was renamed or it was moved to the trash", moved)
 	case w.Ignored != "" && missingRules != "":
 		say("ignored", "still ignored by the rule "+w.Ignored+", whose file is missing", missingRules)
 	case w.Ignored != "":
