@@ -17,6 +17,7 @@ import (
 	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
 	"resonate/internal/health"
+	"resonate/internal/leaf/amount"
 	"resonate/internal/machine"
 )
 
@@ -125,6 +126,9 @@ func renderMachine(m machine.Summary) string {
 		if m.Connected > 0 && f.State != machine.Connected {
 			lines = append(lines, display.Name(f.Folder)+": "+shareWords[f.State])
 		}
+	}
+	if !m.LastSeen.IsZero() {
+		lines = append(lines, "last seen "+amount.Ago(time.Since(m.LastSeen)))
 	}
 	if m.Advice != "" {
 		lines = append(lines, display.Text(m.Advice))

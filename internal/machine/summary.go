@@ -3,6 +3,7 @@ package machine
 import (
 	"slices"
 	"strings"
+	"time"
 )
 
 // A Summary describes another machine for users.
@@ -14,6 +15,8 @@ type Summary struct {
 	Addresses []string `json:"addresses"`
 	Folders   []Share  `json:"folders"`
 	Connected int      `json:"connected"` // how many of the Folders are
+
+	LastSeen time.Time `json:"last_seen,omitzero"` // if none is connected, and a running folder knows it
 
 	Advice string `json:"-"` // see Known.ReplacedAdvice
 }

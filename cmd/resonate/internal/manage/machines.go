@@ -58,7 +58,11 @@ func (m *Manager) ListMachines(ctx context.Context) ([]machine.Summary, error) {
 	}
 	list, folders := []machine.Summary{}, m.askFolders(ctx)
 	for _, other := range r.others {
-		list = append(list, r.known.Summarize(other, folders.stateOf))
+		s := r.known.Summarize(other, folders.stateOf)
+		if s.Connected == 0 {
+			s.LastSeen = folders.lastSeen(s.ID)
+		}
+		list = append(list, s)
 	}
 	return list, ctx.Err()
 }
@@ -212,6 +216,18 @@ func (a *folderAnswer) call(ctx context.Context, timeout time.Duration, do func(
 	}
 	defer client.Close()
 	return do(ctx, client)
+}
+
+// lastSeen returns when an absent machine was last connected for any folder, or zero.
+func (all folderAnswers) lastSeen(machineID string) (last time.Time) {
+	for _, a := range all {
+		for _, p := range a.peers {
+			if p.MachineID == machineID && p.Since.After(last) {
+				last = p.Since
+			}
+		}
+	}
+	return last
 }
 
 func (all folderAnswers) stateOf(s machine.Share) string {
