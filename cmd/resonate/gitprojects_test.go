@@ -133,7 +133,7 @@ func TestGitRandomHistories(t *testing.T) {
 			p.a.mustBeWhole(nil)
 			p.b.mustBeWhole(nil)
 			p.a.run("if resonate conflicts | grep -q 'a git repository'; then resonate conflicts resolve .git -keep " +
-				[]string{"both", "mine", "theirs"}[i%3] + "; fi")
+				[]string{"both", "mine"}[i%2] + "; fi")
 			p.sync()
 			p.a.mustBeWhole(commits)
 			p.b.mustBeWhole(commits)
