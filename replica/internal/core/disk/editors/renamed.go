@@ -18,14 +18,19 @@ const saveTime = time.Minute
 type Rename struct {
 	Old, New string // New is "" for a deletion
 
+	retaken bool      // a later rename by a peer has given Old to another file
 	hadLock bool      // its editor has had a lock file
 	closed  time.Time // since when no program is known to have it; zero: one has
 }
 
-// Renamed notes a peer's rename of a file or directory. inUse has the old paths of the files that programs had open.
+// Renamed notes a peer's rename of a file or directory, before the tree has it. inUse has the old paths of the files
+// that programs had open.
 func (l *List) Renamed(from, to string, inUse []string) {
-	isMoved := folder.Below(from)
+	isMoved, isReached := folder.Below(from), folder.Below(to)
 	for i, r := range l.renamed {
+		if to != "" && isReached(r.Old) && l.Tree.Get(from+r.Old[len(to):]).Live() {
+			l.renamed[i].retaken = true
+		}
 		if isMoved(r.New) {
 			l.renamed[i].New, l.changed = to+r.New[len(from):], true
 		}
@@ -45,16 +50,23 @@ func (l *List) wasTakenFrom(path string) bool {
 	return slices.ContainsFunc(l.renamed, func(r Rename) bool { return r.Old == path })
 }
 
-// takeSplit ends the renames whose old name exists again, and returns those for which this node has made it.
+// takeSplit ends the renames whose old name exists again, and returns those for which this node has made it. A peer's
+// file of that name counts as having replaced the program's, however it has come.
 func (l *List) takeSplit() (split []Rename) {
-	l.renamed = slices.DeleteFunc(l.renamed, func(r Rename) bool {
-		old := l.Tree.Get(r.Old)
-		if old.Live() && old.Version.Origin().Node == l.Self {
+	for _, r := range l.renamed {
+		switch old := l.Tree.Get(r.Old); {
+		case !old.Live():
+			continue
+		case old.Version.Origin().Node == l.Self && !r.retaken:
 			split = append(split, r)
+		case l.current(r.Old) == nil:
+			swap := l.replacing(r.Old, r.Old, nil, old, Use{})
+			info, err := l.Folder.Root.Lstat(r.Old)
+			swap.Done(err == nil, info.Inode, info.CTime)
 		}
-		l.changed = l.changed || old.Live()
-		return old.Live()
-	})
+		l.changed = true
+	}
+	l.renamed = slices.DeleteFunc(l.renamed, func(r Rename) bool { return l.Tree.Get(r.Old).Live() })
 	return split
 }
 

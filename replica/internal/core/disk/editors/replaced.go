@@ -59,6 +59,10 @@ type Swap struct {
 // Replacing is called before the file temp, which has the version e, is put at path. The caller must call Done of
 // the result, which may be nil.
 func (l *List) Replacing(path, temp string, e *merkle.Entry, use Use) *Swap {
+	return l.replacing(path, temp, l.Tree.Get(path), e, use)
+}
+
+func (l *List) replacing(path, temp string, opened, e *merkle.Entry, use Use) *Swap {
 	earlier := l.current(path)
 	if earlier != nil {
 		l.look(earlier)
@@ -69,7 +73,7 @@ func (l *List) Replacing(path, temp string, e *merkle.Entry, use Use) *Swap {
 		return nil
 	}
 	next := replaced{
-		path: path, opened: l.Tree.Get(path), content: e.Content, byLock: !isKnown,
+		path: path, opened: opened, content: e.Content, byLock: !isKnown,
 		came: cmp.Or(use.Since, time.Now()).Add(-coarsestTick).UnixNano(),
 	}
 	if continues {
