@@ -1,9 +1,12 @@
 package replica
 
 import (
+	"slices"
+
 	"resonate/folder"
 	"resonate/internal/files/samefile"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/renames"
 )
 
@@ -62,11 +65,13 @@ func (r *Replica) mayMove(from, to string) bool {
 }
 
 // receivesAt reports whether versions are on their way to the target of a move. Those that wait for a note do not
-// count: a peer has made the same move, and its note waits for this one.
+// count: a peer has made the same move, and its note waits for this one. Nor do those that are meant for a directory
+// which this node has moved away from there.
 func (r *Replica) receivesAt(to string) bool {
-	covers := folder.Below(to)
+	covers, earlier := folder.Below(to), r.notes.Notes.From(to)
 	return r.anyIncoming(func(in *incoming) bool {
-		if !covers(in.path) {
+		movedAway := func(n *reconcile.Note) bool { return n.By.Node == r.self && !n.SeenBy(in.theirs) }
+		if !covers(in.path) || in.path != to && !in.underWay() && slices.ContainsFunc(earlier, movedAway) {
 			return false
 		}
 		source, _ := r.notes.Awaited(in.path, in.theirs)

@@ -39,6 +39,9 @@ func (r *Replica) step(in *incoming, f *reconcile.Facts, now time.Time) (reconci
 	if source, stalled := r.notes.Awaited(in.path, in.theirs); source != "" && len(in.from) > 0 { // the move comes first
 		return s, obstacle{why: reconcile.ForPath, path: source, stuck: stalled}
 	}
+	if dir := r.provisionalDirAt(in.path); dir != "" { // the version is meant for the directory that has had this name
+		return s, obstacle{why: reconcile.ForPath, path: dir}
+	}
 	if s.Do == reconcile.DoPut {
 		if o := r.lastCopyObstacle(in, now); o.exists() {
 			return s, o
