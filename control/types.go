@@ -47,7 +47,7 @@ type Status struct {
 	// NotStored is how many of the Files this node ignores, cannot store or has not downloaded.
 	NotStored int `json:"not_stored,omitempty"`
 
-	// OnlyHere counts the files, links and deletions of this node that are not known to have reached a peer or the store.
+	// OnlyHere counts this node's files, links and deletions that are not known to have reached a peer or the store.
 	OnlyHere int `json:"only_here,omitempty"`
 	// NoRoom counts the incoming files that do not fit on the disk, and the bytes that have to be freed for them.
 	NoRoom Work `json:"no_room,omitzero"`
