@@ -8,13 +8,13 @@ import (
 
 // markForScan has a path scanned as if an event had reported it. Until then, no version is put over it.
 func (r *Replica) markForScan(path string) {
-	r.markForComparison(path)
-	r.paths.mark(path, mayBeWritten)
+	r.paths.setMustScan(path, true)
+	r.loop.WakeIn(0)
 }
 
 // markForComparison has a path scanned as if a walk had listed it.
 func (r *Replica) markForComparison(path string) {
-	r.paths.mark(path, mustScan)
+	r.paths.setMustScan(path, false)
 	r.loop.WakeIn(0)
 }
 

@@ -26,6 +26,7 @@ type pathState struct {
 
 // pathExtra has the values of facts that few paths have. Paths without any of them share an empty one.
 type pathExtra struct {
+	asEvent     bool             // mustScan: a program may have caused the difference
 	refusal     *control.Problem // partlyRefused
 	heldBefore  hold.Hold        // onHoldBefore
 	rebase      *rebase          // beingRebased
@@ -51,8 +52,7 @@ const (
 	badRules                       // it is a rule file that cannot be used
 
 	// Marks that later stages leave for the scan.
-	mustScan     // it may differ from its record
-	mayBeWritten // and a program may have caused that
+	mustScan // it may differ from its record
 
 	// Reading and hashing.
 	beingRead      // the file is being read, or waits to be read again
@@ -198,6 +198,13 @@ func (t *pathTable) setSeekers(path string, v []*peer) {
 
 func (t *pathTable) setPut(path string, v *merkle.Entry) {
 	t.noteExtra(path, unansweredPut, v != nil).put = v
+}
+
+// setMustScan marks a path for the scan; unmark clears that.
+func (t *pathTable) setMustScan(path string, asEvent bool) {
+	p := t.states[path]
+	asEvent = asEvent || p != nil && p.is(mustScan) && p.asEvent
+	t.noteExtra(path, mustScan, true).asEvent = asEvent
 }
 
 // setShelved notes that this disk cannot store a name; unmark clears that.

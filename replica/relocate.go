@@ -200,7 +200,10 @@ func (r *Replica) relocateMarks(path, there string) {
 		r.paths.setRefusal(there, &control.Problem{Path: there, Cause: p.Cause, Remedy: p.Remedy, Since: p.Since})
 	}
 	r.reread.Move(path, there)
-	for _, f := range [...]fact{mustScan, mayBeWritten, deletePending, deleterAway, mtimeDue, leftBehind} {
+	if p := r.at(path); p.is(mustScan) {
+		r.paths.setMustScan(there, p.asEvent)
+	}
+	for _, f := range [...]fact{mustFetch, deletePending, deleterAway, mtimeDue, leftBehind} {
 		if r.at(path).is(f) {
 			r.paths.unmark(path, f)
 			r.paths.mark(there, f)

@@ -82,9 +82,8 @@ func (r *Replica) observe(b watcher.Batch) {
 // scanMarked scans the paths that later stages have marked.
 func (r *Replica) scanMarked() {
 	for _, path := range r.paths.sorted(mustScan) {
-		byWalk := !r.at(path).is(mayBeWritten)
+		byWalk := !r.at(path).asEvent
 		r.paths.unmark(path, mustScan)
-		r.paths.unmark(path, mayBeWritten)
 		r.scanPath(path, byWalk)
 		r.resume(path)
 	}
