@@ -7,10 +7,10 @@ import (
 	"resonate/audit"
 	"resonate/control"
 	"resonate/merkle"
-	"resonate/replica/internal/core/state/journal"
+	"resonate/replica/internal/core/state/auditlog"
 )
 
-// This file connects package journal to the replica: it makes records of operations, conflicts and peers' versions.
+// This file connects package auditlog to the replica: it makes records of operations, conflicts and peers' versions.
 
 // idOf returns the ID of a peer, or zero for nil.
 func idOf(p *peer) merkle.NodeID {
@@ -33,16 +33,16 @@ func (r *Replica) Events(ctx context.Context, report func(control.Event) error) 
 	if r.locks != nil {
 		defer r.locks.Listen(ctx)()
 	}
-	return r.journal.Listen(ctx, report)
+	return r.audit.Listen(ctx, report)
 }
 
 // Audit implements control.Daemon.
-func (r *Replica) Audit(ctx context.Context) (control.AuditPlace, error) { return r.journal.Place(ctx) }
+func (r *Replica) Audit(ctx context.Context) (control.AuditPlace, error) { return r.audit.Place(ctx) }
 
-// A journalHost is a replica as package journal needs it.
-type journalHost struct{ r *Replica }
+// A auditHost is a replica as package auditlog needs it.
+type auditHost struct{ r *Replica }
 
-func (h journalHost) NodeName(n merkle.NodeID) string { return h.r.sessions.MemberName(n) }
+func (h auditHost) NodeName(n merkle.NodeID) string { return h.r.sessions.MemberName(n) }
 
 // An AuditQuery selects audit records.
 type AuditQuery struct {
@@ -56,5 +56,5 @@ type AuditVerdict = audit.Verdict
 // ReadAudit calls each with the audit records in a node's state directory, in order, and verifies their chain. The node
 // may be running. ReadAudit notes a break in the verdict, and goes on.
 func ReadAudit(state string, q AuditQuery, each func(control.Audited) error) (AuditVerdict, error) {
-	return journal.Read(state, q.Path, q.Since, each)
+	return auditlog.Read(state, q.Path, q.Since, each)
 }

@@ -16,7 +16,7 @@ import (
 	"resonate/internal/testkit/level"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/core/state/journal"
+	"resonate/replica/internal/core/state/auditlog"
 	"resonate/syncproto"
 )
 
@@ -297,7 +297,7 @@ func TestFullDiskStopsNoSync(t *testing.T) {
 	holds(t, tree{"f": "1"}, a, b)
 	until(t, "the user is told", func() bool {
 		return slices.ContainsFunc(b.status().Problems, func(p control.Problem) bool {
-			return p.Path == journal.ProblemPath && strings.Contains(p.Cause, "no space left") && p.Remedy != ""
+			return p.Path == auditlog.ProblemPath && strings.Contains(p.Cause, "no space left") && p.Remedy != ""
 		})
 	})
 	if p, err := b.replica().Audit(t.Context()); err != nil || p.Unwritten == 0 || p.Cause == "" {

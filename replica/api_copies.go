@@ -40,7 +40,7 @@ func (h copiesHost) InUse() []string { return h.r.waits.Files() }
 func (h copiesHost) Verifying() bool { return h.r.uncertain() || h.r.reread.Len(reread.Boot) > 0 }
 
 func (h copiesHost) Download(path string) {
-	if h.r.isElsewhere(path) {
+	if h.r.isNotDownloaded(path) {
 		h.r.addDemand(path).guessed = false
 	}
 }

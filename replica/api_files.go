@@ -184,7 +184,7 @@ func (h fileHost) Fetch(path string, e *merkle.Entry, done func(temp string, err
 	r, w, now := h.r, new(fetcher.Want), time.Now()
 	r.fetcher.Add(w, path, e)
 	plan, err := r.fetcher.Choose(w, fetcher.Request{
-		Names: r.formerNames(path), Since: now, Rotation: rand.IntN(math.MaxInt16), NotDownloaded: r.isElsewhere(path),
+		Names: r.formerNames(path), Since: now, Rotation: rand.IntN(math.MaxInt16), NotDownloaded: r.isNotDownloaded(path),
 	}, now)
 	if err == nil {
 		r.completePlan(&plan, path, e)

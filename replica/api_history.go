@@ -16,7 +16,7 @@ import (
 	"resonate/internal/sys/errkind"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/core/state/journal"
+	"resonate/replica/internal/core/state/auditlog"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/inspect/browse"
 )
@@ -98,10 +98,10 @@ func (h historyHost) unsent(covers func(string) bool) (out []history.Unsent) {
 
 // ReadAudit implements history.Host.
 func (h historyHost) ReadAudit(each func(audit.Item) error) (audit.Verdict, error) {
-	if err := h.r.journal.Write(); err != nil {
+	if err := h.r.audit.Write(); err != nil {
 		return audit.Verdict{}, fmt.Errorf("write the audit log, which orders the versions: %w", err)
 	}
-	return audit.Read(journal.Dir(h.r.folder.State), each)
+	return audit.Read(auditlog.Dir(h.r.folder.State), each)
 }
 
 // Put implements history.Host.

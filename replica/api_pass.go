@@ -37,7 +37,7 @@ func (r *Replica) AfterPass(ctx context.Context, id string, since time.Time) (si
 		for _, w := range r.rules.Warnings() {
 			r.log.Warn(w.Cause, "path", w.Path, "remedy", w.Remedy)
 		}
-		for _, path := range r.journal.MergedSince(since) {
+		for _, path := range r.audit.MergedSince(since) {
 			side.Merged = append(side.Merged, control.PassMerge{Path: path})
 		}
 	})

@@ -28,7 +28,7 @@ func (r *Replica) Pause(ctx context.Context, length time.Duration) (out control.
 		for _, p := range r.peers {
 			p.Close(why)
 			r.sessions.Remove(p)
-			r.journal.Emit(control.Event{Kind: control.EventPeerDown, Peer: r.journal.NodeName(p.ID), Cause: why.Error()})
+			r.audit.Emit(control.Event{Kind: control.EventPeerDown, Peer: r.audit.NodeName(p.ID), Cause: why.Error()})
 		}
 		return *r.pause.Status(), nil
 	})

@@ -86,7 +86,7 @@ func (r *Replica) commitVersion(in *incoming, p *placer.Prepared, loser *merkle.
 	if err := r.dismissJournals(p); err != nil {
 		return err
 	}
-	if r.isHiddenDownload(in) || !in.own && p.Does == placer.Create && r.noteFarVersion(in.path, p.Entry) {
+	if r.isHiddenDownload(in) || !in.own && p.Does == placer.Create && r.showNotDownloaded(in.path, p.Entry) {
 		done := r.beginDownload(in.path)
 		defer func() { done(r.catalog.LastDisk(in.path).Kind == merkle.File) }()
 	}
@@ -156,7 +156,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 	if !in.own {
 		r.dropSeekers(in.path, func(*peer) bool { return true })
 		if r.catalog.LastDisk(in.path).Kind == 0 {
-			r.noteFarVersion(in.path, e)
+			r.showNotDownloaded(in.path, e)
 			r.notePrevious(in.path, before, e)
 		}
 		r.auditIncoming(in, e)
@@ -169,7 +169,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 	if in.dirMTime != 0 && e.IsDir() {
 		r.noteDirMTime(in.path, in.dirMTime)
 	}
-	r.adoptRules(in.path)
+	r.rereadOwnRules(in.path)
 	r.noteArrived(in.path, e)
 	if e.IsDir() {
 		r.endLeft(in.path)

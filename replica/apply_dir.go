@@ -174,7 +174,7 @@ func (r *Replica) makeWay(path string, e *merkle.Entry, came time.Time) error {
 		return r.implyDir(dir)
 	}
 	// Usually the directory's version is on its way. And only a node that has the content can make the conflict copy.
-	if r.moreToCome(e, came, time.Now()) || r.isElsewhere(dir) {
+	if r.moreToCome(e, came, time.Now()) || r.isNotDownloaded(dir) {
 		return waitError{dir}
 	}
 	op, err := r.begin(merkle.Token{})

@@ -41,7 +41,7 @@ func (r *Replica) ignoredByItsDeletion(path string) bool {
 func (r *Replica) applyIgnored(in *incoming, plan reconcile.Plan) {
 	mine, rec := r.tree.Get(in.path), r.catalog.Record(in.path)
 	switch {
-	case plan.Copy == nil || !merkle.SameEntry(plan.Copy, mine) || !r.isElsewhere(in.path):
+	case plan.Copy == nil || !merkle.SameEntry(plan.Copy, mine) || !r.isNotDownloaded(in.path):
 	case !reconcile.Concurrent(mine, in.theirs): // a save that a disk has lost: perhaps no other node knows of it
 		if r.tree.Get(plan.CopyPath) == nil {
 			r.setSynced(plan.CopyPath, plan.Copy, nil)

@@ -117,7 +117,7 @@ func (r *Replica) isCaseRename(op *treeOp) bool {
 
 // movesInTreeOnly reports whether a peer's move is that of a file which is not downloaded, to a directory that is here.
 func (r *Replica) movesInTreeOnly(op *treeOp) bool {
-	if dir := dirOf(op.to); !r.isElsewhere(op.from) || dir != "" && r.catalog.CurrentDisk(dir).Kind != merkle.Dir {
+	if dir := dirOf(op.to); !r.isNotDownloaded(op.from) || dir != "" && r.catalog.CurrentDisk(dir).Kind != merkle.Dir {
 		return false
 	}
 	_, errFrom := r.root.Lstat(op.from)

@@ -163,7 +163,7 @@ func (r *Replica) recordUntouched(p *placer.Prepared) {
 	if r.hasLive(path) { // a directory whose name this disk cannot store
 		r.paths.mark(path, deletePending)
 	}
-	r.noteMovedFar(path, r.arrivedAs(path, p.Entry))
+	r.showMovedNotDownloaded(path, r.arrivedAs(path, p.Entry))
 	if r.isShelved(path) || r.catalog.CurrentDisk(path).Kind != 0 { // it had gone already
 		r.dropDisk(path)
 	}

@@ -189,7 +189,7 @@ func (c *scriptPart) publish() {
 		v.data = c.File.Data
 	}
 	c.op.commit(v)
-	r.adoptRules(path)
+	r.rereadOwnRules(path)
 	r.resume(path)
 }
 

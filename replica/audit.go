@@ -4,19 +4,19 @@ import (
 	"resonate/audit"
 	"resonate/control"
 	"resonate/merkle"
-	"resonate/replica/internal/core/state/journal"
+	"resonate/replica/internal/core/state/auditlog"
 )
 
 // This file adds what the stages have done to the audit log and the events.
 
 // emitHeld sends the event for a change that is held by itself, not as part of a burst.
 func (r *Replica) emitHeld(path string) {
-	r.journal.Emit(control.Event{Kind: control.EventHeld, Path: path, Cause: r.describe(r.at(path).held).Cause})
+	r.audit.Emit(control.Event{Kind: control.EventHeld, Path: path, Cause: r.describe(r.at(path).held).Cause})
 }
 
 // auditIncoming logs that an incoming version has led to e. Call it before the tree changes.
 func (r *Replica) auditIncoming(in *incoming, e *merkle.Entry) {
-	r.journal.Synced(in.path, r.tree.Get(in.path), in.theirs, e, idOf(in.announcer()))
+	r.audit.Synced(in.path, r.tree.Get(in.path), in.theirs, e, idOf(in.announcer()))
 }
 
 // auditTreeOp records a finished move or removal of a subtree, by this node or from a peer.
@@ -34,14 +34,14 @@ func (r *Replica) auditTreeOp(op *treeOp, from *peer) {
 	if from != nil {
 		rec.Kind, rec.Peer = audit.Applied, from.ID
 	}
-	r.journal.Add(rec)
+	r.audit.Add(rec)
 }
 
 // noteConflict records that a peer's version conflicted with this node's, and that loser is kept at copyPath.
 func (r *Replica) noteConflict(in *incoming, copyPath string, loser *merkle.Entry) {
 	r.bases.NoteConflict(copyPath, in.path, loser)
-	rec := journal.RecordOf(audit.Conflict, in.path, loser)
+	rec := auditlog.RecordOf(audit.Conflict, in.path, loser)
 	rec.Other, rec.Peer = copyPath, idOf(in.announcer())
 	r.log.Info("conflict: both versions are kept", "path", in.path, "copy", copyPath)
-	r.journal.Add(rec)
+	r.audit.Add(rec)
 }

@@ -171,8 +171,8 @@ func (r *Replica) refreshRules(dir string) (unsettled bool) {
 	return r.followRules(dir, rulefiles.GitName, changed, err) || unsettled
 }
 
-// adoptRules rereads the rules that depend on a path which this node has just written or removed.
-func (r *Replica) adoptRules(path string) {
+// rereadOwnRules rereads the rules that depend on a path which this node has just written or removed.
+func (r *Replica) rereadOwnRules(path string) {
 	dir, affects := r.ruleFiles.DependOn(path)
 	switch _, name := merkle.SplitPath(path); {
 	case folder.HoldsRules(name):

@@ -104,7 +104,7 @@ func (r *Replica) Fetch(ctx context.Context, path string) error { return r.deman
 func (r *Replica) demand(ctx context.Context, path string, ahead int) error {
 	var d *demand
 	err := r.loop.Do(ctx, func() {
-		if !r.isElsewhere(path) && r.at(path).demand == nil {
+		if !r.isNotDownloaded(path) && r.at(path).demand == nil {
 			return
 		}
 		d = r.addDemand(path)
@@ -137,7 +137,7 @@ func (r *Replica) tendDemands(now time.Time) {
 		d, queue := p.demand, p.incoming
 		offline := len(r.peers) == 0 && len(r.otherMembers()) > 0
 		switch {
-		case !r.isElsewhere(path):
+		case !r.isNotDownloaded(path):
 			r.endDemand(path, nil)
 		case d.isGuess():
 			if len(queue) == 0 || queue[0].failed() || len(r.peers) == 0 { // it is tried once, and silently
@@ -224,7 +224,7 @@ func (r *Replica) endDownload(path string) {
 // fetchFor downloads a file for a peer that has found no other source, and has asked this node to search for it. The
 // peer may not be connected with the nodes that have it.
 func (r *Replica) fetchFor(p *peer, path string) {
-	if r.isElsewhere(path) && len(r.peers) > 1 && slices.Contains(r.at(path).seekers, p) {
+	if r.isNotDownloaded(path) && len(r.peers) > 1 && slices.Contains(r.at(path).seekers, p) {
 		r.addDemand(path).guessed = false
 	}
 }
@@ -274,7 +274,7 @@ type Elsewhere struct {
 // Elsewhere describes a file that is not downloaded. It returns nil for any other path.
 func (r *Replica) Elsewhere(path string) (out *Elsewhere) {
 	err := r.loop.Do(r.ctx, func() {
-		if r.notDownloaded(path) {
+		if r.showsNotDownloaded(path) {
 			out = &Elsewhere{Attributes: cmp.Or(r.standIn(path), r.tree.Get(path)).Attributes}
 		}
 	})
@@ -303,7 +303,7 @@ func (r *Replica) ElsewhereIn(dir string) (names []string) {
 	_ = r.loop.Do(r.ctx, func() { // a stopped replica has none
 		r.ahead.Listed(dir, time.Now())
 		for name := range r.tree.Children(dir) {
-			if r.notDownloaded(merkle.Join(dir, name)) {
+			if r.showsNotDownloaded(merkle.Join(dir, name)) {
 				names = append(names, name)
 			}
 		}
@@ -313,7 +313,7 @@ func (r *Replica) ElsewhereIn(dir string) (names []string) {
 
 // ElsewhereBelow reports whether there is such a file anywhere below a directory.
 func (r *Replica) ElsewhereBelow(dir string) (has bool) {
-	_ = r.loop.Do(r.ctx, func() { has = r.elsewhereBelow(dir) })
+	_ = r.loop.Do(r.ctx, func() { has = r.notDownloadedBelow(dir) })
 	return has
 }
 
@@ -327,7 +327,7 @@ func (r *Replica) RemoveElsewhere(path string) (was bool, err error) {
 		switch in := r.at(path).first(); {
 		case r.isRemovable(path):
 			r.takeEntry(in)
-		case !r.notDownloaded(path): // a version that was removable may have begun to be put in place
+		case !r.showsNotDownloaded(path): // a version that was removable may have begun to be put in place
 			return r.expected.At(path) == nil || in == nil
 		}
 		was, err = true, r.removeMissing(path)
@@ -404,7 +404,7 @@ func (r *Replica) renameNow(kind admission, from, to string) (bool, error) {
 	if !admitted || r.belowFile(to) { // an undone rename would wake the loop, and be retried at once
 		return false, nil
 	}
-	here := !r.notDownloaded(from)
+	here := !r.showsNotDownloaded(from)
 	if here {
 		op, err := r.beginMove(from, merkle.Token{})
 		if err != nil {
@@ -454,15 +454,15 @@ func (r *Replica) beginDownload(path string) (done func(placed bool)) {
 	return func(bool) {}
 }
 
-// noteMovedFar notifies the mount if a renamed file is not downloaded. The tree already has the new name.
-func (r *Replica) noteMovedFar(from, to string) {
-	if r.mount.cache.Load() != nil && to != "" && r.catalog.LastDisk(from).Kind == 0 && (r.isElsewhere(to) || r.lacksFile(to)) {
-		r.notifyMovedFar(from, to, r.tree.Get(to))
+// showMovedNotDownloaded notifies the mount if a renamed file is not downloaded. The tree already has the new name.
+func (r *Replica) showMovedNotDownloaded(from, to string) {
+	if r.mount.cache.Load() != nil && to != "" && r.catalog.LastDisk(from).Kind == 0 && (r.isNotDownloaded(to) || r.lacksFile(to)) {
+		r.notifyMountOfMove(from, to, r.tree.Get(to))
 	}
 }
 
-// notifyMovedFar notifies the mount that the file e, which is not downloaded, has been renamed.
-func (r *Replica) notifyMovedFar(from, to string, e *merkle.Entry) {
+// notifyMountOfMove notifies the mount that the file e, which is not downloaded, has been renamed.
+func (r *Replica) notifyMountOfMove(from, to string, e *merkle.Entry) {
 	if c := r.mount.cache.Load(); c != nil {
 		(*c).MovedFar(from, to, e.Mode&r.folder.AppliedMode(), e.Size, e.MTime)
 	}
@@ -487,7 +487,7 @@ func (r *Replica) SetElsewhere(path string, mode *uint32, mtime *int64) (done bo
 		if mtime != nil {
 			attrs.MTime = *mtime
 		}
-		if done = r.publishElsewhere(path, &attrs); !merkle.SameEntry(old, r.tree.Get(path)) {
+		if done = r.publishNotDownloaded(path, &attrs); !merkle.SameEntry(old, r.tree.Get(path)) {
 			r.endDownload(path) // it would give the file the old metadata
 			r.fetchAbsent(path)
 			r.expected.Update()
@@ -496,8 +496,8 @@ func (r *Replica) SetElsewhere(path string, mode *uint32, mtime *int64) (done bo
 	return done
 }
 
-// publishElsewhere publishes other metadata for a file that is not downloaded, and reports whether it could.
-func (r *Replica) publishElsewhere(path string, attrs *merkle.Attributes) bool {
+// publishNotDownloaded publishes other metadata for a file that is not downloaded, and reports whether it could.
+func (r *Replica) publishNotDownloaded(path string, attrs *merkle.Attributes) bool {
 	locks, ok := r.admit(forMount, path, path)
 	if !ok {
 		return false
@@ -521,7 +521,7 @@ func (r *Replica) followedName(in *incoming, e *merkle.Entry) string {
 	if !r.o.Lazy || e == nil || e.Live() || time.Since(in.came) > maxArrival {
 		return ""
 	}
-	if to := r.arrivedAs(in.path, e); to != "" && r.isElsewhere(to) && r.root.InUse(in.path) {
+	if to := r.arrivedAs(in.path, e); to != "" && r.isNotDownloaded(to) && r.root.InUse(in.path) {
 		return to
 	}
 	return ""

@@ -67,7 +67,7 @@ func (h *arrivingHost) readableJob(path string) *transfer.Job {
 		return nil
 	case !r.expected.At(path).In(in.theirs):
 		return nil
-	case r.catalog.LastDisk(path).Kind == 0 && !r.isElsewhere(path), len(h.proof.Answered()) > 0:
+	case r.catalog.LastDisk(path).Kind == 0 && !r.isNotDownloaded(path), len(h.proof.Answered()) > 0:
 		return in.want.Job()
 	case h.proof.Passed():
 		h.proof = r.barriers.Probe(h.presentSources(in.want.Job())...)

@@ -59,7 +59,7 @@ func (r *Replica) Whereabouts(path string) string {
 	where := "here"
 	_ = r.loop.Do(r.ctx, func() {
 		switch {
-		case r.isElsewhere(path): // also a pinned file, until it has arrived
+		case r.isNotDownloaded(path): // also a pinned file, until it has arrived
 			where = "elsewhere"
 		case r.pins.Covers(path):
 			where = "pinned"
@@ -73,11 +73,11 @@ func (r *Replica) fetchPinned(path string) {
 	if !r.pins.Covers(path) {
 		return
 	}
-	if r.isElsewhere(path) {
+	if r.isNotDownloaded(path) {
 		r.fetchAbsent(path)
 	}
 	for at := range r.tree.All(path) {
-		if r.isElsewhere(at) {
+		if r.isNotDownloaded(at) {
 			r.fetchAbsent(at)
 		}
 	}

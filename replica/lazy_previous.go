@@ -39,7 +39,7 @@ func (r *Replica) notePrevious(path string, old, synced *merkle.Entry) {
 func (r *Replica) standIn(path string) *merkle.Entry {
 	old, ok := r.search.previous.known[path]
 	e := r.tree.Get(path)
-	if !ok || !r.isElsewhere(path) || e.Content != old.synced {
+	if !ok || !r.isNotDownloaded(path) || e.Content != old.synced {
 		return nil
 	}
 	writer := r.peers[e.Version.Origin().Node]

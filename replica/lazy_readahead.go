@@ -51,7 +51,7 @@ func (f walkedFolder) Children(dir string) iter.Seq2[string, *merkle.Entry] {
 func (f walkedFolder) Room() int64 { return f.r.cache.Room() }
 
 func (f walkedFolder) Missing(path string) (int64, bool) {
-	if f.r.at(path).is(demanded|inbound) || !f.r.isElsewhere(path) {
+	if f.r.at(path).is(demanded|inbound) || !f.r.isNotDownloaded(path) {
 		return 0, false
 	}
 	return f.r.tree.Get(path).Size, true

@@ -38,17 +38,17 @@ type renameOver struct {
 // try does the rename, unless something must be published or locked first.
 func (t *renameOver) try() (bool, error) {
 	r := t.r
-	if _, err := r.root.Lstat(t.to); folder.Absent(err) && !r.notDownloaded(t.to) && t.via == "" {
+	if _, err := r.root.Lstat(t.to); folder.Absent(err) && !r.showsNotDownloaded(t.to) && t.via == "" {
 		return r.renameNow(forMount, t.from, t.to)
 	}
 	source, target := r.folder.DiskAt(t.from), r.folder.DiskAt(t.to)
 	switch {
 	case source.Kind == merkle.Dir || target.Kind == merkle.Dir:
-	case !r.notDownloaded(t.from) && !r.notDownloaded(t.to):
+	case !r.showsNotDownloaded(t.from) && !r.showsNotDownloaded(t.to):
 		return false, errors.ErrUnsupported
-	case !r.notDownloaded(t.from) && t.via == "": // this is how editors save, so it waits for nothing
+	case !r.showsNotDownloaded(t.from) && t.via == "": // this is how editors save, so it waits for nothing
 		return true, t.moveOnDisk(t.from, t.to)
-	case !r.notDownloaded(t.from):
+	case !r.showsNotDownloaded(t.from):
 		t.from, t.to = t.to, t.from
 	}
 	for _, path := range []string{t.from, t.to} {
@@ -82,7 +82,7 @@ func (t *renameOver) isSynced(path string) (bool, error) {
 	info, err := r.root.Lstat(path)
 	kind, have := folder.KindOf(info.Kind), r.catalog.CurrentDisk(path)
 	switch {
-	case r.notDownloaded(path) && (folder.Absent(err) || folder.SameDisk(r.catalog.LastDisk(path), info)):
+	case r.showsNotDownloaded(path) && (folder.Absent(err) || folder.SameDisk(r.catalog.LastDisk(path), info)):
 		return true, nil
 	case err != nil:
 		return false, err
@@ -121,7 +121,7 @@ func (t *renameOver) moveOnDisk(here, far string) error {
 // so the target is never missing there. They find the content by its hash.
 func (t *renameOver) renameFile(op operation) error {
 	r, from, to := t.r, t.from, t.to
-	source, target, targetHere := r.tree.Get(from), r.tree.Get(to), !r.notDownloaded(to)
+	source, target, targetHere := r.tree.Get(from), r.tree.Get(to), !r.showsNotDownloaded(to)
 	err := r.archiveOlder(from)
 	switch {
 	case err != nil:
@@ -143,14 +143,14 @@ func (t *renameOver) renameFile(op operation) error {
 	switch {
 	case t.via == "":
 		t.publish(from, nil, op)
-		r.notifyMovedFar(from, to, source)
+		r.notifyMountOfMove(from, to, source)
 	case targetHere:
-		r.notifyMovedFar(from, to, source)
+		r.notifyMountOfMove(from, to, source)
 	default:
 		t.publish(from, target, op)
-		r.notifyMovedFar(from, t.via, source)
-		r.notifyMovedFar(to, from, target)
-		r.notifyMovedFar(t.via, to, source)
+		r.notifyMountOfMove(from, t.via, source)
+		r.notifyMountOfMove(to, from, target)
+		r.notifyMountOfMove(t.via, to, source)
 	}
 	r.notes.AddPlain(reconcile.FormerName, from, to, op.by)
 	_ = r.catalog.WriteAhead() // on failure it is logged with what comes next
@@ -180,7 +180,7 @@ func (t *renameOver) publish(path string, file *merkle.Entry, op operation) {
 func (t *renameOver) replaceDir(op operation) (bool, error) {
 	r := t.r
 	old, disk := r.tree.Get(t.to), r.catalog.CurrentDisk(t.to)
-	if entries, err := r.root.ReadDir(t.to); err != nil || len(entries) > 0 || r.elsewhereBelow(t.to) {
+	if entries, err := r.root.ReadDir(t.to); err != nil || len(entries) > 0 || r.notDownloadedBelow(t.to) {
 		return false, cmp.Or(err, error(syscall.ENOTEMPTY))
 	}
 	if r.hasLive(t.to) { // the watcher has yet to report that it was emptied

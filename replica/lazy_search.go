@@ -88,7 +88,7 @@ func (r *Replica) findContent(content merkle.Hash, size int64) (file string, err
 
 // noteSeeker notes a peer's search for a file that is not downloaded. That is its request to fetch the file.
 func (r *Replica) noteSeeker(p *peer, path string, content merkle.Hash) {
-	if !r.isConnected(p) || !r.isElsewhere(path) || r.tree.Get(path).Content != content {
+	if !r.isConnected(p) || !r.isNotDownloaded(path) || r.tree.Get(path).Content != content {
 		return
 	}
 	if seekers := r.at(path).seekers; !slices.Contains(seekers, p) {

@@ -10,7 +10,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/core/safety/hold"
 	"resonate/replica/internal/core/safety/triage"
-	"resonate/replica/internal/core/state/journal"
+	"resonate/replica/internal/core/state/auditlog"
 	"resonate/replica/internal/lock/permits"
 )
 
@@ -105,7 +105,7 @@ func (r *Replica) asUndone(path string) error {
 // undoLocked undoes c, which another node's lock blocks, and keeps new content as a conflict copy. It reports success.
 func (r *Replica) undoLocked(c *change, b *locking.Claim) bool {
 	mine := r.tree.Get(c.path)
-	rec := journal.RecordOf(audit.Conflict, c.path, mine)
+	rec := auditlog.RecordOf(audit.Conflict, c.path, mine)
 	rec.Cause = permits.LockedBy(b)
 	if r.holdsNew(c) {
 		if r.probe().Check(c.path) != nil { // it stays with its program, and waits until the lock ends
@@ -120,7 +120,7 @@ func (r *Replica) undoLocked(c *change, b *locking.Claim) bool {
 	}
 	r.holdChange(c, hold.Hold{Reason: index.HeldLocked, Detail: permits.LockedBy(b)})
 	r.log.Warn("changed here while another node holds a lock on it: undone", "path", c.path, "kept", rec.Other, "cause", permits.LockedBy(b), "remedy", permits.RemedyFor(b))
-	r.journal.Add(rec)
+	r.audit.Add(rec)
 	r.reinstate(c.path)
 	return true
 }

@@ -42,18 +42,18 @@ func (r *Replica) NoteLocks(notes []LockNote) {
 		for _, n := range notes {
 			switch {
 			case n.Only == ToListeners || n.Delegated:
-				r.journal.EmitLock(n.Record, n.Delegated, n.Since)
+				r.audit.EmitLock(n.Record, n.Delegated, n.Since)
 			case n.Only == ToAudit:
-				r.journal.AddSilently(n.Record)
+				r.audit.AddSilently(n.Record)
 			default:
-				r.journal.Add(n.Record)
+				r.audit.Add(n.Record)
 			}
 		}
 	})
 }
 
 // Listened reports whether events have a listener. Any goroutine may call it.
-func (r *Replica) Listened() bool { return r.journal.HasListeners() }
+func (r *Replica) Listened() bool { return r.audit.HasListeners() }
 
 // StandsAt reports whether path exists in the folder. Any goroutine may call it.
 func (r *Replica) StandsAt(path string) bool {

@@ -15,7 +15,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/renames"
-	"resonate/replica/internal/core/state/journal"
+	"resonate/replica/internal/core/state/auditlog"
 	"resonate/replica/internal/lock/permits"
 )
 
@@ -114,9 +114,9 @@ func (r *Replica) renameBack(from, to string) error {
 // undoneRename reports that a rename was undone, and scans both names.
 func (r *Replica) undoneRename(from, to, cause, remedy string) {
 	r.log.Warn("renamed here while another node holds a lock on it: undone", "path", from, "name", to, "cause", cause, "remedy", remedy)
-	rec := journal.RecordOf(audit.Conflict, from, cmp.Or(r.tree.Get(from), new(merkle.Entry)))
+	rec := auditlog.RecordOf(audit.Conflict, from, cmp.Or(r.tree.Get(from), new(merkle.Entry)))
 	rec.Cause = cause
-	r.journal.Add(rec)
+	r.audit.Add(rec)
 	inSource, inTarget := folder.Below(from), folder.Below(to)
 	for path := range r.paths.with(changedHere) {
 		if inTarget(path) { // it may be new

@@ -10,13 +10,13 @@ import (
 	"resonate/replica/internal/core/state/catalog"
 )
 
-// An operation on names needs the newest entry, and not its content. So the mount adopts a version that is still being
+// An operation on names needs the newest entry, and not its content. So the mount takes a version that is still being
 // transferred: the entry goes into the tree, and the file is then one that is not downloaded (lazy.go), on any node.
 // Its download goes on as that of a synced version that the disk lacks, also after a restart. An older version stays in
 // the plain folder meanwhile, with a record that is catalog.Behind.
 
-// adoptAfter is how long a version has to be on its way before it is adopted. Most arrive sooner.
-const adoptAfter = 250 * time.Millisecond
+// takeEntryAfter is how long a version has to be on its way before its entry is taken. Most arrive sooner.
+const takeEntryAfter = 250 * time.Millisecond
 
 // lacksFile reports whether the synced version of a path is a file that belongs on this disk, and has not arrived.
 func (r *Replica) lacksFile(path string) bool {
@@ -30,9 +30,9 @@ func (r *Replica) lacksFile(path string) bool {
 // isSingleFile reports whether e, which may be nil, is a file without other hard links.
 func isSingleFile(e *merkle.Entry) bool { return e.Live() && e.Kind == merkle.File && e.Link.IsZero() }
 
-// notDownloaded reports whether the mount shows a synced file at a path whose content is not on this disk.
-func (r *Replica) notDownloaded(path string) bool {
-	return r.isElsewhere(path) || !r.expected.Idle() && r.expected.At(path) != nil && r.lacksFile(path)
+// showsNotDownloaded reports whether the mount shows a synced file at a path whose content is not on this disk.
+func (r *Replica) showsNotDownloaded(path string) bool {
+	return r.isNotDownloaded(path) || !r.expected.Idle() && r.expected.At(path) != nil && r.lacksFile(path)
 }
 
 // lacksOnlyContent reports whether a file is not downloaded, and no later version of it is known.
@@ -40,7 +40,7 @@ func (r *Replica) lacksOnlyContent(path string) bool {
 	if v := r.expected.At(path); v != nil && !v.In(r.tree.Get(path)) {
 		return false
 	}
-	return r.notDownloaded(path) && !slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool { return !in.own })
+	return r.showsNotDownloaded(path) && !slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool { return !in.own })
 }
 
 // maySupply reports whether a peer can be expected to send a content that none has announced.
@@ -51,24 +51,24 @@ func (r *Replica) maySupply(e *merkle.Entry, now time.Time) bool {
 	return anyKey(r.peers, func(id merkle.NodeID) bool { return !r.peers[id].Silence.Absent(now) })
 }
 
-// adoptAll adopts the versions of the covered paths that wait for nothing but their transfers.
-func (r *Replica) adoptAll(covers func(string) bool) {
+// takeEntries takes the entries of the covered paths that wait for nothing but their transfers.
+func (r *Replica) takeEntries(covers func(string) bool) {
 	now := time.Now()
 	var paths []string
 	for path, p := range r.paths.with(inbound) {
-		if covers(path) && now.Sub(p.first().came) >= adoptAfter && !p.is(unpublished) && r.expected.At(path) != nil {
+		if covers(path) && now.Sub(p.first().came) >= takeEntryAfter && !p.is(unpublished) && r.expected.At(path) != nil {
 			paths = append(paths, path)
 		}
 	}
 	slices.Sort(paths)
 	for _, path := range paths {
-		r.adopt(r.at(path).first(), now)
+		r.tryTakeEntry(r.at(path).first(), now)
 	}
 	r.expected.Update()
 }
 
-// adopt adopts the first version in the queue of a path if it can, or drops it if a later one has overtaken it.
-func (r *Replica) adopt(in *incoming, now time.Time) {
+// tryTakeEntry is takeEntry for the first version of a path, if that is allowed. It drops one that is overtaken.
+func (r *Replica) tryTakeEntry(in *incoming, now time.Time) {
 	if r.o.Mode != Both || !in.awaitsBytes() || !in.standsAlone() {
 		return
 	}
@@ -77,7 +77,7 @@ func (r *Replica) adopt(in *incoming, now time.Time) {
 	switch s := r.decide(&f, now); {
 	case f.Told.Overtaken:
 		r.endIncoming(in)
-	case s.Do == reconcile.DoFetch && s.Plan == reconcile.Plan{Entry: in.theirs} && r.mayAdopt(in, &f, now):
+	case s.Do == reconcile.DoFetch && s.Plan == reconcile.Plan{Entry: in.theirs} && r.mayTakeEntry(in, &f, now):
 		r.takeEntry(in)
 		r.fetchAbsent(in.path)
 	default:
@@ -101,16 +101,16 @@ func (r *Replica) takeEntry(in *incoming) {
 }
 
 // isRemovable reports whether the file that is expected at a path can enter the tree in the moment of its deletion.
-// That also holds for a file of a batch, or one with hard links, which must not be adopted: the others end as if it had
-// been deleted after its arrival. It does not hold in a unit. The database on this disk needs its journal until it is
-// replaced, and a peer restores the git objects that a node deletes before it has seen the refs.
+// That also holds for a file of a batch, or one with hard links, which must not enter early: the others end as if it
+// had been deleted after its arrival. It does not hold in a unit. The database on this disk needs its journal until it
+// is replaced, and a peer restores the git objects that a node deletes before it has seen the refs.
 func (r *Replica) isRemovable(path string) bool {
 	p, v, now := r.at(path), r.expected.At(path), time.Now()
 	in := p.first()
 	switch {
 	case r.o.Mode != Both, in == nil, v == nil, p.is(unpublished):
 		return false
-	case in.theirs.Kind != merkle.File, !v.In(in.theirs), now.Sub(in.came) < adoptAfter:
+	case in.theirs.Kind != merkle.File, !v.In(in.theirs), now.Sub(in.came) < takeEntryAfter:
 		return false
 	case in.phase != phaseQueued, in.want.State() == fetcher.Searching, in.order != nil:
 		return false
@@ -121,7 +121,7 @@ func (r *Replica) isRemovable(path string) bool {
 	f.Told.Fetching, f.Told.Pause, f.Told.Awaits, f.Told.Batch = false, 0, "", 0
 	s := r.decide(&f, now)
 	replaces := (s.Do == reconcile.DoFetch || s.Do == reconcile.DoPut) && s.Plan == reconcile.Plan{Entry: in.theirs}
-	return replaces && r.mayAdopt(in, &f, now)
+	return replaces && r.mayTakeEntry(in, &f, now)
 }
 
 // awaitsBytes reports whether in, which may be nil, is a file whose content has yet to come from a peer.
@@ -136,8 +136,8 @@ func (in *incoming) standsAlone() bool {
 	return in.order == nil && (in.inBatch == nil || in.inBatch.announced && !anyKey(in.inBatch.parts, otherFile))
 }
 
-// mayAdopt reports whether a peer's version, whose next step is its fetch, may enter the tree before that.
-func (r *Replica) mayAdopt(in *incoming, f *reconcile.Facts, now time.Time) bool {
+// mayTakeEntry reports whether a peer's version, whose next step is its fetch, may enter the tree before that.
+func (r *Replica) mayTakeEntry(in *incoming, f *reconcile.Facts, now time.Time) bool {
 	p := &f.Place
 	movedFirst, _ := r.notes.Awaited(in.path, in.theirs)
 	switch {
@@ -191,7 +191,7 @@ func (r *Replica) followMove(op *treeOp, paths []string) {
 			continue
 		}
 		switch there := op.to + path[len(op.from):]; {
-		case r.lacksFile(there), r.isElsewhere(there):
+		case r.lacksFile(there), r.isNotDownloaded(there):
 			r.endDownload(path)
 			r.fetchAbsent(there)
 		case r.catalog.Presence(there) == catalog.Missing:

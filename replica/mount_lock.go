@@ -92,7 +92,7 @@ func (h mountLockHost) Observe(paths ...string)               { h.r.observe(watc
 func (h mountLockHost) CountIncoming() int                    { return h.r.paths.count(inbound) + h.r.expected.Notices() }
 func (h mountLockHost) Expects(covers func(string) bool) bool { return h.r.expected.Any(covers) }
 func (h mountLockHost) Hurry(covers func(string) bool)        { h.r.hurry(covers) }
-func (h mountLockHost) Adopt(covers func(string) bool)        { h.r.adoptAll(covers) }
+func (h mountLockHost) Adopt(covers func(string) bool)        { h.r.takeEntries(covers) }
 func (h mountLockHost) LacksOnlyContent(path string) bool     { return h.r.lacksOnlyContent(path) }
 func (h mountLockHost) Resume(path string)                    { h.r.resume(path) }
 func (h mountLockHost) DropChange(path string)                { h.r.paths.setChange(path, nil) }
@@ -179,7 +179,7 @@ func (h mountLockHost) MoveAside(path string) bool {
 	}
 	const cause = "written under a lost lock, and since changed by another machine"
 	r.log.Warn(cause+": kept as a conflict copy", "path", path, "copy", beside)
-	r.journal.Add(audit.Record{Kind: audit.Conflict, Path: path, Other: beside, Cause: cause})
+	r.audit.Add(audit.Record{Kind: audit.Conflict, Path: path, Other: beside, Cause: cause})
 	return true
 }
 

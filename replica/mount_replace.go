@@ -140,16 +140,16 @@ func editTime(before, e *merkle.Entry, now time.Time) (from, until time.Time) {
 	return earlier(written, published), earlier(written.Add(mtimeLag), published)
 }
 
-// noteFarVersion notifies the mount before e follows a version that is not downloaded, which programs may be reading.
-// It reports whether e is an edit in place.
-func (r *Replica) noteFarVersion(path string, e *merkle.Entry) (edit bool) {
+// showNotDownloaded notifies the mount before e follows a version that is not downloaded, which programs may be
+// reading. It reports whether e is an edit in place.
+func (r *Replica) showNotDownloaded(path string, e *merkle.Entry) (edit bool) {
 	f, ok := editorAs[follower](r)
 	if !ok || !r.o.Lazy || !e.Live() {
 		return false
 	}
 	synced := r.tree.Get(path)
 	switch {
-	case synced == nil, synced.Live() && !r.isElsewhere(path):
+	case synced == nil, synced.Live() && !r.isNotDownloaded(path):
 		return false
 	case !reconcile.EditsInPlace(synced, e) || !e.Version.Vector.Covers(synced.Version.Vector):
 		f.ReplaceFar(path)

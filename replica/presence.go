@@ -28,14 +28,14 @@ func (r *Replica) isStranded(path string) bool {
 	return folder.Absent(err)
 }
 
-// isElsewhere reports whether the content of a path is only on other machines, and may stay there.
-func (r *Replica) isElsewhere(path string) bool {
+// isNotDownloaded reports whether the content of a path is only on other machines, and may stay there.
+func (r *Replica) isNotDownloaded(path string) bool {
 	return r.o.Lazy && r.catalog.Presence(path) == catalog.Evicted && !r.at(path).is(unpublished)
 }
 
-func (r *Replica) elsewhereBelow(dir string) bool {
+func (r *Replica) notDownloadedBelow(dir string) bool {
 	for path := range r.tree.All(dir) {
-		if r.notDownloaded(path) {
+		if r.showsNotDownloaded(path) {
 			return true
 		}
 	}

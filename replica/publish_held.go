@@ -134,7 +134,7 @@ func (r *Replica) beginHold(c *change, why hold.Hold) {
 
 // reportHeld logs and announces that so many files have been held, and need the user.
 func (r *Replica) reportHeld(why hold.Hold, files int) {
-	r.journal.Emit(control.Event{Kind: control.EventHeld, Count: uint64(files), Cause: why.Cause()})
+	r.audit.Emit(control.Event{Kind: control.EventHeld, Count: uint64(files), Cause: why.Cause()})
 	r.log.Warn(why.Cause()+": held, not sent to any peer",
 		"files", files, "remedy", "review them with resonate held, then run resonate held approve or resonate held revert")
 }

@@ -121,7 +121,7 @@ func (r *Replica) enterOwnMove(op *treeOp) {
 		}
 		r.notes.Add(op.note)
 		r.bases.SetKnownToPeers() // their edits will build on the moved versions
-	} else if op.by.Node == r.self && r.o.Lazy && (r.isElsewhere(op.from) || r.elsewhereBelow(op.from)) {
+	} else if op.by.Node == r.self && r.o.Lazy && (r.isNotDownloaded(op.from) || r.notDownloadedBelow(op.from)) {
 		r.notes.AddPlain(reconcile.FormerName, op.from, op.to, op.by)
 	}
 	r.relocate(op)

@@ -112,7 +112,7 @@ func (r *Replica) tryMove(m *renames.Pair, now time.Time) moveOutcome {
 		return moveWaits
 	case r.permits.MovePending(m.From), r.permits.MovePending(m.To), r.own.DelaysMove(m.To, r.locksUnavailable()):
 		return moveWaits
-	case m.Scan && r.isLargeTree(m.From) && r.awaitsFarScan(now):
+	case m.Scan && r.isLargeTree(m.From) && r.awaitsPeersScan(now):
 		return moveWaits
 	case locks == reconcile.LocksSoon, locks == reconcile.LocksCutOff, m.Edited && !r.catalog.Scanned():
 		m.Asked, m.Since = false, time.Time{}
@@ -172,10 +172,10 @@ func (r *Replica) movesDueSoon() bool {
 	return r.renames.AnyMove() && r.permits.LastState() != reconcile.LocksCutOff
 }
 
-// awaitsFarScan reports whether a pass gives its peer a moment to start and scan. The two then make a large move at the
-// same time, and not one after the other.
-func (r *Replica) awaitsFarScan(now time.Time) bool {
-	wait := r.farScanTime() - now.Sub(r.started)
+// awaitsPeersScan reports whether a pass gives its peer a moment to start and scan. The two then make a large move at
+// the same time, and not one after the other.
+func (r *Replica) awaitsPeersScan(now time.Time) bool {
+	wait := r.peersScanTime() - now.Sub(r.started)
 	hasScanned := func(id merkle.NodeID) bool { return r.peers[id].RootSent }
 	if wait <= 0 || anyKey(r.peers, hasScanned) {
 		return false
@@ -184,8 +184,8 @@ func (r *Replica) awaitsFarScan(now time.Time) bool {
 	return true
 }
 
-// farScanTime returns how long after its start a node may do that. It grows with the folder, as the scan does.
-func (r *Replica) farScanTime() time.Duration {
+// peersScanTime returns how long after its start a node may do that. It grows with the folder, as the scan does.
+func (r *Replica) peersScanTime() time.Duration {
 	const perFile = 40 * time.Microsecond // about what the move takes, so a longer wait could gain nothing
 	if !r.o.OnePass || !r.expectsPeers() {
 		return 0

@@ -91,7 +91,7 @@ func (r *Replica) graftDir(t *subtree, p portion, jobs []int, op operation) (lef
 	}
 	if len(b.Files) > 0 {
 		op.entered()
-		r.enterBundle(dir, b, "published", r.journal.Published)
+		r.enterBundle(dir, b, "published", r.audit.Published)
 		r.sessions.AnnounceBundle(dir, b.paths, b.contents, further, nil)
 	}
 	return left

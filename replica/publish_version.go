@@ -91,9 +91,9 @@ func (o operation) commit(v newVersion) {
 	}
 	r.setSynced(v.path, v.entry, nil)
 	if v.merged != nil {
-		r.journal.Merged(v.path, v.entry, v.merged)
+		r.audit.Merged(v.path, v.entry, v.merged)
 	} else {
-		r.journal.Published(v.path, v.entry)
+		r.audit.Published(v.path, v.entry)
 	}
 	r.sessions.Inline.Put(v.path, v.data)
 	r.log.Debug("published", "path", v.path, "kind", v.entry.Kind.String())

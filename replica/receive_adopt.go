@@ -86,7 +86,7 @@ func (r *Replica) adoptFound(c *change) bool {
 		return false
 	}
 	r.recordAsFound(c)
-	r.journal.Adopted(c.path, in.theirs, idOf(in.announcer()))
+	r.audit.Adopted(c.path, in.theirs, idOf(in.announcer()))
 	r.setSyncedSilently(c.path, in.theirs)
 	r.sessions.AnnounceAdopted(c.path, &in.theirs.Version, in.from)
 	r.resume(c.path)
@@ -137,7 +137,7 @@ func (r *Replica) adoptBundle(t *subtree, dir string, jobs []int) (left []int) {
 	if len(b.Files) > 0 {
 		r.leader(in).NoteLed(time.Now()) // its next announcements may wait for this one
 		r.enterBundle(dir, b, "adopted", func(path string, e *merkle.Entry) {
-			r.journal.Adopted(path, e, idOf(theirs.from[0]))
+			r.audit.Adopted(path, e, idOf(theirs.from[0]))
 			r.sessions.AnnounceAdopted(path, &e.Version, theirs.from)
 		})
 	}

@@ -260,7 +260,7 @@ func (r *Replica) commitBundle(w *groupPath) {
 	r.enterBundle(in.path, done, "applied", func(path string, e *merkle.Entry) {
 		r.inheritGroup(path, e)
 		r.noteArrived(path, e)
-		r.journal.Synced(path, nil, e, e, idOf(b.from[0]))
+		r.audit.Synced(path, nil, e, e, idOf(b.from[0]))
 		r.resume(path)
 	})
 	now := time.Now()

@@ -55,7 +55,7 @@ func (r *Replica) fetch(in *incoming) error {
 	p, now := r.at(in.path), time.Now()
 	plan, err := r.fetcher.Choose(&in.want, fetcher.Request{
 		Announcers: in.from, Suppliers: in.suppliers(), Names: r.formerNames(in.path), Since: in.came, Edit: in.edit,
-		Missed: in.awaitsSource(), NotDownloaded: r.isElsewhere(in.path), AnyPeer: in.failed() || p.is(unpublished),
+		Missed: in.awaitsSource(), NotDownloaded: r.isNotDownloaded(in.path), AnyPeer: in.failed() || p.is(unpublished),
 		Independent: in.inBatch != nil || p.rebase != nil,
 	}, now)
 	switch busy, isBusy := errors.AsType[fetcher.BusyError](err); {

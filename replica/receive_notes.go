@@ -194,7 +194,7 @@ func (h movesHost) Publish(plain, stamped []string) {
 	}
 	for _, path := range slices.Sorted(slices.Values(append(plain, stamped...))) {
 		if e := r.tree.Get(path); e != nil {
-			r.journal.Published(path, e)
+			r.audit.Published(path, e)
 			r.sessions.Announce(path, recent.Changed, true, nil)
 		}
 	}

@@ -71,7 +71,7 @@ func (r *Replica) AwaitAlone(ctx context.Context) error {
 func (r *Replica) initSessions() {
 	o, notes, due := r.o, new(reconcile.Notes), new(reconcile.Notes)
 	r.sessions = session.New(session.Options{
-		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Journal: r.journal, Receiver: r.receiver,
+		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Journal: r.audit, Receiver: r.receiver,
 		Problems: r.problems, Host: sessionHost{r}, Work: sessionHost{r}, Log: r.log, OldLists: &r.oldLists,
 		StoredBlocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 		SendOnly:     o.Mode == Send, ReceiveOnly: o.Mode == Receive, Witness: o.Witness, Lazy: o.Lazy,
@@ -82,7 +82,7 @@ func (r *Replica) initSessions() {
 		Self: r.self, Notes: notes, Due: due, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, Waits: r.waits,
 		Host: movesHost{r}, Log: r.log,
 	})
-	r.journal.Moved = r.notes.Concerns
+	r.audit.Moved = r.notes.Concerns
 	r.peers, r.members, r.lazy = r.sessions.Peers(), r.sessions.SeenByMembers(), r.sessions.LazyMembers()
 	r.copies = copies.New(r.self, r.catalog, r.loop, r.sessions, copiesHost{r})
 	r.reporter = report.New(r.folder, r.catalog, r.sessions)

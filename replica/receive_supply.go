@@ -91,7 +91,7 @@ func (r *Replica) awaitsUpload(in *incoming, now time.Time) bool {
 // noteOpened has a version that awaits its upload downloaded for a program, if it replaces another and fits the cache.
 func (r *Replica) noteOpened(path string) {
 	for _, in := range r.at(path).incoming {
-		if !in.want.Hurried() && r.awaitsUpload(in, time.Now()) && r.isElsewhere(path) {
+		if !in.want.Hurried() && r.awaitsUpload(in, time.Now()) && r.isNotDownloaded(path) {
 			in.opened = r.fitsDisk(in.theirs.Size) && r.fitsCache(in.theirs.Size)
 		}
 	}

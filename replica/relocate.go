@@ -51,7 +51,7 @@ func (r *Replica) relocate(op *treeOp) {
 	if heard := n.Entry != nil && op.by.Node != r.self; !heard { // else they have followed, also the later notes
 		r.pins.Move(op.from, op.to, r.tree.Get(op.to).IsDir())
 	}
-	r.noteMovedFar(op.from, op.to)
+	r.showMovedNotDownloaded(op.from, op.to)
 	r.rules.Forget(op.from)
 	r.rules.Forget(op.to)
 	r.followMove(op, paths)

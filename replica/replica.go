@@ -99,11 +99,11 @@ import (
 	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/core/safety/triage"
 	"resonate/replica/internal/core/safety/undelete"
+	"resonate/replica/internal/core/state/auditlog"
 	"resonate/replica/internal/core/state/boot"
 	"resonate/replica/internal/core/state/catalog"
 	"resonate/replica/internal/core/state/contents"
 	"resonate/replica/internal/core/state/hardlinks"
-	"resonate/replica/internal/core/state/journal"
 	"resonate/replica/internal/core/state/lineage"
 	"resonate/replica/internal/core/state/loop"
 	"resonate/replica/internal/core/state/problems"
@@ -253,7 +253,7 @@ type Replica struct {
 	batches    *batches.List
 	splits     *splits.List
 	metadata   metadata.Rules
-	journal    *journal.Journal
+	audit      *auditlog.Writer
 	marks      *marks.Marker
 	permits    *permits.Manager
 	rollback   *rollback.Undoer
@@ -363,7 +363,7 @@ func Open(o Options) (*Replica, error) {
 		ReceiveOnly: o.Mode == Receive,
 	})
 	r.unlockedMoves.Own = r.notes.Own
-	r.pause = pause.Switch{State: p.State, Name: r.Name, Loop: r.loop, Journal: r.journal, Log: r.log, Resumed: o.Resumed}
+	r.pause = pause.Switch{State: p.State, Name: r.Name, Loop: r.loop, Journal: r.audit, Log: r.log, Resumed: o.Resumed}
 	r.readers = reader.New(p, r.loop, &r.spans, r.blocks)
 	r.reread = reread.Reader{Folder: p, Catalog: r.catalog, Loop: r.loop, Log: r.log}
 	r.keeper = history.NewKeeper(p, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
@@ -413,7 +413,7 @@ func (r *Replica) initState() {
 	r.editors = editors.New(editors.Config{Self: r.self, Folder: r.folder, Tree: r.tree, Log: r.log})
 	r.marks = marks.New(r.folder, r.catalog, r.loop, marksHost{r}, r.log)
 	r.temps = temps.New(r.folder, r.loop, tempsHost{r})
-	r.journal = journal.New(r.folder, r.catalog, r.loop, r.problems, journalHost{r}, r.log)
+	r.audit = auditlog.New(r.folder, r.catalog, r.loop, r.problems, auditHost{r}, r.log)
 	r.publishing.init(r.o.Burst)
 	r.heldUnits = hold.Units{Folder: r.folder, Tree: r.tree, At: r.heldAt, Any: func() bool { return r.paths.count(onHold) > 0 }}
 	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
@@ -548,7 +548,7 @@ func (r *Replica) releaseFolder() {
 		r.index.Close()
 	}
 	r.catalog.Close()
-	r.journal.Close()
+	r.audit.Close()
 	r.bases.Close()
 	r.marks.Close()
 	r.spans.Close()

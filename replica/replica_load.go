@@ -62,7 +62,7 @@ func (r *Replica) load() error {
 	if err := r.index.Commit(nil, r.meta(false)); err != nil { // from now on the run has not ended cleanly
 		return err
 	}
-	r.journal.Open(r.o.Version)
+	r.audit.Open(r.o.Version)
 	r.notes.Load()
 	if err := r.recoverFrom(left); err != nil {
 		return err

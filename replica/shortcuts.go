@@ -71,7 +71,7 @@ func (r *Replica) restrains(one restraint, paths []string) bool {
 	case heldBelow:
 		return r.paths.count(onHold) > 0 && r.paths.any(onHold, folder.Below(paths...))
 	case lockAwaits:
-		return r.anyHold()
+		return r.anyProgramLock()
 	case unclean:
 		return r.unclean
 	case versionsLost:
@@ -91,8 +91,9 @@ func (r *Replica) restrains(one restraint, paths []string) bool {
 // largeTree is the number of files from which a directory is worth measures that have a fixed cost.
 const largeTree = 256
 
-// anyHold reports whether a mount or a command holds a lock. These wait for each path that is changed under them.
-func (r *Replica) anyHold() bool {
+// anyProgramLock reports whether a mount or a command holds a lock. These wait for each path that is changed under
+// them.
+func (r *Replica) anyProgramLock() bool {
 	return r.mountLocks.Any() || r.batches.Len()+r.rollback.Len() > 0
 }
 

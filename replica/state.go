@@ -73,7 +73,7 @@ func (r *Replica) finalCommit(clean bool) error {
 		r.log.Warn("cannot save the state of the ignore rules", "err", err)
 	}
 	if clean {
-		r.journal.Add(audit.Record{Kind: audit.Ended})
+		r.audit.Add(audit.Record{Kind: audit.Ended})
 	}
 	for path := range r.paths.with(changedHere) { // the times may not show a change of attributes to the next scan
 		if rec := r.catalog.Record(path); rec != nil && rec.Looked > 0 {
@@ -97,11 +97,11 @@ func (h catalogHost) Committed(err error, group []index.Change) { h.r.synced(err
 // file system can join them. A failure of the audit is retried and reported elsewhere.
 func (h catalogHost) BeforeIndex(meta *index.Meta, group []index.Change) error {
 	r := h.r
-	auditErr := r.journal.Write()
+	auditErr := r.audit.Write()
 	r.backups.Advance(meta, len(group) > 0)
 	var logErr error
 	var syncs sync.WaitGroup
-	syncs.Go(func() { auditErr = errors.Join(auditErr, r.journal.Sync()) })
+	syncs.Go(func() { auditErr = errors.Join(auditErr, r.audit.Sync()) })
 	syncs.Go(func() { logErr = r.intents.SyncEarlier() })
 	err := r.syncFolder(group)
 	if syncs.Wait(); auditErr != nil {

@@ -39,7 +39,7 @@ func (r *Replica) turn(now time.Time) {
 	r.writeModes()
 	r.flusher.Start()
 	r.catalog.CommitWhenDue(now)
-	r.journal.WriteWhenDue(now)
+	r.audit.WriteWhenDue(now)
 	r.freeMemory(now)
 	r.mountLocks.EndPublished(time.Now())
 	r.loop.CheckConditions()

@@ -7,8 +7,8 @@ import (
 	"resonate/audit"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/state/auditlog"
 	"resonate/replica/internal/core/state/catalog"
-	"resonate/replica/internal/core/state/journal"
 )
 
 // This file carries out the rules of catalog/unselected.go and catalog/clash.go.
@@ -61,9 +61,9 @@ func (r *Replica) giveUpName(c *change) {
 	}
 	r.problem(c.path, "", "")
 	r.log.Info("conflict with a file that is not downloaded: both versions are kept", "path", c.path, "copy", copyPath)
-	rec := journal.RecordOf(audit.Conflict, c.path, r.tree.Get(c.path))
+	rec := auditlog.RecordOf(audit.Conflict, c.path, r.tree.Get(c.path))
 	rec.Other = copyPath
-	r.journal.Add(rec)
+	r.audit.Add(rec)
 	if c.judged {
 		r.paths.mark(copyPath, approved)
 	}

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"resonate/replica/internal/core/state/journal"
+	"resonate/replica/internal/core/state/auditlog"
 	"resonate/replica/internal/core/state/loop"
 
 	"resonate/control"
@@ -28,7 +28,7 @@ type Switch struct {
 	State   string        // the node's state directory
 	Name    func() string // returns the node's name
 	Loop    *loop.Loop
-	Journal *journal.Journal
+	Journal *auditlog.Writer
 	Log     *slog.Logger
 	Resumed func() // if not nil, it is called when a pause has ended
 

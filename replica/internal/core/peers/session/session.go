@@ -43,8 +43,8 @@ import (
 	"resonate/replica/internal/core/disk/waiting"
 	"resonate/replica/internal/core/peers/progress"
 	"resonate/replica/internal/core/peers/recent"
+	"resonate/replica/internal/core/state/auditlog"
 	"resonate/replica/internal/core/state/catalog"
-	"resonate/replica/internal/core/state/journal"
 	"resonate/replica/internal/core/state/loop"
 	"resonate/replica/internal/core/state/problems"
 	"resonate/syncproto"
@@ -125,7 +125,7 @@ type Options struct {
 	Folder   *folder.Folder
 	Catalog  *catalog.Catalog
 	Loop     *loop.Loop
-	Journal  *journal.Journal
+	Journal  *auditlog.Writer
 	Problems *problems.Set
 	Receiver *transfer.Receiver
 	Host     Host

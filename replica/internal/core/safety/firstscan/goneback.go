@@ -11,8 +11,8 @@ import (
 	"resonate/internal/files/unit"
 	"resonate/merkle"
 	"resonate/replica/internal/core/safety/oldfolder"
+	"resonate/replica/internal/core/state/auditlog"
 	"resonate/replica/internal/core/state/catalog"
-	"resonate/replica/internal/core/state/journal"
 )
 
 // A backup without resonate's own files leaves the generation as it is. Only its files can reveal it: they have both
@@ -57,7 +57,7 @@ func GoneBack(fo *folder.Folder, files []File) (back []File) {
 	for _, f := range files {
 		p.wanted[short(f.Content)], p.wanted[short(f.synced)] = true, true
 	}
-	_, _ = audit.Read(journal.Dir(fo.State), p.add)
+	_, _ = audit.Read(auditlog.Dir(fo.State), p.add)
 	for _, f := range files {
 		if f.predatesSynced(p.versions[f.Path]) {
 			back = append(back, f)

@@ -19,9 +19,9 @@ import (
 	"resonate/replica/internal/core/disk/placer"
 	"resonate/replica/internal/core/disk/temps"
 	"resonate/replica/internal/core/peers/session"
+	"resonate/replica/internal/core/state/auditlog"
 	"resonate/replica/internal/core/state/catalog"
 	"resonate/replica/internal/core/state/intent"
-	"resonate/replica/internal/core/state/journal"
 	"resonate/replica/internal/core/state/lineage"
 	"resonate/transfer"
 )
@@ -61,7 +61,7 @@ type Config struct {
 	Deletion merkle.Hash // the fingerprint of a deletion in index.Record.Unwanted
 	Folder   *folder.Folder
 	Catalog  *catalog.Catalog
-	Journal  *journal.Journal
+	Journal  *auditlog.Writer
 	Temps    *temps.Manager
 	Parts    *transfer.Parts
 	Sessions *session.Manager

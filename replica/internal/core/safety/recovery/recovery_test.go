@@ -11,8 +11,8 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/core/disk/temps"
+	"resonate/replica/internal/core/state/auditlog"
 	"resonate/replica/internal/core/state/intent"
-	"resonate/replica/internal/core/state/journal"
 	"resonate/replica/internal/fixture"
 	"resonate/transfer"
 )
@@ -38,7 +38,7 @@ func (tempsHost) Unmark(string) {}
 // restart runs a recovery, checks that no temporary file is left, and returns the contents in the history.
 func restart(t *testing.T, f *fixture.Fixture, intents ...index.Intent) (kept []string) {
 	t.Helper()
-	j := journal.New(f.Folder, f.Catalog, f.Loop, f.Problems, nil, f.Log)
+	j := auditlog.New(f.Folder, f.Catalog, f.Loop, f.Problems, nil, f.Log)
 	defer j.Close()
 	j.Open("test")
 	err := Run(Config{

@@ -1,4 +1,4 @@
-// Package journal records a replica's changes in the audit, and sends them to event listeners.
+// Package auditlog records a replica's changes in the audit, and sends them to event listeners.
 //
 // The loop waits for neither. Each group commit syncs the audit before the index, so that after a crash the audit has
 // all that the index has. A slow listener loses events.
@@ -6,7 +6,7 @@
 // A record names both the peer that sent a version and the author that the version states. Entries are not signed, so
 // any member can name any other as author. If a version names this node, the record adds what this node knows of it
 // (audit.Claim).
-package journal
+package auditlog
 
 import (
 	"context"
@@ -23,15 +23,15 @@ import (
 	"resonate/replica/internal/core/state/problems"
 )
 
-// A Host is what a Journal needs of its replica.
+// A Host is what a Writer needs of its replica.
 type Host interface {
 	// NodeName returns the name of a member, or "" if it is unknown.
 	NodeName(n merkle.NodeID) string
 }
 
-// A Journal is the audit and the event feed of one folder. It belongs to the replica's loop, except where a method says
+// A Writer is the audit and the event feed of one folder. It belongs to the replica's loop, except where a method says
 // otherwise. Until Open is called, it keeps no records.
-type Journal struct {
+type Writer struct {
 	// Moved, if not nil, reports whether a path is part of a move. Peers derive versions there in this node's name.
 	Moved func(path string) bool
 
@@ -50,25 +50,25 @@ type Journal struct {
 	merges  []merge   // the latest, oldest first
 }
 
-// New returns the Journal of a folder.
-func New(f *folder.Folder, cat *catalog.Catalog, l *loop.Loop, p *problems.Set, host Host, log *slog.Logger) *Journal {
-	return &Journal{self: f.Marker.Node, folder: f, catalog: cat, loop: l, problems: p, host: host, log: log}
+// New returns the Writer of a folder.
+func New(f *folder.Folder, cat *catalog.Catalog, l *loop.Loop, p *problems.Set, host Host, log *slog.Logger) *Writer {
+	return &Writer{self: f.Marker.Node, folder: f, catalog: cat, loop: l, problems: p, host: host, log: log}
 }
 
 // Close closes the audit, if it was opened.
-func (j *Journal) Close() {
+func (j *Writer) Close() {
 	if j.audit != nil {
 		j.audit.Close()
 	}
 }
 
 // Listen calls report with each event until ctx ends. Any goroutine may call it.
-func (j *Journal) Listen(ctx context.Context, report func(control.Event) error) error {
+func (j *Writer) Listen(ctx context.Context, report func(control.Event) error) error {
 	return j.feed.Listen(ctx, report)
 }
 
 // HasListeners reports whether anybody listens to events. Any goroutine may call it.
-func (j *Journal) HasListeners() bool { return j.feed.Heard() }
+func (j *Writer) HasListeners() bool { return j.feed.Heard() }
 
 const (
 	auditDelay = time.Second // how long records wait for a group commit
@@ -86,13 +86,13 @@ func Dir(state string) string { return filepath.Join(state, "audit") }
 
 // Open starts the audit with a record that names the program's version. A fault in its files shows at the first write,
 // and stops nothing else.
-func (j *Journal) Open(version string) {
+func (j *Writer) Open(version string) {
 	j.audit = &audit.Log{Dir: Dir(j.folder.State)}
 	j.Add(audit.Record{Kind: audit.Started, Cause: version})
 }
 
 // Add adds a record to the audit, and sends it as an event.
-func (j *Journal) Add(rec audit.Record) {
+func (j *Writer) Add(rec audit.Record) {
 	if j.audit == nil {
 		return
 	}
@@ -103,7 +103,7 @@ func (j *Journal) Add(rec audit.Record) {
 }
 
 // AddSilently adds a record without sending an event. It returns the record as the audit has it.
-func (j *Journal) AddSilently(rec audit.Record) audit.Record {
+func (j *Writer) AddSilently(rec audit.Record) audit.Record {
 	if j.audit == nil {
 		return rec
 	}
@@ -119,7 +119,7 @@ func (j *Journal) AddSilently(rec audit.Record) audit.Record {
 }
 
 // Emit sends an event that is not kept in the audit.
-func (j *Journal) Emit(e control.Event) {
+func (j *Writer) Emit(e control.Event) {
 	if j.feed.Heard() {
 		e.Time = time.Now()
 		j.feed.Tell(e)
@@ -128,7 +128,7 @@ func (j *Journal) Emit(e control.Event) {
 
 // EmitLock sends the record of a lock as an event, without keeping it. delegated and since are as in control.Event. A
 // zero since is left out.
-func (j *Journal) EmitLock(rec audit.Record, delegated bool, since time.Time) {
+func (j *Writer) EmitLock(rec audit.Record, delegated bool, since time.Time) {
 	if !j.feed.Heard() {
 		return
 	}
@@ -144,12 +144,12 @@ func (j *Journal) EmitLock(rec audit.Record, delegated bool, since time.Time) {
 }
 
 // NodeName returns a node as events name it.
-func (j *Journal) NodeName(n merkle.NodeID) *control.NodeName {
+func (j *Writer) NodeName(n merkle.NodeID) *control.NodeName {
 	return &control.NodeName{ID: n.String(), Name: j.host.NodeName(n)}
 }
 
 // WriteWhenDue writes the records that no group commit has written in time.
-func (j *Journal) WriteWhenDue(now time.Time) {
+func (j *Writer) WriteWhenDue(now time.Time) {
 	if j.writing || j.due.IsZero() {
 		return
 	}
@@ -165,7 +165,7 @@ func (j *Journal) WriteWhenDue(now time.Time) {
 }
 
 // Write writes the records that were added so far. Any goroutine may call it.
-func (j *Journal) Write() error {
+func (j *Writer) Write() error {
 	if err := j.folder.Root.At("commit.audit"); err != nil {
 		return err
 	}
@@ -173,10 +173,10 @@ func (j *Journal) Write() error {
 }
 
 // Sync puts the written records on the disk. Any goroutine may call it.
-func (j *Journal) Sync() error { return j.audit.Sync() }
+func (j *Writer) Sync() error { return j.audit.Sync() }
 
 // written handles the result of a write.
-func (j *Journal) written(err error) {
+func (j *Writer) written(err error) {
 	j.writing = false
 	if err == nil {
 		j.problems.Clear(auditOwner, ProblemPath)
@@ -187,7 +187,7 @@ func (j *Journal) written(err error) {
 }
 
 // Place writes the audit, and returns where it is and how much could not be written. The loop must not call it.
-func (j *Journal) Place(ctx context.Context) (control.AuditPlace, error) {
+func (j *Writer) Place(ctx context.Context) (control.AuditPlace, error) {
 	if err := j.loop.Do(ctx, func() {}); err != nil { // so that the records of earlier changes are added
 		return control.AuditPlace{}, err
 	}

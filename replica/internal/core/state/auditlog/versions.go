@@ -1,4 +1,4 @@
-package journal
+package auditlog
 
 import (
 	"resonate/audit"
@@ -19,18 +19,18 @@ func RecordOf(kind audit.Kind, path string, e *merkle.Entry) audit.Record {
 }
 
 // Published records that a change of this node became the synced version of path.
-func (j *Journal) Published(path string, e *merkle.Entry) {
+func (j *Writer) Published(path string, e *merkle.Entry) {
 	j.Add(RecordOf(audit.Published, path, e))
 }
 
 // Synced records that e became the synced version of path. It follows from the earlier version mine, which may be nil,
 // and from theirs, which the peer from has announced. from is zero if no peer has.
-func (j *Journal) Synced(path string, mine, theirs, e *merkle.Entry, from merkle.NodeID) {
+func (j *Writer) Synced(path string, mine, theirs, e *merkle.Entry, from merkle.NodeID) {
 	j.synced(path, mine, theirs, e, from, isEqualFile(mine, e))
 }
 
 // Adopted is Synced for a peer's version of a file that this node had already.
-func (j *Journal) Adopted(path string, e *merkle.Entry, from merkle.NodeID) {
+func (j *Writer) Adopted(path string, e *merkle.Entry, from merkle.NodeID) {
 	j.synced(path, nil, e, e, from, true)
 }
 
@@ -45,7 +45,7 @@ func isEqualFile(a, b *merkle.Entry) bool {
 	return merkle.SameContent(a, b) && a.Mode == b.Mode && a.Owner == b.Owner && merkle.SameXattrs(a.Xattrs, b.Xattrs)
 }
 
-func (j *Journal) synced(path string, mine, theirs, e *merkle.Entry, from merkle.NodeID, equal bool) {
+func (j *Writer) synced(path string, mine, theirs, e *merkle.Entry, from merkle.NodeID, equal bool) {
 	isNotice := reconcile.IsNotePath(path) && !e.Live() && !mine.Live() // no file has changed
 	if j.audit == nil || isNotice || onlyJoined(mine, theirs, e) {
 		return
@@ -81,7 +81,7 @@ func sameOperation(a, b *merkle.Entry) bool {
 }
 
 // claim returns what this node knows of a peer's version that names it as author or origin. mine is the synced entry.
-func (j *Journal) claim(path string, mine, e *merkle.Entry) audit.Claim {
+func (j *Writer) claim(path string, mine, e *merkle.Entry) audit.Claim {
 	v := e.Version
 	if sameOperation(mine, e) && mine.ContentHash() == e.ContentHash() {
 		return audit.NoClaim // the very version that is here, joined with another
@@ -116,14 +116,14 @@ func (j *Journal) claim(path string, mine, e *merkle.Entry) audit.Claim {
 }
 
 // Recovered records a change that was in place before a crash. from is the old path of a move, or "".
-func (j *Journal) Recovered(path, from string, e *merkle.Entry) {
+func (j *Writer) Recovered(path, from string, e *merkle.Entry) {
 	rec := RecordOf(audit.Recovered, path, e)
 	rec.Other = from
 	j.Add(rec)
 }
 
 // Behind records that a peer claims to have seen a later stamp of this node than this node knows.
-func (j *Journal) Behind(peer merkle.NodeID, stamp merkle.Stamp) {
+func (j *Writer) Behind(peer merkle.NodeID, stamp merkle.Stamp) {
 	j.log.Warn("a peer has seen later changes from this node than this node remembers: was its state restored from a backup? It continues after them", "peer", peer.Short())
 	j.Add(audit.Record{Kind: audit.Behind, Peer: peer, Author: j.self, Stamp: stamp})
 }

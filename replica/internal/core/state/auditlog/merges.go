@@ -1,4 +1,4 @@
-package journal
+package auditlog
 
 import (
 	"slices"
@@ -17,7 +17,7 @@ type merge struct {
 }
 
 // Merged records that e became the synced version of path, and that it merges a local edit with the version theirs.
-func (j *Journal) Merged(path string, e, theirs *merkle.Entry) {
+func (j *Writer) Merged(path string, e, theirs *merkle.Entry) {
 	rec := RecordOf(audit.Published, path, e)
 	author := theirs.Version.Author
 	rec.Cause = "merged with a change by " + author.Short()
@@ -32,7 +32,7 @@ func (j *Journal) Merged(path string, e, theirs *merkle.Entry) {
 }
 
 // MergedSince returns the paths that this run has merged since a time, sorted.
-func (j *Journal) MergedSince(since time.Time) (paths []string) {
+func (j *Writer) MergedSince(since time.Time) (paths []string) {
 	for _, m := range j.merges {
 		if !m.time.Before(since) {
 			paths = append(paths, m.path)
