@@ -3,6 +3,7 @@ package replica
 import (
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/peers/session"
 	"resonate/replica/internal/core/safety/reread"
 )
 
@@ -34,6 +35,8 @@ func (h copiesHost) CannotApply(path string) bool {
 func (h copiesHost) Selective() bool {
 	return h.r.o.Lazy || h.r.rules.HasOwn() || !h.r.rules.Selection().IsZero()
 }
+
+func (h copiesHost) NearlyFull() bool { return h.r.room.Below(session.RoomForInline) }
 
 func (h copiesHost) InUse() []string { return h.r.waits.Files() }
 

@@ -3,6 +3,7 @@ package syncproto
 import (
 	"strings"
 
+	"resonate/internal/leaf/unexported"
 	"resonate/merkle"
 	"resonate/wire"
 )
@@ -56,7 +57,11 @@ type Shortfall struct {
 	Scanning bool   // its first scan has not ended
 
 	inUse string // paths, separated by zero bytes, so that a Shortfall is comparable
+
+	nearlyFull bool // contents that it has not asked for may not fit on its disk
 }
+
+func init() { unexported.NearlyFull = func(m any) *bool { return &m.(*Shortfall).nearlyFull } }
 
 // maxInUse is how many open files a Shortfall names.
 const maxInUse = 16
@@ -173,6 +178,7 @@ func (m *Shortfall) fields(c *wire.Codec) {
 	wire.String(c, 4, &m.inUse)
 	wire.String(c, 5, &m.Blocked)
 	wire.Bool(c, 6, &m.Scanning)
+	wire.Bool(c, 7, &m.nearlyFull)
 }
 
 func (m *Shortfall) check() error {

@@ -90,15 +90,29 @@ func FromContext(ctx context.Context) *Ledger {
 func (l *Ledger) check(n Need, more, others int64) error {
 	missing := func() int64 { return more + others + n.leaves(l.reserve) - (l.free - l.written) }
 	if time.Since(l.measured) > time.Second || l.known && (missing() > 0 || l.written > l.reserve/8) {
-		free, freeErr := l.disk.Free()
-		capacity, err := l.disk.Capacity()
-		l.free, l.written, l.reserve = int64(min(free, 1<<62)), 0, Reserve(capacity)
-		l.known, l.measured = freeErr == nil && err == nil && capacity > 0, time.Now()
+		l.measure()
 	}
 	if !l.known || more == 0 || missing() <= 0 {
 		return nil
 	}
 	return &FullError{Need: n, Wanted: n.onDisk() + n.leaves(l.reserve), Missing: missing()}
+}
+
+// Below reports whether downloads have less room than some bytes. It asks the disk at most once a second.
+func (l *Ledger) Below(bytes int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if time.Since(l.measured) > time.Second {
+		l.measure()
+	}
+	return l.known && l.free-l.written-l.claimed-l.reserve < bytes
+}
+
+func (l *Ledger) measure() {
+	free, freeErr := l.disk.Free()
+	capacity, err := l.disk.Capacity()
+	l.free, l.written, l.reserve = int64(min(free, 1<<62)), 0, Reserve(capacity)
+	l.known, l.measured = freeErr == nil && err == nil && capacity > 0, time.Now()
 }
 
 // Missing returns how much had to be freed, at the last measurement, for some more bytes to fit.

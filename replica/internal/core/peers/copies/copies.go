@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"resonate/folder"
+	"resonate/internal/leaf/unexported"
 	"resonate/locking/desk"
 	"resonate/merkle"
 	"resonate/replica/internal/core/peers/session"
@@ -39,6 +40,8 @@ type Host interface {
 	CannotApply(path string) bool
 	// Selective reports whether this node is lazy, has ignore patterns of its own, or keeps only some directories.
 	Selective() bool
+	// NearlyFull reports whether the contents that peers send unasked may not fit on the disk.
+	NearlyFull() bool
 	// InUse returns the open files for which versions wait, sorted.
 	InUse() []string
 	// Verifying reports whether files are being read again, because a crash or a failed write may have damaged them.
@@ -206,7 +209,7 @@ func (t *Tracker) Handle(p *session.Peer, m syncproto.Message) error {
 	case *syncproto.CopyAnswer:
 		t.answered(p, m)
 	case *syncproto.Shortfall:
-		t.shortfalls.received[p] = *m
+		t.shortfalls.received[p], p.NearlyFull = *m, *unexported.NearlyFull(m)
 	}
 	return nil
 }

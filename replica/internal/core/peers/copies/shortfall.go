@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/leaf/unexported"
 	"resonate/merkle"
 	"resonate/replica/internal/core/peers/session"
 	"resonate/syncproto"
@@ -32,6 +33,7 @@ func (t *Tracker) Report(now time.Time, blockedAt func(string) error) {
 	refused, held := t.host.Differences()
 	own := syncproto.Shortfall{Refused: uint32(refused), Held: uint32(held), NotStored: t.leftOut(now)}
 	own.Blocked, own.Scanning = t.blockage(blockedAt), !t.catalog.Scanned()
+	*unexported.NearlyFull(&own) = t.host.NearlyFull()
 	own.SetInUse(t.host.InUse())
 	if own == (syncproto.Shortfall{}) && len(s.sent) == 0 {
 		return
@@ -55,7 +57,8 @@ func (t *Tracker) Report(now time.Time, blockedAt func(string) error) {
 // isUrgent reports whether a change of the shortfall must not wait for shortfallInterval. A peer that does not know of
 // an open database would put this node's journal beside a newer version of it.
 func isUrgent(sent, own syncproto.Shortfall) bool {
-	return sent.Scanning != own.Scanning || !slices.Equal(sent.InUse(), own.InUse())
+	return sent.Scanning != own.Scanning || !slices.Equal(sent.InUse(), own.InUse()) ||
+		*unexported.NearlyFull(&own) && !*unexported.NearlyFull(&sent)
 }
 
 // blockage returns what blocks the sync, or "". Among many problems that takes long to find, and is done less often.

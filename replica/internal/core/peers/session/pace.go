@@ -237,11 +237,16 @@ func isRelayed(l Link) bool {
 	return ok && routed.Route() == sshconn.Relayed
 }
 
+// RoomForInline is the free space below which a node wants only the contents of edits with their announcements.
+const RoomForInline = 3 * inlineNear
+
 // maxInline returns how many bytes of small files may be in flight to p.
 func (p *Peer) maxInline() int {
 	switch {
 	case p.Indirect:
 		return 0 // other peers bring it the bytes
+	case p.NearlyFull:
+		return 0 // it asks for what fits
 	case p.isNear():
 		return inlineNear
 	}

@@ -90,6 +90,8 @@ type Peer struct {
 	oneWay
 	audiences
 	hubState
+
+	NearlyFull bool // it has reported less room than RoomForInline
 }
 
 // Backlog implements syncproto.Line, for a link that does.
