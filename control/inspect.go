@@ -131,7 +131,8 @@ type PeerHas struct {
 	// Knows is set if the version has reached the peer, even if it ignores the path, cannot store it or has not
 	// downloaded it.
 	Knows bool `json:"knows,omitempty"`
-	// Seen is set if a peer that is not connected had seen the version, or a later one, at the last contact.
+	// Seen is set if a peer that is not connected had seen the version, or a later one, at the last contact. It is
+	// not set for a file that Status.OnlyHere counts.
 	Seen bool `json:"seen,omitempty"`
 }
 

@@ -86,7 +86,7 @@ func (r *Replica) status(s *control.Status) {
 	r.reporter.Complete(s, report.Work{
 		Blocked: r.blockedAt(""), Watcher: r.watcher.Status(), ToReceive: r.toReceive, Scanned: r.catalog.Scanned(),
 		Holding: r.busy(reconcile.Holding), Moving: r.busy(flowing | comparing), Withheld: r.busy(reconcile.Withheld),
-		Checking: r.rollcall.Checking, Woke: r.rollcall.Woke(), AddReports: r.copies.AddShortfalls,
+		Checking: r.rollcall.Checking, Woke: r.rollcall.Woke(), AddReports: r.copies.AddShortfalls, StoresTree: r.copies.StoresTree,
 		Stuck:           r.stuck() || len(atPeers) > 0 && r.awaitsOnly(atPeers),
 		BlockedOutbound: r.blockedOutbound, Unpublished: func() []string { return r.paths.sorted(unpublished) },
 		Local:   r.paths.count(onHold) + r.paths.count(changedHere),

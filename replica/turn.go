@@ -33,6 +33,7 @@ func (r *Replica) turn(now time.Time) {
 	r.copies.Tend(now)
 	r.copies.Report(now, r.blockedAt)
 	r.sessions.EndTurn(now)
+	r.copies.TendDelivery(r.ctx, now)
 	r.splits.Tend(now)
 	r.readSubtrees(now) // when the peers have been sent the last ones
 	r.expireFlushes()

@@ -43,6 +43,7 @@ type Work struct {
 	Watcher    watcher.Status
 	ToReceive  func(*session.Peer) control.Work
 	Checking   func(*session.Peer) bool // what is known of the peer may be out of date
+	StoresTree func(*session.Peer) bool // all that the peer acknowledges is on its disk
 	Woke       time.Time                // when the last sleep of this machine ended
 	AddReports func([]control.Peer)     // adds what the connected peers have said about themselves
 
@@ -71,7 +72,7 @@ func (r *Reporter) Complete(s *control.Status, w Work) {
 	s.Files, s.Directories, s.Symlinks, s.Bytes = root.Files, root.Dirs, root.Symlinks, root.Bytes
 	s.Peers = r.peerList(s.Peers, w)
 	r.addStore(s, w)
-	s.OnlyHere = r.undelivered(s) + w.Local
+	s.OnlyHere = r.undelivered(s, w) + w.Local
 	for i := range s.Peers {
 		r.addAbsence(&s.Peers[i], time.Now())
 	}

@@ -71,6 +71,7 @@ type Tracker struct {
 
 	answering
 	shortfalls shortfalls
+	delivery   delivery
 
 	notStored int       // the last result of NotStored
 	recount   time.Time // when that expires
@@ -204,7 +205,11 @@ func (t *Tracker) Handle(p *session.Peer, m syncproto.Message) error {
 		for _, path := range m.Paths {
 			a.Entries = append(a.Entries, t.describe(path))
 		}
-		t.sessions.SendRoot(p)
+		if len(m.Paths) == 0 {
+			a.Complete = t.promise(p, time.Now())
+		} else {
+			t.sessions.SendRoot(p)
+		}
 		t.sessions.Send(p, a)
 	case *syncproto.CopyAnswer:
 		t.answered(p, m)

@@ -80,7 +80,7 @@ func (s *Manager) AdvanceHorizon() {
 	h, alone := s.catalog.SeenDurably(), true
 	for id, seen := range s.members {
 		if !s.IsWitness(id) {
-			s.catalog.NoteDelivered(seen)
+			s.catalog.NoteKnown(seen)
 			h, alone = h.Meet(seen), false
 		}
 	}

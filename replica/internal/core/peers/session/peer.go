@@ -91,7 +91,8 @@ type Peer struct {
 	audiences
 	hubState
 
-	NearlyFull bool // it has reported less room than RoomForInline
+	NearlyFull bool         // it has reported less room than RoomForInline
+	Had        merkle.Stamp // this node's last stamp when the trees were last equal
 }
 
 // Backlog implements syncproto.Line, for a link that does.

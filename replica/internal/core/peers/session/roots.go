@@ -160,7 +160,8 @@ func (s *Manager) CompareRoots(p *Peer) {
 	s.work.RootsEqual()
 	s.noteCaughtUp(p)
 	if s.Compares(p) { // the peer reports that only a moment later
-		s.catalog.NoteDelivered(s.catalog.Seen())
+		p.Had = s.catalog.Seen().Of(s.self)
+		s.catalog.NoteKnown(s.catalog.Seen())
 	}
 }
 

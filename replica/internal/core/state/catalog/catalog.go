@@ -16,6 +16,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"time"
 
 	"resonate/beneath"
@@ -111,11 +112,15 @@ func (cat *Catalog) UseIndex(x *index.Index, stampFile string, sameBoot bool) {
 	}
 	cat.Stamps.Floor = max(meta.Reserved, merkle.Stamp(time.Now().UnixMicro()))
 	cat.seen, cat.horizon, cat.commit.gathered = meta.Seen, meta.Horizon, meta.Written
-	cat.NoteDelivered(meta.Horizon)
+	cat.NoteKnown(meta.Horizon)
+	cat.undelivered.load(filepath.Join(filepath.Dir(stampFile), "undelivered"))
 }
 
-// Close closes the stamp file.
-func (cat *Catalog) Close() { cat.stamp.close() }
+// Close closes the stamp file, and saves which files are only here.
+func (cat *Catalog) Close() {
+	cat.stamp.close()
+	cat.undelivered.save()
+}
 
 // UseIntents gives the catalog the log that it writes ahead to, and cuts after each commit.
 func (cat *Catalog) UseIntents(log *index.Intents) { cat.intents = log }
@@ -129,7 +134,8 @@ func (cat *Catalog) SetScanned(scanned bool) { cat.scanned = scanned }
 
 // Clear drops all entries and records, so that they can be loaded again.
 func (cat *Catalog) Clear() {
-	cat.Tree, cat.records, cat.undelivered = merkle.Tree{}, recordTable{}, undelivered{}
+	cat.Tree, cat.records = merkle.Tree{}, recordTable{}
+	cat.undelivered.clear()
 }
 
 // ListPage calls each, on the loop, for the next n paths of part, and advances part. more is false at its end. Any
