@@ -23,10 +23,14 @@ func (n *node) checkUnsent(atRest bool) {
 	for _, path := range slices.Sorted(maps.Keys(files)) {
 		v := n.syncedVersion(path)
 		shared := func(p *node) bool { return p.read(path) == files[path].content }
-		if v == nil || v.Author.Node != s.NodeID || slices.ContainsFunc(others, shared) {
+		keeps := func(p *node) bool { return shared(p) && !p.ignores(path) } // no node watches a file that it ignores
+		if v == nil || v.Author.Node != s.NodeID || slices.ContainsFunc(others, keeps) {
 			continue
 		}
 		most++
+		if slices.ContainsFunc(others, shared) {
+			continue
+		}
 		heard := func(p *node) bool {
 			theirs := p.syncedVersion(path)
 			return theirs != nil && slices.ContainsFunc(theirs.Vector, func(c control.StampOf) bool { return c.Node == s.NodeID && c.Stamp >= v.Author.Stamp })

@@ -113,7 +113,7 @@ func (cat *Catalog) UseIndex(x *index.Index, stampFile string, sameBoot bool) {
 	cat.Stamps.Floor = max(meta.Reserved, merkle.Stamp(time.Now().UnixMicro()))
 	cat.seen, cat.horizon, cat.commit.gathered = meta.Seen, meta.Horizon, meta.Written
 	cat.NoteKnown(meta.Horizon)
-	cat.undelivered.load(filepath.Join(filepath.Dir(stampFile), "undelivered"))
+	cat.loadUndelivered(filepath.Join(filepath.Dir(stampFile), "undelivered"))
 }
 
 // Close closes the stamp file, and saves which files are only here.
@@ -134,8 +134,7 @@ func (cat *Catalog) SetScanned(scanned bool) { cat.scanned = scanned }
 
 // Clear drops all entries and records, so that they can be loaded again.
 func (cat *Catalog) Clear() {
-	cat.Tree, cat.records = merkle.Tree{}, recordTable{}
-	cat.undelivered.clear()
+	cat.Tree, cat.records, cat.undelivered = merkle.Tree{}, recordTable{}, undelivered{}
 }
 
 // ListPage calls each, on the loop, for the next n paths of part, and advances part. more is false at its end. Any

@@ -37,10 +37,18 @@ func keyOf(e *merkle.Entry) fileKey {
 	return fileKey{e.Version.Stamp, binary.BigEndian.Uint64(e.Content[:])}
 }
 
-func (u *undelivered) clear() {
-	u.live, u.deleted, u.leftOutSum = tally{}, tally{}, 0
-	for k := range u.leftOut {
-		u.leftOut[k] = 0
+// loadUndelivered applies the saved state to the loaded tree.
+func (cat *Catalog) loadUndelivered(file string) {
+	u := &cat.undelivered
+	u.load(file)
+	u.live.dropUpTo(u.stored)
+	if len(u.leftOut) == 0 {
+		return
+	}
+	for path, e := range cat.Tree.All("") {
+		if e.Live() && e.Version.Stamp <= u.stored {
+			cat.countUndelivered(path, e, 1)
+		}
 	}
 }
 
