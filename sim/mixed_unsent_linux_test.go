@@ -28,7 +28,10 @@ func (n *node) checkUnsent(atRest bool) {
 			continue
 		}
 		most++
-		if slices.ContainsFunc(others, shared) {
+		underAnyName := func(p *node) bool { // such as that of a conflict copy
+			return slices.ContainsFunc(slices.Collect(maps.Values(p.files())), func(f file) bool { return f.content == files[path].content })
+		}
+		if slices.ContainsFunc(others, underAnyName) {
 			continue
 		}
 		heard := func(p *node) bool {
