@@ -12,7 +12,7 @@ import (
 
 // checkUnsent judges the count of the changes that are only on a node. It must include each file of the node's making
 // that no other disk has. Before the rest, a peer that has got it may just have changed or freed its copy. At rest it
-// includes none that another has.
+// includes none that another has. A send-only node also keeps versions that its peers have got and replaced.
 func (n *node) checkUnsent(atRest bool) {
 	asked, s := time.Now(), n.status()
 	others := slices.DeleteFunc(slices.Clone(n.c.nodes), func(p *node) bool { return p == n })
@@ -38,7 +38,7 @@ func (n *node) checkUnsent(atRest bool) {
 			theirs := p.syncedVersion(path)
 			return theirs != nil && slices.ContainsFunc(theirs.Vector, func(c control.StampOf) bool { return c.Node == s.NodeID && c.Stamp >= v.Author.Stamp })
 		}
-		if n.daemon.store == nil && v.Author.Time.Before(asked) && (atRest || !slices.ContainsFunc(others, heard)) {
+		if n.daemon.store == nil && v.Author.Time.Before(asked) && (atRest && n.mode != replica.Send || !slices.ContainsFunc(others, heard)) {
 			least++
 		}
 	}

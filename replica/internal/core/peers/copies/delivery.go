@@ -2,7 +2,6 @@ package copies
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -17,10 +16,15 @@ import (
 // deliveryShare is how many times as long as the work of a search the pause after it is.
 const deliveryShare = 20
 
+// longestDeliveryRest limits the pause between searches, which doubles while the peers report nothing.
+const longestDeliveryRest = 10 * time.Minute
+
 // delivery is the state of this file.
 type delivery struct {
 	asked   map[*session.Peer]peerState // at the start of the last search
 	running bool
+	news    time.Time // when a peerState last changed
+	again   time.Time // when the search is repeated without news
 	next    time.Time
 }
 
@@ -43,7 +47,7 @@ func (t *Tracker) stateOf(p *session.Peer) peerState {
 // TendDelivery brings the catalog's count of undelivered changes up to date. A search ends with ctx.
 func (t *Tracker) TendDelivery(ctx context.Context, now time.Time) {
 	defer t.catalog.SaveUndelivered(now)
-	d, news, whole := &t.delivery, false, merkle.Stamp(0)
+	d, due, whole := &t.delivery, false, merkle.Stamp(0)
 	for id, seen := range t.sessions.SeenByMembers() {
 		switch p := t.peers[id]; {
 		case t.sessions.IsStore(id):
@@ -52,15 +56,21 @@ func (t *Tracker) TendDelivery(ctx context.Context, now time.Time) {
 		case t.StoresTree(p):
 			whole = max(whole, t.stateOf(p).knows)
 		case t.catalog.Undelivered() > 0 || t.LeavesOut(p) || t.UnsentAt(p) > 0:
-			news = news || d.asked[p] != t.stateOf(p)
+			if d.asked[p] != t.stateOf(p) {
+				due, d.news, d.again = true, now, now
+			}
+			due = due || t.catalog.Undelivered() > 0 // a peer does not report each download
 		}
 	}
 	t.catalog.NoteStored(whole)
 	switch last := t.catalog.Known(); {
-	case !news || whole >= last || d.running || !t.catalog.Scanned():
+	case !due || whole >= last || d.running || !t.catalog.Scanned():
 	case now.Before(d.next):
 		t.loop.WakeIn(d.next.Sub(now))
+	case now.Before(d.again):
+		t.loop.WakeIn(d.again.Sub(now))
 	default:
+		d.again = now.Add(min(max(now.Sub(d.news), firstRest), longestDeliveryRest))
 		s := &soleSearch{Tracker: t, node: t.self, failed: make(map[*session.Peer]bool)}
 		s.begin()
 		d.running, d.asked = true, make(map[*session.Peer]peerState)
@@ -71,10 +81,7 @@ func (t *Tracker) TendDelivery(ctx context.Context, now time.Time) {
 			if !s.getPromise(ctx, last) {
 				s.findLeftOut(ctx, last)
 			}
-			t.loop.Post(func() {
-				d.running = false
-				maps.DeleteFunc(d.asked, func(p *session.Peer, _ peerState) bool { return s.failed[p] && p.AnswersCopyQueries })
-			})
+			t.loop.Post(func() { d.running = false })
 		})
 	}
 }
@@ -126,7 +133,7 @@ func (s *soleSearch) findLeftOut(ctx context.Context, last merkle.Stamp) {
 			}
 		}
 		s.catalog.NoteStoredExcept(last, entries)
-		s.delivery.next = time.Now().Add(max(shortfallInterval/2, deliveryShare*work))
+		s.delivery.next = time.Now().Add(max(shortfallInterval/4, deliveryShare*work))
 	})
 }
 
