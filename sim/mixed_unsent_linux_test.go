@@ -19,6 +19,7 @@ func (n *node) checkUnsent(atRest bool) {
 	if len(n.c.Faults) > 0 || slices.ContainsFunc(n.c.nodes, func(p *node) bool { return !p.daemon.serving }) {
 		return
 	}
+	hasStore := slices.ContainsFunc(n.c.nodes, func(p *node) bool { return p.daemon.store != nil })
 	least, most, files := 0, len(s.Held)+len(n.treePaths(true)), n.files()
 	for _, path := range slices.Sorted(maps.Keys(files)) {
 		v := n.syncedVersion(path)
@@ -38,7 +39,7 @@ func (n *node) checkUnsent(atRest bool) {
 			theirs := p.syncedVersion(path)
 			return theirs != nil && slices.ContainsFunc(theirs.Vector, func(c control.StampOf) bool { return c.Node == s.NodeID && c.Stamp >= v.Author.Stamp })
 		}
-		if n.daemon.store == nil && v.Author.Time.Before(asked) && (atRest && n.mode != replica.Send || !slices.ContainsFunc(others, heard)) {
+		if !hasStore && v.Author.Time.Before(asked) && (atRest && n.mode != replica.Send || !slices.ContainsFunc(others, heard)) {
 			least++
 		}
 	}
