@@ -39,7 +39,7 @@ func (n *node) checkUnsent(atRest bool) {
 			theirs := p.syncedVersion(path)
 			return theirs != nil && slices.ContainsFunc(theirs.Vector, func(c control.StampOf) bool { return c.Node == s.NodeID && c.Stamp >= v.Author.Stamp })
 		}
-		if !hasStore && v.Author.Time.Before(asked) && (atRest && n.mode != replica.Send || !slices.ContainsFunc(others, heard)) {
+		if !hasStore && !n.ignores(path) && v.Author.Time.Before(asked) && (atRest && n.mode != replica.Send || !slices.ContainsFunc(others, heard)) {
 			least++
 		}
 	}
