@@ -7,7 +7,7 @@ import (
 )
 
 func TestSmallFilesThatDoNotFitAreNotSent(t *testing.T) {
-	const room = 2 << 20
+	const room = 1 << 20
 	scenario(t, "node A\nnode B\nsleep 2s", func(c *cluster) {
 		a, b := c.nodes[0], c.nodes[1]
 		b.disk.SetFree(room)

@@ -21,11 +21,12 @@ const longestDeliveryRest = 10 * time.Minute
 
 // delivery is the state of this file.
 type delivery struct {
-	asked   map[*session.Peer]peerState // at the start of the last search
-	running bool
-	news    time.Time // when a peerState last changed
-	again   time.Time // when the search is repeated without news
-	next    time.Time
+	asked    map[*session.Peer]peerState // at the start of the last search
+	running  bool
+	arriving bool      // the last search has found files that a peer is about to fetch
+	news     time.Time // when a peerState last changed
+	again    time.Time // when the search is repeated without news
+	next     time.Time
 }
 
 // A peerState changes when a peer may store other files of this node than before.
@@ -59,7 +60,7 @@ func (t *Tracker) TendDelivery(ctx context.Context, now time.Time) {
 			if d.asked[p] != t.stateOf(p) {
 				due, d.news, d.again = true, now, now
 			}
-			due = due || t.catalog.Undelivered() > 0 // a peer does not report each download
+			due = due || d.arriving && t.shortfalls.received[p].Blocked == "" // a peer does not report each download
 		}
 	}
 	t.catalog.NoteStored(whole)
@@ -103,6 +104,11 @@ func (s *soleSearch) findLeftOut(ctx context.Context, last merkle.Stamp) {
 	var left []File
 	var part merkle.Listing
 	var work time.Duration
+	arriving := false
+	has := func(a Answer) bool {
+		arriving = arriving || a.Knows && a.why == syncproto.LackMissing
+		return a.Knows && hasContent(a.why)
+	}
 	for more := true; more; {
 		var files []File
 		var err error
@@ -117,7 +123,7 @@ func (s *soleSearch) findLeftOut(ctx context.Context, last merkle.Stamp) {
 		}
 		for _, some := range perQuery(files) {
 			for _, p := range s.others {
-				some = s.without(ctx, p, some, func(a Answer) bool { return a.Knows && hasContent(a.why) })
+				some = s.without(ctx, p, some, has)
 			}
 			left = append(left, some...)
 		}
@@ -133,6 +139,7 @@ func (s *soleSearch) findLeftOut(ctx context.Context, last merkle.Stamp) {
 			}
 		}
 		s.catalog.NoteStoredExcept(last, entries)
+		s.delivery.arriving = arriving
 		s.delivery.next = time.Now().Add(max(shortfallInterval/4, deliveryShare*work))
 	})
 }
