@@ -25,7 +25,8 @@ func (g *Guard) examineEntry(f gitrepo.File, path string, theirs *merkle.Entry) 
 	entry := merkle.Join(f.Dir, f.WorkTree)
 	backLink, head := merkle.Join(entry, gitrepo.BackLinkName), merkle.Join(f.Dir, gitrepo.HeadName)
 	_, isCopy := reconcile.ParseCopy(path)
-	pruned := f.DefinesWorkTree() || g.o.Host.Deleting(backLink) || g.followsPruning(entry, theirs)
+	isSetting := f.Name == "config.worktree" || f.Name == "info/sparse-checkout" // git deletes these only with the entry
+	pruned := f.DefinesWorkTree() || isSetting || g.o.Host.Deleting(backLink) || g.followsPruning(entry, theirs)
 	if !pruned || isCopy || gitrepo.IsLock(path) || g.o.Host.Deleting(head) || !g.tree.Get(head).Live() {
 		return false, false
 	}
