@@ -44,10 +44,23 @@ func (m *Mount) answer(inode uint64, err error) fuse.Status {
 	if e, ok := errors.AsType[*fs.PathError](err); ok && !hasErrno {
 		path, err = e.Path, e.Err
 	} else if n := m.node(inode); n != nil {
-		path = n.writtenAt()
+		path = n.reportedPath()
 	}
 	m.incidents.Add(path, unix.ErrnoName(syscall.Errno(status)), err.Error())
 	return status
+}
+
+// reportedPath returns the path by which the user knows a file, also if that has been deleted or replaced.
+func (n *node) reportedPath() string {
+	if path := n.writtenAt(); path != "" {
+		return path
+	}
+	_, parent, name := n.lastSeen()
+	if parent == nil {
+		return name
+	}
+	path, _ := parent.below(name) // only the name, if the directory is gone too
+	return path
 }
 
 // statusOf is the one place where errors become errnos.

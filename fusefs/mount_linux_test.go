@@ -300,6 +300,24 @@ func TestLostLockEndsWriting(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(dir, "f"), []byte("next"), 0o644))
 }
 
+func TestIncidentNamesDeletedFile(t *testing.T) {
+	level.E2E(t)
+	folder := &fickle{}
+	m, store, dir := mounted(t, folder)
+	f, err := os.Create(filepath.Join(dir, "f"))
+	must(t, err)
+	defer f.Close()
+	must(t, unix.Flock(int(f.Fd()), unix.LOCK_EX))
+	folder.lose()
+	_, _ = f.WriteString("finds the lock lost")
+	must(t, unix.Flock(int(f.Fd()), unix.LOCK_UN))
+	must(t, os.Remove(filepath.Join(store, "f")))
+	_, _ = f.WriteString("has no path")
+	if got := m.incidents.Latest(); len(got) == 0 || got[0].Path != "f" {
+		t.Errorf("got the incidents %v, want the latest to name f", got)
+	}
+}
+
 // TestNonblockingWriteDoesNotWait has another node hold a file, for longer than this test may take.
 func TestNonblockingWriteDoesNotWait(t *testing.T) {
 	level.E2E(t)
