@@ -23,6 +23,9 @@ import (
 // maxIndex is the size of the largest index whose names are read: about two million files.
 const maxIndex = 256 << 20
 
+// maxLink is the size of the largest file that is read for the path in it.
+const maxLink = 4096
+
 // A Set has the work trees of a folder. It stores what each has tracked, to know what git has removed while no daemon
 // ran. Only Save and Unsaved are safe for concurrent use.
 type Set struct {
@@ -30,6 +33,7 @@ type Set struct {
 	state   string
 	byTop   map[string]*Tree
 	byIndex map[string]*Tree
+	awaited map[string]string // the tops of linked work trees, by the files that would lead to their indexes
 
 	saving  sync.Mutex
 	mu      sync.Mutex
@@ -39,7 +43,7 @@ type Set struct {
 // NewSet returns a Set that stores its lists in the directory state. With "" it has none, and must not be saved.
 func NewSet(root *beneath.Root, state string) *Set {
 	return &Set{
-		root: root, state: state,
+		root: root, state: state, awaited: make(map[string]string),
 		byTop: make(map[string]*Tree), byIndex: make(map[string]*Tree), unsaved: make(map[string][]string),
 	}
 }
@@ -64,6 +68,9 @@ func (s *Set) At(dir string) *Tree {
 	if !isTop {
 		return nil
 	}
+	if index == "" {
+		index = s.foreignIndex(dir)
+	}
 	if t := s.byTop[dir]; t == nil || t.index != index {
 		s.byTop[dir] = &Tree{Top: dir, set: s, index: index}
 	}
@@ -71,8 +78,31 @@ func (s *Set) At(dir string) *Tree {
 	return s.byTop[dir]
 }
 
-// WithIndex returns the known work tree that has an index, or nil.
-func (s *Set) WithIndex(index string) *Tree { return s.byIndex[index] }
+// foreignIndex returns the index of a linked work tree that was made where the folder has another path, or "". The
+// tree and its entry in the repository name each other, and both names begin with that path.
+func (s *Set) foreignIndex(dir string) string {
+	dotGit := path.Join(dir, gitrepo.DirName)
+	target, ok := strings.CutPrefix(strings.TrimSpace(string(readUpTo(s.root, dotGit, maxLink))), "gitdir: ")
+	for entry := target; ok; _, entry, ok = strings.Cut(entry, "/") {
+		if !fs.ValidPath(entry) || !strings.Contains(entry, "/worktrees/") {
+			continue
+		}
+		back := path.Join(entry, "gitdir")
+		s.awaited[back] = dir
+		if strings.TrimSpace(string(readUpTo(s.root, back, maxLink))) == strings.TrimSuffix(target, entry)+dotGit {
+			return path.Join(entry, gitrepo.IndexName)
+		}
+	}
+	return ""
+}
+
+// WithIndex returns the known work tree whose index a file is, or may lead to; or nil.
+func (s *Set) WithIndex(file string) *Tree {
+	if top, ok := s.awaited[file]; ok {
+		return s.byTop[top]
+	}
+	return s.byIndex[file]
+}
 
 func (t *Tree) stateFile() string {
 	return filepath.Join(t.set.state, fmt.Sprintf("%x", sha256.Sum256([]byte(t.Top))))
@@ -173,6 +203,7 @@ func (s *Set) Prune() {
 			s.unsaved[t.stateFile()] = nil
 		}
 	}
+	maps.DeleteFunc(s.awaited, func(_, top string) bool { return s.byTop[top] == nil })
 	maps.DeleteFunc(s.byIndex, func(_ string, t *Tree) bool { return s.byTop[t.Top] != t })
 }
 
