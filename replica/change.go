@@ -57,7 +57,7 @@ func (r *Replica) changed(c *change) {
 	if before := r.at(c.path).change; before != nil {
 		c.continues(before)
 	} else if c.attrs != nil && r.catalog.Scanned() {
-		r.unpacking.Note(c.path, time.Now())
+		r.unpacking.Note(c.path, c.attrs, time.Now())
 	}
 	c.fresh = true
 	r.paths.setChange(c.path, c)

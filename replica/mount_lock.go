@@ -105,6 +105,15 @@ func (h mountLockHost) Announced(covers func(string) bool) func() bool {
 	return h.r.expected.Announced(covers)
 }
 
+func (h mountLockHost) Urge(paths ...string) {
+	now := time.Now()
+	for _, path := range paths {
+		if h.r.unpacking.Urge(path, now) {
+			h.r.loop.WakeIn(0)
+		}
+	}
+}
+
 func (h mountLockHost) CountUnsent() int {
 	return h.r.paths.count(changedHere) + h.r.paths.count(beingRead)
 }

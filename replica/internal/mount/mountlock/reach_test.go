@@ -20,6 +20,7 @@ type workHost struct {
 }
 
 func (*workHost) Observe(...string) {}
+func (*workHost) Urge(...string)    {}
 
 func (h *workHost) Work(string) Work {
 	if h.asked++; h.asked == 20 {

@@ -185,6 +185,9 @@ func (m *Manager) awaitsPublication(h *Hold, unsent []string, now time.Time) (wa
 			if !h.covers(unsent[i]) {
 				continue
 			}
+			if h.o.Sure || h.section.Load() != nil { // a program's lock, which an archiver does not take
+				m.Host.Urge(unsent[i])
+			}
 			if waits = true; m.Host.Work(unsent[i]).progresses() && InScopes(h.scopes, unsent[i]) {
 				h.until = now.Add(publishMost)
 				return true

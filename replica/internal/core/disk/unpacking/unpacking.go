@@ -2,13 +2,15 @@
 // order, so .env can be on the disk long before the .gitignore that lists it.
 //
 // The new paths below one synced directory wait until no more have appeared there for a moment. New directories wait
-// too, so a whole project stays together.
+// too, so a whole project stays together. A file that is written in a known project does not wait, nor does one that a
+// program waits for.
 package unpacking
 
 import (
 	"maps"
 	"time"
 
+	"resonate/internal/files/rulefiles"
 	"resonate/merkle"
 )
 
@@ -25,17 +27,23 @@ type Waits struct {
 	found  map[string]time.Time // by new path, while it waits
 	ended  map[string]time.Time // by new path, afterwards
 	latest map[string]time.Time // by the synced directory above them
+	urged  map[string]time.Time // by new path whose wait was cut short
 	swept  time.Time
 }
 
 // Note notes a path that was created or changed.
-func (w *Waits) Note(path string, now time.Time) {
+func (w *Waits) Note(path string, attrs *merkle.Attributes, now time.Time) {
 	dir, _ := merkle.SplitPath(path)
-	above := w.syncedAbove(path)
+	above := w.syncedAbove(path, now)
 	if !w.Applies(dir) && !w.Applies(above) || w.Tree.Get(path).Live() {
 		return
 	}
+	justWritten := now.Sub(time.Unix(0, attrs.MTime)).Abs() < quiet // the files of an archive keep their dates
+	if attrs.Kind != merkle.Dir && justWritten && dir == above && w.inProject(dir) {
+		return
+	}
 	if w.found == nil {
+		w.urged = make(map[string]time.Time)
 		w.found, w.ended, w.latest = make(map[string]time.Time), make(map[string]time.Time), make(map[string]time.Time)
 	}
 	if now.Sub(w.swept) > longest {
@@ -43,6 +51,7 @@ func (w *Waits) Note(path string, now time.Time) {
 		maps.DeleteFunc(w.found, expired)
 		maps.DeleteFunc(w.latest, expired)
 		maps.DeleteFunc(w.ended, expired)
+		maps.DeleteFunc(w.urged, expired)
 		w.swept = now
 	}
 	if now.Sub(w.ended[path]) > quiet { // else it has grown while it waited, and was read again
@@ -56,7 +65,7 @@ func (w *Waits) Left(path string, now time.Time) time.Duration {
 	if !ok || w.Tree.Get(path).Live() {
 		return 0
 	}
-	latest := w.latest[w.syncedAbove(path)]
+	latest := w.latest[w.syncedAbove(path, now)]
 	left := min(latest.Add(quiet).Sub(now), found.Add(longest).Sub(now))
 	if left <= 0 {
 		delete(w.found, path)
@@ -65,9 +74,35 @@ func (w *Waits) Left(path string, now time.Time) time.Duration {
 	return left
 }
 
-func (w *Waits) syncedAbove(path string) string {
+// Urge ends the wait of a path and of its directories, and reports whether there was one. Other paths in them wait on.
+func (w *Waits) Urge(path string, now time.Time) (waited bool) {
+	for ; path != ""; path, _ = merkle.SplitPath(path) {
+		if _, waits := w.found[path]; waits {
+			delete(w.found, path)
+			w.urged[path], waited = now, true
+		}
+	}
+	return waited
+}
+
+// inProject reports whether a directory has synced contents, and a synced .gitignore applies to it.
+func (w *Waits) inProject(dir string) bool {
+	if !w.Tree.HasLive(dir) {
+		return false
+	}
+	for !w.Tree.Get(merkle.Join(dir, rulefiles.GitName)).Live() {
+		if dir == "" {
+			return false
+		}
+		dir, _ = merkle.SplitPath(dir)
+	}
+	return w.Applies(dir)
+}
+
+// syncedAbove returns the nearest synced directory above a path. One that was just urged still counts as new.
+func (w *Waits) syncedAbove(path string, now time.Time) string {
 	dir, _ := merkle.SplitPath(path)
-	for dir != "" && w.Tree.Kind(dir) != merkle.Dir {
+	for dir != "" && (w.Tree.Kind(dir) != merkle.Dir || now.Sub(w.urged[dir]) < longest) {
 		dir, _ = merkle.SplitPath(dir)
 	}
 	return dir
