@@ -34,6 +34,7 @@ package folder
 //	rule-files      the last known patterns of each rule file, a line each: its directory (quoted) with inode and creation
 //	                time, the patterns (quoted), whether they outlast the file, and whether the directory has that path
 //	gitignore-files the same for each included .gitignore
+//	git-exposed     as ignored-paths, for those that stay ignored after a peer has changed what git ignores
 //	git-tracked/    a file for each work tree in which those count: the paths in its index, separated by zero bytes
 //	ignored-paths   the ignored paths that a rename could expose, a line each: the path (quoted), whether it is a
 //	                directory, its parent's inode and creation time, and whether it has moved away from its pattern

@@ -9,6 +9,7 @@ import (
 	"iter"
 	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -59,6 +60,7 @@ type Rules struct {
 	usesGit     bool       // one of the former was seen to include the latter
 	layer       *gitignore.Layer
 	trees       *worktree.Set
+	exposed     *ignoredPaths // see rulesexposed.go
 
 	trashed   map[string]uint64 // the inodes of the paths that NoteTrashed, or the user, has decided on
 	binds     *bindMounts
@@ -124,6 +126,9 @@ func newRules(root *beneath.Root, state string, o Options) (*Rules, error) {
 		return nil, err
 	}
 	if s.seen, err = openIgnoredPaths(root, filepath.Join(state, ignoredFile)); err != nil {
+		return nil, err
+	}
+	if s.exposed, err = openIgnoredPaths(root, filepath.Join(state, exposedFile)); err != nil {
 		return nil, err
 	}
 	text, err := durable.ReadFile(s.path)
@@ -475,8 +480,10 @@ func (s *Rules) NoteGone(path string) (hadBind bool) {
 	return s.binds.forgetBelow(path)
 }
 
-// Warnings returns the paths that a pattern misses by its letter case, or after a rename.
-func (s *Rules) Warnings() []control.Problem { return append(s.OtherCase(), s.movedWarnings()...) }
+// Warnings returns the paths that a pattern misses by its letter case, after a rename, or after a peer's change.
+func (s *Rules) Warnings() []control.Problem {
+	return slices.Concat(s.OtherCase(), s.movedWarnings(), s.exposedWarnings())
+}
 
 // DecodeText is ignore.Decode, for other files that people write.
 func DecodeText(data []byte) (text []byte, sure bool) { return ignore.Decode(data) }

@@ -11,6 +11,7 @@ import (
 // In the state directory:
 const (
 	lastGitRulesFile = "gitignore-files" // as lastRulesFile
+	exposedFile      = "git-exposed"     // as ignoredFile
 	trackedDir       = "git-tracked"     // see worktree.Set
 )
 
@@ -30,7 +31,11 @@ func (s *Rules) sharedIn(dir string) *ignore.File {
 // fallback returns the rule for a path that resonate's patterns do not ignore, or nil. The caller holds the mutex.
 func (s *Rules) fallback(path string, isDir bool) *ignore.Rule {
 	if s.usesGit {
-		if by := s.layer.Rule(path, isDir); by != nil {
+		by := s.layer.Rule(path, isDir)
+		if (by == nil || by.Negated) && s.exposed.rule(path, isDir) != nil {
+			return &exposedRule
+		}
+		if by != nil {
 			return by
 		}
 	}
@@ -67,6 +72,10 @@ func (s innerRules) DependOn(path string) (dir string, ok bool) {
 func (s innerRules) Refresh(dir string, complete bool) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.refreshGit(dir, complete)
+}
+
+func (s *Rules) refreshGit(dir string, complete bool) (changed bool, err error) {
 	if s.includesGit(dir) {
 		changed, err = s.git.refresh(dir, complete)
 	}

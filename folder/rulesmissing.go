@@ -213,7 +213,7 @@ func (s *Rules) removeKept(patterns []string) (n int) {
 	unescape := strings.NewReplacer(`\\`, `\`, `\`, "")
 	for _, p := range without(patterns, s.own) {
 		for _, file := range []string{p, unescape.Replace(p)} {
-			n += s.releaseMoved(strings.Trim(file, "/"))
+			n += s.releaseMoved(strings.Trim(file, "/")) + s.releaseExposed(strings.Trim(file, "/"))
 			kind, dir := s.kindOf(strings.TrimPrefix(file, "/"))
 			if kind == nil {
 				continue
@@ -233,12 +233,12 @@ func (s *Rules) removeKept(patterns []string) (n int) {
 func (s *Rules) Unsaved() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.shared.last.Unsaved() || s.git.last.Unsaved() || s.trees.Unsaved() || s.seen.due() || s.binds.due()
+	return s.shared.last.Unsaved() || s.git.last.Unsaved() || s.trees.Unsaved() || s.seen.due() || s.exposed.due() || s.binds.due()
 }
 
 // Save stores the last known rules, ignored paths and bind mounts. Other methods do not wait for it.
 func (s *Rules) Save() error {
-	return errors.Join(s.shared.last.Save(), s.git.last.Save(), s.trees.Save(),
+	return errors.Join(s.shared.last.Save(), s.git.last.Save(), s.trees.Save(), s.saveList(&s.exposed.stateList, s.exposed.lines),
 		s.saveList(&s.seen.stateList, s.seen.lines), s.saveList(&s.binds.stateList, s.binds.lines))
 }
 
@@ -249,5 +249,6 @@ func (s *Rules) Prune() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.seen.prune()
+	s.exposed.prune()
 	s.trees.Prune()
 }

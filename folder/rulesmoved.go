@@ -1,6 +1,7 @@
 package folder
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -102,9 +103,10 @@ func (l *ignoredPaths) remove(p *ignoredPath) {
 // if the last name is recorded.
 func (l *ignoredPaths) find(path string) *ignoredPath {
 	dir, name := merkle.SplitPath(path)
-	if dir == "" || l.byName[name] == nil {
+	if l.byName[name] == nil {
 		return nil
 	}
+	dir = cmp.Or(dir, ".")
 	info, err := l.root.Lstat(dir)
 	p := l.byName[name][info.Inode]
 	if err != nil || p == nil {
@@ -123,6 +125,7 @@ func (l *ignoredPaths) note(path string, isDir, moved bool) {
 		return
 	}
 	dir, _ := merkle.SplitPath(path)
+	dir = cmp.Or(dir, ".")
 	if info, err := l.root.Lstat(dir); err == nil {
 		born, _ := l.root.Born(dir) // 0 means unknown
 		l.put(ignoredPath{path: path, isDir: isDir, inode: info.Inode, born: born, moved: moved})
@@ -186,12 +189,13 @@ func (s *Rules) NoteIgnored(path string, isDir bool) {
 	dir, _ := merkle.SplitPath(path)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if dir == "" || s.ignored(dir, true) {
+	if dir == "" && !s.includesGit(dir) || dir != "" && s.ignored(dir, true) {
 		return
 	}
 	switch by, ignored := s.match(path, isDir); {
-	case !ignored:
+	case !ignored, by == exposedRule:
 	case by == movedRule || s.dependsOnPlace(by, dir):
+		s.exposed.remove(s.exposed.find(path))
 		s.seen.note(path, isDir, by == movedRule)
 	default:
 		s.seen.remove(s.seen.find(path))
@@ -247,12 +251,16 @@ func (s *Rules) movedWarnings() (warnings []control.Problem) {
 	return warnings
 }
 
-// MovedRemedy returns what the user can do if a path is ignored only because it was before a rename, and otherwise "".
+// MovedRemedy returns what the user can do if a path is ignored only because it was before a rename or a peer's change,
+// and otherwise "".
 func (s *Rules) MovedRemedy(path string, isDir bool) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for by, _ := s.match(path, isDir); by == movedRule && path != ""; path, _ = merkle.SplitPath(path) {
-		if s.seen.moved[path] != nil {
+	for by, _ := s.match(path, isDir); path != ""; path, _ = merkle.SplitPath(path) {
+		if by == exposedRule && s.exposed.moved[path] != nil {
+			return exposedRemedy(path)
+		}
+		if by == movedRule && s.seen.moved[path] != nil {
 			return movedRemedy(path)
 		}
 	}

@@ -179,7 +179,10 @@ func (r *Replica) rereadOwnRules(path string) {
 		changed, err := r.rules.Adopt(dir)
 		r.followRules(dir, ignore.Name, changed, err)
 	case affects:
-		changed, err := r.ruleFiles.Refresh(dir, strings.HasPrefix(name, rulefiles.GitName))
+		changed, err := r.ruleFiles.Receive(dir, strings.HasPrefix(name, rulefiles.GitName), func(path string, info beneath.Info) bool {
+			have := r.catalog.LastDisk(path)
+			return have.Kind == merkle.Dir && info.Kind == beneath.Dir || folder.SameDisk(have, info)
+		})
 		r.followRules(dir, rulefiles.GitName, changed, err)
 	}
 }

@@ -82,6 +82,39 @@ func TestGitignore(t *testing.T) {
 	})
 }
 
+func TestGitignoreInLinkedWorkTree(t *testing.T) {
+	level.E2E(t)
+	eachGitPair(t, func(_ *testing.T, p gitPair) {
+		p.a.run("echo '#include .gitignore' >../.resonateignore")
+		p.sync()
+		p.a.create(gitCase{})
+		p.a.run("echo dist >.gitignore; mkdir dist; echo x >dist/x; git add -f .; git commit -qm x")
+		p.a.run("git worktree add -q ../a; git worktree add -q ../z")
+		p.sync()
+		p.b.run("cat ../a/dist/x ../z/dist/x")
+	})
+}
+
+func TestGitignoreKeepsPeersSecrets(t *testing.T) {
+	level.E2E(t)
+	eachGitPair(t, func(_ *testing.T, p gitPair) {
+		p.a.run("echo '#include .gitignore' >../.resonateignore")
+		p.sync()
+		p.a.create(gitCase{})
+		p.a.run(`printf '.env\nconf\nkey\n' >.gitignore`)
+		p.sync()
+		p.b.run("mkdir conf; echo SECRET | tee .env conf/x key")
+		p.sync()
+		p.a.run(`mkdir conf; echo template | tee .env conf/x conf/y; git add -f .env conf; printf '.env\nconf\n' >.gitignore`)
+		p.sync()
+		p.sync()
+		p.a.run("if grep -r SECRET .; then false; fi")
+		p.b.run("grep SECRET .env; grep SECRET conf/x; cat conf/y; rm .env; resonate ignore remove ./.env")
+		p.sync()
+		p.b.run("grep template .env")
+	})
+}
+
 func TestGitWorkTreeOutlastsPruning(t *testing.T) {
 	level.E2E(t)
 	eachGitPair(t, func(_ *testing.T, p gitPair) {

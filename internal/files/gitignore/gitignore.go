@@ -126,6 +126,13 @@ func (l *Layer) Rule(path string, isDir bool) *ignore.Rule {
 // Includes reports whether .gitignore files count in a directory.
 func (l *Layer) Includes(dir string) bool { return l.at(dir).included }
 
+// Tracks reports whether git tracks a path, or something in that directory.
+func (l *Layer) Tracks(path string, isDir bool) bool {
+	dir, _ := merkle.SplitPath(path)
+	tree := l.at(dir).tree
+	return tree != nil && tree.Tracks(path, isDir)
+}
+
 // Dropped reports whether git was seen to cease tracking a path, or something below it.
 func (l *Layer) Dropped(path string) bool {
 	dir, _ := merkle.SplitPath(path)

@@ -42,6 +42,9 @@ type Rules interface {
 	// Refresh is folder.Rules.Refresh for the .gitignore of a directory, and for what git tracks there. With complete
 	// it is Adopt.
 	Refresh(dir string, complete bool) (changed bool, err error)
+	// Receive is Refresh after a peer's change. What that ceases to ignore on this disk stays ignored, unless it is
+	// synced as it is. synced must not ask the rules.
+	Receive(dir string, complete bool, synced func(path string, info beneath.Info) bool) (changed bool, err error)
 	// Unread reports whether a rule file could never be read, so that everything beside it is ignored.
 	Unread(file string) bool
 	// Untracked reports whether a path is ignored only because git has ceased to track it.
