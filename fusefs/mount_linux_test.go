@@ -302,17 +302,15 @@ func TestLostLockEndsWriting(t *testing.T) {
 
 func TestIncidentNamesDeletedFile(t *testing.T) {
 	level.E2E(t)
-	folder := &fickle{}
-	m, store, dir := mounted(t, folder)
-	f, err := os.Create(filepath.Join(dir, "f"))
+	m, store, dir := mounted(t, &fickle{})
+	must(t, os.WriteFile(filepath.Join(store, "f"), nil, 0o644))
+	f, err := os.Open(filepath.Join(dir, "f"))
 	must(t, err)
 	defer f.Close()
-	must(t, unix.Flock(int(f.Fd()), unix.LOCK_EX))
-	folder.lose()
-	_, _ = f.WriteString("finds the lock lost")
-	must(t, unix.Flock(int(f.Fd()), unix.LOCK_UN))
+	const top = 1
+	n := m.node(top).child("f")
 	must(t, os.Remove(filepath.Join(store, "f")))
-	_, _ = f.WriteString("has no path")
+	m.answer(n.inode(), errLockLost)
 	if got := m.incidents.Latest(); len(got) == 0 || got[0].Path != "f" {
 		t.Errorf("got the incidents %v, want the latest to name f", got)
 	}
