@@ -140,11 +140,15 @@ func (s *Manager) Reannounce(p *Peer, path string, bare bool) {
 type diffKey struct {
 	mine, theirs  merkle.Hash
 	seen, horizon string // encoded vectors
+	begun         bool   // tells the key of two new, empty folders from that of no comparison
 }
 
 // StartDiff starts a comparison with the peer's tree, unless one is under way or was done with the same diffKey.
 func (s *Manager) StartDiff(p *Peer) {
-	key := diffKey{s.tree.Root().State, p.Root, string(merkle.EncodeVector(p.Seen)), string(merkle.EncodeVector(s.catalog.Horizon()))}
+	key := diffKey{
+		mine: s.tree.Root().State, theirs: p.Root, begun: true,
+		seen: string(merkle.EncodeVector(p.Seen)), horizon: string(merkle.EncodeVector(s.catalog.Horizon())),
+	}
 	if !s.Compares(p) {
 		p.caughtUp = p.Root
 		return
