@@ -224,6 +224,9 @@ func TestMountReadsAWALDatabaseWithoutMajority(t *testing.T) {
 			laptop.signal(syscall.SIGCONT)
 			laptop.mustPrint("", "echo back >note")
 			voter.awaitOutput("back", "cat note")
+			if opened == "before" {
+				c.settled() // the reader's shared memory is neither sent, nor waits for the program
+			}
 			db.say(".timeout 30000\nselect 'done';")
 			db.insert("last")
 			db.end()

@@ -9,6 +9,8 @@ import (
 	"resonate/internal/files/unit"
 	"resonate/locking"
 	"resonate/merkle"
+	"resonate/replica/internal/core/peers/session"
+	"resonate/replica/internal/mount/fence"
 )
 
 // Without a majority, a program gets an exclusive lock only where no other node can have one: under this node's
@@ -137,4 +139,23 @@ func (h *Hold) WithholdScratch() error {
 	}
 	_, err := h.m.fences.Withhold(h.path, merkle.Token{}, time.Now())
 	return err
+}
+
+// isScratch reports whether a section is only the shared memory of a database, and was changed without any lock.
+func isScratch(s fence.Snapshot) bool {
+	return s.Token == merkle.Token{} && len(s.Paths) == 1 && s.Lock == unit.SharedMemory(unit.Named(s.Lock).Root)
+}
+
+// scratchOwner returns the connected peer whose shared memory was changed by readers that have closed it since, or nil.
+// Its version is put back. To lock the file or to send it would cut off a program that has the database open there.
+func (m *Manager) scratchOwner(s fence.Snapshot) *session.Peer {
+	e := m.Catalog.Tree.Get(s.Lock)
+	if s.State != fence.Lost || !isScratch(s) || !e.Live() {
+		return nil
+	}
+	p := m.Sessions.Peers()[e.Version.Author]
+	if p == nil || p.SendOnly || m.Folder.Root.InUse(s.Lock) {
+		return nil
+	}
+	return p
 }
