@@ -109,7 +109,8 @@ func (r *Replica) lastAnnounced(path string) (last *incoming, arrives bool) {
 	if last.own || last.forgottenBy != nil {
 		return nil, false
 	}
-	return last, !r.at(path).is(troubled) && !first.metWriter && !r.fromAbsent(last, time.Now())
+	now := time.Now()
+	return last, !r.at(path).is(troubled) && !first.metWriter && !r.fromAbsent(last, now) && !r.isEmptyLogOfAbsent(path, now)
 }
 
 // Unannounced implements session.Work.

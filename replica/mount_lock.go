@@ -156,7 +156,8 @@ func (h mountLockHost) AwaitsVersion(covers func(string) bool, retried, all bool
 		if !p.coveredBy(covers) {
 			return all && comes
 		}
-		return comes || retried && !r.staysInUse(path) && !p.is(changedHere|onHold|troubled|unsteady) && !r.mountLocks.Defers(path)
+		return comes || retried && !r.staysInUse(path) && !p.is(changedHere|onHold|troubled|unsteady) && !r.mountLocks.Defers(path) &&
+			!r.isEmptyLogOfAbsent(path, now)
 	})
 }
 

@@ -68,6 +68,17 @@ func (in *incoming) announcers() []*peer {
 	return in.from
 }
 
+// isEmptyLogOfAbsent reports whether the queue of path has just a new, empty write-ahead log, whose proof only absent
+// peers can give. A reader leaves such a log. It has no commits, so no program needs to wait for it.
+func (r *Replica) isEmptyLogOfAbsent(path string, now time.Time) bool {
+	queue := r.at(path).incoming
+	if _, isLog := unit.DatabaseOfLog(path); !isLog || len(queue) != 1 || r.tree.Get(path).Live() {
+		return false
+	}
+	in, present := queue[0], func(p *peer) bool { return r.isConnected(p) && !p.Silence.Absent(now) }
+	return in.order.Unproven() && in.theirs.Kind == merkle.File && in.theirs.Size == 0 && !slices.ContainsFunc(in.from, present)
+}
+
 // A unitVersion is an incoming version as package unitorder needs it.
 type unitVersion struct {
 	r  *Replica

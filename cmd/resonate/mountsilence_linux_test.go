@@ -232,7 +232,10 @@ func TestMountReadsAWALDatabaseWithoutMajority(t *testing.T) {
 			db.end()
 			c.mustAgree()
 			for _, d := range c.daemons {
-				d.mustPrint(rows+",last\ndb\nnote", listRows+"; ls")
+				d.mustPrint("db\nnote", "ls")
+			}
+			for _, d := range c.daemons { // a reader leaves its log if the one before it has not released its lock yet
+				d.mustPrint(rows+",last", listRows)
 			}
 		})
 	}
