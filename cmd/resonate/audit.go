@@ -100,7 +100,6 @@ func listAudit(c *call, state string, q replica.AuditQuery) error {
 		if c.asJSON {
 			return list.add(rec)
 		}
-		rec.Equal = rec.Equal && c.brief() // programs know only "applied"
 		_, err := out.WriteString(renderAudited(rec, self, time.Local))
 		return err
 	})
