@@ -35,6 +35,9 @@ func (h checkHost) Scanning() bool { return h.r.scanIsDue() }
 
 func (h checkHost) Settled(path string) bool {
 	p := h.r.at(path)
+	if h.r.awaitsMove(path) || h.r.goneDirs.covers(path) { // it may have no change of its own
+		return false
+	}
 	return !p.is(unpublished) && !h.r.inUnreadDir(path) && len(p.incoming) == 0 && !p.is(deletePending)
 }
 

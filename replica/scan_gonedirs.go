@@ -58,6 +58,11 @@ func (g *goneDirs) setNewName(path, newName string) {
 	}
 }
 
+// covers reports whether a path is at or below either name of such a directory.
+func (g *goneDirs) covers(path string) bool {
+	return renames.Innermost(g.byPath, path) != nil || renames.Innermost(g.byNewName, path) != nil
+}
+
 // mayStayWhole reports whether nothing needs to know of each path in a missing directory.
 func (r *Replica) mayStayWhole(dir string) bool {
 	u, _ := unit.InRepository(dir + "/")
