@@ -12,7 +12,8 @@ import (
 
 // checkUnsent judges the count of the changes that are only on a node. It must include each file of the node's making
 // that no other disk has. Before the rest, a peer that has got it may just have changed or freed its copy. At rest it
-// includes none that another has. A send-only node also keeps versions that its peers have got and replaced.
+// includes none that another has. A send-only node also keeps versions that its peers have got and replaced,
+// and its count may be too high.
 func (n *node) checkUnsent(atRest bool) {
 	asked, s := time.Now(), n.status()
 	others := slices.DeleteFunc(slices.Clone(n.c.nodes), func(p *node) bool { return p == n })
@@ -21,6 +22,11 @@ func (n *node) checkUnsent(atRest bool) {
 	}
 	hasStore := slices.ContainsFunc(n.c.nodes, func(p *node) bool { return p.daemon.store != nil })
 	least, most, files := 0, len(s.Held)+len(n.treePaths(true)), n.files()
+	for _, path := range n.treePaths(false) {
+		if _, isHere := files[path]; !isHere && n.ignores(path) { // no node watches a file that it ignores
+			most++
+		}
+	}
 	for _, path := range slices.Sorted(maps.Keys(files)) {
 		v := n.syncedVersion(path)
 		shared := func(p *node) bool { return p.read(path) == files[path].content }
@@ -43,7 +49,7 @@ func (n *node) checkUnsent(atRest bool) {
 			least++
 		}
 	}
-	takes := slices.ContainsFunc(n.c.peersIn(s), func(p *node) bool { return p.mode != replica.Send })
+	takes := n.mode != replica.Send && slices.ContainsFunc(n.c.peersIn(s), func(p *node) bool { return p.mode != replica.Send })
 	if s.OnlyHere < least || atRest && takes && s.State == "in sync" && s.OnlyHere > most {
 		n.c.failAt("unsent", "", "%s counts %d changes that are only there, and the disks show %d to %d", n.name, s.OnlyHere, least, most)
 	}

@@ -32,7 +32,9 @@ type delivery struct {
 // A peerState changes when a peer may store other files of this node than before.
 type peerState struct {
 	knows     merkle.Stamp
+	root      merkle.Hash // a conflict copy has an old stamp
 	shortfall syncproto.Shortfall
+	own       syncproto.Shortfall // this node frees a file when a peer has proved its copy
 }
 
 // StoresTree reports whether a peer stores all that it acknowledges. One that cannot be asked counts unless it is lazy.
@@ -42,7 +44,7 @@ func (t *Tracker) StoresTree(p *session.Peer) bool {
 }
 
 func (t *Tracker) stateOf(p *session.Peer) peerState {
-	return peerState{max(p.Had, p.Seen.Of(t.self)), t.shortfalls.received[p]}
+	return peerState{max(p.Had, p.Seen.Of(t.self)), p.Root, t.shortfalls.received[p], t.shortfalls.sent[p]}
 }
 
 // TendDelivery brings the catalog's count of undelivered changes up to date. A search ends with ctx.
