@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"resonate/index"
 	"resonate/merkle"
@@ -66,6 +67,9 @@ func (r *Replica) graft(t *subtree, plain []int, token merkle.Token) (left []int
 func (r *Replica) graftDir(t *subtree, p portion, jobs []int, op operation) (left []int) {
 	dir := p.path
 	if len(jobs) == 0 || !r.tree.Get(dir).IsDir() || r.catalog.CurrentDisk(dir).Kind != merkle.Dir || r.at(dir).is(changedHere|onHold) {
+		return jobs
+	}
+	if r.unpacking.WasUrged(dir, time.Now()) {
 		return jobs
 	}
 	slices.SortFunc(jobs, func(i, j int) int { return strings.Compare(t.Results[i].Path, t.Results[j].Path) })

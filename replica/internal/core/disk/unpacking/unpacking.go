@@ -85,6 +85,9 @@ func (w *Waits) Urge(path string, now time.Time) (waited bool) {
 	return waited
 }
 
+// WasUrged reports whether the wait of a directory was just cut short, so that its other files still have to wait.
+func (w *Waits) WasUrged(dir string, now time.Time) bool { return now.Sub(w.urged[dir]) < longest }
+
 // inProject reports whether a directory has synced contents, and a synced .gitignore applies to it.
 func (w *Waits) inProject(dir string) bool {
 	if !w.Tree.HasLive(dir) {
@@ -102,7 +105,7 @@ func (w *Waits) inProject(dir string) bool {
 // syncedAbove returns the nearest synced directory above a path. One that was just urged still counts as new.
 func (w *Waits) syncedAbove(path string, now time.Time) string {
 	dir, _ := merkle.SplitPath(path)
-	for dir != "" && (w.Tree.Kind(dir) != merkle.Dir || now.Sub(w.urged[dir]) < longest) {
+	for dir != "" && (w.Tree.Kind(dir) != merkle.Dir || w.WasUrged(dir, now)) {
 		dir, _ = merkle.SplitPath(dir)
 	}
 	return dir
