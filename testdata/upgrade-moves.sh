@@ -62,7 +62,8 @@ on server released check -dir shared
 
 up laptop
 until_true 60 "the release relays the note" agree laptop
-[ "$(notes)" = $listed ] || { echo "the note has expired too soon" >&2 && exit 1; }
+# A release that lists notes also lists the notice of a name that an edit has brought back.
+[ "$(notes)" -ge $listed ] || { echo "the note has expired too soon" >&2 && exit 1; }
 on laptop resonate check -dir shared
 for list in 'tree -deleted' 'history -local' audit 'status -json' conflicts; do
 	on laptop resonate $list -dir shared >"$hosts/list"
