@@ -24,6 +24,7 @@ type wait struct {
 	since    time.Time
 	checked  time.Time // when the reason was last found to hold
 	reported bool
+	wasOpen  bool // a program here has had that very file open, whatever the reason is by now
 }
 
 // A Host is the replica.
@@ -55,6 +56,7 @@ func (ws *Waits) Note(path string, version merkle.Vector, why Reason, now time.T
 		ws.byPath[path] = w
 	}
 	w.Reason, w.version, w.checked = why, version, now
+	w.wasOpen = w.wasOpen || why.Peer == "" && why.File == path
 	if w.reported = now.Sub(w.since) >= quiet; !w.reported {
 		return now.Add(often)
 	}
@@ -104,7 +106,7 @@ func (ws *Waits) ForPrograms() (paths []string) {
 
 // Since returns since when a version of path waits for a program that has that very file open, or had until just now.
 func (ws *Waits) Since(path string) (since time.Time, waits bool) {
-	if w := ws.byPath[path]; w != nil && w.Peer == "" && w.File == path {
+	if w := ws.byPath[path]; w != nil && w.wasOpen {
 		return w.since, true
 	}
 	return time.Time{}, false
