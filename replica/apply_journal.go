@@ -151,7 +151,7 @@ func (r *Replica) senderWithOther(in *incoming, database string) *peer {
 	case p.SendOnly: // a store leaves such a journal out
 	default:
 		has, _ := r.copies.Among([]*peer{p}, database)
-		lacks = !has || r.mayPredate(in, db)
+		lacks = !has || r.mayPredate(in, database)
 	}
 	if !lacks {
 		return nil
@@ -159,14 +159,17 @@ func (r *Replica) senderWithOther(in *incoming, database string) *peer {
 	return p
 }
 
-// mayPredate reports whether a journal whose author cannot be asked may be older than this node's version of its
-// database. A peer that passes the journal on may have got the database afterwards.
-func (r *Replica) mayPredate(in *incoming, database *merkle.Entry) bool {
-	v := in.theirs.Version
+// mayPredate reports whether a journal may be older than this node's version of its database, which its author
+// is not known to have. A peer that passes the journal on may have got the database afterwards.
+func (r *Replica) mayPredate(in *incoming, path string) bool {
+	v, database := in.theirs.Version, r.tree.Get(path)
 	author := v.Origin().Node
-	isDirect := author == r.self || slices.ContainsFunc(in.from, func(p *peer) bool { return p.ID == author && r.isConnected(p) })
+	authorHas := author == r.self
+	if p := r.peers[author]; p != nil && slices.Contains(in.from, p) {
+		authorHas, _ = r.copies.Among([]*peer{p}, path)
+	}
 	lockedAfter := v.Locked != 0 && v.Token.Compare(database.Version.Token) > 0 // a program's lock has brought the database
-	return !isDirect && !lockedAfter && !r.members[author].Covers(database.Version.Vector)
+	return !authorHas && !lockedAfter && !r.members[author].Covers(database.Version.Vector)
 }
 
 // hasUnseenJournal reports whether the database that in replaces has a journal with commits that the peer lacks. Such a
