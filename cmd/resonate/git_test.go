@@ -105,6 +105,7 @@ func newGitMachine(t *testing.T, dir, bin string, env []string) gitMachine {
 		t.Skip("git is not installed")
 	}
 	env = append(env, "PATH="+bin+":"+os.Getenv("PATH"), "SHARED="+bin, "GIT_CONFIG_NOSYSTEM=1", "GIT_CONFIG_GLOBAL=/dev/null",
+		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=maintenance.auto", "GIT_CONFIG_VALUE_0=false", // newer versions run it in the background
 		"GIT_AUTHOR_NAME=u", "GIT_AUTHOR_EMAIL=u@example.org", "GIT_COMMITTER_NAME=u", "GIT_COMMITTER_EMAIL=u@example.org")
 	if reftable {
 		env = append(env, "GIT_DEFAULT_REF_FORMAT=reftable")
