@@ -1,6 +1,7 @@
 package fusefs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -254,10 +255,12 @@ type fickleHold struct {
 
 func (h *fickleHold) Valid() bool { return !h.lost.Load() }
 
-func (f *fickle) Hold(ctx context.Context, _ Claim) (Hold, error) {
+func (f *fickle) Hold(ctx context.Context, c Claim) (Hold, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.taken {
+		ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.Wait, time.Hour))
+		defer cancel()
 		<-ctx.Done()
 		return nil, ErrHeld
 	}

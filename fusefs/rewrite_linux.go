@@ -1,6 +1,7 @@
 package fusefs
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"sync"
@@ -23,6 +24,9 @@ import (
 
 const (
 	lockFileSize = 1 << 10 // bytes that a lock file holds at most, such as a process ID
+	// lockFileWait is how long the open of such a file waits: what it takes a near node to give back a lock that it
+	// does not use.
+	lockFileWait = 200 * time.Millisecond
 
 	// A rewrite is sent unfinished after a pause of rewritePause, or if it takes longer than rewriteTime plus a second
 	// for each rewriteRate bytes, or longer than rewriteMost.
@@ -106,11 +110,13 @@ func (h *handle) beginRewrite(ctx *fuse.Context, flags uint32) error {
 	if err = errors.Join(err, n.stat(&st)); err != nil {
 		return err
 	}
+	var w *writing
 	small := st.Size <= lockFileSize
 	if small {
-		flags |= unix.O_NONBLOCK
+		w, err = n.tryChange(ctx)
+	} else {
+		w, err = n.beginChange(ctx, flags)
 	}
-	w, err := n.beginChange(ctx, flags)
 	switch {
 	case err == nil:
 		defer w.end(restTime)
@@ -137,6 +143,15 @@ func (n *node) beginChange(request *fuse.Context, flags uint32) (*writing, error
 	ctx, cancel, claim := n.m.waitingToWrite(request, flags)
 	defer cancel()
 	return n.begin(ctx, need{exclusive: true}, func() (Hold, string, error) { return n.holdEntry(ctx, claim) })
+}
+
+// tryChange is beginChange for a caller that goes on without the right if that is not had at once.
+func (n *node) tryChange(request *fuse.Context) (*writing, error) {
+	ctx, cancel := onceWaited(request, func() (context.Context, context.CancelFunc) {
+		return context.WithTimeout(context.WithoutCancel(request), min(n.m.o.WriteWait, lockFileWait))
+	})
+	defer cancel()
+	return n.begin(ctx, need{exclusive: true}, func() (Hold, string, error) { return n.holdEntry(ctx, Claim{}) })
 }
 
 // looksEmpty reports whether a truncation hides the content of f.

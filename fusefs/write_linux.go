@@ -18,9 +18,6 @@ const (
 	// restTime is how long a file stays locked after a write. Asking for the lock again costs little, and two nodes
 	// that write two files in turns do not wait for each other.
 	restTime = 100 * time.Millisecond
-	// hastyWait is how long a write with O_NONBLOCK waits: what it takes a node to give back a lock that it does not
-	// use.
-	hastyWait = 200 * time.Millisecond
 	// absentWait is how long a change waits at least if no node is known to use its lock. The folder continues without
 	// an absent node well before that.
 	absentWait = 10 * time.Second
@@ -148,15 +145,13 @@ func limits(wait time.Duration) (c Claim, most time.Duration) {
 	return Claim{Wait: max(wait, time.Nanosecond)}, max(wait, absentWait)
 }
 
-// waitingToWrite is waiting for a write through a file that was opened with some flags.
+// waitingToWrite is waiting for a write through a file that has some flags. O_NONBLOCK shortens only the wait for a
+// lock that is in use, and not that for a slow or silent node: Go sets it on each file.
 func (m *Mount) waitingToWrite(request context.Context, flags uint32) (context.Context, context.CancelFunc, Claim) {
 	if flags&unix.O_NONBLOCK == 0 {
 		return waiting(request, m.o.WriteWait)
 	}
-	ctx, cancel := onceWaited(request, func() (context.Context, context.CancelFunc) {
-		return context.WithTimeout(context.WithoutCancel(request), min(m.o.WriteWait, hastyWait))
-	})
-	return ctx, cancel, Claim{}
+	return waiting(request, min(m.o.WriteWait, tryWait))
 }
 
 // A need says what a user of a file needs of its hold.

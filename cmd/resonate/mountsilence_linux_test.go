@@ -71,6 +71,20 @@ func TestMountSQLiteThroughSilences(t *testing.T) {
 	}
 }
 
+// Go sets O_NONBLOCK on each file in the mount.
+func TestMountNonblockingWriteThroughASilence(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	c, voter, laptop := mountedPair(t)
+	voter.mustPrint("", "echo old >log")
+	c.mustAgree()
+	voter.silentDuring(silences[0], func() {
+		laptop.mustPrint("", "echo new | dd of=log oflag=append,nonblock conv=notrunc status=none")
+	})
+	c.mustAgree()
+	voter.mustPrint("old\nnew", "cat log")
+}
+
 func startWriter(t *testing.T, c *cluster) *writerTest {
 	needsPrograms(t, "soffice", debiansPython)
 	writer := startDialogue(t, exec.Command(debiansPython, "testdata/writer.py", filepath.Join(c.root, "profile")))
