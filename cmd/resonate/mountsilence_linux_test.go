@@ -262,15 +262,26 @@ func TestMountWaitsForNoPeerThatHasTheFileOpen(t *testing.T) {
 		return
 	}
 	c, voter, laptop := mountedPair(t)
-	voter.mustPrint("wal", "echo old >f; sqlite3 db 'pragma journal_mode=wal; create table t(x)'")
+	voter.mustPrint("wal", "mkdir d; echo old >d/f; echo old >f; sqlite3 db 'pragma journal_mode=wal; create table t(x)'")
 	c.mustAgree()
-	voter.shell(t).must("", "exec 7<>f")
+	voter.shell(t).must("", "exec 7<>f 8<>d/f")
 	startDialogue(t, exec.Command("sqlite3", filepath.Join(voter.dir, "db"))).say("select 'done' from sqlite_master;")
 	c.settled()
 	// An fsync that ends by its time-out is an incident, which fails the test.
 	laptop.mustPrint("", "for i in 1 2 3; do echo $i >new; sync new; mv new f; sync .; done")
 	laptop.mustPrint("", "mv f f~; echo vim >f; sync f; rm f~; sync .")
+	laptop.mustPrint("", "rm -r d; sync .")
 	laptop.mustPrint("", "for i in 1 2; do sqlite3 db 'insert into t values(1)'; done")
+}
+
+func TestMountWaitsForNoVoterThatIgnoresTheFile(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	c, voter, laptop := mountedPair(t, "-publish", "majority")
+	c.expectIncidents("too many voters") // and no time-out
+	voter.mustRun("ignore", "*.log")
+	laptop.mustPrint("refused", "echo x >f.log; sync f.log 2>/dev/null || echo refused")
+	laptop.logs("f.log", "too many voters")
 }
 
 func TestMountWritesMapsBackAtAStop(t *testing.T) {

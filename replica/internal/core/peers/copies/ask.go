@@ -22,6 +22,7 @@ type Verdict struct {
 
 	premature bool // the peer has answered an early inquiry before it knew the version
 	held      bool // and it does not apply the version until its user has acted: see Host.CannotApply
+	declined  bool // it ignores the path, has not selected it, or cannot store such a name or link
 }
 
 // The values of Verdict.Has, as in control.PeerHas.
@@ -92,7 +93,9 @@ func (t *Tracker) judge(ctx context.Context, in inquiry) Verdict {
 			if in.fetch && !a.Exact { // an earlier release downloads what it is asked for repeatedly
 				t.probe(ctx, in)
 			}
-			return Verdict{Has: No, Cause: explain(*lacking)}
+			why := lacking.Why
+			declined := isExcluded(why) || why == syncproto.LackName || why == syncproto.LackLink
+			return Verdict{Has: No, Cause: explain(*lacking), declined: declined}
 		case a.Next == "":
 			return Verdict{Has: Yes, Cause: "it has confirmed that it is on its disk"}
 		case a.Next == after:

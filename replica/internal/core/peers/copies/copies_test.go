@@ -34,6 +34,22 @@ func TestOnlyAPresentPeerWithContentsStores(t *testing.T) {
 	want("at a silent peer", false)
 }
 
+func TestPeerWithAnOpenFileTakesNoDirectoryAboveIt(t *testing.T) {
+	f := fixture.New(t)
+	sessions := fakepeer.Sessions(t, f)
+	tr, p := New(f.Folder.Marker.Node, f.Catalog, f.Loop, sessions, nil), fakepeer.Add(sessions, "peer", nil)
+	var short syncproto.Shortfall
+	short.SetInUse([]string{"d/e/f"})
+	tr.shortfalls.received[p] = short
+	for _, path := range []string{"d/e/f", "d/e", "d"} {
+		deleted := &merkle.Entry{Version: fixture.File("", f.Folder.Marker.Node, 1).Version}
+		f.Do(func() { f.Catalog.PutEntry(path, deleted) })
+		if len(tr.Takers(Need{Path: path}, time.Now())) > 0 {
+			t.Errorf("a writer of %s waits for the peer", path)
+		}
+	}
+}
+
 func TestLacking(t *testing.T) {
 	f, since := fixture.New(t), time.Now()
 	f.Sync("f", "content")

@@ -41,7 +41,13 @@ type receipt struct {
 	version        merkle.Hash
 	premature      bool      // it has answered before it knew the version
 	held           bool      // because it cannot apply it
+	declined       bool      // see Verdict
 	answered, used time.Time // zero: never
+}
+
+// isFor reports whether there is an answer that is recent enough for n.
+func (r *receipt) isFor(n Need) bool {
+	return !r.answered.IsZero() && n.Since.Sub(r.answered) <= receiptGrace
 }
 
 // receipts are those of one session.
@@ -80,32 +86,39 @@ func (t *Tracker) Takers(n Need, now time.Time) []*session.Peer {
 	return slices.DeleteFunc(t.Present(now), func(p *session.Peer) bool { return t.refuses(p, n) })
 }
 
-// MajorityRefuses reports whether so many voters refuse that version that the others are no majority.
+// MajorityRefuses reports whether so many voters refuse or decline that version that the others are no majority.
 func (t *Tracker) MajorityRefuses(n Need) bool {
 	voters, all := t.Locks.Voters()
 	others := all
 	for _, v := range voters {
-		if p := t.peers[merkle.NodeID(v)]; p != nil && t.refuses(p, n) {
+		if p := t.peers[merkle.NodeID(v)]; p != nil && (t.refuses(p, n) || t.declines(p, n)) {
 			others--
 		}
 	}
 	return others < all && !IsMajority(others, all)
 }
 
-// refuses reports whether a peer has said that it cannot apply the synced version of a path. It asks only a peer that
-// has reported some obstacle.
+// refuses reports whether a peer has said that it cannot apply the synced version of a path, or of an open file below
+// it. It asks only a peer that has reported some obstacle.
 func (t *Tracker) refuses(p *session.Peer, n Need) bool {
 	short := t.shortfalls.received[p]
 	open := short.InUse()
 	if short.Held == 0 && short.Blocked == "" && len(open) == 0 || t.tree.Get(n.Path) == nil || t.hasAcknowledged(p, n) {
 		return false
 	}
-	if u := unit.Named(n.Path); slices.Contains(open, n.Path) || u.Kind == unit.SQLite && slices.ContainsFunc(open, u.Contains) {
+	u := unit.Named(n.Path)
+	if slices.ContainsFunc(open, folder.Below(n.Path)) || u.Kind == unit.SQLite && slices.ContainsFunc(open, u.Contains) {
 		return true
 	}
 	n.NameOnly = true
 	t.byReceipt(p, n, false)
 	return t.receiptsOf(p).byPath[n.Path].held
+}
+
+// declines reports whether a peer has said that it knows the synced version of a file, and will not store it.
+func (t *Tracker) declines(p *session.Peer, n Need) bool {
+	r := t.receiptsOf(p).byPath[n.Path]
+	return r != nil && r.declined && r.isFor(n) && t.needsCopy(n) && r.version == t.tree.Get(n.Path).Hash()
 }
 
 // Delay says why the peers that are waited for do not have a version yet, as far as they have told.
@@ -231,7 +244,7 @@ func (t *Tracker) byReceipt(p *session.Peer, n Need, knows bool) standing {
 	r.used = now
 	s, due := undecided, knows || !r.premature
 	switch {
-	case r.answered.IsZero(), n.Since.Sub(r.answered) > receiptGrace:
+	case !r.isFor(n):
 	case r.lacks == "":
 		return stored
 	default:
@@ -252,7 +265,7 @@ func (t *Tracker) request(r *receipt, in inquiry) {
 		v := t.judge(t.loop.Context(), in)
 		t.loop.Post(func() {
 			all.asking--
-			r.asking, r.premature, r.held = false, v.premature, v.held
+			r.asking, r.premature, r.held, r.declined = false, v.premature, v.held, v.declined
 			if !v.premature {
 				r.take(v)
 				r.answered = time.Now()
