@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -34,7 +35,7 @@ func (shelf) Sync(context.Context, string) error        { return nil }
 func (shelf) Shown(View)                                {}
 
 // mounted mounts a new folder, and returns both.
-func mounted(t *testing.T, folder Folder) (m *Mount, store, dir string) {
+func mounted(t *testing.T, folder Folder, expected ...string) (m *Mount, store, dir string) {
 	t.Helper()
 	if _, err := os.Stat("/dev/fuse"); err != nil || os.Geteuid() != 0 {
 		if os.Getenv("RESONATE_CI") == "1" {
@@ -43,11 +44,13 @@ func mounted(t *testing.T, folder Folder) (m *Mount, store, dir string) {
 		t.Skip("needs root and /dev/fuse")
 	}
 	store, dir = t.TempDir(), t.TempDir()
-	return mountedWith(t, Options{Dir: dir, Store: store, Folder: folder, AllowOther: true, WriteWait: time.Hour, NameWait: time.Hour}), store, dir
+	o := Options{Dir: dir, Store: store, Folder: folder, AllowOther: true, WriteWait: time.Hour, NameWait: time.Hour}
+	return mountedWith(t, o, expected...), store, dir
 }
 
 // mountedWith mounts a folder for use by this process. A mount that hangs is cut off, or nothing would ever end it.
-func mountedWith(t *testing.T, o Options) *Mount {
+// An incident fails the test, unless its result is expected.
+func mountedWith(t *testing.T, o Options, expected ...string) *Mount {
 	t.Helper()
 	o.Log = slog.New(slog.DiscardHandler)
 	m, err := New(o)
@@ -59,6 +62,11 @@ func mountedWith(t *testing.T, o Options) *Mount {
 			t.Error(err)
 		}
 		stop()
+		for _, i := range m.incidents.Latest() {
+			if !slices.Contains(expected, i.Result) {
+				t.Errorf("unexpected incident: %s: %s: %s", i.Path, i.Result, i.Cause)
+			}
+		}
 	})
 	return m
 }
@@ -282,7 +290,7 @@ func (f *fickle) lose() {
 func TestLostLockEndsWriting(t *testing.T) {
 	level.E2E(t)
 	folder := &fickle{}
-	_, store, dir := mounted(t, folder)
+	_, store, dir := mounted(t, folder, "EIO")
 	f, err := os.Create(filepath.Join(dir, "f"))
 	must(t, err)
 	defer f.Close()
@@ -305,7 +313,7 @@ func TestLostLockEndsWriting(t *testing.T) {
 
 func TestIncidentNamesDeletedFile(t *testing.T) {
 	level.E2E(t)
-	m, store, dir := mounted(t, &fickle{})
+	m, store, dir := mounted(t, &fickle{}, "EIO")
 	must(t, os.WriteFile(filepath.Join(store, "f"), nil, 0o644))
 	f, err := os.Open(filepath.Join(dir, "f"))
 	must(t, err)
@@ -322,7 +330,7 @@ func TestIncidentNamesDeletedFile(t *testing.T) {
 // TestNonblockingWriteDoesNotWait has another node hold a file, for longer than this test may take.
 func TestNonblockingWriteDoesNotWait(t *testing.T) {
 	level.E2E(t)
-	_, store, dir := mounted(t, &fickle{taken: true})
+	_, store, dir := mounted(t, &fickle{taken: true}, "EBUSY")
 	must(t, os.WriteFile(filepath.Join(store, "f"), []byte("theirs"), 0o644))
 	fd, err := unix.Open(filepath.Join(dir, "f"), unix.O_WRONLY|unix.O_NONBLOCK, 0)
 	must(t, err)

@@ -212,7 +212,7 @@ func TestFileInTheHistoryRefusesWrites(t *testing.T) {
 		{name: "the directory of a scratch file", removed: "d/f", moved: "d"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			_, store, dir := mounted(t, shelf{})
+			_, store, dir := mounted(t, shelf{}, "ESTALE")
 			old := filepath.Join(store, marker, "history", "old")
 			must(t, os.MkdirAll(filepath.Dir(old), 0o755))
 			must(t, os.Mkdir(filepath.Join(dir, "d"), 0o755))

@@ -140,7 +140,7 @@ func (c *contested) Hold(context.Context, Claim) (Hold, error) {
 func TestLockFileOfAnotherMachine(t *testing.T) {
 	level.E2E(t)
 	folder := new(contested)
-	m, store, dir := mounted(t, folder)
+	m, store, dir := mounted(t, folder, "EBUSY")
 	stored, shown := filepath.Join(store, "f"), filepath.Join(dir, "f")
 	must(t, os.WriteFile(stored, []byte("123456"), 0o644))
 	for want, try := range map[error]func(*os.File) error{
