@@ -152,7 +152,7 @@ func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview
 	case w.Refused != "":
 		return w, errors.New(w.Refused)
 	}
-	offers.ReportSize(ctx, status.Folder.Path, offers.Size{Files: here, Bytes: status.Bytes}, offers.Size{Files: w.Files, Bytes: w.Bytes})
+	offers.ReportSize(ctx, status.Folder.Path, offers.Size{Files: here, Bytes: status.Bytes}, offers.Size{Files: w.Files, Bytes: w.Bytes, AtLeast: w.AtLeast})
 	if here+held == 0 {
 		return w, nil
 	}
@@ -250,14 +250,14 @@ func (n *Node) welcome(ctx context.Context, t *joinConn) (hello joinHello, err e
 	if err := t.receive(&hello); err != nil {
 		return hello, err
 	}
-	n.scanFor(ctx, t, hello)
+	scanned := n.scanFor(ctx, t, hello)
 	status, err := n.replica.Status(ctx)
 	if err != nil {
 		return hello, err
 	}
 	w := joinWelcome{
 		Software: status.Version, Name: n.replica.Name(), Folder: status.Folder.ID, Shared: status.Folder.Shared,
-		Files: status.Files + status.Symlinks, Bytes: status.Bytes, Absent: n.absentNodes(),
+		Files: status.Files + status.Symlinks, Bytes: status.Bytes, AtLeast: !scanned, Absent: n.absentNodes(),
 	}
 	switch {
 	case hello.Protocol != joinProtocol:
@@ -315,18 +315,18 @@ func (n *Node) logScan(message string, p control.Progress) {
 	n.o.Folder.Log.Info(message, "files read", p.Files, "files found", max(p.Files, p.FilesTotal))
 }
 
-// scanFor waits for the scan, if a joiner wants the list of files, and sends it the progress.
-func (n *Node) scanFor(ctx context.Context, t *joinConn, hello joinHello) {
-	if !hello.List {
-		return
-	}
+// scanFor waits for the scan, sends a joiner the progress, and reports whether the scan has ended. A joiner that wants
+// no list of files waits only briefly.
+func (n *Node) scanFor(ctx context.Context, t *joinConn, hello joinHello) bool {
 	patience, show := silentPatience, func(control.Progress) error { return nil }
-	if hello.Progress {
+	if !hello.List {
+		patience = scanInterval / 2
+	} else if hello.Progress {
 		patience, show = scanPatience, func(p control.Progress) error { return t.send(joinWelcome{Scanning: &p}) }
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	_ = n.scanShown(ctx, show) // if the joiner has gone, the next write fails, too
+	return n.scanShown(ctx, show) == nil // if the joiner has gone, the next write fails, too
 }
 
 // readWelcome reads the inviter's welcome, and logs the progress that it sends before that.

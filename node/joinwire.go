@@ -38,7 +38,8 @@ type joinWelcome struct {
 	Shared   bool   `json:"shared"`
 	Files    int    `json:"files"`
 	Bytes    int64  `json:"bytes"`
-	Refused  string `json:"refused,omitempty"` // why the join is refused
+	AtLeast  bool   `json:"at_least,omitempty"` // the inviter has not read all its files yet
+	Refused  string `json:"refused,omitempty"`  // why the join is refused
 
 	Absent   []absentNode      `json:"absent,omitempty"`
 	Scanning *control.Progress `json:"scanning,omitempty"` // if set, this is only progress, and the welcome follows

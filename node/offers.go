@@ -33,8 +33,16 @@ func (n *Node) openOffers() {
 	n.offers.agent = offers.Agent{
 		Store: offers.Store{Dir: filepath.Dir(n.replica.State())}, Key: n.replica.Members().Key(), Log: n.o.Folder.Log,
 		Member: n.memberName, Machine: n.machineOf, Paired: n.machines.store.Given, Members: n.memberIDs, Expelled: n.machines.expelled,
-		Listen: n.listenForOffers, Relay: n.relayAddress,
+		Listen: n.listenForOffers, Relay: n.relayAddress, Size: n.offeredSize,
 	}
+}
+
+// offeredSize returns the size of the folder, unless a scan is still adding to it.
+func (n *Node) offeredSize() (offers.Size, bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), scanInterval)
+	defer cancel()
+	s, err := n.replica.Status(ctx)
+	return offers.Size{Files: s.Files, Bytes: s.Bytes}, err == nil && (s.Progress == nil || s.Progress.What != "scan")
 }
 
 // Offers implements control.Offerer.

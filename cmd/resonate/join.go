@@ -150,8 +150,12 @@ func (j *joining) join(ctx context.Context, n *node.Node) error {
 
 // showSize says how large a folder is that is being joined, and what to do if it does not fit.
 func (c *call) showSize(dir string, here, there offers.Size) {
+	size := display.Count(there.Files, "file", "files") + ", " + display.Bytes(there.Bytes)
+	if there.AtLeast {
+		size = "at least " + size + ": the other machine is still scanning it"
+	}
 	if here.Files == 0 { // otherwise the preview says it
-		fmt.Fprintf(c.Err, "the folder has %s, %s\n", display.Count(there.Files, "file", "files"), display.Bytes(there.Bytes))
+		fmt.Fprintf(c.Err, "the folder has %s\n", size)
 	}
 	if missing := manage.MissingRoom(dir, here, there); missing > 0 {
 		c.warn("not all of the folder fits on this disk: " + display.Bytes(missing) + " are missing; choose directories with: resonate select only DIR -dir " + display.ShellWord(dir))

@@ -48,6 +48,8 @@ type Agent struct {
 	Relay func() string
 	// Members returns the members of the node's folder. It may be nil.
 	Members func() []string
+	// Size returns the size of the node's folder, and false while that is unknown. It may be nil.
+	Size func() (Size, bool)
 	// Expelled has the nodes that were removed. A restored Store may still have offers to them.
 	Expelled map[string]time.Time
 
@@ -92,8 +94,8 @@ func (a *Agent) List() []control.Offer {
 	return list
 }
 
-// Refresh completes the offers of this node's folder with their codes and its current addresses, removes the offers to
-// and from forgotten peers, and has changes sent. Call it periodically, since other processes change the store.
+// Refresh completes the offers of this node's folder with their codes and its current addresses and size, removes the
+// offers to and from forgotten peers, and has changes sent. Call it periodically, since other processes change the store.
 func (a *Agent) Refresh() error {
 	all, err := a.Store.Load()
 	defer a.notify()
@@ -101,6 +103,7 @@ func (a *Agent) Refresh() error {
 		return err
 	}
 	var addresses []string
+	size, sized := Size{}, false
 	if i := slices.IndexFunc(all, a.admits); i >= 0 {
 		relay := ""
 		if i = slices.IndexFunc(all, func(o Offer) bool { return a.admits(o) && o.Code == "" }); i >= 0 {
@@ -109,10 +112,16 @@ func (a *Agent) Refresh() error {
 		if addresses, err = a.Listen(relay); err != nil {
 			return err
 		}
+		if a.Size != nil {
+			size, sized = a.Size()
+		}
 	}
 	return a.Store.Edit(func(o *Offer) bool {
 		if a.admits(*o) && a.hasArrived(o) {
 			return false
+		}
+		if a.admits(*o) && sized && !o.isNear(size) {
+			o.Size = size
 		}
 		if a.admits(*o) && addresses != nil {
 			o.Addresses = addresses[:min(len(addresses), maxAddresses)]

@@ -83,6 +83,29 @@ func newAgent(t *testing.T) (a *Agent, secret []byte) {
 	return a, code.Secret[:]
 }
 
+func TestAnOfferFollowsTheSizeOfItsFolder(t *testing.T) {
+	a, _ := newAgent(t)
+	for _, step := range []struct {
+		name    string
+		scanned bool
+		now     Size
+		want    int64
+	}{
+		{"during the first scan", false, Size{Files: 2, Bytes: 100}, 0},
+		{"after it", true, Size{Files: 200, Bytes: 50000}, 50000},
+		{"after a small save", true, Size{Files: 201, Bytes: 50010}, 50000},
+		{"after a film", true, Size{Files: 202, Bytes: 90000}, 90000},
+	} {
+		a.Size = func() (Size, bool) { return step.now, step.scanned }
+		if err := a.Refresh(); err != nil {
+			t.Fatal(err)
+		}
+		if got := a.List()[0].Bytes; got != step.want {
+			t.Errorf("%s: the offer has %d bytes, want %d", step.name, got, step.want)
+		}
+	}
+}
+
 func TestCodeIsValidOnce(t *testing.T) {
 	a, secret := newAgent(t)
 	guest, other := members.Key{3}, members.Key{4}

@@ -6,6 +6,14 @@ import "context"
 type Size struct {
 	Files int   `json:"files,omitempty"`
 	Bytes int64 `json:"bytes,omitempty"`
+	// AtLeast is set in a join if the inviter has not read all its files yet.
+	AtLeast bool `json:"-"`
+}
+
+// isNear reports whether two sizes differ by at most 1%, which is not worth a message.
+func (s Size) isNear(t Size) bool {
+	near := func(a, b int64) bool { return max(a, b)-min(a, b) <= a/100 }
+	return near(s.Bytes, t.Bytes) && near(int64(s.Files), int64(t.Files))
 }
 
 type sizeKey struct{}

@@ -141,9 +141,6 @@ func (m *Manager) offer(ctx context.Context, top string, to machine.Summary, car
 		Carrier: carrier.Via, Peer: carrier.Node, PeerName: cmp.Or(carrier.NodeName, to.Name), Machine: to.Name, MachineID: to.ID,
 	}
 	o.Folder = cmp.Or(strings.Trim(filepath.Base(top), string(filepath.Separator)), "root")
-	if st := locate.Daemon(ctx, top); st != nil {
-		o.Files, o.Bytes = st.Files, st.Bytes
-	}
 	o.ID, o.Until = strings.ToLower(rand.Text()[:8]), time.Now().Add(offers.Lifetime).Truncate(time.Second)
 	err := m.act(top, func(steps *rollback) error {
 		if err := m.record(&o, to, steps); err != nil {
