@@ -3,6 +3,7 @@ package folder
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"resonate/beneath"
@@ -17,8 +18,8 @@ import (
 // A NestedError refuses a folder because of another in it, or around it.
 type NestedError struct{ Cause, Remedy string }
 
-// Error returns the cause and the remedy.
-func (e *NestedError) Error() string { return e.Cause + ": " + e.Remedy }
+// Error returns the cause, and the remedy if there is one.
+func (e *NestedError) Error() string { return strings.TrimSuffix(e.Cause+": "+e.Remedy, ": ") }
 
 // refuseNested returns an error if a new folder at dir would contain, or be inside, another folder of this user.
 func refuseNested(o Options, dir string) error {
@@ -34,7 +35,7 @@ func refuseNested(o Options, dir string) error {
 		case within(there, at):
 			if !ignoresInner(o, there, state, at) {
 				return &NestedError{fmt.Sprintf("folder %s is inside the synced folder %s", dir, other),
-					"move it out, or ignore it there; if that folder is no longer synced: resonate remove " + other}
+					"name that folder if you mean all of it; to sync this part by itself, move it out, or ignore it there; if that folder is no longer synced: resonate remove " + other}
 			}
 		case within(at, there):
 			if !ignoresInner(o, at, filepath.Join(home, "none"), there) {

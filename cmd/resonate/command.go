@@ -171,20 +171,3 @@ func folderOperand(set *flag.FlagSet, operands []string) error {
 	}
 	return dir.Set(operands[0])
 }
-
-// dirFromPaths sets -dir to the folder that an operand is in, if neither -dir nor the working directory names one.
-func dirFromPaths(set *flag.FlagSet, operands []string) error {
-	dir := set.Lookup("dir").Value
-	if _, inside := locate.Enclosing("."); inside || dir.String() != "" {
-		return nil
-	}
-	for _, operand := range operands {
-		if operand == endOfFlags {
-			break
-		}
-		if top, ok := locate.Enclosing(operand); ok {
-			return dir.Set(top)
-		}
-	}
-	return nil
-}

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"net/url"
+	"os"
 	"strings"
 
 	"resonate/cmd/resonate/internal/config"
@@ -53,6 +54,9 @@ have none of their own; and proxy, through which S3 stores are reached.`,
 				if err != nil {
 					return err
 				}
+				if top, ok := folderInPlaceOfName(h, operands); ok && s.Dir == "" {
+					operands, _ = nil, set.Set("dir", top) // any text is valid
+				}
 				files, err := h.Select(operands)
 				if err != nil {
 					return err
@@ -77,6 +81,18 @@ have none of their own; and proxy, through which S3 stores are reached.`,
 			}
 		},
 	}
+}
+
+// folderInPlaceOfName returns the folder that the only operand is a directory of, unless that names a configuration.
+func folderInPlaceOfName(h config.Homes, operands []string) (top string, ok bool) {
+	if len(operands) != 1 || locate.CheckDirectory(operands[0]) != nil {
+		return "", false
+	}
+	f, _ := h.File(operands[0]) // Select reports the error
+	if info, err := os.Stat(f.Path); err == nil && !info.IsDir() {
+		return "", false
+	}
+	return locate.Enclosing(operands[0])
 }
 
 // recordOf returns the file with the settings of the folder dir, if it has one.

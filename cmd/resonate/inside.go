@@ -46,6 +46,47 @@ func (cmd command) resolveInside(ctx context.Context, set *flag.FlagSet, operand
 	return replace(top)
 }
 
+// dirFromPaths sets -dir to the folder that the operands are in, unless that is the one of the working directory.
+func dirFromPaths(set *flag.FlagSet, operands []string) error {
+	dir := set.Lookup("dir").Value
+	if dir.String() != "" {
+		return nil
+	}
+	if i := slices.Index(operands, endOfFlags); i >= 0 {
+		operands = operands[:i]
+	}
+	if cmd, _ := find(commands(), set.Name()); len(operands) > 0 && slices.Contains(cmd.verbs, operands[0]) {
+		operands = operands[1:]
+	}
+	here, inside := locate.Enclosing(".")
+	var first, chosen string
+	for _, operand := range operands {
+		top, found := locate.Enclosing(operand)
+		switch {
+		case inside && (!found || isWithin(here, top)):
+			top = here
+		case !found:
+			continue // it is relative to the folder
+		}
+		if chosen == "" {
+			first, chosen = operand, top
+		} else if !isWithin(chosen, top) {
+			return failure.Usage{Cause: display.Name(first) + " and " + display.Name(operand) + " are in different folders", Remedy: "use one command for each folder"}
+		}
+	}
+	if chosen == "" || inside && chosen == here {
+		return nil
+	}
+	return dir.Set(chosen)
+}
+
+// isWithin reports whether dir is the directory top or below it, as it is typed or with its links resolved.
+func isWithin(top, dir string) bool {
+	_, typed := locate.Below(top, dir)
+	_, resolved := locate.Below(locate.RealPath(top), locate.RealPath(dir))
+	return typed || resolved
+}
+
 // isSyncedIn reports whether the folder top has a daemon that does not ignore a path.
 func isSyncedIn(ctx context.Context, top, abs string) (synced bool) {
 	path, err := locate.Path(top, abs)
@@ -79,8 +120,10 @@ func folderAround(path string) (top string, ok bool) {
 // makesFolder reports whether a command line makes a folder of the very directory that it names.
 func (cmd command) makesFolder(set *flag.FlagSet, operands []string) bool {
 	switch cmd.name {
-	case daemonName, "start", "invite", "join", "offers", "serve":
+	case daemonName, "start", "join", "offers", "serve":
 		return true
+	case "invite":
+		return set.Lookup("cancel").Value.String() != "true"
 	case "sync":
 		return set.Lookup("peer").Value.String() != ""
 	case "store", "service", "cluster":

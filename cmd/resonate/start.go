@@ -15,6 +15,7 @@ import (
 	"resonate/cmd/resonate/internal/manage"
 	"resonate/cmd/resonate/internal/server"
 	"resonate/cmd/resonate/internal/terminal"
+	"resonate/folder"
 )
 
 func startCommand() command {
@@ -63,7 +64,12 @@ const freshOnce = "-fresh would reset the node at every start: leave it out; to 
 
 // startNamed starts one folder, and says so if it is alone. A removed folder is, like any new one.
 func startNamed(ctx context.Context, c *call, flags *config.Settings, yes bool) error {
-	if err := startFolder(ctx, c, flags.Dir, flags, yes); err != nil {
+	err := startFolder(ctx, c, flags.Dir, flags, yes)
+	if around, ok := startedAround(c, flags, err); ok {
+		flags.Dir = around
+		err = startFolder(ctx, c, around, flags, yes)
+	}
+	if err != nil {
 		return err
 	}
 	top, _ := locate.Folder(flags.Dir) // it has just been opened
@@ -71,6 +77,19 @@ func startNamed(ctx context.Context, c *call, flags *config.Settings, yes bool) 
 		fmt.Fprintln(c.Out, aloneNote)
 	}
 	return nil
+}
+
+// startedAround returns the folder of the host that a path is part of, if the path was refused as a folder of its own.
+// Settings for the part must not change the whole.
+func startedAround(c *call, flags *config.Settings, refusal error) (top string, ok bool) {
+	top, inside := folderAround(flags.Dir)
+	_, nested := errors.AsType[*folder.NestedError](refusal)
+	h, err := config.FindHomes(c.Env)
+	if !inside || err != nil || len(flags.GivenKeys()) > 0 || !nested && locate.CheckDirectory(flags.Dir) == nil {
+		return "", false
+	}
+	file, configured := h.FileFor(top, c.Env("HOME"))
+	return top, configured && h.IsHosted(file.Name)
 }
 
 const aloneNote = `it is not shared with any machine; share it with resonate invite or resonate offer

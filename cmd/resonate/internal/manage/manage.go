@@ -150,7 +150,7 @@ func (m *Manager) makeNode(top string, exclude []string, steps *rollback) error 
 	h := m.homes
 	err := patterns.Stopped{Dir: top, StateHome: h.State, ConfigHome: h.Config, RuntimeDir: h.Runtime}.BeforeStart(exclude)
 	if nested, ok := errors.AsType[*folder.NestedError](err); ok {
-		return failure.New("", errors.New(nested.Cause), nested.Remedy)
+		return failure.New("", &folder.NestedError{Cause: nested.Cause}, nested.Remedy)
 	}
 	return err
 }

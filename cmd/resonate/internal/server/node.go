@@ -75,7 +75,7 @@ func (f *Folder) openNode(log *slog.Logger) (*node.Node, error) {
 		return nil, failure.New("", err, remedy)
 	}
 	if nested, ok := errors.AsType[*folder.NestedError](err); ok {
-		return nil, failure.New("", errors.New(nested.Cause), nested.Remedy)
+		return nil, failure.New("", &folder.NestedError{Cause: nested.Cause}, nested.Remedy)
 	}
 	return n, err
 }
