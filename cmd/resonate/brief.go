@@ -82,7 +82,7 @@ func briefStatus(s control.Status, now time.Time) string {
 			a.say(1, p.Machine, p.Detail)
 		}
 	}
-	if f.Store != nil {
+	if f.Store != nil && !slices.ContainsFunc(f.Problems, func(p health.Problem) bool { return p.Cause != "" && p.Cause == f.Store.Detail }) {
 		a.say(1, "store", f.Store.State, f.Store.Detail)
 	}
 	if s.Progress != nil {
@@ -110,15 +110,23 @@ func briefWhy(w control.Why, s control.Status, now time.Time) string {
 	name := func(id, node string) string { return cmp.Or(peers[id].Machine, node, "another machine") }
 	a.say(0, display.Name(w.Path), whyHeadline(w, s.NodeID))
 	a.say(1, w.Remedy)
+	changed, version := "last changed", "this version"
+	if w.State == "held" || w.State == "changed" { // the lines below are not about the file on disk
+		a.say(1, "this change is only on this machine")
+		changed, version = "the previous version was made", "the previous version"
+	}
 	if v := w.Agreed; v != nil {
-		a.say(1, fmt.Sprintf("last changed on %s, %s", name(v.Author.Node, v.Author.Name), amount.Ago(now.Sub(v.Author.Time))))
+		a.say(1, fmt.Sprintf("%s on %s, %s", changed, name(v.Author.Node, v.Author.Name), amount.Ago(now.Sub(v.Author.Time))))
 	}
 	for _, l := range w.Locks {
 		a.say(1, "locked by "+display.Holder(l, now, now.Location()))
 	}
 	for _, p := range w.Peers {
+		if s.Store != nil && s.Store.ID == p.ID && p.Seen {
+			p.Has = "yes" // a store has the content of each version that it knows
+		}
 		if peer := peers[p.ID].Peer; !peer.Witness {
-			a.say(1, name(p.ID, p.Name), briefHas(p, peer.Since, now))
+			a.say(1, name(p.ID, p.Name), strings.Replace(briefHas(p, peer.Since, now), "this version", version, 1))
 		}
 	}
 	if w.Kept > 0 {

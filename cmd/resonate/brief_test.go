@@ -1,11 +1,40 @@
 package main
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"resonate/control"
 )
+
+func TestWhyOnATerminal(t *testing.T) {
+	now := time.Date(2026, 1, 5, 12, 0, 0, 0, time.UTC)
+	s := control.Status{NodeID: "own", Store: &control.Store{ID: "store"}}
+	w := control.Why{
+		Path: "letter", State: "held", Cause: "many files were deleted", Agreed: &control.Agreed{Author: control.StampOf{Node: "own", Time: now.Add(-time.Hour)}},
+		Peers: []control.PeerHas{{ID: "other", Name: "desktop", Has: "yes"}, {ID: "store", Name: "store", Has: "not known", Seen: true}},
+	}
+	const want = `letter: many files were deleted
+  this change is only on this machine
+  the previous version was made on this machine, 60 minutes ago
+  desktop: has the previous version
+  store: has the previous version
+`
+	if got := briefWhy(w, s, now); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestHistoryOnATerminalHidesSwapFiles(t *testing.T) {
+	const swap = "notes/.letter.swp"
+	for named, want := range map[string]bool{"": false, "notes": false, swap: true} {
+		got := historyTable([]control.Version{{Kept: control.Kept{Path: "notes/letter"}}, {Kept: control.Kept{Path: swap}}}, named, time.UTC)
+		if strings.Contains(got, swap) != want || strings.Contains(got, "add -v") == want || !strings.Contains(got, "notes/letter") {
+			t.Errorf("for %q: got\n%s\nwant the swap file listed: %v", named, got, want)
+		}
+	}
+}
 
 func TestAnswersOnATerminal(t *testing.T) {
 	now := time.Date(2026, 1, 5, 12, 0, 0, 0, time.UTC)

@@ -11,12 +11,13 @@ import (
 	"resonate/cmd/resonate/internal/conflicts"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/control"
+	"resonate/internal/files/swapfile"
 )
 
 func historyCommand() command {
 	return command{
 		name:     "history",
-		operands: "[list] [PATH] [-local] [-json]",
+		operands: "[list] [PATH] [-local] [-v] [-json]",
 		verbs:    []string{"list"},
 		alone:    true,
 		short:    "list earlier versions of all files, or of PATH",
@@ -28,6 +29,7 @@ TIME" with the time in its line. For a file named list, use "resonate history li
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
+			c.verboseFlag(set)
 			local := set.Bool("local", false, "list only this folder's history, without asking the peers")
 			return func(ctx context.Context, operands []string) error {
 				_, operands = c.verb(operands)
@@ -51,7 +53,7 @@ TIME" with the time in its line. For a file named list, use "resonate history li
 						fmt.Fprintf(c.Err, "resonate: the list may be incomplete: %s\n", display.Text(why))
 					}
 					if c.brief() {
-						return c.print(all.Versions, historyTable(all.Versions, time.Local))
+						return c.print(all.Versions, historyTable(all.Versions, path, time.Local))
 					}
 					return c.print(all.Versions, renderHistory(all.Versions, time.Local))
 				})
@@ -83,15 +85,24 @@ func renderHistory(kept []control.Version, zone *time.Location) string {
 	return b.String()
 }
 
-// historyTable is renderHistory for a terminal: with a heading, and what has happened to each version.
-func historyTable(kept []control.Version, zone *time.Location) string {
+// historyTable is renderHistory for a terminal: with a heading, and what has happened to each version. It only
+// counts the swap files of editors, unless named is one.
+func historyTable(kept []control.Version, named string, zone *time.Location) string {
 	if len(kept) == 0 {
 		return renderHistory(nil, zone)
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%-9s %-*s  %-10s %10s  %s\n", "WAS", len(keptTime), "AT", "KIND", "SIZE", "PATH")
+	hidden := 0
 	for i, k := range kept {
+		if k.Path != named && swapfile.Is(k.Path) {
+			hidden++
+			continue
+		}
 		fmt.Fprintf(&b, "%-9s %s", display.Text(cmp.Or(k.Ended, "kept")), renderHistory(kept[i:i+1], zone))
+	}
+	if hidden > 0 {
+		fmt.Fprintf(&b, "and %s of editors' swap and lock files (to list them, add -v)\n", display.Count(hidden, "version", "versions"))
 	}
 	return b.String()
 }

@@ -121,6 +121,9 @@ func (i inviting) invite(ctx context.Context, cluster inviter) error {
 		fmt.Fprintf(i.Err, "resonate: inviting without the %s\n", display.Text(made.RelayError))
 	}
 	fmt.Fprintf(i.Out, "On the other machine, within %s:\n", display.Duration(i.ttl))
+	if made.OwnPort != 0 && i.brief() { // the last address is for earlier releases
+		made.Addresses = made.Addresses[:len(made.Addresses)-1]
+	}
 	for at, addr := range made.Addresses {
 		if at == 1 && i.brief() {
 			fmt.Fprintf(i.Out, "If that address is unreachable, use %s.\n", strings.Join(made.Addresses[1:], " or "))

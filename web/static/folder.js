@@ -38,11 +38,13 @@ export function Folder({ folder, tab, name }) {
   const [title, Tab] = views.files || views[tab]
   const oneFile = folder.status?.transfers && folder.status.progress?.files_total === 1 // its own bar is enough
   const conflicts = folder.status?.conflicts
+  const problems = folder.problems.filter(p => p.kind !== 'conflicts' && p.kind !== 'stopped')
+  const note = folder.status && !problems.some(p => p.cause && verdict.detail?.endsWith(p.cause)) && folderNote(folder)
   return html`<${Back} />
     <div class="title"><div><div class="line"><h1 tabindex="-1"><bdi>${folder.name}</bdi></h1><${Pill} verdict=${verdict} /></div>
       <p class="quiet"><${Path} text=${folder.path} />${folder.status && ' · ' + facts(folder)}</p>
-      ${folder.status && folderNote(folder) && html`<p class="quiet">${folderNote(folder)}</p>`}</div><${Controls} folder=${folder} /></div>
-    <${Problems} list=${folder.problems.filter(p => p.kind !== 'conflicts' && p.kind !== 'stopped')} />
+      ${note && html`<p class="quiet">${note}</p>`}</div><${Controls} folder=${folder} /></div>
+    <${Problems} list=${problems} />
     <${Whereabouts} of=${verdict} />
     ${!oneFile && html`<${Progress} folder=${folder} />`}<${Transfers} folder=${folder} />
     <${Offers} list=${offers([folder]).filter(o => !o.received)} />
