@@ -78,7 +78,7 @@ func revokeClient(c *call, clients control.Clients, name string) error {
 		return failure.New("", err, "list the clients with: resonate clients")
 	}
 	if err == nil {
-		_, err = fmt.Fprintf(c.Out, "revoked: %s\n", name)
+		err = c.print(map[string]string{"revoked": name}, "revoked: "+name+"\n")
 	}
 	return err
 }

@@ -55,6 +55,9 @@ or another failure), 126 (CMD cannot be run) or 127 (CMD not found).`,
 				if err != nil {
 					return err
 				}
+				if argv != nil && config.GivenFlags(set)["json"] {
+					return c.usage("-json cannot be used with a command")
+				}
 				if err := l.check(operands, argv); err != nil {
 					return err
 				}

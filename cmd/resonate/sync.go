@@ -56,11 +56,15 @@ before it merges two folders that both have files. It exits with 3 if a peer can
 					return err
 				}
 				p := onepass.Pass{Folder: f, Console: c.console, Named: s.Peers}
+				handled := []string{"peer", "exclude", "mode"} // a pass refuses another mode, and a dry run has a note
+				if !*dry {
+					handled = append(handled, "fresh")
+				}
+				if err := c.checkRunning(ctx, f.Settings.Dir, s, handled...); err != nil {
+					return err
+				}
 				if *dry {
 					return dryRun(ctx, c, p)
-				}
-				if err := c.checkRunning(ctx, f.Settings.Dir, s, "peer", "exclude", "mode", "fresh"); err != nil {
-					return err
 				}
 				return syncOnce(ctx, c, p, *yes)
 			}

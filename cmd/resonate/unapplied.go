@@ -5,6 +5,7 @@ import (
 	"flag"
 	"maps"
 	"slices"
+	"strings"
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
@@ -16,26 +17,28 @@ import (
 // This file refuses the flags that a command would not apply. Environment variables are meant for all commands, and
 // are never refused.
 
-// A flagScope limits some flags of a command: to one verb, or to lines with or without another flag.
+// A flagScope limits some flags of a command: to some verbs, or to lines with or without another flag.
 type flagScope struct {
-	flags               []string
-	verb, with, without string
+	flags, verbs  []string
+	with, without string
 }
 
 // flagScopes returns the limits of a command's flags, as far as the command does not check them itself.
 func flagScopes(command string) []flagScope {
 	settings := settingFlags()
+	words := strings.Fields
 	return map[string][]flagScope{
-		"clients": {{flags: []string{"rights"}, verb: "add"}},
-		"cluster": {{flags: []string{"nodes", "http"}, verb: "run"}},
+		"clients": {{flags: words("rights"), verbs: words("add")}},
+		"cluster": {{flags: words("nodes http"), verbs: words("run")}, {flags: words("json"), verbs: words("status take-over")}},
 		"config":  {{flags: settings, without: "machine"}},
 		"invite":  {{flags: append(settingFlags(), "ttl"), without: "cancel"}},
-		"offers":  {{flags: settings, verb: "accept"}, {flags: []string{"json"}, verb: "list"}},
+		"offers":  {{flags: settings, verbs: words("accept")}, {flags: words("json"), verbs: words("list")}},
 		"service": {
-			{flags: settings, verb: "install", without: "all"}, {flags: []string{"follow"}, verb: "logs"}, {flags: []string{"json"}, verb: "status"},
+			{flags: settings, verbs: words("install"), without: "all"},
+			{flags: words("follow"), verbs: words("logs")}, {flags: words("json"), verbs: words("status")},
 		},
-		"unlock": {{flags: []string{"why"}, with: "force"}},
-		"web":    {{flags: []string{"open", "port"}, without: "sign-out"}},
+		"unlock": {{flags: words("why"), with: "force"}},
+		"web":    {{flags: words("open port"), without: "sign-out"}},
 	}[command]
 }
 
@@ -59,8 +62,8 @@ func (cmd command) checkScopes(set *flag.FlagSet, operands []string) error {
 		switch {
 		case i < 0:
 			continue
-		case scope.verb != "" && slices.Concat(operands, cmd.verbs)[0] != scope.verb:
-			cause = "is only for resonate " + cmd.name + " " + scope.verb
+		case scope.verbs != nil && !slices.Contains(scope.verbs, slices.Concat(operands, cmd.verbs)[0]):
+			cause = "is only for resonate " + cmd.name + " " + strings.Join(scope.verbs, " or ")
 		case scope.with != "" && !isOn(scope.with):
 			cause = "needs -" + scope.with
 		case scope.without != "" && isOn(scope.without):
