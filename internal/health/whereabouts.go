@@ -49,7 +49,7 @@ func (m Machine) LastSeen(now time.Time) string {
 		if p.Connected {
 			return ""
 		}
-		if p.Peer.Since.After(last) {
+		if p.Peer.ID != "" && p.Peer.Since.After(last) { // an address that has never answered was not seen
 			last = p.Peer.Since
 		}
 	}
@@ -64,13 +64,20 @@ const awayShown = 3
 
 // whereabouts returns a text such as "3 changes are only on this machine; desktop was last seen 2 days ago", or "".
 func whereabouts(u unsent, all []Machine, now time.Time) string {
-	var parts []string
+	var parts, addresses []string
 	for _, m := range all {
-		if seen := m.LastSeen(now); seen != "" {
+		switch seen := m.LastSeen(now); {
+		case seen != "":
 			parts = append(parts, m.Name+" was "+seen)
-		} else if !slices.ContainsFunc(m.Shares, func(p Peer) bool { return p.Connected }) {
+		case slices.ContainsFunc(m.Shares, func(p Peer) bool { return p.Connected }):
+		case m.Shares[0].Peer.ID == "":
+			addresses = append(addresses, m.Name+" is not connected")
+		default:
 			parts = append(parts, m.Name+" is not connected")
 		}
+	}
+	if len(parts) == 0 { // otherwise they are probably those of the absent machines
+		parts = addresses
 	}
 	if more := len(parts) - awayShown; more > 0 {
 		parts = append(parts[:awayShown], count(more, "more machine is", "more machines are")+" away")
