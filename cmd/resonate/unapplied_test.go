@@ -14,7 +14,7 @@ import (
 	"resonate/internal/testkit/level"
 )
 
-// otherValues has a value for each flag that some row refuses, other than a switch. The folder of the test does not have it.
+// otherValues has a value for each refused flag that is no switch. The folder of the test has other ones.
 var otherValues = map[string]string{
 	"allow-other": "true", "cache-size": "1GiB", "conflict": "copy", "discover": "true", "exclude": "x", "fresh": "true",
 	"history-age": "1d", "history-size": "1GiB", "hold": "7/7%", "http": "127.0.0.1:1", "http-keys": "keys", "keep-owner": "true",

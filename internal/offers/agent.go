@@ -95,7 +95,8 @@ func (a *Agent) List() []control.Offer {
 }
 
 // Refresh completes the offers of this node's folder with their codes and its current addresses and size, removes the
-// offers to and from forgotten peers, and has changes sent. Call it periodically, since other processes change the store.
+// offers to and from forgotten peers, and has changes sent. Call it periodically, since other processes change the
+// store.
 func (a *Agent) Refresh() error {
 	all, err := a.Store.Load()
 	defer a.notify()
