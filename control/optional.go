@@ -52,7 +52,7 @@ type Offer struct {
 	// old) or "declined". A received offer is always pending. An accepted offer is not listed.
 	State string    `json:"state"`
 	Until time.Time `json:"until"`
-	// Files and Bytes are the size of the folder. They are 0 during its first scan, and from an earlier release.
+	// Files and Bytes are the size of the folder. They are 0 during a long scan, and from an earlier release.
 	Files int   `json:"files,omitempty"`
 	Bytes int64 `json:"bytes,omitempty"`
 }
