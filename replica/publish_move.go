@@ -66,12 +66,14 @@ func (r *Replica) mayMove(from, to string) bool {
 
 // receivesAt reports whether versions are on their way to the target of a move. Those that wait for a note do not
 // count: a peer has made the same move, and its note waits for this one. Nor do those that are meant for a directory
-// which this node has moved away from there.
+// which this node has moved away from there, or from above.
 func (r *Replica) receivesAt(to string) bool {
-	covers, earlier := folder.Below(to), r.notes.Notes.From(to)
+	covers, earlier := folder.Below(to), slices.Collect(r.notes.Notes.FromAbove(to))
 	return r.anyIncoming(func(in *incoming) bool {
-		movedAway := func(n *reconcile.Note) bool { return n.By.Node == r.self && !n.SeenBy(in.theirs) }
-		if !covers(in.path) || in.path != to && !in.underWay() && slices.ContainsFunc(earlier, movedAway) {
+		movedAway := func(n *reconcile.Note) bool {
+			return n.By.Node == r.self && n.From != in.path && !n.SeenBy(in.theirs)
+		}
+		if !covers(in.path) || !in.underWay() && slices.ContainsFunc(earlier, movedAway) {
 			return false
 		}
 		source, _ := r.notes.Awaited(in.path, in.theirs)
