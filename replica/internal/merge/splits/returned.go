@@ -157,8 +157,9 @@ func (l *List) isByProduct(path string) bool {
 	_, name := merkle.SplitPath(path)
 	_, isCopy := reconcile.ParseCopy(path)
 	isLock := editors.DocumentOf(path) != "" || strings.HasPrefix(name, "~$") // of Microsoft Office
+	isAppleDouble := strings.HasPrefix(name, "._")                            // the attributes of another file
 	partOf, _ := unit.Of(path, func(database string) bool { return database != path && l.Catalog.Tree.Get(database).Live() })
-	return isCopy || isLock || partOf != unit.Unit{} || reconcile.IsDesktopFile(path) || catalog.IsRuleFile(path)
+	return isCopy || isLock || isAppleDouble || partOf != unit.Unit{} || reconcile.IsDesktopFile(path) || catalog.IsRuleFile(path)
 }
 
 // withReturned adds the returned names that are not at or below the old name of another split.
