@@ -146,10 +146,24 @@ func (r *Replica) markRevived(dir string, before *merkle.Entry) {
 		if before == nil && !r.catalog.Seen().Covers(e.Version.Vector) { // else it has outlasted the tombstone
 			continue
 		}
-		path := merkle.Join(dir, name)
-		absent := r.catalog.LastDisk(path).Kind == 0 && !r.at(path).is(unpublished) && !r.isShelved(path)
-		if absent && !r.catalog.IgnoresKnown(path) {
+		if path := merkle.Join(dir, name); r.isUnfetched(path) {
 			r.markMissing(path)
+			r.markUnfetched(path)
+		}
+	}
+}
+
+// isUnfetched reports whether a path is not on this disk, although no rule or local change keeps it away.
+func (r *Replica) isUnfetched(path string) bool {
+	return r.catalog.LastDisk(path).Kind == 0 && !r.at(path).is(unpublished) && !r.isShelved(path) && !r.catalog.IgnoresKnown(path)
+}
+
+// markUnfetched has the unfetched entries below dir compared with the disk, and so fetched. A scan does that too, but
+// peers' waits and passes would end before it.
+func (r *Replica) markUnfetched(dir string) {
+	for path, e := range r.tree.All(dir) {
+		if e.Live() && r.isUnfetched(path) {
+			r.markForComparison(path)
 		}
 	}
 }
@@ -173,17 +187,22 @@ func (r *Replica) refreshRules(dir string) (unsettled bool) {
 
 // rereadOwnRules rereads the rules that depend on a path which this node has just written or removed.
 func (r *Replica) rereadOwnRules(path string) {
+	var changed bool
+	var err error
 	dir, affects := r.ruleFiles.DependOn(path)
 	switch _, name := merkle.SplitPath(path); {
 	case folder.HoldsRules(name):
-		changed, err := r.rules.Adopt(dir)
+		changed, err = r.rules.Adopt(dir)
 		r.followRules(dir, ignore.Name, changed, err)
 	case affects:
-		changed, err := r.ruleFiles.Receive(dir, strings.HasPrefix(name, rulefiles.GitName), func(path string, info beneath.Info) bool {
+		changed, err = r.ruleFiles.Receive(dir, strings.HasPrefix(name, rulefiles.GitName), func(path string, info beneath.Info) bool {
 			have := r.catalog.LastDisk(path)
 			return have.Kind == merkle.Dir && info.Kind == beneath.Dir || folder.SameDisk(have, info)
 		})
 		r.followRules(dir, rulefiles.GitName, changed, err)
+	}
+	if changed {
+		r.markUnfetched(dir)
 	}
 }
 

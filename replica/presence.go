@@ -56,11 +56,11 @@ func (r *Replica) mayLack(path string, e *merkle.Entry) bool {
 	return !r.catalog.AffectsRules(path) && role != unit.Journal && !r.staysWanted(path, e)
 }
 
-// wanted reports whether the synced version of a path belongs here. It does not if its directory was deleted. Such an
+// wanted reports whether the synced version of a path belongs here. It does not below a deleted directory. Such an
 // entry stays live only because the node that deleted the directory ignored it.
 func (r *Replica) wanted(path string) bool {
 	dir := dirOf(path)
-	return dir == "" || r.tree.Get(dir).Live()
+	return dir == "" || r.isLive(dir) && (r.catalog.LastDisk(dir).Kind != 0 || r.wanted(dir))
 }
 
 // isAbsent reports whether the error of looking a path up means that nothing is there. A disk may refuse even to look
