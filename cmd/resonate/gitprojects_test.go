@@ -95,6 +95,23 @@ func TestGitignoreInLinkedWorkTree(t *testing.T) {
 	})
 }
 
+// rm -r may reach .git long before the tracked files.
+func TestGitignoreInDeletedProject(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	p := gitPairWithDaemons(t)
+	p.a.run("echo '#include .gitignore' >../.resonateignore")
+	p.sync()
+	p.a.create(gitCase{})
+	p.a.run(`printf '.env\ndist\n*.log\n' >.gitignore; mkdir dist; touch .env dist/x a.log; git add -f .; git commit -qm x`)
+	p.sync()
+	p.a.run("rm -rf .git")
+	p.sync()
+	p.a.run("echo SECRET >.env; rm -r dist a.log")
+	p.sync()
+	p.b.run("test ! -e dist; test ! -e a.log; test ! -s .env")
+}
+
 func TestGitignoreKeepsPeersSecrets(t *testing.T) {
 	level.E2E(t)
 	eachGitPair(t, func(_ *testing.T, p gitPair) {

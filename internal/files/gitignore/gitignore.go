@@ -42,6 +42,7 @@ type directory struct {
 	inGitDir bool
 	own, git patterns
 	tree     *worktree.Tree // the innermost; nil: none
+	former   *worktree.Tree // the innermost that has lost its .git; nil: none
 	excluded *ignore.Rule   // matches it or an ancestor
 	kids     map[string]*directory
 }
@@ -72,12 +73,14 @@ func (l *Layer) load(dir string, above *directory) *directory {
 	own := l.own(dir)
 	d := &directory{
 		included: above.included || IncludedBy(own), own: above.own.with(dir, own), git: above.git,
-		tree: above.tree, excluded: above.excludes(dir, true), kids: make(map[string]*directory),
+		tree: above.tree, former: above.former, excluded: above.excludes(dir, true), kids: make(map[string]*directory),
 	}
 	if tree := l.trees.At(dir); tree != nil {
 		if d.tree = tree; above.tree != nil {
 			d.git, d.excluded = nil, nil
 		}
+	} else if former := l.trees.Former(dir); former != nil {
+		d.former = former
 	} else if strings.HasSuffix(dir, gitrepo.DirName) { // a bare repository
 		d.git = nil
 	}
@@ -117,7 +120,7 @@ func (l *Layer) Rule(path string, isDir bool) *ignore.Rule {
 	switch _, name := merkle.SplitPath(original); {
 	case name == gitrepo.DirName, name == ignore.Name:
 		return nil
-	case d.tree != nil && (d.tree.Tracks(path, isDir) || original != path && d.tree.Tracks(original, isDir)):
+	case d.tracks(path, isDir), original != path && d.tracks(original, isDir):
 		return &trackedRule
 	}
 	return by
@@ -129,8 +132,11 @@ func (l *Layer) Includes(dir string) bool { return l.at(dir).included }
 // Tracks reports whether git tracks a path, or something in that directory.
 func (l *Layer) Tracks(path string, isDir bool) bool {
 	dir, _ := merkle.SplitPath(path)
-	tree := l.at(dir).tree
-	return tree != nil && tree.Tracks(path, isDir)
+	return l.at(dir).tracks(path, isDir)
+}
+
+func (d *directory) tracks(path string, isDir bool) bool {
+	return d.tree != nil && d.tree.Tracks(path, isDir) || d.former != nil && d.former.Tracks(path, isDir)
 }
 
 // Dropped reports whether git was seen to cease tracking a path, or something below it.

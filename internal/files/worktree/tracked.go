@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"golang.org/x/text/unicode/norm"
 
@@ -56,6 +57,7 @@ type Tree struct {
 	index   string
 	loaded  bool
 	read    beneath.Info // of the index
+	ended   time.Time    // when its .git was found missing; zero: it is there
 	tracked []string
 	left    []string // no longer tracked
 	removed []string // those of left that have gone from the disk too, and were not seen since
@@ -74,8 +76,22 @@ func (s *Set) At(dir string) *Tree {
 	if t := s.byTop[dir]; t == nil || t.index != index {
 		s.byTop[dir] = &Tree{Top: dir, set: s, index: index}
 	}
-	s.byIndex[index] = s.byTop[dir]
-	return s.byTop[dir]
+	t := s.byTop[dir]
+	if !t.ended.IsZero() {
+		t.ended, t.read = time.Time{}, beneath.Info{}
+	}
+	s.byIndex[index] = t
+	return t
+}
+
+// Former returns the work tree that was seen at dir, where At finds none; or nil. It goes on to track each file until
+// that is changed. So the deletion of a project is synced whole, also if it begins with .git.
+func (s *Set) Former(dir string) *Tree {
+	t := s.byTop[dir]
+	if t != nil && t.ended.IsZero() {
+		t.ended = time.Now()
+	}
+	return t
 }
 
 // foreignIndex returns the index of a linked work tree that was made where the folder has another path, or "". The
@@ -168,7 +184,17 @@ func (t *Tree) Tracks(path string, isDir bool) bool {
 	if i, found := slices.BinarySearch(t.removed, name); found && t.exists(path) {
 		t.removed = slices.Delete(t.removed, i, i+1)
 	}
+	if !t.ended.IsZero() {
+		if i, found := slices.BinarySearch(t.tracked, name); found && t.changedSinceEnd(path) {
+			t.tracked = slices.Concat(t.tracked[:i], t.tracked[i+1:]) // Save may be reading the old list
+		}
+	}
 	return covers(t.tracked, name, isDir) || covers(t.removed, name, isDir)
+}
+
+func (t *Tree) changedSinceEnd(path string) bool {
+	info, err := t.set.root.Lstat(path)
+	return err == nil && info.Kind != beneath.Dir && info.CTime >= t.ended.UnixNano()
 }
 
 // Dropped reports whether a path, or something below it, was seen to leave the index.
@@ -193,12 +219,12 @@ func union(lists ...[]string) []string {
 	return slices.Compact(all)
 }
 
-// Prune forgets the known work trees that are gone.
+// Prune forgets the known work trees whose directories are gone.
 func (s *Set) Prune() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for top, t := range s.byTop {
-		if !t.exists(path.Join(top, gitrepo.DirName)) {
+		if top != "" && !t.exists(top) {
 			delete(s.byTop, top)
 			s.unsaved[t.stateFile()] = nil
 		}
