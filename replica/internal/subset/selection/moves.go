@@ -8,6 +8,7 @@ import (
 
 	"resonate/durable"
 	"resonate/folder"
+	"resonate/internal/files/rulefiles"
 	"resonate/merkle"
 	"resonate/replica/internal/core/peers/session"
 	"resonate/replica/internal/core/state/catalog"
@@ -42,6 +43,9 @@ func (k *Keeper) saveMoves() {
 
 // RenamedHere is called when the user has renamed a directory, before that is published.
 func (k *Keeper) RenamedHere(from, to string) {
+	if bin, ok := rulefiles.TrashOf(to); ok && bin.Certain {
+		return // like any deletion, it concerns only what was on this disk
+	}
 	m := rename{from, to}
 	leavesSelection := !k.rules.LeftOut(from, true) && k.rules.LeftOut(to, true)
 	if !k.rules.Selection().Names(from) && !leavesSelection || k.wouldDownload(to) {
