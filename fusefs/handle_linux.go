@@ -33,6 +33,7 @@ type handle struct {
 	readAt   atomic.Int64 // when it last read from the store, in ns since 1970
 	readUpTo atomic.Int64
 	locks    atomic.Bool // a lock was asked for through it
+	unlocked atomic.Bool // the close of another descriptor has ended its lock, and it has not locked or unlocked since
 	blank    atomic.Bool // it has created the file, and has not written yet
 	wrote    atomic.Bool // it has written since its last flush
 	rewrites atomic.Bool // it was opened with O_TRUNC, and that rewrite is not over
@@ -378,6 +379,7 @@ func (s *server) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	if !n.hasLock(own) {
 		return fuse.OK
 	}
+	n.noteUnlocked(own, h)
 	defer n.unlockAll(own)
 	ctx := request(cancel, &in.InHeader)
 	return s.answer(in.NodeId, errors.Join(n.finishRewritesUnder(ctx), n.sendNames(ctx)))

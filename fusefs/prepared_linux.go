@@ -92,7 +92,7 @@ func (s preparing) locking(cancel <-chan struct{}, in *fuse.LkIn, set func(<-cha
 	if h == nil {
 		return set(cancel, in)
 	}
-	if in.Lk.Typ == unix.F_UNLCK {
+	if h.unlocked.Store(false); in.Lk.Typ == unix.F_UNLCK {
 		err := h.n.finishRewritesUnder(ctx)
 		if status := set(cancel, in); !status.Ok() {
 			return status

@@ -27,9 +27,20 @@ func (m *Mount) CloseLocked(path string) bool {
 	return n.file != nil && n.file.closeWriter(false)
 }
 
-// writesUnlocked reports whether h may write, has never asked for a lock, and its process holds none on another file.
+// writesUnlocked reports whether h may write, and no lock tells its program when to read the file again. Either it has
+// lost its lock, or it has never asked for one, and its process holds none on another file.
 func (h *handle) writesUnlocked() bool {
-	return h.writes && !h.locks.Load() && len(h.n.m.lockers.of(h.opener)) == 0
+	return h.writes && (h.unlocked.Load() || !h.locks.Load() && len(h.n.m.lockers.of(h.opener)) == 0)
+}
+
+// noteUnlocked marks the other handles whose locks end because their process closes h. The program is not told, and
+// goes on as if nobody could change the file. LibreOffice does so with each document that it loads.
+func (n *node) noteUnlocked(ends func(rangeLock) bool, h *handle) {
+	for _, other := range n.openHandles() {
+		if other != h && n.hasLock(func(l rangeLock) bool { return l.by == other.number && ends(l) }) {
+			other.unlocked.Store(true)
+		}
+	}
 }
 
 // fileNode returns the node of the regular file at path, or nil.
