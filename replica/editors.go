@@ -17,7 +17,8 @@ func (r *Replica) useOf(path string) (use editors.Use) {
 	if in := r.at(path).first(); in != nil && (!use.Waited || in.came.Before(use.Since)) {
 		use.Since, use.Waited = in.came, use.Waited || in.metWriter
 	}
-	use.Locked = r.isOwnLock(editors.OfficeLockFile(path))
+	lock := editors.OfficeLockFile(path)
+	use.Locked = r.isOwnLock(lock) || r.editors.WroteLock(lock)
 	return use
 }
 

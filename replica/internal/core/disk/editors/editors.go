@@ -38,7 +38,7 @@ type List struct {
 	Config
 	replaced   map[string]*replaced
 	renamed    []Rename               // the oldest first
-	wroteLock  map[string]bool        // see WroteLock
+	wroteLock  map[string]bool        // see WroteLock; false: the file was gone at the last look
 	stillOpen  map[string]bool        // see SavedUnseen and LockRemoved
 	renamedAt  map[string]renameEvent // see NoteRename
 	unfinished map[uint64]string      // by inode: the files that were open for writing when they were last read
@@ -65,7 +65,7 @@ func (l *List) Tend(now time.Time, isOpen func(path string) bool) (split []Renam
 	l.lookAtReplaced()
 	l.lookAtRenamed(now, isOpen)
 	l.dropRenameEvents(now)
-	maps.DeleteFunc(l.wroteLock, func(path string, _ bool) bool { return !l.exists(path) })
+	l.lookAtLockFiles()
 	l.save()
 	return split
 }

@@ -45,8 +45,20 @@ func (l *List) NoteChange(path string) {
 }
 
 // WroteLock reports whether a program here has written a lock file since that came into being. Editors on two machines
-// share one, so its last author does not tell.
-func (l *List) WroteLock(path string) bool { return l.wroteLock[path] }
+// share one, so its last author does not tell. It stays true until the file was gone at two looks in a row: LibreOffice
+// removes it at the start of each save, and then makes it again.
+func (l *List) WroteLock(path string) bool {
+	_, wrote := l.wroteLock[path]
+	return wrote
+}
+
+func (l *List) lookAtLockFiles() {
+	for path, existed := range l.wroteLock {
+		if l.wroteLock[path] = l.exists(path); !existed && !l.wroteLock[path] {
+			delete(l.wroteLock, path)
+		}
+	}
+}
 
 // LockRemoved notes that a peer has removed the lock file of an editor on this machine. That editor has not left, and
 // nothing will show when it does.
