@@ -1,6 +1,9 @@
 package replica
 
 import (
+	"bytes"
+
+	"resonate/internal/files/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/peers/moves"
@@ -27,7 +30,7 @@ func (r *Replica) markCreated(c *change, e, synced *merkle.Entry, replaced bool)
 		if e.IsDir() || r.reusesName(c.path, synced) {
 			v.Created = now
 		}
-	case mayBeNew && r.looksUnrelated(c, c.path, synced):
+	case mayBeNew && r.looksUnrelated(c, c.path, synced), !replaced && r.looksOverwritten(c, synced):
 		v.Created = merkle.Creation{Component: now.Component, Uncertain: true}
 	}
 	if v.Created == e.Version.Created {
@@ -62,6 +65,17 @@ func (r *Replica) looksUnrelated(c *change, path string, synced *merkle.Entry) b
 		return moves.KeepsNothing(before, c.data)
 	}
 	return r.looksBinary(c.path) && !moves.ShareBlock(r.catalog.BlocksOf(path, synced.Content), c.blocks)
+}
+
+// looksOverwritten is looksUnrelated for a file that was written in place, as a game does with each autosave. An edit
+// may well change the only line of a text, or the only block of a database or of a file that grows.
+func (r *Replica) looksOverwritten(c *change, synced *merkle.Entry) bool {
+	isLine := c.data != nil && !bytes.ContainsAny(bytes.TrimSpace(c.data), "\n\x00")
+	if c.attrs.Size == 0 || isLine || !r.looksUnrelated(c, c.path, synced) {
+		return false
+	}
+	u, _ := unit.Of(c.path, r.IsDatabase)
+	return u.Kind == unit.None && !r.editors.BeginsWith(c.path, r.catalog.BlocksOf(c.path, synced.Content))
 }
 
 // moveReusesName reports whether a move that is about to enter the tree gives the name of a deleted file to a new one,

@@ -46,7 +46,10 @@ func TestUnwatchedNewFileFollowsNoRename(t *testing.T) {
 		{"filed at once", "move scan g", "rm scan, write scan=~2, move scan h", "D/b=b g=~1 h=~2 note=1|2", ""},
 		{"checked out", "move note g", "rm note, write note=1|3", "D/b=b g=1|3 scan=~1", ""},
 		{"a saved text", "move note g", "write t=1|3; move t note", "D/b=b g=1|3 scan=~1", ""},
-		{"overwritten", "move scan g", "write scan=~2", "D/b=b g=~2 note=1|2", ""},
+		{"overwritten", "move scan g", "write scan=~2", "D/b=b g=~1 note=1|2 scan=~2", "A,B: splits scan=*"},
+		{"an overwritten text", "move note g", "write note=3|4", "D/b=b g=1|2 note=3|4 scan=~1", "A,B: splits note=*"},
+		{"appended to", "move scan g", "write scan=~12", "D/b=b g=~12 note=1|2", ""},
+		{"an edited text", "move note g", "write note=1|3", "D/b=b g=1|3 scan=~1", ""},
 	} {
 		o.playRoutes(t, start)
 	}

@@ -196,7 +196,7 @@ func (l *List) MadeOn(path string, now index.Disk, synced func() merkle.BlockLis
 		return nil, false
 	}
 	l.look(f)
-	if l.isOlderFile(path, now.Inode, f.inode, f.since) || f.unread && !l.beginsWith(path, synced()) {
+	if l.isOlderFile(path, now.Inode, f.inode, f.since) || f.unread && !l.BeginsWith(path, synced()) {
 		return f.opened, true
 	}
 	return nil, false
@@ -223,11 +223,11 @@ func (l *List) noteStillOpen(path string) {
 	l.stillOpen[path] = true
 }
 
-// maxCompared is how many blocks beginsWith compares at most: the last ones. It runs on the loop.
+// maxCompared is how many blocks BeginsWith compares at most: the last ones. It runs on the loop.
 const maxCompared = 8
 
-// beginsWith reports whether the file at path begins with a content that is not empty, as after an append.
-func (l *List) beginsWith(path string, blocks merkle.BlockList) bool {
+// BeginsWith reports whether the file at path begins with a content that is not empty, as after an append.
+func (l *List) BeginsWith(path string, blocks merkle.BlockList) bool {
 	file, err := l.Folder.Root.Open(path)
 	if err != nil {
 		return false
