@@ -21,7 +21,7 @@ func (r *Replica) observe(b watcher.Batch) {
 		}
 	}
 	for _, m := range b.Renames {
-		r.editors.NoteRename(m.From, m.To)
+		r.editors.NoteRename(m.From, m.To, r.catalog.CurrentDisk)
 		r.renames.Reported(m.From, m.To, r.catalog.CurrentDisk(m.From).Kind == merkle.File)
 	}
 	if b.Tree.From != "" {

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"time"
 
+	"resonate/index"
 	"resonate/merkle"
 )
 
@@ -15,14 +16,23 @@ import (
 type renameEvent struct {
 	at     time.Time
 	synced merkle.Hash // the content that the path had in the tree
+	across uint64      // the inode of an unfinished file, older than that content, that was renamed over it; 0: none
 }
 
-// NoteRename is called with each rename that an event reports.
-func (l *List) NoteRename(from, to string) {
+// NoteRename is called with each rename that an event reports, and the records of the paths.
+func (l *List) NoteRename(from, to string, recorded func(path string) index.Disk) {
 	for _, path := range [...]string{from, to} {
-		if l.Tree.Kind(path) == merkle.File {
-			l.renamedAt[path] = renameEvent{time.Now(), l.Tree.Get(path).Content}
+		if l.Tree.Kind(path) != merkle.File {
+			continue
 		}
+		event := renameEvent{at: time.Now(), synced: l.Tree.Get(path).Content}
+		if earlier := l.renamedAt[path]; earlier.synced == event.synced {
+			event.across = earlier.across
+		}
+		if temp := recorded(from); path == to && l.unfinished[temp.Inode] == from && temp.CTime < recorded(to).CTime {
+			event.across = temp.Inode
+		}
+		l.renamedAt[path] = event
 	}
 	if f := l.replaced[to]; f != nil {
 		f.savedOver = true

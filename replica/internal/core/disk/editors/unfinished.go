@@ -25,6 +25,9 @@ func (l *List) NoteRead(path string, inode uint64, open bool) {
 // mayBeFinished says that it may be a document of its own, which a user has edited and then renamed. It then counts
 // only if it was never seen closed under that other name.
 func (l *List) WasWrittenAcross(path string, now, replaced index.Disk, mayBeFinished bool) bool {
+	if first := l.renamedAt[path]; first.across != 0 && first.across != now.Inode && l.isSynced(path, first.synced) {
+		return now.MTime >= replaced.CTime // a further save has replaced that file before it was read
+	}
 	other := l.unfinished[now.Inode]
 	if now.MTime < replaced.CTime || mayBeFinished && (other == "" || other == path) {
 		return false
