@@ -44,7 +44,11 @@ func (t *Tracker) StoresTree(p *session.Peer) bool {
 }
 
 func (t *Tracker) stateOf(p *session.Peer) peerState {
-	return peerState{max(p.Had, p.Seen.Of(t.self)), p.Root, t.shortfalls.received[p], t.shortfalls.sent[p]}
+	knows := p.Had
+	if !p.SendOnly { // such a peer has also seen the changes that it has discarded
+		knows = max(knows, p.Seen.Of(t.self))
+	}
+	return peerState{knows, p.Root, t.shortfalls.received[p], t.shortfalls.sent[p]}
 }
 
 // TendDelivery brings the catalog's count of undelivered changes up to date. A search ends with ctx.
