@@ -140,7 +140,8 @@ func TestGitWorkTreeOutlastsPruning(t *testing.T) {
 			p.a.run("git worktree add -q --detach " + tree + "; cd " + tree + "; commit x; pwd >staged; git add staged")
 			p.a.run("git config extensions.worktreeConfig true; git -C " + tree + " config --worktree own.key 1")
 			p.sync()
-			p.b.run("rm -r .git/worktrees; git gc -q --prune=now") // as where the path does not exist
+			// As where the path does not exist. A daemon of a may send the first files back before rm has ended.
+			p.b.run("rm -r .git/worktrees || test -d .git/worktrees/w; git gc -q --prune=now")
 			p.sync()
 			p.a.run("cd " + tree + "; git fsck; has x; git show :staged; git config own.key")
 			p.b.run("test -e .git/worktrees/w/HEAD")

@@ -35,6 +35,7 @@ func TestMountModelLazy(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			c := mounted(t, "a")
+			c.expectIncidents("no peer that has it is connected")
 			b := c.add("b", c.daemons...)
 			b.args = []string{"-mount", "auto", "-lazy", "-cache-size", "1"}
 			b.startMounted()
