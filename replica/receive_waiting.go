@@ -52,7 +52,10 @@ func (r *Replica) mayStore(in *incoming) bool {
 // fitsDatabase reports whether a version and the other files of its database were made for each other.
 func (r *Replica) fitsDatabase(in *incoming) bool {
 	if database := r.databaseOf(in.path); database != "" {
-		return r.senderWithOther(in, database) == nil
+		survey := r.root.Survey()
+		defer survey.Close()
+		// This is asked in each turn, so it must not start a scan, which would cause the next turn.
+		return r.isUntouched(database, survey) && r.senderWithOther(in, database) == nil
 	}
 	return !r.hasUnseenJournal(in)
 }
