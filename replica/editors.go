@@ -85,9 +85,8 @@ func (r *Replica) savedOn(c *change) (opened *merkle.Entry, unseen bool) {
 		return opened, true
 	}
 	recorded := r.catalog.CurrentDisk(c.path)
-	isReceived := synced.Version.Origin().Node != r.self && recorded.Kind == merkle.File
 	mayBeFinished := c.renamed || c.scan // it had a name of its own, or no daemon has seen it
-	return nil, isReceived && r.editors.WasWrittenAcross(c.path, c.disk, recorded, mayBeFinished)
+	return nil, recorded.Kind == merkle.File && r.editors.WasWrittenAcross(c.path, c.disk, recorded, mayBeFinished)
 }
 
 // tendEditors has all nodes list the names that a save has brought back after a peer's rename or deletion.

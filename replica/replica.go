@@ -485,7 +485,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	}
 	r.dropFetched()
 	r.splits.Check()
-	r.editors.Save()
+	r.editors.Save(r.catalog.CurrentDisk)
 	err = context.Cause(r.ctx)
 	if ctx.Err() != nil {
 		err = nil

@@ -15,6 +15,7 @@ import (
 
 	"resonate/durable"
 	"resonate/folder"
+	"resonate/index"
 	"resonate/merkle"
 	"resonate/wire"
 )
@@ -70,8 +71,15 @@ func (l *List) Tend(now time.Time, isOpen func(path string) bool) (split []Renam
 	return split
 }
 
-// Save looks at the files a last time, and saves the list.
-func (l *List) Save() {
+// Save looks at the files a last time, for the saves whose events have not come, and saves the list. recorded returns
+// the record of a path.
+func (l *List) Save(recorded func(path string) index.Disk) {
+	l.findFinished(recorded)
+	for path, f := range l.replaced {
+		if info, err := l.Folder.Root.Lstat(path); err == nil && info.Inode != f.inode && l.Folder.Volume.StableIDs() {
+			f.savedOver, l.changed = true, true
+		}
+	}
 	l.lookAtReplaced()
 	l.save()
 }
@@ -101,6 +109,7 @@ func (s *stored) fields(c *wire.Codec) {
 		wire.Bool(c, 8, &f.unread)
 		wire.Fixed(c, 9, &f.came)
 		wire.Bool(c, 10, &f.byLock)
+		wire.Bool(c, 11, &f.savedOver)
 	})
 	wire.List(c, 2, &s.renamed, maxListed, func(r *Rename, c *wire.Codec) {
 		wire.String(c, 1, &r.Old)

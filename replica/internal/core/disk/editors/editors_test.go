@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/fixture"
 )
@@ -56,7 +57,7 @@ func TestOldNameThatComesBack(t *testing.T) {
 			l.Renamed("draft", "final", []string{"draft/f"})
 			l.Renamed("final", "last", nil)
 			f.Catalog.PutEntry("last/f", fixture.File("old", peer, 2))
-			l.Save()
+			l.Save(func(string) index.Disk { return index.Disk{} })
 			l = newList(f)
 			l.Tend(now, isOpen)
 			l.Tend(now.Add(time.Hour), isOpen)
@@ -77,7 +78,7 @@ func FuzzLoad(f *testing.F) {
 	l := newList(fx)
 	l.Renamed("a", "b", []string{"a"})
 	l.replaced["c"] = &replaced{path: "c", opened: fixture.File("old", peer, 1), inode: 1, unread: true}
-	l.Save()
+	l.Save(func(string) index.Disk { return index.Disk{} })
 	data, err := os.ReadFile(l.file())
 	if err != nil {
 		f.Fatal(err)

@@ -103,13 +103,17 @@ func (s *Swap) Done(swapped bool, inode uint64, ctime int64) {
 		f.stopLooking()
 		return
 	}
-	l.drop(f.path)
 	delete(l.stillOpen, f.path)
+	f.inode, f.since = inode, cmp.Or(f.since, ctime)
+	l.put(f)
+}
+
+func (l *List) put(f *replaced) {
+	l.drop(f.path)
 	if len(l.replaced) == maxListed {
 		oldest := slices.MinFunc(slices.Collect(maps.Values(l.replaced)), func(a, b *replaced) int { return cmp.Compare(a.since, b.since) })
 		l.drop(oldest.path)
 	}
-	f.inode, f.since = inode, cmp.Or(f.since, ctime)
 	l.replaced[f.path], l.changed = f, true
 }
 
@@ -130,9 +134,12 @@ func (l *List) current(path string) *replaced {
 	return f
 }
 
-// resume continues with a file of an earlier run. What has happened to it since may well have begun with a read.
+// resume continues with a file of an earlier run. What has happened to it since may well have begun with a read, unless
+// that run has seen a save replace it.
 func (l *List) resume(f *replaced) {
-	l.replaced[f.path] = f
+	if l.replaced[f.path] = f; f.savedOver {
+		return
+	}
 	if info, err := l.Folder.Root.Lstat(f.path); f.unread && err == nil && info.Inode == f.inode {
 		f.file = atime.Open(l.Folder.Root, f.path)
 	}
@@ -152,7 +159,9 @@ func (l *List) look(f *replaced) {
 	}
 	now, err := f.file.Times()
 	written := now.Modify != f.times.Modify
-	f.savedOver = f.savedOver || written && err == nil
+	if written && err == nil {
+		f.savedOver, l.changed = true, true
+	}
 	if read := now.Access != f.times.Access && (!written || now.Access <= now.Modify); read || err != nil {
 		f.unread, l.changed = false, true
 	}

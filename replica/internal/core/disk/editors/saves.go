@@ -16,27 +16,19 @@ import (
 type renameEvent struct {
 	at     time.Time
 	synced merkle.Hash // the content that the path had in the tree
-	across uint64      // the inode of an unfinished file, older than that content, that was renamed over it; 0: none
 }
 
 // NoteRename is called with each rename that an event reports, and the records of the paths.
 func (l *List) NoteRename(from, to string, recorded func(path string) index.Disk) {
 	for _, path := range [...]string{from, to} {
-		if l.Tree.Kind(path) != merkle.File {
-			continue
+		if l.Tree.Kind(path) == merkle.File {
+			l.renamedAt[path] = renameEvent{at: time.Now(), synced: l.Tree.Get(path).Content}
 		}
-		event := renameEvent{at: time.Now(), synced: l.Tree.Get(path).Content}
-		if earlier := l.renamedAt[path]; earlier.synced == event.synced {
-			event.across = earlier.across
-		}
-		if temp := recorded(from); path == to && l.unfinished[temp.Inode] == from && temp.CTime < recorded(to).CTime {
-			event.across = temp.Inode
-		}
-		l.renamedAt[path] = event
 	}
 	if f := l.replaced[to]; f != nil {
-		f.savedOver = true
+		f.savedOver, l.changed = true, true
 	}
+	l.noteFinished(from, to, recorded)
 }
 
 // MayBeSavedByRename reports whether a rename may have replaced the synced file at path. Only Linux reports them all.
