@@ -61,8 +61,10 @@ func (r *Replica) looksUnrelated(c *change, path string, synced *merkle.Entry) b
 	if synced.Kind != merkle.File || c.attrs.Kind != merkle.File || synced.Size == 0 || synced.Content == c.attrs.Content {
 		return false
 	}
-	if before, err := r.bases.Stored(synced.Content); err == nil && c.data != nil {
-		return moves.KeepsNothing(before, c.data)
+	if c.data != nil {
+		if before, err := r.bases.Stored(synced.Content); err == nil {
+			return moves.KeepsNothing(before, c.data)
+		}
 	}
 	return r.looksBinary(c.path) && !moves.ShareBlock(r.catalog.BlocksOf(path, synced.Content), c.blocks)
 }
@@ -71,7 +73,8 @@ func (r *Replica) looksUnrelated(c *change, path string, synced *merkle.Entry) b
 // may well change the only line of a text, or the only block of a database or of a file that grows.
 func (r *Replica) looksOverwritten(c *change, synced *merkle.Entry) bool {
 	isLine := c.data != nil && !bytes.ContainsAny(bytes.TrimSpace(c.data), "\n\x00")
-	if c.attrs.Size == 0 || isLine || !r.looksUnrelated(c, c.path, synced) {
+	isAppended := synced.Size > 0 && synced.Size < int64(len(c.data)) && merkle.BlocksIn(c.data[:synced.Size]).Root() == synced.Content
+	if c.attrs.Size == 0 || isLine || isAppended || !r.looksUnrelated(c, c.path, synced) {
 		return false
 	}
 	u, _ := unit.Of(c.path, r.IsDatabase)

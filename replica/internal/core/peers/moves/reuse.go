@@ -2,6 +2,7 @@ package moves
 
 import (
 	"bytes"
+	"iter"
 	"slices"
 	"time"
 
@@ -49,15 +50,29 @@ func KeepsNothing(before, after []byte) bool {
 	if !bytes.Contains(bytes.TrimSpace(before), []byte("\n")) {
 		parts = bytes.FieldsSeq
 	}
-	had := make(map[string]bool)
+	had, first := make(map[string]bool), firstPart(parts(after))
 	for part := range parts(before) {
-		had[string(bytes.TrimSpace(part))] = true
+		if part = bytes.TrimSpace(part); len(part) == 0 {
+			continue
+		}
+		if bytes.Equal(part, first) { // nearly every edit ends here, at the first line
+			return false
+		}
+		had[string(part)] = true
 	}
-	delete(had, "")
 	for part := range parts(after) {
 		if had[string(bytes.TrimSpace(part))] {
 			return false
 		}
 	}
 	return len(had) > 1
+}
+
+func firstPart(parts iter.Seq[[]byte]) []byte {
+	for part := range parts {
+		if part = bytes.TrimSpace(part); len(part) > 0 {
+			return part
+		}
+	}
+	return nil
 }
