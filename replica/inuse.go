@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/internal/files/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/inuse"
@@ -34,6 +35,9 @@ func (r *Replica) probe() inuse.Probe {
 func (r *Replica) checkUnused(path string, e *merkle.Entry, dirs *beneath.Survey) error {
 	probe := r.probe()
 	probe.Dirs = dirs
+	if size := r.catalog.CurrentDisk(path).Size; dirs != nil { // a group has just compared the file with its record
+		probe.NoDatabase = size > 0 && !unit.IsDatabaseSize(size) && unit.Named(path).Root == path
+	}
 	if renamed := !e.Live() && r.arrivedAs(path, e) != ""; renamed || reconcile.EditsInPlace(r.tree.Get(path), e) {
 		return probe.CheckEdit(path)
 	}

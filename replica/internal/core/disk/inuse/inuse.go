@@ -67,6 +67,8 @@ type Probe struct {
 	Root  *beneath.Root
 	Mount Mount           // nil: there is none
 	Dirs  *beneath.Survey // if not nil, a faster way to find that a file has no companions
+
+	NoDatabase bool // the file that is checked is neither a database nor a journal
 }
 
 // Check returns a Reason if a program has the file at path open for writing, or another file of its database. Where the
@@ -100,7 +102,9 @@ func (p Probe) CheckEdit(path string) error {
 	return nil
 }
 
-func (p Probe) isMissing(file string) bool { return p.Dirs != nil && p.Dirs.Lacks(file) }
+func (p Probe) isMissing(file string) bool {
+	return p.NoDatabase || p.Dirs != nil && p.Dirs.Lacks(file)
+}
 
 // Files returns the paths of the database that path belongs to, or else only path.
 func (p Probe) Files(path string) []string { return filesOf(path, unit.IsDatabase(p.Root.OpenFile)) }
