@@ -123,3 +123,15 @@ func (e *effort) waited(backlog, rate int64, now time.Time) {
 		e.level = min(e.level, levelFastest)
 	}
 }
+
+// wrote is waited for a line that cannot be measured, such as that of an ssh process. The time of a write says little:
+// buffers hide a slow line, and a busy processor looks like one. So it chooses only between the two cheap levels.
+func (e *effort) wrote(took time.Duration) {
+	e.wait += (min(took, waits[levelBetter].most) - e.wait) / waitWrites
+	switch {
+	case e.wait > waits[levelFastest].most && e.incompressible < skipAfter:
+		e.level = levelDefault
+	case e.wait < waits[levelDefault].least, e.incompressible >= skipAfter:
+		e.level = levelFastest
+	}
+}

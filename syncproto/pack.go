@@ -143,12 +143,11 @@ func (p *packer) write(frames []byte, pack bool) (err error) {
 	began := time.Now()
 	_, err = p.w.Write(frames)
 	p.last, p.counts = time.Now(), false
-	if took := p.last.Sub(began); !known && took > 0 {
-		// This is second best: buffers hide a slow line, and a busy processor looks like one.
-		backlog = int64(len(frames))
-		rate = backlog * int64(time.Second) / int64(took)
+	if known {
+		p.effort.waited(backlog, rate, p.last)
+	} else {
+		p.effort.wrote(p.last.Sub(began))
 	}
-	p.effort.waited(backlog, rate, p.last)
 	return err
 }
 
