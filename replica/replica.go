@@ -457,7 +457,7 @@ func (r *Replica) Run(ctx context.Context) error {
 		Root: r.root.Name(), Skip: folder.IsOurs, Ignore: r.skipsWatch, Busy: r.busyWriting, Own: r.ownWrites.Has,
 		Untouched: r.ownWrites.Untouched, Sentinel: folder.WatchDir, Log: r.log,
 		Exact: r.shelf.ExactNames(), Rest: r.restFromScans, Moved: r.ownWrites.TakeMoved,
-		MovedTrees: r.ctimesShowWrites() && !r.o.Lazy,
+		MovedTrees: r.ctimesShowWrites() && !r.o.Lazy, Wanted: r.sessions.HasReceiver,
 	})
 	if err != nil {
 		return err

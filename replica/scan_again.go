@@ -31,6 +31,11 @@ func (r *Replica) scanForWaiter(w *waiter) {
 			r.readIfClosed(path)
 		}
 	}
+	for path, p := range r.paths.with(unsteady) {
+		if p.hashing.forPeers && covers(path) {
+			r.endRest(path)
+		}
+	}
 	if w.path != "" {
 		for _, path := range r.reread.Below(w.path, reread.Boot) {
 			r.readAheadOfBacklog(path)
@@ -227,12 +232,13 @@ func (r *Replica) recordPlaced(disk *index.Disk, info beneath.Info) {
 
 // A file that a program writes all the time, such as a download or the disk of a virtual machine, changes during every
 // read. After a long read such a file rests, and keeps its hashState. The node reads it again later, or as soon as an
-// event finds it without a writer. All other work goes on meanwhile.
+// event finds it without a writer, or a caller waits for it. All other work goes on meanwhile.
 
 const (
-	shortRead     = 50 * time.Millisecond // after which a file is read again at once
-	restFor       = 3                     // times as long as the read took
-	longestRest   = 30 * time.Second
+	shortRead     = 50 * time.Millisecond  // after which a file is read again at once
+	restFor       = 3                      // times as long as the read took
+	longestRest   = 30 * time.Second       // of a file that grows
+	maxDoublings  = 6                      // of the rest of any other
 	ruleRest      = 100 * time.Millisecond // of a rule file that may not be completely saved
 	restsToReport = 3                      // after this many, the status shows a problem
 )
@@ -242,7 +248,12 @@ func (r *Replica) letRest(path string, h *hashState, took time.Duration) bool {
 	if took < shortRead || !r.busyWriting(path) {
 		return false
 	}
-	r.rest(path, &hashState{info: h.info, rests: h.rests + 1}, min(restFor*took, longestRest))
+	wait := min(restFor*took, longestRest)
+	now, err := r.root.Lstat(path)
+	if err == nil && now.Size == h.restedSize {
+		wait = restFor * took << min(h.rests, maxDoublings)
+	}
+	r.rest(path, &hashState{info: h.info, rests: h.rests + 1, restedSize: now.Size, forPeers: true}, wait)
 	if h.rests+1 >= restsToReport {
 		r.problem(path, "it is written continuously, and changes while it is read", "no action is needed: it is sent as soon as it can be read completely")
 	}
@@ -260,7 +271,7 @@ func (r *Replica) rest(path string, h *hashState, wait time.Duration) {
 // endRest ends the rest of a file, so that it is read in this turn.
 func (r *Replica) endRest(path string) {
 	if h := r.at(path).hashing; h.resting() {
-		h.until = time.Now()
+		h.until, h.forPeers = time.Now(), false
 		r.loop.WakeIn(0)
 	}
 }
@@ -273,9 +284,13 @@ func (r *Replica) readUnsteady(now time.Time) {
 			r.loop.WakeIn(h.until.Sub(now))
 			continue
 		}
+		if h.forPeers && !r.sessions.HasReceiver() && r.busyWriting(path) {
+			continue
+		}
 		r.dropHashing(path)
 		r.hash(path, h.info, false)
-		r.at(path).hashing.rests = h.rests
+		again := r.at(path).hashing
+		again.rests, again.restedSize = h.rests, h.restedSize
 	}
 }
 

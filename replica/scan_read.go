@@ -197,4 +197,7 @@ type hashState struct {
 	until   time.Time    // it is left alone until then; zero: it is being read
 	dir     *newDir      // it is a new directory, whose files are read
 	rests   int          // how often it was left alone because it changed during a read
+
+	restedSize int64 // its size when that last happened
+	forPeers   bool  // that is why it rests, and it is not read again while nobody can receive it
 }

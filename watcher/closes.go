@@ -17,6 +17,9 @@ func (w *Watcher) collectCloses() {
 	for name := range names {
 		if rel, ok := strings.CutPrefix(name, w.prefix); ok && w.dirs.has(path.Dir(rel)) && !w.o.Skip(rel) {
 			w.closed[rel] = true
+			if _, kept := w.settling.kept[rel]; kept && !w.o.Busy(rel) {
+				delete(w.settling.kept, rel)
+			}
 		}
 	}
 }

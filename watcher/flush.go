@@ -119,6 +119,7 @@ func (w *Watcher) reached(name string) {
 	}
 	w.collectCloses()
 	w.rescanUncovered()
+	w.settling.hurryLarge(w.t)
 	f.seen, f.epoch = true, w.epochs.advance()
 }
 

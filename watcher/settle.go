@@ -2,6 +2,7 @@ package watcher
 
 import (
 	"io/fs"
+	"maps"
 	"time"
 )
 
@@ -11,7 +12,22 @@ import (
 type settling struct {
 	files map[string]*settler
 	due   time.Time // the earliest next check
+
+	kept map[string]keptOpen // the large files that were last reported while they were open
 }
+
+// A large file that stays open and keeps its size, such as the disk of a virtual machine, waits twice as long for each
+// report as for the last.
+type keptOpen struct {
+	size      int64
+	doublings int
+	until     time.Time // a change after this starts over
+}
+
+const (
+	maxDoublings = 6
+	keptQuiet    = time.Minute // the least time for which a keptOpen counts
+)
 
 type settler struct {
 	since          time.Time // of the first change that was not reported
@@ -21,6 +37,7 @@ type settler struct {
 	size           int64
 	mtime          time.Time
 	grew           bool // its size changed between two checks
+	kept           keptOpen
 	change         Change
 	epoch          uint64
 }
@@ -31,16 +48,30 @@ func (s *settling) start(rel string, delay time.Duration, fi fs.FileInfo, epoch 
 	now := time.Now()
 	f := &settler{since: now, unchangedSince: now, next: now.Add(delay), delay: delay,
 		size: fi.Size(), mtime: fi.ModTime(), epoch: epoch, change: c}
+	if kept := s.kept[rel]; now.Before(kept.until) {
+		f.kept = kept
+	}
+	delete(s.kept, rel)
 	if len(s.files) == 0 || f.next.Before(s.due) {
 		s.due = f.next
 	}
 	s.files[rel] = f
 }
 
+// hurryLarge has the files checked now whose checks have become rare.
+func (s *settling) hurryLarge(t timing) {
+	for _, f := range s.files {
+		if f.delay > t.settleMax {
+			s.due = time.Now()
+			f.next = s.due
+		}
+	}
+}
+
 // checkSettling checks the files that are due.
 func (w *Watcher) checkSettling(now time.Time) {
 	s := &w.settling
-	s.due = now.Add(w.t.settleMax)
+	s.due = now.Add(w.t.settleLarge)
 	for rel, f := range s.files {
 		if !f.next.After(now) && w.settled(rel, f, now) {
 			w.report(rel)
@@ -58,28 +89,55 @@ func (w *Watcher) settled(rel string, f *settler, now time.Time) bool {
 	if err != nil || !fi.Mode().IsRegular() || !w.o.Busy(rel) {
 		return true
 	}
-	extra := w.t.extra(fi)
-	if extra > 0 && w.flushing() { // a flush needs the file as it is now
-		extra = 0
-	}
-	if now.Sub(f.since) >= w.t.settleBound+extra {
-		return true
-	}
 	if fi.Size() != f.size || !fi.ModTime().Equal(f.mtime) {
 		f.grew = f.grew || fi.Size() != f.size
 		f.unchangedSince, f.size, f.mtime = now, fi.Size(), fi.ModTime()
 	}
-	enough := w.t.settleMax
-	if f.grew {
-		enough = w.t.growing
+	extra, longest, wanted := w.t.extra(fi), w.t.settleMax, true
+	switch {
+	case extra > 0 && w.flushing(): // a flush needs the file as it is now
+		extra = 0
+	case w.t.isLarge(fi):
+		isKept := f.kept.size == f.size
+		if isKept {
+			extra <<= f.kept.doublings
+		}
+		if wanted = w.o.Wanted(); isKept || !wanted {
+			longest = w.t.settleLarge
+		}
 	}
-	if now.Sub(f.unchangedSince) >= enough+extra {
+	if wanted && f.isDue(w.t, extra, now) {
+		if w.t.isLarge(fi) {
+			w.settling.keep(rel, f, extra, now)
+		}
 		return true
 	}
-	f.delay = min(2*f.delay, w.t.settleMax)
+	f.delay = min(2*f.delay, longest)
 	f.next = now.Add(f.delay)
 	return false
 }
+
+// isDue reports whether a file that is still open has stopped changing, or has timed out.
+func (f *settler) isDue(t timing, extra time.Duration, now time.Time) bool {
+	enough := t.settleMax
+	if f.grew {
+		enough = t.growing
+	}
+	return now.Sub(f.since) >= t.settleBound+extra || now.Sub(f.unchangedSince) >= enough+extra
+}
+
+// keep notes that a large file is reported while it is open, after an extra delay.
+func (s *settling) keep(rel string, f *settler, extra time.Duration, now time.Time) {
+	maps.DeleteFunc(s.kept, func(_ string, k keptOpen) bool { return now.After(k.until) })
+	next := keptOpen{size: f.size, doublings: 1, until: now.Add(max(extra, keptQuiet))}
+	if f.kept.size == f.size {
+		next.doublings = min(f.kept.doublings+1, maxDoublings)
+	}
+	s.kept[rel] = next
+}
+
+// isLarge reports whether a file takes at least a second at busyRate.
+func (t timing) isLarge(fi fs.FileInfo) bool { return allocatedSize(fi) >= t.busyRate }
 
 // extra returns how much longer than usual a busy file must stay unchanged. An empty one is usually about to be filled,
 // as by "command > file", and reporting it would briefly empty the file on the peers.

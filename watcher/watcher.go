@@ -60,12 +60,16 @@ type Options struct {
 	Moved func(path string, inode uint64) bool
 	// MovedTrees says that the reader handles Batch.Tree.
 	MovedTrees bool
+	// Wanted reports whether anybody can receive changes now. If not, a large file is reported only when it is closed,
+	// or for a Flush. It may be nil.
+	Wanted func() bool
 }
 
 // timing holds the durations that tests shorten.
 type timing struct {
 	settleMin   time.Duration // delay of the second check of a busy file; it doubles for each further check
 	settleMax   time.Duration // longest delay between checks, and how long a busy file must be unchanged
+	settleLarge time.Duration // longest delay between checks of a large file that waits longer than usual
 	growing     time.Duration // how long a file that has grown must be unchanged
 	settleBound time.Duration // a busy file is reported at the latest this long after its first change
 	empty       time.Duration // extra delay for an empty busy file
@@ -76,6 +80,7 @@ type timing struct {
 var defaults = timing{
 	settleMin:   2 * time.Millisecond,
 	settleMax:   10 * time.Millisecond,
+	settleLarge: 250 * time.Millisecond,
 	growing:     100 * time.Millisecond,
 	settleBound: 3 * time.Second,
 	empty:       time.Second,
@@ -159,6 +164,9 @@ func New(o Options) (*Watcher, error) {
 	if o.Own == nil {
 		o.Own = func(string, uint64, fs.FileInfo) bool { return false }
 	}
+	if o.Wanted == nil {
+		o.Wanted = func() bool { return true }
+	}
 	if o.Rest == nil {
 		o.Rest = func() time.Duration { return 0 }
 	}
@@ -181,7 +189,7 @@ func New(o Options) (*Watcher, error) {
 		flushes:   make(map[string]*flush),
 		uncovered: make(map[string]*gap),
 		dirs:      newDirs(),
-		settling:  settling{files: make(map[string]*settler)},
+		settling:  settling{files: make(map[string]*settler), kept: make(map[string]keptOpen)},
 		epochs:    epochs{count: make(map[uint64]int)},
 		pending:   newPending(),
 		renamed:   make(map[identity]bool),

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"resonate/folder"
@@ -64,6 +65,7 @@ func (s *Manager) LoadMembers() (err error) {
 	if s.cluster, err = s.File.Load(s.folder.Identity.Private()); err == nil {
 		s.settled = s.cluster.Digest()
 		s.spread = s.settled
+		s.noteReceivers()
 	}
 	return err
 }
@@ -88,6 +90,7 @@ func (s *Manager) membersChanged() {
 		return
 	}
 	s.settled = digest
+	s.noteReceivers()
 	s.reportForgotten()
 	s.saveMembers()
 	for id := range s.peers {
@@ -274,6 +277,18 @@ func (s *Manager) IsWitness(id merkle.NodeID) bool {
 func (s *Manager) IsStore(id merkle.NodeID) bool {
 	m, _ := s.cluster.Member(members.ID(id))
 	return m.Store
+}
+
+// HasReceiver reports whether a connected peer or a store takes this node's changes. Any goroutine may call it.
+func (s *Manager) HasReceiver() bool { return s.receives.Load() }
+
+// noteReceivers is called when the peers or the members have changed.
+func (s *Manager) noteReceivers() {
+	has := slices.ContainsFunc(s.cluster.List(), func(m members.Member) bool { return m.Store && !m.Forgotten })
+	for _, p := range s.peers {
+		has = has || !p.SendOnly
+	}
+	s.receives.Store(has)
 }
 
 // Compares reports whether this node's tree and a peer's should become equal.

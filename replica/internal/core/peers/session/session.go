@@ -183,6 +183,7 @@ type Manager struct {
 	serialRoot merkle.Hash         // that root
 
 	unread    atomic.Bool  // this node is new, and has yet to read its folder
+	receives  atomic.Bool  // see HasReceiver
 	sentBytes atomic.Int64 // of blocks; any goroutine adds to it
 	past      traffic      // of sessions that have ended
 
