@@ -13,7 +13,8 @@ type Place struct {
 	Prefix string // one byte a nibble
 }
 
-// An Item is one child in a Level: its name, the hash of its entry, zero for none, and the state hash below it.
+// An Item is one child in a Level: its name, the hash of its entry, zero for none, and the state hash below it. A
+// peer may send only the first 8 bytes of each.
 type Item struct {
 	Name         string
 	Entry, Below Hash
@@ -136,7 +137,7 @@ func (t *Tree) compareList(theirs Level, s *Step) {
 			n = &node{}
 		}
 		switch {
-		case item.Entry == n.hash():
+		case item.Entry.standsFor(n.hash()):
 		case item.Entry.IsZero():
 			s.Absent = append(s.Absent, path)
 		default:
@@ -144,7 +145,7 @@ func (t *Tree) compareList(theirs Level, s *Step) {
 		}
 		below := n.children().summed().state
 		switch {
-		case item.Below == below:
+		case item.Below.standsFor(below):
 		case item.Below.IsZero():
 			t.absentIn(n.children(), path, s)
 		case below.IsZero():
@@ -158,6 +159,11 @@ func (t *Tree) compareList(theirs Level, s *Step) {
 			t.absent(n, Join(theirs.Dir, n.name), s)
 		}
 	}
+}
+
+// standsFor reports whether the hash of an item is full, or its first 8 bytes followed by zeros.
+func (h Hash) standsFor(full Hash) bool {
+	return h == full || [8]byte(h[:]) == [8]byte(full[:]) && [HashSize - 8]byte(h[8:]) == [HashSize - 8]byte{}
 }
 
 func (t *Tree) absentIn(b *bucket, dir string, s *Step) {

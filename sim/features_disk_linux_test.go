@@ -103,6 +103,12 @@ func (n *node) diskStep(s step) (result any, err error) {
 			f.spellings[string(data)] = word
 			err = errors.Join(err, os.MkdirAll(n.abs(path+"/.."), 0o755), os.WriteFile(n.abs(path), data, 0o644))
 		}
+	case "insert":
+		for _, path := range s.args[:len(s.args)-1] {
+			data, failed := os.ReadFile(n.abs(path))
+			data = slices.Insert(data, len(data)/2, []byte(s.arg(len(s.args)-1))...)
+			err = errors.Join(err, failed, os.WriteFile(n.abs(path), data, 0o644))
+		}
 	case "same-metadata":
 		seen := make(map[string]bool)
 		for _, other := range n.c.nodes {

@@ -1,6 +1,7 @@
 package syncproto
 
 import (
+	"resonate/internal/leaf/delta"
 	"resonate/merkle"
 	"resonate/wire"
 )
@@ -65,13 +66,17 @@ type Want struct {
 	Content merkle.Hash // of the file
 	Offset  int64       // bytes into the file
 	Block   merkle.Block
+
+	// For a peer whose hello has Differences.
+	omitsHash bool   // only the size of Block is sent
+	signature string // of the requester's old bytes, to which the reply may refer: see package delta
 }
 
 // A BlockReply carries one block. After decoding, Data aliases the frame.
 type BlockReply struct {
 	Status Status
 	Data   []byte
-	Codec  uint32 // of Data: 0 is uncompressed, 1 is zstd
+	Codec  uint32 // of Data: 0 is uncompressed, 1 is zstd, 2 is a difference
 }
 
 func (m *ListRequest) kind() Kind { return KindListRequest }
@@ -136,7 +141,9 @@ func (w *Want) fields(c *wire.Codec) {
 	wire.String(c, 1, &w.Path)
 	wire.Array(c, 2, w.Content[:])
 	wire.Uint(c, 3, &w.Offset)
-	c.Write(4, merkle.BlockList{w.Block}.Append)
+	if !w.omitsHash {
+		c.Write(4, merkle.BlockList{w.Block}.Append)
+	}
 	if b, read := c.Read(4); read {
 		list, err := merkle.DecodeBlockList(b)
 		if err != nil || len(list) != 1 {
@@ -145,6 +152,13 @@ func (w *Want) fields(c *wire.Codec) {
 		}
 		w.Block = list[0]
 	}
+	if !c.Writing() && c.Next() == 5 {
+		w.omitsHash, w.Block = true, merkle.Block{}
+	}
+	if w.omitsHash {
+		wire.Uint(c, 5, &w.Block.Size)
+	}
+	wire.String(c, 6, &w.signature)
 }
 
 func (w *Want) check() error {
@@ -153,6 +167,9 @@ func (w *Want) check() error {
 	}
 	if w.Offset < 0 || w.Block.Size == 0 || w.Block.Size > merkle.MaxBlock {
 		return malformed("request for %d bytes at %d of %.200q", w.Block.Size, w.Offset, w.Path)
+	}
+	if len(w.signature) > delta.MaxSignature {
+		return malformed("signature of %d bytes for %.200q", len(w.signature), w.Path)
 	}
 	return nil
 }

@@ -23,6 +23,7 @@ type Fetcher struct {
 	stream io.ReadWriteCloser
 	reader *frameReader
 	unpacker
+	patched []byte // scratch
 
 	mu    sync.Mutex
 	err   error       // why the stream is closed
@@ -154,6 +155,14 @@ func (f *Fetcher) list(request *ListRequest, size int64, base merkle.BlockList) 
 // An error from got or from the stream aborts the call and closes f. Malformed wants are rejected before anything is
 // sent.
 func (f *Fetcher) Blocks(wants []Want, got func(i int, data []byte, err error) error) error {
+	return f.fetch(wants, nil, func(i int, data []byte, _ int, err error) error { return got(i, data, err) })
+}
+
+// A gotBlock receives a block, and how many bytes were sent for it.
+type gotBlock = func(i int, data []byte, sent int, err error) error
+
+// fetch is Blocks with old bytes. old may be nil.
+func (f *Fetcher) fetch(wants []Want, old *oldData, got gotBlock) error {
 	if err := checkEach(wants, (*Want).check); err != nil {
 		return fmt.Errorf("fetch blocks: %w", err)
 	}
@@ -168,11 +177,11 @@ func (f *Fetcher) Blocks(wants []Want, got func(i int, data []byte, err error) e
 	w := newWindow()
 	var asking sync.WaitGroup
 	asking.Go(func() {
-		if err := f.requestBlocks(wants, w, restart); err != nil {
+		if err := f.requestBlocks(wants, old, w, restart); err != nil {
 			_ = f.fail(err) // also aborts the reading below
 		}
 	})
-	err := f.receiveBlocks(wants, w, got)
+	err := f.receiveBlocks(wants, old, w, got)
 	if err != nil {
 		err = f.fail(err)
 	}
@@ -210,20 +219,20 @@ func (f *Fetcher) suspend() {
 }
 
 // requestBlocks sends the requests for wants, waiting for room in w.
-func (f *Fetcher) requestBlocks(wants []Want, w *window, restart bool) error {
-	for len(wants) > 0 {
+func (f *Fetcher) requestBlocks(wants []Want, old *oldData, w *window, restart bool) error {
+	for first := 0; len(wants) > 0; {
 		n, size := request(wants)
 		if !w.acquire(size) {
 			return nil
 		}
-		m := &BlockRequest{Wants: wants[:n]}
+		m := &BlockRequest{Wants: old.sign(wants[:n], first)}
 		if !f.Plain {
 			m.Codec, m.Packed, m.Restart = codecZstd, true, restart
 		}
 		if err := f.send(m); err != nil {
 			return err
 		}
-		wants, restart = wants[n:], false
+		wants, first, restart = wants[n:], first+n, false
 	}
 	return nil
 }
@@ -243,7 +252,7 @@ func request(wants []Want) (n, size int) {
 }
 
 // receiveBlocks receives a reply for each of wants.
-func (f *Fetcher) receiveBlocks(wants []Want, w *window, got func(i int, data []byte, err error) error) error {
+func (f *Fetcher) receiveBlocks(wants []Want, old *oldData, w *window, got gotBlock) error {
 	for i := range wants {
 		m, err := f.receive()
 		if err != nil {
@@ -254,8 +263,15 @@ func (f *Fetcher) receiveBlocks(wants []Want, w *window, got func(i int, data []
 			return malformed("%v instead of block reply", m.kind())
 		}
 		w.release(int(wants[i].Block.Size))
-		data, err := f.verify(r, &wants[i])
-		if err := got(i, data, err); err != nil {
+		var data []byte
+		sent := len(r.Data)
+		if base := old.take(i); base != nil && r.Status == OK && r.Codec == codecDifference {
+			data, err = f.patch(base, r.Data, &wants[i])
+		} else {
+			data, err = f.verify(r, &wants[i])
+			sent = len(data)
+		}
+		if err := got(i, data, sent, err); err != nil {
 			return err
 		}
 	}

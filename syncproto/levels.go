@@ -64,8 +64,39 @@ func branchesField(c *wire.Codec, n wire.Number, l *merkle.Level) {
 
 func itemFields(i *merkle.Item, c *wire.Codec) {
 	wire.String(c, 1, &i.Name)
-	wire.Array(c, 2, i.Entry[:])
-	wire.Array(c, 3, i.Below[:])
+	shortEntry, shortBelow := c.Writing() && isShort(i.Entry), c.Writing() && isShort(i.Below)
+	if !shortEntry {
+		wire.Array(c, 2, i.Entry[:])
+	}
+	if !shortBelow {
+		wire.Array(c, 3, i.Below[:])
+	}
+	if shortEntry || !c.Writing() {
+		wire.Array(c, 4, i.Entry[:shortHash])
+	}
+	if shortBelow || !c.Writing() {
+		wire.Array(c, 5, i.Below[:shortHash])
+	}
+}
+
+// shortHash is how many bytes of its hashes an item needs. They are only compared with those of the same name, and a
+// chance match delays one change until that path changes again.
+const shortHash = 8
+
+func isShort(h merkle.Hash) bool { return h == shorten(h) }
+
+func shorten(h merkle.Hash) merkle.Hash {
+	clear(h[shortHash:])
+	return h
+}
+
+// Shorten cuts the hashes of the items, for a peer whose hello has Differences.
+func (m *Levels) Shorten() {
+	for _, l := range m.List {
+		for i, item := range l.Items {
+			l.Items[i].Entry, l.Items[i].Below = shorten(item.Entry), shorten(item.Below)
+		}
+	}
 }
 
 func (m *Levels) check() error {

@@ -185,6 +185,8 @@ func treeSamples() []sample {
 		{"asklevels-extreme", &AskLevels{[]merkle.Place{{Dir: longest, Prefix: strings.Repeat("\x0f", 63)}}}},
 		{"levels-least", &Levels{}},
 		{"levels", &Levels{[]merkle.Level{{}, list, {Branches: &branches}}}},
+		{"levels-short", &Levels{[]merkle.Level{{Items: []merkle.Item{{Name: "a", Entry: shorten(hash(1)), Below: shorten(hash(2))}}}}}},
+		{"hello-differences", &Hello{Node: node(1), Differences: true}},
 		{"askentries-least", &AskEntries{}},
 		{"askentries", &AskEntries{[]string{"a", "b/c", longest}}},
 		{"asksubtrees-least", &AskSubtrees{}},
@@ -214,6 +216,7 @@ func blockSamples() []sample {
 		{"blockreply-failed", &BlockReply{Status: Failed}},
 		{"blockrequest-packed", &BlockRequest{Wants: []Want{{Path: "a", Block: block}}, Codec: 1, Packed: true, Restart: true}},
 		{"blockreply-extreme", &BlockReply{Status: 255, Data: make([]byte, merkle.MaxBlock), Codec: math.MaxUint32}},
+		{"blockrequest-signed", &BlockRequest{Wants: []Want{{Path: "a", Block: merkle.Block{Size: 9}, omitsHash: true, signature: "sig"}}}},
 	}
 }
 

@@ -50,7 +50,8 @@ type server struct {
 	pause   *time.Timer // ends the packer's burst
 	packs   bool        // the current request allows packed messages
 	replies []byte      // frames that are not written yet
-	data    []byte      // scratch
+
+	data, difference []byte // scratch
 }
 
 // keepOpen is how long a file stays open after the last request. It is short, because a deleted file occupies disk
@@ -174,7 +175,9 @@ func (s *server) blocks(m *BlockRequest) error {
 	for i := range m.Wants {
 		data, err := s.read(&m.Wants[i])
 		reply := &BlockReply{Status: statusOf(err), Data: data}
-		if m.Codec == codecZstd && !m.Packed && err == nil {
+		if difference := s.differenceFrom(m.Wants[i].signature, data); difference != nil {
+			reply.Data, reply.Codec = difference, codecDifference
+		} else if m.Codec == codecZstd && !m.Packed && err == nil {
 			reply.Data, reply.Codec = s.packer.packBlock(data)
 		}
 		if err := s.reply(reply); err != nil {

@@ -35,6 +35,7 @@ type Hello struct {
 	Packed       bool // the sender understands packed messages
 	CopyQueries  bool // the sender answers a CopyQuery and an EntryQuery
 	MoveNotes    bool // the sender follows the notes of moves
+	Differences  bool // the sender sends differences within a block, and understands short hashes in levels
 
 	Time int64 // the sender's clock, in microseconds since 1970; 0 if not sent
 
@@ -142,6 +143,7 @@ func (m *Hello) fields(c *wire.Codec) {
 	wire.Bool(c, 22, &m.MoveNotes)
 	wire.Bool(c, 23, &m.Local)
 	wire.List(c, 24, &m.Unread, MaxUnread, func(t *DirTag, c *wire.Codec) { wire.Uint(c, 1, t) })
+	wire.Bool(c, 25, &m.Differences)
 }
 
 func (m *Hello) check() error {

@@ -12,8 +12,9 @@ import (
 
 // The codecs of blocks. Part of the format.
 const (
-	codecNone = 0
-	codecZstd = 1
+	codecNone       = 0
+	codecZstd       = 1
+	codecDifference = 2
 )
 
 // An inflater reads the frames in the packed messages of one context.

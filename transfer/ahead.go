@@ -114,7 +114,7 @@ func (a *Ahead) Ask(p *Source, blocks []int) {
 		}
 		a.source = p
 	}
-	if a.r.fetchPart(p.jobs, a.fetcher, &work{long: a.job, blocks: blocks}) != nil {
+	if a.r.fetchPart(p.jobs, blockStream{Fetcher: a.fetcher}, &work{long: a.job, blocks: blocks}) != nil {
 		a.closeStream()
 	}
 }

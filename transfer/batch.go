@@ -11,7 +11,7 @@ import (
 )
 
 // fetchBatch fetches a batch, and posts the outcome of each job to the owner. It returns the stream's error.
-func (r *Receiver) fetchBatch(q *jobQueue, f *syncproto.Fetcher, w *work) error {
+func (r *Receiver) fetchBatch(q *jobQueue, s blockStream, w *work) error {
 	batch := w.batch
 	var wants []syncproto.Want
 	var whose []int // for each want, the index of its job
@@ -32,12 +32,13 @@ func (r *Receiver) fetchBatch(q *jobQueue, f *syncproto.Fetcher, w *work) error 
 			offset += int64(b.Size)
 		}
 	}
-	err := f.Blocks(wants, func(i int, data []byte, err error) error {
+	old := func(i int) []byte { return r.oldVersion(batch[whose[i]]) }
+	err := s.fetch(wants, old, func(i int, data []byte, sent int, err error) error {
 		n, j := whose[i], batch[whose[i]]
 		q.arrived(w, len(data))
 		if err == nil && failed[n] == nil {
 			err = j.write(data, wants[i].Offset)
-			r.Received.Add(int64(len(data)))
+			r.Received.Add(int64(sent))
 			if len(j.Blocks) == 0 {
 				j.Blocks = merkle.BlocksIn(data)
 			}

@@ -331,7 +331,7 @@ func (j *Job) listFromDifference() merkle.BlockList {
 }
 
 // fetchPart fetches some blocks of a large file. It returns the stream's error.
-func (r *Receiver) fetchPart(q *jobQueue, f *syncproto.Fetcher, w *work) error {
+func (r *Receiver) fetchPart(q *jobQueue, s blockStream, w *work) error {
 	j, l, blocks := w.long, w.long.long, w.blocks
 	wants := make([]syncproto.Want, len(blocks))
 	l.mu.Lock()
@@ -339,11 +339,10 @@ func (r *Receiver) fetchPart(q *jobQueue, f *syncproto.Fetcher, w *work) error {
 		wants[i] = syncproto.Want{Path: j.Named, Content: j.Entry.Content, Offset: l.offsets[n], Block: j.Blocks[n]}
 	}
 	l.mu.Unlock()
-	var left []int
+	left := slices.Clone(blocks)
 	var refused, own error // the peer's refusal; a local error
-	next := 0
-	err := f.Blocks(wants, func(i int, data []byte, err error) error {
-		next = i + 1
+	old := func(i int) []byte { return l.own.old.read(blocks[i]) }
+	err := s.fetch(wants, old, func(i int, data []byte, sent int, err error) error {
 		q.arrived(w, len(data))
 		switch {
 		case err != nil:
@@ -351,14 +350,13 @@ func (r *Receiver) fetchPart(q *jobQueue, f *syncproto.Fetcher, w *work) error {
 		case own == nil:
 			if own = j.write(data, wants[i].Offset); own == nil {
 				l.got(blocks[i], len(data))
-				r.Received.Add(int64(len(data)))
-				return nil
+				l.own.old.noteSent(sent, len(data))
+				r.Received.Add(int64(sent))
+				left = slices.DeleteFunc(left, func(block int) bool { return block == blocks[i] })
 			}
 		}
-		left = append(left, blocks[i])
 		return nil
 	})
-	left = append(left, blocks[next:]...)
 	if own != nil {
 		l.drop(nil, own)
 	}

@@ -17,6 +17,7 @@ type ownPlaces struct {
 	Own
 	files []*os.File    // open
 	patch *folder.Patch // nil: the temporary file gets all blocks
+	old   oldFile
 }
 
 // close closes the files that were opened for copying.
@@ -79,20 +80,23 @@ func (r *Receiver) matchOwn(j *Job) (copies, repeats []blockCopy, todo []int, er
 func (j *Job) ownBlocks(r *Receiver) map[merkle.Hash]blockCopy {
 	own := &j.long.own
 	places := make(map[merkle.Hash]blockCopy)
-	add := func(path string, list merkle.BlockList, has func(int) bool) {
+	add := func(path string, list merkle.BlockList, has func(int) bool) *os.File {
 		if path == "" || len(list) == 0 {
-			return
+			return nil
 		}
-		if f, err := r.o.Folder.Root.OpenFile(path); err == nil { // otherwise its blocks are fetched
-			own.add(f, list, places, has)
+		f, err := r.o.Folder.Root.OpenFile(path)
+		if err != nil { // its blocks are fetched
+			return nil
 		}
+		own.add(f, list, places, has)
+		return f
 	}
 	all := func(int) bool { return true }
 	add(own.Twin, j.Blocks, all)
-	add(j.Path, own.Base, all)
+	own.old.choose(add(j.Path, own.Base, all), own.Base, j.Blocks)
 	if own.Former != "" {
 		list, _ := r.o.Blocks(own.Former) // after an error, more data is fetched
-		add(own.Former, list, all)
+		own.old.choose(add(own.Former, list, all), list, j.Blocks)
 	}
 	if p := own.Kept; p != nil {
 		add(p.temp+folder.Partial, p.list, func(i int) bool { return p.have[i] })

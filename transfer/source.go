@@ -18,6 +18,8 @@ type Link struct {
 	RTT    func() time.Duration
 	Plain  func() bool // reports that compression is not worthwhile
 	Cancel func(cause error)
+
+	Differences func() bool // reports that the peer is to send differences within blocks; may be nil
 }
 
 // A Source is a connected peer from which contents are fetched.
@@ -90,16 +92,17 @@ func (r *Receiver) FetchFrom(p *Source) {
 			}
 		}
 		var err error
+		stream := blockStream{f, p.Differences != nil && p.Differences()}
 		switch {
 		case w.nothing():
 		case w.long == nil:
-			err = r.fetchBatch(q, f, w)
+			err = r.fetchBatch(q, stream, w)
 		case w.blocks == nil:
 			s.limit += time.Duration(w.long.Entry.Size/listSpeed) * time.Second
 			err = r.prepareLong(q, f, w.long)
 			s.limit = r.Silence
 		default:
-			err = r.fetchPart(q, f, w)
+			err = r.fetchPart(q, stream, w)
 		}
 		if q.finished(w); err != nil {
 			f.Close()

@@ -11,6 +11,8 @@
 //     systems, a small edit becomes a patch (docs/advanced/files.md).
 //   - The other blocks are fetched in pieces, by any idle stream, from all Sources that have the content (long.go).
 //
+// Of a block that resembles a part of the old file, only the difference is fetched (differences.go).
+//
 // The package knows nothing of trees or locks. Its owner submits Jobs, and is called back on its own goroutine when a
 // job has ended.
 //
@@ -82,6 +84,7 @@ type Job struct {
 	Count      uint64                // the number of blocks; 0: not announced
 	Data       []byte                // the content, if it was announced; also that of a fetched small file
 	Edit       bool                  // it is a recent edit, which precedes bulk work if little has to be fetched
+	Replaces   bool                  // a file is at Path, which a small one may resemble
 	Metered    bool                  // has no effect: any job begins only if it fits on the disk
 	Temp       string                // the temporary file; its name changes until the job has ended
 

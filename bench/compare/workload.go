@@ -46,6 +46,7 @@ var workloads = []workload{
 	{name: "nodes", needs: keepsMany, run: manyNodes},
 	betweenDaemons.workload("return", (*catchUp).returns),
 	betweenDaemons.workload("equal", (*catchUp).joinsEqual),
+	betweenDaemons.workload("songs", (*catchUp).retagsSongs).onSlowLine(),
 	betweenDaemons.workload("moves", (*catchUp).movesEach),
 	passToDisk.workload("pass-disk", (*catchUp).passes),
 	passOverSSH.workload("pass-ssh", (*catchUp).passes),

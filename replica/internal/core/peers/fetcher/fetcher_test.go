@@ -76,6 +76,9 @@ func (r rig) nextResult() (res Result) {
 	return res
 }
 
+// severalBlocks is a content that may have more than one block.
+var severalBlocks = strings.Repeat("y", merkle.MinBlock+1)
+
 func TestOrderOfSources(t *testing.T) {
 	r := newRig(t)
 	p, data, large := r.connect(1), []byte("text"), strings.Repeat("x", contents.MinSize)
@@ -91,7 +94,8 @@ func TestOrderOfSources(t *testing.T) {
 		{"found by a search", "text", Want{Blocks: merkle.BlocksIn(data), Local: "found"}, Blocks, "found"},
 		{"in the folder", large, Want{}, Blocks, "twin"},
 		{"one block", "text", Want{Blocks: merkle.BlocksIn(data)}, Whole, ""},
-		{"unknown blocks", "text", Want{}, Blocks, ""},
+		{"too small for two blocks", "text", Want{}, Whole, ""},
+		{"unknown blocks", severalBlocks, Want{}, Blocks, ""},
 	} {
 		r.Add(&row.w, "f", fixture.File(row.content, p.ID, 1))
 		if got, err := r.Choose(&row.w, from(p), time.Now()); err != nil || got.Source != row.want || got.Own.Twin != row.twin {
@@ -102,7 +106,7 @@ func TestOrderOfSources(t *testing.T) {
 
 func TestOneDownloadForEachContent(t *testing.T) {
 	r := newRig(t)
-	req, old, renamed := from(r.connect(1)), r.want("old", "text"), r.want("new", "text")
+	req, old, renamed := from(r.connect(1)), r.want("old", severalBlocks), r.want("new", severalBlocks)
 	if err := r.fetch(old, req); err != nil {
 		t.Fatal(err)
 	}

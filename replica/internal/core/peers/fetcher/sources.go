@@ -37,8 +37,8 @@ type Source uint8
 const (
 	Inline Source = iota // the bytes that came with the announcement
 	Copy                 // a file on this disk, without a peer
-	Whole                // one request to one peer
-	Blocks               // the blocks that are on this disk (see transfer.Own), and the others from all suppliers
+	Whole                // one request to one peer, which may send its difference from the file at the path
+	Blocks               // the blocks that are on this disk (see transfer.Own), and the others, or their differences, from all suppliers
 )
 
 // A Plan says how a content is fetched.
@@ -146,7 +146,7 @@ func (t *Table) twin(w *Want) string {
 // fitsOneRequest reports whether a content is small, and none of its blocks can be expected on this disk.
 func (t *Table) fitsOneRequest(w *Want, req Request) bool {
 	job := transfer.Job{Entry: w.entry, Blocks: w.Blocks}
-	return len(w.Blocks) == 1 || job.FitsOneRequest() && req.NotDownloaded && !t.c.Parts.Has(w.path)
+	return len(w.Blocks) == 1 || w.entry.Size <= merkle.MinBlock || job.FitsOneRequest() && req.NotDownloaded && !t.c.Parts.Has(w.path)
 }
 
 // Start carries out a plan that Choose has just made. Unless it fails, a Result follows.
@@ -154,6 +154,7 @@ func (t *Table) Start(w *Want, p Plan) error {
 	job := &transfer.Job{
 		Path: w.path, Named: p.name, Entry: w.entry, Temp: t.c.Folder.TempName(), Edit: p.edit,
 		Data: w.Data, Blocks: p.blocks, Count: w.Count, Difference: w.Difference,
+		Replaces: t.c.Catalog.CurrentDisk(w.path).Kind == merkle.File,
 	}
 	if job.Blocks == nil && p.Own.Twin != "" {
 		job.Blocks = t.c.Catalog.BlocksOf(p.Own.Twin, w.entry.Content)

@@ -41,5 +41,5 @@ func (s *Manager) answerDeferred(p *Peer, now time.Time) {
 // missedEdit reports whether a near peer was away when the content of e was written, so that it is worth sending along.
 func (p *Peer) missedEdit(e *merkle.Entry) bool {
 	origin := e.Version.Origin()
-	return p.isNear() && len(p.Seen) > 0 && origin.Node != p.ID && p.Seen.Of(origin.Node) < origin.Stamp
+	return p.isNear() && !p.fetchesDifference(e) && len(p.Seen) > 0 && origin.Node != p.ID && p.Seen.Of(origin.Node) < origin.Stamp
 }

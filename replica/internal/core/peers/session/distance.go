@@ -4,6 +4,9 @@ import (
 	"net/netip"
 	"sync/atomic"
 	"time"
+
+	"resonate/internal/leaf/delta"
+	"resonate/merkle"
 )
 
 // distance is what is known of how far away a peer is. Any goroutine may use it.
@@ -35,4 +38,12 @@ func (p *Peer) isLocal() bool {
 	}
 	at, err := netip.ParseAddrPort(p.Link.Addr())
 	return err == nil && at.Addr().Unmap().IsLoopback() && p.leastRTT() < farRTT
+}
+
+// usesDifferences reports whether the two nodes send each other only what has changed within a block.
+func (p *Peer) usesDifferences() bool { return p.differences && !p.isLocal() }
+
+// fetchesDifference reports whether the peer gets a file cheaper by asking for it, if it has an older version.
+func (p *Peer) fetchesDifference(e *merkle.Entry) bool {
+	return p.usesDifferences() && e.Live() && e.Size >= delta.MinSize
 }

@@ -69,7 +69,7 @@ func (s *Manager) hello(p *Peer, unread []syncproto.DirTag) *syncproto.Hello {
 		Protocol: syncproto.Protocol, Node: s.self, Instance: s.boot, Name: name[:min(len(name), syncproto.MaxText)], Software: "resonate " + s.o.Version,
 		Folder: syncproto.FolderID(m.ID), Shared: m.Shared, Highest: s.catalog.Highest(p.ID),
 		Members: s.known(), Horizon: s.catalog.Horizon(), Root: s.tree.Root().State, SendsOnly: s.o.SendOnly, Lazy: s.o.Lazy, Site: s.o.Site,
-		Bundles: true, History: true, MergeQueries: true, Packed: true, CopyQueries: true, MoveNotes: true,
+		Bundles: true, History: true, MergeQueries: true, Packed: true, CopyQueries: true, MoveNotes: true, Differences: true,
 		Time: time.Now().UnixMicro(), Local: p.onDisk.Load(), Unread: unread,
 	}
 	if m.Shared {
@@ -90,7 +90,7 @@ func (s *Manager) checkHello(p *Peer, h *syncproto.Hello) error {
 	case h.Node == s.self:
 		return errors.New("another running instance has this node's key: a node's state was copied; start one of them with -fresh")
 	}
-	p.Name, p.AnswersCopyQueries = h.Name, h.CopyQueries
+	p.Name, p.AnswersCopyQueries, p.differences = h.Name, h.CopyQueries, h.Differences
 	p.Skew.Heard(h.Time, time.Now())
 	return s.refusesPeer(p)
 }

@@ -78,6 +78,9 @@ func (a *outbox) sendsNotes() bool {
 // sendLevels answers a peer's comparison, behind the notes.
 func (s *Manager) sendLevels(p *Peer, m *syncproto.AskLevels) {
 	for _, answer := range syncproto.Answer(s.tree, m) {
+		if p.differences {
+			answer.Shorten()
+		}
 		if p.sendsNotes() && p.urgent < MaxUnanswered {
 			p.QueueMessage(answer)
 			s.FlushHeld(p)

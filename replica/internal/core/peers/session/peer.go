@@ -53,7 +53,9 @@ type Peer struct {
 	route
 	distance
 
-	AnswersCopyQueries bool // it never changes, so any goroutine may read it
+	// These never change, so any goroutine may read them.
+	AnswersCopyQueries bool
+	differences        bool // see syncproto.Hello
 
 	ServesHistory bool // it serves history streams
 	Skew          Skew
@@ -143,7 +145,7 @@ func (s *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
 		}
 		return heardStream{stream, &p.Silence.heard}, nil
 	}
-	p.Source = transfer.NewSource(transfer.Link{Open: open, RTT: link.RTT, Plain: p.isLocal, Cancel: cancel})
+	p.Source = transfer.NewSource(transfer.Link{Open: open, RTT: link.RTT, Plain: p.isLocal, Differences: p.usesDifferences, Cancel: cancel})
 	p.conn.Plain, p.conn.Line = p.isLocal, p
 	defer p.conn.Close()
 	hello, err := s.handshake(ctx, p)
@@ -276,6 +278,7 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 	p.SendOnly, p.bundles = h.SendsOnly, h.Bundles
 	p.ServesHistory, p.FollowsNotes = h.History, h.MoveNotes
 	s.lazy[p.ID] = h.Lazy
+	s.noteReceivers()
 	s.host.Joined(p, old, h)
 	if h.Highest > s.catalog.Stamps.Last() {
 		s.o.Journal.Behind(p.ID, h.Highest)
@@ -344,6 +347,7 @@ func disconnectCause(l Link, err error) string {
 // Remove removes a session that has ended, or that the caller has closed.
 func (s *Manager) Remove(p *Peer) {
 	delete(s.peers, p.ID)
+	s.noteReceivers()
 	s.updateAudience()
 	s.chooseHub()
 	s.reelect()

@@ -68,7 +68,7 @@ func (o *round) addPath(path string, inline bool) *syncproto.Announcement {
 	if v, waits := o.s.o.Waiting.Get(path); a != nil && waits {
 		a.SetBlocks(v.Blocks)
 	} else if a != nil && o.s.catalog.Record(path) != nil {
-		o.s.describe(a, a.Entry)
+		o.s.describe(o.p, a)
 	}
 	return a
 }
@@ -124,6 +124,7 @@ func (o *round) addContent(a *syncproto.Announcement, read bool) int {
 	}
 	switch data := s.Inline.data[a.Path]; {
 	case s.lazy[p.ID] && e.Version.Vector.Of(p.ID) == 0: // it keeps what it uses: only files that it once wrote are sent unasked
+	case !a.Edit && !read && p.fetchesDifference(e):
 	case !a.Edit && room > 0 && s.hasCopy(p, a.Path, e):
 	case len(data) > 0 && len(data) <= room:
 		a.Data = data
@@ -189,15 +190,16 @@ func (s *Manager) ReadInline(path string, size int64) []byte {
 }
 
 // describe adds to an announcement what spares the peer a round trip.
-func (s *Manager) describe(a *syncproto.Announcement, e *merkle.Entry) {
-	switch e.Kind {
-	case merkle.Dir:
+func (s *Manager) describe(p *Peer, a *syncproto.Announcement) {
+	switch e := a.Entry; {
+	case e.Kind == merkle.Dir:
 		below := s.tree.Below(a.Path)
 		a.Below = uint64(below.Files + below.Dirs + below.Symlinks)
 		if info, err := s.folder.Root.Lstat(a.Path); err == nil {
 			a.Hint = info.MTime
 		}
-	case merkle.File:
+	case e.Kind == merkle.File && e.Size <= merkle.MinBlock && p.differences: // one block, which the file's hash verifies
+	case e.Kind == merkle.File:
 		list := s.catalog.UnsavedBlocks(a.Path, s.catalog.Record(a.Path), e)
 		if list == nil && a.Data == nil { // the peer hashes inline bytes anyway
 			if known, err := s.o.StoredBlocks(a.Path); err == nil && known.Root() == e.Content {
