@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"resonate/folder"
+	"resonate/internal/logins"
 	"resonate/internal/machine"
 	"resonate/internal/relay"
 	"resonate/members"
@@ -111,11 +112,11 @@ var errNotPaired = errors.New("the two folders are not paired: run resonate invi
 // node that answers at HOST:PORT must have that ID. member reports whether that node is a member, even after an error.
 func (c *Contacts) OpenList(ctx context.Context, addr, id string) (list io.ReadCloser, member bool, err error) {
 	if IsLogin(addr) {
-		argv, err := LoginCommand(addr, farServe+`-list -dir "$1"`)
+		l, err := parseLogin(addr)
 		if err != nil {
 			return nil, false, err
 		}
-		list, err = sshconn.DialCommand(ctx, argv)
+		list, err = logins.Open(ctx, logins.Request{Address: addr, Kind: logins.List, Script: farServe + `-list -dir "$1"`, Command: l.script})
 		return list, false, err
 	}
 	if c.identity == nil {

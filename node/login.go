@@ -17,15 +17,16 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/logins"
 	"resonate/internal/sys/sshlogin"
 	"resonate/members"
 	"resonate/syncproto/sshconn"
 )
 
 // A peer at ssh://[USER@]HOST[:PORT]/PATH is reached with the ssh program and the user's configuration. It runs
-// `resonate serve -stdio` there, whose input and output are the connection. First each side sends its node's key in one
-// line. The first login replaces an invitation; afterwards only a member, or a node that the user accepts, may answer
-// at that address.
+// `resonate serve` there, and a connection is a stream of that login: see package logins. First each side sends its
+// node's key in one line. The first login replaces an invitation; afterwards only a member, or a node that the user
+// accepts, may answer at that address.
 
 // loginScheme is the prefix of such an address.
 const loginScheme = "ssh://"
@@ -87,8 +88,10 @@ const (
 		`echo; exec resonate serve `
 )
 
-// command returns the command line that connects to the node there.
-func (l login) command() []string { return l.script(farServe + `-stdio -dir "$1"`) }
+// nodeRequest returns the request for a connection to the node there. addr is the address of l.
+func (l login) nodeRequest(addr string) logins.Request {
+	return logins.Request{Address: addr, Kind: logins.Node, Script: farServe + `-stdio -dir "$1"`, Command: l.script}
+}
 
 func (l login) target() sshlogin.Target {
 	return sshlogin.Target{User: l.user, Host: l.host, Port: l.port}
@@ -104,17 +107,21 @@ func (l login) script(script string) []string {
 // greetingTime bounds the exchange of keys, the login included.
 const greetingTime = 30 * time.Second
 
+var errSilentLogin = fmt.Errorf("no answer from the other side for %v", greetingTime)
+
 // dialLogin connects to the node at an address through ssh(1).
 func (n *Node) dialLogin(ctx context.Context, addr string) (net.Conn, error) {
 	l, err := parseLogin(addr)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := sshconn.DialCommand(ctx, l.command())
-	if err != nil {
-		return nil, err
+	opening, cancel := context.WithTimeoutCause(ctx, greetingTime, errSilentLogin)
+	defer cancel()
+	conn, err := logins.Open(opening, l.nodeRequest(addr))
+	if err == nil {
+		conn, err = n.introduce(ctx, conn, namedAddr{"ssh", addr})
 	}
-	if conn, err = n.introduce(ctx, conn, namedAddr{"ssh", addr}); err != nil {
+	if err != nil {
 		return nil, l.explain(err)
 	}
 	return conn, nil
@@ -243,7 +250,12 @@ func (a namedAddr) String() string  { return a.name }
 // ServeStdio serves the connection of an ssh login on in and out, until it closes. It admits the peer as a member,
 // since anyone who can log in as this user controls the folder anyway.
 func (n *Node) ServeStdio(ctx context.Context, in, out *os.File) error {
-	conn := &stdioConn{in: in, out: out, closed: make(chan struct{})}
+	return n.ServeLogin(ctx, stdioConn{in, out})
+}
+
+// ServeLogin is ServeStdio for one of the connections that share a login.
+func (n *Node) ServeLogin(ctx context.Context, stream net.Conn) error {
+	conn := &watchedConn{Conn: stream, closed: make(chan struct{})}
 	key, rest, err := n.greet(ctx, conn)
 	if err != nil {
 		return err
@@ -309,31 +321,37 @@ func dialDaemon(ctx context.Context, cluster control.Cluster, listen string) (ne
 	return new(net.Dialer).DialContext(ctx, "tcp", listen)
 }
 
-// stdioConn is a connection over two files.
-type stdioConn struct {
-	in, out *os.File
-	once    sync.Once
-	closed  chan struct{}
+// A watchedConn tells when it was closed.
+type watchedConn struct {
+	net.Conn
+	once   sync.Once
+	closed chan struct{}
 }
 
-func (c *stdioConn) Read(p []byte) (int, error)  { return c.in.Read(p) }
-func (c *stdioConn) Write(p []byte) (int, error) { return c.out.Write(p) }
-
-func (c *stdioConn) Close() (err error) {
+func (c *watchedConn) Close() (err error) {
 	c.once.Do(func() {
-		err = errors.Join(c.in.Close(), c.out.Close())
+		err = c.Conn.Close()
 		close(c.closed)
 	})
 	return err
 }
 
-func (c *stdioConn) LocalAddr() net.Addr  { return stdioAddr }
-func (c *stdioConn) RemoteAddr() net.Addr { return stdioAddr }
+func (c *watchedConn) LocalAddr() net.Addr { return stdioAddr }
 
-func (c *stdioConn) SetDeadline(t time.Time) error {
+// stdioConn is a connection over two files.
+type stdioConn struct{ in, out *os.File }
+
+func (c stdioConn) Read(p []byte) (int, error)  { return c.in.Read(p) }
+func (c stdioConn) Write(p []byte) (int, error) { return c.out.Write(p) }
+func (c stdioConn) Close() error                { return errors.Join(c.in.Close(), c.out.Close()) }
+
+func (c stdioConn) LocalAddr() net.Addr  { return stdioAddr }
+func (c stdioConn) RemoteAddr() net.Addr { return stdioAddr }
+
+func (c stdioConn) SetDeadline(t time.Time) error {
 	return errors.Join(c.in.SetReadDeadline(t), c.out.SetWriteDeadline(t))
 }
-func (c *stdioConn) SetReadDeadline(t time.Time) error  { return c.in.SetReadDeadline(t) }
-func (c *stdioConn) SetWriteDeadline(t time.Time) error { return c.out.SetWriteDeadline(t) }
+func (c stdioConn) SetReadDeadline(t time.Time) error  { return c.in.SetReadDeadline(t) }
+func (c stdioConn) SetWriteDeadline(t time.Time) error { return c.out.SetWriteDeadline(t) }
 
 var stdioAddr = namedAddr{"stdio", "standard input"}

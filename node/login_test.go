@@ -38,7 +38,7 @@ func TestLoginCommand(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	argv := l.command()
+	argv := l.script(l.nodeRequest("").Script)
 	if want := []string{"-p", "222", "-l", "me", "--", "host"}; !slices.Equal(argv[len(argv)-len(want)-1:len(argv)-1], want) {
 		t.Errorf("got %q, want %q before the last", argv, want)
 	}

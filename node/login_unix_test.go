@@ -16,7 +16,7 @@ func TestLoginFindsProgram(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	argv := l.command()
+	argv := l.script(l.nodeRequest("").Script)
 	command := strings.ReplaceAll(argv[len(argv)-1], ":/", ":/none/") // it may be installed on this machine
 	bin := t.TempDir()
 	sh, err := exec.LookPath("sh")

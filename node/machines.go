@@ -13,6 +13,7 @@ import (
 
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/logins"
 	"resonate/internal/machine"
 	"resonate/internal/relay"
 	"resonate/members"
@@ -147,6 +148,11 @@ func (n *Node) runMesh(ctx context.Context) error {
 		}
 	}
 	n.store.Ready()
+	if logins.FromContext(ctx) == nil { // a pass has logged in already
+		pool := new(logins.Pool)
+		defer pool.Close()
+		ctx = logins.NewContext(ctx, pool)
+	}
 	return n.mesh.Load().Run(ctx)
 }
 

@@ -4,14 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"path/filepath"
 	"strings"
 
 	"resonate/durable"
+	"resonate/internal/logins"
 	"resonate/members"
-	"resonate/syncproto/sshconn"
 )
 
 // A machine that is installed again has a new node at its old address. The user's consent to that reaches the folder's
@@ -26,15 +27,13 @@ func Identify(ctx context.Context, addr string) (id string, err error) {
 	if err != nil {
 		return "", err
 	}
-	conn, err := sshconn.DialCommand(ctx, l.command())
-	if err != nil {
-		return "", err
-	}
-	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, greetingTime)
+	ctx, cancel := context.WithTimeoutCause(ctx, greetingTime, errSilentLogin)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	key, _, err := readGreeting(conn)
+	var key members.Key
+	err = logins.Peek(ctx, l.nodeRequest(addr), func(output io.Reader) (err error) {
+		key, _, err = readGreeting(output)
+		return err
+	})
 	if err != nil {
 		return "", l.explain(err)
 	}

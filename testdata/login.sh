@@ -13,7 +13,7 @@ echo "from laptop" >"$hosts/laptop/shared/laptop.txt"
 in_background laptop laptop.log resonate -dir shared -peer "ssh://root@desktop.local$hosts/desktop/shared"
 until_true 60 "a login leads to a folder without a daemon" same desktop laptop
 down laptop TERM
-none() { ! pgrep -f "^resonate serve -stdio -dir $hosts/" >/dev/null; }
+none() { ! pgrep -f "^resonate serve -streams -dir $hosts/" >/dev/null; }
 until_true 60 "nothing goes on there without the login" none
 
 in_background desktop desktop.log resonate -dir shared

@@ -6,18 +6,22 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/signal"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/farside"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/preview"
 	"resonate/cmd/resonate/internal/server"
 	"resonate/control"
 	"resonate/folder"
 	"resonate/internal/leaf/sleep"
+	"resonate/internal/logins"
 	"resonate/node"
 )
 
@@ -32,28 +36,80 @@ with the folder's settings, until the connection closes or a daemon starts. The 
 		takes: noOperands,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.dirFlag(set)
-			stdio := set.Bool("stdio", false, "use standard input and output; required")
+			stdio := set.Bool("stdio", false, "use standard input and output")
 			list := set.Bool("list", false, "print the folder's files for a preview instead, and change nothing")
+			streams := set.Bool("streams", false, "serve several such requests over standard input and output, so that one login is enough")
 			return func(ctx context.Context, operands []string) error {
-				if *list {
+				switch {
+				case *list:
 					return preview.Serve(ctx, c.dir, c.console)
+				case *streams:
+					defer survivePipe()()
+					return logins.Serve(ctx, c.In, c.Out, (&streamServer{call: c}).answer)
+				case *stdio:
+					defer survivePipe()()
+					return serveStdio(ctx, c)
 				}
-				if !*stdio {
-					return c.usage("-stdio is required")
-				}
-				return serveStdio(ctx, c)
+				return c.usage("-stdio is required")
 			}
 		},
 	}
 }
 
-func serveStdio(ctx context.Context, c *call) error {
-	// The peer may hang up during a write. By default that kills the process, before it has saved the node's state.
+// survivePipe lets a write fail if the peer hangs up. By default that kills the process, before it has saved the node's
+// state.
+func survivePipe() (undo func()) {
 	brokenPipe := make(chan os.Signal, 1)
 	signal.Notify(brokenPipe, syscall.SIGPIPE)
-	defer signal.Stop(brokenPipe)
+	return func() { signal.Stop(brokenPipe) }
+}
+
+// A loginConn is a connection from a peer that has logged in.
+type loginConn struct {
+	io.Reader
+	io.Writer
+	serve func(context.Context, *node.Node) error // gives it to a node of this process
+}
+
+func serveStdio(ctx context.Context, c *call) error {
+	return serveConn(ctx, c, loginConn{c.In, c.Out, func(up context.Context, n *node.Node) error {
+		in, isFile := c.In.(*os.File)
+		out, alsoFile := c.Out.(*os.File)
+		if !isFile || !alsoFile {
+			return errors.New("serve: standard input and output are not files")
+		}
+		return n.ServeStdio(up, in, out)
+	}})
+}
+
+// A streamServer answers the streams of one login.
+type streamServer struct {
+	call *call
+	own  atomic.Pointer[node.Node] // the temporary node that the first connection has started
+}
+
+func (s *streamServer) answer(ctx context.Context, kind logins.Kind, stream net.Conn) error {
+	c := s.call
+	switch n := s.own.Load(); {
+	case kind == logins.List:
+		console := c.console
+		console.Out = stream
+		return preview.Serve(ctx, c.dir, console)
+	case kind != logins.Node:
+		return farside.Answer(ctx, kind, c.dir, stream)
+	case n != nil:
+		return n.ServeLogin(ctx, stream)
+	}
+	return serveConn(ctx, c, loginConn{stream, stream, func(up context.Context, n *node.Node) error {
+		s.own.Store(n)
+		return n.ServeLogin(up, stream)
+	}})
+}
+
+// serveConn serves a connection until it closes.
+func serveConn(ctx context.Context, c *call, conn loginConn) error {
 	for end := time.Now().Add(locate.AnswerTime); ; {
-		err := serveLogin(ctx, c)
+		err := serveLogin(ctx, c, conn)
 		if !errors.Is(err, errNoGreeting) || time.Now().After(end) || sleep.For(ctx, 20*time.Millisecond) != nil {
 			return err
 		}
@@ -76,14 +132,14 @@ func (w *watchedWriter) Write(p []byte) (int, error) {
 }
 
 // proxyLogin passes the login to a running node.
-func proxyLogin(ctx context.Context, c *call, client *control.Client) error {
-	out := &watchedWriter{Writer: c.Out}
+func proxyLogin(ctx context.Context, conn loginConn, client *control.Client) error {
+	out := &watchedWriter{Writer: conn}
 	st, err := client.Status(ctx)
 	if st.SharedPort { // the peer may name no node
 		st.Listen = ""
 	}
 	if err == nil {
-		err = node.ProxyStdio(ctx, client, st.Listen, c.In, out)
+		err = node.ProxyStdio(ctx, client, st.Listen, conn, out)
 	}
 	if err != nil && !out.used {
 		return fmt.Errorf("%w: %w", errNoGreeting, err)
@@ -92,19 +148,14 @@ func proxyLogin(ctx context.Context, c *call, client *control.Client) error {
 }
 
 // serveLogin serves the login with the folder's running node, or else with a temporary one.
-func serveLogin(ctx context.Context, c *call) error {
-	proxy := func(client *control.Client) error { return proxyLogin(ctx, c, client) }
+func serveLogin(ctx context.Context, c *call, conn loginConn) error {
+	proxy := func(client *control.Client) error { return proxyLogin(ctx, conn, client) }
 	err := c.withDaemon(ctx, proxy)
 	if h, _ := config.FindHomes(c.Env); errors.Is(err, locate.ErrMissing) && folder.WasHere(c.dir, h.State) {
 		return preview.Gone(c.dir)
 	}
 	if !locate.IsStopped(err) {
 		return err
-	}
-	in, isFile := c.In.(*os.File)
-	out, alsoFile := c.Out.(*os.File)
-	if !isFile || !alsoFile {
-		return errors.New("serve: standard input and output are not files")
 	}
 	f, err := server.Open(c.dir, nil, server.Temporary, c.Env)
 	if err != nil {
@@ -114,6 +165,6 @@ func serveLogin(ctx context.Context, c *call) error {
 		up, cancel := context.WithCancel(up)
 		defer cancel()
 		defer context.AfterFunc(ctx, cancel)()
-		return n.ServeStdio(up, in, out)
+		return conn.serve(up, n)
 	})
 }

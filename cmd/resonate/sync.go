@@ -16,6 +16,7 @@ import (
 	"resonate/cmd/resonate/internal/preview"
 	"resonate/cmd/resonate/internal/server"
 	"resonate/control"
+	"resonate/internal/logins"
 )
 
 func syncCommand() command {
@@ -94,14 +95,24 @@ func syncOnce(ctx context.Context, c *call, p onepass.Pass, yes bool) (err error
 			_ = undo() // err says more
 		}
 	}()
-	err = cmp.Or(makeFirst(s, p.Homes), firstContact(s, p.Homes, yes, c.console).BeforeSync(ctx, p.Named))
-	if errors.Is(err, preview.ErrUnreachable) {
-		return reportNoPass(c, failure.Exit{Code: exitTimeout, Err: err})
+	var pool logins.Pool
+	var checks preview.Checks
+	ctx, cancel := context.WithCancel(logins.NewContext(ctx, &pool))
+	defer pool.Close()
+	defer checks.Wait()
+	defer cancel()
+	contact := firstContact(s, p.Homes, yes, c.console)
+	if err := cmp.Or(makeFirst(s, p.Homes), contact.BeforeSync(ctx, p.Named, &checks)); err != nil {
+		return reportNoContact(c, err)
 	}
-	if err != nil {
-		return err
-	}
+	p.Ready = checks.Await
 	r, err := p.Run(ctx)
+	if errors.Is(err, preview.ErrChanged) {
+		if err := contact.Resolve(ctx, &checks); err != nil {
+			return reportNoContact(c, err)
+		}
+		r, err = p.Run(ctx)
+	}
 	if errors.Is(err, control.ErrPaused) {
 		err = failure.New("sync "+display.Name(s.Dir), err, "resume it with: resonate resume")
 	}
@@ -109,4 +120,12 @@ func syncOnce(ctx context.Context, c *call, p onepass.Pass, yes bool) (err error
 		return reportNoPass(c, err)
 	}
 	return reportPass(ctx, c, r)
+}
+
+// reportNoContact ends a pass whose peers could not be prepared.
+func reportNoContact(c *call, err error) error {
+	if errors.Is(err, preview.ErrUnreachable) {
+		return reportNoPass(c, failure.Exit{Code: exitTimeout, Err: err})
+	}
+	return err
 }

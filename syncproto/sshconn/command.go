@@ -133,9 +133,9 @@ func (c *commandConn) exitError() error {
 	words := c.stderr.lastLine()
 	switch {
 	case words != "":
-		return fmt.Errorf("command %s exited: %s", c.cmd.Args[0], words)
+		return &process.ExitError{Program: c.cmd.Args[0], Code: c.cmd.ProcessState.ExitCode(), Reason: words}
 	case c.ended != nil && !errors.Is(c.ended, exec.ErrWaitDelay):
-		return fmt.Errorf("command %s exited: %w", c.cmd.Args[0], c.ended)
+		return &process.ExitError{Program: c.cmd.Args[0], Code: c.cmd.ProcessState.ExitCode(), Reason: c.ended.Error()}
 	}
 	return io.EOF
 }

@@ -26,7 +26,7 @@ var layers = []struct{ name, patterns string }{
 	{"features: inspect", "replica/internal/inspect/... internal/survey"},
 
 	{"replica", "replica"},
-	{"node", "fusefs/... locker node/... internal/machine internal/offers internal/relay internal/store/..."},
+	{"node", "fusefs/... locker node/... internal/logins internal/machine internal/offers internal/relay internal/store/..."},
 	{"program", "cmd/... desktop selftest service/... web/... internal/health internal/rules"},
 
 	{"not in the program", `bench/... docs/... examples/... packaging/... sim/... internal/testkit/... control/locktest

@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"resonate/folder"
+	"resonate/internal/logins"
+	"resonate/internal/sys/process"
 	"resonate/node"
 )
 
@@ -63,7 +65,7 @@ const (
 
 // Probe logs in and reports what is there. It changes nothing.
 func Probe(ctx context.Context, addr string) (Facts, error) {
-	out, err := run(ctx, addr, probeScript, nil)
+	out, err := ask(ctx, addr, logins.Probe, probeScript)
 	var facts Facts
 	if err == nil {
 		facts, err = parseProbe(out)
@@ -121,8 +123,25 @@ func architecture(machine string) string {
 
 // MakeFolder creates the folder. Its parent must exist.
 func MakeFolder(ctx context.Context, addr string) error {
-	_, err := run(ctx, addr, `mkdir -- "$1"`, nil)
+	_, err := ask(ctx, addr, logins.MakeFolder, mkdirScript)
 	return err
+}
+
+const mkdirScript = `mkdir -- "$1"`
+
+// Answer is the far side of Probe and MakeFolder, for the folder dir.
+func Answer(ctx context.Context, kind logins.Kind, dir string, out io.Writer) error {
+	script, known := map[logins.Kind]string{logins.Probe: probeScript, logins.MakeFolder: mkdirScript}[kind]
+	if !known {
+		return fmt.Errorf("unknown request %q: upgrade resonate on this machine", kind)
+	}
+	var words tail
+	cmd := exec.CommandContext(ctx, "sh", "-c", script, "sh", dir)
+	cmd.Stdout, cmd.Stderr = out, &words
+	if err := cmd.Run(); err != nil {
+		return errors.New(cmp.Or(words.lastLine(), err.Error()))
+	}
+	return nil
 }
 
 const doesNotRun = "the copy does not run there"
@@ -146,7 +165,10 @@ func Copy(ctx context.Context, addr, program string) error {
 	if err != nil {
 		return err
 	}
-	_, err = run(ctx, addr, fmt.Sprintf("sum=%x; %s", sha256.Sum256(data), copyScript), bytes.NewReader(data))
+	argv, err := node.LoginCommand(addr, fmt.Sprintf("sum=%x; %s", sha256.Sum256(data), copyScript))
+	if err == nil {
+		_, err = login(ctx, addr, argv, bytes.NewReader(data))
+	}
 	return err
 }
 
@@ -163,14 +185,44 @@ func copyRemedy(err error, cgo bool) string {
 	return "install it there by hand"
 }
 
-// run runs a script there, and returns the end of its output. With input it has no time limit, but ssh gives up on a
-// machine that stops answering.
-func run(ctx context.Context, addr, script string, input io.Reader) (string, error) {
-	argv, err := node.LoginCommand(addr, script)
-	if err != nil {
+// ask makes a request of a login that later ones can share, and returns the end of the answer.
+func ask(ctx context.Context, addr string, kind logins.Kind, script string) (string, error) {
+	if err := node.CheckLogin(addr); err != nil {
 		return "", err
 	}
-	return login(ctx, addr, argv, input)
+	ctx, cancel := context.WithTimeoutCause(ctx, commandTime, errSilent)
+	defer cancel()
+	conn, err := logins.Open(ctx, logins.Request{Address: addr, Kind: kind, Script: script, Command: func(script string) []string {
+		argv, _ := node.LoginCommand(addr, script) // the address is valid
+		return argv
+	}})
+	if err != nil {
+		return "", loginError{err}
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	var out tail
+	_, err = io.Copy(&out, conn)
+	switch exit, exited := errors.AsType[*process.ExitError](err); {
+	case ctx.Err() != nil:
+		return "", loginError{context.Cause(ctx)}
+	case err == nil, exited && exit.Code == 0:
+		return string(out), nil
+	case !exited:
+		return "", err
+	case exit.Code == exitSSH:
+		return "", loginError{node.ExplainLogin(addr, errors.New(exit.Reason))}
+	default:
+		return "", errors.New(strings.TrimPrefix(exit.Reason, "resonate: "))
+	}
+}
+
+var errSilent = fmt.Errorf("ssh: no answer for %v", commandTime)
+
+// LoggedIn reports whether an error is that of a command on the other machine, and not of ssh.
+func LoggedIn(err error) bool {
+	exit, exited := errors.AsType[*process.ExitError](err)
+	return exited && exit.Code != exitSSH
 }
 
 // A loginError means that ssh itself has failed, so that nothing has run there.
@@ -181,11 +233,12 @@ func (e loginError) Unwrap() error { return e.error }
 // exitSSH is the exit code of ssh for its own errors.
 const exitSSH = 255
 
-// login is run for a command line of ssh.
+// login runs a command line of ssh, and returns the end of its output. With input it has no time limit, but ssh gives up
+// on a machine that stops answering.
 func login(ctx context.Context, addr string, argv []string, input io.Reader) (string, error) {
 	if input == nil {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, commandTime, fmt.Errorf("ssh: no answer for %v", commandTime))
+		ctx, cancel = context.WithTimeoutCause(ctx, commandTime, errSilent)
 		defer cancel()
 	}
 	var out, words tail
@@ -193,14 +246,13 @@ func login(ctx context.Context, addr string, argv []string, input io.Reader) (st
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = input, &out, &words
 	cmd.WaitDelay = time.Second / 4 // a master for shared connections may keep the pipes open
 	err := cmd.Run()
-	lines := strings.Split(strings.TrimSpace(string(words)), "\n")
-	switch last := lines[len(lines)-1]; {
+	switch last := words.lastLine(); {
 	case err == nil || errors.Is(err, exec.ErrWaitDelay):
 		return string(out), nil
 	case ctx.Err() != nil:
 		return "", loginError{context.Cause(ctx)}
 	case last != "":
-		err = node.ExplainLogin(addr, errors.New(strings.TrimSpace(last)))
+		err = node.ExplainLogin(addr, errors.New(last))
 	default:
 		err = fmt.Errorf("ssh: %w", err)
 	}
@@ -220,4 +272,9 @@ func (t *tail) Write(p []byte) (int, error) {
 	*t = append(*t, p...)
 	*t = (*t)[max(0, len(*t)-maxOutput):]
 	return len(p), nil
+}
+
+func (t tail) lastLine() string {
+	lines := strings.Split(strings.TrimSpace(string(t)), "\n")
+	return strings.TrimSpace(lines[len(lines)-1])
 }

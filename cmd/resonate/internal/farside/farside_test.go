@@ -13,7 +13,8 @@ import (
 // loginHere puts an ssh on the PATH that runs its command in a new home directory, with filter on its input.
 func loginHere(t *testing.T, filter string) (home string) {
 	home, bin := t.TempDir(), t.TempDir()
-	script := "#!/bin/sh\nfor last; do :; done; echo Welcome; cd; " + filter + ` | sh -c "$last"`
+	script := "#!/bin/sh\nfor last; do :; done; echo Welcome; cd\n" +
+		`case $last in *sum=*) ` + filter + ` | sh -c "$last" ;; *) exec sh -c "$last"; esac`
 	write(t, filepath.Join(bin, "ssh"), script)
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Setenv("HOME", home)

@@ -55,7 +55,7 @@ func TestScriptsReachSSHUnchanged(t *testing.T) {
 	const addr = `ssh://me@host:2222/~/it's%20%22%25PATH%25%22%20&%20^é%5C%22%5C`
 	for _, script := range []string{probeScript, copyScript} {
 		want, _ := node.LoginCommand(addr, script)
-		out, err := run(t.Context(), addr, script, nil)
+		out, err := login(t.Context(), addr, want, nil)
 		var got []string
 		if err := errors.Join(err, json.Unmarshal([]byte(out), &got)); err != nil || !slices.Equal(got[2:], want[1:]) {
 			t.Errorf("ssh got %q, %v, want %q", got, err, want[1:])

@@ -22,6 +22,8 @@ type Pass struct {
 	*server.Folder
 	Console terminal.Console
 	Named   []string // the addresses to wait for; none: all peers
+
+	Ready func() error // is called when the folder's node runs; an error ends the pass. It may be nil
 }
 
 // A Result is the outcome of a pass, with the folder's status after it.
@@ -168,6 +170,11 @@ func (p Pass) inOwn(ctx, up context.Context, n *node.Node) (r Result, err error)
 }
 
 func (p Pass) sync(ctx context.Context, y control.Syncer, d control.Daemon) (r Result, err error) {
+	if p.Ready != nil {
+		if err := p.Ready(); err != nil {
+			return r, err
+		}
+	}
 	if r.Peers, err = y.Sync(ctx, p.Named); err != nil {
 		if errors.Is(ctx.Err(), context.Canceled) {
 			err = errStopped

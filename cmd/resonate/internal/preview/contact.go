@@ -58,8 +58,9 @@ func (c Contact) BeforeDaemon(ctx context.Context) error {
 	return nil
 }
 
-// BeforeSync prepares the peers of one pass: those at the named addresses, or else all.
-func (c Contact) BeforeSync(ctx context.Context, named []string) error {
+// BeforeSync prepares the peers of one pass: those at the named addresses, or else all. It adds to checks what can go on
+// while the folder's node starts. ctx must have a pool of logins.
+func (c Contact) BeforeSync(ctx context.Context, named []string, checks *Checks) error {
 	if err := node.RefuseCarried(c.Settings.Dir, c.Settings.Fresh); err != nil {
 		return err
 	}
@@ -69,11 +70,19 @@ func (c Contact) BeforeSync(ctx context.Context, named []string) error {
 	}
 	defer l.close()
 	peers := slices.DeleteFunc(l.peers(named), func(peer node.Contact) bool { return len(peer.Addresses) == 0 })
+	var known []string
 	for _, peer := range peers {
+		if addr := peer.Addresses[0]; node.IsLogin(addr) && l.contacts.Met(addr) != "" && l.shared() && l.daemon == nil {
+			known = append(known, addr)
+			continue
+		}
 		err := c.beforeSyncWith(ctx, l, peer)
 		if err != nil && (len(peers) == 1 || !errors.As(err, new(absentError))) { // the pass reports an absent disk
 			return err
 		}
+	}
+	for _, addr := range known { // after all questions: the far side does not wait long
+		checks.start(ctx, l, addr, c.attended() || c.mayReplace(l, addr))
 	}
 	return nil
 }

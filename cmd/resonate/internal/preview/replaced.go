@@ -9,6 +9,7 @@ import (
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/farside"
 	"resonate/cmd/resonate/internal/terminal"
+	"resonate/internal/logins"
 	"resonate/internal/survey"
 	"resonate/node"
 )
@@ -70,6 +71,7 @@ func (c Contact) accept(l *local, addr, id string) error {
 
 // prepareAgain prepares an ssh:// address at which a node was met before.
 func (c Contact) prepareAgain(ctx context.Context, l *local, addr string) error {
+	ctx = logins.NewContext(ctx, nil) // a connection to the node there would not outlast a question
 	id, err := node.Identify(ctx, addr)
 	confirmed := false
 	if err != nil {
