@@ -18,6 +18,28 @@ func TestStoreGetsAChangeWhenTheFolderIsQuiet(t *testing.T) {
 	})
 }
 
+func TestStoreGetsASingleSaveEarlyAndGathersSteadyWork(t *testing.T) {
+	scenario(t, "cluster store\nnode A\nA: create a w1\nagree", func(c *cluster) {
+		// uploads counts the writes for some saves, until a fifth of the quiet time after the last.
+		uploads := func(words ...string) (n int) {
+			before := c.bucket.writes
+			for _, word := range words {
+				c.play("A: save a "+word, "sleep "+(storeQuiet/5).String())
+			}
+			n = int(c.bucket.writes - before)
+			c.play("sleep " + (storeQuiet * 3 / 2).String())
+			return n
+		}
+		if uploads("w2") == 0 || uploads("w3") == 0 {
+			c.fail("late", "a single save is not uploaded early")
+		}
+		uploads("w4", "w5")
+		if uploads("w6", "w7") > 0 && uploads("w8", "w9") > 0 { // one of them may meet a poll
+			c.fail("restless", "steady work is uploaded early")
+		}
+	})
+}
+
 func TestStoreIsTriedAgainBeforeThePoll(t *testing.T) {
 	scenario(t, "cluster store\nnode A\nA: create a w1\nagree", func(c *cluster) {
 		for _, word := range []string{"w2", "w3", "w4"} { // one of them may meet a poll

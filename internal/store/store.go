@@ -27,7 +27,7 @@ type Options struct {
 	Received func() uint64 // counts the bytes that the backend has received, for the progress; it may be nil
 
 	Poll  time.Duration // between two listings; zero: a minute
-	Quiet time.Duration // how long the folder has to be unchanged before an early round; zero: 10 seconds
+	Quiet time.Duration // how long steady work has to pause before an early round; zero: 10 seconds
 }
 
 // A Store syncs one replica with one store. Its methods are safe for concurrent use. Those that work on the store need

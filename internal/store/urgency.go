@@ -102,13 +102,31 @@ func (s *Store) hasNewChanges(ctx context.Context) bool {
 
 // watchChanges makes this node's changes due whenever it has made none for a while. The changes of direct peers wait
 // for the poll: their authors are probably uploading them.
+//
+// A machine may lose its network without warning, so a single save is due after a short pause. If more changes follow,
+// that upload was needless. Work is then gathered, until it is a single save again or has rested for a poll.
 func (s *Store) watchChanges(ctx context.Context) {
-	for stamp, err := merkle.Stamp(0), error(nil); err == nil; {
-		if stamp, err = s.o.Replica.AwaitQuiet(ctx, stamp, s.o.Quiet); err == nil {
-			s.want(stamp)
-			s.edited.raise()
+	short := s.o.Quiet / 10
+	stamp, err := s.o.Replica.AwaitQuiet(ctx, 0, short) // those of an earlier run, and of the first scan
+	for steady := false; err == nil; {
+		s.makeDue(stamp)
+		var first, last merkle.Stamp
+		rested := time.Now().Add(s.o.Poll)
+		if first, err = s.o.Replica.AwaitQuiet(ctx, stamp, short); err != nil {
+			return
 		}
+		if !steady || time.Now().After(rested) {
+			s.makeDue(first)
+		}
+		last, err = s.o.Replica.AwaitQuiet(ctx, stamp, s.o.Quiet)
+		stamp, steady = last, last != first
 	}
+}
+
+// makeDue has this node's changes up to a stamp uploaded now.
+func (s *Store) makeDue(stamp merkle.Stamp) {
+	s.want(stamp)
+	s.edited.raise()
 }
 
 // watchSleeps begins a round after each sleep. It ends the old one, whose requests would wait for their time-out. But a
