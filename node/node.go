@@ -111,6 +111,7 @@ type Node struct {
 	peers []string                  // as configured
 	found map[discover.Key][]string // addresses found on the local network; not stored
 
+	routed       atomic.Bool  // the machine had a default route at the last round of maintain
 	syncs        atomic.Int32 // the calls of Sync in progress
 	relayForSync func() error // opens the relay of a passive node, once
 }
@@ -212,10 +213,7 @@ func (n *Node) Run(ctx context.Context) error {
 		defer cancel()
 		select {
 		case <-asked.Done():
-			n.publishForStore(ctx)
-			n.desk.LetGo()
-			n.notes.Flush()
-			n.store.FlushAtStop(ctx)
+			n.prepareForStop(ctx)
 		case <-ctx.Done():
 		}
 		return nil
@@ -349,6 +347,7 @@ func (n *Node) maintain(ctx context.Context) error {
 	first, announcedName := true, ""
 	for {
 		n.keepPorts()
+		n.routed.Store(len(routeSources()) > 0)
 		if own := n.loopbacks(); !slices.Equal(own, announcedLocal) {
 			if err := n.publishLoopbacks(own); err != nil {
 				n.o.Folder.Log.Warn("cannot register this folder's address for other folders on this machine", "cause", err)

@@ -120,6 +120,12 @@ func (c *Client) Ready() { close(c.ready) }
 // InUse reports whether this node has a store.
 func (c *Client) InUse() bool { return c.current.Load() != nil }
 
+// IsOnDisk reports whether the store is a directory, which needs no network.
+func (c *Client) IsOnDisk() bool {
+	u := c.current.Load()
+	return u != nil && u.access != nil && u.address.Kind == backend.Directory
+}
+
 // rounds returns the rounds, and begins them if they do not run.
 func (c *Client) rounds() (*store.Store, error) {
 	c.mu.Lock()
@@ -232,8 +238,8 @@ func (c *Client) Sync(ctx context.Context) error {
 // lastTime limits a round that nobody has asked for, but that somebody waits for.
 const lastTime = 10 * time.Second
 
-// Flush uploads what the store lacks, before the node stops or sleeps. It gives up after a while: a later round goes on
-// with the upload.
+// Flush uploads what the store lacks, before the node stops or sleeps. It gives up after a while, or when ctx ends: a
+// later round goes on with the upload.
 func (c *Client) Flush(ctx context.Context) {
 	s := c.running()
 	if s == nil {
@@ -241,7 +247,7 @@ func (c *Client) Flush(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lastTime)
 	defer cancel()
-	defer time.AfterFunc(time.Second, func() { c.c.Log.Info("uploading the last changes to the store", "at most", lastTime) }).Stop()
+	defer time.AfterFunc(time.Second, func() { c.c.Log.Info("uploading the last changes to the store") }).Stop()
 	if err := s.Flush(ctx); err != nil && !errors.Is(err, control.ErrPaused) && !errors.Is(err, replica.ErrStopped) {
 		c.failed.Store(new(time.Now()))
 		c.c.Log.Warn("stopping before everything is uploaded to the store", "cause", err, "paths", s.Status().Pending,

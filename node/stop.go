@@ -1,0 +1,23 @@
+package node
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// stopTime is how long a node that stops works on its last changes and its locks. The replica saves its state
+// afterwards, and Ubuntu kills a user's services five seconds into a shutdown.
+const stopTime = 2500 * time.Millisecond
+
+// prepareForStop gives back the node's locks, and uploads its last changes to the store.
+func (n *Node) prepareForStop(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, stopTime)
+	defer cancel()
+	n.publishForStore(ctx)
+	var upload sync.WaitGroup
+	defer upload.Wait()
+	upload.Go(func() { n.store.FlushAtStop(ctx) })
+	n.desk.LetGo()
+	n.notes.Flush()
+}
