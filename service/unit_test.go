@@ -177,3 +177,27 @@ func TestUnitsOfOthersAreLeftAlone(t *testing.T) {
 		t.Error("a folder in its place: got no error")
 	}
 }
+
+func TestUpgradeUnits(t *testing.T) {
+	config, bin := t.TempDir(), t.TempDir()
+	t.Setenv("PATH", bin)
+	dir, calls := filepath.Join(config, "systemd", "user"), filepath.Join(bin, "calls")
+	want, _ := Host.Text("/opt/resonate")
+	const foreign = "[Service]\nWatchdogSec=1\n"
+	err := errors.Join(
+		os.MkdirAll(dir, 0o700),
+		os.WriteFile(filepath.Join(bin, "systemctl"), []byte("#!/bin/sh\necho \"$3\" >>'"+calls+"'\n"), 0o700),
+		os.WriteFile(filepath.Join(dir, Host.File()), []byte(strings.Replace(want, killMode, "", 1)), 0o600),
+		os.WriteFile(filepath.Join(dir, Folder.File()), []byte(foreign), 0o600),
+	)
+	if err := errors.Join(err, UpgradeUnits(t.Context(), config), UpgradeUnits(t.Context(), config)); err != nil {
+		t.Fatal(err)
+	}
+	for path, want := range map[string]string{
+		filepath.Join(dir, Host.File()): want, filepath.Join(dir, Folder.File()): foreign, calls: "daemon-reload\n",
+	} {
+		if got, err := os.ReadFile(path); string(got) != want {
+			t.Errorf("%s: got %q, %v; want %q", path, got, err, want)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/locate"
@@ -52,7 +53,18 @@ func startDaemon(ctx context.Context, flags *config.Settings, yes bool, operands
 		return errors.Join(err, undo())
 	}
 	f.Manager = manager
+	upgradeUnits(ctx, manager, f.Homes, c)
 	return f.Run(ctx, c, nil)
+}
+
+// upgradeUnits corrects the installed units of an earlier release, if systemd has started this process.
+func upgradeUnits(ctx context.Context, manager *service.Manager, h config.Homes, c console) {
+	if manager == nil {
+		return
+	}
+	if err := service.UpgradeUnits(ctx, h.Config); err != nil {
+		fmt.Fprintf(c.Err, "resonate: cannot update the service's unit: %v: add KillMode=mixed to it with systemctl --user edit\n", err)
+	}
 }
 
 // prepareDaemon asks what has to be asked before a daemon starts. It creates a new folder that an ssh peer will fill.

@@ -29,6 +29,7 @@ for you; use this command for a service manager other than systemd. SIGHUP reloa
 					return manage.New(h, c.Env).Supervise(ctx)
 				}
 				if err == nil {
+					upgradeUnits(ctx, manager, h, c.console)
 					err = host.Run(ctx, host.Options{Homes: h, Console: c.console, Manager: manager, Page: webOptions(h, c.Env)})
 				}
 				if err != nil {
