@@ -55,14 +55,36 @@ func (d directory) use(create bool, f func(Files) error) error {
 		return err
 	}
 	defer root.Close()
-	return f(localFiles{root})
+	top, err := root.Stat(".")
+	if err != nil {
+		return err
+	}
+	return f(localFiles{root, top})
 }
 
-// localFiles are Files on this machine. Their modes are left to the umask: they are encrypted, and the user may have
-// another ID on the next machine that the disk is plugged into.
-type localFiles struct{ *os.Root }
+// localFiles are Files on this machine. New ones get the group and the modes of the store's directory, whatever the
+// umask: the user may have another ID on the next machine that the disk is plugged into.
+type localFiles struct {
+	*os.Root
+	top fs.FileInfo
+}
 
-func (l localFiles) Mkdir(name string) error   { return l.Root.Mkdir(name, 0o777) }
+func (l localFiles) Mkdir(name string) error {
+	err := l.Root.Mkdir(name, 0o777)
+	if err == nil {
+		l.inherit(name, fs.ModePerm|fs.ModeSetgid)
+	}
+	return err
+}
+
+// inherit gives a new file the group and some mode bits of the store's directory, as far as the disk allows.
+func (l localFiles) inherit(name string, bits fs.FileMode) {
+	if group, ok := groupOf(l.top); ok {
+		_ = l.Lchown(name, -1, group)
+	}
+	_ = l.Chmod(name, l.top.Mode()&bits)
+}
+
 func (l localFiles) SyncDir(name string) error { return syncDir(filepath.Join(l.Name(), name)) }
 
 // syncDir flushes a directory, unless its file system has no such call, as some network file systems have not.
@@ -102,6 +124,7 @@ func (l localFiles) Write(name string, r io.Reader) error {
 	if err != nil {
 		return err
 	}
+	l.inherit(name, 0o666)
 	if _, err = io.Copy(f, r); err == nil {
 		err = f.Sync()
 	}

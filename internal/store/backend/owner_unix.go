@@ -37,3 +37,12 @@ func (o otherOwner) Error() string {
 	return fmt.Sprintf("%s is owned by user ID %d, and yours is %d: "+
 		"make the store's directory and all in it writable for you, as with chmod -R a+rwX", o.path, o.user, os.Geteuid())
 }
+
+// groupOf returns the ID of a file's group.
+func groupOf(info os.FileInfo) (group int, ok bool) {
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	if !ok {
+		return 0, false
+	}
+	return int(stat.Gid), true
+}

@@ -1,5 +1,6 @@
 // Package sftp is the backend for a directory on an SFTP server. It runs the user's ssh program, with the user's
-// configuration and keys, and starts it again when the connection was lost, or closed as idle.
+// configuration and keys, and starts it again when the connection was lost, or closed as idle. The stores
+// of a process that are in one account share that login: their polls come at the same time.
 package sftp
 
 import (
@@ -28,26 +29,49 @@ const (
 	maxReceived = 256 << 20
 )
 
+// servers has a *server for each sshlogin.Target that this process has used. An idle one has no login.
+var servers sync.Map
+
 // New returns the backend for an address of the kind SFTP.
 func New(a backend.Address, m backend.Meter) backend.Backend {
 	target := sshlogin.Target{User: a.User, Host: a.Host, Port: a.Port}
-	return newBackend(target, a.Path, m, func(ctx context.Context) (io.ReadWriteCloser, error) {
+	s, _ := servers.LoadOrStore(target, newServer(target, func(ctx context.Context) (io.ReadWriteCloser, error) {
 		return sshconn.DialCommand(ctx, target.Subsystem("sftp"))
-	})
+	}))
+	return s.(*server).backend(a.Path, m)
 }
 
 type dialer func(context.Context) (io.ReadWriteCloser, error)
 
-func newBackend(target sshlogin.Target, dir string, m backend.Meter, dial dialer) backend.Backend {
-	s := &server{target: target, dir: dir, dial: dial, turn: make(chan struct{}, 1)}
+func newServer(target sshlogin.Target, dial dialer) *server {
+	s := &server{target: target, dial: dial, turn: make(chan struct{}, 1)}
 	s.silence.Expired = func() { s.hangUp(backend.ErrSilent) }
-	return backend.OnVolume(s, s.silence.Excuse(m))
+	return s
 }
 
-// A server is a backend.Volume with at most one session, which all calls share.
+func (s *server) backend(dir string, m backend.Meter) backend.Backend {
+	return backend.OnVolume(volume{s, dir}, s.silence.Excuse(m))
+}
+
+// A volume is a directory on a server.
+type volume struct {
+	*server
+	dir string
+}
+
+// Remove implements backend.Volume.
+func (v volume) Remove(ctx context.Context) error {
+	return v.Use(ctx, false, func(f backend.Files) error { return f.Remove(".") })
+}
+
+// Use implements backend.Volume.
+func (v volume) Use(ctx context.Context, create bool, f func(backend.Files) error) error {
+	return v.use(ctx, func(client *sftp.Client) error { return files{client, v.dir}.use(create, f) })
+}
+
+// A server is an account with at most one session, which all calls share.
 type server struct {
 	target  sshlogin.Target
-	dir     string
 	dial    dialer
 	silence backend.Silence
 
@@ -74,13 +98,8 @@ func (s *server) busy() (done func()) {
 	}
 }
 
-// Remove implements backend.Volume.
-func (s *server) Remove(ctx context.Context) error {
-	return s.Use(ctx, false, func(f backend.Files) error { return f.Remove(".") })
-}
-
-// Use implements backend.Volume.
-func (s *server) Use(ctx context.Context, create bool, f func(backend.Files) error) error {
+// use calls f with the session's client, and again if the connection was lost.
+func (s *server) use(ctx context.Context, f func(*sftp.Client) error) error {
 	defer s.busy()()
 	s.silence.Wait()
 	defer s.silence.Done()
@@ -89,7 +108,7 @@ func (s *server) Use(ctx context.Context, create bool, f func(backend.Files) err
 		if err != nil {
 			return s.explain(ctx, err)
 		}
-		err = session.use(ctx, func() error { return files{session.client, s.dir}.use(create, f) })
+		err = session.use(ctx, func() error { return f(session.client) })
 		lost := session.lost()
 		if err == nil || lost == nil {
 			return err

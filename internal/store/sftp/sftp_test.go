@@ -22,6 +22,7 @@ var want = storetest.Want
 
 // A mock is a server in memory, whose connections can break or fall silent.
 type mock struct {
+	server *server
 	files  sftp.Handlers
 	dials  atomic.Int64
 	ended  atomic.Int64 // connections
@@ -69,7 +70,7 @@ func (r readers) Fileread(req *sftp.Request) (io.ReaderAt, error) {
 func openMock(t *testing.T, meter backend.Meter) (*mock, backend.Backend) {
 	m := &mock{files: sftp.InMemHandler()}
 	m.files.FileGet = readers{m.files.FileGet}
-	b := newBackend(sshlogin.Target{Host: "mock"}, "/store", meter, func(context.Context) (io.ReadWriteCloser, error) {
+	m.server = newServer(sshlogin.Target{Host: "mock"}, func(context.Context) (io.ReadWriteCloser, error) {
 		near, far := net.Pipe()
 		server := sftp.NewRequestServer(mockConn{far, m, m.dials.Add(1)}, m.files)
 		go func() {
@@ -78,9 +79,20 @@ func openMock(t *testing.T, meter backend.Meter) (*mock, backend.Backend) {
 		}()
 		return clientConn{near, m}, nil
 	})
+	b := m.server.backend("/store", meter)
 	t.Cleanup(func() { b.Close() })
 	want(t, b.Put(t.Context(), backend.KeyName, nil), nil)
 	return m, b
+}
+
+func TestStoresOfOneAccountShareALogin(t *testing.T) {
+	m, first := openMock(t, backend.Meter{})
+	second := m.server.backend("/other", backend.Meter{})
+	want(t, second.Put(t.Context(), backend.KeyName, nil), nil)
+	want(t, first.Put(t.Context(), "a", nil), nil)
+	if _, err := second.Get(t.Context(), "a", 1); !errors.Is(err, backend.ErrMissing) || m.dials.Load() != 1 {
+		t.Errorf("got %v for the other store's object, and %d logins", err, m.dials.Load())
+	}
 }
 
 func TestALostConnectionIsMadeAgain(t *testing.T) {
@@ -139,9 +151,9 @@ func TestFailuresOfSSH(t *testing.T) {
 		"Host key verification failed.": backend.ErrDenied,
 		"Connection refused":            backend.ErrAway,
 	} {
-		b := newBackend(sshlogin.Target{Host: "mock"}, "/", backend.Meter{}, func(context.Context) (io.ReadWriteCloser, error) {
+		b := newServer(sshlogin.Target{Host: "mock"}, func(context.Context) (io.ReadWriteCloser, error) {
 			return nil, errors.New(words)
-		})
+		}).backend("/", backend.Meter{})
 		want(t, b.Delete(t.Context(), "a"), kind)
 	}
 }
