@@ -80,8 +80,8 @@ finish() {
 	exit
 }
 
-# LibreOffice is large, and no test of the gate needs it.
-readonly LIBREOFFICE=(/usr/lib/libreoffice/program/libswlo.so:libreoffice-writer-nogui /usr/lib/python3/dist-packages/uno.py:python3-uno)
+# These are large, and no test of the gate needs them.
+readonly LARGE_TOOLS=(rclone:rclone /usr/lib/libreoffice/program/libswlo.so:libreoffice-writer-nogui /usr/lib/python3/dist-packages/uno.py:python3-uno)
 
 # install_tools [FILE:PACKAGE...]: gets the programs that the steps need, from Debian's packages and as Go modules.
 install_tools() {

@@ -67,3 +67,46 @@ locks() {
 	on "$2" resonate lock -dir shared -wait 0 "shared/$1.lock" || code=$?
 	[ "$code" = 4 ] || { echo "$2 asked for the lock of $1: exit code $code, want 4" >&2; return 1; }
 }
+
+# two_networks: desktop and laptop are at home, behind the router "home", which does not forward from the inside to its own
+# address. "cafe" is another router.
+two_networks() {
+	hosts_up server home cafe desktop laptop guest
+	behind home desktop
+	behind cafe guest
+	local router net=0
+	for router in home cafe; do
+		net=$((net + 1))
+		ip -n "$tag-$router" addr flush dev lan
+		ip -n "$tag-$router" link add wifi up type bridge
+		ip -n "$tag-$router" link set lan master wifi
+		ip -n "$tag-$router" addr add "192.168.$net.1/24" dev wifi
+	done
+	sed -i 's/^10.99.0.4 /192.168.1.2 /' "$hosts/hosts"
+	move_to home
+}
+
+# move_to ROUTER: the laptop loses its network, and gets one behind that router.
+move_to() {
+	local net=192.168.1
+	[ "$1" = home ] || net=192.168.2
+	ip -n "$tag-laptop" link del eth0
+	ip -n "$tag-$1" link add laptop type veth peer name eth0 netns "$tag-laptop"
+	ip -n "$tag-$1" link set laptop master wifi up
+	ip -n "$tag-laptop" addr add "$net.3/24" dev eth0
+	ip -n "$tag-laptop" link set eth0 up
+	ip -n "$tag-laptop" route add default via "$net.1"
+}
+
+# travels: syncing goes on by itself, in both directions, after each move of the laptop.
+travels() {
+	local router began
+	for router in cafe home cafe home; do
+		move_to "$router"
+		began=$SECONDS
+		syncs laptop desktop
+		syncs desktop laptop
+		echo "at $router after $((SECONDS - began)) s"
+	done
+	locks laptop desktop
+}

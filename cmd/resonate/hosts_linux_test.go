@@ -46,6 +46,20 @@ func TestLogin(t *testing.T) {
 	runHosts(t, "login.sh", "sshd", "ssh", "ssh-keygen", "ss", "pgrep")
 }
 
+// TestPhone follows the guide's recipe for a phone, with a real sshd, and rclone in the place of the phone.
+func TestPhone(t *testing.T) {
+	level.E2E(t)
+	runHosts(t, "phone.sh", "sshd", "ssh", "ssh-keygen", "rclone", "setpriv")
+}
+
+// TestLaptopLeavesHome moves a laptop between its home network and another one, with a forwarded port and with a relay.
+func TestLaptopLeavesHome(t *testing.T) {
+	level.E2E(t)
+	for _, way := range []string{"port", "relay"} {
+		t.Run(way, func(t *testing.T) { runHosts(t, "away-"+way+".sh") })
+	}
+}
+
 // TestBackupServer stops, kills and restarts a receive-only daemon while two machines log in.
 func TestBackupServer(t *testing.T) {
 	level.E2E(t)
