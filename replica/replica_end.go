@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// endTime bounds how long the end of Run may take. With a node's last upload before it, a stop takes under four seconds.
+// endTime bounds how long the end of Run may take. With a node's last upload, a stop takes under four seconds.
 const endTime = 1400 * time.Millisecond
 
 // carriedEndTime is endTime for a carried folder. Another machine would take its unsaved state for a loss of power.

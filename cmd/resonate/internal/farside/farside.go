@@ -233,8 +233,8 @@ func (e loginError) Unwrap() error { return e.error }
 // exitSSH is the exit code of ssh for its own errors.
 const exitSSH = 255
 
-// login runs a command line of ssh, and returns the end of its output. With input it has no time limit, but ssh gives up
-// on a machine that stops answering.
+// login runs a command line of ssh, and returns the end of its output. With input it has no time limit, but ssh gives
+// up on a machine that stops answering.
 func login(ctx context.Context, addr string, argv []string, input io.Reader) (string, error) {
 	if input == nil {
 		var cancel context.CancelFunc

@@ -58,8 +58,8 @@ func (c Contact) BeforeDaemon(ctx context.Context) error {
 	return nil
 }
 
-// BeforeSync prepares the peers of one pass: those at the named addresses, or else all. It adds to checks what can go on
-// while the folder's node starts. ctx must have a pool of logins.
+// BeforeSync prepares the peers of one pass: those at the named addresses, or else all. It adds to checks what can go
+// on while the folder's node starts. ctx must have a pool of logins.
 func (c Contact) BeforeSync(ctx context.Context, named []string, checks *Checks) error {
 	if err := node.RefuseCarried(c.Settings.Dir, c.Settings.Fresh); err != nil {
 		return err
