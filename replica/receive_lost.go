@@ -25,7 +25,7 @@ const (
 	causeUnavailable  = "no connected peer has its content"
 	remedyUnavailable = "connect a peer that has it and does not ignore it, or remove a member that is gone for good: " +
 		"resonate peers forget; to give this version up, see: resonate lost"
-	remedyNoUndo = "connect a peer that has it, or keep what is on this disk with: resonate held approve"
+	remedyNoUndo = "connect a peer that has it, or keep what is on this disk with: resonate held approve PATH"
 )
 
 // unasked returns the members that have not answered that they lack the content of a version.
