@@ -26,8 +26,8 @@ func (r *Replica) unitOf(path string) (unit.Unit, unit.Role) {
 			return true
 		case database == path && !(r.tree.Get(path).Live() && slices.ContainsFunc(unit.Journals(path), exists)):
 			return false
-		case onDisk == 0: // there is no header to read
-			return exists(database)
+		case onDisk == 0: // it is yet to arrive, or its event comes after that of its journal
+			return exists(database) || r.IsDatabase(database)
 		}
 		return onDisk == merkle.File && r.hasDatabaseAt(database)
 	})
