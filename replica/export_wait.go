@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/editors"
 	"resonate/replica/internal/core/state/loop"
 )
 
@@ -14,12 +15,27 @@ func (r *Replica) LastOwnChange(ctx context.Context) (merkle.Stamp, error) {
 	return loop.Call(ctx, r.loop, func() (merkle.Stamp, error) { return r.catalog.Stamps.Last(), nil })
 }
 
+// lockFileStamps has the stamp of the last operation that changed only editors' lock files, and that of the last other
+// one before it.
+type lockFileStamps struct{ last, lastWork merkle.Stamp }
+
+// isWork reports whether c is about more than an editor's lock file. Vim writes its own every few seconds.
+func isWork(c *change) bool { return editors.DocumentOf(c.path) == "" }
+
+// lastWork is LastOwnChange without the changes of lock files.
+func (r *Replica) lastWork() merkle.Stamp {
+	if last := r.catalog.Stamps.Last(); last != r.lockFiles.last {
+		return last
+	}
+	return r.lockFiles.lastWork
+}
+
 // AwaitQuiet returns LastOwnChange when that is above a stamp, and has been the same for quiet. What arrives from peers
-// does not count.
+// does not count, nor do the lock files of editors.
 func (r *Replica) AwaitQuiet(ctx context.Context, above merkle.Stamp, quiet time.Duration) (merkle.Stamp, error) {
 	last, until := above, time.Time{}
 	err := r.loop.AwaitEvery(ctx, time.Hour, func() bool {
-		if stamp := r.catalog.Stamps.Last(); stamp > last {
+		if stamp := r.lastWork(); stamp > last {
 			last, until = stamp, time.Now().Add(quiet)
 		}
 		if left := time.Until(until); left > 0 {

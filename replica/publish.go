@@ -43,6 +43,7 @@ type publishing struct {
 	before       string // the ID of that boot
 	rescan       map[string]bool
 	nextFlush    time.Time // see flushRests
+	lockFiles    lockFileStamps
 	renaming
 }
 
@@ -69,6 +70,7 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 	if len(out) == 0 {
 		return
 	}
+	lastWork := r.lastWork()
 	op, err := r.begin(token)
 	if err != nil {
 		for _, c := range out {
@@ -79,6 +81,9 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 		return
 	}
 	r.problems.Clear(stampsOwner, folder.StateDir)
+	if !slices.ContainsFunc(out, isWork) {
+		r.lockFiles = lockFileStamps{last: op.by.Stamp, lastWork: lastWork}
+	}
 	slices.SortFunc(out, publishOrder)
 	renamedFiles := r.maySplit(out)
 	if out[0].set != nil && len(out) > 1 && len(out) <= maxBatched {
