@@ -83,14 +83,15 @@ func (r *Replica) status(s *control.Status) {
 	r.rollcall.Tend(time.Now()) // after a sleep, this may come before the first turn
 	atPeers := r.copies.InUseAtPeers()
 	s.Problems = append(s.Problems, atPeers...)
+	watching := r.watcher.Status()
 	r.reporter.Complete(s, report.Work{
-		Blocked: r.blockedAt(""), Watcher: r.watcher.Status(), ToReceive: r.toReceive, Scanned: r.catalog.Scanned(),
+		Blocked: r.blockedAt(""), Watcher: watching, ToReceive: r.toReceive, Scanned: r.catalog.Scanned(),
 		Holding: r.busy(reconcile.Holding), Moving: r.busy(flowing | comparing), Withheld: r.busy(reconcile.Withheld),
 		Checking: r.rollcall.Checking, Woke: r.rollcall.Woke(), AddReports: r.copies.AddShortfalls, StoresTree: r.copies.StoresTree,
 		Stuck:           r.stuck() || len(atPeers) > 0 && r.awaitsOnly(atPeers),
 		BlockedOutbound: r.blockedOutbound, Unpublished: func() []string { return r.paths.sorted(unpublished) },
 		Local:   r.paths.count(onHold) + r.paths.count(changedHere),
-		Unsent:  r.busy(unsent | reconcile.Settling),
+		Unsent:  r.busy(unsent|reconcile.Settling) || watching.Delayed > 0,
 		Syncing: r.uncertain() || r.reread.Len(reread.Boot) > 0 || r.busy(unsettled|mergingRefs|reconcile.AnyWork&^reconcile.Withheld),
 	})
 }

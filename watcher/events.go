@@ -174,6 +174,9 @@ func (w *Watcher) reportAs(rel string, c Change) {
 	if f := w.settling.files[rel]; f != nil {
 		c = max(c, f.change, Content)
 		delete(w.settling.files, rel)
+		if f.delayed {
+			w.settling.delayed.Add(-1)
+		}
 		w.epochs.end(f.epoch)
 	}
 	w.pending.add(rel, c)

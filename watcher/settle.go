@@ -3,6 +3,7 @@ package watcher
 import (
 	"io/fs"
 	"maps"
+	"sync/atomic"
 	"time"
 )
 
@@ -14,6 +15,8 @@ type settling struct {
 	due   time.Time // the earliest next check
 
 	kept map[string]keptOpen // the large files that were last reported while they were open
+
+	delayed atomic.Int64 // see Status.Delayed
 }
 
 // A large file that stays open and keeps its size, such as the disk of a virtual machine, waits twice as long for each
@@ -37,6 +40,7 @@ type settler struct {
 	size           int64
 	mtime          time.Time
 	grew           bool // its size changed between two checks
+	delayed        bool // it counts in settling.delayed
 	kept           keptOpen
 	change         Change
 	epoch          uint64
@@ -98,6 +102,10 @@ func (w *Watcher) settled(rel string, f *settler, now time.Time) bool {
 	case extra > 0 && w.flushing(): // a flush needs the file as it is now
 		extra = 0
 	case w.t.isLarge(fi):
+		if !f.delayed {
+			f.delayed = true
+			w.settling.delayed.Add(1)
+		}
 		isKept := f.kept.size == f.size
 		if isKept {
 			extra <<= f.kept.doublings

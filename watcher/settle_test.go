@@ -250,8 +250,11 @@ func TestLargeOpenFileWaitsForAReceiver(t *testing.T) {
 	if got := reportAfter(false, time.Minute); got != time.Minute {
 		t.Errorf("reported after %v, with nobody to receive it", got)
 	}
+	if got := r.Status().Delayed; got != 1 {
+		t.Errorf("%d files count as delayed, want 1", got)
+	}
 	r.setBusy("f", false)
-	if r.checkSettling(time.Now().Add(2 * time.Minute)); r.settling.has("f") {
+	if r.checkSettling(time.Now().Add(2 * time.Minute)); r.settling.has("f") || r.Status().Delayed != 0 {
 		t.Error("it is not reported when it is closed")
 	}
 }

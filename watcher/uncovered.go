@@ -21,6 +21,7 @@ type Status struct {
 	Overflows uint64   // how often events were lost, each time followed by a rescan of everything
 	Cause     string   // why Uncovered is not empty, or why other changes are found only by polling
 	Remedy    string   // a shell command that fixes the cause; may be empty
+	Delayed   int      // large files that have changed, and are not reported yet because they are open
 }
 
 // A gap is a directory that could not be watched.
@@ -43,7 +44,7 @@ func (e errTwice) Error() string { return fmt.Sprintf("same directory as %q", e.
 
 // Status returns the present state.
 func (w *Watcher) Status() Status {
-	s := Status{Watched: int(w.watched.Load()), Overflows: w.overflows.Load()}
+	s := Status{Watched: int(w.watched.Load()), Overflows: w.overflows.Load(), Delayed: int(w.settling.delayed.Load())}
 	select {
 	case <-w.ready:
 		s.Ready = true

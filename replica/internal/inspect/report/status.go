@@ -148,7 +148,7 @@ func (r *Reporter) stateOf(s *control.Status, w Work) string {
 		return "no peer connected"
 	case w.Stuck, blocked && !w.Moving:
 		return "waiting"
-	case !inSync || w.Syncing:
+	case !inSync || w.Syncing || w.Watcher.Delayed > 0:
 		return "syncing"
 	case w.Withheld:
 		return "waiting"
