@@ -32,11 +32,12 @@ func thisMachine() string {
 	return strings.Join(append(strings.Fields(host+" "+string(boot)), network), " ")
 }
 
-// loopbacks returns the lines of this node's file: its loopback addresses, and its socket.
+// loopbacks returns the lines of this node's file: its loopback addresses, and its socket. The node of a login has no
+// address: a session that came by one would replace that of the login, with which the node ends.
 func (n *Node) loopbacks() []string {
 	var out []string
 	for _, a := range slices.Concat(n.listensAt(), n.sharedAt()) {
-		if a.Addr().IsLoopback() {
+		if a.Addr().IsLoopback() && !n.o.OverSSH {
 			out = append(out, a.String())
 		}
 	}
