@@ -11,6 +11,7 @@ import (
 
 	"github.com/xtaci/smux"
 
+	"resonate/internal/sys/sshlogin"
 	"resonate/syncproto/sshconn"
 )
 
@@ -60,10 +61,16 @@ func (l *login) close() {
 
 // open opens a stream of the shared login, or else logs in.
 func (a *address) open(ctx context.Context, r Request) (net.Conn, error) {
+	if a.refusal != nil {
+		return nil, a.refusal
+	}
 	if a.shared == nil || a.shared.ended.Load() {
 		a.shared.close()
 		a.shared = nil
 		conn, streams, err := logIn(ctx, r)
+		if err != nil && a.keepsRefusal && sshlogin.Refused(err) {
+			a.refusal = err
+		}
 		if err != nil || !streams {
 			return conn, err
 		}
@@ -94,7 +101,7 @@ func (l *login) open(ctx context.Context, kind Kind) (net.Conn, error) {
 }
 
 // logIn starts ssh, and reports whether streams follow. Otherwise the connection has all that the script has printed,
-// or the reason why the login has failed.
+// or the reason why the login has failed. A refusal is returned as an error.
 func logIn(ctx context.Context, r Request) (_ net.Conn, streams bool, err error) {
 	conn, err := sshconn.DialCommand(ctx, r.Command(chooseScript+r.Script))
 	if err != nil {
@@ -102,10 +109,14 @@ func logIn(ctx context.Context, r Request) (_ net.Conn, streams bool, err error)
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	rest := bufio.NewReaderSize(conn, 64<<10)
-	printed, streams := readChoice(rest)
+	printed, streams, err := readChoice(rest)
 	if !stop() {
 		conn.Close()
 		return nil, false, context.Cause(ctx)
+	}
+	if err != nil && sshlogin.Refused(err) {
+		conn.Close()
+		return nil, false, err
 	}
 	if streams {
 		return withReader{conn, rest}, true, nil
@@ -113,22 +124,25 @@ func logIn(ctx context.Context, r Request) (_ net.Conn, streams bool, err error)
 	return withReader{conn, io.MultiReader(bytes.NewReader(printed), rest)}, false, nil
 }
 
-// readChoice reads up to the line that says what follows, and returns the other lines.
-func readChoice(r *bufio.Reader) (printed []byte, streams bool) {
+// readChoice reads up to the line that says what follows, and returns the other lines. err is why the output ended before.
+func readChoice(r *bufio.Reader) (printed []byte, streams bool, err error) {
 	for len(printed) < maxOutput {
 		line, err := r.ReadSlice('\n')
 		switch string(line) {
 		case streamsLine + "\n":
-			return printed, true
+			return printed, true, nil
 		case scriptLine + "\n":
-			return printed, false
+			return printed, false, nil
 		}
 		printed = append(printed, line...)
-		if bytes.HasPrefix(line, []byte(forcedStart)) || err != nil && !errors.Is(err, bufio.ErrBufferFull) {
+		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
+			return printed, false, err
+		}
+		if bytes.HasPrefix(line, []byte(forcedStart)) {
 			break
 		}
 	}
-	return printed, false
+	return printed, false, nil
 }
 
 // A stream delivers all that has arrived before it reports the end of the login.

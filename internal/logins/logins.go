@@ -36,6 +36,10 @@ type Request struct {
 
 // A Pool has the shared logins of a node or a command. It is safe for concurrent use, and must be closed.
 type Pool struct {
+	// KeepRefusals says that a login that the server has refused is not tried again. Many servers ban a client that
+	// fails a few times in a row.
+	KeepRefusals bool
+
 	mu        sync.Mutex
 	addresses map[string]*address
 }
@@ -44,9 +48,12 @@ type Pool struct {
 type address struct {
 	held chan struct{} // open while Hold applies; nil: it never did. The pool's mutex guards it
 
-	turn   chan struct{} // has a token while a goroutine uses the fields below
-	shared *login        // may be nil
-	peeked *opened       // the result for the next request of the kind Node; may be nil
+	keepsRefusal bool
+
+	turn    chan struct{} // has a token while a goroutine uses the fields below
+	shared  *login        // may be nil
+	peeked  *opened       // the result for the next request of the kind Node; may be nil
+	refusal error         // why the last login was refused, if keepsRefusal
 }
 
 // opened is a result of Open.
@@ -74,7 +81,7 @@ func (p *Pool) at(name string) *address {
 		p.addresses = make(map[string]*address)
 	}
 	if p.addresses[name] == nil {
-		p.addresses[name] = &address{turn: make(chan struct{}, 1)}
+		p.addresses[name] = &address{keepsRefusal: p.KeepRefusals, turn: make(chan struct{}, 1)}
 	}
 	return p.addresses[name]
 }

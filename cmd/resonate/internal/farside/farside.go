@@ -197,7 +197,7 @@ func ask(ctx context.Context, addr string, kind logins.Kind, script string) (str
 		return argv
 	}})
 	if err != nil {
-		return "", loginError{err}
+		return "", loginError{node.ExplainLogin(addr, err)}
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
