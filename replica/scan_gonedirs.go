@@ -23,7 +23,7 @@ type goneDir struct {
 	newName    string // "": it was not found
 	unreported string // its new name, if the watcher asks for a scan of that instead of reporting its contents
 
-	// What was found below its new name.
+	// What was found, or found missing, below its new name.
 	findings []finding
 	listings []listing
 }
@@ -63,6 +63,9 @@ func (g *goneDirs) covers(path string) bool {
 	return renames.Innermost(g.byPath, path) != nil || renames.Innermost(g.byNewName, path) != nil
 }
 
+// nowAbove returns the directory whose new name is above a path, or nil.
+func (g *goneDirs) nowAbove(path string) *goneDir { return renames.Innermost(g.byNewName, dirOf(path)) }
+
 // mayStayWhole reports whether nothing needs to know of each path in a missing directory.
 func (r *Replica) mayStayWhole(dir string) bool {
 	u, _ := unit.InRepository(dir + "/")
@@ -99,7 +102,7 @@ func (r *Replica) observeMovedTree(m watcher.Rename) {
 
 // carrierOf returns the missing directory that has taken along what was found at a path, or nil.
 func (r *Replica) carrierOf(path string, info beneath.Info) *goneDir {
-	d := renames.Innermost(r.goneDirs.byNewName, dirOf(path))
+	d := r.goneDirs.nowAbove(path)
 	if d == nil || r.catalog.CurrentDisk(d.path+path[len(d.newName):]).Inode != info.Inode {
 		return nil
 	}

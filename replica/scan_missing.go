@@ -16,6 +16,9 @@ import (
 
 // foundMissing notes that path, and all below it, is gone.
 func (r *Replica) foundMissing(path string, scan bool) {
+	if d := r.goneDirs.nowAbove(path); d != nil { // its record may still be under the old name
+		d.findings = append(d.findings, r.findingAt(path, scan))
+	}
 	isNews := r.catalog.CurrentDisk(path).Kind == merkle.Dir && r.tree.HasLive(path) && !r.foundGone(path)
 	ctimesSuffice := r.ctimesShowWrites() || !r.catalog.Scanned() // the first scan has nothing else
 	if r.goneDirs.byPath[path] != nil || isNews && ctimesSuffice && r.mayStayWhole(path) {
