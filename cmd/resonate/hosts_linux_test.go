@@ -109,7 +109,11 @@ func runHosts(t *testing.T, script string, tools ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runScript(t, script, "RESONATE="+exe, "GORACE=atexit_sleep_ms=0", "TMPDIR="+scratch(t))
+	tmp := scratch(t)
+	if err := os.Chmod(tmp, 0o711); err != nil { // a script may run the program as another user
+		t.Fatal(err)
+	}
+	runScript(t, script, "RESONATE="+exe, "GORACE=atexit_sleep_ms=0", "TMPDIR="+tmp)
 }
 
 // runScript runs a script in testdata of the repository, with more variables in its environment.
