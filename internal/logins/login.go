@@ -124,7 +124,8 @@ func logIn(ctx context.Context, r Request) (_ net.Conn, streams bool, err error)
 	return withReader{conn, io.MultiReader(bytes.NewReader(printed), rest)}, false, nil
 }
 
-// readChoice reads up to the line that says what follows, and returns the other lines. err is why the output ended before.
+// readChoice reads up to the line that says what follows, and returns the other lines. err is set if the output
+// ends first.
 func readChoice(r *bufio.Reader) (printed []byte, streams bool, err error) {
 	for len(printed) < maxOutput {
 		line, err := r.ReadSlice('\n')
