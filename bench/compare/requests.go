@@ -12,7 +12,7 @@ import (
 
 const (
 	lockedFile   = "locked"               // the file that the two sides lock by turns
-	requestPause = 500 * time.Millisecond // between the requests to one side and those to the other
+	requestPause = 500 * time.Millisecond // at least, between the requests to one side and those to the other
 )
 
 // requests holds how long resonate's commands took during a scene, in milliseconds. That includes starting the program.
@@ -21,7 +21,7 @@ type requests struct{ status, lock []float64 }
 // repeat asks the two daemons by turns for their status and for a lock, until ctx is done. A request that is cut short
 // then counts with its time so far. It does nothing for other tools.
 func (r *requests) repeat(ctx context.Context, p *pair) error {
-	for i := 0; p.isResonate() && pauseFor(ctx, requestPause) == nil; i++ {
+	for i := 0; p.isResonate() && pauseFor(ctx, requestPause+jitter()) == nil; i++ {
 		side, dir := near, p.a
 		if i%2 == 1 {
 			side, dir = far, p.b

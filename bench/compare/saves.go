@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,9 +16,13 @@ import (
 
 const (
 	document   = "report"               // the file that is saved
-	savePause  = 300 * time.Millisecond // between the arrival of a save and the next one
+	savePause  = 300 * time.Millisecond // at least, between the arrival of a save and the next one
 	saveBudget = 20 * time.Second       // no save begins later than this after the first
 )
+
+// jitter returns a random addition to a pause. A tool may fill the line in rounds, and after a fixed pause each save or
+// request would meet the same moment of a round.
+func jitter() time.Duration { return rand.N(100 * time.Millisecond) }
 
 // run plays a scene, and reports how long the saves took to arrive.
 func (c scene) run(ctx context.Context, s *series, p *pair) error {
@@ -110,7 +115,7 @@ func (c scene) timeSaves(ctx context.Context, s *series, p *pair, ends []conditi
 			took, err = timeFlush(p.state(far, fmt.Sprint("flushed", len(saves))))
 			fsyncs = append(fsyncs, milliseconds(took))
 		}
-		if err = errors.Join(err, pauseFor(ctx, savePause/2)); err != nil {
+		if err = errors.Join(err, pauseFor(ctx, savePause/2+jitter())); err != nil {
 			return 0, err
 		}
 		left := pending(ends)
