@@ -146,6 +146,7 @@ func (p *Prepared) differsUnseen(info beneath.Info) bool {
 
 // checkDisplaced checks that a displaced file is the expected one, and that no program has it open for writing.
 func (p *Prepared) checkDisplaced(temp string) (rewritten bool, err error) {
+	busy := p.pl.isBusy(temp) // first: a program that writes and closes between the two checks would escape both
 	info, err := p.pl.root.Lstat(temp)
 	switch {
 	case err != nil:
@@ -154,7 +155,7 @@ func (p *Prepared) checkDisplaced(temp string) (rewritten bool, err error) {
 		return false, catalog.ErrChanged
 	case p.HasOld && p.pl.MayHideChange(p.Expect, info) && p.pl.HasOtherContent(temp, p.Expect.Size, p.Old):
 		return true, catalog.ErrChanged
-	case p.pl.isBusy(temp):
+	case busy:
 		return false, beneath.ErrInUse
 	}
 	return false, nil
