@@ -31,14 +31,11 @@ func TestDifferences(t *testing.T) {
 	})
 }
 
-// Two pieces can have the same checksum. This one is made so that each polynomial modulo 2^64 has it.
+// Two pieces can have the same checksum: these differ by the polynomial of the CRC.
 func TestWrongDifferenceIsFetchedAgain(t *testing.T) {
-	old, other := []byte("a"), []byte("b")
-	for len(old) < 1024 { // the Thue-Morse sequence, and its complement
-		old, other = slices.Concat(old, other), slices.Concat(other, old)
-	}
-	const size = 1 << 16 // gives pieces of 1024 bytes
-	old, other = bytes.Repeat(old, size/1024), bytes.Repeat(other, size/1024)
+	const size = 1 << 16
+	old, other := make([]byte, size), make([]byte, size)
+	copy(other, "\xf1\x76\xec\x05\x01")
 	if !bytes.Equal(delta.Sign(old), delta.Sign(other)) {
 		t.Fatal("the signatures differ")
 	}

@@ -1,39 +1,30 @@
 package delta
 
-// The checksum of some bytes is the polynomial that starts at 0, and takes each byte by (sum + byte) * factor, modulo
-// 2^64. Its top bits depend on all bytes. It is part of the format.
-const (
-	factor  = 0x9E3779B97F4A7C15
-	factor2 = factor * factor % (1 << 64)
-	factor3 = factor2 * factor % (1 << 64)
-	factor4 = factor3 * factor % (1 << 64)
-)
+import "hash/crc32"
 
-func checksum(data []byte) (sum uint64) {
-	for ; len(data) >= 4; data = data[4:] { // these multiplications need not wait for each other
-		sum = (sum+uint64(data[0]))*factor4 + uint64(data[1])*factor3 + uint64(data[2])*factor2 + uint64(data[3])*factor
-	}
-	for _, b := range data {
-		sum = (sum + uint64(b)) * factor
-	}
-	return sum
-}
+// The checksum of a piece is its CRC-32C, which processors compute at the speed of memory. It is part of the format.
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// shorten returns the part of a checksum that a signature has.
-func shorten(sum uint64) uint64 { return sum >> (64 - 8*sumSize) }
+func checksum(data []byte) uint32 { return crc32.Checksum(data, castagnoli) }
 
-// weight returns the factor of the first of n bytes in their checksum.
-func weight(n int) uint64 {
-	w := uint64(1)
-	for square := uint64(factor); n > 0; n, square = n/2, square*square {
-		if n%2 == 1 {
-			w *= square
+// A roller moves the checksum of a window of one length on by a byte. For each value of the byte that leaves, it has
+// what that byte contributes to the checksum when it stands before the window.
+type roller [256]uint32
+
+// newRoller returns the roller for windows as long as this one, whose bytes do not matter.
+func newRoller(window []byte) *roller {
+	r, without := new(roller), checksum(window)
+	with := func(b byte) uint32 { return crc32.Update(checksum([]byte{b}), castagnoli, window) }
+	r[0] = with(0) ^ without
+	for bit := 1; bit < len(r); bit *= 2 { // a CRC is linear in each bit
+		change := with(byte(bit)) ^ without ^ r[0]
+		for lower := range bit {
+			r[bit+lower] = r[lower] ^ change
 		}
 	}
-	return w
+	return r
 }
 
-// roll returns the checksum of a window that moves on by one byte. firstWeight is the weight for its length.
-func roll(sum, firstWeight uint64, leaves, enters byte) uint64 {
-	return (sum - uint64(leaves)*firstWeight + uint64(enters)) * factor
+func (r *roller) roll(sum uint32, leaves, enters byte) uint32 {
+	return ^(castagnoli[byte(^sum)^enters] ^ ^sum>>8) ^ r[leaves]
 }

@@ -24,7 +24,7 @@ const (
 
 const (
 	minPiece = 512
-	sumSize  = 5 // a false match needs about a million pieces times a million offsets
+	sumSize  = 4 // about 1 in 100 of the largest blocks has a false match, if it shares nothing with the old data
 )
 
 // ErrFormat reports a malformed signature or difference.
@@ -37,8 +37,7 @@ func Sign(old []byte) []byte {
 	b := make([]byte, 0, 2*binary.MaxVarintLen32+(len(old)/piece+1)*sumSize)
 	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(len(old))), uint64(piece))
 	for ; len(old) > 0; old = old[min(piece, len(old)):] {
-		sum := shorten(checksum(old[:min(piece, len(old))]))
-		b = append(binary.LittleEndian.AppendUint32(b, uint32(sum)), byte(sum>>32))
+		b = binary.LittleEndian.AppendUint32(b, checksum(old[:min(piece, len(old))]))
 	}
 	return b
 }

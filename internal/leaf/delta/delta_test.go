@@ -56,11 +56,23 @@ func TestLargestSignatureFits(t *testing.T) {
 	}
 }
 
+func TestRollingGivesTheChecksumOfEachWindow(t *testing.T) {
+	data := noise(1, 5000)
+	for _, n := range []int{1, minPiece, 1500} {
+		r, sum := newRoller(make([]byte, n)), checksum(data[:n])
+		for at := 1; at+n <= len(data); at++ {
+			if sum = r.roll(sum, data[at-1], data[at-1+n]); sum != checksum(data[at:at+n]) {
+				t.Fatalf("wrong checksum for %d bytes at %d", n, at)
+			}
+		}
+	}
+}
+
 func TestFormats(t *testing.T) {
 	old := bytes.Repeat([]byte("resonate\n"), 100)
 	sig := Sign(old)
 	difference, _ := Encode(nil, sig, append([]byte("a\n"), old...))
-	if got, want := hex.EncodeToString(sig)+" "+hex.EncodeToString(difference), "84078004f32b404dc9f789aced0b 02610a840700"; got != want {
+	if got, want := hex.EncodeToString(sig)+" "+hex.EncodeToString(difference), "840780044d18d0e1dc9b734d 02610a840700"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

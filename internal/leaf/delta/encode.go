@@ -8,8 +8,9 @@ import (
 // A signature is the decoded result of Sign.
 type signature struct {
 	size, piece int
-	sums        []uint64 // of the pieces; the last one may be shorter than the others
+	sums        []uint32 // of the pieces; the last one may be shorter than the others
 	filter      [filterBits / 64]uint64
+	roller      *roller // nil until a search needs it
 }
 
 // filterBits is the size of the filter that rules out most checksums without a search.
@@ -21,9 +22,9 @@ func (s *signature) decode(b []byte) error {
 	if r.failed || len(b) > MaxSignature || s.piece < minPiece || len(r.rest) != (s.size+s.piece-1)/s.piece*sumSize {
 		return ErrFormat
 	}
-	s.sums = make([]uint64, 0, len(r.rest)/sumSize)
+	s.sums = make([]uint32, 0, len(r.rest)/sumSize)
 	for encoded := range slices.Chunk(r.rest, sumSize) {
-		sum := uint64(binary.LittleEndian.Uint32(encoded)) | uint64(encoded[4])<<32
+		sum := binary.LittleEndian.Uint32(encoded)
 		s.sums = append(s.sums, sum)
 		s.filter[sum%filterBits/64] |= 1 << (sum % 64)
 	}
@@ -35,24 +36,27 @@ func (s *signature) length(piece int) int { return min(s.piece, s.size-piece*s.p
 
 // begins reports whether there is such a piece, and data begins with it.
 func (s *signature) begins(data []byte, piece int) bool {
-	return piece < len(s.sums) && s.length(piece) <= len(data) && shorten(checksum(data[:s.length(piece)])) == s.sums[piece]
+	return piece < len(s.sums) && s.length(piece) <= len(data) && checksum(data[:s.length(piece)]) == s.sums[piece]
 }
 
 // search returns the first piece in data, and its offset there. The piece is -1 if there is none. A short last piece is
 // found only at the end of data.
 func (s *signature) search(data []byte) (piece, offset int) {
 	if whole := s.sums[:s.size/s.piece]; len(whole) > 0 && len(data) >= s.piece {
-		sum, firstWeight := checksum(data[:s.piece]), weight(s.piece)
+		sum := checksum(data[:s.piece])
 		for at := 0; ; at++ {
-			if short := shorten(sum); s.filter[short%filterBits/64]&(1<<(short%64)) != 0 {
-				if piece := slices.Index(whole, short); piece >= 0 {
+			if s.filter[sum%filterBits/64]&(1<<(sum%64)) != 0 {
+				if piece := slices.Index(whole, sum); piece >= 0 {
 					return piece, at
 				}
 			}
 			if at+s.piece == len(data) {
 				break
 			}
-			sum = roll(sum, firstWeight, data[at], data[at+s.piece])
+			if s.roller == nil {
+				s.roller = newRoller(data[:s.piece])
+			}
+			sum = s.roller.roll(sum, data[at], data[at+s.piece])
 		}
 	}
 	if last := len(s.sums) - 1; last >= 0 {
