@@ -13,6 +13,7 @@ import (
 
 // drain handles an event and what is queued behind it, so that a burst makes one batch.
 func (w *Watcher) drain(ev fsnotify.Event, ok bool) error {
+	var seen eventStat
 	for n := 1; ok; n++ {
 		var next fsnotify.Event
 		more := n < drainMax
@@ -20,11 +21,15 @@ func (w *Watcher) drain(ev fsnotify.Event, ok bool) error {
 			next, more, ok = w.nextEvent()
 		}
 		if more && ok && canCoalesce(ev, next) {
-			ev.Op |= next.Op
+			ev.Op, seen = ev.Op|next.Op, eventStat{}
 			continue
 		}
-		if err := w.handle(ev); err != nil {
+		reused := seen.taken
+		if err := w.handle(ev, &seen); err != nil {
 			return err
+		}
+		if reused || next.Name != ev.Name {
+			seen = eventStat{}
 		}
 		if !more && w.leftTree.path != "" { // dropping its watches has given the event of its new name time to arrive
 			next, more, ok = w.nextEvent()
@@ -35,6 +40,14 @@ func (w *Watcher) drain(ev fsnotify.Event, ok bool) error {
 		ev = next
 	}
 	return errStopped
+}
+
+// An eventStat is the state of an event's path. It also serves the next event, if that is for the same path and was
+// queued already. A swap of two files raises such a pair.
+type eventStat struct {
+	taken bool
+	info  fs.FileInfo
+	err   error
 }
 
 // nextEvent takes an event if one is queued. ok is false if the feed has ended.
@@ -56,7 +69,7 @@ func canCoalesce(ev, next fsnotify.Event) bool {
 	return next.Name == ev.Name && both&(away|dirchanges.Rescan) == 0 && (both.Has(fsnotify.Write) || ev.Op == next.Op)
 }
 
-func (w *Watcher) handle(ev fsnotify.Event) error {
+func (w *Watcher) handle(ev fsnotify.Event, seen *eventStat) error {
 	away := ev.Has(fsnotify.Remove) || ev.Has(fsnotify.Rename)
 	if ev.Has(dirchanges.Rescan) {
 		w.aliasChanged(ev.Name)
@@ -86,7 +99,7 @@ func (w *Watcher) handle(ev fsnotify.Event) error {
 		if w.dirs.has(rel) && oldName(ev) != "" { // an earlier event has found it here, and its watch may have ended with its old name
 			w.drop(rel)
 		}
-		w.changed(rel, ev.Op, away)
+		w.changed(rel, ev.Op, away, seen)
 		w.pending.noteName(rel, ev.Has(fsnotify.Create), away)
 		w.noteRename(ev, rel)
 	}
@@ -109,7 +122,7 @@ func (w *Watcher) aliasChanged(dir string) {
 // After Remove and Rename, the watches at and below the path are always dropped. fsnotify keeps using the old name of a
 // moved directory, and drops the watch of that directory, but not those below it. A directory found at the path is then
 // treated as new.
-func (w *Watcher) changed(rel string, op fsnotify.Op, away bool) {
+func (w *Watcher) changed(rel string, op fsnotify.Op, away bool, seen *eventStat) {
 	left := w.leftTree
 	if w.leftTree = (leftTree{}); away {
 		if op.Has(fsnotify.Rename) {
@@ -117,7 +130,11 @@ func (w *Watcher) changed(rel string, op fsnotify.Op, away bool) {
 		}
 		w.drop(rel)
 	}
-	fi, err := w.lstat(rel)
+	if !seen.taken {
+		seen.info, seen.err = w.lstat(rel)
+		seen.taken = true
+	}
+	fi, err := seen.info, seen.err
 	c := Content
 	switch {
 	case (op.Has(fsnotify.Create) || op.Has(fsnotify.Write)) && (err != nil || links(fi) > 1):

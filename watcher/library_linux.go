@@ -44,7 +44,7 @@ func raiseFileLimit(missing int) string {
 // isLeaf reports whether an open directory certainly has no subdirectories. On ext4, XFS and tmpfs, a directory's link
 // count is 2 plus the number of its subdirectories. Other file systems may report any number.
 func isLeaf(dir *os.File, fi fs.FileInfo) bool {
-	if st, ok := fi.Sys().(*syscall.Stat_t); !ok || st.Nlink != 2 {
+	if !hasTwoLinks(fi) {
 		return false
 	}
 	var st unix.Statfs_t

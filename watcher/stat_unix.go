@@ -51,6 +51,12 @@ func links(fi fs.FileInfo) uint64 {
 	return 1
 }
 
+// hasTwoLinks reports whether a directory has the link count of one without subdirectories: see isLeaf.
+func hasTwoLinks(dir fs.FileInfo) bool {
+	st, ok := dir.Sys().(*syscall.Stat_t)
+	return ok && st.Nlink == 2
+}
+
 // allocatedSize returns a file's size without holes.
 func allocatedSize(fi fs.FileInfo) int64 {
 	if st, ok := fi.Sys().(*syscall.Stat_t); ok {

@@ -67,6 +67,9 @@ func identify(fi fs.FileInfo) identity {
 // links returns how many names a file is known to have.
 func links(fs.FileInfo) uint64 { return 1 }
 
+// hasTwoLinks always returns false: Windows counts no links of a directory.
+func hasTwoLinks(fs.FileInfo) bool { return false }
+
 // allocatedSize returns a file's size; its holes are not known.
 func allocatedSize(fi fs.FileInfo) int64 { return fi.Size() }
 

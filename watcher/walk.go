@@ -229,7 +229,7 @@ func (w *Watcher) isKnownLeaf(rel string, id identity) bool {
 		return false
 	}
 	fi, err := w.lstat(rel)
-	return err == nil && identify(fi) == id && links(fi) == 2
+	return err == nil && identify(fi) == id && hasTwoLinks(fi)
 }
 
 // reportSome reports the next names in an open directory.

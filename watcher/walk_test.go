@@ -58,8 +58,8 @@ func TestFlushKeepsTheNamesOfAMoveTogether(t *testing.T) {
 		r := walkedRig(t, "write f")
 		do(t, r.root, "mkdir new\nmv f new/f")
 		r.flushes["waiting"] = &flush{seen: true}
-		r.changed("new", fsnotify.Create, false)
-		r.changed("f", op, true)
+		r.changed("new", fsnotify.Create, false, new(eventStat))
+		r.changed("f", op, true, new(eventStat))
 		synctest.Test(t, func(t *testing.T) {
 			r.walking = time.Now().Add(-2 * walkFlushed)
 			if got := r.walkingNewDirs(); got != want {
@@ -73,11 +73,11 @@ func TestFlushKeepsTheNamesOfAMoveTogether(t *testing.T) {
 func TestMovedDirectoriesAreReportedBeforeTheirContents(t *testing.T) {
 	r := walkedRig(t, "mkdir a/s\nmkdir b/s\nmkdir c/s")
 	do(t, r.root, "mkdir new\nmv a new/a\nmv b new/b\nmv c d")
-	r.changed("new", fsnotify.Create, false)
+	r.changed("new", fsnotify.Create, false, new(eventStat))
 	for _, name := range []string{"a", "b", "c"} {
-		r.changed(name, fsnotify.Rename, true)
+		r.changed(name, fsnotify.Rename, true, new(eventStat))
 	}
-	r.changed("d", fsnotify.Create, false)
+	r.changed("d", fsnotify.Create, false, new(eventStat))
 	for _, want := range [][]string{{"a", "b", "c", "d", "new", "new/a", "new/b"}, {"d/s", "new/a/s", "new/b/s"}} {
 		for range 4 {
 			r.step()
@@ -93,7 +93,7 @@ func TestAttributesOfADirectory(t *testing.T) {
 	r := walkedRig(t, "mkdir watched")
 	do(t, r.root, "mkdir new")
 	for dir, want := range map[string]Change{"watched": Attributes, "new": Content} {
-		r.changed(dir, fsnotify.Chmod, false)
+		r.changed(dir, fsnotify.Chmod, false, new(eventStat))
 		walk(r)
 		if b := r.pending.take(); !slices.Equal(b.Paths, []string{dir}) || b.Change(dir) != want {
 			t.Errorf("%s: reported %q as %v, want it as %v", dir, b.Paths, b.Change(dir), want)
@@ -114,7 +114,7 @@ func TestListOfAnotherDirectory(t *testing.T) {
 func TestEventUnderOldName(t *testing.T) {
 	r := walkedRig(t, "mkdir d")
 	for _, name := range []string{"gone/f", "d/f"} {
-		if err := r.handle(fsnotify.Event{Name: r.abs(name), Op: fsnotify.Write}); err != nil {
+		if err := r.handle(fsnotify.Event{Name: r.abs(name), Op: fsnotify.Write}, new(eventStat)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -188,7 +188,7 @@ func TestWalkWaitsForTheReader(t *testing.T) {
 	for moved, ahead := range map[string]bool{"": true, "file": true, "dir": false} {
 		r := walkedRig(t, "mkdir dir\nwrite file")
 		if moved != "" {
-			r.changed(moved, fsnotify.Rename, true)
+			r.changed(moved, fsnotify.Rename, true, new(eventStat))
 		}
 		r.push("new", true)
 		for i := range walkMaxPaths {
@@ -200,5 +200,21 @@ func TestWalkWaitsForTheReader(t *testing.T) {
 		if r.out = new(Batch); r.walkIsAhead() != ahead {
 			t.Errorf("moved %q: the walk waits = %v, want %v", moved, !ahead, ahead)
 		}
+	}
+}
+
+// Two events of a path share a stat only if both had happened before it.
+func TestQueuedEventsShareAStat(t *testing.T) {
+	r := walkedRig(t, "write f\nwrite g")
+	stats := make(map[string]int)
+	r.o.Exact = func(rel string) bool { stats[rel]++; return true }
+	events, real := make(chan fsnotify.Event, 4), r.feed.events
+	r.feed.events = events
+	defer func() { r.feed.events = real }()
+	events <- fsnotify.Event{Name: r.abs("f"), Op: fsnotify.Rename}
+	events <- fsnotify.Event{Name: r.abs("f"), Op: fsnotify.Create}
+	events <- fsnotify.Event{Name: r.abs("g"), Op: fsnotify.Create}
+	if err := r.drain(fsnotify.Event{Name: r.abs("f"), Op: fsnotify.Create}, true); err != nil || stats["f"] != 2 || stats["g"] != 1 {
+		t.Errorf("got %v and the stats %v, want 2 for the three events of f, and 1 for g", err, stats)
 	}
 }
