@@ -192,3 +192,39 @@ func TestEqualRootsEndAComparison(t *testing.T) {
 		}
 	}
 }
+
+// TestUnchangedPeerIsNotComparedAgain has a peer return with the root that both have had. Its answers then show a
+// difference all the same, which only the second comparison follows.
+func TestUnchangedPeerIsNotComparedAgain(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "a", tree{"d/f": "base"})
+	until(t, "f is agreed", func() bool { return n.entry("d/f") != nil })
+	settled(t, n)
+	common, l := n.state(), newLiar(n, 1)
+	l.meet()
+	l.send(&syncproto.Root{State: common})
+	until(t, "the roots are equal", func() (equal bool) {
+		n.inLoop(func(r *Replica) { equal = r.peers[l.id] != nil && r.peers[l.id].WasEqual })
+		return equal
+	})
+	l.conn.Close()
+	<-l.done
+	n.write("d/f", "edited")
+	until(t, "the edit is published", func() bool { return n.state() != common })
+
+	l = newLiar(n, 1)
+	timer := time.AfterFunc(patience, func() { l.conn.Close() })
+	defer timer.Stop()
+	h, theirs := l.hello(), new(merkle.Tree)
+	h.Root = common
+	l.send(h)
+	l.send(&syncproto.Accept{Folder: h.Folder})
+	theirs.Put("d/g", l.entry(file("theirs")))
+	for _, want := range []string{"", "", "d"} {
+		ask := next[*syncproto.AskLevels](l)
+		if got := ask.Places[0].Dir; got != want {
+			t.Fatalf("the node asks for the level of %q, want %q", got, want)
+		}
+		l.send(syncproto.Answer(theirs, ask)[0])
+	}
+}

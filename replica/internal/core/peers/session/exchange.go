@@ -164,6 +164,15 @@ func (s *Manager) StartDiff(p *Peer) {
 	s.Send(p, p.diff.Start())
 }
 
+// startFirstDiff is StartDiff for a new session. A peer that returns with a tree that this node has had too has nothing
+// new, so the comparison ends at the root. If the roots do not become equal then, the next one is complete.
+func (s *Manager) startFirstDiff(p *Peer) {
+	s.StartDiff(p)
+	if root, ok := s.lastEqual[p.ID]; ok && root == p.Root && p.diff != nil && !p.SendOnly && !s.o.SendOnly {
+		p.diffObsolete, p.diffed.mine = true, noRoot
+	}
+}
+
 // filterStep takes out of a step of the comparison what need not be asked for. That is everything if the roots have
 // become equal meanwhile: this node then drops its tombstones first, and would fetch them all again.
 func (s *Manager) filterStep(p *Peer, step *merkle.Step) {
@@ -290,6 +299,7 @@ func (p *Peer) Comparing() bool { return p.diff != nil }
 
 // AskAgain makes the next comparison with each peer find path again, even if no root has changed.
 func (s *Manager) AskAgain(path string) {
+	clear(s.lastEqual)
 	for _, p := range s.peers {
 		p.diffed = diffKey{}
 		p.askAgain(path)

@@ -311,7 +311,7 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 	s.learn(h.Members, h.Horizon, p)
 	s.announceNotes(p)
 	if p.Root != s.tree.Root().State && !s.leavesToOthers(p) {
-		s.StartDiff(p)
+		s.startFirstDiff(p)
 	}
 	s.work.RetryIncoming()
 }

@@ -154,6 +154,7 @@ func (s *Manager) CompareRoots(p *Peer) {
 		return
 	}
 	p.noteEqual()
+	s.lastEqual[p.ID] = root
 	if !p.Owes() { // it has not applied them
 		p.AnnounceWaiting(s.o.Waiting.Paths())
 	}

@@ -167,14 +167,15 @@ type Manager struct {
 	boot    [16]byte // identifies this process in hellos
 	started time.Time
 
-	peers    map[merkle.NodeID]*Peer
-	members  map[merkle.NodeID]merkle.Vector // what each member is known to have seen
-	lazy     map[merkle.NodeID]bool          // the members that fetch files on demand
-	met      map[merkle.NodeID]bool          // the nodes that have had a session in this run
-	adopting *Peer                           // the peer with which a folder ID is being agreed
-	changes  int                             // of the tree, since the root was last sent
-	mounted  bool                            // see WantNotices
-	sites    siteState
+	peers     map[merkle.NodeID]*Peer
+	members   map[merkle.NodeID]merkle.Vector // what each member is known to have seen
+	lazy      map[merkle.NodeID]bool          // the members that fetch files on demand
+	met       map[merkle.NodeID]bool          // the nodes that have had a session in this run
+	lastEqual map[merkle.NodeID]merkle.Hash   // the last root that each of them has had in common with this node
+	adopting  *Peer                           // the peer with which a folder ID is being agreed
+	changes   int                             // of the tree, since the root was last sent
+	mounted   bool                            // see WantNotices
+	sites     siteState
 	membership
 
 	audience   *syncproto.Audience // this node's; nil: it has never had many peers
@@ -196,7 +197,7 @@ func New(o Options) *Manager {
 		o: o, folder: o.Folder, catalog: o.Catalog, tree: &o.Catalog.Tree, loop: o.Loop, host: o.Host, work: o.Work, log: o.Log,
 		self: o.Folder.Marker.Node, started: time.Now(),
 		peers: make(map[merkle.NodeID]*Peer), members: make(map[merkle.NodeID]merkle.Vector), lazy: make(map[merkle.NodeID]bool),
-		met: make(map[merkle.NodeID]bool),
+		met: make(map[merkle.NodeID]bool), lastEqual: make(map[merkle.NodeID]merkle.Hash),
 	}
 	rand.Read(s.boot[:])
 	return s
