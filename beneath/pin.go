@@ -2,6 +2,7 @@ package beneath
 
 import (
 	"io/fs"
+	"strings"
 	"sync"
 	"sync/atomic"
 )
@@ -30,6 +31,16 @@ func (p *pins) close() {
 		closeFD(fd)
 	}
 	p.used = nil
+}
+
+// openIn is open, but starts at the pinned directory for a name directly in it.
+func (r *Root) openIn(dir int, path string, flags int, perm uint32) (int, error) {
+	if pinned := r.pins.now.Load(); pinned != nil && dir == r.fd {
+		if i := strings.LastIndexByte(path, '/'); i >= 0 && path[:i] == pinned.dir {
+			dir, path = pinned.fd, path[i+1:]
+		}
+	}
+	return r.open(dir, path, flags, perm)
 }
 
 // Pin holds the directory dir open, so that operations on names directly in it need not resolve it again. One directory

@@ -48,7 +48,7 @@ func (r *Root) openRegular(dir int, path string, mode int) (fd int, info Info, e
 
 // openUnknown opens the valid path, which may be of any type except a link or a socket.
 func (r *Root) openUnknown(dir int, path string, mode int) (int, error) {
-	fd, err := r.open(dir, path, mode|oNoFollow|oNoBlock, 0)
+	fd, err := r.openIn(dir, path, mode|oNoFollow|oNoBlock, 0)
 	if err == syscall.ENXIO || err == syscall.EOPNOTSUPP { // a socket
 		return -1, ErrNotRegular
 	}

@@ -28,7 +28,7 @@ type plainFile struct {
 
 // writeFileIn makes a file below an open directory.
 func (r *Root) writeFileIn(l Label, dir int, path string, f plainFile) (Info, error) {
-	fd, err := r.open(dir, path, syscall.O_CREAT|syscall.O_EXCL|syscall.O_RDWR|oNoFollow, f.perm)
+	fd, err := r.openIn(dir, path, syscall.O_CREAT|syscall.O_EXCL|syscall.O_RDWR|oNoFollow, f.perm)
 	if err != nil {
 		return Info{}, err
 	}

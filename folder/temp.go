@@ -43,8 +43,7 @@ func (fo *Folder) RemoveTree(dir string) error {
 }
 
 // Partial ends the name of a temporary file that is still being written, or waits to be put in place. Such a file was
-// never swapped into the folder, so no user has written to it. Only a complete file loses this ending, and only then
-// may it displace another.
+// never swapped into the folder, so no user has written to it. Only a file without this ending may displace another.
 const Partial = ".part"
 
 // besidePrefix begins the names of temporary files that are created beside their destinations. They are resonate's own

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"resonate/internal/leaf/delta"
+	"resonate/merkle"
 )
 
 // Differences is Blocks for a peer whose hello has Differences. old returns the bytes that the block of a want probably
@@ -13,7 +14,7 @@ import (
 // than got, just before the request.
 //
 // A block that does not come out right is fetched again, whole, so got is not always called in order. sent is how many
-// bytes the peer has sent for the block.
+// bytes the peer has sent for the block. A want without a block hash may have one by then.
 func (f *Fetcher) Differences(wants []Want, old func(i int) []byte, got func(i int, data []byte, sent int, err error) error) error {
 	var failed []int
 	err := f.fetch(wants, &oldData{read: old}, func(i int, data []byte, sent int, err error) error {
@@ -80,10 +81,25 @@ func (o *oldData) take(i int) []byte {
 // patch returns the block that a difference makes of old. It is valid until the next call.
 func (f *Fetcher) patch(old, difference []byte, w *Want) (_ []byte, err error) {
 	size := int(w.Block.Size)
-	if f.patched, err = delta.Apply(slices.Grow(f.patched[:0], size), old, difference, size); err != nil || !w.matches(f.patched) {
+	if f.patched, err = delta.Apply(slices.Grow(f.patched[:0], size), old, difference, size); err != nil || !w.learnsHash(f.patched) {
 		return nil, errBadDifference
 	}
 	return f.patched, nil
+}
+
+// learnsHash is matches. If w is for a whole file that turns out to be one block, it gives w the hash of that.
+func (w *Want) learnsHash(data []byte) bool {
+	if !w.Block.Hash.IsZero() {
+		return w.matches(data)
+	}
+	list := merkle.BlocksIn(data)
+	if list.Root() != w.Content {
+		return false
+	}
+	if len(list) == 1 {
+		w.Block = list[0]
+	}
+	return true
 }
 
 // differenceFrom returns a block as its difference from the data with the signature, or nil if that saves nothing. The

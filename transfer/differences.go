@@ -4,8 +4,10 @@ import (
 	"io"
 	"os"
 	"slices"
+	"sync"
 	"sync/atomic"
 
+	"resonate/beneath"
 	"resonate/internal/leaf/delta"
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -28,25 +30,55 @@ func (s blockStream) fetch(wants []syncproto.Want, old func(i int) []byte, got f
 	return s.Blocks(wants, func(i int, data []byte, err error) error { return got(i, data, len(data), err) })
 }
 
-// oldVersion returns the start of the file that a small job replaces, or nil.
-func (r *Receiver) oldVersion(j *Job) []byte {
+// oldVersions reads the files that the jobs of one batch replace. It is not safe for concurrent use.
+type oldVersions struct {
+	root *beneath.Root
+	buf  *[]byte // has what was read last, and room for more
+}
+
+var oldBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+func (r *Receiver) openOldVersions() oldVersions {
+	return oldVersions{r.o.Folder.Root, oldBuffers.Get().(*[]byte)}
+}
+
+// read returns the start of the file that a job replaces, or nil. That is valid until close.
+func (o oldVersions) read(j *Job) []byte {
 	if !j.Replaces || j.Entry.Size < delta.MinSize {
 		return nil
 	}
-	f, err := r.o.Folder.Root.Open(j.Path)
+	f, err := o.root.Open(j.Path)
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
-	return readSpan(f, merkle.Span{End: min(f.Opened().Size, j.Entry.Size+maxShift(j.Entry.Size))})
+	size := int(min(f.Opened().Size, j.Entry.Size+maxShift(j.Entry.Size)))
+	if size < minOld {
+		return nil
+	}
+	buf := *o.buf
+	if cap(buf)-len(buf) < size {
+		buf = make([]byte, 0, max(size, batchBytes))
+	}
+	n, _ := f.ReadAt(buf[len(buf):len(buf)+size], 0)
+	*o.buf = buf[:len(buf)+n]
+	return (*o.buf)[len(buf):]
 }
+
+func (o oldVersions) close() {
+	*o.buf = (*o.buf)[:0]
+	oldBuffers.Put(o.buf)
+}
+
+// minOld is the least number of old bytes that are of use.
+const minOld = delta.MinSize / 2
 
 // maxShift is how far around the place of a block its old bytes are looked for. It bounds the memory for them.
 func maxShift(size int64) int64 { return min(size, (delta.MaxOld-merkle.MaxBlock)/2) }
 
 // readSpan returns nil for a span that is too short to be of use, or cannot be read.
 func readSpan(f io.ReaderAt, s merkle.Span) []byte {
-	if s.End-s.Start < delta.MinSize/2 {
+	if s.End-s.Start < minOld {
 		return nil
 	}
 	data := make([]byte, s.End-s.Start)

@@ -6,6 +6,7 @@ import (
 
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/leaf/hashname"
 	"resonate/merkle"
 )
 
@@ -22,8 +23,7 @@ func (r *Receiver) WriteSmall() {
 	}
 }
 
-// writeSmall writes one file. The file keeps the suffix folder.Partial until it replaces another. If nothing exists at
-// its path, it is renamed there directly.
+// writeSmall writes the content that has come with an announcement.
 func (r *Receiver) writeSmall(j *Job) (disk index.Disk, err error) {
 	if j.Blocks, err = ListOfSmall(j.Path, j.Entry, j.Data); err != nil {
 		return disk, err
@@ -32,11 +32,21 @@ func (r *Receiver) writeSmall(j *Job) (disk index.Disk, err error) {
 		return disk, err
 	}
 	defer j.room.Release()
+	return r.writeWhole(j, j.Data)
+}
+
+// writeWhole writes the temporary file of a job from its verified content. A file that replaces none keeps the suffix
+// folder.Partial until it is renamed to its path.
+func (r *Receiver) writeWhole(j *Job, data []byte) (index.Disk, error) {
 	if err := j.room.Use(j.Entry.Size); err != nil {
-		return disk, err
+		return index.Disk{}, err
 	}
-	j.Temp += folder.Partial
-	disk, made, err := r.o.Folder.WriteWhole(j.Temp, j.Entry, j.Data)
+	if j.Replaces {
+		j.Temp = hashname.For(j.Temp, j.Entry.Content)
+	} else {
+		j.Temp += folder.Partial
+	}
+	disk, made, err := r.o.Folder.WriteWhole(j.Temp, j.Entry, data)
 	if err != nil && made {
 		r.removePartial(j.Temp)
 	}

@@ -55,7 +55,7 @@ func (r *Receiver) endFile(j *Job, err error) (disk index.Disk, _ error) {
 	}
 	err = errors.Join(err, j.file.Close())
 	if err == nil {
-		err = cmp.Or(r.o.Folder.Root.At("fetch.whole"), r.ctx.Err()) // after shutdown, the owner would not take it
+		err = r.mayHandOver()
 	}
 	if err == nil {
 		j.Temp, j.Patch = j.Temp+folder.Partial, patch
@@ -66,3 +66,6 @@ func (r *Receiver) endFile(j *Job, err error) (disk index.Disk, _ error) {
 	}
 	return disk, err
 }
+
+// mayHandOver returns an error if the owner would not take a complete file, as after shutdown.
+func (r *Receiver) mayHandOver() error { return cmp.Or(r.o.Folder.Root.At("fetch.whole"), r.ctx.Err()) }

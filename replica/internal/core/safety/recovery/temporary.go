@@ -10,6 +10,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/internal/files/samefile"
+	"resonate/internal/leaf/hashname"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/state/intent"
@@ -109,7 +110,7 @@ func (r *run) clearTemporary(incoming map[string]bool) error {
 	if err != nil {
 		return err
 	}
-	stands := r.inFolder()
+	expendable := r.expendable()
 	for _, e := range entries {
 		name := path.Join(folder.TmpDir, e.Name)
 		if r.Temps.IsPending(name) || incoming[name] || r.Parts.Recover(name) {
@@ -121,7 +122,7 @@ func (r *run) clearTemporary(incoming map[string]bool) error {
 		case err != nil:
 		case info.Kind == beneath.Dir && part: // a staged directory that was never committed
 			err = r.Folder.RemoveTree(name)
-		case info.Kind == beneath.Dir, !part && !stands(name):
+		case info.Kind == beneath.Dir, !part && !expendable(name):
 			err = r.place.ToHistoryOf(name, kept)
 		default:
 			kept = ""
@@ -134,18 +135,18 @@ func (r *run) clearTemporary(incoming map[string]bool) error {
 	return nil
 }
 
-// inFolder returns a function that reports whether the content of a temporary file is also in the folder. It says no
-// for an unreadable file, which may be a user's.
-func (r *run) inFolder() func(name string) bool {
+// expendable returns a function that reports whether a temporary file is empty, has the incoming content that it is
+// named after, or has a content that is also in the folder. It says no for an unreadable file, which may be a user's.
+func (r *run) expendable() func(name string) bool {
 	var buf []byte
-	known := sync.OnceValue(r.contents)
+	known, empty := sync.OnceValue(r.contents), merkle.BlockList{}.Root()
 	return func(name string) bool {
 		var hash merkle.Hash
 		var err error
 		if hash, buf, err = r.Folder.ContentOf(name, buf); err != nil {
 			return r.linkStands(name)
 		}
-		return slices.ContainsFunc(known()[hash], r.standsAt)
+		return hash == empty || hashname.Matches(name, hash) || slices.ContainsFunc(known()[hash], r.standsAt)
 	}
 }
 
