@@ -46,6 +46,10 @@ func segmentPath(dir string, number uint32) string {
 	return filepath.Join(dir, namePrefix+strconv.FormatUint(uint64(number), 10))
 }
 
+// readAhead is how many bytes scan reads at a header. That costs about as much as the system call, and has the next
+// headers if the texts are short. Long texts are skipped.
+const readAhead = 8 << 10
+
 // scan calls each for every record header in a segment, and returns the offset at which the valid records end. It stops
 // at the first invalid record, since a crash may have truncated the last one. A file without the magic string is empty.
 func scan(name string, each func(header)) (size int64, err error) {
@@ -66,19 +70,22 @@ func scan(name string, each func(header)) (size int64, err error) {
 		return 0, nil
 	}
 	size = int64(len(magic))
-	var b [headerSize]byte
-	for { // read only the headers, so that startup time depends on the number of texts, not their size
-		if _, err := f.ReadAt(b[:], size); err != nil {
-			return size, nil
+	buf, ahead := make([]byte, readAhead), []byte(nil) // ahead is what was read from size on
+	for {
+		if len(ahead) < headerSize {
+			n, _ := f.ReadAt(buf, size)
+			if ahead = buf[:n]; n < headerSize {
+				return size, nil
+			}
 		}
-		h, ok := parseHeader(b[:])
+		h, ok := parseHeader(ahead)
 		end := size + headerSize + int64(h.packed)
 		if !ok || end > info.Size() || end > 1<<32-1 {
 			return size, nil
 		}
 		h.offset = size
 		each(h)
-		size = end
+		size, ahead = end, ahead[min(end-size, int64(len(ahead))):]
 	}
 }
 

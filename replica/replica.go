@@ -380,7 +380,8 @@ func Open(o Options) (*Replica, error) {
 	r.tick = fsclock.Tick(p.Volume.Tick)
 	r.rollback = rollback.New(p, r.catalog, time.Duration(r.tick), r.loop, r.temps, rollbackHost{r}, r.log)
 	r.batches = batches.Load(p.State, r.rollback.Load(), r.log)
-	err = errors.Join(r.mountLocks.Load(), r.sessions.LoadMembers(), r.marks.Load(), r.openCache(), r.load(), r.pause.Load(), r.selection.Load())
+	err = errors.Join(r.mountLocks.Load(), r.sessions.LoadMembers(), r.marks.Load(), r.openCache(), r.bases.OpenBeside(r.load), r.pause.Load(),
+		r.selection.Load())
 	if err == nil { // these need the tree
 		err = errors.Join(r.splits.Load(), r.notes.ImportLogs(p.State, r.index))
 	}

@@ -13,6 +13,7 @@ import (
 	"cmp"
 	"errors"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -269,6 +270,17 @@ func (k *Keeper) pack(texts []bases.Text, files []file) {
 			k.fresh.Drop(texts)
 		})
 	})
+}
+
+// OpenBeside opens the store of an earlier run while load runs, which needs only one processor. The loop must not have
+// begun. Tend reports an error.
+func (k *Keeper) OpenBeside(load func() error) error {
+	var opening sync.WaitGroup
+	defer opening.Wait()
+	if _, err := os.Stat(k.Store.Dir); err == nil && k.enabled {
+		opening.Go(func() { _ = k.openOnce() })
+	}
+	return load()
 }
 
 // open opens the store.
