@@ -23,7 +23,11 @@ func notePath(kept string) string { return kept[:len(kept)-1] + "N" }
 
 // isShortened reports whether the name of a kept file may be a shortened one.
 func isShortened(kept string) bool {
-	base, _, ok := parseKept(path.Base(kept))
+	name := path.Base(kept)
+	if strings.Count(name, keptMark) < 2 {
+		return false
+	}
+	base, _, ok := parseKept(name)
 	return ok && shortened.MatchString(base)
 }
 

@@ -8,6 +8,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/leaf/hashname"
 	"resonate/internal/sys/room"
 	"resonate/merkle"
 	"resonate/transfer"
@@ -56,6 +57,8 @@ type groupPath struct {
 	temp  string
 	data  []byte // its inline content
 
+	displaces bool // a file is at its path
+
 	disk     index.Disk
 	blocks   merkle.BlockList
 	fromData bool // it was written from verified inline data
@@ -87,12 +90,13 @@ func (r *Replica) closeGroup(b *applyGroup) {
 	r.loop.Go(func() {
 		select {
 		case r.stagers <- struct{}{}:
-			defer func() { <-r.stagers }()
 		case <-r.ctx.Done():
 			return
 		}
 		r.writeGroup(b)
-		r.loop.Post(func() { r.flushGroup(b) })
+		r.prepareHistory(b)
+		<-r.stagers
+		r.loop.PostBulk(func() { r.flushGroup(b) })
 	})
 }
 
@@ -129,6 +133,8 @@ func (r *Replica) writeGroup(b *applyGroup) {
 		switch {
 		case !b.inPlace():
 			w.temp = b.temp + w.in.path[len(b.top):]
+		case w.displaces && w.data != nil:
+			w.temp = hashname.For(r.folder.TempName(), w.entry.Content)
 		case w.bundle != nil || w.data != nil:
 			w.temp = r.folder.TempName() + folder.Partial
 		default: // a deletion, or its content is fetched

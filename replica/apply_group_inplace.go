@@ -11,6 +11,7 @@ import (
 	"resonate/internal/files/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/inuse"
 	"resonate/replica/internal/core/disk/placer"
 	"resonate/replica/internal/core/safety/reread"
 	"resonate/transfer"
@@ -28,12 +29,10 @@ const (
 // joinsGroup adds a version to a group, if its next step is a plain change of one file.
 func (r *Replica) joinsGroup(in *incoming, s reconcile.Step, f *reconcile.Facts) bool {
 	writes := s.Do == reconcile.DoFetch && s.For == 0 && f.Told.Along
-	firstTry := in.phase == phaseQueued && !in.alone && !in.failed() && in.local == 0
-	isBulk := !in.edit && r.paths.count(inbound) >= minForGroups
-	if !writes && s.Do != reconcile.DoPut || !firstTry || !isBulk || !r.isPlainChange(in, s.Plan, f) {
+	if !writes && s.Do != reconcile.DoPut || !r.suitsGroup(in, s.Plan, f) {
 		return false
 	}
-	w := &groupPath{in: in, entry: in.theirs}
+	w := &groupPath{in: in, entry: in.theirs, displaces: f.Place.Left == merkle.File}
 	if w.data = in.want.Data; !writes {
 		w.data = nil
 	} else if w.data == nil {
@@ -42,6 +41,13 @@ func (r *Replica) joinsGroup(in *incoming, s reconcile.Step, f *reconcile.Facts)
 	in.phase = phaseStaged
 	r.groupWithRoom().add(w)
 	return true
+}
+
+// suitsGroup reports whether a version joins a group once its content is here.
+func (r *Replica) suitsGroup(in *incoming, plan reconcile.Plan, f *reconcile.Facts) bool {
+	firstTry := in.phase == phaseQueued && !in.alone && !in.failed() && in.local == 0
+	isBulk := !in.edit && r.paths.count(inbound) >= minForGroups
+	return firstTry && isBulk && r.isPlainChange(in, plan, f)
 }
 
 // isPlainChange reports whether a plan only creates, replaces or deletes a small file that nothing else depends on.
@@ -92,6 +98,17 @@ func (r *Replica) closeForming() {
 	if b := r.forming; b != nil {
 		r.forming = nil
 		r.closeGroup(b)
+	}
+}
+
+// prepareHistory runs on a worker, and creates the directories in the history that the commit of b needs.
+func (r *Replica) prepareHistory(b *applyGroup) {
+	made := ""
+	for _, w := range b.paths {
+		if dir := dirOf(w.in.path); w.displaces && dir != made {
+			r.temps.PrepareHistory(dir)
+			made = dir
+		}
 	}
 }
 
@@ -152,7 +169,11 @@ func (r *Replica) commitInPlace(b *applyGroup) {
 			singles = append(singles, in)
 		}
 	}
-	r.putAll(singles, dirs)
+	if r.o.CacheSize > 0 { // see keepSuperseded, which needs the time at which a file enters the history
+		r.putAll(singles, dirs)
+	} else {
+		r.temps.ArchiveBeside(func() { r.putAll(singles, dirs) })
+	}
 }
 
 // putAll applies versions whose contents and intents are durable.
@@ -160,8 +181,10 @@ func (r *Replica) putAll(versions []*incoming, dirs *beneath.Survey) {
 	now, puts := time.Now(), make([]placer.Prepared, len(versions))
 	r.bases.CountNew(len(versions), now)
 	err := r.placer.Together(func() error {
+		ahead := inuse.CheckAhead(r.root, r.filesAt(versions))
+		defer ahead.Stop()
 		for i, in := range versions {
-			puts[i] = r.prepareInGroup(in, dirs, now)
+			puts[i] = r.prepareInGroup(in, dirs, ahead.HasNoWriter(i), now)
 		}
 		return nil
 	})
@@ -180,8 +203,19 @@ func (r *Replica) putAll(versions []*incoming, dirs *beneath.Survey) {
 	}
 }
 
+// filesAt returns the path of each version that has a file there, and "" for the others.
+func (r *Replica) filesAt(versions []*incoming) []string {
+	paths := make([]string, len(versions))
+	for i, in := range versions {
+		if r.catalog.LastDisk(in.path).Kind == merkle.File {
+			paths[i] = in.path
+		}
+	}
+	return paths
+}
+
 // prepareInGroup prepares the put of a version, if that is still its next step. Otherwise the result does nothing.
-func (r *Replica) prepareInGroup(in *incoming, dirs *beneath.Survey, now time.Time) (none placer.Prepared) {
+func (r *Replica) prepareInGroup(in *incoming, dirs *beneath.Survey, noWriter bool, now time.Time) (none placer.Prepared) {
 	if r.at(in.path).first() != in {
 		return none
 	}
@@ -193,7 +227,7 @@ func (r *Replica) prepareInGroup(in *incoming, dirs *beneath.Survey, now time.Ti
 		return none
 	}
 	put := r.newPut(in.path, in.theirs, &in.content, nil)
-	if put.Away, put.Dirs = in.away, dirs; put.InPlace {
+	if put.Away, put.Dirs, put.NoWriter = in.away, dirs, noWriter; put.InPlace {
 		return none
 	}
 	if p, ready, _ := r.preparePut(put, noFlush); ready {

@@ -114,7 +114,7 @@ func (r *Replica) checkJournal(in *incoming, database string, s reconcile.Step) 
 	leadsToPut := s.Do == reconcile.DoPut || s.Do == reconcile.DoFetch && !r.isWaiting(in.path)
 	plainPut := leadsToPut && s.Plan == reconcile.Plan{Entry: in.theirs}
 	if leftToPut := plainPut && in.order != nil && !in.metWriter; !leftToPut { // see checkPut
-		if err := r.checkUnused(in.path, in.theirs, nil); err != nil {
+		if err := r.checkUnused(in.path, in.theirs, r.probe()); err != nil {
 			return err
 		}
 	}

@@ -33,7 +33,7 @@ func (r *Replica) mayPatch(in *incoming) bool {
 	case !e.Link.IsZero() || !mine.Link.IsZero() || e.Mode&folder.Unlocked != folder.Unlocked:
 	default:
 		info, err := r.root.Lstat(in.path)
-		return err == nil && info.Links == 1 && r.checkUnused(in.path, e, nil) == nil && !r.hasUnseenJournal(in)
+		return err == nil && info.Links == 1 && r.checkUnused(in.path, e, r.probe()) == nil && !r.hasUnseenJournal(in)
 	}
 	return false
 }

@@ -82,7 +82,7 @@ func (c *scriptPart) prepare() error {
 		err = r.asRecorded(c.Path, c.New)
 	}
 	if err == nil && c.was.Kind == merkle.File {
-		err = r.checkUnused(c.Path, c.New, nil)
+		err = r.checkUnused(c.Path, c.New, r.probe())
 	}
 	return err
 }

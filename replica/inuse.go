@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"resonate/beneath"
 	"resonate/internal/files/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -31,11 +30,9 @@ func (r *Replica) probe() inuse.Probe {
 	return inuse.Probe{Root: r.root, Mount: mount}
 }
 
-// checkUnused returns an error if putting e at path would take a file from a program. dirs may be nil.
-func (r *Replica) checkUnused(path string, e *merkle.Entry, dirs *beneath.Survey) error {
-	probe := r.probe()
-	probe.Dirs = dirs
-	if size := r.catalog.CurrentDisk(path).Size; dirs != nil { // a group has just compared the file with its record
+// checkUnused returns an error if putting e at path would take a file from a program.
+func (r *Replica) checkUnused(path string, e *merkle.Entry, probe inuse.Probe) error {
+	if size := r.catalog.CurrentDisk(path).Size; probe.Dirs != nil { // a group has just compared the file with its record
 		probe.NoDatabase = size > 0 && !unit.IsDatabaseSize(size) && unit.Named(path).Root == path
 	}
 	if renamed := !e.Live() && r.arrivedAs(path, e) != ""; renamed || reconcile.EditsInPlace(r.tree.Get(path), e) {
@@ -49,7 +46,9 @@ func (r *Replica) checkPut(put *placer.Put) error {
 	does := put.Action()
 	switch displaces := does == placer.Swap || does == placer.Remove; {
 	case displaces && put.CopyPath == "":
-		return r.checkUnused(put.Path, put.Entry, put.Dirs)
+		probe := r.probe()
+		probe.Dirs, probe.NoWriter = put.Dirs, put.NoWriter
+		return r.checkUnused(put.Path, put.Entry, probe)
 	case displaces, does == placer.Create && r.databaseOf(put.Path) != "":
 		return r.probe().Check(put.Path)
 	}
@@ -77,7 +76,7 @@ func (r *Replica) checkOpenFiles(in *incoming, s reconcile.Step) error {
 		return nil
 	}
 	if s.Do == reconcile.DoFetch && r.waiting.Has(in.path, in.theirs) { // the store keeps the only copy that is needed
-		if err := r.checkUnused(in.path, in.theirs, nil); err != nil {
+		if err := r.checkUnused(in.path, in.theirs, r.probe()); err != nil {
 			return err
 		}
 	}
@@ -95,7 +94,7 @@ func (r *Replica) checkOpenFiles(in *incoming, s reconcile.Step) error {
 			return inuse.Reason{File: in.path, Peer: p.Name}
 		}
 	case s.Do == reconcile.DoFetch && reported:
-		return r.checkUnused(in.path, in.theirs, nil)
+		return r.checkUnused(in.path, in.theirs, r.probe())
 	}
 	return nil
 }

@@ -154,7 +154,7 @@ func (r *Replica) mayTakeEntry(in *incoming, f *reconcile.Facts, now time.Time) 
 	if m, ok := editorAs[interface{ IsOpen(string) bool }](r); ok && reconcile.EditsInPlace(p.Agreed, in.theirs) && m.IsOpen(in.path) {
 		return false
 	}
-	return r.checkUnused(in.path, in.theirs, nil) == nil && r.asRecorded(in.path, in.theirs) == nil
+	return r.checkUnused(in.path, in.theirs, r.probe()) == nil && r.asRecorded(in.path, in.theirs) == nil
 }
 
 // vacate prepares the path of a file that is not downloaded for another file, or for none: its download ends, and an

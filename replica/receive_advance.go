@@ -210,8 +210,11 @@ func (r *Replica) getContent(in *incoming, s reconcile.Step, f *reconcile.Facts)
 		}
 		return false, err
 	}
-	if err := r.asRecorded(in.path, in.theirs); err != nil {
-		return false, err
+	// A group checks its paths when it is committed, and the difference from a small file costs little.
+	if checkedLater := f.Place.Left == merkle.File && r.suitsGroup(in, s.Plan, f); !checkedLater {
+		if err := r.asRecorded(in.path, in.theirs); err != nil {
+			return false, err
+		}
 	}
 	if f.Told.Fetched, err = r.linkFor(in, s.Plan); f.Told.Fetched || err != nil {
 		return true, err

@@ -69,6 +69,7 @@ type Probe struct {
 	Dirs  *beneath.Survey // if not nil, a faster way to find that a file has no companions
 
 	NoDatabase bool // the file that is checked is neither a database nor a journal
+	NoWriter   bool // the system has just been asked about it: see Ahead
 }
 
 // Check returns a Reason if a program has the file at path open for writing, or another file of its database. Where the
@@ -92,7 +93,7 @@ func (p Probe) CheckForUser(path string) error {
 // header only if a file with the name of a companion is open.
 func (p Probe) CheckEdit(path string) error {
 	for _, file := range filesOf(path, unit.ByName) {
-		if file != path && p.isMissing(file) {
+		if file == path && p.NoWriter || file != path && p.isMissing(file) {
 			continue
 		}
 		if p.hasWriter(file) && (file == path || slices.Contains(p.Files(path), file)) {

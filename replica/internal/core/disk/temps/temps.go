@@ -45,6 +45,7 @@ type Manager struct {
 	host   Host
 
 	strays map[string]stray // by temporary file
+	beside *archiving       // during ArchiveBeside
 }
 
 // New returns the Manager of a folder.
@@ -82,7 +83,9 @@ func (m *Manager) RemoveOrRetry(l beneath.Label, temp string) {
 // until the history can take it.
 func (m *Manager) ArchiveOrRetry(temp, path string) {
 	m.host.Unmark(temp)
-	if err := m.Archive(temp, path); err != nil {
+	if m.beside != nil {
+		m.handOver(m.beside, &displaced{temp: temp, path: path})
+	} else if err := m.Archive(temp, path); err != nil {
 		m.Retry(temp, path, err)
 	}
 }
@@ -143,6 +146,11 @@ func (m *Manager) Recover(path string) {
 	default:
 		m.ArchiveOrRetry(path, "lost+found/"+name)
 	}
+}
+
+// PrepareHistory creates the directory in the history for the files of dir. Any goroutine may call it.
+func (m *Manager) PrepareHistory(dir string) {
+	_ = m.root.MkdirAll("history.mkdir", merkle.Join(folder.HistoryDir, dir), 0o700) // Archive tries again, and reports it
 }
 
 // Archive moves the file at from to the history of the path p. Any goroutine may call it.

@@ -2,6 +2,8 @@ package temps
 
 import (
 	"errors"
+	"fmt"
+	"syscall"
 	"testing"
 	"time"
 
@@ -30,5 +32,30 @@ func TestStrayIsArchivedWhenItIsDue(t *testing.T) {
 	})
 	if kept := f.Folder.KeptVersions("f", 2); len(kept) != 1 || f.Read(kept[0].File) != "displaced" {
 		t.Errorf("the history has %v, want the displaced file", kept)
+	}
+}
+
+func TestArchiveBesideEndsWithAllInTheHistory(t *testing.T) {
+	for _, cause := range []error{nil, syscall.EIO} {
+		f, host := fixture.New(t), new(fakeHost)
+		m, temps := New(f.Folder, f.Loop, host), make([]string, 2*handOverSize+1)
+		for i := range temps {
+			temps[i] = f.Folder.TempName()
+			f.Write(temps[i], fmt.Sprint(i))
+		}
+		f.FailAt("history.move", cause)
+		f.Do(func() {
+			m.ArchiveBeside(func() {
+				for i, temp := range temps {
+					m.ArchiveOrRetry(temp, fmt.Sprint("d/f", i))
+				}
+			})
+			for i, temp := range temps {
+				kept := f.Folder.KeptVersions(fmt.Sprint("d/f", i), 2)
+				if archived := len(kept) == 1; archived != (cause == nil) || m.IsPending(temp) == archived || !errors.Is(host.cause, cause) {
+					t.Errorf("with the error %v, file %d: history %v, pending %v, reported %v", cause, i, kept, m.IsPending(temp), host.cause)
+				}
+			}
+		})
 	}
 }

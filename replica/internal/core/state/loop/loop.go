@@ -25,6 +25,7 @@ type Loop struct {
 	ctx     context.Context
 	calls   chan func()   // run by the loop, in order
 	urgent  chan func()   // run before those
+	bulk    chan struct{} // has a token while a function of PostBulk is queued or runs
 	ended   chan struct{} // closed by End
 	endOnce sync.Once
 	workers sync.WaitGroup
@@ -39,7 +40,7 @@ type Loop struct {
 func New(ctx context.Context) *Loop {
 	return &Loop{
 		ctx: ctx, calls: make(chan func(), 256), urgent: make(chan func()), ended: make(chan struct{}), timer: time.NewTimer(time.Hour),
-		afterEach: func() {},
+		bulk: make(chan struct{}, 1), afterEach: func() {},
 	}
 }
 
@@ -143,6 +144,19 @@ func (l *Loop) Drain() {
 func (l *Loop) Post(f func()) {
 	select {
 	case l.calls <- f:
+	case <-l.ended:
+	}
+}
+
+// PostBulk is Post for a function that takes milliseconds. It waits until the last such function has run, so that other
+// work waits for one of them at most.
+func (l *Loop) PostBulk(f func()) {
+	select {
+	case l.bulk <- struct{}{}:
+		l.Post(func() {
+			f()
+			<-l.bulk
+		})
 	case <-l.ended:
 	}
 }

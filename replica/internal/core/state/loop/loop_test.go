@@ -110,3 +110,22 @@ func TestDoFirstOvertakesQueuedCalls(t *testing.T) {
 		}
 	})
 }
+
+func TestCallWaitsForOneBulkFunction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, stop := start(t, func(time.Time) {})
+		defer stop()
+		ran, goOn := 0, make(chan struct{})
+		for range 3 {
+			go l.PostBulk(func() { <-goOn; ran++ })
+		}
+		synctest.Wait()
+		before := make(chan int, 1)
+		l.Post(func() { before <- ran })
+		close(goOn)
+		synctest.Wait()
+		if got := <-before; got != 1 || ran != 3 {
+			t.Errorf("%d bulk functions ran before the call and %d in all, want 1 and 3", got, ran)
+		}
+	})
+}
