@@ -477,6 +477,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	r.loop.Go(func() { r.keeper.Run(r.ctx) })
 	r.loop.WakeIn(markerInterval)
 	r.loop.AfterEach(r.passOnFindings)
+	r.tree.Root() // for the first hello, while the watches are added and the peers are dialled
 	loop.Run(r.loop, w.Batches(), r.observe, r.turn)
 	r.withdrawDeletions()
 	r.loop.End() // from now on no caller waits for the loop

@@ -81,7 +81,6 @@ func (r *Replica) load() error {
 		r.findMetadataDiffs(r.tree.Paths(), time.Now())
 	}
 	r.scheduleRepairs(time.Now())
-	r.tree.Root() // the first hello needs it, and would share the processors with the first scan
 	return nil
 }
 

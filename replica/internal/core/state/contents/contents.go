@@ -50,18 +50,27 @@ func (x *Index) HasSize(size int64) bool {
 }
 
 func (x *Index) build() {
-	if x.paths != nil {
-		return
+	if x.paths == nil {
+		x.fill(func(string, *merkle.Entry) {})
 	}
+}
+
+// fill walks the tree for add. It builds the index of the larger files on the way: that costs little beside the walk.
+func (x *Index) fill(add func(string, *merkle.Entry)) {
 	x.paths, x.sizes, x.stale = make(map[merkle.Hash]string), make(map[int64]bool), 0
 	for path, e := range x.catalog.Tree.All("") {
-		x.Note(path, e)
+		x.noteLarger(path, e)
+		add(path, e)
 	}
 }
 
 // Note records that path has the content of e from now on.
 func (x *Index) Note(path string, e *merkle.Entry) {
 	x.noteSmall(path, e)
+	x.noteLarger(path, e)
+}
+
+func (x *Index) noteLarger(path string, e *merkle.Entry) {
 	if x.paths == nil || e.Kind != merkle.File || e.Size < MinSize {
 		return
 	}

@@ -34,9 +34,7 @@ func (x *Index) FindSmall(path string, e *merkle.Entry) string {
 	}
 	if x.small == nil {
 		x.small = &smallIndex{in: make(map[uint32][2]uint32), dirs: []string{""}, numbers: map[string]uint32{"": 0}}
-		for path, e := range x.catalog.Tree.All("") {
-			x.small.add(path, e)
-		}
+		x.fill(x.small.add)
 		x.smallLimit = 2*x.small.size() + 1024
 	}
 	_, name := merkle.SplitPath(path)
