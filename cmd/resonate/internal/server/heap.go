@@ -25,11 +25,8 @@ const (
 	busyFor     = 3 // collections
 )
 
-// A pass gives all its memory back in a moment, and a user waits for it. It saves a tenth of its time by allowing more.
-const (
-	passGarbage = 96 << 20
-	passPercent = 1200 // at most
-)
+// A pass gives all its memory back in a moment, and a user waits for it. So its small heap may use all of leastGarbage.
+const passPercent = 1200 // at most
 
 // The move of a large tree multiplies the heap for some seconds. That growth does not stay, and early collections would
 // take a fifth of the move's time.
@@ -62,9 +59,9 @@ func (p *heapPacer) byGrowth(live uint64) int {
 	if live > p.most+p.most/32 {
 		p.most, p.growing = live, steadyAfter
 	}
-	if p.ofPass && (live < passGarbage || p.growing > 0) {
+	if p.ofPass && (live < leastGarbage || p.growing > 0) {
 		p.growing = max(p.growing-1, 0)
-		return int(min(max(100*passGarbage/max(live, 1), leastPercent), passPercent))
+		return int(min(max(100*leastGarbage/max(live, 1), leastPercent), passPercent))
 	}
 	if p.growing == 0 || live == 0 {
 		return defaultPercent
@@ -92,7 +89,7 @@ func (p *heapPacer) apply(ctx context.Context, env func(string) string) {
 	}
 	context.AfterFunc(ctx, func() { pacing.Store(false) })
 	if p.ofPass { // page faults would take a sixth of its time
-		preferHugePages(passGarbage + leastGarbage)
+		preferHugePages(2 * leastGarbage)
 	}
 	live, current := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}, defaultPercent
 	var collected func(struct{})

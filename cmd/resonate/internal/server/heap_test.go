@@ -30,7 +30,7 @@ func TestHeapPacer(t *testing.T) {
 	check("after a move", 96, 50)
 	p = heapPacer{ofPass: true}
 	check("a pass begins", 0, passPercent)
-	check("a pass", 48, 200)
-	check("a pass past its garbage", 192, 50)
+	check("a pass", 24, 200)
+	check("a pass past its garbage", 96, 50)
 	check("a large pass", 400, leastPercent)
 }
