@@ -26,8 +26,9 @@ package lineage
 //  3. It compares each intent with the disk. A swap that happened becomes the synced version, and one that
 //     did not is undone. A script's put is undone too, if neither the script nor a peer can know of it.
 //  4. It moves complete temporary files whose content is not in the tree to lost+found in the history. It removes
-//     partial files, and directories that were never in place, since no user has written to them. Partial downloads of
-//     large files stay, and are resumed (transfer/parts.go).
+//     partial files, those that have the content in their name (package hashname), and directories that were never in
+//     place, since no user has written to them. Partial downloads of large files stay, and are resumed
+//     (transfer/parts.go).
 //  5. It scans the folder. Whatever differs from the records was changed meanwhile, and is published.
 
 // After a power loss
