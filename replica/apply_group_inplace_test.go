@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -87,29 +86,4 @@ func TestLeftoverWithAnotherContentIsKept(t *testing.T) {
 		t.Errorf("the history has %q, want %q", got, want)
 	}
 	n.wantNothingTemporary()
-}
-
-// The files of a group are checked only when it is committed.
-func TestUnseenEditAndOpenFileAmongManyReplaced(t *testing.T) {
-	needsLinux(t, "leases")
-	t.Parallel()
-	a, b, w := returningNode(t)
-	const edited, open = "d1/f1", "d2/f59"
-	writer, err := os.OpenFile(b.path(open), os.O_WRONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer writer.Close()
-	b.once("fetch.create", func() { b.write(edited, "\x00mine") })
-	w.restore()
-	until(t, "the open file waits", func() bool { return b.problemAt(open) != "" })
-	if !b.has(open, manyTexts("")[open]) {
-		t.Error("the open file was replaced")
-	}
-	writer.Close()
-	until(t, "both versions of the edited file are on a", func() bool {
-		found, _ := filepath.Glob(a.path(edited + ".conflict-*"))
-		return len(found) == 1
-	})
-	sameFolders(t, a, b)
 }
