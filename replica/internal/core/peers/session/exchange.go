@@ -168,7 +168,10 @@ func (s *Manager) StartDiff(p *Peer) {
 // new, so the comparison ends at the root. If the roots do not become equal then, the next one is complete.
 func (s *Manager) startFirstDiff(p *Peer) {
 	s.StartDiff(p)
-	if root, ok := s.lastEqual[p.ID]; ok && root == p.Root && p.diff != nil && !p.SendOnly && !s.o.SendOnly {
+	if s.o.Lazy || s.o.SendOnly || p.SendOnly { // a lazy node has a use for the peer's older versions
+		return
+	}
+	if root, ok := s.lastEqual[p.ID]; ok && root == p.Root && p.diff != nil {
 		p.diffObsolete, p.diffed.mine = true, noRoot
 	}
 }
