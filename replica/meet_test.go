@@ -193,8 +193,8 @@ func TestEqualRootsEndAComparison(t *testing.T) {
 	}
 }
 
-// TestUnchangedPeerIsNotComparedAgain has a peer return with the root that both have had. Its answers then show a
-// difference all the same, which only the second comparison follows.
+// TestUnchangedPeerIsNotComparedAgain has a peer return with the root that both have had. Its answers still show a
+// difference. The first comparison skips it, and the second finds it.
 func TestUnchangedPeerIsNotComparedAgain(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "a", tree{"d/f": "base"})
