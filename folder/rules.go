@@ -504,4 +504,8 @@ func (s *Rules) OwnProblem() (file, cause, remedy string) {
 func (s *Rules) Holds(device uint64) bool { return device == s.device }
 
 // Reserve replaces the rule that recognises resonate's own paths. It is for tests, which simulate an earlier release.
-func (s *Rules) Reserve(rule func(path, name string) *ignore.Rule) { s.matcher.Reserve(rule) }
+func (s *Rules) Reserve(rule func(path, name string) *ignore.Rule) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.matcher.Reserve(rule)
+}

@@ -59,6 +59,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -205,8 +206,9 @@ type Replica struct {
 	flusher  *flush.Flusher // nil: the folder is in memory
 	lineage  *lineage.Lineage
 	shown    *unshown.Mark
-	watcher  *watcher.Watcher // set by Run: only the loop and its workers may use it
-	events   *events.Source   // the watcher, for all other goroutines
+	watcher  *watcher.Watcher // set by watch: only the loop and its workers may use it
+	watching sync.WaitGroup
+	events   *events.Source // the watcher, for all other goroutines
 	problems *problems.Set
 	waits    *inuse.Waits
 	waiting  *waiting.Store
@@ -453,6 +455,40 @@ func (r *Replica) Run(ctx context.Context) error {
 	if err := r.folder.NoteSocket(); err != nil {
 		return err
 	}
+	if err := r.watch(); err != nil {
+		return err
+	}
+	r.events.Start(r.watcher)
+	r.readers.Start()
+	for range smallWriters {
+		r.loop.Go(r.receiver.WriteSmall)
+	}
+	r.startScan("", true)
+	r.loop.Go(func() { r.keeper.Run(r.ctx) })
+	r.loop.WakeIn(markerInterval)
+	r.loop.AfterEach(r.passOnFindings)
+	r.tree.Root() // for the first hello, while the peers are dialled
+	loop.Run(r.loop, r.watcher.Batches(), r.observe, r.turn)
+	r.withdrawDeletions()
+	r.loop.End() // from now on no caller waits for the loop
+	if r.marks.Len() > 0 && r.checkMarker() {
+		r.marks.UndoAll()
+	}
+	r.dropFetched()
+	r.splits.Check()
+	r.editors.Save(r.catalog.CurrentDisk)
+	err := context.Cause(r.ctx)
+	if ctx.Err() != nil {
+		err = nil
+	}
+	return errors.Join(err, r.end(err == nil))
+}
+
+// watch starts the watcher, unless that is running. It ends when the folder is released.
+func (r *Replica) watch() error {
+	if r.watcher != nil {
+		return nil
+	}
 	w, err := watcher.New(watcher.Options{
 		Root: r.root.Name(), Skip: folder.IsOurs, Ignore: r.skipsWatch, Busy: r.busyWriting, Own: r.ownWrites.Has,
 		Untouched: r.ownWrites.Untouched, Sentinel: folder.WatchDir, Log: r.log,
@@ -463,35 +499,12 @@ func (r *Replica) Run(ctx context.Context) error {
 		return err
 	}
 	r.watcher = w
-	r.events.Start(w)
-	r.loop.Go(func() {
+	r.watching.Go(func() {
 		if err := w.Run(r.ctx); err != nil && r.ctx.Err() == nil {
 			r.stop(&stopError{fmt.Sprintf("watch %s: %v", r.root.Name(), err), err})
 		}
 	})
-	r.readers.Start()
-	for range smallWriters {
-		r.loop.Go(r.receiver.WriteSmall)
-	}
-	r.startScan("", true)
-	r.loop.Go(func() { r.keeper.Run(r.ctx) })
-	r.loop.WakeIn(markerInterval)
-	r.loop.AfterEach(r.passOnFindings)
-	r.tree.Root() // for the first hello, while the watches are added and the peers are dialled
-	loop.Run(r.loop, w.Batches(), r.observe, r.turn)
-	r.withdrawDeletions()
-	r.loop.End() // from now on no caller waits for the loop
-	if r.marks.Len() > 0 && r.checkMarker() {
-		r.marks.UndoAll()
-	}
-	r.dropFetched()
-	r.splits.Check()
-	r.editors.Save(r.catalog.CurrentDisk)
-	err = context.Cause(r.ctx)
-	if ctx.Err() != nil {
-		err = nil
-	}
-	return errors.Join(err, r.end(err == nil))
+	return nil
 }
 
 // A Mode says which way changes go between this node and its peers.

@@ -23,6 +23,7 @@ func (r *Replica) end(clean bool) error {
 	}
 	go func() {
 		r.loop.Drain()
+		r.watching.Wait()
 		err := r.finalCommit(clean)
 		if clean {
 			r.checkpoints.Finish(soon)
@@ -53,6 +54,8 @@ func (r *Replica) Close() {
 
 // releaseFolder closes all files, and releases the claim on the folder.
 func (r *Replica) releaseFolder() {
+	r.stop(nil)
+	r.watching.Wait()
 	if r.intents != nil {
 		r.intents.Close()
 	}

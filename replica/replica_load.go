@@ -110,6 +110,9 @@ func (r *Replica) openIndex() (err error) {
 
 // loadRecords loads all records, and repairs the index if needed.
 func (r *Replica) loadRecords() error {
+	if r.index.Meta().Clean { // else the changes of the recovery would be reported like a user's
+		_ = r.watch() // it walks the folder meanwhile; after an error, Run tries again
+	}
 	err := r.readIndex()
 	if !errors.Is(err, index.ErrDamaged) {
 		return err
