@@ -81,3 +81,24 @@ func TestLacking(t *testing.T) {
 	slow.SendOnly = true
 	want("all that accept changes", false, "")
 }
+
+func TestNoSearchWithoutAnAnswer(t *testing.T) {
+	f := fixture.New(t)
+	e := f.Sync("f", "content")
+	sessions := fakepeer.Sessions(t, f)
+	tr, p := New(f.Folder.Marker.Node, f.Catalog, f.Loop, sessions, nil), fakepeer.Add(sessions, "peer", nil)
+	f.Do(func() {
+		sessions.LazyMembers()[p.ID], sessions.SeenByMembers()[p.ID] = true, e.Version.Vector
+		p.Seen = e.Version.Vector
+		f.Catalog.SetScanned(true)
+		f.Catalog.NoteKnown(p.Seen)
+		tr.delivery.arriving = true // a search would reset it
+		tr.TendDelivery(t.Context(), time.Now())
+	})
+	f.Until(func() bool { return !tr.delivery.running })
+	f.Do(func() {
+		if d := tr.delivery; !d.arriving || d.next.IsZero() || f.Catalog.Undelivered() != 1 {
+			t.Errorf("searched: %v; the next try: %v; undelivered: %d", !d.arriving, d.next, f.Catalog.Undelivered())
+		}
+	})
+}

@@ -16,8 +16,11 @@ import (
 // deliveryShare is how many times as long as the work of a search the pause after it is.
 const deliveryShare = 20
 
-// longestDeliveryRest limits the pause between searches, which doubles while the peers report nothing.
-const longestDeliveryRest = 10 * time.Minute
+// The limits of the pause between searches, which doubles while the peers report nothing.
+const (
+	shortestDeliveryRest = shortfallInterval / 4
+	longestDeliveryRest  = 10 * time.Minute
+)
 
 // delivery is the state of this file.
 type delivery struct {
@@ -85,8 +88,12 @@ func (t *Tracker) TendDelivery(ctx context.Context, now time.Time) {
 			d.asked[p] = t.stateOf(p)
 		}
 		t.loop.Go(func() {
-			if !s.getPromise(ctx, last) {
+			switch {
+			case s.getPromise(ctx, last):
+			case s.anyAnswers():
 				s.findLeftOut(ctx, last)
+			default: // as while a returning peer scans its folder
+				t.loop.Post(func() { d.next = time.Now().Add(shortestDeliveryRest) })
 			}
 			t.loop.Post(func() { d.running = false })
 		})
@@ -102,6 +109,11 @@ func (s *soleSearch) getPromise(ctx context.Context, last merkle.Stamp) bool {
 		s.failed[p] = err != nil
 		return s.loop.Do(ctx, func() { covers = s.StoresTree(p) && s.stateOf(p).knows >= last }) == nil && covers
 	})
+}
+
+// anyAnswers reports whether a peer has answered getPromise. If none has, a search would learn nothing.
+func (s *soleSearch) anyAnswers() bool {
+	return slices.ContainsFunc(s.others, func(p *session.Peer) bool { return !s.failed[p] })
 }
 
 // findLeftOut tells the catalog which files of this node, up to last, no peer stores. A file that was on another disk
@@ -146,7 +158,7 @@ func (s *soleSearch) findLeftOut(ctx context.Context, last merkle.Stamp) {
 		}
 		s.catalog.NoteStoredExcept(last, entries)
 		s.delivery.arriving = arriving
-		s.delivery.next = time.Now().Add(max(shortfallInterval/4, deliveryShare*work))
+		s.delivery.next = time.Now().Add(max(shortestDeliveryRest, deliveryShare*work))
 	})
 }
 
