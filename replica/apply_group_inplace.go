@@ -118,7 +118,7 @@ func (r *Replica) takeContents(b *applyGroup) {
 		if w.fromData && w.err == nil {
 			r.discardContent(w.in)
 			w.in.content = placer.Written(w.temp, w.disk, w.blocks)
-			r.bases.Keep(w.in.path, w.entry.Content, w.data)
+			r.bases.Adopt(w.in.path, w.entry.Content, w.data)
 		}
 		if w.in.content.Ready() || errors.Is(w.err, transfer.ErrOtherBytes) {
 			w.in.want.Data = nil
@@ -184,7 +184,7 @@ func (r *Replica) putAll(versions []*incoming, dirs *beneath.Survey) {
 		ahead := inuse.CheckAhead(r.root, r.filesAt(versions))
 		defer ahead.Stop()
 		for i, in := range versions {
-			puts[i] = r.prepareInGroup(in, dirs, ahead.HasNoWriter(i), now)
+			puts[i] = r.prepareInGroup(in, dirs, ahead.Closed(i, dirs), now)
 		}
 		return nil
 	})
@@ -215,7 +215,8 @@ func (r *Replica) filesAt(versions []*incoming) []string {
 }
 
 // prepareInGroup prepares the put of a version, if that is still its next step. Otherwise the result does nothing.
-func (r *Replica) prepareInGroup(in *incoming, dirs *beneath.Survey, noWriter bool, now time.Time) (none placer.Prepared) {
+// closed is the stat of its file, if that is known to have no writer.
+func (r *Replica) prepareInGroup(in *incoming, dirs *beneath.Survey, closed *beneath.Info, now time.Time) (none placer.Prepared) {
 	if r.at(in.path).first() != in {
 		return none
 	}
@@ -223,11 +224,11 @@ func (r *Replica) prepareInGroup(in *incoming, dirs *beneath.Survey, noWriter bo
 	f := r.facts(in.path, r.at(in.path), now)
 	s, o := r.step(in, &f, now)
 	in.phase = phaseQueued
-	if s.Do != reconcile.DoPut || o.exists() || f.Change.Found || !r.isPlainChange(in, s.Plan, &f) || !r.isUntouched(in.path, dirs) {
+	if s.Do != reconcile.DoPut || o.exists() || f.Change.Found || !r.isPlainChange(in, s.Plan, &f) || !r.isUntouched(in.path, dirs, closed) {
 		return none
 	}
 	put := r.newPut(in.path, in.theirs, &in.content, nil)
-	if put.Away, put.Dirs, put.NoWriter = in.away, dirs, noWriter; put.InPlace {
+	if put.Away, put.Dirs, put.NoWriter = in.away, dirs, closed != nil; put.InPlace {
 		return none
 	}
 	if p, ready, _ := r.preparePut(put, noFlush); ready {
@@ -236,9 +237,16 @@ func (r *Replica) prepareInGroup(in *incoming, dirs *beneath.Survey, noWriter bo
 	return none
 }
 
-// isUntouched reports whether asRecorded would surely accept a path. Unlike that, it starts no scan.
-func (r *Replica) isUntouched(path string, dirs *beneath.Survey) bool {
-	info, err := dirs.Lstat(path)
+// isUntouched reports whether asRecorded would surely accept a path. Unlike that, it starts no scan. known is the
+// path's stat, or nil.
+func (r *Replica) isUntouched(path string, dirs *beneath.Survey, known *beneath.Info) bool {
+	var info beneath.Info
+	var err error
+	if known != nil {
+		info = *known
+	} else {
+		info, err = dirs.Lstat(path)
+	}
 	if have := r.catalog.LastDisk(path); have.Kind != 0 {
 		return err == nil && folder.SameDisk(have, info) && !r.reread.Has(path, reread.Boot) && r.attributesAsRecorded(path, info)
 	}

@@ -116,7 +116,7 @@ func (r *Replica) fetched(in *incoming, res fetcher.Result, now time.Time) {
 			return
 		}
 		in.content = placer.Written(res.Job.Temp, res.Disk, res.Job.Blocks)
-		r.bases.Keep(in.path, in.theirs.Content, res.Data)
+		r.bases.Adopt(in.path, in.theirs.Content, res.Data)
 	case fetcher.Missing: // usually the peer has another version by now, and will announce it
 		in.tries++
 		in.pause(reconcile.ForSource, now.Add(in.want.RetryAfter(now.Sub(in.came))))

@@ -55,7 +55,7 @@ func (r *Replica) fitsDatabase(in *incoming) bool {
 		survey := r.root.Survey()
 		defer survey.Close()
 		// This is asked in each turn, so it must not start a scan, which would cause the next turn.
-		return r.isUntouched(database, survey) && r.senderWithOther(in, database) == nil
+		return r.isUntouched(database, survey, nil) && r.senderWithOther(in, database) == nil
 	}
 	return !r.hasUnseenJournal(in)
 }

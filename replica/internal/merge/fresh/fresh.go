@@ -3,7 +3,6 @@
 package fresh
 
 import (
-	"bytes"
 	"time"
 
 	"resonate/bases"
@@ -59,12 +58,12 @@ func (t *Texts) Use(path string, h merkle.Hash) bool {
 	return x != nil
 }
 
-// Add keeps a copy of a text that is not here yet.
+// Add keeps a text that is not here yet. The caller must not change data afterwards.
 func (t *Texts) Add(path string, h merkle.Hash, data []byte, now time.Time) {
 	if t.byHash == nil {
 		t.byHash = make(map[merkle.Hash]*text)
 	}
-	x := &text{bases.Text{Hash: h, Data: bytes.Clone(data)}, path, now}
+	x := &text{bases.Text{Hash: h, Data: data}, path, now}
 	t.byHash[h], t.queue = x, append(t.queue, x)
 	t.size += len(data)
 }

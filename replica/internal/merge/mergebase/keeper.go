@@ -10,6 +10,7 @@
 package mergebase
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"log/slog"
@@ -150,16 +151,30 @@ func (k *Keeper) wants(path string) bool {
 	return inGit
 }
 
-// Keep keeps a content of a path that the caller has in memory anyway.
+// Keep keeps a copy of a content of a path that the caller has in memory anyway.
 func (k *Keeper) Keep(path string, h merkle.Hash, data []byte) {
+	if k.isNewText(path, h, data) {
+		k.fresh.Add(path, h, bytes.Clone(data), time.Now())
+	}
+}
+
+// Adopt is Keep without the copy, for data that nobody changes and that is not part of a larger buffer.
+func (k *Keeper) Adopt(path string, h merkle.Hash, data []byte) {
+	if k.isNewText(path, h, data) {
+		k.fresh.Add(path, h, data, time.Now())
+	}
+}
+
+// isNewText reports whether a content is to be added to those in memory. It remembers one that is no text.
+func (k *Keeper) isNewText(path string, h merkle.Hash, data []byte) bool {
 	if !k.Enabled() || !k.wants(path) || len(data) == 0 || len(data) > bases.MaxText || k.fresh.Full() || k.fresh.Use(path, h) {
-		return
+		return false
 	}
 	if textmerge.Check(data) != nil {
 		k.noteNoText(h)
-		return
+		return false
 	}
-	k.fresh.Add(path, h, data, time.Now())
+	return true
 }
 
 // noteNoText remembers that a content is no text.

@@ -10,33 +10,57 @@ import (
 // An Ahead shares the checks of many files between two processors. Its owner checks them from the first on, and a
 // worker from the last, until they meet.
 type Ahead struct {
-	noWriter []atomic.Bool
-	reached  atomic.Int64 // by the owner
-	worker   sync.WaitGroup
+	root    *beneath.Root
+	paths   []string
+	closed  []atomic.Pointer[beneath.Info]
+	reached atomic.Int64 // by the owner
+	worker  sync.WaitGroup
 }
 
 // CheckAhead starts the worker for some paths. It skips empty ones. The caller must call Stop.
 func CheckAhead(root *beneath.Root, paths []string) *Ahead {
-	a := &Ahead{noWriter: make([]atomic.Bool, len(paths))}
+	a := &Ahead{root: root, paths: paths, closed: make([]atomic.Pointer[beneath.Info], len(paths))}
 	a.worker.Go(func() {
+		dirs := root.Survey()
+		defer dirs.Close()
 		for i := len(paths) - 1; int64(i) > a.reached.Load(); i-- {
-			if paths[i] != "" {
-				busy, err := root.BusyWriting(paths[i])
-				a.noWriter[i].Store(!busy && err == nil)
-			}
+			a.closed[i].Store(a.check(i, dirs))
 		}
 	})
 	return a
 }
 
-// HasNoWriter reports whether the worker has found that no program has file i open for writing.
-func (a *Ahead) HasNoWriter(i int) bool {
+// Closed returns the stat of file i if no program is seen to have it open for writing. It returns nil if one has, or
+// if the file cannot be opened. dirs belongs to the caller.
+func (a *Ahead) Closed(i int, dirs *beneath.Survey) *beneath.Info {
 	a.reached.Store(int64(i))
-	return a.noWriter[i].Load()
+	if info := a.closed[i].Load(); info != nil {
+		return info
+	}
+	return a.check(i, dirs)
+}
+
+func (a *Ahead) check(i int, dirs *beneath.Survey) *beneath.Info {
+	if a.paths[i] == "" {
+		return nil
+	}
+	f, err := dirs.Open(a.paths[i])
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	if a.root.BusyWritingTo(f) {
+		return nil
+	}
+	info := f.Opened()
+	if a.root.Seen != nil { // as in Lstat
+		info = a.root.Seen(info)
+	}
+	return &info
 }
 
 // Stop ends the worker.
 func (a *Ahead) Stop() {
-	a.reached.Store(int64(len(a.noWriter)))
+	a.reached.Store(int64(len(a.paths)))
 	a.worker.Wait()
 }

@@ -19,12 +19,23 @@ func TestAheadClearsOnlyClosedFiles(t *testing.T) {
 	}
 	defer writer.Close()
 	paths := []string{"", "open", "closed", "missing", ""}
-	a := CheckAhead(f.Folder.Root, paths)
-	defer a.Stop()
-	a.worker.Wait()
-	for i, path := range paths {
-		if got := a.HasNoWriter(i); got != (path == "closed") {
-			t.Errorf("%q has no writer: %v", path, got)
+	dirs := f.Folder.Root.Survey()
+	defer dirs.Close()
+	want, err := dirs.Lstat("closed")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, who := range []string{"worker", "owner"} {
+		a := CheckAhead(f.Folder.Root, paths)
+		a.worker.Wait()
+		if who == "owner" {
+			clear(a.closed)
 		}
+		for i, path := range paths {
+			if got := a.Closed(i, dirs); (got != nil) != (path == "closed") || got != nil && *got != want {
+				t.Errorf("checked by the %s, %q has the stat %v", who, path, got)
+			}
+		}
+		a.Stop()
 	}
 }
