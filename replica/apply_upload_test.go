@@ -11,7 +11,6 @@ import (
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/replica/internal/core/peers/barriers"
-	"resonate/replica/internal/core/peers/session"
 )
 
 // withLocks gives n a lock table of its own at each start.
@@ -100,16 +99,20 @@ func TestPutAsksThePeers(t *testing.T) {
 		t.Error("nobody was asked")
 	}
 	var asked *barriers.Barrier
-	a.inLoop(func(r *Replica) {
-		for _, p := range r.peers {
-			p.Compared, p.Silence = false, session.Silence{}
+	askUncompared := func(r *Replica) {
+		p := r.peers[b.replica().Node()]
+		if p.Silence.Waiting() {
+			return
 		}
+		p.Compared = false
 		asked = r.barriers.AskAll(locking.Scope{})
-		for _, p := range r.peers {
-			if p.Compared = true; p.Silence.Waiting() && !p.Comparing() {
-				t.Error("a peer was asked of which it is not known what it had when its session began")
-			}
+		if p.Compared = true; p.Silence.Waiting() && !p.Comparing() {
+			t.Error("a peer was asked of which it is not known what it had when its session began")
 		}
+	}
+	until(t, "the peer owes no answer", func() bool {
+		a.inLoop(askUncompared)
+		return asked != nil
 	})
 	heard := 0
 	until(t, "the peer has answered", func() (passed bool) {
