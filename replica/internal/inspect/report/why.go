@@ -257,7 +257,7 @@ func (r *Reporter) whoHas(path string, e *merkle.Entry, incoming []Incoming) (ou
 		}
 		h := control.PeerHas{ID: n.String(), Name: r.sessions.MemberName(n), Has: "not known", Cause: "not connected; at last contact it had not seen this version"}
 		if r.sessions.SeenByMembers()[n].Covers(e.Version.Vector) {
-			h.Seen = !e.Live() || !r.catalog.IsOwnChange(path, e) || !r.catalog.IsUndelivered(e)
+			h.Seen = !e.Live() || !r.catalog.IsOwnChange(path, e) || !r.catalog.IsUndelivered(path, e)
 			h.Cause = "not connected; at last contact it had seen this version, or a later one"
 		}
 		out = append(out, h)

@@ -150,10 +150,10 @@ func (s *soleSearch) findLeftOut(ctx context.Context, last merkle.Stamp) {
 		}
 	}
 	s.loop.Post(func() {
-		var entries []*merkle.Entry
+		entries := make(map[string]*merkle.Entry)
 		for _, f := range left {
 			if merkle.SameEntry(s.tree.Get(f.Path), f.Entry) && s.mayBeOnlyHere(f.Path, f.Entry) {
-				entries = append(entries, f.Entry)
+				entries[f.Path] = f.Entry
 			}
 		}
 		s.catalog.NoteStoredExcept(last, entries)
@@ -164,7 +164,7 @@ func (s *soleSearch) findLeftOut(ctx context.Context, last merkle.Stamp) {
 
 func (s *soleSearch) mayBeOnlyHere(path string, e *merkle.Entry) bool {
 	allAnswer := len(s.Unasked) == 0 && !slices.ContainsFunc(s.others, func(p *session.Peer) bool { return s.failed[p] })
-	if s.catalog.IsUndelivered(e) {
+	if s.catalog.IsUndelivered(path, e) {
 		return s.Lack(path, e) != syncproto.LackNotDownloaded && s.Lack(path, e) != syncproto.LackUnselected
 	}
 	return allAnswer && s.isCandidate(path, e)

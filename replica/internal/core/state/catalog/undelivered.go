@@ -3,6 +3,7 @@ package catalog
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"hash/fnv"
 	"os"
 	"time"
 
@@ -27,14 +28,16 @@ type undelivered struct {
 	saved   time.Time
 }
 
-// A fileKey identifies a version of a file, also after a move.
+// A fileKey identifies a version of a file. Files that were published together have the same stamp.
 type fileKey struct {
-	stamp   merkle.Stamp
-	content uint64
+	stamp merkle.Stamp
+	path  uint64 // its hash
 }
 
-func keyOf(e *merkle.Entry) fileKey {
-	return fileKey{e.Version.Stamp, binary.BigEndian.Uint64(e.Content[:])}
+func keyOf(path string, e *merkle.Entry) fileKey {
+	h := fnv.New64a()
+	h.Write([]byte(path))
+	return fileKey{e.Version.Stamp, h.Sum64()}
 }
 
 // loadUndelivered applies the saved state to the loaded tree.
@@ -75,7 +78,7 @@ func (u *undelivered) save() {
 	}
 	b := binary.BigEndian.AppendUint64(make([]byte, 4), uint64(u.stored))
 	for k := range u.leftOut {
-		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(k.stamp)), k.content)
+		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(k.stamp)), k.path)
 	}
 	binary.BigEndian.PutUint32(b, crc32.ChecksumIEEE(b[4:]))
 	u.changed, u.saved = os.WriteFile(u.path, b, 0o600) != nil, time.Now()
@@ -126,9 +129,13 @@ func (cat *Catalog) IsOwnChange(path string, e *merkle.Entry) bool {
 }
 
 // IsUndelivered reports whether a file or link of this node is not known to be on another disk.
-func (cat *Catalog) IsUndelivered(e *merkle.Entry) bool {
-	_, left := cat.undelivered.leftOut[keyOf(e)]
-	return left || e.Version.Stamp > cat.undelivered.stored
+func (cat *Catalog) IsUndelivered(path string, e *merkle.Entry) bool {
+	u := &cat.undelivered
+	if after := e.Version.Stamp > u.stored; after || len(u.leftOut) == 0 {
+		return after
+	}
+	_, left := u.leftOut[keyOf(path, e)]
+	return left
 }
 
 // countUndelivered adds n for an entry, which may be nil, if it counts.
@@ -141,8 +148,8 @@ func (cat *Catalog) countUndelivered(path string, e *merkle.Entry, n int32) {
 		}
 	case e.Version.Stamp > u.stored:
 		u.live.add(e.Version.Stamp, n)
-	case cat.IsUndelivered(e) && u.leftOut[keyOf(e)]+int(n) >= 0:
-		u.leftOut[keyOf(e)] += int(n)
+	case cat.IsUndelivered(path, e) && u.leftOut[keyOf(path, e)]+int(n) >= 0:
+		u.leftOut[keyOf(path, e)] += int(n)
 		u.leftOutSum += int(n)
 	}
 }
@@ -175,12 +182,12 @@ func (cat *Catalog) NoteStored(last merkle.Stamp) {
 }
 
 // NoteStoredExcept is NoteStored with exceptions, which replace the earlier ones.
-func (cat *Catalog) NoteStoredExcept(last merkle.Stamp, leftOut []*merkle.Entry) {
+func (cat *Catalog) NoteStoredExcept(last merkle.Stamp, leftOut map[string]*merkle.Entry) {
 	cat.NoteStored(last)
 	u := &cat.undelivered
 	u.whole, u.leftOut, u.leftOutSum, u.changed = 0, make(map[fileKey]int), len(leftOut), true
-	for _, e := range leftOut {
-		u.leftOut[keyOf(e)]++
+	for path, e := range leftOut {
+		u.leftOut[keyOf(path, e)]++
 	}
 }
 
