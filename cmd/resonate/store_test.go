@@ -366,6 +366,7 @@ func TestStoreBesidePeers(t *testing.T) {
 	paired, far := w.machine("paired", a), w.machine("far")
 	a.start(envLocks + "=" + clusterLocks)
 	paired.start()
+	w.expect(paired, 0, "", "wait") // until the two have met, either folder's ID may change
 	w.create(a)
 	w.awaitStatus(paired, "a store that it does not use", func(s control.Status) bool { return !s.Store.Joined && len(s.Peers) == 1 })
 	w.put(paired, map[string]string{"from-paired": "paired"})
