@@ -14,6 +14,7 @@
 //   - Which version is shown, and open waits for: expected_linux.go. When an arriving file is read in parts:
 //     arriving_linux.go.
 //   - How a request waits without the kernel's lock of its directory: deferred_linux.go.
+//   - How an invalidation waits for that lock: dirlock_linux.go.
 //   - Which readers keep a version through a peer's edit: keep_linux.go.
 //   - When O_TRUNC reaches the folder, and the file the peers: rewrite_linux.go.
 //   - Which names the fsync of a directory waits for: dirsync_linux.go. When events are read: events_linux.go.

@@ -443,6 +443,7 @@ func (n *node) nameChanged(name string) {
 	if !stays && n.m.o.Far == nil && !child.isFar() {
 		n.dropChild(name, child)
 	}
+	n.m.dirLocks.await(n)
 	n.m.server.EntryNotify(n.id, name)
 	if child != nil {
 		child.invalidate(child.isDir())

@@ -43,6 +43,7 @@ type Mount struct {
 	listings    listings
 	stale       staleNames
 	deferred    deferred
+	dirLocks    dirLocks
 	steady      steady
 	lockers     lockers
 	former      formerLockers
@@ -102,7 +103,7 @@ func New(o Options) (_ *Mount, err error) {
 	m.loadFormerLockers()
 	m.invalidator = newInvalidator(o.Store)
 	defer protectMountPoint(o.Dir)()
-	if m.server, err = fuse.NewServer(preparing{&server{fuse.NewDefaultRawFileSystem(), m}}, o.Dir, mountOptions(o)); err != nil {
+	if m.server, err = fuse.NewServer(noting{preparing{&server{fuse.NewDefaultRawFileSystem(), m}}}, o.Dir, mountOptions(o)); err != nil {
 		m.closeStore()
 		return nil, cannotMount(o.Dir, err)
 	}

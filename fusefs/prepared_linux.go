@@ -5,8 +5,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A preparing server is what the kernel talks to. It carries out what an open has left pending before a request that
-// depends on it (rewrite_linux.go), and answers for the earlier inodes of a node (keep_linux.go).
+// A preparing server carries out what an open has left pending before a request that depends on it (rewrite_linux.go),
+// and answers for the earlier inodes of a node (keep_linux.go).
 type preparing struct{ *server }
 
 // GetAttr implements fuse.RawFileSystem.

@@ -1,0 +1,108 @@
+package fusefs
+
+import (
+	"sync"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+)
+
+// The kernel locks a directory during a request that changes a name in it, and the invalidation of a name waits for
+// that lock. No signal ends this wait. If the daemon were killed then, it could neither answer the request nor exit. So
+// an invalidation first waits here for the requests that the mount knows of.
+
+// dirLocks are the directories that the kernel has locked for requests in progress.
+type dirLocks struct {
+	mu     sync.Mutex
+	byNode map[*node]*sync.WaitGroup // of the latest request
+}
+
+// note notes a request until end is called. A directory may be nil.
+func (l *dirLocks) note(dirs ...*node) (end func()) {
+	request := new(sync.WaitGroup)
+	request.Add(1)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.byNode == nil {
+		l.byNode = make(map[*node]*sync.WaitGroup)
+	}
+	for _, n := range dirs {
+		l.byNode[n] = request
+	}
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		for _, n := range dirs {
+			if l.byNode[n] == request {
+				delete(l.byNode, n)
+			}
+		}
+		request.Done()
+	}
+}
+
+// await waits for the request that has a directory locked. It does not wait for later ones, which might never end.
+func (l *dirLocks) await(dir *node) {
+	l.mu.Lock()
+	request := l.byNode[dir]
+	l.mu.Unlock()
+	if request != nil {
+		request.Wait()
+	}
+}
+
+// A noting server notes the locks of the requests that change names.
+type noting struct{ preparing }
+
+// Create implements fuse.RawFileSystem.
+func (s noting) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, out *fuse.CreateOut) fuse.Status {
+	defer s.dirLocks.note(s.node(in.NodeId))()
+	return s.preparing.Create(cancel, in, name, out)
+}
+
+// Mkdir implements fuse.RawFileSystem.
+func (s noting) Mkdir(cancel <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
+	defer s.dirLocks.note(s.node(in.NodeId))()
+	return s.preparing.Mkdir(cancel, in, name, out)
+}
+
+// Mknod implements fuse.RawFileSystem.
+func (s noting) Mknod(cancel <-chan struct{}, in *fuse.MknodIn, name string, out *fuse.EntryOut) fuse.Status {
+	defer s.dirLocks.note(s.node(in.NodeId))()
+	return s.preparing.Mknod(cancel, in, name, out)
+}
+
+// Symlink implements fuse.RawFileSystem.
+func (s noting) Symlink(cancel <-chan struct{}, in *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
+	defer s.dirLocks.note(s.node(in.NodeId))()
+	return s.preparing.Symlink(cancel, in, target, name, out)
+}
+
+// Link implements fuse.RawFileSystem.
+func (s noting) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
+	defer s.dirLocks.note(s.node(in.NodeId))()
+	return s.preparing.Link(cancel, in, name, out)
+}
+
+// Unlink implements fuse.RawFileSystem.
+func (s noting) Unlink(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
+	defer s.dirLocks.note(s.node(in.NodeId))()
+	return s.preparing.Unlink(cancel, in, name)
+}
+
+// Rmdir implements fuse.RawFileSystem. The kernel also locks the directory that is removed.
+func (s noting) Rmdir(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
+	parent := s.node(in.NodeId)
+	defer s.dirLocks.note(parent, parent.child(name))()
+	return s.preparing.Rmdir(cancel, in, name)
+}
+
+// Rename implements fuse.RawFileSystem. The kernel also locks a directory that is replaced, or gets another parent.
+func (s noting) Rename(cancel <-chan struct{}, in *fuse.RenameIn, name, newName string) fuse.Status {
+	from, to := s.node(in.NodeId), s.node(in.Newdir)
+	locked := []*node{from, to, to.child(newName)}
+	if from != to {
+		locked = append(locked, from.child(name))
+	}
+	defer s.dirLocks.note(locked...)()
+	return s.preparing.Rename(cancel, in, name, newName)
+}

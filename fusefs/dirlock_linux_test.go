@@ -1,0 +1,48 @@
+package fusefs
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"resonate/internal/testkit/level"
+)
+
+// A stalling folder grants each lock when a function has returned.
+type stalling struct {
+	shelf
+	stall func()
+}
+
+func (s stalling) Hold(context.Context, Claim) (Hold, error) {
+	s.stall()
+	return unshared{}, nil
+}
+
+// A daemon that is killed while the kernel blocks its invalidation never exits.
+func TestInvalidationWaitsForARenameOutsideTheKernel(t *testing.T) {
+	level.E2E(t)
+	var store string
+	_, store, dir := mounted(t, stalling{stall: func() {
+		if err := os.Remove(filepath.Join(store, "other")); err != nil {
+			return // the rename's second lock
+		}
+		stacks := make([]byte, 1<<20)
+		for end := time.Now().Add(20 * time.Second); time.Now().Before(end); time.Sleep(time.Millisecond) {
+			if strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "(*dirLocks).await") {
+				return
+			}
+		}
+		t.Error("the invalidation does not wait for the request")
+	}})
+	for _, name := range []string{"f", "other"} {
+		must(t, os.WriteFile(filepath.Join(store, name), nil, 0o644))
+		_, err := os.Stat(filepath.Join(dir, name))
+		must(t, err)
+	}
+	must(t, os.Rename(filepath.Join(dir, "f"), filepath.Join(dir, "g")))
+}
