@@ -105,7 +105,7 @@ func (r *Replica) missingFor(w *waiter) error {
 	case w.found:
 	case !r.catalog.Scanned():
 		return errScanning
-	case r.evidence.EventsMissing(r.scans > 0):
+	case r.eventsMissing():
 		return errComparing
 	}
 	w.found = true

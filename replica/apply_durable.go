@@ -72,13 +72,13 @@ func (r *Replica) flushEnded(in *incoming, err error) {
 }
 
 // expireFlushes restarts the versions that were flushed but not applied: the next commit drops their intents.
-func (a *applying) expireFlushes() {
-	for _, in := range a.justFlushed {
+func (r *Replica) expireFlushes() {
+	for _, in := range r.justFlushed {
 		if in.phase == phaseFlushed {
 			in.phase = phaseQueued
 		}
 	}
-	a.justFlushed = nil
+	r.justFlushed = nil
 }
 
 // intendNow logs an intent, and returns when it is durable.

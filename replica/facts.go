@@ -38,7 +38,7 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 		Undoable: r.rollback.Covers(path), Fenced: r.mountLocks.Defers(path), Lingers: p.is(deletePending), Misfit: p.is(metadataDiffers),
 		Node: reconcile.Node{
 			Policy: r.o.Policy, Locks: r.permits.LastState(), Paused: r.pause.On(),
-			Recovering: !r.catalog.Scanned() && (r.unclean || r.backups.judging()),
+			Recovering: !r.catalog.Scanned() && (r.unclean || r.judgesBackup()),
 			Connected:  len(r.peers) > 0, Quiet: now.Sub(r.sessions.LastChange),
 		},
 	}
@@ -52,7 +52,7 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 		f.Change = reconcile.Change{
 			Found: true, Attrs: c.attrs, Cause: c.cause, Judged: c.judged, InCommand: r.batches.Covers(path), Together: c.set != nil || c.early,
 			Gathers: c.gathers(), Awaits: r.lockAwaited(path), Old: c.old, Waived: c.waived,
-			Early: r.awaitsReview(c), Backdated: r.backups.delays(c),
+			Early: r.awaitsReview(c), Backdated: r.awaitsRestore(c),
 		}
 		if r.at(c.order.Awaited).is(unsteady) { // that may take long
 			f.Change.Awaits = cmp.Or(f.Change.Awaits, reconcile.ForUnit)

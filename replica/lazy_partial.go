@@ -25,7 +25,7 @@ func (r *Replica) FetchAhead(ctx context.Context, path string) (*Coming, error) 
 }
 
 func (r *Replica) partialReader(host partial.Host) *partial.Reader {
-	return &partial.Reader{Loop: r.loop, Sessions: r.sessions, Receiver: r.receiver, Host: host, Log: r.log}
+	return &partial.Reader{Loop: r.loop, Sessions: r.sessions, Receiver: r.transfers, Host: host, Log: r.log}
 }
 
 // Read is Await for a program that only reads. If the transfer takes long, it returns the version as soon as that can

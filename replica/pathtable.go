@@ -28,12 +28,14 @@ type factIndex struct {
 var atRest = pathState{pathExtra: new(pathExtra)}
 
 // at returns the state of a path, for reading. It is valid until the table is changed.
-func (s *state) at(path string) *pathState {
-	if p := s.paths.states[path]; p != nil {
+func (t *pathTable) at(path string) *pathState {
+	if p := t.states[path]; p != nil {
 		return p
 	}
 	return &atRest
 }
+
+func (r *Replica) at(path string) *pathState { return r.paths.at(path) }
 
 // is reports whether the path has any of the facts in f.
 func (p *pathState) is(f fact) bool { return p.facts&f != 0 }

@@ -50,7 +50,7 @@ func TestPathTableIsLikeMaps(t *testing.T) {
 		}
 		for i := range 12 {
 			path := fmt.Sprint(i)
-			if p := s.at(path); (p.change != nil) != want[changedHere][path] || p.retryAt.IsZero() == want[retrying][path] {
+			if p := s.paths.at(path); (p.change != nil) != want[changedHere][path] || p.retryAt.IsZero() == want[retrying][path] {
 				t.Fatalf("%s has the change %v and the time %v, which are not what was stored", path, p.change, p.retryAt)
 			}
 		}

@@ -59,12 +59,6 @@ type burstGuard struct {
 	stampBefore merkle.Stamp // the last one that was issued before the changes began to wait
 }
 
-func (p *publishing) init(b reconcile.Burst) {
-	p.rescan = make(map[string]bool)
-	p.guard.Burst = b
-	p.scanLane.scan, p.adoptLane.scan = true, true
-}
-
 // publishAll publishes changes as one operation: one stamp.
 func (r *Replica) publishAll(out []*change, token merkle.Token) {
 	if len(out) == 0 {
@@ -217,7 +211,7 @@ func (r *Replica) setSyncedSilently(path string, e *merkle.Entry) (old *merkle.E
 	}
 	r.restorer.Modes.Note(path, old, e)
 	if r.enter(path, e); !old.Live() {
-		r.moveJournalsAlong(path, e)
+		r.onNewPath(path, e)
 	}
 	if old == nil {
 		r.bases.CountNew(1, r.sessions.LastChange)

@@ -71,7 +71,7 @@ func (r *Replica) isBack(h *heldChange, c *change) bool {
 func (r *Replica) triage() triage.Rules {
 	return triage.Rules{
 		ReceiveOnly: r.o.Mode == Receive, Burst: r.guard.Burst,
-		Catalog: r.catalog, Metadata: &r.metadata, Backups: r.backups.Guard, Units: &r.heldUnits,
+		Catalog: r.catalog, Metadata: &r.metadata, Backups: r.backups, Units: &r.heldUnits,
 	}
 }
 
@@ -84,7 +84,7 @@ func (r *Replica) forTriage(c *change) triage.Change {
 
 // withhold acts on the verdict of package triage, and reports whether that keeps a change from being published.
 func (r *Replica) withhold(c *change) bool {
-	r.backups.noteChange(c)
+	r.watchForRestore(c)
 	rules := r.triage()
 	v := rules.Judge(r.forTriage(c))
 	if p := r.at(c.path); p.is(onHoldBefore) || p.held.awaitsPeer() || v.Do == triage.Nothing {

@@ -35,7 +35,7 @@ func (r *Replica) holdUnits() {
 
 // awaitedInUnit returns the file that an incoming version waits for, because its unit is held or may yet be; or "".
 func (r *Replica) awaitedInUnit(in *incoming) string {
-	if r.review.MayHoldUnit(in.path) || r.backups.readsDatabaseOf(in.path) {
+	if r.review.MayHoldUnit(in.path) || r.readsRestoredDatabase(in.path) {
 		u, _ := unit.Of(in.path, unit.ByName)
 		return u.Root
 	}

@@ -40,7 +40,7 @@ func (r *Replica) matchRenames() {
 		}
 		more = r.expandDecided() || r.scanProvisional()
 		if more && r.review.Open() && r.catalog.Scanned() {
-			reviewHost{r}.noteUnread()
+			r.reviewUnread()
 		}
 	}
 }

@@ -58,7 +58,7 @@ func (r *Replica) tendMoves(now time.Time) {
 	if len(ended) > 0 {
 		r.scanAfterMoves(ended)
 		r.matchRenames()
-		reviewHost{r}.noteUnread()
+		r.reviewUnread()
 		r.nextFlush = time.Time{}
 		r.loop.WakeIn(0)
 	}

@@ -16,6 +16,13 @@ import (
 // A subtree that was read enters the tree in one step. Its directories are ordinary changes. The files follow them
 // under one lock and stamp. A file becomes a separate change only if it is special, or if its directory has to wait.
 
+// collectSubtrees continues with the subtrees that were read since the last turn.
+func (r *Replica) collectSubtrees() {
+	for t := range r.finishedSubtrees {
+		r.subtreeRead(t)
+	}
+}
+
 // subtreeRead continues with a subtree whose files have all been read.
 func (r *Replica) subtreeRead(t *subtree) {
 	dirs := make(map[string]bool, len(t.portions))

@@ -66,7 +66,7 @@ func (r *Replica) accept(c *change) bool {
 
 // noteAccepted notes what a change has to wait for: the review of the first scan, the guard, and its directory.
 func (r *Replica) noteAccepted(c *change) {
-	reviewHost{r}.note(c)
+	r.markEarly(c)
 	if r.isDestructive(c) {
 		r.guard.lastFound = time.Now()
 	}

@@ -80,8 +80,8 @@ func (h unitChanges) Find(found func()) {
 		if err := r.watcher.SyncDirs(r.ctx, inRepository); err != nil {
 			r.log.Debug("publishing a repository before all events have arrived", "cause", err)
 		}
-		w := &waiter{upTo: stageFound}
-		if r.loop.AwaitEvery(r.ctx, time.Second, func() bool { return r.missingFor(w) == nil }) == nil {
+		allFound := func() bool { return r.catalog.Scanned() && !r.eventsMissing() }
+		if r.loop.AwaitEvery(r.ctx, time.Second, allFound) == nil {
 			r.loop.Post(found)
 		}
 	})

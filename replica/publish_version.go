@@ -80,7 +80,7 @@ type newVersion struct {
 func (o operation) commit(v newVersion) {
 	r := o.r
 	o.entered()
-	r.reviewLost(v)
+	r.onOwnVersion(v)
 	r.bases.NoteReplaced(v.path, v.base, v.entry)
 	r.bases.NoteBase(v.path, v.joint) // before the next, which is needed more often and is to be dropped later
 	r.bases.NoteReplaced(v.path, v.merged, v.entry)

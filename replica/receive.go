@@ -147,12 +147,6 @@ type applying struct {
 	justFlushed     []*incoming            // in this turn
 }
 
-func (a *applying) init() {
-	a.inBatches = make(map[batchID]*inBatch)
-	a.openBatches = make(map[*peer]*inBatch)
-	a.bundlesIn = make(map[*incoming]bool)
-}
-
 // enqueue queues a version that a peer has announced.
 func (r *Replica) enqueue(in *incoming) {
 	r.keepDocument(in)

@@ -275,14 +275,14 @@ func (r *Replica) commitBundle(w *groupPath) {
 }
 
 // bundledElsewhere returns the directory whose bundle brings a content, or "".
-func (a *applying) bundledElsewhere(content merkle.Hash) string {
-	if a.bundledContents == nil && len(a.bundlesIn) > 0 {
-		a.bundledContents = make(map[merkle.Hash]string)
-		for in := range a.bundlesIn {
+func (r *Replica) bundledElsewhere(content merkle.Hash) string {
+	if r.bundledContents == nil && len(r.bundlesIn) > 0 {
+		r.bundledContents = make(map[merkle.Hash]string)
+		for in := range r.bundlesIn {
 			for i := range in.bundle.files {
-				a.bundledContents[in.bundle.files[i].Content] = in.path
+				r.bundledContents[in.bundle.files[i].Content] = in.path
 			}
 		}
 	}
-	return a.bundledContents[content]
+	return r.bundledContents[content]
 }

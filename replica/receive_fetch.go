@@ -37,7 +37,7 @@ type fetching struct {
 func (r *Replica) initFetcher() {
 	r.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)
 	r.fetcher = fetcher.New(fetcher.Config{
-		Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Receiver: r.receiver, Contents: r.contents,
+		Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Receiver: r.transfers, Contents: r.contents,
 		Shelf: r.shelf, Waiting: r.waiting, Parts: r.parts, History: &r.search.history, Peers: r.peers, Lazy: r.lazy, Room: r.room,
 	})
 	r.forScripts = make(map[*fetcher.Want]func(string, error))

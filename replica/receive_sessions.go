@@ -71,7 +71,7 @@ func (r *Replica) AwaitAlone(ctx context.Context) error {
 func (r *Replica) initSessions() {
 	o, notes, due := r.o, new(reconcile.Notes), new(reconcile.Notes)
 	r.sessions = session.New(session.Options{
-		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Journal: r.audit, Receiver: r.receiver,
+		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Journal: r.audit, Receiver: r.transfers,
 		Problems: r.problems, Host: sessionHost{r}, Work: sessionHost{r}, Log: r.log, OldLists: &r.oldLists,
 		StoredBlocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 		SendOnly:     o.Mode == Send, ReceiveOnly: o.Mode == Receive, Witness: o.Witness, Lazy: o.Lazy,

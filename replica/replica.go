@@ -96,6 +96,7 @@ import (
 	"resonate/replica/internal/core/peers/unitorder"
 	"resonate/replica/internal/core/safety/firstscan"
 	"resonate/replica/internal/core/safety/hold"
+	"resonate/replica/internal/core/safety/oldfolder"
 	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/core/safety/triage"
 	"resonate/replica/internal/core/safety/undelete"
@@ -197,25 +198,25 @@ func (e *stopError) Unwrap() []error { return []error{ErrStopped, e.cause} }
 
 // A Replica is one folder on one machine. Make it with Open, and Run it once.
 type Replica struct {
-	o        Options
-	log      *slog.Logger
-	folder   *folder.Folder
-	root     *beneath.Root
-	index    *index.Index
-	intents  *index.Intents
-	flusher  *flush.Flusher // nil: the folder is in memory
-	lineage  *lineage.Lineage
-	shown    *unshown.Mark
-	watcher  *watcher.Watcher // set by watch: only the loop and its workers may use it
-	watching sync.WaitGroup
-	events   *events.Source // the watcher, for all other goroutines
-	problems *problems.Set
-	waits    *inuse.Waits
-	waiting  *waiting.Store
-	editors  *editors.List
-	receiver *transfer.Receiver
-	self     merkle.NodeID
-	started  time.Time
+	o         Options
+	log       *slog.Logger
+	folder    *folder.Folder
+	root      *beneath.Root
+	index     *index.Index
+	intents   *index.Intents
+	flusher   *flush.Flusher // nil: the folder is in memory
+	lineage   *lineage.Lineage
+	shown     *unshown.Mark
+	watcher   *watcher.Watcher // set by watch: only the loop and its workers may use it
+	watching  sync.WaitGroup
+	events    *events.Source // the watcher, for all other goroutines
+	problems  *problems.Set
+	waits     *inuse.Waits
+	waiting   *waiting.Store
+	editors   *editors.List
+	transfers *transfer.Receiver
+	self      merkle.NodeID
+	started   time.Time
 
 	loop *loop.Loop
 	ctx  context.Context // ends with Run
@@ -275,6 +276,11 @@ type Replica struct {
 	unlockedMoves documents.Unlocked
 	renamedHere   func(from, to string) // see OnRename
 
+	// The only calls that lead upward.
+	onNewPath         func(path string, e *merkle.Entry)
+	onOwnVersion      func(newVersion)
+	onFirstScanListed func()
+
 	*resolver
 	state // owned by the loop
 }
@@ -299,14 +305,15 @@ type state struct {
 	pins   *pins.Set
 	search searchState
 
-	merging    int64                // the sum of the sizes of the texts that are being merged
-	relinked   map[merkle.Hash]bool // IDs of hard links of which a name was recorded again since all was at rest
-	dirBarrier deleteBarrier
-	locks      *desk.Desk // nil: no change needs a lock
-	backups    backupGuard
-	doubts     doubting
-	waiters    int       // callers of Wait
-	nextMarker time.Time // when the marker is checked next
+	merging           int64                // the sum of the sizes of the texts that are being merged
+	relinked          map[merkle.Hash]bool // IDs of hard links of which a name was recorded again since all was at rest
+	dirBarrier        deleteBarrier
+	locks             *desk.Desk // nil: no change needs a lock
+	backups           *oldfolder.Guard
+	generationChecked generationCheck
+	doubts            doubting
+	waiters           int       // callers of Wait
+	nextMarker        time.Time // when the marker is checked next
 }
 
 // Open claims the folder and loads its state. It refuses a folder that another daemon has claimed, that is inside
@@ -328,9 +335,10 @@ func Open(o Options) (*Replica, error) {
 	}
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
 	r.loop = loop.New(r.ctx) // from here on, deferred work is scheduled on the loop
+	r.onNewPath, r.onOwnVersion, r.onFirstScanListed = r.moveJournalsAlong, r.reviewLost, r.triageFound
 	r.initState()
 	r.room = room.New(p.Root)
-	r.receiver = transfer.NewReceiver(room.NewContext(r.ctx, r.room), transfer.Options{
+	r.transfers = transfer.NewReceiver(room.NewContext(r.ctx, r.room), transfer.Options{
 		Folder: p, Post: r.loop.Post, Leave: func(temp string, cause error) { r.temps.Retry(temp, "", cause) },
 		Blocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 	})
@@ -416,7 +424,9 @@ func (r *Replica) initState() {
 	r.marks = marks.New(r.folder, r.catalog, r.loop, marksHost{r}, r.log)
 	r.temps = temps.New(r.folder, r.loop, tempsHost{r})
 	r.audit = auditlog.New(r.folder, r.catalog, r.loop, r.problems, auditHost{r}, r.log)
-	r.publishing.init(r.o.Burst)
+	r.rescan = make(map[string]bool)
+	r.guard.Burst = r.o.Burst
+	r.scanLane.scan, r.adoptLane.scan = true, true
 	r.heldUnits = hold.Units{Folder: r.folder, Tree: r.tree, At: r.heldAt, Any: func() bool { return r.paths.count(onHold) > 0 }}
 	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
 	r.bases = mergebase.New(merges, r.folder, r.catalog, r.loop, basesHost{r}, r.log)
@@ -426,7 +436,8 @@ func (r *Replica) initState() {
 		Host: gitHost{conflictsHost{r}}, Log: r.log,
 	})
 	r.inbox, r.outbox = unitorder.NewInbox(r.askAboutUnit), unitorder.NewOutbox(&r.catalog.Tree, unitChanges{r})
-	r.applying.init()
+	r.inBatches, r.openBatches = make(map[batchID]*inBatch), make(map[*peer]*inBatch)
+	r.bundlesIn = make(map[*incoming]bool)
 	r.metadata = metadata.Rules{Folder: r.folder, Catalog: r.catalog, Tick: &r.tick, KeepOwner: r.o.KeepOwner}
 	r.contents = contents.New(r.catalog, longFile)
 	r.links, r.relinked = hardlinks.New(r.catalog), make(map[merkle.Hash]bool)
@@ -461,7 +472,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	r.events.Start(r.watcher)
 	r.readers.Start()
 	for range smallWriters {
-		r.loop.Go(r.receiver.WriteSmall)
+		r.loop.Go(r.transfers.WriteSmall)
 	}
 	r.startScan("", true)
 	r.loop.Go(func() { r.keeper.Run(r.ctx) })

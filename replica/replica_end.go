@@ -15,7 +15,7 @@ const carriedEndTime = time.Minute
 // from the intents what this one would have written.
 func (r *Replica) end(clean bool) error {
 	r.sessions.CloseAll()
-	r.receiver.Close()
+	r.transfers.Close()
 	limit := cmp.Or(r.o.EndTime, endTime)
 	done, soon := make(chan error, 1), time.Now().Add(limit/3)
 	if r.folder.Carried {

@@ -38,7 +38,7 @@ func (r *Replica) load() error {
 	r.reread.Begin(meta, r.unclean)
 	r.metadata.Begin(meta)
 	r.lineage = lineage.New(r.self, r.root, r.log, meta.Crash)
-	r.backups = newBackupGuard(r, meta)
+	r.backups = r.newBackupGuard(meta)
 	if meta.Crash != nil { // the last run may have issued no stamp, and new versions must not fall into their own gap
 		r.catalog.Stamps.Above(meta.Crash.Floor)
 	}

@@ -12,21 +12,20 @@ import (
 // A reviewHost is a replica as package firstscan needs it.
 type reviewHost struct{ r *Replica }
 
-// note marks a change as early if the review has to see it.
-func (h reviewHost) note(c *change) {
-	r := h.r
+// markEarly marks a change as early if the review has to see it.
+func (r *Replica) markEarly(c *change) {
 	if !r.review.Open() || c.cause != reconcile.Edited {
 		return
 	}
 	replaces := c.attrs == nil || r.isDestructive(c) || !r.tree.Get(c.path).Live() && firstscan.Overrides(c.path)
 	// An event of a directory reveals its missing files, and a peer's version a changed one, before the scan does.
-	beforeStart := c.scan || c.attrs != nil && h.predatesStart(c.disk.CTime) || !r.catalog.Scanned() && (c.attrs == nil || r.unclean)
+	beforeStart := c.scan || c.attrs != nil && r.predatesStart(c.disk.CTime) || !r.catalog.Scanned() && (c.attrs == nil || r.unclean)
 	if c.early = c.early || replaces && (beforeStart || r.review.MayHoldUnit(c.path)); c.early {
 		r.review.NoteChange(c.path)
 	}
 }
 
-func (h reviewHost) predatesStart(ctime int64) bool { return ctime < h.r.started.UnixNano() }
+func (r *Replica) predatesStart(ctime int64) bool { return ctime < r.started.UnixNano() }
 
 // awaitsReview reports whether a change waits for the review, or is in a directory that replaced a file by such a one.
 func (r *Replica) awaitsReview(c *change) bool {
@@ -38,27 +37,26 @@ func (r *Replica) awaitsReview(c *change) bool {
 	return false
 }
 
-// scanned is called when the first scan has listed the whole folder.
-func (h reviewHost) scanned() {
-	r := h.r
+// firstScanListed is called when the first scan has listed the whole folder.
+func (r *Replica) firstScanListed() {
 	for _, path := range r.paths.sorted(onHoldBefore) { // the scan skips a path that is as recorded, or is unknown and gone
 		if !r.at(path).is(beingRead) {
 			r.scanPath(path, true)
 		}
 	}
-	h.noteUnread()
+	r.reviewUnread()
 }
 
-// noteUnread makes the review wait for the files that are being read.
-func (h reviewHost) noteUnread() {
-	for path := range h.r.paths.with(beingRead) {
-		h.r.review.NoteUnread(path)
+// reviewUnread makes the review wait for the files that are being read.
+func (r *Replica) reviewUnread() {
+	for path := range r.paths.with(beingRead) {
+		r.review.NoteUnread(path)
 	}
 }
 
 func (h reviewHost) Reading(path string) bool {
 	s := h.r.at(path).hashing
-	return s != nil && !s.resting() && (!s.event || h.predatesStart(s.info.CTime))
+	return s != nil && !s.resting() && (!s.event || h.r.predatesStart(s.info.CTime))
 }
 
 func (h reviewHost) Candidates() (files []firstscan.File) {

@@ -61,7 +61,7 @@ type lane struct {
 }
 
 // lanes returns all lanes, the most urgent first.
-func (p *publishing) lanes() [3]*lane { return [...]*lane{&p.eventLane, &p.adoptLane, &p.scanLane} }
+func (r *Replica) lanes() [3]*lane { return [...]*lane{&r.eventLane, &r.adoptLane, &r.scanLane} }
 
 // mayReadWhole reports whether a directory is new, and nobody needs to know of each file in it.
 func (r *Replica) mayReadWhole(dir string) bool {
@@ -155,6 +155,19 @@ func (r *Replica) readSubtrees(now time.Time) {
 		l.reading = l.begin(r.readers, r.reports)
 		if l.reading.Done() { // it has only directories
 			r.loop.WakeIn(0)
+		}
+	}
+}
+
+// finishedSubtrees takes the subtrees that were read from their lanes, and yields them.
+func (r *Replica) finishedSubtrees(yield func(*subtree) bool) {
+	for _, l := range r.lanes() {
+		if t := l.reading; t != nil && t.Done() {
+			l.reading = nil
+			l.files -= t.files
+			if !yield(t) {
+				return
+			}
 		}
 	}
 }

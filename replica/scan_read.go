@@ -55,7 +55,7 @@ func (r *Replica) hash(path string, info beneath.Info, scan bool) {
 	}
 }
 
-// collectReads continues with the files and subtrees that were read since the last turn.
+// collectReads continues with the files that were read since the last turn.
 func (r *Replica) collectReads() {
 	if results := r.readers.Results(); len(results) > 0 {
 		survey := r.root.Survey()
@@ -63,13 +63,6 @@ func (r *Replica) collectReads() {
 			r.hashed(&results[i], survey)
 		}
 		survey.Close()
-	}
-	for _, l := range r.lanes() {
-		if t := l.reading; t != nil && t.Done() {
-			l.reading = nil
-			l.files -= t.files
-			r.subtreeRead(t)
-		}
 	}
 }
 

@@ -81,10 +81,13 @@ func (r *Replica) scanWithParents(path string) {
 	}
 }
 
+// eventsMissing reports whether there may be changes that only a scan which is due can find.
+func (r *Replica) eventsMissing() bool { return r.evidence.EventsMissing(r.scans > 0) }
+
 // scansToAwait returns the value of scansEnded from which on a path that a scan now finds missing counts as deleted.
 // Where events are missing, only the scans that are due can show it under another name.
 func (r *Replica) scansToAwait() int {
-	if !r.evidence.EventsMissing(r.scans > 0) {
+	if !r.eventsMissing() {
 		return 0
 	}
 	return r.scansEnded + 1 + len(r.rescan)

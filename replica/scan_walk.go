@@ -113,9 +113,9 @@ func (r *Replica) scanEnded(dir string, first bool, begun time.Time) {
 	r.scanHeld(dir)
 	if first {
 		r.expandAll(func(d *goneDir) bool { return d.newName == "" })
-		reviewHost{r}.scanned()
-		r.triageFound() // its rules depend on whether the first scan has found a change
-		if r.unclean || r.backups.judging() || r.review.Open() || r.paths.count(beingRead) > 0 {
+		r.firstScanListed()
+		r.onFirstScanListed() // its rules depend on whether the first scan has found a change
+		if r.unclean || r.judgesBackup() || r.review.Open() || r.paths.count(beingRead) > 0 {
 			r.retryAll() // incoming versions have waited for this scan
 		}
 		r.catalog.SetScanned(true)

@@ -75,7 +75,7 @@ func (r *Replica) restrains(one restraint, paths []string) bool {
 	case unclean:
 		return r.unclean
 	case versionsLost:
-		return r.lineage.Saved() != nil || r.backups.judging()
+		return r.lineage.Saved() != nil || r.judgesBackup()
 	case receiveOnly:
 		return r.o.Mode == Receive
 	case onDemand:

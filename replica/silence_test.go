@@ -35,7 +35,7 @@ func TestPeerWhoseDiskHangs(t *testing.T) {
 			want := tree{"f": noise(6, size)}
 			a, b := startNode(t, "a", want), newNode(t, "b", nil)
 			until(t, "f is agreed", func() bool { return a.entry("f") != nil })
-			b.tune = func(r *Replica) { r.receiver.Silence = 300 * time.Millisecond }
+			b.tune = func(r *Replica) { r.transfers.Silence = 300 * time.Millisecond }
 			b.start()
 			l := newLiar(b, 0x11)
 			disk := hangs{make(chan struct{}, 1), make(chan struct{})}

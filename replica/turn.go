@@ -15,6 +15,7 @@ import (
 func (r *Replica) turn(now time.Time) {
 	r.collectFetched(now)
 	r.collectReads()
+	r.collectSubtrees()
 	r.passOnFindings()
 	r.tendFolder(now)
 	r.scanMarked()
@@ -125,7 +126,7 @@ func (r *Replica) tendIncoming(now time.Time) {
 
 // tidy does chores that depend on nothing else, in any order.
 func (r *Replica) tidy(now time.Time) {
-	r.backups.tend(now)
+	r.tendBackups(now)
 	r.deletions.Tend(now)
 	r.temps.Tend(now)
 	if r.catalog.Scanned() && r.paths.count(inbound) == 0 {
