@@ -21,14 +21,14 @@ const lostAndFound = "lost+found"
 
 // blockedAt returns the first problem that blocks the sync at or below at, or nil.
 func (r *Replica) blockedAt(at string) error {
-	return r.firstBlocked(func(path string) bool { return blocks(r, path, at) })
+	return r.firstBlocked(func(path string) bool { return r.blocksSync(path, at) })
 }
 
 // blockedOutbound returns the first problem that may keep a change of this folder out of the tree, or nil.
 func (r *Replica) blockedOutbound() error {
 	return r.firstBlocked(func(path string) bool {
 		onlyInbound := (r.at(path).is(inbound) || r.isWaiting(path)) && !r.unreadable(path) && !r.at(path).is(badRules)
-		return !onlyInbound && blocks(r, path, "")
+		return !onlyInbound && r.blocksSync(path, "")
 	})
 }
 
@@ -64,8 +64,8 @@ func (r *Replica) precedes(a, b string) bool {
 	return a < b
 }
 
-// blocks reports whether the problem of path blocks the sync at or below at.
-func blocks(r *Replica, path, at string) bool {
+// blocksSync reports whether the problem of path blocks the sync at or below at.
+func (r *Replica) blocksSync(path, at string) bool {
 	overlaps := func(scope string) bool { return folder.Below(at)(scope) || folder.Below(scope)(at) }
 	switch p := r.at(path); {
 	case filepath.IsAbs(path): // this machine's own patterns

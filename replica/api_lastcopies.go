@@ -30,7 +30,7 @@ func (r *Replica) LastCopies(ctx context.Context, node merkle.NodeID) (last cont
 	err = r.loop.Do(ctx, func() {
 		hasFolder = !r.sessions.IsWitness(node) && !r.sessions.IsStore(node)
 		if node == r.self {
-			paths := unsentPaths(r)
+			paths := r.unsentPaths()
 			last.Unsent, last.UnsentPaths = len(paths), paths[:min(len(paths), maxUnsentPaths)]
 		} else if p := r.peers[node]; p != nil {
 			last.Unsent = r.copies.UnsentAt(p) + r.toReceive(p).Files
@@ -44,7 +44,7 @@ func (r *Replica) LastCopies(ctx context.Context, node merkle.NodeID) (last cont
 }
 
 // unsentPaths lists the paths whose content on this disk may be in no tree, sorted.
-func unsentPaths(r *Replica) (paths []string) {
+func (r *Replica) unsentPaths() (paths []string) {
 	for p := range r.pending(unsent, nil) {
 		paths = append(paths, p.path)
 	}
@@ -54,7 +54,7 @@ func unsentPaths(r *Replica) (paths []string) {
 		}
 	}
 	for path := range r.paths.with(troubled) {
-		if (r.unreadable(path) || r.inUse(path)) && blocks(r, path, "") {
+		if (r.unreadable(path) || r.inUse(path)) && r.blocksSync(path, "") {
 			paths = append(paths, path)
 		}
 	}

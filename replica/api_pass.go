@@ -20,13 +20,13 @@ func (r *Replica) AwaitBases(ctx context.Context) error { return r.bases.Await(c
 // AfterPass reports what differs from the peer with that ID because of this side, and what was merged here since a
 // time. It first waits until the peer has the git refs that were repaired here since then.
 func (r *Replica) AfterPass(ctx context.Context, id string, since time.Time) (side control.PassSide, err error) {
-	undelivered := deliverRepairs(ctx, r, id, since)
+	undelivered := r.deliverRepairs(ctx, id, since)
 	census, err := r.copies.Census(ctx)
 	if err != nil {
 		return side, err
 	}
 	side.Ignored, side.NotSelected, side.NotDownloaded = census.Ignored, census.NotSelected, census.NotDownloaded
-	if side.Differences, side.DifferencesMore, err = notApplied(ctx, r, id); err != nil {
+	if side.Differences, side.DifferencesMore, err = r.notApplied(ctx, id); err != nil {
 		return side, err
 	}
 	err = r.loop.Do(ctx, func() {
@@ -52,7 +52,7 @@ const repairsTime = 30 * time.Second
 
 // deliverRepairs waits until the peer with that ID has the repairs of git repositories that were made here since a
 // time, and lists those that it still lacks. It skips a peer that has not been in sync during this session.
-func deliverRepairs(ctx context.Context, r *Replica, id string, since time.Time) (left []control.PassDifference) {
+func (r *Replica) deliverRepairs(ctx context.Context, id string, since time.Time) (left []control.PassDifference) {
 	node, err := merkle.ParseNodeID(id)
 	if err != nil {
 		return nil
@@ -76,7 +76,7 @@ func deliverRepairs(ctx context.Context, r *Replica, id string, since time.Time)
 }
 
 // notApplied lists, on a send-only node, the changes of the peer with that ID.
-func notApplied(ctx context.Context, r *Replica, id string) (list []control.PassDifference, more int, err error) {
+func (r *Replica) notApplied(ctx context.Context, id string) (list []control.PassDifference, more int, err error) {
 	node, err := merkle.ParseNodeID(id)
 	if err != nil || r.o.Mode != Send {
 		return nil, 0, nil

@@ -49,7 +49,7 @@ func (r *Replica) move(op *treeOp) error {
 	if err != nil || folder.KindOf(info.Kind) != rec.Disk().Kind || info.Inode != rec.Disk().Inode {
 		return errChangedHere
 	}
-	intent, err := op.intend(r)
+	intent, err := r.intendTreeOp(op)
 	if err != nil {
 		return err
 	}

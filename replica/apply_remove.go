@@ -27,7 +27,7 @@ func (r *Replica) removeWhole(op *treeOp) bool {
 		return false
 	}
 	r.marks.UndoBelow(dir)
-	intent, err := op.intend(r)
+	intent, err := r.intendTreeOp(op)
 	away := intent.Temp
 	if err == nil {
 		err = r.folder.PrepareKept(away, dir)

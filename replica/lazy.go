@@ -98,10 +98,10 @@ func isLaterEdit(synced, e *merkle.Entry) bool {
 }
 
 // Fetch returns when the synced content of a path is on this disk, or can no longer be fetched.
-func (r *Replica) Fetch(ctx context.Context, path string) error { return r.demand(ctx, path, 0) }
+func (r *Replica) Fetch(ctx context.Context, path string) error { return r.awaitContent(ctx, path, 0) }
 
-// demand is Fetch. ahead is 1 if the caller does not wait for the whole file, and otherwise 0.
-func (r *Replica) demand(ctx context.Context, path string, ahead int) error {
+// awaitContent is Fetch. ahead is 1 if the caller does not wait for the whole file, and otherwise 0.
+func (r *Replica) awaitContent(ctx context.Context, path string, ahead int) error {
 	var d *demand
 	err := r.loop.Do(ctx, func() {
 		if !r.isNotDownloaded(path) && r.at(path).demand == nil {
@@ -369,11 +369,11 @@ func (r *Replica) WouldIgnore(from, to string) (would bool) {
 
 // Rename renames a path with all below it, downloaded or not. The target must not exist. The caller has the locks.
 func (r *Replica) Rename(ctx context.Context, from, to string) error {
-	return awaitRename(ctx, r, to, func() (bool, error) { return r.renameNow(forMove, from, to) })
+	return r.awaitRename(ctx, to, func() (bool, error) { return r.renameNow(forMove, from, to) })
 }
 
 // awaitRename calls try on the loop until that has done a rename to the path to, or fails.
-func awaitRename(ctx context.Context, r *Replica, to string, try func() (done bool, err error)) (err error) {
+func (r *Replica) awaitRename(ctx context.Context, to string, try func() (done bool, err error)) (err error) {
 	if err := r.loop.Do(ctx, func() { r.markForScan(to) }); err != nil { // it may just have been created or removed
 		return err
 	}
@@ -439,16 +439,16 @@ type Cache interface {
 }
 
 // CacheIn registers the Cache that the node notifies. Only a lazy one hides its downloads.
-func (r *Replica) CacheIn(c Cache) { r.mount.cache.Store(&c) }
+func (r *Replica) CacheIn(c Cache) { r.mountCache.Store(&c) }
 
 // isHiddenDownload reports whether in fetches the synced version of a file, and a mount hides that.
 func (r *Replica) isHiddenDownload(in *incoming) bool {
-	return r.o.Lazy && r.mount.cache.Load() != nil && in.own && in.theirs.Kind == merkle.File
+	return r.o.Lazy && r.mountCache.Load() != nil && in.own && in.theirs.Kind == merkle.File
 }
 
 // beginDownload notifies the mount that a file which is not downloaded is about to be put on the disk.
 func (r *Replica) beginDownload(path string) (done func(placed bool)) {
-	if c := r.mount.cache.Load(); c != nil && r.o.Lazy && r.catalog.LastDisk(path).Kind == 0 && r.at(path).held == nil {
+	if c := r.mountCache.Load(); c != nil && r.o.Lazy && r.catalog.LastDisk(path).Kind == 0 && r.at(path).held == nil {
 		return (*c).Download(path)
 	}
 	return func(bool) {}
@@ -456,14 +456,14 @@ func (r *Replica) beginDownload(path string) (done func(placed bool)) {
 
 // showMovedNotDownloaded notifies the mount if a renamed file is not downloaded. The tree already has the new name.
 func (r *Replica) showMovedNotDownloaded(from, to string) {
-	if r.mount.cache.Load() != nil && to != "" && r.catalog.LastDisk(from).Kind == 0 && (r.isNotDownloaded(to) || r.lacksFile(to)) {
+	if r.mountCache.Load() != nil && to != "" && r.catalog.LastDisk(from).Kind == 0 && (r.isNotDownloaded(to) || r.lacksFile(to)) {
 		r.notifyMountOfMove(from, to, r.tree.Get(to))
 	}
 }
 
 // notifyMountOfMove notifies the mount that the file e, which is not downloaded, has been renamed.
 func (r *Replica) notifyMountOfMove(from, to string, e *merkle.Entry) {
-	if c := r.mount.cache.Load(); c != nil {
+	if c := r.mountCache.Load(); c != nil {
 		(*c).MovedFar(from, to, e.Mode&r.folder.AppliedMode(), e.Size, e.MTime)
 	}
 }

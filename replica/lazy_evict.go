@@ -42,7 +42,7 @@ func (h cacheHost) MayEvict(path string, e *merkle.Entry) bool {
 
 func (h cacheHost) Evict(path, temp string) error {
 	r := h.r
-	c := r.mount.cache.Load()
+	c := r.mountCache.Load()
 	if c == nil {
 		return r.evict(path, temp)
 	}
@@ -96,7 +96,7 @@ func (r *Replica) evict(path, temp string) error {
 		return r.putFailed(path, res, err)
 	}
 	r.temps.RemoveOrRetry("evict.remove", temp)
-	if r.mount.cache.Load() == nil {
+	if r.mountCache.Load() == nil {
 		r.restoreDirMTime(dirOf(path))
 	}
 	return nil

@@ -39,7 +39,7 @@ func (x Expectations) Read(ctx context.Context, path string, placed func(path st
 		if err != nil || job == nil {
 			return nil, nil, err
 		}
-		if c := r.partialReader(host).Join(ctx, &r.mount.readers, job, placed); c != nil {
+		if c := r.partialReader(host).Join(ctx, &r.earlyReaders, job, placed); c != nil {
 			return c, r.asShown(job.Entry.Attributes), nil
 		}
 		if err := sleep.For(ctx, loop.PollInterval); err != nil {
@@ -104,7 +104,7 @@ type partialHost struct{ r *Replica }
 func (h partialHost) Fetch(ctx context.Context, path string) error { return h.r.Fetch(ctx, path) }
 
 func (h partialHost) FetchBehind(ctx context.Context, path string) error {
-	return h.r.demand(ctx, path, 1)
+	return h.r.awaitContent(ctx, path, 1)
 }
 
 func (h partialHost) Missing(path string) *merkle.Attributes {

@@ -20,12 +20,12 @@ import (
 // RenameOver is Rename for a caller with a Hold. The target may exist. It returns errors.ErrUnsupported if the source
 // has to be downloaded and renamed on the disk.
 func (r *Replica) RenameOver(ctx context.Context, from, to string) error {
-	return awaitRename(ctx, r, to, (&renameOver{r: r, from: from, to: to}).try)
+	return r.awaitRename(ctx, to, (&renameOver{r: r, from: from, to: to}).try)
 }
 
 // Exchange swaps two paths, like RenameOver. via is a free name, which directories pass through. The caller locks it.
 func (r *Replica) Exchange(ctx context.Context, a, b, via string) error {
-	return awaitRename(ctx, r, b, (&renameOver{r: r, from: a, to: b, via: via}).try)
+	return r.awaitRename(ctx, b, (&renameOver{r: r, from: a, to: b, via: via}).try)
 }
 
 // A renameOver is a rename onto an existing name.
@@ -137,7 +137,7 @@ func (t *renameOver) renameFile(op operation) error {
 		return err
 	}
 	r.endDownload(from)
-	r.mount.readers.Move(from, to)
+	r.earlyReaders.Move(from, to)
 	r.dropDisk(to)
 	t.publish(to, source, op)
 	switch {

@@ -89,13 +89,13 @@ func ForDesk(r *Replica, c desk.Config) desk.Config {
 		return ids
 	}
 	c.CatchUp = func(ctx context.Context, id locking.NodeID) bool {
-		return awaitPeer(ctx, r, merkle.NodeID(id)) == nil || !r.files.EverUsed()
+		return r.awaitPeer(ctx, merkle.NodeID(id)) == nil || !r.files.EverUsed()
 	}
 	return c
 }
 
 // awaitPeer returns when a peer has all that this node has published.
-func awaitPeer(ctx context.Context, r *Replica, id merkle.NodeID) error {
+func (r *Replica) awaitPeer(ctx context.Context, id merkle.NodeID) error {
 	since := time.Now()
 	return r.loop.Await(ctx, func() bool {
 		p := r.peers[id]

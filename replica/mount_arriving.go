@@ -185,7 +185,7 @@ func (r *Replica) archiveOlder(path string) error {
 
 // followMove continues under their new names the downloads of paths, which a move has just taken there.
 func (r *Replica) followMove(op *treeOp, paths []string) {
-	r.mount.readers.Move(op.from, op.to)
+	r.earlyReaders.Move(op.from, op.to)
 	for _, path := range paths {
 		if !r.catalog.Scanned() || !r.at(path).is(inbound) {
 			continue

@@ -180,7 +180,7 @@ func (h mountLockHost) MoveAside(path string) bool {
 		r.problem(path, "was written under a lost lock, and cannot be saved as a conflict copy: "+err.Error(), remedyFor(err))
 		return false
 	}
-	if editor := r.mount.editor.Load(); editor != nil {
+	if editor := r.editor.Load(); editor != nil {
 		(*editor).CutOff(beside)
 	}
 	r.dropDisk(path)

@@ -46,7 +46,7 @@ type rewriter interface {
 
 // editorAs returns the Editor as a T, if there is one that has its methods.
 func editorAs[T any](r *Replica) (t T, ok bool) {
-	if editor := r.mount.editor.Load(); editor != nil {
+	if editor := r.editor.Load(); editor != nil {
 		t, ok = (*editor).(T)
 	}
 	return t, ok
@@ -54,14 +54,17 @@ func editorAs[T any](r *Replica) (t T, ok bool) {
 
 // mountState is what a mount has registered, and the loop's state for it.
 type mountState struct {
-	editor   atomic.Pointer[Editor] // see EditIn
-	cache    atomic.Pointer[Cache]  // see CacheIn
-	arrivals map[arrival]string
-	readers  partial.Joined
+	editor       atomic.Pointer[Editor] // see EditIn
+	mountCache   atomic.Pointer[Cache]  // see CacheIn
+	arrivals     map[arrival]string
+	earlyReaders partial.Joined
 }
 
+// isMounted reports whether a mount has registered its Editor.
+func (r *Replica) isMounted() bool { return r.editor.Load() != nil }
+
 // EditIn registers the Editor that the node notifies.
-func (r *Replica) EditIn(e Editor) { r.mount.editor.Store(&e) }
+func (r *Replica) EditIn(e Editor) { r.editor.Store(&e) }
 
 // An arrival identifies a received file across a rename, which keeps both values.
 type arrival struct {
@@ -74,21 +77,21 @@ const maxArrivals = 4096
 
 // noteArrived remembers a file that was put in place. A rename over another file comes as that and a deletion.
 func (r *Replica) noteArrived(path string, e *merkle.Entry) {
-	if r.mount.editor.Load() == nil || e.Kind != merkle.File {
+	if !r.isMounted() || e.Kind != merkle.File {
 		return
 	}
 	if r.catalog.CurrentDisk(path).Kind == merkle.File {
-		r.mount.readers.Placed(path, e)
+		r.earlyReaders.Placed(path, e)
 	}
-	if r.mount.arrivals == nil || len(r.mount.arrivals) >= maxArrivals {
-		r.mount.arrivals = make(map[arrival]string)
+	if r.arrivals == nil || len(r.arrivals) >= maxArrivals {
+		r.arrivals = make(map[arrival]string)
 	}
-	r.mount.arrivals[arrival{e.Content, e.MTime}] = path
+	r.arrivals[arrival{e.Content, e.MTime}] = path
 }
 
 // beginRemoval notifies the mount if the file that a put deletes has just arrived under another name.
 func (r *Replica) beginRemoval(path string, deletion *merkle.Entry) (done func(removed bool)) {
-	if edit, to := r.mount.editor.Load(), r.arrivedAs(path, deletion); edit != nil && to != "" {
+	if edit, to := r.editor.Load(), r.arrivedAs(path, deletion); edit != nil && to != "" {
 		return (*edit).Edit(path, to)
 	}
 	return func(bool) {}
@@ -100,7 +103,7 @@ func (r *Replica) arrivedAs(path string, deletion *merkle.Entry) string {
 	if !synced.Live() {
 		return ""
 	}
-	to := r.mount.arrivals[arrival{synced.Content, synced.MTime}]
+	to := r.arrivals[arrival{synced.Content, synced.MTime}]
 	there := r.tree.Get(to)
 	if to == "" || to == path || !there.Live() || there.Content != synced.Content || there.Version.Author != deletion.Version.Author {
 		return ""
@@ -110,7 +113,7 @@ func (r *Replica) arrivedAs(path string, deletion *merkle.Entry) string {
 
 // beginSwap notifies the mount if the temporary file of a put is about to replace the synced one, as an edit.
 func (r *Replica) beginSwap(p *placer.Prepared) (done func(swapped bool)) {
-	edit := r.mount.editor.Load()
+	edit := r.editor.Load()
 	if edit == nil || p.Does != placer.Swap {
 		return func(bool) {}
 	}
@@ -178,7 +181,7 @@ func (r *Replica) restsForRewrite(path string, info beneath.Info) bool {
 
 // replacesInMount reports whether a version is of another file than the synced one, and a mount may have that open.
 func (r *Replica) replacesInMount(path string, e *merkle.Entry) bool {
-	if r.mount.editor.Load() == nil {
+	if !r.isMounted() {
 		return false
 	}
 	synced := r.tree.Get(path)
@@ -188,7 +191,7 @@ func (r *Replica) replacesInMount(path string, e *merkle.Entry) bool {
 
 // awaitedEmptyCopy is awaitedCopy for an empty file, which only a mount has to follow. Its mtime identifies it.
 func (r *Replica) awaitedEmptyCopy(in *incoming, mine *merkle.Entry) string {
-	if r.mount.editor.Load() == nil || r.paths.count(inbound) > fewChanges {
+	if !r.isMounted() || r.paths.count(inbound) > fewChanges {
 		return ""
 	}
 	for path, queue := range r.paths.queues() {

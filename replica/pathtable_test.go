@@ -11,7 +11,7 @@ import (
 
 // TestPathTableIsLikeMaps changes a table and a map for each fact alike, also while it walks the table.
 func TestPathTableIsLikeMaps(t *testing.T) {
-	var s state
+	var table pathTable
 	want := map[fact]map[string]bool{runnable: {}, changedHere: {}, retrying: {}}
 	chance := rand.New(rand.NewPCG(1, 1))
 	flip := func() {
@@ -19,22 +19,22 @@ func TestPathTableIsLikeMaps(t *testing.T) {
 		f := []fact{runnable, changedHere, retrying}[chance.IntN(3)]
 		switch {
 		case f == changedHere && has:
-			s.paths.setChange(path, &change{path: path})
+			table.setChange(path, &change{path: path})
 		case f == changedHere:
-			s.paths.setChange(path, nil)
+			table.setChange(path, nil)
 		case f == retrying && has:
-			s.paths.setRetryAt(path, time.Unix(1, 0))
+			table.setRetryAt(path, time.Unix(1, 0))
 		case f == retrying:
-			s.paths.setRetryAt(path, time.Time{})
+			table.setRetryAt(path, time.Time{})
 		default:
-			s.paths.note(path, f, has)
+			table.note(path, f, has)
 		}
 		if delete(want[f], path); has {
 			want[f][path] = true
 		}
 	}
 	for range 5000 {
-		for path := range s.paths.with(runnable) {
+		for path := range table.with(runnable) {
 			if !want[runnable][path] {
 				t.Fatalf("%s is yielded after it has lost the fact", path)
 			}
@@ -44,18 +44,18 @@ func TestPathTableIsLikeMaps(t *testing.T) {
 		all := make(map[string]bool)
 		for f, paths := range want {
 			maps.Copy(all, paths)
-			if got, want := s.paths.sorted(f), slices.Sorted(maps.Keys(paths)); !slices.Equal(got, want) || s.paths.count(f) != len(want) {
-				t.Fatalf("fact %b: got %q, counted as %d; want %q", f, got, s.paths.count(f), want)
+			if got, want := table.sorted(f), slices.Sorted(maps.Keys(paths)); !slices.Equal(got, want) || table.count(f) != len(want) {
+				t.Fatalf("fact %b: got %q, counted as %d; want %q", f, got, table.count(f), want)
 			}
 		}
 		for i := range 12 {
 			path := fmt.Sprint(i)
-			if p := s.paths.at(path); (p.change != nil) != want[changedHere][path] || p.retryAt.IsZero() == want[retrying][path] {
+			if p := table.at(path); (p.change != nil) != want[changedHere][path] || p.retryAt.IsZero() == want[retrying][path] {
 				t.Fatalf("%s has the change %v and the time %v, which are not what was stored", path, p.change, p.retryAt)
 			}
 		}
-		if len(s.paths.states) != len(all) {
-			t.Fatalf("the table has %d paths, want %d: those with a fact", len(s.paths.states), len(all))
+		if len(table.states) != len(all) {
+			t.Fatalf("the table has %d paths, want %d: those with a fact", len(table.states), len(all))
 		}
 	}
 }

@@ -82,8 +82,7 @@ func (r *Replica) endMove(m *renames.Pair, outcome moveOutcome) {
 		r.foundGoneBelow(m.To, m.Scan)
 	}
 	if c := r.at(m.From).change; c != nil && c.disk.Kind == merkle.Dir { // what looked unchanged in the other directory is new now
-		r.evidence.MissingBelow(m.From)
-		r.startScan(m.From, false)
+		r.scanUnreported(m.From)
 	}
 }
 

@@ -56,6 +56,9 @@ func (r *Replica) readForAdoption(d *newDir) {
 	}
 }
 
+// isReadForAdoption reports whether a peer has announced the directories of a subtree.
+func (r *Replica) isReadForAdoption(t *subtree) bool { return t.lane == &r.adoptLane }
+
 // yieldsToAdoption reports whether the next directory of a lane waits for a peer's announcement.
 func (r *Replica) yieldsToAdoption(l *lane, now time.Time) bool {
 	d := l.dirs[0]
@@ -95,7 +98,7 @@ func (r *Replica) adoptFound(c *change) bool {
 
 // adoptBundles is adoptFound for the files of a subtree that came in bundles. It returns the other jobs of plain.
 func (r *Replica) adoptBundles(t *subtree, plain []int) (left []int) {
-	if t.lane != &r.adoptLane {
+	if !r.isReadForAdoption(t) {
 		return plain
 	}
 	end := 0

@@ -191,7 +191,7 @@ func (r *Replica) applyWholeBatch(now time.Time) bool {
 }
 
 // packedParts returns the versions of a batch that are ready and still wanted, sorted by path.
-func (b *inBatch) packedParts(r *Replica) []*incoming {
+func (r *Replica) packedParts(b *inBatch) []*incoming {
 	parts := make([]*incoming, 0, len(b.parts))
 	for in := range b.parts {
 		if in.packed() && slices.Contains(r.at(in.path).incoming, in) {
@@ -204,7 +204,7 @@ func (b *inBatch) packedParts(r *Replica) []*incoming {
 
 // flushBatch logs the intents of a complete batch, and applies it when these and its contents are on the disk.
 func (r *Replica) flushBatch(b *inBatch, now time.Time) {
-	parts := b.packedParts(r)
+	parts := r.packedParts(b)
 	if len(parts) > 0 {
 		err := r.placer.PrepareBatch(len(parts), func(n int) (intent.Change, *placer.Content) {
 			in := parts[n]
@@ -241,7 +241,7 @@ func (r *Replica) flushBatch(b *inBatch, now time.Time) {
 func (r *Replica) applyBatch(b *inBatch, now time.Time) {
 	delete(r.inBatches, b.id)
 	b.done = true
-	parts := b.packedParts(r)
+	parts := r.packedParts(b)
 	for in := range b.parts {
 		in.inBatch = nil
 	}

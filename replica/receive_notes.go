@@ -109,7 +109,7 @@ func (h movesHost) MakeParent(dir reconcile.NewPath, from *session.Peer) {
 
 func (h movesHost) Prepare(notes []*reconcile.Note) error {
 	for _, n := range notes {
-		if err := h.r.placer.Intend(treeOpOfNote(n).intent(h.r)); err != nil {
+		if err := h.r.placer.Intend(h.r.intentOf(treeOpOfNote(n))); err != nil {
 			return err
 		}
 	}

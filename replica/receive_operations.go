@@ -86,7 +86,7 @@ func (q *delivery) addRemoval(r *Replica, p *peer, o *queuedRemoval) {
 	q.removals = append(q.removals, o)
 	op := removalOf(p, o.message)
 	if r.flusher != nil && r.o.Mode != Send && folder.Allowed(op.from) == nil && r.canDeriveRemoval(op) {
-		if i := op.intent(r); r.placer.Intend(i) == nil {
+		if i := r.intentOf(op); r.placer.Intend(i) == nil {
 			r.flusher.Add(flush.Request{Done: func(err error) {
 				o.ready = true
 				if err == nil {
@@ -157,8 +157,8 @@ func (r *Replica) appliedTreeOp(op *treeOp, from *peer) {
 	r.announceTreeOp(op, from)
 }
 
-// intent returns the intent of an operation that this node can derive.
-func (o *treeOp) intent(r *Replica) index.Intent {
+// intentOf returns the intent of an operation that this node can derive.
+func (r *Replica) intentOf(o *treeOp) index.Intent {
 	from := r.tree.Get(o.from)
 	if o.to == "" {
 		away := folder.KeptPath(o.from, time.Now())
@@ -177,9 +177,9 @@ func (o *treeOp) intent(r *Replica) index.Intent {
 	return i
 }
 
-// intend logs the intent of an operation that is about to be carried out, and ensures that one is durable.
-func (o *treeOp) intend(r *Replica) (index.Intent, error) {
-	i := o.intent(r)
+// intendTreeOp logs the intent of an operation that is about to be carried out, and ensures that one is durable.
+func (r *Replica) intendTreeOp(o *treeOp) (index.Intent, error) {
+	i := r.intentOf(o)
 	ahead := o.flushed != nil && (o.flushed.Temp == "") == (i.Temp == "")
 	if ahead {
 		i.Temp = o.flushed.Temp

@@ -44,7 +44,7 @@ func (r *Replica) relocate(op *treeOp) {
 	case r.endsSoon(): // the user waits for that commit
 		r.catalog.CommitAt(time.Now())
 		r.sessions.ExpireLater(merkle.Component{Node: op.by.Node, Stamp: op.by.Stamp})
-	case op.rescanned, r.scans > 0 && !r.catalog.Scanned():
+	case op.rescanned, r.inFirstScan():
 		r.catalog.CommitAfterScan(op.to)
 	}
 	r.dropRenamed(n)

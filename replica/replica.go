@@ -298,7 +298,7 @@ type state struct {
 	lazy    map[merkle.NodeID]bool          // the members that fetch files on demand
 
 	publishing
-	mount mountState
+	mountState
 	applying
 	puts openPuts
 	fetching

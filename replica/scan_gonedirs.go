@@ -170,8 +170,7 @@ func (r *Replica) expand(d *goneDir) {
 	defer r.evidence.UseScan(true)()
 	moved := !r.tree.HasLive(d.path) && !r.foundGone(d.path)
 	if !moved && d.unreported != "" { // the deletions wait for this scan, as after lost events
-		r.evidence.MissingBelow(d.unreported)
-		r.startScan(d.unreported, false)
+		r.scanUnreported(d.unreported)
 	}
 	switch _, err := r.root.Lstat(d.path); {
 	case !r.isAbsent(d.path, err):

@@ -75,6 +75,15 @@ func (r *Replica) startScan(dir string, first bool) {
 	r.loop.Go(func() { s.run(dir, first, begun) })
 }
 
+// scanUnreported starts a scan of a directory whose changes have raised no events.
+func (r *Replica) scanUnreported(dir string) {
+	r.evidence.MissingBelow(dir)
+	r.startScan(dir, false)
+}
+
+// inFirstScan reports whether the first scan has begun, and has not ended.
+func (r *Replica) inFirstScan() bool { return r.scans > 0 && !r.catalog.Scanned() }
+
 // run walks a directory, and posts its listings and its end to the loop.
 func (s *scan) run(dir string, first bool, begun time.Time) {
 	r := s.r

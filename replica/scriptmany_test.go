@@ -51,27 +51,27 @@ func (n *node) putMany(m many, match map[string]string) error {
 }
 
 var (
-	ledger = tree{"from": "100", "to": "0", "draft": "pay 40", "else": "untouched"}
-	paid   = tree{"from": "60", "to": "40", "log/1": "paid 40", "else": "untouched"}
-	pay    = many{"from": "60", "to": "40", "log/1": "paid 40", "draft": ""}
+	accounts = tree{"from": "100", "to": "0", "draft": "pay 40", "else": "untouched"}
+	paid     = tree{"from": "60", "to": "40", "log/1": "paid 40", "else": "untouched"}
+	pay      = many{"from": "60", "to": "40", "log/1": "paid 40", "draft": ""}
 )
 
 // TestPutTogether changes several files as one: if one is not as is wanted, none; and a peer has all in one moment.
 func TestPutTogether(t *testing.T) {
 	t.Parallel()
-	a, b := newNode(t, "a", ledger), startNode(t, "b", nil)
+	a, b := newNode(t, "a", accounts), startNode(t, "b", nil)
 	withLocks(a)
 	a.start()
 	connect(a, b)
-	holds(t, ledger, a, b)
+	holds(t, accounts, a, b)
 	var changed *control.ChangedError
 	if err := a.putMany(pay, map[string]string{"to": "another"}); !errors.As(err, &changed) || changed.Path != "to" {
 		t.Fatalf("got %v, want that to is another", err)
 	}
-	holds(t, ledger, a, b)
+	holds(t, accounts, a, b)
 	held := make(chan struct{})
 	b.on("apply.intent", func() error { // the last moment before any of it is in place
-		if d := b.tree().diff(ledger); d != "" {
+		if d := b.tree().diff(accounts); d != "" {
 			t.Errorf("a part of it is in place: %s", d)
 		}
 		<-held
@@ -96,7 +96,7 @@ func TestPutTogetherOrNot(t *testing.T) {
 	for _, label := range []beneath.Label{"apply.swap", "apply.new", "apply.away"} {
 		t.Run(string(label), func(t *testing.T) {
 			t.Parallel()
-			a := newNode(t, "a", ledger)
+			a := newNode(t, "a", accounts)
 			withLocks(a)
 			a.start()
 			settled(t, a)
@@ -106,11 +106,11 @@ func TestPutTogetherOrNot(t *testing.T) {
 			}
 			a.on(label, nil)
 			a.remove("log") // a directory that was made for it may stay
-			holds(t, ledger, a)
+			holds(t, accounts, a)
 			a.kill()
 			a.start()
 			settled(t, a)
-			holds(t, ledger, a)
+			holds(t, accounts, a)
 		})
 	}
 }
@@ -122,7 +122,7 @@ func TestPutTogetherSurvivesAKill(t *testing.T) {
 	for _, label := range []beneath.Label{"apply.intent", "apply.swap", "apply.new", "apply.away", "history.move"} {
 		t.Run(string(label), func(t *testing.T) {
 			t.Parallel()
-			a := newNode(t, "a", ledger)
+			a := newNode(t, "a", accounts)
 			withLocks(a)
 			a.start()
 			settled(t, a)
@@ -133,7 +133,7 @@ func TestPutTogetherSurvivesAKill(t *testing.T) {
 			a.start()
 			settled(t, a)
 			got := sameFolders(t, a)
-			if got.diff(paid) != "" && (err == nil || got.diff(ledger) != "") {
+			if got.diff(paid) != "" && (err == nil || got.diff(accounts) != "") {
 				t.Errorf("after %v, neither all nor nothing: %v", err, got)
 			}
 		})
