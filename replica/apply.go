@@ -1,18 +1,12 @@
 package replica
 
 import (
-	"errors"
-	"io/fs"
-	"syscall"
-
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
-	"resonate/internal/sys/errkind"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/placer"
-	"resonate/replica/internal/core/disk/probe"
 	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/core/state/lineage"
 )
@@ -224,12 +218,6 @@ func (r *Replica) applyAsCopy(in *incoming, plan, copyPlan reconcile.Plan, flush
 	return done, err
 }
 
-// publishesFirst reports whether a path has a local change that no peer's version may displace.
-func (r *Replica) publishesFirst(path string) bool {
-	p := r.at(path)
-	return p.is(changedHere|beingRead) || p.held.fact() == reconcile.HeldForWord
-}
-
 // asRecorded checks that a path on disk matches its record, before e is put there.
 func (r *Replica) asRecorded(path string, e *merkle.Entry) error {
 	if r.at(path).held != nil {
@@ -269,25 +257,4 @@ func (r *Replica) whyNotRecorded(path string) error {
 		return errIgnoredInTheWay
 	}
 	return errChangedHere
-}
-
-// remedyFor returns the advice for a file system error.
-func remedyFor(err error) string {
-	switch {
-	case errors.Is(err, errIgnoredInTheWay):
-		return "move it out of the way; resonate retries automatically"
-	case errors.Is(err, errRulesUnread):
-		return "repair the .resonateignore or .gitignore above it; resonate retries automatically"
-	case errors.Is(err, folder.ErrNoSymlinks):
-		return "replace the link with a copy of its target, or leave it: everything else still syncs"
-	case folder.NoRoom(err):
-		return "free some space; resonate retries automatically"
-	case errors.Is(err, fs.ErrPermission):
-		return "make the directory writable for this user; resonate retries automatically"
-	case errkind.Is(err, syscall.EROFS):
-		return "mount the file system writable; resonate retries automatically"
-	case probe.MayBeName(err):
-		return "this file system does not allow the name: rename it on the machine that created it"
-	}
-	return "resonate retries automatically"
 }

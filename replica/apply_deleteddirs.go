@@ -112,12 +112,6 @@ func (r *Replica) keepsOwnIn(dir string) bool {
 	return false
 }
 
-// isAway reports whether n is another member, and is not connected.
-func (r *Replica) isAway(n merkle.NodeID) bool {
-	_, member := r.members[n]
-	return member && n != r.self && r.peers[n] == nil
-}
-
 // awaitsAuthor reports whether the author of v is away, and no send-only peer has all that the author did up to v.
 func (r *Replica) awaitsAuthor(v merkle.Version) bool {
 	return r.isAway(v.Author) && !anyKey(r.peers, func(id merkle.NodeID) bool {

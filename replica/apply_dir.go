@@ -217,3 +217,17 @@ func (r *Replica) inheritGroup(path string, e *merkle.Entry) {
 		r.placer.ReadBackMode(path, info)
 	}
 }
+
+// dirAttributes returns the attributes with which an implied directory is published.
+func (r *Replica) dirAttributes(dir string, disk *index.Disk) *merkle.Attributes {
+	attrs := &merkle.Attributes{Kind: merkle.Dir, Mode: disk.Mode, Owner: r.folder.OwnOwner()}
+	info, err := r.root.Lstat(dir)
+	if err != nil || info.Kind != beneath.Dir {
+		return attrs
+	}
+	if a, err := r.folder.AttributesAt(dir); err == nil {
+		a.On(disk)
+		attrs.Xattrs, attrs.Owner = a.Xattrs, a.Name
+	}
+	return attrs
+}

@@ -26,20 +26,6 @@ func (r *Replica) flushNow(c *placer.Content) (done bool, err error) {
 // noFlush is the flushFunc of a caller that has flushed already.
 func noFlush(*placer.Content) (done bool, err error) { return true, nil }
 
-// newFlusher returns the flusher of a replica, or nil if the folder is in memory.
-func (r *Replica) newFlusher() *flush.Flusher {
-	if r.root.InMemory() {
-		return nil
-	}
-	return flush.New(flush.Options{
-		Disk: r.root, Log: r.intents, Go: r.loop.Go, Post: r.loop.Post,
-		Failed: func() {
-			r.doubts.unsynced = true
-			r.catalog.CommitSoon()
-		},
-	})
-}
-
 // applyQueued is apply for the first version in the queue of a path. It may leave the version flushing.
 func (r *Replica) applyQueued(in *incoming, plan reconcile.Plan) error {
 	_, err := r.apply(in, plan, func(c *placer.Content) (bool, error) {

@@ -83,26 +83,10 @@ func (r *Replica) needsRuleFile(in *incoming) bool {
 	return false
 }
 
-// fetchAbsent queues the synced version of a path that is missing here because it was ignored.
-func (r *Replica) fetchAbsent(path string) {
-	e := r.tree.Get(path)
-	if !e.Live() || len(r.at(path).incoming) > 0 || !r.wanted(path) || r.mayLack(path, e) && r.catalog.LastDisk(path).Kind == 0 && !r.isShelved(path) {
-		return
+// leavesOut reports whether a live version is not downloaded, because it is not selected.
+func (r *Replica) leavesOut(in *incoming) bool {
+	if !r.catalog.LeavesOut(in.path, in.theirs.IsDir()) || r.at(in.path).is(onHold) {
+		return false
 	}
-	if r.isStranded(path) { // it moves with its directory, or is tried again when that is back
-		r.paths.setShelved(path, "")
-		return
-	}
-	r.enqueue(r.syncedVersion(path))
-}
-
-// fetchMarked is fetchAbsent for the paths that earlier stages have marked.
-func (r *Replica) fetchMarked() {
-	for _, path := range r.paths.sorted(mustFetch) {
-		r.paths.unmark(path, mustFetch)
-		r.fetchAbsent(path)
-	}
-	if r.paths.count(runnable) > 0 {
-		r.loop.WakeIn(0)
-	}
+	return r.catalog.IsLeftOut(in.path) || !r.accompanies(in.path)
 }

@@ -8,7 +8,6 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
-	"resonate/index"
 	"resonate/internal/files/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -65,35 +64,6 @@ func (r *Replica) isOwnJournal(journal string, info beneath.Info) bool {
 	synced := r.tree.Get(journal)
 	received := synced.Live() && synced.Version.Author != r.self && synced.MTime == info.MTime
 	return info.Kind == beneath.File && !received && r.o.Mode == Both
-}
-
-// databaseOf returns the database on this disk whose journal or shared memory is at path, or "".
-func (r *Replica) databaseOf(path string) string {
-	u, _ := unit.Of(path, func(database string) bool { return database != path && r.hasDatabaseAt(database) })
-	if u.Kind != unit.SQLite {
-		return ""
-	}
-	return u.Root
-}
-
-// A recordedFile is one state of a file, as its record has it.
-type recordedFile struct {
-	path string
-	disk index.Disk
-}
-
-// hasDatabaseAt is IsDatabase for the loop, which asks at each step of a journal. The last database that was found
-// stays one until its record changes.
-func (r *Replica) hasDatabaseAt(path string) bool {
-	file := recordedFile{path, r.catalog.CurrentDisk(path)}
-	if file == r.lastDatabase && file.disk.Kind == merkle.File && !r.at(path).is(onHold) {
-		return true
-	}
-	if !r.IsDatabase(path) {
-		return false
-	}
-	r.lastDatabase = file
-	return true
 }
 
 // inOpenDatabase reports whether path belongs to a database that a program has open in the plain folder.

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 
+	"resonate/beneath"
 	"resonate/folder"
+	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/placer"
@@ -106,4 +108,55 @@ func (r *Replica) joins(in *incoming, e *merkle.Entry) (bool, error) {
 		return false, nil
 	}
 	return r.linkTo(in, e)
+}
+
+// blocksFor returns the blocks of e, which is to become a link to the file at from. A conflict copy may have no list
+// (nil) until it is read again. Then the link has none either.
+func (r *Replica) blocksFor(path, from string, e *merkle.Entry) (merkle.BlockList, bool) {
+	for _, p := range []string{from, path} {
+		if blocks, err := r.catalog.BlockList(p); err == nil && blocks.Root() == e.Content {
+			return blocks, true
+		}
+	}
+	mine := r.tree.Get(path)
+	return nil, mine.Live() && mine.Content == e.Content && r.catalog.CurrentDisk(path).Kind == merkle.File
+}
+
+// recordOtherNames records the new metadata of path for the names that share its inode. had is what was at path before.
+// It returns the names whose record differs from had: a program wrote to the file through one of them, and that change
+// is yet to be found. For a moment, names of other files may share the inode: see repairMetadata.
+func (r *Replica) recordOtherNames(path string, had index.Disk) (written []string) {
+	from := r.catalog.CurrentDisk(path)
+	for _, q := range append(r.links.Siblings(path), r.links.Strangers(path)...) {
+		rec := r.catalog.EnsureRecord(q)
+		if rec.Disk().Size != had.Size || rec.Disk().MTime != had.MTime {
+			written = append(written, q)
+			continue
+		}
+		disk := from
+		disk.Refused = rec.Disk().Refused
+		rec.SetDisk(disk)
+		r.markChanged(q)
+	}
+	return written
+}
+
+// linkedTo notes that a file was put in place as a hard link. That has changed the ctime of all its names.
+func (r *Replica) linkedTo(e *merkle.Entry, disk index.Disk) {
+	for q := range r.links.Synced[e.Link] {
+		if rec := r.catalog.Record(q); rec != nil && rec.Kind == merkle.File && rec.Inode == disk.Inode {
+			rec.CTime, rec.Checked = disk.CTime, disk.Checked
+			r.markChanged(q)
+		}
+	}
+}
+
+// needsOwnInode reports whether a version needs a new file although its content is here: a peer has replaced the file,
+// or the synced metadata are to be set again on a file that has other names, which keep theirs.
+func (r *Replica) needsOwnInode(in *incoming) bool {
+	if !in.own {
+		return r.replacesInMount(in.path, in.theirs)
+	}
+	info, err := r.root.Lstat(in.path)
+	return err == nil && info.Kind == beneath.File && info.Links > 1
 }

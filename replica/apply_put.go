@@ -18,13 +18,6 @@ import (
 // This file is the replica's side of package placer: what it expects at a path, and how it records the result. It
 // serves peers' versions, uploads, merges and repairs alike.
 
-func (r *Replica) newPlacer() *placer.Placer {
-	return placer.New(placer.Config{
-		Folder: r.folder, Catalog: r.catalog, Intents: r.intents, Temps: r.temps, Metadata: &r.metadata, Tick: &r.tick,
-		Log: r.log,
-	})
-}
-
 // newPut describes the change of a path to e. content may be nil. over is the local change on disk, which e includes,
 // or nil.
 func (r *Replica) newPut(path string, e *merkle.Entry, content *placer.Content, over *change) placer.Put {
@@ -272,12 +265,6 @@ func (r *Replica) putFailed(path string, res placer.Result, err error) error {
 	return err
 }
 
-// scanNamesLeft scans the other names of the file that this node has just taken from path.
-func (r *Replica) scanNamesLeft(path string) {
-	defer r.evidence.UseOwn()()
-	r.scanOtherNames(path)
-}
-
 // keepDisplaced makes a displaced file its conflict copy, and returns the stat of that, or moves it to the history.
 func (r *Replica) keepDisplaced(d placer.Displaced) (info beneath.Info, copied bool) {
 	r.marks.UndoAt(d.Temp)
@@ -320,5 +307,17 @@ func (r *Replica) keepUsersMetadata(temp, path string) {
 	}
 	if err = errors.Join(err, r.root.Chmod("apply.chmod", path, damaged.Mode)); err != nil {
 		r.log.Warn("the repaired file has its earlier mode or attributes", "path", path, "cause", err)
+	}
+}
+
+// applyInTree makes e the synced entry without changing the disk. If e is nil, the old entry stays.
+func (r *Replica) applyInTree(in *incoming, e *merkle.Entry) {
+	switch {
+	case e != nil:
+		r.auditIncoming(in, e)
+		r.splits.Joining(in.path, in.theirs, e)
+		r.setSynced(in.path, e, in.source(e))
+	case in.dirMTime != 0 && r.tree.Get(in.path).IsDir() && !r.catalog.Seen().Covers(in.theirs.Version.Vector):
+		r.noteDirMTime(in.path, in.dirMTime)
 	}
 }

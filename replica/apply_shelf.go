@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"resonate/control"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -16,12 +15,6 @@ import (
 
 // This file handles what this disk cannot store. It puts entries on the shelf and takes them off (see package shelf),
 // and reports the paths that are synced only in part.
-
-// isOffDisk reports whether nothing is on disk at a path: nothing is recorded, or its deletion is being undone.
-func (r *Replica) isOffDisk(path string) bool {
-	h := r.at(path).held
-	return r.catalog.CurrentDisk(path).Kind == 0 || h != nil && h.Reverting && h.attrs == nil
-}
 
 // isRefused reports whether something keeps e off this disk. While its directory is on its way, no other name can be
 // there, so the disk is not asked: thousands of versions may wait for that directory, and each is retried every second.
@@ -113,13 +106,4 @@ func (r *Replica) retryClashing(in *incoming) {
 			}
 		}
 	}
-}
-
-// reportPartial reports that a path is synced only in part.
-func (r *Replica) reportPartial(path, cause, remedy string) {
-	if old := r.at(path).refusal; old != nil && old.Cause == cause {
-		return
-	}
-	r.paths.setRefusal(path, &control.Problem{Path: path, Cause: cause, Remedy: remedy, Since: time.Now()})
-	r.log.Warn("only partly synced", "path", path, "cause", cause, "remedy", remedy)
 }

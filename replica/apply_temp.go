@@ -11,9 +11,6 @@ import (
 	"resonate/transfer"
 )
 
-// discardContent removes the temporary file of in, if it has one.
-func (r *Replica) discardContent(in *incoming) { r.placer.Discard(&in.content, in.path) }
-
 // dropFetched removes the fetched files that still wait when Run ends. The next run reuses only large ones.
 func (r *Replica) dropFetched() {
 	for _, queue := range r.paths.queues() {

@@ -2,6 +2,8 @@ package replica
 
 import (
 	"errors"
+	"slices"
+	"time"
 
 	"resonate/folder"
 	"resonate/index"
@@ -100,4 +102,15 @@ func (r *Replica) evict(path, temp string) error {
 		r.restoreDirMTime(dirOf(path))
 	}
 	return nil
+}
+
+// passOnTime is how long a file that was downloaded for a peer stays at least. A lazy peer acknowledges it at once.
+const passOnTime = 5 * time.Second
+
+// isPassedOn reports whether a file was downloaded for a peer that may not have fetched it yet.
+func (r *Replica) isPassedOn(path string) bool {
+	recent := time.Since(time.Unix(0, r.catalog.LastDisk(path).CTime)) < passOnTime
+	return slices.ContainsFunc(r.at(path).seekers, func(p *peer) bool {
+		return r.lazy[p.ID] && recent || r.sessions.OwesAt(p, folder.Below(path))
+	})
 }

@@ -38,9 +38,6 @@ func (r *Replica) tendReadAhead(now time.Time) {
 	}
 }
 
-// isGuess reports whether a file is only read ahead.
-func (d *demand) isGuess() bool { return d.guessed && d.users == 0 }
-
 // A walkedFolder is a replica as package readahead needs it.
 type walkedFolder struct{ r *Replica }
 

@@ -16,7 +16,6 @@ import (
 	"resonate/replica/internal/core/safety/hold"
 	"resonate/replica/internal/core/state/catalog"
 	"resonate/replica/internal/core/state/lineage"
-	"resonate/replica/internal/merge/conflicts"
 )
 
 // publishing is the loop's state of the changes that are not published yet.
@@ -45,18 +44,6 @@ type publishing struct {
 	nextFlush    time.Time // see flushRests
 	lockFiles    lockFileStamps
 	renaming
-}
-
-// A burstGuard decides whether deletions and rewrites are held, once it has seen all their events.
-type burstGuard struct {
-	reconcile.Guard
-	lastFound   time.Time // when the last deletion or rewrite was found
-	judgeAt     time.Time // when to ask the guard again about waiting changes; zero: none waits
-	draining    bool      // a flush of the watcher is running
-	drainedUpTo time.Time // all events up to then have been seen
-
-	waits       bool         // the last verdict was to wait
-	stampBefore merkle.Stamp // the last one that was issued before the changes began to wait
 }
 
 // publishAll publishes changes as one operation: one stamp.
@@ -188,58 +175,6 @@ func (r *Replica) publish(c *change, op operation) {
 	}
 }
 
-// setSynced makes e the synced entry of path, and announces it to all peers but from. The deletion of a directory with
-// live entries is announced only when those are gone (see finishDelete), or a peer might think that a user keeps them.
-func (r *Replica) setSynced(path string, e *merkle.Entry, from *peer) {
-	old := r.setSyncedSilently(path, e)
-	if e.IsDir() {
-		r.markRevived(path, old)
-	}
-	if !e.Live() && r.at(path).is(deletePending) && r.hasLive(path) {
-		return
-	}
-	newContent := !old.Live() || old.Content != e.Content
-	r.sessions.Announce(path, recent.KindOf(old, e), newContent, from)
-}
-
-// setSyncedSilently is setSynced without the announcement, for a part of a larger operation. It returns the entry
-// that e has replaced, or nil.
-func (r *Replica) setSyncedSilently(path string, e *merkle.Entry) (old *merkle.Entry) {
-	old = r.tree.Get(path)
-	if old != nil && old.Link != e.Link {
-		r.links.Synced.Remove(path, old)
-	}
-	r.restorer.Modes.Note(path, old, e)
-	if r.enter(path, e); !old.Live() {
-		r.onNewPath(path, e)
-	}
-	if old == nil {
-		r.bases.CountNew(1, r.sessions.LastChange)
-	}
-	r.markChanged(path)
-	return old
-}
-
-// enter puts e into the tree and the indexes of entries. It keeps no reference to e. The caller must save the path.
-func (r *Replica) enter(path string, e *merkle.Entry) {
-	r.notes.Entering(path, e)
-	r.splits.Entering(path, e)
-	r.catalog.PutEntry(path, e)
-	if r.guard.Agreed(path, e.Live()); !e.Live() {
-		r.bases.NoteDeleted(path)
-	}
-	r.links.Synced.Add(path, e)
-	if r.catalog.Expired(e) {
-		r.catalog.PutEntry(path, nil)
-	}
-	r.catalog.NoteStamps(e.Version.Vector)
-	r.sessions.NoteChange(path)
-	conflicts.Note(r.resolver, path, e)
-	r.git.Note(path)
-	r.contents.Note(path, e)
-	r.bases.KeepLater(path, e)
-}
-
 // publishBatch publishes changes that peers must apply together.
 func (r *Replica) publishBatch(out []*change, op operation) {
 	queued := make(map[*peer][]string)
@@ -260,4 +195,24 @@ func (r *Replica) publishBatch(out []*change, op operation) {
 			r.publish(c, op)
 		}
 	})
+}
+
+// approve publishes held changes: those at and below the given paths, or all that are not being reverted.
+func (r *Replica) approve(paths []string) (n int, err error) {
+	if r.o.Mode == Receive {
+		return 0, errOnlyReceives
+	}
+	chosen := r.choose(paths)
+	if err := r.checkJournals(chosen); err != nil {
+		return 0, err
+	}
+	approved := make(map[*change]bool)
+	for path := range chosen {
+		approved[r.release(path)] = true
+	}
+	if len(approved) > 0 {
+		r.guard.Decided()
+	}
+	r.publishChanges(reconcile.Go, func(c *change) bool { return approved[c] })
+	return len(approved), nil
 }

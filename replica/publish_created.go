@@ -103,3 +103,13 @@ func (r *Replica) markMovedAsCreated(move *treeOp) {
 	op.entered()
 	r.setSynced(move.to, op.after(moved, e.WithVersion(v)), nil)
 }
+
+// markReplaced marks e, the new version of c, if the file was replaced or created. synced is the previous version, or
+// nil.
+func (r *Replica) markReplaced(c *change, e, synced *merkle.Entry) *merkle.Entry {
+	recorded := r.catalog.CurrentDisk(c.path)
+	sameID := recorded.Inode == c.disk.Inode
+	unwritten := sameID && c.keepBlocks
+	same := recorded.Kind == merkle.File && (unwritten || r.folder.Same(recorded, c.path, c.disk).Or(sameID))
+	return r.markCreated(c, reconcile.MarkReplaced(e, synced, !same, r.catalog.Horizon()), synced, !same)
+}

@@ -121,21 +121,6 @@ func (r *Replica) leftWithSelection(path string) bool {
 	return false
 }
 
-// provisionalDirAt returns the recorded directory at or above a path that may have been moved away, or "".
-func (r *Replica) provisionalDirAt(path string) string {
-	for ; path != "" && r.paths.count(provisional) > 0; path = dirOf(path) {
-		if r.at(path).is(provisional) && r.catalog.CurrentDisk(path).Kind == merkle.Dir {
-			return path
-		}
-	}
-	return ""
-}
-
-// awaitsMove reports whether the change of a path waits for a move, or for the decision on one.
-func (r *Replica) awaitsMove(path string) bool {
-	return r.renames.Covers(path) || r.at(path).is(provisional) || r.goneDirs.byPath[path] != nil || r.provisionalDirAt(path) != ""
-}
-
 // explainOrigins asks the watcher for the events that may show where inodes have gone.
 func (r *Replica) explainOrigins() {
 	if r.syncing {

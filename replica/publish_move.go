@@ -80,28 +80,3 @@ func (r *Replica) receivesAt(to string) bool {
 		return source == "" || len(in.from) == 0 || in.underWay()
 	})
 }
-
-// hasChildOf reports whether the directory at to holds something that was recorded in from. A new directory may reuse
-// the inode of a removed one. For other kinds, size and mtime have already ruled that out. An empty one loses nothing
-// by it, nor does one whose entries are all shelved.
-func (r *Replica) hasChildOf(from, to string, kind merkle.Kind) bool {
-	if kind != merkle.Dir || !r.tree.HasLive(from) {
-		return true
-	}
-	shelved, others := false, false
-	for name, e := range r.tree.Children(from) {
-		path := merkle.Join(from, name)
-		if r.isShelved(path) {
-			shelved = true
-			continue
-		}
-		d := r.catalog.CurrentDisk(path)
-		if others = others || e.Live(); d.Kind == 0 {
-			continue
-		}
-		if info, err := r.root.Lstat(merkle.Join(to, name)); err == nil && info.Inode == d.Inode {
-			return true
-		}
-	}
-	return shelved && !others
-}

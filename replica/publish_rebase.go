@@ -58,32 +58,6 @@ func (r *Replica) beginLockedMerge(in *incoming) {
 	r.loop.WakeIn(0)
 }
 
-// conflictFacts finds out whether this node could merge a peer's version with the synced one.
-func (r *Replica) conflictFacts(in *incoming, mine *merkle.Entry) reconcile.Conflict {
-	c := reconcile.Conflict{StoreOpen: r.bases.Store.Opened()}
-	isAuthor := mine.Version.Author == r.self || in.theirs.Version.Author == r.self // else it cannot know whether it may
-	if isAuthor && !in.baseless {
-		c.Base = r.bases.Common(in.path, in.theirs)
-	}
-	c.Binary = c.Base != nil && r.bases.IsBinary(c.Base.Content) || r.looksBinary(in.path)
-	if held, _ := r.mountLocks.Covers(in.path); !held { // else no other node gets the lock
-		c.Authors = r.inquiries.State(in.question, time.Now())
-	}
-	return c
-}
-
-// looksBinary reports whether the file at a path has a zero byte near its start.
-func (r *Replica) looksBinary(path string) bool {
-	f, err := r.root.OpenFile(path)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	begin := make([]byte, 8000)
-	n, _ := f.Read(begin)
-	return slices.Contains(begin[:n], 0)
-}
-
 // endLockedMerge gives up resolving a conflict under a lock.
 func (r *Replica) endLockedMerge(c *change) {
 	if r.at(c.path).change == c {
@@ -358,15 +332,6 @@ func (r *Replica) putRebased(b *rebase, op operation) error {
 // version returns the version with the given attributes that has seen both mine, the synced version, and the rival.
 func (b *rebase) version(op operation, mine *merkle.Entry, attrs merkle.Attributes) *merkle.Entry {
 	return op.version(reconcile.Rebase(mine, b.in.theirs, &attrs, op.by), lineage.Source{Old: mine, Rival: b.in.theirs})
-}
-
-// recordAsFound records the file of a change as it was found.
-func (r *Replica) recordAsFound(c *change) {
-	blocks := c.blocks
-	if rec := r.catalog.Record(c.path); c.keepBlocks && rec != nil {
-		blocks = rec.Blocks()
-	}
-	r.setDisk(c.path, c.disk, blocks)
 }
 
 // putMetadataOver gives the local file the metadata of e.

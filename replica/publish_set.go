@@ -107,16 +107,6 @@ func (r *Replica) groupPairs() (groups renames.Groups) {
 	return groups
 }
 
-// isRenamedFile reports whether the file of c was recorded at another path. If the disk cannot tell, its content does.
-func (r *Replica) isRenamedFile(c *change) bool {
-	p := r.renames.PairTo(c.path)
-	if p == nil || p.Kind == merkle.Dir || c.attrs == nil || c.disk.Inode != p.Inode {
-		return false
-	}
-	e := r.tree.Get(p.From)
-	return p.Same.Or(e.Live() && c.sameContentAs(&change{attrs: &e.Attributes}))
-}
-
 // awaitsRename reports whether a change waits for the other parts of a rename, or for the proof that it has none.
 func (r *Replica) awaitsRename(c *change) bool {
 	if r.awaitsScan(c) {

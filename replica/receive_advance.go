@@ -6,27 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"resonate/beneath"
-	"resonate/folder"
-	"resonate/internal/sys/room"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/inuse"
-	"resonate/replica/internal/core/disk/probe"
-	"resonate/replica/internal/core/state/catalog"
 	"resonate/replica/internal/core/state/lineage"
-	"resonate/transfer"
 )
 
 // This file carries out the steps of reconcile.Next for incoming versions.
-
-// errChangedHere reports that a path differs from its record. That local change is published first.
-var errChangedHere = catalog.ErrChanged
-
-// A waitError reports that something at another path must happen first.
-type waitError struct{ path string }
-
-func (w waitError) Error() string { return "waits for " + w.path }
 
 // resumeRetries resumes the paths whose time has come. Thousands may wait for many turns.
 func (r *Replica) resumeRetries(now time.Time) {
@@ -260,18 +246,6 @@ func (r *Replica) carryOut(in *incoming, s reconcile.Step) error {
 	return nil
 }
 
-// applyInTree makes e the synced entry without changing the disk. If e is nil, the old entry stays.
-func (r *Replica) applyInTree(in *incoming, e *merkle.Entry) {
-	switch {
-	case e != nil:
-		r.auditIncoming(in, e)
-		r.splits.Joining(in.path, in.theirs, e)
-		r.setSynced(in.path, e, in.source(e))
-	case in.dirMTime != 0 && r.tree.Get(in.path).IsDir() && !r.catalog.Seen().Covers(in.theirs.Version.Vector):
-		r.noteDirMTime(in.path, in.dirMTime)
-	}
-}
-
 // deleteForgotten deletes, in this node's name, what no peer has any more: the tombstone was dropped everywhere else,
 // or the content is lost. A version that no peer ever had only seems forgotten: it gets a stamp above the horizon.
 func (r *Replica) deleteForgotten(in *incoming) error {
@@ -313,113 +287,34 @@ func (r *Replica) republishLocal(in *incoming) error {
 	return nil
 }
 
-// blocked notes why a version cannot go on, and when it is tried again.
-func (r *Replica) blocked(in *incoming, err error, now time.Time) {
-	var wait waitError
-	switch {
-	case errors.Is(err, errAwaitsRelay):
-		in.obstacle.why = reconcile.ForNearer
-	case errors.As(err, &wait):
-		r.awaitPath(in, wait.path, now)
-		return
-	case folder.Absent(err), errors.Is(err, beneath.ErrOtherInode): // a user has moved it, its directory, or its temporary file
-		r.markForScan(dirOf(in.path))
-		r.markForScan(in.path)
-		if _, gone := r.root.Lstat(in.content.Temp()); in.content.Ready() && folder.Absent(gone) {
-			in.content.Take()
-		}
-		r.yieldToUser(in, now)
-		r.countFutile(in, err, now)
-	case r.bringBeside(in, err):
-		return
-	case errors.Is(err, errChangedHere):
-		r.yieldToUser(in, now)
-		r.countFutile(in, err, now)
-	case errors.Is(err, transfer.ErrNoSource): // a new session has it tried again
-		in.tries++
-		in.pause(reconcile.ForSource, now.Add(30*time.Second))
-		if !r.undoes(in) && len(r.unasked(in)) == 0 {
-			r.fetcher.SearchHere(&in.want)
-		}
-	case probe.MayBeName(err) && r.shelf.Doubt(in.path): // this disk may refuse the name
-		in.pause(reconcile.ForRetry, now)
-	case errors.Is(err, beneath.ErrInUse):
-		r.waitWhileInUse(in, inuse.ReasonOf(err, in.path), now)
-		return
-	default:
-		in.tries++
-		in.pause(reconcile.ForRetry, now.Add(min(200*time.Millisecond<<min(in.tries, 8), 30*time.Second)))
-		if folder.NoRoom(err) && in.tries > 1 { // the history freed space after the first try
-			in.noRoom = err
-			r.loop.WakeIn(0)
-		}
-		if full, refused := errors.AsType[*room.FullError](err); refused {
-			r.reportNoRoom(in.path, full, now)
-			break
-		}
-		r.keeper.Failed(in.theirs.Size, err)
-		r.problem(in.path, "the peer's version cannot be applied: "+err.Error(), remedyFor(err))
-	}
-	r.retryAt(in.path, in.obstacle.until, now)
-}
-
-// yieldToUser delays a version, with backoff, so that a local change of its path is published first.
-func (r *Replica) yieldToUser(in *incoming, now time.Time) {
-	reason := reconcile.ForRetry
-	if r.heldAbove(in.path) {
-		reason = reconcile.ForWordAbove
-	}
-	in.local++
-	in.pause(reason, now.Add(min(time.Millisecond<<min(in.local, 12), 2*time.Second)))
-}
-
-// heldAbove reports whether the deletion of a directory above path needs approval.
-func (r *Replica) heldAbove(path string) bool {
-	for above := dirOf(path); above != ""; above = dirOf(above) {
-		if h := r.at(above).held; h.ofBurst() && h.attrs == nil {
-			return true
-		}
-	}
-	return false
-}
-
-// fullPeerTime is how long a restored node waits for a peer without -lazy to announce a version too.
-const fullPeerTime = 10 * time.Second
-
-// enqueueForgotten deletes the synced version of a path if a peer deleted it long ago, and now announces in, a later
-// version. That version has not seen the dropped tombstone, and would conflict. A lazy peer cannot tell: it also drops
-// the loser of a conflict. Its version waits for a peer that can.
-func (r *Replica) enqueueForgotten(in *incoming) {
-	p, mine := in.from[0], r.tree.Get(in.path)
-	if !mine.Live() || !reconcile.Concurrent(mine, in.theirs) || !r.backups.MayBeOutdated(p, in.path, mine) {
+// awaitObstacle makes a version wait for an obstacle that step has found, and starts what removes it.
+func (r *Replica) awaitObstacle(in *incoming, o obstacle, now time.Time) {
+	if inUse, ok := errors.AsType[inuse.Reason](o.cause); ok {
+		r.waitWhileInUse(in, inUse, now)
 		return
 	}
-	// A deletion under a new stamp of this node would also replace what the node made after its backup.
-	lost := in.theirs.Version.Vector.Of(r.self) > mine.Version.Vector.Of(r.self)
-	queued := r.at(in.path).first()
-	switch {
-	case queued != nil && merkle.SameEntry(queued.theirs, in.theirs): // p joins its sources: see ResolvedBefore
-	case r.lazy[p.ID]:
-		in.pause(reconcile.ForRetry, time.Now().Add(fullPeerTime))
-	case !lost:
-		r.enqueue(&incoming{path: in.path, theirs: mine, forgottenBy: p})
+	switch o.why {
+	case reconcile.ForScan:
+		r.readOwnFiles(in, o.path, now)
+	case reconcile.ForContent:
+		r.addDemand(o.path).guessed = false
+	case reconcile.ForUpload:
+		if o.stuck {
+			r.problem(in.path, o.cause.Error(), lastCopyRemedy)
+		}
+	}
+	in.obstacle.stuck = in.obstacle.stuck || o.stuck
+	if o.until.IsZero() {
+		r.awaitPath(in, o.path, now)
+	} else {
+		r.retryAt(in.path, o.until, now)
 	}
 }
 
-// isObsolete reports whether an incoming version was deleted so long ago that every member knows.
-//
-// One that the horizon has passed while it was queued was not: its deletion would have been queued behind it. Its
-// author has lost it instead, and has gone on with later stamps.
-func (r *Replica) isObsolete(in *incoming, mine *merkle.Entry) bool {
-	uncounted := func(p *peer) bool { return !reconcile.Counted(in.theirs, r.members[p.ID], r.catalog.Horizon()) }
-	if in.theirs.Live() && (in.aboveHorizon || slices.ContainsFunc(in.from, uncounted)) {
-		return false
+// readOwnFiles has that directory read, if it is listed.
+func (r *Replica) readOwnFiles(in *incoming, dir string, now time.Time) {
+	r.leader(in).NoteLed(now)
+	if h := r.at(dir).hashing; h != nil && h.dir != nil {
+		r.readForAdoption(h.dir)
 	}
-	return reconcile.Obsolete(in.path, mine, in.theirs, r.catalog.Seen(), r.catalog.Horizon(), func(yield func(merkle.Vector) bool) {
-		for _, p := range in.from {
-			if !yield(p.Seen) {
-				return
-			}
-		}
-	})
 }

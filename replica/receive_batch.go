@@ -93,19 +93,6 @@ func (r *Replica) addToBatch(p *peer, in *incoming) {
 	b.parts[in] = partOpen
 }
 
-// postponeBatch leaves all of b, which may be nil, to the next comparison, because a move has dropped one of its parts.
-// That may be the new name of a file which another part deletes.
-func (r *Replica) postponeBatch(b *inBatch) {
-	if b == nil || b.postponed {
-		return
-	}
-	b.postponed = true
-	for in := range b.parts {
-		in.renamed = true
-		r.resume(in.path)
-	}
-}
-
 // fetchForBatch gets the content of one part of a batch.
 func (r *Replica) fetchForBatch(in *incoming, plan reconcile.Plan) error {
 	in.inBatch.parts[in] = partOpen
@@ -271,21 +258,6 @@ func (r *Replica) dropBatchesOf(p *peer) {
 				r.giveUp(in)
 			}
 		}
-	}
-}
-
-// giveUp takes a version out of its queue, with what was fetched of it.
-func (r *Replica) giveUp(in *incoming) {
-	r.unfetch(in)
-	r.expected.GivenUp(in.path)
-	r.drop(in)
-	r.sessions.AskAgain(in.path)
-}
-
-// unfetch removes the fetched content of a version, unless a worker uses it.
-func (r *Replica) unfetch(in *incoming) {
-	if in.content.Ready() && !in.underWay() {
-		r.discardContent(in)
 	}
 }
 

@@ -1,8 +1,6 @@
 package replica
 
-import (
-	"slices"
-)
+import "slices"
 
 // A directory with more small files than fit one bundle is announced again with each further bundle. Each of these
 // waits in the queue of the directory, behind its version, so that whatever waits for incoming files also sees them.

@@ -224,26 +224,12 @@ func (h movesHost) Retire(versions []reconcile.NewPath) {
 	}
 }
 
-// dropRenamed drops the peers' versions that were on their way to a name which has just been moved. A peer that
-// follows has them at the new name, and the next comparison finds them at either.
-func (r *Replica) dropRenamed(n *reconcile.Note) {
-	covers := folder.Below(n.From)
-	for path, queue := range r.paths.queues() {
-		for _, in := range queue {
-			if !covers(path) || n.SeenBy(in.theirs) {
-				continue
-			}
-			for _, p := range in.announcers() {
-				in.renamed = true
-				if r.sessions.Postpone(p); r.sessions.IsStore(p.ID) && n.By.Node == r.self {
-					p.Close(ErrSessionOutdated)
-				}
-			}
-			r.postponeBatch(in.inBatch)
-			if b := r.at(path).staged; b != nil {
-				b.spoiled = true
-			}
-			r.resume(path)
-		}
-	}
+// Heard lets the selection and the pins follow a peer's rename, however its files arrive.
+func (h movesHost) Heard(n *reconcile.Note) {
+	r := h.r
+	r.selection.RenamedByPeer(n.From, n.To, n.By)
+	source := r.tree.Get(n.From)
+	mayStay := n.Kind != reconcile.Whole || source != nil && !source.IsDir() // a file, or moved already
+	r.pins.Move(n.From, n.To, !mayStay)
+	r.cache.Recount()
 }

@@ -6,6 +6,8 @@ import (
 
 	"resonate/folder"
 	"resonate/index"
+	"resonate/locking"
+	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/flush"
 	"resonate/replica/internal/core/safety/reread"
@@ -188,4 +190,13 @@ func (r *Replica) intendTreeOp(o *treeOp) (index.Intent, error) {
 		return i, err
 	}
 	return i, r.flusher.Now()
+}
+
+// passesLock reports whether a peer's operation was made without a lock, and affects what is locked here.
+func (r *Replica) passesLock(op *treeOp) bool {
+	if op.by.Token != (merkle.Token{}) {
+		return false
+	}
+	_, held := r.mountLocks.ProgramToken(locking.Scope{Kind: locking.Tree, Path: op.from})
+	return held || r.own.Overlaps(op.from)
 }

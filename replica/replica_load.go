@@ -139,3 +139,12 @@ func (r *Replica) readIndex() error {
 		return nil
 	})
 }
+
+// loadPuts finds the unanswered puts that are in the folder.
+func (r *Replica) loadPuts() {
+	r.puts.notes = r.files.Unanswered(func(path, content string) {
+		if e := r.tree.Get(path); e.Live() && e.Version.Author == r.self && e.Content.String() == content {
+			r.paths.setPut(path, e)
+		}
+	})
+}

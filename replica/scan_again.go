@@ -6,12 +6,9 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
-	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/evidence"
-	"resonate/replica/internal/core/disk/fsclock"
 	"resonate/replica/internal/core/safety/reread"
-	"resonate/replica/internal/core/state/catalog"
 	"resonate/watcher"
 )
 
@@ -22,36 +19,6 @@ import (
 // Stat misses some writes through a memory map. The kernel sets the times when a page is first written to, and not
 // again until it has written that page to disk. So a file that was read while open for writing is read again when it is
 // closed.
-
-// scanForWaiter compares a waiter's file or directory with the disk.
-func (r *Replica) scanForWaiter(w *waiter) {
-	covers := folder.Below(w.path)
-	for path := range r.paths.with(openForWriting) {
-		if covers(path) {
-			r.readIfClosed(path)
-		}
-	}
-	for path, p := range r.paths.with(unsteady) {
-		if p.hashing.forPeers && covers(path) {
-			r.endRest(path)
-		}
-	}
-	if w.path != "" {
-		for _, path := range r.reread.Below(w.path, reread.Boot) {
-			r.readAheadOfBacklog(path)
-		}
-		info, err := r.root.Lstat(w.path)
-		if err == nil || folder.Absent(err) { // other errors are reported when they block a change
-			r.scanPath(w.path, true)
-		}
-		if w.scanned = err != nil || info.Kind != beneath.Dir; w.scanned {
-			return
-		}
-	}
-	if w.scanned = w.scanned || r.firstListsAfter(w.asked); !w.scanned {
-		r.startScan(w.path, false) // one queued scan serves all waiters that ask meanwhile
-	}
-}
 
 // firstListsAfter reports whether the first scan has begun to list the folder after t, or has yet to begin.
 func (r *Replica) firstListsAfter(t time.Time) bool {
@@ -132,33 +99,12 @@ func (r *Replica) readIfClosed(path string) {
 	}
 }
 
-// A file whose times may hide a write is read again: see package fsclock.
-
-// noteOwnWrite makes the watcher skip the events of a file that the node puts in place. On a coarse clock it does not
-// for a file dated in this tick: a user's write would look the same.
-func (r *Replica) noteOwnWrite(path string, d index.Disk) {
-	if r.tick.IsCoarse() {
-		d.CTime = 0 // it proves nothing
-	}
-	if now := time.Now().UnixNano(); !r.tick.IsCoarse() || !r.tick.Within(now, d.MTime) {
-		r.ownWrites.Add(path, d, r.tick.Within(now, d.CTime))
-	}
-}
-
 // readOnceMore schedules another read of a file that was read in the tick of a coarse clock in which it changed.
 func (r *Replica) readOnceMore(path string, d index.Disk) {
 	if !r.tick.IsCoarse() || !r.tick.ReadInTick(d) {
 		return
 	}
 	r.reread.AfterTick(path, time.Unix(0, max(d.CTime, d.Checked)).Add(time.Duration(r.tick)))
-}
-
-// rereadStaged schedules a read of a file that has just come with its directory, if it is dated in this tick. Until
-// the directory is watched, a write raises no event, and would leave the times as they are.
-func (r *Replica) rereadStaged(path string, now time.Time) {
-	if d := r.catalog.CurrentDisk(path); d.Kind == merkle.File && r.tick.Within(now.UnixNano(), d.MTime) {
-		r.reread.AfterTick(path, now.Add(time.Duration(r.tick)))
-	}
 }
 
 // readAgain reads the files whose time has come: see package reread. Those of a tick wait until nothing else is to be
@@ -210,23 +156,6 @@ func (r *Replica) readAgainNow(covers func(path string) bool) {
 		if info, err := r.root.Lstat(path); err == nil && info.Kind == beneath.File && covers(path) {
 			r.hash(path, info, false)
 		}
-	}
-}
-
-// recordPlaced updates disk, the record of a temporary file, from info, its stat after it was put in place. A program
-// may have written to it before that stat and reset its mtime, so the record makes the write's event cause a read. A
-// large file is exempt: no program does that so quickly, and a needless read is slow.
-func (r *Replica) recordPlaced(disk *index.Disk, info beneath.Info) {
-	*disk = r.folder.AfterMove(*disk, info)
-	if folder.ChangedSince(*disk, info) {
-		*disk = catalog.Doubted(*disk, catalog.Written) // the event is on its way
-		return
-	}
-	disk.CTime = info.CTime
-	if !r.tick.IsCoarse() && info.Size >= longFile {
-		disk.Checked = info.CTime + int64(fsclock.Coarse) // beyond any fine tick: each run measures another
-	} else {
-		*disk = catalog.Doubted(*disk, catalog.Unread)
 	}
 }
 
@@ -303,3 +232,20 @@ func (r *Replica) dropHashing(path string) {
 
 // resting reports whether a file is left alone for a time.
 func (h *hashState) resting() bool { return h != nil && !h.until.IsZero() }
+
+// retryBlocked reads again what could not be read, because no event reports that a writer or a read error has gone. It
+// is called every markerInterval. The pauses for a file or directory double, because reading it may take long.
+func (r *Replica) retryBlocked(now time.Time) {
+	for _, path := range r.paths.sorted(troubled) {
+		r.reviewClash(path)
+		if r.at(path).is(badRules) {
+			r.refreshRules(dirOf(path))
+		} else if r.inUse(path) && !r.at(path).is(inbound) { // a peer's version has its own retries
+			r.markForScan(path)
+		} else if r.unreadable(path) {
+			if n := now.Sub(r.problems.First(path).Since) / markerInterval; n > 0 && n&(n-1) == 0 {
+				r.markForComparison(path)
+			}
+		}
+	}
+}

@@ -1,20 +1,12 @@
 package replica
 
 import (
-	"time"
-
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/core/disk/evidence"
 )
-
-// lookedAfter returns when the attributes count as read, for a file that was put in place since then. If the put was
-// quick, that is in the clock tick of the file's ctime. A user may have changed them since.
-func lookedAfter(then time.Time) int64 {
-	return min(time.Now().UnixNano(), then.Add(evidence.Racy/2).UnixNano())
-}
 
 // attributesDiffer reports whether an otherwise unchanged path has other attributes than its record. It updates attrs
 // and disk, which begin as the synced and the recorded values. Attributes that this user may not read count as
@@ -61,21 +53,4 @@ func (r *Replica) attributesAsRecorded(path string, info beneath.Info) bool {
 	disk := r.catalog.CurrentDisk(path)
 	var attrs merkle.Attributes
 	return disk.Kind == 0 || !r.attributesDiffer(path, info, false, &attrs, &disk)
-}
-
-// completeChange adds to a local change the synced attributes that this disk cannot store.
-func (r *Replica) completeChange(c *change) { c.attrs = r.metadata.Complete(c.path, c.attrs, &c.disk) }
-
-// dirAttributes returns the attributes with which an implied directory is published.
-func (r *Replica) dirAttributes(dir string, disk *index.Disk) *merkle.Attributes {
-	attrs := &merkle.Attributes{Kind: merkle.Dir, Mode: disk.Mode, Owner: r.folder.OwnOwner()}
-	info, err := r.root.Lstat(dir)
-	if err != nil || info.Kind != beneath.Dir {
-		return attrs
-	}
-	if a, err := r.folder.AttributesAt(dir); err == nil {
-		a.On(disk)
-		attrs.Xattrs, attrs.Owner = a.Xattrs, a.Name
-	}
-	return attrs
 }

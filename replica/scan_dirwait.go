@@ -1,8 +1,6 @@
 package replica
 
-import (
-	"resonate/merkle"
-)
+import "resonate/merkle"
 
 // A new directory is published with its contents, so that peers can apply it at once. Its change waits for the first
 // read of the small files below it, but not for more than maxStaged of them: a large tree is published in parts.

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/merkle"
@@ -118,14 +119,4 @@ func (r *Replica) isAsFound(c *change, lost lostDirs, survey *beneath.Survey) bo
 	found := c.disk
 	found.CTime = cmp.Or(c.ctime, info.CTime)
 	return err == nil && r.verdict(found, info, evidence.Evidence{}).SameContentAndMode()
-}
-
-// holdsContent reports whether the held change at path is a file with the content of e, which then needs no fetch.
-func (r *Replica) holdsContent(path string, e *merkle.Entry) bool {
-	h := r.at(path).held
-	if !h.local() || h.attrs == nil || h.attrs.Kind != merkle.File || e.Kind != merkle.File || h.attrs.Content != e.Content {
-		return false
-	}
-	info, err := r.root.Lstat(path)
-	return err == nil && r.verdict(h.disk, info, evidence.Evidence{Writes: evidence.SuspectedIf(!h.keepBlocks)}).SameContentAndMode()
 }

@@ -58,9 +58,6 @@ func (r *Replica) foundMissingBelow(path string, scan bool) {
 	}
 }
 
-// ctimesShowWrites reports whether a scan finds each write to the files of a moved directory without reading them.
-func (r *Replica) ctimesShowWrites() bool { return r.folder.Volume.StableIDs() && !r.tick.IsCoarse() }
-
 // missingWithTree is missing for a path in a directory that is gone. The move of a directory leaves the ctimes of
 // its files as they are. So these show a write whose event was lost, and the other files need not be read again.
 func (r *Replica) missingWithTree(path string, scan bool) {
@@ -160,12 +157,6 @@ func (l lostDirs) scanAbove(path string) bool {
 	l.r.expand(l.r.goneDirs.byPath[top]) // something has happened in it
 	l.seen[top] = true
 	return l.r.foundGone(path)
-}
-
-// foundGone reports whether the deletion of a path was found and is not published yet.
-func (r *Replica) foundGone(path string) bool {
-	c := r.at(path).change
-	return c != nil && c.attrs == nil
 }
 
 // scanHeld finds the held paths that are gone. A full scan misses them, because they have no record.

@@ -262,12 +262,6 @@ func (h *hashState) unread() []statResult {
 	return slices.Concat(h.dir.files, h.dir.others)
 }
 
-// inUnreadDir reports whether a path is in a new directory that waits for the readers. It may have no state of its own.
-func (r *Replica) inUnreadDir(path string) bool {
-	h := r.at(dirOf(path)).hashing
-	return h != nil && h.dir != nil
-}
-
 // filesUnread returns how many files are being read, or wait for that.
 func (r *Replica) filesUnread() int {
 	return r.paths.count(beingRead) + r.eventLane.files + r.scanLane.files + r.adoptLane.files
@@ -309,4 +303,9 @@ func (r *Replica) isPlain(res *reader.Result, survey *beneath.Survey) bool {
 		return false
 	}
 	return r.isIdle(res.Path, inbound|runnable|retrying) && r.stillAsRead(res, survey)
+}
+
+// mayHoldIn reports whether the files of a new directory may be held: as in the last run, or with their repository.
+func (r *Replica) mayHoldIn(dir string) bool {
+	return r.at(dir).is(onHold|onHoldBefore) || r.review.MayHoldUnit(dir) || r.heldUnits.Joins(dir, false).Reason != 0
 }

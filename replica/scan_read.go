@@ -12,7 +12,6 @@ import (
 	"resonate/replica/internal/core/disk/spans"
 	"resonate/replica/internal/core/peers/recent"
 	"resonate/replica/internal/core/state/catalog"
-	"resonate/replica/internal/mount/mountlock"
 	"resonate/syncproto"
 )
 
@@ -147,22 +146,6 @@ func (r *Replica) contentRead(res *reader.Result) (merkle.Attributes, index.Disk
 	}, disk
 }
 
-// busyWriting reports whether a program has the file open for writing.
-func (r *Replica) busyWriting(path string) bool {
-	busy, err := r.root.BusyWriting(path)
-	return busy && err == nil
-}
-
-// Opens is called by a mount before it opens a file for writing. file is a read-only descriptor.
-func (r *Replica) Opens(file int) { r.spans.Opens(file) }
-
-// Written is called by a mount after it has changed the bytes from start to end. The mount must call it before it
-// closes the descriptor that it wrote to.
-func (r *Replica) Written(file int, start, end int64) {
-	r.spans.Written(file, merkle.Span{Start: start, End: end})
-	r.events.Gather(mountlock.WritePause)
-}
-
 // recordedFor returns the blocks that a file had before the mount wrote to it, if the record surely has that state.
 func (r *Replica) recordedFor(path string, info beneath.Info) *spans.Recorded {
 	from, ok := r.spans.Wants(info)
@@ -193,4 +176,17 @@ type hashState struct {
 
 	restedSize int64 // its size when that last happened
 	forPeers   bool  // that is why it rests, and it is not read again while nobody can receive it
+}
+
+// rewriteRest is the interval at which a file is checked while a program rewrites it in the mount.
+const rewriteRest = time.Second
+
+// restsForRewrite leaves a file unread if a program is rewriting it in the mount, and reports whether it does.
+func (r *Replica) restsForRewrite(path string, info beneath.Info) bool {
+	m, ok := editorAs[rewriter](r)
+	if !ok || !m.Rewrites(info.Inode, func() { r.loop.Post(func() { r.endRest(path) }) }) {
+		return false
+	}
+	r.rest(path, &hashState{info: info}, rewriteRest)
+	return true
 }

@@ -33,8 +33,6 @@ func (r *Replica) findSources(found []statResult) {
 	}
 }
 
-func (r *Replica) isUnrecorded(path string) bool { return r.catalog.LastDisk(path).Kind == 0 }
-
 // findListedSources is findSources for the entries of listings.
 func (r *Replica) findListedSources(batch []listing) {
 	var found []statResult

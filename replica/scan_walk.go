@@ -352,11 +352,6 @@ func (r *Replica) defersScan(dir string) bool {
 	return !r.renames.MayHaveMovedDir() && r.unknown(dir)
 }
 
-// unknown reports whether nothing is known of a path, not even that it has changed.
-func (r *Replica) unknown(path string) bool {
-	return path != "" && r.catalog.Record(path) == nil && r.at(path).change == nil
-}
-
 // notListed returns the known paths of a directory that are not in its listing.
 func (r *Replica) notListed(l listing, seen map[string]bool) (missing []string) {
 	for name := range r.tree.Names(l.dir) {
@@ -367,3 +362,6 @@ func (r *Replica) notListed(l listing, seen map[string]bool) (missing []string) 
 	slices.Sort(missing)
 	return missing
 }
+
+// scanIsDue reports whether a scan is running or queued.
+func (r *Replica) scanIsDue() bool { return r.scans > 0 || len(r.rescan) > 0 }

@@ -1,0 +1,220 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"resonate/folder"
+	"resonate/index"
+	"resonate/internal/files/unit"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/core/safety/hold"
+	"resonate/replica/internal/core/safety/triage"
+)
+
+// This file puts the deletions and rewrites before the reconcile.Guard, and holds those that are a burst.
+
+// A burstGuard decides whether deletions and rewrites are held, once it has seen all their events.
+type burstGuard struct {
+	reconcile.Guard
+	lastFound   time.Time // when the last deletion or rewrite was found
+	judgeAt     time.Time // when to ask the guard again about waiting changes; zero: none waits
+	draining    bool      // a flush of the watcher is running
+	drainedUpTo time.Time // all events up to then have been seen
+
+	waits       bool         // the last verdict was to wait
+	stampBefore merkle.Stamp // the last one that was issued before the changes began to wait
+}
+
+// judgeBurst returns the verdict on deletions and rewrites, and those of them that count towards a burst.
+func (r *Replica) judgeBurst(guarded []*change, now time.Time) (_ reconcile.Verdict, counted []*change) {
+	if !r.guard.waits {
+		r.guard.stampBefore = r.catalog.Stamps.Last()
+	}
+	counted = guarded
+	waiting := r.toJudge(counted, now)
+	verdict, again := r.guard.Judge(waiting, now)
+	if verdict == reconcile.Hold { // unless the files were only moved, or git has them
+		var busy bool
+		counted, busy = r.notRoutine(r.notMoved(guarded))
+		waiting = r.toJudge(counted, now)
+		verdict, again = r.guard.Judge(waiting, now)
+		if verdict == reconcile.Hold && busy && r.guard.Lately(r.guard.lastFound, now) { // its lock file may be stale
+			verdict, again = reconcile.Wait, gitPollInterval
+		}
+	}
+	if r.guard.judgeAt = (time.Time{}); verdict == reconcile.Wait {
+		r.guard.judgeAt = now.Add(again)
+	}
+	mayGrow := r.guard.Burst != reconcile.Burst{} && waiting.Deletions > waiting.Fleeting
+	if verdict == reconcile.Go && mayGrow && !r.drained(r.guard.lastFound) {
+		verdict, again = reconcile.Wait, maxDrain
+	}
+	r.guard.waits = verdict == reconcile.Wait
+	if r.guard.waits {
+		r.loop.WakeIn(again)
+	} else if verdict == reconcile.Go {
+		counted = r.stillCounting(counted, waiting)
+	}
+	return verdict, counted
+}
+
+// gitPollInterval is how often a burst is judged again while git is in the middle of a checkout.
+const gitPollInterval = 200 * time.Millisecond
+
+func inRepository(c *change) bool {
+	u, _ := unit.InRepository(c.path)
+	return u.Kind == unit.Git
+}
+
+// notRoutine returns guarded without the changes that are git's routine work. It lets those pass, and makes the guard
+// forget such changes that have passed already. busy reports that git has not finished.
+func (r *Replica) notRoutine(guarded []*change) (rest []*change, busy bool) {
+	routine, busy := r.git.Indexes.Routine(r.tree, append(pathsOf(guarded), r.guard.Recent()...))
+	r.guard.Excuse(routine)
+	for _, c := range guarded {
+		if c.judged = routine[c.path] && !r.catalog.MayMeanFreeing(c.path); !c.judged {
+			rest = append(rest, c)
+		}
+	}
+	return rest, busy
+}
+
+// toJudge sums up changes for the guard.
+func (r *Replica) toJudge(guarded []*change, now time.Time) reconcile.Waiting {
+	if len(guarded) == 0 {
+		return reconcile.Waiting{} // not worth counting the folder's files
+	}
+	w := reconcile.Waiting{Last: r.guard.lastFound, Total: triage.FilesHere(r.tree, r.rules.Selection())}
+	early, again := false, false
+	for _, c := range guarded {
+		early, again = early || c.early, again || r.at(c.path).is(reverted)
+		if c.attrs == nil {
+			w.Deletions++
+			if r.catalog.MayMeanFreeing(c.path) {
+				w.Unselected++
+			}
+			if r.guard.Fleeting(c.path) {
+				w.Fleeting++
+			}
+		} else {
+			w.Rewrites++
+		}
+		if r.guard.Counted(c.path, now) {
+			w.Again++
+		}
+	}
+	if early { // the new files that the first scan has sent may be encrypted copies
+		w.Total = min(w.Total, r.review.Files)
+	}
+	for _, h := range r.paths.holds() {
+		switch {
+		case !h.file || !h.Is(hold.Burst):
+		case h.Reverting && !again: // it counts if a restored file has changed again
+		case h.Reverting, r.guard.Lately(h.Began(), now):
+			w.Held++
+		case early:
+			w.HeldEarlier++
+		}
+	}
+	return w
+}
+
+// holdBurst holds a burst until the user decides.
+func (r *Replica) holdBurst(burst []*change, now time.Time) {
+	why := hold.New(index.HeldBurst, now)
+	if slices.ContainsFunc(burst, func(c *change) bool { return c.attrs == nil && r.catalog.MayMeanFreeing(c.path) }) {
+		why.Reason = index.HeldUnselected
+	}
+	files := 0
+	for _, c := range burst {
+		if r.holdChange(c, why).file {
+			files++
+		}
+	}
+	r.holdUnits()
+	r.reportHeld(why, files)
+}
+
+func pathsOf(changes []*change) []string {
+	paths := make([]string, len(changes))
+	for i, c := range changes {
+		paths[i] = c.path
+	}
+	return paths
+}
+
+// maxDrain bounds how long deletions wait for what the watcher has not handed over yet.
+const maxDrain = 100 * time.Millisecond
+
+// drained reports whether the loop has seen all events up to a time. If not, it flushes the watcher, which may lag.
+func (r *Replica) drained(upTo time.Time) bool {
+	if r.guard.drainedUpTo.After(upTo) {
+		return true
+	}
+	if r.guard.draining {
+		return false
+	}
+	r.guard.draining = true
+	begun := time.Now()
+	left, _ := r.renames.LastUnexplained()
+	r.loop.Go(func() {
+		ctx, cancel := context.WithTimeout(r.ctx, maxDrain)
+		defer cancel()
+		err := r.watcher.Flush(ctx)
+		if err != nil {
+			r.log.Debug("evaluating deletions before all events have arrived", "cause", err)
+		}
+		r.loop.Post(func() {
+			r.guard.draining, r.guard.drainedUpTo = false, begun
+			if err == nil { // so the deletions that the guard passes together are also published together
+				r.renames.ExplainUpTo(left)
+			}
+		})
+	})
+	return false
+}
+
+// notMoved returns guarded without the deletions of files that are there under another name.
+func (r *Replica) notMoved(guarded []*change) (out []*change) {
+	moves, early := triage.NewMoves(), slices.ContainsFunc(guarded, func(c *change) bool { return c.early })
+	for path, rec := range r.catalog.AllRecords() {
+		if e := r.tree.Get(path); e.Live() && e.Kind != merkle.Dir && rec.Kind != 0 && !r.foundGone(path) {
+			sinceStart, _ := r.catalog.Stamps.Issued(e.Version.Stamp)
+			moves.Add(rec.Disk(), e.Content, sinceStart && (early || e.Version.Stamp > r.guard.stampBefore))
+		}
+	}
+	for path, c := range r.paths.changes() {
+		if c.attrs != nil {
+			moves.Add(c.disk, c.attrs.Content, !r.tree.Get(path).Live())
+		}
+	}
+	for path, h := range r.paths.hashings() {
+		for _, s := range append(h.unread(), statResult{path, h.info}) {
+			moves.Add(folder.DiskOf(s.info), merkle.Hash{}, !r.tree.Get(s.path).Live())
+		}
+	}
+	for _, c := range guarded {
+		if c.attrs != nil || !moves.Claim(r.catalog.CurrentDisk(c.path), r.tree.Get(c.path).Content) {
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// stillCounting returns those of the passed changes that add to later ones. It spares a few changes the search.
+func (r *Replica) stillCounting(passed []*change, w reconcile.Waiting) []*change {
+	if !r.guard.Many(w) {
+		return passed
+	}
+	passed = slices.DeleteFunc(slices.Clone(passed), func(c *change) bool { return c.attrs == nil && c.set != nil && !c.ofCommand }) // renames
+	if slices.ContainsFunc(passed, func(c *change) bool { return c.early && c.attrs == nil }) {
+		passed = r.notMoved(passed)
+	}
+	if slices.ContainsFunc(passed, inRepository) {
+		passed, _ = r.notRoutine(passed)
+	}
+	return passed
+}

@@ -1,0 +1,229 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"resonate/beneath"
+	"resonate/control"
+	"resonate/folder"
+	"resonate/locking"
+	"resonate/reconcile"
+	"resonate/replica/internal/core/peers/copies"
+	"resonate/replica/internal/core/peers/rollcall"
+	"resonate/replica/internal/core/safety/reread"
+	"resonate/replica/internal/core/state/loop"
+	"resonate/replica/internal/mount/mountlock"
+)
+
+// This file has the one way to wait for the changes that were made in the folder so far. The mount's fsync does not use
+// it: it knows its file, and must not wait for a scan (internal/mount/mountlock/reach.go).
+
+// A stage says how far a local change has come.
+type stage int
+
+const (
+	stageFound     stage = iota + 1 // the loop knows of it, by an event, the first scan, or a scan for lost events
+	stageRead                       // its content is read
+	stagePublished                  // it is in the tree, or held
+	stageDelivered                  // it is not held, and peers have it (api_wait.go)
+)
+
+// A waiter waits until the changes at some paths have reached a stage.
+type waiter struct {
+	covers func(string) bool
+	upTo   stage
+	except reconcile.Work // only for stagePublished: work that it does not wait for
+	found  bool           // they have reached stageFound
+	why    error          // what it has last waited for
+
+	// Only for stageDelivered.
+	path     string
+	majority *copies.Poll   // if not nil, more than half of the nodes must store the path, instead of the connected peers
+	alone    bool           // it is no failure if no peer is connected that accepts changes
+	oneWay   bool           // the peers are not asked for their changes
+	call     *rollcall.Call // the question to the peers; nil: it is not asked
+	scanned  bool           // the path was compared with the disk
+	asked    time.Time      // when the wait began
+	since    time.Time      // when all its changes were published here; zero: not yet
+}
+
+// What a waiter may wait for.
+var (
+	errScanning  = errors.New("the folder is still being scanned")
+	errComparing = errors.New("the folder is still being compared with the index")
+	errUnread    = errors.New("changed files are still being read")
+	errUnsent    = errors.New("changes are not sent yet")
+)
+
+// await returns when the covered changes that were made before the call have reached a stage. It may be called before
+// Run, and waits for it. The loop must not call it.
+func (r *Replica) await(ctx context.Context, covers func(string) bool, upTo stage) error {
+	return r.awaitWith(ctx, &waiter{covers: covers, upTo: upTo})
+}
+
+// awaitWith is await with a waiter of the caller's. One that has been used goes on from the stage that it has reached.
+func (r *Replica) awaitWith(ctx context.Context, w *waiter) error {
+	if w.asked = time.Now(); !w.found {
+		if err := r.events.Flush(ctx); err != nil {
+			return err
+		}
+	}
+	every := loop.PollInterval
+	if w.upTo == stageDelivered {
+		if err := r.loop.Do(ctx, func() { r.waiters++; r.scanForWaiter(w) }); err != nil {
+			return err
+		}
+		defer r.loop.Post(func() { r.waiters--; w.call.End() })
+		every = deliveryInterval
+	}
+	err := r.loop.AwaitEvery(ctx, every, func() bool {
+		if w.upTo == stageDelivered && r.pause.On() { // it would wait until the pause ends
+			w.why = r.pause.Err()
+			return true
+		}
+		w.why = r.missingFor(w)
+		return w.why == nil || errors.Is(w.why, control.ErrContentLost)
+	})
+	if err != nil {
+		return err
+	}
+	return w.why
+}
+
+// flushEvents gives the loop the events so far, for a wait that must go on whatever programs do. Files that are being
+// written delay it by at most writerPatience.
+func (r *Replica) flushEvents(ctx context.Context) {
+	flushing, cancel := context.WithTimeout(ctx, writerPatience)
+	defer cancel()
+	if r.events.Flush(flushing) != nil {
+		_ = r.events.Sync(ctx) // on a full disk both fail, and the events still arrive
+	}
+}
+
+// missingFor returns what a waiter still waits for, or nil.
+func (r *Replica) missingFor(w *waiter) error {
+	switch {
+	case w.found:
+	case !r.catalog.Scanned():
+		return errScanning
+	case r.eventsMissing():
+		return errComparing
+	}
+	w.found = true
+	if w.covers != nil && r.expandAll(func(d *goneDir) bool { return !w.covers(d.path) }) { // it may wait for a part of one
+		return errComparing
+	}
+	switch {
+	case w.upTo == stageRead && r.reads(w.covers):
+		return errUnread
+	case w.upTo == stagePublished && r.busyAt(unsent&^w.except, w.covers):
+		return errUnsent
+	case w.upTo == stageDelivered:
+		return r.undelivered(w)
+	}
+	return nil
+}
+
+// reads reports whether a covered file is being read, or about to be. A file that keeps changing does not count.
+func (r *Replica) reads(covers func(string) bool) bool {
+	now := time.Now()
+	return r.paths.any(mustScan, covers) || r.paths.any(beingRead, func(path string) bool {
+		p := r.at(path)
+		return !p.hashing.until.After(now) && p.coveredBy(covers)
+	})
+}
+
+// inScopes returns a function that reports whether a path is in one of scopes.
+func inScopes(scopes ...locking.Scope) func(string) bool {
+	return func(path string) bool { return mountlock.InScopes(scopes, path) }
+}
+
+// AwaitPublished returns when all changes made in scopes so far are published.
+func (r *Replica) AwaitPublished(ctx context.Context, scopes []locking.Scope) error {
+	return r.await(ctx, inScopes(scopes...), stagePublished)
+}
+
+// AwaitOwnChanges returns when the first scan has ended, and the changes so far are in the tree, except in files that
+// are still being written. After that scan it waits no longer than most.
+func (r *Replica) AwaitOwnChanges(ctx context.Context, most time.Duration) error {
+	if err := r.loop.Await(ctx, r.catalog.Scanned); err != nil {
+		return err
+	}
+	soon, cancel := context.WithTimeout(ctx, most)
+	defer cancel()
+	r.flushEvents(soon)
+	_ = r.awaitWith(soon, &waiter{upTo: stagePublished, except: reconcile.Resting, found: true})
+	return ctx.Err()
+}
+
+// AwaitRead returns when all changes made in s so far are read, which takes long for large files. It fails if that
+// takes longer than reading can: then a program keeps changing them.
+func (r *Replica) AwaitRead(ctx context.Context, s locking.Scope) error {
+	w := &waiter{covers: inScopes(s), upTo: stageFound}
+	if err := r.awaitWith(ctx, w); err != nil {
+		return err
+	}
+	var most time.Duration
+	if err := r.loop.Do(ctx, func() { most = r.longestRead(w.covers) }); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, most)
+	defer cancel()
+	w.upTo = stageRead
+	return r.awaitWith(ctx, w)
+}
+
+// The slowest reading that AwaitRead allows for.
+const (
+	slowestByte = 100 * time.Nanosecond // 10 MB/s
+	slowestFile = 20 * time.Millisecond
+	leastToRead = 5 * time.Second // however little there is
+)
+
+// longestRead returns how long it may take to read the covered files that are being read now.
+func (r *Replica) longestRead(covers func(string) bool) time.Duration {
+	most := leastToRead
+	for path, h := range r.paths.hashings() {
+		for _, f := range append(h.unread(), statResult{path, h.info}) {
+			if covers(f.path) {
+				most += slowestFile + time.Duration(f.info.Size)*slowestByte
+			}
+		}
+	}
+	return most
+}
+
+// AwaitFound returns when the loop knows of all changes and renames that were made in the folder so far.
+func (r *Replica) AwaitFound(ctx context.Context) error { return r.await(ctx, nil, stageFound) }
+
+// scanForWaiter compares a waiter's file or directory with the disk.
+func (r *Replica) scanForWaiter(w *waiter) {
+	covers := folder.Below(w.path)
+	for path := range r.paths.with(openForWriting) {
+		if covers(path) {
+			r.readIfClosed(path)
+		}
+	}
+	for path, p := range r.paths.with(unsteady) {
+		if p.hashing.forPeers && covers(path) {
+			r.endRest(path)
+		}
+	}
+	if w.path != "" {
+		for _, path := range r.reread.Below(w.path, reread.Boot) {
+			r.readAheadOfBacklog(path)
+		}
+		info, err := r.root.Lstat(w.path)
+		if err == nil || folder.Absent(err) { // other errors are reported when they block a change
+			r.scanPath(w.path, true)
+		}
+		if w.scanned = err != nil || info.Kind != beneath.Dir; w.scanned {
+			return
+		}
+	}
+	if w.scanned = w.scanned || r.firstListsAfter(w.asked); !w.scanned {
+		r.startScan(w.path, false) // one queued scan serves all waiters that ask meanwhile
+	}
+}

@@ -1,0 +1,41 @@
+package replica
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"resonate/merkle"
+	"resonate/replica/internal/core/state/loop"
+)
+
+// LastOwnChange returns a stamp that grows with each change that this node makes.
+func (r *Replica) LastOwnChange(ctx context.Context) (merkle.Stamp, error) {
+	return loop.Call(ctx, r.loop, func() (merkle.Stamp, error) { return r.catalog.Stamps.Last(), nil })
+}
+
+// AwaitQuiet returns LastOwnChange when that is above a stamp, and has been the same for quiet. What arrives from peers
+// does not count, nor do the lock files of editors.
+func (r *Replica) AwaitQuiet(ctx context.Context, above merkle.Stamp, quiet time.Duration) (merkle.Stamp, error) {
+	last, until := above, time.Time{}
+	err := r.loop.AwaitEvery(ctx, time.Hour, func() bool {
+		if stamp := r.lastWork(); stamp > last {
+			last, until = stamp, time.Now().Add(quiet)
+		}
+		if left := time.Until(until); left > 0 {
+			r.loop.WakeIn(left)
+			return false
+		}
+		return last > above
+	})
+	if err != nil {
+		return 0, err
+	}
+	return last, nil
+}
+
+// AwaitWaking returns after the next sleep of this machine.
+func (r *Replica) AwaitWaking(ctx context.Context) error {
+	before := sync.OnceValue(r.rollcall.Woke)
+	return r.loop.AwaitEvery(ctx, time.Hour, func() bool { return !before().Equal(r.rollcall.Woke()) })
+}

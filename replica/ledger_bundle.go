@@ -1,0 +1,63 @@
+package replica
+
+import (
+	"log/slog"
+
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/replica/internal/core/state/catalog"
+)
+
+// The small plain files of a new directory are a bundle, or several if they are many. They have no state of their own,
+// here or at a peer: the directory's announcement, intent and index value carry them, encoded as a merkle.Bundle. A
+// file gets its own state and stored record when something happens to it alone. For incoming bundles, see
+// receive_bundle.go.
+
+// A bundled is a bundle with the paths and contents of its files.
+type bundled struct {
+	*index.Bundle
+	paths    []string
+	contents [][]byte
+}
+
+// add is index.Bundle.Add, for a file with its path and its bytes.
+func (b *bundled) add(path string, f merkle.BundledFile, d index.Disk, blocks merkle.BlockList, data []byte) bool {
+	if !b.Add(f, d, blocks) {
+		return false
+	}
+	b.paths, b.contents = append(b.paths, path), append(b.contents, data)
+	return true
+}
+
+func newBundled(files int) *bundled {
+	return &bundled{index.NewBundle(files), make([]string, 0, files), make([][]byte, 0, files)}
+}
+
+// enterBundle adds the files of a bundle to the tree and the records. Their paths must be new. It calls each before it
+// adds a file; the next call overwrites the entry. how names the step in the log.
+func (r *Replica) enterBundle(dir string, b *bundled, how string, each func(path string, e *merkle.Entry)) {
+	logs := r.log.Enabled(r.ctx, slog.LevelDebug)
+	var e merkle.Entry
+	for i, path := range b.paths {
+		e = b.Files[i].Entry()
+		disk := b.Disk(i)
+		each(path, &e)
+		r.bases.Keep(path, e.Content, b.contents[i])
+		r.enter(path, &e)
+		var rec catalog.Record
+		rec.SetDisk(disk)
+		r.catalog.PackRecord(path, rec)
+		r.reportRefused(path, disk)
+		r.marks.RecordChanged(path)
+		if !r.plainlyMatches(path, disk, &e) {
+			r.paths.mark(path, justRecorded)
+		}
+		if logs {
+			r.log.Debug(how, "path", path, "kind", e.Kind.String())
+		}
+	}
+	r.worked += len(b.paths)
+	r.bases.CountNew(len(b.paths), r.sessions.LastChange)
+	r.catalog.AddBundle(dir, b.Bundle)
+	r.markChanged(dir)
+}

@@ -1,0 +1,63 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"resonate/folder"
+	"resonate/internal/files/unit"
+	"resonate/replica/internal/core/safety/reread"
+)
+
+// markerInterval is how often the loop checks that the folder is still there. It also checks after an event on the
+// marker, and before it publishes deletions, rewrites or moves.
+const markerInterval = 4 * time.Second
+
+// checkMarker stops the replica if the folder was unmounted or replaced, lost its marker, or now belongs to another
+// node. Files that are missing then were not deleted.
+func (r *Replica) checkMarker() bool {
+	err := r.root.InPlace()
+	if err == nil {
+		err = r.folder.StillOurs()
+	}
+	switch {
+	case err == nil:
+		_ = r.root.Pin(folder.TmpDir) // on failure it is looked up each time, or its user reports the error
+		return true
+	case r.ctx.Err() != nil:
+	case errors.Is(err, folder.ErrOthersFolder):
+		r.stop(&stopError{fmt.Sprintf("folder %s was reset with -fresh while this daemon was running, and now belongs to another node. Restart the daemon", r.root.Name()), err})
+	default:
+		r.stop(&stopError{fmt.Sprintf("folder %s: its marker is gone (%v): was a disk unmounted, or the folder "+
+			"emptied or replaced? That does not count as deleting its files. Restore the folder, and restart the daemon", r.root.Name(), err), err})
+	}
+	return false
+}
+
+// A stopError is an ErrStopped with a text of its own.
+type stopError struct {
+	text  string
+	cause error
+}
+
+func (e *stopError) Error() string   { return e.text }
+func (e *stopError) Unwrap() []error { return []error{ErrStopped, e.cause} }
+
+// endsSoon reports whether the node runs only for a pass or a command. Its first scan has then found all that counts.
+func (r *Replica) endsSoon() bool { return r.o.OnePass || r.folder.Carried }
+
+// IsDatabase reports whether the file at path is an SQLite database.
+func (r *Replica) IsDatabase(path string) bool { return unit.IsDatabase(r.root.Open)(path) }
+
+// busyWriting reports whether a program has the file open for writing.
+func (r *Replica) busyWriting(path string) bool {
+	busy, err := r.root.BusyWriting(path)
+	return busy && err == nil
+}
+
+// ctimesShowWrites reports whether a scan finds each write to the files of a moved directory without reading them.
+func (r *Replica) ctimesShowWrites() bool { return r.folder.Volume.StableIDs() && !r.tick.IsCoarse() }
+
+// uncertain reports whether a failed sync may have lost writes that are not verified yet.
+func (r *Replica) uncertain() bool { return r.doubts.unsynced || r.reread.Len(reread.FailedSync) > 0 }

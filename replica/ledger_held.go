@@ -1,0 +1,62 @@
+package replica
+
+import (
+	"resonate/control"
+	"resonate/index"
+	"resonate/reconcile"
+	"resonate/replica/internal/core/safety/hold"
+	"resonate/replica/internal/core/safety/triage"
+)
+
+// A heldChange is a change that needs approval, or is being undone.
+type heldChange struct {
+	*change
+	hold.Hold
+	file bool // a file was deleted or rewritten: directories that went with it do not count
+}
+
+// note stores the latest change of a held path.
+func (h *heldChange) note(c *change) {
+	c.data = nil // it is not sent, and many changes may be held for long
+	h.change = c
+}
+
+// why returns the hold, or the zero Hold if h is nil. The following methods accept nil, too.
+func (h *heldChange) why() hold.Hold {
+	if h == nil {
+		return hold.Hold{}
+	}
+	return h.Hold
+}
+
+func (h *heldChange) fact() reconcile.Held { return h.why().Fact() }
+func (h *heldChange) ofBurst() bool        { return h.why().Is(hold.Burst) && !h.Reverting }
+func (h *heldChange) ofCopy() bool         { return h.why().Is(hold.OldCopy) }
+func (h *heldChange) local() bool          { return h.why().Is(hold.Yields) }
+func (h *heldChange) staysHeld() bool      { return h.fact() == reconcile.HeldLocal }
+func (h *heldChange) awaitsPeer() bool     { return h.staysHeld() && h.Reason == index.HeldOldState }
+
+// dropHold forgets the hold of a path, here and in the index.
+func (r *Replica) dropHold(path string) {
+	if r.at(path).is(onHold | onHoldBefore) {
+		r.paths.setHeld(path, nil)
+		r.paths.setHeldBefore(path, hold.Hold{})
+		r.markChanged(path)
+	}
+}
+
+// describe returns a held change as the user sees it.
+func (r *Replica) describe(h *heldChange) control.Held {
+	effect := hold.Changed
+	if h.attrs == nil {
+		effect = hold.Deleted
+	} else if !r.tree.Get(h.path).Live() {
+		effect = hold.Created
+	}
+	return h.Describe(h.path, effect, r.o.Mode == Receive)
+}
+
+// holdsNew reports whether a change has replaced the synced version by another content or kind.
+func (r *Replica) holdsNew(c *change) bool {
+	return triage.Replaces(r.tree.Get(c.path), c.attrs)
+}

@@ -1,0 +1,21 @@
+package replica
+
+import (
+	"resonate/merkle"
+	"resonate/replica/internal/core/disk/editors"
+)
+
+// lockFileStamps has the stamp of the last operation that changed only editors' lock files, and that of the last other
+// one before it.
+type lockFileStamps struct{ last, lastWork merkle.Stamp }
+
+// isWork reports whether c is about more than an editor's lock file. Vim writes its own every few seconds.
+func isWork(c *change) bool { return editors.DocumentOf(c.path) == "" }
+
+// lastWork is LastOwnChange without the changes of lock files.
+func (r *Replica) lastWork() merkle.Stamp {
+	if last := r.catalog.Stamps.Last(); last != r.lockFiles.last {
+		return last
+	}
+	return r.lockFiles.lastWork
+}

@@ -1,0 +1,106 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/core/peers/barriers"
+)
+
+// This file connects package permits to the changes. A change may also have its lock from a Hold of the mount, or wait
+// for a command that runs under a lock.
+
+func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.OnePath, Path: path} }
+
+// askLocks requests the locks of several changes with one request.
+func (r *Replica) askLocks(need []*change, now time.Time) {
+	if len(need) == 0 {
+		return
+	}
+	if r.permits.Waives() {
+		for _, c := range need {
+			c.waived = true
+		}
+		r.loop.WakeIn(0)
+		return
+	}
+	paths := make([]string, len(need))
+	for i, c := range need {
+		paths[i] = c.path
+	}
+	r.permits.Ask(paths, now)
+}
+
+// A permitsHost is a replica as package permits needs it. See also lock_refused.go and lock_undo.go.
+type permitsHost struct{ r *Replica }
+
+func (h permitsHost) SharesLocks() bool         { return h.r.sharesLocks() }
+func (h permitsHost) Requested()                { h.r.mountLocks.ExpectVersions() }
+func (h permitsHost) Resume(path string)        { h.r.resume(path) }
+func (h permitsHost) Busy(path string) bool     { return h.r.anyNameChanges(path) }
+func (h permitsHost) Arriving(path string) bool { return h.r.comesNow(path) }
+
+func (h permitsHost) Granted(g *locking.Grant) *barriers.Barrier {
+	return h.r.mountLocks.StartBarrier(g, locking.Scope{}, false)
+}
+
+func (h permitsHost) Rebasing(covers func(string) bool) (paths []string) {
+	for _, s := range h.r.paths.with(beingRebased) {
+		if s.change == s.rebase.c {
+			paths = append(paths, s.change.sharingLock()...)
+		}
+	}
+	slices.Sort(paths)
+	return slices.DeleteFunc(slices.Compact(paths), func(path string) bool { return !covers(path) })
+}
+
+func (h permitsHost) Waive(covers func(string) bool) {
+	for path, c := range h.r.paths.changes() {
+		if covers(path) {
+			c.waived = true
+		}
+	}
+}
+
+// Overtaken implements permits.Host.
+func (h permitsHost) Overtaken(path string) bool {
+	p := h.r.at(path)
+	return p.change != nil && len(p.incoming) > 0
+}
+
+// rankByLocks returns the operation under which a change is published, so that the holder of an explicit lock keeps the
+// name. The holder's own change is marked, and has the lock's token even while this node is cut off. Any other change
+// that has not seen a marked version gets no token, though it has its lock by now: it was made during that lock.
+func (r *Replica) rankByLocks(c *change, op operation) operation {
+	if c.attrs == nil || c.attrs.Kind == merkle.Dir || c.cause != reconcile.Edited {
+		return op
+	}
+	switch own := r.own.Covering(c.path); {
+	case own != nil && op.by.Token == merkle.Token{}:
+		op.locked, op.by.Token = true, merkle.Token(own.Token)
+	case own != nil, r.mountLocks.InSection(c.path):
+		op.locked = true
+	case r.missedHoldersSave(c):
+		op.by.Token = merkle.Token{}
+	}
+	return op
+}
+
+// missedHoldersSave reports whether c would displace a version that another node has made under an explicit lock.
+func (r *Replica) missedHoldersSave(c *change) bool {
+	p := r.at(c.path)
+	if b := p.rebase; b != nil && b.c == c && b.outcome != reconcile.AsFound && b.outcome != reconcile.Beside {
+		return false // the two are combined
+	}
+	return slices.ContainsFunc(p.incoming, func(in *incoming) bool {
+		v := in.theirs.Version
+		if in.own || v.Locked == 0 || v.Author == r.self {
+			return false
+		}
+		mine := r.tree.Get(c.path)
+		return mine == nil || mine.Version.Vector.Of(v.Author) < v.Stamp
+	})
+}

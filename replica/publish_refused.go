@@ -1,0 +1,85 @@
+package replica
+
+import (
+	"resonate/audit"
+	"resonate/index"
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/core/safety/hold"
+	"resonate/replica/internal/core/state/auditlog"
+	"resonate/replica/internal/lock/permits"
+)
+
+// This node does not publish a change while another node holds an explicit lock on its path. It sets an edit aside as a
+// conflict copy, and puts the synced version back. It undoes a deletion, a change of metadata, or a rename
+// (lock_undo.go). A new path is in nobody's way, so it stays and waits until the lock ends. If it has the locked
+// content, as in a copy of the folder, it changes nothing, and needs no lock.
+//
+// One exception: the change may have overwritten a version that the holder still waits for, and that cannot be put
+// back. Then the change waits until the holder has acknowledged that version, or has failed to fetch it. In the second
+// case the change is published, and is the newest version that the lock brings.
+
+// Refuse implements permits.Host.
+func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []string, touched, undecided bool) {
+	r := h.r
+	if h.UndoRenames(paths, b) {
+		return nil, true, false
+	}
+	unconfirmed := r.peers[merkle.NodeID(b.Session.Node)].Unconfirmed()
+	for path := range paths {
+		if !b.Scopes[0].Overlaps(onePath(path)) {
+			continue
+		}
+		if c := r.at(path).change; c == nil {
+			touched = true
+		} else if c.cause == reconcile.LockedMerge {
+			r.leaveMergeToHolder(c)
+			touched = true
+		} else if missed, ok := unconfirmed[path]; ok && c.destroysContent(r.tree.Get(path)) {
+			c.waived, touched, undecided = missed, touched || missed, undecided || !missed
+		} else if r.tree.Get(path).Live() && r.undoLocked(c, b) {
+			touched = true
+		} else if r.equalsAnnounced(c) {
+			c.waived, touched = true, true
+		} else {
+			fresh = append(fresh, path)
+		}
+	}
+	return fresh, touched, undecided
+}
+
+// equalsAnnounced reports whether c has the content of the newest version that waits behind it.
+func (r *Replica) equalsAnnounced(c *change) bool {
+	queue := r.at(c.path).incoming
+	return len(queue) > 0 && c.attrs != nil && c.attrs.Kind == merkle.File &&
+		merkle.SameContent(queue[len(queue)-1].theirs, &merkle.Entry{Attributes: *c.attrs})
+}
+
+// destroysContent reports whether the content of the synced file is no longer at the path of c.
+func (c *change) destroysContent(synced *merkle.Entry) bool {
+	return synced.Live() && synced.Kind == merkle.File && synced.Size > 0 && !c.sameContentAs(&change{attrs: &synced.Attributes})
+}
+
+// undoLocked undoes c, which another node's lock blocks, and keeps new content as a conflict copy. It reports success.
+func (r *Replica) undoLocked(c *change, b *locking.Claim) bool {
+	mine := r.tree.Get(c.path)
+	rec := auditlog.RecordOf(audit.Conflict, c.path, mine)
+	rec.Cause = permits.LockedBy(b)
+	if r.holdsNew(c) {
+		if r.probe().Check(c.path) != nil { // it stays with its program, and waits until the lock ends
+			return false
+		}
+		copyPath, err := r.setAside(c.path, mine)
+		if err != nil {
+			r.problems.Report(permits.Owner, c.path, "not sent to any peer: "+permits.LockedBy(b)+"; and it cannot be saved as a conflict copy: "+err.Error(), permits.RemedyFor(b))
+			return false
+		}
+		c, rec.Other = &change{path: c.path}, copyPath
+	}
+	r.holdChange(c, hold.Hold{Reason: index.HeldLocked, Detail: permits.LockedBy(b)})
+	r.log.Warn("changed here while another node holds a lock on it: undone", "path", c.path, "kept", rec.Other, "cause", permits.LockedBy(b), "remedy", permits.RemedyFor(b))
+	r.audit.Add(rec)
+	r.reinstate(c.path)
+	return true
+}

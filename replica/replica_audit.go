@@ -1,0 +1,44 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"resonate/audit"
+	"resonate/control"
+	"resonate/merkle"
+	"resonate/replica/internal/core/state/auditlog"
+)
+
+// This file connects package auditlog to the replica: it makes records of operations, conflicts and peers' versions.
+
+// Events implements control.Daemon.
+func (r *Replica) Events(ctx context.Context, report func(control.Event) error) error {
+	if r.locks != nil {
+		defer r.locks.Listen(ctx)()
+	}
+	return r.audit.Listen(ctx, report)
+}
+
+// Audit implements control.Daemon.
+func (r *Replica) Audit(ctx context.Context) (control.AuditPlace, error) { return r.audit.Place(ctx) }
+
+// A auditHost is a replica as package auditlog needs it.
+type auditHost struct{ r *Replica }
+
+func (h auditHost) NodeName(n merkle.NodeID) string { return h.r.sessions.MemberName(n) }
+
+// An AuditQuery selects audit records.
+type AuditQuery struct {
+	Path  string    // records of this path, of paths below it, and of whole directories above it; "": all
+	Since time.Time // zero: from the beginning
+}
+
+// An AuditVerdict is the result of verifying the audit's hash chain.
+type AuditVerdict = audit.Verdict
+
+// ReadAudit calls each with the audit records in a node's state directory, in order, and verifies their chain. The node
+// may be running. ReadAudit notes a break in the verdict, and goes on.
+func ReadAudit(state string, q AuditQuery, each func(control.Audited) error) (AuditVerdict, error) {
+	return auditlog.Read(state, q.Path, q.Since, each)
+}

@@ -1,0 +1,75 @@
+package replica
+
+import (
+	"iter"
+	"slices"
+	"time"
+
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// A gitHost is a replica as package gitsync needs it.
+type gitHost struct{ conflictsHost }
+
+func (h gitHost) Unread(covers func(string) bool) bool {
+	return !h.r.catalog.Scanned() || h.r.paths.any(beingRead, covers)
+}
+
+func (h gitHost) Unsettled(covers func(string) bool) bool {
+	return h.r.busy(scanning|comparing) || h.r.busyAt(flowing, covers) || h.r.sessions.AwaitsVersions(time.Now())
+}
+
+func (h gitHost) Deleting(path string) bool {
+	return slices.ContainsFunc(h.r.at(path).incoming, func(in *incoming) bool { return !in.theirs.Live() })
+}
+
+func (h gitHost) Early(path string) bool {
+	queue := h.r.at(path).incoming
+	return len(queue) > 0 && queue[0].order.Waits()
+}
+
+func (h gitHost) Unsent(e *merkle.Entry) bool { return h.r.lineage.Unsent(e) }
+
+func (h gitHost) Changes() iter.Seq2[string, *merkle.Attributes] {
+	return func(yield func(string, *merkle.Attributes) bool) {
+		for path, c := range h.r.paths.changes() {
+			if !yield(path, c.attrs) {
+				return
+			}
+		}
+		for path, held := range h.r.paths.holds() {
+			if !yield(path, held.attrs) {
+				return
+			}
+		}
+	}
+}
+
+func (h gitHost) UndoHeld(deletes func(string) bool) {
+	var paths []string
+	for path, held := range h.r.paths.holds() {
+		if held.ofBurst() && held.attrs == nil && deletes(path) {
+			paths = append(paths, path)
+		}
+	}
+	slices.Sort(paths)
+	for _, path := range paths {
+		h.r.reinstate(path)
+		h.r.loop.WakeIn(0)
+	}
+}
+
+// gitJoined tells package gitsync what a peer has at the start of a session. A store shows another head each time.
+func (r *Replica) gitJoined(p *peer, hello *syncproto.Hello) {
+	if r.sessions.IsStore(p.ID) {
+		return
+	}
+	var seen merkle.Vector
+	for _, k := range hello.Members {
+		if k.Node == p.ID {
+			seen = k.Seen
+		}
+	}
+	r.git.Joined(p.ID, seen, r.members[p.ID], hello.Highest)
+}

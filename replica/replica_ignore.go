@@ -1,0 +1,46 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"resonate/control"
+	"resonate/ignore"
+	"resonate/replica/internal/core/state/loop"
+)
+
+// Ignored implements control.Daemon.
+func (r *Replica) Ignored(context.Context) ([]control.Pattern, error) {
+	var out []control.Pattern
+	for _, p := range r.rules.OwnPatterns() {
+		out = append(out, control.Pattern{Pattern: p})
+	}
+	return out, nil
+}
+
+// Ignore implements control.Daemon.
+func (r *Replica) Ignore(ctx context.Context, patterns []string) (int, error) {
+	for _, p := range patterns {
+		if p == "" || p[0] == '#' || strings.ContainsAny(p, "\n\r\x00") || ignore.Parse("", []byte(p)).Len() == 0 {
+			return 0, fmt.Errorf("invalid pattern %q: it cannot match any path: %w", p, control.ErrBadArgument)
+		}
+	}
+	return r.changeOwn(ctx, func() (int, error) { return r.rules.AddOwn(patterns) })
+}
+
+// Unignore implements control.Daemon.
+func (r *Replica) Unignore(ctx context.Context, patterns []string) (int, error) {
+	return r.changeOwn(ctx, func() (int, error) { return r.rules.RemoveOwn(patterns) })
+}
+
+func (r *Replica) changeOwn(ctx context.Context, change func() (int, error)) (n int, err error) {
+	return loop.Call(ctx, r.loop, func() (int, error) {
+		n, err := change()
+		if n > 0 {
+			r.reportOwnRules()
+			r.rulesChanged("")
+		}
+		return n, err
+	})
+}

@@ -1,0 +1,282 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"resonate/folder"
+	"resonate/index"
+	"resonate/internal/files/rulefiles"
+	"resonate/internal/sys/room"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/editors"
+	"resonate/replica/internal/core/disk/events"
+	"resonate/replica/internal/core/disk/flush"
+	"resonate/replica/internal/core/disk/fsclock"
+	"resonate/replica/internal/core/disk/inuse"
+	"resonate/replica/internal/core/disk/metadata"
+	"resonate/replica/internal/core/disk/placer"
+	"resonate/replica/internal/core/disk/probe"
+	"resonate/replica/internal/core/disk/reader"
+	"resonate/replica/internal/core/disk/shelf"
+	"resonate/replica/internal/core/disk/temps"
+	"resonate/replica/internal/core/disk/trash"
+	"resonate/replica/internal/core/disk/unpacking"
+	"resonate/replica/internal/core/disk/waiting"
+	"resonate/replica/internal/core/peers/barriers"
+	"resonate/replica/internal/core/peers/blockserver"
+	"resonate/replica/internal/core/peers/copies"
+	"resonate/replica/internal/core/peers/fetcher"
+	"resonate/replica/internal/core/peers/moves"
+	"resonate/replica/internal/core/peers/pause"
+	"resonate/replica/internal/core/peers/rollcall"
+	"resonate/replica/internal/core/peers/session"
+	"resonate/replica/internal/core/peers/unitorder"
+	"resonate/replica/internal/core/safety/firstscan"
+	"resonate/replica/internal/core/safety/hold"
+	"resonate/replica/internal/core/safety/oldfolder"
+	"resonate/replica/internal/core/safety/reread"
+	"resonate/replica/internal/core/safety/triage"
+	"resonate/replica/internal/core/state/auditlog"
+	"resonate/replica/internal/core/state/boot"
+	"resonate/replica/internal/core/state/catalog"
+	"resonate/replica/internal/core/state/contents"
+	"resonate/replica/internal/core/state/hardlinks"
+	"resonate/replica/internal/core/state/loop"
+	"resonate/replica/internal/core/state/lost"
+	"resonate/replica/internal/core/state/problems"
+	"resonate/replica/internal/history"
+	"resonate/replica/internal/inspect/report"
+	"resonate/replica/internal/lock/batches"
+	"resonate/replica/internal/lock/fileapi"
+	"resonate/replica/internal/lock/marks"
+	"resonate/replica/internal/lock/permits"
+	"resonate/replica/internal/lock/rollback"
+	"resonate/replica/internal/merge/checkpoint"
+	"resonate/replica/internal/merge/conflicts"
+	"resonate/replica/internal/merge/gitsync"
+	"resonate/replica/internal/merge/inquiry"
+	"resonate/replica/internal/merge/mergebase"
+	"resonate/replica/internal/merge/splits"
+	"resonate/replica/internal/mount/expected"
+	"resonate/replica/internal/mount/mountlock"
+	"resonate/replica/internal/subset/cache"
+	"resonate/replica/internal/subset/pins"
+	"resonate/replica/internal/subset/readahead"
+	"resonate/transfer"
+)
+
+// Open claims the folder and loads its state. It refuses a folder that another daemon has claimed, that is inside
+// another synced one, that cannot be written, or whose marker is gone. The error then names the remedy.
+func Open(o Options) (*Replica, error) {
+	if o.Witness {
+		o.Mode = Send
+	}
+	if o.BootID == "" {
+		o.BootID = boot.ID()
+	}
+	p, err := folder.Claim(o.folder())
+	if err != nil {
+		return nil, err
+	}
+	r := &Replica{
+		o: o, log: o.Log, folder: p, root: p.Root, rules: p.Rules, self: p.Marker.Node, started: time.Now(),
+		stagers: make(chan struct{}, maxStagers),
+	}
+	r.ctx, r.stop = context.WithCancelCause(context.Background())
+	r.loop = loop.New(r.ctx) // from here on, deferred work is scheduled on the loop
+	r.onNewPath, r.onOwnVersion, r.onFirstScanListed = r.moveJournalsAlong, r.reviewLost, r.triageFound
+	r.initState()
+	r.room = room.New(p.Root)
+	r.transfers = transfer.NewReceiver(room.NewContext(r.ctx, r.room), transfer.Options{
+		Folder: p, Post: r.loop.Post, Leave: func(temp string, cause error) { r.temps.Retry(temp, "", cause) },
+		Blocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
+	})
+	r.initSessions()
+	r.initUndelete()
+	r.barriers = barriers.New(r.self, r.catalog, r.loop, r.peers, barriersHost{r})
+	r.rollcall = rollcall.New(r.loop, r.sessions, rollcallHost{r})
+	r.fullCopies = report.FullCopies{Loop: r.loop, Peers: r.peers, Ask: r.hasFullCopy}
+	r.permits = permits.New(permits.Options{
+		Self: r.self, Started: r.started, ReadOnly: o.Partition == ReadOnly, Site: o.Site, TwoWay: o.Mode == Both,
+		Catalog: r.catalog, Barriers: r.barriers, Loop: r.loop, Sessions: r.sessions, Problems: r.problems,
+		Host: permitsHost{r}, Log: r.log,
+	})
+	r.resolver = conflicts.New(conflicts.Config{
+		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Bases: r.bases, Git: r.git, Lazy: o.Lazy,
+		Host: conflictsHost{r}, Log: r.log,
+	})
+	r.expected = r.newExpected()
+	r.mountLocks = mountlock.New(mountlock.Config{
+		Self: r.self, ReadOnly: o.Partition == ReadOnly, Folder: p, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions,
+		Copies: r.copies, Barriers: r.barriers, Permits: r.permits, Events: r.events, Problems: r.problems,
+		Host: mountLockHost{r}, Log: r.log,
+	})
+	r.files = fileapi.New(fileapi.Config{
+		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Sessions: r.sessions, Copies: r.copies,
+		Host: fileHost{r}, Writer: fileHost{r}, Log: r.log,
+	})
+	r.selection = r.newSelection()
+	r.splits = splits.New(splits.Config{
+		Self: r.self, State: p.State, Notes: r.notes.Notes, Members: r.members, Catalog: r.catalog, Loop: r.loop, Log: r.log,
+		ReceiveOnly: o.Mode == Receive,
+	})
+	r.unlockedMoves.Own = r.notes.Own
+	r.pause = pause.Switch{State: p.State, Name: r.Name, Loop: r.loop, Journal: r.audit, Log: r.log, Resumed: o.Resumed}
+	r.readers = reader.New(p, r.loop, &r.spans, r.blocks)
+	r.reread = reread.Reader{Folder: p, Catalog: r.catalog, Loop: r.loop, Log: r.log}
+	r.keeper = history.NewKeeper(p, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
+	r.restorer = &history.Restorer{Folder: p, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive, Begin: o.Restoring}
+	r.initFetcher()
+	limits := probe.Run(p, r.temps, r.log)
+	r.shelf.SetLimits(limits)
+	r.reporter.OpenFilesHidden = limits.HidesOpenFiles && !o.Witness
+	r.checkpoints = checkpoint.New(checkpoint.Config{
+		Folder: p, Catalog: r.catalog, Loop: r.loop, Members: r.members, Log: r.log,
+		Lazy: o.Lazy, SeesOpenFiles: !limits.HidesOpenFiles,
+	})
+	r.restorer.Modes = &history.Modes{Dir: p.State, Needed: r.shelf.MayLackModes()}
+	r.renames.Volume = p.Volume
+	r.tick = fsclock.Tick(p.Volume.Tick)
+	r.rollback = rollback.New(p, r.catalog, time.Duration(r.tick), r.loop, r.temps, rollbackHost{r}, r.log)
+	r.batches = batches.Load(p.State, r.rollback.Load(), r.log)
+	err = errors.Join(r.mountLocks.Load(), r.sessions.LoadMembers(), r.marks.Load(), r.openCache(), r.bases.OpenBeside(r.load), r.pause.Load(),
+		r.selection.Load())
+	if err == nil { // these need the tree
+		err = errors.Join(r.splits.Load(), r.notes.ImportLogs(p.State, r.index))
+	}
+	if err != nil {
+		r.Close()
+		return nil, err
+	}
+	r.review = firstscan.Begin(triage.FilesHere(r.tree, r.rules.Selection()), p, r.catalog, r.loop, reviewHost{r})
+	r.shelf.Open(r.unclean)
+	r.waiting.Load(r.unclean)
+	r.editors.Load()
+	return r, nil
+}
+
+// initState makes the catalog, the features and the empty tables of the loop's state.
+func (r *Replica) initState() {
+	r.events = events.New(r.loop)
+	r.problems = problems.New(func(path string, has bool) { r.paths.note(path, troubled, has) }, r.log)
+	r.waits = inuse.NewWaits(inUseHost{r}, r.problems)
+	r.catalog = catalog.New(catalog.Options{
+		Self: r.self, SendOnly: r.o.Mode == Send, Root: r.root, Rules: r.rules, Loop: r.loop, Host: catalogHost{r}, Log: r.log,
+		LeftBehind: func(dir string) bool { return r.at(dir).is(leftBehind) }, Changed: r.noteRecord, Lazy: r.o.Lazy,
+	})
+	r.tree = &r.catalog.Tree
+	r.ruleFiles = rulefiles.Of(r.rules)
+	r.trash = trash.Guard{Rules: r.rules, Catalog: r.catalog, Arriving: func(path string) bool { return r.at(path).is(inbound) }}
+	r.unpacking = unpacking.Waits{Tree: r.tree, Applies: r.ruleFiles.IncludesGit}
+	r.waiting = waiting.New(r.folder, r.tree, r.log)
+	r.editors = editors.New(editors.Config{Self: r.self, Folder: r.folder, Tree: r.tree, Log: r.log})
+	r.marks = marks.New(r.folder, r.catalog, r.loop, marksHost{r}, r.log)
+	r.temps = temps.New(r.folder, r.loop, tempsHost{r})
+	r.audit = auditlog.New(r.folder, r.catalog, r.loop, r.problems, auditHost{r}, r.log)
+	r.rescan = make(map[string]bool)
+	r.guard.Burst = r.o.Burst
+	r.scanLane.scan, r.adoptLane.scan = true, true
+	r.heldUnits = hold.Units{Folder: r.folder, Tree: r.tree, At: r.heldAt, Any: func() bool { return r.paths.count(onHold) > 0 }}
+	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
+	r.bases = mergebase.New(merges, r.folder, r.catalog, r.loop, basesHost{r}, r.log)
+	r.bases.Hurried = r.endsSoon()
+	r.git = gitsync.New(gitsync.Config{
+		TwoWay: r.o.Mode == Both, Folder: r.folder, Catalog: r.catalog, Temps: r.temps, Bases: r.bases,
+		Host: gitHost{conflictsHost{r}}, Log: r.log,
+	})
+	r.inbox, r.outbox = unitorder.NewInbox(r.askAboutUnit), unitorder.NewOutbox(&r.catalog.Tree, unitChanges{r})
+	r.inBatches, r.openBatches = make(map[batchID]*inBatch), make(map[*peer]*inBatch)
+	r.bundlesIn = make(map[*incoming]bool)
+	r.metadata = metadata.Rules{Folder: r.folder, Catalog: r.catalog, Tick: &r.tick, KeepOwner: r.o.KeepOwner}
+	r.contents = contents.New(r.catalog, longFile)
+	r.links, r.relinked = hardlinks.New(r.catalog), make(map[merkle.Hash]bool)
+	r.shelf = shelf.New(r.folder, r.catalog, r.temps, r.isOffDisk)
+}
+
+// initSessions makes the manager of sessions and the block server.
+func (r *Replica) initSessions() {
+	o, notes, due := r.o, new(reconcile.Notes), new(reconcile.Notes)
+	r.sessions = session.New(session.Options{
+		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Journal: r.audit, Receiver: r.transfers,
+		Problems: r.problems, Host: sessionHost{r}, Work: sessionHost{r}, Log: r.log, OldLists: &r.oldLists,
+		StoredBlocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
+		SendOnly:     o.Mode == Send, ReceiveOnly: o.Mode == Receive, Witness: o.Witness, Lazy: o.Lazy,
+		Site: o.Site, Version: o.Version, Met: o.Met, MembersChanged: o.MembersChanged, Notes: notes, DueNotes: due,
+		Supplies: sessionHost{r}.supplies, Waiting: r.waiting,
+	})
+	r.notes = moves.New(moves.Config{
+		Self: r.self, Notes: notes, Due: due, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, Waits: r.waits,
+		Host: movesHost{r}, Log: r.log,
+	})
+	r.audit.Moved = r.notes.Concerns
+	r.peers, r.members, r.lazy = r.sessions.Peers(), r.sessions.SeenByMembers(), r.sessions.LazyMembers()
+	r.copies = copies.New(r.self, r.catalog, r.loop, r.sessions, copiesHost{r})
+	r.reporter = report.New(r.folder, r.catalog, r.sessions)
+	r.inquiries = inquiry.New(r.self)
+	r.blocks = blockserver.New(blockserver.Options{
+		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, OldLists: &r.oldLists,
+		Host: blocksHost{r},
+	})
+}
+
+func (r *Replica) initFetcher() {
+	r.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)
+	r.fetcher = fetcher.New(fetcher.Config{
+		Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Receiver: r.transfers, Contents: r.contents,
+		Shelf: r.shelf, Waiting: r.waiting, Parts: r.parts, History: &r.search.history, Peers: r.peers, Lazy: r.lazy, Room: r.room,
+	})
+	r.forScripts = make(map[*fetcher.Want]func(string, error))
+}
+
+func (r *Replica) newExpected() *expected.Table {
+	return expected.New(expected.Config{Tree: r.tree, Loop: r.loop, Barriers: r.barriers, Host: expectedHost{r}})
+}
+
+func (r *Replica) openCache() (err error) {
+	if !r.o.Lazy { // else the history would list its versions for a cache that is never trimmed
+		r.o.CacheSize = 0
+	}
+	if r.search.lost, err = lost.Load(r.folder.State); err != nil {
+		return err
+	}
+	r.search.previous = previousVersions{known: make(map[string]previous), read: make(map[string]bool)}
+	r.pins, err = pins.Load(r.folder.State, r.log)
+	r.ahead.Walker = readahead.New(walkedFolder{r})
+	r.cache = cache.New(cache.Config{
+		Lazy: r.o.Lazy, Size: r.o.CacheSize, Root: r.root, Catalog: r.catalog, Loop: r.loop, Copies: r.copies,
+		Pins: r.pins, Parts: r.parts, History: r.keeper, Host: cacheHost{r}, Log: r.log,
+	})
+	return err
+}
+
+// newFlusher returns the flusher of a replica, or nil if the folder is in memory.
+func (r *Replica) newFlusher() *flush.Flusher {
+	if r.root.InMemory() {
+		return nil
+	}
+	return flush.New(flush.Options{
+		Disk: r.root, Log: r.intents, Go: r.loop.Go, Post: r.loop.Post,
+		Failed: func() {
+			r.doubts.unsynced = true
+			r.catalog.CommitSoon()
+		},
+	})
+}
+
+func (r *Replica) newPlacer() *placer.Placer {
+	return placer.New(placer.Config{
+		Folder: r.folder, Catalog: r.catalog, Intents: r.intents, Temps: r.temps, Metadata: &r.metadata, Tick: &r.tick,
+		Log: r.log,
+	})
+}
+
+func (r *Replica) newBackupGuard(meta index.Meta) *oldfolder.Guard {
+	return oldfolder.New(oldfolder.Config{
+		SendOnly: r.o.Mode == Send, Lazy: r.o.Lazy,
+		Folder: r.folder, Index: r.index, Catalog: r.catalog, Sessions: r.sessions, Lineage: r.lineage, Log: r.log,
+		Idle: func() bool { return r.paths.count(onHold) == 0 && !r.busy(scanning|unsent) },
+	}, meta)
+}
