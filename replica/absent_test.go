@@ -37,7 +37,7 @@ func TestVersionsMeetBeforeTheContentIsHere(t *testing.T) {
 			})
 			row.atC(c)
 			settled(t, c)
-			b.inLoop(func(r *Replica) { r.scans++ }) // the scan that follows is late
+			b.inLoop(func(r *Replica) { r.scanner.scans++ }) // the scan that follows is late
 			if _, err := b.replica().Unignore(t.Context(), []string{"/x"}); err != nil {
 				t.Fatal(err)
 			}
@@ -49,8 +49,8 @@ func TestVersionsMeetBeforeTheContentIsHere(t *testing.T) {
 				return met
 			})
 			b.inLoop(func(r *Replica) {
-				r.scans--
-				r.startScan("", false)
+				r.scanner.scans--
+				r.scanner.startScan("", false)
 			})
 			tr := sameFolders(t, a, b, c)
 			if copies := tr.copies(); tr["x"] != "2 of a" || len(copies) != row.copies {

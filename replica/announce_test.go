@@ -118,7 +118,7 @@ func TestBytesStayUntilTold(t *testing.T) {
 	connect(a, b)
 	until(t, "f at b", func() bool { return b.tree()["f"] == "x" })
 	until(t, "a rests", func() (rests bool) {
-		a.inLoop(func(r *Replica) { rests = !r.busy(changing | announcing) })
+		a.inLoop(func(r *Replica) { rests = !r.backlog.busy(changing | announcing) })
 		return rests
 	})
 	a.inLoop(func(r *Replica) {
@@ -126,7 +126,7 @@ func TestBytesStayUntilTold(t *testing.T) {
 		for _, p := range r.peers {
 			p.Announce("f", true)
 		}
-		if r.finishDirs(time.Now()); r.sessions.Inline.Get("f") == nil {
+		if r.applier.finishDirs(time.Now()); r.sessions.Inline.Get("f") == nil {
 			t.Error("the bytes are gone before they were told")
 		}
 	})

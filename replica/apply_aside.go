@@ -11,19 +11,19 @@ import (
 //
 // After a crash, the empty path counts neither as a deletion nor as a rename. If restore is not nil, the user's change
 // is being undone, and that synced version is put back. Otherwise the path is one that this disk does not have.
-func (r *Replica) setAside(path string, restore *merkle.Entry) (copyPath string, err error) {
-	r.marks.UndoAt(path)
-	info, err := r.root.Lstat(path)
+func (ap *applier) setAside(path string, restore *merkle.Entry) (copyPath string, err error) {
+	ap.marks.UndoAt(path)
+	info, err := ap.root.Lstat(path)
 	if err != nil {
 		return "", err
 	}
-	copyPath = reconcile.OwnCopyPath(path, r.self, r.catalog.Stamps.Spend())
-	if err := r.intendNow(intent.SetAside(path, copyPath, restore, folder.DiskOf(info))); err != nil {
+	copyPath = reconcile.OwnCopyPath(path, ap.self, ap.catalog.Stamps.Spend())
+	if err := ap.intendNow(intent.SetAside(path, copyPath, restore, folder.DiskOf(info))); err != nil {
 		return "", err
 	}
-	if err := r.placer.Rename("aside.move", path, copyPath); err != nil {
+	if err := ap.placer.Rename("aside.move", path, copyPath); err != nil {
 		return "", err
 	}
-	r.markForScan(copyPath)
+	ap.markForScan(copyPath)
 	return copyPath, nil
 }

@@ -22,109 +22,109 @@ const besideDelay = 5 * quietTime
 
 // besideDir handles a version that replaces a directory with live entries. Their deletions may still arrive. If they do
 // not, the directory stays, and the version becomes a conflict copy.
-func (r *Replica) besideDir(in *incoming, e *merkle.Entry, flush flushFunc) (done bool, err error) {
-	for below, old := range r.tree.All(in.path) {
-		if old.Live() && (len(r.at(below).incoming) > 0 || r.at(below).is(unpublished)) {
+func (ap *applier) besideDir(in *incoming, e *merkle.Entry, flush flushFunc) (done bool, err error) {
+	for below, old := range ap.tree.All(in.path) {
+		if old.Live() && (len(ap.at(below).incoming) > 0 || ap.at(below).is(unpublished)) {
 			return false, waitError{below}
 		}
 	}
 	now := time.Now()
-	if now.Sub(r.sessions.LastChange) < quietTime || now.Sub(in.came) < besideDelay || r.moreToCome(in.theirs, in.came, now) {
-		r.retryAt(in.path, now.Add(quietTime), now)
+	if now.Sub(ap.sessions.LastChange) < quietTime || now.Sub(in.came) < besideDelay || ap.moreToCome(in.theirs, in.came, now) {
+		ap.retryAt(in.path, now.Add(quietTime), now)
 		return false, waitError{in.path}
 	}
-	op, err := r.begin(merkle.Token{})
+	op, err := ap.begin(merkle.Token{})
 	if err != nil {
 		return false, err
 	}
-	disk := r.folder.DiskAt(in.path) // the record is that of a file if the directory is a held change
+	disk := ap.folder.DiskAt(in.path) // the record is that of a file if the directory is a held change
 	if disk.Kind != merkle.Dir {
-		return false, r.whyNotRecorded(in.path)
+		return false, ap.whyNotRecorded(in.path)
 	}
-	plan := op.makeWay(in.path, e, r.dirAttributes(in.path, &disk))
-	if done, err := r.applyAsCopy(in, plan, reconcile.Plan{Entry: plan.Copy}, flush); !done {
+	plan := op.makeWay(in.path, e, ap.dirAttributes(in.path, &disk))
+	if done, err := ap.applyAsCopy(in, plan, reconcile.Plan{Entry: plan.Copy}, flush); !done {
 		return false, err
 	}
-	r.setDisk(in.path, disk, nil)
+	ap.setDisk(in.path, disk, nil)
 	op.entered()
-	r.finish(in, plan.Entry)
+	ap.finish(in, plan.Entry)
 	return true, nil
 }
 
 // recordNewDir records a directory that the placer has made, even if it could not set its attributes: it must not look
 // like a user's. It returns the error for the caller.
-func (r *Replica) recordNewDir(path string, disk index.Disk, err error) error {
+func (ap *applier) recordNewDir(path string, disk index.Disk, err error) error {
 	if disk.Kind != 0 {
-		r.setDisk(path, disk, nil)
+		ap.setDisk(path, disk, nil)
 	}
-	return r.putFailed(path, placer.Result{}, err)
+	return ap.putFailed(path, placer.Result{}, err)
 }
 
 // implyDir creates a directory that has no entry, because a path in it has one.
-func (r *Replica) implyDir(dir string) error {
+func (ap *applier) implyDir(dir string) error {
 	// After a kill it must not look like a user's: it would be published, and overwrite the real one's attributes.
-	if err := r.placer.Intend(intent.ImpliedDir(dir)); err != nil {
+	if err := ap.placer.Intend(intent.ImpliedDir(dir)); err != nil {
 		return err
 	}
-	disk, err := r.placer.MakeDir(dir, &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir, Mode: placer.DefaultDirMode}})
+	disk, err := ap.placer.MakeDir(dir, &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir, Mode: placer.DefaultDirMode}})
 	if err != nil {
-		return r.putFailed(dir, placer.Result{}, err)
+		return ap.putFailed(dir, placer.Result{}, err)
 	}
-	r.setDisk(dir, disk, nil)
-	r.inheritGroup(dir, nil)
-	r.paths.mark(dir, deletePending)
-	_ = r.catalog.WriteAhead() // with its attributes
+	ap.setDisk(dir, disk, nil)
+	ap.inheritGroup(dir, nil)
+	ap.paths.mark(dir, deletePending)
+	_ = ap.catalog.WriteAhead() // with its attributes
 	return nil
 }
 
 // emptyDir ends what is left in a directory that e replaces or deletes. A deleted one stays if it has live entries: a
 // tombstone loses to the directory's contents. If those are all deletions that have failed so far, it waits for them.
-func (r *Replica) emptyDir(path string, e *merkle.Entry) (stays bool, err error) {
+func (ap *applier) emptyDir(path string, e *merkle.Entry) (stays bool, err error) {
 	if e.Live() {
-		r.finishDeletesBelow(path)
-		r.dismissBelow(path)
+		ap.finishDeletesBelow(path)
+		ap.dismissBelow(path)
 		return false, nil
 	}
-	if r.at(path).held.local() && !r.tree.Get(path).IsDir() {
-		r.dismissBelow(path)
+	if ap.at(path).held.local() && !ap.tree.Get(path).IsDir() {
+		ap.dismissBelow(path)
 	}
-	if doomed := r.stuckDeletion(path); doomed != "" {
+	if doomed := ap.stuckDeletion(path); doomed != "" {
 		return true, waitError{doomed}
 	}
-	return r.hasLive(path), nil
+	return ap.hasLive(path), nil
 }
 
 // commitDirRemoval removes a directory. If it has unknown contents, these are scanned, and a deletion stays pending.
-func (r *Replica) commitDirRemoval(p *placer.Prepared) error {
+func (ap *applier) commitDirRemoval(p *placer.Prepared) error {
 	_, err := p.Commit()
 	switch {
 	case err == nil:
-		r.dropDisk(p.Path)
+		ap.dropDisk(p.Path)
 	case p.Entry.Live():
-		r.scanChildren(p.Path)
+		ap.scanChildren(p.Path)
 	case errkind.Is(err, syscall.ENOTEMPTY), errors.Is(err, fs.ErrExist):
-		r.scanChildren(p.Path)
-		r.deferDeletion(p.Path, p.Expect)
+		ap.scanChildren(p.Path)
+		ap.deferDeletion(p.Path, p.Expect)
 		return nil
 	}
 	return err
 }
 
 // deferDeletion notes that a deleted directory, which have describes, stays while it has live entries.
-func (r *Replica) deferDeletion(path string, have index.Disk) {
-	if r.catalog.CurrentDisk(path).Kind != merkle.Dir { // it was a held change, and its contents need its record
-		r.setDisk(path, have, nil)
+func (ap *applier) deferDeletion(path string, have index.Disk) {
+	if ap.catalog.CurrentDisk(path).Kind != merkle.Dir { // it was a held change, and its contents need its record
+		ap.setDisk(path, have, nil)
 	}
-	r.paths.mark(path, deletePending)
+	ap.paths.mark(path, deletePending)
 }
 
 // stuckDeletion returns a live path below dir if peers have deleted all such paths, and each removal has failed.
-func (r *Replica) stuckDeletion(dir string) (last string) {
-	for path, e := range r.tree.All(dir) {
-		if !e.Live() || r.catalog.Skips(path, e.IsDir()) {
+func (ap *applier) stuckDeletion(dir string) (last string) {
+	for path, e := range ap.tree.All(dir) {
+		if !e.Live() || ap.catalog.Skips(path, e.IsDir()) {
 			continue
 		}
-		queue := r.at(path).incoming
+		queue := ap.at(path).incoming
 		if len(queue) == 0 || !queue[0].failed() || queue[len(queue)-1].theirs.Live() {
 			return ""
 		}
@@ -134,98 +134,98 @@ func (r *Replica) stuckDeletion(dir string) (last string) {
 }
 
 // scanChildren scans the direct children of a directory that has unknown contents.
-func (r *Replica) scanChildren(dir string) {
-	entries, err := r.root.ReadDir(dir)
+func (ap *applier) scanChildren(dir string) {
+	entries, err := ap.root.ReadDir(dir)
 	if err != nil {
 		return
 	}
 	for _, e := range entries {
-		r.markForScan(merkle.Join(dir, e.Name))
+		ap.markForScan(merkle.Join(dir, e.Name))
 	}
 }
 
 // makeWay ensures that the directory of e, a version of path, exists if e is live. A synced file in its place becomes a
 // conflict copy. came is when e was announced, or zero.
-func (r *Replica) makeWay(path string, e *merkle.Entry, came time.Time) error {
+func (ap *applier) makeWay(path string, e *merkle.Entry, came time.Time) error {
 	dir := dirOf(path)
 	if dir == "" || !e.Live() {
 		return nil
 	}
-	if r.undoInWay(dir) {
+	if ap.undoInWay(dir) {
 		return waitError{dir}
 	}
-	if rec := r.catalog.Record(dir); rec != nil && rec.Disk().Kind == merkle.Dir {
+	if rec := ap.catalog.Record(dir); rec != nil && rec.Disk().Kind == merkle.Dir {
 		return nil
 	}
-	if len(r.at(dir).incoming) > 0 || r.at(dir).is(unpublished) {
+	if len(ap.at(dir).incoming) > 0 || ap.at(dir).is(unpublished) {
 		return waitError{dir}
 	}
-	parent := r.tree.Get(dir)
+	parent := ap.tree.Get(dir)
 	if !parent.Live() { // not announced, or deleted meanwhile: it is implied
-		if err := r.makeWay(dir, e, came); err != nil {
+		if err := ap.makeWay(dir, e, came); err != nil {
 			return err
 		}
-		return r.implyDir(dir)
+		return ap.implyDir(dir)
 	}
 	if parent.IsDir() { // synced, but removed unnoticed or never created
-		if r.scanPath(dir, false); r.at(dir).is(unpublished) {
+		if ap.scanner.scanPath(dir, false); ap.at(dir).is(unpublished) {
 			return waitError{dir}
 		}
-		return r.implyDir(dir)
+		return ap.implyDir(dir)
 	}
 	// Usually the directory's version is on its way. And only a node that has the content can make the conflict copy.
-	if r.moreToCome(e, came, time.Now()) || r.isNotDownloaded(dir) {
+	if ap.moreToCome(e, came, time.Now()) || ap.isNotDownloaded(dir) {
 		return waitError{dir}
 	}
-	op, err := r.begin(merkle.Token{})
+	op, err := ap.begin(merkle.Token{})
 	if err != nil {
 		return err
 	}
-	plan := op.makeWay(dir, parent, &merkle.Attributes{Kind: merkle.Dir, Mode: placer.DefaultDirMode, Owner: r.folder.OwnOwner()})
-	return r.applyOwn(&incoming{path: dir, theirs: plan.Entry}, plan, op, r.flushNow)
+	plan := op.makeWay(dir, parent, &merkle.Attributes{Kind: merkle.Dir, Mode: placer.DefaultDirMode, Owner: ap.folder.OwnOwner()})
+	return ap.applyOwn(&incoming{path: dir, theirs: plan.Entry}, plan, op, ap.flushNow)
 }
 
 // inheritGroup gives path the group and setgid bit that new files in its directory get. A rename does not set them, and
 // a chmod clears the bit. With KeepOwner, the owner in e wins. e is the entry that was put at path, or nil.
-func (r *Replica) inheritGroup(path string, e *merkle.Entry) {
+func (ap *applier) inheritGroup(path string, e *merkle.Entry) {
 	dir := dirOf(path)
-	if r.o.KeepOwner && (e == nil || e.Owner != "") {
+	if ap.o.KeepOwner && (e == nil || e.Owner != "") {
 		return
 	}
-	if rec := r.catalog.Record(dir); dir != "" && rec != nil && rec.Mode&folder.SetGroup == 0 {
+	if rec := ap.catalog.Record(dir); dir != "" && rec != nil && rec.Mode&folder.SetGroup == 0 {
 		return
 	}
-	above, err := r.root.Lstat(cmp.Or(dir, "."))
+	above, err := ap.root.Lstat(cmp.Or(dir, "."))
 	if err != nil || above.Mode&folder.SetGroup == 0 {
 		return
 	}
-	info, err := r.root.Lstat(path)
+	info, err := ap.root.Lstat(path)
 	if err != nil || info.Kind == beneath.File && info.Links > 1 { // it has names in other directories too
 		return
 	}
 	if info.GID != above.GID {
-		err = r.root.Chown("apply.group", path, info.UID, above.GID)
+		err = ap.root.Chown("apply.group", path, info.UID, above.GID)
 	}
 	if err == nil && info.Kind == beneath.Dir && info.Mode&folder.SetGroup == 0 {
-		err = r.root.Chmod("apply.group", path, info.Mode|folder.SetGroup)
+		err = ap.root.Chmod("apply.group", path, info.Mode|folder.SetGroup)
 	}
 	if err != nil {
-		r.reportPartial(cmp.Or(dir, "."), "new files cannot get this directory's group: "+err.Error(), "make this user a member of the group")
+		ap.reportPartial(cmp.Or(dir, "."), "new files cannot get this directory's group: "+err.Error(), "make this user a member of the group")
 		return
 	}
 	if info.Kind == beneath.Dir {
-		r.placer.ReadBackMode(path, info)
+		ap.placer.ReadBackMode(path, info)
 	}
 }
 
 // dirAttributes returns the attributes with which an implied directory is published.
-func (r *Replica) dirAttributes(dir string, disk *index.Disk) *merkle.Attributes {
-	attrs := &merkle.Attributes{Kind: merkle.Dir, Mode: disk.Mode, Owner: r.folder.OwnOwner()}
-	info, err := r.root.Lstat(dir)
+func (ap *applier) dirAttributes(dir string, disk *index.Disk) *merkle.Attributes {
+	attrs := &merkle.Attributes{Kind: merkle.Dir, Mode: disk.Mode, Owner: ap.folder.OwnOwner()}
+	info, err := ap.root.Lstat(dir)
 	if err != nil || info.Kind != beneath.Dir {
 		return attrs
 	}
-	if a, err := r.folder.AttributesAt(dir); err == nil {
+	if a, err := ap.folder.AttributesAt(dir); err == nil {
 		a.On(disk)
 		attrs.Xattrs, attrs.Owner = a.Xattrs, a.Name
 	}

@@ -15,46 +15,46 @@ import (
 // good: programs go by it to know when to list the directory again. The announced mtime is then forgotten.
 
 // noteDirMTime notes a directory's mtime as a peer has it.
-func (r *Replica) noteDirMTime(dir string, mtime int64) {
-	if rec := r.catalog.EnsureRecord(dir); rec.DirMTime() != mtime {
+func (ap *applier) noteDirMTime(dir string, mtime int64) {
+	if rec := ap.catalog.EnsureRecord(dir); rec.DirMTime() != mtime {
 		rec.SetDirMTime(mtime)
-		r.markChanged(dir)
+		ap.markChanged(dir)
 	}
-	r.paths.mark(dir, mtimeDue)
+	ap.paths.mark(dir, mtimeDue)
 }
 
 // forgetDirMTime lets a directory keep the mtime that the disk gives it.
-func (r *Replica) forgetDirMTime(dir string) {
-	if rec := r.catalog.Record(dir); rec != nil && rec.DirMTime() != 0 {
+func (ap *applier) forgetDirMTime(dir string) {
+	if rec := ap.catalog.Record(dir); rec != nil && rec.DirMTime() != 0 {
 		rec.SetDirMTime(0)
-		r.markChanged(dir)
+		ap.markChanged(dir)
 	}
 }
 
 // restoreDirMTime makes a directory get its announced mtime again, if it has one, when nothing is in flight.
-func (r *Replica) restoreDirMTime(dir string) {
-	if rec := r.catalog.Record(dir); rec != nil && rec.DirMTime() != 0 {
-		r.paths.mark(dir, mtimeDue)
+func (ap *applier) restoreDirMTime(dir string) {
+	if rec := ap.catalog.Record(dir); rec != nil && rec.DirMTime() != 0 {
+		ap.paths.mark(dir, mtimeDue)
 	}
 }
 
 // isArriving reports whether a directory has an announced mtime, and may still lack names that it had at that time:
 // this node's tree has not been equal to a peer's since.
-func (r *Replica) isArriving(dir string) bool {
-	rec, e := r.catalog.Record(dir), r.tree.Get(dir)
-	return rec != nil && rec.DirMTime() != 0 && e != nil && !r.catalog.Seen().Covers(e.Version.Vector)
+func (ap *applier) isArriving(dir string) bool {
+	rec, e := ap.catalog.Record(dir), ap.tree.Get(dir)
+	return rec != nil && rec.DirMTime() != 0 && e != nil && !ap.catalog.Seen().Covers(e.Version.Vector)
 }
 
 // noteApplied keeps or moves the mtime of a directory in which e has taken the place of before, which may be nil.
-func (r *Replica) noteApplied(in *incoming, before, e *merkle.Entry) {
+func (ap *applier) noteApplied(in *incoming, before, e *merkle.Entry) {
 	dir := dirOf(in.path)
 	switch {
 	case in.own || !changesName(before, e):
-		r.restoreDirMTime(dir)
-	case !before.Live() && r.isArriving(dir) && !r.isLaterFile(in, e):
-		r.restoreDirMTime(dir)
+		ap.restoreDirMTime(dir)
+	case !before.Live() && ap.isArriving(dir) && !ap.isLaterFile(in, e):
+		ap.restoreDirMTime(dir)
 	default:
-		r.noteNameChanged(in.path)
+		ap.noteNameChanged(in.path)
 	}
 }
 
@@ -68,44 +68,44 @@ func changesName(before, e *merkle.Entry) bool {
 
 // isLaterFile reports whether the new file e was written after its arriving directory was announced. A large first sync
 // can take hours, and the trees of a one-way folder may never be equal.
-func (r *Replica) isLaterFile(in *incoming, e *merkle.Entry) bool {
+func (ap *applier) isLaterFile(in *incoming, e *merkle.Entry) bool {
 	dir, written := dirOf(in.path), time.Unix(0, e.MTime)
-	published := time.UnixMicro(int64(r.tree.Get(dir).Version.Stamp))
-	return e.MTime > r.catalog.Record(dir).DirMTime() && written.After(published) && written.Before(in.came.Add(time.Minute)) &&
+	published := time.UnixMicro(int64(ap.tree.Get(dir).Version.Stamp))
+	return e.MTime > ap.catalog.Record(dir).DirMTime() && written.After(published) && written.Before(in.came.Add(time.Minute)) &&
 		slices.ContainsFunc(in.from, func(p *peer) bool { return written.After(p.Since) })
 }
 
 // noteNameChanged notes that a peer has added, removed or renamed path. A file that is not downloaded changes nothing
 // on this disk, so a lazy node sets the time itself.
-func (r *Replica) noteNameChanged(path string) {
+func (ap *applier) noteNameChanged(path string) {
 	dir := dirOf(path)
-	r.forgetDirMTime(dir)
-	if r.o.Lazy && r.catalog.LastDisk(path).Kind == 0 && !r.catalog.Skips(path, false) {
-		r.setDirMTime(cmp.Or(dir, "."), time.Now().UnixNano())
+	ap.forgetDirMTime(dir)
+	if ap.o.Lazy && ap.catalog.LastDisk(path).Kind == 0 && !ap.catalog.Skips(path, false) {
+		ap.setDirMTime(cmp.Or(dir, "."), time.Now().UnixNano())
 	}
 }
 
 // noteLocalName forgets the announced mtime of a directory if the local change c adds, removes or replaces a name.
-func (r *Replica) noteLocalName(c *change) {
-	if c.attrs == nil || c.disk.Inode != r.catalog.LastDisk(c.path).Inode {
-		r.forgetDirMTime(dirOf(c.path))
+func (ap *applier) noteLocalName(c *change) {
+	if c.attrs == nil || c.disk.Inode != ap.catalog.LastDisk(c.path).Inode {
+		ap.forgetDirMTime(dirOf(c.path))
 	}
 }
 
-func (r *Replica) applyDirMTime(dir string) {
-	rec := r.catalog.Record(dir)
+func (ap *applier) applyDirMTime(dir string) {
+	rec := ap.catalog.Record(dir)
 	if rec == nil || rec.DirMTime() == 0 || rec.Disk().Kind != merkle.Dir {
 		return
 	}
-	info, err := r.root.Lstat(dir)
+	info, err := ap.root.Lstat(dir)
 	// a directory with another inode must be scanned first
 	if err == nil && info.Kind == beneath.Dir && info.MTime != rec.DirMTime() && info.Inode == rec.Inode {
-		r.setDirMTime(dir, rec.DirMTime())
+		ap.setDirMTime(dir, rec.DirMTime())
 	}
 }
 
-func (r *Replica) setDirMTime(dir string, mtime int64) {
-	if err := r.root.SetMTime("apply.hint", dir, mtime); err != nil { // a hint: no content depends on it
-		r.log.Debug("cannot set a directory's modification time", "path", dir, "cause", err)
+func (ap *applier) setDirMTime(dir string, mtime int64) {
+	if err := ap.root.SetMTime("apply.hint", dir, mtime); err != nil { // a hint: no content depends on it
+		ap.log.Debug("cannot set a directory's modification time", "path", dir, "cause", err)
 	}
 }

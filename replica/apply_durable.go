@@ -18,8 +18,8 @@ import (
 type flushFunc func(c *placer.Content) (done bool, err error)
 
 // flushNow is the flushFunc of a caller that needs the outcome in this turn.
-func (r *Replica) flushNow(c *placer.Content) (done bool, err error) {
-	err = r.flusher.Now(c.ToFlush()...)
+func (ap *applier) flushNow(c *placer.Content) (done bool, err error) {
+	err = ap.flusher.Now(c.ToFlush()...)
 	return err == nil, err
 }
 
@@ -27,14 +27,14 @@ func (r *Replica) flushNow(c *placer.Content) (done bool, err error) {
 func noFlush(*placer.Content) (done bool, err error) { return true, nil }
 
 // applyQueued is apply for the first version in the queue of a path. It may leave the version flushing.
-func (r *Replica) applyQueued(in *incoming, plan reconcile.Plan) error {
-	_, err := r.apply(in, plan, func(c *placer.Content) (bool, error) {
-		if r.flusher == nil || in.phase == phaseFlushed {
+func (ap *applier) applyQueued(in *incoming, plan reconcile.Plan) error {
+	_, err := ap.apply(in, plan, func(c *placer.Content) (bool, error) {
+		if ap.flusher == nil || in.phase == phaseFlushed {
 			return true, nil
 		}
 		in.phase = phaseFlushing
-		r.flusher.Add(flush.Request{
-			Paths: c.ToFlush(), Bytes: c.Disk().Size, Edit: in.edit, Done: func(err error) { r.flushEnded(in, err) },
+		ap.flusher.Add(flush.Request{
+			Paths: c.ToFlush(), Bytes: c.Disk().Size, Edit: in.edit, Done: func(err error) { ap.flushEnded(in, err) },
 		})
 		return false, nil
 	})
@@ -42,41 +42,41 @@ func (r *Replica) applyQueued(in *incoming, plan reconcile.Plan) error {
 }
 
 // flushEnded lets a version be applied in this turn. After an error it discards the temporary file.
-func (r *Replica) flushEnded(in *incoming, err error) {
+func (ap *applier) flushEnded(in *incoming, err error) {
 	in.phase = phaseQueued
-	wanted := slices.Contains(r.at(in.path).incoming, in)
-	r.resume(in.path)
+	wanted := slices.Contains(ap.at(in.path).incoming, in)
+	ap.resume(in.path)
 	if err == nil && wanted {
 		in.phase = phaseFlushed
-		r.justFlushed = append(r.justFlushed, in)
+		ap.justFlushed = append(ap.justFlushed, in)
 		return
 	}
-	r.discardContent(in)
+	ap.backlog.discardContent(in)
 	if wanted {
-		r.blocked(in, fmt.Errorf("flush to the disk: %w", err), time.Now())
+		ap.blocked(in, fmt.Errorf("flush to the disk: %w", err), time.Now())
 	}
 }
 
 // expireFlushes restarts the versions that were flushed but not applied: the next commit drops their intents.
-func (r *Replica) expireFlushes() {
-	for _, in := range r.justFlushed {
+func (ap *applier) expireFlushes() {
+	for _, in := range ap.justFlushed {
 		if in.phase == phaseFlushed {
 			in.phase = phaseQueued
 		}
 	}
-	r.justFlushed = nil
+	ap.justFlushed = nil
 }
 
 // intendNow logs an intent, and returns when it is durable.
-func (r *Replica) intendNow(i index.Intent) error {
-	if err := r.placer.Intend(i); err != nil {
+func (ap *applier) intendNow(i index.Intent) error {
+	if err := ap.placer.Intend(i); err != nil {
 		return err
 	}
-	return r.flusher.Now()
+	return ap.flusher.Now()
 }
 
 // afterIntent runs put on the loop when i is durable, and returns its result. The loop must not call it.
-func (r *Replica) afterIntent(i index.Intent, put func() error) error {
+func (ap *applier) afterIntent(i index.Intent, put func() error) error {
 	outcome := make(chan error, 1)
 	ended := func(err error) {
 		if err == nil {
@@ -84,19 +84,19 @@ func (r *Replica) afterIntent(i index.Intent, put func() error) error {
 		}
 		outcome <- err
 	}
-	r.loop.Post(func() {
-		if r.flusher == nil {
+	ap.loop.Post(func() {
+		if ap.flusher == nil {
 			ended(nil)
-		} else if err := r.placer.Intend(i); err != nil {
+		} else if err := ap.placer.Intend(i); err != nil {
 			ended(err)
 		} else {
-			r.flusher.Add(flush.Request{Done: ended})
+			ap.flusher.Add(flush.Request{Done: ended})
 		}
 	})
 	select {
 	case err := <-outcome:
 		return err
-	case <-r.loop.Ended():
+	case <-ap.loop.Ended():
 		return ErrStopped
 	}
 }

@@ -14,51 +14,51 @@ import (
 )
 
 // blocked notes why a version cannot go on, and when it is tried again.
-func (r *Replica) blocked(in *incoming, err error, now time.Time) {
+func (ap *applier) blocked(in *incoming, err error, now time.Time) {
 	var wait waitError
 	switch {
 	case errors.Is(err, errAwaitsRelay):
 		in.obstacle.why = reconcile.ForNearer
 	case errors.As(err, &wait):
-		r.awaitPath(in, wait.path, now)
+		ap.backlog.awaitPath(in, wait.path, now)
 		return
 	case folder.Absent(err), errors.Is(err, beneath.ErrOtherInode): // a user has moved it, its directory, or its temporary file
-		r.markForScan(dirOf(in.path))
-		r.markForScan(in.path)
-		if _, gone := r.root.Lstat(in.content.Temp()); in.content.Ready() && folder.Absent(gone) {
+		ap.markForScan(dirOf(in.path))
+		ap.markForScan(in.path)
+		if _, gone := ap.root.Lstat(in.content.Temp()); in.content.Ready() && folder.Absent(gone) {
 			in.content.Take()
 		}
-		r.yieldToUser(in, now)
-		r.countFutile(in, err, now)
-	case r.bringBeside(in, err):
+		ap.backlog.yieldToUser(in, now)
+		ap.backlog.countFutile(in, err, now)
+	case ap.bringBeside(in, err):
 		return
 	case errors.Is(err, errChangedHere):
-		r.yieldToUser(in, now)
-		r.countFutile(in, err, now)
+		ap.backlog.yieldToUser(in, now)
+		ap.backlog.countFutile(in, err, now)
 	case errors.Is(err, transfer.ErrNoSource): // a new session has it tried again
 		in.tries++
 		in.pause(reconcile.ForSource, now.Add(30*time.Second))
-		if !r.undoes(in) && len(r.unasked(in)) == 0 {
-			r.fetcher.SearchHere(&in.want)
+		if !ap.paths.undoes(in) && len(ap.backlog.unasked(in)) == 0 {
+			ap.backlog.fetcher.SearchHere(&in.want)
 		}
-	case probe.MayBeName(err) && r.shelf.Doubt(in.path): // this disk may refuse the name
+	case probe.MayBeName(err) && ap.shelf.Doubt(in.path): // this disk may refuse the name
 		in.pause(reconcile.ForRetry, now)
 	case errors.Is(err, beneath.ErrInUse):
-		r.waitWhileInUse(in, inuse.ReasonOf(err, in.path), now)
+		ap.waitWhileInUse(in, inuse.ReasonOf(err, in.path), now)
 		return
 	default:
 		in.tries++
 		in.pause(reconcile.ForRetry, now.Add(min(200*time.Millisecond<<min(in.tries, 8), 30*time.Second)))
 		if folder.NoRoom(err) && in.tries > 1 { // the history freed space after the first try
 			in.noRoom = err
-			r.loop.WakeIn(0)
+			ap.loop.WakeIn(0)
 		}
 		if full, refused := errors.AsType[*room.FullError](err); refused {
-			r.reportNoRoom(in.path, full, now)
+			ap.backlog.reportNoRoom(in.path, full, now)
 			break
 		}
-		r.keeper.Failed(in.theirs.Size, err)
-		r.problem(in.path, "the peer's version cannot be applied: "+err.Error(), remedyFor(err))
+		ap.keeper.Failed(in.theirs.Size, err)
+		ap.problem(in.path, "the peer's version cannot be applied: "+err.Error(), remedyFor(err))
 	}
-	r.retryAt(in.path, in.obstacle.until, now)
+	ap.retryAt(in.path, in.obstacle.until, now)
 }

@@ -11,17 +11,17 @@ func (in *incoming) sender() (s reconcile.Sender, ok bool) {
 }
 
 // beforeGitChange protects a git repository from the effects of a step that puts a peer's version in place.
-func (r *Replica) beforeGitChange(in *incoming, s reconcile.Step) error {
+func (ap *applier) beforeGitChange(in *incoming, s reconcile.Step) error {
 	if s.Do != reconcile.DoPut && s.Do != reconcile.DoPack {
 		return nil
 	}
-	if r.at(in.path).held.ofCopy() {
-		if err := r.git.BeforeRestore(in.path, in.content.Temp(), r.backups.Mismatch.Restored); err != nil {
+	if ap.at(in.path).held.ofCopy() {
+		if err := ap.git.BeforeRestore(in.path, in.content.Temp(), ap.backups.Mismatch.Restored); err != nil {
 			return err
 		}
 	}
 	if from, ok := in.sender(); ok {
-		return r.git.BeforePut(in.path, in.content.Temp(), in.theirs, from)
+		return ap.git.BeforePut(in.path, in.content.Temp(), in.theirs, from)
 	}
 	return nil
 }

@@ -16,43 +16,43 @@ import (
 // others from reading a file. Such a file is reported and tried again. It never counts as deleted.
 
 // An inUseHost is a replica as package inuse needs it.
-type inUseHost struct{ r *Replica }
+type inUseHost struct{ ap *applier }
 
-func (h inUseHost) IsOpen(file string) bool { return h.r.probe().IsOpen(file) }
+func (h inUseHost) IsOpen(file string) bool { return h.ap.mountView.probe().IsOpen(file) }
 
 func (h inUseHost) Awaits(path string, version merkle.Vector) bool {
-	e := h.r.tree.Get(path)
-	return h.r.at(path).is(inbound) || e == nil || !e.Version.Vector.Covers(version)
+	e := h.ap.tree.Get(path)
+	return h.ap.at(path).is(inbound) || e == nil || !e.Version.Vector.Covers(version)
 }
 
 // checkUnused returns an error if putting e at path would take a file from a program.
-func (r *Replica) checkUnused(path string, e *merkle.Entry, probe inuse.Probe) error {
-	if size := r.catalog.CurrentDisk(path).Size; probe.Dirs != nil { // a group has just compared the file with its record
+func (ap *applier) checkUnused(path string, e *merkle.Entry, probe inuse.Probe) error {
+	if size := ap.catalog.CurrentDisk(path).Size; probe.Dirs != nil { // a group has just compared the file with its record
 		probe.NoDatabase = size > 0 && !unit.IsDatabaseSize(size) && unit.Named(path).Root == path
 	}
-	if renamed := !e.Live() && r.arrivedAs(path, e) != ""; renamed || reconcile.EditsInPlace(r.tree.Get(path), e) {
+	if renamed := !e.Live() && ap.mountView.arrivedAs(path, e) != ""; renamed || reconcile.EditsInPlace(ap.tree.Get(path), e) {
 		return probe.CheckEdit(path)
 	}
 	return probe.Check(path)
 }
 
 // checkPut is checkUnused for a put.
-func (r *Replica) checkPut(put *placer.Put) error {
+func (ap *applier) checkPut(put *placer.Put) error {
 	does := put.Action()
 	switch displaces := does == placer.Swap || does == placer.Remove; {
 	case displaces && put.CopyPath == "":
-		probe := r.probe()
+		probe := ap.mountView.probe()
 		probe.Dirs, probe.NoWriter = put.Dirs, put.NoWriter
-		return r.checkUnused(put.Path, put.Entry, probe)
-	case displaces, does == placer.Create && r.databaseOf(put.Path) != "":
-		return r.probe().Check(put.Path)
+		return ap.checkUnused(put.Path, put.Entry, probe)
+	case displaces, does == placer.Create && ap.backlog.databaseOf(put.Path) != "":
+		return ap.mountView.probe().Check(put.Path)
 	}
 	return nil
 }
 
 // openFileObstacle returns the obstacle of a step that concerns a file which a program has open, here or at a peer.
-func (r *Replica) openFileObstacle(in *incoming, s reconcile.Step) obstacle {
-	err := r.checkOpenFiles(in, s)
+func (ap *applier) openFileObstacle(in *incoming, s reconcile.Step) obstacle {
+	err := ap.checkOpenFiles(in, s)
 	if wait, ok := errors.AsType[waitError](err); ok {
 		return obstacle{why: reconcile.ForPath, path: wait.path}
 	}
@@ -64,49 +64,49 @@ func (r *Replica) openFileObstacle(in *incoming, s reconcile.Step) obstacle {
 
 // checkOpenFiles returns why a version has to wait before its put is prepared. A program that keeps writing would
 // otherwise cause a download or a conflict copy for each version.
-func (r *Replica) checkOpenFiles(in *incoming, s reconcile.Step) error {
+func (ap *applier) checkOpenFiles(in *incoming, s reconcile.Step) error {
 	switch s.Do {
 	case reconcile.DoFetch, reconcile.DoInquire, reconcile.DoMeet, reconcile.DoPack, reconcile.DoPut:
 	default:
 		return nil
 	}
-	if s.Do == reconcile.DoFetch && r.waiting.Has(in.path, in.theirs) { // the store keeps the only copy that is needed
-		if err := r.checkUnused(in.path, in.theirs, r.probe()); err != nil {
+	if s.Do == reconcile.DoFetch && ap.waiting.Has(in.path, in.theirs) { // the store keeps the only copy that is needed
+		if err := ap.checkUnused(in.path, in.theirs, ap.mountView.probe()); err != nil {
 			return err
 		}
 	}
-	why, reported := r.waits.Reported(in.path)
+	why, reported := ap.waits.Reported(in.path)
 	fetchesPlainly := s.Do == reconcile.DoFetch && s.Plan == reconcile.Plan{Entry: in.theirs} && !in.own
-	switch database := r.databaseOf(in.path); {
+	switch database := ap.backlog.databaseOf(in.path); {
 	case fetchesPlainly && reported && why.Peer == "": // it is stored, and passed on
 	case database != "":
-		return r.checkJournal(in, database, s)
+		return ap.checkJournal(in, database, s)
 	case s.Plan.Copy != nil, s.Do == reconcile.DoMeet:
-		if err := r.probe().Check(in.path); err != nil {
+		if err := ap.mountView.probe().Check(in.path); err != nil {
 			return err
 		}
-		if p := in.announcer(); r.copies.HasOpen(p, in.path) {
+		if p := in.announcer(); ap.copies.HasOpen(p, in.path) {
 			return inuse.Reason{File: in.path, Peer: p.Name}
 		}
 	case s.Do == reconcile.DoFetch && reported:
-		return r.checkUnused(in.path, in.theirs, r.probe())
+		return ap.checkUnused(in.path, in.theirs, ap.mountView.probe())
 	}
 	return nil
 }
 
 // waitWhileInUse delays a version, however long.
-func (r *Replica) waitWhileInUse(in *incoming, why inuse.Reason, now time.Time) {
+func (ap *applier) waitWhileInUse(in *incoming, why inuse.Reason, now time.Time) {
 	hinders := reconcile.ForRetry
 	switch {
 	case why.Peer == "":
 		in.metWriter, hinders = true, reconcile.ForWriter
 	case why.File != in.path: // if the sender's database loses the conflict, this journal moves away with it
 		in.want.Data = nil
-		r.unfetch(in)
+		ap.backlog.unfetch(in)
 	}
-	in.pause(hinders, r.waits.Note(in.path, in.theirs.Version.Vector, why, now))
-	r.retryAt(in.path, in.obstacle.until, now)
-	if !r.isWaiting(in.path) {
+	in.pause(hinders, ap.waits.Note(in.path, in.theirs.Version.Vector, why, now))
+	ap.retryAt(in.path, in.obstacle.until, now)
+	if !ap.isWaiting(in.path) {
 		return
 	}
 	in.obstacle.stuck = true
@@ -134,17 +134,17 @@ func (in *incoming) acknowledgeEarlier() {
 
 // staysInUse is isWaiting for path and the other files of its database. A lock does not wait for these. It must bring
 // their versions if they have just been closed, so those are retried at once.
-func (r *Replica) staysInUse(path string) bool {
-	if r.waits.Len() == 0 {
+func (ap *applier) staysInUse(path string) bool {
+	if ap.waits.Len() == 0 {
 		return false
 	}
-	files := r.probe().Files(path)
+	files := ap.mountView.probe().Files(path)
 	for _, file := range files {
-		if in := r.at(file).first(); in != nil && r.isWaiting(file) && r.waits.EndIfClosed(file) {
+		if in := ap.at(file).first(); in != nil && ap.isWaiting(file) && ap.waits.EndIfClosed(file) {
 			in.endPause()
-			r.resume(file)
-			r.loop.WakeIn(0)
+			ap.resume(file)
+			ap.loop.WakeIn(0)
 		}
 	}
-	return slices.ContainsFunc(files, r.isWaiting)
+	return slices.ContainsFunc(files, ap.isWaiting)
 }

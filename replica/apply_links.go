@@ -15,34 +15,34 @@ import (
 
 // partsFrom reports whether e makes path a separate file, although it has other names here. Those may be in the
 // history by now. If the inode were kept, the next scan would take them for a user's new link, and publish the file.
-func (r *Replica) partsFrom(path string, e *merkle.Entry) bool {
-	if r.links.PartsFrom(path, e) {
+func (ap *applier) partsFrom(path string, e *merkle.Entry) bool {
+	if ap.links.PartsFrom(path, e) {
 		return true
 	}
-	if mine := r.tree.Get(path); e.Kind != merkle.File || !e.Link.IsZero() || !mine.Live() || mine.Link.IsZero() {
+	if mine := ap.tree.Get(path); e.Kind != merkle.File || !e.Link.IsZero() || !mine.Live() || mine.Link.IsZero() {
 		return false
 	}
-	info, err := r.root.Lstat(path)
+	info, err := ap.root.Lstat(path)
 	return err == nil && info.Links > 1
 }
 
 // linkFor makes in.content a hard link to a matching name of the file. It returns a waitError if one is on its way.
-func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
+func (ap *applier) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 	e := plan.Entry
-	if r.undoes(in) || plan.Copy == in.theirs || e.Link.IsZero() {
+	if ap.paths.undoes(in) || plan.Copy == in.theirs || e.Link.IsZero() {
 		return false, nil
 	}
-	if linked, err := r.linkTo(in, e); linked || err != nil {
+	if linked, err := ap.linkTo(in, e); linked || err != nil {
 		return linked, err
 	}
-	for path := range r.links.Incoming[e.Link] {
-		queue := r.at(path).incoming
+	for path := range ap.links.Incoming[e.Link] {
+		queue := ap.at(path).incoming
 		if len(queue) == 0 || queue[0].theirs.Link != e.Link {
-			r.links.Incoming.Remove(path, e)
+			ap.links.Incoming.Remove(path, e)
 			continue
 		}
-		mine := r.tree.Get(path)
-		here := mine.Live() && mine.Content == e.Content && r.catalog.CurrentDisk(path).Kind == merkle.File && r.at(path).held == nil
+		mine := ap.tree.Get(path)
+		here := mine.Live() && mine.Content == e.Content && ap.catalog.CurrentDisk(path).Kind == merkle.File && ap.at(path).held == nil
 		if first := queue[0]; path != in.path && first.theirs.Content == e.Content && (first.underWay() || first.content.Ready() || here) {
 			return false, waitError{path}
 		}
@@ -52,11 +52,11 @@ func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 
 // linkTo makes the temporary file of in as a link to a file here that matches e. It makes none if the file system
 // refuses links. It returns a waitError if such a file has an unpublished change.
-func (r *Replica) linkTo(in *incoming, e *merkle.Entry) (bool, error) {
-	for path := range r.links.Synced[e.Link] {
-		linked, err := r.linkWith(&in.content, in.path, e, path)
+func (ap *applier) linkTo(in *incoming, e *merkle.Entry) (bool, error) {
+	for path := range ap.links.Synced[e.Link] {
+		linked, err := ap.linkWith(&in.content, in.path, e, path)
 		if errors.Is(err, errNoLink) {
-			r.log.Debug("cannot create hard link", "path", in.path, "to", path, "cause", err)
+			ap.log.Debug("cannot create hard link", "path", in.path, "to", path, "cause", err)
 			return false, nil
 		}
 		if linked || err != nil {
@@ -68,26 +68,26 @@ func (r *Replica) linkTo(in *incoming, e *merkle.Entry) (bool, error) {
 
 // linkWith makes link, for e at to, from the file at path if that matches. If links are refused, the error wraps
 // errNoLink.
-func (r *Replica) linkWith(link *placer.Content, to string, e *merkle.Entry, path string) (bool, error) {
-	other, disk := r.tree.Get(path), r.catalog.CurrentDisk(path)
-	if path == to || !other.Live() || !hardlinks.SameFile(other, e) || disk.Kind != merkle.File || !r.metadata.Matches(disk, other) ||
-		disk.Inode == r.catalog.CurrentDisk(to).Inode || r.at(path).held != nil || r.links.MustLeave(path) {
+func (ap *applier) linkWith(link *placer.Content, to string, e *merkle.Entry, path string) (bool, error) {
+	other, disk := ap.tree.Get(path), ap.catalog.CurrentDisk(path)
+	if path == to || !other.Live() || !hardlinks.SameFile(other, e) || disk.Kind != merkle.File || !ap.metadata.Matches(disk, other) ||
+		disk.Inode == ap.catalog.CurrentDisk(to).Inode || ap.at(path).held != nil || ap.links.MustLeave(path) {
 		return false, nil
 	}
-	if r.at(path).is(unpublished) {
+	if ap.at(path).is(unpublished) {
 		return false, waitError{path}
 	}
-	blocks, known := r.blocksFor(to, path, e)
+	blocks, known := ap.blocksFor(to, path, e)
 	if !known {
 		return false, nil
 	}
-	temp := r.folder.TempName()
-	if err := r.root.Link("apply.link", path, temp); err != nil {
+	temp := ap.folder.TempName()
+	if err := ap.root.Link("apply.link", path, temp); err != nil {
 		return false, fmt.Errorf("%w: %w", errNoLink, err)
 	}
 	*link = placer.Linked(temp, disk, blocks)
-	if info, err := r.root.Lstat(temp); err != nil || !folder.SameDisk(disk, info) {
-		r.placer.Discard(link, to)
+	if info, err := ap.root.Lstat(temp); err != nil || !folder.SameDisk(disk, info) {
+		ap.placer.Discard(link, to)
 		return false, nil
 	}
 	return true, nil
@@ -95,40 +95,40 @@ func (r *Replica) linkWith(link *placer.Content, to string, e *merkle.Entry, pat
 
 // linkIsStale reports whether in has a link from an earlier try that is of no use any more. The file was changed
 // through its other names since; or it is to be a conflict copy, which shares its inode with nothing.
-func (r *Replica) linkIsStale(in *incoming, plan reconcile.Plan) bool {
-	return in.content.IsLink() && (plan.Copy == in.theirs || r.placer.IsOutdated(&in.content))
+func (ap *applier) linkIsStale(in *incoming, plan reconcile.Plan) bool {
+	return in.content.IsLink() && (plan.Copy == in.theirs || ap.placer.IsOutdated(&in.content))
 }
 
 // errNoLink reports that the file system refuses a link.
 var errNoLink = errors.New("no hard link")
 
 // joins reports whether a path with the right content becomes a hard link to a file here, and if so makes the link.
-func (r *Replica) joins(in *incoming, e *merkle.Entry) (bool, error) {
-	if hasLinks := e.Kind == merkle.File && !e.Link.IsZero(); !hasLinks || in.content.Ready() || r.undoes(in) {
+func (ap *applier) joins(in *incoming, e *merkle.Entry) (bool, error) {
+	if hasLinks := e.Kind == merkle.File && !e.Link.IsZero(); !hasLinks || in.content.Ready() || ap.paths.undoes(in) {
 		return false, nil
 	}
-	return r.linkTo(in, e)
+	return ap.linkTo(in, e)
 }
 
 // blocksFor returns the blocks of e, which is to become a link to the file at from. A conflict copy may have no list
 // (nil) until it is read again. Then the link has none either.
-func (r *Replica) blocksFor(path, from string, e *merkle.Entry) (merkle.BlockList, bool) {
+func (ap *applier) blocksFor(path, from string, e *merkle.Entry) (merkle.BlockList, bool) {
 	for _, p := range []string{from, path} {
-		if blocks, err := r.catalog.BlockList(p); err == nil && blocks.Root() == e.Content {
+		if blocks, err := ap.catalog.BlockList(p); err == nil && blocks.Root() == e.Content {
 			return blocks, true
 		}
 	}
-	mine := r.tree.Get(path)
-	return nil, mine.Live() && mine.Content == e.Content && r.catalog.CurrentDisk(path).Kind == merkle.File
+	mine := ap.tree.Get(path)
+	return nil, mine.Live() && mine.Content == e.Content && ap.catalog.CurrentDisk(path).Kind == merkle.File
 }
 
 // recordOtherNames records the new metadata of path for the names that share its inode. had is what was at path before.
 // It returns the names whose record differs from had: a program wrote to the file through one of them, and that change
 // is yet to be found. For a moment, names of other files may share the inode: see repairMetadata.
-func (r *Replica) recordOtherNames(path string, had index.Disk) (written []string) {
-	from := r.catalog.CurrentDisk(path)
-	for _, q := range append(r.links.Siblings(path), r.links.Strangers(path)...) {
-		rec := r.catalog.EnsureRecord(q)
+func (ap *applier) recordOtherNames(path string, had index.Disk) (written []string) {
+	from := ap.catalog.CurrentDisk(path)
+	for _, q := range append(ap.links.Siblings(path), ap.links.Strangers(path)...) {
+		rec := ap.catalog.EnsureRecord(q)
 		if rec.Disk().Size != had.Size || rec.Disk().MTime != had.MTime {
 			written = append(written, q)
 			continue
@@ -136,27 +136,27 @@ func (r *Replica) recordOtherNames(path string, had index.Disk) (written []strin
 		disk := from
 		disk.Refused = rec.Disk().Refused
 		rec.SetDisk(disk)
-		r.markChanged(q)
+		ap.markChanged(q)
 	}
 	return written
 }
 
 // linkedTo notes that a file was put in place as a hard link. That has changed the ctime of all its names.
-func (r *Replica) linkedTo(e *merkle.Entry, disk index.Disk) {
-	for q := range r.links.Synced[e.Link] {
-		if rec := r.catalog.Record(q); rec != nil && rec.Kind == merkle.File && rec.Inode == disk.Inode {
+func (ap *applier) linkedTo(e *merkle.Entry, disk index.Disk) {
+	for q := range ap.links.Synced[e.Link] {
+		if rec := ap.catalog.Record(q); rec != nil && rec.Kind == merkle.File && rec.Inode == disk.Inode {
 			rec.CTime, rec.Checked = disk.CTime, disk.Checked
-			r.markChanged(q)
+			ap.markChanged(q)
 		}
 	}
 }
 
 // needsOwnInode reports whether a version needs a new file although its content is here: a peer has replaced the file,
 // or the synced metadata are to be set again on a file that has other names, which keep theirs.
-func (r *Replica) needsOwnInode(in *incoming) bool {
+func (ap *applier) needsOwnInode(in *incoming) bool {
 	if !in.own {
-		return r.replacesInMount(in.path, in.theirs)
+		return ap.mountView.replacesInMount(in.path, in.theirs)
 	}
-	info, err := r.root.Lstat(in.path)
+	info, err := ap.root.Lstat(in.path)
 	return err == nil && info.Kind == beneath.File && info.Links > 1
 }

@@ -17,12 +17,12 @@ import (
 
 // noteOwnWrite makes the watcher skip the events of a file that the node puts in place. On a coarse clock it does not
 // for a file dated in this tick: a user's write would look the same.
-func (r *Replica) noteOwnWrite(path string, d index.Disk) {
-	if r.tick.IsCoarse() {
+func (ap *applier) noteOwnWrite(path string, d index.Disk) {
+	if ap.tick.IsCoarse() {
 		d.CTime = 0 // it proves nothing
 	}
-	if now := time.Now().UnixNano(); !r.tick.IsCoarse() || !r.tick.Within(now, d.MTime) {
-		r.ownWrites.Add(path, d, r.tick.Within(now, d.CTime))
+	if now := time.Now().UnixNano(); !ap.tick.IsCoarse() || !ap.tick.Within(now, d.MTime) {
+		ap.ownWrites.Add(path, d, ap.tick.Within(now, d.CTime))
 	}
 }
 
@@ -35,14 +35,14 @@ func lookedAfter(then time.Time) int64 {
 // recordPlaced updates disk, the record of a temporary file, from info, its stat after it was put in place. A program
 // may have written to it before that stat and reset its mtime, so the record makes the write's event cause a read. A
 // large file is exempt: no program does that so quickly, and a needless read is slow.
-func (r *Replica) recordPlaced(disk *index.Disk, info beneath.Info) {
-	*disk = r.folder.AfterMove(*disk, info)
+func (ap *applier) recordPlaced(disk *index.Disk, info beneath.Info) {
+	*disk = ap.folder.AfterMove(*disk, info)
 	if folder.ChangedSince(*disk, info) {
 		*disk = catalog.Doubted(*disk, catalog.Written) // the event is on its way
 		return
 	}
 	disk.CTime = info.CTime
-	if !r.tick.IsCoarse() && info.Size >= longFile {
+	if !ap.tick.IsCoarse() && info.Size >= longFile {
 		disk.Checked = info.CTime + int64(fsclock.Coarse) // beyond any fine tick: each run measures another
 	} else {
 		*disk = catalog.Doubted(*disk, catalog.Unread)
@@ -51,49 +51,49 @@ func (r *Replica) recordPlaced(disk *index.Disk, info beneath.Info) {
 
 // rereadStaged schedules a read of a file that has just come with its directory, if it is dated in this tick. Until
 // the directory is watched, a write raises no event, and would leave the times as they are.
-func (r *Replica) rereadStaged(path string, now time.Time) {
-	if d := r.catalog.CurrentDisk(path); d.Kind == merkle.File && r.tick.Within(now.UnixNano(), d.MTime) {
-		r.reread.AfterTick(path, now.Add(time.Duration(r.tick)))
+func (ap *applier) rereadStaged(path string, now time.Time) {
+	if d := ap.catalog.CurrentDisk(path); d.Kind == merkle.File && ap.tick.Within(now.UnixNano(), d.MTime) {
+		ap.reread.AfterTick(path, now.Add(time.Duration(ap.tick)))
 	}
 }
 
 // noteOwnCtime notes that this node has renamed a file to path, or changed its mode. had is the stat from before: only
 // the ctime differs, and on some disks the ID.
-func (r *Replica) noteOwnCtime(path string, had beneath.Info) {
-	r.noteNewID(path)
-	rec := r.catalog.Record(path)
+func (ap *applier) noteOwnCtime(path string, had beneath.Info) {
+	ap.noteNewID(path)
+	rec := ap.catalog.Record(path)
 	if rec == nil || rec.Kind == merkle.Dir || rec.CTime != had.CTime {
 		return
 	}
-	if info, err := r.root.Lstat(path); err == nil && !folder.ChangedSince(r.folder.AfterMove(folder.DiskOf(had), info), info) {
+	if info, err := ap.root.Lstat(path); err == nil && !folder.ChangedSince(ap.folder.AfterMove(folder.DiskOf(had), info), info) {
 		rec.CTime = info.CTime
-		r.catalog.MarkDirty(path)
-		r.catalog.CommitLater()
+		ap.catalog.MarkDirty(path)
+		ap.catalog.CommitLater()
 	}
 }
 
 // noteNewID records the ID that a file or directory has got when this node moved it to path.
-func (r *Replica) noteNewID(path string) {
-	rec := r.catalog.Record(path)
-	if rec == nil || !r.folder.Volume.Positional {
+func (ap *applier) noteNewID(path string) {
+	rec := ap.catalog.Record(path)
+	if rec == nil || !ap.folder.Volume.Positional {
 		return
 	}
-	if info, err := r.root.Lstat(path); err == nil {
-		rec.Inode = r.folder.AfterMove(rec.Disk(), info).Inode
-		r.markChanged(path)
+	if info, err := ap.root.Lstat(path); err == nil {
+		rec.Inode = ap.folder.AfterMove(rec.Disk(), info).Inode
+		ap.markChanged(path)
 	}
 }
 
 // spareBlocks returns the blocks of a large file that is about to go to the history, if its record vouches for them.
-func (r *Replica) spareBlocks(p *placer.Put) merkle.BlockList {
+func (ap *applier) spareBlocks(p *placer.Put) merkle.BlockList {
 	path := p.Path
-	if p.Expect.Size < folder.MinThinned || p.CopyPath != "" || r.at(path).is(unpublished) || r.uncertain() {
+	if p.Expect.Size < folder.MinThinned || p.CopyPath != "" || ap.at(path).is(unpublished) || ap.uncertain() {
 		return nil
 	}
-	known := r.knownAt(path)
-	info, err := r.root.Lstat(path)
+	known := ap.knownAt(path)
+	info, err := ap.root.Lstat(path)
 	if err != nil || known == nil || !known.Is(info) {
 		return nil
 	}
-	return r.catalog.BlocksOf(path, known.Content)
+	return ap.catalog.BlocksOf(path, known.Content)
 }

@@ -18,30 +18,30 @@ import (
 
 // isRefused reports whether something keeps e off this disk. While its directory is on its way, no other name can be
 // there, so the disk is not asked: thousands of versions may wait for that directory, and each is retried every second.
-func (r *Replica) isRefused(path string, e *merkle.Entry) bool {
+func (ap *applier) isRefused(path string, e *merkle.Entry) bool {
 	dir := dirOf(path)
-	dirIsComing := dir != "" && r.at(dir).is(inbound) && r.catalog.CurrentDisk(dir).Kind == 0 && !r.isShelved(dir)
-	if dirIsComing && !r.shelf.MayRefuse(strings.TrimPrefix(path, dir+"/")) && !r.shelf.RefusesKind(e) {
+	dirIsComing := dir != "" && ap.at(dir).is(inbound) && ap.catalog.CurrentDisk(dir).Kind == 0 && !ap.isShelved(dir)
+	if dirIsComing && !ap.shelf.MayRefuse(strings.TrimPrefix(path, dir+"/")) && !ap.shelf.RefusesKind(e) {
 		return false
 	}
-	return e.Live() && r.isOffDisk(path) && r.shelf.Obstacle(path, e) != nil
+	return e.Live() && ap.isOffDisk(path) && ap.shelf.Obstacle(path, e) != nil
 }
 
 // storeOffDisk shelves e: it adds it to the tree, although this disk cannot store its name.
-func (r *Replica) storeOffDisk(in *incoming, e *merkle.Entry) error {
-	o := r.shelf.Obstacle(in.path, e)
+func (ap *applier) storeOffDisk(in *incoming, e *merkle.Entry) error {
+	o := ap.shelf.Obstacle(in.path, e)
 	if o == nil { // it has just gone
 		return errChangedHere
 	}
 	blocks, fetched := in.content.Blocks(), in.content.Ready() && e.Content == in.theirs.Content
-	if fetched && e.Kind == merkle.File && e.Size > 0 && !r.shelf.Has(e.Content) {
-		if err := r.shelf.Put(in.content.Temp(), e.Content); err != nil {
+	if fetched && e.Kind == merkle.File && e.Size > 0 && !ap.shelf.Has(e.Content) {
+		if err := ap.shelf.Put(in.content.Temp(), e.Content); err != nil {
 			return err
 		}
 		in.content.Take()
 	}
-	mine := r.tree.Get(in.path)
-	rec := r.catalog.EnsureRecord(in.path)
+	mine := ap.tree.Get(in.path)
+	rec := ap.catalog.EnsureRecord(in.path)
 	switch {
 	case blocks != nil && blocks.Root() == e.Content:
 		rec.SetBlocks(blocks)
@@ -51,37 +51,37 @@ func (r *Replica) storeOffDisk(in *incoming, e *merkle.Entry) error {
 	rec.SetDisk(index.Disk{Refused: catalog.RefusedName + "\x00"})
 	rec.Acquit()
 	rec.Ignored, rec.Behind = false, false
-	r.markChanged(in.path)
-	r.paths.setShelved(in.path, o.ClashesWith)
-	r.shelf.Changed()
-	r.reportShelved(in.path, o)
+	ap.markChanged(in.path)
+	ap.paths.setShelved(in.path, o.ClashesWith)
+	ap.shelf.Changed()
+	ap.reportShelved(in.path, o)
 	in.dirMTime = 0
-	r.finish(in, e)
+	ap.finish(in, e)
 	return nil
 }
 
 // reportShelved reports to the user the topmost path that this disk cannot store.
-func (r *Replica) reportShelved(at string, o *shelf.NameConflict) {
+func (ap *applier) reportShelved(at string, o *shelf.NameConflict) {
 	if at != o.Path {
-		r.paths.setRefusal(at, nil)
+		ap.paths.setRefusal(at, nil)
 	}
-	r.reportPartial(o.Path, "not stored here: "+o.Cause(), o.Remedy())
+	ap.reportPartial(o.Path, "not stored here: "+o.Cause(), o.Remedy())
 }
 
 // retryShelved queues the shelved entries whose obstacle may be gone.
-func (r *Replica) retryShelved() {
-	if r.paths.count(vacated) > 0 {
-		for path, p := range r.paths.with(shelvedName) {
-			if dir := dirOf(path); r.at(p.clashesWith).is(vacated) || dir != "" && r.at(dir).is(vacated) {
-				r.paths.mark(path, leavingShelf)
+func (ap *applier) retryShelved() {
+	if ap.paths.count(vacated) > 0 {
+		for path, p := range ap.paths.with(shelvedName) {
+			if dir := dirOf(path); ap.at(p.clashesWith).is(vacated) || dir != "" && ap.at(dir).is(vacated) {
+				ap.paths.mark(path, leavingShelf)
 			}
 		}
-		r.paths.unmarkAll(vacated)
+		ap.paths.unmarkAll(vacated)
 	}
-	for _, path := range r.paths.sorted(leavingShelf) {
-		if len(r.at(path).incoming) == 0 { // else it waits for the queued versions, which may change nothing
-			r.paths.unmark(path, leavingShelf)
-			r.fetchAbsent(path)
+	for _, path := range ap.paths.sorted(leavingShelf) {
+		if len(ap.at(path).incoming) == 0 { // else it waits for the queued versions, which may change nothing
+			ap.paths.unmark(path, leavingShelf)
+			ap.backlog.fetchAbsent(path)
 		}
 	}
 }
@@ -89,19 +89,19 @@ func (r *Replica) retryShelved() {
 var errNameReserved = errors.New("another spelling of its name has only just been freed, and a program may be saving that file")
 
 // takesReservedName reports whether a shelved entry would take a name that a user has only just freed.
-func (r *Replica) takesReservedName(in *incoming, f *reconcile.Facts, now time.Time) bool {
-	return f.Place.Shelved && !f.Place.Refused && in.theirs.Live() && r.shelf.IsReserved(r.at(in.path).clashesWith, now)
+func (ap *applier) takesReservedName(in *incoming, f *reconcile.Facts, now time.Time) bool {
+	return f.Place.Shelved && !f.Place.Refused && in.theirs.Live() && ap.shelf.IsReserved(ap.at(in.path).clashesWith, now)
 }
 
 // retryClashing queues the shelved entries for which in has made room. in is acknowledged when they are in place.
-func (r *Replica) retryClashing(in *incoming) {
-	if !r.at(in.path).is(vacated) {
+func (ap *applier) retryClashing(in *incoming) {
+	if !ap.at(in.path).is(vacated) {
 		return
 	}
-	for _, path := range r.paths.sorted(shelvedName) {
-		if p := r.at(path); p.clashesWith == in.path && len(p.incoming) == 0 {
-			r.fetchAbsent(path)
-			if own := r.at(path).first(); own != nil {
+	for _, path := range ap.paths.sorted(shelvedName) {
+		if p := ap.at(path); p.clashesWith == in.path && len(p.incoming) == 0 {
+			ap.backlog.fetchAbsent(path)
+			if own := ap.at(path).first(); own != nil {
 				own.acks = slices.Clone(shareAcks(in.acks, 1))
 			}
 		}

@@ -52,9 +52,9 @@ func (n *node) tells(path string, want bool) {
 func (n *node) compared() {
 	n.t.Helper()
 	before := n.status().Roots
-	n.inLoop(func(r *Replica) { r.startScan("", false) })
+	n.inLoop(func(r *Replica) { r.scanner.startScan("", false) })
 	until(n.t, "the folder was compared", func() (done bool) {
-		n.inLoop(func(r *Replica) { done = r.scans == 0 && !r.busy(changing) })
+		n.inLoop(func(r *Replica) { done = r.scanner.scans == 0 && !r.backlog.busy(changing) })
 		return done
 	})
 	if after := n.status().Roots; after != before {

@@ -13,55 +13,55 @@ import (
 // them. Nothing on the disk changes. What differs, or is not announced in time, is published as usual.
 
 // adoptFound records a new path under the version that waits for it, if the two are equal.
-func (r *Replica) adoptFound(c *change) bool {
-	at, dir := r.at(c.path), dirOf(c.path)
+func (av *approvals) adoptFound(c *change) bool {
+	at, dir := av.at(c.path), dirOf(c.path)
 	in := at.first()
-	if in == nil || c.attrs == nil || c.links > 1 || at.is(onHold|beingRebased) || r.leader(in) == nil {
+	if in == nil || c.attrs == nil || c.links > 1 || at.is(onHold|beingRebased) || av.planner.leader(in) == nil {
 		return false
 	}
 	equal := merkle.SameEntry(in.theirs, &merkle.Entry{Attributes: *c.attrs, Version: in.theirs.Version})
-	if !equal || dir != "" && r.tree.Kind(dir) != merkle.Dir || !r.wouldCreate(in) {
+	if !equal || dir != "" && av.tree.Kind(dir) != merkle.Dir || !av.planner.wouldCreate(in) {
 		return false
 	}
-	r.recordAsFound(c)
-	r.audit.Adopted(c.path, in.theirs, idOf(in.announcer()))
-	r.setSyncedSilently(c.path, in.theirs)
-	r.sessions.AnnounceAdopted(c.path, &in.theirs.Version, in.from)
-	r.resume(c.path)
+	av.recordAsFound(c)
+	av.audit.Adopted(c.path, in.theirs, idOf(in.announcer()))
+	av.setSyncedSilently(c.path, in.theirs)
+	av.sessions.AnnounceAdopted(c.path, &in.theirs.Version, in.from)
+	av.resume(c.path)
 	return true
 }
 
 // adoptBundles is adoptFound for the files of a subtree that came in bundles. It returns the other jobs of plain.
-func (r *Replica) adoptBundles(t *subtree, plain []int) (left []int) {
-	if !r.isReadForAdoption(t) {
+func (av *approvals) adoptBundles(t *subtree, plain []int) (left []int) {
+	if !av.scanner.isReadForAdoption(t) {
 		return plain
 	}
 	end := 0
 	for _, p := range t.portions {
 		end += p.count
 		n, _ := slices.BinarySearch(plain, end)
-		left, plain = append(left, r.adoptBundle(t, p.path, plain[:n])...), plain[n:]
+		left, plain = append(left, av.adoptBundle(t, p.path, plain[:n])...), plain[n:]
 	}
 	return left
 }
 
 // adoptBundle is adoptBundles for one directory. The jobs are sorted by name.
-func (r *Replica) adoptBundle(t *subtree, dir string, jobs []int) (left []int) {
-	in := r.at(dir).first()
-	if in == nil || in.bundle == nil || r.leader(in) == nil || r.tree.Kind(dir) != merkle.Dir {
+func (av *approvals) adoptBundle(t *subtree, dir string, jobs []int) (left []int) {
+	in := av.at(dir).first()
+	if in == nil || in.bundle == nil || av.planner.leader(in) == nil || av.tree.Kind(dir) != merkle.Dir {
 		return jobs
 	}
 	theirs, b := in.bundle, newBundled(len(jobs))
 	var accepted *merkle.Version
 	add := func(path string, res *reader.Result) bool {
 		at, announced := theirs.files.Find(path[len(dir)+1:])
-		if !announced || !r.isIdle(path, 0) || r.tree.Kind(path) != 0 {
+		if !announced || !av.isIdle(path, 0) || av.tree.Kind(path) != 0 {
 			return false
 		}
 		f := theirs.files[at]
-		attrs, disk := r.contentRead(res)
+		attrs, disk := av.scanner.contentRead(res)
 		equal := attrs.FitsBundle() && attrs.Content == f.Content && attrs.Mode == f.Mode && attrs.MTime == f.MTime
-		if !equal || f.Version != accepted && !r.wouldCreate(theirs.version(path)) {
+		if !equal || f.Version != accepted && !av.planner.wouldCreate(theirs.version(path)) {
 			return false
 		}
 		accepted = f.Version
@@ -73,10 +73,10 @@ func (r *Replica) adoptBundle(t *subtree, dir string, jobs []int) (left []int) {
 		}
 	}
 	if len(b.Files) > 0 {
-		r.leader(in).NoteLed(time.Now()) // its next announcements may wait for this one
-		r.enterBundle(dir, b, "adopted", func(path string, e *merkle.Entry) {
-			r.audit.Adopted(path, e, idOf(theirs.from[0]))
-			r.sessions.AnnounceAdopted(path, &e.Version, theirs.from)
+		av.planner.leader(in).NoteLed(time.Now()) // its next announcements may wait for this one
+		av.enterBundle(dir, b, "adopted", func(path string, e *merkle.Entry) {
+			av.audit.Adopted(path, e, idOf(theirs.from[0]))
+			av.sessions.AnnounceAdopted(path, &e.Version, theirs.from)
 		})
 	}
 	return left

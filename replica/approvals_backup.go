@@ -22,95 +22,95 @@ type generationCheck struct {
 const generationInterval = markerInterval / 2
 
 // watchForRestore looks for signs that a backup is being restored, before a change is judged.
-func (r *Replica) watchForRestore(c *change) {
-	if !r.catalog.Scanned() {
+func (av *approvals) watchForRestore(c *change) {
+	if !av.catalog.Scanned() {
 		return
 	}
 	now := time.Now()
-	if !r.generationChecked.inThisTurn {
-		r.checkGeneration(now)
+	if !av.generationChecked.inThisTurn {
+		av.checkGeneration(now)
 	}
-	if !c.scan && !c.judged && r.renames.PairTo(c.path) == nil {
-		r.backups.NoteChange(c.path, c.attrs, c.disk, now)
+	if !c.scan && !c.judged && av.renames.PairTo(c.path) == nil {
+		av.backups.NoteChange(c.path, c.attrs, c.disk, now)
 	}
 }
 
 // checkGeneration checks whether the folder's generation has gone back. If so, it judges the waiting changes again.
-func (r *Replica) checkGeneration(now time.Time) {
-	r.generationChecked = generationCheck{inThisTurn: true, at: now}
-	if !r.backups.NoticeRestore(now) {
+func (av *approvals) checkGeneration(now time.Time) {
+	av.generationChecked = generationCheck{inThisTurn: true, at: now}
+	if !av.backups.NoticeRestore(now) {
 		return
 	}
-	r.catalog.CommitSoon()
-	for _, c := range slices.SortedFunc(maps.Values(maps.Collect(r.paths.changes())), publishOrder) {
+	av.catalog.CommitSoon()
+	for _, c := range slices.SortedFunc(maps.Values(maps.Collect(av.paths.changes())), publishOrder) {
 		if !c.fresh && c.provisional == nil {
-			r.withhold(c)
+			av.withhold(c)
 		}
 	}
 }
 
 // tendBackups does the timed work. It runs after the changes of a turn were published.
-func (r *Replica) tendBackups(now time.Time) {
-	r.backups.NoteSynced()
-	wait, waits := r.backups.Expire(now)
+func (av *approvals) tendBackups(now time.Time) {
+	av.backups.NoteSynced()
+	wait, waits := av.backups.Expire(now)
 	if waits {
-		r.loop.WakeIn(wait)
+		av.loop.WakeIn(wait)
 	}
-	if waits || now.Sub(r.generationChecked.at) >= generationInterval {
-		r.checkGeneration(now)
+	if waits || now.Sub(av.generationChecked.at) >= generationInterval {
+		av.checkGeneration(now)
 	}
-	r.generationChecked.inThisTurn = false
-	r.settleMismatch()
-	if r.catalog.Scanned() && !r.judgesBackup() {
-		r.backups.DropWithdrawn()
+	av.generationChecked.inThisTurn = false
+	av.settleMismatch()
+	if av.catalog.Scanned() && !av.judgesBackup() {
+		av.backups.DropWithdrawn()
 	}
 }
 
 // settleMismatch ends the judging when all files are read, and the mismatch when nothing of it is held any more.
-func (r *Replica) settleMismatch() {
-	switch m := &r.backups.Mismatch; {
-	case m.Kind == 0 || r.backups.Restoring() || r.busy(scanning|reconcile.Hashing):
+func (av *approvals) settleMismatch() {
+	switch m := &av.backups.Mismatch; {
+	case m.Kind == 0 || av.backups.Restoring() || av.backlog.busy(scanning|reconcile.Hashing):
 		return
-	case m.Kind == index.OldState && r.equalToAny():
-		r.decideForgotten()
+	case m.Kind == index.OldState && av.equalToAny():
+		av.decideForgotten()
 		*m = index.Mismatch{Kind: index.Together} // until the deletions that it has held are decided
 	case m.Kind == index.OldState:
 		return
 	case !m.Scanned:
 		m.Scanned = true
-		r.reportOldCopy()
-	case r.paths.any(onHold, func(path string) bool { return r.at(path).held.ofCopy() }):
+		av.reportOldCopy()
+	case av.paths.any(onHold, func(path string) bool { return av.at(path).held.ofCopy() }):
 		return
 	default:
-		r.backups.End()
+		av.backups.End()
 	}
-	r.catalog.CommitLater()
-	r.loop.WakeIn(0)
+	av.catalog.CommitLater()
+	av.loop.WakeIn(0)
 }
 
 // decideForgotten sends the files of which a peer with the same tree has announced no newer version. It leaves the
 // missing ones to the user: the state may have forgotten that they were unselected, ignored or evicted.
-func (r *Replica) decideForgotten() {
-	for path, h := range r.paths.holds() {
+func (av *approvals) decideForgotten() {
+	for path, h := range av.paths.holds() {
 		switch {
 		case !h.awaitsPeer():
 		case h.attrs == nil:
-			r.holdChange(h.change, hold.New(index.HeldOldCopy, h.Began()))
+			av.holdChange(h.change, hold.New(index.HeldOldCopy, h.Began()))
 		default:
-			r.release(path).old = true
+			av.release(path).old = true
 		}
 	}
 }
 
 // reportOldCopy logs how many changes need a decision.
-func (r *Replica) reportOldCopy() {
+func (av *approvals) reportOldCopy() {
 	n := 0
-	for _, h := range r.paths.holds() {
+	for _, h := range av.paths.holds() {
 		if h.ofCopy() && !h.Reverting && h.Reason != index.HeldGoneBack {
 			n++
 		}
 	}
 	if n > 0 {
-		r.reportHeld(hold.Hold{Reason: index.HeldOldCopy}, n)
+		av.reportHeld(hold.Hold{Reason: index.HeldOldCopy}, n)
 	}
 }

@@ -29,34 +29,34 @@ type burstGuard struct {
 }
 
 // judgeBurst returns the verdict on deletions and rewrites, and those of them that count towards a burst.
-func (r *Replica) judgeBurst(guarded []*change, now time.Time) (_ reconcile.Verdict, counted []*change) {
-	if !r.guard.waits {
-		r.guard.stampBefore = r.catalog.Stamps.Last()
+func (av *approvals) judgeBurst(guarded []*change, now time.Time) (_ reconcile.Verdict, counted []*change) {
+	if !av.guard.waits {
+		av.guard.stampBefore = av.catalog.Stamps.Last()
 	}
 	counted = guarded
-	waiting := r.toJudge(counted, now)
-	verdict, again := r.guard.Judge(waiting, now)
+	waiting := av.toJudge(counted, now)
+	verdict, again := av.guard.Judge(waiting, now)
 	if verdict == reconcile.Hold { // unless the files were only moved, or git has them
 		var busy bool
-		counted, busy = r.notRoutine(r.notMoved(guarded))
-		waiting = r.toJudge(counted, now)
-		verdict, again = r.guard.Judge(waiting, now)
-		if verdict == reconcile.Hold && busy && r.guard.Lately(r.guard.lastFound, now) { // its lock file may be stale
+		counted, busy = av.notRoutine(av.notMoved(guarded))
+		waiting = av.toJudge(counted, now)
+		verdict, again = av.guard.Judge(waiting, now)
+		if verdict == reconcile.Hold && busy && av.guard.Lately(av.guard.lastFound, now) { // its lock file may be stale
 			verdict, again = reconcile.Wait, gitPollInterval
 		}
 	}
-	if r.guard.judgeAt = (time.Time{}); verdict == reconcile.Wait {
-		r.guard.judgeAt = now.Add(again)
+	if av.guard.judgeAt = (time.Time{}); verdict == reconcile.Wait {
+		av.guard.judgeAt = now.Add(again)
 	}
-	mayGrow := r.guard.Burst != reconcile.Burst{} && waiting.Deletions > waiting.Fleeting
-	if verdict == reconcile.Go && mayGrow && !r.drained(r.guard.lastFound) {
+	mayGrow := av.guard.Burst != reconcile.Burst{} && waiting.Deletions > waiting.Fleeting
+	if verdict == reconcile.Go && mayGrow && !av.drained(av.guard.lastFound) {
 		verdict, again = reconcile.Wait, maxDrain
 	}
-	r.guard.waits = verdict == reconcile.Wait
-	if r.guard.waits {
-		r.loop.WakeIn(again)
+	av.guard.waits = verdict == reconcile.Wait
+	if av.guard.waits {
+		av.loop.WakeIn(again)
 	} else if verdict == reconcile.Go {
-		counted = r.stillCounting(counted, waiting)
+		counted = av.stillCounting(counted, waiting)
 	}
 	return verdict, counted
 }
@@ -71,11 +71,11 @@ func inRepository(c *change) bool {
 
 // notRoutine returns guarded without the changes that are git's routine work. It lets those pass, and makes the guard
 // forget such changes that have passed already. busy reports that git has not finished.
-func (r *Replica) notRoutine(guarded []*change) (rest []*change, busy bool) {
-	routine, busy := r.git.Indexes.Routine(r.tree, append(pathsOf(guarded), r.guard.Recent()...))
-	r.guard.Excuse(routine)
+func (av *approvals) notRoutine(guarded []*change) (rest []*change, busy bool) {
+	routine, busy := av.git.Indexes.Routine(av.tree, append(pathsOf(guarded), av.guard.Recent()...))
+	av.guard.Excuse(routine)
 	for _, c := range guarded {
-		if c.judged = routine[c.path] && !r.catalog.MayMeanFreeing(c.path); !c.judged {
+		if c.judged = routine[c.path] && !av.catalog.MayMeanFreeing(c.path); !c.judged {
 			rest = append(rest, c)
 		}
 	}
@@ -83,37 +83,37 @@ func (r *Replica) notRoutine(guarded []*change) (rest []*change, busy bool) {
 }
 
 // toJudge sums up changes for the guard.
-func (r *Replica) toJudge(guarded []*change, now time.Time) reconcile.Waiting {
+func (av *approvals) toJudge(guarded []*change, now time.Time) reconcile.Waiting {
 	if len(guarded) == 0 {
 		return reconcile.Waiting{} // not worth counting the folder's files
 	}
-	w := reconcile.Waiting{Last: r.guard.lastFound, Total: triage.FilesHere(r.tree, r.rules.Selection())}
+	w := reconcile.Waiting{Last: av.guard.lastFound, Total: triage.FilesHere(av.tree, av.rules.Selection())}
 	early, again := false, false
 	for _, c := range guarded {
-		early, again = early || c.early, again || r.at(c.path).is(reverted)
+		early, again = early || c.early, again || av.at(c.path).is(reverted)
 		if c.attrs == nil {
 			w.Deletions++
-			if r.catalog.MayMeanFreeing(c.path) {
+			if av.catalog.MayMeanFreeing(c.path) {
 				w.Unselected++
 			}
-			if r.guard.Fleeting(c.path) {
+			if av.guard.Fleeting(c.path) {
 				w.Fleeting++
 			}
 		} else {
 			w.Rewrites++
 		}
-		if r.guard.Counted(c.path, now) {
+		if av.guard.Counted(c.path, now) {
 			w.Again++
 		}
 	}
 	if early { // the new files that the first scan has sent may be encrypted copies
-		w.Total = min(w.Total, r.review.Files)
+		w.Total = min(w.Total, av.review.Files)
 	}
-	for _, h := range r.paths.holds() {
+	for _, h := range av.paths.holds() {
 		switch {
 		case !h.file || !h.Is(hold.Burst):
 		case h.Reverting && !again: // it counts if a restored file has changed again
-		case h.Reverting, r.guard.Lately(h.Began(), now):
+		case h.Reverting, av.guard.Lately(h.Began(), now):
 			w.Held++
 		case early:
 			w.HeldEarlier++
@@ -123,19 +123,19 @@ func (r *Replica) toJudge(guarded []*change, now time.Time) reconcile.Waiting {
 }
 
 // holdBurst holds a burst until the user decides.
-func (r *Replica) holdBurst(burst []*change, now time.Time) {
+func (av *approvals) holdBurst(burst []*change, now time.Time) {
 	why := hold.New(index.HeldBurst, now)
-	if slices.ContainsFunc(burst, func(c *change) bool { return c.attrs == nil && r.catalog.MayMeanFreeing(c.path) }) {
+	if slices.ContainsFunc(burst, func(c *change) bool { return c.attrs == nil && av.catalog.MayMeanFreeing(c.path) }) {
 		why.Reason = index.HeldUnselected
 	}
 	files := 0
 	for _, c := range burst {
-		if r.holdChange(c, why).file {
+		if av.holdChange(c, why).file {
 			files++
 		}
 	}
-	r.holdUnits()
-	r.reportHeld(why, files)
+	av.holdUnits()
+	av.reportHeld(why, files)
 }
 
 func pathsOf(changes []*change) []string {
@@ -150,27 +150,27 @@ func pathsOf(changes []*change) []string {
 const maxDrain = 100 * time.Millisecond
 
 // drained reports whether the loop has seen all events up to a time. If not, it flushes the watcher, which may lag.
-func (r *Replica) drained(upTo time.Time) bool {
-	if r.guard.drainedUpTo.After(upTo) {
+func (av *approvals) drained(upTo time.Time) bool {
+	if av.guard.drainedUpTo.After(upTo) {
 		return true
 	}
-	if r.guard.draining {
+	if av.guard.draining {
 		return false
 	}
-	r.guard.draining = true
+	av.guard.draining = true
 	begun := time.Now()
-	left, _ := r.renames.LastUnexplained()
-	r.loop.Go(func() {
-		ctx, cancel := context.WithTimeout(r.ctx, maxDrain)
+	left, _ := av.renames.LastUnexplained()
+	av.loop.Go(func() {
+		ctx, cancel := context.WithTimeout(av.ctx, maxDrain)
 		defer cancel()
-		err := r.watcher.Flush(ctx)
+		err := av.watcher.Flush(ctx)
 		if err != nil {
-			r.log.Debug("evaluating deletions before all events have arrived", "cause", err)
+			av.log.Debug("evaluating deletions before all events have arrived", "cause", err)
 		}
-		r.loop.Post(func() {
-			r.guard.draining, r.guard.drainedUpTo = false, begun
+		av.loop.Post(func() {
+			av.guard.draining, av.guard.drainedUpTo = false, begun
 			if err == nil { // so the deletions that the guard passes together are also published together
-				r.renames.ExplainUpTo(left)
+				av.renames.ExplainUpTo(left)
 			}
 		})
 	})
@@ -178,26 +178,26 @@ func (r *Replica) drained(upTo time.Time) bool {
 }
 
 // notMoved returns guarded without the deletions of files that are there under another name.
-func (r *Replica) notMoved(guarded []*change) (out []*change) {
+func (av *approvals) notMoved(guarded []*change) (out []*change) {
 	moves, early := triage.NewMoves(), slices.ContainsFunc(guarded, func(c *change) bool { return c.early })
-	for path, rec := range r.catalog.AllRecords() {
-		if e := r.tree.Get(path); e.Live() && e.Kind != merkle.Dir && rec.Kind != 0 && !r.foundGone(path) {
-			sinceStart, _ := r.catalog.Stamps.Issued(e.Version.Stamp)
-			moves.Add(rec.Disk(), e.Content, sinceStart && (early || e.Version.Stamp > r.guard.stampBefore))
+	for path, rec := range av.catalog.AllRecords() {
+		if e := av.tree.Get(path); e.Live() && e.Kind != merkle.Dir && rec.Kind != 0 && !av.paths.foundGone(path) {
+			sinceStart, _ := av.catalog.Stamps.Issued(e.Version.Stamp)
+			moves.Add(rec.Disk(), e.Content, sinceStart && (early || e.Version.Stamp > av.guard.stampBefore))
 		}
 	}
-	for path, c := range r.paths.changes() {
+	for path, c := range av.paths.changes() {
 		if c.attrs != nil {
-			moves.Add(c.disk, c.attrs.Content, !r.tree.Get(path).Live())
+			moves.Add(c.disk, c.attrs.Content, !av.tree.Get(path).Live())
 		}
 	}
-	for path, h := range r.paths.hashings() {
+	for path, h := range av.paths.hashings() {
 		for _, s := range append(h.unread(), statResult{path, h.info}) {
-			moves.Add(folder.DiskOf(s.info), merkle.Hash{}, !r.tree.Get(s.path).Live())
+			moves.Add(folder.DiskOf(s.info), merkle.Hash{}, !av.tree.Get(s.path).Live())
 		}
 	}
 	for _, c := range guarded {
-		if c.attrs != nil || !moves.Claim(r.catalog.CurrentDisk(c.path), r.tree.Get(c.path).Content) {
+		if c.attrs != nil || !moves.Claim(av.catalog.CurrentDisk(c.path), av.tree.Get(c.path).Content) {
 			out = append(out, c)
 		}
 	}
@@ -205,16 +205,16 @@ func (r *Replica) notMoved(guarded []*change) (out []*change) {
 }
 
 // stillCounting returns those of the passed changes that add to later ones. It spares a few changes the search.
-func (r *Replica) stillCounting(passed []*change, w reconcile.Waiting) []*change {
-	if !r.guard.Many(w) {
+func (av *approvals) stillCounting(passed []*change, w reconcile.Waiting) []*change {
+	if !av.guard.Many(w) {
 		return passed
 	}
 	passed = slices.DeleteFunc(slices.Clone(passed), func(c *change) bool { return c.attrs == nil && c.set != nil && !c.ofCommand }) // renames
 	if slices.ContainsFunc(passed, func(c *change) bool { return c.early && c.attrs == nil }) {
-		passed = r.notMoved(passed)
+		passed = av.notMoved(passed)
 	}
 	if slices.ContainsFunc(passed, inRepository) {
-		passed, _ = r.notRoutine(passed)
+		passed, _ = av.notRoutine(passed)
 	}
 	return passed
 }

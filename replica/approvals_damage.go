@@ -34,38 +34,38 @@ func (e *syncError) Error() string { return fmt.Sprintf("sync %s: %v", e.dir, e.
 func (e *syncError) Unwrap() error { return e.cause }
 
 // synced handles the result of a group's sync.
-func (r *Replica) synced(err error, changes []index.Change) {
+func (av *approvals) synced(err error, changes []index.Change) {
 	var failed *syncError
-	d := &r.doubts
+	d := &av.doubts
 	if errors.As(err, &failed) {
 		d.unsynced = true
 	}
 	if d.unsynced { // the first group after the failure, too: its files may have been written before
 		for path := range catalog.Paths(changes) {
-			if r.catalog.CurrentDisk(path).Kind == merkle.File && !r.reread.Has(path, reread.FailedSync) {
-				r.reread.AfterSync(path) // the index has it as suspect, so that a kill changes nothing
-				r.markChanged(path)
+			if av.catalog.CurrentDisk(path).Kind == merkle.File && !av.reread.Has(path, reread.FailedSync) {
+				av.reread.AfterSync(path) // the index has it as suspect, so that a kill changes nothing
+				av.markChanged(path)
 			}
 		}
-		_ = r.catalog.WriteAhead()
+		_ = av.catalog.WriteAhead()
 	}
 	if err == nil {
 		d.unsynced = false
-		r.readDoubted()
+		av.readDoubted()
 	}
 }
 
 // readDoubted reads the doubted files on another goroutine.
-func (r *Replica) readDoubted() {
-	d := &r.doubts
-	if d.reading || r.reread.Len(reread.FailedSync) == 0 {
+func (av *approvals) readDoubted() {
+	d := &av.doubts
+	if d.reading || av.reread.Len(reread.FailedSync) == 0 {
 		return
 	}
-	list := make([]*check.Doubt, 0, r.reread.Len(reread.FailedSync))
-	for _, path := range r.reread.Below("", reread.FailedSync) {
-		it := &check.Doubt{Item: check.Recorded(r.catalog, path)}
-		if it.Ignored || r.at(path).held != nil || !it.Entry.Live() || it.Entry.Kind != merkle.File || it.Disk.Kind != merkle.File {
-			r.trust(path)
+	list := make([]*check.Doubt, 0, av.reread.Len(reread.FailedSync))
+	for _, path := range av.reread.Below("", reread.FailedSync) {
+		it := &check.Doubt{Item: check.Recorded(av.catalog, path)}
+		if it.Ignored || av.at(path).held != nil || !it.Entry.Live() || it.Entry.Kind != merkle.File || it.Disk.Kind != merkle.File {
+			av.trust(path)
 			continue
 		}
 		list = append(list, it)
@@ -74,53 +74,53 @@ func (r *Replica) readDoubted() {
 	if !d.reading {
 		return
 	}
-	r.log.Info("a disk write failed: files written since the last successful flush are read again", "files", len(list))
-	r.loop.Go(func() {
+	av.log.Info("a disk write failed: files written since the last successful flush are read again", "files", len(list))
+	av.loop.Go(func() {
 		for _, it := range list {
-			if r.ctx.Err() != nil {
+			if av.ctx.Err() != nil {
 				return
 			}
-			it.Read(r.folder)
+			it.Read(av.folder)
 		}
-		r.loop.Post(func() {
+		av.loop.Post(func() {
 			d.reading = false
 			for _, it := range list {
-				r.judgeDoubt(it)
+				av.judgeDoubt(it)
 			}
 		})
 	})
 }
 
 // trust ends a doubt.
-func (r *Replica) trust(path string) {
-	r.reread.Remove(path, reread.FailedSync)
-	r.markChanged(path)
+func (av *approvals) trust(path string) {
+	av.reread.Remove(path, reread.FailedSync)
+	av.markChanged(path)
 }
 
 // judgeDoubt acts on a doubted file that was read. If it has changed, it is checked again when that is published.
-func (r *Replica) judgeDoubt(it *check.Doubt) {
-	rec := r.catalog.Record(it.Path)
+func (av *approvals) judgeDoubt(it *check.Doubt) {
+	rec := av.catalog.Record(it.Path)
 	switch {
 	// an unreadable file is reported when it changes
 	case it.Good || it.Err != nil && !errors.Is(it.Err, errChangedHere):
-		r.trust(it.Path)
+		av.trust(it.Path)
 		return
-	case it.Err != nil || rec == nil || rec.Disk() != it.Disk || !merkle.SameEntry(r.tree.Get(it.Path), it.Entry) || r.at(it.Path).is(unpublished):
-		r.catalog.CommitLater()
+	case it.Err != nil || rec == nil || rec.Disk() != it.Disk || !merkle.SameEntry(av.tree.Get(it.Path), it.Entry) || av.at(it.Path).is(unpublished):
+		av.catalog.CommitLater()
 		return
-	case it.Data == nil && r.tick.IsCoarse() && r.tick.Racy(it.Disk): // a program's write would not show in the times
-		r.dropDisk(it.Path) // so both versions are kept
-		r.trust(it.Path)
-		r.markForScan(it.Path)
+	case it.Data == nil && av.tick.IsCoarse() && av.tick.Racy(it.Disk): // a program's write would not show in the times
+		av.dropDisk(it.Path) // so both versions are kept
+		av.trust(it.Path)
+		av.markForScan(it.Path)
 		return
 	}
-	r.log.Error("the disk lost data written to a file: the synced version is applied again", "path", it.Path)
+	av.log.Error("the disk lost data written to a file: the synced version is applied again", "path", it.Path)
 	attrs := it.Entry.Attributes
 	attrs.Content = it.Content.Root()
-	r.holdChange(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, scan: true},
+	av.holdChange(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, scan: true},
 		hold.Hold{Reason: index.HeldDamaged, Reverting: true})
 	rec.Distrust()
-	r.trust(it.Path)
-	r.emitHeld(it.Path)
-	r.fetchFirst(it.Path, it.Data)
+	av.trust(it.Path)
+	av.emitHeld(it.Path)
+	av.backlog.fetchFirst(it.Path, it.Data)
 }

@@ -19,51 +19,51 @@ import (
 // A burst of deletions and rewrites is held for approval. A change that is being undone is held until it is replaced.
 
 // holdChange holds a change instead of publishing it. A hold without a time begins now.
-func (r *Replica) holdChange(c *change, why hold.Hold) *heldChange {
+func (av *approvals) holdChange(c *change, why hold.Hold) *heldChange {
 	why.Since = cmp.Or(why.Since, time.Now().UnixNano())
-	h := &heldChange{Hold: why, file: r.isDestructive(c)}
+	h := &heldChange{Hold: why, file: av.isDestructive(c)}
 	h.note(c)
-	r.paths.setChange(c.path, nil)
-	r.paths.setHeld(c.path, h)
-	r.heldUnits.Note(c.path, why)
-	r.markChanged(c.path)
+	av.paths.setChange(c.path, nil)
+	av.paths.setHeld(c.path, h)
+	av.heldUnits.Note(c.path, why)
+	av.markChanged(c.path)
 	return h
 }
 
 // isBack reports whether the user has restored the synced version of a file that a burst deleted or rewrote.
-func (r *Replica) isBack(h *heldChange, c *change) bool {
-	mine := r.tree.Get(c.path)
-	return (h.ofBurst() || h.ofCopy()) && c.attrs != nil && mine.Live() && c.attrs.Kind == mine.Kind && !r.isDestructive(c)
+func (av *approvals) isBack(h *heldChange, c *change) bool {
+	mine := av.tree.Get(c.path)
+	return (h.ofBurst() || h.ofCopy()) && c.attrs != nil && mine.Live() && c.attrs.Kind == mine.Kind && !av.isDestructive(c)
 }
 
 // beginHold holds a change, and starts to undo it if the hold says so.
-func (r *Replica) beginHold(c *change, why hold.Hold) {
-	if r.o.Mode == Receive && !why.Reverting {
-		r.holdLocal(c, why)
+func (av *approvals) beginHold(c *change, why hold.Hold) {
+	if av.o.Mode == Receive && !why.Reverting {
+		av.holdLocal(c, why)
 		return
 	}
-	r.holdChange(c, why).Reverting = false
+	av.holdChange(c, why).Reverting = false
 	if why.Is(hold.Damage) {
-		r.catalog.EnsureRecord(c.path).Suspect = true
-		r.emitHeld(c.path)
+		av.catalog.EnsureRecord(c.path).Suspect = true
+		av.emitHeld(c.path)
 	}
 	if why.Reverting {
-		r.undo([]string{c.path})
+		av.undo([]string{c.path})
 	}
 }
 
 // reportHeld logs and announces that so many files have been held, and need the user.
-func (r *Replica) reportHeld(why hold.Hold, files int) {
-	r.audit.Emit(control.Event{Kind: control.EventHeld, Count: uint64(files), Cause: why.Cause()})
-	r.log.Warn(why.Cause()+": held, not sent to any peer",
+func (av *approvals) reportHeld(why hold.Hold, files int) {
+	av.audit.Emit(control.Event{Kind: control.EventHeld, Count: uint64(files), Cause: why.Cause()})
+	av.log.Warn(why.Cause()+": held, not sent to any peer",
 		"files", files, "remedy", "review them with resonate held, then run resonate held approve or resonate held revert")
 }
 
 // heldList returns what is held, for the user.
-func (r *Replica) heldList() []control.Held {
-	out := make([]control.Held, 0, r.paths.count(onHold))
-	for _, h := range r.paths.holds() {
-		out = append(out, r.describe(h))
+func (av *approvals) heldList() []control.Held {
+	out := make([]control.Held, 0, av.paths.count(onHold))
+	for _, h := range av.paths.holds() {
+		out = append(out, av.describe(h))
 	}
 	slices.SortFunc(out, func(a, b control.Held) int { return strings.Compare(a.Path, b.Path) })
 	return out
@@ -71,61 +71,61 @@ func (r *Replica) heldList() []control.Held {
 
 // choose returns the held paths at and below the given ones, with the rest of their units. Without paths it returns all
 // that need not be named.
-func (r *Replica) choose(paths []string) map[string]bool {
+func (av *approvals) choose(paths []string) map[string]bool {
 	chosen, covers := make(map[string]bool), folder.Below(paths...)
-	for path, h := range r.paths.holds() {
+	for path, h := range av.paths.holds() {
 		if len(paths) == 0 && !h.NeedsPath() || len(paths) > 0 && covers(path) {
 			chosen[path] = true
 		}
 	}
-	r.heldUnits.Complete(chosen, r.paths.sorted(onHold))
+	av.heldUnits.Complete(chosen, av.paths.sorted(onHold))
 	return chosen
 }
 
 // release turns the held change at a path into an ordinary one, and returns it. A receive-only node drops it instead,
 // and holds it again when it next scans the path.
-func (r *Replica) release(path string) *change {
-	c := r.at(path).held.change
+func (av *approvals) release(path string) *change {
+	c := av.at(path).held.change
 	c.judged = true
-	r.leaveToUser(path)
-	switch rules := r.triage(); {
-	case r.o.Mode == Receive:
-	case c.attrs != nil && r.catalog.Clash(path) != "":
-		r.reportClash(path)
-	case rules.TakesName(r.forTriage(c)):
-		r.giveUpName(c)
+	av.leaveToUser(path)
+	switch rules := av.triage(); {
+	case av.o.Mode == Receive:
+	case c.attrs != nil && av.catalog.Clash(path) != "":
+		av.reportClash(path)
+	case rules.TakesName(av.forTriage(c)):
+		av.giveUpName(c)
 	default:
-		r.paths.setChange(path, c)
+		av.paths.setChange(path, c)
 	}
 	return c
 }
 
 // revert undoes the held changes at and below the given paths, or all.
-func (r *Replica) revert(paths []string) int {
+func (av *approvals) revert(paths []string) int {
 	if len(paths) == 0 {
 		paths = []string{""}
 	}
-	n := r.undo(slices.Sorted(maps.Keys(r.choose(paths))))
+	n := av.undo(slices.Sorted(maps.Keys(av.choose(paths))))
 	if n > 0 {
-		r.guard.Decided()
-		_ = r.catalog.WriteAhead() // so that a kill does not cancel it
+		av.guard.Decided()
+		_ = av.catalog.WriteAhead() // so that a kill does not cancel it
 	}
 	return n
 }
 
 // undo restores the synced versions of held paths, which are sorted, and moves the local files to the history.
-func (r *Replica) undo(paths []string) (n int) {
+func (av *approvals) undo(paths []string) (n int) {
 	var synced, created []string
 	for _, path := range paths {
-		if r.tree.Get(path).Live() && !r.catalog.IsLeftOut(path) {
+		if av.tree.Get(path).Live() && !av.catalog.IsLeftOut(path) {
 			synced = append(synced, path)
-		} else if !r.at(path).held.Reverting {
+		} else if !av.at(path).held.Reverting {
 			created = append(created, path)
 		}
 	}
-	n = r.dismissAll(created) // first: they may be in a directory that becomes a file again
+	n = av.applier.dismissAll(created) // first: they may be in a directory that becomes a file again
 	for _, path := range synced {
-		r.reinstate(path)
+		av.backlog.reinstate(path)
 	}
 	return n + len(synced)
 }
@@ -137,16 +137,16 @@ func (r *Replica) undo(paths []string) (n int) {
 var errOnlyReceives = errors.New("this node is receive-only, and sends no changes: undo them with resonate held revert, or change that with resonate config set mode=both")
 
 // holdLocal holds a change on a receive-only node.
-func (r *Replica) holdLocal(c *change, why hold.Hold) {
-	r.acquit(c.path)
-	r.completeChange(c)
-	switch h := r.at(c.path).held; {
+func (av *approvals) holdLocal(c *change, why hold.Hold) {
+	av.acquit(c.path)
+	av.completeChange(c)
+	switch h := av.at(c.path).held; {
 	case h == nil:
-		r.holdChange(c, why)
-		r.emitHeld(c.path)
-		r.log.Debug("local change is held: this node is receive-only", "path", c.path)
+		av.holdChange(c, why)
+		av.emitHeld(c.path)
+		av.log.Debug("local change is held: this node is receive-only", "path", c.path)
 	case why.Is(hold.OldCopy) && !h.ofCopy():
-		r.holdChange(c, why)
+		av.holdChange(c, why)
 	default:
 		h.note(c)
 	}
@@ -154,28 +154,28 @@ func (r *Replica) holdLocal(c *change, why hold.Hold) {
 
 // undoesToo handles a path that has changed again while an earlier change is being undone. It returns false if c has
 // new content to keep. If the path was empty or held debris, c then counts as concurrent with the synced version.
-func (r *Replica) undoesToo(h *heldChange, c *change) bool {
-	if !r.holdsNew(c) || h.attrs != nil && merkle.SameContent(&merkle.Entry{Attributes: *h.attrs}, &merkle.Entry{Attributes: *c.attrs}) {
+func (av *approvals) undoesToo(h *heldChange, c *change) bool {
+	if !av.holdsNew(c) || h.attrs != nil && merkle.SameContent(&merkle.Entry{Attributes: *h.attrs}, &merkle.Entry{Attributes: *c.attrs}) {
 		h.note(c)
-		r.markChanged(c.path) // the index has its fingerprint
-		r.resume(c.path)
+		av.markChanged(c.path) // the index has its fingerprint
+		av.resume(c.path)
 		return true
 	}
-	r.leaveToUser(c.path)
-	if _, role := r.heldUnits.Of(c.path); role == unit.Journal && h.ofCopy() { // it has to hold back the database that will be written from it
-		r.holdChange(c, hold.New(h.Reason, h.Began()))
+	av.leaveToUser(c.path)
+	if _, role := av.heldUnits.Of(c.path); role == unit.Journal && h.ofCopy() { // it has to hold back the database that will be written from it
+		av.holdChange(c, hold.New(h.Reason, h.Began()))
 		return true
 	}
 	if h.attrs == nil || h.Reason == index.HeldDebris || h.ofCopy() {
-		r.dropDisk(c.path)
+		av.dropDisk(c.path)
 	}
 	return false
 }
 
 // leaveToUser ends the hold on a path that a user has written to, and cancels restoring its synced version.
-func (r *Replica) leaveToUser(path string) {
-	r.dropHold(path)
-	r.withdraw(path)
-	r.catalog.EnsureRecord(path).Acquit()
-	r.markChanged(path)
+func (av *approvals) leaveToUser(path string) {
+	av.dropHold(path)
+	av.backlog.withdraw(path)
+	av.catalog.EnsureRecord(path).Acquit()
+	av.markChanged(path)
 }

@@ -59,7 +59,7 @@ func TestHeldIsNotReadAgain(t *testing.T) {
 	n.start()
 	n.wantLocals("new")
 	n.inLoop(func(r *Replica) {
-		if r.scanPath("new", true); r.at("new").hashing != nil {
+		if r.scanner.scanPath("new", true); r.at("new").hashing != nil {
 			t.Error("a scan has what is held read again, though it did not change")
 		}
 	})
@@ -88,7 +88,7 @@ func TestHeldDirectoryIsLookedThroughOnce(t *testing.T) {
 	n.wantLocals("d", "d/1", "d/2", "d/3")
 	settled(t, n)
 	n.inLoop(func(r *Replica) {
-		lost := r.lostDirs()
+		lost := r.scanner.lostDirs()
 		lost.scanAbove("d/1")
 		found := r.at("d/3").held.change
 		if lost.scanAbove("d/2"); r.at("d/3").held.change != found {
@@ -103,7 +103,7 @@ func TestUnfitAndHeldIsNoWork(t *testing.T) {
 	n.wantLocals("f")
 	n.inLoop(func(r *Replica) { r.paths.setRepairAt("f", time.Now()) }) // as where the start has found it otherwise than agreed
 	until(t, "nothing is under way", func() (quiet bool) {
-		n.inLoop(func(r *Replica) { quiet = !r.busy(unsettled) })
+		n.inLoop(func(r *Replica) { quiet = !r.backlog.busy(unsettled) })
 		return quiet
 	})
 }

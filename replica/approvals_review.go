@@ -9,26 +9,26 @@ import (
 )
 
 // A reviewHost is a replica as package firstscan needs it.
-type reviewHost struct{ r *Replica }
+type reviewHost struct{ av *approvals }
 
 func (h reviewHost) Reading(path string) bool {
-	s := h.r.at(path).hashing
-	return s != nil && !s.resting() && (!s.event || h.r.predatesStart(s.info.CTime))
+	s := h.av.at(path).hashing
+	return s != nil && !s.resting() && (!s.event || h.av.scanner.predatesStart(s.info.CTime))
 }
 
 func (h reviewHost) Candidates() (files []firstscan.File) {
-	r := h.r
-	if len(r.members) == 0 { // nobody has anything newer
+	av := h.av
+	if len(av.members) == 0 { // nobody has anything newer
 		return nil
 	}
-	for path, c := range r.paths.changes() {
+	for path, c := range av.paths.changes() {
 		if !c.early || c.judged {
 			continue
 		}
-		if r.isRenamedFile(c) { // so it has not come from a backup
+		if av.backlog.isRenamedFile(c) { // so it has not come from a backup
 			continue
 		}
-		if f, ok := firstscan.Candidate(r.catalog, path, c.attrs, c.disk, r.unclean); ok {
+		if f, ok := firstscan.Candidate(av.catalog, path, c.attrs, c.disk, av.unclean); ok {
 			files = append(files, f)
 		}
 	}
@@ -36,16 +36,16 @@ func (h reviewHost) Candidates() (files []firstscan.File) {
 }
 
 func (h reviewHost) Reviewed(back []firstscan.File) {
-	r := h.r
+	av := h.av
 	goneBack := hold.New(index.HeldGoneBack, time.Now())
 	for _, f := range back {
-		if c := r.at(f.Path).change; c != nil && !c.judged && c.attrs != nil && c.attrs.Content == f.Content {
-			r.holdChange(c, goneBack)
+		if c := av.at(f.Path).change; c != nil && !c.judged && c.attrs != nil && c.attrs.Content == f.Content {
+			av.holdChange(c, goneBack)
 		}
 	}
-	r.holdUnits()
+	av.holdUnits()
 	if len(back) > 0 {
-		r.reportHeld(goneBack, len(back))
+		av.reportHeld(goneBack, len(back))
 	}
-	r.retryAll()
+	av.retryAll()
 }

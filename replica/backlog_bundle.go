@@ -62,75 +62,75 @@ func (b *inBundle) version(path string) *incoming {
 }
 
 // attach makes a bundle part of a version that is queued.
-func (r *Replica) attach(in *incoming, b *inBundle) {
+func (bl *backlog) attach(in *incoming, b *inBundle) {
 	in.bundle = b
 	if u, _ := unit.InRepository(b.paths[0]); u.Kind == unit.Git {
-		b.order = r.inbox.Add(u, unit.WriteData, unitVersion{r, in})
+		b.order = bl.inbox.Add(u, unit.WriteData, unitVersion{bl, in})
 	}
-	r.bundlesIn[in] = true
-	r.bundledContents = nil
-	r.received.Announce(progress.OfBundle(b.files))
+	bl.bundlesIn[in] = true
+	bl.bundledContents = nil
+	bl.received.Announce(progress.OfBundle(b.files))
 	for i := range b.files {
 		if i == 0 || b.files[i].Version != b.files[i-1].Version {
-			r.catalog.NoteStamps(b.files[i].Version.Vector)
+			bl.catalog.NoteStamps(b.files[i].Version.Vector)
 		}
 	}
 }
 
 // detach takes the bundle from a version, and returns it.
-func (r *Replica) detach(in *incoming) *inBundle {
+func (bl *backlog) detach(in *incoming) *inBundle {
 	b := in.bundle
 	in.bundle = nil
 	b.order.Remove(true) // or enqueueEach follows
-	delete(r.bundlesIn, in)
-	r.bundledContents = nil
-	r.received.Withdraw(progress.OfBundle(b.files))
+	delete(bl.bundlesIn, in)
+	bl.bundledContents = nil
+	bl.received.Withdraw(progress.OfBundle(b.files))
 	return b
 }
 
 // openBundle makes each file of a bundle a separate version. An applyGroup with that directory is then dissolved.
-func (r *Replica) openBundle(in *incoming) {
+func (bl *backlog) openBundle(in *incoming) {
 	if in.bundle == nil {
 		return
 	}
-	if b := r.detach(in); !in.renamed {
-		paths := r.notAdopted(b)
-		r.enqueueEach(b, paths, shareAcks(in.acks, len(paths)))
+	if b := bl.detach(in); !in.renamed {
+		paths := bl.notAdopted(b)
+		bl.enqueueEach(b, paths, shareAcks(in.acks, len(paths)))
 	}
 }
 
 // enqueueEach queues some files of a bundle one by one.
-func (r *Replica) enqueueEach(b *inBundle, paths []string, acks []ack) {
+func (bl *backlog) enqueueEach(b *inBundle, paths []string, acks []ack) {
 	if b.order != nil {
-		r.inbox.Doubt(b.paths[0])
+		bl.inbox.Doubt(b.paths[0])
 	}
 	for _, path := range paths {
 		in := b.version(path)
 		in.acks = slices.Clone(acks)
-		r.enqueueAnnounced(in)
+		bl.enqueueAnnounced(in)
 	}
 }
 
 // bundledElsewhere returns the directory whose bundle brings a content, or "".
-func (r *Replica) bundledElsewhere(content merkle.Hash) string {
-	if r.bundledContents == nil && len(r.bundlesIn) > 0 {
-		r.bundledContents = make(map[merkle.Hash]string)
-		for in := range r.bundlesIn {
+func (bl *backlog) bundledElsewhere(content merkle.Hash) string {
+	if bl.bundledContents == nil && len(bl.bundlesIn) > 0 {
+		bl.bundledContents = make(map[merkle.Hash]string)
+		for in := range bl.bundlesIn {
 			for i := range in.bundle.files {
-				r.bundledContents[in.bundle.files[i].Content] = in.path
+				bl.bundledContents[in.bundle.files[i].Content] = in.path
 			}
 		}
 	}
-	return r.bundledContents[content]
+	return bl.bundledContents[content]
 }
 
 // notAdopted returns the paths of a bundle, without those that a new node has in that very version.
-func (r *Replica) notAdopted(b *inBundle) (paths []string) {
+func (bl *backlog) notAdopted(b *inBundle) (paths []string) {
 	if !b.from[0].Leads(dirOf(b.paths[0])) {
 		return b.paths
 	}
 	for i, path := range b.paths {
-		if e := b.files[i].Entry(); r.at(path).facts != 0 || !merkle.SameEntry(r.tree.Get(path), &e) {
+		if e := b.files[i].Entry(); bl.at(path).facts != 0 || !merkle.SameEntry(bl.tree.Get(path), &e) {
 			paths = append(paths, path)
 		}
 	}

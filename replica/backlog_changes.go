@@ -7,14 +7,14 @@ import (
 )
 
 // awaitsMove reports whether the change of a path waits for a move, or for the decision on one.
-func (r *Replica) awaitsMove(path string) bool {
-	return r.renames.Covers(path) || r.at(path).is(provisional) || r.goneDirs.byPath[path] != nil || r.provisionalDirAt(path) != ""
+func (bl *backlog) awaitsMove(path string) bool {
+	return bl.renames.Covers(path) || bl.at(path).is(provisional) || bl.goneDirs.byPath[path] != nil || bl.provisionalDirAt(path) != ""
 }
 
 // provisionalDirAt returns the recorded directory at or above a path that may have been moved away, or "".
-func (r *Replica) provisionalDirAt(path string) string {
-	for ; path != "" && r.paths.count(provisional) > 0; path = dirOf(path) {
-		if r.at(path).is(provisional) && r.catalog.CurrentDisk(path).Kind == merkle.Dir {
+func (bl *backlog) provisionalDirAt(path string) string {
+	for ; path != "" && bl.paths.count(provisional) > 0; path = dirOf(path) {
+		if bl.at(path).is(provisional) && bl.catalog.CurrentDisk(path).Kind == merkle.Dir {
 			return path
 		}
 	}
@@ -22,31 +22,31 @@ func (r *Replica) provisionalDirAt(path string) string {
 }
 
 // lockAwaited returns why locks delay the change of a path, or zero.
-func (r *Replica) lockAwaited(path string) reconcile.Reason {
-	held, ready := r.mountLocks.Covers(path)
+func (bl *backlog) lockAwaited(path string) reconcile.Reason {
+	held, ready := bl.mountLocks.Covers(path)
 	switch {
-	case r.rollback.Covers(path), !held && r.batches.Covers(path):
+	case bl.rollback.Covers(path), !held && bl.batches.Covers(path):
 		return reconcile.ForCommand
-	case r.mountLocks.Withholds(path):
+	case bl.mountLocks.Withholds(path):
 		return reconcile.ForFence
-	case r.permits.IsLent(path), r.own.Delays(path, r.locksUnavailable()):
+	case bl.permits.IsLent(path), bl.own.Delays(path, bl.locksUnavailable()):
 		return reconcile.ForLock
-	case r.awaitsMove(path):
+	case bl.awaitsMove(path):
 		return reconcile.ForLock // or the move would be sent in parts
 	case ready:
 		return 0
 	case held:
 		return reconcile.ForNewest
 	}
-	return r.permits.Awaited(path)
+	return bl.permits.Awaited(path)
 }
 
 // locksUnavailable reports whether changes have stopped waiting for the lock service.
-func (r *Replica) locksUnavailable() bool { return r.permits.LastState() == reconcile.NoLocks }
+func (bl *backlog) locksUnavailable() bool { return bl.permits.LastState() == reconcile.NoLocks }
 
 // awaitsReview reports whether a change waits for the review, or is in a directory that replaced a file by such a one.
-func (r *Replica) awaitsReview(c *change) bool {
-	for ; c != nil && r.review.Open(); c = c.under {
+func (bl *backlog) awaitsReview(c *change) bool {
+	for ; c != nil && bl.review.Open(); c = c.under {
 		if c.early && !c.judged {
 			return true
 		}
@@ -55,33 +55,33 @@ func (r *Replica) awaitsReview(c *change) bool {
 }
 
 // awaitsRestore reports whether a change waits because a restore may have begun, or its database may come from one.
-func (r *Replica) awaitsRestore(c *change) bool {
-	return !c.judged && (r.backups.Delays(c.attrs, c.disk) || r.readsRestoredDatabase(c.path))
+func (bl *backlog) awaitsRestore(c *change) bool {
+	return !c.judged && (bl.backups.Delays(c.attrs, c.disk) || bl.readsRestoredDatabase(c.path))
 }
 
 // readsRestoredDatabase reports whether path is the journal of a database that is being read during a restore.
-func (r *Replica) readsRestoredDatabase(path string) bool {
-	if !r.backups.Restoring() {
+func (bl *backlog) readsRestoredDatabase(path string) bool {
+	if !bl.backups.Restoring() {
 		return false
 	}
 	u, role := unit.Of(path, unit.ByName)
-	return role == unit.Journal && r.at(u.Root).is(beingRead)
+	return role == unit.Journal && bl.at(u.Root).is(beingRead)
 }
 
 // awaitsNewest reports whether the change of a path has its lock, and waits for peers' versions.
-func (r *Replica) awaitsNewest(path string) bool {
-	if held, ready := r.mountLocks.Covers(path); held {
+func (bl *backlog) awaitsNewest(path string) bool {
+	if held, ready := bl.mountLocks.Covers(path); held {
 		return !ready
 	}
-	return r.at(path).rebase != nil || r.permits.AwaitsNewest(path)
+	return bl.at(path).rebase != nil || bl.permits.AwaitsNewest(path)
 }
 
 // isRenamedFile reports whether the file of c was recorded at another path. If the disk cannot tell, its content does.
-func (r *Replica) isRenamedFile(c *change) bool {
-	p := r.renames.PairTo(c.path)
+func (bl *backlog) isRenamedFile(c *change) bool {
+	p := bl.renames.PairTo(c.path)
 	if p == nil || p.Kind == merkle.Dir || c.attrs == nil || c.disk.Inode != p.Inode {
 		return false
 	}
-	e := r.tree.Get(p.From)
+	e := bl.tree.Get(p.From)
 	return p.Same.Or(e.Live() && c.sameContentAs(&change{attrs: &e.Attributes}))
 }

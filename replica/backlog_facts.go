@@ -12,11 +12,11 @@ import (
 // This file gathers the facts from which reconcile.Next decides the next step of a path. It changes nothing.
 
 // facts returns the facts that follow from the state of a path.
-func (r *Replica) facts(path string, p *pathState, now time.Time) reconcile.Facts {
-	f := r.localFacts(path, p, now)
+func (bl *backlog) facts(path string, p *pathState, now time.Time) reconcile.Facts {
+	f := bl.localFacts(path, p, now)
 	if in := p.first(); in != nil {
-		f.Told = r.incomingFacts(p, in, now)
-		f.Node.Complete = f.Told.Lost && r.allWereAsked(in, p.held)
+		f.Told = bl.incomingFacts(p, in, now)
+		f.Node.Complete = f.Told.Lost && bl.allWereAsked(in, p.held)
 	}
 	return f
 }
@@ -24,21 +24,21 @@ func (r *Replica) facts(path string, p *pathState, now time.Time) reconcile.Fact
 // allWereAsked reports whether each member that may have the content of a version has been asked for it. What an absent
 // member is known to have seen lags behind, so a user's revert waits for all. An old copy never replaces a version
 // without the user's approval.
-func (r *Replica) allWereAsked(in *incoming, h *heldChange) bool {
-	return !h.ofCopy() && r.fetcher.AskedAll(&in.want) && !anyKey(r.members, func(n merkle.NodeID) bool {
-		return r.isAway(n) && (len(r.peers) == 0 || h.why().IsReverted() && !h.local() || r.members[n].Covers(in.theirs.Version.Vector))
+func (bl *backlog) allWereAsked(in *incoming, h *heldChange) bool {
+	return !h.ofCopy() && bl.fetcher.AskedAll(&in.want) && !anyKey(bl.members, func(n merkle.NodeID) bool {
+		return bl.isAway(n) && (len(bl.peers) == 0 || h.why().IsReverted() && !h.local() || bl.members[n].Covers(in.theirs.Version.Vector))
 	})
 }
 
 // localFacts is facts without the incoming versions.
-func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile.Facts {
+func (bl *backlog) localFacts(path string, p *pathState, now time.Time) reconcile.Facts {
 	f := reconcile.Facts{
 		Path: path, Held: p.held.fact(),
-		Undoable: r.rollback.Covers(path), Fenced: r.mountLocks.Defers(path), Lingers: p.is(deletePending), Misfit: p.is(metadataDiffers),
+		Undoable: bl.rollback.Covers(path), Fenced: bl.mountLocks.Defers(path), Lingers: p.is(deletePending), Misfit: p.is(metadataDiffers),
 		Node: reconcile.Node{
-			Policy: r.o.Policy, Locks: r.permits.LastState(), Paused: r.pause.On(),
-			Recovering: !r.catalog.Scanned() && (r.unclean || r.judgesBackup()),
-			Connected:  len(r.peers) > 0, Quiet: now.Sub(r.sessions.LastChange),
+			Policy: bl.o.Policy, Locks: bl.permits.LastState(), Paused: bl.pause.On(),
+			Recovering: !bl.catalog.Scanned() && (bl.unclean || bl.judgesBackup()),
+			Connected:  len(bl.peers) > 0, Quiet: now.Sub(bl.sessions.LastChange),
 		},
 	}
 	switch {
@@ -49,11 +49,11 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 	}
 	if c := p.change; c != nil {
 		f.Change = reconcile.Change{
-			Found: true, Attrs: c.attrs, Cause: c.cause, Judged: c.judged, InCommand: r.batches.Covers(path), Together: c.set != nil || c.early,
-			Gathers: c.gathers(), Awaits: r.lockAwaited(path), Old: c.old, Waived: c.waived,
-			Early: r.awaitsReview(c), Backdated: r.awaitsRestore(c),
+			Found: true, Attrs: c.attrs, Cause: c.cause, Judged: c.judged, InCommand: bl.batches.Covers(path), Together: c.set != nil || c.early,
+			Gathers: c.gathers(), Awaits: bl.lockAwaited(path), Old: c.old, Waived: c.waived,
+			Early: bl.awaitsReview(c), Backdated: bl.awaitsRestore(c),
 		}
-		if r.at(c.order.Awaited).is(unsteady) { // that may take long
+		if bl.at(c.order.Awaited).is(unsteady) { // that may take long
 			f.Change.Awaits = cmp.Or(f.Change.Awaits, reconcile.ForUnit)
 		}
 	}
@@ -61,16 +61,18 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 }
 
 // incomingFacts returns the facts of in, the first version in the queue of a path.
-func (r *Replica) incomingFacts(p *pathState, in *incoming, now time.Time) reconcile.Told {
+func (bl *backlog) incomingFacts(p *pathState, in *incoming, now time.Time) reconcile.Told {
 	lost := !in.content.Ready() && in.tries > triesToReport && in.obstacle.why == reconcile.ForSource
 	// A peer with the same tree as this node no longer has the version.
-	connected := func(from *peer) bool { return r.peers[from.ID] == from && !(lost && from.Root == r.tree.Root().State) }
-	isHere := in.content.Ready() || r.waiting.Has(in.path, in.theirs)
+	connected := func(from *peer) bool {
+		return bl.peers[from.ID] == from && !(lost && from.Root == bl.tree.Root().State)
+	}
+	isHere := in.content.Ready() || bl.waiting.Has(in.path, in.theirs)
 	t := reconcile.Told{
-		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: r.catalog.HasRules(in.path), Age: now.Sub(in.came),
+		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: bl.catalog.HasRules(in.path), Age: now.Sub(in.came),
 		Followed: len(p.incoming) > 1, Orphaned: !isHere && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
-		Untold: len(in.from) == 0 && !in.givenUp, Lost: lost, Sourceless: lost && !p.held.ofCopy() && r.hasNoSource(in),
-		Uploading: r.awaitsUpload(in, now),
+		Untold: len(in.from) == 0 && !in.givenUp, Lost: lost, Sourceless: lost && !p.held.ofCopy() && bl.hasNoSource(in),
+		Uploading: bl.awaitsUpload(in, now),
 		Fetching:  in.underWay(), Fetched: in.content.Ready(), Along: int64(len(in.want.Data)) == in.theirs.Size,
 		Renamed: in.renamed, Alone: in.alone, Unmerged: in.unmerged, Due: p.is(runnable), Awaits: in.obstacle.path,
 		Pause: in.obstacle.until.Sub(now), Hinders: cmp.Or(in.obstacle.why, reconcile.ForRetry), Failed: in.failed(), Known: p.is(troubled),
@@ -81,7 +83,7 @@ func (r *Replica) incomingFacts(p *pathState, in *incoming, now time.Time) recon
 		t.Doubled = t.Doubled || order == merkle.Same && in.missed()
 	}
 	if in.order != nil {
-		unitVersion{r, in}.amend(&t)
+		unitVersion{bl, in}.amend(&t)
 	}
 	t.Sourceless = t.Sourceless || in.givenUp && !t.Fetched || in.dependent
 	switch {

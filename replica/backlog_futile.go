@@ -25,9 +25,9 @@ type futileTries struct {
 }
 
 // countFutile notes such a try. After many, it reports the version and tries it less often.
-func (r *Replica) countFutile(in *incoming, cause error, now time.Time) {
-	if synced := r.tree.Get(in.path); in.obstacle.why == reconcile.ForWordAbove || !merkle.SameEntry(synced, in.futile.synced) {
-		r.endFutile(in)
+func (bl *backlog) countFutile(in *incoming, cause error, now time.Time) {
+	if synced := bl.tree.Get(in.path); in.obstacle.why == reconcile.ForWordAbove || !merkle.SameEntry(synced, in.futile.synced) {
+		bl.endFutile(in)
 		in.futile = futileTries{synced: synced}
 	}
 	if in.futile.n++; in.futile.n < futileToReport {
@@ -36,14 +36,14 @@ func (r *Replica) countFutile(in *incoming, cause error, now time.Time) {
 	in.obstacle.stuck = true
 	in.pause(reconcile.ForRetry, now.Add(min(time.Duration(in.futile.n-futileToReport+2)*time.Second, futilePause)))
 	if in.futile.n == futileToReport {
-		r.problems.Report(futileOwner, in.path, "the peer's version keeps failing, although no local change is found: "+cause.Error(),
+		bl.problems.Report(futileOwner, in.path, "the peer's version keeps failing, although no local change is found: "+cause.Error(),
 			"stop any program that keeps changing this path, or check the disk; resonate retries automatically")
 	}
 }
 
 // endFutile withdraws the report of a version, if it has one.
-func (r *Replica) endFutile(in *incoming) {
+func (bl *backlog) endFutile(in *incoming) {
 	if in.futile.n >= futileToReport {
-		r.problems.Clear(futileOwner, in.path)
+		bl.problems.Clear(futileOwner, in.path)
 	}
 }

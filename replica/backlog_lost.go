@@ -26,52 +26,52 @@ const (
 )
 
 // unasked returns the members that have not answered that they lack the content of a version.
-func (r *Replica) unasked(in *incoming) []merkle.NodeID {
-	return slices.DeleteFunc(r.otherMembers(), func(id merkle.NodeID) bool { return slices.Contains(in.want.Lacking(), id) })
+func (bl *backlog) unasked(in *incoming) []merkle.NodeID {
+	return slices.DeleteFunc(bl.otherMembers(), func(id merkle.NodeID) bool { return slices.Contains(in.want.Lacking(), id) })
 }
 
 // isLost reports whether no member has the content of a version, and only the user can end the wait for it.
-func (r *Replica) isLost(in *incoming) bool {
-	endsByItself := r.undoes(in) || r.hasNoSource(in) && (in.order == nil || !in.order.Needed())
-	return !endsByItself && in.want.Local == "" && len(r.unasked(in)) == 0
+func (bl *backlog) isLost(in *incoming) bool {
+	endsByItself := bl.paths.undoes(in) || bl.hasNoSource(in) && (in.order == nil || !in.order.Needed())
+	return !endsByItself && in.want.Local == "" && len(bl.unasked(in)) == 0
 }
 
 // reportMissing reports a version whose content cannot be fetched. It carries out the user's decision, if there is one.
-func (r *Replica) reportMissing(in *incoming) {
-	if !slices.Contains(r.at(in.path).incoming, in) {
+func (bl *backlog) reportMissing(in *incoming) {
+	if !slices.Contains(bl.at(in.path).incoming, in) {
 		return
 	}
-	if r.isOnlyDemanded(in) && (r.at(in.path).demand.users == 0 || !r.isLost(in)) {
+	if bl.isOnlyDemanded(in) && (bl.at(in.path).demand.users == 0 || !bl.isLost(in)) {
 		return // tendDemands ends it, and leaves nothing to decide
 	}
-	if old, ok := r.search.previous.known[in.path]; ok && in.own && in.earlier == nil && old.synced == in.theirs.Content {
+	if old, ok := bl.search.previous.known[in.path]; ok && in.own && in.earlier == nil && old.synced == in.theirs.Content {
 		in.earlier = &incoming{path: in.path, theirs: old.entry}
 	}
 	switch in.reported = true; {
-	case r.undoes(in):
-		r.problem(in.path, causeUnavailable, remedyNoUndo)
-	case r.search.lost.StateOf(in.path, in.theirs) == lost.Accepted:
-		r.abandonContent(in)
-	case r.isLost(in):
-		r.search.lost.Note(in.path, in.theirs, lost.Lost)
-		r.problem(in.path, causeLost, r.remedyForLost(in.path))
+	case bl.paths.undoes(in):
+		bl.problem(in.path, causeUnavailable, remedyNoUndo)
+	case bl.search.lost.StateOf(in.path, in.theirs) == lost.Accepted:
+		bl.abandonContent(in)
+	case bl.isLost(in):
+		bl.search.lost.Note(in.path, in.theirs, lost.Lost)
+		bl.problem(in.path, causeLost, bl.remedyForLost(in.path))
 	default:
-		r.search.lost.Note(in.path, in.theirs, lost.Unavailable)
-		r.problem(in.path, causeUnavailable, remedyUnavailable)
+		bl.search.lost.Note(in.path, in.theirs, lost.Unavailable)
+		bl.problem(in.path, causeUnavailable, remedyUnavailable)
 	}
 }
 
 // hasLastGood reports whether a file is known to remain if the listed version of a path is given up.
-func (r *Replica) hasLastGood(path string) bool {
-	if in := r.at(path).first(); in != nil && in.earlier != nil {
+func (bl *backlog) hasLastGood(path string) bool {
+	if in := bl.at(path).first(); in != nil && in.earlier != nil {
 		return in.earlier.theirs.Live()
 	}
-	synced := r.tree.Get(path)
-	return r.catalog.LastDisk(path).Kind != 0 || synced.Live() && r.search.lost.StateOf(path, synced) == ""
+	synced := bl.tree.Get(path)
+	return bl.catalog.LastDisk(path).Kind != 0 || synced.Live() && bl.search.lost.StateOf(path, synced) == ""
 }
 
-func (r *Replica) remedyForLost(path string) string {
-	if r.hasLastGood(path) {
+func (bl *backlog) remedyForLost(path string) string {
+	if bl.hasLastGood(path) {
 		return remedyLost
 	}
 	return remedyGone
@@ -88,31 +88,31 @@ func (in *incoming) noteEarlier(old *incoming) {
 }
 
 // abandonContent has a version replaced by the last good one, which may have to be fetched first.
-func (r *Replica) abandonContent(in *incoming) {
+func (bl *backlog) abandonContent(in *incoming) {
 	if old := in.earlier; old != nil && !in.own && !in.givenUp {
 		old.came = time.Now()
-		r.putAhead(old)
+		bl.putAhead(old)
 	}
 	if in.order != nil {
-		r.abandonDependents(in)
+		bl.abandonDependents(in)
 	}
 	in.givenUp = true
 	in.endPause()
-	r.resume(in.path)
+	bl.resume(in.path)
 }
 
 // abandonDependents gives up the versions of the same repository or database that wait for their turn. Without the
 // lost one, they would damage what is here.
-func (r *Replica) abandonDependents(in *incoming) {
-	of, _ := r.unitOf(in.path)
-	for path, queue := range r.paths.queues() {
+func (bl *backlog) abandonDependents(in *incoming) {
+	of, _ := bl.unitOf(in.path)
+	for path, queue := range bl.paths.queues() {
 		for _, other := range queue {
 			if other == in || other.order == nil || !other.order.Waits() {
 				continue
 			}
-			if u, _ := r.unitOf(path); u == of {
+			if u, _ := bl.unitOf(path); u == of {
 				other.dependent = true
-				r.resume(path)
+				bl.resume(path)
 			}
 		}
 	}
@@ -120,8 +120,8 @@ func (r *Replica) abandonDependents(in *incoming) {
 
 // replaceSynced gives up the synced version of a path for a peer's earlier version. Without one it is deleted, and an
 // older file that is still on the disk is published as a new one.
-func (r *Replica) replaceSynced(in *incoming) error {
-	op, err := r.begin(merkle.Token{})
+func (bl *backlog) replaceSynced(in *incoming) error {
+	op, err := bl.begin(merkle.Token{})
 	if err != nil {
 		return err
 	}
@@ -131,49 +131,49 @@ func (r *Replica) replaceSynced(in *incoming) error {
 	}
 	op.commit(newVersion{path: in.path, entry: op.after(in.theirs, reconcile.Keep(good, in.theirs, op.by))})
 	if good.Live() {
-		r.putAhead(r.syncedVersion(in.path))
+		bl.putAhead(bl.syncedVersion(in.path))
 	} else {
-		r.dropDisk(in.path)
-		r.markForScan(in.path)
+		bl.dropDisk(in.path)
+		bl.markForScan(in.path)
 	}
 	return nil
 }
 
 // forgetResolved is called when nothing is incoming, and a peer has the same tree. If all members have, no listed
 // version can come back.
-func (r *Replica) forgetResolved() {
-	if list := r.search.lost.All(); len(list) > 0 && r.catalog.Scanned() && r.sessions.HasAllOfMembers() {
+func (bl *backlog) forgetResolved() {
+	if list := bl.search.lost.All(); len(list) > 0 && bl.catalog.Scanned() && bl.sessions.HasAllOfMembers() {
 		for _, v := range list {
-			r.search.lost.Resolve(v.Path)
+			bl.search.lost.Resolve(v.Path)
 		}
 	}
 }
 
 // isOver reports whether the listed version of a path is no longer awaited: it was put back while no daemon ran, or no
 // member is left to announce it again.
-func (r *Replica) isOver(path string) bool {
-	isBack := r.search.lost.StateOf(path, r.tree.Get(path)) != "" && r.catalog.CurrentDisk(path).Kind == merkle.File
-	return !r.at(path).is(inbound|unpublished) && (isBack || len(r.otherMembers()) == 0)
+func (bl *backlog) isOver(path string) bool {
+	isBack := bl.search.lost.StateOf(path, bl.tree.Get(path)) != "" && bl.catalog.CurrentDisk(path).Kind == merkle.File
+	return !bl.at(path).is(inbound|unpublished) && (isBack || len(bl.otherMembers()) == 0)
 }
 
 // lostAt returns an error if a lost content keeps a covered path from being synced.
-func (r *Replica) lostAt(covers func(string) bool) error {
-	for _, v := range r.search.lost.All() {
-		if in := r.at(v.Path).first(); covers(v.Path) && r.staysLost(in) {
-			return r.lostError(in)
+func (bl *backlog) lostAt(covers func(string) bool) error {
+	for _, v := range bl.search.lost.All() {
+		if in := bl.at(v.Path).first(); covers(v.Path) && bl.staysLost(in) {
+			return bl.lostError(in)
 		}
 	}
 	return nil
 }
 
 // staysLost reports whether in, which may be nil, is reported as lost, and no news has ended its pause since.
-func (r *Replica) staysLost(in *incoming) bool {
+func (bl *backlog) staysLost(in *incoming) bool {
 	paused := in.awaitsSource() && !in.obstacle.until.IsZero() && in.want.Local == ""
-	return paused && in.reported && r.search.lost.StateOf(in.path, in.theirs) == lost.Lost
+	return paused && in.reported && bl.search.lost.StateOf(in.path, in.theirs) == lost.Lost
 }
 
-func (r *Replica) lostError(in *incoming) error {
-	return fmt.Errorf("%s: %w (%s)", in.path, control.ErrContentLost, r.remedyForLost(in.path))
+func (bl *backlog) lostError(in *incoming) error {
+	return fmt.Errorf("%s: %w (%s)", in.path, control.ErrContentLost, bl.remedyForLost(in.path))
 }
 
 // awaitsSource reports whether in, which may be nil, has found no peer with its content.
@@ -182,8 +182,8 @@ func (in *incoming) awaitsSource() bool {
 }
 
 // isOnlyDemanded reports whether a download ends with the demand for it.
-func (r *Replica) isOnlyDemanded(in *incoming) bool {
-	return in.own && r.at(in.path).is(demanded) && !r.staysWanted(in.path, in.theirs)
+func (bl *backlog) isOnlyDemanded(in *incoming) bool {
+	return in.own && bl.at(in.path).is(demanded) && !bl.staysWanted(in.path, in.theirs)
 }
 
 // A previous is an earlier version of a file that is not downloaded.
@@ -199,12 +199,12 @@ type previousVersions struct {
 }
 
 // notePrevious remembers old, which a peer is likely to have, if it is an earlier version than synced.
-func (r *Replica) notePrevious(path string, old, synced *merkle.Entry) {
+func (bl *backlog) notePrevious(path string, old, synced *merkle.Entry) {
 	isFile := func(e *merkle.Entry) bool { return e.Live() && e.Kind == merkle.File }
-	if !r.o.Lazy || !isFile(old) || !isFile(synced) || old.Content == synced.Content {
+	if !bl.o.Lazy || !isFile(old) || !isFile(synced) || old.Content == synced.Content {
 		return
 	}
 	if old.Version.Vector.Compare(synced.Version.Vector) == merkle.Before {
-		r.search.previous.known[path] = previous{old, synced.Content}
+		bl.search.previous.known[path] = previous{old, synced.Content}
 	}
 }

@@ -30,22 +30,22 @@ type waitError struct{ path string }
 func (w waitError) Error() string { return "waits for " + w.path }
 
 // awaitPath makes a version wait for a change at another path.
-func (r *Replica) awaitPath(in *incoming, path string, now time.Time) {
+func (bl *backlog) awaitPath(in *incoming, path string, now time.Time) {
 	in.obstacle.path = path
-	other := r.at(path)
+	other := bl.at(path)
 	if first := other.first(); first != nil && first.failed() {
 		in.obstacle.stuck = true // as stuck as that
 	}
-	if why, ok := r.waits.Reported(path); ok && path != in.path {
-		r.waits.Note(in.path, in.theirs.Version.Vector, why, now)
+	if why, ok := bl.waits.Reported(path); ok && path != in.path {
+		bl.waits.Note(in.path, in.theirs.Version.Vector, why, now)
 	}
 	if other.awaitedBy == nil {
-		r.paths.setAwaitedBy(path, map[string]bool{in.path: true})
+		bl.paths.setAwaitedBy(path, map[string]bool{in.path: true})
 	} else {
 		other.awaitedBy[in.path] = true
 	}
-	if !r.at(in.path).is(retrying) { // that change may have happened already
-		r.retryAt(in.path, now.Add(waitAgain), now)
+	if !bl.at(in.path).is(retrying) { // that change may have happened already
+		bl.retryAt(in.path, now.Add(waitAgain), now)
 	}
 }
 
@@ -61,9 +61,9 @@ func (in *incoming) endPause() { in.obstacle.until = time.Time{} }
 func (in *incoming) failed() bool { return in.tries > 0 || in.obstacle.stuck }
 
 // yieldToUser delays a version, with backoff, so that a local change of its path is published first.
-func (r *Replica) yieldToUser(in *incoming, now time.Time) {
+func (bl *backlog) yieldToUser(in *incoming, now time.Time) {
 	reason := reconcile.ForRetry
-	if r.heldAbove(in.path) {
+	if bl.paths.heldAbove(in.path) {
 		reason = reconcile.ForWordAbove
 	}
 	in.local++

@@ -10,44 +10,44 @@ import (
 // another file in its place.
 
 // offerContent retries the versions that lack the content of a file which has just been read.
-func (r *Replica) offerContent(file string, content merkle.Hash, blocks merkle.BlockList) {
-	for path := range r.fetcher.Paths(content) {
-		in := r.at(path).first()
-		if !in.awaitsSource() || in.theirs.Content != content || r.undoes(in) {
+func (bl *backlog) offerContent(file string, content merkle.Hash, blocks merkle.BlockList) {
+	for path := range bl.fetcher.Paths(content) {
+		in := bl.at(path).first()
+		if !in.awaitsSource() || in.theirs.Content != content || bl.paths.undoes(in) {
 			continue
 		}
-		if !in.reported && len(r.otherMembers()) > 0 { // it is retried soon, or when a peer connects
+		if !in.reported && len(bl.otherMembers()) > 0 { // it is retried soon, or when a peer connects
 			continue
 		}
 		if path != file {
 			in.want.Local, in.want.Blocks = file, blocks
 		}
 		in.endPause()
-		r.resume(path)
+		bl.resume(path)
 	}
 }
 
 // reviewLost retries the missing version of a path for which this node makes the version v. A new file in the place of
 // a lost one gives that up. Not in a repository or database, where other changes would be given up with it.
-func (r *Replica) reviewLost(v newVersion) {
-	listed, ok := r.search.lost.At(v.path)
+func (bl *backlog) reviewLost(v newVersion) {
+	listed, ok := bl.search.lost.At(v.path)
 	if !ok {
 		return
 	}
-	if r.search.lost.StateOf(v.path, v.base) != "" { // v follows it
-		r.search.lost.Resolve(v.path)
+	if bl.search.lost.StateOf(v.path, v.base) != "" { // v follows it
+		bl.search.lost.Resolve(v.path)
 	}
-	_, role := r.unitOf(v.path)
+	_, role := bl.unitOf(v.path)
 	isNewFile := v.entry.Live() && !v.base.Live() && v.entry.Version.Origin().Stamp == v.entry.Version.Stamp
 	replaces := listed.State == lost.Lost && isNewFile && role == unit.Other
 	if replaces {
-		_ = r.search.lost.Accept(listed) // else the next run reports it again
+		_ = bl.search.lost.Accept(listed) // else the next run reports it again
 	}
-	if in := r.at(v.path).first(); in.awaitsSource() {
-		if replaces && r.isLost(in) && in.theirs.Content != v.entry.Content {
-			r.reportMissing(in)
+	if in := bl.at(v.path).first(); in.awaitsSource() {
+		if replaces && bl.isLost(in) && in.theirs.Content != v.entry.Content {
+			bl.reportMissing(in)
 		}
 		in.endPause()
-		r.resume(v.path)
+		bl.resume(v.path)
 	}
 }

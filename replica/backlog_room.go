@@ -17,36 +17,36 @@ const roomRemedy = "free some space, or keep fewer directories with resonate sel
 const fullAgain = 5 * time.Minute
 
 // reportNoRoom notes that the version of a path does not fit, and asks the history for room.
-func (r *Replica) reportNoRoom(path string, full *room.FullError, now time.Time) {
-	r.keeper.Failed(full.Wanted, full)
+func (bl *backlog) reportNoRoom(path string, full *room.FullError, now time.Time) {
+	bl.keeper.Failed(full.Wanted, full)
 	cause := "the peer's version cannot be applied: " + full.Error()
-	if now.Sub(r.lastFull) > fullAgain {
-		r.log.Warn("the disk is full: files that do not fit are not downloaded", "path", path, "remedy", roomRemedy)
+	if now.Sub(bl.lastFull) > fullAgain {
+		bl.log.Warn("the disk is full: files that do not fit are not downloaded", "path", path, "remedy", roomRemedy)
 	}
-	r.lastFull = now
-	r.problems.Set(roomOwner, path, cause, roomRemedy)
-	r.clearOtherAttempts(roomOwner, path)
+	bl.lastFull = now
+	bl.problems.Set(roomOwner, path, cause, roomRemedy)
+	bl.clearOtherAttempts(roomOwner, path)
 }
 
 // lacksRoom reports whether the incoming version of a path does not fit.
-func (r *Replica) lacksRoom(path string) bool { return r.problems.Of(roomOwner, path) != nil }
+func (bl *backlog) lacksRoom(path string) bool { return bl.problems.Of(roomOwner, path) != nil }
 
 // missingRoom counts the files that do not fit, and the bytes that have to be freed for them.
-func (r *Replica) missingRoom() (files int, bytes int64) {
-	for path, p := range r.paths.with(troubled) {
-		if in := p.first(); in != nil && r.lacksRoom(path) {
+func (bl *backlog) missingRoom() (files int, bytes int64) {
+	for path, p := range bl.paths.with(troubled) {
+		if in := p.first(); in != nil && bl.lacksRoom(path) {
 			files, bytes = files+1, bytes+cmp.Or(in.want.Refused(), in.theirs.Size)
 		}
 	}
 	if files == 0 {
 		return 0, 0
 	}
-	return files, r.room.Missing(bytes)
+	return files, bl.room.Missing(bytes)
 }
 
 // diskFull describes all files that do not fit, by the first of them.
-func (r *Replica) diskFull(first string) error {
-	files, bytes := r.missingRoom()
+func (bl *backlog) diskFull(first string) error {
+	files, bytes := bl.missingRoom()
 	if files > 1 {
 		first += fmt.Sprintf(" and %d more", files-1)
 	}

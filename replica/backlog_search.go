@@ -29,30 +29,30 @@ type searchState struct {
 const maxSearched = 1024
 
 // mayBeNameOnly reports whether a version may be no more than a new name for a content that its author never had.
-func (r *Replica) mayBeNameOnly(in *incoming) bool {
+func (bl *backlog) mayBeNameOnly(in *incoming) bool {
 	if len(in.from) == 0 {
-		return r.o.Lazy || r.at(in.path).held.why().IsReverted()
+		return bl.o.Lazy || bl.at(in.path).held.why().IsReverted()
 	}
-	return !slices.ContainsFunc(in.from, func(p *peer) bool { return !r.lazy[p.ID] && !r.copies.LeavesOut(p) })
+	return !slices.ContainsFunc(in.from, func(p *peer) bool { return !bl.lazy[p.ID] && !bl.copies.LeavesOut(p) })
 }
 
 // needsSearch reports whether the content of a version is searched for, after a fetch has failed.
-func (r *Replica) needsSearch(in *incoming) bool {
-	if r.search.noSearch {
+func (bl *backlog) needsSearch(in *incoming) bool {
+	if bl.search.noSearch {
 		return false
 	}
-	unsupplied := len(in.from) > 0 && !r.hasSupplier(in)
-	return r.mayBeNameOnly(in) || unsupplied || in.tries >= triesToReport && !r.undoes(in)
+	unsupplied := len(in.from) > 0 && !bl.hasSupplier(in)
+	return bl.mayBeNameOnly(in) || unsupplied || in.tries >= triesToReport && !bl.paths.undoes(in)
 }
 
 // hasNoSource reports whether no member has the content of a version that lazy nodes have announced. A lazy member that
 // has never changed the file need not answer: it can only have a copy of what another member has had.
-func (r *Replica) hasNoSource(in *incoming) bool {
-	if r.o.Lazy || len(in.want.Lacking()) == 0 || in.want.Local != "" || !r.mayBeNameOnly(in) {
+func (bl *backlog) hasNoSource(in *incoming) bool {
+	if bl.o.Lazy || len(in.want.Lacking()) == 0 || in.want.Local != "" || !bl.mayBeNameOnly(in) {
 		return false
 	}
-	return !slices.ContainsFunc(r.unasked(in), func(id merkle.NodeID) bool {
-		return !r.lazy[id] || in.theirs.Version.Vector.Of(id) != 0
+	return !slices.ContainsFunc(bl.unasked(in), func(id merkle.NodeID) bool {
+		return !bl.lazy[id] || in.theirs.Version.Vector.Of(id) != 0
 	})
 }
 
@@ -60,24 +60,24 @@ func (r *Replica) hasNoSource(in *incoming) bool {
 var errChanging = errors.New("the file is being changed")
 
 // findContent returns a file in the folder that has a content. Else it returns syncproto.ErrGone, or errChanging.
-func (r *Replica) findContent(content merkle.Hash, size int64) (file string, err error) {
+func (bl *backlog) findContent(content merkle.Hash, size int64) (file string, err error) {
 	err = syncproto.ErrGone
-	if !r.catalog.Scanned() {
+	if !bl.catalog.Scanned() {
 		err = errChanging
 	}
-	for path, e := range r.tree.All("") {
-		if e.Size != size || e.Kind != merkle.File || e.Content != content || r.rules.IsPrivate(path) {
+	for path, e := range bl.tree.All("") {
+		if e.Size != size || e.Kind != merkle.File || e.Content != content || bl.rules.IsPrivate(path) {
 			continue
 		}
-		switch at, here := r.shelf.ContentAt(path, e); {
-		case r.at(path).held.staysHeld(): // it is never published
-		case r.at(path).is(unpublished):
+		switch at, here := bl.shelf.ContentAt(path, e); {
+		case bl.at(path).held.staysHeld(): // it is never published
+		case bl.at(path).is(unpublished):
 			err = errChanging
 		case here:
 			return at, nil
 		}
 	}
-	for _, h := range r.paths.holds() {
+	for _, h := range bl.paths.holds() {
 		if h.staysHeld() && h.attrs != nil && h.attrs.Content == content {
 			err = errChanging
 		}

@@ -22,12 +22,12 @@ type supply struct {
 }
 
 // supplyOf returns what an announcement of p says.
-func (r *Replica) supplyOf(p *peer, a *syncproto.Announcement) (s supply) {
+func (bl *backlog) supplyOf(p *peer, a *syncproto.Announcement) (s supply) {
 	switch e := a.Entry; {
 	case e.Kind != merkle.File || e.Size == 0 || a.Supply == syncproto.SupplyCached:
 	case a.Supply == syncproto.SupplyUploading:
 		s.uploader = p
-	case a.Supply == syncproto.SupplyNone, r.lazy[p.ID] && e.Version.Origin().Node != p.ID:
+	case a.Supply == syncproto.SupplyNone, bl.lazy[p.ID] && e.Version.Origin().Node != p.ID:
 		s.unable = []*peer{p}
 	}
 	return s
@@ -55,13 +55,13 @@ func (in *incoming) suppliers() []*peer {
 }
 
 // hasSupplier reports whether a connected peer has said that it can supply a version.
-func (r *Replica) hasSupplier(in *incoming) bool {
-	return slices.ContainsFunc(in.suppliers(), r.isConnected)
+func (bl *backlog) hasSupplier(in *incoming) bool {
+	return slices.ContainsFunc(in.suppliers(), bl.isConnected)
 }
 
 // fromAbsent reports whether all suppliers of a version are absent. If it has never had one, its announcers count: they
 // may get it from a node that this one is not connected with. in may be nil.
-func (r *Replica) fromAbsent(in *incoming, now time.Time) bool {
+func (bl *backlog) fromAbsent(in *incoming, now time.Time) bool {
 	if in == nil || len(in.from) == 0 || in.content.Ready() {
 		return false
 	}
@@ -69,30 +69,30 @@ func (r *Replica) fromAbsent(in *incoming, now time.Time) bool {
 	if len(peers) == 0 {
 		peers = in.from
 	}
-	return !slices.ContainsFunc(peers, func(p *peer) bool { return r.isConnected(p) && !p.Silence.Absent(now) })
+	return !slices.ContainsFunc(peers, func(p *peer) bool { return bl.isConnected(p) && !p.Silence.Absent(now) })
 }
 
 // awaitsUpload reports whether a lazy node leaves a version out of its tree until a second machine has the content.
 // Else the previous version would be out of reach if the writer left. A lock does not wait for that, nor do the new
 // files of a first sync.
-func (r *Replica) awaitsUpload(in *incoming, now time.Time) bool {
+func (bl *backlog) awaitsUpload(in *incoming, now time.Time) bool {
 	p := in.uploader
 	switch {
-	case p == nil || !r.isConnected(p):
+	case p == nil || !bl.isConnected(p):
 		return false
-	case in.want.Hurried() && !p.Silence.Absent(now), !p.WasEqual && !r.tree.Get(in.path).Live():
+	case in.want.Hurried() && !p.Silence.Absent(now), !p.WasEqual && !bl.tree.Get(in.path).Live():
 		return false
 	}
-	return slices.ContainsFunc(r.sessions.Downloaders(), func(k *peer) bool { return k != p })
+	return slices.ContainsFunc(bl.sessions.Downloaders(), func(k *peer) bool { return k != p })
 }
 
 // endUploads continues with the versions that have waited for the uploads of p.
-func (r *Replica) endUploads(p *peer) {
-	for path, queue := range r.paths.queues() {
+func (bl *backlog) endUploads(p *peer) {
+	for path, queue := range bl.paths.queues() {
 		for _, in := range queue {
 			if in.uploader == p {
 				in.uploader = nil
-				r.resume(path)
+				bl.resume(path)
 			}
 		}
 	}

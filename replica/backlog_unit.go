@@ -16,80 +16,80 @@ import (
 // This file connects unitorder.Inbox to the incoming versions.
 
 // unitOf returns the unit in which the changes of a path are ordered. A database without a journal needs no order.
-func (r *Replica) unitOf(path string) (unit.Unit, unit.Role) {
+func (bl *backlog) unitOf(path string) (unit.Unit, unit.Role) {
 	exists := func(path string) bool {
-		return r.tree.Get(path).Live() || r.at(path).is(inbound|changedHere|beingRead)
+		return bl.tree.Get(path).Live() || bl.at(path).is(inbound|changedHere|beingRead)
 	}
 	return unit.Of(path, func(database string) bool {
-		onDisk := r.catalog.CurrentDisk(database).Kind
+		onDisk := bl.catalog.CurrentDisk(database).Kind
 		switch {
-		case r.inbox.Has(unit.Unit{Root: database, Kind: unit.SQLite}):
+		case bl.inbox.Has(unit.Unit{Root: database, Kind: unit.SQLite}):
 			return true
-		case database == path && !(r.tree.Get(path).Live() && slices.ContainsFunc(unit.Journals(path), exists)):
+		case database == path && !(bl.tree.Get(path).Live() && slices.ContainsFunc(unit.Journals(path), exists)):
 			return false
 		case onDisk == 0: // it is yet to arrive, or its event comes after that of its journal
-			return exists(database) || r.IsDatabase(database)
+			return exists(database) || bl.IsDatabase(database)
 		}
-		return onDisk == merkle.File && r.hasDatabaseAt(database)
+		return onDisk == merkle.File && bl.hasDatabaseAt(database)
 	})
 }
 
 // joinUnit gives a version that was just queued its place in the order of its unit, if it has one.
-func (r *Replica) joinUnit(in *incoming) {
+func (bl *backlog) joinUnit(in *incoming) {
 	deletes := !in.theirs.Live() || in.forgottenBy != nil
-	hasNoSender := len(in.announcers()) == 0 && !r.waiting.Has(in.path, in.theirs)
+	hasNoSender := len(in.announcers()) == 0 && !bl.waiting.Has(in.path, in.theirs)
 	if in.order != nil || hasNoSender || in.theirs.IsDir() && !deletes {
 		return
 	}
-	u, role := r.unitOf(in.path)
-	if deletes && u.Kind == unit.Git && role == unit.Other && r.tree.Get(in.path).IsDir() {
+	u, role := bl.unitOf(in.path)
+	if deletes && u.Kind == unit.Git && role == unit.Other && bl.tree.Get(in.path).IsDir() {
 		role = unit.Data // it goes with the last of its files
 	}
-	in.order = r.inbox.Add(u, role.Rank(deletes), unitVersion{r, in})
+	in.order = bl.inbox.Add(u, role.Rank(deletes), unitVersion{bl, in})
 	if role == unit.Journal {
-		for _, database := range r.at(u.Root).incoming {
-			r.joinUnit(database)
+		for _, database := range bl.at(u.Root).incoming {
+			bl.joinUnit(database)
 		}
 	}
 }
 
 // leaveUnit is called when a version leaves its queue.
-func (r *Replica) leaveUnit(in *incoming) {
+func (bl *backlog) leaveUnit(in *incoming) {
 	if in.order != nil {
-		mine := r.tree.Get(in.path)
+		mine := bl.tree.Get(in.path)
 		in.order.Remove(mine == nil && !in.theirs.Live() || mine != nil && mine.Version.Vector.Covers(in.theirs.Version.Vector))
 	}
 }
 
 // isEmptyLogOfAbsent reports whether the queue of path has just a new, empty write-ahead log, whose proof only absent
 // peers can give. A reader leaves such a log. It has no commits, so no program needs to wait for it.
-func (r *Replica) isEmptyLogOfAbsent(path string, now time.Time) bool {
-	queue := r.at(path).incoming
-	if _, isLog := unit.DatabaseOfLog(path); !isLog || len(queue) != 1 || r.tree.Get(path).Live() {
+func (bl *backlog) isEmptyLogOfAbsent(path string, now time.Time) bool {
+	queue := bl.at(path).incoming
+	if _, isLog := unit.DatabaseOfLog(path); !isLog || len(queue) != 1 || bl.tree.Get(path).Live() {
 		return false
 	}
-	in, present := queue[0], func(p *peer) bool { return r.isConnected(p) && !p.Silence.Absent(now) }
+	in, present := queue[0], func(p *peer) bool { return bl.isConnected(p) && !p.Silence.Absent(now) }
 	return in.order.Unproven() && in.theirs.Kind == merkle.File && in.theirs.Size == 0 && !slices.ContainsFunc(in.from, present)
 }
 
 // A unitVersion is an incoming version as package unitorder needs it.
 type unitVersion struct {
-	r  *Replica
+	bl *backlog
 	in *incoming
 }
 
 func (v unitVersion) Path() string { return v.in.path }
-func (v unitVersion) Resume()      { v.r.paths.mark(v.in.path, runnable) }
+func (v unitVersion) Resume()      { v.bl.paths.mark(v.in.path, runnable) }
 
 func (v unitVersion) AwaitsContent() bool {
-	return !v.in.content.Ready() && !v.r.at(v.in.path).is(unpublished)
+	return !v.in.content.Ready() && !v.bl.at(v.in.path).is(unpublished)
 }
 
 func (v unitVersion) Obstacle() *unitorder.Item {
 	const longestChain = 16 // a version may also wait for its own path
-	in := v.r.at(v.in.path).first()
+	in := v.bl.at(v.in.path).first()
 	for n := 0; in != nil && in.obstacle.path != "" && n < longestChain; n++ {
-		in = v.r.at(in.obstacle.path).first()
+		in = v.bl.at(in.obstacle.path).first()
 	}
 	if in == nil || in == v.in {
 		return nil
@@ -100,23 +100,23 @@ func (v unitVersion) Obstacle() *unitorder.Item {
 // stays is Item.Stays for a version that can be had, and that makes no conflict. One that has long waited for a program
 // gives way, or the later ones could not be stored and passed on.
 func (v unitVersion) stays() bool {
-	if !v.in.order.Stays() || v.in.missed() || v.r.at(v.in.path).is(unpublished) || v.r.isWaiting(v.in.path) {
+	if !v.in.order.Stays() || v.in.missed() || v.bl.at(v.in.path).is(unpublished) || v.bl.isWaiting(v.in.path) {
 		return false
 	}
-	mine := v.r.tree.Get(v.in.path)
+	mine := v.bl.tree.Get(v.in.path)
 	return mine == nil || v.in.theirs.Version.Vector.Covers(mine.Version.Vector)
 }
 
 // provableBy reports whether a peer can be asked for the version's proof. Data is dropped if its peer seems to have the
 // same tree. That peer sends a new root only when the versions that waited for the data are dropped too.
 func (v unitVersion) provableBy(p *peer) bool {
-	lostData := v.in.order.Doubted() && p.NeedsComparison() && p.Root == v.r.tree.Root().State
-	return v.r.peers[p.ID] == p && !lostData
+	lostData := v.in.order.Doubted() && p.NeedsComparison() && p.Root == v.bl.tree.Root().State
+	return v.bl.peers[p.ID] == p && !lostData
 }
 
 // amend adds to the facts of a version what follows from the order of its unit.
 func (v unitVersion) amend(t *reconcile.Told) {
-	r, in := v.r, v.in
+	bl, in := v.bl, v.in
 	t.Early, t.Overtaken = in.order.Waits(), t.Overtaken && !v.stays()
 	t.Sourceless = t.Sourceless && !in.order.Needed() // giving it up would let the rest damage what is here
 	switch {
@@ -132,20 +132,20 @@ func (v unitVersion) amend(t *reconcile.Told) {
 			return
 		}
 		in = first.in
-		reported := r.at(in.path).is(troubled | onHold)
+		reported := bl.at(in.path).is(troubled | onHold)
 		t.After, t.Failed, t.Known = in.path, t.Failed || reported || in.missed() && !in.underWay(), t.Known || reported
 	}
 }
 
 // A unitQuestion is a unitorder.Question that is asked with barriers.
 type unitQuestion struct {
-	r     *Replica
+	bl    *backlog
 	unit  unit.Unit
 	asked map[*peer][]*barriers.Barrier
 }
 
-func (r *Replica) askAboutUnit(u unit.Unit) unitorder.Question {
-	return unitQuestion{r, u, make(map[*peer][]*barriers.Barrier)}
+func (bl *backlog) askAboutUnit(u unit.Unit) unitorder.Question {
+	return unitQuestion{bl, u, make(map[*peer][]*barriers.Barrier)}
 }
 
 func (q unitQuestion) Add(v unitorder.Version) bool {
@@ -158,7 +158,7 @@ func (q unitQuestion) Add(v unitorder.Version) bool {
 }
 
 func (q unitQuestion) responds(p *peer) bool {
-	return q.r.peers[p.ID] == p && !p.Silence.Absent(time.Now())
+	return q.bl.peers[p.ID] == p && !p.Silence.Absent(time.Now())
 }
 
 func (q unitQuestion) Poll() (ended, answered bool) {
@@ -168,7 +168,7 @@ func (q unitQuestion) Poll() (ended, answered bool) {
 		case q.asked[p] != nil:
 		case !q.responds(p):
 			return true, false
-		case !q.r.sessions.HasAskedAll(p):
+		case !q.bl.sessions.HasAskedAll(p):
 			p.Silence.Asked(time.Now())
 			answered = false
 		case !q.isAnsweredByDigest(p):
@@ -186,10 +186,10 @@ func (q unitQuestion) Poll() (ended, answered bool) {
 
 func (q unitQuestion) send(p *peer) (sent []*barriers.Barrier) {
 	if q.unit.Kind == unit.Git {
-		return append(sent, q.r.barriers.AskAbout(p, locking.Scope{Kind: locking.Tree, Path: q.unit.Root}))
+		return append(sent, q.bl.barriers.AskAbout(p, locking.Scope{Kind: locking.Tree, Path: q.unit.Root}))
 	}
 	for _, path := range unitorder.FilesOf(q.unit) {
-		sent = append(sent, q.r.barriers.AskAbout(p, onePath(path)))
+		sent = append(sent, q.bl.barriers.AskAbout(p, onePath(path)))
 	}
 	return sent
 }
@@ -200,19 +200,19 @@ func (q unitQuestion) isAnsweredByDigest(p *peer) bool {
 	if q.unit.Kind != unit.SQLite || p.Owes() {
 		return false
 	}
-	known := unitorder.Digest(q.unit, q.r.lastHeardOf)
+	known := unitorder.Digest(q.unit, q.bl.lastHeardOf)
 	return slices.ContainsFunc(unitorder.FilesOf(q.unit), func(path string) bool {
-		last := q.r.at(path).last()
+		last := q.bl.at(path).last()
 		return last != nil && len(last.from) == 1 && last.from[0] == p && last.database == known
 	})
 }
 
 // lastHeardOf returns the last queued version of a path, or else the synced one, which may be nil.
-func (r *Replica) lastHeardOf(path string) *merkle.Entry {
-	if last := r.at(path).last(); last != nil {
+func (bl *backlog) lastHeardOf(path string) *merkle.Entry {
+	if last := bl.at(path).last(); last != nil {
 		return last.theirs
 	}
-	return r.tree.Get(path)
+	return bl.tree.Get(path)
 }
 
 // A recordedFile is one state of a file, as its record has it.
@@ -223,21 +223,21 @@ type recordedFile struct {
 
 // hasDatabaseAt is IsDatabase for the loop, which asks at each step of a journal. The last database that was found
 // stays one until its record changes.
-func (r *Replica) hasDatabaseAt(path string) bool {
-	file := recordedFile{path, r.catalog.CurrentDisk(path)}
-	if file == r.lastDatabase && file.disk.Kind == merkle.File && !r.at(path).is(onHold) {
+func (bl *backlog) hasDatabaseAt(path string) bool {
+	file := recordedFile{path, bl.catalog.CurrentDisk(path)}
+	if file == bl.lastDatabase && file.disk.Kind == merkle.File && !bl.at(path).is(onHold) {
 		return true
 	}
-	if !r.IsDatabase(path) {
+	if !bl.IsDatabase(path) {
 		return false
 	}
-	r.lastDatabase = file
+	bl.lastDatabase = file
 	return true
 }
 
 // databaseOf returns the database on this disk whose journal or shared memory is at path, or "".
-func (r *Replica) databaseOf(path string) string {
-	u, _ := unit.Of(path, func(database string) bool { return database != path && r.hasDatabaseAt(database) })
+func (bl *backlog) databaseOf(path string) string {
+	u, _ := unit.Of(path, func(database string) bool { return database != path && bl.hasDatabaseAt(database) })
 	if u.Kind != unit.SQLite {
 		return ""
 	}

@@ -26,7 +26,7 @@ func TestALogBelongsToADatabaseWhoseEventIsLate(t *testing.T) {
 	a.inLoop(func(r *Replica) {
 		a.write("db", "SQLite format 3\x00pages")
 		a.write("db-wal", "commits")
-		if u, _ := r.unitOf("db-wal"); u.Kind != unit.SQLite {
+		if u, _ := r.backlog.unitOf("db-wal"); u.Kind != unit.SQLite {
 			t.Errorf("the log is in the unit %v, want that of its database", u)
 		}
 	})

@@ -43,18 +43,18 @@ var workIndexes = [...]struct {
 
 // pending yields the paths that have work of the given kinds left, each with its next step, unexamined. It may yield a
 // path once for each kind. If covers is not nil, it selects the paths.
-func (r *Replica) pending(kinds reconcile.Work, covers func(string) bool) iter.Seq2[*pathState, reconcile.Step] {
+func (bl *backlog) pending(kinds reconcile.Work, covers func(string) bool) iter.Seq2[*pathState, reconcile.Step] {
 	return func(yield func(*pathState, reconcile.Step) bool) {
 		now := time.Now()
 		for _, x := range workIndexes {
-			if kinds&x.work == 0 || r.paths.count(x.fact) == 0 {
+			if kinds&x.work == 0 || bl.paths.count(x.fact) == 0 {
 				continue
 			}
-			for path, p := range r.paths.with(x.fact) {
+			for path, p := range bl.paths.with(x.fact) {
 				if covers != nil && !p.coveredBy(covers) {
 					continue
 				}
-				if s := reconcile.Next(r.facts(path, p, now)); s.Left&kinds&x.work != 0 && !yield(p, s) {
+				if s := reconcile.Next(bl.facts(path, p, now)); s.Left&kinds&x.work != 0 && !yield(p, s) {
 					return
 				}
 			}
@@ -63,24 +63,24 @@ func (r *Replica) pending(kinds reconcile.Work, covers func(string) bool) iter.S
 }
 
 // busy reports whether work of the given kinds is left.
-func (r *Replica) busy(kinds reconcile.Work) bool {
-	if kinds&scanning != 0 && !r.catalog.Scanned() || kinds&relinking != 0 && len(r.relinked) > 0 {
+func (bl *backlog) busy(kinds reconcile.Work) bool {
+	if kinds&scanning != 0 && !bl.catalog.Scanned() || kinds&relinking != 0 && len(bl.relinked) > 0 {
 		return true
 	}
 	if kinds&(comparing|announcing) != 0 {
-		for _, p := range r.peers {
+		for _, p := range bl.peers {
 			if p.Comparing() || kinds&announcing != 0 && !p.Idle() {
 				return true
 			}
 		}
 	}
-	return r.busyAt(kinds, nil)
+	return bl.busyAt(kinds, nil)
 }
 
 // busyAt is busy for the covered paths.
-func (r *Replica) busyAt(kinds reconcile.Work, covers func(string) bool) bool {
-	for range r.pending(kinds, covers) {
+func (bl *backlog) busyAt(kinds reconcile.Work, covers func(string) bool) bool {
+	for range bl.pending(kinds, covers) {
 		return true
 	}
-	return r.notes.Work(covers)&kinds != 0 || kinds&mergingRefs != 0 && r.git.MergeIsDue(covers)
+	return bl.notes.Work(covers)&kinds != 0 || kinds&mergingRefs != 0 && bl.git.MergeIsDue(covers)
 }

@@ -188,11 +188,11 @@ func TestWaitersSeeABundledFile(t *testing.T) {
 		gone := &incoming{path: "old", theirs: l.entry(merkle.Attributes{Kind: merkle.Tombstone}), came: r.sessions.LastChange}
 		receive := r.toReceive(r.peers[l.id])
 		for who, waits := range map[string]bool{
-			"a lock":                         r.busyAt(arriving, folder.Below("d/a")),
+			"a lock":                         r.backlog.busyAt(arriving, folder.Below("d/a")),
 			"a peer's barrier":               len(barriersHost{r}.ToRelay(asker, &syncproto.Barrier{Path: "d/a"})) == 1,
 			"the mount":                      mountLockHost{r}.AwaitsVersion(folder.Below("d/a"), false, false),
 			"a script":                       r.awaitRest("d/a") != nil,
-			"the deletion of its other name": r.awaitedCopy(gone, r.tree.Get("old")) == "d",
+			"the deletion of its other name": r.planner.awaitedCopy(gone, r.tree.Get("old")) == "d",
 			"status":                         receive.Files == 2,
 		} {
 			if !waits {

@@ -84,7 +84,7 @@ func TestFurtherBundleIsOvertaken(t *testing.T) {
 			l.tells(further(tree{"b": "two", "c": "three"}))
 			until(t, "the bundle is being written", writing.Load)
 			n.inLoop(func(r *Replica) {
-				if r.awaitRest("d/c") == nil || !r.busyAt(arriving, func(path string) bool { return path == "d/c" }) {
+				if r.awaitRest("d/c") == nil || !r.backlog.busyAt(arriving, func(path string) bool { return path == "d/c" }) {
 					t.Error("a script or a lock does not wait for d/c")
 				}
 			})

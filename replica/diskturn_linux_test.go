@@ -135,8 +135,8 @@ func TestScansListAtIdlePriority(t *testing.T) { // not in parallel, either
 	until(t, "the first scan is over", func() bool { return n.status().State == "alone" })
 	until(t, "a scan lists", func() bool {
 		n.inLoop(func(r *Replica) {
-			if r.scans == 0 {
-				r.startScan("", false)
+			if r.scanner.scans == 0 {
+				r.scanner.startScan("", false)
 			}
 		})
 		return idleThreads(t) > 0

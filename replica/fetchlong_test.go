@@ -251,7 +251,7 @@ func (n *node) bothTold(path string) {
 	until(n.t, "both have announced it", func() (both bool) {
 		n.inLoop(func(r *Replica) {
 			queue := r.at(path).incoming
-			both = len(queue) == 1 && len(r.fetcher.Rank(queue[0].from)) == 2
+			both = len(queue) == 1 && len(r.backlog.fetcher.Rank(queue[0].from)) == 2
 		})
 		return both
 	})
@@ -335,7 +335,7 @@ func partTag(path string) string {
 func (n *node) keepPart(r *Replica, path string) {
 	temp := r.folder.TempName() + "-" + partTag(path) + folder.Partial
 	n.write(temp, "some")
-	if !r.parts.Recover(temp) {
+	if !r.backlog.parts.Recover(temp) {
 		n.t.Errorf("%s is not kept as a part", temp)
 	}
 }

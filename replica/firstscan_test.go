@@ -7,12 +7,12 @@ import (
 
 // lateScan has the first scan of the next run begin when the function is called that it returns.
 func (n *node) lateScan() (begin func()) {
-	n.tune = func(r *Replica) { r.scans++ }
+	n.tune = func(r *Replica) { r.scanner.scans++ }
 	return func() {
 		n.inLoop(func(r *Replica) {
-			r.scans--
-			clear(r.rescan)
-			r.startScan("", true)
+			r.scanner.scans--
+			clear(r.scanner.rescan)
+			r.scanner.startScan("", true)
 		})
 	}
 }
@@ -25,7 +25,7 @@ func TestNewFileBeforeTheFirstScan(t *testing.T) {
 	a.write("d/new", "new")
 	until(t, "the new file is at the peer", func() bool { return b.has("d/new", "new") })
 	a.inLoop(func(r *Replica) {
-		if !r.busy(changing) {
+		if !r.backlog.busy(changing) {
 			t.Error("no work is left before the first scan")
 		}
 	})

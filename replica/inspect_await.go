@@ -59,31 +59,31 @@ var (
 
 // await returns when the covered changes that were made before the call have reached a stage. It may be called before
 // Run, and waits for it. The loop must not call it.
-func (r *Replica) await(ctx context.Context, covers func(string) bool, upTo stage) error {
-	return r.awaitWith(ctx, &waiter{covers: covers, upTo: upTo})
+func (ip *inspector) await(ctx context.Context, covers func(string) bool, upTo stage) error {
+	return ip.awaitWith(ctx, &waiter{covers: covers, upTo: upTo})
 }
 
 // awaitWith is await with a waiter of the caller's. One that has been used goes on from the stage that it has reached.
-func (r *Replica) awaitWith(ctx context.Context, w *waiter) error {
+func (ip *inspector) awaitWith(ctx context.Context, w *waiter) error {
 	if w.asked = time.Now(); !w.found {
-		if err := r.events.Flush(ctx); err != nil {
+		if err := ip.events.Flush(ctx); err != nil {
 			return err
 		}
 	}
 	every := loop.PollInterval
 	if w.upTo == stageDelivered {
-		if err := r.loop.Do(ctx, func() { r.waiters++; r.scanForWaiter(w) }); err != nil {
+		if err := ip.loop.Do(ctx, func() { ip.waiters++; ip.scanForWaiter(w) }); err != nil {
 			return err
 		}
-		defer r.loop.Post(func() { r.waiters--; w.call.End() })
+		defer ip.loop.Post(func() { ip.waiters--; w.call.End() })
 		every = deliveryInterval
 	}
-	err := r.loop.AwaitEvery(ctx, every, func() bool {
-		if w.upTo == stageDelivered && r.pause.On() { // it would wait until the pause ends
-			w.why = r.pause.Err()
+	err := ip.loop.AwaitEvery(ctx, every, func() bool {
+		if w.upTo == stageDelivered && ip.pause.On() { // it would wait until the pause ends
+			w.why = ip.pause.Err()
 			return true
 		}
-		w.why = r.missingFor(w)
+		w.why = ip.missingFor(w)
 		return w.why == nil || errors.Is(w.why, control.ErrContentLost)
 	})
 	if err != nil {
@@ -94,43 +94,43 @@ func (r *Replica) awaitWith(ctx context.Context, w *waiter) error {
 
 // flushEvents gives the loop the events so far, for a wait that must go on whatever programs do. Files that are being
 // written delay it by at most writerPatience.
-func (r *Replica) flushEvents(ctx context.Context) {
+func (ip *inspector) flushEvents(ctx context.Context) {
 	flushing, cancel := context.WithTimeout(ctx, writerPatience)
 	defer cancel()
-	if r.events.Flush(flushing) != nil {
-		_ = r.events.Sync(ctx) // on a full disk both fail, and the events still arrive
+	if ip.events.Flush(flushing) != nil {
+		_ = ip.events.Sync(ctx) // on a full disk both fail, and the events still arrive
 	}
 }
 
 // missingFor returns what a waiter still waits for, or nil.
-func (r *Replica) missingFor(w *waiter) error {
+func (ip *inspector) missingFor(w *waiter) error {
 	switch {
 	case w.found:
-	case !r.catalog.Scanned():
+	case !ip.catalog.Scanned():
 		return errScanning
-	case r.eventsMissing():
+	case ip.scanner.eventsMissing():
 		return errComparing
 	}
 	w.found = true
-	if w.covers != nil && r.expandAll(func(d *goneDir) bool { return !w.covers(d.path) }) { // it may wait for a part of one
+	if w.covers != nil && ip.scanner.expandAll(func(d *goneDir) bool { return !w.covers(d.path) }) { // it may wait for a part of one
 		return errComparing
 	}
 	switch {
-	case w.upTo == stageRead && r.reads(w.covers):
+	case w.upTo == stageRead && ip.reads(w.covers):
 		return errUnread
-	case w.upTo == stagePublished && r.busyAt(unsent&^w.except, w.covers):
+	case w.upTo == stagePublished && ip.backlog.busyAt(unsent&^w.except, w.covers):
 		return errUnsent
 	case w.upTo == stageDelivered:
-		return r.undelivered(w)
+		return ip.undelivered(w)
 	}
 	return nil
 }
 
 // reads reports whether a covered file is being read, or about to be. A file that keeps changing does not count.
-func (r *Replica) reads(covers func(string) bool) bool {
+func (ip *inspector) reads(covers func(string) bool) bool {
 	now := time.Now()
-	return r.paths.any(mustScan, covers) || r.paths.any(beingRead, func(path string) bool {
-		p := r.at(path)
+	return ip.paths.any(mustScan, covers) || ip.paths.any(beingRead, func(path string) bool {
+		p := ip.at(path)
 		return !p.hashing.until.After(now) && p.coveredBy(covers)
 	})
 }
@@ -141,38 +141,38 @@ func inScopes(scopes ...locking.Scope) func(string) bool {
 }
 
 // AwaitPublished returns when all changes made in scopes so far are published.
-func (r *Replica) AwaitPublished(ctx context.Context, scopes []locking.Scope) error {
-	return r.await(ctx, inScopes(scopes...), stagePublished)
+func (ip *inspector) AwaitPublished(ctx context.Context, scopes []locking.Scope) error {
+	return ip.await(ctx, inScopes(scopes...), stagePublished)
 }
 
 // AwaitOwnChanges returns when the first scan has ended, and the changes so far are in the tree, except in files that
 // are still being written. After that scan it waits no longer than most.
-func (r *Replica) AwaitOwnChanges(ctx context.Context, most time.Duration) error {
-	if err := r.loop.Await(ctx, r.catalog.Scanned); err != nil {
+func (ip *inspector) AwaitOwnChanges(ctx context.Context, most time.Duration) error {
+	if err := ip.loop.Await(ctx, ip.catalog.Scanned); err != nil {
 		return err
 	}
 	soon, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
-	r.flushEvents(soon)
-	_ = r.awaitWith(soon, &waiter{upTo: stagePublished, except: reconcile.Resting, found: true})
+	ip.flushEvents(soon)
+	_ = ip.awaitWith(soon, &waiter{upTo: stagePublished, except: reconcile.Resting, found: true})
 	return ctx.Err()
 }
 
 // AwaitRead returns when all changes made in s so far are read, which takes long for large files. It fails if that
 // takes longer than reading can: then a program keeps changing them.
-func (r *Replica) AwaitRead(ctx context.Context, s locking.Scope) error {
+func (ip *inspector) AwaitRead(ctx context.Context, s locking.Scope) error {
 	w := &waiter{covers: inScopes(s), upTo: stageFound}
-	if err := r.awaitWith(ctx, w); err != nil {
+	if err := ip.awaitWith(ctx, w); err != nil {
 		return err
 	}
 	var most time.Duration
-	if err := r.loop.Do(ctx, func() { most = r.longestRead(w.covers) }); err != nil {
+	if err := ip.loop.Do(ctx, func() { most = ip.longestRead(w.covers) }); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
 	w.upTo = stageRead
-	return r.awaitWith(ctx, w)
+	return ip.awaitWith(ctx, w)
 }
 
 // The slowest reading that AwaitRead allows for.
@@ -183,9 +183,9 @@ const (
 )
 
 // longestRead returns how long it may take to read the covered files that are being read now.
-func (r *Replica) longestRead(covers func(string) bool) time.Duration {
+func (ip *inspector) longestRead(covers func(string) bool) time.Duration {
 	most := leastToRead
-	for path, h := range r.paths.hashings() {
+	for path, h := range ip.paths.hashings() {
 		for _, f := range append(h.unread(), statResult{path, h.info}) {
 			if covers(f.path) {
 				most += slowestFile + time.Duration(f.info.Size)*slowestByte
@@ -196,34 +196,34 @@ func (r *Replica) longestRead(covers func(string) bool) time.Duration {
 }
 
 // AwaitFound returns when the loop knows of all changes and renames that were made in the folder so far.
-func (r *Replica) AwaitFound(ctx context.Context) error { return r.await(ctx, nil, stageFound) }
+func (ip *inspector) AwaitFound(ctx context.Context) error { return ip.await(ctx, nil, stageFound) }
 
 // scanForWaiter compares a waiter's file or directory with the disk.
-func (r *Replica) scanForWaiter(w *waiter) {
+func (ip *inspector) scanForWaiter(w *waiter) {
 	covers := folder.Below(w.path)
-	for path := range r.paths.with(openForWriting) {
+	for path := range ip.paths.with(openForWriting) {
 		if covers(path) {
-			r.readIfClosed(path)
+			ip.scanner.readIfClosed(path)
 		}
 	}
-	for path, p := range r.paths.with(unsteady) {
+	for path, p := range ip.paths.with(unsteady) {
 		if p.hashing.forPeers && covers(path) {
-			r.endRest(path)
+			ip.scanner.endRest(path)
 		}
 	}
 	if w.path != "" {
-		for _, path := range r.reread.Below(w.path, reread.Boot) {
-			r.readAheadOfBacklog(path)
+		for _, path := range ip.reread.Below(w.path, reread.Boot) {
+			ip.scanner.readAheadOfBacklog(path)
 		}
-		info, err := r.root.Lstat(w.path)
+		info, err := ip.root.Lstat(w.path)
 		if err == nil || folder.Absent(err) { // other errors are reported when they block a change
-			r.scanPath(w.path, true)
+			ip.scanner.scanPath(w.path, true)
 		}
 		if w.scanned = err != nil || info.Kind != beneath.Dir; w.scanned {
 			return
 		}
 	}
-	if w.scanned = w.scanned || r.firstListsAfter(w.asked); !w.scanned {
-		r.startScan(w.path, false) // one queued scan serves all waiters that ask meanwhile
+	if w.scanned = w.scanned || ip.scanner.firstListsAfter(w.asked); !w.scanned {
+		ip.scanner.startScan(w.path, false) // one queued scan serves all waiters that ask meanwhile
 	}
 }

@@ -65,7 +65,7 @@ func TestIndexDoesNotClearTheProblemOfTheHistory(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
 	n.inLoop(func(r *Replica) {
-		tempsHost{r}.Failed(syscall.ENOSPC)
+		tempsHost{r.applier}.Failed(syscall.ENOSPC)
 		catalogHost{r}.Failed(syscall.EROFS)
 		catalogHost{r}.Failed(nil)
 	})
@@ -84,7 +84,7 @@ func TestWaitAheadOfTheFirstScanNeedsNoSecond(t *testing.T) {
 	for listed, want := range map[int64]bool{0: true, 1: false} {
 		w := &waiter{asked: time.Now()}
 		n.inLoop(func(r *Replica) {
-			r.firstListed.Store(listed)
+			r.scanner.firstListed.Store(listed)
 			r.scanForWaiter(w)
 		})
 		if w.scanned != want {

@@ -18,11 +18,11 @@ func TestUnreadableBlocksAndPipeDoesNot(t *testing.T) {
 	a.isFree()
 	a.inLoop(func(r *Replica) { // root can list everything
 		r.reportUnreadable("d", "permission denied")
-		r.unchanged("d")
+		r.scanner.unchanged("d")
 		if r.reportUnreadable("gone/f", "permission denied"); r.blockedAt("d/f") == nil || r.blockedAt("gone") != nil {
 			t.Errorf("got %v and %v, want the directory to block, and not what is gone", r.blockedAt("d/f"), r.blockedAt("gone"))
 		}
 	})
-	a.inLoop(func(r *Replica) { r.retryBlocked(time.Now().Add(markerInterval)) })
+	a.inLoop(func(r *Replica) { r.scanner.retryBlocked(time.Now().Add(markerInterval)) })
 	a.isFree()
 }

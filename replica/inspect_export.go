@@ -22,17 +22,17 @@ var ErrSessionOutdated = session.ErrOutdated
 
 // Export makes mirror, which may be nil, equal to the tree, with the versions that wait for open files. It returns the
 // root of the tree, and how many paths wait for a version or its content. It fails while the node is paused.
-func (r *Replica) Export(ctx context.Context, mirror *merkle.Tree) (root *syncproto.Root, waiting int, err error) {
+func (ip *inspector) Export(ctx context.Context, mirror *merkle.Tree) (root *syncproto.Root, waiting int, err error) {
 	for root == nil && err == nil {
-		err = r.loop.Try(ctx, func() (err error) {
-			if r.pause.On() {
-				return r.pause.Err()
+		err = ip.loop.Try(ctx, func() (err error) {
+			if ip.pause.On() {
+				return ip.pause.Err()
 			}
 			if mirror != nil {
-				r.bases.SetKnownToPeers()
+				ip.bases.SetKnownToPeers()
 			}
-			waiting = r.paths.count(inbound)
-			root, err = r.sessions.Export(mirror)
+			waiting = ip.paths.count(inbound)
+			root, err = ip.sessions.Export(mirror)
 			return err
 		})
 	}
@@ -40,23 +40,23 @@ func (r *Replica) Export(ctx context.Context, mirror *merkle.Tree) (root *syncpr
 }
 
 // Contents returns the source of this node's files, as a send-only peer would get them. The reader must verify them.
-func (r *Replica) Contents() syncproto.Source {
+func (ip *inspector) Contents() syncproto.Source {
 	reader := new(peer)
 	reader.SendOnly = true
-	return r.blocks.For(reader)
+	return ip.blocks.For(reader)
 }
 
 // Ignores reports whether a rule or a pattern keeps a file from being synced here. The selection does not count.
-func (r *Replica) Ignores(path string) bool { return r.rules.Ignored(path, false) }
+func (ip *inspector) Ignores(path string) bool { return ip.rules.Ignored(path, false) }
 
 // AwaitChange returns when the tree may have changed since a time, and has then been unchanged for quiet.
 //
 // Deprecated: Use AwaitQuiet, which a download does not delay.
-func (r *Replica) AwaitChange(ctx context.Context, since time.Time, quiet time.Duration) error {
-	return r.loop.AwaitEvery(ctx, time.Hour, func() bool {
-		changed, left := !r.sessions.LastChange.Before(since), quiet-time.Since(r.sessions.LastChange)
+func (ip *inspector) AwaitChange(ctx context.Context, since time.Time, quiet time.Duration) error {
+	return ip.loop.AwaitEvery(ctx, time.Hour, func() bool {
+		changed, left := !ip.sessions.LastChange.Before(since), quiet-time.Since(ip.sessions.LastChange)
 		if changed && left > 0 {
-			r.loop.WakeIn(left)
+			ip.loop.WakeIn(left)
 		}
 		return changed && left <= 0
 	})
@@ -64,23 +64,23 @@ func (r *Replica) AwaitChange(ctx context.Context, since time.Time, quiet time.D
 
 // AwaitCaughtUp returns true when this node has all that a connected send-only peer has. It returns false when the
 // session has ended, or when all that is left has a problem.
-func (r *Replica) AwaitCaughtUp(ctx context.Context, id merkle.NodeID) (caughtUp bool, err error) {
-	err = r.loop.Await(ctx, func() bool {
-		p := r.peers[id]
-		caughtUp = p != nil && r.sessions.CaughtUp(p) && !r.busy(unsettled)
-		return p == nil || caughtUp || time.Since(p.Since) > time.Second && (r.stuck() && !r.busy(flowing) || r.awaitsUser())
+func (ip *inspector) AwaitCaughtUp(ctx context.Context, id merkle.NodeID) (caughtUp bool, err error) {
+	err = ip.loop.Await(ctx, func() bool {
+		p := ip.peers[id]
+		caughtUp = p != nil && ip.sessions.CaughtUp(p) && !ip.backlog.busy(unsettled)
+		return p == nil || caughtUp || time.Since(p.Since) > time.Second && (ip.stuck() && !ip.backlog.busy(flowing) || ip.awaitsUser())
 	})
 	return caughtUp, err
 }
 
 // awaitsUser reports whether versions wait for the approval of held changes, and all other work is done or waits too.
-func (r *Replica) awaitsUser() bool {
-	if r.busy(scanning|comparing|reconcile.Hashing|reconcile.Publishing) || time.Since(r.sessions.LastChange) < time.Second {
+func (ip *inspector) awaitsUser() bool {
+	if ip.backlog.busy(scanning|comparing|reconcile.Hashing|reconcile.Publishing) || time.Since(ip.sessions.LastChange) < time.Second {
 		return false
 	}
-	held := slices.DeleteFunc(r.paths.sorted(onHold), func(path string) bool { return !r.at(path).held.why().NeedsUser() })
+	held := slices.DeleteFunc(ip.paths.sorted(onHold), func(path string) bool { return !ip.at(path).held.why().NeedsUser() })
 	waits := false
-	for p := range r.pending(reconcile.Receiving, nil) {
+	for p := range ip.backlog.pending(reconcile.Receiving, nil) {
 		if !slices.ContainsFunc(held, func(path string) bool { return path == p.path || strings.HasPrefix(path, p.path+"/") }) {
 			return false
 		}

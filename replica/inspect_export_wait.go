@@ -10,20 +10,20 @@ import (
 )
 
 // LastOwnChange returns a stamp that grows with each change that this node makes.
-func (r *Replica) LastOwnChange(ctx context.Context) (merkle.Stamp, error) {
-	return loop.Call(ctx, r.loop, func() (merkle.Stamp, error) { return r.catalog.Stamps.Last(), nil })
+func (ip *inspector) LastOwnChange(ctx context.Context) (merkle.Stamp, error) {
+	return loop.Call(ctx, ip.loop, func() (merkle.Stamp, error) { return ip.catalog.Stamps.Last(), nil })
 }
 
 // AwaitQuiet returns LastOwnChange when that is above a stamp, and has been the same for quiet. What arrives from peers
 // does not count, nor do the lock files of editors.
-func (r *Replica) AwaitQuiet(ctx context.Context, above merkle.Stamp, quiet time.Duration) (merkle.Stamp, error) {
+func (ip *inspector) AwaitQuiet(ctx context.Context, above merkle.Stamp, quiet time.Duration) (merkle.Stamp, error) {
 	last, until := above, time.Time{}
-	err := r.loop.AwaitEvery(ctx, time.Hour, func() bool {
-		if stamp := r.lastWork(); stamp > last {
+	err := ip.loop.AwaitEvery(ctx, time.Hour, func() bool {
+		if stamp := ip.publisher.lastWork(); stamp > last {
 			last, until = stamp, time.Now().Add(quiet)
 		}
 		if left := time.Until(until); left > 0 {
-			r.loop.WakeIn(left)
+			ip.loop.WakeIn(left)
 			return false
 		}
 		return last > above
@@ -35,7 +35,7 @@ func (r *Replica) AwaitQuiet(ctx context.Context, above merkle.Stamp, quiet time
 }
 
 // AwaitWaking returns after the next sleep of this machine.
-func (r *Replica) AwaitWaking(ctx context.Context) error {
-	before := sync.OnceValue(r.rollcall.Woke)
-	return r.loop.AwaitEvery(ctx, time.Hour, func() bool { return !before().Equal(r.rollcall.Woke()) })
+func (ip *inspector) AwaitWaking(ctx context.Context) error {
+	before := sync.OnceValue(ip.rollcall.Woke)
+	return ip.loop.AwaitEvery(ctx, time.Hour, func() bool { return !before().Equal(ip.rollcall.Woke()) })
 }

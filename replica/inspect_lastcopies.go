@@ -17,44 +17,44 @@ const (
 )
 
 // LastCopies reports what the other members would lack without a node, which may be this one.
-func (r *Replica) LastCopies(ctx context.Context, node merkle.NodeID) (last control.LastCopies, err error) {
-	if err := r.await(ctx, folder.Below(""), stageFound); err != nil {
+func (ip *inspector) LastCopies(ctx context.Context, node merkle.NodeID) (last control.LastCopies, err error) {
+	if err := ip.await(ctx, folder.Below(""), stageFound); err != nil {
 		return last, err
 	}
 	arriving, cancel := context.WithTimeout(ctx, lastChangesTime)
 	defer cancel()
-	_ = r.WaitConnected(arriving, "") // what has not arrived is listed
+	_ = ip.WaitConnected(arriving, "") // what has not arrived is listed
 
 	var silent, hasFolder bool
 	// These come first: a change that is published meanwhile is then found in the tree.
-	err = r.loop.Do(ctx, func() {
-		hasFolder = !r.sessions.IsWitness(node) && !r.sessions.IsStore(node)
-		if node == r.self {
-			paths := r.unsentPaths()
+	err = ip.loop.Do(ctx, func() {
+		hasFolder = !ip.sessions.IsWitness(node) && !ip.sessions.IsStore(node)
+		if node == ip.self {
+			paths := ip.unsentPaths()
 			last.Unsent, last.UnsentPaths = len(paths), paths[:min(len(paths), maxUnsentPaths)]
-		} else if p := r.peers[node]; p != nil {
-			last.Unsent = r.copies.UnsentAt(p) + r.toReceive(p).Files
+		} else if p := ip.peers[node]; p != nil {
+			last.Unsent = ip.copies.UnsentAt(p) + ip.toReceive(p).Files
 			silent = p.Silence.Absent(time.Now())
 		}
 	})
-	sole, askErr := r.copies.OnlyAt(ctx, node)
+	sole, askErr := ip.copies.OnlyAt(ctx, node)
 	last.Files, last.Bytes, last.Places = sole.Files, sole.Bytes, sole.Places
 	last.Presumed, last.Unasked = hasFolder && (sole.Presumed || silent), sole.Unasked
 	return last, errors.Join(err, askErr)
 }
 
 // unsentPaths lists the paths whose content on this disk may be in no tree, sorted.
-func (r *Replica) unsentPaths() (paths []string) {
-	for p := range r.pending(unsent, nil) {
+func (ip *inspector) unsentPaths() (paths []string) {
+	for p := range ip.backlog.pending(unsent, nil) {
 		paths = append(paths, p.path)
 	}
-	for path, h := range r.paths.holds() {
+	for path, h := range ip.paths.holds() {
 		if h.attrs != nil {
 			paths = append(paths, path)
 		}
 	}
-	for path := range r.paths.with(troubled) {
-		if (r.unreadable(path) || r.inUse(path)) && r.blocksSync(path, "") {
+	for path := range ip.paths.with(troubled) {
+		if (ip.unreadable(path) || ip.inUse(path)) && ip.blocksSync(path, "") {
 			paths = append(paths, path)
 		}
 	}

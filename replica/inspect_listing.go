@@ -48,8 +48,8 @@ func List(ctx context.Context, o ListOptions) (_ survey.Listing, err error) {
 }
 
 // WriteListing implements control.Lister.
-func (r *Replica) WriteListing(ctx context.Context, w io.Writer, exclude []string) error {
-	o := r.o.folder()
+func (ip *inspector) WriteListing(ctx context.Context, w io.Writer, exclude []string) error {
+	o := ip.o.folder()
 	o.Fresh, o.Log = false, slog.New(slog.DiscardHandler)
 	fo, err := folder.Peek(o, exclude)
 	if err == nil {
@@ -59,9 +59,9 @@ func (r *Replica) WriteListing(ctx context.Context, w io.Writer, exclude []strin
 		if err != nil {
 			return survey.Listing{}, err
 		}
-		fo.Root.Seen = r.folder.Shown.Of // the read-only mark of a locked file is no change
-		s := ListOptions{Options: r.o, Folder: fo, Exclude: exclude, Name: r.Name()}.scan()
-		if err := r.copyState(ctx, s); err != nil {
+		fo.Root.Seen = ip.folder.Shown.Of // the read-only mark of a locked file is no change
+		s := ListOptions{Options: ip.o, Folder: fo, Exclude: exclude, Name: ip.Name()}.scan()
+		if err := ip.copyState(ctx, s); err != nil {
 			return survey.Listing{}, err
 		}
 		return s.List(ctx)
@@ -72,34 +72,34 @@ func (r *Replica) WriteListing(ctx context.Context, w io.Writer, exclude []strin
 const listPage = 4096
 
 // copyState gives a dry scan the state that this replica would save now.
-func (r *Replica) copyState(ctx context.Context, s *dryscan.Scan) (err error) {
+func (ip *inspector) copyState(ctx context.Context, s *dryscan.Scan) (err error) {
 	load := func(path string, _ *merkle.Entry) {
-		rec := r.savePath(path).Record
+		rec := ip.savePath(path).Record
 		if rec == nil {
 			return
 		}
 		s.Load(path, *rec)
 		for _, e := range append(rec.Before[:len(rec.Before):len(rec.Before)], rec.Entry) {
 			if e.Live() {
-				s.KeepText(e.Content, r.bases.InMemory(e.Content))
+				s.KeepText(e.Content, ip.bases.InMemory(e.Content))
 			}
 		}
 	}
 	for part, more := (merkle.Listing{Deleted: true}), true; more; {
-		if more, err = r.catalog.ListPage(ctx, &part, listPage, load); err != nil {
+		if more, err = ip.catalog.ListPage(ctx, &part, listPage, load); err != nil {
 			return err
 		}
 	}
-	return r.loop.Do(ctx, func() {
+	return ip.loop.Do(ctx, func() {
 		for _, f := range []fact{onHold, leftBehind} { // these may have no entry
-			for path := range r.paths.with(f) {
+			for path := range ip.paths.with(f) {
 				load(path, nil)
 			}
 		}
-		meta := r.meta(false)
-		meta.Reserved = r.catalog.Stamps.Last()
-		s.Resume(*meta, r.lineage.Clone(), r.tick)
-		if r.pause.On() {
+		meta := ip.meta(false)
+		meta.Reserved = ip.catalog.Stamps.Last()
+		s.Resume(*meta, ip.lineage.Clone(), ip.tick)
+		if ip.pause.On() {
 			s.Note("the folder is paused; the list shows the pass after resonate resume")
 		}
 	})

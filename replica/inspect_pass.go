@@ -15,29 +15,29 @@ import (
 )
 
 // AwaitBases returns when the bases for later merges are stored. A node that is about to exit has little time for that.
-func (r *Replica) AwaitBases(ctx context.Context) error { return r.bases.Await(ctx) }
+func (ip *inspector) AwaitBases(ctx context.Context) error { return ip.bases.Await(ctx) }
 
 // AfterPass reports what differs from the peer with that ID because of this side, and what was merged here since a
 // time. It first waits until the peer has the git refs that were repaired here since then.
-func (r *Replica) AfterPass(ctx context.Context, id string, since time.Time) (side control.PassSide, err error) {
-	undelivered := r.deliverRepairs(ctx, id, since)
-	census, err := r.copies.Census(ctx)
+func (ip *inspector) AfterPass(ctx context.Context, id string, since time.Time) (side control.PassSide, err error) {
+	undelivered := ip.deliverRepairs(ctx, id, since)
+	census, err := ip.copies.Census(ctx)
 	if err != nil {
 		return side, err
 	}
 	side.Ignored, side.NotSelected, side.NotDownloaded = census.Ignored, census.NotSelected, census.NotDownloaded
-	if side.Differences, side.DifferencesMore, err = r.notApplied(ctx, id); err != nil {
+	if side.Differences, side.DifferencesMore, err = ip.notApplied(ctx, id); err != nil {
 		return side, err
 	}
-	err = r.loop.Do(ctx, func() {
+	err = ip.loop.Do(ctx, func() {
 		for _, path := range census.Refused {
-			side.Differences = append(side.Differences, control.PassDifference{Path: path, Kind: "refused", Cause: r.shelf.Explain(path).Cause()})
+			side.Differences = append(side.Differences, control.PassDifference{Path: path, Kind: "refused", Cause: ip.shelf.Explain(path).Cause()})
 		}
-		side.Differences = slices.Concat(side.Differences, r.notSent(), undelivered)
-		for _, w := range r.rules.Warnings() {
-			r.log.Warn(w.Cause, "path", w.Path, "remedy", w.Remedy)
+		side.Differences = slices.Concat(side.Differences, ip.notSent(), undelivered)
+		for _, w := range ip.rules.Warnings() {
+			ip.log.Warn(w.Cause, "path", w.Path, "remedy", w.Remedy)
 		}
-		for _, path := range r.audit.MergedSince(since) {
+		for _, path := range ip.audit.MergedSince(since) {
 			side.Merged = append(side.Merged, control.PassMerge{Path: path})
 		}
 	})
@@ -52,7 +52,7 @@ const repairsTime = 30 * time.Second
 
 // deliverRepairs waits until the peer with that ID has the repairs of git repositories that were made here since a
 // time, and lists those that it still lacks. It skips a peer that has not been in sync during this session.
-func (r *Replica) deliverRepairs(ctx context.Context, id string, since time.Time) (left []control.PassDifference) {
+func (ip *inspector) deliverRepairs(ctx context.Context, id string, since time.Time) (left []control.PassDifference) {
 	node, err := merkle.ParseNodeID(id)
 	if err != nil {
 		return nil
@@ -60,14 +60,14 @@ func (r *Replica) deliverRepairs(ctx context.Context, id string, since time.Time
 	ctx, cancel := context.WithTimeout(ctx, repairsTime)
 	defer cancel()
 	var p *peer
-	dirs, _ := loop.Call(ctx, r.loop, func() ([]string, error) {
-		if p = r.peers[node]; p == nil || !p.WasEqual && !r.sessions.InSync(p) {
+	dirs, _ := loop.Call(ctx, ip.loop, func() ([]string, error) {
+		if p = ip.peers[node]; p == nil || !p.WasEqual && !ip.sessions.InSync(p) {
 			return nil, nil
 		}
-		return r.git.RepairedSince(since), nil
+		return ip.git.RepairedSince(since), nil
 	})
 	for _, dir := range dirs {
-		if err := (rollcallHost{r}).AwaitTaken(ctx, p, dir); err != nil {
+		if err := (rollcallHost{ip}).AwaitTaken(ctx, p, dir); err != nil {
 			cause := "the peer has not confirmed the merged git refs (sync again)"
 			left = append(left, control.PassDifference{Path: dir, Kind: "problem", Cause: cause})
 		}
@@ -76,15 +76,15 @@ func (r *Replica) deliverRepairs(ctx context.Context, id string, since time.Time
 }
 
 // notApplied lists, on a send-only node, the changes of the peer with that ID.
-func (r *Replica) notApplied(ctx context.Context, id string) (list []control.PassDifference, more int, err error) {
+func (ip *inspector) notApplied(ctx context.Context, id string) (list []control.PassDifference, more int, err error) {
 	node, err := merkle.ParseNodeID(id)
-	if err != nil || r.o.Mode != Send {
+	if err != nil || ip.o.Mode != Send {
 		return nil, 0, nil
 	}
-	p, err := loop.Call(ctx, r.loop, func() (*peer, error) { return r.peers[node], nil })
+	p, err := loop.Call(ctx, ip.loop, func() (*peer, error) { return ip.peers[node], nil })
 	var untaken []copies.Untaken
 	if p != nil {
-		untaken, more, err = r.copies.Untaken(ctx, p)
+		untaken, more, err = ip.copies.Untaken(ctx, p)
 	}
 	for _, u := range untaken {
 		cause := changeWord(u.Here, u.There) + " by the peer, and this node is send-only"
@@ -94,20 +94,20 @@ func (r *Replica) notApplied(ctx context.Context, id string) (list []control.Pas
 }
 
 // notSent lists the held changes, and the user's paths that have a problem.
-func (r *Replica) notSent() (list []control.PassDifference) {
-	for path, h := range r.paths.holds() {
-		cause := r.describe(h).Cause
-		if h.local() && r.o.Mode == Receive && !h.Reverting {
-			cause = changeWord(r.tree.Get(path).Live(), h.attrs != nil) + " locally, and this node is receive-only"
+func (ip *inspector) notSent() (list []control.PassDifference) {
+	for path, h := range ip.paths.holds() {
+		cause := ip.describe(h).Cause
+		if h.local() && ip.o.Mode == Receive && !h.Reverting {
+			cause = changeWord(ip.tree.Get(path).Live(), h.attrs != nil) + " locally, and this node is receive-only"
 		}
 		list = append(list, control.PassDifference{Path: path, Kind: "held", Cause: cause})
 	}
-	for path := range r.paths.with(troubled) {
+	for path := range ip.paths.with(troubled) {
 		if !filepath.IsAbs(path) && !folder.IsOurs(path) && path != lostAndFound {
-			list = append(list, control.PassDifference{Path: path, Kind: "problem", Cause: r.problems.First(path).Cause})
+			list = append(list, control.PassDifference{Path: path, Kind: "problem", Cause: ip.problems.First(path).Cause})
 		}
 	}
-	for _, p := range r.rules.Missing(&r.catalog.Tree) {
+	for _, p := range ip.rules.Missing(&ip.catalog.Tree) {
 		list = append(list, control.PassDifference{Path: p.Path, Kind: "problem", Cause: p.Cause + " (" + p.Remedy + ")"})
 	}
 	return list

@@ -25,85 +25,85 @@ var _ control.Daemon = (*Replica)(nil)
 const fullCopyTime = 500 * time.Millisecond
 
 // Status implements control.Daemon.
-func (r *Replica) Status(ctx context.Context) (control.Status, error) {
-	s, settled, err := r.statusNow(ctx)
+func (ip *inspector) Status(ctx context.Context) (control.Status, error) {
+	s, settled, err := ip.statusNow(ctx)
 	if err != nil || settled {
 		return s, err
 	}
 	asking, cancel := context.WithTimeout(ctx, fullCopyTime)
 	defer cancel()
-	_ = r.loop.Await(asking, r.fullCopies.Settled) // a later status shows a late answer
-	s, _, err = r.statusNow(ctx)
+	_ = ip.loop.Await(asking, ip.fullCopies.Settled) // a later status shows a late answer
+	s, _, err = ip.statusNow(ctx)
 	return s, err
 }
 
-func (r *Replica) hasFullCopy(ctx context.Context, p *peer) (full, answered bool) {
-	v := r.copies.Check(ctx, []*peer{p}, "")[0]
+func (ip *inspector) hasFullCopy(ctx context.Context, p *peer) (full, answered bool) {
+	v := ip.copies.Check(ctx, []*peer{p}, "")[0]
 	return v.Has == copies.Yes, v.Has != copies.Unknown
 }
 
 // statusNow returns the status, and whether it lacks no answer of a peer.
-func (r *Replica) statusNow(ctx context.Context) (s control.Status, settled bool, err error) {
-	if r.o.Network != nil {
-		s.Listen, s.Peers = r.o.Network()
+func (ip *inspector) statusNow(ctx context.Context) (s control.Status, settled bool, err error) {
+	if ip.o.Network != nil {
+		s.Listen, s.Peers = ip.o.Network()
 	}
-	if r.o.Store != nil {
-		s.Store = r.o.Store()
+	if ip.o.Store != nil {
+		s.Store = ip.o.Store()
 	}
-	s.Version, s.Started, s.Mode, s.History = r.o.Version, r.started, r.o.Mode.String(), r.keeper.Size()
-	if r.o.Witness {
+	s.Version, s.Started, s.Mode, s.History = ip.o.Version, ip.started, ip.o.Mode.String(), ip.keeper.Size()
+	if ip.o.Witness {
 		s.Mode = "witness"
 	}
-	err = r.loop.DoFirst(ctx, func() {
-		r.status(&s)
-		r.fullCopies.Mark(&s)
-		settled = r.fullCopies.Settled()
+	err = ip.loop.DoFirst(ctx, func() {
+		ip.status(&s)
+		ip.fullCopies.Mark(&s)
+		settled = ip.fullCopies.Settled()
 	})
 	return s, settled, err
 }
 
-func (r *Replica) status(s *control.Status) {
-	s.Locks, s.Paused, s.Held, s.Recovered = r.permits.Warning(), r.pause.Status(), r.heldList(), r.lineage.Notices()
-	s.Progress, s.Transfers = r.progress()
-	s.OnDemand = r.onDemand()
-	s.NotStored = r.copies.NotStored(s.Progress != nil || r.catalog.DirtyCount() > muchWork)
-	s.Refused = r.paths.count(partlyRefused)
-	s.Problems = make([]control.Problem, 0, r.paths.count(troubled)+s.Refused)
-	for _, path := range r.paths.sorted(troubled) {
-		s.Problems = r.problems.Append(s.Problems, path)
+func (ip *inspector) status(s *control.Status) {
+	s.Locks, s.Paused, s.Held, s.Recovered = ip.permits.Warning(), ip.pause.Status(), ip.approvals.heldList(), ip.lineage.Notices()
+	s.Progress, s.Transfers = ip.progress()
+	s.OnDemand = ip.lazyFiles.onDemand()
+	s.NotStored = ip.copies.NotStored(s.Progress != nil || ip.catalog.DirtyCount() > muchWork)
+	s.Refused = ip.paths.count(partlyRefused)
+	s.Problems = make([]control.Problem, 0, ip.paths.count(troubled)+s.Refused)
+	for _, path := range ip.paths.sorted(troubled) {
+		s.Problems = ip.problems.Append(s.Problems, path)
 	}
 	for i, p := range s.Problems {
-		s.Problems[i].NoRoom = r.lacksRoom(p.Path)
+		s.Problems[i].NoRoom = ip.backlog.lacksRoom(p.Path)
 	}
-	s.NoRoom.Files, s.NoRoom.Bytes = r.missingRoom()
-	for _, path := range r.paths.sorted(partlyRefused) {
-		s.Problems = append(s.Problems, *r.at(path).refusal)
+	s.NoRoom.Files, s.NoRoom.Bytes = ip.backlog.missingRoom()
+	for _, path := range ip.paths.sorted(partlyRefused) {
+		s.Problems = append(s.Problems, *ip.at(path).refusal)
 	}
-	r.rollcall.Tend(time.Now()) // after a sleep, this may come before the first turn
-	atPeers := r.copies.InUseAtPeers()
+	ip.rollcall.Tend(time.Now()) // after a sleep, this may come before the first turn
+	atPeers := ip.copies.InUseAtPeers()
 	s.Problems = append(s.Problems, atPeers...)
-	watching := r.watcher.Status()
-	r.reporter.Complete(s, report.Work{
-		Blocked: r.blockedAt(""), Watcher: watching, ToReceive: r.toReceive, Scanned: r.catalog.Scanned(),
-		Holding: r.busy(reconcile.Holding), Moving: r.busy(flowing | comparing), Withheld: r.busy(reconcile.Withheld),
-		Checking: r.rollcall.Checking, Woke: r.rollcall.Woke(), AddReports: r.copies.AddShortfalls, StoresTree: r.copies.StoresTree,
-		Stuck:           r.stuck() || len(atPeers) > 0 && r.awaitsOnly(atPeers),
-		BlockedOutbound: r.blockedOutbound, Unpublished: func() []string { return r.paths.sorted(unpublished) },
-		Local:   r.paths.count(onHold) + r.paths.count(changedHere),
-		Unsent:  r.busy(unsent|reconcile.Settling) || watching.Delayed > 0,
-		Syncing: r.uncertain() || r.reread.Len(reread.Boot) > 0 || r.busy(unsettled|mergingRefs|reconcile.AnyWork&^reconcile.Withheld),
+	watching := ip.watcher.Status()
+	ip.reporter.Complete(s, report.Work{
+		Blocked: ip.blockedAt(""), Watcher: watching, ToReceive: ip.toReceive, Scanned: ip.catalog.Scanned(),
+		Holding: ip.backlog.busy(reconcile.Holding), Moving: ip.backlog.busy(flowing | comparing), Withheld: ip.backlog.busy(reconcile.Withheld),
+		Checking: ip.rollcall.Checking, Woke: ip.rollcall.Woke(), AddReports: ip.copies.AddShortfalls, StoresTree: ip.copies.StoresTree,
+		Stuck:           ip.stuck() || len(atPeers) > 0 && ip.awaitsOnly(atPeers),
+		BlockedOutbound: ip.blockedOutbound, Unpublished: func() []string { return ip.paths.sorted(unpublished) },
+		Local:   ip.paths.count(onHold) + ip.paths.count(changedHere),
+		Unsent:  ip.backlog.busy(unsent|reconcile.Settling) || watching.Delayed > 0,
+		Syncing: ip.uncertain() || ip.reread.Len(reread.Boot) > 0 || ip.backlog.busy(unsettled|mergingRefs|reconcile.AnyWork&^reconcile.Withheld),
 	})
 }
 
 // stuck reports whether work with peers is left and none of it can proceed. Then each incoming version has a reported
 // problem, and each outgoing path is ignored here, so that peers must get it from others.
-func (r *Replica) stuck() bool {
-	if r.busy(reconcile.Hashing | reconcile.Publishing | reconcile.Settling | reconcile.Expected | comparing) {
+func (ip *inspector) stuck() bool {
+	if ip.backlog.busy(reconcile.Hashing | reconcile.Publishing | reconcile.Settling | reconcile.Expected | comparing) {
 		return false
 	}
-	left := r.paths.count(inbound) + r.notes.Due.Len()
-	for _, p := range r.peers {
-		if left += p.Unacked(); p.Queued() > 0 || !p.AllUnacked(r.catalog.IgnoresKnown) {
+	left := ip.paths.count(inbound) + ip.notes.Due.Len()
+	for _, p := range ip.peers {
+		if left += p.Unacked(); p.Queued() > 0 || !p.AllUnacked(ip.catalog.IgnoresKnown) {
 			return false
 		}
 	}
@@ -111,10 +111,10 @@ func (r *Replica) stuck() bool {
 }
 
 // awaitsOnly reports whether no work is left but the files that are in use at peers, and their renames.
-func (r *Replica) awaitsOnly(inUse []control.Problem) bool {
+func (ip *inspector) awaitsOnly(inUse []control.Problem) bool {
 	var renames []string
 	for _, p := range inUse {
-		for _, n := range r.notes.Notes.From(p.Path) {
+		for _, n := range ip.notes.Notes.From(p.Path) {
 			renames = append(renames, n.Path, n.From, n.To)
 		}
 	}
@@ -124,13 +124,13 @@ func (r *Replica) awaitsOnly(inUse []control.Problem) bool {
 			return folder.Below(path)(p.Path) || slices.Contains(unit.Companions(p.Path), path)
 		})
 	}
-	owes := func(id merkle.NodeID) bool { return r.sessions.OwesAt(r.peers[id], isOther) }
-	return !r.busy(flowing|comparing) && !anyKey(r.peers, owes)
+	owes := func(id merkle.NodeID) bool { return ip.sessions.OwesAt(ip.peers[id], isOther) }
+	return !ip.backlog.busy(flowing|comparing) && !anyKey(ip.peers, owes)
 }
 
 // toReceive counts what is still to be received from a peer.
-func (r *Replica) toReceive(p *peer) (receive control.Work) {
-	for _, queue := range r.paths.queues() {
+func (ip *inspector) toReceive(p *peer) (receive control.Work) {
+	for _, queue := range ip.paths.queues() {
 		for _, in := range queue {
 			if slices.Contains(in.from, p) {
 				receive.Files++
@@ -146,26 +146,26 @@ func (r *Replica) toReceive(p *peer) (receive control.Work) {
 }
 
 // progress describes long work, or returns nil if there is none. It also names some files on their way.
-func (r *Replica) progress() (_ *control.Progress, names progress.Names) {
+func (ip *inspector) progress() (_ *control.Progress, names progress.Names) {
 	now := time.Now()
-	awaited := func(path string) bool { return r.sessions.Awaits(path) || r.at(path).is(unpublished) }
-	peers, large := r.sessions.Progress(), r.blocks.Underway(now, awaited)
+	awaited := func(path string) bool { return ip.sessions.Awaits(path) || ip.at(path).is(unpublished) }
+	peers, large := ip.sessions.Progress(), ip.blocks.Underway(now, awaited)
 	sending := progress.Sending(peers, large, now)
-	if !r.catalog.Scanned() || r.filesUnread() >= progress.LongFiles && sending == nil {
-		return progress.Scan(r.tree.Root(), r.filesUnread()), nil
+	if !ip.catalog.Scanned() || ip.scanner.filesUnread() >= progress.LongFiles && sending == nil {
+		return progress.Scan(ip.tree.Root(), ip.scanner.filesUnread()), nil
 	}
-	arrived := r.arrived()
-	receiving := r.received.Report(arrived, now)
+	arrived := ip.arrived()
+	receiving := ip.received.Report(arrived, now)
 	if receiving != nil {
 		names = arrived.Fetching
 	}
 	names.AddSent(peers, large, now)
-	return cmp.Or(receiving, sending, r.reread.Report(now)), names
+	return cmp.Or(receiving, sending, ip.reread.Report(now)), names
 }
 
 // arrived counts what has been received of the files that are not in place yet.
-func (r *Replica) arrived() (p progress.Partial) {
-	for s := range r.pending(arriving, nil) {
+func (ip *inspector) arrived() (p progress.Partial) {
+	for s := range ip.backlog.pending(arriving, nil) {
 		for _, in := range s.incoming {
 			switch {
 			case in.content.Ready():
@@ -179,8 +179,8 @@ func (r *Replica) arrived() (p progress.Partial) {
 			}
 		}
 	}
-	for _, j := range r.fetcher.Prefetches() {
-		announced := r.at(j.Path).is(inbound)
+	for _, j := range ip.backlog.fetcher.Prefetches() {
+		announced := ip.at(j.Path).is(inbound)
 		p.Offered(j.Entry, j.Since, announced)
 		if !announced {
 			p.AddJob(j.Path, j.Entry.Size, j.Job)
@@ -190,15 +190,15 @@ func (r *Replica) arrived() (p progress.Partial) {
 }
 
 // Why implements control.Daemon.
-func (r *Replica) Why(ctx context.Context, path string) (control.Why, error) {
-	w, ask, err := r.explain(ctx, path)
+func (ip *inspector) Why(ctx context.Context, path string) (control.Why, error) {
+	w, ask, err := ip.explain(ctx, path)
 	if err != nil {
 		return w, err
 	}
-	if v := r.copies.CheckSelf(ctx, path); v.Has == copies.No {
+	if v := ip.copies.CheckSelf(ctx, path); v.Has == copies.No {
 		w.NotStored = v.Cause
 	}
-	for i, v := range r.copies.Check(ctx, ask, path) {
+	for i, v := range ip.copies.Check(ctx, ask, path) {
 		at := slices.IndexFunc(w.Peers, func(h control.PeerHas) bool { return h.ID == ask[i].ID.String() })
 		w.Peers[at].Has, w.Peers[at].Cause = v.Has, v.Cause
 	}
@@ -206,45 +206,45 @@ func (r *Replica) Why(ctx context.Context, path string) (control.Why, error) {
 }
 
 // WhyLocal implements control.LocalExplainer.
-func (r *Replica) WhyLocal(ctx context.Context, path string) (control.Why, error) {
-	w, _, err := r.explain(ctx, path)
+func (ip *inspector) WhyLocal(ctx context.Context, path string) (control.Why, error) {
+	w, _, err := ip.explain(ctx, path)
 	return w, err
 }
 
 // explain returns what this node knows of a path, and the peers that may store it.
-func (r *Replica) explain(ctx context.Context, path string) (w control.Why, ask []*peer, err error) {
+func (ip *inspector) explain(ctx context.Context, path string) (w control.Why, ask []*peer, err error) {
 	if path == "" {
 		return w, nil, fmt.Errorf("want a path inside the folder: %w", control.ErrBadArgument)
 	}
 	if err := catalog.CheckPath(path); err != nil {
 		return w, nil, err
 	}
-	if err := r.loop.Do(ctx, func() { w, ask = r.reporter.Why(path, r.stateAt(path)) }); err != nil {
+	if err := ip.loop.Do(ctx, func() { w, ask = ip.reporter.Why(path, ip.stateAt(path)) }); err != nil {
 		return w, nil, err
 	}
-	err = r.reporter.CountKept(&w)
+	err = ip.reporter.CountKept(&w)
 	return w, ask, err
 }
 
 // stateAt gathers the work in progress at a path.
-func (r *Replica) stateAt(path string) *report.PathState {
-	p := r.at(path)
-	next, text := r.explainNext(path, time.Now())
+func (ip *inspector) stateAt(path string) *report.PathState {
+	p := ip.at(path)
+	next, text := ip.planner.explainNext(path, time.Now())
 	s := &report.PathState{
-		Next: text, Problem: r.problems.First(path), Scanned: r.catalog.Scanned(), Unpublished: p.is(unpublished), Unsent: next.Left&unsent != 0,
+		Next: text, Problem: ip.problems.First(path), Scanned: ip.catalog.Scanned(), Unpublished: p.is(unpublished), Unsent: next.Left&unsent != 0,
 		Arriving: next.Left&arriving != 0, DeletePending: p.is(deletePending),
 	}
-	if r.isShelved(path) {
-		s.Shelved = r.shelf.Explain(path)
+	if ip.isShelved(path) {
+		s.Shelved = ip.shelf.Explain(path)
 	}
 	if p.held != nil {
-		item := r.describe(p.held)
+		item := ip.describe(p.held)
 		s.Held = &item
 	}
 	add := func(in *incoming, waits string) {
 		s.Incoming = append(s.Incoming, report.Incoming{Entry: in.theirs, From: in.from, Since: in.came, Waits: waits})
 	}
-	if in := r.carrier(path); in != nil {
+	if in := ip.paths.carrier(path); in != nil {
 		add(in.bundle.version(path), "it arrives with its directory")
 	}
 	for i, in := range p.incoming {

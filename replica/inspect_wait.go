@@ -21,34 +21,34 @@ import (
 const deliveryInterval = 20 * time.Millisecond
 
 // Wait implements control.Daemon.
-func (r *Replica) Wait(ctx context.Context, path string) error {
-	return r.wait(ctx, &waiter{path: path})
+func (ip *inspector) Wait(ctx context.Context, path string) error {
+	return ip.wait(ctx, &waiter{path: path})
 }
 
 // WaitSent is Wait for a caller that asks the peers about their side itself.
-func (r *Replica) WaitSent(ctx context.Context, path string) error {
-	return r.wait(ctx, &waiter{path: path, oneWay: true, scanned: r.endsSoon()})
+func (ip *inspector) WaitSent(ctx context.Context, path string) error {
+	return ip.wait(ctx, &waiter{path: path, oneWay: true, scanned: ip.endsSoon()})
 }
 
 // WaitConnected is Wait for a caller that has another place for the changes: no peer needs to be connected.
-func (r *Replica) WaitConnected(ctx context.Context, path string) error {
-	return r.wait(ctx, &waiter{path: path, alone: true})
+func (ip *inspector) WaitConnected(ctx context.Context, path string) error {
+	return ip.wait(ctx, &waiter{path: path, alone: true})
 }
 
 // WaitMajority implements control.Daemon.
-func (r *Replica) WaitMajority(ctx context.Context, path string) error {
+func (ip *inspector) WaitMajority(ctx context.Context, path string) error {
 	asking, cancel := context.WithCancel(ctx)
 	defer cancel()
-	hasStore := r.o.Store != nil && r.o.Store() != nil // which may be the only other member
-	return r.wait(ctx, &waiter{path: path, majority: r.copies.Poll(asking, path), alone: hasStore})
+	hasStore := ip.o.Store != nil && ip.o.Store() != nil // which may be the only other member
+	return ip.wait(ctx, &waiter{path: path, majority: ip.copies.Poll(asking, path), alone: hasStore})
 }
 
 // wait returns when the changes at and below w.path are delivered. If ctx ends first, the error says what is missing.
-func (r *Replica) wait(ctx context.Context, w *waiter) error {
+func (ip *inspector) wait(ctx context.Context, w *waiter) error {
 	w.covers, w.upTo = folder.Below(w.path), stageDelivered
-	switch err := r.awaitWith(ctx, w); {
+	switch err := ip.awaitWith(ctx, w); {
 	case err == nil:
-		r.mountLocks.Settle(ctx)
+		ip.mountLocks.Settle(ctx)
 		return nil
 	case errors.Is(err, ErrStopped), err == w.why:
 		return err
@@ -65,17 +65,17 @@ func waitEnded(ctx context.Context, err error) error {
 }
 
 // unsettledFor returns why the folder may have changes for a waiter that are not published, or nil.
-func (r *Replica) unsettledFor(w *waiter) error {
+func (ip *inspector) unsettledFor(w *waiter) error {
 	switch {
-	case !w.scanned && r.scanIsDue():
+	case !w.scanned && ip.scanner.scanIsDue():
 		return errComparing
-	case w.path == "" && r.reread.Len(reread.Boot) > 0:
-		return fmt.Errorf("the machine was not shut down cleanly: files are being read again, %d are left", r.reread.Len(reread.Boot))
-	case r.busyAt(unsent|reconcile.Settling, w.covers):
-		return r.whyUnsent(w.covers)
-	case r.uncertain():
+	case w.path == "" && ip.reread.Len(reread.Boot) > 0:
+		return fmt.Errorf("the machine was not shut down cleanly: files are being read again, %d are left", ip.reread.Len(reread.Boot))
+	case ip.backlog.busyAt(unsent|reconcile.Settling, w.covers):
+		return ip.whyUnsent(w.covers)
+	case ip.uncertain():
 		return errors.New("a disk write failed: recently written files are being read again")
-	case r.busyAt(reconcile.Holding, w.covers):
+	case ip.backlog.busyAt(reconcile.Holding, w.covers):
 		return errors.New("changes are held: resonate held approve, or resonate held revert")
 	}
 	return nil
@@ -83,46 +83,46 @@ func (r *Replica) unsettledFor(w *waiter) error {
 
 // awaitsPublishing reports whether the changes of a waiter are not known to be published. They include the repairs of
 // git repositories that this node makes during the wait.
-func (r *Replica) awaitsPublishing(w *waiter) bool {
-	return w.since.IsZero() || slices.ContainsFunc(r.git.RepairedSince(w.since), w.covers)
+func (ip *inspector) awaitsPublishing(w *waiter) bool {
+	return w.since.IsZero() || slices.ContainsFunc(ip.git.RepairedSince(w.since), w.covers)
 }
 
 // undelivered returns why the changes of a waiter have not reached stageDelivered, or nil.
-func (r *Replica) undelivered(w *waiter) error {
-	if r.awaitsPublishing(w) {
-		if err := r.unsettledFor(w); err != nil {
+func (ip *inspector) undelivered(w *waiter) error {
+	if ip.awaitsPublishing(w) {
+		if err := ip.unsettledFor(w); err != nil {
 			return err
 		}
 		w.since = time.Now()
 		w.call.End()
 		if w.majority != nil {
-			w.call = r.rollcall.ForAnswer(w.path)
+			w.call = ip.rollcall.ForAnswer(w.path)
 		} else {
-			w.call = r.rollcall.ForChanges(w.path)
+			w.call = ip.rollcall.ForChanges(w.path)
 		}
-		for _, p := range r.peers {
-			r.sessions.FlushHeld(p)
-			r.sessions.Pump(p)
+		for _, p := range ip.peers {
+			ip.sessions.FlushHeld(p)
+			ip.sessions.Pump(p)
 		}
 	}
 	switch {
 	case w.alone:
-	case len(r.peers) == 0 && (len(r.members) > 0 || r.expectsPeers()):
+	case len(ip.peers) == 0 && (len(ip.members) > 0 || ip.expectsPeers()):
 		return errors.New("no peer is connected")
-	case len(r.peers) > 0 && !r.sessions.AnyAccepts():
+	case len(ip.peers) > 0 && !ip.sessions.AnyAccepts():
 		return errors.New("no connected peer accepts changes: all are send-only")
 	}
-	if err := r.lostAt(w.covers); err != nil {
+	if err := ip.backlog.lostAt(w.covers); err != nil {
 		return err
 	}
-	if err := r.blockedAt(w.path); err != nil {
+	if err := ip.blockedAt(w.path); err != nil {
 		return fmt.Errorf("sync is blocked: %w", err)
 	}
 	if w.majority != nil {
-		return r.copies.LackingCopies(w.path, w.since, w.lacks)
+		return ip.copies.LackingCopies(w.path, w.since, w.lacks)
 	}
-	err := r.copies.Lacking(w.path, w.since)
-	for _, p := range r.copies.InUseAtPeers() {
+	err := ip.copies.Lacking(w.path, w.since)
+	for _, p := range ip.copies.InUseAtPeers() {
 		if err != nil && w.covers(p.Path) {
 			return fmt.Errorf("%w: %s: %s", err, p.Path, p.Cause)
 		}
@@ -130,14 +130,14 @@ func (r *Replica) undelivered(w *waiter) error {
 	if w.oneWay {
 		return err
 	}
-	return cmp.Or(err, w.call.Missing(), r.undownloaded(w.covers))
+	return cmp.Or(err, w.call.Missing(), ip.undownloaded(w.covers))
 }
 
 // undownloaded returns an error if a covered path is in the tree and belongs on this disk, but has not arrived, as
 // after a pin. No peer knows of such a download.
-func (r *Replica) undownloaded(covers func(string) bool) error {
-	for path, p := range r.paths.with(inbound) {
-		if in := p.first(); in.own && covers(path) && !r.isOnlyDemanded(in) {
+func (ip *inspector) undownloaded(covers func(string) bool) error {
+	for path, p := range ip.paths.with(inbound) {
+		if in := p.first(); in.own && covers(path) && !ip.backlog.isOnlyDemanded(in) {
 			return fmt.Errorf("%s is not downloaded yet", path)
 		}
 	}
@@ -157,14 +157,14 @@ func (w *waiter) lacks(p *peer) string {
 }
 
 // whyUnsent returns why the covered changes are not sent yet. It names one, preferably one with a problem.
-func (r *Replica) whyUnsent(covers func(string) bool) error {
-	for path, p := range r.paths.with(troubled) {
+func (ip *inspector) whyUnsent(covers func(string) bool) error {
+	for path, p := range ip.paths.with(troubled) {
 		if p.is(changedHere|beingRead) && covers(path) {
-			return fmt.Errorf("%s: %s", path, r.problems.First(path).Cause)
+			return fmt.Errorf("%s: %s", path, ip.problems.First(path).Cause)
 		}
 	}
-	for p := range r.pending(unsent|reconcile.Settling, covers) {
-		s := r.next(p.path, time.Now())
+	for p := range ip.backlog.pending(unsent|reconcile.Settling, covers) {
+		s := ip.planner.next(p.path, time.Now())
 		if s.For == reconcile.ForCommand {
 			return fmt.Errorf("%s was changed by a command under a lock: its changes are sent when it exits", p.path)
 		}

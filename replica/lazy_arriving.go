@@ -18,71 +18,71 @@ import (
 const takeEntryAfter = 250 * time.Millisecond
 
 // maySupply reports whether a peer can be expected to send a content that none has announced.
-func (r *Replica) maySupply(e *merkle.Entry, now time.Time) bool {
-	if writer := r.peers[e.Version.Origin().Node]; writer != nil {
+func (lz *lazyFiles) maySupply(e *merkle.Entry, now time.Time) bool {
+	if writer := lz.peers[e.Version.Origin().Node]; writer != nil {
 		return !writer.Silence.Absent(now)
 	}
-	return anyKey(r.peers, func(id merkle.NodeID) bool { return !r.peers[id].Silence.Absent(now) })
+	return anyKey(lz.peers, func(id merkle.NodeID) bool { return !lz.peers[id].Silence.Absent(now) })
 }
 
 // takeEntries takes the entries of the covered paths that wait for nothing but their transfers.
-func (r *Replica) takeEntries(covers func(string) bool) {
+func (lz *lazyFiles) takeEntries(covers func(string) bool) {
 	now := time.Now()
 	var paths []string
-	for path, p := range r.paths.with(inbound) {
-		if covers(path) && now.Sub(p.first().came) >= takeEntryAfter && !p.is(unpublished) && r.expected.At(path) != nil {
+	for path, p := range lz.paths.with(inbound) {
+		if covers(path) && now.Sub(p.first().came) >= takeEntryAfter && !p.is(unpublished) && lz.expected.At(path) != nil {
 			paths = append(paths, path)
 		}
 	}
 	slices.Sort(paths)
 	for _, path := range paths {
-		r.tryTakeEntry(r.at(path).first(), now)
+		lz.tryTakeEntry(lz.at(path).first(), now)
 	}
-	r.expected.Update()
+	lz.expected.Update()
 }
 
 // tryTakeEntry is takeEntry for the first version of a path, if that is allowed. It drops one that is overtaken.
-func (r *Replica) tryTakeEntry(in *incoming, now time.Time) {
-	if r.o.Mode != Both || !in.awaitsBytes() || !in.standsAlone() {
+func (lz *lazyFiles) tryTakeEntry(in *incoming, now time.Time) {
+	if lz.o.Mode != Both || !in.awaitsBytes() || !in.standsAlone() {
 		return
 	}
-	f := r.facts(in.path, r.at(in.path), now)
+	f := lz.backlog.facts(in.path, lz.at(in.path), now)
 	f.Told.Fetching, f.Told.Pause, f.Told.Awaits = false, 0, ""
-	switch s := r.decide(&f, now); {
+	switch s := lz.planner.decide(&f, now); {
 	case f.Told.Overtaken:
-		r.endIncoming(in)
-	case s.Do == reconcile.DoFetch && s.Plan == reconcile.Plan{Entry: in.theirs} && r.mayTakeEntry(in, &f, now):
-		r.takeEntry(in)
-		r.fetchAbsent(in.path)
+		lz.receiver.endIncoming(in)
+	case s.Do == reconcile.DoFetch && s.Plan == reconcile.Plan{Entry: in.theirs} && lz.mayTakeEntry(in, &f, now):
+		lz.takeEntry(in)
+		lz.backlog.fetchAbsent(in.path)
 	default:
 		return
 	}
-	r.loop.WakeIn(0)
+	lz.loop.WakeIn(0)
 }
 
 // takeEntry puts a version into the tree without its content.
-func (r *Replica) takeEntry(in *incoming) {
-	r.unfetch(in)
-	r.applyIgnored(in, reconcile.Plan{Entry: in.theirs})
-	if rec := r.catalog.Record(in.path); rec != nil {
+func (lz *lazyFiles) takeEntry(in *incoming) {
+	lz.backlog.unfetch(in)
+	lz.applier.applyIgnored(in, reconcile.Plan{Entry: in.theirs})
+	if rec := lz.catalog.Record(in.path); rec != nil {
 		rec.Ignored = false
 	}
 	if b := in.inBatch; b != nil {
 		delete(b.parts, in)
 		in.inBatch = nil
 	}
-	r.endIncoming(in)
+	lz.receiver.endIncoming(in)
 }
 
 // isRemovable reports whether the file that is expected at a path can enter the tree in the moment of its deletion.
 // That also holds for a file of a batch, or one with hard links, which must not enter early: the others end as if it
 // had been deleted after its arrival. It does not hold in a unit. The database on this disk needs its journal until it
 // is replaced, and a peer restores the git objects that a node deletes before it has seen the refs.
-func (r *Replica) isRemovable(path string) bool {
-	p, v, now := r.at(path), r.expected.At(path), time.Now()
+func (lz *lazyFiles) isRemovable(path string) bool {
+	p, v, now := lz.at(path), lz.expected.At(path), time.Now()
 	in := p.first()
 	switch {
-	case r.o.Mode != Both, in == nil, v == nil, p.is(unpublished):
+	case lz.o.Mode != Both, in == nil, v == nil, p.is(unpublished):
 		return false
 	case in.theirs.Kind != merkle.File, !v.In(in.theirs), now.Sub(in.came) < takeEntryAfter:
 		return false
@@ -91,11 +91,11 @@ func (r *Replica) isRemovable(path string) bool {
 	case in.inBatch != nil && (!in.inBatch.announced || in.inBatch.flushing):
 		return false
 	}
-	f := r.facts(path, p, now)
+	f := lz.backlog.facts(path, p, now)
 	f.Told.Fetching, f.Told.Pause, f.Told.Awaits, f.Told.Batch = false, 0, "", 0
-	s := r.decide(&f, now)
+	s := lz.planner.decide(&f, now)
 	replaces := (s.Do == reconcile.DoFetch || s.Do == reconcile.DoPut) && s.Plan == reconcile.Plan{Entry: in.theirs}
-	return replaces && r.mayTakeEntry(in, &f, now)
+	return replaces && lz.mayTakeEntry(in, &f, now)
 }
 
 // awaitsBytes reports whether in, which may be nil, is a file whose content has yet to come from a peer.
@@ -111,13 +111,13 @@ func (in *incoming) standsAlone() bool {
 }
 
 // mayTakeEntry reports whether a peer's version, whose next step is its fetch, may enter the tree before that.
-func (r *Replica) mayTakeEntry(in *incoming, f *reconcile.Facts, now time.Time) bool {
+func (lz *lazyFiles) mayTakeEntry(in *incoming, f *reconcile.Facts, now time.Time) bool {
 	p := &f.Place
-	movedFirst, _ := r.notes.Awaited(in.path, in.theirs)
+	movedFirst, _ := lz.notes.Awaited(in.path, in.theirs)
 	switch {
-	case in.own, f.Told.Followed, movedFirst != "", r.catalog.AffectsRules(in.path), !r.maySupply(in.theirs, now):
+	case in.own, f.Told.Followed, movedFirst != "", lz.catalog.AffectsRules(in.path), !lz.maySupply(in.theirs, now):
 		return false
-	case !p.DirReady, p.InBuild, p.Refused, p.Shelved, p.Yields, !r.wanted(in.path):
+	case !p.DirReady, p.InBuild, p.Refused, p.Shelved, p.Yields, !lz.wanted(in.path):
 		return false
 	case p.Left == 0:
 		return !p.Agreed.IsDir()
@@ -125,34 +125,34 @@ func (r *Replica) mayTakeEntry(in *incoming, f *reconcile.Facts, now time.Time) 
 		return false
 	}
 	// Programs that have the older file open must see an edit of it.
-	if m, ok := editorAs[interface{ IsOpen(string) bool }](r); ok && reconcile.EditsInPlace(p.Agreed, in.theirs) && m.IsOpen(in.path) {
+	if m, ok := editorAs[interface{ IsOpen(string) bool }](lz.mountView); ok && reconcile.EditsInPlace(p.Agreed, in.theirs) && m.IsOpen(in.path) {
 		return false
 	}
-	return r.checkUnused(in.path, in.theirs, r.probe()) == nil && r.asRecorded(in.path, in.theirs) == nil
+	return lz.applier.checkUnused(in.path, in.theirs, lz.mountView.probe()) == nil && lz.applier.asRecorded(in.path, in.theirs) == nil
 }
 
 // vacate prepares the path of a file that is not downloaded for another file, or for none: its download ends, and an
 // older version goes to the history.
-func (r *Replica) vacate(path string) error {
-	if err := r.archiveOlder(path); err != nil {
+func (lz *lazyFiles) vacate(path string) error {
+	if err := lz.archiveOlder(path); err != nil {
 		return err
 	}
-	r.endDownload(path)
+	lz.mountView.endDownload(path)
 	return nil
 }
 
 // archiveOlder moves the file that a version which is not downloaded is to replace to the history, if there is one.
-func (r *Replica) archiveOlder(path string) error {
-	if r.catalog.LastDisk(path).Kind == 0 {
+func (lz *lazyFiles) archiveOlder(path string) error {
+	if lz.catalog.LastDisk(path).Kind == 0 {
 		return nil
 	}
-	if err := r.asRecorded(path, r.tree.Get(path)); err != nil {
+	if err := lz.applier.asRecorded(path, lz.tree.Get(path)); err != nil {
 		return err
 	}
-	r.marks.UndoAt(path)
-	if err := r.placer.Direct.ToHistory(path); err != nil {
+	lz.marks.UndoAt(path)
+	if err := lz.placer.Direct.ToHistory(path); err != nil {
 		return err
 	}
-	r.dropDisk(path)
+	lz.dropDisk(path)
 	return nil
 }

@@ -15,14 +15,14 @@ import (
 // This file evicts one file for package cache.
 
 // A cacheHost is a replica as package cache needs it.
-type cacheHost struct{ r *Replica }
+type cacheHost struct{ lz *lazyFiles }
 
-func (h cacheHost) FetchPinned(path string) { h.r.fetchPinned(path) }
-func (h cacheHost) TempName() string        { return h.r.folder.TempName() }
-func (h cacheHost) Flush() error            { return h.r.flusher.Now() }
+func (h cacheHost) FetchPinned(path string) { h.lz.fetchPinned(path) }
+func (h cacheHost) TempName() string        { return h.lz.folder.TempName() }
+func (h cacheHost) Flush() error            { return h.lz.flusher.Now() }
 
 func (h cacheHost) Downloading() (needed, ahead int64) {
-	for _, p := range h.r.paths.with(demanded) {
+	for _, p := range h.lz.paths.with(demanded) {
 		switch in := p.first(); {
 		case in == nil:
 		case p.demand.isGuess():
@@ -36,37 +36,37 @@ func (h cacheHost) Downloading() (needed, ahead int64) {
 
 // MayEvict implements cache.Host. A file with attributes that this disk refused stays: only its record has them.
 func (h cacheHost) MayEvict(path string, e *merkle.Entry) bool {
-	r := h.r
-	rec := r.catalog.Record(path)
-	return rec != nil && rec.Kind == merkle.File && !rec.Ignored && !rec.Behind && !rec.Suspect && rec.Refused() == "" && r.mayLack(path, e) &&
-		!r.at(path).is(unpublished) && len(r.at(path).incoming) == 0 && !r.reread.Has(path, reread.Boot|reread.FailedSync)
+	lz := h.lz
+	rec := lz.catalog.Record(path)
+	return rec != nil && rec.Kind == merkle.File && !rec.Ignored && !rec.Behind && !rec.Suspect && rec.Refused() == "" && lz.mayLack(path, e) &&
+		!lz.at(path).is(unpublished) && len(lz.at(path).incoming) == 0 && !lz.reread.Has(path, reread.Boot|reread.FailedSync)
 }
 
 func (h cacheHost) Evict(path, temp string) error {
-	r := h.r
-	c := r.mountCache.Load()
+	lz := h.lz
+	c := lz.mountView.mountCache.Load()
 	if c == nil {
-		return r.evict(path, temp)
+		return lz.evict(path, temp)
 	}
 	err := errInUse
 	(*c).Evict(path, func() bool {
-		err = r.evict(path, temp)
+		err = lz.evict(path, temp)
 		return err == nil
 	})
 	return err
 }
 
 // isAsSynced reports whether the file that was moved from path to temp has no change that is still unreported.
-func (r *Replica) isAsSynced(path, temp string, recorded index.Disk) bool {
-	info, err := r.root.Lstat(temp)
-	if err != nil || !folder.SameDisk(r.folder.AfterMove(recorded, info), info) || info.Links != 1 {
+func (lz *lazyFiles) isAsSynced(path, temp string, recorded index.Disk) bool {
+	info, err := lz.root.Lstat(temp)
+	if err != nil || !folder.SameDisk(lz.folder.AfterMove(recorded, info), info) || info.Links != 1 {
 		return false
 	}
-	a, err := r.folder.AttributesAt(temp)
-	e := r.tree.Get(path)
+	a, err := lz.folder.AttributesAt(temp)
+	e := lz.tree.Get(path)
 	sameXattrs := merkle.XattrHash(a.Xattrs) == recorded.XattrHash || merkle.SameXattrs(a.Xattrs, e.Xattrs)
 	sameOwner := recorded.Owner == "" || a.Owner == recorded.Owner
-	rewritten := r.placer.MayHideChange(recorded, info) && r.placer.HasOtherContent(temp, info.Size, e.Content)
+	rewritten := lz.placer.MayHideChange(recorded, info) && lz.placer.HasOtherContent(temp, info.Size, e.Content)
 	return err == nil && sameXattrs && sameOwner && !rewritten
 }
 
@@ -74,17 +74,17 @@ func (r *Replica) isAsSynced(path, temp string, recorded index.Disk) bool {
 var errInUse = errors.New("a program has it open")
 
 // evict removes a file that a peer has from the disk, by way of temp, which its intent names.
-func (r *Replica) evict(path, temp string) error {
-	if r.root.InUse(path) || r.inOpenDatabase(path) || r.isPassedOn(path) {
+func (lz *lazyFiles) evict(path, temp string) error {
+	if lz.root.InUse(path) || lz.applier.inOpenDatabase(path) || lz.isPassedOn(path) {
 		return errInUse
 	}
-	rec := r.catalog.Record(path)
+	rec := lz.catalog.Record(path)
 	before := *rec
-	r.marks.UndoAt(path)
-	r.dropDisk(path)
+	lz.marks.UndoAt(path)
+	lz.dropDisk(path)
 	rec.SetBefore(before.Before())
-	res, err := r.placer.MoveAway(placer.AwayLabels{Away: "evict.move", Back: "evict.back"}, path, temp, func() error {
-		if !r.isAsSynced(path, temp, before.Disk()) || r.root.InUse(temp) { // a program has just written to it or opened it
+	res, err := lz.placer.MoveAway(placer.AwayLabels{Away: "evict.move", Back: "evict.back"}, path, temp, func() error {
+		if !lz.isAsSynced(path, temp, before.Disk()) || lz.root.InUse(temp) { // a program has just written to it or opened it
 			return errInUse
 		}
 		return nil
@@ -92,14 +92,14 @@ func (r *Replica) evict(path, temp string) error {
 	if err != nil {
 		if res.Beside == "" { // else it stays evicted
 			*rec = before
-			r.markChanged(path)
+			lz.markChanged(path)
 		}
 		res.Rescan = true
-		return r.putFailed(path, res, err)
+		return lz.applier.putFailed(path, res, err)
 	}
-	r.temps.RemoveOrRetry("evict.remove", temp)
-	if r.mountCache.Load() == nil {
-		r.restoreDirMTime(dirOf(path))
+	lz.temps.RemoveOrRetry("evict.remove", temp)
+	if lz.mountView.mountCache.Load() == nil {
+		lz.applier.restoreDirMTime(dirOf(path))
 	}
 	return nil
 }
@@ -108,9 +108,9 @@ func (r *Replica) evict(path, temp string) error {
 const passOnTime = 5 * time.Second
 
 // isPassedOn reports whether a file was downloaded for a peer that may not have fetched it yet.
-func (r *Replica) isPassedOn(path string) bool {
-	recent := time.Since(time.Unix(0, r.catalog.LastDisk(path).CTime)) < passOnTime
-	return slices.ContainsFunc(r.at(path).seekers, func(p *peer) bool {
-		return r.lazy[p.ID] && recent || r.sessions.OwesAt(p, folder.Below(path))
+func (lz *lazyFiles) isPassedOn(path string) bool {
+	recent := time.Since(time.Unix(0, lz.catalog.LastDisk(path).CTime)) < passOnTime
+	return slices.ContainsFunc(lz.at(path).seekers, func(p *peer) bool {
+		return lz.lazy[p.ID] && recent || lz.sessions.OwesAt(p, folder.Below(path))
 	})
 }

@@ -114,7 +114,7 @@ func TestNoNoticesBelowADirectoryThatWaits(t *testing.T) {
 	settled(t, n)
 	n.inLoop(func(r *Replica) {
 		dir := &change{path: "held", attrs: &merkle.Attributes{Kind: merkle.Dir}}
-		r.holdChange(dir, hold.Hold{Reason: index.HeldOldCopy})
+		r.approvals.holdChange(dir, hold.Hold{Reason: index.HeldOldCopy})
 		defer r.paths.setHeld("held", nil)
 		for _, path := range []string{"held/sub/f", "other/f"} {
 			r.paths.setChange(path, &change{path: path, attrs: new(file("x"))})

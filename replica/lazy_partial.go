@@ -20,27 +20,27 @@ type Coming = partial.Download
 // FetchAhead begins to fetch the synced content of a path, and returns as soon as it can be read. It returns nil if the
 // file is already here, is small, or can no longer be fetched. The caller closes the Coming. Its File is
 // nil if the file does not fit on the disk or in the cache: ReadAt then reads from the peers.
-func (r *Replica) FetchAhead(ctx context.Context, path string) (*Coming, error) {
-	return r.partialReader(partialHost{r}).Open(ctx, path)
+func (lz *lazyFiles) FetchAhead(ctx context.Context, path string) (*Coming, error) {
+	return lz.partialReader(partialHost{lz}).Open(ctx, path)
 }
 
-func (r *Replica) partialReader(host partial.Host) *partial.Reader {
-	return &partial.Reader{Loop: r.loop, Sessions: r.sessions, Receiver: r.transfers, Host: host, Log: r.log}
+func (lz *lazyFiles) partialReader(host partial.Host) *partial.Reader {
+	return &partial.Reader{Loop: lz.loop, Sessions: lz.sessions, Receiver: lz.backlog.transfers, Host: host, Log: lz.log}
 }
 
 // Read is Await for a program that only reads. If the transfer takes long, it returns the version as soon as that can
 // be read. The loop then calls placed when it, or an edit of it, is in the folder.
 func (x Expectations) Read(ctx context.Context, path string, placed func(path string)) (*Coming, *Elsewhere, error) {
-	r := x.r
-	host := &arrivingHost{partialHost: partialHost{r}}
+	lz := x.lz
+	host := &arrivingHost{partialHost: partialHost{lz}}
 	for {
 		var job *transfer.Job
-		err := r.expected.AwaitOr(ctx, path, func() bool { job = host.readableJob(path); return job != nil })
+		err := lz.expected.AwaitOr(ctx, path, func() bool { job = host.readableJob(path); return job != nil })
 		if err != nil || job == nil {
 			return nil, nil, err
 		}
-		if c := r.partialReader(host).Join(ctx, &r.earlyReaders, job, placed); c != nil {
-			return c, r.asShown(job.Entry.Attributes), nil
+		if c := lz.partialReader(host).Join(ctx, &lz.mountView.earlyReaders, job, placed); c != nil {
+			return c, lz.asShown(job.Entry.Attributes), nil
 		}
 		if err := sleep.For(ctx, loop.PollInterval); err != nil {
 			return nil, nil, err
@@ -61,36 +61,36 @@ type arrivingHost struct {
 // readableJob returns the job from which the expected version of a path can be read, or nil. If there is an older
 // version, a source has to answer first: else the program is better off with that one.
 func (h *arrivingHost) readableJob(path string) *transfer.Job {
-	r, in := h.r, h.r.at(path).first()
+	lz, in := h.lz, h.lz.at(path).first()
 	switch {
 	case in == nil || in.want.State() != fetcher.Fetching || !partial.MayJoin(in.want.Job()) || time.Since(in.came) < readAfter:
 		return nil
-	case !r.expected.At(path).In(in.theirs):
+	case !lz.expected.At(path).In(in.theirs):
 		return nil
-	case r.catalog.LastDisk(path).Kind == 0 && !r.isNotDownloaded(path), len(h.proof.Answered()) > 0:
+	case lz.catalog.LastDisk(path).Kind == 0 && !lz.isNotDownloaded(path), len(h.proof.Answered()) > 0:
 		return in.want.Job()
 	case h.proof.Passed():
-		h.proof = r.barriers.Probe(h.presentSources(in.want.Job())...)
+		h.proof = lz.barriers.Probe(h.presentSources(in.want.Job())...)
 	}
 	return nil
 }
 
 func (h *arrivingHost) presentSources(job *transfer.Job) []*peer {
 	now := time.Now()
-	return slices.DeleteFunc(h.r.fetcher.LikelyPeers(), func(p *peer) bool { return !job.Asks(p.Source) || p.Silence.Absent(now) })
+	return slices.DeleteFunc(h.lz.backlog.fetcher.LikelyPeers(), func(p *peer) bool { return !job.Asks(p.Source) || p.Silence.Absent(now) })
 }
 
 func (h *arrivingHost) Job(path string, content merkle.Hash) *transfer.Job {
-	h.probes.Probe(h.r.barriers, time.Now())
+	h.probes.Probe(h.lz.barriers, time.Now())
 	if job := h.partialHost.Job(path, content); job.IsLong() && len(h.presentSources(job)) > 0 {
 		return job
 	}
-	h.r.expected.Touch(path)
+	h.lz.expected.Touch(path)
 	return nil
 }
 
 func (h *arrivingHost) Locations(path string) (places []transfer.Location) {
-	for _, p := range h.r.fetcher.LikelyPeers() {
+	for _, p := range h.lz.backlog.fetcher.LikelyPeers() {
 		if !p.Silence.Absent(time.Now()) {
 			places = append(places, transfer.Location{Source: p.Source, Path: path})
 		}
@@ -99,16 +99,16 @@ func (h *arrivingHost) Locations(path string) (places []transfer.Location) {
 }
 
 // A partialHost is a replica as package partial needs it.
-type partialHost struct{ r *Replica }
+type partialHost struct{ lz *lazyFiles }
 
-func (h partialHost) Fetch(ctx context.Context, path string) error { return h.r.Fetch(ctx, path) }
+func (h partialHost) Fetch(ctx context.Context, path string) error { return h.lz.Fetch(ctx, path) }
 
 func (h partialHost) FetchBehind(ctx context.Context, path string) error {
-	return h.r.awaitContent(ctx, path, 1)
+	return h.lz.awaitContent(ctx, path, 1)
 }
 
 func (h partialHost) Missing(path string) *merkle.Attributes {
-	if e := h.r.Elsewhere(path); e != nil {
+	if e := h.lz.Elsewhere(path); e != nil {
 		return &e.Attributes
 	}
 	return nil
@@ -117,32 +117,32 @@ func (h partialHost) Missing(path string) *merkle.Attributes {
 // Fits reports whether a file that a program reads is to be stored: it is pinned, or fits into the cache and the disk.
 // A stand-in is never stored.
 func (h partialHost) Fits(ctx context.Context, path string, size int64) bool {
-	r := h.r
+	lz := h.lz
 	var pinned, standsIn bool
-	if r.loop.Do(ctx, func() { pinned, standsIn = r.pins.Covers(path), r.readsPrevious(path) }) != nil {
+	if lz.loop.Do(ctx, func() { pinned, standsIn = lz.pins.Covers(path), lz.mountView.readsPrevious(path) }) != nil {
 		return true // the download reports the error
 	}
-	return !standsIn && r.fitsDisk(size) && (pinned || r.fitsCache(size))
+	return !standsIn && lz.fitsDisk(size) && (pinned || lz.fitsCache(size))
 }
 
-func (r *Replica) fitsDisk(size int64) bool {
-	free, err := r.root.Free()
+func (lz *lazyFiles) fitsDisk(size int64) bool {
+	free, err := lz.root.Free()
 	return err != nil || uint64(size+size/16) <= free
 }
 
-func (r *Replica) fitsCache(size int64) bool { return r.o.CacheSize == 0 || size <= r.o.CacheSize }
+func (lz *lazyFiles) fitsCache(size int64) bool { return lz.o.CacheSize == 0 || size <= lz.o.CacheSize }
 
 func (h partialHost) Job(path string, content merkle.Hash) *transfer.Job {
-	if in := h.r.at(path).first(); in != nil && in.underWay() && in.theirs.Content == content {
+	if in := h.lz.at(path).first(); in != nil && in.underWay() && in.theirs.Content == content {
 		return in.want.Job()
 	}
 	return nil
 }
 
 func (h partialHost) Locations(path string) (places []transfer.Location) {
-	r := h.r
-	for _, p := range r.fetcher.LikelyPeers() {
-		for _, name := range r.formerNames(path) {
+	lz := h.lz
+	for _, p := range lz.backlog.fetcher.LikelyPeers() {
+		for _, name := range lz.backlog.formerNames(path) {
 			places = append(places, transfer.Location{Source: p.Source, Path: name})
 		}
 	}

@@ -20,7 +20,7 @@ import (
 func stallingPair(t *testing.T, tr tree) (a, b *node, still *atomic.Bool, release func()) {
 	a, b = startNode(t, "a", tr), newNode(t, "b", nil)
 	b.o.Lazy = true
-	b.tune = func(r *Replica) { r.transfers.Silence = time.Hour }
+	b.tune = func(r *Replica) { r.backlog.transfers.Silence = time.Hour }
 	b.start()
 	still = new(atomic.Bool)
 	goOn := make(chan struct{})

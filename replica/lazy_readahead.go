@@ -18,38 +18,38 @@ type readAhead struct {
 }
 
 // Used notes that a program opens a file.
-func (r *Replica) Used(path string) {
-	if r.cache.Used(path); r.ahead.awaitsOpens.Load() {
-		r.loop.TryPost(func() { r.ahead.Opened(path, time.Now()) }) // an open does not wait for a busy loop
+func (lz *lazyFiles) Used(path string) {
+	if lz.cache.Used(path); lz.mountView.ahead.awaitsOpens.Load() {
+		lz.loop.TryPost(func() { lz.mountView.ahead.Opened(path, time.Now()) }) // an open does not wait for a busy loop
 	}
 }
 
 // tendReadAhead starts the downloads that follow from the last reads.
-func (r *Replica) tendReadAhead(now time.Time) {
-	if again := r.ahead.Expire(now); again > 0 {
-		r.loop.WakeIn(again)
+func (lz *lazyFiles) tendReadAhead(now time.Time) {
+	if again := lz.mountView.ahead.Expire(now); again > 0 {
+		lz.loop.WakeIn(again)
 	}
-	files := r.ahead.Plan()
-	r.ahead.awaitsOpens.Store(r.ahead.AwaitsOpens())
+	files := lz.mountView.ahead.Plan()
+	lz.mountView.ahead.awaitsOpens.Store(lz.mountView.ahead.AwaitsOpens())
 	for _, f := range files {
-		r.cache.ReadAhead(f.Path)
-		r.addDemand(f.Path).guessed = true
-		r.fetchAbsent(f.Path)
+		lz.cache.ReadAhead(f.Path)
+		lz.mountView.addDemand(f.Path).guessed = true
+		lz.backlog.fetchAbsent(f.Path)
 	}
 }
 
 // A walkedFolder is a replica as package readahead needs it.
-type walkedFolder struct{ r *Replica }
+type walkedFolder struct{ lz *lazyFiles }
 
 func (f walkedFolder) Children(dir string) iter.Seq2[string, *merkle.Entry] {
-	return f.r.tree.Children(dir)
+	return f.lz.tree.Children(dir)
 }
 
-func (f walkedFolder) Room() int64 { return f.r.cache.Room() }
+func (f walkedFolder) Room() int64 { return f.lz.cache.Room() }
 
 func (f walkedFolder) Missing(path string) (int64, bool) {
-	if f.r.at(path).is(demanded|inbound) || !f.r.isNotDownloaded(path) {
+	if f.lz.at(path).is(demanded|inbound) || !f.lz.isNotDownloaded(path) {
 		return 0, false
 	}
-	return f.r.tree.Get(path).Size, true
+	return f.lz.tree.Get(path).Size, true
 }

@@ -108,9 +108,9 @@ func TestLogsOfRenamesAreImported(t *testing.T) {
 		if want := []string{"dir", "new", "a b", "c\n", "c\n", "d"}; !slices.Equal(got, want) {
 			t.Errorf("the notes have the names %q, want %q", got, want)
 		}
-		r.unlockedMoves.Kept("dir", time.Now())
-		r.unlockedMoves.Kept("a b", time.Now())
-		if got, want := r.unlockedMoves.TakeKept(), [][2]string{{"dir", "new"}}; !slices.Equal(got, want) {
+		r.backlog.unlockedMoves.Kept("dir", time.Now())
+		r.backlog.unlockedMoves.Kept("a b", time.Now())
+		if got, want := r.backlog.unlockedMoves.TakeKept(), [][2]string{{"dir", "new"}}; !slices.Equal(got, want) {
 			t.Errorf("would take back %q, want %q", got, want)
 		}
 	})

@@ -17,18 +17,18 @@ import (
 
 // EmptyElsewhere replaces a file that is not downloaded by an empty one, which counts as a user's edit. It returns
 // false if there is no such file, or if a later version is on its way.
-func (r *Replica) EmptyElsewhere(path string) (was bool, err error) {
-	return loop.Call(r.ctx, r.loop, func() (bool, error) {
-		if !r.lacksOnlyContent(path) {
+func (lz *lazyFiles) EmptyElsewhere(path string) (was bool, err error) {
+	return loop.Call(lz.ctx, lz.loop, func() (bool, error) {
+		if !lz.lacksOnlyContent(path) {
 			return false, nil
 		}
-		temp := r.folder.TempName() + folder.Partial
-		disk, _, err := r.folder.WriteWhole(temp, truncated(r.tree.Get(path), 0), nil)
+		temp := lz.folder.TempName() + folder.Partial
+		disk, _, err := lz.folder.WriteWhole(temp, truncated(lz.tree.Get(path), 0), nil)
 		if err == nil {
-			err = r.putTruncated(path, temp, disk)
+			err = lz.putTruncated(path, temp, disk)
 		}
 		if err != nil {
-			r.temps.RemoveOrRetry("ondemand.remove", temp)
+			lz.temps.RemoveOrRetry("ondemand.remove", temp)
 		}
 		return true, err
 	})
@@ -36,46 +36,46 @@ func (r *Replica) EmptyElsewhere(path string) (was bool, err error) {
 
 // ShortenElsewhere replaces a file that is not downloaded by its first size bytes. It calls ready when it has fetched
 // them. It does nothing if the rest of the download is hardly more, if they cannot be had, or if the file changes.
-func (r *Replica) ShortenElsewhere(ctx context.Context, path string, size int64, ready func() error) error {
+func (lz *lazyFiles) ShortenElsewhere(ctx context.Context, path string, size int64, ready func() error) error {
 	var temp string
-	e, err := loop.Call(ctx, r.loop, func() (*merkle.Entry, error) {
-		if !r.lacksOnlyContent(path) || r.readsPrevious(path) || r.bytesToCome(path)-size < syncproto.MaxInline {
+	e, err := loop.Call(ctx, lz.loop, func() (*merkle.Entry, error) {
+		if !lz.lacksOnlyContent(path) || lz.mountView.readsPrevious(path) || lz.bytesToCome(path)-size < syncproto.MaxInline {
 			return nil, nil
 		}
-		temp = r.folder.TempName() + folder.Partial
-		return r.tree.Get(path), nil
+		temp = lz.folder.TempName() + folder.Partial
+		return lz.tree.Get(path), nil
 	})
 	if e == nil {
 		return err
 	}
-	defer r.loop.Post(func() { r.temps.RemoveOrRetry("ondemand.remove", temp) }) // unless it is in place
-	f, err := r.root.Create("fetch.create", temp, 0o600)
+	defer lz.loop.Post(func() { lz.temps.RemoveOrRetry("ondemand.remove", temp) }) // unless it is in place
+	f, err := lz.root.Create("fetch.create", temp, 0o600)
 	if err != nil {
 		return err
 	}
 	var disk index.Disk
-	if err = r.partialReader(partialHost{r}).CopyStart(ctx, path, &e.Attributes, size, f); err == nil {
-		disk, err = r.folder.SetMetadata(f, truncated(e, size))
+	if err = lz.partialReader(partialHost{lz}).CopyStart(ctx, path, &e.Attributes, size, f); err == nil {
+		disk, err = lz.folder.SetMetadata(f, truncated(e, size))
 	}
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil { // so that the loop does not wait for the disk
-		r.log.Debug("cannot fetch only the start of a file", "path", path, "cause", err)
+		lz.log.Debug("cannot fetch only the start of a file", "path", path, "cause", err)
 		return context.Cause(ctx) // the download has more sources, and reports its own error
 	}
 	if err := ready(); err != nil {
 		return err
 	}
-	stopped := r.loop.Do(r.ctx, func() {
-		if r.lacksOnlyContent(path) && merkle.SameEntry(r.tree.Get(path), e) {
-			err = r.putTruncated(path, temp, disk)
+	stopped := lz.loop.Do(lz.ctx, func() {
+		if lz.lacksOnlyContent(path) && merkle.SameEntry(lz.tree.Get(path), e) {
+			err = lz.putTruncated(path, temp, disk)
 		}
 	})
 	return errors.Join(stopped, err)
 }
 
 // bytesToCome returns how much of a file that is not downloaded is still missing.
-func (r *Replica) bytesToCome(path string) int64 {
-	e := r.tree.Get(path)
-	if job := (partialHost{r}).Job(path, e.Content); job.IsLong() {
+func (lz *lazyFiles) bytesToCome(path string) int64 {
+	e := lz.tree.Get(path)
+	if job := (partialHost{lz}).Job(path, e.Content); job.IsLong() {
 		there, _ := job.There()
 		return e.Size - there
 	}
@@ -91,26 +91,26 @@ func truncated(e *merkle.Entry, size int64) *merkle.Entry {
 
 // putTruncated puts temp in the place of a file that is not downloaded. It records the synced size and mtime, so that
 // the scan finds an edit. A kill in between leaves neither a deletion nor a new file.
-func (r *Replica) putTruncated(path, temp string, disk index.Disk) error {
-	defer r.expected.Update()
-	if err := r.vacate(path); err != nil {
+func (lz *lazyFiles) putTruncated(path, temp string, disk index.Disk) error {
+	defer lz.expected.Update()
+	if err := lz.vacate(path); err != nil {
 		return err
 	}
-	defer r.markForScan(path) // after a failure, that resumes the download
-	e := r.tree.Get(path)
+	defer lz.markForScan(path) // after a failure, that resumes the download
+	e := lz.tree.Get(path)
 	disk = folder.WithAttributes(index.Disk{Kind: merkle.File, Mode: disk.Mode, Inode: disk.Inode, Size: e.Size, MTime: e.MTime}, disk)
-	if err := r.placer.Intend(intent.Put(intent.Change{Path: path, Entry: e}, temp, disk)); err != nil {
+	if err := lz.placer.Intend(intent.Put(intent.Change{Path: path, Entry: e}, temp, disk)); err != nil {
 		return err
 	}
-	if err := r.flusher.Now(temp); err != nil {
+	if err := lz.flusher.Now(temp); err != nil {
 		return err
 	}
-	done := r.beginDownload(path)
-	err := r.placer.Direct.Rename("ondemand.empty", temp, path)
+	done := lz.mountView.beginDownload(path)
+	err := lz.placer.Direct.Rename("ondemand.empty", temp, path)
 	if done(err == nil); err != nil {
 		return err
 	}
-	r.setDisk(path, disk, nil)
-	_ = r.catalog.WriteAhead() // on failure it is logged with what comes next
+	lz.setDisk(path, disk, nil)
+	_ = lz.catalog.WriteAhead() // on failure it is logged with what comes next
 	return nil
 }

@@ -35,29 +35,29 @@ func newBundled(files int) *bundled {
 
 // enterBundle adds the files of a bundle to the tree and the records. Their paths must be new. It calls each before it
 // adds a file; the next call overwrites the entry. how names the step in the log.
-func (r *Replica) enterBundle(dir string, b *bundled, how string, each func(path string, e *merkle.Entry)) {
-	logs := r.log.Enabled(r.ctx, slog.LevelDebug)
+func (ld *ledger) enterBundle(dir string, b *bundled, how string, each func(path string, e *merkle.Entry)) {
+	logs := ld.log.Enabled(ld.ctx, slog.LevelDebug)
 	var e merkle.Entry
 	for i, path := range b.paths {
 		e = b.Files[i].Entry()
 		disk := b.Disk(i)
 		each(path, &e)
-		r.bases.Keep(path, e.Content, b.contents[i])
-		r.enter(path, &e)
+		ld.bases.Keep(path, e.Content, b.contents[i])
+		ld.enter(path, &e)
 		var rec catalog.Record
 		rec.SetDisk(disk)
-		r.catalog.PackRecord(path, rec)
-		r.reportRefused(path, disk)
-		r.marks.RecordChanged(path)
-		if !r.plainlyMatches(path, disk, &e) {
-			r.paths.mark(path, justRecorded)
+		ld.catalog.PackRecord(path, rec)
+		ld.reportRefused(path, disk)
+		ld.marks.RecordChanged(path)
+		if !ld.plainlyMatches(path, disk, &e) {
+			ld.paths.mark(path, justRecorded)
 		}
 		if logs {
-			r.log.Debug(how, "path", path, "kind", e.Kind.String())
+			ld.log.Debug(how, "path", path, "kind", e.Kind.String())
 		}
 	}
-	r.worked += len(b.paths)
-	r.bases.CountNew(len(b.paths), r.sessions.LastChange)
-	r.catalog.AddBundle(dir, b.Bundle)
-	r.markChanged(dir)
+	ld.worked += len(b.paths)
+	ld.bases.CountNew(len(b.paths), ld.sessions.LastChange)
+	ld.catalog.AddBundle(dir, b.Bundle)
+	ld.markChanged(dir)
 }

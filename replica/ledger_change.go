@@ -53,15 +53,15 @@ type change struct {
 }
 
 // changed records a change that was found. triageFound decides what becomes of it.
-func (r *Replica) changed(c *change) {
-	if before := r.at(c.path).change; before != nil {
+func (ld *ledger) changed(c *change) {
+	if before := ld.at(c.path).change; before != nil {
 		c.continues(before)
-	} else if c.attrs != nil && r.catalog.Scanned() {
-		r.unpacking.Note(c.path, c.attrs, time.Now())
+	} else if c.attrs != nil && ld.catalog.Scanned() {
+		ld.unpacking.Note(c.path, c.attrs, time.Now())
 	}
 	c.fresh = true
-	r.paths.setChange(c.path, c)
-	r.findings = append(r.findings, c)
+	ld.paths.setChange(c.path, c)
+	ld.findings = append(ld.findings, c)
 }
 
 // continues takes over what still holds of the unpublished change that c replaces.
@@ -75,8 +75,8 @@ func (c *change) continues(before *change) {
 }
 
 // isDestructive reports whether c is a deletion or rewrite, which counts towards a burst.
-func (r *Replica) isDestructive(c *change) bool {
-	return reconcile.Destroys(r.tree.Get(c.path), c.attrs)
+func (ld *ledger) isDestructive(c *change) bool {
+	return reconcile.Destroys(ld.tree.Get(c.path), c.attrs)
 }
 
 // sameContentAs reports whether two changes of a path leave the same content.
@@ -87,9 +87,9 @@ func (c *change) sameContentAs(d *change) bool {
 
 // unjudged reports whether a change may still turn out to be part of a burst, or is in a directory that replaced a file
 // by such a change. A peer that received the directory's contents would remove the file.
-func (r *Replica) unjudged(c *change) bool {
+func (ld *ledger) unjudged(c *change) bool {
 	for ; c != nil; c = c.under {
-		if !c.judged && r.isDestructive(c) {
+		if !c.judged && ld.isDestructive(c) {
 			return true
 		}
 	}
@@ -97,4 +97,4 @@ func (r *Replica) unjudged(c *change) bool {
 }
 
 // completeChange adds to a local change the synced attributes that this disk cannot store.
-func (r *Replica) completeChange(c *change) { c.attrs = r.metadata.Complete(c.path, c.attrs, &c.disk) }
+func (ld *ledger) completeChange(c *change) { c.attrs = ld.metadata.Complete(c.path, c.attrs, &c.disk) }

@@ -16,21 +16,21 @@ const markerInterval = 4 * time.Second
 
 // checkMarker stops the replica if the folder was unmounted or replaced, lost its marker, or now belongs to another
 // node. Files that are missing then were not deleted.
-func (r *Replica) checkMarker() bool {
-	err := r.root.InPlace()
+func (ld *ledger) checkMarker() bool {
+	err := ld.root.InPlace()
 	if err == nil {
-		err = r.folder.StillOurs()
+		err = ld.folder.StillOurs()
 	}
 	switch {
 	case err == nil:
-		_ = r.root.Pin(folder.TmpDir) // on failure it is looked up each time, or its user reports the error
+		_ = ld.root.Pin(folder.TmpDir) // on failure it is looked up each time, or its user reports the error
 		return true
-	case r.ctx.Err() != nil:
+	case ld.ctx.Err() != nil:
 	case errors.Is(err, folder.ErrOthersFolder):
-		r.stop(&stopError{fmt.Sprintf("folder %s was reset with -fresh while this daemon was running, and now belongs to another node. Restart the daemon", r.root.Name()), err})
+		ld.stop(&stopError{fmt.Sprintf("folder %s was reset with -fresh while this daemon was running, and now belongs to another node. Restart the daemon", ld.root.Name()), err})
 	default:
-		r.stop(&stopError{fmt.Sprintf("folder %s: its marker is gone (%v): was a disk unmounted, or the folder "+
-			"emptied or replaced? That does not count as deleting its files. Restore the folder, and restart the daemon", r.root.Name(), err), err})
+		ld.stop(&stopError{fmt.Sprintf("folder %s: its marker is gone (%v): was a disk unmounted, or the folder "+
+			"emptied or replaced? That does not count as deleting its files. Restore the folder, and restart the daemon", ld.root.Name(), err), err})
 	}
 	return false
 }
@@ -45,19 +45,19 @@ func (e *stopError) Error() string   { return e.text }
 func (e *stopError) Unwrap() []error { return []error{ErrStopped, e.cause} }
 
 // endsSoon reports whether the node runs only for a pass or a command. Its first scan has then found all that counts.
-func (r *Replica) endsSoon() bool { return r.o.OnePass || r.folder.Carried }
+func (ld *ledger) endsSoon() bool { return ld.o.OnePass || ld.folder.Carried }
 
 // IsDatabase reports whether the file at path is an SQLite database.
-func (r *Replica) IsDatabase(path string) bool { return unit.IsDatabase(r.root.Open)(path) }
+func (ld *ledger) IsDatabase(path string) bool { return unit.IsDatabase(ld.root.Open)(path) }
 
 // busyWriting reports whether a program has the file open for writing.
-func (r *Replica) busyWriting(path string) bool {
-	busy, err := r.root.BusyWriting(path)
+func (ld *ledger) busyWriting(path string) bool {
+	busy, err := ld.root.BusyWriting(path)
 	return busy && err == nil
 }
 
 // ctimesShowWrites reports whether a scan finds each write to the files of a moved directory without reading them.
-func (r *Replica) ctimesShowWrites() bool { return r.folder.Volume.StableIDs() && !r.tick.IsCoarse() }
+func (ld *ledger) ctimesShowWrites() bool { return ld.folder.Volume.StableIDs() && !ld.tick.IsCoarse() }
 
 // uncertain reports whether a failed sync may have lost writes that are not verified yet.
-func (r *Replica) uncertain() bool { return r.doubts.unsynced || r.reread.Len(reread.FailedSync) > 0 }
+func (ld *ledger) uncertain() bool { return ld.doubts.unsynced || ld.reread.Len(reread.FailedSync) > 0 }

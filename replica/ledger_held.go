@@ -37,26 +37,26 @@ func (h *heldChange) staysHeld() bool      { return h.fact() == reconcile.HeldLo
 func (h *heldChange) awaitsPeer() bool     { return h.staysHeld() && h.Reason == index.HeldOldState }
 
 // dropHold forgets the hold of a path, here and in the index.
-func (r *Replica) dropHold(path string) {
-	if r.at(path).is(onHold | onHoldBefore) {
-		r.paths.setHeld(path, nil)
-		r.paths.setHeldBefore(path, hold.Hold{})
-		r.markChanged(path)
+func (ld *ledger) dropHold(path string) {
+	if ld.at(path).is(onHold | onHoldBefore) {
+		ld.paths.setHeld(path, nil)
+		ld.paths.setHeldBefore(path, hold.Hold{})
+		ld.markChanged(path)
 	}
 }
 
 // describe returns a held change as the user sees it.
-func (r *Replica) describe(h *heldChange) control.Held {
+func (ld *ledger) describe(h *heldChange) control.Held {
 	effect := hold.Changed
 	if h.attrs == nil {
 		effect = hold.Deleted
-	} else if !r.tree.Get(h.path).Live() {
+	} else if !ld.tree.Get(h.path).Live() {
 		effect = hold.Created
 	}
-	return h.Describe(h.path, effect, r.o.Mode == Receive)
+	return h.Describe(h.path, effect, ld.o.Mode == Receive)
 }
 
 // holdsNew reports whether a change has replaced the synced version by another content or kind.
-func (r *Replica) holdsNew(c *change) bool {
-	return triage.Replaces(r.tree.Get(c.path), c.attrs)
+func (ld *ledger) holdsNew(c *change) bool {
+	return triage.Replaces(ld.tree.Get(c.path), c.attrs)
 }

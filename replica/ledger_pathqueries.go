@@ -11,21 +11,21 @@ import (
 )
 
 // foundGone reports whether the deletion of a path was found and is not published yet.
-func (r *Replica) foundGone(path string) bool {
-	c := r.at(path).change
+func (t *pathTable) foundGone(path string) bool {
+	c := t.at(path).change
 	return c != nil && c.attrs == nil
 }
 
 // inUnreadDir reports whether a path is in a new directory that waits for the readers. It may have no state of its own.
-func (r *Replica) inUnreadDir(path string) bool {
-	h := r.at(dirOf(path)).hashing
+func (t *pathTable) inUnreadDir(path string) bool {
+	h := t.at(dirOf(path)).hashing
 	return h != nil && h.dir != nil
 }
 
 // heldAbove reports whether the deletion of a directory above path needs approval.
-func (r *Replica) heldAbove(path string) bool {
+func (t *pathTable) heldAbove(path string) bool {
 	for above := dirOf(path); above != ""; above = dirOf(above) {
-		if h := r.at(above).held; h.ofBurst() && h.attrs == nil {
+		if h := t.at(above).held; h.ofBurst() && h.attrs == nil {
 			return true
 		}
 	}
@@ -33,19 +33,19 @@ func (r *Replica) heldAbove(path string) bool {
 }
 
 // publishesFirst reports whether a path has a local change that no peer's version may displace.
-func (r *Replica) publishesFirst(path string) bool {
-	p := r.at(path)
+func (t *pathTable) publishesFirst(path string) bool {
+	p := t.at(path)
 	return p.is(changedHere|beingRead) || p.held.fact() == reconcile.HeldForWord
 }
 
 // undoes reports whether a version is the synced one, and undoes a held change.
-func (r *Replica) undoes(in *incoming) bool {
-	return in.own && r.at(in.path).held.fact() == reconcile.Undoing
+func (t *pathTable) undoes(in *incoming) bool {
+	return in.own && t.at(in.path).held.fact() == reconcile.Undoing
 }
 
 // anyIncoming reports whether match is true for a version in any queue.
-func (r *Replica) anyIncoming(match func(*incoming) bool) bool {
-	for _, queue := range r.paths.queues() {
+func (t *pathTable) anyIncoming(match func(*incoming) bool) bool {
+	for _, queue := range t.queues() {
 		if slices.ContainsFunc(queue, match) {
 			return true
 		}
@@ -54,9 +54,9 @@ func (r *Replica) anyIncoming(match func(*incoming) bool) bool {
 }
 
 // carrier returns the version of a directory that has the file at path in its bundle, or nil.
-func (r *Replica) carrier(path string) *incoming {
+func (t *pathTable) carrier(path string) *incoming {
 	dir, name := merkle.SplitPath(path)
-	for _, in := range r.at(dir).incoming {
+	for _, in := range t.at(dir).incoming {
 		if in.bundle.has(name) {
 			return in
 		}
@@ -65,15 +65,15 @@ func (r *Replica) carrier(path string) *incoming {
 }
 
 // openStaged returns the group that gathers the contents of dir, or nil if there is none or it is closed.
-func (r *Replica) openStaged(dir string) *applyGroup {
-	if b := r.at(dir).staged; b != nil && !b.closed {
+func (t *pathTable) openStaged(dir string) *applyGroup {
+	if b := t.at(dir).staged; b != nil && !b.closed {
 		return b
 	}
 	return nil
 }
 
-func (r *Replica) stagedDirs() (all []*applyGroup) {
-	for dir, p := range r.paths.with(beingStaged) {
+func (t *pathTable) stagedDirs() (all []*applyGroup) {
+	for dir, p := range t.with(beingStaged) {
 		if p.staged.top == dir {
 			all = append(all, p.staged)
 		}
@@ -83,15 +83,15 @@ func (r *Replica) stagedDirs() (all []*applyGroup) {
 
 // comesNow reports whether the incoming version at path arrives by itself. A version that waits for anything else may
 // be waiting for the asker's own lock.
-func (r *Replica) comesNow(path string) bool {
-	p := r.at(path)
+func (t *pathTable) comesNow(path string) bool {
+	p := t.at(path)
 	in := p.first()
 	return in != nil && (in.underWay() || in.packed() || in.want.AwaitsRelay() || p.is(beingRead)) && !p.is(changedHere|onHold|unsteady)
 }
 
 // announcedByOthers reports whether path has an incoming version that only peers other than p have announced.
-func (r *Replica) announcedByOthers(p *peer, path string) bool {
-	return slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool {
+func (t *pathTable) announcedByOthers(p *peer, path string) bool {
+	return slices.ContainsFunc(t.at(path).incoming, func(in *incoming) bool {
 		return len(in.from) > 0 && !slices.Contains(in.from, p) || in.bundle != nil && !slices.Contains(in.bundle.from, p)
 	})
 }
@@ -99,9 +99,9 @@ func (r *Replica) announcedByOthers(p *peer, path string) bool {
 // isAwaitedAbove reports whether a version that replaces a directory above path is ready, and waits for the directory
 // to be empty. The deletion of path must not wait then. The two would wait for each other if the content of path goes
 // there, or to the place of another such directory.
-func (r *Replica) isAwaitedAbove(path string) bool {
+func (t *pathTable) isAwaitedAbove(path string) bool {
 	for dir := dirOf(path); dir != ""; dir = dirOf(dir) {
-		queue := r.at(dir).incoming
+		queue := t.at(dir).incoming
 		if len(queue) > 0 && queue[0].theirs.Live() && !queue[0].theirs.IsDir() && (queue[0].theirs.Kind != merkle.File || queue[0].content.Ready()) {
 			return true
 		}
@@ -110,20 +110,20 @@ func (r *Replica) isAwaitedAbove(path string) bool {
 }
 
 // dropSeekers forgets the searches for a file by the peers that match.
-func (r *Replica) dropSeekers(path string, match func(*peer) bool) {
-	if p := r.at(path); p.is(sought) {
-		r.paths.setSeekers(path, slices.DeleteFunc(p.seekers, match))
+func (t *pathTable) dropSeekers(path string, match func(*peer) bool) {
+	if p := t.at(path); p.is(sought) {
+		t.setSeekers(path, slices.DeleteFunc(p.seekers, match))
 	}
 }
 
 // stagedParent returns the group of the directory that contains in.
-func (r *Replica) stagedParent(in *incoming) *applyGroup {
-	return r.at(dirOf(in.path)).staged
+func (t *pathTable) stagedParent(in *incoming) *applyGroup {
+	return t.at(dirOf(in.path)).staged
 }
 
 // spoilStaged prevents the commit of the staged directories that the changed rules of dir affect.
-func (r *Replica) spoilStaged(dir string) {
-	for _, b := range r.stagedDirs() {
+func (t *pathTable) spoilStaged(dir string) {
+	for _, b := range t.stagedDirs() {
 		if folder.Below(dir)(b.top) || folder.Below(b.top)(dir) {
 			b.spoiled = true
 		}
@@ -131,14 +131,14 @@ func (r *Replica) spoilStaged(dir string) {
 }
 
 // asStaged reports whether a directory is unchanged since it was staged. Any later change would show in its ctime.
-func (r *Replica) asStaged(dir string, info beneath.Info) bool {
-	left := r.at(dir).timed
+func (t *pathTable) asStaged(dir string, info beneath.Info) bool {
+	left := t.at(dir).timed
 	return left != nil && info.Inode == left.Inode && info.CTime == left.CTime && info.MTime == left.MTime && info.Mode == left.Mode
 }
 
 // heldAt is hold.Units.At.
-func (r *Replica) heldAt(path string) (hold.Hold, *merkle.Attributes) {
-	if h := r.at(path).held; h != nil {
+func (t *pathTable) heldAt(path string) (hold.Hold, *merkle.Attributes) {
+	if h := t.at(path).held; h != nil {
 		return h.Hold, h.attrs
 	}
 	return hold.Hold{}, nil

@@ -35,8 +35,6 @@ func (t *pathTable) at(path string) *pathState {
 	return &atRest
 }
 
-func (r *Replica) at(path string) *pathState { return r.paths.at(path) }
-
 // is reports whether the path has any of the facts in f.
 func (p *pathState) is(f fact) bool { return p.facts&f != 0 }
 

@@ -38,15 +38,15 @@ const (
 
 // problem reports why a path cannot be synced. An empty cause says that the path was examined again, and clears that.
 // It also clears a wait for another node's lock, which a change that is still there reports again.
-func (r *Replica) problem(path, cause, remedy string) {
+func (ld *ledger) problem(path, cause, remedy string) {
 	switch {
 	case cause != "":
-		r.replaceProblem(syncOwner, path, cause, remedy)
-	case r.at(path).is(troubled):
+		ld.replaceProblem(syncOwner, path, cause, remedy)
+	case ld.at(path).is(troubled):
 		for _, owner := range attemptOwners {
-			r.problems.Clear(owner, path)
+			ld.problems.Clear(owner, path)
 		}
-		r.problems.Clear(permits.Owner, path)
+		ld.problems.Clear(permits.Owner, path)
 	}
 }
 
@@ -54,94 +54,94 @@ func (r *Replica) problem(path, cause, remedy string) {
 var attemptOwners = [...]problems.Owner{syncOwner, readOwner, openOwner, roomOwner}
 
 // replaceProblem reports the problem of one of attemptOwners.
-func (r *Replica) replaceProblem(owner problems.Owner, path, cause, remedy string) {
-	r.problems.Report(owner, path, cause, remedy)
-	r.clearOtherAttempts(owner, path)
+func (ld *ledger) replaceProblem(owner problems.Owner, path, cause, remedy string) {
+	ld.problems.Report(owner, path, cause, remedy)
+	ld.clearOtherAttempts(owner, path)
 }
 
-func (r *Replica) clearOtherAttempts(owner problems.Owner, path string) {
+func (ld *ledger) clearOtherAttempts(owner problems.Owner, path string) {
 	for _, other := range attemptOwners {
 		if other != owner {
-			r.problems.Clear(other, path)
+			ld.problems.Clear(other, path)
 		}
 	}
 }
 
 // reportUnreadable reports that a path cannot be read or listed.
-func (r *Replica) reportUnreadable(path, cause string) {
-	r.replaceProblem(readOwner, path, cause, check.MakeReadable)
+func (ld *ledger) reportUnreadable(path, cause string) {
+	ld.replaceProblem(readOwner, path, cause, check.MakeReadable)
 }
 
 // unreadable reports whether a path could not be read or listed when last tried.
-func (r *Replica) unreadable(path string) bool { return r.problems.Of(readOwner, path) != nil }
+func (ld *ledger) unreadable(path string) bool { return ld.problems.Of(readOwner, path) != nil }
 
 // inUse reports whether a file could not be read because it was in use.
-func (r *Replica) inUse(path string) bool { return r.problems.Of(openOwner, path) != nil }
+func (ld *ledger) inUse(path string) bool { return ld.problems.Of(openOwner, path) != nil }
 
 // reportRefused reports once which attributes of a path this disk cannot store, or clears that report.
-func (r *Replica) reportRefused(path string, d index.Disk) {
+func (ld *ledger) reportRefused(path string, d index.Disk) {
 	switch shelved := catalog.RefusesName(d); {
 	case shelved && d.Kind == 0:
-		r.shelf.Doubt(path) // an earlier run may have found that the disk refuses a name that looks plain
-		return              // reportShelved reports it, with the cause
-	case !shelved && r.at(path).is(shelvedName): // it is on disk now, or deleted
-		r.paths.unmark(path, shelvedName)
-		r.shelf.Changed()
+		ld.shelf.Doubt(path) // an earlier run may have found that the disk refuses a name that looks plain
+		return               // reportShelved reports it, with the cause
+	case !shelved && ld.at(path).is(shelvedName): // it is on disk now, or deleted
+		ld.paths.unmark(path, shelvedName)
+		ld.shelf.Changed()
 	}
 	if cause, remedy := metadata.Problem(d); cause != "" {
-		r.reportPartial(path, cause, remedy)
+		ld.reportPartial(path, cause, remedy)
 	} else {
-		r.paths.setRefusal(path, nil)
+		ld.paths.setRefusal(path, nil)
 	}
 }
 
 // reportLargeXattrs reports extended attributes that are too large to sync.
-func (r *Replica) reportLargeXattrs(path string, over []string) {
+func (ld *ledger) reportLargeXattrs(path string, over []string) {
 	if len(over) > 0 {
 		cause := fmt.Sprintf("more than %d KiB of extended attributes; not synced: %s", beneath.MaxXattrs>>10, strings.Join(over, ", "))
-		r.reportPartial(path, cause, "remove some of them, or leave it: the file itself is synced")
+		ld.reportPartial(path, cause, "remove some of them, or leave it: the file itself is synced")
 	}
 }
 
 // reportLeftOut reports such a link, or a directory on another device: renames cannot reach that, and its inode numbers
 // may clash. It also reports a bind mount that is gone, or hides synced files.
-func (r *Replica) reportLeftOut(path string, info beneath.Info) {
-	if cause, remedy := r.rules.BindProblem(path); cause != "" {
-		r.problem(path, cause, remedy)
+func (ld *ledger) reportLeftOut(path string, info beneath.Info) {
+	if cause, remedy := ld.rules.BindProblem(path); cause != "" {
+		ld.problem(path, cause, remedy)
 		return
 	}
 	if info.Kind == beneath.Symlink {
-		r.problem(path, "a link or junction: it is neither synced nor followed on this machine",
+		ld.problem(path, "a link or junction: it is neither synced nor followed on this machine",
 			"replace it with a copy of its target, or leave it: everything else still syncs")
 		return
 	}
-	if mounted, err := r.root.IsMount(path); err == nil && !mounted {
-		r.problem(path, "a separate btrfs subvolume: its contents are not synced", "share it as a separate folder, or copy it to a plain directory")
+	if mounted, err := ld.root.IsMount(path); err == nil && !mounted {
+		ld.problem(path, "a separate btrfs subvolume: its contents are not synced", "share it as a separate folder, or copy it to a plain directory")
 		return
 	}
-	r.problem(path, "another file system is mounted here: its contents are not synced", "share it as a separate folder, or unmount it")
+	ld.problem(path, "another file system is mounted here: its contents are not synced", "share it as a separate folder, or unmount it")
 }
 
 // reportUnread reports why a file cannot be read.
-func (r *Replica) reportUnread(path string, err error) {
+func (ld *ledger) reportUnread(path string, err error) {
 	switch {
 	case errors.Is(err, beneath.ErrInUse):
-		r.replaceProblem(openOwner, path, inuse.Cause+": it cannot be read", inuse.Remedy)
+		ld.replaceProblem(openOwner, path, inuse.Cause+": it cannot be read", inuse.Remedy)
 	case errors.Is(err, beneath.ErrCloudOnly): // it is left out by design, and blocks nothing
-		r.problem(path, "its content is only in the cloud, and resonate does not download it",
+		ld.problem(path, "its content is only in the cloud, and resonate does not download it",
 			`choose "Always keep on this device" for it, or leave it: everything else still syncs`)
 	default:
-		r.reportUnreadable(path, "cannot be read: "+err.Error())
+		ld.reportUnreadable(path, "cannot be read: "+err.Error())
 	}
 }
 
 // reportPartial reports that a path is synced only in part.
-func (r *Replica) reportPartial(path, cause, remedy string) {
-	if old := r.at(path).refusal; old != nil && old.Cause == cause {
+func (ld *ledger) reportPartial(path, cause, remedy string) {
+	if old := ld.at(path).refusal; old != nil && old.Cause == cause {
 		return
 	}
-	r.paths.setRefusal(path, &control.Problem{Path: path, Cause: cause, Remedy: remedy, Since: time.Now()})
-	r.log.Warn("only partly synced", "path", path, "cause", cause, "remedy", remedy)
+	ld.paths.setRefusal(path, &control.Problem{Path: path, Cause: cause, Remedy: remedy, Since: time.Now()})
+	ld.log.Warn("only partly synced", "path", path, "cause", cause, "remedy", remedy)
 }
 
 // remedyFor returns the advice for a file system error.
@@ -166,7 +166,7 @@ func remedyFor(err error) string {
 }
 
 // isWaiting reports whether the status shows that a version of path waits for a program.
-func (r *Replica) isWaiting(path string) bool {
-	_, ok := r.waits.Reported(path)
+func (ld *ledger) isWaiting(path string) bool {
+	_, ok := ld.waits.Reported(path)
 	return ok
 }

@@ -50,9 +50,9 @@ const (
 )
 
 // allows reports whether nothing forbids a shortcut at some paths.
-func (r *Replica) allows(s shortcut, paths ...string) bool {
+func (ld *ledger) allows(s shortcut, paths ...string) bool {
 	for one := restraint(1); one <= switchedOff; one <<= 1 {
-		if restraint(s)&one == 0 && r.restrains(one, paths) {
+		if restraint(s)&one == 0 && ld.restrains(one, paths) {
 			return false
 		}
 	}
@@ -60,32 +60,32 @@ func (r *Replica) allows(s shortcut, paths ...string) bool {
 }
 
 // restrains reports whether one restraint applies at any of paths.
-func (r *Replica) restrains(one restraint, paths []string) bool {
+func (ld *ledger) restrains(one restraint, paths []string) bool {
 	switch one {
 	case inCommand:
-		return slices.ContainsFunc(paths, r.batches.Covers)
+		return slices.ContainsFunc(paths, ld.batches.Covers)
 	case undoable:
-		return r.rollback.CoversBelow(paths...)
+		return ld.rollback.CoversBelow(paths...)
 	case fenced:
-		return slices.ContainsFunc(paths, r.mountLocks.Withholds)
+		return slices.ContainsFunc(paths, ld.mountLocks.Withholds)
 	case heldBelow:
-		return r.paths.count(onHold) > 0 && r.paths.any(onHold, folder.Below(paths...))
+		return ld.paths.count(onHold) > 0 && ld.paths.any(onHold, folder.Below(paths...))
 	case lockAwaits:
-		return r.anyProgramLock()
+		return ld.anyProgramLock()
 	case unclean:
-		return r.unclean
+		return ld.unclean
 	case versionsLost:
-		return r.lineage.Saved() != nil || r.judgesBackup()
+		return ld.lineage.Saved() != nil || ld.judgesBackup()
 	case receiveOnly:
-		return r.o.Mode == Receive
+		return ld.o.Mode == Receive
 	case onDemand:
-		return r.o.Lazy
+		return ld.o.Lazy
 	case foldsNames:
-		return r.shelf.Folds()
+		return ld.shelf.Folds()
 	case keepsOwners:
-		return r.o.KeepOwner
+		return ld.o.KeepOwner
 	}
-	return r.o.NoShortcuts
+	return ld.o.NoShortcuts
 }
 
 // largeTree is the number of files from which a directory is worth measures that have a fixed cost.
@@ -93,16 +93,16 @@ const largeTree = 256
 
 // anyProgramLock reports whether a mount or a command holds a lock. These wait for each path that is changed under
 // them.
-func (r *Replica) anyProgramLock() bool {
-	return r.mountLocks.Any() || r.batches.Len()+r.rollback.Len() > 0
+func (ld *ledger) anyProgramLock() bool {
+	return ld.mountLocks.Any() || ld.batches.Len()+ld.rollback.Len() > 0
 }
 
 // isLargeTree reports whether path is a synced directory with many files below it.
-func (r *Replica) isLargeTree(path string) bool {
-	return r.catalog.CurrentDisk(path).Kind == merkle.Dir && r.tree.Below(path).Files >= largeTree
+func (ld *ledger) isLargeTree(path string) bool {
+	return ld.catalog.CurrentDisk(path).Kind == merkle.Dir && ld.tree.Below(path).Files >= largeTree
 }
 
 // judgesBackup reports whether each path that the scan finds has to be judged.
-func (r *Replica) judgesBackup() bool {
-	return r.backups.Mismatch.Kind != 0 && !(r.backups.Mismatch.Scanned && r.catalog.Scanned())
+func (ld *ledger) judgesBackup() bool {
+	return ld.backups.Mismatch.Kind != 0 && !(ld.backups.Mismatch.Scanned && ld.catalog.Scanned())
 }

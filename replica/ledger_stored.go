@@ -15,33 +15,33 @@ import (
 // they leave out, the next start gets from its scan and from the peers.
 
 // loadPath restores the saved state of a path.
-func (r *Replica) loadPath(path string, from index.Record) {
-	r.worked++
-	r.reportRefused(path, from.Disk)
+func (ld *ledger) loadPath(path string, from index.Record) {
+	ld.worked++
+	ld.reportRefused(path, from.Disk)
 	if len(from.Before) > 0 {
-		if r.bases.Track(path); !from.Entry.Live() {
-			r.bases.NoteDeleted(path)
+		if ld.bases.Track(path); !from.Entry.Live() {
+			ld.bases.NoteDeleted(path)
 		}
 	}
-	r.paths.setHeldBefore(path, hold.Stored(from, r.index.Meta))
+	ld.paths.setHeldBefore(path, hold.Stored(from, ld.index.Meta))
 	if from.Suspect && from.Unwanted.IsZero() && from.Disk.Kind == merkle.File && from.Disk.Inode != 0 {
-		r.reread.AfterSync(path)
+		ld.reread.AfterSync(path)
 	}
 	if from.Entry != nil {
-		r.links.Synced.Add(path, from.Entry)
+		ld.links.Synced.Add(path, from.Entry)
 	}
-	r.catalog.Load(path, from)
+	ld.catalog.Load(path, from)
 }
 
 // savePath returns what the index is to hold of a path.
-func (r *Replica) savePath(path string) index.Change {
-	p := r.at(path)
-	c := r.catalog.Stored(path, p.is(onHold|onHoldBefore))
-	if c.Record != nil && (p.is(onHold|onHoldBefore) || r.reread.Has(path, reread.FailedSync)) {
+func (ld *ledger) savePath(path string) index.Change {
+	p := ld.at(path)
+	c := ld.catalog.Stored(path, p.is(onHold|onHoldBefore))
+	if c.Record != nil && (p.is(onHold|onHoldBefore) || ld.reread.Has(path, reread.FailedSync)) {
 		to := new(*c.Record)
 		c.Record = to
 		cmp.Or(p.held.why(), p.heldBefore).Store(to)
-		to.Suspect = to.Suspect || r.reread.Has(path, reread.FailedSync)
+		to.Suspect = to.Suspect || ld.reread.Has(path, reread.FailedSync)
 		if p.held.fact() == reconcile.Undoing {
 			to.Suspect, to.Unwanted = true, triage.Fingerprint(p.held.attrs)
 		}
@@ -50,24 +50,24 @@ func (r *Replica) savePath(path string) index.Change {
 }
 
 // meta returns the stored state of the replica as a whole.
-func (r *Replica) meta(clean bool) *index.Meta {
-	boot := r.o.BootID
-	if r.unclean { // until the folder is scanned, a kill must not hide the crash
-		boot, clean = r.before, false
+func (ld *ledger) meta(clean bool) *index.Meta {
+	boot := ld.o.BootID
+	if ld.unclean { // until the folder is scanned, a kill must not hide the crash
+		boot, clean = ld.uncleanBoot, false
 	}
 	m := &index.Meta{
-		Node: r.self, Boot: boot, Clean: clean, Reserved: r.catalog.Stamps.Reserved(),
-		Seen: r.catalog.Seen(), Horizon: r.catalog.Horizon(), Written: r.catalog.Gathered(),
+		Node: ld.self, Boot: boot, Clean: clean, Reserved: ld.catalog.Stamps.Reserved(),
+		Seen: ld.catalog.Seen(), Horizon: ld.catalog.Horizon(), Written: ld.catalog.Gathered(),
 	}
-	r.reread.Save(m)
-	r.metadata.Save(m)
-	r.lineage.Save(m)
-	r.backups.Save(m)
+	ld.reread.Save(m)
+	ld.metadata.Save(m)
+	ld.lineage.Save(m)
+	ld.backups.Save(m)
 	if clean { // no more stamps are issued, so the next run need not skip a minute ahead
-		m.Reserved = r.catalog.Stamps.Last()
+		m.Reserved = ld.catalog.Stamps.Last()
 	}
-	for _, n := range merkle.SortedNodes(r.members) {
-		m.Members = append(m.Members, index.Known{Node: n, Seen: r.members[n]})
+	for _, n := range merkle.SortedNodes(ld.members) {
+		m.Members = append(m.Members, index.Known{Node: n, Seen: ld.members[n]})
 	}
 	return m
 }

@@ -65,8 +65,8 @@ func isGitPointer(path string) bool {
 }
 
 // announceTreeOp sends an operation to all peers but the one that it came from.
-func (r *Replica) announceTreeOp(op *treeOp, from *peer) {
-	r.sessions.AnnounceOperation(&session.Operation{
+func (ld *ledger) announceTreeOp(op *treeOp, from *peer) {
+	ld.sessions.AnnounceOperation(&session.Operation{
 		From: op.from, To: op.to, State: op.state, Replaced: op.stood, By: op.by, Noted: op.noted, Horizon: op.horizon,
 	}, from)
 }

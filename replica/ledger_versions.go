@@ -12,7 +12,7 @@ import (
 // An operation makes versions under one stamp: those of an edit, a move or a batch. It is this node's, or a peer's move
 // or recursive deletion, whose versions this node derives.
 type operation struct {
-	r  *Replica
+	ld *ledger
 	by reconcile.Author
 
 	silent bool // a treeOp announces and audits its versions
@@ -20,21 +20,21 @@ type operation struct {
 }
 
 // begin starts an operation of this node under the lock that has the token. The zero token means no lock.
-func (r *Replica) begin(token merkle.Token) (operation, error) {
-	stamp, err := r.catalog.Stamps.Next()
+func (ld *ledger) begin(token merkle.Token) (operation, error) {
+	stamp, err := ld.catalog.Stamps.Next()
 	if err != nil {
 		return operation{}, err
 	}
-	by := r.lineage.Author(stamp, r.catalog.Horizon())
+	by := ld.lineage.Author(stamp, ld.catalog.Horizon())
 	by.Token = token
-	return operation{r: r, by: by}, nil
+	return operation{ld: ld, by: by}, nil
 }
 
 // beginMove is begin for a move of the subtree at from.
-func (r *Replica) beginMove(from string, token merkle.Token) (operation, error) {
-	o, err := r.begin(token)
-	if r.catalog.IsBehind() {
-		o.by.Behind = reconcile.Behind(r.tree, from, r.self, r.catalog.Seen())
+func (ld *ledger) beginMove(from string, token merkle.Token) (operation, error) {
+	o, err := ld.begin(token)
+	if ld.catalog.IsBehind() {
+		o.by.Behind = reconcile.Behind(ld.tree, from, ld.self, ld.catalog.Seen())
 	}
 	return o, err
 }
@@ -46,7 +46,7 @@ func (o operation) version(e *merkle.Entry, from lineage.Source) *merkle.Entry {
 		v.Locked = merkle.Locked
 		e = e.WithVersion(v)
 	}
-	return o.r.lineage.Mark(e, o.by, from, o.r.catalog.Horizon())
+	return o.ld.lineage.Mark(e, o.by, from, o.ld.catalog.Horizon())
 }
 
 // after is version for an entry that depends only on old, the version that it replaces.
@@ -78,27 +78,27 @@ type newVersion struct {
 
 // commit makes v the synced version of its path, keeps its merge bases, and audits and announces it.
 func (o operation) commit(v newVersion) {
-	r := o.r
+	ld := o.ld
 	o.entered()
-	r.onOwnVersion(v)
-	r.bases.NoteReplaced(v.path, v.base, v.entry)
-	r.bases.NoteBase(v.path, v.joint) // before the next, which is needed more often and is to be dropped later
-	r.bases.NoteReplaced(v.path, v.merged, v.entry)
-	r.bases.Keep(v.path, v.entry.Content, v.data)
+	ld.onOwnVersion(v)
+	ld.bases.NoteReplaced(v.path, v.base, v.entry)
+	ld.bases.NoteBase(v.path, v.joint) // before the next, which is needed more often and is to be dropped later
+	ld.bases.NoteReplaced(v.path, v.merged, v.entry)
+	ld.bases.Keep(v.path, v.entry.Content, v.data)
 	if o.silent {
-		r.setSyncedSilently(v.path, v.entry)
+		ld.setSyncedSilently(v.path, v.entry)
 		return
 	}
-	r.setSynced(v.path, v.entry, nil)
+	ld.setSynced(v.path, v.entry, nil)
 	if v.merged != nil {
-		r.audit.Merged(v.path, v.entry, v.merged)
+		ld.audit.Merged(v.path, v.entry, v.merged)
 	} else {
-		r.audit.Published(v.path, v.entry)
+		ld.audit.Published(v.path, v.entry)
 	}
-	r.sessions.Inline.Put(v.path, v.data)
-	r.log.Debug("published", "path", v.path, "kind", v.entry.Kind.String())
+	ld.sessions.Inline.Put(v.path, v.data)
+	ld.log.Debug("published", "path", v.path, "kind", v.entry.Kind.String())
 }
 
 // entered notes that the operation's versions enter the tree in this turn. It takes the place of commit for those that
 // enter as a peer's would: in a bundle, with a moved subtree, or by way of apply.
-func (o operation) entered() { o.r.catalog.Stamped(o.by) }
+func (o operation) entered() { o.ld.catalog.Stamped(o.by) }

@@ -114,8 +114,8 @@ func TestAttributeSetInTheSameTick(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.catalog.Record("f").Looked, r.catalog.Record("f").CTime = info.CTime+int64(time.Millisecond), info.CTime
-		r.scanIfChanged("f")
-		r.scanMarked()
+		r.receiver.scanIfChanged("f")
+		r.scanner.scanMarked()
 		if r.at("f").change == nil {
 			t.Error("it is not found when all is at rest")
 		}

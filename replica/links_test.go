@@ -67,14 +67,14 @@ func TestLastNameIsKept(t *testing.T) {
 		settled(t, n)
 		n.inLoop(func(r *Replica) {
 			in := &incoming{path: "h", theirs: r.tree.Get("f")}
-			if linked, err := r.linkWith(&in.content, in.path, in.theirs, "f"); !linked || err != nil {
+			if linked, err := r.applier.linkWith(&in.content, in.path, in.theirs, "f"); !linked || err != nil {
 				t.Fatalf("linked %v, %v", linked, err)
 			}
 			if gone {
 				n.remove("f")
 				n.remove("g")
 			}
-			r.discardContent(in)
+			r.backlog.discardContent(in)
 		})
 		if got := len(n.history()["h"]) > 0; got != gone {
 			t.Errorf("names gone: %v; in the history: %v", gone, got)
@@ -91,7 +91,7 @@ func TestLastNameIsKeptAfterAKill(t *testing.T) {
 		settled(t, n)
 		n.inLoop(func(r *Replica) {
 			in := &incoming{path: "h", theirs: r.tree.Get("f")}
-			if linked, err := r.linkWith(&in.content, in.path, in.theirs, "f"); !linked || err != nil {
+			if linked, err := r.applier.linkWith(&in.content, in.path, in.theirs, "f"); !linked || err != nil {
 				t.Fatalf("linked %v, %v", linked, err)
 			}
 			n.dead.Store(true)
@@ -167,7 +167,7 @@ func TestFileReplacesALinkWithAKeptName(t *testing.T) {
 	settled(t, a)
 	w.restore()
 	settled(t, a, b)
-	b.inLoop(func(r *Replica) { r.scanPath("lock", false) })
+	b.inLoop(func(r *Replica) { r.scanner.scanPath("lock", false) })
 	settled(t, a, b)
 	if strings.Contains(b.log.String(), "msg=published") {
 		t.Error("b has published a change that nobody has made")

@@ -37,13 +37,13 @@ func TestOtherFileSystems(t *testing.T) {
 	a.write("usb/h", "h")
 
 	mount("d")
-	a.inLoop(func(r *Replica) { r.startScan("", false) })
+	a.inLoop(func(r *Replica) { r.scanner.startScan("", false) })
 	until(t, "the user is told of the other, too", func() bool { return a.problemAt("d") != "" })
 	a.write("e", "e")
 	if err := unix.Unmount(a.path("usb"), 0); err != nil {
 		t.Fatal(err)
 	}
-	a.inLoop(func(r *Replica) { r.startScan("", false) })
+	a.inLoop(func(r *Replica) { r.scanner.startScan("", false) })
 	until(t, "nobody is told of what is unmounted", func() bool { return a.problemAt("usb") == "" })
 	a.write("usb/i", "i")
 	holds(t, tree{"d/f": "f", "e": "e", "usb/i": "i"}, b)
@@ -51,7 +51,7 @@ func TestOtherFileSystems(t *testing.T) {
 	if err := unix.Unmount(a.path("d"), 0); err != nil {
 		t.Fatal(err)
 	}
-	a.inLoop(func(r *Replica) { r.startScan("", false) })
+	a.inLoop(func(r *Replica) { r.scanner.startScan("", false) })
 	holds(t, tree{"d/f": "b's", "e": "e", "usb/i": "i"}, a, b)
 }
 
@@ -79,7 +79,7 @@ func TestBindMounts(t *testing.T) {
 	want := tree{"full/g": "g", "d/f": "f", "d/sub/h": "h"}
 	scan := func(dir string, reported bool) {
 		t.Helper()
-		a.inLoop(func(r *Replica) { r.startScan("", false) })
+		a.inLoop(func(r *Replica) { r.scanner.startScan("", false) })
 		until(t, "the report on "+dir, func() bool { return strings.Contains(a.problemAt(dir), "bind mount") == reported })
 		want["step"] += "x"
 		a.write("step", want["step"])

@@ -26,66 +26,66 @@ func (d *demand) isReadMeanwhile() bool { return d.ahead > 0 && d.ahead == d.use
 func (d *demand) isGuess() bool { return d.guessed && d.users == 0 }
 
 // addDemand returns the demand for a file that is elsewhere, and creates it if there is none.
-func (r *Replica) addDemand(path string) *demand {
-	if r.at(path).demand == nil {
-		r.paths.setDemand(path, &demand{since: time.Now(), over: make(chan struct{})})
-		r.cache.Reserve(r.tree.Get(path).Size)
-		r.loop.WakeIn(0)
+func (mv *mountView) addDemand(path string) *demand {
+	if mv.at(path).demand == nil {
+		mv.paths.setDemand(path, &demand{since: time.Now(), over: make(chan struct{})})
+		mv.cache.Reserve(mv.tree.Get(path).Size)
+		mv.loop.WakeIn(0)
 	}
-	return r.at(path).demand
+	return mv.at(path).demand
 }
 
 // endDemand wakes the programs that wait for a file, with err if it has not arrived.
-func (r *Replica) endDemand(path string, err error) {
-	d := r.at(path).demand
-	r.paths.setDemand(path, nil)
+func (mv *mountView) endDemand(path string, err error) {
+	d := mv.at(path).demand
+	mv.paths.setDemand(path, nil)
 	d.err = err
-	r.cache.Recount()
-	r.ahead.Ended(path)
+	mv.cache.Recount()
+	mv.ahead.Ended(path)
 	close(d.over)
 	if err == nil {
-		for _, p := range r.at(path).seekers {
-			r.sessions.Reannounce(p, path, false)
+		for _, p := range mv.at(path).seekers {
+			mv.sessions.Reannounce(p, path, false)
 		}
 		return
 	}
-	r.dropSeekers(path, func(p *peer) bool { return r.lazy[p.ID] }) // else two lazy nodes would keep asking each other
-	if r.search.lost.IsLost(path, r.tree.Get(path)) {
+	mv.paths.dropSeekers(path, func(p *peer) bool { return mv.lazy[p.ID] }) // else two lazy nodes would keep asking each other
+	if mv.search.lost.IsLost(path, mv.tree.Get(path)) {
 		return
 	}
-	if !r.at(path).is(onHold) && !r.pins.Covers(path) {
-		r.withdraw(path)
+	if !mv.at(path).is(onHold) && !mv.pins.Covers(path) {
+		mv.backlog.withdraw(path)
 	}
-	r.problem(path, "", "")
+	mv.problem(path, "", "")
 }
 
 // endDownload ends the download of the synced version of a path. Programs that read it meanwhile go on from peers.
-func (r *Replica) endDownload(path string) {
-	if d := r.at(path).demand; d != nil && d.isReadMeanwhile() {
-		r.endDemand(path, partial.ErrEdited)
+func (mv *mountView) endDownload(path string) {
+	if d := mv.at(path).demand; d != nil && d.isReadMeanwhile() {
+		mv.endDemand(path, partial.ErrEdited)
 	}
-	if in := r.at(path).first(); in != nil && in.own && in.counted {
-		r.received.Finish(progress.Of(in.theirs))
+	if in := mv.at(path).first(); in != nil && in.own && in.counted {
+		mv.received.Finish(progress.Of(in.theirs))
 	}
-	r.withdraw(path)
-	r.loop.WakeIn(0)
+	mv.backlog.withdraw(path)
+	mv.loop.WakeIn(0)
 }
 
 // fetchFor downloads a file for a peer that has found no other source, and has asked this node to search for it. The
 // peer may not be connected with the nodes that have it.
-func (r *Replica) fetchFor(p *peer, path string) {
-	if r.isNotDownloaded(path) && len(r.peers) > 1 && slices.Contains(r.at(path).seekers, p) {
-		r.addDemand(path).guessed = false
+func (mv *mountView) fetchFor(p *peer, path string) {
+	if mv.isNotDownloaded(path) && len(mv.peers) > 1 && slices.Contains(mv.at(path).seekers, p) {
+		mv.addDemand(path).guessed = false
 	}
 }
 
 // noteSeeker notes a peer's search for a file that is not downloaded. That is its request to fetch the file.
-func (r *Replica) noteSeeker(p *peer, path string, content merkle.Hash) {
-	if !r.isConnected(p) || !r.isNotDownloaded(path) || r.tree.Get(path).Content != content {
+func (mv *mountView) noteSeeker(p *peer, path string, content merkle.Hash) {
+	if !mv.isConnected(p) || !mv.isNotDownloaded(path) || mv.tree.Get(path).Content != content {
 		return
 	}
-	if seekers := r.at(path).seekers; !slices.Contains(seekers, p) {
-		r.paths.setSeekers(path, append(seekers, p))
+	if seekers := mv.at(path).seekers; !slices.Contains(seekers, p) {
+		mv.paths.setSeekers(path, append(seekers, p))
 	}
-	r.fetchFor(p, path)
+	mv.fetchFor(p, path)
 }

@@ -1,13 +1,11 @@
 package replica
 
 import (
-	"sync/atomic"
 	"time"
 
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/placer"
-	"resonate/replica/internal/subset/partial"
 )
 
 // A version records when its file was last replaced by another, as by a rename over it. A node that has already seen
@@ -34,23 +32,15 @@ type rewriter interface {
 }
 
 // editorAs returns the Editor as a T, if there is one that has its methods.
-func editorAs[T any](r *Replica) (t T, ok bool) {
-	if editor := r.editor.Load(); editor != nil {
+func editorAs[T any](mv *mountView) (t T, ok bool) {
+	if editor := mv.editor.Load(); editor != nil {
 		t, ok = (*editor).(T)
 	}
 	return t, ok
 }
 
-// mountState is what a mount has registered, and the loop's state for it.
-type mountState struct {
-	editor       atomic.Pointer[Editor] // see EditIn
-	mountCache   atomic.Pointer[Cache]  // see CacheIn
-	arrivals     map[arrival]string
-	earlyReaders partial.Joined
-}
-
 // isMounted reports whether a mount has registered its Editor.
-func (r *Replica) isMounted() bool { return r.editor.Load() != nil }
+func (mv *mountView) isMounted() bool { return mv.editor.Load() != nil }
 
 // An arrival identifies a received file across a rename, which keeps both values.
 type arrival struct {
@@ -62,35 +52,35 @@ type arrival struct {
 const maxArrivals = 4096
 
 // noteArrived remembers a file that was put in place. A rename over another file comes as that and a deletion.
-func (r *Replica) noteArrived(path string, e *merkle.Entry) {
-	if !r.isMounted() || e.Kind != merkle.File {
+func (mv *mountView) noteArrived(path string, e *merkle.Entry) {
+	if !mv.isMounted() || e.Kind != merkle.File {
 		return
 	}
-	if r.catalog.CurrentDisk(path).Kind == merkle.File {
-		r.earlyReaders.Placed(path, e)
+	if mv.catalog.CurrentDisk(path).Kind == merkle.File {
+		mv.earlyReaders.Placed(path, e)
 	}
-	if r.arrivals == nil || len(r.arrivals) >= maxArrivals {
-		r.arrivals = make(map[arrival]string)
+	if mv.arrivals == nil || len(mv.arrivals) >= maxArrivals {
+		mv.arrivals = make(map[arrival]string)
 	}
-	r.arrivals[arrival{e.Content, e.MTime}] = path
+	mv.arrivals[arrival{e.Content, e.MTime}] = path
 }
 
 // beginRemoval notifies the mount if the file that a put deletes has just arrived under another name.
-func (r *Replica) beginRemoval(path string, deletion *merkle.Entry) (done func(removed bool)) {
-	if edit, to := r.editor.Load(), r.arrivedAs(path, deletion); edit != nil && to != "" {
+func (mv *mountView) beginRemoval(path string, deletion *merkle.Entry) (done func(removed bool)) {
+	if edit, to := mv.editor.Load(), mv.arrivedAs(path, deletion); edit != nil && to != "" {
 		return (*edit).Edit(path, to)
 	}
 	return func(bool) {}
 }
 
 // arrivedAs returns the name under which the file at path has just arrived from the author of its deletion, or "".
-func (r *Replica) arrivedAs(path string, deletion *merkle.Entry) string {
-	synced := r.tree.Get(path)
+func (mv *mountView) arrivedAs(path string, deletion *merkle.Entry) string {
+	synced := mv.tree.Get(path)
 	if !synced.Live() {
 		return ""
 	}
-	to := r.arrivals[arrival{synced.Content, synced.MTime}]
-	there := r.tree.Get(to)
+	to := mv.arrivals[arrival{synced.Content, synced.MTime}]
+	there := mv.tree.Get(to)
 	if to == "" || to == path || !there.Live() || there.Content != synced.Content || there.Version.Author != deletion.Version.Author {
 		return ""
 	}
@@ -98,16 +88,16 @@ func (r *Replica) arrivedAs(path string, deletion *merkle.Entry) string {
 }
 
 // beginSwap notifies the mount if the temporary file of a put is about to replace the synced one, as an edit.
-func (r *Replica) beginSwap(p *placer.Prepared) (done func(swapped bool)) {
-	edit := r.editor.Load()
+func (mv *mountView) beginSwap(p *placer.Prepared) (done func(swapped bool)) {
+	edit := mv.editor.Load()
 	if edit == nil || p.Does != placer.Swap {
 		return func(bool) {}
 	}
-	if p.CopyPath != "" || r.lacksFile(p.Path) || !reconcile.EditsInPlace(r.tree.Get(p.Path), p.Entry) {
+	if p.CopyPath != "" || mv.lacksFile(p.Path) || !reconcile.EditsInPlace(mv.tree.Get(p.Path), p.Entry) {
 		return func(bool) {}
 	}
 	if f, ok := (*edit).(follower); ok {
-		from, until := editTime(r.tree.Get(p.Path), p.Entry, time.Now())
+		from, until := editTime(mv.tree.Get(p.Path), p.Entry, time.Now())
 		return f.EditMade(p.Path, p.Content.Temp(), from, until)
 	}
 	return (*edit).Edit(p.Path, p.Content.Temp())
@@ -131,14 +121,14 @@ func editTime(before, e *merkle.Entry, now time.Time) (from, until time.Time) {
 
 // showNotDownloaded notifies the mount before e follows a version that is not downloaded, which programs may be
 // reading. It reports whether e is an edit in place.
-func (r *Replica) showNotDownloaded(path string, e *merkle.Entry) (edit bool) {
-	f, ok := editorAs[follower](r)
-	if !ok || !r.o.Lazy || !e.Live() {
+func (mv *mountView) showNotDownloaded(path string, e *merkle.Entry) (edit bool) {
+	f, ok := editorAs[follower](mv)
+	if !ok || !mv.o.Lazy || !e.Live() {
 		return false
 	}
-	synced := r.tree.Get(path)
+	synced := mv.tree.Get(path)
 	switch {
-	case synced == nil, synced.Live() && !r.isNotDownloaded(path):
+	case synced == nil, synced.Live() && !mv.isNotDownloaded(path):
 		return false
 	case !reconcile.EditsInPlace(synced, e) || !e.Version.Vector.Covers(synced.Version.Vector):
 		f.ReplaceFar(path)
@@ -148,16 +138,16 @@ func (r *Replica) showNotDownloaded(path string, e *merkle.Entry) (edit bool) {
 	if e.Content != synced.Content {
 		from, until = editTime(synced, e, time.Now())
 	}
-	f.EditFar(path, e.Mode&r.folder.AppliedMode(), e.Size, e.MTime, from, until)
+	f.EditFar(path, e.Mode&mv.folder.AppliedMode(), e.Size, e.MTime, from, until)
 	return true
 }
 
 // replacesInMount reports whether a version is of another file than the synced one, and a mount may have that open.
-func (r *Replica) replacesInMount(path string, e *merkle.Entry) bool {
-	if !r.isMounted() {
+func (mv *mountView) replacesInMount(path string, e *merkle.Entry) bool {
+	if !mv.isMounted() {
 		return false
 	}
-	synced := r.tree.Get(path)
+	synced := mv.tree.Get(path)
 	return synced.Live() && e.Kind == merkle.File && !reconcile.EditsInPlace(synced, e) &&
 		e.Version.Vector.Covers(synced.Version.Vector)
 }

@@ -13,19 +13,19 @@ import (
 
 // standIn returns the version that is shown in place of the synced one, or nil. There is one while the writer is
 // absent, and all present peers that keep files still wait for the synced version.
-func (r *Replica) standIn(path string) *merkle.Entry {
-	old, ok := r.search.previous.known[path]
-	e := r.tree.Get(path)
-	if !ok || !r.isNotDownloaded(path) || e.Content != old.synced {
+func (mv *mountView) standIn(path string) *merkle.Entry {
+	old, ok := mv.search.previous.known[path]
+	e := mv.tree.Get(path)
+	if !ok || !mv.isNotDownloaded(path) || e.Content != old.synced {
 		return nil
 	}
-	writer := r.peers[e.Version.Origin().Node]
-	if writer != nil && !writer.Silence.Absent(time.Now()) || e.Version.Author == r.self {
+	writer := mv.peers[e.Version.Origin().Node]
+	if writer != nil && !writer.Silence.Absent(time.Now()) || e.Version.Author == mv.self {
 		return nil
 	}
-	peers := r.sessions.Downloaders()
+	peers := mv.sessions.Downloaders()
 	for _, p := range peers {
-		if !r.sessions.OwesAt(p, folder.Below(path)) {
+		if !mv.sessions.OwesAt(p, folder.Below(path)) {
 			return nil
 		}
 	}
@@ -37,20 +37,20 @@ func (r *Replica) standIn(path string) *merkle.Entry {
 
 // readsPrevious reports whether a program that reads a file gets a stand-in. A save that follows is then concurrent
 // with the synced version.
-func (r *Replica) readsPrevious(path string) bool {
-	if r.standIn(path) == nil {
+func (mv *mountView) readsPrevious(path string) bool {
+	if mv.standIn(path) == nil {
 		return false
 	}
-	r.search.previous.read[path] = true
-	r.expected.ReadsOlder(path)
+	mv.search.previous.read[path] = true
+	mv.expected.ReadsOlder(path)
 	return true
 }
 
 // tendPrevious tells the mount when a stand-in has ended, so that only its present readers keep it.
-func (r *Replica) tendPrevious() {
-	maps.DeleteFunc(r.search.previous.read, func(path string, _ bool) bool {
-		ended := r.standIn(path) == nil
-		if f, ok := editorAs[follower](r); ok && ended {
+func (mv *mountView) tendPrevious() {
+	maps.DeleteFunc(mv.search.previous.read, func(path string, _ bool) bool {
+		ended := mv.standIn(path) == nil
+		if f, ok := editorAs[follower](mv); ok && ended {
 			f.ReplaceFar(path)
 		}
 		return ended
@@ -58,9 +58,9 @@ func (r *Replica) tendPrevious() {
 }
 
 // forgetPrevious forgets the previous versions once all peers have the same tree.
-func (r *Replica) forgetPrevious() {
-	differs := func(id merkle.NodeID) bool { return r.peers[id].Root != r.tree.Root().State }
-	if known := r.search.previous.known; len(known) > 0 && !anyKey(r.peers, differs) {
+func (mv *mountView) forgetPrevious() {
+	differs := func(id merkle.NodeID) bool { return mv.peers[id].Root != mv.tree.Root().State }
+	if known := mv.search.previous.known; len(known) > 0 && !anyKey(mv.peers, differs) {
 		clear(known)
 	}
 }

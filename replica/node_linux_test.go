@@ -5,8 +5,8 @@ func (n *node) stays(p string) {
 	n.t.Helper()
 	before := n.entry(p)
 	n.inLoop(func(r *Replica) {
-		r.scanPath(p, false)
-		r.scanPath(p, true)
+		r.scanner.scanPath(p, false)
+		r.scanner.scanPath(p, true)
 	})
 	settled(n.t, n)
 	if after := n.entry(p); after.Hash() != before.Hash() {
@@ -17,7 +17,7 @@ func (n *node) stays(p string) {
 // filesRead returns how many files a node has read since it was started.
 func (n *node) filesRead() (files int) {
 	n.t.Helper()
-	n.inLoop(func(r *Replica) { files = r.readers.FilesRead() })
+	n.inLoop(func(r *Replica) { files = r.scanner.readers.FilesRead() })
 	return files
 }
 

@@ -36,7 +36,7 @@ func (n *node) move(p, content string) {
 func (n *node) prefetchedBytes(path string) (bytes int64) {
 	n.t.Helper()
 	n.inLoop(func(r *Replica) {
-		if j := r.fetcher.PrefetchAt(path); j != nil {
+		if j := r.backlog.fetcher.PrefetchAt(path); j != nil {
 			bytes, _ = j.There()
 		}
 	})
@@ -140,7 +140,7 @@ func TestOfferedFileIsRenamed(t *testing.T) {
 	happened := a.once("offer.read", func() {
 		until(t, "some has come", func() bool { return b.prefetchedBytes("f") > 1<<20 })
 		until(t, "all is offered, so that b knows the content by its hash", func() (all bool) {
-			b.inLoop(func(r *Replica) { all = !r.fetcher.PrefetchAt("f").Offered().IsZero() })
+			b.inLoop(func(r *Replica) { all = !r.backlog.fetcher.PrefetchAt("f").Offered().IsZero() })
 			return all
 		})
 		a.tryRename("f", "g")
@@ -165,7 +165,7 @@ func TestSessionEndsWhilePrefetching(t *testing.T) {
 	a.on("offer.read", func() error { <-read; return nil })
 	w.cutAfter(5<<20, func() { a.move("f", content) })
 	until(t, "the prefetch has ended", func() (ended bool) {
-		b.inLoop(func(r *Replica) { ended = len(r.fetcher.Prefetches()) == 0 && r.parts.Len() == 1 })
+		b.inLoop(func(r *Replica) { ended = len(r.backlog.fetcher.Prefetches()) == 0 && r.backlog.parts.Len() == 1 })
 		return ended
 	})
 	close(read)
@@ -254,7 +254,7 @@ func TestLyingOffers(t *testing.T) {
 			}
 			l.end.Close()
 			until(t, "nothing is left", func() (gone bool) {
-				n.inLoop(func(r *Replica) { gone = len(r.fetcher.Prefetches()) == 0 && r.parts.Len() == 0 })
+				n.inLoop(func(r *Replica) { gone = len(r.backlog.fetcher.Prefetches()) == 0 && r.backlog.parts.Len() == 0 })
 				return gone && len(n.temporary()) == 0
 			})
 			n.wantServesOthers()

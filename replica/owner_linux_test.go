@@ -172,7 +172,7 @@ func TestOwnerIsReadWithAttributes(t *testing.T) {
 		a.chown("f", 1, 1, 0o644)
 		var attrs merkle.Attributes
 		disk := r.catalog.CurrentDisk("f")
-		if !r.attributesDiffer("f", before, true, &attrs, &disk) || disk.Owner != "1:1" || attrs.Owner != r.folder.Owners.Name(1, 1) {
+		if !r.scanner.attributesDiffer("f", before, true, &attrs, &disk) || disk.Owner != "1:1" || attrs.Owner != r.folder.Owners.Name(1, 1) {
 			t.Errorf("the owner is read as %q, %q; want 1:1", disk.Owner, attrs.Owner)
 		}
 	})
@@ -228,12 +228,12 @@ func TestOwnerOfWhatIsGone(t *testing.T) {
 			t.Fatal(err)
 		}
 		a.rename("d", "e")
-		r.found("d", info, false)
+		r.scanner.found("d", info, false)
 		if c := r.at("d").change; c == nil || c.attrs.Owner != r.folder.Owners.Name(1, 2) {
 			t.Errorf("found %+v, want a directory of 1:2", c)
 		}
 		disk := folder.DiskOf(info)
-		if attrs := r.dirAttributes("d", &disk); attrs.Owner == "" {
+		if attrs := r.applier.dirAttributes("d", &disk); attrs.Owner == "" {
 			t.Error("a directory that is implied has no owner")
 		}
 		a.rename("e", "d")

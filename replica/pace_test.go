@@ -29,7 +29,7 @@ func jammedNode(t *testing.T, first ...syncproto.Message) (*node, *liar) {
 	}
 	n := startNode(t, "n", files)
 	until(t, "the folder is published", func() (done bool) {
-		n.inLoop(func(r *Replica) { done = !r.busy(changing) })
+		n.inLoop(func(r *Replica) { done = !r.backlog.busy(changing) })
 		return done
 	})
 	l := newLiar(n, 0x11)

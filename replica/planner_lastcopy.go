@@ -23,21 +23,21 @@ const (
 const lastCopyRemedy = "connect a machine that keeps the new name, or keep it here: see resonate why"
 
 // lastCopyObstacle returns the obstacle of such a version.
-func (r *Replica) lastCopyObstacle(in *incoming, now time.Time) (none obstacle) {
-	mine, mover := r.tree.Get(in.path), in.theirs.Version.Author
-	if !r.mayBeOfLazyNode(in) || r.catalog.Presence(in.path) != catalog.Here {
+func (pl *planner) lastCopyObstacle(in *incoming, now time.Time) (none obstacle) {
+	mine, mover := pl.tree.Get(in.path), in.theirs.Version.Author
+	if !pl.mayBeOfLazyNode(in) || pl.catalog.Presence(in.path) != catalog.Here {
 		return none
 	}
 	if mine.Kind != merkle.File || mine.Size == 0 || merkle.SameContent(mine, in.theirs) {
 		return none
 	}
-	to, last := r.notes.NewName(in.path, mine, in.theirs)
-	if last == nil || r.keepsFileAt(to) {
+	to, last := pl.notes.NewName(in.path, mine, in.theirs)
+	if last == nil || pl.keepsFileAt(to) {
 		return none
 	}
-	e, waited := r.tree.Get(to), now.Sub(in.came)
+	e, waited := pl.tree.Get(to), now.Sub(in.came)
 	isComing := !last.SeenBy(e) && waited < maxArrival
-	if !isComing && (!e.Live() || e.Content != mine.Content || r.copies.StoredOrFetched(copies.Need{Path: to, Since: in.came}, mover)) {
+	if !isComing && (!e.Live() || e.Content != mine.Content || pl.copies.StoredOrFetched(copies.Need{Path: to, Since: in.came}, mover)) {
 		return none
 	}
 	return obstacle{
@@ -48,13 +48,13 @@ func (r *Replica) lastCopyObstacle(in *incoming, now time.Time) (none obstacle) 
 
 // mayBeOfLazyNode reports whether the author of a peer's version is lazy, or is a node that this one has not met. A
 // store has the contents of its versions.
-func (r *Replica) mayBeOfLazyNode(in *incoming) bool {
-	lazy, met := r.lazy[in.theirs.Version.Author]
-	return (lazy || !met) && slices.ContainsFunc(in.from, func(p *peer) bool { return !r.sessions.IsStore(p.ID) })
+func (pl *planner) mayBeOfLazyNode(in *incoming) bool {
+	lazy, met := pl.lazy[in.theirs.Version.Author]
+	return (lazy || !met) && slices.ContainsFunc(in.from, func(p *peer) bool { return !pl.sessions.IsStore(p.ID) })
 }
 
 // keepsFileAt reports whether this node has the file at a path, or would download one.
-func (r *Replica) keepsFileAt(path string) bool {
-	downloads := !r.o.Lazy && !r.catalog.LeavesOut(path, false) && !r.rules.Ignored(path, false)
-	return downloads || r.catalog.Presence(path) == catalog.Here
+func (pl *planner) keepsFileAt(path string) bool {
+	downloads := !pl.o.Lazy && !pl.catalog.LeavesOut(path, false) && !pl.rules.Ignored(path, false)
+	return downloads || pl.catalog.Presence(path) == catalog.Here
 }

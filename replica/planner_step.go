@@ -12,32 +12,32 @@ import (
 
 // step returns the next step of the first version in the queue of a path, and what keeps it from that step. in is
 // nil if there is none. step changes neither the version nor the disk: awaitObstacle does what follows.
-func (r *Replica) step(in *incoming, f *reconcile.Facts, now time.Time) (reconcile.Step, obstacle) {
-	if dir, unread := r.unreadOwnFiles(in); unread {
+func (pl *planner) step(in *incoming, f *reconcile.Facts, now time.Time) (reconcile.Step, obstacle) {
+	if dir, unread := pl.unreadOwnFiles(in); unread {
 		return reconcile.Step{Do: reconcile.DoWait, For: reconcile.ForPath, Path: dir}, obstacle{why: reconcile.ForScan, path: dir}
 	}
-	s := r.decide(f, now)
+	s := pl.decide(f, now)
 	if !takesVersion(s, f) {
 		return s, obstacle{}
 	}
-	if source, stalled := r.notes.Awaited(in.path, in.theirs); source != "" && len(in.from) > 0 { // the move comes first
+	if source, stalled := pl.notes.Awaited(in.path, in.theirs); source != "" && len(in.from) > 0 { // the move comes first
 		return s, obstacle{why: reconcile.ForPath, path: source, stuck: stalled}
 	}
-	if dir := r.provisionalDirAt(in.path); dir != "" { // the version is meant for the directory that has had this name
+	if dir := pl.backlog.provisionalDirAt(in.path); dir != "" { // the version is meant for the directory that has had this name
 		return s, obstacle{why: reconcile.ForPath, path: dir}
 	}
 	if s.Do == reconcile.DoPut {
-		if o := r.lastCopyObstacle(in, now); o.exists() {
+		if o := pl.lastCopyObstacle(in, now); o.exists() {
 			return s, o
 		}
-		if to := r.followedName(in, s.Plan.Entry); to != "" {
+		if to := pl.mountView.followedName(in, s.Plan.Entry); to != "" {
 			return s, obstacle{why: reconcile.ForContent, path: to}
 		}
 	}
-	if r.takesReservedName(in, f, now) {
+	if pl.applier.takesReservedName(in, f, now) {
 		return s, obstacle{why: reconcile.ForShelf, until: now.Add(waitAgain), cause: errNameReserved}
 	}
-	return s, r.openFileObstacle(in, s)
+	return s, pl.applier.openFileObstacle(in, s)
 }
 
 // takesVersion reports whether a step leads towards applying the first version in the queue. The others wait, change
@@ -52,9 +52,9 @@ func takesVersion(s reconcile.Step, f *reconcile.Facts) bool {
 }
 
 // explainNext returns the next step of a path, and a description of that or of its obstacle for the user.
-func (r *Replica) explainNext(path string, now time.Time) (reconcile.Step, string) {
-	f := r.facts(path, r.at(path), now)
-	s, o := r.step(r.at(path).first(), &f, now)
+func (pl *planner) explainNext(path string, now time.Time) (reconcile.Step, string) {
+	f := pl.backlog.facts(path, pl.at(path), now)
+	s, o := pl.step(pl.at(path).first(), &f, now)
 	switch s.Left = reconcile.Next(f).Left; {
 	case o.cause != nil:
 		return s, fmt.Sprintf("it waits: %v", o.cause)
@@ -65,31 +65,31 @@ func (r *Replica) explainNext(path string, now time.Time) (reconcile.Step, strin
 }
 
 // next returns the next step of a path.
-func (r *Replica) next(path string, now time.Time) reconcile.Step {
-	f := r.facts(path, r.at(path), now)
-	return r.decide(&f, now)
+func (pl *planner) next(path string, now time.Time) reconcile.Step {
+	f := pl.backlog.facts(path, pl.at(path), now)
+	return pl.decide(&f, now)
 }
 
 // decide returns the step that follows from facts. It examines the path if that is needed.
-func (r *Replica) decide(f *reconcile.Facts, now time.Time) reconcile.Step {
+func (pl *planner) decide(f *reconcile.Facts, now time.Time) reconcile.Step {
 	s := reconcile.Next(*f)
 	if s.Do == reconcile.DoExamine {
-		r.examine(f, now)
+		pl.examine(f, now)
 		s = reconcile.Next(*f)
 	}
 	return s
 }
 
 // examine adds the expensive facts: those from the tree, the disk and the rules.
-func (r *Replica) examine(f *reconcile.Facts, now time.Time) {
-	p := r.at(f.Path)
+func (pl *planner) examine(f *reconcile.Facts, now time.Time) {
+	p := pl.at(f.Path)
 	f.Examined = true
-	f.Place = reconcile.Place{Agreed: r.tree.Get(f.Path), OnDisk: r.catalog.CurrentDisk(f.Path).Kind, Left: r.catalog.LastDisk(f.Path).Kind}
+	f.Place = reconcile.Place{Agreed: pl.tree.Get(f.Path), OnDisk: pl.catalog.CurrentDisk(f.Path).Kind, Left: pl.catalog.LastDisk(f.Path).Kind}
 	switch {
 	case f.Change.Found:
-		f.Place.BelowUnjudged = f.Node.Burst == reconcile.Wait && r.unjudged(p.change.under)
+		f.Place.BelowUnjudged = f.Node.Burst == reconcile.Wait && pl.unjudged(p.change.under)
 	case f.Told.Entry != nil:
 		f.Place.Put = p.put
-		r.examineFor(f, p.first(), now)
+		pl.examineFor(f, p.first(), now)
 	}
 }

@@ -89,7 +89,7 @@ func TestPeerSpeaksOfOurs(t *testing.T) {
 	b.write("p/g", "g")
 	root := func(n *node) (h merkle.Hash) {
 		n.inLoop(func(r *Replica) {
-			if !r.busy(unsettled) {
+			if !r.backlog.busy(unsettled) {
 				h = r.tree.Root().State
 			}
 		})

@@ -33,31 +33,31 @@ func (t *ticket) add(other ticket) {
 }
 
 // admit uses the locks that this node has for paths. It requests none. If ok is false, the ticket is empty.
-func (r *Replica) admit(kind admission, paths ...string) (t ticket, ok bool) {
-	state := r.permits.LastState() // a round of changes has just asked for it
+func (pb *publisher) admit(kind admission, paths ...string) (t ticket, ok bool) {
+	state := pb.permits.LastState() // a round of changes has just asked for it
 	if kind != forChange {
-		state = r.permits.State(time.Now())
+		state = pb.permits.State(time.Now())
 	}
-	delayed := func(dir string) bool { return r.lockAwaited(dir) != 0 }
-	if kind == forTrees && (r.permits.Lends() || slices.ContainsFunc(paths, delayed)) {
+	delayed := func(dir string) bool { return pb.backlog.lockAwaited(dir) != 0 }
+	if kind == forTrees && (pb.permits.Lends() || slices.ContainsFunc(paths, delayed)) {
 		return ticket{}, false
 	}
 	if state != reconcile.LocksGranted {
 		return ticket{}, state == reconcile.NoLocks
 	}
 	isMove := kind == forMove || kind == forMount
-	optional := kind == forMount && r.o.Partition != ReadOnly
+	optional := kind == forMount && pb.o.Partition != ReadOnly
 	for i, path := range paths {
 		scope, askedFor := onePath(path), path
 		if kind == forTrees {
 			scope.Kind = locking.Tree
 		} else if isMove {
-			scope, askedFor = r.movedScopes(paths[0], paths[1])[i], paths[0]
+			scope, askedFor = pb.movedScopes(paths[0], paths[1])[i], paths[0]
 		}
-		lock, had := r.useLock(scope, askedFor)
+		lock, had := pb.useLock(scope, askedFor)
 		if !had && !optional {
-			r.permits.EndUses(t.uses)
-			return ticket{}, isMove && r.at(askedFor).is(changedHere) && (r.at(askedFor).change.waived || r.permits.Waives())
+			pb.permits.EndUses(t.uses)
+			return ticket{}, isMove && pb.at(askedFor).is(changedHere) && (pb.at(askedFor).change.waived || pb.permits.Waives())
 		}
 		t.add(lock)
 	}
@@ -65,11 +65,11 @@ func (r *Replica) admit(kind admission, paths ...string) (t ticket, ok bool) {
 }
 
 // useLock uses the lock on s that was asked for with path: the mount's, a permit or a delegation.
-func (r *Replica) useLock(s locking.Scope, path string) (t ticket, had bool) {
-	if token, inMount, ready := r.mountLocks.TokenFor(s, path); inMount {
+func (pb *publisher) useLock(s locking.Scope, path string) (t ticket, had bool) {
+	if token, inMount, ready := pb.mountLocks.TokenFor(s, path); inMount {
 		return ticket{token: token}, ready
 	}
-	token, delegated, had := r.permits.Use(s, path)
+	token, delegated, had := pb.permits.Use(s, path)
 	if delegated {
 		return ticket{token, []locking.Scope{s}}, had
 	}
@@ -77,8 +77,8 @@ func (r *Replica) useLock(s locking.Scope, path string) (t ticket, had bool) {
 }
 
 // movedScopes returns the scopes that a move has to lock.
-func (r *Replica) movedScopes(from, to string) []locking.Scope {
-	if e := r.tree.Get(from); e.Live() && !e.IsDir() {
+func (pb *publisher) movedScopes(from, to string) []locking.Scope {
+	if e := pb.tree.Get(from); e.Live() && !e.IsDir() {
 		return []locking.Scope{onePath(from), onePath(to)}
 	}
 	return []locking.Scope{{Kind: locking.Tree, Path: from}, {Kind: locking.Tree, Path: to}}

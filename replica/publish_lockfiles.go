@@ -13,9 +13,9 @@ type lockFileStamps struct{ last, lastWork merkle.Stamp }
 func isWork(c *change) bool { return editors.DocumentOf(c.path) == "" }
 
 // lastWork is LastOwnChange without the changes of lock files.
-func (r *Replica) lastWork() merkle.Stamp {
-	if last := r.catalog.Stamps.Last(); last != r.lockFiles.last {
+func (pb *publisher) lastWork() merkle.Stamp {
+	if last := pb.catalog.Stamps.Last(); last != pb.lockFiles.last {
 		return last
 	}
-	return r.lockFiles.lastWork
+	return pb.lockFiles.lastWork
 }

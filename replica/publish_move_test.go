@@ -131,9 +131,9 @@ func TestNewDirectoryOfAnOldInode(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.catalog.Record("d").Inode = info.Inode
-		r.scanPath("d", false)
-		r.scanPath("e", false)
-		r.matchRenames()
+		r.scanner.scanPath("d", false)
+		r.scanner.scanPath("e", false)
+		r.publisher.matchRenames()
 		if r.renames.AnyMove() {
 			t.Error("d, which was removed, passes for moved to e")
 		}
@@ -150,9 +150,9 @@ func TestMoveBelowAFileAsksForNoLock(t *testing.T) {
 			t.Error(err)
 		}
 		r.setDisk("brief", index.Disk{Kind: merkle.File}, nil)
-		r.scanPath("moved", false)
+		r.scanner.scanPath("moved", false)
 		m := &renames.Pair{From: "moved", To: "brief/moved", Inode: r.catalog.CurrentDisk("moved").Inode, Kind: merkle.File}
-		if got := r.tryMove(m, time.Now()); got != moveInParts {
+		if got := r.publisher.tryMove(m, time.Now()); got != moveInParts {
 			t.Errorf("the outcome is %d, want moveInParts", got)
 		}
 	})

@@ -12,89 +12,89 @@ import (
 )
 
 // beginOwnMove issues the stamp of a user's move under the lock that has the token, and logs the move.
-func (r *Replica) beginOwnMove(from, to string, token merkle.Token) (_ *treeOp, ok bool) {
-	o, err := r.beginMove(from, token)
+func (pb *publisher) beginOwnMove(from, to string, token merkle.Token) (_ *treeOp, ok bool) {
+	o, err := pb.beginMove(from, token)
 	if err == nil {
-		err = r.root.At("publish.move")
+		err = pb.root.At("publish.move")
 	}
 	if err != nil { // the deletions and creations are published one by one later
-		r.log.Debug("a move is published in parts", "from", from, "to", to, "cause", err)
+		pb.log.Debug("a move is published in parts", "from", from, "to", to, "cause", err)
 		return nil, false
 	}
-	op := &treeOp{from: from, to: to, state: r.tree.State(from), stood: r.tree.State(to), by: o.by, noted: r.leavesNote(from, to)}
-	if r.isLargeTree(from) { // a peer with another one would derive other versions, and each would have to be joined
-		op.horizon = new(r.catalog.Horizon())
+	op := &treeOp{from: from, to: to, state: pb.tree.State(from), stood: pb.tree.State(to), by: o.by, noted: pb.leavesNote(from, to)}
+	if pb.isLargeTree(from) { // a peer with another one would derive other versions, and each would have to be joined
+		op.horizon = new(pb.catalog.Horizon())
 	}
-	moved := lineage.InIntent(reconcile.Moved(r.tree.Get(from), r.tree.Get(to), o.by), o.by)
-	_ = r.catalog.WriteAhead(intent.AnnouncedMove(from, to, moved, r.catalog.CurrentDisk(from)))
-	r.mountLocks.ReserveNewNames(from, to)
+	moved := lineage.InIntent(reconcile.Moved(pb.tree.Get(from), pb.tree.Get(to), o.by), o.by)
+	_ = pb.catalog.WriteAhead(intent.AnnouncedMove(from, to, moved, pb.catalog.CurrentDisk(from)))
+	pb.mountLocks.ReserveNewNames(from, to)
 	return op, true
 }
 
 // commitMove makes a move in the tree under the lock that has the token, and announces it.
-func (r *Replica) commitMove(from, to string, token merkle.Token) {
-	op, ok := r.beginOwnMove(from, to, token)
+func (pb *publisher) commitMove(from, to string, token merkle.Token) {
+	op, ok := pb.beginOwnMove(from, to, token)
 	if !ok {
 		return
 	}
-	whole := r.goneDirs.byPath[from]
+	whole := pb.goneDirs.byPath[from]
 	op.rescanned = whole != nil && whole.unreported != ""
-	r.announceTreeOp(op, nil)
-	m := r.renames.Leaving(from)
-	r.unflushed.add(to, len(r.peers) == 0 || m != nil && m.Scan)
-	if m != nil && m.Scan && r.isLargeTree(from) && len(r.peers) > 0 { // a large tree is worth a flush of its own
-		r.flushRenames()
+	pb.announceTreeOp(op, nil)
+	m := pb.renames.Leaving(from)
+	pb.unflushed.add(to, len(pb.peers) == 0 || m != nil && m.Scan)
+	if m != nil && m.Scan && pb.isLargeTree(from) && len(pb.peers) > 0 { // a large tree is worth a flush of its own
+		pb.flushRenames()
 	}
-	if !r.unflushed.late {
-		for _, p := range r.peers {
-			r.sessions.Pump(p) // at once: a peer needs less time to show the move than this node needs for the rest
+	if !pb.unflushed.late {
+		for _, p := range pb.peers {
+			pb.sessions.Pump(p) // at once: a peer needs less time to show the move than this node needs for the rest
 		}
 		runtime.Gosched() // the connections' writers would wait for this goroutine
 	}
-	r.dropDeletions(from, whole == nil)
-	r.endOwnMove(op)
+	pb.dropDeletions(from, whole == nil)
+	pb.endOwnMove(op)
 }
 
 // dropDeletions drops the deletion of a path that was moved, and if it was expanded, those below it.
-func (r *Replica) dropDeletions(from string, expanded bool) {
+func (pb *publisher) dropDeletions(from string, expanded bool) {
 	paths := []string{from}
 	if expanded {
-		paths = slices.AppendSeq(paths, r.tree.PathsBelow(from))
+		paths = slices.AppendSeq(paths, pb.tree.PathsBelow(from))
 	}
 	for _, path := range paths {
-		if r.foundGone(path) {
-			r.paths.setChange(path, nil)
+		if pb.paths.foundGone(path) {
+			pb.paths.setChange(path, nil)
 		}
 	}
 }
 
 // endOwnMove completes a move that beginOwnMove has begun.
-func (r *Replica) endOwnMove(op *treeOp) {
-	reuses := r.moveReusesName(op) // the move withdraws the notes that tell
-	r.enterOwnMove(op)
-	operation{r: r, by: op.by}.entered()
-	if r.auditTreeOp(op, nil); reuses {
-		r.markMovedAsCreated(op)
+func (pb *publisher) endOwnMove(op *treeOp) {
+	reuses := pb.moveReusesName(op) // the move withdraws the notes that tell
+	pb.enterOwnMove(op)
+	operation{ld: pb.ledger, by: op.by}.entered()
+	if pb.auditTreeOp(op, nil); reuses {
+		pb.markMovedAsCreated(op)
 	}
-	r.log.Debug("published a move", "from", op.from, "to", op.to)
+	pb.log.Debug("published a move", "from", op.from, "to", op.to)
 }
 
 // leavesNote reports whether a move of this node gets a note.
-func (r *Replica) leavesNote(from, to string) bool {
-	return len(r.members) > 0 && moves.LeavesNote(from, to) && !r.bases.IsUnknownToPeers(from)
+func (pb *publisher) leavesNote(from, to string) bool {
+	return len(pb.members) > 0 && moves.LeavesNote(from, to) && !pb.bases.IsUnknownToPeers(from)
 }
 
 // enterOwnMove makes a user's move in the tree, with its note. Recovery also calls it for a peer's move without one.
-func (r *Replica) enterOwnMove(op *treeOp) {
+func (pb *publisher) enterOwnMove(op *treeOp) {
 	if op.noted {
-		op.note = r.notes.NewNote(op.from, op.to, op.by, false)
+		op.note = pb.notes.NewNote(op.from, op.to, op.by, false)
 		if op.edited {
 			op.note = op.note.AsEdited()
 		}
-		r.notes.Add(op.note)
-		r.bases.SetKnownToPeers() // their edits will build on the moved versions
-	} else if op.by.Node == r.self && r.o.Lazy && (r.isNotDownloaded(op.from) || r.notDownloadedBelow(op.from)) {
-		r.notes.AddPlain(reconcile.FormerName, op.from, op.to, op.by)
+		pb.notes.Add(op.note)
+		pb.bases.SetKnownToPeers() // their edits will build on the moved versions
+	} else if op.by.Node == pb.self && pb.o.Lazy && (pb.isNotDownloaded(op.from) || pb.notDownloadedBelow(op.from)) {
+		pb.notes.AddPlain(reconcile.FormerName, op.from, op.to, op.by)
 	}
-	r.relocate(op)
+	pb.relocate(op)
 }

@@ -26,24 +26,24 @@ func (u *unflushedRenames) add(path string, late bool) {
 }
 
 // flushRenames makes them durable.
-func (r *Replica) flushRenames() {
-	if len(r.unflushed.dirs) == 0 {
+func (pb *publisher) flushRenames() {
+	if len(pb.unflushed.dirs) == 0 {
 		return
 	}
-	dirs := slices.Sorted(maps.Keys(r.unflushed.dirs))
-	if err := errors.Join(r.catalog.WriteAhead(), r.flusher.Now(dirs...)); err != nil {
-		r.log.Debug("cannot flush the latest moves", "cause", err)
+	dirs := slices.Sorted(maps.Keys(pb.unflushed.dirs))
+	if err := errors.Join(pb.catalog.WriteAhead(), pb.flusher.Now(dirs...)); err != nil {
+		pb.log.Debug("cannot flush the latest moves", "cause", err)
 	}
-	r.unflushed = unflushedRenames{}
+	pb.unflushed = unflushedRenames{}
 }
 
 // flushLateRenames makes late renames durable before a peer hears of them at all. After a power loss this node would
 // publish a move again under a new stamp, which the changes that have followed it have not seen.
-func (r *Replica) flushLateRenames() {
-	if committed := r.catalog.DirtyCount() == 0 && !r.catalog.Committing(); committed {
-		r.unflushed = unflushedRenames{}
+func (pb *publisher) flushLateRenames() {
+	if committed := pb.catalog.DirtyCount() == 0 && !pb.catalog.Committing(); committed {
+		pb.unflushed = unflushedRenames{}
 	}
-	if r.unflushed.late && len(r.peers) > 0 {
-		r.flushRenames()
+	if pb.unflushed.late && len(pb.peers) > 0 {
+		pb.flushRenames()
 	}
 }

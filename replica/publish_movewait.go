@@ -29,108 +29,108 @@ const (
 )
 
 // tendMoves publishes the moves that need not wait any more.
-func (r *Replica) tendMoves(now time.Time) {
-	if !r.renames.AnyMove() {
+func (pb *publisher) tendMoves(now time.Time) {
+	if !pb.renames.AnyMove() {
 		return
 	}
-	moves := r.renames.Moves()
-	r.publishParents(moves...)
+	moves := pb.renames.Moves()
+	pb.publishParents(moves...)
 	var ended, lacking []*renames.Pair
-	manyEdited := r.manyEdited(moves)
+	manyEdited := pb.manyEdited(moves)
 	for _, m := range moves {
 		if m.Route != renames.AsMove { // an earlier move has taken its old name along
 			continue
 		}
 		outcome := moveInParts
 		if !m.Edited || !manyEdited {
-			outcome = r.tryMove(m, now)
+			outcome = pb.tryMove(m, now)
 		}
 		switch outcome {
 		case moveWaits:
 		case moveLacksLock:
 			lacking = append(lacking, m)
 		default:
-			r.endMove(m, outcome)
+			pb.endMove(m, outcome)
 			ended = append(ended, m)
 		}
 	}
-	r.permits.AskMoves(lacking, r.movedScopes, now)
+	pb.permits.AskMoves(lacking, pb.movedScopes, now)
 	if len(ended) > 0 {
-		r.scanAfterMoves(ended)
-		r.matchRenames()
-		r.reviewUnread()
-		r.nextFlush = time.Time{}
-		r.loop.WakeIn(0)
+		pb.scanner.scanAfterMoves(ended)
+		pb.matchRenames()
+		pb.scanner.reviewUnread()
+		pb.nextFlush = time.Time{}
+		pb.loop.WakeIn(0)
 	}
 }
 
 // endMove gives a move that no longer waits its last route.
-func (r *Replica) endMove(m *renames.Pair, outcome moveOutcome) {
+func (pb *publisher) endMove(m *renames.Pair, outcome moveOutcome) {
 	if outcome != movePublished {
-		if r.foundGone(m.From) {
-			r.noteMoveInParts(m.From, m.To)
+		if pb.paths.foundGone(m.From) {
+			pb.noteMoveInParts(m.From, m.To)
 		}
 		route := renames.InParts
 		if outcome == moveOutdated {
 			route = renames.Apart
 		}
-		r.renames.SetRoute(m, route)
+		pb.renames.SetRoute(m, route)
 		return
 	}
-	r.renames.SetRoute(m, renames.Published)
-	if expanded := r.goneDirs.byPath[m.From] == nil; expanded { // files may have left it, whose new names wait
-		r.foundGoneBelow(m.To, m.Scan)
+	pb.renames.SetRoute(m, renames.Published)
+	if expanded := pb.goneDirs.byPath[m.From] == nil; expanded { // files may have left it, whose new names wait
+		pb.scanner.foundGoneBelow(m.To, m.Scan)
 	}
-	if c := r.at(m.From).change; c != nil && c.disk.Kind == merkle.Dir { // what looked unchanged in the other directory is new now
-		r.scanUnreported(m.From)
+	if c := pb.at(m.From).change; c != nil && c.disk.Kind == merkle.Dir { // what looked unchanged in the other directory is new now
+		pb.scanner.scanUnreported(m.From)
 	}
 }
 
 // manyEdited reports whether so many files were both rewritten and renamed that they may be a burst. The guard then has
 // to judge their deletions, or the peers' files would be renamed before it holds anything.
-func (r *Replica) manyEdited(moves []*renames.Pair) bool {
-	w := reconcile.Waiting{Total: r.review.Files}
+func (pb *publisher) manyEdited(moves []*renames.Pair) bool {
+	w := reconcile.Waiting{Total: pb.review.Files}
 	for _, m := range moves {
 		if m.Edited {
 			w.Deletions++
 		}
 	}
-	return r.guard.Many(w)
+	return pb.guard.Many(w)
 }
 
 // tryMove publishes a waiting move if it can.
-func (r *Replica) tryMove(m *renames.Pair, now time.Time) moveOutcome {
-	locks := r.permits.State(now)
+func (pb *publisher) tryMove(m *renames.Pair, now time.Time) moveOutcome {
+	locks := pb.permits.State(now)
 	switch {
-	case !r.hasLeftName(m):
+	case !pb.hasLeftName(m):
 		return moveOutdated
-	case r.provisionalDirAt(m.To) != "":
-		if r.renames.InCycle(m) {
+	case pb.backlog.provisionalDirAt(m.To) != "":
+		if pb.renames.InCycle(m) {
 			return moveOutdated
 		}
 		return moveWaits
-	case r.permits.MovePending(m.From), r.permits.MovePending(m.To), r.own.DelaysMove(m.To, r.locksUnavailable()):
+	case pb.permits.MovePending(m.From), pb.permits.MovePending(m.To), pb.own.DelaysMove(m.To, pb.backlog.locksUnavailable()):
 		return moveWaits
-	case m.Scan && r.isLargeTree(m.From) && r.awaitsPeersScan(now):
+	case m.Scan && pb.isLargeTree(m.From) && pb.awaitsPeersScan(now):
 		return moveWaits
-	case locks == reconcile.LocksSoon, locks == reconcile.LocksCutOff, m.Edited && !r.catalog.Scanned():
+	case locks == reconcile.LocksSoon, locks == reconcile.LocksCutOff, m.Edited && !pb.catalog.Scanned():
 		m.Asked, m.Since = false, time.Time{}
 		return moveWaits
 	}
-	if other := r.changeBefore(m); other != "" {
+	if other := pb.changeBefore(m); other != "" {
 		m.Asked, m.Since = false, cmp.Or(m.Since, now)
 		left := maxMoveWait - now.Sub(m.Since)
-		if left <= 0 || r.permits.AwaitsHolder(other) || r.unjudged(r.at(dirOf(m.To)).change) {
+		if left <= 0 || pb.permits.AwaitsHolder(other) || pb.unjudged(pb.at(dirOf(m.To)).change) {
 			return moveInParts
 		}
-		r.loop.WakeIn(left)
+		pb.loop.WakeIn(left)
 		return moveWaits
 	}
 	switch {
-	case !r.isMovable(m):
+	case !pb.isMovable(m):
 		return moveOutdated
-	case r.publishMove(m.From, m.To):
-		if r.tree.Get(m.From).Live() { // it could not be logged
+	case pb.publishMove(m.From, m.To):
+		if pb.tree.Get(m.From).Live() { // it could not be logged
 			return moveInParts
 		}
 		return movePublished
@@ -141,65 +141,65 @@ func (r *Replica) tryMove(m *renames.Pair, now time.Time) moveOutcome {
 }
 
 // changeBefore returns the path of a change that a move has to wait for, or "".
-func (r *Replica) changeBefore(m *renames.Pair) string {
+func (pb *publisher) changeBefore(m *renames.Pair) string {
 	for _, path := range [...]string{m.From, m.To} {
-		if r.permits.Pending(path) {
+		if pb.permits.Pending(path) {
 			return path
 		}
 	}
-	return r.precedingDir(m.To)
+	return pb.precedingDir(m.To)
 }
 
 // publishParents publishes the new directories above the targets of moves, without their other contents.
-func (r *Replica) publishParents(moves ...*renames.Pair) {
+func (pb *publisher) publishParents(moves ...*renames.Pair) {
 	parents, paths := make(map[*change]bool), make(map[string]*pathState)
 	for _, m := range moves {
-		for dir := r.precedingDir(m.To); dir != ""; dir = r.precedingDir(dir) {
-			if c := r.at(dir).change; !c.ofCommand && !r.unjudged(c) {
+		for dir := pb.precedingDir(m.To); dir != ""; dir = pb.precedingDir(dir) {
+			if c := pb.at(dir).change; !c.ofCommand && !pb.unjudged(c) {
 				c.set, parents[c] = nil, true
-				paths[dir] = r.at(dir)
+				paths[dir] = pb.at(dir)
 			}
 		}
 	}
 	if len(parents) > 0 {
-		r.publishAmong(maps.All(paths), reconcile.Go, func(c *change) bool { return parents[c] })
+		pb.publishAmong(maps.All(paths), reconcile.Go, func(c *change) bool { return parents[c] })
 	}
 }
 
 // movesDueSoon reports whether moves wait, and end by themselves. Until then, what was changed in them is not known.
-func (r *Replica) movesDueSoon() bool {
-	return r.renames.AnyMove() && r.permits.LastState() != reconcile.LocksCutOff
+func (pb *publisher) movesDueSoon() bool {
+	return pb.renames.AnyMove() && pb.permits.LastState() != reconcile.LocksCutOff
 }
 
 // awaitsPeersScan reports whether a pass gives its peer a moment to start and scan. The two then make a large move at
 // the same time, and not one after the other.
-func (r *Replica) awaitsPeersScan(now time.Time) bool {
-	wait := r.peersScanTime() - now.Sub(r.started)
-	hasScanned := func(id merkle.NodeID) bool { return r.peers[id].RootSent }
-	if wait <= 0 || anyKey(r.peers, hasScanned) {
+func (pb *publisher) awaitsPeersScan(now time.Time) bool {
+	wait := pb.peersScanTime() - now.Sub(pb.started)
+	hasScanned := func(id merkle.NodeID) bool { return pb.peers[id].RootSent }
+	if wait <= 0 || anyKey(pb.peers, hasScanned) {
 		return false
 	}
-	r.loop.WakeIn(wait)
+	pb.loop.WakeIn(wait)
 	return true
 }
 
 // peersScanTime returns how long after its start a node may do that. It grows with the folder, as the scan does.
-func (r *Replica) peersScanTime() time.Duration {
+func (pb *publisher) peersScanTime() time.Duration {
 	const perFile = 40 * time.Microsecond // about what the move takes, so a longer wait could gain nothing
-	if !r.o.OnePass || !r.expectsPeers() {
+	if !pb.o.OnePass || !pb.expectsPeers() {
 		return 0
 	}
-	return firstPeerTime + time.Duration(r.catalog.RecordCount())*perFile
+	return firstPeerTime + time.Duration(pb.catalog.RecordCount())*perFile
 }
 
 // tendReview judges what the first scan has found, once it is known which of that was only moved.
-func (r *Replica) tendReview(now time.Time) {
-	if r.movesDueSoon() {
+func (pb *publisher) tendReview(now time.Time) {
+	if pb.movesDueSoon() {
 		return
 	}
-	r.review.Tend()
-	if r.catalog.Scanned() && r.unclean && !r.busy(reconcile.Hashing) {
-		r.unclean = false
-		r.catalog.CommitAt(now)
+	pb.review.Tend()
+	if pb.catalog.Scanned() && pb.unclean && !pb.backlog.busy(reconcile.Hashing) {
+		pb.unclean = false
+		pb.catalog.CommitAt(now)
 	}
 }

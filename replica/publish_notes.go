@@ -13,10 +13,10 @@ import (
 
 // noteMoveInParts leaves a note of a move that is not published as one operation. That of a file is needed only to take
 // it back: see lock_undo.go.
-func (r *Replica) noteMoveInParts(from, to string) {
-	needed := r.tree.Get(from).IsDir() || r.locks != nil && r.sharesLocks()
-	if needed && r.o.Mode != Receive && r.leavesNote(from, to) {
-		r.notes.InParts(from, to)
+func (pb *publisher) noteMoveInParts(from, to string) {
+	needed := pb.tree.Get(from).IsDir() || pb.locks != nil && pb.sharesLocks()
+	if needed && pb.o.Mode != Receive && pb.leavesNote(from, to) {
+		pb.notes.InParts(from, to)
 	}
 }
 
@@ -25,24 +25,24 @@ const temporaryAge = time.Minute
 
 // markNewName notes in the deletion of a file that it was renamed to to, unless that is a plain move: it has replaced
 // another file there, or was saved too. now is what is at to.
-func (r *Replica) markNewName(from, to string, now index.Disk) {
-	was := r.catalog.CurrentDisk(from)
-	if r.foundGone(from) && was.Kind == now.Kind && (r.tree.Get(to).Live() || samefile.KeyOf(was) != samefile.KeyOf(now)) {
-		r.at(from).change.newName = to
+func (pb *publisher) markNewName(from, to string, now index.Disk) {
+	was := pb.catalog.CurrentDisk(from)
+	if pb.paths.foundGone(from) && was.Kind == now.Kind && (pb.tree.Get(to).Live() || samefile.KeyOf(was) != samefile.KeyOf(now)) {
+		pb.at(from).change.newName = to
 	}
 }
 
 // maySplit returns the deletions with a new name whose files a peer may have edited.
-func (r *Replica) maySplit(out []*change) (list []*change) {
+func (pb *publisher) maySplit(out []*change) (list []*change) {
 	for _, c := range out {
 		if c.newName == "" {
 			continue
 		}
-		e := r.tree.Get(c.path)
-		if !e.Live() || !r.leavesNote(c.path, c.newName) || r.ignores(c.newName, false) {
+		e := pb.tree.Get(c.path)
+		if !e.Live() || !pb.leavesNote(c.path, c.newName) || pb.ignores(c.newName, false) {
 			continue
 		}
-		if r.catalog.Horizon().Covers(e.Version.Vector) || time.Since(time.Unix(0, e.MTime)) > temporaryAge {
+		if pb.catalog.Horizon().Covers(e.Version.Vector) || time.Since(time.Unix(0, e.MTime)) > temporaryAge {
 			list = append(list, c)
 		}
 	}
@@ -50,30 +50,30 @@ func (r *Replica) maySplit(out []*change) (list []*change) {
 }
 
 // noteRenamedFiles leaves a note of each such deletion once it is published, so that a split is listed.
-func (r *Replica) noteRenamedFiles(deletions []*change) {
+func (pb *publisher) noteRenamedFiles(deletions []*change) {
 	for _, c := range deletions {
-		if r.at(c.path).change == c { // it could not be published
+		if pb.at(c.path).change == c { // it could not be published
 			continue
 		}
-		if err := r.notes.Record(reconcile.Over, c.path, c.newName); err != nil {
-			r.log.Debug("a move leaves no note", "from", c.path, "to", c.newName, "cause", err)
+		if err := pb.notes.Record(reconcile.Over, c.path, c.newName); err != nil {
+			pb.log.Debug("a move leaves no note", "from", c.path, "to", c.newName, "cause", err)
 		}
 	}
 }
 
 // publishNotices tells the peers which removed names have returned, and which of those a user keeps.
-func (r *Replica) publishNotices() {
-	for r.splits.HasUnsent() {
-		op, err := r.begin(merkle.Token{})
+func (pb *publisher) publishNotices() {
+	for pb.splits.HasUnsent() {
+		op, err := pb.begin(merkle.Token{})
 		if err != nil { // the next turn tries again
 			return
 		}
-		e, err := r.splits.TakeUnsent(op.by)
+		e, err := pb.splits.TakeUnsent(op.by)
 		if err != nil {
-			r.log.Warn("a split is listed only on this machine", "cause", err)
+			pb.log.Warn("a split is listed only on this machine", "cause", err)
 			continue
 		}
 		op.entered()
-		r.setSynced(reconcile.NotePath(op.by), e, nil)
+		pb.setSynced(reconcile.NotePath(op.by), e, nil)
 	}
 }

@@ -49,90 +49,90 @@ type rebase struct {
 }
 
 // beginLockedMerge begins to resolve, under a lock, the conflict between the synced version of a path and a peer's.
-func (r *Replica) beginLockedMerge(in *incoming) {
+func (pb *publisher) beginLockedMerge(in *incoming) {
 	path := in.path
-	r.paths.setChange(path, &change{
-		path: path, cause: reconcile.LockedMerge, attrs: &r.tree.Get(path).Attributes, disk: r.catalog.CurrentDisk(path),
-		keepBlocks: true, judged: true, joined: true, fromStore: r.isFromStore(in),
+	pb.paths.setChange(path, &change{
+		path: path, cause: reconcile.LockedMerge, attrs: &pb.tree.Get(path).Attributes, disk: pb.catalog.CurrentDisk(path),
+		keepBlocks: true, judged: true, joined: true, fromStore: pb.planner.isFromStore(in),
 	})
-	r.loop.WakeIn(0)
+	pb.loop.WakeIn(0)
 }
 
 // endLockedMerge gives up resolving a conflict under a lock.
-func (r *Replica) endLockedMerge(c *change) {
-	if r.at(c.path).change == c {
-		r.paths.setChange(c.path, nil)
+func (pb *publisher) endLockedMerge(c *change) {
+	if pb.at(c.path).change == c {
+		pb.paths.setChange(c.path, nil)
 	}
-	queue := r.at(c.path).incoming
+	queue := pb.at(c.path).incoming
 	baseless := slices.ContainsFunc(queue, func(in *incoming) bool { return in.baseless })
 	for _, in := range queue { // where only the base is missing, another node may have it
 		in.unmerged, in.baseless = in.unmerged || !baseless, baseless
 	}
-	r.resume(c.path)
+	pb.resume(c.path)
 }
 
 // leaveMergeToHolder is endLockedMerge for a path that another node has locked. If that is the other author, it merges
 // the two. So this node asks before it makes a copy, as it does without the base.
-func (r *Replica) leaveMergeToHolder(c *change) {
-	if in := r.at(c.path).first(); in != nil && r.o.Policy == reconcile.KeepMerged {
+func (pb *publisher) leaveMergeToHolder(c *change) {
+	if in := pb.at(c.path).first(); in != nil && pb.o.Policy == reconcile.KeepMerged {
 		in.baseless = true
 	}
-	r.endLockedMerge(c)
+	pb.endLockedMerge(c)
 }
 
 // postponeLockedMerge ends a try that got no lock. Right after a reconnect that is usual: the leader of the voters has
 // not answered yet. A conflict copy would be early, since the other author may be merging the two under its own lock.
-func (r *Replica) postponeLockedMerge(c *change) {
-	for _, in := range r.at(c.path).incoming {
+func (pb *publisher) postponeLockedMerge(c *change) {
+	for _, in := range pb.at(c.path).incoming {
 		in.pause(reconcile.ForMajority, time.Now().Add(lockAgain))
 	}
-	r.resume(c.path)
+	pb.resume(c.path)
 }
 
 // mayRebase reports whether a change may be rebased with a token, which is zero without a lock.
 func (c *change) mayRebase(token merkle.Token) bool { return token != (merkle.Token{}) || c.fromStore }
 
 // rebaseOf returns the rebase that a change needs now that it has its lock, or nil.
-func (r *Replica) rebaseOf(c *change, token merkle.Token, now time.Time) *rebase {
-	p := r.at(c.path)
+func (pb *publisher) rebaseOf(c *change, token merkle.Token, now time.Time) *rebase {
+	p := pb.at(c.path)
 	if b := p.rebase; b != nil && b.c == c && slices.Contains(p.incoming, b.in) {
 		return b
 	}
-	r.endRebase(c.path)
-	b := r.beginRebase(c, token, now)
-	r.paths.setRebase(c.path, b)
+	pb.endRebase(c.path)
+	b := pb.beginRebase(c, token, now)
+	pb.paths.setRebase(c.path, b)
 	return b
 }
 
 // keepLockFor lets an unfinished rebase keep the delegation that was just used for it.
-func (r *Replica) keepLockFor(b *rebase, used bool, now time.Time) {
+func (pb *publisher) keepLockFor(b *rebase, used bool, now time.Time) {
 	if used && b.used {
-		r.permits.EndUses([]locking.Scope{onePath(b.c.path)}) // one is enough
+		pb.permits.EndUses([]locking.Scope{onePath(b.c.path)}) // one is enough
 	}
 	b.used = b.used || used
 	wait := time.Second
 	if left := reconcile.RebaseTime - now.Sub(b.since); left > 0 {
 		wait = min(left, wait)
 	}
-	r.loop.WakeIn(wait)
+	pb.loop.WakeIn(wait)
 }
 
 // beginRebase returns the rebase that a change needs; nil: none.
-func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *rebase {
-	mine := r.tree.Get(c.path)
-	queue := r.at(c.path).incoming
-	if len(queue) == 0 || r.o.Mode != Both || c.attrs == nil || c.links > 1 || !mine.Live() || mine.IsDir() ||
-		r.at(c.path).held != nil || r.unseenHere(c) || !c.mayRebase(token) || r.lineage.IsDebris(c.disk, c.blocks) {
+func (pb *publisher) beginRebase(c *change, token merkle.Token, now time.Time) *rebase {
+	mine := pb.tree.Get(c.path)
+	queue := pb.at(c.path).incoming
+	if len(queue) == 0 || pb.o.Mode != Both || c.attrs == nil || c.links > 1 || !mine.Live() || mine.IsDir() ||
+		pb.at(c.path).held != nil || pb.unseenHere(c) || !c.mayRebase(token) || pb.lineage.IsDebris(c.disk, c.blocks) {
 		return nil
 	}
-	if r.probe().CheckEdit(c.path) != nil || r.isWaiting(c.path) && r.probe().IsOpen(c.path) { // each write would make a copy
+	if pb.mountView.probe().CheckEdit(c.path) != nil || pb.isWaiting(c.path) && pb.mountView.probe().IsOpen(c.path) { // each write would make a copy
 		return nil
 	}
-	r.completeChange(c)
+	pb.completeChange(c)
 	e := mine
 	if c.cause != reconcile.LockedMerge {
-		e = reconcile.Publish(mine, c.attrs, reconcile.Author{Node: r.self, Stamp: math.MaxInt64, Token: token})
-		e = r.checkpoints.Mark(c.path, e, mine, r.rankByLocks(c, operation{}).locked)
+		e = reconcile.Publish(mine, c.attrs, reconcile.Author{Node: pb.self, Stamp: math.MaxInt64, Token: token})
+		e = pb.checkpoints.Mark(c.path, e, mine, pb.rankByLocks(c, operation{}).locked)
 	}
 	for i, in := range slices.Backward(queue) {
 		seen := func(next *incoming) bool {
@@ -141,11 +141,11 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 		if e == nil || in.own || in.forgottenBy != nil || slices.ContainsFunc(queue[i+1:], seen) {
 			continue
 		}
-		plan, base := reconcile.Merge(c.path, e, in.theirs), r.bases.Common(c.path, in.theirs)
+		plan, base := reconcile.Merge(c.path, e, in.theirs), pb.bases.Common(c.path, in.theirs)
 		if plan.Copy != nil || plan.Entry != nil && reconcile.Combines(base, e, in.theirs) {
 			in.hurry()
 			in.endPause() // others wait for the lock
-			if base != nil && base.Content == c.attrs.Content && r.replacesFile(c) {
+			if base != nil && base.Content == c.attrs.Content && pb.replacesFile(c) {
 				base = nil // a different file, which must not count as unchanged
 			}
 			return &rebase{c: c, in: in, base: base, plan: plan, since: now, tries: in.tries, attrs: *c.attrs}
@@ -164,7 +164,7 @@ func (b *rebase) rival(now time.Time) reconcile.Rival {
 }
 
 // advanceRebase takes the next step of a rebase, and returns it.
-func (r *Replica) advanceRebase(b *rebase, f *reconcile.Facts, now time.Time) reconcile.Step {
+func (pb *publisher) advanceRebase(b *rebase, f *reconcile.Facts, now time.Time) reconcile.Step {
 	f.Rival = b.rival(now)
 	s := reconcile.Next(*f)
 	switch s.Do {
@@ -173,158 +173,158 @@ func (r *Replica) advanceRebase(b *rebase, f *reconcile.Facts, now time.Time) re
 			b.attrs = reconcile.MergeMetadata(&b.base.Attributes, b.c.attrs, &b.in.theirs.Attributes)
 		}
 	case reconcile.DoFetch:
-		if err := r.fetch(b.in); errors.As(err, new(waitError)) {
-			r.loop.WakeIn(rebaseAgain)
+		if err := pb.applier.fetch(b.in); errors.As(err, new(waitError)) {
+			pb.loop.WakeIn(rebaseAgain)
 		} else if err != nil {
-			r.log.Debug("not merged", "path", b.c.path, "cause", err)
+			pb.log.Debug("not merged", "path", b.c.path, "cause", err)
 			b.text = reconcile.TextFailed
-			return r.advanceRebase(b, f, now)
+			return pb.advanceRebase(b, f, now)
 		}
 	case reconcile.DoMerge:
-		r.startTextMerge(b)
+		pb.startTextMerge(b)
 	}
 	if s.Delay > 0 {
-		r.loop.WakeIn(s.Delay)
+		pb.loop.WakeIn(s.Delay)
 	}
 	return s
 }
 
 // startTextMerge starts a worker that merges the texts of a rebase, unless too many merges are running.
-func (r *Replica) startTextMerge(b *rebase) {
+func (pb *publisher) startTextMerge(b *rebase) {
 	size := max(b.c.attrs.Size, b.in.theirs.Size, minMerging)
-	if r.merging+size > maxMerging {
+	if pb.merging+size > maxMerging {
 		return
 	}
-	r.merging += size
+	pb.merging += size
 	b.text = reconcile.TextMerging
 	// The temporary file may be handed on meanwhile: then the merge finds it gone or changed.
-	fresh, temp := r.bases.InMemory(b.base.Content), b.in.content.Temp()
+	fresh, temp := pb.bases.InMemory(b.base.Content), b.in.content.Temp()
 	attrs := *b.c.attrs // another rebase of the change may begin before this is over
-	r.loop.Go(func() {
-		m, err := r.bases.Merge(b.c.path, &attrs, b.in.theirs, temp, b.base, fresh)
-		r.loop.Post(func() {
-			r.merging -= size
-			r.textsMerged(b, m, err)
+	pb.loop.Go(func() {
+		m, err := pb.bases.Merge(b.c.path, &attrs, b.in.theirs, temp, b.base, fresh)
+		pb.loop.Post(func() {
+			pb.merging -= size
+			pb.textsMerged(b, m, err)
 		})
 	})
 }
 
 // textsMerged continues a rebase with the result of its text merge.
-func (r *Replica) textsMerged(b *rebase, m mergebase.Merged, err error) {
-	r.loop.WakeIn(0)
-	over := r.at(b.c.path).rebase != b
+func (pb *publisher) textsMerged(b *rebase, m mergebase.Merged, err error) {
+	pb.loop.WakeIn(0)
+	over := pb.at(b.c.path).rebase != b
 	if m.Temp != "" && (over || err != nil) {
-		r.temps.RemoveOrRetry("rebase.remove", m.Temp)
+		pb.temps.RemoveOrRetry("rebase.remove", m.Temp)
 	}
 	switch {
 	case over:
 	case errors.Is(err, textmerge.ErrConflict), errors.Is(err, textmerge.ErrBinary), errors.Is(err, textmerge.ErrTooLarge):
-		r.log.Debug("not merged", "path", b.c.path, "cause", err)
+		pb.log.Debug("not merged", "path", b.c.path, "cause", err)
 		b.text = reconcile.TextClashes
 	case errors.Is(err, errChangedHere):
-		r.endRebase(b.c.path)
-		r.doubtContent(b.c.path)
-		r.markForScan(b.c.path)
+		pb.endRebase(b.c.path)
+		pb.doubtContent(b.c.path)
+		pb.markForScan(b.c.path)
 	case err != nil:
-		r.log.Debug("not merged", "path", b.c.path, "cause", err)
+		pb.log.Debug("not merged", "path", b.c.path, "cause", err)
 		b.text, b.in.baseless = reconcile.TextFailed, errors.Is(err, bases.ErrAbsent)
 	case m.Temp == "":
 		b.attrs, b.text = m.Attrs, reconcile.TextAsFound
 	default:
-		r.bases.Keep(b.c.path, b.in.theirs.Content, m.Theirs)
-		r.bases.Keep(b.c.path, m.Attrs.Content, m.Text)
+		pb.bases.Keep(b.c.path, b.in.theirs.Content, m.Theirs)
+		pb.bases.Keep(b.c.path, m.Attrs.Content, m.Text)
 		b.attrs, b.text = m.Attrs, reconcile.TextMerged
 		b.made = placer.Written(m.Temp, m.Disk, m.Blocks)
 	}
 }
 
 // endRebase forgets the rebase of a path, if there is one.
-func (r *Replica) endRebase(path string) {
-	b := r.at(path).rebase
+func (pb *publisher) endRebase(path string) {
+	b := pb.at(path).rebase
 	if b == nil {
 		return
 	}
-	r.paths.setRebase(path, nil)
+	pb.paths.setRebase(path, nil)
 	if b.used {
-		r.permits.EndUses([]locking.Scope{onePath(path)})
+		pb.permits.EndUses([]locking.Scope{onePath(path)})
 	}
 	if b.made.Ready() {
-		r.temps.RemoveOrRetry("rebase.remove", b.made.Temp())
+		pb.temps.RemoveOrRetry("rebase.remove", b.made.Temp())
 	}
 }
 
 // tendRebases ends the rebases whose changes are gone.
-func (r *Replica) tendRebases() {
-	for path, p := range r.paths.with(beingRebased) {
+func (pb *publisher) tendRebases() {
+	for path, p := range pb.paths.with(beingRebased) {
 		if p.change != p.rebase.c {
-			r.endRebase(path)
+			pb.endRebase(path)
 		}
 	}
 }
 
 // publishRebased publishes the result of a change's rebase. It returns false if the change is to be published as it is.
-func (r *Replica) publishRebased(c *change, op operation) bool {
-	b, lockedMerge := r.at(c.path).rebase, c.cause == reconcile.LockedMerge
+func (pb *publisher) publishRebased(c *change, op operation) bool {
+	b, lockedMerge := pb.at(c.path).rebase, c.cause == reconcile.LockedMerge
 	rebased := b != nil && b.c == c
 	if !rebased && !lockedMerge {
 		return false
 	}
 	if rebased && b.outcome != reconcile.AsFound && c.mayRebase(op.by.Token) {
-		err := r.putRebased(b, op)
+		err := pb.putRebased(b, op)
 		switch {
 		case errors.Is(err, errChangedHere): // the new state becomes a separate change
-			r.yieldToUser(b.in, time.Now())
+			pb.backlog.yieldToUser(b.in, time.Now())
 			fallthrough
 		case err == nil:
-			r.endRebase(c.path)
+			pb.endRebase(c.path)
 			return true
 		case errors.Is(err, beneath.ErrInUse): // the two versions meet again when it is closed
-			r.endRebase(c.path)
-			r.resume(c.path)
+			pb.endRebase(c.path)
+			pb.resume(c.path)
 			return lockedMerge
 		}
-		r.log.Warn("cannot write the merged file: both versions are kept", "path", c.path, "cause", err)
+		pb.log.Warn("cannot write the merged file: both versions are kept", "path", c.path, "cause", err)
 	}
-	r.endRebase(c.path)
+	pb.endRebase(c.path)
 	switch {
 	case !lockedMerge:
 	case c.mayRebase(op.by.Token):
-		r.endLockedMerge(c)
+		pb.endLockedMerge(c)
 	default:
-		r.postponeLockedMerge(c)
+		pb.postponeLockedMerge(c)
 	}
 	return lockedMerge
 }
 
 // putRebased writes the outcome of a rebase to the disk and the tree.
-func (r *Replica) putRebased(b *rebase, op operation) error {
-	c, in, mine := b.c, b.in, r.tree.Get(b.c.path)
-	if info, err := r.root.Lstat(c.path); err != nil || !folder.SameDisk(c.disk, info) {
-		r.markForScan(c.path)
+func (pb *publisher) putRebased(b *rebase, op operation) error {
+	c, in, mine := b.c, b.in, pb.tree.Get(b.c.path)
+	if info, err := pb.root.Lstat(c.path); err != nil || !folder.SameDisk(c.disk, info) {
+		pb.markForScan(c.path)
 		return errChangedHere
 	}
-	if r.at(c.path).hashing != nil { // the running read is older, and would undo this put
+	if pb.at(c.path).hashing != nil { // the running read is older, and would undo this put
 		return errChangedHere
 	}
 	e := b.version(op, mine, b.attrs)
 	if b.outcome != reconcile.Merged {
-		e = r.markReplaced(c, e, mine)
+		e = pb.markReplaced(c, e, mine)
 	}
 	var err error
 	switch b.outcome {
 	case reconcile.Beside:
-		if _, err = r.applyCopyOfTheirs(in, reconcile.Plan{Copy: in.theirs, CopyPath: b.plan.CopyPath}, r.flushNow); err == nil {
-			r.recordAsFound(c)
+		if _, err = pb.applier.applyCopyOfTheirs(in, reconcile.Plan{Copy: in.theirs, CopyPath: b.plan.CopyPath}, pb.applier.flushNow); err == nil {
+			pb.recordAsFound(c)
 		}
 	case reconcile.OnTop, reconcile.Redressed:
-		err = r.putMetadataOver(b, e)
+		err = pb.putMetadataOver(b, e)
 	case reconcile.Merged:
-		err = r.put(r.newPut(c.path, e, &b.made, c))
+		err = pb.applier.put(pb.applier.newPut(c.path, e, &b.made, c))
 	case reconcile.Theirs, reconcile.TheirContent:
-		e, err = r.putTheirs(b, mine, op)
+		e, err = pb.putTheirs(b, mine, op)
 	}
 	if err == nil {
-		r.commitRebased(b, e, mine, op)
+		pb.commitRebased(b, e, mine, op)
 	}
 	return err
 }
@@ -335,27 +335,27 @@ func (b *rebase) version(op operation, mine *merkle.Entry, attrs merkle.Attribut
 }
 
 // putMetadataOver gives the local file the metadata of e.
-func (r *Replica) putMetadataOver(b *rebase, e *merkle.Entry) error {
+func (pb *publisher) putMetadataOver(b *rebase, e *merkle.Entry) error {
 	if reconcile.SameMetadata(&e.Attributes, b.c.attrs) {
-		r.recordAsFound(b.c)
+		pb.recordAsFound(b.c)
 		return nil
 	}
-	if err := r.putMetadata(b.c.path, e, b.c); err != nil {
+	if err := pb.applier.putMetadata(b.c.path, e, b.c); err != nil {
 		return err
 	}
 	if !b.c.keepBlocks { // the recorded blocks are those of the old content
-		r.setDisk(b.c.path, r.catalog.CurrentDisk(b.c.path), b.c.blocks)
+		pb.setDisk(b.c.path, pb.catalog.CurrentDisk(b.c.path), b.c.blocks)
 	}
 	return nil
 }
 
 // putTheirs applies the peer's content, and then the local change of metadata.
-func (r *Replica) putTheirs(b *rebase, mine *merkle.Entry, op operation) (*merkle.Entry, error) {
+func (pb *publisher) putTheirs(b *rebase, mine *merkle.Entry, op operation) (*merkle.Entry, error) {
 	v := b.in.theirs
 	e := b.version(op, mine, v.Attributes)
-	put, err := r.putOf(b.in, e, b.c)
+	put, err := pb.applier.putOf(b.in, e, b.c)
 	if err == nil {
-		err = r.put(put)
+		err = pb.applier.put(put)
 	}
 	if err != nil || b.outcome == reconcile.Theirs {
 		return e, err
@@ -366,25 +366,25 @@ func (r *Replica) putTheirs(b *rebase, mine *merkle.Entry, op operation) (*merkl
 		return e, nil
 	}
 	withMetadata := b.version(op, mine, attrs)
-	if err := r.putMetadata(b.c.path, withMetadata, nil); err != nil {
-		r.log.Warn("cannot apply a metadata-only change: it is dropped", "path", b.c.path, "cause", err)
+	if err := pb.applier.putMetadata(b.c.path, withMetadata, nil); err != nil {
+		pb.log.Warn("cannot apply a metadata-only change: it is dropped", "path", b.c.path, "cause", err)
 		return e, nil
 	}
 	return withMetadata, nil
 }
 
 // commitRebased commits e, the result of a rebase, and logs it.
-func (r *Replica) commitRebased(b *rebase, e, mine *merkle.Entry, op operation) {
+func (pb *publisher) commitRebased(b *rebase, e, mine *merkle.Entry, op operation) {
 	v := newVersion{path: b.c.path, entry: e, base: mine}
 	switch b.outcome {
 	case reconcile.Merged:
 		if v.merged = b.in.theirs; b.c.fromStore {
 			v.joint = reconcile.Joint(mine, v.merged, e)
 		}
-		r.log.Info("merged with a peer's change", "path", v.path)
+		pb.log.Info("merged with a peer's change", "path", v.path)
 	case reconcile.Beside: // noteConflict has logged it
 	default:
-		r.log.Info("handled a peer's concurrent change", "path", v.path, "policy", r.o.Policy.String())
+		pb.log.Info("handled a peer's concurrent change", "path", v.path, "policy", pb.o.Policy.String())
 	}
 	op.commit(v)
 }

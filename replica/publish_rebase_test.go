@@ -40,7 +40,7 @@ func TestNobodyWaitsForABaseThatIsNoText(t *testing.T) {
 			settled(t, b)
 			theirs := b.entry("f")
 			a.inLoop(func(r *Replica) {
-				got := r.conflictFacts(&incoming{path: "f", theirs: theirs}, r.tree.Get("f"))
+				got := r.planner.conflictFacts(&incoming{path: "f", theirs: theirs}, r.tree.Get("f"))
 				if kept := r.bases.Store.Has(blockOf(row.base)); got.Base == nil || kept != row.merges || got.Binary == row.merges {
 					t.Errorf("got %+v; want a base that is kept: %v, and else one that is known to be no text", got, row.merges)
 				}
@@ -100,10 +100,10 @@ func TestContentThatIsGoneIsNotWaitedFor(t *testing.T) {
 			c := &change{path: "f", attrs: &mode}
 			b := &rebase{c: c, base: base, in: &incoming{path: "f", theirs: theirs, tries: tries, obstacle: obstacle{until: now.Add(time.Minute)}}, since: now.Add(-time.Hour)}
 			r.paths.setChange("f", c)
-			f := r.localFacts("f", r.at("f"), now)
+			f := r.backlog.localFacts("f", r.at("f"), now)
 			f.Node.Locks, f.Change.Lock = reconcile.LocksGranted, reconcile.LockHad
-			r.examine(&f, now)
-			if s := r.advanceRebase(b, &f, now); s.Do != want || s.Outcome != reconcile.AsFound {
+			r.planner.examine(&f, now)
+			if s := r.publisher.advanceRebase(b, &f, now); s.Do != want || s.Outcome != reconcile.AsFound {
 				t.Errorf("asked for in vain %d times: got %q, outcome %d", tries, s, s.Outcome)
 			}
 		}
@@ -120,20 +120,20 @@ func TestContentUnderALockDoesNotWaitForAnotherPath(t *testing.T) {
 	connect(a, b)
 	holds(t, tree{"f": content}, a, b)
 	a.inLoop(func(r *Replica) {
-		in, other := r.syncedVersion("f"), r.syncedVersion("f")
+		in, other := r.backlog.syncedVersion("f"), r.backlog.syncedVersion("f")
 		other.path = "other"
 		for _, v := range []*incoming{in, other} {
-			r.fetcher.Add(&v.want, v.path, v.theirs)
-			defer r.fetcher.Remove(&v.want)
+			r.backlog.fetcher.Add(&v.want, v.path, v.theirs)
+			defer r.backlog.fetcher.Remove(&v.want)
 		}
-		if err := r.fetch(other); err != nil {
+		if err := r.applier.fetch(other); err != nil {
 			t.Error(err)
 		}
 		for _, rebased := range []bool{false, true} {
 			if rebased {
 				r.paths.setRebase("f", &rebase{c: &change{path: "f"}, in: in})
 			}
-			if err := r.fetch(in); errors.As(err, new(waitError)) == rebased {
+			if err := r.applier.fetch(in); errors.As(err, new(waitError)) == rebased {
 				t.Errorf("under a lock: %v: got error %v", rebased, err)
 			}
 		}

@@ -22,25 +22,25 @@ import (
 
 // Refuse implements permits.Host.
 func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []string, touched, undecided bool) {
-	r := h.r
+	pb := h.pb
 	if h.UndoRenames(paths, b) {
 		return nil, true, false
 	}
-	unconfirmed := r.peers[merkle.NodeID(b.Session.Node)].Unconfirmed()
+	unconfirmed := pb.peers[merkle.NodeID(b.Session.Node)].Unconfirmed()
 	for path := range paths {
 		if !b.Scopes[0].Overlaps(onePath(path)) {
 			continue
 		}
-		if c := r.at(path).change; c == nil {
+		if c := pb.at(path).change; c == nil {
 			touched = true
 		} else if c.cause == reconcile.LockedMerge {
-			r.leaveMergeToHolder(c)
+			pb.leaveMergeToHolder(c)
 			touched = true
-		} else if missed, ok := unconfirmed[path]; ok && c.destroysContent(r.tree.Get(path)) {
+		} else if missed, ok := unconfirmed[path]; ok && c.destroysContent(pb.tree.Get(path)) {
 			c.waived, touched, undecided = missed, touched || missed, undecided || !missed
-		} else if r.tree.Get(path).Live() && r.undoLocked(c, b) {
+		} else if pb.tree.Get(path).Live() && pb.undoLocked(c, b) {
 			touched = true
-		} else if r.equalsAnnounced(c) {
+		} else if pb.equalsAnnounced(c) {
 			c.waived, touched = true, true
 		} else {
 			fresh = append(fresh, path)
@@ -50,8 +50,8 @@ func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []st
 }
 
 // equalsAnnounced reports whether c has the content of the newest version that waits behind it.
-func (r *Replica) equalsAnnounced(c *change) bool {
-	queue := r.at(c.path).incoming
+func (pb *publisher) equalsAnnounced(c *change) bool {
+	queue := pb.at(c.path).incoming
 	return len(queue) > 0 && c.attrs != nil && c.attrs.Kind == merkle.File &&
 		merkle.SameContent(queue[len(queue)-1].theirs, &merkle.Entry{Attributes: *c.attrs})
 }
@@ -62,24 +62,24 @@ func (c *change) destroysContent(synced *merkle.Entry) bool {
 }
 
 // undoLocked undoes c, which another node's lock blocks, and keeps new content as a conflict copy. It reports success.
-func (r *Replica) undoLocked(c *change, b *locking.Claim) bool {
-	mine := r.tree.Get(c.path)
+func (pb *publisher) undoLocked(c *change, b *locking.Claim) bool {
+	mine := pb.tree.Get(c.path)
 	rec := auditlog.RecordOf(audit.Conflict, c.path, mine)
 	rec.Cause = permits.LockedBy(b)
-	if r.holdsNew(c) {
-		if r.probe().Check(c.path) != nil { // it stays with its program, and waits until the lock ends
+	if pb.holdsNew(c) {
+		if pb.mountView.probe().Check(c.path) != nil { // it stays with its program, and waits until the lock ends
 			return false
 		}
-		copyPath, err := r.setAside(c.path, mine)
+		copyPath, err := pb.applier.setAside(c.path, mine)
 		if err != nil {
-			r.problems.Report(permits.Owner, c.path, "not sent to any peer: "+permits.LockedBy(b)+"; and it cannot be saved as a conflict copy: "+err.Error(), permits.RemedyFor(b))
+			pb.problems.Report(permits.Owner, c.path, "not sent to any peer: "+permits.LockedBy(b)+"; and it cannot be saved as a conflict copy: "+err.Error(), permits.RemedyFor(b))
 			return false
 		}
 		c, rec.Other = &change{path: c.path}, copyPath
 	}
-	r.holdChange(c, hold.Hold{Reason: index.HeldLocked, Detail: permits.LockedBy(b)})
-	r.log.Warn("changed here while another node holds a lock on it: undone", "path", c.path, "kept", rec.Other, "cause", permits.LockedBy(b), "remedy", permits.RemedyFor(b))
-	r.audit.Add(rec)
-	r.reinstate(c.path)
+	pb.approvals.holdChange(c, hold.Hold{Reason: index.HeldLocked, Detail: permits.LockedBy(b)})
+	pb.log.Warn("changed here while another node holds a lock on it: undone", "path", c.path, "kept", rec.Other, "cause", permits.LockedBy(b), "remedy", permits.RemedyFor(b))
+	pb.audit.Add(rec)
+	pb.backlog.reinstate(c.path)
 	return true
 }

@@ -16,54 +16,54 @@ import (
 // This file gives a moved subtree its new names in the tree and the records, whoever has moved it.
 
 // relocate moves the entries and records of a subtree.
-func (r *Replica) relocate(op *treeOp) {
+func (pb *publisher) relocate(op *treeOp) {
 	n := op.note
 	if n == nil {
 		n = reconcile.ExactNote(op.from, op.to, op.by)
 	}
-	paths := r.pathsFrom(op.from)
-	if len(paths) >= muchWork && r.o.LargeMove != nil {
-		r.o.LargeMove()
+	paths := pb.pathsFrom(op.from)
+	if len(paths) >= muchWork && pb.o.LargeMove != nil {
+		pb.o.LargeMove()
 	}
 	if op.noted {
-		r.sessions.UnqueueMoved(paths)
+		pb.sessions.UnqueueMoved(paths)
 	}
-	r.notes.Carry(n, func(c *reconcile.Carrier) {
+	pb.notes.Carry(n, func(c *reconcile.Carrier) {
 		bundled := make(map[string]bool, len(paths))
 		for _, path := range paths {
 			if bundled[path] {
 				continue
 			}
-			isDir := r.tree.Kind(path) == merkle.Dir
-			if r.relocatePath(op, path, c); isDir && c.IsExact() && r.allows(bundleMoved, path) {
-				r.relocateBundles(op, path, c, bundled)
+			isDir := pb.tree.Kind(path) == merkle.Dir
+			if pb.relocatePath(op, path, c); isDir && c.IsExact() && pb.allows(bundleMoved, path) {
+				pb.relocateBundles(op, path, c, bundled)
 			}
 		}
 	})
 	switch {
 	case op.entries < largeTree:
-	case r.endsSoon(): // the user waits for that commit
-		r.catalog.CommitAt(time.Now())
-		r.sessions.ExpireLater(merkle.Component{Node: op.by.Node, Stamp: op.by.Stamp})
-	case op.rescanned, r.inFirstScan():
-		r.catalog.CommitAfterScan(op.to)
+	case pb.endsSoon(): // the user waits for that commit
+		pb.catalog.CommitAt(time.Now())
+		pb.sessions.ExpireLater(merkle.Component{Node: op.by.Node, Stamp: op.by.Stamp})
+	case op.rescanned, pb.scanner.inFirstScan():
+		pb.catalog.CommitAfterScan(op.to)
 	}
-	r.dropRenamed(n)
-	if heard := n.Entry != nil && op.by.Node != r.self; !heard { // else they have followed, also the later notes
-		r.pins.Move(op.from, op.to, r.tree.Get(op.to).IsDir())
+	pb.dropRenamed(n)
+	if heard := n.Entry != nil && op.by.Node != pb.self; !heard { // else they have followed, also the later notes
+		pb.pins.Move(op.from, op.to, pb.tree.Get(op.to).IsDir())
 	}
-	r.showMovedNotDownloaded(op.from, op.to)
-	r.rules.Forget(op.from)
-	r.rules.Forget(op.to)
-	r.followMove(op, paths)
+	pb.mountView.showMovedNotDownloaded(op.from, op.to)
+	pb.rules.Forget(op.from)
+	pb.rules.Forget(op.to)
+	pb.followMove(op, paths)
 }
 
 // pathsFrom returns the paths at and below a path, with the directories that are only implied.
-func (r *Replica) pathsFrom(from string) []string {
+func (pb *publisher) pathsFrom(from string) []string {
 	paths := []string{from}
-	for path := range r.tree.PathsBelow(from) {
+	for path := range pb.tree.PathsBelow(from) {
 		dir := dirOf(path)
-		for dir != from && r.tree.Kind(dir) == 0 && !slices.Contains(paths[max(0, len(paths)-64):], dir) { // implied
+		for dir != from && pb.tree.Kind(dir) == 0 && !slices.Contains(paths[max(0, len(paths)-64):], dir) { // implied
 			paths = append(paths, dir)
 			dir = dirOf(dir)
 		}
@@ -72,27 +72,27 @@ func (r *Replica) pathsFrom(from string) []string {
 	return paths
 }
 
-func (r *Replica) relocatePath(op *treeOp, path string, c *reconcile.Carrier) {
+func (pb *publisher) relocatePath(op *treeOp, path string, c *reconcile.Carrier) {
 	there, carried := op.to+path[len(op.from):], c.Carry(path)
-	e := r.tree.Get(path)
-	rec := r.catalog.Record(path)
+	e := pb.tree.Get(path)
+	rec := pb.catalog.Record(path)
 	if e.Live() && e.Kind == merkle.File && rec != nil && rec.Blocks() == nil && e.Size > 0 {
 		// The index has them under the old name. Those of a file that is not downloaded may be outdated.
-		if list, _ := r.catalog.BlockList(path); rec.Disk().Kind != 0 || list.Root() == e.Content {
+		if list, _ := pb.catalog.BlockList(path); rec.Disk().Kind != 0 || list.Root() == e.Content {
 			rec.SetBlocks(list)
 		}
 	}
 	if carried.Moved {
-		carried.New = r.withMoversGaps(op, r.tree.Get(there), carried.New)
+		carried.New = pb.withMoversGaps(op, pb.tree.Get(there), carried.New)
 	}
 	if carried.Source != nil {
-		carried.Old = r.withMoversGaps(op, carried.Source, carried.Old)
+		carried.Old = pb.withMoversGaps(op, carried.Source, carried.Old)
 	}
 	if carried.New != nil {
-		r.setSyncedSilently(there, carried.New)
+		pb.setSyncedSilently(there, carried.New)
 	}
 	if carried.Old != nil {
-		r.setSyncedSilently(path, carried.Old)
+		pb.setSyncedSilently(path, carried.Old)
 		op.entries++
 	}
 	if carried.Unseen {
@@ -102,28 +102,28 @@ func (r *Replica) relocatePath(op *treeOp, path string, c *reconcile.Carrier) {
 		if carried.Unseen {
 			rec.SetBefore(c.Bases(path, rec.Before()))
 		}
-		if rec.Kind == merkle.File && r.tick.MayHideWrite(rec.Disk()) {
-			r.readOnceMore(there, rec.Disk()) // that of the old name finds nothing
+		if rec.Kind == merkle.File && pb.tick.MayHideWrite(rec.Disk()) {
+			pb.scanner.readOnceMore(there, rec.Disk()) // that of the old name finds nothing
 		}
-		if op.rescanned && r.tick.Racy(rec.Disk()) {
+		if op.rescanned && pb.tick.Racy(rec.Disk()) {
 			rec.Doubt(catalog.Written) // a scan would not find a write whose event names the old path
 		}
-		r.catalog.SetRecord(there, rec)
-		r.catalog.SetRecord(path, new(catalog.Record))
-		r.ownWrites.Drop(path)
-		r.markChanged(there)
-		r.markChanged(path)
+		pb.catalog.SetRecord(there, rec)
+		pb.catalog.SetRecord(path, new(catalog.Record))
+		pb.ownWrites.Drop(path)
+		pb.markChanged(there)
+		pb.markChanged(path)
 	}
-	r.relocateMarks(path, there)
+	pb.relocateMarks(path, there)
 }
 
 // relocateBundles is relocatePath for the small plain files in a directory, which are then logged and stored as bundles
 // again. It adds their old paths to done.
-func (r *Replica) relocateBundles(op *treeOp, dir string, c *reconcile.Carrier, done map[string]bool) {
+func (pb *publisher) relocateBundles(op *treeOp, dir string, c *reconcile.Carrier, done map[string]bool) {
 	newDir := op.to + dir[len(op.from):]
-	for files := range slices.Chunk(r.tree.Bundle(dir), merkle.MaxBundle) {
+	for files := range slices.Chunk(pb.tree.Bundle(dir), merkle.MaxBundle) {
 		paths, newPaths := files.Paths(dir), files.Paths(newDir)
-		lists, err := r.index.BlocksOfAll(paths)
+		lists, err := pb.index.BlocksOfAll(paths)
 		if err != nil {
 			return
 		}
@@ -131,12 +131,12 @@ func (r *Replica) relocateBundles(op *treeOp, dir string, c *reconcile.Carrier, 
 		var before, after *merkle.Version
 		var tombstone *merkle.Entry
 		for i, f := range files {
-			path, rec := paths[i], r.catalog.Record(paths[i])
+			path, rec := paths[i], pb.catalog.Record(paths[i])
 			e := f.Entry()
-			if list := r.catalog.UnsavedBlocks(path, rec, &e); list != nil {
+			if list := pb.catalog.UnsavedBlocks(path, rec, &e); list != nil {
 				lists[i] = list
 			}
-			if !r.movesPlainly(path, newPaths[i], rec) {
+			if !pb.movesPlainly(path, newPaths[i], rec) {
 				if rec.HoldsSyncedFile() {
 					rec.SetBlocks(lists[i]) // for relocatePath
 				}
@@ -144,125 +144,125 @@ func (r *Replica) relocateBundles(op *treeOp, dir string, c *reconcile.Carrier, 
 			}
 			if f.Version != before { // the new versions follow from that alone
 				carried := c.Carry(path)
-				before, after = f.Version, &r.withMoversGaps(op, nil, carried.New).Version
-				tombstone = r.withMoversGaps(op, carried.Source, carried.Old)
+				before, after = f.Version, &pb.withMoversGaps(op, nil, carried.New).Version
+				tombstone = pb.withMoversGaps(op, carried.Source, carried.Old)
 			}
 			if f.Version = after; b.add(newPaths[i], f, rec.Disk(), lists[i], nil) {
-				r.leaveTombstone(path, tombstone)
+				pb.leaveTombstone(path, tombstone)
 				done[path] = true
 			}
 		}
 		if op.entries += len(b.Files); len(b.Files) > 0 {
-			r.enterBundle(newDir, b, "moved", func(path string, _ *merkle.Entry) { r.own.RecordChanged(path) })
+			pb.enterBundle(newDir, b, "moved", func(path string, _ *merkle.Entry) { pb.own.RecordChanged(path) })
 		}
 	}
 }
 
 // movesPlainly reports whether nothing but its record is known of a file, and nothing at all of its new name.
-func (r *Replica) movesPlainly(path, there string, rec *catalog.Record) bool {
+func (pb *publisher) movesPlainly(path, there string, rec *catalog.Record) bool {
 	_, isCopy := reconcile.ParseCopy(there)
-	settled := rec.FitsBundle() && !r.tick.Racy(rec.Disk()) && !r.tick.MayHideWrite(rec.Disk()) && !r.reread.Has(path, reread.Any)
-	return settled && !isCopy && r.at(path).facts == 0 && r.isIdle(there, 0) && r.tree.Kind(there) == 0 && !r.catalog.HasLooseRecord(there)
+	settled := rec.FitsBundle() && !pb.tick.Racy(rec.Disk()) && !pb.tick.MayHideWrite(rec.Disk()) && !pb.reread.Has(path, reread.Any)
+	return settled && !isCopy && pb.at(path).facts == 0 && pb.isIdle(there, 0) && pb.tree.Kind(there) == 0 && !pb.catalog.HasLooseRecord(there)
 }
 
 // leaveTombstone leaves only a tombstone at the old name of such a file.
-func (r *Replica) leaveTombstone(path string, tombstone *merkle.Entry) {
-	r.catalog.SetRecord(path, nil)
-	r.enter(path, tombstone)
-	r.catalog.MarkChanged(path)
-	r.ownWrites.Drop(path)
-	r.marks.RecordChanged(path)
-	r.own.RecordChanged(path)
-	r.noteVacated(path)
+func (pb *publisher) leaveTombstone(path string, tombstone *merkle.Entry) {
+	pb.catalog.SetRecord(path, nil)
+	pb.enter(path, tombstone)
+	pb.catalog.MarkChanged(path)
+	pb.ownWrites.Drop(path)
+	pb.marks.RecordChanged(path)
+	pb.own.RecordChanged(path)
+	pb.noteVacated(path)
 }
 
 // withMoversGaps is operation.after as it was for the mover, whose horizon may have been lower.
-func (r *Replica) withMoversGaps(op *treeOp, old, e *merkle.Entry) *merkle.Entry {
-	horizon := r.catalog.Horizon()
+func (pb *publisher) withMoversGaps(op *treeOp, old, e *merkle.Entry) *merkle.Entry {
+	horizon := pb.catalog.Horizon()
 	if op.note != nil && !op.note.Exact {
 		horizon = op.note.Floor
 	} else if op.horizon != nil {
 		horizon = *op.horizon
 	}
-	return r.lineage.Mark(e, op.by, lineage.Source{Old: old}, horizon)
+	return pb.lineage.Mark(e, op.by, lineage.Source{Old: old}, horizon)
 }
 
 // relocateMarks moves the state of a path that is not in its record.
-func (r *Replica) relocateMarks(path, there string) {
-	r.problem(path, "", "")
-	r.noteVacated(path)
-	if r.isShelved(path) { // its new name is tried
-		r.dropDisk(path)
-		r.paths.mark(there, leavingShelf)
-		r.loop.WakeIn(0)
+func (pb *publisher) relocateMarks(path, there string) {
+	pb.problem(path, "", "")
+	pb.noteVacated(path)
+	if pb.isShelved(path) { // its new name is tried
+		pb.dropDisk(path)
+		pb.paths.mark(there, leavingShelf)
+		pb.loop.WakeIn(0)
 	}
-	if p := r.at(path).refusal; p != nil {
-		r.paths.setRefusal(path, nil)
-		r.paths.setRefusal(there, &control.Problem{Path: there, Cause: p.Cause, Remedy: p.Remedy, Since: p.Since})
+	if p := pb.at(path).refusal; p != nil {
+		pb.paths.setRefusal(path, nil)
+		pb.paths.setRefusal(there, &control.Problem{Path: there, Cause: p.Cause, Remedy: p.Remedy, Since: p.Since})
 	}
-	r.reread.Move(path, there)
-	if p := r.at(path); p.is(mustScan) {
-		r.paths.setMustScan(there, p.asEvent)
+	pb.reread.Move(path, there)
+	if p := pb.at(path); p.is(mustScan) {
+		pb.paths.setMustScan(there, p.asEvent)
 	}
 	for _, f := range [...]fact{mustFetch, deletePending, deleterAway, mtimeDue, leftBehind} {
-		if r.at(path).is(f) {
-			r.paths.unmark(path, f)
-			r.paths.mark(there, f)
+		if pb.at(path).is(f) {
+			pb.paths.unmark(path, f)
+			pb.paths.mark(there, f)
 		}
 	}
-	r.bases.Moved(path, there)
+	pb.bases.Moved(path, there)
 }
 
 // followMove continues under their new names the downloads of paths, which a move has just taken there.
-func (r *Replica) followMove(op *treeOp, paths []string) {
-	r.earlyReaders.Move(op.from, op.to)
+func (pb *publisher) followMove(op *treeOp, paths []string) {
+	pb.mountView.earlyReaders.Move(op.from, op.to)
 	for _, path := range paths {
-		if !r.catalog.Scanned() || !r.at(path).is(inbound) {
+		if !pb.catalog.Scanned() || !pb.at(path).is(inbound) {
 			continue
 		}
 		switch there := op.to + path[len(op.from):]; {
-		case r.lacksFile(there), r.isNotDownloaded(there):
-			r.endDownload(path)
-			r.fetchAbsent(there)
-		case r.catalog.Presence(there) == catalog.Missing:
-			r.fetchAbsent(there)
+		case pb.lacksFile(there), pb.isNotDownloaded(there):
+			pb.mountView.endDownload(path)
+			pb.backlog.fetchAbsent(there)
+		case pb.catalog.Presence(there) == catalog.Missing:
+			pb.backlog.fetchAbsent(there)
 		}
 	}
 }
 
 // dropRenamed drops the peers' versions that were on their way to a name which has just been moved. A peer that
 // follows has them at the new name, and the next comparison finds them at either.
-func (r *Replica) dropRenamed(n *reconcile.Note) {
+func (pb *publisher) dropRenamed(n *reconcile.Note) {
 	covers := folder.Below(n.From)
-	for path, queue := range r.paths.queues() {
+	for path, queue := range pb.paths.queues() {
 		for _, in := range queue {
 			if !covers(path) || n.SeenBy(in.theirs) {
 				continue
 			}
 			for _, p := range in.announcers() {
 				in.renamed = true
-				if r.sessions.Postpone(p); r.sessions.IsStore(p.ID) && n.By.Node == r.self {
+				if pb.sessions.Postpone(p); pb.sessions.IsStore(p.ID) && n.By.Node == pb.self {
 					p.Close(ErrSessionOutdated)
 				}
 			}
-			r.postponeBatch(in.inBatch)
-			if b := r.at(path).staged; b != nil {
+			pb.postponeBatch(in.inBatch)
+			if b := pb.at(path).staged; b != nil {
 				b.spoiled = true
 			}
-			r.resume(path)
+			pb.resume(path)
 		}
 	}
 }
 
 // postponeBatch leaves all of b, which may be nil, to the next comparison, because a move has dropped one of its parts.
 // That may be the new name of a file which another part deletes.
-func (r *Replica) postponeBatch(b *inBatch) {
+func (pb *publisher) postponeBatch(b *inBatch) {
 	if b == nil || b.postponed {
 		return
 	}
 	b.postponed = true
 	for in := range b.parts {
 		in.renamed = true
-		r.resume(in.path)
+		pb.resume(in.path)
 	}
 }

@@ -10,13 +10,13 @@ import (
 const minRemoval = 4
 
 // removals returns a treeOp for each directory that out deletes completely. Call it before the tree changes.
-func (r *Replica) removals(out []*change, by reconcile.Author) (ops []*treeOp, inOps map[*change]bool) {
+func (pb *publisher) removals(out []*change, by reconcile.Author) (ops []*treeOp, inOps map[*change]bool) {
 	gone := make(map[string]*change)
 	var dirs []string
 	for _, c := range out {
 		if c.attrs == nil {
 			gone[c.path] = c
-			if r.tree.Get(c.path).IsDir() {
+			if pb.tree.Get(c.path).IsDir() {
 				dirs = append(dirs, c.path)
 			}
 		}
@@ -30,20 +30,20 @@ func (r *Replica) removals(out []*change, by reconcile.Author) (ops []*treeOp, i
 		if inOps[gone[dir]] {
 			continue // as part of one above it
 		}
-		if parts := r.deletionsBelow(dir, gone); len(parts) >= minRemoval {
+		if parts := pb.deletionsBelow(dir, gone); len(parts) >= minRemoval {
 			for _, c := range parts {
 				inOps[c] = true
 			}
-			ops = append(ops, &treeOp{from: dir, state: r.tree.State(dir), by: by, entries: len(parts)})
+			ops = append(ops, &treeOp{from: dir, state: pb.tree.State(dir), by: by, entries: len(parts)})
 		}
 	}
 	return ops, inOps
 }
 
 // deletionsBelow returns the deletions at and below dir. It returns nil if a live entry there is not deleted.
-func (r *Replica) deletionsBelow(dir string, gone map[string]*change) []*change {
+func (pb *publisher) deletionsBelow(dir string, gone map[string]*change) []*change {
 	parts := []*change{gone[dir]}
-	for path, e := range r.tree.All(dir) {
+	for path, e := range pb.tree.All(dir) {
 		if !e.Live() {
 			continue
 		}

@@ -26,29 +26,29 @@ func (p *pathState) isPut(e *merkle.Entry) bool {
 }
 
 // tendPuts runs a barrier, and then announces the unanswered puts.
-func (r *Replica) tendPuts() {
+func (pb *publisher) tendPuts() {
 	switch {
-	case r.paths.count(unansweredPut) == 0:
-		for _, note := range r.puts.notes {
+	case pb.paths.count(unansweredPut) == 0:
+		for _, note := range pb.puts.notes {
 			_ = os.Remove(note)
 		}
-		r.puts.notes = nil
-	case len(r.peers) == 0 || r.puts.asked == nil:
-		r.puts.asked = r.barriers.AskAll(locking.Scope{})
-	case r.puts.asked.Passed():
-		r.announcePuts()
+		pb.puts.notes = nil
+	case len(pb.peers) == 0 || pb.puts.asked == nil:
+		pb.puts.asked = pb.barriers.AskAll(locking.Scope{})
+	case pb.puts.asked.Passed():
+		pb.announcePuts()
 	}
 }
 
 // announcePuts announces the unanswered puts, but for those that a version of a later lock is about to replace.
-func (r *Replica) announcePuts() {
-	for _, path := range r.paths.sorted(unansweredPut) {
-		token := r.at(path).put.Version.Token
-		if slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool { return in.theirs.Version.Token.Compare(token) > 0 }) {
+func (pb *publisher) announcePuts() {
+	for _, path := range pb.paths.sorted(unansweredPut) {
+		token := pb.at(path).put.Version.Token
+		if slices.ContainsFunc(pb.at(path).incoming, func(in *incoming) bool { return in.theirs.Version.Token.Compare(token) > 0 }) {
 			continue
 		}
-		r.paths.setPut(path, nil)
-		for _, p := range r.peers {
+		pb.paths.setPut(path, nil)
+		for _, p := range pb.peers {
 			p.Announce(path, true)
 		}
 	}

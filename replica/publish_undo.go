@@ -26,22 +26,22 @@ import (
 
 // UndoMove implements permits.Host. A move is also undone if it would take a lock of this node to a locked name.
 func (h permitsHost) UndoMove(from, to string, b *locking.Claim) {
-	r := h.r
-	if b.Session.Node == locking.NodeID(r.self) || len(b.Scopes) == 0 {
+	pb := h.pb
+	if b.Session.Node == locking.NodeID(pb.self) || len(b.Scopes) == 0 {
 		return
 	}
-	blocked := b.Scopes[0].Overlaps(locking.Scope{Kind: locking.Tree, Path: from}) || r.own.Watches(from)
-	if blocked && r.isSurelyRenamed(from, to) {
-		r.moveBack(from, to, b)
+	blocked := b.Scopes[0].Overlaps(locking.Scope{Kind: locking.Tree, Path: from}) || pb.own.Watches(from)
+	if blocked && pb.isSurelyRenamed(from, to) {
+		pb.moveBack(from, to, b)
 	}
 }
 
 // UndoRenames implements permits.Host.
 func (h permitsHost) UndoRenames(paths map[string]bool, b *locking.Claim) (undone bool) {
-	r := h.r
+	pb := h.pb
 	blocked := make(map[string]bool)
 	for path := range paths {
-		if !r.foundGone(path) || !b.Scopes[0].Overlaps(onePath(path)) {
+		if !pb.paths.foundGone(path) || !b.Scopes[0].Overlaps(onePath(path)) {
 			continue
 		}
 		for at := path; at != "" && !blocked[at]; at = dirOf(at) {
@@ -49,8 +49,8 @@ func (h permitsHost) UndoRenames(paths map[string]bool, b *locking.Claim) (undon
 		}
 	}
 	byOldName := func(a, b *renames.Pair) int { return strings.Compare(a.From, b.From) }
-	for _, p := range slices.SortedFunc(slices.Values(r.renames.Pairs()), byOldName) { // a directory takes its contents along
-		if blocked[p.From] && r.mayMoveBack(p) && r.moveBack(p.From, p.To, b) {
+	for _, p := range slices.SortedFunc(slices.Values(pb.renames.Pairs()), byOldName) { // a directory takes its contents along
+		if blocked[p.From] && pb.mayMoveBack(p) && pb.moveBack(p.From, p.To, b) {
 			undone = true
 		}
 	}
@@ -59,131 +59,131 @@ func (h permitsHost) UndoRenames(paths map[string]bool, b *locking.Claim) (undon
 
 // isSurelyRenamed is isRenamed for a caller that undoes the rename. On a coarse clock, a new file that has reused the
 // inode within the tick has the same times, and must keep its name. So the content decides there.
-func (r *Replica) isSurelyRenamed(from, to string) bool {
-	was := r.catalog.CurrentDisk(from)
-	ambiguous := was.Kind != merkle.Dir && r.tick.IsCoarse() && r.tick.Within(was.Checked, was.MTime)
-	match := r.matchRenamed(from, to, was)
+func (pb *publisher) isSurelyRenamed(from, to string) bool {
+	was := pb.catalog.CurrentDisk(from)
+	ambiguous := was.Kind != merkle.Dir && pb.tick.IsCoarse() && pb.tick.Within(was.Checked, was.MTime)
+	match := pb.scanner.matchRenamed(from, to, was)
 	if match == samefile.Maybe && ambiguous {
-		return r.hasContentOf(to, r.tree.Get(from))
+		return pb.hasContentOf(to, pb.tree.Get(from))
 	}
 	return match != samefile.No
 }
 
 // hasContentOf reads the file at path, and reports whether it has the content of e, which may be nil.
-func (r *Replica) hasContentOf(path string, e *merkle.Entry) bool {
+func (pb *publisher) hasContentOf(path string, e *merkle.Entry) bool {
 	if !e.Live() || e.Kind != merkle.File {
 		return false
 	}
-	content, _, err := r.folder.ContentOf(path, nil)
+	content, _, err := pb.folder.ContentOf(path, nil)
 	return err == nil && content == e.Content
 }
 
 // mayMoveBack reports whether a rename can be undone. A file that has replaced a synced one stays: without it, that
 // name would be deleted. So does a hard link, which may always have had both names.
-func (r *Replica) mayMoveBack(p *renames.Pair) bool {
-	e, there := r.tree.Get(p.From), r.catalog.CurrentDisk(p.To)
+func (pb *publisher) mayMoveBack(p *renames.Pair) bool {
+	e, there := pb.tree.Get(p.From), pb.catalog.CurrentDisk(p.To)
 	oneName := p.Kind == merkle.Dir || e.Live() && e.Link.IsZero()
 	replaces := there.Kind != 0 && there.Kind != merkle.Dir && there.Inode != p.Inode
-	return oneName && !replaces && r.isSurelyRenamed(p.From, p.To)
+	return oneName && !replaces && pb.isSurelyRenamed(p.From, p.To)
 }
 
 // moveBack renames to back to from, and reports success. What was changed there meanwhile is then found as usual.
-func (r *Replica) moveBack(from, to string, b *locking.Claim) bool {
-	if err := r.renameBack(from, to); err != nil {
-		r.log.Debug("cannot undo a rename", "path", from, "name", to, "cause", err)
+func (pb *publisher) moveBack(from, to string, b *locking.Claim) bool {
+	if err := pb.renameBack(from, to); err != nil {
+		pb.log.Debug("cannot undo a rename", "path", from, "name", to, "cause", err)
 		return false
 	}
-	r.undoneRename(from, to, permits.LockedBy(b), permits.RemedyFor(b))
+	pb.undoneRename(from, to, permits.LockedBy(b), permits.RemedyFor(b))
 	return true
 }
 
 // renameBack renames to to from, whose directory may have been removed meanwhile.
-func (r *Replica) renameBack(from, to string) error {
-	if dir := dirOf(from); dir != "" && r.folder.DiskAt(dir).Kind == 0 {
+func (pb *publisher) renameBack(from, to string) error {
+	if dir := dirOf(from); dir != "" && pb.folder.DiskAt(dir).Kind == 0 {
 		mode := uint32(0o755)
-		if e := r.tree.Get(dir); e.IsDir() {
+		if e := pb.tree.Get(dir); e.IsDir() {
 			mode = e.Mode | 0o700
 		}
-		if err := r.placer.Direct.AddDirs("aside.mkdir", dir, mode); err != nil {
+		if err := pb.placer.Direct.AddDirs("aside.mkdir", dir, mode); err != nil {
 			return err
 		}
 	}
-	return r.placer.Rename("aside.back", to, from)
+	return pb.placer.Rename("aside.back", to, from)
 }
 
 // undoneRename reports that a rename was undone, and scans both names.
-func (r *Replica) undoneRename(from, to, cause, remedy string) {
-	r.log.Warn("renamed here while another node holds a lock on it: undone", "path", from, "name", to, "cause", cause, "remedy", remedy)
-	rec := auditlog.RecordOf(audit.Conflict, from, cmp.Or(r.tree.Get(from), new(merkle.Entry)))
+func (pb *publisher) undoneRename(from, to, cause, remedy string) {
+	pb.log.Warn("renamed here while another node holds a lock on it: undone", "path", from, "name", to, "cause", cause, "remedy", remedy)
+	rec := auditlog.RecordOf(audit.Conflict, from, cmp.Or(pb.tree.Get(from), new(merkle.Entry)))
 	rec.Cause = cause
-	r.audit.Add(rec)
+	pb.audit.Add(rec)
 	inSource, inTarget := folder.Below(from), folder.Below(to)
-	for path := range r.paths.with(changedHere) {
+	for path := range pb.paths.with(changedHere) {
 		if inTarget(path) { // it may be new
-			r.markForScan(from + path[len(to):])
+			pb.markForScan(from + path[len(to):])
 		} else if !inSource(path) {
 			continue
 		}
-		r.paths.setChange(path, nil)
-		r.markForScan(path)
+		pb.paths.setChange(path, nil)
+		pb.markForScan(path)
 	}
-	r.markForScan(to) // parts of it may be published
+	pb.markForScan(to) // parts of it may be published
 }
 
 // keptQuiet is how long no further kept file must have been announced before a rename is taken back.
 const keptQuiet = 500 * time.Millisecond
 
 // takeBackMoves undoes the moves that were published without a lock, once the files that a holder has kept are back.
-func (r *Replica) takeBackMoves(now time.Time) {
-	since := r.unlockedMoves.KeptSince()
+func (pb *publisher) takeBackMoves(now time.Time) {
+	since := pb.backlog.unlockedMoves.KeptSince()
 	switch {
 	case since.IsZero():
 		return
-	case now.Sub(since) < keptQuiet || r.busy(comparing|reconcile.Receiving):
-		r.loop.WakeIn(keptQuiet)
+	case now.Sub(since) < keptQuiet || pb.backlog.busy(comparing|reconcile.Receiving):
+		pb.loop.WakeIn(keptQuiet)
 		return
 	}
-	for _, m := range r.unlockedMoves.TakeKept() {
+	for _, m := range pb.backlog.unlockedMoves.TakeKept() {
 		from, to := m[0], m[1]
-		if kind := r.folder.DiskAt(to).Kind; kind == 0 || kind != r.folder.DiskAt(from).Kind || folder.Below(from)(to) || folder.Below(to)(from) {
+		if kind := pb.folder.DiskAt(to).Kind; kind == 0 || kind != pb.folder.DiskAt(from).Kind || folder.Below(from)(to) || folder.Below(to)(from) {
 			continue
 		}
-		if err := r.mergeBack(from, to); err != nil {
-			r.log.Warn("a rename of what another node had locked was only partly undone", "path", from, "name", to, "cause", err,
+		if err := pb.mergeBack(from, to); err != nil {
+			pb.log.Warn("a rename of what another node had locked was only partly undone", "path", from, "name", to, "cause", err,
 				"remedy", "move the rest by hand")
 		}
-		r.undoneRename(from, to, "it was renamed without a lock, while another node had locked it", "rename it again when it is free")
-		r.startScan(dirOf(from), false)
+		pb.undoneRename(from, to, "it was renamed without a lock, while another node had locked it", "rename it again when it is free")
+		pb.scanner.startScan(dirOf(from), false)
 	}
 }
 
 // mergeBack moves what is at to back to from, where the holder's files are. Of a file that both have, the one at to
 // goes to the history if they are equal, and otherwise becomes a conflict copy.
-func (r *Replica) mergeBack(from, to string) error {
-	kept, moved := r.folder.DiskAt(from), r.folder.DiskAt(to)
+func (pb *publisher) mergeBack(from, to string) error {
+	kept, moved := pb.folder.DiskAt(from), pb.folder.DiskAt(to)
 	switch {
-	case kept.Kind == 0 && !r.tree.Get(from).Live():
-		return r.renameBack(from, to)
+	case kept.Kind == 0 && !pb.tree.Get(from).Live():
+		return pb.renameBack(from, to)
 	case kept.Kind == merkle.Dir && moved.Kind == merkle.Dir:
-		entries, err := r.root.ReadDir(to)
+		entries, err := pb.root.ReadDir(to)
 		for _, e := range entries {
-			err = errors.Join(err, r.mergeBack(merkle.Join(from, e.Name), merkle.Join(to, e.Name)))
+			err = errors.Join(err, pb.mergeBack(merkle.Join(from, e.Name), merkle.Join(to, e.Name)))
 		}
 		if err != nil {
 			return err
 		}
-		return r.placer.RemoveEmpty("aside.rmdir", to)
-	case r.isCopyOf(to, from):
-		r.paths.mark(to, approved) // its deletion is no part of a burst
-		return r.placer.ToHistory(to)
+		return pb.placer.RemoveEmpty("aside.rmdir", to)
+	case pb.isCopyOf(to, from):
+		pb.paths.mark(to, approved) // its deletion is no part of a burst
+		return pb.placer.ToHistory(to)
 	}
-	return r.renameBack(reconcile.OwnCopyPath(from, r.self, r.catalog.Stamps.Spend()), to)
+	return pb.renameBack(reconcile.OwnCopyPath(from, pb.self, pb.catalog.Stamps.Spend()), to)
 }
 
 // isCopyOf reports whether the file at path is as it was synced, and has the synced content of another path.
-func (r *Replica) isCopyOf(path, other string) bool {
-	e, original := r.tree.Get(path), r.tree.Get(other)
-	info, err := r.root.Lstat(path)
-	return err == nil && info.Kind != beneath.Dir && folder.SameDisk(r.catalog.CurrentDisk(path), info) && !r.at(path).is(unpublished) &&
+func (pb *publisher) isCopyOf(path, other string) bool {
+	e, original := pb.tree.Get(path), pb.tree.Get(other)
+	info, err := pb.root.Lstat(path)
+	return err == nil && info.Kind != beneath.Dir && folder.SameDisk(pb.catalog.CurrentDisk(path), info) && !pb.at(path).is(unpublished) &&
 		e.Live() && original.Live() && merkle.SameContent(e, original)
 }

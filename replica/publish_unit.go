@@ -16,16 +16,16 @@ import (
 
 // awaitsRepository reports whether a change waits for others of its git repository.
 func (o *round) awaitsRepository(c *change) bool {
-	r := o.r
+	pb := o.pb
 	u, role := unit.InRepository(c.path)
 	rank := role.Rank(c.attrs == nil)
 	if !rank.Follows() || c.ofCommand || c.attrs != nil && c.attrs.Kind == merkle.Dir {
 		return false
 	}
-	if c.attrs == nil && r.reshapes(u.Root) { // the whole repository is deleted
+	if c.attrs == nil && pb.reshapes(u.Root) { // the whole repository is deleted
 		return false
 	}
-	waits := r.outbox.AwaitsWrites(&c.order, u, rank, o.now)
+	waits := pb.outbox.AwaitsWrites(&c.order, u, rank, o.now)
 	o.inUnits = o.inUnits || waits
 	return waits
 }
@@ -33,7 +33,7 @@ func (o *round) awaitsRepository(c *change) bool {
 // withholdDatabases returns list without the files of databases that have another change left. In the mount, the
 // program's own locks and syncs decide when they are published.
 func (o *round) withholdDatabases(list []cleared) []cleared {
-	r := o.r
+	pb := o.pb
 	paths := sync.OnceValue(func() map[string]bool {
 		all := make(map[string]bool, len(list))
 		for _, c := range list {
@@ -44,12 +44,12 @@ func (o *round) withholdDatabases(list []cleared) []cleared {
 	along := func(path string) bool { return paths()[path] }
 	waiting := make(map[*change]bool)
 	for _, c := range list {
-		u, role := r.unitOf(c.path)
+		u, role := pb.backlog.unitOf(c.path)
 		if u.Kind != unit.SQLite || role == unit.Other {
 			continue
 		}
-		if inMount, _ := r.mountLocks.Covers(c.path); !inMount && r.outbox.AwaitsDatabase(&c.order, u, along, o.now) {
-			r.paths.setChange(c.path, c.change)
+		if inMount, _ := pb.mountLocks.Covers(c.path); !inMount && pb.outbox.AwaitsDatabase(&c.order, u, along, o.now) {
+			pb.paths.setChange(c.path, c.change)
 			waiting[c.change], o.inUnits = true, true
 		}
 	}
@@ -61,42 +61,42 @@ func (o *round) wakeForUnits(published int) {
 	switch {
 	case !o.inUnits:
 	case published > 0:
-		o.r.loop.WakeIn(0)
+		o.pb.loop.WakeIn(0)
 	default:
-		o.r.loop.WakeIn(waitAgain)
+		o.pb.loop.WakeIn(waitAgain)
 	}
 }
 
 // unitChanges is a replica as unitorder.Outbox needs it.
-type unitChanges struct{ r *Replica }
+type unitChanges struct{ pb *publisher }
 
 func (h unitChanges) Find(found func()) {
-	r := h.r
+	pb := h.pb
 	inRepository := func(dir string) bool {
 		u, _ := unit.InRepository(dir + "/")
 		return u.Kind == unit.Git
 	}
-	r.loop.Go(func() {
-		if err := r.watcher.SyncDirs(r.ctx, inRepository); err != nil {
-			r.log.Debug("publishing a repository before all events have arrived", "cause", err)
+	pb.loop.Go(func() {
+		if err := pb.watcher.SyncDirs(pb.ctx, inRepository); err != nil {
+			pb.log.Debug("publishing a repository before all events have arrived", "cause", err)
 		}
-		allFound := func() bool { return r.catalog.Scanned() && !r.eventsMissing() }
-		if r.loop.AwaitEvery(r.ctx, time.Second, allFound) == nil {
-			r.loop.Post(found)
+		allFound := func() bool { return pb.catalog.Scanned() && !pb.scanner.eventsMissing() }
+		if pb.loop.AwaitEvery(pb.ctx, time.Second, allFound) == nil {
+			pb.loop.Post(found)
 		}
 	})
 }
 
 func (h unitChanges) Writes() iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for path, c := range h.r.paths.changes() {
+		for path, c := range h.pb.paths.changes() {
 			// A file that replaces a directory waits for the deletions below it.
-			if c.attrs != nil && !h.r.reshapes(path) && !yield(path) {
+			if c.attrs != nil && !h.pb.reshapes(path) && !yield(path) {
 				return
 			}
 		}
-		for path, reading := range h.r.paths.hashings() {
-			if !h.r.tree.Get(path).IsDir() && !yield(path) {
+		for path, reading := range h.pb.paths.hashings() {
+			if !h.pb.tree.Get(path).IsDir() && !yield(path) {
 				return
 			}
 			for _, f := range reading.unread() {
@@ -109,8 +109,8 @@ func (h unitChanges) Writes() iter.Seq[string] {
 }
 
 func (h unitChanges) State(path string) unitorder.State {
-	switch p := h.r.at(path); {
-	case p.is(beingRead), h.r.inUnreadDir(path):
+	switch p := h.pb.at(path); {
+	case p.is(beingRead), h.pb.paths.inUnreadDir(path):
 		return unitorder.Reading
 	case p.change == nil:
 		return unitorder.Settled
@@ -121,14 +121,14 @@ func (h unitChanges) State(path string) unitorder.State {
 }
 
 func (h unitChanges) Check(path string) {
-	r := h.r
-	recorded := r.catalog.CurrentDisk(path)
-	info, err := r.root.Lstat(path)
+	pb := h.pb
+	recorded := pb.catalog.CurrentDisk(path)
+	info, err := pb.root.Lstat(path)
 	differs := err == nil && !folder.SameDisk(recorded, info) || folder.Absent(err) && recorded.Kind != 0
-	if differs && !r.at(path).is(onHold|troubled) {
-		r.scanPath(path, false)
+	if differs && !pb.at(path).is(onHold|troubled) {
+		pb.scanner.scanPath(path, false)
 	}
-	if r.at(path).is(changedHere) {
-		r.loop.WakeIn(0)
+	if pb.at(path).is(changedHere) {
+		pb.loop.WakeIn(0)
 	}
 }

@@ -61,31 +61,31 @@ func (in *incoming) packed() bool { return in.inBatch != nil && in.inBatch.parts
 func (in *incoming) pack() { in.inBatch.parts[in] = partPacked }
 
 // handleBatch begins or ends a batch.
-func (r *Replica) handleBatch(p *peer, m *syncproto.Batch) error {
+func (rc *receiver) handleBatch(p *peer, m *syncproto.Batch) error {
 	switch {
-	case m.End == (r.openBatches[p] == nil):
+	case m.End == (rc.openBatches[p] == nil):
 		return errors.New("nested batch, or end of a batch that was not started")
 	case m.End:
-		r.openBatches[p].announced = true
-		delete(r.openBatches, p)
+		rc.openBatches[p].announced = true
+		delete(rc.openBatches, p)
 		return nil
 	}
 	by := author(p, m.Author, m.Stamp, merkle.Token{})
 	id := batchID{by.Node, by.Stamp}
-	b := r.inBatches[id]
+	b := rc.inBatches[id]
 	if b == nil {
 		b = &inBatch{id: id, announcers: make(map[*peer]bool), parts: make(map[*incoming]part)}
-		r.inBatches[id] = b
+		rc.inBatches[id] = b
 	}
 	b.announcers[p] = true
-	r.openBatches[p] = b
+	rc.openBatches[p] = b
 	return nil
 }
 
 // addToBatch adds a version to p's open batch. A rule file is applied alone, because it governs the other paths.
-func (r *Replica) addToBatch(p *peer, in *incoming) {
-	b := r.openBatches[p]
-	if b == nil || b.done || b.flushing || len(b.parts) >= maxBatched || r.catalog.HasRules(in.path) || !slices.Contains(r.at(in.path).incoming, in) {
+func (rc *receiver) addToBatch(p *peer, in *incoming) {
+	b := rc.openBatches[p]
+	if b == nil || b.done || b.flushing || len(b.parts) >= maxBatched || rc.catalog.HasRules(in.path) || !slices.Contains(rc.at(in.path).incoming, in) {
 		return
 	}
 	in.inBatch = b
@@ -94,11 +94,11 @@ func (r *Replica) addToBatch(p *peer, in *incoming) {
 }
 
 // fetchForBatch gets the content of one part of a batch.
-func (r *Replica) fetchForBatch(in *incoming, plan reconcile.Plan) error {
+func (rc *receiver) fetchForBatch(in *incoming, plan reconcile.Plan) error {
 	in.inBatch.parts[in] = partOpen
-	linked, err := r.linkFor(in, plan)
+	linked, err := rc.applier.linkFor(in, plan)
 	var wait waitError
-	if errors.As(err, &wait) && r.at(wait.path).is(inbound) && r.at(wait.path).first().inBatch == in.inBatch {
+	if errors.As(err, &wait) && rc.at(wait.path).is(inbound) && rc.at(wait.path).first().inBatch == in.inBatch {
 		linked, err = true, nil // the link is made when both go in
 	}
 	switch {
@@ -106,7 +106,7 @@ func (r *Replica) fetchForBatch(in *incoming, plan reconcile.Plan) error {
 	case linked:
 		in.pack()
 	default:
-		if err = r.fetch(in); errors.As(err, &wait) {
+		if err = rc.applier.fetch(in); errors.As(err, &wait) {
 			in.inBatch.parts[in] = partExpected
 		}
 	}
@@ -114,14 +114,14 @@ func (r *Replica) fetchForBatch(in *incoming, plan reconcile.Plan) error {
 }
 
 // holdsUp reports whether a batch waits for one of its parts. It does not wait for one that a local change blocks.
-func (r *Replica) holdsUp(in *incoming, now time.Time) bool {
-	queue := r.at(in.path).incoming
+func (rc *receiver) holdsUp(in *incoming, now time.Time) bool {
+	queue := rc.at(in.path).incoming
 	switch {
 	case in.order.Unproven() && now.Sub(in.came) < barriers.AnswerTime: // no longer: the answer may wait for a batch, too
 		return true
 	case !slices.Contains(queue, in) || in.packed():
 		return false
-	case in.underWay() || queue[0].underWay() || in.inBatch.parts[in] == partExpected || r.rollback.Covers(in.path):
+	case in.underWay() || queue[0].underWay() || in.inBatch.parts[in] == partExpected || rc.rollback.Covers(in.path):
 		return true
 	case queue[0] != in:
 		return false
@@ -130,47 +130,47 @@ func (r *Replica) holdsUp(in *incoming, now time.Time) bool {
 }
 
 // isComplete reports whether a batch waits for none of its parts.
-func (r *Replica) isComplete(b *inBatch, now time.Time) bool {
-	return !anyKey(b.parts, func(in *incoming) bool { return r.holdsUp(in, now) }) && !r.copyForBlocked(b)
+func (rc *receiver) isComplete(b *inBatch, now time.Time) bool {
+	return !anyKey(b.parts, func(in *incoming) bool { return rc.holdsUp(in, now) }) && !rc.copyForBlocked(b)
 }
 
 // copyForBlocked starts to copy the contents that the blocked parts of a batch need, and that its other parts remove.
 // It reports whether there are any. Those parts are the other halves of renames. They go in first, and their sender may
 // be lost before the blocked part gets its turn.
-func (r *Replica) copyForBlocked(b *inBatch) (started bool) {
+func (rc *receiver) copyForBlocked(b *inBatch) (started bool) {
 	lacking := make(map[merkle.Hash]*incoming)
 	for in := range b.parts {
-		blocked := !in.packed() && slices.Contains(r.at(in.path).incoming, in)
+		blocked := !in.packed() && slices.Contains(rc.at(in.path).incoming, in)
 		if blocked && in.theirs.Kind == merkle.File && !in.content.Ready() && in.tries <= batchTries {
 			lacking[in.theirs.Content] = in
 		}
 	}
 	for part := range b.parts {
-		e := r.tree.Get(part.path)
-		if !part.packed() || !e.Live() || r.catalog.CurrentDisk(part.path).Kind != merkle.File {
+		e := rc.tree.Get(part.path)
+		if !part.packed() || !e.Live() || rc.catalog.CurrentDisk(part.path).Kind != merkle.File {
 			continue
 		}
 		if in := lacking[e.Content]; in != nil {
 			delete(lacking, e.Content)
 			in.want.Local = part.path
-			started = r.fetch(in) == nil || started
+			started = rc.applier.fetch(in) == nil || started
 		}
 	}
 	return started
 }
 
 // followsAnother reports whether a batch must wait for an earlier one by the same author.
-func (r *Replica) followsAnother(b *inBatch) bool {
-	return anyKey(r.inBatches, func(id batchID) bool {
-		return id.author == b.id.author && id.stamp < b.id.stamp && r.inBatches[id].announced
+func (rc *receiver) followsAnother(b *inBatch) bool {
+	return anyKey(rc.inBatches, func(id batchID) bool {
+		return id.author == b.id.author && id.stamp < b.id.stamp && rc.inBatches[id].announced
 	})
 }
 
 // applyWholeBatch begins to apply one batch that is complete and next in order. It returns false if there is none.
-func (r *Replica) applyWholeBatch(now time.Time) bool {
-	for _, b := range r.inBatches {
-		if b.announced && !b.flushing && !r.followsAnother(b) && r.isComplete(b, now) {
-			r.flushBatch(b, now)
+func (rc *receiver) applyWholeBatch(now time.Time) bool {
+	for _, b := range rc.inBatches {
+		if b.announced && !b.flushing && !rc.followsAnother(b) && rc.isComplete(b, now) {
+			rc.flushBatch(b, now)
 			return true
 		}
 	}
@@ -178,10 +178,10 @@ func (r *Replica) applyWholeBatch(now time.Time) bool {
 }
 
 // packedParts returns the versions of a batch that are ready and still wanted, sorted by path.
-func (r *Replica) packedParts(b *inBatch) []*incoming {
+func (rc *receiver) packedParts(b *inBatch) []*incoming {
 	parts := make([]*incoming, 0, len(b.parts))
 	for in := range b.parts {
-		if in.packed() && slices.Contains(r.at(in.path).incoming, in) {
+		if in.packed() && slices.Contains(rc.at(in.path).incoming, in) {
 			parts = append(parts, in)
 		}
 	}
@@ -190,30 +190,30 @@ func (r *Replica) packedParts(b *inBatch) []*incoming {
 }
 
 // flushBatch logs the intents of a complete batch, and applies it when these and its contents are on the disk.
-func (r *Replica) flushBatch(b *inBatch, now time.Time) {
-	parts := r.packedParts(b)
+func (rc *receiver) flushBatch(b *inBatch, now time.Time) {
+	parts := rc.packedParts(b)
 	if len(parts) > 0 {
-		err := r.placer.PrepareBatch(len(parts), func(n int) (intent.Change, *placer.Content) {
+		err := rc.placer.PrepareBatch(len(parts), func(n int) (intent.Change, *placer.Content) {
 			in := parts[n]
 			return intent.Change{Path: in.path, Entry: in.theirs, DirMTime: in.dirMTime}, &in.content
 		})
 		if err != nil {
-			r.log.Debug("cannot log the batch: after a crash, its remainder must be fetched from a peer", "cause", err)
+			rc.log.Debug("cannot log the batch: after a crash, its remainder must be fetched from a peer", "cause", err)
 		}
 	}
-	if r.flusher == nil || len(parts) == 0 {
-		r.applyBatch(b, now)
+	if rc.flusher == nil || len(parts) == 0 {
+		rc.applyBatch(b, now)
 		return
 	}
 	b.flushing = true
 	request := flush.Request{Done: func(err error) {
 		for _, in := range parts {
-			if r.flushEnded(in, err); err != nil {
+			if rc.applier.flushEnded(in, err); err != nil {
 				b.parts[in] = partOpen
 			}
 		}
 		if b.flushing = false; err == nil {
-			r.applyBatch(b, time.Now())
+			rc.applyBatch(b, time.Now())
 		}
 	}}
 	for _, in := range parts {
@@ -221,14 +221,14 @@ func (r *Replica) flushBatch(b *inBatch, now time.Time) {
 		request.Paths = append(request.Paths, in.content.ToFlush()...)
 		request.Bytes += in.content.Disk().Size
 	}
-	r.flusher.Add(request)
+	rc.flusher.Add(request)
 }
 
 // applyBatch puts all parts of a batch in place in this turn. It announces them to peers as one batch, too.
-func (r *Replica) applyBatch(b *inBatch, now time.Time) {
-	delete(r.inBatches, b.id)
+func (rc *receiver) applyBatch(b *inBatch, now time.Time) {
+	delete(rc.inBatches, b.id)
 	b.done = true
-	parts := r.packedParts(b)
+	parts := rc.packedParts(b)
 	for in := range b.parts {
 		in.inBatch = nil
 	}
@@ -237,39 +237,39 @@ func (r *Replica) applyBatch(b *inBatch, now time.Time) {
 	}
 	for _, in := range parts {
 		in.alone = true // not staged, because its directory is applied now
-		r.resume(in.path)
+		rc.resume(in.path)
 	}
 	by := reconcile.Author{Node: b.id.author, Stamp: b.id.stamp}
-	r.sessions.AnnounceBatch(by, len(parts), parts[0].source(parts[0].theirs), func() { r.advanceRunnable(now) })
+	rc.sessions.AnnounceBatch(by, len(parts), parts[0].source(parts[0].theirs), func() { rc.advanceRunnable(now) })
 }
 
 // dropBatchesOf gives up the batches that only p announced. A peer that has the whole batch announces it again.
-func (r *Replica) dropBatchesOf(p *peer) {
-	for id, b := range r.inBatches {
+func (rc *receiver) dropBatchesOf(p *peer) {
+	for id, b := range rc.inBatches {
 		if delete(b.announcers, p); len(b.announcers) > 0 || b.flushing {
 			continue
 		}
-		delete(r.inBatches, id)
+		delete(rc.inBatches, id)
 		b.done = true
 		for in := range b.parts {
 			in.inBatch, in.acks = nil, dropAcks(in.acks, p)
 			// otherwise another peer waits for its acknowledgement
-			if slices.Contains(r.at(in.path).incoming, in) && len(in.acks) == 0 {
-				r.giveUp(in)
+			if slices.Contains(rc.at(in.path).incoming, in) && len(in.acks) == 0 {
+				rc.backlog.giveUp(in)
 			}
 		}
 	}
 }
 
 // resumeBatch queues the parts of a batch that a kill left unapplied. Their content is on disk, so no peer is asked.
-func (r *Replica) resumeBatch(intents []index.Intent) {
+func (rc *receiver) resumeBatch(intents []index.Intent) {
 	for _, i := range intents {
 		if intent.KindOf(i) != intent.KindBatchPart || folder.Allowed(i.Path) != nil || i.Entry.Kind > merkle.Tombstone {
 			continue
 		}
 		in := &incoming{path: i.Path, theirs: i.Entry, dirMTime: i.Hint, alone: true}
 		if i.Temp != "" {
-			switch temp := r.claimTemp(i); {
+			switch temp := rc.claimTemp(i); {
 			case temp == "":
 				continue // it was applied
 			case i.Entry.Link.IsZero():
@@ -278,22 +278,22 @@ func (r *Replica) resumeBatch(intents []index.Intent) {
 				in.content = placer.Linked(temp, i.Disk, i.Blocks)
 			}
 		}
-		r.enqueue(in)
+		rc.backlog.enqueue(in)
 	}
 }
 
 // claimTemp renames an intent's temporary file to a name of this run. It returns "" if the file is gone or has changed:
 // its bytes may never have reached the disk.
-func (r *Replica) claimTemp(i index.Intent) string {
+func (rc *receiver) claimTemp(i index.Intent) string {
 	for _, temp := range []string{i.Temp, strings.TrimSuffix(i.Temp, folder.Partial)} {
-		info, err := r.root.Lstat(temp)
-		if !strings.HasPrefix(temp, folder.TmpDir+"/") || err != nil || !folder.SameDisk(r.folder.AfterMove(i.Disk, info), info) {
+		info, err := rc.root.Lstat(temp)
+		if !strings.HasPrefix(temp, folder.TmpDir+"/") || err != nil || !folder.SameDisk(rc.folder.AfterMove(i.Disk, info), info) {
 			continue
 		}
-		if hash, _, err := r.folder.ContentOf(temp, nil); i.Entry.Kind == merkle.File && (err != nil || hash != i.Entry.Content) {
+		if hash, _, err := rc.folder.ContentOf(temp, nil); i.Entry.Kind == merkle.File && (err != nil || hash != i.Entry.Content) {
 			continue
 		}
-		if own := r.folder.TempName(); r.root.Move("recover.claim", temp, own) == nil {
+		if own := rc.folder.TempName(); rc.root.Move("recover.claim", temp, own) == nil {
 			return own
 		}
 	}

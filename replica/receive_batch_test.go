@@ -51,7 +51,7 @@ func (n *node) upgrade() {
 func (n *node) awaitsOne() (so bool) {
 	n.t.Helper()
 	n.inLoop(func(r *Replica) {
-		for _, p := range r.inBatches {
+		for _, p := range r.receiver.inBatches {
 			waiting := 0
 			for in := range p.parts {
 				if !in.packed() {

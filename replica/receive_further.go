@@ -13,32 +13,32 @@ import "slices"
 const maxFurther = 4
 
 // mayQueueFurther reports whether b can wait in the queue of a directory. A mount must be told of each file on its way.
-func (r *Replica) mayQueueFurther(dir string, b *inBundle) bool {
-	return b.contents != nil && !r.sessions.UsesNotices() &&
-		!slices.ContainsFunc(r.at(dir).incoming, func(in *incoming) bool { return in.bundle.overlaps(b) })
+func (rc *receiver) mayQueueFurther(dir string, b *inBundle) bool {
+	return b.contents != nil && !rc.sessions.UsesNotices() &&
+		!slices.ContainsFunc(rc.at(dir).incoming, func(in *incoming) bool { return in.bundle.overlaps(b) })
 }
 
 // enqueueFurther queues the version of a directory, and behind it a copy that has the bundle.
-func (r *Replica) enqueueFurther(in *incoming, b *inBundle) {
+func (rc *receiver) enqueueFurther(in *incoming, b *inBundle) {
 	further := &incoming{
 		path: in.path, theirs: in.theirs, from: slices.Clone(in.from), acks: slices.Clone(shareAcks(in.acks, 1)), further: true,
 	}
-	r.enqueueAnnounced(in)
+	rc.backlog.enqueueAnnounced(in)
 	further.came, further.aboveHorizon = in.came, in.aboveHorizon
-	r.paths.setIncoming(in.path, append(r.at(in.path).incoming, further))
-	r.attach(further, b)
-	if staged := r.openStaged(in.path); staged != nil {
-		r.gatherFurther(staged, further)
-		r.noteArrival(staged)
+	rc.paths.setIncoming(in.path, append(rc.at(in.path).incoming, further))
+	rc.backlog.attach(further, b)
+	if staged := rc.paths.openStaged(in.path); staged != nil {
+		rc.gatherFurther(staged, further)
+		rc.noteArrival(staged)
 	}
 }
 
 // gatherFurther adds a further bundle to the group that gathers its directory, as a whole or file by file.
-func (r *Replica) gatherFurther(b *applyGroup, in *incoming) {
-	if r.bundleJoins(in, groupAside) {
+func (rc *receiver) gatherFurther(b *applyGroup, in *incoming) {
+	if rc.bundleJoins(in, groupAside) {
 		b.addFurther(in)
 	} else {
-		r.openBundle(in)
+		rc.backlog.openBundle(in)
 	}
 }
 
@@ -49,14 +49,14 @@ func (b *applyGroup) addFurther(in *incoming) {
 
 // groupFurther groups the bundles at the head of a directory's queue, and reports whether there were any. The first
 // version in the queue has nothing else left to do, so neither have the copies that the same peer has announced.
-func (r *Replica) groupFurther(first *incoming) bool {
-	queue := r.at(first.path).incoming
+func (rc *receiver) groupFurther(first *incoming) bool {
+	queue := rc.at(first.path).incoming
 	for _, in := range queue[:min(len(queue), maxFurther)] {
 		waits := in.further && in.bundle != nil && !in.underWay() && !in.alone
-		if !waits || in.from[0] != first.from[0] || !r.bundleJoinsInPlace(in) {
+		if !waits || in.from[0] != first.from[0] || !rc.bundleJoinsInPlace(in) {
 			break
 		}
-		r.groupWithRoom().addFurther(in)
+		rc.groupWithRoom().addFurther(in)
 	}
 	return first.underWay()
 }

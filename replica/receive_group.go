@@ -80,23 +80,23 @@ func (b *applyGroup) add(w *groupPath) {
 }
 
 // closeGroup starts a worker that writes b.
-func (r *Replica) closeGroup(b *applyGroup) {
+func (rc *receiver) closeGroup(b *applyGroup) {
 	b.closed = true
 	if !b.inPlace() && len(b.paths)+b.bundled == 1 { // the directory alone: no part can be missing
-		r.dissolveStaged(b)
+		rc.dissolveStaged(b)
 		return
 	}
-	b.temp = r.folder.TempName() + folder.Partial
-	r.loop.Go(func() {
+	b.temp = rc.folder.TempName() + folder.Partial
+	rc.loop.Go(func() {
 		select {
-		case r.stagers <- struct{}{}:
-		case <-r.ctx.Done():
+		case rc.stagers <- struct{}{}:
+		case <-rc.ctx.Done():
 			return
 		}
-		r.writeGroup(b)
-		r.prepareHistory(b)
-		<-r.stagers
-		r.loop.PostBulk(func() { r.flushGroup(b) })
+		rc.writeGroup(b)
+		rc.prepareHistory(b)
+		<-rc.stagers
+		rc.loop.PostBulk(func() { rc.flushGroup(b) })
 	})
 }
 
@@ -123,30 +123,30 @@ func (d *openDir) leave() {
 }
 
 // writeGroup runs on a worker, and writes the contents of b under temporary names. Paths that fail continue alone.
-func (r *Replica) writeGroup(b *applyGroup) {
-	dir := &openDir{root: r.root}
+func (rc *receiver) writeGroup(b *applyGroup) {
+	dir := &openDir{root: rc.root}
 	defer dir.leave()
 	for _, w := range b.paths {
-		if b.err = r.ctx.Err(); b.err != nil {
+		if b.err = rc.ctx.Err(); b.err != nil {
 			return
 		}
 		switch {
 		case !b.inPlace():
 			w.temp = b.temp + w.in.path[len(b.top):]
 		case w.displaces && w.data != nil:
-			w.temp = hashname.For(r.folder.TempName(), w.entry.Content)
+			w.temp = hashname.For(rc.folder.TempName(), w.entry.Content)
 		case w.bundle != nil || w.data != nil:
-			w.temp = r.folder.TempName() + folder.Partial
+			w.temp = rc.folder.TempName() + folder.Partial
 		default: // a deletion, or its content is fetched
 			continue
 		}
-		switch w.err = r.writeGroupPath(w, b.inPlace() || w == b.paths[0], dir); {
+		switch w.err = rc.writeGroupPath(w, b.inPlace() || w == b.paths[0], dir); {
 		case w.err == nil && w.bundle != nil:
-			b.err = r.writeBundle(w, dir)
+			b.err = rc.writeBundle(w, dir)
 		case namesClash(w.err):
 			b.err = w.err
 		case w.err != nil && !w.entry.IsDir():
-			b.err = r.removeStagedFile(w.temp)
+			b.err = rc.removeStagedFile(w.temp)
 		}
 		if b.err != nil {
 			return
@@ -155,7 +155,7 @@ func (r *Replica) writeGroup(b *applyGroup) {
 	// Directories get their attributes last: a mode may forbid writing in them, and ACLs would be inherited.
 	for i := len(b.paths) - 1; i >= 0; i-- {
 		if w := b.paths[i]; w.entry.IsDir() && !w.in.further && w.err == nil {
-			if b.err = r.setStagedMetadata(w, i == 0, dir); b.err != nil {
+			if b.err = rc.setStagedMetadata(w, i == 0, dir); b.err != nil {
 				return
 			}
 		}
@@ -169,45 +169,45 @@ func (r *Replica) writeGroup(b *applyGroup) {
 // Then nothing of the directory is staged: applied one by one, the second name is shelved.
 func namesClash(err error) bool { return errors.Is(err, fs.ErrExist) }
 
-func (r *Replica) writeGroupPath(w *groupPath, top bool, dir *openDir) (err error) {
+func (rc *receiver) writeGroupPath(w *groupPath, top bool, dir *openDir) (err error) {
 	e, in := w.entry, w.in
 	switch {
 	case in.further && !top: // its directory is written already
 		return nil
 	case e.IsDir():
-		return r.root.Mkdir("build.mkdir", w.temp, 0o700)
+		return rc.root.Mkdir("build.mkdir", w.temp, 0o700)
 	case e.Kind == merkle.Symlink:
-		w.disk, err = r.folder.WriteLink(w.temp, e)
+		w.disk, err = rc.folder.WriteLink(w.temp, e)
 		return err
 	case !top && in.content.Ready():
 		w.disk, w.blocks = in.content.Disk(), in.content.Blocks()
-		now, err := r.root.MoveTold("build.move", in.content.Temp(), w.temp)
-		r.recordPlaced(&w.disk, now)
+		now, err := rc.root.MoveTold("build.move", in.content.Temp(), w.temp)
+		rc.applier.recordPlaced(&w.disk, now)
 		return err
 	}
 	if w.blocks, err = transfer.ListOfSmall(in.path, e, w.data); err != nil {
 		return err
 	}
 	w.fromData = true
-	w.disk, err = r.writeSmall(dir, w.temp, e, w.data)
+	w.disk, err = rc.writeSmall(dir, w.temp, e, w.data)
 	return err
 }
 
 // writeSmall creates a staged file from its bytes.
-func (r *Replica) writeSmall(dir *openDir, temp string, e *merkle.Entry, data []byte) (index.Disk, error) {
-	if err := r.room.Take(room.Need{Bytes: e.Size}); err != nil {
+func (rc *receiver) writeSmall(dir *openDir, temp string, e *merkle.Entry, data []byte) (index.Disk, error) {
+	if err := rc.room.Take(room.Need{Bytes: e.Size}); err != nil {
 		return index.Disk{}, err
 	}
-	if above := dirOf(temp); r.folder.IsPlain(e, data) && dir.enter(above) == nil {
-		return r.folder.WritePlainIn(dir.OwnDir, temp, e, data)
+	if above := dirOf(temp); rc.folder.IsPlain(e, data) && dir.enter(above) == nil {
+		return rc.folder.WritePlainIn(dir.OwnDir, temp, e, data)
 	}
-	disk, _, err := r.folder.WriteWhole(temp, e, data)
+	disk, _, err := rc.folder.WriteWhole(temp, e, data)
 	return disk, err
 }
 
 // removeStagedFile removes the rest of a file that could not be written: it must not be renamed into the folder.
-func (r *Replica) removeStagedFile(temp string) error {
-	return folder.IgnoreMissing(r.root.Remove("build.remove", temp))
+func (rc *receiver) removeStagedFile(temp string) error {
+	return folder.IgnoreMissing(rc.root.Remove("build.remove", temp))
 }
 
 // stagedLabels are the fault labels for the attributes of staged directories.
@@ -215,28 +215,28 @@ var stagedLabels = folder.Labels{Owner: "build.owner", Xattrs: "build.xattrs", C
 
 // setStagedMetadata sets the attributes and mtime of a staged directory. The top one must stay writable for its owner
 // until it is in place: a rename into another directory changes it (rename(2): EACCES).
-func (r *Replica) setStagedMetadata(w *groupPath, top bool, dir *openDir) (err error) {
+func (rc *receiver) setStagedMetadata(w *groupPath, top bool, dir *openDir) (err error) {
 	const writable = 0o700
 	w.late = top && w.entry.Mode&writable != writable
-	plain := r.folder.IsPlain(w.entry, nil) && !r.shelf.MayLackModes()
+	plain := rc.folder.IsPlain(w.entry, nil) && !rc.shelf.MayLackModes()
 	if !w.late && w.in.dirMTime != 0 && plain && dir.enter(w.temp) == nil {
-		w.disk, err = r.folder.FinishPlain(dir.OwnDir, w.entry, w.in.dirMTime)
+		w.disk, err = rc.folder.FinishPlain(dir.OwnDir, w.entry, w.in.dirMTime)
 		return err
 	}
 	if w.late { // it is recorded with those that it was created with
-		err = r.folder.ReadBack(w.temp, folder.AspectAttributes, &w.disk)
+		err = rc.folder.ReadBack(w.temp, folder.AspectAttributes, &w.disk)
 	} else {
-		err = r.folder.PutAttributes(stagedLabels, w.temp, w.entry, &w.disk)
+		err = rc.folder.PutAttributes(stagedLabels, w.temp, w.entry, &w.disk)
 	}
 	if err != nil {
 		return err
 	}
 	if w.in.dirMTime != 0 {
-		if err := r.root.SetMTime("build.mtime", w.temp, w.in.dirMTime); err != nil {
+		if err := rc.root.SetMTime("build.mtime", w.temp, w.in.dirMTime); err != nil {
 			return err
 		}
 	}
-	info, err := r.root.Lstat(w.temp)
+	info, err := rc.root.Lstat(w.temp)
 	if err != nil {
 		return err
 	}

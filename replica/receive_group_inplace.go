@@ -27,9 +27,9 @@ const (
 )
 
 // joinsGroup adds a version to a group, if its next step is a plain change of one file.
-func (r *Replica) joinsGroup(in *incoming, s reconcile.Step, f *reconcile.Facts) bool {
+func (rc *receiver) joinsGroup(in *incoming, s reconcile.Step, f *reconcile.Facts) bool {
 	writes := s.Do == reconcile.DoFetch && s.For == 0 && f.Told.Along
-	if !writes && s.Do != reconcile.DoPut || !r.suitsGroup(in, s.Plan, f) {
+	if !writes && s.Do != reconcile.DoPut || !rc.suitsGroup(in, s.Plan, f) {
 		return false
 	}
 	w := &groupPath{in: in, entry: in.theirs, displaces: f.Place.Left == merkle.File}
@@ -39,19 +39,19 @@ func (r *Replica) joinsGroup(in *incoming, s reconcile.Step, f *reconcile.Facts)
 		w.data = []byte{}
 	}
 	in.phase = phaseStaged
-	r.groupWithRoom().add(w)
+	rc.groupWithRoom().add(w)
 	return true
 }
 
 // suitsGroup reports whether a version joins a group once its content is here.
-func (r *Replica) suitsGroup(in *incoming, plan reconcile.Plan, f *reconcile.Facts) bool {
+func (rc *receiver) suitsGroup(in *incoming, plan reconcile.Plan, f *reconcile.Facts) bool {
 	firstTry := in.phase == phaseQueued && !in.alone && !in.failed() && in.local == 0
-	isBulk := !in.edit && r.paths.count(inbound) >= minForGroups
-	return firstTry && isBulk && r.isPlainChange(in, plan, f)
+	isBulk := !in.edit && rc.paths.count(inbound) >= minForGroups
+	return firstTry && isBulk && rc.isPlainChange(in, plan, f)
 }
 
 // isPlainChange reports whether a plan only creates, replaces or deletes a small file that nothing else depends on.
-func (r *Replica) isPlainChange(in *incoming, plan reconcile.Plan, f *reconcile.Facts) bool {
+func (rc *receiver) isPlainChange(in *incoming, plan reconcile.Plan, f *reconcile.Facts) bool {
 	plain := func(e *merkle.Entry) bool {
 		return !e.Live() || e.Kind == merkle.File && e.Link.IsZero() && e.Size <= maxStagedFile
 	}
@@ -64,61 +64,61 @@ func (r *Replica) isPlainChange(in *incoming, plan reconcile.Plan, f *reconcile.
 	case in.theirs.Live() && p.Content, !in.theirs.Live() && p.Left == 0: // no file comes or goes
 		return false
 	}
-	return !r.affectsOthers(in.path) && !r.at(dirOf(in.path)).is(noRenames) && r.allows(groupInPlace, in.path)
+	return !rc.affectsOthers(in.path) && !rc.at(dirOf(in.path)).is(noRenames) && rc.allows(groupInPlace, in.path)
 }
 
 // affectsOthers reports whether a change of the file at path may change what is to be done about files that exist.
-func (r *Replica) affectsOthers(path string) bool {
+func (rc *receiver) affectsOthers(path string) bool {
 	_, inGit := reconcile.GitFile(path)
 	_, name := merkle.SplitPath(path)
 	_, isCopy := reconcile.ParseCopy(name)
-	return inGit || isCopy || r.catalog.AffectsRules(path) || unit.MayFollow(path)
+	return inGit || isCopy || rc.catalog.AffectsRules(path) || unit.MayFollow(path)
 }
 
 // bundleJoinsInPlace is bundleJoins for a directory that has to be in place.
-func (r *Replica) bundleJoinsInPlace(in *incoming) bool {
-	inPlace := r.tree.Kind(in.path) == merkle.Dir && r.catalog.CurrentDisk(in.path).Kind == merkle.Dir &&
-		!r.at(in.path).is(unpublished|deletePending|leftBehind|noRenames)
-	return inPlace && !slices.ContainsFunc(in.bundle.paths, r.affectsOthers) && r.bundleJoins(in, groupInPlace)
+func (rc *receiver) bundleJoinsInPlace(in *incoming) bool {
+	inPlace := rc.tree.Kind(in.path) == merkle.Dir && rc.catalog.CurrentDisk(in.path).Kind == merkle.Dir &&
+		!rc.at(in.path).is(unpublished|deletePending|leftBehind|noRenames)
+	return inPlace && !slices.ContainsFunc(in.bundle.paths, rc.affectsOthers) && rc.bundleJoins(in, groupInPlace)
 }
 
 // groupWithRoom returns the group that is being formed.
-func (r *Replica) groupWithRoom() *applyGroup {
-	if b := r.forming; b != nil && (len(b.paths)+b.bundled >= maxInPlace || b.bytes >= maxStagedBytes) {
-		r.closeForming()
+func (rc *receiver) groupWithRoom() *applyGroup {
+	if b := rc.forming; b != nil && (len(b.paths)+b.bundled >= maxInPlace || b.bytes >= maxStagedBytes) {
+		rc.closeForming()
 	}
-	if r.forming == nil {
-		r.forming = new(applyGroup)
-		r.loop.WakeIn(0)
+	if rc.forming == nil {
+		rc.forming = new(applyGroup)
+		rc.loop.WakeIn(0)
 	}
-	return r.forming
+	return rc.forming
 }
 
-func (r *Replica) closeForming() {
-	if b := r.forming; b != nil {
-		r.forming = nil
-		r.closeGroup(b)
+func (rc *receiver) closeForming() {
+	if b := rc.forming; b != nil {
+		rc.forming = nil
+		rc.closeGroup(b)
 	}
 }
 
 // prepareHistory runs on a worker, and creates the directories in the history that the commit of b needs.
-func (r *Replica) prepareHistory(b *applyGroup) {
+func (rc *receiver) prepareHistory(b *applyGroup) {
 	made := ""
 	for _, w := range b.paths {
 		if dir := dirOf(w.in.path); w.displaces && dir != made {
-			r.temps.PrepareHistory(dir)
+			rc.temps.PrepareHistory(dir)
 			made = dir
 		}
 	}
 }
 
 // takeContents gives the versions of a group the files that were written for them.
-func (r *Replica) takeContents(b *applyGroup) {
+func (rc *receiver) takeContents(b *applyGroup) {
 	for _, w := range b.paths {
 		if w.fromData && w.err == nil {
-			r.discardContent(w.in)
+			rc.backlog.discardContent(w.in)
 			w.in.content = placer.Written(w.temp, w.disk, w.blocks)
-			r.bases.Adopt(w.in.path, w.entry.Content, w.data)
+			rc.bases.Adopt(w.in.path, w.entry.Content, w.data)
 		}
 		if w.in.content.Ready() || errors.Is(w.err, transfer.ErrOtherBytes) {
 			w.in.want.Data = nil
@@ -127,87 +127,87 @@ func (r *Replica) takeContents(b *applyGroup) {
 }
 
 // intendAhead logs the intent of a version before its flush. The commit logs it again: see Prepared.NeedsFlush.
-func (r *Replica) intendAhead(in *incoming) error {
-	if r.flusher == nil {
+func (rc *receiver) intendAhead(in *incoming) error {
+	if rc.flusher == nil {
 		return nil
 	}
-	put := r.newPut(in.path, in.theirs, &in.content, nil)
+	put := rc.applier.newPut(in.path, in.theirs, &in.content, nil)
 	switch put.Action() {
 	case placer.Remove:
-		in.away = cmp.Or(in.away, r.tempAt(in.path))
+		in.away = cmp.Or(in.away, rc.applier.tempAt(in.path))
 		put.Away = in.away
 	case placer.Create, placer.Swap:
 	default:
 		return errChangedHere
 	}
-	_, err := r.placer.Prepare(put)
+	_, err := rc.placer.Prepare(put)
 	return err
 }
 
 // commitInPlace applies what is still to be applied of a group. The rest returns to the queue.
-func (r *Replica) commitInPlace(b *applyGroup) {
-	dirs := r.root.Survey()
+func (rc *receiver) commitInPlace(b *applyGroup) {
+	dirs := rc.root.Survey()
 	defer dirs.Close()
 	var singles []*incoming
 	for _, w := range b.paths {
 		in, failed := w.in, b.err != nil || w.err != nil
 		in.phase, in.alone = phaseQueued, true
-		r.resume(in.path)
-		switch queued := slices.Contains(r.at(in.path).incoming, in); {
+		rc.resume(in.path)
+		switch queued := slices.Contains(rc.at(in.path).incoming, in); {
 		case w.bundle != nil:
-			if queued && !failed && in.bundle == w.bundle && r.bundleJoinsInPlace(in) {
-				r.putBundle(w, dirs)
-				r.enqueueUnwritten(w)
-				r.commitBundle(w)
+			if queued && !failed && in.bundle == w.bundle && rc.bundleJoinsInPlace(in) {
+				rc.putBundle(w, dirs)
+				rc.enqueueUnwritten(w)
+				rc.commitBundle(w)
 			}
 			if dirs.Close(); w.temp != "" {
-				r.removeStagedDir(w.temp)
+				rc.removeStagedDir(w.temp)
 			}
 		case !queued || b.damaged:
-			r.discardContent(in)
+			rc.backlog.discardContent(in)
 		case !failed:
 			singles = append(singles, in)
 		}
 	}
-	if r.o.CacheSize > 0 { // see keepSuperseded, which needs the time at which a file enters the history
-		r.putAll(singles, dirs)
+	if rc.o.CacheSize > 0 { // see keepSuperseded, which needs the time at which a file enters the history
+		rc.putAll(singles, dirs)
 	} else {
-		r.temps.ArchiveBeside(func() { r.putAll(singles, dirs) })
+		rc.temps.ArchiveBeside(func() { rc.putAll(singles, dirs) })
 	}
 }
 
 // putAll applies versions whose contents and intents are durable.
-func (r *Replica) putAll(versions []*incoming, dirs *beneath.Survey) {
+func (rc *receiver) putAll(versions []*incoming, dirs *beneath.Survey) {
 	now, puts := time.Now(), make([]placer.Prepared, len(versions))
-	r.bases.CountNew(len(versions), now)
-	err := r.placer.Together(func() error {
-		ahead := inuse.CheckAhead(r.root, r.filesAt(versions))
+	rc.bases.CountNew(len(versions), now)
+	err := rc.placer.Together(func() error {
+		ahead := inuse.CheckAhead(rc.root, rc.filesAt(versions))
 		defer ahead.Stop()
 		for i, in := range versions {
-			puts[i] = r.prepareInGroup(in, dirs, ahead.Closed(i, dirs), now)
+			puts[i] = rc.prepareInGroup(in, dirs, ahead.Closed(i, dirs), now)
 		}
 		return nil
 	})
 	for i, in := range versions {
-		p, at := &puts[i], r.at(in.path)
+		p, at := &puts[i], rc.at(in.path)
 		if err != nil || p.Does == placer.Nothing || at.first() != in || at.is(unpublished) {
 			continue
 		}
 		in.away = ""
-		if err = r.commitVersion(in, p, nil); err != nil { // what it has scanned may concern the others
-			r.blocked(in, err, now)
+		if err = rc.applier.commitVersion(in, p, nil); err != nil { // what it has scanned may concern the others
+			rc.applier.blocked(in, err, now)
 			continue
 		}
-		r.finish(in, in.theirs)
-		r.endIncoming(in)
+		rc.applier.finish(in, in.theirs)
+		rc.endIncoming(in)
 	}
 }
 
 // filesAt returns the path of each version that has a file there, and "" for the others.
-func (r *Replica) filesAt(versions []*incoming) []string {
+func (rc *receiver) filesAt(versions []*incoming) []string {
 	paths := make([]string, len(versions))
 	for i, in := range versions {
-		if r.catalog.LastDisk(in.path).Kind == merkle.File {
+		if rc.catalog.LastDisk(in.path).Kind == merkle.File {
 			paths[i] = in.path
 		}
 	}
@@ -216,22 +216,22 @@ func (r *Replica) filesAt(versions []*incoming) []string {
 
 // prepareInGroup prepares the put of a version, if that is still its next step. Otherwise the result does nothing.
 // closed is the stat of its file, if that is known to have no writer.
-func (r *Replica) prepareInGroup(in *incoming, dirs *beneath.Survey, closed *beneath.Info, now time.Time) (none placer.Prepared) {
-	if r.at(in.path).first() != in {
+func (rc *receiver) prepareInGroup(in *incoming, dirs *beneath.Survey, closed *beneath.Info, now time.Time) (none placer.Prepared) {
+	if rc.at(in.path).first() != in {
 		return none
 	}
 	in.phase = phaseFlushed
-	f := r.facts(in.path, r.at(in.path), now)
-	s, o := r.step(in, &f, now)
+	f := rc.backlog.facts(in.path, rc.at(in.path), now)
+	s, o := rc.planner.step(in, &f, now)
 	in.phase = phaseQueued
-	if s.Do != reconcile.DoPut || o.exists() || f.Change.Found || !r.isPlainChange(in, s.Plan, &f) || !r.isUntouched(in.path, dirs, closed) {
+	if s.Do != reconcile.DoPut || o.exists() || f.Change.Found || !rc.isPlainChange(in, s.Plan, &f) || !rc.isUntouched(in.path, dirs, closed) {
 		return none
 	}
-	put := r.newPut(in.path, in.theirs, &in.content, nil)
+	put := rc.applier.newPut(in.path, in.theirs, &in.content, nil)
 	if put.Away, put.Dirs, put.NoWriter = in.away, dirs, closed != nil; put.InPlace {
 		return none
 	}
-	if p, ready, _ := r.preparePut(put, noFlush); ready {
+	if p, ready, _ := rc.applier.preparePut(put, noFlush); ready {
 		return p
 	}
 	return none
@@ -239,7 +239,7 @@ func (r *Replica) prepareInGroup(in *incoming, dirs *beneath.Survey, closed *ben
 
 // isUntouched reports whether asRecorded would surely accept a path. Unlike that, it starts no scan. known is the
 // path's stat, or nil.
-func (r *Replica) isUntouched(path string, dirs *beneath.Survey, known *beneath.Info) bool {
+func (rc *receiver) isUntouched(path string, dirs *beneath.Survey, known *beneath.Info) bool {
 	var info beneath.Info
 	var err error
 	if known != nil {
@@ -247,36 +247,36 @@ func (r *Replica) isUntouched(path string, dirs *beneath.Survey, known *beneath.
 	} else {
 		info, err = dirs.Lstat(path)
 	}
-	if have := r.catalog.LastDisk(path); have.Kind != 0 {
-		return err == nil && folder.SameDisk(have, info) && !r.reread.Has(path, reread.Boot) && r.attributesAsRecorded(path, info)
+	if have := rc.catalog.LastDisk(path); have.Kind != 0 {
+		return err == nil && folder.SameDisk(have, info) && !rc.reread.Has(path, reread.Boot) && rc.scanner.attributesAsRecorded(path, info)
 	}
-	return r.isAbsent(path, err)
+	return rc.isAbsent(path, err)
 }
 
 // putBundle renames the written files of a further bundle into their directory. It never replaces a file: those that
 // cannot be renamed continue alone.
-func (r *Replica) putBundle(w *groupPath, dirs *beneath.Survey) {
+func (rc *receiver) putBundle(w *groupPath, dirs *beneath.Survey) {
 	written, placed := w.written, newBundled(len(w.written.Files))
 	for i, temp := range written.Files.Paths(w.temp) {
 		path, disk := written.paths[i], written.Disk(i)
-		r.noteOwnWrite(path, disk)
+		rc.applier.noteOwnWrite(path, disk)
 		before := time.Now()
-		now, err := r.placer.AddIn(dirs, "build.add", temp, path)
+		now, err := rc.placer.AddIn(dirs, "build.add", temp, path)
 		if err != nil {
-			r.ownWrites.Drop(path)
-			r.log.Debug("file was not applied with its bundle", "path", path, "cause", err)
+			rc.ownWrites.Drop(path)
+			rc.log.Debug("file was not applied with its bundle", "path", path, "cause", err)
 			w.unwritten = append(w.unwritten, path)
 			continue
 		}
-		r.ownWrites.Renamed(path, now.CTime)
+		rc.ownWrites.Renamed(path, now.CTime)
 		disk.Looked = lookedAfter(before)
-		r.recordPlaced(&disk, now)
+		rc.applier.recordPlaced(&disk, now)
 		placed.add(path, written.Files[i], disk, written.Blocks(i), written.contents[i])
 	}
 	w.written = placed
 	if len(placed.Files) > 0 { // for the directory's mtime
 		last := slices.MaxFunc(placed.Files, func(f, g merkle.BundledFile) int { return cmp.Compare(f.MTime, g.MTime) })
 		in := w.bundle.version(merkle.Join(w.in.path, last.Name))
-		r.noteApplied(in, nil, in.theirs)
+		rc.applier.noteApplied(in, nil, in.theirs)
 	}
 }

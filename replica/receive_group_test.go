@@ -312,11 +312,11 @@ func TestDirectoryInAFilesPlaceForAMoment(t *testing.T) {
 	aside := n.path(folder.HistoryDir + "-aside")
 	n.inLoop(func(r *Replica) {
 		err := errors.Join(os.Rename(n.path("f"), aside), os.MkdirAll(n.path("f/below"), 0o755))
-		r.scanPath("f/below", false)
+		r.scanner.scanPath("f/below", false)
 		if err := errors.Join(err, os.RemoveAll(n.path("f")), os.Rename(aside, n.path("f"))); err != nil {
 			t.Error(err)
 		}
-		r.flush(time.Now())
+		r.publisher.flush(time.Now())
 		if e := r.tree.Get("f/below"); e != nil {
 			t.Errorf("f is a file, and f/below is published: %+v", e)
 		}

@@ -13,7 +13,7 @@ import (
 const maxBeforeQuery = 1 << 16
 
 // querySender returns the function that queues merge queries and answers for a peer; nil if it does not know them.
-func (r *Replica) querySender(p *peer, h *syncproto.Hello) func(*syncproto.MergeQuery) {
+func (rc *receiver) querySender(p *peer, h *syncproto.Hello) func(*syncproto.MergeQuery) {
 	if !h.MergeQueries {
 		return nil
 	}
@@ -25,50 +25,50 @@ func (r *Replica) querySender(p *peer, h *syncproto.Hello) func(*syncproto.Merge
 			p.Announce(m.Path, true)
 		}
 		p.QueueMessage(m)
-		r.sessions.FlushHeld(p)
+		rc.sessions.FlushHeld(p)
 	}
 }
 
 // askAuthors asks the authors of two conflicting versions whether they merge them.
-func (r *Replica) askAuthors(in *incoming, f *reconcile.Facts) {
+func (rc *receiver) askAuthors(in *incoming, f *reconcile.Facts) {
 	now := time.Now()
 	if in.question == nil {
-		r.log.Debug("cannot merge here: asking the nodes that changed the file", "path", in.path)
-		in.question = r.inquiries.Begin(in.path, f.Place.Agreed, in.theirs, now)
+		rc.log.Debug("cannot merge here: asking the nodes that changed the file", "path", in.path)
+		in.question = rc.planner.inquiries.Begin(in.path, f.Place.Agreed, in.theirs, now)
 	}
-	r.inquiries.Ask(in.question)
-	f.Place.Conflict.Authors = r.inquiries.State(in.question, now)
+	rc.planner.inquiries.Ask(in.question)
+	f.Place.Conflict.Authors = rc.planner.inquiries.State(in.question, now)
 }
 
 // handleMergeQuery handles a peer's query, or its answer to one.
-func (r *Replica) handleMergeQuery(p *peer, m *syncproto.MergeQuery) error {
+func (rc *receiver) handleMergeQuery(p *peer, m *syncproto.MergeQuery) error {
 	if err := folder.Allowed(m.Path); err != nil {
 		return err
 	}
 	if !m.Done {
-		r.inquiries.Asked(p.ID, m)
+		rc.planner.inquiries.Asked(p.ID, m)
 		return nil
 	}
-	for _, in := range r.at(m.Path).incoming {
+	for _, in := range rc.at(m.Path).incoming {
 		in.question.Answered(p.ID, m)
 	}
-	r.resume(m.Path)
+	rc.resume(m.Path)
 	return nil
 }
 
 // mayResolve reports whether this node is about to resolve a conflict at a query's path, without waiting for a user.
-func (r *Replica) mayResolve(m *syncproto.MergeQuery, now time.Time) bool {
-	p := r.at(m.Path)
+func (rc *receiver) mayResolve(m *syncproto.MergeQuery, now time.Time) bool {
+	p := rc.at(m.Path)
 	switch in := p.first(); {
 	case in == nil:
 		return false
 	case p.is(changedHere | beingRead):
-		return !p.is(unsteady) && !r.permits.AwaitsHolder(m.Path) && r.lockAwaited(m.Path) != reconcile.ForCommand
+		return !p.is(unsteady) && !rc.permits.AwaitsHolder(m.Path) && rc.backlog.lockAwaited(m.Path) != reconcile.ForCommand
 	case in.underWay():
 		return true
 	case in.question != nil:
-		return in.question.Delays(m) && r.inquiries.State(in.question, now).Wait > 0
+		return in.question.Delays(m) && rc.planner.inquiries.State(in.question, now).Wait > 0
 	}
-	waits := r.next(m.Path, now).For
+	waits := rc.planner.next(m.Path, now).For
 	return waits == reconcile.ForMajority || waits == reconcile.ForMerge
 }

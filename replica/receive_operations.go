@@ -41,11 +41,11 @@ type queuedRemoval struct {
 }
 
 // deliver hands a message to the loop. It returns when that is taken in, or queued as an operation.
-func (q *delivery) deliver(ctx context.Context, r *Replica, p *peer, m syncproto.Message) (err error) {
+func (q *delivery) deliver(ctx context.Context, rc *receiver, p *peer, m syncproto.Message) (err error) {
 	_, isMove := m.(*syncproto.Move)
 	removal, isRemoval := m.(*syncproto.RemoveAll)
 	if q.afterMove && !isMove {
-		if err := r.loop.Await(ctx, r.notes.TriedMessages); err != nil {
+		if err := rc.loop.Await(ctx, rc.notes.TriedMessages); err != nil {
 			return err
 		}
 	}
@@ -56,61 +56,61 @@ func (q *delivery) deliver(ctx context.Context, r *Replica, p *peer, m syncproto
 			q.last, q.unawaited = nil, 0
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-r.loop.Ended():
+		case <-rc.loop.Ended():
 			return ErrStopped
 		}
 	}
 	switch {
 	case isMove:
-		r.loop.Post(func() { r.handleOrClose(p, m) })
+		rc.loop.Post(func() { rc.handleOrClose(p, m) })
 		return nil
 	case isRemoval:
 		o := &queuedRemoval{message: removal, done: make(chan struct{})}
 		q.last = o.done
 		q.unawaited++
-		return r.loop.Do(ctx, func() { q.addRemoval(r, p, o) })
+		return rc.loop.Do(ctx, func() { q.addRemoval(rc, p, o) })
 	}
-	if stopped := r.loop.Do(ctx, func() { err = r.sessions.Handle(p, m) }); stopped != nil {
+	if stopped := rc.loop.Do(ctx, func() { err = rc.sessions.Handle(p, m) }); stopped != nil {
 		return stopped
 	}
 	return err
 }
 
 // handleOrClose handles a message for which the reader does not wait.
-func (r *Replica) handleOrClose(p *peer, m syncproto.Message) {
-	if err := r.sessions.Handle(p, m); err != nil {
+func (rc *receiver) handleOrClose(p *peer, m syncproto.Message) {
+	if err := rc.sessions.Handle(p, m); err != nil {
 		p.Close(err)
 	}
 }
 
 // addRemoval queues a deletion. One that depends on an earlier one is not known well enough for an intent yet.
-func (q *delivery) addRemoval(r *Replica, p *peer, o *queuedRemoval) {
+func (q *delivery) addRemoval(rc *receiver, p *peer, o *queuedRemoval) {
 	q.removals = append(q.removals, o)
 	op := removalOf(p, o.message)
-	if r.flusher != nil && r.o.Mode != Send && folder.Allowed(op.from) == nil && r.canDeriveRemoval(op) {
-		if i := r.intentOf(op); r.placer.Intend(i) == nil {
-			r.flusher.Add(flush.Request{Done: func(err error) {
+	if rc.flusher != nil && rc.o.Mode != Send && folder.Allowed(op.from) == nil && rc.canDeriveRemoval(op) {
+		if i := rc.intentOf(op); rc.placer.Intend(i) == nil {
+			rc.flusher.Add(flush.Request{Done: func(err error) {
 				o.ready = true
 				if err == nil {
 					o.intent = &i
 				}
-				q.runRemovals(r, p)
+				q.runRemovals(rc, p)
 			}})
 			return
 		}
 	}
 	o.ready = true
-	q.runRemovals(r, p)
+	q.runRemovals(rc, p)
 }
 
 // runRemovals carries out the deletions at the front that are ready.
-func (q *delivery) runRemovals(r *Replica, p *peer) {
+func (q *delivery) runRemovals(rc *receiver, p *peer) {
 	for len(q.removals) > 0 && q.removals[0].ready {
 		o := q.removals[0]
 		q.removals = q.removals[1:]
-		if o.intent == nil || !r.isConnected(p) {
-			r.handleOrClose(p, o.message)
-		} else if err := r.handleRemoveAll(p, o.message, o.intent); err != nil {
+		if o.intent == nil || !rc.isConnected(p) {
+			rc.handleOrClose(p, o.message)
+		} else if err := rc.handleRemoveAll(p, o.message, o.intent); err != nil {
 			p.Close(err)
 		}
 		close(o.done)
@@ -124,55 +124,55 @@ func removalOf(p *peer, m *syncproto.RemoveAll) *treeOp {
 }
 
 // canDeriveRemoval reports whether the subtree of a recursive deletion is as its author had it, and nothing is pending.
-func (r *Replica) canDeriveRemoval(op *treeOp) bool {
-	if r.unclean || !r.catalog.Scanned() || op.by.Node == r.self || r.tree.State(op.from) != op.state || !r.tree.Get(op.from).Live() {
+func (rc *receiver) canDeriveRemoval(op *treeOp) bool {
+	if rc.unclean || !rc.catalog.Scanned() || op.by.Node == rc.self || rc.tree.State(op.from) != op.state || !rc.tree.Get(op.from).Live() {
 		return false
 	}
-	return len(r.reread.Below(op.from, reread.Boot)) == 0 && !r.paths.any(inbound, folder.Below(op.from)) && r.mayApplyWhole(op)
+	return len(rc.reread.Below(op.from, reread.Boot)) == 0 && !rc.paths.any(inbound, folder.Below(op.from)) && rc.mayApplyWhole(op)
 }
 
 // handleRemoveAll applies a peer's recursive deletion with one rename(2), or else path by path. flushed is its intent,
 // if that is durable already.
-func (r *Replica) handleRemoveAll(p *peer, m *syncproto.RemoveAll, flushed *index.Intent) error {
+func (rc *receiver) handleRemoveAll(p *peer, m *syncproto.RemoveAll, flushed *index.Intent) error {
 	if err := folder.Allowed(m.Path); err != nil {
 		return err
 	}
 	op := removalOf(p, m)
 	op.flushed = flushed
 	switch {
-	case !r.canDeriveRemoval(op), r.passesLock(op):
-		r.sessions.Send(p, &syncproto.Expand{Seq: op.seq})
-	case op.deletesInGit(), !r.removeWhole(op):
-		r.enqueueDeletions(p, op)
+	case !rc.canDeriveRemoval(op), rc.passesLock(op):
+		rc.sessions.Send(p, &syncproto.Expand{Seq: op.seq})
+	case op.deletesInGit(), !rc.removeWhole(op):
+		rc.enqueueDeletions(p, op)
 	default:
-		r.appliedTreeOp(op, p)
+		rc.appliedTreeOp(op, p)
 		p.Ack(op.seq)
 	}
 	return nil
 }
 
 // appliedTreeOp audits and forwards an operation that was carried out as one. from is the peer that has sent it.
-func (r *Replica) appliedTreeOp(op *treeOp, from *peer) {
-	r.expected.Touch(op.from)
-	r.expected.Touch(op.to)
-	r.auditTreeOp(op, from)
-	r.announceTreeOp(op, from)
+func (rc *receiver) appliedTreeOp(op *treeOp, from *peer) {
+	rc.expected.Touch(op.from)
+	rc.expected.Touch(op.to)
+	rc.auditTreeOp(op, from)
+	rc.announceTreeOp(op, from)
 }
 
 // intentOf returns the intent of an operation that this node can derive.
-func (r *Replica) intentOf(o *treeOp) index.Intent {
-	from := r.tree.Get(o.from)
+func (rc *receiver) intentOf(o *treeOp) index.Intent {
+	from := rc.tree.Get(o.from)
 	if o.to == "" {
 		away := folder.KeptPath(o.from, time.Now())
 		tombstone := lineage.InIntent(reconcile.Publish(from, nil, o.by), o.by)
-		return intent.RemoveTree(o.from, tombstone, r.catalog.CurrentDisk(o.from), away)
+		return intent.RemoveTree(o.from, tombstone, rc.catalog.CurrentDisk(o.from), away)
 	}
 	via := ""
-	if r.isCaseRename(o) {
-		via = r.folder.TempName()
+	if rc.isCaseRename(o) {
+		via = rc.folder.TempName()
 	}
-	moved := lineage.InIntent(reconcile.Moved(from, r.tree.Get(o.to), o.by), o.by)
-	i := intent.Move(o.from, o.to, moved, r.catalog.LastDisk(o.from), via)
+	moved := lineage.InIntent(reconcile.Moved(from, rc.tree.Get(o.to), o.by), o.by)
+	i := intent.Move(o.from, o.to, moved, rc.catalog.LastDisk(o.from), via)
 	if o.note != nil {
 		i.Note = o.note.Entry
 	}
@@ -180,23 +180,23 @@ func (r *Replica) intentOf(o *treeOp) index.Intent {
 }
 
 // intendTreeOp logs the intent of an operation that is about to be carried out, and ensures that one is durable.
-func (r *Replica) intendTreeOp(o *treeOp) (index.Intent, error) {
-	i := r.intentOf(o)
+func (rc *receiver) intendTreeOp(o *treeOp) (index.Intent, error) {
+	i := rc.intentOf(o)
 	ahead := o.flushed != nil && (o.flushed.Temp == "") == (i.Temp == "")
 	if ahead {
 		i.Temp = o.flushed.Temp
 	}
-	if err := r.placer.Intend(i); err != nil || ahead {
+	if err := rc.placer.Intend(i); err != nil || ahead {
 		return i, err
 	}
-	return i, r.flusher.Now()
+	return i, rc.flusher.Now()
 }
 
 // passesLock reports whether a peer's operation was made without a lock, and affects what is locked here.
-func (r *Replica) passesLock(op *treeOp) bool {
+func (rc *receiver) passesLock(op *treeOp) bool {
 	if op.by.Token != (merkle.Token{}) {
 		return false
 	}
-	_, held := r.mountLocks.ProgramToken(locking.Scope{Kind: locking.Tree, Path: op.from})
-	return held || r.own.Overlaps(op.from)
+	_, held := rc.mountLocks.ProgramToken(locking.Scope{Kind: locking.Tree, Path: op.from})
+	return held || rc.own.Overlaps(op.from)
 }

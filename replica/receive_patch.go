@@ -16,47 +16,47 @@ import (
 // the loop swaps it in at once, or the patch is undone and the version is fetched whole.
 
 // patch starts a worker that applies the blocks which j has fetched as a patch.
-func (r *Replica) patch(in *incoming, j *transfer.Job) {
+func (rc *receiver) patch(in *incoming, j *transfer.Job) {
 	in.phase = phasePatching
-	r.loop.Go(func() {
-		err := r.folder.MakePatch(r.ctx, j.Patch, j.Temp, j.Entry, func(temp string, disk index.Disk) error {
+	rc.loop.Go(func() {
+		err := rc.folder.MakePatch(rc.ctx, j.Patch, j.Temp, j.Entry, func(temp string, disk index.Disk) error {
 			i := intent.Put(intent.Change{Path: j.Path, Entry: j.Entry}, temp, disk)
-			return r.afterIntent(i, func() error { return r.putPatched(in, j, temp, disk) })
+			return rc.applier.afterIntent(i, func() error { return rc.putPatched(in, j, temp, disk) })
 		})
-		r.loop.Post(func() {
+		rc.loop.Post(func() {
 			if err != nil {
-				r.log.Info("a patch did not complete normally", "path", j.Path, "cause", err)
+				rc.log.Info("a patch did not complete normally", "path", j.Path, "cause", err)
 			}
-			r.temps.RemoveOrRetry("patch.fetched", j.Temp)
+			rc.temps.RemoveOrRetry("patch.fetched", j.Temp)
 			in.phase = phaseQueued
-			r.resume(in.path)
+			rc.resume(in.path)
 		})
 	})
 }
 
 // putPatched swaps a patched file in, and ends its version. If that is not the next step, it leaves the file alone.
-func (r *Replica) putPatched(in *incoming, j *transfer.Job, temp string, disk index.Disk) error {
-	info, err := r.root.Lstat(in.path)
-	if err != nil || !r.mayPatch(in) || !j.Patch.Follows(info) || !r.knownAt(in.path).Is(info) {
+func (rc *receiver) putPatched(in *incoming, j *transfer.Job, temp string, disk index.Disk) error {
+	info, err := rc.root.Lstat(in.path)
+	if err != nil || !rc.applier.mayPatch(in) || !j.Patch.Follows(info) || !rc.knownAt(in.path).Is(info) {
 		return errChangedHere
 	}
 	in.phase, in.content = phaseFlushed, placer.Written(temp, disk, j.Blocks)
-	if err := r.applyPatched(in); err != nil {
+	if err := rc.applyPatched(in); err != nil {
 		in.phase, in.content = phasePatching, placer.Content{} // until the patch is undone
 		return err
 	}
-	r.log.Debug("patched", "path", in.path)
-	r.endIncoming(in)
+	rc.log.Debug("patched", "path", in.path)
+	rc.endIncoming(in)
 	return nil
 }
 
 // applyPatched applies a version if its next step is a plain put.
-func (r *Replica) applyPatched(in *incoming) error {
+func (rc *receiver) applyPatched(in *incoming) error {
 	now := time.Now()
-	f := r.facts(in.path, r.at(in.path), now)
-	s, o := r.step(in, &f, now)
+	f := rc.backlog.facts(in.path, rc.at(in.path), now)
+	s, o := rc.planner.step(in, &f, now)
 	if s.Do != reconcile.DoPut || o.exists() || s.Plan.Copy != nil || !merkle.SameEntry(s.Plan.Entry, in.theirs) {
 		return errChangedHere
 	}
-	return r.applyQueued(in, s.Plan)
+	return rc.applier.applyQueued(in, s.Plan)
 }

@@ -9,95 +9,95 @@ import (
 )
 
 // enqueueDeletions queues a deletion for each path of a peer's recursive deletion.
-func (r *Replica) enqueueDeletions(p *peer, op *treeOp) {
-	doomed := livePaths(r.tree, op.from)
+func (rc *receiver) enqueueDeletions(p *peer, op *treeOp) {
+	doomed := livePaths(rc.tree, op.from)
 	shared := []ack{{to: p, seq: op.seq, left: new(len(doomed))}}
 	for _, d := range doomed {
-		e := operation{r: r, by: op.by}.deletion(d.synced)
+		e := operation{ld: rc.ledger, by: op.by}.deletion(d.synced)
 		p.NoteVersion(d.path, e)
-		r.enqueue(&incoming{path: d.path, theirs: e, from: []*peer{p}, acks: shared})
+		rc.backlog.enqueue(&incoming{path: d.path, theirs: e, from: []*peer{p}, acks: shared})
 	}
 }
 
 // removeWhole moves a directory with all its contents to the history, if they are exactly as recorded.
-func (r *Replica) removeWhole(op *treeOp) bool {
+func (rc *receiver) removeWhole(op *treeOp) bool {
 	dir := op.from
 	covers := folder.Below(dir)
-	if r.catalog.CurrentDisk(dir).Kind != merkle.Dir || r.busyAt(unsent, covers) || !r.matchesRecords(dir, dir) {
+	if rc.catalog.CurrentDisk(dir).Kind != merkle.Dir || rc.backlog.busyAt(unsent, covers) || !rc.matchesRecords(dir, dir) {
 		return false
 	}
-	r.marks.UndoBelow(dir)
-	intent, err := r.intendTreeOp(op)
+	rc.marks.UndoBelow(dir)
+	intent, err := rc.intendTreeOp(op)
 	away := intent.Temp
 	if err == nil {
-		err = r.folder.PrepareKept(away, dir)
+		err = rc.folder.PrepareKept(away, dir)
 	}
 	if err != nil {
-		return r.notDoneAsOne(op, err)
+		return rc.notDoneAsOne(op, err)
 	}
-	res, err := r.placer.MoveAway(placer.AwayLabels{Away: "apply.removeall", Back: "apply.back"}, dir, away, func() error {
-		if !r.matchesRecords(dir, away) { // somebody wrote into it in that instant
+	res, err := rc.placer.MoveAway(placer.AwayLabels{Away: "apply.removeall", Back: "apply.back"}, dir, away, func() error {
+		if !rc.matchesRecords(dir, away) { // somebody wrote into it in that instant
 			return errChangedHere
 		}
 		return nil
 	})
 	if err != nil {
-		return r.notDoneAsOne(op, r.putFailed(dir, res, err))
+		return rc.notDoneAsOne(op, rc.applier.putFailed(dir, res, err))
 	}
-	if at := folder.KeptTime(away); r.o.CacheSize > 0 {
-		r.keeper.Replaced(at, at)
+	if at := folder.KeptTime(away); rc.o.CacheSize > 0 {
+		rc.keeper.Replaced(at, at)
 	}
-	op.entries = r.removed(dir, op.by)
-	r.noteNameChanged(dir)
-	r.resume(dir)
-	r.resume(dirOf(dir))
+	op.entries = rc.removed(dir, op.by)
+	rc.applier.noteNameChanged(dir)
+	rc.resume(dir)
+	rc.resume(dirOf(dir))
 	return true
 }
 
 // removed deletes a directory and all below it in the tree. It returns the number of deleted entries.
-func (r *Replica) removed(dir string, by reconcile.Author) (n int) {
+func (rc *receiver) removed(dir string, by reconcile.Author) (n int) {
 	doomed := []string{dir}
-	for path := range r.tree.All(dir) {
+	for path := range rc.tree.All(dir) {
 		doomed = append(doomed, path)
 	}
 	for _, path := range doomed {
-		r.scanOtherNames(path)
+		rc.scanner.scanOtherNames(path)
 	}
 	for _, path := range doomed {
-		if e := r.tree.Get(path); e.Live() {
-			r.setSyncedSilently(path, operation{r: r, by: by}.deletion(e))
+		if e := rc.tree.Get(path); e.Live() {
+			rc.setSyncedSilently(path, operation{ld: rc.ledger, by: by}.deletion(e))
 			n++
 		}
-		r.dropDisk(path)
-		r.paths.unmark(path, deletePending)
-		r.problem(path, "", "")
+		rc.dropDisk(path)
+		rc.paths.unmark(path, deletePending)
+		rc.problem(path, "", "")
 	}
-	r.rules.Forget(dir)
+	rc.rules.Forget(dir)
 	return n
 }
 
 // matchesRecords reports whether the directory at holds exactly what is recorded below dir, and no program has a file
 // there open for writing.
-func (r *Replica) matchesRecords(dir, at string) bool {
-	stats, err := r.root.StatDir(at)
+func (rc *receiver) matchesRecords(dir, at string) bool {
+	stats, err := rc.root.StatDir(at)
 	if err != nil {
 		return false
 	}
 	recorded := 0
-	for name := range r.tree.Children(dir) {
-		if r.catalog.CurrentDisk(merkle.Join(dir, name)).Kind != 0 {
+	for name := range rc.tree.Children(dir) {
+		if rc.catalog.CurrentDisk(merkle.Join(dir, name)).Kind != 0 {
 			recorded++
 		}
 	}
 	for _, s := range stats {
 		path := merkle.Join(dir, s.Name)
-		if s.Err != nil || !folder.SameDisk(r.catalog.CurrentDisk(path), s.Info) {
+		if s.Err != nil || !folder.SameDisk(rc.catalog.CurrentDisk(path), s.Info) {
 			return false
 		}
-		if s.Info.Kind == beneath.File && r.probe().IsOpen(merkle.Join(at, s.Name)) {
+		if s.Info.Kind == beneath.File && rc.mountView.probe().IsOpen(merkle.Join(at, s.Name)) {
 			return false
 		}
-		if s.Info.Kind == beneath.Dir && !r.matchesRecords(path, merkle.Join(at, s.Name)) {
+		if s.Info.Kind == beneath.Dir && !rc.matchesRecords(path, merkle.Join(at, s.Name)) {
 			return false
 		}
 	}

@@ -222,8 +222,8 @@ func TestPartsOfNothing(t *testing.T) {
 		b.inLoop(func(r *Replica) {
 			b.keepPart(r, "g")
 			r.sessions.LastChange = time.Time{}
-			r.dropOldParts(time.Now())
-			dropped = r.parts.Len() == 0
+			r.backlog.dropOldParts(time.Now())
+			dropped = r.backlog.parts.Len() == 0
 		})
 		return dropped
 	})
@@ -243,11 +243,11 @@ func TestPartSurvivesALostSource(t *testing.T) {
 		}
 		e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: 1 << 20, Content: merkle.Hash{1}}}
 		in := &incoming{path: "g", theirs: e}
-		r.fetcher.Add(&in.want, in.path, e)
-		if err := r.fetch(in); !errors.Is(err, transfer.ErrNoSource) {
+		r.backlog.fetcher.Add(&in.want, in.path, e)
+		if err := r.applier.fetch(in); !errors.Is(err, transfer.ErrNoSource) {
 			t.Errorf("got %v, want %v", err, transfer.ErrNoSource)
 		}
-		if !r.parts.Has("g") {
+		if !r.backlog.parts.Has("g") {
 			t.Error("the partial download was dropped")
 		}
 	})

@@ -53,7 +53,7 @@ func TestBygoneTombstoneStaysDropped(t *testing.T) {
 func TestKilledAfterSettingAside(t *testing.T) {
 	t.Parallel()
 	killAfterSettingAside(t, func(r *Replica, c *change) bool {
-		return r.undoLocked(c, &locking.Claim{Host: "b", Scopes: []locking.Scope{onePath("f")}})
+		return r.publisher.undoLocked(c, &locking.Claim{Host: "b", Scopes: []locking.Scope{onePath("f")}})
 	})
 }
 

@@ -45,7 +45,7 @@ func TestKilledWhileAFetchedFileWaits(t *testing.T) {
 			t.Errorf("the history has %s", p)
 		}
 	}
-	if got := b.replica().transfers.Received.Load(); got > 1<<20 {
+	if got := b.replica().backlog.transfers.Received.Load(); got > 1<<20 {
 		t.Errorf("%d bytes were fetched again", got)
 	}
 }

@@ -57,66 +57,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"sync"
-	"sync/atomic"
-	"time"
 
-	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
-	"resonate/internal/files/rulefiles"
-	"resonate/locking/desk"
 	"resonate/merkle"
-	"resonate/replica/internal/core/disk/editors"
-	"resonate/replica/internal/core/disk/events"
-	"resonate/replica/internal/core/disk/flush"
-	"resonate/replica/internal/core/disk/inuse"
-	"resonate/replica/internal/core/disk/metadata"
-	"resonate/replica/internal/core/disk/shelf"
-	"resonate/replica/internal/core/disk/spans"
-	"resonate/replica/internal/core/disk/temps"
-	"resonate/replica/internal/core/disk/trash"
-	"resonate/replica/internal/core/disk/unpacking"
-	"resonate/replica/internal/core/disk/waiting"
-	"resonate/replica/internal/core/peers/barriers"
-	"resonate/replica/internal/core/peers/blockserver"
-	"resonate/replica/internal/core/peers/copies"
-	"resonate/replica/internal/core/peers/moves"
-	"resonate/replica/internal/core/peers/pause"
-	"resonate/replica/internal/core/peers/rollcall"
-	"resonate/replica/internal/core/peers/session"
-	"resonate/replica/internal/core/peers/unitorder"
-	"resonate/replica/internal/core/safety/oldfolder"
-	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/core/safety/undelete"
-	"resonate/replica/internal/core/state/auditlog"
-	"resonate/replica/internal/core/state/catalog"
-	"resonate/replica/internal/core/state/hardlinks"
-	"resonate/replica/internal/core/state/lineage"
 	"resonate/replica/internal/core/state/loop"
-	"resonate/replica/internal/core/state/problems"
 	"resonate/replica/internal/core/state/unshown"
-	"resonate/replica/internal/history"
-	"resonate/replica/internal/inspect/report"
-	"resonate/replica/internal/lock/batches"
-	"resonate/replica/internal/lock/documents"
 	"resonate/replica/internal/lock/fileapi"
-	"resonate/replica/internal/lock/marks"
-	"resonate/replica/internal/lock/permits"
-	"resonate/replica/internal/lock/rollback"
-	"resonate/replica/internal/merge/checkpoint"
-	"resonate/replica/internal/merge/gitsync"
-	"resonate/replica/internal/merge/inquiry"
-	"resonate/replica/internal/merge/mergebase"
-	"resonate/replica/internal/merge/splits"
-	"resonate/replica/internal/mount/expected"
-	"resonate/replica/internal/mount/mountlock"
-	"resonate/replica/internal/subset/cache"
-	"resonate/replica/internal/subset/pins"
-	"resonate/replica/internal/subset/selection"
 	"resonate/syncproto/sshconn"
-	"resonate/transfer"
 	"resonate/watcher"
 )
 
@@ -125,122 +75,27 @@ var ErrStopped = loop.ErrStopped
 
 // A Replica is one folder on one machine. Make it with Open, and Run it once.
 type Replica struct {
-	o         Options
-	log       *slog.Logger
-	folder    *folder.Folder
-	root      *beneath.Root
-	index     *index.Index
-	intents   *index.Intents
-	flusher   *flush.Flusher // nil: the folder is in memory
-	lineage   *lineage.Lineage
-	shown     *unshown.Mark
-	watcher   *watcher.Watcher // set by watch: only the loop and its workers may use it
-	watching  sync.WaitGroup
-	events    *events.Source // the watcher, for all other goroutines
-	problems  *problems.Set
-	waits     *inuse.Waits
-	waiting   *waiting.Store
-	editors   *editors.List
-	transfers *transfer.Receiver
-	self      merkle.NodeID
-	started   time.Time
-
-	loop *loop.Loop
-	ctx  context.Context // ends with Run
-	stop context.CancelCauseFunc
-
-	rules       *folder.Rules
-	ruleFiles   rulefiles.Rules
-	trash       trash.Guard
-	unpacking   unpacking.Waits
-	ownWrites   folder.OwnWrites
-	keeper      *history.Keeper
-	restorer    *history.Restorer
-	stagers     chan struct{} // a token for each new directory that is being written
-	scanTook    atomic.Int64
-	firstListed atomic.Int64 // when the first scan began to list, in nanoseconds since 1970
-	abandoned   bool         // Run ended before all state was saved
-
-	// The features that have packages of their own. Each says which of its methods only the loop may call.
-	barriers   *barriers.Set
-	rollcall   *rollcall.Caller
-	fullCopies report.FullCopies
-	bases      *mergebase.Keeper
-	blocks     *blockserver.Server
-	inquiries  *inquiry.Sessions
-	copies     *copies.Tracker
-	mountLocks *mountlock.Manager
-	expected   *expected.Table
-	files      *fileapi.Server
-	cache      *cache.Cache
-	ahead      readAhead
-	pause      pause.Switch
-	shelf      *shelf.Shelf
-	reporter   *report.Reporter
-	links      *hardlinks.Index
-	reread     reread.Reader
-	batches    *batches.List
-	splits     *splits.List
-	metadata   metadata.Rules
-	audit      *auditlog.Writer
-	marks      *marks.Marker
-	permits    *permits.Manager
-	rollback   *rollback.Undoer
-	selection  *selection.Keeper
-	sessions   *session.Manager
-	notes      *moves.Keeper
-	spans      spans.Tracker
-	temps      *temps.Manager
-	deletions  *undelete.Run
-	undeleter  *undelete.Restorer
-
-	git         *gitsync.Guard
-	checkpoints *checkpoint.Tracker
-	inbox       *unitorder.Inbox
-	outbox      *unitorder.Outbox
-
-	own           documents.Own
-	unlockedMoves documents.Unlocked
-	renamedHere   func(from, to string) // see OnRename
-
-	// The only calls that lead upward.
-	onNewPath         func(path string, e *merkle.Entry)
-	onOwnVersion      func(newVersion)
-	onFirstScanListed func()
+	// The parts, from the top down. Each has pointers only to parts below it. Replica itself opens and closes them, runs
+	// the turn, and has the calls that concern several of them.
+	*inspector
+	*lazyFiles
+	receiver  *receiver
+	publisher *publisher
+	approvals *approvals
+	planner   *planner
+	applier   *applier
+	scanner   *scanner
+	mountView *mountView
+	backlog   *backlog
+	*ledger
 
 	*resolver
-	state // owned by the loop
-}
-
-// state is owned by the loop: no other goroutine accesses it.
-type state struct {
-	catalog *catalog.Catalog
-	tree    *merkle.Tree // the catalog's
-	paths   pathTable    // the paths at which something is under way
-	worked  int          // as muchWork counts, since the last rest
-
-	// These belong to sessions.
-	peers   map[merkle.NodeID]*peer
-	members map[merkle.NodeID]merkle.Vector // what each member says it has seen
-	lazy    map[merkle.NodeID]bool          // the members that fetch files on demand
-
-	publishing
-	mountState
-	applying
-	puts openPuts
-	fetching
-	pins   *pins.Set
-	search searchState
-
-	merging           int64                // the sum of the sizes of the texts that are being merged
-	relinked          map[merkle.Hash]bool // IDs of hard links of which a name was recorded again since all was at rest
-	dirBarrier        deleteBarrier
-	locks             *desk.Desk // nil: no change needs a lock
-	backups           *oldfolder.Guard
-	generationChecked generationCheck
-	doubts            doubting
-	waiters           int       // callers of Wait
-	nextMarker        time.Time // when the marker is checked next
+	files     *fileapi.Server
+	undeleter *undelete.Restorer
+	intents   *index.Intents
+	shown     *unshown.Mark
+	watching  sync.WaitGroup
+	abandoned bool // Run ended before all state was saved
 }
 
 // Identity returns the node's key.
@@ -269,22 +124,22 @@ func (r *Replica) Run(ctx context.Context) error {
 		return err
 	}
 	r.events.Start(r.watcher)
-	r.readers.Start()
+	r.scanner.readers.Start()
 	for range smallWriters {
-		r.loop.Go(r.transfers.WriteSmall)
+		r.loop.Go(r.backlog.transfers.WriteSmall)
 	}
-	r.startScan("", true)
+	r.scanner.startScan("", true)
 	r.loop.Go(func() { r.keeper.Run(r.ctx) })
 	r.loop.WakeIn(markerInterval)
 	r.loop.AfterEach(r.passOnFindings)
 	r.tree.Root() // for the first hello, while the peers are dialled
-	loop.Run(r.loop, r.watcher.Batches(), r.observe, r.turn)
+	loop.Run(r.loop, r.watcher.Batches(), r.scanner.observe, r.turn)
 	r.withdrawDeletions()
 	r.loop.End() // from now on no caller waits for the loop
 	if r.marks.Len() > 0 && r.checkMarker() {
 		r.marks.UndoAll()
 	}
-	r.dropFetched()
+	r.applier.dropFetched()
 	r.splits.Check()
 	r.editors.Save(r.catalog.CurrentDisk)
 	err := context.Cause(r.ctx)
@@ -300,9 +155,9 @@ func (r *Replica) watch() error {
 		return nil
 	}
 	w, err := watcher.New(watcher.Options{
-		Root: r.root.Name(), Skip: folder.IsOurs, Ignore: r.skipsWatch, Busy: r.busyWriting, Own: r.ownWrites.Has,
+		Root: r.root.Name(), Skip: folder.IsOurs, Ignore: r.scanner.skipsWatch, Busy: r.busyWriting, Own: r.ownWrites.Has,
 		Untouched: r.ownWrites.Untouched, Sentinel: folder.WatchDir, Log: r.log,
-		Exact: r.shelf.ExactNames(), Rest: r.restFromScans, Moved: r.ownWrites.TakeMoved,
+		Exact: r.shelf.ExactNames(), Rest: r.scanner.restFromScans, Moved: r.ownWrites.TakeMoved,
 		MovedTrees: r.ctimesShowWrites() && !r.o.Lazy, Wanted: r.sessions.HasReceiver,
 	})
 	if err != nil {

@@ -24,7 +24,7 @@ func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {
 		r.rollcall.Answer(p, m)
 		return
 	}
-	r.announcePuts() // the peer relies on having heard of all versions
+	r.publisher.announcePuts() // the peer relies on having heard of all versions
 	if r.mountLocks.HasLostLater(m) {
 		r.sessions.Send(p, &syncproto.Barrier{ID: m.ID, Passed: true, Later: true})
 		return
@@ -41,23 +41,23 @@ func (h barriersHost) StartDiff(p *peer)                         { h.r.sessions.
 func (h barriersHost) Expect()                                   { h.r.mountLocks.ExpectVersions() }
 
 func (h barriersHost) Relays(to *peer, path string) bool {
-	return h.r.announcedByOthers(to, path) && h.r.comesNow(path)
+	return h.r.paths.announcedByOthers(to, path) && h.r.paths.comesNow(path)
 }
 
 func (h barriersHost) ToRelay(p *peer, m *syncproto.Barrier) (paths []string) {
 	r := h.r
-	if in := r.carrier(m.Path); in != nil && r.announcedByOthers(p, in.path) {
+	if in := r.paths.carrier(m.Path); in != nil && r.paths.announcedByOthers(p, in.path) {
 		paths = []string{in.path}
 	}
 	if !m.Below {
-		if r.announcedByOthers(p, m.Path) {
+		if r.paths.announcedByOthers(p, m.Path) {
 			paths = append(paths, m.Path)
 		}
 		return paths
 	}
 	covers := folder.Below(m.Path)
 	for path := range r.paths.with(inbound) {
-		if covers(path) && r.announcedByOthers(p, path) {
+		if covers(path) && r.paths.announcedByOthers(p, path) {
 			paths = append(paths, path)
 		}
 	}
@@ -105,13 +105,13 @@ func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.G
 	}
 	inside := inScopes(s)
 	comes := func(path string) bool {
-		return inside(path) && !r.at(path).first().undoHasNoSource() && !r.staysInUse(path)
+		return inside(path) && !r.at(path).first().undoHasNoSource() && !r.applier.staysInUse(path)
 	}
 	flows := func(in *incoming) bool { return in.underWay() && r.at(in.path).coveredBy(inside) }
 	return r.loop.AwaitFirst(ctx, func() bool {
-		if r.hurry(inside); !b.Passed() || r.anyIncoming(flows) {
+		if r.backlog.hurry(inside); !b.Passed() || r.paths.anyIncoming(flows) {
 			idle.Reset(ctx)
 		}
-		return b.Passed() && !r.busyAt(arriving, comes)
+		return b.Passed() && !r.backlog.busyAt(arriving, comes)
 	})
 }

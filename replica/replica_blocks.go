@@ -49,7 +49,7 @@ func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at strin
 		r.sessions.SendRoot(to)
 	}
 	if !has && e.Live() && e.Content == content {
-		r.fetchFor(to, path)
+		r.mountView.fetchFor(to, path)
 	}
 	if file := r.search.searched[content]; !has && file != "" {
 		now := r.tree.Get(file)
@@ -64,12 +64,12 @@ func (h blocksHost) Search(to *peer, path string, content merkle.Hash, size int6
 	if r.search.noSearch {
 		return nil
 	}
-	err := r.loop.Do(r.ctx, func() { file, outcome = r.findContent(content, size) })
+	err := r.loop.Do(r.ctx, func() { file, outcome = r.backlog.findContent(content, size) })
 	if err == nil && file == "" {
 		file, _ = r.search.history.Find(r.ctx, r.folder, size, content)
 	}
 	if err = errors.Join(err, r.ctx.Err()); err != nil || file == "" {
-		r.loop.Post(func() { r.noteSeeker(to, path, content) })
+		r.loop.Post(func() { r.mountView.noteSeeker(to, path, content) })
 		return cmp.Or(err, outcome)
 	}
 	return r.loop.Do(r.ctx, func() {

@@ -31,19 +31,19 @@ func CheckAlone(ctx context.Context, o Options, how control.CheckOptions, report
 // A checkHost is a replica as package check needs it.
 type checkHost struct{ r *Replica }
 
-func (h checkHost) Scanning() bool { return h.r.scanIsDue() }
+func (h checkHost) Scanning() bool { return h.r.scanner.scanIsDue() }
 
 func (h checkHost) Settled(path string) bool {
 	p := h.r.at(path)
-	if h.r.awaitsMove(path) || h.r.goneDirs.covers(path) { // it may have no change of its own
+	if h.r.backlog.awaitsMove(path) || h.r.goneDirs.covers(path) { // it may have no change of its own
 		return false
 	}
-	return !p.is(unpublished) && !h.r.inUnreadDir(path) && len(p.incoming) == 0 && !p.is(deletePending)
+	return !p.is(unpublished) && !h.r.paths.inUnreadDir(path) && len(p.incoming) == 0 && !p.is(deletePending)
 }
 
 func (h checkHost) RepairChange(it check.Item) (done string, mended bool) {
-	h.r.scanPath(it.Path, false)
-	h.r.triageFound()
+	h.r.scanner.scanPath(it.Path, false)
+	h.r.approvals.triageFound()
 	p := h.r.at(it.Path)
 	if p.held.local() {
 		return "held: it was changed here, and this node is receive-only", p.is(unpublished)
@@ -65,10 +65,10 @@ func (h checkHost) RepairContent(it check.Item) (done string, mended bool) {
 	}
 	attrs := it.Entry.Attributes
 	attrs.Content = it.Content.Root()
-	r.holdChange(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, scan: true}, hold.Hold{Reason: index.HeldDamaged})
+	r.approvals.holdChange(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, scan: true}, hold.Hold{Reason: index.HeldDamaged})
 	rec.Distrust()
 	r.markChanged(it.Path)
-	r.reinstate(it.Path)
+	r.backlog.reinstate(it.Path)
 	return h.fromPeers("the file goes to the history, and the synced version is fetched from a peer")
 }
 
@@ -80,7 +80,7 @@ func (h checkHost) RepairRecord(it check.Item) (done string, mended bool) {
 	}
 	r.dropDisk(it.Path)
 	if it.Entry.Live() && it.Info.Kind == 0 {
-		r.fetchFirst(it.Path, nil)
+		r.backlog.fetchFirst(it.Path, nil)
 		return h.fromPeers("fetched again from a peer")
 	}
 	r.markForScan(it.Path)

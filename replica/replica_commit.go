@@ -35,7 +35,7 @@ type catalogHost struct{ r *Replica }
 func (h catalogHost) Save(path string) index.Change             { return h.r.savePath(path) }
 func (h catalogHost) Meta(clean bool) *index.Meta               { return h.r.meta(clean) }
 func (h catalogHost) OldestIntent() uint64                      { return h.r.flusher.Oldest() }
-func (h catalogHost) Committed(err error, group []index.Change) { h.r.synced(err, group) }
+func (h catalogHost) Committed(err error, group []index.Change) { h.r.approvals.synced(err, group) }
 
 // BeforeIndex writes the audit, and syncs it with the log of intents and the folder. The syncs run together, so that a
 // file system can join them. A failure of the audit is retried and reported elsewhere.

@@ -15,13 +15,15 @@ type resolver = conflicts.Resolver
 type conflictsHost struct{ r *Replica }
 
 func (h conflictsHost) Unpublished(path string) bool    { return h.r.at(path).is(unpublished) }
-func (h conflictsHost) Replace(temp, path string) error { return h.r.putBack(temp, path) }
-func (h conflictsHost) CheckClosed(path string) error   { return h.r.probe().CheckForUser(path) }
-func (h conflictsHost) Splits() []reconcile.Split       { return h.r.splits.All() }
+func (h conflictsHost) Replace(temp, path string) error { return h.r.applier.putBack(temp, path) }
+func (h conflictsHost) CheckClosed(path string) error {
+	return h.r.mountView.probe().CheckForUser(path)
+}
+func (h conflictsHost) Splits() []reconcile.Split { return h.r.splits.All() }
 
 func (h conflictsHost) KeepBoth(s reconcile.Split) error {
 	h.r.splits.Keep(s.Old)
-	h.r.publishNotices()
+	h.r.publisher.publishNotices()
 	if s.New == "" {
 		return h.r.catalog.WriteAhead()
 	}
@@ -39,8 +41,8 @@ func (h conflictsHost) NodeName(short string) string {
 
 func (h conflictsHost) Decided(path string) {
 	r := h.r
-	r.scanPath(path, false)
-	r.triageFound()
+	r.scanner.scanPath(path, false)
+	r.approvals.triageFound()
 	if c := r.at(path).change; c != nil {
 		c.judged = true
 	}

@@ -29,7 +29,7 @@ func (h copiesHost) Differences() (refused, held int) {
 func (h copiesHost) CannotApply(path string) bool {
 	p := h.r.at(path)
 	stuck := p.is(troubled) && p.first() != nil && p.first().failed()
-	return h.r.waits.Lasts(path) || stuck || p.held.fact() == reconcile.HeldForWord || h.r.heldAbove(path)
+	return h.r.waits.Lasts(path) || stuck || p.held.fact() == reconcile.HeldForWord || h.r.paths.heldAbove(path)
 }
 
 func (h copiesHost) Selective() bool {
@@ -44,6 +44,6 @@ func (h copiesHost) Verifying() bool { return h.r.uncertain() || h.r.reread.Len(
 
 func (h copiesHost) Download(path string) {
 	if h.r.isNotDownloaded(path) {
-		h.r.addDemand(path).guessed = false
+		h.r.mountView.addDemand(path).guessed = false
 	}
 }

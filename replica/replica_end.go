@@ -15,7 +15,7 @@ const carriedEndTime = time.Minute
 // from the intents what this one would have written.
 func (r *Replica) end(clean bool) error {
 	r.sessions.CloseAll()
-	r.transfers.Close()
+	r.backlog.transfers.Close()
 	limit := cmp.Or(r.o.EndTime, endTime)
 	done, soon := make(chan error, 1), time.Now().Add(limit/3)
 	if r.folder.Carried {
@@ -66,7 +66,7 @@ func (r *Replica) releaseFolder() {
 	r.audit.Close()
 	r.bases.Close()
 	r.marks.Close()
-	r.spans.Close()
+	r.scanner.spans.Close()
 	r.editors.Close()
 	r.mountLocks.Close()
 	r.folder.Close()

@@ -147,10 +147,10 @@ func (r *Replica) awaitRest(path string) error {
 	if !r.catalog.Scanned() {
 		return fileapi.LaterError{Why: "the folder is still being scanned"}
 	}
-	if s := r.next(path, time.Now()); s.Left&(unsent|arriving) != 0 {
+	if s := r.planner.next(path, time.Now()); s.Left&(unsent|arriving) != 0 {
 		return fileapi.LaterError{Why: s.String()}
 	}
-	if r.carrier(path) != nil {
+	if r.paths.carrier(path) != nil {
 		return fileapi.LaterError{Why: "another version is arriving with its directory"}
 	}
 	return nil
@@ -182,19 +182,19 @@ func (h fileHost) Open(path string, e *merkle.Entry) (*os.File, error) {
 
 func (h fileHost) Fetch(path string, e *merkle.Entry, done func(temp string, err error)) error {
 	r, w, now := h.r, new(fetcher.Want), time.Now()
-	r.fetcher.Add(w, path, e)
-	plan, err := r.fetcher.Choose(w, fetcher.Request{
-		Names: r.formerNames(path), Since: now, Rotation: rand.IntN(math.MaxInt16), NotDownloaded: r.isNotDownloaded(path),
+	r.backlog.fetcher.Add(w, path, e)
+	plan, err := r.backlog.fetcher.Choose(w, fetcher.Request{
+		Names: r.backlog.formerNames(path), Since: now, Rotation: rand.IntN(math.MaxInt16), NotDownloaded: r.isNotDownloaded(path),
 	}, now)
 	if err == nil {
-		r.completePlan(&plan, path, e)
-		err = r.fetcher.Start(w, plan)
+		r.applier.completePlan(&plan, path, e)
+		err = r.backlog.fetcher.Start(w, plan)
 	}
 	if err == nil {
-		r.forScripts[w] = done
+		r.receiver.forScripts[w] = done
 		return nil
 	}
-	r.fetcher.Remove(w)
+	r.backlog.fetcher.Remove(w)
 	if busy, ok := errors.AsType[fetcher.BusyError](err); ok {
 		return fileapi.LaterError{Why: busy.Error()}
 	}

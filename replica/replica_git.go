@@ -17,7 +17,7 @@ func (h gitHost) Unread(covers func(string) bool) bool {
 }
 
 func (h gitHost) Unsettled(covers func(string) bool) bool {
-	return h.r.busy(scanning|comparing) || h.r.busyAt(flowing, covers) || h.r.sessions.AwaitsVersions(time.Now())
+	return h.r.backlog.busy(scanning|comparing) || h.r.backlog.busyAt(flowing, covers) || h.r.sessions.AwaitsVersions(time.Now())
 }
 
 func (h gitHost) Deleting(path string) bool {
@@ -55,7 +55,7 @@ func (h gitHost) UndoHeld(deletes func(string) bool) {
 	}
 	slices.Sort(paths)
 	for _, path := range paths {
-		h.r.reinstate(path)
+		h.r.backlog.reinstate(path)
 		h.r.loop.WakeIn(0)
 	}
 }

@@ -18,7 +18,7 @@ func (r *Replica) withHolds(ctx context.Context, f func()) error {
 
 // Held implements control.Daemon.
 func (r *Replica) Held(ctx context.Context) (out []control.Held, err error) {
-	err = r.withHolds(ctx, func() { out = r.heldList() })
+	err = r.withHolds(ctx, func() { out = r.approvals.heldList() })
 	return out, err
 }
 
@@ -26,7 +26,7 @@ func (r *Replica) Held(ctx context.Context) (out []control.Held, err error) {
 func (r *Replica) Approve(ctx context.Context, paths []string) (int, error) {
 	var n int
 	var refusal error
-	if err := r.withHolds(ctx, func() { n, refusal = r.approve(paths) }); err != nil {
+	if err := r.withHolds(ctx, func() { n, refusal = r.publisher.approve(paths) }); err != nil {
 		return 0, err
 	}
 	return n, refusal
@@ -34,7 +34,7 @@ func (r *Replica) Approve(ctx context.Context, paths []string) (int, error) {
 
 // Revert implements control.Daemon.
 func (r *Replica) Revert(ctx context.Context, paths []string) (n int, err error) {
-	err = r.withHolds(ctx, func() { n = r.revert(paths) })
+	err = r.withHolds(ctx, func() { n = r.approvals.revert(paths) })
 	if err == nil && n > 0 && r.o.Reverted != nil {
 		r.o.Reverted()
 	}

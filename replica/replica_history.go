@@ -49,7 +49,7 @@ func (h historyHost) Settle(ctx context.Context, path string, patience time.Dura
 	// A timeout is no error: the result lists the remaining work.
 	if r.await(within, covers, stagePublished) == nil {
 		_ = r.loop.Await(within, func() bool {
-			return !r.busyAt(reconcile.Settling, covers) &&
+			return !r.backlog.busyAt(reconcile.Settling, covers) &&
 				!anyKey(r.peers, func(id merkle.NodeID) bool { return h.lacks(r.peers[id], covers) })
 		})
 	}
@@ -87,7 +87,7 @@ func (h historyHost) unsent(covers func(string) bool) (out []history.Unsent) {
 			out = append(out, history.Unsent{Path: path, Deleted: held.attrs == nil, Held: true})
 		}
 	}
-	for p := range h.r.pending(unsent, covers) {
+	for p := range h.r.backlog.pending(unsent, covers) {
 		out = append(out, history.Unsent{Path: p.path, Deleted: p.change != nil && p.change.attrs == nil})
 	}
 	return out
@@ -104,7 +104,7 @@ func (h historyHost) ReadAudit(each func(audit.Item) error) (audit.Verdict, erro
 // Put implements history.Host.
 func (h historyHost) Put(ctx context.Context, temp, path string, attrs *merkle.Attributes) error {
 	return h.r.loop.Try(context.WithoutCancel(ctx), func() error {
-		err := h.r.putBack(temp, path)
+		err := h.r.applier.putBack(temp, path)
 		if err == nil {
 			h.noteRestored(path, attrs)
 			h.r.markForScan(path)
@@ -118,7 +118,7 @@ func (h historyHost) Mkdir(ctx context.Context, path string, mode uint32, attrs 
 	return h.r.loop.Try(ctx, func() error {
 		err := h.r.placer.AddDir("restore.mkdir", path, mode)
 		if err == nil {
-			h.r.inheritGroup(path, nil)
+			h.r.applier.inheritGroup(path, nil)
 			h.noteRestored(path, attrs)
 		}
 		return err

@@ -38,8 +38,8 @@ func (r *Replica) changeOwn(ctx context.Context, change func() (int, error)) (n 
 	return loop.Call(ctx, r.loop, func() (int, error) {
 		n, err := change()
 		if n > 0 {
-			r.reportOwnRules()
-			r.rulesChanged("")
+			r.scanner.reportOwnRules()
+			r.scanner.rulesChanged("")
 		}
 		return n, err
 	})

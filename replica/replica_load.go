@@ -29,9 +29,9 @@ func (r *Replica) load() error {
 	}
 	r.catalog.NoteStamps(nil) // the records may know higher ones of this node's own
 	r.bases.SetKnownToPeers()
-	r.interrupted = !meta.Clean
+	r.scanner.interrupted = !meta.Clean
 	r.unclean = lineage.Unclean(meta, r.o.BootID)
-	r.before = meta.Boot
+	r.uncleanBoot = meta.Boot
 	if r.unclean {
 		r.catalog.Stamps.AbovePowerLoss()
 	}
@@ -76,11 +76,11 @@ func (r *Replica) load() error {
 	}
 	r.catalog.DropTombstones(r.catalog.Horizon())
 	r.notes.Load()
-	r.findLeft()
+	r.applier.findLeft()
 	if len(left) > 0 || len(r.links.Synced) > 0 { // readIndex knows neither what was recovered nor which names are one file
-		r.findMetadataDiffs(r.tree.Paths(), time.Now())
+		r.receiver.findMetadataDiffs(r.tree.Paths(), time.Now())
 	}
-	r.scheduleRepairs(time.Now())
+	r.receiver.scheduleRepairs(time.Now())
 	return nil
 }
 
@@ -142,7 +142,7 @@ func (r *Replica) readIndex() error {
 
 // loadPuts finds the unanswered puts that are in the folder.
 func (r *Replica) loadPuts() {
-	r.puts.notes = r.files.Unanswered(func(path, content string) {
+	r.publisher.puts.notes = r.files.Unanswered(func(path, content string) {
 		if e := r.tree.Get(path); e.Live() && e.Version.Author == r.self && e.Content.String() == content {
 			r.paths.setPut(path, e)
 		}

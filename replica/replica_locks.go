@@ -75,7 +75,9 @@ type marksHost struct{ r *Replica }
 func (h marksHost) MayMark(path string) bool {
 	return !h.r.at(path).is(unpublished) && !h.r.isShelved(path)
 }
-func (h marksHost) ModeChanged(path string, before beneath.Info) { h.r.noteOwnCtime(path, before) }
+func (h marksHost) ModeChanged(path string, before beneath.Info) {
+	h.r.applier.noteOwnCtime(path, before)
+}
 
 // ForDesk fills in what the locks need to know of a replica: Leave, Members and CatchUp.
 func ForDesk(r *Replica, c desk.Config) desk.Config {

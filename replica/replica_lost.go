@@ -18,11 +18,11 @@ func (r *Replica) withLost(ctx context.Context, f func() error) error {
 	return r.loop.Try(ctx, func() error {
 		for _, path := range r.paths.sorted(inbound) {
 			if in := r.at(path).first(); in.awaitsSource() && (in.reported || len(r.peers) == 0) {
-				r.reportMissing(in)
+				r.backlog.reportMissing(in)
 			}
 		}
 		for _, v := range r.search.lost.All() {
-			if r.isOver(v.Path) {
+			if r.backlog.isOver(v.Path) {
 				r.search.lost.Resolve(v.Path)
 			}
 		}
@@ -35,9 +35,9 @@ func (r *Replica) Lost(ctx context.Context) (list []control.LostFile, err error)
 	list = []control.LostFile{}
 	err = r.withLost(ctx, func() error {
 		for _, v := range r.search.lost.All() {
-			f := control.LostFile{Path: v.Path, Size: v.Size, State: string(v.State), NoEarlier: !r.hasLastGood(v.Path)}
+			f := control.LostFile{Path: v.Path, Size: v.Size, State: string(v.State), NoEarlier: !r.backlog.hasLastGood(v.Path)}
 			if in := r.at(v.Path).first(); in != nil {
-				for _, id := range r.unasked(in) {
+				for _, id := range r.backlog.unasked(in) {
 					f.MayHave = append(f.MayHave, r.sessions.MemberName(id))
 				}
 			}
@@ -66,7 +66,7 @@ func (r *Replica) AcceptLost(ctx context.Context, paths []string, force bool) (n
 				return fmt.Errorf("give up %s: %w", v.Path, err)
 			}
 			if in := r.at(v.Path).first(); in.awaitsSource() && in.reported {
-				r.reportMissing(in)
+				r.backlog.reportMissing(in)
 			}
 			n++
 		}

@@ -16,7 +16,7 @@ const (
 // freeMemory gives memory back, once, when all is done after much work.
 func (r *Replica) freeMemory(now time.Time) {
 	if r.worked < max(muchWork, r.catalog.RecordCount()/4) || r.catalog.DirtyCount() > 0 || r.catalog.Committing() || r.bases.Working() ||
-		r.endsSoon() || r.busy(changing|announcing) {
+		r.endsSoon() || r.backlog.busy(changing|announcing) {
 		return
 	}
 	if wait := restDelay - now.Sub(r.sessions.LastChange); wait > 0 {
@@ -32,7 +32,7 @@ func (r *Replica) freeMemory(now time.Time) {
 	r.catalog.Pack()
 	r.bases.Shrink()
 	r.sessions.Shrink()
-	r.fetcher.Shrink()
+	r.backlog.fetcher.Shrink()
 	r.loop.Go(func() {
 		r.index.Unmap()
 		freeOSMemory()

@@ -54,7 +54,7 @@ const maxFileMemory = 200
 // record and name.
 func fileMemory(n int) float64 {
 	const each = 100 // files in a directory, and entries that one operation touched
-	r := &Replica{sessions: new(session.Manager)}
+	r := &ledger{sessions: new(session.Manager)}
 	r.catalog = catalog.New(catalog.Options{})
 	r.tree, r.links = &r.catalog.Tree, hardlinks.New(r.catalog)
 	var before, after runtime.MemStats

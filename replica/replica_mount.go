@@ -88,10 +88,10 @@ func (r *Replica) AwaitsCommand(ctx context.Context, path string) (awaits bool) 
 type mountLockHost struct{ r *Replica }
 
 func (h mountLockHost) SharesLocks() bool                     { return h.r.sharesLocks() }
-func (h mountLockHost) Observe(paths ...string)               { h.r.observe(watcher.Batch{Paths: paths}) }
+func (h mountLockHost) Observe(paths ...string)               { h.r.scanner.observe(watcher.Batch{Paths: paths}) }
 func (h mountLockHost) CountIncoming() int                    { return h.r.paths.count(inbound) + h.r.expected.Notices() }
 func (h mountLockHost) Expects(covers func(string) bool) bool { return h.r.expected.Any(covers) }
-func (h mountLockHost) Hurry(covers func(string) bool)        { h.r.hurry(covers) }
+func (h mountLockHost) Hurry(covers func(string) bool)        { h.r.backlog.hurry(covers) }
 func (h mountLockHost) Adopt(covers func(string) bool)        { h.r.takeEntries(covers) }
 func (h mountLockHost) LacksOnlyContent(path string) bool     { return h.r.lacksOnlyContent(path) }
 func (h mountLockHost) Resume(path string)                    { h.r.resume(path) }
@@ -125,7 +125,7 @@ func (h mountLockHost) Unsent() []string {
 func (h mountLockHost) Work(path string) mountlock.Work {
 	p := h.r.at(path)
 	return mountlock.Work{
-		Changed: p.is(changedHere), Deleted: h.r.foundGone(path), Reading: p.is(beingRead), Resting: p.is(unsteady),
+		Changed: p.is(changedHere), Deleted: h.r.paths.foundGone(path), Reading: p.is(beingRead), Resting: p.is(unsteady),
 		Held: p.is(onHold),
 	}
 }
@@ -152,12 +152,12 @@ func (h mountLockHost) AwaitsVersion(covers func(string) bool, retried, all bool
 	r, now := h.r, time.Now()
 	return r.paths.any(inbound, func(path string) bool {
 		p := r.at(path)
-		comes := (r.comesNow(path) || p.first().uploader != nil && p.is(runnable)) && !r.fromAbsent(p.first(), now)
+		comes := (r.paths.comesNow(path) || p.first().uploader != nil && p.is(runnable)) && !r.backlog.fromAbsent(p.first(), now)
 		if !p.coveredBy(covers) {
 			return all && comes
 		}
-		return comes || retried && !r.staysInUse(path) && !p.is(changedHere|onHold|troubled|unsteady) && !r.mountLocks.Defers(path) &&
-			!r.isEmptyLogOfAbsent(path, now)
+		return comes || retried && !r.applier.staysInUse(path) && !p.is(changedHere|onHold|troubled|unsteady) && !r.mountLocks.Defers(path) &&
+			!r.backlog.isEmptyLogOfAbsent(path, now)
 	})
 }
 
@@ -169,18 +169,18 @@ func (h mountLockHost) Refetch(path string, unknown bool) {
 		r.catalog.PutEntry(path, nil)
 		r.markChanged(path)
 	}
-	r.fetchAbsent(path)
+	r.backlog.fetchAbsent(path)
 }
 
 func (h mountLockHost) MoveAside(path string) bool {
 	r := h.r
 	scratch := unit.IsSharedMemory(r.root.OpenFile, path)
-	beside, err := r.setAside(path, nil)
+	beside, err := r.applier.setAside(path, nil)
 	if err != nil {
 		r.problem(path, "was written under a lost lock, and cannot be saved as a conflict copy: "+err.Error(), remedyFor(err))
 		return false
 	}
-	if editor := r.editor.Load(); editor != nil {
+	if editor := r.mountView.editor.Load(); editor != nil {
 		(*editor).CutOff(beside)
 	}
 	r.dropDisk(path)
@@ -194,17 +194,17 @@ func (h mountLockHost) MoveAside(path string) bool {
 }
 
 // EditIn registers the Editor that the node notifies.
-func (r *Replica) EditIn(e Editor) { r.editor.Store(&e) }
+func (r *Replica) EditIn(e Editor) { r.mountView.editor.Store(&e) }
 
 // Opens is called by a mount before it opens a file for writing. file is a read-only descriptor.
-func (r *Replica) Opens(file int) { r.spans.Opens(file) }
+func (r *Replica) Opens(file int) { r.scanner.spans.Opens(file) }
 
 // Written is called by a mount after it has changed the bytes from start to end. The mount must call it before it
 // closes the descriptor that it wrote to.
 func (r *Replica) Written(file int, start, end int64) {
-	r.spans.Written(file, merkle.Span{Start: start, End: end})
+	r.scanner.spans.Written(file, merkle.Span{Start: start, End: end})
 	r.events.Gather(mountlock.WritePause)
 }
 
 // CacheIn registers the Cache that the node notifies. Only a lazy one hides its downloads.
-func (r *Replica) CacheIn(c Cache) { r.mountCache.Store(&c) }
+func (r *Replica) CacheIn(c Cache) { r.mountView.mountCache.Store(&c) }

@@ -81,33 +81,30 @@ func Open(o Options) (*Replica, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Replica{
-		o: o, log: o.Log, folder: p, root: p.Root, rules: p.Rules, self: p.Marker.Node, started: time.Now(),
-		stagers: make(chan struct{}, maxStagers),
-	}
+	r := assemble(&ledger{o: o, log: o.Log, folder: p, root: p.Root, rules: p.Rules, self: p.Marker.Node, started: time.Now()})
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
 	r.loop = loop.New(r.ctx) // from here on, deferred work is scheduled on the loop
-	r.onNewPath, r.onOwnVersion, r.onFirstScanListed = r.moveJournalsAlong, r.reviewLost, r.triageFound
 	r.initState()
 	r.room = room.New(p.Root)
-	r.transfers = transfer.NewReceiver(room.NewContext(r.ctx, r.room), transfer.Options{
+	r.backlog.transfers = transfer.NewReceiver(room.NewContext(r.ctx, r.room), transfer.Options{
 		Folder: p, Post: r.loop.Post, Leave: func(temp string, cause error) { r.temps.Retry(temp, "", cause) },
 		Blocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 	})
 	r.initSessions()
 	r.initUndelete()
 	r.barriers = barriers.New(r.self, r.catalog, r.loop, r.peers, barriersHost{r})
-	r.rollcall = rollcall.New(r.loop, r.sessions, rollcallHost{r})
+	r.rollcall = rollcall.New(r.loop, r.sessions, rollcallHost{r.inspector})
 	r.fullCopies = report.FullCopies{Loop: r.loop, Peers: r.peers, Ask: r.hasFullCopy}
 	r.permits = permits.New(permits.Options{
 		Self: r.self, Started: r.started, ReadOnly: o.Partition == ReadOnly, Site: o.Site, TwoWay: o.Mode == Both,
 		Catalog: r.catalog, Barriers: r.barriers, Loop: r.loop, Sessions: r.sessions, Problems: r.problems,
-		Host: permitsHost{r}, Log: r.log,
+		Host: permitsHost{r.publisher}, Log: r.log,
 	})
 	r.resolver = conflicts.New(conflicts.Config{
 		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Bases: r.bases, Git: r.git, Lazy: o.Lazy,
 		Host: conflictsHost{r}, Log: r.log,
 	})
+	r.conflicts = r.resolver
 	r.expected = r.newExpected()
 	r.mountLocks = mountlock.New(mountlock.Config{
 		Self: r.self, ReadOnly: o.Partition == ReadOnly, Folder: p, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions,
@@ -123,9 +120,9 @@ func Open(o Options) (*Replica, error) {
 		Self: r.self, State: p.State, Notes: r.notes.Notes, Members: r.members, Catalog: r.catalog, Loop: r.loop, Log: r.log,
 		ReceiveOnly: o.Mode == Receive,
 	})
-	r.unlockedMoves.Own = r.notes.Own
+	r.backlog.unlockedMoves.Own = r.notes.Own
 	r.pause = pause.Switch{State: p.State, Name: r.Name, Loop: r.loop, Journal: r.audit, Log: r.log, Resumed: o.Resumed}
-	r.readers = reader.New(p, r.loop, &r.spans, r.blocks)
+	r.scanner.readers = reader.New(p, r.loop, &r.scanner.spans, r.blocks)
 	r.reread = reread.Reader{Folder: p, Catalog: r.catalog, Loop: r.loop, Log: r.log}
 	r.keeper = history.NewKeeper(p, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
 	r.restorer = &history.Restorer{Folder: p, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive, Begin: o.Restoring}
@@ -151,18 +148,51 @@ func Open(o Options) (*Replica, error) {
 		r.Close()
 		return nil, err
 	}
-	r.review = firstscan.Begin(triage.FilesHere(r.tree, r.rules.Selection()), p, r.catalog, r.loop, reviewHost{r})
+	r.review = firstscan.Begin(triage.FilesHere(r.tree, r.rules.Selection()), p, r.catalog, r.loop, reviewHost{r.approvals})
 	r.shelf.Open(r.unclean)
 	r.waiting.Load(r.unclean)
 	r.editors.Load()
 	return r, nil
 }
 
-// initState makes the catalog, the features and the empty tables of the loop's state.
+// assemble makes the parts from the bottom up, and connects them.
+func assemble(ld *ledger) *Replica {
+	bl := &backlog{ledger: ld, bundlesIn: make(map[*incoming]bool)}
+	mv := &mountView{ledger: ld, backlog: bl}
+	sc := &scanner{
+		ledger: ld, mountView: mv, backlog: bl,
+		rescan: make(map[string]bool), scanLane: lane{scan: true}, adoptLane: lane{scan: true},
+	}
+	ap := &applier{ledger: ld, scanner: sc, mountView: mv, backlog: bl}
+	pl := &planner{ledger: ld, applier: ap, mountView: mv, backlog: bl}
+	av := &approvals{ledger: ld, planner: pl, applier: ap, scanner: sc, backlog: bl}
+	pb := &publisher{ledger: ld, approvals: av, planner: pl, applier: ap, scanner: sc, mountView: mv, backlog: bl}
+	rc := &receiver{
+		ledger: ld, publisher: pb, approvals: av, planner: pl, applier: ap, scanner: sc, mountView: mv, backlog: bl,
+		stagers:     make(chan struct{}, maxStagers),
+		inBatches:   make(map[batchID]*inBatch),
+		openBatches: make(map[*peer]*inBatch),
+		forScripts:  make(map[*fetcher.Want]func(string, error)),
+	}
+	lz := &lazyFiles{ledger: ld, receiver: rc, publisher: pb, planner: pl, applier: ap, scanner: sc, mountView: mv, backlog: bl}
+	ip := &inspector{ledger: ld, lazyFiles: lz, publisher: pb, approvals: av, planner: pl, scanner: sc, backlog: bl}
+
+	// The only calls that lead upward.
+	ld.onNewPath = ap.moveJournalsAlong
+	ld.onOwnVersion = bl.reviewLost
+	sc.onFirstScanListed = av.triageFound
+
+	return &Replica{
+		inspector: ip, lazyFiles: lz, receiver: rc, publisher: pb, approvals: av, planner: pl, applier: ap, scanner: sc,
+		mountView: mv, backlog: bl, ledger: ld,
+	}
+}
+
+// initState makes the catalog, and the features that need no peers.
 func (r *Replica) initState() {
 	r.events = events.New(r.loop)
 	r.problems = problems.New(func(path string, has bool) { r.paths.note(path, troubled, has) }, r.log)
-	r.waits = inuse.NewWaits(inUseHost{r}, r.problems)
+	r.waits = inuse.NewWaits(inUseHost{r.applier}, r.problems)
 	r.catalog = catalog.New(catalog.Options{
 		Self: r.self, SendOnly: r.o.Mode == Send, Root: r.root, Rules: r.rules, Loop: r.loop, Host: catalogHost{r}, Log: r.log,
 		LeftBehind: func(dir string) bool { return r.at(dir).is(leftBehind) }, Changed: r.noteRecord, Lazy: r.o.Lazy,
@@ -174,12 +204,10 @@ func (r *Replica) initState() {
 	r.waiting = waiting.New(r.folder, r.tree, r.log)
 	r.editors = editors.New(editors.Config{Self: r.self, Folder: r.folder, Tree: r.tree, Log: r.log})
 	r.marks = marks.New(r.folder, r.catalog, r.loop, marksHost{r}, r.log)
-	r.temps = temps.New(r.folder, r.loop, tempsHost{r})
+	r.temps = temps.New(r.folder, r.loop, tempsHost{r.applier})
 	r.audit = auditlog.New(r.folder, r.catalog, r.loop, r.problems, auditHost{r}, r.log)
-	r.rescan = make(map[string]bool)
 	r.guard.Burst = r.o.Burst
-	r.scanLane.scan, r.adoptLane.scan = true, true
-	r.heldUnits = hold.Units{Folder: r.folder, Tree: r.tree, At: r.heldAt, Any: func() bool { return r.paths.count(onHold) > 0 }}
+	r.heldUnits = hold.Units{Folder: r.folder, Tree: r.tree, At: r.paths.heldAt, Any: func() bool { return r.paths.count(onHold) > 0 }}
 	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
 	r.bases = mergebase.New(merges, r.folder, r.catalog, r.loop, basesHost{r}, r.log)
 	r.bases.Hurried = r.endsSoon()
@@ -187,9 +215,8 @@ func (r *Replica) initState() {
 		TwoWay: r.o.Mode == Both, Folder: r.folder, Catalog: r.catalog, Temps: r.temps, Bases: r.bases,
 		Host: gitHost{conflictsHost{r}}, Log: r.log,
 	})
-	r.inbox, r.outbox = unitorder.NewInbox(r.askAboutUnit), unitorder.NewOutbox(&r.catalog.Tree, unitChanges{r})
-	r.inBatches, r.openBatches = make(map[batchID]*inBatch), make(map[*peer]*inBatch)
-	r.bundlesIn = make(map[*incoming]bool)
+	r.backlog.inbox = unitorder.NewInbox(r.backlog.askAboutUnit)
+	r.publisher.outbox = unitorder.NewOutbox(&r.catalog.Tree, unitChanges{r.publisher})
 	r.metadata = metadata.Rules{Folder: r.folder, Catalog: r.catalog, Tick: &r.tick, KeepOwner: r.o.KeepOwner}
 	r.contents = contents.New(r.catalog, longFile)
 	r.links, r.relinked = hardlinks.New(r.catalog), make(map[merkle.Hash]bool)
@@ -200,7 +227,7 @@ func (r *Replica) initState() {
 func (r *Replica) initSessions() {
 	o, notes, due := r.o, new(reconcile.Notes), new(reconcile.Notes)
 	r.sessions = session.New(session.Options{
-		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Journal: r.audit, Receiver: r.transfers,
+		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Journal: r.audit, Receiver: r.backlog.transfers,
 		Problems: r.problems, Host: sessionHost{r}, Work: sessionHost{r}, Log: r.log, OldLists: &r.oldLists,
 		StoredBlocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 		SendOnly:     o.Mode == Send, ReceiveOnly: o.Mode == Receive, Witness: o.Witness, Lazy: o.Lazy,
@@ -209,13 +236,13 @@ func (r *Replica) initSessions() {
 	})
 	r.notes = moves.New(moves.Config{
 		Self: r.self, Notes: notes, Due: due, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, Waits: r.waits,
-		Host: movesHost{r}, Log: r.log,
+		Host: movesHost{r.receiver}, Log: r.log,
 	})
 	r.audit.Moved = r.notes.Concerns
 	r.peers, r.members, r.lazy = r.sessions.Peers(), r.sessions.SeenByMembers(), r.sessions.LazyMembers()
 	r.copies = copies.New(r.self, r.catalog, r.loop, r.sessions, copiesHost{r})
 	r.reporter = report.New(r.folder, r.catalog, r.sessions)
-	r.inquiries = inquiry.New(r.self)
+	r.planner.inquiries = inquiry.New(r.self)
 	r.blocks = blockserver.New(blockserver.Options{
 		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, OldLists: &r.oldLists,
 		Host: blocksHost{r},
@@ -223,16 +250,15 @@ func (r *Replica) initSessions() {
 }
 
 func (r *Replica) initFetcher() {
-	r.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)
-	r.fetcher = fetcher.New(fetcher.Config{
-		Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Receiver: r.transfers, Contents: r.contents,
-		Shelf: r.shelf, Waiting: r.waiting, Parts: r.parts, History: &r.search.history, Peers: r.peers, Lazy: r.lazy, Room: r.room,
+	r.backlog.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)
+	r.backlog.fetcher = fetcher.New(fetcher.Config{
+		Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Receiver: r.backlog.transfers, Contents: r.contents,
+		Shelf: r.shelf, Waiting: r.waiting, Parts: r.backlog.parts, History: &r.search.history, Peers: r.peers, Lazy: r.lazy, Room: r.room,
 	})
-	r.forScripts = make(map[*fetcher.Want]func(string, error))
 }
 
 func (r *Replica) newExpected() *expected.Table {
-	return expected.New(expected.Config{Tree: r.tree, Loop: r.loop, Barriers: r.barriers, Host: expectedHost{r}})
+	return expected.New(expected.Config{Tree: r.tree, Loop: r.loop, Barriers: r.barriers, Host: expectedHost{r.lazyFiles}})
 }
 
 func (r *Replica) openCache() (err error) {
@@ -244,10 +270,10 @@ func (r *Replica) openCache() (err error) {
 	}
 	r.search.previous = previousVersions{known: make(map[string]previous), read: make(map[string]bool)}
 	r.pins, err = pins.Load(r.folder.State, r.log)
-	r.ahead.Walker = readahead.New(walkedFolder{r})
+	r.mountView.ahead.Walker = readahead.New(walkedFolder{r.lazyFiles})
 	r.cache = cache.New(cache.Config{
 		Lazy: r.o.Lazy, Size: r.o.CacheSize, Root: r.root, Catalog: r.catalog, Loop: r.loop, Copies: r.copies,
-		Pins: r.pins, Parts: r.parts, History: r.keeper, Host: cacheHost{r}, Log: r.log,
+		Pins: r.pins, Parts: r.backlog.parts, History: r.keeper, Host: cacheHost{r.lazyFiles}, Log: r.log,
 	})
 	return err
 }
@@ -277,6 +303,6 @@ func (r *Replica) newBackupGuard(meta index.Meta) *oldfolder.Guard {
 	return oldfolder.New(oldfolder.Config{
 		SendOnly: r.o.Mode == Send, Lazy: r.o.Lazy,
 		Folder: r.folder, Index: r.index, Catalog: r.catalog, Sessions: r.sessions, Lineage: r.lineage, Log: r.log,
-		Idle: func() bool { return r.paths.count(onHold) == 0 && !r.busy(scanning|unsent) },
+		Idle: func() bool { return r.paths.count(onHold) == 0 && !r.backlog.busy(scanning|unsent) },
 	}, meta)
 }

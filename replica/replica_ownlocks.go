@@ -18,7 +18,7 @@ func (r *Replica) SetOwnLock(id locking.RequestID, l OwnLock) {
 	for _, s := range l.Scopes { // a new file may be renamed before the loop has found it
 		for at := s.Path; at != ""; at = dirOf(at) {
 			if info, err := r.root.Lstat(at); err == nil {
-				r.noteSeen(at, info)
+				r.scanner.noteSeen(at, info)
 			}
 		}
 	}
@@ -27,4 +27,4 @@ func (r *Replica) SetOwnLock(id locking.RequestID, l OwnLock) {
 
 // OnRename makes the loop call renamed when it finds that a path at or above an OwnLock has another name. The rename
 // waits while such a lock has Waits set. Call it before Run.
-func (r *Replica) OnRename(renamed func(from, to string)) { r.renamedHere = renamed }
+func (r *Replica) OnRename(renamed func(from, to string)) { r.scanner.renamedHere = renamed }

@@ -21,7 +21,7 @@ func (r *Replica) Pause(ctx context.Context, length time.Duration) (out control.
 		if err := r.pause.Begin(length, time.Now()); err != nil {
 			return out, err
 		}
-		for _, b := range r.stagedDirs() {
+		for _, b := range r.paths.stagedDirs() {
 			b.spoiled = true
 		}
 		why := r.pause.Refusal()

@@ -12,7 +12,7 @@ import (
 func (r *Replica) recoverFrom(intents []index.Intent) error {
 	return recovery.Run(recovery.Config{
 		Unclean: r.unclean, Deletion: triage.Fingerprint(nil), Folder: r.folder, Catalog: r.catalog, Journal: r.audit,
-		Temps: r.temps, Parts: r.parts, Sessions: r.sessions, Crash: r.lineage, Host: recoveryHost{r}, Records: recoveryHost{r}, Log: r.log,
+		Temps: r.temps, Parts: r.backlog.parts, Sessions: r.sessions, Crash: r.lineage, Host: recoveryHost{r}, Records: recoveryHost{r}, Log: r.log,
 	}, intents)
 }
 
@@ -21,12 +21,16 @@ type recoveryHost struct{ r *Replica }
 
 func (h recoveryHost) SetDisk(path string, d index.Disk, b merkle.BlockList) { h.r.setDisk(path, d, b) }
 func (h recoveryHost) DropDisk(path string)                                  { h.r.dropDisk(path) }
-func (h recoveryHost) RecordOtherNames(path string, d index.Disk)            { h.r.recordOtherNames(path, d) }
-func (h recoveryHost) Removed(path string, by reconcile.Author)              { h.r.removed(path, by) }
+func (h recoveryHost) RecordOtherNames(path string, d index.Disk) {
+	h.r.applier.recordOtherNames(path, d)
+}
+func (h recoveryHost) Removed(path string, by reconcile.Author) { h.r.receiver.removed(path, by) }
 func (h recoveryHost) KeepsMTime(d index.Disk, e *merkle.Entry) bool {
 	return h.r.tick.KeepsMTime(d, e)
 }
-func (h recoveryHost) MatchesRecords(dir, at string) bool { return h.r.matchesRecords(dir, at) }
+func (h recoveryHost) MatchesRecords(dir, at string) bool {
+	return h.r.receiver.matchesRecords(dir, at)
+}
 func (h recoveryHost) InWritable(path string, f func() error) error {
 	return h.r.placer.InWritable(path, f)
 }
@@ -37,11 +41,11 @@ func (h recoveryHost) Moved(from, to string, by reconcile.Author, note *merkle.E
 		op.note = reconcile.NoteIn(note)
 	}
 	if op.note == nil {
-		op.noted = by.Node == r.self && r.leavesNote(from, to)
-		r.enterOwnMove(op)
+		op.noted = by.Node == r.self && r.publisher.leavesNote(from, to)
+		r.publisher.enterOwnMove(op)
 		return
 	}
-	r.relocate(op)
+	r.publisher.relocate(op)
 	r.notes.Add(op.note)
 	if !r.unclean { // else a new stamp could cover later edits that were sent, and that the disk has lost
 		r.notes.Recovered(op.note, op.carried)
@@ -72,7 +76,7 @@ func (h recoveryHost) Published(path string, e *merkle.Entry) {
 }
 
 func (h recoveryHost) ResumeBatch(intents []index.Intent) map[string]bool {
-	h.r.resumeBatch(intents)
+	h.r.receiver.resumeBatch(intents)
 	temps := make(map[string]bool)
 	for _, queue := range h.r.paths.queues() {
 		for _, in := range queue {

@@ -48,7 +48,7 @@ func (r *Replica) retract(sorted []string) map[string]bool {
 		if !unheard || !r.IgnoresEntry(path, e) || inMove(path) || r.at(path).is(inbound) || r.tree.HasLive(path) {
 			continue
 		}
-		r.markIgnored(path)
+		r.scanner.markIgnored(path)
 		r.links.Synced.Remove(path, e)
 		r.catalog.PutEntry(path, nil)
 		r.catalog.SetRecord(path, nil)

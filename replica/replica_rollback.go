@@ -85,7 +85,7 @@ func (h rollbackHost) Rescan(s locking.Scope) error {
 }
 
 func (h rollbackHost) Swap(temp, p string) error {
-	if _, err := h.r.swapInOrCopy("undo.remove", temp, p); err != nil {
+	if _, err := h.r.applier.swapInOrCopy("undo.remove", temp, p); err != nil {
 		return errors.Join(err, h.r.placer.Direct.ToHistoryOf(temp, p))
 	}
 	return nil

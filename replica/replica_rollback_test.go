@@ -93,7 +93,7 @@ func TestUndoableIsOfferedToNobody(t *testing.T) {
 	id := a.undoable("", func() { a.write("film", film) })
 	a.awaitRead()
 	b.inLoop(func(r *Replica) {
-		if len(r.fetcher.Prefetches())+r.parts.Len() > 0 {
+		if len(r.backlog.fetcher.Prefetches())+r.backlog.parts.Len() > 0 {
 			t.Error("the peer was offered a file that may be undone")
 		}
 	})

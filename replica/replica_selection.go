@@ -51,13 +51,13 @@ func (r *Replica) newSelection() *selection.Keeper {
 // A selectionHost is a replica as package selection needs it.
 type selectionHost struct{ r *Replica }
 
-func (h selectionHost) RulesChanged(dir string) { h.r.rulesChanged(dir) }
+func (h selectionHost) RulesChanged(dir string) { h.r.scanner.rulesChanged(dir) }
 func (h selectionHost) Flush() error            { return h.r.flusher.Now() }
 func (h selectionHost) Busy(path string) bool {
 	return h.r.at(path).is(unpublished|inbound) || h.r.reread.Has(path, reread.FailedSync)
 }
 func (h selectionHost) Reading(dirs []string) bool {
-	return h.r.busyAt(reconcile.Hashing|reconcile.Resting, folder.Below(dirs...))
+	return h.r.backlog.busyAt(reconcile.Hashing|reconcile.Resting, folder.Below(dirs...))
 }
 
 func (h selectionHost) Evict(paths []string, may func(string) bool) { h.r.cache.Evict(paths, may) }
@@ -67,7 +67,7 @@ func (h selectionHost) AwaitFound(ctx context.Context) error {
 }
 
 func (h selectionHost) Unsent(dir string) bool {
-	return h.r.busyAt(unsent|reconcile.Holding, folder.Below(dir))
+	return h.r.backlog.busyAt(unsent|reconcile.Holding, folder.Below(dir))
 }
 
 func (h selectionHost) Removed(path string) {
@@ -88,7 +88,7 @@ func (h selectionHost) LockMove(ctx context.Context, from, to string) (release f
 
 func (h selectionHost) MoveUnstored(from, to string) bool {
 	r := h.r
-	return r.o.Mode == Both && !r.paths.any(inbound, folder.Below(from, to)) && r.publishMove(from, to) && !r.tree.Get(from).Live()
+	return r.o.Mode == Both && !r.paths.any(inbound, folder.Below(from, to)) && r.publisher.publishMove(from, to) && !r.tree.Get(from).Live()
 }
 
 // DeleteUnstored records the directory as being here, so that its absence is an ordinary deletion.

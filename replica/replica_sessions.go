@@ -42,7 +42,7 @@ var ErrPaused = session.ErrPaused
 // must be refused, or nil if the session simply ended.
 func (r *Replica) Serve(ctx context.Context, link Link) error {
 	var q delivery
-	return r.sessions.Serve(ctx, link, func(ctx context.Context, p *peer, m syncproto.Message) error { return q.deliver(ctx, r, p, m) })
+	return r.sessions.Serve(ctx, link, func(ctx context.Context, p *peer, m syncproto.Message) error { return q.deliver(ctx, r.receiver, p, m) })
 }
 
 // ChangeMembers runs change, which may change the set of members. It then saves the set, sends it to all peers, and
@@ -62,10 +62,10 @@ func (r *Replica) AwaitAlone(ctx context.Context) error {
 // A sessionHost is a replica as package session needs it.
 type sessionHost struct{ r *Replica }
 
-func (h sessionHost) Changing() bool          { return h.r.busy(changing) }
-func (h sessionHost) Unsettled() bool         { return h.r.busy(unsettled) }
+func (h sessionHost) Changing() bool          { return h.r.backlog.busy(changing) }
+func (h sessionHost) Unsettled() bool         { return h.r.backlog.busy(unsettled) }
 func (h sessionHost) Returned()               { h.r.expected.Reconsider() }
-func (h sessionHost) FlushRenames()           { h.r.flushRenames() }
+func (h sessionHost) FlushRenames()           { h.r.publisher.flushRenames() }
 func (h sessionHost) RetryIncoming()          { h.r.retryAll() }
 func (h sessionHost) NotesAwaitChanges() bool { return h.r.notes.AwaitsChanges() }
 
@@ -98,26 +98,26 @@ func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 	r := h.r
 	r.noteShown(p)
 	if old != nil {
-		r.dropBatchesOf(old)
+		r.receiver.dropBatchesOf(old)
 	}
 	r.received.Expect(p.ID, nil)
-	r.retryDeletes(func(string) bool { return true })
+	r.applier.retryDeletes(func(string) bool { return true })
 	for _, queue := range r.paths.queues() {
 		for _, in := range queue {
 			in.want.PeerJoined(p.ID)
 		}
 	}
 	r.gitJoined(p, hello)
-	r.inquiries.Joined(p.ID, r.querySender(p, hello))
+	r.planner.inquiries.Joined(p.ID, r.receiver.querySender(p, hello))
 }
 
 func (h sessionHost) Parted(p *peer) {
 	r := h.r
 	r.noteShown(p)
-	r.inquiries.Parted(p.ID)
+	r.planner.inquiries.Parted(p.ID)
 	r.received.Expect(p.ID, nil)
 	r.bases.SetKnownToPeers()
-	r.dropBatchesOf(p)
+	r.receiver.dropBatchesOf(p)
 	for path, queue := range r.paths.queues() {
 		for _, in := range queue {
 			in.acks = dropAcks(in.acks, p)
@@ -127,36 +127,36 @@ func (h sessionHost) Parted(p *peer) {
 }
 
 func (h sessionHost) Closed(p *peer) {
-	delete(h.r.openBatches, p)
+	delete(h.r.receiver.openBatches, p)
 	h.r.copies.Closed(p)
 	h.r.notes.Closed(p)
 	h.r.undeleter.Start()
 	h.r.expected.Closed(p)
 	for path := range h.r.paths.with(sought) {
-		h.r.dropSeekers(path, func(seeker *peer) bool { return seeker == p })
+		h.r.paths.dropSeekers(path, func(seeker *peer) bool { return seeker == p })
 	}
-	h.r.fetcher.EndPrefetchFrom(p)
+	h.r.backlog.fetcher.EndPrefetchFrom(p)
 }
 
 func (h sessionHost) Handle(p *peer, m syncproto.Message) error {
 	r := h.r
 	switch m := m.(type) {
 	case *syncproto.Announcements:
-		return r.handleAnnouncements(p, m)
+		return r.receiver.handleAnnouncements(p, m)
 	case *syncproto.Move:
-		return r.handleMove(p, m)
+		return r.receiver.handleMove(p, m)
 	case *syncproto.RemoveAll:
-		return r.handleRemoveAll(p, m, nil)
+		return r.receiver.handleRemoveAll(p, m, nil)
 	case *syncproto.Notices:
 		return r.expected.Handle(p, m)
 	case *syncproto.Undelete:
 		return r.undeleter.Handle(p, m)
 	case *syncproto.Offer:
-		return r.handleOffer(p, m)
+		return r.receiver.handleOffer(p, m)
 	case *syncproto.Batch:
-		return r.handleBatch(p, m)
+		return r.receiver.handleBatch(p, m)
 	case *syncproto.MergeQuery:
-		return r.handleMergeQuery(p, m)
+		return r.receiver.handleMergeQuery(p, m)
 	case *syncproto.CopyQuery, *syncproto.EntryQuery, *syncproto.CopyAnswer, *syncproto.Shortfall:
 		return r.copies.Handle(p, m)
 	case *syncproto.Barrier:
@@ -186,7 +186,7 @@ func (h sessionHost) ServeStream(ctx context.Context, p *peer, stream io.ReadWri
 
 func (h sessionHost) Reading() bool {
 	r := h.r
-	return r.o.Mode != Receive && r.filesUnread()+r.paths.count(changedHere) > 0 && r.busy(reconcile.Hashing|reconcile.Publishing)
+	return r.o.Mode != Receive && r.scanner.filesUnread()+r.paths.count(changedHere) > 0 && r.backlog.busy(reconcile.Hashing|reconcile.Publishing)
 }
 
 func (h sessionHost) Unpublished() (c progress.Count) {
@@ -224,15 +224,15 @@ func (h sessionHost) Withholds(path string, e *merkle.Entry) bool {
 }
 
 func (h sessionHost) Receiving(p *peer) bool {
-	return h.r.notes.Receiving(p) || h.r.anyIncoming(func(in *incoming) bool { return slices.Contains(in.from, p) })
+	return h.r.notes.Receiving(p) || h.r.paths.anyIncoming(func(in *incoming) bool { return slices.Contains(in.from, p) })
 }
 
 func (h sessionHost) Applying(p *peer) bool {
-	return h.r.anyIncoming(func(in *incoming) bool { return in.underWay() && slices.Contains(in.from, p) })
+	return h.r.paths.anyIncoming(func(in *incoming) bool { return in.underWay() && slices.Contains(in.from, p) })
 }
 
 func (h sessionHost) TakeDeleted(p *peer, path string, e *merkle.Entry) {
-	h.r.enqueue(&incoming{path: path, theirs: e, forgottenBy: p})
+	h.r.backlog.enqueue(&incoming{path: path, theirs: e, forgottenBy: p})
 }
 
 func (h sessionHost) RootsEqual() {
@@ -244,19 +244,19 @@ func (h sessionHost) RootsEqual() {
 	}
 	h.r.lineage.Delivered(h.r.catalog.Stamps.Last())
 	if h.r.paths.count(inbound) == 0 {
-		h.r.parts.DropSettled(time.Now())
-		h.r.forgetResolved()
-		h.r.forgetPrevious()
+		h.r.backlog.parts.DropSettled(time.Now())
+		h.r.backlog.forgetResolved()
+		h.r.mountView.forgetPrevious()
 	}
 }
 
 func (h sessionHost) CaughtUp() {
 	r := h.r
-	r.retryDeletes(r.keepsOwnIn)
+	r.applier.retryDeletes(r.applier.keepsOwnIn)
 	if !r.lineage.Merged() && r.sessions.HasAllOfMembers() {
 		r.lineage.Merge()
 	}
-	if r.lineage.Saved() != nil && r.reread.Len(reread.Boot) == 0 && !r.busy(scanning|unsent|arriving) && r.lineage.Settle(r.sessions.HasAllOfMembers(), r.catalog.Horizon()) {
+	if r.lineage.Saved() != nil && r.reread.Len(reread.Boot) == 0 && !r.backlog.busy(scanning|unsent|arriving) && r.lineage.Settle(r.sessions.HasAllOfMembers(), r.catalog.Horizon()) {
 		r.catalog.CommitLater()
 	}
 }
@@ -280,7 +280,7 @@ func (h sessionHost) DatabaseDigest(path string, e *merkle.Entry) merkle.Hash {
 		return merkle.Hash{}
 	}
 	known := func(path string) bool { return h.r.waiting.Newest(path) != nil }
-	arrives := func(path string) bool { return h.r.at(path).is(inbound) || h.r.carrier(path) != nil }
+	arrives := func(path string) bool { return h.r.at(path).is(inbound) || h.r.paths.carrier(path) != nil }
 	settled := h.r.waiting.Has(path, e) || !slices.ContainsFunc(unitorder.FilesOf(u), arrives)
 	if !slices.ContainsFunc(unit.Journals(u.Root), known) || !settled {
 		return merkle.Hash{}

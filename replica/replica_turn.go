@@ -10,31 +10,31 @@ import (
 // turn ends each round of the loop. Its stages follow the way of a change, so that one turn takes it as far as
 // possible: local changes are published before peers' versions are applied, and peers are notified after both.
 func (r *Replica) turn(now time.Time) {
-	r.collectFetched(now)
-	r.collectReads()
-	r.collectSubtrees()
+	r.receiver.collectFetched(now)
+	r.scanner.collectReads()
+	r.publisher.collectSubtrees()
 	r.passOnFindings()
 	r.tendFolder(now)
-	r.scanMarked()
+	r.scanner.scanMarked()
 	r.passOnFindings()
 	r.tendOutgoing(now)
 	r.passOnFindings()
 	r.tendIncoming(now)
-	r.publishNotices()
-	r.scanMarked() // before the peers hear what this node has left to do
+	r.publisher.publishNotices()
+	r.scanner.scanMarked() // before the peers hear what this node has left to do
 	r.passOnFindings()
 	r.expected.Update()
 	r.tidy(now)
 	r.barriers.SendReplies()
-	r.inquiries.Answer(func(m *syncproto.MergeQuery) bool { return r.mayResolve(m, now) })
+	r.planner.inquiries.Answer(func(m *syncproto.MergeQuery) bool { return r.receiver.mayResolve(m, now) })
 	r.rollcall.Tend(now)
 	r.copies.Tend(now)
 	r.copies.Report(now, r.blockedAt)
 	r.sessions.EndTurn(now)
 	r.copies.TendDelivery(r.ctx, now)
 	r.splits.Tend(now)
-	r.readSubtrees(now) // when the peers have been sent the last ones
-	r.expireFlushes()
+	r.scanner.readSubtrees(now) // when the peers have been sent the last ones
+	r.applier.expireFlushes()
 	r.writeModes()
 	r.flusher.Start()
 	r.catalog.CommitWhenDue(now)
@@ -48,9 +48,9 @@ func (r *Replica) turn(now time.Time) {
 // passOnFindings hands what the scan has recorded to the later stages. The loop also calls it after each event and each
 // posted function, so no caller sees a change that is about to be held.
 func (r *Replica) passOnFindings() {
-	r.triageFound()
+	r.approvals.triageFound()
 	if r.paths.count(mustFetch) > 0 {
-		r.fetchMarked()
+		r.backlog.fetchMarked()
 	}
 }
 
@@ -59,9 +59,9 @@ func (r *Replica) tendFolder(now time.Time) {
 	if !now.Before(r.nextMarker) {
 		r.nextMarker = now.Add(chores.Next(markerInterval))
 		r.checkMarker()
-		r.saveRules()
+		r.scanner.saveRules()
 		r.shelf.ForgetFreed(now)
-		if !r.busy(changing) {
+		if !r.backlog.busy(changing) {
 			r.ownWrites.Forget()
 			r.metadata.ForgetFormers(now)
 		}
@@ -70,11 +70,11 @@ func (r *Replica) tendFolder(now time.Time) {
 		}
 		r.sessions.Tend(now)
 		r.expected.Tend(now)
-		r.retryBlocked(now)
+		r.scanner.retryBlocked(now)
 	}
 	r.loop.WakeIn(r.nextMarker.Sub(now))
-	r.rescanWhenDue(now)
-	r.readAgain(now)
+	r.scanner.rescanWhenDue(now)
+	r.scanner.readAgain(now)
 	r.pause.Tend(now)
 }
 
@@ -83,17 +83,17 @@ func (r *Replica) tendOutgoing(now time.Time) {
 	r.barriers.Tend(now)
 	r.mountLocks.Tend(now)
 	r.permits.Tend(now)
-	if !r.flushRests(now) {
-		r.matchRenames()
-		r.tendMoves(now)
-		r.explainOrigins()
-		r.tendReview(now)
-		r.flush(now)
+	if !r.publisher.flushRests(now) {
+		r.publisher.matchRenames()
+		r.publisher.tendMoves(now)
+		r.publisher.explainOrigins()
+		r.publisher.tendReview(now)
+		r.publisher.flush(now)
 	}
-	r.outbox.Tend()
-	r.moveShelved()
-	r.tendRebases()
-	r.flushLateRenames()
+	r.publisher.outbox.Tend()
+	r.publisher.moveShelved()
+	r.publisher.tendRebases()
+	r.publisher.flushLateRenames()
 	r.permits.ReleaseDone(now)
 }
 
@@ -101,29 +101,29 @@ func (r *Replica) tendOutgoing(now time.Time) {
 func (r *Replica) tendIncoming(now time.Time) {
 	// These queue or resume versions.
 	r.notes.Tend(now)
-	r.retryShelved()
-	r.closeStagedDirs(now)
-	r.repairMetadata(now)
+	r.applier.retryShelved()
+	r.receiver.closeStagedDirs(now)
+	r.receiver.repairMetadata(now)
 	r.tendDemands(now)
 	r.sessions.TendSites(now)
 	r.cache.Tend(now)
 
-	r.advanceAll(now)
-	r.inbox.Tend()
+	r.receiver.advanceAll(now)
+	r.backlog.inbox.Tend()
 	if r.paths.count(runnable) > 0 {
 		r.loop.WakeIn(0)
 	}
 
 	// These wait for versions to be applied.
 	r.permits.TendLoans()
-	r.tendPuts()
-	r.finishDirs(now)
-	r.scheduleRepairs(now)
+	r.publisher.tendPuts()
+	r.applier.finishDirs(now)
+	r.receiver.scheduleRepairs(now)
 }
 
 // tidy does chores that depend on nothing else, in any order.
 func (r *Replica) tidy(now time.Time) {
-	r.tendBackups(now)
+	r.approvals.tendBackups(now)
 	r.deletions.Tend(now)
 	r.temps.Tend(now)
 	if r.catalog.Scanned() && r.paths.count(inbound) == 0 {
@@ -133,7 +133,7 @@ func (r *Replica) tidy(now time.Time) {
 	r.git.Tend()
 	r.checkpoints.Tend(now)
 	r.selection.Tend(now)
-	r.dropOldParts(now)
+	r.backlog.dropOldParts(now)
 	r.marks.Tend(now)
-	r.takeBackMoves(now)
+	r.publisher.takeBackMoves(now)
 }

@@ -16,7 +16,9 @@ func (r *Replica) initUndelete() {
 	r.deletions = undelete.NewRun(r.folder, r.loop)
 	r.undeleter = &undelete.Restorer{
 		Loop: r.loop, Log: r.log,
-		Applying: func(covers func(string) bool) bool { return r.busyAt(reconcile.Receiving|reconcile.Settling, covers) },
+		Applying: func(covers func(string) bool) bool {
+			return r.backlog.busyAt(reconcile.Receiving|reconcile.Settling, covers)
+		},
 		Restore: func(ctx context.Context, covers func(string) bool) (int, error) {
 			return r.restorer.Undelete(ctx, undeleteHost{historyHost{r}}, covers)
 		},
@@ -45,7 +47,7 @@ func (h undeleteHost) Put(ctx context.Context, temp, path string, attrs *merkle.
 			h.r.temps.RemoveOrRetry("restore.remove", temp)
 			return nil
 		}
-		err := h.r.putBack(temp, path)
+		err := h.r.applier.putBack(temp, path)
 		if err == nil {
 			h.noteRestored(path, attrs)
 			h.r.markForScan(path)

@@ -38,7 +38,7 @@ func (h fileHost) Apply(changes []*fileapi.Change, by reconcile.Author, together
 	r := h.r
 	work := make([]*scriptPart, len(changes))
 	for i, c := range changes {
-		work[i] = &scriptPart{Change: c, r: r, op: operation{r: r, by: by}}
+		work[i] = &scriptPart{Change: c, r: r, op: operation{ld: r.ledger, by: by}}
 		if err := work[i].prepare(); err != nil {
 			return fileapi.AboutPath(c.Path, work[i].failed(err))
 		}
@@ -46,11 +46,11 @@ func (h fileHost) Apply(changes []*fileapi.Change, by reconcile.Author, together
 	if together {
 		err = r.putParts(work, by)
 	} else if len(work) == 1 {
-		err = work[0].put(r.flushNow)
+		err = work[0].put(r.applier.flushNow)
 	}
 	for _, c := range work {
 		if c.displaced.Temp != "" {
-			r.keepSuperseded(c.displaced, c.New)
+			r.applier.keepSuperseded(c.displaced, c.New)
 		}
 	}
 	if err != nil {
@@ -77,12 +77,12 @@ func (c *scriptPart) prepare() error {
 	if c.File != nil {
 		c.content = placer.Written(c.File.Temp, c.File.Disk, c.File.Blocks)
 	}
-	err := r.makeWay(c.Path, c.New, time.Time{})
+	err := r.applier.makeWay(c.Path, c.New, time.Time{})
 	if err == nil {
-		err = r.asRecorded(c.Path, c.New)
+		err = r.applier.asRecorded(c.Path, c.New)
 	}
 	if err == nil && c.was.Kind == merkle.File {
-		err = r.checkUnused(c.Path, c.New, r.probe())
+		err = r.applier.checkUnused(c.Path, c.New, r.mountView.probe())
 	}
 	return err
 }
@@ -119,11 +119,11 @@ func (r *Replica) putParts(work []*scriptPart, by reconcile.Author) error {
 
 // put puts the change in place. The file that it displaces stays in c.displaced, so that undo can return it.
 func (c *scriptPart) put(flush flushFunc) error {
-	put := c.r.newPut(c.Path, c.New, &c.content, nil)
-	put.InPlace = put.InPlace && !c.r.replacesInMount(c.Path, c.New)
-	p, ready, err := c.r.preparePut(put, flush)
+	put := c.r.applier.newPut(c.Path, c.New, &c.content, nil)
+	put.InPlace = put.InPlace && !c.r.mountView.replacesInMount(c.Path, c.New)
+	p, ready, err := c.r.applier.preparePut(put, flush)
 	if ready {
-		err = c.r.commitPut(&p, func(d placer.Displaced) { c.displaced = d })
+		err = c.r.applier.commitPut(&p, func(d placer.Displaced) { c.displaced = d })
 	}
 	if c.File != nil {
 		c.File.Temp = c.content.Temp()
@@ -146,7 +146,7 @@ func (r *Replica) putRest(work []*scriptPart, cause error) error {
 		if c.File != nil {
 			in.content, c.File.Temp = placer.Written(c.File.Temp, c.File.Disk, c.File.Blocks), ""
 		}
-		r.enqueue(in)
+		r.backlog.enqueue(in)
 	}
 	// The cause is not wrapped: it may ask for a retry, which would start over with half of the files in place.
 	return fmt.Errorf("some files are not written yet; the node continues to write them: %w: %v", control.ErrTimeout, cause)
@@ -189,7 +189,7 @@ func (c *scriptPart) publish() {
 		v.data = c.File.Data
 	}
 	c.op.commit(v)
-	r.rereadOwnRules(path)
+	r.scanner.rereadOwnRules(path)
 	r.resume(path)
 }
 

@@ -79,7 +79,7 @@ func TestRulesWhileTheyAreSaved(t *testing.T) {
 				f.Close()
 				a.remove(rule)
 			}
-			a.inLoop(func(r *Replica) { r.scanPath(rule, false) })
+			a.inLoop(func(r *Replica) { r.scanner.scanPath(rule, false) })
 			if part != "" {
 				a.write("new", "new")
 			}

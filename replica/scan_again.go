@@ -21,8 +21,8 @@ import (
 // closed.
 
 // firstListsAfter reports whether the first scan has begun to list the folder after t, or has yet to begin.
-func (r *Replica) firstListsAfter(t time.Time) bool {
-	listed := r.firstListed.Load()
+func (sc *scanner) firstListsAfter(t time.Time) bool {
+	listed := sc.firstListed.Load()
 	return listed == 0 || t.UnixNano() < listed
 }
 
@@ -31,130 +31,130 @@ func (r *Replica) firstListsAfter(t time.Time) bool {
 const eventLag = 250 * time.Millisecond
 
 // scanClosed checks the files that writers have closed. Other events have caused most of them to be read already.
-func (r *Replica) scanClosed() {
-	survey := r.root.Survey()
+func (sc *scanner) scanClosed() {
+	survey := sc.root.Survey()
 	defer survey.Close()
-	for _, path := range r.watcher.Closed() {
+	for _, path := range sc.watcher.Closed() {
 		info, err := survey.Lstat(path)
 		switch {
 		case err != nil || info.Kind != beneath.File: // events report these
-		case r.asFound(path, info):
-			r.readIfClosed(path)
-		case r.sessions.SendsNotices() && r.at(path).hashing == nil && !r.ignores(path, false):
-			r.rest(path, &hashState{info: info}, eventLag)
+		case sc.asFound(path, info):
+			sc.readIfClosed(path)
+		case sc.sessions.SendsNotices() && sc.at(path).hashing == nil && !sc.ignores(path, false):
+			sc.rest(path, &hashState{info: info}, eventLag)
 		default:
-			r.scanWritten(path)
+			sc.scanWritten(path)
 		}
 	}
 }
 
 // scanWritten scans a path that may have been written to. Coarse times do not show a write. The file is read like any
 // other change, unless it is damaged: a program that closes a file need not have written to it.
-func (r *Replica) scanWritten(path string) {
-	if r.tick.IsCoarse() {
-		defer r.evidence.Use(func(string) watcher.Change { return watcher.Content })()
+func (sc *scanner) scanWritten(path string) {
+	if sc.tick.IsCoarse() {
+		defer sc.evidence.Use(func(string) watcher.Change { return watcher.Content })()
 	}
-	rec := r.catalog.Record(path)
+	rec := sc.catalog.Record(path)
 	doubted := rec != nil && rec.Suspect
-	r.scanPath(path, doubted && !r.tick.IsCoarse())
+	sc.scanPath(path, doubted && !sc.tick.IsCoarse())
 }
 
 // beingRead reports whether a file is queued or being read, and unchanged since. With coarse times it returns false.
-func (r *Replica) beingRead(path string, info beneath.Info) bool {
-	h := r.at(path).hashing
-	return h != nil && h.info == info && !r.tick.IsCoarse()
+func (sc *scanner) beingRead(path string, info beneath.Info) bool {
+	h := sc.at(path).hashing
+	return h != nil && h.info == info && !sc.tick.IsCoarse()
 }
 
 // asFound reports whether a file is unchanged since it was found. It may still be being read, or wait to be published.
-func (r *Replica) asFound(path string, info beneath.Info) bool {
-	c, rec := r.at(path).change, r.catalog.Record(path)
+func (sc *scanner) asFound(path string, info beneath.Info) bool {
+	c, rec := sc.at(path).change, sc.catalog.Record(path)
 	var d index.Disk
 	switch {
-	case r.at(path).hashing != nil:
-		return r.beingRead(path, info)
+	case sc.at(path).hashing != nil:
+		return sc.beingRead(path, info)
 	case c != nil && c.attrs != nil:
 		d = c.disk
 	case c == nil && rec != nil && !rec.Behind:
 		d = rec.Disk()
 	}
-	return r.verdict(d, info, evidence.Evidence{Writes: evidence.SuspectedIf(r.tick.IsCoarse())}).SameContentAndMode()
+	return sc.verdict(d, info, evidence.Evidence{Writes: evidence.SuspectedIf(sc.tick.IsCoarse())}).SameContentAndMode()
 }
 
 // noteOpen notes whether somebody had a file open for writing when it was read.
-func (r *Replica) noteOpen(path string, open bool) {
-	r.paths.note(path, openForWriting, open)
-	if r.catalog.HasRules(path) {
-		r.refreshRules(dirOf(path))
+func (sc *scanner) noteOpen(path string, open bool) {
+	sc.paths.note(path, openForWriting, open)
+	if sc.catalog.HasRules(path) {
+		sc.refreshRules(dirOf(path))
 	}
 }
 
 // readIfClosed reads a file again if it was read while open for writing, and is closed now.
-func (r *Replica) readIfClosed(path string) {
-	if !r.at(path).is(openForWriting) || r.at(path).hashing != nil || r.busyWriting(path) {
+func (sc *scanner) readIfClosed(path string) {
+	if !sc.at(path).is(openForWriting) || sc.at(path).hashing != nil || sc.busyWriting(path) {
 		return // a file that is being read is checked afterwards
 	}
-	r.paths.unmark(path, openForWriting)
-	if info, err := r.root.Lstat(path); err == nil && info.Kind == beneath.File && !r.ignores(path, false) {
-		r.hash(path, info, false)
+	sc.paths.unmark(path, openForWriting)
+	if info, err := sc.root.Lstat(path); err == nil && info.Kind == beneath.File && !sc.ignores(path, false) {
+		sc.hash(path, info, false)
 	}
 }
 
 // readOnceMore schedules another read of a file that was read in the tick of a coarse clock in which it changed.
-func (r *Replica) readOnceMore(path string, d index.Disk) {
-	if !r.tick.IsCoarse() || !r.tick.ReadInTick(d) {
+func (sc *scanner) readOnceMore(path string, d index.Disk) {
+	if !sc.tick.IsCoarse() || !sc.tick.ReadInTick(d) {
 		return
 	}
-	r.reread.AfterTick(path, time.Unix(0, max(d.CTime, d.Checked)).Add(time.Duration(r.tick)))
+	sc.reread.AfterTick(path, time.Unix(0, max(d.CTime, d.Checked)).Add(time.Duration(sc.tick)))
 }
 
 // readAgain reads the files whose time has come: see package reread. Those of a tick wait until nothing else is to be
 // done. Those of a failed sync wait for the next commit: see readDoubted.
-func (r *Replica) readAgain(now time.Time) {
-	for path, due := range r.reread.Due() {
+func (sc *scanner) readAgain(now time.Time) {
+	for path, due := range sc.reread.Due() {
 		if wait := due.Sub(now); wait > 0 {
-			r.loop.WakeIn(wait)
+			sc.loop.WakeIn(wait)
 			continue
 		}
-		if r.busy(reconcile.Hashing | reconcile.Receiving) {
-			r.loop.WakeIn(quietTime)
+		if sc.backlog.busy(reconcile.Hashing | reconcile.Receiving) {
+			sc.loop.WakeIn(quietTime)
 			break
 		}
-		r.reread.Remove(path, reread.Tick)
-		if info, err := r.root.Lstat(path); err == nil && info.Kind == beneath.File && folder.SameDisk(r.catalog.CurrentDisk(path), info) {
-			r.hash(path, info, true)
+		sc.reread.Remove(path, reread.Tick)
+		if info, err := sc.root.Lstat(path); err == nil && info.Kind == beneath.File && folder.SameDisk(sc.catalog.CurrentDisk(path), info) {
+			sc.hash(path, info, true)
 		}
 	}
-	r.readUnsteady(now)
-	if r.catalog.Scanned() {
-		for _, path := range r.reread.Tend(now) {
-			r.markForReading(path)
+	sc.readUnsteady(now)
+	if sc.catalog.Scanned() {
+		for _, path := range sc.reread.Tend(now) {
+			sc.markForReading(path)
 		}
 	}
 }
 
 // readAheadOfBacklog has a file read now if it is queued since an unclean boot, because something depends on it.
-func (r *Replica) readAheadOfBacklog(path string) {
-	if r.reread.Has(path, reread.Boot) {
-		r.reread.Remove(path, reread.Boot)
-		r.catalog.CommitLater() // the position
-		r.markForReading(path)
+func (sc *scanner) readAheadOfBacklog(path string) {
+	if sc.reread.Has(path, reread.Boot) {
+		sc.reread.Remove(path, reread.Boot)
+		sc.catalog.CommitLater() // the position
+		sc.markForReading(path)
 	}
 }
 
 // markForReading has the scan read a synced file. Its record says so, and a restart does not skip it.
-func (r *Replica) markForReading(path string) {
-	if r.catalog.Record(path).HoldsSyncedFile() {
-		r.doubtContent(path)
-		r.markChanged(path)
-		r.markForComparison(path)
+func (sc *scanner) markForReading(path string) {
+	if sc.catalog.Record(path).HoldsSyncedFile() {
+		sc.doubtContent(path)
+		sc.markChanged(path)
+		sc.markForComparison(path)
 	}
 }
 
 // readAgainNow reads at once the covered files that readOnceMore has noted, for a caller that needs all changes.
-func (r *Replica) readAgainNow(covers func(path string) bool) {
-	for path := range r.reread.Due() {
-		if info, err := r.root.Lstat(path); err == nil && info.Kind == beneath.File && covers(path) {
-			r.hash(path, info, false)
+func (sc *scanner) readAgainNow(covers func(path string) bool) {
+	for path := range sc.reread.Due() {
+		if info, err := sc.root.Lstat(path); err == nil && info.Kind == beneath.File && covers(path) {
+			sc.hash(path, info, false)
 		}
 	}
 }
@@ -173,61 +173,61 @@ const (
 )
 
 // letRest lets a file rest that changed during a read of length took, if that was long. It reports whether it did.
-func (r *Replica) letRest(path string, h *hashState, took time.Duration) bool {
-	if took < shortRead || !r.busyWriting(path) {
+func (sc *scanner) letRest(path string, h *hashState, took time.Duration) bool {
+	if took < shortRead || !sc.busyWriting(path) {
 		return false
 	}
 	wait := min(restFor*took, longestRest)
-	now, err := r.root.Lstat(path)
+	now, err := sc.root.Lstat(path)
 	if err == nil && now.Size == h.restedSize {
 		wait = restFor * took << min(h.rests, maxDoublings)
 	}
-	r.rest(path, &hashState{info: h.info, rests: h.rests + 1, restedSize: now.Size, forPeers: true}, wait)
+	sc.rest(path, &hashState{info: h.info, rests: h.rests + 1, restedSize: now.Size, forPeers: true}, wait)
 	if h.rests+1 >= restsToReport {
-		r.problem(path, "it is written continuously, and changes while it is read", "no action is needed: it is sent as soon as it can be read completely")
+		sc.problem(path, "it is written continuously, and changes while it is read", "no action is needed: it is sent as soon as it can be read completely")
 	}
 	return true
 }
 
 // rest schedules another read of a file after wait. h becomes its state.
-func (r *Replica) rest(path string, h *hashState, wait time.Duration) {
+func (sc *scanner) rest(path string, h *hashState, wait time.Duration) {
 	h.until = time.Now().Add(wait)
-	r.paths.setHashing(path, h)
-	r.paths.mark(path, unsteady)
-	r.loop.WakeIn(wait)
+	sc.paths.setHashing(path, h)
+	sc.paths.mark(path, unsteady)
+	sc.loop.WakeIn(wait)
 }
 
 // endRest ends the rest of a file, so that it is read in this turn.
-func (r *Replica) endRest(path string) {
-	if h := r.at(path).hashing; h.resting() {
+func (sc *scanner) endRest(path string) {
+	if h := sc.at(path).hashing; h.resting() {
 		h.until, h.forPeers = time.Now(), false
-		r.loop.WakeIn(0)
+		sc.loop.WakeIn(0)
 	}
 }
 
 // readUnsteady reads the files again whose rest is over.
-func (r *Replica) readUnsteady(now time.Time) {
-	for path, p := range r.paths.with(unsteady) {
+func (sc *scanner) readUnsteady(now time.Time) {
+	for path, p := range sc.paths.with(unsteady) {
 		h := p.hashing
 		if h.until.After(now) {
-			r.loop.WakeIn(h.until.Sub(now))
+			sc.loop.WakeIn(h.until.Sub(now))
 			continue
 		}
-		if h.forPeers && !r.sessions.HasReceiver() && r.busyWriting(path) {
+		if h.forPeers && !sc.sessions.HasReceiver() && sc.busyWriting(path) {
 			continue
 		}
-		r.dropHashing(path)
-		r.hash(path, h.info, false)
-		again := r.at(path).hashing
+		sc.dropHashing(path)
+		sc.hash(path, h.info, false)
+		again := sc.at(path).hashing
 		again.rests, again.restedSize = h.rests, h.restedSize
 	}
 }
 
 // dropHashing forgets that a file is read, or rests. Versions that have waited for that go on.
-func (r *Replica) dropHashing(path string) {
-	r.paths.setHashing(path, nil)
-	r.paths.unmark(path, unsteady)
-	r.resume(path)
+func (sc *scanner) dropHashing(path string) {
+	sc.paths.setHashing(path, nil)
+	sc.paths.unmark(path, unsteady)
+	sc.resume(path)
 }
 
 // resting reports whether a file is left alone for a time.
@@ -235,16 +235,16 @@ func (h *hashState) resting() bool { return h != nil && !h.until.IsZero() }
 
 // retryBlocked reads again what could not be read, because no event reports that a writer or a read error has gone. It
 // is called every markerInterval. The pauses for a file or directory double, because reading it may take long.
-func (r *Replica) retryBlocked(now time.Time) {
-	for _, path := range r.paths.sorted(troubled) {
-		r.reviewClash(path)
-		if r.at(path).is(badRules) {
-			r.refreshRules(dirOf(path))
-		} else if r.inUse(path) && !r.at(path).is(inbound) { // a peer's version has its own retries
-			r.markForScan(path)
-		} else if r.unreadable(path) {
-			if n := now.Sub(r.problems.First(path).Since) / markerInterval; n > 0 && n&(n-1) == 0 {
-				r.markForComparison(path)
+func (sc *scanner) retryBlocked(now time.Time) {
+	for _, path := range sc.paths.sorted(troubled) {
+		sc.reviewClash(path)
+		if sc.at(path).is(badRules) {
+			sc.refreshRules(dirOf(path))
+		} else if sc.inUse(path) && !sc.at(path).is(inbound) { // a peer's version has its own retries
+			sc.markForScan(path)
+		} else if sc.unreadable(path) {
+			if n := now.Sub(sc.problems.First(path).Since) / markerInterval; n > 0 && n&(n-1) == 0 {
+				sc.markForComparison(path)
 			}
 		}
 	}

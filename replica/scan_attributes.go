@@ -11,23 +11,23 @@ import (
 // attributesDiffer reports whether an otherwise unchanged path has other attributes than its record. It updates attrs
 // and disk, which begin as the synced and the recorded values. Attributes that this user may not read count as
 // unchanged.
-func (r *Replica) attributesDiffer(path string, info beneath.Info, event bool, attrs *merkle.Attributes, disk *index.Disk) bool {
-	if !r.completeEvidence(evidence.Evidence{Event: event}).AttributesStale(*disk, info) {
+func (sc *scanner) attributesDiffer(path string, info beneath.Info, event bool, attrs *merkle.Attributes, disk *index.Disk) bool {
+	if !sc.completeEvidence(evidence.Evidence{Event: event}).AttributesStale(*disk, info) {
 		return false
 	}
-	a, err := r.folder.AttributesAt(path)
+	a, err := sc.folder.AttributesAt(path)
 	if err != nil {
-		r.log.Debug("attributes cannot be read", "path", path, "cause", err)
+		sc.log.Debug("attributes cannot be read", "path", path, "cause", err)
 		// an entry without an owner would match any owner
-		attrs.Owner, disk.Owner = r.folder.OwnerName(info), r.folder.OwnerOnDisk(info)
-		if mine := r.tree.Get(path); mine.Live() && mine.Kind == attrs.Kind {
+		attrs.Owner, disk.Owner = sc.folder.OwnerName(info), sc.folder.OwnerOnDisk(info)
+		if mine := sc.tree.Get(path); mine.Live() && mine.Kind == attrs.Kind {
 			attrs.Xattrs, attrs.Owner = mine.Xattrs, mine.Owner
-			*disk = folder.WithAttributes(*disk, r.catalog.CurrentDisk(path))
+			*disk = folder.WithAttributes(*disk, sc.catalog.CurrentDisk(path))
 		}
 		return false
 	}
 	before := *disk
-	r.reportLargeXattrs(path, a.Over)
+	sc.reportLargeXattrs(path, a.Over)
 	a.On(disk)
 	attrs.Xattrs, attrs.Owner = a.Xattrs, a.Name
 	return disk.XattrHash != before.XattrHash || disk.Owner != before.Owner
@@ -35,22 +35,22 @@ func (r *Replica) attributesDiffer(path string, info beneath.Info, event bool, a
 
 // noteScanned notes that path was found as recorded. It saves the record after a scan, or the next start would read the
 // attributes again. It also saves a file's new ctime, or the next start would read the content again.
-func (r *Replica) noteScanned(path string, disk index.Disk, scan bool) {
-	rec := r.catalog.Record(path)
+func (sc *scanner) noteScanned(path string, disk index.Disk, scan bool) {
+	rec := sc.catalog.Record(path)
 	if rec == nil || rec.Looked == disk.Looked && rec.CTime == disk.CTime {
 		return
 	}
 	write := scan || rec.CTime != disk.CTime && rec.Kind != merkle.Dir
 	rec.Looked, rec.CTime = disk.Looked, disk.CTime
 	if write {
-		r.catalog.MarkDirty(path)
-		r.catalog.CommitLater()
+		sc.catalog.MarkDirty(path)
+		sc.catalog.CommitLater()
 	}
 }
 
 // attributesAsRecorded reports whether the attributes at path are as recorded, mode and times aside.
-func (r *Replica) attributesAsRecorded(path string, info beneath.Info) bool {
-	disk := r.catalog.CurrentDisk(path)
+func (sc *scanner) attributesAsRecorded(path string, info beneath.Info) bool {
+	disk := sc.catalog.CurrentDisk(path)
 	var attrs merkle.Attributes
-	return disk.Kind == 0 || !r.attributesDiffer(path, info, false, &attrs, &disk)
+	return disk.Kind == 0 || !sc.attributesDiffer(path, info, false, &attrs, &disk)
 }

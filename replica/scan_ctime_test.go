@@ -16,9 +16,11 @@ import (
 func (n *node) comparedAll() {
 	n.t.Helper()
 	settled(n.t, n)
-	n.inLoop(func(r *Replica) { r.startScan("", false) })
+	n.inLoop(func(r *Replica) { r.scanner.startScan("", false) })
 	until(n.t, n.name+" has compared its folder", func() (done bool) {
-		n.inLoop(func(r *Replica) { done = r.scans == 0 && len(r.rescan) == 0 && r.paths.count(beingRead) == 0 })
+		n.inLoop(func(r *Replica) {
+			done = r.scanner.scans == 0 && len(r.scanner.rescan) == 0 && r.paths.count(beingRead) == 0
+		})
 		return done
 	})
 	settled(n.t, n)
@@ -67,8 +69,8 @@ func TestDateIsPutBackWhileRead(t *testing.T) {
 	n.start()
 	settled(t, n)
 	told := func(r *Replica, c watcher.Change) {
-		defer r.evidence.Use(func(string) watcher.Change { return c })()
-		r.scanPath("f", false)
+		defer r.scanner.evidence.Use(func(string) watcher.Change { return c })()
+		r.scanner.scanPath("f", false)
 	}
 	n.inLoop(func(r *Replica) {
 		writeFile(t, n.path("f"), "new")
@@ -165,12 +167,12 @@ func TestFleetingNameOfAnother(t *testing.T) {
 	gone := watcher.Batch{Paths: []string{"other"}, Changes: map[string]watcher.Change{"other": watcher.Shared}}
 	var unknown bool
 	a.inLoop(func(r *Replica) {
-		r.evidence = evidence.Tracker{}
+		r.scanner.evidence = evidence.Tracker{}
 		if err := os.Remove(a.path("other")); err != nil {
 			t.Error(err)
 		}
-		r.observe(gone)
-		unknown = !r.evidence.Covers(0)
+		r.scanner.observe(gone)
+		unknown = !r.scanner.evidence.Covers(0)
 	})
 	if !unknown {
 		t.Error("events are believed for files that may have been written to by that name")

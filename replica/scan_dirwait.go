@@ -6,13 +6,13 @@ import "resonate/merkle"
 // read of the small files below it, but not for more than maxStaged of them: a large tree is published in parts.
 
 // waitsForReading makes the changes of new directories above a file wait until the file is read. It returns them.
-func (r *Replica) waitsForReading(path string, size int64) (waiting []*change) {
+func (sc *scanner) waitsForReading(path string, size int64) (waiting []*change) {
 	if size > maxStagedFile {
 		return nil
 	}
 	for dir := dirOf(path); dir != ""; dir = dirOf(dir) {
-		c := r.at(dir).change
-		if c == nil || c.attrs == nil || c.attrs.Kind != merkle.Dir || r.tree.Get(dir).Live() {
+		c := sc.at(dir).change
+		if c == nil || c.attrs == nil || c.attrs.Kind != merkle.Dir || sc.tree.Get(dir).Live() {
 			break
 		}
 		c.reading++

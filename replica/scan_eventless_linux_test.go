@@ -87,8 +87,8 @@ func TestReportedReadsWhatWasOpen(t *testing.T) {
 	a.comparedAll()
 	read := a.filesRead()
 	a.inLoop(func(r *Replica) {
-		r.noteOpen("f", true)
-		r.observe(watcher.Batch{Paths: []string{"f"}})
+		r.scanner.noteOpen("f", true)
+		r.scanner.observe(watcher.Batch{Paths: []string{"f"}})
 	})
 	until(t, "it is read again", func() bool { return a.filesRead() > read })
 }

@@ -12,98 +12,98 @@ import (
 )
 
 // foundFile compares a file with the latest that is known of it, and has it read unless its content is the same.
-func (r *Replica) foundFile(path string, info beneath.Info, scan bool) {
-	p := r.at(path)
+func (sc *scanner) foundFile(path string, info beneath.Info, scan bool) {
+	p := sc.at(path)
 	if h := p.held; h.staysHeld() && h.attrs != nil {
-		if r.verdict(h.disk, info, evidence.Evidence{Writes: evidence.SuspectedIf(!scan), Event: !scan}) == evidence.Same {
+		if sc.verdict(h.disk, info, evidence.Evidence{Writes: evidence.SuspectedIf(!scan), Event: !scan}) == evidence.Same {
 			return
 		}
 	}
-	if scan && r.beingRead(path, info) {
+	if scan && sc.beingRead(path, info) {
 		return
 	}
-	disk := r.catalog.LastDisk(path)
-	v := r.verdict(disk, info, evidence.Evidence{Writes: r.evidence.WritesAt(path, disk.CTime, scan), Unwatched: !r.catalog.Scanned()})
+	disk := sc.catalog.LastDisk(path)
+	v := sc.verdict(disk, info, evidence.Evidence{Writes: sc.evidence.WritesAt(path, disk.CTime, scan), Unwatched: !sc.catalog.Scanned()})
 	unrecorded := p.hashing != nil || p.change != nil && !p.change.keepBlocks // a read is newer than the record
-	if !v.SameContent() || unrecorded || r.reread.Has(path, reread.Tick) && !r.evidence.InUse() {
-		r.hash(path, info, scan)
+	if !v.SameContent() || unrecorded || sc.reread.Has(path, reread.Tick) && !sc.evidence.InUse() {
+		sc.hash(path, info, scan)
 		return
 	}
 	disk.CTime = info.CTime // the time of reading stays: a write event may still be on its way
 	var attrs merkle.Attributes
-	e := r.tree.Get(path)
+	e := sc.tree.Get(path)
 	if e.Live() {
 		attrs = e.Attributes
 	}
-	differ := r.attributesDiffer(path, info, !scan, &attrs, &disk)
+	differ := sc.attributesDiffer(path, info, !scan, &attrs, &disk)
 	newLink := info.Links > 1 && e.Live() && e.Link.IsZero()
 	switch {
 	case !differ && v != evidence.OtherMode && !newLink:
-		r.noteScanned(path, disk, scan)
-		r.unchanged(path)
+		sc.noteScanned(path, disk, scan)
+		sc.unchanged(path)
 	case !e.Live() || e.Kind != merkle.File:
-		r.hash(path, info, scan)
-	case r.modeChanged(path, info):
-		r.scanPath(path, scan)
+		sc.hash(path, info, scan)
+	case sc.modeChanged(path, info):
+		sc.scanPath(path, scan)
 	default:
 		attrs.Mode, disk.Mode = info.Mode, info.Mode
-		r.changed(&change{path: path, attrs: &attrs, disk: disk, ctime: info.CTime, scan: scan, keepBlocks: true, links: info.Links})
+		sc.changed(&change{path: path, attrs: &attrs, disk: disk, ctime: info.CTime, scan: scan, keepBlocks: true, links: info.Links})
 	}
 }
 
 // foundSimple handles what has no content to be read: directories and symlinks.
-func (r *Replica) foundSimple(path string, attrs merkle.Attributes, info beneath.Info, scan bool) {
-	rec := r.catalog.Record(path)
+func (sc *scanner) foundSimple(path string, attrs merkle.Attributes, info beneath.Info, scan bool) {
+	rec := sc.catalog.Record(path)
 	disk := folder.DiskOf(info)
 	same := rec != nil && folder.SameDisk(rec.Disk(), info)
-	if e := r.tree.Get(path); same && attrs.Kind == merkle.Symlink && e.Live() {
+	if e := sc.tree.Get(path); same && attrs.Kind == merkle.Symlink && e.Live() {
 		same = e.Target == attrs.Target
 	}
 	if same {
 		disk = rec.Disk()
 		disk.CTime = info.CTime
 	}
-	differ := r.attributesDiffer(path, info, !scan, &attrs, &disk)
+	differ := sc.attributesDiffer(path, info, !scan, &attrs, &disk)
 	switch {
 	case same && !differ:
-		r.noteScanned(path, disk, scan)
-		r.unchanged(path)
+		sc.noteScanned(path, disk, scan)
+		sc.unchanged(path)
 		return
 	case rec != nil && attrs.Kind == merkle.Dir && rec.Disk().Kind == merkle.Dir && rec.Disk().Mode == info.Mode &&
 		disk.XattrHash == rec.Disk().XattrHash && disk.Owner == rec.Disk().Owner:
 		disk.Refused = rec.Disk().Refused
-		r.setDisk(path, disk, nil) // a new directory of the same name: its contents are scanned separately
-		r.unchanged(path)
+		sc.setDisk(path, disk, nil) // a new directory of the same name: its contents are scanned separately
+		sc.unchanged(path)
 		return
 	}
-	if r.modeChanged(path, info) {
-		r.scanPath(path, scan)
+	if sc.modeChanged(path, info) {
+		sc.scanPath(path, scan)
 		return
 	}
-	r.changed(&change{path: path, attrs: &attrs, disk: disk, scan: scan})
+	sc.changed(&change{path: path, attrs: &attrs, disk: disk, scan: scan})
 }
 
 // modeChanged reports whether the mode has changed since info. Attributes read since, such as an ACL, depend on it.
-func (r *Replica) modeChanged(path string, info beneath.Info) bool {
-	now, err := r.root.Lstat(path)
+func (sc *scanner) modeChanged(path string, info beneath.Info) bool {
+	now, err := sc.root.Lstat(path)
 	return err == nil && now.Mode != info.Mode
 }
 
 // unchanged notes that path matches its record, and drops any pending change.
-func (r *Replica) unchanged(path string) {
-	r.paths.setChange(path, nil)
-	r.acquit(path)
-	r.dropHold(path)
-	unlisted := r.unreadable(path) && r.catalog.CurrentDisk(path).Kind == merkle.Dir // only a listing ends that problem
-	if !r.at(path).is(leftBehind) && !unlisted {
-		r.problem(path, "", "")
+func (sc *scanner) unchanged(path string) {
+	sc.paths.setChange(path, nil)
+	sc.acquit(path)
+	sc.dropHold(path)
+	unlisted := sc.unreadable(path) && sc.catalog.CurrentDisk(path).Kind == merkle.Dir // only a listing ends that problem
+	if !sc.at(path).is(leftBehind) && !unlisted {
+		sc.problem(path, "", "")
 	}
-	r.resume(path)
+	sc.resume(path)
 }
 
 // isAsFound reports whether a path is still as it was found. A deleted directory raises only one event, which does not
 // lead to the new files in it that are not published yet.
-func (r *Replica) isAsFound(c *change, lost lostDirs, survey *beneath.Survey) bool {
+func (sc *scanner) isAsFound(c *change, lost lostDirs, survey *beneath.Survey) bool {
 	if c.attrs == nil && lost.above(c.path) != "" {
 		return true
 	}
@@ -113,10 +113,10 @@ func (r *Replica) isAsFound(c *change, lost lostDirs, survey *beneath.Survey) bo
 		return true
 	case c.attrs == nil:
 		// Special files and ignored paths are not synced.
-		return folder.Absent(err) || err == nil && (folder.KindOf(info.Kind) == 0 || r.ignores(c.path, info.Kind == beneath.Dir))
+		return folder.Absent(err) || err == nil && (folder.KindOf(info.Kind) == 0 || sc.ignores(c.path, info.Kind == beneath.Dir))
 	}
 	// A peer's version of another name of the file may have changed its attributes.
 	found := c.disk
 	found.CTime = cmp.Or(c.ctime, info.CTime)
-	return err == nil && r.verdict(found, info, evidence.Evidence{}).SameContentAndMode()
+	return err == nil && sc.verdict(found, info, evidence.Evidence{}).SameContentAndMode()
 }

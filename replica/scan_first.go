@@ -6,33 +6,33 @@ import (
 )
 
 // markEarly marks a change as early if the review has to see it.
-func (r *Replica) markEarly(c *change) {
-	if !r.review.Open() || c.cause != reconcile.Edited {
+func (sc *scanner) markEarly(c *change) {
+	if !sc.review.Open() || c.cause != reconcile.Edited {
 		return
 	}
-	replaces := c.attrs == nil || r.isDestructive(c) || !r.tree.Get(c.path).Live() && firstscan.Overrides(c.path)
+	replaces := c.attrs == nil || sc.isDestructive(c) || !sc.tree.Get(c.path).Live() && firstscan.Overrides(c.path)
 	// An event of a directory reveals its missing files, and a peer's version a changed one, before the scan does.
-	beforeStart := c.scan || c.attrs != nil && r.predatesStart(c.disk.CTime) || !r.catalog.Scanned() && (c.attrs == nil || r.unclean)
-	if c.early = c.early || replaces && (beforeStart || r.review.MayHoldUnit(c.path)); c.early {
-		r.review.NoteChange(c.path)
+	beforeStart := c.scan || c.attrs != nil && sc.predatesStart(c.disk.CTime) || !sc.catalog.Scanned() && (c.attrs == nil || sc.unclean)
+	if c.early = c.early || replaces && (beforeStart || sc.review.MayHoldUnit(c.path)); c.early {
+		sc.review.NoteChange(c.path)
 	}
 }
 
-func (r *Replica) predatesStart(ctime int64) bool { return ctime < r.started.UnixNano() }
+func (sc *scanner) predatesStart(ctime int64) bool { return ctime < sc.started.UnixNano() }
 
 // firstScanListed is called when the first scan has listed the whole folder.
-func (r *Replica) firstScanListed() {
-	for _, path := range r.paths.sorted(onHoldBefore) { // the scan skips a path that is as recorded, or is unknown and gone
-		if !r.at(path).is(beingRead) {
-			r.scanPath(path, true)
+func (sc *scanner) firstScanListed() {
+	for _, path := range sc.paths.sorted(onHoldBefore) { // the scan skips a path that is as recorded, or is unknown and gone
+		if !sc.at(path).is(beingRead) {
+			sc.scanPath(path, true)
 		}
 	}
-	r.reviewUnread()
+	sc.reviewUnread()
 }
 
 // reviewUnread makes the review wait for the files that are being read.
-func (r *Replica) reviewUnread() {
-	for path := range r.paths.with(beingRead) {
-		r.review.NoteUnread(path)
+func (sc *scanner) reviewUnread() {
+	for path := range sc.paths.with(beingRead) {
+		sc.review.NoteUnread(path)
 	}
 }

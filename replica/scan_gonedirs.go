@@ -67,43 +67,43 @@ func (g *goneDirs) covers(path string) bool {
 func (g *goneDirs) nowAbove(path string) *goneDir { return renames.Innermost(g.byNewName, dirOf(path)) }
 
 // mayStayWhole reports whether nothing needs to know of each path in a missing directory.
-func (r *Replica) mayStayWhole(dir string) bool {
+func (sc *scanner) mayStayWhole(dir string) bool {
 	u, _ := unit.InRepository(dir + "/")
 	switch {
-	case r.paths.count(onHold)+r.paths.count(onHoldBefore) > 0, u.Kind == unit.Git: // a hold spreads from file to file
+	case sc.paths.count(onHold)+sc.paths.count(onHoldBefore) > 0, u.Kind == unit.Git: // a hold spreads from file to file
 		return false
-	case r.own.Overlaps(dir), r.permits.LastState() == reconcile.LocksCutOff:
+	case sc.own.Overlaps(dir), sc.permits.LastState() == reconcile.LocksCutOff:
 		return false
 	}
-	return !r.catalog.IgnoresKnown(dir) && r.allows(missWhole, dir)
+	return !sc.catalog.IgnoresKnown(dir) && sc.allows(missWhole, dir)
 }
 
 // dirMissing notes that a directory is gone, and leaves its contents as they are recorded.
-func (r *Replica) dirMissing(dir string, scan bool) *goneDir {
-	d := r.goneDirs.byPath[dir]
+func (sc *scanner) dirMissing(dir string, scan bool) *goneDir {
+	d := sc.goneDirs.byPath[dir]
 	if d == nil {
 		d = &goneDir{finding: finding{path: dir, scan: scan}}
-		r.goneDirs.add(d)
+		sc.goneDirs.add(d)
 	}
 	d.scan = d.scan && scan
-	r.missing(dir, scan)
+	sc.missing(dir, scan)
 	return d
 }
 
 // observeMovedTree handles the old name of a large directory, whose contents the watcher does not report.
-func (r *Replica) observeMovedTree(m watcher.Rename) {
-	r.evidence.MissingBelow(m.To)
-	if _, err := r.root.Lstat(m.From); r.isAbsent(m.From, err) && r.catalog.CurrentDisk(m.From).Kind == merkle.Dir {
-		r.dirMissing(m.From, false).unreported = m.To
+func (sc *scanner) observeMovedTree(m watcher.Rename) {
+	sc.evidence.MissingBelow(m.To)
+	if _, err := sc.root.Lstat(m.From); sc.isAbsent(m.From, err) && sc.catalog.CurrentDisk(m.From).Kind == merkle.Dir {
+		sc.dirMissing(m.From, false).unreported = m.To
 	} else {
-		r.startScan(m.To, false)
+		sc.startScan(m.To, false)
 	}
 }
 
 // carrierOf returns the missing directory that has taken along what was found at a path, or nil.
-func (r *Replica) carrierOf(path string, info beneath.Info) *goneDir {
-	d := r.goneDirs.nowAbove(path)
-	if d == nil || r.catalog.CurrentDisk(d.path+path[len(d.newName):]).Inode != info.Inode {
+func (sc *scanner) carrierOf(path string, info beneath.Info) *goneDir {
+	d := sc.goneDirs.nowAbove(path)
+	if d == nil || sc.catalog.CurrentDisk(d.path+path[len(d.newName):]).Inode != info.Inode {
 		return nil
 	}
 	return d
@@ -111,49 +111,49 @@ func (r *Replica) carrierOf(path string, info beneath.Info) *goneDir {
 
 // postponeListing keeps a listing from the new name of d for later. It examines the entries that d has not taken along:
 // they may be the new names of other missing paths.
-func (r *Replica) postponeListing(d *goneDir, l listing, examine func(statResult)) {
+func (sc *scanner) postponeListing(d *goneDir, l listing, examine func(statResult)) {
 	l.unwatched = true
 	d.listings = append(d.listings, l)
 	for _, e := range l.entries {
-		if path := merkle.Join(l.dir, e.Name); e.Err == nil && r.carrierOf(path, e.Info) == nil && r.hasLeft(e.Info.Inode) {
+		if path := merkle.Join(l.dir, e.Name); e.Err == nil && sc.carrierOf(path, e.Info) == nil && sc.hasLeft(e.Info.Inode) {
 			examine(statResult{path, e.Info})
 		}
 	}
 }
 
 // expandHolder expands the missing directory below which an inode is recorded, if there is one.
-func (r *Replica) expandHolder(inode uint64) {
-	g := &r.goneDirs
+func (sc *scanner) expandHolder(inode uint64) {
+	g := &sc.goneDirs
 	for _, d := range g.unindexed {
-		for path := range r.tree.PathsBelow(d.path) {
-			if recorded := r.catalog.CurrentDisk(path); recorded.Kind != 0 {
+		for path := range sc.tree.PathsBelow(d.path) {
+			if recorded := sc.catalog.CurrentDisk(path); recorded.Kind != 0 {
 				g.holders[recorded.Inode] = d
 			}
 		}
 	}
 	g.unindexed = nil
-	r.expand(g.holders[inode])
+	sc.expand(g.holders[inode])
 }
 
 // expandDecided expands the missing directories that wait for no move. It reports whether there were any.
-func (r *Replica) expandDecided() bool {
-	return r.expandAll(func(d *goneDir) bool {
-		if !r.foundGone(d.path) || !r.mayStayWhole(d.path) {
+func (sc *scanner) expandDecided() bool {
+	return sc.expandAll(func(d *goneDir) bool {
+		if !sc.paths.foundGone(d.path) || !sc.mayStayWhole(d.path) {
 			return true
 		}
 		if d.newName == "" {
-			return !r.awaitsScan(r.at(d.path).change)
+			return !sc.awaitsScan(sc.at(d.path).change)
 		}
-		p := r.renames.PairTo(d.newName)
+		p := sc.renames.PairTo(d.newName)
 		return !p.MayMove() || p.From != d.path
 	})
 }
 
 // expandAll expands the chosen missing directories, and reports whether there were any.
-func (r *Replica) expandAll(chosen func(*goneDir) bool) (expanded bool) {
-	for _, path := range slices.Sorted(maps.Keys(r.goneDirs.byPath)) {
-		if d := r.goneDirs.byPath[path]; d != nil && chosen(d) {
-			r.expand(d)
+func (sc *scanner) expandAll(chosen func(*goneDir) bool) (expanded bool) {
+	for _, path := range slices.Sorted(maps.Keys(sc.goneDirs.byPath)) {
+		if d := sc.goneDirs.byPath[path]; d != nil && chosen(d) {
+			sc.expand(d)
 			expanded = true
 		}
 	}
@@ -162,37 +162,37 @@ func (r *Replica) expandAll(chosen func(*goneDir) bool) (expanded bool) {
 
 // expand finds all that is still recorded below d missing, and examines what was found below its new name. After a move
 // nothing is recorded there. d may be nil, or expanded already.
-func (r *Replica) expand(d *goneDir) {
-	if d == nil || r.goneDirs.byPath[d.path] != d {
+func (sc *scanner) expand(d *goneDir) {
+	if d == nil || sc.goneDirs.byPath[d.path] != d {
 		return
 	}
-	r.goneDirs.remove(d)
-	defer r.evidence.UseScan(true)()
-	moved := !r.tree.HasLive(d.path) && !r.foundGone(d.path)
+	sc.goneDirs.remove(d)
+	defer sc.evidence.UseScan(true)()
+	moved := !sc.tree.HasLive(d.path) && !sc.paths.foundGone(d.path)
 	if !moved && d.unreported != "" { // the deletions wait for this scan, as after lost events
-		r.scanUnreported(d.unreported)
+		sc.scanUnreported(d.unreported)
 	}
-	switch _, err := r.root.Lstat(d.path); {
-	case !r.isAbsent(d.path, err):
-		r.markForScan(d.path)
+	switch _, err := sc.root.Lstat(d.path); {
+	case !sc.isAbsent(d.path, err):
+		sc.markForScan(d.path)
 	case moved:
-		for dir := range r.tree.Parents(d.path) {
-			if r.tree.Kind(merkle.Join(dir, ignore.Name)) != 0 || r.ruleFiles.IncludesGit(dir) {
-				r.refreshRules(dir)
+		for dir := range sc.tree.Parents(d.path) {
+			if sc.tree.Kind(merkle.Join(dir, ignore.Name)) != 0 || sc.ruleFiles.IncludesGit(dir) {
+				sc.refreshRules(dir)
 			}
 		}
-		r.forgetRules(d.path)
+		sc.forgetRules(d.path)
 	default:
-		r.missingWithAll(d.path, d.scan || d.unreported != "")
+		sc.missingWithAll(d.path, d.scan || d.unreported != "")
 	}
 	var differing []statResult
 	for _, l := range d.listings { // what is missing comes first
-		r.compare(l, func(s statResult) { differing = append(differing, s) })
+		sc.compare(l, func(s statResult) { differing = append(differing, s) })
 	}
 	for _, s := range differing {
-		r.scanPath(s.path, true)
+		sc.scanPath(s.path, true)
 	}
 	for _, f := range d.findings {
-		r.scanFinding(f)
+		sc.scanFinding(f)
 	}
 }

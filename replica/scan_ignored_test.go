@@ -102,7 +102,7 @@ func TestRulesGoLast(t *testing.T) {
 			in := &incoming{path: "d/" + rule, theirs: &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}}, came: now.Add(-row.told)}
 			r.paths.setIncoming(in.path, []*incoming{in})
 			defer r.paths.setIncoming(in.path, nil)
-			if got := r.next(in.path, now).For == reconcile.ForRules; got != row.waits {
+			if got := r.planner.next(in.path, now).For == reconcile.ForRules; got != row.waits {
 				t.Errorf("told %v ago, last change %v ago: waits %t, want %t", row.told, row.changed, got, row.waits)
 			}
 		})

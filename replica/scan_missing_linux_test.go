@@ -20,7 +20,7 @@ func TestRenamedTreeIsNotReadAgain(t *testing.T) {
 		for path := range files {
 			r.catalog.Record(path).Checked += int64(r.tick) // as if it had been read long after its last write
 		}
-		before = r.readers.FilesRead()
+		before = r.scanner.readers.FilesRead()
 		n.tryRename("d", "e")
 		for _, name := range []string{"0", "1"} {
 			n.write("e/"+name, "new")
@@ -29,8 +29,8 @@ func TestRenamedTreeIsNotReadAgain(t *testing.T) {
 			recorded.CTime-- // the clock may not have advanced
 		}
 		n.tryRename("e/1", "alone")
-		r.scanPath("d", false)
-		r.scanPath("alone", false)
+		r.scanner.scanPath("d", false)
+		r.scanner.scanPath("alone", false)
 	})
 	for _, path := range []string{"e/0", "alone"} {
 		until(t, "the edit of "+path+" is published", func() bool {
@@ -40,7 +40,7 @@ func TestRenamedTreeIsNotReadAgain(t *testing.T) {
 	}
 	settled(t, n)
 	n.inLoop(func(r *Replica) {
-		if read := r.readers.FilesRead() - before; read > largeTree/8 {
+		if read := r.scanner.readers.FilesRead() - before; read > largeTree/8 {
 			t.Errorf("%d files were read, of which 2 have changed", read)
 		}
 	})

@@ -27,106 +27,106 @@ type finding struct {
 	most watcher.Change // that events have shown; 0: neither an event nor a listing has led to it
 }
 
-func (r *Replica) findingAt(path string, scan bool) finding {
+func (sc *scanner) findingAt(path string, scan bool) finding {
 	f := finding{path: path, scan: scan}
-	if r.evidence.InUse() {
-		f.most = r.evidence.MostAt(path)
+	if sc.evidence.InUse() {
+		f.most = sc.evidence.MostAt(path)
 	}
 	return f
 }
 
 // scanFinding scans the path of a finding.
-func (r *Replica) scanFinding(f finding) {
+func (sc *scanner) scanFinding(f finding) {
 	if f.most != 0 {
-		defer r.evidence.Use(func(string) watcher.Change { return f.most })()
+		defer sc.evidence.Use(func(string) watcher.Change { return f.most })()
 	}
-	r.scanPath(f.path, f.scan)
+	sc.scanPath(f.path, f.scan)
 }
 
 // noteMissing notes that a recorded path is gone. Its inode may turn up elsewhere.
-func (r *Replica) noteMissing(path string) {
-	rec := r.catalog.Record(path)
-	r.renames.Left(path, rec.Disk(), false)
-	r.metadata.Left(path, time.Now())
-	if r.paths.count(shelvedName) > 0 {
-		r.shelf.Reserve(path, time.Now().Add(metadata.SaveTime))
+func (sc *scanner) noteMissing(path string) {
+	rec := sc.catalog.Record(path)
+	sc.renames.Left(path, rec.Disk(), false)
+	sc.metadata.Left(path, time.Now())
+	if sc.paths.count(shelvedName) > 0 {
+		sc.shelf.Reserve(path, time.Now().Add(metadata.SaveTime))
 	}
 	// The first scan goes by ctimes, which the move of a directory leaves as they are.
-	if r.catalog.Scanned() && r.evidence.MostAt(path) >= watcher.Content && rec.Kind == merkle.File {
+	if sc.catalog.Scanned() && sc.evidence.MostAt(path) >= watcher.Content && rec.Kind == merkle.File {
 		rec.Doubt(catalog.Written)
 	}
 }
 
 // noteReplaced notes that what is recorded at a path has made way for info, if it has. It may turn up elsewhere.
-func (r *Replica) noteReplaced(path string, info beneath.Info) {
-	switch recorded := r.catalog.LastDisk(path); {
+func (sc *scanner) noteReplaced(path string, info beneath.Info) {
+	switch recorded := sc.catalog.LastDisk(path); {
 	case recorded.Inode == info.Inode:
 	case recorded.Kind == merkle.File, recorded.Kind == merkle.Symlink:
-		r.renames.Left(path, recorded, true)
-		r.metadata.Left(path, time.Now())
-	case r.replacesDir(path, info):
-		r.renames.Left(path, recorded, true)
+		sc.renames.Left(path, recorded, true)
+		sc.metadata.Left(path, time.Now())
+	case sc.replacesDir(path, info):
+		sc.renames.Left(path, recorded, true)
 	}
 }
 
 // replacesDir reports whether info is in the place of a recorded directory whose move could still be published.
-func (r *Replica) replacesDir(path string, info beneath.Info) bool {
-	recorded := r.catalog.CurrentDisk(path)
+func (sc *scanner) replacesDir(path string, info beneath.Info) bool {
+	recorded := sc.catalog.CurrentDisk(path)
 	replaced := folder.KindOf(info.Kind) != 0 && recorded.Kind == merkle.Dir && recorded.Inode != info.Inode
-	return replaced && r.folder.Volume.StableIDs() && r.tree.HasLive(path) && r.allows(moveFromUsedName, path)
+	return replaced && sc.folder.Volume.StableIDs() && sc.tree.HasLive(path) && sc.allows(moveFromUsedName, path)
 }
 
 // savedOver reports whether the last event of a known path is that a program gave its name to a file, as editors do.
 // The recorded file had left by then, so no later event can show where it went. This spares a save the wait for more
 // events. The event must not be that of this node's own swap, of which a coarse clock keeps no note.
-func (r *Replica) savedOver(path string, b watcher.Batch) bool {
-	return r.replacedByProgram(path, b) && !r.tick.IsCoarse()
+func (sc *scanner) savedOver(path string, b watcher.Batch) bool {
+	return sc.replacedByProgram(path, b) && !sc.tick.IsCoarse()
 }
 
 // replacedByProgram reports whether the last event of a known path gave its name to a file that this node does not
 // remember putting there.
-func (r *Replica) replacedByProgram(path string, b watcher.Batch) bool {
-	return b.Created(path) && r.catalog.Record(path) != nil && !r.ownWrites.Remembers(path)
+func (sc *scanner) replacedByProgram(path string, b watcher.Batch) bool {
+	return b.Created(path) && sc.catalog.Record(path) != nil && !sc.ownWrites.Remembers(path)
 }
 
 // hasLeft reports whether an inode has left its recorded path. If it was in a missing directory, it has not simply gone
 // with that, which is therefore expanded.
-func (r *Replica) hasLeft(inode uint64) bool {
-	if !r.renames.HasLeft(inode) {
-		r.expandHolder(inode)
+func (sc *scanner) hasLeft(inode uint64) bool {
+	if !sc.renames.HasLeft(inode) {
+		sc.expandHolder(inode)
 	}
-	return r.renames.HasLeft(inode)
+	return sc.renames.HasLeft(inode)
 }
 
 // noteNewName reports what is at a path to the matcher, if its inode has left another one.
-func (r *Replica) noteNewName(path string, now index.Disk) {
-	if !r.hasLeft(now.Inode) {
-		r.renames.Gone(path)
+func (sc *scanner) noteNewName(path string, now index.Disk) {
+	if !sc.hasLeft(now.Inode) {
+		sc.renames.Gone(path)
 		return
 	}
-	born, _ := r.root.Born(path) // 0 if the disk cannot tell
-	r.renames.Found(path, samefile.Sighting{Disk: now, Born: born})
+	born, _ := sc.root.Born(path) // 0 if the disk cannot tell
+	sc.renames.Found(path, samefile.Sighting{Disk: now, Born: born})
 }
 
 // noteEarlierNames is noteNewName for the unpublished paths that were found before their inodes were missed.
-func (r *Replica) noteEarlierNames() {
+func (sc *scanner) noteEarlierNames() {
 	note := func(path string, now index.Disk) {
-		if !r.renames.Knows(path, now) {
-			r.noteNewName(path, now)
+		if !sc.renames.Knows(path, now) {
+			sc.noteNewName(path, now)
 		}
 	}
-	for path, p := range r.paths.with(changedHere) {
-		if c := p.change; c.attrs != nil && !p.is(beingRead) && r.hasLeft(c.disk.Inode) {
+	for path, p := range sc.paths.with(changedHere) {
+		if c := p.change; c.attrs != nil && !p.is(beingRead) && sc.hasLeft(c.disk.Inode) {
 			note(path, c.disk)
 		}
 	}
-	for path, h := range r.paths.hashings() {
-		if h.info.Kind != 0 && r.hasLeft(h.info.Inode) {
+	for path, h := range sc.paths.hashings() {
+		if h.info.Kind != 0 && sc.hasLeft(h.info.Inode) {
 			note(path, folder.DiskOf(h.info))
 		}
 		files := h.unread() // thousands in all while a tree is unpacked, so they are not copied
 		for i := range files {
-			if r.hasLeft(files[i].info.Inode) {
+			if sc.hasLeft(files[i].info.Inode) {
 				note(files[i].path, folder.DiskOf(files[i].info))
 			}
 		}
@@ -134,12 +134,12 @@ func (r *Replica) noteEarlierNames() {
 }
 
 // mayBeMove reports whether a move may explain all that has changed at a path.
-func (r *Replica) mayBeMove(path string, info beneath.Info) bool {
-	if r.replacesDir(path, info) {
-		return r.renames.IsSought(r.catalog.CurrentDisk(path).Inode)
+func (sc *scanner) mayBeMove(path string, info beneath.Info) bool {
+	if sc.replacesDir(path, info) {
+		return sc.renames.IsSought(sc.catalog.CurrentDisk(path).Inode)
 	}
-	p, at := r.renames.PairTo(path), r.at(path)
-	if !p.MayMove() || p.Edited || !r.isUnrecorded(path) || !r.tree.Get(p.From).Live() || at.is(beingRead|onHold) {
+	p, at := sc.renames.PairTo(path), sc.at(path)
+	if !p.MayMove() || p.Edited || !sc.isUnrecorded(path) || !sc.tree.Get(p.From).Live() || at.is(beingRead|onHold) {
 		return false
 	}
 	if at.is(provisional) {
@@ -149,57 +149,57 @@ func (r *Replica) mayBeMove(path string, info beneath.Info) bool {
 }
 
 // changedProvisionally gives such a path a provisional change.
-func (r *Replica) changedProvisionally(path string, info beneath.Info, scan bool) {
-	f, attrs := r.findingAt(path, scan), merkle.Attributes{Kind: folder.KindOf(info.Kind), Mode: info.Mode}
-	if at := r.at(path); at.is(provisional) {
+func (sc *scanner) changedProvisionally(path string, info beneath.Info, scan bool) {
+	f, attrs := sc.findingAt(path, scan), merkle.Attributes{Kind: folder.KindOf(info.Kind), Mode: info.Mode}
+	if at := sc.at(path); at.is(provisional) {
 		f.scan, f.most = scan && at.change.scan, max(f.most, at.change.provisional.most)
 	}
-	switch p := r.renames.PairTo(path); {
+	switch p := sc.renames.PairTo(path); {
 	case info.Kind == beneath.Dir && p != nil:
-		r.goneDirs.setNewName(p.From, path)
+		sc.goneDirs.setNewName(p.From, path)
 	case info.Kind == beneath.Dir:
-	case r.isUnrecorded(path):
-		attrs = r.tree.Get(p.From).Attributes
+	case sc.isUnrecorded(path):
+		attrs = sc.tree.Get(p.From).Attributes
 	default:
 		attrs.Size, attrs.MTime = info.Size, info.MTime
 	}
-	r.paths.setChange(path, &change{path: path, attrs: &attrs, disk: folder.DiskOf(info), ctime: info.CTime, scan: f.scan, provisional: &f})
+	sc.paths.setChange(path, &change{path: path, attrs: &attrs, disk: folder.DiskOf(info), ctime: info.CTime, scan: f.scan, provisional: &f})
 }
 
 // scanProvisional scans the paths again whose provisional changes wait for no move. It reports whether there were any.
-func (r *Replica) scanProvisional() (scanned bool) {
-	for _, path := range r.paths.sorted(provisional) {
-		if !r.at(path).is(provisional) {
+func (sc *scanner) scanProvisional() (scanned bool) {
+	for _, path := range sc.paths.sorted(provisional) {
+		if !sc.at(path).is(provisional) {
 			continue
 		}
-		if recorded := r.catalog.CurrentDisk(path); recorded.Kind == merkle.Dir && recorded.Inode != r.at(path).change.disk.Inode {
-			if r.renames.Leaving(path) != nil || r.awaitsEvents(path) || !r.catalog.Scanned() {
+		if recorded := sc.catalog.CurrentDisk(path); recorded.Kind == merkle.Dir && recorded.Inode != sc.at(path).change.disk.Inode {
+			if sc.renames.Leaving(path) != nil || sc.awaitsEvents(path) || !sc.catalog.Scanned() {
 				continue
 			}
-			r.renames.GiveUp(recorded.Inode)
-		} else if r.renames.PairTo(path).MayMove() {
+			sc.renames.GiveUp(recorded.Inode)
+		} else if sc.renames.PairTo(path).MayMove() {
 			continue
 		}
-		r.scanAnew(r.at(path).change)
+		sc.scanAnew(sc.at(path).change)
 		scanned = true
 	}
 	return scanned
 }
 
 // scanAnew drops a change, and scans its path.
-func (r *Replica) scanAnew(c *change) {
-	r.paths.setChange(c.path, nil)
-	r.scanFinding(*cmp.Or(c.provisional, &finding{path: c.path, scan: c.scan}))
-	r.resume(c.path)
+func (sc *scanner) scanAnew(c *change) {
+	sc.paths.setChange(c.path, nil)
+	sc.scanFinding(*cmp.Or(c.provisional, &finding{path: c.path, scan: c.scan}))
+	sc.resume(c.path)
 }
 
 // awaitsEvents reports whether events may yet show the file that has left a path under another name.
-func (r *Replica) awaitsEvents(path string) bool {
-	return !r.renames.IsEmpty() && r.renames.Unexplained(r.catalog.CurrentDisk(path).Inode)
+func (sc *scanner) awaitsEvents(path string) bool {
+	return !sc.renames.IsEmpty() && sc.renames.Unexplained(sc.catalog.CurrentDisk(path).Inode)
 }
 
 // scanAfterMoves examines again what was found at the names of moves that have ended, as one operation or not.
-func (r *Replica) scanAfterMoves(ended []*renames.Pair) {
+func (sc *scanner) scanAfterMoves(ended []*renames.Pair) {
 	published, split := make(map[string]*renames.Pair), make(map[string]*renames.Pair)
 	for _, m := range ended {
 		if m.Route == renames.Published {
@@ -208,10 +208,10 @@ func (r *Replica) scanAfterMoves(ended []*renames.Pair) {
 			split[m.From], split[m.To] = m, m
 		}
 	}
-	r.forgetPublishedOrigins()
+	sc.forgetPublishedOrigins()
 	var again []*change
-	for path, c := range r.paths.changes() {
-		if m := renames.Innermost(published, path); m != nil && (c.attrs != nil || r.isUnrecorded(path)) {
+	for path, c := range sc.paths.changes() {
+		if m := renames.Innermost(published, path); m != nil && (c.attrs != nil || sc.isUnrecorded(path)) {
 			again = append(again, c)
 		} else if renames.Innermost(split, path) != nil {
 			c.old = true               // a new file may have left with its directory
@@ -220,15 +220,15 @@ func (r *Replica) scanAfterMoves(ended []*renames.Pair) {
 	}
 	slices.SortFunc(again, func(a, b *change) int { return strings.Compare(a.path, b.path) })
 	for _, c := range again {
-		r.scanAnew(c)
+		sc.scanAnew(c)
 	}
 }
 
 // forgetPublishedOrigins makes the matcher forget the old names that have no pending change.
-func (r *Replica) forgetPublishedOrigins() {
-	pending := func(path string) bool { return r.at(path).is(changedHere | beingRead | mustScan) }
-	r.renames.KeepReported(pending)
-	r.renames.Keep(func(path string, inode uint64) bool {
-		return pending(path) && r.catalog.CurrentDisk(path).Inode == inode
+func (sc *scanner) forgetPublishedOrigins() {
+	pending := func(path string) bool { return sc.at(path).is(changedHere | beingRead | mustScan) }
+	sc.renames.KeepReported(pending)
+	sc.renames.Keep(func(path string, inode uint64) bool {
+		return pending(path) && sc.catalog.CurrentDisk(path).Inode == inode
 	})
 }

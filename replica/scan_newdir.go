@@ -61,40 +61,40 @@ type lane struct {
 }
 
 // lanes returns all lanes, the most urgent first.
-func (r *Replica) lanes() [3]*lane { return [...]*lane{&r.eventLane, &r.adoptLane, &r.scanLane} }
+func (sc *scanner) lanes() [3]*lane { return [...]*lane{&sc.eventLane, &sc.adoptLane, &sc.scanLane} }
 
 // mayReadWhole reports whether a directory is new, and nobody needs to know of each file in it.
-func (r *Replica) mayReadWhole(dir string) bool {
-	return r.unknown(dir) && r.at(dir).hashing == nil && !r.renames.MayHaveMovedDir() && r.allows(readWhole, dir) &&
-		!r.mayHoldIn(dir) && !r.ignores(dir, true) &&
-		!r.catalog.IsLeftOut(dir) && !r.catalog.WasLeftUnsent(dir) && r.catalog.Clash(dir) == ""
+func (sc *scanner) mayReadWhole(dir string) bool {
+	return sc.unknown(dir) && sc.at(dir).hashing == nil && !sc.renames.MayHaveMovedDir() && sc.allows(readWhole, dir) &&
+		!sc.mayHoldIn(dir) && !sc.ignores(dir, true) &&
+		!sc.catalog.IsLeftOut(dir) && !sc.catalog.WasLeftUnsent(dir) && sc.catalog.Clash(dir) == ""
 }
 
 // add adds a path that is not a directory.
-func (d *newDir) add(r *Replica, s statResult) {
+func (d *newDir) add(sc *scanner, s statResult) {
 	plain := s.info.Kind == beneath.File && s.info.Size <= maxStagedFile && s.info.Links <= 1
-	if !plain || r.catalog.HasRules(s.path) || unit.MayFollow(s.path) || r.ignores(s.path, false) {
+	if !plain || sc.catalog.HasRules(s.path) || unit.MayFollow(s.path) || sc.ignores(s.path, false) {
 		d.others = append(d.others, s)
 		return
 	}
-	r.followLocks(s.path, s.info)
+	sc.followLocks(s.path, s.info)
 	d.files = append(d.files, s)
 	d.bytes += s.info.Size
 }
 
 // queue queues the files of a new directory for reading.
-func (r *Replica) queue(l *lane, d *newDir) {
-	r.paths.setHashing(d.path, &hashState{dir: d})
+func (sc *scanner) queue(l *lane, d *newDir) {
+	sc.paths.setHashing(d.path, &hashState{dir: d})
 	l.dirs, d.lane = append(l.dirs, d), l
 	l.files += len(d.files)
 }
 
 // listedNew takes over the listing of a new directory. It returns the entries that are left to the scan.
-func (r *Replica) listedNew(l listing) (left []beneath.Stat) {
-	if h := r.at(l.dir).hashing; h != nil && h.dir != nil {
+func (sc *scanner) listedNew(l listing) (left []beneath.Stat) {
+	if h := sc.at(l.dir).hashing; h != nil && h.dir != nil {
 		return h.dir.without(l)
 	}
-	if !r.mayReadWhole(l.dir) {
+	if !sc.mayReadWhole(l.dir) {
 		return l.entries
 	}
 	d := &newDir{path: l.dir, files: make([]statResult, 0, len(l.entries))}
@@ -102,11 +102,11 @@ func (r *Replica) listedNew(l listing) (left []beneath.Stat) {
 		if path := merkle.Join(l.dir, e.Name); e.Err != nil || e.Info.Kind == beneath.Dir || folder.IsOurs(path) || folder.IsBeside(path) {
 			left = append(left, e)
 		} else {
-			d.add(r, statResult{path, e.Info})
+			d.add(sc, statResult{path, e.Info})
 		}
 	}
-	r.queue(&r.scanLane, d)
-	r.resume(d.path)
+	sc.queue(&sc.scanLane, d)
+	sc.resume(d.path)
 	return left
 }
 
@@ -120,48 +120,48 @@ func (d *newDir) without(l listing) []beneath.Stat {
 }
 
 // reportedNew queues the new directories in a batch of events, with their files. It returns the other paths.
-func (r *Replica) reportedNew(there []statResult) (left []statResult) {
+func (sc *scanner) reportedNew(there []statResult) (left []statResult) {
 	var found []*newDir
 	byPath := make(map[string]*newDir)
 	for _, s := range there {
 		above := dirOf(s.path)
 		switch {
-		case s.info.Kind == beneath.Dir && r.mayReadWhole(s.path):
-			r.followLocks(s.path, s.info)
+		case s.info.Kind == beneath.Dir && sc.mayReadWhole(s.path):
+			sc.followLocks(s.path, s.info)
 			byPath[s.path] = &newDir{path: s.path}
 			found = append(found, byPath[s.path])
 		case s.info.Kind != beneath.Dir && byPath[above] != nil:
-			byPath[above].add(r, s)
+			byPath[above].add(sc, s)
 		default:
 			left = append(left, s)
 		}
 	}
 	slices.SortFunc(found, func(a, b *newDir) int { return strings.Compare(a.path+"/", b.path+"/") })
 	for _, d := range found {
-		r.queue(&r.eventLane, d)
+		sc.queue(&sc.eventLane, d)
 	}
 	return left
 }
 
 // readSubtrees hands the next subtrees to the readers.
-func (r *Replica) readSubtrees(now time.Time) {
-	for _, l := range r.lanes() {
+func (sc *scanner) readSubtrees(now time.Time) {
+	for _, l := range sc.lanes() {
 		for len(l.dirs) > 0 && l.dirs[0].taken {
 			l.dirs = l.dirs[1:]
 		}
-		if l.reading != nil || len(l.dirs) == 0 || r.outruns(now) || r.yieldsToAdoption(l, now) {
+		if l.reading != nil || len(l.dirs) == 0 || sc.outruns(now) || sc.yieldsToAdoption(l, now) {
 			continue
 		}
-		l.reading = l.begin(r.readers, r.reports)
+		l.reading = l.begin(sc.readers, sc.reports)
 		if l.reading.Done() { // it has only directories
-			r.loop.WakeIn(0)
+			sc.loop.WakeIn(0)
 		}
 	}
 }
 
 // finishedSubtrees takes the subtrees that were read from their lanes, and yields them.
-func (r *Replica) finishedSubtrees(yield func(*subtree) bool) {
-	for _, l := range r.lanes() {
+func (sc *scanner) finishedSubtrees(yield func(*subtree) bool) {
+	for _, l := range sc.lanes() {
 		if t := l.reading; t != nil && t.Done() {
 			l.reading = nil
 			l.files -= t.files
@@ -174,12 +174,12 @@ func (r *Replica) finishedSubtrees(yield func(*subtree) bool) {
 
 // outruns reports whether files that are read now would only wait in memory: for locks, or for a near peer that is
 // still being sent earlier ones. It waits only for those that have answered lately.
-func (r *Replica) outruns(now time.Time) bool {
-	if r.paths.count(changedHere) >= maxStaged/2 && (r.permits.LastState() == reconcile.LocksSoon || now.Sub(r.permits.LastAsked()) < session.AckTime) {
-		r.loop.WakeIn(session.AckTime)
+func (sc *scanner) outruns(now time.Time) bool {
+	if sc.paths.count(changedHere) >= maxStaged/2 && (sc.permits.LastState() == reconcile.LocksSoon || now.Sub(sc.permits.LastAsked()) < session.AckTime) {
+		sc.loop.WakeIn(session.AckTime)
 		return true
 	}
-	return r.sessions.Outruns(now)
+	return sc.sessions.Outruns(now)
 }
 
 // begin hands the next subtree to the readers. seen is how often the watcher has reported something.
@@ -263,49 +263,49 @@ func (h *hashState) unread() []statResult {
 }
 
 // filesUnread returns how many files are being read, or wait for that.
-func (r *Replica) filesUnread() int {
-	return r.paths.count(beingRead) + r.eventLane.files + r.scanLane.files + r.adoptLane.files
+func (sc *scanner) filesUnread() int {
+	return sc.paths.count(beingRead) + sc.eventLane.files + sc.scanLane.files + sc.adoptLane.files
 }
 
 // dirRead scans a new directory, and the paths in it that were not read with it.
-func (r *Replica) dirRead(p portion, scan bool) {
+func (sc *scanner) dirRead(p portion, scan bool) {
 	p.files = p.files[p.count:]
-	if h := r.at(p.path).hashing; h != nil && h.dir == p.newDir && len(p.files) == 0 {
-		r.dropHashing(p.path)
+	if h := sc.at(p.path).hashing; h != nil && h.dir == p.newDir && len(p.files) == 0 {
+		sc.dropHashing(p.path)
 	}
-	r.scanPath(p.path, scan)
+	sc.scanPath(p.path, scan)
 	for _, s := range p.others {
-		r.scanPath(s.path, scan)
+		sc.scanPath(s.path, scan)
 	}
 	p.others = nil
 }
 
 // setApart rescans the files of a subtree that are not plain. It returns the jobs of the others.
-func (r *Replica) setApart(t *subtree) (plain []int) {
-	survey := r.root.Survey()
+func (sc *scanner) setApart(t *subtree) (plain []int) {
+	survey := sc.root.Survey()
 	defer survey.Close()
 	plain = make([]int, 0, t.files)
 	for i := range t.Results {
-		if res := &t.Results[i]; r.isPlain(res, survey) {
+		if res := &t.Results[i]; sc.isPlain(res, survey) {
 			plain = append(plain, i)
 		} else {
-			r.scanPath(res.Path, res.Scan)
+			sc.scanPath(res.Path, res.Scan)
 		}
 	}
 	return plain
 }
 
 // isPlain reports whether a file is unchanged since it was read, and nothing else is known of its path or inode.
-func (r *Replica) isPlain(res *reader.Result, survey *beneath.Survey) bool {
-	missing := r.hasLeft(res.Info.Inode) || r.metadata.Inherits(res.Path, folder.DiskOf(res.Info))
-	if !res.Stable || res.Open || len(res.Over) > 0 || res.Info.Links > 1 || missing || r.marks.Has(res.Info.Inode) ||
-		r.catalog.Record(res.Path) != nil || r.ignores(res.Path, false) {
+func (sc *scanner) isPlain(res *reader.Result, survey *beneath.Survey) bool {
+	missing := sc.hasLeft(res.Info.Inode) || sc.metadata.Inherits(res.Path, folder.DiskOf(res.Info))
+	if !res.Stable || res.Open || len(res.Over) > 0 || res.Info.Links > 1 || missing || sc.marks.Has(res.Info.Inode) ||
+		sc.catalog.Record(res.Path) != nil || sc.ignores(res.Path, false) {
 		return false
 	}
-	return r.isIdle(res.Path, inbound|runnable|retrying) && r.stillAsRead(res, survey)
+	return sc.isIdle(res.Path, inbound|runnable|retrying) && sc.stillAsRead(res, survey)
 }
 
 // mayHoldIn reports whether the files of a new directory may be held: as in the last run, or with their repository.
-func (r *Replica) mayHoldIn(dir string) bool {
-	return r.at(dir).is(onHold|onHoldBefore) || r.review.MayHoldUnit(dir) || r.heldUnits.Joins(dir, false).Reason != 0
+func (sc *scanner) mayHoldIn(dir string) bool {
+	return sc.at(dir).is(onHold|onHoldBefore) || sc.review.MayHoldUnit(dir) || sc.heldUnits.Joins(dir, false).Reason != 0
 }

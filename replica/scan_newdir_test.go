@@ -38,7 +38,7 @@ func TestSubtreeIsPublishedInOneStep(t *testing.T) {
 
 // stallEventLane makes the lane of events wait for readers that never start.
 func stallEventLane(r *Replica) {
-	r.eventLane.reading = &subtree{Group: reader.New(r.folder, r.loop, nil, nil).ReadGroup(make([]reader.Job, 1))}
+	r.scanner.eventLane.reading = &subtree{Group: reader.New(r.folder, r.loop, nil, nil).ReadGroup(make([]reader.Job, 1))}
 }
 
 // TestCheckWhileASubtreeIsRead holds that files which wait to be read with their directory are no differences.
@@ -61,14 +61,14 @@ func TestChangesWhileASubtreeIsRead(t *testing.T) {
 	a.moveIn(tree{"d/stays": "1", "d/edited": "2", "d/deleted": "3", "d/renamed": "4"})
 	var taken *subtree
 	until(t, "the directory is found", func() bool {
-		a.inLoop(func(r *Replica) { taken = r.eventLane.begin(r.readers, r.reports) })
+		a.inLoop(func(r *Replica) { taken = r.scanner.eventLane.begin(r.scanner.readers, r.scanner.reports) })
 		return taken.files > 0
 	})
 	if err := a.replica().loop.Await(t.Context(), taken.Done); err != nil {
 		t.Fatal(err)
 	}
 	a.inLoop(func(r *Replica) {
-		if !r.busyAt(reconcile.Hashing, folder.Below("d/stays")) {
+		if !r.backlog.busyAt(reconcile.Hashing, folder.Below("d/stays")) {
 			t.Error("a file that is read with its directory counts as sent")
 		}
 	})
@@ -82,7 +82,7 @@ func TestChangesWhileASubtreeIsRead(t *testing.T) {
 	if !a.entry("d").IsDir() {
 		t.Error("files were published before their directory")
 	}
-	a.inLoop(func(r *Replica) { r.eventLane.reading = taken })
+	a.inLoop(func(r *Replica) { r.scanner.eventLane.reading = taken })
 	holds(t, tree{"d/stays": "1", "d/edited": "two", "d/other": "4"}, a, b)
 	if a.entry("d/deleted") != nil || a.entry("d/renamed") != nil {
 		t.Error("a file that had gone was published")

@@ -12,60 +12,60 @@ import (
 )
 
 // observe handles a batch of events from the watcher.
-func (r *Replica) observe(b watcher.Batch) {
-	r.reports++
-	r.scanClosed()                 // before events report that only the mtime has changed
+func (sc *scanner) observe(b watcher.Batch) {
+	sc.reports++
+	sc.scanClosed()                // before events report that only the mtime has changed
 	for _, path := range b.Paths { // rules first: they count for whatever else has changed
-		if dir, affects := r.ruleFiles.DependOn(path); affects && (dir == "" || r.folder.DiskAt(dir).Kind == merkle.Dir) {
-			r.refreshRules(dir)
+		if dir, affects := sc.ruleFiles.DependOn(path); affects && (dir == "" || sc.folder.DiskAt(dir).Kind == merkle.Dir) {
+			sc.refreshRules(dir)
 		}
 	}
 	for _, m := range b.Renames {
-		r.editors.NoteRename(m.From, m.To, r.catalog.CurrentDisk)
-		r.renames.Reported(m.From, m.To, r.catalog.CurrentDisk(m.From).Kind == merkle.File)
+		sc.editors.NoteRename(m.From, m.To, sc.catalog.CurrentDisk)
+		sc.renames.Reported(m.From, m.To, sc.catalog.CurrentDisk(m.From).Kind == merkle.File)
 	}
 	if b.Tree.From != "" {
-		r.observeMovedTree(b.Tree)
+		sc.observeMovedTree(b.Tree)
 	}
 	var there []statResult
-	defer r.evidence.Use(b.Change)()
-	lost, survey := r.lostDirs(), r.root.Survey()
+	defer sc.evidence.Use(b.Change)()
+	lost, survey := sc.lostDirs(), sc.root.Survey()
 	defer survey.Close()
 	for _, path := range b.Paths { // missing paths first: they may have been moved
 		if path == "." {
-			r.foundGoneIn("", false)
+			sc.foundGoneIn("", false)
 		}
 		if path == "." || lost.scanAbove(path) {
 			continue
 		}
 		info, err := survey.Lstat(path)
-		r.noteUnknownName(path, info, folder.Absent(err))
+		sc.noteUnknownName(path, info, folder.Absent(err))
 		if err != nil || folder.IsOurs(path) {
-			r.scanPath(path, false)
+			sc.scanPath(path, false)
 		} else {
-			if r.rules.IsBind(path, info) {
-				r.foundBind(path, info.Inode)
+			if sc.rules.IsBind(path, info) {
+				sc.foundBind(path, info.Inode)
 			}
-			if r.replacesDir(path, info) {
-				r.noteReplaced(path, info)
+			if sc.replacesDir(path, info) {
+				sc.noteReplaced(path, info)
 			}
 			there = append(there, statResult{path, info})
 		}
 	}
-	r.foundOtherSpellingsGone(b.Paths)
-	if !r.catalog.Scanned() || r.evidence.AwaitsScan(r.scans > 0) {
-		r.findEarlierMoves(there)
+	sc.foundOtherSpellingsGone(b.Paths)
+	if !sc.catalog.Scanned() || sc.evidence.AwaitsScan(sc.scans > 0) {
+		sc.findEarlierMoves(there)
 	}
-	for _, s := range r.reportedNew(there) {
-		if r.folder.Volume.Positional && s.info.Kind == beneath.File && r.replacedByProgram(s.path, b) {
-			r.doubtContent(s.path) // it may have the ID, size and date of the old one, and FAT has no ctime
+	for _, s := range sc.reportedNew(there) {
+		if sc.folder.Volume.Positional && s.info.Kind == beneath.File && sc.replacedByProgram(s.path, b) {
+			sc.doubtContent(s.path) // it may have the ID, size and date of the old one, and FAT has no ctime
 		}
-		saved := r.savedOver(s.path, b)
-		r.found(s.path, s.info, false)
+		saved := sc.savedOver(s.path, b)
+		sc.found(s.path, s.info, false)
 		if saved {
-			r.renames.Explain(r.catalog.CurrentDisk(s.path).Inode)
+			sc.renames.Explain(sc.catalog.CurrentDisk(s.path).Inode)
 		}
-		r.readIfClosed(s.path)
+		sc.readIfClosed(s.path)
 	}
 	for _, dir := range b.Rescan {
 		c := b.Change(dir)
@@ -73,115 +73,115 @@ func (r *Replica) observe(b watcher.Batch) {
 			dir = ""
 		}
 		if c != watcher.Attributes {
-			r.evidence.MissingBelow(dir)
+			sc.evidence.MissingBelow(dir)
 		}
-		r.startScan(dir, false)
+		sc.startScan(dir, false)
 	}
 }
 
 // scanMarked scans the paths that later stages have marked.
-func (r *Replica) scanMarked() {
-	for _, path := range r.paths.sorted(mustScan) {
-		byWalk := !r.at(path).asEvent
-		r.paths.unmark(path, mustScan)
-		r.scanPath(path, byWalk)
-		r.resume(path)
+func (sc *scanner) scanMarked() {
+	for _, path := range sc.paths.sorted(mustScan) {
+		byWalk := !sc.at(path).asEvent
+		sc.paths.unmark(path, mustScan)
+		sc.scanPath(path, byWalk)
+		sc.resume(path)
 	}
 }
 
 // scanPath compares one path on disk with its record, and starts a read or notes a change if they differ.
-func (r *Replica) scanPath(path string, scan bool) {
+func (sc *scanner) scanPath(path string, scan bool) {
 	if path == "" || path == "." || folder.IsOurs(path) {
 		if folder.IsOurs(path) {
-			r.nextMarker = time.Time{} // check the marker now
+			sc.nextMarker = time.Time{} // check the marker now
 		}
 		return
 	}
-	if dir, affects := r.ruleFiles.DependOn(path); affects {
-		r.refreshRules(dir)
+	if dir, affects := sc.ruleFiles.DependOn(path); affects {
+		sc.refreshRules(dir)
 	}
-	info, err := r.root.Lstat(path)
+	info, err := sc.root.Lstat(path)
 	switch {
-	case r.isAbsent(path, err):
-		r.noteLocalLink(path, 0)
-		r.foundMissing(path, scan)
-		r.scanOtherSpelling(path, err, scan)
+	case sc.isAbsent(path, err):
+		sc.noteLocalLink(path, 0)
+		sc.foundMissing(path, scan)
+		sc.scanOtherSpelling(path, err, scan)
 	case err != nil:
-		r.reportUnreadable(path, err.Error())
+		sc.reportUnreadable(path, err.Error())
 	default:
-		r.found(path, info, scan)
+		sc.found(path, info, scan)
 	}
 }
 
 // found is scanPath for a path that exists and has been statted.
-func (r *Replica) found(path string, info beneath.Info, scan bool) {
-	if d := r.carrierOf(path, info); d != nil {
-		d.findings = append(d.findings, r.findingAt(path, scan))
+func (sc *scanner) found(path string, info beneath.Info, scan bool) {
+	if d := sc.carrierOf(path, info); d != nil {
+		d.findings = append(d.findings, sc.findingAt(path, scan))
 		return
 	}
-	r.ownWrites.Drop(path)
-	r.marks.Found(path, info)
-	r.noteLocalLink(path, info.Kind)
+	sc.ownWrites.Drop(path)
+	sc.marks.Found(path, info)
+	sc.noteLocalLink(path, info.Kind)
 	if info.Kind == beneath.Dir {
-		r.rules.NoteDir(path, info.Inode)
-		if r.rules.NoteMount(path, info.Device) {
-			r.mountChanged(path)
+		sc.rules.NoteDir(path, info.Inode)
+		if sc.rules.NoteMount(path, info.Device) {
+			sc.mountChanged(path)
 		}
 	}
-	if r.ignores(path, info.Kind == beneath.Dir) {
-		r.foundIgnored(path, info, scan)
+	if sc.ignores(path, info.Kind == beneath.Dir) {
+		sc.foundIgnored(path, info, scan)
 		return
 	}
-	if r.hidesIgnoredDir(path, info) || r.unmarkIgnored(path, info) {
+	if sc.hidesIgnoredDir(path, info) || sc.unmarkIgnored(path, info) {
 		return
 	}
-	rec := r.catalog.Record(path)
+	rec := sc.catalog.Record(path)
 	if info.Kind != beneath.Dir && rec != nil && rec.Disk().Kind == merkle.Dir {
-		r.foundMissingBelow(path, scan)
-		r.leaveToOthers(path)
+		sc.foundMissingBelow(path, scan)
+		sc.leaveToOthers(path)
 	}
 	if rec != nil && rec.Inode != info.Inode {
-		r.noteReplaced(path, info)
-		r.scanOtherNames(path)
+		sc.noteReplaced(path, info)
+		sc.scanOtherNames(path)
 	}
-	r.followLocks(path, info)
-	if !r.renames.IsEmpty() {
-		r.noteNewName(path, folder.DiskOf(info))
+	sc.followLocks(path, info)
+	if !sc.renames.IsEmpty() {
+		sc.noteNewName(path, folder.DiskOf(info))
 	}
-	if r.mayBeMove(path, info) {
-		r.changedProvisionally(path, info, scan)
-		if info.Kind == beneath.Dir && !r.isUnrecorded(path) {
-			r.foundGoneIn(path, scan)
+	if sc.mayBeMove(path, info) {
+		sc.changedProvisionally(path, info, scan)
+		if info.Kind == beneath.Dir && !sc.isUnrecorded(path) {
+			sc.foundGoneIn(path, scan)
 		}
 		return
 	}
-	if r.at(path).is(provisional) {
-		r.paths.setChange(path, nil)
+	if sc.at(path).is(provisional) {
+		sc.paths.setChange(path, nil)
 	}
 	switch info.Kind {
 	case beneath.Dir:
-		if !scan && r.evidence.MostAt(path) != watcher.Attributes && !r.asStaged(path, info) {
-			r.foundGoneIn(path, false) // it was not watched until now, or is another directory than before
+		if !scan && sc.evidence.MostAt(path) != watcher.Attributes && !sc.paths.asStaged(path, info) {
+			sc.foundGoneIn(path, false) // it was not watched until now, or is another directory than before
 		}
-		if r.unreadable(path) {
-			r.startScan(path, false) // perhaps it can be listed by now
+		if sc.unreadable(path) {
+			sc.startScan(path, false) // perhaps it can be listed by now
 		}
-		r.foundSimple(path, merkle.Attributes{Kind: merkle.Dir, Mode: info.Mode}, info, scan)
+		sc.foundSimple(path, merkle.Attributes{Kind: merkle.Dir, Mode: info.Mode}, info, scan)
 	case beneath.Symlink:
-		target, err := r.root.Readlink(path)
+		target, err := sc.root.Readlink(path)
 		// It was replaced meanwhile, and the watcher reports that.
 		if folder.Absent(err) || errkind.Is(err, syscall.EINVAL) {
 			return
 		}
 		if err != nil {
-			r.reportUnreadable(path, err.Error())
+			sc.reportUnreadable(path, err.Error())
 			return
 		}
-		r.foundSimple(path, merkle.Attributes{Kind: merkle.Symlink, MTime: info.MTime, Target: target}, info, scan)
+		sc.foundSimple(path, merkle.Attributes{Kind: merkle.Symlink, MTime: info.MTime, Target: target}, info, scan)
 	case beneath.File:
-		r.foundFile(path, info, scan)
+		sc.foundFile(path, info, scan)
 	default:
-		r.foundMissing(path, scan)
-		r.problem(path, "sockets, pipes and devices are not synced", "remove it, or leave it: everything else still syncs")
+		sc.foundMissing(path, scan)
+		sc.problem(path, "sockets, pipes and devices are not synced", "remove it, or leave it: everything else still syncs")
 	}
 }

@@ -23,13 +23,13 @@ func TestReadAndGone(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		job := reader.Job{Path: "gone", Size: info.Size, Scan: true, Seen: r.reports}
+		job := reader.Job{Path: "gone", Size: info.Size, Scan: true, Seen: r.scanner.reports}
 		r.paths.setHashing("gone", &hashState{info: info})
 		if err := os.Remove(n.path("was")); err != nil {
 			t.Fatal(err)
 		}
-		r.reports++ // the watcher's report was dealt with before the result
-		r.hashed(&reader.Result{Job: job, Info: info, Stable: true, Blocks: merkle.BlockList{}}, r.root.Survey())
+		r.scanner.reports++ // the watcher's report was dealt with before the result
+		r.scanner.hashed(&reader.Result{Job: job, Info: info, Stable: true, Blocks: merkle.BlockList{}}, r.root.Survey())
 		if c := r.at("gone").change; c != nil && c.attrs != nil {
 			t.Errorf("%+v is to be published", c.attrs)
 		}
@@ -47,8 +47,8 @@ func TestVersionGoesOnAfterARead(t *testing.T) {
 		r.paths.setHashing("f", &hashState{})
 		b.remove("f")
 		r.dropDisk("f")
-		r.holdChange(&change{path: "f"}, hold.Hold{Reason: index.HeldLocked})
-		r.reinstate("f")
+		r.approvals.holdChange(&change{path: "f"}, hold.Hold{Reason: index.HeldLocked})
+		r.backlog.reinstate("f")
 	})
 	if err := b.replica().events.Flush(t.Context()); err != nil {
 		t.Fatal(err)
@@ -57,7 +57,9 @@ func TestVersionGoesOnAfterARead(t *testing.T) {
 		b.inLoop(func(r *Replica) { waits = r.at("f").is(inbound) && !r.at("f").is(runnable) })
 		return waits
 	})
-	b.inLoop(func(r *Replica) { r.hashed(&reader.Result{Job: reader.Job{Path: "f"}, Err: fs.ErrNotExist}, nil) })
+	b.inLoop(func(r *Replica) {
+		r.scanner.hashed(&reader.Result{Job: reader.Job{Path: "f"}, Err: fs.ErrNotExist}, nil)
+	})
 	holds(t, tree{"f": "agreed"}, a, b)
 }
 
@@ -73,7 +75,7 @@ func TestReadThoughItRests(t *testing.T) {
 		}
 		r.paths.setHashing("f", &hashState{info: info, until: time.Now().Add(time.Minute)})
 		r.paths.mark("f", unsteady)
-		r.hashed(&reader.Result{Job: reader.Job{Path: "f", Size: info.Size}, Info: info, Stable: true, Blocks: merkle.BlockList{}}, r.root.Survey())
-		r.readUnsteady(time.Now().Add(2 * time.Minute))
+		r.scanner.hashed(&reader.Result{Job: reader.Job{Path: "f", Size: info.Size}, Info: info, Stable: true, Blocks: merkle.BlockList{}}, r.root.Survey())
+		r.scanner.readUnsteady(time.Now().Add(2 * time.Minute))
 	})
 }

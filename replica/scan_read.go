@@ -25,81 +25,81 @@ const readBytes = reader.BatchBytes
 const longFile = reader.LongFile
 
 // hash queues the file at path for reading. One that is being read already is read again afterwards.
-func (r *Replica) hash(path string, info beneath.Info, scan bool) {
-	r.editors.Changed(path)
-	if h := r.at(path).hashing; h != nil {
+func (sc *scanner) hash(path string, info beneath.Info, scan bool) {
+	sc.editors.Changed(path)
+	if h := sc.at(path).hashing; h != nil {
 		h.again, h.event, h.closed, h.info = true, h.event || !scan, false, info
-		if h.resting() && !r.busyWriting(path) {
-			r.endRest(path)
+		if h.resting() && !sc.busyWriting(path) {
+			sc.endRest(path)
 		}
 		return
 	}
-	if r.restsForRewrite(path, info) {
+	if sc.restsForRewrite(path, info) {
 		return
 	}
-	r.paths.setHashing(path, &hashState{event: !scan, info: info, waiting: r.waitsForReading(path, info.Size)})
-	job := reader.Job{Path: path, Size: info.Size, Scan: scan, Seen: r.reports, Recorded: r.recordedFor(path, info)}
+	sc.paths.setHashing(path, &hashState{event: !scan, info: info, waiting: sc.waitsForReading(path, info.Size)})
+	job := reader.Job{Path: path, Size: info.Size, Scan: scan, Seen: sc.reports, Recorded: sc.recordedFor(path, info)}
 	isEdit := false
-	if r.readers.Delays(job) {
+	if sc.readers.Delays(job) {
 		kind := recent.NewFile
-		if r.tree.Get(path).Live() {
+		if sc.tree.Get(path).Live() {
 			kind = recent.Changed
 		}
-		isEdit = r.reported.Note(path, kind, time.Now())
+		isEdit = sc.reported.Note(path, kind, time.Now())
 	}
 	if isEdit {
-		r.readers.ReadEdit(job)
+		sc.readers.ReadEdit(job)
 	} else {
-		r.readers.Read(job)
+		sc.readers.Read(job)
 	}
 }
 
 // collectReads continues with the files that were read since the last turn.
-func (r *Replica) collectReads() {
-	if results := r.readers.Results(); len(results) > 0 {
-		survey := r.root.Survey()
+func (sc *scanner) collectReads() {
+	if results := sc.readers.Results(); len(results) > 0 {
+		survey := sc.root.Survey()
 		for i := range results {
-			r.hashed(&results[i], survey)
+			sc.hashed(&results[i], survey)
 		}
 		survey.Close()
 	}
 }
 
 // hashed continues with a file that was read.
-func (r *Replica) hashed(res *reader.Result, survey *beneath.Survey) {
-	h := r.at(res.Path).hashing
-	r.dropHashing(res.Path)
+func (sc *scanner) hashed(res *reader.Result, survey *beneath.Survey) {
+	h := sc.at(res.Path).hashing
+	sc.dropHashing(res.Path)
 	if h != nil {
 		wasRead(h.waiting)
 		res.Scan = res.Scan && !h.event
 	}
-	r.noteOpen(res.Path, res.Open)
-	r.editors.NoteRead(res.Path, res.Info.Inode, res.Open)
+	sc.noteOpen(res.Path, res.Open)
+	sc.editors.NoteRead(res.Path, res.Info.Inode, res.Open)
 	if res.Err == nil && !res.Stable {
-		r.blocks.WithdrawOffer(res.Path, res.Info)
+		sc.blocks.WithdrawOffer(res.Path, res.Info)
 	}
 	switch {
-	case h == nil, r.at(res.Path).hashing.resting():
+	case h == nil, sc.at(res.Path).hashing.resting():
 	case folder.Absent(res.Err), errors.Is(res.Err, beneath.ErrNotRegular):
-		r.scanPath(res.Path, res.Scan)
+		sc.scanPath(res.Path, res.Scan)
 	case res.Err != nil:
-		if r.ctx.Err() == nil {
-			r.reportUnread(res.Path, res.Err)
+		if sc.ctx.Err() == nil {
+			sc.reportUnread(res.Path, res.Err)
 		}
-	case r.restsForRewrite(res.Path, res.Info):
-	case !res.Stable && r.letRest(res.Path, h, time.Since(time.Unix(0, res.Begun))):
-	case !res.Stable || h.again || res.Open && !r.busyWriting(res.Path):
-		r.hash(res.Path, h.info, res.Scan)
-	case r.stillAsRead(res, survey):
-		r.foundContent(res)
+	case sc.restsForRewrite(res.Path, res.Info):
+	case !res.Stable && sc.letRest(res.Path, h, time.Since(time.Unix(0, res.Begun))):
+	case !res.Stable || h.again || res.Open && !sc.busyWriting(res.Path):
+		sc.hash(res.Path, h.info, res.Scan)
+	case sc.stillAsRead(res, survey):
+		sc.foundContent(res)
 	default:
-		r.scanPath(res.Path, res.Scan)
+		sc.scanPath(res.Path, res.Scan)
 	}
 }
 
 // stillAsRead reports whether the file that was read is still at its path, unchanged.
-func (r *Replica) stillAsRead(res *reader.Result, survey *beneath.Survey) bool {
-	if res.Scan && res.Seen == r.reports { // what happens to the name by now raises an event
+func (sc *scanner) stillAsRead(res *reader.Result, survey *beneath.Survey) bool {
+	if res.Scan && res.Seen == sc.reports { // what happens to the name by now raises an event
 		return true
 	}
 	now, err := survey.Lstat(res.Path)
@@ -111,12 +111,12 @@ func (r *Replica) stillAsRead(res *reader.Result, survey *beneath.Survey) bool {
 }
 
 // foundContent notes the change of a file that was read.
-func (r *Replica) foundContent(res *reader.Result) {
-	if !r.permits.IsParked(res.Path) {
-		r.problem(res.Path, "", "")
+func (sc *scanner) foundContent(res *reader.Result) {
+	if !sc.permits.IsParked(res.Path) {
+		sc.problem(res.Path, "", "")
 	}
-	r.reportLargeXattrs(res.Path, res.Over)
-	attrs, disk := r.contentRead(res)
+	sc.reportLargeXattrs(res.Path, res.Over)
+	attrs, disk := sc.contentRead(res)
 	c := &change{
 		path: res.Path, attrs: &attrs, disk: disk, ctime: res.Info.CTime, blocks: res.Blocks, data: res.Data, scan: res.Scan,
 		links: res.Info.Links,
@@ -124,39 +124,39 @@ func (r *Replica) foundContent(res *reader.Result) {
 	if c.blocks == nil {
 		c.blocks = merkle.BlockList{}
 	}
-	attrs.MTime = r.metadata.UnroundedMTime(c.path, c.attrs, c.disk.MTime) // else a file that was only read again would ask for a lock
-	r.changed(c)
+	attrs.MTime = sc.metadata.UnroundedMTime(c.path, c.attrs, c.disk.MTime) // else a file that was only read again would ask for a lock
+	sc.changed(c)
 }
 
 // contentRead returns the attributes and the record of a file that was read.
-func (r *Replica) contentRead(res *reader.Result) (merkle.Attributes, index.Disk) {
+func (sc *scanner) contentRead(res *reader.Result) (merkle.Attributes, index.Disk) {
 	path, info := res.Path, res.Info
 	disk := folder.DiskOf(info)
 	disk.Checked = res.Begun
 	res.On(&disk)
-	r.readOnceMore(path, disk)
-	if res.Open && !r.tick.IsCoarse() {
+	sc.readOnceMore(path, disk)
+	if res.Open && !sc.tick.IsCoarse() {
 		disk = catalog.Doubted(disk, catalog.ReadWhileOpen)
 	}
 	content := res.Blocks.Root()
-	r.offerContent(path, content, res.Blocks)
+	sc.backlog.offerContent(path, content, res.Blocks)
 	return merkle.Attributes{
 		Kind: merkle.File, Mode: info.Mode, Size: info.Size, MTime: info.MTime, Content: content,
-		Xattrs: res.Xattrs, Owner: r.folder.OwnerName(info),
+		Xattrs: res.Xattrs, Owner: sc.folder.OwnerName(info),
 	}, disk
 }
 
 // recordedFor returns the blocks that a file had before the mount wrote to it, if the record surely has that state.
-func (r *Replica) recordedFor(path string, info beneath.Info) *spans.Recorded {
-	from, ok := r.spans.Wants(info)
+func (sc *scanner) recordedFor(path string, info beneath.Info) *spans.Recorded {
+	from, ok := sc.spans.Wants(info)
 	if !ok {
 		return nil
 	}
-	known := r.knownAt(path)
+	known := sc.knownAt(path)
 	if known == nil || !known.Is(from) {
 		return nil
 	}
-	list, err := r.catalog.BlockList(path)
+	list, err := sc.catalog.BlockList(path)
 	if err != nil || list.Size() != from.Size || list.Root() != known.Content {
 		return nil
 	}
@@ -182,11 +182,11 @@ type hashState struct {
 const rewriteRest = time.Second
 
 // restsForRewrite leaves a file unread if a program is rewriting it in the mount, and reports whether it does.
-func (r *Replica) restsForRewrite(path string, info beneath.Info) bool {
-	m, ok := editorAs[rewriter](r)
-	if !ok || !m.Rewrites(info.Inode, func() { r.loop.Post(func() { r.endRest(path) }) }) {
+func (sc *scanner) restsForRewrite(path string, info beneath.Info) bool {
+	m, ok := editorAs[rewriter](sc.mountView)
+	if !ok || !m.Rewrites(info.Inode, func() { sc.loop.Post(func() { sc.endRest(path) }) }) {
 		return false
 	}
-	r.rest(path, &hashState{info: info}, rewriteRest)
+	sc.rest(path, &hashState{info: info}, rewriteRest)
 	return true
 }

@@ -13,85 +13,85 @@ import (
 // these look up what is new among the records.
 
 // findSources scans the missing paths at which the inodes of new paths are recorded.
-func (r *Replica) findSources(found []statResult) {
+func (sc *scanner) findSources(found []statResult) {
 	var inodes []uint64
 	for _, s := range found {
 		hasOneName := s.info.Kind == beneath.Dir || s.info.Links <= 1
-		explained := r.renames.HasLeft(s.info.Inode) || r.carrierOf(s.path, s.info) != nil
-		if hasOneName && !explained && !folder.IsOurs(s.path) && r.isUnrecorded(s.path) {
+		explained := sc.renames.HasLeft(s.info.Inode) || sc.carrierOf(s.path, s.info) != nil
+		if hasOneName && !explained && !folder.IsOurs(s.path) && sc.isUnrecorded(s.path) {
 			inodes = append(inodes, s.info.Inode)
 		}
 	}
-	lost := r.lostDirs()
-	for _, path := range r.inodeSearch.Paths(r.catalog, inodes) {
+	lost := sc.lostDirs()
+	for _, path := range sc.inodeSearch.Paths(sc.catalog, inodes) {
 		if top := lost.above(path); top != "" {
 			path = top
 		}
-		if info, err := r.root.Lstat(path); folder.Absent(err) && !r.foundGone(path) || r.replacesDir(path, info) {
-			r.scanPath(path, true)
+		if info, err := sc.root.Lstat(path); folder.Absent(err) && !sc.paths.foundGone(path) || sc.replacesDir(path, info) {
+			sc.scanPath(path, true)
 		}
 	}
 }
 
 // findListedSources is findSources for the entries of listings.
-func (r *Replica) findListedSources(batch []listing) {
+func (sc *scanner) findListedSources(batch []listing) {
 	var found []statResult
 	for _, l := range batch {
 		for _, e := range l.entries {
-			if path := merkle.Join(l.dir, e.Name); e.Err == nil && r.isUnrecorded(path) {
+			if path := merkle.Join(l.dir, e.Name); e.Err == nil && sc.isUnrecorded(path) {
 				found = append(found, statResult{path, e.Info})
 			}
 		}
 	}
-	defer r.useScanEvidence(false)()
-	r.findSources(found)
+	defer sc.useScanEvidence(false)()
+	sc.findSources(found)
 }
 
 // findEarlierMoves finds the moves that have led to reported paths, and that a scan which is due has not found yet.
-func (r *Replica) findEarlierMoves(reported []statResult) {
+func (sc *scanner) findEarlierMoves(reported []statResult) {
 	var above []statResult
 	seen := make(map[string]bool)
 	for _, s := range reported {
 		seen[s.path] = true
 	}
 	for _, s := range reported {
-		for dir := dirOf(s.path); dir != "" && !seen[dir] && r.isUnrecorded(dir); dir = dirOf(dir) {
+		for dir := dirOf(s.path); dir != "" && !seen[dir] && sc.isUnrecorded(dir); dir = dirOf(dir) {
 			seen[dir] = true
-			if info, err := r.root.Lstat(dir); err == nil {
+			if info, err := sc.root.Lstat(dir); err == nil {
 				above = append(above, statResult{dir, info})
 			}
 		}
 	}
-	defer r.useScanEvidence(false)()
-	r.findSources(slices.Concat(above, reported))
+	defer sc.useScanEvidence(false)()
+	sc.findSources(slices.Concat(above, reported))
 	for _, s := range above {
-		if r.hasLeft(s.info.Inode) && r.at(s.path).change == nil {
-			r.scanWithParents(s.path)
+		if sc.hasLeft(s.info.Inode) && sc.at(s.path).change == nil {
+			sc.scanWithParents(s.path)
 		}
 	}
 }
 
 // scanWithParents scans the directories above a path, from the top, and then the path.
-func (r *Replica) scanWithParents(path string) {
+func (sc *scanner) scanWithParents(path string) {
 	if path != "" {
-		r.scanWithParents(dirOf(path))
-		r.scanPath(path, true)
+		sc.scanWithParents(dirOf(path))
+		sc.scanPath(path, true)
 	}
 }
 
 // eventsMissing reports whether there may be changes that only a scan which is due can find.
-func (r *Replica) eventsMissing() bool { return r.evidence.EventsMissing(r.scans > 0) }
+func (sc *scanner) eventsMissing() bool { return sc.evidence.EventsMissing(sc.scans > 0) }
 
 // scansToAwait returns the value of scansEnded from which on a path that a scan now finds missing counts as deleted.
 // Where events are missing, only the scans that are due can show it under another name.
-func (r *Replica) scansToAwait() int {
-	if !r.eventsMissing() {
+func (sc *scanner) scansToAwait() int {
+	if !sc.eventsMissing() {
 		return 0
 	}
-	return r.scansEnded + 1 + len(r.rescan)
+	return sc.scansEnded + 1 + len(sc.rescan)
 }
 
 // awaitsScan reports whether c is a deletion that a running scan may still show to be half of a move.
-func (r *Replica) awaitsScan(c *change) bool {
-	return c.attrs == nil && c.scan && (!r.catalog.Scanned() || r.scans > 0 && r.scansEnded < c.awaitedScans)
+func (sc *scanner) awaitsScan(c *change) bool {
+	return c.attrs == nil && c.scan && (!sc.catalog.Scanned() || sc.scans > 0 && sc.scansEnded < c.awaitedScans)
 }

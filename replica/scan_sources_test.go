@@ -35,9 +35,9 @@ func TestScanIsAheadOfAMove(t *testing.T) {
 					t.Error(err)
 				}
 				n.tryRename(row.from, row.to)
-				s := &scan{r: r}
+				s := &scan{sc: r.scanner}
 				s.dir("a")
-				r.compareAll(s.batch)
+				r.scanner.compareAll(s.batch)
 			})
 			n.wantMove(row.from, row.to)
 		})
@@ -50,18 +50,18 @@ func TestDeletionWaitsForTheScanOfLostEvents(t *testing.T) {
 	n := startNode(t, "n", tree{"a/project/file": "1"})
 	settled(t, n)
 	n.inLoop(func(r *Replica) {
-		r.evidence.MissingBelow("")
-		r.scans++
-		r.rescan[""] = true
+		r.scanner.evidence.MissingBelow("")
+		r.scanner.scans++
+		r.scanner.rescan[""] = true
 		n.tryRename("a/project", "z")
 		for _, want := range []bool{true, true, false} { // later scans find it again, and do not prolong the wait
-			r.scanPath("a/project", true)
-			if got := r.awaitsScan(r.at("a/project").change); got != want {
-				t.Errorf("after %d scans the deletion waits: %v, want %v", r.scansEnded, got, want)
+			r.scanner.scanPath("a/project", true)
+			if got := r.scanner.awaitsScan(r.at("a/project").change); got != want {
+				t.Errorf("after %d scans the deletion waits: %v, want %v", r.scanner.scansEnded, got, want)
 			}
-			r.scansEnded++
+			r.scanner.scansEnded++
 		}
-		r.scanEnded("", false, time.Now())
+		r.scanner.scanEnded("", false, time.Now())
 	})
 	n.wantMove("a/project", "z")
 }

@@ -181,7 +181,7 @@ func readAsFound(t *testing.T, n *node, path string) merkle.BlockList {
 			if err != nil {
 				t.Error(err)
 			}
-			read = r.readers.ReadGroup([]reader.Job{{Path: path, Size: info.Size, Recorded: r.recordedFor(path, info)}})
+			read = r.scanner.readers.ReadGroup([]reader.Job{{Path: path, Size: info.Size, Recorded: r.scanner.recordedFor(path, info)}})
 		})
 		if err := n.replica().loop.Await(t.Context(), read.Done); err != nil {
 			t.Fatal(err)

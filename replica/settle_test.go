@@ -74,10 +74,10 @@ func (n *node) settling(ctx context.Context) (settle.State, error) {
 			s.Peers[id.String()] = p.Root == root && !p.Comparing() && !p.Owes()
 		}
 		switch {
-		case r.busy(unsettled) || r.paths.count(beingRead) > 0 || r.paths.count(changedHere) > 0:
+		case r.backlog.busy(unsettled) || r.paths.count(beingRead) > 0 || r.paths.count(changedHere) > 0:
 			s.Busy = "scanning, publishing or receiving"
-			for p := range r.pending(unsettled|unsent, nil) {
-				s.Busy = fmt.Sprintf("%s: %v", p.path, r.next(p.path, time.Now()))
+			for p := range r.backlog.pending(unsettled|unsent, nil) {
+				s.Busy = fmt.Sprintf("%s: %v", p.path, r.planner.next(p.path, time.Now()))
 				break
 			}
 		case commits && (r.catalog.Committing() || r.catalog.CommitScheduled() || r.catalog.DirtyCount() > 0):

@@ -35,7 +35,7 @@ func TestPeerWhoseDiskHangs(t *testing.T) {
 			want := tree{"f": noise(6, size)}
 			a, b := startNode(t, "a", want), newNode(t, "b", nil)
 			until(t, "f is agreed", func() bool { return a.entry("f") != nil })
-			b.tune = func(r *Replica) { r.transfers.Silence = 300 * time.Millisecond }
+			b.tune = func(r *Replica) { r.backlog.transfers.Silence = 300 * time.Millisecond }
 			b.start()
 			l := newLiar(b, 0x11)
 			disk := hangs{make(chan struct{}, 1), make(chan struct{})}
@@ -52,7 +52,7 @@ func TestPeerWhoseDiskHangs(t *testing.T) {
 			holds(t, want, a, b)
 			b.inLoop(func(r *Replica) {
 				honest, mute := r.peers[a.replica().self], r.peers[l.id]
-				if got := r.fetcher.Rank([]*peer{honest, mute}); len(got) != 2 || got[0] != honest {
+				if got := r.backlog.fetcher.Rank([]*peer{honest, mute}); len(got) != 2 || got[0] != honest {
 					t.Error("who hangs is asked first for the next file, too")
 				}
 			})

@@ -20,7 +20,7 @@ func TestSmallFilesGoAlong(t *testing.T) {
 	until(t, "a has scanned", func() bool { return a.entry("d6/f300") == nil && a.entry("d5/f299") != nil })
 	connect(a, b)
 	holds(t, tr, a, b)
-	if got := b.replica().transfers.Received.Load(); got != 0 {
+	if got := b.replica().backlog.transfers.Received.Load(); got != 0 {
 		t.Errorf("bytes of blocks: got %d, want 0", got)
 	}
 }

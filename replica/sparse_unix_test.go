@@ -108,7 +108,7 @@ func TestSparseFile(t *testing.T) {
 	a.start()
 	connect(a, b)
 	sameFolders(t, a, b)
-	if got, want := b.r.Load().transfers.Received.Load(), int64(2*merkle.MaxBlock+some); got > want {
+	if got, want := b.r.Load().backlog.transfers.Received.Load(), int64(2*merkle.MaxBlock+some); got > want {
 		t.Errorf("%d bytes came in, want at most %d", got, want)
 	}
 	b.remove("sparse")

@@ -24,7 +24,7 @@ func TestBuiltDirectoryIsNotListed(t *testing.T) {
 	b.inLoop(func(r *Replica) {
 		asBuilt := func() bool {
 			info, err := r.root.Lstat("d")
-			return err == nil && r.asStaged("d", info)
+			return err == nil && r.paths.asStaged("d", info)
 		}
 		if !asBuilt() {
 			t.Error("the new directory does not pass for one as it was built")
@@ -53,7 +53,7 @@ func TestGoneBeforeItsDirectoryIsWatched(t *testing.T) {
 			t.Error(err)
 		}
 		r.catalog.EnsureRecord("d").SetDirMTime(time.Unix(1_700_000_000, 0).UnixNano())
-		r.applyDirMTime("d")
+		r.applier.applyDirMTime("d")
 	})
 	holds(t, tree{"d/stays": "2"}, a, b)
 }
@@ -70,7 +70,7 @@ func TestTimedAfterASwap(t *testing.T) {
 		b.rename("e", "f")
 		for _, dir := range []string{"d", "f"} {
 			r.catalog.EnsureRecord(dir).SetDirMTime(time.Unix(1_700_000_000, 0).UnixNano())
-			r.applyDirMTime(dir)
+			r.applier.applyDirMTime(dir)
 		}
 	})
 	holds(t, tree{"f/one": "1", "d/two": "2"}, a, b)

@@ -108,7 +108,7 @@ func TestDeletionsThatAreYetToCome(t *testing.T) {
 	a.remove("d")
 	settled(t, a)
 	gone := a.entry("d")
-	b.inLoop(func(r *Replica) { r.enqueue(&incoming{path: "d", theirs: gone}) })
+	b.inLoop(func(r *Replica) { r.backlog.enqueue(&incoming{path: "d", theirs: gone}) })
 	until(t, "b has the deletion of the directory", func() bool { e := b.entry("d"); return e != nil && !e.Live() })
 	settled(t, b)
 	b.kill()
@@ -116,7 +116,7 @@ func TestDeletionsThatAreYetToCome(t *testing.T) {
 	settled(t, b)
 	b.inLoop(func(r *Replica) {
 		r.sessions.LastChange = time.Time{} // all has settled
-		r.finishDirs(time.Now())
+		r.applier.finishDirs(time.Now())
 	})
 	w.restore()
 	holds(t, tree{"rest": "rest"}, a, b)
@@ -155,7 +155,7 @@ func TestImpliedDirectoryIsFoundAsItWas(t *testing.T) {
 	a.remove("d")
 	settled(t, a)
 	gone := a.entry("d")
-	b.inLoop(func(r *Replica) { r.enqueue(&incoming{path: "d", theirs: gone}) })
+	b.inLoop(func(r *Replica) { r.backlog.enqueue(&incoming{path: "d", theirs: gone}) })
 	until(t, "b has the deletion of the directory", func() (has bool) {
 		b.inLoop(func(r *Replica) {
 			if e := r.tree.Get("d"); e == nil || e.Live() {
@@ -163,13 +163,13 @@ func TestImpliedDirectoryIsFoundAsItWas(t *testing.T) {
 			}
 			has = true
 			members := r.members
-			r.members = nil     // nobody has more to tell
-			r.finishDelete("d") // at once, before the loop does
+			r.members = nil             // nobody has more to tell
+			r.applier.finishDelete("d") // at once, before the loop does
 			r.members = members
 			if r.at("d").change == nil {
 				t.Error("the directory is not to be made known again")
 			}
-			r.scanPath("d", false)
+			r.scanner.scanPath("d", false)
 		})
 		return has
 	})
@@ -205,5 +205,5 @@ func (r *Replica) ordered(changes ...*change) []cleared {
 	for _, c := range changes {
 		list = append(list, cleared{change: c, facts: reconcile.Facts{Change: reconcile.Change{Found: true, Attrs: c.attrs}, Examined: true}})
 	}
-	return r.inOrder(list, time.Now())
+	return r.publisher.inOrder(list, time.Now())
 }

@@ -55,7 +55,7 @@ func TestImpliedDirectoryThatIsTold(t *testing.T) {
 		attrs := e.Attributes
 		attrs.Mode = placer.DefaultDirMode
 		r.paths.setChange("d", &change{path: "d", attrs: &attrs, disk: r.catalog.CurrentDisk("d"), cause: reconcile.Implied})
-		r.enqueue(&incoming{path: "d", theirs: e})
+		r.backlog.enqueue(&incoming{path: "d", theirs: e})
 	})
 	sameFolders(t, a, b)
 	if e := b.entry("d"); e.Mode != 0o700 {

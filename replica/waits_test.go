@@ -77,7 +77,7 @@ func takeDeletion(r *Replica, dir string) bool {
 	if in := r.at(dir).first(); in != nil {
 		r.paths.mark(dir, deletePending)
 		r.setSynced(dir, in.theirs, nil)
-		r.endIncoming(in)
+		r.receiver.endIncoming(in)
 	}
 	return !r.tree.Get(dir).Live()
 }
@@ -134,7 +134,7 @@ func TestDirectoryAwaitsItsDeleter(t *testing.T) {
 		b.inLoop(func(r *Replica) {
 			file := r.at("d/f").first()
 			if heard = file != nil && takeDeletion(r, "d"); heard {
-				r.endIncoming(file) // as if the file's deletion had not been told
+				r.receiver.endIncoming(file) // as if the file's deletion had not been told
 			}
 		})
 		return heard

@@ -17,7 +17,7 @@ func TestWatchesWhileItLoads(t *testing.T) {
 	}
 	a.end()
 	r := open()
-	if r.Close(); r.watcher == nil && !r.interrupted {
+	if r.Close(); r.watcher == nil && !r.scanner.interrupted {
 		t.Fatal("the folder is not watched after a clean stop")
 	}
 	if r.watcher != nil {

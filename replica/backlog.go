@@ -1,0 +1,32 @@
+package replica
+
+import (
+	"time"
+
+	"resonate/merkle"
+	"resonate/replica/internal/core/peers/fetcher"
+	"resonate/replica/internal/core/peers/unitorder"
+	"resonate/replica/internal/lock/documents"
+	"resonate/transfer"
+)
+
+// The backlog owns the work that is left: the queues of incoming versions, and the search for their contents. It
+// gathers the facts of a path, and answers whether the replica is busy.
+//
+// It may change the queues, and remove the temporary files of versions. It makes a new version only to keep a locked
+// document, or to give up a lost content. It changes none of the folder's files.
+type backlog struct {
+	*ledger
+
+	fetcher   *fetcher.Table
+	transfers *transfer.Receiver
+	parts     *transfer.Parts
+	lastFull  time.Time // when a content last did not fit
+
+	inbox         *unitorder.Inbox
+	lastDatabase  recordedFile // see hasDatabaseAt
+	unlockedMoves documents.Unlocked
+
+	bundlesIn       map[*incoming]bool     // the versions that have a bundle
+	bundledContents map[merkle.Hash]string // their directories, by the contents of their files; nil: not built yet
+}

@@ -1,0 +1,28 @@
+package replica
+
+import (
+	"resonate/replica/internal/core/disk/events"
+	"resonate/replica/internal/core/peers/rollcall"
+	"resonate/replica/internal/inspect/report"
+)
+
+// The inspector answers questions about the folder: status, why, wait, the result of a pass, a dry run, and the export
+// to a store. It owns the callers that wait.
+//
+// It may start a scan and ask peers, to get a true answer. It changes neither the tree nor the folder's files. Replica
+// embeds it, so its exported methods are public.
+type inspector struct {
+	*ledger
+	lazyFiles *lazyFiles
+	publisher *publisher
+	approvals *approvals
+	planner   *planner
+	scanner   *scanner
+	backlog   *backlog
+
+	events     *events.Source // the watcher, for goroutines other than the loop
+	reporter   *report.Reporter
+	rollcall   *rollcall.Caller
+	fullCopies report.FullCopies
+	waiters    int // callers of Wait
+}
