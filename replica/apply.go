@@ -182,7 +182,7 @@ func (ap *applier) finish(in *incoming, e *merkle.Entry) {
 func (ap *applier) applyCopyOfTheirs(in *incoming, plan reconcile.Plan, flush flushFunc) (done bool, err error) {
 	if copyPlan := reconcile.Merge(plan.CopyPath, ap.tree.Get(plan.CopyPath), plan.Copy); copyPlan.Entry != nil {
 		if ap.paths.publishesFirst(plan.CopyPath) {
-			return false, waitError{plan.CopyPath}
+			return false, waitFor(plan.CopyPath)
 		}
 		if done, err := ap.applyAsCopy(in, plan, copyPlan, flush); !done {
 			return false, err

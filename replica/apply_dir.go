@@ -25,13 +25,13 @@ const besideDelay = 5 * quietTime
 func (ap *applier) besideDir(in *incoming, e *merkle.Entry, flush flushFunc) (done bool, err error) {
 	for below, old := range ap.tree.All(in.path) {
 		if old.Live() && (len(ap.at(below).incoming) > 0 || ap.at(below).is(unpublished)) {
-			return false, waitError{below}
+			return false, waitFor(below)
 		}
 	}
 	now := time.Now()
 	if now.Sub(ap.sessions.LastChange) < quietTime || now.Sub(in.came) < besideDelay || ap.moreToCome(in.theirs, in.came, now) {
 		ap.retryAt(in.path, now.Add(quietTime), now)
-		return false, waitError{in.path}
+		return false, waitFor(in.path)
 	}
 	op, err := ap.begin(merkle.Token{})
 	if err != nil {
@@ -89,7 +89,7 @@ func (ap *applier) emptyDir(path string, e *merkle.Entry) (stays bool, err error
 		ap.dismissBelow(path)
 	}
 	if doomed := ap.stuckDeletion(path); doomed != "" {
-		return true, waitError{doomed}
+		return true, waitFor(doomed)
 	}
 	return ap.hasLive(path), nil
 }
@@ -152,13 +152,13 @@ func (ap *applier) makeWay(path string, e *merkle.Entry, came time.Time) error {
 		return nil
 	}
 	if ap.undoInWay(dir) {
-		return waitError{dir}
+		return waitFor(dir)
 	}
 	if rec := ap.catalog.Record(dir); rec != nil && rec.Disk().Kind == merkle.Dir {
 		return nil
 	}
 	if len(ap.at(dir).incoming) > 0 || ap.at(dir).is(unpublished) {
-		return waitError{dir}
+		return waitFor(dir)
 	}
 	parent := ap.tree.Get(dir)
 	if !parent.Live() { // not announced, or deleted meanwhile: it is implied
@@ -169,13 +169,13 @@ func (ap *applier) makeWay(path string, e *merkle.Entry, came time.Time) error {
 	}
 	if parent.IsDir() { // synced, but removed unnoticed or never created
 		if ap.scanner.scanPath(dir, false); ap.at(dir).is(unpublished) {
-			return waitError{dir}
+			return waitFor(dir)
 		}
 		return ap.implyDir(dir)
 	}
 	// Usually the directory's version is on its way. And only a node that has the content can make the conflict copy.
 	if ap.moreToCome(e, came, time.Now()) || ap.isNotDownloaded(dir) {
-		return waitError{dir}
+		return waitFor(dir)
 	}
 	op, err := ap.begin(merkle.Token{})
 	if err != nil {

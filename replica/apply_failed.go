@@ -15,13 +15,12 @@ import (
 
 // blocked notes why a version cannot go on, and when it is tried again.
 func (ap *applier) blocked(in *incoming, err error, now time.Time) {
-	var wait waitError
-	switch {
-	case errors.Is(err, errAwaitsRelay):
-		in.obstacle.why = reconcile.ForNearer
-	case errors.As(err, &wait):
-		ap.backlog.awaitPath(in, wait.path, now)
+	switch o, _ := errors.AsType[obstacle](err); {
+	case o.why == reconcile.ForPath:
+		ap.backlog.awaitPath(in, o.path, now)
 		return
+	case o.exists():
+		in.obstacle.why = o.why
 	case folder.Absent(err), errors.Is(err, beneath.ErrOtherInode): // a user has moved it, its directory, or its temporary file
 		ap.markForScan(dirOf(in.path))
 		ap.markForScan(in.path)

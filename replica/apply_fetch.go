@@ -2,20 +2,17 @@ package replica
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica/internal/core/peers/fetcher"
 )
 
 // relayPoll is how often a node checks whether a nearer peer has a content, plus half a millisecond for each incoming
 // file.
 const relayPoll = 50 * time.Millisecond
-
-// errAwaitsRelay is fetcher.ErrAwaitsRelay as a waitError.
-var errAwaitsRelay = fmt.Errorf("%w: %w", fetcher.ErrAwaitsRelay, waitError{})
 
 // fetch starts to fetch the content of a queued version.
 func (ap *applier) fetch(in *incoming) error {
@@ -27,10 +24,10 @@ func (ap *applier) fetch(in *incoming) error {
 	}, now)
 	switch busy, isBusy := errors.AsType[fetcher.BusyError](err); {
 	case isBusy:
-		return waitError{busy.Path}
+		return waitFor(busy.Path)
 	case errors.Is(err, fetcher.ErrAwaitsRelay):
 		in.obstacle.until = now.Add(relayPoll + time.Duration(ap.paths.count(inbound))*time.Millisecond/2)
-		return errAwaitsRelay
+		return obstacle{why: reconcile.ForNearer}
 	case err != nil:
 		return err
 	case plan.Source == fetcher.Copy:

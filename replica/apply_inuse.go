@@ -53,13 +53,10 @@ func (ap *applier) checkPut(put *placer.Put) error {
 // openFileObstacle returns the obstacle of a step that concerns a file which a program has open, here or at a peer.
 func (ap *applier) openFileObstacle(in *incoming, s reconcile.Step) obstacle {
 	err := ap.checkOpenFiles(in, s)
-	if wait, ok := errors.AsType[waitError](err); ok {
-		return obstacle{why: reconcile.ForPath, path: wait.path}
+	if o, ok := errors.AsType[obstacle](err); ok || err == nil {
+		return o
 	}
-	if err != nil {
-		return obstacle{why: reconcile.ForWriter, cause: inuse.ReasonOf(err, in.path)}
-	}
-	return obstacle{}
+	return obstacle{why: reconcile.ForWriter, cause: inuse.ReasonOf(err, in.path)}
 }
 
 // checkOpenFiles returns why a version has to wait before its put is prepared. A program that keeps writing would

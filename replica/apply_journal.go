@@ -98,7 +98,7 @@ func (ap *applier) checkJournal(in *incoming, database string, s reconcile.Step)
 		return inuse.Reason{File: database, Peer: p.Name}
 	}
 	if mine.Live() && reconcile.Concurrent(mine, in.theirs) && ap.at(database).is(inbound) { // see hasUnseenJournal
-		return waitError{database}
+		return waitFor(database)
 	}
 	return nil
 }
@@ -218,7 +218,7 @@ func (ap *applier) dismissJournals(p *placer.Prepared) error {
 	}
 	for _, path := range unit.Companions(p.Path) {
 		if ap.backups.Mismatch.Kind != 0 && ap.at(path).is(beingRead) { // it may yet be held
-			return waitError{path}
+			return waitFor(path)
 		}
 		if err := ap.dismissJournal(path); err != nil {
 			return fmt.Errorf("move the old journal %s to the history: %w", path, err)

@@ -26,7 +26,7 @@ func (ap *applier) partsFrom(path string, e *merkle.Entry) bool {
 	return err == nil && info.Links > 1
 }
 
-// linkFor makes in.content a hard link to a matching name of the file. It returns a waitError if one is on its way.
+// linkFor makes in.content a hard link to a matching name of the file. It returns an obstacle if one is on its way.
 func (ap *applier) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 	e := plan.Entry
 	if ap.paths.undoes(in) || plan.Copy == in.theirs || e.Link.IsZero() {
@@ -44,14 +44,14 @@ func (ap *applier) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 		mine := ap.tree.Get(path)
 		here := mine.Live() && mine.Content == e.Content && ap.catalog.CurrentDisk(path).Kind == merkle.File && ap.at(path).held == nil
 		if first := queue[0]; path != in.path && first.theirs.Content == e.Content && (first.underWay() || first.content.Ready() || here) {
-			return false, waitError{path}
+			return false, waitFor(path)
 		}
 	}
 	return false, nil
 }
 
 // linkTo makes the temporary file of in as a link to a file here that matches e. It makes none if the file system
-// refuses links. It returns a waitError if such a file has an unpublished change.
+// refuses links. It returns an obstacle if such a file has an unpublished change.
 func (ap *applier) linkTo(in *incoming, e *merkle.Entry) (bool, error) {
 	for path := range ap.links.Synced[e.Link] {
 		linked, err := ap.linkWith(&in.content, in.path, e, path)
@@ -75,7 +75,7 @@ func (ap *applier) linkWith(link *placer.Content, to string, e *merkle.Entry, pa
 		return false, nil
 	}
 	if ap.at(path).is(unpublished) {
-		return false, waitError{path}
+		return false, waitFor(path)
 	}
 	blocks, known := ap.blocksFor(to, path, e)
 	if !known {

@@ -8,6 +8,9 @@ import (
 )
 
 // An obstacle is what an incoming version waits for. The zero value says that it can go on.
+//
+// The planner finds most obstacles before a step is taken. One that shows only during the step is returned as its
+// error.
 type obstacle struct {
 	why   reconcile.Reason
 	path  string    // it is resumed when this path changes
@@ -16,18 +19,17 @@ type obstacle struct {
 	cause error     // for the user, where the reason alone does not tell
 }
 
-func (o obstacle) exists() bool { return o.why != 0 }
+// waitFor returns the obstacle of a version for which something at a path must happen first.
+func waitFor(path string) obstacle { return obstacle{why: reconcile.ForPath, path: path} }
+
+func (o obstacle) exists() bool  { return o.why != 0 }
+func (o obstacle) Error() string { return "waits for " + o.path }
 
 // waitAgain is the time after which a waiting version is retried anyway.
 const waitAgain = time.Second
 
 // errChangedHere reports that a path differs from its record. That local change is published first.
 var errChangedHere = catalog.ErrChanged
-
-// A waitError reports that something at another path must happen first.
-type waitError struct{ path string }
-
-func (w waitError) Error() string { return "waits for " + w.path }
 
 // awaitPath makes a version wait for a change at another path.
 func (bl *backlog) awaitPath(in *incoming, path string, now time.Time) {

@@ -24,7 +24,7 @@ func (pl *planner) step(in *incoming, f *reconcile.Facts, now time.Time) (reconc
 		return s, obstacle{why: reconcile.ForPath, path: source, stuck: stalled}
 	}
 	if dir := pl.backlog.provisionalDirAt(in.path); dir != "" { // the version is meant for the directory that has had this name
-		return s, obstacle{why: reconcile.ForPath, path: dir}
+		return s, waitFor(dir)
 	}
 	if s.Do == reconcile.DoPut {
 		if o := pl.lastCopyObstacle(in, now); o.exists() {

@@ -173,7 +173,7 @@ func (pb *publisher) advanceRebase(b *rebase, f *reconcile.Facts, now time.Time)
 			b.attrs = reconcile.MergeMetadata(&b.base.Attributes, b.c.attrs, &b.in.theirs.Attributes)
 		}
 	case reconcile.DoFetch:
-		if err := pb.applier.fetch(b.in); errors.As(err, new(waitError)) {
+		if err := pb.applier.fetch(b.in); errors.As(err, new(obstacle)) {
 			pb.loop.WakeIn(rebaseAgain)
 		} else if err != nil {
 			pb.log.Debug("not merged", "path", b.c.path, "cause", err)

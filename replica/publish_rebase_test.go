@@ -133,7 +133,7 @@ func TestContentUnderALockDoesNotWaitForAnotherPath(t *testing.T) {
 			if rebased {
 				r.paths.setRebase("f", &rebase{c: &change{path: "f"}, in: in})
 			}
-			if err := r.applier.fetch(in); errors.As(err, new(waitError)) == rebased {
+			if err := r.applier.fetch(in); errors.As(err, new(obstacle)) == rebased {
 				t.Errorf("under a lock: %v: got error %v", rebased, err)
 			}
 		}

@@ -153,7 +153,7 @@ func (rc *receiver) pauseVersion(in *incoming, s reconcile.Step, now time.Time) 
 	switch {
 	case s.For == reconcile.ForPath:
 		rc.approvals.undoLocalDatabase(in.path)
-		rc.applier.blocked(in, waitError{s.Path}, now)
+		rc.backlog.awaitPath(in, s.Path, now)
 	case s.For == reconcile.ForUnit:
 		in.order.Park()
 	case s.Delay > 0:

@@ -97,7 +97,7 @@ func (rc *receiver) addToBatch(p *peer, in *incoming) {
 func (rc *receiver) fetchForBatch(in *incoming, plan reconcile.Plan) error {
 	in.inBatch.parts[in] = partOpen
 	linked, err := rc.applier.linkFor(in, plan)
-	var wait waitError
+	var wait obstacle
 	if errors.As(err, &wait) && rc.at(wait.path).is(inbound) && rc.at(wait.path).first().inBatch == in.inBatch {
 		linked, err = true, nil // the link is made when both go in
 	}

@@ -25,7 +25,7 @@ func (rc *receiver) bypassStaged(in *incoming) {
 // fetchForStaged starts to fetch a file for a group. It returns false if the file must be applied alone: the same
 // content is on its way to another path, which may wait for this directory.
 func (rc *receiver) fetchForStaged(in *incoming) (joins bool, err error) {
-	if err = rc.applier.fetch(in); errors.As(err, new(waitError)) {
+	if err = rc.applier.fetch(in); errors.As(err, new(obstacle)) {
 		rc.bypassStaged(in)
 		return false, nil
 	}

@@ -196,7 +196,7 @@ func (c *scriptPart) publish() {
 // failed turns err into a LaterError if the obstacle goes away by itself.
 func (c *scriptPart) failed(err error) error {
 	r := c.r
-	var wait waitError
+	var wait obstacle
 	switch {
 	case errors.As(err, &wait):
 		return fileapi.LaterError{Why: "another operation is in progress at " + wait.path}
