@@ -52,51 +52,59 @@ func (pb *publisher) route(p *renames.Pair) {
 			pb.selection.RenamedHere(p.From, p.To)
 		}
 	}
-	awaitsName := pb.backlog.provisionalDirAt(p.To) != "" // a move may yet free its new name, or bring its directory
-	switch {
-	case outer != nil:
+	if outer != nil {
 		pb.renames.SetRoute(p, renames.InParts)
-	case pb.keepsContent(p) && !pb.leftWithSelection(p.From) && (awaitsName || pb.isMovable(p)):
+		return
+	}
+	if pb.mayHideWrite(p) {
+		pb.doubtContent(p.From)
+	}
+	keeps, proven := pb.keepsContent(p)
+	if proven { // the file need not be read after the move, although the rename has changed its ctime
+		pb.catalog.Record(p.From).CTime = pb.at(p.To).change.ctime
+	}
+	awaitsName := pb.backlog.provisionalDirAt(p.To) != "" // a move may yet free its new name, or bring its directory
+	if keeps && !pb.leftWithSelection(p.From) && (awaitsName || pb.isMovable(p)) {
 		pb.renames.SetRoute(p, renames.AsMove)
-	default:
-		pb.renames.SetRoute(p, renames.Apart)
-		if p.Kind == merkle.Dir && pb.scanner.ignoresPart(p.From, p.To, false) && pb.scanner.hasChildOf(p.From, p.To, merkle.Dir) {
-			pb.noteMoveInParts(p.From, p.To)
-		}
+		return
+	}
+	pb.renames.SetRoute(p, renames.Apart)
+	if p.Kind == merkle.Dir && pb.scanner.ignoresPart(p.From, p.To, false) && pb.scanner.hasChildOf(p.From, p.To, merkle.Dir) {
+		pb.noteMoveInParts(p.From, p.To)
 	}
 }
 
-// keepsContent reports whether peers may show the synced content of a pair under its new name. It also notes in the
-// record whether the file has to be read after the move.
-func (pb *publisher) keepsContent(p *renames.Pair) bool {
-	e, rec, gone, at := pb.tree.Get(p.From), pb.catalog.Record(p.From), pb.at(p.From).change, pb.at(p.To)
+// mayHideWrite reports whether the unread file of a pair has another ctime, and no event tells that it was only renamed.
+func (pb *publisher) mayHideWrite(p *renames.Pair) bool {
+	gone, at := pb.at(p.From).change, pb.at(p.To)
+	unread := p.Kind == merkle.File && !p.Edited && at.is(provisional)
+	return unread && (gone.early || gone.withTree) && pb.catalog.Record(p.From).CTime != at.change.ctime
+}
+
+// keepsContent reports whether peers may show the synced content of a pair under its new name. proven says that its
+// unread file surely has that content.
+func (pb *publisher) keepsContent(p *renames.Pair) (keeps, proven bool) {
+	e, at := pb.tree.Get(p.From), pb.at(p.To)
 	switch {
 	case p.Kind == merkle.Dir:
-		return true
+		return true, false
 	case p.Kind == merkle.Symlink:
 		target, err := pb.root.Readlink(p.To)
-		return err == nil && target == e.Target && !p.Edited
+		return err == nil && target == e.Target && !p.Edited, false
 	case p.Edited: // while the daemon runs, see publish_editedmove.go
-		return p.Scan && pb.review.Open() && p.Same == samefile.Yes
+		return p.Scan && pb.review.Open() && p.Same == samefile.Yes, false
 	case !at.is(provisional): // it was found before its old name was missed, and is read anyway
 		if at.is(beingRead) {
-			return p.Same == samefile.Yes
+			return p.Same == samefile.Yes, false
 		}
-		return at.change != nil && at.change.sameContentAs(&change{attrs: &e.Attributes})
-	}
-	c := at.change
-	if eventless := gone.early || gone.withTree; eventless && rec.CTime != c.ctime {
-		pb.doubtContent(p.From) // nothing tells whether it was only renamed
-	}
-	switch unwritten := p.Same == samefile.Yes && rec.CTime > 0; {
-	case unwritten:
+		return at.change != nil && at.change.sameContentAs(&change{attrs: &e.Attributes}), false
+	case p.Same == samefile.Yes && pb.catalog.Record(p.From).CTime > 0: // nothing suggests a write
+		return true, true
 	case e.Size > readBytes:
-		return p.Same.Or(cmp.Or(c.provisional.most, watcher.Content) < watcher.Content)
-	case !pb.hasContentOf(p.To, e):
-		return false
+		return p.Same.Or(cmp.Or(at.change.provisional.most, watcher.Content) < watcher.Content), false
 	}
-	pb.catalog.Record(p.From).CTime = c.ctime // to which the rename has set it
-	return true
+	same := pb.hasContentOf(p.To, e)
+	return same, same
 }
 
 // leftWithSelection reports whether a path has gone with a directory that is only partly selected, and so cannot move
