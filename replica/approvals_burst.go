@@ -36,6 +36,11 @@ func (av *approvals) judgeBurst(guarded []*change, now time.Time) (_ reconcile.V
 	counted = guarded
 	waiting := av.toJudge(counted, now)
 	verdict, again := av.guard.Judge(waiting, now)
+	mayBeMoved := func(c *change) bool { return c.attrs == nil && av.scanner.awaitsEvents(c.path) }
+	if verdict == reconcile.Hold && slices.ContainsFunc(guarded, mayBeMoved) { // a hold would outlast the proof of a move
+		av.guard.waits, av.guard.judgeAt = true, time.Time{}
+		return reconcile.Wait, guarded // the loop takes a turn when explainOrigins has the events
+	}
 	if verdict == reconcile.Hold { // unless the files were only moved, or git has them
 		var busy bool
 		counted, busy = av.notRoutine(av.notMoved(guarded))

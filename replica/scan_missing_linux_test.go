@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"resonate/replica/internal/core/disk/fsclock"
 )
 
 // After the rename of a large directory only the changed files are read, also those that kept their size and mtime.
@@ -13,7 +15,10 @@ func TestRenamedTreeIsNotReadAgain(t *testing.T) {
 	for i := range largeTree {
 		files[fmt.Sprint("d/", i)] = "old"
 	}
-	n := startNode(t, "n", files)
+	n := newNode(t, "n", files)
+	// A stall while the tick is measured makes the clock seem coarse. Then all files must be read again.
+	n.tune = func(r *Replica) { r.tick = min(r.tick, fsclock.Tick(fsclock.Fine)) }
+	n.start()
 	settled(t, n)
 	var before int
 	n.inLoop(func(r *Replica) {
@@ -44,4 +49,23 @@ func TestRenamedTreeIsNotReadAgain(t *testing.T) {
 			t.Errorf("%d files were read, of which 2 have changed", read)
 		}
 	})
+}
+
+// The old name of a directory may be missed long before the watcher reports the new one. That is no mass deletion.
+func TestRenameWithLateEventsIsNotHeld(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n", files(largeTree, "old").below("d"))
+	settled(t, n)
+	n.inLoop(func(r *Replica) { // no event arrives meanwhile
+		n.tryRename("d", "e")
+		r.scanner.scanPath("d", false)
+		r.tendOutgoing(time.Now().Add(time.Second)) // after the pause that ends a burst
+	})
+	settled(t, n)
+	if held := n.status().Held; len(held) > 0 {
+		t.Errorf("%d changes are held, want none", len(held))
+	}
+	if old, moved := n.entry("d").Live(), n.entry("e").Live(); old || !moved {
+		t.Errorf("the tree has the old name: %v, and the new one: %v; want only the new one", old, moved)
+	}
 }
