@@ -49,7 +49,7 @@ func (ap *applier) storeOffDisk(in *incoming, e *merkle.Entry) error {
 		rec.SetBlocks(nil)
 	}
 	rec.SetDisk(index.Disk{Refused: catalog.RefusedName + "\x00"})
-	rec.Acquit()
+	rec.ClearSuspect()
 	rec.Ignored, rec.Behind = false, false
 	ap.markChanged(in.path)
 	ap.paths.setShelved(in.path, o.ClashesWith)

@@ -138,7 +138,7 @@ var errOnlyReceives = errors.New("this node is receive-only, and sends no change
 
 // holdLocal holds a change on a receive-only node.
 func (av *approvals) holdLocal(c *change, why hold.Hold) {
-	av.acquit(c.path)
+	av.clearSuspect(c.path)
 	av.completeChange(c)
 	switch h := av.at(c.path).held; {
 	case h == nil:
@@ -176,6 +176,6 @@ func (av *approvals) undoesToo(h *heldChange, c *change) bool {
 func (av *approvals) leaveToUser(path string) {
 	av.dropHold(path)
 	av.backlog.withdraw(path)
-	av.catalog.EnsureRecord(path).Acquit()
+	av.catalog.EnsureRecord(path).ClearSuspect()
 	av.markChanged(path)
 }

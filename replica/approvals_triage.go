@@ -105,7 +105,7 @@ func (av *approvals) withhold(c *change) bool {
 	}
 	switch v.Do {
 	case triage.Publish, triage.Nothing:
-		av.acquit(c.path)
+		av.clearSuspect(c.path)
 		return false
 	case triage.Withhold:
 		av.beginHold(c, v.Hold)

@@ -18,7 +18,7 @@ func (ld *ledger) setDisk(path string, d index.Disk, blocks merkle.BlockList) {
 	}
 	rec.SetDisk(d)
 	rec.SetBlocks(blocks)
-	rec.Acquit()
+	rec.ClearSuspect()
 	rec.Ignored, rec.Behind = false, false
 	ld.reportRefused(path, d)
 	ld.markChanged(path)
@@ -47,10 +47,10 @@ func (ld *ledger) noteRecord(path string) {
 	ld.worked++
 }
 
-// acquit notes that the file at a path is a user's work after all.
-func (ld *ledger) acquit(path string) {
+// clearSuspect notes that the file at a path is a user's work after all.
+func (ld *ledger) clearSuspect(path string) {
 	if rec := ld.catalog.Record(path); rec != nil && rec.Suspect {
-		rec.Acquit()
+		rec.ClearSuspect()
 		ld.markChanged(path)
 	}
 }

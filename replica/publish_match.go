@@ -74,7 +74,8 @@ func (pb *publisher) route(p *renames.Pair) {
 	}
 }
 
-// mayHideWrite reports whether the unread file of a pair has another ctime, and no event tells that it was only renamed.
+// mayHideWrite reports whether the unread file of a pair has another ctime, and no event tells that it was only
+// renamed.
 func (pb *publisher) mayHideWrite(p *renames.Pair) bool {
 	gone, at := pb.at(p.From).change, pb.at(p.To)
 	unread := p.Kind == merkle.File && !p.Edited && at.is(provisional)

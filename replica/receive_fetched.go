@@ -99,11 +99,11 @@ func (rc *receiver) handOver(in *incoming) bool {
 		return false
 	}
 	for path := range rc.backlog.fetcher.Paths(in.theirs.Content) {
-		heir := rc.at(path).last()
-		if heir == nil || heir == in || heir.underWay() || heir.content.Ready() || !hardlinks.SameFile(heir.theirs, in.theirs) {
+		other := rc.at(path).last()
+		if other == nil || other == in || other.underWay() || other.content.Ready() || !hardlinks.SameFile(other.theirs, in.theirs) {
 			continue
 		}
-		heir.content = in.content.Take()
+		other.content = in.content.Take()
 		rc.resume(path)
 		return true
 	}

@@ -27,7 +27,7 @@ func (rc *receiver) handleMove(p *peer, m *syncproto.Move) error {
 	n := reconcile.ExactNote(m.From, m.To, op.by)
 	n.State, n.Stood, n.By.Behind = op.state, m.Stood, m.Behind
 	rc.selection.RenamedByPeer(n.From, n.To, n.By)
-	rc.notes.Told(p, m.Seq, moves.Move{Note: n, Noted: m.Noted, Horizon: m.Horizon})
+	rc.notes.HandleMove(p, m.Seq, moves.Move{Note: n, Noted: m.Noted, Horizon: m.Horizon})
 	return nil
 }
 

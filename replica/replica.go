@@ -75,8 +75,8 @@ var ErrStopped = loop.ErrStopped
 
 // A Replica is one folder on one machine. Make it with Open, and Run it once.
 type Replica struct {
-	// The parts, from the top down. Each has pointers only to parts below it. Replica itself opens and closes them, runs
-	// the turn, and has the calls that concern several of them.
+	// The parts, from the top down. Each has pointers only to parts below it. Replica itself opens and closes them,
+	// runs the turn, and has the calls that concern several of them.
 	*inspector
 	*lazyFiles
 	receiver  *receiver

@@ -105,10 +105,10 @@ func (h mountLockHost) Announced(covers func(string) bool) func() bool {
 	return h.r.expected.Announced(covers)
 }
 
-func (h mountLockHost) Urge(paths ...string) {
+func (h mountLockHost) SkipWait(paths ...string) {
 	now := time.Now()
 	for _, path := range paths {
-		if h.r.unpacking.Urge(path, now) {
+		if h.r.unpacking.SkipWait(path, now) {
 			h.r.loop.WakeIn(0)
 		}
 	}

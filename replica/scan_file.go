@@ -92,7 +92,7 @@ func (sc *scanner) modeChanged(path string, info beneath.Info) bool {
 // unchanged notes that path matches its record, and drops any pending change.
 func (sc *scanner) unchanged(path string) {
 	sc.paths.setChange(path, nil)
-	sc.acquit(path)
+	sc.clearSuspect(path)
 	sc.dropHold(path)
 	unlisted := sc.unreadable(path) && sc.catalog.CurrentDisk(path).Kind == merkle.Dir // only a listing ends that problem
 	if !sc.at(path).is(leftBehind) && !unlisted {

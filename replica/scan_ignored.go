@@ -61,7 +61,7 @@ func (sc *scanner) markIgnored(path string) {
 	}
 	if rec := sc.catalog.Record(path); rec != nil && rec.Disk().Kind != 0 && !rec.Ignored && !sc.rules.Unread(path) {
 		rec.Ignored = true
-		rec.Acquit()
+		rec.ClearSuspect()
 		sc.markChanged(path)
 	}
 }

@@ -34,8 +34,8 @@ func TestAbsentNodeCostsOneWait(t *testing.T) {
 		{"holder of two", "A B", false, true},
 		{"leader of clients", "A B C D", true, true},
 	} {
-		for _, mishap := range []string{"stall", "kill", "power"} {
-			t.Run(row.name+" "+mishap, func(t *testing.T) {
+		for _, disruption := range []string{"stall", "kill", "power"} {
+			t.Run(row.name+" "+disruption, func(t *testing.T) {
 				lines := "cluster locks\nnode " + strings.ReplaceAll(row.nodes, " ", "\nnode ") + "\nsleep 30s"
 				scenario(t, lines, func(c *cluster) {
 					absent := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool {
@@ -49,7 +49,7 @@ func TestAbsentNodeCostsOneWait(t *testing.T) {
 					if row.holds {
 						holder = absent
 					}
-					c.play(holder.name+": create f first", "agree", absent.name+": "+mishap+" 1m")
+					c.play(holder.name+": create f first", "agree", absent.name+": "+disruption+" 1m")
 					editInTurns(t, others)
 					c.play("agree")
 				})

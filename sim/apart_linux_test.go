@@ -10,7 +10,7 @@ import (
 // part ends all sessions. Until the next "agree", nodes have a session only in a step "meet".
 func (c *cluster) part() {
 	c.ledger.disturbed = true
-	c.noteMishap()
+	c.noteDisruption()
 	for _, w := range c.cables {
 		w.part()
 	}

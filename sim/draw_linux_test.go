@@ -14,19 +14,19 @@ import (
 // so that rare pairs meet (Groce and others, "Swarm testing").
 type author struct {
 	*rand.Rand
-	without []string // verbs, options and plots that it leaves out
-	lines   []string
-	nodes   []string
-	calm    bool // nothing goes wrong, and users change the same paths at once
-	locks   bool
-	large   bool // a user makes a large directory
-	fat     bool // some disks have the file IDs of FAT under Windows
-	holds   bool // a user holds a lock throughout, if there are locks
-	paths   []string
-	verbs   []string // each as many times as it is likely
-	mishaps []string
-	sizes   []string
-	trip    time.Duration // about how long a change takes to a peer
+	without     []string // verbs, options and plots that it leaves out
+	lines       []string
+	nodes       []string
+	calm        bool // nothing goes wrong, and users change the same paths at once
+	locks       bool
+	large       bool // a user makes a large directory
+	fat         bool // some disks have the file IDs of FAT under Windows
+	holds       bool // a user holds a lock throughout, if there are locks
+	paths       []string
+	verbs       []string // each as many times as it is likely
+	disruptions []string
+	sizes       []string
+	trip        time.Duration // about how long a change takes to a peer
 
 	lazy      bool // some nodes have files on demand
 	lazyNodes []string
@@ -47,7 +47,7 @@ var (
 		"create", "mkdir", "remove", "rm-r", "overwrite", "save", "edit", "edit", "move", "move", "swap", "link", "chmod",
 		"symlink", "touch", "tag",
 	}
-	allMishaps = []string{
+	allDisruptions = []string{
 		"kill", "kill", "stop", "power", "power", "cut", "cut", "stall", "full", "fail", "restore", "restore", "copy",
 	}
 
@@ -71,20 +71,20 @@ func draw(seed uint64, without []string) script { return newAuthor(seed, without
 func newAuthor(seed uint64, without []string) *author {
 	a := &author{Rand: rand.New(rand.NewPCG(seed, 1)), without: without, isDir: make(map[string]bool)}
 	if a.calm = seed%calmEach == 0 && a.allows("calm") || !a.allows("faults"); a.calm {
-		a.without = slices.Concat(without, allMishaps, []string{"absence"})
+		a.without = slices.Concat(without, allDisruptions, []string{"absence"})
 	}
 	if a.fat = seed%fatEach == 0 && a.allows("fat"); a.fat {
 		a.without = slices.Concat(a.without, []string{"link", "hold", "restore"})
 	}
 	a.paths = slices.Clone(allPaths[:pick(a, 1, 2, 2, 3, 4, 4, 6, 8, len(allPaths))])
 	a.verbs = append(a.some(otherVerbs, 2), basicVerbs...)
-	a.mishaps = a.some(allMishaps, pick(a, 2, 4, 8))
+	a.disruptions = a.some(allDisruptions, pick(a, 2, 4, 8))
 	a.sizes = append(a.some([]string{"long"}, 3), "")
 	if a.oneIn(50) && a.allows("huge") {
 		a.sizes = append(a.sizes, "huge")
 	}
 	a.large = a.oneIn(40) && a.allows("many")
-	a.holds = (a.oneIn(6) || a.calm && a.oneIn(3)) && a.allows("hold") // the judge knows most without mishaps
+	a.holds = (a.oneIn(6) || a.calm && a.oneIn(3)) && a.allows("hold") // the judge knows most without disruptions
 	return a
 }
 
@@ -207,7 +207,7 @@ func (a *author) node(options ...string) {
 // backUp has one node in n take a backup, if there are to be restores.
 func (a *author) backUp(n int) {
 	for _, node := range a.nodes {
-		if slices.Contains(a.mishaps, "restore") && a.oneIn(n) {
+		if slices.Contains(a.disruptions, "restore") && a.oneIn(n) {
 			a.say("sleep", a.upTo(redialTime))
 			a.takeBackup(node)
 		}
@@ -218,7 +218,7 @@ func (a *author) backUp(n int) {
 // apply, and hide those for a backup.
 func (a *author) takeBackup(node string) { a.say(node+":", "backup", a.maybe(2, "stopped")) }
 
-// round is some steps of users, with mishaps between them and in the middle of the daemons' work.
+// round is some steps of users, with disruptions between them and in the middle of the daemons' work.
 func (a *author) round() {
 	a.users = a.nodes
 	if a.oneIn(3) { // of a lone user's work the judge knows the one right outcome
@@ -228,7 +228,7 @@ func (a *author) round() {
 	if a.locks && a.oneIn(8) && a.allows("lock") {
 		a.contend()
 	}
-	plots := append(a.some([]string{"mishap", "trap", "ambush", "crash", "lock", "wait", "unpack"}, 2), "deed")
+	plots := append(a.some([]string{"disruption", "trap", "ambush", "crash", "lock", "wait", "unpack"}, 2), "deed")
 	if a.calm && a.allows("cross") {
 		plots = append(plots, "cross")
 	}
@@ -238,8 +238,8 @@ func (a *author) round() {
 	sleepEach := pick(a, 1, 2, 5)
 	for range pick(a, 2, 3, 5, 8) {
 		switch plot, user := pick(a, plots...), pick(a, a.users...); {
-		case plot == "mishap" && len(a.mishaps) > 0:
-			a.mishap()
+		case plot == "disruption" && len(a.disruptions) > 0:
+			a.disruption()
 		case plot == "trap":
 			a.say(user, a.point(labels...)+":", a.deed())
 		case plot == "ambush":

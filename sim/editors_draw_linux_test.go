@@ -36,7 +36,7 @@ func drawEditors(seed uint64, without []string) script {
 	a.users = []string{"A", a.any(a.any(a.nodes[1:]...), a.nodes[len(a.nodes)-1])}
 	a.documents = []string{"docs/letter.odt", "docs/plan.txt"}
 	a.styles = append(a.some([]string{"inplace", "late"}, 2), "")
-	a.mishaps = a.some([]string{"cut", "cut", "part", "stop", "stop", "kill"}, 2)
+	a.disruptions = a.some([]string{"cut", "cut", "part", "stop", "stop", "kill"}, 2)
 	a.sizes = []string{"", a.maybe(2, "long")}
 	for _, name := range append(slices.Clone(a.documents), drawnScan) {
 		a.say(a.create(a.any(a.users...), name))
@@ -75,12 +75,12 @@ func (a *editorsAuthor) interleave(x, y []string) (steps []string) {
 	return slices.Concat(steps, x, y)
 }
 
-// round takes steps, with pauses and mishaps between them.
+// round takes steps, with pauses and disruptions between them.
 func (a *editorsAuthor) round(steps []string) {
-	mishapEach := pick(a.author, 0, 3, 6)
+	disruptionEach := pick(a.author, 0, 3, 6)
 	for _, s := range steps {
-		if a.oneIn(mishapEach) {
-			a.mishap()
+		if a.oneIn(disruptionEach) {
+			a.disruption()
 		}
 		a.say(s)
 		if !a.oneIn(8) {
@@ -90,12 +90,12 @@ func (a *editorsAuthor) round(steps []string) {
 	a.say("agree")
 }
 
-func (a *editorsAuthor) mishap() {
-	if len(a.mishaps) == 0 {
+func (a *editorsAuthor) disruption() {
+	if len(a.disruptions) == 0 {
 		return
 	}
 	node := a.any(a.any(a.users...), a.any(a.nodes...)) + ":"
-	switch kind := a.any(a.mishaps...); {
+	switch kind := a.any(a.disruptions...); {
 	case kind != "part":
 		a.say(node, kind, a.upTo(pick(a.author, 4*time.Second, 40*time.Second)))
 	case a.oneIn(2):

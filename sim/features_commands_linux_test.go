@@ -32,7 +32,7 @@ func (n *node) command(s step) (result any, err error) {
 	if result, err = n.machineStep(s); err != errNoCommand {
 		return result, err
 	}
-	if mishaps[s.verb] != nil && s.verb != "pause" || s.verb == "sleep" {
+	if disruptions[s.verb] != nil && s.verb != "pause" || s.verb == "sleep" {
 		return nil, errNoCommand
 	}
 	n.awaitDaemon()

@@ -113,7 +113,8 @@ func (c *cluster) playFeatureLine(line string) {
 	}
 }
 
-// featureStep takes a step of a feature script. It returns false for one that any script can take, such as a mishap.
+// featureStep takes a step of a feature script. It returns false for one that any script can take, such as a
+// disruption.
 func (n *node) featureStep(s step) bool {
 	if s.verb == "meanwhile" {
 		n.c.clients.Go(func() { n.playAll(s) })

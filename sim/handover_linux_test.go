@@ -173,29 +173,29 @@ func TestStopWithAFrozenPeer(t *testing.T) {
 	})
 }
 
-// TestHandOverIsInterrupted has a mishap strike at the system calls of a hand-over, on either side. The two nodes then
-// run apart for a time. At most one of them grants locks, and when they meet, all locks are as they were.
+// TestHandOverIsInterrupted has a disruption strike at the system calls of a hand-over, on either side. The two nodes
+// then run apart for a time. At most one of them grants locks, and when they meet, all locks are as they were.
 func TestHandOverIsInterrupted(t *testing.T) {
 	level.E2E(t)
 	outcomes := make(map[string]int)
 	for calls := 1; calls < 150 && !t.Failed(); calls += 3 {
 		for side := range 2 {
-			mishap := []string{"kill 1s", "power 1s", "cut 1s", "fail 1s"}[calls/3%4]
-			withPair(t, calls, func(c *cluster, giver, heir *node) {
+			disruption := []string{"kill 1s", "power 1s", "cut 1s", "fail 1s"}[calls/3%4]
+			withPair(t, calls, func(c *cluster, giver, recipient *node) {
 				giver.wantGranted("trip", week, atOnce)
-				c.play(fmt.Sprintf("%s at +%d: %s", []*node{giver, heir}[side].name, calls, mishap))
+				c.play(fmt.Sprintf("%s at +%d: %s", []*node{giver, recipient}[side].name, calls, disruption))
 				giver.steps("stop 1s", "sleep 500ms", "cut 6s", "sleep 5s")
-				giver.traps, heir.traps = nil, nil
-				outcomes[fmt.Sprint(giver.votes(), heir.votes())]++
+				giver.traps, recipient.traps = nil, nil
+				outcomes[fmt.Sprint(giver.votes(), recipient.votes())]++
 				c.play("agree")
 				giver.wantGranted("one", 0, time.Second)
-				heir.wantTaken("one")
-				heir.wantTaken("trip")
+				recipient.wantTaken("one")
+				recipient.wantTaken("trip")
 			})
 		}
 	}
 	if len(outcomes) != 3 || outcomes["true true"] > 0 {
-		t.Errorf("whether giver and heir vote while apart: got %v, want each case but that both do", outcomes)
+		t.Errorf("whether giver and recipient vote while apart: got %v, want each case but that both do", outcomes)
 	}
 }
 

@@ -19,7 +19,7 @@ type holding struct {
 	word   string // each text of the document has a word that begins so
 	last   string // the word of the holder's last save
 	path   string
-	unsure bool // there was a mishap, so the lock may have ended
+	unsure bool // there was a disruption, so the lock may have ended
 }
 
 // hold is "hold PATH WORD": the user locks a document that was created with that word.

@@ -18,7 +18,7 @@ const (
 	restTime    = time.Second     // for how long nodes that agree must send nothing
 )
 
-// agree waits until all mishaps are over and all nodes are at rest. Then it holds the product to its promises.
+// agree waits until all disruptions are over and all nodes are at rest. Then it holds the product to its promises.
 func (c *cluster) agree() {
 	if len(c.nodes) == 0 {
 		panic(misspelling("there is no node"))

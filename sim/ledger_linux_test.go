@@ -40,7 +40,7 @@ type ledger struct {
 type round struct {
 	deeds      []*deed
 	killed     bool           // a daemon was killed, and may not know which version its user saw
-	disturbed  bool           // there was a mishap
+	disturbed  bool           // there was a disruption
 	copied     bool           // a node has begun with a copy, so it tells of each path as if its user had just made it
 	rolledBack bool           // the store has gone back to a snapshot
 	table      quorum.TableID // of the last explicit lock

@@ -25,7 +25,7 @@ type mixedAuthor struct {
 
 // mixedPlots are what happens in a round, besides the users' deeds.
 var mixedPlots = []string{
-	"ignore", "select", "scratch", "read", "evict", "mishap", "trap", "part", "wait", "asleep", "majority", "held", "restart",
+	"ignore", "select", "scratch", "read", "evict", "disruption", "trap", "part", "wait", "asleep", "majority", "held", "restart",
 	"move", "move-dir",
 }
 
@@ -121,10 +121,10 @@ func (a *mixedAuthor) plot(plot, node string) {
 		if len(a.lazyNodes) > 0 {
 			a.evict(a.any(a.lazyNodes...), file)
 		}
-	case "mishap":
-		a.say(user, a.mishap("kill", "stop", "power", "cut", "stall"))
+	case "disruption":
+		a.say(user, a.disruption("kill", "stop", "power", "cut", "stall"))
 	case "trap":
-		a.say(node, "at", a.any("evict.", "evict.remove", "apply.", "commit.")+":", a.mishap("kill", "power", "cut"))
+		a.say(node, "at", a.any("evict.", "evict.remove", "apply.", "commit.")+":", a.disruption("kill", "power", "cut"))
 	case "part":
 		a.apart()
 	case "wait":
@@ -160,7 +160,7 @@ func (a *mixedAuthor) work(node string) {
 	a.say(node+":", a.any(save, save, save, save, edit, edit, "remove "+file, "remove "+file, "rm-r "+a.any(a.dirs...)))
 }
 
-func (a *mixedAuthor) mishap(kinds ...string) string {
+func (a *mixedAuthor) disruption(kinds ...string) string {
 	kind := a.any(kinds...)
 	if !a.allows(kind) {
 		kind = "sleep"

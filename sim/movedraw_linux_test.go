@@ -33,7 +33,7 @@ type drawnDeed struct {
 func drawMoves(seed uint64, without []string) script {
 	a := &moveAuthor{storeAuthor: storeAuthor{author: newAuthor(seed, append([]string{"huge"}, without...))}}
 	a.large, a.reuses = false, a.oneIn(2)
-	a.mishaps = a.some([]string{"kill", "kill", "stop", "power", "cut"}, 2)
+	a.disruptions = a.some([]string{"kill", "kill", "stop", "power", "cut"}, 2)
 	a.cluster()
 	a.populate()
 	if a.oneIn(4) && a.allows("tidy") && !a.fat { // without stable IDs, nothing shows that a user has renamed
@@ -72,7 +72,7 @@ func (a *moveAuthor) agree(option string) {
 	a.on = a.nodes[len(a.nodes)-1]
 }
 
-// round has all users work, between meetings and mishaps.
+// round has all users work, between meetings and disruptions.
 func (a *moveAuthor) round() {
 	if !a.oneIn(8) {
 		a.say("part")
@@ -86,8 +86,8 @@ func (a *moveAuthor) round() {
 			a.overtake()
 		case n < 5:
 			a.meeting()
-		case n < 7 && len(a.mishaps) > 0:
-			a.say(user, only(a.oneIn(2), a.point("publish", "commit."))+":", a.mishap())
+		case n < 7 && len(a.disruptions) > 0:
+			a.say(user, only(a.oneIn(2), a.point("publish", "commit."))+":", a.disruption())
 			a.rename(user)
 		case n < 13:
 			a.rename(user)
@@ -121,15 +121,15 @@ func (a *moveAuthor) tidyRound() {
 	a.agree("tidy")
 }
 
-func (a *moveAuthor) mishap() string {
-	return pick(a.author, a.mishaps...) + " " + a.upTo(pick(a.author, 100*time.Millisecond, 2*time.Second))
+func (a *moveAuthor) disruption() string {
+	return pick(a.author, a.disruptions...) + " " + a.upTo(pick(a.author, 100*time.Millisecond, 2*time.Second))
 }
 
 // meeting has two nodes exchange their changes, or a part of them.
 func (a *moveAuthor) meeting() {
 	node, peer := a.pair()
-	if len(a.mishaps) > 0 && a.oneIn(3) {
-		a.say(node, a.point(moveLabels...)+":", a.mishap())
+	if len(a.disruptions) > 0 && a.oneIn(3) {
+		a.say(node, a.point(moveLabels...)+":", a.disruption())
 	}
 	switch {
 	case a.turns || a.store && a.oneIn(2):

@@ -15,7 +15,7 @@ import (
 	"resonate/internal/testkit/level"
 )
 
-var patchSeeds = flag.Int("sim-patch-seeds", 1, "how many seeds TestMishapsInAPatch runs for each mishap and point")
+var patchSeeds = flag.Int("sim-patch-seeds", 1, "how many seeds TestDisruptionsInAPatch runs for each disruption and point")
 
 // patchPoints are where a patch that goes well can be held.
 var patchPoints = []string{
@@ -32,34 +32,34 @@ var patchedText = sync.OnceValue(func() [3]string {
 	return [3]string{"1" + body, "2" + body, "3" + body + "end"}
 })
 
-// TestMishapsInAPatch takes the power away at each point of a patch, and of one that is undone. With -sim-patch-seeds
-// it also kills the daemon there, fills its disk, and has it fail.
-func TestMishapsInAPatch(t *testing.T) {
+// TestDisruptionsInAPatch takes the power away at each point of a patch, and of one that is undone. With
+// -sim-patch-seeds it also kills the daemon there, fills its disk, and has it fail.
+func TestDisruptionsInAPatch(t *testing.T) {
 	level.E2E(t)
 	patchedText()
-	mishaps := []string{"power", "kill", "full", "fail"}
+	disruptions := []string{"power", "kill", "full", "fail"}
 	if *patchSeeds == 1 {
-		mishaps = mishaps[:1]
+		disruptions = disruptions[:1]
 	}
-	for _, mishap := range mishaps {
+	for _, disruption := range disruptions {
 		var found patchTally
 		for i, point := range slices.Concat(patchPoints, undoPoints) {
 			for seed := range *patchSeeds {
-				scenario(t, fmt.Sprintf("seed %d\nnode A\nnode B", 1000*i+seed), func(c *cluster) { c.strikePatch(point, mishap, &found) })
+				scenario(t, fmt.Sprintf("seed %d\nnode A\nnode B", 1000*i+seed), func(c *cluster) { c.disruptPatch(point, disruption, &found) })
 				if t.Failed() {
-					t.Fatalf("%s at %s, with the seed %d", mishap, point, 1000*i+seed)
+					t.Fatalf("%s at %s, with the seed %d", disruption, point, 1000*i+seed)
 				}
 			}
 		}
-		t.Logf("%s: of %d runs, %d left the spare a mixture", mishap, found.runs, found.mixed)
+		t.Logf("%s: of %d runs, %d left the spare a mixture", disruption, found.runs, found.mixed)
 	}
 }
 
 // A patchTally counts the runs, and those after which the file that was patched in place was neither old nor new.
 type patchTally struct{ runs, mixed int }
 
-// strikePatch has a mishap meet the patch of B at a point. The swap before it may not be on the disk yet.
-func (c *cluster) strikePatch(point, mishap string, found *patchTally) {
+// disruptPatch disrupts the patch of B at a point. The swap before it may not be on the disk yet.
+func (c *cluster) disruptPatch(point, disruption string, found *patchTally) {
 	a, b, versions := c.node("A"), c.node("B"), patchedText()
 	first, second, third := versions[0], versions[1], versions[2]
 	c.must(write(a.dir+"/a", os.O_CREATE, first))
@@ -75,15 +75,15 @@ func (c *cluster) strikePatch(point, mishap string, found *patchTally) {
 	if synced {
 		b.disk.Sync()
 	}
-	c.play("B at " + point + ": " + mishap + " 1s")
+	c.play("B at " + point + ": " + disruption + " 1s")
 	c.must(write(a.dir+"/a", 0, third))
 	c.play("sleep 500ms")
 	if len(b.traps) > 0 {
 		c.fail("script", "B has not come to %s", point)
 	}
-	// A loss of power may spoil the swap before, as any that is not synced. The patch syncs it before it writes.
-	spoilable := !synced && mishap == "power" && slices.Contains(patchPoints[:slices.Index(patchPoints, "patch.write")], point)
-	if got := b.read("a"); got != second && got != third && !spoilable {
+	// A loss of power may damage the swap before, as any that is not synced. The patch syncs it before it writes.
+	mayBeDamaged := !synced && disruption == "power" && slices.Contains(patchPoints[:slices.Index(patchPoints, "patch.write")], point)
+	if got := b.read("a"); got != second && got != third && !mayBeDamaged {
 		c.fail("torn", "B has %d bytes that nobody wrote", len(got))
 	}
 	found.runs++

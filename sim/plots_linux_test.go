@@ -92,7 +92,7 @@ func (a *author) largeDirectory() {
 	a.isDir[top], a.isDir[top+"/f0"] = true, false
 	a.paths = append(a.paths, top, top+"/f0")
 	a.say("agree")
-	restores := slices.Contains(a.mishaps, "restore")
+	restores := slices.Contains(a.disruptions, "restore")
 	if restores {
 		a.takeBackup(user)
 	}
@@ -134,7 +134,7 @@ func (a *author) ambush(user string) {
 func (a *author) crash(user string) {
 	victim := pick(a, user, pick(a, a.nodes...), pick(a, a.nodes...))
 	verb := "kill"
-	if slices.Contains(a.mishaps, "power") && a.oneIn(2) {
+	if slices.Contains(a.disruptions, "power") && a.oneIn(2) {
 		verb = "power"
 	}
 	a.onePath(func() {
@@ -182,8 +182,8 @@ func (a *author) unpack(user string) {
 	}
 	for range 1 + a.IntN(2) {
 		point := a.point("build.", "build.land", "fetch.", "apply.intent", "publish", "commit.")
-		if a.focus = pick(a, top, top+"/a", top+"/a"); len(a.mishaps) > 0 && a.oneIn(2) {
-			if verb := pick(a, a.mishaps...); verb != "copy" && verb != "restore" {
+		if a.focus = pick(a, top, top+"/a", top+"/a"); len(a.disruptions) > 0 && a.oneIn(2) {
+			if verb := pick(a, a.disruptions...); verb != "copy" && verb != "restore" {
 				a.say(pick(a, a.nodes...), point+":", verb, a.upTo(4*a.trip))
 			}
 		} else if a.oneIn(2) {
@@ -216,8 +216,8 @@ func (a *author) underLock(user string) {
 	for range 1 + a.IntN(4) {
 		a.say(pick(a, user, user, pick(a, a.users...))+":", a.deed())
 	}
-	if len(a.mishaps) > 0 && a.oneIn(3) {
-		a.mishap()
+	if len(a.disruptions) > 0 && a.oneIn(3) {
+		a.disruption()
 	}
 	if a.oneIn(40) && a.allows("absence") { // the lock lapses, and another takes it
 		a.say(user+":", "cut 45s")
@@ -228,9 +228,9 @@ func (a *author) underLock(user string) {
 	a.say(user+":", "unlock", path)
 }
 
-// mishap has something go wrong at a node, at once or at a trap.
-func (a *author) mishap() {
-	node, verb, length := pick(a, a.nodes...), pick(a, a.mishaps...), a.upTo(pick(a, a.pace, 10*a.pace, 2*time.Second))
+// disruption has something go wrong at a node, at once or at a trap.
+func (a *author) disruption() {
+	node, verb, length := pick(a, a.nodes...), pick(a, a.disruptions...), a.upTo(pick(a, a.pace, 10*a.pace, 2*time.Second))
 	if a.oneIn(40) && a.allows("absence") && verb != "stall" {
 		length = pick(a, "40s", "100s") // longer than a lock session, and than the place of a voter is kept
 		if !a.locks && (verb == "stop" || verb == "cut") {

@@ -185,10 +185,10 @@ func (n *node) do(s step) {
 		return
 	}
 	n.c.note("%s: %s", n.name, s)
-	if mishap, ok := mishaps[s.verb]; ok {
+	if disruption, ok := disruptions[s.verb]; ok {
 		n.c.ledger.disturbed = true
-		n.c.noteMishap()
-		mishap(n, s)
+		n.c.noteDisruption()
+		disruption(n, s)
 		return
 	}
 	if do, ok := storeSteps[s.verb]; ok && n.c.bucket != nil && !n.noStore {

@@ -10,7 +10,7 @@ import (
 func TestRandomStores(t *testing.T) { searchSeeds(t, drawStore, runsOr(2)) }
 
 var (
-	storeMishaps = []string{"fail", "away", "hang", "lose", "lose", "alter", "cut", "rollback", "rollback"}
+	storeDisruptions = []string{"fail", "away", "hang", "lose", "lose", "alter", "cut", "rollback", "rollback"}
 
 	// storeLabels are the requests at which traps lie.
 	storeLabels = []string{
@@ -36,7 +36,7 @@ type storeAuthor struct {
 func drawStore(seed uint64, without []string) script {
 	a := &storeAuthor{author: newAuthor(seed, append([]string{"copy", "full", "fail"}, without...))}
 	if !a.calm {
-		a.faults = a.some(storeMishaps, pick(a.author, 1, 2, 4))
+		a.faults = a.some(storeDisruptions, pick(a.author, 1, 2, 4))
 	}
 	if a.turns = a.oneIn(2) && a.allows("turns"); !a.turns {
 		a.cables = a.oneIn(2) && a.allows("cables")
@@ -45,7 +45,7 @@ func drawStore(seed uint64, without []string) script {
 	for range pick(a.author, 2, 2, 3) {
 		a.join()
 	}
-	if slices.Contains(a.mishaps, "restore") || a.oneIn(3) { // the backup of a node that has not met the store is another node
+	if slices.Contains(a.disruptions, "restore") || a.oneIn(3) { // the backup of a node that has not met the store is another node
 		a.say("agree")
 	}
 	for range pick(a.author, 1, 1, 2) {
@@ -83,10 +83,10 @@ func (a *storeAuthor) round() {
 	if slices.Contains(a.faults, "rollback") && a.oneIn(2) {
 		a.say("store snapshot")
 	}
-	if slices.Contains(a.mishaps, "restore") {
+	if slices.Contains(a.disruptions, "restore") {
 		a.say(pick(a.author, a.nodes...)+":", "backup")
 	}
-	plots := append(a.some([]string{"fault", "fault", "mishap", "interrupt", "collect"}, 2), "deed", "deed")
+	plots := append(a.some([]string{"fault", "fault", "disruption", "interrupt", "collect"}, 2), "deed", "deed")
 	for range pick(a.author, 4, 6, 8, 12) {
 		user := pick(a.author, a.users...)
 		if a.turns && user != a.on && !a.oneIn(4) { // else the user works while the daemon is off
@@ -130,8 +130,8 @@ func (a *storeAuthor) plot(plot, user string) {
 	switch {
 	case plot == "fault" && len(a.faults) > 0:
 		a.say(a.fault())
-	case plot == "mishap" && len(a.mishaps) > 0:
-		a.say(pick(a.author, a.nodes...)+":", pick(a.author, a.mishaps...), a.upTo(2*storePoll))
+	case plot == "disruption" && len(a.disruptions) > 0:
+		a.say(pick(a.author, a.nodes...)+":", pick(a.author, a.disruptions...), a.upTo(2*storePoll))
 	case plot == "interrupt":
 		a.say(user+":", a.deed())
 		a.interrupt(pick(a.author, user, pick(a.author, a.nodes...)), storeLabels)
@@ -156,7 +156,7 @@ func (a *storeAuthor) interrupt(node string, labels []string) {
 	if !a.calm && a.allows("kill") {
 		steps = append(steps, "kill "+a.upTo(storeQuiet), "kill "+a.upTo(2*storePoll))
 	}
-	if slices.Contains(a.mishaps, "power") {
+	if slices.Contains(a.disruptions, "power") {
 		steps = append(steps, "power "+a.upTo(storePoll))
 	}
 	if len(a.faults) > 0 {

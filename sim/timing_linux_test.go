@@ -12,8 +12,8 @@ import (
 
 const (
 	arriveWithin = time.Second
-	// recoveryTime is how long a mishap may still delay changes after the nodes have agreed again: a lock of a daemon
-	// that has ended lasts as long as its session.
+	// recoveryTime is how long a disruption may still delay changes after the nodes have agreed again: a lock of a
+	// daemon that has ended lasts as long as its session.
 	recoveryTime = orphanTime
 	// sitesTime is how long sites take after the start to choose the nodes that represent them.
 	sitesTime = 4 * time.Second
@@ -21,7 +21,7 @@ const (
 
 // timing is what the judge needs for the rule of time.
 type timing struct {
-	healthyFrom time.Time      // no mishap has an effect after this
+	healthyFrom time.Time      // no disruption has an effect after this
 	actions     []*action      // of this round
 	locking     map[string]int // by area: the explicit locks that users hold or wait for
 	expanding   bool           // the round has begun with one voter, and there are to be three
@@ -40,13 +40,13 @@ func area(path string) string {
 	return strings.ToLower(top)
 }
 
-// noteMishap suspends the rule. It is called at the mishap, and again when the nodes have agreed after it.
-func (t *timing) noteMishap() { t.healthyFrom = time.Now().Add(recoveryTime) }
+// noteDisruption suspends the rule. It is called at the disruption, and again when the nodes have agreed after it.
+func (t *timing) noteDisruption() { t.healthyFrom = time.Now().Add(recoveryTime) }
 
 // endTimedRound is for nodes that have agreed.
 func (c *cluster) endTimedRound() {
 	if c.ledger.disturbed && !c.healthyFrom.IsZero() {
-		c.noteMishap()
+		c.noteDisruption()
 	}
 	c.actions = nil
 	settled := func(n *node) bool { return n.daemon.desk == nil || len(n.daemon.desk.Status().Voters) >= 3 }
@@ -86,7 +86,7 @@ func (c *cluster) timeAction(what string, paths ...string) {
 func (c *cluster) timeWait(what string) (end func()) {
 	begun, healthy := time.Now(), c.healthy()
 	return func() {
-		// The wait itself may have disturbed the round, so only mishaps excuse it.
+		// The wait itself may have disturbed the round, so only disruptions excuse it.
 		if took := time.Since(begun); healthy && begun.After(c.healthyFrom) && took > arriveWithin+c.hardwareTime() {
 			c.fail("late", "%s in %v", what, took)
 		}

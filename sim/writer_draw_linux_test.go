@@ -59,8 +59,8 @@ func drawWriter(seed uint64, without []string) script {
 
 // interrupt mostly stops a daemon: for a moment, or for all the work that follows.
 func (a writerAuthor) interrupt() {
-	if mishap := pick(a.author, "stop", "stop", "stop", "kill", "cut", ""); mishap != "" && a.allows(mishap) {
-		a.say(pick(a.author, "A", pick(a.author, a.nodes...))+":", mishap, pick(a.author, "300ms", "2s", "15s", "15s"))
+	if disruption := pick(a.author, "stop", "stop", "stop", "kill", "cut", ""); disruption != "" && a.allows(disruption) {
+		a.say(pick(a.author, "A", pick(a.author, a.nodes...))+":", disruption, pick(a.author, "300ms", "2s", "15s", "15s"))
 		a.say("sleep", pick(a.author, "1ms", "200ms"))
 	}
 }

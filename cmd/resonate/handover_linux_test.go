@@ -19,13 +19,13 @@ func (p *lockPlay) handOvers() {
 	for round := range handOverRounds {
 		giver := p.voter()
 		pause(time.Duration(p.r.IntN(200)) * time.Millisecond)
-		mishap := []string{"giver killed", "giver killed", "heir killed", "heir killed", "both killed", "cut"}[p.r.IntN(6)]
+		disruption := []string{"giver killed", "giver killed", "recipient killed", "recipient killed", "both killed", "cut"}[p.r.IntN(6)]
 		if round == 0 {
-			mishap = "undisturbed"
+			disruption = "undisturbed"
 		}
 		before := p.daemons[giver].handedOver()
-		p.handOver(giver, mishap)
-		p.count(fmt.Sprintf("vote given: %v, %s", p.daemons[giver].handedOver() > before, mishap))
+		p.handOver(giver, disruption)
+		p.count(fmt.Sprintf("vote given: %v, %s", p.daemons[giver].handedOver() > before, disruption))
 	}
 }
 
@@ -45,21 +45,21 @@ func (d *daemon) handedOver() int {
 }
 
 // handOver is one round. At its end both nodes run again.
-func (p *lockPlay) handOver(i int, mishap string) {
-	giver, heir := p.daemons[i], p.daemons[1-i]
+func (p *lockPlay) handOver(i int, disruption string) {
+	giver, recipient := p.daemons[i], p.daemons[1-i]
 	pauses := p.r.IntN(4) == 0
 	delay := time.Duration(float64(time.Millisecond) * math.Pow(30, p.r.Float64())) // a hand-over takes some milliseconds
-	p.note("%d leaves (pause: %v), after %v: %s", i, pauses, delay.Round(100*time.Microsecond), mishap)
+	p.note("%d leaves (pause: %v), after %v: %s", i, pauses, delay.Round(100*time.Microsecond), disruption)
 	left := p.leave(giver, pauses)
 	pause(delay)
-	switch mishap {
+	switch disruption {
 	case "giver killed":
 		giver.kill()
-	case "heir killed":
-		heir.kill()
+	case "recipient killed":
+		recipient.kill()
 	case "both killed":
 		giver.kill()
-		heir.kill()
+		recipient.kill()
 	case "cut":
 		p.split([]int{i}, false, 300*time.Millisecond)
 	}

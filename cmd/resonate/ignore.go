@@ -95,9 +95,9 @@ var pastTense = map[string]string{"add": "added", "remove": "removed"}
 
 // changePatterns adds or removes the patterns that the operands stand for, prints how many, and checks the effect.
 func changePatterns(ctx context.Context, c *call, list patterns.List, verb string, operands []string) (err error) {
-	change, wishes, stored := list.Ignore, rules.Adding, []control.Pattern(nil)
+	change, goals, stored := list.Ignore, rules.Adding, []control.Pattern(nil)
 	if verb == "remove" {
-		change, wishes = list.Unignore, rules.Removing
+		change, goals = list.Unignore, rules.Removing
 		if stored, err = list.Ignored(ctx); err != nil {
 			return err
 		}
@@ -125,7 +125,7 @@ func changePatterns(ctx context.Context, c *call, list patterns.List, verb strin
 		return err
 	}
 	if verb == "remove" {
-		c.warn(comebacks(c, all)...)
+		c.warn(readdedWarnings(c, all)...)
 	} else {
 		warnings, err := patterns.CaseWarnings(ctx, c.dir, list, all)
 		if err != nil {
@@ -133,7 +133,7 @@ func changePatterns(ctx context.Context, c *call, list patterns.List, verb strin
 		}
 		c.warn(warnings...)
 	}
-	overrides, err := patterns.Overrides(ctx, c.dir, list, wishes(all))
+	overrides, err := patterns.Overrides(ctx, c.dir, list, goals(all))
 	if err != nil {
 		return err
 	}
@@ -159,8 +159,8 @@ func printChange(c *call, verb string, n int, converted string, overrides []rule
 	return err
 }
 
-// comebacks returns a warning for each removed pattern that the folder's settings add again.
-func comebacks(c *call, removed []string) (warnings []string) {
+// readdedWarnings returns a warning for each removed pattern that the folder's settings add again.
+func readdedWarnings(c *call, removed []string) (warnings []string) {
 	f, err := server.Open(c.dir, nil, server.Command, c.Env)
 	if err != nil {
 		return nil // the next start reports it

@@ -35,41 +35,41 @@ func (o Override) Cause(name func(string) string) string {
 	return fmt.Sprintf("%s is still %s, because of the rule %s in line %d of %s", name(o.Path), state, name(o.Rule), o.Line, source)
 }
 
-// A Wish is a pattern, and whether the paths that it matches should be ignored.
-type Wish struct {
+// A Goal is a pattern, and whether the paths that it matches should be ignored.
+type Goal struct {
 	Pattern string
 	Ignored bool
 }
 
-// Adding returns the wishes of a user who adds patterns.
-func Adding(patterns []string) (wishes []Wish) {
+// Adding returns the goals of a user who adds patterns.
+func Adding(patterns []string) (goals []Goal) {
 	for _, p := range patterns {
-		wishes = append(wishes, Wish{p, !strings.HasPrefix(p, "!")})
+		goals = append(goals, Goal{p, !strings.HasPrefix(p, "!")})
 	}
-	return wishes
+	return goals
 }
 
-// Removing returns the wishes of a user who removes patterns.
-func Removing(patterns []string) []Wish {
-	wishes := Adding(patterns)
-	for i := range wishes {
-		wishes[i].Ignored = !wishes[i].Ignored
+// Removing returns the goals of a user who removes patterns.
+func Removing(patterns []string) []Goal {
+	goals := Adding(patterns)
+	for i := range goals {
+		goals[i].Ignored = !goals[i].Ignored
 	}
-	return wishes
+	return goals
 }
 
-// Overrides returns the rules of a set that defeat the wishes, each once for a wish. It tries an example of each
+// Overrides returns the rules of a set that defeat the goals, each once for a goal. It tries an example of each
 // pattern, because the path may exist only on a peer, and then the paths on the disk until ctx ends. A pattern of a
-// later wish counts as an intended exception.
-func Overrides(ctx context.Context, root *beneath.Root, s Set, wishes []Wish) []Override {
-	c := checker{rules: s.matcher(root), wishes: wishes}
-	for i, w := range wishes {
+// later goal counts as an intended exception.
+func Overrides(ctx context.Context, root *beneath.Root, s Set, goals []Goal) []Override {
+	c := checker{rules: s.matcher(root), goals: goals}
+	for i, w := range goals {
 		c.matching = append(c.matching, ignore.New(parse("", positive(w.Pattern)), func(string) *ignore.File { return nil }))
 		c.tryExample(root, i)
 	}
-	if len(wishes) > 0 {
+	if len(goals) > 0 {
 		walk(ctx, root, nil, func(path string, dir bool) bool {
-			for i := range wishes {
+			for i := range goals {
 				if o, overridden := c.try(i, path, dir); overridden {
 					c.add(o)
 				}
@@ -97,14 +97,14 @@ func OtherCase(ctx context.Context, root *beneath.Root, s Set, patterns []string
 // A checker collects overrides.
 type checker struct {
 	rules    *ignore.Matcher
-	wishes   []Wish
-	matching []*ignore.Matcher // for each wish, its pattern alone
+	goals    []Goal
+	matching []*ignore.Matcher // for each goal, its pattern alone
 	found    []Override
 }
 
-// try returns the rule that defeats the wish i for a path, if there is one.
+// try returns the rule that defeats the goal i for a path, if there is one.
 func (c *checker) try(i int, path string, dir bool) (_ Override, overridden bool) {
-	w := c.wishes[i]
+	w := c.goals[i]
 	if !c.matching[i].Ignored(path, dir) {
 		return Override{}, false
 	}
@@ -115,19 +115,19 @@ func (c *checker) try(i int, path string, dir bool) (_ Override, overridden bool
 	if !w.Ignored && !c.namesItself(i, path) {
 		return Override{}, false // including a directory leaves the rules for its contents in effect
 	}
-	intended := by.Source == "" && slices.ContainsFunc(c.wishes[i+1:], func(later Wish) bool { return later.Pattern == by.Pattern })
+	intended := by.Source == "" && slices.ContainsFunc(c.goals[i+1:], func(later Goal) bool { return later.Pattern == by.Pattern })
 	return Override{w.Pattern, path, ignored, by.Pattern, by.Source, by.Line}, !intended
 }
 
-// namesItself reports whether the pattern of the wish i matches a path, and not a directory above it.
+// namesItself reports whether the pattern of the goal i matches a path, and not a directory above it.
 func (c *checker) namesItself(i int, name string) bool {
 	parent := path.Dir(name)
 	return parent == "." || !c.matching[i].Ignored(parent, true)
 }
 
-// tryExample tries a path that the pattern of the wish i matches. One that does not exist may be a file or a directory.
+// tryExample tries a path that the pattern of the goal i matches. One that does not exist may be a file or a directory.
 func (c *checker) tryExample(root *beneath.Root, i int) {
-	name, onlyDir := strings.CutSuffix(example(c.wishes[i].Pattern), "/")
+	name, onlyDir := strings.CutSuffix(example(c.goals[i].Pattern), "/")
 	if !fs.ValidPath(name) || name == "." {
 		return
 	}

@@ -55,7 +55,7 @@ func TestCompare(t *testing.T) {
 func TestOverrides(t *testing.T) {
 	for _, row := range []struct {
 		name, shared, own string
-		wishes            []Wish
+		goals             []Goal
 		want              string
 	}{
 		{"in effect", "*.log", "/scans", Adding([]string{"/scans"}), ""},
@@ -73,7 +73,7 @@ func TestOverrides(t *testing.T) {
 	} {
 		root := folderWith(t, map[string]string{"scans/form.pdf": "", "src/keep.txt": "", "src/" + ignore.Name: "!keep.txt\n"})
 		var got []string
-		for _, o := range Overrides(t.Context(), root, Set{row.shared, strings.Fields(row.own)}, row.wishes) {
+		for _, o := range Overrides(t.Context(), root, Set{row.shared, strings.Fields(row.own)}, row.goals) {
 			got = append(got, o.Cause(func(s string) string { return s }))
 		}
 		if strings.Join(got, "\n") != row.want {

@@ -63,7 +63,7 @@ func (p *play) accompany(ctx context.Context) {
 	}
 	for {
 		select {
-		case <-s.urge:
+		case <-s.interrupt:
 			s.urgent = true
 		case <-s.rewrite.timer():
 		case <-ctx.Done():

@@ -102,7 +102,7 @@ func (c *check) readAll(ctx context.Context, v *view) error {
 		if c.done[p.name] {
 			continue
 		}
-		if c.s.urge.take() {
+		if c.s.interrupt.take() {
 			return errInterrupted
 		}
 		_, err := r.pack(ctx, p)

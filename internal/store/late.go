@@ -174,7 +174,7 @@ func (s *Store) verifySuspects(ctx context.Context) error {
 		if !names[n] || !s.isInDoubt(n) {
 			continue
 		}
-		if s.hasReadLong() && s.urge.take() {
+		if s.hasReadLong() && s.interrupt.take() {
 			s.urgent = true
 			return errInterrupted
 		}

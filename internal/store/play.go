@@ -71,7 +71,7 @@ func (s *Store) playMembers(ctx context.Context, retry bool) error {
 		return err
 	}
 	if s.readingSince = time.Now(); !s.interrupted && !s.unfinished && s.hasNewChanges(ctx) {
-		s.urge.raise()
+		s.interrupt.raise()
 	}
 	root, _, err := s.o.Replica.Export(ctx, nil)
 	if err != nil {

@@ -59,8 +59,8 @@ func (s *Store) stopped() error {
 	return nil
 }
 
-// saidLast reports whether a machine that has stopped owes the others no head.
-func (s *Store) saidLast() bool {
+// owesNoHead reports whether a machine that has stopped owes the others no head.
+func (s *Store) owesNoHead() bool {
 	set := s.o.Replica.Members()
 	if self, _ := set.Member(members.ID(s.self)); s.cloned || self.Forgotten && self.ForgottenBy != self.ID {
 		return true
@@ -78,7 +78,7 @@ func (s *Store) isNewcomer() bool { return s.local.Numbers[s.self.String()] == 0
 // writeLast writes a head that passes on the removal. Only its members are new, so it reveals nothing of the folder.
 // It keeps the time of its snapshot, which would not count if it were dated after this machine's own removal.
 func (s *Store) writeLast(ctx context.Context) error {
-	if s.saidLast() {
+	if s.owesNoHead() {
 		return nil
 	}
 	h := s.emptyHead()

@@ -69,7 +69,7 @@ func (s *Store) fullRound(ctx context.Context) error {
 }
 
 func (s *Store) work(ctx context.Context, retry bool) error {
-	if err := s.stopped(); err != nil && s.saidLast() && (s.readLast || !s.mayRead()) {
+	if err := s.stopped(); err != nil && s.owesNoHead() && (s.readLast || !s.mayRead()) {
 		return err
 	}
 	if err := s.refresh(ctx); err != nil {
@@ -149,7 +149,7 @@ func (s *Store) step(ctx context.Context, first, retry bool) (wrote bool, err er
 		return false, err
 	}
 	err = s.tryWriting(ctx, func(ctx context.Context) (err error) {
-		for err = errUrged; err == errUrged; {
+		for err = errNewerFirst; err == errNewerFirst; {
 			wrote, err = s.write(ctx, first || s.interrupted, retry)
 		}
 		return err

@@ -83,7 +83,7 @@ func New(o Options) (*Store, error) {
 		requests: make(chan request), wake: make(signal, 1), ended: make(chan struct{}),
 		writing: writing{withdrawn: make(map[format.ID]bool), listsAhead: make(map[merkle.Hash]merkle.BlockList)},
 		playing: playing{refused: make(map[format.Name]error)},
-		urgency: urgency{urge: make(signal, 1), edited: make(signal, 1)},
+		urgency: urgency{interrupt: make(signal, 1), edited: make(signal, 1)},
 	}
 	s.loadSound()
 	return s, nil
@@ -191,7 +191,7 @@ func (s *Store) Flush(ctx context.Context) error {
 	defer s.wantNext(ctx)()
 	s.flushes.Add(1)
 	defer s.flushes.Add(-1)
-	s.urge.raise()
+	s.interrupt.raise()
 	s.thisChore.trip()
 	err := s.callOnce(ctx, func(ctx context.Context) error {
 		if s.failure != nil { // the round may not get that far

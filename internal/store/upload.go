@@ -25,8 +25,8 @@ type upload struct {
 
 // These end a slice of an upload that is to be continued.
 var (
-	errOutOfTime = errors.New("time for a head")
-	errUrged     = errors.New("newer changes go first")
+	errOutOfTime  = errors.New("time for a head")
+	errNewerFirst = errors.New("newer changes go first")
 )
 
 // hurriedSlice is the length of a slice during a Flush, which may be given up at any time.
@@ -123,10 +123,10 @@ func (u *upload) await(ctx context.Context, n int) error {
 		select {
 		case r := <-p.results:
 			p.receive(r)
-		case <-u.s.urge:
+		case <-u.s.interrupt:
 			if u.s.hurried() || u.s.hasNewChanges(ctx) { // else it was raised for the changes of this very upload
 				u.s.urgent = true
-				return errUrged
+				return errNewerFirst
 			}
 		case <-ctx.Done():
 			return context.Cause(ctx)

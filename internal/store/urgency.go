@@ -18,12 +18,12 @@ var errInterrupted = errors.New("interrupted for more urgent work")
 
 // urgency is how other goroutines ask the goroutine of Run for a head.
 type urgency struct {
-	urge     signal        // ends long work
-	edited   signal        // ends the rest between two rounds
-	wanted   atomic.Uint64 // the stamp of this node's last change that is due for upload
-	exported atomic.Uint64 // and of the last one that a write has begun with
-	flushes  atomic.Int32  // calls of Flush in progress
-	slept    atomic.Bool   // the machine has slept since the last round began
+	interrupt signal        // ends long work
+	edited    signal        // ends the rest between two rounds
+	wanted    atomic.Uint64 // the stamp of this node's last change that is due for upload
+	exported  atomic.Uint64 // and of the last one that a write has begun with
+	flushes   atomic.Int32  // calls of Flush in progress
+	slept     atomic.Bool   // the machine has slept since the last round began
 
 	thisRound, thisChore breaker
 }
@@ -80,7 +80,7 @@ func (u *urgency) overdue() bool { return u.wanted.Load() > u.exported.Load() }
 // want makes this node's changes up to a stamp due.
 func (u *urgency) want(stamp merkle.Stamp) {
 	if u.wanted.Store(uint64(stamp)); u.overdue() {
-		u.urge.raise()
+		u.interrupt.raise()
 	}
 }
 

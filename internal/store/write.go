@@ -44,7 +44,7 @@ var errNotRecovered = fmt.Errorf("the store has changes that this machine has lo
 // write uploads what the store lacks, and then writes a head if the last one is out of date. Unless first is set, it
 // leaves new changes of the folder to the next round. With retry it tries again to read the files that it could not.
 func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ error) {
-	if s.urge.take() && (s.hurried() || s.unfinished && s.overdue()) {
+	if s.interrupt.take() && (s.hurried() || s.unfinished && s.overdue()) {
 		s.urgent = true
 	}
 	s.bulk.settle()
@@ -69,7 +69,7 @@ func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ err
 	c := &change{paths: changed, lists: s.listsAhead}
 	s.listsAhead = make(map[merkle.Hash]merkle.BlockList)
 	lacking, finished, err := s.supply(ctx, c, retry || s.unfinished)
-	if err == errUrged {
+	if err == errNewerFirst {
 		s.listsAhead, s.unfinished = c.lists, true
 		return false, err
 	}

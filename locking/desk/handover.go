@@ -12,13 +12,13 @@ import (
 	"resonate/locking/quorum"
 )
 
-// A sole voter hands its vote to another node, the heir, before it stops or pauses. Package quorum describes the steps
-// and why they are safe. This file has the frames and the time limits.
+// A sole voter hands its vote to another node, the recipient, before it stops or pauses. Package quorum describes the
+// steps and why they are safe. This file has the frames and the time limits.
 
 const (
-	// handOverStep bounds each of the two waits for the heir: until it has stored the offer, and until it votes.
+	// handOverStep bounds each of the two waits for the recipient: until it has stored the offer, and until it votes.
 	handOverStep = time.Second
-	// catchUpTime is how much of the first wait the heir has to receive this node's changes.
+	// catchUpTime is how much of the first wait the recipient has to receive this node's changes.
 	catchUpTime = 500 * time.Millisecond
 	// offerPause is the minimum time between two offers to the same node while this node keeps running. Each offer
 	// interrupts the lock service.
@@ -88,16 +88,16 @@ func (d *Desk) resign(ctx context.Context) {
 		}
 		return
 	}
-	heir := d.chooseHeir()
-	if heir == nil && s.Shared {
+	recipient := d.chooseRecipient()
+	if recipient == nil && s.Shared {
 		d.log.Info("this node keeps the vote on locks: no other eligible node is connected")
 	}
-	if heir == nil || !d.handOver(heir) {
+	if recipient == nil || !d.handOver(recipient) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(d.ctx, handOverStep)
 	defer cancel()
-	d.settle(ctx, func() bool { return heir.announced.leads || d.lines[heir.id] != heir })
+	d.settle(ctx, func() bool { return recipient.announced.leads || d.lines[recipient.id] != recipient })
 }
 
 // votesBesideServer reports whether this node is a laptop, and one of several voters, while a node that is always on is
@@ -117,25 +117,25 @@ func (d *Desk) votesBesideServer() bool {
 	return false
 }
 
-// chooseHeir returns the line to the node that should get the vote, or nil. It prefers nodes that are always on.
-func (d *Desk) chooseHeir() (heir *line) {
+// chooseRecipient returns the line to the node that should get the vote, or nil. It prefers nodes that are always on.
+func (d *Desk) chooseRecipient() (recipient *line) {
 	now := d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, l := range d.lines {
 		switch p := l.announced; {
 		case !p.inherits || p.leaving || p.witness || p.Restored || p.Table != d.status.Table || d.goes(now, l.id):
-		case heir == nil, heir.announced.mobile && !p.mobile:
-			heir = l
-		case heir.announced.mobile == p.mobile && bytes.Compare(l.id[:], heir.id[:]) < 0:
-			heir = l
+		case recipient == nil, recipient.announced.mobile && !p.mobile:
+			recipient = l
+		case recipient.announced.mobile == p.mobile && bytes.Compare(l.id[:], recipient.id[:]) < 0:
+			recipient = l
 		}
 	}
-	return heir
+	return recipient
 }
 
-// heirLine returns the line to a node, or nil if it cannot accept a hand-over, so that Raft has to move the vote.
-func (d *Desk) heirLine(id locking.NodeID) *line {
+// recipientLine returns the line to a node, or nil if it cannot accept a hand-over, so that Raft has to move the vote.
+func (d *Desk) recipientLine(id locking.NodeID) *line {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if l := d.lines[id]; l != nil && l.announced.inherits && !l.announced.witness {
@@ -145,18 +145,18 @@ func (d *Desk) heirLine(id locking.NodeID) *line {
 }
 
 // passVote hands the only vote to a better suited node, and reports whether it has.
-func (d *Desk) passVote(heir *line) bool {
+func (d *Desk) passVote(recipient *line) bool {
 	now := d.now()
 	d.mu.Lock()
-	due := !heir.announced.leaving && !heir.announced.Restored && (now >= heir.nextOffer || d.goes(now, d.c.Node))
+	due := !recipient.announced.leaving && !recipient.announced.Restored && (now >= recipient.nextOffer || d.goes(now, d.c.Node))
 	d.mu.Unlock()
-	if !due || !d.caughtUp(d.ctx, heir.id) {
+	if !due || !d.caughtUp(d.ctx, recipient.id) {
 		return false
 	}
 	d.mu.Lock()
-	heir.nextOffer = now + offerPause
+	recipient.nextOffer = now + offerPause
 	d.mu.Unlock()
-	if d.handOver(heir) {
+	if d.handOver(recipient) {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(d.ctx, handOverStep)
@@ -166,18 +166,18 @@ func (d *Desk) passVote(heir *line) bool {
 }
 
 // handOver gives the vote to the node at the other end of a line, and reports whether it has.
-func (d *Desk) handOver(heir *line) bool {
-	err := d.offerVote(heir)
-	d.statusChanged() // the announcement lets the heir take the vote
+func (d *Desk) handOver(recipient *line) bool {
+	err := d.offerVote(recipient)
+	d.statusChanged() // the announcement lets the recipient take the vote
 	if err != nil {
-		d.log.Warn("the vote on locks was not handed over: this node remains the voter", "peer", nameOf(heir.id), "cause", err)
+		d.log.Warn("the vote on locks was not handed over: this node remains the voter", "peer", nameOf(recipient.id), "cause", err)
 		return false
 	}
-	d.log.Info("the vote on locks was handed over", "peer", nameOf(heir.id))
+	d.log.Info("the vote on locks was handed over", "peer", nameOf(recipient.id))
 	return true
 }
 
-func (d *Desk) offerVote(heir *line) error {
+func (d *Desk) offerVote(recipient *line) error {
 	offer, err := d.quorum.Seal()
 	if err != nil {
 		return err
@@ -186,11 +186,11 @@ func (d *Desk) offerVote(heir *line) error {
 	d.takeStatus()
 	ctx, cancel := context.WithTimeout(d.ctx, handOverStep)
 	defer cancel()
-	heir.send(frameCopy, offer.Encode())
-	caughtUp := d.caughtUp(ctx, heir.id)
-	d.settle(ctx, func() bool { return heir.stored == offer.Offer || d.lines[heir.id] != heir })
+	recipient.send(frameCopy, offer.Encode())
+	caughtUp := d.caughtUp(ctx, recipient.id)
+	d.settle(ctx, func() bool { return recipient.stored == offer.Offer || d.lines[recipient.id] != recipient })
 	d.mu.Lock()
-	stored := heir.stored == offer.Offer && d.lines[heir.id] == heir
+	stored := recipient.stored == offer.Offer && d.lines[recipient.id] == recipient
 	d.mu.Unlock()
 	switch {
 	case !stored:
@@ -198,7 +198,7 @@ func (d *Desk) offerVote(heir *line) error {
 	case !caughtUp:
 		return errBehind
 	}
-	return d.quorum.Give(nameOf(heir.id), offer)
+	return d.quorum.Give(nameOf(recipient.id), offer)
 }
 
 // caughtUp waits briefly until a node has this node's changes, and reports whether it has all that a voter needs.
@@ -240,14 +240,14 @@ func (d *Desk) offerStored(id locking.NodeID, content []byte) error {
 	return nil
 }
 
-// repeatOffer sends the offer again to an heir that has not taken the vote, in case it has lost its copy.
+// repeatOffer sends the offer again to a recipient that has not taken the vote, in case it has lost its copy.
 func (d *Desk) repeatOffer() {
 	own := d.quorum.Standing()
-	heir := d.lineTo(nodeOf(own.Heir))
-	if own.Offer == (quorum.LogID{}) || heir == nil {
+	recipient := d.lineTo(nodeOf(own.Heir))
+	if own.Offer == (quorum.LogID{}) || recipient == nil {
 		return
 	}
 	if c := d.quorum.Kept(); c.Offer == own.Offer {
-		heir.send(frameCopy, c.Encode())
+		recipient.send(frameCopy, c.Encode())
 	}
 }

@@ -100,8 +100,8 @@ func (l *line) isOld() bool { return l != nil && l.announced.Node != "" && !l.an
 // The caller holds the mutex.
 func (d *Desk) receivesVote() bool {
 	for _, l := range d.lines {
-		heir := nodeOf(l.announced.Heir)
-		if l.announced.Offer != (quorum.LogID{}) && !d.gone[heir] && (heir == d.c.Node || d.lines[heir] != nil) {
+		recipient := nodeOf(l.announced.Heir)
+		if l.announced.Offer != (quorum.LogID{}) && !d.gone[recipient] && (recipient == d.c.Node || d.lines[recipient] != nil) {
 			return true
 		}
 	}

@@ -340,8 +340,8 @@ func (d *Desk) votersMet(table quorum.TableID) (out []VoterState) {
 			out = append(out, VoterState{id, false})
 		}
 	}
-	if heir := nodeOf(d.own.Heir); len(out) == 0 && d.own.Heir != "" && !d.gone[heir] && d.lines[heir] == nil {
-		out = append(out, VoterState{heir, false})
+	if recipient := nodeOf(d.own.Heir); len(out) == 0 && d.own.Heir != "" && !d.gone[recipient] && d.lines[recipient] == nil {
+		out = append(out, VoterState{recipient, false})
 	}
 	slices.SortFunc(out, func(a, b VoterState) int { return bytes.Compare(a.Node[:], b.Node[:]) })
 	return out

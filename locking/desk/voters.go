@@ -91,8 +91,8 @@ func markDown(members []quorum.Member, id quorum.NodeID) bool {
 
 // setVoters replaces the voters: by a hand-over if one takes the place of another, and otherwise through Raft.
 func (d *Desk) setVoters(now, want []quorum.NodeID) error {
-	if heir := d.heirLine(nodeOf(want[0])); len(now) == 1 && len(want) == 1 && heir != nil {
-		if !d.passVote(heir) {
+	if recipient := d.recipientLine(nodeOf(want[0])); len(now) == 1 && len(want) == 1 && recipient != nil {
+		if !d.passVote(recipient) {
 			return &quorum.Unreachable{Node: want[0], Err: errNotPassed}
 		}
 		return nil

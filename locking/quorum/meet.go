@@ -24,7 +24,7 @@ type Standing struct {
 	Voters   uint64 // from a voter: the number of voters that it knows of
 	Turn     uint64 // how often the table's only vote has been handed over
 	Heir     NodeID // the recipient, if this node made the last hand-over
-	Offer    LogID  // the copy that the heir is to take, until it is known to have done so
+	Offer    LogID  // the copy that the recipient is to take, until it is known to have done so
 	Restored bool   // its state is an old copy, and it has not yet learned who votes
 	Heard    uint64 // from a client: the highest index in an answer of any leader of the table
 }

@@ -63,7 +63,7 @@ func (q *Quorum) Standing() Standing {
 	r := q.record
 	s := Standing{
 		Node: q.config.Node, Table: r.table, Generation: r.generation, Seen: r.seen, Shared: r.shared,
-		Voter: r.log != LogID{}, Alone: r.alone, Turn: r.turn, Heir: r.heir, Offer: r.offer, Restored: r.restored,
+		Voter: r.log != LogID{}, Alone: r.alone, Turn: r.turn, Heir: r.recipient, Offer: r.offer, Restored: r.restored,
 	}
 	if i := q.current.Load(); i != nil {
 		s.Led, s.Index, s.Voters = i.leader() != "", i.raft.LastIndex(), uint64(len(i.voters()))

@@ -92,7 +92,7 @@ func (r *record) fields(c *wire.Codec, node *NodeID) {
 	wire.Uint(c, 11, &r.place.inode)
 	wire.Each(c, 12, r.allMarks, (*storedMark).fields, r.takeMark)
 	wire.Uint(c, 13, &r.turn)
-	wire.String(c, 14, &r.heir)
+	wire.String(c, 14, &r.recipient)
 	wire.Array(c, 15, r.offer[:])
 	wire.Bool(c, 16, &r.restored)
 	wire.Message(c, 17, r.stamp.fields)

@@ -5,17 +5,18 @@ import (
 	"fmt"
 )
 
-// The only voter of a table hands its vote to another node, the heir, in four steps:
+// The only voter of a table hands its vote to another node, the recipient, in four steps:
 //
-//  1. Seal stops the log. The state is final from then on, and is offered to the heir as a Copy.
-//  2. The heir stores the copy (Keep), and confirms that. Without the confirmation, Unseal restarts the log.
-//  3. Give records durably that the vote is the heir's, with the next turn, and deletes the log.
-//  4. The heir sees that in the giver's Standing. Take starts a log from the copy.
+//  1. Seal stops the log. The state is final from then on, and is offered to the recipient as a Copy.
+//  2. The recipient stores the copy (Keep), and confirms that. Without the confirmation, Unseal restarts the log.
+//  3. Give records durably that the vote is the recipient's, with the next turn, and deletes the log.
+//  4. The recipient sees that in the giver's Standing. Take starts a log from the copy.
 //
-// At most one node votes at any time: the heir starts only after the record of step 3, and the giver never reverts that
-// record. A crash or a partition before step 3 leaves the vote with the giver. After step 3 it belongs to the heir,
-// which takes it at their next meeting at the latest. An offer is taken only once, because the heir records its turn
-// with the new log. Table, generation, sessions and locks are unchanged, so holders see only a change of leader.
+// At most one node votes at any time: the recipient starts only after the record of step 3, and the giver never reverts
+// that record. A crash or a partition before step 3 leaves the vote with the giver. After step 3 it belongs to the
+// recipient, which takes it at their next meeting at the latest. An offer is taken only once, because the recipient
+// records its turn with the new log. Table, generation, sessions and locks are unchanged, so holders see only a change
+// of leader.
 //
 // Raft's own change of voters is not used, because it passes through two voters. If one of them failed then, neither
 // could grant locks alone.
@@ -58,17 +59,17 @@ func (q *Quorum) Unseal() {
 	q.wake()
 }
 
-// Give permanently gives the vote to heir. offer is the result of Seal.
-func (q *Quorum) Give(heir NodeID, offer Copy) error {
+// Give permanently gives the vote to a node. offer is the result of Seal.
+func (q *Quorum) Give(recipient NodeID, offer Copy) error {
 	return q.change(func(r *record) error {
 		if r.log == (LogID{}) || r.log != q.sealed || r.table != offer.Table {
 			return errNoOffer
 		}
-		if err := q.copies.put(offer); err != nil { // to offer it again if the heir has lost it
+		if err := q.copies.put(offer); err != nil { // to offer it again if the recipient has lost it
 			return err
 		}
 		q.drop()
-		r.turn, r.heir, r.offer, r.shared = r.turn+1, heir, offer.Offer, true
+		r.turn, r.recipient, r.offer, r.shared = r.turn+1, recipient, offer.Offer, true
 		return nil
 	}, nil)
 }
@@ -94,18 +95,18 @@ func (q *Quorum) Take(giver Standing) error {
 
 // handOvers is what a node knows of how the vote of its table was handed over.
 type handOvers struct {
-	turn  uint64 // number of hand-overs
-	heir  NodeID // the recipient, if this node made the last one
-	offer LogID  // the copy that the heir is to take, until it is known to have handled it
+	turn      uint64 // number of hand-overs
+	recipient NodeID // of the last one, if this node made it
+	offer     LogID  // the copy that the recipient is to take, until it is known to have handled it
 }
 
 // after returns what is known after a meeting with a node of the same table. A turn is learned from voters only. From
-// others, an heir could learn its turn before it has taken the vote, and would then never take it.
+// others, a recipient could learn its turn before it has taken the vote, and would then never take it.
 func (h handOvers) after(theirs Standing) handOvers {
 	switch {
 	case theirs.Voter && theirs.Turn > h.turn:
 		return handOvers{turn: theirs.Turn}
-	case theirs.Node == h.heir && (theirs.Turn >= h.turn || theirs.Restored), theirs.Voter && theirs.Turn == h.turn:
+	case theirs.Node == h.recipient && (theirs.Turn >= h.turn || theirs.Restored), theirs.Voter && theirs.Turn == h.turn:
 		h.offer = LogID{}
 	}
 	return h

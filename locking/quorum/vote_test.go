@@ -16,11 +16,11 @@ func TestMeetInOneTable(t *testing.T) {
 		mine, theirs Standing
 		want         Action
 	}{
-		{"the heir takes the vote", client, Standing{Turn: 2, Heir: "a", Offer: LogID{1}}, Take},
+		{"the recipient takes the vote", client, Standing{Turn: 2, Heir: "a", Offer: LogID{1}}, Take},
 		{"but only once", client, Standing{Turn: 1, Heir: "a", Offer: LogID{1}}, Stay},
 		{"another node does not", client, Standing{Turn: 2, Heir: "c", Offer: LogID{1}}, Stay},
-		{"a restored heir may have taken it before", restored, Standing{Turn: 2, Heir: "a", Offer: LogID{1}}, Withdraw},
-		{"an heir has forgotten that it took it", client, Standing{Turn: 2, Heir: "a"}, Withdraw},
+		{"a restored recipient may have taken it before", restored, Standing{Turn: 2, Heir: "a", Offer: LogID{1}}, Withdraw},
+		{"a recipient has forgotten that it took it", client, Standing{Turn: 2, Heir: "a"}, Withdraw},
 		{"a voter has forgotten that it gave it", voter, Standing{Turn: 2, Voter: true}, Withdraw},
 		{"a voter has forgotten an entry", voter, Standing{Turn: 1, Heard: 11}, Withdraw},
 		{"a voter has all entries", voter, Standing{Turn: 1, Heard: 10}, Stay},
@@ -32,7 +32,7 @@ func TestMeetInOneTable(t *testing.T) {
 	}
 }
 
-// TestVoteIsHandedOver takes the steps with a restart before each, and then adds two voters to the heir's log.
+// TestVoteIsHandedOver takes the steps with a restart before each, and then adds two voters to the recipient's log.
 func TestVoteIsHandedOver(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
@@ -49,7 +49,7 @@ func TestVoteIsHandedOver(t *testing.T) {
 			err = errors.Join(n.nodes["b"].Keep(offer), n.nodes["b"].Take(a.Standing()))
 		}
 		if got := n.nodes["b"].Status().Role; err != nil || got != Client {
-			t.Fatalf("before the vote is given, the heir is a %s: %v", got, err)
+			t.Fatalf("before the vote is given, the recipient is a %s: %v", got, err)
 		}
 		if err := a.Give("b", offer); err != nil {
 			t.Fatal(err)

@@ -136,16 +136,6 @@ func (r *rate) Set(text string) error {
 	return nil
 }
 
-// ParseRate returns the bytes per second of a value of -max-send.
-func ParseRate(text string) (int64, error) {
-	var r rate
-	err := r.Set(text)
-	return int64(r), err
-}
-
-// FormatSize formats a number of bytes, so that a flag reads it back exactly.
-func FormatSize(bytes int64) string { return (*size)(&bytes).String() }
-
 // burst is a flag value, FILES/SHARE% or "off". Changes are held if they delete or rewrite more than FILES files and
 // more than SHARE of the folder.
 type burst struct {

@@ -124,7 +124,8 @@ func TestSiteName(t *testing.T) {
 
 func TestRates(t *testing.T) {
 	for text, want := range map[string]int64{"2 MB/s": 2e6, "2MB": 2e6, " 512 KiB /s": 512 << 10, "500": 500, "0": 0, "/s": -1, "2 MB/h": -1} {
-		if got, err := ParseRate(text); err == nil && got != want || err != nil && want >= 0 {
+		var got rate
+		if err := got.Set(text); err == nil && int64(got) != want || err != nil && want >= 0 {
 			t.Errorf("%q: got %d, %v, want %d", text, got, err, want)
 		}
 	}

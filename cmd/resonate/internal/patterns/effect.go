@@ -17,10 +17,10 @@ import (
 // checkTime bounds the walk through the folder that checks the effect of a change.
 const checkTime = 5 * time.Second
 
-// Overrides returns the rules in the folder top that defeat the wishes. list has its own patterns.
-func Overrides(ctx context.Context, top string, list List, wishes []rules.Wish) (found []rules.Override, err error) {
+// Overrides returns the rules in the folder top that defeat the goals. list has its own patterns.
+func Overrides(ctx context.Context, top string, list List, goals []rules.Goal) (found []rules.Override, err error) {
 	err = inspect(ctx, top, list, func(ctx context.Context, root *beneath.Root, set rules.Set) {
-		found = rules.Overrides(ctx, root, set, wishes)
+		found = rules.Overrides(ctx, root, set, goals)
 	})
 	return found, err
 }

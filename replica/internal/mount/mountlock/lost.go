@@ -327,7 +327,7 @@ func (m *Manager) mayEnd(h *Hold, now time.Time) bool {
 	if len(lacking) == 0 {
 		return true
 	}
-	m.Host.Urge(lacking...)
+	m.Host.SkipWait(lacking...)
 	if h.delivery.probe(m, now); m.delivers(lacking, now) {
 		h.delivery.progressed = now
 	}

@@ -50,8 +50,8 @@ type Host interface {
 	CountIncoming() int
 	// Hurry fetches the incoming versions of the covered paths first.
 	Hurry(covers func(string) bool)
-	// Urge has new paths sent without waiting for a rule file, because a program waits for them.
-	Urge(paths ...string)
+	// SkipWait has new paths sent without waiting for a rule file, because a program waits for them.
+	SkipWait(paths ...string)
 	// AwaitsVersion reports whether a version of a covered path is on its way in, and arrives by itself. With retried,
 	// one counts that has to be asked for again. With all, the versions of other paths count too.
 	AwaitsVersion(covers func(string) bool, retried, all bool) bool

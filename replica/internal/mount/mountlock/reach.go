@@ -61,7 +61,7 @@ func (m *Manager) awaitReach(ctx context.Context, paths []string, reach Reach, s
 		if reached := len(left) == 0; stop != nil && stop(reached) || reached {
 			return true
 		}
-		m.Host.Urge(left...)
+		m.Host.SkipWait(left...)
 		w.probe(m, now)
 		if reach == ReachMost {
 			refused = slices.ContainsFunc(left, func(path string) bool { return m.Copies.MajorityRefuses(m.need(path, since)) })

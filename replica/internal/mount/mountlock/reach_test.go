@@ -19,8 +19,8 @@ type workHost struct {
 	giveUp context.CancelFunc
 }
 
-func (*workHost) Observe(...string) {}
-func (*workHost) Urge(...string)    {}
+func (*workHost) Observe(...string)  {}
+func (*workHost) SkipWait(...string) {}
 
 func (h *workHost) Work(string) Work {
 	if h.asked++; h.asked == 20 {

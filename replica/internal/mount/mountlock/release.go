@@ -186,7 +186,7 @@ func (m *Manager) awaitsPublication(h *Hold, unsent []string, now time.Time) (wa
 				continue
 			}
 			if h.o.Sure || h.section.Load() != nil { // a program's lock, which an archiver does not take
-				m.Host.Urge(unsent[i])
+				m.Host.SkipWait(unsent[i])
 			}
 			if waits = true; m.Host.Work(unsent[i]).progresses() && InScopes(h.scopes, unsent[i]) {
 				h.until = now.Add(publishMost)

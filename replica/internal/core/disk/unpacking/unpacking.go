@@ -24,11 +24,11 @@ type Waits struct {
 	Tree    *merkle.Tree
 	Applies func(dir string) bool // reports whether new paths in a directory wait
 
-	found  map[string]time.Time // by new path, while it waits
-	ended  map[string]time.Time // by new path, afterwards
-	latest map[string]time.Time // by the synced directory above them
-	urged  map[string]time.Time // by new path whose wait was cut short
-	swept  time.Time
+	found   map[string]time.Time // by new path, while it waits
+	ended   map[string]time.Time // by new path, afterwards
+	latest  map[string]time.Time // by the synced directory above them
+	skipped map[string]time.Time // by new path whose wait was cut short
+	swept   time.Time
 }
 
 // Note notes a path that was created or changed.
@@ -43,7 +43,7 @@ func (w *Waits) Note(path string, attrs *merkle.Attributes, now time.Time) {
 		return
 	}
 	if w.found == nil {
-		w.urged = make(map[string]time.Time)
+		w.skipped = make(map[string]time.Time)
 		w.found, w.ended, w.latest = make(map[string]time.Time), make(map[string]time.Time), make(map[string]time.Time)
 	}
 	if now.Sub(w.swept) > longest {
@@ -51,7 +51,7 @@ func (w *Waits) Note(path string, attrs *merkle.Attributes, now time.Time) {
 		maps.DeleteFunc(w.found, expired)
 		maps.DeleteFunc(w.latest, expired)
 		maps.DeleteFunc(w.ended, expired)
-		maps.DeleteFunc(w.urged, expired)
+		maps.DeleteFunc(w.skipped, expired)
 		w.swept = now
 	}
 	if now.Sub(w.ended[path]) > quiet { // else it has grown while it waited, and was read again
@@ -74,19 +74,19 @@ func (w *Waits) Left(path string, now time.Time) time.Duration {
 	return left
 }
 
-// Urge ends the wait of a path and of its directories, and reports whether there was one. Other paths in them wait on.
-func (w *Waits) Urge(path string, now time.Time) (waited bool) {
+// SkipWait ends the wait of a path and its directories, and reports whether there was one. Their other paths wait on.
+func (w *Waits) SkipWait(path string, now time.Time) (waited bool) {
 	for ; path != ""; path, _ = merkle.SplitPath(path) {
 		if _, waits := w.found[path]; waits {
 			delete(w.found, path)
-			w.urged[path], waited = now, true
+			w.skipped[path], waited = now, true
 		}
 	}
 	return waited
 }
 
-// WasUrged reports whether the wait of a directory was just cut short, so that its other files still have to wait.
-func (w *Waits) WasUrged(dir string, now time.Time) bool { return now.Sub(w.urged[dir]) < longest }
+// SkippedWait reports whether the wait of a directory was just cut short, so that its other files still have to wait.
+func (w *Waits) SkippedWait(dir string, now time.Time) bool { return now.Sub(w.skipped[dir]) < longest }
 
 // inProject reports whether a directory has synced contents, and a synced .gitignore applies to it.
 func (w *Waits) inProject(dir string) bool {
@@ -102,10 +102,10 @@ func (w *Waits) inProject(dir string) bool {
 	return w.Applies(dir)
 }
 
-// syncedAbove returns the nearest synced directory above a path. One that was just urged still counts as new.
+// syncedAbove returns the nearest synced directory above a path. One whose wait was just skipped still counts as new.
 func (w *Waits) syncedAbove(path string, now time.Time) string {
 	dir, _ := merkle.SplitPath(path)
-	for dir != "" && (w.Tree.Kind(dir) != merkle.Dir || w.WasUrged(dir, now)) {
+	for dir != "" && (w.Tree.Kind(dir) != merkle.Dir || w.SkippedWait(dir, now)) {
 		dir, _ = merkle.SplitPath(dir)
 	}
 	return dir

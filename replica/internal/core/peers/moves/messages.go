@@ -32,8 +32,8 @@ type message struct {
 	from *session.Peer
 }
 
-// Told takes a peer's message of a move, whose number is seq.
-func (k *Keeper) Told(p *session.Peer, seq uint64, m Move) {
+// HandleMove takes a peer's message of a move, whose number is seq.
+func (k *Keeper) HandleMove(p *session.Peer, seq uint64, m Move) {
 	q := k.queue[m.Path]
 	switch {
 	case q == nil && (k.complete[m.Path] || m.Noted && m.In(k.Catalog.Seen())):

@@ -136,16 +136,16 @@ func (it *Item) Remove(applied bool) {
 
 // bequeath makes those that wait for a dropped item wait for its successor, or else for a new proof.
 func (it *Item) bequeath() {
-	a, heir := it.of, it.successor()
+	a, later := it.of, it.successor()
 	switch {
-	case a.Kind == unit.SQLite && heir != nil && heir.proof == it.proof:
+	case a.Kind == unit.SQLite && later != nil && later.proof == it.proof:
 	case a.Kind == unit.SQLite && it.Proven():
 		a.doubt(unit.Unordered)
 	case a.Kind == unit.SQLite: // the proven versions do not need it
 		clear(a.asking[:])
-	case heir != nil && heir.rank == it.rank:
-		heir.came = it.came
-		a.byRank[it.rank].MoveAfter(heir.element, it.element)
+	case later != nil && later.rank == it.rank:
+		later.came = it.came
+		a.byRank[it.rank].MoveAfter(later.element, it.element)
 	default:
 		a.doubt(it.rank)
 	}

@@ -119,7 +119,7 @@ func (r *run) recoverSetAside(i index.Intent, info beneath.Info) {
 	case i.Entry == nil:
 		r.Records.DropDisk(i.Path)
 	default: // the undo goes on
-		r.Catalog.EnsureRecord(i.Path).Condemn(r.Deletion)
+		r.Catalog.EnsureRecord(i.Path).SetSuspect(r.Deletion)
 		r.Catalog.RecordChanged(i.Path)
 	}
 }

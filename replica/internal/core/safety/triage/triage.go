@@ -109,7 +109,7 @@ func (r *Rules) resumed(c Change, synced *merkle.Entry) (h hold.Hold, ok bool) {
 		return h, false
 	}
 	if h.Reverting {
-		// Recovery acquits the record of a revert that was completed.
+		// Recovery clears the suspicion of the record of a revert that was completed.
 		rec := r.Catalog.Record(c.Path)
 		if rec == nil || !rec.Suspect || !synced.Live() || c.Judged {
 			return h, false

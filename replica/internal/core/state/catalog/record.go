@@ -92,17 +92,17 @@ func (rec *Record) SetStandIn(is bool) {
 	rec.setMore(more)
 }
 
-// Condemn marks the record as suspect, and notes the fingerprint of the content that is to be replaced.
-func (rec *Record) Condemn(fingerprint merkle.Hash) {
+// SetSuspect marks the record as suspect, and notes the fingerprint of the content that is to be replaced.
+func (rec *Record) SetSuspect(fingerprint merkle.Hash) {
 	more := rec.more()
 	more.unwanted = fingerprint
 	rec.setMore(more)
 	rec.Suspect = true
 }
 
-// Acquit undoes Condemn.
-func (rec *Record) Acquit() {
-	rec.Condemn(merkle.Hash{})
+// ClearSuspect undoes SetSuspect.
+func (rec *Record) ClearSuspect() {
+	rec.SetSuspect(merkle.Hash{})
 	rec.Suspect = false
 }
 
@@ -125,7 +125,7 @@ func (rec *Record) setMore(more recordExtra) {
 	}
 }
 
-// Unwanted returns the fingerprint that Condemn has noted, or zero.
+// Unwanted returns the fingerprint that SetSuspect has noted, or zero.
 func (rec *Record) Unwanted() merkle.Hash { return rec.more().unwanted }
 
 // Refused returns the attributes that this disk has refused, as index.Disk has them.
@@ -156,7 +156,7 @@ func (cat *Catalog) Load(path string, from index.Record) {
 	var rec Record
 	rec.Suspect, rec.Ignored, rec.Behind = from.Suspect, from.Ignored, from.Behind
 	if !from.Unwanted.IsZero() {
-		rec.Condemn(from.Unwanted)
+		rec.SetSuspect(from.Unwanted)
 	}
 	rec.SetDisk(from.Disk)
 	rec.SetDirMTime(from.Hint)

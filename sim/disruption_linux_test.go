@@ -8,8 +8,8 @@ import (
 	"resonate/sim/kernel"
 )
 
-// mishaps are the steps that go wrong with a node. The first operand of each says for how long.
-var mishaps = map[string]func(*node, step){
+// disruptions are the steps that go wrong with a node. The first operand of each says for how long.
+var disruptions = map[string]func(*node, step){
 	"kill":    func(n *node, s step) { n.kill(duration(s.arg(0))) },
 	"stop":    func(n *node, s step) { n.stop(duration(s.arg(0))) },
 	"pause":   func(n *node, s step) { n.pause(duration(s.arg(0))) },
@@ -100,7 +100,7 @@ func (n *node) backUp() {
 func (n *node) stopForBackup() {
 	const poll = 5 * time.Millisecond
 	n.c.ledger.disturbed = true
-	n.c.noteMishap()
+	n.c.noteDisruption()
 	for n.stop(2 * poll); !n.daemon.killed && sleep(n.c.ctx.Done(), poll); {
 		n.stayDown(2 * poll)
 	}
