@@ -12,7 +12,7 @@ import (
 // After a crash, the empty path counts neither as a deletion nor as a rename. If restore is not nil, the user's change
 // is being undone, and that synced version is put back. Otherwise the path is one that this disk does not have.
 func (ap *applier) setAside(path string, restore *merkle.Entry) (copyPath string, err error) {
-	ap.marks.UndoAt(path)
+	ap.readOnly.UndoAt(path)
 	info, err := ap.root.Lstat(path)
 	if err != nil {
 		return "", err

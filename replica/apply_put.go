@@ -91,7 +91,7 @@ func (ap *applier) preparePut(put placer.Put, flush flushFunc) (p placer.Prepare
 			ap.paths.unmark(path, deletePending)
 			break
 		}
-		ap.marks.UndoAt(path)
+		ap.readOnly.UndoAt(path)
 		if h := ap.at(path).held; h != nil && !h.keepBlocks {
 			put.Blocks = h.blocks
 		}
@@ -267,7 +267,7 @@ func (ap *applier) putFailed(path string, res placer.Result, err error) error {
 
 // keepDisplaced makes a displaced file its conflict copy, and returns the stat of that, or moves it to the history.
 func (ap *applier) keepDisplaced(d placer.Displaced) (info beneath.Info, copied bool) {
-	ap.marks.UndoAt(d.Temp)
+	ap.readOnly.UndoAt(d.Temp)
 	info, copied = ap.placer.Keep(d)
 	if d.CopyPath == "" {
 		ap.keeper.Displaced(d.Disk.Size)

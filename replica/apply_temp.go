@@ -25,7 +25,7 @@ func (ap *applier) dropFetched() {
 // A tempsHost is a replica as package temps needs it.
 type tempsHost struct{ ap *applier }
 
-func (h tempsHost) Unmark(temp string) { h.ap.marks.UndoAt(temp) }
+func (h tempsHost) Unprotect(temp string) { h.ap.readOnly.UndoAt(temp) }
 
 func (h tempsHost) Failed(cause error) {
 	if cause != nil {

@@ -31,7 +31,7 @@ func (av *approvals) triageFound() {
 // accept reports whether a change is to be published. Otherwise it has dealt with it.
 func (av *approvals) accept(c *change) bool {
 	if av.scanner.ignoresChange(c) {
-		av.scanner.markIgnored(c.path)
+		av.scanner.recordIgnored(c.path)
 		av.resume(c.path)
 		return false
 	}
@@ -69,7 +69,7 @@ func (av *approvals) accept(c *change) bool {
 
 // noteAccepted notes what a change has to wait for: the review of the first scan, the guard, and its directory.
 func (av *approvals) noteAccepted(c *change) {
-	av.scanner.markEarly(c)
+	av.scanner.noteEarly(c)
 	if av.isDestructive(c) {
 		av.guard.lastFound = time.Now()
 	}

@@ -59,7 +59,7 @@ func (ip *inspector) WriteListing(ctx context.Context, w io.Writer, exclude []st
 		if err != nil {
 			return survey.Listing{}, err
 		}
-		fo.Root.Seen = ip.folder.Shown.Of // the read-only mark of a locked file is no change
+		fo.Root.Seen = ip.folder.Shown.Of // the read-only mode of a locked file is no change
 		s := ListOptions{Options: ip.o, Folder: fo, Exclude: exclude, Name: ip.Name()}.scan()
 		if err := ip.copyState(ctx, s); err != nil {
 			return survey.Listing{}, err

@@ -56,7 +56,7 @@ func (ip *inspector) statusNow(ctx context.Context) (s control.Status, settled b
 	}
 	err = ip.loop.DoFirst(ctx, func() {
 		ip.status(&s)
-		ip.fullCopies.Mark(&s)
+		ip.fullCopies.AddTo(&s)
 		settled = ip.fullCopies.Settled()
 	})
 	return s, settled, err

@@ -149,7 +149,7 @@ func (lz *lazyFiles) archiveOlder(path string) error {
 	if err := lz.applier.asRecorded(path, lz.tree.Get(path)); err != nil {
 		return err
 	}
-	lz.marks.UndoAt(path)
+	lz.readOnly.UndoAt(path)
 	if err := lz.placer.Direct.ToHistory(path); err != nil {
 		return err
 	}

@@ -80,7 +80,7 @@ func (lz *lazyFiles) evict(path, temp string) error {
 	}
 	rec := lz.catalog.Record(path)
 	before := *rec
-	lz.marks.UndoAt(path)
+	lz.readOnly.UndoAt(path)
 	lz.dropDisk(path)
 	rec.SetBefore(before.Before())
 	res, err := lz.placer.MoveAway(placer.AwayLabels{Away: "evict.move", Back: "evict.back"}, path, temp, func() error {

@@ -130,7 +130,7 @@ func (t *renameOver) renameFile(op operation) error {
 	case t.via != "":
 		err = t.moveOnDisk(to, from)
 	default:
-		lz.marks.UndoAt(to)
+		lz.readOnly.UndoAt(to)
 		err = lz.placer.Direct.ToHistory(to)
 	}
 	if err != nil {

@@ -46,8 +46,8 @@ import (
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/lock/batches"
 	"resonate/replica/internal/lock/documents"
-	"resonate/replica/internal/lock/marks"
 	"resonate/replica/internal/lock/permits"
+	"resonate/replica/internal/lock/readonly"
 	"resonate/replica/internal/lock/rollback"
 	"resonate/replica/internal/merge/checkpoint"
 	"resonate/replica/internal/merge/conflicts"
@@ -165,7 +165,7 @@ type ledger struct {
 	own        documents.Own
 	batches    *batches.List
 	rollback   *rollback.Undoer
-	marks      *marks.Marker
+	readOnly   *readonly.Protector
 
 	// Merges and conflicts.
 	bases       *mergebase.Keeper

@@ -48,7 +48,7 @@ func (ld *ledger) enterBundle(dir string, b *bundled, how string, each func(path
 		rec.SetDisk(disk)
 		ld.catalog.PackRecord(path, rec)
 		ld.reportRefused(path, disk)
-		ld.marks.RecordChanged(path)
+		ld.readOnly.RecordChanged(path)
 		if !ld.plainlyMatches(path, disk, &e) {
 			ld.paths.mark(path, justRecorded)
 		}

@@ -39,7 +39,7 @@ type change struct {
 	waived    bool // the holder of its lock is gone: it is sent without the lock
 	fromStore bool // it is the merge with a version from a store, which needs no lock
 
-	newName      string     // of a deletion: see markNewName
+	newName      string     // of a deletion: see noteRenamedTo
 	moved        bool       // that move is in the tree: see publish_editedmove.go
 	set          *changeSet // nil: it is published by itself
 	inSetSince   time.Time  // since when it waits for the other changes of a rename

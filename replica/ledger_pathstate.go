@@ -110,7 +110,7 @@ const unpublished = mustScan | changedHere | beingRead | onHold
 // isIdle reports whether nothing is under way at a path, apart from the facts in except. The fast paths for whole
 // directories handle only such paths. Every queue of paths counts, also one that is kept outside the path table.
 func (ld *ledger) isIdle(path string, except fact) bool {
-	return ld.at(path).facts&^except == 0 && !ld.catalog.IsDirty(path) && !ld.marks.IsDue(path) && !ld.bases.IsQueued(path) &&
+	return ld.at(path).facts&^except == 0 && !ld.catalog.IsDirty(path) && !ld.readOnly.IsDue(path) && !ld.bases.IsQueued(path) &&
 		!ld.reread.Has(path, reread.Tick|reread.FailedSync)
 }
 

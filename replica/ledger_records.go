@@ -41,7 +41,7 @@ func (ld *ledger) markChanged(path string) { ld.catalog.RecordChanged(path) }
 // noteRecord is called by the catalog for each record that has changed.
 func (ld *ledger) noteRecord(path string) {
 	ld.paths.mark(path, justRecorded)
-	ld.marks.RecordChanged(path)
+	ld.readOnly.RecordChanged(path)
 	ld.own.RecordChanged(path)
 	ld.checkpoints.Note(path)
 	ld.worked++

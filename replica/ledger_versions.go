@@ -39,14 +39,14 @@ func (ld *ledger) beginMove(from string, token merkle.Token) (operation, error) 
 	return o, err
 }
 
-// version completes e, which may be nil, with its gaps and its lock mark. Call it before e is written to an intent.
+// version completes e, which may be nil, with its gaps and its flag Locked. Call it before e is written to an intent.
 func (o operation) version(e *merkle.Entry, from lineage.Source) *merkle.Entry {
 	if o.locked && e.Live() {
 		v := e.Version
 		v.Locked = merkle.Locked
 		e = e.WithVersion(v)
 	}
-	return o.ld.lineage.Mark(e, o.by, from, o.ld.catalog.Horizon())
+	return o.ld.lineage.WithGaps(e, o.by, from, o.ld.catalog.Horizon())
 }
 
 // after is version for an entry that depends only on old, the version that it replaces.

@@ -10,7 +10,7 @@ import (
 
 // A version records when its file was last replaced by another, as by a rename over it. A node that has already seen
 // that replacement treats the version as an edit in place, which programs with the file open in its mount see.
-// Otherwise they keep the old file. Versions from earlier releases have no such mark, and count as edits.
+// Otherwise they keep the old file. Versions from earlier releases do not record that, and count as edits.
 
 // An Editor is a mount that is notified of changes to files which programs may have open: see fusefs.Editor.
 type Editor interface {

@@ -127,8 +127,8 @@ func (pb *publisher) publish(c *change, op operation) {
 		pb.dropDisk(c.path)
 		pb.deletions.Published(c.path, time.Now())
 	} else {
-		e = pb.git.Indexes.Mark(c.path, pb.markReplaced(c, e, synced), synced)
-		e = pb.checkpoints.Mark(c.path, e, synced, op.locked)
+		e = pb.git.Indexes.Annotate(c.path, pb.withReplacement(c, e, synced), synced)
+		e = pb.checkpoints.Annotate(c.path, e, synced, op.locked)
 		pb.recordAsFound(c)
 	}
 	if e == nil {

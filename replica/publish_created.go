@@ -11,9 +11,9 @@ import (
 
 // This file gathers the evidence for merkle.Version.Created. reconcile/created.go has the rules that use it.
 
-// markCreated sets the creation of e, the new version of c, which may be nil. synced is the previous version, or nil.
+// withCreation sets the creation of e, the new version of c, which may be nil. synced is the previous version, or nil.
 // replaced says that the path has another inode than that.
-func (pb *publisher) markCreated(c *change, e, synced *merkle.Entry, replaced bool) *merkle.Entry {
+func (pb *publisher) withCreation(c *change, e, synced *merkle.Entry, replaced bool) *merkle.Entry {
 	if e == nil || c.cause != reconcile.Edited {
 		return e
 	}
@@ -21,7 +21,7 @@ func (pb *publisher) markCreated(c *change, e, synced *merkle.Entry, replaced bo
 	now := merkle.Creation{Component: merkle.Component{Node: v.Author, Stamp: v.Stamp}}
 	mayBeNew := c.recreated || replaced && (c.scan || !pb.editors.MayBeSavedByRename(c.path))
 	switch {
-	case synced == nil: // the mark costs memory, and most new files do not need it
+	case synced == nil: // the creation costs memory, and most new files do not need it
 		if e.Kind == merkle.File && (e.Size == 0 || pb.notes.MayLackNotes()) {
 			v.Created = now
 		}
@@ -89,9 +89,9 @@ func (pb *publisher) moveReusesName(op *treeOp) bool {
 		pb.reusesName(op.to, stood)
 }
 
-// markMovedAsCreated publishes the creation of such a file. That takes another version, because peers derive the one
+// publishCreation publishes the creation of such a file. That takes another version, because peers derive the one
 // of the move. It has no token, so that an edit which follows the move wins.
-func (pb *publisher) markMovedAsCreated(move *treeOp) {
+func (pb *publisher) publishCreation(move *treeOp) {
 	op, err := pb.begin(merkle.Token{})
 	if err != nil { // the file then counts as an edit
 		return
@@ -104,12 +104,12 @@ func (pb *publisher) markMovedAsCreated(move *treeOp) {
 	pb.setSynced(move.to, op.after(moved, e.WithVersion(v)), nil)
 }
 
-// markReplaced marks e, the new version of c, if the file was replaced or created. synced is the previous version, or
-// nil.
-func (pb *publisher) markReplaced(c *change, e, synced *merkle.Entry) *merkle.Entry {
+// withReplacement notes in e, the new version of c, whether the file was replaced or created. synced is the previous
+// version, or nil.
+func (pb *publisher) withReplacement(c *change, e, synced *merkle.Entry) *merkle.Entry {
 	recorded := pb.catalog.CurrentDisk(c.path)
 	sameID := recorded.Inode == c.disk.Inode
 	unwritten := sameID && c.keepBlocks
 	same := recorded.Kind == merkle.File && (unwritten || pb.folder.Same(recorded, c.path, c.disk).Or(sameID))
-	return pb.markCreated(c, reconcile.MarkReplaced(e, synced, !same, pb.catalog.Horizon()), synced, !same)
+	return pb.withCreation(c, reconcile.MarkReplaced(e, synced, !same, pb.catalog.Horizon()), synced, !same)
 }

@@ -105,7 +105,7 @@ func (pb *publisher) changesToDo(do reconcile.Action, verdict reconcile.Verdict,
 	return found
 }
 
-// ageChanges marks the remaining changes as old, and limits how much file content they keep in memory.
+// ageChanges notes that the remaining changes are old, and limits how much file content they keep in memory.
 func (pb *publisher) ageChanges() {
 	size := 0
 	for _, c := range pb.paths.changes() {

@@ -72,8 +72,8 @@ func (h permitsHost) Overtaken(path string) bool {
 }
 
 // rankByLocks returns the operation under which a change is published, so that the holder of an explicit lock keeps the
-// name. The holder's own change is marked, and has the lock's token even while this node is cut off. Any other change
-// that has not seen a marked version gets no token, though it has its lock by now: it was made during that lock.
+// name. The holder's own change has the flag Locked, and the lock's token even while this node is cut off. Any other
+// change that has not seen such a version gets no token, though it has its lock by now: it was made during that lock.
 func (pb *publisher) rankByLocks(c *change, op operation) operation {
 	if c.attrs == nil || c.attrs.Kind == merkle.Dir || c.cause != reconcile.Edited {
 		return op

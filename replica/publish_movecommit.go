@@ -74,7 +74,7 @@ func (pb *publisher) endOwnMove(op *treeOp) {
 	pb.enterOwnMove(op)
 	operation{ld: pb.ledger, by: op.by}.entered()
 	if pb.auditTreeOp(op, nil); reuses {
-		pb.markMovedAsCreated(op)
+		pb.publishCreation(op)
 	}
 	pb.log.Debug("published a move", "from", op.from, "to", op.to)
 }

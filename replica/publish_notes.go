@@ -23,9 +23,9 @@ func (pb *publisher) noteMoveInParts(from, to string) {
 // temporaryAge is how long a file that not all members have may still be the temporary file of a save.
 const temporaryAge = time.Minute
 
-// markNewName notes in the deletion of a file that it was renamed to to, unless that is a plain move: it has replaced
+// noteRenamedTo notes in the deletion of a file that it was renamed to to, unless that is a plain move: it has replaced
 // another file there, or was saved too. now is what is at to.
-func (pb *publisher) markNewName(from, to string, now index.Disk) {
+func (pb *publisher) noteRenamedTo(from, to string, now index.Disk) {
 	was := pb.catalog.CurrentDisk(from)
 	if pb.paths.foundGone(from) && was.Kind == now.Kind && (pb.tree.Get(to).Live() || samefile.KeyOf(was) != samefile.KeyOf(now)) {
 		pb.at(from).change.newName = to

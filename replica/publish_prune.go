@@ -113,5 +113,5 @@ func (pb *publisher) plainlyGone(dir string) []deleted {
 // its record, keeping its merge base, or setting its mtime. Compare isIdle.
 func (pb *publisher) isOnlyChanged(path string) bool {
 	const chores = justRecorded | mtimeDue | mtimeSet
-	return pb.at(path).facts&^chores == changedHere && !pb.marks.IsDue(path)
+	return pb.at(path).facts&^chores == changedHere && !pb.readOnly.IsDue(path)
 }

@@ -132,7 +132,7 @@ func (pb *publisher) beginRebase(c *change, token merkle.Token, now time.Time) *
 	e := mine
 	if c.cause != reconcile.LockedMerge {
 		e = reconcile.Publish(mine, c.attrs, reconcile.Author{Node: pb.self, Stamp: math.MaxInt64, Token: token})
-		e = pb.checkpoints.Mark(c.path, e, mine, pb.rankByLocks(c, operation{}).locked)
+		e = pb.checkpoints.Annotate(c.path, e, mine, pb.rankByLocks(c, operation{}).locked)
 	}
 	for i, in := range slices.Backward(queue) {
 		seen := func(next *incoming) bool {
@@ -308,7 +308,7 @@ func (pb *publisher) putRebased(b *rebase, op operation) error {
 	}
 	e := b.version(op, mine, b.attrs)
 	if b.outcome != reconcile.Merged {
-		e = pb.markReplaced(c, e, mine)
+		e = pb.withReplacement(c, e, mine)
 	}
 	var err error
 	switch b.outcome {

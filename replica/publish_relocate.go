@@ -114,7 +114,7 @@ func (pb *publisher) relocatePath(op *treeOp, path string, c *reconcile.Carrier)
 		pb.markChanged(there)
 		pb.markChanged(path)
 	}
-	pb.relocateMarks(path, there)
+	pb.relocateState(path, there)
 }
 
 // relocateBundles is relocatePath for the small plain files in a directory, which are then logged and stored as bundles
@@ -171,7 +171,7 @@ func (pb *publisher) leaveTombstone(path string, tombstone *merkle.Entry) {
 	pb.enter(path, tombstone)
 	pb.catalog.MarkChanged(path)
 	pb.ownWrites.Drop(path)
-	pb.marks.RecordChanged(path)
+	pb.readOnly.RecordChanged(path)
 	pb.own.RecordChanged(path)
 	pb.noteVacated(path)
 }
@@ -184,11 +184,11 @@ func (pb *publisher) withMoversGaps(op *treeOp, old, e *merkle.Entry) *merkle.En
 	} else if op.horizon != nil {
 		horizon = *op.horizon
 	}
-	return pb.lineage.Mark(e, op.by, lineage.Source{Old: old}, horizon)
+	return pb.lineage.WithGaps(e, op.by, lineage.Source{Old: old}, horizon)
 }
 
-// relocateMarks moves the state of a path that is not in its record.
-func (pb *publisher) relocateMarks(path, there string) {
+// relocateState moves the state of a path that is not in its record.
+func (pb *publisher) relocateState(path, there string) {
 	pb.problem(path, "", "")
 	pb.noteVacated(path)
 	if pb.isShelved(path) { // its new name is tried

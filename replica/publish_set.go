@@ -84,7 +84,7 @@ func (pb *publisher) groupPairs() (groups renames.Groups) {
 		}
 		if c := pb.at(p.To).change; c != nil && pb.backlog.isRenamedFile(c) {
 			c.renamed = true
-			pb.markNewName(p.From, p.To, c.disk)
+			pb.noteRenamedTo(p.From, p.To, c.disk)
 			groups.Rename(p.From, p.To)
 		} else if pb.at(p.To).is(beingRead) || pb.paths.inUnreadDir(p.To) {
 			if p.Same.Or(!p.Edited) {
@@ -96,7 +96,7 @@ func (pb *publisher) groupPairs() (groups renames.Groups) {
 		if !pb.paths.foundGone(from) {
 			continue
 		}
-		pb.markNewName(from, to, pb.folder.DiskAt(to))
+		pb.noteRenamedTo(from, to, pb.folder.DiskAt(to))
 		if pb.at(to).is(changedHere|beingRead) || pb.paths.inUnreadDir(to) {
 			groups.Rename(from, to)
 		}

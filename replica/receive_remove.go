@@ -26,7 +26,7 @@ func (rc *receiver) removeWhole(op *treeOp) bool {
 	if rc.catalog.CurrentDisk(dir).Kind != merkle.Dir || rc.backlog.busyAt(unsent, covers) || !rc.matchesRecords(dir, dir) {
 		return false
 	}
-	rc.marks.UndoBelow(dir)
+	rc.readOnly.UndoBelow(dir)
 	intent, err := rc.intendTreeOp(op)
 	away := intent.Temp
 	if err == nil {

@@ -8,8 +8,8 @@
 //
 // The loop is package internal/core/state/loop, and the tree and the records are package internal/core/state/catalog.
 // Features that need little else have packages beside these, which never import this one. Each declares an interface
-// Host for what it needs, and a small type here implements that, such as marksHost. A new feature gets such a package
-// too.
+// Host for what it needs, and a small type here implements that, such as readOnlyHost. A new feature gets such a
+// package too.
 //
 // The files are named by stage:
 //
@@ -93,7 +93,7 @@ type Replica struct {
 	files     *fileapi.Server
 	undeleter *undelete.Restorer
 	intents   *index.Intents
-	shown     *unshown.Mark
+	shown     *unshown.Limit
 	watching  sync.WaitGroup
 	abandoned bool // Run ended before all state was saved
 }
@@ -136,8 +136,8 @@ func (r *Replica) Run(ctx context.Context) error {
 	loop.Run(r.loop, r.watcher.Batches(), r.scanner.observe, r.turn)
 	r.withdrawDeletions()
 	r.loop.End() // from now on no caller waits for the loop
-	if r.marks.Len() > 0 && r.checkMarker() {
-		r.marks.UndoAll()
+	if r.readOnly.Len() > 0 && r.checkMarker() {
+		r.readOnly.UndoAll()
 	}
 	r.applier.dropFetched()
 	r.splits.Check()

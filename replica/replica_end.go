@@ -65,7 +65,7 @@ func (r *Replica) releaseFolder() {
 	r.catalog.Close()
 	r.audit.Close()
 	r.bases.Close()
-	r.marks.Close()
+	r.readOnly.Close()
 	r.scanner.spans.Close()
 	r.editors.Close()
 	r.mountLocks.Close()

@@ -66,16 +66,16 @@ func (r *Replica) StandsAt(path string) bool {
 
 // MarkLocked makes exactly the files in scopes, which other nodes hold, read-only. The loop must not call it.
 func (r *Replica) MarkLocked(scopes []locking.Scope) {
-	r.loop.Post(func() { r.marks.SetLocked(scopes) })
+	r.loop.Post(func() { r.readOnly.SetLocked(scopes) })
 }
 
-// A marksHost is a replica as package marks needs it.
-type marksHost struct{ r *Replica }
+// A readOnlyHost is a replica as package readonly needs it.
+type readOnlyHost struct{ r *Replica }
 
-func (h marksHost) MayMark(path string) bool {
+func (h readOnlyHost) MayProtect(path string) bool {
 	return !h.r.at(path).is(unpublished) && !h.r.isShelved(path)
 }
-func (h marksHost) ModeChanged(path string, before beneath.Info) {
+func (h readOnlyHost) ModeChanged(path string, before beneath.Info) {
 	h.r.applier.noteOwnCtime(path, before)
 }
 

@@ -51,8 +51,8 @@ import (
 	"resonate/replica/internal/inspect/report"
 	"resonate/replica/internal/lock/batches"
 	"resonate/replica/internal/lock/fileapi"
-	"resonate/replica/internal/lock/marks"
 	"resonate/replica/internal/lock/permits"
+	"resonate/replica/internal/lock/readonly"
 	"resonate/replica/internal/lock/rollback"
 	"resonate/replica/internal/merge/checkpoint"
 	"resonate/replica/internal/merge/conflicts"
@@ -139,7 +139,7 @@ func Open(o Options) (*Replica, error) {
 	r.tick = fsclock.Tick(p.Volume.Tick)
 	r.rollback = rollback.New(p, r.catalog, time.Duration(r.tick), r.loop, r.temps, rollbackHost{r}, r.log)
 	r.batches = batches.Load(p.State, r.rollback.Load(), r.log)
-	err = errors.Join(r.mountLocks.Load(), r.sessions.LoadMembers(), r.marks.Load(), r.openCache(), r.bases.OpenBeside(r.load), r.pause.Load(),
+	err = errors.Join(r.mountLocks.Load(), r.sessions.LoadMembers(), r.readOnly.Load(), r.openCache(), r.bases.OpenBeside(r.load), r.pause.Load(),
 		r.selection.Load())
 	if err == nil { // these need the tree
 		err = errors.Join(r.splits.Load(), r.notes.ImportLogs(p.State, r.index))
@@ -203,7 +203,7 @@ func (r *Replica) initState() {
 	r.unpacking = unpacking.Waits{Tree: r.tree, Applies: r.ruleFiles.IncludesGit}
 	r.waiting = waiting.New(r.folder, r.tree, r.log)
 	r.editors = editors.New(editors.Config{Self: r.self, Folder: r.folder, Tree: r.tree, Log: r.log})
-	r.marks = marks.New(r.folder, r.catalog, r.loop, marksHost{r}, r.log)
+	r.readOnly = readonly.New(r.folder, r.catalog, r.loop, readOnlyHost{r}, r.log)
 	r.temps = temps.New(r.folder, r.loop, tempsHost{r.applier})
 	r.audit = auditlog.New(r.folder, r.catalog, r.loop, r.problems, auditHost{r}, r.log)
 	r.guard.Burst = r.o.Burst

@@ -48,7 +48,7 @@ func (r *Replica) retract(sorted []string) map[string]bool {
 		if !unheard || !r.IgnoresEntry(path, e) || inMove(path) || r.at(path).is(inbound) || r.tree.HasLive(path) {
 			continue
 		}
-		r.scanner.markIgnored(path)
+		r.scanner.recordIgnored(path)
 		r.links.Synced.Remove(path, e)
 		r.catalog.PutEntry(path, nil)
 		r.catalog.SetRecord(path, nil)
@@ -59,7 +59,7 @@ func (r *Replica) retract(sorted []string) map[string]bool {
 	return gone
 }
 
-// loadShown reads the mark. A node that knows no other has shown nothing.
+// loadShown reads the last stamp that a peer may have been shown. A node that knows no other has shown nothing.
 func (r *Replica) loadShown() {
 	var stamp merkle.Stamp
 	if len(r.members) > 0 {

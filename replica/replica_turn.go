@@ -134,6 +134,6 @@ func (r *Replica) tidy(now time.Time) {
 	r.checkpoints.Tend(now)
 	r.selection.Tend(now)
 	r.backlog.dropOldParts(now)
-	r.marks.Tend(now)
+	r.readOnly.Tend(now)
 	r.publisher.takeBackMoves(now)
 }

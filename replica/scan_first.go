@@ -5,8 +5,8 @@ import (
 	"resonate/replica/internal/core/safety/firstscan"
 )
 
-// markEarly marks a change as early if the review has to see it.
-func (sc *scanner) markEarly(c *change) {
+// noteEarly makes a change early if the review has to see it.
+func (sc *scanner) noteEarly(c *change) {
 	if !sc.review.Open() || c.cause != reconcile.Edited {
 		return
 	}

@@ -31,10 +31,10 @@ func (sc *scanner) foundIgnored(path string, info beneath.Info, scan bool) {
 		sc.foundMissing(path, scan) // an ignored file of another kind has replaced the synced one
 		return
 	}
-	sc.markIgnored(path)
+	sc.recordIgnored(path)
 	if rec := sc.catalog.Record(path); info.Kind == beneath.Dir || (rec != nil && rec.Disk().Kind == merkle.Dir) {
 		for below := range sc.tree.All(path) {
-			sc.markIgnored(below)
+			sc.recordIgnored(below)
 		}
 	}
 	sc.resume(path)
@@ -50,9 +50,9 @@ func (sc *scanner) hidesIgnoredDir(path string, info beneath.Info) bool {
 	return true
 }
 
-// markIgnored marks a path as ignored. It drops an unpublished change there, and later changes do not count.
+// recordIgnored records a path as ignored. It drops an unpublished change there, and later changes do not count.
 // Beside a rule file that was never readable, they count when that is repaired or deleted.
-func (sc *scanner) markIgnored(path string) {
+func (sc *scanner) recordIgnored(path string) {
 	sc.paths.setChange(path, nil)
 	reverting := sc.at(path).held.why().Reverting
 	sc.dropHold(path)
@@ -74,7 +74,7 @@ func (sc *scanner) missingIgnored(path string) bool {
 	sc.reviewClash(path)
 	rec := sc.catalog.Record(path)
 	if sc.catalog.IgnoresKnown(path) {
-		sc.markIgnored(path)
+		sc.recordIgnored(path)
 		sc.resume(path)
 		return true
 	}
@@ -101,8 +101,8 @@ func (sc *scanner) noteLeftShrank(path string) {
 	}
 }
 
-// unmarkIgnored unmarks a path that is no longer ignored. It returns true if a newer version is about to replace it.
-func (sc *scanner) unmarkIgnored(path string, info beneath.Info) bool {
+// endIgnored records that a path is no longer ignored. It returns true if a newer version is about to replace it.
+func (sc *scanner) endIgnored(path string, info beneath.Info) bool {
 	rec := sc.catalog.Record(path)
 	if rec == nil || (!rec.Ignored && !rec.Behind) {
 		return false

@@ -38,7 +38,7 @@ func (sc *scanner) missingWithAll(path string, scan bool) {
 // forgetRules forgets the rules and the mounts at and below a path that is gone.
 func (sc *scanner) forgetRules(path string) {
 	sc.rules.Forget(path)
-	if sc.rules.NoteGone(path) { // its files are marked as ignored by now, so the next scan fetches them
+	if sc.rules.NoteGone(path) { // its files are recorded as ignored by now, so the next scan fetches them
 		sc.mountChanged(path)
 	}
 }

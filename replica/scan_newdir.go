@@ -298,7 +298,7 @@ func (sc *scanner) setApart(t *subtree) (plain []int) {
 // isPlain reports whether a file is unchanged since it was read, and nothing else is known of its path or inode.
 func (sc *scanner) isPlain(res *reader.Result, survey *beneath.Survey) bool {
 	missing := sc.hasLeft(res.Info.Inode) || sc.metadata.Inherits(res.Path, folder.DiskOf(res.Info))
-	if !res.Stable || res.Open || len(res.Over) > 0 || res.Info.Links > 1 || missing || sc.marks.Has(res.Info.Inode) ||
+	if !res.Stable || res.Open || len(res.Over) > 0 || res.Info.Links > 1 || missing || sc.readOnly.Has(res.Info.Inode) ||
 		sc.catalog.Record(res.Path) != nil || sc.ignores(res.Path, false) {
 		return false
 	}

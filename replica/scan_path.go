@@ -120,7 +120,7 @@ func (sc *scanner) found(path string, info beneath.Info, scan bool) {
 		return
 	}
 	sc.ownWrites.Drop(path)
-	sc.marks.Found(path, info)
+	sc.readOnly.Found(path, info)
 	sc.noteLocalLink(path, info.Kind)
 	if info.Kind == beneath.Dir {
 		sc.rules.NoteDir(path, info.Inode)
@@ -132,7 +132,7 @@ func (sc *scanner) found(path string, info beneath.Info, scan bool) {
 		sc.foundIgnored(path, info, scan)
 		return
 	}
-	if sc.hidesIgnoredDir(path, info) || sc.unmarkIgnored(path, info) {
+	if sc.hidesIgnoredDir(path, info) || sc.endIgnored(path, info) {
 		return
 	}
 	rec := sc.catalog.Record(path)

@@ -117,12 +117,12 @@ func (sc *scanner) rulesChanged(dir string) {
 	covers := folder.Below(dir)
 	for path, c := range sc.paths.changes() {
 		if covers(path) && sc.ignoresChange(c) {
-			sc.markIgnored(path)
+			sc.recordIgnored(path)
 		}
 	}
 	for path, h := range sc.paths.holds() {
 		if covers(path) && sc.ignoresChange(h.change) {
-			sc.markIgnored(path)
+			sc.recordIgnored(path)
 		}
 	}
 	sc.paths.spoilStaged(dir)

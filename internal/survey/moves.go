@@ -31,7 +31,7 @@ func (p *pass) followMoves() {
 	for _, f := range followers {
 		for _, n := range notes[f.peer.index] {
 			if f.Mode != modeSend && f.Notes.Get(n.Path) == nil {
-				f.markRivals(n)
+				f.noteRivals(n)
 				f.followSelection(n)
 				f.follow(n)
 				f.Notes.Put(n)
@@ -73,8 +73,8 @@ func (f *follower) follow(n *reconcile.Note) {
 	f.rename(n)
 }
 
-// markRivals marks the names of a move and of this side's own move of the same path, if the pass has yet to stamp both.
-func (f *follower) markRivals(n *reconcile.Note) {
+// noteRivals marks the names of a move and of this side's own move of the same path, if the pass has yet to stamp both.
+func (f *follower) noteRivals(n *reconcile.Note) {
 	isNew := func(n *reconcile.Note, s *side) bool { return f.p.row(n.Path).at[s.index].Edited }
 	for _, own := range f.Notes.From(n.From) {
 		if own.To != n.To && isNew(own, f.side) && isNew(n, f.peer) {

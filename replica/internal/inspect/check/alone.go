@@ -14,12 +14,12 @@ import (
 	"resonate/merkle"
 	"resonate/replica/internal/core/state/catalog"
 	"resonate/replica/internal/core/state/intent"
-	"resonate/replica/internal/lock/marks"
+	"resonate/replica/internal/lock/readonly"
 )
 
 // RunAlone opens the index of a folder on which no daemon runs, and checks both. The caller has claimed the folder.
 func RunAlone(ctx context.Context, q Request) (err error) {
-	if err := marks.New(q.Folder, nil, nil, nil, q.Log).Load(); err != nil { // so that marked files show their own modes
+	if err := readonly.New(q.Folder, nil, nil, nil, q.Log).Load(); err != nil { // so that protected files show their own modes
 		return err
 	}
 	q.Catalog = catalog.New(catalog.Options{Rules: q.Folder.Rules, LeftBehind: func(dir string) bool {

@@ -198,9 +198,9 @@ func (s *Scan) setEntry(it *survey.Item, c triage.Change) {
 	}
 	old, basis := s.tree.Get(c.Path), s.basis(c)
 	from := lineage.Source{Old: old, Disk: c.Disk, Blocks: c.Blocks, Unseen: basis == nil && old != nil}
-	it.Entry = s.rules.Backups.Lineage.Mark(reconcile.Publish(basis, c.Attrs, s.by), s.by, from, s.catalog.Horizon())
+	it.Entry = s.rules.Backups.Lineage.WithGaps(reconcile.Publish(basis, c.Attrs, s.by), s.by, from, s.catalog.Horizon())
 	if basis.Live() && basis.Kind == merkle.File {
-		it.Entry = s.indexes.Mark(c.Path, it.Entry, basis)
+		it.Entry = s.indexes.Annotate(c.Path, it.Entry, basis)
 		it.Bases = []*merkle.Entry{basis}
 	}
 }

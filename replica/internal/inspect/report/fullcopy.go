@@ -34,8 +34,8 @@ type copyState struct {
 	here, there int // files that are not stored
 }
 
-// Mark sets Partial for the peers in a status that have not confirmed a full copy, and asks them if that is due.
-func (f *FullCopies) Mark(s *control.Status) {
+// AddTo sets Partial for the peers in a status that have not confirmed a full copy, and asks them if that is due.
+func (f *FullCopies) AddTo(s *control.Status) {
 	mayStoreAll := func(p control.Peer) bool { return p.NotStored == 0 && !p.Witness && p.State != "self" }
 	if s.State != "in sync" || slices.ContainsFunc(s.Peers, mayStoreAll) {
 		return

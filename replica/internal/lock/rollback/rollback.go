@@ -179,7 +179,7 @@ func (un *Undoer) Keep(ctx context.Context, id locking.RequestID) error {
 	if u == nil || !u.stays {
 		return errors.New("the command's changes were rolled back")
 	}
-	err := un.markOver(u)
+	err := un.noteOver(u)
 	return errors.Join(err, un.loop.Do(context.WithoutCancel(ctx), func() {
 		if u.stays = err == nil; u.stays {
 			un.end(id, u)
@@ -188,9 +188,9 @@ func (un *Undoer) Keep(ctx context.Context, id locking.RequestID) error {
 	}))
 }
 
-// markOver records on disk that a command must not be undone any more. Otherwise a later run would undo changes that
+// noteOver records on disk that a command must not be undone any more. Otherwise a later run would undo changes that
 // peers have seen, or that were made since.
-func (un *Undoer) markOver(u *command) error {
+func (un *Undoer) noteOver(u *command) error {
 	if err := un.root.Move("undo.over", path.Join(u.dir, beforeList), path.Join(u.dir, beforeOver)); err != nil {
 		return err
 	}
@@ -265,7 +265,7 @@ func (un *Undoer) undoCommand(id locking.RequestID, u *command) error {
 			return err // the node ends: the next run continues
 		}
 	}
-	for err := un.markOver(u); err != nil; err = un.markOver(u) {
+	for err := un.noteOver(u); err != nil; err = un.noteOver(u) {
 		un.log.Warn("cannot save that a command was rolled back: changes at that path are not sent until this succeeds", "scope", u.scope.String(), "cause", err)
 		if sleep.For(un.ctx, time.Second) != nil {
 			return err

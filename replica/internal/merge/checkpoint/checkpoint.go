@@ -98,10 +98,10 @@ func (t *Tracker) NeedsLaterStamp(path string, stamp merkle.Stamp) bool {
 	return e.Live() && e.Version.Vector.Of(t.self) >= stamp && t.isDatabase(database)
 }
 
-// Mark returns e, this node's new version of path, with the claims of a database, and marked if it is a checkpoint.
-// before is the version that the disk had until then. Either may be nil. A version under an explicit lock never
-// yields.
-func (t *Tracker) Mark(path string, e, before *merkle.Entry, locked bool) *merkle.Entry {
+// Annotate returns e, this node's new version of path, with the claims of a database, and with its flag if it is a
+// checkpoint. before is the version that the disk had until then. Either may be nil. A version under an explicit lock
+// never yields.
+func (t *Tracker) Annotate(path string, e, before *merkle.Entry, locked bool) *merkle.Entry {
 	if t.changed[path] {
 		t.examine(path)
 	}

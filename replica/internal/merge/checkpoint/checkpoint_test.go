@@ -69,7 +69,7 @@ func (r *rig) publish(content string, locked bool) (e *merkle.Entry) {
 		by := reconcile.Author{Node: r.self, Stamp: 90, Token: merkle.Token{Index: 1}}
 		attrs := fixture.File(content, by.Node, by.Stamp).Attributes
 		attrs.MTime++
-		e = New(r.config).Mark("db", reconcile.Publish(before, &attrs, by), before, locked)
+		e = New(r.config).Annotate("db", reconcile.Publish(before, &attrs, by), before, locked)
 	})
 	return e
 }

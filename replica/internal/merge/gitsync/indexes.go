@@ -25,8 +25,9 @@ type Indexes struct {
 	lastStaged  gitrepo.Staged
 }
 
-// Mark returns e, the new version of path after agreed. If it only refreshes a git index, it is marked as such.
-func (x *Indexes) Mark(path string, e, agreed *merkle.Entry) *merkle.Entry {
+// Annotate returns e, the new version of path after agreed. If it only refreshes a git index, it gets a flag that says
+// so.
+func (x *Indexes) Annotate(path string, e, agreed *merkle.Entry) *merkle.Entry {
 	if e.Live() && x.isRefresh(path, agreed, &e.Attributes) {
 		return reconcile.Refreshed(e, agreed)
 	}

@@ -19,8 +19,8 @@ import (
 
 type tempsHost struct{}
 
-func (tempsHost) Unmark(string) {}
-func (tempsHost) Failed(error)  {}
+func (tempsHost) Unprotect(string) {}
+func (tempsHost) Failed(error)     {}
 
 func newPlacer(t *testing.T) (*Placer, *fixture.Fixture) {
 	f := fixture.New(t)

@@ -57,7 +57,7 @@ func (w *worker) readBatch(batch []task) (single []Result) {
 func (w *worker) read(f *beneath.Reader, res *Result) (err error) {
 	p, fo := w.pool, w.pool.folder
 	res.Begun, res.Open = time.Now().UnixNano(), fo.Root.BusyWritingTo(f)
-	before := fo.Shown.Of(f.Opened()) // if a read-only mark is removed now, the read counts as unstable
+	before := fo.Shown.Of(f.Opened()) // if a locked file is made writable again now, the read counts as unstable
 	tracked := p.spans.BeginRead(f, res.Recorded)
 	switch source := fo.Reader(p.loop.Context(), f, res.Scan); {
 	case before.Size <= syncproto.MaxInline:

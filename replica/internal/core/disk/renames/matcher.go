@@ -43,8 +43,8 @@ type Matcher struct {
 	sorted  []*Pair               // nil: it has to be built
 	dirs    int                   // see MayHaveMovedDir
 
-	last      Mark // of the latest inode
-	explained Mark // the inodes up to this one are explained
+	last      Moment // of the latest inode
+	explained Moment // the inodes up to this one are explained
 
 	leaving, reaching map[string]*Pair // the moves, by their names
 	reported          names
@@ -54,9 +54,9 @@ type Matcher struct {
 type origin struct {
 	path     string
 	was      index.Disk
-	mark     Mark // 0: it is explained
-	replaced bool // the path has another inode now
-	givenUp  bool // see GiveUp
+	missed   Moment // 0: it is explained
+	replaced bool   // the path has another inode now
+	givenUp  bool   // see GiveUp
 }
 
 // mayFillDir reports whether a new directory has to be searched for the inode before it is published.
@@ -77,7 +77,7 @@ func (m *Matcher) Left(path string, was index.Disk, replaced bool) {
 	}
 	if o == nil || o.path != path {
 		m.last++
-		o = &origin{path: path, was: was, mark: m.last}
+		o = &origin{path: path, was: was, missed: m.last}
 		put(&m.left, was.Inode, o)
 		m.pairAll(was.Inode)
 	}

@@ -116,13 +116,13 @@ func TestInCycle(t *testing.T) {
 func TestUnexplained(t *testing.T) {
 	var m Matcher
 	m.Left("a", file(1, 0), false)
-	mark, ok := m.LastUnexplained()
+	missed, ok := m.LastUnexplained()
 	if !ok || !m.Unexplained(1) {
 		t.Fatal("an inode that has just left is explained")
 	}
 	m.Left("a", file(1, 0), true) // a new file has the name by now
 	m.Left("b", file(2, 0), true)
-	m.ExplainUpTo(mark)
+	m.ExplainUpTo(missed)
 	if m.Unexplained(1) || !m.Unexplained(2) {
 		t.Errorf("unexplained: the earlier inode %v, the later one %v", m.Unexplained(1), m.Unexplained(2))
 	}

@@ -26,8 +26,8 @@ const copyLimit = 32 << 20
 
 // A Host is what a Manager needs of its replica. The loop calls its methods.
 type Host interface {
-	// Unmark gives a displaced file its write bits back, if it has lost them to another node's lock.
-	Unmark(temp string)
+	// Unprotect gives a displaced file its write bits back, if it has lost them to another node's lock.
+	Unprotect(temp string)
 	// Failed reports why a file has to be retried, or with nil that none is left to retry.
 	Failed(cause error)
 }
@@ -82,7 +82,7 @@ func (m *Manager) RemoveOrRetry(l beneath.Label, temp string) {
 // ArchiveOrRetry moves a file that was displaced from path to the history. If that fails, it stays a temporary file
 // until the history can take it.
 func (m *Manager) ArchiveOrRetry(temp, path string) {
-	m.host.Unmark(temp)
+	m.host.Unprotect(temp)
 	if m.beside != nil {
 		m.handOver(m.beside, &displaced{temp: temp, path: path})
 	} else if err := m.Archive(temp, path); err != nil {

@@ -13,7 +13,7 @@ import (
 // A fakeHost notes the last cause that it was given.
 type fakeHost struct{ cause error }
 
-func (*fakeHost) Unmark(string)        {}
+func (*fakeHost) Unprotect(string)     {}
 func (h *fakeHost) Failed(cause error) { h.cause = cause }
 
 func TestStrayIsArchivedWhenItIsDue(t *testing.T) {

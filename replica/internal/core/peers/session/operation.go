@@ -74,7 +74,7 @@ func (s *Manager) AnnounceBatch(by reconcile.Author, n int, from *Peer, announce
 		announce()
 		return
 	}
-	mark := func(end bool) {
+	boundary := func(end bool) {
 		queue := func(p *Peer) {
 			if !p.SendOnly {
 				p.push(outgoing{batch: &syncproto.Batch{Author: by.Node, Stamp: by.Stamp, End: end}})
@@ -84,9 +84,9 @@ func (s *Manager) AnnounceBatch(by reconcile.Author, n int, from *Peer, announce
 			queue(from) // it may be sent parts that came from other peers
 		}
 	}
-	mark(false)
+	boundary(false)
 	announce()
-	mark(true)
+	boundary(true)
 }
 
 // Unqueue removes the queued announcements of paths, and returns the paths that had one.

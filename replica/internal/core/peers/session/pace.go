@@ -60,7 +60,7 @@ const (
 type pacing struct {
 	edits        []string // the queued paths that are edits, the newest last
 	urgent       int      // queued items that somebody waits for, other than edits
-	ordered      int      // queued operations and marks of batches, which no edit overtakes
+	ordered      int      // queued operations and boundaries of batches, which no edit overtakes
 	unackedEdits int
 	editBytes    int // of their contents
 	loadBytes    int // of the rounds that are being loaded
@@ -81,13 +81,13 @@ func (s *Manager) isEdit(path string, kind recent.Kind) bool {
 	return len(s.peers) > 0 && s.recent.Note(path, kind, time.Now())
 }
 
-// noteEdit marks a queued path as an edit.
+// noteEdit notes that a queued path is an edit.
 func (a *pacing) noteEdit(path string) {
 	a.takeEdit(path)
 	a.edits = append(a.edits[max(0, len(a.edits)+1-maxQueuedEdits):], path)
 }
 
-// takeEdit removes the mark from a path, and reports whether it had one.
+// takeEdit reports whether a path was noted as an edit, and forgets that.
 func (a *pacing) takeEdit(path string) bool {
 	i := slices.Index(a.edits, path)
 	if i >= 0 {

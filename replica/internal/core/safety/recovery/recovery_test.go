@@ -33,7 +33,7 @@ func (h fakeHost) SetDisk(path string, d index.Disk, _ merkle.BlockList) {
 
 type tempsHost struct{ temps.Host }
 
-func (tempsHost) Unmark(string) {}
+func (tempsHost) Unprotect(string) {}
 
 // restart runs a recovery, checks that no temporary file is left, and returns the contents in the history.
 func restart(t *testing.T, f *fixture.Fixture, intents ...index.Intent) (kept []string) {

@@ -67,7 +67,7 @@ func eventOf(rec audit.Record, self merkle.NodeID, name func(merkle.NodeID) stri
 		Time: rec.Time, Kind: rec.Kind.String(), Path: rec.Path, Hash: rec.Content.String(), Count: rec.Count,
 		Stamp: uint64(rec.Stamp), Claim: rec.Claim.String(), Name: rec.Name, Cause: rec.Cause,
 	}
-	if rec.Kind == audit.Applied && rec.Cause == equalMark {
+	if rec.Kind == audit.Applied && rec.Cause == equalLabel {
 		e.Equal, e.Cause = true, ""
 	}
 	if rec.What != 0 {

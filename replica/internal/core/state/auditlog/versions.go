@@ -34,8 +34,8 @@ func (j *Writer) Adopted(path string, e *merkle.Entry, from merkle.NodeID) {
 	j.synced(path, nil, e, e, from, true)
 }
 
-// equalMark is the Cause of an applied version that has changed at most an mtime. The history needs its record.
-const equalMark = "equal"
+// equalLabel is the Cause of an applied version that has changed at most an mtime. The history needs its record.
+const equalLabel = "equal"
 
 // isEqualFile reports whether two versions differ at most in their mtimes, and not because a user has touched one.
 func isEqualFile(a, b *merkle.Entry) bool {
@@ -59,7 +59,7 @@ func (j *Writer) synced(path string, mine, theirs, e *merkle.Entry, from merkle.
 		rec.Claim = j.claim(path, mine, e)
 	}
 	if equal && rec.Kind == audit.Applied && rec.Claim == audit.NoClaim {
-		rec.Cause = equalMark
+		rec.Cause = equalLabel
 	}
 	if rec.Claim == audit.Disowned {
 		j.log.Warn("a peer sent a version in this node's name that this node never created: that peer, or its source, is faulty or malicious",

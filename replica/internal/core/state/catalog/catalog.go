@@ -104,7 +104,7 @@ func (cat *Catalog) UseIndex(x *index.Index, stampFile string, sameBoot bool) {
 	cat.index, cat.stamp.path = x, stampFile
 	cat.Stamps = Stamps{
 		last: meta.Reserved, reserved: meta.Reserved, Clock: time.Now,
-		reserve: func(mark merkle.Stamp) error { return x.Reserve(cat.o.Self, mark) },
+		reserve: func(limit merkle.Stamp) error { return x.Reserve(cat.o.Self, limit) },
 		note:    cat.stamp.write,
 	}
 	if sameBoot {

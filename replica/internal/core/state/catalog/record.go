@@ -92,7 +92,7 @@ func (rec *Record) SetStandIn(is bool) {
 	rec.setMore(more)
 }
 
-// SetSuspect marks the record as suspect, and notes the fingerprint of the content that is to be replaced.
+// SetSuspect makes the record suspect, and notes the fingerprint of the content that is to be replaced.
 func (rec *Record) SetSuspect(fingerprint merkle.Hash) {
 	more := rec.more()
 	more.unwanted = fingerprint

@@ -16,13 +16,13 @@ const reserveAhead = merkle.Stamp(time.Minute / time.Microsecond)
 // so that the counter does not get further ahead each time.
 const reserveMore = merkle.Stamp(time.Second / time.Microsecond)
 
-// Stamps issues this node's stamps: max(last + 1, wall clock in microseconds). It never exceeds the mark that is
+// Stamps issues this node's stamps: max(last + 1, wall clock in microseconds). It never exceeds the limit that is
 // reserved on disk, so after a loss of power it continues above every stamp that it has issued. After a kill it
 // continues right above the last stamp, because people read stamps as times. It writes that stamp without a sync.
 type Stamps struct {
 	last     merkle.Stamp
 	reserved merkle.Stamp                      // on disk
-	reserve  func(merkle.Stamp) error          // puts a new mark on disk before it returns
+	reserve  func(merkle.Stamp) error          // puts a new limit on disk before it returns
 	note     func(reserved, last merkle.Stamp) // stores the last stamp so that it survives a kill
 	Clock    func() time.Time
 
@@ -33,7 +33,7 @@ type Stamps struct {
 // Last returns the last stamp that was issued or skipped.
 func (s *Stamps) Last() merkle.Stamp { return s.last }
 
-// Reserved returns the mark that is reserved on disk.
+// Reserved returns the limit that is reserved on disk.
 func (s *Stamps) Reserved() merkle.Stamp { return s.reserved }
 
 // maxGiven is how many of the issued stamps are remembered at least.
@@ -44,11 +44,11 @@ func (s *Stamps) Next() (merkle.Stamp, error) {
 	now := merkle.Stamp(max(0, s.Clock().UnixMicro()))
 	next := max(s.last+1, now)
 	if next > s.reserved {
-		mark := max(now+reserveAhead, next+reserveMore)
-		if err := s.reserve(mark); err != nil {
+		limit := max(now+reserveAhead, next+reserveMore)
+		if err := s.reserve(limit); err != nil {
 			return 0, err
 		}
-		s.reserved = mark
+		s.reserved = limit
 	}
 	s.note(s.reserved, next)
 	s.last = next
@@ -84,7 +84,7 @@ func (s *Stamps) Above(seen merkle.Stamp) {
 	}
 }
 
-// AbovePowerLoss makes the next stamp depend on the time, also while the mark is ahead of the clock: a backup that is
+// AbovePowerLoss makes the next stamp depend on the time, also while the limit is ahead of the clock: a backup that is
 // restored twice must not issue the same stamps twice.
 func (s *Stamps) AbovePowerLoss() {
 	if now := merkle.Stamp(max(0, s.Clock().UnixMicro())); s.reserved > now {
@@ -94,14 +94,14 @@ func (s *Stamps) AbovePowerLoss() {
 
 // A lastStamp is the file that has the last stamp for the run after a kill. It stays open, since each change writes it.
 //
-// The file holds the mark and the stamp, as two big-endian numbers of 64 bits. It is valid while the index has the same
-// mark. A release that does not know the file reserves a new mark before it issues a stamp.
+// The file holds the limit and the stamp, as two big-endian numbers of 64 bits. It is valid while the index has the
+// same limit. A release that does not know the file reserves a new limit before it issues a stamp.
 type lastStamp struct {
 	path string
 	file *os.File // nil: it is not open
 }
 
-// write stores a stamp. If that fails, it removes the file, and the reserved mark applies.
+// write stores a stamp. If that fails, it removes the file, and the reserved limit applies.
 func (l *lastStamp) write(reserved, last merkle.Stamp) {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 16), uint64(reserved))
 	b = binary.BigEndian.AppendUint64(b, uint64(last))

@@ -44,7 +44,7 @@ package lineage
 //     If the disk has no file there, the save gets its name back only if the directory has not changed since the last
 //     commit. Otherwise a user may have deleted the file, and the save becomes a conflict copy.
 //   - Debris is a file that is empty or all zeros, and not newer than the real version. If the real version is the
-//     synced one, it is fetched again (recover_damage.go). Otherwise the debris is published with a mark that makes it
+//     synced one, it is fetched again (recover_damage.go). Otherwise the debris is published with a flag that makes it
 //     lose against the real version on every node.
 
 // Other faults

@@ -40,9 +40,9 @@ type Source struct {
 	Unseen bool             // it was written while Old was not on the disk
 }
 
-// Mark returns e, a new version by the given author, with all that it was made without. e may be nil. A peer that
+// WithGaps returns e, a new version by the given author, with all that it was made without. e may be nil. A peer that
 // derives e from a move or a recursive deletion gets the same result.
-func (l *Lineage) Mark(e *merkle.Entry, by reconcile.Author, from Source, horizon merkle.Vector) *merkle.Entry {
+func (l *Lineage) WithGaps(e *merkle.Entry, by reconcile.Author, from Source, horizon merkle.Vector) *merkle.Entry {
 	if e == nil {
 		return nil
 	}

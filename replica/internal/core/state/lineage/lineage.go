@@ -1,8 +1,8 @@
 // Package lineage knows which versions a node may have made and lost: in a crash, because its machine was restored from
-// a backup, or because a clone has made them. It marks the node's next versions so that they displace none of those,
-// and it recognises them when peers announce them. Its work ends when all members have been compared with.
+// a backup, or because a clone has made them. It gives the node's next versions gaps, so that they displace none of
+// those, and it recognises them when peers announce them. Its work ends when all members have been compared with.
 //
-// Mark and Certain have that rule. doc_design.go describes how a replica as a whole survives crashes.
+// WithGaps and Certain have that rule. doc_design.go describes how a replica as a whole survives crashes.
 package lineage
 
 import (

@@ -21,7 +21,7 @@ func crashed(t *testing.T) *Lineage {
 // gapsOf returns the gaps of the version with the stamp 30 that l makes from a source.
 func gapsOf(l *Lineage, from Source, horizon merkle.Vector) []merkle.Gap {
 	by := l.Author(30, horizon)
-	if d := l.Mark(fixture.File("new", self, by.Stamp), by, from, horizon).Version.Doubt; d != nil {
+	if d := l.WithGaps(fixture.File("new", self, by.Stamp), by, from, horizon).Version.Doubt; d != nil {
 		return d.Gaps
 	}
 	return nil

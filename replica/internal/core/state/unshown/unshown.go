@@ -13,42 +13,42 @@ import (
 	"resonate/merkle"
 )
 
-// A Mark is the last stamp that a peer may have been shown. Its file exists only between sessions, so a crash cannot
+// A Limit is the last stamp that a peer may have been shown. Its file exists only between sessions, so a crash cannot
 // leave it too low. It belongs to a replica's loop.
-type Mark struct {
+type Limit struct {
 	file  string
 	stamp merkle.Stamp
 	saved bool
 }
 
-// Load reads the mark in a state directory. Without one, it is at stamp.
-func Load(state string, stamp merkle.Stamp) *Mark {
-	m := &Mark{file: filepath.Join(state, "shown"), stamp: stamp}
-	text, err := os.ReadFile(m.file)
-	m.saved = !errors.Is(err, fs.ErrNotExist)
+// Load reads the limit in a state directory. Without one, it is at stamp.
+func Load(state string, stamp merkle.Stamp) *Limit {
+	l := &Limit{file: filepath.Join(state, "shown"), stamp: stamp}
+	text, err := os.ReadFile(l.file)
+	l.saved = !errors.Is(err, fs.ErrNotExist)
 	if n, err := strconv.ParseUint(string(text), 10, 63); err == nil {
-		m.stamp = merkle.Stamp(n)
+		l.stamp = merkle.Stamp(n)
 	}
-	return m
+	return l
 }
 
 // Raise must be called with the node's last stamp when a session begins, and when it ends.
-func (m *Mark) Raise(stamp merkle.Stamp) error {
-	if m.stamp = stamp; !m.saved {
+func (l *Limit) Raise(stamp merkle.Stamp) error {
+	if l.stamp = stamp; !l.saved {
 		return nil
 	}
-	if err := durable.Remove(m.file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := durable.Remove(l.file); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("note that a peer is connected: %w", err)
 	}
-	m.saved = false
-	return durable.SyncDir(filepath.Dir(m.file))
+	l.saved = false
+	return durable.SyncDir(filepath.Dir(l.file))
 }
 
-// Keep returns the mark, and saves it for the next run. There must be no session.
-func (m *Mark) Keep() merkle.Stamp {
-	if !m.saved {
-		m.saved = true
-		_ = durable.ReplaceFile(m.file, fmt.Append(nil, uint64(m.stamp))) // else the next run counts all as shown
+// Keep returns the limit, and saves it for the next run. There must be no session.
+func (l *Limit) Keep() merkle.Stamp {
+	if !l.saved {
+		l.saved = true
+		_ = durable.ReplaceFile(l.file, fmt.Append(nil, uint64(l.stamp))) // else the next run counts all as shown
 	}
-	return m.stamp
+	return l.stamp
 }

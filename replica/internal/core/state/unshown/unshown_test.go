@@ -2,14 +2,14 @@ package unshown
 
 import "testing"
 
-func TestMarkOutlastsARestartButNoSession(t *testing.T) {
+func TestLimitOutlastsARestartButNoSession(t *testing.T) {
 	dir := t.TempDir()
 	Load(dir, 1).Keep()
-	m := Load(dir, 5)
-	if got := m.Keep(); got != 1 {
+	l := Load(dir, 5)
+	if got := l.Keep(); got != 1 {
 		t.Errorf("after a restart: got %d, want 1", got)
 	}
-	if err := m.Raise(6); err != nil {
+	if err := l.Raise(6); err != nil {
 		t.Fatal(err)
 	}
 	if got := Load(dir, 9).Keep(); got != 9 {

@@ -9,7 +9,7 @@ import (
 
 	"resonate/control"
 	"resonate/locking"
-	"resonate/replica/internal/lock/marks"
+	"resonate/replica/internal/lock/readonly"
 )
 
 // hasModes waits until files of n have these modes.
@@ -30,44 +30,44 @@ func (n *node) hasModes(what string, want map[string]fs.FileMode) {
 
 func treeScope(path string) locking.Scope { return locking.Scope{Kind: locking.Tree, Path: path} }
 
-// TestMarksAreBounded marks nothing under a lock on more files than the bound, and what others hold beside it all the
-// same; also where the bound is passed by files that come later.
-func TestMarksAreBounded(t *testing.T) {
+// TestProtectionsAreBounded protects nothing under a lock on more files than the bound, and what others hold beside it
+// all the same; also where the bound is passed by files that come later.
+func TestProtectionsAreBounded(t *testing.T) {
 	t.Parallel()
-	const most = 2 * marks.PerTurn
+	const most = 2 * readonly.PerTurn
 	files := tree{"small/f": "f"}
 	for i := range most {
 		files[fmt.Sprintf("big/%d", i)] = ""
 	}
 	a := startNode(t, "a", files)
 	settled(t, a)
-	a.inLoop(func(r *Replica) { r.marks.Limit = most })
+	a.inLoop(func(r *Replica) { r.readOnly.Limit = most })
 	a.replica().MarkLocked([]locking.Scope{treeScope("big"), treeScope("small")})
-	a.hasModes("all are marked", map[string]fs.FileMode{"small/f": 0o444, "big/0": 0o444, fmt.Sprintf("big/%d", most-1): 0o444})
+	a.hasModes("all are protected", map[string]fs.FileMode{"small/f": 0o444, "big/0": 0o444, fmt.Sprintf("big/%d", most-1): 0o444})
 	a.write("big/more", "one more")
-	a.hasModes("none is marked", map[string]fs.FileMode{"small/f": 0o444, "big/0": 0o644, fmt.Sprintf("big/%d", most-1): 0o644, "big/more": 0o644})
+	a.hasModes("none is protected", map[string]fs.FileMode{"small/f": 0o444, "big/0": 0o644, fmt.Sprintf("big/%d", most-1): 0o644, "big/more": 0o644})
 	if !strings.Contains(a.log.String(), "too many files") {
 		t.Error("the log does not say so")
 	}
 	a.replica().MarkLocked(nil)
-	a.hasModes("none is marked", map[string]fs.FileMode{"small/f": 0o644})
+	a.hasModes("none is protected", map[string]fs.FileMode{"small/f": 0o644})
 	a.replica().MarkLocked([]locking.Scope{treeScope("big"), treeScope("small")})
-	a.hasModes("one is marked", map[string]fs.FileMode{"small/f": 0o444, "big/0": 0o644})
+	a.hasModes("one is protected", map[string]fs.FileMode{"small/f": 0o444, "big/0": 0o644})
 }
 
-// TestMarksAfterAKill kills a node whose files are marked: a check of the folder finds nothing, and the next start
-// undoes the marks. A clean end undoes them at once.
-func TestMarksAfterAKill(t *testing.T) {
+// TestProtectionsAfterAKill kills a node whose files are protected: a check of the folder finds nothing, and the next
+// start undoes the protections. A clean end undoes them at once.
+func TestProtectionsAfterAKill(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "f", "dir/g": "g"})
 	settled(t, a)
 	root := a.status().Roots
-	marked, free := map[string]fs.FileMode{"f": 0o444, "dir/g": 0o444}, map[string]fs.FileMode{"f": 0o644, "dir/g": 0o644}
+	protected, free := map[string]fs.FileMode{"f": 0o444, "dir/g": 0o444}, map[string]fs.FileMode{"f": 0o644, "dir/g": 0o644}
 	a.replica().MarkLocked([]locking.Scope{treeScope("")})
-	a.hasModes("marked", marked)
+	a.hasModes("protected", protected)
 	settled(t, a)
 	a.kill()
-	a.hasModes("still marked", marked)
+	a.hasModes("still protected", protected)
 	o := Options{Dir: a.o.Dir, StateHome: a.o.StateHome, Log: a.o.Log}
 	report := func(rep control.CheckReport) error {
 		if rep.Difference != nil {
@@ -86,7 +86,7 @@ func TestMarksAfterAKill(t *testing.T) {
 		t.Errorf("the tree is %+v, and was %+v", got, root)
 	}
 	a.replica().MarkLocked([]locking.Scope{treeScope("")})
-	a.hasModes("marked", marked)
+	a.hasModes("protected", protected)
 	if err := a.end(); err != nil {
 		t.Fatal(err)
 	}

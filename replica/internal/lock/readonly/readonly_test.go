@@ -1,4 +1,4 @@
-package marks
+package readonly
 
 import (
 	"os"
@@ -12,7 +12,7 @@ import (
 // A fakeHost has an unpublished change at the path "changed".
 type fakeHost struct{}
 
-func (fakeHost) MayMark(path string) bool         { return path != "changed" }
+func (fakeHost) MayProtect(path string) bool      { return path != "changed" }
 func (fakeHost) ModeChanged(string, beneath.Info) {}
 
 func TestFilesAreReadOnlyWhileLocked(t *testing.T) {
@@ -23,19 +23,19 @@ func TestFilesAreReadOnlyWhileLocked(t *testing.T) {
 		info, err := os.Stat(f.Path(name))
 		return err == nil && info.Mode()&0o200 != 0
 	}
-	mk := New(f.Folder, f.Catalog, f.Loop, fakeHost{}, f.Log)
-	if err := mk.Load(); err != nil {
+	pr := New(f.Folder, f.Catalog, f.Loop, fakeHost{}, f.Log)
+	if err := pr.Load(); err != nil {
 		t.Fatal(err)
 	}
-	defer f.Do(mk.Close)
-	f.EachTurn(mk.Tend)
-	f.Do(func() { mk.SetLocked([]locking.Scope{{Kind: locking.Tree}}) })
-	f.Until(func() bool { return mk.Len() > 0 })
+	defer f.Do(pr.Close)
+	f.EachTurn(pr.Tend)
+	f.Do(func() { pr.SetLocked([]locking.Scope{{Kind: locking.Tree}}) })
+	f.Until(func() bool { return pr.Len() > 0 })
 	if writable("plain") || !writable("changed") {
 		t.Errorf("under the lock, writable: plain %v, changed %v, want false, true", writable("plain"), writable("changed"))
 	}
-	f.Do(func() { mk.SetLocked(nil) })
-	f.Until(func() bool { return mk.Len() == 0 })
+	f.Do(func() { pr.SetLocked(nil) })
+	f.Until(func() bool { return pr.Len() == 0 })
 	if !writable("plain") {
 		t.Error("the file stays read-only after the lock has ended")
 	}
