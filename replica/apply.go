@@ -11,6 +11,8 @@ import (
 	"resonate/replica/internal/core/state/lineage"
 )
 
+// This file carries out the plan for an incoming version, also where that makes a conflict copy.
+
 // apply carries out a plan on disk, in the records and in the tree. If the path does not match its record, it changes
 // nothing and returns errChangedHere: the user's change is published first. done is also false if flush goes on in the
 // background.

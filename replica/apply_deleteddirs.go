@@ -15,6 +15,8 @@ import (
 	"resonate/replica/internal/core/peers/session"
 )
 
+// This file finishes a peer's deletion of a directory. Until its contents are gone, the deletion is pending.
+
 // finishDirs runs when nothing is in flight. It finishes the pending deletions of directories, and sets their mtimes.
 func (ap *applier) finishDirs(now time.Time) {
 	if ap.backlog.busy(flowing) {

@@ -13,9 +13,12 @@ import (
 	"resonate/internal/sys/errkind"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/placer"
 	"resonate/replica/internal/core/state/intent"
 )
+
+// This file creates and removes directories, and makes way for them.
 
 // besideDelay is how long a version that replaces a directory waits for the deletions in it, which arrive one by one.
 const besideDelay = 5 * quietTime
@@ -168,7 +171,7 @@ func (ap *applier) makeWay(path string, e *merkle.Entry, came time.Time) error {
 		return ap.implyDir(dir)
 	}
 	if parent.IsDir() { // synced, but removed unnoticed or never created
-		if ap.scanner.scanPath(dir, false); ap.at(dir).is(unpublished) {
+		if ap.scanner.scanPath(dir, evidence.ByEvent); ap.at(dir).is(unpublished) {
 			return waitFor(dir)
 		}
 		return ap.implyDir(dir)

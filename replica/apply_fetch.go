@@ -10,6 +10,8 @@ import (
 	"resonate/replica/internal/core/peers/fetcher"
 )
 
+// This file starts the download of a version's content. receive_fetched.go continues when that has ended.
+
 // relayPoll is how often a node checks whether a nearer peer has a content, plus half a millisecond for each incoming
 // file.
 const relayPoll = 50 * time.Millisecond

@@ -10,6 +10,8 @@ import (
 	"resonate/replica/internal/core/safety/hold"
 )
 
+// This file has what applying a version does to a held change at its path, or in its way.
+
 // asUndone checks that nothing new was written at a path whose change is being undone.
 func (ap *applier) asUndone(path string) error {
 	h := ap.at(path).held

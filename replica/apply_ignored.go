@@ -10,7 +10,7 @@ import (
 	"resonate/replica/internal/core/state/catalog"
 )
 
-// This file has what a peer's version does at an ignored path, and fetches what is no longer ignored.
+// This file has what a peer's version does at an ignored path. scan_ignored.go has the rule.
 
 // ignoresIncoming reports whether the path of a peer's version is ignored or left out here.
 func (ap *applier) ignoresIncoming(in *incoming) bool {

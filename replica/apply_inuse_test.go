@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"resonate/beneath"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/reader"
 )
 
@@ -43,7 +44,7 @@ func TestUnreadFileIsNotDeleted(t *testing.T) {
 		a := startNode(t, "a", tree{"f": "1"})
 		settled(t, a)
 		a.inLoop(func(r *Replica) {
-			r.paths.setHashing("f", &hashState{})
+			r.paths.setHashing("f", &hashState{trigger: evidence.ByScan})
 			r.scanner.hashed(&reader.Result{Job: reader.Job{Path: "f"}, Err: row.err}, nil)
 			p := r.problems.First("f")
 			if p == nil || !strings.Contains(p.Cause, row.cause) || (r.blockedAt("") != nil) != row.blocks {

@@ -6,6 +6,9 @@ import (
 	"resonate/replica/internal/core/state/catalog"
 )
 
+// A directory is left behind if a peer has deleted it, and it has files that are not synced. scan_leftbehind.go notices
+// when those are gone.
+
 // removeLeft removes a directory that is deleted in the tree, if it is empty or holds only its old rule file.
 func (ap *applier) removeLeft(dir string) error {
 	file := merkle.Join(dir, ignore.Name)

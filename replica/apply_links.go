@@ -13,6 +13,8 @@ import (
 	"resonate/replica/internal/core/state/hardlinks"
 )
 
+// This file applies hard links: see package hardlinks.
+
 // partsFrom reports whether e makes path a separate file, although it has other names here. Those may be in the
 // history by now. If the inode were kept, the next scan would take them for a user's new link, and publish the file.
 func (ap *applier) partsFrom(path string, e *merkle.Entry) bool {

@@ -13,7 +13,8 @@ import (
 	"resonate/replica/internal/core/state/catalog"
 )
 
-// A file whose times may hide a write is read again: see package fsclock.
+// This file records a file that the node itself has put in place or renamed, so that its event finds no change. A file
+// whose times may hide a write is read again: see package fsclock.
 
 // noteOwnWrite makes the watcher skip the events of a file that the node puts in place. On a coarse clock it does not
 // for a file dated in this tick: a user's write would look the same.

@@ -7,6 +7,9 @@ import (
 	"resonate/internal/sys/errkind"
 )
 
+// This file puts a file in place on a user's command: a version from the history, or a resolved conflict. The scan then
+// finds it like the user's own edit.
+
 // putBack moves temp to p, and the old file at p to the history. If that fails, it removes temp.
 func (ap *applier) putBack(temp, p string) error {
 	if err := ap.mountView.probe().CheckForUser(p); err != nil {

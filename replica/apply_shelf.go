@@ -13,8 +13,7 @@ import (
 	"resonate/replica/internal/core/state/catalog"
 )
 
-// This file handles what this disk cannot store. It puts entries on the shelf and takes them off (see package shelf),
-// and reports the paths that are synced only in part.
+// This file handles what this disk cannot store. It puts entries on the shelf and takes them off: see package shelf.
 
 // isRefused reports whether something keeps e off this disk. While its directory is on its way, no other name can be
 // there, so the disk is not asked: thousands of versions may wait for that directory, and each is retried every second.

@@ -7,6 +7,7 @@ import (
 
 	"resonate/index"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/safety/hold"
 )
 
@@ -30,7 +31,7 @@ func (av *approvals) watchForRestore(c *change) {
 	if !av.generationChecked.inThisTurn {
 		av.checkGeneration(now)
 	}
-	if !c.scan && !c.judged && av.renames.PairTo(c.path) == nil {
+	if c.trigger == evidence.ByEvent && !c.judged && av.renames.PairTo(c.path) == nil {
 		av.backups.NoteChange(c.path, c.attrs, c.disk, now)
 	}
 }

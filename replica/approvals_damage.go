@@ -7,6 +7,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/safety/hold"
 	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/core/state/catalog"
@@ -117,7 +118,7 @@ func (av *approvals) judgeDoubt(it *check.Doubt) {
 	av.log.Error("the disk lost data written to a file: the synced version is applied again", "path", it.Path)
 	attrs := it.Entry.Attributes
 	attrs.Content = it.Content.Root()
-	av.holdChange(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, scan: true},
+	av.holdChange(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, trigger: evidence.ByScan},
 		hold.Hold{Reason: index.HeldDamaged, Reverting: true})
 	rec.Distrust()
 	av.trust(it.Path)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"resonate/replica/internal/core/disk/evidence"
 )
 
 // startReceiver starts a node that only receives.
@@ -59,7 +61,7 @@ func TestHeldIsNotReadAgain(t *testing.T) {
 	n.start()
 	n.wantLocals("new")
 	n.inLoop(func(r *Replica) {
-		if r.scanner.scanPath("new", true); r.at("new").hashing != nil {
+		if r.scanner.scanPath("new", evidence.ByScan); r.at("new").hashing != nil {
 			t.Error("a scan has what is held read again, though it did not change")
 		}
 	})

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"resonate/index"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/safety/firstscan"
 	"resonate/replica/internal/core/safety/hold"
 )
@@ -13,7 +14,7 @@ type reviewHost struct{ av *approvals }
 
 func (h reviewHost) Reading(path string) bool {
 	s := h.av.at(path).hashing
-	return s != nil && !s.resting() && (!s.event || h.av.scanner.predatesStart(s.info.CTime))
+	return s != nil && !s.resting() && (s.trigger == evidence.ByScan || h.av.scanner.predatesStart(s.info.CTime))
 }
 
 func (h reviewHost) Candidates() (files []firstscan.File) {

@@ -3,6 +3,7 @@ package replica
 import (
 	"time"
 
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/safety/hold"
 	"resonate/replica/internal/core/safety/triage"
 )
@@ -48,7 +49,9 @@ func (av *approvals) accept(c *change) bool {
 	}
 	switch h := av.at(c.path).held; {
 	case h.awaitsPeer(): // an event of its directory finds the same difference again
-		c.scan = c.scan || c.sameContentAs(h.change)
+		if c.sameContentAs(h.change) {
+			c.trigger = evidence.ByScan
+		}
 	case h == nil, h.staysHeld():
 	case h.Reverting:
 		if av.undoesToo(h, c) {
@@ -75,7 +78,7 @@ func (av *approvals) noteAccepted(c *change) {
 	}
 	dir := dirOf(c.path)
 	if c.attrs != nil && av.at(dir).hashing != nil && av.unknown(dir) { // the directory waits for its files, but must be published first
-		av.scanner.scanPath(dir, c.scan)
+		av.scanner.scanPath(dir, c.trigger)
 	}
 	c.under = av.at(dir).change
 }
@@ -90,7 +93,7 @@ func (av *approvals) triage() triage.Rules {
 
 func (av *approvals) forTriage(c *change) triage.Change {
 	return triage.Change{
-		Path: c.path, Attrs: c.attrs, Disk: c.disk, Blocks: c.blocks, Cause: c.cause, Scan: c.scan, Judged: c.judged,
+		Path: c.path, Attrs: c.attrs, Disk: c.disk, Blocks: c.blocks, Cause: c.cause, Trigger: c.trigger, Judged: c.judged,
 		Before: av.at(c.path).heldBefore, DirUnclear: av.at(dirOf(c.path)).held.ofCopy(),
 	}
 }

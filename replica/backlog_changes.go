@@ -6,6 +6,8 @@ import (
 	"resonate/reconcile"
 )
 
+// This file answers what a local change waits for.
+
 // awaitsMove reports whether the change of a path waits for a move, or for the decision on one.
 func (bl *backlog) awaitsMove(path string) bool {
 	return bl.renames.Covers(path) || bl.at(path).is(provisional) || bl.goneDirs.byPath[path] != nil || bl.provisionalDirAt(path) != ""

@@ -7,6 +7,8 @@ import (
 	"resonate/reconcile"
 )
 
+// This file defends what a user has locked against a peer's version that was made without the lock.
+
 // keepDocument is called before a peer's version is queued. If that was made without a lock, as on a machine that was
 // cut off, and would replace or delete a file that is locked here, the file gets a new version under its lock. That
 // one wins: the deletion is undone, and the edit becomes a conflict copy.

@@ -4,8 +4,7 @@ import (
 	"time"
 )
 
-// This file connects package fetcher to the incoming versions: it asks for their contents, and continues with them when
-// a fetch or a search has ended.
+// This file hurries the downloads that a caller waits for, and drops abandoned ones. apply_fetch.go starts them.
 
 // triesToReport is after how many failed fetches, or about five seconds, the status shows a problem.
 const triesToReport = 9

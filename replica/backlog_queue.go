@@ -10,6 +10,8 @@ import (
 	"resonate/replica/internal/core/peers/progress"
 )
 
+// This file adds versions to the queue of a path, and takes them out.
+
 // enqueue queues a version that a peer has announced.
 func (bl *backlog) enqueue(in *incoming) {
 	bl.keepDocument(in)

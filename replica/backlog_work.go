@@ -7,6 +7,8 @@ import (
 	"resonate/reconcile"
 )
 
+// This file answers which work is left. It derives that from the next step of each path.
+
 // Kinds of work that belong to no one path.
 const (
 	scanning    reconcile.Work = (reconcile.AnyWork + 1) << iota // the first scan has not seen the whole folder

@@ -10,6 +10,7 @@ import (
 	"resonate/folder"
 	"resonate/locking"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/peers/copies"
 	"resonate/replica/internal/core/peers/rollcall"
 	"resonate/replica/internal/core/safety/reread"
@@ -217,7 +218,7 @@ func (ip *inspector) scanForWaiter(w *waiter) {
 		}
 		info, err := ip.root.Lstat(w.path)
 		if err == nil || folder.Absent(err) { // other errors are reported when they block a change
-			ip.scanner.scanPath(w.path, true)
+			ip.scanner.scanPath(w.path, evidence.ByScan)
 		}
 		if w.scanned = err != nil || info.Kind != beneath.Dir; w.scanned {
 			return

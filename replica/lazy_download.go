@@ -10,6 +10,8 @@ import (
 	"resonate/replica/internal/subset/partial"
 )
 
+// This file downloads the files that programs wait for.
+
 // ErrElsewhere is what Fetch returns if no node that has the file can be reached.
 var ErrElsewhere = errors.New("its content is only on machines that are unreachable")
 

@@ -10,10 +10,11 @@ import (
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/syncproto"
 )
 
-// This file connects package expected to the mount and to the paths, and lists the changes that peers get notices of.
+// This file connects package expected to the mount and to the paths.
 
 // Expectations are the versions that this node has been told of, and that are not in the folder yet.
 type Expectations struct{ lz *lazyFiles }
@@ -189,7 +190,7 @@ func (lz *lazyFiles) noticeAt(p *pathState) (n syncproto.Notice, ok bool) {
 	if p.is(beingRead) {
 		n, ok = lz.noticeOfRead(p.path, p.hashing)
 	}
-	if c := p.change; !ok && c != nil && !c.scan && !c.asked {
+	if c := p.change; !ok && c != nil && c.trigger == evidence.ByEvent && !c.asked {
 		return lz.noticeOfChange(c), true
 	}
 	return n, ok
@@ -201,7 +202,7 @@ func (lz *lazyFiles) noticeOfRead(path string, h *hashState) (n syncproto.Notice
 		return syncproto.Notice{Path: path, Kind: merkle.Dir}, lz.catalog.Scanned()
 	}
 	info, recorded := h.info, lz.catalog.CurrentDisk(path)
-	if !h.event || info.Kind != beneath.File || folder.SameDisk(recorded, info) {
+	if h.trigger == evidence.ByScan || info.Kind != beneath.File || folder.SameDisk(recorded, info) {
 		return n, false
 	}
 	instant := info.Size <= inlineData && !h.again // it is published in a moment, also if it is still open

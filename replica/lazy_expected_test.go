@@ -9,6 +9,7 @@ import (
 
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/safety/hold"
 	"resonate/syncproto"
 )
@@ -82,7 +83,7 @@ func TestNoticesPrecedeALaterChange(t *testing.T) {
 			t.Error(err)
 		}
 		info, _ := r.root.Lstat("large")
-		r.paths.setHashing("large", &hashState{event: true, info: info}) // no reader gets the job
+		r.paths.setHashing("large", &hashState{trigger: evidence.ByEvent, info: info}) // no reader gets the job
 		op, _ := r.begin(merkle.Token{})
 		for i := range 20 {
 			want = append(want, fmt.Sprint("small", i))

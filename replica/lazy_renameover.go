@@ -10,6 +10,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/safety/recovery"
 )
 
@@ -92,7 +93,7 @@ func (t *renameOver) isSynced(path string) (bool, error) {
 		return true, nil
 	}
 	if !lz.backlog.busyAt(unsent, folder.Below(path)) {
-		lz.scanner.scanPath(path, false)
+		lz.scanner.scanPath(path, evidence.ByEvent)
 	}
 	return false, nil
 }

@@ -6,6 +6,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/peers/unitorder"
 )
 
@@ -20,7 +21,7 @@ type change struct {
 	blocks     merkle.BlockList
 	keepBlocks bool // the content is as before
 	data       []byte
-	scan       bool // found by a scan, not by an event
+	trigger    evidence.Trigger
 	renamed    bool // its file was recorded at another path
 	recreated  bool // the path was found deleted before, and that was not published
 	withTree   bool // it has gone with its directory, and has had no event of its own
@@ -66,7 +67,7 @@ func (ld *ledger) changed(c *change) {
 
 // continues takes over what still holds of the unpublished change that c replaces.
 func (c *change) continues(before *change) {
-	c.scan = c.scan && before.scan // else an event reported it, so a program made it
+	c.trigger = c.trigger.Join(before.trigger)
 	c.renamed, c.inSetSince = before.renamed && before.disk.Inode == c.disk.Inode, before.inSetSince
 	c.judged = c.judged || before.judged && before.sameContentAs(c)
 	c.early = before.early && before.sameContentAs(c)

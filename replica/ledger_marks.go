@@ -4,19 +4,20 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 )
 
 // A stage that has work for another one leaves a mark at the path. The turn hands the marked paths to their stages.
 
 // markForScan has a path scanned as if an event had reported it. Until then, no version is put over it.
 func (ld *ledger) markForScan(path string) {
-	ld.paths.setMustScan(path, true)
+	ld.paths.setMustScan(path, evidence.ByEvent)
 	ld.loop.WakeIn(0)
 }
 
 // markForComparison has a path scanned as if a walk had listed it.
 func (ld *ledger) markForComparison(path string) {
-	ld.paths.setMustScan(path, false)
+	ld.paths.setMustScan(path, evidence.ByScan)
 	ld.loop.WakeIn(0)
 }
 

@@ -8,6 +8,7 @@ import (
 	"resonate/beneath"
 	"resonate/control"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/safety/hold"
 	"resonate/replica/internal/core/safety/reread"
 )
@@ -26,7 +27,7 @@ type pathState struct {
 
 // pathExtra has the values of facts that few paths have. Paths without any of them share an empty one.
 type pathExtra struct {
-	asEvent     bool             // mustScan: a program may have caused the difference
+	trigger     evidence.Trigger // mustScan
 	refusal     *control.Problem // partlyRefused
 	heldBefore  hold.Hold        // onHoldBefore
 	rebase      *rebase          // beingRebased
@@ -201,10 +202,11 @@ func (t *pathTable) setPut(path string, v *merkle.Entry) {
 }
 
 // setMustScan marks a path for the scan; unmark clears that.
-func (t *pathTable) setMustScan(path string, asEvent bool) {
-	p := t.states[path]
-	asEvent = asEvent || p != nil && p.is(mustScan) && p.asEvent
-	t.noteExtra(path, mustScan, true).asEvent = asEvent
+func (t *pathTable) setMustScan(path string, trigger evidence.Trigger) {
+	if p := t.at(path); p.is(mustScan) {
+		trigger = trigger.Join(p.trigger)
+	}
+	t.noteExtra(path, mustScan, true).trigger = trigger
 }
 
 // setShelved notes that this disk cannot store a name; unmark clears that.

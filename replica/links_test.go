@@ -9,6 +9,7 @@ import (
 
 	"resonate/internal/testkit/level"
 	"resonate/locking"
+	"resonate/replica/internal/core/disk/evidence"
 )
 
 // hardLink makes another name for a file, as a user does.
@@ -167,7 +168,7 @@ func TestFileReplacesALinkWithAKeptName(t *testing.T) {
 	settled(t, a)
 	w.restore()
 	settled(t, a, b)
-	b.inLoop(func(r *Replica) { r.scanner.scanPath("lock", false) })
+	b.inLoop(func(r *Replica) { r.scanner.scanPath("lock", evidence.ByEvent) })
 	settled(t, a, b)
 	if strings.Contains(b.log.String(), "msg=published") {
 		t.Error("b has published a change that nobody has made")

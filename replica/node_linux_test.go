@@ -1,12 +1,14 @@
 package replica
 
+import "resonate/replica/internal/core/disk/evidence"
+
 // stays checks that an event at p, and a scan, are no change.
 func (n *node) stays(p string) {
 	n.t.Helper()
 	before := n.entry(p)
 	n.inLoop(func(r *Replica) {
-		r.scanner.scanPath(p, false)
-		r.scanner.scanPath(p, true)
+		r.scanner.scanPath(p, evidence.ByEvent)
+		r.scanner.scanPath(p, evidence.ByScan)
 	})
 	settled(n.t, n)
 	if after := n.entry(p); after.Hash() != before.Hash() {

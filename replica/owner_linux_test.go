@@ -15,6 +15,7 @@ import (
 	"resonate/folder"
 	"resonate/internal/testkit/level"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 )
 
 func needsRoot(t testing.TB) {
@@ -172,7 +173,7 @@ func TestOwnerIsReadWithAttributes(t *testing.T) {
 		a.chown("f", 1, 1, 0o644)
 		var attrs merkle.Attributes
 		disk := r.catalog.CurrentDisk("f")
-		if !r.scanner.attributesDiffer("f", before, true, &attrs, &disk) || disk.Owner != "1:1" || attrs.Owner != r.folder.Owners.Name(1, 1) {
+		if !r.scanner.attributesDiffer("f", before, evidence.ByEvent, &attrs, &disk) || disk.Owner != "1:1" || attrs.Owner != r.folder.Owners.Name(1, 1) {
 			t.Errorf("the owner is read as %q, %q; want 1:1", disk.Owner, attrs.Owner)
 		}
 	})
@@ -228,7 +229,7 @@ func TestOwnerOfWhatIsGone(t *testing.T) {
 			t.Fatal(err)
 		}
 		a.rename("d", "e")
-		r.scanner.found("d", info, false)
+		r.scanner.found("d", info, evidence.ByEvent)
 		if c := r.at("d").change; c == nil || c.attrs.Owner != r.folder.Owners.Name(1, 2) {
 			t.Errorf("found %+v, want a directory of 1:2", c)
 		}

@@ -6,6 +6,7 @@ import (
 	"resonate/internal/files/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/peers/moves"
 )
 
@@ -19,7 +20,7 @@ func (pb *publisher) withCreation(c *change, e, synced *merkle.Entry, replaced b
 	}
 	v := e.Version
 	now := merkle.Creation{Component: merkle.Component{Node: v.Author, Stamp: v.Stamp}}
-	mayBeNew := c.recreated || replaced && (c.scan || !pb.editors.MayBeSavedByRename(c.path))
+	mayBeNew := c.recreated || replaced && (c.trigger == evidence.ByScan || !pb.editors.MayBeSavedByRename(c.path))
 	switch {
 	case synced == nil: // the creation costs memory, and most new files do not need it
 		if e.Kind == merkle.File && (e.Size == 0 || pb.notes.MayLackNotes()) {

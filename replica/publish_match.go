@@ -6,6 +6,7 @@ import (
 
 	"resonate/internal/files/samefile"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/renames"
 	"resonate/watcher"
 )
@@ -45,7 +46,10 @@ func (pb *publisher) route(p *renames.Pair) {
 		return
 	}
 	gone := pb.at(p.From).change
-	p.Scan = gone.scan || gone.early
+	p.Trigger = gone.trigger
+	if gone.early {
+		p.Trigger = evidence.ByScan
+	}
 	if p.Kind == merkle.Dir {
 		pb.noteRenamedDir(p.From, p.To)
 		if pb.o.Mode == Both {
@@ -93,7 +97,7 @@ func (pb *publisher) keepsContent(p *renames.Pair) (keeps, proven bool) {
 		target, err := pb.root.Readlink(p.To)
 		return err == nil && target == e.Target && !p.Edited, false
 	case p.Edited: // while the daemon runs, see publish_editedmove.go
-		return p.Scan && pb.review.Open() && p.Same == samefile.Yes, false
+		return p.Trigger == evidence.ByScan && pb.review.Open() && p.Same == samefile.Yes, false
 	case !at.is(provisional): // it was found before its old name was missed, and is read anyway
 		if at.is(beingRead) {
 			return p.Same == samefile.Yes, false

@@ -14,6 +14,7 @@ import (
 	"resonate/internal/testkit/level"
 	"resonate/locking"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/renames"
 	"resonate/replica/internal/fixture/fakepeer"
 )
@@ -131,8 +132,8 @@ func TestNewDirectoryOfAnOldInode(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.catalog.Record("d").Inode = info.Inode
-		r.scanner.scanPath("d", false)
-		r.scanner.scanPath("e", false)
+		r.scanner.scanPath("d", evidence.ByEvent)
+		r.scanner.scanPath("e", evidence.ByEvent)
 		r.publisher.matchRenames()
 		if r.renames.AnyMove() {
 			t.Error("d, which was removed, passes for moved to e")
@@ -150,7 +151,7 @@ func TestMoveBelowAFileAsksForNoLock(t *testing.T) {
 			t.Error(err)
 		}
 		r.setDisk("brief", index.Disk{Kind: merkle.File}, nil)
-		r.scanner.scanPath("moved", false)
+		r.scanner.scanPath("moved", evidence.ByEvent)
 		m := &renames.Pair{From: "moved", To: "brief/moved", Inode: r.catalog.CurrentDisk("moved").Inode, Kind: merkle.File}
 		if got := r.publisher.tryMove(m, time.Now()); got != moveInParts {
 			t.Errorf("the outcome is %d, want moveInParts", got)

@@ -6,6 +6,7 @@ import (
 
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/peers/moves"
 	"resonate/replica/internal/core/state/intent"
 	"resonate/replica/internal/core/state/lineage"
@@ -41,8 +42,8 @@ func (pb *publisher) commitMove(from, to string, token merkle.Token) {
 	op.rescanned = whole != nil && whole.unreported != ""
 	pb.announceTreeOp(op, nil)
 	m := pb.renames.Leaving(from)
-	pb.unflushed.add(to, len(pb.peers) == 0 || m != nil && m.Scan)
-	if m != nil && m.Scan && pb.isLargeTree(from) && len(pb.peers) > 0 { // a large tree is worth a flush of its own
+	pb.unflushed.add(to, len(pb.peers) == 0 || m != nil && m.Trigger == evidence.ByScan)
+	if m != nil && m.Trigger == evidence.ByScan && pb.isLargeTree(from) && len(pb.peers) > 0 { // a large tree is worth a flush of its own
 		pb.flushRenames()
 	}
 	if !pb.unflushed.late {

@@ -7,6 +7,7 @@ import (
 
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/renames"
 )
 
@@ -79,7 +80,7 @@ func (pb *publisher) endMove(m *renames.Pair, outcome moveOutcome) {
 	}
 	pb.renames.SetRoute(m, renames.Published)
 	if expanded := pb.goneDirs.byPath[m.From] == nil; expanded { // files may have left it, whose new names wait
-		pb.scanner.foundGoneBelow(m.To, m.Scan)
+		pb.scanner.foundGoneBelow(m.To, m.Trigger)
 	}
 	if c := pb.at(m.From).change; c != nil && c.disk.Kind == merkle.Dir { // what looked unchanged in the other directory is new now
 		pb.scanner.scanUnreported(m.From)
@@ -111,7 +112,7 @@ func (pb *publisher) tryMove(m *renames.Pair, now time.Time) moveOutcome {
 		return moveWaits
 	case pb.permits.MovePending(m.From), pb.permits.MovePending(m.To), pb.own.DelaysMove(m.To, pb.backlog.locksUnavailable()):
 		return moveWaits
-	case m.Scan && pb.isLargeTree(m.From) && pb.awaitsPeersScan(now):
+	case m.Trigger == evidence.ByScan && pb.isLargeTree(m.From) && pb.awaitsPeersScan(now):
 		return moveWaits
 	case locks == reconcile.LocksSoon, locks == reconcile.LocksCutOff, m.Edited && !pb.catalog.Scanned():
 		m.Asked, m.Since = false, time.Time{}

@@ -24,7 +24,7 @@ func (pb *publisher) collectSubtrees() {
 func (pb *publisher) subtreeRead(t *subtree) {
 	dirs := make(map[string]bool, len(t.portions))
 	for _, p := range t.portions {
-		pb.scanner.dirRead(p, t.lane.scan)
+		pb.scanner.dirRead(p, t.lane.trigger)
 		dirs[p.path] = true
 	}
 	pb.approvals.triageFound()

@@ -6,6 +6,7 @@ import (
 
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/state/loop"
 )
 
@@ -78,7 +79,7 @@ func (pb *publisher) precedingDir(path string) string {
 	for dir := dirOf(path); dir != "" && !pb.tree.Get(dir).IsDir(); dir = dirOf(dir) {
 		// The directory has replaced a synced file, and no scan has found that yet.
 		if pb.at(dir).change == nil && pb.tree.Get(dir).Live() {
-			pb.scanner.scanPath(dir, false)
+			pb.scanner.scanPath(dir, evidence.ByEvent)
 		}
 		if u := pb.at(dir).change; u != nil && u.attrs != nil {
 			return dir

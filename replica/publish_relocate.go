@@ -202,7 +202,7 @@ func (pb *publisher) relocateState(path, there string) {
 	}
 	pb.reread.Move(path, there)
 	if p := pb.at(path); p.is(mustScan) {
-		pb.paths.setMustScan(there, p.asEvent)
+		pb.paths.setMustScan(there, p.trigger)
 	}
 	for _, f := range [...]fact{mustFetch, deletePending, deleterAway, mtimeDue, leftBehind} {
 		if pb.at(path).is(f) {

@@ -7,6 +7,7 @@ import (
 
 	"resonate/internal/files/samefile"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/renames"
 )
 
@@ -147,7 +148,7 @@ func (pb *publisher) withholdParts(list []cleared) []cleared {
 // are alike. Otherwise a peer's version of this path, with the deletion of the other name, would leave no name for it.
 func (pb *publisher) replacesFile(c *change) bool {
 	recorded := pb.catalog.CurrentDisk(c.path)
-	mayBeRestored := c.scan && !c.renamed // that gives each file a new inode
+	mayBeRestored := c.trigger == evidence.ByScan && !c.renamed // that gives each file a new inode
 	if mayBeRestored || recorded.Kind != merkle.File || recorded.Inode == 0 {
 		return false
 	}

@@ -9,6 +9,7 @@ import (
 	"resonate/folder"
 	"resonate/internal/files/unit"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/peers/unitorder"
 )
 
@@ -126,7 +127,7 @@ func (h unitChanges) Check(path string) {
 	info, err := pb.root.Lstat(path)
 	differs := err == nil && !folder.SameDisk(recorded, info) || folder.Absent(err) && recorded.Kind != 0
 	if differs && !pb.at(path).is(onHold|troubled) {
-		pb.scanner.scanPath(path, false)
+		pb.scanner.scanPath(path, evidence.ByEvent)
 	}
 	if pb.at(path).is(changedHere) {
 		pb.loop.WakeIn(0)

@@ -3,6 +3,7 @@ package replica
 import (
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 )
 
 // unseenHere reports whether a change was made without knowledge of the synced version of its path.
@@ -28,6 +29,6 @@ func (pb *publisher) savedOn(c *change) (opened *merkle.Entry, unseen bool) {
 		return opened, true
 	}
 	recorded := pb.catalog.CurrentDisk(c.path)
-	mayBeFinished := c.renamed || c.scan // it had a name of its own, or no daemon has seen it
+	mayBeFinished := c.renamed || c.trigger == evidence.ByScan // it had a name of its own, or no daemon has seen it
 	return nil, recorded.Kind == merkle.File && pb.editors.WasWrittenAcross(c.path, c.disk, recorded, mayBeFinished)
 }

@@ -17,6 +17,7 @@ import (
 	"resonate/internal/testkit/safety"
 	"resonate/locking"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/fixture/fakepeer"
 	"resonate/syncproto"
 )
@@ -312,7 +313,7 @@ func TestDirectoryInAFilesPlaceForAMoment(t *testing.T) {
 	aside := n.path(folder.HistoryDir + "-aside")
 	n.inLoop(func(r *Replica) {
 		err := errors.Join(os.Rename(n.path("f"), aside), os.MkdirAll(n.path("f/below"), 0o755))
-		r.scanner.scanPath("f/below", false)
+		r.scanner.scanPath("f/below", evidence.ByEvent)
 		if err := errors.Join(err, os.RemoveAll(n.path("f")), os.Rename(aside, n.path("f"))); err != nil {
 			t.Error(err)
 		}

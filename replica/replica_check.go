@@ -7,6 +7,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/safety/hold"
 	"resonate/replica/internal/inspect/check"
 )
@@ -42,7 +43,7 @@ func (h checkHost) Settled(path string) bool {
 }
 
 func (h checkHost) RepairChange(it check.Item) (done string, mended bool) {
-	h.r.scanner.scanPath(it.Path, false)
+	h.r.scanner.scanPath(it.Path, evidence.ByEvent)
 	h.r.approvals.triageFound()
 	p := h.r.at(it.Path)
 	if p.held.local() {
@@ -65,7 +66,7 @@ func (h checkHost) RepairContent(it check.Item) (done string, mended bool) {
 	}
 	attrs := it.Entry.Attributes
 	attrs.Content = it.Content.Root()
-	r.approvals.holdChange(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, scan: true}, hold.Hold{Reason: index.HeldDamaged})
+	r.approvals.holdChange(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, trigger: evidence.ByScan}, hold.Hold{Reason: index.HeldDamaged})
 	rec.Distrust()
 	r.markChanged(it.Path)
 	r.backlog.reinstate(it.Path)

@@ -5,6 +5,7 @@ import (
 
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/merge/conflicts"
 )
 
@@ -41,7 +42,7 @@ func (h conflictsHost) NodeName(short string) string {
 
 func (h conflictsHost) Decided(path string) {
 	r := h.r
-	r.scanner.scanPath(path, false)
+	r.scanner.scanPath(path, evidence.ByEvent)
 	r.approvals.triageFound()
 	if c := r.at(path).change; c != nil {
 		c.judged = true

@@ -13,6 +13,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/editors"
 	"resonate/replica/internal/core/disk/events"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/flush"
 	"resonate/replica/internal/core/disk/fsclock"
 	"resonate/replica/internal/core/disk/inuse"
@@ -161,7 +162,7 @@ func assemble(ld *ledger) *Replica {
 	mv := &mountView{ledger: ld, backlog: bl}
 	sc := &scanner{
 		ledger: ld, mountView: mv, backlog: bl,
-		rescan: make(map[string]bool), scanLane: lane{scan: true}, adoptLane: lane{scan: true},
+		rescan: make(map[string]bool), scanLane: lane{trigger: evidence.ByScan}, adoptLane: lane{trigger: evidence.ByScan},
 	}
 	ap := &applier{ledger: ld, scanner: sc, mountView: mv, backlog: bl}
 	pl := &planner{ledger: ld, applier: ap, mountView: mv, backlog: bl}

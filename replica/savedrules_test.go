@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/ignore"
+	"resonate/replica/internal/core/disk/evidence"
 )
 
 // in16 returns ASCII in UTF-16, as PowerShell writes it.
@@ -79,7 +80,7 @@ func TestRulesWhileTheyAreSaved(t *testing.T) {
 				f.Close()
 				a.remove(rule)
 			}
-			a.inLoop(func(r *Replica) { r.scanner.scanPath(rule, false) })
+			a.inLoop(func(r *Replica) { r.scanner.scanPath(rule, evidence.ByEvent) })
 			if part != "" {
 				a.write("new", "new")
 			}

@@ -54,9 +54,11 @@ func (sc *scanner) scanWritten(path string) {
 	if sc.tick.IsCoarse() {
 		defer sc.evidence.Use(func(string) watcher.Change { return watcher.Content })()
 	}
-	rec := sc.catalog.Record(path)
-	doubted := rec != nil && rec.Suspect
-	sc.scanPath(path, doubted && !sc.tick.IsCoarse())
+	trigger := evidence.ByEvent
+	if rec := sc.catalog.Record(path); rec != nil && rec.Suspect && !sc.tick.IsCoarse() {
+		trigger = evidence.ByScan
+	}
+	sc.scanPath(path, trigger)
 }
 
 // beingRead reports whether a file is queued or being read, and unchanged since. With coarse times it returns false.
@@ -95,7 +97,7 @@ func (sc *scanner) readIfClosed(path string) {
 	}
 	sc.paths.unmark(path, openForWriting)
 	if info, err := sc.root.Lstat(path); err == nil && info.Kind == beneath.File && !sc.ignores(path, false) {
-		sc.hash(path, info, false)
+		sc.hash(path, info, evidence.ByEvent)
 	}
 }
 
@@ -121,7 +123,7 @@ func (sc *scanner) readAgain(now time.Time) {
 		}
 		sc.reread.Remove(path, reread.Tick)
 		if info, err := sc.root.Lstat(path); err == nil && info.Kind == beneath.File && folder.SameDisk(sc.catalog.CurrentDisk(path), info) {
-			sc.hash(path, info, true)
+			sc.hash(path, info, evidence.ByScan)
 		}
 	}
 	sc.readUnsteady(now)
@@ -154,7 +156,7 @@ func (sc *scanner) markForReading(path string) {
 func (sc *scanner) readAgainNow(covers func(path string) bool) {
 	for path := range sc.reread.Due() {
 		if info, err := sc.root.Lstat(path); err == nil && info.Kind == beneath.File && covers(path) {
-			sc.hash(path, info, false)
+			sc.hash(path, info, evidence.ByEvent)
 		}
 	}
 }
@@ -191,7 +193,7 @@ func (sc *scanner) letRest(path string, h *hashState, took time.Duration) bool {
 
 // rest schedules another read of a file after wait. h becomes its state.
 func (sc *scanner) rest(path string, h *hashState, wait time.Duration) {
-	h.until = time.Now().Add(wait)
+	h.until, h.trigger = time.Now().Add(wait), evidence.ByScan // until an event reports it again
 	sc.paths.setHashing(path, h)
 	sc.paths.mark(path, unsteady)
 	sc.loop.WakeIn(wait)
@@ -217,7 +219,7 @@ func (sc *scanner) readUnsteady(now time.Time) {
 			continue
 		}
 		sc.dropHashing(path)
-		sc.hash(path, h.info, false)
+		sc.hash(path, h.info, evidence.ByEvent)
 		again := sc.at(path).hashing
 		again.rests, again.restedSize = h.rests, h.restedSize
 	}

@@ -11,8 +11,8 @@ import (
 // attributesDiffer reports whether an otherwise unchanged path has other attributes than its record. It updates attrs
 // and disk, which begin as the synced and the recorded values. Attributes that this user may not read count as
 // unchanged.
-func (sc *scanner) attributesDiffer(path string, info beneath.Info, event bool, attrs *merkle.Attributes, disk *index.Disk) bool {
-	if !sc.completeEvidence(evidence.Evidence{Event: event}).AttributesStale(*disk, info) {
+func (sc *scanner) attributesDiffer(path string, info beneath.Info, trigger evidence.Trigger, attrs *merkle.Attributes, disk *index.Disk) bool {
+	if !sc.completeEvidence(evidence.Evidence{Event: trigger == evidence.ByEvent}).AttributesStale(*disk, info) {
 		return false
 	}
 	a, err := sc.folder.AttributesAt(path)
@@ -35,12 +35,12 @@ func (sc *scanner) attributesDiffer(path string, info beneath.Info, event bool, 
 
 // noteScanned notes that path was found as recorded. It saves the record after a scan, or the next start would read the
 // attributes again. It also saves a file's new ctime, or the next start would read the content again.
-func (sc *scanner) noteScanned(path string, disk index.Disk, scan bool) {
+func (sc *scanner) noteScanned(path string, disk index.Disk, trigger evidence.Trigger) {
 	rec := sc.catalog.Record(path)
 	if rec == nil || rec.Looked == disk.Looked && rec.CTime == disk.CTime {
 		return
 	}
-	write := scan || rec.CTime != disk.CTime && rec.Kind != merkle.Dir
+	write := trigger == evidence.ByScan || rec.CTime != disk.CTime && rec.Kind != merkle.Dir
 	rec.Looked, rec.CTime = disk.Looked, disk.CTime
 	if write {
 		sc.catalog.MarkDirty(path)
@@ -52,5 +52,5 @@ func (sc *scanner) noteScanned(path string, disk index.Disk, scan bool) {
 func (sc *scanner) attributesAsRecorded(path string, info beneath.Info) bool {
 	disk := sc.catalog.CurrentDisk(path)
 	var attrs merkle.Attributes
-	return disk.Kind == 0 || !sc.attributesDiffer(path, info, false, &attrs, &disk)
+	return disk.Kind == 0 || !sc.attributesDiffer(path, info, evidence.ByScan, &attrs, &disk)
 }

@@ -553,7 +553,7 @@ func TestModeAndAttributesOfOneMoment(t *testing.T) {
 			if err = errors.Join(err, os.Chmod(n.path(path), 0o700), unix.Setxattr(n.path(path), "user.a", []byte("new"), 0)); err != nil {
 				t.Fatal(err)
 			}
-			r.scanner.found(path, info, false)
+			r.scanner.found(path, info, evidence.ByEvent)
 			c := r.at(path).change
 			if c == nil && r.at(path).hashing == nil || c != nil && (c.attrs.Mode != 0o700 || len(c.attrs.Xattrs) != 1) {
 				t.Errorf("%s: found %+v, want mode 700 and one attribute, or that it is being read", path, c)

@@ -40,7 +40,7 @@ func (sc *scanner) rescanStale(c *change) {
 	if c.keepBlocks {
 		defer sc.evidence.UseOwn()()
 	}
-	sc.scanPath(c.path, false)
+	sc.scanPath(c.path, evidence.ByEvent)
 	if h := sc.at(c.path).hashing; c.judged && h != nil && folder.SameDisk(c.disk, h.info) { // as after a new hard link
 		sc.paths.mark(c.path, approved)
 	}

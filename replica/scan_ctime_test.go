@@ -70,7 +70,7 @@ func TestDateIsPutBackWhileRead(t *testing.T) {
 	settled(t, n)
 	told := func(r *Replica, c watcher.Change) {
 		defer r.scanner.evidence.Use(func(string) watcher.Change { return c })()
-		r.scanner.scanPath("f", false)
+		r.scanner.scanPath("f", evidence.ByEvent)
 	}
 	n.inLoop(func(r *Replica) {
 		writeFile(t, n.path("f"), "new")

@@ -5,6 +5,7 @@ import (
 	"syscall"
 	"testing"
 
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/watcher"
 )
 
@@ -63,7 +64,7 @@ func TestMappedWritesAreReadAtOnce(t *testing.T) {
 	done()
 	until(t, "f is held as it is now", func() bool { return a.holdsFile("f", "1") })
 	a.inLoop(func(r *Replica) {
-		if r.at("f").held.scan {
+		if r.at("f").held.trigger == evidence.ByScan {
 			t.Error("it was read as what a scan has found")
 		}
 	})

@@ -12,21 +12,22 @@ import (
 )
 
 // foundFile compares a file with the latest that is known of it, and has it read unless its content is the same.
-func (sc *scanner) foundFile(path string, info beneath.Info, scan bool) {
+func (sc *scanner) foundFile(path string, info beneath.Info, trigger evidence.Trigger) {
 	p := sc.at(path)
 	if h := p.held; h.staysHeld() && h.attrs != nil {
-		if sc.verdict(h.disk, info, evidence.Evidence{Writes: evidence.SuspectedIf(!scan), Event: !scan}) == evidence.Same {
+		reported := trigger == evidence.ByEvent
+		if sc.verdict(h.disk, info, evidence.Evidence{Writes: evidence.SuspectedIf(reported), Event: reported}) == evidence.Same {
 			return
 		}
 	}
-	if scan && sc.beingRead(path, info) {
+	if trigger == evidence.ByScan && sc.beingRead(path, info) {
 		return
 	}
 	disk := sc.catalog.LastDisk(path)
-	v := sc.verdict(disk, info, evidence.Evidence{Writes: sc.evidence.WritesAt(path, disk.CTime, scan), Unwatched: !sc.catalog.Scanned()})
+	v := sc.verdict(disk, info, evidence.Evidence{Writes: sc.evidence.WritesAt(path, disk.CTime, trigger), Unwatched: !sc.catalog.Scanned()})
 	unrecorded := p.hashing != nil || p.change != nil && !p.change.keepBlocks // a read is newer than the record
 	if !v.SameContent() || unrecorded || sc.reread.Has(path, reread.Tick) && !sc.evidence.InUse() {
-		sc.hash(path, info, scan)
+		sc.hash(path, info, trigger)
 		return
 	}
 	disk.CTime = info.CTime // the time of reading stays: a write event may still be on its way
@@ -35,24 +36,24 @@ func (sc *scanner) foundFile(path string, info beneath.Info, scan bool) {
 	if e.Live() {
 		attrs = e.Attributes
 	}
-	differ := sc.attributesDiffer(path, info, !scan, &attrs, &disk)
+	differ := sc.attributesDiffer(path, info, trigger, &attrs, &disk)
 	newLink := info.Links > 1 && e.Live() && e.Link.IsZero()
 	switch {
 	case !differ && v != evidence.OtherMode && !newLink:
-		sc.noteScanned(path, disk, scan)
+		sc.noteScanned(path, disk, trigger)
 		sc.unchanged(path)
 	case !e.Live() || e.Kind != merkle.File:
-		sc.hash(path, info, scan)
+		sc.hash(path, info, trigger)
 	case sc.modeChanged(path, info):
-		sc.scanPath(path, scan)
+		sc.scanPath(path, trigger)
 	default:
 		attrs.Mode, disk.Mode = info.Mode, info.Mode
-		sc.changed(&change{path: path, attrs: &attrs, disk: disk, ctime: info.CTime, scan: scan, keepBlocks: true, links: info.Links})
+		sc.changed(&change{path: path, attrs: &attrs, disk: disk, ctime: info.CTime, trigger: trigger, keepBlocks: true, links: info.Links})
 	}
 }
 
 // foundSimple handles what has no content to be read: directories and symlinks.
-func (sc *scanner) foundSimple(path string, attrs merkle.Attributes, info beneath.Info, scan bool) {
+func (sc *scanner) foundSimple(path string, attrs merkle.Attributes, info beneath.Info, trigger evidence.Trigger) {
 	rec := sc.catalog.Record(path)
 	disk := folder.DiskOf(info)
 	same := rec != nil && folder.SameDisk(rec.Disk(), info)
@@ -63,10 +64,10 @@ func (sc *scanner) foundSimple(path string, attrs merkle.Attributes, info beneat
 		disk = rec.Disk()
 		disk.CTime = info.CTime
 	}
-	differ := sc.attributesDiffer(path, info, !scan, &attrs, &disk)
+	differ := sc.attributesDiffer(path, info, trigger, &attrs, &disk)
 	switch {
 	case same && !differ:
-		sc.noteScanned(path, disk, scan)
+		sc.noteScanned(path, disk, trigger)
 		sc.unchanged(path)
 		return
 	case rec != nil && attrs.Kind == merkle.Dir && rec.Disk().Kind == merkle.Dir && rec.Disk().Mode == info.Mode &&
@@ -77,10 +78,10 @@ func (sc *scanner) foundSimple(path string, attrs merkle.Attributes, info beneat
 		return
 	}
 	if sc.modeChanged(path, info) {
-		sc.scanPath(path, scan)
+		sc.scanPath(path, trigger)
 		return
 	}
-	sc.changed(&change{path: path, attrs: &attrs, disk: disk, scan: scan})
+	sc.changed(&change{path: path, attrs: &attrs, disk: disk, trigger: trigger})
 }
 
 // modeChanged reports whether the mode has changed since info. Attributes read since, such as an ACL, depend on it.

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/safety/firstscan"
 )
 
@@ -12,7 +13,7 @@ func (sc *scanner) noteEarly(c *change) {
 	}
 	replaces := c.attrs == nil || sc.isDestructive(c) || !sc.tree.Get(c.path).Live() && firstscan.Overrides(c.path)
 	// An event of a directory reveals its missing files, and a peer's version a changed one, before the scan does.
-	beforeStart := c.scan || c.attrs != nil && sc.predatesStart(c.disk.CTime) || !sc.catalog.Scanned() && (c.attrs == nil || sc.unclean)
+	beforeStart := c.trigger == evidence.ByScan || c.attrs != nil && sc.predatesStart(c.disk.CTime) || !sc.catalog.Scanned() && (c.attrs == nil || sc.unclean)
 	if c.early = c.early || replaces && (beforeStart || sc.review.MayHoldUnit(c.path)); c.early {
 		sc.review.NoteChange(c.path)
 	}
@@ -24,7 +25,7 @@ func (sc *scanner) predatesStart(ctime int64) bool { return ctime < sc.started.U
 func (sc *scanner) firstScanListed() {
 	for _, path := range sc.paths.sorted(onHoldBefore) { // the scan skips a path that is as recorded, or is unknown and gone
 		if !sc.at(path).is(beingRead) {
-			sc.scanPath(path, true)
+			sc.scanPath(path, evidence.ByScan)
 		}
 	}
 	sc.reviewUnread()

@@ -9,6 +9,7 @@ import (
 	"resonate/internal/files/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/renames"
 	"resonate/watcher"
 )
@@ -26,6 +27,14 @@ type goneDir struct {
 	// What was found, or found missing, below its new name.
 	findings []finding
 	listings []listing
+}
+
+// contentsTrigger returns what has found the paths below d missing.
+func (d *goneDir) contentsTrigger() evidence.Trigger {
+	if d.unreported != "" {
+		return evidence.ByScan
+	}
+	return d.trigger
 }
 
 // goneDirs has these directories. The zero value is empty.
@@ -79,14 +88,14 @@ func (sc *scanner) mayStayWhole(dir string) bool {
 }
 
 // dirMissing notes that a directory is gone, and leaves its contents as they are recorded.
-func (sc *scanner) dirMissing(dir string, scan bool) *goneDir {
+func (sc *scanner) dirMissing(dir string, trigger evidence.Trigger) *goneDir {
 	d := sc.goneDirs.byPath[dir]
 	if d == nil {
-		d = &goneDir{finding: finding{path: dir, scan: scan}}
+		d = &goneDir{finding: finding{path: dir, trigger: trigger}}
 		sc.goneDirs.add(d)
 	}
-	d.scan = d.scan && scan
-	sc.missing(dir, scan)
+	d.trigger = d.trigger.Join(trigger)
+	sc.missing(dir, trigger)
 	return d
 }
 
@@ -94,7 +103,7 @@ func (sc *scanner) dirMissing(dir string, scan bool) *goneDir {
 func (sc *scanner) observeMovedTree(m watcher.Rename) {
 	sc.evidence.MissingBelow(m.To)
 	if _, err := sc.root.Lstat(m.From); sc.isAbsent(m.From, err) && sc.catalog.CurrentDisk(m.From).Kind == merkle.Dir {
-		sc.dirMissing(m.From, false).unreported = m.To
+		sc.dirMissing(m.From, evidence.ByEvent).unreported = m.To
 	} else {
 		sc.startScan(m.To, false)
 	}
@@ -183,14 +192,14 @@ func (sc *scanner) expand(d *goneDir) {
 		}
 		sc.forgetRules(d.path)
 	default:
-		sc.missingWithAll(d.path, d.scan || d.unreported != "")
+		sc.missingWithAll(d.path, d.contentsTrigger())
 	}
 	var differing []statResult
 	for _, l := range d.listings { // what is missing comes first
 		sc.compare(l, func(s statResult) { differing = append(differing, s) })
 	}
 	for _, s := range differing {
-		sc.scanPath(s.path, true)
+		sc.scanPath(s.path, evidence.ByScan)
 	}
 	for _, f := range d.findings {
 		sc.scanFinding(f)

@@ -9,6 +9,7 @@ import (
 	"resonate/ignore"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 )
 
 // Ignored paths follow one rule: a local change never changes the tree, and a peer's change changes the tree but never
@@ -20,7 +21,7 @@ import (
 var errIgnoredInTheWay = errors.New("an ignored file is in the way, and is never replaced")
 
 // foundIgnored handles an ignored path that exists on disk.
-func (sc *scanner) foundIgnored(path string, info beneath.Info, scan bool) {
+func (sc *scanner) foundIgnored(path string, info beneath.Info, trigger evidence.Trigger) {
 	sc.rules.NoteIgnored(path, info.Kind == beneath.Dir)
 	if sc.rules.Mounted(path) {
 		sc.reportLeftOut(path, info)
@@ -28,7 +29,7 @@ func (sc *scanner) foundIgnored(path string, info beneath.Info, scan bool) {
 		sc.problem(path, "", "")
 	}
 	if have := sc.catalog.CurrentDisk(path).Kind; have != 0 && (have == merkle.Dir) != (info.Kind == beneath.Dir) && !sc.catalog.IgnoresKnown(path) {
-		sc.foundMissing(path, scan) // an ignored file of another kind has replaced the synced one
+		sc.foundMissing(path, trigger) // an ignored file of another kind has replaced the synced one
 		return
 	}
 	sc.recordIgnored(path)

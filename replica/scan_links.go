@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/state/catalog"
 	"resonate/watcher"
 )
@@ -94,16 +95,16 @@ func (sc *scanner) joinLink(c *change, paths []string, fresh map[*change]bool) {
 func (sc *scanner) changedAlike(path string, c *change, id merkle.Hash) {
 	info, err := sc.root.Lstat(path)
 	if err != nil || info.Inode != c.disk.Inode || info.MTime != c.disk.MTime || info.Size != c.disk.Size {
-		sc.scanPath(path, c.scan)
+		sc.scanPath(path, c.trigger)
 		return
 	}
 	mine := sc.tree.Get(path)
-	alike := &change{path: path, disk: c.disk, ctime: info.CTime, links: c.links, joined: true, scan: c.scan, blocks: c.blocks, data: c.data}
+	alike := &change{path: path, disk: c.disk, ctime: info.CTime, links: c.links, joined: true, trigger: c.trigger, blocks: c.blocks, data: c.data}
 	switch {
 	case mine.Live() && mine.Kind == merkle.File && mine.Content == c.attrs.Content:
 		alike.blocks, alike.data, alike.keepBlocks = nil, nil, true
 	case c.keepBlocks:
-		sc.scanPath(path, c.scan)
+		sc.scanPath(path, c.trigger)
 		return
 	}
 	attrs := *c.attrs
@@ -122,7 +123,7 @@ func (sc *scanner) scanOtherNames(path string) {
 	}
 	for _, q := range names {
 		if info, err := sc.root.Lstat(q); err == nil && info.Inode == inode {
-			sc.found(q, info, false)
+			sc.found(q, info, evidence.ByEvent)
 		}
 	}
 }

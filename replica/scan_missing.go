@@ -9,29 +9,30 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/watcher"
 )
 
 // An event of a path, an event of a directory above it, or a scan shows that a known path is gone.
 
 // foundMissing notes that path, and all below it, is gone.
-func (sc *scanner) foundMissing(path string, scan bool) {
+func (sc *scanner) foundMissing(path string, trigger evidence.Trigger) {
 	if d := sc.goneDirs.nowAbove(path); d != nil { // its record may still be under the old name
-		d.findings = append(d.findings, sc.findingAt(path, scan))
+		d.findings = append(d.findings, sc.findingAt(path, trigger))
 	}
 	isNews := sc.catalog.CurrentDisk(path).Kind == merkle.Dir && sc.tree.HasLive(path) && !sc.paths.foundGone(path)
 	ctimesSuffice := sc.ctimesShowWrites() || !sc.catalog.Scanned() // the first scan has nothing else
 	if sc.goneDirs.byPath[path] != nil || isNews && ctimesSuffice && sc.mayStayWhole(path) {
-		sc.dirMissing(path, scan)
+		sc.dirMissing(path, trigger)
 	} else {
-		sc.missingWithAll(path, scan)
+		sc.missingWithAll(path, trigger)
 	}
 }
 
 // missingWithAll is foundMissing with a change for each path.
-func (sc *scanner) missingWithAll(path string, scan bool) {
-	sc.foundMissingBelow(path, scan)
-	sc.missing(path, scan)
+func (sc *scanner) missingWithAll(path string, trigger evidence.Trigger) {
+	sc.foundMissingBelow(path, trigger)
+	sc.missing(path, trigger)
 	sc.forgetRules(path)
 }
 
@@ -43,7 +44,7 @@ func (sc *scanner) forgetRules(path string) {
 	}
 }
 
-func (sc *scanner) foundMissingBelow(path string, scan bool) {
+func (sc *scanner) foundMissingBelow(path string, trigger evidence.Trigger) {
 	missing := sc.missing
 	if sc.ctimesShowWrites() {
 		missing = sc.missingWithTree
@@ -52,25 +53,25 @@ func (sc *scanner) foundMissingBelow(path string, scan bool) {
 		if longGone := !e.Live() && !sc.catalog.HasLooseRecord(below) && sc.at(below).facts == 0; longGone {
 			continue
 		}
-		if c := sc.at(below).change; c == nil || c.attrs != nil || c.scan { // else an event has reported it already
-			missing(below, scan)
+		if c := sc.at(below).change; c == nil || c.attrs != nil || c.trigger == evidence.ByScan { // else an event has reported it already
+			missing(below, trigger)
 		}
 	}
 }
 
 // missingWithTree is missing for a path in a directory that is gone. The move of a directory leaves the ctimes of
 // its files as they are. So these show a write whose event was lost, and the other files need not be read again.
-func (sc *scanner) missingWithTree(path string, scan bool) {
+func (sc *scanner) missingWithTree(path string, trigger evidence.Trigger) {
 	if !sc.tick.ReadInTick(sc.catalog.LastDisk(path)) {
 		defer sc.evidence.Use(func(string) watcher.Change { return watcher.Names })()
 	}
-	sc.missing(path, scan)
+	sc.missing(path, trigger)
 	if sc.paths.foundGone(path) {
 		sc.at(path).change.withTree = true
 	}
 }
 
-func (sc *scanner) missing(path string, scan bool) {
+func (sc *scanner) missing(path string, trigger evidence.Trigger) {
 	if dir := dirOf(path); sc.catalog.HasRules(path) && sc.refreshRules(dir) {
 		return
 	}
@@ -79,7 +80,7 @@ func (sc *scanner) missing(path string, scan bool) {
 	sc.problem(path, "", "")
 	if sc.ownWrites.Drop(path) {
 		if info, err := sc.root.Lstat(path); err == nil && info.Kind != beneath.Dir {
-			sc.found(path, info, scan) // it came back while its events were still suppressed
+			sc.found(path, info, trigger) // it came back while its events were still suppressed
 			return
 		}
 	}
@@ -88,15 +89,15 @@ func (sc *scanner) missing(path string, scan bool) {
 	}
 	sc.noteMissing(path)
 	sc.scanOtherNames(path)
-	sc.changed(&change{path: path, scan: scan, awaitedScans: sc.scansToAwait()})
+	sc.changed(&change{path: path, trigger: trigger, awaitedScans: sc.scansToAwait()})
 }
 
 // foundGoneIn finds the known paths in a directory that are gone. New ones have their own events.
-func (sc *scanner) foundGoneIn(dir string, scan bool) {
+func (sc *scanner) foundGoneIn(dir string, trigger evidence.Trigger) {
 	entries, _ := sc.root.ReadDir(cmp.Or(dir, ".")) // a stat of each name would cost three system calls
 	for _, path := range sc.unlisted(dir, entries) {
 		if _, err := sc.root.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-			sc.foundMissing(path, scan)
+			sc.foundMissing(path, trigger)
 		}
 	}
 }
@@ -152,7 +153,7 @@ func (l lostDirs) scanAbove(path string) bool {
 	}
 	// Only once: what this node removed itself, or holds, is no change on a second scan either.
 	if !l.seen[top] && !l.sc.paths.foundGone(top) {
-		l.sc.scanPath(top, false)
+		l.sc.scanPath(top, evidence.ByEvent)
 	}
 	l.sc.expand(l.sc.goneDirs.byPath[top]) // something has happened in it
 	l.seen[top] = true
@@ -165,19 +166,19 @@ func (sc *scanner) scanHeld(dir string) {
 	for path, h := range sc.paths.holds() {
 		if (!h.Reverting || h.ofCopy()) && h.attrs != nil && covers(path) {
 			if _, err := sc.root.Lstat(path); folder.Absent(err) {
-				sc.scanPath(path, true)
+				sc.scanPath(path, evidence.ByScan)
 			}
 		}
 	}
 }
 
 // foundGoneBelow finds the known paths that are gone from a directory, at any depth.
-func (sc *scanner) foundGoneBelow(dir string, scan bool) {
+func (sc *scanner) foundGoneBelow(dir string, trigger evidence.Trigger) {
 	if sc.catalog.CurrentDisk(dir).Kind != merkle.Dir || sc.paths.foundGone(dir) {
 		return
 	}
-	sc.foundGoneIn(dir, scan)
+	sc.foundGoneIn(dir, trigger)
 	for _, name := range slices.Sorted(sc.tree.Names(dir)) {
-		sc.foundGoneBelow(merkle.Join(dir, name), scan)
+		sc.foundGoneBelow(merkle.Join(dir, name), trigger)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/fsclock"
 )
 
@@ -34,8 +35,8 @@ func TestRenamedTreeIsNotReadAgain(t *testing.T) {
 			recorded.CTime-- // the clock may not have advanced
 		}
 		n.tryRename("e/1", "alone")
-		r.scanner.scanPath("d", false)
-		r.scanner.scanPath("alone", false)
+		r.scanner.scanPath("d", evidence.ByEvent)
+		r.scanner.scanPath("alone", evidence.ByEvent)
 	})
 	for _, path := range []string{"e/0", "alone"} {
 		until(t, "the edit of "+path+" is published", func() bool {
@@ -58,7 +59,7 @@ func TestRenameWithLateEventsIsNotHeld(t *testing.T) {
 	settled(t, n)
 	n.inLoop(func(r *Replica) { // no event arrives meanwhile
 		n.tryRename("d", "e")
-		r.scanner.scanPath("d", false)
+		r.scanner.scanPath("d", evidence.ByEvent)
 		r.tendOutgoing(time.Now().Add(time.Second)) // after the pause that ends a burst
 	})
 	settled(t, n)

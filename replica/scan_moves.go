@@ -11,6 +11,7 @@ import (
 	"resonate/index"
 	"resonate/internal/files/samefile"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/metadata"
 	"resonate/replica/internal/core/disk/renames"
 	"resonate/replica/internal/core/state/catalog"
@@ -22,13 +23,13 @@ import (
 
 // A finding is a path that is scanned later, with what was known of it when it was found.
 type finding struct {
-	path string
-	scan bool
-	most watcher.Change // that events have shown; 0: neither an event nor a listing has led to it
+	path    string
+	trigger evidence.Trigger
+	most    watcher.Change // that events have shown; 0: neither an event nor a listing has led to it
 }
 
-func (sc *scanner) findingAt(path string, scan bool) finding {
-	f := finding{path: path, scan: scan}
+func (sc *scanner) findingAt(path string, trigger evidence.Trigger) finding {
+	f := finding{path: path, trigger: trigger}
 	if sc.evidence.InUse() {
 		f.most = sc.evidence.MostAt(path)
 	}
@@ -40,7 +41,7 @@ func (sc *scanner) scanFinding(f finding) {
 	if f.most != 0 {
 		defer sc.evidence.Use(func(string) watcher.Change { return f.most })()
 	}
-	sc.scanPath(f.path, f.scan)
+	sc.scanPath(f.path, f.trigger)
 }
 
 // noteMissing notes that a recorded path is gone. Its inode may turn up elsewhere.
@@ -149,10 +150,10 @@ func (sc *scanner) mayBeMove(path string, info beneath.Info) bool {
 }
 
 // changedProvisionally gives such a path a provisional change.
-func (sc *scanner) changedProvisionally(path string, info beneath.Info, scan bool) {
-	f, attrs := sc.findingAt(path, scan), merkle.Attributes{Kind: folder.KindOf(info.Kind), Mode: info.Mode}
+func (sc *scanner) changedProvisionally(path string, info beneath.Info, trigger evidence.Trigger) {
+	f, attrs := sc.findingAt(path, trigger), merkle.Attributes{Kind: folder.KindOf(info.Kind), Mode: info.Mode}
 	if at := sc.at(path); at.is(provisional) {
-		f.scan, f.most = scan && at.change.scan, max(f.most, at.change.provisional.most)
+		f.trigger, f.most = trigger.Join(at.change.trigger), max(f.most, at.change.provisional.most)
 	}
 	switch p := sc.renames.PairTo(path); {
 	case info.Kind == beneath.Dir && p != nil:
@@ -163,7 +164,7 @@ func (sc *scanner) changedProvisionally(path string, info beneath.Info, scan boo
 	default:
 		attrs.Size, attrs.MTime = info.Size, info.MTime
 	}
-	sc.paths.setChange(path, &change{path: path, attrs: &attrs, disk: folder.DiskOf(info), ctime: info.CTime, scan: f.scan, provisional: &f})
+	sc.paths.setChange(path, &change{path: path, attrs: &attrs, disk: folder.DiskOf(info), ctime: info.CTime, trigger: f.trigger, provisional: &f})
 }
 
 // scanProvisional scans the paths again whose provisional changes wait for no move. It reports whether there were any.
@@ -189,7 +190,7 @@ func (sc *scanner) scanProvisional() (scanned bool) {
 // scanAnew drops a change, and scans its path.
 func (sc *scanner) scanAnew(c *change) {
 	sc.paths.setChange(c.path, nil)
-	sc.scanFinding(*cmp.Or(c.provisional, &finding{path: c.path, scan: c.scan}))
+	sc.scanFinding(*cmp.Or(c.provisional, &finding{path: c.path, trigger: c.trigger}))
 	sc.resume(c.path)
 }
 

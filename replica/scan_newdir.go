@@ -10,6 +10,7 @@ import (
 	"resonate/internal/files/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/reader"
 	"resonate/replica/internal/core/peers/session"
 )
@@ -54,7 +55,7 @@ type portion struct {
 
 // A lane has the new directories that wait to be read. Events have their own, and do not wait behind a scan.
 type lane struct {
-	scan    bool
+	trigger evidence.Trigger
 	dirs    []*newDir
 	files   int      // in dirs, and being read
 	reading *subtree // nil: none
@@ -84,7 +85,7 @@ func (d *newDir) add(sc *scanner, s statResult) {
 
 // queue queues the files of a new directory for reading.
 func (sc *scanner) queue(l *lane, d *newDir) {
-	sc.paths.setHashing(d.path, &hashState{dir: d})
+	sc.paths.setHashing(d.path, &hashState{trigger: evidence.ByScan, dir: d})
 	l.dirs, d.lane = append(l.dirs, d), l
 	l.files += len(d.files)
 }
@@ -188,7 +189,7 @@ func (l *lane) begin(readers *reader.Pool, seen int) *subtree {
 	jobs := make([]reader.Job, 0, t.files)
 	for _, p := range t.portions {
 		for _, s := range p.files[:p.count] {
-			jobs = append(jobs, reader.Job{Path: s.path, Size: s.info.Size, Scan: l.scan, Seen: seen})
+			jobs = append(jobs, reader.Job{Path: s.path, Size: s.info.Size, Trigger: l.trigger, Seen: seen})
 		}
 	}
 	t.Group = readers.ReadGroup(jobs)
@@ -268,14 +269,14 @@ func (sc *scanner) filesUnread() int {
 }
 
 // dirRead scans a new directory, and the paths in it that were not read with it.
-func (sc *scanner) dirRead(p portion, scan bool) {
+func (sc *scanner) dirRead(p portion, trigger evidence.Trigger) {
 	p.files = p.files[p.count:]
 	if h := sc.at(p.path).hashing; h != nil && h.dir == p.newDir && len(p.files) == 0 {
 		sc.dropHashing(p.path)
 	}
-	sc.scanPath(p.path, scan)
+	sc.scanPath(p.path, trigger)
 	for _, s := range p.others {
-		sc.scanPath(s.path, scan)
+		sc.scanPath(s.path, trigger)
 	}
 	p.others = nil
 }
@@ -289,7 +290,7 @@ func (sc *scanner) setApart(t *subtree) (plain []int) {
 		if res := &t.Results[i]; sc.isPlain(res, survey) {
 			plain = append(plain, i)
 		} else {
-			sc.scanPath(res.Path, res.Scan)
+			sc.scanPath(res.Path, res.Trigger)
 		}
 	}
 	return plain

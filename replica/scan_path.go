@@ -8,6 +8,7 @@ import (
 	"resonate/folder"
 	"resonate/internal/sys/errkind"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/watcher"
 )
 
@@ -33,7 +34,7 @@ func (sc *scanner) observe(b watcher.Batch) {
 	defer survey.Close()
 	for _, path := range b.Paths { // missing paths first: they may have been moved
 		if path == "." {
-			sc.foundGoneIn("", false)
+			sc.foundGoneIn("", evidence.ByEvent)
 		}
 		if path == "." || lost.scanAbove(path) {
 			continue
@@ -41,7 +42,7 @@ func (sc *scanner) observe(b watcher.Batch) {
 		info, err := survey.Lstat(path)
 		sc.noteUnknownName(path, info, folder.Absent(err))
 		if err != nil || folder.IsOurs(path) {
-			sc.scanPath(path, false)
+			sc.scanPath(path, evidence.ByEvent)
 		} else {
 			if sc.rules.IsBind(path, info) {
 				sc.foundBind(path, info.Inode)
@@ -61,7 +62,7 @@ func (sc *scanner) observe(b watcher.Batch) {
 			sc.doubtContent(s.path) // it may have the ID, size and date of the old one, and FAT has no ctime
 		}
 		saved := sc.savedOver(s.path, b)
-		sc.found(s.path, s.info, false)
+		sc.found(s.path, s.info, evidence.ByEvent)
 		if saved {
 			sc.renames.Explain(sc.catalog.CurrentDisk(s.path).Inode)
 		}
@@ -82,15 +83,15 @@ func (sc *scanner) observe(b watcher.Batch) {
 // scanMarked scans the paths that later stages have marked.
 func (sc *scanner) scanMarked() {
 	for _, path := range sc.paths.sorted(mustScan) {
-		byWalk := !sc.at(path).asEvent
+		trigger := sc.at(path).trigger
 		sc.paths.unmark(path, mustScan)
-		sc.scanPath(path, byWalk)
+		sc.scanPath(path, trigger)
 		sc.resume(path)
 	}
 }
 
 // scanPath compares one path on disk with its record, and starts a read or notes a change if they differ.
-func (sc *scanner) scanPath(path string, scan bool) {
+func (sc *scanner) scanPath(path string, trigger evidence.Trigger) {
 	if path == "" || path == "." || folder.IsOurs(path) {
 		if folder.IsOurs(path) {
 			sc.nextMarker = time.Time{} // check the marker now
@@ -104,19 +105,19 @@ func (sc *scanner) scanPath(path string, scan bool) {
 	switch {
 	case sc.isAbsent(path, err):
 		sc.noteLocalLink(path, 0)
-		sc.foundMissing(path, scan)
-		sc.scanOtherSpelling(path, err, scan)
+		sc.foundMissing(path, trigger)
+		sc.scanOtherSpelling(path, err, trigger)
 	case err != nil:
 		sc.reportUnreadable(path, err.Error())
 	default:
-		sc.found(path, info, scan)
+		sc.found(path, info, trigger)
 	}
 }
 
 // found is scanPath for a path that exists and has been statted.
-func (sc *scanner) found(path string, info beneath.Info, scan bool) {
+func (sc *scanner) found(path string, info beneath.Info, trigger evidence.Trigger) {
 	if d := sc.carrierOf(path, info); d != nil {
-		d.findings = append(d.findings, sc.findingAt(path, scan))
+		d.findings = append(d.findings, sc.findingAt(path, trigger))
 		return
 	}
 	sc.ownWrites.Drop(path)
@@ -129,7 +130,7 @@ func (sc *scanner) found(path string, info beneath.Info, scan bool) {
 		}
 	}
 	if sc.ignores(path, info.Kind == beneath.Dir) {
-		sc.foundIgnored(path, info, scan)
+		sc.foundIgnored(path, info, trigger)
 		return
 	}
 	if sc.hidesIgnoredDir(path, info) || sc.endIgnored(path, info) {
@@ -137,7 +138,7 @@ func (sc *scanner) found(path string, info beneath.Info, scan bool) {
 	}
 	rec := sc.catalog.Record(path)
 	if info.Kind != beneath.Dir && rec != nil && rec.Disk().Kind == merkle.Dir {
-		sc.foundMissingBelow(path, scan)
+		sc.foundMissingBelow(path, trigger)
 		sc.leaveToOthers(path)
 	}
 	if rec != nil && rec.Inode != info.Inode {
@@ -149,9 +150,9 @@ func (sc *scanner) found(path string, info beneath.Info, scan bool) {
 		sc.noteNewName(path, folder.DiskOf(info))
 	}
 	if sc.mayBeMove(path, info) {
-		sc.changedProvisionally(path, info, scan)
+		sc.changedProvisionally(path, info, trigger)
 		if info.Kind == beneath.Dir && !sc.isUnrecorded(path) {
-			sc.foundGoneIn(path, scan)
+			sc.foundGoneIn(path, trigger)
 		}
 		return
 	}
@@ -160,13 +161,13 @@ func (sc *scanner) found(path string, info beneath.Info, scan bool) {
 	}
 	switch info.Kind {
 	case beneath.Dir:
-		if !scan && sc.evidence.MostAt(path) != watcher.Attributes && !sc.paths.asStaged(path, info) {
-			sc.foundGoneIn(path, false) // it was not watched until now, or is another directory than before
+		if trigger == evidence.ByEvent && sc.evidence.MostAt(path) != watcher.Attributes && !sc.paths.asStaged(path, info) {
+			sc.foundGoneIn(path, evidence.ByEvent) // it was not watched until now, or is another directory than before
 		}
 		if sc.unreadable(path) {
 			sc.startScan(path, false) // perhaps it can be listed by now
 		}
-		sc.foundSimple(path, merkle.Attributes{Kind: merkle.Dir, Mode: info.Mode}, info, scan)
+		sc.foundSimple(path, merkle.Attributes{Kind: merkle.Dir, Mode: info.Mode}, info, trigger)
 	case beneath.Symlink:
 		target, err := sc.root.Readlink(path)
 		// It was replaced meanwhile, and the watcher reports that.
@@ -177,11 +178,11 @@ func (sc *scanner) found(path string, info beneath.Info, scan bool) {
 			sc.reportUnreadable(path, err.Error())
 			return
 		}
-		sc.foundSimple(path, merkle.Attributes{Kind: merkle.Symlink, MTime: info.MTime, Target: target}, info, scan)
+		sc.foundSimple(path, merkle.Attributes{Kind: merkle.Symlink, MTime: info.MTime, Target: target}, info, trigger)
 	case beneath.File:
-		sc.foundFile(path, info, scan)
+		sc.foundFile(path, info, trigger)
 	default:
-		sc.foundMissing(path, scan)
+		sc.foundMissing(path, trigger)
 		sc.problem(path, "sockets, pipes and devices are not synced", "remove it, or leave it: everything else still syncs")
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/reader"
 	"resonate/replica/internal/core/safety/hold"
 )
@@ -23,8 +24,8 @@ func TestReadAndGone(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		job := reader.Job{Path: "gone", Size: info.Size, Scan: true, Seen: r.scanner.reports}
-		r.paths.setHashing("gone", &hashState{info: info})
+		job := reader.Job{Path: "gone", Size: info.Size, Trigger: evidence.ByScan, Seen: r.scanner.reports}
+		r.paths.setHashing("gone", &hashState{trigger: evidence.ByScan, info: info})
 		if err := os.Remove(n.path("was")); err != nil {
 			t.Fatal(err)
 		}
@@ -44,7 +45,7 @@ func TestVersionGoesOnAfterARead(t *testing.T) {
 	connect(a, b)
 	holds(t, tree{"f": "agreed"}, a, b)
 	b.inLoop(func(r *Replica) { // as when a change under another node's lock was set aside
-		r.paths.setHashing("f", &hashState{})
+		r.paths.setHashing("f", &hashState{trigger: evidence.ByScan})
 		b.remove("f")
 		r.dropDisk("f")
 		r.approvals.holdChange(&change{path: "f"}, hold.Hold{Reason: index.HeldLocked})
@@ -73,7 +74,7 @@ func TestReadThoughItRests(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.paths.setHashing("f", &hashState{info: info, until: time.Now().Add(time.Minute)})
+		r.paths.setHashing("f", &hashState{trigger: evidence.ByScan, info: info, until: time.Now().Add(time.Minute)})
 		r.paths.mark("f", unsteady)
 		r.scanner.hashed(&reader.Result{Job: reader.Job{Path: "f", Size: info.Size}, Info: info, Stable: true, Blocks: merkle.BlockList{}}, r.root.Survey())
 		r.scanner.readUnsteady(time.Now().Add(2 * time.Minute))

@@ -8,6 +8,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/reader"
 	"resonate/replica/internal/core/disk/spans"
 	"resonate/replica/internal/core/peers/recent"
@@ -25,10 +26,10 @@ const readBytes = reader.BatchBytes
 const longFile = reader.LongFile
 
 // hash queues the file at path for reading. One that is being read already is read again afterwards.
-func (sc *scanner) hash(path string, info beneath.Info, scan bool) {
+func (sc *scanner) hash(path string, info beneath.Info, trigger evidence.Trigger) {
 	sc.editors.Changed(path)
 	if h := sc.at(path).hashing; h != nil {
-		h.again, h.event, h.closed, h.info = true, h.event || !scan, false, info
+		h.again, h.trigger, h.closed, h.info = true, h.trigger.Join(trigger), false, info
 		if h.resting() && !sc.busyWriting(path) {
 			sc.endRest(path)
 		}
@@ -37,8 +38,8 @@ func (sc *scanner) hash(path string, info beneath.Info, scan bool) {
 	if sc.restsForRewrite(path, info) {
 		return
 	}
-	sc.paths.setHashing(path, &hashState{event: !scan, info: info, waiting: sc.waitsForReading(path, info.Size)})
-	job := reader.Job{Path: path, Size: info.Size, Scan: scan, Seen: sc.reports, Recorded: sc.recordedFor(path, info)}
+	sc.paths.setHashing(path, &hashState{trigger: trigger, info: info, waiting: sc.waitsForReading(path, info.Size)})
+	job := reader.Job{Path: path, Size: info.Size, Trigger: trigger, Seen: sc.reports, Recorded: sc.recordedFor(path, info)}
 	isEdit := false
 	if sc.readers.Delays(job) {
 		kind := recent.NewFile
@@ -71,7 +72,7 @@ func (sc *scanner) hashed(res *reader.Result, survey *beneath.Survey) {
 	sc.dropHashing(res.Path)
 	if h != nil {
 		wasRead(h.waiting)
-		res.Scan = res.Scan && !h.event
+		res.Trigger = res.Trigger.Join(h.trigger)
 	}
 	sc.noteOpen(res.Path, res.Open)
 	sc.editors.NoteRead(res.Path, res.Info.Inode, res.Open)
@@ -81,7 +82,7 @@ func (sc *scanner) hashed(res *reader.Result, survey *beneath.Survey) {
 	switch {
 	case h == nil, sc.at(res.Path).hashing.resting():
 	case folder.Absent(res.Err), errors.Is(res.Err, beneath.ErrNotRegular):
-		sc.scanPath(res.Path, res.Scan)
+		sc.scanPath(res.Path, res.Trigger)
 	case res.Err != nil:
 		if sc.ctx.Err() == nil {
 			sc.reportUnread(res.Path, res.Err)
@@ -89,17 +90,17 @@ func (sc *scanner) hashed(res *reader.Result, survey *beneath.Survey) {
 	case sc.restsForRewrite(res.Path, res.Info):
 	case !res.Stable && sc.letRest(res.Path, h, time.Since(time.Unix(0, res.Begun))):
 	case !res.Stable || h.again || res.Open && !sc.busyWriting(res.Path):
-		sc.hash(res.Path, h.info, res.Scan)
+		sc.hash(res.Path, h.info, res.Trigger)
 	case sc.stillAsRead(res, survey):
 		sc.foundContent(res)
 	default:
-		sc.scanPath(res.Path, res.Scan)
+		sc.scanPath(res.Path, res.Trigger)
 	}
 }
 
 // stillAsRead reports whether the file that was read is still at its path, unchanged.
 func (sc *scanner) stillAsRead(res *reader.Result, survey *beneath.Survey) bool {
-	if res.Scan && res.Seen == sc.reports { // what happens to the name by now raises an event
+	if res.Trigger == evidence.ByScan && res.Seen == sc.reports { // what happens to the name by now raises an event
 		return true
 	}
 	now, err := survey.Lstat(res.Path)
@@ -118,7 +119,7 @@ func (sc *scanner) foundContent(res *reader.Result) {
 	sc.reportLargeXattrs(res.Path, res.Over)
 	attrs, disk := sc.contentRead(res)
 	c := &change{
-		path: res.Path, attrs: &attrs, disk: disk, ctime: res.Info.CTime, blocks: res.Blocks, data: res.Data, scan: res.Scan,
+		path: res.Path, attrs: &attrs, disk: disk, ctime: res.Info.CTime, blocks: res.Blocks, data: res.Data, trigger: res.Trigger,
 		links: res.Info.Links,
 	}
 	if c.blocks == nil {
@@ -165,8 +166,8 @@ func (sc *scanner) recordedFor(path string, info beneath.Info) *spans.Recorded {
 
 // A hashState is the state of a file that is being read.
 type hashState struct {
-	again   bool         // it changed meanwhile
-	event   bool         // an event has reported it
+	again   bool // it changed meanwhile
+	trigger evidence.Trigger
 	closed  bool         // no program had it open for writing since then
 	info    beneath.Info // as it was found
 	waiting []*change    // of new directories above it

@@ -6,6 +6,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 )
 
 // The matcher has to know of an old name before the new one is published. The watcher reports them in that order. But a
@@ -28,7 +29,7 @@ func (sc *scanner) findSources(found []statResult) {
 			path = top
 		}
 		if info, err := sc.root.Lstat(path); folder.Absent(err) && !sc.paths.foundGone(path) || sc.replacesDir(path, info) {
-			sc.scanPath(path, true)
+			sc.scanPath(path, evidence.ByScan)
 		}
 	}
 }
@@ -75,7 +76,7 @@ func (sc *scanner) findEarlierMoves(reported []statResult) {
 func (sc *scanner) scanWithParents(path string) {
 	if path != "" {
 		sc.scanWithParents(dirOf(path))
-		sc.scanPath(path, true)
+		sc.scanPath(path, evidence.ByScan)
 	}
 }
 
@@ -93,5 +94,5 @@ func (sc *scanner) scansToAwait() int {
 
 // awaitsScan reports whether c is a deletion that a running scan may still show to be half of a move.
 func (sc *scanner) awaitsScan(c *change) bool {
-	return c.attrs == nil && c.scan && (!sc.catalog.Scanned() || sc.scans > 0 && sc.scansEnded < c.awaitedScans)
+	return c.attrs == nil && c.trigger == evidence.ByScan && (!sc.catalog.Scanned() || sc.scans > 0 && sc.scansEnded < c.awaitedScans)
 }

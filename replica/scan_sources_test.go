@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"resonate/replica/internal/core/disk/evidence"
 )
 
 // wantMove fails unless the node has published a rename as one move.
@@ -55,7 +57,7 @@ func TestDeletionWaitsForTheScanOfLostEvents(t *testing.T) {
 		r.scanner.rescan[""] = true
 		n.tryRename("a/project", "z")
 		for _, want := range []bool{true, true, false} { // later scans find it again, and do not prolong the wait
-			r.scanner.scanPath("a/project", true)
+			r.scanner.scanPath("a/project", evidence.ByScan)
 			if got := r.scanner.awaitsScan(r.at("a/project").change); got != want {
 				t.Errorf("after %d scans the deletion waits: %v, want %v", r.scanner.scansEnded, got, want)
 			}

@@ -6,17 +6,18 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/replica/internal/core/disk/evidence"
 )
 
 // scanOtherSpelling continues a scan that found nothing at path and failed with err. An event names a file as the
 // program spelled it, so the file may exist under another spelling, or be gone.
-func (sc *scanner) scanOtherSpelling(path string, err error, scan bool) {
+func (sc *scanner) scanOtherSpelling(path string, err error, trigger evidence.Trigger) {
 	sc.noteVacated(path)
 	var other *beneath.OtherSpelling
 	switch {
-	case scan || !sc.shelf.Folds():
+	case trigger == evidence.ByScan || !sc.shelf.Folds():
 	case errors.As(err, &other):
-		sc.scanPath(other.Respelled(path), false)
+		sc.scanPath(other.Respelled(path), evidence.ByEvent)
 	case sc.catalog.CurrentDisk(path).Kind == 0:
 		sc.scanGoneNames(dirOf(path))
 	}
@@ -43,6 +44,6 @@ func (sc *scanner) scanGoneNames(dir string) {
 		return // another scan reports the error
 	}
 	for _, path := range sc.unlisted(dir, entries) {
-		sc.scanPath(path, false)
+		sc.scanPath(path, evidence.ByEvent)
 	}
 }

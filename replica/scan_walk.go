@@ -247,7 +247,7 @@ func (s *scan) failed(path string, err error) {
 	}
 	s.sc.loop.Post(func() {
 		if s.sc.unknown(path) { // its listing does not come
-			s.sc.scanPath(path, true)
+			s.sc.scanPath(path, evidence.ByScan)
 		}
 		s.sc.reportUnreadable(path, err.Error())
 	})
@@ -304,24 +304,24 @@ func (sc *scanner) compare(l listing, examine func(statResult)) {
 		sc.refreshRules(l.dir)
 	}
 	if l.entries = sc.listedNew(l); sc.unknown(l.dir) && sc.at(l.dir).hashing == nil {
-		sc.scanPath(l.dir, true)
+		sc.scanPath(l.dir, evidence.ByScan)
 	}
 	defer sc.useScanEvidence(l.unwatched)()
 	listed := sc.completeEvidence(evidence.Evidence{Unwatched: l.unwatched || !sc.catalog.Scanned()})
 	for _, path := range sc.notListed(l, seen) { // first: a missing file may turn up under another name
-		sc.scanPath(path, true)
+		sc.scanPath(path, evidence.ByScan)
 	}
 	for _, e := range l.entries {
 		path := merkle.Join(l.dir, e.Name)
 		if sc.interrupted && !sc.catalog.Scanned() && e.Info.Kind != beneath.Dir && sc.hasLive(path) {
-			sc.foundMissingBelow(path, true) // the last run had recorded the file, and not yet the end of the directory
+			sc.foundMissingBelow(path, evidence.ByScan) // the last run had recorded the file, and not yet the end of the directory
 		}
 		switch rec := sc.catalog.Record(path); {
 		case folder.IsOurs(path):
 		case folder.IsBeside(path):
 			sc.temps.Recover(path)
 		case sc.ignores(path, e.Info.Kind == beneath.Dir):
-			sc.foundIgnored(path, e.Info, true)
+			sc.foundIgnored(path, e.Info, evidence.ByScan)
 		case rec == nil || rec.Ignored || rec.Behind || evidence.Compare(rec.Disk(), e.Info, listed) != evidence.Same:
 			examine(statResult{path, e.Info})
 		case rec.CTime == 0: // an earlier release has recorded it
@@ -340,9 +340,9 @@ func (sc *scanner) useScanEvidence(unwatched bool) (end func()) {
 func (sc *scanner) examineListed(s statResult) {
 	switch {
 	case s.info.Kind == beneath.File && sc.catalog.Record(s.path) == nil:
-		sc.found(s.path, s.info, true)
+		sc.found(s.path, s.info, evidence.ByScan)
 	case s.info.Kind != beneath.Dir || !sc.defersScan(s.path):
-		sc.scanPath(s.path, true)
+		sc.scanPath(s.path, evidence.ByScan)
 	}
 }
 

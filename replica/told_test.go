@@ -8,6 +8,7 @@ import (
 	"resonate/internal/testkit/level"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 )
 
 // TestToldIsKnown kills a node that has told a peer of a change, or acknowledged one of the peer's, and has written no
@@ -169,7 +170,7 @@ func TestImpliedDirectoryIsFoundAsItWas(t *testing.T) {
 			if r.at("d").change == nil {
 				t.Error("the directory is not to be made known again")
 			}
-			r.scanner.scanPath("d", false)
+			r.scanner.scanPath("d", evidence.ByEvent)
 		})
 		return has
 	})

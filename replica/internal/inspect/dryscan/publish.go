@@ -9,6 +9,7 @@ import (
 	"resonate/internal/survey"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/safety/firstscan"
 	"resonate/replica/internal/core/safety/hold"
 	"resonate/replica/internal/core/safety/triage"
@@ -25,7 +26,7 @@ type change struct {
 
 // changed judges what was found at a path that differs from its record.
 func (s *Scan) changed(it *survey.Item, at place, c triage.Change) {
-	c.Path, c.Scan, c.Before, c.DirUnclear = at.path, true, s.held[at.path], at.dirUnclear
+	c.Path, c.Trigger, c.Before, c.DirUnclear = at.path, evidence.ByScan, s.held[at.path], at.dirUnclear
 	verdict := s.rules.Judge(c)
 	c.Attrs = s.rules.Metadata.Complete(c.Path, c.Attrs, &c.Disk)
 	found := &change{Change: c, item: it}

@@ -69,16 +69,15 @@ func (t *Tracker) MostAt(path string) watcher.Change {
 	return t.changeAt(path)
 }
 
-// WritesAt returns what is known of writes to the file at a path, which was recorded with a ctime. scan says that no
-// event has reported the path.
-func (t *Tracker) WritesAt(path string, ctime int64, scan bool) Writes {
+// WritesAt returns what is known of writes to the file at a path, which was recorded with a ctime.
+func (t *Tracker) WritesAt(path string, ctime int64, trigger Trigger) Writes {
 	written := ctime < 0 // see catalog.Written: the lack of later events does not undo that
 	switch most := t.MostAt(path); {
 	case most == watcher.Attributes && t.Covers(ctime) && !written:
 		return Excluded
 	case most == watcher.Attributes:
 		return Suspected
-	case scan || !t.InUse():
+	case trigger == ByScan || !t.InUse():
 		return Unknown
 	case most == watcher.Names:
 		return Replaced

@@ -54,7 +54,7 @@ func TestScanDoesNotEndADoubt(t *testing.T) {
 	var tr Tracker
 	defer tr.UseScan(false)()
 	rec := catalog.Doubted(index.Disk{Kind: merkle.File, CTime: 1}, catalog.Written)
-	e := Evidence{Writes: tr.WritesAt("f", rec.CTime, true)}
+	e := Evidence{Writes: tr.WritesAt("f", rec.CTime, ByScan)}
 	if got := Compare(rec, beneath.Info{Kind: beneath.File, CTime: 1}, e); got != MustRead {
 		t.Errorf("got verdict %d, want MustRead", got)
 	}

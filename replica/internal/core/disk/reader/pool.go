@@ -14,6 +14,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/spans"
 	"resonate/replica/internal/core/state/loop"
 )
@@ -33,10 +34,10 @@ const (
 // A Job is one file to be read.
 type Job struct {
 	Path     string
-	Size     int64           // as it was found
-	Scan     bool            // a scan has found it, not an event: it is read at low priority
-	Seen     int             // how often the watcher had reported something when it was queued
-	Recorded *spans.Recorded // what it held before a mount wrote to it; nil: not known
+	Size     int64            // as it was found
+	Trigger  evidence.Trigger // what a scan has found is read at low priority
+	Seen     int              // how often the watcher had reported something when it was queued
+	Recorded *spans.Recorded  // what it held before a mount wrote to it; nil: not known
 }
 
 // A Result is a job with what its read gave. If Err is set, the other values mean nothing.
@@ -121,7 +122,7 @@ func (p *Pool) Read(job Job) {
 
 // Delays reports whether job is a small file that would wait behind those of other events.
 func (p *Pool) Delays(job Job) bool {
-	return !job.Scan && job.Size <= BatchBytes && len(p.events.batches) > 0
+	return job.Trigger == evidence.ByEvent && job.Size <= BatchBytes && len(p.events.batches) > 0
 }
 
 // ReadEdit is Read for a job that overtakes all others, unless too many do so already.
@@ -155,7 +156,7 @@ func (p *Pool) FilesRead() int { return p.filesRead }
 
 func (p *Pool) queue(t task) {
 	l := &p.events
-	if t.Scan {
+	if t.Trigger == evidence.ByScan {
 		l = &p.scans
 	}
 	l.waiting = append(l.waiting, t)

@@ -9,6 +9,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/spans"
 	"resonate/replica/internal/fixture"
 )
@@ -42,13 +43,13 @@ func TestGroupKeepsItsResultsInOrder(t *testing.T) {
 	p := start(f, nil)
 	jobs := make([]Job, 5*batchFiles+1)
 	for i := range jobs {
-		jobs[i] = Job{Path: fmt.Sprint(i), Scan: true}
+		jobs[i] = Job{Path: fmt.Sprint(i), Trigger: evidence.ByScan}
 		f.Write(jobs[i].Path, jobs[i].Path)
 	}
 	var g *Group
 	f.Do(func() {
 		g = p.ReadGroup(jobs)
-		p.Read(Job{Path: "missing", Scan: true})
+		p.Read(Job{Path: "missing", Trigger: evidence.ByScan})
 	})
 	f.Until(g.Done)
 	for i, res := range g.Results {
@@ -65,14 +66,14 @@ func TestGroupKeepsItsResultsInOrder(t *testing.T) {
 }
 
 func TestSmallFileOvertakesBulkWork(t *testing.T) {
-	for _, scan := range []bool{true, false} {
+	for _, trigger := range []evidence.Trigger{evidence.ByScan, evidence.ByEvent} {
 		f := fixture.New(t)
 		p := start(f, func() { <-t.Context().Done() })
 		f.Write("long", strings.Repeat("x", LongFile))
 		f.Write("edit", "new")
 		f.Do(func() {
 			for range workers() + 1 {
-				p.Read(Job{Path: "long", Size: LongFile, Scan: scan})
+				p.Read(Job{Path: "long", Size: LongFile, Trigger: trigger})
 			}
 			if edit := (Job{Path: "edit"}); p.Delays(edit) {
 				p.ReadEdit(edit)
@@ -81,7 +82,7 @@ func TestSmallFileOvertakesBulkWork(t *testing.T) {
 			}
 		})
 		if res := firstResult(f, p); string(res.Data) != "new" {
-			t.Errorf("scan=%v: got %+v, want the edit", scan, res)
+			t.Errorf("trigger %v: got %+v, want the edit", trigger, res)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/syncproto"
 	"resonate/transfer"
 )
@@ -25,7 +26,7 @@ type worker struct {
 // readBatch reads files of one lane. It stores the results of groups, and returns the others.
 func (w *worker) readBatch(batch []task) (single []Result) {
 	fo := w.pool.folder
-	if batch[0].Scan {
+	if batch[0].Trigger == evidence.ByScan {
 		defer fo.Turn.Last()()
 	}
 	open := fo.Root.Open
@@ -59,7 +60,7 @@ func (w *worker) read(f *beneath.Reader, res *Result) (err error) {
 	res.Begun, res.Open = time.Now().UnixNano(), fo.Root.BusyWritingTo(f)
 	before := fo.Shown.Of(f.Opened()) // if a locked file is made writable again now, the read counts as unstable
 	tracked := p.spans.BeginRead(f, res.Recorded)
-	switch source := fo.Reader(p.loop.Context(), f, res.Scan); {
+	switch source := fo.Reader(p.loop.Context(), f, res.Trigger == evidence.ByScan); {
 	case before.Size <= syncproto.MaxInline:
 		res.Data, err = readShort(f, before.Size)
 		res.Blocks = transfer.BlocksIn(res.Data)

@@ -16,6 +16,7 @@ import (
 	"resonate/index"
 	"resonate/internal/files/samefile"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/evidence"
 )
 
 // A Pair is the old and the new name of a file or directory. It lasts until the change of its old name is published.
@@ -28,9 +29,9 @@ type Pair struct {
 	Route    Route          // see Matcher.SetRoute
 
 	// The caller keeps these for a move.
-	Scan  bool      // a scan has found it, not an event
-	Asked bool      // its locks were requested, and not granted
-	Since time.Time // since when it waits for other changes; zero: it does not
+	Trigger evidence.Trigger
+	Asked   bool      // its locks were requested, and not granted
+	Since   time.Time // since when it waits for other changes; zero: it does not
 }
 
 // A Matcher pairs the paths that inodes have left with those at which they were found. The zero value is empty.

@@ -11,6 +11,7 @@ import (
 	"resonate/internal/files/unit"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/metadata"
 	"resonate/replica/internal/core/safety/hold"
 	"resonate/replica/internal/core/safety/oldfolder"
@@ -52,7 +53,7 @@ type Change struct {
 	Blocks merkle.BlockList // nil: the file was not read
 	Cause  reconcile.Cause
 
-	Scan       bool // a scan has found it, not an event
+	Trigger    evidence.Trigger
 	Judged     bool // the user has approved it, or it is known not to be part of a burst
 	DirUnclear bool // its directory is held as an old copy
 
@@ -207,7 +208,7 @@ func differs(synced *merkle.Entry, have *merkle.Attributes) bool {
 func (r *Rules) afterBackup(c Change, synced *merkle.Entry) oldfolder.Verdict {
 	m := r.Backups.Mismatch
 	// An event of a directory reveals its missing files, perhaps before the first scan does.
-	scan := c.Scan || m.Kind == index.OldState && c.Attrs == nil && !r.Catalog.Scanned()
+	scan := c.Trigger == evidence.ByScan || m.Kind == index.OldState && c.Attrs == nil && !r.Catalog.Scanned()
 	if m.Kind == 0 || c.Cause != reconcile.Edited || !scan && !r.Backups.Restores(synced, c.Attrs, c.Disk) {
 		return oldfolder.Edit
 	}
@@ -255,7 +256,7 @@ func isUnwanted(c Change, rec *catalog.Record) bool {
 	if unwanted := rec.Unwanted(); !unwanted.IsZero() {
 		return unwanted == Fingerprint(c.Attrs)
 	}
-	return c.Scan && c.Disk.Kind == merkle.File && c.Disk.MTime == rec.MTime && c.Disk.Size == rec.Size &&
+	return c.Trigger == evidence.ByScan && c.Disk.Kind == merkle.File && c.Disk.MTime == rec.MTime && c.Disk.Size == rec.Size &&
 		(rec.Inode == 0 || rec.Inode == c.Disk.Inode)
 }
 
