@@ -1,16 +1,8 @@
 package replica
 
-import (
-	"time"
-)
+import "time"
 
 // This file hurries the downloads that a caller waits for, and drops abandoned ones. apply_fetch.go starts them.
-
-// triesToReport is after how many failed fetches, or about five seconds, the status shows a problem.
-const triesToReport = 9
-
-// smallWriters is the number of workers that write files whose bytes came with their announcements.
-const smallWriters = 2
 
 // hurry has the incoming versions at the covered paths fetched first, and from any peer: a caller waits for them.
 func (bl *backlog) hurry(covers func(string) bool) {

@@ -12,7 +12,7 @@ import (
 )
 
 // This file connects package lost to the incoming versions. A content is lost when every member has searched for it in
-// vain (lazy_search.go). If the user accepts that, the last version that can be had replaces it.
+// vain (backlog_search.go). If the user accepts that, the last version that can be had replaces it.
 
 const (
 	causeLost  = "its content is lost: no member has it"
@@ -208,3 +208,6 @@ func (bl *backlog) notePrevious(path string, old, synced *merkle.Entry) {
 		bl.search.previous.known[path] = previous{old, synced.Content}
 	}
 }
+
+// triesToReport is after how many failed fetches, or about five seconds, the status shows a problem.
+const triesToReport = 9

@@ -182,7 +182,10 @@ func (bl *backlog) discardContent(in *incoming) { bl.placer.Discard(&in.content,
 // fetchAbsent queues the synced version of a path that is missing here because it was ignored.
 func (bl *backlog) fetchAbsent(path string) {
 	e := bl.tree.Get(path)
-	if !e.Live() || len(bl.at(path).incoming) > 0 || !bl.wanted(path) || bl.mayLack(path, e) && bl.catalog.LastDisk(path).Kind == 0 && !bl.isShelved(path) {
+	if !e.Live() || len(bl.at(path).incoming) > 0 || !bl.wanted(path) {
+		return
+	}
+	if bl.mayLack(path, e) && bl.catalog.LastDisk(path).Kind == 0 && !bl.isShelved(path) {
 		return
 	}
 	if bl.isStranded(path) { // it moves with its directory, or is tried again when that is back
@@ -192,7 +195,7 @@ func (bl *backlog) fetchAbsent(path string) {
 	bl.enqueue(bl.syncedVersion(path))
 }
 
-// fetchMarked is fetchAbsent for the paths that earlier stages have marked.
+// fetchMarked is fetchAbsent for the paths that other parts have marked.
 func (bl *backlog) fetchMarked() {
 	for _, path := range bl.paths.sorted(mustFetch) {
 		bl.paths.unmark(path, mustFetch)

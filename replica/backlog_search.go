@@ -14,7 +14,7 @@ import (
 // a rename. The receiver then searches for the content by its hash: in its own folder and history, and then in those of
 // its peers. It gives the version up when every member that can have the content has answered that it has not. A revert
 // searches likewise: it may just have moved the only copy to the history, under another name. For any other version
-// the search begins just before it is reported, and only the user gives it up (receive_lost.go).
+// the search begins just before it is reported, and only the user gives it up (backlog_lost.go).
 
 // searchState is the loop's state of these searches.
 type searchState struct {

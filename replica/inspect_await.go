@@ -28,7 +28,7 @@ const (
 	stageFound     stage = iota + 1 // the loop knows of it, by an event, the first scan, or a scan for lost events
 	stageRead                       // its content is read
 	stagePublished                  // it is in the tree, or held
-	stageDelivered                  // it is not held, and peers have it (api_wait.go)
+	stageDelivered                  // it is not held, and peers have it (inspect_wait.go)
 )
 
 // A waiter waits until the changes at some paths have reached a stage.

@@ -14,7 +14,7 @@ import (
 	"resonate/replica/internal/core/safety/reread"
 )
 
-// This file has the last stage of a wait (api_await.go): peers have the changes, and confirm that this
+// This file has the last stage of a wait (inspect_await.go): peers have the changes, and confirm that this
 // node has theirs.
 
 // deliveryInterval is how often an idle loop checks for a waiter whether they have.

@@ -10,9 +10,9 @@ import (
 )
 
 // An operation on names needs the newest entry, and not its content. So the mount takes a version that is still being
-// transferred: the entry goes into the tree, and the file is then one that is not downloaded (lazy.go), on any node.
-// Its download goes on as that of a synced version that the disk lacks, also after a restart. An older version stays in
-// the plain folder meanwhile, with a record that is catalog.Behind.
+// transferred: the entry goes into the tree, and the file is then one that is not downloaded (lazy_elsewhere.go), on
+// any node. Its download goes on as that of a synced version that the disk lacks, also after a restart. An older
+// version stays in the plain folder meanwhile, with a record that is catalog.Behind.
 
 // takeEntryAfter is how long a version has to be on its way before its entry is taken. Most arrive sooner.
 const takeEntryAfter = 250 * time.Millisecond

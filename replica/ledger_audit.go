@@ -7,7 +7,7 @@ import (
 	"resonate/replica/internal/core/state/auditlog"
 )
 
-// This file adds what the stages have done to the audit log and the events.
+// This file adds what the parts have done to the audit log and the events.
 
 // emitHeld sends the event for a change that is held by itself, not as part of a burst.
 func (ld *ledger) emitHeld(path string) {

@@ -15,7 +15,8 @@ func (ld *ledger) anyNameChanges(path string) bool {
 		return false
 	}
 	for q := range ld.links.Synced[e.Link] {
-		if other := ld.tree.Get(q); other.Live() && other.Link == e.Link && (ld.at(q).is(unpublished) || len(ld.at(q).incoming) > 0) && ld.at(q).held == nil {
+		other, p := ld.tree.Get(q), ld.at(q)
+		if other.Live() && other.Link == e.Link && (p.is(unpublished) || len(p.incoming) > 0) && p.held == nil {
 			return true
 		}
 	}

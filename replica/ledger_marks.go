@@ -7,7 +7,8 @@ import (
 	"resonate/replica/internal/core/disk/evidence"
 )
 
-// A stage that has work for another one leaves a mark at the path. The turn hands the marked paths to their stages.
+// A part that has work for a higher one, or for later, leaves a mark at the path. The turn hands the marked paths to
+// their parts.
 
 // markForScan has a path scanned as if an event had reported it. Until then, no version is put over it.
 func (ld *ledger) markForScan(path string) {

@@ -10,6 +10,8 @@ import (
 	"resonate/replica/internal/core/safety/hold"
 )
 
+// This file has what needs nothing but the path table.
+
 // foundGone reports whether the deletion of a path was found and is not published yet.
 func (t *pathTable) foundGone(path string) bool {
 	c := t.at(path).change

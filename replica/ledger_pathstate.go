@@ -52,7 +52,7 @@ const (
 	partlyRefused                  // this disk cannot store all of it
 	badRules                       // it is a rule file that cannot be used
 
-	// Marks that later stages leave for the scan.
+	// Marks that other parts leave for the scan.
 	mustScan // it may differ from its record
 
 	// Reading and hashing.

@@ -10,6 +10,8 @@ import (
 	"resonate/transfer"
 )
 
+// This file changes the records: what this node last saw or left on disk at a path.
+
 // setDisk records the state of a path on disk. A scan that finds this state finds no change.
 func (ld *ledger) setDisk(path string, d index.Disk, blocks merkle.BlockList) {
 	rec := ld.catalog.EnsureRecord(path)

@@ -11,8 +11,8 @@ import (
 	"resonate/replica/internal/core/safety/triage"
 )
 
-// Only these two functions convert between the state of a path and its stored form, for the index and the intents. What
-// they leave out, the next start gets from its scan and from the peers.
+// Only loadPath and savePath convert between the state of a path and its stored form, for the index and the intents.
+// What they leave out, the next start gets from its scan and from the peers.
 
 // loadPath restores the saved state of a path.
 func (ld *ledger) loadPath(path string, from index.Record) {

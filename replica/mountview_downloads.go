@@ -7,6 +7,8 @@ import (
 	"resonate/replica/internal/core/disk/inuse"
 )
 
+// This file tells the mount of the files that are not downloaded, and asks it which files are open.
+
 // A Cache is a mount that hides downloads and evictions from programs: see fusefs.Cache. The loop calls it.
 type Cache interface {
 	Download(path string) (done func(placed bool))

@@ -2,6 +2,8 @@ package replica
 
 import "slices"
 
+// This file makes a version wait while a new node may have the same file: see approvals_adopt.go.
+
 // leader returns the announcer of a version whose equal this node may have without knowing it yet, or nil.
 func (pl *planner) leader(in *incoming) *peer {
 	dir := in.path

@@ -12,7 +12,7 @@ import (
 // This file has what notes are used for, besides repeating a move.
 
 // noteMoveInParts leaves a note of a move that is not published as one operation. That of a file is needed only to take
-// it back: see lock_undo.go.
+// it back: see publish_undo.go.
 func (pb *publisher) noteMoveInParts(from, to string) {
 	needed := pb.tree.Get(from).IsDir() || pb.locks != nil && pb.sharesLocks()
 	if needed && pb.o.Mode != Receive && pb.leavesNote(from, to) {

@@ -13,7 +13,7 @@ import (
 
 // This node does not publish a change while another node holds an explicit lock on its path. It sets an edit aside as a
 // conflict copy, and puts the synced version back. It undoes a deletion, a change of metadata, or a rename
-// (lock_undo.go). A new path is in nobody's way, so it stays and waits until the lock ends. If it has the locked
+// (publish_undo.go). A new path is in nobody's way, so it stays and waits until the lock ends. If it has the locked
 // content, as in a copy of the folder, it changes nothing, and needs no lock.
 //
 // One exception: the change may have overwritten a version that the holder still waits for, and that cannot be put

@@ -6,6 +6,8 @@ import (
 	"resonate/replica/internal/core/disk/evidence"
 )
 
+// This file finds the saves that have not seen the synced version, and so must not simply replace it.
+
 // unseenHere reports whether a change was made without knowledge of the synced version of its path.
 func (pb *publisher) unseenHere(c *change) bool {
 	synced := pb.tree.Get(c.path)

@@ -9,6 +9,8 @@ import (
 	"resonate/syncproto"
 )
 
+// This file takes the peers' announcements into the queues, and acknowledges the versions that have been handled.
+
 func (rc *receiver) handleAnnouncements(p *peer, m *syncproto.Announcements) error {
 	for i := range m.List {
 		a := &m.List[i]
@@ -80,5 +82,6 @@ func (rc *receiver) lacksSynced(in *incoming) bool {
 	if !in.theirs.Live() {
 		return synced.Live()
 	}
-	return !merkle.SameEntry(synced, in.theirs) || rc.catalog.CurrentDisk(in.path).Kind == 0 && !rc.mayLack(in.path, synced) && !rc.applier.ignoresIncoming(in)
+	return !merkle.SameEntry(synced, in.theirs) ||
+		rc.catalog.CurrentDisk(in.path).Kind == 0 && !rc.mayLack(in.path, synced) && !rc.applier.ignoresIncoming(in)
 }

@@ -18,7 +18,7 @@ import (
 	"resonate/syncproto"
 )
 
-// The changes that a command makes under its lock are published as one batch (api_batch.go). A peer fetches the
+// The changes that a command makes under its lock are published as one batch (replica_batch.go). A peer fetches the
 // whole batch first, and then puts all of it in place in one turn of the loop. It logs the intents beforehand, so that
 // after a kill it finishes the batch by itself at its next start.
 

@@ -14,6 +14,8 @@ import (
 	"resonate/transfer"
 )
 
+// This file queues a peer's bundle with its directory, and writes it with a group. backlog_bundle.go describes bundles.
+
 // bundleOf returns the files that an announcement has with it, nil if there are none.
 func bundleOf(p *peer, a *syncproto.Announcement) (*inBundle, error) {
 	if len(a.Files) == 0 {

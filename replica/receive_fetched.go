@@ -13,6 +13,8 @@ import (
 	"resonate/syncproto"
 )
 
+// This file continues with a version when its fetch or search has ended, and prefetches the files that peers offer.
+
 // collectFetched takes the results of the fetches and searches that have ended.
 func (rc *receiver) collectFetched(now time.Time) {
 	for res := range rc.backlog.fetcher.Results() {

@@ -17,8 +17,8 @@ import (
 // Bulk work is applied in groups. A worker writes the contents of a group, its intents are logged in one write, it
 // has one flush, and the loop commits it in one turn. A version that meets any difficulty continues alone.
 //
-// The directories of a group are either in place (apply_group_inplace.go), or the top one is new and is staged
-// (apply_group_newdir.go): written as a temporary directory, and renamed as a whole.
+// The directories of a group are either in place (receive_group_inplace.go), or the top one is new and is staged
+// (receive_group_newdir.go): written as a temporary directory, and renamed as a whole.
 const (
 	maxStaged      = 1000                   // entries
 	maxStagedBytes = 4 << 20                // half of what a near peer sends before it waits

@@ -8,6 +8,8 @@ import (
 	"resonate/syncproto"
 )
 
+// This file connects package inquiry to the incoming versions: a node that cannot merge a conflict asks its authors.
+
 // maxBeforeQuery is the length of the queue to a peer above which merge queries and their answers are dropped. The
 // asker would give up before they arrive.
 const maxBeforeQuery = 1 << 16

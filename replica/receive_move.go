@@ -12,7 +12,8 @@ import (
 
 // mayApplyWhole reports whether no hold, ignore rule or command sets a part of an operation apart.
 func (rc *receiver) mayApplyWhole(op *treeOp) bool {
-	return rc.allows(applyTreeOp, op.tops()...) && !rc.scanner.ignoresPart(op.from, op.to, true) && (op.to == "" || !rc.scanner.exposesIgnored(op.from, op.to))
+	return rc.allows(applyTreeOp, op.tops()...) && !rc.scanner.ignoresPart(op.from, op.to, true) &&
+		(op.to == "" || !rc.scanner.exposesIgnored(op.from, op.to))
 }
 
 var (

@@ -17,6 +17,8 @@ import (
 	"resonate/syncproto"
 )
 
+// This file connects package moves to the replica: it follows the peers' renames.
+
 // handleMove queues a peer's message of a move, as an exact note.
 func (rc *receiver) handleMove(p *peer, m *syncproto.Move) error {
 	if err := errors.Join(folder.Allowed(m.From), folder.Allowed(m.To)); err != nil {

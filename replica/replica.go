@@ -1,56 +1,26 @@
 // Package replica keeps one folder in sync with its peers: it scans, publishes and applies. It gathers the facts of a
-// path (facts.go), reconcile.Next decides on a step, and the replica carries it out: publish_flush.go for local
-// changes, receive_advance.go for peers' versions.
+// path, reconcile.Next decides on a step, and the replica carries it out.
 //
-// One goroutine, the loop, owns all that is known of the folder: the tree, a record for each path, and a pathState for
-// each path at which something is under way. It alone changes the folder's files. Hashing, fetching and writing the
-// index run beside it, and hand their results back as functions that the loop runs.
+// One goroutine, the loop, owns all that is known of the folder, and it alone changes the folder's files. Hashing,
+// fetching and writing the index run beside it, and hand their results back as functions that the loop runs.
 //
-// The loop is package internal/core/state/loop, and the tree and the records are package internal/core/state/catalog.
-// Features that need little else have packages beside these, which never import this one. Each declares an interface
-// Host for what it needs, and a small type here implements that, such as readOnlyHost. A new feature gets such a
-// package too.
+// A Replica consists of eleven parts. Each is an unexported type that points only to the parts below it, and whose
+// comment says what it owns and may change. The name of a file begins with its part. From the top down:
 //
-// The files are named by stage:
+//	inspector   status, why, wait and export
+//	lazyFiles   what the mount does with files that are not downloaded
+//	receiver    the steps of incoming versions; groups, batches and moves
+//	publisher   the steps of local changes; their locks, moves and rebases
+//	approvals   which changes are held
+//	planner     the next step of a path, and its obstacle
+//	applier     one plan on disk
+//	scanner     events, walks, reads and ignore rules
+//	mountView   what the mount is notified of, and waits for
+//	backlog     the queues of incoming versions, and the work that is left
+//	ledger      the tree, the records, the path table and the problems
 //
-//	replica*, turn   the loop
-//	path*, marks, change, facts, presence, problems, audit, state   what all stages know, report and save
-//	scan*      find what has changed on disk
-//	publish*   make those changes versions, and announce them
-//	receive*   queue the peers' versions, and fetch their contents
-//	apply*     put those in place
-//	recover*   after a crash, a failed write or a restored backup
-//	lock*      the cluster's locks; mount*: those of the mount
-//	lazy*      files on demand; selection: only some directories
-//	api*       what users and scripts ask for
-//
-// Each of these rules has one place:
-//
-//   - How a version is made, with its stamp, its gaps and its way into the tree: publish_version.go.
-//   - Which changes are published together, such as a rename over a file: publish_set.go. Their order:
-//     publish_order.go. Those of a command under a lock: api_batch.go. A peer applies them as one:
-//     receive_batch.go.
-//   - A move or a recursive deletion as one message: publish_move.go, publish_remove.go. When a move is published:
-//     publish_movewait.go. A file that is saved too: publish_editedmove.go. Whether it was a rename: package
-//     renames, which scan_moves.go informs and publish_match.go asks. A missing directory: scan_gonedirs.go.
-//   - A new directory as a whole: scan_newdir.go, publish_newdir.go, apply_group_newdir.go; the rest of a large one:
-//     receive_further.go. Many changes with one flush: apply_group.go. What forbids such a shortcut: shortcuts.go.
-//   - How an edit is read ahead of bulk work: package reader. A small edit of a large file: apply_patch.go.
-//   - A new node that has the same files adopts the peer's versions: receive_adopt.go.
-//   - What is recorded of a file that was put in place: apply_put.go. When a directory gets its mtime:
-//     apply_dirtime.go.
-//   - The journals of a replaced database: apply_journal.go. A file that is in use, or only in a cloud: inuse.go.
-//     Its waiting version: receive_waiting.go. A save that has not seen a version, or a rename: editors.go.
-//   - Shelved entries whose directory is renamed or deleted: publish_shelved.go. A local change in an unselected
-//     directory: unselected.go.
-//   - Where a content comes from: package fetcher. When it is lost, and what replaces it: receive_lost.go.
-//   - When a lazy node takes a version into its tree: receive_supply.go; or shows the previous one: lazy_previous.go.
-//   - When an arriving file becomes one that is not downloaded: mount_arriving.go; or is read in parts:
-//     lazy_partial.go. Which earlier changes a peer must hear of first: mount_expected.go.
-//   - Whether the locks let something be published: lock_admit.go. How a local file becomes a conflict copy outside
-//     of a swap: apply_aside.go.
-//   - The renames of a lock's holder: lock_own.go. When somebody else's rename is undone: lock_undo.go.
-//   - How a caller waits for the changes so far: api_await.go; on a peer's behalf: api_wait_peers.go.
+// Features that need little else have packages below internal, which never import this one. docs/architecture.md shows
+// the way of a change through the parts.
 package replica
 
 import (
@@ -171,3 +141,6 @@ func (r *Replica) watch() error {
 	})
 	return nil
 }
+
+// smallWriters is the number of workers that write files whose bytes came with their announcements.
+const smallWriters = 2

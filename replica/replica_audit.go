@@ -10,7 +10,7 @@ import (
 	"resonate/replica/internal/core/state/auditlog"
 )
 
-// This file connects package auditlog to the replica: it makes records of operations, conflicts and peers' versions.
+// This file connects package auditlog to the replica. ledger_audit.go makes the records.
 
 // Events implements control.Daemon.
 func (r *Replica) Events(ctx context.Context, report func(control.Event) error) error {

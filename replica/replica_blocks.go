@@ -11,7 +11,7 @@ import (
 	"resonate/syncproto"
 )
 
-// A blocksHost is a replica as package blockserver needs it. Its method Search is in lazy_search.go.
+// A blocksHost is a replica as package blockserver needs it.
 type blocksHost struct{ r *Replica }
 
 func (h blocksHost) MayUndo(path string) bool { return h.r.rollback.Covers(path) }

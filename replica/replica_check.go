@@ -66,7 +66,8 @@ func (h checkHost) RepairContent(it check.Item) (done string, mended bool) {
 	}
 	attrs := it.Entry.Attributes
 	attrs.Content = it.Content.Root()
-	r.approvals.holdChange(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, trigger: evidence.ByScan}, hold.Hold{Reason: index.HeldDamaged})
+	r.approvals.holdChange(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, trigger: evidence.ByScan},
+		hold.Hold{Reason: index.HeldDamaged})
 	rec.Distrust()
 	r.markChanged(it.Path)
 	r.backlog.reinstate(it.Path)

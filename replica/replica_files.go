@@ -86,7 +86,7 @@ func (r *Replica) OpenAgreed(ctx context.Context, path string) (*control.OpenFil
 	return r.files.Open(ctx, path)
 }
 
-// A fileHost is a replica as package fileapi needs it. Its method Apply is in apply_upload.go.
+// A fileHost is a replica as package fileapi needs it. Its method Apply is in replica_upload.go.
 type fileHost struct{ r *Replica }
 
 func (h fileHost) Author() (reconcile.Author, error) {

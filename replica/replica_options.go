@@ -87,7 +87,7 @@ func (m *Mode) UnmarshalText(text []byte) error {
 const (
 	Both    Mode = iota
 	Send         // local changes are published; peers' changes are not applied
-	Receive      // peers' changes are applied; local ones are held (publish_held.go)
+	Receive      // peers' changes are applied; local ones are held (approvals_receiveonly.go)
 )
 
 var modes = []string{"both", "send", "receive"}

@@ -5,8 +5,8 @@ import (
 	"resonate/replica/internal/lock/documents"
 )
 
-// This file keeps the explicit locks of this node's users with their documents. It reports the renames that a lock has
-// to follow, and publishes them when it has. It lets the holder's versions win over those made without the lock.
+// This file takes the explicit locks of this node's users. scan_locks.go reports the renames that a lock has to follow,
+// and backlog_documents.go lets the holder's versions win over those made without the lock.
 
 // An OwnLock is an explicit lock that a user of this node holds on a path or a directory.
 type OwnLock = documents.Lock

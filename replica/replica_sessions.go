@@ -23,7 +23,7 @@ import (
 	"resonate/syncproto"
 )
 
-// This file connects packages session, blockserver and inquiry to the replica.
+// This file connects package session to the replica.
 
 // A Link is an open session with another node: one control stream, and as many block streams as either side opens for
 // its own fetching. *sshconn.Session is one; tests use pipes.
@@ -256,7 +256,8 @@ func (h sessionHost) CaughtUp() {
 	if !r.lineage.Merged() && r.sessions.HasAllOfMembers() {
 		r.lineage.Merge()
 	}
-	if r.lineage.Saved() != nil && r.reread.Len(reread.Boot) == 0 && !r.backlog.busy(scanning|unsent|arriving) && r.lineage.Settle(r.sessions.HasAllOfMembers(), r.catalog.Horizon()) {
+	if r.lineage.Saved() != nil && r.reread.Len(reread.Boot) == 0 && !r.backlog.busy(scanning|unsent|arriving) &&
+		r.lineage.Settle(r.sessions.HasAllOfMembers(), r.catalog.Horizon()) {
 		r.catalog.CommitLater()
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"resonate/syncproto"
 )
 
-// turn ends each round of the loop. Its stages follow the way of a change, so that one turn takes it as far as
+// turn ends each round of the loop. Its calls follow the way of a change, so that one turn takes it as far as
 // possible: local changes are published before peers' versions are applied, and peers are notified after both.
 func (r *Replica) turn(now time.Time) {
 	r.receiver.collectFetched(now)
@@ -45,7 +45,7 @@ func (r *Replica) turn(now time.Time) {
 	r.passOnFindings()
 }
 
-// passOnFindings hands what the scan has recorded to the later stages. The loop also calls it after each event and each
+// passOnFindings hands what the scan has recorded to the higher parts. The loop also calls it after each event and each
 // posted function, so no caller sees a change that is about to be held.
 func (r *Replica) passOnFindings() {
 	r.approvals.triageFound()

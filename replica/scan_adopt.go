@@ -2,6 +2,8 @@ package replica
 
 import "time"
 
+// This file reads the directories of a new node in the order in which a peer announces them: see approvals_adopt.go.
+
 // firstPeerTime is how long after its start a node expects its first session.
 const firstPeerTime = time.Second
 

@@ -10,7 +10,7 @@ import (
 	"resonate/watcher"
 )
 
-// This file gathers the evidence on whether a file has changed, and keeps the ctimes in the records true.
+// This file gathers the evidence on whether a file has changed.
 
 // verdict compares a stat with what was recorded or found earlier. e has what the caller knows of the file.
 func (sc *scanner) verdict(was index.Disk, now beneath.Info, e evidence.Evidence) evidence.Verdict {

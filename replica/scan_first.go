@@ -13,7 +13,8 @@ func (sc *scanner) noteEarly(c *change) {
 	}
 	replaces := c.attrs == nil || sc.isDestructive(c) || !sc.tree.Get(c.path).Live() && firstscan.Overrides(c.path)
 	// An event of a directory reveals its missing files, and a peer's version a changed one, before the scan does.
-	beforeStart := c.trigger == evidence.ByScan || c.attrs != nil && sc.predatesStart(c.disk.CTime) || !sc.catalog.Scanned() && (c.attrs == nil || sc.unclean)
+	beforeStart := c.trigger == evidence.ByScan || c.attrs != nil && sc.predatesStart(c.disk.CTime) ||
+		!sc.catalog.Scanned() && (c.attrs == nil || sc.unclean)
 	if c.early = c.early || replaces && (beforeStart || sc.review.MayHoldUnit(c.path)); c.early {
 		sc.review.NoteChange(c.path)
 	}

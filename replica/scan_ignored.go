@@ -1,12 +1,10 @@
 package replica
 
 import (
-	"cmp"
 	"errors"
 
 	"resonate/beneath"
 	"resonate/folder"
-	"resonate/ignore"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/evidence"
@@ -94,14 +92,6 @@ func (sc *scanner) missingIgnored(path string) bool {
 	return false
 }
 
-// noteLeftShrank notes that path is gone. If its directory was left behind, that may be removable now.
-func (sc *scanner) noteLeftShrank(path string) {
-	if dir := dirOf(path); sc.at(dir).is(leftBehind) {
-		sc.paths.mark(dir, deletePending)
-		sc.loop.WakeIn(0)
-	}
-}
-
 // endIgnored records that a path is no longer ignored. It returns true if a newer version is about to replace it.
 func (sc *scanner) endIgnored(path string, info beneath.Info) bool {
 	rec := sc.catalog.Record(path)
@@ -171,44 +161,4 @@ func (sc *scanner) ignoresPart(from, to string, byPeer bool) bool {
 func (sc *scanner) exposesIgnored(from, to string) bool {
 	defer sc.rules.Forget(to)
 	return sc.rules.Exposes(from, to, sc.isLive)
-}
-
-// retryLeftBehind retries the deletion of the directories that were left behind: their contents may be gone.
-func (sc *scanner) retryLeftBehind() {
-	for dir := range sc.paths.with(leftBehind) {
-		if sc.catalog.Record(dir) == nil || sc.catalog.CurrentDisk(dir).Kind != merkle.Dir || sc.tree.Get(dir).Live() {
-			sc.endLeft(dir)
-			continue
-		}
-		sc.paths.mark(dir, deletePending)
-	}
-}
-
-// endLeft notes that a directory that was left behind is gone or live again. Its rule file is no longer ignored.
-func (sc *scanner) endLeft(dir string) {
-	if !sc.at(dir).is(leftBehind) {
-		return
-	}
-	sc.paths.unmark(dir, leftBehind)
-	sc.problem(dir, "", "")
-	sc.markForComparison(merkle.Join(dir, ignore.Name))
-}
-
-// leaveToOthers is called for a directory that is gone from the disk. That is no deletion if it stands for more.
-func (sc *scanner) leaveToOthers(dir string) {
-	if sc.catalog.LastDisk(dir).Kind == merkle.Dir && sc.catalog.StandsForMore(dir) {
-		sc.dropDisk(dir)
-	}
-}
-
-func (sc *scanner) hasClash(path string) bool {
-	return sc.at(path).is(troubled) && sc.problems.Of(clashOwner, path) != nil
-}
-
-// reviewClash clears a reported clash that has ended, and scans what that has kept from being sent.
-func (sc *scanner) reviewClash(path string) {
-	if sc.hasClash(path) && !sc.catalog.StillClashes(path) {
-		sc.problems.Clear(clashOwner, path)
-		sc.watcher.Recheck(cmp.Or(dirOf(path), "."))
-	}
 }

@@ -10,7 +10,7 @@ import (
 	"resonate/watcher"
 )
 
-// This file publishes and applies hard links: see package hardlinks.
+// This file finds the other names of a changed file: see package hardlinks.
 
 // joinLinks gives the changes of a file with several names their shared ID, and adds the same change for the other
 // names. One pass over all records per turn finds the names that are not known yet.

@@ -8,6 +8,8 @@ import (
 	"resonate/merkle"
 )
 
+// This file finds the renames that a user's lock has to follow.
+
 // followLocks is called with each path that is found. It reports a rename that takes a lock along. If the old name is
 // in use again, as after an editor's save, the lock stays there.
 func (sc *scanner) followLocks(path string, info beneath.Info) {

@@ -176,7 +176,8 @@ func (sc *scanner) finishedSubtrees(yield func(*subtree) bool) {
 // outruns reports whether files that are read now would only wait in memory: for locks, or for a near peer that is
 // still being sent earlier ones. It waits only for those that have answered lately.
 func (sc *scanner) outruns(now time.Time) bool {
-	if sc.paths.count(changedHere) >= maxStaged/2 && (sc.permits.LastState() == reconcile.LocksSoon || now.Sub(sc.permits.LastAsked()) < session.AckTime) {
+	if sc.paths.count(changedHere) >= maxStaged/2 &&
+		(sc.permits.LastState() == reconcile.LocksSoon || now.Sub(sc.permits.LastAsked()) < session.AckTime) {
 		sc.loop.WakeIn(session.AckTime)
 		return true
 	}

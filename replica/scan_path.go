@@ -80,7 +80,7 @@ func (sc *scanner) observe(b watcher.Batch) {
 	}
 }
 
-// scanMarked scans the paths that later stages have marked.
+// scanMarked scans the paths that other parts have marked.
 func (sc *scanner) scanMarked() {
 	for _, path := range sc.paths.sorted(mustScan) {
 		trigger := sc.at(path).trigger

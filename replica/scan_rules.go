@@ -12,6 +12,8 @@ import (
 	"resonate/merkle"
 )
 
+// This file reads the ignore rules again when they may have changed, and follows the mounts in the folder.
+
 // refreshRules rereads the rule files of a directory. If one may be half saved, it delays its publishing and returns
 // true.
 func (sc *scanner) refreshRules(dir string) (unsettled bool) {

@@ -59,7 +59,7 @@ type Evidence struct {
 	XattrsSince int64 // earlier records were made without reading extended attributes
 }
 
-// Compare is the one answer to "has this file changed?". rec is a record, or what was found for a change that is not
+// Compare tells a scan whether a file has changed. rec is a record, or what was found for a change that is not
 // recorded yet. The size and mtime of a directory do not count.
 func Compare(rec index.Disk, now beneath.Info, e Evidence) Verdict {
 	otherMode := rec.Mode != now.Mode && rec.Kind != merkle.Symlink

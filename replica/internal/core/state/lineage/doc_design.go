@@ -44,8 +44,8 @@ package lineage
 //     If the disk has no file there, the save gets its name back only if the directory has not changed since the last
 //     commit. Otherwise a user may have deleted the file, and the save becomes a conflict copy.
 //   - Debris is a file that is empty or all zeros, and not newer than the real version. If the real version is the
-//     synced one, it is fetched again (recover_damage.go). Otherwise the debris is published with a flag that makes it
-//     lose against the real version on every node.
+//     synced one, it is fetched again (approvals_damage.go). Otherwise the debris is published with a flag that makes
+//     it lose against the real version on every node.
 
 // Other faults
 //
@@ -54,7 +54,7 @@ package lineage
 // file on its disk, with a gap, and reports the loss.
 //
 // Failed write: after a failed sync, all files written since the last good sync are read back, bypassing the cache
-// (recover_damage.go). A file that differs is restored, not published. Until then the node does not report "in
+// (approvals_damage.go). A file that differs is restored, not published. Until then the node does not report "in
 // sync".
 //
 // Damaged index: every value has a checksum. Unreadable values are dropped, and a scan finds their paths again. An

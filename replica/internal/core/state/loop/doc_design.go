@@ -7,7 +7,7 @@ package loop
 //
 // The loop owns the tree, the records, the queues and the peers, so no mutex guards them. The workers are:
 //
-//   - Hashers (scan_path.go): one for each processor, and at least two, for files that events report. As many again
+//   - Hashers (scan_read.go): one for each processor, and at least two, for files that events report. As many again
 //     read the files that scans find, so that an edit does not wait behind a scan. One large file at a time is read on
 //     all processors (merkle.SplitAt). One more hasher reads small edits while the others are busy.
 //   - One scan at a time (scan_walk.go). On Linux, scans and their hashers have the lowest I/O priority
@@ -18,8 +18,8 @@ package loop
 //     sent with announcements. Also four fetchers, or twelve if a round trip takes 20 ms or more. The fetchers of all
 //     peers share the state of a large file under its own mutex.
 //   - Two writers of content that needs no fetch: empty files, and bytes that came with an announcement.
-//   - One writer for each new directory, of which two write at a time (apply_staged.go), and one for each patch
-//     (apply_patch.go).
+//   - One writer for each new directory, of which two write at a time (receive_group.go), and one for each patch
+//     (receive_patch.go).
 //   - Up to 64 text merges, of 8 MiB in total (publish_rebase.go), and one worker that stores merge bases (package
 //     mergebase).
 //
@@ -33,7 +33,7 @@ package loop
 // deletion waits for the end of the scan, because it may be half of a move.
 //
 // When a replica becomes idle after much work, it compacts its records, unmaps the index and returns free memory to the
-// system (freememory.go).
+// system (replica_memory.go).
 //
 // node.Node.Run starts the replica, the mesh and the lock service. The daemon adds the control server, the mount and
 // the rest (cmd/resonate/internal/server). When one part exits, it stops the others.
