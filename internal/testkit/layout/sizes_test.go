@@ -1,0 +1,55 @@
+package layout
+
+import (
+	"go/ast"
+	"go/types"
+	"strings"
+	"testing"
+)
+
+// manyMethods is the number of methods above which a type must be listed.
+const manyMethods = 110
+
+// largeTypes has those types, with their numbers of methods. Before you raise one, consider a type for the new work.
+var largeTypes = map[string]int{
+	"internal/store.Store": 191,
+	"locking/desk.Desk":    183,
+	"fusefs.node":          175,
+	"node.Node":            173,
+	"replica/internal/core/peers/session.Manager": 169,
+	"replica.scanner":                      160,
+	"replica.applier":                      147,
+	"folder.Folder":                        140,
+	"replica.publisher":                    135,
+	"cmd/resonate/internal/manage.Manager": 131,
+	"replica.receiver":                     131,
+	"beneath.Root":                         119,
+}
+
+func TestLargeTypesAreListed(t *testing.T) {
+	methods := make(map[string]map[string]bool) // one that several systems define counts once
+	for _, s := range sources(t) {
+		if layerOf(s.pkg) == len(layers)-1 { // not in the program
+			continue
+		}
+		for _, decl := range s.file.Decls {
+			if d, ok := decl.(*ast.FuncDecl); ok && d.Recv != nil {
+				name := s.pkg + "." + strings.TrimPrefix(types.ExprString(d.Recv.List[0].Type), "*")
+				if methods[name] == nil {
+					methods[name] = make(map[string]bool)
+				}
+				methods[name][d.Name.Name] = true
+			}
+		}
+	}
+	for name, has := range methods {
+		if got := len(has); got > manyMethods && got != largeTypes[name] {
+			t.Errorf("%s has %d methods, and is listed with %d: split it, or change its line in largeTypes", name, got, largeTypes[name])
+		}
+	}
+	for name := range largeTypes {
+		if len(methods[name]) <= manyMethods {
+			t.Errorf("%s has at most %d methods: remove it from largeTypes", name, manyMethods)
+		}
+	}
+}
