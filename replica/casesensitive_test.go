@@ -4,45 +4,14 @@ package replica
 
 import (
 	"maps"
-	"os"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"resonate/merkle"
-	"resonate/reconcile"
 	"resonate/syncproto"
 )
 
 // These tests are of shortcuts that are off on a disk that ignores case, as under Windows and macOS.
-
-// TestKilledWhenADeletionWasTold has a user bring the same files back before the next start. They are new then.
-func TestKilledWhenADeletionWasTold(t *testing.T) {
-	t.Parallel()
-	tr := newDirectory(100)
-	a, b := newNode(t, "a", tr), startNode(t, "b", nil)
-	a.o.Burst = reconcile.Burst{}
-	a.start()
-	connect(a, b)
-	sameFolders(t, a, b)
-	told := a.once("publish.pruned", func() {
-		for b.entry("d").Live() && t.Context().Err() == nil {
-			time.Sleep(time.Millisecond)
-		}
-		a.dead.Store(true)
-	})
-	outside := t.TempDir() + "/d"
-	if err := os.Rename(a.path("d"), outside); err != nil {
-		t.Fatal(err)
-	}
-	until(t, "the peer has deleted it", func() bool { return told() && a.dead.Load() })
-	a.kill()
-	if err := os.Rename(outside, a.path("d")); err != nil {
-		t.Fatal(err)
-	}
-	a.start()
-	holds(t, tr, a, b)
-}
 
 // TestFurtherBundleIsOvertaken has something happen to one file while a worker writes its bundle.
 func TestFurtherBundleIsOvertaken(t *testing.T) {

@@ -68,7 +68,6 @@ func (pb *publisher) flush(now time.Time) {
 			c.judged = true
 		}
 		pb.guard.Passed(pathsOf(counted), now)
-		pb.pruneDirs()
 	}
 	pb.publishChanges(verdict, nil)
 }

@@ -10,12 +10,17 @@ import (
 
 // enqueueDeletions queues a deletion for each path of a peer's recursive deletion.
 func (rc *receiver) enqueueDeletions(p *peer, op *treeOp) {
-	doomed := livePaths(rc.tree, op.from)
+	doomed := []string{op.from}
+	for path, e := range rc.tree.All(op.from) {
+		if e.Live() {
+			doomed = append(doomed, path)
+		}
+	}
 	shared := []ack{{to: p, seq: op.seq, left: new(len(doomed))}}
-	for _, d := range doomed {
-		e := operation{ld: rc.ledger, by: op.by}.deletion(d.synced)
-		p.NoteVersion(d.path, e)
-		rc.backlog.enqueue(&incoming{path: d.path, theirs: e, from: []*peer{p}, acks: shared})
+	for _, path := range doomed {
+		e := operation{ld: rc.ledger, by: op.by}.deletion(rc.tree.Get(path))
+		p.NoteVersion(path, e)
+		rc.backlog.enqueue(&incoming{path: path, theirs: e, from: []*peer{p}, acks: shared})
 	}
 }
 

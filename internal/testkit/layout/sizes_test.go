@@ -20,7 +20,7 @@ var largeTypes = map[string]int{
 	"replica.scanner":                      160,
 	"replica.applier":                      147,
 	"folder.Folder":                        140,
-	"replica.publisher":                    135,
+	"replica.publisher":                    130,
 	"cmd/resonate/internal/manage.Manager": 131,
 	"replica.receiver":                     131,
 	"beneath.Root":                         119,

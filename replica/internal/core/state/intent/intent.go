@@ -108,11 +108,6 @@ func AnnouncedMove(from, to string, e *merkle.Entry, disk index.Disk) index.Inte
 	return index.Intent{Path: to, From: from, Entry: e, Disk: disk, LetOut: true}
 }
 
-// AnnouncedRemoval says that a user's deletion of a directory, with all below it, is about to be announced.
-func AnnouncedRemoval(path string, tombstone *merkle.Entry, disk index.Disk) index.Intent {
-	return index.Intent{Path: path, Entry: tombstone, Disk: disk, LetOut: true}
-}
-
 // Record holds a change that the index does not have yet.
 func Record(c index.Change) index.Intent {
 	if c.Record == nil {

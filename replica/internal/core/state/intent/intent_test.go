@@ -50,7 +50,7 @@ func TestEachConstructorKeepsItsKindInTheLog(t *testing.T) {
 		{Move("P", "p", file, onDisk, "via"), KindMove},
 		{RemoveTree("p", gone, dirOnDisk, "away"), KindRemoveTree},
 		{AnnouncedMove("q", "p", file, onDisk), KindAnnouncedMove},
-		{AnnouncedRemoval("p", gone, dirOnDisk), KindAnnouncedRemoval},
+		{index.Intent{Path: "p", Entry: gone, Disk: dirOnDisk, LetOut: true}, KindAnnouncedRemoval},
 		{WithNext(Record(index.Change{Path: "p"})), KindRecord},
 		{Record(index.Change{Path: "p", Record: &index.Record{Entry: file, Disk: onDisk}}), KindRecord},
 		{Seen(&index.Meta{}), KindSeen},
