@@ -260,3 +260,15 @@ func (ap *applier) whyNotRecorded(path string) error {
 	}
 	return errChangedHere
 }
+
+// applyInTree makes e the synced entry without changing the disk. If e is nil, the old entry stays.
+func (ap *applier) applyInTree(in *incoming, e *merkle.Entry) {
+	switch {
+	case e != nil:
+		ap.auditIncoming(in, e)
+		ap.splits.Joining(in.path, in.theirs, e)
+		ap.setSynced(in.path, e, in.source(e))
+	case in.dirMTime != 0 && ap.tree.Get(in.path).IsDir() && !ap.catalog.Seen().Covers(in.theirs.Version.Vector):
+		ap.noteDirMTime(in.path, in.dirMTime)
+	}
+}

@@ -15,7 +15,7 @@ import (
 // This file connects package inuse to the incoming versions. On Windows, a program or a virus scanner can also keep
 // others from reading a file. Such a file is reported and tried again. It never counts as deleted.
 
-// An inUseHost is a replica as package inuse needs it.
+// An inUseHost is the applier as package inuse needs it.
 type inUseHost struct{ ap *applier }
 
 func (h inUseHost) IsOpen(file string) bool { return h.ap.mountView.probe().IsOpen(file) }

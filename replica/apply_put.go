@@ -309,15 +309,3 @@ func (ap *applier) keepUsersMetadata(temp, path string) {
 		ap.log.Warn("the repaired file has its earlier mode or attributes", "path", path, "cause", err)
 	}
 }
-
-// applyInTree makes e the synced entry without changing the disk. If e is nil, the old entry stays.
-func (ap *applier) applyInTree(in *incoming, e *merkle.Entry) {
-	switch {
-	case e != nil:
-		ap.auditIncoming(in, e)
-		ap.splits.Joining(in.path, in.theirs, e)
-		ap.setSynced(in.path, e, in.source(e))
-	case in.dirMTime != 0 && ap.tree.Get(in.path).IsDir() && !ap.catalog.Seen().Covers(in.theirs.Version.Vector):
-		ap.noteDirMTime(in.path, in.dirMTime)
-	}
-}

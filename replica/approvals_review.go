@@ -9,7 +9,7 @@ import (
 	"resonate/replica/internal/core/safety/hold"
 )
 
-// A reviewHost is a replica as package firstscan needs it.
+// A reviewHost is approvals as package firstscan needs it.
 type reviewHost struct{ av *approvals }
 
 func (h reviewHost) Reading(path string) bool {

@@ -13,8 +13,8 @@ import (
 // The backlog owns the work that is left: the queues of incoming versions, and the search for their contents. It
 // gathers the facts of a path, and answers whether the replica is busy.
 //
-// It may change the queues, and remove the temporary files of versions. It makes a new version only to keep a locked
-// document, or to give up a lost content. It changes none of the folder's files.
+// It may change the queues, and remove the temporary files of versions. It changes the tree and a record only to
+// keep a locked document, or to give up a lost content. It changes none of the folder's files.
 type backlog struct {
 	*ledger
 

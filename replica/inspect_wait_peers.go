@@ -14,7 +14,7 @@ import (
 
 // This file has the other side of a peer's wait.
 
-// A rollcallHost is a replica as package rollcall needs it.
+// A rollcallHost is the inspector as package rollcall needs it.
 type rollcallHost struct{ ip *inspector }
 
 func (h rollcallHost) Send(to *peer, m syncproto.Message) { h.ip.sessions.Send(to, m) }

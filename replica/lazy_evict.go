@@ -14,7 +14,7 @@ import (
 
 // This file evicts one file for package cache.
 
-// A cacheHost is a replica as package cache needs it.
+// A cacheHost is lazyFiles as package cache needs it.
 type cacheHost struct{ lz *lazyFiles }
 
 func (h cacheHost) FetchPinned(path string) { h.lz.fetchPinned(path) }

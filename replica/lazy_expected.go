@@ -60,7 +60,7 @@ func (x Expectations) Await(ctx context.Context, path string) error {
 // Reads notes that a program opens a file for reading.
 func (x Expectations) Reads(path string) { x.lz.expected.Reads(path) }
 
-// An expectedHost is a replica as package expected needs it.
+// An expectedHost is lazyFiles as package expected needs it.
 type expectedHost struct{ lz *lazyFiles }
 
 func (h expectedHost) Incoming(path string) (*merkle.Entry, bool) {

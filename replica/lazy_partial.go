@@ -98,7 +98,7 @@ func (h *arrivingHost) Locations(path string) (places []transfer.Location) {
 	return places
 }
 
-// A partialHost is a replica as package partial needs it.
+// A partialHost is lazyFiles as package partial needs it.
 type partialHost struct{ lz *lazyFiles }
 
 func (h partialHost) Fetch(ctx context.Context, path string) error { return h.lz.Fetch(ctx, path) }

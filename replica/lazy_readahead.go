@@ -38,7 +38,7 @@ func (lz *lazyFiles) tendReadAhead(now time.Time) {
 	}
 }
 
-// A walkedFolder is a replica as package readahead needs it.
+// A walkedFolder is lazyFiles as package readahead needs it.
 type walkedFolder struct{ lz *lazyFiles }
 
 func (f walkedFolder) Children(dir string) iter.Seq2[string, *merkle.Entry] {

@@ -65,10 +65,10 @@ import (
 
 // The ledger is the lowest part. It owns what all parts know of the folder: the tree, the records, the path table and
 // the problems. It may change these, and it makes new versions and announces them. It changes none of the folder's
-// files.
+// files, though the applier may when onNewPath calls it.
 //
 // Each other part embeds it, so it also has the packages that several parts use. A new field belongs here only if three
-// parts need it.
+// parts need it, or the ledger's own methods do.
 type ledger struct {
 	// These are set by Open. Other goroutines may use them, as far as their packages allow.
 	o       Options

@@ -11,7 +11,7 @@ import (
 // The small plain files of a new directory are a bundle, or several if they are many. They have no state of their own,
 // here or at a peer: the directory's announcement, intent and index value carry them, encoded as a merkle.Bundle. A
 // file gets its own state and stored record when something happens to it alone. For incoming bundles, see
-// receive_bundle.go.
+// backlog_bundle.go.
 
 // A bundled is a bundle with the paths and contents of its files.
 type bundled struct {

@@ -10,7 +10,7 @@ import (
 	"resonate/replica/internal/core/safety/reread"
 )
 
-// This file answers questions about the folder and its disk as a whole, and about a file on it.
+// This file answers questions about this run, the folder and its disk as a whole, and about a file on it.
 
 // markerInterval is how often the loop checks that the folder is still there. It also checks after an event on the
 // marker, and before it publishes deletions, rewrites or moves.

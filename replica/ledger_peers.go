@@ -27,7 +27,7 @@ func (ld *ledger) isAway(n merkle.NodeID) bool {
 // otherMembers returns the other members that can store files.
 func (ld *ledger) otherMembers() []merkle.NodeID {
 	all := merkle.SortedNodes(ld.members)
-	for _, m := range ld.sessions.Members().List() { // r.members learns of a distant one only with a peer's root
+	for _, m := range ld.sessions.Members().List() { // ld.members learns of a distant one only with a peer's root
 		if id := merkle.NodeID(m.ID); !m.Forgotten && !m.Store && !slices.Contains(all, id) {
 			all = append(all, id)
 		}

@@ -103,8 +103,8 @@ func (ld *ledger) reportLargeXattrs(path string, over []string) {
 	}
 }
 
-// reportLeftOut reports such a link, or a directory on another device: renames cannot reach that, and its inode numbers
-// may clash. It also reports a bind mount that is gone, or hides synced files.
+// reportLeftOut reports a local link (see noteLocalLink), or a directory on another device: renames cannot reach that,
+// and its inode numbers may clash. It also reports a bind mount that is gone, or hides synced files.
 func (ld *ledger) reportLeftOut(path string, info beneath.Info) {
 	if cause, remedy := ld.rules.BindProblem(path); cause != "" {
 		ld.problem(path, cause, remedy)

@@ -6,7 +6,7 @@ import (
 	"resonate/replica/internal/merge/conflicts"
 )
 
-// This file is the one way by which an entry enters the tree.
+// This file makes an entry the synced version of its path, and updates all that follows from the tree.
 
 // setSynced makes e the synced entry of path, and announces it to all peers but from. The deletion of a directory with
 // live entries is announced only when those are gone (see finishDelete), or a peer might think that a user keeps them.

@@ -8,7 +8,7 @@ import (
 	"resonate/reconcile"
 )
 
-// This file answers why an incoming version waits. Every route to the disk asks step, and so does resonate why.
+// This file answers why an incoming version waits. Single puts, groups and patches ask step, and so does resonate why.
 
 // step returns the next step of the first version in the queue of a path, and what keeps it from that step. in is
 // nil if there is none. step changes neither the version nor the disk: awaitObstacle does what follows.

@@ -34,7 +34,7 @@ func (pb *publisher) askLocks(need []*change, now time.Time) {
 	pb.permits.Ask(paths, now)
 }
 
-// A permitsHost is a replica as package permits needs it. See also publish_refused.go and publish_undo.go.
+// A permitsHost is the publisher as package permits needs it. See also publish_refused.go and publish_undo.go.
 type permitsHost struct{ pb *publisher }
 
 func (h permitsHost) SharesLocks() bool         { return h.pb.sharesLocks() }

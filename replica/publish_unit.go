@@ -68,7 +68,7 @@ func (o *round) wakeForUnits(published int) {
 	}
 }
 
-// unitChanges is a replica as unitorder.Outbox needs it.
+// unitChanges is the publisher as unitorder.Outbox needs it.
 type unitChanges struct{ pb *publisher }
 
 func (h unitChanges) Find(found func()) {

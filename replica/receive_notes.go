@@ -33,7 +33,7 @@ func (rc *receiver) handleMove(p *peer, m *syncproto.Move) error {
 	return nil
 }
 
-// A movesHost is a replica as package moves needs it.
+// A movesHost is the receiver as package moves needs it.
 type movesHost struct{ rc *receiver }
 
 func (h movesHost) Resume(path string) { h.rc.resume(path) }

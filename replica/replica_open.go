@@ -178,7 +178,7 @@ func assemble(ld *ledger) *Replica {
 	lz := &lazyFiles{ledger: ld, receiver: rc, publisher: pb, planner: pl, applier: ap, scanner: sc, mountView: mv, backlog: bl}
 	ip := &inspector{ledger: ld, lazyFiles: lz, publisher: pb, approvals: av, planner: pl, scanner: sc, backlog: bl}
 
-	// The only calls that lead upward.
+	// The only calls from a part to a higher one.
 	ld.onNewPath = ap.moveJournalsAlong
 	ld.onOwnVersion = bl.reviewLost
 	sc.onFirstScanListed = av.triageFound

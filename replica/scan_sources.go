@@ -11,7 +11,7 @@ import (
 
 // The matcher has to know of an old name before the new one is published. The watcher reports them in that order. But a
 // scan may list the new name first, and an event may show it before a scan has found the old one missing. So
-// these look up what is new among the records.
+// this file looks up what is new among the records.
 
 // findSources scans the missing paths at which the inodes of new paths are recorded.
 func (sc *scanner) findSources(found []statResult) {

@@ -83,7 +83,8 @@ func TestFilesBelongToOnePart(t *testing.T) {
 	}
 }
 
-// A function is one of package replica, with the methods and fields of the parts that it uses.
+// A function is one of package replica, with the methods and fields of the parts that it uses, and the catalog's
+// PutEntry.
 type function struct {
 	name, file string
 	part       int // of its receiver, or -1
@@ -102,7 +103,7 @@ func replicaFunctions(t *testing.T) (all []function) {
 				f.part = partOfType(d.Recv.List[0].Type)
 			}
 			for n := range ast.Preorder(d) {
-				if use, ok := n.(*ast.SelectorExpr); ok && namesPart(use.X) {
+				if use, ok := n.(*ast.SelectorExpr); ok && (namesPart(use.X) || use.Sel.Name == "PutEntry") {
 					f.uses = append(f.uses, use.Sel.Name)
 				}
 			}
@@ -125,7 +126,7 @@ func namesPart(x ast.Expr) bool {
 var observers = []string{"inspector", "planner", "scanner", "mountView"}
 
 // actions begin a new version, change the tree, or change the disk.
-var actions = []string{"begin", "enter", "placer"}
+var actions = []string{"begin", "PutEntry", "placer"}
 
 // notActions use the placer, but only to ask it, or for a temporary file.
 var notActions = []string{"linkIsStale", "discardContent"}
