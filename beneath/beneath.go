@@ -36,6 +36,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 )
 
@@ -95,6 +96,8 @@ type Root struct {
 	pins  pins
 
 	unsynced unsynced
+
+	inodePerName sync.Map // by device: whether hard links show different inode numbers
 
 	spelled         *spellings // nil unless ExactNames was called
 	renameSetsCTime bool       // as FoldsNames has found

@@ -145,7 +145,7 @@ func TestEmulatedMoveLosesNothing(t *testing.T) {
 		}
 	})
 	for i := 0; !done.Load(); i++ {
-		err := r.on2("t", "from", fmt.Sprint("out", i), moveByLink)
+		err := r.on2("t", "from", fmt.Sprint("out", i), r.moveByLink)
 		if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.EEXIST) {
 			t.Error(err)
 		}

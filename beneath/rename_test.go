@@ -21,15 +21,15 @@ func eachMove(t *testing.T, test func(t *testing.T, dir string, move, swap func(
 		dir := t.TempDir()
 		r := openTest(t, dir, openBeneath)
 		test(t, dir,
-			func(a, b string) error { return r.on2("t", a, b, moveByLink) },
-			func(a, b string) error { return r.on2("t", a, b, exchangeByMoves) })
+			func(a, b string) error { return r.on2("t", a, b, r.moveByLink) },
+			func(a, b string) error { return r.on2("t", a, b, r.exchangeByMoves) })
 	})
 	t.Run("without links", func(t *testing.T) {
 		dir := t.TempDir()
 		r := openTest(t, dir, openBeneath)
 		test(t, dir,
 			func(a, b string) error { return r.on2("t", a, b, moveChecked) },
-			func(a, b string) error { return r.on2("t", a, b, exchangeByMoves) })
+			func(a, b string) error { return r.on2("t", a, b, r.exchangeByMoves) })
 	})
 }
 
@@ -82,4 +82,29 @@ func TestExchange(t *testing.T) {
 		wantContent(t, dir+"/a/file", "two")
 		wantNoHold(t, dir)
 	})
+}
+
+// On sshfs each name of a file has its own inode number. A move by a link would take the file for another one there, and
+// leave it under both names.
+func TestMoveWhereLinksLookLikeOtherFiles(t *testing.T) {
+	for _, perName := range []bool{false, true} {
+		dir := t.TempDir()
+		r := openTest(t, dir, openBeneath)
+		var next uint64
+		r.Seen = func(info Info) Info {
+			if next++; perName {
+				info.Inode = next
+			}
+			return info
+		}
+		write(t, dir+"/a", "one")
+		must(t, r.on2("t", "a", "b", r.moveByLink))
+		wantContent(t, dir+"/b", "one")
+		wantNoHold(t, dir)
+		info, err := r.Lstat("b")
+		must(t, err)
+		if got, _ := r.inodePerName.Load(info.Device); got != perName || info.Links != 1 {
+			t.Errorf("got an inode for each name: %v, and %d links, want %v and 1", got, info.Links, perName)
+		}
+	}
 }

@@ -10,35 +10,33 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func (*Root) move(_ Label, from, to place) error { return moveNoReplace(from, to) }
+func (r *Root) move(_ Label, from, to place) error { return r.moveNoReplace(from, to) }
 
-func (*Root) exchange(_ Label, a, b place, _ func(Info) bool) error { return exchange(a, b) }
-
-func moveNoReplace(from, to place) error {
+func (r *Root) moveNoReplace(from, to place) error {
 	if err := renameNoReplace(from, to); !unsupported(err) {
 		return err
 	}
-	return moveByLink(from, to)
+	return r.moveByLink(from, to)
 }
 
-func exchange(a, b place) error {
+func (r *Root) exchange(_ Label, a, b place, _ func(Info) bool) error {
 	if err := renameExchange(a, b); !unsupported(err) {
 		return err
 	}
-	return exchangeByMoves(a, b)
+	return r.exchangeByMoves(a, b)
 }
 
 // moveByLink emulates a rename that does not replace its target.
 //
 // A hard link claims the new name, and fails if that exists. The old name is then moved aside rather than removed: if a
 // program has just put another file there, that is detected and the file is put back. Directories, and files on file
-// systems without hard links, are moved by moveChecked.
-func moveByLink(from, to place) error {
+// systems without hard links that can be recognized, are moved by moveChecked.
+func (r *Root) moveByLink(from, to place) error {
 	info, err := from.lstat()
 	if err != nil {
 		return err
 	}
-	if info.Kind == Dir {
+	if info.Kind == Dir || r.numbersNames(from, info) {
 		return moveChecked(from, to)
 	}
 	switch err := unix.Linkat(from.fd, from.name, to.fd, to.name, 0); {
@@ -74,6 +72,27 @@ func moveByLink(from, to place) error {
 	return unix.Unlinkat(hold.fd, hold.name, 0)
 }
 
+// numbersNames reports whether the file system shows two hard links as different files, as sshfs does. It tries that once
+// for each device, with the file at p, which info describes. If the try proves nothing, it reports false.
+func (r *Root) numbersNames(p place, info Info) bool {
+	if known, ok := r.inodePerName.Load(info.Device); ok {
+		return known.(bool)
+	}
+	link := place{fd: p.fd, name: holdPrefix + rand.Text()}
+	if unix.Linkat(p.fd, p.name, link.fd, link.name, 0) != nil {
+		return false
+	}
+	second, linkErr := link.lstat()
+	first, err := p.lstat()
+	_ = unix.Unlinkat(link.fd, link.name, 0)                       // else it is left as by a crash
+	if linkErr != nil || err != nil || first.Inode != info.Inode { // a program has just replaced the file
+		return false
+	}
+	differ := r.seen(first).Inode != r.seen(second).Inode
+	r.inodePerName.Store(info.Device, differ)
+	return differ
+}
+
 // moveChecked renames after checking that the new name is free. That is safe for a directory, since rename(2) replaces
 // at most an empty directory. A file created between the check and the rename is lost.
 func moveChecked(from, to place) error {
@@ -89,7 +108,7 @@ func moveChecked(from, to place) error {
 
 // exchangeByMoves swaps a and b in three moves, none of which replaces anything. For an instant b is absent, and its
 // file has a temporary name beside a. After a crash it may keep that name, and a's file may already be at b.
-func exchangeByMoves(a, b place) error {
+func (r *Root) exchangeByMoves(a, b place) error {
 	if _, err := a.lstat(); err != nil {
 		return err
 	}
@@ -97,15 +116,15 @@ func exchangeByMoves(a, b place) error {
 	if err := unix.Renameat(b.fd, b.name, hold.fd, hold.name); err != nil {
 		return err
 	}
-	if err := moveNoReplace(a, b); err != nil {
-		return errors.Join(err, release(hold, b))
+	if err := r.moveNoReplace(a, b); err != nil {
+		return errors.Join(err, r.moveHeld(hold, b))
 	}
-	return release(hold, a)
+	return r.moveHeld(hold, a)
 }
 
-// release moves a file from its temporary name to its final one.
-func release(hold, to place) error {
-	if err := moveNoReplace(hold, to); err != nil {
+// moveHeld moves a file from its temporary name to its final one.
+func (r *Root) moveHeld(hold, to place) error {
+	if err := r.moveNoReplace(hold, to); err != nil {
 		return fmt.Errorf("name %q, which is now named %q: %w", to.name, hold.name, err)
 	}
 	return nil
