@@ -120,8 +120,10 @@ func renameNoReplace(from, to place) error {
 	return unix.Renameat2(from.fd, from.name, to.fd, to.name, unix.RENAME_NOREPLACE)
 }
 
+// renameExchange names b, the user's file, first. The kernel reports a rename from the first name to the second, and
+// then one back. So programs that watch b hear last that it has arrived, and not that it has gone.
 func renameExchange(a, b place) error {
-	return unix.Renameat2(a.fd, a.name, b.fd, b.name, unix.RENAME_EXCHANGE)
+	return unix.Renameat2(b.fd, b.name, a.fd, a.name, unix.RENAME_EXCHANGE)
 }
 
 func (p place) unlink() error { return unix.Unlinkat(p.fd, p.name, 0) }
