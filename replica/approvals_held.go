@@ -41,7 +41,11 @@ func (av *approvals) beginHold(c *change, why hold.Hold) {
 		av.holdLocal(c, why)
 		return
 	}
-	av.holdChange(c, why).Reverting = false
+	h := av.holdChange(c, why)
+	h.Reverting = false
+	if isNew := why.Since == 0; isNew && why.Reason == index.HeldShrunk && h.file {
+		av.heldAsShrunk++
+	}
 	if why.Is(hold.Damage) {
 		av.catalog.EnsureRecord(c.path).Suspect = true
 		av.emitHeld(c.path)

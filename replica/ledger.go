@@ -31,6 +31,7 @@ import (
 	"resonate/replica/internal/core/peers/pause"
 	"resonate/replica/internal/core/peers/progress"
 	"resonate/replica/internal/core/peers/session"
+	"resonate/replica/internal/core/safety/capacity"
 	"resonate/replica/internal/core/safety/firstscan"
 	"resonate/replica/internal/core/safety/hold"
 	"resonate/replica/internal/core/safety/oldfolder"
@@ -143,6 +144,7 @@ type ledger struct {
 	reread      reread.Reader
 	doubts      doubting
 	backups     *oldfolder.Guard
+	capacity    *capacity.Guard
 
 	// The peers. The maps belong to sessions.
 	sessions *session.Manager

@@ -35,6 +35,7 @@ import (
 	"resonate/replica/internal/core/peers/rollcall"
 	"resonate/replica/internal/core/peers/session"
 	"resonate/replica/internal/core/peers/unitorder"
+	"resonate/replica/internal/core/safety/capacity"
 	"resonate/replica/internal/core/safety/firstscan"
 	"resonate/replica/internal/core/safety/hold"
 	"resonate/replica/internal/core/safety/oldfolder"
@@ -208,6 +209,7 @@ func (r *Replica) initState() {
 	r.temps = temps.New(r.folder, r.loop, tempsHost{r.applier})
 	r.audit = auditlog.New(r.folder, r.catalog, r.loop, r.problems, auditHost{r}, r.log)
 	r.guard.Burst = r.o.Burst
+	r.capacity = capacity.Load(r.folder.State, r.root)
 	r.heldUnits = hold.Units{Folder: r.folder, Tree: r.tree, At: r.paths.heldAt, Any: func() bool { return r.paths.count(onHold) > 0 }}
 	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
 	r.bases = mergebase.New(merges, r.folder, r.catalog, r.loop, basesHost{r}, r.log)

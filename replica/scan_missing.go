@@ -8,6 +8,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/core/disk/evidence"
 	"resonate/watcher"
@@ -17,6 +18,9 @@ import (
 
 // foundMissing notes that path, and all below it, is gone.
 func (sc *scanner) foundMissing(path string, trigger evidence.Trigger) {
+	if !sc.evidence.InUse() {
+		trigger = sc.withoutOwnEvent(trigger)
+	}
 	if d := sc.goneDirs.nowAbove(path); d != nil { // its record may still be under the old name
 		d.findings = append(d.findings, sc.findingAt(path, trigger))
 	}
@@ -97,7 +101,7 @@ func (sc *scanner) foundGoneIn(dir string, trigger evidence.Trigger) {
 	entries, _ := sc.root.ReadDir(cmp.Or(dir, ".")) // a stat of each name would cost three system calls
 	for _, path := range sc.unlisted(dir, entries) {
 		if _, err := sc.root.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-			sc.foundMissing(path, trigger)
+			sc.foundMissing(path, sc.withoutOwnEvent(trigger))
 		}
 	}
 }
@@ -160,14 +164,18 @@ func (l lostDirs) scanAbove(path string) bool {
 	return l.sc.paths.foundGone(path)
 }
 
-// scanHeld finds the held paths that are gone. A full scan misses them, because they have no record.
+// scanHeld finds the held paths that are gone. A full scan misses them, because they have no record. It also
+// finds the files of a missing disk that are back: the scan skips those, because they match their records.
 func (sc *scanner) scanHeld(dir string) {
 	covers := folder.Below(dir)
 	for path, h := range sc.paths.holds() {
-		if (!h.Reverting || h.ofCopy()) && h.attrs != nil && covers(path) {
-			if _, err := sc.root.Lstat(path); folder.Absent(err) {
-				sc.scanPath(path, evidence.ByScan)
-			}
+		mayBeGone := (!h.Reverting || h.ofCopy()) && h.attrs != nil
+		mayBeBack := h.Reason == index.HeldShrunk && !h.Reverting && h.attrs == nil
+		if !covers(path) || !mayBeGone && !mayBeBack {
+			continue
+		}
+		if _, err := sc.root.Lstat(path); mayBeGone && folder.Absent(err) || mayBeBack && err == nil {
+			sc.scanPath(path, evidence.ByScan)
 		}
 	}
 }

@@ -66,6 +66,9 @@ func (sc *scanner) startScan(dir string, first bool) {
 	}
 	sc.scans++
 	sc.evidence.ScanBegins(dir)
+	if dir == "" {
+		sc.capacity.ScanBegins()
+	}
 	sc.readAgainNow(folder.Below(dir))
 	begun := time.Now()
 	s := &scan{sc: sc, queued: make(chan struct{}, 1)}
@@ -129,6 +132,9 @@ func (sc *scanner) scanEnded(dir string, first bool, begun time.Time) {
 		}
 		sc.catalog.SetScanned(true)
 		sc.log.Info("folder scanned", "dir", sc.root.Name(), "took", time.Since(begun).Round(time.Millisecond))
+	}
+	if dir == "" && sc.ctx.Err() == nil {
+		sc.acceptCapacity()
 	}
 	if len(sc.rescan) > 0 {
 		next := slices.Sorted(maps.Keys(sc.rescan))[0]

@@ -17,7 +17,7 @@ var largeTypes = map[string]int{
 	"fusefs.node":          175,
 	"node.Node":            173,
 	"replica/internal/core/peers/session.Manager": 169,
-	"replica.scanner":                      160,
+	"replica.scanner":                      162,
 	"replica.applier":                      147,
 	"folder.Folder":                        140,
 	"replica.publisher":                    130,

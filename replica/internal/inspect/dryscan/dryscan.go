@@ -28,6 +28,7 @@ import (
 	"resonate/replica/internal/core/disk/fsclock"
 	"resonate/replica/internal/core/disk/metadata"
 	"resonate/replica/internal/core/disk/trash"
+	"resonate/replica/internal/core/safety/capacity"
 	"resonate/replica/internal/core/safety/hold"
 	"resonate/replica/internal/core/safety/oldfolder"
 	"resonate/replica/internal/core/safety/triage"
@@ -107,6 +108,7 @@ func (s *Scan) use(meta index.Meta) {
 	s.catalog.Stamps.Above(meta.Reserved)
 	s.rules = triage.Rules{
 		ReceiveOnly: s.ReceiveOnly, Burst: s.Burst, Catalog: s.catalog,
+		Capacity: capacity.Load(s.Folder.State, s.Folder.Root),
 		Units:    &hold.Units{Folder: s.Folder, Tree: s.tree, At: s.heldAt, Any: func() bool { return len(s.holds) > 0 }},
 		Metadata: &metadata.Rules{Folder: s.Folder, Catalog: s.catalog, Tick: &s.tick, KeepOwner: s.KeepOwner},
 		Backups: oldfolder.New(oldfolder.Config{

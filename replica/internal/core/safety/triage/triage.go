@@ -13,6 +13,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/disk/metadata"
+	"resonate/replica/internal/core/safety/capacity"
 	"resonate/replica/internal/core/safety/hold"
 	"resonate/replica/internal/core/safety/oldfolder"
 	"resonate/replica/internal/core/state/catalog"
@@ -68,6 +69,7 @@ type Rules struct {
 	Metadata    *metadata.Rules
 	Backups     *oldfolder.Guard
 	Units       *hold.Units
+	Capacity    *capacity.Guard
 }
 
 // Judge returns the verdict on a change.
@@ -126,7 +128,7 @@ func (r *Rules) resumed(c Change, synced *merkle.Entry) (h hold.Hold, ok bool) {
 	switch {
 	case !changesContent(synced, c.Attrs):
 		return h, false
-	case h.Reason == index.HeldUnsent:
+	case h.Reason == index.HeldUnsent, h.Reason == index.HeldShrunk:
 		return h, !r.ReceiveOnly
 	case h.Is(hold.Burst):
 		return h, !r.ReceiveOnly && r.Burst != reconcile.Burst{}
@@ -149,6 +151,8 @@ func (r *Rules) judgeNew(c Change, synced *merkle.Entry) Verdict {
 	case restored == oldfolder.Evicted:
 		return Verdict{Do: Evict}
 	case r.ReceiveOnly: // a peer's version must not wait for the user
+	case r.mayBeOnMissingDisk(c, synced):
+		return withhold(index.HeldShrunk)
 	case restored == oldfolder.Forgotten:
 		return withhold(index.HeldOldState)
 	case restored == oldfolder.Unclear:
@@ -172,6 +176,11 @@ func (r *Rules) judgeNew(c Change, synced *merkle.Entry) Verdict {
 		return withhold(index.HeldLocalCopy)
 	}
 	return withhold(index.HeldLocal)
+}
+
+// mayBeOnMissingDisk reports whether a scan has found a synced path missing from a file system that has shrunk.
+func (r *Rules) mayBeOnMissingDisk(c Change, synced *merkle.Entry) bool {
+	return c.Attrs == nil && c.Trigger == evidence.ByScan && synced.Live() && !c.Judged && r.Capacity.Shrunk()
 }
 
 // Joins returns the hold that a change shares with another file of its repository or database, or with one in the

@@ -1,0 +1,43 @@
+package capacity
+
+import "testing"
+
+type disk struct{ bytes uint64 }
+
+func (*disk) Name() string                { return "" }
+func (d *disk) Capacity() (uint64, error) { return d.bytes, nil }
+
+func scan(t *testing.T, g *Guard, during func()) {
+	t.Helper()
+	g.ScanBegins()
+	during()
+	if err := g.Accept(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestShrunk(t *testing.T) {
+	state, d := t.TempDir(), &disk{1000}
+	scan(t, Load(state, d), func() {})
+	for bytes, want := range map[uint64]bool{2000: false, 1000: false, 900: false, 899: true, 1: true, 0: false} {
+		if got := Load(state, &disk{bytes}).Shrunk(); got != want {
+			t.Errorf("from 1000 to %d bytes: shrunk = %v, want %v", bytes, got, want)
+		}
+	}
+	if Load(t.TempDir(), &disk{1}).Shrunk() {
+		t.Error("a disk has shrunk before any capacity was accepted")
+	}
+}
+
+func TestOnlyAWholeScanAcceptsASmallerDisk(t *testing.T) {
+	d := &disk{1000}
+	g := Load(t.TempDir(), d)
+	scan(t, g, func() { d.bytes = 500 })
+	if !g.Shrunk() {
+		t.Error("a disk that has dropped out during the scan was accepted")
+	}
+	scan(t, g, func() {})
+	if g.Shrunk() {
+		t.Error("the next scan has not accepted the smaller disk")
+	}
+}
