@@ -3,10 +3,10 @@
 //
 // A Root holds the directory open, and every operation starts from that descriptor, never from a path of the process. A
 // path is resolved without following any symbolic link: on Linux by openat2(2) with RESOLVE_BENEATH,
-// RESOLVE_NO_SYMLINKS and RESOLVE_NO_MAGICLINKS, elsewhere by a walk that opens one element at a time with O_NOFOLLOW.
-// The operation itself is then one *at call on the parent directory that was found, so swapping a directory for a link
-// in between has no effect. One race remains: if a directory is moved out of the root during an operation, the
-// operation still acts on it. Mounts below the root are crossed.
+// RESOLVE_NO_SYMLINKS and RESOLVE_NO_MAGICLINKS, and without that call by a walk that opens one element at a time with
+// O_NOFOLLOW. The operation itself is then one *at call on the parent directory that was found, so swapping a directory
+// for a link in between has no effect. One race remains: if a directory is moved out of the root during an operation,
+// the operation still acts on it. Mounts below the root are crossed.
 //
 // On Windows a descriptor is a handle, and the walk uses NtCreateFile. Its errors are translated to those of Unix, and
 // Limits reports what it cannot store. Handles share reading, writing and deleting with other programs.
@@ -24,6 +24,7 @@
 //
 // Each of these rules has one place:
 //
+//   - What stands in for the calls that an old Linux lacks: package internal/sys/kernel.
 //   - When a sync takes syncfs(2): sync.go.
 //   - Which names Windows refuses: windowsnames.go. Which of its files are links or only in a cloud: windowskinds.go.
 //   - How Windows swaps a file: rename_windows.go. When a reader gives way to a program there: reader_windows.go.
@@ -31,8 +32,6 @@ package beneath
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -114,9 +113,7 @@ type Root struct {
 	Capabilities bool
 }
 
-// Open opens the directory dir as a root. The path to it may lead through symbolic links. On Linux it needs openat2(2),
-// and fails with an error that is errors.ErrUnsupported where the kernel (before 5.6) or a container's filter does not
-// have it.
+// Open opens the directory dir as a root. The path to it may lead through symbolic links.
 func Open(dir string) (*Root, error) {
 	return openRoot(dir, openBeneath)
 }
@@ -136,10 +133,6 @@ func openRoot(dir string, open opener) (*Root, error) {
 	probe, err := open(fd, ".", dirFlags, 0)
 	if err != nil {
 		closeFD(fd)
-		// Container filters older than openat2 answer EPERM for calls that they do not know.
-		if err == syscall.ENOSYS || err == syscall.EPERM {
-			err = fmt.Errorf("openat2(2) is not available (it needs Linux 5.6, and a container that permits it): %w", errors.ErrUnsupported)
-		}
 		return nil, pathError("open", dir, err)
 	}
 	closeFD(probe)

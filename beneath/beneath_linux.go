@@ -11,6 +11,8 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/sys/kernel"
 )
 
 const dirFlags = unix.O_PATH | unix.O_DIRECTORY
@@ -22,9 +24,12 @@ const openTries = 16
 // pathMax is PATH_MAX. The kernel accepts only shorter paths.
 const pathMax = 4096
 
-// openBeneath is the opener that uses openat2(2). It opens a path of pathMax or more in pieces, each relative to the
-// last.
+// openBeneath is the opener that uses openat2(2), if the kernel has it. It opens a path of pathMax or more in pieces,
+// each relative to the last.
 func openBeneath(root int, path string, flags int, perm uint32) (int, error) {
+	if !kernel.HasOpenat2() {
+		return walkBeneath(root, path, flags, perm)
+	}
 	if len(path) < pathMax {
 		return openat2(root, path, flags, perm)
 	}
@@ -117,13 +122,13 @@ func kindOfDirent(t byte) Kind {
 }
 
 func renameNoReplace(from, to place) error {
-	return unix.Renameat2(from.fd, from.name, to.fd, to.name, unix.RENAME_NOREPLACE)
+	return kernel.Renameat2(from.fd, from.name, to.fd, to.name, unix.RENAME_NOREPLACE)
 }
 
 // renameExchange names b, the user's file, first. The kernel reports a rename from the first name to the second, and
 // then one back. So programs that watch b hear last that it has arrived, and not that it has gone.
 func renameExchange(a, b place) error {
-	return unix.Renameat2(b.fd, b.name, a.fd, a.name, unix.RENAME_EXCHANGE)
+	return kernel.Renameat2(b.fd, b.name, a.fd, a.name, unix.RENAME_EXCHANGE)
 }
 
 func (p place) unlink() error { return unix.Unlinkat(p.fd, p.name, 0) }

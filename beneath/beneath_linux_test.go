@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"resonate/internal/sys/kernel"
 	"resonate/internal/testkit/level"
 )
 
@@ -54,7 +55,7 @@ func TestRaceWithLink(t *testing.T) {
 		var swapper sync.WaitGroup
 		swapper.Go(func() {
 			for !stop.Load() {
-				if err := unix.Renameat2(r.fd, "d", r.fd, "l", unix.RENAME_EXCHANGE); err != nil {
+				if err := swapWithLink(r, dir); err != nil {
 					t.Error(err)
 					return
 				}
@@ -80,6 +81,26 @@ func TestRaceWithLink(t *testing.T) {
 			t.Errorf("something outside was changed: %v, was %v", after, before)
 		}
 	})
+}
+
+// swapWithLink swaps d and l. Without renameat2, d is absent for a moment, in which MkdirAll may create another.
+func swapWithLink(r *Root, dir string) error {
+	if err := kernel.Renameat2(r.fd, "d", r.fd, "l", unix.RENAME_EXCHANGE); err != unix.EINVAL {
+		return err
+	}
+	if err := unix.Renameat(r.fd, "d", r.fd, "aside"); err != nil {
+		return err
+	}
+	for {
+		switch err := unix.Renameat(r.fd, "l", r.fd, "d"); err {
+		case nil:
+			return unix.Renameat(r.fd, "aside", r.fd, "l")
+		case unix.EISDIR, unix.ENOTEMPTY, unix.EEXIST:
+			_ = os.RemoveAll(dir + "/d") // the next round tries again
+		default:
+			return err
+		}
+	}
 }
 
 // raceRound does each operation once, and looks at what those that read have seen.

@@ -47,16 +47,6 @@ func TestOpen(t *testing.T) {
 	}
 }
 
-func TestOpenWithoutOpenat2(t *testing.T) {
-	for _, errno := range []error{unix.ENOSYS, unix.EPERM} {
-		_, err := openRoot(t.TempDir(), func(int, string, int, uint32) (int, error) { return -1, errno })
-		wantError(t, errno.Error(), err, errors.ErrUnsupported)
-		if err != nil && !strings.Contains(err.Error(), "openat2") {
-			t.Errorf("%v: error %q does not name openat2", errno, err)
-		}
-	}
-}
-
 func TestInPlace(t *testing.T) {
 	dir := t.TempDir() + "/root"
 	must(t, os.Mkdir(dir, 0o755))
@@ -90,7 +80,11 @@ func TestLstat(t *testing.T) {
 			must(t, err)
 			var st unix.Stat_t
 			must(t, unix.Lstat(filepath.Join(dir, c.path), &st))
-			if want := infoOf(&st); got != want || got.Kind != c.kind {
+			want := Info{
+				Kind: c.kind, Mode: uint32(st.Mode) & 0o7777, Size: st.Size, MTime: st.Mtim.Nano(), CTime: st.Ctim.Nano(),
+				UID: st.Uid, GID: st.Gid, Inode: uint64(st.Ino), Device: uint64(st.Dev), Links: uint64(st.Nlink),
+			}
+			if got != want {
 				t.Errorf("Lstat(%q) = %+v, want %+v, a %v", c.path, got, want, c.kind)
 			}
 		}

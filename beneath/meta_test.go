@@ -5,15 +5,18 @@ package beneath
 import (
 	"math"
 	"os"
+	"slices"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
+	"resonate/internal/sys/kernel"
 	"resonate/internal/testkit/level"
 )
 
 // An odd time, one before 1970, and one beyond 32 bits, to the nanosecond.
-var times = []int64{1_234_567_890_123_456_789, -1_000_000_001, 5_000_000_000_000_000_007}
+var times = slices.DeleteFunc([]int64{1_234_567_890_123_456_789, -1_000_000_001, 5_000_000_000_000_000_007},
+	func(ns int64) bool { return kernel.ShortTimes() && ns/1e9 > math.MaxInt32 }) // see TestBeyond32Bits
 
 func TestSetMTime(t *testing.T) {
 	eachOpener(t, func(t *testing.T, r *Root, dir string) {
@@ -43,7 +46,7 @@ func TestFarTimes(t *testing.T) {
 		{9223372035, 999999999, 9223372035_999999999}, {9223372036, 0, math.MaxInt64}, {13569465600, 1, math.MaxInt64}, {math.MaxInt64, 0, math.MaxInt64},
 		{-9223372036, 0, -9223372036_000000000}, {-9223372037, 999999999, math.MinInt64}, {-14831769600, 0, math.MinInt64}, {math.MinInt64, 0, math.MinInt64},
 	} {
-		if got := nanoseconds(unix.Timespec{Sec: row.sec, Nsec: row.nsec}); got != row.want || Far(got) != (row.want == math.MaxInt64 || row.want == math.MinInt64) {
+		if got := nanoseconds(row.sec, row.nsec); got != row.want || Far(got) != (row.want == math.MaxInt64 || row.want == math.MinInt64) {
 			t.Errorf("%d s and %d ns since 1970 are %d, want %d", row.sec, row.nsec, got, row.want)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/sys/kernel"
 )
 
 // A Ref is a descriptor of a file, directory or link of a folder, perhaps one opened with O_PATH. It stays with its
@@ -126,7 +128,7 @@ func (f Ref) StatParent(st *unix.Statx_t) error { return f.statx("..", st) }
 
 func (f Ref) statx(name string, st *unix.Statx_t) error {
 	const flags, mask = unix.AT_EMPTY_PATH | unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BASIC_STATS | unix.STATX_BTIME
-	return retryEINTR(func() error { return unix.Statx(int(f), name, flags, mask, st) })
+	return retryEINTR(func() error { return kernel.Statx(int(f), name, flags, mask, st) })
 }
 
 // List lists the directory f in no order, without "." and "..".
@@ -171,7 +173,7 @@ func (f Ref) Rename(name string, to Ref, newName string, flags uint) error {
 	if !isName(newName) {
 		return unix.EINVAL
 	}
-	return named(name, func() error { return unix.Renameat2(int(f), name, int(to), newName, flags) })
+	return named(name, func() error { return kernel.Renameat2(int(f), name, int(to), newName, flags) })
 }
 
 // Chmod sets the permission bits.

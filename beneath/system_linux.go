@@ -1,25 +1,12 @@
 package beneath
 
 import (
-	"unsafe"
-
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/sys/kernel"
 )
 
-const (
-	utimeOmit     = unix.UTIME_OMIT
-	mountReadOnly = unix.MS_RDONLY // ST_RDONLY of statfs(2) is the same bit
-)
-
-// futimens is utimensat(2) without a path, which x/sys does not offer.
-func futimens(fd int, ns int64) error {
-	times := mtimeOnly(ns)
-	_, _, errno := unix.Syscall6(unix.SYS_UTIMENSAT, uintptr(fd), 0, uintptr(unsafe.Pointer(&times)), 0, 0, 0)
-	if errno != 0 {
-		return errno
-	}
-	return nil
-}
+const mountReadOnly = unix.MS_RDONLY // ST_RDONLY of statfs(2) is the same bit
 
 func inMemory(st *unix.Statfs_t) bool {
 	return uint32(st.Type) == unix.TMPFS_MAGIC || uint32(st.Type) == unix.RAMFS_MAGIC
@@ -48,7 +35,7 @@ func Birth(path string) int64 {
 
 func birthAt(dir int, path string, flags int) (int64, error) {
 	var st unix.Statx_t
-	err := retryEINTR(func() error { return unix.Statx(dir, path, flags, unix.STATX_BTIME, &st) })
+	err := retryEINTR(func() error { return kernel.Statx(dir, path, flags, unix.STATX_BTIME, &st) })
 	if err != nil || st.Mask&unix.STATX_BTIME == 0 {
 		return 0, err
 	}

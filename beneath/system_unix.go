@@ -36,14 +36,6 @@ func openTop(path string) (int, error) {
 	return retryEINTRInt(func() (int, error) { return unix.Open(path, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0) })
 }
 
-func statPath(path string) (Info, error) {
-	var st unix.Stat_t
-	if err := retryEINTR(func() error { return unix.Stat(path, &st) }); err != nil {
-		return Info{}, err
-	}
-	return infoOf(&st), nil
-}
-
 func closeFD(fd int) error { return unix.Close(fd) }
 
 func dupFD(fd int) (int, error) {
@@ -95,68 +87,26 @@ func (p place) readlink() (string, error) {
 	}
 }
 
-func (p place) setMTime(ns int64) error {
-	times := mtimeOnly(ns)
-	return retryEINTR(func() error { return unix.UtimesNanoAt(p.fd, p.name, times[:], unix.AT_SYMLINK_NOFOLLOW) })
-}
-
 func (p place) chown(uid, gid uint32) error {
 	return retryEINTR(func() error { return unix.Fchownat(p.fd, p.name, int(uid), int(gid), unix.AT_SYMLINK_NOFOLLOW) })
 }
 
-// allocated is lstat, and also returns the bytes that the file takes on the disk.
-func (p place) allocated() (Info, int64, error) {
-	var st unix.Stat_t
-	err := p.fstatat(&st)
-	return infoOf(&st), int64(st.Blocks) * 512, err
-}
-
 // lstat describes the file at p, without following a link.
 func (p place) lstat() (Info, error) {
-	var st unix.Stat_t
-	if err := p.fstatat(&st); err != nil {
-		return Info{}, err
-	}
-	return infoOf(&st), nil
+	info, _, err := p.allocated()
+	return info, err
 }
 
-func (p place) fstatat(st *unix.Stat_t) error {
-	return retryEINTR(func() error { return unix.Fstatat(p.fd, p.name, st, unix.AT_SYMLINK_NOFOLLOW) })
-}
-
-func fstat(fd int) (Info, error) {
-	var st unix.Stat_t
-	if err := retryEINTR(func() error { return unix.Fstat(fd, &st) }); err != nil {
-		return Info{}, err
-	}
-	return infoOf(&st), nil
-}
-
-func infoOf(st *unix.Stat_t) Info {
-	return Info{
-		Kind:   kindOf(uint32(st.Mode)),
-		Mode:   uint32(st.Mode) & 0o7777,
-		Size:   st.Size,
-		MTime:  nanoseconds(st.Mtim),
-		CTime:  nanoseconds(st.Ctim),
-		UID:    st.Uid,
-		GID:    st.Gid,
-		Inode:  uint64(st.Ino),
-		Device: uint64(st.Dev),
-		Links:  uint64(st.Nlink),
-	}
-}
-
-// nanoseconds returns t in nanoseconds since 1970, clamped to the range of int64: see Far.
-func nanoseconds(t unix.Timespec) int64 {
+// nanoseconds returns a time in nanoseconds since 1970, clamped to the range of int64: see Far.
+func nanoseconds(sec, nsec int64) int64 {
 	const last = math.MaxInt64 / 1_000_000_000 // the last second, which does not fit completely
-	switch sec := int64(t.Sec); {
+	switch {
 	case sec >= last:
 		return math.MaxInt64
 	case sec < -last:
 		return math.MinInt64
 	}
-	return t.Nano()
+	return sec*1e9 + nsec
 }
 
 func kindOf(mode uint32) Kind {
@@ -180,11 +130,6 @@ func (p place) mkdir(perm uint32) error {
 		return err
 	}
 	return nil
-}
-
-// mtimeOnly is the argument of utimensat(2) that leaves the time of last access alone.
-func mtimeOnly(ns int64) [2]unix.Timespec {
-	return [2]unix.Timespec{{Nsec: utimeOmit}, unix.NsecToTimespec(ns)}
 }
 
 // statfs describes the root's file system. After an error, st is zero.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/sys/kernel"
 )
 
 // A User performs file operations for a user of the mount. Unlike the other operations of this package, these overwrite
@@ -145,7 +147,7 @@ func (u User) Link(from, to string) error {
 // Rename renames with the flags of renameat2(2).
 func (u User) Rename(from, to string, flags uint) error {
 	return u.at(from, func(a place) error {
-		return u.at(to, func(b place) error { return unix.Renameat2(a.fd, a.name, b.fd, b.name, flags) })
+		return u.at(to, func(b place) error { return kernel.Renameat2(a.fd, a.name, b.fd, b.name, flags) })
 	})
 }
 
@@ -202,5 +204,5 @@ func (u User) RemoveXattr(path, name string) error {
 
 // StatFS describes the root's file system.
 func (u User) StatFS(st *unix.Statfs_t) error {
-	return u.at(".", func(p place) error { return retryEINTR(func() error { return unix.Fstatfs(p.fd, st) }) })
+	return u.at(".", func(p place) error { return retryEINTR(func() error { return kernel.Fstatfs(p.fd, st) }) })
 }

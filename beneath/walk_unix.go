@@ -9,7 +9,7 @@ import (
 )
 
 // walkBeneath is the opener for kernels that have no openat2: it opens one element after the other, each without
-// following a link. It is built everywhere, so that it is tested on Linux too.
+// following a link.
 func walkBeneath(root int, path string, flags int, perm uint32) (int, error) {
 	for dir := root; ; {
 		name, rest, more := strings.Cut(path, "/")
@@ -18,6 +18,9 @@ func walkBeneath(root int, path string, flags int, perm uint32) (int, error) {
 			how, mode = dirFlags, 0
 		}
 		fd, err := retryEINTRInt(func() (int, error) {
+			if name == ".." { // no valid path has it; this is the second guard that RESOLVE_BENEATH would be
+				return -1, ErrOutside
+			}
 			return unix.Openat(dir, name, how|unix.O_NOFOLLOW|unix.O_CLOEXEC, mode)
 		})
 		if err != nil {

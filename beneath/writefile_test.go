@@ -17,7 +17,7 @@ func TestWriteFile(t *testing.T) {
 	r := openTest(t, dir, openBeneath)
 	old := unix.Umask(0o077)
 	defer unix.Umask(old)
-	const mtime = 1_000_000_000_123_456_000 // whole microseconds: Darwin keeps no more
+	const mtime int64 = 1_000_000_000_123_456_000 // whole microseconds: Darwin keeps no more
 	for name, mode := range map[string]uint32{"usual": 0o644, "read-only": 0o444, "nobody's": 0, "everybody's": 0o1777} {
 		info, err := r.WriteFile("test", name, []byte(name), mode, mtime)
 		must(t, err)

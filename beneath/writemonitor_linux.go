@@ -17,7 +17,7 @@ import (
 type WriteMonitor struct{ fd int }
 
 // localFileSystems lists the statfs(2) types of local file systems, on which every write goes through this kernel.
-var localFileSystems = []int64{
+var localFileSystems = []uint32{
 	unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC, unix.TMPFS_MAGIC,
 }
 
@@ -27,7 +27,7 @@ func MonitorWrites(file int) (*WriteMonitor, error) {
 	if err := retryEINTR(func() error { return unix.Fstatfs(file, &fs) }); err != nil {
 		return nil, err
 	}
-	if !slices.Contains(localFileSystems, int64(fs.Type)) {
+	if !slices.Contains(localFileSystems, uint32(fs.Type)) {
 		return nil, errors.ErrUnsupported
 	}
 	fd, err := unix.FanotifyInit(unix.FAN_CLASS_NOTIF|unix.FAN_REPORT_FID|unix.FAN_CLOEXEC|unix.FAN_NONBLOCK, 0)

@@ -100,6 +100,9 @@ type Status struct {
 	// StillShared lists this folder's machines that were forgotten in one folder of the user, but have others.
 	StillShared []StillShared `json:"still_shared,omitempty"`
 
+	// MissingSafeguards describes what an old kernel or a container's filter does not provide, and the effect.
+	MissingSafeguards []string `json:"missing_safeguards,omitempty"`
+
 	Watch    Watch     `json:"watch"`
 	Progress *Progress `json:"progress,omitempty"` // nil when no long work is under way
 	// Transfers names a few of the files on their way, unless the transfer is over in a moment.

@@ -1,7 +1,10 @@
+//go:build !386 && !arm
+
 package fusefs
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -10,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"resonate/internal/sys/process"
 )
@@ -102,6 +106,6 @@ func (l formerLocker) hasFileOpen() bool {
 	links, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", l.pid))
 	return slices.ContainsFunc(links, func(link string) bool {
 		device, err := deviceOf(link)
-		return err == nil && device == l.device
+		return err == nil && device == l.device || errors.Is(err, syscall.ENOTCONN) // see deviceWithoutStatx
 	})
 }

@@ -1,3 +1,5 @@
+//go:build !386 && !arm
+
 package fusefs
 
 import (
@@ -9,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/beneath"
+	"resonate/internal/sys/kernel"
 )
 
 // marker is the directory of resonate's own files. It is in no listing. The mount shows those files in it by which
@@ -189,7 +192,7 @@ func (s *server) Readlink(_ <-chan struct{}, in *fuse.InHeader) (target []byte, 
 // StatFs implements fuse.RawFileSystem.
 func (s *server) StatFs(_ <-chan struct{}, _ *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
 	var st unix.Statfs_t
-	err := s.node(fuse.FUSE_ROOT_ID).on(func(ref beneath.Ref) error { return unix.Fstatfs(int(ref), &st) })
+	err := s.node(fuse.FUSE_ROOT_ID).on(func(ref beneath.Ref) error { return kernel.Fstatfs(int(ref), &st) })
 	*out = fuse.StatfsOut{
 		Blocks: st.Blocks, Bfree: st.Bfree, Bavail: st.Bavail, Files: st.Files, Ffree: st.Ffree,
 		Bsize: uint32(st.Bsize), NameLen: uint32(st.Namelen), Frsize: uint32(st.Frsize),

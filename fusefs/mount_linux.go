@@ -1,3 +1,5 @@
+//go:build !386 && !arm
+
 package fusefs
 
 import (
@@ -19,6 +21,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/internal/leaf/incidents"
+	"resonate/internal/sys/kernel"
 	"resonate/internal/sys/process"
 )
 
@@ -127,9 +130,31 @@ func New(o Options) (_ *Mount, err error) {
 
 // deviceOf returns the device number of a path, without a request to its file system.
 func deviceOf(path string) (uint64, error) {
+	if !kernel.HasStatx() {
+		return deviceWithoutStatx(path)
+	}
 	var st unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, path, unix.AT_STATX_DONT_SYNC, 0, &st)
 	return unix.Mkdev(st.Dev_major, st.Dev_minor), err
+}
+
+// deviceWithoutStatx looks a mount of resonate up in the table of mounts, and asks any other file system. A mount whose
+// daemon has died is no longer in that table, and gives ENOTCONN.
+func deviceWithoutStatx(path string) (uint64, error) {
+	fd, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return 0, err
+	}
+	defer unix.Close(fd)
+	if resolved, err := beneath.Ref(fd).Path(); err == nil {
+		var major, minor uint32
+		if _, err := fmt.Sscanf(ownDevice(resolved), "%d:%d", &major, &minor); err == nil {
+			return unix.Mkdev(major, minor), nil
+		}
+	}
+	var st unix.Stat_t
+	err = unix.Fstat(fd, &st)
+	return uint64(st.Dev), err
 }
 
 func mountOptions(o Options) *fuse.MountOptions {

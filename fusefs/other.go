@@ -1,4 +1,4 @@
-//go:build !linux
+//go:build !linux || 386 || arm
 
 package fusefs
 
@@ -10,9 +10,9 @@ import (
 // A Mount is a folder that is mounted.
 type Mount struct{}
 
-// New fails: only Linux has mounts.
+// New fails: only Linux has mounts, and go-fuse does not compile for 32 bits.
 func New(Options) (*Mount, error) {
-	return nil, errors.New("mounting is not supported on this system: start without -mount, and use the plain folder")
+	return nil, errors.New("mounting is not supported on this system, only on 64-bit Linux: start without -mount, and use the plain folder")
 }
 
 // Run is never called.
@@ -20,6 +20,3 @@ func (*Mount) Run(context.Context) error { return nil }
 
 // Close is never called.
 func (*Mount) Close() error { return nil }
-
-// Holds reports whether a directory is in a mount of resonate.
-func Holds(string) bool { return false }

@@ -1,3 +1,5 @@
+//go:build !386 && !arm
+
 package fusefs
 
 import (
@@ -247,7 +249,17 @@ func (d *download) descriptor() (int, error) {
 	if f := d.File(); f != nil {
 		return unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
 	}
-	return unix.MemfdCreate("resonate", unix.MFD_CLOEXEC)
+	fd, err := unix.MemfdCreate("resonate", unix.MFD_CLOEXEC)
+	if err != unix.ENOSYS && err != unix.EPERM {
+		return fd, err
+	}
+	f, err := os.CreateTemp("", "resonate-empty-")
+	if err != nil {
+		return -1, err
+	}
+	defer f.Close()
+	defer os.Remove(f.Name())
+	return unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
 }
 
 // reachToRead returns the file that an inode of n shows: the one in the store, if its download has ended.

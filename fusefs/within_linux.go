@@ -7,13 +7,20 @@ import (
 
 // Holds reports whether a directory, an absolute path without links, is in a mount of resonate. Such a directory must
 // not be synced, nor accessed by the daemon that serves it.
-func Holds(dir string) bool {
-	table, err := os.ReadFile("/proc/self/mountinfo")
-	return err == nil && kindAt(string(table), dir) == "fuse.resonate"
+func Holds(dir string) bool { return ownDevice(dir) != "" }
+
+// ownDevice returns the device, as MAJOR:MINOR, of the mount of resonate that a path is in, or "".
+func ownDevice(path string) string {
+	table, _ := os.ReadFile("/proc/self/mountinfo") // without it there is no mount
+	if kind, device := mountAt(string(table), path); kind == "fuse.resonate" {
+		return device
+	}
+	return ""
 }
 
-// kindAt returns the file system type of a directory: that of the last mount at the deepest mountpoint above it.
-func kindAt(table, dir string) (kind string) {
+// mountAt returns the file system type and the device of a directory: those of the last mount at the deepest mountpoint
+// above it.
+func mountAt(table, dir string) (kind, device string) {
 	deepest := -1
 	for line := range strings.Lines(table) {
 		fields, rest, _ := strings.Cut(line, " - ")
@@ -23,10 +30,10 @@ func kindAt(table, dir string) (kind string) {
 		}
 		at := unescape(before[4])
 		if (at == "/" || dir == at || strings.HasPrefix(dir, at+"/")) && len(at) >= deepest {
-			deepest, kind = len(at), after[0]
+			deepest, kind, device = len(at), after[0], before[2]
 		}
 	}
-	return kind
+	return kind, device
 }
 
 // unescape undoes the kernel's escapes in a mountpoint.

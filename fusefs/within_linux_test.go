@@ -10,7 +10,7 @@ func TestKindAt(t *testing.T) {
 		"/home/a": "ext4", "/home/a/my shared": "fuse.resonate", "/home/a/my shared/docs": "fuse.resonate", "/home/a/my shared2": "ext4",
 		"/home/a/over": "tmpfs",
 	} {
-		if got := kindAt(table, dir); got != want {
+		if got, _ := mountAt(table, dir); got != want {
 			t.Errorf("%s: got %s, want %s", dir, got, want)
 		}
 	}

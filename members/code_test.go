@@ -108,7 +108,7 @@ func TestGuessingIsSlowedDown(t *testing.T) {
 			t.Errorf("guess %d: got ticket %d after %v, want none after %v", n, ticket, got, want)
 		}
 	}
-	i.wrong = 1 << 40
+	i.wrong = 1 << 30
 	if ticket, got := i.Take(code.Secret, at(1)); ticket == 0 || got != lastPause {
 		t.Errorf("the right one: got ticket %d after %v, want one after %v", ticket, got, lastPause)
 	}

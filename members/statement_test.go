@@ -353,7 +353,7 @@ func TestWhatCannotBeSaid(t *testing.T) {
 		"long name":  func() (bool, error) { return s.Admit(public('B'), strings.Repeat("a", 65), at(0)) },
 		"bad name":   func() (bool, error) { return s.Profile("\x00", nil, false, at(0)) },
 		"no port":    func() (bool, error) { return s.Profile("a", []string{"host"}, false, at(0)) },
-		"in 7000 AD": func() (bool, error) { return s.Profile("a", nil, false, at(5000*366*86400)) },
+		"in 7000 AD": func() (bool, error) { return s.Profile("a", nil, false, at(0).AddDate(5000, 0, 0)) },
 	} {
 		if changed, err := do(); changed || err == nil {
 			t.Errorf("%s: got %v, %v; want an error", what, changed, err)

@@ -13,6 +13,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/internal/sys/errkind"
+	"resonate/internal/sys/kernel"
 	"resonate/replica/internal/core/disk/inuse"
 	"resonate/replica/internal/core/disk/metadata"
 	"resonate/replica/internal/core/disk/probe"
@@ -159,6 +160,8 @@ func remedyFor(err error) string {
 		return "make the directory writable for this user; resonate retries automatically"
 	case errkind.Is(err, syscall.EROFS):
 		return "mount the file system writable; resonate retries automatically"
+	case errors.Is(err, kernel.ErrTime):
+		return "give the file another date with touch on a machine that has it, or use Linux 5.1 or later here"
 	case probe.MayBeName(err):
 		return "this file system does not allow the name: rename it on the machine that created it"
 	}

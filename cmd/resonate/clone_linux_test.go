@@ -40,7 +40,7 @@ func (p *pair) roomTaken(dir string) int64 {
 	defer f.Close()
 	var st unix.Statfs_t
 	p.must(errors.Join(unix.Syncfs(int(f.Fd())), unix.Statfs(dir, &st)))
-	return int64(st.Blocks-st.Bfree) * st.Bsize
+	return int64(st.Blocks-st.Bfree) * int64(st.Bsize)
 }
 
 // change does something to a file that is open for writing.

@@ -88,6 +88,13 @@ func busyStatus() control.Status {
 	}
 }
 
+func TestStatusNamesMissingSafeguards(t *testing.T) {
+	got := renderStatus(control.Status{MissingSafeguards: []string{"statx: one", "openat2: two"}}, noon)
+	if want := "\nkernel     lacks statx: one\n           lacks openat2: two\n"; !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q in it", got, want)
+	}
+}
+
 func TestRenderStatus(t *testing.T) {
 	golden(t, "status-busy", renderStatus(busyStatus(), noon))
 	golden(t, "status-alone", renderStatus(control.Status{

@@ -165,6 +165,9 @@ func renderStatus(s control.Status, now time.Time) string {
 		line("conflicts", "%s; list and resolve them with: resonate conflicts", display.Count(s.Conflicts, "conflict", "conflicts"))
 	}
 	renderWatch(&b, s.Watch)
+	for i, missing := range s.MissingSafeguards {
+		line([]string{"kernel", ""}[min(i, 1)], "lacks %s", display.Text(missing))
+	}
 	renderPeers(&b, s, now)
 	if len(s.Offers) > 0 {
 		b.WriteString("\n" + display.Offers(s.Offers))

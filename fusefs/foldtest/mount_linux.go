@@ -1,3 +1,5 @@
+//go:build !386 && !arm
+
 package foldtest
 
 import (
@@ -19,6 +21,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/sys/kernel"
 )
 
 // What the process that serves a mount finds in its environment.
@@ -248,7 +252,7 @@ func (n *node) Rename(_ context.Context, name string, parent fs.InodeEmbedder, t
 	case errno != 0:
 		return errno
 	}
-	return fs.ToErrno(unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, full, uint(flags)))
+	return fs.ToErrno(kernel.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, full, uint(flags)))
 }
 
 func (n *node) Readdir(context.Context) (fs.DirStream, syscall.Errno) {

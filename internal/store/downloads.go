@@ -127,7 +127,7 @@ func (d *downloads) download(p *pack) (*os.File, error) {
 	}
 	file, err := os.Create(d.reader.cache.fileOf(packsDir, format.NewID()))
 	if err == nil {
-		w := bufio.NewWriterSize(file, min(int(p.blocks.Size()), 256<<10))
+		w := bufio.NewWriterSize(file, int(min(p.blocks.Size(), 256<<10)))
 		for _, b := range blocks {
 			w.Write(b) // Flush reports the error
 		}

@@ -36,7 +36,8 @@ func minRTT(conn net.Conn) (rtt time.Duration) {
 // sendQueue returns the state of a TCP connection's send queue.
 func sendQueue(conn net.Conn) (q queueState, known bool) {
 	onSocket(conn, func(fd int) {
-		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+		// Linux reports the unsent bytes from 4.6 on, as it does Min_rtt, which is then never 0.
+		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil && info.Min_rtt != 0 {
 			q, known = queueState{int64(info.Notsent_bytes), int64(info.Bytes_acked), int64(info.Rwnd_limited)}, true
 		}
 	})

@@ -32,7 +32,7 @@ func (t *throttle) set(limit int64) {
 		return
 	}
 	limit = max(limit, minRate)
-	t.limiter.SetBurst(int(limit / burstsPerSecond))
+	t.limiter.SetBurst(int(min(limit/burstsPerSecond, 1<<30)))
 	t.limiter.SetLimit(rate.Limit(limit))
 }
 

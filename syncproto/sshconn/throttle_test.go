@@ -36,7 +36,7 @@ func TestThrottle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r throttle
 		r.set(0)
-		wantAbout(t, "no limit", bulk(t, &r, 1<<40), 0)
+		wantAbout(t, "no limit", bulk(t, &r, math.MaxInt), 0)
 		if got := r.room(); got != math.MaxInt {
 			t.Errorf("room without a limit: got %d", got)
 		}
@@ -178,7 +178,7 @@ func TestSharedLimit(t *testing.T) {
 			all[i].send.set(0)
 			all[i].share(shared)
 		}
-		wantAbout(t, "no limit", bulk(t, &all[0].send, 1<<40), 0)
+		wantAbout(t, "no limit", bulk(t, &all[0].send, math.MaxInt), 0)
 		shared.Set(limit, 0)
 		var senders sync.WaitGroup
 		for i := range all {

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/beneath"
+	"resonate/internal/sys/kernel"
 )
 
 // A File stays with its inode, also when that loses its name. It counts as no open file for any program.
@@ -19,7 +20,7 @@ func Open(root *beneath.Root, file string) *File {
 		return nil
 	}
 	var st unix.Statfs_t
-	if unix.Fstatfs(int(ref), &st) != nil || !recordsReads(&st) {
+	if kernel.Fstatfs(int(ref), &st) != nil || !recordsReads(&st) {
 		ref.Close()
 		return nil
 	}

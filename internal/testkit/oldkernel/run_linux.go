@@ -29,8 +29,10 @@ var abis = []abi{
 }
 
 const (
-	clone3     = 435
-	armPrivate = 0xf0000 // ARM's own calls, such as set_tls, start here
+	timerSettime64 = 409
+	futexTime64    = 422
+	clone3         = 435
+	armPrivate     = 0xf0000 // ARM's own calls, such as set_tls, start here
 )
 
 // Offsets in struct seccomp_data. Those of arguments are of the low half, on a little-endian machine.
@@ -62,6 +64,7 @@ func call(number uint32) test { return test{atNumber, unix.BPF_JEQ, number} }
 // filter returns the program for an index of versions.
 func filter(version int, missing unix.Errno) []unix.SockFilter {
 	code := rule(unix.SECCOMP_RET_ALLOW, test{atNumber, unix.BPF_JGE, armPrivate})
+	code = slices.Concat(code, rule(unix.SECCOMP_RET_ALLOW, call(futexTime64)), rule(unix.SECCOMP_RET_ALLOW, call(timerSettime64)))
 	for _, a := range abis {
 		arch, newer := test{atArch, unix.BPF_JEQ, a.audit}, test{atNumber, unix.BPF_JGT, a.last[version]}
 		code = slices.Concat(code,

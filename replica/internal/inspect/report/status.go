@@ -12,6 +12,7 @@ import (
 
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/sys/kernel"
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/replica/internal/core/peers/session"
@@ -96,6 +97,7 @@ func (r *Reporter) Complete(s *control.Status, w Work) {
 	}
 	s.Watch = watchStatus(w.Watcher)
 	s.Watch.OpenFilesHidden = r.OpenFilesHidden
+	s.MissingSafeguards = kernel.Missing()
 	s.State = r.stateOf(s, w)
 }
 

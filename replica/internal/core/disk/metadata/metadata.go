@@ -17,6 +17,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/sys/kernel"
 	"resonate/merkle"
 	"resonate/replica/internal/core/disk/fsclock"
 	"resonate/replica/internal/core/state/catalog"
@@ -149,6 +150,9 @@ func Problem(d index.Disk) (cause, remedy string) {
 	case d.Refused == "" && d.Kind != merkle.Dir && beneath.Far(d.MTime):
 		return "its modification time is before 1678 or after 2261: other machines get the nearest time in that range",
 			"set another time with touch, or leave it: the time on this machine is kept"
+	case d.Refused == "" && d.Kind != merkle.Dir && d.MTime < 0 && kernel.ShortTimes():
+		return "its modification time is before 1970 or after January 2038, which this 32-bit system cannot tell apart: " +
+			"other machines get the earlier time", "set another time with touch, or leave it: the time on this machine is kept"
 	case d.Refused == "":
 		return "", ""
 	}

@@ -88,7 +88,7 @@ func TestFolderOneGenerationAhead(t *testing.T) {
 }
 
 func FuzzGeneration(f *testing.F) {
-	f.Add(fmt.Sprintf(generationFormat, 8, 1<<60, 0, 19))
+	f.Add(fmt.Sprintf(generationFormat, 8, int64(1<<60), 0, 19))
 	f.Add("1 -2")
 	f.Fuzz(func(t *testing.T, text string) {
 		g, inode, err := parse(strings.NewReader(text))
