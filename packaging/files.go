@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"archive/zip"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"errors"
 	"fmt"
@@ -231,7 +232,7 @@ func (r *release) writePackage(out, kind string, contents files.Contents) error 
 		return err
 	}
 	info := nfpm.WithDefaults(&nfpm.Info{
-		Name: "resonate", Arch: r.arch, Version: r.version, MTime: r.time, License: "MIT", Section: "net", Priority: "optional",
+		Name: "resonate", Arch: cmp.Or(packageArch[r.arch], r.arch), Version: r.version, MTime: r.time, License: "MIT", Section: "net", Priority: "optional",
 		Maintainer:      r.maintainer,
 		Description:     "keeps a folder the same on several machines, live and in both directions\nOne process runs all of a user's folders. It needs no server.",
 		DisableGlobbing: true,

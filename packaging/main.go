@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"debug/buildinfo"
 	"errors"
@@ -22,6 +23,7 @@ import (
 var targets = []target{
 	{"linux", "amd64", true},
 	{"linux", "arm64", true},
+	{"linux", "arm", true}, // ARMv7, under QEMU
 	{"freebsd", "amd64", false},
 	{"darwin", "arm64", false},
 	{"windows", "amd64", true}, // under Wine
@@ -127,7 +129,7 @@ func compile(t target, path string) (*release, error) {
 // run runs a command with the settings that all builds have, and returns what it prints.
 func run(env []string, name string, args ...string) (string, error) {
 	cmd := exec.Command(name, args...)
-	cmd.Env = append(append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-buildvcs=true", "GOAMD64=v1", "GOARM64=v8.0", "GOEXPERIMENT="), env...)
+	cmd.Env = append(append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-buildvcs=true", "GOAMD64=v1", "GOARM=7", "GOARM64=v8.0", "GOEXPERIMENT="), env...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -149,9 +151,15 @@ func (r *release) write(out string) error {
 	return err
 }
 
+// The names of an architecture in an archive's name and in nfpm, where they are not Go's.
+var (
+	archiveArch = map[string]string{"arm": "armv7"}
+	packageArch = map[string]string{"arm": "arm7"}
+)
+
 // name returns the base name of the release's files, without an extension.
 func (r *release) name() string {
-	name := fmt.Sprintf("resonate-%s-%s-%s", r.version, r.os, r.arch)
+	name := fmt.Sprintf("resonate-%s-%s-%s", r.version, r.os, cmp.Or(archiveArch[r.arch], r.arch))
 	if !r.tested {
 		name += "-untested"
 	}
