@@ -81,7 +81,9 @@ finish() {
 }
 
 # These are large, and no test of the gate needs them.
-readonly LARGE_TOOLS=(rclone:rclone /usr/lib/libreoffice/program/libswlo.so:libreoffice-writer-nogui /usr/lib/python3/dist-packages/uno.py:python3-uno)
+readonly LARGE_TOOLS=(rclone:rclone /usr/lib/libreoffice/program/libswlo.so:libreoffice-writer-nogui /usr/lib/python3/dist-packages/uno.py:python3-uno
+	qemu-arm-static:qemu-user-static sshfs:sshfs mergerfs:mergerfs gocryptfs:gocryptfs encfs:encfs
+	inotifywait:inotify-tools minidlnad:minidlna lsyncd:lsyncd /usr/lib/python3/dist-packages/watchdog:python3-watchdog)
 
 # install_tools [FILE:PACKAGE...]: gets the programs that the steps need, from Debian's packages and as Go modules.
 install_tools() {

@@ -42,7 +42,7 @@ mv laptop/src/old/2.c laptop/src/two.c
 synced 'renames'
 rm -r laptop/src/old laptop/link
 synced 'deletions'
-[ "$(published_by_server)" = 0 ] || fail 'the server has sent changes back'
+sent_nothing_back
 
 mkdir -p server/inbox/today
 echo scan >server/inbox/today/letter
@@ -50,7 +50,7 @@ echo 32 >>server/notes/list
 mv server/src/two.c server/inbox/
 rm server/photos/2020/1.jpg
 synced 'work on the server'
-[ "$(published_by_server)" != 0 ] || fail 'the audit does not show the changes of the server'
+published_by_server >/dev/null || fail 'the audit does not show the changes of the server'
 
 stop server
 sed -i 's/^2$/two/' laptop/notes/list

@@ -45,5 +45,7 @@ synced() {
 	diff <(listing laptop) <(listing server) || fail "$1: the metadata differ"
 }
 
-# published_by_server prints how many changes the server has published.
-published_by_server() { server audit -json | grep -c '"kind": *"published"' || true; }
+# published_by_server lists the changes that the server has published, and fails if there are none.
+published_by_server() { server audit | grep -w published; }
+
+sent_nothing_back() { ! published_by_server >echo.log || fail 'the server has sent changes back'; }

@@ -101,7 +101,7 @@ start_laptop
 heard 'many changes at once' many/{{1..10},13}.wav
 rm -r laptop/many
 heard 'a deleted directory' many
-[ "$(published_by_server)" = 0 ] || fail 'the server has sent changes back'
+sent_nothing_back
 
 stop laptop
 printf server >>server/a/conflict.wav
