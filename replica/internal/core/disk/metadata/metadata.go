@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"resonate/beneath"
 	"resonate/folder"
@@ -64,11 +65,13 @@ func (r *Rules) MayDiffer(have index.Disk, e *merkle.Entry) bool {
 }
 
 // UnroundedMTime returns the mtime of a file. That is the synced one if content and mtime are as the node has left
-// them: the disk may know whole seconds only.
+// them: the disk may know whole seconds only. EncFS drops the fraction of a second later, whenever the file or its
+// directory is renamed.
 func (r *Rules) UnroundedMTime(path string, found *merkle.Attributes, onDisk int64) int64 {
 	mine := r.Catalog.Tree.Get(path)
 	same := mine.Live() && mine.Kind == found.Kind && mine.Content == found.Content && mine.Target == found.Target
-	if same && r.Catalog.CurrentDisk(path).MTime == onDisk {
+	left := r.Catalog.CurrentDisk(path).MTime
+	if same && (onDisk == left || onDisk == left-left%int64(time.Second)) {
 		return mine.MTime
 	}
 	return found.MTime
