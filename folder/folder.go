@@ -79,6 +79,8 @@ type Folder struct {
 
 	// NoHardLinks is set if the file system refuses them; a node probes that at its start.
 	NoHardLinks bool
+	// NoLinkTimes is set if setting the time of a symbolic link sets that of its target, as on sshfs. It is probed too.
+	NoLinkTimes bool
 	// Volume says what a file's ID proves here. It follows from the file system's type, until a node probes it.
 	Volume samefile.Volume
 

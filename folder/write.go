@@ -91,8 +91,10 @@ func (fo *Folder) WriteLink(temp string, e *merkle.Entry) (index.Disk, error) {
 		}
 		return index.Disk{}, err
 	}
-	if err := fo.Root.SetMTime("apply.mtime", temp, e.MTime); err != nil {
-		return index.Disk{}, err
+	if !fo.NoLinkTimes {
+		if err := fo.Root.SetMTime("apply.mtime", temp, e.MTime); err != nil {
+			return index.Disk{}, err
+		}
 	}
 	info, err := fo.Root.Lstat(temp)
 	disk := DiskOf(info)

@@ -37,6 +37,11 @@ printf edit | dd of=laptop/film bs=1 seek=1000000 conv=notrunc status=none
 chmod 755 laptop/src/old/1.c
 ln -s notes/list laptop/link
 synced 'edits'
+touch outside && ln -s "$work/outside" laptop/out && touch -h -d 2001-01-01 laptop/out # sshfs does not store it
+eventually 'a link out of the folder blocks the laptop' laptop wait -timeout 20s
+eventually 'a link out of the folder blocks the server' server wait -timeout 20s
+[ "$(date -r outside +%Y)" != 2001 ] || fail 'the date of a link was given to its target'
+rm laptop/out
 mv laptop/photos/trip laptop/photos/2020
 mv laptop/src/old/2.c laptop/src/two.c
 synced 'renames'

@@ -43,7 +43,7 @@ const everywhere = 0o1777
 func (r *Rules) Matches(d index.Disk, e *merkle.Entry) bool {
 	stored := everywhere & r.Folder.StoredMode(e.Kind)
 	switch {
-	case e.Kind != merkle.Symlink && (d.Mode^e.Mode)&stored != 0, e.Kind != merkle.Dir && !r.Tick.KeepsMTime(d, e):
+	case e.Kind != merkle.Symlink && (d.Mode^e.Mode)&stored != 0, storesMTime(r.Folder, e.Kind) && !r.Tick.KeepsMTime(d, e):
 		return false
 	case d.Looked == 0 || d.Refused != "":
 		return true

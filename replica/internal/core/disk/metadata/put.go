@@ -28,13 +28,18 @@ func Put(f *folder.Folder, l Labels, path string, e *merkle.Entry, attributes bo
 			return err
 		}
 	}
-	if err := putMode(f, l, path, e, disk); err != nil || e.MTime == disk.MTime {
+	if err := putMode(f, l, path, e, disk); err != nil || e.MTime == disk.MTime || !storesMTime(f, e.Kind) {
 		return err
 	}
 	if err := f.Root.SetMTime(l.MTime, path, e.MTime); err != nil {
 		return err
 	}
 	return f.ReadBack(path, folder.AspectMTime, disk)
+}
+
+// storesMTime reports whether the mtime of an entry of some kind can be set on disk, and has to be.
+func storesMTime(f *folder.Folder, kind merkle.Kind) bool {
+	return kind != merkle.Dir && (kind != merkle.Symlink || !f.NoLinkTimes)
 }
 
 // HasMode reports whether mode is that of e, in the bits that f sets on disk.

@@ -20,9 +20,10 @@ import (
 
 // Limits say which paths a file system cannot store, and what it cannot report.
 type Limits struct {
-	FoldsNames   bool // it treats different spellings as one name
-	RefusesNames bool
-	NoSymlinks   bool
+	FoldsNames     bool // it treats different spellings as one name
+	RefusesNames   bool
+	NoSymlinks     bool
+	NoOutwardLinks bool // a link cannot be read if its target is absolute or has "..", as on sshfs
 
 	HidesOpenFiles bool // it does not show that a program has a file open for writing
 }
@@ -46,7 +47,7 @@ func Run(f *folder.Folder, t *temps.Manager, log *slog.Logger) (l Limits) {
 	for _, name := range []string{"a:b", "a\x01", "a.", "\u00e9", "\xff", strings.Repeat("n", 255)} {
 		l.RefusesNames = l.RefusesNames || Name(f, t, name, l.FoldsNames) != nil
 	}
-	l.NoSymlinks = lacksSymlinks(f, t)
+	symlinks(f, t, &l)
 	if l.FoldsNames || l.NoSymlinks || f.Volume.Renumbers {
 		hardLinks(f, t)
 	}
@@ -110,13 +111,17 @@ func hidesOpenFiles(f *folder.Folder, t *temps.Manager) bool {
 	return !busy || err != nil
 }
 
-func lacksSymlinks(f *folder.Folder, t *temps.Manager) bool {
+// symlinks creates a link that leads upward, to nothing, and tries to read it and to set its time.
+func symlinks(f *folder.Folder, t *temps.Manager, l *Limits) {
 	link := f.TempName() + folder.Partial
-	err := f.Root.Symlink("shelf.probe", "probe", link)
-	if err == nil {
-		t.RemoveOrRetry("shelf.probe", link)
+	if err := f.Root.Symlink("shelf.probe", "../probe", link); err != nil {
+		l.NoSymlinks = folder.LacksSymlinks(err)
+		return
 	}
-	return folder.LacksSymlinks(err)
+	defer t.RemoveOrRetry("shelf.probe", link)
+	_, err := f.Root.Readlink(link)
+	l.NoOutwardLinks = errors.Is(err, fs.ErrPermission)
+	f.NoLinkTimes = folder.Absent(f.Root.SetMTime("shelf.probe", link, 0))
 }
 
 // hardLinks tries to give a new file a second name. A file system that can do that has inodes, whatever its type.

@@ -19,6 +19,7 @@ import (
 	"io/fs"
 	"maps"
 	"path"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -40,13 +41,14 @@ type Shelf struct {
 	temps   *temps.Manager
 	offDisk func(path string) bool
 
-	folds     bool                 // the file system treats different spellings as one name
-	refuses   bool                 // it refuses some names
-	noLinks   bool                 // it has no symbolic links
-	doubted   map[string]bool      // names that it may refuse although they look plain
-	reserved  map[string]time.Time // until when: see IsReserved
-	contents  map[merkle.Hash]bool // what is on the shelf
-	cluttered bool                 // some of that may not be needed any more
+	folds          bool                 // the file system treats different spellings as one name
+	refuses        bool                 // it refuses some names
+	noLinks        bool                 // it has no symbolic links
+	noOutwardLinks bool                 // see probe.Limits
+	doubted        map[string]bool      // names that it may refuse although they look plain
+	reserved       map[string]time.Time // until when: see IsReserved
+	contents       map[merkle.Hash]bool // what is on the shelf
+	cluttered      bool                 // some of that may not be needed any more
 }
 
 // New returns an empty Shelf. offDisk reports whether the replica knows of nothing on the disk at a path.
@@ -73,8 +75,8 @@ func (s *Shelf) MayLackModes() bool {
 	return s.noLinks || s.folder.Modeless() || s.root.Limits().NoModes || s.root.RefusesChmod()
 }
 
-// IsLimited reports whether the file system is known not to store all names, or no symbolic links.
-func (s *Shelf) IsLimited() bool { return s.folds || s.refuses || s.noLinks }
+// IsLimited reports whether the file system is known not to store all names, or all symbolic links.
+func (s *Shelf) IsLimited() bool { return s.folds || s.refuses || s.noLinks || s.noOutwardLinks }
 
 // Has reports whether a content is on the shelf.
 func (s *Shelf) Has(content merkle.Hash) bool { return s.contents[content] }
@@ -103,23 +105,35 @@ func (s *Shelf) Explain(path string) *NameConflict {
 	return cmp.Or(s.Obstacle(path, s.catalog.Tree.Get(path)), &NameConflict{Path: path, Err: probe.ErrRefused})
 }
 
-// RefusesKind reports whether e is a symbolic link, and the file system has none.
-func (s *Shelf) RefusesKind(e *merkle.Entry) bool {
-	return s.noLinks && e.Live() && e.Kind == merkle.Symlink
+// RefusesKind reports whether e is a symbolic link, and the file system has none, or none with such a target.
+func (s *Shelf) RefusesKind(e *merkle.Entry) bool { return s.linkError(e) != nil }
+
+var errOutwardLink = errors.New(`this file system does not allow a link to an absolute path, or through ".."`)
+
+// linkError returns why e cannot be stored, if it is a symbolic link.
+func (s *Shelf) linkError(e *merkle.Entry) error {
+	switch {
+	case !e.Live() || e.Kind != merkle.Symlink:
+	case s.noLinks:
+		return folder.ErrNoSymlinks
+	case s.noOutwardLinks && (path.IsAbs(e.Target) || slices.Contains(strings.Split(e.Target, "/"), "..")):
+		return errOutwardLink
+	}
+	return nil
 }
 
 // Obstacle returns what keeps the entry e of an absent path off this disk, or nil if it finds nothing.
 func (s *Shelf) Obstacle(path string, e *merkle.Entry) *NameConflict {
 	o := s.NameConflict(path)
-	if o == nil && s.RefusesKind(e) {
-		return &NameConflict{Path: path, Err: folder.ErrNoSymlinks}
+	if err := s.linkError(e); o == nil && err != nil {
+		return &NameConflict{Path: path, Err: err}
 	}
 	return o
 }
 
 // SetLimits gives the shelf the results of the probes.
 func (s *Shelf) SetLimits(l probe.Limits) {
-	s.folds, s.refuses, s.noLinks = l.FoldsNames, l.RefusesNames, l.NoSymlinks
+	s.folds, s.refuses, s.noLinks, s.noOutwardLinks = l.FoldsNames, l.RefusesNames, l.NoSymlinks, l.NoOutwardLinks
 }
 
 // ExactNames returns a function that reports whether the file at a path has exactly that spelling. Any goroutine may
@@ -189,7 +203,7 @@ func (o *NameConflict) Cause() string {
 	switch named, _ := errors.AsType[*beneath.NameError](errors.Join(o.Err, beneath.CheckWindowsName(path.Base(o.Path)))); {
 	case o.ClashesWith != "":
 		return fmt.Sprintf("%s and %s are the same name on this file system", o.Path, o.ClashesWith)
-	case errors.Is(o.Err, folder.ErrNoSymlinks):
+	case errors.Is(o.Err, folder.ErrNoSymlinks), o.Err == errOutwardLink:
 		return o.Err.Error()
 	case named != nil && !errkind.Is(o.Err, syscall.ENAMETOOLONG):
 		return probe.ErrRefused.Error() + ": " + named.Reason
@@ -205,6 +219,9 @@ func (o *NameConflict) Cause() string {
 func (o *NameConflict) Remedy() string {
 	if errors.Is(o.Err, folder.ErrNoSymlinks) {
 		return "replace the link with a copy of its target, or leave it: peers still receive it"
+	}
+	if o.Err == errOutwardLink {
+		return "mount sshfs with -o no_contain_symlinks, or leave it: peers still receive it"
 	}
 	return "rename it, or leave it: peers still receive it"
 }
