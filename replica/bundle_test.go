@@ -206,6 +206,7 @@ func TestWaitersSeeABundledFile(t *testing.T) {
 func TestWaitForABundledFile(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
+	settled(t, n) // a directory that appears during the start may be published apart from its file
 	l := newLiar(n, 0x11)
 	h := l.hello()
 	h.Bundles = true
