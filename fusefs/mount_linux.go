@@ -76,11 +76,19 @@ func request(cancel <-chan struct{}, in *fuse.InHeader) *fuse.Context {
 	return &fuse.Context{Caller: in.Caller, Cancel: cancel}
 }
 
+// hasRenameat2 is replaced in tests. Without that call the folder moves files by hard links. A descriptor then does not
+// follow its file, so the mount could not tell that a program writes to one that has gone to the history.
+var hasRenameat2 = kernel.HasRenameat2
+
 // New mounts a folder. A mountpoint that a dead daemon has left is cleared first.
 //
 // The mount is for other processes: one that is killed while it waits for its own mount never exits. So New does not
 // call go-fuse's WaitMount, which opens a file there. On Linux the mount is ready without it.
 func New(o Options) (_ *Mount, err error) {
+	if !hasRenameat2() {
+		return nil, fmt.Errorf("cannot mount %s: that needs renameat2 (Linux 3.15, and a container that permits it): "+
+			"start without -mount, and use the plain folder", o.Dir)
+	}
 	if err := prepare(o.Dir); err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@
 //
 //	call or feature          since  without it
 //	fstatfs with O_PATH      3.12   Fstatfs uses /proc
-//	renameat2                3.15   package beneath uses hard links and three moves, as on FreeBSD
+//	renameat2                3.15   package beneath uses hard links and three moves, as on FreeBSD; no mount
 //	memfd_create             3.17   package fusefs uses a temporary file
 //	FICLONE                  4.5    files are copied
 //	send queues in TCP_INFO  4.6    package sshconn does not know the backlog, as on other systems
@@ -46,7 +46,7 @@ func (g gaps) missing() (list []string) {
 			list = append(list, text)
 		}
 	}
-	add(g.renameat2, "renameat2 (Linux 3.15): a file is absent for an instant while it is replaced")
+	add(g.renameat2, "renameat2 (Linux 3.15): a file is absent for an instant while it is replaced, and there is no mount")
 	add(g.statx, "statx (Linux 4.11): creation times are unknown, so a new file can be taken for a renamed one")
 	add(g.shortTimes, "64-bit file times (Linux 5.1): files dated after January 2038 are refused")
 	add(g.openat2, "openat2 (Linux 5.6): resonate itself keeps paths inside the folder, one name at a time, which is slower")

@@ -39,6 +39,9 @@ func isBefore(release string, major, minor int) bool {
 // HasOpenat2 reports whether openat2(2) can be used.
 func HasOpenat2() bool { return !running.openat2 }
 
+// HasRenameat2 reports whether renameat2(2) can be used.
+func HasRenameat2() bool { return !running.renameat2 }
+
 // HasStatx reports whether statx(2) can be used.
 func HasStatx() bool { return !running.statx }
 
