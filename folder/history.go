@@ -7,10 +7,12 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/internal/sys/errkind"
 	"resonate/merkle"
 )
 
@@ -24,14 +26,26 @@ const keptMark = "~"
 
 // KeptPath returns the path in the history for a file that is displaced from p at the time at. Names that would exceed
 // 255 bytes are truncated, and tagged with a hash of the full name.
-func KeptPath(p string, at time.Time) string {
+func KeptPath(p string, at time.Time) string { return keptPath(p, at, longKept) }
+
+// The most bytes that the history keeps of a name, before the time.
+const (
+	longKept  = 255 - len(keptMark) - len(keptLayout)
+	shortKept = 100 // where the disk refuses that: EncFS allows 175 bytes with the time, and eCryptfs 143
+)
+
+func keptPath(p string, at time.Time, most int) string {
 	dir, name := merkle.SplitPath(p)
-	return path.Join(HistoryDir, dir, KeptName(name)+keptMark+at.UTC().Format(keptLayout))
+	return path.Join(HistoryDir, dir, shorten(name, most)+keptMark+at.UTC().Format(keptLayout))
 }
 
 // KeptName returns a name as it is stored in the history, without the time. It shortens a long one: see KeptPath.
-func KeptName(name string) string {
-	const most = 255 - len(keptMark) - len(keptLayout)
+func KeptName(name string) string { return shorten(name, longKept) }
+
+// keptNames returns the forms that a name can have in the history, without the time.
+func keptNames(name string) []string { return []string{KeptName(name), shorten(name, shortKept)} }
+
+func shorten(name string, most int) string {
 	if len(name) <= most {
 		return name
 	}
@@ -62,8 +76,21 @@ func (fo *Folder) Keep(from, p string) error {
 // archive is Keep, and returns the name in the history.
 func (fo *Folder) archive(from, p string) (string, error) {
 	fo.spares.forget(p)
+	return withKeptLimit(func(most int) (string, error) { return fo.archiveAs(from, p, most) })
+}
+
+// withKeptLimit calls keep with the usual limit for names, and again with the short one if the disk refuses the name.
+func withKeptLimit(keep func(most int) (string, error)) (string, error) {
+	kept, err := keep(longKept)
+	if errkind.Is(err, syscall.ENAMETOOLONG) {
+		return keep(shortKept)
+	}
+	return kept, err
+}
+
+func (fo *Folder) archiveAs(from, p string, most int) (string, error) {
 	for at := time.Now(); ; at = at.Add(time.Microsecond) {
-		to := KeptPath(p, at)
+		to := keptPath(p, at, most)
 		err := fs.ErrNotExist
 		if !isShortened(to) { // its directory is usually there
 			err = fo.Root.Move("history.move", from, to)
@@ -94,11 +121,14 @@ func (fo *Folder) PrepareKept(kept, p string) error {
 
 // KeepMode records the mode of a directory that was removed from p, as an empty directory in the history.
 func (fo *Folder) KeepMode(p string, mode uint32) error {
-	kept := KeptPath(p, time.Now())
-	if err := fo.PrepareKept(kept, p); err != nil {
-		return err
-	}
-	return fo.Root.Mkdir("history.mode", kept, mode&0o1777|0o500) // the history must stay readable
+	_, err := withKeptLimit(func(most int) (string, error) {
+		kept := keptPath(p, time.Now(), most)
+		if err := fo.PrepareKept(kept, p); err != nil {
+			return "", err
+		}
+		return kept, fo.Root.Mkdir("history.mode", kept, mode&0o1777|0o500) // the history must stay readable
+	})
+	return err
 }
 
 type keptWalk struct {
@@ -138,9 +168,9 @@ func (w keptWalk) keptAt(p string) error {
 		if IgnoreMissing(err) != nil {
 			return err
 		}
-		name = KeptName(name)
+		names := keptNames(name)
 		for _, e := range entries {
-			if base, at, ok := parseKept(e.Name); ok && base == name {
+			if base, at, ok := parseKept(e.Name); ok && slices.Contains(names, base) {
 				if err := w.keptWithin(path.Join(HistoryDir, dir, e.Name), above, p, at); err != nil {
 					return err
 				}

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -59,7 +60,7 @@ func (fo *Folder) dropName(kept string) error {
 // time.
 func (fo *Folder) notedName(kept, base string) string {
 	name, err := readSmall(fo.Root, notePath(kept))
-	if err != nil || KeptName(name) != base || beneath.Valid(name) != nil || strings.Contains(name, "/") {
+	if err != nil || !slices.Contains(keptNames(name), base) || beneath.Valid(name) != nil || strings.Contains(name, "/") {
 		return ""
 	}
 	return name

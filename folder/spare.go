@@ -87,6 +87,9 @@ func (fo *Folder) findSpare(ctx context.Context, p string, size int64) (*spare, 
 	s := fo.spares.of(p)
 	if s == nil || !fo.spareUnchanged(s) {
 		files, err := fo.versions(KeptPath(p, time.Now()))
+		if len(files) == 0 && len(path.Base(p)) > shortKept {
+			files, err = fo.versions(keptPath(p, time.Now(), shortKept))
+		}
 		if len(files) == 0 {
 			return nil, errors.Join(errNoSpare, IgnoreMissing(err))
 		}

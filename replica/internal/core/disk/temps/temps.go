@@ -99,7 +99,7 @@ func (m *Manager) ReturnOrRetry(temp, to string) {
 	}
 	switch {
 	case err == nil, folder.Absent(err):
-	case errkind.Is(err, syscall.EXDEV): // no retry can help
+	case errkind.Is(err, syscall.EXDEV, syscall.ENAMETOOLONG): // no retry can help
 		m.ArchiveOrRetry(temp, to)
 	default:
 		m.Retry(temp, to, fmt.Errorf("return a changed file to the folder: %w", err))
@@ -184,11 +184,31 @@ func (m *Manager) copyToHistory(from, p string) error {
 	if _, err = m.folder.CopyFile(from, temp+folder.Partial); err != nil {
 		return err
 	}
-	if after, err := m.root.Lstat(from); err != nil || after != before { // a program is still writing to it
-		return errors.Join(err, catalog.ErrChanged, m.root.Remove("apart.remove", temp+folder.Partial))
+	if after, statErr := m.root.Lstat(from); statErr != nil || !m.isCopy(temp+folder.Partial, from, before, after) {
+		err = errors.Join(statErr, catalog.ErrChanged) // a program is still writing to it
+	} else {
+		err = m.Archive(temp+folder.Partial, p)
 	}
-	if err := m.Archive(temp+folder.Partial, p); err != nil {
-		return err
+	if err != nil {
+		return errors.Join(err, m.root.Remove("apart.remove", temp+folder.Partial))
 	}
 	return m.root.Remove("apart.remove", from)
+}
+
+// isCopy reports whether temp has the content of the file from, which before and after describe around the copying.
+// FUSE may show the ctime and the links of a moved file late. If only those differ, the contents decide.
+func (m *Manager) isCopy(temp, from string, before, after beneath.Info) bool {
+	if before == after {
+		return true
+	}
+	if before.CTime, before.Links = after.CTime, after.Links; before != after {
+		return false
+	}
+	if after.Kind != beneath.File { // a symlink cannot be written to
+		return true
+	}
+	copied, buf, copyErr := m.folder.ContentOf(temp, nil)
+	original, _, err := m.folder.ContentOf(from, buf)
+	now, statErr := m.root.Lstat(from)
+	return errors.Join(copyErr, err, statErr) == nil && copied == original && now == after
 }

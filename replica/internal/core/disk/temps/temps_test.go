@@ -3,10 +3,13 @@ package temps
 import (
 	"errors"
 	"fmt"
+	"os"
 	"syscall"
 	"testing"
 	"time"
 
+	"resonate/beneath"
+	"resonate/folder"
 	"resonate/replica/internal/fixture"
 )
 
@@ -32,6 +35,29 @@ func TestStrayIsArchivedWhenItIsDue(t *testing.T) {
 	})
 	if kept := f.Folder.KeptVersions("f", 2); len(kept) != 1 || f.Read(kept[0].File) != "displaced" {
 		t.Errorf("the history has %v, want the displaced file", kept)
+	}
+}
+
+// FUSE may show the links of a file as they were before its move. A write that leaves its size and mtime still counts.
+func TestCopyToHistoryAfterOutdatedStat(t *testing.T) {
+	for _, content := range []string{"old", "new"} {
+		f := fixture.New(t)
+		m, stats := New(f.Folder, f.Loop, new(fakeHost)), 0
+		f.Write("from", "old")
+		f.Folder.Root.Seen = func(info beneath.Info) beneath.Info {
+			if stats++; stats == 1 {
+				info.Links++
+			} else if stats == 4 { // after the copying
+				f.Write("from", content)
+			}
+			info.MTime, info.CTime = 1, 1
+			return info
+		}
+		err := m.copyToHistory("from", "f")
+		left, _ := os.ReadDir(f.Path(folder.TmpDir))
+		if kept := f.Folder.KeptVersions("f", 2); (err == nil) != (content == "old") || (len(kept) == 1) != (err == nil) || len(left) > 0 {
+			t.Errorf("with the %s content: got %v, the history %v, and the temporary files %v", content, err, kept, left)
+		}
 	}
 }
 
