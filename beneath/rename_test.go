@@ -84,7 +84,7 @@ func TestExchange(t *testing.T) {
 	})
 }
 
-// On sshfs each name of a file has its own inode number. A move by a link would take the file for another one there, and
+// On sshfs each name of a file has its own inode number. A move by a link would take the file for another one, and
 // leave it under both names.
 func TestMoveWhereLinksLookLikeOtherFiles(t *testing.T) {
 	for _, perName := range []bool{false, true} {

@@ -72,8 +72,8 @@ func (r *Root) moveByLink(from, to place) error {
 	return unix.Unlinkat(hold.fd, hold.name, 0)
 }
 
-// numbersNames reports whether the file system shows two hard links as different files, as sshfs does. It tries that once
-// for each device, with the file at p, which info describes. If the try proves nothing, it reports false.
+// numbersNames reports whether the file system shows two hard links as different files, as sshfs does. It tries that
+// once for each device, with the file at p, which info describes. If the try proves nothing, it reports false.
 func (r *Root) numbersNames(p place, info Info) bool {
 	if known, ok := r.inodePerName.Load(info.Device); ok {
 		return known.(bool)

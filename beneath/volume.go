@@ -33,6 +33,7 @@ func (*Root) Limits() Limits { return systemLimits }
 // A volume describes a file system.
 type volume struct {
 	free, capacity     uint64 // bytes
+	block              uint64 // the unit of both; 0: unknown
 	freeInodes, inodes uint64
 	readOnly, inMemory bool
 	mayLackIDs         bool
@@ -48,6 +49,15 @@ func (r *Root) Free() (bytes uint64, err error) {
 func (r *Root) Capacity() (bytes uint64, err error) {
 	v, err := r.volume()
 	return v.capacity, pathError("statfs", r.name, err)
+}
+
+// BlockSize returns the unit in which the root's file system gives room to files, or 0 if that is unknown.
+func (r *Root) BlockSize() uint64 {
+	v, _ := r.volume()
+	if v.block > 64<<10 && !v.mayLackIDs { // only FAT has such blocks: ZFS and NFS report how much they transfer at a time
+		return 0
+	}
+	return v.block
 }
 
 // Inodes returns how many inodes of the root's file system are free, and how many it has. Both are 0 without a limit.

@@ -51,6 +51,8 @@ type Status struct {
 	OnlyHere int `json:"only_here,omitempty"`
 	// NoRoom counts the incoming files that do not fit on the disk, and the bytes that have to be freed for them.
 	NoRoom Work `json:"no_room,omitzero"`
+	// NoRoomInodes is how many inodes have to be freed for them.
+	NoRoomInodes int64 `json:"no_room_inodes,omitempty"`
 
 	Peers []Peer `json:"peers"`
 	Relay *Relay `json:"relay,omitempty"` // nil if the node has none

@@ -2,10 +2,12 @@ package replica
 
 import (
 	"errors"
+	"syscall"
 	"time"
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/internal/sys/errkind"
 	"resonate/internal/sys/room"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/inuse"
@@ -57,7 +59,13 @@ func (ap *applier) blocked(in *incoming, err error, now time.Time) {
 			break
 		}
 		ap.keeper.Failed(in.theirs.Size, err)
-		ap.problem(in.path, "the peer's version cannot be applied: "+err.Error(), remedyFor(err))
+		remedy := remedyFor(err)
+		if errkind.Is(err, syscall.ENOSPC) {
+			if free, all, _ := ap.root.Inodes(); free == 0 && all > 0 {
+				remedy = "the disk has no free inodes: remove some files; resonate retries automatically"
+			}
+		}
+		ap.problem(in.path, "the peer's version cannot be applied: "+err.Error(), remedy)
 	}
 	ap.retryAt(in.path, in.obstacle.until, now)
 }

@@ -78,6 +78,12 @@ func (ap *applier) preparePut(put placer.Put, flush flushFunc) (p placer.Prepare
 		return placer.Prepared{Put: put}, false, err
 	}
 	switch path := put.Path; put.Action() {
+	case placer.MakeDir, placer.Create:
+		if put.Entry.Kind != merkle.File && ap.at(path).is(inbound) { // a file has got its room for its download
+			if err := ap.room.Take(needOf(put.Entry, 0)); err != nil {
+				return placer.Prepared{Put: put}, false, err
+			}
+		}
 	case placer.Remove:
 		if put.Away == "" {
 			put.Away = ap.tempAt(path)

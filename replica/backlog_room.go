@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"resonate/internal/leaf/amount"
 	"resonate/internal/sys/room"
+	"resonate/merkle"
 )
 
 // This file reports the incoming versions that do not fit on the disk as one problem.
@@ -31,24 +31,64 @@ func (bl *backlog) reportNoRoom(path string, full *room.FullError, now time.Time
 // lacksRoom reports whether the incoming version of a path does not fit.
 func (bl *backlog) lacksRoom(path string) bool { return bl.problems.Of(roomOwner, path) != nil }
 
-// missingRoom counts the files that do not fit, and the bytes that have to be freed for them.
-func (bl *backlog) missingRoom() (files int, bytes int64) {
-	for path, p := range bl.paths.with(troubled) {
-		if in := p.first(); in != nil && bl.lacksRoom(path) {
-			files, bytes = files+1, bytes+cmp.Or(in.want.Refused(), in.theirs.Size)
+// waitsForRoom reports whether the version of a path does not fit, or that of a directory above it.
+func (bl *backlog) waitsForRoom(path string) bool {
+	for ; path != ""; path = dirOf(path) {
+		if bl.lacksRoom(path) {
+			return true
 		}
 	}
-	if files == 0 {
-		return 0, 0
+	return false
+}
+
+// missingRoom counts the files and directories that wait for room, and what has to be freed for them.
+func (bl *backlog) missingRoom() (files int, lack room.Lack) {
+	var needs []room.Need
+	add := func(in *incoming) {
+		needs = append(needs, needOf(in.theirs, cmp.Or(in.want.Refused(), in.theirs.Size)))
+		if in.bundle != nil {
+			for i := range in.bundle.files {
+				needs = append(needs, room.Need{Bytes: in.bundle.files[i].Entry().Size})
+			}
+		}
 	}
-	return files, bl.room.Missing(bytes)
+	dirs := false
+	for path, p := range bl.paths.with(troubled) {
+		if in := p.first(); in != nil && bl.lacksRoom(path) {
+			add(in)
+			dirs = dirs || in.theirs.IsDir()
+		}
+	}
+	if len(needs) == 0 {
+		return 0, lack
+	}
+	if dirs {
+		for path, p := range bl.paths.with(inbound) {
+			in := p.first()
+			if in != nil && in.theirs.Live() && !in.content.Ready() && !bl.lacksRoom(path) && bl.waitsForRoom(dirOf(path)) {
+				add(in)
+			}
+		}
+	}
+	return len(needs), bl.room.Missing(needs)
+}
+
+// needOf returns the room for an entry, of whose content some bytes have to be written.
+func needOf(e *merkle.Entry, bytes int64) room.Need {
+	switch e.Kind {
+	case merkle.Dir:
+		return room.Dir
+	case merkle.Symlink: // most fit in their inodes
+		return room.Need{}
+	}
+	return room.Need{Bytes: bytes}
 }
 
 // diskFull describes all files that do not fit, by the first of them.
 func (bl *backlog) diskFull(first string) error {
-	files, bytes := bl.missingRoom()
+	files, lack := bl.missingRoom()
 	if files > 1 {
 		first += fmt.Sprintf(" and %d more", files-1)
 	}
-	return fmt.Errorf("the disk is full: %s are missing for %s (%s)", amount.Bytes(bytes), first, roomRemedy)
+	return fmt.Errorf("the disk is full: %s: %s", lack.For(first), roomRemedy)
 }

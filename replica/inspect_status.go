@@ -75,7 +75,8 @@ func (ip *inspector) status(s *control.Status) {
 	for i, p := range s.Problems {
 		s.Problems[i].NoRoom = ip.backlog.lacksRoom(p.Path)
 	}
-	s.NoRoom.Files, s.NoRoom.Bytes = ip.backlog.missingRoom()
+	files, lack := ip.backlog.missingRoom()
+	s.NoRoom, s.NoRoomInodes = control.Work{Files: files, Bytes: lack.Bytes}, lack.Inodes
 	for _, path := range ip.paths.sorted(partlyRefused) {
 		s.Problems = append(s.Problems, *ip.at(path).refusal)
 	}

@@ -174,9 +174,13 @@ func (rc *receiver) writeGroupPath(w *groupPath, top bool, dir *openDir) (err er
 	switch {
 	case in.further && !top: // its directory is written already
 		return nil
-	case e.IsDir():
-		return rc.root.Mkdir("build.mkdir", w.temp, 0o700)
-	case e.Kind == merkle.Symlink:
+	case e.Kind != merkle.File:
+		if err := rc.room.Take(needOf(e, 0)); err != nil {
+			return err
+		}
+		if e.IsDir() {
+			return rc.root.Mkdir("build.mkdir", w.temp, 0o700)
+		}
 		w.disk, err = rc.folder.WriteLink(w.temp, e)
 		return err
 	case !top && in.content.Ready():

@@ -33,11 +33,9 @@ func (r *Receiver) openPart(j *Job, have []bool) error {
 			_ = file.Close() // read-only
 		}
 	}
-	file, err := r.o.Folder.Root.Create("fetch.create", j.Temp+folder.Partial, 0o600)
-	if err != nil {
+	if err := r.create(j); err != nil {
 		return err
 	}
-	j.file = file
 	return r.cloneOld(j, have)
 }
 

@@ -92,6 +92,7 @@ func (r *Receiver) endBatch(batch []*Job, finish func(n int) (index.Disk, error)
 	disks, errs := make([]index.Disk, len(batch)), make([]error, len(batch))
 	for n := range batch {
 		disks[n], errs[n] = finish(n)
+		r.limits.note(batch[n], errs[n])
 	}
 	r.o.Post(func() {
 		for n, j := range batch {
@@ -113,9 +114,8 @@ func (r *Receiver) beginFile(j *Job) (err error) {
 	if err := j.checkList(); err != nil && !j.FitsOneRequest() {
 		return err
 	}
-	if err := r.claimRoom(j, j.Entry.Size); err != nil || j.comesAtOnce() {
+	if err := r.claimTested(j, j.Entry.Size); err != nil || j.comesAtOnce() {
 		return err
 	}
-	j.file, err = r.o.Folder.Root.Create("fetch.create", j.Temp+folder.Partial, 0o600)
-	return err
+	return r.create(j)
 }

@@ -42,6 +42,7 @@ type longFetch struct {
 	err     error         // the first error
 	came    chan struct{} // closed when a block arrives; nil: no reader waits
 
+	tested  func() error         // tests the room of a prefetch, once, and not on the owner's goroutine
 	seen    map[merkle.Hash]bool // blocks that were offered; nil for an announced file
 	content merkle.Hash          // hash of a prefetched file, once fully offered; only the owner uses it
 }
@@ -199,9 +200,11 @@ func (r *Receiver) goOnLong(j *Job) {
 	case end && l.seen != nil: // a prefetch
 		j.room.Release()
 		err := errors.Join(err, j.file.Close())
+		r.limits.note(j, err)
 		r.o.Post(func() { j.Ended(index.Disk{}, err) })
 	case end:
 		disk, err := r.endFile(j, err)
+		r.limits.note(j, err)
 		l.own.close()
 		r.o.Post(func() { j.Ended(disk, err) })
 	}
@@ -242,7 +245,7 @@ func (r *Receiver) prepareLong(q *jobQueue, f *syncproto.Fetcher, j *Job) error 
 	}
 	copies, repeats, todo, err := r.matchOwn(j)
 	if err == nil {
-		err = r.claimRoom(j, j.toWrite(todo, copies, repeats))
+		err = r.claimTested(j, j.toWrite(todo, copies, repeats))
 	}
 	if err != nil {
 		l.drop(nil, err)
@@ -333,6 +336,11 @@ func (j *Job) listFromDifference() merkle.BlockList {
 // fetchPart fetches some blocks of a large file. It returns the stream's error.
 func (r *Receiver) fetchPart(q *jobQueue, s blockStream, w *work) error {
 	j, l, blocks := w.long, w.long.long, w.blocks
+	if l.tested != nil && l.tested() != nil {
+		l.drop(nil, l.tested())
+		r.release(q, j, blocks, nil)
+		return nil
+	}
 	wants := make([]syncproto.Want, len(blocks))
 	l.mu.Lock()
 	for i, n := range blocks {

@@ -61,7 +61,7 @@ func (k *KnownFile) Is(info beneath.Info) bool {
 // that the job has already: most of them, if they were cloned.
 func (r *Receiver) planPatch(j *Job, have []bool) *folder.Patch {
 	own := &j.long.own
-	if !own.Patches || own.Old == nil || j.missing(nil, have) < j.Entry.Size/2 || own.Base.Root() != own.Old.Content {
+	if !own.Patches || j.isBeside() || own.Old == nil || j.missing(nil, have) < j.Entry.Size/2 || own.Base.Root() != own.Old.Content {
 		return nil
 	}
 	return r.o.Folder.PlanPatch(r.ctx, j.Path, own.Old.Disk, own.Base, j.Blocks)

@@ -91,7 +91,7 @@ func (s *Parts) Take(path string, content merkle.Hash) *Part {
 func (s *Parts) Keep(j *Job, err error) {
 	if folder.NoRoom(err) {
 		full, refused := errors.AsType[*room.FullError](err)
-		all := !refused || s.Bytes() >= full.Missing
+		all := !refused && !errors.Is(err, errTested) || refused && full.Missing > 0 && s.Bytes() >= full.Missing
 		defer s.dropIf(func(p *Part) bool { return all || p.temp == j.Temp })
 	}
 	tag, kept := partTag(j.Path), j.long.own.Kept

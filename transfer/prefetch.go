@@ -1,6 +1,8 @@
 package transfer
 
 import (
+	"sync"
+
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -18,6 +20,10 @@ func (r *Receiver) Prefetch(p *Source, m *syncproto.Offer) (j *Job, err error) {
 		Entry: &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: m.Size, Content: m.Name}},
 		long:  &longFetch{sources: []*jobQueue{p.jobs}, begun: true, open: true, have: []bool{}, seen: make(map[merkle.Hash]bool)},
 	}
+	if err := r.limits.of(m.Path).err; err != nil {
+		return j, err
+	}
+	j.long.tested = sync.OnceValue(func() error { return r.testAllocating(j, m.Size) })
 	if err := r.claimRoom(j, m.Size); err != nil {
 		return j, err
 	}

@@ -46,9 +46,20 @@ func (r *Receiver) writeWhole(j *Job, data []byte) (index.Disk, error) {
 	} else {
 		j.Temp += folder.Partial
 	}
-	disk, made, err := r.o.Folder.WriteWhole(j.Temp, j.Entry, data)
-	if err != nil && made {
-		r.removePartial(j.Temp)
+	write := func(temp string) (index.Disk, error) {
+		disk, made, err := r.o.Folder.WriteWhole(temp, j.Entry, data)
+		if err != nil && made {
+			r.removePartial(temp)
+		}
+		return disk, err
+	}
+	disk, err := write(j.Temp)
+	if mayFitElsewhere(err) {
+		beside := r.tempBeside(j) + folder.Partial
+		if disk, err := write(beside); err == nil {
+			j.Temp = beside
+			return disk, nil
+		}
 	}
 	return disk, err
 }

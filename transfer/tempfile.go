@@ -4,10 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"syscall"
 
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/sys/errkind"
+	"resonate/internal/sys/room"
+	"resonate/merkle"
 	"resonate/syncproto"
 )
 
@@ -17,6 +21,41 @@ func (j *Job) checkList() error {
 		return fmt.Errorf("block list of %.200q: %w", j.Path, syncproto.ErrWrongHash)
 	}
 	return nil
+}
+
+// In a pool of disks, such as mergerfs makes, the folder's temporary directory is on one disk and a file may belong on
+// another. So if that directory takes no more, the temporary file is written beside the file's path.
+
+// mayFitElsewhere reports whether an error may concern only one disk of a pool.
+func mayFitElsewhere(err error) bool {
+	_, refused := errors.AsType[*room.FullError](err) // that counts all disks
+	return !refused && errkind.Is(err, syscall.ENOSPC, syscall.EROFS)
+}
+
+// tempBeside returns a new temporary name in the directory of a job's path. Only folder.Partial may be added to it.
+func (r *Receiver) tempBeside(j *Job) string {
+	dir, _ := merkle.SplitPath(j.Path)
+	return r.o.Folder.TempIn(dir)
+}
+
+func (j *Job) isBeside() bool { return folder.IsBeside(j.Temp) }
+
+// create creates the temporary file of a job.
+func (r *Receiver) create(j *Job) (err error) {
+	createAt := func(temp string) error {
+		file, err := r.o.Folder.Root.Create("fetch.create", temp+folder.Partial, 0o600)
+		if err == nil {
+			j.Temp, j.file = temp, file
+		}
+		return err
+	}
+	if r.limits.of(j.Path).tryBeside && createAt(r.tempBeside(j)) == nil {
+		return nil
+	}
+	if err = createAt(j.Temp); mayFitElsewhere(err) && createAt(r.tempBeside(j)) == nil {
+		return nil
+	}
+	return err
 }
 
 // writeBehind is the number of bytes after which writeback of a file is started. The final flush then has little left

@@ -53,10 +53,11 @@ type Receiver struct {
 	Silence  time.Duration // how long a peer may leave requests unanswered; set it before the first use
 	Received atomic.Int64  // bytes of blocks received
 
-	o     Options
-	ctx   context.Context
-	room  *room.Ledger
-	local *jobQueue // jobs with complete content
+	o      Options
+	ctx    context.Context
+	room   *room.Ledger
+	limits hiddenLimits
+	local  *jobQueue // jobs with complete content
 }
 
 // NewReceiver returns a Receiver. Its owner runs WriteSmall, and FetchFrom for each source.
@@ -96,11 +97,12 @@ type Job struct {
 	// is its record.
 	Ended func(disk index.Disk, err error)
 
-	hurried atomic.Bool
-	file    *os.File
-	room    *room.Claim
-	dense   bool       // the file may hold other data, so zeros must be written too
-	long    *longFetch // nil: the file is fetched in a batch
+	hurried  atomic.Bool
+	file     *os.File
+	room     *room.Claim
+	testTook time.Duration // how long a failed test of its room by writing has taken
+	dense    bool          // the file may hold other data, so zeros must be written too
+	long     *longFetch    // nil: the file is fetched in a batch
 }
 
 // Hurry notes that a caller waits for j, and reports whether that is new. Source.Advance has to follow.

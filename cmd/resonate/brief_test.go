@@ -52,7 +52,7 @@ func TestAnswersOnATerminal(t *testing.T) {
 	}
 	got := briefStatus(s, now) + briefWhy(w, s, now)
 	const want = `/photos: Not connected
-  The disk is full: 23 MiB are missing for 2 files
+  The disk is full: 23 MiB are missing for 2 files, with the reserve that resonate keeps free (1% of the disk, at most 1 GiB)
       a
       film
     free some

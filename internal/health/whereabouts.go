@@ -7,6 +7,7 @@ import (
 
 	"resonate/control"
 	"resonate/internal/leaf/amount"
+	"resonate/internal/sys/room"
 )
 
 // This file says what is only on this machine, and who is away.
@@ -97,5 +98,5 @@ func DiskFull(st control.Status) string {
 }
 
 func missingRoom(st control.Status) string {
-	return amount.Bytes(st.NoRoom.Bytes) + " are missing for " + count(st.NoRoom.Files, "file", "files")
+	return room.Lack{Bytes: st.NoRoom.Bytes, Inodes: st.NoRoomInodes}.For(count(st.NoRoom.Files, "file", "files"))
 }

@@ -2,6 +2,7 @@ package room
 
 import (
 	"errors"
+	"slices"
 	"syscall"
 	"testing"
 )
@@ -12,6 +13,52 @@ type disk struct{ free, capacity uint64 }
 
 func (d *disk) Free() (uint64, error)     { return d.free, nil }
 func (d *disk) Capacity() (uint64, error) { return d.capacity, nil }
+
+func (*disk) Inodes() (_, _ uint64, _ error) { return 0, 0, nil }
+func (*disk) BlockSize() uint64              { return 0 }
+
+// A countedDisk has 1000 inodes.
+type countedDisk struct {
+	disk
+	block, inodes uint64
+}
+
+func (d *countedDisk) Inodes() (_, _ uint64, _ error) { return d.inodes, 1000, nil }
+func (d *countedDisk) BlockSize() uint64              { return d.block }
+
+func TestWholeBlocksAreMissing(t *testing.T) {
+	l := New(&countedDisk{disk{5 * mib, 1000 * mib}, 128 << 10, 500})
+	if l.Take(Dir) == nil {
+		t.Error("a directory takes the second half of the reserve")
+	}
+	if got, want := l.Missing(append(slices.Repeat([]Need{{Bytes: 1}}, 7), Dir, Need{})), (Lack{Bytes: 6 * mib}); got != want {
+		t.Errorf("got %v missing, want %v", got, want)
+	}
+}
+
+func TestInodes(t *testing.T) {
+	d := &countedDisk{disk: disk{500 * mib, 1000 * mib}}
+	l := New(d)
+	if err := l.Take(Need{}); err != nil {
+		t.Errorf("a disk that never reports a free inode: got %v, want room", err)
+	}
+	d.inodes = 11
+	l = New(d)
+	if _, err := l.Claim(Need{}); err != nil {
+		t.Errorf("beside the reserve: got %v, want room", err)
+	}
+	if l.Take(Need{}) == nil || l.Take(Need{Frees: true}) != nil {
+		t.Error("want only a replacement to get an inode of the reserve")
+	}
+	d.inodes = 0
+	if l.Take(Need{}) == nil {
+		t.Error("a file fits after the last inode has gone")
+	}
+	const want = "13 inodes are missing for f, with the reserve that resonate keeps free (1% of the inodes, at most 10,000)"
+	if got := l.Missing([]Need{Dir, {}}).For("f"); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
 
 func TestWhatFits(t *testing.T) {
 	for _, row := range []struct {
@@ -39,8 +86,8 @@ func TestClaimsShareTheDisk(t *testing.T) {
 	d, film := &disk{40 * mib, 1000 * mib}, Need{Bytes: 20 * mib}
 	l := New(d)
 	first, _ := l.Claim(film)
-	if _, err := l.Claim(film); err == nil || l.Missing(film.Bytes) != 10*mib {
-		t.Errorf("got %v and %d missing bytes for a second film, want 10 MiB", err, l.Missing(film.Bytes))
+	if _, err := l.Claim(film); err == nil || l.Missing([]Need{film}).Bytes != 10*mib {
+		t.Errorf("got %v and %d missing bytes for a second film, want 10 MiB", err, l.Missing([]Need{film}).Bytes)
 	}
 	first.Release()
 	second, err := l.Claim(film)

@@ -19,11 +19,11 @@ var largeTypes = map[string]int{
 	"replica/internal/core/peers/session.Manager": 169,
 	"replica.scanner":                      162,
 	"replica.applier":                      147,
-	"folder.Folder":                        140,
+	"folder.Folder":                        141,
 	"replica.publisher":                    130,
 	"cmd/resonate/internal/manage.Manager": 131,
 	"replica.receiver":                     131,
-	"beneath.Root":                         119,
+	"beneath.Root":                         125,
 }
 
 func TestLargeTypesAreListed(t *testing.T) {

@@ -3,10 +3,12 @@ package placer
 import (
 	"fmt"
 	"strings"
+	"syscall"
 
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/sys/errkind"
 	"resonate/merkle"
 )
 
@@ -110,6 +112,12 @@ func (pl *Placer) complete(c *Content, path string, e *merkle.Entry) error {
 	}
 	temp := pl.Folder.TempName()
 	disk, err := pl.Folder.WriteLink(temp, e)
+	if errkind.Is(err, syscall.ENOSPC, syscall.EROFS) { // in a pool, the path may be on another disk
+		pl.Temps.RemoveOrRetry("apply.unneeded", temp)
+		dir, _ := merkle.SplitPath(path)
+		temp = pl.Folder.TempIn(dir)
+		disk, err = pl.Folder.WriteLink(temp, e)
+	}
 	if err != nil {
 		pl.Temps.RemoveOrRetry("apply.unneeded", temp)
 		return err
