@@ -48,12 +48,12 @@ func TestSmallFilesKeepALimit(t *testing.T) {
 		name     string
 		room     int64 // also for the other messages of the beginning
 		old, new bool  // whether the bytes of these go along
-	}{{"no limit", math.MaxInt64, true, true}, {"room for one", size * 3 / 2, true, false}, {"no room", 0, false, false}} {
+	}{{"no limit", math.MaxInt, true, true}, {"room for one", size * 3 / 2, true, false}, {"no room", 0, false, false}} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			n := startNode(t, "n", tree{"old": strings.Repeat("o", size)})
 			l := newLiar(n, 0x11)
-			l.end.other.taken.Store(math.MaxInt64 - row.room)
+			l.end.other.taken.Store(math.MaxInt - row.room)
 			l.meet()
 			l.send(&syncproto.AskSubtrees{Paths: []string{"old"}})
 			wants := func(path string, along bool) {
