@@ -77,7 +77,7 @@ type Folder struct {
 	// cleared it out; or it is a copy at another path, which may be incomplete.
 	MayLackFiles bool
 
-	// NoHardLinks is set if the file system refuses them; a node probes that at its start.
+	// NoHardLinks is set if the file system refuses them, or shows them as different files; a node probes that.
 	NoHardLinks bool
 	// NoLinkTimes is set if setting the time of a symbolic link sets that of its target, as on sshfs. It is probed too.
 	NoLinkTimes bool

@@ -83,6 +83,9 @@ func (ap *applier) linkWith(link *placer.Content, to string, e *merkle.Entry, pa
 	if !known {
 		return false, nil
 	}
+	if ap.folder.NoHardLinks {
+		return false, errNoLink
+	}
 	temp := ap.folder.TempName()
 	if err := ap.root.Link("apply.link", path, temp); err != nil {
 		return false, fmt.Errorf("%w: %w", errNoLink, err)

@@ -124,7 +124,8 @@ func symlinks(f *folder.Folder, t *temps.Manager, l *Limits) {
 	f.NoLinkTimes = folder.Absent(f.Root.SetMTime("shelf.probe", link, 0))
 }
 
-// hardLinks tries to give a new file a second name. A file system that can do that has inodes, whatever its type.
+// hardLinks tries to give a new file a second name. A file system that can do that has inodes, whatever its type,
+// unless it shows the two names as different files, as sshfs does. Such links are of no use.
 func hardLinks(f *folder.Folder, t *temps.Manager) {
 	name, link := f.TempName()+folder.Partial, f.TempName()+folder.Partial
 	file, err := f.Root.Create("shelf.probe", name, 0o600)
@@ -133,11 +134,15 @@ func hardLinks(f *folder.Folder, t *temps.Manager) {
 	}
 	_ = file.Close() // nothing was written
 	defer t.RemoveOrRetry("shelf.probe", name)
-	if err = f.Root.Link("shelf.probe", name, link); err == nil {
-		f.Volume.Renumbers = false
-		t.RemoveOrRetry("shelf.probe", link)
+	if err = f.Root.Link("shelf.probe", name, link); err != nil {
+		f.NoHardLinks = folder.LacksSymlinks(err) // the same errors mean that for hard links
+		return
 	}
-	f.NoHardLinks = folder.LacksSymlinks(err) // the same errors mean that for hard links
+	defer t.RemoveOrRetry("shelf.probe", link)
+	first, err := f.Root.Lstat(name)
+	second, linkErr := f.Root.Lstat(link)
+	f.NoHardLinks = err == nil && linkErr == nil && first.Inode != second.Inode
+	f.Volume.Renumbers = f.Volume.Renumbers && f.NoHardLinks
 }
 
 // fileIDs finds out whether a file keeps its ID when it moves to another directory, and sets Volume.Positional.

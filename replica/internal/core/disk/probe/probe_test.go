@@ -5,6 +5,7 @@ import (
 	"syscall"
 	"testing"
 
+	"resonate/beneath"
 	"resonate/folder"
 	"resonate/replica/internal/core/disk/fsclock"
 	"resonate/replica/internal/core/disk/temps"
@@ -44,5 +45,24 @@ func TestClockOfAFullDiskIsCoarse(t *testing.T) {
 	f.FailAt("tick.probe", syscall.ENOSPC)
 	if got := clockTick(f.Folder, temps.New(f.Folder, f.Loop, nil), f.Log); got != fsclock.Longest {
 		t.Errorf("got %v, want %v", got, fsclock.Longest)
+	}
+}
+
+// On sshfs a link can be made, but it has another inode number than its file.
+func TestLinksThatLookLikeOtherFiles(t *testing.T) {
+	for _, perName := range []bool{false, true} {
+		f := fixture.New(t)
+		var next uint64
+		f.Folder.Root.Seen = func(info beneath.Info) beneath.Info {
+			if next++; perName {
+				info.Inode = next
+			}
+			return info
+		}
+		f.Folder.Volume.Renumbers = true
+		hardLinks(f.Folder, temps.New(f.Folder, f.Loop, nil))
+		if f.Folder.NoHardLinks != perName || f.Folder.Volume.Renumbers != perName {
+			t.Errorf("got NoHardLinks %v and Renumbers %v, want %v", f.Folder.NoHardLinks, f.Folder.Volume.Renumbers, perName)
+		}
 	}
 }
