@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"resonate/control"
 	"resonate/folder"
@@ -42,6 +43,10 @@ func TestTooDeepIsReportedAndLeftAlone(t *testing.T) {
 	a.contains(below, "too deep")
 	if !a.reportsTooDeep() || b.reportsTooDeep() {
 		t.Errorf("reported by a: %v, by b: %v; want only by a", a.reportsTooDeep(), b.reportsTooDeep())
+	}
+	side, err := a.replica().AfterPass(t.Context(), b.replica().Node().String(), time.Now())
+	if d := side.Differences; err != nil || len(d) != 1 || d[0].Path != deepest || !strings.Contains(d[0].Cause, folder.TooDeepCause) {
+		t.Errorf("a pass lists %+v, %v; want the deepest directory", d, err)
 	}
 	if err := os.Rename(a.path(deepest+"/e"), a.path("e")); err != nil {
 		t.Fatal(err)

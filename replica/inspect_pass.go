@@ -93,7 +93,7 @@ func (ip *inspector) notApplied(ctx context.Context, id string) (list []control.
 	return list, more, err
 }
 
-// notSent lists the held changes, and the user's paths that have a problem.
+// notSent lists the held changes, and the user's paths that have a problem or whose contents are too deep.
 func (ip *inspector) notSent() (list []control.PassDifference) {
 	for path, h := range ip.paths.holds() {
 		cause := ip.describe(h).Cause
@@ -107,7 +107,7 @@ func (ip *inspector) notSent() (list []control.PassDifference) {
 			list = append(list, control.PassDifference{Path: path, Kind: "problem", Cause: ip.problems.First(path).Cause})
 		}
 	}
-	for _, p := range ip.rules.Missing(&ip.catalog.Tree) {
+	for _, p := range append(ip.rules.TooDeep(&ip.catalog.Tree), ip.rules.Missing(&ip.catalog.Tree)...) {
 		list = append(list, control.PassDifference{Path: p.Path, Kind: "problem", Cause: p.Cause + " (" + p.Remedy + ")"})
 	}
 	return list
