@@ -74,7 +74,7 @@ func (ap *applier) implyDir(dir string) error {
 		return ap.putFailed(dir, placer.Result{}, err)
 	}
 	ap.setDisk(dir, disk, nil)
-	ap.inheritGroup(dir, nil)
+	ap.inherit(dir, nil)
 	ap.paths.mark(dir, deletePending)
 	_ = ap.catalog.WriteAhead() // with its attributes
 	return nil
@@ -186,6 +186,18 @@ func (ap *applier) makeWay(path string, e *merkle.Entry, came time.Time) error {
 	}
 	plan := op.makeWay(dir, parent, &merkle.Attributes{Kind: merkle.Dir, Mode: placer.DefaultDirMode, Owner: ap.folder.OwnOwner()})
 	return ap.applyOwn(&incoming{path: dir, theirs: plan.Entry}, plan, op, ap.flushNow)
+}
+
+// inherit gives the recorded path what a file that is created in its directory gets. e is as for inheritGroup.
+func (ap *applier) inherit(path string, e *merkle.Entry) {
+	ap.reportNotInherited(path, ap.metadata.Inherit(path, e))
+	ap.inheritGroup(path, e)
+}
+
+// inheritRestored is inherit for what a command has put at path.
+func (ap *applier) inheritRestored(path string) {
+	ap.reportNotInherited(path, ap.metadata.InheritRestored(path, time.Now()))
+	ap.inheritGroup(path, nil)
 }
 
 // inheritGroup gives path the group and setgid bit that new files in its directory get. A rename does not set them, and

@@ -110,7 +110,7 @@ func (ap *applier) preparePut(put placer.Put, flush flushFunc) (p placer.Prepare
 }
 
 // commitPut changes the path on disk, and updates its record. It passes a displaced file to keep. A new inode inherits
-// its directory's group.
+// its directory's group and default ACL.
 func (ap *applier) commitPut(p *placer.Prepared, keep func(placer.Displaced)) error {
 	before := ap.catalog.LastDisk(p.Path).Inode
 	err := ap.commitSteps(p, keep)
@@ -120,7 +120,7 @@ func (ap *applier) commitPut(p *placer.Prepared, keep func(placer.Displaced)) er
 		}
 	}
 	if now := ap.catalog.CurrentDisk(p.Path); now.Kind != 0 && now.Inode != before {
-		ap.inheritGroup(p.Path, p.Entry)
+		ap.inherit(p.Path, p.Entry)
 	}
 	return err
 }

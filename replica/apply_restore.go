@@ -40,5 +40,5 @@ func (ap *applier) swapInOrCopy(remove beneath.Label, temp, p string) (copied bo
 }
 
 func (ap *applier) swapIn(temp, p string) error {
-	return ap.placer.Direct.SwapIn(temp, p, func(path string) { ap.inheritGroup(path, nil) })
+	return ap.placer.Direct.SwapIn(temp, p, ap.inheritRestored)
 }

@@ -8,6 +8,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/metadata"
 	"resonate/replica/internal/core/disk/placer"
 	"resonate/replica/internal/core/safety/reread"
 )
@@ -38,7 +39,7 @@ func (h cacheHost) Downloading() (needed, ahead int64) {
 func (h cacheHost) MayEvict(path string, e *merkle.Entry) bool {
 	lz := h.lz
 	rec := lz.catalog.Record(path)
-	return rec != nil && rec.Kind == merkle.File && !rec.Ignored && !rec.Behind && !rec.Suspect && rec.Refused() == "" && lz.mayLack(path, e) &&
+	return rec != nil && rec.Kind == merkle.File && !rec.Ignored && !rec.Behind && !rec.Suspect && len(metadata.Refused(rec.Disk())) == 0 && lz.mayLack(path, e) &&
 		!lz.at(path).is(unpublished) && len(lz.at(path).incoming) == 0 && !lz.reread.Has(path, reread.Boot|reread.FailedSync)
 }
 

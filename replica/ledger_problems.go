@@ -104,6 +104,13 @@ func (ld *ledger) reportLargeXattrs(path string, over []string) {
 	}
 }
 
+// reportNotInherited reports why path has not got the default ACL of its directory, unless err is nil.
+func (ld *ledger) reportNotInherited(path string, err error) {
+	if err != nil {
+		ld.reportPartial(path, "it cannot get its directory's default ACL: "+err.Error(), "set the ACL with setfacl, or leave it: the file itself is synced")
+	}
+}
+
 // reportLeftOut reports a local link (see noteLocalLink), or a directory on another device: renames cannot reach that,
 // and its inode numbers may clash. It also reports a bind mount that is gone, or hides synced files.
 func (ld *ledger) reportLeftOut(path string, info beneath.Info) {
@@ -156,6 +163,8 @@ func remedyFor(err error) string {
 		return "replace the link with a copy of its target, or leave it: everything else still syncs"
 	case folder.NoRoom(err):
 		return "free some space; resonate retries automatically"
+	case errors.Is(err, syscall.EPERM): // not EACCES: the directory may well be writable
+		return "check whether it belongs to another user in a sticky directory, or is immutable; resonate retries automatically"
 	case errors.Is(err, fs.ErrPermission):
 		return "make the directory writable for this user; resonate retries automatically"
 	case errkind.Is(err, syscall.EROFS):

@@ -143,6 +143,7 @@ func (rc *receiver) commitBundle(w *groupPath) {
 	})
 	now := time.Now()
 	for n, path := range done.paths {
+		rc.reportNotInherited(path, rc.metadata.Inherit(path, nil)) // only now it has a record
 		if rc.tick.Within(now.UnixNano(), done.Files[n].MTime) {
 			rc.applier.rereadStaged(path, now)
 		}

@@ -162,7 +162,7 @@ func (rc *receiver) enterStaged(b *applyGroup) {
 			continue
 		}
 		if w.err == nil {
-			rc.applier.inheritGroup(in.path, w.entry)
+			rc.applier.inherit(in.path, w.entry)
 			rc.enqueueUnwritten(w)
 			rc.noteTimed(w, w.in.path == b.top, now)
 		}

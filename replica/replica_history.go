@@ -118,7 +118,7 @@ func (h historyHost) Mkdir(ctx context.Context, path string, mode uint32, attrs 
 	return h.r.loop.Try(ctx, func() error {
 		err := h.r.placer.AddDir("restore.mkdir", path, mode)
 		if err == nil {
-			h.r.applier.inheritGroup(path, nil)
+			h.r.applier.inheritRestored(path)
 			h.noteRestored(path, attrs)
 		}
 		return err

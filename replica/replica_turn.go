@@ -31,6 +31,7 @@ func (r *Replica) turn(now time.Time) {
 	r.copies.Tend(now)
 	r.copies.Report(now, r.blockedAt)
 	r.sessions.EndTurn(now)
+	r.metadata.EndTurn()
 	r.copies.TendDelivery(r.ctx, now)
 	r.splits.Tend(now)
 	r.scanner.readSubtrees(now) // when the peers have been sent the last ones

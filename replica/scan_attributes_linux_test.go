@@ -160,23 +160,6 @@ func (n *node) diskHash(p string) (h merkle.Hash) {
 	return h
 }
 
-// What is made here inherits the default ACL of the directory it is made in; what comes from a peer must not.
-func TestInheritedACLsAreNotApplied(t *testing.T) {
-	withXattrs(t)
-	a, b := startNode(t, "a", nil), newNode(t, "b", nil)
-	b.setXattr("", beneath.XattrDefaultACL, acl(7))
-	b.start()
-	connect(a, b)
-	a.write("dir/file", "content")
-	holds(t, tree{"dir/file": "content"}, a, b)
-	for p, want := range map[string]string{"dir": "755", "dir/file": "644"} {
-		if got := b.meta(p); got != want {
-			t.Errorf("%s has %s, want %s", p, got, want)
-		}
-		b.stays(p)
-	}
-}
-
 // TestRefusedAttributes has a receiver that cannot set attributes: they stay agreed, whatever is done there, and are
 // told.
 func TestRefusedAttributes(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/core/disk/metadata"
 	"resonate/replica/internal/core/state/catalog"
 )
 
@@ -163,7 +164,7 @@ func (j *restoring) run(ctx context.Context, wishes []wish) (control.Version, er
 		}
 	}
 	for _, d := range slices.Backward(j.made) {
-		j.note(wish{path: d.path}, j.Folder.PutAttributes(dirLabels, d.path, &merkle.Entry{Attributes: d.attrs}, new(index.Disk)))
+		j.note(wish{path: d.path}, j.Folder.PutAttributes(dirLabels, d.path, &merkle.Entry{Attributes: metadata.WithInherited(j.Folder, d.path, d.attrs)}, new(index.Disk)))
 	}
 	if err := context.Cause(ctx); err != nil {
 		return control.Version{}, err

@@ -2,7 +2,8 @@
 //
 // The entry of a path keeps even those synced attributes that this disk cannot store. The record lists them by the
 // names of the extended attributes, and by the pseudo-names folder.RefusedOwner and catalog.RefusedName. The user
-// sees a problem for as long as the list is not empty.
+// sees a problem for as long as the list has any. It also holds the notes of notes.go, such as the one by which acl.go
+// knows an inherited ACL.
 //
 // Complete carries such attributes through an edit, and former.go through a save by rename. Restored gives a version
 // its mode when it is restored from a disk without modes.
@@ -31,7 +32,8 @@ type Rules struct {
 	Tick      *fsclock.Tick
 	KeepOwner bool
 
-	formers formers
+	formers  formers
+	defaults map[string]knownDefault // by directory, for one turn
 
 	xattrsSince int64 // see index.Meta
 }
@@ -78,8 +80,8 @@ func (r *Rules) UnroundedMTime(path string, found *merkle.Attributes, onDisk int
 }
 
 // Complete returns the attributes that were found at a path, with the synced ones that could not be set on this disk.
-// If the content has changed, it drops those that a rewrite loses: setuid, setgid and capabilities. It updates
-// disk.Refused. found is nil for a deletion.
+// It leaves out inherited ACLs. If the content has changed, it drops those that a rewrite loses: setuid, setgid and
+// capabilities. It updates disk.Refused. found is nil for a deletion.
 func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk) *merkle.Attributes {
 	if found == nil {
 		return nil
@@ -89,6 +91,10 @@ func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk
 		return found
 	}
 	attrs, rewritten := *found, found.Content != mine.Content
+	inherited := r.inheritedIn(path, found, *disk, mine, have)
+	if inherited != "" {
+		attrs.Xattrs = withoutACLs(attrs.Xattrs)
+	}
 	if added := Refused(*disk); rewritten && len(added) > 0 { // by an earlier call for the same change
 		attrs.Xattrs = slices.DeleteFunc(slices.Clone(attrs.Xattrs), func(x merkle.Xattr) bool { return slices.Contains(added, x.Name) })
 	}
@@ -125,6 +131,10 @@ func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk
 			if have.Owner != disk.Owner {
 				continue
 			}
+		case strings.HasPrefix(name, foreignNote):
+			if have.Inode != disk.Inode || hasModeAndMTime(r.Folder, *disk, &merkle.Entry{Attributes: attrs}) {
+				continue
+			}
 		case gone, rewritten && name == beneath.XattrCapability:
 			continue
 		default:
@@ -132,6 +142,7 @@ func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk
 		}
 		disk.Refused += name + "\x00"
 	}
+	setNote(disk, inheritedNote, inherited)
 	if rewritten && (!sameFile || have.XattrHash == disk.XattrHash) {
 		attrs.Xattrs = withLabels(attrs.Xattrs, mine.Xattrs)
 	}
@@ -139,29 +150,26 @@ func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk
 	return &attrs
 }
 
-// Refused returns what a disk has refused to store of a path.
-func Refused(d index.Disk) []string {
-	if d.Refused == "" {
-		return nil
-	}
-	return strings.Split(strings.TrimSuffix(d.Refused, "\x00"), "\x00")
-}
-
 // Problem explains which metadata of a file this disk or other machines cannot store. cause is "" if there are none.
 func Problem(d index.Disk) (cause, remedy string) {
+	refused := Refused(d)
+	if owner, ok := strings.CutPrefix(noteOf(d, foreignNote), foreignNote); ok {
+		return "its mode or modification time cannot be set on this machine: it belongs to the user " + owner,
+			"make this user its owner and restart resonate, or leave it: its contents still sync"
+	}
 	switch {
-	case d.Refused == "" && d.Kind != merkle.Dir && beneath.Far(d.MTime):
+	case len(refused) == 0 && d.Kind != merkle.Dir && beneath.Far(d.MTime):
 		return "its modification time is before 1678 or after 2261: other machines get the nearest time in that range",
 			"set another time with touch, or leave it: the time on this machine is kept"
-	case d.Refused == "" && d.Kind != merkle.Dir && d.MTime < 0 && kernel.ShortTimes():
+	case len(refused) == 0 && d.Kind != merkle.Dir && d.MTime < 0 && kernel.ShortTimes():
 		return "its modification time is before 1970 or after January 2038, which this 32-bit system cannot tell apart: " +
 			"other machines get the earlier time", "set another time with touch, or leave it: the time on this machine is kept"
-	case d.Refused == "":
+	case len(refused) == 0:
 		return "", ""
 	}
 	var names []string
 	remedy = "move the folder to a file system with extended attributes and ACLs, or leave it: peers still receive them"
-	for _, name := range Refused(d) {
+	for _, name := range refused {
 		switch name {
 		case folder.RefusedOwner:
 			name = "its owner"

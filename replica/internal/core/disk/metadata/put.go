@@ -1,6 +1,11 @@
 package metadata
 
 import (
+	"errors"
+	"os"
+	"strings"
+	"syscall"
+
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
@@ -15,8 +20,36 @@ type Labels struct {
 
 // Put gives the file, directory or symlink at path the metadata of e, where its record disk has others. It sets the
 // owner and the extended attributes only if attributes is true. It leaves in disk what the file has then, even after
-// an error: see folder.ReadBack.
+// an error: see folder.ReadBack. Inherited ACLs stay, unless e has its own.
+//
+// Only its owner may set the mode and mtime of a file. Another user's file keeps them, and disk notes that. Replacing it
+// with a copy would take it from its owner, whose programs may be writing to it.
 func Put(f *folder.Folder, l Labels, path string, e *merkle.Entry, attributes bool, disk *index.Disk) error {
+	if attributes {
+		var note string
+		e, note = keepingInherited(f, path, e, *disk)
+		if note != "" {
+			defer setNote(disk, inheritedNote, note)
+		}
+	}
+	err := put(f, l, path, e, attributes, disk)
+	if !errors.Is(err, syscall.EPERM) || f.Root.Limits().NoOwners {
+		return err
+	}
+	info, statErr := f.Root.Lstat(path)
+	if statErr != nil || info.Inode != disk.Inode || int(info.UID) == os.Geteuid() {
+		return err
+	}
+	rest := &merkle.Entry{Attributes: e.Attributes}
+	rest.Mode, rest.MTime = disk.Mode, disk.MTime
+	if err = put(f, l, path, rest, attributes, disk); err == nil {
+		user, _, _ := strings.Cut(f.Owners.Name(info.UID, info.GID), ":")
+		setNote(disk, foreignNote, foreignNote+user)
+	}
+	return err
+}
+
+func put(f *folder.Folder, l Labels, path string, e *merkle.Entry, attributes bool, disk *index.Disk) error {
 	if e.IsDir() { // first, because PutAttributes would clear the setgid bit
 		if err := putMode(f, l, path, e, disk); err != nil || !attributes {
 			return err
@@ -45,6 +78,10 @@ func storesMTime(f *folder.Folder, kind merkle.Kind) bool {
 // HasMode reports whether mode is that of e, in the bits that f sets on disk.
 func HasMode(f *folder.Folder, mode uint32, e *merkle.Entry) bool {
 	return e.Kind == merkle.Symlink || (mode^e.Mode)&f.StoredMode(e.Kind) == 0
+}
+
+func hasModeAndMTime(f *folder.Folder, d index.Disk, e *merkle.Entry) bool {
+	return HasMode(f, d.Mode, e) && (e.IsDir() || d.MTime == e.MTime)
 }
 
 func putMode(f *folder.Folder, l Labels, path string, e *merkle.Entry, disk *index.Disk) error {

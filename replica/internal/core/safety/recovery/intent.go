@@ -73,7 +73,7 @@ func (r *run) recoverImpliedDir(i index.Intent) {
 		return
 	}
 	if disk := r.Folder.DiskAt(i.Path); disk.Kind == merkle.Dir {
-		r.Records.SetDisk(i.Path, disk, nil)
+		r.Records.SetDisk(i.Path, r.inherit(i.Path, new(merkle.Entry), disk), nil)
 	}
 }
 

@@ -60,6 +60,16 @@ func (r *run) finishMetadata(i index.Intent, info beneath.Info, mine *merkle.Ent
 	return disk
 }
 
+// inherit gives path, which has the version e, the default ACL of its directory, as the last run has done or was about
+// to. It returns the record to set instead of disk.
+func (r *run) inherit(path string, e *merkle.Entry, disk index.Disk) index.Disk {
+	disk, err := metadata.InheritAgain(r.Folder, path, e, r.Catalog.CurrentDisk(path), disk)
+	if err != nil {
+		r.Log.Warn("cannot give it its directory's default ACL", "path", path, "cause", err)
+	}
+	return disk
+}
+
 // hasUsersXattrs reports whether the path of an intent has extended attributes that are neither as recorded before nor
 // among the intended ones.
 func (r *run) hasUsersXattrs(i index.Intent, before index.Disk) bool {

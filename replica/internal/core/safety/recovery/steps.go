@@ -158,7 +158,7 @@ func (r *run) recoverEntry(i index.Intent, info beneath.Info) {
 	case merkle.Tombstone:
 		r.Records.DropDisk(i.Path)
 	case merkle.Dir:
-		r.Records.SetDisk(i.Path, r.finishMetadata(i, info, mine), nil)
+		r.Records.SetDisk(i.Path, r.inherit(i.Path, i.Entry, r.finishMetadata(i, info, mine)), nil)
 	default:
 		r.recordFile(i, info, mine)
 	}
@@ -173,7 +173,7 @@ func (r *run) recordFile(i index.Intent, info beneath.Info, mine *merkle.Entry) 
 		if blocks == nil {
 			blocks = merkle.BlockList{}
 		}
-		r.Records.SetDisk(i.Path, r.Folder.AfterMove(i.Disk, info), blocks)
+		r.Records.SetDisk(i.Path, r.inherit(i.Path, i.Entry, r.Folder.AfterMove(i.Disk, info)), blocks)
 	} else {
 		if len(blocks) == 0 || blocks.Root() != i.Entry.Content { // the content is as before
 			blocks = r.Catalog.EnsureRecord(i.Path).Blocks()

@@ -128,9 +128,6 @@ func (rec *Record) setMore(more recordExtra) {
 // Unwanted returns the fingerprint that SetSuspect has noted, or zero.
 func (rec *Record) Unwanted() merkle.Hash { return rec.more().unwanted }
 
-// Refused returns the attributes that this disk has refused, as index.Disk has them.
-func (rec *Record) Refused() string { return rec.more().refused }
-
 // ErrChanged means that a file on disk is no longer as it was recorded, or as it was last seen.
 var ErrChanged = errors.New("changed locally in the meantime")
 
