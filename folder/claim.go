@@ -21,6 +21,9 @@ import (
 func Claim(o Options) (*Folder, error) { return open(o, (*Folder).claim) }
 
 func (fo *Folder) claim(dir string) error {
+	if err := checkUser(dir, fo.o.StateHome); err != nil {
+		return err
+	}
 	known, err := fo.admit(dir, !fo.o.Witness)
 	if err != nil {
 		return err
@@ -45,6 +48,21 @@ func (fo *Folder) claim(dir string) error {
 	}
 	fo.notifyOuter()
 	return nil
+}
+
+// checkUser refuses a folder whose node belongs to another user. For root, the node's state directory decides, and
+// without one the folder's StateDir. The owner of the other files does not matter.
+func checkUser(dir, stateHome string) error {
+	ours := filepath.Join(dir, StateDir)
+	state, err := StateOf(dir, stateHome)
+	if owner := private.OtherOwner(ours); owner != "" && errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("%s belongs to the user %s: run resonate as that user; or, to sync the folder as this user, "+
+			"give it that directory with chown -R", ours, owner)
+	}
+	if err == nil && (recordedPlace(state) != "" || IsCarried(dir)) {
+		return private.CheckRoot(state)
+	}
+	return private.CheckRoot(ours)
 }
 
 // admit reads the marker, and reports whether there is one. If not, it fails unless dir may become a new folder.
@@ -320,6 +338,9 @@ func nodeID(id sshconn.NodeID) merkle.NodeID { return merkle.NodeID(id[:merkle.N
 func Visit(o Options) (*Folder, error) { return open(o, (*Folder).visit) }
 
 func (fo *Folder) visit(dir string) error {
+	if err := checkUser(dir, fo.o.StateHome); err != nil {
+		return err
+	}
 	known, err := fo.readMarker()
 	if err != nil {
 		return err

@@ -156,6 +156,7 @@ func (d *daemon) runAs(t *testing.T, uid uint32) {
 		t.Fatal(err)
 	}
 	copied := filepath.Join(d.c.root, "resonate")
+	_ = os.Remove(copied) // another daemon may be running it
 	if err := os.WriteFile(copied, binary, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -170,6 +171,7 @@ func (d *daemon) runAs(t *testing.T, uid uint32) {
 	}
 	defer log.Close()
 	cmd := commandAs(copied, uid, "-dir", d.dir, "-port", "0")
+	cmd.Args = append(cmd.Args, d.args...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = d.environment(), log, log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

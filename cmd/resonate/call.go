@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"resonate/cmd/resonate/internal/config"
@@ -73,6 +74,17 @@ func (c *call) verb(operands []string) (verb string, rest []string) {
 		return operands[0], operands[1:]
 	}
 	return c.cmd.verbs[0], operands
+}
+
+// writesState reports whether this process may write to the user's state or configuration. The other commands only read
+// them or ask a daemon, or they first claim a folder, which checks whose it is.
+func (c *call) writesState(operands []string) bool {
+	if len(c.cmd.verbs) > 0 {
+		if verb, _ := c.verb(operands); slices.Contains(strings.Fields("list show check status logs"), verb) {
+			return false
+		}
+	}
+	return c.cmd.settings || slices.Contains(strings.Fields("daemon forget-folder host machines offer offers relay remove serve web witness"), c.cmd.name)
 }
 
 // parseTime parses the value of the flag with that name.

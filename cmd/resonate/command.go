@@ -41,7 +41,14 @@ func (cmd command) prepare(c console) (*flag.FlagSet, action) {
 	set.SetOutput(io.Discard) // errors are printed in one place, and so is help
 	this := &call{console: c, cmd: cmd}
 	do := cmd.define(set, this)
-	return set, func(ctx context.Context, operands []string) error { return explainAbsence(this, do(ctx, operands)) }
+	return set, func(ctx context.Context, operands []string) error {
+		if h, err := config.FindHomes(c.Env); err == nil && this.writesState(operands) { // else the command reports it
+			if err := h.CheckUser(); err != nil {
+				return err
+			}
+		}
+		return explainAbsence(this, do(ctx, operands))
+	}
 }
 
 // flags returns the command's flags, to be listed.

@@ -25,3 +25,10 @@ func ownerTrusted(_ string, info fs.FileInfo) bool {
 	sys, ok := info.Sys().(*syscall.Stat_t)
 	return !ok || sys.Uid == 0 || int(sys.Uid) == os.Geteuid()
 }
+
+func userID(info fs.FileInfo) int {
+	if sys, ok := info.Sys().(*syscall.Stat_t); ok {
+		return int(sys.Uid)
+	}
+	return -1
+}

@@ -141,3 +141,5 @@ func ownerTrusted(path string, _ fs.FileInfo) bool {
 	}
 	return owner.Equals(self) || owner.IsWellKnown(windows.WinBuiltinAdministratorsSid) || owner.IsWellKnown(windows.WinLocalSystemSid)
 }
+
+func userID(fs.FileInfo) int { return -1 }

@@ -14,6 +14,7 @@ import (
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/folder"
+	"resonate/internal/sys/private"
 	"resonate/internal/sys/userdirs"
 	"resonate/service"
 )
@@ -77,6 +78,20 @@ func FindHomes(env func(string) string) (Homes, error) {
 			"set "+userdirs.Variable+", or both XDG_STATE_HOME and XDG_CONFIG_HOME")
 	}
 	return Homes{State: d.State, Config: d.Config, Runtime: d.Runtime}, nil
+}
+
+// CheckUser fails if root is about to change another user's state, unless root keeps nodes of its own there.
+func (h Homes) CheckUser() error {
+	dir := filepath.Join(h.State, "resonate")
+	if private.OtherOwner(dir) == "" {
+		return nil
+	}
+	for _, state := range folder.States(h.State) {
+		if private.OtherOwner(state) == "" {
+			return nil
+		}
+	}
+	return private.CheckRoot(dir)
 }
 
 // Select returns the files with the given names or paths, or all files if names is empty.

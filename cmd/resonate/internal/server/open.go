@@ -18,6 +18,7 @@ import (
 	"resonate/cmd/resonate/internal/patterns"
 	"resonate/cmd/resonate/internal/terminal"
 	"resonate/folder"
+	"resonate/internal/sys/private"
 	"resonate/service"
 )
 
@@ -87,6 +88,9 @@ func Open(dir string, flags *config.Settings, role Role, env func(string) string
 		return nil, err
 	}
 	if state := folder.StateElsewhere(f.Settings.Dir, f.Homes.State); state != "" && !f.Settings.Fresh {
+		if err := private.CheckRoot(state); err != nil { // the advice below would be wrong
+			return nil, err
+		}
 		return nil, failure.New("open folder "+display.Name(f.Settings.Dir), fmt.Errorf("its state is in %s, which this environment does not name", display.Name(state)),
 			"set XDG_STATE_HOME="+display.ShellWord(filepath.Dir(filepath.Dir(state)))+", for ssh logins too; or start a new node with -fresh")
 	}
