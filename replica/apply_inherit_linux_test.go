@@ -127,6 +127,29 @@ func TestOwnACLWinsOverTheDefault(t *testing.T) {
 	}
 }
 
+// A file that lacks the default ACL on the machine that has set it gains no rights elsewhere. That machine's own disk
+// passes it on to the files of a peer that does not.
+func TestSyncedDefaultACL(t *testing.T) {
+	t.Parallel()
+	withXattrs(t)
+	a, b := startNode(t, "a", tree{"older": "1"}), startNode(t, "b", tree{"dir/": "", "private": "2"})
+	connect(a, b)
+	settled(t, a, b)
+	b.setXattr("dir", beneath.XattrDefaultACL, acl(7))
+	settled(t, a, b)
+	b.rename("private", "dir/private")
+	b.write("dir/private", "edited")
+	if got := sameMeta(t, "dir/private", b, a); got != "644" {
+		t.Errorf("dir/private has %s, want 644", got)
+	}
+	a.chmod("dir", 0o775)
+	a.rename("older", "dir/older")
+	a.rename("dir", "renamed")
+	settled(t, a, b)
+	a.write("renamed/older", "edited")
+	inherits(t, a, b, "renamed/older")
+}
+
 func TestDefaultACLIsInheritedAcrossACrash(t *testing.T) {
 	t.Parallel()
 	for done := range 4 {

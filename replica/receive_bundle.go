@@ -143,7 +143,8 @@ func (rc *receiver) commitBundle(w *groupPath) {
 	})
 	now := time.Now()
 	for n, path := range done.paths {
-		rc.reportNotInherited(path, rc.metadata.Inherit(path, nil)) // only now it has a record
+		e := done.Files[n].Entry()
+		rc.reportNotInherited(path, rc.metadata.Inherit(path, &e)) // only now it has a record
 		if rc.tick.Within(now.UnixNano(), done.Files[n].MTime) {
 			rc.applier.rereadStaged(path, now)
 		}

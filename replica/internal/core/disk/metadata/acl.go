@@ -14,6 +14,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/core/state/catalog"
 )
 
 // A file that is renamed into a directory does not inherit its default ACL, so this file does that for a version without
@@ -135,11 +136,21 @@ func (r *Rules) defaultAbove(path string) []byte {
 // EndTurn forgets the default ACLs that were read.
 func (r *Rules) EndTurn() { r.defaults = nil }
 
+// decidesACLs reports whether the version e of path is to have exactly its own ACLs. That is so if it has any. It is also
+// so if its author has sent the directory with ACLs, and this node has never changed that directory: the file then lacks
+// them on the author's disk too. Otherwise this node may have set them, and the author's disk may be unable to store them.
+func decidesACLs(f *folder.Folder, cat *catalog.Catalog, path string, e *merkle.Entry) bool {
+	dir, _ := merkle.SplitPath(path)
+	above := cat.Tree.Get(dir)
+	sent := dir != "" && above.Live() && hasACL(above.Xattrs) && above.Version.Vector.Of(f.Marker.Node) == 0
+	return hasACL(e.Xattrs) || sent && above.Version.Author == e.Version.Author
+}
+
 // Inherit gives the recorded file or directory that was just put at path the default ACL of its directory, unless its
-// entry e has ACLs. e may be nil.
+// entry e decides that. e may be nil.
 func (r *Rules) Inherit(path string, e *merkle.Entry) error {
 	def := r.defaultAbove(path)
-	if def == nil || e != nil && hasACL(e.Xattrs) {
+	if def == nil || e != nil && decidesACLs(r.Folder, r.Catalog, path, e) {
 		return nil
 	}
 	had := r.Catalog.CurrentDisk(path)
@@ -167,9 +178,9 @@ func (r *Rules) InheritRestored(path string, now time.Time) error {
 }
 
 // InheritAgain is Inherit for a version that a crash may have interrupted. It returns the record to set instead of disk.
-// before is the last one.
-func InheritAgain(f *folder.Folder, path string, e *merkle.Entry, before, disk index.Disk) (index.Disk, error) {
-	if hasACL(e.Xattrs) || before.Inode == disk.Inode && noteOf(before, inheritedNote) == "" {
+func InheritAgain(f *folder.Folder, cat *catalog.Catalog, path string, e *merkle.Entry, disk index.Disk) (index.Disk, error) {
+	before := cat.CurrentDisk(path)
+	if decidesACLs(f, cat, path, e) || before.Inode == disk.Inode && noteOf(before, inheritedNote) == "" {
 		return disk, nil
 	}
 	err := inherit(f, path, defaultAbove(f, path), &disk)

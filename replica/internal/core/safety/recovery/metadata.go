@@ -63,7 +63,7 @@ func (r *run) finishMetadata(i index.Intent, info beneath.Info, mine *merkle.Ent
 // inherit gives path, which has the version e, the default ACL of its directory, as the last run has done or was about
 // to. It returns the record to set instead of disk.
 func (r *run) inherit(path string, e *merkle.Entry, disk index.Disk) index.Disk {
-	disk, err := metadata.InheritAgain(r.Folder, path, e, r.Catalog.CurrentDisk(path), disk)
+	disk, err := metadata.InheritAgain(r.Folder, r.Catalog, path, e, disk)
 	if err != nil {
 		r.Log.Warn("cannot give it its directory's default ACL", "path", path, "cause", err)
 	}
