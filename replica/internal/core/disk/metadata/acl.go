@@ -17,9 +17,10 @@ import (
 	"resonate/replica/internal/core/state/catalog"
 )
 
-// A file that is renamed into a directory does not inherit its default ACL, so this file does that for a version without
-// ACLs. The result belongs to this machine. The record has a note with a digest of it, and for as long as the ACLs match
-// that, they are left out of the file's changes. The mode stays the synced one, so its group bits are the ACL's mask.
+// A file that is renamed into a directory does not inherit its default ACL, so this file does that for a version
+// without ACLs. The result belongs to this machine. The record has a note with a digest of it, and for as long as the
+// ACLs match that, they are left out of the file's changes. The mode stays the synced one, so its group bits are the
+// ACL's mask.
 
 // The layout of an ACL's attribute, from linux/posix_acl_xattr.h.
 const (
@@ -136,9 +137,10 @@ func (r *Rules) defaultAbove(path string) []byte {
 // EndTurn forgets the default ACLs that were read.
 func (r *Rules) EndTurn() { r.defaults = nil }
 
-// decidesACLs reports whether the version e of path is to have exactly its own ACLs. That is so if it has any. It is also
-// so if its author has sent the directory with ACLs, and this node has never changed that directory: the file then lacks
-// them on the author's disk too. Otherwise this node may have set them, and the author's disk may be unable to store them.
+// decidesACLs reports whether the version e of path is to have exactly its own ACLs. That is so if it has any. It is
+// also so if its author has sent the directory with ACLs, and this node has never changed that directory: the file then
+// lacks them on the author's disk too. Otherwise this node may have set them, and the author's disk may be unable to
+// store them.
 func decidesACLs(f *folder.Folder, cat *catalog.Catalog, path string, e *merkle.Entry) bool {
 	dir, _ := merkle.SplitPath(path)
 	above := cat.Tree.Get(dir)
@@ -177,7 +179,8 @@ func (r *Rules) InheritRestored(path string, now time.Time) error {
 	return err
 }
 
-// InheritAgain is Inherit for a version that a crash may have interrupted. It returns the record to set instead of disk.
+// InheritAgain is Inherit for a version that a crash may have interrupted. It returns the record to set instead of
+// disk.
 func InheritAgain(f *folder.Folder, cat *catalog.Catalog, path string, e *merkle.Entry, disk index.Disk) (index.Disk, error) {
 	before := cat.CurrentDisk(path)
 	if decidesACLs(f, cat, path, e) || before.Inode == disk.Inode && noteOf(before, inheritedNote) == "" {
@@ -247,8 +250,8 @@ func (r *Rules) inheritedIn(path string, found *merkle.Attributes, disk index.Di
 	return ""
 }
 
-// keepingInherited returns e with the inherited ACLs of the file at path, which disk describes, and their note. If there
-// are none, or e has its own, it returns e and "".
+// keepingInherited returns e with the inherited ACLs of the file at path, which disk describes, and their note. If
+// there are none, or e has its own, it returns e and "".
 func keepingInherited(f *folder.Folder, path string, e *merkle.Entry, disk index.Disk) (*merkle.Entry, string) {
 	note := noteOf(disk, inheritedNote)
 	if note == "" || hasACL(e.Xattrs) {

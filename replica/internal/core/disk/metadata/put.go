@@ -22,8 +22,8 @@ type Labels struct {
 // owner and the extended attributes only if attributes is true. It leaves in disk what the file has then, even after
 // an error: see folder.ReadBack. Inherited ACLs stay, unless e has its own.
 //
-// Only its owner may set the mode and mtime of a file. Another user's file keeps them, and disk notes that. Replacing it
-// with a copy would take it from its owner, whose programs may be writing to it.
+// Only its owner may set the mode and mtime of a file. Another user's file keeps them, and disk notes that. Replacing
+// it with a copy would take it from its owner, whose programs may be writing to it.
 func Put(f *folder.Folder, l Labels, path string, e *merkle.Entry, attributes bool, disk *index.Disk) error {
 	if attributes {
 		var note string
