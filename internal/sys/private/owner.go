@@ -3,7 +3,7 @@ package private
 import (
 	"fmt"
 	"os"
-	"os/user"
+	osuser "os/user"
 	"strconv"
 )
 
@@ -49,7 +49,7 @@ func ownerOf(path string) int {
 
 func userName(uid int) string {
 	id := strconv.Itoa(uid)
-	if u, err := user.LookupId(id); err == nil {
+	if u, err := osuser.LookupId(id); err == nil {
 		return u.Username
 	}
 	return id
