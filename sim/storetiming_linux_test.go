@@ -20,11 +20,11 @@ func TestStoreGetsAChangeWhenTheFolderIsQuiet(t *testing.T) {
 
 func TestStoreGetsASingleSaveEarlyAndGathersSteadyWork(t *testing.T) {
 	scenario(t, "cluster store\nnode A\nA: create a w1\nagree", func(c *cluster) {
-		// uploads counts the writes for some saves, until a fifth of the quiet time after the last.
+		// uploads counts the writes for some saves, until two fifths of the quiet time after the last.
 		uploads := func(words ...string) (n int) {
 			before := c.bucket.writes
 			for _, word := range words {
-				c.play("A: save a "+word, "sleep "+(storeQuiet/5).String())
+				c.play("A: save a "+word, "sleep "+(storeQuiet*2/5).String())
 			}
 			n = int(c.bucket.writes - before)
 			c.play("sleep " + (storeQuiet * 3 / 2).String())
