@@ -6,8 +6,13 @@ import "golang.org/x/sys/unix"
 
 // The calls that read or set a file's times. 32-bit Linux needs others: see times32_linux.go.
 
+// setMTime names the present atime too. EncFS, like other users of libfuse 2, silently ignores a call that omits it.
 func (p place) setMTime(ns int64) error {
 	times := mtimeOnly(ns)
+	var st unix.Stat_t
+	if unix.Fstatat(p.fd, p.name, &st, unix.AT_SYMLINK_NOFOLLOW) == nil {
+		times[0] = st.Atim
+	}
 	return retryEINTR(func() error { return unix.UtimesNanoAt(p.fd, p.name, times[:], unix.AT_SYMLINK_NOFOLLOW) })
 }
 

@@ -27,6 +27,7 @@ seq 30 >laptop/notes/list
 echo first >"laptop/notes/$long"
 for i in {1..20}; do echo "$i" >"laptop/src/old/$i.c" && echo "photo $i" >"laptop/photos/trip/$i.jpg"; done
 head -c 3M /dev/urandom >laptop/film
+touch -d '2020-02-02 02:02:02.5' laptop/film laptop/notes/list
 start_laptop
 start_server
 synced 'the first sync'
@@ -35,6 +36,7 @@ echo 31 >>laptop/notes/list
 echo second >laptop/save && mv laptop/save "laptop/notes/$long"
 printf edit | dd of=laptop/film bs=1 seek=1000000 conv=notrunc status=none
 chmod 755 laptop/src/old/1.c
+touch -d '2021-01-01 01:01:01.5' laptop/photos/trip/2.jpg
 ln -s notes/list laptop/link
 synced 'edits'
 touch outside && ln -s "$work/outside" laptop/out && touch -h -d 2001-01-01 laptop/out # sshfs does not store it

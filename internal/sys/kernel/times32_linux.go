@@ -21,12 +21,21 @@ func SetMTime(fd int, name string, ns int64) error {
 	if sec < math.MinInt32 || sec > math.MaxInt32 {
 		return ErrTime
 	}
-	return utimensat(unix.SYS_UTIMENSAT, fd, name, unsafe.Pointer(&[4]int32{0, unix.UTIME_OMIT, int32(sec), int32(nsec)}))
+	return utimensat(unix.SYS_UTIMENSAT, fd, name, unsafe.Pointer(&[4]int32{0, int32(atimeFor(name)), int32(sec), int32(nsec)}))
 }
 
 func setMTime64(fd int, name string, ns int64) error {
 	sec, nsec := split(ns)
-	return utimensat(unix.SYS_UTIMENSAT_TIME64, fd, name, unsafe.Pointer(&[4]int64{0, unix.UTIME_OMIT, sec, nsec}))
+	return utimensat(unix.SYS_UTIMENSAT_TIME64, fd, name, unsafe.Pointer(&[4]int64{0, atimeFor(name), sec, nsec}))
+}
+
+// atimeFor returns what is done to the atime. An open file has just been written, and EncFS ignores a call that omits
+// it.
+func atimeFor(name string) int64 {
+	if name == "" {
+		return unix.UTIME_NOW
+	}
+	return unix.UTIME_OMIT
 }
 
 func split(ns int64) (sec, nsec int64) {
