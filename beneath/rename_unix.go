@@ -10,7 +10,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func (r *Root) move(_ Label, from, to place) error { return r.moveNoReplace(from, to) }
+func (r *Root) move(_ Label, from, to place) error {
+	err := renameNoReplace(from, to)
+	if unsupported(err) {
+		if err = r.moveByLink(from, to); err == nil {
+			reportComplete(to)
+		}
+	}
+	return err
+}
 
 func (r *Root) moveNoReplace(from, to place) error {
 	if err := renameNoReplace(from, to); !unsupported(err) {
@@ -20,10 +28,13 @@ func (r *Root) moveNoReplace(from, to place) error {
 }
 
 func (r *Root) exchange(_ Label, a, b place, _ func(Info) bool) error {
-	if err := renameExchange(a, b); !unsupported(err) {
-		return err
+	err := renameExchange(a, b)
+	if unsupported(err) {
+		if err = r.exchangeByMoves(a, b); err == nil {
+			reportComplete(b)
+		}
 	}
-	return r.exchangeByMoves(a, b)
+	return err
 }
 
 // moveByLink emulates a rename that does not replace its target.
@@ -70,6 +81,17 @@ func (r *Root) moveByLink(from, to place) error {
 		}
 	}
 	return unix.Unlinkat(hold.fd, hold.name, 0)
+}
+
+// reportComplete raises the event that a writer has closed the file at p, if that is a regular one. A new link only
+// raises that of a creation, after which programs such as MiniDLNA wait for the close. It changes nothing.
+func reportComplete(p place) {
+	if info, err := p.lstat(); err != nil || info.Kind != File {
+		return
+	}
+	if fd, err := unix.Openat(p.fd, p.name, unix.O_WRONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0); err == nil {
+		_ = unix.Close(fd) // nothing was written
+	}
 }
 
 // numbersNames reports whether the file system shows two hard links as different files, as sshfs does. It tries that
