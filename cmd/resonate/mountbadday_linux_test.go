@@ -409,7 +409,7 @@ func TestMountConfirmsALocalLock(t *testing.T) {
 		return
 	}
 	c, voter, other := mountedPair(t, "-session", "5s")
-	c.expectIncidents("lost its lock")
+	c.expectIncidents("lost its lock", "no majority") // the latter for a try before the voter has woken up
 	voter.mustPrint("", "touch first second; flock first true")
 	c.mustAgree()
 	voter.freeze()
