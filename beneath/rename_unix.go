@@ -80,6 +80,7 @@ func (r *Root) moveByLink(from, to place) error {
 			return fmt.Errorf("put back %q, which is now named %q: %w", from.name, hold.name, err)
 		}
 	}
+	defer to.refresh() // FUSE has cached it with two links
 	return unix.Unlinkat(hold.fd, hold.name, 0)
 }
 

@@ -55,3 +55,9 @@ func (p place) mountRootByRename() (is, known bool) {
 }
 
 func (p place) born() (int64, error) { return birthAt(p.fd, p.name, unix.AT_SYMLINK_NOFOLLOW) }
+
+// refresh makes the kernel ask the file system for the stat of p, which it may have cached.
+func (p place) refresh() {
+	const flags = unix.AT_SYMLINK_NOFOLLOW | unix.AT_STATX_FORCE_SYNC
+	_ = kernel.Statx(p.fd, p.name, flags, unix.STATX_BASIC_STATS, new(unix.Statx_t)) // the cache expires anyway
+}

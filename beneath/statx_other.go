@@ -14,3 +14,6 @@ func (p place) born() (int64, error) {
 	_, err := p.lstat()
 	return 0, err
 }
+
+// refresh does nothing: this system cannot be told to drop a cached stat.
+func (p place) refresh() {}

@@ -1,6 +1,8 @@
 package folder
 
 import (
+	"time"
+
 	"resonate/beneath"
 	"resonate/index"
 	"resonate/internal/files/samefile"
@@ -24,11 +26,15 @@ func (fo *Folder) SameMoved(was, now index.Disk) samefile.Match {
 	return fo.Volume.Same(samefile.Sighting{Disk: was, Exists: true}, samefile.Sighting{Disk: now})
 }
 
-// AfterMove returns the record of a file that this node has moved, with the ID that it has got by that. info describes
-// its new path. If that is another file, or may be and looks different, the record stays as it is, and does not match.
+// AfterMove returns the record of a file that this node has moved, with the ID and mtime that it has got by that. info
+// describes its new path. If that is another file, or may be and looks different, the record stays as it is, and does
+// not match.
 func (fo *Folder) AfterMove(was index.Disk, info beneath.Info) index.Disk {
 	if now := DiskOf(info); fo.SameMoved(was, now).Or(was.Kind == merkle.Dir || samefile.Alike(was, now)) {
 		was.Inode = info.Inode
+		if info.MTime == was.MTime-was.MTime%int64(time.Second) { // a rename on EncFS drops the fraction
+			was.MTime = info.MTime
+		}
 	}
 	return was
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"os"
 	"testing"
 	"time"
@@ -26,5 +27,28 @@ func TestLostFractionOfASecondIsNoChange(t *testing.T) {
 	}
 	if got, want := setMTime(whole.Add(time.Second)).MTime, whole.Add(time.Second).UnixNano(); got != want {
 		t.Errorf("the next second is published as %d, want %d", got, want)
+	}
+}
+
+// A rename on EncFS looks like a move with an edit, which then comes to nothing.
+func TestRenameThatCutsTheMTimeIsAnnounced(t *testing.T) {
+	t.Parallel()
+	a, b := startNode(t, "a", tree{"f": "1"}), startNode(t, "b", nil)
+	whole := time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
+	if err := os.Chtimes(a.path("f"), whole, whole.Add(time.Second/2)); err != nil {
+		t.Fatal(err)
+	}
+	connect(a, b)
+	sameFolders(t, a, b)
+	a.inLoop(func(*Replica) { // so that the node sees both at once
+		if err := errors.Join(os.Rename(a.path("f"), a.path("g")), os.Chtimes(a.path("g"), whole, whole)); err != nil {
+			t.Error(err)
+		}
+	})
+	if err := a.replica().Wait(t.Context(), "g"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(b.path("g")); err != nil {
+		t.Errorf("the peer after the wait: %v", err)
 	}
 }

@@ -42,6 +42,7 @@ type change struct {
 
 	newName      string     // of a deletion: see noteRenamedTo
 	moved        bool       // that move is in the tree: see publish_editedmove.go
+	movedHere    bool       // this is the new file of such a move
 	set          *changeSet // nil: it is published by itself
 	inSetSince   time.Time  // since when it waits for the other changes of a rename
 	awaitedScans int        // see scansToAwait

@@ -132,6 +132,9 @@ func (pb *publisher) publish(c *change, op operation) {
 		pb.recordAsFound(c)
 	}
 	if e == nil {
+		if c.movedHere { // its edit has come to nothing, as when the mtime has only lost its fraction
+			pb.sessions.Announce(c.path, recent.Changed, false, nil)
+		}
 		return
 	}
 	e = op.version(e, lineage.Source{Old: old, Disk: c.disk, Blocks: c.blocks, Unseen: unseen || c.unseen})

@@ -35,7 +35,7 @@ func (pb *publisher) enterEditedMoves(set []*change, token merkle.Token) []*chan
 		pb.publishAll(parents, token)
 		set = slices.DeleteFunc(set, func(c *change) bool { return slices.Contains(parents, c) })
 		if dir := dirOf(gone.newName); dir == "" || pb.tree.Get(dir).IsDir() {
-			pb.commitEditedMove(gone, token)
+			pb.commitEditedMove(gone, created[gone.newName], token)
 		}
 	}
 	return set
@@ -53,12 +53,12 @@ func (pb *publisher) isEditedMove(gone, c *change) bool {
 }
 
 // commitEditedMove makes the move in the tree. Its deletion then only has to be announced.
-func (pb *publisher) commitEditedMove(gone *change, token merkle.Token) {
+func (pb *publisher) commitEditedMove(gone, c *change, token merkle.Token) {
 	op, ok := pb.beginOwnMove(gone.path, gone.newName, token)
 	if !ok {
 		return
 	}
-	op.edited, gone.moved = true, true
+	op.edited, gone.moved, c.movedHere = true, true, true
 	pb.endRebase(gone.path)
 	pb.unflushed.add(op.to, len(pb.peers) == 0)
 	pb.endOwnMove(op)

@@ -58,6 +58,11 @@ mv server/src/two.c server/inbox/
 rm server/photos/2020/1.jpg
 synced 'work on the server'
 published_by_server >/dev/null || fail 'the audit does not show the changes of the server'
+for round in 1 2 3; do # EncFS cuts the date of the file that is replaced
+	echo "$round" >server/inbox/turns && synced 'a turn of the server'
+	echo "reply $round" >laptop/inbox/turns && synced 'a turn of the laptop'
+done
+[ -z "$(find laptop/ -name '*.conflict-*')" ] || fail 'taking turns has made a conflict copy'
 
 stop server
 sed -i 's/^2$/two/' laptop/notes/list

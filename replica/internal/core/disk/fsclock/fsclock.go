@@ -25,8 +25,11 @@ const (
 	Fine    = 40 * time.Millisecond  // ample for the clock of a kernel, whose ticks last 10 ms at most
 )
 
-// finestStep is the precision of NTFS in nanoseconds, the finest of the file systems that do not store them all.
-const finestStep = 100
+// The precisions of file systems that keep fractions of a second, but not all nanoseconds.
+const (
+	ntfsStep  = 100 * time.Nanosecond
+	encfsStep = time.Microsecond
+)
 
 // Guess estimates a tick for a caller that must not write. It judges by the ctime of any file on the disk.
 func Guess(ctime int64) Tick {
@@ -51,11 +54,11 @@ func (t Tick) MayHideWrite(d index.Disk) bool {
 	return t.IsCoarse() && (read && t.ReadInTick(d) || t.Racy(d))
 }
 
-// KeepsMTime reports whether a record has the mtime of an entry. A disk with a coarse clock rounds it, and NTFS
-// cuts it to finestStep.
+// KeepsMTime reports whether a record has the mtime of an entry. A disk with a coarse clock rounds it, and NTFS and
+// EncFS cut it.
 func (t Tick) KeepsMTime(d index.Disk, e *merkle.Entry) bool {
-	cut := d.MTime%finestStep == 0 && Tick(finestStep).Within(d.MTime, e.MTime)
-	return d.MTime == e.MTime || cut || t.IsCoarse() && t.Within(d.MTime, e.MTime)
+	cutTo := func(step time.Duration) bool { return d.MTime%int64(step) == 0 && Tick(step).Within(d.MTime, e.MTime) }
+	return d.MTime == e.MTime || cutTo(ntfsStep) || cutTo(encfsStep) || t.IsCoarse() && t.Within(d.MTime, e.MTime)
 }
 
 // Within reports whether two times are less than a tick apart.
