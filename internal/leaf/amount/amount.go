@@ -3,6 +3,7 @@ package amount
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -19,6 +20,18 @@ func Bytes(n int64) string {
 	}
 	s := strconv.FormatFloat(v, 'f', 1, 64)
 	return strings.TrimSuffix(s, ".0") + " " + [...]string{"KiB", "MiB", "GiB", "TiB", "PiB", "EiB"}[unit]
+}
+
+// BytesUp is Bytes, rounded up: for an amount of which less would not do.
+func BytesUp(n int64) string {
+	unit := 1.0
+	for float64(n) >= unit*(1<<10) {
+		unit *= 1 << 10
+	}
+	if unit == 1 {
+		return Bytes(n)
+	}
+	return Bytes(int64(math.Ceil(float64(n)*10/unit) * unit / 10))
 }
 
 // Ago formats an age roughly, such as "2 days ago".

@@ -169,11 +169,11 @@ type Lack struct{ Bytes, Inodes int64 }
 
 // For says that it is missing for some files, and for the reserve.
 func (l Lack) For(files string) string {
-	what, limit := amount.Bytes(l.Bytes)+" are", "1% of the disk, at most 1 GiB"
+	what, limit := amount.BytesUp(l.Bytes)+" are", "1% of the disk, at most 1 GiB"
 	if l.Inodes > 0 {
 		inodes := fmt.Sprintf("%d inodes are", l.Inodes)
 		if l.Bytes > 0 {
-			what = amount.Bytes(l.Bytes) + " and " + inodes
+			what = amount.BytesUp(l.Bytes) + " and " + inodes
 		} else if what, limit = inodes, "1% of the inodes, at most 10,000"; l.Inodes == 1 {
 			what = "1 inode is"
 		}

@@ -3,6 +3,7 @@ package room
 import (
 	"errors"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 )
@@ -97,5 +98,13 @@ func TestClaimsShareTheDisk(t *testing.T) {
 	d.free = 3 * mib
 	if second.Use(mib) == nil {
 		t.Error("a download goes on after another program has taken its room")
+	}
+}
+
+func TestWhatIsMissingIsRoundedUp(t *testing.T) {
+	for bytes, want := range map[int64]string{5: "5 B", 1 << 20: "1 MiB", 1<<20 + 1: "1.1 MiB", 4001792: "3.9 MiB", 1<<20 - 1: "1 MiB"} {
+		if got := (Lack{Bytes: bytes}).For("1 file"); !strings.HasPrefix(got, want+" are missing") {
+			t.Errorf("%d bytes: got %q, want %s", bytes, got, want)
+		}
 	}
 }
