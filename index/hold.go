@@ -26,7 +26,7 @@ const (
 	HeldDebris                           // a crash has left the file empty or all zeros
 	HeldLocked                           // another node had the lock
 	HeldUnsent                           // an earlier release did not send it, because its directory is unselected
-	HeldShrunk                           // it is missing from a file system that has lost a part of its capacity
+	HeldResized                          // it is missing from a file system whose capacity has changed
 )
 
 func (h *Hold) fields(c *wire.Codec) {

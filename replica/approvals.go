@@ -13,5 +13,5 @@ type approvals struct {
 	backlog *backlog
 
 	generationChecked generationCheck
-	heldAsShrunk      int // files that reportShrunk has yet to report
+	heldAsResized     int // files that reportResized has yet to report
 }

@@ -5,10 +5,11 @@ import (
 	"resonate/replica/internal/core/safety/hold"
 )
 
-// reportShrunk tells the user of the deletions that were held because the disk has shrunk, once all are found.
-func (av *approvals) reportShrunk() {
-	if av.heldAsShrunk > 0 && !av.scanner.scanIsDue() {
-		av.reportHeld(hold.Hold{Reason: index.HeldShrunk}, av.heldAsShrunk)
-		av.heldAsShrunk = 0
+// reportResized tells the user of the deletions that were held because the disk has changed its size, once all are
+// found.
+func (av *approvals) reportResized() {
+	if av.heldAsResized > 0 && !av.scanner.scanIsDue() {
+		av.reportHeld(hold.Hold{Reason: index.HeldResized}, av.heldAsResized)
+		av.heldAsResized = 0
 	}
 }

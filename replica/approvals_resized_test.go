@@ -29,7 +29,7 @@ func startOnPool(t *testing.T, tr tree) (a, b *node, disk *pool) {
 	return a, b, disk
 }
 
-func wantHeldAsShrunk(t *testing.T, n *node, count int) {
+func wantHeldAsResized(t *testing.T, n *node, count int) {
 	t.Helper()
 	until(t, "the deletions are held", func() bool { return len(n.status().Held) == count })
 	for _, h := range n.status().Held {
@@ -39,7 +39,7 @@ func wantHeldAsShrunk(t *testing.T, n *node, count int) {
 	}
 }
 
-func TestDeletionsOnAShrunkDiskAreHeld(t *testing.T) {
+func TestDeletionsOnAResizedDiskAreHeld(t *testing.T) {
 	t.Parallel()
 	tr := tree{"stays": "1", "films/a": "2", "films/b": "3"}
 	a, b, disk := startOnPool(t, tr)
@@ -51,7 +51,7 @@ func TestDeletionsOnAShrunkDiskAreHeld(t *testing.T) {
 	disk.Store(500)
 	for range 2 {
 		a.start()
-		wantHeldAsShrunk(t, a, 3)
+		wantHeldAsResized(t, a, 3)
 		a.end()
 	}
 	if err := os.Rename(away, a.path("films")); err != nil {
@@ -60,11 +60,11 @@ func TestDeletionsOnAShrunkDiskAreHeld(t *testing.T) {
 	disk.Store(1000)
 	a.start()
 	holds(t, tr, a, b)
-	wantHeldAsShrunk(t, a, 0)
+	wantHeldAsResized(t, a, 0)
 }
 
 // A peer's version finds a file missing before any scan does.
-func TestDeletionWithoutAnEventOnAShrunkDiskIsHeld(t *testing.T) {
+func TestDeletionWithoutAnEventOnAResizedDiskIsHeld(t *testing.T) {
 	t.Parallel()
 	a, b, disk := startOnPool(t, tree{"stays": "1", "film": "2"})
 	disk.Store(500)
@@ -75,7 +75,7 @@ func TestDeletionWithoutAnEventOnAShrunkDiskIsHeld(t *testing.T) {
 		r.markForScan("film")
 		r.scanner.scanMarked()
 	})
-	wantHeldAsShrunk(t, a, 1)
+	wantHeldAsResized(t, a, 1)
 	if _, err := a.replica().Approve(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}
@@ -96,4 +96,21 @@ func TestSmallerDiskAloneHoldsNothing(t *testing.T) {
 	a.remove("later")
 	a.start()
 	holds(t, tree{"stays": "1"}, a, b)
+}
+
+// The pool counts the disk below the empty mount point. A program that misses its file begins a new one.
+func TestDeletionsOnAGrownDiskAreHeld(t *testing.T) {
+	t.Parallel()
+	a, b, disk := startOnPool(t, tree{"stays": "1", "film": "2"})
+	a.end()
+	a.remove("film")
+	disk.Store(5000)
+	a.start()
+	wantHeldAsResized(t, a, 1)
+	a.write("film", "new")
+	until(t, "the new file is held too", func() bool { held := a.status().Held; return len(held) == 1 && held[0].Kind == "rewritten" })
+	if _, err := a.replica().Approve(t.Context(), nil); err != nil {
+		t.Fatal(err)
+	}
+	holds(t, tree{"stays": "1", "film": "new"}, a, b)
 }

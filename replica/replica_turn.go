@@ -125,7 +125,7 @@ func (r *Replica) tendIncoming(now time.Time) {
 // tidy does chores that depend on nothing else, in any order.
 func (r *Replica) tidy(now time.Time) {
 	r.approvals.tendBackups(now)
-	r.approvals.reportShrunk()
+	r.approvals.reportResized()
 	r.deletions.Tend(now)
 	r.temps.Tend(now)
 	if r.catalog.Scanned() && r.paths.count(inbound) == 0 {

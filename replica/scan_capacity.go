@@ -5,13 +5,13 @@ import (
 	"resonate/replica/internal/core/disk/evidence"
 )
 
-// While the disk is smaller than it was, a file may be missing because a part of the disk is: see package capacity.
-// Package triage then holds the deletions that a scan finds.
+// While the disk has another size than it had, a file may be missing because a part of the disk is: see package
+// capacity. Package triage then holds the deletions that a scan finds.
 
 // withoutOwnEvent returns the trigger of a missing path that no event has named. It was found by an event of its
-// directory, or by a peer's version. On a disk that has shrunk, that proves no more than a scan.
+// directory, or by a peer's version. On a disk that has changed its size, that proves no more than a scan.
 func (sc *scanner) withoutOwnEvent(trigger evidence.Trigger) evidence.Trigger {
-	if trigger == evidence.ByEvent && sc.capacity.Shrunk() {
+	if trigger == evidence.ByEvent && sc.capacity.Resized() {
 		return evidence.ByScan
 	}
 	return trigger
@@ -19,7 +19,7 @@ func (sc *scanner) withoutOwnEvent(trigger evidence.Trigger) evidence.Trigger {
 
 // acceptCapacity is called when the findings of a scan of the whole folder have been judged.
 func (sc *scanner) acceptCapacity() {
-	if sc.paths.any(onHold, func(path string) bool { return sc.at(path).held.Reason == index.HeldShrunk }) {
+	if sc.paths.any(onHold, func(path string) bool { return sc.at(path).held.Reason == index.HeldResized }) {
 		return
 	}
 	if err := sc.capacity.Accept(); err != nil {

@@ -170,7 +170,7 @@ func (sc *scanner) scanHeld(dir string) {
 	covers := folder.Below(dir)
 	for path, h := range sc.paths.holds() {
 		mayBeGone := (!h.Reverting || h.ofCopy()) && h.attrs != nil
-		mayBeBack := h.Reason == index.HeldShrunk && !h.Reverting && h.attrs == nil
+		mayBeBack := h.Reason == index.HeldResized && !h.Reverting && h.attrs == nil
 		if !covers(path) || !mayBeGone && !mayBeBack {
 			continue
 		}

@@ -1,5 +1,6 @@
-// Package capacity notices that a folder's file system has shrunk. That is all that shows when one disk of a pool, such
-// as mergerfs, has dropped out: the folder and its marker are there, and the files of that disk look deleted.
+// Package capacity notices that a folder's file system has changed its size. That is all that shows when one disk of a
+// pool, such as mergerfs, has dropped out: the folder and its marker are there, and the files of that disk look
+// deleted. The pool may also have grown by that: it then counts the disk below the empty mount point instead.
 //
 // The capacity that counts is the one at which a scan has last found the folder complete.
 package capacity
@@ -13,7 +14,7 @@ import (
 	"resonate/durable"
 )
 
-// A Disk reports the size of a file system in bytes. One that fails, or reports 0, never counts as shrunk.
+// A Disk reports the size of a file system in bytes. One that fails, or reports 0, never counts as resized.
 type Disk interface {
 	Name() string // a path on it
 	Capacity() (uint64, error)
@@ -50,23 +51,25 @@ func (g *Guard) measure() uint64 {
 	return bytes
 }
 
-// Shrunk reports whether the disk has lost over a tenth of the accepted capacity.
-func (g *Guard) Shrunk() bool {
+// Resized reports whether the disk has lost or gained over a tenth of the accepted capacity.
+func (g *Guard) Resized() bool {
 	if g.accepted == 0 {
 		return false
 	}
 	now := g.measure()
-	return now != 0 && now < g.accepted-g.accepted/10
+	return now != 0 && distance(now, g.accepted) > g.accepted/10
 }
+
+func distance(a, b uint64) uint64 { return max(a, b) - min(a, b) }
 
 // ScanBegins notes that a scan of the whole folder begins.
 func (g *Guard) ScanBegins() { g.atScan = g.measure() }
 
-// Accept is called when that scan has ended, and no missing file is in doubt. A disk that has dropped out during the
-// scan is not accepted: its files may have been listed before. A change of up to a hundredth is not worth a write.
+// Accept is called when that scan has ended, and no missing file is in doubt. Nothing is accepted if a disk has come or
+// gone during the scan, which may then have seen only a part of it. A change of up to a hundredth is not worth a write.
 func (g *Guard) Accept() error {
-	now := max(g.atScan, g.measure())
-	if now == 0 || max(now, g.accepted)-min(now, g.accepted) <= g.accepted/100 {
+	now := g.measure()
+	if now == 0 || distance(now, g.atScan) > g.atScan/10 || distance(now, g.accepted) <= g.accepted/100 {
 		return nil
 	}
 	if err := durable.ReplaceFile(g.file, fmt.Append(nil, now)); err != nil {

@@ -16,28 +16,29 @@ func scan(t *testing.T, g *Guard, during func()) {
 	}
 }
 
-func TestShrunk(t *testing.T) {
+func TestResized(t *testing.T) {
 	state, d := t.TempDir(), &disk{1000}
 	scan(t, Load(state, d), func() {})
-	for bytes, want := range map[uint64]bool{2000: false, 1000: false, 900: false, 899: true, 1: true, 0: false} {
-		if got := Load(state, &disk{bytes}).Shrunk(); got != want {
-			t.Errorf("from 1000 to %d bytes: shrunk = %v, want %v", bytes, got, want)
+	for bytes, want := range map[uint64]bool{1101: true, 1100: false, 1000: false, 900: false, 899: true, 1: true, 0: false} {
+		if got := Load(state, &disk{bytes}).Resized(); got != want {
+			t.Errorf("from 1000 to %d bytes: resized = %v, want %v", bytes, got, want)
 		}
 	}
-	if Load(t.TempDir(), &disk{1}).Shrunk() {
-		t.Error("a disk has shrunk before any capacity was accepted")
+	if Load(t.TempDir(), &disk{1}).Resized() {
+		t.Error("a disk has changed its size before any capacity was accepted")
 	}
 }
 
 func TestOnlyAWholeScanAcceptsASmallerDisk(t *testing.T) {
 	d := &disk{1000}
 	g := Load(t.TempDir(), d)
+	scan(t, g, func() {})
 	scan(t, g, func() { d.bytes = 500 })
-	if !g.Shrunk() {
+	if !g.Resized() {
 		t.Error("a disk that has dropped out during the scan was accepted")
 	}
 	scan(t, g, func() {})
-	if g.Shrunk() {
+	if g.Resized() {
 		t.Error("the next scan has not accepted the smaller disk")
 	}
 }

@@ -50,8 +50,8 @@ var rules = map[index.HoldReason]rule{
 	index.HeldBurst:      {Burst, "", "many files were deleted or rewritten at once", decide},
 	index.HeldUnselected: {Burst, "", "files were deleted in a directory that is not selected here", decide},
 	index.HeldUnsent:     {0, "", "changed in an unselected directory, where the previous release sent no changes", decide},
-	index.HeldShrunk: {
-		Burst, "", "files are missing, and the file system has lost over a tenth of its capacity: a disk may have dropped out",
+	index.HeldResized: {
+		Burst, "", "files were missing when the file system had lost or gained over a tenth of its capacity: a disk may have dropped out",
 		"bring the disk back; or resonate held revert to download the files, or resonate held approve if you have deleted them",
 	},
 	index.HeldLocal: {

@@ -128,7 +128,7 @@ func (r *Rules) resumed(c Change, synced *merkle.Entry) (h hold.Hold, ok bool) {
 	switch {
 	case !changesContent(synced, c.Attrs):
 		return h, false
-	case h.Reason == index.HeldUnsent, h.Reason == index.HeldShrunk:
+	case h.Reason == index.HeldUnsent, h.Reason == index.HeldResized:
 		return h, !r.ReceiveOnly
 	case h.Is(hold.Burst):
 		return h, !r.ReceiveOnly && r.Burst != reconcile.Burst{}
@@ -152,7 +152,7 @@ func (r *Rules) judgeNew(c Change, synced *merkle.Entry) Verdict {
 		return Verdict{Do: Evict}
 	case r.ReceiveOnly: // a peer's version must not wait for the user
 	case r.mayBeOnMissingDisk(c, synced):
-		return withhold(index.HeldShrunk)
+		return withhold(index.HeldResized)
 	case restored == oldfolder.Forgotten:
 		return withhold(index.HeldOldState)
 	case restored == oldfolder.Unclear:
@@ -178,9 +178,10 @@ func (r *Rules) judgeNew(c Change, synced *merkle.Entry) Verdict {
 	return withhold(index.HeldLocal)
 }
 
-// mayBeOnMissingDisk reports whether a scan has found a synced path missing from a file system that has shrunk.
+// mayBeOnMissingDisk reports whether a scan has found a synced path missing from a file system that has changed its
+// size.
 func (r *Rules) mayBeOnMissingDisk(c Change, synced *merkle.Entry) bool {
-	return c.Attrs == nil && c.Trigger == evidence.ByScan && synced.Live() && !c.Judged && r.Capacity.Shrunk()
+	return c.Attrs == nil && c.Trigger == evidence.ByScan && synced.Live() && !c.Judged && r.Capacity.Resized()
 }
 
 // Joins returns the hold that a change shares with another file of its repository or database, or with one in the
