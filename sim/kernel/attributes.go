@@ -59,17 +59,21 @@ func statx(l *link, a args) (int, errno) {
 	return 0, 0
 }
 
+// statfs reports btrfs, because the size of that varies in normal use, as it does here with SetFree. An exFAT
+// disk keeps its size, as if others had filled it.
 func statfs(l *link, a args) (int, errno) {
 	const inodes = 1 << 24 // they never run out
 	d := l.node.disk
 	free := uint64(max(0, d.capacity-d.used))
 	*pointer[unix.Statfs_t](a[1]) = unix.Statfs_t{
-		Type: unix.EXT4_SUPER_MAGIC, Bsize: pageSize, Frsize: pageSize, Namelen: unix.NAME_MAX, Flags: unix.ST_RELATIME,
+		Type: unix.BTRFS_SUPER_MAGIC, Bsize: pageSize, Frsize: pageSize, Namelen: unix.NAME_MAX, Flags: unix.ST_RELATIME,
 		Blocks: uint64(d.capacity), Bfree: free, Bavail: free, Files: inodes, Ffree: inodes,
 		Fsid: unix.Fsid{Val: [2]int32{int32(d.salt), int32(d.salt >> 32)}},
 	}
 	if d.options.NoHardLinks {
-		pointer[unix.Statfs_t](a[1]).Type = unix.EXFAT_SUPER_MAGIC
+		st := pointer[unix.Statfs_t](a[1])
+		st.Type, st.Blocks = unix.EXFAT_SUPER_MAGIC, firstCapacity
+		st.Bfree, st.Bavail = min(free, firstCapacity), min(free, firstCapacity)
 	}
 	return 0, 0
 }

@@ -77,13 +77,16 @@ func (k *Kernel) Mount(name string, o DiskOptions) *Disk {
 
 func (k *Kernel) newDisk(name string, o DiskOptions) *Disk {
 	o.MaxEvents, o.MaxWatches = cmp.Or(o.MaxEvents, 16<<10), cmp.Or(o.MaxWatches, 64<<10)
-	d := &Disk{kernel: k, options: o, dice: k.dice(name), device: unix.Mkdev(8, 0), capacity: 1 << 40 / pageSize}
+	d := &Disk{kernel: k, options: o, dice: k.dice(name), device: unix.Mkdev(8, 0), capacity: firstCapacity}
 	d.salt, d.highest = d.dice.Uint64(), 1+d.dice.Uint64N(1<<20)
 	d.root = d.newInode(unix.S_IFDIR | 0o755)
 	d.root.self = &link{node: d.root}
 	d.drawBootID()
 	return d
 }
+
+// firstCapacity is the pages of a new disk.
+const firstCapacity = 1 << 40 / pageSize
 
 // Path returns where the disk is mounted.
 func (d *Disk) Path() string { return Top + "/" + d.root.self.name }
