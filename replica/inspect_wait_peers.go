@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"resonate/folder"
@@ -43,10 +44,20 @@ func (h rollcallHost) AwaitTaken(ctx context.Context, p *peer, path string) erro
 		if w.why = h.needsUser(w); w.why != nil {
 			return true
 		}
-		w.why = cmp.Or(h.untaken(w, p), ip.undownloaded(w.covers))
+		w.why = cmp.Or(h.untaken(w, p), h.unappliedRules(w, p), ip.undownloaded(w.covers))
 		return w.why == nil
 	})
 	return w.why
+}
+
+// unappliedRules returns an error while a covered rule file from p is on its way: it may admit files to download.
+func (h rollcallHost) unappliedRules(w *waiter, p *peer) error {
+	for path, at := range h.ip.paths.with(inbound) {
+		if _, affects := h.ip.ruleFiles.DependOn(path); affects && slices.Contains(at.first().from, p) && w.covers(path) {
+			return fmt.Errorf("%s is not downloaded yet", path)
+		}
+	}
+	return nil
 }
 
 // needsUser returns what keeps the covered paths from being in sync until a user acts here, in words for the peer.
