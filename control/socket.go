@@ -13,6 +13,7 @@ import (
 
 	"resonate/chores"
 	"resonate/durable"
+	"resonate/internal/sys/pathwatch"
 	"resonate/internal/sys/private"
 )
 
@@ -119,7 +120,7 @@ func (l *socketListener) watch() {
 			return
 		}
 		l.mu.Lock()
-		if _, err := os.Lstat(l.path); errors.Is(err, fs.ErrNotExist) && !l.closed {
+		if pathwatch.Missing(l.path) && !l.closed {
 			_ = l.bind() // may fail until the user logs in again
 		}
 		l.mu.Unlock()

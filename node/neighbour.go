@@ -9,8 +9,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"resonate/durable"
+	"resonate/internal/sys/pathwatch"
 	"resonate/members"
 )
 
@@ -27,10 +29,16 @@ const (
 // directory, and a container has its own loopback.
 func thisMachine() string {
 	host, _ := os.Hostname()
-	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // only Linux has these two
-	network, _ := os.Readlink("/proc/self/ns/net")
-	return strings.Join(append(strings.Fields(host+" "+string(boot)), network), " ")
+	boot, network := bootAndNetwork()
+	return strings.Join(append(strings.Fields(host+" "+boot), network), " ")
 }
+
+// bootAndNetwork returns two IDs that only Linux has.
+var bootAndNetwork = sync.OnceValues(func() (string, string) {
+	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	network, _ := os.Readlink("/proc/self/ns/net")
+	return string(boot), network
+})
 
 // loopbacks returns the lines of this node's file: its loopback addresses, and its socket. The node of a login has no
 // address: a session that came by one would replace that of the login, with which the node ends.
@@ -64,7 +72,7 @@ func publishLines(path string, lines []string) error {
 // neighbourAt returns a member's loopback addresses, if it is a daemon of the same user on this machine. state is this
 // node's state directory.
 func neighbourAt(state string, id members.ID, machine string) []string {
-	text, err := os.ReadFile(filepath.Join(filepath.Dir(state), id.String(), neighbourFile))
+	text, err := pathwatch.ReadFile(filepath.Join(filepath.Dir(state), id.String(), neighbourFile))
 	if err != nil {
 		return nil
 	}

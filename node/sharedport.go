@@ -8,12 +8,12 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"strconv"
 	"sync"
 	"sync/atomic"
 
+	"resonate/internal/sys/pathwatch"
 	"resonate/discover"
 	"resonate/internal/machine"
 	"resonate/syncproto/sshconn"
@@ -154,7 +154,7 @@ func (n *Node) sharedPort() (bound []netip.AddrPort) {
 	if p := n.o.Shared; p != nil {
 		return boundBy(p.endpoint)
 	}
-	text, err := os.ReadFile(filepath.Join(n.machines.store.Dir(), sharedPortFile))
+	text, err := pathwatch.ReadFile(filepath.Join(n.machines.store.Dir(), sharedPortFile))
 	if err != nil || n.carried {
 		return nil
 	}

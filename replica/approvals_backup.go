@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/folder"
 	"resonate/index"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/evidence"
@@ -57,7 +58,11 @@ func (av *approvals) tendBackups(now time.Time) {
 	if waits {
 		av.loop.WakeIn(wait)
 	}
-	if waits || now.Sub(av.generationChecked.at) >= generationInterval {
+	due := now.Sub(av.generationChecked.at) >= generationInterval
+	if due {
+		av.generationChecked.at = now
+	}
+	if waits || due && av.hasChanged(&av.watches.generation, folder.GenerationPath) {
 		av.checkGeneration(now)
 	}
 	av.generationChecked.inThisTurn = false

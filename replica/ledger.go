@@ -101,7 +101,8 @@ type ledger struct {
 	// The disk.
 	folder     *folder.Folder
 	root       *beneath.Root
-	nextMarker time.Time        // when the marker is checked next
+	nextMarker time.Time // when the marker is checked next
+	watches    markerWatches
 	watcher    *watcher.Watcher // set by watch: only the loop and its workers may use it
 	ownWrites  folder.OwnWrites
 	tick       fsclock.Tick // of the clock of the folder's file system

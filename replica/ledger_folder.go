@@ -3,10 +3,12 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"resonate/folder"
 	"resonate/internal/files/unit"
+	"resonate/internal/sys/pathwatch"
 	"resonate/replica/internal/core/safety/reread"
 )
 
@@ -15,6 +17,22 @@ import (
 // markerInterval is how often the loop checks that the folder is still there. It also checks after an event on the
 // marker, and before it publishes deletions, rewrites or moves.
 const markerInterval = 4 * time.Second
+
+// markerWatches tell when the periodic checks of resonate's own files have to look at the disk.
+type markerWatches struct{ marker, tmp, generation pathwatch.Watch }
+
+// hasChanged reports whether a path in the folder may have changed since w was last asked.
+func (ld *ledger) hasChanged(w *pathwatch.Watch, path string) bool {
+	return w.Changed(filepath.Join(ld.root.Name(), path))
+}
+
+// tendMarker is checkMarker, unless nothing that it looks at has changed.
+func (ld *ledger) tendMarker() {
+	marker, tmp := ld.hasChanged(&ld.watches.marker, folder.MarkerPath), ld.hasChanged(&ld.watches.tmp, folder.TmpDir)
+	if marker || tmp {
+		ld.checkMarker()
+	}
+}
 
 // checkMarker stops the replica if the folder was unmounted or replaced, lost its marker, or now belongs to another
 // node. Files that are missing then were not deleted.

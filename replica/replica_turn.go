@@ -59,7 +59,7 @@ func (r *Replica) passOnFindings() {
 func (r *Replica) tendFolder(now time.Time) {
 	if !now.Before(r.nextMarker) {
 		r.nextMarker = now.Add(chores.Next(markerInterval))
-		r.checkMarker()
+		r.tendMarker()
 		r.scanner.saveRules()
 		r.shelf.ForgetFreed(now)
 		if !r.backlog.busy(changing) {

@@ -123,8 +123,10 @@ func (w *Watcher) poll() error {
 	if len(w.todo) == 0 {
 		clear(w.renamed) // they have left the folder
 	}
-	if err := w.checkRoot(); err != nil {
-		return err
+	if w.root.Changed(w.o.Root) {
+		if err := w.checkRoot(); err != nil {
+			return err
+		}
 	}
 	if w.feed.openErr != nil {
 		if feed, err := w.openFeed(); err == nil {

@@ -25,6 +25,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"resonate/internal/sys/pathwatch"
 )
 
 // ErrRootGone is returned (wrapped) by Run when the root was removed, moved, unmounted or replaced.
@@ -119,6 +121,7 @@ type Watcher struct {
 
 	// The rest belongs to Run.
 	feed     *feed
+	root     pathwatch.Watch
 	sentinel error // why the sentinel directory is not watched; nil: it is
 	dirs     dirs
 	todo     []job     // directories to watch and list; the last one is next

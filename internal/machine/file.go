@@ -7,15 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"resonate/durable"
 	"resonate/internal/sys/errkind"
+	"resonate/internal/sys/pathwatch"
 	"resonate/members"
 	"resonate/merkle"
 )
@@ -37,34 +36,18 @@ func (s Store) Load() (*Known, error) {
 	return p.known, err
 }
 
-// buffers keep the file's text from becoming garbage. It grows with the number of folders, and each reads it regularly.
-var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
-
-func readInto(buffer *bytes.Buffer, path string) error {
-	f, err := durable.OpenFile(path, os.O_RDONLY, 0)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	_, err = buffer.ReadFrom(f)
-	return err
-}
-
 func (s Store) load() (parsed, error) {
-	buffer := buffers.Get().(*bytes.Buffer)
-	defer buffers.Put(buffer)
+	var text []byte
 	var err error
-	if buffer.Reset(); s.StateHome != "" {
-		err = readInto(buffer, s.knownPath())
+	if s.StateHome != "" {
+		text, err = pathwatch.ReadFile(s.knownPath())
 	}
-	text := buffer.Bytes()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errkind.Is(err, syscall.ENOTDIR) {
 		return parsed{known: newKnown()}, fmt.Errorf("read the list of machines: %w", err)
 	}
 	if last := lastParsed.Load(); last != nil && bytes.Equal(last.text, text) {
 		return *last, nil
 	}
-	text = bytes.Clone(text)
 	k, err := parseKnown(text)
 	if err != nil {
 		return parsed{known: newKnown()}, fmt.Errorf("read the list of machines: %s is damaged: %w; "+

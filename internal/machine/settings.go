@@ -1,13 +1,13 @@
 package machine
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/BurntSushi/toml"
 
 	"resonate/folder"
+	"resonate/internal/sys/pathwatch"
 )
 
 // Settings apply to the whole machine. The commands read and write them, with the parser of the folders' settings.
@@ -32,7 +32,7 @@ func (s Store) chosenName() string {
 	if s.ConfigHome == "" {
 		return ""
 	}
-	saved, _ := os.ReadFile(s.SettingsPath()) // resonate status reports that
+	saved, _ := pathwatch.ReadFile(s.SettingsPath()) // resonate status reports that
 	text, _ := folder.DecodeText(saved)
 	for line := range strings.Lines(string(text)) {
 		var setting struct{ Name string }

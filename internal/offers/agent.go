@@ -117,7 +117,7 @@ func (a *Agent) Refresh() error {
 			size, sized = a.Size()
 		}
 	}
-	return a.Store.Edit(func(o *Offer) bool {
+	complete := func(o *Offer) bool {
 		if a.admits(*o) && a.hasArrived(o) {
 			return false
 		}
@@ -135,7 +135,11 @@ func (a *Agent) Refresh() error {
 			o.Relay = a.Relay()
 		}
 		return a.describePeer(o)
-	})
+	}
+	if bytes.Equal(encode(all), encode(edited(all, complete))) { // the usual case, which needs no lock
+		return nil
+	}
+	return a.Store.Edit(complete)
 }
 
 // describePeer fills in what the carrier knows of the peer of an offer. It returns false if that is forgotten.

@@ -16,7 +16,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -24,6 +23,7 @@ import (
 	"resonate/control"
 	"resonate/durable"
 	"resonate/internal/sys/flock"
+	"resonate/internal/sys/pathwatch"
 )
 
 // Lifetime is how long an offer is valid.
@@ -94,14 +94,13 @@ func (s Store) path() string { return filepath.Join(s.Dir, "offers.json") }
 
 // Has reports whether a node is one of this user's.
 func (s Store) Has(node string) bool {
-	_, err := os.Stat(filepath.Join(s.Dir, node))
-	return err == nil
+	return !pathwatch.Missing(filepath.Join(s.Dir, node))
 }
 
 // Load returns the offers, except those that have expired or whose folders were removed.
 func (s Store) Load() ([]Offer, error) {
 	var all []Offer
-	data, err := os.ReadFile(s.path())
+	data, err := pathwatch.ReadFile(s.path())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -146,14 +145,16 @@ func (s Store) Update(change func([]Offer) []Offer) error {
 
 // Edit calls edit for each offer, and removes those for which it returns false.
 func (s Store) Edit(edit func(*Offer) (keep bool)) error {
-	return s.Update(func(all []Offer) (kept []Offer) {
-		for _, o := range all {
-			if edit(&o) {
-				kept = append(kept, o)
-			}
+	return s.Update(func(all []Offer) []Offer { return edited(all, edit) })
+}
+
+func edited(all []Offer, edit func(*Offer) (keep bool)) (kept []Offer) {
+	for _, o := range all {
+		if edit(&o) {
+			kept = append(kept, o)
 		}
-		return kept
-	})
+	}
+	return kept
 }
 
 func encode(all []Offer) []byte {

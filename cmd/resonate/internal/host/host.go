@@ -17,6 +17,7 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/server"
 	"resonate/cmd/resonate/internal/terminal"
+	"resonate/internal/sys/pathwatch"
 	"resonate/service"
 	"resonate/syncproto/sshconn"
 	"resonate/web"
@@ -63,6 +64,7 @@ func Run(ctx context.Context, o Options) error {
 	h := &host{Options: o, log: terminal.NewLogger(output, slog.LevelInfo, false, screen != nil), limit: sshconn.NewLimit()}
 	h.ctx, h.stop = context.WithCancelCause(ctx)
 	defer h.stop(nil)
+	pathwatch.Enable()
 	server.PaceHeap(h.ctx, o.Console.Env)
 	hangups, restore := server.TakeHangups()
 	defer restore()

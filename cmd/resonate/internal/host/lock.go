@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/internal/leaf/sleep"
 	"resonate/internal/sys/flock"
+	"resonate/internal/sys/pathwatch"
 	"resonate/internal/sys/private"
 )
 
@@ -68,7 +68,7 @@ func claim(ctx context.Context, h config.Homes) (*os.File, error) {
 // start, and commands would not find this one.
 func watchLock(ctx context.Context, lock *os.File) error {
 	for sleep.For(ctx, chores.Next(choreInterval)) == nil {
-		if _, err := os.Stat(lock.Name()); errors.Is(err, fs.ErrNotExist) {
+		if pathwatch.Missing(lock.Name()) {
 			return fatal{fmt.Errorf("the host's lock %s was removed", lock.Name())}
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"resonate/internal/sys/pathwatch"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
@@ -61,6 +62,9 @@ func (f *Folder) Run(ctx context.Context, c terminal.Console, begin func(context
 	pacer := heapPacer{ofPass: f.role == Pass || folder.IsCarried(f.Settings.Dir)}
 	pacer.apply(ctx, f.env)
 	o, err := p.open(ctx)
+	if err == nil && !f.role.temporary() {
+		pathwatch.Enable()
+	}
 	if f.hosting != nil {
 		p.hangups = f.hosting.Hangups
 	} else if err == nil && f.Settings.Config != "" { // catch SIGHUP before the daemon reports that it is ready
