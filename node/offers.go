@@ -41,7 +41,7 @@ func (n *Node) openOffers() {
 func (n *Node) offeredSize() (offers.Size, bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), scanInterval)
 	defer cancel()
-	s, err := n.replica.Status(ctx)
+	s, err := n.replica.BriefStatus(ctx)
 	return offers.Size{Files: s.Files, Bytes: s.Bytes}, err == nil && (s.Progress == nil || s.Progress.What != "scan")
 }
 

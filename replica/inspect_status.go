@@ -25,7 +25,8 @@ var _ control.Daemon = (*Replica)(nil)
 const fullCopyTime = 500 * time.Millisecond
 
 // Status implements control.Daemon.
-func (ip *inspector) Status(ctx context.Context) (control.Status, error) {
+func (ip *inspector) Status(ctx context.Context) (s control.Status, err error) {
+	defer func() { s.History = ip.keeper.Size() }()
 	s, settled, err := ip.statusNow(ctx)
 	if err != nil || settled {
 		return s, err
@@ -36,6 +37,15 @@ func (ip *inspector) Status(ctx context.Context) (control.Status, error) {
 	s, _, err = ip.statusNow(ctx)
 	return s, err
 }
+
+// BriefStatus is Status for a caller that polls. It leaves out the history, and waits for no peer.
+func (ip *inspector) BriefStatus(ctx context.Context) (control.Status, error) {
+	s, _, err := ip.statusNow(ctx)
+	return s, err
+}
+
+// Ping returns when the replica's loop has answered, or has ended. It does nothing else.
+func (ip *inspector) Ping(ctx context.Context) error { return ip.loop.DoFirst(ctx, func() {}) }
 
 func (ip *inspector) hasFullCopy(ctx context.Context, p *peer) (full, answered bool) {
 	v := ip.copies.Check(ctx, []*peer{p}, "")[0]
@@ -50,7 +60,7 @@ func (ip *inspector) statusNow(ctx context.Context) (s control.Status, settled b
 	if ip.o.Store != nil {
 		s.Store = ip.o.Store()
 	}
-	s.Version, s.Started, s.Mode, s.History = ip.o.Version, ip.started, ip.o.Mode.String(), ip.keeper.Size()
+	s.Version, s.Started, s.Mode = ip.o.Version, ip.started, ip.o.Mode.String()
 	if ip.o.Witness {
 		s.Mode = "witness"
 	}

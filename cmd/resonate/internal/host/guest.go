@@ -22,7 +22,7 @@ const (
 	// A folder that fails is tried again after a pause that doubles from firstPause to lastPause.
 	firstPause = time.Second
 	lastPause  = 16 * time.Second
-	// answerTime is how often a folder is asked for its status, and how long it may take, if there is no watchdog.
+	// answerTime is how often a folder is pinged, and how long its answer may take, if there is no watchdog.
 	answerTime = 30 * time.Second
 	// closeTime is how long the host waits for its folders to stop while none of them does.
 	closeTime = 20 * time.Second
@@ -48,7 +48,7 @@ func (h *host) admit(name string, previous *guest) *guest {
 		now: Folder{Name: name, Path: h.pathOf(name), State: Starting},
 	}
 	with := server.Hosting{Network: h.port.network, Port: h.port.shared, Limit: h.limit, Hangups: g.hangups}
-	with.Watch = func(ctx context.Context, node server.Statuser) { h.watch(ctx, g, node) }
+	with.Watch = func(ctx context.Context, ping func(context.Context) error) { h.watch(ctx, g, ping) }
 	go func() {
 		defer close(g.done)
 		defer cancel()
@@ -103,16 +103,13 @@ func (h *host) attempt(ctx context.Context, g *guest, with server.Hosting) error
 }
 
 // watch reports a folder's node as running or stuck, until ctx is done and the node has answered or stopped.
-func (h *host) watch(ctx context.Context, g *guest, node server.Statuser) {
+func (h *host) watch(ctx context.Context, g *guest, ping func(context.Context) error) {
 	within := answerTime
 	if w := h.Manager.Watchdog(); w > 0 {
 		within = w / 4
 	}
 	g.set(Running, nil)
-	g.probe(ctx, within, func() error {
-		_, err := node.Status(context.WithoutCancel(ctx))
-		return err
-	})
+	g.probe(ctx, within, func() error { return ping(context.WithoutCancel(ctx)) })
 }
 
 // probe reports a folder as stuck while ask takes too long. That is all that can be done: a goroutine in a frozen disk

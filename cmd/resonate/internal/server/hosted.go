@@ -10,7 +10,6 @@ import (
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
-	"resonate/control"
 	"resonate/folder"
 	"resonate/node"
 	"resonate/syncproto/sshconn"
@@ -22,13 +21,9 @@ type Hosting struct {
 	Port    *node.Port
 	Limit   *sshconn.Limit
 	Hangups <-chan os.Signal // each one reloads the configuration
-	// Watch is called with each node that the folder opens, once its socket is open. It returns when ctx is done.
-	Watch func(ctx context.Context, node Statuser)
-}
-
-// A Statuser is a node that can be asked for its status.
-type Statuser interface {
-	Status(context.Context) (control.Status, error)
+	// Watch is called for each node that the folder opens, once its socket is open. It returns when ctx is done. ping
+	// returns when the node's loop has answered.
+	Watch func(ctx context.Context, ping func(context.Context) error)
 }
 
 // ErrGone means that the marker of a folder is missing.

@@ -42,7 +42,7 @@ type statusReply struct {
 
 // run notifies the manager until ctx is done: READY after the first status reply, then each change of the status, and
 // the watchdog as long as replies arrive. So the watchdog also detects a daemon in which only the main loop is stuck.
-func (t *notifier) run(ctx context.Context, d control.Daemon) error {
+func (t *notifier) run(ctx context.Context, status func(context.Context) (control.Status, error)) error {
 	pause, within := notifyInterval, statusTimeout
 	if w := t.manager.Watchdog(); w > 0 {
 		pause, within = min(pause, w/4), w/4
@@ -54,7 +54,7 @@ func (t *notifier) run(ctx context.Context, d control.Daemon) error {
 	ask := func() {
 		asked = time.Now()
 		go func() { // blocks if the main loop is stuck; run waits for it
-			st, err := d.Status(ctx)
+			st, err := status(ctx)
 			answers <- statusReply{st, err}
 		}()
 	}

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"resonate/replica"
 	"resonate/internal/sys/pathwatch"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/terminal"
@@ -204,16 +205,16 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 	part(func() error { return p.attend(ctx, n, begin) })
 	if p.hosting != nil {
 		part(func() error {
-			p.hosting.Watch(ctx, r)
+			p.hosting.Watch(ctx, r.Ping)
 			return nil
 		})
 	}
 	if p.Manager != nil {
-		part(func() error { return notify.run(ctx, r) })
+		part(func() error { return notify.run(ctx, r.BriefStatus) })
 	}
 	if bus := c.Env("DBUS_SESSION_BUS_ADDRESS"); bus != "" && !s.Witness && p.role != Command { // there may be a desktop
 		part(func() error {
-			desktop.Watch(ctx, bus, filepath.Base(s.Dir), r, p.log)
+			desktop.Watch(ctx, bus, filepath.Base(s.Dir), polled{r}, p.log)
 			return nil
 		})
 	}
@@ -253,6 +254,11 @@ func (p *process) attend(ctx context.Context, n *node.Node, begin func(context.C
 	<-ctx.Done()
 	return nil
 }
+
+// polled is a replica for a caller that asks for its status regularly.
+type polled struct{ *replica.Replica }
+
+func (p polled) Status(ctx context.Context) (control.Status, error) { return p.BriefStatus(ctx) }
 
 // daemonNode is the control.Cluster of a daemon.
 type daemonNode struct {
