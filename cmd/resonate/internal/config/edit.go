@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -221,31 +222,41 @@ func (d *Draft) write(f *flag.Flag, isSet bool) error {
 // withKey returns text with a line for the value of f in place of its key's lines, or with none.
 func withKey(text string, f *flag.Flag, isSet bool) (string, error) {
 	value, err := literal(f)
-	var line []string
+	line := ""
 	if isSet {
-		line = []string{fmt.Sprintf("%s = %s\n", f.Name, value)}
+		line = fmt.Sprintf("%s = %s\n", f.Name, value)
 	}
 	if text != "" && !strings.HasSuffix(text, "\n") {
 		text += "\n"
 	}
-	lines := slices.Collect(strings.Lines(text))
-	from, to := linesOf(lines, f.Name)
-	return strings.Join(slices.Replace(lines, from, to, line...), ""), err
+	from, to := placeOf(text, f.Name)
+	return text[:from] + line + text[to:], err
 }
 
-// linesOf returns the range of lines that define a key, or the empty range at the end.
-func linesOf(lines []string, key string) (from, to int) {
-	for to = 1; to <= len(lines); to++ {
-		var values map[string]any
-		if _, err := toml.Decode(strings.Join(lines[from:to], ""), &values); err != nil {
-			continue // the value has more lines
+// tomlToken matches the strings and comments of TOML, and outside of them, brackets and the ends of lines.
+var tomlToken = regexp.MustCompile(`(?s)"""(?:\\.|[^\\])*?"{3,5}|'''.*?'{3,5}|"(?:\\.|[^"\\])*"|'[^']*'|#[^\n]*|[][{}\n]`)
+
+// placeOf returns the range of bytes of the lines that define a key, or the empty range at the end.
+func placeOf(text, key string) (from, to int) {
+	depth := 0
+	for _, at := range tomlToken.FindAllStringIndex(text, -1) {
+		switch text[at[0]] {
+		case '[', '{':
+			depth++
+		case ']', '}':
+			depth--
+		case '\n':
+			if depth > 0 {
+				continue // the value has more lines
+			}
+			var values map[string]any
+			if _, err := toml.Decode(text[from:at[1]], &values); err == nil && values[key] != nil {
+				return from, at[1]
+			}
+			from = at[1]
 		}
-		if _, ok := values[key]; ok {
-			return from, to
-		}
-		from = to
 	}
-	return len(lines), len(lines)
+	return len(text), len(text)
 }
 
 // Save writes the draft. The returned function restores the previous file.

@@ -34,6 +34,8 @@ type File struct {
 const (
 	configExt     = ".toml"
 	maxConfigSize = 1 << 20
+	// maxProblems bounds the work for a file of another kind: the TOML library goes through all lines to find a key's.
+	maxProblems = 100
 )
 
 // flagOnly lists the flags that a file may not set, with the reason.
@@ -169,7 +171,7 @@ type schema struct {
 	emptyIsDefault bool
 }
 
-// parse passes each valid key to take, and returns all problems.
+// parse passes each valid key to take, and returns the problems, up to maxProblems.
 func (s schema) parse(path, text string, take func(k *configKey, line int) error) []Problem {
 	var values map[string]toml.Primitive
 	meta, err := toml.Decode(text, &values)
@@ -181,6 +183,9 @@ func (s schema) parse(path, text string, take func(k *configKey, line int) error
 	for _, key := range meta.Keys() {
 		if seen[key[0]] {
 			continue // in a table, which is refused as a whole
+		}
+		if len(problems) == maxProblems {
+			break
 		}
 		seen[key[0]] = true
 		k := &configKey{schema: s, name: key[0]}

@@ -143,7 +143,11 @@ func (s *Settings) Inherit(f File, home string, wanted func(key string) bool) er
 }
 
 func addPatterns(list, more patternList) patternList {
-	return slices.Concat(list, slices.DeleteFunc(slices.Clone(more), func(p string) bool { return slices.Contains(list, p) }))
+	listed := make(map[string]bool, len(list))
+	for _, p := range list {
+		listed[p] = true
+	}
+	return slices.Concat(list, slices.DeleteFunc(slices.Clone(more), func(p string) bool { return listed[p] }))
 }
 
 // Reset gives a setting its default value, as if it had no source.
