@@ -46,6 +46,9 @@ type store struct {
 	mu  sync.Mutex
 	err *DiskError
 	end mark // see furthest
+
+	newest raft.Log // the furthest entry that was read since entries were last dropped
+	drops  int      // how often they were
 }
 
 var (
@@ -167,6 +170,11 @@ func (s *store) DeleteRange(from, to uint64) error {
 	if err := s.write("write the end of the log", func() error { return s.keepFurthest(to) }); err != nil {
 		return err
 	}
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.newest, s.drops = raft.Log{}, s.drops+1
+	}()
 	return s.write("drop entries", func() error { return s.wal.DeleteRange(from, to) })
 }
 
@@ -189,10 +197,7 @@ func (s *store) GetLog(index uint64, l *raft.Log) error {
 	err := s.problem()
 	if err == nil {
 		if err = s.try("read entry"); err == nil {
-			err = s.wal.GetLog(index, l)
-		}
-		if err == nil {
-			err = checkEntry(l)
+			err = s.read(index, l)
 		}
 		if err == nil || errors.Is(err, raft.ErrLogNotFound) {
 			return err
@@ -201,6 +206,29 @@ func (s *store) GetLog(index uint64, l *raft.Log) error {
 	}
 	<-s.released
 	*l = raft.Log{Index: index, Type: raft.LogNoop}
+	return nil
+}
+
+// read reads and checks an entry. An idle leader asks for the last one every few seconds, so that is kept in memory.
+func (s *store) read(index uint64, l *raft.Log) error {
+	s.mu.Lock()
+	newest, drops := s.newest, s.drops
+	s.mu.Unlock()
+	if index != 0 && index == newest.Index {
+		*l = newest
+		return nil
+	}
+	if err := s.wal.GetLog(index, l); err != nil {
+		return err
+	}
+	if err := checkEntry(l); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if drops == s.drops && index > s.newest.Index {
+		s.newest = *l
+	}
 	return nil
 }
 
