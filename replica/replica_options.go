@@ -32,7 +32,10 @@ type Options struct {
 	HistoryAge  time.Duration // how long displaced files are kept; 0: for ever
 	HistorySize int64         // how many bytes of them; 0: any
 	DiskReserve int64         // how many bytes of the disk they leave free; 0: they may fill it
-	StateHome   string        // $XDG_STATE_HOME
+	// ScanInterval is the time between scans of the whole folder for changes that raise no event. 0 is
+	// DefaultScanInterval, and a negative value turns these scans off.
+	ScanInterval time.Duration
+	StateHome    string // $XDG_STATE_HOME
 	// $XDG_CONFIG_HOME, or "": resonate's files there are not synced
 	ConfigHome string
 	RuntimeDir string                                       // $XDG_RUNTIME_DIR, or ""

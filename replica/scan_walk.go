@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -17,9 +18,9 @@ import (
 // scanBatch is how many entries a scan hands to the loop at a time.
 const scanBatch = 1024
 
-// rescanInterval is how often the whole folder is scanned without cause. Writes through a memory map, through another
-// hard link, or below a mount raise no event.
-const rescanInterval = 10 * time.Minute
+// DefaultScanInterval is how often the whole folder is scanned without cause. Writes through a memory map, through
+// another hard link, or below a mount raise no event.
+const DefaultScanInterval = 10 * time.Minute
 
 // scanRest is the pause between scans of directories that raise no events, as a multiple of the last scan's duration.
 // On a large folder or a slow network file system, a scan every few seconds would never end.
@@ -40,7 +41,10 @@ func (sc *scanner) rescanWhenDue(now time.Time) {
 	if !sc.catalog.Scanned() || sc.scans > 0 {
 		return
 	}
-	wait := rescanInterval - now.Sub(sc.lastScan)
+	wait := cmp.Or(sc.o.ScanInterval, DefaultScanInterval) - now.Sub(sc.lastScan)
+	if sc.o.ScanInterval < 0 {
+		wait = math.MaxInt64
+	}
 	if since, ok := sc.evidence.UnknownNameSince(); ok {
 		wait = min(wait, max(linkScanDelay-now.Sub(since), linkScanRest*sc.lastScanTook-now.Sub(sc.lastScan)))
 		sc.loop.WakeIn(max(wait, 0))

@@ -47,6 +47,7 @@ type Settings struct {
 	HistorySize size
 	MaxSend     rate
 	MaxRecv     rate
+	Scans       scanInterval
 	Discover    bool
 	Session     sessionLength
 	Site        siteName
@@ -70,7 +71,7 @@ func Define(set *flag.FlagSet) *Settings {
 	s := &Settings{
 		Flags: set, from: map[string]origin{}, Port: defaultPort, Listen: listenAuto,
 		Hold: burst{Files: reconcile.DefaultBurst.Files, Share: reconcile.DefaultBurst.Share}, HistoryAge: Duration(30 * display.Day), HistorySize: 10 << 30,
-		Session: sessionLength(30 * time.Second),
+		Session: sessionLength(30 * time.Second), Scans: scanInterval(replica.DefaultScanInterval),
 	}
 	set.StringVar(&s.Dir, "dir", "", "the `folder` to sync; required")
 	set.Var(&s.Port, "port", "listen on this TCP `port`; 0 picks a free one and logs it. If the default is in use, the folder takes the next free port and keeps it")
@@ -83,6 +84,7 @@ func Define(set *flag.FlagSet) *Settings {
 	set.Var(&s.HistorySize, "history-size", "the maximum `size` of the history")
 	set.Var(&s.MaxSend, "max-send", "upload limit, as a `size` per second for all peers together; 0: no limit")
 	set.Var(&s.MaxRecv, "max-recv", "download limit, as a `size` per second for all peers together; 0: no limit")
+	set.Var(&s.Scans, "scan-interval", "the `time` between scans of the whole folder for changes that the system does not report; off: no such scans, so that an idle disk can sleep")
 	set.BoolVar(&s.Discover, "discover", false, "always find members on the local network by multicast DNS, and announce this node; by default only while a paired machine does not answer; -discover=false: never")
 	set.Var(&s.Session, "session", "this node's locks expire when it has been unreachable for this `time`, 5s to 10m")
 	set.Var(&s.Site, "site", "the `name` of this node's site, such as berlin: each change is sent to another site only once, however many nodes it has")

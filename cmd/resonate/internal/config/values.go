@@ -84,6 +84,32 @@ func (l *sessionLength) Set(s string) error {
 	return err
 }
 
+// scanInterval is a flag value: a duration, or "off", which is negative.
+type scanInterval Duration
+
+// leastScanInterval keeps the daemon from scanning without a pause.
+const leastScanInterval = 10 * time.Second
+
+func (i *scanInterval) String() string {
+	if *i < 0 {
+		return "off"
+	}
+	return (*Duration)(i).String()
+}
+
+func (i *scanInterval) Set(s string) error {
+	if s == "off" {
+		*i = -1
+		return nil
+	}
+	d, err := parseDuration(s)
+	if err != nil || d < leastScanInterval {
+		return fmt.Errorf("want a time of at least %s, such as 1h or 1d; or off", display.Duration(leastScanInterval))
+	}
+	*i = scanInterval(d)
+	return nil
+}
+
 // size is a flag value in bytes: a number with an optional unit, KiB to TiB (powers of 1024) or kB to TB.
 type size int64
 

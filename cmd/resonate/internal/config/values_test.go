@@ -34,6 +34,15 @@ func TestSessionLength(t *testing.T) {
 	}
 }
 
+func TestScanInterval(t *testing.T) {
+	for in, want := range map[string]bool{"10s": true, "1d": true, "off": true, "9s": false, "0": false, "-1h": false, "never": false} {
+		var got scanInterval
+		if err := got.Set(in); (err == nil) != want || want && got.String() != in {
+			t.Errorf("%q: got %v, %v; want ok %v", in, got.String(), err, want)
+		}
+	}
+}
+
 func TestFormatDurationIsReadBack(t *testing.T) {
 	for _, want := range []string{"30d", "1m", "1h", "1h30m", "90ms", "20s", "10m", "10h"} {
 		d, err := parseDuration(want)

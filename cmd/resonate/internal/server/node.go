@@ -39,9 +39,10 @@ func (f *Folder) openNode(log *slog.Logger) (*node.Node, error) {
 	o := node.Options{
 		Folder: replica.Options{
 			Dir: s.Dir, Mode: s.Mode, Partition: s.Partition, Policy: s.Conflict, KeepOwner: s.KeepOwner, Lazy: s.Mount.Lazy, CacheSize: int64(s.Mount.Cache), Fresh: s.Fresh, Witness: s.Witness, Version: version,
-			Site:       string(s.Site),
-			Burst:      Burst(s),
-			HistoryAge: time.Duration(s.HistoryAge), HistorySize: int64(s.HistorySize), DiskReserve: diskReserve,
+			Site:         string(s.Site),
+			Burst:        Burst(s),
+			ScanInterval: time.Duration(s.Scans),
+			HistoryAge:   time.Duration(s.HistoryAge), HistorySize: int64(s.HistorySize), DiskReserve: diskReserve,
 			StateHome: h.State, RuntimeDir: h.Runtime, Log: log,
 		},
 		ConfigHome: h.Config, Listen: s.Listen.Host(), Port: int(s.Port), AnyPort: s.AnyPort(), Peers: s.Peers,
