@@ -1,6 +1,7 @@
 package sshconn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,8 +24,9 @@ type dialler struct {
 
 	// Used only by keepDialling.
 	pause  backoff
-	moved  bool  // the last session was ended in order to leave the relay
-	direct *link // the first connection of the next session, if this side ended it
+	paused time.Time // when the pause before this attempt began; zero if there was none, or it was cut short
+	moved  bool      // the last session was ended in order to leave the relay
+	direct *link     // the first connection of the next session, if this side ended it
 
 	// Guarded by the mesh's mutex.
 	cancel context.CancelFunc // nil until it is launched
@@ -97,6 +99,7 @@ func (m *Mesh) connect(ctx context.Context, d *dialler) error {
 		}
 		m.wg.Go(func() { m.runSession(c) }) // in its own goroutine: the session outlives a stopped dialler
 	}
+	d.paused = time.Time{}
 	d.discardDirect()
 	d.direct = m.leaveRelay(ctx, d, c)
 	select {
@@ -118,12 +121,12 @@ func (m *Mesh) connect(ctx context.Context, d *dialler) error {
 	return c.err
 }
 
-// logDialError logs why a dial failed, unless the error is expected or was logged recently.
+// logDialError logs why a dial failed, unless the error is expected or was logged before.
 func (m *Mesh) logDialError(ctx context.Context, d *dialler, err error) {
 	if ctx.Err() != nil || errors.Is(err, errDuplicate) || errors.Is(err, errSelf) || errors.Is(err, errNoAddress) {
 		return
 	}
-	if m.endpoint.notices.due(d.notice(), kindOf(err), time.Now()) {
+	if m.endpoint.notices.first(d.notice(), kindOf(err)) {
 		level := slog.LevelInfo // the peer may simply not be up yet
 		if stateAfter(err) == Refused {
 			level = slog.LevelWarn
@@ -178,8 +181,10 @@ func (m *Mesh) waitToRedial(ctx context.Context, d *dialler, err error) {
 		over = time.After(wait)
 	}
 	m.setState(d, p)
+	began := time.Now()
 	select {
 	case <-over:
+		d.paused = began
 	case <-d.wake:
 		d.pause.reset()
 	case <-ctx.Done():
@@ -219,7 +224,17 @@ func (m *Mesh) currentClaim(d *dialler) *claim {
 
 // dialSession opens both connections to the first address that reaches the peer. It does not start the session.
 func (m *Mesh) dialSession(ctx context.Context, d *dialler) (*claim, error) {
+	again := retry{after: cmp.Or(d.paused, time.Now()), wake: d.wake}
+	d.paused = time.Time{}
+	if d.direct == nil {
+		leave, err := m.endpoint.dials.enter(ctx, m.firstAddress(d))
+		if err != nil {
+			return nil, err
+		}
+		defer leave()
+	}
 	r, advice := m.raceFor(d)
+	r.retry = again
 	var failed attempts
 	for len(r.addrs) > 0 {
 		first, errs := d.direct, attempts(nil)
@@ -280,6 +295,16 @@ func (m *Mesh) askForMembers(ctx context.Context, r race, first attempts) (*link
 // isFinal reports whether err makes it pointless to try further addresses.
 func isFinal(err error) bool {
 	return errors.Is(err, errDuplicate) || errors.Is(err, ErrRefused) || errors.Is(err, context.Canceled)
+}
+
+// firstAddress returns the address that is tried first, or the zero Address.
+func (m *Mesh) firstAddress(d *dialler) Address {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(d.addrs) == 0 {
+		return Address{}
+	}
+	return d.addrs[0]
 }
 
 // raceFor returns the next attempt to reach the dialler's peer, and advice to add to its errors, if there is any.

@@ -19,7 +19,7 @@
 // Several nodes can share a port. The dialler names the node that it wants in its version line, and Config.Route finds
 // it.
 //
-// route.go has that rule. The nodes of a process can also share a rate [Limit].
+// route.go has that rule. The nodes of a process can also share a [Limit] of rates and dials.
 package sshconn
 
 import (
@@ -125,6 +125,7 @@ type Endpoint struct {
 	handshakes handshakeLimiter
 	strays     handshakeLimiter // separate, so that the peers of stopped folders do not use up the limits of this node
 	rates      rates
+	dials      *sharedDials  // nil without Config.Limit
 	joins      chan struct{} // semaphore for joining strangers
 	notices    notices
 	timing     timing
@@ -180,6 +181,9 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 	}
 	e.SetRates(c.MaxSend, c.MaxRecv)
 	e.rates.share(c.Limit)
+	if c.Limit != nil {
+		e.dials = &c.Limit.dials
+	}
 	rand.Read(e.instance[:]) // documented never to fail
 	return e, nil
 }

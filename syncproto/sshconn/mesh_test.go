@@ -1,6 +1,8 @@
 package sshconn
 
 import (
+	"testing/synctest"
+	"log/slog"
 	"context"
 	"errors"
 	"fmt"
@@ -294,6 +296,23 @@ func TestBackoff(t *testing.T) {
 	if got := b.next(within); got > 120*time.Millisecond {
 		t.Errorf("after reset: got %v", got)
 	}
+}
+
+func TestAbsentPeerIsLoggedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		logs := new(logBuffer)
+		m, d := &Mesh{endpoint: &Endpoint{log: slog.New(slog.NewTextHandler(logs, nil))}}, newDialler("laptop:7373")
+		for want := 1; want <= 2; want++ {
+			for range 24 {
+				m.logDialError(t.Context(), d, errors.New("no route to host"))
+				time.Sleep(time.Hour)
+			}
+			if got := strings.Count(logs.String(), "\n"); got != want {
+				t.Errorf("got %d lines after %d absences of a day", got, want)
+			}
+			m.endpoint.notices.forget(d.notice()) // as a session does
+		}
+	})
 }
 
 func TestNotices(t *testing.T) {

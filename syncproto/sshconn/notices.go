@@ -52,6 +52,15 @@ func (n *notices) due(who, what string, now time.Time) bool {
 	return true
 }
 
+// first reports whether this is the first such event since the party's last success. It is for events that repeat while
+// a peer is away, so that the log's disk can sleep.
+func (n *notices) first(who, what string) bool {
+	n.mu.Lock()
+	_, repeated := n.seen[noticeKey{who, what}]
+	n.mu.Unlock()
+	return n.due(who, what, time.Now()) && !repeated
+}
+
 // dueFor is due for the host of a remote address, now.
 func (n *notices) dueFor(remote net.Addr, what string) bool {
 	host, _, _ := net.SplitHostPort(remote.String())

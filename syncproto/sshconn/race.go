@@ -20,7 +20,8 @@ type race struct {
 	addrs     []Address     // a relay comes last
 	want      *NodeID       // nil accepts any permitted node
 	headStart time.Duration // the relay is not called earlier
-	needless  func() bool   // if set, it is asked before each address whether the peer has connected meanwhile
+	retry     retry
+	needless  func() bool // if set, it is asked before each address whether the peer has connected meanwhile
 }
 
 // raceResult is the outcome for one address.
@@ -84,7 +85,7 @@ func (m *Mesh) runRacer(racing context.Context, r race, i int, opened chan<- str
 	e, addr, result := m.endpoint, r.addrs[i], raceResult{index: i}
 	opening, cancel := context.WithTimeout(racing, lookupTimeout+e.timeLimit(addr))
 	defer cancel()
-	conn, err := addr.open(opening, e.timing.connect)
+	conn, err := e.dials.open(opening, addr, e.timing.connect, r.retry)
 	if result.err = err; err == nil {
 		opened <- struct{}{}
 		ctx, cancel := context.WithTimeout(m.ctx, e.timeLimit(addr))

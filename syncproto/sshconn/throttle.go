@@ -125,7 +125,12 @@ func (e *Endpoint) SetRates(send, recv int64) {
 type rates struct{ send, recv throttle }
 
 // A Limit is a limit on the total rate of several endpoints. It applies in addition to their own.
-type Limit struct{ rates rates }
+//
+// Endpoints that share a Limit also dial as one machine: see sharedDials.
+type Limit struct {
+	rates rates
+	dials sharedDials
+}
 
 // NewLimit returns a Limit that does not limit yet.
 func NewLimit() *Limit {
