@@ -18,7 +18,7 @@ import (
 var (
 	alice = Key{1}
 	bob   = Key{2}
-	home  = place{port: 7373, links: []link{{
+	home  = place{links: []link{{
 		dev: net.Interface{Index: 2, Name: "eth0"},
 		prefixes: []netip.Prefix{
 			netip.MustParsePrefix("192.168.1.20/24"), netip.MustParsePrefix("fd99::1/64"), netip.MustParsePrefix("fe80::1/64"),
@@ -88,13 +88,12 @@ func TestNear(t *testing.T) {
 	}
 }
 
-// newSearcher returns a searcher on a home network that records its results.
-func newSearcher() (*searcher, *map[Key][]string) {
-	found := new(map[Key][]string)
-	return &searcher{
-		Config: Config{Own: bob, Log: slog.New(slog.DiscardHandler), Found: func(f map[Key][]string) { *found = f }},
-		where:  home, seen: make(sightings),
-	}, found
+// seeking returns a searcher with one node, which wants some members.
+func seeking(wanted ...Key) (*Searcher, *seeker) {
+	s := new(Searcher)
+	n := s.add()
+	s.want(n, wanted)
+	return s, n
 }
 
 func answer(tag, addr string) mdns.ServiceEvent {
@@ -103,10 +102,9 @@ func answer(tag, addr string) mdns.ServiceEvent {
 }
 
 func TestHear(t *testing.T) {
-	s, found := newSearcher()
+	s, n := seeking(Key{9}, alice)
 	now := time.Now()
 	tag := newTag(alice)
-	wanted := []Key{{9}, alice}
 	other := answer(tag, "192.168.1.31:7373")
 	other.Instance.Service = "_ipp._tcp"
 	for _, e := range []mdns.ServiceEvent{
@@ -117,33 +115,32 @@ func TestHear(t *testing.T) {
 		{Instance: mdns.ServiceInstance{Instance: tag, Service: service, Port: 7373}}, // no address
 		other,
 	} {
-		s.hear(e, wanted, now)
+		s.hear(e, home, now)
 	}
-	if len(*found) != 0 {
-		t.Errorf("found %v, want nobody", *found)
+	if len(n.seen) != 0 {
+		t.Errorf("found %v, want nobody", n.seen)
 	}
-	s.hear(answer(tag, "192.168.1.31:7373"), wanted, now)
-	s.hear(answer(tag, "[::ffff:192.168.1.31]:7373"), wanted, now)
-	if got, want := (*found)[alice], []string{"192.168.1.31:7373"}; len(*found) != 1 || !slices.Equal(got, want) {
-		t.Errorf("found %v, want alice at %v", *found, want)
+	s.hear(answer(tag, "192.168.1.31:7373"), home, now)
+	s.hear(answer(tag, "[::ffff:192.168.1.31]:7373"), home, now)
+	if got, want := s.found(n, now)[alice], []string{"192.168.1.31:7373"}; len(n.seen) != 1 || !slices.Equal(got, want) {
+		t.Errorf("found %v, want alice at %v", n.seen, want)
 	}
 }
 
 // Who says a member's tag again, with addresses of its own, gets few of them dialled, and not others as long as these
 // are said.
 func TestHostileAnnouncer(t *testing.T) {
-	s, found := newSearcher()
+	s, n := seeking(alice)
 	now, tag := time.Now(), newTag(alice)
-	s.hear(answer(tag, "192.168.1.31:7373"), []Key{alice}, now)
+	s.hear(answer(tag, "192.168.1.31:7373"), home, now)
 	tried := make(map[string]bool)
 	for i := range 10000 {
 		now = now.Add(100 * time.Millisecond)
-		s.hear(answer(tag, "192.168.1.31:7373"), []Key{alice}, now)
-		s.hear(answer(tag, fmt.Sprintf("192.168.1.%d:%d", 100+i%100, 1000+i)), []Key{alice}, now)
-		s.seen.expire(now)
-		list := s.seen.addresses()[alice]
-		if len(list) > maxSightings || len(*found) > 1 {
-			t.Fatalf("%d addresses of %d nodes are dialled, want at most %d of 1", len(list), len(*found), maxSightings)
+		s.hear(answer(tag, "192.168.1.31:7373"), home, now)
+		s.hear(answer(tag, fmt.Sprintf("192.168.1.%d:%d", 100+i%100, 1000+i)), home, now)
+		list := s.found(n, now)[alice]
+		if len(list) > maxSightings || len(n.seen) > 1 {
+			t.Fatalf("%d addresses of %d nodes are dialled, want at most %d of 1", len(list), len(n.seen), maxSightings)
 		}
 		if !slices.Contains(list, "192.168.1.31:7373") {
 			t.Fatalf("the true address is not among %v", list)
@@ -156,9 +153,9 @@ func TestHostileAnnouncer(t *testing.T) {
 	if most := maxSightings * 9; len(tried) > most {
 		t.Errorf("%d addresses were dialled in 1,000 s, want at most %d", len(tried), most)
 	}
-	s.seen.expire(now.Add(heardLately + time.Second))
-	if len(s.seen) != 0 {
-		t.Errorf("still known after %v: %v", heardLately, s.seen)
+	n.seen.expire(now.Add(heardLately + time.Second))
+	if len(n.seen) != 0 {
+		t.Errorf("still known after %v: %v", heardLately, n.seen)
 	}
 }
 
@@ -189,13 +186,14 @@ func TestPlace(t *testing.T) {
 		{"[::]:7373", "", 7373},
 		{"192.0.2.1:7373", "192.0.2.1", 7373},
 	} {
-		p := findPlace([]netip.AddrPort{netip.MustParseAddrPort(c.at)})
+		port, addr := announced([]netip.AddrPort{netip.MustParseAddrPort(c.at)})
+		p := findPlace(addr)
 		only := ""
 		if p.only.IsValid() {
 			only = p.only.String()
 		}
-		if p.port != c.port || only != c.only {
-			t.Errorf("at %s: got port %d, only %q; want %d, %q", c.at, p.port, only, c.port, c.only)
+		if port != c.port || only != c.only {
+			t.Errorf("at %s: got port %d, only %q; want %d, %q", c.at, port, only, c.port, c.only)
 		}
 		if c.only != "" && len(p.links) != 0 {
 			t.Errorf("at %s, which this machine has not: got links %v, want none", c.at, p.links)
@@ -209,12 +207,12 @@ func FuzzHear(f *testing.F) {
 	f.Add(newTag(bob), []byte{8, 8, 8, 8}, uint16(0))
 	f.Add(`a\.b`, make([]byte, 16), uint16(1))
 	f.Fuzz(func(t *testing.T, tag string, ip []byte, port uint16) {
-		s, found := newSearcher()
+		s, n := seeking(alice)
 		addr, _ := netip.AddrFromSlice(ip)
-		s.hear(mdns.ServiceEvent{Addr: addr, Instance: mdns.ServiceInstance{Instance: tag, Service: service, Port: port}}, []Key{alice}, time.Now())
-		for key, list := range *found {
+		s.hear(mdns.ServiceEvent{Addr: addr, Instance: mdns.ServiceInstance{Instance: tag, Service: service, Port: port}}, home, time.Now())
+		for key, list := range s.found(n, time.Now()) {
 			if key != alice || !alice.made(tag) || len(list) != 1 || !home.near(addr.Unmap()) || port == 0 {
-				t.Errorf("tag %q at %v:%d: found %v", tag, addr, port, *found)
+				t.Errorf("tag %q at %v:%d: found %v", tag, addr, port, n.seen)
 			}
 		}
 	})

@@ -9,7 +9,6 @@ import (
 // A place is this machine's links that support multicast DNS, and the address to announce there.
 type place struct {
 	links []link
-	port  uint16     // 0: nothing is announced
 	only  netip.Addr // the one address that is listened on; zero: all
 }
 
@@ -19,17 +18,22 @@ type link struct {
 	prefixes []netip.Prefix // the machine's addresses, with their prefix lengths
 }
 
-// findPlace returns the place of a node that listens at these addresses.
-func findPlace(at []netip.AddrPort) place {
-	var p place
+// announced returns the port to announce for a node that listens at these addresses, or 0, and place.only for it.
+func announced(at []netip.AddrPort) (port uint16, only netip.Addr) {
 	for _, a := range at {
-		if ip := a.Addr().Unmap(); !ip.IsLoopback() && p.port == 0 {
-			p.port = a.Port()
-			if !ip.IsUnspecified() {
-				p.only = ip
-			}
+		switch ip := a.Addr().Unmap(); {
+		case ip.IsUnspecified():
+			return a.Port(), only
+		case !ip.IsLoopback():
+			return a.Port(), ip
 		}
 	}
+	return 0, only
+}
+
+// findPlace returns the place of the nodes that listen on one address, or on all if that is zero.
+func findPlace(only netip.Addr) place {
+	p := place{only: only}
 	devices, _ := net.Interfaces() // on failure, there are no links
 	for _, dev := range devices {
 		const need, never = net.FlagUp | net.FlagMulticast, net.FlagLoopback | net.FlagPointToPoint
@@ -61,7 +65,7 @@ func (l link) has(addr netip.Addr) bool {
 
 // equal reports whether two places are the same.
 func (p place) equal(q place) bool {
-	return p.port == q.port && p.only == q.only && slices.EqualFunc(p.links, q.links, func(a, b link) bool {
+	return p.only == q.only && slices.EqualFunc(p.links, q.links, func(a, b link) bool {
 		return a.dev.Index == b.dev.Index && a.dev.Name == b.dev.Name && slices.Equal(a.prefixes, b.prefixes)
 	})
 }

@@ -1,6 +1,7 @@
 package discover
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -27,8 +28,17 @@ func listenMulticast(network, addr string) (*net.UDPConn, error) {
 	return net.ListenUDP(network, at) // a multicast address makes the port shared
 }
 
-// open opens the multicast DNS sockets on all links of the place, and announces the tag if there is an address.
-func (p place) open(tag string) (*mdns.Conn, error) {
+// sockets are the part of *mdns.Conn that a responder uses.
+type sockets interface {
+	Register(mdns.ServiceInstance) error
+	Unregister(instance, service string)
+	OnServiceDiscovered(func(mdns.ServiceEvent))
+	Browse(ctx context.Context, service string) error
+	Close() error
+}
+
+// open opens the multicast DNS sockets on all links of the place. All that they announce is at the host with that name.
+func (p place) open(host string) (sockets, error) {
 	var v4 *ipv4.PacketConn // nil if the machine lacks that IP version
 	var v6 *ipv6.PacketConn
 	udp4, err4 := listenMulticast("udp4", mdns.DefaultAddressIPv4)
@@ -42,9 +52,9 @@ func (p place) open(tag string) (*mdns.Conn, error) {
 	if v4 == nil && v6 == nil {
 		return nil, fmt.Errorf("%w: %w; %w", errNoSocket, err4, err6)
 	}
-	options := []mdns.ServerOption{mdns.WithInterfaces(p.interfaces()...), mdns.WithLoggerFactory(silence), mdns.WithCacheRefresh(false)}
-	if p.port != 0 {
-		options = append(options, mdns.WithLocalNames(tag+".local"), mdns.WithService(mdns.ServiceInstance{Instance: tag, Service: service, Port: p.port}))
+	options := []mdns.ServerOption{
+		mdns.WithInterfaces(p.interfaces()...), mdns.WithLoggerFactory(silence), mdns.WithCacheRefresh(false),
+		mdns.WithLocalNames(host + ".local"), mdns.WithQueryInterval(queryInterval),
 	}
 	if p.only.IsValid() {
 		options = append(options, mdns.WithLocalAddress(p.only.AsSlice()))

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// maxSearchers is how many folders of a process look for one machine at a time. The others learn its address from them.
+// maxSearchers is how many folders of a process announce themselves to one machine at a time. An earlier release looks
+// only for these, so they have to be picked as it does.
 const maxSearchers = 4
 
 // A Contact is a member of a folder, on another machine.

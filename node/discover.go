@@ -11,9 +11,10 @@ import (
 )
 
 // discover announces this node on the local network, and finds addresses for members that are not connected. These are
-// neither stored nor passed on. They are dialled like announced addresses, with the same key check.
+// neither stored nor passed on. They are dialled like announced addresses, with the same key check. Without
+// Options.Discover, it does so only while a paired machine answers at none of its addresses.
 func (n *Node) discover(ctx context.Context) error {
-	return discover.Run(ctx, discover.Config{
+	c := discover.Config{
 		Own: discover.Key(n.replica.Members().Key()), At: n.listening, Wanted: n.missing, Log: n.o.Folder.Log,
 		Found: func(found map[discover.Key][]string) {
 			n.mu.Lock()
@@ -24,7 +25,14 @@ func (n *Node) discover(ctx context.Context) error {
 				n.wake()
 			}
 		},
-	})
+	}
+	if !n.o.Discover {
+		c.Contacts = n.remoteContacts
+	}
+	if n.o.Shared != nil {
+		return n.o.Shared.searcher.Run(ctx, c)
+	}
+	return discover.Run(ctx, c)
 }
 
 // listening returns the node's own port, or else the shared one.

@@ -1,15 +1,22 @@
 package node
 
 import (
+	"errors"
 	"regexp"
 
 	"resonate/control"
 	"resonate/members"
+	"resonate/replica"
 	"resonate/syncproto/sshconn"
 )
 
 // pausedReason matches the reason that a paused peer gives. All releases send it as text.
 var pausedReason = regexp.MustCompile(`\bpeer (reports|closed the session): .* is paused( until \S+)?$`)
+
+// isPaused reports whether a session has ended because one side is paused.
+func isPaused(err error) bool {
+	return errors.Is(err, replica.ErrPaused) || err != nil && pausedReason.MatchString(err.Error())
+}
 
 // network returns this node's address and the state of its peers, for the status.
 func (n *Node) network() (string, []control.Peer) {

@@ -58,7 +58,7 @@ type Options struct {
 	// Shared is the port of the process. The node is reached there, and opens one of its own only if it needs that. It
 	// may be nil.
 	Shared *Port
-	// Limit is a further limit, which this node shares with others. It may be nil.
+	// Limit is a further limit of rates and dials, which this node shares with others. It may be nil.
 	Limit *sshconn.Limit
 
 	// Relay is the address of the relay to use and remember, RelayOff, or "" for the remembered one.
@@ -219,13 +219,12 @@ func (n *Node) Run(ctx context.Context) error {
 		return nil
 	})
 	runs := []func(context.Context) error{n.replica.Run, n.runMesh, n.maintain, n.notes.Run, n.locks.ResumeBatches, n.runDesk, n.store.Run}
+	runs = append(runs, func(ctx context.Context) error { return n.seen.refresh(ctx, n.replica.AwaitChange) })
 	if n.o.MarkLocked && !n.o.Folder.Witness {
 		runs = append(runs, n.locks.MarkLocked)
 	}
-	if n.o.Discover {
+	if n.o.Discover || n.o.DiscoverLost && discover.Available() == nil {
 		runs = append(runs, n.discover)
-	} else if n.o.DiscoverLost && discover.Available() == nil {
-		runs = append(runs, n.discoverLost)
 	}
 	for _, run := range runs {
 		parts.Go(func() error {

@@ -141,7 +141,10 @@ func (n *Node) serve(ctx context.Context, s *sshconn.Session) error {
 	defer cancel()
 	beside.Go(func() { n.offers.agent.Serve(offersCtx, s, shortID(s.Peer()).String(), n.ports.router.route) })
 	n.noteRemote(s)
-	defer n.noteRemote(s)   // its profile is known by then
-	defer n.noteSeen(false) // a pass is over before the next periodic note
-	return n.replica.Serve(ctx, link{s})
+	defer n.noteRemote(s) // its profile is known by then
+	err := n.replica.Serve(ctx, link{s})
+	if !isPaused(err) { // such a session is tried again and again
+		n.noteSeen(false) // a pass is over before the next periodic note
+	}
+	return err
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"resonate/durable"
+	"resonate/internal/leaf/sleep"
 	"resonate/syncproto/sshconn"
 )
 
@@ -27,9 +29,11 @@ type seen struct {
 	written time.Time
 	wrote   []string // the connected nodes at that time, sorted
 	news    bool     // a node has been connected since
+	old     bool     // see refresh
 }
 
-// The file is written when a peer connects or disconnects, and periodically in case this node is killed.
+// The file is written when a peer connects or disconnects, and now and then while files change, in case this node is
+// killed.
 const (
 	seenSoonest = time.Minute
 	seenLatest  = time.Hour
@@ -84,11 +88,24 @@ func (s *seen) note(peers []sshconn.PeerState, now time.Time, end bool) error {
 	slices.Sort(connected)
 	s.news = s.news || len(connected) > 0
 	passed, changed := now.Sub(s.written), !slices.Equal(connected, s.wrote)
-	if due := end || changed && passed >= seenSoonest || passed >= seenLatest; !due || !s.news {
+	if due := end || changed && passed >= seenSoonest || s.old; !due || !s.news {
 		return nil
 	}
-	s.written, s.wrote, s.news = now, connected, false
+	s.written, s.wrote, s.news, s.old = now, connected, false, false
 	return durable.ReplaceFile(s.path, s.text())
+}
+
+// refresh has note write the file once in seenLatest, but only after a change of the folder: at rest, the disk may
+// sleep. It returns when ctx is done.
+func (s *seen) refresh(ctx context.Context, awaitChange func(ctx context.Context, since time.Time, quiet time.Duration) error) error {
+	for since := time.Now(); sleep.For(ctx, seenLatest) == nil; since = time.Now() {
+		if awaitChange(ctx, since, 0) == nil {
+			s.mu.Lock()
+			s.old = true
+			s.mu.Unlock()
+		}
+	}
+	return nil
 }
 
 // addressKey returns the key of an address. After a restart, it is unknown which node is there until it answers.

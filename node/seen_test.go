@@ -1,11 +1,13 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"resonate/control"
@@ -38,8 +40,7 @@ func TestSeen(t *testing.T) {
 		{70, nil, false, ""}, // nobody came
 		{71, []sshconn.NodeID{a}, false, "04:11:00"},
 		{100, []sshconn.NodeID{a}, false, ""},
-		{131, []sshconn.NodeID{a}, false, "05:11:00"}, // an hour has passed
-		{131.5, []sshconn.NodeID{a}, false, ""},
+		{131.5, []sshconn.NodeID{a}, false, ""}, // an hour at rest
 		{131.6, nil, true, "05:11:30"},
 		{131.7, nil, true, ""},
 	} {
@@ -70,6 +71,38 @@ func TestSeen(t *testing.T) {
 	if got := s.at(sshconn.PeerState{Address: "nobody:1", Since: begin}); !got.IsZero() {
 		t.Errorf("a stranger: seen at %v, want never", got)
 	}
+}
+
+// While a peer stays connected, the file is written only after the folder has changed, and once an hour at most.
+func TestSeenIsNotWrittenAtRest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &seen{path: filepath.Join(t.TempDir(), "seen"), last: map[string]time.Time{}}
+		changing := make(chan struct{})
+		go s.refresh(t.Context(), func(context.Context, time.Time, time.Duration) error {
+			<-changing
+			return nil
+		})
+		writesIn := func(hours int) (n int) {
+			for range 6 * hours {
+				time.Sleep(10 * time.Minute)
+				synctest.Wait()
+				if err := s.note([]sshconn.PeerState{{ID: sshconn.NodeID{1}, Session: new(sshconn.Session)}}, time.Now(), false); err != nil {
+					t.Error(err)
+				}
+				if os.Remove(s.path) == nil {
+					n++
+				}
+			}
+			return n
+		}
+		if got := writesIn(24); got != 1 {
+			t.Errorf("got %d writes in a day at rest, want one for the connection", got)
+		}
+		close(changing)
+		if got := writesIn(3); got != 4 {
+			t.Errorf("got %d writes in three hours of work, want one at once and one each hour", got)
+		}
+	})
 }
 
 // TestSinceWhenOutlivesTheProcess: a member that is away is so since it was last seen, not since this node's start.

@@ -13,9 +13,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"resonate/internal/sys/pathwatch"
 	"resonate/discover"
 	"resonate/internal/machine"
+	"resonate/internal/sys/pathwatch"
 	"resonate/syncproto/sshconn"
 )
 
@@ -35,7 +35,7 @@ type Port struct {
 	o        PortOptions
 	dir      string // the machine's state directory
 	router   router
-	searches discover.Turns
+	searcher discover.Searcher
 	endpoint *sshconn.Endpoint
 	owner    atomic.Pointer[Node] // the node whose own port this is, if any; it gets the callers that name no other
 

@@ -15,7 +15,7 @@ var largeTypes = map[string]int{
 	"internal/store.Store": 191,
 	"locking/desk.Desk":    183,
 	"fusefs.node":          175,
-	"node.Node":            173,
+	"node.Node":            171,
 	"replica/internal/core/peers/session.Manager": 169,
 	"replica.scanner":                      162,
 	"folder.Folder":                        141,

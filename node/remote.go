@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"errors"
 	"net/netip"
 	"os"
@@ -9,51 +8,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
-	"resonate/chores"
 	"resonate/discover"
 	"resonate/durable"
-	"resonate/internal/leaf/sleep"
 	"resonate/members"
 	"resonate/replica"
 	"resonate/syncproto/sshconn"
 )
-
-// lostInterval is how often a node checks whether a paired machine answers.
-const lostInterval = 4 * time.Second
-
-// discoverLost runs discovery while a paired machine answers at none of its addresses.
-func (n *Node) discoverLost(ctx context.Context) error {
-	own, turns := discover.Key(n.replica.Members().Key()), new(discover.Turns)
-	if n.o.Shared != nil {
-		turns = &n.o.Shared.searches
-	}
-	defer turns.Due(own, nil, time.Now())
-	next := func() (due bool) {
-		return sleep.For(ctx, chores.Next(lostInterval)) == nil && turns.Due(own, n.remoteContacts(), time.Now())
-	}
-	for before := false; ctx.Err() == nil; {
-		due := next()
-		if due && before { // so its addresses have been tried
-			n.discoverWhile(ctx, next)
-			due = false
-		}
-		before = due
-	}
-	return nil
-}
-
-func (n *Node) discoverWhile(ctx context.Context, due func() bool) {
-	n.o.Folder.Log.Debug("a paired machine does not answer: searching the local network")
-	var search sync.WaitGroup
-	defer search.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	search.Go(func() { _ = n.discover(ctx) }) // it logs its failures
-	for due() {
-	}
-}
 
 // remoteContacts returns the members that were on other machines when they were last connected.
 func (n *Node) remoteContacts() (list []discover.Contact) {
