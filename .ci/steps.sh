@@ -88,7 +88,7 @@ readonly LARGE_TOOLS=(rclone:rclone /usr/lib/libreoffice/program/libswlo.so:libr
 # install_tools [FILE:PACKAGE...]: gets the programs that the steps need, from Debian's packages and as Go modules.
 install_tools() {
 	local pair packages=() sudo=()
-	for pair in git:git gcc:build-essential ip:iproute2 iptables:iptables script:bsdutils ssh:openssh-client \
+	for pair in git:git strace:strace gcc:build-essential ip:iproute2 iptables:iptables script:bsdutils ssh:openssh-client \
 		sftp:openssh-client sshd:openssh-server rsync:rsync pgrep:procps systemd-analyze:systemd mke2fs:e2fsprogs \
 		mkfs.xfs:xfsprogs mkfs.btrfs:btrfs-progs sqlite3:sqlite3 stress-ng:stress-ng fio:fio chromium:chromium \
 		unshare:util-linux setpriv:util-linux fusermount3:fuse3 mount.exfat-fuse:exfat-fuse mkfs.exfat:exfatprogs \

@@ -72,6 +72,12 @@ func TestFirstContact(t *testing.T) {
 	runHosts(t, "first-contact.sh", "sshd", "ssh", "ssh-keygen", "sha256sum")
 }
 
+// TestHostAtRest counts a host's calls on files, which must be none.
+func TestHostAtRest(t *testing.T) {
+	level.E2E(t)
+	runHosts(t, "at-rest.sh", "strace")
+}
+
 // TestDiscover has two machines find each other that know no address, and a stranger listen.
 func TestDiscover(t *testing.T) {
 	level.E2E(t)

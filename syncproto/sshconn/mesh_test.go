@@ -1,16 +1,16 @@
 package sshconn
 
 import (
-	"testing/synctest"
-	"log/slog"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/crypto/ssh"

@@ -3,9 +3,9 @@
 package config
 
 import (
-	"runtime"
 	"fmt"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 

@@ -17,15 +17,15 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"resonate/replica"
-	"resonate/internal/sys/pathwatch"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
 	"resonate/desktop"
 	"resonate/folder"
+	"resonate/internal/sys/pathwatch"
 	"resonate/internal/sys/private"
 	"resonate/node"
+	"resonate/replica"
 )
 
 // ErrDone is returned by the begin function of Run to stop the daemon without an error.
