@@ -77,3 +77,21 @@ func TestUnfinishedUploadLeavesTheLastStoredVersions(t *testing.T) {
 		})
 	}
 }
+
+func TestUploadGoesOnIfAnOldHeadCannotBeDeleted(t *testing.T) {
+	w := newWorld(t)
+	a, files := w.join("a"), []string{"note=one", noise("film", 1, format.MaxPack+1)}
+	a.write(files...)
+	a.setHook(func(_ context.Context, c memory.Call, do func() error) error {
+		if c.Op == memory.Delete && strings.HasPrefix(c.Name, "heads") {
+			return errors.New("the line is down")
+		}
+		return do()
+	})
+	if a.try() == nil {
+		t.Fatal("the round has not failed")
+	}
+	a.setHook(nil)
+	a.sync()
+	w.join("b").has(files...)
+}

@@ -83,6 +83,9 @@ func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ err
 	news = c.addPacks(own.packs, s.offered()) || news || len(c.lists) > 0
 	if wrote = news || differs(h, own.head) || s.hasNewFinal() || s.historyIsOutdated() || s.mustReplace(); wrote {
 		if err := s.commit(ctx, h, c, earlier, withheld); err != nil {
+			if now := s.own(); now == nil || now.head == h { // the head is stored, and may lack files that s.lacking has not
+				s.checked = -1
+			}
 			s.restartBulk(ctx)
 			return s.writeFailed(ctx, err, c.lists)
 		}
