@@ -29,7 +29,7 @@ type Store struct {
 
 	Bytes    int64          `json:"bytes"`
 	Objects  int            `json:"objects"`
-	History  StoreHistory   `json:"history"`
+	History  StoreHistory   `json:"history"`           // in a Status it may lack the latest versions
 	Read     *time.Time     `json:"read,omitempty"`    // when it was last reached; nil: not since the start
 	Written  *time.Time     `json:"written,omitempty"` // when this node last stored its head
 	Heads    []StoreHead    `json:"heads"`

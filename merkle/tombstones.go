@@ -1,13 +1,18 @@
 package merkle
 
-// DropTombstones removes the tombstones at or below the horizon, which every member has seen, and returns their paths.
-func (t *Tree) DropTombstones(horizon Vector) []string {
-	var gone []string
+// CoveredTombstones returns the paths of the tombstones at or below a horizon.
+func (t *Tree) CoveredTombstones(horizon Vector) (paths []string) {
 	t.top.children().tombstones("", func(dir string, n *node) {
 		if horizon.Covers(n.shared.version().Vector) {
-			gone = append(gone, Join(dir, n.name))
+			paths = append(paths, Join(dir, n.name))
 		}
 	})
+	return paths
+}
+
+// DropTombstones removes the tombstones at or below the horizon, which every member has seen, and returns their paths.
+func (t *Tree) DropTombstones(horizon Vector) []string {
+	gone := t.CoveredTombstones(horizon)
 	for _, path := range gone {
 		t.top.below.drop(path)
 		t.forgetLookups()

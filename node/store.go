@@ -42,7 +42,10 @@ func (n *Node) openStore() (err error) {
 func (n *Node) storeStatus() *control.Store { return n.store.Status() }
 
 // Store implements control.StoreUser.
-func (n *Node) Store(ctx context.Context) (control.Store, error) { return n.store.Describe(ctx) }
+func (n *Node) Store(ctx context.Context) (control.Store, error) {
+	n.store.MeasureHistory(ctx)
+	return n.store.Describe(ctx)
+}
 
 // FlushStore implements control.StoreFlusher.
 func (n *Node) FlushStore(ctx context.Context) (control.Store, error) {

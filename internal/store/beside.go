@@ -39,10 +39,10 @@ func (s *Store) mayWriteEarly(mine merkle.Vector) bool {
 }
 
 // newRules returns the rule files that the play brings. They may keep files of this machine out of the store.
-func (p *play) newRules() map[string]*merkle.Entry {
+func (p *play) newRules(differing []string) map[string]*merkle.Entry {
 	rules := make(map[string]*merkle.Entry)
-	for path := range p.tree.Differences(&p.s.mirror) {
-		if _, name := merkle.SplitPath(path); name == ignore.Name && p.tree.Get(path).Live() {
+	for _, path := range differing {
+		if _, name := merkle.SplitPath(path); name == ignore.Name && p.tree.Get(path).Live() && p.differsAt(path) {
 			rules[path] = p.tree.Get(path)
 		}
 	}

@@ -15,6 +15,9 @@
 // The store is not trusted to keep anything. A missing object never means a deleted file: what cannot be read is left
 // out of the play, and whoever has the content uploads it again. collect.go deletes what no head needs.
 //
+// A round costs what has changed. A play looks only at the paths where its head and the replica differ, and views and
+// the index are updated, not rebuilt (rewind.go, derived.go, index.go). Only a start and a collection walk whole trees.
+//
 // The goroutine of Run owns all state. Other goroutines send it requests, or read a copy of the status.
 //
 // Each of these rules has one place:

@@ -24,6 +24,12 @@ type former struct {
 	hash  merkle.Hash // of the stored object
 	view  *view       // nil: it is damaged
 	early bool        // it is dated before the removal
+
+	// Each round asks about the whole head. These have the few paths and records that can still be in the answers.
+	unrecorded   []format.Earlier      // the records that the members lacked
+	comparedWith map[*format.Head]bool // the bases of their views at that time
+	unoffered    []string              // the files with a block that was not offered
+	losses       int                   // of the index at that time; 0: they were not looked for yet
 }
 
 // formerViews returns the views of the removed writers' heads.
@@ -143,7 +149,9 @@ func (s *Store) noteUnfetched(ctx context.Context, v *view) error {
 	if err != nil {
 		return err
 	}
-	v.unfetched = nil
+	if v.unfetched = nil; root.Members[0].Seen.Covers(v.versions) { // however much has changed since
+		return nil
+	}
 	for path := range v.tree.Differences(&s.mirror) {
 		if v.tried && v.hidden[path] != nil && len(s.broken) == 0 {
 			continue
@@ -165,8 +173,21 @@ func (s *Store) isSpent(node merkle.NodeID) bool {
 }
 
 // onlyInStore returns the files of a removed writer that no member offers, and that are not on this machine.
-func (s *Store) onlyInStore(v *view) []string {
-	return s.notOnDisk(v, func(e *merkle.Entry) bool { return !s.all(e, s.index.offers) })
+func (s *Store) onlyInStore(f *former) []string {
+	v := f.view
+	candidates := slices.Values(f.unoffered)
+	if f.losses != s.index.losses {
+		candidates = v.tree.Paths()
+	}
+	f.unoffered, f.losses = nil, s.index.losses
+	for path := range candidates {
+		e := v.tree.Get(path)
+		mayLoseList := v.list(e.Content) == nil && !s.index.offers(e.Content) // with another writer's next head
+		if hasContent(e) && (mayLoseList || !s.all(e, s.index.offers)) {
+			f.unoffered = append(f.unoffered, path)
+		}
+	}
+	return s.notOnDisk(v, slices.Values(f.unoffered), func(e *merkle.Entry) bool { return !s.all(e, s.index.offers) })
 }
 
 // formerProblems describes the work of removed writers that would be lost with the store.
@@ -186,7 +207,7 @@ func (s *Store) formerProblems() (list []Problem) {
 				"revoke its credentials; if nobody else can have used it, run resonate store resume to take them")
 		default:
 			report(v.unfetched, "the changes to %s of %s are not applied yet", "see resonate status")
-			report(s.onlyInStore(v), "the content of %s of %s may be only in the store",
+			report(s.onlyInStore(f), "the content of %s of %s may be only in the store",
 				"sync a machine that selects it and does not ignore it, before you remove the store")
 		}
 	}

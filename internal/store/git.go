@@ -15,23 +15,21 @@ const ownChangesTime = 5 * time.Second
 
 // mayNeedDeleted reports whether the head has a new commit in a repository of which the replica has deleted data that
 // the head still has. The head's writer refuses such a deletion, unless it comes from a node that has seen the commit.
-// So the replica must not say that it has. seen is what it has seen so far.
-func (p *play) mayNeedDeleted(seen merkle.Vector) bool {
-	replica := reconcile.Sender{Author: p.s.self, Seen: seen}
-	changed, deleted := make(map[string]bool), make(map[string]bool)
-	for path, e := range p.tree.All("") {
-		f, ok := reconcile.GitFile(path)
-		if !ok {
-			continue
-		}
-		if f.Role.NamesObjects() && replica.Missed(e) {
-			changed[f.Dir] = true
-		}
-		if mine := p.s.mirror.Get(path); mine != nil && reconcile.DeletesGitData(path, e, mine) {
+// So the replica must not say that it has. differing is the result of arrange. seen is what it has seen so far.
+func (p *play) mayNeedDeleted(differing []string, seen merkle.Vector) bool {
+	deleted := make(map[string]bool) // git directories
+	for _, path := range differing {
+		if mine := p.s.mirror.Get(path); mine != nil && reconcile.DeletesGitData(path, p.tree.Get(path), mine) {
+			f, _ := reconcile.GitFile(path)
 			deleted[f.Dir] = true
 		}
-		if changed[f.Dir] && deleted[f.Dir] {
-			return true
+	}
+	replica := reconcile.Sender{Author: p.s.self, Seen: seen}
+	for dir := range deleted {
+		for path, e := range p.tree.All(dir) {
+			if f, _ := reconcile.GitFile(path); f.Dir == dir && f.Role.NamesObjects() && replica.Missed(e) {
+				return true
+			}
 		}
 	}
 	return false

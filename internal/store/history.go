@@ -1,10 +1,12 @@
 package store
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"resonate/control"
@@ -24,7 +26,23 @@ type history struct {
 	answered []format.Name // the heads whose requests for room it has dealt with
 
 	status   control.StoreHistory
-	measured []format.Name // the heads that status describes
+	measured extent      // of the heads that status describes
+	outdated atomic.Bool // there are newer heads. Any goroutine may read it
+}
+
+// An extent identifies the heads whose records count, and says how large they are.
+type extent struct {
+	heads   []format.Name
+	bases   map[*format.Head]bool
+	records int
+}
+
+func extentOf(views []*view) extent {
+	x := extent{bases: basesOf(slices.Values(views))}
+	for _, v := range views {
+		x.heads, x.records = append(x.heads, v.head.Name), x.records+v.records
+	}
+	return x
 }
 
 // historyViews returns the views whose records count.
@@ -44,29 +62,37 @@ func (s *Store) historyViews() (list []*view) {
 func (s *Store) addEarlier(c *change) {
 	records := earlier.Between(&s.own().tree, &s.mirror, c.paths, time.Now())
 	records = slices.DeleteFunc(records, func(r format.Earlier) bool { return s.o.Replica.Ignores(r.Path) })
-	for _, v := range s.historyViews() {
-		if s.isRemoved(v.head.Name.Node) {
-			records = append(records, v.earlier...)
+	for _, node := range merkle.SortedNodes(s.formers) {
+		if f := s.formers[node]; s.isFinal(f) {
+			records = append(records, f.recordsLackedBy(s.views)...)
 		}
 	}
-	isNew := make(map[earlier.Key]bool)
-	for _, r := range records {
-		isNew[earlier.KeyOf(r)] = true
-	}
-	for _, v := range s.views {
-		for _, r := range v.earlier {
-			delete(isNew, earlier.KeyOf(r))
-		}
-	}
-	for _, r := range records {
-		if !isNew[earlier.KeyOf(r)] {
-			continue
-		}
+	for _, r := range unrecorded(records, s.views) {
 		c.earlier = append(c.earlier, r)
 		if list := s.list(r.Entry.Content); len(list) > 1 && s.own().lists[r.Entry.Content] == nil {
 			c.lists[r.Entry.Content] = list
 		}
 	}
+}
+
+// unrecorded returns those of some records whose versions none of the views has a record of.
+func unrecorded(records []format.Earlier, views map[merkle.NodeID]*view) (left []format.Earlier) {
+	all := slices.Collect(maps.Values(views))
+	for _, r := range records {
+		if !slices.ContainsFunc(all, func(v *view) bool { return v.recorded[earlier.KeyOf(r)] }) {
+			left = append(left, r)
+		}
+	}
+	return left
+}
+
+// recordsLackedBy returns the records of a removed writer that the members lack.
+func (f *former) recordsLackedBy(members map[merkle.NodeID]*view) []format.Earlier {
+	if bases := basesOf(maps.Values(members)); !maps.Equal(bases, f.comparedWith) {
+		f.unrecorded, f.comparedWith = f.view.earlier, bases
+	}
+	f.unrecorded = unrecorded(f.unrecorded, members)
+	return f.unrecorded
 }
 
 // historyIsOutdated reports whether this machine has to write a head because of the history alone.
@@ -141,24 +167,56 @@ func (s *Store) trimRecords(n needs) {
 	}
 }
 
+// To measure the history takes a pass over all heads. So that is repeated only when one of them was read from its
+// start, or when they have grown by one record in measureAfter, or for MeasureHistory.
+const measureAfter = 100
+
+// measurePatience is how long MeasureHistory waits for the end of a round.
+const measurePatience = time.Second
+
+// MeasureHistory brings Status.History up to date, unless the Store is busy.
+func (s *Store) MeasureHistory(ctx context.Context) {
+	if !s.history.outdated.Load() {
+		return
+	}
+	r := request{func(context.Context) error { s.measureHistory(); return nil }, make(chan error, 1)}
+	for requests, busy := s.requests, time.After(measurePatience); ; requests, busy = nil, nil {
+		select {
+		case requests <- r:
+			continue
+		case <-r.done:
+		case <-busy:
+		case <-s.ended:
+		case <-ctx.Done():
+		}
+		return
+	}
+}
+
+func (s *Store) measureHistory() {
+	status := &s.history.status
+	s.history.measured, status.Versions, status.Bytes = extentOf(s.historyViews()), 0, 0
+	if all := s.earlierVersions(); len(all) > 0 {
+		inTrees, _ := s.needed()
+		status.Versions, status.Bytes = earlier.NewChoice(all, time.Time{}, isAmong(inTrees)).Size()
+	}
+}
+
 // historyStatus describes the history. It logs a warning that is new.
 func (s *Store) historyStatus() control.StoreHistory {
-	var heads []format.Name
+	views := s.historyViews()
+	now, last := extentOf(views), &s.history.measured
+	if !maps.Equal(now.bases, last.bases) || measureAfter*max(now.records-last.records, last.records-now.records) > now.records {
+		s.measureHistory()
+	}
+	s.history.outdated.Store(!slices.Equal(now.heads, last.heads))
 	var older []string
-	for _, v := range s.historyViews() {
-		heads = append(heads, v.head.Name)
+	for _, v := range views {
 		if node := v.head.Name.Node; !v.head.KeepsHistory && node != s.self && !s.isRemoved(node) {
 			older = append(older, s.nameOf(node))
 		}
 	}
 	status := &s.history.status
-	if !slices.Equal(heads, s.history.measured) {
-		s.history.measured, status.Versions, status.Bytes = heads, 0, 0
-		if all := s.earlierVersions(); len(all) > 0 {
-			inTrees, _ := s.needed()
-			status.Versions, status.Bytes = earlier.NewChoice(all, time.Time{}, isAmong(inTrees)).Size()
-		}
-	}
 	var warning string
 	if len(older) > 0 {
 		warning = fmt.Sprintf("an older resonate on %s keeps no history in the store, and its daily collection deletes the "+

@@ -27,6 +27,9 @@ type index struct {
 	packs   map[format.Name]bool    // the packs in it; true: suspect
 	adopted map[merkle.NodeID]*view // the packs of these writers come last, so no member drops its copy for theirs
 
+	grounds map[ground]bool // on which it was last built
+	loose   []*pack         // at the last reindex
+
 	gains, losses int // count the updates in which blocks may have come, and gone
 }
 
@@ -52,9 +55,14 @@ func (x *index) update(packs []*pack, suspects map[format.Name]bool) {
 		x.places, x.packs = make(map[merkle.Hash]place, len(x.places)), make(map[format.Name]bool)
 		x.losses++
 	}
+	x.add(packs, suspects)
+}
+
+// add adds those of some packs that the index does not have.
+func (x *index) add(packs []*pack, suspects map[format.Name]bool) {
 	packs = slices.DeleteFunc(packs, func(p *pack) bool { _, ok := x.packs[p.name]; return ok })
 	slices.SortFunc(packs, func(a, b *pack) int { return cmp.Or(x.rank(a)-x.rank(b), compareNames(a.name, b.name)) })
-	for _, p := range packs {
+	for _, p := range slices.CompactFunc(packs, func(a, b *pack) bool { return a.name == b.name }) {
 		suspect := suspects[p.name]
 		x.packs[p.name] = suspect
 		x.gains++
@@ -79,22 +87,89 @@ func compareNames(a, b format.Name) int {
 
 func compareIDs(a, b format.ID) int { return bytes.Compare(a[:], b[:]) }
 
+// A ground is a fact whose beginning or end may take packs out of the index, or change whether they are suspect.
+type ground struct {
+	kind groundKind
+	base *format.Head // of a view
+	name format.Name  // of another object
+}
+
+type groundKind int
+
+const (
+	memberView groundKind = iota
+	formerView
+	adoptedView
+	suspectObject
+	failedPack
+	withdrawnPack
+)
+
+// grounds returns all grounds that hold now.
+func (s *Store) grounds(suspects map[format.Name]bool) map[ground]bool {
+	all := make(map[ground]bool)
+	for _, v := range s.views {
+		all[ground{kind: memberView, base: v.base}] = true
+	}
+	for _, v := range s.formerViews() {
+		all[ground{kind: formerView, base: v.base}] = true
+	}
+	for _, v := range s.adopted() {
+		all[ground{kind: adoptedView, base: v.base}] = true
+	}
+	for name, suspect := range suspects {
+		if suspect {
+			all[ground{kind: suspectObject, name: name}] = true
+		}
+	}
+	for name := range s.failed {
+		all[ground{kind: failedPack, name: name}] = true
+	}
+	for id := range s.withdrawn {
+		all[ground{kind: withdrawnPack, name: format.PackName(s.self, id)}] = true
+	}
+	return all
+}
+
 // reindex updates the index after a change of the heads, of this machine's packs, or of what is known to be damaged.
+// While packs are only added, it does not look at the others.
 func (s *Store) reindex() {
-	packs := slices.Collect(maps.Values(s.offered()))
+	x, suspects := &s.index, s.suspects()
+	grounds, loose := s.grounds(suspects), slices.Collect(maps.Values(s.local.loose))
+	added := slices.Clone(loose)
+	for _, v := range s.allViews() {
+		added, v.unindexed = append(added, v.unindexed...), nil
+	}
+	isGone := func(p *pack) bool { return s.local.loose[p.name.ID] == nil && !s.own().names(p.name) }
+	if x.packs != nil && maps.Equal(grounds, x.grounds) && !slices.ContainsFunc(x.loose, isGone) {
+		x.add(slices.DeleteFunc(added, s.isUnusable), suspects)
+	} else {
+		x.adopted = s.adopted()
+		x.update(s.usablePacks())
+	}
+	x.grounds, x.loose = grounds, loose
+}
+
+// isUnusable reports whether a pack has failed, or is withdrawn.
+func (s *Store) isUnusable(p *pack) bool {
+	return s.failed[p.name] != nil || p.name.Node == s.self && s.withdrawn[p.name.ID]
+}
+
+// usablePacks returns all packs that belong in the index, and a set with those that are suspect.
+func (s *Store) usablePacks() (packs []*pack, suspects map[format.Name]bool) {
+	packs = slices.Collect(maps.Values(s.offered()))
 	for _, v := range s.allViews() {
 		if v != s.own() {
 			packs = slices.AppendSeq(packs, maps.Values(v.packs))
 		}
 	}
-	suspects := s.suspects()
-	s.index.adopted = s.adopted()
+	suspects, adopted := s.suspects(), s.adopted()
 	for _, v := range s.formerViews() {
 		for _, p := range v.packs {
-			suspects[p.name] = suspects[p.name] || s.index.adopted[p.name.Node] == nil
+			suspects[p.name] = suspects[p.name] || adopted[p.name.Node] == nil
 		}
 	}
-	s.index.update(slices.DeleteFunc(packs, func(p *pack) bool { return s.failed[p.name] != nil }), suspects)
+	return slices.DeleteFunc(packs, s.isUnusable), suspects
 }
 
 // offered returns the packs that this machine's next head offers.
@@ -105,6 +180,14 @@ func (s *Store) offered() map[format.ID]*pack {
 	}
 	maps.DeleteFunc(packs, func(id format.ID, _ *pack) bool { return s.withdrawn[id] })
 	return packs
+}
+
+// offeredPack returns one pack of offered, or nil. This machine must have a head.
+func (s *Store) offeredPack(id format.ID) *pack {
+	if s.withdrawn[id] {
+		return nil
+	}
+	return cmp.Or(s.own().packs[id], s.local.loose[id])
 }
 
 // list returns the blocks of a content, or nil if the store does not know them. During a play any goroutine may call

@@ -41,6 +41,11 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	t.Parallel()
+	return newSerialWorld(t)
+}
+
+// newSerialWorld is newWorld for a test that runs by itself.
+func newSerialWorld(t *testing.T) *world {
 	w := &world{t: t, objects: memory.New(), phrase: format.NewPhrase()}
 	var err error
 	w.keys, err = format.Create(t.Context(), w.objects, w.phrase, [16]byte{1})

@@ -42,7 +42,10 @@ func (s *Store) assess(ctx context.Context) {
 	own, whole := s.own(), !s.local.Incomplete
 	var paths []string
 	if s.started && own != nil {
-		paths = s.withoutIgnored(s.notOffered(slices.Collect(s.mirror.Paths()), make(map[merkle.Hash]merkle.BlockList)))
+		if paths = s.lacking; s.checked != s.index.losses {
+			paths = slices.Collect(s.mirror.Paths())
+		}
+		paths = s.withoutIgnored(s.notOffered(paths, make(map[merkle.Hash]merkle.BlockList)))
 		whole = !s.mustReplace()
 	} else if own = s.cachedOwn(ctx); own == nil || s.started {
 		own, whole = new(view), false

@@ -13,6 +13,7 @@ import (
 	"resonate/internal/files/unit"
 	"resonate/internal/store/format"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica"
 	"resonate/syncproto"
 )
@@ -35,6 +36,7 @@ type outcome struct {
 	missing int    // files that were left out, because their contents are not in the store
 	example string // one of them
 	partial bool   // files were left out, as missing or as withheld
+	lacked  bool   // some content was not in the store, although the replica may have had it
 	gains   int    // of the index, at that time
 
 	hidden map[string]*merkle.Entry // all that was left out; nil if some of it is only refused
@@ -51,6 +53,7 @@ func (s *Store) playAll(ctx context.Context, retry bool) error {
 	if err := s.playMembers(ctx, retry); err != nil {
 		return err
 	}
+	defer releaseContents(s.views)
 	return s.playFinal(ctx, retry)
 }
 
@@ -124,7 +127,7 @@ func (s *Store) playHead(ctx context.Context, v *view) error {
 		s.caughtUp = s.caughtUp || applied && p.seen != nil
 		v.outcome = outcome{
 			tried: err == nil, applied: applied, missing: p.missing, example: p.example, partial: p.isPartial(),
-			gains: s.index.gains,
+			lacked: p.lacked, gains: s.index.gains,
 		}
 		if len(s.refused) == 0 {
 			v.hidden = p.hidden
@@ -142,11 +145,13 @@ type play struct {
 	unmoved  map[string]*merkle.Entry // what followMoves has replaced; nil: there was nothing
 	missing  int                      // as in outcome
 	example  string
+	lacked   bool
 	withheld string // one of the withheld files that are left out. They do not count as missing
 	feeds    bool   // new directories are announced with the contents of their small files
 
 	yields bool                     // it can be interrupted for a head
 	rules  map[string]*merkle.Entry // the rule files that have to arrive first
+	notes  []*reconcile.Note        // that the replica lacks, in their order
 
 	*knowledge
 	reported map[merkle.NodeID]merkle.Vector // what each member has seen, by the heads alone
@@ -173,14 +178,27 @@ func (s *Store) prepare(ctx context.Context, v *view) (*play, error) {
 	p.yields = s.mayWriteEarly(root.Members[0].Seen)
 	if p.shown = p.isCurrent(v.head) && (!s.o.SendOnly || v == s.own()); p.shown {
 		p.tree, p.feeds = &v.tree, s.wantsAll(ctx)
-		p.leaveOut(v)
-		p.followMoves()
-		p.rules = p.newRules()
-		if !p.isPartial() && (v != s.own() || s.trustsOwn()) && !p.mayNeedDeleted(root.Members[0].Seen) {
+		differing := p.arrange(v)
+		if !p.isPartial() && (v != s.own() || s.trustsOwn()) && !p.mayNeedDeleted(differing, root.Members[0].Seen) {
 			p.seen = seen(v.head)
 		}
 	}
 	return p, nil
+}
+
+// arrange turns the tree of v into the one that is shown. It returns at least the paths at which that differs from the
+// mirror. A version that the mirror has needs no content and changes no file, so the others are not looked at.
+func (p *play) arrange(v *view) (differing []string) {
+	differing = slices.Collect(p.tree.Differences(&p.s.mirror))
+	p.leaveOut(v, differing)
+	differing = p.followMoves(slices.AppendSeq(differing, maps.Keys(p.hidden)))
+	p.rules, p.notes = p.newRules(differing), p.newNotes(differing)
+	return differing
+}
+
+// differsAt reports whether the tree and the mirror have different entries at a path, or only one has any.
+func (p *play) differsAt(path string) bool {
+	return p.tree.Get(path).Hash() != p.s.mirror.Get(path).Hash()
 }
 
 // isPartial reports whether files are left out. Their absence must not pass for a deletion.
@@ -218,26 +236,28 @@ func (s *Store) wantsAll(ctx context.Context) bool {
 }
 
 // leaveOut hides the expired tombstones, and the files whose contents the replica would want and could not get. If
-// some of these are not withheld, it shows the stand-ins.
-func (p *play) leaveOut(v *view) {
+// some of these are not withheld, it shows the stand-ins. differing are the paths at which v differs from the mirror.
+func (p *play) leaveOut(v *view, differing []string) {
 	s := p.s
-	contents := sync.OnceValue(func() map[merkle.Hash]bool { // that the replica has
-		all := make(map[merkle.Hash]bool)
-		for _, e := range s.mirror.All("") {
-			all[e.Content] = true
-		}
-		return all
+	expired := v.expiry.at(&v.tree, p.horizon)
+	contents := sync.OnceValue(func() func(merkle.Hash) bool { // only the first loop can make the first call
+		p.lacked = true
+		return cmp.Or(s.own(), new(view)).contentsOf(&s.mirror)
 	})
 	isMissing := func(path string, e *merkle.Entry) bool {
-		return e.Live() && !s.all(e, s.isReadable) && !s.supersedes(path, e) && !s.o.Replica.Ignores(path) && !contents()[e.Content]
+		return e.Live() && !s.all(e, s.isReadable) && !s.supersedes(path, e) && !s.o.Replica.Ignores(path) && !contents()(e.Content)
 	}
 	units := make(map[unit.Unit]bool) // of the withheld files
-	misfits := make(map[string]bool)
-	for path, e := range p.tree.All("") {
+	var misfits []string
+	for _, path := range differing {
+		e := p.tree.Get(path)
+		if e == nil {
+			continue
+		}
 		p.feeds = p.feeds && (e.Live() || !s.mirror.Get(path).Live())
 		switch {
 		case p.isMisfit(path, e):
-			p.withheld, misfits[path] = path, true
+			p.withheld, misfits = path, append(misfits, path)
 		case !isMissing(path, e):
 		case v.withheld[path]:
 			p.withheld, units[unit.Named(path)] = path, true
@@ -246,18 +266,18 @@ func (p *play) leaveOut(v *view) {
 		}
 	}
 	if len(units) > 0 {
-		p.hide(func(path string, _ *merkle.Entry) bool { return v.withheld[path] && units[unit.Named(path)] })
+		isWithheld := func(path string, _ *merkle.Entry) bool { return units[unit.Named(path)] }
+		p.hide(p.matching(slices.Collect(maps.Keys(v.withheld)), isWithheld))
 	}
 	if p.missing > 0 {
 		p.standIn(v.standIns)
-		p.leaveOutUnits(p.hide(isMissing))
+		missing := p.matching(differing, isMissing)
+		p.hide(missing)
+		p.leaveOutUnits(missing)
+		expired = slices.AppendSeq(expired, maps.Keys(v.standIns.entries))
 	}
-	if len(misfits) > 0 {
-		p.hide(func(path string, _ *merkle.Entry) bool { return misfits[path] })
-	}
-	if p.tree.Root().Tombstones > 0 {
-		p.hide(p.isExpired)
-	}
+	p.hide(misfits)
+	p.hide(p.matching(expired, p.isExpired))
 }
 
 // isMisfit reports whether e is a journal whose writer lacked a change of the database that the replica has. SQLite
@@ -281,10 +301,9 @@ func (p *play) leaveOutUnits(missing []string) {
 	for _, path := range missing {
 		partial[unit.Named(path)] = true
 	}
-	p.hide(func(path string, e *merkle.Entry) bool {
-		u := unit.Named(path)
-		return partial[u] && (u.Kind == unit.Git || !e.IsDir())
-	})
+	p.hide(p.matching(pathsOfUnits(p.tree, partial), func(path string, e *merkle.Entry) bool {
+		return unit.Named(path).Kind == unit.Git || !e.IsDir()
+	}))
 }
 
 // isExpired reports whether e is a tombstone that the replica would drop.
@@ -292,20 +311,25 @@ func (p *play) isExpired(_ string, e *merkle.Entry) bool {
 	return !e.Live() && p.horizon.Covers(e.Version.Vector)
 }
 
-// hide takes the entries that match out of the tree, until restore is called. It returns their paths.
-func (p *play) hide(match func(string, *merkle.Entry) bool) (paths []string) {
-	for path, e := range p.tree.All("") {
-		if match(path, e) {
-			paths = append(paths, path)
+// matching returns those of some paths whose entries in the tree match.
+func (p *play) matching(paths []string, match func(string, *merkle.Entry) bool) (matches []string) {
+	for _, path := range paths {
+		if e := p.tree.Get(path); e != nil && match(path, e) {
+			matches = append(matches, path)
 		}
 	}
+	return matches
+}
+
+// hide takes the entries at some paths out of the tree, until restore is called.
+func (p *play) hide(paths []string) {
 	for _, path := range paths {
-		if _, moved := p.unmoved[path]; !moved {
-			p.hidden[path] = cmp.Or(p.hidden[path], p.tree.Get(path))
+		e := p.tree.Get(path)
+		if _, moved := p.unmoved[path]; !moved && e != nil {
+			p.hidden[path] = cmp.Or(p.hidden[path], e)
 		}
 		p.tree.Remove(path)
 	}
-	return paths
 }
 
 func (p *play) restore() {
@@ -332,9 +356,7 @@ func (p *play) follow(root *syncproto.Root) error {
 	if p.add(root.Members, root.Horizon); p.shown && !p.isCurrent(p.head) {
 		return errOvertaken
 	}
-	if p.tree.Root().Tombstones > 0 {
-		p.hide(p.isExpired)
-	}
+	p.hide(coveredTombstones(p.tree, p.horizon))
 	return nil
 }
 

@@ -19,19 +19,20 @@ type change struct {
 	earlier []format.Earlier
 }
 
-// addPacks adds the packs that are in only one of two sets, and reports whether there are any.
-func (c *change) addPacks(old, next map[format.ID]*pack) bool {
-	for id := range old {
-		if next[id] == nil {
-			c.packs = append(c.packs, id)
+// changedPacks returns the packs that only one of this machine's last head and its next one offers.
+func (s *Store) changedPacks() (ids []format.ID) {
+	own := s.own()
+	for id := range s.withdrawn {
+		if own.packs[id] != nil {
+			ids = append(ids, id)
 		}
 	}
-	for id := range next {
-		if old[id] == nil {
-			c.packs = append(c.packs, id)
+	for id := range s.local.loose {
+		if own.packs[id] == nil && !s.withdrawn[id] {
+			ids = append(ids, id)
 		}
 	}
-	return len(c.packs) > 0
+	return ids
 }
 
 // When a head has maxSmall segments of less than smallSegment bytes, they are joined. An object takes at least
@@ -61,36 +62,34 @@ func joinFrom(refs []format.SegmentRef) int {
 	return from
 }
 
-// outweighed reports whether most records in the segments would be replaced ones after a change.
-func (s *Store) outweighed(c *change, offered map[format.ID]*pack) bool {
+// outweighed reports whether most records in the segments would be replaced ones after a change that drops no pack.
+func (s *Store) outweighed(c *change) bool {
 	const slack = 256 // records for which a rewrite is not worth its requests
-	root := s.mirror.Root()
+	own, root := s.own(), s.mirror.Root()
 	live := root.Files + root.Dirs + root.Symlinks + root.Tombstones + int(root.Bytes/merkle.MinBlock)
-	for _, p := range offered {
-		live += len(p.blocks)
+	live += own.packBlocks + len(own.earlier) + own.earlierBlocks
+	for _, id := range c.packs {
+		live += len(s.offeredPack(id).blocks)
 	}
-	for _, r := range s.own().earlier {
-		live += 1 + len(s.own().lists[r.Entry.Content])
-	}
-	return s.own().records+len(c.paths) > 2*live+slack
+	return own.records+len(c.paths) > 2*live+slack
 }
 
 // putSegments stores the segments that a change needs, and returns all segments of the next head.
 func (s *Store) putSegments(ctx context.Context, c *change) ([]format.SegmentRef, error) {
-	refs, offered := s.own().head.Segments, s.offered()
+	refs := s.own().head.Segments
 	s.addEarlier(c)
 	from, ended := joinFrom(refs), c.earlier
-	drops := len(s.history.trimmed) > 0 || slices.ContainsFunc(c.packs, func(id format.ID) bool { return offered[id] == nil })
-	if drops || s.hasDamagedSegment() || s.outweighed(c, offered) || s.join(ctx, c, refs[from:]) != nil {
-		from, c = 0, s.everything(c.lists, ended, offered)
+	drops := len(s.history.trimmed) > 0 || slices.ContainsFunc(c.packs, func(id format.ID) bool { return s.offeredPack(id) == nil })
+	if drops || s.hasDamagedSegment() || s.outweighed(c) || s.join(ctx, c, refs[from:]) != nil {
+		from, c = 0, s.everything(c.lists, ended)
 		s.history.trimmed = nil // if the write fails, the next collection trims them
 	}
-	added, err := s.putChange(ctx, c, s.mirror.Get, offered)
+	added, err := s.putChange(ctx, c, s.mirror.Get)
 	return slices.Concat(refs[:from], added), err
 }
 
-// putChange stores the records of a change in new segments. entry and offered give their values.
-func (s *Store) putChange(ctx context.Context, c *change, entry func(path string) *merkle.Entry, offered map[format.ID]*pack) (refs []format.SegmentRef, err error) {
+// putChange stores the records of a change in new segments. entry gives the values of its paths.
+func (s *Store) putChange(ctx context.Context, c *change, entry func(path string) *merkle.Entry) (refs []format.SegmentRef, err error) {
 	out := format.Splitter{Emit: func(segment *format.Segment) error {
 		name := format.SegmentName(s.self, format.NewID())
 		sealed, ref, err := s.o.Keys.SealSegment(name, segment)
@@ -101,7 +100,7 @@ func (s *Store) putChange(ctx context.Context, c *change, entry func(path string
 		s.local.cache(s.local.fileOf(segmentsDir, ref.ID), sealed)
 		return s.o.Backend.Put(ctx, name.String(), sealed)
 	}}
-	err = c.emit(&out, entry, offered)
+	err = c.emit(&out, entry, s.offeredPack)
 	return refs, err
 }
 
@@ -128,8 +127,8 @@ func (s *Store) join(ctx context.Context, c *change, refs []format.SegmentRef) e
 
 // everything returns the change that makes the next head out of nothing. fresh and ended are the lists and the earlier
 // versions that no segment has yet.
-func (s *Store) everything(fresh map[merkle.Hash]merkle.BlockList, ended []format.Earlier, offered map[format.ID]*pack) *change {
-	c := &change{lists: make(map[merkle.Hash]merkle.BlockList), packs: slices.Collect(maps.Keys(offered))}
+func (s *Store) everything(fresh map[merkle.Hash]merkle.BlockList, ended []format.Earlier) *change {
+	c := &change{lists: make(map[merkle.Hash]merkle.BlockList), packs: slices.Collect(maps.Keys(s.offered()))}
 	addList := func(content merkle.Hash) {
 		for _, list := range []merkle.BlockList{s.own().lists[content], fresh[content]} {
 			if list != nil {
@@ -154,7 +153,7 @@ func (s *Store) everything(fresh map[merkle.Hash]merkle.BlockList, ended []forma
 }
 
 // emit writes the records of a change, with the values of a tree and its packs.
-func (c *change) emit(out *format.Splitter, entry func(path string) *merkle.Entry, offered map[format.ID]*pack) (err error) {
+func (c *change) emit(out *format.Splitter, entry func(path string) *merkle.Entry, offered func(format.ID) *pack) (err error) {
 	slices.Sort(c.paths)
 	for _, path := range slices.Compact(c.paths) {
 		if err := out.Entry(path, entry(path)); err != nil {
@@ -173,7 +172,7 @@ func (c *change) emit(out *format.Splitter, entry func(path string) *merkle.Entr
 	}
 	slices.SortFunc(c.packs, compareIDs)
 	for _, id := range slices.Compact(c.packs) {
-		p := cmp.Or(offered[id], new(pack))
+		p := cmp.Or(offered(id), new(pack))
 		if err := out.Pack(format.PackIndex{ID: id, Size: p.size, Blocks: p.blocks}); err != nil {
 			return err
 		}

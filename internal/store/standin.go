@@ -58,7 +58,7 @@ func (s *Store) putStandIns(ctx context.Context, next standIns) ([]format.Segmen
 		return own.head.StandIns, nil
 	}
 	c := &change{paths: slices.Collect(maps.Keys(next.entries)), lists: next.lists}
-	return s.putChange(ctx, c, func(path string) *merkle.Entry { return next.entries[path] }, nil)
+	return s.putChange(ctx, c, func(path string) *merkle.Entry { return next.entries[path] })
 }
 
 // standIns reads the stand-ins of a head.

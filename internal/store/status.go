@@ -33,8 +33,8 @@ type Status struct {
 
 	Size            int64 // bytes of the packs that heads offer, as stored
 	Objects         int
-	History         control.StoreHistory
-	Listed, Written time.Time // when the heads were last listed, and this machine's was written
+	History         control.StoreHistory // may lack the latest versions: see MeasureHistory
+	Listed, Written time.Time            // when the heads were last listed, and this machine's was written
 	Heads           []HeadStatus
 	Missing         int  // files of other machines that are not applied, because the store lacks their contents
 	Stopped         bool // Problems says why
@@ -107,9 +107,7 @@ func (s *Store) advance(bytes int64) {
 func (s *Store) packBytes() (bytes int64, objects int) {
 	for _, v := range s.offering() {
 		objects += 1 + len(v.head.AllSegments()) + len(v.packs)
-		for _, p := range v.packs {
-			bytes += p.size
-		}
+		bytes += v.packBytes
 	}
 	return bytes, objects
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 
 	"resonate/merkle"
@@ -43,7 +44,7 @@ func (s *Store) unfetchedProblems(ctx context.Context) ([]Problem, error) {
 		}
 		paths := slices.Clone(v.unfetched)
 		if s.isRetired(node) { // formerProblems has the others
-			paths = s.notOnDisk(v, isStored)
+			paths = s.notOnDisk(v, v.tree.Paths(), isStored)
 		} else if v.missing > 0 { // its pack may only be late, or refused
 			paths = append(paths, v.example)
 		}
@@ -57,11 +58,12 @@ func (s *Store) unfetchedProblems(ctx context.Context) ([]Problem, error) {
 	return list, nil
 }
 
-// notOnDisk returns the files of a head that count and are synced, but whose content this machine lacks. They
+// notOnDisk returns those of some files of a head that count and are synced, but whose content this machine lacks. They
 // are not selected, or are ignored.
-func (s *Store) notOnDisk(v *view, counts func(*merkle.Entry) bool) (paths []string) {
+func (s *Store) notOnDisk(v *view, candidates iter.Seq[string], counts func(*merkle.Entry) bool) (paths []string) {
 	files := s.o.Replica.Contents()
-	for path, e := range v.tree.All("") {
+	for path := range candidates {
+		e := v.tree.Get(path)
 		if mine := s.mirror.Get(path); !hasContent(mine) || mine.Content != e.Content || !counts(e) {
 			continue
 		}

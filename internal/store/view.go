@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"slices"
 
 	"resonate/internal/store/backend"
+	"resonate/internal/store/earlier"
 	"resonate/internal/store/format"
 	"resonate/merkle"
 )
@@ -19,7 +21,8 @@ type pack struct {
 	blocks merkle.BlockList
 }
 
-// A view is a head, with the content of its segments.
+// A view is a head, with the content of its segments. It is updated for its writer's next head, and so is all that is
+// derived from it.
 type view struct {
 	head    *format.Head
 	tree    merkle.Tree
@@ -27,11 +30,42 @@ type view struct {
 	packs   map[format.ID]*pack              // that the head offers
 	records int                              // entries and blocks in the segments, including those that are replaced
 
-	earlier  []format.Earlier
+	// base is the head since which the view has lost no pack, block list or earlier version. What was derived from a
+	// view with another base has to be derived again.
+	base *format.Head
+
+	packBytes  int64   // of packs, as stored
+	packBlocks int     // in packs
+	unindexed  []*pack // added since the last reindex
+
+	earlier       []format.Earlier
+	recorded      map[earlier.Key]bool // the keys of earlier
+	earlierBlocks int                  // in the lists of earlier, as far as they were known when a record was read
+
+	versions merkle.Vector // covers those of all live entries
+	expiry   expiry
+	contents contentCounts // nil unless some play lacks a content: see contentsOf
+
 	standIns standIns
 	withheld map[string]bool // paths
 	outcome
 	unfetched []string // of a removed writer: the paths whose versions the replica has never had
+}
+
+func newView(h *format.Head) *view {
+	return &view{
+		head: h, base: h, lists: make(map[merkle.Hash]merkle.BlockList), packs: make(map[format.ID]*pack),
+		recorded: make(map[earlier.Key]bool),
+	}
+}
+
+// basesOf returns the bases of some views, as a set.
+func basesOf(views iter.Seq[*view]) map[*format.Head]bool {
+	bases := make(map[*format.Head]bool)
+	for v := range views {
+		bases[v.base] = true
+	}
+	return bases
 }
 
 // seen returns what the writer of a head had seen.
@@ -76,13 +110,22 @@ func (r reader) head(ctx context.Context, name format.Name) (h *format.Head, err
 	return h, blame(name, err)
 }
 
+// cachedSegment returns a segment from the cache, or nil.
+func (r reader) cachedSegment(writer merkle.NodeID, ref format.SegmentRef) *format.Segment {
+	if r.cache == nil {
+		return nil
+	}
+	sealed, _ := os.ReadFile(r.cache.fileOf(segmentsDir, ref.ID))
+	s, err := r.keys.OpenSegment(writer, ref, sealed)
+	if err != nil {
+		return nil
+	}
+	return s
+}
+
 func (r reader) segment(ctx context.Context, writer merkle.NodeID, ref format.SegmentRef) (s *format.Segment, err error) {
-	if r.cache != nil {
-		if sealed, err := os.ReadFile(r.cache.fileOf(segmentsDir, ref.ID)); err == nil {
-			if s, err := r.keys.OpenSegment(writer, ref, sealed); err == nil {
-				return s, nil
-			}
-		}
+	if s := r.cachedSegment(writer, ref); s != nil {
+		return s, nil
 	}
 	name := format.SegmentName(writer, ref.ID)
 	sealed, err := r.backend.Get(ctx, name.String(), format.MaxObject)
@@ -111,18 +154,18 @@ func (r reader) pack(ctx context.Context, p *pack) (blocks [][]byte, err error) 
 	return blocks, err
 }
 
-// view reads the segments of a head. old is a view of the same writer, or nil. If h only adds segments to it, the
-// result is old itself, and old must not be used after an error.
+// view reads the segments of a head. old is a view of the same writer, or nil. If h only adds segments to it, or joins
+// its last ones, the result is old itself. old must not be used after an error.
 func (r reader) view(ctx context.Context, h *format.Head, old *view) (*view, error) {
-	v, refs := old, h.Segments
-	if old != nil && len(old.head.Segments) <= len(refs) && slices.Equal(old.head.Segments, refs[:len(old.head.Segments)]) {
-		refs = refs[len(old.head.Segments):]
-	} else {
-		v = &view{lists: make(map[merkle.Hash]merkle.BlockList), packs: make(map[format.ID]*pack)}
+	v := old
+	kept, stale, ok := r.rewind(old, h)
+	if !ok {
+		v = newView(h)
 	}
 	v.head, v.outcome = h, outcome{}
 	var parts format.Joiner
-	for _, ref := range refs {
+	known := len(v.earlier)
+	for _, ref := range h.Segments[kept:] {
 		segment, err := r.segment(ctx, h.Name.Node, ref)
 		if err != nil {
 			return nil, err
@@ -130,7 +173,12 @@ func (r reader) view(ctx context.Context, h *format.Head, old *view) (*view, err
 		if err := v.apply(segment, &parts); err != nil {
 			return nil, &unreadable{format.SegmentName(h.Name.Node, ref.ID), err}
 		}
+		stale.remove(segment)
 	}
+	if len(stale) > 0 { // it was no join
+		return r.view(ctx, h, nil)
+	}
+	v.earlierBlocks += v.listedBlocks(v.earlier[known:])
 	if v.tree.Root().State != h.Root {
 		return nil, &unreadable{h.Name, fmt.Errorf("%v does not match its segments", h.Name)}
 	}
@@ -166,27 +214,71 @@ func (v *view) list(content merkle.Hash) merkle.BlockList {
 	return v.standIns.lists[content]
 }
 
-func (v *view) apply(segment *format.Segment, parts *format.Joiner) error {
-	v.records += len(segment.Entries) + len(segment.Earlier)
-	v.earlier = append(v.earlier, segment.Earlier...)
-	for _, e := range segment.Entries {
-		if e.Entry == nil {
-			v.tree.Remove(e.Path)
-		} else {
-			v.tree.Put(e.Path, e.Entry)
-		}
+// listedBlocks counts the blocks in the lists of some earlier versions.
+func (v *view) listedBlocks(records []format.Earlier) (n int) {
+	for _, r := range records {
+		n += len(v.lists[r.Entry.Content])
 	}
+	return n
+}
+
+// recordsIn counts the entries and blocks in a segment.
+func recordsIn(segment *format.Segment) int {
+	n := len(segment.Entries) + len(segment.Earlier)
 	for _, part := range segment.Lists {
-		v.records += len(part.Blocks)
+		n += len(part.Blocks)
 	}
 	for _, p := range segment.Packs {
-		if v.records += len(p.Blocks); len(p.Blocks) == 0 {
-			delete(v.packs, p.ID)
-		} else {
-			v.packs[p.ID] = &pack{format.PackName(v.head.Name.Node, p.ID), p.Size, p.Blocks}
-		}
+		n += len(p.Blocks)
+	}
+	return n
+}
+
+func (v *view) apply(segment *format.Segment, parts *format.Joiner) error {
+	v.records += recordsIn(segment)
+	v.earlier = append(v.earlier, segment.Earlier...)
+	for _, r := range segment.Earlier {
+		v.recorded[earlier.KeyOf(r)] = true
+	}
+	for _, e := range segment.Entries {
+		v.setEntry(e.Path, e.Entry)
+	}
+	for _, p := range segment.Packs {
+		v.setPack(p)
 	}
 	return addLists(v.lists, segment, parts)
+}
+
+// setEntry sets the entry at a path, or removes it if e is nil.
+func (v *view) setEntry(path string, e *merkle.Entry) {
+	v.expiry.note(path, e)
+	if v.contents != nil {
+		v.contents.add(v.tree.Get(path), -1)
+		v.contents.add(e, 1)
+	}
+	if e.Live() {
+		v.versions = v.versions.Join(e.Version.Vector)
+	}
+	if e == nil {
+		v.tree.Remove(path)
+	} else {
+		v.tree.Put(path, e)
+	}
+}
+
+// setPack adds a pack, or removes one that has no blocks.
+func (v *view) setPack(p format.PackIndex) {
+	if old := v.packs[p.ID]; old != nil {
+		v.packBytes, v.packBlocks = v.packBytes-old.size, v.packBlocks-len(old.blocks)
+	}
+	if len(p.Blocks) == 0 {
+		delete(v.packs, p.ID)
+		v.base = v.head
+		return
+	}
+	added := &pack{format.PackName(v.head.Name.Node, p.ID), p.Size, p.Blocks}
+	v.packs[p.ID], v.unindexed = added, append(v.unindexed, added)
+	v.packBytes, v.packBlocks = v.packBytes+p.Size, v.packBlocks+len(p.Blocks)
 }
 
 // names reports whether an object is the head of v, one of its segments, or a pack that it offers. v may be nil.

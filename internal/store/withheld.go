@@ -61,12 +61,28 @@ func (s *Store) nextWithheld(lacking []string) map[string]bool {
 	if len(units) == 0 {
 		return nil
 	}
-	for path, e := range s.mirror.All("") {
-		if !e.IsDir() && units[unit.Named(path)] && s.o.Replica.Ignores(path) {
+	for _, path := range pathsOfUnits(&s.mirror, units) {
+		if !s.mirror.Get(path).IsDir() && s.o.Replica.Ignores(path) {
 			withheld[path] = true
 		}
 	}
 	return withheld
+}
+
+// pathsOfUnits returns the paths of a tree that belong to some units by their names.
+func pathsOfUnits(tree *merkle.Tree, units map[unit.Unit]bool) (paths []string) {
+	for u := range units {
+		candidates := slices.Values(unit.DatabaseFiles(u.Root))
+		if u.Kind == unit.Git {
+			candidates = tree.PathsBelow(u.Root)
+		}
+		for path := range candidates {
+			if tree.Kind(path) != 0 && u.Contains(path) {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return paths
 }
 
 // putWithheld stores withheld paths unless the last head has the same, and returns their segments.
@@ -74,7 +90,7 @@ func (s *Store) putWithheld(ctx context.Context, next map[string]bool) ([]format
 	if own := s.own(); maps.Equal(next, own.withheld) && !s.hasDamagedSegment() {
 		return own.head.Withheld, nil
 	}
-	return s.putChange(ctx, &change{paths: slices.Collect(maps.Keys(next))}, func(string) *merkle.Entry { return nil }, nil)
+	return s.putChange(ctx, &change{paths: slices.Collect(maps.Keys(next))}, func(string) *merkle.Entry { return nil })
 }
 
 // withheld reads the withheld paths of a head.

@@ -80,7 +80,8 @@ func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ err
 	h, earlier := s.nextHead(root), s.nextStandIns(changed, s.withoutIgnored(lacking), finished)
 	withheld := s.nextWithheld(lacking)
 	news = news || !earlier.equal(own.standIns) || !maps.Equal(withheld, own.withheld)
-	news = c.addPacks(own.packs, s.offered()) || news || len(c.lists) > 0
+	c.packs = s.changedPacks()
+	news = news || len(c.packs) > 0 || len(c.lists) > 0
 	if wrote = news || differs(h, own.head) || s.hasNewFinal() || s.historyIsOutdated() || s.mustReplace(); wrote {
 		if err := s.commit(ctx, h, c, earlier, withheld); err != nil {
 			if now := s.own(); now == nil || now.head == h { // the head is stored, and may lack files that s.lacking has not

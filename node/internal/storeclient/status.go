@@ -72,6 +72,13 @@ func (c *Client) describeHead(node merkle.NodeID, number uint64, written time.Ti
 	return control.StoreHead{Node: node.String(), Name: m.Name, Self: node == c.c.Replica.Node(), Number: number, Time: written}
 }
 
+// MeasureHistory brings the size of the store's history in the status up to date.
+func (c *Client) MeasureHistory(ctx context.Context) {
+	if s := c.running(); s != nil {
+		s.MeasureHistory(ctx)
+	}
+}
+
 // Describe returns the store's part of the folder's status. If the rounds do not run, it inspects the store first.
 func (c *Client) Describe(ctx context.Context) (control.Store, error) {
 	if c.running() == nil && c.InUse() {
