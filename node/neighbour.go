@@ -98,7 +98,7 @@ func linesFor(text, machine string) []string {
 // neighbourSocket returns the control socket of the running node with this state directory, or "". It need not check
 // the machine, whose name may have changed: another machine's socket does not answer here.
 func neighbourSocket(state string) string {
-	text, _ := os.ReadFile(filepath.Join(state, neighbourFile)) // a stopped node has none
+	text, _ := pathwatch.ReadFile(filepath.Join(state, neighbourFile)) // a stopped node has none
 	_, rest, _ := strings.Cut(string(text), "\n"+socketWord)
 	quoted, _, _ := strings.Cut(rest, "\n")
 	socket, _ := strconv.Unquote(quoted)

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"sync"
 	"time"
 
 	"resonate/control"
+	"resonate/internal/sys/pathwatch"
 	"resonate/merkle"
 	"resonate/syncproto/sshconn"
 )
@@ -46,7 +46,7 @@ func (r *router) route(ctx context.Context, c sshconn.Caller) (to sshconn.Destin
 
 // socketOf returns the ID and the control socket of a node in another process, or "".
 func (r *router) socketOf(tag sshconn.Tag) (id, socket string) {
-	states, _ := os.ReadDir(r.states) // then there is none
+	states, _ := pathwatch.ReadDir(r.states) // then there is none
 	for _, state := range states {
 		if node, err := merkle.ParseNodeID(state.Name()); err == nil && sshconn.Tag(node[:]) == tag {
 			return state.Name(), neighbourSocket(filepath.Join(r.states, state.Name()))

@@ -241,7 +241,7 @@ func (a *Agent) Serve(ctx context.Context, s *sshconn.Session, peer string, rout
 		if err == nil {
 			err = within(ctx, stream, func() error { return a.receive(stream, p, s.Addr()) })
 		}
-		if err != nil && ctx.Err() == nil {
+		if err != nil && ctx.Err() == nil && !errors.Is(err, io.EOF) { // a paused peer ends each session at once
 			a.Log.Warn("cannot receive offers", "peer", peer, "err", err)
 		}
 		return err

@@ -89,7 +89,7 @@ func (m *Mesh) runSession(c *claim) {
 	if c.lasted >= m.endpoint.timing.settled {
 		m.endpoint.notices.forget(c.id.String())
 	}
-	if m.endpoint.notices.due(c.id.String(), kindOf(c.err), time.Now()) {
+	if m.endpoint.notices.first(c.id.String(), kindOf(c.err)) {
 		level := slog.LevelDebug // serve logs it too
 		if stateAfter(c.err) == Refused {
 			level = slog.LevelWarn

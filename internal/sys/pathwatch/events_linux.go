@@ -139,6 +139,15 @@ func markOf(path string) (m mark) {
 	return m
 }
 
+// markOfEntries is markOf for a directory and the names in it.
+func markOfEntries(dir string) mark {
+	m := markOf(dir)
+	if m.watches == nil || m.add(dir, added|unix.IN_DELETE|unix.IN_MOVED_FROM) != nil {
+		return mark{}
+	}
+	return m
+}
+
 var errUnreported = errors.New("changes there raise no events")
 
 // watchPath watches the elements of a path, up to the first that is missing.

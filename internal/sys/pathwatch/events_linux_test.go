@@ -124,3 +124,21 @@ func TestFileWithoutEventsIsAlwaysLookedAt(t *testing.T) {
 		}
 	}
 }
+
+func TestReadDir(t *testing.T) {
+	dir := filepath.Join(enter(t), "a/b")
+	for i, step := range []struct {
+		change func() error
+		want   int
+	}{
+		{func() error { return nil }, 1},
+		{func() error { return os.Mkdir("a/b/new", 0o700) }, 2},
+		{func() error { return os.Rename("a/b/new", "new") }, 1},
+		{func() error { return os.Remove("a/b/file") }, 0},
+	} {
+		must(t, step.change())
+		if got, err := ReadDir(dir); err != nil || len(got) != step.want {
+			t.Errorf("step %d: got %v, %v; want %d entries", i, got, err, step.want)
+		}
+	}
+}

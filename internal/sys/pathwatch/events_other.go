@@ -9,4 +9,6 @@ type mark struct{}
 
 func markOf(string) mark { return mark{} }
 
+func markOfEntries(string) mark { return mark{} }
+
 func (mark) holds() bool { return false }

@@ -5,6 +5,8 @@
 // events. So it sees every change that was complete when it was called, as a look at the disk would. Where the kernel
 // cannot report changes, the functions do look at the disk: before Enable, on network file systems, beyond the limits
 // of inotify, and on other systems than Linux.
+//
+// Results are kept for the life of the process, so a path must not come from a stranger.
 package pathwatch
 
 import (
@@ -30,37 +32,47 @@ func (w *Watch) Changed(path string) bool {
 }
 
 // A result is the outcome of a look at a path, which is valid while its mark holds.
-type result struct {
-	mark mark
-	data []byte
-	err  error
+type result[T any] struct {
+	mark  mark
+	value T
+	err   error
 }
 
-// The last result of ReadFile and of Missing, for each path that can be watched.
-var contents, presence sync.Map
+// A memory has the last result of one kind of look, for each path that can be watched.
+type memory[T any] struct {
+	watch   func(path string) mark
+	look    func(path string) (T, error)
+	results sync.Map
+}
 
-// recall returns the last result of look, or else a new one. It does not remember failures, except a missing file.
-func recall(results *sync.Map, path string, look func() ([]byte, error)) ([]byte, error) {
-	if last, ok := results.Load(path); ok && last.(result).mark.holds() {
-		return last.(result).data, last.(result).err
+var (
+	contents = memory[[]byte]{watch: markOf, look: durable.ReadFile}
+	presence = memory[fs.FileInfo]{watch: markOf, look: os.Stat}
+	listings = memory[[]fs.DirEntry]{watch: markOfEntries, look: os.ReadDir}
+)
+
+// recall returns the last result, or else a new one. It does not remember failures, except a missing file.
+func (m *memory[T]) recall(path string) (T, error) {
+	last, _ := m.results.Load(path)
+	r, _ := last.(result[T])
+	if r.mark.holds() {
+		return r.value, r.err
 	}
-	r := result{mark: markOf(path)}
-	if r.data, r.err = look(); r.mark.holds() && (r.err == nil || errors.Is(r.err, fs.ErrNotExist)) {
-		results.Store(path, r)
+	r.mark = m.watch(path)
+	if r.value, r.err = m.look(path); r.mark.holds() && (r.err == nil || errors.Is(r.err, fs.ErrNotExist)) {
+		m.results.Store(path, r)
 	}
-	return r.data, r.err
+	return r.value, r.err
 }
 
 // ReadFile is os.ReadFile for a small file that is read regularly. The caller must not change the result.
-func ReadFile(path string) ([]byte, error) {
-	return recall(&contents, path, func() ([]byte, error) { return durable.ReadFile(path) })
-}
+func ReadFile(path string) ([]byte, error) { return contents.recall(path) }
+
+// ReadDir is the same for os.ReadDir.
+func ReadDir(path string) ([]fs.DirEntry, error) { return listings.recall(path) }
 
 // Missing reports whether it is certain that nothing exists at a path.
 func Missing(path string) bool {
-	_, err := recall(&presence, path, func() ([]byte, error) {
-		_, err := os.Stat(path)
-		return nil, err
-	})
+	_, err := presence.recall(path)
 	return errors.Is(err, fs.ErrNotExist)
 }
