@@ -14,6 +14,7 @@ func TestOwnFiles(t *testing.T) {
 	needsLinux(t, "events that tell a rename into the folder from a write")
 	t.Parallel()
 	n := startNode(t, "n", nil)
+	settled(t, n) // a scan that finds the file would forget who has put it there
 	l := newLiar(n, 0x11)
 	l.meet()
 	l.tells(syncproto.Announcement{Path: "f", Entry: l.entry(file("x")), Data: []byte("x")})
