@@ -1,7 +1,7 @@
 // Package audit keeps a node's own log of changes and locks. The files are append-only, and each record has a hash over
 // itself and all earlier records, so that none can be changed or removed unnoticed. A [Log] buffers records in memory
 // and writes them in groups. [Read] reads the files, with or without a daemon, and reports where the chain breaks.
-// docs/formats.md describes the format.
+// A [Search] reads only the records about some paths. docs/formats.md describes the format.
 //
 // A record contains only what this node knows. It knows what it did itself, and which peer sent a version, because that
 // peer's key opened the session. The author of a version is whoever the peer named; versions are not signed.

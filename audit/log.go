@@ -283,7 +283,8 @@ func (l *Log) rotate() error {
 	if err := l.begin(); err != nil {
 		return err
 	}
-	_ = old.Close() // it was synced
+	_ = old.Close()                                                          // it was synced
+	_, _ = (&segment{dir: l.Dir, number: l.number - 1, saves: true}).index() // else the next search does
 	return l.drop()
 }
 
@@ -331,6 +332,7 @@ func (l *Log) drop() error {
 			return err
 		}
 	}
+	dropIndexes(l.Dir, segments[gone])
 	return nil
 }
 

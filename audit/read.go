@@ -62,6 +62,7 @@ func Read(dir string, each func(Item) error) (Verdict, error) {
 type walk struct {
 	name   string // of the segment
 	final  bool   // it is the last segment
+	offset int64  // in it, of the last record
 	first  uint64
 	last   uint64
 	head   Hash
@@ -126,7 +127,7 @@ func (w *walk) segment(r io.ReaderAt, size int64, each func(Item) error) (good i
 			return good, begun, nil
 		}
 		item := w.take(f, whole)
-		good += f.size
+		w.offset, good = good, good+f.size
 		if begun.IsZero() {
 			begun = item.Time
 		}

@@ -30,6 +30,7 @@ type FileRestorer interface {
 type DeletedFiles struct {
 	Files   []DeletedFile `json:"files"`             // by path
 	Unasked []string      `json:"unasked,omitempty"` // as in AllHistory
+	More    bool          `json:"more,omitempty"`    // from LastDeleted: there may be earlier deletions
 }
 
 // A DeletedFile is a file or link that is no longer in the folder, and was not renamed.

@@ -76,6 +76,7 @@ func (v *Version) UnmarshalJSON(data []byte) error {
 type AllHistory struct {
 	Versions []Version `json:"versions"`          // by path, the newest first of each; times are by this node's clock
 	Unasked  []string  `json:"unasked,omitempty"` // a sentence for each peer whose versions may be missing
+	More     bool      `json:"more,omitempty"`    // from LastVersions: other paths have older versions
 }
 
 // A HistoryAsker is a [Daemon] that says which versions are its peers'.

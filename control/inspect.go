@@ -200,6 +200,24 @@ func (c *Client) WhyLocal(ctx context.Context, path string) (Why, error) {
 	return get[Why](ctx, c, routeWhy, url.Values{"path": {path}, "local": {"true"}})
 }
 
+// A WhyQuery asks for a part of what Why returns.
+type WhyQuery struct {
+	Path  string
+	Local bool // as for WhyLocal
+	Kept  bool // count the versions in the history, which lists a directory of it
+}
+
+// An Explainer is a Daemon that can leave out the parts of Why that a caller does not need.
+type Explainer interface {
+	Explain(ctx context.Context, q WhyQuery) (Why, error)
+}
+
+// Explain implements [Explainer]. A daemon of an earlier release always counts the versions.
+func (c *Client) Explain(ctx context.Context, q WhyQuery) (Why, error) {
+	form := url.Values{"path": {q.Path}, "local": {strconv.FormatBool(q.Local)}, "kept": {strconv.FormatBool(q.Kept)}}
+	return get[Why](ctx, c, routeWhy, form)
+}
+
 // checkLine is one line of the response to check: a report, or the error that stopped it.
 type checkLine struct {
 	CheckReport
@@ -250,13 +268,18 @@ func (s *server) tree(r *http.Request) (any, error) {
 	return page, err
 }
 
-// why takes "path" and "local".
-func (s *server) why(r *http.Request) (any, error) {
-	explain := s.d.Why
-	if local, ok := s.d.(LocalExplainer); ok && r.Form.Get("local") == "true" {
-		explain = local.WhyLocal
+// why takes "path", "local" and "kept".
+func (s *server) why(r *http.Request) (_ any, err error) {
+	q := WhyQuery{Path: r.Form.Get("path"), Local: r.Form.Get("local") == "true", Kept: r.Form.Get("kept") != "false"}
+	var w Why
+	switch d, ok := s.d.(Explainer); {
+	case ok:
+		w, err = d.Explain(r.Context(), q)
+	case q.Local:
+		w, err = WhyLocal(r.Context(), s.d, q.Path)
+	default:
+		w, err = s.d.Why(r.Context(), q.Path)
 	}
-	w, err := explain(r.Context(), r.Form.Get("path"))
 	w.Incoming, w.Peers = notNil(w.Incoming), notNil(w.Peers)
 	return w, err
 }

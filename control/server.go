@@ -118,6 +118,9 @@ func (s *server) routes() {
 	if d, ok := s.d.(FileRestorer); ok {
 		s.deletedRoutes(d)
 	}
+	if d, ok := s.d.(HistoryBrowser); ok {
+		s.historyBrowserRoutes(d)
+	}
 	if d, ok := s.d.(Browser); ok {
 		s.browseRoute(d)
 	}

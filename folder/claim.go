@@ -325,6 +325,7 @@ func (fo *Folder) replaceSmall(path, text string) error {
 
 // Close unlocks and closes the folder.
 func (fo *Folder) Close() {
+	fo.HistoryTotals.save()
 	if fo.lock != nil {
 		fo.lock.Close()
 	}

@@ -53,11 +53,13 @@ package folder
 //	index.db        entries, records, block lists, and what each node is known to have seen
 //	intents/        the log of swaps that are about to happen
 //	stamp           the last stamp issued; written without a sync
-//	audit/          hash-chained records of published and applied changes, their senders, and granted locks
+//	audit/          hash-chained records of published and applied changes, their senders, and granted locks;
+//	                index.N says where in audit.N each path occurs, and may be deleted
 //	bases/          synced contents of small text files, for merges; at most 64 MiB; may be deleted while no daemon runs
 //	git/            for each git index, named by the hash of its path: the content hash of the synced version, and the
 //	                digest of what that stages; HASH-names: the names of its files; shared-NODE: the vector of the
 //	                changes of refs and indexes that a peer is known to have; written without a sync, and may be deleted
+//	history-totals  what each directory of the history held at the last stop; written without a sync, and may be deleted
 //	history-clock   jumps of the clock, which do not age the history
 //	settings.toml   the settings of the last daemon, which apply unless the folder has a configuration file
 //	passes.toml     exists while passes and logins use the folder instead of a daemon; has the last pass's rule flags

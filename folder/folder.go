@@ -7,7 +7,8 @@
 // Each of these rules has one place:
 //
 //   - Every file that resonate keeps, here and in the state directory: doc_files.go.
-//   - What the history drops, and how much space it takes: historyrule.go, historyspace.go.
+//   - What the history drops, and how much space it takes: historyrule.go, historywalk.go. Which parts of it
+//     need to be read: historytotals.go.
 //   - A record says what the disk did, not what was asked of it: readback.go. Which bits of a mode the disk stores:
 //     [Folder.StoredMode].
 //   - Which patterns outlast a conflict or a peer's rename: ruleskept.go. Which directories are left out: selection.go.
@@ -73,6 +74,8 @@ type Folder struct {
 	NewNode  bool // the identity was made at this start
 	Carried  bool // State is in the folder: see IsCarried
 
+	HistoryTotals HistoryTotals
+
 	// MayLackFiles is set if a missing file need not be a deletion: the folder was removed, and its user may have
 	// cleared it out; or it is a copy at another path, which may be incomplete.
 	MayLackFiles bool
@@ -103,6 +106,7 @@ func open(o Options, enter func(fo *Folder, dir string) error) (*Folder, error) 
 		return nil, err
 	}
 	fo := &Folder{o: o, Turn: CurrentIOPriority(), unlike: make(map[string]bool), Carried: IsCarried(dir) && !o.Fresh}
+	fo.HistoryTotals.init(fo)
 	if fo.Root, err = beneath.Open(dir); err != nil {
 		return nil, err
 	}

@@ -5,13 +5,10 @@ import (
 	"errors"
 	"io/fs"
 	"path"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
 
-	"resonate/beneath"
-	"resonate/control"
 	"resonate/internal/sys/errkind"
 	"resonate/merkle"
 )
@@ -107,6 +104,7 @@ func (fo *Folder) archiveAs(from, p string, most int) (string, error) {
 		if err != nil {
 			_ = fo.dropName(to) // a note without its version does no harm
 		}
+		fo.HistoryTotals.Added(to)
 		return to, err
 	}
 }
@@ -126,164 +124,8 @@ func (fo *Folder) KeepMode(p string, mode uint32) error {
 		if err := fo.PrepareKept(kept, p); err != nil {
 			return "", err
 		}
+		defer fo.HistoryTotals.Added(kept)
 		return kept, fo.Root.Mkdir("history.mode", kept, mode&0o1777|0o500) // the history must stay readable
 	})
 	return err
-}
-
-type keptWalk struct {
-	*Folder
-	each  func(control.Kept) error
-	stats *beneath.Survey
-	dirs  bool // yield all directories, not only the empty ones
-}
-
-// Kept yields the files, links and empty directories in the history for p and below. "" means the whole folder.
-func (fo *Folder) Kept(p string, each func(control.Kept) error) error {
-	stats := fo.Root.Survey()
-	defer stats.Close()
-	return keptWalk{fo, each, stats, false}.keptAt(p)
-}
-
-// KeptTree is like Kept, but yields all archived directories, including those above p.
-func (fo *Folder) KeptTree(p string, each func(control.Kept) error) error {
-	stats := fo.Root.Survey()
-	defer stats.Close()
-	return keptWalk{fo, each, stats, true}.keptAt(p)
-}
-
-// KeptIn yields the archived versions of names directly in dir.
-func (fo *Folder) KeptIn(dir string, each func(control.Kept) error) error {
-	stats := fo.Root.Survey()
-	defer stats.Close()
-	_, err := keptWalk{fo, each, stats, false}.keptAmong(dir)
-	return err
-}
-
-// keptAt yields everything that was archived from p or below, by itself or as part of a parent directory.
-func (w keptWalk) keptAt(p string) error {
-	for above := p; above != ""; above, _ = merkle.SplitPath(above) {
-		dir, name := merkle.SplitPath(above)
-		entries, err := w.Root.ReadDir(path.Join(HistoryDir, dir))
-		if IgnoreMissing(err) != nil {
-			return err
-		}
-		names := keptNames(name)
-		for _, e := range entries {
-			if base, at, ok := parseKept(e.Name); ok && slices.Contains(names, base) {
-				if err := w.keptWithin(path.Join(HistoryDir, dir, e.Name), above, p, at); err != nil {
-					return err
-				}
-			}
-		}
-	}
-	return w.keptBelow(p)
-}
-
-// keptWithin yields the part of file that was at p. file was displaced from above, which is p or a parent of it.
-func (w keptWalk) keptWithin(file, above, p string, at time.Time) error {
-	for end := len(above); w.dirs && end < len(p); end++ {
-		if p[end] != '/' {
-			continue
-		}
-		dir := file + p[len(above):end]
-		if info, err := w.Root.Lstat(dir); err != nil || info.Kind != beneath.Dir {
-			break
-		}
-		if err := w.each(control.Kept{Path: p[:end], Time: at, Kind: merkle.Dir.String(), File: dir}); err != nil {
-			return err
-		}
-	}
-	return w.keptWhole(file+p[len(above):], p, at)
-}
-
-// keptWhole yields file and all below it. file was displaced from p at the time at.
-func (w keptWalk) keptWhole(file, p string, at time.Time) error {
-	info, err := w.stats.Lstat(file)
-	if err != nil {
-		return IgnoreMissing(err)
-	}
-	if info.Kind == beneath.File && isDifference(file) {
-		if _, err := w.Root.Lstat(wholePath(file)); err == nil { // a crash has left both
-			return nil
-		}
-		info.Size = w.versionSize(file)
-	}
-	if info.Kind != beneath.Dir {
-		return w.each(control.Kept{
-			Path: p, Time: at, Size: info.Size, MTime: time.Unix(0, info.MTime), Kind: KindOf(info.Kind).String(), File: file,
-		})
-	}
-	entries, err := w.Root.ReadDir(file)
-	if err != nil {
-		return IgnoreMissing(err)
-	}
-	if len(entries) == 0 || w.dirs {
-		if err := w.each(control.Kept{Path: p, Time: at, Kind: merkle.Dir.String(), File: file}); err != nil {
-			return err
-		}
-	}
-	for _, e := range entries {
-		if err := w.keptWhole(path.Join(file, e.Name), merkle.Join(p, e.Name), at); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// versionSize returns the size of the version that a difference encodes, or 0 if it cannot be read.
-func (fo *Folder) versionSize(difference string) int64 {
-	f, err := fo.Root.OpenFile(difference)
-	if err != nil {
-		return 0
-	}
-	defer f.Close()
-	size, _, _ := readDifferenceHeader(f)
-	return size
-}
-
-// keptAmong yields the archived versions of names in dir. It returns the other names in dir's directory in the history.
-func (w keptWalk) keptAmong(dir string) (others []string, _ error) {
-	entries, err := w.Root.ReadDir(path.Join(HistoryDir, dir))
-	for _, e := range entries {
-		base, at, ok := parseKept(e.Name)
-		if !ok {
-			others = append(others, e.Name)
-			continue
-		}
-		file := path.Join(HistoryDir, dir, e.Name)
-		if err := w.keptWhole(file, merkle.Join(dir, w.wholeName(file, base)), at); err != nil {
-			return nil, err
-		}
-	}
-	return others, IgnoreMissing(err)
-}
-
-func (w keptWalk) keptBelow(dir string) error {
-	others, err := w.keptAmong(dir)
-	for _, name := range others {
-		sub := merkle.Join(dir, name)
-		if info, err := w.stats.Lstat(path.Join(HistoryDir, sub)); err != nil || info.Kind != beneath.Dir {
-			continue
-		}
-		if err := w.keptBelow(sub); err != nil {
-			return err
-		}
-	}
-	return err
-}
-
-// KeptVersions returns up to most whole versions of path from the history, newest first.
-func (fo *Folder) KeptVersions(path string, most int) (kept []control.Kept) {
-	err := fo.Kept(path, func(k control.Kept) error {
-		if k.Path == path && k.Kind == merkle.File.String() && !isDifference(k.File) {
-			kept = append(kept, k)
-		}
-		return nil
-	})
-	if err != nil {
-		fo.o.Log.Debug("history cannot be read", "path", path, "cause", err)
-	}
-	slices.SortFunc(kept, func(a, b control.Kept) int { return b.Time.Compare(a.Time) })
-	return kept[:min(len(kept), most)]
 }

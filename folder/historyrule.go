@@ -2,6 +2,7 @@ package folder
 
 import (
 	"cmp"
+	"container/heap"
 	"slices"
 	"strings"
 	"time"
@@ -15,7 +16,8 @@ import (
 type stored struct {
 	control.Kept
 	space  Space
-	linked bool // it has another name outside the history, so its removal frees no blocks
+	link   *linkedFile // nil unless it has several names
+	linked bool        // it has another name outside the history, so its removal frees no blocks
 
 	// Of a SizedVersion.
 	index      int
@@ -50,23 +52,51 @@ const (
 	headStart = 24 * time.Hour
 )
 
-// versionsToDrop chooses the versions to remove so that need is freed, among those for which may is true. It returns
-// them the oldest first: a difference that goes, too, need not be made independent of a newer version.
+// versionsToDrop chooses the versions to remove so that need is freed, among those for which may is true.
+func versionsToDrop(all []stored, now time.Time, need Space, may func(stored) bool) []stored {
+	c := dropChoice{now: now, need: need, may: may, most: len(all)}
+	c.consider(all)
+	return c.chosen()
+}
+
+// A dropChoice chooses the versions to remove so that need is freed, and remembers no others.
 //
 // It takes versions in the order of byExpendability until they free enough. Then it puts back those that need not go
 // after all, so no small version is lost where a large one has to go anyway.
-func versionsToDrop(all []stored, now time.Time, need Space, may func(stored) bool) (drop []stored) {
-	if need.isCovered() {
-		return nil
+type dropChoice struct {
+	now  time.Time
+	need Space
+	may  func(stored) bool // whether a version may be taken
+	most int               // how many it takes at most
+
+	taken leastExpendableFirst
+	freed Space // by those
+}
+
+// consider takes the versions of some paths into account. It must get all versions of a path at once.
+func (c *dropChoice) consider(versions []stored) {
+	for _, v := range rank(versions, c.now, c.need.Bytes > 0) {
+		if !c.may(v.stored) {
+			continue
+		}
+		heap.Push(&c.taken, v)
+		c.freed = c.freed.plus(v.space)
+		for len(c.taken) > c.most || len(c.taken) > 0 && c.need.minus(c.freed).plus(c.taken[0].space).isCovered() {
+			c.freed = c.freed.minus(heap.Pop(&c.taken).(*ranked).space)
+		}
 	}
-	order := rank(all, now, need.Bytes > 0)
-	order = slices.DeleteFunc(order, func(v *ranked) bool { return !may(v.stored) })
-	slices.SortStableFunc(order, byExpendability)
-	taken := 0
-	for ; taken < len(order) && !need.isCovered(); taken++ {
-		order[taken].dropped, need = true, need.minus(order[taken].space)
+}
+
+// chosen ends the choice, and returns the versions the oldest first: a difference that goes, too, need not be made
+// independent of a newer version.
+func (c *dropChoice) chosen() (drop []stored) {
+	slices.SortFunc(c.taken, byExpendability)
+	for _, v := range c.taken {
+		v.dropped = true
 	}
-	for _, v := range slices.Backward(order[:taken]) {
+	need := c.need.minus(c.freed)
+	drop = slices.Grow(drop, len(c.taken))
+	for _, v := range slices.Backward(c.taken) {
 		if without := need.plus(v.space); without.isCovered() && !v.losesBase() {
 			v.dropped, need = false, without
 			continue
@@ -75,6 +105,20 @@ func versionsToDrop(all []stored, now time.Time, need Space, may func(stored) bo
 	}
 	slices.SortStableFunc(drop, storedByTime)
 	return drop
+}
+
+// leastExpendableFirst is a heap.Interface.
+type leastExpendableFirst []*ranked
+
+func (h leastExpendableFirst) Len() int           { return len(h) }
+func (h leastExpendableFirst) Less(i, j int) bool { return byExpendability(h[i], h[j]) > 0 }
+func (h leastExpendableFirst) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *leastExpendableFirst) Push(v any)        { *h = append(*h, v.(*ranked)) }
+
+func (h *leastExpendableFirst) Pop() any {
+	last := (*h)[len(*h)-1]
+	*h = (*h)[:len(*h)-1]
+	return last
 }
 
 func storedByTime(a, b stored) int { return a.Time.Compare(b.Time) }
@@ -100,7 +144,7 @@ func rank(all []stored, now time.Time, bySize bool) []*ranked {
 	for i, v := range all {
 		out[i] = &ranked{stored: v}
 	}
-	slices.SortFunc(out, func(a, b *ranked) int { return cmp.Or(strings.Compare(a.Path, b.Path), a.Time.Compare(b.Time)) })
+	slices.SortFunc(out, byPathAndTime)
 	for i, v := range slices.Backward(out) {
 		since, age, size := v.MTime, max(now.Sub(v.Time), 0), int64(smallVersion)
 		if i > 0 && out[i-1].Path == v.Path {
@@ -125,11 +169,15 @@ func rank(all []stored, now time.Time, bySize bool) []*ranked {
 func byExpendability(a, b *ranked) int {
 	switch {
 	case a.brief && b.brief:
-		return cmp.Compare(a.stood, b.stood)
+		return cmp.Or(cmp.Compare(a.stood, b.stood), byPathAndTime(a, b))
 	case a.brief:
 		return -1
 	case b.brief:
 		return 1
 	}
-	return cmp.Or(cmp.Compare(b.cost, a.cost), a.Time.Compare(b.Time))
+	return cmp.Or(cmp.Compare(b.cost, a.cost), a.Time.Compare(b.Time), strings.Compare(a.Path, b.Path))
+}
+
+func byPathAndTime(a, b *ranked) int {
+	return cmp.Or(strings.Compare(a.Path, b.Path), a.Time.Compare(b.Time))
 }

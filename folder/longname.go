@@ -68,7 +68,7 @@ func (fo *Folder) notedName(kept, base string) string {
 
 // wholeName returns the name that a kept file had in the folder, or base if that is not known.
 func (fo *Folder) wholeName(kept, base string) string {
-	if shortened.MatchString(base) {
+	if strings.Contains(base, keptMark) && shortened.MatchString(base) {
 		return cmp.Or(fo.notedName(kept, base), base)
 	}
 	return base

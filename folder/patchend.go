@@ -117,6 +117,7 @@ func (fo *Folder) lockHistory() error {
 
 // endPatch makes sure that the history has a whole version again, at whatever step the patch stopped.
 func (fo *Folder) endPatch(n patchNote) error {
+	defer fo.HistoryTotals.changed(n.kept)
 	if err := fo.settlePatched(n); err != nil {
 		return err
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"resonate/beneath"
-	"resonate/control"
 	"resonate/merkle"
 )
 
@@ -33,19 +32,34 @@ func (fo *Folder) FinishPatches() error {
 // ThinHistory replaces whole versions of large files by differences, where that saves half of their space.
 func (fo *Folder) ThinHistory(ctx context.Context, now time.Time) (failed error) {
 	failed = fo.FinishPatches()
-	large := make(map[string][]string) // by path: the whole versions
-	err := fo.Kept("", func(k control.Kept) error {
-		if _, at, ok := parseKept(path.Base(k.File)); ok && at.Equal(k.Time) && k.Size >= MinThinned && !isDifference(k.File) {
-			large[k.Path] = append(large[k.Path], k.File)
-		}
-		return nil
-	})
-	for _, whole := range large {
-		if len(whole) > 1 {
-			failed = errors.Join(failed, IgnoreMissing(fo.thinPath(ctx, whole[0], now))) // a patch may take one
+	_, err := fo.HistoryTotals.Check(ctx)
+	for _, m := range fo.HistoryTotals.mirrors((*mirrorTotals).needsThinning) {
+		done, err := fo.thinMirror(ctx, m.dir, now)
+		if failed = errors.Join(failed, err); done && err == nil {
+			fo.HistoryTotals.thinned(m.dir, m.newestLarge)
 		}
 	}
 	return errors.Join(err, failed)
+}
+
+// thinMirror thins the versions of the names in dir. done is false if some have to wait.
+func (fo *Folder) thinMirror(ctx context.Context, dir string, now time.Time) (done bool, failed error) {
+	done = true
+	w := spaceWalk{fo: fo, visit: func(versions []stored) {
+		whole := slices.DeleteFunc(versions, func(v stored) bool { return !v.isLargeAndWhole() })
+		if len(whole) < 2 {
+			return
+		}
+		done = done && !slices.ContainsFunc(whole, func(v stored) bool { return v.link == nil && !fo.canThin(v.File, now) })
+		failed = errors.Join(failed, IgnoreMissing(fo.thinPath(ctx, whole[0].File, now))) // a patch may take one
+	}}
+	err := w.walkMirror(ctx, dir)
+	return done, errors.Join(err, failed)
+}
+
+// isLargeAndWhole reports whether v could become a difference. It cannot inside a directory that was archived whole.
+func (v stored) isLargeAndWhole() bool {
+	return v.Size >= MinThinned && !isDifference(v.File) && KeptTime(path.Base(v.File)).Equal(v.Time)
 }
 
 // thinPath thins all versions of the same path as file. It reads each whole version once, newest first.
@@ -103,6 +117,7 @@ func (fo *Folder) canThin(file string, now time.Time) bool {
 func (fo *Folder) rebase(ctx context.Context, files []string, x blockIndex, newer merkle.BlockList) error {
 	err := fo.lockHistory()
 	defer fo.thinning.Unlock()
+	defer fo.HistoryTotals.changed(files[0])
 	if err == nil {
 		held, _ := missingBlocks(x.list, newer, nil)
 		err = fo.putDifference(ctx, "history.thin", files, x, held)

@@ -21,6 +21,9 @@ func (ip *inspector) AwaitBases(ctx context.Context) error { return ip.bases.Awa
 // time. It first waits until the peer has the git refs that were repaired here since then.
 func (ip *inspector) AfterPass(ctx context.Context, id string, since time.Time) (side control.PassSide, err error) {
 	undelivered := ip.deliverRepairs(ctx, id, since)
+	if ip.o.OnePass {
+		ip.keeper.AwaitTrim(ctx)
+	}
 	census, err := ip.copies.Census(ctx)
 	if err != nil {
 		return side, err

@@ -202,39 +202,40 @@ func (ip *inspector) arrived() (p progress.Partial) {
 
 // Why implements control.Daemon.
 func (ip *inspector) Why(ctx context.Context, path string) (control.Why, error) {
-	w, ask, err := ip.explain(ctx, path)
-	if err != nil {
-		return w, err
-	}
-	if v := ip.copies.CheckSelf(ctx, path); v.Has == copies.No {
-		w.NotStored = v.Cause
-	}
-	for i, v := range ip.copies.Check(ctx, ask, path) {
-		at := slices.IndexFunc(w.Peers, func(h control.PeerHas) bool { return h.ID == ask[i].ID.String() })
-		w.Peers[at].Has, w.Peers[at].Cause = v.Has, v.Cause
-	}
-	return w, nil
+	return ip.Explain(ctx, control.WhyQuery{Path: path, Kept: true})
 }
 
 // WhyLocal implements control.LocalExplainer.
 func (ip *inspector) WhyLocal(ctx context.Context, path string) (control.Why, error) {
-	w, _, err := ip.explain(ctx, path)
-	return w, err
+	return ip.Explain(ctx, control.WhyQuery{Path: path, Local: true, Kept: true})
 }
 
-// explain returns what this node knows of a path, and the peers that may store it.
-func (ip *inspector) explain(ctx context.Context, path string) (w control.Why, ask []*peer, err error) {
-	if path == "" {
-		return w, nil, fmt.Errorf("want a path inside the folder: %w", control.ErrBadArgument)
+// Explain implements control.Explainer.
+func (ip *inspector) Explain(ctx context.Context, q control.WhyQuery) (w control.Why, err error) {
+	if q.Path == "" {
+		return w, fmt.Errorf("want a path inside the folder: %w", control.ErrBadArgument)
 	}
-	if err := catalog.CheckPath(path); err != nil {
-		return w, nil, err
+	if err := catalog.CheckPath(q.Path); err != nil {
+		return w, err
 	}
-	if err := ip.loop.Do(ctx, func() { w, ask = ip.reporter.Why(path, ip.stateAt(path)) }); err != nil {
-		return w, nil, err
+	var ask []*peer
+	if err := ip.loop.Do(ctx, func() { w, ask = ip.reporter.Why(q.Path, ip.stateAt(q.Path)) }); err != nil {
+		return w, err
 	}
-	err = ip.reporter.CountKept(&w)
-	return w, ask, err
+	if q.Kept {
+		err = ip.reporter.CountKept(&w)
+	}
+	if err != nil || q.Local {
+		return w, err
+	}
+	if v := ip.copies.CheckSelf(ctx, q.Path); v.Has == copies.No {
+		w.NotStored = v.Cause
+	}
+	for i, v := range ip.copies.Check(ctx, ask, q.Path) {
+		at := slices.IndexFunc(w.Peers, func(h control.PeerHas) bool { return h.ID == ask[i].ID.String() })
+		w.Peers[at].Has, w.Peers[at].Cause = v.Has, v.Cause
+	}
+	return w, nil
 }
 
 // stateAt gathers the work in progress at a path.

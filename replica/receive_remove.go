@@ -46,6 +46,7 @@ func (rc *receiver) removeWhole(op *treeOp) bool {
 		}
 		return nil
 	})
+	rc.folder.HistoryTotals.Added(away)
 	if err != nil {
 		return rc.notDoneAsOne(op, rc.applier.putFailed(dir, res, err))
 	}

@@ -42,3 +42,9 @@ type AuditVerdict = audit.Verdict
 func ReadAudit(state string, q AuditQuery, each func(control.Audited) error) (AuditVerdict, error) {
 	return auditlog.Read(state, q.Path, q.Since, each)
 }
+
+// ReadAuditBackward is ReadAudit with the newest record first. It reads only what it reports, and so does not verify
+// the chain. each may return fs.SkipAll to end it.
+func ReadAuditBackward(state string, q AuditQuery, each func(control.Audited) error) error {
+	return auditlog.ReadBackward(state, q.Path, q.Since, each)
+}

@@ -13,7 +13,6 @@ import (
 	"resonate/internal/store/earlier"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/core/state/auditlog"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/inspect/browse"
 )
@@ -93,12 +92,12 @@ func (h historyHost) unsent(covers func(string) bool) (out []history.Unsent) {
 	return out
 }
 
-// ReadAudit implements history.Host.
-func (h historyHost) ReadAudit(each func(audit.Item) error) (audit.Verdict, error) {
+// SearchAudit implements history.Host.
+func (h historyHost) SearchAudit() (*audit.Search, error) {
 	if err := h.r.audit.Write(); err != nil {
-		return audit.Verdict{}, fmt.Errorf("write the audit log, which orders the versions: %w", err)
+		return nil, fmt.Errorf("write the audit log, which orders the versions: %w", err)
 	}
-	return audit.Read(auditlog.Dir(h.r.folder.State), each)
+	return h.r.audit.Search()
 }
 
 // Put implements history.Host.
@@ -144,11 +143,12 @@ type served struct {
 	control.HistoryAsker
 	control.VersionReader
 	control.FileRestorer
+	control.HistoryBrowser
 	control.Browser
 }
 
 // Served returns the handler of the user's commands.
 func (r *Replica) Served() control.Daemon {
 	files := browse.Browser{Catalog: r.catalog, OnLoop: r.loop.DoFirst, Selection: r.folder.Rules.Selection}
-	return served{r, r.restorer, r.restorer, r.restorer, files}
+	return served{r, r.restorer, r.restorer, r.restorer, r.restorer, files}
 }

@@ -59,7 +59,7 @@ func selected(r *http.Request, all []control.Conflict) (list []control.Conflict)
 }
 
 func (s *Server) listConflicts(r *http.Request, client *control.Client) (any, error) {
-	all, err := s.conflicts.get(r, func() ([]control.Conflict, error) { return client.Conflicts(r.Context(), "") })
+	all, err := s.conflicts.get(r, 0, func() ([]control.Conflict, error) { return client.Conflicts(r.Context(), "") })
 	list := selected(r, all)
 	page := conflictPage{Total: len(list), Authors: []author{}}
 	page.Rows, page.Offset = pageOf(r, list)

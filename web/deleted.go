@@ -17,6 +17,7 @@ type deletedPage struct {
 	Rows    []deletedRow `json:"rows"` // the newest first
 	Offset  int          `json:"offset"`
 	Total   int          `json:"total"`
+	More    bool         `json:"more,omitempty"` // there may be older rows than those in Total
 	Unasked []string     `json:"unasked"`
 }
 
@@ -31,17 +32,26 @@ type deletedRow struct {
 	key string // for the natural order
 }
 
-// deletedFiles returns the deleted files below "path".
-func (s *Server) deletedFiles(r *http.Request, client *control.Client) (control.DeletedFiles, error) {
-	return s.deleted.get(r, func() (control.DeletedFiles, error) { return client.Deleted(r.Context(), r.FormValue("path")) })
+// deletedFiles returns the files of the last rows below "path", or with 0 all deleted files.
+func (s *Server) deletedFiles(r *http.Request, client *control.Client, rows int) (control.DeletedFiles, error) {
+	return s.deleted.get(r, rows, func() (control.DeletedFiles, error) {
+		if rows == 0 {
+			return client.Deleted(r.Context(), r.FormValue("path"))
+		}
+		return client.LastDeleted(r.Context(), r.FormValue("path"), rows)
+	})
 }
 
 // listDeleted lists what was deleted below "path". With "search" it lists the matching files, each by itself, and
 // only then the swap files of editors.
 func (s *Server) listDeleted(r *http.Request, client *control.Client) (any, error) {
-	all, err := s.deletedFiles(r, client)
+	wanted := 0
+	if r.FormValue("search") == "" {
+		wanted = offsetOf(r) + pageSize + 1
+	}
+	all, err := s.deletedFiles(r, client, wanted)
 	rows := deletedRows(all.Files, namesearch.Parse(r.FormValue("search")))
-	page := deletedPage{Total: len(rows), Unasked: append([]string{}, all.Unasked...)}
+	page := deletedPage{Total: len(rows), More: all.More, Unasked: append([]string{}, all.Unasked...)}
 	page.Rows, page.Offset = pageOf(r, rows)
 	return page, err
 }

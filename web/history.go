@@ -28,11 +28,15 @@ func searchHistory(r *http.Request, client *control.Client) (any, error) {
 	return found{append([]control.Kept{}, kept[:shown]...), len(kept) - shown}, err
 }
 
+// lastPaths is how many paths of each history the page sums up, unless the user asks for all.
+const lastPaths = 1000
+
 // A historyPage is a page of what this machine and its peers keep at and below a path.
 type historyPage struct {
 	Rows    []historyRow `json:"rows"` // the newest first
 	Offset  int          `json:"offset"`
 	Total   int          `json:"total"`
+	Partial bool         `json:"partial,omitempty"` // the rows sum up only the paths that have changed last
 	Unasked []string     `json:"unasked"`
 }
 
@@ -46,19 +50,28 @@ type historyRow struct {
 }
 
 // browseHistory lists the versions of "path", and the names directly below it that have versions. With "search" it
-// lists the matching files at any depth instead.
+// lists the matching files at any depth instead. Without that, and without "all", it reads only lastPaths paths.
 func (s *Server) browseHistory(r *http.Request, client *control.Client) (any, error) {
 	top := r.FormValue("path")
-	all, err := s.history.get(r, func() (control.AllHistory, error) { return client.AllHistory(r.Context(), top) })
+	paths := lastPaths
+	if r.FormValue("search") != "" || r.FormValue("all") == "true" {
+		paths = 0
+	}
+	all, err := s.history.get(r, paths, func() (control.AllHistory, error) {
+		if paths == 0 {
+			return client.AllHistory(r.Context(), top)
+		}
+		return client.LastVersions(r.Context(), top, paths)
+	})
 	if err != nil {
 		return nil, err
 	}
 	rows := historyRows(all.Versions, top, searcher(r), r.FormValue("search") != "")
-	page := historyPage{Total: len(rows), Unasked: append([]string{}, all.Unasked...)}
+	page := historyPage{Total: len(rows), Partial: all.More, Unasked: append([]string{}, all.Unasked...)}
 	page.Rows, page.Offset = pageOf(r, rows)
 	var deleted control.DeletedFiles
 	if slices.ContainsFunc(page.Rows, func(row historyRow) bool { return row.Version.Kind == "directory" }) {
-		deleted, _ = s.deletedFiles(r, client) // the versions are useful without these counts
+		deleted, _ = s.deletedFiles(r, client, paths) // the versions are useful without these counts
 	}
 	for i, row := range page.Rows {
 		page.Rows[i].DeletedBelow = countBelow(deleted.Files, row.Version.Path)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io/fs"
 	"strings"
 	"time"
 
@@ -70,7 +71,7 @@ PATH is unknown or not synced, it exits with 1.`,
 
 // checkSynced returns an error if path is not synced, or never existed, as after a typo. A deleted path is no error.
 func checkSynced(ctx context.Context, client *control.Client, path string) error {
-	w, err := client.WhyLocal(ctx, path)
+	w, err := client.Explain(ctx, control.WhyQuery{Path: path, Local: true})
 	if err != nil {
 		return err
 	}
@@ -97,13 +98,12 @@ func everExisted(ctx context.Context, client *control.Client, path string) (was 
 	if err != nil {
 		return false, err
 	}
-	_, err = replica.ReadAudit(place.State, replica.AuditQuery{Path: path}, func(rec control.Audited) error {
-		was = was || rec.Stamp != 0 // lock records have no stamp
+	err = replica.ReadAuditBackward(place.State, replica.AuditQuery{Path: path}, func(rec control.Audited) error {
+		if was = rec.Stamp != 0; was { // lock records have no stamp
+			return fs.SkipAll
+		}
 		return nil
 	})
-	if errors.Is(err, control.ErrNotFound) {
-		err = nil
-	}
 	return was, err
 }
 

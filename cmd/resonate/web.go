@@ -6,7 +6,9 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -147,14 +149,15 @@ func pastChanges(ctx context.Context, client *control.Client, most int) ([]contr
 		return nil, err
 	}
 	var past []control.Event
-	_, err = replica.ReadAudit(place.State, replica.AuditQuery{Since: time.Now().Add(-pastTime)}, func(a control.Audited) error {
+	err = replica.ReadAuditBackward(place.State, replica.AuditQuery{Since: time.Now().Add(-pastTime)}, func(a control.Audited) error {
 		if a.Path == "" || a.Equal || strings.HasPrefix(a.Kind, "lock-") {
 			return ctx.Err()
 		}
 		if past = append(past, a.Event); len(past) >= 2*most {
-			past = append(past[:0], past[most:]...)
+			return fs.SkipAll
 		}
 		return ctx.Err()
 	})
+	slices.Reverse(past)
 	return past, err
 }

@@ -1,4 +1,5 @@
 // The history of a folder, on this machine and its peers: replaced and deleted files, and restoring them.
+import { useState } from './vendor/hooks.mjs'
 import { get, link, Name } from './api.js'
 import { html, open, useList, Button, Empty, Icon, Pages, Path, Pending, Search, Trail } from './parts.js'
 import { machineOf, version } from './state.js'
@@ -21,13 +22,16 @@ function Row({ folder, top, row: { version: v, versions, deleted, deleted_below:
 }
 
 export function History({ folder, name }) {
-  const list = useList(fields => get(folder, 'versions', { path: name, ...fields }), version(folder))
-  const { rows, unasked } = list.data || {}
+  const [all, setAll] = useState(false)
+  const list = useList(fields => get(folder, 'versions', { path: name, all, ...fields }), version(folder), all)
+  const { rows, unasked, partial } = list.data || {}
   return html`<div class="bar"><${Trail} folder=${folder} tab="history" name=${name} />
       <div class="actions"><${Search} label="Search the history" value=${list.search} set=${list.setSearch} />
         <${RestoreToTime} folder=${folder} name=${name} /></div></div>
     <${Pending} of=${list} />
     ${rows && html`<${Unasked} list=${unasked} />
+      ${partial && html`<p class="quiet">This history is large, so only the files that have changed last are listed and counted.
+        <button class="plain" onClick=${() => setAll(true)}>Show all</button></p>`}
       <ul class="card rows">${rows.map(row => html`<${Row} key=${row.version.path + row.version.kind + row.version.time} folder=${folder} top=${name} row=${row} />`)}
         ${rows.length === 0 && html`<${Empty} icon="undo" title=${list.search ? 'No earlier versions match' : 'No earlier versions'}>
           <p>When a file is changed or deleted on one machine, the other machines keep its old version.</p><//>`}</ul>

@@ -156,11 +156,12 @@ export function useTick() {
   return tick
 }
 
-// useList loads a page of a long list. The server reuses its snapshot of the list until version changes.
-export function useList(load, version) {
+// useList loads a page of a long list. The server reuses its snapshot of the list until version changes. The list is
+// loaded again if choice does.
+export function useList(load, version, choice) {
   const [{ search, offset }, set] = useState({ search: '', offset: 0 })
   const [visit] = useState(Math.random)
-  const result = useLoad(() => load({ search, offset, snapshot: `${visit} ${version}` }), [search, offset], version)
+  const result = useLoad(() => load({ search, offset, snapshot: `${visit} ${version}` }), [search, offset, choice], version)
   return { ...result, search, setSearch: search => set({ search, offset: 0 }), setOffset: offset => set({ search, offset }) }
 }
 
@@ -174,9 +175,9 @@ const pageSize = 50 // as in listing.go
 
 // Pages is the Pager of a result of useList.
 export function Pages({ list }) {
-  const { offset, rows, total } = list.data
+  const { offset, rows, total, more } = list.data
   const end = offset + rows.length
-  return html`<${Pager} text=${`${(offset + 1).toLocaleString()}–${end.toLocaleString()} of ${total.toLocaleString()}`}
+  return html`<${Pager} text=${`${(offset + 1).toLocaleString()}–${end.toLocaleString()} of ${total.toLocaleString()}${more ? ' or more' : ''}`}
     previous=${offset > 0 && (() => list.setOffset(offset - pageSize))} next=${end < total && (() => list.setOffset(end))} />`
 }
 

@@ -18,7 +18,7 @@ var largeTypes = map[string]int{
 	"node.Node":            171,
 	"replica/internal/core/peers/session.Manager": 169,
 	"replica.scanner":                      162,
-	"folder.Folder":                        141,
+	"folder.Folder":                        140,
 	"replica.applier":                      149,
 	"replica.publisher":                    130,
 	"cmd/resonate/internal/manage.Manager": 131,

@@ -71,6 +71,7 @@ func (v version) datedAfter(at time.Time) bool {
 // A chooser has what is known of the paths at and below top.
 type chooser struct {
 	top       string
+	only      pathSet // the paths at or below top that are in question
 	past      *renames
 	versions  map[string][]version     // by the path under which they are stored, the newest first
 	renamed   map[string][]version     // by path: those that are stored under other names, the newest first
@@ -85,21 +86,22 @@ type chooser struct {
 // of git only if the user names it.
 func (c *chooser) paths() []string {
 	var paths []string
-	below := folder.Below(c.top)
 	for _, byPath := range []map[string][]version{c.versions, c.store.byPath} {
 		for path, versions := range byPath {
-			if below(path) && !c.leavesOut(path, versions[0].kind == merkle.Dir) {
+			if c.only.covers(path) && !c.leavesOut(path, versions[0].kind == merkle.Dir) {
 				paths = append(paths, path)
 			}
 		}
 	}
-	top, _ := c.past.find(c.top)
-	top.walk(c.top, func(path string, n *node) {
-		isDir := slices.ContainsFunc(n.states, func(s state) bool { return s.kind == merkle.Dir })
-		if len(n.states) > 0 && !c.ignored(path, isDir) && !c.leavesOut(path, isDir) {
-			paths = append(paths, path)
-		}
-	})
+	for _, root := range c.only.roots() {
+		top, _ := c.past.find(root)
+		top.walk(root, func(path string, n *node) {
+			isDir := slices.ContainsFunc(n.states, func(s state) bool { return s.kind == merkle.Dir })
+			if len(n.states) > 0 && !c.ignored(path, isDir) && !c.leavesOut(path, isDir) {
+				paths = append(paths, path)
+			}
+		})
+	}
 	paths = slices.DeleteFunc(paths, func(path string) bool { return path != c.top && gitrepo.IsLock(path) })
 	slices.Sort(paths)
 	return slices.Compact(paths)

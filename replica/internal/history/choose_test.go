@@ -30,7 +30,7 @@ func TestNoVersionFromAfterTheTime(t *testing.T) {
 		"a time before the audit":      {"f=1 pause f=2", -time.Minute, []string{"1"}},
 		"the time of a listed version": {"f=1", 10 * time.Minute, []string{"x", "1"}},
 	} {
-		c := chooser{top: "f", past: replayed(true, row.records), versions: map[string][]version{
+		c := chooser{top: "f", only: pathSetOf("f"), past: replayed(true, row.records), versions: map[string][]version{
 			"f": {kept("1", 2*time.Hour), kept("x", 10*time.Minute)},
 		}}
 		var got []string
@@ -56,7 +56,7 @@ func TestLocksOfGitStayDeleted(t *testing.T) {
 		{"", "site.git/yarn.lock=1 site.git/yarn.lock=", "site.git/yarn.lock"},
 	} {
 		c := chooser{
-			top: row.top, past: replayed(true, row.records),
+			top: row.top, only: pathSetOf(row.top), past: replayed(true, row.records),
 			onDisk: func(string) merkle.Kind { return 0 }, ignored: func(string, bool) bool { return false },
 		}
 		if got := c.latest(); len(got) != 1 || got[0].path != row.want {

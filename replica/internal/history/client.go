@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,8 +63,8 @@ func (c *client) fail(err error) error {
 	return context.Cause(c.ctx)
 }
 
-// ask sends a request, and calls each with the messages of the answer. After an error of each it skips the rest, unless
-// the peer has broken the protocol.
+// ask sends a request, and calls each with the messages of the answer, also the last. After an error of each it skips
+// the rest, unless the peer has broken the protocol.
 func (c *client) ask(request message, patience time.Duration, each func(message) error) (failed error) {
 	if err := context.Cause(c.ctx); err != nil {
 		return err
@@ -81,7 +82,7 @@ func (c *client) ask(request message, patience time.Duration, each func(message)
 		case m.failure != "":
 			return fmt.Errorf("it reports %q", m.failure)
 		case m.end:
-			return failed
+			return cmp.Or(failed, each(m))
 		}
 		if err := each(m); errors.Is(err, merkle.ErrFormat) {
 			return c.fail(err)
@@ -94,10 +95,37 @@ func (c *client) ask(request message, patience time.Duration, each func(message)
 
 func malformed(what string) error { return fmt.Errorf("%s: %w", what, merkle.ErrFormat) }
 
-// list returns the peer's versions at and below p, and its directories above p. Their times are by this node's clock.
-func (c *client) list(p string) (out []version, err error) {
-	room := maxList
-	err = c.ask(message{path: p}, answerTime, func(m message) error {
+// A listing says which versions a history is asked for.
+type listing struct {
+	paths  pathSet
+	last   int  // if not 0: only those of so many paths, whose versions came last
+	absent bool // with last: not those of the files that are in the folder
+}
+
+func (l listing) request() message {
+	m := message{path: l.paths.top(), last: uint32(l.last), absent: l.absent}
+	roots, size := l.paths.roots(), 0
+	for _, path := range roots {
+		size += len(path)
+	}
+	if len(roots) > 1 && len(roots) <= maxOnly && size <= maxMessage/2 {
+		m.only = roots
+	}
+	return m
+}
+
+// list returns the peer's versions at and below some paths, and its directories above them. cut is as in a window. The
+// times are by this node's clock.
+func (c *client) list(l listing) (out []version, cut time.Time, err error) {
+	request, wanted, room, listed := l.request(), l.paths.lists(), maxList, uint64(0)
+	p := request.path
+	err = c.ask(request, answerTime, func(m message) error {
+		if m.end {
+			if m.time != 0 {
+				cut = time.UnixMicro(m.time).Add(-c.peer.Ahead)
+			}
+			return nil
+		}
 		a := m.attrs
 		if room -= listedBytes + len(c.conn.in); room < 0 {
 			return malformed("the list is too long: name a directory or a file")
@@ -106,7 +134,8 @@ func (c *client) list(p string) (out []version, err error) {
 		if folder.Allowed(m.path) != nil || !asked || kinds[a.Kind.String()] == 0 {
 			return malformed(fmt.Sprintf("it lists %.200q", m.path))
 		}
-		v := version{kind: a.Kind, from: c, number: uint64(len(out) + 1)}
+		listed++
+		v := version{kind: a.Kind, from: c, number: listed}
 		v.Peer, v.Kept = c.peer.Name, control.Kept{
 			Path: m.path, Time: time.UnixMicro(m.time).Add(-c.peer.Ahead), Size: a.Size, MTime: time.Unix(0, a.MTime),
 			Kind: a.Kind.String(),
@@ -117,13 +146,15 @@ func (c *client) list(p string) (out []version, err error) {
 		if a.Kind == merkle.Dir {
 			v.dir = &a
 		}
-		out = append(out, v)
+		if wanted(v) {
+			out = append(out, v)
+		}
 		return nil
 	})
 	if err != nil {
-		return nil, err
+		return nil, time.Time{}, err
 	}
-	return out, nil
+	return out, cut, nil
 }
 
 // download writes a file or link of a source to temp, with its attributes. It returns those of a file.
@@ -159,6 +190,9 @@ func (c *client) get(v version, w io.Writer) (e *merkle.Entry, err error) {
 	var failed error // of w
 	patience := answerTime + time.Duration(min(v.Size/slowestDisk, 3600))*time.Second
 	err = c.ask(message{get: v.number}, patience, func(m message) error {
+		if m.end {
+			return nil
+		}
 		if e == nil {
 			e, left = &merkle.Entry{Attributes: m.attrs}, m.attrs.Size
 			if e.Kind != v.kind || e.Size > v.Size {

@@ -9,6 +9,7 @@ import (
 	"unique"
 
 	"resonate/control"
+	"resonate/folder"
 	"resonate/internal/files/swapfile"
 	"resonate/merkle"
 	"resonate/replica/internal/core/state/catalog"
@@ -71,19 +72,20 @@ func (c *chooser) topmostAbsent(dir string, known map[string]string) string {
 
 // Deleted implements control.FileRestorer.
 func (r *Restorer) Deleted(ctx context.Context, dir string) (out control.DeletedFiles, err error) {
-	if err := catalog.CheckPath(dir); err != nil {
-		return out, err
-	}
-	settled, err := r.Host.Settle(ctx, dir, listPatience)
+	s, err := r.beginList(ctx, dir)
 	if err != nil {
 		return out, err
 	}
-	s, err := r.survey(ctx, dir, settled.Peers, listPatience, true)
 	defer s.close()
-	if err != nil {
+	if err := r.fill(ctx, s, listPatience, true); err != nil {
 		return out, err
 	}
-	out = control.DeletedFiles{Files: []control.DeletedFile{}, Unasked: s.unasked}
+	return control.DeletedFiles{Files: r.deletedFiles(s), Unasked: s.unasked}, nil
+}
+
+// deletedFiles returns those of a survey, by path.
+func (r *Restorer) deletedFiles(s *survey) []control.DeletedFile {
+	files := []control.DeletedFile{}
 	for _, d := range r.newChooser(s).deletions() {
 		if hasExpired := len(d.candidates) == 0 && len(s.unasked) == 0; hasExpired || d.kind == merkle.Dir {
 			continue
@@ -97,9 +99,9 @@ func (r *Restorer) Deleted(ctx context.Context, dir string) (out control.Deleted
 		if len(d.candidates) > 0 {
 			f.Version = &d.candidates[0].Version
 		}
-		out.Files = append(out.Files, f)
+		files = append(files, f)
 	}
-	return out, nil
+	return files
 }
 
 // RestoreDeleted implements control.FileRestorer.
@@ -121,7 +123,13 @@ func restorationOfDeleted(dir string, paths []string) request {
 		_, found := slices.BinarySearch(paths, path)
 		return found && path != ""
 	}
-	return request{top: dir, choose: func(c *chooser) (wishes []wish) {
+	only := make(pathSet)
+	for _, path := range paths {
+		if path != "" && folder.Below(dir)(path) && catalog.CheckPath(path) == nil {
+			only[path] = true
+		}
+	}
+	return request{top: dir, only: only, choose: func(c *chooser) (wishes []wish) {
 		for _, d := range c.deletions() {
 			if isNamed(d.path) || isNamed(d.with) && !swapfile.Is(d.path) {
 				wishes = append(wishes, d.wish)

@@ -6,12 +6,11 @@ import (
 	"time"
 
 	"resonate/audit"
-	"resonate/folder"
 	"resonate/merkle"
 )
 
 func TestDirectoryComesBackWithoutEarlierDeletions(t *testing.T) {
-	p, now := &past{inScope: folder.Below("")}, time.Now()
+	p, now := &past{}, time.Now()
 	for _, rec := range []audit.Record{
 		{Path: "d", What: merkle.Dir}, {Path: "d/empty", What: merkle.Dir},
 		{Path: "d/junk", What: merkle.File}, {Path: "d/work", What: merkle.File},
@@ -21,7 +20,7 @@ func TestDirectoryComesBackWithoutEarlierDeletions(t *testing.T) {
 		rec.Kind, rec.Time = audit.Published, now
 		p.replay(&rec)
 	}
-	c := &chooser{past: newRenames(p), onDisk: func(string) merkle.Kind { return 0 }, ignored: func(string, bool) bool { return false }}
+	c := &chooser{only: pathSetOf(""), past: newRenames(p), onDisk: func(string) merkle.Kind { return 0 }, ignored: func(string, bool) bool { return false }}
 	for named, want := range map[string][]string{"d": {"d", "d/empty", "d/work"}, "d/junk": {"d/junk"}} {
 		var got []string
 		for _, w := range restorationOfDeleted("", []string{named}).choose(c) {

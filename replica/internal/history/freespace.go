@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"resonate/chores"
 	"resonate/folder"
 )
 
@@ -25,12 +26,36 @@ func (k *Keeper) reserve(capacity folder.Space) folder.Space {
 	return folder.Space{Bytes: bytes, Inodes: int64(float64(capacity.Inodes) * float64(bytes) / float64(capacity.Bytes))}
 }
 
-// giveWay removes versions if the disk is about to be full, or a write has failed.
-func (k *Keeper) giveWay(ctx context.Context, n need) {
+const (
+	// spaceInterval is the shortest time between two checks of the free space.
+	spaceInterval = 4 * time.Second
+	// In one second, other programs take at most about so much of a disk.
+	fastestBytes, fastestInodes = 1 << 30, 100_000
+	// never is a pause that a change of the history ends first.
+	never = 365 * 24 * time.Hour
+)
+
+// giveWay removes versions if the disk is about to be full, or a write has failed. It returns how long the reserve will
+// stay free at least.
+func (k *Keeper) giveWay(ctx context.Context, n need) (pause time.Duration) {
+	if use, known := k.folder.HistoryTotals.Last(); known && use.Inodes == 0 && n.bytes == 0 {
+		return never
+	}
 	free, capacity, err := k.space()
 	if err != nil || capacity.Bytes == 0 { // some file systems do not know
-		return
+		return trimInterval
 	}
+	k.makeRoom(ctx, n, free, capacity)
+	reserve := k.reserve(capacity)
+	seconds := (free.Bytes - reserve.Bytes) / fastestBytes
+	if free.Inodes > 0 {
+		seconds = min(seconds, (free.Inodes-reserve.Inodes)/fastestInodes)
+	}
+	seconds = min(max(seconds, 0), int64(never/time.Second))
+	return (time.Duration(seconds) * time.Second).Truncate(spaceInterval) + chores.Next(spaceInterval)
+}
+
+func (k *Keeper) makeRoom(ctx context.Context, n need, free, capacity folder.Space) {
 	reserve, failed := k.reserve(capacity), n.bytes > 0
 	switch {
 	case n.quota:
@@ -44,10 +69,18 @@ func (k *Keeper) giveWay(ctx context.Context, n need) {
 	if !failed && !fewInodes && !isLow(free.Bytes, reserve.Bytes, k.enough.Bytes) {
 		return
 	}
-	size := k.measure()
-	lack := folder.Space{Bytes: shortfall(free.Bytes, size.Bytes, n.bytes, reserve.Bytes)}
-	if hasInodes {
-		lack.Inodes = shortfall(free.Inodes, size.Inodes, min(n.bytes, 1), reserve.Inodes)
+	lackOf := func(size folder.HistoryUse) folder.Space {
+		lack := folder.Space{Bytes: shortfall(free.Bytes, size.Bytes, n.bytes, reserve.Bytes)}
+		if hasInodes {
+			lack.Inodes = shortfall(free.Inodes, size.Inodes, min(n.bytes, 1), reserve.Inodes)
+		}
+		return lack
+	}
+	size, _ := k.folder.HistoryTotals.Use(ctx) // after an error it is empty, and nothing goes
+	lack := lackOf(size)
+	if lack.Bytes > 0 || lack.Inodes > 0 { // the totals may be too high
+		size, _ = k.folder.HistoryTotals.Measure(ctx)
+		lack = lackOf(size)
 	}
 	if lack.Bytes <= 0 && lack.Inodes <= 0 {
 		if !failed {

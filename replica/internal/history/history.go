@@ -7,6 +7,9 @@
 // shows under which other names a file's versions are kept (renames.go). An encrypted store has a history too,
 // and knows what happened while this machine was off (store.go, choose_store.go).
 //
+// A request costs what it concerns. It asks the histories for its own paths (survey.go), and replays only their part of
+// the audit (excerpt.go). A screen first finds the paths of its rows (last.go).
+//
 // deleted.go decides which files count as deleted, and which come back with their directory; journals.go, which
 // journals a restore leaves out. modes.go keeps the modes of versions on a disk that has none.
 package history
@@ -28,8 +31,8 @@ import (
 type Host interface {
 	// Settle waits, up to patience, until the connected peers have the changes made here at or below path.
 	Settle(ctx context.Context, path string, patience time.Duration) (Settled, error)
-	// ReadAudit calls each with all records of the audit so far.
-	ReadAudit(each func(audit.Item) error) (audit.Verdict, error)
+	// SearchAudit begins a search among all records of the audit so far.
+	SearchAudit() (*audit.Search, error)
 	// Put moves the file temp to path, and what is there to the history. It removes temp if it fails. The
 	// file is published with those of attrs that the disk cannot store. attrs is nil if they are unknown.
 	Put(ctx context.Context, temp, path string, attrs *merkle.Attributes) error

@@ -8,7 +8,6 @@ import (
 	"syscall"
 	"time"
 
-	"resonate/chores"
 	"resonate/control"
 	"resonate/folder"
 	"resonate/internal/sys/errkind"
@@ -17,8 +16,12 @@ import (
 const (
 	// trimInterval is how often the history is brought back within its bounds of age and size.
 	trimInterval = 10 * time.Minute
-	// spaceInterval is how often the free space is checked.
-	spaceInterval = 4 * time.Second
+	// countDelay is how long after a change of the history its totals are brought up to date.
+	countDelay = 5 * time.Second
+	// sizePatience is how long Size waits for that.
+	sizePatience = 50 * time.Millisecond
+	// trimPatience limits AwaitTrim.
+	trimPatience = 30 * time.Second
 	// calendarFile is in the node's state directory.
 	calendarFile = "history-clock"
 )
@@ -32,22 +35,24 @@ type Bounds struct {
 	Reserve int64
 }
 
-// A Keeper thins a history, and keeps it within its bounds. Its methods are safe for concurrent use.
+// A Keeper thins a history, and keeps it within its bounds. While the history does not change and nothing expires, it
+// reads and writes no file. Its methods are safe for concurrent use.
 type Keeper struct {
-	folder *folder.Folder
-	bounds Bounds
-	log    *slog.Logger
-	space  func() (free, capacity folder.Space, err error)
-	wake   chan struct{}
+	folder  *folder.Folder
+	bounds  Bounds
+	log     *slog.Logger
+	space   func() (free, capacity folder.Space, err error)
+	wake    chan struct{}
+	trimmed chan struct{} // closed after the first trim
 
 	mu     sync.Mutex
 	need   need
 	thinAt time.Time // zero: no large file waits to be thinned
-	size   measure
 	cached cached
 
 	calendarMu sync.Mutex
 	calendar   calendar
+	unsaved    bool // the calendar has seen time pass since it was saved
 
 	// Of Run.
 	enough folder.Space // with this much free, the history had nothing more to remove
@@ -61,7 +66,7 @@ type need struct {
 
 // NewKeeper returns the keeper of a folder's history. It does nothing until it is Run.
 func NewKeeper(fo *folder.Folder, b Bounds, log *slog.Logger) *Keeper {
-	k := &Keeper{folder: fo, bounds: b, log: log, wake: make(chan struct{}, 1)}
+	k := &Keeper{folder: fo, bounds: b, log: log, wake: make(chan struct{}, 1), trimmed: make(chan struct{})}
 	k.space = k.diskSpace
 	k.calendar = loadCalendar(filepath.Join(fo.State, calendarFile))
 	k.loadCached()
@@ -99,35 +104,49 @@ func (k *Keeper) signal(change func()) {
 
 // Run does the work until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
-	for trimAt := time.Now(); ; {
+	defer k.saveCalendar()
+	totals := &k.folder.HistoryTotals
+	if err := k.folder.FinishPatches(); err != nil {
+		k.log.Warn("cannot finish an interrupted update of a large file in the history", "cause", err)
+	}
+	noteTrimmed := sync.OnceFunc(func() { close(k.trimmed) })
+	trimAt, countAt, spaceAt := time.Now(), time.Now(), time.Now()
+	for {
 		now := time.Now()
 		k.mu.Lock()
-		need, thinAt, stale := k.need, k.thinAt, k.size.wanted
+		need, thinAt := k.need, k.thinAt
 		due := !now.Before(trimAt) || !thinAt.IsZero() && !now.Before(thinAt)
 		if k.need.bytes, k.need.quota = 0, false; due {
 			k.thinAt, thinAt = time.Time{}, time.Time{}
 		}
 		k.mu.Unlock()
+		if !countAt.IsZero() && (due || !now.Before(countAt)) {
+			k.count(ctx)
+			countAt, spaceAt = time.Time{}, now
+		}
 		if due {
 			k.trim(ctx, now)
+			noteTrimmed()
 			trimAt, k.enough = now.Add(trimInterval), folder.Space{}
 		}
-		if stale {
-			k.measure()
+		if k.bounds.Reserve > 0 && (need.bytes > 0 || !now.Before(spaceAt)) {
+			spaceAt = time.Now().Add(k.giveWay(ctx, need))
 		}
-		wait := time.Until(trimAt)
-		if !thinAt.IsZero() {
-			wait = min(wait, time.Until(thinAt))
+		next := earliest(trimAt, thinAt, countAt)
+		if k.bounds.Reserve > 0 {
+			next = earliest(next, spaceAt)
 		}
 		if k.trimCached(ctx) {
-			wait = min(wait, folder.JustKept)
+			next = earliest(next, time.Now().Add(folder.JustKept))
 		}
-		if k.bounds.Reserve > 0 {
-			k.giveWay(ctx, need)
-			wait = min(wait, chores.Next(spaceInterval))
+		changes := totals.Changes()
+		if !countAt.IsZero() {
+			changes = nil
 		}
 		select {
-		case <-time.After(wait):
+		case <-time.After(time.Until(next)):
+		case <-changes:
+			countAt = time.Now().Add(countDelay)
 		case <-k.wake:
 		case <-ctx.Done():
 			return
@@ -135,24 +154,54 @@ func (k *Keeper) Run(ctx context.Context) {
 	}
 }
 
-// trim thins the history, and brings it within its bounds of age and size.
+// AwaitTrim waits until Run has brought the history within its bounds once, for trimPatience at most. A node that runs
+// for a moment at a time would otherwise never finish that.
+func (k *Keeper) AwaitTrim(ctx context.Context) {
+	select {
+	case <-k.trimmed:
+	case <-time.After(trimPatience):
+	case <-ctx.Done():
+	}
+}
+
+// earliest returns the first of some times. It ignores those of others that are zero.
+func earliest(first time.Time, others ...time.Time) time.Time {
+	for _, at := range others {
+		if !at.IsZero() && at.Before(first) {
+			first = at
+		}
+	}
+	return first
+}
+
+// count brings the totals up to date.
+func (k *Keeper) count(ctx context.Context) {
+	if _, err := k.folder.HistoryTotals.Use(ctx); err != nil && ctx.Err() == nil {
+		k.log.Warn("cannot read the history: its limits may not be kept", "cause", err)
+	}
+	k.saveCalendar()
+}
+
+// trim thins the history, and brings it within its bounds of age and size, if its totals show work.
 func (k *Keeper) trim(ctx context.Context, now time.Time) {
-	err := k.folder.FinishPatches()
-	m := k.measure() // usually the only walk: each start makes it
-	if m.use.Large > 1 {
-		err = k.folder.ThinHistory(ctx, now)
+	use, known := k.folder.HistoryTotals.Last()
+	if !known {
+		k.count(ctx)
+		use, _ = k.folder.HistoryTotals.Last()
 	}
-	if err != nil && ctx.Err() == nil {
-		k.log.Warn("cannot store versions of a large file as differences: they are kept in full", "cause", err)
+	if use.ToThin {
+		if err := k.folder.ThinHistory(ctx, now); err != nil && ctx.Err() == nil {
+			k.log.Warn("cannot store versions of a large file as differences: they are kept in full", "cause", err)
+		}
 	}
-	age := k.maxAge(now, m.use.Newest)
-	tooOld, tooLarge := age > 0 && now.Sub(m.use.Oldest) > age, k.bounds.Size > 0 && m.Bytes > k.bounds.Size
-	if !tooOld && !tooLarge && !m.ended.IsZero() {
+	age := k.maxAge(now, use.Newest)
+	if !use.Exceeds(now, age, k.bounds.Size) {
 		return
 	}
 	if err := k.folder.TrimHistory(ctx, now, age, k.bounds.Size); err != nil && ctx.Err() == nil {
 		k.log.Warn("cannot trim the history", "cause", err)
 	}
+	k.saveCalendar()
 }
 
 // Limits returns the bounds for another history of the folder, whose newest version has the given time: the time
@@ -182,61 +231,32 @@ func (k *Keeper) maxAge(now, newest time.Time) time.Duration {
 		k.log.Warn("the clock has jumped ahead, or the daemon was off for a long time: that time does not count towards the history's age limit",
 			"time", skipped.Round(time.Minute))
 	}
-	if changed {
-		if err := k.calendar.save(filepath.Join(k.folder.State, calendarFile)); err != nil {
-			k.log.Warn("cannot save the current time: the history may keep versions longer", "cause", err)
-		}
-	}
+	k.unsaved = k.unsaved || changed
 	return k.calendar.extend(now, k.bounds.Age)
 }
 
-// A measure is the result of a walk through the history.
-type measure struct {
-	control.HistorySize
-	use     folder.HistoryUse
-	ended   time.Time // zero: there was no walk
-	took    time.Duration
-	walking time.Time // since when the next walk runs; zero: it does not
-	wanted  bool      // Run is to measure again
+// saveCalendar is called when the disk is in use anyway. After a crash, the time that was not saved may count as a gap.
+func (k *Keeper) saveCalendar() {
+	k.calendarMu.Lock()
+	defer k.calendarMu.Unlock()
+	if !k.unsaved {
+		return
+	}
+	k.unsaved = false
+	if err := k.calendar.save(filepath.Join(k.folder.State, calendarFile)); err != nil {
+		k.log.Warn("cannot save the current time: the history may keep versions longer", "cause", err)
+	}
 }
 
-const (
-	quickWalk = 50 * time.Millisecond // Size waits for a walk that takes about this long
-	walkRest  = 50                    // its result is used for this many times its duration
-)
-
-// Size returns how much the history holds, or nil if that is not known yet. A large history is measured in the
-// background, so its size may be some seconds old.
+// Size returns how much the history holds, or nil if that is not known yet. While much of it has to be read, the size
+// may be some seconds old.
 func (k *Keeper) Size() *control.HistorySize {
-	k.mu.Lock()
-	m := k.size
-	k.mu.Unlock()
-	switch {
-	case time.Since(m.ended) < walkRest*m.took:
-	case !m.walking.IsZero() && time.Since(m.walking) > quickWalk:
-	case m.took < quickWalk:
-		m = k.measure()
-	default:
-		k.signal(func() { k.size.wanted = true })
-	}
-	if m.ended.IsZero() {
+	ctx, cancel := context.WithTimeout(context.Background(), sizePatience)
+	defer cancel()
+	_, _ = k.folder.HistoryTotals.Use(ctx) // Run does the rest, and reports an error
+	use, known := k.folder.HistoryTotals.Last()
+	if !known {
 		return nil
 	}
-	return &m.HistorySize
-}
-
-func (k *Keeper) measure() (m measure) {
-	k.mu.Lock()
-	k.size.walking = time.Now()
-	k.mu.Unlock()
-	begun := time.Now()
-	use, err := k.folder.MeasureHistory()
-	m.HistorySize, m.use = control.HistorySize{Versions: use.Versions, Bytes: use.Bytes, Inodes: use.Inodes}, use
-	if m.took = time.Since(begun); err == nil {
-		m.ended = time.Now()
-	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.size = m
-	return m
+	return &control.HistorySize{Versions: use.Versions, Bytes: use.Bytes, Inodes: use.Inodes}
 }

@@ -59,6 +59,7 @@ func TestClockThatJumpsExpiresNothing(t *testing.T) {
 				for i := range days + 1 {
 					k.trim(t.Context(), from.Add(time.Duration(i)*day))
 				}
+				k.saveCalendar()
 			}
 			if ranBefore {
 				run(now, 0)
@@ -102,7 +103,7 @@ func TestGivingWayTakesTheOldest(t *testing.T) {
 	k := NewKeeper(fo, Bounds{Reserve: 1 << 30}, slog.New(slog.DiscardHandler))
 	others := int64(0)
 	k.space = func() (free, capacity folder.Space, err error) {
-		return folder.Space{Bytes: 10*sizeUnit - others - k.measure().Bytes}, folder.Space{Bytes: 10 * sizeUnit}, nil
+		return folder.Space{Bytes: 10*sizeUnit - others - k.Size().Bytes}, folder.Space{Bytes: 10 * sizeUnit}, nil
 	}
 	k.giveWay(t.Context(), need{})
 	wantKept(t, fo, "with 4 units free", "a", "b", "c", "d", "e", "linked")

@@ -12,6 +12,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica/internal/core/state/catalog"
 )
 
@@ -20,26 +21,48 @@ const listPatience = 2 * time.Second
 
 // Local lists the files and links that this node keeps of p and below: by path, the newest first of each.
 func (r *Restorer) Local(ctx context.Context, p string) (out []control.Kept, err error) {
-	s, err := r.survey(ctx, p, nil, 0, false)
+	s := r.newSurvey(ctx, p, nil)
+	err = r.fill(ctx, s, 0, false)
 	for _, v := range s.listed() {
 		out = append(out, v.Kept)
 	}
 	return out, err
 }
 
+// ConflictCopies implements control.HistoryBrowser.
+func (r *Restorer) ConflictCopies(_ context.Context, file string) (out []control.Kept, err error) {
+	if err := catalog.CheckPath(file); err != nil {
+		return nil, err
+	}
+	dir, _ := merkle.SplitPath(file)
+	isCopy := func(path string) bool {
+		name, ok := reconcile.ParseCopy(path)
+		return ok && name.Of(file)
+	}
+	err = r.Folder.KeptNamed(dir, isCopy, func(k control.Kept) error {
+		out = append(out, k)
+		return nil
+	})
+	slices.SortFunc(out, func(a, b control.Kept) int { return cmp.Or(strings.Compare(a.Path, b.Path), b.Time.Compare(a.Time)) })
+	return out, err
+}
+
 // AllHistory is Local with the versions that the peers keep.
 func (r *Restorer) AllHistory(ctx context.Context, p string) (all control.AllHistory, err error) {
-	if err := catalog.CheckPath(p); err != nil {
-		return all, err
-	}
-	settled, err := r.Host.Settle(ctx, p, listPatience)
+	s, err := r.beginList(ctx, p)
 	if err != nil {
 		return all, err
 	}
-	s, err := r.survey(ctx, p, settled.Peers, listPatience, false)
 	defer s.close()
-	if p == "" && err == nil {
-		_ = r.readRenames(s) // without the audit, it is unknown how the versions have ended
+	return r.allHistory(ctx, s)
+}
+
+func (r *Restorer) allHistory(ctx context.Context, s *survey) (all control.AllHistory, err error) {
+	err = r.fill(ctx, s, listPatience, false)
+	if s.only[""] && len(s.versions) > 0 {
+		if p, err := readPast(r.Host, pathsOf(s.versions, s.only)); err == nil { // else it is unknown how they have ended
+			s.renames = &renames{past: p}
+		}
 	}
 	for _, v := range s.listed() {
 		v.Ended = s.renames.endOf(v)
@@ -47,6 +70,17 @@ func (r *Restorer) AllHistory(ctx context.Context, p string) (all control.AllHis
 	}
 	all.Unasked = s.unasked
 	return all, err
+}
+
+// pathsOf returns the paths of those versions that are at or below some paths.
+func pathsOf(versions []version, within pathSet) pathSet {
+	paths := make(pathSet)
+	for _, v := range versions {
+		if within.covers(v.Path) {
+			paths[v.Path] = true
+		}
+	}
+	return paths
 }
 
 // endOf returns control.Version.Ended. A file that was moved away, as in a save, was not deleted.
@@ -64,12 +98,12 @@ func byPathAndAge(a, b version) int {
 	return cmp.Or(strings.Compare(a.Path, b.Path), b.Time.Compare(a.Time))
 }
 
-// local returns this node's versions at and below p, and its directories above p. past may be nil.
-func (r *Restorer) local(p string, past *past) (out []version, err error) {
+// local returns this node's versions at and below some paths, and its directories above them.
+func (r *Restorer) local(paths pathSet) (out []version, err error) {
 	unnamed := make(map[string]string) // by file in the history: the path, with its name shortened
 	walk := func() error {
 		out = nil
-		return r.Folder.KeptTree(p, func(k control.Kept) error {
+		return r.Folder.KeptTrees(paths.roots(), func(k control.Kept) error {
 			if short, kept, is := r.Folder.Unnamed(k); is {
 				unnamed[kept] = short
 			}
@@ -82,10 +116,14 @@ func (r *Restorer) local(p string, past *past) (out []version, err error) {
 	if err = walk(); err != nil || len(unnamed) == 0 {
 		return out, err
 	}
-	if past == nil {
-		if past, err = readPast(r.Host, p); err != nil {
-			return nil, err
-		}
+	dirs := make(pathSet)
+	for _, short := range unnamed {
+		dir, _ := merkle.SplitPath(short)
+		dirs[dir] = true
+	}
+	past, err := readPast(r.Host, dirs)
+	if err != nil {
+		return nil, err
 	}
 	for kept, short := range unnamed {
 		r.noteName(kept, short, past)
@@ -118,9 +156,9 @@ func (r *Restorer) ReadVersion(ctx context.Context, want control.Version, w io.W
 		return err
 	}
 	keepers := slices.DeleteFunc(settled.Peers, func(p Peer) bool { return p.Name != want.Peer })
-	s, err := r.survey(ctx, want.Path, keepers, 0, false)
+	s := r.newSurvey(ctx, want.Path, keepers)
 	defer s.close()
-	if err != nil {
+	if err := r.fill(ctx, s, 0, false); err != nil {
 		return err
 	}
 	listed := s.listed()

@@ -123,9 +123,7 @@ func recordOf(step string, at time.Time) audit.Record {
 // An auditHost is a node without peers, which has its audit in this directory. It leaves its folder unchanged.
 type auditHost string
 
-func (h auditHost) ReadAudit(each func(audit.Item) error) (audit.Verdict, error) {
-	return audit.Read(string(h), each)
-}
+func (h auditHost) SearchAudit() (*audit.Search, error) { return (&audit.Log{Dir: string(h)}).Search() }
 
 func (auditHost) Settle(context.Context, string, time.Duration) (Settled, error) {
 	return Settled{}, nil

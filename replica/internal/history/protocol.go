@@ -19,6 +19,8 @@ import (
 const (
 	maxMessage = 1 << 20 // bytes; so the first byte of a length is 0
 	maxXattrs  = 4096
+	maxOnly    = 1 << 14 // paths in a request
+	maxLast    = 1 << 30
 	maxText    = 1 << 10 // bytes of a failure, or an owner
 	chunk      = 128 << 10
 )
@@ -29,8 +31,13 @@ var format = wire.Format{Err: merkle.ErrFormat, Once: true}
 type message struct {
 	get uint64 // request: the number of a version in the last list, from 1; 0: list path
 
+	// Of a list request. Earlier releases ignore them, and list all at and below path.
+	only   []string // the paths at or below path that are wanted
+	last   uint32   // only so many paths are wanted: those whose versions came last
+	absent bool     // with last: not the files that are in the folder
+
 	path  string // of a list request, or of a listed version
-	time  int64  // when a listed version was displaced, in microseconds since 1970
+	time  int64  // when a listed version was displaced, in microseconds since 1970; with end: see window.cut
 	attrs merkle.Attributes
 
 	data  []byte // the next bytes of a content; decoded, they are valid until the next message is read
@@ -58,13 +65,16 @@ func (m *message) fields(c *wire.Codec) {
 	wire.Uint(c, 12, &m.zeros)
 	wire.Bool(c, 13, &m.end)
 	wire.String(c, 14, &m.failure)
+	wire.Strings(c, 15, &m.only, maxOnly)
+	wire.Uint(c, 16, &m.last)
+	wire.Bool(c, 17, &m.absent)
 }
 
 func decode(b []byte) (m message, err error) {
 	if err := format.Decode(b, m.fields); err != nil {
 		return m, err
 	}
-	if m.attrs.Size < 0 || m.zeros < 0 || m.zeros > chunk || m.attrs.Mode > 0o7777 || len(m.path) > beneath.MaxPath ||
+	if m.attrs.Size < 0 || m.zeros < 0 || m.zeros > chunk || m.last > maxLast || m.attrs.Mode > 0o7777 || len(m.path) > beneath.MaxPath ||
 		len(m.attrs.Target) > merkle.MaxTarget || max(len(m.failure), len(m.attrs.Owner)) > maxText {
 		return m, fmt.Errorf("history message with a field out of range: %w", merkle.ErrFormat)
 	}

@@ -39,19 +39,21 @@ func answering(t *testing.T, answer []byte) *client {
 	return c
 }
 
+func all(path string) listing { return listing{paths: pathSetOf(path)} }
+
 var (
 	threeBytes = merkle.Attributes{Kind: merkle.File, Size: 3}
 	listOfOne  = encode(message{path: "d/f", time: 2 * time.Hour.Microseconds(), attrs: threeBytes}, message{end: true})
 )
 
 func TestListIsCheckedAndDated(t *testing.T) {
-	list, err := answering(t, listOfOne).list("d")
+	list, _, err := answering(t, listOfOne).list(all("d"))
 	if err != nil || len(list) != 1 || list[0].Time.Unix() != 3600 {
 		t.Errorf("got %+v, %v, want one version, dated by this node's clock", list, err)
 	}
 	for _, path := range []string{"other", "d/../../x", "/d", "", ".resonate/marker"} {
 		asked := map[bool]string{true: "d"}[path == "other"]
-		if _, err := answering(t, encode(message{path: path, attrs: threeBytes}, message{end: true})).list(asked); !errors.Is(err, merkle.ErrFormat) {
+		if _, _, err := answering(t, encode(message{path: path, attrs: threeBytes}, message{end: true})).list(all(asked)); !errors.Is(err, merkle.ErrFormat) {
 			t.Errorf("list with %q: got %v, want ErrFormat", path, err)
 		}
 	}
@@ -68,7 +70,7 @@ func TestContentIsBounded(t *testing.T) {
 		"long message": {0, 0xff, 0, 0},
 	} {
 		c := answering(t, append(bytes.Clone(listOfOne), answer...))
-		list, _ := c.list("")
+		list, _, _ := c.list(all(""))
 		if _, err := c.get(list[0], io.Discard); !errors.Is(err, merkle.ErrFormat) {
 			t.Errorf("%s: got %v, want ErrFormat", name, err)
 		}
@@ -84,7 +86,7 @@ func TestSilentPeerIsGivenUp(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.close()
-		if _, err := c.list(""); err != errSilent {
+		if _, _, err := c.list(all("")); err != errSilent {
 			t.Errorf("got %v, want %v", err, errSilent)
 		}
 	})
@@ -108,7 +110,7 @@ func FuzzAnswers(f *testing.F) {
 	f.Add(encode(message{failure: "no"}))
 	f.Fuzz(func(t *testing.T, answer []byte) {
 		c := answering(t, answer)
-		list, _ := c.list("d")
+		list, _, _ := c.list(all("d"))
 		for _, v := range list {
 			var got counter
 			if _, _ = c.get(v, &got); int64(got) > v.Size {

@@ -39,7 +39,7 @@ func (s refSet) has(at ref) bool { return s[ref{at.path, at.i >> 6}]&(1<<(at.i&6
 // beforeAudit is the index of what a path held before its first record, if the audit is incomplete.
 const beforeAudit = -1
 
-// renames is a past of the whole folder, with an index of the contents that were written more than once.
+// renames is a past with an index of the contents that were written more than once.
 type renames struct {
 	*past
 	byContent map[audit.ContentHash][]ref
@@ -53,14 +53,19 @@ func newRenames(p *past) *renames {
 	}
 	p.root.walk("", func(path string, n *node) {
 		for i, s := range n.states {
-			if s.kind == merkle.File && repeated[prefixOf(s.content)] {
+			if s.kind == merkle.File && repeated[prefixOf(s.content)] && identifies(s.content) {
 				r.byContent[s.content] = append(r.byContent[s.content], ref{path, i})
 			}
 		}
 	})
-	delete(r.byContent, audit.ContentHash{})
-	delete(r.byContent, auditHash(nil)) // all empty files are equal
 	return r
+}
+
+var emptyContent = auditHash(nil)
+
+// identifies reports whether a content can show that two files are one. All empty files are equal.
+func identifies(content audit.ContentHash) bool {
+	return content != audit.ContentHash{} && content != emptyContent
 }
 
 // repeatedContents returns the prefixes of the contents that have appeared more than once, other than by a move. They

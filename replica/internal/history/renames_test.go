@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"resonate/audit"
-	"resonate/folder"
 	"resonate/merkle"
 )
 
@@ -16,7 +15,7 @@ import (
 // for a move, or "pause".
 func replayed(complete bool, records string) *renames {
 	now := time.Unix(1e9, 0)
-	p := &past{inScope: folder.Below(""), begins: now, complete: complete}
+	p := &past{begins: now, complete: complete}
 	for word := range strings.FieldsSeq(records) {
 		now = now.Add(time.Second)
 		rec := audit.Record{Kind: audit.Published, Time: now, What: merkle.File}

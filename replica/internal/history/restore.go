@@ -58,6 +58,7 @@ func (r *Restorer) RestoreVersion(ctx context.Context, p string, at time.Time) (
 // A request says what is to be restored at and below top.
 type request struct {
 	top    string
+	only   pathSet   // if set: the paths that it concerns
 	at     time.Time // zero: the versions are chosen otherwise
 	undoes bool      // it is for the last change, whichever that is
 	choose func(*chooser) []wish
@@ -86,9 +87,12 @@ func (r *Restorer) plan(ctx context.Context, req request, use func(*restoring, [
 	if err != nil {
 		return err
 	}
-	s, err := r.survey(ctx, req.top, settled.Peers, listPatience, true)
+	s := r.newSurvey(ctx, req.top, settled.Peers)
 	defer s.close()
-	if err != nil {
+	if req.only != nil {
+		s.only = req.only
+	}
+	if err := r.fill(ctx, s, listPatience, true); err != nil {
 		return err
 	}
 	c := r.newChooser(s)
@@ -105,7 +109,7 @@ func (r *Restorer) plan(ctx context.Context, req request, use func(*restoring, [
 
 func (r *Restorer) newChooser(s *survey) *chooser {
 	c := &chooser{
-		top: s.top, past: s.renames, versions: make(map[string][]version), renamed: s.renamed, store: s.store,
+		top: s.top, only: s.only, past: s.renames, versions: make(map[string][]version), renamed: s.renamed, store: s.store,
 		onDisk: r.onDisk, inFolder: r.inFolder, ignored: r.Folder.Rules.Ignored, selection: r.Folder.Rules.Selection(),
 	}
 	slices.SortStableFunc(s.versions, byPathAndAge)

@@ -32,12 +32,12 @@ func (r *Restorer) Serve(ctx context.Context, stream io.ReadWriter) error {
 		if err != nil {
 			return err
 		}
+		last := message{end: true}
 		if m.get == 0 {
-			err = s.list(m.path)
+			last.time, err = s.list(ctx, m)
 		} else {
 			err = s.get(ctx, m.get)
 		}
-		last := message{end: true}
 		if err != nil {
 			last = message{failure: err.Error()[:min(len(err.Error()), maxText)]}
 		}
@@ -47,18 +47,40 @@ func (r *Restorer) Serve(ctx context.Context, stream io.ReadWriter) error {
 	}
 }
 
-func (s *serving) list(p string) (err error) {
+// list answers a request for a list. cut is that of a window, in microseconds since 1970, or 0.
+func (s *serving) list(ctx context.Context, request message) (cut int64, _ error) {
 	s.listed = nil
-	if p != "" {
-		if err := folder.Allowed(p); err != nil {
-			return err
+	paths := request.only
+	for _, p := range append([]string{request.path}, paths...) {
+		if err := folder.Allowed(p); p != "" && err != nil {
+			return 0, err
 		}
 	}
-	if s.past, err = readPast(s.Host, p); err != nil {
+	switch {
+	case request.last > 0:
+		last, before, err := s.Folder.LastKept(ctx, request.path, int(request.last), request.absent)
+		if err != nil {
+			return 0, err
+		}
+		if paths = last; !before.IsZero() {
+			cut = before.UnixMicro()
+		}
+	case len(paths) == 0:
+		paths = []string{request.path}
+	}
+	return cut, s.listPaths(pathSetOf(paths...))
+}
+
+func (s *serving) listPaths(paths pathSet) error {
+	all, err := s.local(paths)
+	if err != nil || len(all) == 0 {
 		return err
 	}
-	all, err := s.local(p, s.past)
-	if err != nil {
+	wanted := pathsOf(all, paths)
+	if !paths[""] {
+		wanted = paths // so that the directories above them are known, too
+	}
+	if s.past, err = readPast(s.Host, wanted); err != nil {
 		return err
 	}
 	if s.modes, err = s.Modes.read(all); err != nil {

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"time"
 
 	"resonate/audit"
-	"resonate/folder"
 	"resonate/internal/store/earlier"
 	"resonate/merkle"
 )
@@ -23,7 +23,7 @@ type storeHistory struct {
 	movedTo map[string][]version
 }
 
-// open reads the list of versions. incomplete is as for askPeer.
+// open reads the list of versions. incomplete is as in an answer.
 func (h *storeHistory) open(ctx context.Context, store Peer, ignored func(path string, isDir bool) bool) (incomplete string) {
 	var err error
 	if h.reader, h.done, err = store.Store(ctx); err != nil {
@@ -84,17 +84,36 @@ func (v version) as(path string) version {
 	return v
 }
 
-// list returns the versions at and below p, and the directories above p.
-func (h *storeHistory) list(p string) (out []version) {
-	below := folder.Below(p)
-	for path, versions := range h.byPath {
+// list returns the versions at and below some paths, and the directories above them.
+func (h *storeHistory) list(paths pathSet) (out []version) {
+	lists := paths.lists()
+	for _, versions := range h.byPath {
 		for _, v := range versions {
-			if v.isListed() && (below(path) || v.kind == merkle.Dir && folder.Below(path)(p)) {
+			if v.isListed() && lists(v) {
 				out = append(out, v)
 			}
 		}
 	}
 	return out
+}
+
+// withTargets returns some paths, and those to which the store says that their files were moved.
+func (h *storeHistory) withTargets(paths pathSet) pathSet {
+	all := maps.Clone(paths)
+	var next []string
+	for path := range h.byPath {
+		if paths.covers(path) {
+			next = append(next, path)
+		}
+	}
+	for i := 0; i < len(next); i++ {
+		for _, v := range h.byPath[next[i]] {
+			if to := v.stored.MovedTo; to != "" && !all.covers(to) {
+				all[to], next = true, append(next, to)
+			}
+		}
+	}
+	return all
 }
 
 // underFormerNames returns the versions that the file at path had before it was last moved there, the oldest first.

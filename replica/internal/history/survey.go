@@ -7,75 +7,81 @@ import (
 	"sync"
 	"time"
 
-	"resonate/folder"
 	"resonate/merkle"
 )
 
 // A survey is what the reachable histories keep of the files at and below a path. Close it after use.
 type survey struct {
-	top      string
+	top     string
+	only    pathSet // the paths at or below top that it concerns
+	peers   []Peer  // without the store
+	store   storeHistory
+	ignored func(path string, isDir bool) bool
+	unasked []string // as in control.AllHistory
+	clients []*client
+
+	// Set by fill.
 	renames  *renames
-	versions []version            // that are stored at and below top, and the directories above it
-	renamed  map[string][]version // by path at or below top: those that are stored under other names, the newest first
-	unasked  []string             // as in control.AllHistory
-	clients  []*client
-	store    storeHistory
+	versions []version            // that are stored at and below the paths, and the directories above them
+	renamed  map[string][]version // by covered path: those that are stored under other names, the newest first
 }
 
-// survey asks peers, and this node's history. It waits up to patience for changes under a file's other names. If the
+// newSurvey begins a survey of all at and below top.
+func (r *Restorer) newSurvey(ctx context.Context, top string, peers []Peer) *survey {
+	s := &survey{top: top, only: pathSetOf(top), peers: peers, ignored: r.Folder.Rules.Ignored}
+	if i := slices.IndexFunc(peers, func(p Peer) bool { return p.Store != nil }); i >= 0 {
+		s.noteUnasked(s.store.open(ctx, peers[i], s.ignored))
+		s.peers = slices.Concat(peers[:i], peers[i+1:])
+	}
+	return s
+}
+
+// fill asks peers, and this node's history. It waits up to patience for changes under a file's other names. If the
 // audit cannot be read, that is an error only if it is needed: else renames are not followed.
-func (r *Restorer) survey(ctx context.Context, top string, peers []Peer, patience time.Duration, needsAudit bool) (*survey, error) {
-	s := &survey{top: top, renames: newRenames(new(past))}
-	if needsAudit || top != "" { // nothing is stored outside the whole folder
+func (r *Restorer) fill(ctx context.Context, s *survey, patience time.Duration, needsAudit bool) error {
+	s.renames = newRenames(new(past))
+	if needsAudit || !s.only[""] { // nothing is stored outside the whole folder
 		err := r.readRenames(s)
 		if err != nil && needsAudit {
-			return s, err
+			return err
 		}
 		if err != nil {
 			r.Log.Warn("cannot read the audit log: versions under other names are not listed", "cause", err)
 		}
 	}
-	states, outside, isOutside := s.otherNames()
-	if isOutside && patience > 0 { // an editor deletes its backup last, and no peer keeps it before that arrives
-		if _, err := r.Host.Settle(ctx, outside, patience); err != nil {
-			return s, err
+	states, outside := s.otherNames()
+	if len(outside) > 0 && patience > 0 { // an editor deletes its backup last, and no peer keeps it before that arrives
+		if _, err := r.Host.Settle(ctx, outside.top(), patience); err != nil {
+			return err
 		}
 		if s.anyCurrent(states) && r.readRenames(s) == nil {
-			states, outside, isOutside = s.otherNames()
+			states, outside = s.otherNames()
 		}
-	}
-	if i := slices.IndexFunc(peers, func(p Peer) bool { return p.Store != nil }); i >= 0 {
-		if incomplete := s.store.open(ctx, peers[i], r.Folder.Rules.Ignored); incomplete != "" {
-			s.unasked = append(s.unasked, incomplete)
-		}
-		peers = slices.Concat(peers[:i], peers[i+1:])
 	}
 	var err error
-	if s.versions, err = r.ask(ctx, s, top, peers); err != nil {
-		return s, err
+	if s.versions, err = r.ask(ctx, s, s.only); err != nil {
+		return err
 	}
-	stored := s.versions
-	if isOutside {
-		more, err := r.ask(ctx, s, outside, peers)
-		if err != nil {
-			return s, err
-		}
-		stored = slices.Concat(stored, slices.DeleteFunc(more, func(v version) bool { return s.covers(v.Path) }))
-	}
-	s.addRenamed(stored, states, r.Folder.Rules.Ignored)
+	more, err := r.ask(ctx, s, outside)
+	more = slices.DeleteFunc(more, func(v version) bool { return s.covers(v.Path) })
+	s.addRenamed(slices.Concat(s.versions, more), states)
 	s.addRenamedInStore()
-	return s, nil
+	return err
 }
 
 func (r *Restorer) readRenames(s *survey) error {
-	p, err := readPast(r.Host, "")
+	e, err := openExcerpt(r.Host, s.store.withTargets(s.only))
+	if err != nil {
+		return err
+	}
+	found, err := e.renames()
 	if err == nil {
-		s.renames = newRenames(p)
+		s.renames = found
 	}
 	return err
 }
 
-func (s *survey) covers(path string) bool { return folder.Below(s.top)(path) }
+func (s *survey) covers(path string) bool { return s.only.covers(path) }
 
 // An otherName is a state of another path that is a version of a covered path.
 type otherName struct {
@@ -83,24 +89,20 @@ type otherName struct {
 	of    string
 }
 
-// otherNames returns those of all covered paths. If any of their states is not covered, outside is the deepest path at
-// or above all such.
-func (s *survey) otherNames() (states []otherName, outside string, isOutside bool) {
-	top, _ := s.renames.find(s.top)
-	top.walk(s.top, func(path string, _ *node) {
-		for _, at := range s.renames.elsewhere(path) {
-			if states = append(states, otherName{at, path}); s.covers(at.path) {
-				continue
+// otherNames returns those of all covered paths. outside has the paths of their states that are not covered.
+func (s *survey) otherNames() (states []otherName, outside pathSet) {
+	outside = make(pathSet)
+	for _, root := range s.only.roots() {
+		top, _ := s.renames.find(root)
+		top.walk(root, func(path string, _ *node) {
+			for _, at := range s.renames.elsewhere(path) {
+				if states = append(states, otherName{at, path}); !s.covers(at.path) {
+					outside[at.path] = true
+				}
 			}
-			if !isOutside {
-				outside, isOutside = at.path, true
-			}
-			for !folder.Below(outside)(at.path) {
-				outside, _ = merkle.SplitPath(outside)
-			}
-		}
-	})
-	return states, outside, isOutside
+		})
+	}
+	return states, outside
 }
 
 // anyCurrent reports whether one of states is not covered and has not ended, so that a change of it may be unpublished.
@@ -115,7 +117,7 @@ func (s *survey) anyCurrent(states []otherName) bool {
 }
 
 // addRenamed adds each stored version that is one of states to the paths of which it is a version.
-func (s *survey) addRenamed(stored []version, states []otherName, ignored func(path string, isDir bool) bool) {
+func (s *survey) addRenamed(stored []version, states []otherName) {
 	s.renamed = make(map[string][]version)
 	if len(states) == 0 {
 		return
@@ -132,7 +134,7 @@ func (s *survey) addRenamed(stored []version, states []otherName, ignored func(p
 	for _, v := range stored {
 		v.StoredAs, v.state = v.Path, s.renames.stateOfVersion(v)
 		for _, path := range paths[v.state] {
-			if v.Path = path; !ignored(path, v.kind == merkle.Dir) {
+			if v.Path = path; !s.ignored(path, v.kind == merkle.Dir) {
 				s.renamed[path] = append(s.renamed[path], v)
 			}
 		}
@@ -142,8 +144,8 @@ func (s *survey) addRenamed(stored []version, states []otherName, ignored func(p
 	}
 }
 
-// listed returns the files and links for a user: by path, the newest first of each. A version that is stored at or
-// below top appears only under that name.
+// listed returns the files and links for a user: by path, the newest first of each. A version that is stored at a
+// covered path appears only under that name.
 func (s *survey) listed() []version {
 	out := slices.Clone(s.versions)
 	for _, list := range s.renamed {
@@ -157,56 +159,83 @@ func (s *survey) listed() []version {
 	return slices.DeleteFunc(out, func(v version) bool { return v.kind == merkle.Dir })
 }
 
-// ask returns the versions that this node and peers store at and below p. It asks all peers at the same time, each on a
-// new stream. A peer that fails is no error.
-func (r *Restorer) ask(ctx context.Context, s *survey, p string, peers []Peer) ([]version, error) {
-	clients, unasked := make([]*client, len(peers)), make([]string, len(peers))
-	lists := make([][]version, len(peers))
+// ask returns the versions that this node, the peers and the store have at and below some paths.
+func (r *Restorer) ask(ctx context.Context, s *survey, paths pathSet) ([]version, error) {
+	if len(paths) == 0 {
+		return nil, nil
+	}
+	var remote []version
 	var asking sync.WaitGroup
-	for i, peer := range peers {
-		asking.Go(func() { clients[i], lists[i], unasked[i] = askPeer(ctx, peer, p) })
-	}
-	local, err := r.local(p, nil)
+	asking.Go(func() { remote, _ = s.askPeers(ctx, listing{paths: paths}) })
+	local, err := r.local(paths)
 	asking.Wait()
-	s.clients = append(s.clients, clients...)
-	for _, why := range unasked {
-		if why != "" && !slices.Contains(s.unasked, why) {
-			s.unasked = append(s.unasked, why)
-		}
-	}
-	// A peer must not write to what is ignored or private here.
-	remote := slices.DeleteFunc(slices.Concat(lists...), func(v version) bool {
-		return r.Folder.Rules.Ignored(v.Path, v.kind == merkle.Dir)
-	})
-	return slices.Concat(local, remote, s.store.list(p)), err
+	return slices.Concat(local, remote, s.store.list(paths)), err
 }
 
-// askPeer lists a peer's versions. c may be nil. incomplete, unless it is empty, says why versions may be missing.
-func askPeer(ctx context.Context, peer Peer, p string) (c *client, list []version, incomplete string) {
+// askPeers asks all peers at the same time, each on a new stream. A peer that fails is no error. cut is as in a window.
+func (s *survey) askPeers(ctx context.Context, l listing) (versions []version, cut time.Time) {
+	answers := make([]answer, len(s.peers))
+	var asking sync.WaitGroup
+	for i, peer := range s.peers {
+		asking.Go(func() { answers[i] = askPeer(ctx, peer, l) })
+	}
+	asking.Wait()
+	for _, a := range answers {
+		if a.client != nil && l.last > 0 { // nothing is fetched from this list
+			a.client.close()
+		} else if a.client != nil {
+			s.clients = append(s.clients, a.client)
+		}
+		s.noteUnasked(a.incomplete)
+		versions, cut = append(versions, a.versions...), later(cut, a.cut)
+	}
+	// A peer must not write to what is ignored or private here.
+	return slices.DeleteFunc(versions, func(v version) bool { return s.ignored(v.Path, v.kind == merkle.Dir) }), cut
+}
+
+func (s *survey) noteUnasked(why string) {
+	if why != "" && !slices.Contains(s.unasked, why) {
+		s.unasked = append(s.unasked, why)
+	}
+}
+
+// An answer is a peer's list.
+type answer struct {
+	client     *client // may be nil
+	versions   []version
+	cut        time.Time
+	incomplete string // unless it is empty: why versions may be missing
+}
+
+func askPeer(ctx context.Context, peer Peer, l listing) (a answer) {
 	switch {
 	case peer.Open == nil:
-		return nil, nil, peer.Name + " is not connected"
+		return answer{incomplete: peer.Name + " is not connected"}
 	case !peer.Serves:
-		return nil, nil, peer.Name + " runs an older resonate, which does not share its history: upgrade it, or run the command there"
+		return answer{incomplete: peer.Name + " runs an older resonate, which does not share its history: upgrade it, or run the command there"}
 	}
-	c, err := dial(ctx, peer)
-	if err == nil {
-		list, err = c.list(p)
+	var err error
+	if a.client, err = dial(ctx, peer); err == nil {
+		a.versions, a.cut, err = a.client.list(l)
 	}
-	if err != nil {
-		return c, nil, fmt.Sprintf("%s has not listed its history: %v", peer.Name, err)
+	switch {
+	case err != nil:
+		a.incomplete = fmt.Sprintf("%s has not listed its history: %v", peer.Name, err)
+	case peer.Behind:
+		a.incomplete = peer.Name + " has not received all changes made here yet"
 	}
-	if peer.Behind {
-		incomplete = peer.Name + " has not received all changes made here yet"
+	return a
+}
+
+// closePeers ends the streams, after which the peers' versions cannot be fetched.
+func (s *survey) closePeers() {
+	for _, c := range s.clients {
+		c.close()
 	}
-	return c, list, incomplete
+	s.clients = nil
 }
 
 func (s *survey) close() {
 	s.store.close()
-	for _, c := range s.clients {
-		if c != nil {
-			c.close()
-		}
-	}
+	s.closePeers()
 }

@@ -2,15 +2,12 @@ package history
 
 import (
 	"cmp"
-	"errors"
-	"io/fs"
 	"slices"
 	"strings"
 	"time"
 	"unique"
 
 	"resonate/audit"
-	"resonate/folder"
 	"resonate/merkle"
 )
 
@@ -41,17 +38,15 @@ func (s state) movedTo() string {
 // A timeline is the states of a path, the oldest first.
 type timeline []state
 
-// A past is the audit, replayed: a timeline for each path at and below a scope.
+// A past is the audit, or an excerpt of it, replayed: a timeline for each path.
 type past struct {
 	root     node
-	inScope  func(string) bool
 	begins   time.Time // of the first record
 	complete bool      // no record is lacking, so a path that is not mentioned did not exist
 	written  []uint64  // the prefix of each content that has come to a path other than by a move
 }
 
-// A node is a path in a past. Outside the scope it has only its last state, for what is moved in from there, and
-// refs to it are not valid.
+// A node is a path in a past.
 type node struct {
 	name     string
 	states   timeline
@@ -73,46 +68,27 @@ const (
 	sweeps
 )
 
-// readPast replays the audit for the paths at and below scope.
-func readPast(h Host, scope string) (*past, error) {
-	p := &past{inScope: folder.Below(scope)}
-	v, err := h.ReadAudit(func(it audit.Item) error {
-		if p.begins.IsZero() {
-			p.begins, p.complete = it.Time, it.Number == 1
-		}
-		p.replay(&it.Record)
-		return nil
-	})
-	if errors.Is(err, fs.ErrNotExist) {
-		err = nil
-	}
-	p.complete = p.complete && v.Broken == nil
-	return p, err
-}
-
 func (p *past) replay(rec *audit.Record) {
 	s := state{since: rec.Time, kind: rec.What, content: rec.Content, own: rec.Kind == audit.Published}
 	if author := cmp.Or(rec.Author, rec.Peer); !s.live() && !author.IsZero() {
 		s.by = unique.Make(author)
 	}
 	switch {
-	case rec.Kind == audit.Lost:
-		p.complete = false
 	case rec.Kind == audit.Conflict:
-		p.add(rec.Other, p.make(rec.Other), s)
+		p.add(p.make(rec.Other), s)
 	case rec.Kind != audit.Published && rec.Kind != audit.Applied && rec.Kind != audit.Recovered:
 	case rec.Other != "":
 		p.move(rec.Other, rec.Path, s)
 	case rec.Count > 0:
 		top := p.make(rec.Path)
 		top.whole = true
-		top.sweep(removing, rec.Path, func(path string, n *node) {
+		top.sweep(removing, rec.Path, func(_ string, n *node) {
 			if n == top || len(n.states) > 0 {
-				p.add(path, n, s)
+				p.add(n, s)
 			}
 		})
 	default:
-		p.add(rec.Path, p.make(rec.Path), s)
+		p.add(p.make(rec.Path), s)
 	}
 }
 
@@ -138,8 +114,8 @@ func (p *past) move(from, to string, s state) {
 func (p *past) rename(path, target string, s state) {
 	source, n := p.make(path), p.make(target)
 	s.from = &ref{path, len(source.states) - 1}
-	p.add(target, n, s)
-	p.add(path, source, state{since: s.since, kind: merkle.Tombstone, own: s.own, to: &ref{target, len(n.states) - 1}})
+	p.add(n, s)
+	p.add(source, state{since: s.since, kind: merkle.Tombstone, own: s.own, to: &ref{target, len(n.states) - 1}})
 }
 
 // carryDeletion makes what was deleted at path count as deleted at target, where its directory has moved.
@@ -147,7 +123,7 @@ func (p *past) carryDeletion(path, target string) {
 	states := p.make(path).states // the next move carries it, too
 	deleted := &states[len(states)-1]
 	there, known := p.of(target).last()
-	if isNewer := known && (there.live() || there.since.After(deleted.since)); isNewer || !p.inScope(target) {
+	if isNewer := known && (there.live() || there.since.After(deleted.since)); isNewer {
 		return
 	}
 	n := p.make(target)
@@ -156,17 +132,13 @@ func (p *past) carryDeletion(path, target string) {
 }
 
 // add appends a state, unless only metadata have changed. The audit has no targets, so each link is another.
-func (p *past) add(path string, n *node, s state) {
-	last, ok := n.states.last()
-	switch {
-	case ok && last.kind == s.kind && last.content == s.content && s.kind != merkle.Symlink:
-	case ok && !p.inScope(path):
-		n.states[0] = s
-	default:
-		n.states = append(n.states, s)
-		if s.kind == merkle.File && s.from == nil {
-			p.written = append(p.written, prefixOf(s.content))
-		}
+func (p *past) add(n *node, s state) {
+	if last, ok := n.states.last(); ok && last.kind == s.kind && last.content == s.content && s.kind != merkle.Symlink {
+		return
+	}
+	n.states = append(n.states, s)
+	if s.kind == merkle.File && s.from == nil {
+		p.written = append(p.written, prefixOf(s.content))
 	}
 }
 

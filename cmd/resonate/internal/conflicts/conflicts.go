@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"time"
 
@@ -116,15 +115,11 @@ func newestOf(c control.Conflict) (string, error) {
 
 // Archived returns the conflict copies of a file that are in this machine's history, where they have their own names.
 func Archived(ctx context.Context, client *control.Client, file string) ([]control.Version, error) {
-	dir := path.Dir(file)
-	if dir == "." {
-		dir = ""
-	}
-	all, err := client.OwnHistory(ctx, dir)
+	kept, err := client.ConflictCopies(ctx, file)
 	var copies []control.Version
-	for _, v := range all.Versions {
-		if name, ok := reconcile.ParseCopy(v.Path); ok && name.Of(file) {
-			copies = append(copies, v)
+	for _, k := range kept {
+		if name, ok := reconcile.ParseCopy(k.Path); ok && name.Of(file) { // an earlier release lists the whole directory
+			copies = append(copies, control.Version{Kept: k})
 		}
 	}
 	return copies, err

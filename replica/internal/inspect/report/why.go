@@ -70,10 +70,9 @@ func (r *Reporter) Why(path string, s *PathState) (w control.Why, ask []*session
 // CountKept counts the versions of the path of w in the history. Any goroutine may call it.
 func (r *Reporter) CountKept(w *control.Why) error {
 	dir, name := merkle.SplitPath(w.Path)
-	return r.folder.KeptIn(dir, func(k control.Kept) error {
-		if (k.Path == w.Path || k.Path == merkle.Join(dir, folder.KeptName(name))) && k.Kind != merkle.Dir.String() {
-			w.Kept++
-		}
+	short := merkle.Join(dir, folder.KeptName(name))
+	return r.folder.KeptNamed(dir, func(path string) bool { return path == w.Path || path == short }, func(control.Kept) error {
+		w.Kept++
 		return nil
 	})
 }

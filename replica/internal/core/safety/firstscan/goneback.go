@@ -57,7 +57,9 @@ func GoneBack(fo *folder.Folder, files []File) (back []File) {
 	for _, f := range files {
 		p.wanted[short(f.Content)], p.wanted[short(f.synced)] = true, true
 	}
-	_, _ = audit.Read(auditlog.Dir(fo.State), p.add)
+	if search, err := audit.NewSearch(auditlog.Dir(fo.State)); err == nil {
+		_ = search.Read(audit.Query{Contents: slices.Collect(maps.Keys(p.wanted)), Moves: true}, p.add)
+	}
 	for _, f := range files {
 		if f.predatesSynced(p.versions[f.Path]) {
 			back = append(back, f)

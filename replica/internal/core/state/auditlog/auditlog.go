@@ -74,6 +74,8 @@ const (
 	auditDelay = time.Second // how long records wait for a group commit
 	auditMany  = 4096        // how many records may wait for one
 	auditRetry = 5 * time.Second
+	// segmentSize bounds what a start and a search read of the audit: its last file, which has no index yet.
+	segmentSize = 1 << 20
 )
 
 // ProblemPath is the path under which problems with the audit are reported.
@@ -87,7 +89,7 @@ func Dir(state string) string { return filepath.Join(state, "audit") }
 // Open starts the audit with a record that names the program's version. A fault in its files shows at the first write,
 // and stops nothing else.
 func (j *Writer) Open(version string) {
-	j.audit = &audit.Log{Dir: Dir(j.folder.State)}
+	j.audit = &audit.Log{Dir: Dir(j.folder.State), SegmentSize: segmentSize}
 	j.Add(audit.Record{Kind: audit.Started, Cause: version})
 }
 
@@ -171,6 +173,9 @@ func (j *Writer) Write() error {
 	}
 	return j.audit.Flush()
 }
+
+// Search begins a search among the written records. Any goroutine may call it.
+func (j *Writer) Search() (*audit.Search, error) { return j.audit.Search() }
 
 // Sync puts the written records on the disk. Any goroutine may call it.
 func (j *Writer) Sync() error { return j.audit.Sync() }

@@ -37,6 +37,31 @@ func Read(state, path string, since time.Time, each func(control.Audited) error)
 	return v, err
 }
 
+// ReadBackward is Read with the newest record first. It reads no others, and verifies none. each may return fs.SkipAll.
+func ReadBackward(state, path string, since time.Time, each func(control.Audited) error) error {
+	self, err := merkle.ParseNodeID(filepath.Base(state))
+	if err != nil {
+		return fmt.Errorf("%s is not a node's state directory: %w", state, err)
+	}
+	search, err := audit.NewSearch(Dir(state))
+	if err != nil {
+		return err
+	}
+	q, names := audit.Query{Below: []string{path}}, namesIn(state)
+	for above := path; above != ""; above, _ = merkle.SplitPath(above) {
+		q.Paths = append(q.Paths, above)
+	}
+	return search.ReadBackward(q, func(it audit.Item) error {
+		switch {
+		case it.Time.Before(since):
+			return fs.SkipAll
+		case !it.Covers(path):
+			return nil
+		}
+		return each(control.Audited{Event: eventOf(it.Record, self, names), Number: it.Number, Chain: it.Hash.String()})
+	})
+}
+
 // namesIn returns a function that gives members' names from the state directory. If it cannot read them, all names are
 // empty.
 func namesIn(state string) func(merkle.NodeID) string {
