@@ -47,8 +47,8 @@ type store struct {
 	err *DiskError
 	end mark // see furthest
 
-	newest raft.Log // the furthest entry that was read since entries were last dropped
-	drops  int      // how often they were
+	ends  [2]raft.Log // the lowest and the highest entry that were read since entries were last dropped
+	drops int         // how often they were
 }
 
 var (
@@ -173,7 +173,7 @@ func (s *store) DeleteRange(from, to uint64) error {
 	defer func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.newest, s.drops = raft.Log{}, s.drops+1
+		s.ends, s.drops = [2]raft.Log{}, s.drops+1
 	}()
 	return s.write("drop entries", func() error { return s.wal.DeleteRange(from, to) })
 }
@@ -209,14 +209,17 @@ func (s *store) GetLog(index uint64, l *raft.Log) error {
 	return nil
 }
 
-// read reads and checks an entry. An idle leader asks for the last one every few seconds, so that is kept in memory.
+// read reads and checks an entry. An idle leader asks for the last one and, for the library's metrics, the first one
+// every few seconds. So these are kept in memory.
 func (s *store) read(index uint64, l *raft.Log) error {
 	s.mu.Lock()
-	newest, drops := s.newest, s.drops
+	ends, drops := s.ends, s.drops
 	s.mu.Unlock()
-	if index != 0 && index == newest.Index {
-		*l = newest
-		return nil
+	for _, kept := range ends {
+		if index != 0 && index == kept.Index {
+			*l = kept
+			return nil
+		}
 	}
 	if err := s.wal.GetLog(index, l); err != nil {
 		return err
@@ -226,8 +229,14 @@ func (s *store) read(index uint64, l *raft.Log) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if drops == s.drops && index > s.newest.Index {
-		s.newest = *l
+	switch {
+	case drops != s.drops:
+	case s.ends[0].Index == 0:
+		s.ends = [2]raft.Log{*l, *l}
+	case index < s.ends[0].Index:
+		s.ends[0] = *l
+	case index > s.ends[1].Index:
+		s.ends[1] = *l
 	}
 	return nil
 }

@@ -9,16 +9,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-func TestLastEntryIsReadOnce(t *testing.T) {
+func TestEndsOfTheLogAreReadOnce(t *testing.T) {
 	s, err := openStore(filepath.Join(t.TempDir(), "log"), hclog.NewNullLogger(), nil, func() {})
 	if err != nil {
 		t.Fatal(err)
 	}
 	wantSecond := func(when, want string, err error) {
 		t.Helper()
-		var l raft.Log
-		if err = errors.Join(err, s.read(2, &l)); err != nil || string(l.Data) != want {
-			t.Errorf("%s: got %q, %v; want %q", when, l.Data, err, want)
+		var first, second raft.Log
+		if err = errors.Join(err, s.read(2, &second), s.read(1, &first)); err != nil || string(first.Data) != "first" || string(second.Data) != want {
+			t.Errorf("%s: got %q and %q, %v; want first and %s", when, first.Data, second.Data, err, want)
 		}
 	}
 	store := func(index uint64, data string) error {
