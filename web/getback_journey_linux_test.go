@@ -16,6 +16,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"resonate/control"
+	"resonate/folder"
 	"resonate/internal/testkit/level"
 )
 
@@ -43,7 +44,7 @@ func getThingsBack(t *testing.T, files int) {
 	for _, name := range oddFiles {
 		j.desktop.write("Documents/"+name, name)
 	}
-	j.run(j.joinByPasting, j.search, j.restoreDeleted, j.restoreToTime, j.slowTransfer, j.peerAway)
+	j.run(j.joinByPasting, j.search, j.restoreDeleted, j.longHistory, j.restoreToTime, j.slowTransfer, j.peerAway)
 	j.signInAndOut()
 }
 
@@ -151,6 +152,31 @@ func (j *journey) restoreDeleted() {
 		j.bothHave(name, name)
 	}
 	p.sees("#tab", "No deleted files")
+}
+
+func (j *journey) longHistory() {
+	j.t.Log("see the newest part of a long history, and then all")
+	p, top := j.here, j.desktop.home+"/Documents/"
+	var kept []string
+	for i := range 1100 {
+		kept = append(kept, top+folder.KeptPath(fmt.Sprintf("mail %d.eml", i), time.Now().Add(-time.Duration(i+1)*time.Minute)))
+		must(j.t, os.WriteFile(kept[i], nil, 0o600))
+	}
+	p.press("Documents", "History", "All versions")
+	p.sees("#tab", "This history is large")
+	p.look("versions-partial")
+	p.press("Show all")
+	p.sees("#tab .pager", "of 1,1")
+	p.press("Deleted files")
+	p.sees("#tab li:nth-child(2)", "mail 0.eml")
+	p.sees("#tab .pager", "or more")
+	for page := 1; page < 6; page++ {
+		p.press("Next")
+		p.sees("#tab li:nth-child(2)", fmt.Sprintf("mail %d.eml", 50*page))
+	}
+	for _, file := range kept {
+		must(j.t, os.Remove(file))
+	}
 }
 
 func (j *journey) restoreToTime() {
