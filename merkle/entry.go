@@ -154,6 +154,18 @@ func (d *EntryDecoder) decodeVersion(b []byte) (Version, error) {
 
 // decode reads b into e, which must be zero.
 func (e *Entry) decode(b []byte, version func([]byte) (Version, error)) error {
+	if err := e.decodeFields(b, version); err != nil {
+		return err
+	}
+	var scratch [512]byte
+	if !bytes.Equal(e.Append(scratch[:0]), b) {
+		e.raw = bytes.Clone(b)
+	}
+	return nil
+}
+
+// decodeFields is decode for the attributes and the version alone.
+func (e *Entry) decodeFields(b []byte, version func([]byte) (Version, error)) error {
 	if len(b) > MaxEntry {
 		return fmt.Errorf("entry of %d bytes: %w", len(b), ErrFormat)
 	}
@@ -174,10 +186,6 @@ func (e *Entry) decode(b []byte, version func([]byte) (Version, error)) error {
 	}
 	if attributes != 1 || versions != 1 {
 		return fmt.Errorf("entry without attributes or version: %w", ErrFormat)
-	}
-	var scratch [512]byte
-	if !bytes.Equal(e.Append(scratch[:0]), b) {
-		e.raw = bytes.Clone(b)
 	}
 	return nil
 }

@@ -2,6 +2,9 @@ package merkle
 
 // A packed is an optional entry in a quarter of the memory, since a folder may have millions. It holds the fields that
 // differ between plain files.
+//
+// If the entry is in a page, size is its offset there, and mtime its stamp. content then begins with its author, if the
+// vector has nothing but that stamp. So a search for expired tombstones decodes hardly any.
 type packed struct {
 	shared  *sharedFields // nil: there is no entry
 	content Hash
@@ -10,7 +13,7 @@ type packed struct {
 }
 
 // sharedFields holds the other fields of an entry, shared by the plain files and directories of one operation. An entry
-// with anything else (a target, extended attributes, an owner, fields of a newer resonate) is stored whole.
+// with anything else (a target, extended attributes, an owner, fields of a newer resonate) is stored whole, or in a page.
 //
 // A file that was changed or deleted by itself shares them with no other. So they take only 80 bytes.
 type sharedFields struct {
@@ -21,14 +24,17 @@ type sharedFields struct {
 	mode   uint32
 	kind   Kind
 	locked LockMark
+
+	uncertain bool // of rare.created; it would make that a size larger
 }
 
 // rareFields holds the fields that most entries lack.
 type rareFields struct {
-	content, replaced Component
-	created           Creation
-	doubt             *Doubt
-	whole             *Entry // nil: the entry is a plain one
+	content, replaced, created Component
+
+	doubt *Doubt
+	whole *Entry // this and page are nil for a plain entry
+	page  *page
 }
 
 // noRareFields is never modified.
@@ -39,24 +45,25 @@ func newShared(e *Entry) *sharedFields {
 	v := &e.Version
 	r := &sharedFields{
 		vector: v.Vector, by: [1]Component{{v.Author, v.Stamp}}, token: v.Token, rare: &noRareFields, mode: e.Mode, kind: e.Kind, locked: v.Locked,
+		uncertain: v.Created.Uncertain,
 	}
 	if v.Vector.Equal(r.by[:]) {
 		r.vector = r.by[:]
 	}
-	if rare := (rareFields{content: v.Content, replaced: v.Replaced, created: v.Created, doubt: v.Doubt}); rare != noRareFields {
+	if rare := (rareFields{content: v.Content, replaced: v.Replaced, created: v.Created.Component, doubt: v.Doubt}); rare != noRareFields {
 		r.rare = new(rare)
 	}
 	return r
 }
 
-// version returns the version of the entry.
+// version returns the version of an entry that is not in a page.
 func (r *sharedFields) version() Version {
 	if r.rare.whole != nil {
 		return r.rare.whole.Version
 	}
 	return Version{
 		Vector: r.vector, Author: r.by[0].Node, Stamp: r.by[0].Stamp, Token: r.token,
-		Content: r.rare.content, Doubt: r.rare.doubt, Replaced: r.rare.replaced, Locked: r.locked, Created: r.rare.created,
+		Content: r.rare.content, Doubt: r.rare.doubt, Replaced: r.rare.replaced, Locked: r.locked, Created: Creation{r.rare.created, r.uncertain},
 	}
 }
 
@@ -74,11 +81,38 @@ func (p *packed) kind() Kind {
 // live reports whether there is an entry that is not a tombstone.
 func (p *packed) live() bool { return !p.none() && p.shared.kind != Tombstone }
 
+// paged reports whether there is an entry that is in a page.
+func (p *packed) paged() bool { return !p.none() && p.shared.rare.page != nil }
+
+func (p *packed) encoding() Encoding { return Encoding{p.shared.rare.page, uint32(p.size)} }
+
+// stamp returns the stamp of the entry; there must be one.
+func (p *packed) stamp() Stamp {
+	if p.paged() {
+		return Stamp(p.mtime)
+	}
+	return p.shared.version().Stamp
+}
+
+// coveredBy reports whether seen covers the vector of the entry; there must be one.
+func (p *packed) coveredBy(seen Vector) bool {
+	switch {
+	case !p.paged():
+		return seen.Covers(p.shared.version().Vector)
+	case p.content.IsZero():
+		return seen.Covers(p.encoding().Entry().Version.Vector)
+	}
+	return seen.Of(NodeID(p.content[:NodeIDSize])) >= p.stamp()
+}
+
 // value returns the entry; there must be one.
 func (p *packed) value() Entry {
 	r := p.shared
 	if r.rare.whole != nil {
 		return *r.rare.whole
+	}
+	if p.paged() {
+		return *p.encoding().Entry()
 	}
 	return Entry{
 		Attributes: Attributes{Kind: r.kind, Mode: r.mode, Size: p.size, MTime: p.mtime, Content: p.content},
@@ -94,6 +128,9 @@ func (p *packed) entry() *Entry {
 	if p.shared.rare.whole != nil {
 		return p.shared.rare.whole
 	}
+	if p.paged() {
+		return p.encoding().Entry()
+	}
 	return new(p.value())
 }
 
@@ -101,6 +138,10 @@ func (p *packed) entry() *Entry {
 func (p *packed) hash() Hash {
 	if p.none() {
 		return Hash{}
+	}
+	if p.paged() {
+		var scratch [512]byte
+		return entryDomain.sum(p.encoding().Append(scratch[:0]))
 	}
 	e := p.value()
 	return e.Hash()
@@ -120,6 +161,9 @@ func (p *packed) contentHash() Hash {
 type packer struct {
 	last *sharedFields
 	seen map[sharedKey]*sharedFields
+
+	pages  *pageWriter   // nil until it is needed
+	ofPage *sharedFields // of the entries in its current page
 }
 
 // A sharedKey distinguishes most sharedFields.
@@ -134,6 +178,9 @@ const maxShared = 1024
 
 // pack returns e in compact form. It keeps no reference to e itself.
 func (k *packer) pack(e *Entry) packed {
+	if e.Kind == Tombstone && e.raw != nil && len(e.raw) <= maxPaged && new(Entry).decodeFields(e.raw, decodeVersion) == nil {
+		return k.inPage(e)
+	}
 	if e.Target != "" || len(e.Xattrs) > 0 || e.Owner != "" || !e.Link.IsZero() || e.raw != nil {
 		return packed{shared: &sharedFields{kind: e.Kind, rare: &rareFields{whole: new(*e)}}, size: e.Size}
 	}
@@ -141,6 +188,22 @@ func (k *packer) pack(e *Entry) packed {
 		k.last = k.intern(e)
 	}
 	return packed{shared: k.last, content: e.Content, size: e.Size, mtime: e.MTime}
+}
+
+// inPage is pack for a tombstone that fits a page.
+func (k *packer) inPage(e *Entry) packed {
+	if k.pages == nil {
+		k.pages = new(pageWriter)
+	}
+	c, v := k.pages.add(e.raw), &e.Version
+	if k.ofPage == nil || k.ofPage.rare.page != c.page {
+		k.ofPage = &sharedFields{kind: Tombstone, rare: &rareFields{page: c.page}}
+	}
+	p := packed{shared: k.ofPage, size: int64(c.at), mtime: int64(v.Stamp)}
+	if v.Vector.Equal(Vector{{v.Author, v.Stamp}}) {
+		copy(p.content[:], v.Author[:])
+	}
+	return p
 }
 
 // intern returns the shared fields of a plain entry.

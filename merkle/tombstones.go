@@ -1,9 +1,11 @@
 package merkle
 
+import "iter"
+
 // CoveredTombstones returns the paths of the tombstones at or below a horizon.
 func (t *Tree) CoveredTombstones(horizon Vector) (paths []string) {
 	t.top.children().tombstones("", func(dir string, n *node) {
-		if horizon.Covers(n.shared.version().Vector) {
+		if n.coveredBy(horizon) {
 			paths = append(paths, Join(dir, n.name))
 		}
 	})
@@ -25,7 +27,7 @@ func (t *Tree) HasTombstone(seen Vector) bool { return !t.top.children().lacksTo
 
 func (b *bucket) lacksTombstone(seen Vector) bool {
 	return b.sums != nil && b.sums.tombstones == 0 || b.each(func(n *node) bool {
-		covered := n.kind() == Tombstone && seen.Covers(n.shared.version().Vector)
+		covered := n.kind() == Tombstone && n.coveredBy(seen)
 		return !covered && (n.below == nil || n.below.lacksTombstone(seen))
 	})
 }
@@ -33,13 +35,22 @@ func (b *bucket) lacksTombstone(seen Vector) bool {
 // UnseenTombstones counts the tombstones that seen does not cover, and returns the lowest of their stamps.
 func (t *Tree) UnseenTombstones(seen Vector) (count int, oldest Stamp) {
 	t.top.children().tombstones("", func(_ string, n *node) {
-		if v := n.shared.version(); !seen.Covers(v.Vector) {
-			if count++; count == 1 || v.Stamp < oldest {
-				oldest = v.Stamp
+		if !n.coveredBy(seen) {
+			if count++; count == 1 || n.stamp() < oldest {
+				oldest = n.stamp()
 			}
 		}
 	})
 	return count, oldest
+}
+
+// UnseenIn yields the names in a directory whose tombstones seen does not cover. The tree must not change meanwhile.
+func (t *Tree) UnseenIn(dir string, seen Vector) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		if n := t.at(dir); n != nil {
+			n.children().each(func(c *node) bool { return c.kind() != Tombstone || c.coveredBy(seen) || yield(c.name) })
+		}
+	}
 }
 
 // tombstones calls each for every tombstone in and below b, a bucket of the directory dir. It skips subtrees without

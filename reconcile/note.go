@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"resonate/merkle"
@@ -59,6 +59,7 @@ type parent struct {
 
 const (
 	noteField   = 3                         // of an entry; part of the format
+	sourceField = 1                         // of a note
 	maxNote     = merkle.MaxEntry - 128<<10 // leaves room for the longest vector
 	maxRecent   = 1 << 14                   // different versions
 	maxParents  = 256
@@ -106,7 +107,9 @@ func ExactNote(from, to string, by Author) *Note {
 }
 
 // NotePath returns the path of the note of a move.
-func NotePath(by Author) string { return fmt.Sprintf("%s/%s-%d", NotesDir, by.Node, by.Stamp) }
+func NotePath(by Author) string {
+	return NotesDir + "/" + by.Node.String() + "-" + strconv.FormatUint(uint64(by.Stamp), 10)
+}
 
 // IsNotePath reports whether a path is at or below NotesDir.
 func IsNotePath(path string) bool { return isBelow(path, NotesDir) }
@@ -184,9 +187,29 @@ func NoteIn(e *merkle.Entry) *Note {
 	return n
 }
 
+// sourceIn returns From of the note in an encoded entry, which must be a valid one.
+func sourceIn(entry []byte) string {
+	return string(lastField(lastField(entry, noteField), sourceField))
+}
+
+func lastField(message []byte, number wire.Number) (value []byte) {
+	_ = merkle.Fields(message, func(f merkle.Field) error {
+		if f.Number == number {
+			value = f.Bytes
+		}
+		return nil
+	})
+	return value
+}
+
+func (n *Note) isEncodedIn(c merkle.Encoding) bool {
+	var a, b [512]byte
+	return bytes.Equal(n.Entry.Append(a[:0]), c.Append(b[:0]))
+}
+
 // fields encodes or decodes a note. The numbers are part of the format.
 func (n *Note) fields(c *wire.Codec) {
-	wire.String(c, 1, &n.From)
+	wire.String(c, sourceField, &n.From)
 	wire.String(c, 2, &n.To)
 	wire.Array(c, 3, n.By.Node[:])
 	wire.Uint(c, 4, &n.By.Stamp)

@@ -28,9 +28,9 @@ func (s Split) EndedBy(n *Note) bool {
 
 // kindAt returns the kind of what a tree has at a path, or zero.
 func kindAt(t *merkle.Tree, path string) merkle.Kind {
-	switch e := t.Get(path); {
-	case e.Live():
-		return e.Kind
+	switch kind := t.Kind(path); {
+	case kind != 0 && kind != merkle.Tombstone:
+		return kind
 	case t.HasLive(path):
 		return merkle.Dir
 	}
@@ -41,36 +41,47 @@ func pairOf(a, b string) [2]string { return [2]string{min(a, b), max(a, b)} }
 
 // Splits returns the splits that the moves can cause whose notes match. The caller checks which are In the tree.
 func (s *Notes) Splits(t *merkle.Tree, match func(*Note) bool) (list []Split) {
-	var latest map[[2]string]*Note
-	add := func(split Split, since *Note) {
-		if latest == nil {
-			latest = s.latestByNames()
+	for id := range s.sources() {
+		list = s.appendSplits(list, t, s.note(id), match)
+	}
+	return list
+}
+
+// SplitsIn returns those of Splits that are In the tree. It does not parse the note of an ordinary rename, whose old
+// name is free, and which no other move concerns.
+func (s *Notes) SplitsIn(t *merkle.Tree, match func(*Note) bool) (list []Split) {
+	for id, source := range s.sources() {
+		if !s.isAlone(id, source) || kindAt(t, source) != 0 {
+			list = s.appendSplits(list, t, s.note(id), match)
 		}
-		last := latest[pairOf(split.Old, split.New)]
-		overtaken := last != nil && CompareNotes(last, since) > 0 // as by a rename back
+	}
+	return slices.DeleteFunc(list, func(split Split) bool { return !split.In(t) })
+}
+
+// appendSplits appends the splits of n alone, with the moves of directories above it, and with its earlier rivals.
+func (s *Notes) appendSplits(list []Split, t *merkle.Tree, n *Note, match func(*Note) bool) []Split {
+	add := func(split Split, since *Note) {
 		nested := isBelow(split.Old, split.New) || isBelow(split.New, split.Old)
+		overtaken := s.hasMoveAfter(since, split.Old, split.New) || s.hasMoveAfter(since, split.New, split.Old) // as by a rename back
 		if !overtaken && !nested && !inTrash(split.Old) && !inTrash(split.New) {
 			list = append(list, split)
 		}
 	}
-	for source, notes := range s.bySource {
-		for _, n := range notes {
-			if match(n) && n.hasVacated(t) && !n.isOldNameReused(t) {
-				add(Split{source, source, s.lastName(t, n), [2]string{"", n.Path}}, n)
-			}
-			for dir := range s.FromAbove(parentOf(source)) {
-				if (match(n) || match(dir)) && n.isCrossedBy(dir) {
-					add(s.splitBelow(t, n, dir), n)
-				}
-			}
-			for _, earlier := range notes {
-				if !earlier.isRivalOf(n) || !match(n) && !match(earlier) {
-					continue
-				}
-				if name := s.lastName(t, n); !madeApart(earlier, n, kindAt(t, name) == merkle.Dir) {
-					add(Split{source, s.lastName(t, earlier), name, [2]string{earlier.Path, n.Path}}, earlier)
-				}
-			}
+	source := n.From
+	if match(n) && n.hasVacated(t) && !n.isOldNameReused(t) {
+		add(Split{source, source, s.lastName(t, n), [2]string{"", n.Path}}, n)
+	}
+	for dir := range s.FromAbove(parentOf(source)) {
+		if (match(n) || match(dir)) && n.isCrossedBy(dir) {
+			add(s.splitBelow(t, n, dir), n)
+		}
+	}
+	for _, earlier := range s.listed(bySource, source) {
+		if !earlier.isRivalOf(n) || !match(n) && !match(earlier) {
+			continue
+		}
+		if name := s.lastName(t, n); !madeApart(earlier, n, kindAt(t, name) == merkle.Dir) {
+			add(Split{source, s.lastName(t, earlier), name, [2]string{earlier.Path, n.Path}}, earlier)
 		}
 	}
 	return list
@@ -102,15 +113,16 @@ func (s *Notes) splitBelow(t *merkle.Tree, n, dir *Note) Split {
 	return Split{old, old, to, [2]string{dir.Path, n.Path}}
 }
 
-// latestByNames returns the last note between each two names, in either direction.
-func (s *Notes) latestByNames() map[[2]string]*Note {
-	latest := make(map[[2]string]*Note)
-	for n := range s.All() {
-		if names := pairOf(n.From, n.To); latest[names] == nil || CompareNotes(n, latest[names]) > 0 {
-			latest[names] = n
+// hasMoveAfter reports whether a note that is later than n, withdrawn or not, leads from one name to another.
+func (s *Notes) hasMoveAfter(n *Note, from, to string) bool {
+	for _, kind := range [...]listKind{bySource, withdrawnBySource} {
+		for _, k := range s.listed(kind, from) {
+			if k.To == to && CompareNotes(k, n) > 0 {
+				return true
+			}
 		}
 	}
-	return latest
+	return false
 }
 
 // hasVacated reports whether the mover has deleted the old name. After a move in parts that may be yet to come. For a
@@ -147,12 +159,12 @@ func (s *Notes) lastName(t *merkle.Tree, n *Note) string { return s.nameAfter(t,
 
 // nameAfter follows a name that n has given: through the later moves, and those of its directories that n had not seen.
 func (s *Notes) nameAfter(t *merkle.Tree, n *Note, name string) string {
-	followed := make(map[*Note]bool)
+	followed := make(map[string]bool)
 	for kindAt(t, name) == 0 {
-		followed[n] = true
+		followed[n.Path] = true
 		next := slices.DeleteFunc(slices.Collect(s.FromAbove(name)), func(k *Note) bool {
 			crosses := k.From != name && k.By.Node != n.By.Node && !k.In(n.Seen)
-			return k.Kind == KeptBoth || followed[k] || CompareNotes(k, n) < 0 && !crosses
+			return k.Kind == KeptBoth || followed[k.Path] || CompareNotes(k, n) < 0 && !crosses
 		})
 		if len(next) == 0 {
 			break

@@ -29,7 +29,8 @@ func TestSplits(t *testing.T) {
 			if len(words) > 3 {
 				n = n.Withdraw(merkle.Version{Author: n.By.Node, Stamp: 99})
 			}
-			notes.Put(n)
+			tree.Put(n.Path, n.Entry)
+			notes.PutShared(&tree, n)
 		}
 		for _, path := range strings.Fields(row.live) {
 			tree.Put(path, Publish(nil, &merkle.Attributes{Kind: merkle.Dir}, Author{Node: merkle.NodeID{1}, Stamp: 1}))
@@ -39,6 +40,9 @@ func TestSplits(t *testing.T) {
 			if s.In(&tree) {
 				got = append(got, s.Old+"="+s.New)
 			}
+		}
+		if in := notes.SplitsIn(&tree, func(*Note) bool { return true }); len(in) != len(got) {
+			t.Errorf("%s: SplitsIn returns %v, want %q", row.name, in, got)
 		}
 		if !slices.Equal(got, strings.Fields(row.want)) {
 			t.Errorf("%s: got %q, want %q", row.name, got, row.want)

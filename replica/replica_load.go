@@ -9,6 +9,7 @@ import (
 	"resonate/index"
 	"resonate/internal/sys/private"
 	"resonate/members"
+	"resonate/reconcile"
 	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/core/state/catalog"
 	"resonate/replica/internal/core/state/lineage"
@@ -64,6 +65,7 @@ func (r *Replica) load() error {
 	}
 	r.audit.Open(r.o.Version)
 	r.notes.Load()
+	noted := r.tree.Below(reconcile.NotesDir).Tombstones
 	if err := r.recoverFrom(left); err != nil {
 		return err
 	}
@@ -75,7 +77,9 @@ func (r *Replica) load() error {
 		return err
 	}
 	r.catalog.DropTombstones(r.catalog.Horizon())
-	r.notes.Load()
+	if len(left) > 0 || r.tree.Below(reconcile.NotesDir).Tombstones != noted {
+		r.notes.Load()
+	}
 	r.applier.findLeft()
 	if len(left) > 0 || len(r.links.Synced) > 0 { // readIndex knows neither what was recovered nor which names are one file
 		r.receiver.findMetadataDiffs(r.tree.Paths(), time.Now())

@@ -121,7 +121,7 @@ func (l *List) All() []reconcile.Split { return l.withReturned(l.renamed()) }
 // renamed returns the splits with two names, sorted.
 func (l *List) renamed() []reconcile.Split {
 	tree := &l.Catalog.Tree
-	list := l.Notes.Splits(tree, l.mayHaveSplit)
+	list := l.Notes.SplitsIn(tree, l.mayHaveSplit)
 	for _, records := range l.stored {
 		for _, r := range records {
 			list = append(list, r.Split)

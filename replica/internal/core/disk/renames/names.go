@@ -38,4 +38,7 @@ func (m *Matcher) KeepReported(pending func(path string) bool) {
 	n := &m.reported
 	maps.DeleteFunc(n.now, func(path, _ string) bool { return !pending(path) })
 	maps.DeleteFunc(n.was, func(name, path string) bool { return n.now[path] != name })
+	if len(n.now) == 0 {
+		*n = names{} // a map never shrinks by itself
+	}
 }

@@ -57,18 +57,21 @@ func (k *Keeper) KeepBoth(s reconcile.Split) error {
 	return k.Catalog.WriteAhead()
 }
 
-// Own returns the notes of this node's renames, withdrawn or not, the oldest first. The list is read-only.
-func (k *Keeper) Own() []*reconcile.Note {
-	if k.own == nil {
-		k.own = []*reconcile.Note{}
-		for n := range k.Notes.All() {
-			if n.By.Node == k.Self && n.Kind != reconcile.KeptBoth && n.Kind != reconcile.Over {
-				k.own = append(k.own, n)
-			}
-		}
-		slices.SortFunc(k.own, reconcile.CompareNotes)
-	}
-	return k.own
+// Own returns the notes of this node's renames, withdrawn or not, the oldest first.
+func (k *Keeper) Own() []*reconcile.Note { return k.ownUnseen(nil) }
+
+// ownUnseen is Own without the notes that seen covers.
+func (k *Keeper) ownUnseen(seen merkle.Vector) []*reconcile.Note {
+	return slices.DeleteFunc(k.Notes.Unseen(&k.Catalog.Tree, seen), func(n *reconcile.Note) bool {
+		return n.By.Node != k.Self || n.Kind == reconcile.KeptBoth || n.Kind == reconcile.Over
+	})
+}
+
+// unseenRenames has at least this node's renames after a stamp. The zero value is outdated.
+type unseenRenames struct {
+	valid bool
+	after merkle.Stamp
+	notes []*reconcile.Note
 }
 
 // FormerNames returns path, and the names by which connected peers may still know that file, the last one first.
@@ -77,8 +80,12 @@ func (k *Keeper) FormerNames(path string) []string {
 	for _, p := range k.Sessions.Peers() {
 		seenByAll = min(seenByAll, p.Seen.Of(k.Self))
 	}
+	if !k.unseen.valid || seenByAll < k.unseen.after {
+		others := slices.DeleteFunc(slices.Clone(k.Catalog.Seen()), func(c merkle.Component) bool { return c.Node == k.Self })
+		k.unseen = unseenRenames{true, seenByAll, k.ownUnseen(others.With(k.Self, seenByAll))}
+	}
 	names := []string{path}
-	for _, n := range slices.Backward(k.Own()) {
+	for _, n := range slices.Backward(k.unseen.notes) {
 		if n.By.Stamp <= seenByAll {
 			break
 		}

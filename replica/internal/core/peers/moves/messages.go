@@ -32,11 +32,39 @@ type message struct {
 	from *session.Peer
 }
 
+// completeMoves are the moves of which this run knows that the tree has all that they have moved. That goes without
+// saying for those that the node has seen, so they are dropped from time to time. The zero value is empty.
+type completeMoves struct {
+	set  map[merkle.Component]bool
+	kept int // how many were left the last time
+}
+
+func idOf(by reconcile.Author) merkle.Component {
+	return merkle.Component{Node: by.Node, Stamp: by.Stamp}
+}
+
+func (c *completeMoves) has(by reconcile.Author) bool { return c.set[idOf(by)] }
+
+func (c *completeMoves) drop(by reconcile.Author) { delete(c.set, idOf(by)) }
+
+func (c *completeMoves) add(by reconcile.Author, seen merkle.Vector) {
+	if c.set == nil || len(c.set) >= 2*c.kept+manyNotes {
+		unseen := make(map[merkle.Component]bool)
+		for id := range c.set {
+			if seen.Of(id.Node) < id.Stamp {
+				unseen[id] = true
+			}
+		}
+		c.set, c.kept = unseen, len(unseen)
+	}
+	c.set[idOf(by)] = true
+}
+
 // HandleMove takes a peer's message of a move, whose number is seq.
 func (k *Keeper) HandleMove(p *session.Peer, seq uint64, m Move) {
 	q := k.queue[m.Path]
 	switch {
-	case q == nil && (k.complete[m.Path] || m.Noted && m.In(k.Catalog.Seen())):
+	case q == nil && (k.complete.has(m.By) || m.Noted && m.In(k.Catalog.Seen())):
 		p.Ack(seq)
 		return
 	case q == nil:

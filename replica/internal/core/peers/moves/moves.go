@@ -9,7 +9,6 @@ package moves
 
 import (
 	"log/slog"
-	"maps"
 	"slices"
 
 	"resonate/merkle"
@@ -65,35 +64,51 @@ type Keeper struct {
 
 	queue    map[string]*queued // by the path of the note, as in Due
 	untried  []message
-	complete map[string]bool     // the notes of which this run knows that the tree has all that they have moved
+	complete completeMoves
 	refilled map[string]bool     // the notes below whose old names this node's user has written in this turn
 	carrying *reconcile.Note     // whose versions are entering the tree
 	carried  []reconcile.NewPath // this node's own changes that have followed, at their old names
 
-	own  []*reconcile.Note               // the result of Own; nil: outdated
-	knew map[merkle.NodeID]merkle.Vector // see noteKnowledge
+	unseen unseenRenames
+	knew   map[merkle.NodeID]merkle.Vector // see noteKnowledge
 }
 
 // New returns a Keeper without notes.
 func New(c Config) *Keeper {
 	return &Keeper{
-		Config: c, queue: make(map[string]*queued), complete: make(map[string]bool), refilled: make(map[string]bool),
+		Config: c, queue: make(map[string]*queued), refilled: make(map[string]bool),
 		knew: make(map[merkle.NodeID]merkle.Vector),
 	}
 }
 
 // Load reads the notes in the tree.
-func (k *Keeper) Load() { *k.Notes, k.own = *reconcile.NotesOf(&k.Catalog.Tree), nil }
+func (k *Keeper) Load() {
+	tree := &k.Catalog.Tree
+	*k.Notes, k.unseen = reconcile.Notes{}, unseenRenames{}
+	for path, e := range tree.All(reconcile.NotesDir) {
+		if n := reconcile.ParseNote(path, e); n != nil {
+			k.Notes.PutShared(tree, n)
+		}
+	}
+}
+
+// manyNotes is the number of notes whose memory is worth giving back.
+const manyNotes = 1024
 
 // DropSeen forgets the notes that the tree has dropped at a horizon.
 func (k *Keeper) DropSeen(horizon merkle.Vector) {
+	dropped := 0
 	for n := range k.Notes.All() {
 		if horizon.Covers(n.Entry.Version.Vector) {
 			k.Notes.Remove(n.Path)
-			k.own = nil
+			k.complete.drop(n.By)
+			k.unseen = unseenRenames{}
+			dropped++
 		}
 	}
-	maps.DeleteFunc(k.complete, func(path string, _ bool) bool { return k.Notes.Get(path) == nil })
+	if dropped > max(k.Notes.Len(), manyNotes) { // the set does not shrink by itself
+		k.Load()
+	}
 }
 
 func (k *Keeper) follower() reconcile.Follower {
@@ -182,12 +197,12 @@ func (k *Keeper) Add(n *reconcile.Note, from ...*session.Peer) {
 		}
 		n, from = merged, nil
 	}
-	k.Notes.Put(n)
-	k.own = nil
 	k.Host.PutNote(n)
+	k.Notes.PutShared(&k.Catalog.Tree, n)
+	k.unseen = unseenRenames{}
 	k.Sessions.AnnounceNote(n, from)
 	if n.By.Node == k.Self && len(from) == 0 {
-		k.complete[n.Path] = true
+		k.complete.add(n.By, k.Catalog.Seen())
 	}
 	k.keepRivals(n.From)
 }

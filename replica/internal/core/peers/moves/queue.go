@@ -139,7 +139,7 @@ func (k *Keeper) finish(q *queued) {
 		k.Add(q.Note, q.announcers()...)
 	}
 	if q.complete && q.Noted {
-		k.complete[q.Path] = true
+		k.complete.add(q.By, k.Catalog.Seen())
 	}
 	for _, s := range q.senders {
 		if s.ofMessage && !q.complete {

@@ -32,10 +32,8 @@ func (s *Manager) announceNotes(p *Peer) {
 	if !p.FollowsNotes || p.Root == s.tree.Root().State {
 		return
 	}
-	for _, n := range s.o.Notes.Sorted() {
-		if !p.Seen.Covers(n.Entry.Version.Vector) {
-			p.announceNote(n)
-		}
+	for _, n := range s.o.Notes.Unseen(s.tree, p.Seen) {
+		p.announceNote(n)
 	}
 }
 
